@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -100,13 +103,31 @@ func (d *dataDir) refuseMissing(store string) error {
 			return fmt.Errorf("data directory %s has lost its %s (--raft-store %s): restore it, or start with an empty directory and let the node be rebuilt: %w", d.dir, name, store, err)
 		}
 	}
-	if store != RaftStoreWAL {
-		return nil
-	}
-	if begun, err := wal.Begun(d.fs, d.path(store)); err != nil || !begun {
+	if emptied, err := d.emptied(store); err != nil || emptied {
 		return errors.Join(fmt.Errorf("data directory %s has an empty %s: mount or restore it, or start with an empty directory and let the node be rebuilt", d.dir, store), err)
 	}
 	return nil
+}
+
+// emptied says whether the raft store has no files though it must have some: the
+// write-ahead log always, raft-boltdb one for each replica that has segments.
+func (d *dataDir) emptied(store string) (bool, error) {
+	if store == RaftStoreWAL {
+		begun, err := wal.Begun(d.fs, d.path(store))
+		return !begun, err
+	}
+	files, err := d.fs.List(d.path(store))
+	if err != nil || slices.ContainsFunc(files, func(name string) bool { return strings.HasSuffix(name, ".db") }) {
+		return false, err
+	}
+	replicas, err := d.fs.List(d.path("partitions"))
+	return slices.ContainsFunc(replicas, func(name string) bool {
+		if _, err := strconv.ParseUint(name, 10, 64); err != nil {
+			return false // on its way out
+		}
+		segments, err := d.fs.List(d.path("partitions", name, "log"))
+		return err == nil && len(segments) > 0
+	}), err
 }
 
 // initialized notes that all stores were made.

@@ -78,6 +78,42 @@ func TestDataDirIsGuarded(t *testing.T) {
 	}
 }
 
+// TestEmptiedBoltDB: raft-boltdb has no file until there is a replica. Segments without
+// one would be taken for what a crash has left, and deleted.
+func TestEmptiedBoltDB(t *testing.T) {
+	for what, c := range map[string]struct {
+		files   []string
+		refused bool
+	}{
+		"no replica yet":             {nil, false},
+		"a replica that is begun":    {[]string{"partitions/7/replica.json"}, false},
+		"a replica that is removed":  {[]string{"partitions/7.removed/log/0.log"}, false},
+		"a replica with its file":    {[]string{"partitions/7/log/0.log", "boltdb/7.db"}, false},
+		"a replica without":          {[]string{"partitions/7/log/0.log"}, true},
+		"another disk mounted there": {[]string{"partitions/7/log/0.log", "boltdb/lost+found/x"}, true},
+	} {
+		t.Run(what, func(t *testing.T) {
+			d := &dataDir{fs: vfs.OS, dir: t.TempDir()}
+			err := errors.Join(d.claim("cluster", 7), d.initialized())
+			for _, name := range append([]string{RaftStoreBoltDB}, storeDirs...) {
+				err = errors.Join(err, d.fs.MkdirAll(d.path(name)))
+			}
+			for _, name := range c.files {
+				err = errors.Join(err, d.fs.MkdirAll(filepath.Dir(d.path(name))), os.WriteFile(d.path(name), nil, 0o600))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			if d, err = openDataDir(vfs.OS, d.dir, RaftStoreBoltDB); err == nil {
+				err = d.close()
+			}
+			if refused := err != nil && strings.Contains(err.Error(), "has an empty boltdb"); refused != c.refused || !refused && err != nil {
+				t.Fatalf("got %v, want refused: %t", err, c.refused)
+			}
+		})
+	}
+}
+
 // TestDamagedIdentity: whose a data directory is, is known to its stores too.
 func TestDamagedIdentity(t *testing.T) {
 	dir := t.TempDir()
