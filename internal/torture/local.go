@@ -159,14 +159,28 @@ func (l *local) http() (addrs []string) {
 	return addrs
 }
 
+// gaveUp is in the last words of a node whose log is damaged, and to which the others have
+// not shown within a minute that they have all of it, as when etcd was slow for so long.
+const gaveUp = "(it does not rebuild itself: "
+
+// died also starts a node again that gave up, as systemd and Docker do; no other.
 func (l *local) died() error {
 	for _, m := range l.nodes {
 		if m.runs == nil {
 			continue
 		}
-		if err := m.runs.ended(); err != nil {
-			return fmt.Errorf("node %d has ended by itself: %w", m.id, err)
+		err := m.runs.ended()
+		if err == nil {
+			continue
 		}
+		if strings.Contains(err.Error(), gaveUp) {
+			again, failed := m.start()
+			if failed == nil {
+				m.runs = again
+			}
+			err = errors.Join(err, failed)
+		}
+		return fmt.Errorf("node %d has ended by itself: %w", m.id, err)
 	}
 	return nil
 }

@@ -46,3 +46,32 @@ func TestStopProcess(t *testing.T) {
 		})
 	}
 }
+
+// TestNodeThatGaveUpIsStartedAgain: one that refuses to rebuild itself for now has kept its
+// promise. One that ends for any other reason stays down, and spoils the verdict.
+func TestNodeThatGaveUpIsStartedAgain(t *testing.T) {
+	for said, again := range map[string]bool{
+		"log is damaged (it does not rebuild itself: etcd cannot be asked what the others have)": true,
+		"panic: BUG": false,
+	} {
+		dir := t.TempDir()
+		m := &member{id: 1, program: filepath.Join(dir, "node"), processLog: filepath.Join(dir, "log")}
+		script := "#!/bin/sh\n[ -e $0.ran ] && exec sleep 600\ntouch $0.ran\necho '" + said + "'\nexit 1\n"
+		if err := os.WriteFile(m.program, []byte(script), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		m.start = func() (engine, error) { return startProcess(m) }
+		var err error
+		if m.runs, err = m.start(); err != nil {
+			t.Fatal(err)
+		}
+		<-m.runs.(*process).done
+		l := &local{nodes: []*member{m}}
+		if first, second := l.died(), l.died(); first == nil || (second == nil) != again {
+			t.Errorf("%s: died with %v, and then with %v", said, first, second)
+		}
+		if err := m.runs.(killable).kill(); err != nil {
+			t.Error(err)
+		}
+	}
+}
