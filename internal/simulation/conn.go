@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -17,9 +18,7 @@ const window = 256 << 10
 // stream is one direction of a connection. Everything of it is guarded by the
 // network's lock.
 type stream struct {
-	n      *network
 	way    way
-	turned sync.Cond
 	parts  []part
 	size   int
 	last   time.Time // when the last part arrives: order is kept
@@ -27,7 +26,7 @@ type stream struct {
 	gone   bool      // the reader has closed
 	broken bool
 
-	read, write limit
+	read, write side
 }
 
 // part is what was written at once.
@@ -36,41 +35,59 @@ type part struct {
 	due time.Time
 }
 
-// limit is a deadline, with the timer that wakes who waits for it or for a part.
-type limit struct {
-	at    time.Time
-	timer *time.Timer
+// side is the reading or the writing end of a stream: its deadline, and who waits there.
+// Waking goroutines is most of what a simulated hour costs, so nobody is woken before
+// there is something to do.
+type side struct {
+	deadline time.Time
+	turned   sync.Cond
+	waiting  int
+	timer    *time.Timer
+	alarm    time.Time // when the timer goes off; zero: it does not
 }
 
 func newStream(n *network, w way) *stream {
-	s := &stream{n: n, way: w}
-	s.turned.L = &n.mu
+	s := &stream{way: w}
+	s.read.turned.L, s.write.turned.L = &n.mu, &n.mu
 	return s
 }
 
-// wait waits until something has changed, or until the earlier of two times.
-func (s *stream) wait(l *limit, until time.Time) {
-	if until.IsZero() || !l.at.IsZero() && l.at.Before(until) {
-		until = l.at
-	}
-	if until.IsZero() {
-		s.turned.Wait()
-		return
-	}
-	if l.timer == nil {
-		l.timer = time.AfterFunc(time.Until(until), func() {
-			s.n.mu.Lock()
-			defer s.n.mu.Unlock()
-			s.turned.Broadcast()
-		})
-	} else {
-		l.timer.Reset(time.Until(until))
-	}
-	s.turned.Wait()
-	l.timer.Stop()
+func (s *stream) wake() {
+	s.read.turned.Broadcast()
+	s.write.turned.Broadcast()
 }
 
-func (l *limit) over() bool { return !l.at.IsZero() && !time.Now().Before(l.at) }
+// wait waits until something has changed, until the deadline, or until a time if it is not zero.
+func (s *side) wait(until time.Time) {
+	s.waiting++
+	s.wakeAt(s.deadline)
+	s.wakeAt(until)
+	s.turned.Wait()
+	if s.waiting--; s.waiting == 0 && !s.alarm.IsZero() {
+		s.timer.Stop()
+		s.alarm = time.Time{}
+	}
+}
+
+// wakeAt wakes who waits now at a time, or earlier.
+func (s *side) wakeAt(t time.Time) {
+	if s.waiting == 0 || t.IsZero() || !s.alarm.IsZero() && !t.Before(s.alarm) {
+		return
+	}
+	s.alarm = t
+	if s.timer != nil {
+		s.timer.Reset(time.Until(t))
+		return
+	}
+	s.timer = time.AfterFunc(time.Until(t), func() {
+		s.turned.L.Lock()
+		defer s.turned.L.Unlock()
+		s.alarm = time.Time{}
+		s.turned.Broadcast()
+	})
+}
+
+func (s *side) over() bool { return !s.deadline.IsZero() && !time.Now().Before(s.deadline) }
 
 // conn is one end of a connection.
 type conn struct {
@@ -111,7 +128,7 @@ func (c *conn) Read(p []byte) (int, error) {
 		case s.ended:
 			return 0, io.EOF
 		}
-		s.wait(&s.read, due)
+		s.read.wait(due)
 	}
 }
 
@@ -122,12 +139,11 @@ func (s *stream) take(p []byte) (n int) {
 		k := copy(p[n:], s.parts[0].b)
 		n += k
 		if s.parts[0].b = s.parts[0].b[k:]; len(s.parts[0].b) == 0 {
-			s.parts[0] = part{}
-			s.parts = s.parts[1:]
+			s.parts = slices.Delete(s.parts, 0, 1)
 		}
 	}
 	if s.size >= window {
-		s.turned.Broadcast()
+		s.write.turned.Broadcast()
 	}
 	s.size -= n
 	return n
@@ -157,10 +173,10 @@ func (c *conn) Write(p []byte) (n int, err error) {
 			s.parts = append(s.parts, part{append([]byte(nil), p[:k]...), due})
 			s.size += k
 			p, n = p[k:], n+k
-			s.turned.Broadcast()
+			s.read.wakeAt(due)
 			continue
 		}
-		s.wait(&s.write, time.Time{})
+		s.write.wait(time.Time{})
 	}
 }
 
@@ -187,8 +203,8 @@ func (c *conn) wakeLocked() {
 	if c.closed || c.in.broken {
 		delete(c.n.conns, c)
 	}
-	c.in.turned.Broadcast()
-	c.out.turned.Broadcast()
+	c.in.wake()
+	c.out.wake()
 }
 
 func (c *conn) SetDeadline(t time.Time) error {
@@ -196,16 +212,16 @@ func (c *conn) SetDeadline(t time.Time) error {
 	return c.SetWriteDeadline(t)
 }
 
-func (c *conn) SetReadDeadline(t time.Time) error  { return c.setLimit(c.in, &c.in.read, t) }
-func (c *conn) SetWriteDeadline(t time.Time) error { return c.setLimit(c.out, &c.out.write, t) }
+func (c *conn) SetReadDeadline(t time.Time) error  { return c.setDeadline(&c.in.read, t) }
+func (c *conn) SetWriteDeadline(t time.Time) error { return c.setDeadline(&c.out.write, t) }
 
-func (c *conn) setLimit(s *stream, l *limit, t time.Time) error {
+func (c *conn) setDeadline(s *side, t time.Time) error {
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
 	if c.closed {
 		return c.failed("set", net.ErrClosed)
 	}
-	l.at = t
-	s.turned.Broadcast()
+	s.deadline = t
+	s.wakeAt(t)
 	return nil
 }

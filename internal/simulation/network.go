@@ -78,7 +78,7 @@ func (n *network) set(r rule, ways ...way) {
 func (n *network) wakeLocked() {
 	n.turned.Broadcast()
 	for c := range n.conns {
-		c.in.turned.Broadcast()
+		c.in.wake()
 	}
 }
 

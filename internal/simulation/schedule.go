@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,18 +24,41 @@ import (
 const (
 	partitions = 3
 	rate       = 10 // batches a second, but for stretch
-	stretch    = 20
 	recovery   = 5 * time.Minute
 )
 
-// size is the number of nodes: three to five. Only where there are more nodes than
-// replicas can replicas move.
-func size(seed uint64) int { return 3 + int(seed%3) }
+// size is the number of nodes: RAFTSMAN_NODES, or three to five. Only where there are more
+// nodes than replicas can replicas move.
+func size(seed uint64) (int, error) { return setting("RAFTSMAN_NODES", 3+int(seed%3)) }
+
+// stretch is how many times as long as in a real torture all pauses are. With more,
+// partitions rest between their records, and are met by faults while they are idle.
+func stretch() (int, error) { return setting("RAFTSMAN_STRETCH", 20) }
+
+// setting is a positive number from the environment.
+func setting(name string, otherwise int) (int, error) {
+	v := os.Getenv(name)
+	if v == "" {
+		return otherwise, nil
+	}
+	if n, err := strconv.Atoi(v); err == nil && n > 0 {
+		return n, nil
+	}
+	return 0, fmt.Errorf("%s=%s is not a positive number", name, v)
+}
 
 // schedule runs a cluster for so long, with the clients and the faults that a seed
 // chooses, heals it and judges what the clients have seen. To be called in a bubble.
 func schedule(ctx context.Context, seed uint64, length time.Duration, dir, historyFile string) (report *check.Report, err error) {
-	c, err := start(size(seed), seed, filepath.Join(dir, fmt.Sprint("etcd-", seed)))
+	nodes, err := size(seed)
+	if err != nil {
+		return nil, err
+	}
+	stretch, err := stretch()
+	if err != nil {
+		return nil, err
+	}
+	c, err := start(nodes, seed, filepath.Join(dir, fmt.Sprint("etcd-", seed)))
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +72,13 @@ func schedule(ctx context.Context, seed uint64, length time.Duration, dir, histo
 
 // command runs a schedule again.
 func command(seed uint64, length time.Duration) string {
-	return fmt.Sprintf("RAFTSMAN_SEED=%d RAFTSMAN_HOURS=%.3g make simulate", seed, length.Hours())
+	var settings string
+	for _, name := range []string{"RAFTSMAN_NODES", "RAFTSMAN_STRETCH", "RAFTSMAN_FAULTS"} {
+		if v := os.Getenv(name); v != "" {
+			settings += name + "=" + v + " "
+		}
+	}
+	return fmt.Sprintf("%sRAFTSMAN_SEED=%d RAFTSMAN_HOURS=%.3g make simulate", settings, seed, length.Hours())
 }
 
 // target is the cluster as torture sees it.
