@@ -49,6 +49,7 @@ lint: ## gofmt, go vet, staticcheck
 		if [ -n "$$unformatted" ]; then echo "gofmt would change:"; echo "$$unformatted"; exit 1; fi
 	go vet ./...
 	go vet -tags system ./test/...
+	go vet -tags simulation ./internal/simulation
 	go vet -tags next $(NEXT)
 	go tool staticcheck ./...
 	go tool staticcheck -tags next $(NEXT)
@@ -92,6 +93,13 @@ TORTURE ?= --processes --duration 10m
 .PHONY: torture
 torture: build ## torture a cluster of processes for ten minutes; TORTURE='--nodes 5 --seed 7 --duration 6h' for more
 	bin/raftsman torture $(TORTURE)
+
+HOURS_DIR ?= .cache/hours
+
+.PHONY: hours
+hours: ## six hours of torture and 1,000 simulated ones on one build, kept in HOURS_DIR; goes on where it was ended
+	./test/torture/hours.sh $(HOURS_DIR) torture 6
+	./test/torture/hours.sh $(HOURS_DIR) simulation 1000
 
 .PHONY: torture-planted
 torture-planted: build ## plant known bugs in copies of the code; raftsman torture must find each

@@ -29,8 +29,8 @@ copy() {
 
 # build compiles the tests of a package; -trimpath lets copies share Go's cache.
 build() {
-	local flags=()
-	[ "$1" != ./internal/simulation ] || flags=(-tags simulation -ldflags=-checklinkname=0)
+	local flags=(-ldflags=-w) # nobody debugs them, and the linker is done sooner
+	[ "$1" != ./internal/simulation ] || flags=(-tags simulation '-ldflags=-w -checklinkname=0')
 	(cd "$work/tree" && go test -c -trimpath -vet=off "${flags[@]}" -o "$work/$(tr / _ <<<"$1").test" "$1") >"$work/log" 2>&1
 }
 

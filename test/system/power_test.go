@@ -55,7 +55,8 @@ type power struct {
 // TestPowerLoss cuts the power of nodes under load, over and over: a shut-down
 // file system loses what was not fsynced and fails everything after. The nodes
 // end with an error that says so; after the journals were replayed and the nodes
-// started again, every acknowledged record is there, once and in order.
+// started again, every acknowledged record is there, once and in order. With
+// RAFTSMAN_ALL_NODES=1 all three lose it in every round, else in half of them.
 func TestPowerLoss(t *testing.T) {
 	if !ownMounts(t) {
 		return
@@ -73,10 +74,11 @@ func TestPowerLoss(t *testing.T) {
 	p.topic("short", 3, false, true, "--config", "retention.bytes=600000")
 	p.topic("idle", 4, true, false)
 
-	variants := []struct {
+	type variant struct {
 		name string
 		do   func() string
-	}{
+	}
+	variants := []variant{
 		{"all three", func() string { return p.cut(1, 2, 3) }},
 		{"one", func() string { return p.cutSome(1) }},
 		{"two", func() string { return p.cutSome(2) }},
@@ -84,8 +86,12 @@ func TestPowerLoss(t *testing.T) {
 		{"all three, and again while they recover", p.cutTwice},
 		{"one, and again while it recovers", p.cutOneTwice},
 	}
+	rounds := repetitions(len(variants))
+	if os.Getenv("RAFTSMAN_ALL_NODES") != "" {
+		variants = slices.DeleteFunc(variants, func(v variant) bool { return !strings.HasPrefix(v.name, "all three") })
+	}
 	first := rnd.IntN(len(variants)) // each once, then by chance
-	for round := range repetitions(len(variants)) {
+	for round := range rounds {
 		v := variants[(first+round)%len(variants)]
 		if round >= len(variants) {
 			v = variants[rnd.IntN(len(variants))]

@@ -19,6 +19,8 @@ import (
 // tortured is what `raftsman torture -o json` says.
 type tortured struct {
 	Valid      bool           `json:"valid"`
+	History    string         `json:"history"`
+	Again      string         `json:"again"`
 	Records    int64          `json:"records"`
 	Faults     int            `json:"faults"`
 	Operations map[string]int `json:"operations"`
@@ -88,6 +90,15 @@ func TestTortureProcesses(t *testing.T) {
 	if err != nil || !bytes.Contains(picture, []byte("<html")) {
 		t.Errorf("the picture: %v", err)
 	}
+}
+
+// TestTortureFiveMinutes tortures three processes with a new seed each time. Torture itself
+// keeps the history, the nodes' logs and their data unless all is well; a failure says where.
+func TestTortureFiveMinutes(t *testing.T) {
+	t.Parallel()
+	v, code := torture(t, "--processes", "--duration", "5m", "--rate", "30", "--quiet", "-o", "json")
+	v.valid(t, code)
+	t.Log(v.Again)
 }
 
 // TestTortureRunning tortures a cluster that runs already, from outside, and runs a

@@ -5,7 +5,7 @@
 #
 #   test/torture/hours.sh DIR torture HOURS     runs of ten minutes with real processes;
 #                                               three nodes for even seeds, five for odd
-#   test/torture/hours.sh DIR simulation HOURS  simulated hours
+#   test/torture/hours.sh DIR simulation HOURS  runs of ten simulated hours, a seed for each hour
 #
 # SEED is the first seed (1), JOBS how many runs there are at once (one for each core).
 # A run that is not valid leaves its history in DIR, and a file SEED.failed with what it
@@ -40,8 +40,8 @@ torture() {
 
 # One thread is the cheapest: hardly ever are two goroutines ready in the same nanosecond.
 simulation() {
-	TMPDIR=$PWD/$1.dir RAFTSMAN_SEED=$1 RAFTSMAN_HOURS=1 GOMAXPROCS=${GOMAXPROCS:-1} GOGC=${GOGC:-200} \
-		GODEBUG=gcshrinkstackoff=1 ./program -test.run '^TestSimulation$' -test.timeout 30m
+	TMPDIR=$PWD/$1.dir RAFTSMAN_SEED=$1 RAFTSMAN_HOURS=10 GOMAXPROCS=${GOMAXPROCS:-1} GOGC=${GOGC:-200} \
+		GODEBUG=gcshrinkstackoff=1,madvdontneed=0 ./program -test.run '^TestSimulation$' -test.timeout 30m
 }
 
 one() {
@@ -59,13 +59,13 @@ one() {
 }
 
 [ -x program ] || build
-runs=$hours
-[ "$kind" = simulation ] || runs=$((hours * 6))
+step=10 seeds=$hours
+[ "$kind" = simulation ] || step=1 seeds=$((hours * 6))
 export -f one torture simulation
-seq "$first" $((first + runs - 1)) | xargs -n 1 -P "${JOBS:-$(nproc)}" bash -c 'one "$0" "$1"' "$kind"
+seq "$first" "$step" $((first + seeds - 1)) | xargs -n 1 -P "${JOBS:-$(nproc)}" bash -c 'one "$0" "$1"' "$kind"
 
 cat /dev/null ./*.valid | awk -v kind="$kind" -v build="$(<build)" '
-	/ simulated hours, / {hours += $1; records += $4; faults += $9}
+	/^10.00 simulated hours, / {hours += $1; records += $4; faults += $9}
 	/^  "records":/ {hours += 1 / 6; records += $2}
 	/^  "faults":/ {faults += $2}
 	END {printf "%s of %s: %.2f valid hours, %d records acknowledged, %d faults\n", kind, build, hours, records, faults}'
