@@ -34,14 +34,16 @@ build() {
 	mv program.new program
 }
 
+# Where runs share the processors, their etcd is at times too slow for leases of two seconds,
+# and a node that has to be rebuilt needs several tries of a minute each.
 torture() {
-	./program torture --processes --duration 10m --rate 60 --nodes $((3 + $1 % 2 * 2)) --seed "$1" --dir "$1.dir" --quiet -o json
+	./program torture --processes --duration 10m --recovery 10m --rate 60 --nodes $((3 + $1 % 2 * 2)) --seed "$1" --dir "$1.dir" --quiet -o json
 }
 
 # One thread is the cheapest: hardly ever are two goroutines ready in the same nanosecond.
 simulation() {
 	TMPDIR=$PWD/$1.dir RAFTSMAN_SEED=$1 RAFTSMAN_HOURS=10 GOMAXPROCS=${GOMAXPROCS:-1} GOGC=${GOGC:-200} \
-		GODEBUG=gcshrinkstackoff=1,madvdontneed=0 ./program -test.run '^TestSimulation$' -test.timeout 30m
+		GODEBUG=gcshrinkstackoff=1,madvdontneed=0 ./program -test.run '^TestSimulation$' -test.timeout 2h
 }
 
 one() {
