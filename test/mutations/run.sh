@@ -18,25 +18,28 @@ limit=${MUTATION_TIME:-600}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# copy makes a fresh copy of the tree.
+# copy makes a fresh copy of the tree. What was built from the last one goes with it.
 copy() {
-	rm -rf "$work/tree"
-	mkdir -p "$work/tree"
+	rm -rf "$work/tree" "$work/built"
+	mkdir -p "$work/tree" "$work/built"
 	(cd "$top" && git ls-files -z -co --exclude-standard -- . ':!bin' | while IFS= read -r -d '' f; do
 		[ -e "$f" ] && printf '%s\0' "$f"
 	done | tar -c --null -T - | tar -x -C "$work/tree")
 }
 
+# built is where the tests of a package are once they were compiled.
+built() { echo "$work/built/${1//\//_}.test"; }
+
 # build compiles the tests of a package; -trimpath lets copies share Go's cache.
 build() {
 	local flags=(-ldflags=-w) # nobody debugs them, and the linker is done sooner
 	[ "$1" != ./internal/simulation ] || flags=(-tags simulation '-ldflags=-w -checklinkname=0')
-	(cd "$work/tree" && go test -c -trimpath -vet=off "${flags[@]}" -o "$work/$(tr / _ <<<"$1").test" "$1") >"$work/log" 2>&1
+	(cd "$work/tree" && go test -c -trimpath -vet=off "${flags[@]}" -o "$(built "$1")" "$1") >"$work/log" 2>&1
 }
 
 # run runs some tests of a package once.
 run() {
-	(cd "$work/tree/$1" && "$work/$(tr / _ <<<"$1").test" -test.run "$2" -test.count 1 -test.failfast -test.timeout "${limit}s") >"$work/log" 2>&1
+	(cd "$work/tree/$1" && "$(built "$1")" -test.run "$2" -test.count 1 -test.failfast -test.timeout "${limit}s") >"$work/log" 2>&1
 }
 
 # verdict says why a run has failed, or nothing if that proves nothing: a test that
@@ -105,7 +108,6 @@ done
 missed=0
 for patch in "${patches[@]}"; do
 	copy
-	rm -f "$work"/*.test
 	(cd "$work/tree" && patch -s -p1 <"$patch")
 	printf '%-40s ' "$(realpath --relative-base="$here" "${patch%.patch}")"
 	line=$(tests "$patch")
@@ -117,7 +119,7 @@ for patch in "${patches[@]}"; do
 		rounds=$((rounds + 1))
 		for package in "${packages[@]}"; do
 			[ $((SECONDS - start)) -lt "$limit" ] || break
-			if [ ! -e "$work/$(tr / _ <<<"$package").test" ]; then
+			if [ ! -e "$(built "$package")" ]; then
 				compiling=$SECONDS
 				if ! build "$package"; then
 					echo "DOES NOT COMPILE"

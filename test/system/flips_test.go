@@ -4,6 +4,7 @@ package system
 
 import (
 	"context"
+	enc "encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -179,7 +180,8 @@ func (f *flips) changes(file string, at int64, args ...string) bool {
 	return is != was
 }
 
-// changesBounds: each slot of 4 KiB ends with its last byte that is not zero.
+// changesBounds: of each slot of 4 KiB 36 bytes count, and as many more as the last four of
+// those say. What lies behind is never read or written, and keeps earlier flips.
 func (f *flips) changesBounds(_, file string, at int64) bool {
 	f.t.Helper()
 	xor(f.t, file, at, f.bit(at))
@@ -189,7 +191,7 @@ func (f *flips) changesBounds(_, file string, at int64) bool {
 	}
 	xor(f.t, file, at, f.bit(at))
 	slot := at / 4096 * 4096
-	return at < slot+int64(len(strings.TrimRight(string(b[slot:slot+4096]), "\x00")))
+	return at < slot+36+int64(enc.LittleEndian.Uint32(b[slot+32:]))
 }
 
 // changesSegment: a start keeps what the newest manifest names of the segments, and
