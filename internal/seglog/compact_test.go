@@ -483,7 +483,7 @@ func TestCompactAfterHalf(t *testing.T) {
 	k := &keyed{r: rand.New(rand.NewPCG(testSeed(t), 1))}
 	for seq := int64(1); seq <= 2; seq++ {
 		for range 200 {
-			k.append(t, l, 50)
+			k.append(t, l, 1000) // so many that the first compaction leaves some for the second
 		}
 		q := CompactRequest{Seq: seq, UpTo: upTo(l.State()), SegmentBytes: 4000, Memory: 1 << 20}
 		if seq == 1 {

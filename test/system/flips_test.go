@@ -50,7 +50,7 @@ var fileKinds = []fileKind{
 	{"peers.json", []string{"peers.json"}, always, false},
 	{"producer-ids.json", []string{"producer-ids.json"}, always, false},
 	{"initialized", []string{"initialized"}, nil, false},
-	{"notes of freed replicas", []string{"partitions/*.freed"}, always, false},
+	{"notes of freed replicas", []string{"partitions/*.freed"}, always, true},
 }
 
 // untouched is what has nothing in it, or is kept only for people to look at.
@@ -304,10 +304,38 @@ func (f *flips) flipStopped(dir string, most int) (all []flip) {
 	return all
 }
 
+// free has a node note that it has freed a replica, unless it has such a note: a replica of
+// the topic "moved" leaves it, and another one comes.
+func (f *flips) free(id int) {
+	f.t.Helper()
+	noted := func() bool {
+		notes, _ := filepath.Glob(filepath.Join(f.c.dataDir(id), "partitions", "*.freed"))
+		return len(notes) > 0
+	}
+	if noted() {
+		return
+	}
+	whole := func() {
+		waitFor(f.t, "three replicas of moved", time.Minute, func() bool { return f.c.threeInSync("moved", 1) })
+	}
+	move := func(to string) {
+		if out, err := f.c.raftsman("partition", "move", "moved/0", "--to", to, "--force", "--http", strings.Join(f.c.http, ",")); err != nil {
+			f.t.Fatalf("move to %s: %v\n%s", to, err, out)
+		}
+	}
+	others := fmt.Sprintf("%d,%d", id%3+1, (id+1)%3+1)
+	whole()
+	move(others)
+	waitFor(f.t, "a note of the freed replica", 2*time.Minute, noted)
+	move(fmt.Sprintf("%s,%d", others, id))
+	whole()
+}
+
 // round damages one node, starts it again, and waits until the cluster is whole.
 func (f *flips) round(most int) int {
 	f.t.Helper()
 	id := 1 + f.rnd.IntN(3)
+	f.free(id)
 	n, dir := f.c.node(id), f.c.dataDir(id)
 	before, began := len(n.logs()), time.Now()
 	var all []flip
@@ -356,7 +384,7 @@ func (f *flips) round(most int) int {
 			}
 		}
 		last = stderr
-		return code == 0 && len(v.Differences) == 0 && f.c.threeInSync("flips", 2)
+		return code == 0 && len(v.Differences) == 0 && f.c.threeInSync("flips", 2) && f.c.threeInSync("moved", 1)
 	})
 	for _, file := range said {
 		if !strings.Contains(n.logs()[before:]+found.String(), file) {
@@ -430,6 +458,7 @@ func TestBitFlips(t *testing.T) {
 	}
 	c := startCluster(t, 3, 5*time.Second, "--wal-file-size", "2097152", "--wal-size-limit", "16777216", "--segment-bytes", "262144")
 	c.create("flips", 2)
+	c.create("moved", 1)
 	var loads []*bulk
 	for i := range 2 {
 		b := newBulk(t, c.kafka, "flips", i, func(n uint64) int { return int(n * 2654435761 % 3000) })
