@@ -31,6 +31,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	if err := t.pace(ctx, dst, args.Entries); err != nil {
 		return err
 	}
+	t.rests.noteSent(args)
 	var unknown unknownPauses
 	for {
 		err := t.appendOnce(ctx, dst, patient, args, resp)

@@ -114,7 +114,8 @@
 // # Lock order
 //
 // pool.mu, then Net.mu, then peer.mu, then conn.mu, then queue.mu and events.mu. Transport.mu and
-// pipeline.mu are taken in this order; conn.mu may be taken under neither. No
+// pipeline.mu are taken in this order; conn.mu may be taken under neither. Under
+// rests.mu nothing is taken, and only what SetMayRest has set is called. No
 // lock is held while raft, the resolver, a handler, a watcher or pending.resolve
 // is called; resolve is called by whoever took the call out of conn.calls, and
 // so exactly once.
@@ -154,6 +155,8 @@
 //     triggers are merged. A follower that fell behind a burst gets the rest at
 //     the pace of CommitTimeout once no new entries come. The transport can't
 //     help that: keep MaxAppendEntries above what is proposed at once.
+//   - A pipeline's AppendEntries may return up to 5 ms after it has sent, so that raft's
+//     next request has more entries (rest.go).
 //   - Entries of more than 16 MiB together go in several AppendEntries (fitting): a
 //     message that is too large would be tried again for ever.
 //   - A node answers before it has opened all its groups. AppendEntries asks

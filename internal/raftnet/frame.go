@@ -103,6 +103,7 @@ type frame struct {
 	from    int      // where the open piece of scratch begins
 	pieces  [][]byte // in order, all closed pieces
 	size    int      // bytes, all together
+	dst     uint64   // as in its header
 }
 
 var frames = sync.Pool{New: func() any { return new(frame) }}
@@ -168,6 +169,7 @@ func (f *frame) finish(kind, flags byte, id, dst, src uint64) error {
 	}
 	h := header{length: uint32(f.size - headerLen), kind: kind, flags: flags, id: id, dst: dst, src: src, crc: crc}
 	h.put(f.scratch)
+	f.dst = dst
 	return nil
 }
 

@@ -26,6 +26,7 @@ type pipeline struct {
 	term atomic.Uint64          // of what was sent; 0 before that
 	id   uint64                 // of the call that stands for the connection
 	out  chan raft.AppendFuture // never closed
+	rest rest
 
 	failed chan struct{} // closed: nothing more is sent
 	closed chan struct{} // closed by Close
@@ -69,7 +70,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAddress
 	}
 	p := &pipeline{
 		t: t, c: c, peer: dst, out: make(chan raft.AppendFuture, pipelineDepth),
-		failed: make(chan struct{}), closed: make(chan struct{}),
+		failed: make(chan struct{}), closed: make(chan struct{}), rest: rest{over: make(chan struct{}, 1)},
 	}
 	p.id = t.n.nextID.Add(1)
 	if err := c.watch(p.id, pipelineWatch{p}); err != nil {
@@ -116,7 +117,7 @@ func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.out }
 // AppendEntries implements raft.AppendPipeline. It blocks while too much is in
 // flight or unread, until the pipeline fails or is closed. Entries that one message does
 // not carry go in several, each with a future of its own: raft would leave the rest for
-// its next trigger.
+// its next trigger. It returns a moment late if the follower rests (rest.go).
 func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	for n := fitting(args.Entries); n < len(args.Entries); n = fitting(args.Entries) {
 		part, last := *args, args.Entries[n-1]
@@ -126,10 +127,15 @@ func (p *pipeline) AppendEntries(args *raft.AppendEntriesRequest, resp *raft.App
 		}
 		args.PrevLogEntry, args.PrevLogTerm, args.Entries = last.Index, last.Term, args.Entries[n:]
 	}
-	return p.send(args, resp)
+	f, err := p.send(args, resp)
+	if err != nil {
+		return nil, err
+	}
+	p.restAfter(args, f.size)
+	return f, nil
 }
 
-func (p *pipeline) send(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+func (p *pipeline) send(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (*appendFuture, error) {
 	if p.t.n.healthGate() != nil {
 		return nil, ErrUnhealthy
 	}
@@ -157,6 +163,7 @@ func (p *pipeline) send(args *raft.AppendEntriesRequest, resp *raft.AppendEntrie
 		f.resolve(nil, err)
 		return nil, err
 	}
+	p.t.rests.noteSent(args)
 	return f, nil
 }
 
@@ -198,6 +205,7 @@ func (f *appendFuture) resolve(payload []byte, err error) {
 		*f.resp = raft.AppendEntriesResponse{}
 	} else {
 		p.t.progress.noteAppend(p.peer, f.args, f.resp)
+		p.noteAnswer(f.args)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

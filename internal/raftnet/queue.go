@@ -1,8 +1,10 @@
 package raftnet
 
 import (
+	"cmp"
 	"errors"
 	"net"
+	"runtime"
 	"sync"
 )
 
@@ -30,6 +32,8 @@ type queue struct {
 	bytes  int
 	closed bool
 	room   chan struct{} // not nil while somebody waits for room; closed when there may be some
+	dst    uint64        // replica that the last frame for one was for
+	shared bool          // the last frame was for a replica, and the one before for another
 }
 
 func newQueue(limit int) *queue {
@@ -63,6 +67,7 @@ func (q *queue) push(f *frame, mode pushMode, cancel <-chan struct{}) error {
 		if q.bytes == 0 || q.bytes+f.size <= limit {
 			q.frames = append(q.frames, f)
 			q.bytes += f.size
+			q.shared, q.dst = f.dst != 0 && f.dst != q.dst, cmp.Or(f.dst, q.dst)
 			idle := q.idle
 			q.idle = false
 			q.mu.Unlock()
@@ -90,12 +95,21 @@ func (q *queue) push(f *frame, mode pushMode, cancel <-chan struct{}) error {
 
 // next waits for frames and moves up to a batch of them to batch[:0]. It
 // returns false when the queue was closed.
+//
+// A goroutine that is woken runs next, before all that were ready. Where groups share the
+// connection those are likely to have frames too, and each would be a write of its own:
+// so they go first.
 func (q *queue) next(batch []*frame) ([]*frame, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for len(q.frames) == 0 && !q.closed {
 		q.idle = true
 		q.ready.Wait()
+		if q.shared {
+			q.mu.Unlock()
+			runtime.Gosched()
+			q.mu.Lock()
+		}
 	}
 	if q.closed {
 		return nil, false

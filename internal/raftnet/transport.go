@@ -21,6 +21,7 @@ type Transport struct {
 	addr     raft.ServerAddress
 	inbox    inbox
 	progress progress
+	rests    rests
 	done     sync.WaitGroup // the goroutine of answers
 
 	committed atomic.Pointer[func() uint64]
@@ -61,6 +62,7 @@ func (n *Net) Group(replica uint64) (*Transport, error) {
 		pipelines: make(map[*pipeline]struct{}), signals: make(map[uint64]chan struct{}), gone: make(map[uint64]uint64),
 	}
 	t.inbox.init()
+	t.rests.longest = restTime
 	t.life, t.end = context.WithCancelCause(n.ctx)
 	t.calls, t.interrupt = context.WithCancelCause(t.life)
 	n.mu.Lock()

@@ -72,6 +72,7 @@ func (h *Host) OpenGroup(cfg GroupConfig) (_ *Group, err error) {
 	close(g.begun)
 	g.ahead.raft.Store(g.raft)
 	g.trans.SetCommitted(g.commitIndex)
+	g.trans.SetMayRest(g.mayRest)
 	g.trans.SetScreen(g.screen)
 	g.raft.RegisterObserver(raft.NewObserver(g.observed, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {

@@ -85,6 +85,10 @@ func (h *Host) handleReaders(from int32, msg []byte) ([]byte, error) {
 	return nil, nil
 }
 
+// mayRest says whether followers that no commit waits for may get entries a moment late:
+// not while somebody reads from one, or one is to take over.
+func (g *Group) mayRest() bool { return !g.readers.some.Load() && !g.leaving.Load() }
+
 // tellReaders is called when something was committed.
 func (g *Group) tellReaders() {
 	r := &g.readers

@@ -52,6 +52,7 @@ func (g *Group) Transfer(to uint64) error {
 	if !g.isNear(to) {
 		return ErrNotCaughtUp
 	}
+	g.trans.Hurry()
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(g.host.ctx, holdPatience)
 	defer cancel()
