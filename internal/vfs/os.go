@@ -25,7 +25,7 @@ func (osFS) open(name string, flag int) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &osFile{f}, nil
+	return &osFile{File: f}, nil
 }
 
 const (
@@ -129,17 +129,34 @@ func (osFS) Total(dir string) (uint64, error) {
 	return st.Blocks * uint64(st.Bsize), nil
 }
 
-type osFile struct{ *os.File }
+type osFile struct {
+	*os.File
+	uncached *uncached // nil: all goes through the page cache
+}
+
+func (f *osFile) Close() error { return errors.Join(f.uncached.close(), f.File.Close()) }
+
+func (f *osFile) Truncate(size int64) error {
+	f.uncached.forget()
+	return f.File.Truncate(size)
+}
 
 // maxIOV is the kernel's limit on buffers in one vectored call (IOV_MAX).
 const maxIOV = 1024
 
 func (f *osFile) WriteAt(b []byte, off int64) (int, error) {
+	f.uncached.forget()
 	n, err := f.File.WriteAt(b, off)
 	return n, asFull(err)
 }
 
 func (f *osFile) WriteVAt(bufs [][]byte, off int64) (int64, error) {
+	if done, err := f.uncached.write(f, bufs, off); err != nil {
+		return 0, err
+	} else if done {
+		return length(bufs), nil
+	}
+	f.uncached.forget()
 	if len(bufs) == 1 {
 		n, err := f.WriteAt(bufs[0], off)
 		return int64(n), err
@@ -204,8 +221,8 @@ func (f *osFile) Preallocate(size int64) error {
 		return err
 	}
 	for have < size {
-		n, err := f.WriteAt(zeros[:min(int64(len(zeros)), size-have)], have)
-		have += int64(n)
+		n, err := f.WriteVAt([][]byte{zeros[:min(int64(len(zeros)), size-have)]}, have)
+		have += n
 		if err != nil {
 			return err
 		}

@@ -68,6 +68,11 @@ type File interface {
 	// Preallocate reserves room for [0, size) and extends the file to size
 	// with zeros, so that later writes below size change no metadata.
 	Preallocate(size int64) error
+	// Uncached says that the file is written in sequence, synced after each write and
+	// seldom read. Preallocate, and WriteVAt of what ends at a multiple of 4096 bytes,
+	// go around the page cache then, where the system allows it; nothing else changes.
+	// It is called before the file is used.
+	Uncached()
 	// Size returns the length in bytes.
 	Size() (int64, error)
 	// Name returns the name it was opened by.

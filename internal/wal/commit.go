@@ -42,7 +42,7 @@ func (c *committer) run() {
 		}
 		if c.pace.worth(len(l.queue)) && !l.closed && l.fatal == nil {
 			l.mu.Unlock()
-			time.Sleep(c.pace.gather())
+			c.pace.wait()
 			l.mu.Lock()
 		}
 		c.pace.note(l.queue, time.Now())

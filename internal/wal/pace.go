@@ -1,11 +1,14 @@
 package wal
 
-import "time"
+import (
+	"runtime"
+	"time"
+)
 
 // pace tells whether it is worth waiting for more before a write. What one
 // request of a client brings to many groups comes from their goroutines one by
 // one, spread over some milliseconds: taken as it comes it makes several syncs
-// where one does. A few groups lose more by waiting than they save.
+// where one does. A few groups lose more by sleeping than they save.
 type pace struct {
 	window uint64 // number of the current one
 	until  time.Time
@@ -18,23 +21,30 @@ const (
 	minGather    = time.Millisecond
 	maxGather    = 8 * time.Millisecond
 	paceWindow   = 20 * time.Millisecond
-	paceFrom     = 8  // groups that are active
-	paceLong     = 32 // and as many that a wait as long as a write pays
+	paceFrom     = 32 // groups that are active
 	paceEnoughOf = 2  // of the active groups one in so many has come: no need to wait
 )
 
 // worth says whether more than the n requests that wait are to be expected.
-func (p *pace) worth(n int) bool { return p.active >= paceFrom && n < p.active/paceEnoughOf }
+func (p *pace) worth(n int) bool { return n < p.active/paceEnoughOf }
 
-// gather is how long to wait. A disk that is busy makes everybody wait anyway:
-// half as long again as a write takes costs little and saves it work, and with
-// many groups, which come over a longer time, as long again.
+// gather is how long to wait for them. A disk that is busy makes everybody wait anyway:
+// with many groups as long again as a write takes costs little and saves it work. With
+// few it is 0.
 func (p *pace) gather() time.Duration {
-	wait := p.took / 2
-	if p.active >= paceLong {
-		wait = p.took
+	if p.active < paceFrom {
+		return 0
 	}
-	return min(max(wait, minGather), maxGather)
+	return min(max(p.took, minGather), maxGather)
+}
+
+// wait lets more requests come: at least from the goroutines that are ready to run.
+func (p *pace) wait() {
+	if d := p.gather(); d > 0 {
+		time.Sleep(d)
+		return
+	}
+	runtime.Gosched()
 }
 
 // wrote notes how long a write and its sync took.

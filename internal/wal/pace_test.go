@@ -16,7 +16,7 @@ func paced(groups int) (reqs []*request) {
 func TestPace(t *testing.T) {
 	now := time.Unix(0, 0)
 	var p pace
-	few, many := paced(paceFrom-1), paced(paceLong-1)
+	few, many := paced(paceFrom-1), paced(paceFrom)
 	run := func(reqs []*request, every time.Duration) {
 		for range 30 {
 			p.note(reqs, now)
@@ -27,24 +27,24 @@ func TestPace(t *testing.T) {
 	if p.worth(0) {
 		t.Error("waits before anything was written")
 	}
-	if run(few, 10*time.Millisecond); p.worth(1) {
-		t.Error("waits for few groups")
+	if run(paced(1), time.Millisecond); p.worth(1) {
+		t.Error("waits for more of one group")
 	}
-	run(many, time.Millisecond)
+	if run(few, 10*time.Millisecond); p.gather() != 0 {
+		t.Error("sleeps for few groups")
+	}
+	run(many, time.Millisecond/2)
 	if !p.worth(1) || p.worth(len(many)/paceEnoughOf) {
 		t.Error("does not wait for many groups, or not only until half have come")
 	}
 	if got := p.gather(); got != minGather {
-		t.Errorf("waits %v for a disk that takes 1 ms", got)
+		t.Errorf("waits %v for a disk that takes 0.5 ms", got)
 	}
 	if run(many, 100*time.Millisecond); !p.worth(1) || p.gather() != maxGather {
 		t.Errorf("a slow disk: worth %t, %v", p.worth(1), p.gather())
 	}
-	for groups, wait := range map[int]time.Duration{paceLong - 1: 2 * time.Millisecond, paceLong: 4 * time.Millisecond} {
-		run(paced(groups), 4*time.Millisecond)
-		if got := p.gather().Round(time.Millisecond); got != wait {
-			t.Errorf("%d groups and writes of 4 ms: waits %v, not %v", groups, got, wait)
-		}
+	if run(many, 4*time.Millisecond); p.gather().Round(time.Millisecond) != 4*time.Millisecond {
+		t.Errorf("waits %v for a disk that takes 4 ms", p.gather())
 	}
 	now = now.Add(time.Second)
 	if p.note(few, now); p.worth(1) {

@@ -32,6 +32,7 @@ func (p patientFS) file(f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	f.Uncached() // as all that the log writes to
 	return patientFile{f, p.log}, nil
 }
 
