@@ -140,6 +140,7 @@ type Partition struct {
 	accepting bool          // raft leads here: what is queued will be proposed or refused
 	holds     int           // callers of hold: nothing is proposed
 	flying    int           // entries that were proposed and not answered
+	taken     int           // batches of the newest entry
 	calm      chan struct{} // closed when flying is 0; nil when nobody waits
 	ready     chan struct{}
 

@@ -37,6 +37,9 @@ const (
 	// record each would make as many entries otherwise, and each costs three nodes' raft.
 	fewInFlight = 2
 	worthBytes  = 64 << 10
+	// Behind one entry of manyBatches it gathers too, until there are as many again: the
+	// producers that the entry before has answered are about to send.
+	manyBatches = 8
 	// maxQueued bounds what waits for a slow commit, in bytes; clients are
 	// asked to retry beyond it.
 	maxQueued = 64 << 20
@@ -94,7 +97,10 @@ func (p *Partition) enqueue(term uint64, batch []byte, done func(AppendResult)) 
 
 // gathersLocked says that what is queued waits for more, or for an entry to land.
 func (p *Partition) gathersLocked() bool {
-	return p.flying >= fewInFlight && p.queued < worthBytes
+	if p.flying == 0 || p.queued >= worthBytes {
+		return false
+	}
+	return p.flying >= fewInFlight || p.taken >= manyBatches && len(p.queue) < p.taken
 }
 
 // ErrBusy: more is waiting to be committed than the leader keeps in memory.
@@ -238,6 +244,7 @@ func (p *Partition) take(size int64) []pending {
 		n++
 	}
 	items := p.queue[:n:n]
+	p.taken = n
 	p.queue = p.queue[n:]
 	p.queued -= bytes
 	if len(p.queue) == 0 {
