@@ -2,7 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -27,12 +30,13 @@ func failover(ctx context.Context, e *env) (figures, error) {
 	}
 	var gaps []float64
 	err = e.measure(func() error {
-		for range e.cfg.kills {
+		for i := range e.cfg.kills {
 			gap, err := kill(ctx, e, l)
 			if err != nil {
 				return err
 			}
 			gaps = append(gaps, millis(gap))
+			fmt.Fprintf(os.Stderr, "failover of %s: kill %d of %d, gap %.0f ms\n", e.system.name, i+1, e.cfg.kills, millis(gap))
 		}
 		_, err := e.settled(ctx, 5*time.Minute) // the last one that was killed is back
 		return err
@@ -51,17 +55,32 @@ func failover(ctx context.Context, e *env) (figures, error) {
 	return f, nil
 }
 
+// atRest returns the leaders once they have been the same for beforeKill, with all replicas
+// there. A node that is back gets its leaderships some seconds after it has caught up.
+func atRest(ctx context.Context, e *env) (leaders []int, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Minute, errors.New("the leaders have not come to rest in 10 minutes"))
+	defer cancel()
+	for since := time.Now(); ; {
+		now, err := e.settled(ctx, 5*time.Minute)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Equal(now, leaders) {
+			leaders, since = now, time.Now()
+		} else if time.Since(since) >= beforeKill {
+			return leaders, nil
+		}
+		if err := pass(ctx, 500*time.Millisecond); err != nil {
+			return nil, err
+		}
+	}
+}
+
 // kill kills a leader, returns the longest time without an acknowledgement that any partition
 // had of it, and has the node back.
 func kill(ctx context.Context, e *env, l *load) (gap time.Duration, err error) {
-	leaders, err := e.settled(ctx, 5*time.Minute)
+	leaders, err := atRest(ctx, e)
 	if err != nil {
-		return 0, err
-	}
-	if err := pass(ctx, beforeKill); err != nil {
-		return 0, err
-	}
-	if leaders, err = e.settled(ctx, 5*time.Minute); err != nil {
 		return 0, err
 	}
 	victim := e.ps.nodes()[leaders[0]]

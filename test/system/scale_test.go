@@ -60,8 +60,9 @@ func TestManyPartitions(t *testing.T) {
 	writeEach(t, cl, "many", n, limit)
 	t.Logf("each took another record within %v", time.Since(again).Round(time.Millisecond))
 
-	idle := c.settle(t)
-	t.Logf("idle: %s of a core (wanted: at most 0.05 each)", idle)
+	if n >= 1000 { // of fewer it says nothing
+		t.Logf("idle: %s of a core (wanted for 1,000: at most 0.03 each)", c.settle(t))
+	}
 
 	for round := range repetitions(2) {
 		victim := 1 + round%3

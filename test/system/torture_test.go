@@ -30,22 +30,34 @@ type tortured struct {
 // torture runs raftsman torture to its end and returns its exit code.
 func torture(t *testing.T, args ...string) (tortured, int) {
 	t.Helper()
+	return startTorture(t, args...)()
+}
+
+// startTorture returns what waits for its end.
+func startTorture(t *testing.T, args ...string) func() (tortured, int) {
+	t.Helper()
 	cmd := exec.CommandContext(t.Context(), binary(t, "raftsman"), append([]string{"torture"}, args...)...)
 	cmd.Env = plainEnv()
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = 20 * time.Second
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
-	err := cmd.Run()
-	var exit *exec.ExitError
-	if err != nil && !errors.As(err, &exit) {
+	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	var v tortured
-	if err := json.Unmarshal(out.Bytes(), &v); err != nil {
-		t.Fatalf("torture %v: exit code %d, %v\n%s\n%s", args, cmd.ProcessState.ExitCode(), err, out.String(), errs.String())
+	return func() (tortured, int) {
+		t.Helper()
+		err := cmd.Wait()
+		var exit *exec.ExitError
+		if err != nil && !errors.As(err, &exit) {
+			t.Fatal(err)
+		}
+		var v tortured
+		if err := json.Unmarshal(out.Bytes(), &v); err != nil {
+			t.Fatalf("torture %v: exit code %d, %v\n%s\n%s", args, cmd.ProcessState.ExitCode(), err, out.String(), errs.String())
+		}
+		return v, cmd.ProcessState.ExitCode()
 	}
-	return v, cmd.ProcessState.ExitCode()
 }
 
 // valid judges a run that must have found nothing.
@@ -95,8 +107,10 @@ func TestTortureProcesses(t *testing.T) {
 // TestTortureFiveMinutes tortures three processes with a new seed each time. Torture itself
 // keeps the history, the nodes' logs and their data unless all is well; a failure says where.
 func TestTortureFiveMinutes(t *testing.T) {
+	// It takes longest of all that run side by side, so it does not wait for its turn.
+	wait := startTorture(t, "--processes", "--duration", "5m", "--rate", "30", "--quiet", "-o", "json")
 	t.Parallel()
-	v, code := torture(t, "--processes", "--duration", "5m", "--rate", "30", "--quiet", "-o", "json")
+	v, code := wait()
 	v.valid(t, code)
 	t.Log(v.Again)
 }
