@@ -32,7 +32,7 @@ type queue struct {
 	bytes  int
 	closed bool
 	room   chan struct{} // not nil while somebody waits for room; closed when there may be some
-	dst    uint64        // replica that the last frame for one was for
+	dst    uint64        // the last replica that a frame was for
 	shared bool          // the last frame was for a replica, and the one before for another
 }
 
