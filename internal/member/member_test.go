@@ -476,6 +476,22 @@ func TestRefusedRemoval(t *testing.T) {
 	testetcd.Eventually(t, "both to be removed", func() bool { v, all := a.members(t); return v == 1 && all == 1 })
 }
 
+// TestEndedWhileTheMemberStops: a node that is ended before it has heard why its member has
+// stopped, as one may be right after it was decommissioned, ends without an error.
+func TestEndedWhileTheMemberStops(t *testing.T) {
+	o := first(t)
+	if err := o.stop(); err != nil {
+		t.Fatal(err)
+	}
+	o.etcd.Server.Stop()
+	for range 50 { // Run sees either first
+		o.run(t)
+		if err := o.stop(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // TestRemovedMemberSaysSo: a member that an operator has removed does not go on in
 // silence.
 func TestRemovedMemberSaysSo(t *testing.T) {

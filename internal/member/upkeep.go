@@ -55,7 +55,11 @@ func (m *Membership) Run(ctx context.Context) error {
 		case err := <-failed:
 			return fmt.Errorf("etcd: %w", err)
 		case <-stopped:
-			if err := m.whyStopped(ctx, cli); err != nil {
+			err := m.whyStopped(ctx, cli)
+			if ctx.Err() != nil {
+				return nil // the question was cut short, and the member was to stop anyway
+			}
+			if err != nil {
 				return err
 			}
 			continue
