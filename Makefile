@@ -112,7 +112,7 @@ bench: ## Go benchmarks of each hop against another commit; ARGS='-base COMMIT -
 .PHONY: build-bench
 build-bench: build build-etcd ## build bin/bench and bin/nats-server, which it measures raftsman beside
 	cd test/bench && CGO_ENABLED=0 go build -trimpath -o ../../bin/nats-server github.com/nats-io/nats-server/v2
-	cd test/bench && CGO_ENABLED=0 go build -o ../../bin/bench .
+	cd test/bench && go build -o ../../bin/bench .
 
 .PHONY: bench-peers
 bench-peers: build-bench ## raftsman beside JetStream and a Kafka server in memory, for hours; ARGS='-round 10s', as bench run -help

@@ -80,7 +80,7 @@ const enough = 5
 
 // rounds is how many there are of what a limit is about, and of what it compares with.
 func (all summaries) rounds(l limit) int {
-	s := all[l.workload]["raftsman"]
+	s := all[l.workload][l.system()]
 	if s == nil {
 		return 0
 	}

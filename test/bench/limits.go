@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 )
@@ -8,6 +9,7 @@ import (
 // A limit is something that raftsman has to reach.
 type limit struct {
 	workload string
+	of       string // a system; "" for raftsman
 	figure   string
 	than     string  // a system, or an own workload; "" for a figure by itself
 	most     bool    // at most; else at least
@@ -19,6 +21,8 @@ const (
 	jetStream = "jetstream"
 	always    = "jetstream-always"
 	inMemory  = "kfake"
+
+	byLibrdkafka = "raftsman-librdkafka"
 )
 
 // limits is what raftsman has to show, on the built binary with real fsync, in one run with the
@@ -45,6 +49,8 @@ var limits = []limit{
 
 	{workload: "failover:1", figure: "gap_ms", most: true, bound: 250},
 	{workload: "failover:1", figure: "gap_max_ms", most: true, bound: 1000, worst: true},
+	{workload: "failover:1", of: byLibrdkafka, figure: "gap_ms", most: true, bound: 250},
+	{workload: "failover:1", of: byLibrdkafka, figure: "gap_max_ms", most: true, bound: 1000, worst: true},
 	{workload: "failover:1000", figure: "gap_max_ms", most: true, bound: 500, worst: true},
 	{workload: "failover:10000", figure: "gap_max_ms", most: true, bound: 3000, worst: true},
 
@@ -56,6 +62,9 @@ var limits = []limit{
 	{workload: "soak:16", figure: "goroutines.growth", most: true, bound: 1.1},
 }
 
+// system is whose figure it is about.
+func (l limit) system() string { return cmp.Or(l.of, "raftsman") }
+
 // String is what the limit asks for.
 func (l limit) String() string {
 	sign, of := "≥", ""
@@ -66,6 +75,9 @@ func (l limit) String() string {
 		of = " × " + l.than
 	}
 	s := fmt.Sprintf("%s %s %s %s%s", l.workload, l.figure, sign, number(l.bound), of)
+	if l.of != "" {
+		s += " of " + l.of
+	}
 	if l.worst {
 		s += ", the worst round"
 	}
@@ -75,7 +87,7 @@ func (l limit) String() string {
 // judge returns what was reached, as a ratio if the limit is one, and whether that meets it. It
 // is NaN if it was not measured.
 func (l limit) judge(all summaries) (reached float64, met bool) {
-	own, ok := all.figure(l.workload, "raftsman", l.figure, l.worst)
+	own, ok := all.figure(l.workload, l.system(), l.figure, l.worst)
 	if !ok {
 		return math.NaN(), false
 	}

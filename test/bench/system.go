@@ -19,7 +19,7 @@ type system struct {
 	inMemory bool
 }
 
-var systems = []system{
+var systems = append([]system{
 	{name: "raftsman", start: startRaftsman, version: raftsmanVersion},
 	{name: "jetstream", start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
 		return startJetStream(ctx, cfg, ps, "")
@@ -28,7 +28,7 @@ var systems = []system{
 		return startJetStream(ctx, cfg, ps, "always")
 	}, version: jetStreamVersion},
 	{name: "kfake", start: startKfake, version: kfakeVersion, inMemory: true},
-}
+}, withC...)
 
 // A client talks to a started system. Partitions are numbered from 0, and each has offsets that
 // rise by one from message to message. Methods may be called at once.

@@ -8,8 +8,16 @@ import (
 	"time"
 )
 
-// startRaftsman starts an etcd and three nodes, with default settings but for -raftsman-flags.
 func startRaftsman(ctx context.Context, cfg *config, ps *processes) (client, error) {
+	k, err := startNodes(ctx, cfg, ps)
+	if err != nil {
+		return nil, err
+	}
+	return k, nil
+}
+
+// startNodes starts an etcd and three nodes, with default settings but for -raftsman-flags.
+func startNodes(ctx context.Context, cfg *config, ps *processes) (*kafkaClient, error) {
 	ports, err := freePorts(2 + 3*3)
 	if err != nil {
 		return nil, err
