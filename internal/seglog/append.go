@@ -148,7 +148,7 @@ func (a *appender) placeLocked() {
 	a.chunk.end += a.fill
 	a.fill = 0
 	if a.chunk.full() {
-		a.log.streaming = true
+		a.log.filled = a.chunk
 		a.log.w.tails.expect(a.chunk)
 		a.log.w.enqueue(a.log, false)
 	}
@@ -159,9 +159,9 @@ func (a *appender) nextChunk() error {
 	l := a.log
 	l.mu.Lock()
 	a.placeLocked()
-	pos, large := a.seg.tailLocked(), l.streaming
+	pos, filled := a.seg.tailLocked(), l.filled
 	l.mu.Unlock()
-	c, err := l.w.tails.get(l, pos, large, l.alive)
+	c, err := l.w.tails.get(l, pos, filled, l.alive)
 	if err != nil {
 		return err
 	}

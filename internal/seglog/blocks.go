@@ -40,7 +40,7 @@ type blocks struct {
 func newBlocks(budget int64) *blocks {
 	b := &blocks{queue: make(chan *block, 64)}
 	budget = max(budget, 4*blockBytes)
-	b.mem = newMemory(budget+2*readAhead*blockBytes, blockBytes, blockBytes) // some are always in readers' hands
+	b.mem = newMemory(budget+2*readAhead*blockBytes, blockBytes) // some are always in readers' hands
 	b.cache = newCache[blockKey](budget,
 		func(b *block) { b.refs.Add(1) }, func(b *block) { b.release() })
 	for range 2 {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"syscall"
+
+	"github.com/raftsman/raftsman/internal/vfs"
 )
 
 // replace makes one segment of a group, and puts it in the group's place. last
@@ -134,11 +136,11 @@ func (w *compactWriter) append(b Batch) error {
 	if w.seg == nil {
 		w.seg = l.newSegment(segmentKey{b.BaseOffset(), w.generation})
 		w.seg.sealed = true
-		w.buf = alignedBuffer(scanBytes)[:0]
+		w.buf = vfs.AlignedBuffer(scanBytes)[:0]
 		if err := l.removeLeft(w.seg); err != nil {
 			return err
 		}
-		if err := w.seg.openFiles(); err != nil {
+		if err := w.seg.openFile(); err != nil {
 			return l.failCompact(err)
 		}
 	}

@@ -49,8 +49,9 @@
 //	clean      wholly in the file; kept for readers until memory is wanted
 //	evicted    no longer found by readers; reused when the last one lets go
 //
-// A log that was idle begins with a small chunk and goes on with large ones
-// once it has filled it, so that thousands of trickling partitions fit.
+// A log that was idle begins with a chunk of 16 KiB. The next ones have up to
+// 1 MiB, by its part in all that the node appends (tails.sizeLocked): ten
+// thousand partitions that are all written to fit, and so do a hundred fast ones.
 //
 // The Writer's goroutines write full chunks as they fill, with O_DIRECT where
 // the file system knows it (through the page cache this second write of every

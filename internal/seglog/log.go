@@ -99,7 +99,7 @@ type Log struct {
 	compacted Compacted
 	unwritten []*segment // not wholly in their file, oldest first
 	cur       *chunk     // of the active segment; where the next batch goes, may be full
-	streaming bool       // the last chunk was filled: take large ones
+	filled    *chunk     // the last one that was, for the size of the next; nil after a pause
 	appending bool       // an Append is under way: cur is its own
 
 	ended chan struct{} // closed by the first Interrupt

@@ -4,6 +4,8 @@ import (
 	"math/bits"
 	"sync"
 	"unsafe"
+
+	"github.com/raftsman/raftsman/internal/vfs"
 )
 
 // memory is what the tails of a node, or its cache of blocks, live in: a fixed
@@ -16,31 +18,35 @@ import (
 // ever. On a virtual machine fresh memory in small pages costs more than all
 // that is done with it.
 type memory struct {
-	block, piece int // sizes, multiples of pageSize; at most 64 pieces are a block
+	block int // its size, a multiple of pageSize
 
 	mu     sync.Mutex
 	all    []byte   // nil once closed and given back
 	blocks []uint64 // of each block: its free pieces, if it is cut
-	cut    []bool
-	free   []int32 // blocks; the one used last is the last
-	hint   int     // the block that a piece was taken from last
-	next   int     // block, from which on none was used yet
-	used   int     // buffers
+	piece  []int    // of each block: the size of its pieces; 0 unless it is cut
+	free   []int32  // blocks; the one used last is the last
+	hint   int      // the block that a piece was taken from last
+	next   int      // block, from which on none was used yet
+	used   int      // buffers
 	closed bool
 }
 
-func newMemory(limit int64, block, piece int) *memory {
+// maxPieces is the most that a block is cut into.
+const maxPieces = 64
+
+func newMemory(limit int64, block int) *memory {
 	n := int(limit/int64(block)) + 1
-	return &memory{block: block, piece: piece, all: mapMemory(n * block), blocks: make([]uint64, n), cut: make([]bool, n)}
+	return &memory{block: block, all: mapMemory(n * block), blocks: make([]uint64, n), piece: make([]int, n)}
 }
 
-// get returns a block or a piece. It comes from the heap when the range is
-// used up: readers may hold buffers that their owner has evicted.
+// get returns a block, or a piece of one; size is a multiple of pageSize. It comes from
+// the heap when the range is used up: readers may hold buffers that their owner has
+// evicted, and a block may be kept for a few pieces of another size.
 func (m *memory) get(size int) []byte {
 	if buf := m.take(size); buf != nil {
 		return buf
 	}
-	return alignedBuffer(size)
+	return vfs.AlignedBuffer(size)
 }
 
 // take returns nil when the range is used up.
@@ -48,8 +54,8 @@ func (m *memory) take(size int) []byte {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	at := -1
-	if size == m.piece && m.piece < m.block {
-		at = m.pieceLocked()
+	if size < m.block {
+		at = m.pieceLocked(size)
 	} else if b := m.blockLocked(); b >= 0 {
 		at = b * m.block
 	}
@@ -75,9 +81,9 @@ func (m *memory) blockLocked() int {
 }
 
 // pieceLocked takes a piece, and returns where it begins.
-func (m *memory) pieceLocked() int {
+func (m *memory) pieceLocked(size int) int {
 	for i := range m.next {
-		if b := (m.hint + i) % m.next; m.blocks[b] != 0 {
+		if b := (m.hint + i) % m.next; m.blocks[b] != 0 && m.piece[b] == size {
 			return m.cutLocked(b)
 		}
 	}
@@ -85,7 +91,7 @@ func (m *memory) pieceLocked() int {
 	if b < 0 {
 		return -1
 	}
-	m.cut[b], m.blocks[b] = true, m.whole()
+	m.piece[b], m.blocks[b] = size, m.whole(size)
 	return m.cutLocked(b)
 }
 
@@ -93,11 +99,11 @@ func (m *memory) cutLocked(b int) int {
 	i := bits.TrailingZeros64(m.blocks[b])
 	m.blocks[b] &^= 1 << i
 	m.hint = b
-	return b*m.block + i*m.piece
+	return b*m.block + i*m.piece[b]
 }
 
 // whole has a bit for each piece of a block.
-func (m *memory) whole() uint64 { return 1<<(m.block/m.piece) - 1 }
+func (m *memory) whole(piece int) uint64 { return 1<<min(m.block/piece, maxPieces) - 1 }
 
 // put takes a buffer back, whose bytes nobody reads or writes any more.
 func (m *memory) put(buf []byte) {
@@ -112,12 +118,12 @@ func (m *memory) put(buf []byte) {
 	}
 	m.used--
 	b := int(at) / m.block
-	if !m.cut[b] {
+	if piece := m.piece[b]; piece == 0 {
 		m.free = append(m.free, int32(b))
 	} else {
-		m.blocks[b] |= 1 << (int(at) % m.block / m.piece)
-		if m.blocks[b] == m.whole() {
-			m.cut[b], m.blocks[b] = false, 0
+		m.blocks[b] |= 1 << (int(at) % m.block / piece)
+		if m.blocks[b] == m.whole(piece) {
+			m.piece[b], m.blocks[b] = 0, 0
 			m.free = append(m.free, int32(b))
 		}
 	}
@@ -137,12 +143,4 @@ func (m *memory) endLocked() {
 		unmapMemory(m.all)
 		m.all, m.free, m.next = nil, nil, 0
 	}
-}
-
-// alignedBuffer is memory of the heap that begins at a page.
-func alignedBuffer(size int) []byte {
-	// The runtime aligns objects of this size to pages, but promises nothing.
-	raw := make([]byte, size+pageSize)
-	skip := int(-uintptr(unsafe.Pointer(unsafe.SliceData(raw))) & (pageSize - 1))
-	return raw[skip : skip+size : skip+size]
 }

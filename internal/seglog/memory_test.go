@@ -14,7 +14,7 @@ func TestMemory(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
-	m := newMemory((blocks-1)*pieces*pageSize, pieces*pageSize, pageSize)
+	m := newMemory((blocks-1)*pieces*pageSize, pieces*pageSize)
 	type taken struct {
 		buf  []byte
 		mark uint64
@@ -36,10 +36,7 @@ func TestMemory(t *testing.T) {
 			give(rnd.IntN(len(held)))
 			continue
 		}
-		size := pageSize
-		if rnd.IntN(3) == 0 {
-			size = pieces * pageSize
-		}
+		size := (1 + rnd.IntN(pieces)) * pageSize
 		h := taken{m.get(size), n}
 		if len(h.buf) != size || cap(h.buf) != size {
 			t.Fatalf("%d bytes with room for %d, not %d", len(h.buf), cap(h.buf), size)

@@ -47,6 +47,7 @@ type segment struct {
 	// The files open for writing, changed under Log.wmu. SyncTo uses file
 	// without it: it is set under Log.mu, and closed by holders of Log.syncMu.
 	file, direct vfs.File
+	buffered     bool // there is no direct for it; guarded by Log.wmu
 }
 
 // newSegment is an empty one.

@@ -2,23 +2,25 @@ package seglog
 
 import (
 	"container/list"
+	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/raftsman/raftsman/internal/vfs"
 )
 
-// pageSize is what direct I/O wants addresses, offsets and lengths to be
-// multiples of.
-const pageSize = 4096
+const pageSize = vfs.PageSize
 
 // chunk is a piece of a segment in memory: of its tail, or a block read from
 // its file. Memory position i is file position off+i.
 type chunk struct {
-	home *memory // takes buf back
-	buf  []byte
-	log  *Log // whose tail it is part of; nil for a block
-	off  int64
-	size int64        // of buf, which is nil once refs is 0
-	refs atomic.Int32 // one for the tail or cache while it is found there
+	home  *memory // takes buf back
+	buf   []byte
+	log   *Log // whose tail it is part of; nil for a block
+	off   int64
+	size  int64        // of buf, which is nil once refs is 0
+	since int64        // tails.given before it
+	refs  atomic.Int32 // one for the tail or cache while it is found there
 
 	start int64 // first valid file position; fixed
 	end   int64 // behind the last valid one; grows under Log.mu
@@ -62,14 +64,15 @@ func (c *chunk) release() {
 
 // tails is the memory of all tails of a node.
 type tails struct {
-	memory       *memory
-	small, large int    // sizes of chunks
-	kick         func() // asks the writer to free memory; called without mu
+	memory *memory
+	sizes  []int64 // of chunks, ascending
+	kick   func()  // asks the writer to free memory; called without mu
 
 	mu      sync.Mutex
 	freed   sync.Cond
 	budget  int64
 	used    int64
+	given   int64      // bytes of all chunks so far
 	filling *list.List // *chunk, oldest first: not evictable
 	clean   *list.List // *chunk, oldest first: evictable
 	due     int        // filling chunks that the writer is about to write: full, or sealed
@@ -80,26 +83,45 @@ type tails struct {
 
 func newTails(budget int64, chunkBytes int, kick func()) *tails {
 	t := &tails{kick: kick, filling: list.New(), clean: list.New()}
-	t.large = chunkBytes
-	t.small = max(pageSize, chunkBytes/16/pageSize*pageSize)
+	for _, part := range []int{maxPieces, maxPieces / 4, maxPieces / 16, 1} {
+		t.sizes = append(t.sizes, int64(max(pageSize, chunkBytes/part/pageSize*pageSize)))
+	}
+	t.sizes = slices.Compact(t.sizes)
 	t.budget = max(budget, 4*int64(chunkBytes))
-	t.memory = newMemory(t.budget, t.large, t.small)
+	t.memory = newMemory(t.budget, chunkBytes)
 	t.freed.L = &t.mu
 	return t
 }
 
-// get returns an empty chunk for file positions from pos on. It evicts clean
-// chunks, and waits for the writer when there are none. stop is asked before
-// each wait, with mu held: an error ends the wait. Whoever changes its answer
-// calls wake.
-func (t *tails) get(l *Log, pos int64, large bool, stop func() error) (*chunk, error) {
-	size := t.small
-	if large {
-		size = t.large
+// sizeLocked is that of a log's next chunk, after one that it has filled, if any. Half of
+// the budget is shared out by how much each log appends: its part is that of the filled
+// chunk in all that were given out since. So a few fast logs get large chunks, and
+// thousands of slow ones fit. It grows by one step at a time, since a single batch may
+// fill a small chunk before anybody else has asked for one.
+func (t *tails) sizeLocked(filled *chunk) int64 {
+	size := t.sizes[0]
+	if filled == nil {
+		return size
 	}
+	share := int64(float64(t.budget/2) * float64(filled.size) / float64(t.given-filled.since))
+	for _, next := range t.sizes[1:] {
+		if next > share || size > filled.size {
+			break
+		}
+		size = next
+	}
+	return size
+}
+
+// get returns an empty chunk for file positions from pos on; filled is as for
+// sizeLocked. It evicts clean chunks, and waits for the writer when there are
+// none. stop is asked before each wait, with mu held: an error ends the wait.
+// Whoever changes its answer calls wake.
+func (t *tails) get(l *Log, pos int64, filled *chunk, stop func() error) (*chunk, error) {
 	waiting := false
 	t.mu.Lock()
-	for t.used+int64(size) > t.budget && !t.closed {
+	size := t.sizeLocked(filled)
+	for t.used+size > t.budget && !t.closed {
 		if t.evictLocked() {
 			continue
 		}
@@ -115,7 +137,7 @@ func (t *tails) get(l *Log, pos int64, large bool, stop func() error) (*chunk, e
 			t.mu.Unlock()
 			return nil, err
 		}
-		if t.used+int64(size) > t.budget && t.clean.Len() == 0 && !t.closed {
+		if t.used+size > t.budget && t.clean.Len() == 0 && !t.closed {
 			t.freed.Wait()
 		}
 	}
@@ -126,12 +148,13 @@ func (t *tails) get(l *Log, pos int64, large bool, stop func() error) (*chunk, e
 		t.mu.Unlock()
 		return nil, ErrClosed
 	}
-	t.used += int64(size)
-	c := &chunk{home: t.memory, log: l, off: pos &^ (pageSize - 1), size: int64(size), start: pos, end: pos, first: -1}
+	t.used += size
+	c := &chunk{home: t.memory, log: l, off: pos &^ (pageSize - 1), size: size, since: t.given, start: pos, end: pos, first: -1}
+	t.given += size
 	c.refs.Store(1)
 	c.elem = t.filling.PushBack(c)
 	t.mu.Unlock()
-	c.buf = t.memory.get(size)
+	c.buf = t.memory.get(int(size))
 	return c, nil
 }
 

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"syscall"
+
+	"github.com/raftsman/raftsman/internal/vfs"
 )
 
 const (
@@ -136,7 +138,7 @@ func (l *Log) detach() {
 	}
 	if s := l.segs[len(l.segs)-1]; l.cur.end <= s.written {
 		l.w.tails.retire(l.cur)
-		l.cur, l.streaming = nil, false
+		l.cur, l.filled = nil, nil
 	}
 }
 
@@ -175,11 +177,11 @@ func (l *Log) finishSealed() error {
 func (l *Log) write(j *writeJob) error {
 	s := j.seg
 	if s.file == nil {
-		if err := s.openFiles(); err != nil {
+		if err := s.openFile(); err != nil {
 			return err
 		}
 	}
-	if s.direct == nil || j.to-j.from < directMin {
+	if j.to-j.from < directMin || !s.openDirect() {
 		return writeAll(s, j.bufs, j.from)
 	}
 	pos := j.from
@@ -203,7 +205,7 @@ func (l *Log) writeDirect(s *segment, buf []byte, pos int64) error {
 	end := pos + int64(len(buf))
 	from := (pos + pageSize - 1) &^ (pageSize - 1)
 	to := end &^ (pageSize - 1)
-	if to-from < directMin || s.direct == nil {
+	if to-from < directMin || !s.openDirect() {
 		return writeAll(s, [][]byte{buf}, pos)
 	}
 	if from > pos {
@@ -212,10 +214,10 @@ func (l *Log) writeDirect(s *segment, buf []byte, pos int64) error {
 		}
 	}
 	_, err := s.direct.WriteAt(buf[from-pos:to-pos], from)
-	if err != nil && notDirect(err) {
+	if vfs.RefusesDirect(err) {
 		l.logger.Warn("file system refuses direct writes, using the page cache", "dir", l.dir, "err", err)
 		err = errors.Join(s.direct.Close(), writeAll(s, [][]byte{buf[from-pos : to-pos]}, from))
-		s.direct = nil
+		s.direct, s.buffered = nil, true
 	}
 	if err == nil && end > to {
 		err = writeAll(s, [][]byte{buf[to-pos:]}, to)
@@ -223,9 +225,9 @@ func (l *Log) writeDirect(s *segment, buf []byte, pos int64) error {
 	return err
 }
 
-// openFiles opens the segment's file for writing; it makes it if the segment
+// openFile opens the segment's file for writing; it makes it if the segment
 // is new. wmu is held.
-func (s *segment) openFiles() (err error) {
+func (s *segment) openFile() error {
 	open := s.log.fs.OpenWrite
 	if s.written == 0 {
 		open = s.log.fs.Create
@@ -238,18 +240,20 @@ func (s *segment) openFiles() (err error) {
 	s.file = f
 	s.log.mu.Unlock()
 	s.log.w.writing.Add(1)
-	if s.log.w.buffered {
-		return nil
+	return nil
+}
+
+// openDirect says whether s.direct is there. It is opened for the first write that is worth
+// it: most partitions of many never have one. wmu is held, or the segment is not the log's yet.
+func (s *segment) openDirect() bool {
+	if s.direct == nil && !s.buffered && !s.log.w.buffered {
+		var err error
+		if s.direct, err = vfs.OpenDirect(s.log.fs, s.name); err != nil {
+			s.buffered = true // if the disk is failing, the write will tell
+			s.log.logger.Debug("a segment is written through the page cache", "err", err)
+		}
 	}
-	direct, err := s.log.fs.OpenWrite(s.name)
-	if err != nil {
-		return err
-	}
-	if makeDirect(direct) {
-		s.direct = direct
-		return nil
-	}
-	return direct.Close()
+	return s.direct != nil
 }
 
 // rest closes the files of a log between two writes while too many are open: a node may

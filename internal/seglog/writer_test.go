@@ -234,3 +234,46 @@ func TestIdleTailIsWrittenAndGivenUp(t *testing.T) {
 		})
 	}
 }
+
+// TestChunksByShare: however many logs are written to in turn, each keeps a chunk, and none
+// has its tail written because memory is short; one that is fast among them gets large ones.
+func TestChunksByShare(t *testing.T) {
+	const large, budget = 256 << 10, 8 << 20
+	for _, n := range []int{4, 64, 1000} {
+		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			w := testWriter(t, WriterOptions{TailBytes: budget, ChunkBytes: large, IdleAfter: time.Hour})
+			mem := vfs.NewMem()
+			logs := make([]*Log, n)
+			for i := range logs {
+				logs[i] = mustOpen(t, Options{FS: mem, Dir: fmt.Sprint(i), Writer: w}, State{})
+			}
+			b := encode(t, 0, []rec{{value: make([]byte, 1000)}})
+			appendTo := func(l *Log) (chunk int64) {
+				_, next := l.Offsets()
+				if err := l.Append(b, next, 0); err != nil {
+					t.Fatal(err)
+				}
+				l.mu.Lock()
+				defer l.mu.Unlock()
+				if l.cur == nil {
+					return 0 // given up for want of memory
+				}
+				return l.cur.size
+			}
+			var fast int64
+			for range 2 * budget / 1000 / n {
+				var all int64
+				for _, l := range logs {
+					all += appendTo(l)
+					fast = max(fast, appendTo(logs[0]))
+				}
+				if all > budget*3/4 {
+					t.Fatalf("the chunks that are being filled have %d of %d bytes", all, budget)
+				}
+			}
+			if fast != large {
+				t.Errorf("the fast log's largest chunk has %d bytes", fast)
+			}
+		})
+	}
+}

@@ -119,7 +119,7 @@ func (f *memFile) Truncate(size int64) error { return f.resize("truncate", size,
 func (f *memFile) Preallocate(size int64) error { return f.resize("preallocate", size, false) }
 
 // Uncached changes nothing: what was not synced may be lost either way.
-func (f *memFile) Uncached() {}
+func (f *memFile) Uncached(func(error)) {}
 
 func (f *memFile) resize(op string, size int64, shrink bool) error {
 	f.m.mu.Lock()

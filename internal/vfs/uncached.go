@@ -1,53 +1,42 @@
 package vfs
 
 import (
-	"errors"
 	"io"
-	"os"
 	"sync"
-	"syscall"
-	"unsafe"
 )
 
-const (
-	// directPage is what direct I/O wants addresses, offsets and lengths to be multiples of.
-	directPage = 4096
-	// directBytes is the most that one direct write takes.
-	directBytes = 2 << 20
-)
+// directBytes is the most that one direct write takes.
+const directBytes = 2 << 20
 
 // directBuffers begin at a page. One that is used again and again stays in the processor's
 // caches, which the pages of a large file do not.
-var directBuffers = sync.Pool{New: func() any {
-	raw := make([]byte, directBytes+directPage)
-	skip := -uintptr(unsafe.Pointer(unsafe.SliceData(raw))) & (directPage - 1)
-	return (*[directBytes]byte)(raw[skip:])
-}}
+var directBuffers = sync.Pool{New: func() any { return (*[directBytes]byte)(AlignedBuffer(directBytes)) }}
 
 // uncached writes to a file around the page cache. Reads and other writes go through it:
 // the kernel drops what it has cached of the range of a direct write.
 type uncached struct {
-	mu     sync.Mutex
-	file   *os.File // opened with O_DIRECT; nil: the file system has refused, or it is closed
-	last   [directPage]byte
-	lastAt int64 // where last is in the file; -1: nowhere
+	mu      sync.Mutex
+	file    File // of OpenDirect; nil: the file system has refused, or it is closed
+	refused func(error)
+	last    [PageSize]byte
+	lastAt  int64 // where last is in the file; -1: nowhere
 }
 
 // Uncached implements File. It has to come while the file has the name that it was opened by.
-func (f *osFile) Uncached() {
-	if oDirect == 0 || f.uncached != nil {
+func (f *osFile) Uncached(refused func(error)) {
+	direct, err := OpenDirect(OS, f.Name())
+	if err != nil {
+		refused(err)
 		return
 	}
-	if direct, err := os.OpenFile(f.Name(), os.O_WRONLY|oDirect, 0); err == nil {
-		f.uncached = &uncached{file: direct, lastAt: -1}
-	}
+	f.uncached = &uncached{file: direct, refused: refused, lastAt: -1}
 }
 
 // write writes buffers that end with a page at off. What lies before off in the first page
 // is written again, as the page cache would: from the write before, or else read from r.
 // Without done the caller has to write them, all of them.
 func (u *uncached) write(r io.ReaderAt, bufs [][]byte, off int64) (done bool, err error) {
-	if u == nil || (off+length(bufs))%directPage != 0 {
+	if u == nil || (off+length(bufs))%PageSize != 0 {
 		return false, nil
 	}
 	u.mu.Lock()
@@ -57,7 +46,7 @@ func (u *uncached) write(r io.ReaderAt, bufs [][]byte, off int64) (done bool, er
 	}
 	buf := directBuffers.Get().(*[directBytes]byte)
 	defer directBuffers.Put(buf)
-	n := int(off % directPage)
+	n := int(off % PageSize)
 	at := off - int64(n)
 	if at == u.lastAt {
 		copy(buf[:n], u.last[:])
@@ -76,11 +65,12 @@ func (u *uncached) write(r io.ReaderAt, bufs [][]byte, off int64) (done bool, er
 	if n > 0 && err == nil {
 		err = u.writePages(buf[:n], at)
 	}
-	if errors.Is(err, syscall.EINVAL) { // it takes O_DIRECT, but not in pages of this size
+	if RefusesDirect(err) {
+		u.refused(err)
 		_ = u.closeLocked() // nothing was written that is not written again
 		return false, nil
 	}
-	return true, asFull(err)
+	return true, err
 }
 
 func (u *uncached) writePages(pages []byte, at int64) error {
@@ -88,8 +78,8 @@ func (u *uncached) writePages(pages []byte, at int64) error {
 	if _, err := u.file.WriteAt(pages, at); err != nil {
 		return err
 	}
-	last := len(pages) - directPage
-	u.last, u.lastAt = [directPage]byte(pages[last:]), at+int64(last)
+	last := len(pages) - PageSize
+	u.last, u.lastAt = [PageSize]byte(pages[last:]), at+int64(last)
 	return nil
 }
 

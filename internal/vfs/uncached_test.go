@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"testing"
 )
 
@@ -18,10 +19,7 @@ func createUncached(t *testing.T, size int64) (f File, name string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { f.Close() })
-	f.Uncached()
-	if f.(*osFile).uncached == nil {
-		t.Log("this file system has no direct writes: the page cache is tested")
-	}
+	f.Uncached(func(err error) { t.Logf("the page cache is tested: %v", err) })
 	if err := f.Preallocate(size); err != nil {
 		t.Fatal(err)
 	}
@@ -50,14 +48,14 @@ func TestUncachedIsAFile(t *testing.T) {
 	want, got := make([]byte, size), make([]byte, size)
 	var end int64
 	for step := range 400 {
-		off, n := end, 1+r.Int64N(3*directPage)
+		off, n := end, 1+r.Int64N(3*PageSize)
 		switch r.IntN(20) {
 		case 0:
 			n += directBytes
 		case 1:
 			off = r.Int64N(size)
 		}
-		if off+n+directPage > size {
+		if off+n+PageSize > size {
 			off = 0
 		}
 		bufs := randomBytes(r, n)
@@ -73,7 +71,7 @@ func TestUncachedIsAFile(t *testing.T) {
 			bufs, end = nil, off
 			err = errors.Join(f.Truncate(off/2), f.Preallocate(size))
 		default:
-			bufs = append(bufs, make([]byte, -end&(directPage-1)))
+			bufs = append(bufs, make([]byte, -end&(PageSize-1)))
 			var wrote int64
 			if wrote, err = f.WriteVAt(bufs, off); wrote != length(bufs) {
 				t.Fatalf("step %d: wrote %d of %d bytes: %v", step, wrote, length(bufs), err)
@@ -83,7 +81,7 @@ func TestUncachedIsAFile(t *testing.T) {
 			t.Fatalf("step %d: %v", step, err)
 		}
 		copy(want[off:], bytes.Join(bufs, nil))
-		from, to := max(0, off-directPage), min(size, end+directPage)
+		from, to := max(0, off-PageSize), min(size, end+PageSize)
 		if _, err := f.ReadAt(got[from:to], from); err != nil || !bytes.Equal(got[from:to], want[from:to]) {
 			t.Fatalf("step %d: bytes %d to %d are not what was written: %v", step, from, to, err)
 		}
@@ -94,7 +92,7 @@ func TestUncachedIsAFile(t *testing.T) {
 	if got, err := os.ReadFile(name); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("the file is not what was written: %v", err)
 	}
-	if _, err := f.WriteVAt([][]byte{make([]byte, directPage)}, 0); err == nil {
+	if _, err := f.WriteVAt([][]byte{make([]byte, PageSize)}, 0); err == nil {
 		t.Error("a closed file takes writes")
 	}
 }
@@ -119,12 +117,45 @@ func TestUncachedBesideAReader(t *testing.T) {
 		}
 	})
 	for off := int64(0); off+record <= size; off += record {
-		if _, err := f.WriteVAt([][]byte{recordAt(off), make([]byte, -(off+record)&(directPage-1))}, off); err != nil {
+		if _, err := f.WriteVAt([][]byte{recordAt(off), make([]byte, -(off+record)&(PageSize-1))}, off); err != nil {
 			t.Fatal(err)
 		}
 		written <- off
 	}
 	if err := f.Sync(); err != nil {
 		t.Error(err)
+	}
+}
+
+// TestUncachedIsRefused: a file system that takes O_DIRECT, and then no such write.
+func TestUncachedIsRefused(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "file")
+	f, err := OS.Create(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	refusing, err := NewFail(OS, func(op Op, _ string) error {
+		if op == OpWrite {
+			return syscall.EINVAL
+		}
+		return nil
+	}).OpenWrite(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var told []error
+	f.(*osFile).uncached = &uncached{file: refusing, refused: func(err error) { told = append(told, err) }, lastAt: -1}
+	want := bytes.Join(randomBytes(rand.New(rand.NewPCG(1, 2)), 2*PageSize), nil)
+	for off := int64(0); off < 2*PageSize; off += PageSize {
+		if _, err := f.WriteVAt([][]byte{want[off : off+PageSize]}, off); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := os.ReadFile(name); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("the file is not what was written: %v", err)
+	}
+	if len(told) != 1 || !RefusesDirect(told[0]) {
+		t.Errorf("told: %v", told)
 	}
 }

@@ -71,8 +71,9 @@ type File interface {
 	// Uncached says that the file is written in sequence, synced after each write and
 	// seldom read. Preallocate, and WriteVAt of what ends at a multiple of 4096 bytes,
 	// go around the page cache then, where the system allows it; nothing else changes.
-	// It is called before the file is used.
-	Uncached()
+	// Where it does not, refused is told why, once: now, or during a write.
+	// It is called once, before the file is used.
+	Uncached(refused func(error))
 	// Size returns the length in bytes.
 	Size() (int64, error)
 	// Name returns the name it was opened by.

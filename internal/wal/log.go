@@ -55,6 +55,8 @@ type Log struct {
 	closed    bool
 	down      bool // closeFiles has run
 
+	toldCached sync.Once // that files go through the page cache (patient.go)
+
 	commits commits // has a lock of its own, beneath mu
 
 	syncing     bool // the committer is at work on the disk

@@ -32,8 +32,15 @@ func (p patientFS) file(f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f.Uncached() // as all that the log writes to
+	f.Uncached(p.log.cached) // as all that the log writes to
 	return patientFile{f, p.log}, nil
+}
+
+// cached says once that files can't be written around the page cache.
+func (l *Log) cached(why error) {
+	l.toldCached.Do(func() {
+		l.opts.Logger.Warn("the write-ahead log goes through the page cache, which is as safe and takes more CPU", "err", why)
+	})
 }
 
 func (p patientFS) Rename(oldName, newName string) error {

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package vfs
+
+import "errors"
+
+func makeDirect(File) error { return errors.ErrUnsupported }

@@ -1,5 +1,0 @@
-package vfs
-
-import "syscall"
-
-const oDirect = syscall.O_DIRECT
