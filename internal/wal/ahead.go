@@ -58,7 +58,7 @@ func (g *Group) promiseLocked(r *request) {
 		entry, part := *log, r.parts[i]
 		trimEmpty(&entry)
 		g.appendLocked(log.Index, log.Term, place{seq: aheadSeq, size: uint32(frameHead + len(part.data) + len(part.ext))})
-		l.tail.push(g, &entry, true)
+		l.tail.push(g, &entry, promised)
 	}
 	if g.ahead == 0 {
 		g.undurable.Store(first)

@@ -290,7 +290,7 @@ func (l *Log) applyLocked(r *request, seq uint64, off int64) (next int64) {
 			trimEmpty(&log)
 			g.appendLocked(log.Index, log.Term, p)
 			l.pinLocked(p)
-			l.tail.push(g, &log, false)
+			l.tail.push(g, &log, stored)
 			g.pass = false
 		case opAhead:
 			l.caughtUpLocked(g, r.logs[i].Index, p)

@@ -17,6 +17,8 @@ import (
 type Group struct {
 	paced uint64 // window in which it was last counted; belongs to the committer
 
+	applied atomic.Uint64 // see Applied
+
 	id  uint64
 	log *Log
 

@@ -35,7 +35,8 @@ type Options struct {
 	SizeLimit int64
 	// TailBytes is the memory for recent entries of all groups together, which
 	// followers that keep up are sent from. It is the garbage collector's, so that
-	// the heap grows by twice as much. Default 32 MiB; negative: none.
+	// the heap grows by twice as much. Default 32 MiB; negative: none. Up to
+	// four times as much is taken while entries wait to be applied (Group.Applied).
 	TailBytes int64
 
 	// OnPressure is called at each new file while the log takes more than half

@@ -300,7 +300,7 @@ func (l *Log) remember(g *Group, f *Frame) {
 	both := append(append(make([]byte, 0, len(f.Data)+len(f.Extensions)), f.Data...), f.Extensions...)
 	entry := raft.Log{Type: f.Type, AppendedAt: f.AppendedAt, Data: both[:len(f.Data):len(f.Data)], Extensions: both[len(f.Data):]}
 	trimEmpty(&entry)
-	l.tail.push(g, &entry, false)
+	l.tail.push(g, &entry, recovered)
 	l.tail.trim()
 }
 

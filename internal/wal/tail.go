@@ -23,22 +23,45 @@ type cached struct {
 	typ        raft.LogType
 	at         time.Time
 	data, ext  []byte
-	ahead      bool // not on disk yet: it can't be evicted
+	ahead      bool   // not on disk yet: it can't be evicted
+	until      uint64 // it is wanted until the group has applied this index; 0: not at all
 }
+
+const (
+	// wantedFactor is how many times its budget the tail may take for entries that are still
+	// to be applied. Evicted, each would be read from the disk again in a moment, and for
+	// each follower too: just when producers have more on its way than the node keeps up with.
+	wantedFactor = 4
+	// wantedMin is the least that such an entry has. Smaller ones are raft's own, which nobody
+	// applies, or those of quiet groups, whose followers hear late that they are committed.
+	wantedMin = 4 << 10
+)
 
 const cachedOverhead = 160 // bytes of one cached, about
 
 func (c *cached) cost() int64 { return cachedOverhead + int64(len(c.data)+len(c.ext)) }
 
+// An origin is where an entry comes from.
+type origin int
+
+const (
+	recovered origin = iota // an earlier process wrote it
+	stored                  // it was just written
+	promised                // it is about to be
+)
+
 // push adds g's newest entry.
-func (t *tail) push(g *Group, log *raft.Log, ahead bool) {
+func (t *tail) push(g *Group, log *raft.Log, from origin) {
 	c := t.free
 	if c == nil {
 		c = new(cached)
 	} else {
 		t.free = c.next
 	}
-	*c = cached{prev: t.back, group: g, typ: log.Type, at: log.AppendedAt, data: log.Data, ext: log.Extensions, ahead: ahead}
+	*c = cached{prev: t.back, group: g, typ: log.Type, at: log.AppendedAt, data: log.Data, ext: log.Extensions, ahead: from == promised}
+	if from != recovered && c.cost() >= wantedMin {
+		c.until = log.Index
+	}
 	if t.back == nil {
 		t.front = c
 	} else {
@@ -54,11 +77,18 @@ func (t *tail) push(g *Group, log *raft.Log, ahead bool) {
 func (t *tail) trim() {
 	for t.front != nil && t.bytes > t.budget && !t.front.ahead {
 		g := t.front.group
+		if t.front.until > g.applied.Load() && t.bytes <= wantedFactor*t.budget {
+			return
+		}
 		t.remove(t.front)
 		g.recent[0] = nil
 		g.recent = g.recent[1:]
 	}
 }
+
+// Applied says that the group's state machine has the entries up to index: memory is kept
+// for those behind it, within limits. It decides nothing else, and does not wait.
+func (g *Group) Applied(index uint64) { g.applied.Store(index) }
 
 // remove takes c out of the list; the caller takes it out of its group.
 func (t *tail) remove(c *cached) {

@@ -73,6 +73,9 @@ func (f fsm) ApplyBatch(entries []*raft.Log) []any {
 		return responses
 	}
 	responses := f.StateMachine.ApplyBatch(entries)
+	if shared, ok := f.group.store.(sharedStore); ok && len(entries) > 0 {
+		shared.Applied(entries[len(entries)-1].Index)
+	}
 	f.group.tellReaders()
 	return responses
 }

@@ -53,6 +53,7 @@ type sharedLog interface {
 	raft.MonotonicLogStore
 	sized
 	aheadLog
+	Applied(index uint64)
 }
 
 // sharedStore is a handle on the node's write-ahead log; closing it is nothing.
