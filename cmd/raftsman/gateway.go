@@ -91,7 +91,7 @@ The nodes' addresses are read from etcd, or given with --nodes and, for HTTP,
 }
 
 func (g *gatewayFlags) run(cmd *cobra.Command) error {
-	useHugePages()
+	useHugePages(cmd.Context())
 	// A node's configuration file has keys that this command does not know.
 	from, err := layer(cmd, os.DevNull, false, "output")
 	if err != nil {

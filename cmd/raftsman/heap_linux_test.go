@@ -1,11 +1,15 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"regexp"
 	"runtime"
 	"testing"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // TestHugePagesTakeNoMemory, also where the heap was in use before: a node starts in a
@@ -33,8 +37,37 @@ func TestHugePagesTakeNoMemory(t *testing.T) {
 	runtime.KeepAlive(used)
 	runtime.GC()
 	before := memory("VmRSS")
-	useHugePages()
+	useHugePages(t.Context())
 	if took := memory("VmHWM") - before; took > hugeHeap>>10/4 {
 		t.Errorf("it took %d MiB", took>>10)
+	}
+}
+
+// TestCollapse: a huge page that was split by giving a small one back is whole again, with
+// the bytes that it had, though memory before it was never used.
+func TestCollapse(t *testing.T) {
+	all, err := unix.Mmap(-1, 0, 4*hugePage, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Munmap(all)
+	at := uintptr(unsafe.Pointer(unsafe.SliceData(all)))
+	skip := -at & (hugePage - 1)
+	used := all[skip+hugePage:][:2*hugePage]
+	for i := range used {
+		used[i] = byte(i % 251)
+	}
+	if err := unix.Madvise(used, unix.MADV_COLLAPSE); err != nil {
+		t.Skipf("this kernel makes no huge pages now: %v", err)
+	}
+	if err := unix.Madvise(used[:os.Getpagesize()], unix.MADV_DONTNEED); err != nil {
+		t.Fatal(err)
+	}
+	want := bytes.Clone(used)
+	if huge := collapse(at+skip, 3*hugePage); huge == 0 {
+		t.Error("no page is huge")
+	}
+	if !bytes.Equal(used, want) {
+		t.Error("the bytes have changed")
 	}
 }

@@ -2,4 +2,6 @@
 
 package main
 
-func useHugePages() {}
+import "context"
+
+func useHugePages(context.Context) {}

@@ -254,7 +254,7 @@ func endNow(err error) {
 
 // serve runs a node until ctx ends. started gets it before it runs.
 func (f *nodeFlags) serve(ctx context.Context, started func(*node.Node)) error {
-	useHugePages()
+	useHugePages(ctx)
 	n, err := node.New(f.cfg)
 	if err != nil {
 		var invalid *node.ConfigError
