@@ -19,6 +19,7 @@ type kafkaClient struct {
 	addrs    []string
 	replicas int16
 	first    int32 // id of the first broker
+	maxBatch int32 // bytes; 0: as topics and producers have it by default
 	cl       *kgo.Client
 	adm      *kadm.Client
 }
@@ -36,10 +37,14 @@ func (k *kafkaClient) close() { k.cl.Close() }
 func (k *kafkaClient) create(ctx context.Context, partitions int, retain int64) error {
 	share := retain / int64(partitions)
 	segment := min(256<<20, max(1<<20, share/4)) // whole segments are removed, and one is being written
-	if _, err := k.adm.CreateTopic(ctx, int32(partitions), k.replicas, map[string]*string{
+	settings := map[string]*string{
 		"retention.bytes": kadm.StringPtr(strconv.FormatInt(share, 10)),
 		"segment.bytes":   kadm.StringPtr(strconv.FormatInt(segment, 10)),
-	}, topic); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+	}
+	if k.maxBatch > 0 {
+		settings["max.message.bytes"] = kadm.StringPtr(strconv.Itoa(int(k.maxBatch)))
+	}
+	if _, err := k.adm.CreateTopic(ctx, int32(partitions), k.replicas, settings, topic); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return fmt.Errorf("create topic %s: %w", topic, err)
 	}
 	return nil
@@ -120,9 +125,13 @@ type kafkaProducer struct {
 }
 
 func (k *kafkaClient) producer(ctx context.Context, how producing) (producer, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(k.addrs...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	opts := []kgo.Opt{kgo.SeedBrokers(k.addrs...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RequiredAcks(kgo.AllISRAcks()),
-		kgo.ProducerLinger(0), kgo.MaxBufferedRecords(1<<20), kgo.WithContext(ctx))
+		kgo.ProducerLinger(0), kgo.MaxBufferedRecords(1 << 20), kgo.WithContext(ctx)}
+	if k.maxBatch > 0 {
+		opts = append(opts, kgo.ProducerBatchMaxBytes(k.maxBatch))
+	}
+	cl, err := kgo.NewClient(opts...)
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // figureOrder is in which order figures are shown.
-var figureOrder = []string{"rate", "sent", "p50_ms", "p99_ms", "gap_ms", "gap_max_ms", "node_cores", "node_mib", "restart_s", "servers_us", "client_us",
+var figureOrder = []string{"rate", "kept", "consumed", "sent", "p50_ms", "p99_ms", "p99_ms.alone", "gap_ms", "gap_max_ms", "node_cores", "node_mib", "restart_s", "servers_us", "client_us",
 	"server_cores", "client_cores", "p99_ms.growth", "mib.growth", "goroutines.growth", "failed", "resent"}
 
 // ratioOf are the figures whose ratio to raftsman's is shown.

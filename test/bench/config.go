@@ -13,6 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// Messages of more than usualSize bytes need settings of their own.
+const usualSize, largestSize = 1_000_000, 10 << 20
+
 // config is what a run is told.
 type config struct {
 	workloads, systemNames string
@@ -95,8 +98,8 @@ func (cfg *config) check() (remove func(), err error) {
 			return remove, fmt.Errorf("-%s %d: want at least 1", name, v)
 		}
 	}
-	if cfg.size < headerBytes || cfg.size > 1_000_000 {
-		return remove, fmt.Errorf("-size %d: want %d to 1000000, the most that every system takes by default", cfg.size, headerBytes)
+	if cfg.size < headerBytes || cfg.size > largestSize || cfg.size > usualSize && cfg.systemNames != "raftsman" {
+		return remove, fmt.Errorf("-size %d: want %d to %d, the most that every system takes by default, or up to %d with -systems raftsman", cfg.size, headerBytes, usualSize, largestSize)
 	}
 	if cfg.round <= 0 || cfg.warm < 0 || cfg.settle < 0 || cfg.soak <= 0 {
 		return remove, errors.New("-round and -soak must be positive, -warm and -settle not negative")
@@ -126,6 +129,9 @@ func (cfg *config) makeDir() (remove func(), err error) {
 // closed yet.
 const nodeOverhead = 2 << 30
 
+// room is what a system may need on disk.
+func (cfg *config) room() int64 { return 3 * (cfg.retain + nodeOverhead) }
+
 // checkDisk refuses a disk that is none, and one that is too small.
 func (cfg *config) checkDisk() error {
 	var fs unix.Statfs_t
@@ -135,7 +141,7 @@ func (cfg *config) checkDisk() error {
 	if fs.Type == unix.TMPFS_MAGIC || fs.Type == unix.RAMFS_MAGIC {
 		return fmt.Errorf("%s is memory, where fsync costs nothing: name a directory on a disk with -dir", cfg.dir)
 	}
-	need := 3 * (cfg.retain + nodeOverhead)
+	need := cfg.room()
 	if cfg.fillCache {
 		free, err := memoryFree()
 		if err != nil {

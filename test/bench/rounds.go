@@ -15,6 +15,7 @@ type env struct {
 	cfg        *config
 	system     *system
 	ps         *processes
+	disk       *disk // nil unless the workload wants one of its own
 	client     client
 	partitions int
 	ledgers    []*ledger // by partition
@@ -90,6 +91,13 @@ func oneRound(ctx context.Context, cfg *config, w *choice, s *system) (r round) 
 		return failed(err)
 	}
 	defer os.RemoveAll(dir)
+	var own *disk
+	if w.ownDisk {
+		if own, err = newDisk(ctx, dir, cfg.room()); err != nil {
+			return failed(err)
+		}
+		defer own.remove()
+	}
 	ps := &processes{dir: dir}
 	defer ps.stop()
 	cl, err := s.start(ctx, cfg, ps)
@@ -97,7 +105,7 @@ func oneRound(ctx context.Context, cfg *config, w *choice, s *system) (r round) 
 		return failed(err)
 	}
 	defer cl.close()
-	e := &env{cfg: cfg, system: s, ps: ps, client: cl, partitions: w.partitions}
+	e := &env{cfg: cfg, system: s, ps: ps, disk: own, client: cl, partitions: w.partitions}
 	for range w.partitions {
 		e.ledgers = append(e.ledgers, &ledger{})
 	}

@@ -46,6 +46,9 @@ func startNodes(ctx context.Context, cfg *config, ps *processes) (*kafkaClient, 
 	if err != nil {
 		return nil, err
 	}
+	if cfg.size > usualSize {
+		k.maxBatch = int32(cfg.size) + 1024 // with the heads of batch and record
+	}
 	err = ps.until(ctx, "three raftsman nodes", time.Minute, func(ctx context.Context) error {
 		for i := range 3 {
 			if err := answers(ctx, fmt.Sprintf("http://127.0.0.1:%d/readyz", ports[3+3*i])); err != nil {

@@ -17,6 +17,7 @@ type workload struct {
 	onDisk     bool // says nothing of a system in memory
 	once       bool // one long round
 	root       bool
+	ownDisk    bool // env.disk
 }
 
 var workloads = []workload{
@@ -27,6 +28,9 @@ var workloads = []workload{
 	{name: "read-cold", partitions: 1, run: readCold, onDisk: true, root: true, help: "the same, with the page cache dropped before each; needs root"},
 	{name: "tail", partitions: 1000, run: tailing, help: "-consumers at the end of the partitions, -rate messages a second"},
 	{name: "failover", partitions: 1, run: failover, onDisk: true, help: "the leader of partition 0 killed under load, -kills times"},
+	{name: "far-behind", partitions: 1, run: farBehind, onDisk: true, root: true, help: "pipelined, then beside a consumer that reads from the disk; needs root"},
+	{name: "slow-follower", partitions: 1, run: slowFollower, onDisk: true, help: "pipelined, then with a follower that runs a fifth of the time"},
+	{name: "power", partitions: 1, run: powerCut, onDisk: true, root: true, ownDisk: true, help: "pipelined on a disk that then loses its power; fails if anything is lost; needs root"},
 	{name: "idle", partitions: 1000, run: idle, onDisk: true, help: "what partitions cost that nobody uses"},
 	{name: "soak", partitions: 16, run: soak, onDisk: true, once: true, help: "pipelined for -soak, with memory and goroutines watched"},
 }
@@ -37,7 +41,7 @@ const defaultWorkloads = "pipelined:1,pipelined:16,pipelined:100,pipelined:1000,
 func workloadHelp() string {
 	var b strings.Builder
 	for _, w := range workloads {
-		fmt.Fprintf(&b, "  %-12s %s\n", w.name, w.help)
+		fmt.Fprintf(&b, "  %-14s %s\n", w.name, w.help)
 	}
 	return b.String()
 }
@@ -69,7 +73,7 @@ func choose(text string) (*choice, error) {
 			}
 		}
 		if w.root && os.Geteuid() != 0 {
-			return nil, fmt.Errorf("%s needs root, to drop the page cache", w.name)
+			return nil, fmt.Errorf("%s needs root", w.name)
 		}
 		return c, nil
 	}
