@@ -109,34 +109,52 @@ func (d *dataDir) refuseMissing(store string) error {
 	return nil
 }
 
+// boltMark stays in the directory of raft-boltdb's files when the last of them goes.
+const boltMark = "in-use"
+
 // emptied says whether the raft store has no files though it must have some: the
-// write-ahead log always, raft-boltdb one for each replica that has segments.
+// write-ahead log always, raft-boltdb its mark. Older programs wrote no mark: then it has a
+// file for each replica that has segments.
 func (d *dataDir) emptied(store string) (bool, error) {
 	if store == RaftStoreWAL {
 		begun, err := wal.Begun(d.fs, d.path(store))
 		return !begun, err
 	}
 	files, err := d.fs.List(d.path(store))
-	if err != nil || slices.ContainsFunc(files, func(name string) bool { return strings.HasSuffix(name, ".db") }) {
+	if err != nil || slices.ContainsFunc(files, func(name string) bool { return name == boltMark || strings.HasSuffix(name, ".db") }) {
 		return false, err
 	}
 	replicas, err := d.fs.List(d.path("partitions"))
-	return slices.ContainsFunc(replicas, func(name string) bool {
+	if err != nil {
+		return false, err
+	}
+	for _, name := range replicas {
 		if _, err := strconv.ParseUint(name, 10, 64); err != nil {
-			return false // on its way out
+			continue // on its way out
 		}
-		segments, err := d.fs.List(d.path("partitions", name, "log"))
-		return err == nil && len(segments) > 0
-	}), err
+		if used, err := hasSegments(d.fs, d.path("partitions", name)); used || err != nil {
+			return used, err
+		}
+	}
+	return false, nil
 }
 
-// initialized notes that all stores were made.
-func (d *dataDir) initialized() error {
-	name := vfs.Join(d.dir, "initialized")
-	if _, err := d.fs.Stat(name); err == nil {
+// initialized notes that all stores were made. store is the Config.RaftStore.
+func (d *dataDir) initialized(store string) error {
+	if store == RaftStoreBoltDB {
+		if err := writeMark(d.fs, d.path(store, boltMark), "this directory holds a node's votes and logs; an empty one is refused\n"); err != nil {
+			return err
+		}
+	}
+	return writeMark(d.fs, d.path("initialized"), "all stores were made; a missing one is refused from now on\n")
+}
+
+// writeMark writes a file that only has to be there.
+func writeMark(fsys vfs.FS, name, text string) error {
+	if _, err := fsys.Stat(name); err == nil {
 		return nil
 	}
-	return vfs.WriteFileAtomic(d.fs, name, []byte("all stores were made; a missing one is refused from now on\n"))
+	return vfs.WriteFileAtomic(fsys, name, []byte(text))
 }
 
 // claim gives a new directory its identity.

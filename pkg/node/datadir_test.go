@@ -34,7 +34,7 @@ func TestDataDirIsGuarded(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "wal", "1.wal"), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := d.initialized(); err != nil {
+		if err := d.initialized(RaftStoreWAL); err != nil {
 			t.Fatal(err)
 		}
 		if err := d.close(); err != nil {
@@ -90,11 +90,12 @@ func TestEmptiedBoltDB(t *testing.T) {
 		"a replica that is removed":  {[]string{"partitions/7.removed/log/0.log"}, false},
 		"a replica with its file":    {[]string{"partitions/7/log/0.log", "boltdb/7.db"}, false},
 		"a replica without":          {[]string{"partitions/7/log/0.log"}, true},
+		"the last one, half removed": {[]string{"partitions/7/log/0.log", "boltdb/" + boltMark}, false},
 		"another disk mounted there": {[]string{"partitions/7/log/0.log", "boltdb/lost+found/x"}, true},
 	} {
 		t.Run(what, func(t *testing.T) {
 			d := &dataDir{fs: vfs.OS, dir: t.TempDir()}
-			err := errors.Join(d.claim("cluster", 7), d.initialized())
+			err := errors.Join(d.claim("cluster", 7), d.initialized(RaftStoreWAL)) // without the mark
 			for _, name := range append([]string{RaftStoreBoltDB}, storeDirs...) {
 				err = errors.Join(err, d.fs.MkdirAll(d.path(name)))
 			}

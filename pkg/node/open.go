@@ -85,7 +85,7 @@ func (n *Node) openStores(all bool) error {
 	if n.freer, err = n.newFreer(); err != nil {
 		return err
 	}
-	if err := n.dir.initialized(); err != nil {
+	if err := n.dir.initialized(n.cfg.RaftStore); err != nil {
 		return err
 	}
 	n.onClose("replicas", n.replicas.close)

@@ -93,7 +93,7 @@ func usedDir(t *testing.T) (fsys *vfs.Mem, incarnation string) {
 		must(fsys.MkdirAll(d.path(strings.Split(name, "/")[0])))
 		must(vfs.WriteFileAtomic(fsys, d.path(name), []byte("x")))
 	}
-	must(d.initialized())
+	must(d.initialized(RaftStoreWAL))
 	must(d.close())
 	return fsys, d.id.Incarnation
 }

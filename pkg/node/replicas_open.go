@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"strconv"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -44,6 +45,9 @@ func (r *replicas) openFormer(f replicaFile, replica uint64, a cluster.Assignmen
 }
 
 func (r *replicas) openPartition(f replicaFile, initial []uint64, a cluster.Assignment, settings partition.Settings) error {
+	if err := r.refuseLostLog(f.Replica); err != nil {
+		return fmt.Errorf("open %s/%d: %w", f.Topic, f.Index, err)
+	}
 	id := f.id()
 	cfg := r.partitionConfig(f, settings)
 	cfg.Initial = initial
@@ -63,6 +67,9 @@ func (r *replicas) openPartition(f replicaFile, initial []uint64, a cluster.Assi
 	if err != nil {
 		return withRemedy(fmt.Errorf("open %s/%d: %w", f.Topic, f.Index, err))
 	}
+	if err := r.markLog(f.Replica); err != nil {
+		return errors.Join(fmt.Errorf("open %s/%d: %w", f.Topic, f.Index, err), p.Close())
+	}
 	if a.TopicID == f.TopicID {
 		p.Group().SetTarget(target(a))
 	}
@@ -72,6 +79,46 @@ func (r *replicas) openPartition(f replicaFile, initial []uint64, a cluster.Assi
 	}
 	r.log.Debug("opened a replica", "topic", f.Topic, "partition", f.Index, "replica", f.Replica)
 	return nil
+}
+
+// hasLogMark in a replica's directory says that its raft-boltdb file was made.
+const hasLogMark = "has-log"
+
+// refuseLostLog refuses a replica whose raft-boltdb file is gone: it would begin anew without
+// its votes, and remove its segments as what a crash has left. Older programs wrote no mark.
+func (r *replicas) refuseLostLog(replica uint64) error {
+	file, dir := r.host.LogFile(replica), r.replicaDir(replica)
+	if file == "" {
+		return nil
+	}
+	if _, err := r.fs.Stat(file); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if _, err := r.fs.Stat(vfs.Join(dir, hasLogMark)); errors.Is(err, fs.ErrNotExist) {
+		if used, err := hasSegments(r.fs, dir); !used {
+			return err
+		}
+	} else if err != nil {
+		return err
+	}
+	return fmt.Errorf("the log of replica %d, %s, is gone: put it back, or start this node with an empty data directory to have it rebuilt from the others", replica, file)
+}
+
+// markLog notes that an open replica has a raft-boltdb file, if it has.
+func (r *replicas) markLog(replica uint64) error {
+	if r.host.LogFile(replica) == "" {
+		return nil
+	}
+	return writeMark(r.fs, vfs.Join(r.replicaDir(replica), hasLogMark), "this replica has a raft-boltdb file; without it it is not opened\n")
+}
+
+// hasSegments says whether the replica in a directory has stored any.
+func hasSegments(fsys vfs.FS, dir string) (bool, error) {
+	names, err := fsys.List(vfs.Join(dir, "log"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return len(names) > 0, err
 }
 
 func (r *replicas) partitionConfig(f replicaFile, settings partition.Settings) partition.Config {

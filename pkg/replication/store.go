@@ -38,7 +38,21 @@ func (h *Host) openStore(replica uint64) (store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
+	// bbolt syncs its file, not the name of a new one.
+	if err := h.cfg.FS.SyncDir(filepath.Dir(path)); err != nil {
+		return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), bolt.Close())
+	}
 	return boltStore{bolt}, nil
+}
+
+// LogFile is the path of a replica's raft-boltdb file, and empty with the write-ahead log.
+// OpenGroup makes a file that is not there, and takes the replica for a new one: who knows
+// that it is not must not open it.
+func (h *Host) LogFile(replica uint64) string {
+	if h.wal != nil {
+		return ""
+	}
+	return h.boltPath(replica)
 }
 
 // boltPath is on the operating system's file system: bbolt maps its file.
