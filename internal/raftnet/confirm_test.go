@@ -11,7 +11,7 @@ import (
 // TestConfirm: a question to the voters does not wait for others to share its frame, a
 // replica that is busy is asked again, and as many have to agree as are enough.
 func TestConfirm(t *testing.T) {
-	_, _, b, ta, tb := pair(t, func(o *Options) { o.HeartbeatWindow, o.HeartbeatTimeout = time.Hour, time.Minute })
+	_, _, b, ta, tb := pair(t, func(o *Options) { o.PingInterval, o.HeartbeatTimeout = time.Hour, time.Minute })
 	confirmed := make(chan error, 1)
 	go func() { confirmed <- ta.Confirm([]uint64{replica(1, 2)}, 1, 3) }()
 	busy := <-tb.Consumer()
@@ -50,7 +50,7 @@ func TestConfirm(t *testing.T) {
 // TestOldAnswersConfirmNothing: a replica may have answered a heartbeat before it voted for
 // another leader.
 func TestOldAnswersConfirmNothing(t *testing.T) {
-	_, _, _, ta, tb := pair(t, func(o *Options) { o.HeartbeatWindow = time.Millisecond })
+	_, _, _, ta, tb := pair(t, nil)
 	beaten := make(chan error, 1)
 	go func() {
 		id, addr := serverOf(replica(1, 2))

@@ -13,8 +13,8 @@ import (
 
 // An idle group says two things now and then: "I lead" (raft's heartbeat) and
 // "all up to here is committed" (Transport.TellCommit). Both are an AppendEntries
-// without entries, and those of all groups that go to one node within
-// Options.HeartbeatWindow share one frame, a beats frame.
+// without entries, and those of all groups that go to one node share a beats frame. It
+// leaves with the next ping: an idle process pays most for being woken, and both are then.
 
 // beat is one such AppendEntries. prev, prevTerm and commit are 0 in a heartbeat.
 type beat struct {
@@ -44,34 +44,25 @@ type beats struct {
 
 	mu      sync.Mutex
 	waiting []*beat
-	armed   bool // a flush is on its way
 }
 
-// add queues a beat; now sends it, and what waits with it, at once.
+// add queues a beat for the next tick; now sends it, and what waits with it, at once.
 func (q *beats) add(b *beat, now bool) {
 	q.mu.Lock()
 	q.waiting = append(q.waiting, b)
 	now = now || len(q.waiting) >= maxBeats
-	if !now && !q.armed {
-		q.armed = true
-		time.AfterFunc(q.p.n.opts.HeartbeatWindow, q.flush)
-	}
 	q.mu.Unlock()
 	if now {
 		q.flush()
 	}
 }
 
-func (q *beats) flush() {
+// flush sends what waits, and more, in as few frames as may be.
+func (q *beats) flush(more ...*beat) {
 	q.mu.Lock()
-	all := q.waiting
-	q.waiting, q.armed = nil, false
+	all := append(q.waiting, more...)
+	q.waiting = nil
 	q.mu.Unlock()
-	q.sendAll(all)
-}
-
-// sendAll sends beats in as few frames as may be.
-func (q *beats) sendAll(all []*beat) {
 	for len(all) > 0 {
 		n := min(len(all), maxBeats)
 		q.send(all[:n])
@@ -184,7 +175,7 @@ func (t *Transport) exchange(ctx context.Context, dst, term uint64, patient, now
 		}
 		b := &beat{t: t, dst: dst, src: t.replica, term: term, done: make(chan struct{})}
 		p.beats.add(b, now)
-		err = b.await(ctx, p.node, t.n.opts.HeartbeatTimeout)
+		err = b.await(ctx, p.node, t.n.opts.PingInterval+t.n.opts.HeartbeatTimeout)
 		switch {
 		case err == nil:
 			return b, p, nil

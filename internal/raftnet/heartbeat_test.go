@@ -26,8 +26,7 @@ func counted(t *testing.T, c prometheus.Counter) float64 {
 func TestHeartbeatsShareFrames(t *testing.T) {
 	const groups = 500
 	_, a, b, _, _ := pair(t, func(o *Options) {
-		o.HeartbeatWindow = 200 * time.Millisecond
-		o.PingInterval, o.PingTimeout = time.Second, time.Minute
+		o.PingInterval, o.PingTimeout = 200*time.Millisecond, time.Minute
 	})
 	senders := make([]*Transport, groups)
 	for i := range senders {

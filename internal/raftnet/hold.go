@@ -93,17 +93,14 @@ func (q *holds) removeLocked(h *hold) {
 	delete(q.turns[h.src%holdTurns], h)
 }
 
-// tick repeats the beats whose turn has come since the last tick.
-func (q *holds) tick(now time.Time) {
+// tick returns the beats whose turn to be repeated has come since the last tick.
+func (q *holds) tick(now time.Time) (due []*beat) {
 	every := q.p.n.opts.HeartbeatRepeat
 	if q.p.n.opts.HeartbeatHold <= 0 || every <= 0 {
-		return
+		return nil
 	}
 	turn := now.UnixNano() / max(int64(every)/holdTurns, 1)
-	var (
-		due  []*beat
-		dead []*hold
-	)
+	var dead []*hold
 	gate := q.p.n.healthGate()
 	q.mu.Lock()
 	for i := max(q.last+1, turn-holdTurns+1); i <= turn; i++ {
@@ -127,7 +124,7 @@ func (q *holds) tick(now time.Time) {
 	for _, h := range dead {
 		close(h.over)
 	}
-	q.p.beats.sendAll(due)
+	return due
 }
 
 // answered takes the outcome of a repetition.

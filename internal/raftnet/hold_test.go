@@ -19,7 +19,7 @@ type heldGroup struct {
 func newHeldGroup(t *testing.T, hold time.Duration) *heldGroup {
 	t.Helper()
 	_, a, b, _, _ := pair(t, func(o *Options) {
-		o.HeartbeatWindow, o.PingInterval = time.Millisecond, 5*time.Millisecond
+		o.PingInterval = 5 * time.Millisecond
 		o.HeartbeatHold, o.HeartbeatRepeat = hold, 100*time.Millisecond
 	})
 	g := &heldGroup{leader: openGroup(t, a, replica(7, 1)), beats: make(chan uint64, 1024)}

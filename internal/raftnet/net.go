@@ -163,7 +163,7 @@ func (n *Net) ticks() {
 		n.followResolver(false)
 		for _, p := range n.allPeers() {
 			p.tick(now, late)
-			p.holds.tick(now)
+			p.beats.flush(p.holds.tick(now)...)
 		}
 	}
 }

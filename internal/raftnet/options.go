@@ -41,7 +41,8 @@ type Options struct {
 	// Nil takes every one.
 	CheckPeer func(node int32, incarnation string) error
 
-	// PingInterval is the pause between pings to a peer (default 150 ms).
+	// PingInterval is the pause between pings to a peer (default 150 ms). The heartbeats
+	// of all groups wait for the next one.
 	PingInterval time.Duration
 	// PingTimeout without a pong makes a peer down (default 1 s). It also bounds
 	// a dial and its handshake.
@@ -54,9 +55,6 @@ type Options struct {
 	VoteTimeout time.Duration
 	// HeartbeatTimeout bounds a heartbeat and a TimeoutNow request (default 2 s).
 	HeartbeatTimeout time.Duration
-	// HeartbeatWindow is how long a heartbeat waits for those of other groups to
-	// share its frame (default 100 ms).
-	HeartbeatWindow time.Duration
 	// HeartbeatHold is how long a heartbeat of a group for which all is well is
 	// kept, and its beat repeated each HeartbeatRepeat, before raft's call returns.
 	// Raft's leader lease must be longer by far (default 0: it returns at once).
@@ -103,7 +101,6 @@ func (o *Options) setDefaults() error {
 	}{
 		{&o.PingInterval, 150 * time.Millisecond}, {&o.PingTimeout, time.Second},
 		{&o.VoteTimeout, time.Second}, {&o.HeartbeatTimeout, 2 * time.Second},
-		{&o.HeartbeatWindow, 100 * time.Millisecond},
 		{&o.DataTimeout, 30 * time.Second}, {&o.UnknownRetry, time.Second},
 	} {
 		if *d.field <= 0 {

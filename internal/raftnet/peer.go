@@ -206,6 +206,7 @@ func (p *peer) close(cause error) {
 	for _, c := range conns {
 		c.fail(cause)
 	}
+	p.beats.flush() // they fail: no tick comes for them
 }
 
 // tick pings and looks for what is overdue. late says that this process may

@@ -18,7 +18,7 @@ import (
 // nor answer what was proposed; its clients are sent to the new leaders.
 
 const (
-	diskCheck = 100 * time.Millisecond
+	diskCheck = 100 * time.Millisecond // between looks while it hangs
 	// suspendAfter is how long after it was noticed clients are cut off that
 	// were not sent elsewhere: they ask other nodes then. A client that comes to
 	// them before they have elected leaders is sent back here, and some then wait
@@ -30,19 +30,19 @@ const (
 
 // watchDisk turns clients away while the disk hangs.
 func (n *Node) watchDisk(ctx context.Context) {
-	tick := time.NewTicker(diskCheck)
-	defer tick.Stop()
+	look := time.NewTimer(0)
+	defer look.Stop()
 	var since time.Time // the disk hangs
 	suspended := false
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-look.C:
 		}
 		n.turns.turned("disk", turnPatience)
-		healthy := n.host.Healthy()
-		if healthy {
+		if left := n.host.HealthyFor(); left > 0 {
+			look.Reset(left)
 			if !since.IsZero() {
 				n.log.Info("the disk answers again", "after", time.Since(since).Round(time.Millisecond))
 				since, suspended = time.Time{}, false
@@ -52,6 +52,7 @@ func (n *Node) watchDisk(ctx context.Context) {
 			}
 			continue
 		}
+		look.Reset(diskCheck)
 		if since.IsZero() {
 			since = time.Now()
 			n.stuck.Store(true)

@@ -66,7 +66,7 @@ type Config struct {
 	// group can't be reached (default 2 s).
 	LeaderLease time.Duration
 	// CommitTimeout is the pause after which raft's idle leader repeats the commit
-	// index to its followers (default 60 s). They were told by then (tend.go).
+	// index to its followers (default 3 min). They were told by then (tend.go).
 	CommitTimeout time.Duration
 	// PingInterval and PingTimeout are between nodes (default 150 ms and 1 s).
 	PingInterval time.Duration
@@ -118,7 +118,7 @@ func (c *Config) setDefaults() {
 	def(&c.HeartbeatTimeout, 30*time.Second)
 	def(&c.ElectionTimeout, c.HeartbeatTimeout)
 	def(&c.LeaderLease, 2*time.Second)
-	def(&c.CommitTimeout, time.Minute)
+	def(&c.CommitTimeout, 3*time.Minute)
 	def(&c.PingInterval, 150*time.Millisecond)
 	def(&c.PingTimeout, time.Second)
 	if c.Store == "" {

@@ -137,15 +137,21 @@ const stuckSync = 2 * time.Second
 
 // Healthy reports whether the write-ahead log answers. It is false while a
 // disk hangs (and for ever after a failed write).
-func (h *Host) Healthy() bool {
+func (h *Host) Healthy() bool { return h.HealthyFor() > 0 }
+
+// HealthyFor is how long from now a disk that hangs can't make Healthy false yet: who waits
+// for that need not look sooner. It is 0 while Healthy is false.
+func (h *Host) HealthyFor() time.Duration {
 	if h.wal == nil {
-		return true
+		return stuckSync
 	}
 	if h.wal.Failed() {
-		return false
+		return 0
 	}
-	started, running := h.wal.LastSync()
-	return !running || time.Since(started) < stuckSync
+	if started, running := h.wal.LastSync(); running {
+		return max(0, stuckSync-time.Since(started))
+	}
+	return stuckSync
 }
 
 // WrittenBytes is how much was written to the write-ahead log since it was
