@@ -97,7 +97,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	n.bindTraces(f)
 	n.bindGroups(f)
 	n.way.bind(f)
-	f.DurationVar(&c.HeartbeatTimeout, "heartbeat-timeout", 30*time.Second, "how long a replica waits for its leader before raft lets it stand for election by itself; lost nodes are noticed much earlier")
+	f.DurationVar(&c.HeartbeatTimeout, "heartbeat-timeout", 40*time.Second, "how long a replica waits for its leader before raft lets it stand for election by itself; lost nodes are noticed much earlier")
 	f.DurationVar(&c.ElectionTimeout, "election-timeout", 0, "how long a candidate waits for votes; 0: as heartbeat-timeout")
 	f.DurationVar(&c.LeaderLease, "leader-lease", 2*time.Second, "how long a leader leads while the nodes of a majority of its replicas can't be reached")
 	f.BoolVar(&c.PprofEnabled, "pprof", false, "serve /debug/pprof/ on the HTTP address")

@@ -195,7 +195,7 @@ type Config struct {
 
 	// HeartbeatTimeout is how long raft lets a follower wait for its leader
 	// before it stands for election by itself (--heartbeat-timeout). Lost nodes
-	// are noticed much earlier (docs/adr/0007). Default 30 s.
+	// are noticed much earlier (docs/adr/0007). Default 40 s.
 	HeartbeatTimeout time.Duration
 	// ElectionTimeout is how long a candidate waits for votes
 	// (--election-timeout). At least HeartbeatTimeout. Default: as
@@ -399,7 +399,7 @@ func (c *Config) setDefaults() {
 	or(&c.MetricsTopics, 100)
 	or(&c.TraceSample, 0.01)
 	or(&c.Groups.TopicPartitions, 50)
-	or(&c.HeartbeatTimeout, 30*time.Second)
+	or(&c.HeartbeatTimeout, 40*time.Second)
 	or(&c.ElectionTimeout, c.HeartbeatTimeout)
 	or(&c.LeaderLease, 2*time.Second)
 	if c.Logger == nil {

@@ -26,6 +26,7 @@ type scrubber struct {
 	n    *Node
 	log  *slog.Logger
 	pace pace
+	owed int64 // bytes that were read and not waited for yet
 
 	read prometheus.Counter
 	last prometheus.Gauge
@@ -90,7 +91,7 @@ func (s *scrubber) replica(ctx context.Context, o *opened) error {
 			s.found(o, found)
 		}
 		s.read.Add(float64(d.Bytes))
-		if err := s.pace.wait(ctx, max(d.Bytes, scrubLeast)); err != nil {
+		if err := s.wait(ctx, d.Bytes); err != nil {
 			return err
 		}
 		if d.Next <= q.From {
@@ -99,6 +100,17 @@ func (s *scrubber) replica(ctx context.Context, o *opened) error {
 		q.From, q.Cursor = d.Next, d.Cursor
 	}
 	return nil
+}
+
+// wait keeps the rate after a read, by one pause for many small ones: to be woken costs an
+// idle node more than they do.
+func (s *scrubber) wait(ctx context.Context, bytes int64) error {
+	if s.owed += max(bytes, scrubLeast); s.owed < scrubChunk {
+		return context.Cause(ctx)
+	}
+	owed := s.owed
+	s.owed = 0
+	return s.pace.wait(ctx, owed)
 }
 
 // found reports damage that was not known, and has it mended.
