@@ -14,7 +14,7 @@ import (
 // An idle group says two things now and then: "I lead" (raft's heartbeat) and
 // "all up to here is committed" (Transport.TellCommit). Both are an AppendEntries
 // without entries, and those of all groups that go to one node share a beats frame. It
-// leaves with the next ping: an idle process pays most for being woken, and both are then.
+// leaves with the next ping, which wakes both nodes anyway: that is what costs an idle one most.
 
 // beat is one such AppendEntries. prev, prevTerm and commit are 0 in a heartbeat.
 type beat struct {
