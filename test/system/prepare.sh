@@ -1,11 +1,44 @@
 #!/usr/bin/env bash
-# Installs what the system tests want and checks that it is there. Fails where
-# something is missing: a test that is skipped proves nothing.
+# Installs what the system tests need and starts a Docker daemon if none answers.
+# Fails if something is missing: a skipped test proves nothing.
 set -euo pipefail
 fail() {
 	echo "test-system: $*" >&2
 	exit 1
 }
+docker_answers() { docker info >/dev/null 2>&1; }
+
+# install_packages installs Debian packages without starting their services.
+install_packages() (
+	command -v apt-get >/dev/null || fail "missing $*, and there is no apt-get to install them with"
+	if [ ! -e /usr/sbin/policy-rc.d ]; then
+		trap 'rm -f /usr/sbin/policy-rc.d' EXIT
+		printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
+		chmod +x /usr/sbin/policy-rc.d
+	fi
+	apt-get update -qq
+	DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@" >/dev/null ||
+		fail "could not install $*"
+	if [[ " $* " = *" prometheus "* ]]; then
+		systemctl disable prometheus >/dev/null 2>&1 || true # the tests start their own
+	fi
+)
+
+# start_docker starts a daemon that outlives this script, and waits until it answers.
+start_docker() {
+	local log=/var/log/raftsman-test-dockerd.log
+	if [ -d /run/systemd/system ] && systemctl start docker 2>/dev/null; then
+		log="journalctl -u docker"
+	else
+		setsid --fork dockerd </dev/null >"$log" 2>&1
+	fi
+	local deadline=$((SECONDS + 60))
+	until docker_answers; do
+		[ "$SECONDS" -lt "$deadline" ] || fail "the Docker daemon did not answer within 60 s: see $log"
+		sleep 0.2
+	done
+}
+
 [ "$(id -u)" = 0 ] || fail "must run as root: it installs packages and starts containers"
 missing=()
 command -v kcat >/dev/null || missing+=(kcat)
@@ -17,27 +50,15 @@ command -v fsfreeze >/dev/null || missing+=(util-linux)
 command -v chromium-headless-shell >/dev/null || missing+=(chromium-headless-shell)
 command -v rpm >/dev/null || missing+=(rpm)
 command -v docker-compose >/dev/null || missing+=(docker-compose)
-command -v docker >/dev/null || missing+=(docker.io)
+command -v gcc >/dev/null || missing+=(gcc libc6-dev)
+{ command -v promtool && command -v prometheus; } >/dev/null || missing+=(prometheus)
+if ! docker_answers; then
+	# A docker on the PATH may be only a client.
+	{ command -v docker && command -v dockerd; } >/dev/null || missing+=(docker.io)
+	command -v iptables >/dev/null || missing+=(iptables)
+fi
 for package in systemd dbus procps python3-confluent-kafka python3-kafka python3-lz4 python3-snappy python3-zstandard rsyslog rsyslog-kafka; do
 	dpkg-query -W -f '${Status}' "$package" 2>/dev/null | grep -q ' installed$' || missing+=("$package")
 done
-if [ ${#missing[@]} -gt 0 ]; then
-	command -v apt-get >/dev/null || fail "missing ${missing[*]}, and there is no apt-get to install them with"
-	apt-get update -qq
-	DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null ||
-		fail "could not install ${missing[*]}"
-fi
-if ! command -v promtool >/dev/null || ! command -v prometheus >/dev/null; then
-	command -v apt-get >/dev/null || fail "missing prometheus, and there is no apt-get to install it with"
-	# The package starts a Prometheus; the tests start their own.
-	if [ ! -e /usr/sbin/policy-rc.d ]; then
-		trap 'rm -f /usr/sbin/policy-rc.d' EXIT
-		printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
-		chmod +x /usr/sbin/policy-rc.d
-	fi
-	[ ${#missing[@]} -gt 0 ] || apt-get update -qq
-	DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends prometheus >/dev/null ||
-		fail "could not install prometheus"
-	systemctl disable prometheus >/dev/null 2>&1 || true
-fi
-docker info >/dev/null 2>&1 || fail "the Docker daemon does not answer: start it"
+[ ${#missing[@]} = 0 ] || install_packages "${missing[@]}"
+docker_answers || start_docker
