@@ -156,6 +156,12 @@ func startCluster(t *testing.T, n int, ttl time.Duration, extra ...string) *clus
 // startClusterWith gives each node flags of its own.
 func startClusterWith(t *testing.T, n int, ttl time.Duration, extra func(id int) []string) *cluster {
 	t.Helper()
+	return startClusterOf(t, binary(t, "raftsman"), n, ttl, extra)
+}
+
+// startClusterOf runs the nodes with the given raftsman binary.
+func startClusterOf(t *testing.T, program string, n int, ttl time.Duration, extra func(id int) []string) *cluster {
+	t.Helper()
 	c := &cluster{t: t, dir: t.TempDir(), ttl: ttl}
 	t.Cleanup(func() {
 		for _, p := range append(c.nodes, c.etcds...) {
@@ -186,7 +192,7 @@ func startClusterWith(t *testing.T, n int, ttl time.Duration, extra func(id int)
 		kafka, http, peer := p[6+3*i], p[7+3*i], p[8+3*i]
 		c.kafka = append(c.kafka, fmt.Sprintf("127.0.0.1:%d", kafka))
 		c.http = append(c.http, fmt.Sprintf("127.0.0.1:%d", http))
-		c.nodes = append(c.nodes, c.spawn(fmt.Sprintf("node-%d", i+1), append([]string{binary(t, "raftsman"), "serve",
+		c.nodes = append(c.nodes, c.spawn(fmt.Sprintf("node-%d", i+1), append([]string{program, "serve",
 			"--node-id", fmt.Sprint(i + 1), "--data-dir", filepath.Join(c.dir, fmt.Sprintf("node-%d", i+1)),
 			"--etcd-endpoints", strings.Join(c.etcdURL, ","), "--kafka-addr", c.kafka[i], "--http-addr", c.http[i],
 			"--peer-addr", fmt.Sprintf("127.0.0.1:%d", peer), "--session-ttl", ttl.String(),
