@@ -1,0 +1,207 @@
+//go:build system
+
+package system
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/health"
+)
+
+// upgradeTimeout bounds each wait. Only a failing test waits that long.
+const upgradeTimeout = 2 * time.Minute
+
+// upgrade is a cluster of three nodes that change their version.
+type upgrade struct {
+	*cluster
+	upgradeTraffic
+	released, current, next string // programs
+	store                   string // --raft-store
+	began                   time.Time
+	want                    storedState
+	// logStart is the position in each node's log from which a repair fails the test.
+	// It is nil while the release writes its snapshots.
+	logStart []int
+}
+
+// startUpgrade starts a cluster of the released binary. Each node is its own rack, so
+// that a fetch can address any replica. The small WAL limit forces snapshots.
+func startUpgrade(t *testing.T, released, store string) *upgrade {
+	t.Helper()
+	u := &upgrade{released: released, current: binary(t, "raftsman"), next: binary(t, "raftsman-next"), store: store, began: time.Now()}
+	u.cluster = startClusterOf(t, released, 3, 3*time.Second, func(id int) []string {
+		return []string{
+			"--raft-store", store, "--rebuild-damaged=false", "--auto-create-topics=false",
+			"--rack", upgradeRack(id), "--replica-selector", "rack-aware",
+			"--wal-file-size", fmt.Sprint(mebi), "--wal-size-limit", fmt.Sprint(8 * mebi),
+			"--offsets-topic-partitions", "1", "--group-initial-rebalance-delay", "0",
+		}
+	})
+	return u
+}
+
+func upgradeRack(id int) string { return fmt.Sprintf("rack-%d", id) }
+
+// step logs progress with the time since the start.
+func (u *upgrade) step(format string, args ...any) {
+	u.t.Helper()
+	u.t.Logf("%5.1fs %s", time.Since(u.began).Seconds(), fmt.Sprintf(format, args...))
+}
+
+// eventually retries until try succeeds. It fails at once if a node exits or reports a
+// repair, so all nodes must have been started.
+func (u *upgrade) eventually(what string, try func() error) {
+	u.t.Helper()
+	deadline := time.Now().Add(upgradeTimeout)
+	poll := time.NewTicker(50 * time.Millisecond)
+	defer poll.Stop()
+	for err := try(); err != nil; err = try() {
+		for _, p := range u.nodes {
+			if closed(p.done) {
+				u.t.Fatalf("%s: %s (%s) ended with %v: %s", what, p.name, u.version(p), p.cmd.ProcessState, lastLine(p.logs()))
+			}
+		}
+		u.checkLogsForRepairs()
+		if time.Now().After(deadline) {
+			u.t.Fatalf("%s: still failing after %v: %v", what, upgradeTimeout, err)
+		}
+		<-poll.C
+	}
+}
+
+func (u *upgrade) version(p *process) string {
+	return map[string]string{u.released: "the release", u.current: "bin/raftsman", u.next: "bin/raftsman-next"}[p.args[0]]
+}
+
+// cli runs a command of a program against the cluster. It returns standard output,
+// followed by standard error if the command fails.
+func (u *upgrade) cli(program string, args ...string) (string, error) {
+	ctx, cancel := contextOf(u.t, upgradeTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Env = append(plainEnv(), "RAFTSMAN_BROKERS="+strings.Join(u.kafka, ","), "RAFTSMAN_HTTP="+strings.Join(u.http, ","))
+	out, err := cmd.Output()
+	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
+		out = append(out, exit.Stderr...)
+	}
+	return string(out), err
+}
+
+// retryCLI repeats an idempotent command until it succeeds.
+func (u *upgrade) retryCLI(program string, args ...string) {
+	u.t.Helper()
+	u.eventually("raftsman "+strings.Join(args, " "), func() error {
+		if out, err := u.cli(program, args...); err != nil {
+			return fmt.Errorf("%w\n%s", err, out)
+		}
+		return nil
+	})
+}
+
+// upgradeClientOpts make a client find a new leader quickly.
+var upgradeClientOpts = []kgo.Opt{
+	kgo.MetadataMinAge(50 * time.Millisecond),
+	kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
+}
+
+// client returns a client that the caller must close.
+func (u *upgrade) client(opts ...kgo.Opt) *kgo.Client {
+	u.t.Helper()
+	client, err := kgo.NewClient(append(append(opts, kgo.SeedBrokers(u.kafka...)), upgradeClientOpts...)...)
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	return client
+}
+
+// admin repeats idempotent admin requests until they succeed.
+func (u *upgrade) admin(what string, try func(context.Context, *kadm.Client) error) {
+	u.t.Helper()
+	client := u.client()
+	defer client.Close()
+	u.eventually(what, func() error {
+		ctx, cancel := contextOf(u.t, 20*time.Second)
+		defer cancel()
+		return try(ctx, kadm.NewClient(client))
+	})
+}
+
+// restart stops a node if it runs, starts it with a program, and waits until the
+// cluster has recovered.
+func (u *upgrade) restart(id int, program string) {
+	u.t.Helper()
+	p := u.node(id)
+	u.stop(id)
+	p.args[0] = program
+	p.start()
+	u.awaitInSync()
+	u.awaitTraffic()
+	u.step("node %d runs %s", id, u.version(p))
+}
+
+func (u *upgrade) stop(id int) {
+	u.t.Helper()
+	p := u.node(id)
+	if closed(p.done) {
+		return
+	}
+	u.checkNoRepairs(id)
+	p.signal(syscall.SIGTERM)
+	waitFor(u.t, p.name+" to stop", upgradeTimeout, func() bool { return closed(p.done) })
+}
+
+func (u *upgrade) stopAll(sig syscall.Signal) {
+	u.t.Helper()
+	for id := 1; id <= 3; id++ {
+		u.checkNoRepairs(id)
+	}
+	for _, p := range u.nodes {
+		p.signal(sig)
+	}
+	for _, p := range u.nodes {
+		waitFor(u.t, p.name+" to stop", upgradeTimeout, func() bool { return closed(p.done) })
+	}
+}
+
+func (u *upgrade) startAll() {
+	u.t.Helper()
+	for _, p := range u.nodes {
+		p.start()
+	}
+	u.awaitInSync()
+	u.step("all nodes started with %s", u.version(u.node(1)))
+}
+
+// awaitInSync waits until every node is ready and knows a leader and three in-sync
+// replicas for every partition.
+func (u *upgrade) awaitInSync() {
+	u.t.Helper()
+	u.eventually("all replicas in sync", func() error {
+		for id := 1; id <= 3; id++ {
+			var all []health.Partition
+			if !u.isReady(id) || json.Unmarshal([]byte(u.page(id, "/partitions")), &all) != nil {
+				return fmt.Errorf("node %d is not ready", id)
+			}
+			if len(all) < len(u.want.logs) {
+				return fmt.Errorf("node %d knows %d partitions, want at least %d", id, len(all), len(u.want.logs))
+			}
+			for _, p := range all {
+				if p.Leader < 1 || len(p.InSync) < 3 {
+					return fmt.Errorf("node %d reports %+v", id, p)
+				}
+			}
+		}
+		return nil
+	})
+}

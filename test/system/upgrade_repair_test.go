@@ -1,0 +1,108 @@
+//go:build system
+
+package system
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// repairMessage matches the log messages of a node that cannot read something it has
+// stored, or that replaces it with a copy from elsewhere.
+var repairMessage = regexp.MustCompile(`msg="[^"]*(damaged|corrupt|mended|repair|rebuil|set aside|quarantin|fetching segments|` +
+	`can't be (read|opened)|can't apply|does not decode|makes no sense|malformed|does not hold what it held)`)
+
+// checkCopyWithoutEtcd kills the cluster and starts bin/raftsman on a copy of all three
+// data directories while etcd is down. Then the release's files are the only source of
+// data: in a rolling upgrade, raft and etcd would silently resupply a log tail or a
+// metadata file that the new binary has discarded. Afterwards etcd and the nodes are
+// stopped; the nodes' next start runs the release on the original directories.
+func (u *upgrade) checkCopyWithoutEtcd() {
+	u.t.Helper()
+	u.stopAll(syscall.SIGKILL)
+	u.killEtcd()
+	if u.store == "wal" { // without a snapshot no index is certain to be on disk
+		u.checkIndexes()
+	}
+	var original [][]string
+	for i, p := range u.nodes {
+		dir := filepath.Join(u.dir, "copy-of-"+p.name)
+		if err := os.CopyFS(dir, os.DirFS(u.dataDir(i+1))); err != nil {
+			u.t.Fatal(err)
+		}
+		original = append(original, p.args)
+		p.args = slices.Concat([]string{u.current}, p.args[1:], []string{"--data-dir", dir})
+	}
+	u.startAll()
+	u.checkIntact("in a copy of the release's files, without etcd")
+	u.stopAll(syscall.SIGKILL)
+	for i, p := range u.nodes {
+		p.args = original[i]
+	}
+}
+
+// checkLogsForRepairs fails if a node has logged a repair since the release finished
+// writing.
+func (u *upgrade) checkLogsForRepairs() {
+	u.t.Helper()
+	for i, start := range u.logStart {
+		p := u.nodes[i]
+		text := p.logs()[start:]
+		text = text[:strings.LastIndexByte(text, '\n')+1]
+		for line := range strings.Lines(text) {
+			if repairMessage.MatchString(line) {
+				u.t.Fatalf("%s (%s) could not use what it had stored:\n%s", p.name, u.version(p), line)
+			}
+		}
+		u.logStart[i] += len(text)
+	}
+}
+
+// checkNoRepairs looks for repairs in the logs, and in the metrics and files of a
+// running node. Metrics reset at a restart, so every stop calls it first.
+func (u *upgrade) checkNoRepairs(id int) {
+	u.t.Helper()
+	if u.logStart == nil {
+		return
+	}
+	u.checkLogsForRepairs()
+	for _, name := range []string{"raftsman_segments_damaged", "raftsman_segments_mended_total"} {
+		if n := u.metric(id, name); n > 0 {
+			u.t.Fatalf("node %d has %s = %v", id, name, n)
+		}
+	}
+	for _, pattern := range []string{"damaged-*", "*.damaged", "rebuilding.json", "partitions/*.set-aside", "partitions/*/damaged"} {
+		if found, _ := filepath.Glob(filepath.Join(u.dataDir(id), pattern)); len(found) > 0 {
+			u.t.Fatalf("node %d has quarantined files: %v", id, found)
+		}
+	}
+	for _, dir := range u.want.replicaDirs {
+		if _, err := os.Stat(dir); err != nil {
+			u.t.Fatalf("a replica of the release was replaced: %v", err)
+		}
+	}
+}
+
+// checkClusterVerify has the cluster compare all replicas and their checksums.
+func (u *upgrade) checkClusterVerify() {
+	u.t.Helper()
+	u.eventually("cluster verify", func() error {
+		v, code, stderr := u.verify(1, "--quiet")
+		if len(v.Differences) > 0 {
+			u.t.Fatalf("cluster verify found differences: %+v\n%s", v, stderr)
+		}
+		if code != 0 || !v.Complete || v.Partitions < len(u.want.logs) || v.Replicas != 3*v.Partitions {
+			return fmt.Errorf("exit code %d, %+v\n%s", code, v, stderr)
+		}
+		return nil
+	})
+	for id := 1; id <= 3; id++ {
+		u.checkNoRepairs(id)
+	}
+	u.step("cluster verify is clean")
+}
