@@ -1,0 +1,17 @@
+// Package compat checks that the working tree still has everything that each commit in
+// releases.txt had: exported Go API, commands, flags, settings, HTTP routes, JSON fields,
+// metrics and etcd keys. Additions always pass.
+//
+// There is no stored list of names. Each guard extracts the same facts from a release and
+// from the working tree, and reports those that only the release has. Facts come from two
+// places:
+//
+//   - The binaries. The tests walk the command tree, and run one scenario against
+//     `raftsman dev` and `raftsman gateway` of each version.
+//   - The source, for what a scenario never shows: optional fields, metrics of faults and
+//     rarely written keys. Declarations are matched by content, so internal packages,
+//     files and types can be moved and renamed freely.
+//
+// The guards have the build tag compat and need build.sh and bin/raftsman; `make
+// test-compat` runs all three. planted.sh checks that each guard detects a removal.
+package compat

@@ -1,0 +1,159 @@
+package compat
+
+import (
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/token"
+	"go/types"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/tools/go/packages"
+)
+
+// Source is the type-checked product code of one version: the public packages, the
+// commands, and the packages of the module that they import.
+type Source struct {
+	module string
+	dir    string
+	fset   *token.FileSet
+	public []*types.Package
+	files  []*ast.File
+	info   *types.Info // of all files
+	flow   *flow
+}
+
+// LoadSource loads the module in dir.
+func LoadSource(dir string) (*Source, error) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	cfg := &packages.Config{
+		Mode: packages.NeedName | packages.NeedImports | packages.NeedModule | packages.NeedTypes | packages.NeedSyntax | packages.NeedTypesInfo,
+		Dir:  dir,
+		// With the settings of `make build`, dependencies come from the build cache.
+		Env:        append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off"),
+		BuildFlags: []string{"-trimpath", "-buildvcs=false"},
+	}
+	all, err := packages.Load(cfg, "./api/...", "./cmd/...", "./internal/...", "./pkg/...")
+	if err != nil {
+		return nil, fmt.Errorf("load %s: %w", dir, err)
+	}
+	if len(all) == 0 || all[0].Module == nil {
+		return nil, fmt.Errorf("load %s: found no packages of a module", dir)
+	}
+	s := newSource(all[0].Module.Path, dir, all[0].Fset)
+	unvisited := make(map[string]*packages.Package)
+	for _, p := range all {
+		unvisited[p.PkgPath] = p
+	}
+	var visit func(path string)
+	visit = func(path string) {
+		p := unvisited[path]
+		if p == nil {
+			return
+		}
+		delete(unvisited, path)
+		for _, e := range p.Errors {
+			err = errors.Join(err, e)
+		}
+		s.add(p.Types, p.Syntax, p.TypesInfo)
+		for imported := range p.Imports {
+			visit(imported)
+		}
+	}
+	for _, p := range all {
+		if s.isPublic(p.Types) || strings.HasPrefix(p.PkgPath, s.module+"/cmd/") {
+			visit(p.PkgPath)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("load %s: %w", dir, err)
+	}
+	s.index()
+	return s, nil
+}
+
+func newSource(module, dir string, fset *token.FileSet) *Source {
+	return &Source{module: module, dir: dir, fset: fset, info: newInfo()}
+}
+
+func newInfo() *types.Info {
+	return &types.Info{
+		Types: make(map[ast.Expr]types.TypeAndValue),
+		Defs:  make(map[*ast.Ident]types.Object),
+		Uses:  make(map[*ast.Ident]types.Object),
+	}
+}
+
+func (s *Source) add(p *types.Package, files []*ast.File, info *types.Info) {
+	if s.isPublic(p) {
+		s.public = append(s.public, p)
+	}
+	s.files = append(s.files, files...)
+	maps.Copy(s.info.Types, info.Types)
+	maps.Copy(s.info.Defs, info.Defs)
+	maps.Copy(s.info.Uses, info.Uses)
+}
+
+// index completes the Source after the last add.
+func (s *Source) index() {
+	slices.SortFunc(s.files, func(a, b *ast.File) int { return strings.Compare(s.position(a), s.position(b)) })
+	s.flow = newFlow(s.files, s.info)
+}
+
+func (s *Source) isPublic(p *types.Package) bool {
+	parts := strings.Split(strings.TrimPrefix(p.Path(), s.module+"/"), "/")
+	return (parts[0] == "pkg" || parts[0] == "api") && p.Name() != "main" && !slices.Contains(parts, "internal")
+}
+
+// position returns FILE:LINE, relative to the module.
+func (s *Source) position(n ast.Node) string {
+	p := s.fset.Position(n.Pos())
+	return fmt.Sprintf("%s:%d", strings.TrimPrefix(p.Filename, s.dir+"/"), p.Line)
+}
+
+// inspect visits every node of the files that are not generated.
+func (s *Source) inspect(visit func(ast.Node)) {
+	for _, file := range s.files {
+		if !ast.IsGenerated(file) {
+			for n := range ast.Preorder(file) {
+				visit(n)
+			}
+		}
+	}
+}
+
+// calls visits every call of a declared function or method with its full name, such as
+// "os.Getenv" or "(*net/http.ServeMux).Handle".
+func (s *Source) calls(visit func(name string, call *ast.CallExpr)) {
+	s.inspect(func(n ast.Node) {
+		if call, ok := n.(*ast.CallExpr); ok {
+			if name := s.flow.callee(call); name != "" {
+				visit(name, call)
+			}
+		}
+	})
+}
+
+// Arguments returns the strings that can be the first argument of the named functions,
+// in order. Strings that are not fully known at compile time are left out.
+func (s *Source) Arguments(functions ...string) []string {
+	found := Facts{}
+	s.calls(func(name string, call *ast.CallExpr) {
+		if !slices.Contains(functions, name) {
+			return
+		}
+		for _, text := range s.flow.strings(call.Args[0], nil) {
+			if !strings.Contains(text, unknown) {
+				found[text] = true
+			}
+		}
+	})
+	return found.Sorted()
+}
