@@ -171,8 +171,15 @@ func (u *upgrade) checkGroups(when string) {
 				got[groupPartition{group, place{o.Topic, o.Partition}}] = storedOffset{o.At, o.Metadata}
 			})
 		}
-		if !maps.Equal(got, u.want.offsets) {
-			return fmt.Errorf("got %.30v, want %.30v", got, u.want.offsets)
+		// A coordinator that responds has every acknowledged commit, so this is not retried.
+		for key, want := range u.want.offsets {
+			if o, ok := got[key]; !ok || o != want {
+				u.t.Fatalf("%s: group %s has offset %d with metadata %.40q in %v (present: %v), want %d with %.40q",
+					when, key.group, o.offset, o.metadata, key.at, ok, want.offset, want.metadata)
+			}
+		}
+		if len(got) != len(u.want.offsets) {
+			u.t.Fatalf("%s: the groups have %d offsets, want %d", when, len(got), len(u.want.offsets))
 		}
 		// The protocol type is stored in the record of the group's membership.
 		listed, err := admin.ListGroups(ctx)

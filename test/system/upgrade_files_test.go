@@ -3,6 +3,7 @@
 package system
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -130,8 +131,8 @@ func (u *upgrade) checkIndexes() {
 				continue
 			}
 			indexes++
-			if current[item.File] != "ok" {
-				problems = append(problems, fmt.Errorf("%s: %v", item.File, current[item.File]))
+			if got := cmp.Or(current[item.File], "not recognised as a segment"); got != "ok" {
+				problems = append(problems, fmt.Errorf("%s: %v", item.File, got))
 			}
 		}
 		if indexes < 10 {
