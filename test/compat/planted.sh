@@ -50,7 +50,7 @@ for patch in "${patches[@]}"; do
 	test=$(header test) reports=$(header reports)
 	[ -n "$test" ] || { echo "$patch names no test" >&2; exit 2; }
 	read -ra targets <<<"$(header make build)"
-	printf '%-22s %-24s ' "$(basename "$patch" .patch)" "$test"
+	printf '%-32s %-24s ' "$(basename "$patch" .patch)" "$test"
 	start=$SECONDS
 	copy
 	if ! (cd "$work/tree" && patch -s -p1 <"$top/$patch" && make -s "${targets[@]}") >"$work/log" 2>&1; then
