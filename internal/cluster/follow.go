@@ -297,7 +297,9 @@ func (s *Store) decodeMeta(kv *mvccpb.KeyValue) (*Meta, error) {
 	if err != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.report("meta", fromKV(kv), err)
+		if kv.ModRevision >= s.items["meta"].modRevision { // else the watch has overtaken this read
+			s.report("meta", fromKV(kv), err)
+		}
 		if s.memory.meta == nil {
 			return nil, fmt.Errorf("%s makes no sense: %w", s.keys.Meta(), err)
 		}
