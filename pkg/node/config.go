@@ -96,6 +96,9 @@ type Config struct {
 	// (--rebuild-damaged=false). Default: if the other nodes have all that was in it,
 	// it sets its data aside and is rebuilt from them (docs/adr/0027).
 	RefuseDamage bool
+	// RebuildTimeout is how long a node with a corrupt log waits at startup for the other
+	// replicas to be in sync before it refuses to start. Default 1 minute.
+	RebuildTimeout time.Duration
 	// SegmentBytes is the size at which a partition begins a new segment
 	// file, unless the topic says otherwise (--segment-bytes). Default 256 MiB.
 	SegmentBytes int64
@@ -204,6 +207,10 @@ type Config struct {
 	// LeaderLease is how long a leader leads while the nodes of a majority of its
 	// replicas can't be reached (--leader-lease). Default 2 s.
 	LeaderLease time.Duration
+
+	// SlowDiskRecovery is how long a disk that was found slow must be fast again before
+	// its node accepts leaderships. Default 30 s.
+	SlowDiskRecovery time.Duration
 
 	// UpkeepInterval is how often a leader looks whether retention, a compaction or a
 	// new segment is due. Default 5 s.
@@ -402,6 +409,8 @@ func (c *Config) setDefaults() {
 	or(&c.HeartbeatTimeout, 40*time.Second)
 	or(&c.ElectionTimeout, c.HeartbeatTimeout)
 	or(&c.LeaderLease, 2*time.Second)
+	or(&c.RebuildTimeout, time.Minute)
+	or(&c.SlowDiskRecovery, 30*time.Second)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

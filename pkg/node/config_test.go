@@ -31,6 +31,8 @@ func TestValidateNamesTheFlag(t *testing.T) {
 		"--peer-advertise":             func(c *Config) { c.PeerAdvertise = "here" },
 		"--session-ttl":                func(c *Config) { c.SessionTTL = time.Second },
 		"--raft-store":                 func(c *Config) { c.RaftStore = "rocks" },
+		"RebuildTimeout":               func(c *Config) { c.RebuildTimeout = -1 },
+		"SlowDiskRecovery":             func(c *Config) { c.SlowDiskRecovery = -1 },
 		"--wal-file-size":              func(c *Config) { c.WAL.FileSize = 1 },
 		"--wal-size-limit":             func(c *Config) { c.WAL.SizeLimit = 1 },
 		"--segment-bytes":              func(c *Config) { c.SegmentBytes = 1 },

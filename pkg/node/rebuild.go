@@ -31,9 +31,8 @@ const (
 	// replica that is in sync had all of the leader's log at most inSyncLag ago: after
 	// that this node was down already, and nothing was acknowledged without the others.
 	rebuildSure = inSyncLag + lagPause + time.Second
-	// rebuildPatience is how long a start waits for that to begin.
-	rebuildPatience = time.Minute
-	rebuildPause    = 500 * time.Millisecond
+
+	rebuildPause = 500 * time.Millisecond
 
 	keptPrefix = "damaged-"
 	movingFile = "rebuilding.json"
@@ -94,7 +93,7 @@ func (n *Node) spared(ctx context.Context) error {
 			n.log.Info("it waits: the others don't have all of it for certain", "because", err)
 		}
 		switch now := time.Now(); {
-		case err != nil && now.Sub(begun) > rebuildPatience:
+		case err != nil && now.Sub(begun) > n.cfg.RebuildTimeout:
 			return err
 		case err != nil:
 			since = time.Time{}

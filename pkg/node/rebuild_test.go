@@ -214,7 +214,8 @@ func TestSpared(t *testing.T) {
 
 	fsys, _ := usedDir(t)
 	n := &Node{dir: mustOpenDir(t, fsys), store: store, log: slog.New(slog.DiscardHandler), cfg: Config{
-		FS: fsys, DataDir: "/data", DialHTTP: func(_ context.Context, addr string) (net.Conn, error) { return net.Dial("tcp", addr) },
+		FS: fsys, DataDir: "/data", RebuildTimeout: time.Minute,
+		DialHTTP: func(_ context.Context, addr string) (net.Conn, error) { return net.Dial("tcp", addr) },
 	}}
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()

@@ -22,10 +22,8 @@ import (
 const (
 	slowCheck  = time.Second
 	slowWindow = 5 * time.Second // that a median is taken over
-	// slowEnter is how long the disk must be slow, and slowLeave how long well,
-	// without a break.
+	// slowEnter is how long the disk must be slow without a break.
 	slowEnter = 5 * time.Second
-	slowLeave = 30 * time.Second
 	// slowFactor times the others' latency, and slowLeast, is slow; below
 	// wellFactor times the others', or below wellMost, is well.
 	slowFactor = 10
@@ -61,6 +59,8 @@ func (d diskReport) says() bool {
 
 // slowJudge decides whether the own disk is the slow one.
 type slowJudge struct {
+	recovery time.Duration // Config.SlowDiskRecovery
+
 	slow  bool
 	since time.Time // since when what is seen speaks for a change; zero: it does not
 }
@@ -89,7 +89,7 @@ func (j *slowJudge) look(now time.Time, own diskReport, peers []diskReport, node
 	took := time.Duration(own.Median)
 	speaks, patience := took > slowFactor*others && took > slowLeast && 2*slow < nodes, slowEnter
 	if j.slow {
-		speaks, patience = took < max(wellFactor*others, wellMost), slowLeave
+		speaks, patience = took < max(wellFactor*others, wellMost), j.recovery
 	}
 	switch {
 	case !speaks:
@@ -173,7 +173,7 @@ func (n *Node) watchSlowDisk(ctx context.Context) {
 	tick := time.NewTicker(slowCheck)
 	defer tick.Stop()
 	var (
-		judge   slowJudge
+		judge   = slowJudge{recovery: n.cfg.SlowDiskRecovery}
 		written []uint64 // since the start, at each of the last checks
 	)
 	for {

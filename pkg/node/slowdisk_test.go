@@ -53,7 +53,9 @@ func TestSlowDiskJudged(t *testing.T) {
 // TestSlowDiskHysteresis: it takes seconds to be slow and half a minute to be
 // well again, and every break begins anew.
 func TestSlowDiskHysteresis(t *testing.T) {
-	var j slowJudge
+	var cfg Config
+	cfg.setDefaults()
+	j := slowJudge{recovery: cfg.SlowDiskRecovery}
 	at, quick := time.Unix(0, 0), []diskReport{report(1), report(1)}
 	until := func(own diskReport, peers []diskReport, most int) (seconds int) {
 		was := j.slow

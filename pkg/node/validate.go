@@ -296,4 +296,10 @@ func (c *Config) validateRaft(p *problems) {
 	if c.LeaderLease < 50*time.Millisecond || c.LeaderLease > time.Minute {
 		p.add("--leader-lease", c.LeaderLease, "use 50ms to 1m")
 	}
+	if c.RebuildTimeout < 0 {
+		p.add("RebuildTimeout", c.RebuildTimeout, "use a positive duration, or 0 for the default")
+	}
+	if c.SlowDiskRecovery < 0 {
+		p.add("SlowDiskRecovery", c.SlowDiskRecovery, "use a positive duration, or 0 for the default")
+	}
 }
