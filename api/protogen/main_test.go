@@ -8,6 +8,9 @@ import (
 
 // TestGeneratedIsFresh: the committed Go code is what the .proto files say.
 func TestGeneratedIsFresh(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the protoc plugins: `make check` runs it")
+	}
 	files, err := generate("..")
 	if err != nil {
 		t.Fatal(err)

@@ -20,6 +20,7 @@ import (
 // twice, and restores it into another one, with interruptions: the same batches at the
 // same offsets, groups where they were, and producers that go on.
 func TestBackupAndRestore(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	from := start(t)
 	client := from.Client(kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerBatchMaxBytes(32<<10), kgo.ProducerBatchCompression(kgo.ZstdCompression()))

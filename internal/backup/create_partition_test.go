@@ -66,6 +66,7 @@ func TestEmptyAnswers(t *testing.T) {
 // TestCompactedMeanwhile: a key that has a record all the time has one in the backup, though
 // compaction removes the one that was there when the backup began.
 func TestCompactedMeanwhile(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	c := testcluster.Start(t, 1, func(cfg *node.Config) { cfg.UpkeepInterval = 50 * time.Millisecond })
 	client := c.Client()

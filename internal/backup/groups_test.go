@@ -17,6 +17,7 @@ import (
 // TestGroupsWithoutCoordinator: a backup waits for groups that nobody coordinates, and
 // does not leave them out.
 func TestGroupsWithoutCoordinator(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	c := testcluster.Start(t, 2, func(cfg *node.Config) { cfg.Groups.TopicReplicationFactor = 1 })
 	client := c.Client()

@@ -16,6 +16,7 @@ import (
 // TestFlippedByte flips bytes of an object: each is refused, and the place that is
 // named holds the byte and the batch that it is of.
 func TestFlippedByte(t *testing.T) {
+	t.Parallel()
 	data, o, starts := object(t)
 	part := &Part{Topic: "orders", Partition: 3}
 	if err := o.verify("x", part, data); err != nil {
@@ -107,6 +108,7 @@ func someManifest(t testing.TB) Manifest {
 }
 
 func TestDecode(t *testing.T) {
+	t.Parallel()
 	m, part := someManifest(t), somePart(t)
 	b, err := encode(m)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -16,6 +17,14 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 )
 
+// TestMain sets the S3 credentials once, since parallel tests cannot use t.Setenv.
+func TestMain(m *testing.M) {
+	if err := errors.Join(os.Setenv("AWS_ACCESS_KEY_ID", "someone"), os.Setenv("AWS_SECRET_ACCESS_KEY", "something")); err != nil {
+		log.Fatal(err)
+	}
+	m.Run()
+}
+
 // s3Server is an S3 store in this process, with a bucket.
 func s3Server(t testing.TB, bucket string) S3Options {
 	t.Helper()
@@ -25,8 +34,6 @@ func s3Server(t testing.TB, bucket string) S3Options {
 	}
 	server := httptest.NewServer(gofakes3.New(store).Server())
 	t.Cleanup(server.Close)
-	t.Setenv("AWS_ACCESS_KEY_ID", "someone")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "something")
 	return S3Options{Endpoint: server.URL, Region: "us-east-1"}
 }
 

@@ -28,6 +28,7 @@ func TestCompactedByDefault(t *testing.T) {
 
 // TestBackupWhileRestoring: a backup leaves out what is half restored.
 func TestBackupWhileRestoring(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	c := testcluster.Start(t, 1, nil)
 	client := c.Client(kgo.MetadataMinAge(10 * time.Second)) // which keeps what it was told, as by default for 5 s

@@ -22,6 +22,7 @@ import (
 // TestRestoreOverDeleted: a topic that was backed up and has lost records since is not
 // taken for one that was restored; one that was restored and has lost them is.
 func TestRestoreOverDeleted(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	c := testcluster.Start(t, 1, nil)
 	client := c.Client()
@@ -86,6 +87,7 @@ func TestRestoreOverDeleted(t *testing.T) {
 // TestRestoreOfAnotherBackup: a restore that was interrupted goes on with its own backup
 // alone, and says so.
 func TestRestoreOfAnotherBackup(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	c := testcluster.Start(t, 1, nil)
 	client := c.Client()
@@ -123,6 +125,7 @@ func TestRestoreOfAnotherBackup(t *testing.T) {
 // TestRestoreIntoOtherSettings: retention that the cluster had for all topics goes with
 // them, and whoever restores into a topic with other settings is told.
 func TestRestoreIntoOtherSettings(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	c := testcluster.Start(t, 1, nil)
 	client := c.Client()
@@ -169,6 +172,7 @@ func TestRestoreIntoOtherSettings(t *testing.T) {
 // TestRestoreWithoutANode: a restore that does not reach all nodes makes no topics, which
 // would be backed up empty.
 func TestRestoreWithoutANode(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	c := testcluster.Start(t, 1, nil)
 	client := c.Client()

@@ -21,6 +21,9 @@ func seeds(t *testing.T, n uint64) (list []uint64) {
 		}
 		return []uint64{seed}
 	}
+	if testing.Short() {
+		n = (n + 3) / 4
+	}
 	for seed := range n {
 		list = append(list, seed)
 	}

@@ -15,6 +15,7 @@ import (
 
 // Many small objects take much memory: they are refused before they are made.
 func TestCodecsBoundObjects(t *testing.T) {
+	t.Parallel()
 	few, many := new(v1.ProduceRequest), new(v1.ProduceRequest)
 	for range maxRecords {
 		few.Records = append(few.Records, &v1.Record{ValueText: proto.String(`{"a":[1,2,3],"b":"\"{,{,"}`)})

@@ -21,6 +21,7 @@ import (
 // A read that was sent to a replica whose gateway takes connections and says
 // nothing is answered by another one.
 func TestSilentGateway(t *testing.T) {
+	t.Parallel()
 	hole, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -51,6 +52,7 @@ func TestSilentGateway(t *testing.T) {
 // is lost in turn: it sees no error, and every record once and in order. Only when
 // its own node goes is it told so.
 func TestNodesGoInTurn(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 4, nil)
 	first := dial(t, c.Member(1).Node.HTTPAddr())
 	create(t, first, "t", 1)

@@ -100,6 +100,7 @@ func outside(t testing.TB, c clients, topic string, nodes int32) int32 {
 }
 
 func TestGateway(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 4, nil)
 	first := dial(t, c.Member(1).Node.HTTPAddr())
 	ctx := t.Context()

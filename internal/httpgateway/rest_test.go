@@ -15,6 +15,7 @@ import (
 // A request that is refused for its size must not be taken for two: what follows on
 // its connection is not looked at.
 func TestRestIsNoRequest(t *testing.T) {
+	t.Parallel()
 	g, err := New(Options{Backend: lonely{}, Kafka: "127.0.0.1:1", Logger: slog.New(slog.DiscardHandler), Limits: Limits{MaxRequestBytes: 1 << 10}})
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 // TestTopicsThoughAnswersAreLost: a topic is created and deleted once, and said to be,
 // though the other node's answers are lost and its connections break.
 func TestTopicsThoughAnswersAreLost(t *testing.T) {
+	t.Parallel()
 	relays := make(map[int32]*testcluster.Relay)
 	c := testcluster.Start(t, 2, func(cfg *node.Config) {
 		r, err := testcluster.NewRelay(cfg.Listeners[0].Addr)

@@ -167,6 +167,7 @@ func TestDeletedTopicIsNotTold(t *testing.T) {
 
 // Creations are bounded, and end with the server.
 func TestAutoCreateBounds(t *testing.T) {
+	t.Parallel()
 	r := newRig(t, nil)
 	release := r.back.holdCreations()
 	var names []string

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"fmt"
 	"maps"
 	"testing"
 
@@ -328,6 +329,7 @@ func checkHint(t *testing.T, want bool, leader, epoch int32, nodes int) {
 // Every advertised version of every API is asked over a connection; the
 // answer has the expected content, and is byte for byte what kmsg makes of it.
 func TestEveryVersion(t *testing.T) {
+	t.Parallel()
 	table := newRig(t, nil).srv.apis.rows
 	for _, a := range table {
 		c, ok := versionCases[a.key]
@@ -336,24 +338,22 @@ func TestEveryVersion(t *testing.T) {
 			continue
 		}
 		for v := a.min; v <= a.max; v++ {
-			r := newRig(t, nil)
-			r.back.brokers = append(r.back.brokers, Broker{ID: 2, Host: "other", Port: 9093})
-			r.back.mustCreate("t", 3)
-			r.back.mustCreate("s", 1)
-			r.back.setLeader("t", 1, 2, 8)
-			r.back.setLeader("t", 2, 7, 8) // not live
-			r.back.part("t", 0).Append(testBatch(100), func(AppendResult) {})
-			client := r.dial()
-			req := c.request(r, v)
-			resp, body := client.receive(req, client.send(req, v))
-			t.Run(a.name, func(t *testing.T) {
+			t.Run(fmt.Sprint(a.name, " v", v), func(t *testing.T) {
+				t.Parallel()
+				r := newRig(t, nil)
+				r.back.brokers = append(r.back.brokers, Broker{ID: 2, Host: "other", Port: 9093})
+				r.back.mustCreate("t", 3)
+				r.back.mustCreate("s", 1)
+				r.back.setLeader("t", 1, 2, 8)
+				r.back.setLeader("t", 2, 7, 8) // not live
+				r.back.part("t", 0).Append(testBatch(100), func(AppendResult) {})
+				client := r.dial()
+				req := c.request(r, v)
+				resp, body := client.receive(req, client.send(req, v))
 				c.check(t, r, v, resp)
 				resp.SetVersion(v)
 				if again := resp.AppendTo(nil); !bytes.Equal(again, body) {
 					t.Errorf("version %d:\n%x\nkmsg has\n%x", v, body, again)
-				}
-				if t.Failed() {
-					t.Errorf("... at version %d", v)
 				}
 			})
 		}

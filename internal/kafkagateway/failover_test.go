@@ -18,6 +18,7 @@ import (
 // Nodes behind a gateway go and come back in turn: what an idempotent producer was
 // told is there once and in order, and a group of consumers sees all of it.
 func TestNodesGoInTurn(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3, nil)
 	addr, _ := gateway(t, c, nil)
 	client := through(t, addr, kgo.RecordPartitioner(kgo.ManualPartitioner()))

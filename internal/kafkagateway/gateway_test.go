@@ -38,6 +38,7 @@ func led(t testing.TB, adm *kadm.Client, topic string, n int) {
 // A client of a gateway sees one broker, and everything it writes to partitions of
 // all nodes comes back, in order.
 func TestOneBroker(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3, nil)
 	addr, _ := gateway(t, c, nil)
 	client := through(t, addr)
@@ -97,6 +98,7 @@ func TestOneBroker(t *testing.T) {
 
 // A group of consumers divides a topic among itself and commits through a gateway.
 func TestGroup(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3, nil)
 	addr, _ := gateway(t, c, nil)
 	client := through(t, addr)
@@ -149,6 +151,7 @@ func TestGroup(t *testing.T) {
 
 // Requests about brokers, partitions and configurations reach whom they are about.
 func TestAdministration(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3, nil)
 	addr, _ := gateway(t, c, nil)
 	client := through(t, addr)
@@ -259,6 +262,7 @@ func TestAdministration(t *testing.T) {
 // A node's own gateway reaches all nodes, also without that node's Kafka listener
 // being the leader of anything.
 func TestOnANode(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3, func(cfg *node.Config) { cfg.KafkaGatewayAddr = "127.0.0.1:0" })
 	client := through(t, c.Member(2).Node.KafkaGatewayAddr())
 	adm := kadm.NewClient(client)

@@ -371,6 +371,7 @@ func (p *producer) receive() (correlation int32, offset int64, code int16) {
 // Batches of an idempotent producer that are in flight when the leader moves, or
 // dies, or both, are written once and in order, and the client sees no error.
 func TestOrderSurvivesLeaders(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name string
 		on   func(s *script) func(node int32, asked int) bool

@@ -115,6 +115,7 @@ func TestGroupCode(t *testing.T) {
 
 // A node whose address leads to another one is not taken for it.
 func TestAnotherNodeAtTheAddress(t *testing.T) {
+	t.Parallel()
 	s := newScript(t)
 	var swapped atomic.Bool
 	var dials atomic.Int32

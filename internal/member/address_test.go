@@ -12,6 +12,7 @@ import (
 // TestAddressOfAnother: a node that was given the address of another one leaves that one's
 // member alone.
 func TestAddressOfAnother(t *testing.T) {
+	t.Parallel()
 	a := first(t)
 	other, o := newOne(t, t.TempDir()), newOne(t, t.TempDir())
 	other.knows(t, a)
@@ -44,6 +45,7 @@ func TestAddressOfAnother(t *testing.T) {
 // TestFormerMemberThatLives: a node that was given the id of one that still runs, on another
 // machine and with an empty directory, does not end that one's member.
 func TestFormerMemberThatLives(t *testing.T) {
+	t.Parallel()
 	a, o := first(t), newOne(t, t.TempDir())
 	r, _ := a.Record()
 	o.knows(t, a)
@@ -67,6 +69,7 @@ func TestFormerMemberThatLives(t *testing.T) {
 // TestOnlyMemberAtAnotherAddress: it finds its own etcd there, though nobody else can say
 // where that is.
 func TestOnlyMemberAtAnotherAddress(t *testing.T) {
+	t.Parallel()
 	o := first(t)
 	o.close(t)
 	o.open(t)
@@ -94,6 +97,7 @@ func TestOnlyMemberAtAnotherAddress(t *testing.T) {
 // TestAnotherEtcd: one that was made at the address of a member which is gone does not take
 // over the nodes of the cluster.
 func TestAnotherEtcd(t *testing.T) {
+	t.Parallel()
 	nodes := three(t)
 	a, gone, client := nodes[0], nodes[2], newOne(t, t.TempDir())
 	gone.close(t)

@@ -10,6 +10,7 @@ import (
 // first word of etcd's leader becomes a member all the same after its restart, and is in
 // nobody's way.
 func TestKilledWhileJoining(t *testing.T) {
+	t.Parallel()
 	a := first(t)
 	o := newOne(t, t.TempDir())
 	o.knows(t, a)

@@ -8,6 +8,7 @@ import (
 // TestRemovedMemberEndsOneRequest: etcd panics where a member is asked how it is just when
 // it was removed. The node goes on; all else that etcd panics for ends it.
 func TestRemovedMemberEndsOneRequest(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		says  string
 		panic any

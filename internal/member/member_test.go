@@ -162,6 +162,7 @@ func (o *one) clientURLText() string {
 // TestTheNextTwoExtendEtcd: the fourth is a client; a member is restarted from its
 // data; one whose data is gone is replaced; one that was removed says so.
 func TestTheNextTwoExtendEtcd(t *testing.T) {
+	t.Parallel()
 	a := first(t)
 	nodes := []*one{a}
 	for range 3 {
@@ -249,6 +250,7 @@ func TestTheNextTwoExtendEtcd(t *testing.T) {
 // TestEmptyDirectory: a node that comes back under its id with nothing in its data directory
 // replaces the member that it had, at the same address or at another one.
 func TestEmptyDirectory(t *testing.T) {
+	t.Parallel()
 	nodes := three(t)
 	a := nodes[0]
 	for i, o := range nodes {
@@ -302,6 +304,7 @@ func (o *one) restartAs(t *testing.T, from, to string) Record {
 // TestDataComesBack: a member whose data was not there at one start runs again once it is. Nobody
 // could take the place of etcd's only one.
 func TestDataComesBack(t *testing.T) {
+	t.Parallel()
 	o := first(t)
 	before, _ := o.Record()
 	here := o.dir.etcd()
@@ -313,6 +316,7 @@ func TestDataComesBack(t *testing.T) {
 
 // TestDataOfRemovedMember: a member that etcd has removed meanwhile does not run again.
 func TestDataOfRemovedMember(t *testing.T) {
+	t.Parallel()
 	nodes := three(t)
 	o, here := nodes[2], nodes[2].dir.etcd()
 	former := o.restartAs(t, here, here+".away").Former
@@ -343,6 +347,7 @@ func (o *one) remove(t *testing.T, name string) {
 
 // TestCopy: a copy of a data directory does not run the member of a node that is alive.
 func TestCopy(t *testing.T) {
+	t.Parallel()
 	a := first(t)
 	a.close(t)
 	dir := filepath.Join(t.TempDir(), "copy")
@@ -372,6 +377,7 @@ func TestCopy(t *testing.T) {
 // TestDiscarded: what was made and not opened leaves nothing, and what somebody has
 // written to is not removed.
 func TestDiscarded(t *testing.T) {
+	t.Parallel()
 	o := newOne(t, t.TempDir())
 	if err := o.Make(t.Context()); err != nil {
 		t.Fatal(err)
@@ -408,6 +414,7 @@ func TestDiscarded(t *testing.T) {
 
 // TestCrashWhileMaking: a start removes what was never open.
 func TestCrashWhileMaking(t *testing.T) {
+	t.Parallel()
 	o := newOne(t, t.TempDir())
 	if err := o.Make(t.Context()); err != nil {
 		t.Fatal(err)
@@ -420,6 +427,7 @@ func TestCrashWhileMaking(t *testing.T) {
 }
 
 func TestRefused(t *testing.T) {
+	t.Parallel()
 	o := first(t)
 	if _, err := Open(o.cfg); err == nil || !strings.Contains(err.Error(), "in use by another process") {
 		t.Errorf("a second process: %v", err)
@@ -457,6 +465,7 @@ func TestRefused(t *testing.T) {
 // TestRefusedRemoval: a decommissioned node's member that has to stay for now keeps no other
 // one from being removed.
 func TestRefusedRemoval(t *testing.T) {
+	t.Parallel()
 	nodes := three(t)
 	a := nodes[0]
 	id := func(o *one) uint64 {
@@ -479,6 +488,7 @@ func TestRefusedRemoval(t *testing.T) {
 // TestEndedWhileTheMemberStops: a node that is ended before it has heard why its member has
 // stopped, as one may be right after it was decommissioned, ends without an error.
 func TestEndedWhileTheMemberStops(t *testing.T) {
+	t.Parallel()
 	o := first(t)
 	if err := o.stop(); err != nil {
 		t.Fatal(err)
@@ -495,6 +505,7 @@ func TestEndedWhileTheMemberStops(t *testing.T) {
 // TestRemovedMemberSaysSo: a member that an operator has removed does not go on in
 // silence.
 func TestRemovedMemberSaysSo(t *testing.T) {
+	t.Parallel()
 	nodes := three(t)
 	a, gone := nodes[0], nodes[2]
 	r, _ := gone.Record()

@@ -32,6 +32,7 @@ func detail(t *testing.T, adm *kadm.Client, topic string) kadm.PartitionDetail {
 // Records that were deleted stay so: the new leader begins where the old one
 // did, and the log start never goes back.
 func TestDeleteRecordsSurvivesFailover(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	client := c.Client()
 	adm := kadm.NewClient(client)
@@ -109,6 +110,7 @@ func TestDeleteRecordsSurvivesFailover(t *testing.T) {
 // A reassignment ends with the wanted replicas in the wanted order, another
 // number of them too; the balancer leaves it there.
 func TestReassignment(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 4, nil)
 	m := c.metadata(t)
 	client := c.Client()
@@ -181,6 +183,7 @@ func assigned(topic string, replicas ...[]int32) *kmsg.CreateTopicsRequest {
 
 // Replicas that a client has chosen are where it wants them, new partitions' too.
 func TestManualAssignment(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	m := c.metadata(t)
 	client := c.Client()
@@ -225,6 +228,7 @@ func TestManualAssignment(t *testing.T) {
 // A topic of more partitions than are allowed costs nothing, and its client learns how
 // many are. Nor is it said to be possible.
 func TestTooManyPartitions(t *testing.T) {
+	t.Parallel()
 	adm := kadm.NewClient(Start(t, 1, nil).Client())
 	refused := func(what string, err error, message string) {
 		if !errors.Is(err, kerr.InvalidPartitions) || !strings.Contains(message, strconv.Itoa(cluster.MaxPartitions)) {
@@ -253,6 +257,7 @@ func TestTooManyPartitions(t *testing.T) {
 // The preferred leader leads again once it is asked for, although the balancer
 // is switched off; nothing is elected that leads already.
 func TestElectPreferredLeaders(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	m := c.metadata(t)
 	client := c.Client()
@@ -318,6 +323,7 @@ func led(t *testing.T, adm *kadm.Client, topic string) {
 
 // Nodes tell of their own replicas and of the producers that they know.
 func TestDescribeLogDirsAndProducers(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	client := c.Client()
 	adm := kadm.NewClient(client)
@@ -362,6 +368,7 @@ func TestDescribeLogDirsAndProducers(t *testing.T) {
 // A reassignment that can't go on is listed, and cancelled: the replicas are as
 // they were.
 func TestCancelledReassignment(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 4, nil)
 	m := c.metadata(t)
 	client := c.Client()
@@ -424,6 +431,7 @@ func TestCancelledReassignment(t *testing.T) {
 // Who asks for a topic that isn't there is told of the one that this creates, but
 // not if one of that name was deleted: then it may be that which is asked about.
 func TestTopicCreatedByAsking(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	client := c.Client()
 	ask := func(create bool) kmsg.MetadataResponseTopic {

@@ -20,6 +20,7 @@ func text(s string) *string { return &s }
 // TestLogAppendTime: the leader's clock is every record's time, told to the
 // producer, found by lookups, and the same on all replicas.
 func TestLogAppendTime(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	client := c.Client()
 	admin := kadm.NewClient(client)
@@ -71,6 +72,7 @@ func TestLogAppendTime(t *testing.T) {
 // TestAppendTimeIsTold: the answer has the time that the records got, that of the
 // first copy for a duplicate.
 func TestAppendTimeIsTold(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	client := c.Client()
 	if _, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 3, map[string]*string{"message.timestamp.type": text("LogAppendTime")}, "log"); err != nil {

@@ -17,6 +17,7 @@ import (
 // TestLostBoltFile: a replica whose raft-boltdb file is gone is not taken for a new one, and
 // has all its records when the file is back.
 func TestLostBoltFile(t *testing.T) {
+	t.Parallel()
 	var refused atomic.Bool
 	c := Start(t, 1, func(cfg *node.Config) {
 		cfg.RaftStore = node.RaftStoreBoltDB

@@ -20,6 +20,10 @@ import (
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
+// walFileSize holds a batch of the default maximum size. A starting node fills three
+// log files with zeros, so the default of 64 MiB would dominate the cost of a test.
+const walFileSize = 2 << 20
+
 // Cluster is an etcd and some nodes.
 type Cluster struct {
 	Etcd    *testetcd.Server
@@ -92,6 +96,7 @@ func (c *Cluster) launch(id int32) {
 		HTTPAddr:  addrs[1], PeerAddr: addrs[2],
 		SessionTTL: 2 * time.Second, DrainTimeout: stopLimit, AutoCreateTopics: true, LeaderReturnDelay: -1,
 		Groups:    node.Groups{TopicPartitions: 8, InitialRebalanceDelay: -1},
+		WAL:       node.WAL{FileSize: walFileSize},
 		ScrubRate: -1, // what a test has damaged is found by what it is about
 		Logger:    Logger(fmt.Sprint("node ", id)), Registerer: prometheus.NewRegistry(),
 		Dial: c.Network.dialer(id), Listen: c.Network.listen,

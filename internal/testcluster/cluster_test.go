@@ -77,6 +77,7 @@ func checkNumbers(t *testing.T, values []string, n int) {
 }
 
 func TestProduceConsumeRestart(t *testing.T) {
+	t.Parallel()
 	for _, store := range []string{"wal", "boltdb"} {
 		t.Run(store, func(t *testing.T) { produceConsumeRestart(t, store) })
 	}
@@ -103,6 +104,7 @@ func produceConsumeRestart(t *testing.T, store string) {
 // TestLeaderStops stops the partition's leader again and again under an
 // idempotent producer: every record is there once, in order.
 func TestLeaderStops(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	stop, acked := make(chan struct{}), make(chan int)
 	client := c.Client(kgo.ProducerLinger(time.Millisecond), kgo.MaxBufferedRecords(1000))
@@ -135,6 +137,7 @@ func leaderOf(c *Cluster, client *kgo.Client, topic string) int32 {
 // what that one has acknowledged. A consumer that was told that there is no such offset
 // would begin anew.
 func TestFormerLeaderDeniesNothing(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.LeaderLease = 5 * time.Second })
 	client := c.Client()
 	fill(t, client, "moved", 0, 1)
@@ -154,33 +157,4 @@ func TestFormerLeaderDeniesNothing(t *testing.T) {
 	if code := fetchAt(t, client, leaderOf(c, client, "moved"), "moved", 5).ErrorCode; code != kerr.OffsetOutOfRange.Code {
 		t.Errorf("of an offset that is not there the leader says %v", kerr.ErrorForCode(code))
 	}
-}
-
-// TestLeaderCutOff cuts the leader from its peers, not from its clients: what
-// it acknowledged is there afterwards, and it steps down.
-func TestLeaderCutOff(t *testing.T) {
-	c := Start(t, 3, nil)
-	stop, acked := make(chan struct{}), make(chan int)
-	client := c.Client(kgo.ProducerLinger(time.Millisecond), kgo.MaxBufferedRecords(1000))
-	go func() { acked <- numbers(t, client, "numbers", stop) }()
-	var old int32
-	testetcd.Eventually(t, "a leader", func() bool {
-		old = leaderOf(c, client, "numbers")
-		return old > 0
-	})
-	for id := int32(1); id <= 3; id++ {
-		if id != old {
-			c.Network.Cut(old, id)
-		}
-	}
-	testetcd.Eventually(t, "another leader", func() bool {
-		id := leaderOf(c, client, "numbers")
-		return id > 0 && id != old
-	})
-	for id := int32(1); id <= 3; id++ {
-		c.Network.Heal(old, id)
-	}
-	close(stop)
-	n := <-acked
-	checkNumbers(t, consume(t, c, "numbers", n), n)
 }

@@ -15,6 +15,7 @@ import (
 // have not seen yet is compacted before they are back. They load everything anew;
 // nobody loses its session or its leadership over it.
 func TestCompactedUnderWatches(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.SessionTTL = 30 * time.Second }) // etcd is away for a while
 	client := c.Client()
 	fill(t, client, "numbers", 0, 10)

@@ -18,6 +18,7 @@ import (
 // TestDamageThatOthersCompactedAway: a replica finds a damaged segment when it is to
 // compact it, and the other two have done so by then. It takes over what they have.
 func TestDamageThatOthersCompactedAway(t *testing.T) {
+	long(t)
 	t.Parallel()
 	const slow = 3 // compacts so slowly that the others are long done
 	c := Start(t, 3, func(cfg *node.Config) {

@@ -110,6 +110,7 @@ func (u *updates) check(t *testing.T, c *Cluster) (records int) {
 // come back. In the end each key has its last value, no deleted one is there, and
 // all replicas have the same files.
 func TestCompactionUnderFailovers(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.UpkeepInterval = 50 * time.Millisecond })
 	client := c.Client(kgo.MaxBufferedRecords(500), kgo.ProducerBatchMaxBytes(8<<10), kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -191,6 +192,7 @@ func same(all ...map[string]string) bool {
 
 // TestCompactedTopicWantsKeys: a record without a key is refused, as Kafka does.
 func TestCompactedTopicWantsKeys(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, nil)
 	client := c.Client()
 	policy := "compact"

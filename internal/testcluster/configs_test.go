@@ -77,6 +77,7 @@ func setAll(t *testing.T, adm *kadm.Client, name, value string) {
 // A changed configuration reaches running partitions, whatever its source, and
 // so does its removal; the start of the log follows retention.
 func TestAlteredConfigsTakeEffect(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	client := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	adm := kadm.NewClient(client)
@@ -133,6 +134,7 @@ func TestAlteredConfigsTakeEffect(t *testing.T) {
 
 // Many clients alter the same topic on different nodes: no change is lost.
 func TestConcurrentAltersAreAllKept(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	adm := kadm.NewClient(c.Client())
 	if _, err := adm.CreateTopic(t.Context(), 1, 3, nil, "t"); err != nil {
@@ -164,6 +166,7 @@ func TestConcurrentAltersAreAllKept(t *testing.T) {
 
 // What is refused, with Kafka's words, changes nothing.
 func TestAlterRefusals(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, nil)
 	adm := kadm.NewClient(c.Client())
 	ctx := t.Context()
@@ -224,6 +227,7 @@ func TestAlterRefusals(t *testing.T) {
 
 // Defaults for new topics change while nodes run; a node tells its own values.
 func TestBrokerConfigs(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	client := c.Client()
 	adm := kadm.NewClient(client)
@@ -289,6 +293,7 @@ func TestBrokerConfigs(t *testing.T) {
 
 // While etcd is away a change fails in time with an error that is worth a retry.
 func TestAlterWithoutEtcd(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, nil)
 	adm := kadm.NewClient(c.Client())
 	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
@@ -307,6 +312,7 @@ func TestAlterWithoutEtcd(t *testing.T) {
 // TestRetentionRaisedWhileAway: a topic was told to keep its records while the node that has them was
 // away. That one starts without etcd, and does not go by what it knew before.
 func TestRetentionRaisedWhileAway(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 2, func(cfg *node.Config) { cfg.UpkeepInterval = 365 * 24 * time.Hour }) // once, when a leader begins
 	client := c.Client()
 	adm := kadm.NewClient(client)

@@ -156,16 +156,16 @@ func (m *mesh) between(a, b int32) map[mlink]*Relay {
 // peers in each way. Clients that reach that node only get no acknowledgement
 // for anything that they send after the cut; others get them from a new leader.
 // After healing nothing acknowledged is missing, and what was read through the
-// cut leader is what is there.
+// cut leader is what is there. With -short it tries only the first case.
 func TestLeaderCutOffInEachWay(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a minute")
-	}
 	t.Parallel()
 	c, m := startMeshed(t)
 	for i, cut := range cuts {
 		for leader := int32(1); leader <= 3; leader++ {
 			cutOff(t, c, m, fmt.Sprintf("cut-%d-%d", i, leader), leader, cut.name, cut.do)
+			if testing.Short() {
+				return
+			}
 		}
 	}
 }
@@ -227,9 +227,7 @@ func only(all []*writer, partition int32) (some []*writer) {
 // TestLinksFlap cuts and joins single ways between nodes at random, faster than
 // the nodes' timeouts and slower.
 func TestLinksFlap(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes half a minute")
-	}
+	long(t)
 	t.Parallel()
 	rnd, rounds := settings(t, 60)
 	c, m := startMeshed(t)

@@ -40,6 +40,7 @@ func fetchAt(t *testing.T, client *kgo.Client, node int32, topic string, offset 
 // the batches before it; one that begins there is KAFKA_STORAGE_ERROR, and one
 // behind it is fine.
 func TestReadBeforeDamage(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, func(cfg *node.Config) {
 		cfg.WAL = node.WAL{FileSize: 1 << 20, SizeLimit: 8 << 20}
 		cfg.SegmentBytes = 1 << 20

@@ -57,6 +57,7 @@ func whole[T any](t *testing.T, m *Member, path string, known func(T) bool) (ans
 // TestDashboard: what the dashboard's paths answer is what Kafka clients see, from
 // any node, also when another one is gone.
 func TestDashboard(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	client := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	defer client.Close()
@@ -151,6 +152,7 @@ func TestDashboard(t *testing.T) {
 // TestDashboardWithoutLastRecord: a partition is read to its end, though compaction has
 // removed its last record.
 func TestDashboardWithoutLastRecord(t *testing.T) {
+	t.Parallel()
 	c, _ := StartCompacted(t)
 	for path, want := range map[string]int{"records?topic=table": 3, "records?topic=table&partition=0": 1, "records?topic=table&partition=0&count=1": 0} {
 		var tail dashboard.Tail

@@ -60,6 +60,7 @@ func readNow(ctx context.Context, client *kgo.Client, topic string) error {
 // TestReadAtOnce reads a topic as soon as it is created, as clients do that try
 // only once. On a busy machine an election may take longer than the nodes wait.
 func TestReadAtOnce(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	client := c.Client()
 	adm := kadm.NewClient(client)
@@ -84,6 +85,7 @@ func TestReadAtOnce(t *testing.T) {
 // TestReadThroughHandovers: a consumer of a partition whose leader's node stops is
 // sent from one leader to the next, and hears no error.
 func TestReadThroughHandovers(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	client := c.Client()
 	adm := kadm.NewClient(client)

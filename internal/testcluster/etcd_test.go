@@ -13,6 +13,7 @@ import (
 // nodes restart, and health checks stay green; when it is back topics can be
 // created again.
 func TestEtcdAway(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	client := c.Client(kgo.ProducerLinger(0))
 	fill(t, client, "numbers", 0, 10)

@@ -18,6 +18,7 @@ import (
 // TestStartWithoutDNS: a node that finds etcd by its SRV records starts while DNS is
 // away, with the endpoints that it found last, and takes up others when DNS is back.
 func TestStartWithoutDNS(t *testing.T) {
+	t.Parallel()
 	dns := startDNS(t)
 	var relays []*Relay
 	c := Start(t, 1, func(cfg *node.Config) {

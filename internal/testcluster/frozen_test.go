@@ -68,9 +68,7 @@ func pass(t *testing.T, d time.Duration) {
 // once nor after the nodes are taken for dead (their watchdog waits 2 s), by
 // whomever it is led. After the thaw all goes on.
 func TestFrozenPair(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes half a minute")
-	}
+	long(t)
 	t.Parallel()
 	c, d := startFrozen(t)
 	for i, pair := range [][2]int32{{1, 2}, {1, 3}, {2, 3}} {
@@ -102,6 +100,7 @@ func TestFrozenPair(t *testing.T) {
 // TestFrozenOne: with one node frozen, a follower of two partitions and the
 // leader of the third, all three go on.
 func TestFrozenOne(t *testing.T) {
+	t.Parallel()
 	c, d := startFrozen(t)
 	leaders := c.spread(t, "numbers", 3)
 	all := c.writers("numbers", 3, 2<<10, 10*time.Millisecond)
@@ -130,9 +129,7 @@ func TestFrozenOne(t *testing.T) {
 // TestFrozenRolling freezes two nodes at the very moment at which one of them
 // begins, or releases, a file of its log.
 func TestFrozenRolling(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a quarter of a minute")
-	}
+	long(t)
 	t.Parallel()
 	rnd, rounds := settings(t, 4)
 	c, d := startFrozen(t)
@@ -175,9 +172,7 @@ func TestFrozenRolling(t *testing.T) {
 // moving away from the frozen ones: whenever two are frozen nothing is
 // acknowledged, whenever at most one is everything goes on.
 func TestFrozenInTurn(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes half a minute")
-	}
+	long(t)
 	t.Parallel()
 	rnd, rounds := settings(t, 12)
 	c, d := startFrozen(t)

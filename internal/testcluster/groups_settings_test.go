@@ -20,6 +20,7 @@ import (
 // __consumer_offsets that was made on one node gets its replicas when there are
 // three, and what was committed outlives the first node.
 func TestOffsetsTopicGrows(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, nil)
 	adm := c.admin(t)
 	c.create(t, adm, "orders", 1)
@@ -62,6 +63,7 @@ func TestOffsetsTopicGrows(t *testing.T) {
 // hears of that or begins after it. Who reads the next topic of that name misses nothing, and
 // what is committed for that one stays.
 func TestOffsetsOfDeletedTopics(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, nil)
 	adm := c.admin(t)
 	byName := kadm.NewClient(c.Client(kgo.MaxVersions(kversion.V2_8_0()))) // later ones commit by topic id
@@ -94,6 +96,7 @@ func TestOffsetsOfDeletedTopics(t *testing.T) {
 // TestOffsetsOutliveRetention: what a group has committed stays, however soon records are
 // deleted where a topic does not say otherwise.
 func TestOffsetsOutliveRetention(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 1, func(cfg *node.Config) { cfg.UpkeepInterval = 50 * time.Millisecond })
 	adm := c.admin(t)
 	setAll(t, adm, "log.retention.ms", "1")
@@ -128,7 +131,8 @@ func (w wordy) JoinGroupMetadata(topics []string, assigned map[string][]int32, g
 // TestLargeGroup: a group is stored though its members take more than producers may send
 // at once.
 func TestLargeGroup(t *testing.T) {
-	c := Start(t, 1, nil)
+	t.Parallel()
+	c := Start(t, 1, func(cfg *node.Config) { cfg.WAL.FileSize = 8 << 20 })
 	c.create(t, c.admin(t), "orders", 1)
 	share(t, 1, c.join(t, "a", "orders", kgo.Balancers(wordy{kgo.RangeBalancer()})))
 }
@@ -136,6 +140,7 @@ func TestLargeGroup(t *testing.T) {
 // Settings of groups that are altered count at once, on every node; what is at odds
 // is refused.
 func TestGroupSettingsAltered(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 2, nil)
 	adm := c.admin(t)
 	c.create(t, adm, "orders", 4)

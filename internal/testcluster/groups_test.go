@@ -16,6 +16,7 @@ import (
 // TestGroupShares: members share partitions, whoever stays takes over what those
 // that leave had, and every record is read, committed and shown.
 func TestGroupShares(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	adm := c.admin(t)
 	c.create(t, adm, "orders", 6)
@@ -67,6 +68,7 @@ func TestGroupShares(t *testing.T) {
 // TestStaticMember: a member with an instance id that restarts gets its partitions
 // back, and the others notice nothing.
 func TestStaticMember(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	adm := c.admin(t)
 	c.create(t, adm, "orders", 4)
@@ -87,6 +89,7 @@ func TestStaticMember(t *testing.T) {
 // TestCooperativeMembers: who joins takes some of the partitions over; nobody is
 // without any meanwhile.
 func TestCooperativeMembers(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	adm := c.admin(t)
 	c.create(t, adm, "orders", 6)
@@ -111,6 +114,7 @@ func TestCooperativeMembers(t *testing.T) {
 // TestCoordinatorStops: the coordinator's node goes without a word, three times.
 // Members go on with the next one, and no committed offset goes back.
 func TestCoordinatorStops(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.DrainTimeout = -1 })
 	adm := c.admin(t)
 	c.create(t, adm, "orders", 4)
@@ -143,6 +147,7 @@ func TestCoordinatorStops(t *testing.T) {
 
 // TestOffsetsSurviveRestart: all nodes stop, and start again.
 func TestOffsetsSurviveRestart(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	adm := c.admin(t)
 	c.create(t, adm, "orders", 4)
@@ -180,6 +185,7 @@ func TestOffsetsSurviveRestart(t *testing.T) {
 // TestStaleCoordinator: one that is cut off from the other nodes, not from its
 // clients, tells no offsets of the past.
 func TestStaleCoordinator(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	adm := c.admin(t)
 	c.create(t, adm, "orders", 1)
@@ -234,6 +240,7 @@ func TestStaleCoordinator(t *testing.T) {
 
 // TestGroupsWithoutEtcd: groups that are there go on.
 func TestGroupsWithoutEtcd(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	adm := c.admin(t)
 	c.create(t, adm, "orders", 4)

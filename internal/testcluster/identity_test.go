@@ -65,6 +65,7 @@ func copyDir(t *testing.T, from string) (to string) {
 // without etcd too. Its replicas are never opened; the first one does not notice,
 // and nothing is lost.
 func TestSecondProcess(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.SessionTTL = 10 * time.Second }) // without a session it does not count as live
 	m := c.metadata(t)
 	c.spread(t, "twice", 3)
@@ -107,6 +108,7 @@ func TestSecondProcess(t *testing.T) {
 // same, and takes nothing from it. A node that was killed starts again while its old
 // registration is still there, at its address or at another one.
 func TestSecondMachine(t *testing.T) {
+	long(t)
 	t.Parallel()
 	const first, other, copied = "192.0.2.1:7070", "192.0.2.2:7070", "192.0.2.3:7070"
 	var c *Cluster
@@ -159,6 +161,7 @@ func TestSecondMachine(t *testing.T) {
 // once: they find each other, clients that know one of them find the others, and
 // nothing is lost.
 func TestOtherAddresses(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	m := c.metadata(t)
 	c.spread(t, "moved", 3)

@@ -240,6 +240,7 @@ func TestLostMajorityReturnsUnseen(t *testing.T) {
 // records once an operator has named its node, that of the groups too. A node that comes
 // back with the old data sets it aside.
 func TestAllReplicasLost(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Groups.TopicPartitions, cfg.Groups.TopicReplicationFactor = 1, 1 })
 	adm := c.admin(t)
 	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "numbers"); err != nil {

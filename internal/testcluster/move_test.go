@@ -42,6 +42,7 @@ func (c *Cluster) place(t *testing.T, m metadata, topic string) (tp cluster.Topi
 // nodes and back, under all kinds of producers: nothing is lost, the groups get
 // there, and each node frees what it no longer holds.
 func TestMoveUnderLoad(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 4, nil)
 	m := c.metadata(t)
 	tp, first := c.place(t, m, "moves")
@@ -106,6 +107,7 @@ func TestReplacedReplicaIsKeptUntilConfirmed(t *testing.T) {
 // TestAbandonedMove: the node that a replica moves to stops half-way, and the
 // partition goes back to where it was: no trace of the move is left in the group.
 func TestAbandonedMove(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 4, nil)
 	m := c.metadata(t)
 	tp, first := c.place(t, m, "abandoned")
@@ -133,6 +135,7 @@ func TestAbandonedMove(t *testing.T) {
 // TestWish: a node that an operator wants drained leads nothing soon, under load
 // and with the balancer paused, and leads again when the wish is gone.
 func TestWish(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	m := c.metadata(t)
 	c.spread(t, "wish", 3)
@@ -162,6 +165,7 @@ func TestWish(t *testing.T) {
 // TestDrainPastDeafNode: a node that others reach and that reaches nobody can't be
 // elected. One that is drained hands over to the next, though the deaf one comes first.
 func TestDrainPastDeafNode(t *testing.T) {
+	t.Parallel()
 	var deaf atomic.Bool
 	c := Start(t, 3, func(cfg *node.Config) {
 		dial := cfg.Dial
@@ -214,6 +218,8 @@ func (h *heard) lines(msg string) (all []string) {
 // producers: each hands over all that it leads, nobody sees an error, and nothing
 // is lost. Without etcd it is the same.
 func TestStopHandsOver(t *testing.T) {
+	long(t)
+	t.Parallel()
 	var logs heard
 	c := Start(t, 3, func(cfg *node.Config) {
 		cfg.Logger = slog.New(slog.NewTextHandler(&logs, nil))

@@ -49,6 +49,7 @@ func (c *Cluster) metric(t *testing.T, id int32, series string) float64 {
 // can't reach knows no lag, and they see how far it is behind; what the gauges add up
 // to is what was made.
 func TestProbesAndGauges(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, nil)
 	writer := c.Client(kgo.DefaultProduceTopic("t"))
 	write := func() {

@@ -35,6 +35,7 @@ func (s *batchSources) of(node int32) int {
 // hears of a lone record without waiting for another one, and goes on elsewhere
 // when that follower has died, with nothing lost or read twice.
 func TestRackReader(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) { cfg.Rack, cfg.ReplicaSelector = fmt.Sprint("rack", cfg.NodeID), node.ReadRack })
 	writer := c.Client()
 	produce := func(from, to int) {

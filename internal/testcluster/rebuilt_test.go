@@ -22,9 +22,7 @@ import (
 // TestDamagedLogIsRebuilt: a node whose log is damaged refuses to start while the
 // others lack a majority without it, and is rebuilt from them when they have one.
 func TestDamagedLogIsRebuilt(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes two minutes")
-	}
+	long(t)
 	t.Parallel()
 	c := Start(t, 3, nil)
 	m := c.metadata(t)
@@ -38,7 +36,9 @@ func TestDamagedLogIsRebuilt(t *testing.T) {
 	flipBit(t, name, at, 3)
 
 	c.Stop(3)
-	n, err := node.New(c.Member(2).cfg)
+	cfg := c.Member(2).cfg
+	cfg.RebuildTimeout = 3 * time.Second
+	n, err := node.New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

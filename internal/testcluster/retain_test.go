@@ -67,6 +67,7 @@ func (c *Cluster) segments(id int32) map[string]string {
 // the segments, and they hold the same bytes as everybody's, though its disk fails once
 // when it puts them into place.
 func TestCatchUpBySegments(t *testing.T) {
+	long(t)
 	t.Parallel()
 	var failed atomic.Bool
 	c := Start(t, 3, func(cfg *node.Config) {

@@ -14,9 +14,8 @@ import (
 // and the lagging one, which still takes the former for a member, meet alone:
 // they must not elect a leader. RAFTSMAN_ROUNDS is how often.
 func TestEmptiedReplicaVotesForNobody(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes ten seconds")
-	}
+	long(t)
+	t.Parallel()
 	rnd, rounds := settings(t, 2)
 	c := Start(t, 4, nil)
 	m := c.metadata(t)

@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"os"
 	"testing"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 // TestScrub: a bit that flips in a segment which nobody reads is found, and the segment
 // is what it was again.
 func TestScrub(t *testing.T) {
+	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) {
 		cfg.WAL = node.WAL{FileSize: 1 << 20, SizeLimit: 8 << 20}
 		cfg.SegmentBytes = 1 << 20
@@ -31,7 +33,10 @@ func TestScrub(t *testing.T) {
 			whole := fileBytes(t, name)
 			// The offset at the batch's beginning is in no checksum but the segment's.
 			flipBit(t, name, []int64{3, 500_000}[i], 3)
-			testetcd.Eventually(t, "the segment to be mended", func() bool { return fileBytes(t, name) == whole })
+			testetcd.Eventually(t, "the segment to be mended", func() bool {
+				now, err := os.ReadFile(name) // absent for a moment while the repair replaces it
+				return err == nil && string(now) == whole
+			})
 		}
 	}
 	verifyClean(t, c)

@@ -38,12 +38,13 @@ func (c *Cluster) slowDisks(t *testing.T, asked int32) map[int32]int64 {
 // TestSlowDisk makes one node's syncs slow under load: it hands what it leads
 // over and says so, and takes it back when it is well. When all are slow all go on.
 func TestSlowDisk(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a minute")
-	}
+	long(t)
 	t.Parallel()
 	var disks [4]vfs.Slow
-	c := Start(t, 3, func(cfg *node.Config) { cfg.FS = vfs.NewFail(vfs.OS, disks[cfg.NodeID].Hook) })
+	c := Start(t, 3, func(cfg *node.Config) {
+		cfg.FS = vfs.NewFail(vfs.OS, disks[cfg.NodeID].Hook)
+		cfg.SlowDiskRecovery = 5 * time.Second
+	})
 	c.spread(t, "numbers", 3)
 	adm := kadm.NewClient(c.Client())
 	leads := func(id int32) (n int) {

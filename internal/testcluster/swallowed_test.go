@@ -35,9 +35,7 @@ func startRelayed(t *testing.T) (c *Cluster, relays [4]*Relay, seeds kgo.Opt) {
 // middle of one, then breaks the connections or stops the leader, in random
 // order: the clients try again, and what they wrote is there once and in order.
 func TestResponsesSwallowed(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes half a minute")
-	}
+	t.Parallel()
 	rnd, rounds := settings(t, 12)
 	c, relays, seeds := startRelayed(t)
 	leaders := c.spread(t, "numbers", 3)
@@ -79,6 +77,7 @@ func TestResponsesSwallowed(t *testing.T) {
 // TestInitProducerIDSwallowed: producers whose first request for an id gets no
 // answer, or half of one, begin all the same, each with an id of its own.
 func TestInitProducerIDSwallowed(t *testing.T) {
+	t.Parallel()
 	rnd, rounds := settings(t, 6)
 	c, relays, seeds := startRelayed(t)
 	c.spread(t, "numbers", 3)

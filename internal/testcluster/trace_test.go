@@ -116,6 +116,7 @@ func (s *spans) count() int {
 // A produce through a node that does not lead the partition is one trace over both
 // nodes, through the Kafka gateway and over HTTP, and its parts are those of its way.
 func TestTraces(t *testing.T) {
+	t.Parallel()
 	got, endpoint := startCollector(t)
 	c := Start(t, 3, func(cfg *node.Config) {
 		cfg.TraceEndpoint, cfg.TraceSample, cfg.KafkaGatewayAddr = endpoint, 1, "127.0.0.1:0"

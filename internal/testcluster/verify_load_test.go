@@ -31,6 +31,7 @@ import (
 // that conflicts are truncated) and nodes catch up by segments: nothing ever
 // differs.
 func TestVerifyUnderLoad(t *testing.T) {
+	long(t)
 	t.Parallel()
 	r := seeded(t)
 	c := Start(t, 3, func(cfg *node.Config) {
@@ -105,6 +106,7 @@ func TestVerifyUnderLoad(t *testing.T) {
 // TestDivergence makes one replica of a sealed segment say something else, with
 // all checksums right: it is reported, and --repair changes nothing.
 func TestDivergence(t *testing.T) {
+	t.Parallel()
 	r := seeded(t)
 	c, _ := verifiable(t, 120)
 	id := 1 + r.Int32N(3)
@@ -144,6 +146,7 @@ func TestDivergence(t *testing.T) {
 // TestLostBeginning: a replica has the end of the log only, and none of its own checksums
 // says so. A verification does not take that for a deletion.
 func TestLostBeginning(t *testing.T) {
+	long(t)
 	t.Parallel()
 	r := seeded(t)
 	c, _ := verifiable(t, 40)

@@ -175,6 +175,7 @@ func damagedCopies(d node.Difference) (all []node.Copy) {
 // and tells where it is; without --repair nothing changes, with it the file is
 // that of the others again.
 func TestVerifyFindsFlips(t *testing.T) {
+	t.Parallel()
 	r := seeded(t)
 	c, _ := verifiable(t, 40)
 	c.mustBeClean(1)
@@ -224,6 +225,7 @@ func TestVerifyFindsFlips(t *testing.T) {
 // them counts as in sync. As soon as one of them is whole again the others are
 // mended.
 func TestNoWholeCopy(t *testing.T) {
+	t.Parallel()
 	r := seeded(t)
 	c, client := verifiable(t, 30)
 	adm := kadm.NewClient(client)
@@ -299,6 +301,7 @@ func TestDamagedAlone(t *testing.T) {
 // removed meanwhile, or without any. It needs them no more, and follows them. The
 // newest segment that its manifest names is one that it would go on writing to.
 func TestDamagedAndLetGo(t *testing.T) {
+	long(t)
 	t.Parallel()
 	for _, all := range []bool{false, true} {
 		t.Run(fmt.Sprintf("all=%t", all), func(t *testing.T) {
@@ -333,6 +336,7 @@ func TestDamagedAndLetGo(t *testing.T) {
 // TestDamagedAtOpen: a replica whose segments can't be opened is mended by its
 // own node, and has the same bytes as the others then.
 func TestDamagedAtOpen(t *testing.T) {
+	t.Parallel()
 	r := seeded(t)
 	c, client := verifiable(t, 120)
 	id := 1 + r.Int32N(3)
@@ -369,6 +373,7 @@ func TestDamagedAtOpen(t *testing.T) {
 // TestDamagedAtRead: a leader that finds damage when a consumer reads mends it,
 // and the consumer goes on.
 func TestDamagedAtRead(t *testing.T) {
+	t.Parallel()
 	r := seeded(t)
 	c, client := verifiable(t, 40)
 	leader := leaderOf(c, client, "v")

@@ -157,9 +157,7 @@ func (c *Cluster) lose(t *testing.T, rnd *rand.Rand, victim int32) {
 // nobody, it gets new ones, and nothing that was acknowledged is lost.
 // RAFTSMAN_ROUNDS is how many disks.
 func TestWipedUnderLoad(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes half a minute")
-	}
+	long(t)
 	t.Parallel()
 	rnd, rounds := settings(t, len(wipeFaults))
 	c := Start(t, 3, nil)
@@ -196,9 +194,7 @@ func TestWipedUnderLoad(t *testing.T) {
 // and the winner and the health report say why; none begins anew, and nothing is
 // acknowledged. With the former disks put back everything is there.
 func TestTwoOfThreeWiped(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes ten seconds")
-	}
+	t.Parallel()
 	rnd, rounds := settings(t, 1)
 	var logs heard
 	c := Start(t, 3, func(cfg *node.Config) {

@@ -64,7 +64,7 @@ func (c *Cluster) prepare(prefix, topic string, partitions int32, size int, opts
 	c.t.Helper()
 	for _, p := range producers {
 		client := c.Client(append(append([]kgo.Opt{
-			kgo.ProducerLinger(0), kgo.MaxBufferedRecords(1 << 16), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+			kgo.ProducerLinger(time.Millisecond), kgo.MaxBufferedRecords(1 << 16), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 			kgo.ProduceRequestTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.ProducerBatchCompression(kgo.NoCompression()),
 			kgo.ProducerBatchMaxBytes(128 << 10),
 		}, p.opts...), opts...)...)
@@ -91,9 +91,12 @@ func begin(all []*writer, every time.Duration) {
 	}
 }
 
+// run sends one record per interval on average. It sends them in bursts, since each batch
+// costs every replica an fsync, and several clusters share the machine.
 func (w *writer) run(every time.Duration) {
 	defer close(w.done)
-	pace := time.NewTicker(every)
+	const burst = 4
+	pace := time.NewTicker(burst * every)
 	defer pace.Stop()
 	for {
 		select {
@@ -101,24 +104,30 @@ func (w *writer) run(every time.Duration) {
 			return
 		case <-pace.C:
 		}
-		w.mu.Lock()
-		n := w.next
-		w.next++
-		w.mu.Unlock()
-		value := fmt.Appendf(nil, "%s %d ", w.name, n)
-		if pad := w.size - len(value); pad > 0 {
-			value = append(value, strings.Repeat(string(rune('a'+n%26)), pad)...)
+		for range burst {
+			w.send()
 		}
-		w.client.Produce(context.Background(), &kgo.Record{Topic: w.topic, Partition: w.partition, Value: value}, func(r *kgo.Record, err error) {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			if err != nil {
-				w.errors = append(w.errors, fmt.Errorf("%s, record %d: %w", w.name, n, err))
-				return
-			}
-			w.acked[n] = r.Offset
-		})
 	}
+}
+
+func (w *writer) send() {
+	w.mu.Lock()
+	n := w.next
+	w.next++
+	w.mu.Unlock()
+	value := fmt.Appendf(nil, "%s %d ", w.name, n)
+	if pad := w.size - len(value); pad > 0 {
+		value = append(value, strings.Repeat(string(rune('a'+n%26)), pad)...)
+	}
+	w.client.Produce(context.Background(), &kgo.Record{Topic: w.topic, Partition: w.partition, Value: value}, func(r *kgo.Record, err error) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if err != nil {
+			w.errors = append(w.errors, fmt.Errorf("%s, record %d: %w", w.name, n, err))
+			return
+		}
+		w.acked[n] = r.Offset
+	})
 }
 
 // halt stops producing; what is on its way goes on.

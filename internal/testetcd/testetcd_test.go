@@ -7,6 +7,7 @@ import (
 )
 
 func TestKeepsDataAndAddressOverRestart(t *testing.T) {
+	t.Parallel()
 	s := testetcd.Start(t)
 	c := s.Client(t)
 	if _, err := c.Put(t.Context(), "k", "v"); err != nil {
@@ -25,6 +26,7 @@ func TestKeepsDataAndAddressOverRestart(t *testing.T) {
 }
 
 func TestThreeMembersSurviveOne(t *testing.T) {
+	t.Parallel()
 	servers := testetcd.StartCluster(t, 3)
 	c := testetcd.Client(t, servers...)
 	if _, err := c.Put(t.Context(), "k", "v"); err != nil {

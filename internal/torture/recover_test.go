@@ -106,6 +106,7 @@ func (r *run) main(t *testing.T) *client {
 // TestNotRecovered: a cluster that serves no new idempotent producers, or no groups,
 // does not work again, though it takes records.
 func TestNotRecovered(t *testing.T) {
+	t.Parallel()
 	cluster := oneNode(t)
 	for i, c := range []struct {
 		name             string
@@ -219,6 +220,7 @@ func TestNoFaults(t *testing.T) {
 // TestDivergenceAfterHarm: what can't be mended after a disk fault is noted at once, since
 // it may be deleted before the end; what can be is not.
 func TestDivergenceAfterHarm(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ kind, want string }{{node.KindDivergence, "[divergence]"}, {node.KindDamage, "[]"}} {
 		t.Run(c.kind, func(t *testing.T) {
 			ctx, over := context.WithCancel(t.Context())

@@ -20,6 +20,7 @@ import (
 // TestTortureInProcess is a short torture of three nodes in this process. Its history
 // is valid, and says the same when it is checked again from the file.
 func TestTortureInProcess(t *testing.T) {
+	t.Parallel()
 	cluster, err := Local(t.Context(), LocalConfig{Nodes: 3, Dir: t.TempDir(), Version: "test", Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)

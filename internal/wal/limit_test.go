@@ -51,7 +51,11 @@ func (g *limitGroup) check(t *testing.T, l *Log) {
 // tail of a quorumless one may be longer than a file. The log's files never take
 // more than its limit, and every group keeps what it has, over restarts too.
 func TestLimitHolds(t *testing.T) {
-	first, n := seeds(t, 40)
+	n := 40
+	if testing.Short() {
+		n = 8
+	}
+	first, n := seeds(t, n)
 	for seed := first; seed < first+uint64(n); seed++ {
 		t.Run(fmt.Sprint("WAL_SEED=", seed), func(t *testing.T) { limitCase(t, rand.New(rand.NewPCG(seed, 9))) })
 	}

@@ -18,6 +18,7 @@ import (
 // Whenever the node comes up again and an assignment names the replica, it opens
 // it with all that it had, or never again, and says so.
 func TestFreedCrashes(t *testing.T) {
+	t.Parallel()
 	seed := rand.Uint64() >> 16
 	if s, err := strconv.ParseUint(os.Getenv("RAFTSMAN_SEED"), 10, 64); err == nil {
 		seed = s

@@ -207,6 +207,7 @@ func TestClaims(t *testing.T) {
 // TestTopicCache: a topic is what it would be if it were made anew, and what was returned
 // before stays as it was.
 func TestTopicCache(t *testing.T) {
+	t.Parallel()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))

@@ -55,6 +55,7 @@ func follow(t *testing.T, replica *raftnet.Transport) {
 // TestUnsureBatchIsStoredOnce: a leader that is elected again has what was in flight when its
 // last term ended. Its producer is told to ask again, and nothing is appended for it.
 func TestUnsureBatchIsStoredOnce(t *testing.T) {
+	t.Parallel()
 	var nodes couple
 	for i := range nodes {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")

@@ -67,6 +67,7 @@ func createOrders(t *testing.T, c *testcluster.Cluster) {
 // TestOperatorsSeeAndAsk: a real cluster, seen and changed through any node's
 // HTTP, and through etcd.
 func TestOperatorsSeeAndAsk(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3, nil)
 	etcd := c.Etcd.Client(t)
 	createOrders(t, c)
@@ -148,6 +149,7 @@ func TestOperatorsSeeAndAsk(t *testing.T) {
 // TestHealthFollowsTheCluster: a node that stops, one that is back, and an etcd
 // that is away.
 func TestHealthFollowsTheCluster(t *testing.T) {
+	t.Parallel()
 	c := testcluster.Start(t, 3, nil)
 	createOrders(t, c)
 	testetcd.Eventually(t, "all to be well", func() bool { r := report(t, c, 1); return r.State == health.Healthy && r.Partitions == 3 })

@@ -89,6 +89,7 @@ func TestRedirectsToItself(t *testing.T) {
 // TestRedirectsAnswerAtOnce where there is a leader to name, and where none comes
 // up they do not wait for ever.
 func TestRedirectsAnswerAtOnce(t *testing.T) {
+	t.Parallel()
 	l := &led{elsewhere: true}
 	r := redirects{known: l.known, changed: l.wait}
 	answered := false

@@ -155,6 +155,7 @@ func appendBatches(t *testing.T, p *partition.Partition, n int) {
 // survivor had, whatever it knows first: an old view opens the former replica
 // only while it still has everything.
 func TestRecoveryCrashes(t *testing.T) {
+	t.Parallel()
 	seed := rand.Uint64() >> 16
 	if s, err := strconv.ParseUint(os.Getenv("RAFTSMAN_SEED"), 10, 64); err == nil {
 		seed = s

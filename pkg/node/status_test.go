@@ -87,6 +87,7 @@ func TestOnePartitionGrows(t *testing.T) {
 // TestStatusUnderLoad: etcd keeps all that is ever written to it, until somebody
 // compacts it. The balancer has to know sizes to a tenth all the same.
 func TestStatusUnderLoad(t *testing.T) {
+	t.Parallel()
 	const partitions, rate = 3, 10_000_000 // bytes a second of each
 	session, began := new(election.Session), time.Unix(1000, 0)
 	var pace statusPace

@@ -211,6 +211,7 @@ func explore(rules modelRules) (states int, path []string, err error) {
 // elections, appends, fsyncs and crashes; and the model notices where a rule is broken.
 // RAFTSMAN_TERMS=3 has a third election: 1.7 million states.
 func TestAheadModel(t *testing.T) {
+	t.Parallel()
 	terms := uint8(2)
 	if s := os.Getenv("RAFTSMAN_TERMS"); s != "" {
 		n, err := strconv.ParseUint(s, 10, 8)

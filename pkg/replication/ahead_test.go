@@ -37,6 +37,7 @@ func (l *durableList) ApplyBatch(entries []*raft.Log) []any {
 // written meanwhile, and raft takes that for committed. Nobody applies it or answers
 // for it before the thaw.
 func TestNothingComesOfWhatIsAhead(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 0)
 	disks := make(map[int32]*vfs.Freezer)
 	h.fs = func(id int32) vfs.FS {

@@ -41,6 +41,7 @@ type ask struct {
 // TestEmptyReplicaIsNoVoter: as long as a new replica of a partition with few
 // entries has none of them it stays a learner, and no other replica is removed.
 func TestEmptyReplicaIsNoVoter(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 4)
 	waits, release := make(chan struct{}, 64), make(chan time.Time)
 	open := func(id int32, initial []uint64) {

@@ -306,6 +306,7 @@ func TestVoteSurvivesARestart(t *testing.T) {
 }
 
 func TestReplicateAndRestart(t *testing.T) {
+	t.Parallel()
 	eachStore(t, func(t *testing.T, store string) {
 		h := startHosts(t, store, 3)
 		for id := int32(1); id <= 3; id++ {
@@ -328,6 +329,7 @@ func TestReplicateAndRestart(t *testing.T) {
 // TestLostNode stops the leader's node: another one leads long before raft's
 // own timers would have it.
 func TestLostNode(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
 	for id := int32(1); id <= 3; id++ {
 		h.open(id, 1, 2, 3)
@@ -351,6 +353,7 @@ func TestLostNode(t *testing.T) {
 }
 
 func TestMoveMembership(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 4)
 	for id := int32(1); id <= 3; id++ {
 		h.open(id, 1, 2, 3)
@@ -386,6 +389,7 @@ func TestMoveMembership(t *testing.T) {
 
 // TestSnapshotForAFollower lets a follower fall behind what the log holds.
 func TestSnapshotForAFollower(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
 	for id := int32(1); id <= 3; id++ {
 		h.open(id, 1, 2, 3)
@@ -418,6 +422,7 @@ func TestSnapshotForAFollower(t *testing.T) {
 // TestSparesAskForNoSnapshots: released files of the log are kept for what comes. They
 // don't count when it is decided whether groups have to make room.
 func TestSparesAskForNoSnapshots(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 1)
 	h.open(1, 1)
 	log := h.up[1].wal

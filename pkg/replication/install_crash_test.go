@@ -87,6 +87,7 @@ func (f *fakeLeader) install(values []string) error { return f.installAt(fakeInd
 // a leader's snapshot. The replica always opens again, takes the snapshot, and
 // what is appended behind it.
 func TestInstallCrashes(t *testing.T) {
+	t.Parallel()
 	rnd := rand.New(rand.NewPCG(testSeed(t), 3))
 	h := startHosts(t, StoreWAL, 0)
 	h.start(2)
@@ -158,6 +159,7 @@ func TestInstallCrashes(t *testing.T) {
 // TestFirstOpenCrashes loses power at every write and sync of a new replica's first open.
 // The next one begins where that ended.
 func TestFirstOpenCrashes(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 0)
 	for n, calm := int64(1), 0; calm < 3; n++ {
 		mem := vfs.NewMem()

@@ -74,6 +74,7 @@ func TestUntold(t *testing.T) {
 // TestInSync: a follower is in sync while it keeps up, in an idle group too, and
 // no more when its node is gone.
 func TestInSync(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
 	h.openAll(3)
 	h.propose(numbers(0, 10)...)
@@ -107,6 +108,7 @@ func TestInSync(t *testing.T) {
 // TestHeirsAnswer: a replica that was in sync with the former leader, and whose node is
 // there, is not for long if it never answers the next one.
 func TestHeirsAnswer(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
 	h.openAll(3)
 	h.propose("x")

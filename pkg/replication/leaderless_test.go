@@ -27,6 +27,7 @@ func (h *hosts) openAll(n int32) {
 // TestFirstLeaderIsThePreferred: a new group elects the first of its replicas,
 // whichever is opened first.
 func TestFirstLeaderIsThePreferred(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
 	for _, id := range []int32{3, 1, 2} {
 		h.open(id, 2, 1, 3)
@@ -39,6 +40,7 @@ func TestFirstLeaderIsThePreferred(t *testing.T) {
 // TestAllStopAndStart: a leader is elected although raft's timers run for an
 // hour, and it is one that has all that was committed.
 func TestAllStopAndStart(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
 	h.openAll(3)
 	h.propose(numbers(0, 20)...)
@@ -74,6 +76,7 @@ func TestSingleReplica(t *testing.T) {
 
 // TestLeaderWithoutMajority steps down, and the group goes on once there is one.
 func TestLeaderWithoutMajority(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
 	h.openAll(3)
 	h.propose(numbers(0, 5)...)
@@ -100,6 +103,7 @@ func TestLeaderWithoutMajority(t *testing.T) {
 // TestNoElectionWithoutMajority: a replica that can't be elected does not stand,
 // and so does not raise its term for ever.
 func TestNoElectionWithoutMajority(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 2)
 	h.openAll(2)
 	h.propose("1")
@@ -132,6 +136,7 @@ func TestNoElectionWithoutMajority(t *testing.T) {
 // TestTransfer hands a leadership over and back, and nothing is proposed meanwhile; to a
 // replica that can't be reached it fails soon, and the group takes entries again.
 func TestTransfer(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
 	h.openAll(3)
 	h.propose("1")
@@ -175,6 +180,7 @@ func TestTransfer(t *testing.T) {
 // that was tried it is left alone for a while, and a leader that goes hands over to
 // another.
 func TestDeafNode(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 0)
 	h.net = newFaultNet(false)
 	for id := int32(1); id <= 3; id++ {
@@ -247,6 +253,7 @@ func TestDefeats(t *testing.T) {
 // TestManyRestarts stops and starts nodes at random moments of elections, one
 // at a time: there is a leader again each time, with all that was committed.
 func TestManyRestarts(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
 	h.openAll(3)
 	var want []string
@@ -271,6 +278,7 @@ func TestManyRestarts(t *testing.T) {
 // does not use up the room for votes and terms by being elected again and again. It
 // leads once there is space.
 func TestFullLogElectsNobody(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 0)
 	mem := vfs.NewMem()
 	h.fs = func(int32) FS { return mem }

@@ -152,6 +152,7 @@ func (f *follower) withoutScreen() { f.g.trans.SetScreen(func(any) any { return 
 // snapshot that ends within the follower's log. Raft alone would reject whatever
 // follows it for ever, and claim entries that are gone when it stands for election.
 func TestSnapshotIntoLog(t *testing.T) {
+	t.Parallel()
 	for _, screened := range []bool{true, false} {
 		for _, test := range []struct {
 			name string
@@ -258,6 +259,7 @@ func (fullStore) SetUint64([]byte, uint64) error   { return syscall.ENOSPC }
 // TestInstallationFails after the manifest is durable: this replica stops, but not its
 // node, and has what the manifest says when it is opened again.
 func TestInstallationFails(t *testing.T) {
+	t.Parallel()
 	for name, spoil := range map[string]func(*follower, *recordedSnapshots){
 		"the log":           func(f *follower, s *recordedSnapshots) { s.log = fullStore{f.g.store} },
 		"the record":        func(f *follower, s *recordedSnapshots) { s.stable = fullStore{f.g.store} },
@@ -343,6 +345,7 @@ func TestSnapshotOnFullDisk(t *testing.T) {
 // TestUnreadableEntry: a follower that was away needs entries that its leader's disk can't
 // read. It gets a snapshot, for which one is taken if there is none yet.
 func TestUnreadableEntry(t *testing.T) {
+	t.Parallel()
 	for _, covered := range []bool{true, false} {
 		t.Run(fmt.Sprint("covered=", covered), func(t *testing.T) {
 			var bad atomic.Bool

@@ -126,6 +126,7 @@ func startBehind(t *testing.T) (*hosts, map[int32]*behind) {
 // TestFormerLeaderConfirmsNothing: a leader that is replaced while it is asked for its
 // group's members does not know of those that the next one adds.
 func TestFormerLeaderConfirmsNothing(t *testing.T) {
+	t.Parallel()
 	h, machines := startBehind(t)
 	old := h.leader()
 	g, next := h.group[old], old%3+1
@@ -150,6 +151,7 @@ func TestFormerLeaderConfirmsNothing(t *testing.T) {
 // TestNewLeaderKnowsWhatWasReached: a new leader whose state machine is behind, and whose
 // view of the cluster is old, does not undo what its group has reached meanwhile.
 func TestNewLeaderKnowsWhatWasReached(t *testing.T) {
+	t.Parallel()
 	h, machines := startBehind(t)
 	old := h.leader()
 	next := old%3 + 1
@@ -190,6 +192,7 @@ func TestNewLeaderKnowsWhatWasReached(t *testing.T) {
 // TestLearnersConfirmNobody: a leader whose other voter is away is not confirmed by a
 // learner. The others may have another leader by then.
 func TestLearnersConfirmNobody(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
 	h.open(1, 1, 2)
 	h.open(2, 1, 2)
@@ -256,6 +259,7 @@ func (deaf) Reached() (epoch, generation int64) { return 0, 0 }
 // TestRecordIsNotRepeatedAtOnce: a leader whose state machine takes nothing any more does
 // not fill the log with what its group has reached.
 func TestRecordIsNotRepeatedAtOnce(t *testing.T) {
+	t.Parallel()
 	h, m := startHosts(t, StoreWAL, 1), deaf{new(list)}
 	g, err := h.up[1].OpenGroup(GroupConfig{Replica: 10, Name: "list", Initial: []uint64{10}, StateMachine: m, Membership: m})
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 // TestFailoverIsMeasured: what survives a lost leader counts one leadership more and
 // how long there was none; and the leader says how far the lost one is behind.
 func TestFailoverIsMeasured(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
 	h.openAll(3)
 	h.propose(numbers(0, 10)...)

@@ -36,6 +36,7 @@ func counted(rate int64) (t *throttle, waited func() time.Duration) {
 // segments, through the throttles of moves at both ends and not through that of
 // followers that lag.
 func TestNewReplicaIsPaced(t *testing.T) {
+	t.Parallel()
 	const rate = 1 << 10
 	h := startHosts(t, StoreWAL, 4)
 	out, in := make(map[int32]func() time.Duration), make(map[int32]func() time.Duration)
@@ -87,6 +88,7 @@ func TestNewReplicaIsPaced(t *testing.T) {
 // TestHistoryOfLearnerIsPaced: entries that bring a learner nearer are paced, those
 // at the head of the log are not, and a voter's never are.
 func TestHistoryOfLearnerIsPaced(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 2)
 	h.open(1, 1)
 	h.propose(numbers(0, 2*caughtUp)...)
@@ -118,6 +120,7 @@ func TestHistoryOfLearnerIsPaced(t *testing.T) {
 // TestConfirmation: a leader tells its group's committed members; who does not
 // lead, or not any more, tells nothing.
 func TestConfirmation(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 4)
 	for id := int32(1); id <= 3; id++ {
 		h.open(id, 1, 2, 3)

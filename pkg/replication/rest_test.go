@@ -9,6 +9,7 @@ import (
 // TestEitherFollowerStalls proposes one entry after the other, so that one follower comes
 // to be sent several at a time. Whichever stalls, the other one does for both.
 func TestEitherFollowerStalls(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 0)
 	disks := make(map[int32]*vfs.Freezer)
 	h.fs = func(id int32) vfs.FS {

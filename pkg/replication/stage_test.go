@@ -183,6 +183,7 @@ func (f *filed) Staged(manifest []byte) error {
 // TestPinLimit: a leader lets go of pins that hold too much, and the follower
 // goes on with what it has.
 func TestPinLimit(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
 	machines := make(map[int32]*filed)
 	open := func(id int32) {
@@ -236,6 +237,7 @@ func TestPinLimit(t *testing.T) {
 // TestOlderSnapshotIsRefused: a replica's own snapshot that was overtaken by an
 // installed one does not take its place.
 func TestOlderSnapshotIsRefused(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 1)
 	h.open(1, 1)
 	h.propose(numbers(0, 5)...)
@@ -288,6 +290,7 @@ func (h *hosts) sent(manifest string) (*Group, raft.SnapshotSink) {
 
 // TestUnstagedIsRefused: a leader's manifest does not become durable where its files are not.
 func TestUnstagedIsRefused(t *testing.T) {
+	t.Parallel()
 	g, sink := startHosts(t, StoreWAL, 1).sent(`["a"]`)
 	if err := sink.Close(); err == nil {
 		t.Error("it was taken")

@@ -9,6 +9,7 @@ import (
 // raft's calls have failed. It gets all there is once it is open, though nothing
 // new is proposed.
 func TestReplicaThatOpensLate(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
 	h.open(1, 1, 2, 3)
 	h.open(2, 1, 2, 3)
@@ -60,6 +61,7 @@ func withoutThird(t *testing.T) *storm {
 
 // TestReplicaThatOpensVeryLate gets all there is as soon.
 func TestReplicaThatOpensVeryLate(t *testing.T) {
+	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		s := withoutThird(t)
 		s.pass(maxNudge / 3) // raft waits for some seconds before it tries, and gives up after one
@@ -71,6 +73,7 @@ func TestReplicaThatOpensVeryLate(t *testing.T) {
 // TestLostEntryBesideAMissingReplica: a connection breaks under an entry. It is committed
 // soon, though another replica takes nothing whatever is tried.
 func TestLostEntryBesideAMissingReplica(t *testing.T) {
+	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		s := withoutThird(t)
 		s.net.slow(1, 2, time.Second)
@@ -85,6 +88,7 @@ func TestLostEntryBesideAMissingReplica(t *testing.T) {
 // TestRestartedFollowerOfAnIdleGroup applies what was committed before, though
 // nobody proposes anything, and the leader had told it all before.
 func TestRestartedFollowerOfAnIdleGroup(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
 	h.openAll(3)
 	h.propose(numbers(0, 20)...)
@@ -99,6 +103,7 @@ func TestRestartedFollowerOfAnIdleGroup(t *testing.T) {
 // TestCloseWhileAStepWaits: a membership step waits for a majority that is gone,
 // and so does not end by itself.
 func TestCloseWhileAStepWaits(t *testing.T) {
+	t.Parallel()
 	h := startHosts(t, StoreWAL, 3)
 	h.openAll(3)
 	h.propose("1")

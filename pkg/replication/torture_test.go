@@ -6,7 +6,9 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
+	"runtime/pprof"
 	"slices"
 	"strconv"
 	"strings"
@@ -456,6 +458,7 @@ func (s *storm) end() {
 
 func (s *storm) run(rounds int) {
 	defer s.end()
+	pprof.SetGoroutineLabels(pprof.WithLabels(s.t.Context(), pprof.Labels("test", s.t.Name())))
 	for id := int32(1); id <= s.nodes; id++ {
 		s.start(id)
 	}
@@ -463,7 +466,7 @@ func (s *storm) run(rounds int) {
 	most := 0
 	for n := range rounds {
 		s.round(n)
-		if now := runtime.NumGoroutine(); n == 0 {
+		if now := s.goroutines(); n == 0 {
 			most = now + now/4
 		} else if now > most {
 			s.t.Fatalf("round %d: %d goroutines, and %d were too many in the first", n, now, most)
@@ -471,10 +474,32 @@ func (s *storm) run(rounds int) {
 	}
 }
 
+// goroutines counts those that have inherited the label of run, and so none of the
+// tests that run in parallel.
+func (s *storm) goroutines() (sum int) {
+	var profile strings.Builder
+	if err := pprof.Lookup("goroutine").WriteTo(&profile, 1); err != nil {
+		s.t.Fatal(err)
+	}
+	stacks := regexp.MustCompile(`(?m)^(\d+) @.*\n# labels: \{"test":` + regexp.QuoteMeta(strconv.Quote(s.t.Name())))
+	for _, match := range stacks.FindAllStringSubmatch(profile.String(), -1) {
+		n, err := strconv.Atoi(match[1])
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		sum += n
+	}
+	if sum == 0 {
+		s.t.Fatal("the goroutine profile shows no goroutine with this test's label")
+	}
+	return sum
+}
+
 // TestStorm cuts, slows and breaks connections and stops nodes at random, over
 // TCP. After each healing all groups have one leader, all replicas apply all
 // that was committed though nothing new is proposed, and then nothing moves.
 func TestStorm(t *testing.T) {
+	t.Parallel()
 	for _, nodes := range []int32{3, 5} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			seed, rounds := stormSettings(t, 1)

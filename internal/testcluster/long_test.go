@@ -1,0 +1,12 @@
+package testcluster
+
+import "testing"
+
+// long marks a test that takes more than about ten seconds. `make test` leaves it to
+// `make check`.
+func long(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("a long test: `make check` runs it")
+	}
+}
