@@ -22,7 +22,7 @@ export SOURCE_DATE_EPOCH ARCHS=${ARCHS:-amd64 arm64} PACKAGE_VERSION=$version
 rm -rf dist
 KEEP_STAGE=1 ./deploy/packages/build.sh
 stage=dist/stage
-go build -o "$stage/sbom" ./deploy/sbom
+CGO_ENABLED=0 go build -trimpath -o "$stage/sbom" ./deploy/sbom
 for arch in $ARCHS; do
 	name=raftsman-$version-linux-$arch
 	mkdir -p "$stage/$name"

@@ -58,6 +58,7 @@ var bad = []struct{ name, send, says string }{
 // fetch more than there is memory for stay within the bounds. Real clients work
 // meanwhile and after that.
 func TestBadInput(t *testing.T) {
+	t.Parallel()
 	const memory = 128 << 20
 	c := startCluster(t, 1, 10*time.Second, "--default-replication-factor=1",
 		fmt.Sprint("--kafka-max-request-memory=", memory), fmt.Sprint("--kafka-max-response-memory=", memory))

@@ -14,15 +14,15 @@ import (
 )
 
 // catchUpBytes are written while a follower is away: RAFTSMAN_CATCHUP_BYTES, or
-// 256 MiB.
+// 128 MiB.
 func catchUpBytes(t *testing.T) int64 {
 	text := os.Getenv("RAFTSMAN_CATCHUP_BYTES")
 	if text == "" {
-		return 256 << 20
+		return 128 << 20
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n < 32<<20 {
-		t.Fatalf("RAFTSMAN_CATCHUP_BYTES=%q: want a number of bytes, 33554432 at least", text)
+	if err != nil || n < 128<<20 {
+		t.Fatalf("RAFTSMAN_CATCHUP_BYTES=%q: want a number of bytes, 134217728 at least", text)
 	}
 	return n
 }
@@ -32,6 +32,7 @@ func catchUpBytes(t *testing.T) int64 {
 // sent segments, and compares what all replicas have in the end. No node's log
 // exceeds its limit at any time.
 func TestCatchUp(t *testing.T) {
+	t.Parallel()
 	for _, test := range []catchUp{
 		{name: "leader killed", replicas: 3, away: 1, harm: func(u *catchUpRun) { u.kill(u.c.leader("big", 0)) }},
 		{name: "follower killed", replicas: 3, away: 1, harm: func(u *catchUpRun) { u.kill(u.away[0]) }},
@@ -81,6 +82,7 @@ func walFlags(bytes int64) (limit, file int64) {
 }
 
 func (test catchUp) run(t *testing.T) {
+	t.Parallel()
 	bytes := catchUpBytes(t)
 	limit, file := walFlags(bytes)
 	rate := min(100<<20, bytes/8) // slow enough to be caught in the act

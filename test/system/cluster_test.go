@@ -4,6 +4,7 @@ package system
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -126,7 +127,7 @@ func plainEnv() []string {
 	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RAFTSMAN_") })
 }
 
-// cluster is three etcd members and some nodes, each a process.
+// cluster is etcd members and nodes, each a process.
 type cluster struct {
 	t       *testing.T
 	dir     string
@@ -136,7 +137,14 @@ type cluster struct {
 	kafka   []string
 	http    []string
 	ttl     time.Duration
+
+	etcdctlFlags []string // credentials, for an etcd that requires them
 }
+
+// walFileSize replaces the default of 64 MiB unless a test sets its own: a starting
+// node fills three log files with zeros. The tests of dev, discovery, compose and
+// systemd run with the default.
+const walFileSize = "4194304"
 
 func ports(t *testing.T, n int) []int {
 	t.Helper()
@@ -147,7 +155,21 @@ func ports(t *testing.T, n int) []int {
 	return out
 }
 
-// startCluster starts three etcd members and n nodes, and waits until all serve.
+// clusterSpec describes a cluster to start. Only nodes and ttl are required.
+type clusterSpec struct {
+	nodes   int
+	ttl     time.Duration
+	program string                // default bin/raftsman
+	flags   func(id int) []string // further flags of a node
+
+	etcdMembers  int      // default 1
+	etcdScheme   string   // of the client URLs; default http
+	etcdFlags    []string // further flags of each member
+	etcdctlFlags []string
+	etcdStarted  func(c *cluster) // called before the nodes start
+}
+
+// startCluster starts one etcd member and n nodes, and waits until all serve.
 func startCluster(t *testing.T, n int, ttl time.Duration, extra ...string) *cluster {
 	t.Helper()
 	return startClusterWith(t, n, ttl, func(int) []string { return extra })
@@ -156,13 +178,13 @@ func startCluster(t *testing.T, n int, ttl time.Duration, extra ...string) *clus
 // startClusterWith gives each node flags of its own.
 func startClusterWith(t *testing.T, n int, ttl time.Duration, extra func(id int) []string) *cluster {
 	t.Helper()
-	return startClusterOf(t, binary(t, "raftsman"), n, ttl, extra)
+	return clusterSpec{nodes: n, ttl: ttl, flags: extra}.start(t)
 }
 
-// startClusterOf runs the nodes with the given raftsman binary.
-func startClusterOf(t *testing.T, program string, n int, ttl time.Duration, extra func(id int) []string) *cluster {
+// start starts the cluster and waits until it has a controller and all nodes know each other.
+func (spec clusterSpec) start(t *testing.T) *cluster {
 	t.Helper()
-	c := &cluster{t: t, dir: t.TempDir(), ttl: ttl}
+	c := &cluster{t: t, dir: t.TempDir(), ttl: spec.ttl, etcdctlFlags: spec.etcdctlFlags}
 	t.Cleanup(func() {
 		for _, p := range append(c.nodes, c.etcds...) {
 			p.cleanUp()
@@ -174,38 +196,59 @@ func startClusterOf(t *testing.T, program string, n int, ttl time.Duration, extr
 			}
 		}
 	})
-	p := ports(t, 6+3*n)
-	var members []string
-	for i := range 3 {
-		members = append(members, fmt.Sprintf("e%d=http://127.0.0.1:%d", i, p[2*i]))
-		c.etcdURL = append(c.etcdURL, fmt.Sprintf("http://127.0.0.1:%d", p[2*i+1]))
+	c.spawnEtcd(spec)
+	if spec.etcdStarted != nil {
+		spec.etcdStarted(c)
 	}
-	for i := range 3 {
-		peer := fmt.Sprintf("http://127.0.0.1:%d", p[2*i])
-		c.etcds = append(c.etcds, c.spawn(fmt.Sprintf("etcd-%d", i), binary(t, "etcd"),
-			"--name", fmt.Sprintf("e%d", i), "--data-dir", filepath.Join(c.dir, fmt.Sprintf("etcd-%d", i)),
-			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-			"--listen-client-urls", c.etcdURL[i], "--advertise-client-urls", c.etcdURL[i],
-			"--initial-cluster", strings.Join(members, ","), "--logger", "zap", "--log-level", "error"))
+	for id := 1; id <= spec.nodes; id++ {
+		c.spawnNode(spec, id)
 	}
-	for i := range n {
-		kafka, http, peer := p[6+3*i], p[7+3*i], p[8+3*i]
-		c.kafka = append(c.kafka, fmt.Sprintf("127.0.0.1:%d", kafka))
-		c.http = append(c.http, fmt.Sprintf("127.0.0.1:%d", http))
-		c.nodes = append(c.nodes, c.spawn(fmt.Sprintf("node-%d", i+1), append([]string{program, "serve",
-			"--node-id", fmt.Sprint(i + 1), "--data-dir", filepath.Join(c.dir, fmt.Sprintf("node-%d", i+1)),
-			"--etcd-endpoints", strings.Join(c.etcdURL, ","), "--kafka-addr", c.kafka[i], "--http-addr", c.http[i],
-			"--peer-addr", fmt.Sprintf("127.0.0.1:%d", peer), "--session-ttl", ttl.String(),
-			"--leader-return-delay", "0"}, extra(i+1)...)...))
+	for id := 1; id <= spec.nodes; id++ {
+		c.waitReady(id)
 	}
-	for i := range n {
-		c.waitReady(i + 1)
-	}
-	waitFor(t, "a winner", 20*time.Second, func() bool { return c.winner() > 0 })
-	waitFor(t, "all nodes to be registered", 20*time.Second, func() bool {
-		return strings.Count(c.etcdctl("get", "--prefix", "--keys-only", "/raftsman/default/nodes/"), "/nodes/") == n
+	waitFor(t, "a controller", 30*time.Second, func() bool { return c.winner() > 0 })
+	waitFor(t, "all nodes to see each other registered", 30*time.Second, func() bool {
+		return c.each(func(i clusterInfo) bool { return len(i.Nodes) == spec.nodes })
 	})
 	return c
+}
+
+func (c *cluster) spawnEtcd(spec clusterSpec) {
+	c.t.Helper()
+	n := cmp.Or(spec.etcdMembers, 1)
+	p := ports(c.t, 2*n)
+	var members []string
+	for i := range n {
+		members = append(members, fmt.Sprintf("e%d=http://127.0.0.1:%d", i, p[2*i]))
+		c.etcdURL = append(c.etcdURL, fmt.Sprintf("%s://127.0.0.1:%d", cmp.Or(spec.etcdScheme, "http"), p[2*i+1]))
+	}
+	for i := range n {
+		peer := fmt.Sprintf("http://127.0.0.1:%d", p[2*i])
+		c.etcds = append(c.etcds, c.spawn(fmt.Sprintf("etcd-%d", i), append([]string{binary(c.t, "etcd"),
+			"--name", fmt.Sprintf("e%d", i), "--data-dir", c.etcdDir(i),
+			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+			"--listen-client-urls", c.etcdURL[i], "--advertise-client-urls", c.etcdURL[i],
+			"--initial-cluster", strings.Join(members, ","), "--logger", "zap", "--log-level", "error"}, spec.etcdFlags...)...))
+	}
+}
+
+func (c *cluster) spawnNode(spec clusterSpec, id int) {
+	c.t.Helper()
+	p := ports(c.t, 3)
+	c.kafka = append(c.kafka, fmt.Sprintf("127.0.0.1:%d", p[0]))
+	c.http = append(c.http, fmt.Sprintf("127.0.0.1:%d", p[1]))
+	args := []string{cmp.Or(spec.program, binary(c.t, "raftsman")), "serve",
+		"--node-id", fmt.Sprint(id), "--data-dir", filepath.Join(c.dir, fmt.Sprintf("node-%d", id)),
+		"--kafka-addr", c.kafka[id-1], "--http-addr", c.http[id-1],
+		"--peer-addr", fmt.Sprintf("127.0.0.1:%d", p[2]), "--session-ttl", spec.ttl.String(),
+		"--leader-return-delay", "0", "--wal-file-size", walFileSize}
+	if spec.flags != nil {
+		args = append(args, spec.flags(id)...)
+	}
+	if !slices.Contains(args, "--etcd-endpoints") { // the flag adds up if it is repeated
+		args = append(args, "--etcd-endpoints", strings.Join(c.etcdURL, ","))
+	}
+	c.nodes = append(c.nodes, c.spawn(fmt.Sprintf("node-%d", id), args...))
 }
 
 func (c *cluster) spawn(name string, args ...string) *process {
@@ -235,13 +278,16 @@ func (c *cluster) etcdctl(args ...string) string {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 20*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, binary(c.t, "etcdctl"), append([]string{"--endpoints", strings.Join(c.etcdURL, ",")}, args...)...)
-	cmd.Env = append(os.Environ(), "ETCDCTL_API=3")
-	out, err := cmd.Output()
+	out, err := c.etcdctlCommand(ctx, args...).Output()
 	if err != nil {
 		c.t.Fatalf("etcdctl %v: %v", args, err)
 	}
 	return string(out)
+}
+
+func (c *cluster) etcdctlCommand(ctx context.Context, args ...string) *exec.Cmd {
+	c.t.Helper()
+	return exec.CommandContext(ctx, binary(c.t, "etcdctl"), slices.Concat([]string{"--endpoints", strings.Join(c.etcdURL, ",")}, c.etcdctlFlags, args)...)
 }
 
 // winner is the node whose election key was created first, 0 for none.
@@ -270,9 +316,13 @@ func (c *cluster) create(topic string, partitions int) {
 	if out, err := c.raftsman("topic", "create", topic, "--partitions", fmt.Sprint(partitions)); err != nil {
 		c.t.Fatalf("create %s: %v\n%s", topic, err, out)
 	}
-	waitFor(c.t, "leaders of "+topic, 20*time.Second, func() bool {
+	waitFor(c.t, "leaders of "+topic, 2*time.Minute, func() bool {
+		out, err := c.raftsman("topic", "describe", topic, "-o", "json")
+		if err != nil {
+			return false
+		}
 		for i := range partitions {
-			if c.leader(topic, i) == 0 {
+			if leaderIn(out, i) == 0 {
 				return false
 			}
 		}
@@ -289,17 +339,20 @@ func (c *cluster) leader(topic string, partition int) int {
 	return leaderIn(out, partition)
 }
 
+// waitFor polls until cond holds. Many conditions start a process, so the pause grows
+// with the time that cond takes: polling must leave the CPU to the cluster.
 func waitFor(t *testing.T, what string, limit time.Duration, cond func() bool) {
 	t.Helper()
-	deadline := time.After(limit)
-	poll := time.NewTicker(10 * time.Millisecond)
-	defer poll.Stop()
-	for !cond() {
-		select {
-		case <-deadline:
-			t.Fatalf("waited %v for %s", limit, what)
-		case <-poll.C:
+	deadline := time.Now().Add(limit)
+	for {
+		began := time.Now()
+		if cond() {
+			return
 		}
+		if began.After(deadline) {
+			t.Fatalf("waited %v for %s", limit, what)
+		}
+		<-time.After(min(10*time.Millisecond+4*time.Since(began), 500*time.Millisecond))
 	}
 }
 

@@ -259,6 +259,7 @@ func (c *composeCluster) prometheus(workers int) {
 // TestProvisioning: what docker-compose.yml mounts into Prometheus and Grafana is
 // there, and says what they understand.
 func TestProvisioning(t *testing.T) {
+	t.Parallel()
 	promtool(t, "", "check", "config", filepath.Join(rulesDir, "compose.yml"))
 	root := filepath.Join("..", "..")
 	out := command(t, "", "docker-compose", "-f", filepath.Join(root, "docker-compose.yml"), "--profile", "monitoring", "config")

@@ -39,6 +39,7 @@ type composeContainer struct {
 // partition's leader under a producer: all that was acknowledged is there, in
 // order. The killed worker comes back with its node id at another address.
 func TestCompose(t *testing.T) {
+	t.Parallel()
 	c := &composeCluster{t: t}
 	var err error
 	if c.root, err = filepath.Abs(filepath.Join("..", "..")); err != nil {
@@ -55,6 +56,9 @@ func TestCompose(t *testing.T) {
 	})
 	c.compose("up", "-d")
 	c.waitHealthy(7)
+	if printed := strings.TrimSpace(string(c.run(time.Minute, "./deploy/brokers.sh"))); printed != c.brokers() {
+		t.Errorf("`make up` prints the brokers %s, want %s", printed, c.brokers())
+	}
 
 	lines := composeLines(150_000)
 	first := lines[:composeOffset(lines, 100_000)]
@@ -223,7 +227,7 @@ func (c *composeCluster) remove() {
 func (c *composeCluster) inspect(ids ...string) []composeContainer {
 	c.t.Helper()
 	if len(ids) == 0 {
-		ids = strings.Fields(string(c.run(time.Minute, "docker-compose", "-p", composeProject, "ps", "-q")))
+		ids = strings.Fields(string(c.docker("ps", "-aq", "--filter", "label=com.docker.compose.project="+composeProject, "--filter", "label=com.docker.compose.service")))
 	}
 	if len(ids) == 0 {
 		return nil
@@ -265,17 +269,21 @@ func (c *composeCluster) waitHealthy(n int) {
 	})
 }
 
-// brokers are the addresses that `make up` prints.
+// brokers are the Kafka addresses of the running workers.
 func (c *composeCluster) brokers() string {
 	c.t.Helper()
-	return strings.TrimSpace(string(c.run(time.Minute, "./deploy/brokers.sh")))
+	var addrs []string
+	for _, w := range c.workers() {
+		addrs = append(addrs, w.IP+":9092")
+	}
+	return strings.Join(addrs, ",")
 }
 
 // nodes are the registered nodes and their peer addresses.
 func (c *composeCluster) nodes() map[int]string {
 	c.t.Helper()
-	out := c.run(time.Minute, "docker-compose", "-p", composeProject, "exec", "-T", "etcd-1",
-		"etcdctl", "get", "--prefix", "/raftsman/default/nodes/", "--print-value-only")
+	etcd := c.docker("ps", "-q", "--filter", "label=com.docker.compose.project="+composeProject, "--filter", "label=com.docker.compose.service=etcd-1")
+	out := c.docker("exec", strings.TrimSpace(string(etcd)), "etcdctl", "get", "--prefix", "/raftsman/default/nodes/", "--print-value-only")
 	nodes := make(map[int]string)
 	for d := json.NewDecoder(bytes.NewReader(out)); d.More(); {
 		var n struct {

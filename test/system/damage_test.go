@@ -214,6 +214,7 @@ func (c *cluster) fewestSegments() int {
 // TestDamagedFiles: a node with a damaged file that is not to rebuild itself does not
 // start, or runs without the replica concerned, and says which file, where, and what to do.
 func TestDamagedFiles(t *testing.T) {
+	t.Parallel()
 	c, load := loaded(t)
 	dir, whole := c.dataDir(2), c.dataDir(2)+".whole"
 	command(t, "", "cp", "-a", dir, whole)
@@ -277,6 +278,7 @@ func missing(s string, texts []string) string {
 // replica: consumers get an error there, never other bytes, and the leader says
 // once where it is.
 func TestDamagedSegmentRead(t *testing.T) {
+	t.Parallel()
 	c, _ := loaded(t)
 	at := 100_000
 	for id := 1; id <= 3; id++ {

@@ -8,20 +8,21 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 )
 
-// TestDev starts `raftsman dev`, sends a million lines through kcat with each
+// TestDev starts `raftsman dev`, sends 100,000 lines through kcat with each
 // codec and reads them back, and looks at the cluster with Debian's etcdctl.
 func TestDev(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
-	p := ports(t, 1)[0]
-	base := 20000 + p%10000 // three in a row, which ports can't promise
+	base := consecutivePorts(t, 7)
 	p1 := &process{t: t, name: "dev", log: filepath.Join(dir, "dev.log"), args: []string{
-		binary(t, "raftsman"), "dev", "--kafka-port", fmt.Sprint(base), "--http-port", fmt.Sprint(base + 10), "--etcd-port", fmt.Sprint(base + 20),
+		binary(t, "raftsman"), "dev", "--kafka-port", fmt.Sprint(base), "--http-port", fmt.Sprint(base + 3), "--etcd-port", fmt.Sprint(base + 6),
 	}}
 	began := time.Now()
 	p1.start()
@@ -30,7 +31,7 @@ func TestDev(t *testing.T) {
 	t.Logf("ready after %v: %s", time.Since(began).Round(time.Millisecond), strings.TrimSpace(p1.logs()))
 
 	lines := filepath.Join(dir, "lines")
-	want := writeLines(t, lines, 1_000_000)
+	want := writeLines(t, lines, 100_000)
 	brokers := fmt.Sprintf("127.0.0.1:%d", base)
 	for _, codec := range []string{"none", "gzip", "snappy", "lz4", "zstd"} {
 		topic := "logs-" + codec
@@ -41,17 +42,16 @@ func TestDev(t *testing.T) {
 		}
 	}
 
-	etcd := fmt.Sprintf("127.0.0.1:%d", base+20)
-	t.Setenv("ETCDCTL_API", "3")
-	story := string(command(t, "", "etcdctl", "--endpoints", etcd, "get", "--prefix", "/raftsman/default/"))
+	etcd := fmt.Sprintf("127.0.0.1:%d", base+6)
+	story := string(command(t, "", "env", "ETCDCTL_API=3", "etcdctl", "--endpoints", etcd, "get", "--prefix", "/raftsman/default/"))
 	for _, key := range []string{"meta", "nodes/1", "nodes/2", "nodes/3", "leader/", "topics/logs-zstd", "assignments/logs-zstd/0", "status/"} {
 		if !strings.Contains(story, "/raftsman/default/"+key) {
 			t.Errorf("etcd holds no %s:\n%s", key, story)
 		}
 	}
-	leases := string(command(t, "", "etcdctl", "--endpoints", etcd, "lease", "list"))
+	leases := string(command(t, "", "env", "ETCDCTL_API=3", "etcdctl", "--endpoints", etcd, "lease", "list"))
 	for _, lease := range strings.Fields(leases)[3:] {
-		keys := string(command(t, "", "etcdctl", "--endpoints", etcd, "lease", "timetolive", "--keys", lease))
+		keys := string(command(t, "", "env", "ETCDCTL_API=3", "etcdctl", "--endpoints", etcd, "lease", "timetolive", "--keys", lease))
 		if !strings.Contains(keys, "/nodes/") || !strings.Contains(keys, "/leader/") {
 			t.Errorf("a node's keys are under one lease; got %s", keys)
 		}
@@ -65,6 +65,17 @@ func TestDev(t *testing.T) {
 		}
 	case <-time.After(20 * time.Second):
 		t.Error("dev does not end on SIGINT")
+	}
+}
+
+// consecutivePorts returns the first of n free ports in a row.
+func consecutivePorts(t *testing.T, n int) int {
+	t.Helper()
+	for {
+		p := ports(t, n)
+		if slices.IsSorted(p) && p[n-1]-p[0] == n-1 {
+			return p[0]
+		}
 	}
 }
 

@@ -350,6 +350,7 @@ func TestNewDiskAndCopy(t *testing.T) {
 // network and through a node. They become clients of that etcd, and stay that when they
 // are started without being told anything.
 func TestFoundBesideAnEtcd(t *testing.T) {
+	t.Parallel()
 	l := newLAN(t, 3)
 	client, peer := l.etcdURL[0], "http://"+l.lab.ip(1)+":2380"
 	e := l.spawn("etcd", "ip", "netns", "exec", l.lab.ns(1), binary(t, "etcd"), "--name", "e", "--data-dir", filepath.Join(t.TempDir(), "etcd"),

@@ -85,6 +85,7 @@ func (c *cluster) running() {
 // records are refused with a code that clients try again for, reads go on,
 // elections too, and all goes on by itself when there is space.
 func TestDisksFull(t *testing.T) {
+	t.Parallel()
 	if !ownMounts(t) {
 		return
 	}
@@ -152,6 +153,7 @@ func (c *cluster) count(topic string) int {
 // TestOneDiskFull fills the disk of a leader's node: it hands its leaderships
 // over, acknowledgements go on, and it catches up when there is space.
 func TestOneDiskFull(t *testing.T) {
+	t.Parallel()
 	if !ownMounts(t) {
 		return
 	}

@@ -132,7 +132,10 @@ func TestEtcdLost(t *testing.T) {
 	for _, backup := range []bool{false, true} {
 		for _, afresh := range []bool{false, true} {
 			name := map[bool]string{false: "empty", true: "backup"}[backup] + map[bool]string{false: "_nodes_run", true: "_nodes_start"}[afresh]
-			t.Run(name, func(t *testing.T) { loseEtcd(t, backup, afresh) })
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				loseEtcd(t, backup, afresh)
+			})
 		}
 	}
 }
@@ -155,8 +158,9 @@ func loseEtcd(t *testing.T, backup, afresh bool) {
 	if out, err := c.raftsman("topic", "delete", "doomed"); err != nil {
 		t.Fatalf("delete: %v\n%s", err, out)
 	}
-	// Beyond the blocks that the nodes had when the backup was made.
-	ids.takeMany(1, 11_000)
+	if backup {
+		ids.takeMany(1, 11_000) // beyond the blocks that the nodes had when it was made
+	}
 	ids.take(1, 2, 3)
 	first.goesOn(t)
 	second.goesOn(t)

@@ -16,7 +16,7 @@ import (
 // is gone, the nodes go on with the majority, or freeze until its metadata is restored.
 func TestEtcdSplit(t *testing.T) {
 	t.Parallel()
-	x := newTrouble(t, startCluster(t, 3, sessionTTL(t)))
+	x := newTrouble(t, clusterSpec{nodes: 3, ttl: sessionTTL(t), etcdMembers: 3}.start(t))
 	x.createWith("doomed", "--partitions", "2", "--replication-factor", "3")
 	torn, etcdURL := x.etcds[2], x.etcdURL
 	x.begin()

@@ -44,8 +44,9 @@ func (c *cluster) startEtcd() {
 // read, new clients come, leaders and whole clusters are restarted, and nobody
 // notices but those who want to change something.
 func TestWithoutEtcd(t *testing.T) {
+	t.Parallel()
 	ttl := sessionTTL(t)
-	c := startCluster(t, 4, ttl)
+	c := clusterSpec{nodes: 4, ttl: ttl, etcdMembers: 3}.start(t)
 	c.createWith("numbers", "--partitions", "1", "--replication-factor", "3")
 	c.createWith("side", "--partitions", "4", "--replication-factor", "2")
 	aside := c.withoutReplica("numbers")
@@ -234,6 +235,7 @@ func (c *cluster) writeAndRead(via int, topic, name string, opts ...kgo.Opt) {
 // the last one has seen all others go, and starts them while etcd is away: they
 // find each other all the same.
 func TestStoppedInOrder(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, sessionTTL(t))
 	c.createWith("numbers", "--replication-factor", "3")
 	c.createWith("side", "--partitions", "4", "--replication-factor", "2")

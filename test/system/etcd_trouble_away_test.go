@@ -5,8 +5,6 @@ package system
 import (
 	"context"
 	"crypto/rand"
-	"os"
-	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -20,10 +18,11 @@ import (
 func TestEtcdSlow(t *testing.T) {
 	t.Parallel()
 	var slow *testetcd.Slow
-	x := newTrouble(t, startPlain(t, 3, plainEtcd{ttl: 10 * time.Second, node: func(url string) []string {
-		slow = testetcd.NewSlow(t, url)
-		return []string{"--etcd-endpoints", slow.URL()}
-	}}))
+	x := newTrouble(t, clusterSpec{
+		nodes: 3, ttl: 10 * time.Second,
+		etcdStarted: func(c *cluster) { slow = testetcd.NewSlow(t, c.etcdURL[0]) },
+		flags:       func(int) []string { return []string{"--etcd-endpoints", slow.URL()} },
+	}.start(t))
 	before := x.placement()
 	slow.Delay(time.Second, 3*time.Second)
 	x.endures(30 * time.Second)
@@ -41,7 +40,7 @@ func TestEtcdSlow(t *testing.T) {
 // accept connections, then for good.
 func TestEtcdWithoutLeader(t *testing.T) {
 	t.Parallel()
-	x := newTrouble(t, startCluster(t, 3, sessionTTL(t)))
+	x := newTrouble(t, clusterSpec{nodes: 3, ttl: sessionTTL(t), etcdMembers: 3}.start(t))
 	for _, how := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGKILL} {
 		x.begin()
 		for _, p := range x.etcds[:2] {
@@ -71,7 +70,7 @@ func TestEtcdWithoutLeader(t *testing.T) {
 // etcd's manual says.
 func TestEtcdOutOfSpace(t *testing.T) {
 	t.Parallel()
-	x := newTrouble(t, startPlain(t, 3, plainEtcd{etcd: []string{"--quota-backend-bytes", "8388608"}}))
+	x := newTrouble(t, clusterSpec{nodes: 3, ttl: sessionTTL(t), etcdFlags: []string{"--quota-backend-bytes", "8388608"}}.start(t))
 	junk := make([]byte, 1<<20)
 	if _, err := rand.Read(junk); err != nil {
 		t.Fatal(err)
@@ -115,8 +114,7 @@ func (c *cluster) tryEtcdctl(stdin string, args ...string) string {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 20*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, binary(c.t, "etcdctl"), append([]string{"--endpoints", strings.Join(c.etcdURL, ",")}, args...)...)
-	cmd.Env = append(os.Environ(), "ETCDCTL_API=3")
+	cmd := c.etcdctlCommand(ctx, args...)
 	cmd.Stdin = strings.NewReader(stdin)
 	out, _ := cmd.CombinedOutput() // what went wrong is in there
 	return string(out)

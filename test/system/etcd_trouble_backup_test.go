@@ -37,7 +37,7 @@ func snapshotRestorer(t *testing.T) string {
 func TestEtcdSnapshot(t *testing.T) {
 	t.Parallel()
 	tool := snapshotRestorer(t)
-	x := newTrouble(t, startPlain(t, 3, plainEtcd{}))
+	x := newTrouble(t, startCluster(t, 3, sessionTTL(t)))
 	file := filepath.Join(x.dir, "backup.db")
 	ids := newIDs(t, x.cluster)
 	ids.take(1, 2, 3)

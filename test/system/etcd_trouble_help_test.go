@@ -5,7 +5,6 @@ package system
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,66 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
-
-// plainEtcd describes a cluster with an etcd of one member.
-type plainEtcd struct {
-	etcd   []string                  // flags of etcd
-	scheme string                    // default http
-	ready  func(url string)          // called when etcd was started, before the nodes
-	node   func(url string) []string // further flags of the nodes
-	ttl    time.Duration
-}
-
-// startPlain starts one member of etcd and n nodes.
-func startPlain(t *testing.T, n int, with plainEtcd) *cluster {
-	t.Helper()
-	if with.scheme == "" {
-		with.scheme = "http"
-	}
-	if with.ttl == 0 {
-		with.ttl = sessionTTL(t)
-	}
-	c := &cluster{t: t, dir: t.TempDir(), ttl: with.ttl}
-	t.Cleanup(func() {
-		for _, p := range append(c.nodes, c.etcds...) {
-			p.cleanUp()
-		}
-		if t.Failed() {
-			for _, p := range c.nodes {
-				out := p.logs()
-				t.Logf("%s wrote at last:\n%s", p.name, out[max(0, len(out)-6000):])
-			}
-		}
-	})
-	p := ports(t, 2+3*n)
-	peer, url := fmt.Sprintf("http://127.0.0.1:%d", p[0]), fmt.Sprintf("%s://127.0.0.1:%d", with.scheme, p[1])
-	c.etcdURL = []string{url}
-	c.etcds = append(c.etcds, c.spawn("etcd-0", append([]string{binary(t, "etcd"), "--name", "e0", "--data-dir", filepath.Join(c.dir, "etcd-0"),
-		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--listen-client-urls", url, "--advertise-client-urls", url,
-		"--initial-cluster", "e0=" + peer, "--logger", "zap", "--log-level", "error"}, with.etcd...)...))
-	if with.ready != nil {
-		with.ready(url)
-	}
-	nodeFlags := []string{"--etcd-endpoints", url}
-	if with.node != nil {
-		nodeFlags = append(nodeFlags, with.node(url)...)
-	}
-	for i := range n {
-		c.kafka = append(c.kafka, fmt.Sprintf("127.0.0.1:%d", p[2+3*i]))
-		c.http = append(c.http, fmt.Sprintf("127.0.0.1:%d", p[3+3*i]))
-		c.nodes = append(c.nodes, c.spawn(fmt.Sprintf("node-%d", i+1), append([]string{binary(t, "raftsman"), "serve",
-			"--node-id", fmt.Sprint(i + 1), "--data-dir", filepath.Join(c.dir, fmt.Sprintf("node-%d", i+1)),
-			"--kafka-addr", c.kafka[i], "--http-addr", c.http[i], "--peer-addr", fmt.Sprintf("127.0.0.1:%d", p[4+3*i]),
-			"--session-ttl", with.ttl.String()}, nodeFlags...)...))
-	}
-	for i := range n {
-		c.waitReady(i + 1)
-	}
-	waitFor(t, "all nodes to see each other registered", 30*time.Second, func() bool {
-		return c.each(func(i clusterInfo) bool { return len(i.Nodes) == n })
-	})
-	return c
-}
 
 // trouble is a cluster with a load and a reader, to which something happens.
 type trouble struct {

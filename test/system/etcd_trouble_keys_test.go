@@ -24,7 +24,7 @@ type spoilt struct {
 // key and the reason, data is served on, and all is well when it is mended.
 func TestNonsense(t *testing.T) {
 	t.Parallel()
-	x := newTrouble(t, startPlain(t, 3, plainEtcd{}))
+	x := newTrouble(t, startCluster(t, 3, sessionTTL(t)))
 	winner := strings.Fields(x.etcdctl("get", "--prefix", "--keys-only", "--sort-by", "CREATE", "--order", "ASCEND", "/raftsman/default/leader/"))
 	for i := range winner {
 		winner[i] = strings.TrimPrefix(winner[i], "/raftsman/default/")
@@ -112,7 +112,8 @@ func (x *trouble) created(node int, topic string) bool {
 // and nothing is begun anew, whoever wins; the operator puts them back from what
 // the nodes know.
 func TestKeysDeletedByHand(t *testing.T) {
-	x := newTrouble(t, startPlain(t, 3, plainEtcd{}))
+	t.Parallel()
+	x := newTrouble(t, startCluster(t, 3, sessionTTL(t)))
 	keys := x.keys()
 	ids := x.value("replica-ids")
 	lost := []string{"assignments/numbers/0", "assignments/side/3", "topics/side"}

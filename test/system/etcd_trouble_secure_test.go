@@ -100,19 +100,19 @@ func (x *trouble) addWrong(want []string, flags ...string) {
 
 // TestEtcdTLS runs with an etcd that wants certificates of its clients.
 func TestEtcdTLS(t *testing.T) {
+	t.Parallel()
 	ca, other := newAuthority(t, "ca"), newAuthority(t, "other-ca")
 	serverCert, serverKey := ca.issue("server", time.Hour)
 	cert, key := ca.issue("node", time.Hour)
-	t.Setenv("ETCDCTL_CACERT", ca.file)
-	t.Setenv("ETCDCTL_CERT", cert)
-	t.Setenv("ETCDCTL_KEY", key)
-	x := newTrouble(t, startPlain(t, 3, plainEtcd{
-		scheme: "https",
-		etcd:   []string{"--cert-file", serverCert, "--key-file", serverKey, "--client-cert-auth", "--trusted-ca-file", ca.file},
-		node: func(string) []string {
+	x := newTrouble(t, clusterSpec{
+		nodes: 3, ttl: sessionTTL(t),
+		etcdScheme:   "https",
+		etcdctlFlags: []string{"--cacert", ca.file, "--cert", cert, "--key", key},
+		etcdFlags:    []string{"--cert-file", serverCert, "--key-file", serverKey, "--client-cert-auth", "--trusted-ca-file", ca.file},
+		flags: func(int) []string {
 			return []string{"--etcd-cacert", ca.file, "--etcd-cert", cert, "--etcd-key", key}
 		},
-	}))
+	}.start(t))
 	x.serves()
 	expired, expiredKey := ca.issue("expired", -time.Minute)
 	stranger, strangerKey := other.issue("stranger", time.Hour)
@@ -144,15 +144,17 @@ func TestEtcdTLS(t *testing.T) {
 // TestEtcdUsers runs with a user that has the least role, with tokens that expire
 // all the time, and then takes rights away.
 func TestEtcdUsers(t *testing.T) {
+	t.Parallel()
 	password := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(password, []byte("secret\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	ctl := &cluster{t: t}
-	x := newTrouble(t, startPlain(t, 3, plainEtcd{
-		etcd: []string{"--auth-token-ttl", "1"},
-		ready: func(url string) {
-			ctl.etcdURL = []string{url}
+	x := newTrouble(t, clusterSpec{
+		nodes: 3, ttl: sessionTTL(t),
+		etcdFlags:    []string{"--auth-token-ttl", "1", "--bcrypt-cost", "4"},
+		etcdctlFlags: []string{"--user", "root:topsecret"},
+		etcdStarted: func(c *cluster) {
+			ctl := &cluster{t: t, etcdURL: c.etcdURL} // without credentials: there is no user yet
 			waitFor(t, "etcd", 30*time.Second, func() bool { return strings.Contains(ctl.tryEtcdctl("", "endpoint", "health"), "is healthy") })
 			for _, args := range [][]string{ // as in docs/operations/etcd.md
 				{"user", "add", "root:topsecret"},
@@ -165,10 +167,9 @@ func TestEtcdUsers(t *testing.T) {
 			} {
 				ctl.etcdctl(args...)
 			}
-			t.Setenv("ETCDCTL_USER", "root:topsecret")
 		},
-		node: func(string) []string { return []string{"--etcd-user", "raftsman", "--etcd-password-file", password} },
-	}))
+		flags: func(int) []string { return []string{"--etcd-user", "raftsman", "--etcd-password-file", password} },
+	}.start(t))
 	x.endures(3 * x.ttl) // many lives of a token
 	x.mended("first")
 	x.revokeLease(2)

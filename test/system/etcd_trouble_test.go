@@ -14,7 +14,7 @@ import (
 // no leadership is lost.
 func TestLeases(t *testing.T) {
 	t.Parallel()
-	x := newTrouble(t, startPlain(t, 3, plainEtcd{ttl: 10 * time.Second}))
+	x := newTrouble(t, startCluster(t, 3, 10*time.Second))
 	unmoved := func(before string) {
 		t.Helper()
 		x.serves()

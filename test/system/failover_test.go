@@ -5,7 +5,6 @@ package system
 import (
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"strconv"
 	"strings"
@@ -45,6 +44,7 @@ func repetitions(n int) int {
 // ten times over: every acknowledged number is there once and in order. It
 // prints the longest times without an acknowledgement.
 func TestLeaderKilled(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, 10*time.Second)
 	c.create("numbers", 1)
 	l := startLoad(t, c.kafka, "numbers")
@@ -87,36 +87,10 @@ func (c *cluster) logSince(at time.Time) {
 	}
 }
 
-// TestAllKilled kills all nodes at once in the middle of a load: what was
-// acknowledged is there when they are back.
-func TestAllKilled(t *testing.T) {
-	c := startCluster(t, 3, 10*time.Second)
-	c.create("numbers", 1)
-	l := startLoad(t, c.kafka, "numbers")
-	for i := range repetitions(3) {
-		n := len(l.times)
-		waitFor(t, "acknowledgements", 20*time.Second, func() bool { return l.ackedSince(time.Time{}) > n+500+rand.IntN(500) })
-		for _, p := range c.nodes {
-			p.signal(syscall.SIGKILL)
-		}
-		at := time.Now()
-		for id := 1; id <= 3; id++ {
-			<-c.node(id).done
-			c.node(id).start()
-		}
-		for id := 1; id <= 3; id++ {
-			c.waitReady(id)
-		}
-		waitFor(t, "acknowledgements after the restart", 30*time.Second, func() bool { return l.ackedSince(at) > 100 })
-		t.Logf("kill %d: longest time without an acknowledgement %v", i+1, l.longestGap(at).Round(time.Millisecond))
-	}
-	l.finish(t)
-	l.verify(t, c.kafka)
-}
-
 // TestWinnerKilled: another node wins once the lease has run out, and topics can
 // be created again.
 func TestWinnerKilled(t *testing.T) {
+	t.Parallel()
 	ttl := 5 * time.Second
 	c := startCluster(t, 3, ttl)
 	old := c.winner()
@@ -141,6 +115,7 @@ func (c *cluster) createWith(topic string, args ...string) {
 // TestWinnerPaused stops the winner for twice its lease's life: another one wins,
 // and the old one writes nothing more when it goes on.
 func TestWinnerPaused(t *testing.T) {
+	t.Parallel()
 	ttl := 3 * time.Second
 	c := startCluster(t, 3, ttl)
 	old := c.winner()

@@ -35,6 +35,7 @@ func pass(t *testing.T, d time.Duration) {
 // leads and acknowledges within seconds, and the frozen one acknowledges nothing
 // and loses its lease. Thawed, it is a replica again by itself.
 func TestFrozenLeader(t *testing.T) {
+	t.Parallel()
 	if !ownMounts(t) {
 		return
 	}
@@ -97,6 +98,7 @@ func TestFrozenLeader(t *testing.T) {
 
 // TestFrozenFollower freezes a follower's file system: acknowledgements go on.
 func TestFrozenFollower(t *testing.T) {
+	t.Parallel()
 	if !ownMounts(t) {
 		return
 	}
@@ -123,6 +125,7 @@ func TestFrozenFollower(t *testing.T) {
 // TestFrozenMajority freezes two of three file systems: nothing is acknowledged
 // until they are thawed.
 func TestFrozenMajority(t *testing.T) {
+	t.Parallel()
 	if !ownMounts(t) {
 		return
 	}

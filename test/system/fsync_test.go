@@ -294,14 +294,15 @@ func compareSyncs(t *testing.T, one, many syncRates, partitions int) {
 
 // TestSyncsDoNotGrowWithPartitions: the same load on many partitions costs at
 // most twice the syncs that it costs on one, by the nodes' own count and by the
-// kernel's. RAFTSMAN_PARTITIONS says how many (1,000 is the claim).
+// kernel's. RAFTSMAN_PARTITIONS says how many (1,000 is the claim). It compares
+// rates, so it does not run in parallel with other tests.
 func TestSyncsDoNotGrowWithPartitions(t *testing.T) {
 	partitions := fromEnv("RAFTSMAN_PARTITIONS", 100)
 	load := syncLoad{perTick: 1, tick: 500 * time.Microsecond, warm: 2000, window: window()}
 	c := startCluster(t, 3, 10*time.Second)
 	c.create("one", 1)
 	one := c.measureSyncs(t, "one", 1, load)
-	c.createMany("many", partitions)
+	c.create("many", partitions)
 	many := c.measureSyncs(t, "many", partitions, load)
 	compareSyncs(t, one, many, partitions)
 	if many.acked < one.acked/2 {
@@ -320,7 +321,7 @@ func TestSyncsWithSnapshots(t *testing.T) {
 	highest.perTick = 0
 	c := startCluster(t, 3, 10*time.Second, "--wal-size-limit", fmt.Sprint(limit), "--wal-file-size", fmt.Sprint(limit/16))
 	c.create("one", 1)
-	c.createMany("many", partitions)
+	c.create("many", partitions)
 	for _, load := range []struct {
 		name   string
 		rounds int
@@ -338,25 +339,4 @@ func TestSyncsWithSnapshots(t *testing.T) {
 			}
 		})
 	}
-}
-
-// createMany creates a topic and waits until all partitions have a leader, by
-// metadata.
-func (c *cluster) createMany(topic string, partitions int) {
-	c.t.Helper()
-	if out, err := c.raftsman("topic", "create", topic, "--partitions", fmt.Sprint(partitions)); err != nil {
-		c.t.Fatalf("create %s: %v\n%s", topic, err, out)
-	}
-	waitFor(c.t, "leaders of "+topic, 2*time.Minute, func() bool {
-		out, err := c.raftsman("topic", "describe", topic, "-o", "json")
-		if err != nil {
-			return false
-		}
-		for i := range partitions {
-			if leaderIn(out, i) == 0 {
-				return false
-			}
-		}
-		return true
-	})
 }

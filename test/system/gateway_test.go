@@ -118,6 +118,7 @@ func distinct(t *testing.T, files []string) map[string]int {
 // killed in turn, or stopped: those take connections and say nothing. What idempotent producers wrote is there once and in order, and
 // the group has read all of it.
 func TestGatewayThroughKills(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, 5*time.Second, "--group-initial-rebalance-delay", "0")
 	const partitions = 4
 	c.create("lines", partitions)
@@ -212,6 +213,7 @@ func TestGatewayThroughKills(t *testing.T) {
 // TestGatewayWithoutEtcd: a gateway that is told a node's address starts while all
 // of etcd is away, and serves.
 func TestGatewayWithoutEtcd(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, 5*time.Second)
 	c.create("lines", 3)
 	for _, e := range c.etcds {

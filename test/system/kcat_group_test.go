@@ -38,6 +38,7 @@ func (c *cluster) group(name string) (g groupState, ok bool) {
 // committed offsets never go back. Without -E kcat ends when it happens to be
 // connected to no node.
 func TestKcatGroupThroughKills(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, 10*time.Second, "--group-initial-rebalance-delay", "0")
 	c.create("lines", 4)
 	brokers := strings.Join(c.kafka, ",")

@@ -60,9 +60,12 @@ func startLoads(t *testing.T, brokers []string, topic string, n int, opts ...kgo
 	return all
 }
 
+// run sends 1,000 records a second. It sends them in bursts, since each batch costs every
+// replica an fsync, and several clusters share the machine.
 func (l *load) run() {
 	defer close(l.done)
-	pace := time.NewTicker(time.Millisecond)
+	const burst = 10
+	pace := time.NewTicker(burst * time.Millisecond)
 	defer pace.Stop()
 	for {
 		select {
@@ -71,21 +74,27 @@ func (l *load) run() {
 			return
 		case <-pace.C:
 		}
-		l.mu.Lock()
-		n := l.next
-		l.next++
-		l.mu.Unlock()
-		l.client.Produce(context.Background(), &kgo.Record{Partition: l.partition, Value: strconv.AppendInt(nil, int64(n), 10)}, func(_ *kgo.Record, err error) {
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			if err != nil {
-				l.failed = append(l.failed, fmt.Errorf("record %d: %w", n, err))
-				return
-			}
-			l.acked[n] = true
-			l.times = append(l.times, time.Now())
-		})
+		for range burst {
+			l.send()
+		}
 	}
+}
+
+func (l *load) send() {
+	l.mu.Lock()
+	n := l.next
+	l.next++
+	l.mu.Unlock()
+	l.client.Produce(context.Background(), &kgo.Record{Partition: l.partition, Value: strconv.AppendInt(nil, int64(n), 10)}, func(_ *kgo.Record, err error) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if err != nil {
+			l.failed = append(l.failed, fmt.Errorf("record %d: %w", n, err))
+			return
+		}
+		l.acked[n] = true
+		l.times = append(l.times, time.Now())
+	})
 }
 
 // finish stops the producer and waits until all is acknowledged.

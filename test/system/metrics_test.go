@@ -54,6 +54,7 @@ func dashboardQueries(t *testing.T) (queries []string) {
 
 // TestAlertRules holds the rules and their tests against promtool.
 func TestAlertRules(t *testing.T) {
+	t.Parallel()
 	promtool(t, "", "check", "config", filepath.Join(rulesDir, "prometheus.yml"))
 	promtool(t, "", "check", "rules", filepath.Join(rulesDir, "raftsman-alerts.yml"))
 	promtool(t, "", "test", "rules", filepath.Join(rulesDir, "raftsman-alerts_test.yml"))
@@ -162,7 +163,8 @@ func (p *prometheus) series(query string) int {
 // should be, the dashboard's queries find something, no alert fires while all is well,
 // the right one fires when a node dies, and it ends when the node is back.
 func TestPrometheus(t *testing.T) {
-	c := startCluster(t, 3, 3*time.Second)
+	t.Parallel()
+	c := clusterSpec{nodes: 3, ttl: 3 * time.Second, etcdMembers: 3}.start(t)
 	c.create("numbers", 6)
 	s := startSteady(t, c, "metrics", 6)
 	p := c.startPrometheus()
@@ -253,6 +255,7 @@ func (c *cluster) status(id int, path string) int {
 // TestRequestLog: requests are logged when that is wanted, and the log's level changes
 // while a node runs.
 func TestRequestLog(t *testing.T) {
+	t.Parallel()
 	c := startClusterWith(t, 1, 3*time.Second, func(int) []string { return []string{"--log-requests", "--log-format", "json"} })
 	c.create("logs", 1)
 	command(t, "hello\n", "kcat", "-b", c.kafka[0], "-P", "-t", "logs")

@@ -186,6 +186,7 @@ func (p *pin) release() {
 // that reach it only get no acknowledgement of what they send then, others get
 // theirs from another leader; nothing acknowledged is lost.
 func TestLeaderCutOff(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, 10*time.Second)
 	l := startLab(t, c)
 	c.create("numbers", 1)

@@ -48,6 +48,7 @@ func (c *cluster) healthy(want int, texts ...string) string {
 // TestOperator is an operator's day: what is wrong is named with what to do, and
 // exit codes say it to scripts.
 func TestOperator(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, 2*time.Second)
 	c.create("orders", 6)
 	t.Log(c.healthy(0, "cluster default is healthy", "3 nodes answer, 1 topic, 6 partitions"))
@@ -102,6 +103,7 @@ func TestOperator(t *testing.T) {
 // TestOperations: what operators ask for is carried out, by command and by
 // etcdctl, and what makes no sense is refused with the reason.
 func TestOperations(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 4, 2*time.Second)
 	c.create("orders", 8)
 	c.healthy(0)

@@ -36,6 +36,7 @@ type pausing struct {
 // 25 minutes), RAFTSMAN_SEED repeats a run's choices, and RAFTSMAN_ROUND begins at
 // a round, with a new cluster.
 func TestPaused(t *testing.T) {
+	t.Parallel()
 	seed, _ := seeded(t)
 	first, rounds := fromEnv("RAFTSMAN_ROUND", 1), fromEnv("RAFTSMAN_ROUNDS", 12)
 	if first > rounds {
@@ -78,7 +79,7 @@ func TestPaused(t *testing.T) {
 
 func newPausing(t *testing.T, seed uint64) *pausing {
 	t.Helper()
-	c := startCluster(t, 3, pauseTTL)
+	c := clusterSpec{nodes: 3, ttl: pauseTTL, etcdMembers: 3}.start(t)
 	x := &pausing{cluster: c, t: t, lab: startLab(t, c), tally: map[string]int{}}
 	x.etcd = etcdClient(t, c)
 	x.history = startHistory(t, x.etcd)

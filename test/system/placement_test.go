@@ -14,7 +14,7 @@ func startPlaced(t *testing.T, nodes, partitions, bytes int, extra ...string) (*
 	t.Helper()
 	seed := seedOf(t)
 	c := startCluster(t, nodes, 10*time.Second, extra...)
-	c.createMany("placed", partitions)
+	c.create("placed", partitions)
 	s := startSpread(t, c.kafka, seed)
 	s.add("placed", partitions, false, false)
 	s.fill(t, bytes)
@@ -26,6 +26,7 @@ func startPlaced(t *testing.T, nodes, partitions, bytes int, extra ...string) (*
 // moved than needed. The claim is 300 partitions of 10 MB (RAFTSMAN_PARTITIONS,
 // RAFTSMAN_PARTITION_BYTES) within three minutes.
 func TestNodesJoin(t *testing.T) {
+	t.Parallel()
 	partitions := fromEnv("RAFTSMAN_PARTITIONS", 40)
 	const rate = 50 << 20
 	c, s := startPlaced(t, 3, partitions, partitionSize(), "--rebalance-rate", strconv.Itoa(rate))
@@ -63,6 +64,7 @@ func TestNodesJoin(t *testing.T) {
 // TestDecommission empties one of five nodes under load, by the command line and
 // by etcdctl alone.
 func TestDecommission(t *testing.T) {
+	t.Parallel()
 	for _, by := range []string{"cli", "etcdctl"} {
 		t.Run(by, func(t *testing.T) {
 			partitions := fromEnv("RAFTSMAN_PARTITIONS", 40)
@@ -103,6 +105,7 @@ func TestDecommission(t *testing.T) {
 // TestNodeGone: one of five is killed for good; its replicas are rebuilt on the
 // others after the delay.
 func TestNodeGone(t *testing.T) {
+	t.Parallel()
 	partitions := fromEnv("RAFTSMAN_PARTITIONS", 40)
 	c, s := startPlaced(t, 5, partitions, partitionSize(), "--replica-rebuild-delay", "10s")
 	c.awaitLayout("all in its place", 2*time.Minute, func(l layout) bool { return l.whole() && l.level(1, 2, 3, 4, 5) })
@@ -122,10 +125,11 @@ func TestNodeGone(t *testing.T) {
 // TestRacks: every partition has a replica in each of three racks, and all take
 // records when a whole rack is killed.
 func TestRacks(t *testing.T) {
+	t.Parallel()
 	partitions := fromEnv("RAFTSMAN_PARTITIONS", 40)
 	racks := []string{"a", "a", "b", "b", "c", "c"}
 	c := startClusterWith(t, 6, 10*time.Second, func(id int) []string { return []string{"--rack", racks[id-1]} })
-	c.createMany("racked", partitions)
+	c.create("racked", partitions)
 	l, _ := c.awaitLayout("all in its place", time.Minute, func(l layout) bool { return l.whole() })
 	for p, rs := range l.assigned {
 		in := map[string]bool{}

@@ -58,6 +58,7 @@ type power struct {
 // started again, every acknowledged record is there, once and in order. With
 // RAFTSMAN_ALL_NODES=1 all three lose it in every round, else in half of them.
 func TestPowerLoss(t *testing.T) {
+	t.Parallel()
 	if !ownMounts(t) {
 		return
 	}

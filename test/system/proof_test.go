@@ -25,9 +25,10 @@ import (
 // lead, by strace: of what is sent from then on nothing is acknowledged, be it
 // with acks=all or acks=1. With one frozen all goes on.
 func TestFrozenFsync(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, 10*time.Second)
 	const partitions = 6
-	c.createMany("numbers", partitions)
+	c.create("numbers", partitions)
 	acks := []*steady{
 		startSteady(t, c, "idempotent", partitions),
 		startSteady(t, c, "acks=all", partitions, kgo.DisableIdempotentWrite()),
@@ -242,6 +243,7 @@ func (c *cluster) relayed(t *testing.T) (relays []*testcluster.Relay, addrs []st
 // idempotent producers wrote is there once and in order. RAFTSMAN_SEED repeats a
 // run's choices, RAFTSMAN_REPEAT makes it longer.
 func TestResponsesSwallowedThenKilled(t *testing.T) {
+	t.Parallel()
 	seed := rand.Uint64() >> 16
 	if s, err := strconv.ParseUint(os.Getenv("RAFTSMAN_SEED"), 10, 64); err == nil {
 		seed = s

@@ -29,6 +29,7 @@ const rollingPartitions = 6
 // and --leader-return-delay is longer than that. With RAFTSMAN_DEFAULTS=1 the test
 // waits for that; else both times are shorter.
 func TestRollingRestart(t *testing.T) {
+	t.Parallel()
 	flags, opts := []string{"--leader-return-delay", "5s"}, []kgo.Opt{kgo.ConnIdleTimeout(2 * time.Second)}
 	if os.Getenv("RAFTSMAN_DEFAULTS") != "" {
 		flags, opts = []string{"--leader-return-delay", "45s"}, nil

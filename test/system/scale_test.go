@@ -35,6 +35,7 @@ func count(t *testing.T, variable string, n int) int {
 // writes to each, watches what the idle cluster costs, and kills a node: every
 // partition takes records again. It prints the times.
 func TestManyPartitions(t *testing.T) {
+	t.Parallel()
 	n := count(t, "RAFTSMAN_PARTITIONS", 300)
 	c := startCluster(t, 3, 10*time.Second)
 

@@ -86,7 +86,7 @@ func (s *spread) add(topic string, partitions int, idle, trimmed bool) {
 
 func (s *spread) run() {
 	defer close(s.done)
-	pace := time.NewTicker(time.Millisecond)
+	pace := time.NewTicker(8 * time.Millisecond)
 	defer pace.Stop()
 	for {
 		select {
@@ -102,7 +102,7 @@ func (s *spread) run() {
 		}
 		p := s.places[s.rnd.IntN(len(s.places))]
 		s.mu.Unlock()
-		for range 1 + s.rnd.IntN(4) {
+		for range 1 + s.rnd.IntN(32) {
 			s.write(p, s.rnd.IntN(3000))
 		}
 	}

@@ -40,14 +40,14 @@ type upgrade struct {
 func startUpgrade(t *testing.T, released, store string) *upgrade {
 	t.Helper()
 	u := &upgrade{released: released, current: binary(t, "raftsman"), next: binary(t, "raftsman-next"), store: store, began: time.Now()}
-	u.cluster = startClusterOf(t, released, 3, 3*time.Second, func(id int) []string {
+	u.cluster = clusterSpec{nodes: 3, ttl: 3 * time.Second, program: released, flags: func(id int) []string {
 		return []string{
 			"--raft-store", store, "--rebuild-damaged=false", "--auto-create-topics=false",
 			"--rack", upgradeRack(id), "--replica-selector", "rack-aware",
 			"--wal-file-size", fmt.Sprint(mebi), "--wal-size-limit", fmt.Sprint(8 * mebi),
 			"--offsets-topic-partitions", "1", "--group-initial-rebalance-delay", "0",
 		}
-	})
+	}}.start(t)
 	return u
 }
 

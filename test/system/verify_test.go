@@ -145,6 +145,7 @@ func TestClusterVerify(t *testing.T) {
 // TestDamagedReplicaIsMended: a node that is started with damaged segments mends
 // them from the others by itself, says so, and serves what was there.
 func TestDamagedReplicaIsMended(t *testing.T) {
+	t.Parallel()
 	c, load := loaded(t)
 	dir := c.dataDir(2)
 	var removed []string
