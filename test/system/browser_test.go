@@ -28,29 +28,21 @@ import (
 type browser struct {
 	t     *testing.T
 	ctx   context.Context
-	shots string // the directory that screenshots go to
+	shots string // the directory that screenshots go to; "" for none
 
 	mu       sync.Mutex
 	problems []string // what the console said that is no good
 }
 
 // startBrowser starts Debian's chromium-headless-shell with an empty profile.
-// Screenshots stay in a directory that the test prints, or in RAFTSMAN_SCREENSHOTS.
+// It saves screenshots if RAFTSMAN_SCREENSHOTS names a directory.
 func startBrowser(t *testing.T) *browser {
 	t.Helper()
-	shots := os.Getenv("RAFTSMAN_SCREENSHOTS")
-	if shots == "" {
-		var err error
-		if shots, err = os.MkdirTemp("", "raftsman-screenshots-"); err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Logf("screenshots are in %s", shots)
 	alloc, freed := chromedp.NewExecAllocator(context.WithoutCancel(t.Context()), chromedp.ExecPath("chromium-headless-shell"), chromedp.NoSandbox,
 		chromedp.NoFirstRun, chromedp.UserDataDir(t.TempDir()), chromedp.Flag("disable-gpu", true), chromedp.Flag("hide-scrollbars", false),
 		chromedp.Flag("disable-dev-shm-usage", true), chromedp.WSURLReadTimeout(time.Minute))
 	ctx, cancel := chromedp.NewContext(alloc, chromedp.WithErrorf(func(string, ...any) {})) // it knows fewer events than the browser has
-	b := &browser{t: t, ctx: ctx, shots: shots}
+	b := &browser{t: t, ctx: ctx, shots: os.Getenv("RAFTSMAN_SCREENSHOTS")}
 	t.Cleanup(func() {
 		if err := chromedp.Cancel(ctx); err != nil && !errors.Is(err, context.Canceled) {
 			t.Errorf("end the browser: %v", err)
@@ -159,6 +151,9 @@ func (b *browser) size(width, height int64, scheme string) {
 // shoot keeps what the window shows.
 func (b *browser) shoot(name string) {
 	b.t.Helper()
+	if b.shots == "" {
+		return
+	}
 	var png []byte
 	b.run(chromedp.CaptureScreenshot(&png))
 	if err := os.WriteFile(filepath.Join(b.shots, name+".png"), png, 0o644); err != nil {

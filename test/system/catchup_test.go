@@ -14,15 +14,15 @@ import (
 )
 
 // catchUpBytes are written while a follower is away: RAFTSMAN_CATCHUP_BYTES, or
-// 128 MiB.
+// 256 MiB.
 func catchUpBytes(t *testing.T) int64 {
 	text := os.Getenv("RAFTSMAN_CATCHUP_BYTES")
 	if text == "" {
-		return 128 << 20
+		return 256 << 20
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n < 128<<20 {
-		t.Fatalf("RAFTSMAN_CATCHUP_BYTES=%q: want a number of bytes, 134217728 at least", text)
+	if err != nil || n < 32<<20 {
+		t.Fatalf("RAFTSMAN_CATCHUP_BYTES=%q: want a number of bytes, 33554432 at least", text)
 	}
 	return n
 }

@@ -102,7 +102,6 @@ func (c *cluster) dashboardData(t *testing.T) (*kadm.Client, *kgo.Client) {
 
 // pages looks at each in both widths and both schemes.
 func pages(t *testing.T, b *browser, home string) {
-	began, shots := time.Now(), 0
 	for _, p := range []struct{ name, path, shows string }{
 		{"nodes", "/ui/nodes", "tbody tr:nth-child(3)"},
 		{"node", "/ui/node?id=2", ".facts dd, tbody tr:nth-child(100)"},
@@ -122,7 +121,6 @@ func pages(t *testing.T, b *browser, home string) {
 				b.size(width, 900, scheme)
 				name := fmt.Sprintf("%s-%d-%s", p.name, width, scheme)
 				b.shoot(name)
-				shots++
 				if over := eval[int](b, "document.documentElement.scrollWidth - document.documentElement.clientWidth"); over > 0 {
 					t.Errorf("%s: %d pixels too wide: %s", name, over, eval[string](b, tooWide))
 				}
@@ -133,7 +131,6 @@ func pages(t *testing.T, b *browser, home string) {
 		}
 		b.size(1280, 900, "light")
 	}
-	t.Logf("%d screenshots in %v", shots, time.Since(began).Round(time.Millisecond))
 }
 
 const tooWide = `[...document.querySelectorAll("body *")].filter((e) => e.getBoundingClientRect().right > document.documentElement.clientWidth + 1).slice(0, 5).map((e) => e.tagName + "." + e.className).join(" ")`

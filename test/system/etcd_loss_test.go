@@ -165,6 +165,9 @@ func loseEtcd(t *testing.T, backup, afresh bool) {
 	first.goesOn(t)
 	second.goesOn(t)
 
+	if afresh {
+		c.awaitSavedTombstone()
+	}
 	at := time.Now()
 	c.killEtcd()
 	if afresh {
@@ -206,6 +209,18 @@ func loseEtcd(t *testing.T, backup, afresh bool) {
 		l.verify(t, c.kafka)
 	}
 	ids.verify()
+}
+
+// awaitSavedTombstone waits until every node's copy of the metadata on disk has a deleted
+// topic. Nodes save that copy shortly after a change, and a killed node starts from it.
+func (c *cluster) awaitSavedTombstone() {
+	c.t.Helper()
+	for id := 1; id <= len(c.nodes); id++ {
+		waitFor(c.t, fmt.Sprintf("node %d to save its metadata", id), 30*time.Second, func() bool {
+			saved, err := os.ReadFile(c.viewFile(id))
+			return err == nil && strings.Contains(string(saved), `"deleted/`)
+		})
+	}
 }
 
 // each says whether all nodes' cluster.json satisfies cond.

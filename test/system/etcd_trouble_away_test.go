@@ -26,12 +26,13 @@ func TestEtcdSlow(t *testing.T) {
 	before := x.placement()
 	slow.Delay(time.Second, 3*time.Second)
 	x.endures(30 * time.Second)
+	// Compare before new topics give the balancer a reason to move leaders.
+	if after := x.placement(); after != before {
+		t.Errorf("something was moved:\n%s\nwas\n%s", after, before)
+	}
 	x.changes(1, "meanwhile")
 	slow.Delay(0, 0)
 	x.mended("after")
-	if after := x.placement(); after != before && !strings.Contains(after, before) {
-		t.Errorf("something was moved:\n%s\nwas\n%s", after, before)
-	}
 	x.quiet(12)
 	x.finish()
 }

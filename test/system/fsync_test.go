@@ -315,10 +315,10 @@ func TestSyncsDoNotGrowWithPartitions(t *testing.T) {
 // in records of 1 KiB a second, RAFTSMAN_WAL_LIMIT the log's limit in MiB.
 func TestSyncsWithSnapshots(t *testing.T) {
 	partitions := fromEnv("RAFTSMAN_PARTITIONS", 100)
-	limit := int64(fromEnv("RAFTSMAN_WAL_LIMIT", 64)) << 20
+	limit := int64(fromEnv("RAFTSMAN_WAL_LIMIT", 32)) << 20
 	moderate := syncLoad{perTick: fromEnv("RAFTSMAN_LOAD", 5000) / 1000, tick: time.Millisecond, warm: limit >> 10, window: window()}
 	highest := moderate
-	highest.perTick = 0
+	highest.perTick, highest.window = 0, window()/2
 	c := startCluster(t, 3, 10*time.Second, "--wal-size-limit", fmt.Sprint(limit), "--wal-file-size", fmt.Sprint(limit/16))
 	c.create("one", 1)
 	c.create("many", partitions)
