@@ -13,7 +13,11 @@ import (
 // log starts and crashes, and compares it with a map, and with a second log that
 // compacts the same with another amount of memory and without crashes.
 func TestCompactModel(t *testing.T) {
-	for seed := range uint64(10) {
+	seeds := uint64(10)
+	if testing.Short() {
+		seeds = 3
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			t.Parallel()
 			compactModel(t, seed)

@@ -58,9 +58,9 @@ func readNow(ctx context.Context, client *kgo.Client, topic string) error {
 }
 
 // TestReadAtOnce reads a topic as soon as it is created, as clients do that try
-// only once. On a busy machine an election may take longer than the nodes wait.
+// only once. On a busy machine an election may take longer than the nodes wait, so
+// the test does not run in parallel.
 func TestReadAtOnce(t *testing.T) {
-	t.Parallel()
 	c := Start(t, 3, nil)
 	client := c.Client()
 	adm := kadm.NewClient(client)

@@ -17,8 +17,8 @@ import (
 
 // TestStartWithoutDNS: a node that finds etcd by its SRV records starts while DNS is
 // away, with the endpoints that it found last, and takes up others when DNS is back.
+// It replaces the process's resolver, so it does not run in parallel.
 func TestStartWithoutDNS(t *testing.T) {
-	t.Parallel()
 	dns := startDNS(t)
 	var relays []*Relay
 	c := Start(t, 1, func(cfg *node.Config) {

@@ -61,7 +61,6 @@ func withoutThird(t *testing.T) *storm {
 
 // TestReplicaThatOpensVeryLate gets all there is as soon.
 func TestReplicaThatOpensVeryLate(t *testing.T) {
-	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		s := withoutThird(t)
 		s.pass(maxNudge / 3) // raft waits for some seconds before it tries, and gives up after one
@@ -73,7 +72,6 @@ func TestReplicaThatOpensVeryLate(t *testing.T) {
 // TestLostEntryBesideAMissingReplica: a connection breaks under an entry. It is committed
 // soon, though another replica takes nothing whatever is tried.
 func TestLostEntryBesideAMissingReplica(t *testing.T) {
-	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		s := withoutThird(t)
 		s.net.slow(1, 2, time.Second)

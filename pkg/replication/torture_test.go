@@ -527,7 +527,9 @@ func TestStormInFakeTime(t *testing.T) {
 }
 
 func inFakeTime(t *testing.T, f func(t *testing.T)) {
-	// Pooled objects have channels, which belong to the bubble they were made in.
+	// Pooled objects have channels, which belong to the bubble they were made in. So no
+	// other test may run meanwhile, and Setenv fails at once in a parallel test.
+	t.Setenv("RAFTSMAN_TEST_FAKE_TIME", "1")
 	runtime.GC()
 	runtime.GC()
 	synctest.Test(t, f)
