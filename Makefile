@@ -5,17 +5,25 @@ SHELL       := /bin/bash
 VERSION     := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 REVISION    := $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
 LDFLAGS     := -s -w -X main.buildVersion=$(VERSION)
-STATIC      := CGO_ENABLED=0 go build -trimpath -ldflags '$(LDFLAGS)'
+# Binaries, tests and linters all compile with -trimpath and without cgo, so that they
+# share the build cache. The compiler and the linker yield the CPU to running tests, and
+# save a fifth of their time by collecting garbage only near the memory limit.
+BUILD       := -trimpath -toolexec 'nice -n 19 env GOGC=off GOMEMLIMIT=768MiB'
+STATIC      := CGO_ENABLED=0 go build $(BUILD) -ldflags '$(LDFLAGS)'
+TEST        := CGO_ENABLED=0 go test $(BUILD) -vet=off -count=1
+RACE        := CGO_ENABLED=1 go test $(BUILD) -vet=off -count=1 -race
 ETCD_IMAGE_OFFICIAL := gcr.io/etcd-development/etcd:v3.6.16
 FUZZTIME    ?= 30s
 # Packages with files for the build tag next: see internal/level.
 NEXT        := ./internal/level ./internal/cluster ./internal/partition ./internal/raftnet
-# Its tests take longest: they begin first, beside all others.
-LONGEST     := ./internal/testcluster
+# These tests mostly wait, so they start first and the others compile meanwhile.
+FIRST       := ./internal/member ./pkg/election ./internal/testcluster ./cmd/raftsman ./pkg/node ./pkg/replication ./internal/backup
+# Packages in which -short skips tests or cases.
+SHORTENED    = $(shell grep -rl --include='*_test.go' 'testing\.Short()' ./api ./cmd ./deploy ./internal ./pkg | sed 's,/[^/]*$$,,' | sort -u)
 
 .PHONY: help
 help: ## print this list
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## build bin/raftsman, static
@@ -23,7 +31,7 @@ build: ## build bin/raftsman, static
 
 .PHONY: build-next
 build-next: ## build bin/raftsman-next, which stands for the next version in tests of upgrades
-	CGO_ENABLED=0 go build -trimpath -tags next -ldflags '-s -w -X main.buildVersion=$(VERSION)-next' -o bin/raftsman-next ./cmd/raftsman
+	CGO_ENABLED=0 go build $(BUILD) -tags next -ldflags '-s -w -X main.buildVersion=$(VERSION)-next' -o bin/raftsman-next ./cmd/raftsman
 
 .PHONY: build-etcd
 build-etcd: ## build bin/etcd and bin/etcdctl from the pinned modules, static
@@ -35,36 +43,55 @@ proto: ## make the Go code of api/raftsman/v1/*.proto, with nothing but Go
 	go generate ./api/...
 
 .PHONY: test
-test: lint ## gofmt, vet, linter, and all tests that need nothing but Go, with -race
-	@if [ "$$(go env CGO_ENABLED)" = 1 ] && command -v "$$(go env CC)" >/dev/null; then \
-		go test -race -vet=off -timeout 25m $(LONGEST) ./... && go test -race -vet=off -tags next $(NEXT); \
-	else \
-		echo "*** no C compiler: running WITHOUT the race detector (install gcc for it) ***"; \
-		CGO_ENABLED=0 go test -timeout 25m $(LONGEST) ./... && CGO_ENABLED=0 go test -tags next $(NEXT); \
-	fi
+test: ## the quick tests, with real clusters in one process; needs only Go
+	$(TEST) -short -p 4 -parallel 8 $(FIRST) ./...
+
+.PHONY: check
+check: lint test-long test-simulation test-race ## lint, long tests, a short simulation, the race detector; needs a C compiler
 
 .PHONY: lint
-lint: ## gofmt, go vet, staticcheck
-	@unformatted=$$(gofmt -l api cmd deploy internal pkg test); \
-		if [ -n "$$unformatted" ]; then echo "gofmt would change:"; echo "$$unformatted"; exit 1; fi
-	go vet ./...
-	go vet -tags system ./test/...
-	go vet -tags simulation ./internal/simulation
-	go vet -tags next $(NEXT)
-	go tool staticcheck ./...
-	go tool staticcheck -tags next $(NEXT)
+lint: ## gofmt, go vet and staticcheck, for all modules and build tags
+	./test/lint.sh
+
+.PHONY: test-long
+test-long: ## the packages that have long tests, without -short, and the build tag next
+	$(TEST) -p 2 -parallel 8 ./internal/testcluster $(SHORTENED)
+	$(TEST) -short -p 4 -tags next $(NEXT)
+
+.PHONY: test-simulation
+test-simulation: ## one simulated hour of faults, from a fixed seed
+	RAFTSMAN_SEED=1 RAFTSMAN_HOURS=1 $(MAKE) --no-print-directory simulate
+
+.PHONY: test-race
+test-race: ## the quick tests with the race detector
+	$(RACE) -short -p 3 -parallel 3 -timeout 15m $(FIRST) ./...
+
+.PHONY: precompile
+precompile: ## fill the build cache for test-race
+	CGO_ENABLED=1 go list $(BUILD) -race -export -test -deps ./... >/dev/null
+
+.PHONY: build-releases
+build-releases: ## build the commits in test/compat/releases.txt from git history
+	./test/compat/build.sh
+
+.PHONY: test-compat
+test-compat: build build-etcd build-releases ## no API, flag, route, JSON field, metric or etcd key of a release is lost
+	$(TEST) -tags compat ./test/compat
+
+.PHONY: compat-planted
+compat-planted: build build-next build-etcd build-releases ## break compatibility in copies of the code; the guards must find each break
+	@./test/compat/planted.sh
 
 .PHONY: test-system
-test-system: build build-next build-etcd ## tests with real processes, clients and containers; needs root and Docker
+test-system: build build-next build-etcd build-releases ## tests with real processes, clients and containers; needs root
 	./test/system/prepare.sh
-	./test/failures.sh go test -tags system -count=1 -parallel 4 -timeout 35m -v ./test/system/...
+	./test/failures.sh env $(TEST) -tags system -parallel 5 -timeout 25m -v ./test/system/...
 	$(MAKE) --no-print-directory test-clients
 
 .PHONY: test-clients
 test-clients: build build-etcd ## real clients against three nodes; needs root and a C compiler; RAFTSMAN_MINUTES=10: for longer
 	./test/system/prepare.sh
-	cd test/clients && go vet ./... && \
-		../failures.sh go test -count=1 -parallel 8 -timeout 40m -v . $(if $(UPDATE),-update)
+	cd test/clients && ../failures.sh go test $(BUILD) -vet=off -count=1 -parallel 10 -timeout 40m -v . $(if $(UPDATE),-update)
 
 .PHONY: record-requests
 record-requests: build build-etcd ## record what real clients send, for FuzzRecorded; needs what test-clients needs
@@ -73,8 +100,7 @@ record-requests: build build-etcd ## record what real clients send, for FuzzReco
 
 .PHONY: simulate
 simulate: ## clusters in simulated time; RAFTSMAN_HOURS=20 of them, from RAFTSMAN_SEED=1 on
-	go vet -tags simulation ./internal/simulation
-	go test -tags simulation -ldflags=-checklinkname=0 -count=1 -v -timeout 0 ./internal/simulation
+	$(TEST) -tags simulation -ldflags=-checklinkname=0 -v -timeout 0 ./internal/simulation
 
 .PHONY: fuzz
 fuzz: ## each fuzz target for FUZZTIME (30s); prints the hours
@@ -120,7 +146,7 @@ bench-peers: build-bench ## raftsman beside JetStream and a Kafka server in memo
 
 .PHONY: test-bench
 test-bench: build-bench ## tests of the bench: its arithmetic, and a short round of each system
-	cd test/bench && go vet ./... && ../failures.sh go test -count=1 -timeout 10m -v ./...
+	cd test/bench && ../failures.sh go test -count=1 -timeout 10m -v ./...
 
 .PHONY: image
 image: build ## build the container image raftsman:dev from bin/raftsman

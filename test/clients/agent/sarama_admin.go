@@ -49,10 +49,15 @@ func saramaDeleteTopic(adm sarama.ClusterAdmin, j Job) (Event, error) {
 }
 
 func saramaDescribeConfig(adm sarama.ClusterAdmin, j Job) (Event, error) {
-	entries, err := adm.DescribeConfig(sarama.ConfigResource{Type: sarama.TopicResource, Name: j.Topic})
+	results, err := adm.DescribeConfigs([]*sarama.ConfigResource{{Type: sarama.TopicResource, Name: j.Topic}}, sarama.DescribeConfigsOptions{})
 	e := Event{Config: map[string]string{}}
-	for _, c := range entries {
-		e.Config[c.Name] = c.Value
+	for _, r := range results {
+		if r.ErrorCode != sarama.ErrNoError {
+			return e, r.ErrorCode
+		}
+		for _, c := range r.Configs {
+			e.Config[c.Name] = c.Value
+		}
 	}
 	return e, err
 }

@@ -118,22 +118,23 @@ func segmentioOffsetAt(ctx context.Context, j Job, _ Emit) (Event, error) {
 	if err != nil {
 		return Event{}, err
 	}
-	for _, p := range resp.Topics[j.Topic] {
-		if p.Error != nil {
-			return Event{}, p.Error
-		}
-		switch j.Time {
-		case -1:
-			return Event{Count: p.LastOffset}, nil
-		case -2:
-			return Event{Count: p.FirstOffset}, nil
-		}
-		for o := range p.Offsets {
-			return Event{Count: o}, nil
-		}
-		return Event{Count: -1}, nil
+	if len(resp.Topics[j.Topic]) == 0 {
+		return Event{}, errors.New("the partition is not in the answer")
 	}
-	return Event{}, errors.New("the partition is not in the answer")
+	p := resp.Topics[j.Topic][0]
+	if p.Error != nil {
+		return Event{}, p.Error
+	}
+	switch j.Time {
+	case -1:
+		return Event{Count: p.LastOffset}, nil
+	case -2:
+		return Event{Count: p.FirstOffset}, nil
+	}
+	for o := range p.Offsets {
+		return Event{Count: o}, nil
+	}
+	return Event{Count: -1}, nil
 }
 
 // segmentioLoad is not idempotent: kafka-go has no idempotent producer. It
