@@ -183,13 +183,14 @@ func TestOneDiskFull(t *testing.T) {
 	gap := l.longestGap(at.Add(moved))
 	t.Logf("no byte free on node %d: %d records of 1.5 KiB more were acknowledged, longest time without an acknowledgement %v", full, more.acknowledged(), gap.Round(time.Millisecond))
 
+	// The heavy load turns this small log over faster than the leader retries a follower.
+	more.finish(t)
 	freed := time.Now()
 	disks[full-1].unfill()
 	c.waitReady(full)
 	waitFor(t, "the node to be in sync", time.Minute, func() bool { return c.allInSync("numbers", 3) && c.allInSync("more", 3) })
 	t.Logf("space again: ready and in sync after %v", time.Since(freed).Round(time.Millisecond))
 	l.finish(t)
-	more.finish(t)
 	other := full%3 + 1 // reads must be served with the help of the node that was full
 	c.node(other).kill()
 	l.verify(t, c.kafka)
