@@ -5,10 +5,13 @@ SHELL       := /bin/bash
 VERSION     := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 REVISION    := $(shell git rev-parse HEAD 2>/dev/null || echo unknown)
 LDFLAGS     := -s -w -X main.buildVersion=$(VERSION)
-# Binaries, tests and linters all compile with -trimpath and without cgo, so that they
-# share the build cache. The compiler and the linker yield the CPU to running tests, and
-# save a fifth of their time by collecting garbage only near the memory limit.
-BUILD       := -trimpath -toolexec 'nice -n 19 env GOGC=off GOMEMLIMIT=768MiB'
+# Binaries, tests and linters compile with the same flags, so that they share the build
+# cache. Debug information takes time to generate, and nothing here links it.
+OWN_GOFLAGS := $(shell go env GOFLAGS)
+export GOFLAGS := $(OWN_GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+# The compiler and the linker yield the CPU to running tests, and collect garbage only
+# near the memory limit.
+BUILD       := -toolexec 'nice -n 19 env GOGC=off GOMEMLIMIT=768MiB'
 STATIC      := CGO_ENABLED=0 go build $(BUILD) -ldflags '$(LDFLAGS)'
 TEST        := CGO_ENABLED=0 go test $(BUILD) -vet=off -count=1
 RACE        := CGO_ENABLED=1 go test $(BUILD) -vet=off -count=1 -race
@@ -16,8 +19,11 @@ ETCD_IMAGE_OFFICIAL := gcr.io/etcd-development/etcd:v3.6.16
 FUZZTIME    ?= 30s
 # Packages with files for the build tag next: see internal/level.
 NEXT        := ./internal/level ./internal/cluster ./internal/partition ./internal/raftnet
-# These tests mostly wait, so they start first and the others compile meanwhile.
-FIRST       := ./internal/member ./pkg/election ./internal/testcluster ./cmd/raftsman ./pkg/node ./pkg/replication ./internal/backup
+# The packages of `make test`. Those that take longest start first, so that the others
+# compile meanwhile. Two that need large tools are left to test-long and test-compat.
+QUICK        = $(addprefix ./,internal/wal internal/raftnet internal/seglog pkg/replication internal/member pkg/election \
+	internal/testcluster cmd/raftsman internal/discovery pkg/node internal/backup internal/kafka internal/httpgateway internal/torture) \
+	$(filter-out %/api/protogen %/test/compat,$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
 # Packages in which -short skips tests or cases.
 SHORTENED    = $(shell grep -rl --include='*_test.go' 'testing\.Short()' ./api ./cmd ./deploy ./internal ./pkg | sed 's,/[^/]*$$,,' | sort -u)
 
@@ -44,7 +50,7 @@ proto: ## make the Go code of api/raftsman/v1/*.proto, with nothing but Go
 
 .PHONY: test
 test: ## the quick tests, with real clusters in one process; needs only Go
-	$(TEST) -short -p 4 -parallel 8 $(FIRST) ./...
+	@$(TEST) -short -p 4 -parallel 8 $(QUICK)
 
 .PHONY: check
 check: lint test-long test-simulation test-race ## lint, long tests, a short simulation, the race detector; needs a C compiler
@@ -64,11 +70,11 @@ test-simulation: ## one simulated hour of faults, from a fixed seed
 
 .PHONY: test-race
 test-race: ## the quick tests with the race detector
-	$(RACE) -short -p 3 -parallel 3 -timeout 15m $(FIRST) ./...
+	@$(RACE) -short -p 4 -parallel 3 -timeout 15m $(QUICK)
 
 .PHONY: precompile
 precompile: ## fill the build cache for test-race
-	CGO_ENABLED=1 go list $(BUILD) -race -export -test -deps ./... >/dev/null
+	@CGO_ENABLED=1 go list $(BUILD) -race -export -test -deps $(QUICK) >/dev/null
 
 .PHONY: build-releases
 build-releases: ## build the commits in test/compat/releases.txt from git history
@@ -80,7 +86,7 @@ test-compat: build build-etcd build-releases ## no API, flag, route, JSON field,
 
 .PHONY: compat-planted
 compat-planted: build build-next build-etcd build-releases ## break compatibility in copies of the code; the guards must find each break
-	@./test/compat/planted.sh
+	@./test/compat/planted.sh $(PLANTED)
 
 .PHONY: test-system
 test-system: build build-next build-etcd build-releases ## tests with real processes, clients and containers; needs root
@@ -155,6 +161,9 @@ image: build ## build the container image raftsman:dev from bin/raftsman
 .PHONY: image-etcd
 image-etcd: build-etcd ## build the container image raftsman-etcd:dev, where the official one can't be pulled
 	docker build -q -t raftsman-etcd:dev -f deploy/etcd/Dockerfile bin
+
+# What is published is built with the scripts' own flags.
+packages release: GOFLAGS := $(OWN_GOFLAGS)
 
 .PHONY: packages
 packages: ## build .deb and .rpm of raftsman into dist/, for this machine or for ARCHS="amd64 arm64"

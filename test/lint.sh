@@ -3,10 +3,7 @@
 # and behind all build constraints.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-# The settings of the Makefile, so that compiled packages come from the build cache.
-export CGO_ENABLED=0
-GOFLAGS="$(go env GOFLAGS) -trimpath"
-export GOFLAGS
+export CGO_ENABLED=0 # as in the Makefile, so that compiled packages come from the build cache
 export GOGC=400 # the analyzers spend much of their time collecting garbage
 # These tags only add files, so one pass covers them all.
 tags=system,simulation,compat

@@ -32,7 +32,7 @@ gzip -9n "$stage"/man/*.1
 for shell in bash zsh fish; do
 	$host completion "$shell" >"$stage/completion/raftsman.$shell"
 done
-nfpm=$(CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath" go -C deploy/tools tool -n nfpm) # shares the build cache with raftsman
+nfpm=$(CGO_ENABLED=0 go -C deploy/tools tool -n nfpm)
 for arch in $archs; do
 	for format in $formats; do
 		(cd deploy/packages && PACKAGE_ARCH=$arch "$nfpm" package --config nfpm.yaml --packager "$format" --target ../../dist/)
