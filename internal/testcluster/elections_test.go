@@ -61,6 +61,7 @@ func readNow(ctx context.Context, client *kgo.Client, topic string) error {
 // only once. On a busy machine an election may take longer than the nodes wait, so
 // the test does not run in parallel.
 func TestReadAtOnce(t *testing.T) {
+	long(t)
 	c := Start(t, 3, nil)
 	client := c.Client()
 	adm := kadm.NewClient(client)

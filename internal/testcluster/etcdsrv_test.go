@@ -19,6 +19,7 @@ import (
 // away, with the endpoints that it found last, and takes up others when DNS is back.
 // It replaces the process's resolver, so it does not run in parallel.
 func TestStartWithoutDNS(t *testing.T) {
+	long(t)
 	dns := startDNS(t)
 	var relays []*Relay
 	c := Start(t, 1, func(cfg *node.Config) {

@@ -2,14 +2,18 @@ package testcluster
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/testetcd"
@@ -191,6 +195,15 @@ func TestOtherAddresses(t *testing.T) {
 				n, up := v.Nodes[id]
 				return up && n.Peer == c.Member(id).Node.PeerAddr() && n.Peer != old[id]
 			})
+			// A client whose leaders stay has no reason to look, and would lose all its addresses.
+			for _, w := range all {
+				testetcd.Eventually(t, "each client to learn the new address", func() bool {
+					resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), w.client)
+					return err == nil && slices.ContainsFunc(resp.Brokers, func(b kmsg.MetadataResponseBroker) bool {
+						return fmt.Sprint(b.Host, ":", b.Port) == c.Member(id).Node.KafkaAddr()
+					})
+				})
+			}
 		}
 		fresh(t, "at other addresses", all)
 	}

@@ -2,7 +2,7 @@ package testcluster
 
 import "testing"
 
-// long marks a test that takes more than about ten seconds. `make test` leaves it to
+// long marks a test that takes much time or CPU for its point. `make test` leaves it to
 // `make check`.
 func long(t *testing.T) {
 	t.Helper()

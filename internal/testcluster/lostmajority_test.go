@@ -183,6 +183,7 @@ func TestLostMajority(t *testing.T) {
 // TestLostMajorityReturnsWithoutEtcd: while etcd is away the lost nodes can learn
 // from a peer only that they are given up, and they do.
 func TestLostMajorityReturnsWithoutEtcd(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := loseMajority(t, nil, 100)
 	testetcd.Eventually(t, "the recovery to be taken", func() bool { return c.recover(t, 1, "numbers", 2, 3) == "" })
@@ -204,6 +205,7 @@ func TestLostMajorityReturnsWithoutEtcd(t *testing.T) {
 // leader. The partition that began anew never hears of it, and once they hear of
 // the recovery their replicas are set aside.
 func TestLostMajorityReturnsUnseen(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := loseMajority(t, nil, 100)
 	testetcd.Eventually(t, "the recovery to be taken", func() bool { return c.recover(t, 1, "numbers", 2, 3) == "" })

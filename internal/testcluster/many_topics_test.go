@@ -15,6 +15,7 @@ import (
 // TestManyTopics creates, describes, alters and deletes topics with one request
 // each: RAFTSMAN_TOPICS, 2000 for the full size.
 func TestManyTopics(t *testing.T) {
+	long(t)
 	t.Parallel()
 	n := 300
 	if most, err := strconv.Atoi(os.Getenv("RAFTSMAN_TOPICS")); err == nil {

@@ -74,6 +74,7 @@ func TestMoveUnderLoad(t *testing.T) {
 // too, and frees it once the leader has confirmed that it is no member. The
 // partition's assignment vanishing by hand frees nothing.
 func TestReplacedReplicaIsKeptUntilConfirmed(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := Start(t, 4, nil)
 	m := c.metadata(t)
@@ -135,6 +136,7 @@ func TestAbandonedMove(t *testing.T) {
 // TestWish: a node that an operator wants drained leads nothing soon, under load
 // and with the balancer paused, and leads again when the wish is gone.
 func TestWish(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := Start(t, 3, nil)
 	m := c.metadata(t)

@@ -85,6 +85,7 @@ func (d *tightDisk) Free(dir string) (uint64, error) {
 // TestKeptGoesFromFullDisk: what a rebuild has kept goes when the disk is full and partitions
 // have their majority, but for replicas that had been set aside before.
 func TestKeptGoesFromFullDisk(t *testing.T) {
+	long(t)
 	t.Parallel()
 	disk := &tightDisk{FS: vfs.OS}
 	c := Start(t, 3, func(cfg *node.Config) {

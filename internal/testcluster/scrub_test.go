@@ -15,6 +15,7 @@ import (
 // TestScrub: a bit that flips in a segment which nobody reads is found, and the segment
 // is what it was again.
 func TestScrub(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := Start(t, 3, func(cfg *node.Config) {
 		cfg.WAL = node.WAL{FileSize: 1 << 20, SizeLimit: 8 << 20}

@@ -14,6 +14,7 @@ import (
 // TestSmallSegments: a topic that wants a segment for each batch gets some hundred,
 // the same on all replicas.
 func TestSmallSegments(t *testing.T) {
+	long(t)
 	t.Parallel()
 	const writers, each = 8, 300
 	c := Start(t, 3, nil)

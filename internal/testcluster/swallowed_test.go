@@ -35,6 +35,7 @@ func startRelayed(t *testing.T) (c *Cluster, relays [4]*Relay, seeds kgo.Opt) {
 // middle of one, then breaks the connections or stops the leader, in random
 // order: the clients try again, and what they wrote is there once and in order.
 func TestResponsesSwallowed(t *testing.T) {
+	long(t)
 	t.Parallel()
 	rnd, rounds := settings(t, 12)
 	c, relays, seeds := startRelayed(t)

@@ -106,6 +106,7 @@ func TestVerifyUnderLoad(t *testing.T) {
 // TestDivergence makes one replica of a sealed segment say something else, with
 // all checksums right: it is reported, and --repair changes nothing.
 func TestDivergence(t *testing.T) {
+	long(t)
 	t.Parallel()
 	r := seeded(t)
 	c, _ := verifiable(t, 120)

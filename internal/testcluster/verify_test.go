@@ -175,6 +175,7 @@ func damagedCopies(d node.Difference) (all []node.Copy) {
 // and tells where it is; without --repair nothing changes, with it the file is
 // that of the others again.
 func TestVerifyFindsFlips(t *testing.T) {
+	long(t)
 	t.Parallel()
 	r := seeded(t)
 	c, _ := verifiable(t, 40)
@@ -225,6 +226,7 @@ func TestVerifyFindsFlips(t *testing.T) {
 // them counts as in sync. As soon as one of them is whole again the others are
 // mended.
 func TestNoWholeCopy(t *testing.T) {
+	long(t)
 	t.Parallel()
 	r := seeded(t)
 	c, client := verifiable(t, 30)
@@ -272,6 +274,7 @@ func TestNoWholeCopy(t *testing.T) {
 // TestDamagedAlone: nobody can mend the only replica of a partition. Once its file is
 // right again, by whoever has put it back, the replica is as good as any.
 func TestDamagedAlone(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := Start(t, 1, func(cfg *node.Config) {
 		cfg.WAL = node.WAL{FileSize: 1 << 20, SizeLimit: 8 << 20}
