@@ -8,10 +8,11 @@ LDFLAGS     := -s -w -X main.buildVersion=$(VERSION)
 # Binaries, tests and linters compile with the same flags, so that they share the build
 # cache. Debug information takes time to generate, and nothing here links it.
 OWN_GOFLAGS := $(shell go env GOFLAGS)
-export GOFLAGS := $(OWN_GOFLAGS) -trimpath -gcflags=all=-dwarf=false
-# The compiler and the linker yield the CPU to running tests, and collect garbage only
-# near the memory limit.
-BUILD       := -toolexec 'nice -n 19 env GOGC=off GOMEMLIMIT=768MiB'
+export GOFLAGS := $(OWN_GOFLAGS) -trimpath '-gcflags=all=-dwarf=false -c=1'
+# The compiler and the linker yield the CPU to running tests, use one core each, and
+# collect garbage only near the memory limit.
+BUILD       := -toolexec 'nice -n 19 env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=768MiB'
+IN_MEMORY    = -exec 'env TMPDIR=$(shell ./test/tmpdir.sh)'
 STATIC      := CGO_ENABLED=0 go build $(BUILD) -ldflags '$(LDFLAGS)'
 TEST        := CGO_ENABLED=0 go test $(BUILD) -vet=off -count=1
 RACE        := CGO_ENABLED=1 go test $(BUILD) -vet=off -count=1 -race
@@ -24,6 +25,9 @@ NEXT        := ./internal/level ./internal/cluster ./internal/partition ./intern
 QUICK        = $(addprefix ./,internal/wal internal/raftnet internal/seglog pkg/replication internal/member pkg/election \
 	internal/testcluster cmd/raftsman internal/discovery pkg/node internal/backup internal/kafka internal/httpgateway internal/torture) \
 	$(filter-out %/api/protogen %/test/compat,$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
+# Models and sweeps over many inputs that use their subject from one goroutine. The race
+# detector makes them ten times slower, and other tests cover their code with it.
+SWEEPS      := ^Test(.*Model|Graft|CompactCrashes|Memory|Edits|ReadBehindDamage|BatchTornAtEverySector|TornStaysTorn|WriteAmplification|MissingAtTheEnds|SameAsBolt)$$
 # Packages in which -short skips tests or cases.
 SHORTENED    = $(shell grep -rl --include='*_test.go' 'testing\.Short()' ./api ./cmd ./deploy ./internal ./pkg | sed 's,/[^/]*$$,,' | sort -u)
 
@@ -50,7 +54,7 @@ proto: ## make the Go code of api/raftsman/v1/*.proto, with nothing but Go
 
 .PHONY: test
 test: ## the quick tests, with real clusters in one process; needs only Go
-	@$(TEST) -short -p 4 -parallel 8 $(QUICK)
+	@$(TEST) $(IN_MEMORY) -short -p 4 -parallel 8 $(QUICK)
 
 .PHONY: check
 check: lint test-long test-simulation test-race ## lint, long tests, a short simulation, the race detector; needs a C compiler
@@ -60,9 +64,9 @@ lint: ## gofmt, go vet and staticcheck, for all modules and build tags
 	./test/lint.sh
 
 .PHONY: test-long
-test-long: ## the packages that have long tests, without -short, and the build tag next
-	$(TEST) -p 2 -parallel 8 ./internal/testcluster $(SHORTENED)
-	$(TEST) -short -p 4 -tags next $(NEXT)
+test-long: ## the packages that have long tests, without -short and on disk, and the build tag next
+	$(TEST) -p 2 -parallel 8 ./internal/testcluster ./internal/vfs $(SHORTENED)
+	$(TEST) $(IN_MEMORY) -short -p 4 -tags next $(NEXT)
 
 .PHONY: test-simulation
 test-simulation: ## one simulated hour of faults, from a fixed seed
@@ -70,7 +74,7 @@ test-simulation: ## one simulated hour of faults, from a fixed seed
 
 .PHONY: test-race
 test-race: ## the quick tests with the race detector
-	@$(RACE) -short -p 4 -parallel 3 -timeout 15m $(QUICK)
+	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 4 -parallel 3 -timeout 15m $(QUICK)
 
 .PHONY: precompile
 precompile: ## fill the build cache for test-race
@@ -91,13 +95,13 @@ compat-planted: build build-next build-etcd build-releases ## break compatibilit
 .PHONY: test-system
 test-system: build build-next build-etcd build-releases ## tests with real processes, clients and containers; needs root
 	./test/system/prepare.sh
-	./test/failures.sh env $(TEST) -tags system -parallel 5 -timeout 25m -v ./test/system/...
+	./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 5 -timeout 25m -v ./test/system/...
 	$(MAKE) --no-print-directory test-clients
 
 .PHONY: test-clients
 test-clients: build build-etcd ## real clients against three nodes; needs root and a C compiler; RAFTSMAN_MINUTES=10: for longer
 	./test/system/prepare.sh
-	cd test/clients && ../failures.sh go test $(BUILD) -vet=off -count=1 -parallel 10 -timeout 40m -v . $(if $(UPDATE),-update)
+	cd test/clients && ../failures.sh go test $(BUILD) $(IN_MEMORY) -vet=off -count=1 -parallel 10 -timeout 40m -v . $(if $(UPDATE),-update)
 
 .PHONY: record-requests
 record-requests: build build-etcd ## record what real clients send, for FuzzRecorded; needs what test-clients needs

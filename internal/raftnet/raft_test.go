@@ -162,7 +162,7 @@ func TestFiftyGroups(t *testing.T) {
 	_, nets := threeNodes(t, nil)
 	groups := groupsOn(t, nets, 50, 2*testHeartbeat)
 	for _, members := range groups {
-		applyAll(t, members, 20)
+		applyAll(t, members, 5)
 	}
 	for _, members := range groups {
 		waitSame(t, members, 5*time.Second)

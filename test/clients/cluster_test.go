@@ -42,6 +42,9 @@ func (p *process) start() {
 	defer f.Close()
 	p.cmd = exec.Command(p.args[0], p.args[1:]...)
 	p.cmd.Stdout, p.cmd.Stderr, p.cmd.Env = f, f, plainEnv()
+	if _, measured := p.t.(*testing.B); !measured {
+		p.cmd.Env = append(p.cmd.Env, "GOMAXPROCS=1") // several clusters share the cores
+	}
 	if err := startWithThread(p.cmd); err != nil {
 		p.t.Fatal(err)
 	}

@@ -42,6 +42,7 @@ type process struct {
 	args []string
 	log  string
 	dir  string // to run in; "" is the test's
+	env  []string
 	cmd  *exec.Cmd
 	done chan struct{}
 }
@@ -55,7 +56,7 @@ func (p *process) start() {
 	defer f.Close()
 	p.cmd = exec.Command(p.args[0], p.args[1:]...)
 	p.cmd.Stdout, p.cmd.Stderr = f, f
-	p.cmd.Env, p.cmd.Dir = plainEnv(), p.dir
+	p.cmd.Env, p.cmd.Dir = append(plainEnv(), p.env...), p.dir
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := startWithThread(p.cmd); err != nil {
 		p.t.Fatal(err)
@@ -138,6 +139,7 @@ type cluster struct {
 	http    []string
 	ttl     time.Duration
 
+	measured     bool     // see clusterSpec
 	etcdctlFlags []string // credentials, for an etcd that requires them
 }
 
@@ -145,6 +147,23 @@ type cluster struct {
 // node fills three log files with zeros. The tests of dev, discovery, compose and
 // systemd run with the default.
 const walFileSize = "4194304"
+
+// diskDir is like t.TempDir, but never in memory.
+func diskDir(t *testing.T) string {
+	t.Helper()
+	dir, err := os.MkdirTemp(diskTemp, "raftsman-test-")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	})
+	return dir
+}
+
+const diskTemp = "/var/tmp"
 
 func ports(t *testing.T, n int) []int {
 	t.Helper()
@@ -161,6 +180,10 @@ type clusterSpec struct {
 	ttl     time.Duration
 	program string                // default bin/raftsman
 	flags   func(id int) []string // further flags of a node
+
+	// measured gives the cluster the real disk and all cores. Other clusters may have
+	// their files in memory, and each of their processes uses one core at a time.
+	measured bool
 
 	etcdMembers  int      // default 1
 	etcdScheme   string   // of the client URLs; default http
@@ -184,7 +207,10 @@ func startClusterWith(t *testing.T, n int, ttl time.Duration, extra func(id int)
 // start starts the cluster and waits until it has a controller and all nodes know each other.
 func (spec clusterSpec) start(t *testing.T) *cluster {
 	t.Helper()
-	c := &cluster{t: t, dir: t.TempDir(), ttl: spec.ttl, etcdctlFlags: spec.etcdctlFlags}
+	c := &cluster{t: t, dir: t.TempDir(), ttl: spec.ttl, measured: spec.measured, etcdctlFlags: spec.etcdctlFlags}
+	if spec.measured {
+		c.dir = diskDir(t)
+	}
 	t.Cleanup(func() {
 		for _, p := range append(c.nodes, c.etcds...) {
 			p.cleanUp()
@@ -254,6 +280,9 @@ func (c *cluster) spawnNode(spec clusterSpec, id int) {
 func (c *cluster) spawn(name string, args ...string) *process {
 	c.t.Helper()
 	p := &process{t: c.t, name: name, args: args, log: filepath.Join(c.dir, name+".log")}
+	if !c.measured {
+		p.env = []string{"GOMAXPROCS=1"} // several clusters share the cores
+	}
 	p.start()
 	return p
 }

@@ -299,7 +299,7 @@ func compareSyncs(t *testing.T, one, many syncRates, partitions int) {
 func TestSyncsDoNotGrowWithPartitions(t *testing.T) {
 	partitions := fromEnv("RAFTSMAN_PARTITIONS", 100)
 	load := syncLoad{perTick: 1, tick: 500 * time.Microsecond, warm: 2000, window: window()}
-	c := startCluster(t, 3, 10*time.Second)
+	c := clusterSpec{nodes: 3, ttl: 10 * time.Second, measured: true}.start(t)
 	c.create("one", 1)
 	one := c.measureSyncs(t, "one", 1, load)
 	c.create("many", partitions)
@@ -319,7 +319,9 @@ func TestSyncsWithSnapshots(t *testing.T) {
 	moderate := syncLoad{perTick: fromEnv("RAFTSMAN_LOAD", 5000) / 1000, tick: time.Millisecond, warm: limit >> 10, window: window()}
 	highest := moderate
 	highest.perTick, highest.window = 0, window()/2
-	c := startCluster(t, 3, 10*time.Second, "--wal-size-limit", fmt.Sprint(limit), "--wal-file-size", fmt.Sprint(limit/16))
+	c := clusterSpec{nodes: 3, ttl: 10 * time.Second, measured: true, flags: func(int) []string {
+		return []string{"--wal-size-limit", fmt.Sprint(limit), "--wal-file-size", fmt.Sprint(limit / 16)}
+	}}.start(t)
 	c.create("one", 1)
 	c.create("many", partitions)
 	for _, load := range []struct {

@@ -37,7 +37,7 @@ func torture(t *testing.T, args ...string) (tortured, int) {
 func startTorture(t *testing.T, args ...string) func() (tortured, int) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), binary(t, "raftsman"), append([]string{"torture"}, args...)...)
-	cmd.Env = plainEnv()
+	cmd.Env = append(plainEnv(), "TMPDIR="+diskTemp)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = 20 * time.Second
 	var out, errs bytes.Buffer
