@@ -27,6 +27,7 @@ var layers = [][]string{
 	{"internal/partition", "internal/cluster", "internal/group"},
 	{"pkg/replication", "internal/seglog", "pkg/election", "internal/config", "internal/discovery"},
 	{"internal/wal", "internal/raftnet", "internal/manifest"},
+	{"internal/lineage"},
 	{"internal/identity"},
 	{"internal/vfs", "internal/level", "internal/tracing", "internal/freeport", "internal/kafkaread"},
 }

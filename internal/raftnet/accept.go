@@ -88,6 +88,10 @@ func (n *Net) welcome(nc net.Conn) (*conn, error) {
 	a := answer{version: version, lowest: lowestVersion, from: n.opts.Identity, life: n.life, reason: reason}
 	if reason != "" {
 		a.version, a.status = protocolVersion, statusRefused
+	} else {
+		n.opts.Witness.Met(h.from.NodeID, h.greeting.Run)
+		n.opts.Witness.Check(h.from.NodeID, h.greeting.Claims)
+		a.greeting = n.opts.Witness.Greet(h.from.NodeID)
 	}
 	if _, err := nc.Write(a.encode()); err != nil {
 		return nil, err
@@ -99,7 +103,7 @@ func (n *Net) welcome(nc net.Conn) (*conn, error) {
 		return nil, err
 	}
 	n.heard(h)
-	c := newConn(nc, h.class, h.slot, h.from.NodeID, h.from.Incarnation, n.metrics)
+	c := newConn(nc, h.class, h.slot, h.from.NodeID, h.from.Incarnation, n.metrics, n.opts.Witness)
 	return c, n.admit(c, h.from)
 }
 

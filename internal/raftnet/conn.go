@@ -7,9 +7,12 @@ import (
 	"hash/crc32"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/lineage"
 )
 
 const (
@@ -46,6 +49,8 @@ type conn struct {
 	incarnation string
 	m           *classMetrics
 	out         *queue
+	witness     Witness
+	marked      lineage.Mark // the last one sent; belongs to writeLoop
 	heard       atomic.Int64 // time after epoch at which the last frame came
 	probed      time.Time    // last; belongs to Net.ticks
 	used        atomic.Int64 // time after epoch of the last use; for closing idle Bulk connections
@@ -57,7 +62,7 @@ type conn struct {
 	err   error           // why it broke
 }
 
-func newConn(nc net.Conn, class Class, slot byte, node int32, incarnation string, m *metrics) *conn {
+func newConn(nc net.Conn, class Class, slot byte, node int32, incarnation string, m *metrics, w Witness) *conn {
 	limit := controlQueueBytes
 	switch class {
 	case Data:
@@ -66,7 +71,7 @@ func newConn(nc net.Conn, class Class, slot byte, node int32, incarnation string
 		limit = bulkQueueBytes
 	}
 	c := &conn{
-		nc: nc, in: nc, class: class, slot: slot, node: node, incarnation: incarnation, m: m.class(class),
+		nc: nc, in: nc, class: class, slot: slot, node: node, incarnation: incarnation, m: m.class(class), witness: w,
 		out: newQueue(limit), broken: make(chan struct{}), calls: make(map[uint64]call),
 	}
 	c.touch()
@@ -95,10 +100,15 @@ func (c *conn) writeLoop() error {
 		if batch, ok = c.out.next(batch); !ok {
 			return net.ErrClosed
 		}
-		err := w.write(batch)
-		bytes := 0
-		for i, f := range batch {
+		queued, bytes := len(batch), 0
+		for _, f := range batch {
 			bytes += f.size
+		}
+		if mark := c.markFrame(); mark != nil {
+			batch = slices.Insert(batch, 0, mark)
+		}
+		err := w.write(batch)
+		for i, f := range batch {
 			if err == nil {
 				f.release()
 			}
@@ -108,7 +118,7 @@ func (c *conn) writeLoop() error {
 			return err
 		}
 		c.m.sentBytes.Add(float64(bytes))
-		c.m.sentFrames.Add(float64(len(batch)))
+		c.m.sentFrames.Add(float64(queued))
 		c.out.wrote(bytes)
 	}
 }
@@ -126,7 +136,7 @@ func (c *conn) readLoop(keep func(header) bool, handle func(header, []byte) erro
 			return err
 		}
 		p := small
-		if int(h.length) > len(small) || keep(h) {
+		if int(h.length) > len(small) || h.kind != kindMark && keep(h) {
 			p = make([]byte, h.length)
 		} else {
 			p = p[:h.length]
@@ -136,6 +146,12 @@ func (c *conn) readLoop(keep func(header) bool, handle func(header, []byte) erro
 		}
 		if crc32.Checksum(p, castagnoli) != h.crc {
 			return errPayloadCRC
+		}
+		if h.kind == kindMark {
+			if err := c.hearMark(p); err != nil {
+				return err
+			}
+			continue
 		}
 		c.heard.Store(int64(time.Since(epoch)))
 		c.m.receivedFrames.Inc()

@@ -20,8 +20,11 @@ const (
 func (p *peer) keep(s *slot) {
 	var delay time.Duration
 	var lastBreak time.Time
-	for p.ctx.Err() == nil {
+	for first := true; p.ctx.Err() == nil; first = false {
 		c, err := p.dial(s.class, s.index)
+		if first && s.class == Control {
+			close(p.dialled)
+		}
 		if err != nil {
 			if s.class == Control {
 				p.down(fmt.Sprintf("connection broke or could not be made: %v", err))
@@ -117,7 +120,7 @@ func (p *peer) tryDial(class Class, slot byte) (*conn, error) {
 	if class == Control {
 		p.meet(a.life)
 	}
-	return newConn(nc, class, slot, p.node, a.from.Incarnation, p.n.metrics), nil
+	return newConn(nc, class, slot, p.node, a.from.Incarnation, p.n.metrics, o.Witness), nil
 }
 
 func (p *peer) shakeHands(ctx context.Context, nc net.Conn, class Class, slot byte) (answer, error) {
@@ -125,6 +128,7 @@ func (p *peer) shakeHands(ctx context.Context, nc net.Conn, class Class, slot by
 	stop := context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	h := hello{version: protocolVersion, lowest: lowestVersion, from: o.Identity, target: p.node, class: class, slot: slot, level: int(p.n.level.Load())}
+	h.greeting = o.Witness.Greet(p.node)
 	if _, err := nc.Write(h.encode()); err != nil {
 		return answer{}, err
 	}
@@ -135,6 +139,8 @@ func (p *peer) shakeHands(ctx context.Context, nc net.Conn, class Class, slot by
 	if err := judgeAnswer(a, o.Identity, p.node, o.CheckPeer); err != nil {
 		return answer{}, err
 	}
+	o.Witness.Met(p.node, a.greeting.Run)
+	o.Witness.Check(p.node, a.greeting.Claims)
 	if !stop() {
 		return answer{}, ctx.Err()
 	}

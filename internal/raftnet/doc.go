@@ -24,9 +24,10 @@
 // and as many bytes, "str16" the same with a uint16. The dialler speaks first.
 //
 //	hello:   "RSMN"  version u16  lowest version u16  body length u16  body  CRC u32
-//	  body:  cluster id str8, node i32, incarnation str8, wanted node i32, class u8, slot u8
+//	  body:  cluster id str8, node i32, incarnation str8, wanted node i32, class u8, slot u8, greeting
 //	answer:  "RSMN"  version u16  lowest version u16  body length u16  body  CRC u32
-//	  body:  status u8 (0 = welcome), cluster id str8, node i32, incarnation str8, life u64, reason str16
+//	  body:  status u8 (0 = welcome), cluster id str8, node i32, incarnation str8, life u64, reason str16, greeting
+//	greeting (optional): run u64, count u8, count × { incarnation str8, era u64, run u64, position u64 }
 //
 // The CRC covers everything before it. Bytes after the known fields of a body
 // are ignored, so that later versions can add some. Both sides speak the lower
@@ -36,7 +37,8 @@
 // same way. A newer connection of the same node, class and slot replaces the
 // older, and a new incarnation replaces all connections of the old one. The life
 // is a random number of the process: a node that was restarted so quickly that no
-// dial failed is reported down and up all the same.
+// dial failed is reported down and up all the same. The greeting carries the sender's
+// claims about the receiver's disk (witness.go), from feature level 2 on.
 //
 // # Frames
 //
@@ -54,8 +56,8 @@
 // A frame whose CRC or length is wrong ends the connection. Kinds:
 //
 //	1 AppendEntries    4 TimeoutNow         7 beats: AppendEntries without entries, of many groups
-//	2 RequestVote      5 InstallSnapshot    64..255 of the user, see Net.Handle
-//	3 RequestPreVote   6 Ping (8 bytes, echoed by the reply)
+//	2 RequestVote      5 InstallSnapshot    8 mark: era u64, run u64, position u64; in both directions
+//	3 RequestPreVote   6 Ping (8 bytes, echoed by the reply)    64..255 of the user, see Net.Handle
 //
 // An error reply holds a code u8 and a text (the rest). Payloads of requests
 // begin with raft's protocol version u8; "rest" runs to the frame's end:

@@ -36,6 +36,7 @@ const (
 	kindInstallSnapshot
 	kindPing
 	kindBeats
+	kindMark
 
 	// FirstUserKind is the lowest kind for Handle, Call and Send.
 	FirstUserKind byte = 64

@@ -59,7 +59,7 @@ func FuzzFrames(f *testing.F) {
 			good, _ = slices.BinarySearch(ends, where+1)
 		}
 		m, _ := newMetrics(nil)
-		c := newConn(fakeConn{r: bytes.NewReader(b)}, Data, 0, 2, "", m)
+		c := newConn(fakeConn{r: bytes.NewReader(b)}, Data, 0, 2, "", m, noWitness{})
 		n, at0 := 0, 0
 		_ = c.readLoop(func(header) bool { return true }, func(h header, p []byte) error {
 			if n == len(ends) || n >= good {
@@ -164,14 +164,14 @@ func FuzzHandshake(f *testing.F) {
 		}
 		if h, err := readHello(bufio.NewReader(bytes.NewReader(b))); err == nil {
 			judge(h, identityOf(2), nil)
-			if again, err := readHello(bytes.NewReader(h.encode())); err != nil || again != h {
+			if again, err := readHello(bytes.NewReader(h.encode())); err != nil || !reflect.DeepEqual(again, h) {
 				t.Fatalf("%+v became %+v: %v", h, again, err)
 			}
 		}
 		if a, err := readAnswer(bufio.NewReader(bytes.NewReader(b))); err == nil {
 			judgeAnswer(a, identityOf(1), 2, nil)
 			if a.reason = a.reason[:min(len(a.reason), maxErrorText)]; len(a.reason) <= maxErrorText {
-				if again, err := readAnswer(bytes.NewReader(a.encode())); err != nil || again != a {
+				if again, err := readAnswer(bytes.NewReader(a.encode())); err != nil || !reflect.DeepEqual(again, a) {
 					t.Fatalf("%+v became %+v: %v", a, again, err)
 				}
 			}

@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/raftsman/raftsman/internal/identity"
+	"github.com/raftsman/raftsman/internal/lineage"
 )
 
 const (
@@ -26,6 +27,7 @@ type hello struct {
 	target          int32
 	class           Class
 	slot            byte
+	greeting        lineage.Greeting
 	level           int // the cluster's, if the dialler tells it
 }
 
@@ -35,6 +37,7 @@ type answer struct {
 	from            identity.Identity
 	life            uint64 // of the answering process; another one has another
 	reason          string
+	greeting        lineage.Greeting
 }
 
 // refusedError is a handshake that the other side, or this one, turned down.
@@ -88,7 +91,10 @@ func (h *hello) encode() []byte {
 	b = appendStr8(b, h.from.Incarnation)
 	b = binary.BigEndian.AppendUint32(b, uint32(h.target))
 	b = append(b, byte(h.class), h.slot)
-	return seal(h.version, h.lowest, h.appendLater(b))
+	if later := h.appendLater(nil); h.greeting.Run != 0 || len(later) > 0 {
+		b = append(appendGreeting(b, h.greeting), later...)
+	}
+	return seal(h.version, h.lowest, b)
 }
 
 func readHello(r io.Reader) (h hello, err error) {
@@ -103,6 +109,7 @@ func readHello(r io.Reader) (h hello, err error) {
 	h.from.Incarnation = c.str8()
 	h.target = int32(c.u32())
 	h.class, h.slot = Class(c.u8()), c.u8()
+	h.greeting = c.greeting()
 	h.readLater(&c)
 	return h, c.err()
 }
@@ -116,6 +123,9 @@ func (a *answer) encode() []byte {
 	reason := a.reason[:min(len(a.reason), maxErrorText)]
 	b = binary.BigEndian.AppendUint16(b, uint16(len(reason)))
 	b = append(b, reason...)
+	if a.greeting.Run != 0 {
+		b = appendGreeting(b, a.greeting)
+	}
 	return seal(a.version, a.lowest, b)
 }
 
@@ -131,6 +141,7 @@ func readAnswer(r io.Reader) (a answer, err error) {
 	a.from.Incarnation = c.str8()
 	a.life = c.u64()
 	a.reason = c.str16()
+	a.greeting = c.greeting()
 	return a, c.err()
 }
 

@@ -71,7 +71,10 @@ func (q *beats) flush(more ...*beat) {
 }
 
 func (q *beats) send(batch []*beat) {
-	call := &beatCall{batch}
+	call := &beatCall{batch: batch, matched: make([]uint64, len(batch))}
+	for i, b := range batch {
+		call.matched[i] = b.t.progress.matchIn(b.dst, b.term)
+	}
 	c, err := q.p.controlConn()
 	if err != nil {
 		call.resolve(nil, err)
@@ -94,7 +97,10 @@ func (q *beats) send(batch []*beat) {
 }
 
 // beatCall is a beats frame that waits for its reply.
-type beatCall struct{ batch []*beat }
+type beatCall struct {
+	batch   []*beat
+	matched []uint64 // what each follower had acknowledged when its beat was sent
+}
 
 func (*beatCall) keeps() bool { return false }
 
@@ -104,7 +110,7 @@ func (bc *beatCall) resolve(payload []byte, err error) {
 	}
 	c := cursor{b: payload}
 	version := c.u8()
-	for _, b := range bc.batch {
+	for i, b := range bc.batch {
 		var resp raft.AppendEntriesResponse
 		err := err
 		if err == nil {
@@ -119,6 +125,9 @@ func (bc *beatCall) resolve(payload []byte, err error) {
 			case flags&beatMissed != 0:
 				err = errMissed
 			case resp.Term <= b.term:
+				if resp.LastLog < bc.matched[i] {
+					b.t.progress.noteLoss(b.dst, b.term)
+				}
 				b.t.progress.noteBeat(b.dst, b.term, commit)
 			}
 		}
@@ -271,10 +280,13 @@ func (s *server) beats(h header, payload []byte) {
 		cmd := &raft.AppendEntriesRequest{
 			RPCHeader: raftHeader(payload[0], src), Term: c.u64(), PrevLogEntry: c.u64(), PrevLogTerm: c.u64(), LeaderCommitIndex: c.u64(),
 		}
-		t, ok := s.n.groups.Load(dst)
-		if !ok {
+		code := codeUnknownReplica
+		if t, ok := s.n.groups.Load(dst); ok {
+			code = t.(*Transport).receiveBeat(a, i, cmd)
+		}
+		if code == codeUnknownReplica {
 			a.answer(i, raft.RPCResponse{Error: ErrUnknownReplica}, 0)
-		} else if t.(*Transport).receiveBeat(a, i, cmd) != 0 {
+		} else if code != 0 {
 			a.answer(i, raft.RPCResponse{Error: ErrBusy}, 0)
 		}
 	}

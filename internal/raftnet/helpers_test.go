@@ -206,13 +206,20 @@ func respond(t testing.TB, tr *Transport, see func(cmd any)) {
 	wg.Add(1)
 	go func() {
 		defer wg.Done()
-		for {
+		for last := uint64(0); ; {
 			select {
 			case rpc := <-tr.Consumer():
 				if see != nil {
 					see(rpc.Command)
 				}
-				rpc.Respond(agree(rpc))
+				resp, err := agree(rpc)
+				if r, ok := resp.(*raft.AppendEntriesResponse); ok {
+					if r.LastLog == 0 { // a heartbeat
+						r.LastLog = last
+					}
+					last = r.LastLog
+				}
+				rpc.Respond(resp, err)
 			case <-stop:
 				return
 			}

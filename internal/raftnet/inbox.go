@@ -76,6 +76,9 @@ func (t *Transport) receiveBeat(a *beatAnswers, nth int, cmd *raft.AppendEntries
 
 // handIn queues a request, for raft unless there is an answer already.
 func (t *Transport) handIn(what request, rpc raft.RPC, answer any) byte {
+	if t.admit != nil && !t.admit(rpc.Command) {
+		return codeUnknownReplica
+	}
 	b := &t.inbox
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 )
 
 // protocolVersion is the highest that this program speaks: version 2 has the
-// cluster's level, a u16, behind the slot of a hello.
+// cluster's level, a u16, behind the greeting of a hello.
 const protocolVersion = 2
 
 // appendLater tells the level only where all nodes know that it can be told.

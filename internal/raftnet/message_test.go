@@ -129,7 +129,7 @@ func TestDamagedFramesAreRefused(t *testing.T) {
 // readFrames reads bytes as a connection would, and counts the good frames.
 func readFrames(b []byte) (n int) {
 	m, _ := newMetrics(nil)
-	c := newConn(fakeConn{r: bytes.NewReader(b)}, Data, 0, 2, "", m)
+	c := newConn(fakeConn{r: bytes.NewReader(b)}, Data, 0, 2, "", m, noWitness{})
 	c.readLoop(func(h header) bool { return h.length < 1<<16 }, func(h header, p []byte) error {
 		n++
 		cmd, _, err := decodeRequest(h.kind, h.src, p)
@@ -155,7 +155,7 @@ func TestAnswersKeepTheirBytes(t *testing.T) {
 		waiters[id] = &waiter{done: make(chan struct{})}
 	}
 	m, _ := newMetrics(nil)
-	c := newConn(fakeConn{r: bytes.NewReader(sent)}, Control, 0, 2, "", m)
+	c := newConn(fakeConn{r: bytes.NewReader(sent)}, Control, 0, 2, "", m, noWitness{})
 	for id, w := range waiters {
 		c.calls[uint64(id)] = call{p: w}
 	}
@@ -177,13 +177,13 @@ func (c fakeConn) Read(b []byte) (int, error) { return c.r.Read(b) }
 func TestHandshakeMessages(t *testing.T) {
 	h := hello{version: 4, lowest: 2, from: identityOf(1), target: 2, class: Bulk, slot: 3}
 	got, err := readHello(bytes.NewReader(h.encode()))
-	if err != nil || got != h {
+	if err != nil || !reflect.DeepEqual(got, h) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	a := answer{version: 1, lowest: 1, status: 1, from: identityOf(2), reason: strings.Repeat("r", 5000)}
 	gotAnswer, err := readAnswer(bytes.NewReader(a.encode()))
 	a.reason = a.reason[:maxErrorText]
-	if err != nil || gotAnswer != a {
+	if err != nil || !reflect.DeepEqual(gotAnswer, a) {
 		t.Errorf("%+v, %v", gotAnswer, err)
 	}
 	for _, v := range []struct {

@@ -40,6 +40,8 @@ type Options struct {
 	// CheckPeer may refuse a node's incarnation, on both sides of the handshake.
 	// Nil takes every one.
 	CheckPeer func(node int32, incarnation string) error
+	// Witness exchanges disk marks with the peers. It may be nil.
+	Witness Witness
 
 	// PingInterval is the pause between pings to a peer (default 150 ms). The heartbeats
 	// of all groups wait for the next one.
@@ -91,6 +93,9 @@ func (o *Options) setDefaults() error {
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Witness == nil {
+		o.Witness = noWitness{}
 	}
 	if o.Healthy == nil {
 		o.Healthy = func() bool { return true }

@@ -19,6 +19,8 @@ type peer struct {
 	ctx    context.Context // ends when the peer is no longer followed
 	cancel context.CancelCauseFunc
 
+	dialled chan struct{} // closed after the first attempt at the Control connection
+
 	mu      sync.Mutex
 	wg      sync.WaitGroup // grown under mu while not closed; part of Net.wg
 	closed  bool
@@ -48,7 +50,7 @@ type slot struct {
 
 // newPeer begins to dial. Net.mu is held.
 func newPeer(n *Net, node int32) *peer {
-	p := &peer{n: n, node: node, m: n.metrics.peer(node), changed: make(chan struct{})}
+	p := &peer{n: n, node: node, m: n.metrics.peer(node), changed: make(chan struct{}), dialled: make(chan struct{})}
 	p.beats.p, p.holds.p = p, p
 	p.ctx, p.cancel = context.WithCancelCause(n.ctx)
 	p.slots = append(p.slots, &slot{class: Control, kick: make(chan struct{}, 1)})

@@ -17,6 +17,7 @@ type progress struct {
 	peers map[uint64]Follower
 	// missing are followers whose nodes did not hold them when they were last asked.
 	missing map[uint64]bool
+	waiting chan struct{} // closed at the next acknowledgement; nil when nobody waits
 }
 
 // Follower is what is known of a follower.
@@ -36,6 +37,39 @@ func (p *progress) note(peer, term, match, commit uint64) {
 	}
 	f := p.peers[peer]
 	p.peers[peer] = Follower{Match: max(f.Match, match), Commit: max(f.Commit, commit), Contact: now}
+	if p.waiting != nil && match > f.Match {
+		close(p.waiting)
+		p.waiting = nil
+	}
+}
+
+func (p *progress) next() <-chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.waiting == nil {
+		p.waiting = make(chan struct{})
+	}
+	return p.waiting
+}
+
+// matchIn returns what a follower has acknowledged in a term.
+func (p *progress) matchIn(peer, term uint64) uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if term != p.term {
+		return 0
+	}
+	return p.peers[peer].Match
+}
+
+// noteLoss records that a follower's log no longer reaches what it has acknowledged.
+func (p *progress) noteLoss(peer, term uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.enterLocked(term) {
+		p.peers[peer] = Follower{Contact: p.peers[peer].Contact}
+		p.arrived.Store(true)
+	}
 }
 
 // noteBeat records the reply to a beat: the follower's commit index as it is.
@@ -70,6 +104,15 @@ func (p *progress) noteMissing(peer, term uint64) {
 		p.missing = make(map[uint64]bool)
 	}
 	p.missing[peer] = true
+}
+
+func (p *progress) allMissing() (peers []uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for peer := range p.missing {
+		peers = append(peers, peer)
+	}
+	return peers
 }
 
 func (p *progress) enterLocked(term uint64) bool {

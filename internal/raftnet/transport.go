@@ -19,6 +19,7 @@ type Transport struct {
 	n        *Net
 	replica  uint64
 	addr     raft.ServerAddress
+	admit    func(cmd any) bool // may be nil
 	inbox    inbox
 	progress progress
 	rests    rests
@@ -53,12 +54,16 @@ var (
 
 // Group opens the transport of a replica that this node holds. Frames for the
 // replica are refused before that, and after its Close.
-func (n *Net) Group(replica uint64) (*Transport, error) {
+func (n *Net) Group(replica uint64) (*Transport, error) { return n.GatedGroup(replica, nil) }
+
+// GatedGroup is Group with a filter for requests from the network. Those that admit
+// refuses are answered as if the replica were not open. admit must not block; nil admits all.
+func (n *Net) GatedGroup(replica uint64, admit func(cmd any) bool) (*Transport, error) {
 	if replica == 0 {
 		return nil, errors.New("raftnet: 0 is no replica id")
 	}
 	t := &Transport{
-		n: n, replica: replica, addr: raft.ServerAddress(strconv.FormatUint(replica, 10)),
+		n: n, replica: replica, admit: admit, addr: raft.ServerAddress(strconv.FormatUint(replica, 10)),
 		pipelines: make(map[*pipeline]struct{}), signals: make(map[uint64]chan struct{}), gone: make(map[uint64]uint64),
 	}
 	t.inbox.init()
@@ -231,6 +236,13 @@ func (t *Transport) Progress(peer uint64) (match uint64, contact time.Time, ok b
 
 // Follower is Progress with what the peer knows to be committed.
 func (t *Transport) Follower(peer uint64) (Follower, bool) { return t.progress.of(peer) }
+
+// Missing returns the followers whose nodes have answered the last heartbeat, but which are
+// not open there or take no messages.
+func (t *Transport) Missing() []uint64 { return t.progress.allMissing() }
+
+// Progressed returns a channel that is closed when a follower next acknowledges entries.
+func (t *Transport) Progressed() <-chan struct{} { return t.progress.next() }
 
 // FellBack reports, once, that a follower has forgotten what was committed.
 func (t *Transport) FellBack() bool {

@@ -91,7 +91,9 @@ func (c *committer) commit(reqs []*request) (failed error) {
 	for i, r := range reqs {
 		if !c.fits(r) {
 			err := c.flush()
-			if err == nil {
+			if err == nil && r.size > c.log.opts.maxRequest() {
+				err = c.advanceOversized(r)
+			} else if err == nil {
 				err = c.advance(r)
 			}
 			if err == nil && c.room() < r.size {
@@ -191,6 +193,7 @@ func (c *committer) flush() error {
 	base := f.end
 	end, err := c.write(base)
 	if err == nil {
+		l.setPosition(f.seq, end)
 		l.mu.Lock()
 		at := base + batchHead
 		for _, r := range c.batch {
@@ -380,6 +383,9 @@ func (c *committer) advance(r *request) error {
 	f, reserve := l.next, l.reserve
 	if f != nil {
 		l.next, l.noSpace, reserve = nil, nil, nil
+		if f.size > l.opts.FileSize {
+			l.extra = 0
+		}
 	} else {
 		l.reserve = nil
 		f = &logFile{file: reserve.file, size: l.opts.reserveSize(), path: l.path(c.file.seq + 1)}
@@ -417,6 +423,26 @@ func (c *committer) advance(r *request) error {
 		l.pressure()
 	}
 	c.file, c.forward = f, true
+	return nil
+}
+
+// advanceOversized moves on to a file that is made for a request larger than a log file.
+// A file that was prepared before is left empty.
+func (c *committer) advanceOversized(r *request) error {
+	l := c.log
+	want := func(extra int64) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.extra = extra
+	}
+	defer want(0)
+	for c.room() < r.size {
+		want((r.size + pageSize - 1) / pageSize * pageSize)
+		c.durable = link{seq: c.file.seq, end: c.file.end} // no batch has said so of an empty file
+		if err := c.advance(r); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

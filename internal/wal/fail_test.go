@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strings"
@@ -332,7 +333,7 @@ func TestBadAppends(t *testing.T) {
 	must(t, g.StoreLogs(entries(5, 9, 1, 10)))
 	for name, logs := range map[string][]*raft.Log{
 		"gap": entries(11, 12, 1, 10), "overlap": entries(9, 10, 1, 10), "zero": entries(0, 1, 1, 10),
-		"gap within": {entry(10, 1, 10), entry(12, 1, 10)}, "too large": entries(10, 10, 1, 40<<10),
+		"gap within": {entry(10, 1, 10), entry(12, 1, 10)}, "too large": {{Index: 10, Term: 1, Data: make([]byte, maxOversized)}},
 	} {
 		if err := g.StoreLogs(logs); err == nil {
 			t.Errorf("%s: no error", name)
@@ -430,5 +431,27 @@ func TestSameValueWritesNothing(t *testing.T) {
 	}
 	if err := g.Set([]byte("LastVoteTerm"), []byte("x")); err == nil || !strings.Contains(err.Error(), "term") {
 		t.Fatalf("got %v", err)
+	}
+}
+
+// A leader with larger files may send an entry that fits none of these.
+func TestOversizedEntries(t *testing.T) {
+	opts := small(newMem(t))
+	opts.SizeLimit *= 4
+	l := open(t, opts)
+	want := append(entries(1, 3, 1, 10), entry(4, 1, 40<<10), entry(5, 1, 10), entry(6, 1, 100<<10), entry(7, 1, 10))
+	before := l.Position()
+	must(t, l.Group(1).StoreLogs(want))
+	after := l.Position()
+	must(t, l.Close())
+	l = open(t, opts)
+	if l.Position() < after || after <= before {
+		t.Errorf("positions %d, %d and %d", before, after, l.Position())
+	}
+	for _, e := range want {
+		var got raft.Log
+		if err := l.Group(1).GetLog(e.Index, &got); err != nil || !bytes.Equal(got.Data, e.Data) {
+			t.Errorf("entry %d: %d bytes, %v", e.Index, len(got.Data), err)
+		}
 	}
 }

@@ -30,6 +30,7 @@ const (
 	maxIdentity  = pageSize - birthFixed
 	maxFile      = 1 << 31 // offsets are kept in 32 bits
 	minFile      = dataOffset + 2*pageSize
+	maxOversized = 65 << 20 // an entry up to this size gets a larger file if it needs one
 	maxKey       = 32 << 10
 	maxValue     = 1 << 20
 	maxCandidate = 32 << 10

@@ -216,6 +216,9 @@ func (c *committer) fill(r *request) bool {
 		if err != nil {
 			l.opts.Logger.Error("can't copy a frame within the write-ahead log; its file stays",
 				"group", h.group, "index", cp.index, "err", err)
+			if l.opts.OnUnreadable != nil {
+				l.opts.OnUnreadable(h.group, cp.index, err)
+			}
 			r.recycle()
 			return false
 		}

@@ -219,7 +219,7 @@ func (g *Group) StoreLogs(logs []*raft.Log) error {
 	limit := l.opts.maxRequest()
 	for rest := logs; len(rest) > 0; {
 		n, size := 0, int64(0)
-		for n < len(rest) && size+entrySize(rest[n]) <= limit {
+		for n < len(rest) && (n == 0 || size+entrySize(rest[n]) <= limit) {
 			size += entrySize(rest[n])
 			n++
 		}
@@ -247,7 +247,7 @@ func (g *Group) checkAppend(last uint64, logs []*raft.Log) error {
 		if log.Index != next || next == math.MaxUint64 {
 			return fmt.Errorf("append to group %d: entry %d where %d is next", g.id, log.Index, next)
 		}
-		if size := entrySize(log); size > g.log.opts.maxRequest() {
+		if size := entrySize(log); size > max(maxOversized, g.log.opts.maxRequest()) {
 			return fmt.Errorf("append to group %d: entry %d of %d bytes does not fit a log file of %d", g.id, log.Index, size, g.log.opts.FileSize)
 		}
 		next++

@@ -20,6 +20,7 @@ type Log struct {
 	closeErr  error
 	failOnce  sync.Once
 	failed    atomic.Bool
+	position  atomic.Uint64 // see Position
 
 	mu     sync.Mutex
 	groups map[uint64]*Group
@@ -37,6 +38,7 @@ type Log struct {
 
 	files     []*logFile    // oldest first; the last is written to
 	next      *logFile      // prepared, named as the successor
+	extra     int64         // bytes that the next file needs beyond FileSize, for an oversized entry
 	reserve   *spare        // small, for a full disk
 	spares    []*spare      // to be used again
 	handed    int64         // bytes of files that the preparer has in its hands
@@ -84,6 +86,7 @@ func Open(opts Options) (*Log, error) {
 		return nil, errors.Join(err, l.closeFiles())
 	}
 	c := &committer{log: l, file: l.files[len(l.files)-1], forward: true, credit: opts.SizeLimit / 2}
+	l.setPosition(c.file.seq, c.file.end)
 	l.patient = true
 	l.wg.Add(2)
 	go func() { defer l.wg.Done(); c.run() }()
@@ -204,6 +207,12 @@ func (l *Log) Stats() Stats {
 	}
 	return s
 }
+
+// Position identifies the durable end of the log. It grows with every commit before any
+// caller learns of that commit, and no crash takes it back.
+func (l *Log) Position() uint64 { return l.position.Load() }
+
+func (l *Log) setPosition(seq uint64, end int64) { l.position.Store(seq<<32 | uint64(end)) }
 
 // Written is the WrittenBytes of Stats, which takes longer.
 func (l *Log) Written() uint64 {

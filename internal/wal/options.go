@@ -22,8 +22,8 @@ type Options struct {
 	Identity identity.Identity
 	Logger   *slog.Logger // default: none
 
-	// FileSize is the length of one log file in bytes, a multiple of 4096,
-	// and bounds a single entry. Default 64 MiB. Files of another size that
+	// FileSize is the length of one log file in bytes, a multiple of 4096. A larger
+	// entry gets a larger file. Default 64 MiB. Files of another size that
 	// are there already stay as they are; if they hold a larger entry, new ones
 	// are as large as that needs.
 	FileSize int64
@@ -43,6 +43,9 @@ type Options struct {
 	// of SizeLimit, and by appends that wait for room: the owners of the groups
 	// with most live entries should take snapshots soon. It must not block.
 	OnPressure func()
+	// OnUnreadable is told about an old entry that can't be read, and so keeps its file
+	// from being recycled. The owner should release it. It must not block, and may be nil.
+	OnUnreadable func(group, index uint64, err error)
 	// OnFatal is called once when a write or fsync has failed; the log accepts
 	// nothing more. It runs on a goroutine of the log, before any caller gets
 	// the error, and must not call Close.

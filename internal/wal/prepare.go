@@ -131,21 +131,22 @@ func (l *Log) hand(bytes int64) {
 // prepareNext makes the file that will follow the current one.
 func (l *Log) prepareNext(seq uint64) error {
 	l.mu.Lock()
+	size := min(l.opts.FileSize+l.extra, maxFile)
 	var s *spare
-	if n := len(l.spares); n > 0 {
+	if n := len(l.spares); n > 0 && l.extra == 0 {
 		s = l.spares[n-1]
 		l.spares = l.spares[:n-1]
 	}
-	l.handed += l.opts.FileSize
+	l.handed += size
 	l.mu.Unlock()
 	var err error
 	if s == nil {
-		if s, err = l.allocate(l.sparePath(), l.opts.FileSize); err != nil {
-			l.hand(-l.opts.FileSize)
+		if s, err = l.allocate(l.sparePath(), size); err != nil {
+			l.hand(-size)
 			return l.full(err)
 		}
 	}
-	f := &logFile{file: s.file, size: l.opts.FileSize, path: l.path(seq)}
+	f := &logFile{file: s.file, size: size, path: l.path(seq)}
 	if f.life, err = l.name(s, seq); err != nil {
 		return errors.Join(err, s.file.Close())
 	}
@@ -154,7 +155,7 @@ func (l *Log) prepareNext(seq uint64) error {
 	}
 	l.mu.Lock()
 	l.next, l.noSpace = f, nil
-	l.handed -= l.opts.FileSize
+	l.handed -= size
 	l.work.Signal()
 	l.mu.Unlock()
 	return nil

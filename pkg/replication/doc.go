@@ -34,8 +34,14 @@
 // given, one step at a time (membership.go): add as learner, wait until it has
 // caught up (caughtup.go), promote, and only then remove.
 //
+// # Rolled-back disks
+//
+// After [Host.DetectRollbacks] the peers notice if a host's directory is replaced by an
+// older copy (rollback.go). Its replicas then recover from the other voters before they
+// count again (quarantine.go).
+//
 // # Lock order
 //
-// Host.mu before Group.mu; neither is held while raft, the log or the network
-// is called.
+// Host.opening comes first. Host.mu before Group.mu; neither is held while raft, the log
+// or the network is called.
 package replication

@@ -104,6 +104,7 @@ func (f *failover) register() {
 	f.host.net.Watch(func(ev raftnet.PeerEvent) {
 		if ev.Up {
 			f.rises.Add(1)
+			f.host.inquirer.poke()
 		}
 		if ev.Restarted {
 			f.mu.Lock()
@@ -235,9 +236,15 @@ func (f *failover) scan(regular bool) {
 	var reporting []*orphan
 	turn := f.scans.Load() % scanTurns
 	for _, g := range groups {
+		if g.isolated() {
+			continue
+		}
 		o := f.orphans[g.replica]
 		if regular && g.replica%scanTurns == turn {
 			g.checkStatus()
+			if o == nil {
+				g.restrain(false)
+			}
 		} else if s := g.status.Load(); allUp && o == nil && !s.Leading && s.Leader != 0 && g.disowned.Load() == nil {
 			continue // a follower of a leader whose node is up: it may wait for its turn
 		}
@@ -396,7 +403,7 @@ func (f *failover) consider(o *orphan, now time.Time) (stands bool) {
 		// The preferred leader's node may be about to open its replica, as this one just did.
 		return !preferredTold && f.host.reachable(voters[:1], o.g.replica) > 0
 	}
-	if c.replica == o.g.replica && !early() {
+	if c.replica == o.g.replica && !o.g.RolledBack() && !early() {
 		o.tried = now
 		retry := min(minRetry<<min(o.tries, 10), maxRetry) + f.slack
 		o.again = now.Add(retry + rand.N(retry/2)) // two that see different reports may stand at once: not again

@@ -82,6 +82,7 @@ type Group struct {
 	end        snapshotEnd
 	reloading  sync.Mutex // held while raft's configuration is changed
 	ahead      ahead
+	quarantine *quarantine // nil unless it was rolled back when it was opened
 	electable
 	care    leaderCare
 	lag     lag

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/identity"
+	"github.com/raftsman/raftsman/internal/lineage"
 	"github.com/raftsman/raftsman/internal/manifest"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/vfs"
@@ -26,6 +27,8 @@ type Host struct {
 	cfg       Config
 	wal       *wal.Log // nil with StoreBoltDB
 	manifests *manifest.Store
+	history   *lineage.Tracker
+	inquirer  inquirer
 	net       *raftnet.Net
 	failover  *failover
 	sources   sources
@@ -41,6 +44,8 @@ type Host struct {
 	ctx    context.Context // ends at Close; parent of everything that the host runs
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
+
+	opening sync.RWMutex // shared while a group is opened, exclusive while a rollback is recorded
 
 	mu     sync.Mutex
 	groups map[uint64]*Group // nil while a group is being opened
@@ -58,6 +63,7 @@ func Open(cfg Config) (_ *Host, err error) {
 	h := &Host{cfg: cfg, groups: make(map[uint64]*Group), pressure: make(chan struct{}, 1)}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.failover = newFailover(h)
+	h.inquirer = inquirer{host: h, wake: make(chan struct{}, 1)}
 	h.places.max, h.throttle = cfg.CatchUps, newThrottle(cfg.CatchUpRate)
 	h.moves = moveThrottles{out: newThrottle(cfg.MoveRate), in: newThrottle(cfg.MoveRate)}
 	defer func() {
@@ -69,7 +75,7 @@ func Open(cfg Config) (_ *Host, err error) {
 		h.wal, err = wal.Open(wal.Options{
 			FS: cfg.FS, Dir: vfs.Join(cfg.Dir, "wal"), Identity: id, Logger: cfg.Logger,
 			FileSize: cfg.WALFileSize, SizeLimit: cfg.WALSizeLimit, OnFatal: cfg.OnFatal, Registerer: cfg.Registerer,
-			OnPressure: h.hastenSnapshots,
+			OnPressure: h.hastenSnapshots, OnUnreadable: h.releaseUnreadable,
 		})
 		if err != nil {
 			return nil, err
@@ -91,10 +97,14 @@ func Open(cfg Config) (_ *Host, err error) {
 			return nil, err
 		}
 	}
+	if err := h.openHistory(id); err != nil {
+		return nil, err
+	}
 	h.net, err = raftnet.New(raftnet.Options{
 		Identity: id, Listener: cfg.Listener, Dial: cfg.Dial, Resolver: cfg.Resolver, Logger: cfg.Logger,
 		Registerer: cfg.Registerer, PingInterval: cfg.PingInterval, PingTimeout: cfg.PingTimeout, Healthy: h.Healthy,
 		HeartbeatHold: cfg.HeartbeatTimeout / 2, HeartbeatRepeat: cfg.HeartbeatTimeout / 5,
+		Witness: witness{h.history, h},
 	})
 	if err != nil {
 		return nil, err
@@ -108,6 +118,7 @@ func Open(cfg Config) (_ *Host, err error) {
 	h.handleStaging()
 	h.net.Handle(byte(kindMembers), h.handleMembers)
 	h.net.Handle(byte(kindReaders), h.handleReaders)
+	h.net.Handle(byte(kindInquiry), h.handleInquiry)
 	h.failover.register()
 	return h, nil
 }
@@ -119,6 +130,8 @@ func (h *Host) Start() error {
 	}
 	h.wg.Go(func() { h.failover.run(h.ctx) })
 	h.wg.Go(func() { h.snapshotLoop(h.ctx) })
+	h.wg.Go(func() { h.saveHistory(h.ctx) })
+	h.wg.Go(func() { h.inquirer.run(h.ctx) })
 	return nil
 }
 
@@ -328,6 +341,9 @@ func (h *Host) closeStores() error {
 	var errs []error
 	if h.net != nil {
 		errs = append(errs, h.net.Close())
+		if err := h.history.Save(); err != nil { // a full disk is no reason for a failed stop
+			h.cfg.Logger.Warn("the newest claims about the peers' disks are not saved", "err", err)
+		}
 	}
 	if h.manifests != nil {
 		errs = append(errs, h.manifests.Close())

@@ -89,6 +89,15 @@ func (g *Group) unreadable(index uint64, err error) error {
 	return raft.ErrLogNotFound
 }
 
+// releaseUnreadable frees the log file of an entry that can't be copied forward.
+func (h *Host) releaseUnreadable(replica, index uint64, err error) {
+	h.spawn(func() {
+		if g, open := h.Group(replica); open {
+			_ = g.unreadable(index, err) // the log calls again while the entry is there
+		}
+	})
+}
+
 // DeleteRange implements raft.LogStore. Raft compacts by the indexes that it
 // remembers, of entries that may be gone.
 func (l groupLog) DeleteRange(low, high uint64) error {

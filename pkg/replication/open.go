@@ -26,6 +26,8 @@ func (h *Host) OpenGroup(cfg GroupConfig) (_ *Group, err error) {
 	}
 	g.status.Store(&Status{})
 	g.leadership.Store(&leadership{})
+	h.opening.RLock()
+	defer h.opening.RUnlock()
 	if err := h.reserve(cfg.Replica); err != nil {
 		return nil, err
 	}
@@ -45,7 +47,14 @@ func (h *Host) OpenGroup(cfg GroupConfig) (_ *Group, err error) {
 		return nil, err
 	}
 	g.snapshots = h.recordedSnapshots(cfg.Replica, g.store, &g.end, g)
-	if g.trans, err = h.net.Group(cfg.Replica); err != nil {
+	if err := g.checkRollback(); err != nil {
+		return nil, err
+	}
+	var admit func(cmd any) bool
+	if g.RolledBack() {
+		admit = g.quarantine.admits
+	}
+	if g.trans, err = h.net.GatedGroup(cfg.Replica, admit); err != nil {
 		return nil, err
 	}
 	g.trans.SetInstaller(func(ctx context.Context, peer uint64, manifest []byte, send func() error) error {
@@ -86,6 +95,9 @@ func (h *Host) OpenGroup(cfg GroupConfig) (_ *Group, err error) {
 		return nil, errors.Join(err, g.Close()) // which may be under way
 	}
 	h.failover.poke()
+	if g.RolledBack() {
+		h.inquirer.poke()
+	}
 	return g, nil
 }
 
@@ -109,6 +121,9 @@ func (g *Group) raftConfig() *raft.Config {
 	c.LocalID = serverID(g.replica)
 	c.HeartbeatTimeout = g.host.cfg.HeartbeatTimeout
 	c.ElectionTimeout = g.host.cfg.ElectionTimeout
+	if g.restrained {
+		c.HeartbeatTimeout, c.ElectionTimeout = never, never
+	}
 	c.LeaderLeaseTimeout = g.host.cfg.HeartbeatTimeout // ours is checkMajority; raft looks the less often the longer it is
 	c.CommitTimeout = g.host.cfg.CommitTimeout
 	c.MaxAppendEntries = maxAppendEntries

@@ -34,6 +34,7 @@ const (
 	kindOrphans                    // replica to replica: it knows no leader (failover.go)
 	kindMembers                    // to a leader: who is in the group (confirm.go)
 	kindReaders                    // to a leader: somebody reads from this follower (readers.go)
+	kindInquiry                    // from a rolled-back host: terms and log ends of replicas (inquiry.go)
 
 	// KindUser is the first kind of message that is free for users of a Host.
 	KindUser = firstKind + 16

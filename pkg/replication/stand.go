@@ -66,8 +66,9 @@ type electable struct {
 const never = 10000 * time.Hour
 
 // restrain stops raft's own timers, by which it would stand, or starts them again.
+// They stay stopped while the replica is rolled back.
 func (g *Group) restrain(on bool) {
-	if on == g.restrained {
+	if on = on || g.RolledBack(); on == g.restrained {
 		return
 	}
 	heartbeat, election := g.host.cfg.HeartbeatTimeout, g.host.cfg.ElectionTimeout

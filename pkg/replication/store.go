@@ -9,6 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+
+	"github.com/raftsman/raftsman/internal/lineage"
 )
 
 // store is a group's log and its stable values.
@@ -42,7 +44,7 @@ func (h *Host) openStore(replica uint64) (store, error) {
 	if err := h.cfg.FS.SyncDir(filepath.Dir(path)); err != nil {
 		return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), bolt.Close())
 	}
-	return boltStore{bolt}, nil
+	return countedStore{boltStore{bolt}, h.history}, nil
 }
 
 // LogFile is the path of a replica's raft-boltdb file, and empty with the write-ahead log.
@@ -74,6 +76,25 @@ type sharedLog interface {
 type sharedStore struct{ sharedLog }
 
 func (sharedStore) Close() error { return nil }
+
+// countedStore tells the disk history about entries and votes in a store that has no
+// position of its own.
+type countedStore struct {
+	store
+	history *lineage.Tracker
+}
+
+func (s countedStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
+
+func (s countedStore) StoreLogs(logs []*raft.Log) error {
+	defer s.history.Wrote()
+	return s.store.StoreLogs(logs)
+}
+
+func (s countedStore) Set(key, v []byte) error {
+	defer s.history.Wrote()
+	return s.store.Set(key, v)
+}
 
 // boltStore is raft-boltdb with a vote's term and candidate as one record: raft
 // writes them one after another, and a crash between the two would leave a vote

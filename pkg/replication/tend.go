@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -38,8 +39,8 @@ func (h *Host) tend(g *Group, now time.Time, allUp bool) {
 	if term := g.raft.CurrentTerm(); term != c.term {
 		*c = leaderCare{term: term, nudgeGap: minNudge}
 	}
-	if !allUp || !c.alone.IsZero() {
-		h.checkMajority(g, now)
+	if missing := g.trans.Missing(); !allUp || !c.alone.IsZero() || len(missing) > 0 {
+		h.checkMajority(g, missing, now)
 	}
 	last, commit := g.raft.LastIndex(), g.commitIndex()
 	quiet := last == c.last && commit == c.commit
@@ -77,11 +78,16 @@ func (g *Group) noteLag(now time.Time) {
 }
 
 // checkMajority makes a leader step down that has not had a majority of its
-// voters' nodes up for LeaderLease: it can't commit, and its clients should look
+// voters up for LeaderLease: it can't commit, and its clients should look
 // elsewhere.
-func (h *Host) checkMajority(g *Group, now time.Time) {
+func (h *Host) checkMajority(g *Group, missing []uint64, now time.Time) {
 	voters, _ := g.members()
 	up := h.reachable(voters, g.replica)
+	for _, id := range missing { // as a replica that was rolled back is
+		if _, contact, _ := g.trans.Progress(id); slices.Contains(voters, id) && now.Sub(contact) > h.cfg.LeaderLease {
+			up -= h.reachable([]uint64{id}, g.replica)
+		}
+	}
 	c := &g.care
 	switch {
 	case up >= len(voters)/2+1:
