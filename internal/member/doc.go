@@ -17,9 +17,9 @@
 //
 // # Non-obvious
 //
-//   - A member that has its data restarts from it and asks nobody, but at its former
-//     address whether it runs there: it may be a copy. Only a cluster without any majority
-//     waits.
+//   - A member that has its data restarts from it, unless it runs elsewhere or the others
+//     know a later state of it (rollback.go): it may be a copy. It does not wait for
+//     members that are down.
 //   - A member's name is made with etcd/. If that is lost, the member of that name is the
 //     node's former self, and is removed before a new one is added. The name is in etcd too,
 //     for a node that comes back under its id with an empty directory. One of another name

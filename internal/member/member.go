@@ -57,6 +57,8 @@ type Membership struct {
 	dir  *Dir
 	host string
 
+	published uint64 // Record.Starts as it is in etcd; belongs to Run
+
 	mu     sync.Mutex
 	record Record
 	known  bool // the record is of a cluster
@@ -210,16 +212,30 @@ func (m *Membership) Restart(ctx context.Context) error {
 	if r.Member == "" {
 		return m.update(func(r *Record) { r.Host = m.host })
 	}
+	others := m.askOthers(ctx, r)
 	former := slices.DeleteFunc(r.Endpoints, func(e string) bool {
 		u, err := url.Parse(e)
 		return err != nil || u.Hostname() != r.Host
 	})
-	if at := m.runsAt(ctx, dialTimeout, r.Member, former); at != "" {
+	for _, t := range others { // a copy may have taken the member elsewhere
+		former = append(former, t.clientURLs...)
+	}
+	slices.Sort(former)
+	if at := m.runsAt(ctx, dialTimeout, r.Member, slices.Compact(former)); at != "" {
 		return fmt.Errorf("data directory %s is a copy: its member of etcd, %s, runs at %s; stop that node, or start this one with an empty directory", m.cfg.DataDir, r.Member, at)
+	}
+	if why := m.rolledBack(r, others); why != "" && m.dir.hasEtcd() {
+		m.log.Error("this node's member of etcd is an older copy of itself, and is replaced", "member", r.Member, "because", why, "kept", rolledBackDir)
+		if err := m.dir.setAside(); err != nil {
+			return fmt.Errorf("set the rolled-back member of etcd aside: %w", err)
+		}
 	}
 	if !m.dir.hasEtcd() {
 		m.log.Warn("this node's member of etcd has no data here; another one takes its place when the others answer", "member", r.Member)
 		return m.update(func(r *Record) { r.Member, r.Former = "", r.Member })
+	}
+	if err := m.update(func(r *Record) { r.Starts++ }); err != nil {
+		return err
 	}
 	peer := m.peerURL()
 	if err := m.start(embed.ClusterStateFlagExisting, r.Member+"="+peer.String()); err != nil {

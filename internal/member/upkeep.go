@@ -145,6 +145,8 @@ func (m *Membership) take(ctx context.Context, cli *clientv3.Client, members []*
 		if _, err := cli.MemberUpdate(ctx, mine.ID, []string{m.peerURLText()}); err != nil {
 			return false, fmt.Errorf("tell etcd this node's new address: %w", err)
 		}
+	case voters(members) >= wanted:
+		return false, m.publishStarts(ctx, cli)
 	}
 	return false, nil
 }
@@ -368,7 +370,7 @@ func (m *Membership) extend(ctx context.Context, cli *clientv3.Client) error {
 		members = added.Members
 	}
 	name := newName()
-	if err := m.update(func(r *Record) { r.Member, r.Former, r.Host = name, "", m.host }); err != nil {
+	if err := m.update(func(r *Record) { r.Member, r.Former, r.Host, r.Starts = name, "", m.host, 0 }); err != nil {
 		return err
 	}
 	var initial []string
