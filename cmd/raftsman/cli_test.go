@@ -68,6 +68,7 @@ var commandCases = []commandCase{
 	{path: "cluster health", json: "-o json", code: -1, fails: "--http {dead}"},
 	{path: "cluster verify", json: "orders --quiet -o json", fails: "ordres"},
 	{path: "cluster level", json: "-o json", fails: "--http {dead}"},
+	{path: "cluster accept-rollback", json: "--force -o json", code: exitRefused, fails: "now"},
 	{path: "cluster rebalance pause", json: "-o json", fails: "--http {dead}"},
 	{path: "cluster rebalance resume", json: "-o json", fails: "now"},
 	{path: "cluster rebalance status", json: "-o json", fails: "--watch --interval 1ms"},

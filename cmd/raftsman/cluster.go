@@ -57,7 +57,7 @@ type clusterStatus struct {
 
 func newCluster() *cobra.Command {
 	return group("cluster", "See the whole cluster, compare its replicas, and mend its metadata",
-		newClusterStatus(), newClusterHealth(), newClusterVerify(), newLevel(), newRebalance(), newRestoreMetadata())
+		newClusterStatus(), newClusterHealth(), newClusterVerify(), newLevel(), newAcceptRollback(), newRebalance(), newRestoreMetadata())
 }
 
 func newClusterStatus() *cobra.Command {

@@ -56,6 +56,8 @@ damage      a checksum proves that a copy is not what was written. With --repair
             if its checksum is the one that the damaged replica has kept. The damaged
             file stays in the replica's directory, in damaged/.
 divergence  copies differ and all are what was written: nothing is changed.
+unreadable  a batch is stored as its producer sent it, and consumers can't read it.
+            docs/operations/verify.md says how to get them past it.
 
 Exit codes: 0 no differences, or all were repaired; 3 differences remain; 4 no
 differences, but a replica could not be asked, or not wholly; 1 failed; 2 wrong usage.`,

@@ -264,6 +264,9 @@ func (r *recoverResult) table(w io.Writer) {
 		if s.Node == r.Chosen {
 			state = "survives, chosen"
 		}
+		if slices.ContainsFunc(s.Members, func(m node.Member) bool { return m.Replica == s.Replica && m.RolledBack }) {
+			state += ", rolled back"
+		}
 		cells(w, s.Node, s.Replica, s.LastTerm, s.LastIndex, s.HighWatermark, state)
 	}
 	for _, m := range r.Missing {

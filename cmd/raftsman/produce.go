@@ -109,7 +109,7 @@ func (p *produceFlags) options() ([]kgo.Opt, error) {
 	}
 	opts := []kgo.Opt{
 		kgo.ProducerBatchMaxBytes(p.batchBytes), kgo.MaxBufferedRecords(maxBufferedRecords), kgo.MaxBufferedBytes(maxBufferedBytes),
-		kgo.RecordDeliveryTimeout(p.timeout), kgo.AllowAutoTopicCreation(),
+		kgo.AllowAutoTopicCreation(),
 	}
 	more, err := writeOptions(p.acks, p.compression)
 	if err != nil {
@@ -176,7 +176,7 @@ func (p *produceFlags) run(cmd *cobra.Command, topic string) error {
 	}
 
 	began := time.Now()
-	s := &sender{client: client, topic: topic, parse: parse, partitions: partitions, pace: newPace(p.rate)}
+	s := &sender{client: client, topic: topic, parse: parse, partitions: partitions, pace: newPace(p.rate), timeout: deliveryTimeout{limit: p.timeout}}
 	stop := live(cmd.ErrOrStderr(), func() string { return fmt.Sprintf("%d written, %d failed", s.written.Load(), s.failed.Load()) })
 	err = s.sendAll(cmd.Context(), in)
 	stop()
@@ -206,6 +206,24 @@ func newPace(perSecond float64) *rate.Limiter {
 	return rate.NewLimiter(rate.Limit(perSecond), max(1, int(perSecond/100)))
 }
 
+// deliveryTimeout gives up records some time after they were read. The client's own
+// timeout counts from a record's timestamp, which may be of any age.
+type deliveryTimeout struct {
+	limit time.Duration
+	ctx   context.Context // shared by the records that are read before until
+	until time.Time
+}
+
+func (d *deliveryTimeout) context() context.Context {
+	if now := time.Now(); !now.Before(d.until) {
+		window := d.limit / 10
+		ctx, cancel := context.WithCancel(context.Background())
+		time.AfterFunc(d.limit+window, cancel)
+		d.ctx, d.until = ctx, now.Add(window)
+	}
+	return d.ctx
+}
+
 // sender writes lines and counts what became of them.
 type sender struct {
 	client     *kgo.Client
@@ -213,6 +231,7 @@ type sender struct {
 	partitions int32 // that the topic has
 	parse      lineParser
 	pace       *rate.Limiter
+	timeout    deliveryTimeout
 
 	written, failed, bytes atomic.Int64
 	mu                     sync.Mutex
@@ -265,7 +284,7 @@ func (s *sender) sendLines(ctx context.Context, in io.Reader) error {
 		}
 		// Produce blocks while too much is waiting. Its context is not ours: an
 		// interrupt lets what was read already be written.
-		s.client.Produce(context.WithoutCancel(ctx), r, s.done)
+		s.client.Produce(s.timeout.context(), r, s.done)
 	}
 	if err := lines.Err(); err != nil {
 		return fmt.Errorf("read: %w", err)
@@ -274,6 +293,9 @@ func (s *sender) sendLines(ctx context.Context, in io.Reader) error {
 }
 
 func (s *sender) done(r *kgo.Record, err error) {
+	if errors.Is(err, context.Canceled) && r.Context.Err() != nil {
+		err = kgo.ErrRecordTimeout
+	}
 	if err != nil {
 		s.fail(err)
 		return

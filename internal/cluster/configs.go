@@ -19,7 +19,7 @@ func (s *Store) EditBrokerConfig(ctx context.Context, node int32, change func(co
 		var c BrokerConfig
 		if kv != nil {
 			var err error
-			if c, err = decode(kv.Value, func(*BrokerConfig) error { return nil }); err != nil {
+			if c, err = decode(kv.Value, func(*BrokerConfig) error { return checkFields[BrokerConfig](kv.Value) }); err != nil {
 				return nil, fmt.Errorf("%w: %s makes no sense: %w", ErrUnavailable, kv.Key, err)
 			}
 		}

@@ -4,7 +4,8 @@
 // # Keys
 //
 // Below <prefix>/<cluster>/ (by default /raftsman/default/), values in small
-// JSON for people to read. Unknown fields are ignored.
+// JSON for people to read. Unknown fields are refused in the keys that operators write
+// (strict.go), and ignored in the others.
 //
 //	meta                           {"cluster_id":"…","epoch":1,"format":1,"created":"…"}
 //	level                          Level: {"level":1}, raised by the winner alone, see internal/level
@@ -13,6 +14,7 @@
 //	topics/<topic>                 Topic
 //	assignments/<topic>/<part.>    Assignment, written by the winner alone
 //	status/<node>                  NodeStatus, under the node's lease
+//	disks/<node>                   DiskMarks; not part of the view
 //	deleted/<topic id>             Tombstone
 //	producer-ids, replica-ids,
 //	node-ids                       {"next":7}: the lowest number never handed out

@@ -90,7 +90,7 @@ func (d *draft) put(rel string, it item) {
 		writable(d, k.kind, &n.Candidates)[k.name] = c
 		n.Winner = winner(n.Candidates)
 	case kindTopic:
-		err = set(d, k.kind, &n.Topics, o.Topics, k.name, it, func(v *Topic) error {
+		err = setStrict(d, k.kind, &n.Topics, o.Topics, k.name, it, func(v *Topic) error {
 			v.CreateRevision, v.ModRevision = it.createRevision, it.modRevision
 			return v.check()
 		})
@@ -115,10 +115,10 @@ func (d *draft) put(rel string, it item) {
 	case kindOp:
 		err = set(d, k.kind, &n.Ops, o.Ops, k.name, it, func(v *Op) error {
 			v.CreateRevision, v.ModRevision = it.createRevision, it.modRevision
-			return v.check()
+			return checkOp(v, it.value)
 		})
 	case kindWish:
-		err = set(d, k.kind, &n.Wishes, o.Wishes, k.node, it, func(v *NodeWish) error {
+		err = setStrict(d, k.kind, &n.Wishes, o.Wishes, k.node, it, func(v *NodeWish) error {
 			v.ModRevision = it.modRevision
 			return v.check()
 		})
@@ -126,15 +126,18 @@ func (d *draft) put(rel string, it item) {
 		var r Rebalance
 		if r, err = decode(it.value, (*Rebalance).check); err == nil {
 			r.ModRevision = it.modRevision
-			n.Rebalance = r
-		} else {
+			if err = checkFields[Rebalance](it.value, "paused"); err == nil || n.Rebalance.ModRevision+o.Rebalance.ModRevision == 0 {
+				n.Rebalance = r // as in setStrict
+			}
+		}
+		if n.Rebalance.ModRevision == 0 {
 			n.Rebalance = o.Rebalance
 		}
 	case kindBrokerConfig:
-		err = set(d, k.kind, &n.Configs, o.Configs, k.node, it, func(v *BrokerConfig) error {
+		err = setStrict(d, k.kind, &n.Configs, o.Configs, k.node, it, func(v *BrokerConfig) error {
 			v.ModRevision = it.modRevision
 			return nil
-		})
+		}, "config")
 	case kindFrozen:
 		n.Halt = decodeFreeze(it.value)
 	}

@@ -8,11 +8,11 @@ import (
 )
 
 var (
-	// ErrTopicExists: a topic of this name, or of one that collides with it.
+	// ErrTopicExists: a topic of this name.
 	ErrTopicExists = errors.New("topic exists")
 	// ErrTopicUnknown: no topic of this name.
 	ErrTopicUnknown = errors.New("unknown topic")
-	// ErrInvalidTopic: a name that Kafka does not allow.
+	// ErrInvalidTopic: a name that Kafka does not allow, or that collides with another.
 	ErrInvalidTopic = errors.New("invalid topic name")
 	// ErrInvalidPartitions: a partition count that is out of range, or that
 	// would shrink the topic.

@@ -49,6 +49,9 @@ func (k Keys) Assignment(tp TopicPartition) string {
 // Status is the key of a node's status.
 func (k Keys) Status(id int32) string { return fmt.Sprintf("%sstatus/%d", k.base, id) }
 
+// Disk is the key of a node's DiskMarks.
+func (k Keys) Disk(id int32) string { return fmt.Sprintf("%sdisks/%d", k.base, id) }
+
 // Deleted is the key of a tombstone.
 func (k Keys) Deleted(topicID string) string { return k.base + "deleted/" + topicID }
 

@@ -32,8 +32,8 @@ func TestManyTopics(t *testing.T) {
 	topics[12].Replicas = map[int32][]int32{0: {1, 1}}
 	topics[13].Name = "t.5"
 	created, errs, rev := s.CreateTopics(ctx, topics)
-	want := map[int]error{7: cluster.ErrInvalidTopic, 8: cluster.ErrInvalidPartitions, 9: cluster.ErrTopicExists, 11: cluster.ErrTopicExists,
-		12: cluster.ErrInvalidReplicas, 13: cluster.ErrTopicExists}
+	want := map[int]error{7: cluster.ErrInvalidTopic, 8: cluster.ErrInvalidPartitions, 9: cluster.ErrInvalidTopic, 11: cluster.ErrInvalidTopic,
+		12: cluster.ErrInvalidReplicas, 13: cluster.ErrInvalidTopic}
 	for i, err := range errs {
 		if !errors.Is(err, want[i]) || (err == nil) != (want[i] == nil) || (created[i].CreateRevision > 0) != (err == nil) {
 			t.Errorf("topic %d: %v, want %v, made %+v", i, err, want[i], created[i])

@@ -23,6 +23,8 @@ const (
 	OpMove         OpKind = "move"         // a partition's replicas to the given nodes
 	OpTransfer     OpKind = "transfer"     // a partition's leadership to a node
 	OpRaise        OpKind = "raise-level"  // the cluster's level to what all nodes know
+	// OpAcceptRollback resumes partitions of which most replicas were rolled back.
+	OpAcceptRollback OpKind = "accept-rollback"
 )
 
 // OpState is how far an operation is. An operator's own key has none yet.
@@ -65,6 +67,9 @@ type Op struct {
 	// Generation is that of the assignment which a move or transfer wrote.
 	Generation int64 `json:"generation,omitempty"`
 
+	// Flaw is what is wrong with the fields in the key: see checkOp.
+	Flaw string `json:"-"`
+
 	CreateRevision int64 `json:"-"`
 	ModRevision    int64 `json:"-"`
 }
@@ -101,12 +106,15 @@ func (o *Op) check() error { return nil } // the winner says what is wrong with 
 
 // Sensible says what is wrong with the operation by itself.
 func (o *Op) Sensible() error {
+	if o.Flaw != "" {
+		return errors.New(o.Flaw)
+	}
 	switch o.Kind {
 	case OpDrain, OpUndrain, OpDecommission:
 		if o.Node < 1 {
 			return fmt.Errorf("%s needs \"node\": the number of a node", o.Kind)
 		}
-	case OpRaise:
+	case OpRaise, OpAcceptRollback:
 	case OpMove, OpTransfer:
 		if err := ValidateTopicName(o.Topic); err != nil {
 			return fmt.Errorf("%s needs \"topic\": %w", o.Kind, err)
@@ -129,9 +137,9 @@ func (o *Op) Sensible() error {
 			}
 		}
 	case "":
-		return errors.New(`no "kind": drain, undrain, decommission, move, transfer or raise-level`)
+		return errors.New(`no "kind": drain, undrain, decommission, move, transfer, raise-level or accept-rollback`)
 	default:
-		return fmt.Errorf("unknown kind %q: drain, undrain, decommission, move, transfer and raise-level are known", o.Kind)
+		return fmt.Errorf("unknown kind %q: drain, undrain, decommission, move, transfer, raise-level and accept-rollback are known", o.Kind)
 	}
 	return nil
 }

@@ -30,9 +30,9 @@ func (s *Store) CreateTopic(ctx context.Context, name string, partitions int32, 
 // CreateTopics makes topics; the winner places their partitions soon after. It
 // returns what was made and the errors, in the order of the topics, and the
 // revision from which on a view contains them.
-// Errors: ErrInvalidTopic, ErrInvalidPartitions, ErrInvalidReplicationFactor,
-// ErrInvalidReplicas, ErrTopicExists (also for a name that differs only in '.'
-// and '_'), ErrFrozen, ErrUnavailable. Whether enough nodes live for the
+// Errors: ErrInvalidTopic (also for a name that differs from another only in '.' and '_'),
+// ErrInvalidPartitions, ErrInvalidReplicationFactor, ErrInvalidReplicas,
+// ErrTopicExists, ErrFrozen, ErrUnavailable. Whether enough nodes live for the
 // replication factor is not checked here.
 func (s *Store) CreateTopics(ctx context.Context, topics []NewTopic) ([]Topic, []error, int64) {
 	made, edits := make([]Topic, len(topics)), make([]edit, len(topics))
@@ -66,6 +66,19 @@ func (s *Store) Exists(topic string) error {
 	}
 	if _, exists := s.View().Topics[topic]; exists {
 		return ErrTopicExists
+	}
+	return nil
+}
+
+// Collision returns an ErrInvalidTopic for a name that collides with that of another topic.
+func (v *View) Collision(name string) error {
+	if !collides(name) {
+		return nil
+	}
+	for other := range v.Topics {
+		if other != name && len(other) == len(name) && collisionKey(other) == collisionKey(name) {
+			return collision(other)
+		}
 	}
 	return nil
 }
@@ -160,7 +173,7 @@ func (s *Store) collisions(ctx context.Context, edits []*edit) ([]clientv3.Cmp, 
 }
 
 func collision(other string) error {
-	return fmt.Errorf("%w: its name collides with that of topic %s ('.' and '_' count as one)", ErrTopicExists, other)
+	return fmt.Errorf("%w: its name collides with that of topic %s ('.' and '_' count as one)", ErrInvalidTopic, other)
 }
 
 // collides says whether another name could collide with this one.
@@ -246,6 +259,9 @@ func (s *Store) EditTopics(ctx context.Context, what string, topics []TopicName,
 			t, err := n.decode(kv)
 			if err != nil {
 				return nil, err
+			}
+			if err := checkFields[Topic](kv.Value); err != nil {
+				return nil, fmt.Errorf("%w: correct %s first: %w", ErrUnavailable, kv.Key, err)
 			}
 			if err := change(i, &t); err != nil {
 				return nil, err

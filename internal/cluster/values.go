@@ -64,6 +64,8 @@ type Node struct {
 	Room int64 `json:"room,omitempty"`
 	// EtcdMember is the name of the member of etcd that runs in the node's process.
 	EtcdMember string `json:"etcd_member,omitempty"`
+	// IDAssigned says that the node runs without a configured id, under one from etcd.
+	IDAssigned bool `json:"id_assigned,omitempty"`
 
 	Lease       int64 `json:"-"`
 	ModRevision int64 `json:"-"`
@@ -148,6 +150,8 @@ type NodeStatus struct {
 	// Freed are replicas that assignments place on this node, which has removed
 	// their data and never opens them again: they are to be replaced.
 	Freed []uint64 `json:"freed,omitempty"`
+	// RolledBack are assigned replicas that are recovering from a rollback of the node's disk.
+	RolledBack []uint64 `json:"rolled_back,omitempty"`
 	// Bytes is how large the led partitions are, rounded to two digits or so.
 	Bytes map[string]map[int32]int64 `json:"bytes,omitempty"`
 	// Assignments is the revision of the view that all this is about.

@@ -67,6 +67,38 @@ func (v *View) Moving(tp TopicPartition) bool {
 	return leader != nil && (leader.Assignments < v.Assignments[tp].ModRevision || slices.Contains(leader.Moving[tp.Topic], tp.Partition))
 }
 
+// Holders returns the nodes that hold replicas, or may still be needed to hand them over.
+func (v *View) Holders() map[int32]bool {
+	nodes := make(map[int32]bool)
+	for tp, a := range v.Assignments {
+		for _, r := range a.Replicas {
+			nodes[r.Node] = true
+		}
+		for _, r := range a.Former {
+			if !nodes[r.Node] && v.Moving(tp) {
+				nodes[r.Node] = true
+			}
+		}
+	}
+	return nodes
+}
+
+// Retired returns the nodes that were decommissioned, hold nothing and have been stopped.
+func (v *View) Retired() map[int32]bool {
+	retired := make(map[int32]bool)
+	for id, wish := range v.Wishes {
+		if _, registered := v.Nodes[id]; !registered && wish.State == WishDecommissioned {
+			retired[id] = true
+		}
+	}
+	if len(retired) > 0 {
+		for id := range v.Holders() {
+			delete(retired, id)
+		}
+	}
+	return retired
+}
+
 // counters are the numbers that never go back, by their keys.
 func (v *View) counters() map[string]Counter {
 	return map[string]Counter{"producer-ids": v.ProducerIDs, "replica-ids": v.ReplicaIDs, "node-ids": v.NodeIDs}

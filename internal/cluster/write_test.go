@@ -45,7 +45,7 @@ func TestTopics(t *testing.T) {
 	is(create("t", 2, 3), cluster.ErrTopicExists)
 	is(create("a.b", 1, 1), nil)
 	is(create("a.b", 1, 1), cluster.ErrTopicExists)
-	is(create("a_b", 1, 1), cluster.ErrTopicExists)
+	is(create("a_b", 1, 1), cluster.ErrInvalidTopic)
 	is(create("a_c", 1, 1), nil)
 
 	is(s.CreatePartitions(ctx, "nope", 2), cluster.ErrTopicUnknown)
@@ -95,7 +95,7 @@ func TestConcurrentCreateTopic(t *testing.T) {
 		switch {
 		case err == nil:
 			made++
-		case !errors.Is(err, cluster.ErrTopicExists):
+		case !errors.Is(err, cluster.ErrTopicExists) && !errors.Is(err, cluster.ErrInvalidTopic):
 			t.Error(err)
 		}
 	}

@@ -117,7 +117,7 @@ func (c Change) apply(set map[string]string, find func(string) (*Def, bool), res
 		}
 		switch op.Kind {
 		case Set:
-			next[op.Name] = op.Value
+			next[op.Name] = strings.TrimSpace(op.Value)
 		default:
 			if d.Type != List {
 				return nil, invalid("Can't %s to key %s because its type is not LIST.", op.Kind, op.Name)
@@ -130,6 +130,15 @@ func (c Change) apply(set map[string]string, find func(string) (*Def, bool), res
 		}
 	}
 	return next, nil
+}
+
+// Trimmed returns configurations without the blanks around their values, which Kafka ignores.
+func Trimmed(set map[string]string) map[string]string {
+	trimmed := maps.Clone(set)
+	for name, value := range trimmed {
+		trimmed[name] = strings.TrimSpace(value)
+	}
+	return trimmed
 }
 
 // edited appends items that are missing, or takes some out.

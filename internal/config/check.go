@@ -75,18 +75,11 @@ func oneOf(allowed ...string) func(string) error {
 	}
 }
 
-// listOf allows a list of some strings, at least one, each once.
+// listOf allows a list of some strings.
 func listOf(allowed ...string) func(string) error {
 	one := oneOf(allowed...)
 	return func(v string) error {
-		items := Items(v)
-		if len(items) == 0 {
-			return invalid("Configuration value must not be empty")
-		}
-		for i, item := range items {
-			if slices.Contains(items[:i], item) {
-				return invalid("Configuration value must not contain duplicates")
-			}
+		for _, item := range Items(v) {
 			if err := one(item); err != nil {
 				return err
 			}

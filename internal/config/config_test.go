@@ -66,8 +66,8 @@ func TestTopicValues(t *testing.T) {
 	check("cleanup.policy=compact", "")
 	check("cleanup.policy=compact,delete", "")
 	check("cleanup.policy=delete, compact", "")
-	invalid("cleanup.policy=", "Configuration value must not be empty")
-	invalid("cleanup.policy=compact,compact", "Configuration value must not contain duplicates")
+	check("cleanup.policy=", "")
+	check("cleanup.policy=compact,compact", "")
 	invalid("cleanup.policy=compress", "String must be one of: compact, delete")
 	check("retention.ms=-1", "")
 	invalid("retention.ms=-2", "Value must be at least -1")
@@ -76,7 +76,7 @@ func TestTopicValues(t *testing.T) {
 	invalid("segment.bytes=2147483648", "Not a number of type INT")
 	check("segment.bytes=14", "")
 	invalid("segment.bytes=13", "Value must be at least 14")
-	invalid("max.message.bytes=67108865", "Value must be no more than 67108864")
+	check("max.message.bytes=67108865", "")
 	check("min.cleanable.dirty.ratio=0.01", "")
 	invalid("min.cleanable.dirty.ratio=1.1", "Value must be no more than 1")
 	invalid("min.cleanable.dirty.ratio=NaN", "Value must be at least 0")
@@ -87,7 +87,7 @@ func TestTopicValues(t *testing.T) {
 	check("flush.ms=1", "")
 	check("unclean.leader.election.enable=false", "")
 	invalid("unclean.leader.election.enable=true", "a replica without all acknowledged records never leads; see raftsman partition recover")
-	invalid("remote.storage.enable=true", "there is no tiered storage")
+	check("remote.storage.enable=true", "")
 	check("compression.type=producer", "")
 	check("compression.type=gzip", "")
 	invalid("compression.type=brotli", "String must be one of: uncompressed, zstd, lz4, snappy, gzip, producer")
@@ -96,7 +96,10 @@ func TestTopicValues(t *testing.T) {
 	check("leader.replication.throttled.replicas=", "")
 	invalid("leader.replication.throttled.replicas=0", "must be the literal '*' or a list of replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],...")
 	invalid("compression.gzip.level=0", "Value must be between 1 and 9 or equal to -1")
-	check("message.format.version=3.0", "Unknown topic config name: message.format.version")
+	check("message.format.version=3.0", "")
+	check("message.timestamp.type= CreateTime ", "")
+	check("retention.bytes=-2", "")
+	check("message.format=3.0", "Unknown topic config name: message.format")
 	if err := Brokers(nil).CheckTopic(map[string]string{"min.compaction.lag.ms": "5", "max.compaction.lag.ms": "4"}); err == nil ||
 		err.Error() != "conflict topic config setting min.compaction.lag.ms (5) > max.compaction.lag.ms (4)" {
 		t.Error(err)
@@ -192,7 +195,7 @@ func TestAlter(t *testing.T) {
 	check(Change{Ops: []Op{{Delete, "retention.ms", ""}, {Delete, "flush.ms", ""}}}, "cleanup.policy=compact")
 	check(Change{Ops: []Op{{Append, "cleanup.policy", "delete"}}}, "cleanup.policy=compact,delete retention.ms=5")
 	check(Change{Ops: []Op{{Append, "cleanup.policy", "compact"}}}, "cleanup.policy=compact retention.ms=5")
-	check(Change{Ops: []Op{{Subtract, "cleanup.policy", "compact"}}}, "Invalid value  for configuration cleanup.policy: Configuration value must not be empty")
+	check(Change{Ops: []Op{{Subtract, "cleanup.policy", "compact"}}}, "cleanup.policy= retention.ms=5")
 	check(Change{Ops: []Op{{Append, "leader.replication.throttled.replicas", "0:1,0:2"}}}, "cleanup.policy=compact leader.replication.throttled.replicas=0:1,0:2 retention.ms=5")
 	check(Change{Ops: []Op{{Append, "retention.ms", "1"}}}, "Can't APPEND to key retention.ms because its type is not LIST.")
 	check(Change{Ops: []Op{{Set, "x", "1"}}}, "Unknown topic config name: x")
@@ -207,8 +210,8 @@ func TestAlter(t *testing.T) {
 	if next, err := Brokers(nil).AlterTopic(nil, Change{Ops: []Op{{Append, "cleanup.policy", "compact"}}}); err != nil || next["cleanup.policy"] != "delete,compact" {
 		t.Error(next, err)
 	}
-	if _, err := Brokers(nil).AlterBroker(nil, Change{Ops: []Op{{Set, "min.insync.replicas", "3"}}}); err == nil {
-		t.Error("no topic of three replicas could keep min.insync.replicas=3")
+	if _, err := Brokers(nil).AlterBroker(nil, Change{Ops: []Op{{Set, "min.insync.replicas", "3"}}}); err != nil {
+		t.Error(err)
 	}
 	if fixed := (Change{Ops: []Op{{Set, "broker.id", "3"}, {Set, "num.partitions", "3"}}}).ReadOnly(); !slices.Equal(fixed, []string{"broker.id"}) {
 		t.Error(fixed)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // Type is a configuration's type, numbered as in DescribeConfigs (KIP-569).
@@ -36,6 +37,8 @@ type Def struct {
 	ReadOnly bool
 	// Unset has no default: until it is set its value is null.
 	Unset bool
+	// Hidden is listed only where it is set: Kafka 4 does not list it either.
+	Hidden bool
 
 	valid  func(string) error  // after the type's own check
 	refuse func(string) string // why a value that Kafka knows is refused here
@@ -50,6 +53,7 @@ type Synonym struct {
 
 // Check refuses a value. The error has Kafka's words.
 func (d *Def) Check(value string) error {
+	value = strings.TrimSpace(value)
 	err := d.Type.check(value)
 	if err == nil && d.valid != nil {
 		err = d.valid(value)
@@ -114,10 +118,6 @@ func derived() []Def {
 			if s.Scale > 1 {
 				d.Type = Int
 				d.Doc = fmt.Sprintf("Default of topics' %s, in units of %d ms.", topic, s.Scale)
-			}
-			if s.Name == "min.insync.replicas" {
-				// All topics have it, and the usual majority is of three.
-				d.valid = between(1, 2)
 			}
 			d.Unset = i < len(list)-1
 			if !d.Unset {

@@ -174,4 +174,4 @@ func (b Brokers) Topic(set map[string]string, name string) (e Entry, ok bool) {
 func Number(value string) int64 { return number(value) }
 
 // Bool reads a truth value that was checked.
-func Bool(value string) bool { return strings.EqualFold(value, "true") }
+func Bool(value string) bool { return strings.EqualFold(strings.TrimSpace(value), "true") }

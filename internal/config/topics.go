@@ -1,7 +1,5 @@
 package config
 
-import "fmt"
-
 // Reasons why a configuration has no effect.
 const (
 	inertFlush    = "every record is fsynced on a majority before it is acknowledged"
@@ -9,6 +7,7 @@ const (
 	inertRemote   = "there is no tiered storage"
 	inertLevel    = "the server does not compress: batches stay as producers sent them"
 	inertThrottle = "moves are throttled by --rebalance-rate"
+	inertFormat   = "all batches have the format of Kafka 0.11 and later"
 	inertFiles    = "files go when a snapshot no longer needs them"
 )
 
@@ -36,6 +35,8 @@ var topicTable = []Def{
 		Doc: "Level of zstd for compression.type=zstd."},
 	{Name: "delete.retention.ms", Type: Long, Default: "86400000", valid: atLeast(0),
 		Doc: "How long the mark of a deleted key stays in a compacted topic."},
+	{Name: "errors.deadletterqueue.group.enable", Type: Boolean, Default: "false", Inert: "there are no share groups",
+		Doc: "Whether share groups may use the topic as a dead-letter queue."},
 	{Name: "file.delete.delay.ms", Type: Long, Default: "60000", valid: atLeast(0), Inert: inertFiles,
 		Doc: "How long a file that was deleted stays."},
 	{Name: "flush.messages", Type: Long, Default: "9223372036854775807", valid: atLeast(1), Inert: inertFlush,
@@ -46,6 +47,8 @@ var topicTable = []Def{
 		Doc: "Replicas whose replication is throttled on the follower."},
 	{Name: "index.interval.bytes", Type: Int, Default: "4096", valid: atLeast(0), Inert: inertIndex,
 		Doc: "How many bytes of records lie between two entries of the index."},
+	{Name: "internal.segment.bytes", Type: Int, Default: "268435456", valid: atLeast(minSegment), Hidden: true,
+		Doc: "Overrides segment.bytes."},
 	{Name: "leader.replication.throttled.replicas", Type: List, valid: throttled, Inert: inertThrottle,
 		Doc: "Replicas whose replication is throttled on the leader."},
 	{Name: "local.retention.bytes", Type: Long, Default: "-2", valid: atLeast(-2), Inert: inertRemote,
@@ -54,12 +57,20 @@ var topicTable = []Def{
 		Doc: "How long records are kept locally beside tiered storage."},
 	{Name: "max.compaction.lag.ms", Type: Long, Default: "9223372036854775807", valid: atLeast(1),
 		Doc: "How long a record may stay uncompacted."},
-	{Name: "max.message.bytes", Type: Int, Default: "1048588", valid: between(0, maxBatch),
-		Doc: fmt.Sprintf("The largest record batch that is taken, compressed; at most %d.", maxBatch)},
+	{Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639", valid: between(1, 2147483639),
+		Doc: "The largest record that a compressed batch may contain."},
+	{Name: "max.message.bytes", Type: Int, Default: "1048588", valid: atLeast(0),
+		Doc: "The largest record batch that is taken, compressed. Batches above 64 MiB are refused whatever this says."},
+	{Name: "message.downconversion.enable", Type: Boolean, Default: "true", Hidden: true, Inert: inertFormat,
+		Doc: "Whether batches are converted for consumers older than Kafka 0.11."},
+	{Name: "message.format.version", Type: String, Default: "3.0-IV1", Hidden: true, Inert: inertFormat,
+		Doc: "The format in which batches are stored."},
 	{Name: "message.timestamp.after.max.ms", Type: Long, Default: "3600000", valid: atLeast(0),
 		Doc: "How far a record's timestamp may be ahead of the leader's clock."},
 	{Name: "message.timestamp.before.max.ms", Type: Long, Default: "9223372036854775807", valid: atLeast(0),
 		Doc: "How far a record's timestamp may be behind the leader's clock."},
+	{Name: "message.timestamp.difference.max.ms", Type: Long, Default: "9223372036854775807", valid: atLeast(0), Hidden: true,
+		Doc: "How far a record's timestamp may be from the leader's clock, where the limits before and after are not set."},
 	{Name: "message.timestamp.type", Type: String, Default: "CreateTime", valid: oneOf("CreateTime", "LogAppendTime"),
 		Doc: "Whether a record's timestamp is its producer's or the leader's."},
 	{Name: "min.cleanable.dirty.ratio", Type: Double, Default: "0.5", valid: ratio,
@@ -67,17 +78,21 @@ var topicTable = []Def{
 	{Name: "min.compaction.lag.ms", Type: Long, Default: "0", valid: atLeast(0),
 		Doc: "How long a record stays uncompacted at least."},
 	{Name: "min.insync.replicas", Type: Int, Default: "1", valid: atLeast(1),
-		Doc: "How many replicas have a record before it is acknowledged. It is a majority whatever this says; more than that is refused."},
+		Doc: "How many replicas have a record before it is acknowledged with acks=all: at least a majority, and at most all."},
 	{Name: "preallocate", Type: Boolean, Default: "false", Inert: "files are preallocated by the server",
 		Doc: "Whether a new segment's file is preallocated."},
+	{Name: "remote.copy.lag.bytes", Type: Long, Default: "-1", valid: atLeast(-1), Inert: inertRemote,
+		Doc: "How many bytes follow a segment before it is copied to tiered storage."},
+	{Name: "remote.copy.lag.ms", Type: Long, Default: "0", valid: atLeast(-1), Inert: inertRemote,
+		Doc: "How old a segment is before it is copied to tiered storage."},
 	{Name: "remote.log.copy.disable", Type: Boolean, Default: "false", Inert: inertRemote,
 		Doc: "Whether nothing more is copied to tiered storage."},
 	{Name: "remote.log.delete.on.disable", Type: Boolean, Default: "false", Inert: inertRemote,
 		Doc: "Whether what is in tiered storage goes when that is switched off."},
-	{Name: "remote.storage.enable", Type: Boolean, Default: "false", refuse: refuseTrue("there is no tiered storage"),
+	{Name: "remote.storage.enable", Type: Boolean, Default: "false", Inert: inertRemote,
 		Doc: "Whether the topic has tiered storage."},
-	{Name: "retention.bytes", Type: Long, Default: "-1", valid: atLeast(-1),
-		Doc: "How large a partition becomes before its oldest segments are deleted; -1 is no limit."},
+	{Name: "retention.bytes", Type: Long, Default: "-1",
+		Doc: "How large a partition becomes before its oldest segments are deleted; a negative value is no limit."},
 	{Name: "retention.ms", Type: Long, Default: "604800000", valid: atLeast(-1),
 		Doc: "How long records are kept; -1 is for ever."},
 	{Name: "segment.bytes", Type: Int, Default: "268435456", valid: atLeast(minSegment),
@@ -93,10 +108,7 @@ var topicTable = []Def{
 		Doc:    "Whether a replica that lacks acknowledged records may lead."},
 }
 
-const (
-	maxBatch   = 64 << 20
-	minSegment = 14 // Kafka's until version 4, where it is 1 MiB; tests of clients set 200 to have segments compacted
-)
+const minSegment = 14 // Kafka's until version 4, where it is 1 MiB; tests of clients set 200 to have segments compacted
 
 // synonyms are where defaults of topic configurations come from.
 var synonyms = map[string][]Synonym{
@@ -113,6 +125,7 @@ var synonyms = map[string][]Synonym{
 	"local.retention.bytes":           {{"log.local.retention.bytes", 1}},
 	"local.retention.ms":              {{"log.local.retention.ms", 1}},
 	"max.compaction.lag.ms":           {{"log.cleaner.max.compaction.lag.ms", 1}},
+	"max.decompressed.message.bytes":  {{"max.decompressed.message.bytes", 1}},
 	"max.message.bytes":               {{"message.max.bytes", 1}},
 	"message.timestamp.after.max.ms":  {{"log.message.timestamp.after.max.ms", 1}},
 	"message.timestamp.before.max.ms": {{"log.message.timestamp.before.max.ms", 1}},

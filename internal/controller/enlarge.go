@@ -68,3 +68,26 @@ func (w *world) addReplicas(p *part, want int) {
 	w.budget -= missing
 	w.replace(p, replicas, fmt.Sprintf("it has %d of %d replicas", len(p.nodes), want))
 }
+
+// followSize raises a topic's replication factor once operators have given all of its
+// partitions more replicas, so that new partitions get as many.
+func followSize(w *world) {
+	for _, name := range w.view.TopicNames() {
+		topic, s := w.view.Topics[name], w.topics[name]
+		fewest := cluster.MaxReplicas
+		for i := s.from; i < s.to && fewest > int(topic.ReplicationFactor); i++ {
+			if p := &w.parts[i]; p.touched || !p.settled() {
+				fewest = 0
+			} else {
+				fewest = min(fewest, len(p.a.Replicas))
+			}
+		}
+		if fewest > int(topic.ReplicationFactor) {
+			topic.ReplicationFactor = int16(fewest)
+			w.changes = append(w.changes, Change{
+				Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: name, Partition: -1}, Topic: topic,
+				Reason: "all its partitions have as many",
+			})
+		}
+	}
+}

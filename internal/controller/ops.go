@@ -90,6 +90,8 @@ func (o *operator) step(id string, op *cluster.Op) {
 		o.stepPartition(op, begun)
 	case op.Kind == cluster.OpRaise:
 		o.raise(op)
+	case op.Kind == cluster.OpAcceptRollback:
+		o.acceptRollback(op)
 	default:
 		o.stepNode(id, op, begun)
 	}

@@ -41,7 +41,7 @@ func Plan(view *cluster.View, facts Facts) []Change {
 	}
 	w := newWorld(view, facts)
 	w.ids = newIDs(w)
-	for _, planner := range []func(*world){remove, reincarnate, operate, place, evacuate, enlarge, balance, balanceLeaders} {
+	for _, planner := range []func(*world){remove, reincarnate, operate, place, evacuate, enlarge, followSize, balance, balanceLeaders} {
 		planner(w)
 	}
 	return w.changes

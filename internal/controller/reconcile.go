@@ -256,7 +256,7 @@ func factsOf(c Change) []any {
 func opFacts(c Change) []any {
 	kv := []any{"op", c.OpID, "kind", c.Op.Kind, "state", c.Op.State}
 	switch c.Op.Kind {
-	case cluster.OpRaise:
+	case cluster.OpRaise, cluster.OpAcceptRollback:
 	case cluster.OpMove, cluster.OpTransfer:
 		kv = append(kv, "topic", c.Op.Topic, "partition", c.Op.Partition)
 	default:

@@ -12,10 +12,11 @@ import (
 // an operator's word that a majority of the others is destroyed. The note says
 // which replica survived, and all that is known of the former group; Into and
 // the rest of Former are filled in here. The replicas beside the survivor are
-// new ones, as many as ready nodes and the topic's replication factor allow.
+// new ones, as many as it had or its topic has, if ready nodes allow.
 // Initial stays what it was, so that nothing bootstraps an empty group, unless
 // From is 0: no replica has survived, and an empty group is what is wanted.
-func Recover(view *cluster.View, tp cluster.TopicPartition, note cluster.Recovery) (Change, error) {
+// The survivor may be a former replica; then it lies on survivorNode.
+func Recover(view *cluster.View, tp cluster.TopicPartition, note cluster.Recovery, survivorNode cluster.Node) (Change, error) {
 	a, ok := view.Assignments[tp]
 	switch {
 	case view.Meta == nil || !ok:
@@ -26,9 +27,12 @@ func Recover(view *cluster.View, tp cluster.TopicPartition, note cluster.Recover
 	if _, dead := view.Deleted[a.TopicID]; dead {
 		return Change{}, fmt.Errorf("the topic of %s is being deleted", tp)
 	}
-	i := slices.IndexFunc(a.Replicas, func(r cluster.Replica) bool { return r.ID == note.From })
+	survivor := cluster.Replica{Node: survivorNode.Node, Incarnation: survivorNode.Incarnation}
+	if i := slices.IndexFunc(a.Replicas, func(r cluster.Replica) bool { return r.ID == note.From }); i >= 0 {
+		survivor = a.Replicas[i]
+	}
 	empty := note.From == 0
-	if i < 0 && !empty {
+	if !empty && (survivor.Node == 0 || a.IsGivenUp(note.From)) {
 		return Change{}, fmt.Errorf("replica %d is none of partition %s: they are %s", note.From, tp, cluster.FormatReplicas(a.Replicas))
 	}
 	w := newWorld(view, Facts{})
@@ -53,13 +57,14 @@ func Recover(view *cluster.View, tp cluster.TopicPartition, note cluster.Recover
 		note.From = a.Replicas[0].ID
 	} else {
 		reason = fmt.Sprintf("recovered from replica %d, a majority was lost", note.From)
-		home = a.Replicas[i].Node
+		home, survivor.ID = survivor.Node, note.Into
 		next.Initial = slices.Clone(a.Bootstrap())
 		// The group's only member, until it has taken the others in.
-		next.Former = []cluster.Replica{{Node: home, ID: note.Into, Incarnation: a.Replicas[i].Incarnation}}
+		next.Former = []cluster.Replica{survivor}
 		next.Replicas = slices.Clone(next.Former)
 	}
-	for _, n := range companions(view, home, int(view.Topics[tp.Topic].ReplicationFactor)-len(next.Replicas)) {
+	want := max(int(view.Topics[tp.Topic].ReplicationFactor), len(a.Replicas))
+	for _, n := range companions(view, home, want-len(next.Replicas)) {
 		next.Replicas = append(next.Replicas, cluster.Replica{Node: n.Node, ID: ids.take(), Incarnation: n.Incarnation})
 	}
 	if len(next.Replicas) == 0 {

@@ -27,7 +27,7 @@ func TestRecover(t *testing.T) {
 		Assignments: map[cluster.TopicPartition]cluster.Assignment{tp: a},
 		ReplicaIDs:  cluster.Counter{Next: 100, ModRevision: 8},
 	}
-	c, err := Recover(view, tp, cluster.Recovery{From: 71, GivenUp: []uint64{73, 75}, Term: 1000})
+	c, err := Recover(view, tp, cluster.Recovery{From: 71, GivenUp: []uint64{73, 75}, Term: 1000}, cluster.Node{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestRecover(t *testing.T) {
 	if note.Into != 100 || !slices.Equal(note.GivenUp, []uint64{71, 72, 73, 75}) {
 		t.Errorf("note %+v", note)
 	}
-	empty, err := Recover(view, tp, cluster.Recovery{Term: 1000})
+	empty, err := Recover(view, tp, cluster.Recovery{Term: 1000}, cluster.Node{})
 	const anew = "replace t/0 3.5 4:101 5:102 1:103: begun anew without its records, all replicas were lost"
 	if err != nil || empty.String() != anew {
 		t.Errorf("%s, %v\nwant %s", empty, err, anew)
@@ -47,14 +47,14 @@ func TestRecover(t *testing.T) {
 	if note := empty.Assignment.Recovered; note.Into != 100 || !slices.Equal(note.GivenUp, []uint64{71, 72, 73}) {
 		t.Errorf("note %+v", note)
 	}
-	if _, err := Recover(view, tp, cluster.Recovery{From: 80}); err == nil {
+	if _, err := Recover(view, tp, cluster.Recovery{From: 80}, cluster.Node{}); err == nil {
 		t.Error("a replica that the partition does not have was taken")
 	}
 
 	// A second loss: the former ones of the first stay given up. A plan of the
 	// winner keeps the note.
 	view.Assignments[tp] = c.Assignment
-	again, err := Recover(view, tp, cluster.Recovery{From: 101})
+	again, err := Recover(view, tp, cluster.Recovery{From: 101}, cluster.Node{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -54,7 +54,7 @@ type Switch struct {
 // NewOpID makes up an id that says what the operation is about.
 func NewOpID(op cluster.Op) string {
 	about := strconv.Itoa(int(op.Node))
-	if op.Kind == cluster.OpRaise {
+	if op.Kind == cluster.OpRaise || op.Kind == cluster.OpAcceptRollback {
 		return fmt.Sprintf("%s-%.8s", op.Kind, uuid.NewString())
 	}
 	if op.Kind == cluster.OpMove || op.Kind == cluster.OpTransfer {

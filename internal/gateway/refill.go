@@ -46,6 +46,8 @@ type RefillState struct {
 	// Leads says that this node leads; the rest is known only there.
 	Leads bool  `json:"leads"`
 	Token int64 `json:"token"` // of the refill under way, or 0
+	// Ended is the token of the refill that the partition has completed, or 0.
+	Ended int64 `json:"ended,omitempty"`
 	Start int64 `json:"start"`
 	Next  int64 `json:"next"`
 }

@@ -85,8 +85,8 @@ func Assess(in Input) Report {
 		}
 	}
 	for _, check := range []func(*Input) []Finding{
-		frozen, unknown, unplaced, leaderless, nodesAway, nodesOdd, wishes, lagging, wiped,
-		etcdAway, noWinner, disk, brokenKeys, operations, paused, versions,
+		frozen, unknown, unplaced, leaderless, nodesAway, nodesOdd, wishes, lagging, wiped, rolledBack,
+		etcdAway, noWinner, disk, brokenKeys, invalidConfigs, operations, paused, versions,
 	} {
 		r.Findings = append(r.Findings, check(&in)...)
 	}

@@ -79,6 +79,8 @@ func Title(o cluster.Op) string {
 		return fmt.Sprintf("move of %s to %s", o.TP(), named(o.Replicas))
 	case cluster.OpRaise:
 		return "raising of the cluster's level"
+	case cluster.OpAcceptRollback:
+		return "acceptance of a rollback"
 	case cluster.OpTransfer:
 		return fmt.Sprintf("transfer of %s to node %d", o.TP(), o.Node)
 	}

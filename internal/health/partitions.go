@@ -43,6 +43,9 @@ func leaderless(in *Input) (found []Finding) {
 	for i := range in.Partitions {
 		switch p := &in.Partitions[i]; {
 		case len(p.Replicas) == 0:
+		case p.minority && len(p.RolledBack) > 0:
+			cause, do := rollbackAdvice(p)
+			lost.add(p, cause, do, slices.Concat(p.RolledBack, p.Offline, p.Wiped)...)
 		case p.minority:
 			away := slices.Sorted(slices.Values(slices.Concat(p.Offline, p.Wiped)))
 			cause, do := "too many replicas are on "+named(away), "start "+named(away)+" again, with what was on the disks"
@@ -120,6 +123,34 @@ func wiped(in *Input) (found []Finding) {
 			Kind: "replicas-wiped", Severity: Degraded, Partitions: g.names(), Nodes: g.nodes,
 			What: fmt.Sprintf("%s lost a replica (%s): %s came back with an empty data directory", g.count(), some(g.names()), named(g.nodes)),
 			Do:   "wait: the winner gives them new replicas there, which are filled from the leaders",
+		})
+	}
+	return found
+}
+
+// rollbackAdvice explains a partition that lacks a majority because of rolled-back replicas.
+func rollbackAdvice(p *Partition) (cause, do string) {
+	cause = "the data directory of " + named(p.RolledBack) + " was rolled back to an older copy"
+	if away := slices.Concat(p.Offline, p.Wiped); len(away) > 0 {
+		return cause + ", and only " + named(away) + " can tell what it lacks",
+			"start " + named(away) + " again with its data; if that is gone for good: raftsman partition recover"
+	}
+	return cause, "wait a few seconds; if it stays, put the newer data directories back, or accept that acknowledged records may be lost: raftsman cluster accept-rollback --force"
+}
+
+// rolledBack finds replicas that are recovering from a rollback of their disks.
+func rolledBack(in *Input) (found []Finding) {
+	var old groups
+	for i := range in.Partitions {
+		if p := &in.Partitions[i]; len(p.RolledBack) > 0 && !p.minority {
+			old.add(p, "", "", p.RolledBack...)
+		}
+	}
+	for _, g := range old {
+		found = append(found, Finding{
+			Kind: "replicas-rolled-back", Severity: Degraded, Partitions: g.names(), Nodes: g.nodes,
+			What: fmt.Sprintf("%s with a replica less (%s): the data directory of %s was rolled back to an older copy", g.count(), some(g.names()), named(g.nodes)),
+			Do:   "wait: they recover once all their other replicas answer; do not roll back another node before",
 		})
 	}
 	return found

@@ -115,6 +115,21 @@ func (w *world) do(t *testing.T, line string) string {
 	case "moving":
 		topic, i, _ := strings.Cut(args[0], "/")
 		v.Status[1] = cluster.NodeStatus{Node: 1, Moving: map[string][]int32{topic: {number(t, i)}}}
+	case "rollback":
+		s := cluster.NodeStatus{Node: number(t, args[0])}
+		for _, a := range v.Assignments {
+			for _, r := range a.Replicas {
+				if r.Node == s.Node {
+					s.RolledBack = append(s.RolledBack, r.ID)
+				}
+			}
+		}
+		slices.Sort(s.RolledBack)
+		v.Status[s.Node] = s
+	case "config":
+		topic := v.Topics[args[0]]
+		topic.Config = opts
+		v.Topics[args[0]] = topic
 	case "leaderless":
 		w.none[args[0]] = true
 	case "wish":

@@ -28,6 +28,8 @@ type Partition struct {
 	Wiped     []int32 `json:"wiped,omitempty"`   // nodes that came back with an empty data directory
 	Moving    bool    `json:"moving,omitempty"`  // its members are not those of the assignment yet
 	Bytes     int64   `json:"bytes,omitempty"`   // of one replica, about; 0: not known
+	// RolledBack are nodes whose replicas are recovering from a rollback of their disks.
+	RolledBack []int32 `json:"rolled_back,omitempty"`
 
 	minority bool // too few of the replicas can be there
 }
@@ -100,12 +102,19 @@ func (p *Partition) fill(v *cluster.View, a cluster.Assignment, l Leader, alive 
 			p.Wiped = append(p.Wiped, r.Node)
 			continue
 		}
+		if _, is := slices.BinarySearch(v.Status[r.Node].RolledBack, r.ID); is {
+			p.RolledBack = append(p.RolledBack, r.Node)
+			continue
+		}
 		there++
 		if l.Node > 0 && (r.Node == l.Node || slices.Contains(l.InSync, r.Node)) {
 			p.InSync = append(p.InSync, r.Node)
 		} else if l.Node > 0 {
 			p.Lagging = append(p.Lagging, r.Node)
 		}
+	}
+	if l.Node > 0 {
+		there += len(p.RolledBack) // they are catching up
 	}
 	p.minority = there < len(a.Replicas)/2+1
 }

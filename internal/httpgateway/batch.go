@@ -99,12 +99,6 @@ func valueOf(r *v1.Record) []byte {
 	return r.Value
 }
 
-// bounds of times: milliseconds that can be shown.
-var (
-	firstTime = time.UnixMilli(0)
-	lastTime  = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
-)
-
 // checkRecord refuses what can't be written as it is meant.
 func checkRecord(i int, r *v1.Record) error {
 	switch {
@@ -112,8 +106,8 @@ func checkRecord(i int, r *v1.Record) error {
 		return refuse(connect.CodeInvalidArgument, "record %d is null", i)
 	case r.Key != nil && r.KeyText != nil || r.Value != nil && r.ValueText != nil:
 		return refuse(connect.CodeInvalidArgument, "record %d has bytes and text for the same thing: send one of them", i)
-	case r.Time != nil && (r.Time.CheckValid() != nil || r.Time.AsTime().Before(firstTime) || r.Time.AsTime().After(lastTime)):
-		return refuse(connect.CodeInvalidArgument, "record %d: its time is before 1970 or after 9999", i)
+	case r.Time != nil && r.Time.CheckValid() != nil:
+		return refuse(connect.CodeInvalidArgument, "record %d: its time is before the year 1 or after 9999", i)
 	}
 	return nil
 }

@@ -58,8 +58,7 @@ func explained(err error) *connect.Error {
 		{kerr.RebalanceInProgress, connect.CodeFailedPrecondition, "the group has members: stop them first"},
 		{kerr.IllegalGeneration, connect.CodeFailedPrecondition, "the group has members: stop them first"},
 		{kerr.TopicAuthorizationFailed, connect.CodePermissionDenied, ""},
-		{kerr.OutOfOrderSequenceNumber, connect.CodeFailedPrecondition, "a sequence number was left out; take a new producer id"},
-		{kerr.DuplicateSequenceNumber, connect.CodeAlreadyExists, "the records were written before"},
+		{kerr.OutOfOrderSequenceNumber, connect.CodeFailedPrecondition, "a sequence number was left out, or is older than the last five requests; take a new producer id"},
 		{kerr.InvalidProducerEpoch, connect.CodeFailedPrecondition, "take a new producer id"},
 		{kerr.UnknownServerError, connect.CodeInternal, "the node's log says more"},
 	} {

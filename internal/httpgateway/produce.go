@@ -276,6 +276,9 @@ func (g *Gateway) appendHere(ctx context.Context, topic string, b *batch, encode
 		return true, errors.New("BUG: the answer to a batch is not about one")
 	}
 	r := &topics[0].Partitions[0]
+	if r.ErrorMessage != nil && *r.ErrorMessage == kafka.UnknownProducerMessage {
+		return false, kerr.OutOfOrderSequenceNumber // a retry here could overtake the client's earlier request
+	}
 	if err := kafkaError(r.ErrorCode, r.ErrorMessage); err != nil {
 		for _, e := range r.ErrorRecords {
 			if e.ErrorMessage != nil && int(e.RelativeOffset) < len(b.at) && e.RelativeOffset >= 0 {
@@ -283,7 +286,7 @@ func (g *Gateway) appendHere(ctx context.Context, topic string, b *batch, encode
 				break
 			}
 		}
-		return !judged(err) && !errors.Is(err, kerr.UnknownTopicOrPartition), err
+		return !judged(err) && !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.NotEnoughReplicas), err
 	}
 	b.base, b.node = r.BaseOffset, g.backend.NodeID()
 	return false, nil

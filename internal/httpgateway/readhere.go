@@ -145,7 +145,7 @@ func decode(batches []byte, partition int32, from int64, text bool) (records []*
 // consumed copies a record for a client.
 func consumed(r seglog.Record, partition int32, text bool) *v1.Consumed {
 	c := &v1.Consumed{Partition: partition, Offset: r.Offset, Time: timestamppb.New(time.UnixMilli(r.Timestamp))}
-	if r.Timestamp < 0 || r.Timestamp > lastTime.UnixMilli() {
+	if r.Timestamp == -1 || c.Time.CheckValid() != nil {
 		c.Time = nil // none, or none that can be shown
 	}
 	c.Key, c.KeyText = shown(r.Key, text)

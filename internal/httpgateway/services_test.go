@@ -2,10 +2,8 @@ package httpgateway_test
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"net/http"
 	"net/url"
@@ -17,9 +15,7 @@ import (
 	"connectrpc.com/connect"
 	"connectrpc.com/grpchealth"
 	"connectrpc.com/grpcreflect"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -323,24 +319,7 @@ func unreadable(t *testing.T, c *testcluster.Cluster) {
 		t.Fatal(err)
 	}
 	leader := d.Msg.Partitions[0].Leader
-	produce(t, first, topic, 0, "a")
-	bad := kmsg.RecordBatch{
-		PartitionLeaderEpoch: -1, Magic: 2, Attributes: 1, LastOffsetDelta: 2, FirstTimestamp: 1, MaxTimestamp: 1,
-		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: 3, Records: []byte("this is no gzip, whatever its header says"),
-	}
-	bad.Length = int32(len(bad.AppendTo(nil)) - 12)
-	raw := bad.AppendTo(nil)
-	binary.BigEndian.PutUint32(raw[17:], crc32.Checksum(raw[21:], crc32.MakeTable(crc32.Castagnoli)))
-	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = -1, 5000
-	req.Topics = []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: raw}}}}
-	resp, err := c.Client(kgo.MaxVersions(kversion.V3_0_0())).Broker(int(leader)).Request(ctx, req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if p := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]; p.ErrorCode != 0 || p.BaseOffset != 1 {
-		t.Fatalf("a batch that can't be read: %+v", p)
-	}
+	c.Plant(topic, testcluster.Batch(nil, "a"), testcluster.Batch(func(b *kmsg.RecordBatch) { b.Attributes = 1 }, "this is", "no", "gzip"))
 	produce(t, first, topic, 0, "b")
 
 	for _, node := range []int32{leader, away} {

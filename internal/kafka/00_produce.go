@@ -27,8 +27,20 @@ import (
 // Each partition carries one batch, which is handed to Partition.Append; the
 // response leaves when all are committed or refused, or after the client's
 // timeout with REQUEST_TIMED_OUT for the rest, which may be committed later.
-// acks 1 and -1 are the same. With acks 0 there is no response, and an error
-// closes the connection.
+// acks 1 and -1 both wait for a majority, and -1 for min.insync.replicas too. With acks 0
+// there is no response, and an error ends the connection (hangup.go).
+
+const produceKey = 0
+
+// AcksAll is acks=all in a Produce request.
+const AcksAll int16 = -1
+
+// ErrUnknownProducer asks an idempotent producer to send its unacknowledged batches again,
+// in order. All clients do that for this code; UNKNOWN_PRODUCER_ID is fatal to several.
+var ErrUnknownProducer = Errorf(kerr.NotEnoughReplicas, "%s", UnknownProducerMessage)
+
+// UnknownProducerMessage is the message of ErrUnknownProducer in a response.
+const UnknownProducerMessage = "the partition has no earlier batch of this producer: send again, from the oldest batch that is not acknowledged"
 
 // Offsets of fields in a record batch, magic 2.
 const (
@@ -172,7 +184,7 @@ func (op *produceOp) start(i int, info *TopicInfo, err error, p *kmsg.ProduceReq
 	// the client no longer waits.
 	l := op.x.lease
 	l.hold()
-	part.Append(p.Records, func(res AppendResult) {
+	part.Append(p.Records, op.req.Acks, func(res AppendResult) {
 		op.settle(i, res)
 		l.drop()
 	})
@@ -275,7 +287,7 @@ func (op *produceOp) finish() {
 		if err := op.parts[i].res.Err; err != nil {
 			op.s.partitionFailed(op.x, op.parts[i].topic, err)
 			if op.req.Acks == 0 {
-				op.x.conn.abort(Errorf(kerr.NetworkException, "produce with acks=0 failed: %v", err))
+				op.x.conn.hangUp(Errorf(kerr.NetworkException, "produce with acks=0 failed: %v", err))
 				break
 			}
 		}

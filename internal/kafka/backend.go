@@ -85,7 +85,8 @@ type Partition interface {
 	// it is committed or refused, holding no lock that a Backend method takes.
 	// done is quick and does not block. The batch belongs to the partition for
 	// good: it aliases the request's buffer, which nobody else writes to.
-	Append(batch []byte, done func(AppendResult))
+	// With AcksAll the topic's min.insync.replicas applies.
+	Append(batch []byte, acks int16, done func(AppendResult))
 
 	FetchPartition
 

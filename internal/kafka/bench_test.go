@@ -32,7 +32,9 @@ func (d *freeData) Len() int        { return len(d.bytes[0]) }
 func (d *freeData) Next() int64     { return 1 << 40 }
 func (d *freeData) Release()        {}
 
-func (p *freePartition) Append(_ []byte, done func(AppendResult)) { done(AppendResult{AppendTime: -1}) }
+func (p *freePartition) Append(_ []byte, _ int16, done func(AppendResult)) {
+	done(AppendResult{AppendTime: -1})
+}
 func (p *freePartition) Read(int64, int, bool) (Data, Offsets, error) {
 	return &p.data, Offsets{HighWatermark: 1 << 40}, nil
 }

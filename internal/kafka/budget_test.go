@@ -171,7 +171,7 @@ type keepingBackend struct {
 
 func (b *keepingBackend) Partition(string, int32) (Partition, error) { return b, nil }
 
-func (b *keepingBackend) Append(batch []byte, done func(AppendResult)) {
+func (b *keepingBackend) Append(batch []byte, _ int16, done func(AppendResult)) {
 	b.memPartition.mu.Lock()
 	b.kept = append(b.kept, batch)
 	b.memPartition.mu.Unlock()
@@ -240,7 +240,7 @@ func TestSlowFetchers(t *testing.T) {
 	r.back.mustCreate("t", 1)
 	p := r.back.part("t", 0)
 	for range 60 << 20 / batch {
-		p.Append(testBatch(batch-100), func(AppendResult) {})
+		p.Append(testBatch(batch-100), 1, func(AppendResult) {})
 	}
 	before := heap()
 	for i := range conns {
@@ -297,7 +297,7 @@ func TestStalledFetchers(t *testing.T) {
 			r.back.mustCreate("t", 1)
 			p := r.back.part("t", 0)
 			for range 60 << 20 / batch {
-				p.Append(testBatch(batch-100), func(AppendResult) {})
+				p.Append(testBatch(batch-100), 1, func(AppendResult) {})
 			}
 			req := fetchReq("t", [16]byte{}, 0, 0)
 			req.MaxBytes, req.Topics[0].Partitions[0].PartitionMaxBytes = 50<<20, 50<<20

@@ -33,6 +33,8 @@ type conn struct {
 	librdkafka atomic.Bool // the client is made of it, as it says
 
 	settled   atomic.Bool // a response was sent that is not that to ApiVersions
+	mute      atomic.Bool // responses are dropped: see hangup.go
+	hungUp    atomic.Pointer[error]
 	stopOnce  sync.Once
 	abortOnce sync.Once
 	cause     error // of the abort, after ctx is done
@@ -54,13 +56,16 @@ func newConn(s *Server, l Listener, nc net.Conn, cancel context.CancelFunc) *con
 // serve runs the connection until it ends and waits for all it started.
 func (c *conn) serve(ctx context.Context) {
 	if f := c.srv.opts.Forward; f != nil {
-		c.session = f.Open(ForwardClient{Listener: c.listener, Advertised: c.advertised, Remote: c.remote, Stop: c.stop, Abort: c.abort})
+		c.session = f.Open(ForwardClient{Listener: c.listener, Advertised: c.advertised, Remote: c.remote, Stop: c.stop, Abort: c.abort, HangUp: c.hangUp})
 	}
 	c.wg.Go(c.write)
 	err := c.read(ctx)
 	if errors.Is(err, errStopped) || c.draining.Load() {
 		c.queue.drain()
 	} else {
+		if c.session != nil { // a backend needs no connection to finish an append
+			c.queue.awaitProduced(ctx, lingerLimit)
+		}
 		c.abort(err)
 	}
 	c.wg.Wait()
@@ -85,6 +90,9 @@ func (c *conn) drain() {
 func (c *conn) abort(cause error) {
 	c.abortOnce.Do(func() {
 		c.cause = cause
+		if first := c.hungUp.Load(); first != nil {
+			c.cause = *first
+		}
 		c.cancel()
 		c.queue.close()
 		if c.settled.Load() {
@@ -215,7 +223,10 @@ func (c *conn) write() {
 		if settles {
 			c.settled.Store(true)
 		}
-		err := c.send(bufs)
+		var err error
+		if !c.mute.Load() {
+			err = c.send(bufs)
+		}
 		if settles {
 			orderly(c.nc)
 		}
@@ -230,7 +241,9 @@ func (c *conn) write() {
 		}
 		c.queue.done(xs)
 		clear(xs)
-		if err != nil {
+		if clientGone(err) {
+			c.mute.Store(true)
+		} else if err != nil {
 			c.abort(fmt.Errorf("write: %w", err))
 			return
 		}

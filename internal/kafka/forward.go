@@ -32,6 +32,8 @@ type ForwardClient struct {
 	Stop <-chan struct{}
 	// Abort ends the connection without an answer to what is pending.
 	Abort func(error)
+	// HangUp ends it for the client, and still starts the requests that have arrived.
+	HangUp func(error)
 }
 
 // ForwardSession takes the requests of one connection.

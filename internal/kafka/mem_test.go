@@ -170,7 +170,7 @@ type memBatch struct {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func (p *memPartition) Append(batch []byte, done func(AppendResult)) {
+func (p *memPartition) Append(batch []byte, _ int16, done func(AppendResult)) {
 	p.mu.Lock()
 	commit := func() { p.commitLocked(batch, done) }
 	if p.refuse != nil {

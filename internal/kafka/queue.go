@@ -24,6 +24,8 @@ type queue struct {
 	open  int         // of these, not yet answered
 	bytes int64       // of requests reserved and responses ready, not yet written
 	state queueState
+	// lingering: the reader waits in awaitProduced.
+	lingering bool
 }
 
 type queueState int
@@ -100,6 +102,9 @@ func (q *queue) complete(x *exchange) {
 	}
 	q.bytes += int64(x.out.size)
 	head := len(q.items) > 0 && q.items[0] == x
+	if q.lingering {
+		signal(q.room)
+	}
 	q.mu.Unlock()
 	if head {
 		signal(q.wake)

@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/kafka"
 )
 
 // codeOf is the one place where errors become Kafka codes.
@@ -37,4 +39,9 @@ func movedCode(code int16) bool {
 // unknownCode says whether a node does not know a partition.
 func unknownCode(code int16) bool {
 	return code == kerr.UnknownTopicOrPartition.Code || code == kerr.UnknownTopicID.Code
+}
+
+// gapCode says whether a node may have refused a batch because the one before it is missing.
+func gapCode(code int16) bool {
+	return code == kerr.OutOfOrderSequenceNumber.Code || code == codeOf(kafka.ErrUnknownProducer)
 }

@@ -58,9 +58,7 @@ func (ls *lanes) settleLocked(b *batch, code int16) {
 		for j := range op.resp.Topics[i].Partitions {
 			if code := op.resp.Topics[i].Partitions[j].ErrorCode; code != 0 && op.req.Acks == 0 {
 				// As a node does: the client learns of it, and looks for the leader.
-				op.endTrace()
-				ls.s.client.Abort(kerr.ErrorForCode(code))
-				return
+				ls.s.client.HangUp(kerr.ErrorForCode(code))
 			}
 		}
 	}

@@ -220,7 +220,7 @@ func (ls *lanes) answeredLocked(b *batch, node int32, p *kmsg.ProduceResponseTop
 	}
 	// A node refuses a topic that it does not know yet before it looks at records.
 	again := elsewhere && (b.idempotent || unknownCode(p.ErrorCode)) ||
-		p.ErrorCode == kerr.OutOfOrderSequenceNumber.Code && b.idempotent && b.behindBounced()
+		gapCode(p.ErrorCode) && b.idempotent && b.behindBounced()
 	if again && time.Now().Before(b.op.until) {
 		ls.s.g.metrics.retried.WithLabelValues("Produce").Inc()
 		b.state, b.link = bounced, nil

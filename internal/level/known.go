@@ -3,4 +3,4 @@
 package level
 
 // Known is the highest level that this program knows.
-const Known = Refill
+const Known = Integrity

@@ -21,6 +21,9 @@ import (
 // Levels, each with what came before it. A cluster without the key is at 0.
 const (
 	Refill = 1 // entries that fill a partition from a backup
+	// Integrity has disk marks between nodes and in etcd, entries for resumed producers
+	// and confirmed compactions, and records with timestamps before 1970.
+	Integrity = 2
 )
 
 // Node is a node as its level is judged.

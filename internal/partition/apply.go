@@ -67,7 +67,7 @@ func (p *Partition) applyCommand(l *raft.Log) (*outcome, error) {
 	switch c.kind {
 	case kindRefillBegin, kindRefill, kindRefillEnd:
 		return p.applyRefill(l, c)
-	case kindBatches:
+	case kindBatches, kindOrderedBatches, kindResumedBatches:
 		return p.applyBatches(l, c)
 	case kindTermBatches:
 		if uint64(c.arg[0]) != l.Term {
@@ -94,15 +94,21 @@ func (p *Partition) applyCommand(l *raft.Log) (*outcome, error) {
 		return &outcome{}, p.setSegmentBytes(c.arg[0])
 	case kindRoll:
 		p.log.Roll(c.arg[0])
-	case kindCompact:
+	case kindCompact, kindGracedCompact:
 		p.noteCompaction(c)
+	case kindCompacted:
+		p.state.graces = p.state.graces.confirmed(c.arg[0], after(c.time, c.arg[1]))
 	}
 	return &outcome{}, nil
 }
 
 // closedToRefill tells the entries that mean nothing while a partition is filled.
 func closedToRefill(k kind) bool {
-	return k == kindBatches || k == kindTermBatches || k == kindLogStart || k == kindCompact
+	switch k {
+	case kindBatches, kindTermBatches, kindOrderedBatches, kindResumedBatches, kindLogStart, kindCompact, kindGracedCompact:
+		return true
+	}
+	return false
 }
 
 const defaultSegment = 256 << 20
@@ -120,13 +126,20 @@ func (p *Partition) setSegmentBytes(n int64) error {
 
 func (p *Partition) applyBatches(l *raft.Log, c command) (*outcome, error) {
 	out := &outcome{batches: make([]batchOutcome, 0, 1)}
+	begin := anywhereIfExpired
+	switch c.kind {
+	case kindOrderedBatches:
+		begin = atZero
+	case kindResumedBatches:
+		begin = anywhere
+	}
 	for rest := l.Data; len(rest) > 0; {
 		var b seglog.Batch
 		var err error
 		if b, rest, err = seglog.NextBatch(rest); err != nil {
 			return nil, err
 		}
-		base, duplicate, err := p.applyOne(b, int32(l.Term), c.time)
+		base, duplicate, err := p.applyOne(b, int32(l.Term), c.time, begin)
 		if err != nil && !isVerdict(err) {
 			return nil, err
 		}
@@ -141,15 +154,15 @@ func (p *Partition) applyBatches(l *raft.Log, c command) (*outcome, error) {
 
 // isVerdict tells an answer to a producer from a failure of the replica.
 func isVerdict(err error) bool {
-	return errors.Is(err, ErrOutOfOrderSequence) || errors.Is(err, ErrDuplicateSequence) || errors.Is(err, ErrProducerEpoch)
+	return errors.Is(err, ErrOutOfOrderSequence) || errors.Is(err, ErrUnknownProducer) || errors.Is(err, ErrProducerEpoch)
 }
 
-func (p *Partition) applyOne(b seglog.Batch, epoch int32, time int64) (base int64, duplicate bool, err error) {
+func (p *Partition) applyOne(b seglog.Batch, epoch int32, time int64, begin newcomers) (base int64, duplicate bool, err error) {
 	id := b.ProducerID()
 	first, last := b.BaseSequence(), int32(0)
 	if id >= 0 {
 		last = lastSequence(first, b.LastOffsetDelta())
-		base, duplicate, err := p.state.producers.check(id, b.ProducerEpoch(), first, last)
+		base, duplicate, err := p.state.producers.check(id, b.ProducerEpoch(), first, last, begin)
 		if err != nil {
 			return -1, false, err
 		}
@@ -216,7 +229,7 @@ func (p *Partition) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, err
 	}
 	st := p.log.State() // a compaction may end at any time: what is pending has to fit
-	return &snapshot{log: p.log, sweep: p.sweepStaged, manifest: Manifest{
+	return &snapshot{log: p.log, sweep: p.sweepStaged, compacted: &p.durableCompaction, manifest: Manifest{
 		Log:          st,
 		Epoch:        p.state.epoch,
 		Epochs:       p.state.epochs,
@@ -227,7 +240,9 @@ func (p *Partition) Snapshot() (raft.FSMSnapshot, error) {
 		ActiveSince:  p.state.active.since,
 		Compactions:  p.state.compactions.pending(st.Compacted.Seq),
 		CompactSeq:   p.state.compactions.seq,
+		Graces:       p.state.graces,
 		Refill:       p.state.refill,
+		Refilled:     p.state.refilled,
 	}.versioned()}, nil
 }
 
@@ -276,8 +291,11 @@ func (p *Partition) restore(m Manifest) error {
 		epoch: m.Epoch, epochs: m.Epochs, reached: m.Reached, segmentBytes: m.SegmentBytes,
 		producers:   restoreProducers(m.Producers, m.ExpiredID),
 		compactions: compactions{seq: m.CompactSeq, list: m.Compactions},
+		graces:      m.Graces,
 		refill:      m.Refill,
+		refilled:    m.Refilled,
 	}
+	p.durableCompaction.Store(m.Log.Compacted.Seq)
 	if err := p.openLog(m.Log); err != nil {
 		return err
 	}

@@ -3,12 +3,36 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"math"
+	"time"
 
+	"github.com/raftsman/raftsman/internal/level"
 	"github.com/raftsman/raftsman/internal/seglog"
 )
 
+// RecordsError says which records a batch was refused for (KIP-467).
+type RecordsError struct {
+	Err     error // of the batch
+	Records []RecordError
+}
+
+// RecordError is one record's fault.
+type RecordError struct {
+	Index   int32 // of the record in its batch
+	Message string
+}
+
+func (e *RecordsError) Error() string { return e.Err.Error() }
+func (e *RecordsError) Unwrap() error { return e.Err }
+
+// These have Kafka's sentences, and so have the errors of single records.
+var (
+	errRecords    = fmt.Errorf("%w: One or more records have been rejected", ErrInvalidRecord)
+	errTimestamps = fmt.Errorf("%w: One or more records have been rejected due to invalid timestamp", seglog.ErrInvalidTimestamp)
+)
+
 // check accepts exactly one well-formed batch as a client may produce it.
-func check(b []byte, maxBytes int32) (seglog.Batch, error) {
+func (p *Partition) check(b []byte, s *Settings) (seglog.Batch, error) {
 	batch, rest, err := seglog.NextBatch(b)
 	if err != nil {
 		return nil, err
@@ -16,59 +40,84 @@ func check(b []byte, maxBytes int32) (seglog.Batch, error) {
 	if len(rest) > 0 {
 		return nil, fmt.Errorf("%w: %d bytes follow the batch, want exactly one batch", ErrInvalidRecord, len(rest))
 	}
-	if maxBytes > 0 && len(batch) > int(maxBytes) {
-		return nil, fmt.Errorf("%w: %d bytes, limit %d", ErrTooLarge, len(batch), maxBytes)
+	if s.MaxMessageBytes > 0 && len(batch) > int(s.MaxMessageBytes) {
+		return nil, fmt.Errorf("%w: %d bytes, limit %d", ErrTooLarge, len(batch), s.MaxMessageBytes)
 	}
-	if err := batch.Validate(); err != nil {
-		return nil, err
+	rules := s.rules(p.cfg.Now)
+	violations, err := batch.Admit(rules)
+	if err == nil {
+		err = checkHeader(batch)
 	}
-	const (
-		transactional = 1 << 4
-		control       = 1 << 5
-		horizon       = 1 << 6
-	)
-	if batch.Attributes()&control != 0 {
-		return nil, fmt.Errorf("%w: clients can't write control batches", ErrInvalidRecord)
+	if err == nil && len(violations) > 0 {
+		err = p.rejected(violations, rules)
 	}
-	if batch.Attributes()&horizon != 0 {
-		return nil, fmt.Errorf("%w: clients can't set a delete horizon", ErrInvalidRecord)
+	if err == nil {
+		err = p.checkLevel(batch)
 	}
-	if batch.Attributes()&transactional != 0 {
-		return nil, fmt.Errorf("%w: transactions are not supported", ErrInvalidRecord)
-	}
-	if batch.ProducerID() >= 0 && (batch.BaseSequence() < 0 || batch.ProducerEpoch() < 0) {
-		return nil, fmt.Errorf("%w: producer %d without a sequence", ErrInvalidRecord, batch.ProducerID())
-	}
-	// Some clients leave the greatest timestamp unset; Kafka fills it in too.
-	if _, err := seglog.RepairMaxTimestamp(batch); err != nil {
-		return nil, err
-	}
-	return batch, nil
+	return batch, err
 }
 
-// errKeyless is Kafka's sentence, and each record's is too.
-var errKeyless = fmt.Errorf("%w: One or more records have been rejected", ErrInvalidRecord)
-
-// checkKeys refuses a batch with records that have no key: a compacted topic has
-// no place for them. It decodes the records, in bounded memory.
-func (p *Partition) checkKeys(b seglog.Batch) error {
-	var bad []RecordError
-	index := int32(0)
-	err := seglog.Records(b, func(_, _ int64, key, _ []byte) bool {
-		if key == nil {
-			bad = append(bad, RecordError{index, fmt.Sprintf(
-				"Compacted topic cannot accept message without key in topic partition %s-%d.", p.cfg.Topic, p.cfg.Index)})
-		}
-		index++
-		return len(bad) < maxRecordErrors
-	})
-	if err != nil {
-		return err
-	}
-	if len(bad) > 0 {
-		return &RecordsError{Err: errKeyless, Records: bad}
+func checkHeader(b seglog.Batch) error {
+	_, horizon := b.DeleteHorizon()
+	switch {
+	case b.Control():
+		return fmt.Errorf("%w: clients can't write control batches", ErrInvalidRecord)
+	case horizon:
+		return fmt.Errorf("%w: clients can't set a delete horizon", ErrInvalidRecord)
+	case b.Transactional():
+		return fmt.Errorf("%w: transactions are not supported", ErrInvalidRecord)
+	case b.ProducerID() >= 0 && (b.BaseSequence() < 0 || b.ProducerEpoch() < 0):
+		return fmt.Errorf("%w: producer %d without a sequence", ErrInvalidRecord, b.ProducerID())
+	case b.LogAppendTime():
+		return &RecordsError{Err: errTimestamps, Records: []RecordError{{
+			Message: "Invalid timestamp type in message. Producer should not set timestamp type to LogAppendTime."}}}
 	}
 	return nil
+}
+
+// checkLevel refuses a batch that a node of an older version would take for corrupt.
+func (p *Partition) checkLevel(b seglog.Batch) error {
+	if b.HasEarlyTimestamp() && !p.atLevel(level.Integrity) {
+		return fmt.Errorf("%w: timestamps before 1970 need feature level %d: raftsman cluster level --raise", seglog.ErrInvalidTimestamp, level.Integrity)
+	}
+	return nil
+}
+
+func (p *Partition) atLevel(l int) bool { return p.cfg.Level != nil && p.cfg.Level() >= l }
+
+// rules are what the topic's configuration asks of each record.
+func (s *Settings) rules(now func() time.Time) seglog.Rules {
+	r := seglog.Rules{NeedKey: s.CleanupCompact, MaxRecordBytes: s.MaxRecordBytes, MinTime: math.MinInt64, MaxTime: math.MaxInt64}
+	if s.LogAppendTime || s.TimestampBeforeMax <= 0 && s.TimestampAfterMax <= 0 {
+		return r
+	}
+	ms := now().UnixMilli()
+	if s.TimestampBeforeMax > 0 {
+		r.MinTime = ms - s.TimestampBeforeMax.Milliseconds()
+	}
+	if s.TimestampAfterMax > 0 {
+		r.MaxTime = ms + s.TimestampAfterMax.Milliseconds()
+	}
+	return r
+}
+
+func (p *Partition) rejected(violations []seglog.Violation, rules seglog.Rules) error {
+	e := &RecordsError{Err: errRecords}
+	for _, v := range violations {
+		var message string
+		switch v.Rule {
+		case seglog.RuleKey:
+			message = fmt.Sprintf("Compacted topic cannot accept message without key in topic partition %s-%d.", p.cfg.Topic, p.cfg.Index)
+		case seglog.RuleTime:
+			e.Err = errTimestamps
+			message = fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
+				v.Timestamp, v.Index, rules.MinTime, rules.MaxTime)
+		case seglog.RuleSize:
+			message = fmt.Sprintf("The record has %d bytes after decompression, and max.decompressed.message.bytes is %d.", v.Bytes, rules.MaxRecordBytes)
+		}
+		e.Records = append(e.Records, RecordError{v.Index, message})
+	}
+	return e
 }
 
 // IsCorrupt tells a batch whose bytes were damaged on the way.

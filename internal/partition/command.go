@@ -24,11 +24,17 @@ const (
 	kindRefillBegin kind = 10
 	kindRefill      kind = 11
 	kindRefillEnd   kind = 12
+	// These need level.Integrity. The first two are kindBatches with other rules for unknown
+	// producers (resume.go); the others give tombstones a grace period (grace.go).
+	kindOrderedBatches kind = 13
+	kindResumedBatches kind = 14
+	kindGracedCompact  kind = 15
+	kindCompacted      kind = 16
 )
 
 // kindNames are for people.
 var kindNames = [...]string{"?", "batches", "epoch start", "log start", "reached", "expire", "segment bytes", "term batches",
-	"roll", "compact", "refill begin", "refill", "refill end"}
+	"roll", "compact", "refill begin", "refill", "refill end", "ordered batches", "resumed batches", "compact with grace", "compacted"}
 
 // DescribeEntry names what the Extensions of an entry say; "" if they are none of a
 // partition's.
@@ -59,9 +65,9 @@ type command struct {
 
 func args(k kind) int {
 	switch k {
-	case kindBatches:
+	case kindBatches, kindOrderedBatches, kindResumedBatches:
 		return 0
-	case kindReached, kindCompact, kindRefillBegin, kindRefillEnd:
+	case kindReached, kindCompact, kindGracedCompact, kindCompacted, kindRefillBegin, kindRefillEnd:
 		return 2
 	default:
 		return 1

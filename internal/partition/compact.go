@@ -1,9 +1,9 @@
 package partition
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"math"
 
 	"github.com/raftsman/raftsman/internal/seglog"
 )
@@ -16,6 +16,8 @@ type Compaction struct {
 	Time         int64 `json:"time"`           // ms, of the entry
 	Horizon      int64 `json:"delete_horizon"` // ms: when the tombstones that it meets first may go
 	SegmentBytes int64 `json:"segment_bytes"`
+	// Cutoff is the latest delete horizon of the tombstones that go, in ms; 0 means Time.
+	Cutoff int64 `json:"cutoff,omitempty"`
 }
 
 // maxCompactions bounds what a replica that does not get on has to carry out. The
@@ -39,13 +41,14 @@ func (c *compactions) pending(done int64) []Compaction {
 func (p *Partition) noteCompaction(c command) {
 	all := &p.state.compactions
 	all.seq++
-	horizon := c.time + max(c.arg[1], 0)
-	if horizon < c.time {
-		horizon = math.MaxInt64
+	next := Compaction{
+		Seq: all.seq, UpTo: min(max(c.arg[0], 0), p.next), Time: c.time, Horizon: after(c.time, c.arg[1]), SegmentBytes: p.state.segmentBytes,
 	}
-	all.list = append(all.pending(p.log.Compacted().Seq), Compaction{
-		Seq: all.seq, UpTo: min(max(c.arg[0], 0), p.next), Time: c.time, Horizon: horizon, SegmentBytes: p.state.segmentBytes,
-	})
+	if c.kind == kindGracedCompact {
+		next.Cutoff = p.state.graces.cutoff(c.time)
+		p.state.graces = p.state.graces.with(next)
+	}
+	all.list = append(all.pending(p.log.Compacted().Seq), next)
 	if n := len(all.list); n > maxCompactions {
 		all.list = all.list[n-maxCompactions:]
 	}
@@ -87,7 +90,7 @@ func (p *Partition) Compact(ctx context.Context, limits CompactLimits) (stats se
 		return limits.Wait(ctx, bytes)
 	}
 	stats, err = log.Compact(ctx, seglog.CompactRequest{
-		Seq: c.Seq, UpTo: c.UpTo, SegmentBytes: c.SegmentBytes, Now: c.Time, Horizon: c.Horizon,
+		Seq: c.Seq, UpTo: c.UpTo, SegmentBytes: c.SegmentBytes, Now: cmp.Or(c.Cutoff, c.Time), Horizon: c.Horizon,
 		Memory: limits.Memory, Wait: wait,
 	})
 	if errors.Is(err, seglog.ErrClosed) {

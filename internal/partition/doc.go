@@ -30,6 +30,10 @@
 //	kind 10 refill begin  i64 token, i64 offset   an empty partition begins there
 //	kind 11 refill        i64 token               data: record batches with their offsets
 //	kind 12 refill end    i64 log start, i64 next offset
+//	kind 13 ordered batches  –                    kind 1; unknown producers begin at sequence 0
+//	kind 14 resumed batches  –                    kind 1; unknown producers begin anywhere
+//	kind 15 compact with grace                    kind 9; tombstones also wait for kind 16
+//	kind 16 compacted     i64 compaction, i64 ms  all replicas have carried it out
 //
 // A program that meets a kind which it does not know stops the replica. A new kind is
 // proposed only where the cluster's level (Config.Level, internal/level) says that all
@@ -49,8 +53,8 @@
 // the entry that says so only notes it. Each replica carries out what was noted,
 // in order, in the background (compact.go), on segments that are sealed and so
 // the same everywhere: replicas end with the same files, at different times. What
-// was noted and not carried out yet is in the manifest. By the entry's time
-// tombstones come and go.
+// was noted and not carried out yet is in the manifest. Tombstones go
+// delete.retention.ms after the last replica has removed the values before them (grace.go).
 //
 // # Refill
 //
@@ -73,7 +77,7 @@
 //
 //   - A new leader answers nothing before the epoch start of its term was
 //     applied: its high watermark may be behind what clients have seen.
-//   - A producer that is unknown and was never expired must begin at sequence 0.
+//   - An unknown producer begins at sequence 0, or where it insists (resume.go).
 //     Accepting any sequence would let the second of two batches in flight
 //     in, when the first was lost with its leader.
 //   - The segments are opened by the first Restore or, if raft has no snapshot,

@@ -18,10 +18,16 @@ var (
 	ErrOutOfRange = errors.New("offset is out of range")
 	// ErrNotAvailable: the offset is above what this follower knows to be committed.
 	ErrNotAvailable = errors.New("the offset is not known to be committed here yet")
-	// ErrOutOfOrderSequence: a batch of an idempotent producer leaves a hole.
+	// ErrOutOfOrderSequence: a batch of an idempotent producer leaves a hole, or is older
+	// than those that are remembered.
 	ErrOutOfOrderSequence = errors.New("sequence number is out of order")
-	// ErrDuplicateSequence: a batch was stored before, too long ago to know its offset.
-	ErrDuplicateSequence = errors.New("sequence number was seen before")
+	// ErrUnknownProducer: the batch is not the first of its producer, of which nothing is
+	// stored. It is taken when it is sent again (resume.go).
+	ErrUnknownProducer = errors.New("the partition does not know this producer")
+	// ErrTooFewInSync: the batch was not stored, because of min.insync.replicas.
+	ErrTooFewInSync = errors.New("too few replicas are in sync")
+	// ErrTooFewCopies: the batch is committed, on fewer replicas than min.insync.replicas.
+	ErrTooFewCopies = errors.New("the batch is stored on a majority, but on fewer replicas than min.insync.replicas")
 	// ErrProducerEpoch: the producer's epoch is older than one that wrote already.
 	ErrProducerEpoch = errors.New("producer epoch is stale")
 	// ErrTooLarge: the batch exceeds max.message.bytes.

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/seglog"
 	"github.com/raftsman/raftsman/internal/vfs"
@@ -53,9 +54,9 @@ func FuzzDecodeManifest(f *testing.F) {
 		s := restoreProducers(m.Producers, m.ExpiredID)
 		for _, p := range m.Producers {
 			if n := len(p.Batches); n > 0 {
-				_, _, _ = s.check(p.ID, p.Epoch, int32(p.Batches[n-1][0]), int32(p.Batches[n-1][1]))
+				_, _, _ = s.check(p.ID, p.Epoch, int32(p.Batches[n-1][0]), int32(p.Batches[n-1][1]), anywhereIfExpired)
 			}
-			_, _, _ = s.check(p.ID, p.Epoch+1, 0, 5)
+			_, _, _ = s.check(p.ID, p.Epoch+1, 0, 5, anywhereIfExpired)
 		}
 		for id, p := range s.byID {
 			if p.n < 1 || p.n > keptBatches {
@@ -102,7 +103,7 @@ func FuzzCheck(f *testing.F) {
 		}
 		be.PutUint32(b[8:], uint32(n-12))
 		be.PutUint32(b[17:], crc32.Checksum(b[21:n], crc32.MakeTable(crc32.Castagnoli)))
-		batch, err := check(b, 1<<15)
+		batch, err := checker(time.Now()).check(b, &Settings{MaxMessageBytes: 1 << 15})
 		if err != nil {
 			return
 		}
@@ -120,6 +121,8 @@ func FuzzCheck(f *testing.F) {
 		case be.Uint32(b[17:]) != crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)):
 			t.Fatal("left a wrong checksum")
 		}
-		_ = seglog.Records(batch, func(int64, int64, []byte, []byte) bool { return true })
+		if err := seglog.Records(batch, func(int64, int64, []byte, []byte) bool { return true }); err != nil {
+			t.Fatalf("took records that can't be read: %v", err)
+		}
 	})
 }

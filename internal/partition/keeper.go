@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/level"
 	"github.com/raftsman/raftsman/internal/seglog"
 )
 
@@ -39,7 +40,11 @@ func (p *Partition) startKeeper(ctx context.Context) <-chan struct{} {
 		defer next.Stop()
 		for {
 			next.Reset(untilTurn(time.Now(), p.cfg.Replica, every))
-			for _, ext := range p.upkeep() {
+			due := p.upkeep()
+			if ext := p.confirmation(ctx); ext != nil {
+				due = append(due, ext)
+			}
+			for _, ext := range due {
 				if err := p.group.Propose(nil, ext).Error(); err != nil {
 					break // no longer the leader; its successor will see to it
 				}
@@ -63,6 +68,9 @@ func untilTurn(now time.Time, replica uint64, every time.Duration) time.Duration
 // upkeep returns the entries that are due.
 func (p *Partition) upkeep() (due [][]byte) {
 	s, now, size := p.currentSettings(), p.cfg.Now(), p.segmentBytes()
+	p.queueMu.Lock()
+	p.strangers.expire(now)
+	p.queueMu.Unlock()
 	p.applyMu.Lock()
 	if p.log == nil || p.broken != nil || p.state.refill != 0 {
 		p.applyMu.Unlock()
@@ -83,8 +91,14 @@ func (p *Partition) upkeep() (due [][]byte) {
 	busy := len(pending) > 0
 	waits := busy && !p.stuck.Load() && now.Before(time.UnixMilli(pending[0].Time).Add(compactionFirst))
 	stays := p.state.active.stays(s, now)
+	cutoff := p.state.graces.cutoff(now.UnixMilli())
 	p.applyMu.Unlock()
 	date(st.Segments, log, now)
+	for i, seg := range st.Segments {
+		if seg.DeleteHorizon > cutoff { // a compaction would not remove these tombstones yet
+			st.Segments[i].DeleteHorizon = 0
+		}
+	}
 	// Replicas compact at different times. If the log start rose between, they
 	// would make different segments of the same records; a compaction that does
 	// not get on must not keep a full disk from getting space, though.
@@ -92,7 +106,11 @@ func (p *Partition) upkeep() (due [][]byte) {
 		due = append(due, p.command(kindLogStart, start))
 	}
 	if upTo, ok := planCompaction(st, s, now, log.FirstTimestamp); ok && !busy {
-		due = append(due, p.command(kindCompact, upTo, s.DeleteRetention.Milliseconds()))
+		k := kindCompact
+		if p.atLevel(level.Integrity) {
+			k = kindGracedCompact
+		}
+		due = append(due, p.command(k, upTo, s.DeleteRetention.Milliseconds()))
 	}
 	return due
 }

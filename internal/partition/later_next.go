@@ -7,7 +7,7 @@ import "github.com/raftsman/raftsman/internal/level"
 // kindNote is a kind of entries that older programs don't know: at the start of a
 // term it tells the cluster's level. It changes no state.
 const (
-	kindNote kind = 13
+	kindNote kind = 17
 
 	lastKind = kindNote
 )

@@ -3,6 +3,7 @@ package partition
 import (
 	"encoding/json"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -26,20 +27,26 @@ type Manifest struct {
 	CompactSeq  int64        `json:"compact_seq,omitempty"`
 	// Refill is set while the partition is filled from a backup, and says from which.
 	Refill int64 `json:"refill,omitempty"`
+	// Refilled is the Refill that has ended. A program that does not know it may drop it.
+	Refilled int64 `json:"refilled,omitempty"`
+	// Graces keep tombstones beyond their delete horizons.
+	Graces []Grace `json:"graces,omitempty"`
 }
 
 const (
-	// manifestVersion 2 has generations of segments and compactions, 3 a refill. A
+	// manifestVersion 2 has generations of segments and compactions, 3 a refill, 4 graces. A
 	// manifest without any is written as version 1, which older programs read.
-	manifestVersion = 3
+	manifestVersion = 4
 	maxManifest     = 64 << 20 // bytes
 )
 
 // versioned gives a manifest the lowest version that tells all that is in it.
 func (m Manifest) versioned() Manifest {
 	switch {
-	case m.Refill != 0:
+	case len(m.Graces) > 0:
 		m.Version = manifestVersion
+	case m.Refill != 0:
+		m.Version = 3
 	case m.Log.Plain() && m.CompactSeq == 0:
 		m.Version = 1
 	default:
@@ -77,6 +84,8 @@ type snapshot struct {
 	manifest Manifest
 	log      *seglog.Log
 	sweep    func()
+	// compacted, if not nil, is told the manifest's last compaction once it is durable.
+	compacted *atomic.Int64
 }
 
 // Persist makes the named segments durable, then the manifest, and only then
@@ -89,6 +98,9 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	}
 	if err := sink.Close(); err != nil {
 		return err
+	}
+	if s.compacted != nil {
+		s.compacted.Store(s.manifest.Log.Compacted.Seq)
 	}
 	s.sweep()
 	return s.log.RemoveObsolete(s.manifest.Log)

@@ -40,6 +40,8 @@ type Config struct {
 	// OnCompaction is told that there is something for Compact to do. It must not
 	// block; nil if nobody compacts.
 	OnCompaction func()
+	// AskCompacted returns Partition.Compacted of another replica. Nil: nobody is asked.
+	AskCompacted func(ctx context.Context, replica uint64) (int64, error)
 	// OnStatus is told each change of leadership. It must not block.
 	OnStatus func(replication.Status)
 	// OnHalt is replication.GroupConfig.OnHalt.
@@ -65,6 +67,8 @@ type Settings struct {
 	RetentionTime   time.Duration // retention.ms; < 0 is for ever
 	RetentionBytes  int64         // retention.bytes; < 0 is no limit
 	MaxMessageBytes int32         // max.message.bytes
+	MaxRecordBytes  int32         // max.decompressed.message.bytes; 0 is no limit
+	MinInSync       int           // min.insync.replicas
 
 	// CleanupDelete and CleanupCompact are cleanup.policy. With neither nothing is
 	// removed.
@@ -92,7 +96,9 @@ type state struct {
 	segmentBytes int64
 	active       active
 	compactions  compactions
+	graces       graces
 	refill       int64 // token of the backup that the partition is being filled from, or 0
+	refilled     int64 // the token of a refill that has ended, or 0
 }
 
 // Offsets of a partition.
@@ -117,6 +123,8 @@ type Partition struct {
 	broken  error
 	stuck   atomic.Bool   // the last Compact failed
 	damaged *DamagedError // why the segments can't be opened
+
+	durableCompaction atomic.Int64 // the last one that a durable manifest has
 
 	// mu guards what readers see.
 	mu       sync.Mutex
@@ -143,6 +151,7 @@ type Partition struct {
 	taken     int           // batches of the newest entry
 	calm      chan struct{} // closed when flying is 0; nil when nobody waits
 	ready     chan struct{}
+	strangers strangers
 
 	statuses chan replication.Status
 	cancel   context.CancelFunc

@@ -34,14 +34,24 @@ type producers struct {
 
 func newProducers() *producers { return &producers{byID: make(map[int64]*producer), expired: -1} }
 
+// newcomers says where an unknown producer may begin. The kind of an entry fixes it.
+type newcomers uint8
+
+const (
+	anywhereIfExpired newcomers = iota // at 0, or anywhere if its id may have expired; before level 2
+	atZero
+	anywhere
+)
+
 // check decides on a batch: duplicate tells that it is stored already, at base.
-func (s *producers) check(id int64, epoch int16, first, last int32) (base int64, duplicate bool, err error) {
+func (s *producers) check(id int64, epoch int16, first, last int32, begin newcomers) (base int64, duplicate bool, err error) {
 	p, known := s.byID[id]
 	switch {
+	case !known && first != 0 && begin == atZero:
+		return 0, false, ErrUnknownProducer
+	case !known && first != 0 && begin == anywhereIfExpired && id > s.expired:
+		return 0, false, ErrOutOfOrderSequence
 	case !known:
-		if first != 0 && id > s.expired {
-			return 0, false, ErrOutOfOrderSequence
-		}
 		return 0, false, nil
 	case epoch < p.epoch:
 		return 0, false, ErrProducerEpoch
@@ -56,19 +66,10 @@ func (s *producers) check(id int64, epoch int16, first, last int32) (base int64,
 			return b.base, true, nil
 		}
 	}
-	newest := p.last[p.n-1].last
-	if first == nextSequence(newest) {
+	if first == nextSequence(p.last[p.n-1].last) {
 		return 0, false, nil
 	}
-	// The oldest of fewer batches is the first since the producer is known. What comes before
-	// it may never have been stored: one that may have expired can begin in the middle.
-	if p.n < keptBatches && (newest-first)&math.MaxInt32 > (newest-p.last[0].first)&math.MaxInt32 {
-		return 0, false, ErrOutOfOrderSequence
-	}
-	// At most half of the number space back is the past.
-	if behind := newest - last; behind >= 0 && behind < math.MaxInt32/2 {
-		return 0, false, ErrDuplicateSequence
-	}
+	// An older batch is no known duplicate: it may have other records, or never have been stored.
 	return 0, false, ErrOutOfOrderSequence
 }
 

@@ -27,15 +27,15 @@ func TestSequences(t *testing.T) {
 		"a hole":                      {{0, 0, 4, 0, false, nil}, {0, 6, 9, 0, false, ErrOutOfOrderSequence}},
 		"the first is not 0":          {{0, 5, 9, 0, false, ErrOutOfOrderSequence}},
 		"sent again":                  {{0, 0, 4, 0, false, nil}, {0, 5, 9, 5, false, nil}, {0, 0, 4, 0, true, nil}, {0, 5, 9, 5, true, nil}},
-		"sent again, cut differently": {{0, 0, 4, 0, false, nil}, {0, 0, 3, 0, false, ErrDuplicateSequence}},
+		"sent again, cut differently": {{0, 0, 4, 0, false, nil}, {0, 0, 3, 0, false, ErrOutOfOrderSequence}},
 		"a new epoch begins at 0":     {{0, 0, 4, 0, false, nil}, {1, 0, 4, 5, false, nil}, {1, 0, 4, 5, true, nil}},
 		"a new epoch in the middle":   {{0, 0, 4, 0, false, nil}, {1, 5, 9, 0, false, ErrOutOfOrderSequence}},
 		"an old epoch":                {{1, 0, 4, 0, false, nil}, {0, 5, 9, 0, false, ErrProducerEpoch}},
-		"older than what is kept":     {{0, 0, 0, 0, false, nil}, {0, 1, 1, 1, false, nil}, {0, 2, 2, 2, false, nil}, {0, 3, 3, 3, false, nil}, {0, 4, 4, 4, false, nil}, {0, 5, 5, 5, false, nil}, {0, 0, 0, 0, false, ErrDuplicateSequence}, {0, 1, 1, 1, true, nil}},
+		"older than what is kept":     {{0, 0, 0, 0, false, nil}, {0, 1, 1, 1, false, nil}, {0, 2, 2, 2, false, nil}, {0, 3, 3, 3, false, nil}, {0, 4, 4, 4, false, nil}, {0, 5, 5, 5, false, nil}, {0, 0, 0, 0, false, ErrOutOfOrderSequence}, {0, 1, 1, 1, true, nil}},
 	} {
 		s, next := newProducers(), int64(0)
 		for i, b := range batches {
-			base, duplicate, err := s.check(7, b.epoch, b.first, b.last)
+			base, duplicate, err := s.check(7, b.epoch, b.first, b.last, anywhereIfExpired)
 			if !errors.Is(err, b.err) || duplicate != b.duplicate || duplicate && base != b.base {
 				t.Fatalf("%s: batch %d: got base %d, duplicate %v, %v", name, i, base, duplicate, err)
 			}
@@ -58,11 +58,11 @@ func TestSequencesWrap(t *testing.T) {
 	}
 	s := newProducers()
 	s.store(1, 0, sequenced{max - 4, max, 0}, 0)
-	if _, _, err := s.check(1, 0, 0, 5); err != nil {
+	if _, _, err := s.check(1, 0, 0, 5, anywhereIfExpired); err != nil {
 		t.Fatalf("0 follows %d: %v", max, err)
 	}
 	s.store(1, 0, sequenced{0, 5, 5}, 0)
-	if _, _, err := s.check(1, 0, 0, 3); !errors.Is(err, ErrDuplicateSequence) {
+	if _, _, err := s.check(1, 0, 0, 3, anywhereIfExpired); !errors.Is(err, ErrOutOfOrderSequence) {
 		t.Fatalf("records that are stored come in another batch: %v", err)
 	}
 }
@@ -103,27 +103,27 @@ func TestExpiredProducerMayGoOn(t *testing.T) {
 	s.store(4, 0, sequenced{0, 9, 10}, 100)
 	s.store(4, 0, sequenced{10, 19, 20}, 200)
 	s.expire(150)
-	if _, _, err := s.check(3, 0, 10, 19); err != nil {
+	if _, _, err := s.check(3, 0, 10, 19, anywhereIfExpired); err != nil {
 		t.Fatalf("an expired producer goes on: %v", err)
 	}
-	if _, duplicate, err := s.check(4, 0, 10, 19); !duplicate || err != nil {
+	if _, duplicate, err := s.check(4, 0, 10, 19, anywhereIfExpired); !duplicate || err != nil {
 		t.Fatalf("a batch that came lately is sent again: duplicate %t, %v", duplicate, err)
 	}
-	if _, _, err := s.check(5, 0, 10, 19); !errors.Is(err, ErrOutOfOrderSequence) {
+	if _, _, err := s.check(5, 0, 10, 19, anywhereIfExpired); !errors.Is(err, ErrOutOfOrderSequence) {
 		t.Fatalf("a producer that never wrote begins in the middle: got %v", err)
 	}
 	// Producer 2 never wrote either. Its first batch was refused, and the second came in.
-	if _, _, err := s.check(2, 0, 10, 19); err != nil {
+	if _, _, err := s.check(2, 0, 10, 19, anywhereIfExpired); err != nil {
 		t.Fatalf("a producer that may have expired begins in the middle: %v", err)
 	}
 	s.store(2, 0, sequenced{10, 19, 30}, 200)
 	s = restoreProducers(s.state(), s.expired)
 	for _, first := range []int32{0, 5} {
-		if _, duplicate, err := s.check(2, 0, first, first+9); duplicate || !errors.Is(err, ErrOutOfOrderSequence) {
+		if _, duplicate, err := s.check(2, 0, first, first+9, anywhereIfExpired); duplicate || !errors.Is(err, ErrOutOfOrderSequence) {
 			t.Errorf("records from %d on, which are not stored: duplicate %t, %v", first, duplicate, err)
 		}
 	}
-	if base, duplicate, err := s.check(2, 0, 10, 19); base != 30 || !duplicate || err != nil {
+	if base, duplicate, err := s.check(2, 0, 10, 19, anywhereIfExpired); base != 30 || !duplicate || err != nil {
 		t.Errorf("the batch that is stored is sent again: base %d, duplicate %t, %v", base, duplicate, err)
 	}
 }

@@ -4,9 +4,14 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/level"
+	"github.com/raftsman/raftsman/internal/seglog"
 )
 
 // AppendResult answers an Append.
@@ -20,9 +25,12 @@ type AppendResult struct {
 
 // pending is a batch that waits for its place in an entry, and then for its commit.
 type pending struct {
-	batch []byte
-	term  uint64 // in which it counts; 0 is any
-	done  func(AppendResult)
+	batch   []byte
+	term    uint64 // in which it counts; 0 is any
+	done    func(AppendResult)
+	all     bool // see AppendAll
+	copies  int  // replicas that must have it; 0 is a majority
+	resumed bool // its producer may begin with it (resume.go)
 	// appendTime is the batch's, once it is in an entry; 0 with CreateTime.
 	appendTime int64
 }
@@ -50,36 +58,41 @@ const (
 // when it is known to be refused. With ErrNotLeader the batch may or may not
 // have been stored. The batch belongs to the partition from now on.
 func (p *Partition) Append(batch []byte, done func(AppendResult)) {
-	p.append(0, batch, done)
+	p.append(pending{batch: batch, done: done})
 }
 
 // AppendIn is Append for a batch that counts only if it is committed in the
 // given term: what was decided by the state of one term of leadership can't get
 // into the log of a later one.
 func (p *Partition) AppendIn(term uint64, batch []byte, done func(AppendResult)) {
-	p.append(term, batch, done)
+	p.append(pending{batch: batch, term: term, done: done})
 }
 
-func (p *Partition) append(term uint64, batch []byte, done func(AppendResult)) {
-	if err := p.enqueue(term, batch, done); err != nil {
-		done(AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: err})
+func (p *Partition) append(it pending) {
+	if err := p.enqueue(it); err != nil {
+		refuse([]pending{it}, err)
 	}
 }
 
-func (p *Partition) enqueue(term uint64, batch []byte, done func(AppendResult)) error {
+func (p *Partition) enqueue(it pending) error {
 	s := p.currentSettings()
-	b, err := check(batch, s.MaxMessageBytes)
-	if err == nil {
-		err = s.checkTimes(b, p.cfg.Now)
-	}
-	if err == nil && s.CleanupCompact {
-		err = p.checkKeys(b)
-	}
+	b, err := p.check(it.batch, &s)
 	if err != nil {
 		return err
 	}
+	if it.all {
+		it.copies = p.copiesWanted(s.MinInSync)
+	}
+	if it.copies > 0 {
+		err = p.checkInSync(it.copies)
+	}
 	p.queueMu.Lock()
 	defer p.queueMu.Unlock()
+	// Before any refusal that clients retry, so that a later batch does not overtake this one.
+	it.resumed = len(p.strangers) > 0 && p.strangers.resumes(b, p.cfg.Now())
+	if err != nil {
+		return err
+	}
 	if !p.accepting {
 		return ErrNotTaken
 	}
@@ -87,7 +100,7 @@ func (p *Partition) enqueue(term uint64, batch []byte, done func(AppendResult)) 
 		return ErrBusy
 	}
 	resting := len(p.queue) == 0 || p.gathersLocked()
-	p.queue = append(p.queue, pending{batch: b, term: term, done: done})
+	p.queue = append(p.queue, it)
 	p.queued += len(b)
 	if resting && !p.gathersLocked() {
 		p.poke()
@@ -141,10 +154,14 @@ func (p *Partition) lead(ctx context.Context, term uint64) {
 	completed := make(chan struct{})
 	go func() {
 		defer close(completed)
+		var waits sync.WaitGroup
 		for f := range flights {
-			p.complete(f)
+			if answers := p.complete(f); len(answers) > 0 {
+				waits.Go(func() { p.answerLater(ctx, f.future.Index(), answers) })
+			}
 			p.landed()
 		}
+		waits.Wait()
 	}()
 	keeper := p.startKeeper(ctx)
 	p.propose(ctx, flights, size)
@@ -200,10 +217,7 @@ func (p *Partition) propose(ctx context.Context, flights chan<- flight, size int
 				p.group.Propose(nil, p.command(kindSegmentBytes, size)) // if it is lost the keeper sees to it
 			}
 			p.stamp(items)
-			head := p.command(kindBatches)
-			if term := items[0].term; term != 0 {
-				head = p.command(kindTermBatches, int64(term))
-			}
+			head := p.head(items)
 			began := time.Now()
 			data := gather(items)
 			f := flight{p.group.Propose(data, head), items, began}
@@ -225,6 +239,20 @@ func (p *Partition) propose(ctx context.Context, flights chan<- flight, size int
 	}
 }
 
+// head returns the command of an entry with batches.
+func (p *Partition) head(items []pending) []byte {
+	idempotent := func(it pending) bool { return seglog.Batch(it.batch).ProducerID() >= 0 }
+	switch first := items[0]; {
+	case first.term != 0:
+		return p.command(kindTermBatches, int64(first.term))
+	case first.resumed:
+		return p.command(kindResumedBatches)
+	case slices.ContainsFunc(items, idempotent) && p.atLevel(level.Integrity):
+		return p.command(kindOrderedBatches)
+	}
+	return p.command(kindBatches)
+}
+
 // take removes the batches of one entry from the queue, while new segments are of
 // a size; none while proposals are held back or gather.
 func (p *Partition) take(size int64) []pending {
@@ -239,7 +267,7 @@ func (p *Partition) take(size int64) []pending {
 	}
 	p.flying++
 	n, bytes := 0, 0
-	for n < min(len(p.queue), most) && (n == 0 || bytes+len(p.queue[n].batch) <= maxEntryBytes && p.queue[n].term == p.queue[0].term) {
+	for n < min(len(p.queue), most) && (n == 0 || bytes+len(p.queue[n].batch) <= maxEntryBytes && p.queue[n].term == p.queue[0].term && p.queue[n].resumed == p.queue[0].resumed) {
 		bytes += len(p.queue[n].batch)
 		n++
 	}
@@ -269,11 +297,12 @@ func gather(items []pending) []byte {
 	return data
 }
 
-// complete waits for an entry and answers its producers.
-func (p *Partition) complete(f flight) {
+// complete waits for an entry and answers its producers. It returns the answers that have to
+// wait for more replicas.
+func (p *Partition) complete(f flight) (later []heldAnswer) {
 	if err := f.future.Error(); err != nil {
 		refuse(f.items, proposeError(err))
-		return
+		return nil
 	}
 	out, ok := f.future.Response().(*outcome)
 	switch {
@@ -287,9 +316,20 @@ func (p *Partition) complete(f flight) {
 		p.committed(f, out)
 		for i, it := range f.items {
 			b := out.batches[i]
-			it.done(AppendResult{BaseOffset: b.base, LogStart: out.logStart, AppendTime: p.appendTime(it, b), Logged: out.logged, Err: b.err})
+			r := AppendResult{BaseOffset: b.base, LogStart: out.logStart, AppendTime: p.appendTime(it, b), Logged: out.logged, Err: b.err}
+			if errors.Is(b.err, ErrUnknownProducer) {
+				p.queueMu.Lock()
+				p.strangers.refused(it.batch, p.cfg.Now())
+				p.queueMu.Unlock()
+			}
+			if it.copies > 0 && b.err == nil {
+				later = append(later, heldAnswer{it, r})
+			} else {
+				it.done(r)
+			}
 		}
 	}
+	return later
 }
 
 func refuse(items []pending, err error) {

@@ -27,6 +27,8 @@ type Refill struct {
 	Token int64 `json:"token"`
 	Start int64 `json:"start"` // log start
 	Next  int64 `json:"next"`  // offset behind the last batch
+	// Ended is the token of the refill that the partition has completed, or 0.
+	Ended int64 `json:"ended,omitempty"`
 }
 
 // Refill tells of it. The error is ErrNotLeader.
@@ -37,7 +39,7 @@ func (p *Partition) Refill() (r Refill, err error) {
 	}
 	p.applyMu.Lock()
 	defer p.applyMu.Unlock()
-	return Refill{p.state.refill, o.Start, p.next}, nil
+	return Refill{p.state.refill, o.Start, p.next, p.state.refilled}, nil
 }
 
 // BeginRefill makes an empty partition begin at offset and take batches with their
@@ -71,6 +73,9 @@ func (p *Partition) Fill(token int64, data []byte, most int32) error {
 			return err
 		}
 		if err := b.ValidateStored(); err != nil {
+			return err
+		}
+		if err := p.checkLevel(b); err != nil {
 			return err
 		}
 		if b.Transactional() || b.Control() {
@@ -141,7 +146,7 @@ func (p *Partition) applyRefill(l *raft.Log, c command) (*outcome, error) {
 		return &outcome{err: fmt.Errorf("%w: end with offsets from %d to %d, where there are %d to %d",
 			ErrRefillData, start, next, p.log.Start(), p.next)}, nil
 	}
-	p.state.refill = 0
+	p.state.refill, p.state.refilled = 0, p.state.refill
 	p.log.Skip(next)
 	p.next = next
 	p.log.SetStart(start)

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -170,7 +171,7 @@ func batchOf(t *testing.T, records int) []byte {
 	}
 	be.PutUint32(b[8:], uint32(len(b)-12))
 	be.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
-	if _, err := check(b, 0); err != nil {
+	if _, err := checker(time.Now()).check(b, &Settings{}); err != nil {
 		t.Fatal(err)
 	}
 	return b

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/level"
 	"github.com/raftsman/raftsman/internal/seglog"
 )
 
@@ -33,9 +34,14 @@ func timed(base, top int64, times ...int64) seglog.Batch {
 	return b
 }
 
+// checker is a partition that can only check batches.
+func checker(now time.Time) *Partition {
+	return &Partition{cfg: Config{Now: func() time.Time { return now }, Level: func() int { return level.Known }}}
+}
+
 // Which records are refused for their time, with a clock at 1,000,000.
 func TestTimestampBounds(t *testing.T) {
-	now := func() time.Time { return time.UnixMilli(1_000_000) }
+	p := checker(time.UnixMilli(1_000_000))
 	const s = time.Second
 	for _, c := range []struct {
 		name          string
@@ -50,15 +56,13 @@ func TestTimestampBounds(t *testing.T) {
 		{"one too new", 10 * s, 10 * s, false, timed(1_000_000, 1_010_001, 1_000_000, 1_010_001), []int32{1}},
 		{"too new, no other bound", 0, 10 * s, false, timed(5, 1_010_001, 1_010_001, 5), []int32{0}},
 		{"too old, behind a good base", 10 * s, 0, false, timed(1_000_000, 1_000_000, 1_000_000, 1, 2), []int32{1, 2}},
+		{"too new, behind a header that hides it", 0, 10 * s, false, timed(5, 5, 5, 1_010_001), []int32{1}},
+		{"before 1970", 0, 10 * s, false, timed(-5000, -5000, -5000), nil},
 		{"no time", 10 * s, 10 * s, false, timed(-1, -1, -1), nil},
 		{"the leader's time is taken anyway", 10 * s, 10 * s, true, timed(5, 5, 5), nil},
 	} {
 		settings := Settings{TimestampBeforeMax: c.before, TimestampAfterMax: c.after, LogAppendTime: c.appendTime}
-		batch, err := check(c.batch, 0)
-		if err != nil {
-			t.Fatal(c.name, err)
-		}
-		err = settings.checkTimes(batch, now)
+		_, err := p.check(c.batch, &settings)
 		var e *RecordsError
 		if (err != nil) != (c.bad != nil) || err != nil && (!errors.As(err, &e) || !errors.Is(err, seglog.ErrInvalidTimestamp)) {
 			t.Errorf("%s: %v", c.name, err)
@@ -82,7 +86,7 @@ func TestProducerSetsNoAppendTime(t *testing.T) {
 		b := timed(5, 5, 5)
 		b.SetMaxTimestamp(5, true)
 		settings := Settings{LogAppendTime: appendTime}
-		if err := settings.checkTimes(b, time.Now); !errors.Is(err, seglog.ErrInvalidTimestamp) {
+		if _, err := checker(time.Now()).check(b, &settings); !errors.Is(err, seglog.ErrInvalidTimestamp) {
 			t.Errorf("LogAppendTime %v: %v", appendTime, err)
 		}
 	}
@@ -90,10 +94,21 @@ func TestProducerSetsNoAppendTime(t *testing.T) {
 
 // What is told of one batch is bounded.
 func TestRecordErrorsAreBounded(t *testing.T) {
-	times := make([]int64, 3*maxRecordErrors)
+	times := make([]int64, 3000)
 	settings := Settings{TimestampBeforeMax: time.Second}
 	var e *RecordsError
-	if err := settings.checkTimes(timed(0, 0, times...), time.Now); !errors.As(err, &e) || len(e.Records) != maxRecordErrors {
+	if _, err := checker(time.Now()).check(timed(0, 0, times...), &settings); !errors.As(err, &e) || len(e.Records) != 1000 {
 		t.Errorf("%v", err)
+	}
+}
+
+// An older node takes such a header for corruption, so it waits for the feature level.
+func TestEarlyTimestampsNeedTheLevel(t *testing.T) {
+	p := checker(time.Now())
+	p.cfg.Level = func() int { return level.Refill }
+	for _, b := range []seglog.Batch{timed(-5000, -1, -5000), timed(100, 100, 50)} {
+		if _, err := p.check(b, &Settings{}); !errors.Is(err, seglog.ErrInvalidTimestamp) {
+			t.Errorf("base timestamp %d: %v", b.BaseTimestamp(), err)
+		}
 	}
 }

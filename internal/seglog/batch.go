@@ -15,15 +15,15 @@ var (
 	// counts, or records that do not decode.
 	ErrCorrupt = errors.New("corrupt record batch")
 	// ErrInconsistent says that a batch that arrived as it was sent contradicts
-	// itself. It is an ErrCorrupt.
-	ErrInconsistent = fmt.Errorf("%w: it contradicts itself", ErrCorrupt)
+	// itself, or can't be read. It is an ErrCorrupt.
+	ErrInconsistent = fmt.Errorf("%w as its producer sent it", ErrCorrupt)
 	// ErrUnsupportedMagic says that a batch has a format other than magic 2.
 	ErrUnsupportedMagic = errors.New("unsupported record batch magic")
 	// ErrUnknownCodec says that a batch is compressed by something unknown.
 	ErrUnknownCodec = errors.New("unknown compression codec")
 	// ErrInvalidTimestamp says that the timestamps of a batch make no sense.
 	ErrInvalidTimestamp = errors.New("invalid timestamp")
-	// ErrTooLarge says that a batch decompresses to more than MaxRecordsBytes.
+	// ErrTooLarge says that a batch decompresses to more than the limit.
 	ErrTooLarge = errors.New("decompressed batch too large")
 )
 
@@ -90,8 +90,8 @@ func (b Batch) LastOffset() int64 { return b.BaseOffset() + int64(b.LastOffsetDe
 // delete horizon of a batch that has one.
 func (b Batch) BaseTimestamp() int64 { return int64(binary.BigEndian.Uint64(b[posBaseTime:])) }
 
-// MaxTimestamp is the greatest timestamp of the batch in ms, by its producer's
-// word, or the append time of all records if LogAppendTime is set.
+// MaxTimestamp is the greatest timestamp of the batch in ms, -1 if there is none
+// since 1970, or the append time of all records if LogAppendTime is set.
 func (b Batch) MaxTimestamp() int64 { return int64(binary.BigEndian.Uint64(b[posMaxTime:])) }
 
 // ProducerID is that of an idempotent producer, or -1.
@@ -151,10 +151,10 @@ func (b Batch) maxTime() int64 {
 	if b.NumRecords() == 0 {
 		return -1
 	}
-	if b.Attributes()&(attrAppendTime|attrHorizon) != 0 {
+	if b.MaxTimestamp() != -1 || b.Attributes()&(attrAppendTime|attrHorizon) != 0 {
 		return b.MaxTimestamp()
 	}
-	return max(b.MaxTimestamp(), b.BaseTimestamp())
+	return max(b.BaseTimestamp(), -1)
 }
 
 // NextBatch splits the first batch off buf. It checks that the batch is
@@ -174,18 +174,17 @@ func NextBatch(buf []byte) (b Batch, rest []byte, err error) {
 	return b[:size:size], buf[size:], nil
 }
 
-// Validate checks a batch as a producer sends it: magic, length, CRC, codec,
-// record count and timestamps. It does not decode the records.
+// Validate checks the header of a batch as a producer sends it: magic, length, CRC, codec
+// and record count. Admit checks the records too.
 func (b Batch) Validate() error {
+	if len(b) >= BatchHeaderLen && b.LastOffsetDelta() < 0 && crc32.Checksum(b[posAttributes:], castagnoli) == b.CRC() {
+		return fmt.Errorf("%w: last offset delta %d", ErrInconsistent, b.LastOffsetDelta())
+	}
 	if err := b.ValidateStored(); err != nil {
 		return err
 	}
 	if n, delta := b.NumRecords(), b.LastOffsetDelta(); n < 1 || delta != n-1 {
 		return fmt.Errorf("%w: %d records, last offset delta %d", ErrInconsistent, n, delta)
-	}
-	// How many are compressed is not counted here, and a false number would skip offsets.
-	if n := b.NumRecords(); int64(n)*minRecordLen > MaxRecordsBytes {
-		return fmt.Errorf("%w: %d records, more than %d bytes can be", ErrInconsistent, n, MaxRecordsBytes)
 	}
 	return nil
 }
@@ -207,10 +206,6 @@ func (b Batch) ValidateStored() error {
 	}
 	if b.Codec() == codecNone && int64(b.NumRecords())*minRecordLen > int64(len(b)-BatchHeaderLen) {
 		return fmt.Errorf("%w: %d records in %d bytes", ErrInconsistent, b.NumRecords(), len(b)-BatchHeaderLen)
-	}
-	base, top := b.BaseTimestamp(), b.MaxTimestamp()
-	if base < -1 || top < -1 || top != -1 && top < base && b.Attributes()&(attrAppendTime|attrHorizon) == 0 {
-		return fmt.Errorf("%w: base %d, max %d", ErrInvalidTimestamp, base, top)
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
-	"math"
 	"math/rand/v2"
 	"testing"
 )
@@ -44,11 +43,9 @@ func TestValidate(t *testing.T) {
 		{"one record more", set32(posNumRecords, 4), ErrCorrupt},
 		{"one record less", set32(posNumRecords, 2), ErrCorrupt},
 		{"negative record count", set32(posNumRecords, 1<<31), ErrCorrupt},
-		{"last offset delta -1", set32(posLastDelta, 1<<32-1), ErrCorrupt},
+		{"last offset delta -1", set32(posLastDelta, 1<<32-1), ErrInconsistent},
 		{"max timestamp unset", set64(posMaxTime, -1), nil},
-		{"max timestamp before base", set64(posMaxTime, 4), ErrInvalidTimestamp},
-		{"max timestamp negative", set64(posMaxTime, -2), ErrInvalidTimestamp},
-		{"base timestamp negative", set64(posBaseTime, -2), ErrInvalidTimestamp},
+		{"base timestamp before 1970", set64(posBaseTime, -2), nil},
 	} {
 		b := encode(t, 0, []rec{{ts: 5}, {ts: 9, key: []byte("k")}, {ts: 7, value: []byte("v")}})
 		c.change(b)
@@ -59,11 +56,6 @@ func TestValidate(t *testing.T) {
 	many := frame(0, make([]byte, 20), 3, 0, 0)
 	if err := many.Validate(); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("3 records in 20 bytes: %v", err)
-	}
-	for n, want := range map[int]error{MaxRecordsBytes / minRecordLen: nil, MaxRecordsBytes/minRecordLen + 1: ErrInconsistent, math.MaxInt32: ErrInconsistent} {
-		if err := frame(codecZstd, make([]byte, 20), n, 0, 0).Validate(); !errors.Is(err, want) {
-			t.Errorf("%d compressed records: %v", n, err)
-		}
 	}
 }
 
@@ -124,32 +116,18 @@ func TestBombs(t *testing.T) {
 	for _, codec := range []int{1, 2, 3, 4, xerialSnappy} {
 		p := compress(t, codec, zeros)
 		codec %= xerialSnappy - codecSnappy
-		if _, err := decompressUpTo(codec, p, len(zeros)-1); !errors.Is(err, ErrTooLarge) {
+		if _, err := unpack(packed{codec: codec, data: p}, len(zeros)-1); !errors.Is(err, ErrTooLarge) {
 			t.Errorf("codec %d: %v, want ErrTooLarge", codec, err)
 		}
-		if out, err := decompressUpTo(codec, p, len(zeros)); err != nil || len(*out) != len(zeros) {
-			t.Errorf("codec %d: %v", codec, err)
+		out, err := unpack(packed{codec: codec, data: p}, len(zeros))
+		if err != nil || !bytes.Equal(out.bytes(), zeros) {
+			t.Fatalf("codec %d: %v", codec, err)
 		}
+		out.release()
 	}
 	lie := binary.AppendUvarint(nil, 100<<20)
 	b := frame(codecSnappy, append(lie, 0, 0, 0), 1, 0, 0)
 	if err := Records(b, func(int64, int64, []byte, []byte) bool { return true }); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("snappy: %v, want ErrCorrupt", err)
-	}
-}
-
-func TestRepairMaxTimestamp(t *testing.T) {
-	for codec := range allCodecs {
-		b := encode(t, codec, []rec{{ts: 50}, {ts: 90}, {ts: 70}})
-		if changed, err := RepairMaxTimestamp(b); changed || err != nil {
-			t.Fatalf("changed a batch that needs no repair (%v)", err)
-		}
-		b.SetMaxTimestamp(-1, false)
-		if changed, err := RepairMaxTimestamp(b); !changed || err != nil {
-			t.Fatalf("not repaired: %v", err)
-		}
-		if err := b.Validate(); err != nil || b.MaxTimestamp() != 90 {
-			t.Fatalf("max timestamp %d, %v", b.MaxTimestamp(), err)
-		}
 	}
 }

@@ -14,9 +14,6 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// MaxRecordsBytes bounds what the records of one batch may decompress to.
-const MaxRecordsBytes = 128 << 20
-
 const (
 	codecNone = iota
 	codecGzip
@@ -25,14 +22,14 @@ const (
 	codecZstd
 )
 
-// Decoders and buffers are pooled for the process: they carry no state from
-// one use to the next.
+var codecNames = [...]string{"none", "gzip", "snappy", "lz4", "zstd"}
+
+// Decoders are pooled for the process: they carry no state from one use to the next.
 var (
-	bufferPool = sync.Pool{New: func() any { b := make([]byte, 0, 64<<10); return &b }}
-	gzipPool   = sync.Pool{New: func() any { return new(gzip.Reader) }}
-	lz4Pool    = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
-	zstdPool   = sync.Pool{New: func() any {
-		d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(MaxRecordsBytes))
+	gzipPool = sync.Pool{New: func() any { return new(gzip.Reader) }}
+	lz4Pool  = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
+	zstdPool = sync.Pool{New: func() any {
+		d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(MaxRecordsBytes), zstd.WithDecodeAllCapLimit(true))
 		if err != nil {
 			panic("BUG: zstd options: " + err.Error())
 		}
@@ -40,85 +37,152 @@ var (
 	}}
 )
 
-// pooledBuffer is the largest buffer that is kept for reuse.
-const pooledBuffer = 4 << 20
-
-func buffer() *[]byte { return bufferPool.Get().(*[]byte) }
-
-func putBuffer(b *[]byte) {
-	if cap(*b) > pooledBuffer {
-		return
-	}
-	*b = (*b)[:0]
-	bufferPool.Put(b)
+// packed is the compressed records of a batch.
+type packed struct {
+	codec int
+	data  []byte
+	// strict refuses what our decoders read and those of some Kafka client do not.
+	strict bool
 }
 
-// decompress returns at most MaxRecordsBytes; give them back with putBuffer.
-func decompress(codec int, src []byte) (*[]byte, error) {
-	return decompressUpTo(codec, src, MaxRecordsBytes)
+// codecError is compressed data that can't be read. It is an ErrCorrupt.
+type codecError struct {
+	codec int
+	err   error
 }
 
-func decompressUpTo(codec int, src []byte, limit int) (*[]byte, error) {
-	dst := buffer()
-	err := decompressTo(dst, codec, src, limit)
-	if err == nil && len(*dst) > limit {
-		err = ErrTooLarge
+func (e *codecError) reason() string {
+	return fmt.Sprintf("its %s data can't be decompressed: %v", codecNames[e.codec], e.err)
+}
+func (e *codecError) Error() string { return ErrCorrupt.Error() + ": " + e.reason() }
+func (e *codecError) Unwrap() error { return ErrCorrupt }
+
+var errTrailing = errors.New("bytes follow the end of the stream")
+
+// decompress fills the empty dst, and returns ErrTooLarge if its capacity is too small.
+func (p packed) decompress(dst []byte) (out []byte, err error) {
+	switch p.codec {
+	case codecGzip:
+		out, err = p.gunzip(dst)
+	case codecSnappy:
+		out, err = p.unsnappy(dst)
+	case codecLZ4:
+		out, err = p.unlz4(dst)
+	case codecZstd:
+		out, err = p.unzstd(dst)
+	default:
+		return nil, fmt.Errorf("%w: %d", ErrUnknownCodec, p.codec)
 	}
-	if err == nil {
-		return dst, nil
+	if err != nil && !errors.Is(err, ErrTooLarge) {
+		err = &codecError{p.codec, err}
 	}
-	putBuffer(dst)
-	if errors.Is(err, ErrTooLarge) || errors.Is(err, ErrUnknownCodec) {
+	return out, err
+}
+
+func (p packed) gunzip(dst []byte) ([]byte, error) {
+	r := gzipPool.Get().(*gzip.Reader)
+	defer gzipPool.Put(r)
+	src := bytes.NewReader(p.data)
+	defer src.Reset(nil) // the pool must not keep the batch
+	if err := r.Reset(src); err != nil {
 		return nil, err
 	}
-	return nil, fmt.Errorf("%w: decompress: %w", ErrCorrupt, err)
-}
-
-func decompressTo(dst *[]byte, codec int, src []byte, limit int) (err error) {
-	switch codec {
-	case codecGzip:
-		r := gzipPool.Get().(*gzip.Reader)
-		defer gzipPool.Put(r)
-		if err := r.Reset(bytes.NewReader(src)); err != nil {
-			return err
-		}
-		return readAll(dst, r, limit)
-	case codecSnappy:
-		return unsnappy(dst, src, limit)
-	case codecLZ4:
-		r := lz4Pool.Get().(*lz4.Reader)
-		defer lz4Pool.Put(r)
-		r.Reset(bytes.NewReader(src))
-		return readAll(dst, r, limit)
-	case codecZstd:
-		d := zstdPool.Get().(*zstd.Decoder)
-		defer zstdPool.Put(d)
-		*dst, err = d.DecodeAll(src, (*dst)[:0])
-		if errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded) {
-			return ErrTooLarge
-		}
-		return err
+	r.Multistream(!p.strict) // librdkafka reads one member
+	out, err := readAll(dst, r)
+	if err == nil && p.strict && src.Len() > 0 {
+		err = errTrailing
 	}
-	return fmt.Errorf("%w: %d", ErrUnknownCodec, codec)
+	return out, err
 }
 
-func readAll(dst *[]byte, r io.Reader, limit int) error {
-	p := (*dst)[:0]
-	defer func() { *dst = p }()
+func (p packed) unlz4(dst []byte) ([]byte, error) {
+	r := lz4Pool.Get().(*lz4.Reader)
+	defer lz4Pool.Put(r)
+	defer r.Reset(nil)
+	r.Reset(bytes.NewReader(p.data))
+	out, err := readAll(dst, r)
+	if err == nil && p.strict {
+		err = checkLZ4Frame(p.data, len(out))
+	}
+	return out, err
+}
+
+// checkLZ4Frame accepts one complete frame as Kafka's Java client reads it: independent
+// blocks and no dictionary. size is that of its content.
+func checkLZ4Frame(src []byte, size int) error {
+	const (
+		magic                                       = 0x184D2204
+		version1, independent                       = 0x40, 0x20
+		blockChecksums, hasSize, hasContentChecksum = 0x10, 0x08, 0x04
+	)
+	le := binary.LittleEndian
+	if len(src) < 7 || le.Uint32(src) != magic {
+		return errors.New("not a standard frame")
+	}
+	flags, at := src[4], int64(7)
+	if flags&^(blockChecksums|hasSize|hasContentChecksum) != version1|independent || src[5]&^0x70 != 0 {
+		return errors.New("the frame has linked blocks, a dictionary or reserved bits")
+	}
+	if flags&hasSize != 0 {
+		if at += 8; len(src) < int(at) || le.Uint64(src[6:]) != uint64(size) && le.Uint64(src[6:]) != 0 {
+			return errors.New("the frame states a wrong content size")
+		}
+	}
 	for {
-		if len(p) == cap(p) {
-			p = append(make([]byte, 0, min(2*cap(p)+512, limit+1)), p...)
+		if at+4 > int64(len(src)) {
+			return io.ErrUnexpectedEOF
 		}
-		n, err := r.Read(p[len(p):cap(p)])
-		p = p[:len(p)+n]
-		if len(p) > limit {
-			return ErrTooLarge
+		block := le.Uint32(src[at:])
+		if at += 4; block == 0 {
+			break
 		}
+		if block &^= 1 << 31; block == 0 { // the high bit means not compressed
+			return errors.New("the frame has an empty block")
+		}
+		at += int64(block)
+		if flags&blockChecksums != 0 {
+			at += 4
+		}
+	}
+	if flags&hasContentChecksum != 0 {
+		at += 4
+	}
+	if at != int64(len(src)) {
+		return errTrailing
+	}
+	return nil
+}
+
+func (p packed) unzstd(dst []byte) ([]byte, error) {
+	d := zstdPool.Get().(*zstd.Decoder)
+	defer zstdPool.Put(d)
+	out, err := d.DecodeAll(p.data, dst)
+	if errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded) || len(out) > cap(dst) {
+		return nil, ErrTooLarge
+	}
+	if len(out) > 0 && &out[0] != &dst[:1][0] { // it wants some room to spare
+		out = append(dst, out...)
+	}
+	return out, err
+}
+
+func readAll(dst []byte, r io.Reader) ([]byte, error) {
+	for {
+		room := dst[len(dst):cap(dst)]
+		full := len(room) == 0
+		if full {
+			room = make([]byte, 1)
+		}
+		n, err := r.Read(room)
+		if full && n > 0 {
+			return nil, ErrTooLarge
+		}
+		dst = dst[:len(dst)+n]
 		if err == io.EOF {
-			return nil
+			return dst, nil
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 	}
 }
@@ -129,58 +193,50 @@ var xerial = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0}
 
 const xerialHeader = 16 // magic, version, compatible version
 
-func unsnappy(dst *[]byte, src []byte, limit int) error {
-	*dst = (*dst)[:0]
+func (p packed) unsnappy(dst []byte) (_ []byte, err error) {
+	src := p.data
 	if !bytes.HasPrefix(src, xerial) {
-		return unsnappyBlock(dst, src, limit)
+		return p.unsnappyBlock(dst, src)
 	}
 	if len(src) < xerialHeader {
-		return io.ErrUnexpectedEOF
+		return nil, io.ErrUnexpectedEOF
 	}
-	src = src[xerialHeader:]
-	for len(src) > 0 {
+	if version := int32(binary.BigEndian.Uint32(src[len(xerial):])); p.strict && version < 1 {
+		return nil, fmt.Errorf("stream version %d", version)
+	}
+	for src = src[xerialHeader:]; len(src) > 0; {
 		if len(src) < 4 {
-			return io.ErrUnexpectedEOF
+			return nil, io.ErrUnexpectedEOF
 		}
 		n := int64(binary.BigEndian.Uint32(src))
-		src = src[4:]
-		if n > int64(len(src)) {
-			return io.ErrUnexpectedEOF
+		if src = src[4:]; n > int64(len(src)) {
+			return nil, io.ErrUnexpectedEOF
 		}
-		if err := unsnappyBlock(dst, src[:n], limit); err != nil {
-			return err
+		if dst, err = p.unsnappyBlock(dst, src[:n]); err != nil {
+			return nil, err
 		}
 		src = src[n:]
 	}
-	return nil
+	return dst, nil
 }
 
 // unsnappyBlock appends one decoded block to dst.
-func unsnappyBlock(dst *[]byte, block []byte, limit int) error {
+func (p packed) unsnappyBlock(dst, block []byte) ([]byte, error) {
 	n, err := snappy.DecodedLen(block)
-	if err != nil {
-		return err
+	switch {
+	case err != nil:
+		return nil, err
+	case n > 64*len(block): // a copy of 64 bytes takes three, so the length is false
+		return nil, snappy.ErrCorrupt
+	case n > cap(dst)-len(dst):
+		return nil, ErrTooLarge
 	}
-	have := len(*dst)
-	if n > limit-have {
-		return ErrTooLarge
+	decode := snappy.Decode // which also reads the S2 extensions
+	if p.strict {
+		decode = snappy.DecodeStrict
 	}
-	// A block can't grow by more than about 22 times (a copy of 64 bytes takes
-	// three): a length beyond that lies, and is not allocated.
-	if n > 64*len(block) {
-		return snappy.ErrCorrupt
+	if _, err := decode(dst[len(dst):len(dst)+n], block); err != nil {
+		return nil, err
 	}
-	p := *dst
-	if cap(p)-have < n {
-		p = append(make([]byte, 0, max(2*cap(p), have+n)), p...)
-	}
-	out, err := snappy.Decode(p[have:have+n], block)
-	if err != nil {
-		return err
-	}
-	if len(out) > 0 && &out[0] != &p[have : have+1][0] {
-		return snappy.ErrCorrupt // decoded elsewhere: can't happen with room for n
-	}
-	*dst = p[:have+len(out)]
-	return nil
+	return dst[:len(dst)+n], nil
 }

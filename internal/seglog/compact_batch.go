@@ -67,14 +67,12 @@ func (b Batch) decoded(fn func(p []byte) error) error {
 	if b.Codec() == codecNone {
 		return fn(b[BatchHeaderLen:])
 	}
-	decoding <- struct{}{}
-	defer func() { <-decoding }()
-	buf, err := decompress(b.Codec(), b[BatchHeaderLen:])
+	u, err := unpack(packed{codec: b.Codec(), data: b[BatchHeaderLen:]}, MaxRecordsBytes)
 	if err != nil {
 		return err
 	}
-	defer putBuffer(buf)
-	return fn(*buf)
+	defer u.release()
+	return fn(u.bytes())
 }
 
 // rebuild makes a batch of the records that are kept. Everything but what tells

@@ -16,6 +16,8 @@ type DigestRequest struct {
 	MaxBatches int   `json:"max_batches,omitempty"`
 	// Each wants a list of the batches, too.
 	Each bool `json:"each,omitempty"`
+	// Decode wants the records checked, too.
+	Decode bool `json:"decode,omitempty"`
 	// Cursor is that of an earlier Digest of the same log which ended at or
 	// before From; it saves reading the segment from its beginning.
 	Cursor *Cursor `json:"cursor,omitempty"`
@@ -33,6 +35,14 @@ type Digest struct {
 	Damage []Damage      `json:"damage,omitempty"`
 	List   []BatchDigest `json:"list,omitempty"`
 	Cursor *Cursor       `json:"cursor,omitempty"` // where the next Digest goes on
+	// Unreadable are batches that are as they were written, and that consumers can't read.
+	Unreadable []UnreadableBatch `json:"unreadable,omitempty"`
+}
+
+// UnreadableBatch is a stored batch that Admit would refuse for its records.
+type UnreadableBatch struct {
+	BatchDigest
+	Reason string `json:"reason"`
 }
 
 // BatchDigest is one stored batch whose own checksum is right.
@@ -169,11 +179,20 @@ func (d *digester) take(name string, b Batch) {
 	d.Batches++
 	d.Bytes += int64(len(b))
 	d.CRC = crc32.Update(d.CRC, castagnoli, b)
-	if d.req.Each {
-		d.List = append(d.List, BatchDigest{
+	digest := func() BatchDigest {
+		return BatchDigest{
 			Offset: b.BaseOffset(), Last: b.LastOffset(), Epoch: b.LeaderEpoch(), Bytes: int64(len(b)),
 			CRC: crc32.Checksum(b, castagnoli), Segment: d.at.Segment, File: name, Pos: pos,
-		})
+		}
+	}
+	if d.req.Each {
+		d.List = append(d.List, digest())
+	}
+	if !d.req.Decode {
+		return
+	}
+	if err := b.readable(); err != nil {
+		d.Unreadable = append(d.Unreadable, UnreadableBatch{digest(), err.Error()})
 	}
 }
 

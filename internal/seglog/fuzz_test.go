@@ -71,7 +71,6 @@ func FuzzRecords(f *testing.F) {
 		if err == nil && n != int(Batch(p).NumRecords()) {
 			t.Fatalf("%d records of %d without an error", n, Batch(p).NumRecords())
 		}
-		RepairMaxTimestamp(bytes.Clone(p))
 	})
 }
 

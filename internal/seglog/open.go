@@ -64,18 +64,16 @@ func (l *Log) openActive(s *segment, info SegmentInfo) error {
 	return err
 }
 
-// makeDir makes dir, durably if it is new. Its parents are their owner's.
+// makeDir makes dir durably. Its parents are their owner's. An empty directory is synced
+// again: whoever made it may have been killed before the sync.
 func makeDir(fsys vfs.FS, dir string) error {
-	if _, err := fsys.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+	if names, err := fsys.List(dir); len(names) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if err := fsys.MkdirAll(dir); err != nil {
 		return err
 	}
-	if err := fsys.SyncDir(filepath.Dir(dir)); err != nil {
-		return errors.Join(err, fsys.Remove(dir)) // or the next call would take it for durable
-	}
-	return nil
+	return fsys.SyncDir(filepath.Dir(dir))
 }
 
 // cutNames removes the segments that st does not name, and the indexes of

@@ -3,16 +3,11 @@ package seglog
 import (
 	"encoding/binary"
 	"fmt"
-	"runtime"
 )
 
 // minRecordLen is the shortest record: its length, attributes, two deltas,
 // null key, null value, no headers.
 const minRecordLen = 7
-
-// decoding bounds how many batches are decompressed at once: each may take
-// MaxRecordsBytes, and as many clients as there are connections may send one.
-var decoding = make(chan struct{}, max(2, runtime.GOMAXPROCS(0)))
 
 // Records decodes the records of a batch in order until fn returns false. Key
 // and value are valid during the call only; nil is a null. The records of a
@@ -59,40 +54,7 @@ func (b Batch) plain(fn func(p []byte) error) error {
 	if err := b.checkFrame(); err != nil {
 		return err
 	}
-	if b.Codec() == codecNone {
-		return fn(b[BatchHeaderLen:])
-	}
-	decoding <- struct{}{}
-	defer func() { <-decoding }()
-	buf, err := decompress(b.Codec(), b[BatchHeaderLen:])
-	if err != nil {
-		return err
-	}
-	defer putBuffer(buf)
-	return fn(*buf)
-}
-
-// RepairMaxTimestamp corrects the header of a batch whose producer left
-// MaxTimestamp unset: it decodes the records and stores the greatest timestamp.
-// It reports whether it changed the batch (and so its CRC). Batches that carry
-// a MaxTimestamp, or records without time, are not looked at.
-func RepairMaxTimestamp(b Batch) (changed bool, err error) {
-	if err := b.checkFrame(); err != nil {
-		return false, err
-	}
-	if b.LogAppendTime() || b.MaxTimestamp() >= b.BaseTimestamp() {
-		return false, nil
-	}
-	top := int64(-1)
-	err = Records(b, func(_, ts int64, _, _ []byte) bool {
-		top = max(top, ts)
-		return true
-	})
-	if err != nil || top == b.MaxTimestamp() {
-		return false, err
-	}
-	b.SetMaxTimestamp(top, false)
-	return true, nil
+	return b.decoded(fn)
 }
 
 func (b Batch) records(p []byte, fn func(offset, timestamp int64, key, value []byte) bool) error {

@@ -87,6 +87,9 @@ func TestStagingThatFreesSpace(t *testing.T) {
 	if frees := have.frees(st); frees < size {
 		t.Fatalf("the log behind has %d bytes, %d are fetched", frees, size)
 	}
+	if err := behind.SyncTo(have.State()); err != nil { // or its files grow meanwhile
+		t.Fatal(err)
+	}
 	mem.SetCapacity(mem.Used() + 2*size)
 	if err := w.Stage(mem, "p/other", st, nil, pin.ReadAt, nil); !errors.Is(err, syscall.ENOSPC) || errors.Is(err, ErrPromised) {
 		t.Errorf("one that frees nothing: %v", err)

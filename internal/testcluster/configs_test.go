@@ -181,9 +181,9 @@ func TestAlterRefusals(t *testing.T) {
 		{"retention.ms", "x", kerr.InvalidConfig, "Invalid value x for configuration retention.ms: Not a number of type LONG"},
 		{"no.such", "1", kerr.InvalidConfig, "Unknown topic config name: no.such"},
 		{"unclean.leader.election.enable", "true", kerr.InvalidConfig, "never leads"},
-		{"remote.storage.enable", "true", kerr.InvalidConfig, "there is no tiered storage"},
+		{"remote.storage.enable", "true", nil, ""},
 		{"compression.type", "zstd", nil, ""},
-		{"min.insync.replicas", "2", kerr.InvalidConfig, "a majority (1 of 1)"},
+		{"min.insync.replicas", "2", nil, ""},
 		{"min.compaction.lag.ms", "9223372036854775807", nil, ""},
 	} {
 		err := set(ctx, adm, "t", r.name, r.value)

@@ -107,13 +107,13 @@ func (b backend) ControllerID() int32 {
 }
 
 // Brokers are the nodes that are registered in etcd, and those that this one can
-// reach. While etcd is away nobody is left out: a client that was told of a node
+// reach. While etcd is away only retired nodes are left out: a client that was told of a node
 // cut off from the others, and of no other, would never get away from it.
 func (b backend) Brokers(listener string) []kafka.Broker {
 	var brokers []kafka.Broker
 	v, connected := b.n.store.View(), b.n.store.Connected()
 	for _, node := range b.n.peers.all() {
-		if _, registered := v.Nodes[node.Node]; connected && !registered && !b.n.alive(node.Node) {
+		if _, registered := v.Nodes[node.Node]; (connected || b.n.peers.isRetired(node.Node)) && !registered && !b.n.alive(node.Node) {
 			continue
 		}
 		if one := brokerOn(node, listener); one.Host != "" || one.Port != 0 {

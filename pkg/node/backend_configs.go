@@ -40,8 +40,9 @@ func (b backend) topicEntries(v *cluster.View, set map[string]string) []config.E
 	brokers := b.configs(v)
 	entries := make([]config.Entry, 0, len(config.TopicNames()))
 	for _, name := range config.TopicNames() {
-		e, _ := brokers.Topic(set, name)
-		entries = append(entries, e)
+		if e, _ := brokers.Topic(set, name); !e.Def.Hidden || e.Source == config.DynamicTopic {
+			entries = append(entries, e)
+		}
 	}
 	return entries
 }
@@ -149,9 +150,6 @@ func (b backend) checkTopicChange(c kafka.ConfigChange) error {
 // alterTopic changes a topic's configuration, which is a copy.
 func alterTopic(brokers config.Brokers, t *cluster.Topic, c config.Change) error {
 	next, err := brokers.AlterTopic(t.Config, c)
-	if err == nil {
-		err = checkMinInSync(next, t.ReplicationFactor)
-	}
 	t.Config = next
 	return err
 }

@@ -1,10 +1,11 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"strconv"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -22,8 +23,9 @@ func (b backend) CreateTopics(ctx context.Context, specs []kafka.CreateTopicSpec
 	var at []int
 	for i, spec := range specs {
 		t, err := b.newTopic(ctx, spec)
-		if err == nil && spec.ValidateOnly {
-			err = b.wouldExist(spec.Name)
+		if err != nil || spec.ValidateOnly {
+			// Applications that create their topics at every start expect only this error.
+			err = cmp.Or(b.wouldExist(spec.Name), err)
 		}
 		made[i] = b.created(t, err)
 		if err == nil && !spec.ValidateOnly {
@@ -47,12 +49,12 @@ func (b backend) CreateTopics(ctx context.Context, specs []kafka.CreateTopicSpec
 
 // newTopic checks a topic to create.
 func (b backend) newTopic(ctx context.Context, spec kafka.CreateTopicSpec) (cluster.NewTopic, error) {
-	t := cluster.NewTopic{Name: spec.Name, Partitions: spec.Partitions, ReplicationFactor: spec.ReplicationFactor, Config: spec.Config}
+	t := cluster.NewTopic{Name: spec.Name, Partitions: spec.Partitions, ReplicationFactor: spec.ReplicationFactor, Config: config.Trimmed(spec.Config)}
 	if t.Partitions > cluster.MaxPartitions {
 		return t, kafka.Errorf(kerr.InvalidPartitions, "Number of partitions: %d, at most %d are allowed.", t.Partitions, cluster.MaxPartitions)
 	}
 	v := b.n.store.View()
-	if err := b.configs(v).CheckTopic(spec.Config); err != nil {
+	if err := b.configs(v).CheckTopic(t.Config); err != nil {
 		return t, configError(err)
 	}
 	if t.ReplicationFactor <= 0 {
@@ -77,14 +79,19 @@ func (b backend) newTopic(ctx context.Context, spec kafka.CreateTopicSpec) (clus
 	if rf > live {
 		return t, kafka.Errorf(kerr.InvalidReplicationFactor, "Replication factor: %d larger than available brokers: %d.", rf, live)
 	}
-	if err := checkMinInSync(spec.Config, t.ReplicationFactor); err != nil {
-		return t, configError(err)
-	}
 	return t, nil
 }
 
-// known is the number of nodes that the cluster has had.
-func (b backend) known(v *cluster.View) int { return max(len(v.Nodes), int(v.NodeIDs.Next)-1, 1) }
+// known counts the cluster's nodes, including those that are away.
+func (b backend) known(v *cluster.View) int {
+	nodes := v.Holders()
+	nodes[b.n.ID()] = true
+	for _, id := range slices.Concat(v.NodeIDList(), b.n.peers.Peers()) {
+		nodes[id] = true
+	}
+	maps.DeleteFunc(nodes, func(id int32, _ bool) bool { return v.Wishes[id].State == cluster.WishDecommissioned })
+	return max(len(nodes), 1)
+}
 
 // checkNodes refuses replicas on nodes that are not there.
 func (b backend) checkNodes(v *cluster.View, nodes []int32) error {
@@ -92,19 +99,6 @@ func (b backend) checkNodes(v *cluster.View, nodes []int32) error {
 		if _, ok := v.Nodes[n]; !ok {
 			return kafka.Errorf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", n)
 		}
-	}
-	return nil
-}
-
-// checkMinInSync: every acknowledged record is on a majority anyway; more than
-// that can't be promised yet.
-func checkMinInSync(set map[string]string, rf int16) error {
-	n, err := strconv.Atoi(set["min.insync.replicas"])
-	if err != nil {
-		return nil // not set, or refused already
-	}
-	if majority := int(rf)/2 + 1; n > majority {
-		return config.Invalid(fmt.Sprintf("Invalid value %d for configuration min.insync.replicas: acknowledged means fsynced on a majority (%d of %d), more is not supported in this version", n, majority, rf))
 	}
 	return nil
 }
@@ -117,7 +111,7 @@ func (b backend) wouldExist(name string) error {
 	if err := b.n.store.Exists(name); err != nil {
 		return b.createError(name, err)
 	}
-	return nil
+	return b.clusterError(b.n.store.View().Collision(name))
 }
 
 // createError has Kafka's words for a topic that exists. One whose key is broken

@@ -65,6 +65,16 @@ func (c *compactor) add(id partitionID, replica uint64) {
 	}
 }
 
+// ask returns the last compaction that another replica of a partition has carried out.
+func (c *compactor) ask(ctx context.Context, id partitionID, replica uint64) (int64, error) {
+	node, known := c.n.peers.NodeOf(replica)
+	if !known || !c.n.alive(node) {
+		return 0, fmt.Errorf("the node of replica %d does not answer", replica)
+	}
+	reply, err := c.n.ask(ctx, node, verifyRequest{TopicID: id.topicID, Partition: id.index, Replica: replica, Compacted: true})
+	return reply.Compacted, err
+}
+
 // run compacts what waits until ctx ends.
 func (c *compactor) run(ctx context.Context) {
 	tick := time.NewTicker(time.Second)

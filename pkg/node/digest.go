@@ -42,6 +42,8 @@ type verifyRequest struct {
 	// So may one of these, for what was compacted.
 	Layout bool                  `json:"layout,omitempty"`
 	Values *seglog.ValuesRequest `json:"values,omitempty"`
+	// Compacted asks for the last compaction that the replica has carried out durably.
+	Compacted bool `json:"compacted,omitempty"`
 }
 
 // verifyReply is about one replica.
@@ -52,8 +54,9 @@ type verifyReply struct {
 	Digest        *seglog.Digest `json:"digest,omitempty"`
 	Damage        string         `json:"damage,omitempty"` // of the segment that was to be proved
 
-	Layout *partition.Layout `json:"layout,omitempty"`
-	Values *seglog.Values    `json:"values,omitempty"`
+	Layout    *partition.Layout `json:"layout,omitempty"`
+	Values    *seglog.Values    `json:"values,omitempty"`
+	Compacted int64             `json:"compacted,omitempty"`
 }
 
 // segmentRequest asks for part of a segment, or to have it mended.
@@ -159,6 +162,8 @@ func (n *Node) examine(r verifyRequest) (reply verifyReply, err error) {
 		if v, err = p.Values(ctx, *r.Values, n.cfg.CompactionMemory); err == nil {
 			reply.Values = &v
 		}
+	case r.Compacted:
+		reply.Compacted, err = p.Compacted()
 	case r.Prove != nil:
 		reply.Damage, err = p.Prove(*r.Prove)
 	default:

@@ -184,6 +184,14 @@ func (n *Node) claim(ctx context.Context) error {
 		if err := n.store.ReserveNodeID(ctx, id); err != nil {
 			return err
 		}
+		// Before the directory takes the id, so that it stays usable with another one.
+		v, err := n.store.WaitFor(ctx, func(v *cluster.View) bool { return v.Source == cluster.SourceEtcd })
+		if err != nil {
+			return fmt.Errorf("%w: %w", cluster.ErrUnavailable, err)
+		}
+		if other, known := v.Nodes[id]; known && !n.inPlaceOf(other) && n.answersHTTP(other) {
+			return n.inUse(other)
+		}
 	} else {
 		if id, err = n.store.AllocNodeID(ctx); err != nil {
 			return err

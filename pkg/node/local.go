@@ -23,7 +23,7 @@ type localPartition struct {
 var _ kafka.Partition = localPartition{}
 
 // Append implements kafka.Partition.
-func (l localPartition) Append(batch []byte, done func(kafka.AppendResult)) {
+func (l localPartition) Append(batch []byte, acks int16, done func(kafka.AppendResult)) {
 	if l.space.full.Load() {
 		done(kafka.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: errDiskFull})
 		return
@@ -31,7 +31,7 @@ func (l localPartition) Append(batch []byte, done func(kafka.AppendResult)) {
 	refused := func(r partition.AppendResult) func(bool) {
 		return func(here bool) {
 			if here && errors.Is(r.Err, partition.ErrNotTaken) {
-				l.take(batch, done)
+				l.take(batch, acks, done)
 				return
 			}
 			done(appended(r))
@@ -40,7 +40,7 @@ func (l localPartition) Append(batch []byte, done func(kafka.AppendResult)) {
 	if l.redirects.join(l.id, refused(partition.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: partition.ErrNotTaken})) {
 		return
 	}
-	l.p.Append(batch, func(r partition.AppendResult) {
+	l.append(batch, acks, func(r partition.AppendResult) {
 		if errors.Is(r.Err, partition.ErrNotLeader) {
 			l.redirects.answer(l.id, refused(r))
 			return
@@ -50,8 +50,16 @@ func (l localPartition) Append(batch []byte, done func(kafka.AppendResult)) {
 }
 
 // take is Append for a batch that has waited in redirects, and whose turn it is.
-func (l localPartition) take(batch []byte, done func(kafka.AppendResult)) {
-	l.p.Append(batch, func(r partition.AppendResult) { done(appended(r)) })
+func (l localPartition) take(batch []byte, acks int16, done func(kafka.AppendResult)) {
+	l.append(batch, acks, func(r partition.AppendResult) { done(appended(r)) })
+}
+
+func (l localPartition) append(batch []byte, acks int16, done func(partition.AppendResult)) {
+	if acks == kafka.AcksAll {
+		l.p.AppendAll(batch, done)
+	} else {
+		l.p.Append(batch, done)
+	}
 }
 
 func appended(r partition.AppendResult) kafka.AppendResult {
@@ -159,6 +167,9 @@ func kafkaError(err error) error {
 	if err == nil {
 		return nil
 	}
+	if errors.Is(err, partition.ErrUnknownProducer) {
+		return kafka.ErrUnknownProducer
+	}
 	var damage *seglog.DamageError
 	if errors.As(err, &damage) { // other replicas have it: the client looks for another leader
 		return kafka.Errorf(kerr.KafkaStorageError, "%s", err.Error())
@@ -171,7 +182,8 @@ func kafkaError(err error) error {
 		{partition.ErrOutOfRange, kerr.OffsetOutOfRange},
 		{partition.ErrNotAvailable, kerr.OffsetNotAvailable},
 		{partition.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber},
-		{partition.ErrDuplicateSequence, kerr.DuplicateSequenceNumber},
+		{partition.ErrTooFewInSync, kerr.NotEnoughReplicas},
+		{partition.ErrTooFewCopies, kerr.NotEnoughReplicasAfterAppend},
 		{partition.ErrProducerEpoch, kerr.InvalidProducerEpoch},
 		{partition.ErrTooLarge, kerr.MessageTooLarge},
 		{partition.ErrInvalidRecord, kerr.InvalidRecord},

@@ -21,10 +21,10 @@ var _ kafka.Partition = openingPartition{}
 func (o openingPartition) Unsettled(int32) bool { return o.b.n.replicas.opening(o.id) }
 
 // Append implements kafka.Partition.
-func (o openingPartition) Append(batch []byte, done func(kafka.AppendResult)) {
+func (o openingPartition) Append(batch []byte, acks int16, done func(kafka.AppendResult)) {
 	o.b.n.redirects.answer(o.id, func(here bool) {
 		if p, ok := o.b.n.replicas.get(o.id); here && ok {
-			o.b.local(p, o.id).take(batch, done)
+			o.b.local(p, o.id).take(batch, acks, done)
 			return
 		}
 		done(kafka.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: kerr.NotLeaderForPartition})

@@ -114,7 +114,7 @@ func TestUnsureBatchIsStoredOnce(t *testing.T) {
 	}
 	again := func(partitionID) (here, elsewhere bool) { <-elected; return true, false }
 	answer := make(chan error, 1)
-	localPartition{p: p, space: &space{}, redirects: &redirects{known: again}}.Append(fuzzBatch(1, 10), func(r kafka.AppendResult) { answer <- r.Err })
+	localPartition{p: p, space: &space{}, redirects: &redirects{known: again}}.Append(fuzzBatch(1, 10), kafka.AcksAll, func(r kafka.AppendResult) { answer <- r.Err })
 	if err := <-answer; !errors.Is(err, kerr.NotLeaderForPartition) {
 		t.Errorf("the producer is told: %v", err)
 	}
@@ -134,8 +134,8 @@ func TestBatchesKeepTheirOrder(t *testing.T) {
 	n := &Node{replicas: l.r}
 	n.redirects.known, n.redirects.changed = who.known, who.wait
 	first, second := make(chan int64, 1), make(chan int64, 1)
-	openingPartition{backend{n}, lonePartition}.Append(fuzzBatch(1, 10), func(r kafka.AppendResult) { first <- r.BaseOffset })
-	backend{n}.local(p, lonePartition).Append(fuzzBatch(1, 10), func(r kafka.AppendResult) { second <- r.BaseOffset })
+	openingPartition{backend{n}, lonePartition}.Append(fuzzBatch(1, 10), kafka.AcksAll, func(r kafka.AppendResult) { first <- r.BaseOffset })
+	backend{n}.local(p, lonePartition).Append(fuzzBatch(1, 10), kafka.AcksAll, func(r kafka.AppendResult) { second <- r.BaseOffset })
 	who.set(true, false)
 	if a, b := <-first, <-second; a != 0 || b != 1 {
 		t.Errorf("the first batch is at offset %d, the second at %d", a, b)

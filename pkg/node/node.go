@@ -63,6 +63,7 @@ type Node struct {
 	changes   changes
 	redirects redirects
 	followers followers
+	rollbacks rollbacks
 	load      load
 	lags      lags
 	winners   winners
@@ -114,7 +115,7 @@ func New(cfg Config) (_ *Node, err error) {
 		kick: make(chan struct{}, 1), scan: make(chan struct{}, 1), ready: make(chan struct{}), fatal: make(chan error, 1), hurry: make(chan struct{}),
 	}
 	n.handover = newHandover(n)
-	n.followers.n = n
+	n.followers.n, n.rollbacks.n = n, n
 	n.redirects.known, n.redirects.changed = backend{n}.whoLeads, n.changes.wait
 	defer func() {
 		if err != nil {
@@ -269,6 +270,9 @@ func (n *Node) Run(stop context.Context) (err error) {
 			n.verifier.wg.Wait()
 		}
 		wg.Wait()
+		if n.host != nil {
+			n.rollbacks.farewell()
+		}
 		err = errors.Join(err, n.Close())
 	}()
 	if err := n.connect(stop); err != nil {
@@ -305,9 +309,11 @@ func (n *Node) Run(stop context.Context) (err error) {
 	if err := n.refuseCopy(); err != nil {
 		return err
 	}
+	n.rollbacks.consult(stop)
 	if err := n.openDoors(); err != nil {
 		return err
 	}
+	wg.Go(func() { n.rollbacks.run(ctx) })
 	wg.Go(func() { n.background("reconcile", n.reconcile(ctx)) })
 	wg.Go(func() { n.background("election", n.takePart(ctx)) })
 	wg.Go(func() { n.background("status", n.reportStatus(ctx)) })

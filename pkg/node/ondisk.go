@@ -61,6 +61,10 @@ func (r *replicas) scan() error {
 	if err := r.fs.MkdirAll(r.dir); err != nil {
 		return err
 	}
+	// A process may have been killed between making a directory and syncing its name.
+	if err := r.fs.SyncDir(r.dir); err != nil {
+		return err
+	}
 	names, err := r.fs.List(r.dir)
 	if err != nil {
 		return fmt.Errorf("list replicas: %w", err)

@@ -72,7 +72,7 @@ func (n *Node) openStores(all bool) error {
 	if n.compactor, err = n.newCompactor(); err != nil {
 		return err
 	}
-	n.replicas.compact, n.replicas.upkeep = n.compactor.add, n.cfg.UpkeepInterval
+	n.replicas.compact, n.replicas.askCompacted, n.replicas.upkeep = n.compactor.add, n.compactor.ask, n.cfg.UpkeepInterval
 	if err := n.registerMetrics(); err != nil {
 		return err
 	}
@@ -89,7 +89,10 @@ func (n *Node) openStores(all bool) error {
 		return err
 	}
 	n.onClose("replicas", n.replicas.close)
-	n.producerIDs = &producerIDs{fs: n.cfg.FS, dir: n.cfg.DataDir, id: id, alloc: n.store.AllocProducerIDs, log: n.log}
+	n.producerIDs = &producerIDs{
+		fs: n.cfg.FS, dir: n.cfg.DataDir, id: id, alloc: n.store.AllocProducerIDs, log: n.log, connected: n.store.Connected,
+		rollback: func() uint64 { id, _ := n.host.Rollback(); return id },
+	}
 	n.producerIDs.load()
 	n.onClose("producer ids", func() error { n.producerIDs.close(); return nil })
 	if n.groups, err = newGroups(n); err != nil {

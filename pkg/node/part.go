@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,7 +93,7 @@ func (n *Node) self() cluster.Node {
 		Rack: n.cfg.Rack, Version: n.cfg.Version, Level: level.Known, PID: os.Getpid(), Started: n.started.UTC().Truncate(time.Second),
 		State: n.state(), Leads: n.leaders.count(), Replicas: n.replicas.count(),
 		Load: n.load.note(time.Now(), n.host.WrittenBytes()), SlowDiskMS: n.slow.milliseconds(), MaxBatch: n.cfg.maxBatch(),
-		Room: n.space.room(n.cfg.MinFreeDisk),
+		Room: n.space.room(n.cfg.MinFreeDisk), IDAssigned: n.cfg.NodeID == 0,
 	}
 	if len(listeners) > 1 {
 		me.Listeners = listeners
@@ -127,6 +128,7 @@ func (n *Node) reconcile(ctx context.Context) error {
 			n.peers.update(v)
 			n.host.Net().Refresh()
 			pending = n.replicas.reconcile(ctx, v)
+			n.rollbacks.applied.Store(v)
 			if v != last {
 				n.winners.note(v, n.now())
 				n.forgetLeaders(last, v)
@@ -211,9 +213,7 @@ func (n *Node) onStatus(id partitionID, replica uint64, s replication.Status) {
 	n.changes.notifyOf(id) // a follower that hears of its leader from raft tells its clients
 }
 
-// inSyncLag is how long ago a replica may have had all that the leader has, to
-// count as in sync, as Kafka's replica.lag.time.max.ms.
-const inSyncLag = 10 * time.Second
+const inSyncLag = partition.InSyncLag
 
 // refreshInSync tells the peers which replicas are in sync, where it changed.
 func (n *Node) refreshInSync() {
@@ -301,7 +301,7 @@ func (n *Node) readiness() error {
 	case !n.host.Healthy():
 		return errors.New("the disk of the write-ahead log does not answer")
 	}
-	return n.spaceError()
+	return cmp.Or(n.spaceError(), n.rollbacks.readiness())
 }
 
 // seen says whether the node was ever in its own view.

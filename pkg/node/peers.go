@@ -16,6 +16,7 @@ type peers struct {
 	mu       sync.Mutex
 	nodes    map[int32]cluster.Node // the last registration of each node
 	replicas map[uint64]int32       // replica id → node
+	retired  map[int32]bool         // see cluster.View.Retired; they are not dialled
 	last     *cluster.View
 }
 
@@ -31,7 +32,7 @@ func (p *peers) update(v *cluster.View) {
 	// What etcd has just said counts; an old view tells only of nodes that have
 	// not told more themselves since.
 	fresh := v.Source == cluster.SourceEtcd && v.Frozen == "" && v != p.last
-	p.last = v
+	p.last, p.retired = v, v.Retired()
 	for id, n := range v.Nodes {
 		if _, known := p.nodes[id]; fresh || !known {
 			p.nodes[id] = n
@@ -98,12 +99,18 @@ func (p *peers) Peers() []int32 {
 	defer p.mu.Unlock()
 	ids := make([]int32, 0, len(p.nodes))
 	for id := range p.nodes {
-		if id != p.self {
+		if id != p.self && !p.retired[id] {
 			ids = append(ids, id)
 		}
 	}
 	slices.Sort(ids)
 	return ids
+}
+
+func (p *peers) isRetired(node int32) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.retired[node]
 }
 
 // all returns the last registrations of all nodes, by id.

@@ -21,6 +21,7 @@ const (
 	// that many at most are lost when the node stops.
 	producerChunk = 100
 	refillTimeout = 5 * time.Second
+	renewTimeout  = time.Second
 	// producerFile holds the reserve, so that a node which starts while etcd is
 	// away can give new producers an id.
 	producerFile    = "producer-ids.json"
@@ -37,6 +38,12 @@ type producerIDs struct {
 	id    identity.Identity // whose reserve it is
 	alloc func(ctx context.Context, n int64) (first int64, err error)
 	log   *slog.Logger
+	// rollback identifies the disk's last rollback, and connected reports whether etcd
+	// answers. Either may be nil.
+	rollback  func() uint64
+	connected func() bool
+
+	renewing sync.Mutex // before mu
 
 	mu      sync.Mutex
 	ready   idBlock   // no longer in the reserve on disk
@@ -44,6 +51,11 @@ type producerIDs struct {
 	filling bool
 	floor   int64 // nothing below it is given out
 	wg      sync.WaitGroup
+	// since is the rollback after which the ids were taken: older ones may have been given out.
+	since uint64
+	// inherited says that the reserve was read from disk. The file may be an older copy
+	// that nothing else betrays, so it is used only while etcd is away.
+	inherited bool
 }
 
 // idBlock is the ids from Next on, below End.
@@ -60,7 +72,8 @@ func (b idBlock) above(floor int64) idBlock { return idBlock{min(max(b.Next, flo
 // producerReserve is producerFile.
 type producerReserve struct {
 	identity.Identity
-	Blocks []idBlock `json:"blocks"`
+	Blocks   []idBlock `json:"blocks"`
+	Rollback uint64    `json:"rollback,omitempty"` // see producerIDs.since
 }
 
 // readProducerReserve reads the reserve of a data directory; none is no error.
@@ -92,7 +105,7 @@ func (p *producerIDs) load() {
 	case err != nil:
 		p.log.Warn("the reserve of producer ids can't be read and is given up; etcd hands out new ones", "err", err)
 	case r.Identity == p.id:
-		p.reserve = r.Blocks
+		p.reserve, p.since, p.inherited = r.Blocks, r.Rollback, true
 	case len(r.Blocks) > 0:
 		p.log.Warn("the reserve of producer ids belongs to another node and is given up; etcd hands out new ones", "belongs_to", r.Identity.String())
 	}
@@ -100,7 +113,7 @@ func (p *producerIDs) load() {
 
 // saveLocked writes the reserve.
 func (p *producerIDs) saveLocked() error {
-	buf, err := json.Marshal(producerReserve{p.id, p.reserve})
+	buf, err := json.Marshal(producerReserve{p.id, p.reserve, p.since})
 	if err != nil {
 		return err
 	}
@@ -109,6 +122,7 @@ func (p *producerIDs) saveLocked() error {
 
 // take returns an id that was never given out before.
 func (p *producerIDs) take(ctx context.Context) (int64, error) {
+	p.renew(ctx)
 	id, ok, err := p.local()
 	if err != nil {
 		return 0, err
@@ -119,7 +133,7 @@ func (p *producerIDs) take(ctx context.Context) (int64, error) {
 			return 0, err
 		}
 		p.mu.Lock()
-		p.reserve = append(p.reserve, idBlock{first, first + producerBlock})
+		p.addLocked(first)
 		p.mu.Unlock()
 		if id, ok, err = p.local(); err != nil || !ok { // others were quicker with all of it
 			return 0, errors.Join(errors.New("the producer ids ran out"), err)
@@ -129,10 +143,51 @@ func (p *producerIDs) take(ctx context.Context) (int64, error) {
 	return id, nil
 }
 
+// renew replaces an inherited reserve if etcd answers.
+func (p *producerIDs) renew(ctx context.Context) {
+	p.renewing.Lock()
+	defer p.renewing.Unlock()
+	p.mu.Lock()
+	inherited := p.inherited
+	p.mu.Unlock()
+	if !inherited || p.connected == nil || !p.connected() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
+	defer cancel()
+	first, err := p.alloc(ctx, producerBlock)
+	if err != nil {
+		return // the next id tries again
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.addLocked(first)
+}
+
+// addLocked takes a block from etcd into the reserve.
+func (p *producerIDs) addLocked(first int64) {
+	p.dropStaleLocked()
+	if p.inherited {
+		p.ready, p.reserve, p.inherited = idBlock{}, nil, false
+	}
+	p.reserve = append(p.reserve, idBlock{first, first + producerBlock})
+}
+
+// dropStaleLocked gives up the ids from before the last rollback.
+func (p *producerIDs) dropStaleLocked() {
+	if p.rollback == nil {
+		return
+	}
+	if now := p.rollback(); now != p.since {
+		p.ready, p.reserve, p.since = idBlock{}, nil, now
+	}
+}
+
 // local takes an id that this node has; ok is false when it has none.
 func (p *producerIDs) local() (id int64, ok bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.dropStaleLocked()
 	if p.ready.left() == 0 {
 		if p.ready, ok = p.strikeLocked(); !ok {
 			return 0, false, nil
@@ -184,11 +239,12 @@ func (p *producerIDs) skip(floor int64) error {
 func (p *producerIDs) refill(ctx context.Context) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.dropStaleLocked()
 	var left int64
 	for _, b := range p.reserve {
 		left += b.left()
 	}
-	if p.filling || left >= producerBlock {
+	if p.filling || left >= producerBlock && !p.inherited {
 		return
 	}
 	p.filling = true
@@ -203,7 +259,7 @@ func (p *producerIDs) refill(ctx context.Context) {
 			p.log.Debug("no producer ids in reserve, trying again with the next one", "err", err)
 			return
 		}
-		p.reserve = append(p.reserve, idBlock{first, first + producerBlock})
+		p.addLocked(first)
 		if err := p.saveLocked(); err != nil {
 			p.log.Warn("the reserve of producer ids can't be written: new producers could not start after a restart without etcd", "err", err)
 		}

@@ -44,6 +44,8 @@ type Member struct {
 	// Registered says that the node is registered in etcd, with the data
 	// directory that the replica lay in.
 	Registered bool `json:"registered"`
+	// RolledBack says that the replica is recovering from a rollback, and can't vote.
+	RolledBack bool `json:"rolled_back,omitempty"`
 }
 
 // RecoverRequest is an operator's decision.
@@ -72,7 +74,8 @@ const termGap = 1000
 func (n *Node) survivor(topic string, index int32) (SurvivorState, error) {
 	v := n.store.View()
 	t, known := v.Topics[topic]
-	a, placed := v.Assignments[cluster.TopicPartition{Topic: topic, Partition: index}]
+	tp := cluster.TopicPartition{Topic: topic, Partition: index}
+	a, placed := v.Assignments[tp]
 	if !known || !placed || a.TopicID != t.ID {
 		return SurvivorState{}, gateway.Refuse(gateway.NotFound, fmt.Errorf("there is no partition %s/%d", topic, index))
 	}
@@ -100,6 +103,13 @@ func (n *Node) survivor(topic string, index int32) (SurvivorState, error) {
 	offsets, _ := p.Offsets()
 	s.HighWatermark = offsets.HighWatermark
 	voters, _ := g.Members()
+	if assigned := replicaIDs(a.Replicas); !slices.Contains(assigned, s.Replica) {
+		// A former replica may have missed any number of changes.
+		gone := func(id uint64) bool { return !v.Moving(tp) || !slices.Contains(replicaIDs(a.Former), id) }
+		voters = slices.Concat(slices.DeleteFunc(slices.Clone(voters), gone), assigned, []uint64{s.Replica})
+		slices.Sort(voters)
+		voters = slices.Compact(voters)
+	}
 	s.Members = n.members(v, a, voters)
 	return s, nil
 }
@@ -113,6 +123,7 @@ func (n *Node) members(v *cluster.View, a cluster.Assignment, replicas []uint64)
 			m.Registered = !n.elsewhere(a, replica, reg)
 		}
 		m.Answers = m.Answers && !n.wiped(v, a, m)
+		m.RolledBack = slices.Contains(v.Status[m.Node].RolledBack, replica)
 		all = append(all, m)
 	}
 	return all
@@ -169,6 +180,7 @@ func recoverable(s SurvivorState, req RecoverRequest) error {
 		switch {
 		case m.Replica == s.Replica && named:
 			return fmt.Errorf("node %d was named as destroyed, and is the one that is asked", m.Node)
+		case m.RolledBack && m.Answers && !named: // it makes no majority
 		case m.Replica == s.Replica || m.Answers && !named:
 			left++
 		case named && (m.Answers || m.Registered):
@@ -224,7 +236,7 @@ func (n *Node) recoverPartition(ctx context.Context, req RecoverRequest) (Surviv
 		note.GivenUp = append(note.GivenUp, m.Replica)
 	}
 	tp := cluster.TopicPartition{Topic: req.Topic, Partition: req.Partition}
-	change, err := controller.Recover(v, tp, note)
+	change, err := controller.Recover(v, tp, note, cluster.Node{Node: n.ID(), Incarnation: n.dir.id.Incarnation})
 	if err != nil {
 		return s, gateway.Refuse(gateway.Conflict, err)
 	}

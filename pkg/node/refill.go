@@ -44,7 +44,7 @@ func (r refiller) find(topic string, index int32) (s gateway.RefillState, p *par
 		return s, nil, nil
 	}
 	s.Leads, s.Leader, s.LeaderHTTP = true, r.n.ID(), v.Nodes[r.n.ID()].HTTP
-	s.Token, s.Start, s.Next = state.Token, state.Start, state.Next
+	s.Token, s.Ended, s.Start, s.Next = state.Token, state.Ended, state.Start, state.Next
 	return s, p, nil
 }
 

@@ -56,9 +56,10 @@ type replicas struct {
 	view    func() *cluster.View
 	damaged func(id partitionID, replica uint64, segment int64, err *seglog.DamageError, closed *partition.DamagedError) bool
 	// compact is told of each replica that has something to compact.
-	compact func(id partitionID, replica uint64)
-	upkeep  time.Duration // partition.Config.UpkeepInterval
-	metrics *partition.Metrics
+	compact      func(id partitionID, replica uint64)
+	askCompacted func(ctx context.Context, id partitionID, replica uint64) (int64, error)
+	upkeep       time.Duration // partition.Config.UpkeepInterval
+	metrics      *partition.Metrics
 
 	mu      sync.Mutex
 	open    map[uint64]*opened
@@ -282,10 +283,15 @@ func (r *replicas) reconcile(ctx context.Context, v *cluster.View) (pending bool
 }
 
 // closeHalted takes out replicas that have closed themselves. That counts as a failure:
-// they are opened again after a pause.
+// they are opened again after a pause, or at once to recover from a rollback.
 func (r *replicas) closeHalted(add func(partitionID, func() error)) {
 	for _, o := range r.all() {
-		if err := o.p.Group().Halted(); err != nil {
+		if err := o.p.Group().Halted(); errors.Is(err, replication.ErrRolledBack) {
+			add(o.id, func() error {
+				defer r.rescan()
+				return r.closeOne(o.replica)
+			})
+		} else if err != nil {
 			add(o.id, func() error { return errors.Join(err, r.closeOne(o.replica)) })
 		}
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -131,6 +132,7 @@ func (r *replicas) partitionConfig(f replicaFile, settings partition.Settings) p
 	r.mu.Unlock()
 	return partition.Config{
 		StandIn:      standIn,
+		AskCompacted: func(ctx context.Context, replica uint64) (int64, error) { return r.askCompacted(ctx, id, replica) },
 		OnCompaction: func() { r.compact(id, f.Replica) }, UpkeepInterval: r.upkeep,
 		Topic: f.Topic, TopicID: f.TopicID, Index: f.Index, Replica: f.Replica,
 		Dir: r.replicaDir(f.Replica), Host: r.host, Segments: r.segments, Settings: settings, Metrics: r.metrics,

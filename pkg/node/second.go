@@ -94,8 +94,17 @@ func loopback(addr string) bool {
 }
 
 func (n *Node) inUse(other cluster.Node) error {
-	return fmt.Errorf("node id %d is in use by a live process at %s (pid %d, incarnation %s): give this node another --node-id, or stop that one",
-		n.dir.id.NodeID, other.Peer, other.PID, other.Incarnation)
+	cause, remedy := "", "give this node another --node-id, or stop that one"
+	switch assigned, copied := n.cfg.NodeID == 0, other.Incarnation == n.dir.id.Incarnation; {
+	case other.IDAssigned && !assigned && !copied:
+		cause = ", which got that id from etcd because it runs without --node-id"
+		remedy = fmt.Sprintf("give this node another --node-id (%d is free), or none to have one assigned", n.store.View().NodeIDs.Next)
+	case assigned && !other.IDAssigned && !copied:
+		cause = ", which was configured with the id that etcd had assigned to this data directory"
+		remedy = "stop that one and give it another --node-id and an empty data directory"
+	}
+	return fmt.Errorf("node id %d is in use by a live process at %s (pid %d, incarnation %s)%s: %s",
+		other.Node, other.Peer, other.PID, other.Incarnation, cause, remedy)
 }
 
 // answers asks at a node's HTTP address whether it is that node that serves
@@ -106,6 +115,10 @@ func (n *Node) answers(other cluster.Node) bool {
 	if n.host != nil || loopback(other.HTTP) && !loopback(other.Peer) {
 		return n.answersPeers(other)
 	}
+	return n.answersHTTP(other)
+}
+
+func (n *Node) answersHTTP(other cluster.Node) bool {
 	client := http.Client{Timeout: answerTimeout}
 	if dial := n.cfg.DialHTTP; dial != nil {
 		client.Transport = &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }}

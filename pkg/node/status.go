@@ -57,9 +57,10 @@ func (p *statusPace) due(now time.Time, by *election.Session, s cluster.NodeStat
 	switch same := reflect.DeepEqual; {
 	case by != p.by:
 		return 0, both
-	case !same(s.Leads, old.Leads), !same(s.Moving, old.Moving), !same(s.Freed, old.Freed), old.Assignments < newest, self.State != p.self.State:
+	case !same(s.Leads, old.Leads), !same(s.Moving, old.Moving), !same(s.Freed, old.Freed), (len(s.RolledBack) > 0) != (len(old.RolledBack) > 0),
+		old.Assignments < newest, self.State != p.self.State:
 		wait, what = statusPause, both
-	case !same(s.Lagging, old.Lagging):
+	case !same(s.Lagging, old.Lagging), !same(s.RolledBack, old.RolledBack):
 		wait, what = lagPause, both
 	case self.Replicas != p.self.Replicas, self.EtcdMember != p.self.EtcdMember, (self.SlowDiskMS > 0) != (p.self.SlowDiskMS > 0):
 		wait, what = lagPause, registration
@@ -161,6 +162,7 @@ func (n *Node) look(ctx context.Context, pace *statusPace) time.Duration {
 	now := time.Now()
 	v := n.store.View()
 	status, newest := n.status(v)
+	status.RolledBack = n.rollbacks.recovering()
 	if _, spoilt := v.Broken[fmt.Sprintf("status/%d", n.ID())]; spoilt {
 		pace.by = nil // somebody has overwritten it
 	}
@@ -178,8 +180,8 @@ func (n *Node) look(ctx context.Context, pace *statusPace) time.Duration {
 		what = neither
 	}
 	switch {
-	case len(status.Moving) > 0:
-		return statusPause // nobody tells when a group has arrived
+	case len(status.Moving) > 0, len(status.RolledBack) > 0:
+		return statusPause // nobody tells when a group has arrived or recovered
 	case what != neither:
 		return min(wait, sizePause)
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -39,8 +40,9 @@ func (r *replicas) base(v *cluster.View) partition.Settings {
 	brokers := brokerConfigs(v, r.self, r.static)
 	var s partition.Settings
 	for _, name := range config.TopicNames() {
-		e, _ := brokers.Topic(nil, name)
-		applyTopicConfig(&s, name, e.Value)
+		if e, _ := brokers.Topic(nil, name); !e.Def.Hidden {
+			applyTopicConfig(&s, name, e.Value)
+		}
 	}
 	if r.bases.CompareAndSwap(last, &baseSettings{own, all, s}) {
 		for _, err := range brokers.Ignored() {
@@ -54,14 +56,14 @@ func (r *replicas) base(v *cluster.View) partition.Settings {
 // were validated when they were written; what can't be read counts as not set, unless the default
 // might remove what the topic was to keep. A topic that the view lacks though it has replicas may
 // have set anything: nothing of it is removed. Nor does anything expire by a view from disk: the
-// topic may have been told since to keep it.
+// topic may have been told since to keep it. The same goes for a topic whose key is invalid.
 func (r *replicas) settings(v *cluster.View, topic string) partition.Settings {
 	s := r.base(v)
 	t, known := v.Topics[topic]
 	if !known {
 		s.CleanupDelete, s.CleanupCompact = false, false
 	}
-	for name, value := range t.Config {
+	for name, value := range withAliases(t.Config) {
 		d, ok := config.Topic(name)
 		if ok && d.Check(value) != nil {
 			value, ok = removesNothing[name]
@@ -70,11 +72,25 @@ func (r *replicas) settings(v *cluster.View, topic string) partition.Settings {
 			applyTopicConfig(&s, name, value)
 		}
 	}
-	if s.CleanupCompact && !s.CleanupDelete || v.Source == cluster.SourceDisk { // neither age nor size removes its records
+	_, broken := v.Broken["topics/"+topic]
+	if s.CleanupCompact && !s.CleanupDelete || v.Source == cluster.SourceDisk || broken { // neither age nor size removes its records
 		s.RetentionTime, s.RetentionBytes = -1, -1
 	}
 	s.MaxMessageBytes = min(s.MaxMessageBytes, r.largestBatch(v))
 	return s
+}
+
+// withAliases returns a topic's configurations with those that its hidden ones stand for.
+func withAliases(set map[string]string) map[string]string {
+	all := make(map[string]string, len(set))
+	if value, ok := set["message.timestamp.difference.max.ms"]; ok {
+		all["message.timestamp.before.max.ms"], all["message.timestamp.after.max.ms"] = value, value
+	}
+	maps.Copy(all, set)
+	if value, ok := set["internal.segment.bytes"]; ok {
+		all["segment.bytes"] = value
+	}
+	return all
 }
 
 // removesNothing are values for settings that somebody has written into etcd and that can't be read.
@@ -144,6 +160,8 @@ func applyTopicConfig(s *partition.Settings, name, value string) {
 		s.DeleteRetention = millis(value)
 	case "max.compaction.lag.ms":
 		s.MaxCompactionLag = limit(value)
+	case "max.decompressed.message.bytes":
+		s.MaxRecordBytes = int32(config.Number(value))
 	case "max.message.bytes":
 		s.MaxMessageBytes = int32(max(config.Number(value), 1)) // 0 takes nothing, and would be no limit
 	case "message.timestamp.after.max.ms":
@@ -151,13 +169,15 @@ func applyTopicConfig(s *partition.Settings, name, value string) {
 	case "message.timestamp.before.max.ms":
 		s.TimestampBeforeMax = limit(value)
 	case "message.timestamp.type":
-		s.LogAppendTime = value == "LogAppendTime"
+		s.LogAppendTime = strings.TrimSpace(value) == "LogAppendTime"
 	case "min.cleanable.dirty.ratio":
 		s.MinCleanableRatio, _ = strconv.ParseFloat(strings.TrimSpace(value), 64)
 	case "min.compaction.lag.ms":
 		s.MinCompactionLag = millis(value)
+	case "min.insync.replicas":
+		s.MinInSync = int(config.Number(value))
 	case "retention.bytes":
-		s.RetentionBytes = config.Number(value)
+		s.RetentionBytes = max(config.Number(value), -1)
 	case "retention.ms":
 		s.RetentionTime = -1
 		if d := millis(value); d != forEver {

@@ -36,7 +36,7 @@ func TestTopicSettings(t *testing.T) {
 	const day = 24 * time.Hour
 	plain := partition.Settings{
 		SegmentBytes: 1 << 20, SegmentTime: 7 * day, RetentionTime: 7 * day, RetentionBytes: -1, MaxMessageBytes: 1<<20 + 12,
-		CleanupDelete: true, DeleteRetention: day, MinCleanableRatio: 0.5, TimestampAfterMax: time.Hour,
+		CleanupDelete: true, DeleteRetention: day, MinCleanableRatio: 0.5, TimestampAfterMax: time.Hour, MaxRecordBytes: 2147483639, MinInSync: 1,
 	}
 	with := func(change func(*partition.Settings)) partition.Settings {
 		s := plain
@@ -63,7 +63,7 @@ func TestTopicSettings(t *testing.T) {
 	}))
 	const ms = time.Millisecond
 	check("all", partition.Settings{
-		SegmentBytes: 20000, SegmentTime: 7 * ms, RetentionTime: -1, RetentionBytes: 100, MaxMessageBytes: 1000, CleanupDelete: true,
+		MaxRecordBytes: 2147483639, MinInSync: 1, SegmentBytes: 20000, SegmentTime: 7 * ms, RetentionTime: -1, RetentionBytes: 100, MaxMessageBytes: 1000, CleanupDelete: true,
 		DeleteRetention: 8 * ms, MinCompactionLag: 9 * ms, MaxCompactionLag: 10 * ms, MinCleanableRatio: 0.25,
 		LogAppendTime: true, TimestampBeforeMax: 1,
 	})

@@ -16,11 +16,13 @@ type comparison struct {
 	tp       cluster.TopicPartition
 	topicID  string
 	replicas []*verified
+	decoded  int64 // the records below this offset were decoded
 }
 
 // run goes through the range that all replicas have, a chunk at a time.
 func (c *comparison) run(ctx context.Context) error {
 	from, to, err := c.bound(ctx)
+	c.decoded = from
 	if err == nil && len(c.replicas) > 0 {
 		from, err = c.compacted(ctx, from, to)
 	}
@@ -29,6 +31,9 @@ func (c *comparison) run(ctx context.Context) error {
 	}
 	cursors := make(map[uint64]*seglog.Cursor)
 	for from < to && len(c.replicas) > 0 {
+		if err := c.decodeUpTo(ctx, from); err != nil {
+			return err
+		}
 		all, start, err := c.digests(ctx, from, to, cursors, false)
 		if err != nil {
 			return err
@@ -56,6 +61,9 @@ func (c *comparison) run(ctx context.Context) error {
 			return c.incomplete(cluster.Replica{}, fmt.Sprintf("no replica has a batch in offsets %d to %d", from, to-1))
 		}
 		c.v.so.Batches += batches(all)
+		if err := c.reportUnreadable(all[0].replica, &all[0].digest); err != nil {
+			return err
+		}
 		if !agree(all) {
 			if next, err = c.narrow(ctx, from, next, cursors); err != nil {
 				return err
@@ -69,7 +77,7 @@ func (c *comparison) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return c.decodeUpTo(ctx, min(from, to))
 }
 
 // batches is how many there are, for whoever has the most of them.
@@ -91,7 +99,7 @@ func largest(all []compared) (bytes int64) {
 // them; if it is above from, nothing was compared.
 func (c *comparison) digests(ctx context.Context, from, to int64, cursors map[uint64]*seglog.Cursor, each bool) (all []compared, start int64, err error) {
 	err = c.askAll(ctx, func(r *verified) verifyRequest {
-		q := &seglog.DigestRequest{From: from, To: to, Each: each, Cursor: cursors[r.ID]}
+		q := &seglog.DigestRequest{From: from, To: to, Each: each, Decode: !each && r == c.replicas[0], Cursor: cursors[r.ID]}
 		if each {
 			q.MaxBytes = 4 * digestBytes
 		}

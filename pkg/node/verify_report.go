@@ -35,6 +35,9 @@ const (
 	// KindDivergence: copies differ that are what was written, each by its own
 	// checksum. Nobody but a person can say which is right.
 	KindDivergence = "divergence"
+	// KindUnreadable: a batch is as its producer sent it, and consumers can't read its
+	// records. The one copy that was decoded says why.
+	KindUnreadable = "unreadable"
 )
 
 // Difference is one place where replicas differ, or one is damaged.

@@ -1,0 +1,115 @@
+package partition
+
+import (
+	"context"
+	"math"
+	"slices"
+	"time"
+)
+
+// A consumer that has read an old value of a key must get delete.retention.ms to reach
+// the key's tombstone. Replicas compact at different times, so that period begins when the
+// last of them has removed the old values. The leader finds out, and says so in an entry.
+
+// Grace protects the tombstones that a compaction has met first.
+type Grace struct {
+	Seq     int64 `json:"seq"`             // of the compaction
+	Horizon int64 `json:"delete_horizon"`  // ms, as it is in their batches
+	Until   int64 `json:"until,omitempty"` // ms; 0 while a replica has not carried it out
+}
+
+// graces are part of the replicated state, oldest first.
+type graces []Grace
+
+// maxGraces bounds them. Beyond it the newest one grows, and its tombstones stay longer.
+const maxGraces = 64
+
+// cutoff returns the latest delete horizon of the tombstones that may go at a time, in ms.
+func (gs graces) cutoff(now int64) int64 {
+	latest := now
+	for _, g := range gs {
+		if g.Until == 0 || g.Until > now {
+			latest = min(latest, g.Horizon-1)
+		}
+	}
+	return latest
+}
+
+// with returns the graces after a compaction was decided.
+func (gs graces) with(c Compaction) graces {
+	gs = slices.DeleteFunc(slices.Clone(gs), func(g Grace) bool { return g.Until != 0 && g.Until <= c.Time })
+	next := Grace{Seq: c.Seq, Horizon: c.Horizon}
+	if last := len(gs) - 1; last+1 >= maxGraces {
+		next.Horizon, gs = min(next.Horizon, gs[last].Horizon), gs[:last]
+	}
+	return append(gs, next)
+}
+
+// confirmed returns the graces after all replicas have carried out the compactions up to seq.
+func (gs graces) confirmed(seq, until int64) graces {
+	gs = slices.Clone(gs)
+	for i, g := range gs {
+		if g.Seq <= seq && g.Until == 0 {
+			gs[i].Until = max(until, 1)
+		}
+	}
+	return gs
+}
+
+// unconfirmed returns the oldest compaction that some replica may not have carried out.
+func (gs graces) unconfirmed() (seq int64, ok bool) {
+	if i := slices.IndexFunc(gs, func(g Grace) bool { return g.Until == 0 }); i >= 0 {
+		return gs[i].Seq, true
+	}
+	return 0, false
+}
+
+// after adds a duration to a time, both in ms, without overflow.
+func after(ms, duration int64) int64 {
+	if sum := ms + max(duration, 0); sum >= ms {
+		return sum
+	}
+	return math.MaxInt64
+}
+
+// Compacted returns the last compaction that this replica has carried out so that no crash
+// undoes it.
+func (p *Partition) Compacted() (seq int64, err error) {
+	log, err := p.stored()
+	if err != nil {
+		return 0, err
+	}
+	if seq = log.Compacted().Seq; log.Obsolete() == 0 {
+		return seq, nil
+	}
+	return p.durableCompaction.Load(), nil
+}
+
+// askCompactedTimeout bounds the leader's questions in one upkeep.
+const askCompactedTimeout = 2 * time.Second
+
+// confirmation returns the entry that begins the grace periods that can begin, or nil. A
+// replica that is away holds them back until it returns or is replaced.
+func (p *Partition) confirmation(ctx context.Context) []byte {
+	p.applyMu.Lock()
+	wanted, ok := p.state.graces.unconfirmed()
+	p.applyMu.Unlock()
+	if !ok {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askCompactedTimeout)
+	defer cancel()
+	done, err := p.Compacted()
+	voters, learners := p.group.Members()
+	for _, replica := range slices.Concat(voters, learners) {
+		if err == nil && done >= wanted && replica != p.cfg.Replica && p.cfg.AskCompacted != nil {
+			var theirs int64
+			theirs, err = p.cfg.AskCompacted(ctx, replica)
+			done = min(done, theirs)
+		}
+	}
+	if err != nil || done < wanted {
+		return nil
+	}
+	return p.command(kindCompacted, done, p.currentSettings().DeleteRetention.Milliseconds())
+}

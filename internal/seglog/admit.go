@@ -1,0 +1,197 @@
+package seglog
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+)
+
+// MaxUnpackedBytes bounds the records of a produced batch after decompression.
+const MaxUnpackedBytes = 64 << 20
+
+// Rules are what a topic asks of each record.
+type Rules struct {
+	NeedKey          bool
+	MinTime, MaxTime int64 // ms; a record without a timestamp is exempt
+	MaxRecordBytes   int32 // of a record in a compressed batch; 0 is no limit
+}
+
+// Rule names one of the Rules.
+type Rule uint8
+
+// The rules that a record can break.
+const (
+	RuleKey Rule = iota + 1
+	RuleTime
+	RuleSize
+)
+
+// Violation is a well-formed record that breaks a rule.
+type Violation struct {
+	Rule      Rule
+	Index     int32 // in its batch
+	Timestamp int64
+	Bytes     int
+}
+
+// maxViolations bounds what is reported of one batch.
+const maxViolations = 1000
+
+// Admit checks a batch as a producer sends it, header and records, and corrects
+// MaxTimestamp to that of the records. It allocates nothing per record. A batch that some
+// Kafka client could not read is an ErrInconsistent; other errors are those of Validate,
+// and ErrTooLarge.
+func (b Batch) Admit(rules Rules) ([]Violation, error) {
+	if err := b.Validate(); err != nil {
+		return nil, err
+	}
+	if b.Codec() == codecNone {
+		rules.MaxRecordBytes = 0
+	}
+	w := recordWalk{rules: rules}
+	if err := w.batch(b, MaxUnpackedBytes); err != nil {
+		return nil, err
+	}
+	if w.top != b.MaxTimestamp() && !b.LogAppendTime() {
+		b.SetMaxTimestamp(w.top, false)
+	}
+	return w.violations, nil
+}
+
+// readable checks the records of a stored batch, which may have been compacted. One that
+// is too large to check passes.
+func (b Batch) readable() error {
+	w := recordWalk{rules: Rules{MinTime: math.MinInt64, MaxTime: math.MaxInt64}}
+	if err := w.batch(b, MaxRecordsBytes); !errors.Is(err, ErrTooLarge) {
+		return err
+	}
+	return nil
+}
+
+// HasEarlyTimestamp reports whether the header has timestamps that programs before
+// feature level 2 take for corruption.
+func (b Batch) HasEarlyTimestamp() bool {
+	base, top := b.BaseTimestamp(), b.MaxTimestamp()
+	return base < -1 || top != -1 && top < base && b.Attributes()&(attrAppendTime|attrHorizon) == 0
+}
+
+// recordWalk is one pass over the records of a batch. Unlike Batch.each, which has to read
+// whatever earlier versions stored, it accepts only what every client reads alike.
+type recordWalk struct {
+	rules      Rules
+	top        int64 // the greatest timestamp, at least -1
+	violations []Violation
+}
+
+func (w *recordWalk) batch(b Batch, limit int) error {
+	if b.Codec() == codecNone {
+		return w.records(b, b[BatchHeaderLen:])
+	}
+	u, err := unpack(packed{codec: b.Codec(), data: b[BatchHeaderLen:], strict: true}, limit)
+	var bad *codecError
+	if errors.As(err, &bad) {
+		return fmt.Errorf("%w: %s", ErrInconsistent, bad.reason())
+	}
+	if err != nil {
+		return err
+	}
+	defer u.release()
+	return w.records(b, u.bytes())
+}
+
+func (w *recordWalk) records(b Batch, p []byte) error {
+	count, lastDelta, baseTime := b.NumRecords(), int64(b.LastOffsetDelta()), b.BaseTimestamp()
+	malformed := func(i int32, what string) error {
+		return fmt.Errorf("%w: record %d of %d: %s", ErrInconsistent, i, count, what)
+	}
+	w.top = -1
+	previous := int64(-1)
+	for i := range count {
+		size, at := varint32(p, 0)
+		if at < 0 || size < 1 || size > int64(len(p)-at) {
+			return malformed(i, "it is missing or cut short")
+		}
+		rec := p[at : at+int(size)]
+		p = p[at+int(size):]
+
+		timeDelta, n := binary.Varint(rec[1:]) // behind the attributes
+		if n <= 0 {
+			return malformed(i, "invalid timestamp")
+		}
+		offsetDelta, at := varint32(rec, 1+n)
+		if at < 0 || offsetDelta <= previous || offsetDelta > lastDelta {
+			return malformed(i, fmt.Sprintf("offset delta %d, after %d and with a last offset delta of %d", offsetDelta, previous, lastDelta))
+		}
+		previous = offsetDelta
+		at, keyed := skipField(rec, at)
+		at, _ = skipField(rec, at)
+		if at < 0 {
+			return malformed(i, "invalid length of the key or the value")
+		}
+		if noHeaders := at == len(rec)-1 && rec[at] == 0; !noHeaders && skipHeaders(rec, at) != len(rec) {
+			return malformed(i, "its headers do not end with the record")
+		}
+		ts := baseTime + timeDelta
+		w.top = max(w.top, ts)
+		if rule := w.rules.broken(keyed, ts, len(rec)); rule != 0 && len(w.violations) < maxViolations {
+			w.violations = append(w.violations, Violation{Rule: rule, Index: i, Timestamp: ts, Bytes: len(rec)})
+		}
+	}
+	if len(p) != 0 {
+		return fmt.Errorf("%w: %d bytes follow the last of %d records", ErrInconsistent, len(p), count)
+	}
+	return nil
+}
+
+func (r *Rules) broken(keyed bool, ts int64, size int) Rule {
+	switch {
+	case r.NeedKey && !keyed:
+		return RuleKey
+	case (ts < r.MinTime || ts > r.MaxTime) && ts != -1:
+		return RuleTime
+	case r.MaxRecordBytes > 0 && size > int(r.MaxRecordBytes):
+		return RuleSize
+	}
+	return 0
+}
+
+// varint32 reads the zigzag varint of at most five bytes at p[at]. next is the position
+// behind it; it is negative after an error, and so is accepted as at.
+func varint32(p []byte, at int) (v int64, next int) {
+	var u uint64
+	for shift := uint(0); shift < 35 && uint(at) < uint(len(p)); shift += 7 {
+		c := p[at]
+		at++
+		u |= uint64(c&0x7f) << shift
+		if c < 0x80 {
+			return int64(u>>1) ^ -int64(u&1), at
+		}
+	}
+	return 0, -1
+}
+
+// skipField moves behind a length and as many bytes, as varint32 does. present is false for a null.
+func skipField(p []byte, at int) (next int, present bool) {
+	n, at := varint32(p, at)
+	if at < 0 || n < -1 || n > int64(len(p)-at) {
+		return -1, false
+	}
+	return at + int(max(n, 0)), n >= 0
+}
+
+// skipHeaders moves behind a count and as many headers, as varint32 does.
+func skipHeaders(p []byte, at int) int {
+	count, at := varint32(p, at)
+	if count < 0 {
+		return -1
+	}
+	for ; count > 0 && at >= 0; count-- {
+		var named bool
+		if at, named = skipField(p, at); !named {
+			return -1
+		}
+		at, _ = skipField(p, at)
+	}
+	return at
+}
