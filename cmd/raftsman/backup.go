@@ -18,20 +18,23 @@ func newBackup() *cobra.Command {
 }
 
 const placeHelp = `PLACE is a directory, or s3://BUCKET/PREFIX. Credentials for S3 come from AWS_ACCESS_KEY_ID and
-AWS_SECRET_ACCESS_KEY, from ~/.aws/credentials, or from the machine's role.`
+AWS_SECRET_ACCESS_KEY, from the profile AWS_PROFILE in ~/.aws, or from the machine's role.`
 
 // placeFlags say how to reach a place.
 type placeFlags struct{ s3 backup.S3Options }
 
 func (p *placeFlags) bind(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&p.s3.Endpoint, "s3-endpoint", "", "http://HOST:PORT or https://HOST of an S3-compatible store (default: AWS_ENDPOINT_URL, else Amazon's)")
-	cmd.Flags().StringVar(&p.s3.Region, "s3-region", "", "region of the bucket, where the store needs it (default: AWS_REGION)")
+	cmd.Flags().StringVar(&p.s3.Endpoint, "s3-endpoint", "", "http://HOST:PORT or https://HOST of an S3-compatible store (default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, the profile's, else Amazon's)")
+	cmd.Flags().StringVar(&p.s3.Region, "s3-region", "", "region of the bucket, where the store needs it (default: AWS_REGION, AWS_DEFAULT_REGION, the profile's)")
 }
 
-func (p *placeFlags) open(where string) (backup.Place, error) {
+func (p *placeFlags) open(cmd *cobra.Command, where string) (backup.Place, error) {
 	place, err := backup.Open(where, p.s3)
 	if err != nil {
 		return nil, usageError{err}
+	}
+	if endpoint := backup.Endpoint(place); endpoint != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), "S3 endpoint:", endpoint)
 	}
 	return place, nil
 }

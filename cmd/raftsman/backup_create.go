@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -23,7 +24,8 @@ func newBackupCreate() *cobra.Command {
 for them to PLACE. Each partition is copied up to where it ended at the start; what comes later is left
 to the next backup. Only what the place does not have yet is read and written, except that compacted
 topics are read as a whole, up to their present end. A backup that was interrupted goes on where it
-was. Topics that are being restored are left out, and the exit code is 1 then.
+was. Topics that are being restored are left out, and a partition without a leader is kept as the
+last backup has it; the exit code is 1 then.
 
 ` + placeHelp + `
 
@@ -36,7 +38,7 @@ docs/operations/backup.md`,
 			if opts.ObjectBytes < backup.MinObjectBytes || opts.ObjectBytes > backup.MaxObjectBytes {
 				return usageError{fmt.Errorf("--object-bytes is %d: it must be from %d to %d", opts.ObjectBytes, backup.MinObjectBytes, backup.MaxObjectBytes)}
 			}
-			to, err := place.open(args[0])
+			to, err := place.open(cmd, args[0])
 			if err != nil {
 				return err
 			}
@@ -62,6 +64,9 @@ docs/operations/backup.md`,
 			err = render(cmd, form, row, row.table)
 			if err == nil && len(m.LeftOut) > 0 {
 				err = fmt.Errorf("%s: make another backup when they are restored; if that was given up, delete them", row.leftOut())
+			}
+			if len(m.Missing) > 0 {
+				err = errors.Join(err, fmt.Errorf("%s; see raftsman cluster health, and make another backup then", row.missing()))
 			}
 			return err
 		},

@@ -15,22 +15,23 @@ import (
 
 // backupRow is a backup as it is shown.
 type backupRow struct {
-	ID         string    `json:"id"`
-	State      string    `json:"state"` // complete, interrupted or damaged
-	Cluster    string    `json:"cluster_id,omitempty"`
-	Created    time.Time `json:"created,omitzero"`
-	Completed  time.Time `json:"completed,omitzero"`
-	Topics     []string  `json:"topics"`
-	Partitions int       `json:"partitions"`
-	LeftOut    []string  `json:"left_out,omitempty"` // they were being restored
-	Groups     int       `json:"groups"`
-	Batches    int64     `json:"batches"`
-	Bytes      int64     `json:"bytes"`
-	Error      string    `json:"error,omitempty"`
+	ID         string           `json:"id"`
+	State      string           `json:"state"` // complete, interrupted or damaged
+	Cluster    string           `json:"cluster_id,omitempty"`
+	Created    time.Time        `json:"created,omitzero"`
+	Completed  time.Time        `json:"completed,omitzero"`
+	Topics     []string         `json:"topics"`
+	Partitions int              `json:"partitions"`
+	LeftOut    []string         `json:"left_out,omitempty"` // they were being restored
+	Missing    []backup.Missing `json:"missing,omitempty"`  // they had no leader
+	Groups     int              `json:"groups"`
+	Batches    int64            `json:"batches"`
+	Bytes      int64            `json:"bytes"`
+	Error      string           `json:"error,omitempty"`
 }
 
 func rowOf(m backup.Manifest) backupRow {
-	row := backupRow{ID: m.ID, State: "complete", Cluster: m.ClusterID, Created: m.Created, Completed: m.Completed, Topics: []string{}, LeftOut: m.LeftOut, Groups: len(m.Groups)}
+	row := backupRow{ID: m.ID, State: "complete", Cluster: m.ClusterID, Created: m.Created, Completed: m.Completed, Topics: []string{}, LeftOut: m.LeftOut, Missing: m.Missing, Groups: len(m.Groups)}
 	row.Partitions, row.Batches, row.Bytes = m.Totals()
 	for _, t := range m.Topics {
 		row.Topics = append(row.Topics, t.Name)
@@ -44,6 +45,23 @@ func rowOf(m backup.Manifest) backupRow {
 // leftOut says what a backup lacks.
 func (r backupRow) leftOut() string {
 	return fmt.Sprintf("backup %s lacks topics that were being restored (%s)", r.ID, strings.Join(r.LeftOut, ", "))
+}
+
+// missing says which partitions a backup could not read.
+func (r backupRow) missing() string {
+	const most = 10
+	var all []string
+	for _, m := range r.Missing[:min(len(r.Missing), most)] {
+		state := "empty"
+		if m.From != "" {
+			state = "as of backup " + m.From
+		}
+		all = append(all, fmt.Sprintf("%s/%d is %s", m.Topic, m.Partition, state))
+	}
+	if more := len(r.Missing) - most; more > 0 {
+		all = append(all, fmt.Sprintf("and %d more (-o json)", more))
+	}
+	return fmt.Sprintf("backup %s lacks %s that had no leader: %s", r.ID, plural(len(r.Missing), "partition", "partitions"), strings.Join(all, ", "))
 }
 
 func (r backupRow) table(w io.Writer) { backupTable(w, []backupRow{r}) }
@@ -72,7 +90,7 @@ func newBackupList() *cobra.Command {
 		Example: "  raftsman backup list /var/backups/raftsman",
 		Args:    exactArgs("PLACE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			from, err := place.open(args[0])
+			from, err := place.open(cmd, args[0])
 			if err != nil {
 				return err
 			}
@@ -93,6 +111,9 @@ func newBackupList() *cobra.Command {
 				for _, r := range rows {
 					if len(r.LeftOut) > 0 {
 						fmt.Fprintf(w, "\n%s\n", r.leftOut())
+					}
+					if len(r.Missing) > 0 {
+						fmt.Fprintf(w, "\n%s\n", r.missing())
 					}
 				}
 			})

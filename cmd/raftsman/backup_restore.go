@@ -43,7 +43,7 @@ docs/operations/backup.md`,
   raftsman backup restore /var/backups/raftsman --id 20261122T021500.000Z --config retention.ms=-1`,
 		Args: placeAnd,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			from, err := place.open(args[0])
+			from, err := place.open(cmd, args[0])
 			if err != nil {
 				return err
 			}
@@ -73,6 +73,9 @@ docs/operations/backup.md`,
 			w.Note(fmt.Sprintf("restoring backup %s; if this is interrupted or refused, repeat it with --id %s", m.ID, m.ID))
 			if len(m.LeftOut) > 0 {
 				w.Note(rowOf(m).leftOut())
+			}
+			if len(m.Missing) > 0 {
+				w.Note(rowOf(m).missing())
 			}
 			done, err := backup.Restore(cmd.Context(), from, m, client, to.caller(cmd), opts)
 			end()

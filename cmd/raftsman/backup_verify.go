@@ -33,7 +33,7 @@ It needs no cluster. Exit codes: 0 it is whole; 3 it is damaged; 1 it could not 
   raftsman backup verify s3://backups/raftsman --id 20261122T021500.000Z -o json`,
 		Args: exactArgs("PLACE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			from, err := place.open(args[0])
+			from, err := place.open(cmd, args[0])
 			if err != nil {
 				return err
 			}

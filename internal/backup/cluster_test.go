@@ -27,7 +27,7 @@ func TestBackupAndRestore(t *testing.T) {
 	adm := kadm.NewClient(client)
 	create(t, adm, "orders", 4, "segment.bytes=65536")
 	create(t, adm, "trimmed", 1, "max.message.bytes=200000")
-	create(t, adm, "compacted", 1, "cleanup.policy=compact", "segment.bytes=16384", "min.cleanable.dirty.ratio=0", "delete.retention.ms=0")
+	create(t, adm, "compacted", 1, "cleanup.policy=compact", "segment.bytes=16384", "min.cleanable.dirty.ratio=0")
 	create(t, adm, "empty", 2)
 	produce(t, client, "orders", 1500, 1000)
 	produce(t, client, "trimmed", 300, 10)

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,9 @@ type CreateOptions struct {
 	Work
 	// ObjectBytes is about the size of an object; default 16 MiB.
 	ObjectBytes int
+	// LeaderWait is how long a partition without a leader is waited for; default
+	// DefaultLeaderWait. Then it is in Manifest.Missing.
+	LeaderWait time.Duration
 	// Now is the clock; default the system's.
 	Now func() time.Time
 }
@@ -40,6 +44,7 @@ func Create(ctx context.Context, place Place, client *kgo.Client, opts CreateOpt
 	if opts.ObjectBytes == 0 {
 		opts.ObjectBytes = DefaultObjectBytes
 	}
+	opts.LeaderWait = cmp.Or(opts.LeaderWait, DefaultLeaderWait)
 	if opts.Now == nil {
 		opts.Now = time.Now
 	}
@@ -52,9 +57,6 @@ func Create(ctx context.Context, place Place, client *kgo.Client, opts CreateOpt
 	c.compacted = sync.OnceValues(func() (map[string]bool, error) { return everCompacted(ctx, place, known) })
 	plan, err := c.plan(ctx, known)
 	if err != nil {
-		return m, err
-	}
-	if err := c.lookBack(ctx, known, plan.ClusterID); err != nil {
 		return m, err
 	}
 	if c.parts, err = listParts(ctx, place, plan.ID); err != nil {
@@ -137,8 +139,13 @@ func (c *creator) partitions(ctx context.Context, m *Manifest) error {
 				if ctx.Err() != nil {
 					return ctx.Err()
 				}
-				before := t.Partitions[i]
-				got, err := c.partition(ctx, m.ID, t, int32(i), before)
+				var got Partition
+				var err error
+				if _, missing := m.missing(t.Name, int32(i)); missing {
+					got, err = c.standIn(ctx, m.ID, t, int32(i))
+				} else {
+					got, err = c.partition(ctx, m.ID, t, int32(i), t.Partitions[i])
+				}
 				if err != nil {
 					return fmt.Errorf("back up %s/%d: %w", t.Name, i, err)
 				}

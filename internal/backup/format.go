@@ -33,8 +33,10 @@ type Manifest struct {
 	NoGroups  bool     `json:"no_groups,omitempty"`
 	// LeftOut are topics that were being restored.
 	LeftOut []string `json:"left_out,omitempty"`
-	Topics  []Topic  `json:"topics"`
-	Groups  []Group  `json:"groups"`
+	// Missing are partitions that had no leader.
+	Missing []Missing `json:"missing,omitempty"`
+	Topics  []Topic   `json:"topics"`
+	Groups  []Group   `json:"groups"`
 }
 
 // Topic is one of a backup.

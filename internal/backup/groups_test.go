@@ -33,10 +33,11 @@ func TestGroupsWithoutCoordinator(t *testing.T) {
 		want = append(want, name)
 		testetcd.Eventually(t, "a commit", func() bool { return adm.CommitAllOffsets(ctx, name, offsets) == nil })
 	}
-	backup := creator{src: newSource(client)}
+	backup := creator{src: newSource(client), opts: CreateOptions{LeaderWait: patience}}
 	groups := func(ctx context.Context) (names []string, err error) {
-		all, err := backup.groups(ctx, []Topic{{Name: "orders", Partitions: make([]Partition, 1)}})
-		for _, g := range all {
+		m := Manifest{Topics: []Topic{{Name: "orders", Partitions: make([]Partition, 1)}}}
+		err = backup.groups(ctx, &m)
+		for _, g := range m.Groups {
 			names = append(names, g.Group)
 		}
 		return names, err

@@ -2,50 +2,78 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"net/http"
 	"net/url"
-	"os"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// S3Options say how to reach an S3-compatible store.
+// S3Options say how to reach an S3-compatible store. Defaults come from the environment
+// and the shared configuration files, as for the AWS CLI.
 type S3Options struct {
-	// Endpoint is http://HOST:PORT or https://HOST; default Amazon's, or the
-	// environment's AWS_ENDPOINT_URL.
+	// Endpoint is http://HOST:PORT or https://HOST; default Amazon's.
 	Endpoint string
-	// Region is needed by some stores; default AWS_REGION.
+	// Region is needed by some stores.
 	Region string
+	// Stall is how long a request may move no byte before it is tried again; default 30 s.
+	Stall time.Duration
 	// Transport is for tests; may be nil.
 	Transport http.RoundTripper
 }
 
+// s3Tries is how often something is tried that makes no progress.
+const s3Tries = 6
+
 type s3Place struct {
 	client         *minio.Client
+	credentials    *credentialChain
+	endpoint       string
 	bucket, prefix string
 }
 
 func openS3(bucket, prefix string, o S3Options) (Place, error) {
-	endpoint := firstOf(o.Endpoint, os.Getenv("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com")
+	profile, err := loadProfile()
+	if err != nil {
+		return nil, err
+	}
+	endpoint := firstOf(o.Endpoint, profile.endpoint(), "https://s3.amazonaws.com")
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" {
 		return nil, fmt.Errorf("S3 endpoint %q: it must be http://HOST:PORT or https://HOST", endpoint)
 	}
-	client, err := minio.New(u.Host, &minio.Options{
-		Creds: credentials.NewChainCredentials([]credentials.Provider{
-			&credentials.EnvAWS{}, &credentials.EnvMinio{}, &credentials.FileAWSCredentials{}, &credentials.IAM{},
-		}),
-		Secure: u.Scheme == "https", Region: firstOf(o.Region, os.Getenv("AWS_REGION")), Transport: o.Transport,
+	s := &s3Place{credentials: &credentialChain{}, endpoint: u.Scheme + "://" + u.Host, bucket: bucket, prefix: prefix}
+	if s.credentials.sources, err = profile.sources(); err != nil {
+		return nil, err
+	}
+	if o.Transport == nil {
+		if o.Transport, err = minio.DefaultTransport(u.Scheme == "https"); err != nil {
+			return nil, err
+		}
+	}
+	s.client, err = minio.New(u.Host, &minio.Options{
+		Creds: credentials.New(s.credentials), Secure: u.Scheme == "https", Region: firstOf(o.Region, profile.region()),
+		Transport: stallGuard{o.Transport, cmp.Or(o.Stall, 30*time.Second)}, MaxRetries: s3Tries,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("S3 endpoint %q: %w", endpoint, err)
 	}
-	return &s3Place{client, bucket, prefix}, nil
+	return s, nil
+}
+
+// Endpoint returns the address of the store that holds a place, or "" for a directory.
+func Endpoint(p Place) string {
+	if s, ok := p.(*s3Place); ok {
+		return s.endpoint
+	}
+	return ""
 }
 
 func firstOf(texts ...string) string {
@@ -75,39 +103,72 @@ func (s *s3Place) Put(ctx context.Context, name string, data []byte) error {
 	return s.explain("write", name, err)
 }
 
-// Get implements Place.
+// Get implements Place. A download that is cut off goes on where it was.
 func (s *s3Place) Get(ctx context.Context, name string, limit int64) ([]byte, error) {
-	o, err := s.client.GetObject(ctx, s.bucket, s.key(name), minio.GetObjectOptions{})
-	if err != nil {
-		return nil, s.explain("read", name, err)
+	var data []byte
+	for tries, most := 1, 0; ; tries++ {
+		var opts minio.GetObjectOptions
+		if len(data) > 0 {
+			opts.Set("Range", fmt.Sprintf("bytes=%d-", len(data)))
+		}
+		body, _, header, err := minio.Core{Client: s.client}.GetObject(ctx, s.bucket, s.key(name), opts)
+		if err != nil { // the client has retried
+			return nil, s.explain("read", name, err)
+		}
+		if header.Get("Content-Range") == "" { // the whole object
+			data = nil
+		}
+		more, err := readAll(body, limit-int64(len(data)))
+		_ = body.Close() // it was only read
+		if data == nil {
+			data = more
+		} else {
+			data = append(data, more...)
+		}
+		if len(data) > most {
+			tries, most = 0, len(data)
+		}
+		if err == nil || errors.Is(err, errTooLong) || tries == s3Tries || wait(ctx, time.Duration(tries)*retryAfter) != nil {
+			return data, s.explain("read", name, err)
+		}
 	}
-	defer o.Close()
-	data, err := readAll(o, limit)
-	return data, s.explain("read", name, err)
 }
 
-// List implements Place.
+// List implements Place. A listing that is cut off goes on behind its last name.
 func (s *s3Place) List(ctx context.Context, prefix string, each func(name string, bytes int64) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // ends the listing if each did
-	for o := range s.client.ListObjects(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.key(prefix), Recursive: true}) {
-		if o.Err != nil {
-			return s.explain("list", prefix, o.Err)
+	opts := minio.ListObjectsOptions{Prefix: s.key(prefix), Recursive: true}
+	for tries := 1; ; tries++ {
+		var failed error
+		for o := range s.client.ListObjects(ctx, s.bucket, opts) {
+			if failed = o.Err; failed != nil {
+				break
+			}
+			if err := each(strings.TrimPrefix(o.Key, s.key("")), o.Size); err != nil {
+				return err
+			}
+			opts.StartAfter, tries = o.Key, 0
 		}
-		if err := each(strings.TrimPrefix(o.Key, s.key("")), o.Size); err != nil {
-			return err
+		if failed == nil {
+			return ctx.Err()
+		}
+		var retried *url.Error // by the client; it does not retry a body
+		if minio.ToErrorResponse(failed).StatusCode != 0 || errors.As(failed, &retried) || tries == s3Tries || wait(ctx, time.Duration(tries)*retryAfter) != nil {
+			return s.explain("list", prefix, failed)
 		}
 	}
-	return ctx.Err()
 }
 
-// explain says which bucket an error is about.
+// explain says which bucket and store an error is about.
 func (s *s3Place) explain(what, name string, err error) error {
-	if err == nil {
+	switch answer := minio.ToErrorResponse(err); {
+	case err == nil:
 		return nil
-	}
-	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+	case answer.Code == minio.NoSuchKey:
 		return fmt.Errorf("%s in %s: %w", name, s, fs.ErrNotExist)
+	case answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusUnauthorized:
+		err = fmt.Errorf("%w; %s", err, s.credentials.origin())
 	}
-	return fmt.Errorf("%s %s in %s: %w", what, name, s, err)
+	return fmt.Errorf("%s %s in %s at %s: %w", what, name, s, s.endpoint, err)
 }

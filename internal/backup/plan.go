@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/config"
@@ -21,6 +22,9 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 	cluster, err := c.src.adm.BrokerMetadata(ctx)
 	if err != nil {
 		return m, fmt.Errorf("ask for the cluster: %w", err)
+	}
+	if err := c.lookBack(ctx, known, cluster.Cluster); err != nil {
+		return m, err
 	}
 	if n := len(known); n > 0 && !known[n-1].Complete && known[n-1].Err == nil && !c.opts.New {
 		m, err := readManifest(ctx, c.place, known[n-1])
@@ -50,11 +54,11 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 	}
 	// Before the ends: no group may be behind the end of its partition.
 	if !c.opts.NoGroups {
-		if m.Groups, err = c.groups(ctx, m.Topics); err != nil {
+		if err := c.groups(ctx, &m); err != nil {
 			return m, err
 		}
 	}
-	if err := c.ends(ctx, m.Topics); err != nil {
+	if err := c.planRanges(ctx, &m); err != nil {
 		return m, err
 	}
 	if err := c.leaveOut(ctx, &m); err != nil {
@@ -76,20 +80,25 @@ func (c *creator) outdated(ctx context.Context, m Manifest, cluster string) (why
 	if err != nil {
 		return "", fmt.Errorf("list topics: %w", err)
 	}
-	now := slices.Clone(m.Topics)
-	for i, t := range now {
+	for _, t := range m.Topics {
 		if uuidOf(details[t.Name].ID) != t.ID {
 			return fmt.Sprintf("topic %s was deleted since", t.Name), nil
 		}
-		now[i].Partitions = slices.Clone(t.Partitions)
 	}
-	if err := c.ends(ctx, now); err != nil {
+	now, err := c.src.ranges(ctx, m.Topics, c.opts.LeaderWait)
+	if err != nil {
 		return "", err
 	}
-	for i, t := range m.Topics {
-		for p := range t.Partitions {
-			if end := now[i].Partitions[p].End; end < t.Partitions[p].End {
-				return fmt.Sprintf("%s/%d ends at offset %d now, not at %d", t.Name, p, end, t.Partitions[p].End), nil
+	for _, t := range m.Topics {
+		for i, planned := range t.Partitions {
+			p, led := now[topicPartition{t.Name, int32(i)}]
+			switch _, missing := m.missing(t.Name, int32(i)); {
+			case led && missing:
+				return fmt.Sprintf("%s/%d has a leader again", t.Name, i), nil
+			case !led && !missing:
+				return fmt.Sprintf("%s/%d has no leader now", t.Name, i), nil
+			case led && p.End < planned.End:
+				return fmt.Sprintf("%s/%d ends at offset %d now, not at %d", t.Name, i, p.End, planned.End), nil
 			}
 		}
 	}
@@ -154,37 +163,20 @@ func (c *creator) wanted(topic string, hit map[string]bool) bool {
 	return found
 }
 
-// groups lists what groups have committed for the topics.
-func (c *creator) groups(ctx context.Context, topics []Topic) ([]Group, error) {
+// groups notes what groups have committed for the topics.
+func (c *creator) groups(ctx context.Context, m *Manifest) error {
 	size := make(map[string]int)
-	for _, t := range topics {
+	for _, t := range m.Topics {
 		size[t.Name] = len(t.Partitions)
 	}
-	var listed kadm.ListedGroups
-	err := retry(ctx, func() error {
-		// Each node lists the groups that it coordinates: without a coordinator, or when
-		// that changes meanwhile, nobody may list some.
-		before, err := c.src.coordinators(ctx)
-		if err != nil {
-			return err
-		}
-		if listed, err = c.src.adm.ListGroups(ctx); err != nil {
-			return err
-		}
-		after, err := c.src.coordinators(ctx)
-		if err == nil && !maps.Equal(before, after) {
-			err = errors.New("their coordinators change all the time")
-		}
-		return err
-	})
+	listed, coordinators, err := c.listGroups(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list groups: %w", err)
+		return fmt.Errorf("list groups: %w", err)
 	}
-	all := []Group{}
 	for _, name := range listed.Groups() {
 		offsets, err := c.src.offsets(ctx, name)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		g := Group{Group: name}
 		for _, o := range offsets.Sorted() {
@@ -193,17 +185,48 @@ func (c *creator) groups(ctx context.Context, topics []Topic) ([]Group, error) {
 			}
 		}
 		if len(g.Offsets) > 0 {
-			all = append(all, g)
+			m.Groups = append(m.Groups, g)
 		}
 	}
-	return all, nil
+	for i := range int32(len(coordinators)) {
+		if coordinators[topicPartition{offsetsTopic, i}].node < 0 {
+			c.standInGroups(m, i, int32(len(coordinators)))
+		}
+	}
+	return nil
+}
+
+// listGroups lists the groups that have a coordinator, and returns the coordinators. Each
+// node lists its own groups, so some may be left out if a coordinator changes meanwhile.
+func (c *creator) listGroups(ctx context.Context) (listed kadm.ListedGroups, coordinators map[topicPartition]leadership, err error) {
+	until := time.Now().Add(c.opts.LeaderWait)
+	err = retry(ctx, func() error {
+		before, err := c.src.leaderships(ctx, offsetsTopic)
+		if err != nil {
+			return err
+		}
+		for _, l := range before {
+			if l.node < 0 && time.Now().Before(until) {
+				return kerr.CoordinatorNotAvailable
+			}
+		}
+		if listed, err = c.src.adm.ListGroups(ctx); err != nil {
+			return err
+		}
+		coordinators, err = c.src.leaderships(ctx, offsetsTopic)
+		if err == nil && !maps.Equal(before, coordinators) {
+			err = errors.New("their coordinators change all the time")
+		}
+		return err
+	})
+	return listed, coordinators, err
 }
 
 // leaveOut removes the topics that are being restored: the newest backup would have a part
 // of them only.
 func (c *creator) leaveOut(ctx context.Context, m *Manifest) error {
 	for _, t := range m.Topics {
-		restoring, err := c.src.restoring(ctx, t)
+		restoring, err := c.src.restoring(ctx, t, m)
 		if err != nil {
 			return err
 		}
@@ -219,46 +242,11 @@ func (c *creator) leaveOut(ctx context.Context, m *Manifest) error {
 	}
 	out := func(topic string) bool { return slices.Contains(m.LeftOut, topic) }
 	m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return out(t.Name) })
+	m.Missing = slices.DeleteFunc(m.Missing, func(x Missing) bool { return out(x.Topic) })
 	for i := range m.Groups {
 		m.Groups[i].Offsets = slices.DeleteFunc(m.Groups[i].Offsets, func(o Offset) bool { return out(o.Topic) })
 	}
 	m.Groups = slices.DeleteFunc(m.Groups, func(g Group) bool { return len(g.Offsets) == 0 })
-	return nil
-}
-
-// ends notes where each partition begins and ends.
-func (c *creator) ends(ctx context.Context, topics []Topic) error {
-	if len(topics) == 0 {
-		return nil
-	}
-	var names []string
-	for _, t := range topics {
-		names = append(names, t.Name)
-	}
-	ends, starts := kadm.ListedOffsets{}, kadm.ListedOffsets{}
-	err := retry(ctx, func() (err error) {
-		if ends, err = c.src.adm.ListEndOffsets(ctx, names...); err == nil {
-			if err = ends.Error(); err == nil {
-				if starts, err = c.src.adm.ListStartOffsets(ctx, names...); err == nil {
-					err = starts.Error()
-				}
-			}
-		}
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("ask where partitions begin and end: %w", err)
-	}
-	for _, t := range topics {
-		for i := range t.Partitions {
-			end, ok := ends.Lookup(t.Name, int32(i))
-			start, also := starts.Lookup(t.Name, int32(i))
-			if !ok || !also {
-				return fmt.Errorf("nobody said where %s/%d ends", t.Name, i)
-			}
-			t.Partitions[i] = Partition{Start: min(start.Offset, end.Offset), End: end.Offset}
-		}
-	}
 	return nil
 }
 

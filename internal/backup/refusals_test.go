@@ -139,7 +139,7 @@ func testRefusals(t *testing.T, c *testcluster.Cluster) {
 }
 
 // oldProducer goes on where a producer of the cluster that was backed up had been: it
-// is told that its sequence is not known, and not that its batch is a duplicate.
+// is asked to send its batch again, and not that its batch is a duplicate.
 func oldProducer(t *testing.T, c *testcluster.Cluster) {
 	t.Helper()
 	client := c.Client()
@@ -163,7 +163,7 @@ func oldProducer(t *testing.T, c *testcluster.Cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); !errors.Is(err, kerr.OutOfOrderSequenceNumber) {
+	if err := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode); !errors.Is(err, kerr.NotEnoughReplicas) {
 		t.Errorf("a producer from before the restore: %v", err)
 	}
 }

@@ -41,10 +41,13 @@ func (r *restorer) begin(ctx context.Context, t chosen, index int32) error {
 	if err != nil {
 		return err
 	}
+	q := r.request(t, index, part)
+	if s.Token == 0 && s.Ended == q.Token && s.Next > 0 {
+		return nil
+	}
 	if s.Token == 0 && s.Next > 0 {
 		return r.restored(ctx, t, part, s)
 	}
-	q := r.request(t, index, part)
 	if s.Token != 0 && s.Token != q.Token {
 		return fmt.Errorf("topic %s is half restored, and not from backup %s: name the one that it was begun with, or delete the topic", t.into, r.m.ID)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -154,12 +153,17 @@ func (s *source) hasNone(ctx context.Context, topic string, partition int32) boo
 
 // restoring says whether a topic is being filled from a backup. Its leaders know, and tell
 // nothing of its producers then.
-func (s *source) restoring(ctx context.Context, t Topic) (yes bool, err error) {
+func (s *source) restoring(ctx context.Context, t Topic, m *Manifest) (yes bool, err error) {
 	const atOnce = 16 // there may be 100,000 producers in each
 	for first := 0; first < len(t.Partitions); first += atOnce {
 		asked := make(kadm.TopicsSet)
 		for i := first; i < min(first+atOnce, len(t.Partitions)); i++ {
-			asked.Add(t.Name, int32(i))
+			if _, missing := m.missing(t.Name, int32(i)); !missing {
+				asked.Add(t.Name, int32(i))
+			}
+		}
+		if len(asked) == 0 {
+			continue
 		}
 		if yes, err = s.refilling(ctx, asked); yes || err != nil {
 			break
@@ -184,42 +188,6 @@ func (s *source) refilling(ctx context.Context, asked kadm.TopicsSet) (yes bool,
 		err = fmt.Errorf("ask whether topic %s is being restored: %w", asked.Topics()[0], err)
 	}
 	return yes, err
-}
-
-// coordinators are the leaders of the groups' topic and their epochs, by partition. All
-// partitions must have one; there are none before the first group.
-func (s *source) coordinators(ctx context.Context) (map[int32][2]int32, error) {
-	const topic = "__consumer_offsets"
-	nodes, err := s.adm.ListBrokers(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if len(nodes) == 0 {
-		return nil, errors.New("no node is known")
-	}
-	req := kmsg.NewPtrMetadataRequest()
-	t := kmsg.NewMetadataRequestTopic()
-	t.Topic = kmsg.StringPtr(topic)
-	req.Topics = append(req.Topics, t)
-	// Of a node, since the client may tell what it was told before; of any, since some
-	// may be down.
-	answer, err := req.RequestWith(ctx, s.broker(nodes[rand.IntN(len(nodes))].NodeID))
-	if err != nil {
-		return nil, err
-	}
-	leaders := make(map[int32][2]int32)
-	for _, t := range answer.Topics {
-		if err := kerr.ErrorForCode(t.ErrorCode); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			return nil, err
-		}
-		for _, p := range t.Partitions {
-			if p.Leader < 0 {
-				return nil, fmt.Errorf("%s/%d has no leader, and nobody knows its groups: mend it, or leave the groups out", topic, p.Partition)
-			}
-			leaders[p.Partition] = [2]int32{p.Leader, p.LeaderEpoch}
-		}
-	}
-	return leaders, nil
 }
 
 // offsets are what a group has committed.
