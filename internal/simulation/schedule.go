@@ -84,7 +84,7 @@ func command(seed uint64, length time.Duration) string {
 // target is the cluster as torture sees it.
 func (c *cluster) target() torture.Target {
 	t := &torture.Given{
-		HTTP: c.http, Faults: c.faults(), Shut: c.shut, Died: c.died,
+		HTTP: c.http, Faults: c.faults(), Shut: c.shut, Machines: c.machines, Died: c.died,
 		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			return c.net.dial(ctx, clientsPlace, addr)
 		},

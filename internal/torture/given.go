@@ -14,6 +14,8 @@ type Given struct {
 	Faults  []Fault
 	// Shut ends a node in order, so that its disk can be harmed; up starts it again.
 	Shut func(rnd *rand.Rand) (d Disk, what string, up func() error, err error)
+	// Machines returns the nodes that run, so that their disks can be reverted.
+	Machines func() []Machine
 	// Died says which node has ended though nobody ended it.
 	Died func() error
 }
@@ -30,6 +32,8 @@ func (g *Given) brokers() []string { return g.Brokers }
 func (g *Given) http() []string    { return g.HTTP() }
 func (g *Given) size() int         { return len(g.Brokers) }
 func (g *Given) died() error       { return g.Died() }
+
+func (g *Given) machines() []Machine { return g.Machines() }
 
 func (g *Given) shut(rnd *rand.Rand) (Disk, string, func() error, error) { return g.Shut(rnd) }
 

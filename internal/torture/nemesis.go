@@ -27,6 +27,9 @@ func (r *run) faults() []fault {
 	if t, ok := r.target.(shutter); ok {
 		all = append(all, r.diskFaults(t)...)
 	}
+	if t, ok := r.target.(reverter); ok {
+		all = append(all, r.rollbackFault(t))
+	}
 	if len(r.target.http()) > 0 {
 		all = append(all, fault{name: "transfer", begin: r.transfer}, fault{name: "move", begin: r.move})
 	}
