@@ -25,6 +25,7 @@ type verified struct {
 		Topic     string
 		Partition int
 		Kind      string
+		Offset    int64
 		Repaired  bool
 		Copies    []struct {
 			Node   int
