@@ -49,6 +49,7 @@ var fileKinds = []fileKind{
 	{"view.json", []string{"view.json"}, always, false},
 	{"peers.json", []string{"peers.json"}, always, false},
 	{"producer-ids.json", []string{"producer-ids.json"}, always, false},
+	{"lineage.json", []string{"lineage.json"}, always, false},
 	{"initialized", []string{"initialized"}, nil, false},
 	{"notes of freed replicas", []string{"partitions/*.freed"}, always, true},
 }
