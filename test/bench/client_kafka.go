@@ -14,12 +14,17 @@ import (
 
 const topic = "bench"
 
-// kafkaClient is franz-go: acks=all, idempotent as by default, without compression and linger.
+// codecs are the values of -compression.
+var codecs = map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(),
+	"snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
+
+// kafkaClient is franz-go: acks=all, idempotent as by default, without linger.
 type kafkaClient struct {
 	addrs    []string
 	replicas int16
 	first    int32 // id of the first broker
 	maxBatch int32 // bytes; 0: as topics and producers have it by default
+	codec    kgo.CompressionCodec
 	cl       *kgo.Client
 	adm      *kadm.Client
 }
@@ -126,7 +131,7 @@ type kafkaProducer struct {
 
 func (k *kafkaClient) producer(ctx context.Context, how producing) (producer, error) {
 	opts := []kgo.Opt{kgo.SeedBrokers(k.addrs...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RequiredAcks(kgo.AllISRAcks()),
+		kgo.ProducerBatchCompression(k.codec), kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.ProducerLinger(0), kgo.MaxBufferedRecords(1 << 20), kgo.WithContext(ctx)}
 	if k.maxBatch > 0 {
 		opts = append(opts, kgo.ProducerBatchMaxBytes(k.maxBatch))

@@ -23,6 +23,8 @@ type config struct {
 	systems                []*system
 
 	bin, dir, out string
+	base          string
+	compression   string
 	raftsmanFlags []string
 	rounds, tries int
 	round, warm   time.Duration
@@ -40,7 +42,9 @@ type config struct {
 
 func (cfg *config) bind(f *flag.FlagSet) {
 	f.StringVar(&cfg.workloads, "workloads", defaultWorkloads, "what to measure, by comma; name:N is a workload with N partitions\n"+workloadHelp())
-	f.StringVar(&cfg.systemNames, "systems", allSystems(), "what is measured, by comma")
+	f.StringVar(&cfg.systemNames, "systems", allSystems(), "what is measured, by comma; also "+baseSystem+", with -base")
+	f.StringVar(&cfg.base, "base", "", "another raftsman program, such as a release, to measure as the system "+baseSystem)
+	f.StringVar(&cfg.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd, for the systems raftsman and "+baseSystem+"; consecutive messages overlap, so batches compress well")
 	f.StringVar(&cfg.bin, "bin", "bin", "directory with the programs raftsman, etcd and nats-server")
 	f.StringVar(&cfg.dir, "dir", "", "directory on a real disk for the systems' data, which is removed again (default: a new one in the directory for temporary files)")
 	f.StringVar(&cfg.out, "out", "bench.jsonl", "results file, appended to")
@@ -70,7 +74,9 @@ func (cfg *config) bind(f *flag.FlagSet) {
 func allSystems() string {
 	var names []string
 	for _, s := range systems {
-		names = append(names, s.name)
+		if s.name != baseSystem {
+			names = append(names, s.name)
+		}
 	}
 	return strings.Join(names, ",")
 }
@@ -78,10 +84,19 @@ func allSystems() string {
 // check resolves names, refuses what would mislead, and makes the directory for data.
 func (cfg *config) check() (remove func(), err error) {
 	remove = func() {}
+	if _, ok := codecs[cfg.compression]; !ok {
+		return remove, fmt.Errorf("-compression %q: want none, gzip, snappy, lz4 or zstd", cfg.compression)
+	}
 	for name := range strings.SplitSeq(cfg.systemNames, ",") {
 		i := slices.IndexFunc(systems, func(s system) bool { return s.name == name })
 		if i < 0 {
 			return remove, fmt.Errorf("-systems: there is no %q; there are %s", name, allSystems())
+		}
+		if name == baseSystem && cfg.base == "" {
+			return remove, errors.New("-systems: " + baseSystem + " needs -base, the path of a raftsman program")
+		}
+		if cfg.compression != "none" && name != baseSystem && name != "raftsman" {
+			return remove, fmt.Errorf("-compression: %s is measured without compression; use -systems raftsman,%s", name, baseSystem)
 		}
 		cfg.systems = append(cfg.systems, &systems[i])
 	}

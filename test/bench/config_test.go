@@ -30,7 +30,7 @@ func TestFlagsAreChecked(t *testing.T) {
 		t.Errorf("chose %s", got)
 	}
 	for _, c := range [][]string{
-		{"-systems", "kafka"}, {"-systems", ""}, {"-workloads", "piped"}, {"-workloads", "single:0"}, {"-workloads", "single:many"},
+		{"-systems", "kafka"}, {"-systems", "base"}, {"-compression", "zip"}, {"-compression", "lz4"}, {"-systems", ""}, {"-workloads", "piped"}, {"-workloads", "single:0"}, {"-workloads", "single:many"},
 		{"-rounds", "0"}, {"-size", "15"}, {"-size", "2000000"}, {"-round", "0s"}, {"-retain", "1000"}, {"-read-bytes", "67108864"},
 		{"-dir", "/dev/shm/raftsman-bench-test"}, {"-retain", "9000000000000000"},
 	} {

@@ -21,6 +21,7 @@ type system struct {
 
 var systems = append([]system{
 	{name: "raftsman", start: startRaftsman, version: raftsmanVersion},
+	{name: baseSystem, start: startBase, version: baseVersion},
 	{name: "jetstream", start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
 		return startJetStream(ctx, cfg, ps, "")
 	}, version: jetStreamVersion},

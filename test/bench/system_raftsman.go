@@ -8,8 +8,19 @@ import (
 	"time"
 )
 
+// baseSystem is another build of raftsman, named by -base.
+const baseSystem = "base"
+
 func startRaftsman(ctx context.Context, cfg *config, ps *processes) (client, error) {
-	k, err := startNodes(ctx, cfg, ps)
+	return startProgram(ctx, cfg, ps, cfg.binary("raftsman"))
+}
+
+func startBase(ctx context.Context, cfg *config, ps *processes) (client, error) {
+	return startProgram(ctx, cfg, ps, cfg.base)
+}
+
+func startProgram(ctx context.Context, cfg *config, ps *processes, program string) (client, error) {
+	k, err := startNodes(ctx, cfg, ps, program)
 	if err != nil {
 		return nil, err
 	}
@@ -17,7 +28,7 @@ func startRaftsman(ctx context.Context, cfg *config, ps *processes) (client, err
 }
 
 // startNodes starts an etcd and three nodes, with default settings but for -raftsman-flags.
-func startNodes(ctx context.Context, cfg *config, ps *processes) (*kafkaClient, error) {
+func startNodes(ctx context.Context, cfg *config, ps *processes, program string) (*kafkaClient, error) {
 	ports, err := freePorts(2 + 3*3)
 	if err != nil {
 		return nil, err
@@ -33,7 +44,7 @@ func startNodes(ctx context.Context, cfg *config, ps *processes) (*kafkaClient, 
 		p := ports[2+3*i:]
 		kafka = append(kafka, fmt.Sprintf("127.0.0.1:%d", p[0]))
 		name := fmt.Sprintf("node-%d", i+1)
-		args := append([]string{cfg.binary("raftsman"), "serve", "--node-id", fmt.Sprint(i + 1),
+		args := append([]string{program, "serve", "--node-id", fmt.Sprint(i + 1),
 			"--data-dir", filepath.Join(ps.dir, name), "--etcd-endpoints", etcd, "--kafka-addr", kafka[i],
 			"--http-addr", fmt.Sprintf("127.0.0.1:%d", p[1]), "--peer-addr", fmt.Sprintf("127.0.0.1:%d", p[2])},
 			cfg.raftsmanFlags...)
@@ -46,6 +57,7 @@ func startNodes(ctx context.Context, cfg *config, ps *processes) (*kafkaClient, 
 	if err != nil {
 		return nil, err
 	}
+	k.codec = codecs[cfg.compression]
 	if cfg.size > usualSize {
 		k.maxBatch = int32(cfg.size) + 1024 // with the heads of batch and record
 	}
@@ -89,4 +101,8 @@ func answers(ctx context.Context, url string) error {
 
 func raftsmanVersion(ctx context.Context, cfg *config) (string, error) {
 	return output(ctx, cfg.binary("raftsman"), "version")
+}
+
+func baseVersion(ctx context.Context, cfg *config) (string, error) {
+	return output(ctx, cfg.base, "version")
 }

@@ -45,6 +45,9 @@ func short(t *testing.T, system, workload string) *config {
 func TestSystems(t *testing.T) {
 	for i := range systems {
 		s := &systems[i]
+		if s.name == baseSystem {
+			continue // the same code as raftsman, with another program
+		}
 		t.Run(s.name, func(t *testing.T) {
 			cfg := short(t, s.name, "pipelined:3")
 			r := oneRound(t.Context(), cfg, cfg.chosen[0], s)
