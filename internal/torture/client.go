@@ -42,6 +42,8 @@ type client struct {
 	kafka   *kgo.Client
 	leaders map[partition]leadership
 	racks   map[int32]string
+	// appendTimeout is how long an append may take before its outcome is unknown.
+	appendTimeout time.Duration
 }
 
 // options of all Kafka clients. 3.0 is the last version that names topics in Fetch.
@@ -59,7 +61,7 @@ func (r *run) client(name string) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &client{name: name, hist: r.hist, kafka: k, leaders: make(map[partition]leadership), racks: make(map[int32]string)}, nil
+	return &client{name: name, hist: r.hist, kafka: k, leaders: make(map[partition]leadership), racks: make(map[int32]string), appendTimeout: requestTimeout}, nil
 }
 
 func (c *client) close() { c.kafka.Close() }
@@ -121,12 +123,14 @@ func (c *client) append(ctx context.Context, p partition, acks int16, records []
 		return 0, history.Failed, err
 	}
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = acks, int32(requestTimeout.Milliseconds())
+	req.Acks, req.TimeoutMillis = acks, int32(c.appendTimeout.Milliseconds())
 	topic, part := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
 	topic.Topic, part.Partition, part.Records = p.topic, p.index, records
 	topic.Partitions = append(topic.Partitions, part)
 	req.Topics = append(req.Topics, topic)
-	answer, err := c.ask(ctx, l.node, req)
+	ctx, cancel := context.WithTimeout(ctx, c.appendTimeout)
+	defer cancel()
+	answer, err := c.kafka.Broker(int(l.node)).Request(ctx, req)
 	if err != nil {
 		c.forget(p)
 		var dial *net.OpError

@@ -16,6 +16,8 @@ type Given struct {
 	Shut func(rnd *rand.Rand) (d Disk, what string, up func() error, err error)
 	// Machines returns the nodes that run, so that their disks can be reverted.
 	Machines func() []Machine
+	// Hardware is what the Machines run on; nil if it can't be changed.
+	Hardware Hardware
 	// Died says which node has ended though nobody ended it.
 	Died func() error
 }
@@ -33,6 +35,7 @@ func (g *Given) http() []string    { return g.HTTP() }
 func (g *Given) size() int         { return len(g.Brokers) }
 func (g *Given) died() error       { return g.Died() }
 
+func (g *Given) hardware() Hardware  { return g.Hardware }
 func (g *Given) machines() []Machine { return g.Machines() }
 
 func (g *Given) shut(rnd *rand.Rand) (Disk, string, func() error, error) { return g.Shut(rnd) }

@@ -55,6 +55,7 @@ type member struct {
 	runs              engine // nil: it does not
 	start             func() (engine, error)
 	paused            bool
+	drive             Drive // of a node in this process
 	logger            *slog.Logger
 	processLog        string
 	program, nodeRack string

@@ -30,6 +30,9 @@ func (r *run) faults() []fault {
 	if t, ok := r.target.(reverter); ok {
 		all = append(all, r.rollbackFault(t))
 	}
+	if t, ok := r.target.(degradable); ok && t.hardware() != nil {
+		all = append(all, r.lastingFaults(t)...)
+	}
 	if len(r.target.http()) > 0 {
 		all = append(all, fault{name: "transfer", begin: r.transfer}, fault{name: "move", begin: r.move})
 	}

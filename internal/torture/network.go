@@ -27,6 +27,7 @@ type rule struct {
 	held  bool          // they wait, as if packets were lost for as long
 	delay time.Duration // each arrives that much later
 	stall float64       // how probably a chunk comes a retransmission later
+	mtu   int           // a larger chunk waits, and all behind it; 0: none does
 }
 
 // retransmission is what a lost packet costs.
@@ -125,10 +126,10 @@ func (n *network) close() {
 
 // pass waits until bytes may go, and says how much later they are to arrive; false:
 // everything ends.
-func (n *network) pass(d [2]int32) (time.Duration, bool) {
+func (n *network) pass(d [2]int32, bytes int) (time.Duration, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for n.rules[d].held && !n.closed {
+	for (n.rules[d].held || n.rules[d].mtu > 0 && bytes > n.rules[d].mtu) && !n.closed {
 		n.turned.Wait()
 	}
 	r := n.rules[d]
@@ -228,7 +229,7 @@ func (w *wire) copy(to net.Conn, from io.Reader, source net.Conn, d [2]int32) {
 		buf := make([]byte, 32<<10)
 		n, err := from.Read(buf)
 		if n > 0 {
-			delay, on := w.net.pass(d)
+			delay, on := w.net.pass(d, n)
 			if !on {
 				return
 			}

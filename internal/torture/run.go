@@ -65,6 +65,7 @@ type run struct {
 	partitions int
 	began      time.Time
 	grace      context.Context // in which what was sent may end
+	probes     int             // so far; belongs to the nemesis
 
 	mu      sync.Mutex
 	checker *check.Checker

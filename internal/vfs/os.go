@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -84,9 +86,16 @@ func (osFS) List(dir string) (names []string, err error) {
 		return err
 	})
 	for _, e := range entries {
-		names = append(names, e.Name())
+		if !foreign(e.Name()) {
+			names = append(names, e.Name())
+		}
 	}
 	return names, err
+}
+
+// foreign tells the names that file systems and platforms put into directories.
+func foreign(name string) bool {
+	return strings.HasPrefix(name, ".") || slices.Contains([]string{"lost+found", "@eaDir", "#recycle", "#snapshot", "~snapshot", "System Volume Information", "$RECYCLE.BIN"}, name)
 }
 
 func (osFS) SyncDir(dir string) error {
@@ -117,7 +126,7 @@ func (osFS) Free(dir string) (uint64, error) {
 	if err := unix.Statfs(dir, &st); err != nil {
 		return 0, fmt.Errorf("statfs %s: %w", dir, err)
 	}
-	return st.Bavail * uint64(st.Bsize), nil
+	return st.Bavail * blockSize(&st), nil
 }
 
 // Total is the size of the file system beneath a directory, in bytes.
@@ -126,7 +135,7 @@ func (osFS) Total(dir string) (uint64, error) {
 	if err := unix.Statfs(dir, &st); err != nil {
 		return 0, fmt.Errorf("statfs %s: %w", dir, err)
 	}
-	return st.Blocks * uint64(st.Bsize), nil
+	return st.Blocks * blockSize(&st), nil
 }
 
 type osFile struct {

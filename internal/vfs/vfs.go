@@ -36,7 +36,8 @@ type FS interface {
 	Rename(oldName, newName string) error
 	// MkdirAll makes a directory and its parents.
 	MkdirAll(name string) error
-	// List returns the names in a directory, sorted.
+	// List returns the names in a directory, sorted, without hidden ones and others that the
+	// file system has put there, such as lost+found.
 	List(dir string) ([]string, error)
 	// Stat describes a file.
 	Stat(name string) (fs.FileInfo, error)

@@ -92,6 +92,14 @@ func together(ops ...[]history.Event) (all []history.Event) {
 
 func sequence(ops ...[]history.Event) (all []history.Event) { return slices.Concat(ops...) }
 
+// served is a watch with a bound of a second and one acknowledgement, at times in milliseconds.
+func served(begins, acknowledged, ends int64) []history.Event {
+	watch := op(history.Event{Op: history.Serve, Client: "a", Millis: 1000, T: begins * 1e6}, history.Event{Is: history.OK, T: ends * 1e6})
+	record := append1("a", 0, 0)
+	record[1].T = acknowledged * 1e6
+	return []history.Event{record[0], watch[0], record[1], watch[1]}
+}
+
 // numbered gives operations their ids.
 func numbered(events []history.Event) []history.Event {
 	var open []int64
@@ -116,6 +124,9 @@ func TestCases(t *testing.T) {
 		want   string // kinds of violations
 	}{
 		{"nothing", nil, ""},
+		{"a watched partition acknowledges in time", served(0, 900, 1800), ""},
+		{"it acknowledges too late", served(0, 1500, 1600), "unavailable"},
+		{"it stops acknowledging", served(0, 100, 2000), "unavailable"},
 		{"appends in order", sequence(append1("a", 0, 0), append1("a", 1, 1)), ""},
 		{"appends at once, in any order", together(append1("a", 0, 1), append1("b", 0, 0)), ""},
 		{"two at one offset", together(append1("a", 0, 0), append1("b", 0, 0)), "changed"},

@@ -51,6 +51,7 @@ type Checker struct {
 	dropped map[string]bool // topics whose deletion has begun
 	groups  map[groupKey]*committed
 	open    map[int64]*pending
+	watches map[string]*watch // by client
 }
 
 type key struct {
@@ -73,7 +74,7 @@ func New() *Checker {
 	return &Checker{
 		report:  Report{Operations: make(map[string]int), Violations: []Violation{}},
 		clients: make(map[string]*client), parts: make(map[key]*part), dropped: make(map[string]bool),
-		groups: make(map[groupKey]*committed), open: make(map[int64]*pending),
+		groups: make(map[groupKey]*committed), open: make(map[int64]*pending), watches: make(map[string]*watch),
 	}
 }
 
@@ -127,6 +128,8 @@ func (c *Checker) begin(e history.Event) {
 			c.beginProduce(p, op)
 		case history.Truncate:
 			p.startCeil = max(p.startCeil, e.Offset)
+		case history.Serve:
+			c.watches[e.Client] = &watch{op, e.T}
 		case history.Drop:
 			c.dropped[e.Topic] = true
 		}
@@ -141,6 +144,12 @@ func (c *Checker) end(op *pending, e history.Event) {
 	switch op.Op {
 	case history.Produce:
 		c.endProduce(op, e)
+		if e.Is == history.OK {
+			c.served(op.Client, e)
+		}
+	case history.Serve:
+		c.served(op.Client, e)
+		delete(c.watches, op.Client)
 	case history.Commit, history.Committed:
 		c.endGroup(op, e)
 	case history.Recover:

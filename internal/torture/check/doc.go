@@ -29,6 +29,8 @@
 //     and does not go back, except by a reset; a commit of which nobody knows the end may
 //     come true until one is acknowledged that was sent a minute later. A member of a
 //     group begins no later than at the highest offset that was committed.
+//   - While a connected majority of a partition's replicas has working disks, the partition
+//     acknowledges within the bound that the history states for that time.
 //   - In the end replicas are equal, and the cluster works again.
 //
 // The offsets of a partition are no more than the appends that were begun, so that a

@@ -54,6 +54,9 @@ const (
 	Lead Kind = "lead"
 	// Fault is something that the nemesis does, from its begin to its end; Text says what.
 	Fault Kind = "fault"
+	// Serve is a time in which a connected majority of the partition's replicas has working
+	// disks, and its client writes to it. The acknowledgements must be at most Millis apart.
+	Serve Kind = "serve"
 	// Recover waits until everything works again after the last fault.
 	Recover Kind = "recover"
 	// Verify compares the replicas: Differences.
