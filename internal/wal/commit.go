@@ -16,6 +16,9 @@ type committer struct {
 	forward bool  // look for groups to copy forward
 	credit  int64 // bytes that may be copied; see gather
 	pace    pace
+	limit   batchLimit
+	hurried bool   // the last batch that was chosen had only what can't wait
+	pass    uint64 // counts the walks through the queue (take.go)
 
 	batch []*request
 	bytes int64 // of the batch's frames
@@ -40,17 +43,17 @@ func (c *committer) run() {
 		for !l.closed && !l.workLocked() {
 			l.work.Wait()
 		}
-		if c.pace.worth(len(l.queue)) && !l.closed && l.fatal == nil {
+		if c.pace.worth(len(l.queue)) && l.queuedBytes < c.limit.bytes && !l.closed && l.fatal == nil {
 			l.mu.Unlock()
 			c.pace.wait()
 			l.mu.Lock()
 		}
-		c.pace.note(l.queue, time.Now())
-		reqs, closing, fatal := l.queue, l.closed, l.fatal
-		l.queue, l.lazies, l.due = c.spare[:0], 0, false
-		l.takenBytes, l.queuedBytes = l.queuedBytes, 0
 		began := time.Now()
-		l.syncing, l.syncStarted = fatal == nil, began
+		c.pace.note(l.queue, began)
+		reqs, closing, fatal := c.takeLocked(began), l.closed, l.fatal
+		l.syncing = fatal == nil
+		c.forward = c.forward || l.tight
+		l.progressed()
 		l.mu.Unlock()
 
 		if fatal != nil {
@@ -253,6 +256,7 @@ func (c *committer) write(base int64) (end int64, err error) {
 	}
 	ended := time.Now()
 	l.commits.note(ended, ended.Sub(began))
+	c.limit.wrote(at-base, len(c.batch), ended.Sub(began))
 	l.metrics.fsyncSeconds.Observe(ended.Sub(started).Seconds())
 	l.metrics.fsyncs.Inc()
 	l.metrics.bytes.Add(float64(at - base))
@@ -393,7 +397,6 @@ func (c *committer) advance(r *request) error {
 	}
 	f.end = dataOffset
 	l.files = append(l.files, f)
-	l.syncStarted = time.Now()
 	l.mu.Unlock()
 
 	if reserve != nil {

@@ -11,7 +11,7 @@ import (
 func (c *committer) copyForward() {
 	l := c.log
 	for c.forward {
-		r := l.gather(c.copyRoom(), c.credit)
+		r := l.gather(min(c.copyRoom(), c.limit.bytes), c.credit)
 		if r == nil || !c.fill(r) {
 			c.forward = false
 			return
@@ -50,6 +50,8 @@ const (
 	// aloneShare of a file is the most that is copied to let go of empty files
 	// behind it while the log is small anyway.
 	aloneShare = 16
+	// tightShare of a file is the most that is copied to give it back to a full disk.
+	tightShare = 4
 )
 
 // gather decides what to copy next, if anything. Nothing is in flight while it
@@ -86,6 +88,7 @@ func (l *Log) gather(room, credit int64) *request {
 			l.tooSmallLocked(live, credit)
 			return nil
 		}
+	case l.tight && oldest.liveBytes <= l.opts.maxRequest()/tightShare:
 	case len(l.files)-i < 4 || l.files[i+1].live > 0 || oldest.liveBytes > l.opts.maxRequest()/aloneShare:
 		return nil
 	}

@@ -16,6 +16,9 @@ import (
 // raft.StableStore and raft.MonotonicLogStore. It is safe for concurrent use.
 type Group struct {
 	paced uint64 // window in which it was last counted; belongs to the committer
+	// The committer's last passes in which it had a vote queued, and was passed over.
+	voting, passed uint64
+	urgent         atomic.Bool
 
 	applied atomic.Uint64 // see Applied
 

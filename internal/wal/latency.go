@@ -51,6 +51,20 @@ func (l *Log) Latency(since time.Time) (lat Latency) {
 	return lat
 }
 
+// Recent returns what the last three batches took, sorted. Those before a time count as 0.
+func (l *Log) Recent(since time.Time) (took [3]time.Duration) {
+	c := &l.commits
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i := range took {
+		if b := c.ring[(c.next+len(c.ring)-1-i)%len(c.ring)]; b.at.After(since) {
+			took[i] = b.took
+		}
+	}
+	slices.Sort(took[:])
+	return took
+}
+
 // Synced tells when the first batch after a time was begun and when it was durable: it
 // has what was handed to the log at that time. It knows the last 512.
 func (l *Log) Synced(after time.Time) (began, ended time.Time, ok bool) {

@@ -61,11 +61,15 @@ type Log struct {
 
 	commits commits // has a lock of its own, beneath mu
 
-	syncing     bool // the committer is at work on the disk
-	syncStarted time.Time
-	fsyncs      uint64
-	written     uint64
-	copied      uint64
+	syncing  bool // the committer is at work on the disk
+	opened   time.Time
+	progress atomic.Int64 // see LastSync; time since opened
+	behind   time.Time    // since when batches leave requests in the queue
+	tight    bool         // see SetTight
+	parked   map[*Group]bool
+	fsyncs   uint64
+	written  uint64
+	copied   uint64
 }
 
 // Open opens the log in a directory, or begins it. It reads the whole log and
@@ -75,7 +79,7 @@ func Open(opts Options) (*Log, error) {
 	if err := opts.validate(); err != nil {
 		return nil, err
 	}
-	l := &Log{opts: opts, groups: make(map[uint64]*Group), tail: tail{budget: opts.TailBytes}}
+	l := &Log{opts: opts, groups: make(map[uint64]*Group), tail: tail{budget: opts.TailBytes}, opened: time.Now(), parked: make(map[*Group]bool)}
 	l.work.L, l.prepare.L = &l.mu, &l.mu
 	l.opts.FS = patientFS{opts.FS, l}
 	l.metrics = newMetrics(l, opts.Registerer)
@@ -85,7 +89,7 @@ func Open(opts Options) (*Log, error) {
 	if err := l.metrics.register(); err != nil {
 		return nil, errors.Join(err, l.closeFiles())
 	}
-	c := &committer{log: l, file: l.files[len(l.files)-1], forward: true, credit: opts.SizeLimit / 2}
+	c := &committer{log: l, file: l.files[len(l.files)-1], forward: true, credit: opts.SizeLimit / 2, limit: batchLimit{bytes: firstBatch}}
 	l.setPosition(c.file.seq, c.file.end)
 	l.patient = true
 	l.wg.Add(2)
@@ -132,6 +136,7 @@ func (l *Log) forget(g *Group) {
 	if l.groups[g.id] == g {
 		delete(l.groups, g.id)
 	}
+	delete(l.parked, g)
 }
 
 // Groups returns the ids of the groups with anything stored, in order.
@@ -174,13 +179,16 @@ func (l *Log) Drop(id uint64) error {
 	return nil
 }
 
-// LastSync says when the committer last began to write and sync, and whether it
-// is still at it: a disk that is stuck shows as running and started long ago.
+// LastSync says when the committer last began a batch or the disk last finished an
+// operation, and whether a batch is under way. A disk that is stuck shows as running and
+// started long ago; one that is merely slow does not.
 func (l *Log) LastSync() (started time.Time, running bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.syncStarted, l.syncing
+	return l.opened.Add(time.Duration(l.progress.Load())), l.syncing
 }
+
+func (l *Log) progressed() { l.progress.Store(int64(time.Since(l.opened))) }
 
 // Stats describes the log. It looks at every group.
 func (l *Log) Stats() Stats {

@@ -23,15 +23,24 @@ const (
 	paceWindow   = 20 * time.Millisecond
 	paceFrom     = 32 // groups that are active
 	paceEnoughOf = 2  // of the active groups one in so many has come: no need to wait
+
+	// What a write sets off, here or on a peer, arrives a moment after it. Where writes take
+	// slowWrite or more, the next one waits for that, which would otherwise take twice as long.
+	slowWrite     = 100 * time.Millisecond
+	slowShare     = 20
+	maxSlowGather = 30 * time.Millisecond
 )
 
 // worth says whether more than the n requests that wait are to be expected.
-func (p *pace) worth(n int) bool { return n < p.active/paceEnoughOf }
+func (p *pace) worth(n int) bool { return n < p.active/paceEnoughOf || p.took >= slowWrite }
 
 // gather is how long to wait for them. A disk that is busy makes everybody wait anyway:
 // with many groups as long again as a write takes costs little and saves it work. With
 // few it is 0.
 func (p *pace) gather() time.Duration {
+	if p.took >= slowWrite {
+		return min(p.took/slowShare, maxSlowGather)
+	}
 	if p.active < paceFrom {
 		return 0
 	}

@@ -57,6 +57,29 @@ func (p patientFile) WriteVAt(bufs [][]byte, off int64) (n int64, err error) {
 	return n, err
 }
 
+func (p patientFS) SyncDir(dir string) error {
+	defer p.log.progressed()
+	return p.FS.SyncDir(dir)
+}
+
+func (p patientFile) Sync() error {
+	defer p.log.progressed()
+	return p.File.Sync()
+}
+
+// Preallocate goes in steps, each of which shows that the disk works.
+func (p patientFile) Preallocate(size int64) error {
+	step := max(minBatch, size/32/pageSize*pageSize)
+	for end := int64(0); end < size; {
+		end = min(end+step, size)
+		if err := p.File.Preallocate(end); err != nil {
+			return err
+		}
+		p.log.progressed()
+	}
+	return nil
+}
+
 // Hasten has writes wait for room no longer. Whoever is about to close the log calls it
 // before waiting for those that write to it: what finds no room ends the log then.
 func (l *Log) Hasten() {
@@ -70,6 +93,7 @@ func (l *Log) untilRoom(write func() error) error {
 	for told := false; ; told = true {
 		err := write()
 		if !errors.Is(err, syscall.ENOSPC) || !l.waits() {
+			l.progressed()
 			if told && err == nil {
 				l.opts.Logger.Info("there is room again: the write-ahead log goes on")
 			}

@@ -62,6 +62,11 @@ func (l *Log) nextJob() func() error {
 			l.handed += f.size
 			return func() error { return l.release(f) }
 		}
+		if n := len(l.spares); l.tight && n > 0 && l.next != nil {
+			s := l.spares[n-1]
+			l.spares = l.spares[:n-1]
+			return func() error { return l.discard(s) }
+		}
 		last := l.files[len(l.files)-1]
 		if l.noSpace != nil && !l.again || !last.begun {
 			continue

@@ -7,6 +7,9 @@ import "time"
 // snapshot that frees the log, must go on.
 const maxSlowDown = 200 * time.Millisecond
 
+// lastFileSlowDown is how many times as long it waits when one more file would exceed the limit.
+const lastFileSlowDown = 5
+
 // slowDownLocked has an append wait while the log is close to its limit, until a
 // file is released. Snapshots, asked for by OnPressure, are faster than writers
 // then. It gives up Log.mu meanwhile.
@@ -15,7 +18,17 @@ func (l *Log) slowDownLocked() {
 	if l.usedLocked() <= high || l.closed || l.fatal != nil {
 		return
 	}
-	timer := time.NewTimer(l.opts.slowDown)
+	// No wait frees what parked groups hold, and copying it forward takes as much again.
+	parked := int64(0)
+	for g := range l.parked {
+		parked += 2 * g.liveLocked()
+	}
+	high += parked
+	wait := l.opts.slowDown
+	if l.usedLocked()-parked > l.opts.SizeLimit-l.opts.FileSize {
+		wait *= lastFileSlowDown
+	}
+	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	for l.usedLocked() > high && !l.closed && l.fatal == nil {
 		if l.freed == nil {
@@ -31,6 +44,30 @@ func (l *Log) slowDownLocked() {
 			l.mu.Lock()
 			return
 		}
+	}
+}
+
+// Park says whether the group's owner has stopped releasing entries. The appends of other
+// groups do not wait for the room that a parked group takes.
+func (g *Group) Park(on bool) {
+	g.log.mu.Lock()
+	defer g.log.mu.Unlock()
+	if on {
+		g.log.parked[g] = true
+	} else {
+		delete(g.log.parked, g)
+	}
+}
+
+// SetTight says whether the disk is nearly full. The log then gives back its spare files,
+// and copies forward the little that keeps an old file.
+func (l *Log) SetTight(on bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.tight = on; on {
+		l.due = true
+		l.work.Signal()
+		l.prepare.Signal()
 	}
 }
 

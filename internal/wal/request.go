@@ -25,6 +25,7 @@ type request struct {
 	group   *Group
 	op      op
 	pass    bool // an append that may use the reserve
+	chosen  bool // for the next batch; belongs to the committer
 	headers []byte
 	parts   []part
 	size    int64 // of all frames

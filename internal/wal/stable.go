@@ -80,7 +80,7 @@ func (g *Group) Set(key, val []byte) error {
 		defer g.log.mu.Unlock()
 		return g.log.usableLocked()
 	case keyVoteCandidate:
-		return g.setVote(val)
+		return g.setVote(val, nil, nil)
 	}
 	l := g.log
 	l.mu.Lock()
@@ -90,15 +90,24 @@ func (g *Group) Set(key, val []byte) error {
 	if err != nil || ok && bytes.Equal(old.bytes, val) {
 		return err
 	}
-	if err := g.writeValue(frameHeader{kind: KindStable}, bytes.Clone(key), bytes.Clone(val)); err != nil {
+	r := newRequest(g, opValue)
+	r.add(frameHeader{kind: KindStable}, bytes.Clone(key), bytes.Clone(val))
+	if err := g.writeValues(r); err != nil {
 		return fmt.Errorf("set %q in group %d: %w", key, g.id, err)
 	}
 	return nil
 }
 
+// SetVoteWith is Set of a short value and then of LastVoteCand, with one fsync.
+func (g *Group) SetVoteWith(candidate, key, val []byte) error {
+	g.values.Lock()
+	defer g.values.Unlock()
+	return g.setVote(candidate, key, val)
+}
+
 // setVote writes the remembered term, or else the one of the last vote, with a
-// candidate.
-func (g *Group) setVote(candidate []byte) error {
+// candidate. A value goes before it if key is not nil.
+func (g *Group) setVote(candidate, key, val []byte) error {
 	if len(candidate) > maxCandidate {
 		return fmt.Errorf("set the vote of group %d: candidate of %d bytes", g.id, len(candidate))
 	}
@@ -112,18 +121,21 @@ func (g *Group) setVote(candidate []byte) error {
 	err := l.usableLocked()
 	l.mu.Unlock()
 	g.hasPending = false
-	if err != nil || same {
+	if err != nil || same && key == nil {
 		return err
 	}
-	if err := g.writeValue(frameHeader{kind: KindVote, term: term}, bytes.Clone(candidate), nil); err != nil {
+	r := newRequest(g, opValue)
+	if key != nil {
+		r.add(frameHeader{kind: KindStable}, bytes.Clone(key), bytes.Clone(val))
+	}
+	r.add(frameHeader{kind: KindVote, term: term}, bytes.Clone(candidate), nil)
+	if err := g.writeValues(r); err != nil {
 		return fmt.Errorf("set the vote of group %d: %w", g.id, err)
 	}
 	return nil
 }
 
-func (g *Group) writeValue(h frameHeader, data, extensions []byte) error {
-	r := newRequest(g, opValue)
-	r.add(h, data, extensions)
+func (g *Group) writeValues(r *request) error {
 	if r.size > g.log.opts.maxRequest() {
 		defer r.recycle()
 		return fmt.Errorf("%d bytes do not fit a log file of %d", r.size, g.log.opts.FileSize)
