@@ -1,14 +1,19 @@
 package raftnet
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // probe sends a ping on a Data connection, and fails the connection when it has
 // been silent although something waits for an answer: pings on the Control
 // connection do not show that this one leads anywhere. A firewall may have
 // forgotten it, and then TCP itself would go on sending for a quarter of an hour.
 //
-// A raft that is busy answers late, but its node answers pings meanwhile.
-func (c *conn) probe(n *Net, now time.Time) (dead bool) {
+// A raft that is busy answers late, but its node answers pings meanwhile. The first probe of a
+// connection, and some later ones, are larger than any packet: a wrong MTU passes small ones.
+func (c *conn) probe(p *peer, now time.Time) (dead bool) {
+	n := p.n
 	patience := probePatience * n.opts.PingTimeout
 	heard := epoch.Add(time.Duration(c.heard.Load()))
 	if c.waitsSince(now.Add(-patience)) && now.Sub(heard) > patience {
@@ -19,13 +24,17 @@ func (c *conn) probe(n *Net, now time.Time) (dead bool) {
 	}
 	c.probed = now
 	id := n.nextID.Add(1)
-	f, err := simpleFrame(kindPing, 0, id, 0, 0, make([]byte, 8))
+	payload, sent := padding[:8], probe{}
+	if now.Sub(c.probedFull) >= fullProbeEvery*n.opts.PingTimeout {
+		c.probedFull, payload, sent = now, padding[:], probe{p, c}
+	}
+	f, err := simpleFrame(kindPing, 0, id, 0, 0, payload)
 	if err != nil {
 		return false
 	}
 	c.mu.Lock()
 	if c.calls != nil {
-		c.calls[id] = call{p: probe{}, at: now}
+		c.calls[id] = call{p: sent, at: now}
 	}
 	c.mu.Unlock()
 	if c.out.push(f, failFull, nil) != nil { // what fills the queue waits for answers too
@@ -38,11 +47,40 @@ func (c *conn) probe(n *Net, now time.Time) (dead bool) {
 // probePatience is how many PingTimeouts a Data connection may be silent.
 const probePatience = 5
 
-// probe is a ping that waits for its reply.
-type probe struct{}
+// fullProbeEvery is how many PingTimeouts pass between full-size probes.
+const fullProbeEvery = 10
 
-func (probe) keeps() bool           { return false }
-func (probe) resolve([]byte, error) {}
+// padding is the payload of a full-size probe, which exceeds a jumbo frame.
+var padding [10 << 10]byte
+
+// probe is a ping that waits for its reply. Its fields are set if it is full-size.
+type probe struct {
+	p *peer
+	c *conn
+}
+
+func (probe) keeps() bool { return false }
+
+func (r probe) resolve(_ []byte, err error) {
+	if err == nil && r.p != nil {
+		r.p.setImpaired(r.c, false)
+	}
+}
+
+// setImpaired notes whether the slot of a Data connection fails to carry data.
+func (p *peer) setImpaired(c *conn, is bool) {
+	switch was := p.slots[1+c.slot].impaired.Swap(is); {
+	case is && !was:
+		p.n.opts.Logger.Warn("a peer answers pings, but data does not get through; check the MTU and firewalls on the path", "node", p.node)
+	case was && !is:
+		p.n.opts.Logger.Info("data gets through to the peer again", "node", p.node)
+	}
+}
+
+// carries reports whether the peer is up and data gets through to it.
+func (p *peer) carries() bool {
+	return p.alive() && !slices.ContainsFunc(p.slots, func(s *slot) bool { return s.impaired.Load() })
+}
 
 // dataReader reads an accepted Data connection, and tells the dialler now and then that
 // bytes come: on a slow link its pings wait behind its appends, and it would take the

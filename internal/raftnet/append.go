@@ -35,6 +35,9 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 	var unknown unknownPauses
 	for {
 		err := t.appendOnce(ctx, dst, patient, args, resp)
+		if errors.Is(err, ErrUnknownReplica) {
+			t.progress.noteRefusal(dst, args.Term)
+		}
 		switch {
 		case err == nil:
 			t.progress.noteAppend(dst, args, resp)
@@ -104,4 +107,7 @@ func (p *progress) noteAppend(peer uint64, args *raft.AppendEntriesRequest, resp
 		match = args.PrevLogEntry + uint64(len(args.Entries))
 	}
 	p.note(peer, args.Term, match, min(match, args.LeaderCommitIndex))
+	if !resp.Success {
+		p.noteRefusal(peer, args.Term)
+	}
 }

@@ -13,13 +13,13 @@ var ErrOutdone = errors.New("raftnet: there is a later term")
 // than the one in which this replica leads: nobody else led when it was called. All
 // answers are to questions that were asked since. (Raft's VerifyLeader counts earlier ones
 // too that are on their way, and what learners say.) Who is down is waited for, at most for
-// Options.HeartbeatTimeout, and until this replica's own leadership ends (Interrupt).
+// Options.HeartbeatTimeout and Net.Slack, and until this replica's own leadership ends (Interrupt).
 func (t *Transport) Confirm(voters []uint64, enough int, term uint64) error {
 	calls, lasts := t.beginAppend(term)
 	if !lasts {
 		return ErrInterrupted
 	}
-	ctx, stop := context.WithTimeout(calls, t.n.opts.HeartbeatTimeout)
+	ctx, stop := context.WithTimeout(calls, t.n.opts.HeartbeatTimeout+t.n.Slack())
 	defer stop()
 	answers := make(chan error, len(voters))
 	for _, voter := range voters {

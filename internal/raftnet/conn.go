@@ -53,6 +53,7 @@ type conn struct {
 	marked      lineage.Mark // the last one sent; belongs to writeLoop
 	heard       atomic.Int64 // time after epoch at which the last frame came
 	probed      time.Time    // last; belongs to Net.ticks
+	probedFull  time.Time    // last with a full-size probe; the same
 	used        atomic.Int64 // time after epoch of the last use; for closing idle Bulk connections
 
 	broken chan struct{} // closed by fail

@@ -106,12 +106,22 @@ func (p *peer) tryDial(class Class, slot byte) (*conn, error) {
 	if !ok {
 		return nil, fmt.Errorf("%w: no address of node %d is known", ErrUnknownNode, p.node)
 	}
-	ctx, cancel := context.WithTimeout(p.ctx, o.PingTimeout)
-	defer cancel()
-	nc, err := o.Dial(ctx, addr)
+	// After two timeouts an attempt allows for a round trip that is longer than PingTimeout.
+	limit := o.PingTimeout
+	if p.timeouts.Load()%3 == 2 {
+		limit = max(limit, handshakeTimeout)
+	}
+	dialling, stop := context.WithTimeout(p.ctx, limit)
+	defer stop()
+	nc, err := o.Dial(dialling, addr)
 	if err != nil {
+		if dialling.Err() != nil && class == Control {
+			p.timeouts.Add(1)
+		}
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(p.ctx, handshakeTimeout)
+	defer cancel()
 	a, err := p.shakeHands(ctx, nc, class, slot)
 	if err != nil {
 		nc.Close()

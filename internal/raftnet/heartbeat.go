@@ -184,7 +184,7 @@ func (t *Transport) exchange(ctx context.Context, dst, term uint64, patient, now
 		}
 		b := &beat{t: t, dst: dst, src: t.replica, term: term, done: make(chan struct{})}
 		p.beats.add(b, now)
-		err = b.await(ctx, p.node, t.n.opts.PingInterval+t.n.opts.HeartbeatTimeout)
+		err = b.await(ctx, p.node, t.n.opts.PingInterval+t.n.opts.HeartbeatTimeout+t.n.Slack())
 		switch {
 		case err == nil:
 			return b, p, nil
@@ -258,7 +258,7 @@ type beatAnswers struct {
 	cutOff *time.Timer
 }
 
-// beatPatience is how long a beats frame waits for the slowest raft.
+// beatPatience is how long a beats frame waits for the slowest raft, with Net.Slack on top.
 const beatPatience = 400 * time.Millisecond
 
 // beats hands each beat of a frame to its group.
@@ -293,7 +293,7 @@ func (s *server) beats(h header, payload []byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if !a.sent {
-		a.cutOff = time.AfterFunc(beatPatience, a.giveUp)
+		a.cutOff = time.AfterFunc(beatPatience+s.n.Slack(), a.giveUp)
 	}
 }
 

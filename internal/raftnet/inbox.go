@@ -14,8 +14,6 @@ import (
 const (
 	// inboxDepth is how many requests may wait for a group's raft.
 	inboxDepth = 256
-	// netInboxBytes bounds what waits for raft, all groups together.
-	netInboxBytes = 1 << 30
 	// deliverTimeout bounds Deliver.
 	deliverTimeout = 2 * time.Second
 )
@@ -27,6 +25,9 @@ type request struct {
 	beats *beatAnswers // if it came in a beats frame, as the nth
 	nth   int
 	resp  chan raft.RPCResponse // one place; raft answers once
+
+	writes bool // it is an append with entries
+	merged bool // into the request before it, whose answer it gets
 }
 
 // requests are reused once raft has answered, with their channels.
@@ -42,6 +43,8 @@ type inbox struct {
 	mu    sync.Mutex // one sender at a time
 	bytes int64      // of requests without an answer
 	shut  bool
+
+	merging merging
 }
 
 func (b *inbox) init() {
@@ -86,21 +89,19 @@ func (t *Transport) handIn(what request, rpc raft.RPC, answer any) byte {
 	switch {
 	case b.shut:
 		return codeUnknownReplica
-	case len(b.waiting) == cap(b.waiting), b.bytes > 0 && b.bytes+size > t.n.opts.InboxBytes, t.n.inbox.Load() > netInboxBytes:
+	case len(b.waiting) == cap(b.waiting), b.bytes > 0 && b.bytes+size > t.n.opts.InboxBytes, size > smallPayload && t.n.inbox.Load() > t.n.opts.AllInboxBytes:
 		return codeBusy
 	}
 	r := requests.Get().(*request)
 	r.from, r.head, r.beats, r.nth = what.from, what.head, what.beats, what.nth
 	rpc.RespChan = r.resp
+	r.writes, r.merged = false, false
 	if answer != nil {
+		b.release() // merged requests are next to each other
 		r.resp <- raft.RPCResponse{Response: answer}
-	} else {
-		select {
-		case b.consume <- rpc:
-		default:
-			requests.Put(r)
-			return codeBusy
-		}
+	} else if !b.forward(r, rpc) {
+		requests.Put(r)
+		return codeBusy
 	}
 	b.bytes += size
 	t.n.inbox.Add(size)
@@ -108,18 +109,51 @@ func (t *Transport) handIn(what request, rpc raft.RPC, answer any) byte {
 	return 0
 }
 
+// DropAppends refuses the entries that wait for raft. Each would cost an fsync before the
+// replica could vote, and their leader is lost.
+func (t *Transport) DropAppends() {
+	b := &t.inbox
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.release()
+	for range len(b.consume) {
+		var rpc raft.RPC
+		select {
+		case rpc = <-b.consume:
+		default:
+			return // raft has taken the rest
+		}
+		if a, ok := rpc.Command.(*raft.AppendEntriesRequest); !ok || len(a.Entries) == 0 {
+			select {
+			case b.consume <- rpc:
+				continue
+			default:
+			}
+		}
+		rpc.Respond(nil, ErrBusy)
+	}
+}
+
 // answers sends raft's answers back until the transport is shut.
 func (t *Transport) answers() {
 	b := &t.inbox
+	var last raft.RPCResponse
 	for {
 		select {
 		case r := <-b.waiting:
+			if r.merged {
+				r.resp <- last
+			}
 			select {
-			case resp := <-r.resp:
-				t.settle(r, resp)
+			case last = <-r.resp:
+				if r.writes {
+					b.wrote()
+				}
+				t.settle(r, last)
 				r.from, r.beats, r.head = nil, nil, header{}
 				requests.Put(r)
 			case <-b.closed:
+				last = raft.RPCResponse{Error: ErrUnknownReplica}
 				t.abandon(r)
 			}
 		case <-b.closed:

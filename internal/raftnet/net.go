@@ -25,6 +25,7 @@ type Net struct {
 	door    *doorway
 	level   atomic.Int32 // the cluster's
 	lost    atomic.Int64 // when a peer was last lost, since epoch; 0: none was
+	delays  delays
 
 	handlers [256]func(from int32, payload []byte) ([]byte, error) // fixed by Start
 	groups   sync.Map                                              // replica uint64 -> *Transport
@@ -149,12 +150,14 @@ func (n *Net) ticks() {
 	defer tick.Stop()
 	last := time.Now()
 	for {
+		var due time.Time
 		select {
 		case <-n.ctx.Done():
 			return
-		case <-tick.C:
+		case due = <-tick.C:
 		}
 		now := time.Now()
+		n.measure(now.Sub(due))
 		// The process itself may have been paused: the peers' pongs may be
 		// waiting in the socket.
 		late := now.Sub(last) > 2*n.opts.PingInterval+n.opts.PingTimeout/4
@@ -326,27 +329,12 @@ func (n *Net) LastLoss() time.Time {
 	return time.Time{}
 }
 
-// Delay is how long the last pong of a peer took, of the slowest one, up to a second:
-// that much later answers may come now, since this node or another is busy.
-func (n *Net) Delay() (d time.Duration) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, p := range n.peers {
-		p.mu.Lock()
-		if p.up {
-			d = max(d, min(p.rtt, slowMost))
-		}
-		p.mu.Unlock()
-	}
-	return d
-}
-
-// AllAlive reports whether all peers are up.
+// AllAlive reports whether all peers are up, and their links carry data.
 func (n *Net) AllAlive() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, p := range n.peers {
-		if !p.alive() {
+		if !p.carries() {
 			return false
 		}
 	}

@@ -47,15 +47,20 @@ type Options struct {
 	// of all groups wait for the next one.
 	PingInterval time.Duration
 	// PingTimeout without a pong makes a peer down (default 1 s). It also bounds
-	// a dial and its handshake.
+	// the first attempt to connect.
 	PingTimeout time.Duration
 	// Healthy is asked before pings are answered and heartbeats and appends are
 	// sent; nil is always healthy. It must be quick.
 	Healthy func() bool
 
-	// VoteTimeout bounds a vote or pre-vote request (default 1 s).
+	// DiskDelay returns how long a durable write takes on this node now; nil is 0. It must
+	// be quick.
+	DiskDelay func() time.Duration
+
+	// VoteTimeout bounds a vote or pre-vote request to a peer that stays up (default 15 s).
 	VoteTimeout time.Duration
-	// HeartbeatTimeout bounds a heartbeat and a TimeoutNow request (default 2 s).
+	// HeartbeatTimeout bounds a heartbeat and a TimeoutNow request, with Net.Slack on top
+	// (default 2 s).
 	HeartbeatTimeout time.Duration
 	// HeartbeatHold is how long a heartbeat of a group for which all is well is
 	// kept, and its beat repeated each HeartbeatRepeat, before raft's call returns.
@@ -70,6 +75,8 @@ type Options struct {
 	DataConns int
 	// InboxBytes bounds the requests that wait for one group's raft (default 128 MiB).
 	InboxBytes int64
+	// AllInboxBytes bounds them for all groups together (default 1 GiB).
+	AllInboxBytes int64
 }
 
 func (o *Options) setDefaults() error {
@@ -97,6 +104,9 @@ func (o *Options) setDefaults() error {
 	if o.Witness == nil {
 		o.Witness = noWitness{}
 	}
+	if o.DiskDelay == nil {
+		o.DiskDelay = func() time.Duration { return 0 }
+	}
 	if o.Healthy == nil {
 		o.Healthy = func() bool { return true }
 	}
@@ -105,7 +115,7 @@ func (o *Options) setDefaults() error {
 		value time.Duration
 	}{
 		{&o.PingInterval, 150 * time.Millisecond}, {&o.PingTimeout, time.Second},
-		{&o.VoteTimeout, time.Second}, {&o.HeartbeatTimeout, 2 * time.Second},
+		{&o.VoteTimeout, 15 * time.Second}, {&o.HeartbeatTimeout, 2 * time.Second},
 		{&o.DataTimeout, 30 * time.Second}, {&o.UnknownRetry, time.Second},
 	} {
 		if *d.field <= 0 {
@@ -114,6 +124,9 @@ func (o *Options) setDefaults() error {
 	}
 	if o.DataConns == 0 {
 		o.DataConns = 2
+	}
+	if o.AllInboxBytes <= 0 {
+		o.AllInboxBytes = 1 << 30
 	}
 	if o.InboxBytes <= 0 {
 		o.InboxBytes = 128 << 20

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -19,7 +20,8 @@ type peer struct {
 	ctx    context.Context // ends when the peer is no longer followed
 	cancel context.CancelCauseFunc
 
-	dialled chan struct{} // closed after the first attempt at the Control connection
+	dialled  chan struct{} // closed after the first attempt at the Control connection
+	timeouts atomic.Uint32 // attempts at it that took too long
 
 	mu      sync.Mutex
 	wg      sync.WaitGroup // grown under mu while not closed; part of Net.wg
@@ -46,6 +48,9 @@ type slot struct {
 	index byte
 	cur   *conn         // guarded by peer.mu
 	kick  chan struct{} // try again now
+	// impaired: a connection was silent while the peer was up, and no full-size probe has
+	// come back since.
+	impaired atomic.Bool
 }
 
 // newPeer begins to dial. Net.mu is held.
@@ -248,7 +253,8 @@ func (p *peer) tick(now time.Time, late bool) {
 		if late {
 			c.heard.Store(int64(time.Since(epoch)))
 		}
-		if up && c.probe(p.n, now) {
+		if up && c.probe(p, now) {
+			p.setImpaired(c, true)
 			c.fail(errors.New("silent, though the peer answers elsewhere"))
 		}
 	}

@@ -25,6 +25,7 @@ type Follower struct {
 	Match   uint64    // its log agrees with ours up to here
 	Commit  uint64    // it knows that all up to here is committed
 	Contact time.Time // of the last response
+	Refuses bool      // it answered the last entries, and did not take them
 }
 
 // note records a response to a request of a term; what is 0 says nothing.
@@ -36,10 +37,20 @@ func (p *progress) note(peer, term, match, commit uint64) {
 		return
 	}
 	f := p.peers[peer]
-	p.peers[peer] = Follower{Match: max(f.Match, match), Commit: max(f.Commit, commit), Contact: now}
+	p.peers[peer] = Follower{Match: max(f.Match, match), Commit: max(f.Commit, commit), Contact: now, Refuses: f.Refuses && match <= f.Match}
 	if p.waiting != nil && match > f.Match {
 		close(p.waiting)
 		p.waiting = nil
+	}
+}
+
+// noteRefusal records that a follower did not take entries.
+func (p *progress) noteRefusal(peer, term uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if f, known := p.peers[peer]; known && term == p.term {
+		f.Refuses = true
+		p.peers[peer] = f
 	}
 }
 

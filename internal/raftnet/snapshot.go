@@ -17,6 +17,10 @@ const installTimeout = 5 * time.Minute
 // maxManifest leaves room for the configuration in the same frame.
 const maxManifest = MaxPayload - 1<<20
 
+// ErrSuperseded is for an installer that has staged a newer manifest than the one that it was
+// given. Raft comes back with that one at once.
+var ErrSuperseded = errors.New("raftnet: the manifest was superseded")
+
 // InstallSnapshot implements raft.Transport. Raft's snapshots are manifests:
 // it waits until the peer is up, has the installer stage what the manifest
 // names, and then sends the manifest on a Bulk connection.
@@ -46,6 +50,13 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, args
 		err = send()
 	} else {
 		err = installer(ctx, dst, manifest, send)
+	}
+	if errors.Is(err, ErrSuperseded) {
+		// After an error raft would back off, for up to ten seconds, in which the next
+		// manifest is superseded too. The index is committed, so a match there decides
+		// nothing, and raft's next request shows it what the follower lacks.
+		*resp = raft.InstallSnapshotResponse{RPCHeader: args.RPCHeader, Term: args.Term, Success: true}
+		return nil
 	}
 	if err != nil {
 		return err

@@ -24,6 +24,9 @@ type Transport struct {
 	progress progress
 	rests    rests
 	done     sync.WaitGroup // the goroutine of answers
+	voting   atomic.Int32   // vote requests without an answer
+
+	beforeVote func(context.Context) error
 
 	committed atomic.Pointer[func() uint64]
 	commits   atomic.Pointer[func(index uint64) uint64]
@@ -312,10 +315,25 @@ func (t *Transport) control(id raft.ServerID, timeout time.Duration, resp any, e
 
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	t.voting.Add(1)
+	defer t.voting.Add(-1)
+	if t.beforeVote != nil {
+		ctx, cancel := context.WithTimeout(t.life, t.n.opts.VoteTimeout)
+		defer cancel()
+		if err := t.beforeVote(ctx); err != nil {
+			return err
+		}
+	}
 	return t.control(id, t.n.opts.VoteTimeout, resp, func(rid, dst uint64) (*frame, error) {
 		return encodeVote(args, rid, dst, t.replica)
 	})
 }
+
+// SetBeforeVote has vote requests wait for f before they are sent. It is called before raft starts.
+func (t *Transport) SetBeforeVote(f func(context.Context) error) { t.beforeVote = f }
+
+// Canvassing reports whether this replica waits for the vote of a peer that is up.
+func (t *Transport) Canvassing() bool { return t.voting.Load() > 0 }
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
@@ -326,7 +344,7 @@ func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, args 
 
 // TimeoutNow implements raft.Transport.
 func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
-	return t.control(id, t.n.opts.HeartbeatTimeout, resp, func(rid, dst uint64) (*frame, error) {
+	return t.control(id, t.n.opts.HeartbeatTimeout+t.n.Slack(), resp, func(rid, dst uint64) (*frame, error) {
 		return encodeTimeoutNow(args, rid, dst, t.replica)
 	})
 }
