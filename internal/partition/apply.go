@@ -215,6 +215,7 @@ func (p *Partition) fail(err error) {
 	if errors.Is(err, seglog.ErrClosed) {
 		return // the replica is being closed
 	}
+	p.stopGroup()
 	p.logger.Error("the replica can't apply committed entries and stops here; its log is intact: mend the cause and restart the node", "err", err)
 }
 

@@ -127,17 +127,20 @@ type Partition struct {
 	durableCompaction atomic.Int64 // the last one that a durable manifest has
 
 	// mu guards what readers see.
-	mu       sync.Mutex
-	log      *seglog.Log // written under applyMu and mu
-	offsets  Offsets
-	reached  [2]int64
-	history  epochs
-	leading  bool // may serve: leads, and the epoch start of the term was applied
-	status   replication.Status
-	watchers map[Watcher]struct{}
-	settings Settings
-	closed   bool
-	stagePin *seglog.Pin // live segments that a complete staging relies on
+	commitsSlowly atomic.Bool // see answerRepeats
+
+	mu        sync.Mutex
+	log       *seglog.Log // written under applyMu and mu
+	offsets   Offsets
+	reached   [2]int64
+	history   epochs
+	leading   bool // may serve: leads, and the epoch start of the term was applied
+	status    replication.Status
+	watchers  map[Watcher]struct{}
+	settings  Settings
+	closed    bool
+	restoring bool
+	stagePin  *seglog.Pin // live segments that a complete staging relies on
 
 	stageMu    sync.Mutex // one staging, its removal or a Restore at a time; before the others
 	installing *Offsets   // the end of the manifest that Staged has agreed to: its Restore needs what is staged; guarded by stageMu
@@ -192,6 +195,7 @@ func Open(cfg Config) (*Partition, error) {
 	}
 	p.opened.Store(p.group)
 	p.applyMu.Lock()
+	p.stopGroup()
 	err = p.ensureLog()
 	p.publish()
 	p.applyMu.Unlock()
@@ -254,7 +258,7 @@ func (p *Partition) publish() {
 	if p.log == nil {
 		return
 	}
-	p.reached = p.state.reached
+	p.reached, p.restoring = p.state.reached, p.state.refill != 0
 	p.history = p.state.epochs
 	now := Offsets{Start: p.log.Start(), HighWatermark: p.next, Epoch: p.state.epoch}
 	wake := now != p.offsets

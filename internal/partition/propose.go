@@ -80,6 +80,9 @@ func (p *Partition) enqueue(it pending) error {
 	if err != nil {
 		return err
 	}
+	if err := p.group.Stopped(); err != nil {
+		return err
+	}
 	if it.all {
 		it.copies = p.copiesWanted(s.MinInSync)
 	}
@@ -212,6 +215,10 @@ func (p *Partition) propose(ctx context.Context, flights chan<- flight, size int
 			if len(items) == 0 {
 				break
 			}
+			if items = p.answerRepeats(items); len(items) == 0 {
+				p.landed()
+				continue
+			}
 			if now := p.segmentBytes(); now != size {
 				size = now
 				p.group.Propose(nil, p.command(kindSegmentBytes, size)) // if it is lost the keeper sees to it
@@ -304,6 +311,7 @@ func (p *Partition) complete(f flight) (later []heldAnswer) {
 		refuse(f.items, proposeError(err))
 		return nil
 	}
+	p.commitsSlowly.Store(time.Since(f.began) > slowCommit)
 	out, ok := f.future.Response().(*outcome)
 	switch {
 	case !ok:

@@ -50,6 +50,9 @@ func (p *Partition) BeginRefill(token, offset int64) error {
 	if token <= 0 || offset < 0 {
 		return fmt.Errorf("%w: token %d, offset %d", ErrRefillData, token, offset)
 	}
+	if err := checkOffset(offset); err != nil {
+		return err
+	}
 	return p.proposeRefill(nil, kindRefillBegin, token, offset)
 }
 
@@ -84,6 +87,9 @@ func (p *Partition) Fill(token int64, data []byte, most int32) error {
 		if b.BaseOffset() < next || b.LastOffset() < b.BaseOffset() {
 			return fmt.Errorf("%w: a batch from %d to %d behind offset %d", ErrRefillData, b.BaseOffset(), b.LastOffset(), next)
 		}
+		if err := checkOffset(b.LastOffset()); err != nil {
+			return err
+		}
 		if len(b) > int(most) {
 			return fmt.Errorf("%w: one has %d bytes, and the log of some node takes %d at most: raise --wal-file-size", ErrRefillData, len(b), most)
 		}
@@ -112,12 +118,28 @@ func (p *Partition) EndRefill(token, start, next int64) error {
 	if r.Token != token {
 		return ErrNoRefill
 	}
+	if err := checkOffset(next); err != nil {
+		return err
+	}
 	return p.proposeRefill(nil, kindRefillEnd, start, next)
+}
+
+// maxRefillOffset leaves room for more records than any partition is ever sent.
+const maxRefillOffset = 1 << 62
+
+func checkOffset(offset int64) error {
+	if offset > maxRefillOffset {
+		return fmt.Errorf("%w: offset %d is above 2^62, the limit for a restore", ErrRefillData, offset)
+	}
+	return nil
 }
 
 func (p *Partition) proposeRefill(data []byte, k kind, arg ...int64) error {
 	if _, leading := p.Offsets(); !leading {
 		return ErrNotLeader
+	}
+	if err := p.group.Stopped(); err != nil {
+		return err
 	}
 	f := p.group.Propose(data, p.command(k, arg...))
 	if err := f.Error(); err != nil {

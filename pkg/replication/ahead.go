@@ -84,9 +84,14 @@ func (a *ahead) await(entries []*raft.Log) error {
 
 // StoreLogs implements raft.LogStore.
 func (l groupLog) StoreLogs(logs []*raft.Log) error {
+	if err := l.group.stable.flush(); err != nil {
+		return err
+	}
 	if l.group.ahead.may(logs) {
 		return l.group.ahead.log.QueueLogs(logs)
 	}
+	defer l.group.storing.note(nil)
+	l.group.storing.note(logs)
 	return l.LogStore.StoreLogs(logs)
 }
 

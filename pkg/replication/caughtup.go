@@ -28,7 +28,7 @@ type chase struct {
 // isCaughtUp says whether a replica answers and keeps up with what is written.
 func (g *Group) isCaughtUp(replica uint64) bool {
 	match, ok := g.answers(replica)
-	return replica == g.replica || ok && g.rounds.judge(g.raft.CurrentTerm(), replica, match, g.raft.LastIndex(), time.Now())
+	return replica == g.replica || ok && g.rounds.judge(g.raft.CurrentTerm(), replica, match, g.raft.LastIndex(), time.Now(), g.host.net.Slack())
 }
 
 // isNear says whether a replica answers and lacks so little that it can be waited
@@ -50,7 +50,7 @@ func (g *Group) answers(replica uint64) (match uint64, ok bool) {
 
 // judge says whether a follower has all, or has had it within the last round. It
 // is to be asked more often than roundLimit.
-func (r *rounds) judge(term, replica, match, last uint64, now time.Time) bool {
+func (r *rounds) judge(term, replica, match, last uint64, now time.Time, slack time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.term != term || r.of == nil {
@@ -61,7 +61,7 @@ func (r *rounds) judge(term, replica, match, last uint64, now time.Time) bool {
 		f = &chase{goal: last, begun: now}
 		r.of[replica] = f
 	}
-	soon := now.Sub(f.begun) <= roundLimit
+	soon := now.Sub(f.begun) <= roundLimit+slack
 	switch {
 	case match >= last:
 		*f = chase{goal: last, begun: now, ok: true}

@@ -25,7 +25,7 @@ func TestRounds(t *testing.T) {
 	} {
 		var r rounds
 		for i, a := range c.asks {
-			if ok := r.judge(1+a.term, 7, a.match, a.last, start.Add(a.at*time.Millisecond)); ok != a.ok {
+			if ok := r.judge(1+a.term, 7, a.match, a.last, start.Add(a.at*time.Millisecond), 0); ok != a.ok {
 				t.Errorf("%s: %d: has %d of %d at %d ms: got %v", c.name, i, a.match, a.last, a.at, ok)
 			}
 		}

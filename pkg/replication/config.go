@@ -82,6 +82,10 @@ type Config struct {
 	// (default 64 MiB and 1 GiB).
 	WALFileSize  int64
 	WALSizeLimit int64
+	// WALCacheBytes is the memory for recent entries of the write-ahead log (default 32 MiB).
+	WALCacheBytes int64
+	// InboxBytes bounds the entries from leaders that wait for the disk (default 1 GiB).
+	InboxBytes int64
 
 	// CatchUpRate is how many bytes of segments this node sends in a second to
 	// followers that are too far behind for the log, all of them together

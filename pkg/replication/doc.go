@@ -26,7 +26,9 @@
 // node is lost, or which know no leader, tell each other the end of their logs;
 // once as many voters as an election needs are among them, the one with the
 // longest log stands at once. A leader steps down when the nodes of a majority
-// can't be reached. Raft's own timers run slower, as the net beneath.
+// can't be reached. Raft's own timers run slower, as the net beneath. A leader whose entries
+// make no progress is replaced too, whatever the cause (progress.go). All timeouts follow
+// the measured latency of disks and links.
 //
 // # Membership
 //

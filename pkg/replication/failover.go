@@ -43,7 +43,8 @@ type failover struct {
 	lost  atomic.Int64  // orphans here
 
 	orphans map[uint64]*orphan // by replica; belongs to run
-	slack   time.Duration      // what everything may take longer now, since nodes are busy; belongs to run
+	slack   time.Duration      // what everything may take longer now, since disks or links are slow; belongs to run
+	waits   waits              // belongs to run
 	putOff  time.Time          // when an orphan last had to wait for others to be elected; belongs to run
 	waiting atomic.Bool        // an orphan does
 	full    bool               // the log here refuses entries; belongs to run
@@ -81,13 +82,12 @@ const (
 	maxRetry  = 5 * time.Second
 	// canvass is how long an election that others have begun is left alone.
 	canvass = 300 * time.Millisecond
-	// substitute is how long the next best waits for the chosen one to be elected.
+	// substitute is how long the next best waits for the chosen one to be elected. It doubles
+	// with each of its own tries, which may be what keeps a slow one from winning.
 	substitute = 3 * time.Second
 	// standsAtOnce bounds the candidates of this node. Ten thousand that stand at once
 	// keep each other and the pings waiting; in turn they are all elected sooner.
 	standsAtOnce = 512
-	// slackOf the last pong: an election is a few messages, one after the other.
-	slackOf = 4
 	// manyOrphans report as seldom as those that have waited for long.
 	manyOrphans = 1024
 )
@@ -232,7 +232,7 @@ func (f *failover) scan(regular bool) {
 	groups := f.host.Groups()
 	now := time.Now()
 	allUp, alive := f.host.net.AllAlive(), f.aliveNow()
-	f.slack = slackOf * f.host.net.Delay()
+	f.slack = f.host.net.Slack()
 	var reporting []*orphan
 	turn := f.scans.Load() % scanTurns
 	for _, g := range groups {
@@ -254,6 +254,7 @@ func (f *failover) scan(regular bool) {
 				delete(f.orphans, g.replica)
 				f.forget(g.replica)
 				g.endOrphan()
+				g.setUrgent(false)
 				g.restrain(false)
 			}
 			if regular && g.status.Load().Leading {
@@ -264,6 +265,10 @@ func (f *failover) scan(regular bool) {
 			o = &orphan{g: g, lost: *g.leadership.Load(), since: now}
 			f.orphans[g.replica] = o
 			g.noteOrphan(o)
+			g.setUrgent(true)
+			if node, ok := f.host.cfg.Resolver.NodeOf(o.lost.leader); ok && o.lost.leader != g.replica && !alive(node) {
+				g.trans.DropAppends()
+			}
 			if o.lost.leader != 0 {
 				o.term = o.lost.term
 			} else {
@@ -367,9 +372,14 @@ func (o *orphan) led() bool {
 	return s.Leader != 0 && s.Term > o.lost.term
 }
 
+// canvassing says whether the replica is a candidate whose voters have not answered yet.
+func (o *orphan) canvassing() bool {
+	return o.g.trans.Canvassing() && o.g.raft.State() == raft.Candidate
+}
+
 // consider lets this replica stand where it is the chosen one, and says whether it does.
 func (f *failover) consider(o *orphan, now time.Time) (stands bool) {
-	if now.Before(o.again) || now.Sub(o.voted) < canvass+f.slack || o.g.standing.Load() || f.handedOver(o, now) {
+	if now.Before(o.again) || now.Sub(o.voted) < canvass+f.slack || o.g.standing.Load() || f.handedOver(o, now) || o.canvassing() {
 		return false
 	}
 	voters, _ := o.g.members()
@@ -382,7 +392,7 @@ func (f *failover) consider(o *orphan, now time.Time) (stands bool) {
 		// The chosen one may not manage, for whatever reason; but where groups wait for
 		// their turn here they do so there.
 		waited := min(now.Sub(o.since), now.Sub(o.voted), now.Sub(o.tried), now.Sub(f.putOff))
-		if n := better(voters, reports, o.g.replica, o.lost.term, now); n > 0 && waited > (substitute+f.slack)*time.Duration(n) {
+		if n := better(voters, reports, o.g.replica, o.lost.term, now); n > 0 && waited > (substitute+f.slack)*time.Duration(n<<min(o.tries, 3)) {
 			c.replica, c.newest = o.g.replica, reports[o.g.replica]
 		}
 	}
@@ -398,7 +408,7 @@ func (f *failover) consider(o *orphan, now time.Time) (stands bool) {
 		case o.lost.leader != 0:
 			return false
 		case c.newest.logLast <= 1:
-			return c.count < len(voters) // a new group, whose logs are all the same
+			return c.count < f.host.reachable(voters, o.g.replica) // a new group, whose logs are all the same
 		}
 		// The preferred leader's node may be about to open its replica, as this one just did.
 		return !preferredTold && f.host.reachable(voters[:1], o.g.replica) > 0
@@ -414,6 +424,7 @@ func (f *failover) consider(o *orphan, now time.Time) (stands bool) {
 	if highest > o.g.raft.CurrentTerm() && now.Sub(o.raised) > minRetry+f.slack {
 		// Its reports count for nothing with those that know a later term.
 		o.raised = now
+		o.g.stable.expect(highest)
 		o.g.alter(func() { _ = o.g.becomeFollower(highest) }) // if it did not work it is tried again
 	}
 	return false

@@ -84,6 +84,8 @@ type Group struct {
 	ahead      ahead
 	quarantine *quarantine // nil unless it was rolled back when it was opened
 	electable
+	fitness
+	stable  heldTerm
 	care    leaderCare
 	lag     lag
 	readers readers
@@ -203,6 +205,8 @@ func (g *Group) isStaging(follower uint64) bool {
 func (g *Group) Close() error {
 	g.closeOnce.Do(func() {
 		g.closeErr = errors.Join(g.stop(), g.store.Close())
+		g.setUrgent(false)
+		g.park(false)
 		g.host.remove(g.replica)
 		g.status.Store(&Status{})
 	})

@@ -7,9 +7,8 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/identity"
 	"github.com/raftsman/raftsman/internal/lineage"
@@ -36,6 +35,9 @@ type Host struct {
 	throttle  *throttle // of the segments that are sent to followers
 	moves     moveThrottles
 	defeats   defeats
+	opened    time.Time
+	boltDelay atomic.Int64 // what the last write took, with StoreBoltDB
+	tight     atomic.Bool  // see SetTight
 
 	metrics      *metrics
 	stageMetrics *stageMetrics
@@ -60,7 +62,7 @@ func Open(cfg Config) (_ *Host, err error) {
 	}
 	cfg.setDefaults()
 	id := identity.Identity{ClusterID: cfg.ClusterID, NodeID: cfg.NodeID, Incarnation: cfg.Incarnation}
-	h := &Host{cfg: cfg, groups: make(map[uint64]*Group), pressure: make(chan struct{}, 1)}
+	h := &Host{cfg: cfg, groups: make(map[uint64]*Group), pressure: make(chan struct{}, 1), opened: time.Now()}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.failover = newFailover(h)
 	h.inquirer = inquirer{host: h, wake: make(chan struct{}, 1)}
@@ -74,7 +76,7 @@ func Open(cfg Config) (_ *Host, err error) {
 	if cfg.Store == StoreWAL {
 		h.wal, err = wal.Open(wal.Options{
 			FS: cfg.FS, Dir: vfs.Join(cfg.Dir, "wal"), Identity: id, Logger: cfg.Logger,
-			FileSize: cfg.WALFileSize, SizeLimit: cfg.WALSizeLimit, OnFatal: cfg.OnFatal, Registerer: cfg.Registerer,
+			FileSize: cfg.WALFileSize, SizeLimit: cfg.WALSizeLimit, TailBytes: cfg.WALCacheBytes, OnFatal: cfg.OnFatal, Registerer: cfg.Registerer,
 			OnPressure: h.hastenSnapshots, OnUnreadable: h.releaseUnreadable,
 		})
 		if err != nil {
@@ -104,7 +106,7 @@ func Open(cfg Config) (_ *Host, err error) {
 		Identity: id, Listener: cfg.Listener, Dial: cfg.Dial, Resolver: cfg.Resolver, Logger: cfg.Logger,
 		Registerer: cfg.Registerer, PingInterval: cfg.PingInterval, PingTimeout: cfg.PingTimeout, Healthy: h.Healthy,
 		HeartbeatHold: cfg.HeartbeatTimeout / 2, HeartbeatRepeat: cfg.HeartbeatTimeout / 5,
-		Witness: witness{h.history, h},
+		Witness: witness{h.history, h}, DiskDelay: h.diskDelay, AllInboxBytes: cfg.InboxBytes,
 	})
 	if err != nil {
 		return nil, err
@@ -142,66 +144,6 @@ func (h *Host) spawn(f func()) {
 	if !h.closed {
 		h.wg.Go(f)
 	}
-}
-
-// stuckSync is how long one fsync of the log may last before the node counts
-// as unhealthy: it then stops its heartbeats, and others take over.
-const stuckSync = 2 * time.Second
-
-// Healthy reports whether the write-ahead log answers. It is false while a
-// disk hangs (and for ever after a failed write).
-func (h *Host) Healthy() bool { return h.HealthyFor() > 0 }
-
-// HealthyFor is how long from now a disk that hangs can't make Healthy false yet: who waits
-// for that need not look sooner. It is 0 while Healthy is false.
-func (h *Host) HealthyFor() time.Duration {
-	if h.wal == nil {
-		return stuckSync
-	}
-	if h.wal.Failed() {
-		return 0
-	}
-	if started, running := h.wal.LastSync(); running {
-		return max(0, stuckSync-time.Since(started))
-	}
-	return stuckSync
-}
-
-// WrittenBytes is how much was written to the write-ahead log since it was
-// opened; 0 with another store.
-func (h *Host) WrittenBytes() uint64 {
-	if h.wal == nil {
-		return 0
-	}
-	return h.wal.Written()
-}
-
-// Fsyncs is how long fsyncs of the write-ahead log took since it was opened; nil
-// with another store.
-func (h *Host) Fsyncs() prometheus.Metric {
-	if h.wal == nil {
-		return nil
-	}
-	return h.wal.Fsyncs()
-}
-
-// CommitLatency is how long writes of the write-ahead log, each with its fsync,
-// took since a time. It says nothing with StoreBoltDB.
-func (h *Host) CommitLatency(since time.Time) wal.Latency {
-	if h.wal == nil {
-		return wal.Latency{}
-	}
-	return h.wal.Latency(since)
-}
-
-// Synced tells when the write-ahead log began to write what it was given at a time,
-// and when that was on the disk. It says nothing with StoreBoltDB, and of what is long
-// ago.
-func (h *Host) Synced(at time.Time) (began, ended time.Time, ok bool) {
-	if h.wal == nil {
-		return began, ended, false
-	}
-	return h.wal.Synced(at)
 }
 
 // Net is the network between the nodes, for messages that belong to no group.

@@ -105,6 +105,9 @@ func (l groupLog) DeleteRange(low, high uint64) error {
 	if err != nil || first == 0 || high < first {
 		return err
 	}
+	if err := l.group.stable.flush(); err != nil {
+		return err
+	}
 	return l.LogStore.DeleteRange(max(low, first), high)
 }
 

@@ -50,11 +50,7 @@ func (h *Host) OpenGroup(cfg GroupConfig) (_ *Group, err error) {
 	if err := g.checkRollback(); err != nil {
 		return nil, err
 	}
-	var admit func(cmd any) bool
-	if g.RolledBack() {
-		admit = g.quarantine.admits
-	}
-	if g.trans, err = h.net.GatedGroup(cfg.Replica, admit); err != nil {
+	if g.trans, err = h.net.GatedGroup(cfg.Replica, g.admits); err != nil {
 		return nil, err
 	}
 	g.trans.SetInstaller(func(ctx context.Context, peer uint64, manifest []byte, send func() error) error {
@@ -112,7 +108,9 @@ func (g *Group) startRaft() (err error) {
 			err = fmt.Errorf("start raft: %v", p)
 		}
 	}()
-	g.raft, err = raft.NewRaft(g.raftConfig(), fsm{g.cfg.StateMachine, g}, groupLog{g.store, g}, g.store, g.snapshots, g.trans)
+	g.stable.StableStore = g.store
+	g.trans.SetBeforeVote(g.stable.await)
+	g.raft, err = raft.NewRaft(g.raftConfig(), fsm{g.cfg.StateMachine, g}, groupLog{g.store, g}, &g.stable, g.snapshots, g.trans)
 	return err
 }
 

@@ -103,7 +103,7 @@ func (g *Group) abstain(term uint64) error {
 		// replica is not in its own, outdated configuration.
 		header := g.header()
 		header.ID = nil
-		if _, err := g.trans.Deliver(&raft.RequestVoteRequest{RPCHeader: header, Term: term, LeadershipTransfer: true}); err != nil {
+		if _, err := g.trans.DeliverContext(g.life, &raft.RequestVoteRequest{RPCHeader: header, Term: term, LeadershipTransfer: true}); err != nil {
 			return err
 		}
 	}

@@ -32,8 +32,12 @@ func (f *failover) report(orphans []*orphan, now time.Time) {
 	messages := make(map[int32][]byte)
 	for _, o := range orphans {
 		r := report{term: o.g.raft.CurrentTerm(), at: now}
-		if !f.full {
-			r.logTerm, r.logLast = o.g.logEnd()
+		switch {
+		case f.full:
+		case o.g.yields():
+			r.logLast = 1 // it counts as a voter, and is the last choice
+		default:
+			r.logTerm, r.logLast = o.g.votingEnd()
 		}
 		f.store(o.g.replica, o.g.replica, r)
 		voters, learners := o.g.members()

@@ -36,6 +36,11 @@ func (h *Host) recordedSnapshots(replica uint64, st store, end *snapshotEnd, g *
 
 func (s *recordedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	if s.group != nil {
+		if err := s.group.stable.flush(); err != nil {
+			return nil, err
+		}
+	}
 	sink, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
 	if err != nil {
 		return nil, err
@@ -205,7 +210,7 @@ func (h *Host) dueSnapshots() []*Group {
 	base, pinning := h.snapshotLimit(len(groups))
 	for _, g := range groups {
 		s, ok := g.store.(sized)
-		if !ok || g.raft == nil {
+		if !ok || g.raft == nil || g.Stopped() != nil {
 			continue
 		}
 		limit := base
@@ -235,6 +240,9 @@ func (h *Host) snapshotLimit(groups int) (limit int64, pinning uint64) {
 	limit = h.cfg.SnapshotBytes
 	if h.wal == nil {
 		return limit, 0
+	}
+	if h.tight.Load() {
+		return 2 * leastSnapshot, 0 // above what a snapshot leaves
 	}
 	stats := h.wal.Stats()
 	if stats.UsedBytes < h.cfg.WALSizeLimit/2 { // spares stay, however many snapshots there are
@@ -277,6 +285,9 @@ func (g *Group) reload(change func(*raft.ReloadableConfig)) error {
 // trailing is the number of entries whose bytes fit into TrailingBytes, or into
 // the group's share of the log if that is less.
 func (g *Group) trailing(s sized) uint64 {
+	if g.host.tight.Load() {
+		return g.newestWithin(s, leastSnapshot)
+	}
 	g.host.mu.Lock()
 	groups := len(g.host.groups)
 	g.host.mu.Unlock()

@@ -15,11 +15,8 @@ import (
 )
 
 var (
-	// errSuperseded makes raft begin again with a newer snapshot, whose segments
-	// are staged already.
-	errSuperseded = errors.New("segments were sent, but the manifest was superseded meanwhile: sending the newer one")
-	errLetGo      = errors.New("the leader lets go of the segments that it pinned, and begins again with its newest manifest")
-	errIdle       = errors.New("the follower fetched nothing for too long")
+	errLetGo = errors.New("the leader lets go of the segments that it pinned, and begins again with its newest manifest")
+	errIdle  = errors.New("the follower fetched nothing for too long")
 )
 
 const (
@@ -72,7 +69,7 @@ func (g *Group) stageAt(ctx context.Context, peer uint64, manifest []byte, send 
 	case bytes.Equal(last, manifest):
 		err = send()
 	default: // raft comes back soon
-		err, linger = errSuperseded, stageLinger
+		err, linger = raftnet.ErrSuperseded, stageLinger
 	}
 	if err == nil || linger > 0 {
 		until := time.Now().Add(stageLinger)

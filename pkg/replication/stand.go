@@ -2,6 +2,7 @@ package replication
 
 import (
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -14,16 +15,20 @@ func (g *Group) stand(term uint64) {
 	if state == raft.Leader {
 		return
 	}
+	g.stable.expect(max(term, own+1) + 1)
 	if state == raft.Candidate || term > own {
 		if err := g.becomeFollower(max(term, own+1)); err != nil {
 			g.log.Debug("could not unstick a candidate", "err", err)
 			return
 		}
+		if _, leader := g.raft.LeaderWithID(); leader != "" {
+			return // elected while the term was written
+		}
 	}
 	if lost := g.leadership.Load(); lost.leader != 0 {
 		g.log.Info("the leader is lost: standing for election", "leader", lost.leader, "term", lost.term)
 	}
-	_, err := g.trans.Deliver(&raft.TimeoutNowRequest{RPCHeader: g.header()})
+	_, err := g.trans.DeliverContext(g.life, &raft.TimeoutNowRequest{RPCHeader: g.header()})
 	if err != nil {
 		g.log.Debug("could not stand for election", "err", err)
 	}
@@ -32,12 +37,38 @@ func (g *Group) stand(term uint64) {
 // becomeFollower gives raft a vote request of a higher term: whatever it was,
 // it is a follower of that term then. The empty log wins no vote.
 func (g *Group) becomeFollower(term uint64) error {
-	_, err := g.trans.Deliver(&raft.RequestVoteRequest{RPCHeader: g.header(), Term: term, LeadershipTransfer: true})
+	_, err := g.trans.DeliverContext(g.life, &raft.RequestVoteRequest{RPCHeader: g.header(), Term: term, LeadershipTransfer: true})
 	return err
 }
 
 func (g *Group) header() raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(serverID(g.replica)), Addr: []byte(serverAddr(g.replica))}
+}
+
+// storing is the last entry that raft is waiting to have written.
+type storing struct {
+	mu          sync.Mutex
+	term, index uint64
+}
+
+func (s *storing) note(logs []*raft.Log) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.term, s.index = 0, 0; len(logs) > 0 {
+		s.term, s.index = logs[len(logs)-1].Term, logs[len(logs)-1].Index
+	}
+}
+
+// votingEnd is where the log will end when raft next looks at a vote request. With a slow
+// disk, a candidate that was chosen by logEnd would be refused.
+func (g *Group) votingEnd() (term, index uint64) {
+	g.storing.mu.Lock()
+	term, index = g.storing.term, g.storing.index
+	g.storing.mu.Unlock()
+	if index == 0 {
+		return g.logEnd()
+	}
+	return term, index
 }
 
 // logEnd is the term and index of the last entry.
@@ -57,6 +88,7 @@ func (g *Group) logEnd() (term, index uint64) {
 // electable is what failover keeps with a group.
 type electable struct {
 	disowned atomic.Pointer[disowned]
+	storing  storing
 	standing atomic.Bool // it is about to stand, or to step down
 	// restrained: raft's own timers are stopped; belongs to failover.run.
 	restrained bool

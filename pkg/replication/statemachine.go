@@ -72,7 +72,9 @@ func (f fsm) ApplyBatch(entries []*raft.Log) []any {
 		}
 		return responses
 	}
+	f.group.applying.Store(int64(f.group.host.uptime()))
 	responses := f.StateMachine.ApplyBatch(entries)
+	f.group.applying.Store(0)
 	if shared, ok := f.group.store.(sharedStore); ok && len(entries) > 0 {
 		shared.Applied(entries[len(entries)-1].Index)
 	}

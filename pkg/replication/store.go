@@ -5,12 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
-
-	"github.com/raftsman/raftsman/internal/lineage"
 )
 
 // store is a group's log and its stable values.
@@ -44,7 +43,7 @@ func (h *Host) openStore(replica uint64) (store, error) {
 	if err := h.cfg.FS.SyncDir(filepath.Dir(path)); err != nil {
 		return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), bolt.Close())
 	}
-	return countedStore{boltStore{bolt}, h.history}, nil
+	return countedStore{boltStore{bolt}, h}, nil
 }
 
 // LogFile is the path of a replica's raft-boltdb file, and empty with the write-ahead log.
@@ -70,6 +69,9 @@ type sharedLog interface {
 	sized
 	aheadLog
 	Applied(index uint64)
+	SetUrgent(on bool)
+	Park(on bool)
+	SetVoteWith(candidate, key, val []byte) error
 }
 
 // sharedStore is a handle on the node's write-ahead log; closing it is nothing.
@@ -78,21 +80,26 @@ type sharedStore struct{ sharedLog }
 func (sharedStore) Close() error { return nil }
 
 // countedStore tells the disk history about entries and votes in a store that has no
-// position of its own.
+// position of its own, and the host how long they take.
 type countedStore struct {
 	store
-	history *lineage.Tracker
+	host *Host
+}
+
+func (s countedStore) wrote(began time.Time) {
+	s.host.history.Wrote()
+	s.host.boltDelay.Store(int64(min(time.Since(began), maxStuck)))
 }
 
 func (s countedStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
 func (s countedStore) StoreLogs(logs []*raft.Log) error {
-	defer s.history.Wrote()
+	defer s.wrote(time.Now())
 	return s.store.StoreLogs(logs)
 }
 
 func (s countedStore) Set(key, v []byte) error {
-	defer s.history.Wrote()
+	defer s.wrote(time.Now())
 	return s.store.Set(key, v)
 }
 

@@ -15,6 +15,7 @@ type leaderCare struct {
 	term     uint64
 	last     uint64    // last index at the scan before
 	commit   uint64    // commit index at the scan before
+	moved    time.Time // when either was last seen to change
 	told     uint64    // all followers know that this is committed
 	spoke    time.Time // when some were last told
 	rises    uint64    // how often a peer had come up at the last nudge
@@ -23,6 +24,7 @@ type leaderCare struct {
 	nudgeGap time.Duration
 	lowest   uint64 // of what followers had at the last nudge
 	empty    uint64 // index of the last nudge's entry
+	wait     commitWait
 }
 
 const (
@@ -44,7 +46,10 @@ func (h *Host) tend(g *Group, now time.Time, allUp bool) {
 	}
 	last, commit := g.raft.LastIndex(), g.commitIndex()
 	quiet := last == c.last && commit == c.commit
-	c.last, c.commit = last, commit
+	if c.last, c.commit = last, commit; !quiet {
+		c.moved = now
+	}
+	h.checkProgress(g, now)
 	if t := g.target.Load(); t != nil && g.reached.Load() != t {
 		g.poke()
 	}
@@ -105,10 +110,10 @@ func (h *Host) checkMajority(g *Group, missing []uint64, now time.Time) {
 	}
 }
 
-// reachable counts the replicas whose nodes are up, the own one among them.
+// reachable counts the replicas whose nodes can be sent entries, the own one among them.
 func (h *Host) reachable(replicas []uint64, own uint64) (n int) {
 	for _, id := range replicas {
-		if node, ok := h.cfg.Resolver.NodeOf(id); id == own || ok && h.net.Alive(node) {
+		if node, ok := h.cfg.Resolver.NodeOf(id); id == own || ok && h.net.Carries(node) {
 			n++
 		}
 	}
@@ -170,7 +175,8 @@ func (g *Group) nudge(now time.Time, lowest uint64) {
 	if lowest > c.lowest || fresh {
 		c.lowest, c.nudgeGap = lowest, minNudge
 	}
-	if now.Sub(c.nudged) < c.nudgeGap {
+	// On slow disks a silence is normal, and each nudge costs every replica an fsync.
+	if slack := g.host.failover.slack; now.Sub(c.nudged) < c.nudgeGap+slack || now.Sub(c.moved) < slack {
 		return
 	}
 	c.nudged, c.nudgeGap, c.empty = now, min(2*c.nudgeGap, maxNudge), c.last+1

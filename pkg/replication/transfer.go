@@ -53,8 +53,8 @@ func (g *Group) Transfer(to uint64) error {
 		return ErrNotCaughtUp
 	}
 	g.trans.Hurry()
-	began := time.Now()
-	ctx, cancel := context.WithTimeout(g.host.ctx, holdPatience)
+	began, slack := time.Now(), g.host.net.Slack()
+	ctx, cancel := context.WithTimeout(g.host.ctx, holdPatience+slack)
 	defer cancel()
 	if g.cfg.Hold != nil {
 		defer g.cfg.Hold(ctx)()
@@ -66,7 +66,7 @@ func (g *Group) Transfer(to uint64) error {
 	matched := time.Since(began)
 	future := g.raft.LeadershipTransferToServer(serverID(to), serverAddr(to))
 	var gaveUp atomic.Bool
-	late := time.AfterFunc(transferPatience, func() {
+	late := time.AfterFunc(transferPatience+2*slack, func() {
 		if g.raft.State() == raft.Leader {
 			gaveUp.Store(true)
 			g.log.Warn("leadership transfer takes too long: stepping down", "to", to)

@@ -1,0 +1,22 @@
+package partition
+
+// Restoring reports whether the partition takes no records because it is being filled from a backup.
+func (p *Partition) Restoring() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.restoring
+}
+
+// TooFewInSync reports whether this leader refuses acks=all because of min.insync.replicas.
+func (p *Partition) TooFewInSync() bool {
+	copies := p.copiesWanted(p.currentSettings().MinInSync)
+	return copies > 0 && p.checkInSync(copies) != nil
+}
+
+// stopGroup keeps a broken replica from taking entries that it could never release.
+// applyMu is held.
+func (p *Partition) stopGroup() {
+	if g := p.opened.Load(); g != nil && p.broken != nil {
+		g.Stop(p.broken)
+	}
+}

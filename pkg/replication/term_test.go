@@ -1,0 +1,39 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/identity"
+	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/wal"
+)
+
+func TestTermIsWrittenWithTheVote(t *testing.T) {
+	log, err := wal.Open(wal.Options{FS: vfs.OS, Dir: t.TempDir(), FileSize: 1 << 20, Identity: identity.Identity{ClusterID: "c", NodeID: 1, Incarnation: "i"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.Close()
+	h := &heldTerm{StableStore: sharedStore{log.Group(1)}}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	want := func(when string, err error, durable uint64, held bool) {
+		t.Helper()
+		if term, _ := h.GetUint64(keyCurrentTerm); err != nil || term != durable || (h.await(ended) != nil) != held {
+			t.Errorf("%s: %v; term %d is durable, want %d; held: %v", when, err, term, durable, h.holds.Load())
+		}
+	}
+	want("without an election", h.SetUint64(keyCurrentTerm, 1), 1, false)
+	h.expect(3)
+	want("in an election", h.SetUint64(keyCurrentTerm, 2), 1, true)
+	before := log.Stats().Fsyncs
+	want("after the vote", errors.Join(h.SetUint64([]byte("LastVoteTerm"), 2), h.Set(keyCandidate, []byte("7"))), 2, false)
+	if fsyncs := log.Stats().Fsyncs - before; fsyncs != 1 {
+		t.Errorf("term and vote took %d fsyncs", fsyncs)
+	}
+	want("before entries", errors.Join(h.SetUint64(keyCurrentTerm, 3), h.flush()), 3, false)
+	h.expect(4)
+	want("after a later term", errors.Join(h.SetUint64(keyCurrentTerm, 4), h.SetUint64(keyCurrentTerm, 5), h.flush()), 5, false)
+}
