@@ -65,8 +65,18 @@
 // Open takes the State of the last durable manifest and cuts the files to it:
 // other segments are removed, longer files truncated; a missing or shorter
 // file is a DamageError. Of sealed segments only the length is checked. The
-// active one is read once, its CRC compared and its index rebuilt. Raft then
-// replays what came after.
+// active one is read from its last checkpoint on, its CRC compared and its index
+// completed. Raft then replays what came after.
+//
+// SyncTo appends a record to active.checkpoint for each MiB or more that the active segment
+// has grown. Integers are little endian:
+//
+//	record   i64 base | i64 generation | i64 bytes | i64 last offset | i64 greatest timestamp |
+//	         u32 crc32c of these bytes | u32 entries | the index entries since the record
+//	         before | u32 crc32c of the record
+//
+// A checkpoint is right if the segment's CRC follows from it and the bytes behind it. Otherwise
+// the whole segment is read. Corruption before a checkpoint is found by reads and by scrubbing.
 //
 // # Compaction
 //

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"io/fs"
 	"math"
+	"slices"
 	"sort"
 )
 
@@ -65,13 +66,29 @@ func encodeIndex(info SegmentInfo, interval int64, entries []indexEntry) []byte 
 	le.PutUint32(p[24:], info.CRC)
 	le.PutUint32(p[28:], uint32(interval))
 	le.PutUint32(p[indexEntriesPos:], uint32(len(entries)))
+	p = appendEntries(p, entries)
+	le.PutUint32(p[indexCRCPos:], indexCRC(p))
+	return p
+}
+
+func appendEntries(p []byte, entries []indexEntry) []byte {
+	le := binary.LittleEndian
 	for _, e := range entries {
 		p = le.AppendUint32(p, e.rel)
 		p = le.AppendUint32(p, e.pos)
 		p = le.AppendUint64(p, uint64(e.before))
 	}
-	le.PutUint32(p[indexCRCPos:], indexCRC(p))
 	return p
+}
+
+// decodeEntries appends the entries in p.
+func decodeEntries(entries []indexEntry, p []byte) []indexEntry {
+	le := binary.LittleEndian
+	entries = slices.Grow(entries, len(p)/indexEntryLen)
+	for ; len(p) >= indexEntryLen; p = p[indexEntryLen:] {
+		entries = append(entries, indexEntry{rel: le.Uint32(p), pos: le.Uint32(p[4:]), before: int64(le.Uint64(p[8:]))})
+	}
+	return entries
 }
 
 func indexCRC(p []byte) uint32 {
@@ -95,11 +112,7 @@ func decodeIndex(p []byte, info SegmentInfo) ([]indexEntry, error) {
 	if int64(len(p)) != indexHeaderLen+n*indexEntryLen {
 		return nil, fmt.Errorf("%w: %d entries in %d bytes", errBadIndex, n, len(p))
 	}
-	entries := make([]indexEntry, n)
-	for i := range entries {
-		q := p[indexHeaderLen+i*indexEntryLen:]
-		entries[i] = indexEntry{rel: le.Uint32(q), pos: le.Uint32(q[4:]), before: int64(le.Uint64(q[8:]))}
-	}
+	entries := decodeEntries(nil, p[indexHeaderLen:])
 	return entries, checkEntries(entries, info)
 }
 

@@ -98,9 +98,11 @@ type Log struct {
 	stale     []*segment // obsolete, file not removed yet
 	compacted Compacted
 	unwritten []*segment // not wholly in their file, oldest first
-	cur       *chunk     // of the active segment; where the next batch goes, may be full
-	filled    *chunk     // the last one that was, for the size of the next; nil after a pause
-	appending bool       // an Append is under way: cur is its own
+
+	checkpoint checkpoint
+	cur        *chunk // of the active segment; where the next batch goes, may be full
+	filled     *chunk // the last one that was, for the size of the next; nil after a pause
+	appending  bool   // an Append is under way: cur is its own
 
 	ended chan struct{} // closed by the first Interrupt
 

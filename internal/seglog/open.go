@@ -11,7 +11,7 @@ import (
 
 // Open cuts the directory to st, which a SyncTo or Adopt has made durable, and
 // opens the log there. Segments and bytes beyond st are removed: raft replays
-// them. A file that is missing, shorter, or (the active one) not what st says,
+// them. A file that is missing, shorter, or (the end of the active one) not what st says,
 // is a DamageError; nothing is changed by then but what lies beyond st.
 func Open(opts Options, st State) (*Log, error) {
 	if err := opts.setDefaults(); err != nil {
@@ -41,6 +41,7 @@ func Open(opts Options, st State) (*Log, error) {
 		switch {
 		case s.sealed:
 		case opts.StandIn != nil && *opts.StandIn == s.base:
+			s.standsIn = true
 			s.entries = addEntry(nil, s.base, s.base, 0, 0, l.interval) // a reader finds that nothing is there
 			l.unwritten = append(l.unwritten, s)
 		default:
@@ -50,6 +51,7 @@ func Open(opts Options, st State) (*Log, error) {
 		}
 		l.segs = append(l.segs, s)
 	}
+	l.saveCheckpoint(st)
 	return l, nil
 }
 
@@ -59,7 +61,12 @@ func (l *Log) openActive(s *segment, info SegmentInfo) error {
 		return err
 	}
 	defer f.Close()
-	s.entries, l.epoch, err = scanFile(f, s.name, info, l.interval)
+	known := l.loadCheckpoint(info)
+	s.entries, l.epoch, err = scanRest(f, s.name, info, l.interval, known)
+	if err != nil && known.info.Bytes > 0 { // the fault may be the checkpoint's
+		l.checkpoint = checkpoint{}
+		s.entries, l.epoch, err = scanFile(f, s.name, info, l.interval)
+	}
 	l.unwritten = append(l.unwritten, s)
 	return err
 }

@@ -48,17 +48,27 @@ const scanBytes = 1 << 20
 // scanFile reads a whole segment, checks it against info (CRC, headers, last
 // offset, greatest timestamp), and returns its index and last leader epoch.
 func scanFile(f io.ReaderAt, name string, info SegmentInfo, interval int64) (entries []indexEntry, epoch int32, err error) {
+	return scanRest(f, name, info, interval, scanned{})
+}
+
+// scanRest is scanFile for a segment whose beginning is known. The epoch is the lowest if
+// nothing follows that.
+func scanRest(f io.ReaderAt, name string, info SegmentInfo, interval int64, known scanned) (entries []indexEntry, epoch int32, err error) {
 	var (
-		crc  uint32
+		crc  = known.info.CRC
 		head [BatchHeaderLen]byte
 		have int   // bytes of head
 		skip int64 // rest of a batch
 		top  = int64(-1)
 		w    = walker{seg: name, end: info.Bytes, last: info.LastOffset, next: info.Base, exact: true, epoch: minEpoch}
-		buf  = make([]byte, min(scanBytes, info.Bytes))
+		buf  = make([]byte, min(scanBytes, info.Bytes-known.info.Bytes))
 	)
+	if known.info.Bytes > 0 {
+		entries, top = known.entries, known.info.MaxTimestamp
+		w.pos, w.next, w.exact = known.info.Bytes, known.info.LastOffset+1, false
+	}
 	var bad error // of a header; what the CRC says comes first
-	for at := int64(0); at < info.Bytes; {
+	for at := w.pos; at < info.Bytes; {
 		p := buf[:min(int64(len(buf)), info.Bytes-at)]
 		n, err := f.ReadAt(p, at)
 		if n < len(p) {

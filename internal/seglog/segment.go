@@ -38,6 +38,7 @@ type segment struct {
 	firstKnown bool
 
 	horizon  int64 // see SegmentInfo.DeleteHorizon; fixed
+	standsIn bool  // see Options.StandIn; fixed
 	obsolete bool  // below the log start, or replaced: not read any more
 	replaced int64 // Compacted.Generation since which another one is in its place; 0 is none
 	doomed   bool  // no durable manifest names it: remove once no Pin holds it

@@ -38,6 +38,7 @@ func (l *Log) SyncTo(st State) error {
 		s.synced, s.named, s.loose = upTo[i], true, false
 	}
 	l.mu.Unlock()
+	l.saveCheckpoint(st)
 	return l.closeSynced(segs)
 }
 
