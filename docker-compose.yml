@@ -72,7 +72,7 @@ services:
     # It hands over what it leads for up to --drain-timeout (30 s), and closes.
     stop_grace_period: 45s
     environment:
-      GOMEMLIMIT: ${WORKER_GOMEMLIMIT:-1400MiB} # with 320 MiB outside of the heap below the limit: collect garbage rather than be killed
+      GOMEMLIMIT: ${WORKER_GOMEMLIMIT:-} # by default it follows the container's memory limit
     command:
       - serve
       - --data-dir=/var/lib/raftsman

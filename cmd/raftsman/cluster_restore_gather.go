@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/webguard"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -112,6 +113,7 @@ func fetchJSON(ctx context.Context, addr, path string, limit int64, into any) er
 	if err != nil {
 		return err
 	}
+	req.Header.Set(webguard.HeaderProgram, "raftsman")
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return err

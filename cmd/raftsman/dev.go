@@ -72,7 +72,7 @@ are created when a client asks for them. Prints one line when it is ready.`,
 
 func (d *devFlags) run(ctx context.Context, out io.Writer) (err error) {
 	began := time.Now()
-	logger, err := newLogger(os.Stderr, d.logLevel, d.logFormat)
+	logger, err := newProcessLogger(d.logLevel, d.logFormat)
 	if err != nil {
 		return usageError{err}
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/kafkagateway"
 	"github.com/raftsman/raftsman/internal/tracing"
+	"github.com/raftsman/raftsman/internal/webguard"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -97,7 +98,7 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	log, err := newLogger(os.Stderr, g.etcd.logLevel, g.etcd.logFormat)
+	log, err := newProcessLogger(g.etcd.logLevel, g.etcd.logFormat)
 	if err != nil {
 		return usageError{err}
 	}
@@ -155,6 +156,7 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 	hg, err := gateway.New(gateway.Options{
 		Listener: httpLn, Ready: kg.Ready, ClusterJSON: proxy.ClusterJSON, Gatherer: prometheus.Gatherer(registry), Pprof: g.etcd.cfg.PprofEnabled,
 		Logger: log, API: proxy.Handler(), APIPaths: httpgateway.ProxyPaths(),
+		Hosts: webguard.Named(g.http.AllowedHosts, func() string { return "" }),
 	})
 	if err != nil {
 		return err

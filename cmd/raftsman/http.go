@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/gateway"
+	"github.com/raftsman/raftsman/internal/webguard"
 )
 
 // httpFlags say how to reach a node through HTTP.
@@ -147,6 +148,7 @@ func askNode(parent context.Context, method, addr, path, kind string, send []byt
 	if err != nil {
 		return 0, nil, usageError{fmt.Errorf("--http: %w", err)}
 	}
+	req.Header.Set(webguard.HeaderProgram, "raftsman")
 	if kind != "" {
 		req.Header.Set("Content-Type", kind)
 	}

@@ -39,7 +39,7 @@ func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {
 func observe(cfg *node.Config) {
 	r := newRegistry()
 	if h, ok := cfg.Logger.Handler().(logHandler); ok {
-		r.MustRegister(h.messages.all)
+		r.MustRegister(h.messages.all, droppedLines())
 		cfg.LogLevel = h.level
 	}
 	cfg.Registerer = r

@@ -64,7 +64,9 @@ func run(ctx context.Context, args []string) int {
 	err := root.ExecuteContext(ctx)
 	var exit exitError
 	if said := errors.As(err, &exit) && exit.error == nil; err != nil && !said {
-		fmt.Fprintln(os.Stderr, "raftsman:", err)
+		lastWords(exitPatience, "raftsman:", err)
+	} else {
+		lastWords(exitPatience)
 	}
 	return exitCode(err)
 }

@@ -120,7 +120,7 @@ func exported(t *testing.T) (map[string]family, []*dto.MetricFamily) {
 		t.Error(err)
 	}
 	for _, f := range left {
-		if name := f.GetName(); strings.HasPrefix(name, "raftsman_") && name != "raftsman_log_messages_total" {
+		if name := f.GetName(); strings.HasPrefix(name, "raftsman_") && !strings.HasPrefix(name, "raftsman_log_") {
 			t.Errorf("%s is still registered after the node has ended", name)
 		}
 	}

@@ -24,7 +24,10 @@ until raftsman node undrain. Its replicas stay, and follow.` + opHelp,
 		Example: `  raftsman node drain 2
   raftsman node drain 2 --timeout 5m && systemctl restart raftsman && raftsman node undrain 2`,
 		Args: exactArgs("NODE"),
-		RunE: func(cmd *cobra.Command, args []string) error { return ask.runOnNode(cmd, cluster.OpDrain, args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ask.warnBeforeDrain(cmd, args[0])
+			return ask.runOnNode(cmd, cluster.OpDrain, args[0])
+		},
 	}
 	ask.bind(cmd)
 	cmd.ValidArgsFunction = ask.to.completeNodes

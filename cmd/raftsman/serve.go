@@ -39,6 +39,7 @@ type nodeFlags struct {
 	traceSample    float64
 	way            wayFlags
 	reload         func() error // reads the settings again
+	from           origins
 }
 
 func (n *nodeFlags) bind(f *pflag.FlagSet) {
@@ -72,15 +73,15 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.DurationVar(&c.SessionTTL, "session-ttl", 10*time.Second, "life of the node's lease in etcd without a renewal")
 	f.StringVar(&c.RaftStore, "raft-store", "wal", "wal: one write-ahead log for all partitions; boltdb: a raft-boltdb file for each")
 	f.BoolVar(&n.rebuildDamaged, "rebuild-damaged", true, "a node whose own log is damaged sets its data aside and is rebuilt from the others, if they have all of it; false: it refuses to start")
-	f.Int64Var(&c.WAL.FileSize, "wal-file-size", 64<<20, "bytes of one file of the write-ahead log")
-	f.Int64Var(&c.WAL.SizeLimit, "wal-size-limit", 1<<30, "bytes that the write-ahead log is kept within")
-	f.Int64Var(&c.MinFreeDisk, "min-free-disk", 512<<20, "bytes free on the data directory's disk below which no records are taken from clients; negative: no limit")
-	f.Int64Var(&c.SegmentBytes, "segment-bytes", 256<<20, "default segment.bytes of topics")
+	f.Int64Var(&c.WAL.FileSize, "wal-file-size", 64<<20, "bytes of one file of the write-ahead log; the default is lower on a small volume")
+	f.Int64Var(&c.WAL.SizeLimit, "wal-size-limit", 1<<30, "bytes that the write-ahead log is kept within; the default is lower on a small volume")
+	f.Int64Var(&c.MinFreeDisk, "min-free-disk", 512<<20, "bytes free on the data directory's disk below which no records are taken from clients; negative: no limit; the default is lower on a small volume")
+	f.Int64Var(&c.SegmentBytes, "segment-bytes", 256<<20, "default segment.bytes of topics; the default is lower on a small volume")
 	f.Int64Var(&n.catchUpRate, "catchup-rate", 100<<20, "bytes of segments sent in a second to followers that are too far behind, all together; 0: no limit")
 	f.IntVar(&c.CatchUpConcurrency, "catchup-concurrency", 2, "followers that segments are sent to at once")
 	f.Int64Var(&n.compactionRate, "compaction-rate", 50<<20, "bytes a second that are read and written to compact topics, all together; 0: no limit")
 	f.Int64Var(&n.scrubRate, "scrub-rate", 4<<20, "bytes a second that are read in the background to find and mend damaged segments; 0: none")
-	f.Int64Var(&c.CompactionMemory, "compaction-memory", 128<<20, "bytes that compaction takes to remember keys")
+	f.Int64Var(&c.CompactionMemory, "compaction-memory", 128<<20, "bytes that compaction takes to remember keys; the default is lower with little memory")
 	f.Int64Var(&n.rebalanceRate, "rebalance-rate", 50<<20, "bytes a second that the node sends, and that it receives, for replicas that are moved or rebuilt; 0: no limit")
 	f.IntVar(&c.RebalanceMoves, "rebalance-moves", 8, "replicas that the winner moves at a time, in the whole cluster")
 	f.DurationVar(&n.rebuildDelay, "replica-rebuild-delay", 10*time.Minute, "how long a node may be away before the winner rebuilds its replicas elsewhere; 0: never")
@@ -90,9 +91,12 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.BoolVar(&c.AutoCreateTopics, "auto-create-topics", true, "create a topic when a client asks for one that does not exist, as Kafka does")
 	f.Int32Var(&c.DefaultPartitions, "default-partitions", 1, "partitions of a topic created without a number")
 	f.Int16Var(&c.DefaultReplicationFactor, "default-replication-factor", 0, "replicas of a topic created without a number; 0: three, or as many as there are nodes")
+	f.BoolVar(&c.RaiseTwoReplicas, "raise-two-replicas", false, "give three replicas to a topic that is created with two, which would not survive the loss of a node (raise.two.replicas.enable)")
 	f.Int32Var(&c.MessageMaxBytes, "message-max-bytes", 1_048_588, "default max.message.bytes of topics")
-	f.Int64Var(&c.KafkaMaxRequestMemory, "kafka-max-request-memory", 512<<20, "bytes of all Kafka requests in flight; a request waits unread until it fits")
-	f.Int64Var(&c.KafkaMaxResponseMemory, "kafka-max-response-memory", 512<<20, "bytes of all Kafka responses that clients have not taken yet; fetches get less as it fills up")
+	f.Int64Var(&c.KafkaMaxRequestMemory, "kafka-max-request-memory", 512<<20, "bytes of all Kafka requests in flight; a request waits unread until it fits; the default is lower with little memory")
+	f.Int64Var(&c.KafkaMaxResponseMemory, "kafka-max-response-memory", 512<<20, "bytes of all Kafka responses that clients have not taken yet; fetches get less as it fills up; the default is lower with little memory")
+	f.Int64Var(&c.MemoryLimit, "memory-limit", 0, "bytes of memory that caches, budgets and max-replicas are derived from; 0: the container's limit, or else the machine's memory")
+	f.IntVar(&c.MaxReplicas, "max-replicas", 0, "replicas that this node may be given; 0: one for each 512 KiB of memory-limit; negative: no limit")
 	f.IntVar(&c.MetricsTopics, "metrics-topics", 100, "topics that have metrics of their own, the first to come; the others are counted together; 0: none have")
 	n.bindTraces(f)
 	n.bindGroups(f)
@@ -140,6 +144,7 @@ func (n *nodeFlags) load(cmd *cobra.Command) (origins, error) {
 	if err != nil {
 		return nil, err
 	}
+	n.from = from
 	n.chooseEtcd(from)
 	if err := n.way.check(from); err != nil {
 		return nil, usageError{err}
@@ -165,7 +170,7 @@ func (n *nodeFlags) load(cmd *cobra.Command) (origins, error) {
 	n.cfg.Groups.InitialRebalanceDelay = orMinusOne(n.initialDelay)
 	n.cfg.Groups.OffsetsRetention = orMinusOne(n.retention)
 	n.cfg.Version = version()
-	n.cfg.Logger, err = newLogger(os.Stderr, n.logLevel, n.logFormat)
+	n.cfg.Logger, err = newProcessLogger(n.logLevel, n.logFormat)
 	if err != nil {
 		return nil, usageError{err}
 	}
@@ -248,14 +253,15 @@ func newServe() *cobra.Command {
 // survive: waiting for a disk that failed could take for ever, and the other
 // nodes take over as soon as the connections break.
 func endNow(err error) {
-	fmt.Fprintln(os.Stderr, "raftsman: this node's disk failed, it ends at once; replace or mend the disk before it is started again:", err)
+	lastWords(diskFailurePatience, "raftsman: this node's disk failed, it ends at once; replace or mend the disk before it is started again:", err)
 	os.Exit(1)
 }
 
 // serve runs a node until ctx ends. started gets it before it runs.
 func (f *nodeFlags) serve(ctx context.Context, started func(*node.Node)) error {
 	useHugePages(ctx)
-	n, err := node.New(f.cfg)
+	limitHeap(f.cfg.MemoryLimit)
+	n, err := node.New(f.fitted())
 	if err != nil {
 		var invalid *node.ConfigError
 		if errors.As(err, &invalid) {

@@ -68,6 +68,7 @@ func newTopicCreate() *cobra.Command {
 				if err != nil && !exists {
 					return fmt.Errorf("topic %q was created, but %w", args[0], err)
 				}
+				warnOfPairs(cmd, args[0], info.ReplicationFactor)
 				return render(cmd, format, topicCreated{info, !exists}, func(w io.Writer) {
 					if exists {
 						fmt.Fprintf(w, "%s exists already\n", args[0])

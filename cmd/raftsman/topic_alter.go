@@ -22,22 +22,28 @@ func newTopicAlter() *cobra.Command {
 		set        []string
 		unset      []string
 		partitions int32
+		factor     int16
 		check      bool
 		format     outputFormat
 	)
 	cmd := &cobra.Command{
 		Use:   "alter NAME",
-		Short: "Change a topic's settings, or give it more partitions",
+		Short: "Change a topic's settings, its partitions or its replicas",
 		Long: `Changes what is named and leaves the rest. Settings take effect at once, on
 running partitions too. One that is deleted falls back to what was set for the
-nodes, or to its default.`,
+nodes, or to its default. A new replication factor is an operation: the command waits for it
+until --timeout is over, and it goes on after that (exit code 5).`,
 		Example: `  raftsman topic alter orders --config retention.ms=86400000 --delete-config max.message.bytes
-  raftsman topic alter orders --partitions 24`,
+  raftsman topic alter orders --partitions 24
+  raftsman topic alter orders --replication-factor 3`,
 		Args: exactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			changes, err := topicChanges(set, unset)
-			if err == nil && len(changes) == 0 && !cmd.Flags().Changed("partitions") {
-				err = errors.New("nothing to alter: give --config, --delete-config or --partitions")
+			if err == nil && len(changes) == 0 && !cmd.Flags().Changed("partitions") && !cmd.Flags().Changed("replication-factor") {
+				err = errors.New("nothing to alter: give --config, --delete-config, --partitions or --replication-factor")
+			}
+			if err == nil && cmd.Flags().Changed("replication-factor") && factor < 1 {
+				err = fmt.Errorf("--replication-factor %d: use the new number, 1 or more", factor)
 			}
 			if err == nil && cmd.Flags().Changed("partitions") && partitions < 1 {
 				err = fmt.Errorf("--partitions %d: use the new number, 1 or more", partitions)
@@ -47,11 +53,19 @@ nodes, or to its default.`,
 			}
 			return kafka.admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
 				err := alterTopic(ctx, adm, args[0], changes, partitions, check)
+				if err == nil && factor > 0 {
+					err = alterFactor(ctx, adm, args[0], factor, check)
+				}
 				if errors.Is(err, kerr.UnknownTopicOrPartition) {
 					return unknownTopic(ctx, adm, args[0])
 				}
 				if err != nil {
 					return fmt.Errorf("alter topic %q: %w%s", args[0], err, nearSetting(changes))
+				}
+				if warnOfPairs(cmd, args[0], int(factor)); factor > 0 && !check {
+					if err := awaitFactor(ctx, adm, args[0], int(factor)); err != nil {
+						return err
+					}
 				}
 				return render(cmd, format, topicAltered{args[0], !check}, func(w io.Writer) {
 					if check {
@@ -67,6 +81,7 @@ nodes, or to its default.`,
 	f.StringArrayVar(&set, "config", nil, "a setting of the topic, NAME=VALUE; may be repeated")
 	f.StringArrayVar(&unset, "delete-config", nil, "a setting to go back to its default, NAME; may be repeated")
 	f.Int32Var(&partitions, "partitions", 0, "the new number of partitions; it can't shrink, and keys may go to other partitions from then on")
+	f.Int16Var(&factor, "replication-factor", 0, "the new number of replicas of each partition")
 	f.BoolVar(&check, "validate-only", false, "change nothing, say whether it could be")
 	completeFlag(cmd, "config", completeConfigs("="))
 	completeFlag(cmd, "delete-config", completeConfigs(""))

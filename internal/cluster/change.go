@@ -25,7 +25,7 @@ const (
 	WriteWish
 	// DropWish deletes it: the node shall serve.
 	DropWish
-	// Enlarge raises a topic's replication factor.
+	// Enlarge sets a topic's replication factor. Only an operator lowers it.
 	Enlarge
 	// Raise raises the cluster's level.
 	Raise

@@ -14,6 +14,7 @@
 //	topics/<topic>                 Topic
 //	assignments/<topic>/<part.>    Assignment, written by the winner alone
 //	status/<node>                  NodeStatus, under the node's lease
+//	status-pages/<node>/<page>     a part of a large NodeStatus, under the node's lease (status.go)
 //	disks/<node>                   DiskMarks; not part of the view
 //	deleted/<topic id>             Tombstone
 //	producer-ids, replica-ids,

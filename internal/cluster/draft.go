@@ -8,17 +8,18 @@ import (
 // draft is the next view in the making. It shares maps with the published
 // view until it changes them.
 type draft struct {
-	keys Keys
-	old  *View // where last good values of unreadable keys come from
-	next View
-	own  map[keyKind]bool // maps that are no longer shared
+	keys    Keys
+	old     *View // where last good values of unreadable keys come from
+	next    View
+	own     map[keyKind]bool // maps that are no longer shared
+	repaged map[int32]bool   // nodes for joinPages
 	// reported is told of every value that makes no sense.
 	reported func(rel string, it item, err error)
 }
 
 // revise begins a draft with everything the old view holds.
 func revise(keys Keys, old *View, reported func(string, item, error)) *draft {
-	return &draft{keys: keys, old: old, next: *old, own: map[keyKind]bool{}, reported: reported}
+	return &draft{keys: keys, old: old, next: *old, own: map[keyKind]bool{}, repaged: map[int32]bool{}, reported: reported}
 }
 
 // reload begins an empty draft.
@@ -101,6 +102,10 @@ func (d *draft) put(rel string, it item) {
 		})
 	case kindStatus:
 		err = set(d, k.kind, &n.Status, o.Status, k.node, it, func(v *NodeStatus) error { return v.check(k.node) })
+		d.repaged[k.node] = true
+	case kindStatusPage:
+		err = set(d, k.kind, &n.pages, o.pages, pageKey{k.node, k.page}, it, func(v *NodeStatus) error { return v.check(k.node) })
+		d.repaged[k.node] = true
 	case kindDeleted:
 		err = set(d, k.kind, &n.Deleted, o.Deleted, k.name, it, func(v *Tombstone) error {
 			v.ModRevision = it.modRevision
@@ -204,6 +209,12 @@ func (d *draft) delete(rel string) {
 		delete(writable(d, k.kind, &n.Assignments), k.tp)
 	case kindStatus:
 		delete(writable(d, k.kind, &n.Status), k.node)
+		d.repaged[k.node] = true
+	case kindStatusPage:
+		delete(writable(d, k.kind, &n.pages), pageKey{k.node, k.page})
+		if d.repaged[k.node] = true; k.page == 0 {
+			delete(writable(d, kindStatus, &n.Status), k.node)
+		}
 	case kindDeleted:
 		delete(writable(d, k.kind, &n.Deleted), k.name)
 	case kindProducerIDs:

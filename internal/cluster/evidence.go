@@ -103,6 +103,7 @@ func (t *testimony) view(keys Keys) *View {
 	for rel, it := range t.pic.items {
 		t.pic.items[rel] = d.putItem(rel, it)
 	}
+	d.joinPages()
 	d.next.EtcdClusterID, d.next.Revision = t.pic.etcdID, t.pic.revision
 	return &d.next
 }

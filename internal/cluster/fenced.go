@@ -125,8 +125,7 @@ func (f *Fenced) add(b *batch, c Change) (full bool, err error) {
 		b.expect(keys.Wish(c.Node), c.Revision)
 		b.ops = append(b.ops, clientv3.OpDelete(keys.Wish(c.Node)))
 	case Enlarge:
-		t := b.topic(c)
-		t.ReplicationFactor = max(t.ReplicationFactor, c.Topic.ReplicationFactor)
+		b.topic(c).ReplicationFactor = c.Topic.ReplicationFactor
 	case Place, Replace:
 		a := c.Assignment
 		a.Fence = f.token.CreateRevision

@@ -17,7 +17,10 @@ import (
 )
 
 const (
-	pageSize   = 2000 // keys a request when everything is loaded
+	pageSize = 2000 // keys a request when everything is loaded
+	// A view with more than largeView assignments rests gatherShare times as long as a batch took.
+	largeView, gatherShare, maxGather = 2000, 10, time.Second
+
 	minBackoff = 50 * time.Millisecond
 	maxBackoff = 2 * time.Second
 )
@@ -146,10 +149,18 @@ func (s *Store) watch(ctx context.Context, rev int64) error {
 		s.setConnected(true)
 		s.noteBack(rev)
 	}
+	// Each batch copies the maps that it changes. While that takes long, events gather, so that
+	// the work for many of them does not grow with their square.
+	var (
+		events  []*clientv3.Event
+		resting <-chan time.Time
+	)
 	for {
 		select {
 		case err := <-broken:
 			return err
+		case <-resting:
+			resting = nil
 		case resp, ok := <-watch:
 			if !ok {
 				select {
@@ -165,9 +176,17 @@ func (s *Store) watch(ctx context.Context, rev int64) error {
 			if resp.Header.ClusterId != s.View().EtcdClusterID {
 				return fmt.Errorf("%w: it came from another etcd", errReload)
 			}
-			if err := s.take(resp.Events); err != nil {
-				return err
-			}
+			events = append(events, resp.Events...)
+		}
+		if resting != nil || len(events) == 0 {
+			continue
+		}
+		began := time.Now()
+		if err := s.take(events); err != nil {
+			return err
+		}
+		if events = nil; len(s.View().Assignments) > largeView {
+			resting = time.After(min(gatherShare*time.Since(began), maxGather))
 		}
 	}
 }
@@ -368,6 +387,7 @@ func (s *Store) load(ctx context.Context) (int64, error) {
 		_, broken := d.next.Broken[rel]
 		items[rel] = it.after(s.items[rel], broken)
 	}
+	d.joinPages()
 	kept := d.keepGone(s.missingLocked(items, seen.at), s.epochLocked())
 	s.reportGone(kept)
 	maps.Copy(items, kept)
@@ -411,6 +431,7 @@ func (s *Store) take(events []*clientv3.Event) error {
 		}
 		rev = max(rev, ev.Kv.ModRevision)
 	}
+	d.joinPages()
 	kept := d.keepGone(gone, s.epochLocked())
 	d.next.Revision = rev
 	d.next.Frozen = d.next.halted()

@@ -153,17 +153,3 @@ func (s *Store) decodeCounter(key string, kv *mvccpb.KeyValue, floor int64) (Cou
 	}
 	return c, nil
 }
-
-// SetNodeStatus writes a node's status under its lease. The caller limits how
-// often. Errors: ErrFrozen, ErrUnavailable (also for a lease that is gone).
-func (s *Store) SetNodeStatus(ctx context.Context, lease clientv3.LeaseID, st NodeStatus) error {
-	value, err := Encode(st)
-	if err != nil {
-		return err
-	}
-	_, err = s.txn(ctx, nil, []clientv3.Op{clientv3.OpPut(s.keys.Status(st.Node), string(value), clientv3.WithLease(lease))}, nil)
-	if err != nil {
-		return fmt.Errorf("write the status of node %d: %w", st.Node, err)
-	}
-	return nil
-}

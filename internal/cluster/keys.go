@@ -49,6 +49,14 @@ func (k Keys) Assignment(tp TopicPartition) string {
 // Status is the key of a node's status.
 func (k Keys) Status(id int32) string { return fmt.Sprintf("%sstatus/%d", k.base, id) }
 
+// StatusPages is what the keys of the pages of a node's status begin with.
+func (k Keys) StatusPages(id int32) string { return fmt.Sprintf("%sstatus-pages/%d/", k.base, id) }
+
+// StatusPage is the key of one of them.
+func (k Keys) StatusPage(id, page int32) string {
+	return fmt.Sprintf("%sstatus-pages/%d/%d", k.base, id, page)
+}
+
 // Disk is the key of a node's DiskMarks.
 func (k Keys) Disk(id int32) string { return fmt.Sprintf("%sdisks/%d", k.base, id) }
 
@@ -113,12 +121,14 @@ const (
 	kindRebalance
 	kindBrokerConfig
 	kindLevel
+	kindStatusPage
 )
 
 // parsed is a key below the base, taken apart.
 type parsed struct {
 	kind keyKind
 	node int32
+	page int32
 	name string // topic, topic id, operation id, or the candidate's lease
 	tp   TopicPartition
 }
@@ -150,6 +160,12 @@ func parseKey(rel string) parsed {
 				return parsed{kind: kindNode, node: id}
 			}
 			return parsed{kind: kindStatus, node: id}
+		}
+	case "status-pages":
+		node, page, _ := strings.Cut(rest, "/")
+		id, isNode := parseInt32(node)
+		if i, ok := parseInt32(page); ok && isNode && id > 0 && i >= 0 && i <= statusPages {
+			return parsed{kind: kindStatusPage, node: id, page: i}
 		}
 	case "leader":
 		if rest != "" {

@@ -25,6 +25,8 @@ const (
 	OpRaise        OpKind = "raise-level"  // the cluster's level to what all nodes know
 	// OpAcceptRollback resumes partitions of which most replicas were rolled back.
 	OpAcceptRollback OpKind = "accept-rollback"
+	// OpReplicationFactor gives a topic and all its partitions another number of replicas.
+	OpReplicationFactor OpKind = "replication-factor"
 )
 
 // OpState is how far an operation is. An operator's own key has none yet.
@@ -57,6 +59,8 @@ type Op struct {
 	Patient   bool    `json:"patient,omitempty"`   // move: wait where it would be refused for its risk now
 	Force     bool    `json:"force,omitempty"`     // even what would be refused for its risk
 	Cancel    bool    `json:"cancel,omitempty"`    // stop, and go back to how it was where that is safe
+	// ReplicationFactor is the new one of Topic.
+	ReplicationFactor int16 `json:"replication_factor,omitempty"`
 
 	State    OpState    `json:"state,omitempty"`
 	Reason   string     `json:"reason,omitempty"` // of a refusal or failure, or what is waited for; for people
@@ -115,6 +119,13 @@ func (o *Op) Sensible() error {
 			return fmt.Errorf("%s needs \"node\": the number of a node", o.Kind)
 		}
 	case OpRaise, OpAcceptRollback:
+	case OpReplicationFactor:
+		if err := ValidateTopicName(o.Topic); err != nil {
+			return fmt.Errorf("%s needs \"topic\": %w", o.Kind, err)
+		}
+		if o.ReplicationFactor < 1 || o.ReplicationFactor > MaxReplicas {
+			return fmt.Errorf("%s needs \"replication_factor\": 1 to %d", o.Kind, MaxReplicas)
+		}
 	case OpMove, OpTransfer:
 		if err := ValidateTopicName(o.Topic); err != nil {
 			return fmt.Errorf("%s needs \"topic\": %w", o.Kind, err)
@@ -137,9 +148,9 @@ func (o *Op) Sensible() error {
 			}
 		}
 	case "":
-		return errors.New(`no "kind": drain, undrain, decommission, move, transfer, raise-level or accept-rollback`)
+		return errors.New(`no "kind": drain, undrain, decommission, move, transfer, replication-factor, raise-level or accept-rollback`)
 	default:
-		return fmt.Errorf("unknown kind %q: drain, undrain, decommission, move, transfer, raise-level and accept-rollback are known", o.Kind)
+		return fmt.Errorf("unknown kind %q: drain, undrain, decommission, move, transfer, replication-factor, raise-level and accept-rollback are known", o.Kind)
 	}
 	return nil
 }

@@ -275,7 +275,7 @@ func (r *restorer) diff(wanted map[string][]byte) {
 		if _, keep := wanted[rel]; keep || it.lease != 0 || rel == "meta" || rel == "frozen" {
 			continue
 		}
-		if k := parseKey(rel).kind; k == kindNode || k == kindCandidate || k == kindStatus {
+		if k := parseKey(rel).kind; k == kindNode || k == kindCandidate || k == kindStatus || k == kindStatusPage {
 			continue // of the living, whatever became of their lease
 		}
 		r.plan.Writes = append(r.plan.Writes, Write{Key: rel, Delete: true, Was: string(it.value)})

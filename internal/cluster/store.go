@@ -145,6 +145,7 @@ func (s *Store) adopt(p picture) {
 			p.items[rel] = d.putItem(rel, it)
 		}
 	}
+	d.joinPages()
 	d.next.Source, d.next.EtcdClusterID, d.next.Revision, d.next.Frozen = SourceDisk, p.etcdID, p.revision, p.frozen
 	s.items, s.memory = p.items, p.memory
 	s.memory.meta = d.next.Meta

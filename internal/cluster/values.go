@@ -62,6 +62,8 @@ type Node struct {
 	// Room is how many bytes new replicas may take on its disk, rounded to two digits
 	// or so; 0: it is not known.
 	Room int64 `json:"room,omitempty"`
+	// MaxReplicas is how many replicas it may be given; 0: any number.
+	MaxReplicas int `json:"max_replicas,omitempty"`
 	// EtcdMember is the name of the member of etcd that runs in the node's process.
 	EtcdMember string `json:"etcd_member,omitempty"`
 	// IDAssigned says that the node runs without a configured id, under one from etcd.
@@ -156,6 +158,8 @@ type NodeStatus struct {
 	Bytes map[string]map[int32]int64 `json:"bytes,omitempty"`
 	// Assignments is the revision of the view that all this is about.
 	Assignments int64 `json:"assignments,omitempty"`
+	// Paged says that the status is too large for one value, and only in status-pages/.
+	Paged bool `json:"paged,omitempty"`
 }
 
 // Tombstone says that a topic was deleted: only this lets a node remove data.

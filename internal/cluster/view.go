@@ -42,6 +42,8 @@ type View struct {
 	// Broken maps keys (below the base) whose value makes no sense to the
 	// reason. The view holds their last good value, or none.
 	Broken map[string]string
+
+	pages map[pageKey]NodeStatus // that Status is made of (status.go)
 }
 
 // TopicByID finds a topic by its id.

@@ -213,7 +213,7 @@ func TestStatusDiesWithItsLease(t *testing.T) {
 	s := made(t, c, "")
 	es, _ := win(t, c, s.Store, 1)
 	st := cluster.NodeStatus{Node: 1, Leads: map[string]map[int32]uint64{"t": {0: 4}}}
-	if err := s.SetNodeStatus(t.Context(), es.Lease(), st); err != nil {
+	if err := s.StatusWriter(es.Lease()).Write(t.Context(), st); err != nil {
 		t.Fatal(err)
 	}
 	s.sees(t, "the status", func(v *cluster.View) bool { return v.Status[1].Leads["t"][0] == 4 })
@@ -221,7 +221,7 @@ func TestStatusDiesWithItsLease(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.sees(t, "no status", func(v *cluster.View) bool { return len(v.Status) == 0 })
-	if err := s.SetNodeStatus(t.Context(), es.Lease(), st); !errors.Is(err, cluster.ErrUnavailable) {
+	if err := s.StatusWriter(es.Lease()).Write(t.Context(), st); !errors.Is(err, cluster.ErrUnavailable) {
 		t.Fatalf("on a lease that is gone: %v", err)
 	}
 }

@@ -1,5 +1,13 @@
 package config
 
+// Names that Kafka does not have.
+const (
+	// RaiseTwoReplicas is a broker configuration.
+	RaiseTwoReplicas = "raise.two.replicas.enable"
+	// ReplicationFactor can be set for a topic. It is not stored, but starts an operation.
+	ReplicationFactor = "replication.factor"
+)
+
 const inertThreads = "the server sizes its own pools and buffers"
 
 // brokerTable is what brokers have beside the defaults of topics: what means
@@ -51,6 +59,8 @@ var brokerTable = []Def{
 		Doc: "Partitions of __consumer_offsets, when it is made (--offsets-topic-partitions)."},
 	{Name: "offsets.topic.replication.factor", Type: Short, Default: "3", valid: between(1, 9),
 		Doc: "Replicas that __consumer_offsets gets as soon as there are as many nodes (--offsets-topic-replication-factor)."},
+	{Name: RaiseTwoReplicas, Type: Boolean, Default: "false",
+		Doc: "Whether a topic that is created with two replicas gets three, which survive the loss of a node (--raise-two-replicas)."},
 	{Name: "replica.alter.log.dirs.io.max.bytes.per.second", Type: Long, Default: "9223372036854775807", valid: atLeast(0),
 		Inert: "a node has one log directory", Doc: "Bytes a second that are moved between log directories."},
 	{Name: "replica.lag.time.max.ms", Type: Long, Default: "10000", ReadOnly: true, Doc: "How long a replica may be behind before it counts as out of sync."},

@@ -18,7 +18,7 @@ const (
 // calm says that the balancer may work: nobody is away or about to go, and
 // nothing has to be moved for other reasons.
 func (w *world) calm() bool {
-	if w.view.Rebalance.Paused || w.pending || w.facts.Moves <= 0 {
+	if w.view.Rebalance.Paused || w.facts.Unsettled || w.pending || w.facts.Moves <= 0 {
 		return false
 	}
 	_, broken := w.view.Broken["config/rebalance"]
@@ -35,11 +35,23 @@ func balance(w *world) {
 		return
 	}
 	w.spreadRacks()
-	b := balancer{world: w}
-	for w.budget > 0 && b.level() {
+	for _, system := range []bool{false, true} {
+		b, before := balancer{world: w, system: system}, len(w.changes)
+		for w.budget > 0 && b.level() {
+		}
+		for w.budget > 0 && b.levelBytes() {
+		}
+		if len(w.changes) > before || len(w.facts.Replicas) == 0 {
+			return
+		}
 	}
-	for w.budget > 0 && b.levelBytes() {
-	}
+}
+
+// ofSystem says that a partition has group coordinators. Those move last: every member of
+// their groups has to find the new one.
+func (w *world) ofSystem(p *part) bool {
+	_, is := w.facts.Replicas[p.tp.Topic]
+	return is
 }
 
 // movable says that the balancer may touch a partition.
@@ -97,7 +109,8 @@ func (w *world) move(p *part, index int, to *node, why string) {
 // balancer finds what to move from one node to another.
 type balancer struct {
 	*world
-	on map[*node][]int // movable partitions by their nodes; made when it is needed
+	system bool            // partitions of the system may move too
+	on     map[*node][]int // movable partitions by their nodes; made when it is needed
 }
 
 func (b *balancer) index() {
@@ -106,7 +119,7 @@ func (b *balancer) index() {
 	}
 	b.on = make(map[*node][]int, len(b.order))
 	for i := range b.parts {
-		if p := &b.parts[i]; b.movable(p) {
+		if p := &b.parts[i]; b.movable(p) && (b.system || !b.ofSystem(p)) {
 			for _, n := range p.nodes {
 				b.on[n] = append(b.on[n], i)
 			}

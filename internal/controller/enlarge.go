@@ -15,7 +15,7 @@ import (
 func enlarge(w *world) {
 	for _, name := range slices.Sorted(maps.Keys(w.facts.Replicas)) {
 		topic, ok := w.view.Topics[name]
-		if _, broken := w.view.Broken["topics/"+name]; !ok || broken {
+		if _, broken := w.view.Broken["topics/"+name]; !ok || broken || w.resizing[name] {
 			continue
 		}
 		s := w.topics[name]
@@ -31,7 +31,9 @@ func enlarge(w *world) {
 			})
 		}
 		for i := range parts {
-			w.addReplicas(&parts[i], int(topic.ReplicationFactor))
+			if !parts[i].pinned {
+				w.addReplicas(&parts[i], int(topic.ReplicationFactor))
+			}
 		}
 	}
 }
@@ -40,7 +42,7 @@ func enlarge(w *world) {
 // with two of three it would stand still whenever one is away.
 func (w *world) addReplicas(p *part, want int) {
 	missing := want - len(p.nodes)
-	if missing <= 0 || p.touched || p.pinned || !w.whole(p) || w.budget < min(missing, w.facts.Moves) || w.budget <= 0 {
+	if missing <= 0 || p.touched || !w.whole(p) || w.budget < min(missing, w.facts.Moves) || w.budget <= 0 {
 		return
 	}
 	w.here = append(w.here[:0], make([]int, w.racks)...)
@@ -82,7 +84,7 @@ func followSize(w *world) {
 				fewest = min(fewest, len(p.a.Replicas))
 			}
 		}
-		if fewest > int(topic.ReplicationFactor) {
+		if fewest > int(topic.ReplicationFactor) && !w.resizing[name] {
 			topic.ReplicationFactor = int16(fewest)
 			w.changes = append(w.changes, Change{
 				Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: name, Partition: -1}, Topic: topic,

@@ -19,11 +19,19 @@ func balanceLeaders(w *world) {
 	if !w.calm() || w.budget < w.facts.Moves || room <= 0 || apart(w.takers, func(n *node) int { return n.leads }) < 2 {
 		return
 	}
+	before := len(w.changes)
+	if w.reorder(room, false); len(w.changes) == before && len(w.facts.Replicas) > 0 {
+		w.reorder(room, true)
+	}
+}
+
+// reorder changes the preferred leaders of up to room partitions, with or without the system's.
+func (w *world) reorder(room int, system bool) {
 	var parts []*part
 	var members [][]*node
 	total := 0
 	for i := range w.parts {
-		if p := &w.parts[i]; !p.touched && !p.pinned && len(p.nodes) > 1 && w.whole(p) {
+		if p := &w.parts[i]; !p.touched && !p.pinned && len(p.nodes) > 1 && w.whole(p) && (system || !w.ofSystem(p)) {
 			parts = append(parts, p)
 			total += len(p.nodes)
 		}

@@ -60,7 +60,7 @@ func (m *model) apply(changes []Change) error {
 			m.Assignments[c.TP] = a
 		case cluster.Enlarge:
 			t := m.Topics[c.TP.Topic]
-			if t.ModRevision != c.Topic.ModRevision || t.ReplicationFactor >= c.Topic.ReplicationFactor {
+			if t.ModRevision != c.Topic.ModRevision || t.ReplicationFactor == c.Topic.ReplicationFactor {
 				return fmt.Errorf("%s: it has %d", c, t.ReplicationFactor)
 			}
 			t.ReplicationFactor, t.ModRevision = c.Topic.ReplicationFactor, m.Revision

@@ -88,6 +88,8 @@ func (o *operator) step(id string, op *cluster.Op) {
 		o.end(op, cluster.OpCancelled, "it had not begun")
 	case op.Kind == cluster.OpMove || op.Kind == cluster.OpTransfer:
 		o.stepPartition(op, begun)
+	case op.Kind == cluster.OpReplicationFactor:
+		o.stepFactor(id, op, begun)
 	case op.Kind == cluster.OpRaise:
 		o.raise(op)
 	case op.Kind == cluster.OpAcceptRollback:

@@ -139,6 +139,9 @@ func (o *operator) drainProgress(_ string, op *cluster.Op, n *node) {
 		return
 	}
 	reason := fmt.Sprintf("node %d leads nothing and may be restarted", n.id)
+	if p := o.needing(n); p != nil {
+		reason = fmt.Sprintf("node %d leads nothing, but %s has no majority without it, and takes no records while it is stopped", n.id, p.tp)
+	}
 	if stay > 0 {
 		reason = fmt.Sprintf("node %d still leads %d partitions that no other node can lead", n.id, stay)
 	}
@@ -146,6 +149,16 @@ func (o *operator) drainProgress(_ string, op *cluster.Op, n *node) {
 		reason = fmt.Sprintf("node %d is not registered: it leads nothing", n.id)
 	}
 	o.end(op, cluster.OpDone, reason)
+}
+
+// needing returns a partition whose other live replicas are no majority, or nil.
+func (o *operator) needing(n *node) *part {
+	for i := range o.parts {
+		if p := &o.parts[i]; slices.Contains(p.nodes, n) && o.lives(p.a.Replicas)-1 <= len(p.nodes)/2 {
+			return p
+		}
+	}
+	return nil
 }
 
 // decommissionRefusal says which replica could not leave the node.

@@ -4,20 +4,30 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
 // place assigns the partitions that have no assignment.
 func place(w *world) {
-	var placed [][]*node // of the Place changes, in order
-	first := len(w.changes)
+	var placed [][]*node   // of the Place changes, in order
+	var absent [][]standIn // the same
+	first, room := len(w.changes), sync.OnceValue(w.view.Capacity)
 	for _, name := range w.view.TopicNames() {
 		topic := w.view.Topics[name]
 		if _, broken := w.view.Broken["topics/"+name]; broken {
 			continue
 		}
-		ever := w.view.EverPlaced(name, topic)
+		ever, factor := w.view.EverPlaced(name, topic), int(topic.ReplicationFactor)
+		whole := cluster.TopicPartition{Topic: name, Partition: -1}
+		if ever < topic.Partitions {
+			if err := room().Take(int(topic.Partitions-ever), factor); err != nil {
+				w.blocked(whole, err.Error())
+				continue
+			}
+		}
+		standIns := sync.OnceValues(func() ([]standIn, bool) { return w.standIns(factor) })
 		for index := range topic.Partitions {
 			tp := cluster.TopicPartition{Topic: name, Partition: index}
 			if a := &w.find(tp).a; len(a.Replicas) > 0 {
@@ -45,12 +55,17 @@ func place(w *world) {
 				}
 				continue
 			}
-			if need := int(topic.ReplicationFactor); need > len(w.takers) {
-				w.blocked(cluster.TopicPartition{Topic: name, Partition: -1},
-					fmt.Sprintf("%d replicas need as many ready nodes, there are %d", need, len(w.takers)))
+			others, ok := standIns()
+			if !ok {
+				w.blocked(whole, fmt.Sprintf("%d replicas need as many ready nodes, there are %d", factor, len(w.takers)))
 				break
 			}
-			placed = append(placed, w.choose(int(topic.ReplicationFactor)))
+			chosen := w.choose(factor - len(others))
+			if chosen == nil {
+				w.blocked(whole, "too many ready nodes have as many replicas as their --max-replicas allows")
+				break
+			}
+			placed, absent = append(placed, chosen), append(absent, others)
 			w.changes = append(w.changes, Change{
 				Kind: cluster.Place, TP: tp, Topic: topic, CounterRevision: w.ids.revision,
 				Assignment: cluster.Assignment{TopicID: topic.ID, Epoch: w.view.Meta.Epoch, Generation: 1},
@@ -68,7 +83,10 @@ func place(w *world) {
 			for _, n := range placed[0] {
 				c.Assignment.Replicas = append(c.Assignment.Replicas, cluster.Replica{Node: n.id, Incarnation: n.incarnation})
 			}
-			placed = placed[1:]
+			for _, s := range absent[0] {
+				c.Assignment.Replicas = append(c.Assignment.Replicas, cluster.Replica{Node: s.id, Incarnation: s.incarnation})
+			}
+			placed, absent = placed[1:], absent[1:]
 		}
 		for j := range c.Assignment.Replicas { // in order: the counter never goes back
 			c.Assignment.Replicas[j].ID = w.ids.take()
@@ -120,8 +138,17 @@ func asWanted(want []int32, replicas []cluster.Replica) bool {
 }
 
 // choose picks n nodes for a partition and counts it for them. The first is
-// the preferred leader.
+// the preferred leader. It returns nil if too few have room.
 func (w *world) choose(n int) []*node {
+	roomy := 0
+	for _, taker := range w.takers {
+		if taker.holds(0) {
+			roomy++
+		}
+	}
+	if roomy < n {
+		return nil
+	}
 	chosen := make([]*node, 0, n)
 	here := make([]int, w.racks) // replicas of this partition
 	near := w.neighbours()

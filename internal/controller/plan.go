@@ -19,6 +19,8 @@ type Options struct {
 	Rate         int64         // bytes a second that a node takes for moves, for estimates; -1: no limit
 	// SystemTopics tells how many replicas topics of the system shall have at least.
 	SystemTopics func(*cluster.View) map[string]int
+	// Met returns the last registration of each node, also of those that are away. It may be nil.
+	Met func() []cluster.Node
 }
 
 // Facts are what Plan needs to know besides the view.
@@ -32,19 +34,30 @@ type Facts struct {
 	Written map[string]time.Time
 	// Replicas is what Options.SystemTopics tells for the view.
 	Replicas map[string]int
+	// Unsettled keeps the balancer waiting (patience.go).
+	Unsettled bool
 }
 
 // Plan returns what is to be done in this view, in a fixed order.
 func Plan(view *cluster.View, facts Facts) []Change {
+	changes, _ := plan(view, facts)
+	return changes
+}
+
+// plan is Plan. balanced says that the balancer could run, and has nothing left to do.
+func plan(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
 	if view.Meta == nil {
-		return nil
+		return nil, false
 	}
 	w := newWorld(view, facts)
 	w.ids = newIDs(w)
-	for _, planner := range []func(*world){remove, reincarnate, operate, place, evacuate, enlarge, followSize, balance, balanceLeaders} {
+	for _, planner := range []func(*world){remove, reincarnate, operate, place, evacuate, enlarge, followSize} {
 		planner(w)
 	}
-	return w.changes
+	before := len(w.changes)
+	balance(w)
+	balanceLeaders(w)
+	return w.changes, w.calm() && w.moving == 0 && len(w.changes) == before
 }
 
 // idSource gives out replica ids, to be reserved by the changes that use them.

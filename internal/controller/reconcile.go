@@ -58,6 +58,9 @@ type term struct {
 	// this term has seen.
 	away    map[int32]time.Time
 	written map[string]time.Time // when operations were written
+
+	patience patience
+	settles  time.Duration // until the balancer may run; 0: it may
 }
 
 func (t *term) run(ctx context.Context) error {
@@ -114,8 +117,13 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 	if t.opts.SystemTopics != nil {
 		facts.Replicas = t.opts.SystemTopics(view)
 	}
-	plan := Plan(view, facts)
-	for _, c := range append(plan, Forget(view, now)...) {
+	t.settles = t.patience.waits(view, now)
+	facts.Unsettled = t.settles > 0
+	planned, balanced := plan(view, facts)
+	if balanced {
+		t.patience.balanced()
+	}
+	for _, c := range append(planned, Forget(view, now)...) {
 		if c.Kind != cluster.Blocked {
 			changes = append(changes, c)
 			continue
@@ -189,6 +197,9 @@ func (t *term) nap(view *cluster.View, now time.Time) time.Duration {
 			nap = opWriteInterval
 		}
 	}
+	if t.settles > 0 {
+		nap = min(nap, t.settles)
+	}
 	for _, since := range t.away {
 		if left := since.Add(t.opts.RebuildDelay).Sub(now); t.opts.RebuildDelay >= 0 && left > 0 {
 			nap = min(nap, left)
@@ -257,6 +268,8 @@ func opFacts(c Change) []any {
 	kv := []any{"op", c.OpID, "kind", c.Op.Kind, "state", c.Op.State}
 	switch c.Op.Kind {
 	case cluster.OpRaise, cluster.OpAcceptRollback:
+	case cluster.OpReplicationFactor:
+		kv = append(kv, "topic", c.Op.Topic, "replicas", c.Op.ReplicationFactor)
 	case cluster.OpMove, cluster.OpTransfer:
 		kv = append(kv, "topic", c.Op.Topic, "partition", c.Op.Partition)
 	default:

@@ -21,6 +21,7 @@ type node struct {
 	wish        string
 	rack        *rack
 	replicas    int
+	maxReplicas int      // 0: no limit
 	leads       int      // how often it is the preferred leader
 	leading     int      // partitions that it leads now
 	freed       []uint64 // replicas placed on it that it never opens again
@@ -37,7 +38,9 @@ func (n *node) takes() bool { return n.up && n.state == cluster.StateReady && n.
 
 // holds says whether a replica of so many bytes fits on the node's disk, with an
 // eighth to spare: it grows, and what nodes tell is rounded and some seconds old.
-func (n *node) holds(bytes int64) bool { return bytes == 0 || bytes+bytes/8 <= n.room }
+func (n *node) holds(bytes int64) bool {
+	return (bytes == 0 || bytes+bytes/8 <= n.room) && (n.maxReplicas == 0 || n.replicas < n.maxReplicas)
+}
 
 // rack counts what its nodes that take replicas hold together. A node that is
 // not registered has one of its own: where it stood is not known.
@@ -53,29 +56,30 @@ type span struct{ from, to int }
 // world is a view made ready for planning. Plan makes one, and its planners
 // work on it one after the other.
 type world struct {
-	view    *cluster.View
-	facts   Facts
-	ids     *idSource
-	nodes   map[int32]*node
-	order   []*node // by id
-	takers  []*node // those of order that take replicas
-	racks   int
-	parts   []part // in order; those without an assignment have no replicas
-	topics  map[string]span
-	strays  map[cluster.TopicPartition]int // assignments that no topic has
-	budget  int                            // replicas that may begin to move
-	kept    int                            // the same, for operations that wait for more of them
-	moving  int                            // partitions that are not settled
-	pending bool                           // replicas have to leave where they are
-	here    []int                          // how many replicas of a partition each rack has, for the moment
-	said    map[string]bool                // reasons of Blocked changes
-	shares  *neighbours
-	changes []Change
+	view     *cluster.View
+	facts    Facts
+	ids      *idSource
+	nodes    map[int32]*node
+	order    []*node // by id
+	takers   []*node // those of order that take replicas
+	racks    int
+	parts    []part // in order; those without an assignment have no replicas
+	topics   map[string]span
+	strays   map[cluster.TopicPartition]int // assignments that no topic has
+	budget   int                            // replicas that may begin to move
+	kept     int                            // the same, for operations that wait for more of them
+	moving   int                            // partitions that are not settled
+	pending  bool                           // replicas have to leave where they are
+	here     []int                          // how many replicas of a partition each rack has, for the moment
+	said     map[string]bool                // reasons of Blocked changes
+	resizing map[string]bool                // topics whose replication factor an operator is changing
+	shares   *neighbours
+	changes  []Change
 }
 
 func newWorld(view *cluster.View, facts Facts) *world {
 	w := &world{
-		view: view, facts: facts, nodes: map[int32]*node{}, said: map[string]bool{},
+		view: view, facts: facts, nodes: map[int32]*node{}, said: map[string]bool{}, resizing: map[string]bool{},
 		topics: map[string]span{}, strays: map[cluster.TopicPartition]int{}, budget: facts.Moves,
 	}
 	w.findParts()
@@ -163,7 +167,7 @@ func (w *world) findNodes() {
 	}
 	for id, reg := range w.view.Nodes {
 		n := at(id)
-		n.up, n.incarnation, n.state = true, reg.Incarnation, reg.State
+		n.up, n.incarnation, n.state, n.maxReplicas = true, reg.Incarnation, reg.State, max(reg.MaxReplicas, 0)
 		if reg.Room > 0 {
 			n.room = reg.Room
 		}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/webguard"
 )
 
 // Options of a Dashboard. Node, Look and Winners are required.
@@ -30,7 +32,7 @@ type Options struct {
 	Brokers func() []string
 	// Known says whether the node may be called by a host's name, which is in small
 	// letters. Default: by none but localhost, and by addresses.
-	Known func(host string) bool
+	Known webguard.Hosts
 	// Gatherer holds the node's metrics. Default: nothing is measured.
 	Gatherer prometheus.Gatherer
 	// Now is the clock. Default: time.Now.
@@ -65,9 +67,6 @@ func New(opts Options) (*Dashboard, error) {
 	}
 	if opts.Brokers == nil {
 		opts.Brokers = func() []string { return nil }
-	}
-	if opts.Known == nil {
-		opts.Known = func(string) bool { return false }
 	}
 	if opts.Gatherer == nil {
 		opts.Gatherer = prometheus.NewRegistry()

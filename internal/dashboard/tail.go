@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/kafkaread"
+	"github.com/raftsman/raftsman/internal/seglog"
 )
 
 const (
@@ -23,6 +25,7 @@ const (
 	maxBinary    = 64   // bytes of one that is no text
 	maxHeaders   = 16
 	maxTailBytes = 32 << 20 // read for one tail
+	maxUnpacked  = 8 << 20  // decompressed for one tail
 
 	silence = 250 * time.Millisecond // without a record, before it is looked whether any is left
 )
@@ -132,7 +135,8 @@ func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, cou
 
 // read adds the records up to until, and removes from it what was read to the end.
 func (k *kafkaSide) read(ctx context.Context, topic string, from map[int32]kgo.Offset, until map[int32]int64, count int, found *Tail) error {
-	opts, err := k.options(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}), kgo.KeepControlRecords(),
+	var unpacker boundedUnpacker
+	opts, err := k.options(kgo.WithDecompressor(&unpacker), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}), kgo.KeepControlRecords(),
 		kgo.FetchMaxPartitionBytes(1<<20), kgo.FetchMaxBytes(4<<20), kgo.BrokerMaxReadBytes(64<<20), kgo.FetchMaxWait(silence))
 	if err != nil {
 		return err
@@ -175,11 +179,29 @@ func (k *kafkaSide) read(ctx context.Context, topic string, from map[int32]kgo.O
 				client.PauseFetchPartitions(map[string][]int32{topic: {p}}) // new records would hide that the others are silent
 			}
 		}
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || unpacker.refused.Load() {
 			return nil // what is missing is said
 		}
 	}
 	return nil
+}
+
+// boundedUnpacker keeps a few compressed batches from taking the node's memory.
+type boundedUnpacker struct {
+	used    atomic.Int64
+	refused atomic.Bool
+}
+
+// Decompress implements kgo.Decompressor.
+func (u *boundedUnpacker) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	if codec == kgo.CodecNone {
+		return src, nil
+	}
+	plain, err := seglog.Unpack(int(codec), src, int(max(maxUnpacked-u.used.Load(), 1)))
+	if u.used.Add(int64(len(plain))); errors.Is(err, seglog.ErrTooLarge) {
+		u.refused.Store(true)
+	}
+	return plain, err
 }
 
 func shownRecord(r *kgo.Record) Record {

@@ -73,7 +73,7 @@ func handler(opts Options, m *metrics) http.Handler {
 	for _, path := range opts.APIPaths {
 		mux.Handle(path, opts.API)
 	}
-	counted := m.count(mux)
+	counted := m.count(guard(opts, mux))
 	limited := http.MaxBytesHandler(counted, maxBody)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		own := func(path string) bool { return strings.HasPrefix(r.URL.Path, path) } // they have bounds of their own

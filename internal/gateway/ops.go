@@ -44,6 +44,8 @@ type OpRequest struct {
 	Partition int32          `json:"partition,omitempty"`
 	Replicas  []int32        `json:"replicas,omitempty"`
 	Force     bool           `json:"force,omitempty"`
+
+	ReplicationFactor int16 `json:"replication_factor,omitempty"`
 }
 
 // Switch is the body of PUT /rebalance, and the answer.
@@ -56,6 +58,9 @@ func NewOpID(op cluster.Op) string {
 	about := strconv.Itoa(int(op.Node))
 	if op.Kind == cluster.OpRaise || op.Kind == cluster.OpAcceptRollback {
 		return fmt.Sprintf("%s-%.8s", op.Kind, uuid.NewString())
+	}
+	if op.Kind == cluster.OpReplicationFactor {
+		about = fmt.Sprintf("%.60s", op.Topic)
 	}
 	if op.Kind == cluster.OpMove || op.Kind == cluster.OpTransfer {
 		about = fmt.Sprintf("%.60s-%d", op.Topic, op.Partition)
@@ -145,6 +150,7 @@ func create(r *http.Request, o Operator) (any, error) {
 	}
 	op := cluster.Op{
 		Kind: req.Kind, Node: req.Node, Topic: req.Topic, Partition: req.Partition, Replicas: req.Replicas, Force: req.Force,
+		ReplicationFactor: req.ReplicationFactor,
 	}
 	if err := op.Sensible(); err != nil {
 		return nil, refusal(http.StatusBadRequest, err.Error(), "see docs/operations/nodes.md for what each kind needs")

@@ -12,6 +12,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/net/netutil"
+
+	"github.com/raftsman/raftsman/internal/webguard"
 )
 
 const (
@@ -73,6 +75,8 @@ type Options struct {
 	// it reads and how long it takes itself. Default: nothing.
 	API      http.Handler
 	APIPaths []string
+	// Hosts are the names by which browsers may call the node. Default: none but localhost.
+	Hosts webguard.Hosts
 	// Logger hears of failed requests. Default: nowhere.
 	Logger *slog.Logger
 }

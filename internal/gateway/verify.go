@@ -3,7 +3,6 @@ package gateway
 import (
 	"encoding/json"
 	"io"
-	"mime"
 	"net/http"
 	"time"
 )
@@ -14,9 +13,8 @@ const maxVerifyOptions = 256 << 10
 // verify answers with one JSON object a line, as they come; the last one has
 // "done" or "error". It lasts as long as there is something to verify.
 func verify(w http.ResponseWriter, r *http.Request, opts Options) {
-	// A page in a browser can't send this type to another site without asking.
-	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
-		text(w, http.StatusUnsupportedMediaType, "send options as application/json")
+	if err := byProgram(r); err != nil {
+		answer(w, r, opts, 0, func(*http.Request) (any, error) { return nil, err })
 		return
 	}
 	options, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxVerifyOptions))

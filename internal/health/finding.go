@@ -69,6 +69,8 @@ type Input struct {
 	// RebuildDelay is how long a node may be away before its replicas are
 	// rebuilt; negative: for ever.
 	RebuildDelay time.Duration
+	// Conditions are those of the nodes that have reported lately, the asked one among them.
+	Conditions map[int32]Condition
 
 	Snapshot
 }
@@ -85,8 +87,8 @@ func Assess(in Input) Report {
 		}
 	}
 	for _, check := range []func(*Input) []Finding{
-		frozen, unknown, unplaced, leaderless, nodesAway, nodesOdd, wishes, lagging, wiped, rolledBack,
-		etcdAway, noWinner, disk, brokenKeys, invalidConfigs, operations, paused, versions,
+		frozen, unknown, unplaced, leaderless, blocked, nodesAway, links, nodesOdd, overloaded, wishes, lagging, wiped, rolledBack,
+		etcdAway, noWinner, disk, unreported, brokenKeys, invalidConfigs, operations, paused, fragile, versions,
 	} {
 		r.Findings = append(r.Findings, check(&in)...)
 	}

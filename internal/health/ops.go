@@ -81,6 +81,8 @@ func Title(o cluster.Op) string {
 		return "raising of the cluster's level"
 	case cluster.OpAcceptRollback:
 		return "acceptance of a rollback"
+	case cluster.OpReplicationFactor:
+		return fmt.Sprintf("change of %s to %s", o.Topic, plural(int(o.ReplicationFactor), "replica"))
 	case cluster.OpTransfer:
 		return fmt.Sprintf("transfer of %s to node %d", o.TP(), o.Node)
 	}

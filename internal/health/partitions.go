@@ -3,11 +3,13 @@ package health
 import (
 	"fmt"
 	"slices"
+	"sync"
 )
 
 // unplaced finds partitions that the winner has not given any replicas.
 func unplaced(in *Input) (found []Finding) {
 	var why groups
+	tooLarge, room := make(map[string]error), sync.OnceValue(in.View.Capacity)
 	for i := range in.Partitions {
 		p := &in.Partitions[i]
 		if len(p.Replicas) > 0 || in.View.IsBroken(p.TP()) {
@@ -16,10 +18,18 @@ func unplaced(in *Input) (found []Finding) {
 		a, foreign := in.View.Assignments[p.TP()]
 		_, dead := in.View.Deleted[a.TopicID]
 		need, ready := int(in.View.Topics[p.Topic].ReplicationFactor), in.ready()
+		exceeds, asked := tooLarge[p.Topic]
+		if t := in.View.Topics[p.Topic]; !asked {
+			capacity := *room()
+			exceeds = capacity.Take(int(t.Partitions-in.View.EverPlaced(p.Topic, t)), need)
+			tooLarge[p.Topic] = exceeds
+		}
 		switch {
 		case foreign && !dead:
 			why.add(p, fmt.Sprintf("their assignment belongs to topic id %s, which was never deleted", a.TopicID),
 				fmt.Sprintf("if that topic's data is not wanted: etcdctl del %sassignments/%s", in.Base, p.TP()))
+		case exceeds != nil:
+			why.add(p, exceeds.Error(), "raftsman topic delete "+p.Topic)
 		case need > ready:
 			why.add(p, fmt.Sprintf("%d replicas need as many ready nodes, there are %d", need, ready),
 				"start or add nodes, or undrain some (raftsman node list); or create the topic anew with fewer replicas")

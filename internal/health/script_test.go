@@ -1,6 +1,7 @@
 package health
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -27,7 +28,7 @@ func newWorld() *world {
 	return &world{
 		in: Input{
 			Cluster: "default", Self: 1, Now: now, Base: "/raftsman/default/", Endpoints: []string{"http://e:2379"},
-			RebuildDelay: 10 * time.Minute, Disk: Disk{Dir: "/data", Free: 10 << 30, MinFree: 512 << 20},
+			Conditions: map[int32]Condition{}, RebuildDelay: 10 * time.Minute, Disk: Disk{Dir: "/data", Free: 10 << 30, MinFree: 512 << 20},
 			Snapshot: Snapshot{View: &cluster.View{
 				Source: cluster.SourceEtcd, Nodes: map[int32]cluster.Node{}, Topics: map[string]cluster.Topic{},
 				Assignments: map[cluster.TopicPartition]cluster.Assignment{}, Status: map[int32]cluster.NodeStatus{},
@@ -162,6 +163,12 @@ func (w *world) do(t *testing.T, line string) string {
 		w.disk(t, args, opts)
 	case "op":
 		w.op(t, args, opts)
+	case "condition": // condition 1 {"lost":[2]}
+		var c Condition
+		if err := json.Unmarshal([]byte(args[1]), &c); err != nil {
+			t.Fatal(err)
+		}
+		w.in.Conditions[number(t, args[0])] = c
 	case "health":
 		return w.health()
 	default:

@@ -58,6 +58,8 @@ type Peer struct {
 type Limits struct {
 	MaxRequestBytes int // of a request, without compression; default 4 MiB
 	MaxRequests     int // under way at once, and as many streams beside them; default 256
+	// ReadMemory bounds the records that readers hold; default 512 MiB.
+	ReadMemory int64
 	// AllowedHosts are names by which clients may call the node, besides its own;
 	// "*" is any.
 	AllowedHosts []string
@@ -69,6 +71,9 @@ type Limits struct {
 func (l *Limits) setDefaults() {
 	if l.MaxRequestBytes == 0 {
 		l.MaxRequestBytes = 4 << 20
+	}
+	if l.ReadMemory == 0 {
+		l.ReadMemory = 512 << 20
 	}
 	if l.MaxRequests == 0 {
 		l.MaxRequests = 256
@@ -97,6 +102,7 @@ type Gateway struct {
 	peers     *peers
 	producers *producers
 	guard     *guard
+	memory    *memory
 	handler   http.Handler
 	tracer    *tracing.Tracer
 
@@ -116,6 +122,7 @@ func New(opts Options) (*Gateway, error) {
 	opts.Limits.setDefaults()
 	g := &Gateway{backend: opts.Backend, log: opts.Logger, asker: &asker{connect: opts.Backend.Connect}, tracer: opts.Tracer}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
+	g.memory = newMemory(opts.Limits.ReadMemory)
 	g.peers = newPeers(g.backend)
 	g.producers = newProducers(g.initProducer)
 	g.guard = newGuard(opts.Limits, func() string { return opts.Backend.Peer(opts.Backend.NodeID()).HTTP })

@@ -2,6 +2,7 @@ package httpgateway
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
@@ -11,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/testetcd"
 )
 
 // Many small objects take much memory: they are refused before they are made.
@@ -69,10 +71,11 @@ func TestBatchRoundTrip(t *testing.T) {
 	}
 	for c := range v1.Compression_name {
 		b := encodeBatch(msg.Records, v1.Compression(c), &v1.Producer{Id: 7, Epoch: 1, Sequence: 3})
-		got, next, whole, err := decode(b, 2, 0, false)
-		if err != nil || next != 3 || !whole || len(got) != 3 {
-			t.Fatalf("compression %d: %d records, next %d, %v", c, len(got), next, err)
+		responses, err := decode(t, b, 64<<20)
+		if err != nil || len(responses) != 1 || responses[0].Next != 3 || len(responses[0].Records) != 3 {
+			t.Fatalf("compression %d: %v, %v", c, responses, err)
 		}
+		got := responses[0].Records
 		if string(got[0].Key) != "k" || len(got[0].Value) != 5000 || len(got[0].Headers) != 2 || string(got[0].Headers[0].Value) != "x" || got[0].Headers[1].Value != nil {
 			t.Errorf("compression %d: %v", c, got[0])
 		}
@@ -92,22 +95,61 @@ func TestDecodeInPieces(t *testing.T) {
 		records = append(records, &v1.Record{Value: bytes.Repeat([]byte{byte(i)}, 100<<10), Time: stampOf(1)})
 	}
 	b := encodeBatch(records, v1.Compression_COMPRESSION_ZSTD, nil)
-	from, pieces := int64(0), 0
-	for whole := false; !whole; pieces++ {
-		var got []*v1.Consumed
-		var err error
-		if got, from, whole, err = decode(b, 0, from, false); err != nil {
-			t.Fatal(err)
+	responses, err := decode(t, b, 64<<20)
+	if err != nil || len(responses) < 4 || responses[len(responses)-1].Next != 40 {
+		t.Fatalf("%d responses, %v", len(responses), err)
+	}
+	for _, r := range responses {
+		if size := sizeOf(r.Records); size > chunkBytes+200<<10 {
+			t.Errorf("%d bytes in one response", size)
 		}
-		if sizeOf(got) > chunkBytes+200<<10 {
-			t.Errorf("%d bytes in one response", sizeOf(got))
-		}
-		if len(got) > 0 && got[len(got)-1].Offset != from-1 {
-			t.Errorf("ends at %d and goes on at %d", got[len(got)-1].Offset, from)
+		if n := len(r.Records); n > 0 && r.Records[n-1].Offset != r.Next-1 {
+			t.Errorf("ends at %d and goes on at %d", r.Records[n-1].Offset, r.Next)
 		}
 	}
-	if from != 40 || pieces < 4 {
-		t.Errorf("%d records in %d pieces", from, pieces)
+}
+
+// decode returns the responses that batches of partition 2 make.
+func decode(t *testing.T, batches []byte, limit int64) ([]*v1.ConsumeResponse, error) {
+	return decodeWith(t.Context(), batches, &share{of: newMemory(limit)})
+}
+
+func decodeWith(ctx context.Context, batches []byte, held *share) (responses []*v1.ConsumeResponse, err error) {
+	r := &reading{next: map[int32]int64{2: 0}, seen: map[int32]bool{}, emit: func(resp *v1.ConsumeResponse) error {
+		responses = append(responses, resp)
+		return nil
+	}}
+	defer held.release()
+	err = (&chunks{r: r, share: held, part: 2}).all(ctx, batches)
+	return responses, err
+}
+
+// While others hold all memory, ordinary records are still served, and a batch that unpacks to
+// much waits.
+func TestDecodeWithoutMemory(t *testing.T) {
+	all := newMemory(1 << 20)
+	other := &share{of: all}
+	if !other.try(1 << 20) {
+		t.Fatal("no memory")
+	}
+	batchOf := func(size int) []byte {
+		return encodeBatch([]*v1.Record{{Value: make([]byte, size), Time: stampOf(1)}}, v1.Compression_COMPRESSION_ZSTD, nil)
+	}
+	if responses, err := decodeWith(t.Context(), batchOf(1000), &share{of: all}); err != nil || len(responses[0].Records) != 1 {
+		t.Errorf("a small record: %v, %v", responses, err)
+	}
+	large, done := &share{of: all}, make(chan error)
+	go func() {
+		_, err := decodeWith(t.Context(), batchOf(8<<20), large)
+		done <- err
+	}()
+	testetcd.Eventually(t, "the reader to wait", func() bool { return large.waiting.Load() > 0 })
+	other.release()
+	if err := <-done; err != nil {
+		t.Error(err)
+	}
+	if !other.try(1 << 20) {
+		t.Error("memory was not given back")
 	}
 }
 
@@ -115,11 +157,11 @@ func TestDecodeInPieces(t *testing.T) {
 func TestDecodeKnowsDamage(t *testing.T) {
 	b := encodeBatch([]*v1.Record{{Time: stampOf(1)}}, v1.Compression_COMPRESSION_GZIP, nil)
 	b[batchHeader]++
-	if _, _, _, err := decode(b, 0, 0, false); err == nil || judged(err) {
+	if _, err := decode(t, b, 64<<20); err == nil || judged(err) {
 		t.Errorf("damaged: %v", err)
 	}
 	binary.BigEndian.PutUint32(b[batchCRCAt:], crc32.Checksum(b[batchCRCEnd:], castagnoli))
-	if _, _, _, err := decode(b, 0, 0, false); !judged(err) {
+	if _, err := decode(t, b, 64<<20); !judged(err) {
 		t.Errorf("garbled: %v", err)
 	}
 }

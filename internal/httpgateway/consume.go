@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/seglog"
 )
 
 const (
@@ -19,7 +20,9 @@ const (
 	readAgain   = 100 * time.Millisecond
 	maxRead     = 1000 // partitions of one request
 	commitEvery = time.Second
-	finalCommit = 5 * time.Second
+	// forwardedBytes bounds a response from another node, unless memory is set aside for it.
+	forwardedBytes = 4 << 20
+	finalCommit    = 5 * time.Second
 )
 
 // reading is one client's reading of some partitions of a topic. Those of one node
@@ -36,6 +39,13 @@ type reading struct {
 	enough func() bool
 	// until has the offsets where the reading ends; nil: it does not.
 	until map[int32]int64
+	// keeps says that emit keeps the records, and so their memory, until release.
+	keeps bool
+	// large are nodes whose last response was above forwardedBytes.
+	large sync.Map
+
+	sharesMu sync.Mutex
+	shares   []*share
 
 	mu   sync.Mutex // held while emit runs
 	next map[int32]int64
@@ -177,7 +187,18 @@ func (r *reading) read(ctx context.Context, node int32, parts []int32) error {
 
 // readThere reads partitions from another node's gateway.
 func (r *reading) readThere(ctx context.Context, node int32, parts []int32) error {
-	client, err := r.g.peers.records(node)
+	held, limit := r.newShare(), forwardedBytes
+	if !r.keeps {
+		defer held.release()
+	}
+	_, large := r.large.LoadAndDelete(node)
+	if large {
+		limit = 0
+		if err := r.await(ctx, held, copies*seglog.MaxRecordsBytes); err != nil {
+			return err
+		}
+	}
+	client, err := r.g.peers.records(node, connect.WithReadMaxBytes(limit))
 	if err != nil {
 		return err
 	}
@@ -197,11 +218,24 @@ func (r *reading) readThere(ctx context.Context, node int32, parts []int32) erro
 	defer stream.Close()
 	for stream.Receive() {
 		late.Stop()
-		if err := r.take(stream.Msg()); err != nil {
-			return nil // the reading is over
+		size := sizeOf(stream.Msg().Records)
+		if !large && size > pieceBytes && !held.try(copies*size) {
+			if err := r.await(ctx, held, copies*size); err != nil {
+				return err
+			}
+		}
+		if r.take(stream.Msg()) != nil || large && size > 0 {
+			return nil // the reading is over, or goes on with the usual limit
+		}
+		if !r.keeps && !large {
+			held.release()
 		}
 	}
 	if err := stream.Err(); err != nil {
+		if connect.CodeOf(err) == connect.CodeResourceExhausted && !connect.IsWireError(err) {
+			r.large.Store(node, true)
+			return nil
+		}
 		if ctx.Err() != nil && context.Cause(ctx) != nil {
 			return context.Cause(ctx)
 		}
@@ -211,6 +245,47 @@ func (r *reading) readThere(ctx context.Context, node int32, parts []int32) erro
 		return err
 	}
 	return fmt.Errorf("node %d has ended the stream", node)
+}
+
+// newShare returns the memory of one of the reading's goroutines.
+func (r *reading) newShare() *share {
+	s := &share{of: r.g.memory}
+	if r.keeps {
+		r.sharesMu.Lock()
+		defer r.sharesMu.Unlock()
+		r.shares = append(r.shares, s)
+	}
+	return s
+}
+
+// release gives back what a reading that keeps its records holds. It has ended.
+func (r *reading) release() {
+	for _, s := range r.shares {
+		s.release()
+	}
+}
+
+// starved reports whether a reading that has ended was waiting for memory.
+func (r *reading) starved() bool {
+	return slices.ContainsFunc(r.shares, func(s *share) bool { return s.waiting.Load() > 0 })
+}
+
+// await waits for memory. A reading that keeps records ends with those instead.
+func (r *reading) await(ctx context.Context, held *share, bytes int) error {
+	if r.endEarly() {
+		return errOver
+	}
+	return held.await(ctx, bytes)
+}
+
+// endEarly ends a reading that keeps its records if it has some.
+func (r *reading) endEarly() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.keeps && r.sent > 0 && r.over == nil {
+		r.over = errEnough
+	}
+	return r.over != nil
 }
 
 // positions are where partitions go on.

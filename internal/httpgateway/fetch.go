@@ -33,7 +33,8 @@ func (h records) Fetch(ctx context.Context, req *connect.Request[v1.FetchRequest
 	if msg.Position.GetGroup().GetAutoCommit() {
 		return nil, refuse(connect.CodeInvalidArgument, "auto_commit is for Consume: commit the answer's next with GroupService.CommitOffsets")
 	}
-	r := &reading{g: h.g, topic: msg.Topic, hops: hops(req.Header()), text: msg.Text, most: most, seen: make(map[int32]bool)}
+	r := &reading{g: h.g, topic: msg.Topic, hops: hops(req.Header()), text: msg.Text, most: most, seen: make(map[int32]bool), keeps: true}
+	defer afterAnswer(ctx, r.release)
 	var err error
 	if r.next, err = h.g.resolve(ctx, msg.Topic, msg.Partitions, msg.Position); err != nil {
 		return nil, err
@@ -80,7 +81,9 @@ func (h records) Fetch(ctx context.Context, req *connect.Request[v1.FetchRequest
 		}
 	}).Stop()
 	if err := r.run(rctx); err != nil {
-		if over := r.why(); over == nil && rctx.Err() != nil && ctx.Err() == nil {
+		if over := r.why(); over == nil && len(resp.Msg.Records) == 0 && r.starved() {
+			return nil, refuse(connect.CodeResourceExhausted, "the %d MiB that this node has for records that are read over HTTP are in use (--memory-limit): ask again soon, or another node", h.g.memory.limit>>20)
+		} else if over == nil && rctx.Err() != nil && ctx.Err() == nil {
 			return nil, refuse(connect.CodeUnavailable, "topic %s: no replica in sync has answered in time for some partition; ask again", msg.Topic)
 		} else if over == nil && (len(resp.Msg.Records) == 0 || len(resp.Msg.Ends) < len(r.next)) {
 			return nil, err

@@ -1,11 +1,8 @@
 package httpgateway
 
 import (
-	"net"
+	"context"
 	"net/http"
-	"net/netip"
-	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
+	"github.com/raftsman/raftsman/internal/webguard"
 )
 
 const (
@@ -22,18 +20,16 @@ const (
 
 // guard stands before the services.
 type guard struct {
-	limits   Limits
-	self     func() string // the address that others are told
-	hostname string
-	errors   *connect.ErrorWriter
-	calls    chan struct{}
-	streams  chan struct{}
+	limits  Limits
+	hosts   webguard.Hosts
+	errors  *connect.ErrorWriter
+	calls   chan struct{}
+	streams chan struct{}
 }
 
 func newGuard(limits Limits, self func() string) *guard {
-	name, _ := os.Hostname() // without one there is one name less
 	return &guard{
-		limits: limits, self: self, hostname: name, errors: connect.NewErrorWriter(codecs()...),
+		limits: limits, hosts: webguard.Named(limits.AllowedHosts, self), errors: connect.NewErrorWriter(codecs()...),
 		calls: make(chan struct{}, limits.MaxRequests), streams: make(chan struct{}, limits.MaxRequests),
 	}
 }
@@ -62,7 +58,13 @@ func (g *guard) wrap(next http.Handler) http.Handler {
 		}
 		// A copy: the server has to find its own body, to see that it was not read to its
 		// end and that the connection can't be used again.
-		bounded := *r
+		var after []func()
+		defer func() {
+			for _, f := range after {
+				f()
+			}
+		}()
+		bounded := *r.WithContext(context.WithValue(r.Context(), afterKey{}, &after))
 		bounded.Body = http.MaxBytesReader(w, r.Body, int64(g.limits.MaxRequestBytes)+envelope)
 		if isStream(r) {
 			rc := http.NewResponseController(w)
@@ -71,6 +73,17 @@ func (g *guard) wrap(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, &bounded)
 	})
+}
+
+type afterKey struct{}
+
+// afterAnswer has f called when the answer to ctx's request was written.
+func afterAnswer(ctx context.Context, f func()) {
+	if after, ok := ctx.Value(afterKey{}).(*[]func()); ok {
+		*after = append(*after, f)
+	} else {
+		f()
+	}
 }
 
 // isStream says whether a request's answer has no end by itself.
@@ -114,21 +127,18 @@ func (g *guard) refuse(w http.ResponseWriter, r *http.Request, err *connect.Erro
 
 // admit refuses what a web page elsewhere has sent.
 func (g *guard) admit(w http.ResponseWriter, r *http.Request) *connect.Error {
-	if !g.knows(hostOf(r.Host)) {
-		return refuse(connect.CodePermissionDenied, "this node is not known as %.100q: call it by its address, or name the host with --http-allowed-hosts", r.Host)
+	if no := g.hosts.Check(r); no != nil {
+		return refuse(connect.CodePermissionDenied, "%s: %s", no.Reason, no.Remedy)
 	}
-	origin := r.Header.Get("Origin")
+	no, origin := webguard.CrossSite(r), r.Header.Get("Origin")
+	if no == nil {
+		return nil
+	}
 	if origin == "" {
-		if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" && site != "none" {
-			return refuse(connect.CodePermissionDenied, "this comes from a web page elsewhere (Sec-Fetch-Site %.20q)", site)
-		}
-		return nil
-	}
-	if u, err := url.Parse(origin); err == nil && u.Host != "" && strings.EqualFold(u.Host, r.Host) {
-		return nil
+		return refuse(connect.CodePermissionDenied, "%s", no.Reason)
 	}
 	if !slices.Contains(g.limits.AllowedOrigins, "*") && !slices.ContainsFunc(g.limits.AllowedOrigins, func(o string) bool { return strings.EqualFold(o, origin) }) {
-		return refuse(connect.CodePermissionDenied, "this comes from a web page elsewhere (Origin %.100q): name it with --http-allowed-origins if it may", origin)
+		return refuse(connect.CodePermissionDenied, "%s: name it with --http-allowed-origins if it may", no.Reason)
 	}
 	h := w.Header()
 	h.Set("Access-Control-Allow-Origin", origin)
@@ -138,24 +148,4 @@ func (g *guard) admit(w http.ResponseWriter, r *http.Request) *connect.Error {
 	h.Set("Access-Control-Expose-Headers", "Grpc-Status, Grpc-Message, Grpc-Status-Details-Bin, "+HeaderAnswered+", "+HeaderWritten)
 	h.Set("Access-Control-Max-Age", "600")
 	return nil
-}
-
-// knows says whether clients may call the node by a name. Addresses they may: no
-// page can have its own name rebound to one.
-func (g *guard) knows(host string) bool {
-	if _, err := netip.ParseAddr(host); err == nil {
-		return true
-	}
-	host = strings.TrimSuffix(strings.ToLower(host), ".")
-	return host == "localhost" || strings.HasSuffix(host, ".localhost") ||
-		host != "" && (strings.EqualFold(host, g.hostname) || strings.EqualFold(host, hostOf(g.self()))) ||
-		slices.Contains(g.limits.AllowedHosts, "*") || slices.ContainsFunc(g.limits.AllowedHosts, func(h string) bool { return strings.EqualFold(h, host) })
-}
-
-// hostOf is an address without its port and brackets.
-func hostOf(addr string) string {
-	if host, _, err := net.SplitHostPort(addr); err == nil {
-		return host
-	}
-	return strings.TrimSuffix(strings.TrimPrefix(addr, "["), "]")
 }

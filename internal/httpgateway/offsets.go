@@ -3,6 +3,7 @@ package httpgateway
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -56,7 +57,7 @@ func (g *Gateway) resolve(ctx context.Context, topic string, partitions []int32,
 		if from.Time.CheckValid() != nil {
 			return nil, refuse(connect.CodeInvalidArgument, "the time makes no sense")
 		}
-		listed, err := g.admin.ListOffsetsAfterMilli(ctx, from.Time.AsTime().UnixMilli(), topic)
+		listed, err := g.listed(ctx, topic, g.after(from.Time.AsTime()))
 		return wanted, g.put(wanted, topic, listed, err)
 	case *v1.Position_Group:
 		return wanted, g.ofGroup(ctx, topic, wanted, from.Group)
@@ -114,7 +115,7 @@ func (g *Gateway) fill(ctx context.Context, topic string, wanted map[int32]int64
 	default:
 		return refuse(connect.CodeInvalidArgument, "edge %d is not known", edge)
 	}
-	listed, err := list(ctx, topic)
+	listed, err := g.listed(ctx, topic, list)
 	if err := g.put(missing, topic, listed, err); err != nil {
 		return err
 	}
@@ -122,6 +123,33 @@ func (g *Gateway) fill(ctx context.Context, topic string, wanted map[int32]int64
 		wanted[p] = offset
 	}
 	return nil
+}
+
+// lister asks for one kind of offsets.
+type lister = func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error)
+
+func (g *Gateway) after(t time.Time) lister {
+	return func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+		return g.admin.ListOffsetsAfterMilli(ctx, t.UnixMilli(), topics...)
+	}
+}
+
+// listed asks until the answer has all partitions that this node knows of: the metadata of
+// the client, or of the node that it asks, may be from before the topic was made or grown.
+func (g *Gateway) listed(ctx context.Context, topic string, list lister) (kadm.ListedOffsets, error) {
+	for deadline := time.Now().Add(adminRetry); ; {
+		listed, err := list(ctx, topic)
+		info, known := g.backend.Topic(topic)
+		_, complete := listed.Lookup(topic, int32(len(info.Partitions)-1))
+		if err != nil || !known || complete || time.Now().After(deadline) {
+			return listed, err
+		}
+		select {
+		case <-time.After(readAgain):
+		case <-ctx.Done():
+			return listed, ctx.Err()
+		}
+	}
 }
 
 // put takes the offsets that are wanted out of those that were listed.
@@ -177,11 +205,11 @@ func (h records) ListOffsets(ctx context.Context, req *connect.Request[v1.ListOf
 	if err != nil {
 		return nil, err
 	}
-	starts, err := h.g.admin.ListStartOffsets(ctx, topic)
+	starts, err := h.g.listed(ctx, topic, h.g.admin.ListStartOffsets)
 	if err != nil {
 		return nil, err
 	}
-	ends, err := h.g.admin.ListEndOffsets(ctx, topic)
+	ends, err := h.g.listed(ctx, topic, h.g.admin.ListEndOffsets)
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +218,7 @@ func (h records) ListOffsets(ctx context.Context, req *connect.Request[v1.ListOf
 		if req.Msg.Time.CheckValid() != nil {
 			return nil, refuse(connect.CodeInvalidArgument, "the time makes no sense")
 		}
-		if after, err = h.g.admin.ListOffsetsAfterMilli(ctx, req.Msg.Time.AsTime().UnixMilli(), topic); err != nil {
+		if after, err = h.g.listed(ctx, topic, h.g.after(req.Msg.Time.AsTime())); err != nil {
 			return nil, err
 		}
 	}

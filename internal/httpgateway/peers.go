@@ -103,12 +103,12 @@ func (p *peers) choose(inSync []int32, mayForward bool) int32 {
 }
 
 // records is the service of another node.
-func (p *peers) records(node int32) (raftsmanv1connect.RecordServiceClient, error) {
+func (p *peers) records(node int32, opts ...connect.ClientOption) (raftsmanv1connect.RecordServiceClient, error) {
 	peer := p.backend.Peer(node)
 	if peer.HTTP == "" {
 		return nil, fmt.Errorf("the HTTP address of node %d is not known", node)
 	}
-	return raftsmanv1connect.NewRecordServiceClient(p.client, "http://"+peer.HTTP), nil
+	return raftsmanv1connect.NewRecordServiceClient(p.client, "http://"+peer.HTTP, opts...), nil
 }
 
 // whileAlive returns a context that ends with ctx, and when a node does not answer

@@ -20,7 +20,8 @@ import (
 // Responses: nothing waits. A fetch reads as much as it is granted, less the
 // fuller the memory is, and answers without data when there is no room; its
 // client comes back. A connection that has not taken its last response gets no
-// further request read while the memory is used up.
+// further request read while the memory is used up, and is cut off if it takes nothing for
+// Limits.ContendedTimeout while little is left.
 
 // freeRequest is the size up to which one request of a connection is not
 // counted: no more than the connection's read buffer takes anyway.
@@ -198,6 +199,13 @@ func (o *outgoing) addLocked(n int64) {
 	if o.used < 0 {
 		panic("BUG: more response memory was given back than taken")
 	}
+}
+
+// tight says whether fetches get only small pieces.
+func (o *outgoing) tight() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.limit-o.used < o.limit/lastShare
 }
 
 // full says whether the memory is used up.

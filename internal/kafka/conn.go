@@ -264,18 +264,28 @@ func (c *conn) send(bufs [][]byte) error {
 			size += len(bufs[n])
 			n++
 		}
-		if err := c.nc.SetWriteDeadline(time.Now().Add(c.srv.opts.Limits.StallTimeout)); err != nil {
-			return err
-		}
-		part := net.Buffers(bufs[:n])
-		written, err := part.WriteTo(c.nc)
-		c.srv.metrics.sent.Add(float64(written))
-		if err != nil {
+		if err := c.sendStep(bufs[:n]); err != nil {
 			return err
 		}
 		bufs = bufs[n:]
 	}
 	return nil
+}
+
+// sendStep gives up early on a client that takes nothing while others need its memory.
+func (c *conn) sendStep(part net.Buffers) error {
+	limits := &c.srv.opts.Limits
+	for left := limits.StallTimeout; ; {
+		wait := min(left, limits.ContendedTimeout)
+		if err := c.nc.SetWriteDeadline(time.Now().Add(wait)); err != nil {
+			return err
+		}
+		written, err := part.WriteTo(c.nc)
+		c.srv.metrics.sent.Add(float64(written))
+		if left -= wait; !errors.Is(err, os.ErrDeadlineExceeded) || left <= 0 || written == 0 && c.srv.outgoing.tight() {
+			return err
+		}
+	}
 }
 
 // ordinary says whether a connection may end like this without anyone being

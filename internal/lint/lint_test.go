@@ -28,8 +28,8 @@ var layers = [][]string{
 	{"pkg/replication", "internal/seglog", "pkg/election", "internal/config", "internal/discovery"},
 	{"internal/wal", "internal/raftnet", "internal/manifest"},
 	{"internal/lineage"},
-	{"internal/identity"},
-	{"internal/vfs", "internal/level", "internal/tracing", "internal/freeport", "internal/kafkaread"},
+	{"internal/identity", "internal/resources"},
+	{"internal/vfs", "internal/level", "internal/tracing", "internal/freeport", "internal/kafkaread", "internal/logqueue", "internal/webguard"},
 }
 
 // TestImportsPointDown keeps the architecture's arrows.

@@ -100,7 +100,7 @@ func (b backend) NodeID() int32     { return b.n.dir.id.NodeID }
 
 // ControllerID is the winner, while it is known and alive.
 func (b backend) ControllerID() int32 {
-	if w := b.n.store.View().Winner; w != nil && b.n.alive(w.Node) {
+	if w := b.n.store.View().Winner; w != nil && b.n.serving(w.Node) {
 		return w.Node
 	}
 	return -1
@@ -113,7 +113,7 @@ func (b backend) Brokers(listener string) []kafka.Broker {
 	var brokers []kafka.Broker
 	v, connected := b.n.store.View(), b.n.store.Connected()
 	for _, node := range b.n.peers.all() {
-		if _, registered := v.Nodes[node.Node]; (connected || b.n.peers.isRetired(node.Node)) && !registered && !b.n.alive(node.Node) {
+		if _, registered := v.Nodes[node.Node]; (connected || b.n.peers.isRetired(node.Node)) && !registered && !b.n.serving(node.Node) {
 			continue
 		}
 		if one := brokerOn(node, listener); one.Host != "" || one.Port != 0 {
@@ -199,16 +199,16 @@ func (b backend) partition(v *cluster.View, topic, topicID string, index int32, 
 		}
 	}
 	for _, node := range info.Replicas {
-		if !b.n.alive(node) {
+		if !b.serves(node) {
 			info.Offline = append(info.Offline, node)
 		}
 	}
-	l, ok := b.leaderOr(v, partitionID{topicID, index}, claim)
+	l, ok := b.leaderOr(v, topic, partitionID{topicID, index}, claim)
 	info.Unled = l.term == 0
 	if ok {
 		info.Leader, info.Epoch = l.node, int32(l.term)
 		for _, node := range l.inSync {
-			if b.n.alive(node) && slices.Contains(info.Replicas, node) {
+			if b.serves(node) && slices.Contains(info.Replicas, node) {
 				info.ISR = append(info.ISR, node)
 			}
 		}
@@ -223,11 +223,11 @@ func (b backend) partition(v *cluster.View, topic, topicID string, index int32, 
 // later term, or etcd does: this node may be cut off from its peers. ok says
 // that the leader is alive, as far as can be known.
 func (b backend) leader(v *cluster.View, topic string, id partitionID) (l leader, ok bool) {
-	return b.leaderOr(v, id, claimOf(v, topic, id.index))
+	return b.leaderOr(v, topic, id, claimOf(v, topic, id.index))
 }
 
 // leaderOr is leader with what claimOf says.
-func (b backend) leaderOr(v *cluster.View, id partitionID, claim leader) (l leader, ok bool) {
+func (b backend) leaderOr(v *cluster.View, topic string, id partitionID, claim leader) (l leader, ok bool) {
 	l, ok = b.n.leaders.of(id)
 	ok = ok && b.n.alive(l.node)
 	if p, here := b.n.replicas.get(id); here {
@@ -237,12 +237,40 @@ func (b backend) leaderOr(v *cluster.View, id partitionID, claim leader) (l lead
 			}
 		}
 	}
+	if !ok || claim.term > l.term {
+		// Clients may well reach a node that this one does not. It can tell this one nothing, so
+		// its word in etcd counts while there is one.
+		connected := b.n.store.Connected()
+		switch w := b.n.condition.witnesses; {
+		case connected && claim.term >= l.term && w(claim.node) != (witnesses{}):
+			claim.inSync = claimedInSync(v, cluster.TopicPartition{Topic: topic, Partition: id.index}, claim.node)
+			return claim, true
+		case !connected && claim.term <= l.term && w(l.node).peers:
+			return l, true
+		}
+	}
 	if claim.term > l.term {
 		_, registered := v.Nodes[claim.node]
 		connected := b.n.store.Connected() // else what is registered may be dead
 		l, ok = claim, registered && (connected || b.n.alive(claim.node))
 	}
 	return l, ok
+}
+
+// serves says whether clients can use a node, as far as anybody knows.
+func (b backend) serves(node int32) bool {
+	return b.n.alive(node) || b.n.condition.witnesses(node) != witnesses{}
+}
+
+// claimedInSync are the nodes that a leader has not told etcd to be behind.
+func claimedInSync(v *cluster.View, tp cluster.TopicPartition, leader int32) (nodes []int32) {
+	for _, r := range v.Assignments[tp].Replicas {
+		if !slices.Contains(v.Status[leader].Lagging[tp.Topic][tp.Partition], r.Node) {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	slices.Sort(nodes)
+	return nodes
 }
 
 // claimOf is who leads a partition by what the nodes have told etcd: the highest term

@@ -114,7 +114,9 @@ func (b backend) AlterConfigs(ctx context.Context, changes []kafka.ConfigChange,
 	var names []cluster.TopicName
 	var at []int
 	for i, c := range changes {
-		switch {
+		switch is, err := b.alterFactor(ctx, c, validateOnly); {
+		case is:
+			errs[i] = err
 		case c.Resource.Type != kafka.ConfigTopic:
 			errs[i] = b.alterBroker(ctx, c, validateOnly)
 		case validateOnly:

@@ -63,7 +63,7 @@ func (b backend) Quorum() kafka.Quorum {
 	}
 	slices.Sort(q.Voters)
 	q.Voters = slices.Compact(q.Voters) // one that has started again may have two
-	if w := v.Winner; w != nil && b.n.alive(w.Node) {
+	if w := v.Winner; w != nil && b.n.serving(w.Node) {
 		q.Leader, q.Epoch = w.Node, int32(min(w.CreateRevision, math.MaxInt32))
 	}
 	return q

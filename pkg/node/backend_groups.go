@@ -30,7 +30,7 @@ func (b backend) GroupCoordinator(ctx context.Context, name string) (int32, erro
 			}
 		} else if l, alive := b.leader(v, offsetsTopic, partitionID{t.ID, group.Coordinates(name, t.Partitions)}); alive {
 			// A client that has lost its coordinator comes before the loss is noticed.
-			if l.node == b.NodeID() || b.n.verifier.answer(ctx, map[int32]bool{l.node: true}, make(map[int32]bool)) {
+			if l.node == b.NodeID() || b.n.onlyOthersReach(l.node) || b.n.verifier.answer(ctx, map[int32]bool{l.node: true}, make(map[int32]bool)) {
 				return l.node, nil
 			}
 		}

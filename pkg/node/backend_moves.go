@@ -156,7 +156,7 @@ func (b backend) ElectLeaders(ctx context.Context, partitions []kafka.TopicParti
 	var at []int
 	for i, tp := range partitions {
 		a := v.Assignments[cluster.TopicPartition{Topic: tp.Topic, Partition: tp.Index}]
-		if len(a.Replicas) == 0 || !b.n.alive(a.Replicas[0].Node) {
+		if len(a.Replicas) == 0 || !b.n.serving(a.Replicas[0].Node) {
 			errs[i] = kerr.PreferredLeaderNotAvailable
 			continue
 		}

@@ -21,8 +21,12 @@ func (b backend) CreateTopics(ctx context.Context, specs []kafka.CreateTopicSpec
 	made := make([]kafka.CreatedTopic, len(specs))
 	var topics []cluster.NewTopic
 	var at []int
+	room := b.capacity()
 	for i, spec := range specs {
 		t, err := b.newTopic(ctx, spec)
+		if _, exists := b.n.store.View().Topics[spec.Name]; err == nil && !exists {
+			err = b.clusterError(room.Take(int(t.Partitions), int(t.ReplicationFactor)))
+		}
 		if err != nil || spec.ValidateOnly {
 			// Applications that create their topics at every start expect only this error.
 			err = cmp.Or(b.wouldExist(spec.Name), err)
@@ -41,6 +45,9 @@ func (b backend) CreateTopics(ctx context.Context, specs []kafka.CreateTopicSpec
 			made[i] = kafka.CreatedTopic{Err: b.createError(topics[j].Name, errs[j])}
 		} else if id, err := uuid.Parse(stored[j].ID); err == nil {
 			made[i].ID = id
+			if topics[j].ReplicationFactor == 2 {
+				b.n.log.Warn("a topic with two replicas takes no records while either node is down; use three, or --raise-two-replicas", "topic", topics[j].Name)
+			}
 		}
 	}
 	b.see(ctx, rev)
@@ -62,6 +69,9 @@ func (b backend) newTopic(ctx context.Context, spec kafka.CreateTopicSpec) (clus
 		// fewer replicas would keep them.
 		t.ReplicationFactor = int16(min(3, b.known(v)))
 	}
+	if raise, _ := b.configs(v).Broker(config.RaiseTwoReplicas); raise.Value == "true" && t.ReplicationFactor == 2 && spec.Assignments == nil && b.known(v) >= 3 {
+		t.ReplicationFactor = 3
+	}
 	if spec.Assignments != nil {
 		t.Replicas = make(map[int32][]int32, len(spec.Assignments))
 		for p, nodes := range spec.Assignments {
@@ -73,13 +83,25 @@ func (b backend) newTopic(ctx context.Context, spec kafka.CreateTopicSpec) (clus
 	}
 	rf := int(t.ReplicationFactor)
 	live, reached := b.registered(ctx, rf)
-	if rf > live && rf <= reached {
+	if b.enoughFor(rf, live) {
+		return t, nil
+	}
+	if rf <= reached {
 		return t, kafka.Errorf(kerr.RequestTimedOut, "%d nodes can be reached, and %d of them are registered in etcd by now: try again.", reached, live)
 	}
-	if rf > live {
-		return t, kafka.Errorf(kerr.InvalidReplicationFactor, "Replication factor: %d larger than available brokers: %d.", rf, live)
-	}
-	return t, nil
+	return t, kafka.Errorf(kerr.InvalidReplicationFactor, "Replication factor: %d larger than available brokers: %d.", rf, live)
+}
+
+// enoughFor says whether partitions with so many replicas can be placed while live nodes are
+// registered. A minority of them may go to nodes that are away.
+func (b backend) enoughFor(factor, live int) bool {
+	return live >= factor || live > factor/2 && b.known(b.n.store.View()) >= factor
+}
+
+// capacity is how many more replicas the nodes may be given.
+func (b backend) capacity() *cluster.Capacity {
+	v := b.n.store.View()
+	return v.Capacity().TakeUnplaced(v)
 }
 
 // known counts the cluster's nodes, including those that are away.
@@ -197,8 +219,13 @@ func (b backend) CreatePartitions(ctx context.Context, specs []kafka.CreateParti
 	v, errs := b.n.store.View(), make([]error, len(specs))
 	var names []cluster.TopicName
 	var at []int
+	room := b.capacity()
 	for i, spec := range specs {
-		if errs[i] = b.checkGrowth(v, spec); errs[i] == nil && !validateOnly {
+		if errs[i] = b.checkGrowth(v, spec); errs[i] == nil {
+			t := v.Topics[spec.Topic]
+			errs[i] = b.clusterError(room.Take(int(spec.Count-t.Partitions), int(t.ReplicationFactor)))
+		}
+		if errs[i] == nil && !validateOnly {
 			names, at = append(names, cluster.TopicName{Name: spec.Topic}), append(at, i)
 		}
 	}

@@ -25,7 +25,8 @@ const (
 )
 
 // Config of a Node. A zero value stands for the default that its comment
-// names; the flag of `raftsman serve` that sets a field is in parentheses.
+// names; the flag of `raftsman serve` that sets a field is in parentheses. The defaults of
+// sizes are lower on a small volume or with little memory (docs/limits.md).
 type Config struct {
 	// NodeID is the node's number and its Kafka broker id (--node-id). With 0
 	// a new data directory gets the next free number from etcd and keeps it.
@@ -168,6 +169,9 @@ type Config struct {
 	// (--default-replication-factor, 3 there). 0 means 3, or the number of
 	// live nodes where there are fewer.
 	DefaultReplicationFactor int16
+	// RaiseTwoReplicas gives three replicas to a topic that is created with two, if the
+	// cluster has three nodes (--raise-two-replicas). Default off.
+	RaiseTwoReplicas bool
 	// MessageMaxBytes is the size of the largest record batch that is taken,
 	// unless the topic says otherwise (--message-max-bytes). Default
 	// 1,048,588, as in Kafka; at most 64 MiB.
@@ -180,6 +184,13 @@ type Config struct {
 	// not taken yet (--kafka-max-response-memory). Fetches get less as it fills
 	// up. Default 512 MiB; at least 1 MiB.
 	KafkaMaxResponseMemory int64
+	// MemoryLimit is the memory in bytes that caches, budgets and MaxReplicas are derived
+	// from (--memory-limit). Default: the limit of the process's cgroup, or else the
+	// machine's memory. At least 128 MiB.
+	MemoryLimit int64
+	// MaxReplicas is how many replicas the node may be given (--max-replicas). Negative:
+	// any number. Default: one for each 512 KiB of MemoryLimit.
+	MaxReplicas int
 	// MetricsTopics is how many topics have metrics of their own (--metrics-topics);
 	// those that come later are counted together. Default 100; negative (0 for the
 	// flag): none have.
@@ -383,16 +394,11 @@ func (c *Config) setDefaults() {
 	or(&c.PeerAddr, "127.0.0.1:7070")
 	or(&c.SessionTTL, 10*time.Second)
 	or(&c.RaftStore, RaftStoreWAL)
-	or(&c.WAL.FileSize, 64<<20)
-	or(&c.WAL.SizeLimit, 1<<30)
-	or(&c.SegmentBytes, 256<<20)
-	or(&c.MinFreeDisk, 512<<20)
 	or(&c.CatchUpRate, 100<<20)
 	or(&c.CatchUpConcurrency, 2)
 	or(&c.CompactionRate, 50<<20)
 	or(&c.ScrubRate, 4<<20)
 	or(&c.ScrubPause, time.Minute)
-	or(&c.CompactionMemory, 128<<20)
 	or(&c.RebalanceRate, 50<<20)
 	or(&c.RebalanceMoves, 8)
 	or(&c.ReplicaRebuildDelay, 10*time.Minute)
@@ -401,8 +407,6 @@ func (c *Config) setDefaults() {
 	or(&c.ReplicaSelector, ReadLeader)
 	or(&c.DefaultPartitions, 1)
 	or(&c.MessageMaxBytes, 1<<20+12)
-	or(&c.KafkaMaxRequestMemory, 512<<20)
-	or(&c.KafkaMaxResponseMemory, 512<<20)
 	or(&c.MetricsTopics, 100)
 	or(&c.TraceSample, 0.01)
 	or(&c.Groups.TopicPartitions, 50)
@@ -430,6 +434,7 @@ func (c *Config) setDefaults() {
 	if c.Clock == nil {
 		c.Clock = time.Now
 	}
+	c.fitDefaults()
 }
 
 func or[T comparable](p *T, def T) {

@@ -2,15 +2,13 @@ package node
 
 import (
 	"context"
-	"net"
-	"os"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dashboard"
+	"github.com/raftsman/raftsman/internal/webguard"
 )
 
 // openDashboard makes the page on the HTTP port.
@@ -21,27 +19,9 @@ func (n *Node) openDashboard() (err error) {
 			addrs, _ := n.kafkaAddresses(context.Background())
 			return addrs
 		},
-		Known: n.calledBy, Gatherer: gatherer(n.cfg.Registerer), Now: n.now, Logger: n.log,
+		Known: n.hosts(), Gatherer: gatherer(n.cfg.Registerer), Now: n.now, Logger: n.log,
 	})
 	return err
-}
-
-// calledBy says whether clients of HTTP may call this node by a name: that of the
-// host, the one that others are told, or one that is allowed.
-func (n *Node) calledBy(name string) bool {
-	allowed := func(one string) bool { return one == "*" || strings.EqualFold(one, name) }
-	if slices.ContainsFunc(n.cfg.HTTPAllowedHosts, allowed) {
-		return true
-	}
-	if host, err := os.Hostname(); err == nil && strings.EqualFold(name, host) {
-		return true
-	}
-	told, err := n.HTTPAdvertised()
-	if err != nil {
-		return false
-	}
-	host, _, err := net.SplitHostPort(told)
-	return err == nil && strings.EqualFold(name, host)
 }
 
 // lookAround is the cluster as this node sees it.
@@ -86,4 +66,12 @@ func (w *winners) seen() []dashboard.Win {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.terms)
+}
+
+// hosts are the names by which browsers may call this node.
+func (n *Node) hosts() webguard.Hosts {
+	return webguard.Named(n.cfg.HTTPAllowedHosts, func() string {
+		told, _ := n.HTTPAdvertised() // without one there is one name less
+		return told
+	})
 }

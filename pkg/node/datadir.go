@@ -85,11 +85,18 @@ var storeDirs = []string{"manifests", "partitions"}
 func (d *dataDir) refuseOrphans() error {
 	for _, name := range append([]string{"wal"}, storeDirs...) {
 		names, err := d.fs.List(vfs.Join(d.dir, name))
-		if err == nil && len(names) > 0 {
+		if err == nil && slices.ContainsFunc(names, storeFile) {
 			return fmt.Errorf("data directory %s holds %s but no identity.json: it was damaged or copied in part; restore identity.json, or start with an empty directory and let the node be rebuilt", d.dir, name)
 		}
 	}
 	return nil
+}
+
+// storeFile tells the files of the stores from what somebody else has put beside them.
+func storeFile(name string) bool {
+	number, _, _ := strings.Cut(name, ".")
+	_, err := strconv.ParseUint(number, 16, 64)
+	return err == nil || name == "bounds" || strings.HasSuffix(name, ".tmp")
 }
 
 // refuseMissing refuses an identity whose stores are gone: an emptied store

@@ -49,7 +49,7 @@ func (g *groups) createTopic(ctx context.Context) error {
 		// are more, the winner adds replicas.
 		rf = min(rf, b.known(v))
 	}
-	if live, _ := b.registered(ctx, rf); live < rf {
+	if live, _ := b.registered(ctx, rf); !b.enoughFor(rf, live) {
 		return fmt.Errorf("%s can't be created yet: it has %d replicas, and %d nodes are there", offsetsTopic, rf, live)
 	}
 	_, err := g.n.store.CreateTopic(ctx, offsetsTopic, partitions, int16(rf), map[string]string{

@@ -13,7 +13,7 @@ func (n *Node) openHTTPGateway() (err error) {
 		Backend: httpBackend{backend{n}, operator{n}}, Kafka: n.kafkaLns[0].Advertised, Ready: n.readiness,
 		Logger: n.log.With("door", "http gateway"), Tracer: n.tracer,
 		Limits: httpgateway.Limits{
-			MaxRequestBytes: n.cfg.HTTPMaxRequestBytes, MaxRequests: n.cfg.HTTPMaxRequests,
+			MaxRequestBytes: n.cfg.HTTPMaxRequestBytes, MaxRequests: n.cfg.HTTPMaxRequests, ReadMemory: n.cfg.memory().Unpacked(),
 			AllowedHosts: n.cfg.HTTPAllowedHosts, AllowedOrigins: n.cfg.HTTPAllowedOrigins,
 		},
 	})

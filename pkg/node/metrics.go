@@ -99,7 +99,7 @@ func (m *nodeMetrics) Collect(ch chan<- prometheus.Metric) {
 	flag(m.ready, n.readiness() == nil)
 	flag(m.draining, len(n.shedReasons(v)) > 0)
 	flag(m.winner, n.isWinner())
-	flag(m.winnerKnown, n.isWinner() || v.Winner != nil && n.alive(v.Winner.Node))
+	flag(m.winnerKnown, n.isWinner() || v.Winner != nil && n.serving(v.Winner.Node))
 	ch <- prometheus.MustNewConstMetric(m.terms, prometheus.CounterValue, float64(n.terms.Load()))
 	flag(m.etcdConnected, n.store.Connected())
 	n.mu.Lock()

@@ -85,6 +85,7 @@ type Node struct {
 	fatal     chan error
 	stuck     atomic.Bool // the disk of the write-ahead log hangs
 	slow      slowDisk
+	condition condition
 	watched   watched
 	turns     turns
 

@@ -17,13 +17,15 @@ import (
 // openStores opens what needs an identity: the log, the groups' network, the
 // replicas. With all, one replica that has lost its manifest is an error too.
 func (n *Node) openStores(all bool) error {
-	id := n.dir.id
+	id, memory := n.dir.id, n.cfg.memory()
+	n.log.Info("limits", "memory", n.cfg.MemoryLimit, "max_replicas", n.cfg.MaxReplicas, "wal_size_limit", n.cfg.WAL.SizeLimit,
+		"wal_file_size", n.cfg.WAL.FileSize, "min_free_disk", n.cfg.MinFreeDisk, "segment_bytes", n.cfg.SegmentBytes)
 	n.peers = newPeers(id.NodeID)
 	n.loadPeers()
 	n.peers.update(n.store.View())
 	found := &replicas{
 		fs: n.cfg.FS, dir: n.dir.path("partitions"), self: id.NodeID, incarnation: id.Incarnation,
-		static: staticConfig(&n.cfg), maxBatch: n.cfg.maxBatch(), met: n.peers.all,
+		static: staticConfig(&n.cfg), maxBatch: n.cfg.maxBatch(), maxReplicas: n.cfg.MaxReplicas, met: n.peers.all,
 		view:  n.store.View,
 		level: func() int { return n.store.View().Level.Level },
 		now:   n.now, log: n.log, onStatus: n.onStatus, found: n.changes.notify, rescan: n.rescan,
@@ -41,6 +43,7 @@ func (n *Node) openStores(all bool) error {
 		Store: n.cfg.RaftStore, Listener: n.peerLn, Dial: n.cfg.Dial, Resolver: n.peers,
 		HeartbeatTimeout: n.cfg.HeartbeatTimeout, ElectionTimeout: n.cfg.ElectionTimeout, LeaderLease: n.cfg.LeaderLease,
 		WALFileSize: n.cfg.WAL.FileSize, WALSizeLimit: n.cfg.WAL.SizeLimit,
+		WALCacheBytes: memory.LogCache(), InboxBytes: memory.Replication(),
 		CatchUpRate: n.cfg.CatchUpRate, CatchUps: n.cfg.CatchUpConcurrency, MoveRate: n.cfg.RebalanceRate,
 		OnFatal: n.diskFailed, FS: n.cfg.FS, Logger: n.log, Registerer: n.cfg.Registerer,
 	})
@@ -49,7 +52,8 @@ func (n *Node) openStores(all bool) error {
 	}
 	n.onClose("replication", n.host.Close)
 	n.host.Net().SetLevel(n.store.View().Level.Level)
-	opts := seglog.WriterOptions{Logger: n.log, FS: n.cfg.FS, Dir: n.dir.path(), MinFree: n.cfg.MinFreeDisk}
+	opts := seglog.WriterOptions{Logger: n.log, FS: n.cfg.FS, Dir: n.dir.path(), MinFree: n.cfg.MinFreeDisk,
+		TailBytes: memory.Tails(), ReadCacheBytes: memory.ReadCache(), IndexCacheBytes: memory.IndexCache()}
 	files := openDescriptors()
 	if files < fewDescriptors {
 		n.log.Warn("this process may have few files and connections open; raise the limit (LimitNOFILE= of a systemd unit, ulimit -n)", "limit", int(files), "connections_of_clients", files.clients())
@@ -142,7 +146,7 @@ func (n *Node) openDoors() error {
 		Probes:   gateway.Probes{Leader: n.leaderProbe, Replica: n.replicaHealth},
 		Gatherer: gatherer(n.cfg.Registerer), Registerer: n.cfg.Registerer, Pprof: n.cfg.PprofEnabled, Logger: n.log,
 		LogLevel: n.cfg.LogLevel, LogRequests: n.cfg.LogRequests,
-		Sign: n.sign, API: n.http.Handler(), APIPaths: httpgateway.Paths(), Dashboard: n.dashboard,
+		Hosts: n.hosts(), Sign: n.sign, API: n.http.Handler(), APIPaths: httpgateway.Paths(), Dashboard: n.dashboard,
 	})
 	return err
 }

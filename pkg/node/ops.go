@@ -22,15 +22,18 @@ var _ gateway.Operator = operator{}
 func (o operator) View() *cluster.View { return o.n.store.View() }
 
 // Snapshot implements gateway.Operator.
-func (o operator) Snapshot() health.Snapshot {
+func (o operator) Snapshot() health.Snapshot { return o.snapshot(o.n.serving) }
+
+// snapshot is the cluster with the nodes that count as alive.
+func (o operator) snapshot(alive func(node int32) bool) health.Snapshot {
 	n, v, b := o.n, o.n.store.View(), backend(o)
 	partitions := health.Partitions(v, func(topic, topicID string, index int32) health.Leader {
 		l, ok := b.leader(v, topic, partitionID{topicID, index})
-		if !ok {
+		if !ok || !alive(l.node) && len(l.inSync) > 0 {
 			return health.Leader{}
 		}
 		return health.Leader{Node: l.node, Term: l.term, InSync: l.inSync}
-	}, n.alive)
+	}, alive)
 	return health.Snapshot{View: v, Partitions: partitions, Nodes: health.Nodes(v, n.peers.all(), n.awaySince, partitions)}
 }
 
@@ -47,7 +50,7 @@ func (o operator) assess(s health.Snapshot) health.Report {
 			Dir: n.cfg.DataDir, Stuck: !n.host.Healthy(), Full: n.space.full.Load(), Free: n.space.free.Load(),
 			MinFree: n.cfg.MinFreeDisk, Slowest: n.watched.slowest(),
 		},
-		Snapshot: s,
+		Snapshot: s, Conditions: n.conditions(),
 	})
 }
 
@@ -125,7 +128,9 @@ func (n *Node) watchHealth(ctx context.Context) {
 
 // awaySince is since when a node does not answer, as far as this one has seen;
 // nil: it does.
-func (n *Node) awaySince(node int32) *time.Time { return n.watched.node(node, n.alive(node), n.now()) }
+func (n *Node) awaySince(node int32) *time.Time {
+	return n.watched.node(node, n.serving(node), n.now())
+}
 
 func (w *watched) node(id int32, alive bool, now time.Time) *time.Time {
 	w.mu.Lock()

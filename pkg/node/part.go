@@ -54,7 +54,7 @@ func (n *Node) takePart(ctx context.Context) error {
 			defer n.won.Store(nil)
 			return controller.Run(ctx, l, n.store, controller.Options{
 				RebuildDelay: n.cfg.ReplicaRebuildDelay, Moves: n.cfg.RebalanceMoves, Rate: n.cfg.RebalanceRate,
-				SystemTopics: n.systemTopics,
+				SystemTopics: n.systemTopics, Met: n.peers.all,
 			}, n.log)
 		},
 	})
@@ -93,7 +93,7 @@ func (n *Node) self() cluster.Node {
 		Rack: n.cfg.Rack, Version: n.cfg.Version, Level: level.Known, PID: os.Getpid(), Started: n.started.UTC().Truncate(time.Second),
 		State: n.state(), Leads: n.leaders.count(), Replicas: n.replicas.count(),
 		Load: n.load.note(time.Now(), n.host.WrittenBytes()), SlowDiskMS: n.slow.milliseconds(), MaxBatch: n.cfg.maxBatch(),
-		Room: n.space.room(n.cfg.MinFreeDisk), IDAssigned: n.cfg.NodeID == 0,
+		Room: n.space.room(n.cfg.MinFreeDisk), IDAssigned: n.cfg.NodeID == 0, MaxReplicas: max(n.cfg.MaxReplicas, 0),
 	}
 	if len(listeners) > 1 {
 		me.Listeners = listeners
@@ -246,7 +246,7 @@ func (n *Node) watchPeers() {
 	n.host.Net().Handle(byte(kindHolds), n.hearHolds)
 	n.host.Net().Handle(byte(kindRecovered), n.hearRecovered)
 	n.host.Net().Handle(byte(kindWhoLeads), n.leaders.answerAsked)
-	n.host.Net().Handle(byte(kindDisk), n.slow.hear)
+	n.host.Net().Handle(byte(kindDisk), n.hearReport)
 	n.host.Net().Handle(byte(kindHeld), n.replicas.answerHeld)
 	n.host.Net().Watch(func(ev raftnet.PeerEvent) {
 		if ev.Up {

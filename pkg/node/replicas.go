@@ -38,6 +38,7 @@ type replicas struct {
 	segments    seglog.Options
 	static      map[string]string     // see staticConfig
 	maxBatch    int32                 // see Config.maxBatch
+	maxReplicas int                   // see Config.MaxReplicas
 	met         func() []cluster.Node // last registrations, of nodes that are away too; nil: none
 	largest     atomic.Pointer[largestOf]
 	bases       atomic.Pointer[baseSettings]
@@ -78,6 +79,7 @@ type replicas struct {
 	retired map[uint64]uint64
 	// forgotten are replicas of which tellForgotten has told.
 	forgotten map[uint64]bool
+	unopened  map[string]bool // see tooLarge
 }
 
 type opened struct {
@@ -214,7 +216,7 @@ func (r *replicas) reconcile(ctx context.Context, v *cluster.View) (pending bool
 		}
 	}
 	r.closeHalted(add)
-	givenUp := r.givenUp(v)
+	givenUp, tooLarge := r.givenUp(v), r.tooLarge(v)
 	named := make(map[uint64]bool)
 	ofTopic := make(map[string]partition.Settings)
 	for tp, a := range v.Assignments {
@@ -249,7 +251,7 @@ func (r *replicas) reconcile(ctx context.Context, v *cluster.View) (pending bool
 			o.p.Group().SetTarget(target(a))
 			mine = mine && (o.replica != replica || o.former && !o.hasGroup())
 		}
-		if mine {
+		if mine && !tooLarge[tp.Topic] {
 			add(id, func() error {
 				if err := r.closeOne(replica); err != nil { // an old view did not let it begin
 					return err

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/health"
 )
 
 // A disk that is merely slow answers, and makes every partition that its node
@@ -49,6 +50,8 @@ type diskReport struct {
 	// Behind is how far the worst of the receiver's replicas is behind what the
 	// sender leads; less than leastLag is 0.
 	Behind int64 `json:"behind_ms,omitempty"`
+
+	health.Condition
 }
 
 // says whether there was enough to tell.
@@ -155,6 +158,19 @@ func (s *slowDisk) fresh(now time.Time) (reports []diskReport) {
 	return reports
 }
 
+// conditions are those of the peers whose reports count.
+func (s *slowDisk) conditions(now time.Time) map[int32]health.Condition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all := make(map[int32]health.Condition, len(s.peers)+1)
+	for node, r := range s.peers {
+		if now.Sub(r.at) <= staleReport {
+			all[node] = r.Condition
+		}
+	}
+	return all
+}
+
 // behind is how far the peers have said lately that this node's replicas are.
 func (s *slowDisk) behind(now time.Time) map[int32]time.Duration {
 	s.mu.Lock()
@@ -195,6 +211,11 @@ func (n *Node) watchSlowDisk(ctx context.Context) {
 			n.slowChanged(judge.slow, lat.Median, others)
 		}
 		own.Slow = judge.slow
+		write := lat.Median
+		if lat.Commits < 2 {
+			write = 0
+		}
+		own.Condition = n.measureCondition(now, write)
 		n.measureLags(now)
 		for _, peer := range peers {
 			own.Behind = 0

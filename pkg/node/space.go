@@ -75,6 +75,7 @@ func (n *Node) checkSpace() {
 		return
 	}
 	changed := n.space.check(free, n.cfg.MinFreeDisk)
+	n.host.SetTight(n.space.full.Load())
 	if n.space.full.Load() {
 		defer n.freeKept()
 	}
@@ -97,7 +98,7 @@ func (n *Node) freeKept() {
 	if len(useless) > 0 {
 		err := errors.New("etcd can't be asked whether a partition needs it")
 		if n.store.Connected() {
-			err = inMajority(operator{n}.Snapshot())
+			err = inMajority(operator{n}.snapshot(n.alive))
 		}
 		if err == nil {
 			err = n.removeKept(useless)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -34,6 +35,8 @@ type statusPace struct {
 	status cluster.NodeStatus // as it was written last
 	self   cluster.Node
 	by     *election.Session
+	writer *cluster.StatusWriter // under the lease of writes
+	writes *election.Session
 	at     time.Time // of the last write
 	told   time.Time // of the last one of the status
 	begun  time.Time // of the last one with other leaderships
@@ -163,21 +166,27 @@ func (n *Node) look(ctx context.Context, pace *statusPace) time.Duration {
 	v := n.store.View()
 	status, newest := n.status(v)
 	status.RolledBack = n.rollbacks.recovering()
-	if _, spoilt := v.Broken[fmt.Sprintf("status/%d", n.ID())]; spoilt {
-		pace.by = nil // somebody has overwritten it
+	for key := range v.Broken {
+		if key == fmt.Sprintf("status/%d", n.ID()) || strings.HasPrefix(key, fmt.Sprintf("status-pages/%d/", n.ID())) {
+			pace.by, pace.writes = nil, nil // somebody has overwritten it
+		}
+	}
+	if pace.writes != session {
+		pace.writer, pace.writes = n.store.StatusWriter(session.Lease()), session
 	}
 	self := n.self()
 	wait, what := pace.due(now, session, status, self, newest)
 	if what != neither && wait == 0 {
 		err := n.writeStatus(ctx, session, status, pace, self, what)
+		n.noteStatusWrite(ctx, err)
 		if err != nil {
-			if ctx.Err() == nil {
-				n.log.Debug("status could not be written", "err", err)
-			}
 			return lagPause
 		}
 		pace.wrote(now, session, status, self, what)
 		what = neither
+	}
+	if err := pace.writer.Refresh(ctx); err != nil {
+		n.log.Debug("the copy of the status could not be written", "err", err)
 	}
 	switch {
 	case len(status.Moving) > 0, len(status.RolledBack) > 0:
@@ -188,11 +197,21 @@ func (n *Node) look(ctx context.Context, pace *statusPace) time.Duration {
 	return sizePause
 }
 
+// noteStatusWrite reports a failure that etcd's being away or frozen does not explain.
+func (n *Node) noteStatusWrite(ctx context.Context, err error) {
+	if ctx.Err() != nil || !n.store.Connected() || n.store.View().Frozen != "" {
+		err = nil
+	}
+	if n.condition.noteStatus(err, time.Now()) {
+		n.log.Warn("the node's status can't be written to etcd; moves and drains wait for it", "err", err)
+	}
+}
+
 func (n *Node) writeStatus(ctx context.Context, session *election.Session, s cluster.NodeStatus, pace *statusPace, self cluster.Node, what keys) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	if what == both {
-		err = n.store.SetNodeStatus(ctx, session.Lease(), s)
+		err = pace.writer.Write(ctx, s)
 	}
 	if session == pace.by && reflect.DeepEqual(self, pace.self) {
 		return err

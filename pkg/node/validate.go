@@ -275,6 +275,9 @@ func (c *Config) validateRaft(p *problems) {
 	if c.CompactionRate != -1 && c.CompactionRate < minCatchUpRate {
 		p.add("--compaction-rate", c.CompactionRate, "use %d bytes per second or more, or 0 for no limit", minCatchUpRate)
 	}
+	if c.MemoryLimit < 128<<20 {
+		p.add("--memory-limit", c.MemoryLimit, "use %d bytes or more, or 0 for the limit of the container", 128<<20)
+	}
 	if c.CompactionMemory < 1<<20 {
 		p.add("--compaction-memory", c.CompactionMemory, "use %d or more", 1<<20)
 	}

@@ -19,7 +19,8 @@ const (
 	kindHeld      = replication.KindUser + 19 // which replicas of a partition are on your disk: JSON
 
 	// A node has echoTimeout to answer, or echoSlack times what the slowest one took last,
-	// up to echoMost: the client waits no longer than kafka.Limits.LeaderWait in all.
+	// up to echoMost: the client waits no longer than kafka.Limits.LeaderWait in all. Where
+	// round trips take too long for that, nobody is asked.
 	echoTimeout = 100 * time.Millisecond
 	echoSlack   = 4
 	echoMost    = 300 * time.Millisecond
@@ -124,6 +125,9 @@ func (v *verifier) ask(node int32) *echoTurn {
 
 // answer says whether all the nodes answer, of which those in sure have done so.
 func (v *verifier) answer(ctx context.Context, nodes, sure map[int32]bool) bool {
+	if v.delay() > echoMost/2 {
+		return true
+	}
 	asked := make(map[int32]*echoTurn)
 	for node := range nodes {
 		if !sure[node] {
@@ -190,7 +194,7 @@ func (b backend) leadersOf(topics []string) (nodes map[int32]bool, missing, firs
 				if _, led := b.n.leaders.of(id); !led {
 					first = b.n.verifier.expects(id) || first
 				}
-			case p.Leader != b.NodeID():
+			case p.Leader != b.NodeID() && !b.n.onlyOthersReach(p.Leader):
 				nodes[p.Leader] = true
 			}
 		}

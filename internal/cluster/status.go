@@ -1,0 +1,230 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/raftsman/raftsman/internal/level"
+)
+
+// A small status is the value of status/<node>. A large one is split into pages, of which only
+// those that change are written. Page 0 has NodeStatus.Assignments and is written last, so no
+// page is older than it says. While it exists nodes read the pages, and status/<node> is a
+// copy for other programs that is rewritten at a bounded rate.
+
+const (
+	pagedFrom   = 32 << 10 // bytes of a status
+	statusPages = 256
+	// pageRun neighbouring partitions share a page.
+	pageRun = 64
+	// copyRate bounds the bytes per second of the copy, and maxCopy its size.
+	copyRate, maxCopy = 16 << 10, 1 << 20
+)
+
+type pageKey struct{ node, page int32 }
+
+// pages splits a status. Empty pages are left out.
+func (s NodeStatus) pages() map[int32]*NodeStatus {
+	all := map[int32]*NodeStatus{0: {Node: s.Node, Assignments: s.Assignments}}
+	page := func(hash uint64) *NodeStatus {
+		i := 1 + int32(hash%statusPages)
+		if all[i] == nil {
+			all[i] = &NodeStatus{Node: s.Node}
+		}
+		return all[i]
+	}
+	of := func(topic string) func(index int32) *NodeStatus {
+		hash := uint64(crc32.ChecksumIEEE([]byte(topic)))
+		return func(index int32) *NodeStatus { return page(hash + uint64(index/pageRun)) }
+	}
+	spread(s.Leads, of, func(p *NodeStatus) *map[string]map[int32]uint64 { return &p.Leads })
+	spread(s.Lagging, of, func(p *NodeStatus) *map[string]map[int32][]int32 { return &p.Lagging })
+	spread(s.Bytes, of, func(p *NodeStatus) *map[string]map[int32]int64 { return &p.Bytes })
+	for topic, list := range s.Moving {
+		at := of(topic)
+		for _, index := range list {
+			p := at(index)
+			p.Moving = appendTo(p.Moving, topic, index)
+		}
+	}
+	for _, id := range s.Freed {
+		p := page(id / pageRun)
+		p.Freed = append(p.Freed, id)
+	}
+	for _, id := range s.RolledBack {
+		p := page(id / pageRun)
+		p.RolledBack = append(p.RolledBack, id)
+	}
+	return all
+}
+
+// spread copies the entries of one field into the statuses that to chooses.
+func spread[V any](from map[string]map[int32]V, to func(topic string) func(int32) *NodeStatus, field func(*NodeStatus) *map[string]map[int32]V) {
+	for topic, values := range from {
+		at := to(topic)
+		for index, v := range values {
+			m := field(at(index))
+			if *m == nil {
+				*m = make(map[string]map[int32]V)
+			}
+			if (*m)[topic] == nil {
+				(*m)[topic] = make(map[int32]V)
+			}
+			(*m)[topic][index] = v
+		}
+	}
+}
+
+func appendTo(m map[string][]int32, topic string, indexes ...int32) map[string][]int32 {
+	if m == nil {
+		m = make(map[string][]int32)
+	}
+	m[topic] = append(m[topic], indexes...)
+	return m
+}
+
+// joinPages makes the status of each node whose pages have changed.
+func (d *draft) joinPages() {
+	for node := range d.repaged {
+		head, ok := d.next.pages[pageKey{node, 0}]
+		if !ok {
+			continue
+		}
+		s := NodeStatus{Node: node, Assignments: head.Assignments}
+		whole := func(string) func(int32) *NodeStatus { return func(int32) *NodeStatus { return &s } }
+		for i := range int32(statusPages) {
+			p := d.next.pages[pageKey{node, 1 + i}]
+			spread(p.Leads, whole, func(p *NodeStatus) *map[string]map[int32]uint64 { return &p.Leads })
+			spread(p.Lagging, whole, func(p *NodeStatus) *map[string]map[int32][]int32 { return &p.Lagging })
+			spread(p.Bytes, whole, func(p *NodeStatus) *map[string]map[int32]int64 { return &p.Bytes })
+			for topic, list := range p.Moving {
+				s.Moving = appendTo(s.Moving, topic, list...)
+			}
+			s.Freed, s.RolledBack = append(s.Freed, p.Freed...), append(s.RolledBack, p.RolledBack...)
+		}
+		for _, list := range s.Moving {
+			slices.Sort(list)
+		}
+		slices.Sort(s.Freed)
+		slices.Sort(s.RolledBack)
+		writable(d, kindStatus, &d.next.Status)[node] = s
+	}
+}
+
+// StatusWriter writes one node's status under one lease. It is for one goroutine.
+type StatusWriter struct {
+	s     *Store
+	lease clientv3.LeaseID
+	// written are the pages in etcd, with nil for one whose write has failed; nil: not paged.
+	written  map[int32][]byte
+	copy     *NodeStatus // that is not in status/<node> yet
+	nextCopy time.Time
+}
+
+// StatusWriter returns a writer that knows nothing of what is in etcd.
+func (s *Store) StatusWriter(lease clientv3.LeaseID) *StatusWriter {
+	return &StatusWriter{s: s, lease: lease}
+}
+
+// Write publishes a status. Errors: ErrFrozen, ErrUnavailable, and etcd's own.
+func (w *StatusWriter) Write(ctx context.Context, st NodeStatus) error {
+	if w.written != nil {
+		w.copy = &st
+		return w.writePages(ctx, st)
+	}
+	value, err := Encode(st)
+	if err != nil {
+		return err
+	}
+	known := w.s.View().Level.Level >= level.Integrity
+	paged := known && len(value) > pagedFrom
+	var ops []clientv3.Op
+	if known { // those of an earlier lease would take precedence
+		ops = append(ops, clientv3.OpDelete(w.s.keys.StatusPages(st.Node), clientv3.WithPrefix()))
+	}
+	if !known && len(value) > maxCopy {
+		return fmt.Errorf("the status has %d bytes, and the limit before feature level %d is %d: raftsman cluster level --raise", len(value), level.Integrity, maxCopy)
+	}
+	if err := w.writeCopy(ctx, st, value, ops...); err != nil || !paged {
+		return err
+	}
+	w.written = make(map[int32][]byte)
+	return w.writePages(ctx, st)
+}
+
+// Refresh rewrites the copy of a paged status if that is behind and due.
+func (w *StatusWriter) Refresh(ctx context.Context) error {
+	if w.copy == nil || w.s.opts.Clock.Now().Before(w.nextCopy) {
+		return nil
+	}
+	value, err := Encode(*w.copy)
+	if err != nil {
+		return err
+	}
+	return w.writeCopy(ctx, *w.copy, value)
+}
+
+func (w *StatusWriter) writeCopy(ctx context.Context, st NodeStatus, value []byte, ops ...clientv3.Op) (err error) {
+	if len(value) > maxCopy {
+		// Without Assignments, so that nobody takes it for a node that leads nothing.
+		if value, err = Encode(NodeStatus{Node: st.Node, Paged: true}); err != nil {
+			return err
+		}
+	}
+	if err := w.commit(ctx, st.Node, append(ops, w.put(w.s.keys.Status(st.Node), value))); err != nil {
+		return err
+	}
+	w.copy, w.nextCopy = nil, w.s.opts.Clock.Now().Add(time.Second+time.Duration(len(value))*time.Second/copyRate)
+	return nil
+}
+
+func (w *StatusWriter) writePages(ctx context.Context, st NodeStatus) error {
+	pages := st.pages()
+	var ops []clientv3.Op
+	batch, size := make(map[int32][]byte), 0
+	for i := int32(statusPages); i >= 0; i-- {
+		old, exists := w.written[i]
+		if p := pages[i]; p != nil {
+			value, err := Encode(p)
+			if err != nil {
+				return err
+			}
+			if !bytes.Equal(value, old) {
+				ops, batch[i], size = append(ops, w.put(w.s.keys.StatusPage(st.Node, i), value)), value, size+len(value)
+			}
+		} else if exists {
+			ops, batch[i] = append(ops, clientv3.OpDelete(w.s.keys.StatusPage(st.Node, i))), nil
+		}
+		if len(ops) == 0 || i > 0 && len(ops) < maxTxnOps && size < maxTxnBytes/2 {
+			continue
+		}
+		for page := range batch {
+			w.written[page] = nil
+		}
+		if err := w.commit(ctx, st.Node, ops); err != nil {
+			return err
+		}
+		maps.Copy(w.written, batch)
+		maps.DeleteFunc(w.written, func(page int32, value []byte) bool { _, sent := batch[page]; return sent && value == nil })
+		ops, batch, size = nil, make(map[int32][]byte), 0
+	}
+	return nil
+}
+
+func (w *StatusWriter) put(key string, value []byte) clientv3.Op {
+	return clientv3.OpPut(key, string(value), clientv3.WithLease(w.lease))
+}
+
+func (w *StatusWriter) commit(ctx context.Context, node int32, ops []clientv3.Op) error {
+	if _, err := w.s.txn(ctx, nil, ops, nil); err != nil {
+		return fmt.Errorf("write the status of node %d: %w", node, err)
+	}
+	return nil
+}

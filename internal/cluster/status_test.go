@@ -1,0 +1,54 @@
+package cluster_test
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/testetcd"
+)
+
+// A status above etcd's request limit arrives whole, and a change rewrites little of it.
+func TestLargeStatus(t *testing.T) {
+	t.Parallel()
+	c := testetcd.Start(t).Client(t)
+	s := made(t, c, "")
+	es, _ := win(t, c, s.Store, 1)
+	st := cluster.NodeStatus{Node: 1, Assignments: 7, Leads: map[string]map[int32]uint64{}}
+	name := func(i int) string { return fmt.Sprint(strings.Repeat("n", 240), i) }
+	for i := range 8000 {
+		st.Leads[name(i)] = map[int32]uint64{0: 2}
+	}
+	w := s.StatusWriter(es.Lease())
+	write := func() (bytes int) {
+		before := s.View().Revision
+		if err := w.Write(t.Context(), st); err != nil {
+			t.Fatal(err)
+		}
+		s.sees(t, "the status", func(v *cluster.View) bool {
+			return v.Status[1].Assignments == st.Assignments && reflect.DeepEqual(v.Status[1].Leads, st.Leads)
+		})
+		changed, err := c.Get(t.Context(), "/raftsman/", clientv3.WithPrefix(), clientv3.WithMinModRev(before+1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, kv := range changed.Kvs {
+			bytes += len(kv.Value)
+		}
+		return bytes
+	}
+	whole := write()
+	st.Leads[name(1)][0] = 3
+	delete(st.Leads, name(2))
+	if changed := write(); whole < 2e6 || changed > whole/50 {
+		t.Errorf("wrote %d bytes, and %d for two changes", whole, changed)
+	}
+	if err := es.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	s.sees(t, "no status", func(v *cluster.View) bool { return len(v.Status) == 0 })
+}

@@ -1,0 +1,113 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+)
+
+// stepFactor gives all partitions of a topic the replication factor that an operator asks for.
+func (o *operator) stepFactor(id string, op *cluster.Op, begun bool) {
+	topic, exists := o.view.Topics[op.Topic]
+	want := int(op.ReplicationFactor)
+	switch why := o.factorRefusal(op); {
+	case !exists && begun:
+		o.end(op, cluster.OpFailed, "the topic is gone")
+		return
+	case why != "" && !begun:
+		o.end(op, cluster.OpRefused, why)
+		return
+	case op.Cancel:
+		o.end(op, cluster.OpCancelled, "each partition keeps the replicas that it has now")
+		return
+	case o.factorAskedAgain(id, op):
+		o.end(op, cluster.OpCancelled, "a later operation asks for another replication factor")
+		return
+	case !begun:
+		o.begin(op, 0, 0)
+	}
+	o.resizing[op.Topic] = true
+	known := topic.ReplicationFactor == op.ReplicationFactor
+	if !known {
+		topic.ReplicationFactor = op.ReplicationFactor
+		o.changes = append(o.changes, Change{
+			Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: op.Topic, Partition: -1}, Topic: topic, Reason: "an operator asked for it",
+		})
+	}
+	s, progress := o.topics[op.Topic], cluster.Progress{Total: int(topic.Partitions)}
+	for i := s.from; i < s.to; i++ {
+		switch p := &o.parts[i]; {
+		case len(p.nodes) < want:
+			o.addReplicas(p, want)
+		case len(p.nodes) > want:
+			o.dropReplica(p)
+		case p.settled():
+			progress.Done++
+		}
+	}
+	if op.Progress = &progress; known && progress.Done == progress.Total {
+		o.end(op, cluster.OpDone, fmt.Sprintf("the replication factor is %d", want))
+	}
+}
+
+func (o *operator) factorRefusal(op *cluster.Op) string {
+	topic, exists := o.view.Topics[op.Topic]
+	want := int(op.ReplicationFactor)
+	switch {
+	case !exists:
+		return fmt.Sprintf("there is no topic %s", op.Topic)
+	case want < o.facts.Replicas[op.Topic]:
+		return fmt.Sprintf("%s has at least %d replicas: lower offsets.topic.replication.factor first", op.Topic, o.facts.Replicas[op.Topic])
+	case want > int(topic.ReplicationFactor) && want > len(o.takers):
+		return fmt.Sprintf("%d replicas need as many ready nodes, there are %d", want, len(o.takers))
+	case want > int(topic.ReplicationFactor):
+		if err := o.view.Capacity().Take(int(topic.Partitions), want-int(topic.ReplicationFactor)); err != nil {
+			return err.Error()
+		}
+	}
+	return ""
+}
+
+// factorAskedAgain says whether a later operation that will not be refused is about the same topic.
+func (o *operator) factorAskedAgain(id string, op *cluster.Op) bool {
+	return slices.ContainsFunc(o.ids[slices.Index(o.ids, id)+1:], func(later string) bool {
+		other := o.ops[later]
+		return other.Kind == op.Kind && other.Topic == op.Topic && other.ReplicationFactor != op.ReplicationFactor &&
+			!other.State.Final() && !other.Cancel && other.Sensible() == nil && o.factorRefusal(&other) == ""
+	})
+}
+
+// dropReplica takes one replica from a partition: one that is not in sync, or else the one on
+// the fullest node in the most crowded rack.
+func (o *operator) dropReplica(p *part) {
+	if p.touched || !p.settled() {
+		return
+	}
+	rank := func(i int) []int {
+		n, unfit, crowd, follows := p.nodes[i], 0, 0, 0
+		if !o.fit(p, p.a.Replicas[i]) {
+			unfit = 1
+		}
+		for _, other := range p.nodes {
+			if other.rack == n.rack {
+				crowd++
+			}
+		}
+		if i > 0 {
+			follows = 1
+		}
+		return []int{unfit, crowd, follows, n.replicas}
+	}
+	drop := 0
+	for i := range p.nodes {
+		if slices.Compare(rank(i), rank(drop)) > 0 {
+			drop = i
+		}
+	}
+	replicas := slices.Delete(slices.Clone(p.a.Replicas), drop, drop+1)
+	if o.unsafe(p, replicas) == "" {
+		p.nodes[drop].replicas--
+		o.replace(p, replicas, "an operator asked for fewer replicas")
+	}
+}

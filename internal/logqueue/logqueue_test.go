@@ -1,0 +1,41 @@
+package logqueue
+
+import (
+	"fmt"
+	"io"
+	"testing"
+	"time"
+)
+
+func notice(n uint64) []byte { return fmt.Appendf(nil, "%d dropped\n", n) }
+
+func TestStalledReader(t *testing.T) {
+	r, to := io.Pipe()
+	w := New(to, 6, notice)
+	for i := range 10 {
+		fmt.Fprintf(w, "%d\n", i)
+	}
+	w.Flush(time.Millisecond) // returns although nobody reads
+	go func() {
+		w.Flush(time.Minute)
+		fmt.Fprintln(w, "later")
+		w.Flush(time.Minute)
+		to.Close()
+	}()
+	got, _ := io.ReadAll(r)
+	if want := "0\n1\n2\n7 dropped\nlater\n"; string(got) != want || w.Dropped() != 7 {
+		t.Errorf("read %q, want %q; %d counted", got, want, w.Dropped())
+	}
+}
+
+func TestClosedReader(t *testing.T) {
+	r, to := io.Pipe()
+	r.Close()
+	w := New(to, 100, notice)
+	if _, err := fmt.Fprintln(w, "lost"); err != nil {
+		t.Fatal(err)
+	}
+	if w.Flush(time.Minute); w.Dropped() != 1 {
+		t.Errorf("%d lines counted as dropped, want 1", w.Dropped())
+	}
+}

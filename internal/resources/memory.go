@@ -1,0 +1,64 @@
+// Package resources derives a node's budgets from the memory and the volume that it has.
+// docs/limits.md lists them.
+package resources
+
+import "github.com/KimMachineGun/automemlimit/memlimit"
+
+// Memory is how many bytes a process may use.
+type Memory int64
+
+// ampleMemory is assumed where nothing can be found out. From it on, no cache grows.
+const ampleMemory Memory = 8 << 30
+
+// FindMemory returns the limit of this process's cgroup, or else the machine's memory.
+// limited says that it is the former.
+func FindMemory() (m Memory, limited bool) {
+	m = ampleMemory
+	if total, err := memlimit.FromSystem(); err == nil && total > 0 {
+		m = Memory(total)
+	}
+	if limit, err := memlimit.FromCgroup(); err == nil && limit > 0 && limit < uint64(m) {
+		return Memory(limit), true
+	}
+	return m, false
+}
+
+// share is one part in so many of the memory, within bounds.
+func (m Memory) share(parts, least, most int64) int64 { return min(max(int64(m)/parts, least), most) }
+
+// Requests bounds Kafka requests in flight.
+func (m Memory) Requests() int64 { return m.share(16, 16<<20, 512<<20) }
+
+// Responses bounds Kafka responses that clients have not taken.
+func (m Memory) Responses() int64 { return m.share(16, 16<<20, 512<<20) }
+
+// Unpacked bounds the decoded records that HTTP readers hold.
+func (m Memory) Unpacked() int64 { return m.share(16, 16<<20, 512<<20) }
+
+// Replication bounds entries from leaders that wait for this node's disk.
+func (m Memory) Replication() int64 { return m.share(8, 64<<20, 1<<30) }
+
+// Compaction bounds the keys that compaction remembers.
+func (m Memory) Compaction() int64 { return m.share(32, 4<<20, 128<<20) }
+
+// Tails bounds the newest records of all partitions. It is not part of the Go heap.
+func (m Memory) Tails() int64 { return m.share(16, 16<<20, 256<<20) }
+
+// ReadCache bounds blocks read from segments. It is not part of the Go heap.
+func (m Memory) ReadCache() int64 { return m.share(64, 4<<20, 64<<20) }
+
+// IndexCache bounds the indexes of sealed segments.
+func (m Memory) IndexCache() int64 { return m.share(128, 2<<20, 32<<20) }
+
+// LogCache bounds recent entries of the write-ahead log.
+func (m Memory) LogCache() int64 { return m.share(128, 4<<20, 32<<20) }
+
+// replicaBytes is what is set aside for one replica. An idle one takes less than half of it.
+const replicaBytes = 512 << 10
+
+// Replicas is how many replicas a node is given at most.
+func (m Memory) Replicas() int { return int(m.share(replicaBytes, 128, 1<<20)) }
+
+// Heap is the Go runtime's soft limit. The rest is for the program's code, what is outside the
+// heap, and the kernel's buffers.
+func (m Memory) Heap() int64 { return max(int64(m)/100*85-m.Tails()-m.ReadCache(), int64(m)/2) }

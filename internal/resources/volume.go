@@ -1,0 +1,45 @@
+package resources
+
+import (
+	"path/filepath"
+
+	"github.com/raftsman/raftsman/internal/vfs"
+)
+
+// Volume is the size in bytes of the file system beneath a data directory.
+type Volume int64
+
+// ampleVolume is assumed where the size is not known. From it on, no default grows.
+const ampleVolume Volume = 4 << 30
+
+// FindVolume returns the size of the file system that a directory is on, or will be made on.
+func FindVolume(fsys vfs.FS, dir string) Volume {
+	sized, ok := fsys.(interface {
+		Total(dir string) (uint64, error)
+	})
+	for ok {
+		if total, err := sized.Total(dir); err == nil && total > 0 {
+			return Volume(min(total, 1<<62))
+		}
+		parent := filepath.Dir(dir)
+		dir, ok = parent, parent != dir
+	}
+	return ampleVolume
+}
+
+// share is one part in so many of the volume, in whole MiB and within bounds.
+func (v Volume) share(parts, least, most int64) int64 {
+	return min(max(int64(v)/parts>>20<<20, least), most)
+}
+
+// WALLimit is the default size of the write-ahead log.
+func (v Volume) WALLimit() int64 { return v.share(4, 16<<20, 1<<30) }
+
+// WALFile is the default size of one of its files.
+func (v Volume) WALFile() int64 { return v.share(32, 2<<20, 64<<20) }
+
+// MinFree is the default space below which no records are taken.
+func (v Volume) MinFree() int64 { return v.share(8, 8<<20, 512<<20) }
+
+// Segment is the default size of a segment. Retention frees whole segments.
+func (v Volume) Segment() int64 { return v.share(16, 1<<20, 256<<20) }

@@ -1,0 +1,26 @@
+package node
+
+import "github.com/raftsman/raftsman/internal/resources"
+
+// fitDefaults fills in the settings whose defaults follow the memory and the volume.
+func (c *Config) fitDefaults() {
+	if c.MemoryLimit == 0 {
+		found, _ := resources.FindMemory()
+		c.MemoryLimit = max(int64(found), 128<<20)
+	}
+	memory := c.memory()
+	or(&c.KafkaMaxRequestMemory, memory.Requests())
+	or(&c.KafkaMaxResponseMemory, memory.Responses())
+	or(&c.CompactionMemory, memory.Compaction())
+	or(&c.MaxReplicas, memory.Replicas())
+
+	volume := resources.FindVolume(c.FS, c.DataDir)
+	const mib, headers = 1 << 20, 16 << 10
+	largest := (int64(c.MessageMaxBytes) + headers + mib - 1) / mib * mib
+	or(&c.WAL.FileSize, max(volume.WALFile(), min(largest, 64*mib)))
+	or(&c.WAL.SizeLimit, max(volume.WALLimit(), min(8*c.WAL.FileSize, 1<<30)))
+	or(&c.MinFreeDisk, volume.MinFree())
+	or(&c.SegmentBytes, volume.Segment())
+}
+
+func (c *Config) memory() resources.Memory { return resources.Memory(c.MemoryLimit) }
