@@ -110,6 +110,9 @@ func Open(opts Options) (*Store, error) {
 	for _, name := range names {
 		hex, ok := strings.CutSuffix(name, suffix)
 		if !ok {
+			if !strings.HasSuffix(name, ".tmp") {
+				continue // not ours
+			}
 			if err := opts.FS.Remove(vfs.Join(opts.Dir, name)); err != nil {
 				return nil, fmt.Errorf("remove left-over %s: %w", name, err)
 			}

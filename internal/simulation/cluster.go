@@ -15,6 +15,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/torture"
 	"github.com/raftsman/raftsman/internal/vfs"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -38,6 +39,7 @@ type cluster struct {
 	net   *network
 	etcd  *etcd
 	nodes []*member
+	tune  func(*node.Config) // may be nil
 }
 
 // member is a node, running or not.
@@ -46,8 +48,7 @@ type member struct {
 	at    place
 	disk  *vfs.Mem
 	left  *vfs.Mem // what a power loss has left of it
-	slow  vfs.Slow
-	ice   vfs.Freezer
+	drive torture.Drive
 	clock atomic.Int64           // how far the node's clock is off
 	last  atomic.Pointer[func()] // is called at the next sync
 	runs  *running               // nil: it does not
@@ -60,8 +61,8 @@ type running struct {
 	err  error // once done
 }
 
-func start(nodes int, seed uint64, dir string) (*cluster, error) {
-	c := &cluster{net: newNetwork(seed)}
+func start(nodes int, seed uint64, dir string, tune func(*node.Config)) (*cluster, error) {
+	c := &cluster{net: newNetwork(seed), tune: tune}
 	var err error
 	if c.etcd, err = startEtcd(c.net, dir); err != nil {
 		return nil, err
@@ -77,13 +78,13 @@ func start(nodes int, seed uint64, dir string) (*cluster, error) {
 }
 
 // onDisk is the hook of a node's disk.
-func (m *member) onDisk(op vfs.Op, name string) error {
+func (m *member) onDisk(op vfs.Op, _ string) error {
 	if op == vfs.OpSync {
 		if last := m.last.Swap(nil); last != nil {
 			(*last)()
 		}
 	}
-	return errors.Join(m.slow.Hook(op, name), m.ice.Hook(op, name))
+	return nil
 }
 
 func (m *member) start() error {
@@ -94,7 +95,7 @@ func (m *member) start() error {
 		SessionTTL: sessionTTL, ReplicaRebuildDelay: rebuildDelay, LeaderReturnDelay: -1, ReplicaSelector: node.ReadRack,
 		SegmentBytes: segmentBytes, WAL: node.WAL{FileSize: walFileSize, SizeLimit: walSizeLimit}, MinFreeDisk: walSizeLimit,
 		DrainTimeout: 5 * time.Second, Groups: node.Groups{TopicPartitions: 4, InitialRebalanceDelay: -1},
-		FS:       vfs.NewFail(m.disk, m.onDisk),
+		FS:       vfs.NewFail(m.drive.Wrap(m.disk), m.onDisk),
 		Dial:     func(ctx context.Context, addr string) (net.Conn, error) { return m.c.net.dial(ctx, m.at, addr) },
 		DialHTTP: func(ctx context.Context, addr string) (net.Conn, error) { return m.c.net.dial(ctx, m.at, addr) },
 		Listen:   m.c.net.listen(m.at),
@@ -102,6 +103,9 @@ func (m *member) start() error {
 		Logger:   logger(m.at), Registerer: prometheus.NewRegistry(),
 	}
 	cfg.Etcd.Endpoints, cfg.Etcd.Dial = []string{"http://" + etcdAddr}, cfg.Dial
+	if m.c.tune != nil {
+		m.c.tune(&cfg)
+	}
 	n, err := node.New(cfg)
 	if err != nil {
 		return fmt.Errorf("start node %d: %w", m.at, err)
@@ -181,8 +185,7 @@ func (m *member) powerOffAtSync(rnd *rand.Rand) {
 // what it still does, and its disk is not the next one's.
 func (m *member) bury() {
 	r := m.runs
-	m.slow.Set(0)
-	m.ice.Thaw()
+	m.drive.Set(torture.DiskSpeed{})
 	r.stop()
 	r.node.Hurry()
 	<-r.done

@@ -120,10 +120,10 @@ func (c *conn) Read(p []byte) (int, error) {
 			return 0, c.failed("read", os.ErrDeadlineExceeded)
 		case len(p) == 0:
 			return 0, nil
-		case c.n.cutLocked(s.way):
+		case c.n.cutLocked(s.way), len(s.parts) > 0 && c.n.tooLargeLocked(s.way, len(s.parts[0].b)):
 		case len(s.parts) > 0:
 			if due = s.parts[0].due; !due.After(time.Now()) {
-				return s.take(p), nil
+				return s.take(p, c.n), nil
 			}
 		case s.ended:
 			return 0, io.EOF
@@ -133,9 +133,9 @@ func (c *conn) Read(p []byte) (int, error) {
 }
 
 // take reads what has arrived.
-func (s *stream) take(p []byte) (n int) {
+func (s *stream) take(p []byte, net *network) (n int) {
 	now := time.Now()
-	for n < len(p) && len(s.parts) > 0 && !s.parts[0].due.After(now) {
+	for n < len(p) && len(s.parts) > 0 && !s.parts[0].due.After(now) && !net.tooLargeLocked(s.way, len(s.parts[0].b)) {
 		k := copy(p[n:], s.parts[0].b)
 		n += k
 		if s.parts[0].b = s.parts[0].b[k:]; len(s.parts[0].b) == 0 {

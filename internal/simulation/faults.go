@@ -226,11 +226,11 @@ func (c *cluster) flap(_ context.Context, rnd *rand.Rand) (string, func() error,
 func (c *cluster) slowDisk(_ context.Context, rnd *rand.Rand) (string, func() error, error) {
 	nodes, d := c.some(rnd), time.Duration(1+rnd.IntN(500))*time.Millisecond
 	for _, m := range nodes {
-		m.slow.Set(d)
+		m.drive.Slow.Set(d)
 	}
 	return fmt.Sprintf("by %s of %s", d, names(nodes)), func() error {
 		for _, m := range nodes {
-			m.slow.Set(0)
+			m.drive.Slow.Set(0)
 		}
 		return nil
 	}, nil
@@ -239,11 +239,11 @@ func (c *cluster) slowDisk(_ context.Context, rnd *rand.Rand) (string, func() er
 func (c *cluster) frozenDisk(_ context.Context, rnd *rand.Rand) (string, func() error, error) {
 	nodes := c.some(rnd)
 	for _, m := range nodes {
-		m.ice.Freeze()
+		m.drive.Freezer.Freeze()
 	}
 	return "of " + names(nodes), func() error {
 		for _, m := range nodes {
-			m.ice.Thaw()
+			m.drive.Freezer.Thaw()
 		}
 		return nil
 	}, nil

@@ -35,6 +35,7 @@ type rule struct {
 	held  bool          // they wait, as if packets were lost for as long
 	delay time.Duration // each write arrives that much later
 	loss  float64       // how probably one comes a retransmission later
+	mtu   int           // a larger write waits, and all behind it; 0: none does
 }
 
 // What a healthy network takes, and what a lost packet costs.
@@ -84,6 +85,12 @@ func (n *network) wakeLocked() {
 
 // cutLocked says whether nothing passes now.
 func (n *network) cutLocked(w way) bool { return n.rules[w].held || n.off[w.from] || n.off[w.to] }
+
+// tooLargeLocked says whether a write of so many bytes does not pass now.
+func (n *network) tooLargeLocked(w way, bytes int) bool {
+	mtu := n.rules[w].mtu
+	return mtu > 0 && bytes > mtu
+}
 
 // power switches a host off or on. Its connections break when it is on again: until
 // then nobody tells the others.

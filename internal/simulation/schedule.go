@@ -58,7 +58,7 @@ func schedule(ctx context.Context, seed uint64, length time.Duration, dir, histo
 	if err != nil {
 		return nil, err
 	}
-	c, err := start(nodes, seed, filepath.Join(dir, fmt.Sprint("etcd-", seed)))
+	c, err := start(nodes, seed, filepath.Join(dir, fmt.Sprint("etcd-", seed)), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func command(seed uint64, length time.Duration) string {
 // target is the cluster as torture sees it.
 func (c *cluster) target() torture.Target {
 	t := &torture.Given{
-		HTTP: c.http, Faults: c.faults(), Shut: c.shut, Machines: c.machines, Died: c.died,
+		HTTP: c.http, Faults: c.faults(), Shut: c.shut, Machines: c.machines, Hardware: c, Died: c.died,
 		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			return c.net.dial(ctx, clientsPlace, addr)
 		},

@@ -42,7 +42,8 @@ func repetitions(n int) int {
 
 // TestLeaderKilled kills the leader of a partition under an idempotent producer,
 // ten times over: every acknowledged number is there once and in order. It
-// prints the longest times without an acknowledgement.
+// prints the longest times without an acknowledgement; TestFailoverTime in internal/simulation
+// checks the bounds.
 func TestLeaderKilled(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 10*time.Second)
@@ -71,7 +72,7 @@ func TestLeaderKilled(t *testing.T) {
 	}
 	l.finish(t)
 	l.verify(t, c.kafka)
-	t.Logf("median of the longest times without an acknowledgement: %v (wanted: at most 1s)", median(gaps).Round(time.Millisecond))
+	t.Logf("median of the longest times without an acknowledgement: %v", median(gaps).Round(time.Millisecond))
 }
 
 // logSince shows what the nodes logged from a moment on.

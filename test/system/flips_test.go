@@ -44,6 +44,7 @@ var fileKinds = []fileKind{
 	{"log of manifests", []string{"manifests/*.manifests"}, (*flips).changesManifests, true},
 	{"segment", []string{"partitions/*/log/*.log"}, (*flips).changesSegment, false},
 	{"index", []string{"partitions/*/log/*.index"}, (*flips).changesIndex, false},
+	{"checkpoint", []string{"partitions/*/log/active.checkpoint"}, nil, false},
 	{"replica.json", []string{"partitions/*/replica.json"}, always, false},
 	{"identity.json", []string{"identity.json"}, always, false},
 	{"view.json", []string{"view.json"}, always, false},

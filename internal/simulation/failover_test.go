@@ -1,0 +1,65 @@
+//go:build simulation
+
+package simulation
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/torture"
+)
+
+const ms = time.Millisecond
+
+// TestFailoverTime checks the bounds in docs/reliability.md.
+func TestFailoverTime(t *testing.T) {
+	silent := func(r *rig, m *member) { r.isolate(m, torture.Link{Cut: true}) }
+	killed := func(r *rig, m *member) {
+		m.powerOff(rand.New(rand.NewPCG(1, 1)))
+		r.net.reset(func(w way) bool { return w.from == m.at || w.to == m.at })
+		r.t.Cleanup(m.bury)
+	}
+	const rate = 4 << 20 // of which the log gets half, so a batch of 1 MiB takes 500 ms
+	for _, c := range []struct {
+		name       string
+		partitions int32
+		disks      torture.DiskSpeed
+		lose       func(*rig, *member)
+		bound      time.Duration
+	}{
+		{"killed", 3, torture.DiskSpeed{}, killed, time.Second},
+		{"silent", 3, torture.DiskSpeed{}, silent, 1500 * ms},
+		{"fsyncs of 200 ms", 3, torture.DiskSpeed{Fsync: 200 * ms}, silent, time.Second + 10*200*ms},
+		{"fsyncs of 550 ms", 3, torture.DiskSpeed{Fsync: 550 * ms}, silent, time.Second + 10*550*ms},
+		{"fsyncs of 1.5 s", 3, torture.DiskSpeed{Fsync: 1500 * ms}, silent, time.Second + 10*1500*ms},
+		{"saturated disks", 12, torture.DiskSpeed{Rate: rate}, silent, time.Second + 10*500*ms},
+		{"large packets are lost", 3, torture.DiskSpeed{}, func(r *rig, m *member) { r.isolate(m, torture.Link{MTU: 1200}) }, 10 * time.Second},
+		{"its disk hangs", 3, torture.DiskSpeed{}, func(_ *rig, m *member) { m.drive.Set(torture.DiskSpeed{Hangs: true}) }, 10 * time.Second},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			simulated(t, c.partitions, func(r *rig) {
+				acknowledged := r.load(0, 512<<10)
+				for p := range c.partitions - 1 {
+					r.load(p+1, 512<<10)
+				}
+				r.awaitAcknowledgement(acknowledged)
+				before := r.leaders(r.nodes[0])
+				r.allDisks(c.disks)
+				time.Sleep(10 * time.Second)
+				if after := r.leaders(r.nodes[0]); [3]int32(after) != [3]int32(before) {
+					r.t.Errorf("leaders %v became %v, though no node was lost", before, after)
+				}
+				leader, other, _ := r.roles()
+				began := time.Now()
+				c.lose(r, leader)
+				r.awaitReplaced(leader, other)
+				took := time.Since(began)
+				if r.t.Logf("replaced after %s; the bound is %s", took, c.bound); took > c.bound {
+					r.t.Fail()
+				}
+				r.awaitAcknowledgement(acknowledged)
+			})
+		})
+	}
+}
