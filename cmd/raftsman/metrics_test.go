@@ -93,6 +93,7 @@ func exported(t *testing.T) (map[string]family, []*dto.MetricFamily) {
 	r := &recorder{Registry: cfg.Registerer.(*prometheus.Registry), all: make(map[string]family)}
 	cfg.Registerer = r
 	r.note(logger.Handler().(logHandler).messages.all)
+	r.note(droppedLines())
 	n, err := node.New(cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -80,8 +80,8 @@ func (p *Partition) enqueue(it pending) error {
 	if err != nil {
 		return err
 	}
-	if err := p.group.Stopped(); err != nil {
-		return err
+	if g := p.opened.Load(); g != nil && g.Stopped() != nil {
+		return g.Stopped()
 	}
 	if it.all {
 		it.copies = p.copiesWanted(s.MinInSync)

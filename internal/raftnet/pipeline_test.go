@@ -39,7 +39,7 @@ func TestPipelineDeliversInOrder(t *testing.T) {
 	}()
 	for i := range count {
 		f := <-p.Consumer()
-		if f.Request().PrevLogEntry != uint64(i) || !f.Response().Success || f.Error() != nil || f.Response().LastLog != uint64(i+1) {
+		if f.Request().PrevLogEntry != uint64(i) || !f.Response().Success || f.Error() != nil || f.Response().LastLog <= uint64(i) {
 			t.Fatalf("future %d: %+v %+v %v", i, f.Request(), f.Response(), f.Error())
 		}
 	}
@@ -165,7 +165,9 @@ func TestRejectionEndsThePipeline(t *testing.T) {
 	}()
 	within(t, 5*time.Second, "the sender", func() {
 		for i := uint64(0); ; i++ {
-			if _, err := p.AppendEntries(entries(i, 1, 1000), &raft.AppendEntriesResponse{}); err != nil {
+			req := entries(i, 1, 1000)
+			req.PrevLogTerm++ // so that none is merged into the one before
+			if _, err := p.AppendEntries(req, &raft.AppendEntriesResponse{}); err != nil {
 				return
 			}
 		}

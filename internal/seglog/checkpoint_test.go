@@ -74,8 +74,8 @@ func TestOpenFromCheckpoint(t *testing.T) {
 	}{
 		{"whole", whole, checkpointEvery},
 		{"torn", whole[:len(whole)-3], 2 * checkpointEvery},
-		{"corrupt", flipped, last.Segments[0].Bytes},
-		{"empty", nil, last.Segments[0].Bytes},
+		{"corrupt", flipped, last.Segments[0].Bytes + checkpointEvery},
+		{"empty", nil, last.Segments[0].Bytes + checkpointEvery},
 	} {
 		if err := l.Close(); err != nil {
 			t.Fatal(err)

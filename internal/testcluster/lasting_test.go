@@ -6,18 +6,18 @@ import (
 	"io/fs"
 	"net/http"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
-	"syscall"
 	"testing"
 
+	"github.com/hashicorp/raft"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/identity"
 	"github.com/raftsman/raftsman/internal/testetcd"
 	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/wal"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -45,28 +45,28 @@ func sizeOfDir(t *testing.T, dir string) (bytes int64) {
 func TestBrokenPartitionIsIsolated(t *testing.T) {
 	t.Parallel()
 	const walLimit = 16 << 20
-	var broken atomic.Pointer[[]string]
-	c := Start(t, 3, func(cfg *node.Config) {
-		cfg.WAL.SizeLimit = walLimit
-		cfg.FS = vfs.NewFail(vfs.OS, func(op vfs.Op, name string) error {
-			if dirs := broken.Load(); dirs != nil && op == vfs.OpCreate && slices.Contains(*dirs, filepath.Dir(name)) {
-				return syscall.EACCES
-			}
-			return nil
-		})
-	})
+	c := Start(t, 3, func(cfg *node.Config) { cfg.WAL.SizeLimit, cfg.DrainTimeout = walLimit, -1 })
 	bad := c.rawProducer(t, "bad", nil)
-	c.inSync(t, "bad", 3)
-	broken.Store(new(slices.Concat(c.replicaDirs(1), c.replicaDirs(2), c.replicaDirs(3))))
+	bad.want("before", sequenced(-1, -1, "a"), nil, 0)
+	leader := c.inSync(t, "bad", 3)
+	a, b := leader%3+1, (leader+1)%3+1
+	for _, id := range []int32{a, b, leader} {
+		c.Stop(id)
+	}
+	c.appendUnknownEntry(t, leader)
+	c.Restart(leader)
+	c.Restart(a)
+	c.awaitFinding(t, a, "replicas-stopped", "bad/0")
+	c.Restart(b)
 	c.spread(t, "good", 3)
+	bad.client = c.Client()
 	large := strings.Repeat("x", 900<<10)
 	for range 40 {
-		_, _ = bad.send(-1, sequenced(-1, -1, large)) // the first ones are committed
+		if _, err := bad.sendOnce(-1, sequenced(-1, -1, large)); err == nil {
+			t.Fatal("the broken partition takes records")
+		}
 	}
-	if _, err := bad.send(-1, sequenced(-1, -1, "last")); !errors.Is(err, kerr.KafkaStorageError) {
-		t.Errorf("a record for the broken partition: %v", err)
-	}
-	c.awaitFinding(t, 1, "replicas-stopped", "bad/0")
+	c.awaitFinding(t, b, "replicas-stopped", "bad/0")
 	for id := range int32(3) {
 		if size := sizeOfDir(t, filepath.Join(c.dataDir(id+1), "wal")); size > walLimit {
 			t.Errorf("the log of node %d has %d bytes", id+1, size)
@@ -77,6 +77,32 @@ func TestBrokenPartitionIsIsolated(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.awaitHealthy(t, 1)
+}
+
+// appendUnknownEntry adds an entry that no program knows to the only replica of a stopped node.
+func (c *Cluster) appendUnknownEntry(t *testing.T, id int32) {
+	t.Helper()
+	who, _, err := identity.Load(vfs.OS, c.dataDir(id))
+	if err != nil {
+		t.Fatal(err)
+	}
+	replica, err := strconv.ParseUint(filepath.Base(c.replicaDirs(id)[0]), 10, 64)
+	if err != nil {
+		t.Fatal(err)
+	}
+	log, err := wal.Open(wal.Options{FS: vfs.OS, Dir: filepath.Join(c.dataDir(id), "wal"), FileSize: walFileSize, Identity: who})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var last raft.Log
+	g := log.Group(replica)
+	index, err := g.LastIndex()
+	if err = errors.Join(err, g.GetLog(index, &last)); err == nil {
+		err = g.StoreLog(&raft.Log{Index: index + 1, Term: last.Term, Type: raft.LogCommand, Extensions: append([]byte{1, 200}, make([]byte, 8)...)})
+	}
+	if err := errors.Join(err, log.Close()); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func (c *Cluster) awaitHealthy(t *testing.T, id int32) {
@@ -176,7 +202,7 @@ func TestTooManyReplicas(t *testing.T) {
 	if err != nil || !errors.Is(grown["small"].Err, kerr.InvalidPartitions) {
 		t.Errorf("%v, %v", grown, err)
 	}
-	huge := `{"topic_id":"aGVsbG8gd29ybGQhISEhIQ","partitions":100000,"replication_factor":1}`
+	huge := `{"topic_id":"7ada9717-d2c2-4af7-8c83-011338f789a0","partitions":100000,"replication_factor":1}`
 	if _, err := c.Etcd.Client(t).Put(t.Context(), "/raftsman/test/topics/huge", huge); err != nil {
 		t.Fatal(err)
 	}

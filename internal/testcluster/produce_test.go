@@ -36,28 +36,37 @@ func (c *Cluster) rawProducer(t *testing.T, topic string, config map[string]*str
 func (p rawProducer) send(acks int16, batch []byte) (offset int64, err error) {
 	p.t.Helper()
 	for {
-		topics, err := kadm.NewClient(p.client).ListTopics(kadm.WithAuthorizedOps(p.t.Context()), p.topic)
-		if err != nil {
-			p.t.Fatal(err)
-		}
-		req := kmsg.NewPtrProduceRequest()
-		req.Topics = []kmsg.ProduceRequestTopic{{Topic: p.topic, TopicID: topics[p.topic].ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}
-		via := p.client
-		if acks != -1 { // the client sets them
-			via, err = kgo.NewClient(append(p.client.Opts(), kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())...)
-			if err != nil {
-				p.t.Fatal(err)
-			}
-			defer via.Close()
-		}
-		resp, err := req.RequestWith(p.t.Context(), via.Broker(int(topics[p.topic].Partitions[0].Leader)))
-		if err != nil {
-			p.t.Fatal(err)
-		}
-		if r := resp.Topics[0].Partitions[0]; r.ErrorCode != kerr.NotLeaderForPartition.Code {
-			return r.BaseOffset, kerr.ErrorForCode(r.ErrorCode)
+		if offset, err = p.sendOnce(acks, batch); !errors.Is(err, kerr.NotLeaderForPartition) {
+			return offset, err
 		}
 	}
+}
+
+func (p rawProducer) sendOnce(acks int16, batch []byte) (offset int64, err error) {
+	p.t.Helper()
+	topics, err := kadm.NewClient(p.client).ListTopics(kadm.WithAuthorizedOps(p.t.Context()), p.topic)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	if err := topics[p.topic].Partitions[0].Err; err != nil {
+		return -1, err
+	}
+	req := kmsg.NewPtrProduceRequest()
+	req.Topics = []kmsg.ProduceRequestTopic{{Topic: p.topic, TopicID: topics[p.topic].ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}
+	via := p.client
+	if acks != -1 { // the client sets them
+		via, err = kgo.NewClient(append(p.client.Opts(), kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())...)
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		defer via.Close()
+	}
+	resp, err := req.RequestWith(p.t.Context(), via.Broker(int(topics[p.topic].Partitions[0].Leader)))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	r := resp.Topics[0].Partitions[0]
+	return r.BaseOffset, kerr.ErrorForCode(r.ErrorCode)
 }
 
 // want sends a batch and expects an error, or with nil an offset.

@@ -89,15 +89,15 @@ func (c *committer) takeLocked(now time.Time) (reqs []*request) {
 // requests, and then the oldest.
 func (c *committer) choose(all []*request, limit int64) {
 	c.pass++
-	voting := c.pass
+	voting, votes := c.pass, false
 	for _, r := range all {
 		if r.op == opValue {
-			r.group.voting = voting
+			r.group.voting, votes = voting, true
 		}
 	}
-	values := c.pick(all, math.MaxInt64, func(r *request) bool { return r.op == opValue })
+	c.pick(all, math.MaxInt64, func(r *request) bool { return r.op == opValue })
 	// On a disk at its cap a vote does not wait for other groups' bytes, unless the last one did not.
-	c.hurried = values > 0 && limit < firstBatch && !c.hurried
+	c.hurried = votes && limit < firstBatch && !c.hurried
 	limit -= c.pick(all, limit, func(r *request) bool { return r.group.voting == voting || r.group.urgent.Load() })
 	limit -= c.pick(all, max(limit/2, minBatch/4), func(r *request) bool { return r.size <= smallRequest })
 	if !c.hurried {

@@ -245,8 +245,9 @@ func (h *handover) decide(v *cluster.View, now time.Time) (due []transfer, t tal
 			if slices.ContainsFunc(c.voters, func(r uint64) bool { node, ok := n.peers.NodeOf(r); return ok && takes[node] }) {
 				t.late++
 			}
-		case early:
-			t.left++
+		case early: // it has just failed to take over: a node that stops does not wait long for it
+			t.alone++
+			t.late++
 		case wait <= 0, urgent && wait > maxUrgentRetry: // put off for order's sake
 			due = append(due, transfer{id, p, to, urgent})
 		default:

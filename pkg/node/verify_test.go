@@ -67,7 +67,8 @@ func TestFarNodesAnswer(t *testing.T) {
 			{0, 99 * time.Millisecond, true},
 			{0, time.Hour, false},
 			{150 * time.Millisecond, 200 * time.Millisecond, true},
-			{time.Second, time.Hour, false},
+			{150 * time.Millisecond, time.Hour, false},
+			{time.Second, time.Hour, true}, // too far to be asked while a client waits
 		} {
 			v := &verifier{
 				turns: make(map[int32]*echoTurn), asked: make(map[int32]chan struct{}), lastLoss: func() (never time.Time) { return never },

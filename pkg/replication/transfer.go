@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/raftnet"
 )
 
 const (
@@ -75,7 +78,8 @@ func (g *Group) Transfer(to uint64) error {
 	})
 	defer late.Stop()
 	err := g.await(future)
-	if gaveUp.Load() {
+	// A replica that is unfit to lead answers as if it were not there. Raft keeps only the error's text.
+	if gaveUp.Load() || err != nil && strings.Contains(err.Error(), raftnet.ErrUnknownReplica.Error()) {
 		err = ErrNotElected
 	}
 	if err == nil || errors.Is(err, ErrNotElected) {
