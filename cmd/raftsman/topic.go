@@ -244,8 +244,20 @@ func explained(err error, message string) error {
 	if err == nil || message == "" {
 		return err
 	}
+	if errors.Is(err, kerr.InvalidPartitions) { // the client's text says that they are too few
+		return reworded{err, kerr.InvalidPartitions.Message + ": " + message}
+	}
 	return fmt.Errorf("%w (%s)", err, message)
 }
+
+// reworded is an error with another text.
+type reworded struct {
+	cause error
+	text  string
+}
+
+func (e reworded) Error() string { return e.text }
+func (e reworded) Unwrap() error { return e.cause }
 
 func newTopicList() *cobra.Command {
 	var (

@@ -81,11 +81,15 @@ func (in *Input) leaderOf(b Blocked) int32 {
 func fragile(in *Input) (found []Finding) {
 	var single, pairs []string
 	for i := range in.Partitions {
-		switch p := &in.Partitions[i]; {
-		case p.Moving:
-		case len(p.Replicas) == 2:
+		p := &in.Partitions[i]
+		replicas := len(p.Replicas)
+		if p.Moving {
+			replicas = int(in.View.Topics[p.Topic].ReplicationFactor)
+		}
+		switch {
+		case replicas == 2:
 			pairs = append(pairs, p.Topic)
-		case len(p.Replicas) == 1 && len(in.Nodes) >= 3:
+		case replicas == 1 && len(in.Nodes) >= 3:
 			single = append(single, p.Topic)
 		}
 	}
