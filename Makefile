@@ -18,12 +18,12 @@ TEST        := CGO_ENABLED=0 go test $(BUILD) -vet=off -count=1
 RACE        := CGO_ENABLED=1 go test $(BUILD) -vet=off -count=1 -race
 ETCD_IMAGE_OFFICIAL := gcr.io/etcd-development/etcd:v3.6.16
 FUZZTIME    ?= 30s
-# Packages with files for the build tag next: see internal/level.
-NEXT        := ./internal/level ./internal/cluster ./internal/partition ./internal/raftnet
+# Packages with files for the build tag next: see internal/featurelevel.
+NEXT        := ./internal/featurelevel ./internal/cluster ./internal/replica/partition ./internal/raftnet
 # The packages of `make test`. Those that take longest start first, so that the others
 # compile meanwhile. Two that need large tools are left to test-long and test-compat.
-QUICK        = $(addprefix ./,internal/wal internal/raftnet internal/seglog pkg/replication internal/member pkg/election \
-	internal/testcluster cmd/raftsman internal/discovery pkg/node internal/backup internal/kafka internal/httpgateway internal/torture) \
+QUICK        = $(addprefix ./,internal/storage/wal internal/raftnet internal/storage/seglog pkg/replication internal/cluster/etcdmember pkg/election \
+	internal/testkit/testcluster cmd/raftsman internal/cluster/discovery pkg/node internal/backup internal/kafka internal/httpapi/rpc internal/torture) \
 	$(filter-out %/api/protogen %/test/compat,$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
 # Models and sweeps over many inputs that use their subject from one goroutine. The race
 # detector makes them ten times slower, and other tests cover their code with it.
@@ -65,7 +65,7 @@ lint: ## gofmt, go vet and staticcheck, for all modules and build tags
 
 .PHONY: test-long
 test-long: ## the packages that have long tests, without -short and on disk, and the build tag next
-	$(TEST) -p 2 -parallel 8 ./internal/testcluster ./internal/vfs $(SHORTENED)
+	$(TEST) -p 2 -parallel 8 ./internal/testkit/testcluster ./internal/storage/vfs $(SHORTENED)
 	$(TEST) $(IN_MEMORY) -short -p 4 -tags next $(NEXT)
 
 .PHONY: test-simulation
@@ -110,7 +110,7 @@ record-requests: build build-etcd ## record what real clients send, for FuzzReco
 
 .PHONY: simulate
 simulate: ## clusters in simulated time; RAFTSMAN_HOURS=20 of them, from RAFTSMAN_SEED=1 on
-	$(TEST) -tags simulation -ldflags=-checklinkname=0 -v -timeout 0 ./internal/simulation
+	$(TEST) -tags simulation -ldflags=-checklinkname=0 -v -timeout 0 ./internal/torture/simulation
 
 .PHONY: fuzz
 fuzz: ## each fuzz target for FUZZTIME (30s); prints the hours
@@ -142,7 +142,7 @@ torture-planted: build ## plant known bugs in copies of the code; raftsman tortu
 	@./test/torture/planted.sh
 
 .PHONY: bench
-bench: ## Go benchmarks of each hop against another commit; ARGS='-base COMMIT -packages ./internal/wal'
+bench: ## Go benchmarks of each hop against another commit; ARGS='-base COMMIT -packages ./internal/storage/wal'
 	cd test/bench && go run . hops $(ARGS)
 
 .PHONY: build-bench

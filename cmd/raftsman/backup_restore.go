@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/backup"
-	"github.com/raftsman/raftsman/internal/health"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 )
 
 func newBackupRestore() *cobra.Command {

@@ -18,9 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/raftsman/raftsman/internal/backup"
-	"github.com/raftsman/raftsman/internal/seglog"
-	"github.com/raftsman/raftsman/internal/testcluster"
-	"github.com/raftsman/raftsman/internal/testetcd"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/testkit/testcluster"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
 // madeBackup is a backup of one batch in a directory, as docs/formats.md has it.

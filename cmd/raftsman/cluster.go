@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/health"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/httpapi"
 )
 
 // clusterInfo is /cluster.json.
@@ -125,8 +125,8 @@ func statusOf(cmd *cobra.Command, to *httpFlags) (*clusterStatus, error) {
 func (s *clusterStatus) operations(cmd *cobra.Command, to *httpFlags) error {
 	var (
 		report    health.Report
-		rebalance gateway.Switch
-		ops       []gateway.Operation
+		rebalance httpapi.Switch
+		ops       []httpapi.Operation
 	)
 	for path, into := range map[string]any{"/health.json": &report, "/rebalance": &rebalance, "/ops": &ops} {
 		if err := to.getJSON(cmd, path, into); err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/level"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 func newLevel() *cobra.Command {
@@ -33,7 +33,7 @@ leaves out those that are away).` + opCodes,
 			if raise {
 				return ask.run(cmd, cluster.Op{Kind: cluster.OpRaise})
 			}
-			var r level.Report
+			var r featurelevel.Report
 			if err := ask.to.getJSON(cmd, "/level", &r); err != nil {
 				return err
 			}
@@ -45,7 +45,7 @@ leaves out those that are away).` + opCodes,
 	return cmd
 }
 
-func levelTable(w io.Writer, r level.Report) {
+func levelTable(w io.Writer, r featurelevel.Report) {
 	cells(w, "level", r.Level)
 	if r.Possible > r.Level {
 		cells(w, "possible", fmt.Sprintf("%d: raftsman cluster level --raise", r.Possible))

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/vfs"
-	"github.com/raftsman/raftsman/internal/webguard"
+	"github.com/raftsman/raftsman/internal/httpapi/guard"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -113,7 +113,7 @@ func fetchJSON(ctx context.Context, addr, path string, limit int64, into any) er
 	if err != nil {
 		return err
 	}
-	req.Header.Set(webguard.HeaderProgram, "raftsman")
+	req.Header.Set(guard.HeaderProgram, "raftsman")
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return err

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/health"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/httpapi"
 )
 
 // completeTimeout is short: a person waits with a finger on the tab key.
@@ -77,7 +77,7 @@ func (h *httpFlags) completePartitions(cmd *cobra.Command, args []string, _ stri
 }
 
 func (h *httpFlags) completeOps(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	return complete(h, cmd, args, "/ops", func(o gateway.Operation) string { return o.ID + "\t" + health.Title(o.Op) + ", " + opState(o) })
+	return complete(h, cmd, args, "/ops", func(o httpapi.Operation) string { return o.ID + "\t" + health.Title(o.Op) + ", " + opState(o) })
 }
 
 // completeFlag completes a flag's value.

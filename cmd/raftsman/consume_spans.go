@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/kafkaread"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // span is what to read of a partition: from start to before end.
@@ -126,7 +126,7 @@ func (s spans) skip(ctx context.Context, client *kgo.Client, topic string) {
 	for p, span := range s {
 		next[p] = span.start
 	}
-	kafkaread.Skip(ctx, client, topic, next)
+	clientutil.Skip(ctx, client, topic, next)
 	for p, start := range next {
 		s[p] = span{start, s[p].end}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testcluster"
+	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 )
 
 // TestConsumeWithoutLastRecord: consume ends where a partition does, though compaction

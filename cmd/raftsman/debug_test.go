@@ -16,11 +16,11 @@ import (
 	"github.com/hashicorp/raft"
 	"gopkg.in/yaml.v3"
 
-	"github.com/raftsman/raftsman/internal/identity"
-	"github.com/raftsman/raftsman/internal/manifest"
-	"github.com/raftsman/raftsman/internal/seglog"
-	"github.com/raftsman/raftsman/internal/vfs"
-	"github.com/raftsman/raftsman/internal/wal"
+	"github.com/raftsman/raftsman/internal/storage/identity"
+	"github.com/raftsman/raftsman/internal/storage/manifest"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/storage/wal"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/spf13/cobra"
 
-	"github.com/raftsman/raftsman/internal/partition"
-	"github.com/raftsman/raftsman/internal/wal"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/wal"
 )
 
 func newDebugWAL() *cobra.Command {
@@ -233,7 +233,7 @@ func (g walGroup) line() string {
 	return s
 }
 
-// apply follows the log's own rules; see internal/wal/DESIGN.md.
+// apply follows the log's own rules; see internal/storage/wal/DESIGN.md.
 func (g *walGroup) apply(f wal.Frame) {
 	g.Frames++
 	g.Bytes += int64(f.Size)

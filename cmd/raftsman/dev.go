@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.etcd.io/etcd/server/v3/embed"
 
-	"github.com/raftsman/raftsman/internal/localetcd"
+	"github.com/raftsman/raftsman/internal/cluster/localetcd"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 

@@ -18,12 +18,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/httpgateway"
+	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/httpapi/guard"
+	"github.com/raftsman/raftsman/internal/httpapi/rpc"
 	"github.com/raftsman/raftsman/internal/kafka"
-	"github.com/raftsman/raftsman/internal/kafkagateway"
+	"github.com/raftsman/raftsman/internal/kafka/proxy"
 	"github.com/raftsman/raftsman/internal/tracing"
-	"github.com/raftsman/raftsman/internal/webguard"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -41,7 +41,7 @@ type gatewayFlags struct {
 	addr      string
 	advertise string
 	limits    kafka.Limits
-	http      httpgateway.Limits
+	http      rpc.Limits
 }
 
 func newGateway() *cobra.Command {
@@ -137,7 +137,7 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 	listener := g.listener
 	kafkaSeeds := &nodeSeeds{nodes: g.nodes, of: func(n cluster.Node) string { return kafkaOf(n, listener) }, etcd: etcd, keys: keys, log: log}
 	webSeeds := &nodeSeeds{nodes: g.httpNodes, of: func(n cluster.Node) string { return n.HTTP }, etcd: etcd, keys: keys, log: log}
-	proxy, err := httpgateway.NewProxy(httpgateway.ProxyOptions{Seeds: webSeeds.addresses, Limits: g.http, Logger: log})
+	web, err := rpc.NewProxy(rpc.ProxyOptions{Seeds: webSeeds.addresses, Limits: g.http, Logger: log})
 	if err != nil {
 		return err
 	}
@@ -146,23 +146,23 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	defer tracer.Close()
-	kg, err := kafkagateway.New(kafkagateway.Options{
+	kg, err := proxy.New(proxy.Options{
 		Listeners: []kafka.Listener{{Name: "gateway", Net: ln, Advertised: told}},
 		Seeds:     kafkaSeeds.addresses, Logger: log, Limits: g.limits, Registerer: registry, Tracer: tracer,
 	})
 	if err != nil {
 		return usageError{err}
 	}
-	hg, err := gateway.New(gateway.Options{
-		Listener: httpLn, Ready: kg.Ready, ClusterJSON: proxy.ClusterJSON, Gatherer: prometheus.Gatherer(registry), Pprof: g.etcd.cfg.PprofEnabled,
-		Logger: log, API: proxy.Handler(), APIPaths: httpgateway.ProxyPaths(),
-		Hosts: webguard.Named(g.http.AllowedHosts, func() string { return "" }),
+	hg, err := httpapi.New(httpapi.Options{
+		Listener: httpLn, Ready: kg.Ready, ClusterJSON: web.ClusterJSON, Gatherer: prometheus.Gatherer(registry), Pprof: g.etcd.cfg.PprofEnabled,
+		Logger: log, API: web.Handler(), APIPaths: rpc.ProxyPaths(),
+		Hosts: guard.Named(g.http.AllowedHosts, func() string { return "" }),
 	})
 	if err != nil {
 		return err
 	}
 	log.Info("serving", "kafka", ln.Addr().String(), "advertised", told, "http", httpLn.Addr().String())
-	return together(cmd.Context(), kg.Run, hg.Run, proxy.Run)
+	return together(cmd.Context(), kg.Run, hg.Run, web.Run)
 }
 
 // tracer is nil without --trace-endpoint.

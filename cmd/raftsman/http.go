@@ -16,8 +16,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/webguard"
+	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/httpapi/guard"
 )
 
 // httpFlags say how to reach a node through HTTP.
@@ -47,7 +47,7 @@ func (e noAnswerError) Unwrap() error { return e.error }
 type answerError struct {
 	status  int
 	request string // "GET /ops"
-	said    gateway.Error
+	said    httpapi.Error
 }
 
 func (e *answerError) Error() string {
@@ -148,7 +148,7 @@ func askNode(parent context.Context, method, addr, path, kind string, send []byt
 	if err != nil {
 		return 0, nil, usageError{fmt.Errorf("--http: %w", err)}
 	}
-	req.Header.Set(webguard.HeaderProgram, "raftsman")
+	req.Header.Set(guard.HeaderProgram, "raftsman")
 	if kind != "" {
 		req.Header.Set("Content-Type", kind)
 	}
@@ -192,7 +192,7 @@ func (h *httpFlags) call(cmd *cobra.Command, method, path string, in, into any) 
 	if status >= 300 {
 		e := &answerError{status: status, request: method + " " + path}
 		if json.Unmarshal(body, &e.said) != nil || e.said.Text == "" {
-			e.said = gateway.Error{Text: firstLine(body)}
+			e.said = httpapi.Error{Text: firstLine(body)}
 		}
 		return e
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/raftsman/raftsman/internal/logqueue"
+	"github.com/raftsman/raftsman/internal/cli/logqueue"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/health"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/httpapi"
 )
 
 func newOps() *cobra.Command {
@@ -35,10 +35,10 @@ func newOpsList() *cobra.Command {
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return view.run(cmd, func() (shown, error) {
-				ops := []gateway.Operation{}
+				ops := []httpapi.Operation{}
 				err := to.getJSON(cmd, "/ops", &ops)
 				if active {
-					ops = slices.DeleteFunc(ops, func(o gateway.Operation) bool { return o.State.Final() })
+					ops = slices.DeleteFunc(ops, func(o httpapi.Operation) bool { return o.State.Final() })
 				}
 				return shown{value: ops, table: func(w io.Writer) { opsTable(w, ops) }}, err
 			}, nil)
@@ -50,7 +50,7 @@ func newOpsList() *cobra.Command {
 	return cmd
 }
 
-func opsTable(w io.Writer, ops []gateway.Operation) {
+func opsTable(w io.Writer, ops []httpapi.Operation) {
 	heading(w, "ID", "WHAT", "STATE", "DONE", "LEFT", "CREATED", "REASON")
 	for _, o := range ops {
 		cells(w, o.ID, health.Title(o.Op), stateTone(opState(o)), fmt.Sprintf("%d%%", health.Percent(o.Op)), left(o), when(o.Created), orDash(o.Reason))
@@ -58,7 +58,7 @@ func opsTable(w io.Writer, ops []gateway.Operation) {
 }
 
 // opState is a state in a word.
-func opState(o gateway.Operation) string {
+func opState(o httpapi.Operation) string {
 	switch {
 	case o.Cancel && !o.State.Final():
 		return "cancelling"
@@ -69,7 +69,7 @@ func opState(o gateway.Operation) string {
 }
 
 // left is the estimate of an operation that runs.
-func left(o gateway.Operation) string {
+func left(o httpapi.Operation) string {
 	if o.Progress == nil || o.Progress.EstimateSeconds <= 0 || o.State.Final() {
 		return "-"
 	}
@@ -106,11 +106,11 @@ func newOpsDescribe() *cobra.Command {
 	return cmd
 }
 
-func (h *httpFlags) operation(cmd *cobra.Command, id string) (o gateway.Operation, err error) {
+func (h *httpFlags) operation(cmd *cobra.Command, id string) (o httpapi.Operation, err error) {
 	return o, h.getJSON(cmd, "/ops/"+url.PathEscape(id), &o)
 }
 
-func describeOp(w io.Writer, o gateway.Operation) {
+func describeOp(w io.Writer, o httpapi.Operation) {
 	cells(w, "id", o.ID)
 	cells(w, "what", health.Title(o.Op))
 	cells(w, "state", stateTone(opState(o)))
@@ -166,7 +166,7 @@ safe. Exits with 3 if it has ended already.`,
 		Example: "  raftsman ops cancel drain-2-5f3a3d49",
 		Args:    exactArgs("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var o gateway.Operation
+			var o httpapi.Operation
 			err := to.call(cmd, http.MethodPost, "/ops/"+url.PathEscape(args[0])+"/cancel", nil, &o)
 			if answered(err, http.StatusConflict) {
 				return exitError{exitRefused, err}
@@ -186,7 +186,7 @@ safe. Exits with 3 if it has ended already.`,
 }
 
 // opResult says how an operation has ended.
-func opResult(o gateway.Operation) error {
+func opResult(o httpapi.Operation) error {
 	switch o.State {
 	case cluster.OpDone:
 		return nil

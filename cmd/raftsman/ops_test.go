@@ -18,17 +18,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/health"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/httpapi"
 )
 
 // nodeAPI answers as a node does; an operation takes a step each time it is
 // looked at.
 type nodeAPI struct {
 	mu    sync.Mutex
-	asked []gateway.OpRequest
+	asked []httpapi.OpRequest
 	steps []cluster.Op
-	fail  *gateway.Error // the answer to POST /ops
+	fail  *httpapi.Error // the answer to POST /ops
 	code  int
 	files map[string]string // path: file in testdata
 }
@@ -38,7 +38,7 @@ func (a *nodeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer a.mu.Unlock()
 	switch {
 	case r.Method == "POST" && r.URL.Path == "/ops":
-		var req gateway.OpRequest
+		var req httpapi.OpRequest
 		if err := json.NewDecoder(r.Body).Decode(&req); err != nil || r.Header.Get("Content-Type") != "application/json" {
 			http.Error(w, "bad request", http.StatusBadRequest)
 			return
@@ -50,13 +50,13 @@ func (a *nodeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		w.WriteHeader(http.StatusCreated)
-		_ = json.NewEncoder(w).Encode(gateway.Operation{ID: req.ID, Op: cluster.Op{Kind: req.Kind, Node: req.Node, State: cluster.OpPending}})
+		_ = json.NewEncoder(w).Encode(httpapi.Operation{ID: req.ID, Op: cluster.Op{Kind: req.Kind, Node: req.Node, State: cluster.OpPending}})
 	case strings.HasPrefix(r.URL.Path, "/ops/") && len(a.steps) > 0:
 		op := a.steps[0]
 		if len(a.steps) > 1 {
 			a.steps = a.steps[1:]
 		}
-		_ = json.NewEncoder(w).Encode(gateway.Operation{ID: strings.TrimPrefix(r.URL.Path, "/ops/"), Op: op})
+		_ = json.NewEncoder(w).Encode(httpapi.Operation{ID: strings.TrimPrefix(r.URL.Path, "/ops/"), Op: op})
 	case a.files[r.URL.Path] != "":
 		http.ServeFile(w, r, filepath.Join("testdata", a.files[r.URL.Path]))
 	default:
@@ -124,7 +124,7 @@ func TestExitCodesOfOperations(t *testing.T) {
 	for _, tc := range []struct {
 		name, line string
 		steps      []cluster.Op
-		fail       *gateway.Error
+		fail       *httpapi.Error
 		code, want int
 		text       string
 	}{
@@ -134,10 +134,10 @@ func TestExitCodesOfOperations(t *testing.T) {
 		{"cancelled", "node decommission 2", []cluster.Op{step(cluster.OpCancelled, 0, "")}, nil, 0, 4, "was cancelled"},
 		{"goes on", "node drain 2 --timeout 50ms", []cluster.Op{step(cluster.OpRunning, 1, "")}, nil, 0, 5, "raftsman ops cancel drain-2-"},
 		{"not to be waited for", "node drain 2 --no-wait", nil, nil, 0, 0, ""},
-		{"etcd away", "node drain 2", nil, &gateway.Error{Text: "unavailable", Remedy: "ask again"}, 503, 1, "unavailable; ask again"},
-		{"the same id", "node drain 2 --id x", nil, &gateway.Error{Text: "operation exists", Remedy: "choose another"}, 409, 1, "operation exists"},
-		{"the answer was lost", "node drain 2", []cluster.Op{step(cluster.OpDone, 4, "")}, &gateway.Error{Text: "operation exists"}, 409, 0, ""},
-		{"what another version refuses", "node drain 2", nil, &gateway.Error{Text: "no", Remedy: "never"}, 400, 3, "no; never"},
+		{"etcd away", "node drain 2", nil, &httpapi.Error{Text: "unavailable", Remedy: "ask again"}, 503, 1, "unavailable; ask again"},
+		{"the same id", "node drain 2 --id x", nil, &httpapi.Error{Text: "operation exists", Remedy: "choose another"}, 409, 1, "operation exists"},
+		{"the answer was lost", "node drain 2", []cluster.Op{step(cluster.OpDone, 4, "")}, &httpapi.Error{Text: "operation exists"}, 409, 0, ""},
+		{"what another version refuses", "node drain 2", nil, &httpapi.Error{Text: "no", Remedy: "never"}, 400, 3, "no; never"},
 		{"wait", "ops wait x", []cluster.Op{step(cluster.OpRunning, 1, ""), step(cluster.OpDone, 4, "")}, nil, 0, 0, ""},
 		{"wait for nothing", "ops wait x", nil, nil, 0, 1, "404"},
 		{"cancel nothing", "ops cancel x", nil, nil, 0, 1, "404"},
@@ -220,11 +220,11 @@ func TestBarOnATerminal(t *testing.T) {
 	var out bytes.Buffer
 	width := 200
 	p := &progress{w: &out, terminal: true, width: func() int { return width }}
-	p.op(gateway.Operation{Op: step(cluster.OpRunning, 1, "")})
+	p.op(httpapi.Operation{Op: step(cluster.OpRunning, 1, "")})
 	width = 21 // a line that wraps could not be drawn over
-	p.op(gateway.Operation{Op: step(cluster.OpRunning, 1, "")})
+	p.op(httpapi.Operation{Op: step(cluster.OpRunning, 1, "")})
 	width = 200
-	p.op(gateway.Operation{Op: step(cluster.OpDone, 4, "")})
+	p.op(httpapi.Operation{Op: step(cluster.OpDone, 4, "")})
 	p.end()
 	p.end()
 	const want = "\r\x1b[Kdrain of node 2 [#######-----------------------] 25% running, 1 of 4, 30s left" +
@@ -273,7 +273,7 @@ func TestSeveralAddresses(t *testing.T) {
 	clearEnv(t)
 	sick := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
-		_ = json.NewEncoder(w).Encode(gateway.Error{Text: "etcd is away", Remedy: "wait"})
+		_ = json.NewEncoder(w).Encode(httpapi.Error{Text: "etcd is away", Remedy: "wait"})
 	}))
 	defer sick.Close()
 	well := httptest.NewServer(&nodeAPI{files: map[string]string{"/rebalance": "api-rebalance.json"}})

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/health"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/httpapi"
 )
 
 const (
@@ -77,19 +77,19 @@ func (f *opFlags) run(cmd *cobra.Command, op cluster.Op) error {
 
 // ask asks for an operation under an id that is chosen here, so that a node which
 // is asked after another one has failed does not begin a second one.
-func (f *opFlags) ask(cmd *cobra.Command, op cluster.Op) (made gateway.Operation, err error) {
-	req := gateway.OpRequest{
+func (f *opFlags) ask(cmd *cobra.Command, op cluster.Op) (made httpapi.Operation, err error) {
+	req := httpapi.OpRequest{
 		ID: f.id, Kind: op.Kind, Node: op.Node, Topic: op.Topic, Partition: op.Partition, Replicas: op.Replicas, Force: op.Force,
 	}
 	if req.ID == "" {
-		req.ID = gateway.NewOpID(op)
+		req.ID = httpapi.NewOpID(op)
 	}
 	err = f.to.call(cmd, http.MethodPost, "/ops", req, &made)
 	if err != nil && cmd.Context().Err() != nil {
 		return made, exitError{exitUnfinished, fmt.Errorf("interrupted while asking; see whether it was begun: raftsman ops wait %s; stop it: raftsman ops cancel %s", req.ID, req.ID)}
 	}
 	if f.id == "" && answered(err, http.StatusConflict) {
-		return gateway.Operation{ID: req.ID, Op: op}, nil // made by the first try, whose answer was lost
+		return httpapi.Operation{ID: req.ID, Op: op}, nil // made by the first try, whose answer was lost
 	}
 	if answered(err, http.StatusBadRequest) {
 		return made, exitError{exitRefused, err}
@@ -148,7 +148,7 @@ func (f *waitFlags) wait(cmd *cobra.Command, id string) error {
 }
 
 // ended is the last line of what went well; errors are printed elsewhere.
-func ended(w io.Writer, o gateway.Operation) {
+func ended(w io.Writer, o httpapi.Operation) {
 	if o.State != cluster.OpDone {
 		return
 	}

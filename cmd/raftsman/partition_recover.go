@@ -19,7 +19,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/raftsman/raftsman/internal/gateway"
+	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -312,7 +312,7 @@ func callNode(ctx context.Context, method, addr, path string, body []byte, into 
 	case err != nil:
 		return fmt.Errorf("read %s: %w", u, err)
 	case resp.StatusCode != http.StatusOK:
-		var said gateway.Error
+		var said httpapi.Error
 		if json.Unmarshal(answer, &said) != nil || said.Text == "" {
 			said.Text = firstLine(answer)
 		}

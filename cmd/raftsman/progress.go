@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/health"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/httpapi"
 )
 
 // progress shows how far an operation is: to a person as a bar that is drawn
@@ -30,7 +30,7 @@ func newProgress(w io.Writer) *progress {
 const barWidth = 30
 
 // op shows an operation.
-func (p *progress) op(o gateway.Operation) {
+func (p *progress) op(o httpapi.Operation) {
 	percent := health.Percent(o.Op)
 	line := fmt.Sprintf("%s: %s %d%%", health.Title(o.Op), opState(o), percent)
 	key := line + o.Reason

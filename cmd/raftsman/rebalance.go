@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/raftsman/raftsman/internal/gateway"
+	"github.com/raftsman/raftsman/internal/httpapi"
 )
 
 func newRebalance() *cobra.Command {
@@ -25,8 +25,8 @@ func newSwitch(use, short string, paused bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: use, Short: short, Example: "  raftsman cluster rebalance " + use, Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var s gateway.Switch
-			if err := to.call(cmd, http.MethodPut, "/rebalance", gateway.Switch{Paused: &paused}, &s); err != nil {
+			var s httpapi.Switch
+			if err := to.call(cmd, http.MethodPut, "/rebalance", httpapi.Switch{Paused: &paused}, &s); err != nil {
 				return err
 			}
 			return render(cmd, format, s, func(w io.Writer) { fmt.Fprintln(w, "rebalancing is "+switchText(s)) })
@@ -46,7 +46,7 @@ func newRebalanceStatus() *cobra.Command {
 		Use: "status", Short: "Say whether rebalancing is paused", Example: "  raftsman cluster rebalance status", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return view.run(cmd, func() (shown, error) {
-				var s gateway.Switch
+				var s httpapi.Switch
 				err := to.getJSON(cmd, "/rebalance", &s)
 				return shown{value: s, table: func(w io.Writer) { fmt.Fprintln(w, "rebalancing is "+switchText(s)) }}, err
 			}, nil)
@@ -57,7 +57,7 @@ func newRebalanceStatus() *cobra.Command {
 	return cmd
 }
 
-func switchText(s gateway.Switch) string {
+func switchText(s httpapi.Switch) string {
 	if s.Paused != nil && *s.Paused {
 		return "paused"
 	}

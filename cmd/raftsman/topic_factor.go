@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/raftsman/raftsman/internal/config"
-	"github.com/raftsman/raftsman/internal/health"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 // alterFactor asks for another replication factor.

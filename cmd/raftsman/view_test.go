@@ -15,12 +15,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/raftsman/raftsman/internal/gateway"
+	"github.com/raftsman/raftsman/internal/httpapi"
 )
 
 // watchedAPI answers GET /ops with a state after the other, and ends the command
 // after the last. A nil state is a failure.
-func watchedAPI(t *testing.T, states ...[]gateway.Operation) (ctx context.Context, url string) {
+func watchedAPI(t *testing.T, states ...[]httpapi.Operation) (ctx context.Context, url string) {
 	t.Helper()
 	clearEnv(t)
 	ctx, interrupt := context.WithCancel(t.Context())
@@ -39,11 +39,11 @@ func watchedAPI(t *testing.T, states ...[]gateway.Operation) (ctx context.Contex
 	return ctx, srv.URL
 }
 
-func watchedStates() [][]gateway.Operation {
-	first := gateway.Operation{ID: "drain-2", Op: step("running", 1, "")}
-	more := gateway.Operation{ID: "drain-2", Op: step("running", 3, "")}
-	other := gateway.Operation{ID: "move-a-much-longer-name", Op: step("pending", -1, "")}
-	return [][]gateway.Operation{{first}, {first}, nil, {more, other}, {other}, {}}
+func watchedStates() [][]httpapi.Operation {
+	first := httpapi.Operation{ID: "drain-2", Op: step("running", 1, "")}
+	more := httpapi.Operation{ID: "drain-2", Op: step("running", 3, "")}
+	other := httpapi.Operation{ID: "move-a-much-longer-name", Op: step("pending", -1, "")}
+	return [][]httpapi.Operation{{first}, {first}, nil, {more, other}, {other}, {}}
 }
 
 func TestWatchPrintsALinePerChange(t *testing.T) {
@@ -71,7 +71,7 @@ func TestWatchPrintsADocumentPerChange(t *testing.T) {
 	out, _, code := typed(ctx, "ops list --watch --interval 100ms -o json --http "+url)
 	lines := strings.Split(strings.TrimSpace(out), "\n")
 	for i, line := range lines {
-		var ops []gateway.Operation
+		var ops []httpapi.Operation
 		if err := json.Unmarshal([]byte(line), &ops); err != nil || len(ops) != []int{1, 2, 1, 0}[i] {
 			t.Errorf("line %d: %v, %s", i, err, line)
 		}

@@ -19,9 +19,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/discovery"
-	"github.com/raftsman/raftsman/internal/member"
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/cluster/discovery"
+	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -134,10 +134,10 @@ type wayIn struct {
 	*nodeFlags
 	from   origins
 	log    *slog.Logger
-	member *member.Membership // nil for a node that was told where etcd is
-	only   string             // the cluster that the data directory belongs to
-	addr   netip.Addr         // that others see, or saw at the last start
-	etcd   uint64             // cluster id of the etcd that the node knew last, 0 for none
+	member *etcdmember.Membership // nil for a node that was told where etcd is
+	only   string                 // the cluster that the data directory belongs to
+	addr   netip.Addr             // that others see, or saw at the last start
+	etcd   uint64                 // cluster id of the etcd that the node knew last, 0 for none
 	out    discovery.Outcome
 	node   atomic.Pointer[node.Node] // once it is ready
 }
@@ -156,7 +156,7 @@ func (n *nodeFlags) serveFound(ctx context.Context, from origins) (err error) {
 		return err
 	}
 	w.only = id.ClusterID
-	record, err := member.ReadRecord(vfs.OS, n.cfg.DataDir)
+	record, err := etcdmember.ReadRecord(vfs.OS, n.cfg.DataDir)
 	if err != nil {
 		return err
 	}
@@ -170,7 +170,7 @@ func (n *nodeFlags) serveFound(ctx context.Context, from origins) (err error) {
 			return err
 		}
 		w.etcd = cluster.LastEtcd(vfs.OS, n.cfg.DataDir, keys)
-		if w.member, err = member.Open(member.Config{
+		if w.member, err = etcdmember.Open(etcdmember.Config{
 			FS: vfs.OS, DataDir: n.cfg.DataDir, Cluster: n.cfg.Cluster, Prefix: n.cfg.Etcd.Prefix,
 			ClientPort: n.way.clientPort, PeerPort: n.way.peerPort, Logger: w.log, Retired: w.retired, EtcdID: w.etcdID, Node: w.registered,
 		}); err != nil {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/seglog"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // partition backs one up. What is in the place already is not read again, or not

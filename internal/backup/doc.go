@@ -33,7 +33,7 @@
 //
 // # Restore
 //
-// A partition is filled by its leader's refill (internal/partition): batches keep
+// A partition is filled by its leader's refill (internal/replica/partition): batches keep
 // their offsets. Each object is checked as a whole before anything of it is sent.
 // Partitions open for producers when all of them are complete.
 package backup

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testcluster"
+	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 )
 
 // testFlipped flips bytes at random places: a restore is refused and says where, and

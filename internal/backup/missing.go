@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/group"
+	"github.com/raftsman/raftsman/internal/coordinator/group"
 )
 
 // Missing is a partition that had no leader when a backup began. For a partition of

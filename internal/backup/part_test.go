@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/seglog"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // TestFlippedByte flips bytes of an object: each is refused, and the place that is

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/testcluster"
+	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 )
 
 // TestCompactedByDefault: a topic is compacted whoever has said so.

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/testcluster"
-	"github.com/raftsman/raftsman/internal/testetcd"
+	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/testkit/testcluster"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
 // testRefusals fills a partition with gaps at its beginning, in its midst and at its
@@ -24,12 +24,12 @@ func testRefusals(t *testing.T, c *testcluster.Cluster) {
 	client := c.Client()
 	create(t, kadm.NewClient(client), "gaps", 1)
 	tgt := target{call: caller(c)}
-	req := func(token, offset, next int64) gateway.RefillRequest {
-		return gateway.RefillRequest{Topic: "gaps", Token: token, Offset: offset, Next: next}
+	req := func(token, offset, next int64) httpapi.RefillRequest {
+		return httpapi.RefillRequest{Topic: "gaps", Token: token, Offset: offset, Next: next}
 	}
 	refusedAs := func(what string, err error, status int) {
 		t.Helper()
-		var said *gateway.Error
+		var said *httpapi.Error
 		if !errors.As(err, &said) || said.Status != status {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -38,13 +38,13 @@ func testRefusals(t *testing.T, c *testcluster.Cluster) {
 		_, err := tgt.fill(ctx, req(token, 0, 0), batches)
 		return err
 	}
-	refusedAs("batches before the beginning", fill(5, encoded(150, 5, 10)), gateway.Conflict)
-	refusedAs("an end before the beginning", tgt.end(ctx, req(5, 0, 10)), gateway.Conflict)
+	refusedAs("batches before the beginning", fill(5, encoded(150, 5, 10)), httpapi.Conflict)
+	refusedAs("an end before the beginning", tgt.end(ctx, req(5, 0, 10)), httpapi.Conflict)
 	if s, err := tgt.begin(ctx, req(5, 100, 0)); err != nil || s.Token != 5 || s.Start != 100 || s.Next != 100 {
 		t.Fatalf("%+v, %v", s, err)
 	}
 	_, err := tgt.begin(ctx, req(6, 100, 0))
-	refusedAs("another backup", err, gateway.Conflict)
+	refusedAs("another backup", err, httpapi.Conflict)
 	if _, err := tgt.begin(ctx, req(5, 100, 0)); err != nil {
 		t.Errorf("the same again: %v", err)
 	}
@@ -59,15 +59,15 @@ func testRefusals(t *testing.T, c *testcluster.Cluster) {
 	control := encoded(170, 1, 10)
 	control[22] |= 0x20
 	sealed(control)
-	refusedAs("batches of another backup", fill(6, encoded(170, 1, 10)), gateway.Conflict)
-	refusedAs("a batch across what is there", fill(5, encoded(161, 5, 10)), gateway.Conflict)
-	refusedAs("batches out of order", fill(5, slices.Concat(encoded(180, 1, 10), encoded(170, 1, 10))), gateway.Conflict)
-	refusedAs("a broken batch", fill(5, broken), gateway.Invalid)
-	refusedAs("a control batch", fill(5, control), gateway.Invalid)
-	refusedAs("half a batch", fill(5, encoded(170, 1, 10)[:70]), gateway.Invalid)
-	refusedAs("no batch", fill(5, nil), gateway.Conflict)
-	refusedAs("an end with another token", tgt.end(ctx, req(6, 152, 200)), gateway.Conflict)
-	refusedAs("an end before the batches'", tgt.end(ctx, req(5, 152, 162)), gateway.Conflict)
+	refusedAs("batches of another backup", fill(6, encoded(170, 1, 10)), httpapi.Conflict)
+	refusedAs("a batch across what is there", fill(5, encoded(161, 5, 10)), httpapi.Conflict)
+	refusedAs("batches out of order", fill(5, slices.Concat(encoded(180, 1, 10), encoded(170, 1, 10))), httpapi.Conflict)
+	refusedAs("a broken batch", fill(5, broken), httpapi.Invalid)
+	refusedAs("a control batch", fill(5, control), httpapi.Invalid)
+	refusedAs("half a batch", fill(5, encoded(170, 1, 10)[:70]), httpapi.Invalid)
+	refusedAs("no batch", fill(5, nil), httpapi.Conflict)
+	refusedAs("an end with another token", tgt.end(ctx, req(6, 152, 200)), httpapi.Conflict)
+	refusedAs("an end before the batches'", tgt.end(ctx, req(5, 152, 162)), httpapi.Conflict)
 
 	trim := make(kadm.Offsets)
 	trim.Add(kadm.Offset{Topic: "gaps", Partition: 0, At: 160})
@@ -91,7 +91,7 @@ func testRefusals(t *testing.T, c *testcluster.Cluster) {
 	}
 	// A backup is told that nothing is left in a gap at the end.
 	create(t, kadm.NewClient(client), "hollow", 1)
-	hollow := gateway.RefillRequest{Topic: "hollow", Token: 5, Next: 50}
+	hollow := httpapi.RefillRequest{Topic: "hollow", Token: 5, Next: 50}
 	if _, err := tgt.begin(ctx, hollow); err != nil {
 		t.Fatal(err)
 	}
@@ -110,8 +110,8 @@ func testRefusals(t *testing.T, c *testcluster.Cluster) {
 		t.Errorf("a backup of gaps: %+v", m.Topics)
 	}
 	_, err = tgt.begin(ctx, req(5, 0, 0))
-	refusedAs("a partition that is not empty", err, gateway.Conflict)
-	refusedAs("batches behind the end", fill(5, encoded(300, 1, 10)), gateway.Conflict)
+	refusedAs("a partition that is not empty", err, httpapi.Conflict)
+	refusedAs("batches behind the end", fill(5, encoded(300, 1, 10)), httpapi.Conflict)
 	r, err := client.ProduceSync(ctx, &kgo.Record{Topic: "gaps", Value: []byte("new")}).First()
 	if err != nil || r.Offset != 200 {
 		t.Errorf("a new record is at %d, %v", r.Offset, err)
@@ -134,8 +134,8 @@ func testRefusals(t *testing.T, c *testcluster.Cluster) {
 		_, err := tgt.stateAt(ctx, "", "__consumer_offsets", 0)
 		return err == nil
 	})
-	_, err = tgt.begin(ctx, gateway.RefillRequest{Topic: "__consumer_offsets", Token: 1})
-	refusedAs("the groups' topic", err, gateway.Invalid)
+	_, err = tgt.begin(ctx, httpapi.RefillRequest{Topic: "__consumer_offsets", Token: 1})
+	refusedAs("the groups' topic", err, httpapi.Invalid)
 }
 
 // oldProducer goes on where a producer of the cluster that was backed up had been: it

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/seglog"
+	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // fillBytes is about how much is sent at a time: one entry of the partition's log.
@@ -23,8 +23,8 @@ func (r *restorer) token(t chosen, index int32) int64 {
 
 // request is about a partition that begins where the first object does: the log start may
 // lie in the midst of a batch.
-func (r *restorer) request(t chosen, index int32, part *Part) gateway.RefillRequest {
-	q := gateway.RefillRequest{Topic: t.into, Partition: index, Token: r.token(t, index), Offset: part.Start}
+func (r *restorer) request(t chosen, index int32, part *Part) httpapi.RefillRequest {
+	q := httpapi.RefillRequest{Topic: t.into, Partition: index, Token: r.token(t, index), Offset: part.Start}
 	if len(part.Objects) > 0 {
 		q.Offset = min(q.Offset, part.Objects[0].First)
 	}
@@ -141,12 +141,12 @@ func (r *restorer) open(ctx context.Context, t chosen, index int32) error {
 		return nil // it was open already
 	}
 	p := t.Partitions[index]
-	return r.target.end(ctx, gateway.RefillRequest{Topic: t.into, Partition: index, Token: r.token(t, index), Offset: p.Start, Next: p.End})
+	return r.target.end(ctx, httpapi.RefillRequest{Topic: t.into, Partition: index, Token: r.token(t, index), Offset: p.Start, Next: p.End})
 }
 
 // restored says why a partition that has records can't be what an earlier try has
 // restored and opened, or nil.
-func (r *restorer) restored(ctx context.Context, t chosen, part *Part, s gateway.RefillState) error {
+func (r *restorer) restored(ctx context.Context, t chosen, part *Part, s httpapi.RefillState) error {
 	refused := fmt.Errorf("topic %s is not empty: its offsets go from %d to %d; delete it, or restore under another name", t.into, s.Start, s.Next)
 	if s.Next < part.End || s.Start < part.Start {
 		return refused

@@ -15,8 +15,8 @@ import (
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
-	"github.com/raftsman/raftsman/internal/kafkaread"
-	"github.com/raftsman/raftsman/internal/testcluster"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 )
 
 // TestRestoreOverDeleted: a topic that was backed up and has lost records since is not
@@ -241,7 +241,7 @@ func TestRestoreOfLostEnd(t *testing.T) {
 	}
 	for next := map[int32]int64{0: 1, 1: 0}; next[0] < 5 || next[1] < 5; {
 		before := maps.Clone(next)
-		if kafkaread.Skip(ctx, client, "again", next); maps.Equal(next, before) {
+		if clientutil.Skip(ctx, client, "again", next); maps.Equal(next, before) {
 			t.Fatalf("consumers wait at %v, and the partitions end at 5", next)
 		}
 	}

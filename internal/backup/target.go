@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/gateway"
+	"github.com/raftsman/raftsman/internal/httpapi"
 )
 
 // Caller sends a request to a node's HTTP address; with "" to any node that answers.
@@ -42,13 +42,13 @@ func (t *target) ask(ctx context.Context, method, addr, path, contentType string
 		}
 		return nil
 	}
-	var said gateway.Error
+	var said httpapi.Error
 	if json.Unmarshal(answer, &said) != nil || said.Text == "" {
 		said.Text = fmt.Sprintf("%s %s: status %d; is this a raftsman node that knows of backups?", method, path, status)
 	}
 	said.Status = status
 	switch status {
-	case gateway.Misdirected, gateway.Unavailable, http.StatusInternalServerError, http.StatusBadGateway, http.StatusGatewayTimeout:
+	case httpapi.Misdirected, httpapi.Unavailable, http.StatusInternalServerError, http.StatusBadGateway, http.StatusGatewayTimeout:
 		return errAgain{&said}
 	}
 	return &said
@@ -56,12 +56,12 @@ func (t *target) ask(ctx context.Context, method, addr, path, contentType string
 
 // atLeader does something at a partition's leader, whoever that is, until it succeeds
 // or is refused for good.
-func (t *target) atLeader(ctx context.Context, topic string, index int32, do func(addr string) (gateway.RefillState, error)) (gateway.RefillState, error) {
+func (t *target) atLeader(ctx context.Context, topic string, index int32, do func(addr string) (httpapi.RefillState, error)) (httpapi.RefillState, error) {
 	until := time.Now().Add(patience)
 	key := topic + "/" + strconv.Itoa(int(index))
 	for {
 		addr, err := t.leader(ctx, key, topic, index)
-		var s gateway.RefillState
+		var s httpapi.RefillState
 		if err == nil {
 			if s, err = do(addr); err == nil {
 				return s, nil
@@ -89,8 +89,8 @@ func (t *target) leader(ctx context.Context, key, topic string, index int32) (st
 	}
 	s, err := t.stateAt(ctx, "", topic, index)
 	if err != nil {
-		var said *gateway.Error
-		if errors.As(err, &said) && said.Status == gateway.NotFound { // it was made just now
+		var said *httpapi.Error
+		if errors.As(err, &said) && said.Status == httpapi.NotFound { // it was made just now
 			err = errAgain{err}
 		}
 		return "", err
@@ -111,13 +111,13 @@ func partitionQuery(topic string, index int32) url.Values {
 	return url.Values{"topic": {topic}, "partition": {strconv.Itoa(int(index))}}
 }
 
-func (t *target) stateAt(ctx context.Context, addr, topic string, index int32) (s gateway.RefillState, err error) {
+func (t *target) stateAt(ctx context.Context, addr, topic string, index int32) (s httpapi.RefillState, err error) {
 	err = t.ask(ctx, http.MethodGet, addr, "/partition/refill?"+partitionQuery(topic, index).Encode(), "", nil, &s)
 	return s, err
 }
 
-func (t *target) state(ctx context.Context, topic string, index int32) (gateway.RefillState, error) {
-	return t.atLeader(ctx, topic, index, func(addr string) (gateway.RefillState, error) {
+func (t *target) state(ctx context.Context, topic string, index int32) (httpapi.RefillState, error) {
+	return t.atLeader(ctx, topic, index, func(addr string) (httpapi.RefillState, error) {
 		s, err := t.stateAt(ctx, addr, topic, index)
 		if err == nil && !s.Leads {
 			err = errAgain{fmt.Errorf("node %d does not lead %s/%d any more", s.Node, topic, index)}
@@ -126,13 +126,13 @@ func (t *target) state(ctx context.Context, topic string, index int32) (gateway.
 	})
 }
 
-func (t *target) begin(ctx context.Context, r gateway.RefillRequest) (gateway.RefillState, error) {
+func (t *target) begin(ctx context.Context, r httpapi.RefillRequest) (httpapi.RefillState, error) {
 	return t.post(ctx, "/partition/refill/begin", r)
 }
 
 // end opens the partition. One that is open already, since the answer was lost, is not
 // refused.
-func (t *target) end(ctx context.Context, r gateway.RefillRequest) error {
+func (t *target) end(ctx context.Context, r httpapi.RefillRequest) error {
 	s, err := t.post(ctx, "/partition/refill/end", r)
 	if err != nil {
 		if now, serr := t.state(ctx, r.Topic, r.Partition); serr == nil && now.Token == 0 && now.Next >= r.Next && now.Start >= r.Offset {
@@ -146,23 +146,23 @@ func (t *target) end(ctx context.Context, r gateway.RefillRequest) error {
 	return nil
 }
 
-func (t *target) post(ctx context.Context, path string, r gateway.RefillRequest) (gateway.RefillState, error) {
+func (t *target) post(ctx context.Context, path string, r httpapi.RefillRequest) (httpapi.RefillState, error) {
 	body, err := json.Marshal(r)
 	if err != nil {
-		return gateway.RefillState{}, err
+		return httpapi.RefillState{}, err
 	}
-	return t.atLeader(ctx, r.Topic, r.Partition, func(addr string) (s gateway.RefillState, err error) {
+	return t.atLeader(ctx, r.Topic, r.Partition, func(addr string) (s httpapi.RefillState, err error) {
 		err = t.ask(ctx, http.MethodPost, addr, path, "application/json", body, &s)
 		return s, err
 	})
 }
 
 // fill sends batches. Those that are there already are ignored.
-func (t *target) fill(ctx context.Context, r gateway.RefillRequest, batches []byte) (gateway.RefillState, error) {
+func (t *target) fill(ctx context.Context, r httpapi.RefillRequest, batches []byte) (httpapi.RefillState, error) {
 	q := partitionQuery(r.Topic, r.Partition)
 	q.Set("token", strconv.FormatInt(r.Token, 10))
-	return t.atLeader(ctx, r.Topic, r.Partition, func(addr string) (s gateway.RefillState, err error) {
-		err = t.ask(ctx, http.MethodPost, addr, "/partition/refill/batches?"+q.Encode(), gateway.FillType, batches, &s)
+	return t.atLeader(ctx, r.Topic, r.Partition, func(addr string) (s httpapi.RefillState, err error) {
+		err = t.ask(ctx, http.MethodPost, addr, "/partition/refill/batches?"+q.Encode(), httpapi.FillType, batches, &s)
 		return s, err
 	})
 }
@@ -191,7 +191,7 @@ func (t *target) raiseProducerIDs(ctx context.Context, nodes map[int32]string, f
 	if floor == 0 {
 		return nil
 	}
-	body, err := json.Marshal(gateway.ProducerFloor{Floor: floor})
+	body, err := json.Marshal(httpapi.ProducerFloor{Floor: floor})
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 const (

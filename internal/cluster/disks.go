@@ -8,11 +8,11 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/raftsman/raftsman/internal/lineage"
+	"github.com/raftsman/raftsman/internal/storage/lineage"
 )
 
 // DiskMarks is the value of disks/<node>: the newest states of a node's data directories
-// that it has published. It makes etcd a witness of rollbacks (internal/lineage).
+// that it has published. It makes etcd a witness of rollbacks (internal/storage/lineage).
 type DiskMarks struct {
 	Marks []lineage.Claim `json:"marks"`
 }

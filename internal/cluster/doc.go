@@ -8,7 +8,7 @@
 // (strict.go), and ignored in the others.
 //
 //	meta                           {"cluster_id":"…","epoch":1,"format":1,"created":"…"}
-//	level                          Level: {"level":1}, raised by the winner alone, see internal/level
+//	level                          Level: {"level":1}, raised by the winner alone, see internal/featurelevel
 //	nodes/<node>                   Node, under the node's lease
 //	leader/<lease in hex>          Candidate, under the node's lease; lowest create revision wins
 //	topics/<topic>                 Topic

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // Evidence is what one node knows of the cluster: what a restore of the

@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
 func isFrozen(v *cluster.View) bool { return v.Frozen != "" }

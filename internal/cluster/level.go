@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/level"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 // Level is what every node of the cluster must know, see package level.
@@ -19,7 +19,7 @@ type Level struct {
 // after refuses what would let an older program in again. A level that this program
 // does not know was never used here, and may have been a slip of somebody's hand.
 func (l *Level) after(was Level) error {
-	if l.Level < 0 || l.Level < min(was.Level, level.Known) {
+	if l.Level < 0 || l.Level < min(was.Level, featurelevel.Known) {
 		return fmt.Errorf("level %d, and it was %d: a cluster's level never falls", l.Level, was.Level)
 	}
 	return nil
@@ -27,19 +27,19 @@ func (l *Level) after(was Level) error {
 
 // Levels says what the cluster can be raised to. Nodes that hold replicas count while
 // they are away, unless force is set.
-func (v *View) Levels(force bool) level.Report {
-	nodes := map[int32]level.Node{}
+func (v *View) Levels(force bool) featurelevel.Report {
+	nodes := map[int32]featurelevel.Node{}
 	for _, a := range v.Assignments {
 		for _, r := range a.Replicas {
-			nodes[r.Node] = level.Node{Node: r.Node, Away: true}
+			nodes[r.Node] = featurelevel.Node{Node: r.Node, Away: true}
 		}
 	}
 	for id, n := range v.Nodes {
-		nodes[id] = level.Node{Node: id, Version: n.Version, Level: n.Level}
+		nodes[id] = featurelevel.Node{Node: id, Version: n.Version, Level: n.Level}
 	}
-	list := make([]level.Node, 0, len(nodes))
+	list := make([]featurelevel.Node, 0, len(nodes))
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		list = append(list, nodes[id])
 	}
-	return level.Judge(v.Level.Level, list, force)
+	return featurelevel.Judge(v.Level.Level, list, force)
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
 // Many topics at a time: each has its own verdict, in as many transactions as

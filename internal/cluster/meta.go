@@ -7,7 +7,7 @@ import (
 	"github.com/google/uuid"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/raftsman/raftsman/internal/level"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 // EnsureMeta returns the cluster's meta and makes the cluster if there is
@@ -23,7 +23,7 @@ func (s *Store) EnsureMeta(ctx context.Context) (Meta, error) {
 	if err != nil {
 		return Meta{}, err
 	}
-	first, err := Encode(Level{Level: level.Known, Version: s.opts.Version})
+	first, err := Encode(Level{Level: featurelevel.Known, Version: s.opts.Version})
 	if err != nil {
 		return Meta{}, err
 	}

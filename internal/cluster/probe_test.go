@@ -7,7 +7,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
 // TestLateProbeReportsNothing: a probe reads an invalid meta key, and the watch delivers

@@ -7,13 +7,13 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/raftsman/raftsman/internal/level"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 // raised notes in raised/<level>, for good, which version has raised the cluster: a
 // key that older programs don't know.
 func (b *batch) raised(keys Keys, l Level) error {
-	if l.Level < level.Next {
+	if l.Level < featurelevel.Next {
 		return nil
 	}
 	value, err := Encode(map[string]string{"by": l.Version})

@@ -11,7 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/raftsman/raftsman/internal/level"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 // A small status is the value of status/<node>. A large one is split into pages, of which only
@@ -143,14 +143,14 @@ func (w *StatusWriter) Write(ctx context.Context, st NodeStatus) error {
 	if err != nil {
 		return err
 	}
-	known := w.s.View().Level.Level >= level.Integrity
+	known := w.s.View().Level.Level >= featurelevel.Integrity
 	paged := known && len(value) > pagedFrom
 	var ops []clientv3.Op
 	if known { // those of an earlier lease would take precedence
 		ops = append(ops, clientv3.OpDelete(w.s.keys.StatusPages(st.Node), clientv3.WithPrefix()))
 	}
 	if !known && len(value) > maxCopy {
-		return fmt.Errorf("the status has %d bytes, and the limit before feature level %d is %d: raftsman cluster level --raise", len(value), level.Integrity, maxCopy)
+		return fmt.Errorf("the status has %d bytes, and the limit before feature level %d is %d: raftsman cluster level --raise", len(value), featurelevel.Integrity, maxCopy)
 	}
 	if err := w.writeCopy(ctx, st, value, ops...); err != nil || !paged {
 		return err

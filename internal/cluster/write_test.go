@@ -11,7 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
 var withPrefix = clientv3.WithPrefix()

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/group"
+	"github.com/raftsman/raftsman/internal/coordinator/group"
 )
 
 // Options of a coordinator. All but Metrics and MaxWaiting are needed.

@@ -1,6 +1,6 @@
 // Package coordinator runs the consumer groups of one partition of
 // __consumer_offsets on the node that leads it. What groups do is decided by
-// internal/group, a pure state machine; here are its log, its clock and its one
+// internal/coordinator/group, a pure state machine; here are its log, its clock and its one
 // goroutine.
 //
 // # A term

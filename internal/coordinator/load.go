@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/group"
-	"github.com/raftsman/raftsman/internal/seglog"
+	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // loadChunk is how much of the log is read at once.

@@ -3,7 +3,7 @@ package coordinator
 import (
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
 // Log is a replica of a partition of __consumer_offsets.

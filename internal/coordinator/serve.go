@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/raftsman/raftsman/internal/group"
-	"github.com/raftsman/raftsman/internal/partition"
+	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
 // maxBatchBytes bounds the batch that several writes share; a larger write has

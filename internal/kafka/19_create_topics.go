@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/config"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 // CreateTopics (key 19), versions 0-7

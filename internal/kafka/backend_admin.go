@@ -3,7 +3,7 @@ package kafka
 import (
 	"context"
 
-	"github.com/raftsman/raftsman/internal/config"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 // Administration is what the administrative APIs ask of the node. Methods take

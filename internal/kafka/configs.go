@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/config"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 // The configuration APIs (keys 32, 33 and 44) name resources by a type and a

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/raftsman/raftsman/internal/config"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 // memAdmin is what a memBackend's administration has beside topics. Its fields

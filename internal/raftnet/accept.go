@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/identity"
+	"github.com/raftsman/raftsman/internal/storage/identity"
 )
 
 const handshakeTimeout = 5 * time.Second

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/lineage"
+	"github.com/raftsman/raftsman/internal/storage/lineage"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/identity"
+	"github.com/raftsman/raftsman/internal/storage/identity"
 )
 
 const (

@@ -20,7 +20,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"github.com/raftsman/raftsman/internal/identity"
+	"github.com/raftsman/raftsman/internal/storage/identity"
 )
 
 // directory is a Resolver: replica 1203 is group 12 on node 3.

@@ -5,7 +5,7 @@ package raftnet
 import (
 	"encoding/binary"
 
-	"github.com/raftsman/raftsman/internal/level"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 // protocolVersion is the highest that this program speaks: version 2 has the
@@ -14,7 +14,7 @@ const protocolVersion = 2
 
 // appendLater tells the level only where all nodes know that it can be told.
 func (h *hello) appendLater(b []byte) []byte {
-	if h.level < level.Next {
+	if h.level < featurelevel.Next {
 		return b
 	}
 	return binary.BigEndian.AppendUint16(b, uint16(h.level))

@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/level"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 // The level travels only when the cluster has reached it, and only between versions
@@ -15,7 +15,7 @@ func TestHelloTellsTheLevel(t *testing.T) {
 	for _, c := range []struct {
 		version      uint16
 		level, heard int
-	}{{protocolVersion, level.Next, level.Next}, {protocolVersion, level.Next - 1, 0}, {protocolVersion - 1, level.Next, 0}} {
+	}{{protocolVersion, featurelevel.Next, featurelevel.Next}, {protocolVersion, featurelevel.Next - 1, 0}, {protocolVersion - 1, featurelevel.Next, 0}} {
 		h := hello{version: c.version, lowest: lowestVersion, from: identityOf(1), target: 2, level: c.level}
 		got, err := readHello(bytes.NewReader(h.encode()))
 		if err != nil || got.level != c.heard {

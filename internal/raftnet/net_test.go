@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/raftsman/raftsman/internal/identity"
+	"github.com/raftsman/raftsman/internal/storage/identity"
 )
 
 const (

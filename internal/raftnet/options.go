@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/raftsman/raftsman/internal/identity"
+	"github.com/raftsman/raftsman/internal/storage/identity"
 )
 
 // Resolver tells where replicas and nodes are. Its answers may change at any

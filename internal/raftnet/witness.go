@@ -4,7 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 
-	"github.com/raftsman/raftsman/internal/lineage"
+	"github.com/raftsman/raftsman/internal/storage/lineage"
 )
 
 // Witness exchanges disk marks with the peers, so that a node whose disk was rolled back

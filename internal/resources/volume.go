@@ -3,7 +3,7 @@ package resources
 import (
 	"path/filepath"
 
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // Volume is the size in bytes of the file system beneath a data directory.

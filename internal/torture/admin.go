@@ -15,8 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/health"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/torture/history"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -156,8 +156,8 @@ func request(ctx context.Context, client *http.Client, method, addr, path string
 }
 
 // ask asks for an operation.
-func (r *run) ask(ctx context.Context, op gateway.OpRequest) error {
-	return r.call(ctx, http.MethodPost, "/ops", op, new(gateway.Operation))
+func (r *run) ask(ctx context.Context, op httpapi.OpRequest) error {
+	return r.call(ctx, http.MethodPost, "/ops", op, new(httpapi.Operation))
 }
 
 // offsetsTopic has what groups commit.

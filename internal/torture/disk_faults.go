@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/torture/history"
-	"github.com/raftsman/raftsman/internal/vfs"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 

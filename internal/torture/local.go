@@ -15,8 +15,8 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 
-	"github.com/raftsman/raftsman/internal/freeport"
-	"github.com/raftsman/raftsman/internal/localetcd"
+	"github.com/raftsman/raftsman/internal/cluster/localetcd"
+	"github.com/raftsman/raftsman/internal/testkit/freeport"
 )
 
 // LocalConfig says how to build a cluster on this machine.

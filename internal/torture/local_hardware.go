@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // Drive gives a node in this process a disk whose speed can be set. The zero value is healthy.

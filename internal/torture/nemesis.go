@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/gateway"
+	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/torture/history"
 )
 
@@ -162,7 +162,7 @@ func (r *run) transfer(ctx context.Context, rnd *rand.Rand) (string, func() erro
 		return "", nil, ErrNotNow
 	}
 	to := others[rnd.IntN(len(others))]
-	return fmt.Sprintf("%s to node %d", p.TP(), to), nil, r.ask(ctx, gateway.OpRequest{Kind: cluster.OpTransfer, Topic: p.Topic, Partition: p.Partition, Node: to})
+	return fmt.Sprintf("%s to node %d", p.TP(), to), nil, r.ask(ctx, httpapi.OpRequest{Kind: cluster.OpTransfer, Topic: p.Topic, Partition: p.Partition, Node: to})
 }
 
 // move places a partition's replicas anew.
@@ -187,7 +187,7 @@ func (r *run) move(ctx context.Context, rnd *rand.Rand) (string, func() error, e
 			replicas = append(replicas, nodes[i].Node)
 		}
 	}
-	return fmt.Sprintf("%s to nodes %v", p.TP(), replicas), nil, r.ask(ctx, gateway.OpRequest{Kind: cluster.OpMove, Topic: p.Topic, Partition: p.Partition, Replicas: replicas})
+	return fmt.Sprintf("%s to nodes %v", p.TP(), replicas), nil, r.ask(ctx, httpapi.OpRequest{Kind: cluster.OpMove, Topic: p.Topic, Partition: p.Partition, Replicas: replicas})
 }
 
 // command runs what the user has given, by the shell: with RAFTSMAN_FAULT=begin, and

@@ -11,7 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/kafka"
-	"github.com/raftsman/raftsman/internal/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
 // backend is the node as its Kafka server sees it.

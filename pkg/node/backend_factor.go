@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/config"
-	"github.com/raftsman/raftsman/internal/gateway"
+	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 // verdictWait is how long a change of the replication factor waits for the controller to
@@ -41,7 +41,7 @@ func (b backend) alterFactor(ctx context.Context, c kafka.ConfigChange, validate
 		return true, nil
 	}
 	op := cluster.Op{Kind: cluster.OpReplicationFactor, Topic: c.Resource.Name, ReplicationFactor: int16(factor)}
-	id := gateway.NewOpID(op)
+	id := httpapi.NewOpID(op)
 	if err := b.n.store.CreateOp(ctx, id, op); err != nil {
 		return true, b.clusterError(err)
 	}

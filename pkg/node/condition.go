@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/health"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 )
 
 // Each node measures its own condition and sends it to its peers with its diskReport. That

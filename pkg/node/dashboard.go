@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/dashboard"
-	"github.com/raftsman/raftsman/internal/webguard"
+	"github.com/raftsman/raftsman/internal/httpapi/dashboard"
+	"github.com/raftsman/raftsman/internal/httpapi/guard"
 )
 
 // openDashboard makes the page on the HTTP port.
@@ -69,8 +69,8 @@ func (w *winners) seen() []dashboard.Win {
 }
 
 // hosts are the names by which browsers may call this node.
-func (n *Node) hosts() webguard.Hosts {
-	return webguard.Named(n.cfg.HTTPAllowedHosts, func() string {
+func (n *Node) hosts() guard.Hosts {
+	return guard.Named(n.cfg.HTTPAllowedHosts, func() string {
 		told, _ := n.HTTPAdvertised() // without one there is one name less
 		return told
 	})

@@ -10,10 +10,10 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/raftsman/raftsman/internal/identity"
-	"github.com/raftsman/raftsman/internal/manifest"
-	"github.com/raftsman/raftsman/internal/vfs"
-	"github.com/raftsman/raftsman/internal/wal"
+	"github.com/raftsman/raftsman/internal/storage/identity"
+	"github.com/raftsman/raftsman/internal/storage/manifest"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/storage/wal"
 )
 
 // dataDir is a node's locked data directory.

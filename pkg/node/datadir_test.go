@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/manifest"
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/storage/manifest"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 func TestDataDirIsGuarded(t *testing.T) {

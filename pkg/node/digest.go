@@ -8,9 +8,9 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/partition"
 	"github.com/raftsman/raftsman/internal/raftnet"
-	"github.com/raftsman/raftsman/internal/seglog"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/raftsman/raftsman/internal/identity"
-	"github.com/raftsman/raftsman/internal/manifest"
-	"github.com/raftsman/raftsman/internal/seglog"
-	"github.com/raftsman/raftsman/internal/vfs"
-	"github.com/raftsman/raftsman/internal/wal"
+	"github.com/raftsman/raftsman/internal/storage/identity"
+	"github.com/raftsman/raftsman/internal/storage/manifest"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/storage/wal"
 )
 
 // diskFailed ends the node: what a failed write or fsync has left on the disk is

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/partition"
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // evidence is what this node knows of the cluster, for a restore of the

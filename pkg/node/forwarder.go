@@ -5,7 +5,7 @@ import (
 	"net"
 
 	"github.com/raftsman/raftsman/internal/kafka"
-	"github.com/raftsman/raftsman/internal/kafkagateway"
+	"github.com/raftsman/raftsman/internal/kafka/proxy"
 )
 
 // openForwarder makes the Kafka gateway, which reaches this node as all others
@@ -14,7 +14,7 @@ func (n *Node) openForwarder() (err error) {
 	if n.forwardLn == nil {
 		return nil
 	}
-	n.forwarder, err = kafkagateway.New(kafkagateway.Options{
+	n.forwarder, err = proxy.New(proxy.Options{
 		Listeners: []kafka.Listener{*n.forwardLn}, Seeds: n.kafkaAddresses, Home: n.ID,
 		Logger: n.log.With("door", "kafka gateway"), Registerer: n.cfg.Registerer, Tracer: n.tracer,
 		Limits: kafka.Limits{

@@ -8,8 +8,8 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/coordinator"
-	"github.com/raftsman/raftsman/internal/group"
-	"github.com/raftsman/raftsman/internal/partition"
+	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
 // offsetsTopic is where consumer groups live. Its name is Kafka's.

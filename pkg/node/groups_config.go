@@ -8,8 +8,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/config"
-	"github.com/raftsman/raftsman/internal/group"
+	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 // machine is the configuration of the groups' state machine.

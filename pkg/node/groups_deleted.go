@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/group"
+	"github.com/raftsman/raftsman/internal/coordinator/group"
 )
 
 // forget tells the coordinators of topics that were deleted.

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/group"
+	"github.com/raftsman/raftsman/internal/coordinator/group"
 )
 
 // A group keeps what it has committed for a topic that has a deleted one's name, however

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/group"
+	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
 const (

@@ -4,15 +4,15 @@ import (
 	"net"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/httpgateway"
+	"github.com/raftsman/raftsman/internal/httpapi/rpc"
 )
 
 // openHTTPGateway makes the services of the HTTP port.
 func (n *Node) openHTTPGateway() (err error) {
-	n.http, err = httpgateway.New(httpgateway.Options{
+	n.http, err = rpc.New(rpc.Options{
 		Backend: httpBackend{backend{n}, operator{n}}, Kafka: n.kafkaLns[0].Advertised, Ready: n.readiness,
 		Logger: n.log.With("door", "http gateway"), Tracer: n.tracer,
-		Limits: httpgateway.Limits{
+		Limits: rpc.Limits{
 			MaxRequestBytes: n.cfg.HTTPMaxRequestBytes, MaxRequests: n.cfg.HTTPMaxRequests, ReadMemory: n.cfg.memory().Unpacked(),
 			AllowedHosts: n.cfg.HTTPAllowedHosts, AllowedOrigins: n.cfg.HTTPAllowedOrigins,
 		},
@@ -30,14 +30,14 @@ type httpBackend struct {
 	operator
 }
 
-var _ httpgateway.Backend = httpBackend{}
+var _ rpc.Backend = httpBackend{}
 
-// Connect implements httpgateway.Backend.
+// Connect implements rpc.Backend.
 func (b httpBackend) Connect() net.Conn { return b.backend.n.kafka.Connect() }
 
-// Peer implements httpgateway.Backend.
-func (b httpBackend) Peer(node int32) httpgateway.Peer {
+// Peer implements rpc.Backend.
+func (b httpBackend) Peer(node int32) rpc.Peer {
 	n := b.backend.n
 	known, _ := n.peers.node(node)
-	return httpgateway.Peer{HTTP: known.HTTP, Alive: n.alive(node), Fit: known.State == cluster.StateReady && known.SlowDiskMS == 0}
+	return rpc.Peer{HTTP: known.HTTP, Alive: n.alive(node), Fit: known.State == cluster.StateReady && known.SlowDiskMS == 0}
 }

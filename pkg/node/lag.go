@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
 // How far replicas are behind. Only a leader sees it: each second it measures the

@@ -15,12 +15,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/dashboard"
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/httpgateway"
+	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/httpapi/dashboard"
+	"github.com/raftsman/raftsman/internal/httpapi/rpc"
 	"github.com/raftsman/raftsman/internal/kafka"
-	"github.com/raftsman/raftsman/internal/kafkagateway"
-	"github.com/raftsman/raftsman/internal/seglog"
+	"github.com/raftsman/raftsman/internal/kafka/proxy"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/tracing"
 	"github.com/raftsman/raftsman/pkg/election"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -53,10 +53,10 @@ type Node struct {
 	producerIDs *producerIDs
 	groups      *groups
 	kafka       *kafka.Server
-	forwarder   *kafkagateway.Gateway // nil: there is none
-	http        *httpgateway.Gateway
+	forwarder   *proxy.Gateway // nil: there is none
+	http        *rpc.Gateway
 	dashboard   *dashboard.Dashboard
-	gateway     *gateway.Server
+	gateway     *httpapi.Server
 	tracer      *tracing.Tracer // nil: no traces
 	closers     []closer
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // replicaFile says in a replica's directory whose data it is, so that a node

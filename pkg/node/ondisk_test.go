@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 func diskReplicas(t *testing.T, fsys vfs.FS) *replicas {

@@ -5,11 +5,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/raftsman/raftsman/internal/discovery"
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/httpgateway"
+	"github.com/raftsman/raftsman/internal/cluster/discovery"
+	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/httpapi/rpc"
 	"github.com/raftsman/raftsman/internal/kafka"
-	"github.com/raftsman/raftsman/internal/seglog"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/tracing"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -141,12 +141,12 @@ func (n *Node) openDoors() error {
 	if err := n.openDashboard(); err != nil {
 		return err
 	}
-	n.gateway, err = gateway.New(gateway.Options{
+	n.gateway, err = httpapi.New(httpapi.Options{
 		Listener: n.httpLn, MaxConnections: openDescriptors().web(), Ready: n.readiness, Alive: n.Alive, ClusterJSON: n.clusterJSON, Evidence: n.evidence, Recovery: n.recovery(), Refiller: refiller{n}, Operator: operator{n}, Verify: n.verify,
-		Probes:   gateway.Probes{Leader: n.leaderProbe, Replica: n.replicaHealth},
+		Probes:   httpapi.Probes{Leader: n.leaderProbe, Replica: n.replicaHealth},
 		Gatherer: gatherer(n.cfg.Registerer), Registerer: n.cfg.Registerer, Pprof: n.cfg.PprofEnabled, Logger: n.log,
 		LogLevel: n.cfg.LogLevel, LogRequests: n.cfg.LogRequests,
-		Hosts: n.hosts(), Sign: n.sign, API: n.http.Handler(), APIPaths: httpgateway.Paths(), Dashboard: n.dashboard,
+		Hosts: n.hosts(), Sign: n.sign, API: n.http.Handler(), APIPaths: rpc.Paths(), Dashboard: n.dashboard,
 	})
 	return err
 }

@@ -9,19 +9,19 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/health"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/httpapi"
 )
 
 // operator is the node as its operators see it, through HTTP.
 type operator struct{ n *Node }
 
-var _ gateway.Operator = operator{}
+var _ httpapi.Operator = operator{}
 
-// View implements gateway.Operator.
+// View implements httpapi.Operator.
 func (o operator) View() *cluster.View { return o.n.store.View() }
 
-// Snapshot implements gateway.Operator.
+// Snapshot implements httpapi.Operator.
 func (o operator) Snapshot() health.Snapshot { return o.snapshot(o.n.serving) }
 
 // snapshot is the cluster with the nodes that count as alive.
@@ -37,7 +37,7 @@ func (o operator) snapshot(alive func(node int32) bool) health.Snapshot {
 	return health.Snapshot{View: v, Partitions: partitions, Nodes: health.Nodes(v, n.peers.all(), n.awaySince, partitions)}
 }
 
-// Health implements gateway.Operator.
+// Health implements httpapi.Operator.
 func (o operator) Health() health.Report { return o.assess(o.Snapshot()) }
 
 // assess says what is wrong with a snapshot of now.
@@ -57,7 +57,7 @@ func (o operator) assess(s health.Snapshot) health.Report {
 // seeWait is how long an answer waits until this node sees the change itself.
 const seeWait = 2 * time.Second
 
-// CreateOp implements gateway.Operator.
+// CreateOp implements httpapi.Operator.
 func (o operator) CreateOp(ctx context.Context, id string, op cluster.Op) error {
 	return o.change(ctx, o.n.store.CreateOp(ctx, id, op), func(v *cluster.View) bool {
 		_, ok := v.Ops[id]
@@ -65,7 +65,7 @@ func (o operator) CreateOp(ctx context.Context, id string, op cluster.Op) error 
 	})
 }
 
-// CancelOp implements gateway.Operator.
+// CancelOp implements httpapi.Operator.
 func (o operator) CancelOp(ctx context.Context, id string) error {
 	return o.change(ctx, o.n.store.CancelOp(ctx, id), func(v *cluster.View) bool {
 		op, ok := v.Ops[id]
@@ -73,7 +73,7 @@ func (o operator) CancelOp(ctx context.Context, id string) error {
 	})
 }
 
-// SetRebalance implements gateway.Operator.
+// SetRebalance implements httpapi.Operator.
 func (o operator) SetRebalance(ctx context.Context, paused bool) error {
 	return o.change(ctx, o.n.store.SetRebalance(ctx, paused), func(v *cluster.View) bool { return v.Rebalance.Paused == paused })
 }

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/health"
-	"github.com/raftsman/raftsman/internal/testcluster"
-	"github.com/raftsman/raftsman/internal/testetcd"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/testkit/testcluster"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
 // call makes a request to a node and decodes the answer.
@@ -99,20 +99,20 @@ func TestOperatorsSeeAndAsk(t *testing.T) {
 	}
 
 	// Asked for through one node: etcd has it, and the answer of the same node.
-	status, made := call[gateway.Operation](t, c, 1, "POST", "/ops", `{"id":"mine","kind":"transfer","topic":"orders","partition":1,"node":2}`)
+	status, made := call[httpapi.Operation](t, c, 1, "POST", "/ops", `{"id":"mine","kind":"transfer","topic":"orders","partition":1,"node":2}`)
 	if status != http.StatusCreated || made.ID != "mine" || made.Created == nil {
 		t.Errorf("%d %+v", status, made)
 	}
 	if got, err := etcd.Get(t.Context(), "/raftsman/test/ops/mine"); err != nil || len(got.Kvs) != 1 {
 		t.Errorf("etcd has %v, %v", got, err)
 	}
-	if status, seen := call[gateway.Operation](t, c, 1, "GET", "/ops/mine", ""); status != http.StatusOK || seen.Kind != cluster.OpTransfer {
+	if status, seen := call[httpapi.Operation](t, c, 1, "GET", "/ops/mine", ""); status != http.StatusOK || seen.Kind != cluster.OpTransfer {
 		t.Errorf("%d %+v", status, seen)
 	}
-	if status, _ := call[gateway.Error](t, c, 2, "POST", "/ops", `{"id":"mine","kind":"drain","node":2}`); status != http.StatusConflict {
+	if status, _ := call[httpapi.Error](t, c, 2, "POST", "/ops", `{"id":"mine","kind":"drain","node":2}`); status != http.StatusConflict {
 		t.Errorf("the same id: %d", status)
 	}
-	if status, _ := call[gateway.Error](t, c, 2, "POST", "/ops/none/cancel", ""); status != http.StatusNotFound {
+	if status, _ := call[httpapi.Error](t, c, 2, "POST", "/ops/none/cancel", ""); status != http.StatusNotFound {
 		t.Errorf("cancel nothing: %d", status)
 	}
 	// Asked for through etcd: the nodes show it.
@@ -120,30 +120,30 @@ func TestOperatorsSeeAndAsk(t *testing.T) {
 		t.Fatal(err)
 	}
 	testetcd.Eventually(t, "the operation put by hand", func() bool {
-		_, ops := call[[]gateway.Operation](t, c, 3, "GET", "/ops", "")
+		_, ops := call[[]httpapi.Operation](t, c, 3, "GET", "/ops", "")
 		return len(ops) == 2 && ops[1].ID == "by-hand" && ops[1].Partition == 2
 	})
 
-	if status, _ := call[gateway.Switch](t, c, 1, "PUT", "/rebalance", `{"paused":true}`); status != http.StatusOK {
+	if status, _ := call[httpapi.Switch](t, c, 1, "PUT", "/rebalance", `{"paused":true}`); status != http.StatusOK {
 		t.Errorf("pause: %d", status)
 	}
-	if _, s := call[gateway.Switch](t, c, 1, "GET", "/rebalance", ""); s.Paused == nil || !*s.Paused {
+	if _, s := call[httpapi.Switch](t, c, 1, "GET", "/rebalance", ""); s.Paused == nil || !*s.Paused {
 		t.Error("it is not paused")
 	}
 	testetcd.Eventually(t, "the finding about it", func() bool { return finds(report(t, c, 2), "rebalance-paused") })
 	// What an operator asks for is done all the same.
 	_, partitions = call[[]health.Partition](t, c, 2, "GET", "/partitions?topic=orders", "")
 	to := partitions[0].Leader%3 + 1
-	_, asked := call[gateway.Operation](t, c, 1, "POST", "/ops", fmt.Sprintf(`{"kind":"transfer","topic":"orders","partition":0,"node":%d}`, to))
+	_, asked := call[httpapi.Operation](t, c, 1, "POST", "/ops", fmt.Sprintf(`{"kind":"transfer","topic":"orders","partition":0,"node":%d}`, to))
 	testetcd.Eventually(t, "the transfer while paused", func() bool {
-		_, op := call[gateway.Operation](t, c, 1, "GET", "/ops/"+asked.ID, "")
+		_, op := call[httpapi.Operation](t, c, 1, "GET", "/ops/"+asked.ID, "")
 		if op.State == cluster.OpRefused {
 			t.Fatal(op.Reason)
 		}
 		_, partitions = call[[]health.Partition](t, c, 2, "GET", "/partitions?topic=orders", "")
 		return op.State == cluster.OpDone && partitions[0].Leader == to
 	})
-	call[gateway.Switch](t, c, 2, "PUT", "/rebalance", `{"paused":false}`)
+	call[httpapi.Switch](t, c, 2, "PUT", "/rebalance", `{"paused":false}`)
 }
 
 // TestHealthFollowsTheCluster: a node that stops, one that is back, and an etcd
@@ -170,7 +170,7 @@ func TestHealthFollowsTheCluster(t *testing.T) {
 	for _, r := range []struct{ method, path, body string }{
 		{"POST", "/ops", `{"kind":"drain","node":2}`}, {"PUT", "/rebalance", `{"paused":true}`},
 	} {
-		if status, e := call[gateway.Error](t, c, 2, r.method, r.path, r.body); status != http.StatusServiceUnavailable || e.Remedy == "" {
+		if status, e := call[httpapi.Error](t, c, 2, r.method, r.path, r.body); status != http.StatusServiceUnavailable || e.Remedy == "" {
 			t.Errorf("%s %s without etcd: %s", r.method, r.path, fmt.Sprint(status, e))
 		}
 	}

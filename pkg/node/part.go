@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/controller"
-	"github.com/raftsman/raftsman/internal/level"
-	"github.com/raftsman/raftsman/internal/partition"
+	"github.com/raftsman/raftsman/internal/cluster/controller"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/pkg/election"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -90,7 +90,7 @@ func (n *Node) self() cluster.Node {
 	}
 	me := cluster.Node{
 		Node: n.ID(), Incarnation: n.dir.id.Incarnation, Kafka: n.kafkaLns[0].Advertised, HTTP: httpAddr, Peer: peer,
-		Rack: n.cfg.Rack, Version: n.cfg.Version, Level: level.Known, PID: os.Getpid(), Started: n.started.UTC().Truncate(time.Second),
+		Rack: n.cfg.Rack, Version: n.cfg.Version, Level: featurelevel.Known, PID: os.Getpid(), Started: n.started.UTC().Truncate(time.Second),
 		State: n.state(), Leads: n.leaders.count(), Replicas: n.replicas.count(),
 		Load: n.load.note(time.Now(), n.host.WrittenBytes()), SlowDiskMS: n.slow.milliseconds(), MaxBatch: n.cfg.maxBatch(),
 		Room: n.space.room(n.cfg.MinFreeDisk), IDAssigned: n.cfg.NodeID == 0, MaxReplicas: max(n.cfg.MaxReplicas, 0),
@@ -105,7 +105,7 @@ func (n *Node) self() cluster.Node {
 }
 
 // fits says whether this program knows all that the cluster may use.
-func fits(v *cluster.View) error { return level.Check(v.Level.Level, v.Level.Version) }
+func fits(v *cluster.View) error { return featurelevel.Check(v.Level.Level, v.Level.Version) }
 
 // reconcile follows the view: peers, replicas, leaders.
 func (n *Node) reconcile(ctx context.Context) error {

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/identity"
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/storage/identity"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 const (

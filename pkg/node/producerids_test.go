@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/identity"
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/storage/identity"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // counter hands out blocks as etcd does, while it is there.

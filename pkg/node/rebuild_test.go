@@ -19,9 +19,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/controller"
-	"github.com/raftsman/raftsman/internal/testetcd"
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/cluster/controller"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
 // TestSetAsideCrashes crashes the disk at every operation while damaged data is set

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/controller"
-	"github.com/raftsman/raftsman/internal/gateway"
+	"github.com/raftsman/raftsman/internal/cluster/controller"
+	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/raftnet"
 )
 
@@ -77,7 +77,7 @@ func (n *Node) survivor(topic string, index int32) (SurvivorState, error) {
 	tp := cluster.TopicPartition{Topic: topic, Partition: index}
 	a, placed := v.Assignments[tp]
 	if !known || !placed || a.TopicID != t.ID {
-		return SurvivorState{}, gateway.Refuse(gateway.NotFound, fmt.Errorf("there is no partition %s/%d", topic, index))
+		return SurvivorState{}, httpapi.Refuse(httpapi.NotFound, fmt.Errorf("there is no partition %s/%d", topic, index))
 	}
 	id := partitionID{t.ID, index}
 	s := SurvivorState{Topic: topic, TopicID: t.ID, Partition: index, Node: n.ID(), Revision: a.ModRevision, Recovered: a.Recovered}
@@ -214,16 +214,16 @@ func (n *Node) recoverPartition(ctx context.Context, req RecoverRequest) (Surviv
 	v := n.store.View()
 	switch {
 	case v.Frozen != "" || v.Halt != nil:
-		return s, gateway.Refuse(gateway.Conflict, fmt.Errorf("the cluster's metadata is frozen (%s): see to that first, docs/operations/etcd-loss.md", v.Frozen))
+		return s, httpapi.Refuse(httpapi.Conflict, fmt.Errorf("the cluster's metadata is frozen (%s): see to that first, docs/operations/etcd-loss.md", v.Frozen))
 	case v.Source != cluster.SourceEtcd || !n.store.Connected():
-		return s, gateway.Refuse(gateway.Unavailable, errors.New("etcd can't be reached: without it nobody can tell the lost replicas, should they return, that they are given up"))
+		return s, httpapi.Refuse(httpapi.Unavailable, errors.New("etcd can't be reached: without it nobody can tell the lost replicas, should they return, that they are given up"))
 	}
 	err = recoverable(s, req)
 	if err == nil && req.Empty {
 		err = n.unheld(ctx, v, partitionID{s.TopicID, s.Partition})
 	}
 	if err != nil {
-		return s, gateway.Refuse(gateway.Conflict, err)
+		return s, httpapi.Refuse(httpapi.Conflict, err)
 	}
 	if s.Recovered != nil {
 		s.Term = max(s.Term, s.Recovered.Term)
@@ -238,7 +238,7 @@ func (n *Node) recoverPartition(ctx context.Context, req RecoverRequest) (Surviv
 	tp := cluster.TopicPartition{Topic: req.Topic, Partition: req.Partition}
 	change, err := controller.Recover(v, tp, note, cluster.Node{Node: n.ID(), Incarnation: n.dir.id.Incarnation})
 	if err != nil {
-		return s, gateway.Refuse(gateway.Conflict, err)
+		return s, httpapi.Refuse(httpapi.Conflict, err)
 	}
 	registered := make(map[int32]int64)
 	for _, m := range s.Members {
@@ -249,9 +249,9 @@ func (n *Node) recoverPartition(ctx context.Context, req RecoverRequest) (Surviv
 	err = n.store.Recover(ctx, change, registered)
 	switch {
 	case errors.Is(err, cluster.ErrConflict), errors.Is(err, cluster.ErrFrozen):
-		return s, gateway.Refuse(gateway.Conflict, err)
+		return s, httpapi.Refuse(httpapi.Conflict, err)
 	case err != nil:
-		return s, gateway.Refuse(gateway.Unavailable, err)
+		return s, httpapi.Refuse(httpapi.Unavailable, err)
 	}
 	n.log.Warn("an operator gives a partition's lost replicas up", "empty", req.Empty, "topic", req.Topic, "partition", req.Partition,
 		"survivor", s.Replica, "recovered_into", change.Assignment.Recovered.Into, "destroyed", req.Destroyed,
@@ -319,13 +319,13 @@ func (r *replicas) held(id partitionID) (all []uint64) {
 }
 
 // recovery serves it over HTTP.
-func (n *Node) recovery() *gateway.Recovery {
-	return &gateway.Recovery{
+func (n *Node) recovery() *httpapi.Recovery {
+	return &httpapi.Recovery{
 		State: func(topic string, index int32) (any, error) { return n.survivor(topic, index) },
 		Recover: func(ctx context.Context, decision []byte) (any, error) {
 			var req RecoverRequest
 			if err := json.Unmarshal(decision, &req); err != nil {
-				return nil, gateway.Refuse(gateway.Invalid, fmt.Errorf("the decision makes no sense: %w", err))
+				return nil, httpapi.Refuse(httpapi.Invalid, fmt.Errorf("the decision makes no sense: %w", err))
 			}
 			return n.recoverPartition(ctx, req)
 		},

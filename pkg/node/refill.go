@@ -6,32 +6,32 @@ import (
 	"fmt"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/gateway"
-	"github.com/raftsman/raftsman/internal/level"
-	"github.com/raftsman/raftsman/internal/partition"
-	"github.com/raftsman/raftsman/internal/seglog"
+	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // refiller fills this node's partitions from a backup, over HTTP.
 type refiller struct{ n *Node }
 
-var _ gateway.Refiller = refiller{}
+var _ httpapi.Refiller = refiller{}
 
-// State implements gateway.Refiller.
-func (r refiller) State(topic string, index int32) (gateway.RefillState, error) {
+// State implements httpapi.Refiller.
+func (r refiller) State(topic string, index int32) (httpapi.RefillState, error) {
 	s, _, err := r.find(topic, index)
 	return s, err
 }
 
 // find describes a partition; p is nil if this node does not lead it.
-func (r refiller) find(topic string, index int32) (s gateway.RefillState, p *partition.Partition, err error) {
+func (r refiller) find(topic string, index int32) (s httpapi.RefillState, p *partition.Partition, err error) {
 	v := r.n.store.View()
 	t, known := v.Topics[topic]
 	if !known || index < 0 || index >= t.Partitions {
-		return s, nil, gateway.Refuse(gateway.NotFound, fmt.Errorf("there is no partition %.300s/%d", topic, index))
+		return s, nil, httpapi.Refuse(httpapi.NotFound, fmt.Errorf("there is no partition %.300s/%d", topic, index))
 	}
 	id := partitionID{t.ID, index}
-	s = gateway.RefillState{Topic: topic, Partition: index, Node: r.n.ID()}
+	s = httpapi.RefillState{Topic: topic, Partition: index, Node: r.n.ID()}
 	if l, ok := backend(r).leader(v, topic, id); ok {
 		s.Leader, s.LeaderHTTP = l.node, v.Nodes[l.node].HTTP
 	}
@@ -49,18 +49,18 @@ func (r refiller) find(topic string, index int32) (s gateway.RefillState, p *par
 }
 
 // act changes a partition that this node leads.
-func (r refiller) act(ctx context.Context, topic string, index int32, do func(p *partition.Partition) error) (gateway.RefillState, error) {
+func (r refiller) act(ctx context.Context, topic string, index int32, do func(p *partition.Partition) error) (httpapi.RefillState, error) {
 	if topic == offsetsTopic {
-		return gateway.RefillState{}, gateway.Refuse(gateway.Invalid, fmt.Errorf("%s is restored by committing the groups' offsets", topic))
+		return httpapi.RefillState{}, httpapi.Refuse(httpapi.Invalid, fmt.Errorf("%s is restored by committing the groups' offsets", topic))
 	}
 	s, p, err := r.find(topic, index)
 	switch {
 	case err != nil:
 		return s, err
 	case p == nil:
-		return s, gateway.Refuse(gateway.Misdirected, fmt.Errorf("node %d does not lead %s/%d, node %d does", r.n.ID(), topic, index, s.Leader))
+		return s, httpapi.Refuse(httpapi.Misdirected, fmt.Errorf("node %d does not lead %s/%d, node %d does", r.n.ID(), topic, index, s.Leader))
 	case r.n.space.full.Load():
-		return s, gateway.Refuse(gateway.Unavailable, errDiskFull)
+		return s, httpapi.Refuse(httpapi.Unavailable, errDiskFull)
 	case ctx.Err() != nil:
 		return s, ctx.Err()
 	}
@@ -72,48 +72,48 @@ func (r refiller) act(ctx context.Context, topic string, index int32, do func(p 
 }
 
 func refuseRefill(topic string, index int32, err error) error {
-	status := gateway.Conflict
+	status := httpapi.Conflict
 	switch {
 	case errors.Is(err, partition.ErrNotLeader):
-		status = gateway.Misdirected
+		status = httpapi.Misdirected
 	case errors.Is(err, partition.ErrStorage):
-		status = gateway.Unavailable
+		status = httpapi.Unavailable
 	case errors.Is(err, seglog.ErrCorrupt), errors.Is(err, seglog.ErrUnsupportedMagic), errors.Is(err, partition.ErrInvalidRecord):
-		status = gateway.Invalid
+		status = httpapi.Invalid
 	}
-	return gateway.Refuse(status, fmt.Errorf("partition %s/%d: %w", topic, index, err))
+	return httpapi.Refuse(status, fmt.Errorf("partition %s/%d: %w", topic, index, err))
 }
 
-// Begin implements gateway.Refiller.
-func (r refiller) Begin(ctx context.Context, q gateway.RefillRequest) (gateway.RefillState, error) {
-	if now := r.n.store.View().Level.Level; now < level.Refill {
-		return gateway.RefillState{}, gateway.Refuse(gateway.Conflict, fmt.Errorf("the cluster is at level %d, and restores need level %d: raftsman cluster level --raise", now, level.Refill))
+// Begin implements httpapi.Refiller.
+func (r refiller) Begin(ctx context.Context, q httpapi.RefillRequest) (httpapi.RefillState, error) {
+	if now := r.n.store.View().Level.Level; now < featurelevel.Refill {
+		return httpapi.RefillState{}, httpapi.Refuse(httpapi.Conflict, fmt.Errorf("the cluster is at level %d, and restores need level %d: raftsman cluster level --raise", now, featurelevel.Refill))
 	}
 	return r.act(ctx, q.Topic, q.Partition, func(p *partition.Partition) error { return p.BeginRefill(q.Token, q.Offset) })
 }
 
-// Fill implements gateway.Refiller.
-func (r refiller) Fill(ctx context.Context, topic string, index int32, token int64, batches []byte) (gateway.RefillState, error) {
+// Fill implements httpapi.Refiller.
+func (r refiller) Fill(ctx context.Context, topic string, index int32, token int64, batches []byte) (httpapi.RefillState, error) {
 	most := r.n.replicas.largestBatch(r.n.store.View())
 	return r.act(ctx, topic, index, func(p *partition.Partition) error { return p.Fill(token, batches, most) })
 }
 
-// End implements gateway.Refiller.
-func (r refiller) End(ctx context.Context, q gateway.RefillRequest) (gateway.RefillState, error) {
+// End implements httpapi.Refiller.
+func (r refiller) End(ctx context.Context, q httpapi.RefillRequest) (httpapi.RefillState, error) {
 	return r.act(ctx, q.Topic, q.Partition, func(p *partition.Partition) error { return p.EndRefill(q.Token, q.Offset, q.Next) })
 }
 
-// RaiseProducerIDs implements gateway.Refiller.
+// RaiseProducerIDs implements httpapi.Refiller.
 func (r refiller) RaiseProducerIDs(ctx context.Context, floor int64) error {
 	if floor < 0 || floor > maxProducerFloor {
-		return gateway.Refuse(gateway.Invalid, fmt.Errorf("%d can't be the lowest producer id", floor))
+		return httpapi.Refuse(httpapi.Invalid, fmt.Errorf("%d can't be the lowest producer id", floor))
 	}
 	err := r.n.store.RaiseProducerIDs(ctx, floor)
 	switch {
 	case errors.Is(err, cluster.ErrFrozen), errors.Is(err, cluster.ErrUnavailable):
 		return err // the gateway knows these
 	case err != nil:
-		return gateway.Refuse(gateway.Unavailable, err)
+		return httpapi.Refuse(httpapi.Unavailable, err)
 	}
 	return r.n.producerIDs.skip(floor)
 }

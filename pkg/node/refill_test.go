@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/partition"
-	"github.com/raftsman/raftsman/internal/seglog"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // TestRefillFitsTheLog: a request of a restore may bring more than a file of the log

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/level"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -64,7 +64,7 @@ func (r *rollbacks) consult(ctx context.Context) {
 	n.host.AwaitWitnesses(ctx)
 	fromEtcd := func(v *cluster.View) bool { return v.Source == cluster.SourceEtcd }
 	peers := n.peers.Peers()
-	if n.hadView && n.store.View().Level.Level >= level.Integrity && (len(peers) == 0 || r.peersUp() < len(peers)) {
+	if n.hadView && n.store.View().Level.Level >= featurelevel.Integrity && (len(peers) == 0 || r.peersUp() < len(peers)) {
 		_, _ = n.store.WaitFor(ctx, fromEtcd) // run asks again
 	}
 	r.detect()
@@ -104,7 +104,7 @@ func (r *rollbacks) farewell() {
 
 // detect begins to announce the disk's state once all nodes understand that.
 func (r *rollbacks) detect() {
-	if r.detecting || r.n.store.View().Level.Level < level.Integrity {
+	if r.detecting || r.n.store.View().Level.Level < featurelevel.Integrity {
 		return
 	}
 	r.detecting = true

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
 // What a topic's configuration means to its partitions, over what brokers have

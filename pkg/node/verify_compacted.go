@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/partition"
-	"github.com/raftsman/raftsman/internal/seglog"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 const (

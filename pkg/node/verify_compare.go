@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/seglog"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // compared is a replica and what it has said of a range.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/seglog"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // says makes a replica's list of batches of ten records each: "0 10* 30" has

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/seglog"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // comparison compares the replicas of one partition.

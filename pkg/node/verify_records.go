@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/seglog"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // Earlier versions stored batches without reading their records, and a restore brings

@@ -10,7 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // FS is the file system that a host keeps its stores on. Leave it nil for the
@@ -66,7 +66,7 @@ type Config struct {
 	// group can't be reached (default 2 s).
 	LeaderLease time.Duration
 	// CommitTimeout is the pause after which raft's idle leader repeats the commit
-	// index to its followers (default 3 min). They were told by then (tend.go).
+	// index to its followers (default 3 min). They were told by then (leader_maintenance.go).
 	CommitTimeout time.Duration
 	// PingInterval and PingTimeout are between nodes (default 150 ms and 1 s).
 	PingInterval time.Duration

@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/raftsman/raftsman/internal/wal"
+	"github.com/raftsman/raftsman/internal/storage/wal"
 )
 
 // The disk may finish nothing for minStuck, or for twice its usual latency, before the node

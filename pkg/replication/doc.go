@@ -22,7 +22,7 @@
 //
 // # Failure detection
 //
-// It is per node, not per group (failover.go, tend.go). Replicas whose leader's
+// It is per node, not per group (failover.go, leader_maintenance.go). Replicas whose leader's
 // node is lost, or which know no leader, tell each other the end of their logs;
 // once as many voters as an election needs are among them, the one with the
 // longest log stands at once. A leader steps down when the nodes of a majority

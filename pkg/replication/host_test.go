@@ -19,8 +19,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftsman/raftsman/internal/freeport"
-	"github.com/raftsman/raftsman/internal/manifest"
+	"github.com/raftsman/raftsman/internal/storage/manifest"
+	"github.com/raftsman/raftsman/internal/testkit/freeport"
 )
 
 // list is a state machine: the entries that it was given.

@@ -6,7 +6,7 @@ import (
 )
 
 // lag is what a leader knows of when its followers last had all that it had.
-// The regular scans (tend.go) look at them.
+// The regular scans (leader_maintenance.go) look at them.
 type lag struct {
 	mu    sync.Mutex
 	term  uint64

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/raftnet"
-	"github.com/raftsman/raftsman/internal/vfs"
-	"github.com/raftsman/raftsman/internal/wal"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/storage/wal"
 )
 
 // groupLog is the log that raft sees: the store's, and the end of the newest

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftsman/raftsman/internal/manifest"
+	"github.com/raftsman/raftsman/internal/storage/manifest"
 )
 
 // maxAppendEntries are sent in one message, if they are not too large for that (raftnet).

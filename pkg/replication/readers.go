@@ -10,7 +10,7 @@ import (
 )
 
 // A follower learns that an entry is committed from what comes after it; when
-// nothing does, its leader tells it within some scans (tend.go). That is soon
+// nothing does, its leader tells it within some scans (leader_maintenance.go). That is soon
 // enough for all but those who read from it. While somebody does, the follower
 // asks its leader to be told at once.
 

@@ -3,7 +3,7 @@ package replication
 import (
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/vfs"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // TestEitherFollowerStalls proposes one entry after the other, so that one follower comes

@@ -8,10 +8,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftsman/raftsman/internal/lineage"
+	"github.com/raftsman/raftsman/internal/storage/lineage"
 )
 
-// This file connects a host to its disk history (internal/lineage). quarantine.go has
+// This file connects a host to its disk history (internal/storage/lineage). quarantine.go has
 // what a replica does after a rollback.
 
 // DiskClaim is the newest state of a host's disk that a witness has seen.

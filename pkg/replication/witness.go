@@ -3,8 +3,8 @@ package replication
 import (
 	"fmt"
 
-	"github.com/raftsman/raftsman/internal/identity"
-	"github.com/raftsman/raftsman/internal/lineage"
+	"github.com/raftsman/raftsman/internal/storage/identity"
+	"github.com/raftsman/raftsman/internal/storage/lineage"
 )
 
 // witness is the host's raftnet.Witness.

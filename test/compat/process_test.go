@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/freeport"
+	"github.com/raftsman/raftsman/internal/testkit/freeport"
 )
 
 // timeout bounds each command, request and wait. Only a failure reaches it.

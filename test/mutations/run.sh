@@ -33,7 +33,7 @@ built() { echo "$work/built/${1//\//_}.test"; }
 # build compiles the tests of a package; -trimpath lets copies share Go's cache.
 build() {
 	local flags=(-ldflags=-w) # nobody debugs them, and the linker is done sooner
-	[ "$1" != ./internal/simulation ] || flags=(-tags simulation '-ldflags=-w -checklinkname=0')
+	[ "$1" != ./internal/torture/simulation ] || flags=(-tags simulation '-ldflags=-w -checklinkname=0')
 	(cd "$work/tree" && go test -c -trimpath -vet=off "${flags[@]}" -o "$(built "$1")" "$1") >"$work/log" 2>&1
 }
 
@@ -49,7 +49,7 @@ verdict() {
 		grep -qE '^panic: test timed out' "$work/log" && return
 		awk '/^goroutine .*running/ {on = 1} on && /^$/ {exit} on' "$work/log" |
 			grep -E '^	github.com/raftsman/raftsman/(internal|pkg|cmd)/' |
-			grep -qvE '_test\.go:|/internal/(vfs|test[a-z]*)/' || return
+			grep -qvE '_test\.go:|/internal/(storage/vfs|testkit)/' || return
 		grep -m 1 -E '^(panic|fatal error): ' "$work/log"
 		return
 	fi
@@ -72,7 +72,7 @@ suite() {
 			is[$1] {print $1; next}
 			{for (i = 2; i <= NF; i++) if (is[$i]) {later = later $1 "\n"; break}}
 			END {printf "%s", later}'
-	echo ./internal/simulation
+	echo ./internal/torture/simulation
 }
 
 if [ "${1:-}" = --sane ]; then

@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/freeport"
+	"github.com/raftsman/raftsman/internal/testkit/freeport"
 )
 
 // binary is a program that `make test-system` has built.

@@ -17,7 +17,7 @@ import (
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
-	"github.com/raftsman/raftsman/internal/httpgateway"
+	"github.com/raftsman/raftsman/internal/httpapi/rpc"
 )
 
 // recordsOf is the generated client of a node, as gRPC without TLS.
@@ -64,7 +64,7 @@ func TestHTTPGatewayThroughKills(t *testing.T) {
 				return
 			}
 			for line := range strings.SplitSeq(string(out), "\r\n") {
-				if name, node, _ := strings.Cut(line, ": "); strings.EqualFold(name, httpgateway.HeaderAnswered) {
+				if name, node, _ := strings.Cut(line, ": "); strings.EqualFold(name, rpc.HeaderAnswered) {
 					answered[node]++
 				}
 			}

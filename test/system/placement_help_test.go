@@ -239,7 +239,7 @@ func (c *cluster) awaitOp(id string, limit time.Duration) (o opOf, samples []sam
 
 // judge compares estimates with what it took. Those of less than a few seconds
 // mean little: they are whole seconds. So only a run with RAFTSMAN_PARTITION_BYTES can
-// fail here; internal/controller tests the estimates in simulated time.
+// fail here; internal/cluster/controller tests the estimates in simulated time.
 func judge(t *testing.T, samples []sample, end time.Time) {
 	t.Helper()
 	good, bad := 0, 0

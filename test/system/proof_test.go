@@ -18,7 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testcluster"
+	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 )
 
 // TestFrozenFsync freezes fdatasync of two of the three processes, whichever

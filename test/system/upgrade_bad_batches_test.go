@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/level"
-	"github.com/raftsman/raftsman/internal/seglog"
-	"github.com/raftsman/raftsman/internal/testcluster"
+	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -50,7 +50,7 @@ func TestUpgradeWithBadBatches(t *testing.T) {
 	}
 	u.startAll()
 	u.retryCLI(u.current, "cluster", "level", "--raise")
-	u.awaitLevel(level.Known, level.Known)
+	u.awaitLevel(featurelevel.Known, featurelevel.Known)
 	u.retryCLI(u.current, "backup", "restore", backup, "--quiet", "--rename", "bad=restored")
 	for _, topic := range []string{"bad", "restored"} {
 		for id := 1; id <= 3; id++ {

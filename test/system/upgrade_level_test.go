@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftsman/raftsman/internal/level"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 // levels returns the report of `cluster level` once all three nodes are registered.
-func (u *upgrade) levels() (r level.Report) {
+func (u *upgrade) levels() (r featurelevel.Report) {
 	u.t.Helper()
 	u.eventually("cluster level", func() (err error) {
 		r, err = u.tryLevels()
@@ -21,7 +21,7 @@ func (u *upgrade) levels() (r level.Report) {
 	return r
 }
 
-func (u *upgrade) tryLevels() (r level.Report, err error) {
+func (u *upgrade) tryLevels() (r featurelevel.Report, err error) {
 	out, err := u.cli(u.current, "cluster", "level", "-o", "json")
 	if err != nil {
 		return r, fmt.Errorf("%w\n%s", err, out)
@@ -29,7 +29,7 @@ func (u *upgrade) tryLevels() (r level.Report, err error) {
 	if err := json.Unmarshal([]byte(out), &r); err != nil {
 		return r, err
 	}
-	if len(r.Nodes) != 3 || slices.ContainsFunc(r.Nodes, func(n level.Node) bool { return n.Away }) {
+	if len(r.Nodes) != 3 || slices.ContainsFunc(r.Nodes, func(n featurelevel.Node) bool { return n.Away }) {
 		return r, fmt.Errorf("not all nodes are registered: %+v", r)
 	}
 	return r, nil
@@ -95,7 +95,7 @@ func (u *upgrade) checkNextFeatures(want bool) {
 		if handshake != want {
 			return fmt.Errorf("new handshake field in use: %v, want %v", handshake, want)
 		}
-		key := fmt.Sprintf("%sraised/%d", keyBase, level.Known+1)
+		key := fmt.Sprintf("%sraised/%d", keyBase, featurelevel.Known+1)
 		if got := strings.Contains(u.etcdctl("get", "--keys-only", key), key); got != want {
 			return fmt.Errorf("%s is in etcd: %v, want %v", key, got, want)
 		}

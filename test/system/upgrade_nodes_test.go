@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/health"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 )
 
 // upgradeTimeout bounds each wait. Only a failing test waits that long.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/level"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 // TestUpgradeFromRelease checks, for each commit in test/compat/releases.txt, that
@@ -45,20 +45,20 @@ func testRollingUpgrade(t *testing.T, released string) {
 	u.startTraffic()
 
 	releasedLevel := u.levels().Level
-	u.rollForward(releasedLevel, level.Known, u.current)
+	u.rollForward(releasedLevel, featurelevel.Known, u.current)
 	u.writeWithCurrent()
 	u.checkIntact("after the rolling upgrade")
 	u.roll(u.released)
 	u.checkIntact("back on the release")
 	u.roll(u.current)
-	u.raise(releasedLevel, level.Known, u.released, u.current)
+	u.raise(releasedLevel, featurelevel.Known, u.released, u.current)
 	u.restoreBackup(backup)
 
-	u.rollForward(level.Known, level.Known+1, u.next)
+	u.rollForward(featurelevel.Known, featurelevel.Known+1, u.next)
 	u.roll(u.current)
 	u.roll(u.next)
 	u.checkNextFeatures(false)
-	u.raise(level.Known, level.Known+1, u.current, u.next)
+	u.raise(featurelevel.Known, featurelevel.Known+1, u.current, u.next)
 	u.checkNextFeatures(true)
 
 	// kcat may wait 10 s before it reconnects, so only franz-go runs through the kill.
@@ -69,7 +69,7 @@ func testRollingUpgrade(t *testing.T, released string) {
 	u.finishTraffic()
 	u.checkIntact("after SIGKILL")
 	u.checkClusterVerify()
-	u.awaitLevel(level.Known+1, level.Known+1)
+	u.awaitLevel(featurelevel.Known+1, featurelevel.Known+1)
 }
 
 // testBoltDBUpgrade covers what differs with --raft-store boltdb: bin/raftsman must

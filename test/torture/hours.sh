@@ -29,7 +29,7 @@ build() {
 	if [ "$kind" = torture ]; then
 		go build -C "$top" -trimpath -ldflags "-X main.buildVersion=$(<build)" -o "$dir/program.new" ./cmd/raftsman
 	else
-		go test -C "$top" -c -trimpath -vet=off -tags simulation -ldflags=-checklinkname=0 -o "$dir/program.new" ./internal/simulation
+		go test -C "$top" -c -trimpath -vet=off -tags simulation -ldflags=-checklinkname=0 -o "$dir/program.new" ./internal/torture/simulation
 	fi
 	mv program.new program
 }

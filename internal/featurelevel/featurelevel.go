@@ -1,0 +1,92 @@
+// Package featurelevel says which formats a program can read, and when a cluster may use
+// them.
+//
+// A feature that an older program can't read (a kind of entry in a partition's log,
+// a field that peers must understand, a key in etcd) gets a number, its level. A
+// program registers the highest one that it knows, [Known]. The cluster has a level
+// too, in the key level in etcd, and a feature is used only where the cluster's level
+// is the feature's or higher. It begins at that of the program that makes the
+// cluster, and rises when an operator says so: until then every node can go back to
+// the version it came from. It never falls: what was written stays.
+//
+// To add a feature: give it the next number, make that Known, and ask for the
+// cluster's level where the feature is used first. The build tag next makes a program
+// of the level after this one, with a feature of each sort, to test that with.
+package featurelevel
+
+import (
+	"fmt"
+)
+
+// Levels, each with what came before it. A cluster without the key is at 0.
+const (
+	Refill = 1 // entries that fill a partition from a backup
+	// Integrity has disk marks between nodes and in etcd, entries for resumed producers
+	// and confirmed compactions, and records with timestamps before 1970.
+	Integrity = 2
+)
+
+// Node is a node as its level is judged.
+type Node struct {
+	Node    int32  `json:"node"`
+	Version string `json:"version,omitempty"`
+	Level   int    `json:"level"`
+	// Away: it holds replicas and is not registered, so that nobody knows which
+	// version will come back.
+	Away bool `json:"away,omitempty"`
+}
+
+// Report says where a cluster is, and what it could be raised to.
+type Report struct {
+	Level    int    `json:"level"`
+	Possible int    `json:"possible"` // what all nodes know; Level if that is less
+	Nodes    []Node `json:"nodes"`
+	// HeldBack says why Possible is less than what one of the nodes knows, for people.
+	HeldBack []string `json:"held_back"`
+}
+
+// Judge says what a cluster can be raised to, from the levels that its nodes have
+// registered. force leaves out nodes that are away.
+func Judge(cluster int, nodes []Node, force bool) Report {
+	r := Report{Level: cluster, Possible: cluster, Nodes: nodes, HeldBack: []string{}}
+	highest, lowest := cluster, -1
+	for _, n := range nodes {
+		if !n.Away {
+			highest = max(highest, n.Level)
+			if lowest < 0 || n.Level < lowest {
+				lowest = n.Level
+			}
+		}
+	}
+	away := false
+	for _, n := range nodes {
+		switch {
+		case n.Away && !force && highest > cluster:
+			away = true
+			r.HeldBack = append(r.HeldBack, fmt.Sprintf("node %d is away and holds replicas: start it, or raftsman node decommission %d", n.Node, n.Node))
+		case !n.Away && n.Level < highest:
+			r.HeldBack = append(r.HeldBack, fmt.Sprintf("node %d runs %s, which knows levels up to %d: upgrade it", n.Node, named(n.Version), n.Level))
+		}
+	}
+	if !away {
+		r.Possible = max(cluster, lowest)
+	}
+	return r
+}
+
+func named(version string) string {
+	if version == "" {
+		return "an unnamed version"
+	}
+	return version
+}
+
+// Check says whether this program can be part of a cluster of a level, which was
+// raised by a program of version by.
+func Check(cluster int, by string) error {
+	if cluster <= Known {
+		return nil
+	}
+	return fmt.Errorf("the cluster was raised to level %d by %s, and this program knows levels up to %d: run that version or a newer one on this node, with the same data directory; a level is never taken back (raftsman cluster level)",
+		cluster, named(by), Known)
+}

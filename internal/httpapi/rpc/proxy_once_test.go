@@ -1,0 +1,50 @@
+package rpc
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
+)
+
+// another starts a node that speaks HTTP as nodes do with each other, and returns its address.
+func another(t *testing.T, answer http.HandlerFunc) string {
+	t.Helper()
+	node := httptest.NewUnstartedServer(answer)
+	node.Config.Protocols = new(http.Protocols)
+	node.Config.Protocols.SetUnencryptedHTTP2(true)
+	node.Start()
+	t.Cleanup(node.Close)
+	return node.Listener.Addr().String()
+}
+
+// A request that changes something goes to one node, also when that one is lost with it; one
+// that reads goes on to the next.
+func TestProxySendsChangesOnce(t *testing.T) {
+	p, err := NewProxy(ProxyOptions{Seeds: func(context.Context) ([]string, error) { return nil, nil }, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.transport.CloseIdleConnections()
+	var asked atomic.Int32
+	for range 2 {
+		p.nodes[another(t, func(http.ResponseWriter, *http.Request) {
+			asked.Add(1)
+			panic(http.ErrAbortHandler)
+		})] = &target{up: true, fit: true}
+	}
+	for path, want := range map[string]int32{raftsmanv1connect.RecordServiceProduceProcedure: 1, raftsmanv1connect.RecordServiceFetchProcedure: 2} {
+		asked.Store(0)
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://127.0.0.1"+path, strings.NewReader("{}"))
+		r.Header.Set("Content-Type", "application/json")
+		w := httptest.NewRecorder()
+		if p.Handler().ServeHTTP(w, r); w.Code != http.StatusServiceUnavailable || asked.Load() != want {
+			t.Errorf("%s: %d nodes were asked, status %d", path, asked.Load(), w.Code)
+		}
+	}
+}

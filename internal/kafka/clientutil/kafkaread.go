@@ -1,0 +1,57 @@
+// Package clientutil finds what franz-go's consumer does not tell of: offsets that hold
+// no record any more.
+package clientutil
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// What is read to look: of a partition, where compaction may have left a large batch
+// with its last records gone, and of all that a node leads.
+const (
+	partitionBytes = 1 << 20
+	nodeBytes      = 8 << 20
+)
+
+// Skip moves the offsets, by partition, to where the next record may be: compaction may
+// have removed a partition's last records, and a consumer passes over what it leaves of
+// them without a word. What can't be asked for now stays as it is. A client that consumes
+// asks only when its own fetch has ended: it must not wait for long.
+func Skip(ctx context.Context, client *kgo.Client, topic string, next map[int32]int64) {
+	m, err := kadm.NewClient(client).Metadata(ctx, topic)
+	if err != nil {
+		return
+	}
+	t := m.Topics[topic]
+	asked := make(map[int32][]kmsg.FetchRequestTopicPartition) // by leader
+	for index, offset := range next {
+		if d, ok := t.Partitions[index]; ok && d.Leader >= 0 {
+			p := kmsg.NewFetchRequestTopicPartition()
+			p.Partition, p.FetchOffset, p.PartitionMaxBytes = index, offset, partitionBytes
+			asked[d.Leader] = append(asked[d.Leader], p)
+		}
+	}
+	for leader, parts := range asked {
+		req := kmsg.NewPtrFetchRequest()
+		req.MaxBytes, req.SessionEpoch = nodeBytes, -1
+		req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: t.ID, Partitions: parts}}
+		resp, err := req.RequestWith(ctx, client.Broker(int(leader)))
+		if err != nil || len(resp.Topics) != 1 {
+			continue
+		}
+		for i := range resp.Topics[0].Partitions {
+			p := &resp.Topics[0].Partitions[i]
+			got, behind := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: next[p.Partition]}, p, kgo.DefaultDecompressor(), nil)
+			if len(got.Records) > 0 {
+				behind = got.Records[0].Offset
+			}
+			if got.Err == nil {
+				next[p.Partition] = behind
+			}
+		}
+	}
+}

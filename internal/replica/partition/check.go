@@ -1,0 +1,124 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+)
+
+// RecordsError says which records a batch was refused for (KIP-467).
+type RecordsError struct {
+	Err     error // of the batch
+	Records []RecordError
+}
+
+// RecordError is one record's fault.
+type RecordError struct {
+	Index   int32 // of the record in its batch
+	Message string
+}
+
+func (e *RecordsError) Error() string { return e.Err.Error() }
+func (e *RecordsError) Unwrap() error { return e.Err }
+
+// These have Kafka's sentences, and so have the errors of single records.
+var (
+	errRecords    = fmt.Errorf("%w: One or more records have been rejected", ErrInvalidRecord)
+	errTimestamps = fmt.Errorf("%w: One or more records have been rejected due to invalid timestamp", seglog.ErrInvalidTimestamp)
+)
+
+// check accepts exactly one well-formed batch as a client may produce it.
+func (p *Partition) check(b []byte, s *Settings) (seglog.Batch, error) {
+	batch, rest, err := seglog.NextBatch(b)
+	if err != nil {
+		return nil, err
+	}
+	if len(rest) > 0 {
+		return nil, fmt.Errorf("%w: %d bytes follow the batch, want exactly one batch", ErrInvalidRecord, len(rest))
+	}
+	if s.MaxMessageBytes > 0 && len(batch) > int(s.MaxMessageBytes) {
+		return nil, fmt.Errorf("%w: %d bytes, limit %d", ErrTooLarge, len(batch), s.MaxMessageBytes)
+	}
+	rules := s.rules(p.cfg.Now)
+	violations, err := batch.Admit(rules)
+	if err == nil {
+		err = checkHeader(batch)
+	}
+	if err == nil && len(violations) > 0 {
+		err = p.rejected(violations, rules)
+	}
+	if err == nil {
+		err = p.checkLevel(batch)
+	}
+	return batch, err
+}
+
+func checkHeader(b seglog.Batch) error {
+	_, horizon := b.DeleteHorizon()
+	switch {
+	case b.Control():
+		return fmt.Errorf("%w: clients can't write control batches", ErrInvalidRecord)
+	case horizon:
+		return fmt.Errorf("%w: clients can't set a delete horizon", ErrInvalidRecord)
+	case b.Transactional():
+		return fmt.Errorf("%w: transactions are not supported", ErrInvalidRecord)
+	case b.ProducerID() >= 0 && (b.BaseSequence() < 0 || b.ProducerEpoch() < 0):
+		return fmt.Errorf("%w: producer %d without a sequence", ErrInvalidRecord, b.ProducerID())
+	case b.LogAppendTime():
+		return &RecordsError{Err: errTimestamps, Records: []RecordError{{
+			Message: "Invalid timestamp type in message. Producer should not set timestamp type to LogAppendTime."}}}
+	}
+	return nil
+}
+
+// checkLevel refuses a batch that a node of an older version would take for corrupt.
+func (p *Partition) checkLevel(b seglog.Batch) error {
+	if b.HasEarlyTimestamp() && !p.atLevel(featurelevel.Integrity) {
+		return fmt.Errorf("%w: timestamps before 1970 need feature level %d: raftsman cluster level --raise", seglog.ErrInvalidTimestamp, featurelevel.Integrity)
+	}
+	return nil
+}
+
+func (p *Partition) atLevel(l int) bool { return p.cfg.Level != nil && p.cfg.Level() >= l }
+
+// rules are what the topic's configuration asks of each record.
+func (s *Settings) rules(now func() time.Time) seglog.Rules {
+	r := seglog.Rules{NeedKey: s.CleanupCompact, MaxRecordBytes: s.MaxRecordBytes, MinTime: math.MinInt64, MaxTime: math.MaxInt64}
+	if s.LogAppendTime || s.TimestampBeforeMax <= 0 && s.TimestampAfterMax <= 0 {
+		return r
+	}
+	ms := now().UnixMilli()
+	if s.TimestampBeforeMax > 0 {
+		r.MinTime = ms - s.TimestampBeforeMax.Milliseconds()
+	}
+	if s.TimestampAfterMax > 0 {
+		r.MaxTime = ms + s.TimestampAfterMax.Milliseconds()
+	}
+	return r
+}
+
+func (p *Partition) rejected(violations []seglog.Violation, rules seglog.Rules) error {
+	e := &RecordsError{Err: errRecords}
+	for _, v := range violations {
+		var message string
+		switch v.Rule {
+		case seglog.RuleKey:
+			message = fmt.Sprintf("Compacted topic cannot accept message without key in topic partition %s-%d.", p.cfg.Topic, p.cfg.Index)
+		case seglog.RuleTime:
+			e.Err = errTimestamps
+			message = fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
+				v.Timestamp, v.Index, rules.MinTime, rules.MaxTime)
+		case seglog.RuleSize:
+			message = fmt.Sprintf("The record has %d bytes after decompression, and max.decompressed.message.bytes is %d.", v.Bytes, rules.MaxRecordBytes)
+		}
+		e.Records = append(e.Records, RecordError{v.Index, message})
+	}
+	return e
+}
+
+// IsCorrupt tells a batch whose bytes were damaged on the way.
+func IsCorrupt(err error) bool { return errors.Is(err, seglog.ErrCorrupt) }

@@ -1,0 +1,147 @@
+package partition
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+)
+
+// Compaction is one that the leader has decided. It may have been carried out
+// here already.
+type Compaction struct {
+	Seq          int64 `json:"seq"`
+	UpTo         int64 `json:"up_to"`
+	Time         int64 `json:"time"`           // ms, of the entry
+	Horizon      int64 `json:"delete_horizon"` // ms: when the tombstones that it meets first may go
+	SegmentBytes int64 `json:"segment_bytes"`
+	// Cutoff is the latest delete horizon of the tombstones that go, in ms; 0 means Time.
+	Cutoff int64 `json:"cutoff,omitempty"`
+}
+
+// maxCompactions bounds what a replica that does not get on has to carry out. The
+// oldest are left out then: the next does as much, in other steps.
+const maxCompactions = 100
+
+// compactions are part of the replicated state.
+type compactions struct {
+	seq  int64
+	list []Compaction
+}
+
+// pending returns what a log does not know of yet that has carried out all up to done.
+func (c *compactions) pending(done int64) []Compaction {
+	for len(c.list) > 0 && c.list[0].Seq <= done {
+		c.list = c.list[1:]
+	}
+	return append([]Compaction(nil), c.list...)
+}
+
+func (p *Partition) noteCompaction(c command) {
+	all := &p.state.compactions
+	all.seq++
+	next := Compaction{
+		Seq: all.seq, UpTo: min(max(c.arg[0], 0), p.next), Time: c.time, Horizon: after(c.time, c.arg[1]), SegmentBytes: p.state.segmentBytes,
+	}
+	if c.kind == kindGracedCompact {
+		next.Cutoff = p.state.graces.cutoff(c.time)
+		p.state.graces = p.state.graces.with(next)
+	}
+	all.list = append(all.pending(p.log.Compacted().Seq), next)
+	if n := len(all.list); n > maxCompactions {
+		all.list = all.list[n-maxCompactions:]
+	}
+	p.tellCompactions()
+}
+
+func (p *Partition) tellCompactions() {
+	if p.cfg.OnCompaction != nil && len(p.state.compactions.list) > 0 {
+		p.cfg.OnCompaction()
+	}
+}
+
+// CompactLimits are what a compaction may take.
+type CompactLimits struct {
+	Memory int64                                      // bytes, for keys
+	Wait   func(ctx context.Context, bytes int) error // before that is read or written; nil: nobody is
+}
+
+// Compact carries out the oldest compaction that was decided and not carried out
+// yet; ok is false if there is none. It may be called again after an error, and
+// goes on where it was. One call at a time.
+func (p *Partition) Compact(ctx context.Context, limits CompactLimits) (stats seglog.CompactStats, ok bool, err error) {
+	log, _, pending, err := p.undone()
+	if errors.Is(err, ErrClosed) {
+		return stats, false, nil
+	}
+	if err != nil {
+		return stats, false, err
+	}
+	if len(pending) == 0 {
+		return stats, false, nil
+	}
+	c := pending[0]
+	wait := func(ctx context.Context, bytes int) error {
+		p.freeSoon(log) // what was replaced by now
+		if limits.Wait == nil {
+			return context.Cause(ctx)
+		}
+		return limits.Wait(ctx, bytes)
+	}
+	stats, err = log.Compact(ctx, seglog.CompactRequest{
+		Seq: c.Seq, UpTo: c.UpTo, SegmentBytes: c.SegmentBytes, Now: cmp.Or(c.Cutoff, c.Time), Horizon: c.Horizon,
+		Memory: limits.Memory, Wait: wait,
+	})
+	if errors.Is(err, seglog.ErrClosed) {
+		return stats, false, nil // it goes on when the replica is open again
+	}
+	p.stuck.Store(err != nil && ctx.Err() == nil)
+	p.freeSoon(log)
+	return stats, true, err
+}
+
+// undone is the log, with the compactions that were decided and not carried out in it
+// yet. Restore may put another log in its place at any time, which has carried out fewer.
+func (p *Partition) undone() (log *seglog.Log, st seglog.State, pending []Compaction, err error) {
+	p.applyMu.Lock()
+	defer p.applyMu.Unlock()
+	if log, err = p.storedLocked(); err != nil {
+		return nil, st, nil, err
+	}
+	st = log.State()
+	return log, st, p.state.compactions.pending(st.Compacted.Seq), nil
+}
+
+// freeSoon has a manifest written soon if there are files that only the last one
+// still names: they go with the next.
+func (p *Partition) freeSoon(log *seglog.Log) {
+	if g := p.opened.Load(); g != nil && log.Obsolete() > 0 {
+		g.WantSnapshot()
+	}
+}
+
+// DirtyBytes is how much there is in sealed segments that was never compacted; 0 if
+// the topic is not compacted.
+func (p *Partition) DirtyBytes() (bytes int64) {
+	if !p.currentSettings().CleanupCompact {
+		return 0
+	}
+	log, err := p.stored()
+	if err != nil {
+		return 0
+	}
+	st := log.State()
+	for i, seg := range st.Segments {
+		if sealed := st.Sealed || i < len(st.Segments)-1; sealed && seg.LastOffset >= st.Compacted.UpTo {
+			bytes += seg.Bytes
+		}
+	}
+	return bytes
+}
+
+// Compacting is how many compactions were decided and not carried out here yet.
+func (p *Partition) Compacting() int {
+	_, _, pending, _ := p.undone()
+	return len(pending)
+}

@@ -1,0 +1,24 @@
+//go:build next
+
+package partition
+
+import "github.com/raftsman/raftsman/internal/featurelevel"
+
+// kindNote is a kind of entries that older programs don't know: at the start of a
+// term it tells the cluster's level. It changes no state.
+const (
+	kindNote kind = 17
+
+	lastKind = kindNote
+)
+
+// began writes a note, if all nodes know what that is. Nobody waits for it: a lost one
+// is missed by nobody.
+func (p *Partition) began() {
+	if p.cfg.Level == nil {
+		return
+	}
+	if now := p.cfg.Level(); now >= featurelevel.Next {
+		p.group.Propose(nil, p.command(kindNote, int64(now)))
+	}
+}

@@ -1,0 +1,170 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"path"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/pkg/replication"
+)
+
+// alone resolves the replicas of a single node.
+type alone struct{ addr string }
+
+func (alone) NodeOf(uint64) (int32, bool)     { return 1, true }
+func (a alone) PeerAddr(int32) (string, bool) { return a.addr, true }
+func (alone) Peers() []int32                  { return []int32{1} }
+
+// aloneOn configures the only replica of a partition.
+func aloneOn(t *testing.T, disk vfs.FS) Config {
+	t.Helper()
+	quiet := slog.New(slog.DiscardHandler)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	host, err := replication.Open(replication.Config{Dir: "/data", FS: disk, ClusterID: "c", NodeID: 1, Incarnation: "i", Store: replication.StoreWAL,
+		Listener: ln, Resolver: alone{ln.Addr().String()}, Logger: quiet, WALFileSize: 4 << 20, WALSizeLimit: 32 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := seglog.NewWriter(seglog.WriterOptions{})
+	t.Cleanup(func() {
+		host.Close()
+		w.Close()
+	})
+	if err := host.Start(); err != nil {
+		t.Fatal(err)
+	}
+	return Config{Topic: "t", Replica: 1, Initial: []uint64{1}, Dir: "/data/p", Host: host, Logger: quiet, Now: time.Now,
+		Segments: seglog.Options{FS: disk, Writer: w, Logger: quiet}, Settings: Settings{SegmentBytes: 1 << 20, MaxMessageBytes: 1 << 20}}
+}
+
+// TestOpenWithoutSpace: a new replica whose directory for segments can't be made is not
+// open, and can be opened when there is space again.
+func TestOpenWithoutSpace(t *testing.T) {
+	var full atomic.Bool
+	disk := vfs.NewFail(vfs.NewMem(), func(op vfs.Op, name string) error {
+		if op == vfs.OpMkdirAll && path.Base(name) == "log" && full.Load() {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	cfg := aloneOn(t, disk)
+	full.Store(true)
+	if p, err := Open(cfg); !errors.Is(err, syscall.ENOSPC) {
+		if err == nil {
+			p.Close()
+		}
+		t.Fatalf("opened on a full disk: %v", err)
+	}
+	full.Store(false)
+	p, err := Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := p.Close(); err != nil {
+		t.Error(err)
+	}
+}
+
+// leads waits until a replica serves, and returns its term.
+func leads(t *testing.T, p *Partition) (term uint64) {
+	t.Helper()
+	for {
+		changed := p.Changed()
+		if o, leading := p.Offsets(); leading {
+			return uint64(o.Epoch)
+		}
+		select {
+		case <-changed:
+		case <-time.After(30 * time.Second):
+			t.Fatal("the replica does not lead")
+		}
+	}
+}
+
+// TestAppendIn: what was decided in another term is not stored. The coordinator of that term
+// may have been followed by another one.
+func TestAppendIn(t *testing.T) {
+	p, err := Open(aloneOn(t, vfs.NewMem()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	term := leads(t, p)
+	for _, c := range []struct {
+		in   uint64
+		want error
+	}{{term - 1, ErrOtherTerm}, {term, nil}, {term + 1, ErrOtherTerm}} {
+		stored := make(chan error, 1)
+		p.AppendIn(c.in, batchOf(t, 1), func(r AppendResult) { stored <- r.Err })
+		if err := <-stored; !errors.Is(err, c.want) {
+			t.Errorf("in term %d, for term %d: %v", term, c.in, err)
+		}
+	}
+	if o, _ := p.Offsets(); o.HighWatermark != 1 {
+		t.Errorf("%d records are stored", o.HighWatermark)
+	}
+}
+
+// TestCompactionFreesSpaceMeanwhile: a compaction may take hours. What it has replaced does
+// not stay on the disk until its end.
+func TestCompactionFreesSpaceMeanwhile(t *testing.T) {
+	cfg := aloneOn(t, vfs.NewMem())
+	cfg.Settings.SegmentBytes = 1 << 10
+	p, err := Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	until := func(what string, ok func() bool) {
+		for !ok() {
+			select {
+			case <-tick.C:
+			case <-ctx.Done():
+				t.Fatalf("not in time: %s", what)
+			}
+		}
+	}
+	write := func() {
+		stored := make(chan error, 1)
+		p.Append(batchOf(t, 50), func(r AppendResult) { stored <- r.Err })
+		if err := <-stored; err != nil {
+			t.Fatal(err)
+		}
+	}
+	leads(t, p)
+	for p.log.Segments() < 5 {
+		write()
+	}
+	if err := p.group.Propose(nil, p.command(kindCompact, p.log.OldestSegments()[4].Base, 0)).Error(); err != nil {
+		t.Fatal(err)
+	}
+	freed := false
+	_, ok, err := p.Compact(ctx, CompactLimits{Memory: 1 << 20, Wait: func(context.Context, int) error {
+		if !freed && p.log.Obsolete() > 0 {
+			until("the files of replaced segments go", func() bool {
+				write() // hosts that rest look for snapshots seldom
+				freed = p.log.Obsolete() == 0
+				return freed
+			})
+		}
+		return nil
+	}})
+	if !ok || err != nil || !freed {
+		t.Errorf("compacted %t, freed space meanwhile %t, %v", ok, freed, err)
+	}
+}

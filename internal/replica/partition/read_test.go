@@ -1,0 +1,76 @@
+package partition
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/pkg/replication"
+)
+
+// whenOpened calls a function before a file is opened for reading.
+type whenOpened struct {
+	vfs.FS
+	call func()
+}
+
+func (w *whenOpened) Open(name string) (vfs.File, error) {
+	w.call()
+	return w.FS.Open(name)
+}
+
+// TestFollowerBehind: what a follower does not know to be committed may be there all the same.
+// A consumer that is told that its offset is out of range begins anew.
+func TestFollowerBehind(t *testing.T) {
+	w := seglog.NewWriter(seglog.WriterOptions{})
+	defer w.Close()
+	p := openMachine(t, w)
+	applyTo(t, command{kind: kindBatches}, batchOf(t, 10), p)
+	applyTo(t, command{kind: kindLogStart, arg: [2]int64{5}}, nil, p)
+	var err error
+	p.group, err = aloneOn(t, vfs.NewMem()).Host.OpenGroup(replication.GroupConfig{Replica: 1, Initial: []uint64{1, 2}, StateMachine: machine(vfs.NewMem(), w)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.status = replication.Status{Leader: 2, Term: 1}
+	for offset, want := range map[int64]error{4: ErrOutOfRange, 5: nil, 10: nil, 11: ErrNotAvailable} {
+		data, _, err := p.ReadFollower(offset, 1, true)
+		if !errors.Is(err, want) {
+			t.Errorf("offset %d: %v, want %v", offset, err, want)
+		}
+		data.Release()
+	}
+}
+
+// TestMaxTimestampWhileWritten: the record with the greatest timestamp is found though
+// it came after the high watermark was looked at.
+func TestMaxTimestampWhileWritten(t *testing.T) {
+	w := seglog.NewWriter(seglog.WriterOptions{})
+	defer w.Close()
+	fsys := &whenOpened{vfs.NewMem(), func() {}}
+	p := machine(fsys, w)
+	if err := errors.Join(fsys.MkdirAll("/p"), p.ensureLog()); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = p.log.Close() }()
+	p.status = replication.Status{Leading: true, Term: 1}
+	applyTo(t, command{kind: kindEpochStart, arg: [2]int64{1 << 20}}, nil, p)
+	applyTo(t, command{kind: kindBatches}, timed(1000, 1000, 1000), p)
+	if err := p.Restore(io.NopCloser(bytes.NewReader(persist(t, p)))); err != nil { // what is in memory needs no file
+		t.Fatal(err)
+	}
+	if err := p.log.Append(timed(2000, 2000, 2000), p.next, 1); err != nil { // an ApplyBatch is under way
+		t.Fatal(err)
+	}
+	fsys.call = func() { // it ends
+		fsys.call = func() {}
+		p.next++
+		p.publish()
+	}
+	if offset, ts, epoch, ok, err := p.MaxTimestamp(); offset != 1 || ts != 2000 || epoch != 1 || !ok || err != nil {
+		t.Errorf("offset %d, timestamp %d, epoch %d, %t, %v", offset, ts, epoch, ok, err)
+	}
+}

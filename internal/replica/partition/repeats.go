@@ -1,0 +1,46 @@
+package partition
+
+import (
+	"time"
+
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+)
+
+// slowCommit is the duration of a commit from which producers are likely to time out and
+// send their batches again.
+const slowCommit = time.Second
+
+// answerRepeats acknowledges the batches that are already stored, and returns the others.
+// On an overloaded disk, writing them again would leave no time for new ones.
+func (p *Partition) answerRepeats(items []pending) []pending {
+	if !p.commitsSlowly.Load() || !p.applyMu.TryLock() {
+		return items
+	}
+	var fresh []pending
+	var repeats []heldAnswer
+	for _, it := range items {
+		if base, ok := p.storedAt(it.batch); ok && it.copies == 0 && it.term == 0 {
+			repeats = append(repeats, heldAnswer{it, AppendResult{BaseOffset: base, LogStart: p.log.Start()}})
+		} else {
+			fresh = append(fresh, it)
+		}
+	}
+	p.applyMu.Unlock()
+	for _, r := range repeats {
+		one := []pending{r.to}
+		p.stamp(one)
+		r.result.AppendTime = p.appendTime(one[0], batchOutcome{base: r.result.BaseOffset, duplicate: true})
+		r.to.done(r.result)
+	}
+	return fresh
+}
+
+// storedAt returns the offset of an idempotent producer's batch that has been applied. applyMu is held.
+func (p *Partition) storedAt(b seglog.Batch) (base int64, ok bool) {
+	if b.ProducerID() < 0 || p.broken != nil || p.log == nil {
+		return 0, false
+	}
+	first := b.BaseSequence()
+	base, ok, _ = p.state.producers.check(b.ProducerID(), b.ProducerEpoch(), first, lastSequence(first, b.LastOffsetDelta()), anywhere)
+	return base, ok
+}

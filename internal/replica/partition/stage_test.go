@@ -1,0 +1,321 @@
+package partition
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"log/slog"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+)
+
+// openMachine is a machine with a disk of its own.
+func openMachine(t *testing.T, w *seglog.Writer) *Partition {
+	t.Helper()
+	p := machine(vfs.NewMem(), w)
+	p.cfg.Now = func() time.Time { return time.Time{} } // as old as Mem's directories
+	if err := errors.Join(p.cfg.Segments.FS.MkdirAll("/p"), p.ensureLog()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = p.log.Close() })
+	return p
+}
+
+// applyTo has replicas apply one entry.
+func applyTo(t *testing.T, c command, data []byte, replicas ...*Partition) {
+	t.Helper()
+	for _, p := range replicas {
+		p.ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 1, Data: data, Extensions: c.encode()}})
+		if p.broken != nil {
+			t.Fatal(p.broken)
+		}
+	}
+}
+
+// persist takes a snapshot and returns the manifest.
+func persist(t *testing.T, p *Partition) []byte {
+	t.Helper()
+	s, err := p.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	sink := &manifestLog{fs: p.cfg.Segments.FS}
+	if err := s.Persist(sink); err != nil {
+		t.Fatal(err)
+	}
+	return sink.Bytes()
+}
+
+// stageFrom has a follower fetch what it lacks of a leader's manifest.
+func stageFrom(t *testing.T, leader, follower *Partition) (manifest []byte, fetched int) {
+	t.Helper()
+	manifest = persist(t, leader)
+	source, err := leader.Source(manifest)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer source.Close()
+	fetch := func(file int64, b []byte, off int64) (int, error) {
+		n, err := source.ReadAt(file, b, off)
+		fetched += n
+		return n, err
+	}
+	if err := follower.Stage(t.Context(), manifest, fetch, nil); err != nil {
+		t.Fatal(err)
+	}
+	return manifest, fetched
+}
+
+// TestStagedSegmentsStay: a follower fetches what it lacks of a leader's manifest and
+// leaves the segments that it has where they are. Retention does not remove them before
+// the manifest is installed.
+func TestStagedSegmentsStay(t *testing.T) {
+	w := seglog.NewWriter(seglog.WriterOptions{})
+	defer w.Close()
+	leader, follower := openMachine(t, w), openMachine(t, w)
+	for i := range int32(60) {
+		batch := fromProducer(t, 1, i)
+		if applyTo(t, command{kind: kindBatches}, batch, leader); i < 40 {
+			applyTo(t, command{kind: kindBatches}, batch, follower)
+		}
+	}
+	if behind, _ := stageFrom(t, follower, leader); leader.Staged(behind) == nil {
+		t.Fatal("a replica would go back from offset 60 to 40")
+	}
+	if follower.Staged(persist(t, leader)) == nil {
+		t.Fatal("a replica would agree to a manifest of which it has 40 of 60 records")
+	}
+	manifest, fetched := stageFrom(t, leader, follower)
+	if all := int(leader.log.Size()); fetched == 0 || fetched > all/2 {
+		t.Fatalf("%d of %d bytes were fetched", fetched, all)
+	}
+
+	applyTo(t, command{kind: kindLogStart, arg: [2]int64{30}}, nil, follower)
+	persist(t, follower) // removes what is obsolete
+	if err := follower.Staged(manifest); err != nil {
+		t.Fatal(err)
+	}
+	if err := follower.Restore(io.NopCloser(bytes.NewReader(manifest))); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := follower.log.State(), leader.log.State(); follower.next != leader.next || len(got.Segments) != len(want.Segments) || got.Start != 0 {
+		t.Fatalf("the follower has %+v, the leader %+v", got, want)
+	}
+}
+
+// TestStagingOnAFullDisk: a follower that runs out of space while it fetches gives up
+// what it has, and fetches nothing again before all of it fits.
+func TestStagingOnAFullDisk(t *testing.T) {
+	w := seglog.NewWriter(seglog.WriterOptions{})
+	defer w.Close()
+	leader, follower := openMachine(t, w), openMachine(t, w)
+	for i := range int32(60) {
+		applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, i), leader)
+	}
+	manifest := persist(t, leader)
+	source, err := leader.Source(manifest)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer source.Close()
+	disk, fetched := follower.cfg.Segments.FS.(*vfs.Mem), 0
+	fetch := func(file int64, b []byte, off int64) (int, error) {
+		if fetched++; fetched == 3 { // others have taken the rest
+			disk.SetCapacity(disk.Used())
+		}
+		return source.ReadAt(file, b, off)
+	}
+	for range 2 {
+		if err := follower.Stage(t.Context(), manifest, fetch, nil); !errors.Is(err, syscall.ENOSPC) {
+			t.Fatal(err)
+		}
+		if used := disk.Used(); used > 0 || fetched != 3 {
+			t.Fatalf("%d bytes are left after %d fetches", used, fetched)
+		}
+	}
+	disk.SetCapacity(0)
+	if err := errors.Join(follower.Stage(t.Context(), manifest, fetch, nil), follower.Staged(manifest)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestUnusedStagingLetsGo: a follower that has got there by its log, as another leader
+// had the entries, holds no segments any more for what it fetched. Nor if it had agreed
+// to the manifest, which then found no space on the disk.
+func TestUnusedStagingLetsGo(t *testing.T) {
+	for _, agreed := range []bool{false, true} {
+		w := seglog.NewWriter(seglog.WriterOptions{})
+		defer w.Close()
+		leader, follower := openMachine(t, w), openMachine(t, w)
+		applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, 0), leader, follower)
+		last := fromProducer(t, 1, 1)
+		applyTo(t, command{kind: kindBatches}, last, leader)
+		manifest, _ := stageFrom(t, leader, follower)
+		if agreed {
+			if err := follower.Staged(manifest); err != nil {
+				t.Fatal(err)
+			}
+		}
+		applyTo(t, command{kind: kindBatches}, last, follower)
+		if agreed {
+			applyTo(t, command{kind: kindEpochStart, arg: [2]int64{400}}, nil, follower) // of another leader
+		}
+		applyTo(t, command{kind: kindLogStart, arg: [2]int64{2}}, nil, follower)
+		persist(t, follower)
+		if names, err := follower.cfg.Segments.FS.List("/p/log"); err != nil || len(names) > 0 {
+			t.Errorf("agreed %t: below the log start there are %v, %v", agreed, names, err)
+		}
+	}
+}
+
+// TestUnreadableStaging: the lists of a staging that was left over lie on sectors that
+// can't be read, or it can't be removed. Snapshots count all the same.
+func TestUnreadableStaging(t *testing.T) {
+	for _, bad := range []vfs.Op{vfs.OpRead, vfs.OpRemoveAll} {
+		w := seglog.NewWriter(seglog.WriterOptions{})
+		defer w.Close()
+		leader, follower := openMachine(t, w), openMachine(t, w)
+		applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, 0), leader)
+		stageFrom(t, leader, follower)
+		applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, 0), follower)
+		disk := follower.cfg.Segments.FS
+		follower.cfg.Segments.FS = vfs.NewFail(disk, func(op vfs.Op, name string) error {
+			if op == bad && strings.HasPrefix(name, follower.stagedDir()) {
+				return syscall.EIO
+			}
+			return nil
+		})
+		persist(t, follower)
+		if _, err := disk.Stat(follower.stagedDir()); bad == vfs.OpRead && !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("the staging is still there: %v", err)
+		}
+	}
+}
+
+// TestInstalledStagingStays: once a follower has agreed to a leader's manifest, which then
+// becomes durable, the end of a snapshot of its own leaves what was fetched for it.
+func TestInstalledStagingStays(t *testing.T) {
+	w := seglog.NewWriter(seglog.WriterOptions{})
+	defer w.Close()
+	leader, follower := openMachine(t, w), openMachine(t, w)
+	applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, 0), leader, follower)
+	applyTo(t, command{kind: kindRoll}, nil, leader, follower)
+	applyTo(t, command{kind: kindCompact, arg: [2]int64{1}}, nil, leader) // the follower has other files
+	if _, _, err := leader.Compact(t.Context(), CompactLimits{Memory: 1 << 20}); err != nil {
+		t.Fatal(err)
+	}
+	manifest, _ := stageFrom(t, leader, follower)
+	if err := follower.Staged(manifest); err != nil {
+		t.Fatal(err)
+	}
+	persist(t, follower)
+	if err := follower.Restore(io.NopCloser(bytes.NewReader(manifest))); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestFailureTellsTheRemedy: a replica whose segments could not be put into place is
+// opened again by its node, and asks for no restart as one does that can't apply an entry.
+func TestFailureTellsTheRemedy(t *testing.T) {
+	w := seglog.NewWriter(seglog.WriterOptions{})
+	defer w.Close()
+	leader, follower := openMachine(t, w), openMachine(t, w)
+	var told strings.Builder
+	leader.logger = slog.New(slog.NewTextHandler(&told, nil))
+	follower.logger = leader.logger
+	applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, 0), leader)
+	manifest, _ := stageFrom(t, leader, follower)
+	follower.cfg.Segments.FS = vfs.NewFail(follower.cfg.Segments.FS, func(op vfs.Op, _ string) error {
+		if op == vfs.OpRename {
+			return syscall.EIO
+		}
+		return nil
+	})
+	err := follower.Restore(io.NopCloser(bytes.NewReader(manifest)))
+	if !errors.Is(err, ErrStorage) || !errors.Is(err, syscall.EIO) || !strings.Contains(err.Error(), "install the manifest") || told.Len() > 0 {
+		t.Errorf("%v; told:\n%s", err, &told)
+	}
+	leader.ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 1, Extensions: []byte("of a later version")}})
+	if !strings.Contains(told.String(), "restart the node") {
+		t.Errorf("after an entry that can't be applied:\n%s", &told)
+	}
+}
+
+// TestBrokenReplicaStops: once a replica could not apply an entry, those that follow would
+// get its offsets, and a snapshot would say that it is there.
+func TestBrokenReplicaStops(t *testing.T) {
+	w := seglog.NewWriter(seglog.WriterOptions{})
+	defer w.Close()
+	p := openMachine(t, w)
+	batch := command{kind: kindBatches}.encode()
+	out := p.ApplyBatch([]*raft.Log{
+		{Type: raft.LogCommand, Term: 1, Data: []byte("half a batch"), Extensions: batch},
+		{Type: raft.LogCommand, Term: 1, Data: batchOf(t, 1), Extensions: batch},
+	})
+	if last := out[1].(*outcome); !errors.Is(last.err, ErrStorage) || p.next != 0 {
+		t.Errorf("the next entry: %+v; the replica goes on at offset %d", last, p.next)
+	}
+	if _, err := p.Snapshot(); !errors.Is(err, ErrStorage) {
+		t.Errorf("a snapshot was taken, or failed otherwise: %v", err)
+	}
+}
+
+// TestStagingWaitsForAnother: a follower keeps what it has fetched while the space for
+// the rest is only promised to another one.
+func TestStagingWaitsForAnother(t *testing.T) {
+	w := seglog.NewWriter(seglog.WriterOptions{})
+	defer w.Close()
+	leader, first, second := openMachine(t, w), openMachine(t, w), openMachine(t, w)
+	for i := range int32(60) {
+		applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, i), leader)
+	}
+	manifest := persist(t, leader)
+	source, err := leader.Source(manifest)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer source.Close()
+	disk, errCut, fetched := first.cfg.Segments.FS.(*vfs.Mem), errors.New("cut off"), 0
+	cut := func(file int64, b []byte, off int64) (int, error) {
+		if fetched++; fetched == 3 {
+			return 0, errCut
+		}
+		return source.ReadAt(file, b, off)
+	}
+	if err := first.Stage(t.Context(), manifest, cut, nil); !errors.Is(err, errCut) {
+		t.Fatal(err)
+	}
+	had, whole := disk.Used(), int64(0)
+	for _, s := range leader.log.State().Segments {
+		whole += s.Bytes
+	}
+	disk.SetCapacity(had + whole) // enough for the rest, if nobody else needed any
+	asked := false
+	beside := func(file int64, b []byte, off int64) (int, error) {
+		if !asked {
+			asked = true
+			if err := first.Stage(t.Context(), manifest, source.ReadAt, nil); !errors.Is(err, seglog.ErrPromised) {
+				t.Errorf("beside another one: %v", err)
+			}
+			if used := disk.Used(); used < had {
+				t.Errorf("%d bytes are left of %d", used, had)
+			}
+		}
+		return source.ReadAt(file, b, off)
+	}
+	if err := second.Stage(t.Context(), manifest, beside, nil); err != nil {
+		t.Fatal(err)
+	}
+	disk.SetCapacity(0)
+	if err := first.Stage(t.Context(), manifest, source.ReadAt, nil); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,178 @@
+package partition
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/pkg/replication"
+)
+
+// TestTermBatches: batches that were meant for a term are void in another.
+func TestTermBatches(t *testing.T) {
+	writer := seglog.NewWriter(seglog.WriterOptions{})
+	defer writer.Close()
+	quiet := slog.New(slog.DiscardHandler)
+	p := &Partition{
+		cfg:    Config{Dir: "p", Segments: seglog.Options{FS: vfs.NewMem(), Writer: writer, Logger: quiet}},
+		logger: quiet, state: state{producers: newProducers(), segmentBytes: 1 << 20},
+	}
+	if err := p.cfg.Segments.FS.MkdirAll("p"); err != nil {
+		t.Fatal(err)
+	}
+	entry := func(index, term uint64, c command) *outcome {
+		return p.ApplyBatch([]*raft.Log{{
+			Type: raft.LogCommand, Index: index, Term: term, Data: append([]byte(nil), batchOf(t, 1)...), Extensions: c.encode(),
+		}})[0].(*outcome)
+	}
+	for i, test := range []struct {
+		meant int64
+		term  uint64
+		want  error
+		next  int64
+	}{
+		{7, 7, nil, 1},
+		{7, 9, ErrOtherTerm, 1}, // leadership was lost and regained meanwhile
+		{9, 9, nil, 2},
+		{0, 9, ErrOtherTerm, 2},
+	} {
+		out := entry(uint64(i+1), test.term, command{kind: kindTermBatches, arg: [2]int64{test.meant}})
+		if !errors.Is(out.err, test.want) || test.want == nil && (out.err != nil || out.batches[0].err != nil) {
+			t.Errorf("entry %d: %+v, want %v", i, out, test.want)
+		}
+		if p.next != test.next {
+			t.Errorf("entry %d: %d records, want %d", i, p.next, test.next)
+		}
+	}
+	if !errors.Is(ErrOtherTerm, ErrNotLeader) {
+		t.Error("clients look for the leader on another error than ErrNotLeader")
+	}
+	if err := p.log.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestReachedDoesNotFall: what an earlier leader has proposed may be committed late.
+func TestReachedDoesNotFall(t *testing.T) {
+	writer := seglog.NewWriter(seglog.WriterOptions{})
+	defer writer.Close()
+	p := machine(vfs.NewMem(), writer)
+	if err := p.cfg.Segments.FS.MkdirAll("/p"); err != nil {
+		t.Fatal(err)
+	}
+	for _, at := range [][2]int64{{1, 5}, {1, 4}, {0, 9}} {
+		p.ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 7, Extensions: command{kind: kindReached, arg: at}.encode()}})
+		if epoch, generation := p.Reached(); epoch != 1 || generation != 5 {
+			t.Errorf("the assignment that was reached went from 1.5 to %d.%d", epoch, generation)
+		}
+	}
+	if err := p.log.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestServesInItsTermOnly: a new leader's high watermark may be behind what clients have
+// seen of the one before, until the first entry of its term was applied. That of an
+// earlier term of its own does not count.
+func TestServesInItsTermOnly(t *testing.T) {
+	writer := seglog.NewWriter(seglog.WriterOptions{})
+	defer writer.Close()
+	quiet := slog.New(slog.DiscardHandler)
+	p := &Partition{
+		cfg:    Config{Dir: "p", Segments: seglog.Options{FS: vfs.NewMem(), Writer: writer, Logger: quiet}},
+		logger: quiet, state: state{producers: newProducers(), segmentBytes: 1 << 20},
+		statuses: make(chan replication.Status, 1), ready: make(chan struct{}, 1),
+	}
+	if err := p.cfg.Segments.FS.MkdirAll("p"); err != nil {
+		t.Fatal(err)
+	}
+	serves := func(when string, want bool) {
+		t.Helper()
+		_, _, err := p.Read(0, 1, true)
+		if _, leading := p.Offsets(); leading != want || (err == nil) != want || err != nil && !errors.Is(err, ErrNotLeader) {
+			t.Errorf("%s: leading %v, read: %v", when, leading, err)
+		}
+	}
+	begin := func(term uint64) {
+		p.ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: term, Extensions: command{kind: kindEpochStart, arg: [2]int64{1 << 20}}.encode()}})
+	}
+	begin(3)
+	serves("a follower", false)
+	p.onStatus(replication.Status{Leader: 1, Term: 5, Leading: true})
+	serves("elected in term 5", false)
+	begin(5)
+	serves("term 5 has begun", true)
+	p.onStatus(replication.Status{Leader: 2, Term: 6})
+	serves("another leads", false)
+	p.onStatus(replication.Status{Leader: 1, Term: 7, Leading: true})
+	serves("elected again in term 7", false)
+	begin(7)
+	serves("term 7 has begun", true)
+	if err := p.log.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestTermsDoNotMix: an entry has batches of one term only, in the order in which
+// they came.
+func TestTermsDoNotMix(t *testing.T) {
+	p := &Partition{ready: make(chan struct{}, 1), accepting: true}
+	for _, term := range []uint64{0, 0, 5, 5, 5, 6, 0} {
+		p.queue = append(p.queue, pending{batch: []byte("b"), term: term})
+	}
+	for _, want := range []struct {
+		n    int
+		term uint64
+	}{{2, 0}, {3, 5}, {1, 6}, {1, 0}, {0, 0}} {
+		items := p.take(smallSegment)
+		if len(items) != want.n || want.n > 0 && items[0].term != want.term {
+			t.Fatalf("took %d batches %+v, want %+v", len(items), items, want)
+		}
+		if want.n > 0 {
+			p.landed()
+		}
+	}
+	p.hold(context.Background())()
+}
+
+// TestEntriesFitTheLog: what is gathered fits the smallest log file, of 1 MiB, which
+// begins with 8 KiB of its own.
+func TestEntriesFitTheLog(t *testing.T) {
+	p := &Partition{}
+	for range 64 {
+		p.queue = append(p.queue, pending{batch: make([]byte, 16<<10)})
+	}
+	if data := gather(p.take(smallSegment)); len(data) > 1<<20-9<<10 {
+		t.Errorf("an entry of %d bytes", len(data))
+	}
+}
+
+// batchOf is a batch of so many records, of no producer.
+func batchOf(t *testing.T, records int) []byte {
+	t.Helper()
+	b := make([]byte, 61, 80)
+	be := binary.BigEndian
+	b[16] = 2
+	be.PutUint32(b[23:], uint32(records-1))
+	be.PutUint32(b[57:], uint32(records))
+	for i := 43; i < 57; i++ {
+		b[i] = 0xff // no producer
+	}
+	for i := range records {
+		b = append(b, 14, 0, 0, byte(2*i), 1, 2, 'v', 0)
+	}
+	be.PutUint32(b[8:], uint32(len(b)-12))
+	be.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
+	if _, err := checker(time.Now()).check(b, &Settings{}); err != nil {
+		t.Fatal(err)
+	}
+	return b
+}

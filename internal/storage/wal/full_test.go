@@ -1,0 +1,108 @@
+package wal
+
+import (
+	"errors"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+)
+
+// fullDisk is a log on a disk without room for more files. It has a next file and a
+// reserve.
+func fullDisk(t *testing.T) (*vfs.Mem, *Log) {
+	t.Helper()
+	m := newMem(t)
+	l := settledAt(t, m, 32<<10)
+	m.SetCapacity(m.Used())
+	return m, l
+}
+
+// fill sets values of a size until the log, with its reserve, has no room for another.
+func fill(t *testing.T, l *Log, size int) {
+	t.Helper()
+	g := l.Group(100)
+	for {
+		err := g.Set(le.AppendUint16(nil, uint16(len(g.stable))), make([]byte, size))
+		if errors.Is(err, syscall.ENOSPC) {
+			return
+		}
+		must(t, err)
+	}
+}
+
+// TestRemovalOnAFullDisk: a removal that finds no room is written once there is some, and
+// before what its group writes then.
+func TestRemovalOnAFullDisk(t *testing.T) {
+	m, l := fullDisk(t)
+	g := l.Group(1)
+	must(t, g.StoreLogs(entries(1, 5, 1, 100)))
+	fill(t, l, 0)
+	must(t, g.DeleteRange(1, 5))
+	fill(t, l, 0) // takes the removal along
+	m.SetCapacity(0)
+	until(t, "space", func() bool { return g.StoreLog(entry(9, 1, 100)) == nil })
+	must(t, l.Close())
+	wantRange(t, openAgain(t, l).Group(1), 9, 9)
+}
+
+// TestOrderOnAFullDisk: an entry that finds no room is written before those that were
+// taken in meanwhile.
+func TestOrderOnAFullDisk(t *testing.T) {
+	m := newMem(t)
+	var stepwise atomic.Bool
+	syncs, on := make(chan struct{}), make(chan struct{})
+	l := settledAt(t, vfs.NewFail(m, func(op vfs.Op, _ string) error {
+		if op == vfs.OpSync && stepwise.Load() {
+			syncs <- struct{}{}
+			<-on
+		}
+		return nil
+	}), 32<<10)
+	m.SetCapacity(m.Used())
+	fill(t, l, 2000)
+	stepwise.Store(true)
+	g := l.Group(1)
+	promise(g, entry(1, 1, 10))
+	<-syncs
+	promise(g, entry(2, 1, 10))
+	promise(g, entry(3, 1, 3000)) // no room
+	on <- struct{}{}
+	<-syncs
+	promise(g, entry(4, 1, 3000))
+	stepwise.Store(false)
+	on <- struct{}{}
+	until(t, "both wait for room", func() bool { l.mu.Lock(); defer l.mu.Unlock(); return len(l.queue) == 2 })
+	m.SetCapacity(0)
+	must(t, g.AwaitDurable(4))
+	must(t, l.Close())
+	wantRange(t, openAgain(t, l).Group(1), 1, 4)
+}
+
+// TestReserveCrashes: a log that loses power while it moves on to its reserve opens
+// again, with all that was acknowledged.
+func TestReserveCrashes(t *testing.T) {
+	value := make([]byte, 2000)
+	for n, crashed := int64(1), true; crashed; n++ {
+		m, l := fullDisk(t)
+		last := uint64(0)
+		for l.Group(1).StoreLog(entry(last+1, 1, 1000)) == nil {
+			last++
+		}
+		m.ArmCrash(n)
+		err := l.Group(2).Set([]byte("a"), value)
+		crashed = m.Crashed()
+		if err != nil && !crashed {
+			t.Fatal(err)
+		}
+		m.ArmCrash(1)
+		l.Close()
+		m.Crash(nil)
+		l = openAgain(t, l)
+		wantRange(t, l.Group(1), 1, last)
+		if err == nil {
+			wantValue(t, l.Group(2), "a", string(value))
+		}
+	}
+}

@@ -1,0 +1,53 @@
+package testcluster
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/pkg/node"
+)
+
+// TestLostBoltFile: a replica whose raft-boltdb file is gone is not taken for a new one, and
+// has all its records when the file is back.
+func TestLostBoltFile(t *testing.T) {
+	t.Parallel()
+	var refused atomic.Bool
+	c := Start(t, 1, func(cfg *node.Config) {
+		cfg.RaftStore = node.RaftStoreBoltDB
+		cfg.Logger = slog.New(slog.NewTextHandler(eachLine(func(line string) {
+			if strings.Contains(line, ".db, is gone") {
+				refused.Store(true)
+			}
+		}), nil))
+	})
+	if err := c.Client().ProduceSync(t.Context(), &kgo.Record{Topic: "numbers", Value: []byte("0")}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	c.Stop(1)
+	files, err := filepath.Glob(filepath.Join(c.Member(1).cfg.DataDir, "boltdb", "*.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	rename := func(from, to string) {
+		t.Helper()
+		for _, name := range files {
+			if err := os.Rename(name+from, name+to); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	rename("", ".away")
+	c.launch(1)
+	testetcd.Eventually(t, "the replica to be refused", refused.Load)
+	c.Stop(1)
+	rename(".away", "")
+	c.Restart(1)
+	checkNumbers(t, consume(t, c, "numbers", 1), 1)
+}

@@ -1,0 +1,199 @@
+// Package testcluster runs whole clusters in a test's process: an embedded
+// etcd, N nodes on real TCP and real files, and a network between them that
+// can be cut.
+package testcluster
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/testkit/freeport"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/pkg/node"
+)
+
+// walFileSize holds a batch of the default maximum size. A starting node fills three
+// log files with zeros, so the default of 64 MiB would dominate the cost of a test.
+const walFileSize = 2 << 20
+
+// Cluster is an etcd and some nodes.
+type Cluster struct {
+	Etcd    *testetcd.Server
+	Network *Network
+
+	t     testing.TB
+	dir   string
+	nodes map[int32]*Member
+	tune  func(*node.Config)
+}
+
+// Member is one node, running or not.
+type Member struct {
+	Node   *node.Node
+	cancel context.CancelFunc
+	done   chan error
+	cfg    node.Config
+}
+
+// Start starts nodes 1 to n, and waits until they are ready. tune may change
+// their configuration, and may be nil.
+func Start(t testing.TB, n int, tune func(*node.Config)) *Cluster {
+	t.Helper()
+	c := &Cluster{Etcd: testetcd.Start(t), Network: newNetwork(), t: t, dir: t.TempDir(), nodes: make(map[int32]*Member), tune: tune}
+	t.Cleanup(c.stopAll)
+	for id := int32(1); id <= int32(n); id++ {
+		c.launch(id)
+	}
+	for id := int32(1); id <= int32(n); id++ {
+		c.waitReady(id)
+	}
+	testetcd.Eventually(t, "all nodes to know each other", func() bool {
+		for _, m := range c.nodes {
+			if !m.Node.Reaches(n) {
+				return false
+			}
+		}
+		return true
+	})
+	return c
+}
+
+// Logger writes to the test's log when RAFTSMAN_TEST_LOG is set.
+func Logger(name string) *slog.Logger {
+	if os.Getenv("RAFTSMAN_TEST_LOG") == "" {
+		return slog.New(slog.DiscardHandler)
+	}
+	level := slog.LevelInfo
+	if os.Getenv("RAFTSMAN_TEST_LOG") == "debug" {
+		level = slog.LevelDebug
+	}
+	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})).With("at", name)
+}
+
+func (c *Cluster) launch(id int32) {
+	c.t.Helper()
+	var addrs []string
+	if m := c.nodes[id]; m != nil {
+		// The same as before: clients know them.
+		addrs = []string{m.cfg.Listeners[0].Addr, m.cfg.HTTPAddr, m.cfg.PeerAddr}
+	} else {
+		var err error
+		if addrs, err = freeport.Addrs(3); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	cfg := node.Config{
+		NodeID: id, DataDir: filepath.Join(c.dir, fmt.Sprint(id)), Cluster: "test",
+		Listeners: []node.KafkaListener{{Name: "default", Addr: addrs[0]}},
+		HTTPAddr:  addrs[1], PeerAddr: addrs[2],
+		SessionTTL: 2 * time.Second, DrainTimeout: stopLimit, AutoCreateTopics: true, LeaderReturnDelay: -1,
+		Groups:    node.Groups{TopicPartitions: 8, InitialRebalanceDelay: -1},
+		WAL:       node.WAL{FileSize: walFileSize},
+		ScrubRate: -1, // what a test has damaged is found by what it is about
+		Logger:    Logger(fmt.Sprint("node ", id)), Registerer: prometheus.NewRegistry(),
+		Dial: c.Network.dialer(id), Listen: c.Network.listen,
+	}
+	cfg.Etcd.Endpoints = []string{c.Etcd.Endpoint()}
+	if c.tune != nil {
+		c.tune(&cfg)
+	}
+	n, err := node.New(cfg)
+	if err != nil {
+		c.t.Fatalf("node %d: %v", id, err)
+	}
+	cfg.Listeners[0].Addr, cfg.PeerAddr, cfg.HTTPAddr = n.KafkaAddr(), n.PeerAddr(), n.HTTPAddr()
+	c.Network.name(n.PeerAddr(), id)
+	ctx, cancel := context.WithCancel(context.Background())
+	m := &Member{Node: n, cancel: cancel, done: make(chan error, 1), cfg: cfg}
+	c.nodes[id] = m
+	go func() { m.done <- n.Run(ctx) }()
+}
+
+// startLimit is above the minute that a node with a damaged log gives the others to
+// show that they have all of it, and the time for which they must have had it then.
+const startLimit = 2 * time.Minute
+
+func (c *Cluster) waitReady(id int32) {
+	c.t.Helper()
+	m := c.nodes[id]
+	select {
+	case <-m.Node.Ready():
+	case err := <-m.done:
+		c.t.Fatalf("node %d ended: %v", id, err)
+	case <-time.After(startLimit):
+		c.t.Fatalf("node %d is not ready after %v", id, startLimit)
+	}
+}
+
+// Member returns a node.
+func (c *Cluster) Member(id int32) *Member { return c.nodes[id] }
+
+// stopLimit is also how long a node tries to hand over what it leads: the test of one
+// that can't fails.
+const stopLimit = 2 * time.Minute
+
+// Stop stops a node in order.
+func (c *Cluster) Stop(id int32) {
+	c.t.Helper()
+	m := c.nodes[id]
+	if m == nil {
+		c.t.Fatalf("there is no node %d to stop", id)
+	}
+	if m.cancel == nil {
+		return
+	}
+	m.cancel()
+	m.cancel = nil
+	select {
+	case err := <-m.done:
+		if err != nil {
+			c.t.Errorf("node %d ended with %v", id, err)
+		}
+	case <-time.After(stopLimit):
+		c.t.Fatalf("node %d does not stop", id)
+	}
+}
+
+// Restart starts a stopped node at its former addresses.
+func (c *Cluster) Restart(id int32) {
+	c.t.Helper()
+	c.launch(id)
+	c.waitReady(id)
+}
+
+func (c *Cluster) stopAll() {
+	for id := range c.nodes {
+		c.Stop(id)
+	}
+}
+
+// Brokers returns the Kafka addresses of all nodes.
+func (c *Cluster) Brokers() []string {
+	var addrs []string
+	for id := int32(1); id <= int32(len(c.nodes)); id++ {
+		addrs = append(addrs, c.nodes[id].cfg.Listeners[0].Addr)
+	}
+	return addrs
+}
+
+// Client makes a Kafka client of the whole cluster.
+func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
+	c.t.Helper()
+	client, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(c.Brokers()...), kgo.AllowAutoTopicCreation(), kgo.MetadataMinAge(50 * time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
+	}, opts...)...)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(client.Close)
+	return client
+}

@@ -1,0 +1,221 @@
+//go:build simulation
+
+package simulation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/torture"
+	"github.com/raftsman/raftsman/pkg/node"
+)
+
+// Small files, so that a schedule fills, rolls, recycles and removes many.
+const (
+	segmentBytes = 64 << 10
+	walFileSize  = 1 << 20
+	walSizeLimit = 16 << 20
+	sessionTTL   = 10 * time.Second
+	rebuildDelay = time.Minute
+)
+
+const (
+	clusterName = "simulation"
+	dataDir     = "/data"
+)
+
+// cluster is an etcd and its nodes, in one bubble.
+type cluster struct {
+	net   *network
+	etcd  *etcd
+	nodes []*member
+	tune  func(*node.Config) // may be nil
+}
+
+// member is a node, running or not.
+type member struct {
+	c     *cluster
+	at    place
+	disk  *vfs.Mem
+	left  *vfs.Mem // what a power loss has left of it
+	drive torture.Drive
+	clock atomic.Int64           // how far the node's clock is off
+	last  atomic.Pointer[func()] // is called at the next sync
+	runs  *running               // nil: it does not
+}
+
+type running struct {
+	node *node.Node
+	stop context.CancelFunc
+	done chan struct{}
+	err  error // once done
+}
+
+func start(nodes int, seed uint64, dir string, tune func(*node.Config)) (*cluster, error) {
+	c := &cluster{net: newNetwork(seed), tune: tune}
+	var err error
+	if c.etcd, err = startEtcd(c.net, dir); err != nil {
+		return nil, err
+	}
+	for i := range nodes {
+		m := &member{c: c, at: place(i + 1), disk: vfs.NewMem()}
+		c.nodes = append(c.nodes, m)
+		if err := m.start(); err != nil {
+			return nil, errors.Join(err, c.close())
+		}
+	}
+	return c, nil
+}
+
+// onDisk is the hook of a node's disk.
+func (m *member) onDisk(op vfs.Op, _ string) error {
+	if op == vfs.OpSync {
+		if last := m.last.Swap(nil); last != nil {
+			(*last)()
+		}
+	}
+	return nil
+}
+
+func (m *member) start() error {
+	host := m.at.addr(0).IP.String()
+	cfg := node.Config{
+		NodeID: int32(m.at), DataDir: dataDir, Cluster: clusterName, Rack: fmt.Sprint("r", m.at),
+		Listeners: []node.KafkaListener{{Name: node.DefaultListener, Addr: host + ":9092"}}, HTTPAddr: host + ":8080", PeerAddr: host + ":7070",
+		SessionTTL: sessionTTL, ReplicaRebuildDelay: rebuildDelay, LeaderReturnDelay: -1, ReplicaSelector: node.ReadRack,
+		SegmentBytes: segmentBytes, WAL: node.WAL{FileSize: walFileSize, SizeLimit: walSizeLimit}, MinFreeDisk: walSizeLimit,
+		DrainTimeout: 5 * time.Second, Groups: node.Groups{TopicPartitions: 4, InitialRebalanceDelay: -1},
+		FS:       vfs.NewFail(m.drive.Wrap(m.disk), m.onDisk),
+		Dial:     func(ctx context.Context, addr string) (net.Conn, error) { return m.c.net.dial(ctx, m.at, addr) },
+		DialHTTP: func(ctx context.Context, addr string) (net.Conn, error) { return m.c.net.dial(ctx, m.at, addr) },
+		Listen:   m.c.net.listen(m.at),
+		Clock:    func() time.Time { return time.Now().Add(time.Duration(m.clock.Load())) },
+		Logger:   logger(m.at), Registerer: prometheus.NewRegistry(),
+	}
+	cfg.Etcd.Endpoints, cfg.Etcd.Dial = []string{"http://" + etcdAddr}, cfg.Dial
+	if m.c.tune != nil {
+		m.c.tune(&cfg)
+	}
+	n, err := node.New(cfg)
+	if err != nil {
+		return fmt.Errorf("start node %d: %w", m.at, err)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	r := &running{node: n, stop: stop, done: make(chan struct{})}
+	m.runs = r
+	go func() {
+		defer close(r.done)
+		r.err = n.Run(ctx)
+	}()
+	return nil
+}
+
+// logger writes to stderr when RAFTSMAN_TEST_LOG is set.
+func logger(at place) *slog.Logger {
+	if os.Getenv("RAFTSMAN_TEST_LOG") == "" {
+		return slog.New(slog.DiscardHandler)
+	}
+	level := slog.LevelInfo
+	if os.Getenv("RAFTSMAN_TEST_LOG") == "debug" {
+		level = slog.LevelDebug
+	}
+	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})).With("at", at)
+}
+
+// stop ends a node in order.
+func (m *member) stop() error {
+	r := m.runs
+	m.runs = nil
+	r.stop()
+	<-r.done
+	return r.err
+}
+
+// stopOrKill is stop for a node that may hang, as it does while its disk is frozen: it is
+// killed after a while, as systemd would.
+func (m *member) stopOrKill(rnd *rand.Rand) error {
+	r := m.runs
+	r.stop()
+	select {
+	case <-r.done:
+		if r.err == nil {
+			m.runs = nil // else ended tells of it
+		}
+		return r.err
+	case <-time.After(time.Minute):
+		m.powerOff(rnd)
+		m.bury()
+		return nil
+	}
+}
+
+// powerOff takes the power from a node: what its disk had not synced is lost, or torn as
+// rnd decides. The others hear nothing of it until the node is started again.
+func (m *member) powerOff(rnd *rand.Rand) {
+	m.c.net.power(m.at, false)
+	m.left = m.disk.Image(rnd)
+}
+
+// powerOffAtSync does it while the node syncs, or after a while if it has nothing to write.
+func (m *member) powerOffAtSync(rnd *rand.Rand) {
+	done := make(chan struct{})
+	off := func() { m.powerOff(rnd); close(done) }
+	m.last.Store(&off)
+	select {
+	case <-done:
+	case <-time.After(10 * time.Second):
+		if m.last.Swap(nil) != nil {
+			off()
+		}
+		<-done
+	}
+}
+
+// bury ends the process of a node without power, which can't be killed. Nobody hears of
+// what it still does, and its disk is not the next one's.
+func (m *member) bury() {
+	r := m.runs
+	m.drive.Set(torture.DiskSpeed{})
+	r.stop()
+	r.node.Hurry()
+	<-r.done
+	m.disk, m.left, m.runs = m.left, nil, nil
+}
+
+// revive starts a node that is down.
+func (m *member) revive() error {
+	m.c.net.power(m.at, true)
+	return m.start()
+}
+
+func (m *member) ended() error {
+	if m.runs == nil {
+		return nil
+	}
+	select {
+	case <-m.runs.done:
+		return fmt.Errorf("node %d has ended by itself: %w", m.at, m.runs.err)
+	default:
+		return nil
+	}
+}
+
+func (c *cluster) close() error {
+	var errs []error
+	for _, m := range c.nodes {
+		if m.runs != nil {
+			errs = append(errs, m.stop())
+		}
+	}
+	return errors.Join(append(errs, c.etcd.close())...)
+}

@@ -1,0 +1,90 @@
+//go:build simulation
+
+package simulation
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/torture"
+)
+
+// TestHealthNamesTheFault brings about each lasting fault at node 1, or on all nodes.
+func TestHealthNamesTheFault(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		fault func(*rig)
+		kind  string
+		nodes []int32
+	}{
+		{"one link cut", func(r *rig) { r.SetLink(r.nodes[0], r.nodes[1], torture.Link{Cut: true}) }, "link-down", []int32{1, 2}},
+		{"large packets lost", func(r *rig) { r.isolate(r.nodes[0], torture.Link{MTU: 1200}) }, "link-impaired", []int32{1}},
+		{"a distant node", func(r *rig) { r.isolate(r.nodes[0], torture.Link{Delay: 300 * ms}) }, "link-slow", []int32{1}},
+		{"slow fsyncs", func(r *rig) { r.allDisks(torture.DiskSpeed{Fsync: 1500 * ms}) }, "disks-slow", []int32{1, 2, 3}},
+		{"disks at their cap", func(r *rig) { r.allDisks(torture.DiskSpeed{Rate: 4 << 20}) }, "disks-saturated", []int32{1, 2, 3}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			simulated(t, 6, func(r *rig) {
+				var acknowledged []<-chan struct{}
+				for p := range int32(6) {
+					acknowledged = append(acknowledged, r.load(p, 1<<20))
+				}
+				c.fault(r)
+				for _, via := range r.nodes {
+					var report health.Report
+					defer func() {
+						if r.t.Failed() {
+							r.t.Logf("%s says: %+v", via, report.Findings)
+						}
+					}()
+					r.await(c.kind, func() bool {
+						report = r.health(via)
+						return slices.ContainsFunc(report.Findings, func(f health.Finding) bool { return f.Kind == c.kind && slices.Equal(f.Nodes, c.nodes) })
+					})
+					if report.State != health.Degraded {
+						r.t.Errorf("the cluster is %s", report.State)
+					}
+				}
+				for _, partition := range acknowledged {
+					r.awaitAcknowledgement(partition)
+				}
+			})
+		})
+	}
+}
+
+// With one link cut, each node still names all leaders and the group coordinator.
+func TestMetadataAcrossACutLink(t *testing.T) {
+	simulated(t, 3, func(r *rig) {
+		r.await("a coordinator", func() bool { return kadm.NewClient(r.admin).FindGroupCoordinators(r.t.Context(), "g").Ok() })
+		r.awaitHealthy()
+		want := r.leaders(r.nodes[0])
+		r.SetLink(r.nodes[0], r.nodes[1], torture.Link{Cut: true})
+		for _, wait := range []time.Duration{5 * time.Second, 85 * time.Second} {
+			time.Sleep(wait)
+			for _, via := range r.nodes {
+				if got := r.leaders(via); !slices.Equal(got, want) {
+					r.t.Errorf("%s names leaders %v, want %v", via, got, want)
+				}
+				req := kmsg.NewPtrFindCoordinatorRequest()
+				req.CoordinatorKeys = []string{"a", "b", "c", "d", "e", "f", "g", "h"}
+				resp, err := req.RequestWith(r.t.Context(), r.admin.Broker(int(via.at)))
+				if err != nil {
+					r.t.Fatal(err)
+				}
+				for _, c := range resp.Coordinators {
+					if c.ErrorCode != 0 {
+						r.t.Errorf("%s has no coordinator for group %s: error %d", via, c.Key, c.ErrorCode)
+					}
+				}
+			}
+		}
+		r.heal()
+		r.awaitHealthy()
+	})
+}

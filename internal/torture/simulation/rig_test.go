@@ -1,0 +1,199 @@
+//go:build simulation
+
+package simulation
+
+import (
+	"context"
+	"encoding/json"
+	"net"
+	"net/http"
+	"runtime"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/torture"
+	"github.com/raftsman/raftsman/pkg/node"
+)
+
+const topic = "t"
+
+// rig is three nodes with one topic, for a test that brings about one fault.
+type rig struct {
+	*cluster
+	t     *testing.T
+	admin *kgo.Client
+}
+
+// simulated runs a test in simulated time, where a duration is the same on every machine.
+func simulated(t *testing.T, partitions int32, test func(*rig)) {
+	dir := t.TempDir()
+	runtime.GC() // see one
+	runtime.GC()
+	synctest.Test(t, func(t *testing.T) {
+		c, err := start(3, 1, dir, func(cfg *node.Config) {
+			// The tiny files of a schedule would cost several fsyncs for every batch.
+			cfg.WAL, cfg.SegmentBytes = node.WAL{FileSize: 16 << 20, SizeLimit: 256 << 20}, 64<<20
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := &rig{cluster: c, t: t}
+		t.Cleanup(func() {
+			r.heal()
+			if err := c.close(); err != nil {
+				t.Error(err)
+			}
+			time.Sleep(time.Hour) // so that goroutines end which wait for a timer
+		})
+		for _, m := range c.nodes {
+			<-m.runs.node.Ready()
+		}
+		r.admin = r.client()
+		r.await("the topic", func() bool {
+			_, err := kadm.NewClient(r.admin).CreateTopic(t.Context(), partitions, 3, nil, topic)
+			return err == nil
+		})
+		r.awaitHealthy()
+		test(r)
+	})
+}
+
+func (r *rig) heal() {
+	for i, a := range r.nodes {
+		a.drive.Set(torture.DiskSpeed{})
+		for _, b := range r.nodes[:i] {
+			r.SetLink(a, b, torture.Link{})
+		}
+	}
+}
+
+func (r *rig) dial(ctx context.Context, _, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	return r.net.dial(ctx, clientsPlace, addr)
+}
+
+func (r *rig) client(opts ...kgo.Opt) *kgo.Client {
+	var seeds []string
+	for _, m := range r.nodes {
+		seeds = append(seeds, m.at.addr(9092).String())
+	}
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.Dialer(r.dial), kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.DisableClientMetrics())...)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	r.t.Cleanup(client.Close)
+	return client
+}
+
+// await returns how long it took until a condition held.
+func (r *rig) await(what string, holds func() bool) time.Duration {
+	r.t.Helper()
+	began := time.Now()
+	for !holds() {
+		if time.Since(began) > 2*time.Minute {
+			r.t.Fatalf("waited in vain: %s", what)
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+	return time.Since(began)
+}
+
+// leaders are the partitions' leaders as a node tells them to clients; -1 for none.
+func (r *rig) leaders(via *member) (ids []int32) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: new(topic)}}
+	resp, err := req.RequestWith(r.t.Context(), r.admin.Broker(int(via.at)))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	for _, p := range resp.Topics[0].Partitions {
+		ids = append(ids, p.Leader)
+	}
+	return ids
+}
+
+// roles returns the leader of partition 0 and its followers.
+func (r *rig) roles() (leader, a, b *member) {
+	i := int(r.leaders(r.nodes[0])[0]) - 1
+	return r.nodes[i], r.nodes[(i+1)%3], r.nodes[(i+2)%3]
+}
+
+// awaitReplaced returns how long it took until all partitions had leaders on other nodes.
+func (r *rig) awaitReplaced(old, via *member) time.Duration {
+	r.t.Helper()
+	return r.await("leaders on other nodes", func() bool {
+		return !slices.ContainsFunc(r.leaders(via), func(id int32) bool { return id < 0 || id == int32(old.at) })
+	})
+}
+
+// load has a producer keep so many bytes in flight to a partition, until the test ends. The
+// channel gets a value for each acknowledgement while somebody waits.
+func (r *rig) load(partition int32, inFlight int) <-chan struct{} {
+	const size = 32 << 10
+	client, acknowledged := r.client(kgo.MaxBufferedBytes(inFlight), kgo.ProducerBatchMaxBytes(256<<10)), make(chan struct{})
+	go func() {
+		for ctx := r.t.Context(); ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+			client.Produce(ctx, &kgo.Record{Topic: topic, Partition: partition, Value: make([]byte, size)}, func(_ *kgo.Record, err error) {
+				if err == nil {
+					select {
+					case acknowledged <- struct{}{}:
+					default:
+					}
+				}
+			})
+		}
+	}()
+	return acknowledged
+}
+
+func (r *rig) awaitAcknowledgement(acknowledged <-chan struct{}) {
+	r.t.Helper()
+	select {
+	case <-acknowledged:
+	case <-time.After(time.Minute):
+		r.t.Fatal("no record is acknowledged")
+	}
+}
+
+func (r *rig) health(via *member) (report health.Report) {
+	transport := &http.Transport{DialContext: r.dial, DisableKeepAlives: true}
+	resp, err := (&http.Client{Transport: transport}).Get("http://" + via.at.addr(8080).String() + "/health.json")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if err := json.NewDecoder(resp.Body).Decode(&report); err != nil {
+		r.t.Fatal(err)
+	}
+	return report
+}
+
+func (r *rig) awaitHealthy() {
+	r.t.Helper()
+	for _, m := range r.nodes {
+		r.await("a healthy cluster", func() bool { return len(r.health(m).Findings) == 0 })
+	}
+}
+
+func (r *rig) isolate(m *member, l torture.Link) {
+	for _, other := range r.nodes {
+		if other != m {
+			r.SetLink(m, other, l)
+		}
+	}
+}
+
+func (r *rig) allDisks(d torture.DiskSpeed) {
+	for _, m := range r.nodes {
+		m.drive.Set(d)
+	}
+}
