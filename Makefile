@@ -23,7 +23,7 @@ NEXT        := ./internal/featurelevel ./internal/cluster ./internal/replica/par
 # The packages of `make test`. Those that take longest start first, so that the others
 # compile meanwhile. Two that need large tools are left to test-long and test-compat.
 QUICK        = $(addprefix ./,internal/storage/wal internal/raftnet internal/storage/seglog pkg/replication internal/cluster/etcdmember pkg/election \
-	internal/testkit/testcluster cmd/raftsman internal/cluster/discovery pkg/node internal/backup internal/kafka internal/httpapi/rpc internal/torture) \
+	internal/testkit/testcluster internal/cli internal/cluster/discovery pkg/node internal/backup internal/kafka internal/httpapi/rpc internal/torture) \
 	$(filter-out %/api/protogen %/test/compat,$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
 # Models and sweeps over many inputs that use their subject from one goroutine. The race
 # detector makes them ten times slower, and other tests cover their code with it.

@@ -1,0 +1,127 @@
+package backupcmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftsman/raftsman/internal/backup"
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+)
+
+// backupRow is a backup as it is shown.
+type backupRow struct {
+	ID         string           `json:"id"`
+	State      string           `json:"state"` // complete, interrupted or damaged
+	Cluster    string           `json:"cluster_id,omitempty"`
+	Created    time.Time        `json:"created,omitzero"`
+	Completed  time.Time        `json:"completed,omitzero"`
+	Topics     []string         `json:"topics"`
+	Partitions int              `json:"partitions"`
+	LeftOut    []string         `json:"left_out,omitempty"` // they were being restored
+	Missing    []backup.Missing `json:"missing,omitempty"`  // they had no leader
+	Groups     int              `json:"groups"`
+	Batches    int64            `json:"batches"`
+	Bytes      int64            `json:"bytes"`
+	Error      string           `json:"error,omitempty"`
+}
+
+func rowOf(m backup.Manifest) backupRow {
+	row := backupRow{ID: m.ID, State: "complete", Cluster: m.ClusterID, Created: m.Created, Completed: m.Completed, Topics: []string{}, LeftOut: m.LeftOut, Missing: m.Missing, Groups: len(m.Groups)}
+	row.Partitions, row.Batches, row.Bytes = m.Totals()
+	for _, t := range m.Topics {
+		row.Topics = append(row.Topics, t.Name)
+	}
+	if !m.Complete() {
+		row.State = "interrupted"
+	}
+	return row
+}
+
+// leftOut says what a backup lacks.
+func (r backupRow) leftOut() string {
+	return fmt.Sprintf("backup %s lacks topics that were being restored (%s)", r.ID, strings.Join(r.LeftOut, ", "))
+}
+
+// missing says which partitions a backup could not read.
+func (r backupRow) missing() string {
+	const most = 10
+	var all []string
+	for _, m := range r.Missing[:min(len(r.Missing), most)] {
+		state := "empty"
+		if m.From != "" {
+			state = "as of backup " + m.From
+		}
+		all = append(all, fmt.Sprintf("%s/%d is %s", m.Topic, m.Partition, state))
+	}
+	if more := len(r.Missing) - most; more > 0 {
+		all = append(all, fmt.Sprintf("and %d more (-o json)", more))
+	}
+	return fmt.Sprintf("backup %s lacks %s that had no leader: %s", r.ID, output.Plural(len(r.Missing), "partition", "partitions"), strings.Join(all, ", "))
+}
+
+func (r backupRow) table(w io.Writer) { backupTable(w, []backupRow{r}) }
+
+func backupTable(w io.Writer, rows []backupRow) {
+	output.Cells(w, "ID", "STATE", "TOPICS", "PARTITIONS", "GROUPS", "BATCHES", "SIZE", "CLUSTER")
+	for _, r := range rows {
+		output.Cells(w, r.ID, r.State, len(r.Topics), r.Partitions, r.Groups, r.Batches, health.Size(r.Bytes), cmp.Or(r.Cluster, "-"))
+	}
+	for _, r := range rows {
+		if r.Error != "" {
+			fmt.Fprintf(w, "\n%s: %s\n", r.ID, r.Error)
+		}
+	}
+}
+
+func newBackupList() *cobra.Command {
+	var (
+		place placeFlags
+		form  output.Format
+	)
+	cmd := &cobra.Command{
+		Use:     "list PLACE",
+		Short:   "Show the backups in a place",
+		Long:    "Shows the backups in a place, oldest first, by what their manifests say.\n\n" + placeHelp,
+		Example: "  raftsman backup list /var/backups/raftsman",
+		Args:    cmdutil.ExactArgs("PLACE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			from, err := place.open(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			all, err := backup.Describe(cmd.Context(), from)
+			if err != nil {
+				return err
+			}
+			rows := []backupRow{}
+			for _, l := range all {
+				if l.Manifest == nil {
+					rows = append(rows, backupRow{ID: l.ID, State: "damaged", Topics: []string{}, Error: l.Err.Error()})
+					continue
+				}
+				rows = append(rows, rowOf(*l.Manifest))
+			}
+			return output.Render(cmd, form, rows, func(w io.Writer) {
+				backupTable(w, rows)
+				for _, r := range rows {
+					if len(r.LeftOut) > 0 {
+						fmt.Fprintf(w, "\n%s\n", r.leftOut())
+					}
+					if len(r.Missing) > 0 {
+						fmt.Fprintf(w, "\n%s\n", r.missing())
+					}
+				}
+			})
+		},
+	}
+	place.bind(cmd)
+	form.Bind(cmd)
+	return cmd
+}

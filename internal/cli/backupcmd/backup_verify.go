@@ -1,0 +1,77 @@
+package backupcmd
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftsman/raftsman/internal/backup"
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+)
+
+// backupVerdict is what backup verify shows.
+type backupVerdict struct {
+	backupRow
+	Damage []*backup.DamageError `json:"damage"`
+}
+
+func newBackupVerify() *cobra.Command {
+	var (
+		place placeFlags
+		work  workFlags
+		id    string
+		form  output.Format
+	)
+	cmd := &cobra.Command{
+		Use:   "verify PLACE",
+		Short: "Read a backup and compare it with its checksums",
+		Long: `Reads all of a backup and says where it is not what was written: object, bytes, partition and offsets.
+It needs no cluster. Exit codes: 0 it is whole; 3 it is damaged; 1 it could not be read.
+
+` + placeHelp,
+		Example: `  raftsman backup verify /var/backups/raftsman
+  raftsman backup verify s3://backups/raftsman --id 20261122T021500.000Z -o json`,
+		Args: cmdutil.ExactArgs("PLACE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			from, err := place.open(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			w, end, err := work.begin(cmd, "verify")
+			if err != nil {
+				return err
+			}
+			m, err := backup.Find(cmd.Context(), from, id)
+			if err != nil {
+				return damaged(err)
+			}
+			v := backupVerdict{rowOf(m), []*backup.DamageError{}}
+			err = backup.Verify(cmd.Context(), from, m, backup.VerifyOptions{Work: w, Damage: func(d *backup.DamageError) { v.Damage = append(v.Damage, d) }})
+			end()
+			if err != nil {
+				return err
+			}
+			if len(v.Damage) > 0 {
+				v.State = "damaged"
+			}
+			err = output.Render(cmd, form, v, func(w io.Writer) {
+				v.table(w)
+				for _, d := range v.Damage {
+					fmt.Fprintf(w, "\n%v\n", d)
+				}
+			})
+			if err == nil && len(v.Damage) > 0 {
+				err = exitcode.With(exitcode.Refused, nil)
+			}
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&id, "id", "", "which backup (default: the newest that is complete)")
+	place.bind(cmd)
+	work.bind(cmd)
+	form.Bind(cmd)
+	return cmd
+}

@@ -1,0 +1,2 @@
+// Package backupcmd has the backup commands.
+package backupcmd

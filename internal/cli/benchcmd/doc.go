@@ -1,0 +1,2 @@
+// Package benchcmd has the load generator, raftsman bench.
+package benchcmd

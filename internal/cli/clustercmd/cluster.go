@@ -1,0 +1,183 @@
+package clustercmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/kafkacmd"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/httpapi"
+)
+
+// ClusterInfo is /cluster.json.
+type ClusterInfo struct {
+	Cluster   string     `json:"cluster"`
+	ClusterID string     `json:"cluster_id"`
+	Etcd      []string   `json:"etcd"`
+	Winner    int32      `json:"winner"`
+	Frozen    string     `json:"frozen,omitempty"`
+	Epoch     int64      `json:"epoch,omitempty"` // of the metadata
+	Level     int        `json:"level"`           // see cluster level
+	Nodes     []NodeInfo `json:"nodes"`
+}
+
+// NodeInfo is a live node in it.
+type NodeInfo struct {
+	Node        int32     `json:"node"`
+	Incarnation string    `json:"incarnation"`
+	Kafka       string    `json:"kafka"`
+	HTTP        string    `json:"http"`
+	Peer        string    `json:"peer"`
+	Rack        string    `json:"rack,omitempty"`
+	State       string    `json:"state"`
+	Version     string    `json:"version,omitempty"`
+	Level       int       `json:"level,omitempty"`
+	Leads       int       `json:"leads"`
+	Replicas    int       `json:"replicas"`
+	Started     time.Time `json:"started"`
+}
+
+// clusterStatus is what cluster status shows.
+type clusterStatus struct {
+	ClusterInfo
+	Topics          int             `json:"topics"`
+	Partitions      int             `json:"partitions"`
+	Leaderless      int             `json:"leaderless"`
+	UnderReplicated int             `json:"under_replicated"`
+	Health          health.Severity `json:"health,omitempty"`
+	Rebalance       string          `json:"rebalance,omitempty"` // on, paused
+	Operations      int             `json:"operations"`          // that have not ended
+}
+
+func NewCluster() *cobra.Command {
+	return cmdutil.Group("cluster", "See the whole cluster, compare its replicas, and mend its metadata",
+		newClusterStatus(), newClusterHealth(), newClusterVerify(), newLevel(), newAcceptRollback(), newRebalance(), newRestoreMetadata())
+}
+
+func newClusterStatus() *cobra.Command {
+	var (
+		to   cmdutil.HTTPFlags
+		view output.View
+	)
+	cmd := &cobra.Command{
+		Use:   "status",
+		Short: "Show the nodes, the winner, and partitions that lack something",
+		Long: `Asks a node for the cluster, and the Kafka addresses that the nodes advertise for
+its topics. Exits with 1 if a partition has no leader.`,
+		Example: `  raftsman cluster status
+  raftsman cluster status --http 10.0.0.1:8080 -o json
+  raftsman cluster status --watch`,
+		Args: cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var s *clusterStatus
+			return view.Run(cmd, func() (_ output.Frame, err error) {
+				s, err = statusOf(cmd, &to)
+				return output.Frame{Value: s, Table: s.table}, err
+			}, func() error {
+				if s.Leaderless > 0 {
+					return fmt.Errorf("%s without a leader; raftsman partition list --problems shows them", output.Plural(s.Leaderless, "partition", "partitions"))
+				}
+				return nil
+			})
+		},
+	}
+	to.Bind(cmd)
+	view.Bind(cmd)
+	return cmd
+}
+
+func statusOf(cmd *cobra.Command, to *cmdutil.HTTPFlags) (*clusterStatus, error) {
+	s := new(clusterStatus)
+	if err := to.GetJSON(cmd, "/cluster.json", &s.ClusterInfo); err != nil {
+		return nil, err
+	}
+	if err := s.operations(cmd, to); err != nil {
+		return nil, err
+	}
+	var kafka cmdutil.KafkaFlags
+	for _, n := range s.Nodes {
+		kafka.Brokers = append(kafka.Brokers, n.Kafka)
+	}
+	if len(kafka.Brokers) == 0 {
+		return s, nil // nobody is registered: nobody to ask
+	}
+	err := kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
+		details, err := adm.ListTopicsWithInternal(ctx)
+		for _, t := range details {
+			info := kafkacmd.Summary(t)
+			s.Topics++
+			s.Partitions += info.Partitions
+			s.Leaderless += info.Leaderless
+			s.UnderReplicated += info.UnderReplicated
+		}
+		return err
+	})
+	return s, err
+}
+
+// operations adds what operators have asked for, and what is wrong.
+func (s *clusterStatus) operations(cmd *cobra.Command, to *cmdutil.HTTPFlags) error {
+	var (
+		report    health.Report
+		rebalance httpapi.Switch
+		ops       []httpapi.Operation
+	)
+	for path, into := range map[string]any{"/health.json": &report, "/rebalance": &rebalance, "/ops": &ops} {
+		if err := to.GetJSON(cmd, path, into); err != nil {
+			return err
+		}
+	}
+	s.Health, s.Rebalance = report.State, switchText(rebalance)
+	for _, o := range ops {
+		if !o.State.Final() {
+			s.Operations++
+		}
+	}
+	return nil
+}
+
+// levelText says also when an upgrade waits to be finished.
+func (s *clusterStatus) levelText() string {
+	if len(s.Nodes) == 0 {
+		return fmt.Sprint(s.Level)
+	}
+	all := slices.MinFunc(s.Nodes, func(a, b NodeInfo) int { return a.Level - b.Level }).Level
+	if all <= s.Level {
+		return fmt.Sprint(s.Level)
+	}
+	return fmt.Sprintf("%d, and all nodes know %d (raftsman cluster level)", s.Level, all)
+}
+
+func (s *clusterStatus) table(w io.Writer) {
+	winner := "none"
+	if s.Winner > 0 {
+		winner = fmt.Sprintf("node %d", s.Winner)
+	}
+	output.Cells(w, "cluster", s.Cluster)
+	output.Cells(w, "cluster id", s.ClusterID)
+	output.Cells(w, "etcd", strings.Join(s.Etcd, ","))
+	output.Cells(w, "winner", winner)
+	if s.Frozen != "" {
+		output.Cells(w, "frozen", output.Bad(s.Frozen))
+	}
+	output.Cells(w, "topics", s.Topics)
+	output.Cells(w, "partitions", fmt.Sprintf("%d, %d without a leader, %d under-replicated", s.Partitions, s.Leaderless, s.UnderReplicated))
+	output.Cells(w, "operations", fmt.Sprintf("%d running or waiting", s.Operations))
+	output.Cells(w, "rebalancing", s.Rebalance)
+	output.Cells(w, "level", s.levelText())
+	output.Cells(w, "health", fmt.Sprintf("%s (raftsman cluster health)", s.Health))
+	fmt.Fprintln(w)
+	output.Heading(w, "NODE", "KAFKA", "HTTP", "RACK", "STATE", "LEADS", "REPLICAS")
+	for _, n := range s.Nodes {
+		output.Cells(w, n.Node, n.Kafka, n.HTTP, output.OrDash(n.Rack), stateTone(n.State), n.Leads, n.Replicas)
+	}
+}

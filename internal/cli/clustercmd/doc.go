@@ -1,0 +1,3 @@
+// Package clustercmd has the commands that operate a cluster through its HTTP API: cluster, node,
+// partition and ops.
+package clustercmd

@@ -1,0 +1,109 @@
+package clustercmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+)
+
+// healthShown is how many findings fit a screen.
+const healthShown = 8
+
+func newClusterHealth() *cobra.Command {
+	var (
+		to   cmdutil.HTTPFlags
+		view output.View
+	)
+	cmd := &cobra.Command{
+		Use:   "health",
+		Short: "Say what is wrong with the cluster, and what to do",
+		Long: `Asks a node what is wrong, the worst first, and what to do about it. The answer is
+what that node sees; a node that is cut off calls the others away.
+
+Exit codes: 0 healthy; 1 degraded: everything is served, and something needs an
+eye; 2 usage; 3 broken: some partitions can't be used, or nothing can be changed;
+5 no node answered. docs/operations/health.md explains each finding.`,
+		Example: `  raftsman cluster health
+  raftsman cluster health --watch
+  raftsman cluster health --http 10.0.0.1:8080,10.0.0.2:8080 -o json`,
+		Args: cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var r health.Report
+			return view.Run(cmd, func() (output.Frame, error) {
+				r = health.Report{}
+				if err := to.GetJSON(cmd, "/health.json", &r); err != nil {
+					var nobody cmdutil.UnreachableError
+					if errors.As(err, &nobody) {
+						err = exitcode.With(exitcode.Unfinished, fmt.Errorf("%w\nlook at the processes and their logs; --http-addr of raftsman serve is a node's HTTP address", err))
+					}
+					return output.Frame{}, err
+				}
+				if r.Findings == nil {
+					r.Findings = []health.Finding{}
+				}
+				steady := r
+				steady.Time = time.Time{}
+				return output.Frame{Value: r, Table: func(w io.Writer) { healthScreen(w, &r, !view.Watch) }, Steady: steady}, nil
+			}, func() error {
+				switch r.State {
+				case health.Healthy:
+					return nil
+				case health.Degraded:
+					return exitcode.With(exitcode.Degraded, nil)
+				}
+				return exitcode.With(exitcode.Broken, nil)
+			})
+		},
+	}
+	to.Bind(cmd)
+	view.Bind(cmd)
+	return cmd
+}
+
+// healthScreen shows the worst findings, and how many more there are. With clock
+// it says when it was, and how long ago things began, else since when they are.
+func healthScreen(w io.Writer, r *health.Report, clock bool) {
+	at := ""
+	if clock {
+		at = " at " + r.Time.UTC().Format(time.RFC3339)
+	}
+	fmt.Fprintf(w, "cluster %s is %s, as node %d sees it%s\n", r.Cluster, severity(r.State, ""), r.Node, at)
+	fmt.Fprintf(w, "%s, %s, %s\n", output.Plural(r.Nodes, "node answers", "nodes answer"), output.Plural(r.Topics, "topic", "topics"), output.Plural(r.Partitions, "partition", "partitions"))
+	shown := r.Findings[:min(len(r.Findings), healthShown)]
+	for _, f := range shown {
+		fmt.Fprintf(w, "\n%s  %s", severity(f.Severity, fmt.Sprintf("%-8s", f.Severity)), output.Printable(f.What))
+		if f.Since != nil && !clock {
+			fmt.Fprintf(w, " (since %s)", f.Since.UTC().Format(time.RFC3339))
+		} else if f.Since != nil {
+			fmt.Fprintf(w, " (for %s)", health.Span(r.Time.Sub(*f.Since)))
+		}
+		fmt.Fprintf(w, "\n%-8s  do: %s\n", "", output.Printable(f.Do))
+	}
+	if more := len(r.Findings) - len(shown); more > 0 {
+		fmt.Fprintf(w, "\n%s: raftsman cluster health -o json\n", output.Plural(more, "more finding", "more findings"))
+	}
+}
+
+// severity is a state in its colour; text is it, or how it is shown.
+func severity(s health.Severity, text string) output.Tone {
+	if text == "" {
+		text = string(s)
+	}
+	switch s {
+	case health.Healthy:
+		return output.Good(text)
+	case health.Info:
+		return output.Note(text)
+	case health.Degraded:
+		return output.Warn(text)
+	}
+	return output.Bad(text)
+}

@@ -1,0 +1,151 @@
+package clustercmd
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+)
+
+func newDrain() *cobra.Command {
+	var ask OpFlags
+	cmd := &cobra.Command{
+		Use:   "drain NODE",
+		Short: "Take a node's leaderships and give it no new replicas, as before a restart",
+		Long: `Hands every partition that the node leads to another one, and places nothing on it
+until raftsman node undrain. Its replicas stay, and follow.` + opHelp,
+		Example: `  raftsman node drain 2
+  raftsman node drain 2 --timeout 5m && systemctl restart raftsman && raftsman node undrain 2`,
+		Args: cmdutil.ExactArgs("NODE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ask.warnBeforeDrain(cmd, args[0])
+			return ask.runOnNode(cmd, cluster.OpDrain, args[0])
+		},
+	}
+	ask.bind(cmd)
+	cmd.ValidArgsFunction = ask.To.CompleteNodes
+	return cmd
+}
+
+func newUndrain() *cobra.Command {
+	var ask OpFlags
+	cmd := &cobra.Command{
+		Use:     "undrain NODE",
+		Short:   "Put a node back into service, after drain or decommission",
+		Long:    "Ends what drain or decommission asked for. Replicas that have moved away stay where\nthey are until the cluster is balanced again." + opHelp,
+		Example: "  raftsman node undrain 2",
+		Args:    cmdutil.ExactArgs("NODE"),
+		RunE:    func(cmd *cobra.Command, args []string) error { return ask.runOnNode(cmd, cluster.OpUndrain, args[0]) },
+	}
+	ask.bind(cmd)
+	cmd.ValidArgsFunction = ask.To.CompleteNodes
+	return cmd
+}
+
+func newDecommission() *cobra.Command {
+	var (
+		ask OpFlags
+		yes bool
+	)
+	cmd := &cobra.Command{
+		Use:   "decommission NODE",
+		Short: "Move everything off a node, for good",
+		Long: `Moves all replicas off the node; when it is done the node can be stopped and its
+disk wiped. A node that is dead already can be decommissioned too: its replicas
+are rebuilt from the others at once. Asks first when a person types it.` + opHelp,
+		Example: `  raftsman node decommission 2
+  raftsman node decommission 2 --yes --no-wait`,
+		Args: cmdutil.ExactArgs("NODE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !yes {
+				if err := confirmDecommission(cmd, &ask.To, args[0]); err != nil {
+					return err
+				}
+			}
+			return ask.runOnNode(cmd, cluster.OpDecommission, args[0])
+		},
+	}
+	cmd.Flags().BoolVar(&yes, "yes", false, "don't ask")
+	ask.bind(cmd)
+	cmd.ValidArgsFunction = ask.To.CompleteNodes
+	return cmd
+}
+
+// confirmDecommission asks a person who types; a script means what it says.
+func confirmDecommission(cmd *cobra.Command, to *cmdutil.HTTPFlags, text string) error {
+	if in, ok := cmd.InOrStdin().(*os.File); !ok || !output.IsTerminal(in) {
+		return nil
+	}
+	n, err := findLeaving(to, cmd, text)
+	if err != nil {
+		return err
+	}
+	return askDecommission(cmd, n)
+}
+
+// findLeaving finds a node that is to be decommissioned. One that is gone and holds nothing
+// is not among the nodes any more; the winner knows whether there was one.
+func findLeaving(h *cmdutil.HTTPFlags, cmd *cobra.Command, text string) (n health.Node, err error) {
+	if n.Node.Node, err = nodeNumber(text); err != nil {
+		return n, err
+	}
+	nodes, err := listNodes(h, cmd)
+	if i := indexNode(nodes, n.Node.Node); i >= 0 {
+		n = nodes[i]
+	}
+	return n, err
+}
+
+func askDecommission(cmd *cobra.Command, n health.Node) error {
+	size := ""
+	if n.Bytes > 0 {
+		size = ", about " + health.Size(n.Bytes)
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "Move %s%s off node %d, for good? [y/N] ", output.Plural(n.Replicas, "replica", "replicas"), size, n.Node.Node)
+	line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
+	if err != nil && !errors.Is(err, io.EOF) {
+		return fmt.Errorf("read the answer: %w", err)
+	}
+	if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
+		return exitcode.With(exitcode.Cancelled, errors.New("not confirmed; nothing was done (--yes does not ask)"))
+	}
+	return nil
+}
+
+func (o *OpFlags) runOnNode(cmd *cobra.Command, kind cluster.OpKind, text string) error {
+	node, err := nodeNumber(text)
+	if err != nil {
+		return err
+	}
+	return o.run(cmd, cluster.Op{Kind: kind, Node: node})
+}
+
+// warnBeforeDrain names the partitions that would stop with a node. It is silent if it can't tell.
+func (f *OpFlags) warnBeforeDrain(cmd *cobra.Command, node string) {
+	id, err := strconv.ParseInt(node, 10, 32)
+	var partitions []health.Partition
+	if err != nil || f.To.Call(cmd, http.MethodGet, "/partitions?node="+node, nil, &partitions) != nil {
+		return
+	}
+	partitions = slices.DeleteFunc(partitions, func(p health.Partition) bool {
+		others := slices.DeleteFunc(slices.Clone(p.Replicas), func(n int32) bool { return n == int32(id) || slices.Contains(p.Offline, n) })
+		return len(others) > len(p.Replicas)/2
+	})
+	if len(partitions) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: without node %d, %s no majority (first: %s, with %d replicas), and will take no records while it is stopped\n",
+			id, output.Plural(len(partitions), "partition has", "partitions have"), partitions[0].TP(), len(partitions[0].Replicas))
+	}
+}

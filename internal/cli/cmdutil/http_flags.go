@@ -1,0 +1,223 @@
+package cmdutil
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/httpapi/guard"
+)
+
+// HTTPFlags say how to reach a node through HTTP.
+type HTTPFlags struct {
+	addrs     []string
+	preferred int // the one that answered last, to be asked first
+}
+
+func (h *HTTPFlags) Bind(cmd *cobra.Command) {
+	cmd.Flags().StringSliceVar(&h.addrs, "http", []string{"127.0.0.1:8080"},
+		"HTTP addresses of one or more nodes, HOST:PORT,...; the first that answers is asked (environment: RAFTSMAN_HTTP)")
+}
+
+const (
+	// MaxResponse bounds what is read from a node: cluster.json of a large cluster.
+	MaxResponse = 64 << 20
+	// nextTimeout is how long a node may take while there is another one to ask.
+	nextTimeout = 5 * time.Second
+)
+
+// UnreachableError says that no node answered.
+type UnreachableError struct{ error }
+
+func (e UnreachableError) Unwrap() error { return e.error }
+
+// responseError is an answer that is none.
+type responseError struct {
+	status  int
+	request string // "GET /ops"
+	said    httpapi.Error
+}
+
+func (e *responseError) Error() string {
+	if e.said.Remedy != "" {
+		return e.said.Error()
+	}
+	return fmt.Sprintf("%s: %d %s", e.request, e.status, e.said.Text)
+}
+
+// HasStatus says whether a node gave an answer with this status.
+func HasStatus(err error, status int) bool {
+	var e *responseError
+	return errors.As(err, &e) && e.status == status
+}
+
+// Addresses are those of the flag, else of the environment.
+func (h *HTTPFlags) Addresses(cmd *cobra.Command) ([]string, error) {
+	list := h.addrs
+	if env := os.Getenv("RAFTSMAN_HTTP"); env != "" && !cmd.Flags().Changed("http") {
+		list = strings.Split(env, ",")
+	}
+	var addrs []string
+	for _, a := range list {
+		if a = strings.TrimSpace(a); a != "" {
+			addrs = append(addrs, a)
+		}
+	}
+	if len(addrs) == 0 {
+		return nil, exitcode.Invalid(errors.New("--http: no address"))
+	}
+	return addrs, nil
+}
+
+// Get asks the first node that answers for a path and returns the answer's
+// status and body.
+func (h *HTTPFlags) Get(cmd *cobra.Command, path string, timeout time.Duration) (status int, body []byte, err error) {
+	return h.request(cmd, http.MethodGet, path, nil, timeout, func(int) bool { return true })
+}
+
+// request tries the addresses in turn until one gives an answer that is good enough,
+// and returns the last answer if none was.
+func (h *HTTPFlags) request(cmd *cobra.Command, method, path string, send []byte, timeout time.Duration, enough func(status int) bool) (status int, body []byte, err error) {
+	addrs, err := h.Addresses(cmd)
+	if err != nil {
+		return 0, nil, err
+	}
+	defer output.Waiting(cmd, "a node's answer")()
+	var failed []string
+	for i := range addrs {
+		at := (h.preferred + i) % len(addrs)
+		limit := timeout
+		if i < len(addrs)-1 {
+			limit = min(timeout, nextTimeout)
+		}
+		s, b, err := RequestOne(cmd, method, addrs[at], path, send, limit)
+		var usage exitcode.UsageError
+		switch {
+		case err == nil && enough(s):
+			h.preferred = at
+			return s, b, nil
+		case err == nil:
+			status, body = s, b
+		case errors.As(err, &usage) || cmd.Context().Err() != nil:
+			return 0, nil, err
+		default:
+			failed = append(failed, fmt.Sprintf("%s: %v", addrs[at], err))
+		}
+	}
+	if status != 0 {
+		return status, body, nil
+	}
+	if len(failed) == 1 {
+		return 0, nil, UnreachableError{fmt.Errorf("can't reach the node at %s; is it running? --http or RAFTSMAN_HTTP name the nodes' HTTP addresses", failed[0])}
+	}
+	return 0, nil, UnreachableError{fmt.Errorf("no node answers:\n  %s\nare they running? --http or RAFTSMAN_HTTP name the nodes' HTTP addresses", strings.Join(failed, "\n  "))}
+}
+
+// nodeClient gives up early on an address where nobody is.
+var nodeClient = &http.Client{Transport: &http.Transport{DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, Proxy: http.ProxyFromEnvironment}}
+
+func RequestOne(cmd *cobra.Command, method, addr, path string, send []byte, timeout time.Duration) (status int, body []byte, err error) {
+	kind := "application/json"
+	if method == http.MethodGet {
+		kind = ""
+	}
+	return RequestNode(cmd.Context(), method, addr, path, kind, send, timeout)
+}
+
+// RequestNode sends a request with a content type, if it is not "", to one node.
+func RequestNode(parent context.Context, method, addr, path, kind string, send []byte, timeout time.Duration) (status int, body []byte, err error) {
+	u, err := HTTPURL(addr, path)
+	if err != nil {
+		return 0, nil, exitcode.Invalid(fmt.Errorf("--http: %w", err))
+	}
+	ctx, cancel := context.WithTimeout(parent, timeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, u, bytes.NewReader(send))
+	if err != nil {
+		return 0, nil, exitcode.Invalid(fmt.Errorf("--http: %w", err))
+	}
+	req.Header.Set(guard.HeaderProgram, "raftsman")
+	if kind != "" {
+		req.Header.Set("Content-Type", kind)
+	}
+	resp, err := nodeClient.Do(req)
+	if err == nil {
+		defer resp.Body.Close()
+		body, err = io.ReadAll(io.LimitReader(resp.Body, MaxResponse))
+	}
+	if err != nil {
+		var why *url.Error
+		if errors.As(err, &why) {
+			err = why.Err
+		}
+		if ctx.Err() != nil && parent.Err() == nil {
+			err = fmt.Errorf("no answer within %s", timeout)
+		}
+		return 0, nil, err
+	}
+	return resp.StatusCode, body, nil
+}
+
+// GetJSON asks for a path and decodes the answer.
+func (h *HTTPFlags) GetJSON(cmd *cobra.Command, path string, into any) error {
+	return h.Call(cmd, http.MethodGet, path, nil, into)
+}
+
+// Call makes a request and decodes the answer. A node that can't do it now
+// (503) is no reason not to ask the next one. Errors: answerError, noAnswerError.
+func (h *HTTPFlags) Call(cmd *cobra.Command, method, path string, in, into any) error {
+	var send []byte
+	if in != nil {
+		var err error
+		if send, err = json.Marshal(in); err != nil {
+			return fmt.Errorf("encode the request: %w", err)
+		}
+	}
+	status, body, err := h.request(cmd, method, path, send, pingTimeout, func(status int) bool { return status != http.StatusServiceUnavailable })
+	if err != nil {
+		return err
+	}
+	if status >= 300 {
+		e := &responseError{status: status, request: method + " " + path}
+		if json.Unmarshal(body, &e.said) != nil || e.said.Text == "" {
+			e.said = httpapi.Error{Text: output.FirstLine(body)}
+		}
+		return e
+	}
+	if err := json.Unmarshal(body, into); err != nil {
+		return fmt.Errorf("%s %s: not what a raftsman node answers; is --http right? %w", method, path, err)
+	}
+	return nil
+}
+
+// HTTPURL makes a URL of HOST:PORT or http://HOST:PORT.
+func HTTPURL(addr, path string) (string, error) {
+	if !strings.Contains(addr, "://") {
+		addr = "http://" + addr
+	}
+	u, err := url.Parse(strings.TrimRight(addr, "/") + path)
+	if err != nil {
+		return "", fmt.Errorf("%q is not HOST:PORT", addr)
+	}
+	if u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return "", fmt.Errorf("%q is not HOST:PORT or a URL with http or https", addr)
+	}
+	return u.String(), nil
+}
+
+// PollInterval is how often a waiting command looks.
+const PollInterval = 500 * time.Millisecond

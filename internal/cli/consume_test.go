@@ -1,0 +1,57 @@
+package cli
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/testkit/clitest"
+	"github.com/raftsman/raftsman/internal/testkit/testcluster"
+)
+
+// TestConsumeWithoutLastRecord: consume ends where a partition does, though compaction
+// has removed its last record.
+func TestConsumeWithoutLastRecord(t *testing.T) {
+	clitest.ClearEnv(t)
+	c, client := testcluster.StartCompacted(t)
+	for _, tc := range []struct{ flags, want string }{
+		{"--partition 0", "1\n"},
+		{"--partition 1", "3\n"},
+		{"--partition 0 --offset 1", ""},
+		{"--partition 0 --until 2", "1\n"},
+	} {
+		out, errs, code := typed(t.Context(), "consume table --brokers "+c.Brokers()[0]+" "+tc.flags)
+		if code != 0 || out != tc.want {
+			t.Errorf("%s: exit code %d, got %q, want %q; %s", tc.flags, code, out, tc.want, errs)
+		}
+	}
+
+	// So it is while others write to another partition, and for bench consume.
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	writing, stop := context.WithCancel(t.Context())
+	defer stop()
+	writer.Go(func() {
+		for writing.Err() == nil {
+			r := &kgo.Record{Topic: "table", Partition: 1, Key: []byte("c"), Value: []byte("3")}
+			if err := client.ProduceSync(writing, r).FirstErr(); err != nil && writing.Err() == nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+	if out, errs, code := typed(ctx, "consume table --brokers "+c.Brokers()[0]); code != 0 || !strings.Contains(out, "1\n") || ctx.Err() != nil {
+		t.Errorf("beside a writer: exit code %d, %v, got %.100q; %s", code, ctx.Err(), out, errs)
+	}
+	ctx, cancel = context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if out, errs, code := typed(ctx, "bench consume table --duration 1h --brokers "+c.Brokers()[0]); code != 0 || ctx.Err() != nil {
+		t.Errorf("bench: exit code %d, %v, got %s; %s", code, ctx.Err(), out, errs)
+	}
+}

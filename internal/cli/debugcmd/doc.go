@@ -1,0 +1,2 @@
+// Package debugcmd has the commands for diagnosis: debug and torture.
+package debugcmd

@@ -1,0 +1,2 @@
+// Package exitcode attaches exit codes to errors.
+package exitcode

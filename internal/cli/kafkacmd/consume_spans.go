@@ -1,0 +1,144 @@
+package kafkacmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+)
+
+// span is what to read of a partition: from start to before end.
+type span struct{ start, End int64 }
+
+type Spans map[int32]span
+
+// Spans asks where to read.
+func (c *ConsumeFlags) Spans(ctx context.Context, adm *kadm.Client, topic string) (Spans, error) {
+	t, err := cmdutil.TopicMetadata(ctx, adm, topic)
+	if err != nil {
+		return nil, err
+	}
+	wanted := c.partitions
+	if len(wanted) == 0 {
+		wanted = t.Partitions.Numbers()
+	}
+	for _, p := range wanted {
+		if !slices.Contains(t.Partitions.Numbers(), p) {
+			return nil, fmt.Errorf("--partition %d: topic %q has %s, from 0", p, topic, output.Plural(len(t.Partitions), "partition", "partitions"))
+		}
+	}
+	from, err := limitsOf(ctx, adm, c.From, []string{topic})
+	if err != nil {
+		return nil, err
+	}
+	to := from
+	if c.to != nil && c.to.Kind == toTime {
+		if to, err = limitsOf(ctx, adm, *c.to, []string{topic}); err != nil {
+			return nil, err
+		}
+	}
+	all := make(Spans, len(wanted))
+	for _, p := range wanted {
+		if all[p], err = c.span(from, to, topic, p); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// span is what to read of one partition. What is gone already is left out; one
+// can't wait for records at an offset that does not exist yet.
+func (c *ConsumeFlags) span(from, to limits, topic string, partition int32) (s span, err error) {
+	if s.start, err = from.place(c.From, topic, partition); err != nil {
+		return s, err
+	}
+	if c.follow && c.From.Kind == toOffset && c.From.offset > s.start {
+		if end := offsetOf(from.ends, topic, partition); *end < c.From.offset {
+			return s, fmt.Errorf("--offset: partition %d of topic %q ends at %d, before %d", partition, topic, *end, c.From.offset)
+		}
+	}
+	switch {
+	case c.to == nil && c.follow:
+		s.End = math.MaxInt64
+	case c.to == nil:
+		s.End, err = from.place(Position{Kind: toLatest}, topic, partition)
+	case c.follow && c.to.Kind == toOffset:
+		s.End = c.to.offset
+	case c.follow && c.to.Kind == toTime && to.beyond(topic, partition):
+		s.End = math.MaxInt64 // until a record is late enough
+	default:
+		s.End, err = to.place(*c.to, topic, partition)
+	}
+	return s, err
+}
+
+// listError says why there is no offset.
+func listError(listed kadm.ListedOffsets, err error, topic string, partition int32) error {
+	if o, ok := listed.Lookup(topic, partition); ok {
+		return o.Err
+	}
+	if err == nil {
+		return errors.New("no answer")
+	}
+	return err
+}
+
+// DropEmpty removes spans without a record.
+func (s Spans) DropEmpty() {
+	for p, span := range s {
+		if span.start >= span.End {
+			delete(s, p)
+		}
+	}
+}
+
+// Advance has spans begin behind the records that were read, and removes those of which
+// nothing is left. Their partitions are read no further: new records there would hide
+// that no more come from the others.
+func (s Spans) Advance(client *kgo.Client, fetches kgo.Fetches) {
+	done := make(map[string][]int32)
+	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+		span, ok := s[p.Partition]
+		if ok && len(p.Records) > 0 {
+			span.start = max(span.start, p.Records[len(p.Records)-1].Offset+1)
+			s[p.Partition] = span
+		}
+		if !ok || span.start >= span.End {
+			delete(s, p.Partition)
+			done[p.Topic] = append(done[p.Topic], p.Partition)
+		}
+	})
+	if len(done) > 0 {
+		client.PauseFetchPartitions(done)
+	}
+}
+
+// skip has spans begin behind offsets without a record, and removes those of which
+// nothing is left.
+func (s Spans) skip(ctx context.Context, client *kgo.Client, topic string) {
+	next := make(map[int32]int64, len(s))
+	for p, span := range s {
+		next[p] = span.start
+	}
+	clientutil.Skip(ctx, client, topic, next)
+	for p, start := range next {
+		s[p] = span{start, s[p].End}
+	}
+	s.DropEmpty()
+}
+
+func (s Spans) Starts() map[int32]kgo.Offset {
+	offsets := make(map[int32]kgo.Offset, len(s))
+	for p, span := range s {
+		offsets[p] = kgo.NewOffset().At(span.start)
+	}
+	return offsets
+}

@@ -1,0 +1,140 @@
+package kafkacmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+)
+
+// groupInfo is what is known of a consumer group.
+type groupInfo struct {
+	Group        string `json:"group"`
+	State        string `json:"state"`
+	ProtocolType string `json:"protocol_type"`
+	Coordinator  int32  `json:"coordinator"`
+}
+
+// listedGroup is a consumer group in a list. Its lag is that of all partitions for
+// which it has committed an offset; null where a partition's end is not known.
+type listedGroup struct {
+	groupInfo
+	Lag *int64 `json:"lag"`
+}
+
+func NewGroup() *cobra.Command {
+	return cmdutil.Group("group", "See consumer groups, move their offsets, delete them",
+		newGroupList(), newGroupDescribe(), newGroupReset(), newGroupDelete())
+}
+
+func newGroupList() *cobra.Command {
+	var (
+		kafka  cmdutil.KafkaFlags
+		view   output.View
+		states []string
+	)
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List the consumer groups, and how far they are behind",
+		Example: `  raftsman group list
+  raftsman group list --state Empty -o json`,
+		Args: cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return view.Run(cmd, kafka.Look(cmd, func(ctx context.Context, adm *kadm.Client) (output.Frame, error) {
+				listed, err := adm.ListGroups(ctx, states...)
+				if err != nil {
+					return output.Frame{}, fmt.Errorf("list groups: %w", err)
+				}
+				groups := []listedGroup{}
+				for _, g := range listed.Sorted() {
+					groups = append(groups, listedGroup{groupInfo: groupInfo{g.Group, g.State, g.ProtocolType, g.Coordinator}})
+				}
+				addLags(ctx, adm, groups)
+				return output.Frame{Value: groups, Table: func(w io.Writer) { groupTable(w, groups) }}, nil
+			}), nil)
+		},
+	}
+	cmd.Flags().StringSliceVar(&states, "state", nil, "only groups in these states: Stable, Empty, PreparingRebalance, CompletingRebalance")
+	cmdutil.CompleteFlag(cmd, "state", cobra.FixedCompletions([]string{"Stable", "Empty", "PreparingRebalance", "CompletingRebalance"}, cobra.ShellCompDirectiveNoFileComp))
+	kafka.Bind(cmd)
+	view.Bind(cmd)
+	return cmd
+}
+
+func groupTable(w io.Writer, groups []listedGroup) {
+	output.Heading(w, "GROUP", "STATE", "TYPE", "COORDINATOR", "LAG")
+	for _, g := range groups {
+		output.Cells(w, g.Group, g.State, output.OrDash(g.ProtocolType), g.Coordinator, offsetText(g.Lag))
+	}
+}
+
+// knownGroup describes a group that must exist.
+func knownGroup(ctx context.Context, adm *kadm.Client, name string) (kadm.DescribedGroup, error) {
+	described, err := adm.DescribeGroups(ctx, name)
+	if err == nil {
+		err = described.Error()
+	}
+	g := described[name]
+	switch {
+	case errors.Is(err, kerr.GroupIDNotFound), err == nil && g.State == "Dead":
+		return g, unknownGroup(ctx, adm, name)
+	case err != nil:
+		return g, fmt.Errorf("describe group %q: %w", name, Explained(err, g.ErrMessage))
+	}
+	return g, nil
+}
+
+// unknownGroup says that there is no such group, and which one may be meant.
+func unknownGroup(ctx context.Context, adm *kadm.Client, name string) error {
+	all, _ := adm.ListGroups(ctx) // without them nothing is suggested
+	if near := cmdutil.NearestName(name, all.Groups()); near != "" {
+		return fmt.Errorf("group %q does not exist; did you mean %q? raftsman group list shows all", name, near)
+	}
+	return fmt.Errorf("group %q does not exist; raftsman group list shows all", name)
+}
+
+func newGroupDelete() *cobra.Command {
+	var (
+		kafka    cmdutil.KafkaFlags
+		tolerant bool
+		format   output.Format
+	)
+	cmd := &cobra.Command{
+		Use:     "delete NAME",
+		Short:   "Delete a group without members and all its offsets",
+		Example: "  raftsman group delete orders-billing",
+		Args:    cmdutil.ExactArgs("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
+				resp, err := adm.DeleteGroup(ctx, args[0])
+				if err == nil {
+					err = resp.Err
+				}
+				switch {
+				case errors.Is(err, kerr.GroupIDNotFound) && tolerant:
+					return renderDeleted(cmd, format, deleted{args[0], false})
+				case errors.Is(err, kerr.GroupIDNotFound):
+					return unknownGroup(ctx, adm, args[0])
+				case errors.Is(err, kerr.NonEmptyGroup):
+					return exitcode.With(exitcode.Refused, fmt.Errorf("group %q has members: stop them first (raftsman group describe %s shows them)", args[0], args[0]))
+				case err != nil:
+					return fmt.Errorf("delete group %q: %w", args[0], err)
+				}
+				return renderDeleted(cmd, format, deleted{args[0], true})
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&tolerant, "if-exists", false, "succeed if there is no such group")
+	cmd.ValidArgsFunction = kafka.CompleteGroups
+	kafka.Bind(cmd)
+	format.Bind(cmd)
+	return cmd
+}

@@ -1,0 +1,140 @@
+package kafkacmd
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+)
+
+func TestParseWhere(t *testing.T) {
+	now, day := time.UnixMilli(100_900_000), time.Date(1970, 1, 2, 0, 0, 0, 0, time.Local)
+	for _, tc := range []struct {
+		text string
+		want Position
+		bad  bool
+	}{
+		{"earliest", Position{Kind: ToEarliest}, false},
+		{"latest", Position{Kind: toLatest}, false},
+		{"0", Position{Kind: toOffset}, false},
+		{"4200", Position{Kind: toOffset, offset: 4200}, false},
+		{"1970-01-01T00:00:01.5Z", Position{Kind: toTime, ms: 1500}, false},
+		{"1970-01-01T01:00:00+01:00", Position{Kind: toTime}, false},
+		{"", Position{}, true},
+		{"1969-12-31T23:59:59Z", Position{}, true},
+		{"2026-11-21", Position{}, true},
+		{"start", Position{Kind: ToEarliest}, false},
+		{"end", Position{Kind: toLatest}, false},
+		{"-7", Position{Kind: toTail, offset: 7}, false},
+		{"@1500", Position{Kind: toTime, ms: 1500}, false},
+		{"@-15m", Position{Kind: toTime, ms: 100_000_000}, false},
+		{"@15m", Position{Kind: toTime, ms: 101_800_000}, false},
+		{"@1970-01-02", Position{Kind: toTime, ms: day.UnixMilli()}, false},
+		{"@1970-01-02T00:00", Position{Kind: toTime, ms: day.UnixMilli()}, false},
+		{"@1970-01-01T00:00:01Z", Position{Kind: toTime, ms: 1000}, false},
+		{"@-9999h", Position{}, true},
+		{"@", Position{}, true},
+		{"1.5", Position{}, true},
+		{"middle", Position{}, true},
+	} {
+		if got, err := parseWhere("--to", tc.text, now); got != tc.want || (err != nil) != tc.bad {
+			t.Errorf("%q: got %+v, %v", tc.text, got, err)
+		}
+	}
+}
+
+func TestParseChosen(t *testing.T) {
+	got, err := parseChosen([]string{"a", "b:0,3", "b:1"})
+	if err != nil || len(got) != 2 || got["a"] != nil || !slices.Equal(got["b"], []int32{0, 3, 1}) {
+		t.Errorf("got %v, %v", got, err)
+	}
+	for _, bad := range []string{"", ":1", "a:", "a:x", "a:-1", "a:99999999999"} {
+		if _, err := parseChosen([]string{bad}); err == nil {
+			t.Errorf("%q passes", bad)
+		}
+	}
+}
+
+func TestResetPlaces(t *testing.T) {
+	listed := func(offsets ...int64) kadm.ListedOffsets {
+		all := make(map[int32]kadm.ListedOffset)
+		for p, o := range offsets {
+			all[int32(p)] = kadm.ListedOffset{Topic: "t", Partition: int32(p), Offset: o}
+		}
+		return kadm.ListedOffsets{"t": all}
+	}
+	b := limits{starts: listed(10, 0), ends: listed(20, 0), times: listed(15, -1)}
+	for _, tc := range []struct {
+		to        Position
+		partition int32
+		want      int64
+	}{
+		{Position{Kind: ToEarliest}, 0, 10},
+		{Position{Kind: toLatest}, 0, 20},
+		{Position{Kind: toOffset, offset: 12}, 0, 12},
+		{Position{Kind: toOffset, offset: 5}, 0, 10},
+		{Position{Kind: toOffset, offset: 50}, 0, 20},
+		{Position{Kind: toTail, offset: 3}, 0, 17},
+		{Position{Kind: toTail, offset: 30}, 0, 10},
+		{Position{Kind: toTime}, 0, 15},
+		{Position{Kind: toTime}, 1, 0}, // no record is that late
+	} {
+		if got, err := b.place(tc.to, "t", tc.partition); err != nil || got != tc.want {
+			t.Errorf("%+v of partition %d: got %d, %v; want %d", tc.to, tc.partition, got, err, tc.want)
+		}
+	}
+	b.ends["t"][0] = kadm.ListedOffset{Topic: "t", Err: kerr.LeaderNotAvailable}
+	if _, err := b.place(Position{Kind: toLatest}, "t", 0); err == nil {
+		t.Error("a partition without a leader has an end")
+	}
+	if _, err := b.place(Position{Kind: toLatest}, "t", 7); err == nil {
+		t.Error("a partition that does not exist has an end")
+	}
+}
+
+func TestGroupTable(t *testing.T) {
+	number := func(n int64) *int64 { return &n }
+	d := groupDescription{
+		groupInfo: groupInfo{"g", "Stable", "consumer", 2}, Protocol: "range",
+		Members: []groupMember{{ID: "m-1", Client: "c", Host: "10.0.0.9", Assigned: map[string][]int32{"b": {0}, "a": {0, 1}}}},
+		Offsets: []groupOffset{
+			{Topic: "a", Partition: 0, Committed: number(5), End: number(9), Lag: number(4), Member: "m-1"},
+			{Topic: "a", Partition: 1, Member: "m-1"},
+		},
+	}
+	var out bytes.Buffer
+	if err := output.RenderTo(&out, d.table); err != nil {
+		t.Fatal(err)
+	}
+	want := `group        g
+state        Stable
+protocol     consumer/range
+coordinator  2
+
+MEMBER  INSTANCE  CLIENT  HOST      ASSIGNED
+m-1     -         c       10.0.0.9  a:0,1 b:0
+
+TOPIC  PARTITION  COMMITTED  END  LAG  MEMBER
+a      0          5          9    4    m-1
+a      1          -          -    -    m-1
+`
+	if out.String() != want {
+		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
+	}
+}
+
+func TestGroupWithMembersIsRefused(t *testing.T) {
+	if err := refuseMembers(kadm.DescribedGroup{Group: "g", State: "Empty"}); err != nil {
+		t.Error(err)
+	}
+	err := refuseMembers(kadm.DescribedGroup{Group: "g", Members: make([]kadm.DescribedGroupMember, 2)})
+	if exitcode.Of(err) != exitcode.Refused {
+		t.Errorf("got %v", err)
+	}
+}

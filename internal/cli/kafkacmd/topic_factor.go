@@ -1,0 +1,47 @@
+package kafkacmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+)
+
+// alterFactor asks for another replication factor.
+func alterFactor(ctx context.Context, adm *kadm.Client, topic string, factor int16, check bool) error {
+	change := kadm.AlterConfig{Op: kadm.SetConfig, Name: config.ReplicationFactor, Value: new(strconv.Itoa(int(factor)))}
+	return alterTopic(ctx, adm, topic, []kadm.AlterConfig{change}, 0, check)
+}
+
+// awaitFactor waits until each partition has so many replicas in sync.
+func awaitFactor(ctx context.Context, adm *kadm.Client, topic string, factor int) error {
+	poll := time.NewTicker(cmdutil.PollInterval)
+	defer poll.Stop()
+	for {
+		details, err := adm.ListTopics(ctx, topic)
+		partitions := details[topic].Partitions.Sorted()
+		if err == nil && len(partitions) > 0 && !slices.ContainsFunc(partitions, func(p kadm.PartitionDetail) bool { return len(p.Replicas) != factor || len(p.ISR) != factor }) {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return exitcode.With(exitcode.Unfinished, fmt.Errorf("the replicas of %s are still changing, and that goes on; see it: raftsman ops list", topic))
+		case <-poll.C:
+		}
+	}
+}
+
+// warnOfPairs says what two replicas mean.
+func warnOfPairs(cmd *cobra.Command, topic string, factor int) {
+	if factor == 2 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: a majority of two replicas is both, so %s takes no records while either node is down, also for a restart; use three: raftsman topic alter %[1]s --replication-factor 3\n", topic)
+	}
+}

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package servecmd
+
+import "context"
+
+func useHugePages(context.Context) {}

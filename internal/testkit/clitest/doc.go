@@ -1,0 +1,2 @@
+// Package clitest has helpers for tests of commands.
+package clitest
