@@ -378,6 +378,8 @@ type Groups struct {
 // DefaultListener is the name of the listener that --kafka-addr makes.
 const DefaultListener = "default"
 
+const defaultKafkaAddr = "127.0.0.1:9092"
+
 func (c *Config) setDefaults() {
 	or(&c.Cluster, "default")
 	or(&c.Version, "dev")
@@ -386,7 +388,7 @@ func (c *Config) setDefaults() {
 		c.Etcd.Endpoints = []string{"http://127.0.0.1:2379"}
 	}
 	if len(c.Listeners) == 0 {
-		c.Listeners = []KafkaListener{{Name: DefaultListener, Addr: "127.0.0.1:9092"}}
+		c.Listeners = []KafkaListener{{Name: DefaultListener, Addr: defaultKafkaAddr}}
 	}
 	or(&c.HTTPAddr, "127.0.0.1:8080")
 	or(&c.HTTPMaxRequestBytes, 4<<20)

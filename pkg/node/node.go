@@ -3,6 +3,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,6 +84,9 @@ type Node struct {
 	ready     chan struct{}
 	readyOnce sync.Once
 	fatal     chan error
+	ended     chan struct{} // closed when Run has returned endErr, or at Close
+	endOnce   sync.Once
+	endErr    error
 	stuck     atomic.Bool // the disk of the write-ahead log hangs
 	slow      slowDisk
 	condition condition
@@ -113,7 +117,7 @@ func New(cfg Config) (_ *Node, err error) {
 	}
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, now: cfg.Clock, started: cfg.Clock(),
-		kick: make(chan struct{}, 1), scan: make(chan struct{}, 1), ready: make(chan struct{}), fatal: make(chan error, 1), hurry: make(chan struct{}),
+		kick: make(chan struct{}, 1), scan: make(chan struct{}, 1), ready: make(chan struct{}), fatal: make(chan error, 1), ended: make(chan struct{}), hurry: make(chan struct{}),
 	}
 	n.handover = newHandover(n)
 	n.followers.n, n.rollbacks.n = n, n
@@ -233,7 +237,32 @@ func (n *Node) HTTPAdvertised() (string, error) {
 
 // Ready is closed when the node serves: it is registered in etcd, or etcd is
 // away and it runs on what it knows, and its replicas are open.
+// It is never closed if the node fails before that: see WaitReady.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
+
+// ErrStopped is returned by WaitReady for a node that was stopped before it was ready.
+var ErrStopped = errors.New("the node was stopped before it was ready")
+
+// WaitReady waits until the node is Ready. If the node ends first, it returns the error of Run,
+// or ErrStopped.
+func (n *Node) WaitReady(ctx context.Context) error {
+	select {
+	case <-n.ready:
+	case <-n.ended:
+	case <-ctx.Done():
+	}
+	select {
+	case <-n.ready:
+		return nil
+	default:
+	}
+	select {
+	case <-n.ended:
+		return cmp.Or(n.endErr, ErrStopped)
+	default:
+		return context.Cause(ctx)
+	}
+}
 
 // Run runs the node until stop ends or it can't go on, and closes it. When stop
 // has ended it first hands over what it leads (Config.DrainTimeout, Hurry). It
@@ -274,7 +303,8 @@ func (n *Node) Run(stop context.Context) (err error) {
 		if n.host != nil {
 			n.rollbacks.farewell()
 		}
-		err = errors.Join(err, n.Close())
+		err = errors.Join(err, n.closeAll())
+		n.end(err)
 	}()
 	if err := n.connect(stop); err != nil {
 		if stop.Err() != nil {
@@ -411,6 +441,18 @@ func (n *Node) rescan() {
 // Close closes what New and Run have opened, in reverse order. Run does it by
 // itself; it is for a node that was never run.
 func (n *Node) Close() error {
+	defer n.end(nil)
+	return n.closeAll()
+}
+
+func (n *Node) end(err error) {
+	n.endOnce.Do(func() {
+		n.endErr = err
+		close(n.ended)
+	})
+}
+
+func (n *Node) closeAll() error {
 	n.mu.Lock()
 	closers := n.closers
 	n.closers = nil

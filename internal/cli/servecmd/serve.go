@@ -2,7 +2,6 @@ package servecmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -221,10 +220,12 @@ func NewServe() *cobra.Command {
 			cmdutil.Observe(&flags.cfg)
 			flags.cfg.OnDiskFailure = endNow
 			flags.reload = flags.reloader(cmd, from)
+			useHugePages(cmd.Context())
+			limitHeap(flags.cfg.MemoryLimit)
 			if flags.join.used(from, flags.cfg.DataDir) {
 				return cmdutil.Explain(flags.serveFound(cmd.Context(), from), from)
 			}
-			return cmdutil.Explain(flags.serve(cmd.Context(), func(*node.Node) {}), from)
+			return cmdutil.Explain(flags.serve(cmd.Context()), from)
 		},
 	}
 	flags.bind(cmd.Flags())
@@ -239,18 +240,17 @@ func endNow(err error) {
 	os.Exit(1)
 }
 
-// serve runs a node until ctx ends. started gets it before it runs.
-func (f *nodeFlags) serve(ctx context.Context, started func(*node.Node)) error {
-	useHugePages(ctx)
-	limitHeap(f.cfg.MemoryLimit)
+// serve runs a node that was told where etcd is.
+func (f *nodeFlags) serve(ctx context.Context) error {
 	n, err := node.New(f.fitted())
 	if err != nil {
-		var invalid *node.ConfigError
-		if errors.As(err, &invalid) {
-			return exitcode.Invalid(err)
-		}
 		return err
 	}
+	return f.run(n, ctx)
+}
+
+// run runs a node until ctx ends, and connects it to signals and systemd.
+func (f *nodeFlags) run(n *node.Node, ctx context.Context) error {
 	again := make(chan os.Signal, 1)
 	signal.Notify(again, syscall.SIGINT, syscall.SIGTERM)
 	defer signal.Stop(again)
@@ -258,7 +258,6 @@ func (f *nodeFlags) serve(ctx context.Context, started func(*node.Node)) error {
 	defer close(ended)
 	go hurry(ctx, again, ended, n.Hurry)
 	defer supervise(ctx, n, f.reload, f.cfg.Logger)()
-	started(n)
 	return n.Run(ctx)
 }
 

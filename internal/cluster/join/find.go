@@ -1,0 +1,136 @@
+package join
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster/discovery"
+)
+
+// host is the address of this machine that the others see.
+func (s *Session) host(ctx context.Context) (string, error) {
+	if s.opts.Via != "" {
+		conn, err := net.Dial("udp", s.opts.Via) // asks the routing table, and sends nothing
+		if err != nil {
+			return "", fmt.Errorf("--join %s: %w", s.opts.Via, err)
+		}
+		defer conn.Close()
+		return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap().String(), nil
+	}
+	if record, known := s.member.Record(); known && !s.opts.Discover {
+		return record.Host, nil
+	}
+	place, err := discovery.AwaitPlace(ctx, s.discovery())
+	if err != nil {
+		return "", fmt.Errorf("--discover: %w", err)
+	}
+	return place.Addr.Addr().String(), nil
+}
+
+func (s *Session) discovery() discovery.Options {
+	return discovery.Options{
+		Cluster: s.opts.Cluster, Group: s.opts.Group, Interface: s.opts.Interface, Addr: s.addr, Secret: s.opts.Secret,
+		Logger: s.opts.Logger, Registerer: s.opts.Registerer,
+	}
+}
+
+// look finds the cluster on the network, or makes it.
+func (s *Session) look(ctx context.Context) error {
+	opts := discovery.LookOptions{Options: s.discovery(), Timing: discovery.DefaultTiming(s.opts.Timeout), Only: s.opts.ClusterID, Pause: s.pause(ctx)}
+	if s.opts.Bootstrap {
+		opts.Maker = s.member
+	}
+	out, err := discovery.Look(ctx, opts)
+	if err != nil {
+		return s.explain(err)
+	}
+	s.outcome = out
+	if out.First {
+		s.opts.Logger.Info("this node is the first of a new cluster", "cluster", s.opts.Cluster)
+		return nil
+	}
+	return s.fetch(ctx, out.Found.HTTP, out.Found.ClusterID)
+}
+
+// pause is what --discover-test-delay asks for.
+func (s *Session) pause(ctx context.Context) func(string) {
+	if s.opts.TestDelay <= 0 {
+		return nil
+	}
+	return func(step string) {
+		d := rand.N(s.opts.TestDelay)
+		s.opts.Logger.Warn("stopping for a test (--discover-test-delay)", "before", step, "for", d)
+		select {
+		case <-ctx.Done():
+		case <-time.After(d):
+		}
+	}
+}
+
+// explain says what to do when nobody or too many were found.
+func (s *Session) explain(err error) error {
+	var nobody *discovery.NobodyError
+	var several *discovery.SeveralError
+	switch {
+	case errors.As(err, &nobody) && s.opts.ClusterID != "":
+		return fmt.Errorf("%w. Start the other nodes of that cluster, give this one --join HOST:PORT of one of them, or an empty --data-dir for another cluster", err)
+	case errors.As(err, &nobody):
+		return fmt.Errorf("%w. If there is no cluster yet, start one with --bootstrap; if there is one, check that its nodes run with --discover or --discoverable, --cluster %s and the same --cluster-secret-file, that multicast reaches them (--discover-interface, --discover-group), or name one of them: --join HOST:PORT", err, s.opts.Cluster)
+	case errors.As(err, &several):
+		return fmt.Errorf("%w. They were made apart and are never merged. Say which one to join: --join HOST:PORT", err)
+	}
+	return err
+}
+
+// fetch gets from a node how to reach the cluster, and notes it. clusterID is what
+// it has to be, if that is known.
+func (s *Session) fetch(ctx context.Context, addr, clusterID string) error {
+	var c discovery.Cluster
+	deadline := time.Now().Add(s.opts.Timeout)
+	for {
+		var err error
+		if c, err = discovery.Fetch(ctx, addr, s.opts.Secret); err == nil {
+			break
+		}
+		if ctx.Err() != nil || time.Now().After(deadline) {
+			return fmt.Errorf("asked %s for its cluster for %v, in vain: %w. Check that a node's HTTP address is reached there, or name another node: --join HOST:PORT", addr, s.opts.Timeout, err)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(500 * time.Millisecond):
+		}
+	}
+	switch {
+	case c.Cluster != s.opts.Cluster:
+		return fmt.Errorf("%s is a node of the cluster named %q, and --cluster says %q", addr, c.Cluster, s.opts.Cluster)
+	case clusterID != "" && c.ClusterID != clusterID:
+		return fmt.Errorf("%s was found as a node of cluster %s, and says that it is one of %s: start again", addr, clusterID, c.ClusterID)
+	case s.opts.ClusterID != "" && c.ClusterID != s.opts.ClusterID:
+		return fmt.Errorf("%s is a node of cluster %s, and data directory %s belongs to cluster %s: use the directory of a node of that cluster, or an empty one", addr, c.ClusterID, s.opts.DataDir, s.opts.ClusterID)
+	}
+	for _, e := range c.Etcd {
+		if u, err := url.Parse(e); err == nil && local(u.Hostname()) && !local(hostOf(addr)) {
+			return fmt.Errorf("%s reaches etcd at %s, which nobody can from another machine: start it with --etcd-endpoints that all nodes reach, or give this node --etcd-endpoints", addr, e)
+		}
+	}
+	s.opts.Logger.Info("found the cluster", "cluster", c.Cluster, "id", c.ClusterID, "through", addr, "nodes", len(c.Nodes), "etcd", strings.Join(c.Etcd, ","))
+	return s.member.Joined(c.ClusterID, c.OwnEtcd, c.Etcd)
+}
+
+func hostOf(addr string) string {
+	host, _, _ := net.SplitHostPort(addr)
+	return host
+}
+
+// local says whether a host is this machine itself.
+func local(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && ip.IsLoopback()
+}

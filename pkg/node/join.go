@@ -1,0 +1,141 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster/discovery"
+	"github.com/raftsman/raftsman/internal/cluster/join"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+)
+
+// Join says how a node finds its cluster without being told where etcd is. A node that has
+// joined once needs none of it at later starts.
+type Join struct {
+	// Via is the HTTP address of any node of the cluster (--join).
+	Via string
+	// Discover finds the cluster on the local network, by UDP multicast (--discover).
+	Discover bool
+	// Bootstrap, with Discover, creates the cluster and its etcd if there is none (--bootstrap).
+	Bootstrap bool
+	// Discoverable answers nodes that use Discover (--discoverable).
+	Discoverable bool
+	// Group is the multicast address and port (--discover-group), and Interface the network
+	// interface (--discover-interface). Both have the flags' defaults.
+	Group, Interface string
+	// Timeout bounds the search (--discover-timeout). Default 5 s.
+	Timeout time.Duration
+	// EtcdClientPort and EtcdPeerPort are for an etcd member that the node may run. Default
+	// 2379 and 2380.
+	EtcdClientPort, EtcdPeerPort int
+	// EtcdAsFallback uses Config.Etcd only if the data directory has not joined a cluster.
+	EtcdAsFallback bool
+	// TestDelay pauses for up to this long between the steps of the choice of a first node.
+	TestDelay time.Duration
+}
+
+// Serve finds or creates the cluster, makes a node, and calls run, which must run it: run may be
+// (*Node).Run itself. Where the cluster was found, the addresses that cfg leaves empty are on
+// the interface that it was found from.
+func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Context) error) (err error) {
+	given := !j.EtcdAsFallback && (len(cfg.Etcd.Endpoints) > 0 || cfg.Etcd.DiscoverySRV != "")
+	unplaced := cfg.emptyAddresses()
+	if cfg.setDefaults(); j.Discover && j.Via != "" || j.Bootstrap && !j.Discover {
+		return errors.New("use either Join.Via or Join.Discover, and Join.Bootstrap only with the latter")
+	}
+	if err := cfg.Validate(); err != nil {
+		return err
+	}
+	id, ok, err := Whose(vfs.OS, cfg.DataDir)
+	if err != nil && !ok {
+		return err
+	}
+	s, err := join.Open(ctx, join.Options{
+		DataDir: cfg.DataDir, Cluster: cfg.Cluster, Prefix: cfg.Etcd.Prefix, ClusterID: id.ClusterID, EtcdGiven: given,
+		Secret: cfg.Secret, Logger: cfg.Logger, Registerer: cfg.Registerer,
+		Discover: j.Discover, Bootstrap: j.Bootstrap, Discoverable: j.Discoverable, Via: j.Via,
+		Group: cmp.Or(j.Group, discovery.DefaultGroup), Interface: j.Interface, Timeout: cmp.Or(j.Timeout, 5*time.Second), TestDelay: j.TestDelay,
+		EtcdClientPort: cmp.Or(j.EtcdClientPort, 2379), EtcdPeerPort: cmp.Or(j.EtcdPeerPort, 2380),
+	})
+	switch {
+	case errors.Is(err, join.ErrOwnEtcd):
+		var p problems
+		p.add("--etcd-endpoints", strings.Join(cfg.Etcd.Endpoints, ","), "data directory %s belongs to a cluster whose nodes run etcd themselves; leave that out, it is known there", cfg.DataDir)
+		return &ConfigError{p}
+	case err != nil && ctx.Err() != nil:
+		return nil
+	case err != nil:
+		return err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	cfg.adopt(s, unplaced)
+	n, err := New(cfg)
+	if err != nil {
+		return err
+	}
+	return runBeside(ctx, n, s, run)
+}
+
+// emptyAddresses returns the listeners' addresses that are left to their defaults.
+func (c *Config) emptyAddresses() (addrs []*string) {
+	if c.Listeners = slices.Clone(c.Listeners); len(c.Listeners) == 0 {
+		c.Listeners = []KafkaListener{{Name: DefaultListener}}
+	}
+	if first := &c.Listeners[0].Addr; *first == "" {
+		*first, addrs = defaultKafkaAddr, append(addrs, first)
+	}
+	for _, addr := range []*string{&c.HTTPAddr, &c.PeerAddr} {
+		if *addr == "" {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
+}
+
+// adopt takes over what a session has found.
+func (c *Config) adopt(s *join.Session, unplaced []*string) {
+	if others := s.OtherClusters(); others != nil {
+		c.OtherClusters = others
+	}
+	if s.Host() == "" {
+		return
+	}
+	c.Etcd.Endpoints, c.Etcd.DiscoverySRV = s.Record().Endpoints, ""
+	c.EtcdMember = func() string { return s.Record().Member }
+	if s.Record().OwnEtcd {
+		c.Etcd.Members = func() []string { return s.Record().Endpoints }
+	}
+	for _, addr := range unplaced {
+		_, port, _ := net.SplitHostPort(*addr) // a default
+		*addr = net.JoinHostPort(s.Host(), port)
+	}
+}
+
+// runBeside runs a session until the node has ended, and stops the node if the session fails.
+func runBeside(ctx context.Context, n *Node, s *join.Session, run func(*Node, context.Context) error) error {
+	ctx, stopNode := context.WithCancel(ctx)
+	defer stopNode()
+	beside, stopSession := context.WithCancel(context.WithoutCancel(ctx))
+	var wg sync.WaitGroup
+	var failure error
+	wg.Go(func() {
+		if failure = s.Run(beside); failure != nil {
+			stopNode()
+		}
+	})
+	wg.Go(func() {
+		if n.WaitReady(beside) == nil {
+			s.Announce(n)
+		}
+	})
+	err := run(n, ctx)
+	stopSession()
+	wg.Wait()
+	return errors.Join(failure, err)
+}
