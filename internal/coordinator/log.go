@@ -29,18 +29,18 @@ type Log interface {
 }
 
 // Of is the log of a replica.
-func Of(p *partition.Partition) Log { return replica{p} }
+func Of(p *partition.Partition) Log { return partitionLog{p} }
 
-type replica struct{ p *partition.Partition }
+type partitionLog struct{ p *partition.Partition }
 
-func (r replica) Serves(term uint64) (start, end int64, ok bool) {
+func (r partitionLog) Serves(term uint64) (start, end int64, ok bool) {
 	o, leading := r.p.Offsets()
 	return o.Start, o.HighWatermark, leading && uint64(o.Epoch) == term
 }
 
-func (r replica) Changed() <-chan struct{} { return r.p.Changed() }
+func (r partitionLog) Changed() <-chan struct{} { return r.p.Changed() }
 
-func (r replica) Read(offset int64, maxBytes int) ([]byte, error) {
+func (r partitionLog) Read(offset int64, maxBytes int) ([]byte, error) {
 	data, _, err := r.p.Read(offset, maxBytes, true)
 	if err != nil {
 		return nil, err
@@ -49,10 +49,10 @@ func (r replica) Read(offset int64, maxBytes int) ([]byte, error) {
 	return slices.Concat(data.Bytes()...), nil
 }
 
-func (r replica) Append(term uint64, batch []byte, done func(error)) {
+func (r partitionLog) Append(term uint64, batch []byte, done func(error)) {
 	r.p.AppendIn(term, batch, func(res partition.AppendResult) { done(res.Err) })
 }
 
-func (r replica) MaxBatch() int { return r.p.MaxBatch() }
+func (r partitionLog) MaxBatch() int { return r.p.MaxBatch() }
 
-func (r replica) Verify(term uint64) error { return r.p.VerifyTerm(term) }
+func (r partitionLog) Verify(term uint64) error { return r.p.VerifyTerm(term) }

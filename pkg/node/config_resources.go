@@ -1,6 +1,8 @@
 package node
 
-import "github.com/raftsman/raftsman/internal/resources"
+import (
+	"github.com/raftsman/raftsman/internal/resources"
+)
 
 // fitDefaults fills in the settings whose defaults follow the memory and the volume.
 func (c *Config) fitDefaults() {

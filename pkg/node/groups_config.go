@@ -10,6 +10,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/replica"
 )
 
 // machine is the configuration of the groups' state machine.
@@ -29,7 +30,7 @@ func (g Groups) static(set func(name, value string)) {
 	number := func(name string, n int64) { set(name, strconv.FormatInt(min(max(n, 1), math.MaxInt32), 10)) }
 	in := func(name string, d, unit time.Duration) {
 		if d < 0 {
-			d = forEver
+			d = replica.Forever
 		}
 		number(name, int64((d+unit-1)/unit))
 	}
@@ -58,7 +59,7 @@ func (g Groups) altered(b config.Brokers) group.Config {
 	duration := func(name string, unit time.Duration, d *time.Duration) {
 		dynamic(name, func(n int64) {
 			*d = -1 // for ever
-			if n <= int64(forEver/unit) {
+			if n <= int64(replica.Forever/unit) {
 				*d = time.Duration(n) * unit
 			}
 		})
@@ -72,25 +73,12 @@ func (g Groups) altered(b config.Brokers) group.Config {
 		c.InitialRebalanceDelay = -1
 	}
 	if c.OffsetsRetentionCheck < 0 {
-		c.OffsetsRetentionCheck = forEver
+		c.OffsetsRetentionCheck = replica.Forever
 	}
 	c.MaxSessionTimeout = max(c.MaxSessionTimeout, c.MinSessionTimeout) // of two layers that don't know each other
 	dynamic("group.max.size", func(n int64) { c.MaxSize = int(n) })
 	dynamic("offset.metadata.max.bytes", func(n int64) { c.MaxOffsetMetadata = int(n) })
 	return c
-}
-
-// offsetsPartitions is how many partitions __consumer_offsets gets when it is made.
-func offsetsPartitions(b config.Brokers) int32 {
-	e, _ := b.Broker("offsets.topic.num.partitions")
-	return int32(config.Number(e.Value))
-}
-
-// offsetsReplicas is how many replicas __consumer_offsets shall have; set is false
-// if nobody has said so, and fewer nodes make do with fewer.
-func offsetsReplicas(b config.Brokers) (n int, set bool) {
-	e, _ := b.Broker("offsets.topic.replication.factor")
-	return int(config.Number(e.Value)), e.Source != config.Default
 }
 
 func (g Groups) validate(p *problems) {

@@ -4,8 +4,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/broker"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/replica"
 )
 
 // What groups are configured like: flags, over which comes what was altered for all
@@ -15,7 +17,7 @@ func TestGroupsAltered(t *testing.T) {
 		v := &cluster.View{Configs: map[int32]cluster.BrokerConfig{0: {Config: all}, 2: {Config: own}}}
 		cfg := Config{Groups: Groups{MaxSize: 7, OffsetsRetention: 90 * time.Second, InitialRebalanceDelay: -1, TopicReplicationFactor: 2}}
 		cfg.setDefaults()
-		return brokerConfigs(v, 2, staticConfig(&cfg))
+		return replica.BrokerConfigs(v, 2, staticConfig(&cfg))
 	}
 	flags := Groups{MaxSize: 7, OffsetsRetention: 90 * time.Second, InitialRebalanceDelay: -1}
 	type settings struct {
@@ -58,10 +60,10 @@ func TestGroupsAltered(t *testing.T) {
 			t.Errorf("%s is %q, want %s", name, e.Value, want)
 		}
 	}
-	if n, set := offsetsReplicas(b); n != 2 || !set {
+	if n, set := broker.OffsetsReplicas(b); n != 2 || !set {
 		t.Errorf("%d replicas, set: %v", n, set)
 	}
-	if n, set := offsetsReplicas(config.Brokers{}); n != 3 || set {
+	if n, set := broker.OffsetsReplicas(config.Brokers{}); n != 3 || set {
 		t.Errorf("by default %d replicas, set: %v", n, set)
 	}
 	low := config.Change{Ops: []config.Op{{Kind: config.Set, Name: "group.max.session.timeout.ms", Value: "5000"}}}

@@ -1,19 +1,14 @@
 package node
 
 import (
-	"context"
-	"errors"
-	"path"
 	"runtime"
 	"strconv"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/status"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/cluster/registration"
 )
 
 // nodeMetrics are what the node knows when it is asked: they cost nothing
@@ -97,18 +92,15 @@ func (m *nodeMetrics) Collect(ch chan<- prometheus.Metric) {
 	gauge(m.info, 1, n.cfg.Cluster, strconv.Itoa(int(n.ID())), n.cfg.Rack)
 	gauge(m.clock, float64(n.now().UnixNano())/1e9)
 	flag(m.ready, n.readiness() == nil)
-	flag(m.draining, len(n.shedReasons(v)) > 0)
-	flag(m.winner, n.isWinner())
-	flag(m.winnerKnown, n.isWinner() || v.Winner != nil && n.serving(v.Winner.Node))
-	ch <- prometheus.MustNewConstMetric(m.terms, prometheus.CounterValue, float64(n.terms.Load()))
+	flag(m.draining, len(n.handover.Exclusions(v)) > 0)
+	flag(m.winner, n.registrar.IsController())
+	flag(m.winnerKnown, n.registrar.IsController() || v.Winner != nil && n.monitor.Serving(v.Winner.Node))
+	ch <- prometheus.MustNewConstMetric(m.terms, prometheus.CounterValue, float64(n.registrar.Elections()))
 	flag(m.etcdConnected, n.store.Connected())
-	n.mu.Lock()
-	session := n.session
-	n.mu.Unlock()
-	flag(m.etcdSession, session != nil && session.Valid())
+	flag(m.etcdSession, n.registrar.Leased())
 	flag(m.frozen, v.Frozen != "")
 
-	up, down, retired := 1, 0, retiredNodes(v)
+	up, down, retired := 1, 0, registration.RetiredNodes(v)
 	for id := range retired {
 		gauge(m.retired, 1, strconv.Itoa(int(id)))
 	}
@@ -116,14 +108,14 @@ func (m *nodeMetrics) Collect(ch chan<- prometheus.Metric) {
 		switch {
 		case retired[peer]:
 			continue
-		case n.alive(peer):
+		case n.peers.Alive(peer):
 			up++
 		default:
 			down++
 		}
-		lag := n.lags.of(peer)
-		gauge(m.lagSeconds, lag.behind.Seconds(), strconv.Itoa(int(peer)))
-		gauge(m.lagEntries, float64(lag.entries), strconv.Itoa(int(peer)))
+		behind, entries := n.monitor.LagOf(peer)
+		gauge(m.lagSeconds, behind.Seconds(), strconv.Itoa(int(peer)))
+		gauge(m.lagEntries, float64(entries), strconv.Itoa(int(peer)))
 	}
 	gauge(m.nodes, float64(up), "up")
 	gauge(m.nodes, float64(down), "down")
@@ -142,16 +134,16 @@ func (m *nodeMetrics) Collect(ch chan<- prometheus.Metric) {
 }
 
 func (m *nodeMetrics) collectPartitions(v *cluster.View, gauge func(*prometheus.Desc, float64, ...string)) {
-	n, b := m.n, backend{m.n}
+	n, b := m.n, m.n.broker
 	partitions, offline := 0, 0
 	for name, t := range v.Topics {
 		for i := range t.Partitions {
 			partitions++
-			id := partitionID{t.ID, i}
-			if l, ok := n.leaders.of(id); ok && n.alive(l.node) {
+			id := peers.PartitionID{TopicID: t.ID, Index: i}
+			if l, ok := n.leaders.Of(id); ok && n.peers.Alive(l.Node) {
 				continue
 			}
-			if l, ok := b.leader(v, name, id); !ok || l.node == 0 {
+			if l, ok := b.Leader(v, name, id); !ok || l.Node == 0 {
 				offline++
 			}
 		}
@@ -160,7 +152,7 @@ func (m *nodeMetrics) collectPartitions(v *cluster.View, gauge func(*prometheus.
 	gauge(m.partitions, float64(partitions))
 	gauge(m.offline, float64(offline))
 
-	s, _ := n.status(v)
+	s, _ := n.reporter.Status(v)
 	count := func(of map[string]map[int32][]int32) (c int) {
 		for _, partitions := range of {
 			c += len(partitions)
@@ -173,75 +165,19 @@ func (m *nodeMetrics) collectPartitions(v *cluster.View, gauge func(*prometheus.
 	}
 	var bytes int64
 	topics := make(map[string]int64)
-	for _, o := range n.replicas.all() {
-		size := o.p.Size()
+	for _, o := range n.replicas.All() {
+		size := o.Partition.Size()
 		bytes += size
-		topics[n.replicas.metrics.TopicLabel(o.topic)] += size
+		topics[n.partitionMetrics.TopicLabel(o.Topic)] += size
 	}
 	for topic, size := range topics {
 		if topic != "" {
 			gauge(m.topicSegment, float64(size), topic)
 		}
 	}
-	gauge(m.replicas, float64(n.replicas.count()))
-	gauge(m.led, float64(n.leaders.count()))
+	gauge(m.replicas, float64(n.replicas.Count()))
+	gauge(m.led, float64(n.leaders.Count()))
 	gauge(m.underReplicated, float64(count(s.Lagging)))
 	gauge(m.moving, float64(moving))
 	gauge(m.segment, float64(bytes))
-}
-
-// registerMetrics adds the metrics of the node as a whole.
-func (n *Node) registerMetrics() error {
-	var err error
-	if n.replicas.metrics, err = partition.NewMetrics(n.cfg.Registerer, n.cfg.MetricsTopics); err != nil {
-		return err
-	}
-	n.onClose("metrics of partitions", func() error { n.replicas.metrics.Unregister(n.cfg.Registerer); return nil })
-	m := newNodeMetrics(n)
-	if err := n.cfg.Registerer.Register(m); err != nil {
-		return err
-	}
-	n.onClose("metrics of the node", func() error { n.cfg.Registerer.Unregister(m); return nil })
-	return nil
-}
-
-// isWinner says whether the node is the winner at this moment, by its own clock.
-func (n *Node) isWinner() bool {
-	l := n.won.Load()
-	return l != nil && l.Valid()
-}
-
-// leaderProbe says whether this node is the winner, or who is.
-func (n *Node) leaderProbe() (leading bool, node int32) {
-	if n.isWinner() {
-		return true, n.ID()
-	}
-	if w := n.store.View().Winner; w != nil && w.Node != n.ID() && n.alive(w.Node) {
-		return false, w.Node
-	}
-	return false, 0
-}
-
-// observeEtcd makes metrics of the requests to etcd.
-func (n *Node) observeEtcd() (grpc.UnaryClientInterceptor, error) {
-	seconds := prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "raftsman_etcd_request_seconds", Help: "Requests to etcd, by operation; each attempt counts.",
-		Buckets: prometheus.ExponentialBuckets(0.0005, 2, 14)}, []string{"op"})
-	failed := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "raftsman_etcd_request_failures_total", Help: "Attempts of requests to etcd that failed, by operation and gRPC code."}, []string{"op", "code"})
-	for _, c := range []prometheus.Collector{seconds, failed} {
-		if err := n.cfg.Registerer.Register(c); err != nil {
-			return nil, err
-		}
-		n.onClose("metrics of etcd", func() error { n.cfg.Registerer.Unregister(c); return nil })
-	}
-	return func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-		began, op := time.Now(), path.Base(method)
-		err := invoke(ctx, method, req, reply, cc, opts...)
-		seconds.WithLabelValues(op).Observe(time.Since(began).Seconds())
-		if err != nil && !errors.Is(err, context.Canceled) {
-			failed.WithLabelValues(op, status.Code(err).String()).Inc()
-		}
-		return err
-	}, nil
 }

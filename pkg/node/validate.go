@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/replica/integrity"
 	"github.com/raftsman/raftsman/internal/tracing"
 )
 
@@ -281,8 +282,8 @@ func (c *Config) validateRaft(p *problems) {
 	if c.CompactionMemory < 1<<20 {
 		p.add("--compaction-memory", c.CompactionMemory, "use %d or more", 1<<20)
 	}
-	if c.ScrubRate != -1 && c.ScrubRate < minScrub {
-		p.add("--scrub-rate", c.ScrubRate, "use %d bytes per second or more, or 0 to read nothing", minScrub)
+	if c.ScrubRate != -1 && c.ScrubRate < integrity.MinScrubRate {
+		p.add("--scrub-rate", c.ScrubRate, "use %d bytes per second or more, or 0 to read nothing", integrity.MinScrubRate)
 	}
 	if c.RebalanceRate != -1 && c.RebalanceRate < minCatchUpRate {
 		p.add("--rebalance-rate", c.RebalanceRate, "use %d bytes per second or more, or 0 for no limit", minCatchUpRate)

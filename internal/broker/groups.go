@@ -1,0 +1,115 @@
+package broker
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/coordinator"
+	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/kafka"
+)
+
+var _ kafka.Groups = (*Broker)(nil)
+
+// GroupCoordinator implements kafka.Groups.
+func (b *Broker) GroupCoordinator(ctx context.Context, name string) (int32, error) {
+	retry := time.NewTicker(awaitPause)
+	defer retry.Stop()
+	for {
+		changed := b.Changes.Wait()
+		v := b.Store.View()
+		if t, ok := v.Topics[coordinator.OffsetsTopic]; !ok {
+			b.Groups.EnsureTopic()
+			if !b.Store.Connected() {
+				return 0, kafka.Errorf(kerr.CoordinatorNotAvailable, "%s does not exist yet, and etcd is away", coordinator.OffsetsTopic)
+			}
+		} else if l, alive := b.Leader(v, coordinator.OffsetsTopic, peers.PartitionID{TopicID: t.ID, Index: group.Coordinates(name, t.Partitions)}); alive {
+			// A client that has lost its coordinator comes before the loss is noticed.
+			if l.Node == b.NodeID() || b.Monitor.OnlyOthersReach(l.Node) || b.Liveness.Answer(ctx, map[int32]bool{l.Node: true}, make(map[int32]bool)) {
+				return l.Node, nil
+			}
+		}
+		select {
+		case <-changed:
+		case <-retry.C:
+		case <-ctx.Done():
+			return 0, kafka.Errorf(kerr.CoordinatorNotAvailable, "%s", b.Groups.WhyUnavailable())
+		}
+	}
+}
+
+// Coordinate implements kafka.Groups.
+func (b *Broker) Coordinate(name string, c kafka.GroupClient, req kmsg.Request, done func(kmsg.Response, error)) {
+	v := b.Store.View()
+	t, ok := v.Topics[coordinator.OffsetsTopic]
+	if !ok {
+		done(nil, kerr.NotCoordinator)
+		return
+	}
+	index := group.Coordinates(name, t.Partitions)
+	if co := b.Groups.Of(index); co != nil {
+		if commit, ok := req.(*kmsg.OffsetCommitRequest); ok && b.Store.Connected() { // else the view may be old
+			b.Groups.Identify(v, commit)
+		}
+		co.Do(group.Client(c), req, done)
+		return
+	}
+	if p, here := b.Replicas.Get(peers.PartitionID{TopicID: t.ID, Index: index}); here && p.Takes() {
+		done(coordinator.Loading(req)) // elected just now
+		return
+	}
+	done(nil, kerr.NotCoordinator)
+}
+
+// ListGroups implements kafka.Groups. Partitions that this node does not lead any
+// more are another one's to list.
+func (b *Broker) ListGroups(c kafka.GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, error)) {
+	all := b.Groups.All()
+	var (
+		mu     sync.Mutex
+		left   = len(all) + 1
+		listed []kmsg.ListGroupsResponseGroup
+		failed error
+	)
+	if t := b.Store.View().Topics[coordinator.OffsetsTopic]; b.leadsWithout(t) {
+		failed = kerr.CoordinatorLoadInProgress
+	}
+	settle := func(resp kmsg.Response, err error) {
+		mu.Lock()
+		if r, ok := resp.(*kmsg.ListGroupsResponse); ok && err == nil {
+			if err = kerr.ErrorForCode(r.ErrorCode); err == nil {
+				listed = append(listed, r.Groups...)
+			}
+		}
+		if err != nil && err != kerr.NotCoordinator {
+			failed = err
+		}
+		left--
+		last := left == 0
+		mu.Unlock()
+		if last {
+			done(listed, failed)
+		}
+	}
+	for _, co := range all {
+		co.Do(group.Client(c), req, settle)
+	}
+	settle(nil, nil)
+}
+
+// leadsWithout says whether this node was elected for a partition of
+// __consumer_offsets just now, and has no coordinator for it yet.
+func (b *Broker) leadsWithout(t cluster.Topic) bool {
+	for i := range t.Partitions {
+		if p, here := b.Replicas.Get(peers.PartitionID{TopicID: t.ID, Index: i}); here && p.Takes() && b.Groups.Of(i) == nil {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,27 @@
+package broker
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/replica"
+	"github.com/raftsman/raftsman/internal/replica/nodehealth"
+)
+
+// bareBroker is that of node 1, which has no replicas and reaches no other node.
+func bareBroker(store *cluster.Store) *Broker {
+	return New(Options{
+		Self: 1, Store: store, Peers: peers.NewDirectory(peers.Options{Self: 1}), Changes: new(peers.Notifier), Replicas: new(replica.Manager), Monitor: new(nodehealth.Monitor),
+		Leaders: peers.NewLeaders(1, nil, nil, func([]peers.PartitionID) {}, nil),
+	})
+}
+
+// hearLeader tells a broker what a node says of a partition.
+func hearLeader(tb testing.TB, b *Broker, node int32, id peers.PartitionID, term uint64, leading bool) {
+	msg := fmt.Appendf(nil, `{"leads":[{"topic_id":%q,"partition":%d,"term":%d,"leading":%t}]}`, id.TopicID, id.Index, term, leading)
+	if _, err := b.Leaders.Receive(node, msg); err != nil {
+		tb.Fatal(err)
+	}
+}

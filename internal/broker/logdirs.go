@@ -1,0 +1,86 @@
+package broker
+
+import (
+	"cmp"
+	"math"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/replica"
+)
+
+// LogDirs implements kafka.Administration.
+func (b *Broker) LogDirs() []kafka.LogDir {
+	d := kafka.LogDir{Path: b.DataDir, Total: -1, Usable: b.Monitor.FreeBytes()}
+	if fs, ok := b.FS.(interface {
+		Total(dir string) (uint64, error)
+	}); ok {
+		if total, err := fs.Total(b.DataDir); err == nil {
+			d.Total = int64(min(total, 1<<62))
+		}
+	}
+	newest := make(map[peers.PartitionID]*replica.Replica) // another one may be on its way out
+	for _, o := range b.Replicas.All() {
+		if was := newest[o.ID]; was == nil || o.ReplicaID > was.ReplicaID {
+			newest[o.ID] = o
+		}
+	}
+	for _, o := range newest {
+		d.Replicas = append(d.Replicas, kafka.LogDirReplica{
+			TopicPartition: kafka.TopicPartition{Topic: o.Topic, Index: o.ID.Index}, Size: o.Partition.Size(),
+		})
+	}
+	slices.SortFunc(d.Replicas, func(x, y kafka.LogDirReplica) int {
+		return cmp.Or(cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.Index, y.Index))
+	})
+	return []kafka.LogDir{d}
+}
+
+// Absent implements kafka.Administration.
+func (b *Broker) Absent(listener string) []kafka.Broker {
+	live := make(map[int32]bool)
+	for _, l := range b.Brokers(listener) {
+		live[l.ID] = true
+	}
+	var absent []kafka.Broker
+	for _, node := range b.Peers.All() {
+		if !live[node.Node] {
+			absent = append(absent, brokerOn(node, listener))
+		}
+	}
+	return absent
+}
+
+// Quorum implements kafka.Administration.
+func (b *Broker) Quorum() kafka.Quorum {
+	v, q := b.Store.View(), kafka.Quorum{Leader: -1}
+	q.Revision = v.Revision
+	for _, c := range v.Candidates {
+		q.Voters = append(q.Voters, c.Node)
+	}
+	slices.Sort(q.Voters)
+	q.Voters = slices.Compact(q.Voters) // one that has started again may have two
+	if w := v.Winner; w != nil && b.Monitor.Serving(w.Node) {
+		q.Leader, q.Epoch = w.Node, int32(min(w.CreateRevision, math.MaxInt32))
+	}
+	return q
+}
+
+// brokerOn is a node as clients of a listener see it; without a port if it has
+// said none.
+func brokerOn(node cluster.Node, listener string) kafka.Broker {
+	addr, ok := node.Listeners[listener]
+	if !ok {
+		addr = node.Kafka
+	}
+	out := kafka.Broker{ID: node.Node, Rack: node.Rack}
+	host, port, err := net.SplitHostPort(addr)
+	if p, perr := strconv.ParseUint(port, 10, 16); err == nil && perr == nil {
+		out.Host, out.Port = host, int32(p)
+	}
+	return out
+}

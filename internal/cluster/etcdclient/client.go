@@ -1,0 +1,193 @@
+package etcdclient
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.etcd.io/etcd/client/pkg/v3/transport"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/status"
+
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+)
+
+// Target says where etcd is and how to authenticate. Its fields are those of node.Etcd.
+type Target struct {
+	Endpoints                             []string
+	CACert, Cert, Key, User, PasswordFile string
+	Prefix                                string
+	Members                               func() []string
+	DiscoverySRV                          string
+	Dial                                  func(ctx context.Context, addr string) (net.Conn, error)
+}
+
+// Options configure a node's client.
+type Options struct {
+	Target
+	SessionTTL time.Duration
+	FS         vfs.FS
+	DataDir    string // keeps the endpoints that DNS named last
+	Registerer prometheus.Registerer
+	Logger     *slog.Logger
+	Now        func() time.Time
+}
+
+// Client is a node's client of etcd, which follows changes of etcd's endpoints.
+type Client struct {
+	*clientv3.Client
+	opts  Options
+	stale bool // DNS did not answer at the start
+}
+
+// Open makes a node's client. etcd need not answer.
+func Open(ctx context.Context, opts Options) (*Client, error) {
+	c := &Client{opts: opts}
+	observe, err := c.observeEtcd()
+	if err != nil {
+		return nil, err
+	}
+	e := opts.Target
+	if e.DiscoverySRV != "" {
+		var current bool
+		if e.Endpoints, current, err = c.findEtcd(ctx); err != nil {
+			return nil, fmt.Errorf("etcd: %w", err)
+		}
+		e.DiscoverySRV, c.stale = "", !current
+	}
+	if c.Client, err = newClient(e, opts.SessionTTL, c.handshakes(), grpc.WithChainUnaryInterceptor(observe)); err != nil {
+		return nil, fmt.Errorf("etcd: %w", err)
+	}
+	c.warnOfCertificate()
+	return c, nil
+}
+
+// FollowEndpoints keeps the endpoints current until ctx ends.
+func (c *Client) FollowEndpoints(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	if c.opts.Members != nil {
+		wg.Go(func() { c.followMembers(ctx) })
+	}
+	if c.stale {
+		c.findEtcdLater(ctx)
+	}
+}
+
+// Dial makes a client of etcd. etcd need not answer. ttl is how long a lease
+// lives whose renewal the client is to be in time for.
+func Dial(e Target, ttl time.Duration) (*clientv3.Client, error) {
+	client, err := newClient(e, ttl, func(error) {})
+	if err != nil {
+		return nil, fmt.Errorf("etcd: %w", err)
+	}
+	return client, nil
+}
+
+// followEvery is how often Etcd.Members is looked at.
+const followEvery = time.Second
+
+// followMembers keeps the client's endpoints to Etcd.Members.
+func (c *Client) followMembers(ctx context.Context) {
+	look := time.NewTicker(followEvery)
+	defer look.Stop()
+	for {
+		if now := c.opts.Members(); len(now) > 0 && !slices.Equal(now, c.Client.Endpoints()) {
+			c.Client.SetEndpoints(now...)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-look.C:
+		}
+	}
+}
+
+// newClient makes a client. failed is told of TLS that fails, and of nil when it
+// went well.
+func newClient(e Target, ttl time.Duration, failed func(error), more ...grpc.DialOption) (*clientv3.Client, error) {
+	endpoints := e.Endpoints
+	if e.DiscoverySRV != "" {
+		var err error
+		if endpoints, err = lookUpEtcd(context.Background(), e.DiscoverySRV); err != nil {
+			return nil, err
+		}
+	}
+	var tlsConfig *tls.Config
+	if e.CACert != "" || e.Cert != "" {
+		info := transport.TLSInfo{CertFile: e.Cert, KeyFile: e.Key, TrustedCAFile: e.CACert, Logger: zap.NewNop()}
+		var err error
+		if tlsConfig, err = info.ClientConfig(); err != nil {
+			return nil, fmt.Errorf("TLS (--etcd-cacert, --etcd-cert, --etcd-key): %w", err)
+		}
+	}
+	user, password, _ := strings.Cut(e.User, ":")
+	if e.PasswordFile != "" {
+		b, err := os.ReadFile(e.PasswordFile)
+		if err != nil {
+			return nil, fmt.Errorf("--etcd-password-file: %w", err)
+		}
+		password = strings.TrimRight(string(b), "\r\n")
+	}
+	// Without a keep-alive time of its own the client takes half a minute to
+	// notice a dead endpoint, longer than a lease lasts.
+	alive := ttl / 3
+	options := []grpc.DialOption{
+		// gRPC's own backoff grows to two minutes: too long after an outage.
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
+			MinConnectTimeout: 3 * time.Second,
+		}),
+	}
+	options = append(options, more...)
+	if e.Dial != nil {
+		options = append(options, grpc.WithContextDialer(e.Dial))
+	}
+	if user != "" {
+		options = append(options, authenticateLater())
+	}
+	if tlsConfig != nil && len(endpoints) > 0 && strings.HasPrefix(endpoints[0], "https://") {
+		options = append(options, grpc.WithTransportCredentials(newTellingTLS(tlsConfig, failed)))
+	}
+	return clientv3.New(clientv3.Config{
+		Endpoints: endpoints, TLS: tlsConfig, Username: user, Password: password,
+		DialTimeout: 3 * time.Second, DialKeepAliveTime: alive, DialKeepAliveTimeout: alive,
+		Logger: zap.NewNop(), DialOptions: options,
+	})
+}
+
+// observeEtcd makes metrics of the requests to etcd.
+func (c *Client) observeEtcd() (grpc.UnaryClientInterceptor, error) {
+	seconds := prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		Name: "raftsman_etcd_request_seconds", Help: "Requests to etcd, by operation; each attempt counts.",
+		Buckets: prometheus.ExponentialBuckets(0.0005, 2, 14)}, []string{"op"})
+	failed := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "raftsman_etcd_request_failures_total", Help: "Attempts of requests to etcd that failed, by operation and gRPC code."}, []string{"op", "code"})
+	for _, metric := range []prometheus.Collector{seconds, failed} {
+		if err := c.opts.Registerer.Register(metric); err != nil {
+			return nil, err
+		}
+	}
+	return func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		began, op := time.Now(), path.Base(method)
+		err := invoke(ctx, method, req, reply, cc, opts...)
+		seconds.WithLabelValues(op).Observe(time.Since(began).Seconds())
+		if err != nil && !errors.Is(err, context.Canceled) {
+			failed.WithLabelValues(op, status.Code(err).String()).Inc()
+		}
+		return err
+	}, nil
+}

@@ -1,0 +1,2 @@
+// Package etcdclient connects to etcd, with TLS, authentication and DNS discovery.
+package etcdclient

@@ -1,0 +1,119 @@
+package peers
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+)
+
+// Nodes find each other without etcd: each keeps the last known registrations
+// on disk, and tells its own to a peer that it has reached. One known address is
+// enough for two nodes to meet, whichever of them was started first, and a node
+// that came back under another address is known as soon as it has dialled.
+
+const (
+	peersFile    = "peers.json"
+	maxPeersFile = 64 << 20
+)
+
+// learn takes in what a node says of itself.
+func (p *Directory) learn(n cluster.Node) (changed bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	old, known := p.nodes[n.Node]
+	if known && (old.Peer == n.Peer && old.Kafka == n.Kafka && old.HTTP == n.HTTP &&
+		old.Incarnation == n.Incarnation && old.State == n.State && old.EtcdMember == n.EtcdMember && old.Started.Equal(n.Started) && maps.Equal(old.Listeners, n.Listeners)) {
+		return false
+	}
+	n.Lease, n.ModRevision = 0, 0
+	p.nodes[n.Node] = n
+	return true
+}
+
+// SendAddress tells a peer who and where this node is.
+func (p *Directory) SendAddress(peer int32) {
+	msg, err := cluster.Encode(p.Registration())
+	if err != nil {
+		panic(fmt.Sprintf("BUG: encode registration: %v", err)) // plain numbers and strings
+	}
+	p.net.Send(peer, kindAddress, msg)
+}
+
+func (p *Directory) handleAddress(from int32, msg []byte) ([]byte, error) {
+	var node cluster.Node
+	if err := json.Unmarshal(msg, &node); err != nil {
+		return nil, fmt.Errorf("address of node %d: %w", from, err)
+	}
+	if node.Node != from || node.Peer == "" || node.Incarnation == "" {
+		return nil, fmt.Errorf("address of node %d: it says that it is node %d at %q", from, node.Node, node.Peer)
+	}
+	if p.learn(node) {
+		p.net.Refresh()
+		p.Changed()
+	}
+	return nil, nil
+}
+
+// Load takes up the addresses of the node's former life.
+func (p *Directory) Load() {
+	nodes, err := readPeers(p.FS, p.DataDir)
+	if err != nil {
+		p.Logger.Warn("the addresses of the other nodes can't be read; etcd or they themselves will tell", "err", err)
+	}
+	for _, node := range nodes {
+		if node.Node > 0 && node.Node != p.Self {
+			p.learn(node)
+		}
+	}
+}
+
+// peerList is peersFile.
+type peerList struct {
+	Nodes []cluster.Node `json:"nodes"`
+}
+
+func readPeers(fsys vfs.FS, dir string) (nodes []cluster.Node, err error) {
+	buf, err := vfs.ReadSealed(fsys, vfs.Join(dir, peersFile), maxPeersFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var file peerList
+	if bytes.HasPrefix(buf, []byte("[")) { // of an earlier version
+		err = json.Unmarshal(buf, &file.Nodes)
+	} else {
+		err = json.Unmarshal(buf, &file)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", peersFile, err)
+	}
+	return file.Nodes, nil
+}
+
+// Save writes the addresses if they have changed. Loads and counts change all the time and are
+// left out. It is for one goroutine.
+func (p *Directory) Save() {
+	all := p.All()
+	all = slices.DeleteFunc(all, func(o cluster.Node) bool { return o.Node == p.Self })
+	for i := range all {
+		all[i].Leads, all[i].Replicas, all[i].Load, all[i].Room, all[i].State = 0, 0, 0, 0, cluster.StateReady
+	}
+	buf, err := json.Marshal(peerList{all})
+	if err != nil || string(buf) == p.written {
+		return
+	}
+	if err := vfs.WriteSealed(p.FS, vfs.Join(p.DataDir, peersFile), buf); err != nil {
+		p.Logger.Warn("the addresses of the other nodes can't be written down", "err", err)
+		return
+	}
+	p.written = string(buf)
+}

@@ -1,0 +1,23 @@
+package peers
+
+import (
+	"github.com/raftsman/raftsman/pkg/replication"
+)
+
+// The kinds of messages between nodes that belong to no raft group. The numbers are part of
+// the protocol. All but Echo have JSON bodies.
+const (
+	KindLeaders   = byte(replication.KindUser + 0)  // one way: which partitions a node leads
+	kindEcho      = byte(replication.KindUser + 1)  // is the node there
+	kindAddress   = byte(replication.KindUser + 2)  // one way: the node's registration
+	KindHolds     = byte(replication.KindUser + 8)  // one way: replicas that a node has and no assignment names
+	KindVerify    = byte(replication.KindUser + 9)  // progress, digests and checksums of a replica
+	KindSegment   = byte(replication.KindUser + 10) // part of a segment, answered with its bytes
+	KindRepair    = byte(replication.KindUser + 11) // repair a segment
+	KindCorrupt   = byte(replication.KindUser + 12) // one way: which replicas of a node are corrupt
+	KindRecovered = byte(replication.KindUser + 16) // one way: partitions that were recovered from a lost majority
+	kindWhoLeads  = byte(replication.KindUser + 17) // who leads these partitions
+	KindDisk      = byte(replication.KindUser + 18) // one way: a node's disk and condition
+	KindHeld      = byte(replication.KindUser + 19) // which replicas of a partition are on the disk
+	KindSessions  = byte(replication.KindUser + 24) // one way: the sessions of consumer groups
+)

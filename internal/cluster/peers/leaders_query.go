@@ -1,0 +1,72 @@
+package peers
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/raftnet"
+)
+
+// maxAsked partitions are asked for in one message.
+const maxAsked = 2000
+
+// Query asks the peers who leads what this node thinks to lead.
+func (l *Leaders) Query(ctx context.Context, net Transport) {
+	var asked []PartitionRef
+	for id := range l.Led() {
+		asked = append(asked, PartitionRef{id.TopicID, id.Index})
+	}
+	var wg sync.WaitGroup
+	for part := range slices.Chunk(asked, maxAsked) {
+		msg, err := cluster.Encode(query{part})
+		if err != nil {
+			panic(fmt.Sprintf("BUG: encode partitions: %v", err)) // plain numbers and strings
+		}
+		for _, peer := range l.peers() {
+			wg.Go(func() {
+				if reply, err := net.Call(ctx, peer, raftnet.Control, kindWhoLeads, msg); err == nil {
+					_, _ = l.Receive(peer, reply) // nonsense is asked for again
+				}
+			})
+		}
+	}
+	wg.Wait()
+}
+
+// handleQuery says which of the partitions this node leads.
+func (l *Leaders) handleQuery(from int32, msg []byte) ([]byte, error) {
+	var m query
+	if err := json.Unmarshal(msg, &m); err != nil {
+		return nil, fmt.Errorf("partitions that node %d asks for: %w", from, err)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	var records []leaderRecord
+	for _, a := range m.Partitions[:min(len(m.Partitions), maxAsked)] {
+		if k, ok := l.own[PartitionID{a.TopicID, a.Index}]; ok {
+			records = append(records, leaderRecord{TopicID: a.TopicID, Index: a.Index, Term: k.Term, Leading: true, InSync: k.InSync})
+		}
+	}
+	return l.encode(records), nil
+}
+
+// Listen handles the messages about leaders. It is called before the network starts.
+func (l *Leaders) Listen(net Transport) {
+	net.Handle(KindLeaders, l.Receive)
+	net.Handle(kindWhoLeads, l.handleQuery)
+}
+
+// query asks a peer which of some partitions it leads: one whose disk
+// hangs is not told any more.
+type query struct {
+	Partitions []PartitionRef `json:"partitions"`
+}
+
+type PartitionRef struct {
+	TopicID string `json:"topic_id"`
+	Index   int32  `json:"partition"`
+}

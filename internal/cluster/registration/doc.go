@@ -1,0 +1,2 @@
+// Package registration is a node's presence in etcd: its identity, lease, status and campaign.
+package registration

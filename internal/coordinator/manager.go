@@ -1,0 +1,219 @@
+package coordinator
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/replica"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/pkg/replication"
+)
+
+// OffsetsTopic is where consumer groups live. Its name is Kafka's.
+const OffsetsTopic = "__consumer_offsets"
+
+// Manager runs a coordinator for each partition of __consumer_offsets that this
+// node leads, for as long as a term lasts.
+type Manager struct {
+	ManagerOptions
+	metrics *Metrics
+	wg      sync.WaitGroup // run, coordinators, the topic's creation
+
+	// The configuration, as of these revisions of the keys that alter it. run's alone.
+	config    group.Config
+	revisions [2]int64
+
+	mu       sync.Mutex
+	closed   bool
+	stop     context.CancelFunc // of run
+	held     map[int32]*heldGroups
+	handoffs map[int32][]handoff // for coordinators that have not begun
+	creating bool
+	uncreate context.CancelFunc // of the topic's creation
+	failed   error              // why the topic could not be created
+
+	recreated atomic.Pointer[recreated]
+}
+
+// heldGroups is the coordinator of one partition in one term.
+type heldGroups struct {
+	c      *Coordinator
+	p      *partition.Partition
+	term   uint64
+	began  time.Time
+	cancel context.CancelFunc
+}
+
+// ManagerOptions configure a Manager.
+type ManagerOptions struct {
+	Self       int32
+	Registerer prometheus.Registerer
+
+	Store    *cluster.Store
+	Host     *replication.Host
+	Leaders  *peers.Leaders
+	Replicas *replica.Manager
+	Changes  *peers.Notifier
+	Logger   *slog.Logger
+	Now      func() time.Time
+
+	// ConfigOf returns the settings of groups that apply in a view.
+	ConfigOf func(*cluster.View) group.Config
+	// CreateTopic creates the offsets topic, unless it exists.
+	CreateTopic func(context.Context) error
+}
+
+// NewManager handles the peers' messages. It is called before the host starts.
+func NewManager(opts ManagerOptions) (*Manager, error) {
+	metrics, err := NewMetrics(opts.Registerer)
+	if err != nil {
+		return nil, err
+	}
+	g := &Manager{ManagerOptions: opts, metrics: metrics, held: make(map[int32]*heldGroups), handoffs: make(map[int32][]handoff), revisions: [2]int64{-1}}
+	opts.Host.Net().Handle(peers.KindSessions, g.importSessions)
+	return g, nil
+}
+
+// Run follows what this node leads, until ctx ends.
+func (g *Manager) Run(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	g.mu.Lock()
+	if g.closed {
+		g.mu.Unlock()
+		cancel()
+		return
+	}
+	g.stop = cancel
+	g.wg.Add(1)
+	g.mu.Unlock()
+	defer g.wg.Done()
+	defer cancel()
+	var last *cluster.View
+	for ctx.Err() == nil {
+		changed := g.Changes.Wait()
+		v := g.Store.View()
+		g.configure(v)
+		g.follow(ctx, v)
+		if last != nil && v != last {
+			g.forget(last, v)
+		}
+		last = v
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// configure tells the coordinators how groups are configured, when that has changed.
+func (g *Manager) configure(v *cluster.View) {
+	revisions := [2]int64{v.Configs[g.Self].ModRevision, v.Configs[0].ModRevision}
+	if revisions == g.revisions {
+		return
+	}
+	g.revisions = revisions
+	g.config = g.ConfigOf(v)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, h := range g.held {
+		h.c.Configure(g.config)
+	}
+}
+
+// follow starts and ends coordinators as leaderships come and go.
+func (g *Manager) follow(ctx context.Context, v *cluster.View) {
+	t := v.Topics[OffsetsTopic]
+	leads := make(map[int32]*partition.Partition)
+	for i := range t.Partitions {
+		if p, ok := g.Replicas.Get(peers.PartitionID{TopicID: t.ID, Index: i}); ok && p.Group().Status().Leading {
+			leads[i] = p
+		}
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.closed {
+		return
+	}
+	for i, h := range g.held {
+		if p := leads[i]; p != h.p || p.Group().Status().Term != h.term {
+			h.cancel()
+			delete(g.held, i)
+		}
+	}
+	for i, p := range leads {
+		if s := p.Group().Status(); g.held[i] == nil && s.Leading {
+			g.startLocked(ctx, v, i, p, s.Term)
+		}
+	}
+}
+
+func (g *Manager) startLocked(ctx context.Context, v *cluster.View, index int32, p *partition.Partition, term uint64) {
+	all := ctx
+	ctx, cancel := context.WithCancel(ctx)
+	h := &heldGroups{p: p, term: term, began: time.Now(), cancel: cancel}
+	h.c = New(Options{
+		Log: Of(p), Term: term, Groups: g.config, Now: g.Now, Metrics: g.metrics,
+		Logger: g.Logger.With("topic", OffsetsTopic, "partition", index),
+	})
+	// Topics may have been deleted while nobody coordinated the partition.
+	for id, d := range v.Deleted {
+		h.c.RemoveTopic(deletedTopic(id, d))
+	}
+	g.held[index] = h
+	g.settleLocked(index, h)
+	id := peers.PartitionID{TopicID: v.Topics[OffsetsTopic].ID, Index: index}
+	g.wg.Go(func() {
+		defer cancel()
+		h.c.Run(ctx)
+		g.mu.Lock()
+		if g.held[index] == h {
+			delete(g.held, index)
+		}
+		g.mu.Unlock()
+		g.handOff(all, id, h)
+	})
+}
+
+// Of returns the coordinator of a partition, if it is here.
+func (g *Manager) Of(index int32) *Coordinator {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if h := g.held[index]; h != nil {
+		return h.c
+	}
+	return nil
+}
+
+// All returns the coordinators on this node.
+func (g *Manager) All() []*Coordinator {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	list := make([]*Coordinator, 0, len(g.held))
+	for _, h := range g.held {
+		list = append(list, h.c)
+	}
+	return list
+}
+
+// Close ends all coordinators: what waits is answered with NOT_COORDINATOR, and
+// what comes as well. It returns when nothing runs any more.
+func (g *Manager) Close() {
+	g.mu.Lock()
+	g.closed = true
+	if g.stop != nil {
+		g.stop()
+	}
+	if g.uncreate != nil {
+		g.uncreate()
+	}
+	g.mu.Unlock()
+	g.wg.Wait()
+}

@@ -1,0 +1,2 @@
+// Package pace has the rate limiter, the cancellable sleep and the backoff.
+package pace

@@ -1,0 +1,245 @@
+package integrity
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+)
+
+// Messages about what replicas store. See docs/formats.md.
+
+const (
+	// digestBytes and digestBatches bound one digest, and detailBatches a list.
+	digestBytes   = 4 << 20
+	digestBatches = 4096
+	detailBatches = 4 * digestBatches
+	segmentPart   = 1 << 20 // bytes of a segment in one message
+	repairTimeout = 10 * time.Minute
+)
+
+// verifyRequest asks a replica's node about it.
+type verifyRequest struct {
+	TopicID   string `json:"topic_id"`
+	Partition int32  `json:"partition"`
+	Replica   uint64 `json:"replica"`
+	// Digest or Prove (a segment's base offset) may be set.
+	Digest *seglog.DigestRequest `json:"digest,omitempty"`
+	Prove  *int64                `json:"prove,omitempty"`
+	// So may one of these, for what was compacted.
+	Layout bool                  `json:"layout,omitempty"`
+	Values *seglog.ValuesRequest `json:"values,omitempty"`
+	// Compacted asks for the last compaction that the replica has carried out durably.
+	Compacted bool `json:"compacted,omitempty"`
+}
+
+// verifyReply is about one replica.
+type verifyReply struct {
+	Applied       uint64         `json:"applied,omitempty"` // raft index
+	Start         int64          `json:"start"`
+	HighWatermark int64          `json:"high_watermark,omitempty"`
+	Digest        *seglog.Digest `json:"digest,omitempty"`
+	Damage        string         `json:"damage,omitempty"` // of the segment that was to be proved
+
+	Layout    *partition.Layout `json:"layout,omitempty"`
+	Values    *seglog.Values    `json:"values,omitempty"`
+	Compacted int64             `json:"compacted,omitempty"`
+}
+
+// segmentRequest asks for part of a segment, or to have it mended.
+type segmentRequest struct {
+	TopicID   string `json:"topic_id"`
+	Partition int32  `json:"partition"`
+	Replica   uint64 `json:"replica"`
+	Segment   int64  `json:"segment"` // base offset
+	// Generation of the segment, for a replica that is not open there.
+	Generation int64 `json:"generation,omitempty"`
+	Pos        int64 `json:"pos,omitempty"`
+	Bytes      int   `json:"bytes,omitempty"`
+	// Last is the segment's last offset, if whoever asks wants to know that it is
+	// below the log start: the answer is empty then.
+	Last *int64 `json:"last,omitempty"`
+}
+
+// errLetGo says that a segment lies below another replica's log start.
+var errLetGo = errors.New("the segment lies below the log start there")
+
+type repairReply struct {
+	Mended bool `json:"mended"` // false: it was whole
+}
+
+// handleDigests answers the other nodes. It comes before the network starts.
+func (in *Service) handleDigests() {
+	net := in.Host.Net()
+	net.Handle(peers.KindVerify, func(_ int32, msg []byte) ([]byte, error) {
+		var r verifyRequest
+		if err := json.Unmarshal(msg, &r); err != nil {
+			return nil, fmt.Errorf("verify: %w", err)
+		}
+		reply, err := in.examine(r)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(reply)
+	})
+	net.Handle(peers.KindSegment, func(_ int32, msg []byte) ([]byte, error) {
+		var r segmentRequest
+		if err := json.Unmarshal(msg, &r); err != nil {
+			return nil, fmt.Errorf("segment: %w", err)
+		}
+		return in.readSegment(r)
+	})
+	net.Handle(peers.KindRepair, func(_ int32, msg []byte) ([]byte, error) {
+		var r segmentRequest
+		if err := json.Unmarshal(msg, &r); err != nil {
+			return nil, fmt.Errorf("mend: %w", err)
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), repairTimeout)
+		defer cancel()
+		reply, err := in.repairSegment(ctx, r)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(reply)
+	})
+	net.Handle(peers.KindCorrupt, in.repairer.hear)
+}
+
+// replica returns an open replica by its id.
+func (in *Service) replica(topicID string, index int32, replica uint64) (*partition.Partition, error) {
+	p, ok := in.Replicas.Get(peers.PartitionID{TopicID: topicID, Index: index})
+	if !ok || p.Group().Replica() != replica {
+		return nil, fmt.Errorf("replica %d is not open at node %d", replica, in.Self)
+	}
+	return p, nil
+}
+
+// examine answers a question about a replica of this node.
+func (in *Service) examine(r verifyRequest) (reply verifyReply, err error) {
+	p, err := in.replica(r.TopicID, r.Partition, r.Replica)
+	if err != nil {
+		return reply, err
+	}
+	switch {
+	case r.Digest != nil:
+		q := *r.Digest
+		bound := digestBatches
+		if q.Each {
+			bound = detailBatches
+		}
+		if q.MaxBytes <= 0 || q.MaxBytes > 4*digestBytes {
+			q.MaxBytes = digestBytes
+		}
+		if q.MaxBatches <= 0 || q.MaxBatches > bound {
+			q.MaxBatches = bound
+		}
+		var d seglog.Digest
+		if d, reply.Start, err = p.Digest(q); err == nil {
+			reply.Digest = &d
+		}
+	case r.Layout:
+		var l partition.Layout
+		if l, err = p.Layout(); err == nil {
+			reply.Layout = &l
+		}
+	case r.Values != nil:
+		ctx, cancel := context.WithTimeout(context.Background(), valuesTimeout)
+		defer cancel()
+		var v seglog.Values
+		if v, err = p.Values(ctx, *r.Values, in.CompactionMemory); err == nil {
+			reply.Values = &v
+		}
+	case r.Compacted:
+		reply.Compacted, err = p.Compacted()
+	case r.Prove != nil:
+		reply.Damage, err = p.Prove(*r.Prove)
+	default:
+		var at partition.Replica
+		if at, err = p.Replica(); err == nil {
+			reply = verifyReply{Applied: at.Applied, Start: at.Start, HighWatermark: at.HighWatermark}
+		}
+	}
+	return reply, err
+}
+
+// readSegment reads part of a segment of this node's, from its file if the
+// replica is not open: who asks knows what it must be.
+func (in *Service) readSegment(r segmentRequest) ([]byte, error) {
+	if r.Bytes <= 0 || r.Bytes > segmentPart || r.Pos < 0 || r.Segment < 0 {
+		return nil, fmt.Errorf("segment: %d bytes at %d of segment %d are out of bounds", r.Bytes, r.Pos, r.Segment)
+	}
+	buf := make([]byte, r.Bytes)
+	var got int
+	p, err := in.replica(r.TopicID, r.Partition, r.Replica)
+	if err == nil {
+		if at, err := p.Replica(); err == nil && r.Last != nil && at.Start > *r.Last {
+			return nil, nil
+		}
+		got, err = p.ReadSegment(r.Segment, buf, r.Pos)
+	} else {
+		got, err = in.Replicas.ReadClosed(peers.PartitionID{TopicID: r.TopicID, Index: r.Partition}, r.Replica, r.Segment, r.Generation, r.Pos, buf)
+	}
+	if got == len(buf) {
+		return buf, nil
+	}
+	return nil, fmt.Errorf("segment %d of replica %d: %d of %d bytes at %d: %w", r.Segment, r.Replica, got, len(buf), r.Pos, err)
+}
+
+// ask sends a message to a node, or answers it itself.
+func (in *Service) ask(ctx context.Context, node int32, r verifyRequest) (reply verifyReply, err error) {
+	if node == in.Self {
+		return in.examine(r)
+	}
+	err = in.callJSON(ctx, node, peers.KindVerify, r, &reply)
+	return reply, err
+}
+
+func (in *Service) callJSON(ctx context.Context, node int32, kind byte, request, reply any) error {
+	msg, err := json.Marshal(request)
+	if err != nil {
+		return err
+	}
+	answer, err := in.Host.Net().Call(ctx, node, raftnet.Bulk, kind, msg)
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(answer, reply); err != nil {
+		return fmt.Errorf("answer of node %d: %w", node, err)
+	}
+	return nil
+}
+
+// fetchSegment reads a segment of another node's replica.
+func (in *Service) fetchSegment(ctx context.Context, node int32, r segmentRequest) seglog.Fetch {
+	return func(base int64, p []byte, off int64) (done int, err error) {
+		for done < len(p) {
+			q := r
+			q.Segment, q.Pos, q.Bytes = base, off+int64(done), min(len(p)-done, segmentPart)
+			if err := in.repairer.pace.Wait(ctx, int64(q.Bytes)); err != nil {
+				return done, err
+			}
+			msg, err := json.Marshal(q)
+			if err != nil {
+				return done, err
+			}
+			got, err := in.Host.Net().Call(ctx, node, raftnet.Bulk, peers.KindSegment, msg)
+			if err != nil {
+				return done, err
+			}
+			if len(got) == 0 {
+				return done, errLetGo
+			}
+			if len(got) != q.Bytes {
+				return done, errors.New("segment: the answer has the wrong length")
+			}
+			done += copy(p[done:], got)
+		}
+		return done, nil
+	}
+}

@@ -1,0 +1,206 @@
+package nodehealth
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster/health"
+)
+
+// Each node measures its own condition and sends it to its peers with its diskReport. That
+// is how any node can say which link or node is faulty, and that a peer which it can't reach
+// is well.
+
+const (
+	// vouchAfter is how long others must reach a peer that this node does not, before it
+	// believes them: they may only be slower to notice its death.
+	vouchAfter = 1500 * time.Millisecond
+	// lostAfter is how long a peer must be down before the link counts as lost.
+	lostAfter = 3 * time.Second
+	// A round trip above farRTT in farLooks looks in a row is slow.
+	farRTT   = 300 * time.Millisecond
+	farLooks = 4
+	// maxBlocked and maxDetail keep a report small.
+	maxBlocked, maxDetail = 20, 200
+)
+
+// condition is this node's own, and what it has concluded from those of its peers.
+type condition struct {
+	own     atomic.Pointer[health.Condition]
+	witness atomic.Pointer[map[int32]Witnesses] // of the peers that this node does not reach
+
+	mu    sync.Mutex
+	down  map[int32]*outage
+	slow  map[int32]int // looks in a row with a slow round trip
+	etcd  error         // why the status was not written
+	since time.Time     // when that began
+}
+
+// Witnesses say who knows that a node runs.
+type Witnesses struct{ Peers, etcd bool }
+
+// outage is a peer that this node does not reach. The times say since when; zero: not now.
+type outage struct{ lost, reached, registered time.Time }
+
+// Serving says that a node runs and is part of the cluster: this one or another reaches it.
+func (m *Monitor) Serving(node int32) bool {
+	return m.Peers.Alive(node) || m.condition.witnesses(node).Peers
+}
+
+// OnlyOthersReach says that a node runs, and that it is of no use to ask it from here.
+func (m *Monitor) OnlyOthersReach(node int32) bool {
+	return m.condition.witnesses(node) != Witnesses{} && !m.Peers.Alive(node)
+}
+
+func (c *condition) witnesses(node int32) Witnesses {
+	if w := c.witness.Load(); w != nil {
+		return (*w)[node]
+	}
+	return Witnesses{}
+}
+
+// followOutages concludes which unreachable peers are well, and wakes everybody if that changed.
+func (m *Monitor) followOutages(now time.Time) {
+	c := &m.condition
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	down, witness := make(map[int32]*outage), make(map[int32]Witnesses)
+	lasts := func(since *time.Time, holds bool, least time.Duration) bool {
+		if !holds {
+			*since = time.Time{}
+		} else if since.IsZero() {
+			*since = now
+		}
+		return holds && now.Sub(*since) >= least
+	}
+	for _, peer := range m.Peers.Peers() {
+		if m.Peers.Alive(peer) {
+			continue
+		}
+		o := cmp.Or(c.down[peer], &outage{lost: now})
+		down[peer] = o
+		reached := slices.ContainsFunc(m.slow.fresh(now), func(r diskReport) bool { return slices.Contains(r.Reaches, peer) })
+		_, registered := m.Store.View().Nodes[peer]
+		w := Witnesses{
+			Peers: lasts(&o.reached, reached, vouchAfter),
+			etcd:  lasts(&o.registered, registered && m.Store.Connected(), m.SessionTTL+lostAfter), // so it has renewed its lease
+		}
+		if w != (Witnesses{}) {
+			witness[peer] = w
+		}
+	}
+	c.down = down
+	if old := c.witness.Swap(&witness); old != nil && !maps.Equal(*old, witness) {
+		m.Changes.Notify()
+	}
+}
+
+// hearReport takes in a peer's report.
+func (m *Monitor) hearReport(from int32, msg []byte) ([]byte, error) {
+	_, err := m.slow.hear(from, msg)
+	if w := m.condition.witness.Load(); w != nil && len(*w) > 0 {
+		m.followOutages(time.Now()) // clients must not be sent to a node that has just died
+	}
+	return nil, err
+}
+
+// measureCondition is called once a second. write is what a durable write takes.
+func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Condition {
+	m.followOutages(now)
+	own := health.Condition{
+		LateMS: m.Host.Net().Lateness().Milliseconds(), WriteMS: write.Milliseconds(), BacklogMS: m.Host.Backlog().Milliseconds(),
+	}
+	own.Blocked = m.blocked()
+	if len(own.Blocked) > maxBlocked {
+		own.Blocked, own.MoreBlocked = own.Blocked[:maxBlocked], len(own.Blocked)-maxBlocked
+	}
+	c := &m.condition
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	slow := make(map[int32]int)
+	for _, l := range m.Host.Net().Links() {
+		own.Reaches = append(own.Reaches, l.Node)
+		if l.Impaired {
+			own.Impaired = append(own.Impaired, l.Node)
+		}
+		if l.RTT > farRTT {
+			slow[l.Node] = c.slow[l.Node] + 1
+		}
+		if slow[l.Node] >= farLooks {
+			if own.FarMS == nil {
+				own.FarMS = make(map[int32]int64)
+			}
+			own.FarMS[l.Node] = l.RTT.Milliseconds()
+		}
+	}
+	c.slow = slow
+	for _, peer := range slices.Sorted(maps.Keys(c.down)) {
+		if o := c.down[peer]; now.Sub(o.lost) >= lostAfter && !o.reached.IsZero() && now.Sub(o.reached) >= vouchAfter {
+			own.Lost = append(own.Lost, peer)
+		}
+	}
+	if c.etcd != nil && now.Sub(c.since) >= lostAfter {
+		own.StatusError = detail(c.etcd)
+	}
+	c.own.Store(&own)
+	return own
+}
+
+// noteStatus takes in how a write of the status ended, and says whether a failure began with it.
+func (c *condition) noteStatus(err error, now time.Time) (began bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if began = c.etcd == nil && err != nil; began {
+		c.since = now
+	}
+	c.etcd = err
+	return began
+}
+
+func detail(err error) string {
+	text := err.Error()
+	return text[:min(len(text), maxDetail)]
+}
+
+// blocked lists the replicas here that take no records, the gravest first.
+func (m *Monitor) blocked() (all []health.Blocked) {
+	for _, topic := range m.Replicas.UnopenedTopics() {
+		all = append(all, health.Blocked{Topic: topic, Partition: -1, Why: health.BlockedUnopened})
+	}
+	for _, o := range m.Replicas.All() {
+		b, g := health.Blocked{Topic: o.Topic, Partition: o.ID.Index}, o.Partition.Group()
+		switch err := g.Stopped(); {
+		case err != nil:
+			b.Why, b.Detail = health.BlockedStopped, detail(err)
+		case !g.Status().Leading:
+			continue
+		case g.Stalled():
+			b.Why = health.BlockedStalled
+		case o.Partition.Restoring():
+			b.Why = health.BlockedRestoring
+		case o.Partition.TooFewInSync():
+			b.Why = health.BlockedInSync
+		default:
+			continue
+		}
+		all = append(all, b)
+	}
+	order := []string{health.BlockedUnopened, health.BlockedStopped, health.BlockedStalled, health.BlockedInSync, health.BlockedRestoring}
+	slices.SortFunc(all, func(a, b health.Blocked) int {
+		return cmp.Or(cmp.Compare(slices.Index(order, a.Why), slices.Index(order, b.Why)), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return all
+}
+
+// Conditions are those of this node and of the peers that have reported lately.
+func (m *Monitor) Conditions() map[int32]health.Condition {
+	all := m.slow.conditions(time.Now())
+	if own := m.condition.own.Load(); own != nil {
+		all[m.Self] = *own
+	}
+	return all
+}

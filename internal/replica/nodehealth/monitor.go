@@ -1,0 +1,105 @@
+package nodehealth
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/replica"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/watchdog"
+	"github.com/raftsman/raftsman/pkg/replication"
+)
+
+// Options configure a Monitor.
+type Options struct {
+	Self             int32
+	FS               vfs.FS
+	DataDir          string
+	MinFreeDisk      int64
+	SlowDiskRecovery time.Duration
+	SessionTTL       time.Duration
+	Registerer       prometheus.Registerer
+
+	Store    *cluster.Store
+	Host     *replication.Host
+	Peers    *peers.Directory
+	Leaders  *peers.Leaders
+	Replicas *replica.Manager
+	Changes  *peers.Notifier
+	Watchdog *watchdog.Watchdog
+	Logger   *slog.Logger
+
+	// OnFull and onSlow are called when the disk becomes so, and when that ends.
+	OnFull, OnSlow func(is bool)
+	// Reclaim is called again and again while the disk is full.
+	Reclaim func()
+}
+
+// kafkaServer is what must stop serving while the disk hangs.
+type kafkaServer interface {
+	Divert(elsewhere func(topic string, index int32) bool)
+	Suspend()
+	Resume()
+}
+
+// Monitor measures a node's disk, links and replicas, and exchanges the results with its peers.
+type Monitor struct {
+	Options
+	space     space
+	slow      slowDisk
+	lags      lags
+	condition condition
+	stuck     atomic.Bool // the disk of the write-ahead log hangs
+}
+
+// New handles the peers' reports. It is called before the host starts.
+func New(opts Options) (*Monitor, error) {
+	m := &Monitor{Options: opts}
+	opts.Host.Net().Handle(peers.KindDisk, m.hearReport)
+	return m, errors.Join(m.registerSpace(), m.registerSlowDisk())
+}
+
+// Run measures until ctx ends. While the disk hangs, server sends clients to the partitions'
+// new leaders, and then stops answering.
+func (m *Monitor) Run(ctx context.Context, server kafkaServer, ledElsewhere func(topic string, index int32) bool) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { m.watchSpace(ctx) })
+	wg.Go(func() { m.watchSlowDisk(ctx) })
+	m.watchDisk(ctx, server, ledElsewhere)
+}
+
+// Stalled says whether the disk of the write-ahead log hangs.
+func (m *Monitor) Stalled() bool { return m.stuck.Load() }
+
+// Full says whether the node takes no records for lack of space.
+func (m *Monitor) Full() bool { return m.space.full.Load() }
+
+// FreeBytes is the free space at the last check.
+func (m *Monitor) FreeBytes() int64 { return m.space.free.Load() }
+
+// Room is how many bytes of replicas the node could take.
+func (m *Monitor) Room() int64 { return m.space.room(m.MinFreeDisk) }
+
+// SlowMS is what a write takes while the disk is much slower than those of others, and else 0.
+func (m *Monitor) SlowMS() int64 { return m.slow.milliseconds() }
+
+// LagOf is how far the worst replica on a node is behind its leader here.
+func (m *Monitor) LagOf(node int32) (behind time.Duration, entries uint64) {
+	lag := m.lags.of(node)
+	return lag.behind, lag.entries
+}
+
+// WitnessesOf says who knows that a node runs which this one does not reach.
+func (m *Monitor) WitnessesOf(node int32) Witnesses { return m.condition.witnesses(node) }
+
+// NoteStatus takes in how a write of the status ended, and says whether a failure began with it.
+func (m *Monitor) NoteStatus(err error, now time.Time) bool { return m.condition.noteStatus(err, now) }

@@ -1,0 +1,67 @@
+package nodehealth
+
+import (
+	"context"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/watchdog"
+)
+
+// A disk that hangs: the write-ahead log notices by an fsync that lasts
+// (replication.Host.Healthy). To the other nodes this one is lost from then on,
+// and they elect leaders. raft here waits for the disk, so it can't step down,
+// nor answer what was proposed; its clients are sent to the new leaders.
+
+const (
+	diskCheck = 100 * time.Millisecond // between looks while it hangs
+	// suspendAfter is how long after it was noticed clients are cut off that
+	// were not sent elsewhere: they ask other nodes then. A client that comes to
+	// them before they have elected leaders is sent back here, and some then wait
+	// for seconds.
+	suspendAfter = 1500 * time.Millisecond
+)
+
+// watchDisk turns clients away while the disk hangs.
+func (m *Monitor) watchDisk(ctx context.Context, server kafkaServer, ledElsewhere func(topic string, index int32) bool) {
+	look := time.NewTimer(0)
+	defer look.Stop()
+	var since time.Time // the disk hangs
+	suspended := false
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-look.C:
+		}
+		m.Watchdog.Beat("disk", watchdog.Timeout)
+		if left := m.Host.HealthyFor(); left > 0 {
+			look.Reset(left)
+			if !since.IsZero() {
+				m.Logger.Info("the disk answers again", "after", time.Since(since).Round(time.Millisecond))
+				since, suspended = time.Time{}, false
+				m.stuck.Store(false)
+				m.Changes.Notify()
+				server.Resume()
+			}
+			continue
+		}
+		look.Reset(diskCheck)
+		if since.IsZero() {
+			since = time.Now()
+			m.stuck.Store(true)
+			m.Changes.Notify() // sessions find their partitions anew
+			m.Logger.Error("the disk of the write-ahead log hangs: this node answers neither nodes nor clients until it goes on; look at the disk", "dir", m.DataDir)
+		}
+		if suspended {
+			continue
+		}
+		asking, cancel := context.WithTimeout(ctx, diskCheck)
+		m.Leaders.Query(asking, m.Host.Net())
+		cancel()
+		server.Divert(ledElsewhere)
+		if time.Since(since) >= suspendAfter {
+			suspended = true
+			server.Suspend()
+		}
+	}
+}

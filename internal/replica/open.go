@@ -1,0 +1,135 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strconv"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/datadir"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/pkg/replication"
+)
+
+func (r *Manager) ReplicaDir(replica uint64) string {
+	return vfs.Join(r.dir, strconv.FormatUint(replica, 10))
+}
+
+func (r *Manager) openOne(id peers.PartitionID, topic string, replica uint64, a cluster.Assignment, settings partition.Settings) error {
+	if a.Recovered != nil && a.Recovered.Into == replica {
+		if err := r.inherit(id, topic, a.Recovered, settings); err != nil {
+			return fmt.Errorf("begin %s/%d anew from replica %d: %w", topic, id.Index, a.Recovered.From, err)
+		}
+	}
+	if err := r.begunAnew(id, replica, a); err != nil {
+		return fmt.Errorf("open %s/%d: %w", topic, id.Index, err)
+	}
+	f := replicaFile{Topic: topic, TopicID: id.TopicID, Index: id.Index, Replica: replica}
+	if err := r.writeReplicaFile(f); err != nil {
+		return fmt.Errorf("open %s/%d: %w", topic, id.Index, err)
+	}
+	r.mu.Lock()
+	r.onDisk[replica] = f
+	r.mu.Unlock()
+	return r.openPartition(f, ReplicaIDs(a.Bootstrap()), a, settings)
+}
+
+// openFormer opens a replica that its partition's assignment does not name any
+// more, or whose assignment is missing. It has bootstrapped already if it had to.
+func (r *Manager) openFormer(f replicaFile, replica uint64, a cluster.Assignment, settings partition.Settings) error {
+	r.log.Info("opening a replica that no assignment names: it stays until its group's leader has confirmed that it was removed",
+		"topic", f.Topic, "partition", f.Index, "replica", replica)
+	return r.openPartition(f, nil, a, settings)
+}
+
+func (r *Manager) openPartition(f replicaFile, initial []uint64, a cluster.Assignment, settings partition.Settings) error {
+	if err := r.refuseLostLog(f.Replica); err != nil {
+		return fmt.Errorf("open %s/%d: %w", f.Topic, f.Index, err)
+	}
+	id := f.id()
+	cfg := r.partitionConfig(f, settings)
+	cfg.Initial = initial
+	if a.Recovered != nil {
+		cfg.Term = a.Recovered.Term
+	}
+	r.setOpening(id, true)
+	defer r.setOpening(id, false)
+	p, err := partition.Open(cfg)
+	var bad *partition.DamagedError
+	if errors.As(err, &bad) {
+		r.corrupt(id, f.Replica, bad.Segment.Base, bad.Damage, bad)
+	}
+	r.mu.Lock()
+	delete(r.placeholders, f.Replica) // what could not be opened with it is damaged elsewhere too, or again
+	r.mu.Unlock()
+	if err != nil {
+		return datadir.WithRemedy(fmt.Errorf("open %s/%d: %w", f.Topic, f.Index, err))
+	}
+	if err := r.markLog(f.Replica); err != nil {
+		return errors.Join(fmt.Errorf("open %s/%d: %w", f.Topic, f.Index, err), p.Close())
+	}
+	if a.TopicID == f.TopicID {
+		p.Group().SetTarget(target(a))
+	}
+	r.add(&Replica{id, f.Topic, f.Replica, p, initial == nil})
+	if p.Group().Status().Leading {
+		r.found()
+	}
+	r.log.Debug("opened a replica", "topic", f.Topic, "partition", f.Index, "replica", f.Replica)
+	return nil
+}
+
+// hasLogMark in a replica's directory says that its raft-boltdb file was made.
+const hasLogMark = "has-log"
+
+// refuseLostLog refuses a replica whose raft-boltdb file is gone: it would begin anew without
+// its votes, and remove its segments as what a crash has left. Older programs wrote no mark.
+func (r *Manager) refuseLostLog(replica uint64) error {
+	file, dir := r.host.LogFile(replica), r.ReplicaDir(replica)
+	if file == "" {
+		return nil
+	}
+	if _, err := r.Fs.Stat(file); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if _, err := r.Fs.Stat(vfs.Join(dir, hasLogMark)); errors.Is(err, fs.ErrNotExist) {
+		if used, err := datadir.HasSegments(r.Fs, dir); !used {
+			return err
+		}
+	} else if err != nil {
+		return err
+	}
+	return fmt.Errorf("the log of replica %d, %s, is gone: put it back, or start this node with an empty data directory to have it rebuilt from the others", replica, file)
+}
+
+// markLog notes that an open replica has a raft-boltdb file, if it has.
+func (r *Manager) markLog(replica uint64) error {
+	if r.host.LogFile(replica) == "" {
+		return nil
+	}
+	return datadir.WriteMark(r.Fs, vfs.Join(r.ReplicaDir(replica), hasLogMark), "this replica has a raft-boltdb file; without it it is not opened\n")
+}
+
+func (r *Manager) partitionConfig(f replicaFile, settings partition.Settings) partition.Config {
+	id := f.id()
+	var standIn *int64
+	r.mu.Lock()
+	if segment, ok := r.placeholders[f.Replica]; ok {
+		standIn = &segment
+	}
+	r.mu.Unlock()
+	return partition.Config{
+		StandIn:      standIn,
+		AskCompacted: func(ctx context.Context, replica uint64) (int64, error) { return r.askCompacted(ctx, id, replica) },
+		OnCompaction: func() { r.compact(id, f.Replica) }, UpkeepInterval: r.maintenance,
+		Topic: f.Topic, TopicID: f.TopicID, Index: f.Index, Replica: f.Replica,
+		Dir: r.ReplicaDir(f.Replica), Host: r.host, Segments: r.segments, Settings: settings, Metrics: r.metrics,
+		OnStatus: func(s replication.Status) { r.onStatus(id, f.Replica, s) }, OnHalt: r.rescan, Logger: r.log, Now: r.now, Level: r.level,
+		OnDamage: func(segment int64, err *seglog.DamageError) { r.corrupt(id, f.Replica, segment, err, nil) },
+	}
+}

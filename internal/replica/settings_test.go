@@ -1,0 +1,129 @@
+package replica
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+)
+
+// What a topic's configuration means to its partitions, over what brokers have
+// set.
+func TestTopicSettings(t *testing.T) {
+	r := &Manager{self: 2, static: map[string]string{"log.segment.bytes": "1048576"}, maxBatch: 64<<20 - EntryOverhead}
+	v := &cluster.View{
+		Topics: map[string]cluster.Topic{
+			"plain":   {},
+			"compact": {Config: map[string]string{"cleanup.policy": "compact", "retention.ms": "5", "retention.bytes": "6"}},
+			"both":    {Config: map[string]string{"cleanup.policy": "compact,delete", "retention.ms": "5"}},
+			"all": {Config: map[string]string{
+				"message.timestamp.type": "LogAppendTime", "message.timestamp.before.max.ms": "0", "message.timestamp.after.max.ms": "9223372036854775807",
+				"segment.ms": "7", "segment.bytes": "20000", "retention.ms": "-1", "retention.bytes": "100", "max.message.bytes": "1000",
+				"delete.retention.ms": "8", "min.compaction.lag.ms": "9", "max.compaction.lag.ms": "10", "min.cleanable.dirty.ratio": "0.25",
+			}},
+			"closed": {Config: map[string]string{"max.message.bytes": "0"}},
+			"spoilt": {Config: map[string]string{"retention.ms": "365d", "segment.bytes": "1", "no.such": "1"}},
+			"policy": {Config: map[string]string{"cleanup.policy": "compacted"}},
+		},
+	}
+	const day = 24 * time.Hour
+	plain := partition.Settings{
+		SegmentBytes: 1 << 20, SegmentTime: 7 * day, RetentionTime: 7 * day, RetentionBytes: -1, MaxMessageBytes: 1<<20 + 12,
+		CleanupDelete: true, DeleteRetention: day, MinCleanableRatio: 0.5, TimestampAfterMax: time.Hour, MaxRecordBytes: 2147483639, MinInSync: 1,
+	}
+	with := func(change func(*partition.Settings)) partition.Settings {
+		s := plain
+		change(&s)
+		return s
+	}
+	check := func(topic string, want partition.Settings) {
+		t.Helper()
+		if got := r.Settings(v, topic); got != want {
+			t.Errorf("%s:\n%+v, want\n%+v", topic, got, want)
+		}
+	}
+	check("plain", plain)
+	check("gone", with(func(s *partition.Settings) { s.CleanupDelete = false })) // nobody knows for how long it keeps records
+	kept := with(func(s *partition.Settings) { s.RetentionTime = -1 })           // for a year or for ever
+	check("spoilt", kept)
+	check("policy", with(func(s *partition.Settings) { s.CleanupDelete = false }))
+	check("closed", with(func(s *partition.Settings) { s.MaxMessageBytes = 1 })) // no batch is as small
+	check("compact", with(func(s *partition.Settings) {
+		s.CleanupDelete, s.CleanupCompact, s.RetentionTime = false, true, -1
+	}))
+	check("both", with(func(s *partition.Settings) {
+		s.CleanupCompact, s.RetentionTime = true, 5*time.Millisecond
+	}))
+	const ms = time.Millisecond
+	check("all", partition.Settings{
+		MaxRecordBytes: 2147483639, MinInSync: 1, SegmentBytes: 20000, SegmentTime: 7 * ms, RetentionTime: -1, RetentionBytes: 100, MaxMessageBytes: 1000, CleanupDelete: true,
+		DeleteRetention: 8 * ms, MinCompactionLag: 9 * ms, MaxCompactionLag: 10 * ms, MinCleanableRatio: 0.25,
+		LogAppendTime: true, TimestampBeforeMax: 1,
+	})
+
+	// A later view in which brokers have set something: for this node, and for all.
+	later := *v
+	later.Configs = map[int32]cluster.BrokerConfig{
+		0: {Config: map[string]string{"log.retention.hours": "2", "message.max.bytes": "77"}, ModRevision: 5},
+		1: {Config: map[string]string{"message.max.bytes": "99"}, ModRevision: 6},
+		2: {Config: map[string]string{"log.segment.bytes": "30000"}, ModRevision: 7},
+	}
+	v = &later
+	check("plain", with(func(s *partition.Settings) {
+		s.RetentionTime, s.MaxMessageBytes, s.SegmentBytes = 2*time.Hour, 77, 30000
+	}))
+	check("both", with(func(s *partition.Settings) {
+		s.CleanupCompact, s.RetentionTime, s.MaxMessageBytes, s.SegmentBytes = true, 5*time.Millisecond, 77, 30000
+	}))
+
+	// Until etcd has answered since the start, topics may have been told to keep more.
+	old := later
+	old.Source = cluster.SourceDisk
+	v = &old
+	check("plain", with(func(s *partition.Settings) {
+		s.RetentionTime, s.MaxMessageBytes, s.SegmentBytes = -1, 77, 30000
+	}))
+	v = &later
+
+	// No batch is larger than what every node's log takes.
+	small := *v
+	small.Nodes = map[int32]cluster.Node{1: {MaxBatch: 70}, 3: {}}
+	v = &small
+	check("plain", with(func(s *partition.Settings) {
+		s.RetentionTime, s.MaxMessageBytes, s.SegmentBytes = 2*time.Hour, 70, 30000
+	}))
+
+	// What can't be read deletes no records, and is told once.
+	var told strings.Builder
+	r.log = slog.New(slog.NewTextHandler(&told, nil))
+	spoilt := later
+	spoilt.Configs = map[int32]cluster.BrokerConfig{0: {Config: map[string]string{"log.retention.ms": "7d", "log.segment.bytes": "1GB"}, ModRevision: 8}}
+	v = &spoilt
+	check("plain", plain)
+	check("spoilt", kept)
+	if n := strings.Count(told.String(), "Invalid value"); n != 2 {
+		t.Errorf("told %d times:\n%s", n, &told)
+	}
+}
+
+// BenchmarkTopicSettings has 10,000 topics and 100 nodes in each view.
+func BenchmarkTopicSettings(b *testing.B) {
+	r := &Manager{self: 1, static: map[string]string{"log.segment.bytes": "1048576"}, maxBatch: 64<<20 - EntryOverhead}
+	v := cluster.View{Nodes: make(map[int32]cluster.Node), Topics: make(map[string]cluster.Topic)}
+	for id := range int32(100) {
+		v.Nodes[id+1] = cluster.Node{MaxBatch: 1 << 20}
+	}
+	for i := range 10_000 {
+		v.Topics[fmt.Sprint(i)] = cluster.Topic{}
+	}
+	for b.Loop() {
+		next := v
+		for name := range next.Topics {
+			r.Settings(&next, name)
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package replica
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+)
+
+// TestStatusWhileOpened: a replica may lead before it can be found. Until then nobody
+// may take its partition's change for done.
+func TestStatusWhileOpened(t *testing.T) {
+	l, err := openLone(vfs.NewMem())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() {
+		if err := l.close(); err != nil {
+			t.Error(err)
+		}
+	}()
+	n := &Reporter{ReporterOptions{Self: 1, Replicas: l.r}}
+	n.Leaders = peers.NewLeaders(1, func() []int32 { return nil }, func(int32, []byte) {}, func([]peers.PartitionID) {}, l.r.log)
+	n.Leaders.Set(lonePartition, 71, 1, true)
+	moving := func() bool {
+		s, _ := n.Status(viewOf(before))
+		if len(s.Leads["t"]) != 1 {
+			t.Fatalf("it leads the partition: %+v", s)
+		}
+		return slices.Contains(s.Moving["t"], 0)
+	}
+	if !moving() {
+		t.Error("the partition counts as settled while its replica is being opened")
+	}
+	l.r.Reconcile(t.Context(), viewOf(before))
+	testetcd.Eventually(t, "the group to have its members", func() bool { return !moving() })
+}
+
+// reached is what a group has reached.
+type reached struct{ epoch, generation int64 }
+
+func (r reached) Reached() (epoch, generation int64) { return r.epoch, r.generation }
+
+// TestReachedBeforeARestore: generations may begin lower when the metadata was restored. The
+// members of a group count as those of its assignment only when it has reached that.
+func TestReachedBeforeARestore(t *testing.T) {
+	a := cluster.Assignment{Epoch: 2, Generation: 5}
+	for r, want := range map[reached]bool{{2, 5}: true, {2, 6}: true, {3, 1}: true, {2, 4}: false, {1, 9}: false} {
+		if got := hasReached(r, a); got != want {
+			t.Errorf("a group that has reached %+v is where the assignment %d.%d wants it: %t", r, a.Epoch, a.Generation, got)
+		}
+	}
+}

@@ -1,0 +1,2 @@
+// Package watchdog notices loops that have stopped.
+package watchdog

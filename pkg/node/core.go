@@ -1,0 +1,238 @@
+package node
+
+import (
+	"context"
+
+	"github.com/raftsman/raftsman/internal/admin"
+	"github.com/raftsman/raftsman/internal/broker"
+	"github.com/raftsman/raftsman/internal/broker/producerid"
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/controller"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/cluster/registration"
+	"github.com/raftsman/raftsman/internal/coordinator"
+	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/replica"
+	"github.com/raftsman/raftsman/internal/replica/integrity"
+	"github.com/raftsman/raftsman/internal/replica/leadership"
+	"github.com/raftsman/raftsman/internal/replica/nodehealth"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/replica/rollback"
+	"github.com/raftsman/raftsman/internal/storage/datadir"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/watchdog"
+	"github.com/raftsman/raftsman/pkg/election"
+	"github.com/raftsman/raftsman/pkg/replication"
+)
+
+// core is everything that needs the node's identity, in the order in which it is built.
+type core struct {
+	peers    *peers.Directory
+	replicas *replica.Manager
+	host     *replication.Host
+	verifier *peers.Liveness
+	leaders  *peers.Leaders
+
+	integrity *integrity.Service
+	compactor *replica.Compactor
+	freer     *replica.Remover
+	reporter  *replica.Reporter
+	rollbacks *rollback.Watcher
+	handover  *leadership.Balancer
+	monitor   *nodehealth.Monitor
+
+	producerIDs *producerid.Allocator
+	groups      *coordinator.Manager
+	broker      *broker.Broker
+	admin       *admin.Service
+	registrar   *registration.Registrar
+
+	load             registration.WriteRate
+	partitionMetrics *partition.Metrics
+}
+
+// openCore builds the core and starts the network between the nodes. With strict, one replica
+// that has lost its manifest is an error too.
+func (n *Node) openCore(strict bool) error {
+	for _, step := range []func() error{
+		func() error { return n.openReplication(strict) }, n.openReplicas, n.openSupervision, n.openServices,
+	} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	n.host.Net().Watch(func(ev raftnet.PeerEvent) {
+		if ev.Up {
+			n.reporter.SendAll(ev.Node)
+		} else {
+			n.verifier.NoteLoss()
+		}
+		n.wake()
+	})
+	return n.host.Start() // all handlers are registered
+}
+
+// openReplication finds the replicas, and opens the write-ahead log and the network.
+func (n *Node) openReplication(strict bool) (err error) {
+	c, id, memory := &n.cfg, n.dir.ID, n.cfg.memory()
+	n.log.Info("limits", "memory", c.MemoryLimit, "max_replicas", c.MaxReplicas, "wal_size_limit", c.WAL.SizeLimit,
+		"wal_file_size", c.WAL.FileSize, "min_free_disk", c.MinFreeDisk, "segment_bytes", c.SegmentBytes)
+	n.peers = peers.NewDirectory(peers.Options{Self: id.NodeID, FS: c.FS, DataDir: c.DataDir, Logger: n.log, Registration: n.self, Changed: n.wake})
+	n.peers.Load()
+	n.peers.Update(n.store.View())
+	n.replicas, err = replica.NewManager(replica.Options{
+		FS: c.FS, Dir: n.dir.Path("partitions"), Self: id.NodeID, Incarnation: id.Incarnation, Static: staticConfig(c),
+		MaxBatch: c.maxBatch(), MaxReplicas: c.MaxReplicas, Upkeep: c.UpkeepInterval, Logger: n.log, Now: n.now,
+		View: n.store.View, Met: n.peers.All, OnStatus: n.onStatus, OnOpened: n.changes.Notify, Rescan: n.rescan,
+		OnStep: func() { n.turns.Beat("reconcile", watchdog.ReconcileTimeout) },
+	})
+	if err != nil {
+		return datadir.WithRemedy(err)
+	}
+	n.host, err = replication.Open(replication.Config{
+		Dir: c.DataDir, ClusterID: id.ClusterID, NodeID: id.NodeID, Incarnation: id.Incarnation, RefuseLost: strict,
+		Store: c.RaftStore, Listener: n.peerLn, Dial: c.Dial, Resolver: n.peers,
+		HeartbeatTimeout: c.HeartbeatTimeout, ElectionTimeout: c.ElectionTimeout, LeaderLease: c.LeaderLease,
+		WALFileSize: c.WAL.FileSize, WALSizeLimit: c.WAL.SizeLimit, WALCacheBytes: memory.LogCache(), InboxBytes: memory.Replication(),
+		CatchUpRate: c.CatchUpRate, CatchUps: c.CatchUpConcurrency, MoveRate: c.RebalanceRate,
+		OnFatal: n.diskFailed, FS: c.FS, Logger: n.log, Registerer: c.Registerer,
+	})
+	if err != nil {
+		return datadir.WithRemedy(err)
+	}
+	net := n.host.Net()
+	net.SetLevel(n.store.View().Level.Level)
+	n.guard.Attach(net)
+	n.peers.Attach(net)
+	n.verifier = peers.NewLiveness(net)
+	n.onStop("liveness checks", quietly(n.verifier.Wait))
+	n.onStop("replication", n.host.Close)
+	n.leaders = peers.NewLeaders(id.NodeID, n.peers.Peers, func(to int32, msg []byte) { net.Send(to, peers.KindLeaders, msg) }, n.wakeFor, n.log)
+	n.leaders.Listen(net)
+	n.onStop("leaders", n.leaders.Close)
+	return nil
+}
+
+// openReplicas builds what writes, repairs, compacts and removes the replicas' segments.
+func (n *Node) openReplicas() (err error) {
+	c, memory, files := &n.cfg, n.cfg.memory(), openDescriptors()
+	if files < fewDescriptors {
+		n.log.Warn("this process may have few files and connections open; raise the limit (LimitNOFILE= of a systemd unit, ulimit -n)", "limit", int(files), "connections_of_clients", files.clients())
+	}
+	opts := seglog.WriterOptions{Logger: n.log, FS: c.FS, Dir: n.dir.Path(), MinFree: c.MinFreeDisk,
+		TailBytes: memory.Tails(), ReadCacheBytes: memory.ReadCache(), IndexCacheBytes: memory.IndexCache()}
+	files.segments(&opts)
+	writer := seglog.NewWriter(opts)
+	n.onClose("segment writer", writer.Close)
+	if n.partitionMetrics, err = partition.NewMetrics(n.metrics, c.MetricsTopics); err != nil {
+		return err
+	}
+	if n.integrity, err = integrity.New(integrity.Options{
+		Self: n.ID(), CatchUpRate: c.CatchUpRate, ScrubRate: c.ScrubRate, ScrubPause: c.ScrubPause, CompactionMemory: c.CompactionMemory,
+		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Replicas: n.replicas, Logger: n.log, Now: n.now,
+	}); err != nil {
+		return err
+	}
+	if n.compactor, err = replica.NewCompactor(replica.CompactorOptions{
+		CompactionRate: c.CompactionRate, CompactionMemory: c.CompactionMemory, Registerer: n.metrics, Replicas: n.replicas, Logger: n.log,
+	}); err != nil {
+		return err
+	}
+	if n.freer, err = replica.NewRemover(replica.RemoverOptions{
+		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas, Logger: n.log,
+		Wake: n.wake, Rescan: n.rescan,
+	}); err != nil {
+		return err
+	}
+	n.replicas.Attach(replica.Services{
+		Host: n.host, Segments: seglog.Options{FS: c.FS, Logger: n.log, Writer: writer, OnFatal: n.diskFailed}, Metrics: n.partitionMetrics,
+		Corrupt: n.integrity.ReportCorrupt, Compact: n.compactor.Add, Compacted: n.integrity.CompactedAt,
+	})
+	n.onStop("replicas", n.replicas.Close)
+	return n.dir.Initialized(c.RaftStore)
+}
+
+// openSupervision builds what watches the replicas and the disk, and moves leaderships.
+func (n *Node) openSupervision() (err error) {
+	c := &n.cfg
+	n.reporter = replica.NewReporter(replica.ReporterOptions{
+		Self: n.ID(), Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas, Watchdog: n.turns,
+		IsCorrupt: n.integrity.IsCorrupt, Rescan: n.rescan,
+	})
+	n.rollbacks = rollback.New(rollback.Options{
+		Self: n.ID(), RebuildTimeout: c.RebuildTimeout, HadView: n.hadView, Store: n.store, Host: n.host, Peers: n.peers, Replicas: n.replicas,
+		Logger: n.log, Now: n.now, ReportSoon: n.reportSoon,
+	})
+	n.handover = leadership.New(leadership.Options{
+		Self: n.ID(), LeaderReturnDelay: c.LeaderReturnDelay, DrainTimeout: c.DrainTimeout,
+		Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Liveness: n.verifier, Replicas: n.replicas, Logger: n.log, Changed: n.wake,
+	})
+	n.monitor, err = nodehealth.New(nodehealth.Options{
+		Self: n.ID(), FS: c.FS, DataDir: c.DataDir, MinFreeDisk: c.MinFreeDisk, SlowDiskRecovery: c.SlowDiskRecovery, SessionTTL: c.SessionTTL,
+		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas,
+		Changes: n.changes, Watchdog: n.turns, Logger: n.log,
+		OnFull:  func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
+		OnSlow:  func(is bool) { n.handover.Exclude(leadership.DiskSlow, is) },
+		Reclaim: func() { n.rebuilder.Reclaim(n.admin.ReachedSnapshot) },
+	})
+	return err
+}
+
+// openServices builds what answers clients, operators and etcd.
+func (n *Node) openServices() (err error) {
+	c := &n.cfg
+	n.producerIDs = producerid.New(producerid.Options{
+		FS: c.FS, DataDir: c.DataDir, Identity: n.dir.ID, Store: n.store, Logger: n.log,
+		Rollback: func() uint64 { id, _ := n.host.Rollback(); return id },
+	})
+	n.onClose("producer ids", quietly(n.producerIDs.Close))
+	if n.groups, err = coordinator.NewManager(coordinator.ManagerOptions{
+		Self: n.ID(), Registerer: n.metrics, Store: n.store, Host: n.host, Leaders: n.leaders, Replicas: n.replicas, Changes: n.changes,
+		Logger: n.log, Now: n.now,
+		ConfigOf:    func(v *cluster.View) group.Config { return c.Groups.altered(n.replicas.Configs(v)) },
+		CreateTopic: func(ctx context.Context) error { return n.broker.CreateOffsetsTopic(ctx) },
+	}); err != nil {
+		return err
+	}
+	n.broker = broker.New(broker.Options{
+		Self: n.ID(), Cluster: n.ClusterID(), Rack: c.Rack, FS: c.FS, DataDir: c.DataDir, Listeners: n.kafkaLns,
+		Store: n.store, Peers: n.peers, Leaders: n.leaders, Liveness: n.verifier, Changes: n.changes, Replicas: n.replicas,
+		Monitor: n.monitor, Groups: n.groups, ProducerIDs: n.producerIDs, Logger: n.log,
+	})
+	n.onStop("broker", quietly(n.broker.Close))
+	n.admin = admin.New(admin.Options{
+		Self: n.ID(), ID: n.dir.ID, Cluster: c.Cluster, DataDir: c.DataDir, MinFreeDisk: c.MinFreeDisk, ReplicaRebuildDelay: c.ReplicaRebuildDelay,
+		OwnEtcd: c.Etcd.Members != nil, OtherClusters: c.OtherClusters, Endpoints: n.etcd.Endpoints,
+		Store: n.store, Host: n.host, Peers: n.peers, Replicas: n.replicas, Monitor: n.monitor, Broker: n.broker, ProducerIDs: n.producerIDs,
+		Watchdog: n.turns, Logger: n.log, Now: n.now,
+	})
+	n.registrar = registration.New(registration.Options{
+		Self: n.ID(), SessionTTL: c.SessionTTL, Etcd: n.etcd.Client, Store: n.store, Guard: n.guard, Watchdog: n.turns, Logger: n.log,
+		Registration: n.self, Status: n.status, Healthy: n.host.Healthy, Lead: n.lead, OnSession: n.onSession, OnStatusWrite: n.monitor.NoteStatus,
+	})
+	return n.metrics.Register(newNodeMetrics(n))
+}
+
+// lead runs the controller.
+func (n *Node) lead(ctx context.Context, l *election.Leadership) error {
+	return controller.Run(ctx, l, n.store, controller.Options{
+		RebuildDelay: n.cfg.ReplicaRebuildDelay, Moves: n.cfg.RebalanceMoves, Rate: n.cfg.RebalanceRate,
+		SystemTopics: n.broker.SystemTopics, Met: n.peers.All,
+	}, n.log)
+}
+
+// status is what the node tells etcd about its replicas.
+func (n *Node) status(v *cluster.View) (s cluster.NodeStatus, newest int64) {
+	s, newest = n.reporter.Status(v)
+	s.RolledBack = n.rollbacks.Recovering()
+	return s, newest
+}
+
+func (n *Node) onSession(begun bool) {
+	if begun {
+		n.producerIDs.Replenish(context.Background()) // while etcd is there
+		n.checkReady()
+	}
+	n.wake()
+}

@@ -1,0 +1,115 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+)
+
+// readyState is how far a node has got since its start.
+type readyState struct {
+	ready     chan struct{}
+	readyOnce sync.Once
+	settled   atomic.Bool // the replicas of the first view were opened
+	inView    atomic.Bool // the node has seen its own registration
+}
+
+// Ready is closed when the node serves: it is registered in etcd, or etcd is
+// away and it runs on what it knows, and its replicas are open.
+// It is never closed if the node fails before that: see WaitReady.
+func (n *Node) Ready() <-chan struct{} { return n.ready }
+
+// ErrStopped is returned by WaitReady for a node that was stopped before it was ready.
+var ErrStopped = errors.New("the node was stopped before it was ready")
+
+// WaitReady waits until the node is Ready. If the node ends first, it returns the error of Run,
+// or ErrStopped.
+func (n *Node) WaitReady(ctx context.Context) error {
+	select {
+	case <-n.ready:
+	case <-n.ended:
+	case <-ctx.Done():
+	}
+	select {
+	case <-n.ready:
+		return nil
+	default:
+	}
+	select {
+	case <-n.ended:
+		return cmp.Or(n.endErr, ErrStopped)
+	default:
+		return context.Cause(ctx)
+	}
+}
+
+// settle notes that the replicas of the first view are open.
+func (n *Node) settle() {
+	n.settled.Store(true)
+	n.checkReady()
+	n.wake()
+}
+
+func (n *Node) checkReady() {
+	if n.readiness() == nil {
+		n.readyOnce.Do(func() {
+			n.log.Info("ready", "node", n.ID(), "kafka", n.kafkaLns[0].Advertised, "http", n.HTTPAddr(), "peer", n.PeerAddr())
+			close(n.ready)
+		})
+	}
+}
+
+// readiness says why this node does not serve yet, or nil. A node that was
+// registered once stays ready while etcd is away: it serves data on.
+func (n *Node) readiness() error {
+	registered, settled := n.registrar.EverRegistered(), n.settled.Load()
+	v := n.store.View()
+	// The others know a node that has been here before: when etcd answers, and
+	// gives it no lease for so long, it serves without.
+	unleased := !registered && n.hadView && n.now().Sub(n.started) > n.cfg.SessionTTL
+	switch {
+	case !settled:
+		return errors.New("replicas are being opened")
+	case !registered && !unleased && v.Source != cluster.SourceDisk:
+		return errors.New("not registered in etcd yet")
+	case v.Source == cluster.SourceEtcd && !unleased && !n.seen(v):
+		return errors.New("the registration in etcd was not seen yet")
+	case n.handover.Stopping():
+		return errors.New("the node is stopping")
+	case !n.host.Healthy():
+		return errors.New("the disk of the write-ahead log does not answer")
+	}
+	return cmp.Or(n.monitor.SpaceError(), n.rollbacks.Readiness())
+}
+
+// seen says whether the node was ever in its own view.
+func (n *Node) seen(v *cluster.View) bool {
+	if _, ok := v.Nodes[n.ID()]; ok {
+		n.inView.Store(true)
+	}
+	return n.inView.Load()
+}
+
+// leaderProbe says whether this node is the winner, or who is.
+func (n *Node) leaderProbe() (leading bool, node int32) {
+	if n.registrar.IsController() {
+		return true, n.ID()
+	}
+	if w := n.store.View().Winner; w != nil && w.Node != n.ID() && n.peers.Alive(w.Node) {
+		return false, w.Node
+	}
+	return false, 0
+}
+
+// replicaHealth is the probe of a node that is read from.
+func (n *Node) replicaHealth(most time.Duration) (replicas int, behind time.Duration, err error) {
+	if err := n.readiness(); err != nil {
+		return 0, 0, err
+	}
+	return n.monitor.ReplicaHealth(most)
+}

@@ -1,0 +1,195 @@
+package node
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/admin"
+	"github.com/raftsman/raftsman/internal/broker"
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/discovery"
+	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/httpapi/dashboard"
+	"github.com/raftsman/raftsman/internal/httpapi/guard"
+	"github.com/raftsman/raftsman/internal/httpapi/rpc"
+	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/proxy"
+	"github.com/raftsman/raftsman/internal/tracing"
+)
+
+// servers are what clients connect to.
+type servers struct {
+	tracer    *tracing.Tracer // nil: no traces
+	kafka     *kafka.Server
+	forwarder *proxy.Gateway // nil: there is none
+	http      *rpc.Gateway
+	dashboard *dashboard.Dashboard
+	gateway   *httpapi.Server
+}
+
+// openServers makes the servers that clients come to.
+func (n *Node) openServers() error {
+	var err error
+	if n.cfg.TraceEndpoint != "" {
+		n.tracer, err = tracing.New(tracing.Config{
+			Endpoint: n.cfg.TraceEndpoint, Sample: n.cfg.TraceSample, Cluster: n.cfg.Cluster, Node: n.ID(), Version: n.cfg.Version, Logger: n.log,
+		})
+		if err != nil {
+			return err
+		}
+		n.onClose("traces", n.tracer.Close)
+	}
+	n.kafka, err = kafka.New(kafka.Options{
+		Listeners: n.kafkaLns, Backend: n.broker, Logger: n.log, Registerer: n.cfg.Registerer,
+		RackAware: n.cfg.ReplicaSelector == ReadRack, LogRequests: n.cfg.LogRequests, Tracer: n.tracer, Synced: n.host.Synced,
+		Limits: kafka.Limits{
+			MaxConnections:   openDescriptors().clients(),
+			MaxMessageBytes:  int(n.cfg.MessageMaxBytes),
+			MaxRequestMemory: n.cfg.KafkaMaxRequestMemory, MaxResponseMemory: n.cfg.KafkaMaxResponseMemory,
+		},
+	})
+	if err != nil {
+		return err
+	}
+	n.onStop("Kafka server", n.kafka.Close)
+	n.onStop("consumer groups", quietly(n.groups.Close)) // answers members that wait for others
+	if err := n.openForwarder(); err != nil {
+		return err
+	}
+	if err := n.openHTTPGateway(); err != nil {
+		return err
+	}
+	if err := n.openDashboard(); err != nil {
+		return err
+	}
+	n.gateway, err = httpapi.New(httpapi.Options{
+		Listener: n.httpLn, MaxConnections: openDescriptors().web(), Ready: n.readiness, Alive: n.Alive,
+		ClusterJSON: n.admin.ClusterJSON, Evidence: n.admin.MetadataDump, Recovery: n.admin.Recovery(), Refiller: n.admin.Restorer(), Operator: n.admin, Verify: n.integrity.Verify,
+		Probes:   httpapi.Probes{Leader: n.leaderProbe, Replica: n.replicaHealth},
+		Gatherer: gatherer(n.cfg.Registerer), Registerer: n.cfg.Registerer, Pprof: n.cfg.PprofEnabled, Logger: n.log,
+		LogLevel: n.cfg.LogLevel, LogRequests: n.cfg.LogRequests,
+		Hosts: n.hosts(), Sign: n.sign, API: n.http.Handler(), APIPaths: rpc.Paths(), Dashboard: n.dashboard,
+	})
+	return err
+}
+
+// discoveryTimeout bounds the wait of serveKafka.
+const discoveryTimeout = 1500 * time.Millisecond
+
+// serveKafka waits a moment until the node knows who leads, so that it can send the clients of
+// its last run to the right place at once, and then serves.
+func (n *Node) serveKafka(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, discoveryTimeout)
+	defer cancel()
+	for ctx.Err() == nil {
+		changed := n.changes.Wait()
+		if n.settled.Load() && n.broker.KnowsLeaders() {
+			break
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		}
+	}
+	return n.kafka.Serve()
+}
+
+// openForwarder makes the Kafka gateway, which reaches this node as all others
+// through its first Kafka listener.
+func (n *Node) openForwarder() (err error) {
+	if n.forwardLn == nil {
+		return nil
+	}
+	n.forwarder, err = proxy.New(proxy.Options{
+		Listeners: []kafka.Listener{*n.forwardLn}, Seeds: n.kafkaAddresses, Home: n.ID,
+		Logger: n.log.With("door", "kafka gateway"), Registerer: n.cfg.Registerer, Tracer: n.tracer,
+		Limits: kafka.Limits{
+			MaxMessageBytes:  int(n.cfg.MessageMaxBytes),
+			MaxRequestMemory: n.cfg.KafkaMaxRequestMemory, MaxResponseMemory: n.cfg.KafkaMaxResponseMemory,
+		},
+	})
+	return err
+}
+
+// kafkaAddresses are those of all nodes that this one knows, its own first.
+func (n *Node) kafkaAddresses(context.Context) ([]string, error) {
+	addrs := []string{n.kafkaLns[0].Advertised}
+	for _, other := range n.peers.All() {
+		if other.Node != n.ID() && other.Kafka != "" {
+			addrs = append(addrs, other.Kafka)
+		}
+	}
+	return addrs, nil
+}
+
+// openHTTPGateway makes the services of the HTTP port.
+func (n *Node) openHTTPGateway() (err error) {
+	n.http, err = rpc.New(rpc.Options{
+		Backend: httpBackend{n.broker, n.admin, n.kafka}, Kafka: n.kafkaLns[0].Advertised, Ready: n.readiness,
+		Logger: n.log.With("door", "http gateway"), Tracer: n.tracer,
+		Limits: rpc.Limits{
+			MaxRequestBytes: n.cfg.HTTPMaxRequestBytes, MaxRequests: n.cfg.HTTPMaxRequests, ReadMemory: n.cfg.memory().Unpacked(),
+			AllowedHosts: n.cfg.HTTPAllowedHosts, AllowedOrigins: n.cfg.HTTPAllowedOrigins,
+		},
+	})
+	if err != nil {
+		return err
+	}
+	n.onStop("HTTP gateway", n.http.Close) // streams end
+	return nil
+}
+
+// httpBackend is the node as its HTTP gateway sees it.
+type httpBackend struct {
+	*broker.Broker
+	*admin.Service
+	server *kafka.Server
+}
+
+var _ rpc.Backend = httpBackend{}
+
+// Connect implements rpc.Backend.
+func (b httpBackend) Connect() net.Conn { return b.server.Connect() }
+
+// Peer implements rpc.Backend.
+func (b httpBackend) Peer(node int32) rpc.Peer {
+	directory := b.Broker.Peers
+	known, _ := directory.Node(node)
+	return rpc.Peer{HTTP: known.HTTP, Alive: directory.Alive(node), Fit: known.State == cluster.StateReady && known.SlowDiskMS == 0}
+}
+
+// openDashboard makes the page on the HTTP port.
+func (n *Node) openDashboard() (err error) {
+	n.dashboard, err = dashboard.New(dashboard.Options{
+		Node: n.ID, Version: n.cfg.Version, Look: n.admin.Overview, Changed: n.changes.Wait, Winners: n.admin.Controllers,
+		Brokers: func() []string {
+			addrs, _ := n.kafkaAddresses(context.Background())
+			return addrs
+		},
+		Known: n.hosts(), Gatherer: gatherer(n.cfg.Registerer), Now: n.now, Logger: n.log,
+	})
+	return err
+}
+
+// hosts are the names by which browsers may call this node.
+func (n *Node) hosts() guard.Hosts {
+	return guard.Named(n.cfg.HTTPAllowedHosts, func() string {
+		told, _ := n.HTTPAdvertised() // without one there is one name less
+		return told
+	})
+}
+
+// sign is the signature of an answer for one who knows the cluster's secret.
+func (n *Node) sign(nonce string, body []byte) string {
+	return discovery.Sign(n.cfg.Secret, nonce, body)
+}
+
+func gatherer(r prometheus.Registerer) prometheus.Gatherer {
+	if g, ok := r.(prometheus.Gatherer); ok {
+		return g
+	}
+	return prometheus.NewRegistry()
+}
