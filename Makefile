@@ -57,7 +57,7 @@ test: ## the quick tests, with real clusters in one process; needs only Go
 	@$(TEST) $(IN_MEMORY) -short -p 4 -parallel 8 $(QUICK)
 
 .PHONY: check
-check: lint test-long test-simulation test-race ## lint, long tests, a short simulation, the race detector; needs a C compiler
+check: lint build-macos test-examples test-long test-simulation test-race ## lint, the macOS builds, the examples, long tests, a short simulation, the race detector; needs a C compiler
 
 .PHONY: lint
 lint: ## gofmt, go vet and staticcheck, for all modules and build tags
@@ -67,6 +67,14 @@ lint: ## gofmt, go vet and staticcheck, for all modules and build tags
 test-long: ## the packages that have long tests, without -short and on disk, and the build tag next
 	$(TEST) -p 2 -parallel 8 ./internal/testkit/testcluster ./internal/storage/vfs $(SHORTENED)
 	$(TEST) $(IN_MEMORY) -short -p 4 -tags next $(NEXT)
+
+.PHONY: test-examples
+test-examples: ## the examples of pkg/, in a module with another path
+	CGO_ENABLED=0 ./test/examples.sh $(BUILD) -vet=off -count=1
+
+.PHONY: build-macos
+build-macos: ## cross-compile bin/raftsman-darwin-arm64 and -amd64
+	for arch in arm64 amd64; do GOOS=darwin GOARCH=$$arch $(STATIC) -o bin/raftsman-darwin-$$arch ./cmd/raftsman || exit; done
 
 .PHONY: test-simulation
 test-simulation: ## one simulated hour of faults, from a fixed seed

@@ -14,6 +14,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // S3Options say how to reach an S3-compatible store. Defaults come from the environment
@@ -128,7 +130,7 @@ func (s *s3Place) Get(ctx context.Context, name string, limit int64) ([]byte, er
 		if len(data) > most {
 			tries, most = 0, len(data)
 		}
-		if err == nil || errors.Is(err, errTooLong) || tries == s3Tries || wait(ctx, time.Duration(tries)*retryAfter) != nil {
+		if err == nil || errors.Is(err, errTooLong) || tries == s3Tries || pace.Sleep(ctx, time.Duration(tries)*retryAfter) != nil {
 			return data, s.explain("read", name, err)
 		}
 	}
@@ -154,7 +156,7 @@ func (s *s3Place) List(ctx context.Context, prefix string, each func(name string
 			return ctx.Err()
 		}
 		var retried *url.Error // by the client; it does not retry a body
-		if minio.ToErrorResponse(failed).StatusCode != 0 || errors.As(failed, &retried) || tries == s3Tries || wait(ctx, time.Duration(tries)*retryAfter) != nil {
+		if minio.ToErrorResponse(failed).StatusCode != 0 || errors.As(failed, &retried) || tries == s3Tries || pace.Sleep(ctx, time.Duration(tries)*retryAfter) != nil {
 			return s.explain("list", prefix, failed)
 		}
 	}

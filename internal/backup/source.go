@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -60,21 +61,9 @@ func (s *source) fetch(ctx context.Context, topic, topicID string, partition int
 			return data, start, end, err
 		}
 		s.forget(topic)
-		if err := wait(ctx, retryAfter); err != nil {
+		if err := pace.Sleep(ctx, retryAfter); err != nil {
 			return nil, 0, 0, err
 		}
-	}
-}
-
-// wait is a pause that ends with ctx.
-func wait(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
 	}
 }
 

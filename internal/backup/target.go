@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // Caller sends a request to a node's HTTP address; with "" to any node that answers.
@@ -74,7 +75,7 @@ func (t *target) atLeader(ctx context.Context, topic string, index int32, do fun
 		t.mu.Lock()
 		delete(t.leaders, key)
 		t.mu.Unlock()
-		if err := wait(ctx, retryAfter); err != nil {
+		if err := pace.Sleep(ctx, retryAfter); err != nil {
 			return s, err
 		}
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/time/rate"
+
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // Work says how much may be done at a time, and who hears of it.
@@ -76,7 +78,7 @@ func retry(ctx context.Context, try func() error) error {
 		if err == nil || final(err) || ctx.Err() != nil || time.Now().After(until) {
 			return err
 		}
-		if wait(ctx, retryAfter) != nil {
+		if pace.Sleep(ctx, retryAfter) != nil {
 			return err
 		}
 	}

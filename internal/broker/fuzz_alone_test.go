@@ -17,6 +17,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/replica/nodehealth"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -132,7 +133,7 @@ func (a *alone) Partition(topic string, index int32) (kafka.Partition, error) {
 	if topic != "t" || index < 0 || int(index) >= len(a.parts) {
 		return nil, kerr.UnknownTopicOrPartition
 	}
-	return localPartition{a.parts[index], func() bool { return false }, &redirects{closed: true, known: func(peers.PartitionID) (bool, bool) { return false, true }}, peers.PartitionID{TopicID: "t", Index: index}, nil}, nil
+	return localPartition{a.parts[index], &nodehealth.Monitor{}, &redirects{closed: true, known: func(peers.PartitionID) (bool, bool) { return false, true }}, peers.PartitionID{TopicID: "t", Index: index}, nil}, nil
 }
 
 func (a *alone) InitProducerID(context.Context) (int64, error) {

@@ -27,7 +27,6 @@ type Broker struct {
 	topics    topicCache
 	redirects redirects
 	followers followers
-	full      func() bool
 }
 
 // Options configure a Broker.
@@ -54,7 +53,7 @@ type Options struct {
 // New starts nothing.
 func New(opts Options) *Broker {
 	b := &Broker{Options: opts}
-	b.followers.b, b.full = b, opts.Monitor.Full
+	b.followers.b = b
 	b.redirects.known, b.redirects.changed = b.whoLeads, opts.Changes.Wait
 	return b
 }
@@ -395,7 +394,7 @@ func (b *Broker) Partition(topic string, index int32) (kafka.Partition, error) {
 }
 
 func (b *Broker) local(p *partition.Partition, id peers.PartitionID) localPartition {
-	return localPartition{p, b.full, &b.redirects, id, &b.followers}
+	return localPartition{p, b.Monitor, &b.redirects, id, &b.followers}
 }
 
 // clusterError gives an error of the metadata its Kafka code.

@@ -12,10 +12,10 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
-// localPartition is a replica as the Kafka server sees it.
+// localPartition is a replica as the Kafka server sees it. The server compares such values.
 type localPartition struct {
 	p         *partition.Partition
-	full      func() bool // the disk takes no records
+	disk      interface{ Full() bool }
 	redirects *redirects
 	id        peers.PartitionID
 	// follows says whether the replica follows its leader closely; nil: it does not.
@@ -26,7 +26,7 @@ var _ kafka.Partition = localPartition{}
 
 // Append implements kafka.Partition.
 func (l localPartition) Append(batch []byte, acks int16, done func(kafka.AppendResult)) {
-	if l.full() {
+	if l.disk.Full() {
 		done(kafka.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: nodehealth.ErrDiskFull})
 		return
 	}

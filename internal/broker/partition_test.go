@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/replica/nodehealth"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/replicatest"
 	"github.com/raftsman/raftsman/internal/storage/identity"
@@ -118,7 +119,7 @@ func TestUnsureBatchIsStoredOnce(t *testing.T) {
 	}
 	again := func(peers.PartitionID) (here, elsewhere bool) { <-elected; return true, false }
 	answer := make(chan error, 1)
-	localPartition{p: p, full: func() bool { return false }, redirects: &redirects{known: again}}.Append(fuzzBatch(1, 10), kafka.AcksAll, func(r kafka.AppendResult) { answer <- r.Err })
+	localPartition{p: p, disk: &nodehealth.Monitor{}, redirects: &redirects{known: again}}.Append(fuzzBatch(1, 10), kafka.AcksAll, func(r kafka.AppendResult) { answer <- r.Err })
 	if err := <-answer; !errors.Is(err, kerr.NotLeaderForPartition) {
 		t.Errorf("the producer is told: %v", err)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/connectivity"
 
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/pkg/election"
 )
 
@@ -51,7 +51,7 @@ func (s *Store) Run(ctx context.Context) error {
 		}
 	}()
 
-	pause := minBackoff
+	backoff := pace.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil {
 		began := s.opts.Clock.Now()
 		err := s.follow(ctx)
@@ -60,8 +60,9 @@ func (s *Store) Run(ctx context.Context) error {
 			break
 		}
 		if was && s.opts.Clock.Now().Sub(began) > maxBackoff {
-			pause = minBackoff
+			backoff.Reset()
 		}
+		pause := backoff.Next()
 		switch {
 		case errors.Is(err, ErrFrozen):
 			pause = s.opts.ProbeInterval // it was logged; look now and then
@@ -75,8 +76,7 @@ func (s *Store) Run(ctx context.Context) error {
 			s.opts.Logger.Warn("etcd is away: the last known metadata stays in use, changes are refused",
 				"revision", s.View().Revision, "err", err)
 		}
-		s.pause(ctx, pause/2+rand.N(pause/2+1))
-		pause = min(2*pause, maxBackoff)
+		s.pause(ctx, pace.Jitter(pause))
 	}
 	return nil
 }

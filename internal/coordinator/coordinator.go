@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // Options of a coordinator. All but Metrics and MaxWaiting are needed.
@@ -186,13 +187,6 @@ func (c *Coordinator) answer(x *call, resp kmsg.Response, err error) {
 // had to be written at once.
 const reloadDelay = time.Second
 
-func pause(ctx context.Context) {
-	select {
-	case <-time.After(reloadDelay):
-	case <-ctx.Done():
-	}
-}
-
 // Run coordinates until ctx ends or the term is over, answers all that waits with
 // NOT_COORDINATOR, and returns when nothing runs for the coordinator any more.
 func (c *Coordinator) Run(ctx context.Context) {
@@ -205,7 +199,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 			return
 		case err != nil:
 			c.log.Error("the groups of a partition can't be loaded from its log, trying again; until then their members wait", "err", err)
-			pause(ctx)
+			_ = pace.Sleep(ctx, reloadDelay) // the loop looks at ctx
 			continue
 		}
 		c.enter(serving)
@@ -216,7 +210,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 		}
 		c.enter(loading)
 		if c.opts.Now().Sub(began) < reloadDelay {
-			pause(ctx)
+			_ = pace.Sleep(ctx, reloadDelay) // the loop looks at ctx
 		}
 	}
 }

@@ -490,7 +490,7 @@ func TestEncodeBatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	if b.MaxTimestamp() != 1234 || b.BaseTimestamp() != 1234 || b.ProducerID() != -1 || b.LastOffsetDelta() != 3 {
-		t.Errorf("header of %x", []byte(b[:headerLen]))
+		t.Errorf("header of %x", []byte(b[:seglog.BatchHeaderLen]))
 	}
 	i := 0
 	err = seglog.Records(b, func(offset, ts int64, key, value []byte) bool {

@@ -118,7 +118,7 @@ func (l *memLog) put(batch []byte) {
 	binary.BigEndian.PutUint64(b, uint64(l.next))
 	l.starts, l.bases = append(l.starts, len(l.bytes)), append(l.bases, l.next)
 	l.bytes = append(l.bytes, b...)
-	l.next += int64(binary.BigEndian.Uint32(b[lastDeltaAt:])) + 1
+	l.next += int64(binary.BigEndian.Uint32(b[23:])) + 1 // the last offset delta
 }
 
 func (l *memLog) release() {

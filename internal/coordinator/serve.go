@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // maxBatchBytes bounds the batch that several writes share; a larger write has
@@ -175,7 +176,7 @@ func (c *Coordinator) flying() int {
 func (t *term) flush() {
 	most := min(maxBatchBytes, t.c.opts.Log.MaxBatch())
 	for len(t.writes) > 0 && t.c.flying() < maxFlights {
-		n, size := 0, headerLen
+		n, size := 0, seglog.BatchHeaderLen
 		var records []group.Record
 		for n < len(t.writes) {
 			more := 0

@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/storage/identity"
 )
 
@@ -13,7 +14,7 @@ const handshakeTimeout = 5 * time.Second
 
 // accept takes connections until the listener is closed.
 func (n *Net) accept() {
-	pause := 5 * time.Millisecond
+	backoff := pace.Backoff{Min: 5 * time.Millisecond, Max: time.Second}
 	for {
 		nc, err := n.opts.Listener.Accept()
 		if err != nil {
@@ -21,15 +22,12 @@ func (n *Net) accept() {
 				return
 			}
 			n.opts.Logger.Warn("can't accept a peer's connection", "err", err)
-			select {
-			case <-n.ctx.Done():
+			if pace.Sleep(n.ctx, backoff.Next()) != nil {
 				return
-			case <-time.After(pause):
 			}
-			pause = min(2*pause, time.Second)
 			continue
 		}
-		pause = 5 * time.Millisecond
+		backoff.Reset()
 		host := hostOf(nc)
 		if !n.door.enter(host) {
 			nc.Close()

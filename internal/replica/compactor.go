@@ -39,7 +39,7 @@ type compactionJob struct {
 	id    peers.PartitionID
 	since time.Time
 	next  time.Time // of the next try
-	delay time.Duration
+	retry pace.Backoff
 }
 
 func NewCompactor(opts CompactorOptions) (*Compactor, error) {
@@ -58,7 +58,7 @@ func (c *Compactor) Add(id peers.PartitionID, replica uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.waiting[replica] == nil {
-		c.waiting[replica] = &compactionJob{id: id, since: time.Now(), delay: compactRetry}
+		c.waiting[replica] = &compactionJob{id: id, since: time.Now(), retry: pace.Backoff{Min: compactRetry, Max: compactRetryMax}}
 	}
 	select {
 	case c.kick <- struct{}{}:
@@ -148,10 +148,10 @@ func (c *Compactor) settle(replica uint64, err error, again bool) {
 	case !again:
 		delete(c.waiting, replica)
 	case err != nil:
-		j.next = time.Now().Add(j.delay)
-		j.delay = min(2*j.delay, compactRetryMax)
+		j.next = time.Now().Add(j.retry.Next())
 	default:
-		j.since, j.delay = time.Now(), compactRetry // others first
+		j.since = time.Now() // others first
+		j.retry.Reset()
 		if _, open := c.Replicas.byReplica(replica); !open {
 			j.next = j.since.Add(time.Second)
 		}
@@ -161,7 +161,7 @@ func (c *Compactor) settle(replica uint64, err error, again bool) {
 func (c *Compactor) report(p *partition.Partition, job compactionJob, stats seglog.CompactStats, took time.Duration, err error) {
 	if err != nil {
 		c.Logger.Error("a compaction failed, trying again; what it has replaced stays replaced, and nothing is lost",
-			"topic", p.Topic(), "partition", job.id.Index, "retry_in", job.delay, "err", err)
+			"topic", p.Topic(), "partition", job.id.Index, "retry_in", job.retry.Peek(), "err", err)
 		return
 	}
 	c.Logger.Debug("compacted a partition", "topic", p.Topic(), "partition", job.id.Index, "segments", stats.Segments, "made", stats.Made,

@@ -17,6 +17,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/torture/history"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -132,20 +133,10 @@ func (r *run) callOne(ctx context.Context, method, addr, path string, body []byt
 	return json.NewDecoder(io.LimitReader(resp.Body, 64<<20)).Decode(out)
 }
 
-func request(ctx context.Context, client *http.Client, method, addr, path string, body []byte) (*http.Response, error) {
-	if !strings.Contains(addr, "://") {
-		addr = "http://" + addr
-	}
-	req, err := http.NewRequestWithContext(ctx, method, strings.TrimRight(addr, "/")+path, bytes.NewReader(body))
+func request(ctx context.Context, client *adminclient.Client, method, addr, path string, body []byte) (*http.Response, error) {
+	resp, err := client.Open(ctx, adminclient.Request{Method: method, Addr: addr, Path: path, Body: body})
 	if err != nil {
-		return nil, err
-	}
-	if method != http.MethodGet {
-		req.Header.Set("Content-Type", "application/json")
-	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s %s: %w", method, path, err)
 	}
 	if resp.StatusCode >= 300 {
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 300)) // what there is of a reason

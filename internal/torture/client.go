@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/torture/history"
 )
 
@@ -50,14 +52,14 @@ type client struct {
 func (r *run) options(name string) []kgo.Opt {
 	return []kgo.Opt{
 		kgo.SeedBrokers(r.target.brokers()...), kgo.ClientID("raftsman-torture-" + name), kgo.MaxVersions(kversion.V3_0_0()),
-		kgo.Dialer(r.dialer.connect), kgo.RequestTimeoutOverhead(requestTimeout), kgo.RetryTimeout(requestTimeout),
-		kgo.MetadataMinAge(100 * time.Millisecond), kgo.MetadataMaxAge(r.stretch(5 * time.Second)), kgo.DisableClientMetrics(),
+		kgo.RequestTimeoutOverhead(requestTimeout), kgo.RetryTimeout(requestTimeout),
+		kgo.MetadataMinAge(100 * time.Millisecond), kgo.MetadataMaxAge(r.stretch(5 * time.Second)),
 		kgo.RetryBackoffFn(func(int) time.Duration { return pause }),
 	}
 }
 
 func (r *run) client(name string) (*client, error) {
-	k, err := kgo.NewClient(r.options(name)...)
+	k, err := r.newClient(r.options(name)...)
 	if err != nil {
 		return nil, err
 	}
@@ -191,14 +193,7 @@ func (c *client) offset(ctx context.Context, p partition, millis int64) (int64, 
 
 // wait waits, or until ctx ends.
 func wait(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
+	return pace.Sleep(ctx, d) == nil
 }
 
 func text(err error) string {
@@ -207,4 +202,8 @@ func text(err error) string {
 	}
 	s := err.Error()
 	return s[:min(len(s), 200)]
+}
+
+func (r *run) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
+	return dial.Kafka(func(ctx context.Context, addr string) (net.Conn, error) { return r.dialer.connect(ctx, "tcp", addr) }, opts...)
 }

@@ -50,7 +50,7 @@ func (pl *places) drop(_ context.Context, _ *kgo.Client, gone map[string][]int32
 // life is from a member's joining to its leaving.
 func (r *run) life(ctx context.Context, name string, polls int) error {
 	pl := &places{next: make(map[partition]int64)}
-	k, err := kgo.NewClient(append(r.options(name),
+	k, err := r.newClient(append(r.options(name),
 		kgo.ConsumerGroup(memberGroup), kgo.ConsumeTopics(r.topic), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(min(r.stretch(fetchWait), longestWait)), kgo.FetchMaxPartitionBytes(16<<10),
 		kgo.SessionTimeout(6*time.Second), kgo.HeartbeatInterval(min(r.stretch(500*time.Millisecond), 2*time.Second)), kgo.RebalanceTimeout(10*time.Second),

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"net/http"
 	"path/filepath"
 	"strings"
 	"time"
@@ -16,6 +15,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/raftsman/raftsman/internal/cluster/localetcd"
+	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
 )
 
@@ -128,11 +129,11 @@ func Local(ctx context.Context, cfg LocalConfig) (t Target, err error) {
 func (m *member) waitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	client := &http.Client{Timeout: httpTimeout}
+	client := adminclient.Once(dial.TCP(httpTimeout))
 	for {
-		resp, err := request(ctx, client, http.MethodGet, m.web, "/readyz", nil)
-		if err == nil {
-			resp.Body.Close()
+		attempt, cancel := context.WithTimeout(ctx, httpTimeout)
+		_, err := client.Get(attempt, m.web, "/readyz", 1<<10)
+		if cancel(); err == nil {
 			return nil
 		}
 		if ended := m.runs.ended(); ended != nil {

@@ -147,7 +147,7 @@ func (r *run) franz(ctx context.Context, name string, rnd *rand.Rand) error {
 	if r.NoZstd {
 		codecs = codecs[:2]
 	}
-	k, err := kgo.NewClient(append(r.options(name),
+	k, err := r.newClient(append(r.options(name),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MaxBufferedRecords(4096),
 		kgo.ProduceRequestTimeout(requestTimeout), kgo.RetryTimeout(time.Minute),
 		kgo.ProducerBatchCompression(codecs[rnd.IntN(len(codecs))]))...)

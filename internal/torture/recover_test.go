@@ -20,6 +20,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/torture/check"
 	"github.com/raftsman/raftsman/internal/torture/history"
 	"github.com/raftsman/raftsman/pkg/node"
@@ -28,14 +30,14 @@ import (
 // newRun is a run of which no phase has begun.
 func newRun(t *testing.T, target Target) *run {
 	r := &run{Config: Config{Logger: slog.New(slog.DiscardHandler)}, target: target, partitions: 2, topic: "t",
-		web: &http.Client{}, checker: check.New(), pending: make(map[int64]history.Event),
+		web: adminclient.Once(dial.TCP(0)), checker: check.New(), pending: make(map[int64]history.Event),
 		dialer: &dialer{dial: target.dial, conns: make(map[net.Conn]bool)}}
 	var err error
 	if r.hist, err = history.New(filepath.Join(t.TempDir(), "history.jsonl"), history.Header{}, r.saw); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		r.web.CloseIdleConnections()
+		r.web.Close()
 		if err := r.hist.Close(); err != nil {
 			t.Error(err)
 		}

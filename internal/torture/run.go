@@ -8,12 +8,13 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/torture/check"
 	"github.com/raftsman/raftsman/internal/torture/history"
 )
@@ -60,7 +61,7 @@ type run struct {
 	target     Target
 	hist       *history.Writer
 	dialer     *dialer
-	web        *http.Client
+	web        *adminclient.Client
 	topic      string
 	partitions int
 	began      time.Time
@@ -82,8 +83,8 @@ type run struct {
 func Run(ctx context.Context, cfg Config, t Target) (*check.Report, error) {
 	r := &run{Config: cfg, target: t, partitions: cfg.Partitions, began: time.Now(), checker: check.New(), pending: make(map[int64]history.Event),
 		dialer: &dialer{dial: t.dial, conns: make(map[net.Conn]bool)}}
-	r.web = &http.Client{Transport: &http.Transport{DialContext: t.dial}}
-	defer r.web.CloseIdleConnections()
+	r.web = adminclient.New(dial.HTTP(func(ctx context.Context, addr string) (net.Conn, error) { return t.dial(ctx, "tcp", addr) }))
+	defer r.web.Close()
 	// A topic of its own: nothing else writes to it.
 	r.topic = fmt.Sprintf("torture-%x-%x", cfg.Seed, r.began.Unix())
 	faults, err := choose(r.faults(), cfg.Nemesis)

@@ -4,38 +4,50 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
+	"net/url"
 	"os"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/embed"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/pkg/election"
 )
 
-// exampleEtcd stands for the etcd that a service is configured with.
-func exampleEtcd() (*clientv3.Client, func()) {
-	dir, err := os.MkdirTemp("", "election")
+// exampleEtcd stands for the etcd that a program is configured with.
+func exampleEtcd() (endpoint string, stop func()) {
+	dir, err := os.MkdirTemp("", "etcd")
 	if err != nil {
-		panic(err)
+		log.Fatal(err)
 	}
-	servers, err := testetcd.Open(dir, 1)
+	cfg, anyPort := embed.NewConfig(), []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}
+	cfg.Dir, cfg.ListenClientUrls, cfg.ListenPeerUrls, cfg.LogLevel = dir, anyPort, anyPort, "fatal"
+	etcd, err := embed.StartEtcd(cfg)
 	if err != nil {
-		panic(err)
+		log.Fatal(err)
 	}
-	client, err := clientv3.New(testetcd.ClientConfig(servers[0].Endpoint()))
+	<-etcd.Server.ReadyNotify()
+	return "http://" + etcd.Clients[0].Addr().String(), func() {
+		etcd.Close()
+		os.RemoveAll(dir)
+	}
+}
+
+func exampleClient() (*clientv3.Client, func()) {
+	endpoint, stop := exampleEtcd()
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}})
 	if err != nil {
-		panic(err)
+		log.Fatal(err)
 	}
 	return client, func() {
 		client.Close()
-		servers[0].Stop()
-		os.RemoveAll(dir)
+		stop()
 	}
 }
 
 // A service that registers its instances and lets one of them do the work.
 func ExampleRun() {
-	client, done := exampleEtcd()
+	client, done := exampleClient()
 	defer done()
 	ctx, stop := context.WithCancel(context.Background())
 	err := election.Run(ctx, client, election.Config{
@@ -67,7 +79,7 @@ func ExampleRun() {
 
 // A second instance with the same name learns who is first.
 func ExampleSession_Register() {
-	client, done := exampleEtcd()
+	client, done := exampleClient()
 	defer done()
 	ctx := context.Background()
 	first, _ := election.NewSession(ctx, client, election.SessionConfig{})
@@ -88,7 +100,7 @@ func ExampleSession_Register() {
 
 // One term, step by step.
 func ExampleCampaign() {
-	client, done := exampleEtcd()
+	client, done := exampleClient()
 	defer done()
 	ctx := context.Background()
 	s, _ := election.NewSession(ctx, client, election.SessionConfig{})

@@ -15,8 +15,12 @@ import (
 
 // Types that signatures of this package use.
 type (
-	// FS is a file system, and OSFS the operating system's.
+	// FS is a file system.
 	FS = vfs.FS
+	// File is an open file of an FS.
+	File = vfs.File
+	// Volume syncs all files of an FS at once.
+	Volume = vfs.Volume
 	// Identity says which node of which cluster a data directory belongs to.
 	Identity = identity.Identity
 	// Evidence is a dump of what a node knows of the cluster's metadata.

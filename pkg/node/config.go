@@ -263,7 +263,7 @@ type Config struct {
 	OnDiskFailure func(error)
 	// FS is the file system beneath the data directory. Default: the
 	// operating system's.
-	FS vfs.FS
+	FS FS
 	// Dial connects to another node's PeerAdvertise. Default: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// DialHTTP connects to another node's HTTPAdvertise. Default: TCP.

@@ -3,12 +3,14 @@ package node_test
 import (
 	"context"
 	"fmt"
+	"log"
+	"net/url"
 	"os"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"go.etcd.io/etcd/server/v3/embed"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -16,18 +18,14 @@ import (
 func Example() {
 	dir, _ := os.MkdirTemp("", "raftsman-example")
 	defer os.RemoveAll(dir)
-	etcds, err := testetcd.Open(dir+"/etcd", 1) // or the etcd that you have
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	defer etcds[0].Stop()
+	endpoint, stopEtcd := exampleEtcd()
+	defer stopEtcd()
 
 	cfg := node.Config{
-		DataDir: dir + "/node", Listeners: []node.KafkaListener{{Name: "default", Addr: "127.0.0.1:0"}},
+		DataDir: dir, Listeners: []node.KafkaListener{{Name: "default", Addr: "127.0.0.1:0"}},
 		HTTPAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0", AutoCreateTopics: true,
 	}
-	cfg.Etcd.Endpoints = []string{etcds[0].Endpoint()}
+	cfg.Etcd.Endpoints = []string{endpoint}
 	n, err := node.New(cfg)
 	if err != nil {
 		fmt.Println(err)
@@ -37,7 +35,10 @@ func Example() {
 	defer stop()
 	done := make(chan error, 1)
 	go func() { done <- n.Run(ctx) }()
-	<-n.Ready()
+	if err := n.WaitReady(ctx); err != nil {
+		fmt.Println(err)
+		return
+	}
 
 	client, err := kgo.NewClient(kgo.SeedBrokers(n.KafkaAddr()), kgo.ConsumeTopics("greetings"), kgo.AllowAutoTopicCreation())
 	if err != nil {
@@ -56,4 +57,23 @@ func Example() {
 	// Output:
 	// hello
 	// <nil>
+}
+
+// exampleEtcd stands for the etcd that a program is configured with.
+func exampleEtcd() (endpoint string, stop func()) {
+	dir, err := os.MkdirTemp("", "etcd")
+	if err != nil {
+		log.Fatal(err)
+	}
+	cfg, anyPort := embed.NewConfig(), []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}
+	cfg.Dir, cfg.ListenClientUrls, cfg.ListenPeerUrls, cfg.LogLevel = dir, anyPort, anyPort, "fatal"
+	etcd, err := embed.StartEtcd(cfg)
+	if err != nil {
+		log.Fatal(err)
+	}
+	<-etcd.Server.ReadyNotify()
+	return "http://" + etcd.Clients[0].Addr().String(), func() {
+		etcd.Close()
+		os.RemoveAll(dir)
+	}
 }

@@ -4,8 +4,6 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/raftsman/raftsman/internal/storage/wal"
 )
 
 // The disk may finish nothing for minStuck, or for twice its usual latency, before the node
@@ -92,9 +90,9 @@ func (h *Host) Fsyncs() prometheus.Metric {
 
 // CommitLatency is how long writes of the write-ahead log, each with its fsync,
 // took since a time. It says nothing with StoreBoltDB.
-func (h *Host) CommitLatency(since time.Time) wal.Latency {
+func (h *Host) CommitLatency(since time.Time) Latency {
 	if h.wal == nil {
-		return wal.Latency{}
+		return Latency{}
 	}
 	return h.wal.Latency(since)
 }

@@ -2,7 +2,6 @@ package clustercmd
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -16,6 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -199,7 +199,7 @@ func postStreaming(h *cmdutil.HTTPFlags, cmd *cobra.Command, path string, body [
 	}
 	var errs []error
 	for _, addr := range addrs {
-		resp, err := postStreamingTo(h, cmd, addr, path, body)
+		resp, err := postStreamingTo(cmd, addr, path, body)
 		if err == nil {
 			return resp, nil
 		}
@@ -210,19 +210,13 @@ func postStreaming(h *cmdutil.HTTPFlags, cmd *cobra.Command, path string, body [
 	return nil, errors.Join(errs...)
 }
 
-func postStreamingTo(h *cmdutil.HTTPFlags, cmd *cobra.Command, addr, path string, body []byte) (*http.Response, error) {
-	u, err := cmdutil.HTTPURL(addr, path)
-	if err != nil {
-		return nil, exitcode.Invalid(fmt.Errorf("--http: %w", err))
-	}
-	req, err := http.NewRequestWithContext(cmd.Context(), http.MethodPost, u, bytes.NewReader(body))
-	if err != nil {
-		return nil, exitcode.Invalid(fmt.Errorf("--http: %w", err))
-	}
-	req.Header.Set("Content-Type", "application/json")
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil && !errors.Is(err, context.Canceled) {
-		err = fmt.Errorf("can't reach the node at %s: %w; is it running, and is --http right?", u, err)
+func postStreamingTo(cmd *cobra.Command, addr, path string, body []byte) (*http.Response, error) {
+	resp, err := cmdutil.Nodes.Open(cmd.Context(), adminclient.Request{Method: http.MethodPost, Addr: addr, Path: path, Body: body})
+	switch {
+	case errors.As(err, new(adminclient.AddressError)):
+		err = exitcode.Invalid(fmt.Errorf("--http: %w", err))
+	case err != nil && !errors.Is(err, context.Canceled):
+		err = fmt.Errorf("can't reach the node at %s: %w; is it running, and is --http right?", addr, err)
 	}
 	return resp, err
 }

@@ -2,7 +2,6 @@ package clustercmd
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -23,6 +22,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -296,30 +296,16 @@ func askSurvivor(ctx context.Context, addr, topic string, index int32) (s node.S
 
 // callNode sends a request to one node and decodes its answer.
 func callNode(ctx context.Context, method, addr, path string, body []byte, into any) error {
-	u, err := cmdutil.HTTPURL(addr, path)
-	if err != nil {
-		return err
-	}
-	req, err := http.NewRequestWithContext(ctx, method, u, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	req.Header.Set("Content-Type", "application/json")
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, cmdutil.MaxResponse))
-	switch {
-	case err != nil:
-		return fmt.Errorf("read %s: %w", u, err)
-	case resp.StatusCode != http.StatusOK:
-		var said httpapi.Error
-		if json.Unmarshal(answer, &said) != nil || said.Text == "" {
-			said.Text = output.FirstLine(answer)
+	resp, err := cmdutil.Nodes.Do(ctx, adminclient.Request{Method: method, Addr: addr, Path: path, Body: body}, cmdutil.MaxResponse)
+	if err == nil && resp.Code != http.StatusOK {
+		said := new(httpapi.Error)
+		if json.Unmarshal(resp.Body, said) != nil || said.Text == "" {
+			said.Text = output.FirstLine(resp.Body)
 		}
-		return fmt.Errorf("%s: %w", addr, &said)
+		err = said
 	}
-	return json.Unmarshal(answer, into)
+	if err != nil {
+		return fmt.Errorf("%s: %w", addr, err)
+	}
+	return json.Unmarshal(resp.Body, into)
 }

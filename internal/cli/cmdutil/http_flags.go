@@ -1,15 +1,11 @@
 package cmdutil
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -18,8 +14,9 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi"
-	"github.com/raftsman/raftsman/internal/httpapi/guard"
+	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 )
 
 // HTTPFlags say how to reach a node through HTTP.
@@ -127,49 +124,27 @@ func (h *HTTPFlags) request(cmd *cobra.Command, method, path string, send []byte
 	return 0, nil, UnreachableError{fmt.Errorf("no node answers:\n  %s\nare they running? --http or RAFTSMAN_HTTP name the nodes' HTTP addresses", strings.Join(failed, "\n  "))}
 }
 
-// nodeClient gives up early on an address where nobody is.
-var nodeClient = &http.Client{Transport: &http.Transport{DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, Proxy: http.ProxyFromEnvironment}}
+// Nodes is the client of all commands. It gives up early on an address where nobody is.
+var Nodes = adminclient.Proxied(dial.TCP(dialTimeout))
 
 func RequestOne(cmd *cobra.Command, method, addr, path string, send []byte, timeout time.Duration) (status int, body []byte, err error) {
-	kind := "application/json"
-	if method == http.MethodGet {
-		kind = ""
-	}
-	return RequestNode(cmd.Context(), method, addr, path, kind, send, timeout)
+	return RequestNode(cmd.Context(), method, addr, path, "", send, timeout)
 }
 
-// RequestNode sends a request with a content type, if it is not "", to one node.
+// RequestNode sends a request to one node. kind is its content type, by default JSON.
 func RequestNode(parent context.Context, method, addr, path, kind string, send []byte, timeout time.Duration) (status int, body []byte, err error) {
-	u, err := HTTPURL(addr, path)
-	if err != nil {
-		return 0, nil, exitcode.Invalid(fmt.Errorf("--http: %w", err))
-	}
 	ctx, cancel := context.WithTimeout(parent, timeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, method, u, bytes.NewReader(send))
-	if err != nil {
+	resp, err := Nodes.Do(ctx, adminclient.Request{Method: method, Addr: addr, Path: path, ContentType: kind, Body: send}, MaxResponse)
+	switch {
+	case errors.As(err, new(adminclient.AddressError)):
 		return 0, nil, exitcode.Invalid(fmt.Errorf("--http: %w", err))
-	}
-	req.Header.Set(guard.HeaderProgram, "raftsman")
-	if kind != "" {
-		req.Header.Set("Content-Type", kind)
-	}
-	resp, err := nodeClient.Do(req)
-	if err == nil {
-		defer resp.Body.Close()
-		body, err = io.ReadAll(io.LimitReader(resp.Body, MaxResponse))
-	}
-	if err != nil {
-		var why *url.Error
-		if errors.As(err, &why) {
-			err = why.Err
-		}
-		if ctx.Err() != nil && parent.Err() == nil {
-			err = fmt.Errorf("no answer within %s", timeout)
-		}
+	case err != nil && ctx.Err() != nil && parent.Err() == nil:
+		return 0, nil, fmt.Errorf("no answer within %s", timeout)
+	case err != nil:
 		return 0, nil, err
 	}
-	return resp.StatusCode, body, nil
+	return resp.Code, resp.Body, nil
 }
 
 // GetJSON asks for a path and decodes the answer.
@@ -202,21 +177,6 @@ func (h *HTTPFlags) Call(cmd *cobra.Command, method, path string, in, into any) 
 		return fmt.Errorf("%s %s: not what a raftsman node answers; is --http right? %w", method, path, err)
 	}
 	return nil
-}
-
-// HTTPURL makes a URL of HOST:PORT or http://HOST:PORT.
-func HTTPURL(addr, path string) (string, error) {
-	if !strings.Contains(addr, "://") {
-		addr = "http://" + addr
-	}
-	u, err := url.Parse(strings.TrimRight(addr, "/") + path)
-	if err != nil {
-		return "", fmt.Errorf("%q is not HOST:PORT", addr)
-	}
-	if u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return "", fmt.Errorf("%q is not HOST:PORT or a URL with http or https", addr)
-	}
-	return u.String(), nil
 }
 
 // PollInterval is how often a waiting command looks.

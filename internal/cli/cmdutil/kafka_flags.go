@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/dial"
 )
 
 // How long commands wait: a person sits in front of them.
@@ -61,10 +62,10 @@ func (k *KafkaFlags) Connect(cmd *cobra.Command, opts ...kgo.Opt) (*kgo.Client, 
 	}
 	opts = append([]kgo.Opt{
 		kgo.SeedBrokers(brokers...), kgo.ClientID("raftsman-cli"), kgo.SoftwareNameAndVersion("raftsman", softwareVersion()),
-		kgo.DialTimeout(dialTimeout), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.RetryTimeout(AdminTimeout),
-		kgo.MetadataMinAge(250 * time.Millisecond), kgo.DisableClientMetrics(),
+		kgo.RequestTimeoutOverhead(2 * time.Second), kgo.RetryTimeout(AdminTimeout),
+		kgo.MetadataMinAge(250 * time.Millisecond),
 	}, opts...)
-	client, err := kgo.NewClient(opts...)
+	client, err := dial.Kafka(dial.TCP(dialTimeout), opts...)
 	if err != nil {
 		return nil, exitcode.Invalid(fmt.Errorf("--brokers %s: %w", strings.Join(brokers, ","), err))
 	}

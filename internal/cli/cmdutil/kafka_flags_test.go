@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 )
 
@@ -43,7 +44,7 @@ func TestHTTPURL(t *testing.T) {
 		{"", ""},
 		{"http://h:port", ""},
 	} {
-		got, err := HTTPURL(tc.addr, "/readyz")
+		got, err := dial.URL(tc.addr, "/readyz")
 		if got != tc.want || (err != nil) != (tc.want == "") {
 			t.Errorf("%q: got %q, %v; want %q", tc.addr, got, err, tc.want)
 		}

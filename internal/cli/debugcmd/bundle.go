@@ -260,11 +260,7 @@ func hostInfo() map[string]any {
 	if unix.Uname(&uts) == nil {
 		info["kernel"] = unix.ByteSliceToString(uts.Release[:])
 	}
-	var mem unix.Sysinfo_t
-	if unix.Sysinfo(&mem) == nil {
-		info["memory_bytes"] = uint64(mem.Totalram) * uint64(mem.Unit)
-		info["uptime_seconds"] = mem.Uptime
-	}
+	addSystemInfo(info)
 	var files unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &files) == nil {
 		info["open_files_limit"] = files.Cur

@@ -61,7 +61,7 @@ func (c *ConsumeFlags) span(from, to limits, topic string, partition int32) (s s
 		return s, err
 	}
 	if c.follow && c.From.Kind == toOffset && c.From.offset > s.start {
-		if end := offsetOf(from.ends, topic, partition); *end < c.From.offset {
+		if end := clientutil.Offset(from.ends, topic, partition); *end < c.From.offset {
 			return s, fmt.Errorf("--offset: partition %d of topic %q ends at %d, before %d", partition, topic, *end, c.From.offset)
 		}
 	}

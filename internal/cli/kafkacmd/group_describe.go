@@ -15,39 +15,15 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // groupDescription is a consumer group with its members and offsets.
 type groupDescription struct {
 	groupInfo
-	Protocol string        `json:"protocol"`
-	Members  []groupMember `json:"members"`
-	Offsets  []groupOffset `json:"offsets"`
-}
-
-// groupMember is a member; what it is assigned is nil unless it is a consumer.
-type groupMember struct {
-	ID       string             `json:"member_id"`
-	Instance string             `json:"instance_id,omitempty"`
-	Client   string             `json:"client_id"`
-	Host     string             `json:"host"`
-	Assigned map[string][]int32 `json:"assigned"`
-}
-
-// groupOffset is a partition that the group reads or has read. What is not known,
-// or was never committed, is nil.
-type groupOffset struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Committed *int64 `json:"committed"`
-	End       *int64 `json:"end"`
-	Lag       *int64 `json:"lag"`
-	Member    string `json:"member_id,omitempty"`
-}
-
-type groupPartition struct {
-	topic     string
-	partition int32
+	Protocol string                `json:"protocol"`
+	Members  []clientutil.Member   `json:"members"`
+	Offsets  []clientutil.Position `json:"offsets"`
 }
 
 func newGroupDescribe() *cobra.Command {
@@ -82,7 +58,7 @@ func describeGroup(ctx context.Context, adm *kadm.Client, name string) (*groupDe
 	}
 	d := &groupDescription{
 		groupInfo: groupInfo{g.Group, g.State, g.ProtocolType, g.Coordinator.NodeID},
-		Protocol:  g.Protocol, Members: []groupMember{}, Offsets: []groupOffset{},
+		Protocol:  g.Protocol, Members: clientutil.Members(g),
 	}
 	committed, err := adm.FetchOffsets(ctx, name)
 	if err == nil {
@@ -91,72 +67,11 @@ func describeGroup(ctx context.Context, adm *kadm.Client, name string) (*groupDe
 	if err != nil {
 		return nil, fmt.Errorf("ask for the offsets of group %q: %w", name, err)
 	}
-	rows := make(map[groupPartition]groupOffset)
-	row := func(topic string, partition int32, change func(*groupOffset)) {
-		at := groupPartition{topic, partition}
-		o := rows[at]
-		o.Topic, o.Partition = topic, partition
-		change(&o)
-		rows[at] = o
-	}
-	committed.Each(func(o kadm.OffsetResponse) {
-		if o.At >= 0 {
-			row(o.Topic, o.Partition, func(r *groupOffset) { r.Committed = &o.At })
-		}
-	})
-	for _, m := range g.Members {
-		member := describeMember(m)
-		d.Members = append(d.Members, member)
-		for topic, partitions := range member.Assigned {
-			for _, p := range partitions {
-				row(topic, p, func(r *groupOffset) { r.Member = m.MemberID })
-			}
-		}
-	}
-	d.addEnds(ctx, adm, rows)
-	return d, nil
-}
-
-func describeMember(m kadm.DescribedGroupMember) groupMember {
-	member := groupMember{ID: m.MemberID, Client: m.ClientID, Host: strings.TrimPrefix(m.ClientHost, "/")}
-	if m.InstanceID != nil {
-		member.Instance = *m.InstanceID
-	}
-	if a, ok := m.Assigned.AsConsumer(); ok {
-		member.Assigned = make(map[string][]int32)
-		for _, t := range a.Topics {
-			member.Assigned[t.Topic] = slices.Sorted(slices.Values(t.Partitions))
-		}
-	}
-	return member
-}
-
-// addEnds completes rows with where the partitions end. A partition whose leader
-// can't tell has no end and no lag.
-func (d *groupDescription) addEnds(ctx context.Context, adm *kadm.Client, rows map[groupPartition]groupOffset) {
-	topics := make(map[string]bool)
-	for at := range rows {
-		topics[at.topic] = true
-	}
+	d.Offsets = clientutil.Positions(committed, d.Members)
 	ctx, cancel := context.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()
-	var ends kadm.ListedOffsets
-	if len(topics) > 0 { // none would mean all
-		ends, _ = adm.ListEndOffsets(ctx, slices.Collect(maps.Keys(topics))...)
-	}
-	for at, r := range rows {
-		if r.End = offsetOf(ends, at.topic, at.partition); r.End != nil && r.Committed != nil {
-			lag := max(*r.End-*r.Committed, 0)
-			r.Lag = &lag
-		}
-		d.Offsets = append(d.Offsets, r)
-	}
-	slices.SortFunc(d.Offsets, func(a, b groupOffset) int {
-		if c := strings.Compare(a.Topic, b.Topic); c != 0 {
-			return c
-		}
-		return int(a.Partition) - int(b.Partition)
-	})
+	clientutil.AddLags(ctx, adm, d.Offsets)
+	return d, nil
 }
 
 func (d *groupDescription) table(w io.Writer) {

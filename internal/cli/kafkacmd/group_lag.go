@@ -2,12 +2,10 @@ package kafkacmd
 
 import (
 	"context"
-	"errors"
-	"maps"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // addLags completes groups with how many records they have not committed yet. All
@@ -23,40 +21,14 @@ func addLags(ctx context.Context, adm *kadm.Client, groups []listedGroup) {
 		names[i] = g.Group
 	}
 	committed := adm.FetchManyOffsets(ctx, names...)
-	topics := make(map[string]bool)
-	for _, resp := range committed {
-		for topic := range resp.Fetched {
-			topics[topic] = true
+	positions := make([][]clientutil.Position, len(groups))
+	for i, g := range groups {
+		positions[i] = clientutil.Positions(committed[g.Group].Fetched, nil)
+	}
+	clientutil.AddLags(ctx, adm, positions...)
+	for i, g := range groups {
+		if resp, ok := committed[g.Group]; ok && resp.Err == nil && resp.Fetched.Error() == nil {
+			groups[i].Lag = clientutil.TotalLag(positions[i])
 		}
 	}
-	var ends kadm.ListedOffsets
-	if len(topics) > 0 { // none would mean all
-		ends, _ = adm.ListEndOffsets(ctx, slices.Collect(maps.Keys(topics))...)
-	}
-	for i := range groups {
-		if resp, ok := committed[groups[i].Group]; ok && resp.Err == nil {
-			groups[i].Lag = totalLag(resp.Fetched, ends)
-		}
-	}
-}
-
-// totalLag adds up what lies behind committed offsets; nil when an end is missing.
-func totalLag(committed kadm.OffsetResponses, ends kadm.ListedOffsets) *int64 {
-	var lag int64
-	for topic, partitions := range committed {
-		if gone, _ := ends.Lookup(topic, -1); errors.Is(gone.Err, kerr.UnknownTopicOrPartition) {
-			continue // deleted
-		}
-		for index, o := range partitions {
-			if o.At < 0 {
-				continue
-			}
-			end := offsetOf(ends, topic, index)
-			if o.Err != nil || end == nil {
-				return nil
-			}
-			lag += max(*end-o.At, 0)
-		}
-	}
-	return &lag
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 func TestParseWhere(t *testing.T) {
@@ -102,8 +103,8 @@ func TestGroupTable(t *testing.T) {
 	number := func(n int64) *int64 { return &n }
 	d := groupDescription{
 		groupInfo: groupInfo{"g", "Stable", "consumer", 2}, Protocol: "range",
-		Members: []groupMember{{ID: "m-1", Client: "c", Host: "10.0.0.9", Assigned: map[string][]int32{"b": {0}, "a": {0, 1}}}},
-		Offsets: []groupOffset{
+		Members: []clientutil.Member{{ID: "m-1", Client: "c", Host: "10.0.0.9", Assigned: map[string][]int32{"b": {0}, "a": {0, 1}}}},
+		Offsets: []clientutil.Position{
 			{Topic: "a", Partition: 0, Committed: number(5), End: number(9), Lag: number(4), Member: "m-1"},
 			{Topic: "a", Partition: 1, Member: "m-1"},
 		},

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // Position is a place in each partition of a topic.
@@ -95,7 +96,7 @@ func limitsOf(ctx context.Context, adm *kadm.Client, to Position, topics []strin
 
 // place is the new offset of a partition.
 func (b limits) place(to Position, topic string, partition int32) (int64, error) {
-	start, end := offsetOf(b.starts, topic, partition), offsetOf(b.ends, topic, partition)
+	start, end := clientutil.Offset(b.starts, topic, partition), clientutil.Offset(b.ends, topic, partition)
 	if start == nil || end == nil {
 		reason := errors.Join(listError(b.starts, nil, topic, partition), listError(b.ends, nil, topic, partition))
 		return 0, fmt.Errorf("ask for the offsets of partition %d of topic %q: %w", partition, topic, reason)

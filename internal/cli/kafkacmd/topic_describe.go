@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // topicDescription is a topic with its partitions.
@@ -109,7 +110,7 @@ func describe(ctx context.Context, adm *kadm.Client, name string) (*topicDescrip
 	for _, p := range t.Partitions.Sorted() {
 		d.Details = append(d.Details, partitionInfo{
 			Partition: p.Partition, Leader: p.Leader, Epoch: p.LeaderEpoch, Replicas: output.ListOf(p.Replicas), ISR: output.ListOf(p.ISR),
-			Start: offsetOf(starts, name, p.Partition), End: offsetOf(ends, name, p.Partition),
+			Start: clientutil.Offset(starts, name, p.Partition), End: clientutil.Offset(ends, name, p.Partition),
 		})
 	}
 	return d, nil
@@ -134,14 +135,6 @@ func topicSettings(ctx context.Context, adm *kadm.Client, name string) ([]topicS
 		}
 	}
 	return settings, nil
-}
-
-func offsetOf(listed kadm.ListedOffsets, topic string, partition int32) *int64 {
-	o, ok := listed.Lookup(topic, partition)
-	if !ok || o.Err != nil {
-		return nil
-	}
-	return &o.Offset
 }
 
 func (d *topicDescription) table(w io.Writer) {

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/pkg/election"
 )
 
@@ -66,7 +66,7 @@ type term struct {
 func (t *term) run(ctx context.Context) error {
 	wake, cancel := t.store.Subscribe()
 	defer cancel()
-	pause := minBackoff
+	backoff := pace.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil && t.valid() {
 		wait, began := forgetInterval, time.Now()
 		if view := t.store.View(); t.ready(view) {
@@ -77,17 +77,16 @@ func (t *term) run(ctx context.Context) error {
 				return err
 			case err != nil:
 				t.logger.Warn("the winner's round failed, trying again", "err", err)
-				sleep(ctx, pause/2+rand.N(pause/2+1))
-				pause = min(2*pause, maxBackoff)
+				_ = pace.Sleep(ctx, pace.Jitter(backoff.Next())) // the loop looks at ctx
 				continue
 			case rev > 0:
-				pause = minBackoff
+				backoff.Reset()
 				t.await(ctx, rev)
 				continue
 			}
-			pause = minBackoff
+			backoff.Reset()
 			wait = t.nap(view, time.Now())
-			sleep(ctx, min(planShare*time.Since(began), maxRest))
+			_ = pace.Sleep(ctx, min(planShare*time.Since(began), maxRest)) // the loop looks at ctx
 		}
 		timer := time.NewTimer(wait)
 		select {
@@ -290,13 +289,4 @@ func (t *term) await(ctx context.Context, rev int64) {
 	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
 	defer cancel()
 	t.store.WaitFor(ctx, func(v *cluster.View) bool { return v.Revision >= rev || v.Frozen != "" })
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
 }

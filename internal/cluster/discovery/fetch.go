@@ -7,10 +7,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 )
 
 // Headers of a request and an answer that are signed.
@@ -54,29 +56,18 @@ func Sign(secret []byte, nonce string, body []byte) string {
 func Fetch(ctx context.Context, addr string, secret []byte) (c Cluster, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	where := "http://" + addr + "/cluster.json"
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, where, http.NoBody)
-	if err != nil {
-		return c, err
-	}
-	nonce := string(NewID())
+	where, nonce := addr+"/cluster.json", string(NewID())
+	req := adminclient.Request{Addr: addr, Path: "/cluster.json", Header: make(http.Header)}
 	req.Header.Set(HeaderNonce, nonce)
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, CheckRedirect: func(*http.Request, []*http.Request) error {
-		return errors.New("a node does not redirect")
-	}}
-	resp, err := client.Do(req)
-	if err != nil {
-		return c, err
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxCluster+1))
+	resp, err := adminclient.Once(dial.TCP(0)).Do(ctx, req, maxCluster)
+	body := resp.Body
 	switch {
 	case err != nil:
-		return c, fmt.Errorf("read %s: %w", where, err)
-	case resp.StatusCode != http.StatusOK:
+		return c, fmt.Errorf("%s: %w", where, err)
+	case resp.Code/100 == 3:
+		return c, fmt.Errorf("%s: a node does not redirect", where)
+	case resp.Code != http.StatusOK:
 		return c, fmt.Errorf("%s answered %s", where, resp.Status)
-	case len(body) > maxCluster:
-		return c, fmt.Errorf("%s answered with more than %d bytes", where, maxCluster)
 	case len(secret) > 0 && !hmac.Equal([]byte(resp.Header.Get(HeaderSignature)), []byte(Sign(secret, nonce, body))):
 		return c, fmt.Errorf("%s did not sign its answer with the secret of --cluster-secret-file: give all nodes the same one", where)
 	}

@@ -4,13 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
-	"net/http"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
 )
@@ -121,21 +121,22 @@ func (d *Guard) Answers(other cluster.Node) bool {
 }
 
 func (d *Guard) answersHTTP(other cluster.Node) bool {
-	client := http.Client{Timeout: answerTimeout}
-	if dial := d.DialHTTP; dial != nil {
-		client.Transport = &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) }}
+	open := d.DialHTTP
+	if open == nil {
+		open = dial.TCP(0)
 	}
-	resp, err := client.Get("http://" + other.HTTP + "/cluster.json")
+	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
+	defer cancel()
+	body, err := adminclient.Once(open).Get(ctx, other.HTTP, "/cluster.json", 16<<20)
 	if err != nil {
 		return false
 	}
-	defer resp.Body.Close()
 	var found struct {
 		Self struct {
 			Incarnation string `json:"incarnation"`
 		} `json:"self"`
 	}
-	err = json.NewDecoder(io.LimitReader(resp.Body, 16<<20)).Decode(&found)
+	err = json.Unmarshal(body, &found)
 	return err == nil && found.Self.Incarnation == other.Incarnation
 }
 

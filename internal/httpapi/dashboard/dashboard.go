@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net"
 	"net/http"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
 )
 
@@ -47,7 +48,7 @@ type Dashboard struct {
 	mux    *http.ServeMux
 	files  map[string]file
 	page   string // a digest of the files
-	client *http.Client
+	client *adminclient.Client
 	kafka  *kafkaSide
 
 	own        sync.Mutex // guards the next two
@@ -81,15 +82,12 @@ func New(opts Options) (*Dashboard, error) {
 	if err != nil {
 		return nil, err
 	}
+	transport := dial.HTTP(dial.TCP(pollTimeout))
+	transport.MaxIdleConnsPerHost, transport.IdleConnTimeout = 1, 10*time.Second
 	d := &Dashboard{
 		opts: opts, files: files, page: page, kafka: newKafkaSide(opts.Brokers, opts.Now),
-		client: &http.Client{
-			Transport: &http.Transport{
-				DialContext: (&net.Dialer{Timeout: pollTimeout}).DialContext, MaxIdleConnsPerHost: 1, IdleConnTimeout: 10 * time.Second,
-			},
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-		},
-		hub: hub{watchers: make(map[*watcher]struct{}), wake: make(chan struct{}, 1), done: make(chan struct{})},
+		client: adminclient.New(transport),
+		hub:    hub{watchers: make(map[*watcher]struct{}), wake: make(chan struct{}, 1), done: make(chan struct{})},
 	}
 	d.mux = d.routes()
 	return d, nil
@@ -101,12 +99,12 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) { d.mux.Se
 // Run makes the state for those who watch, until ctx ends: then they are let go.
 // It is called once.
 func (d *Dashboard) Run(ctx context.Context) {
-	defer d.client.CloseIdleConnections()
+	defer d.client.Close()
 	defer d.kafka.close()
 	defer d.hub.close()
 	for d.hub.awaited(ctx) {
 		d.show(ctx)
-		d.client.CloseIdleConnections()
+		d.client.Close()
 	}
 }
 

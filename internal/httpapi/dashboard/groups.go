@@ -1,16 +1,14 @@
 package dashboard
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 const (
@@ -52,17 +50,9 @@ func (k *kafkaSide) offsets(ctx context.Context, topic string) (any, error) {
 	starts, _ := adm.ListStartOffsets(ctx, topic)
 	ends, _ := adm.ListEndOffsets(ctx, topic)
 	for i := range int32(len(t.Partitions)) {
-		o.Start, o.End = append(o.Start, offsetOf(starts, topic, i)), append(o.End, offsetOf(ends, topic, i))
+		o.Start, o.End = append(o.Start, clientutil.Offset(starts, topic, i)), append(o.End, clientutil.Offset(ends, topic, i))
 	}
 	return o, nil
-}
-
-func offsetOf(listed kadm.ListedOffsets, topic string, partition int32) *int64 {
-	o, ok := listed.Lookup(topic, partition)
-	if !ok || o.Err != nil {
-		return nil
-	}
-	return &o.Offset
 }
 
 // Group is a consumer group in a list.
@@ -141,34 +131,14 @@ func (k *kafkaSide) groups(ctx context.Context) (any, error) {
 // GroupDetails are a group with its members and offsets: what raftsman group
 // describe says.
 type GroupDetails struct {
-	At           int64         `json:"at"`
-	Name         string        `json:"group"`
-	State        string        `json:"state"`
-	ProtocolType string        `json:"protocol_type"`
-	Protocol     string        `json:"protocol"`
-	Coordinator  int32         `json:"coordinator"`
-	Members      []GroupMember `json:"members"`
-	Offsets      []GroupOffset `json:"offsets"`
-}
-
-// GroupMember is a member; what it is assigned is null unless it is a consumer.
-type GroupMember struct {
-	ID       string             `json:"member_id"`
-	Instance string             `json:"instance_id,omitempty"`
-	Client   string             `json:"client_id"`
-	Host     string             `json:"host"`
-	Assigned map[string][]int32 `json:"assigned"`
-}
-
-// GroupOffset is a partition that the group reads or has read. What is not known,
-// or was never committed, is null.
-type GroupOffset struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Committed *int64 `json:"committed"`
-	End       *int64 `json:"end"`
-	Lag       *int64 `json:"lag"`
-	Member    string `json:"member_id,omitempty"`
+	At           int64                 `json:"at"`
+	Name         string                `json:"group"`
+	State        string                `json:"state"`
+	ProtocolType string                `json:"protocol_type"`
+	Protocol     string                `json:"protocol"`
+	Coordinator  int32                 `json:"coordinator"`
+	Members      []clientutil.Member   `json:"members"`
+	Offsets      []clientutil.Position `json:"offsets"`
 }
 
 func (k *kafkaSide) group(ctx context.Context, name string) (any, error) {
@@ -196,7 +166,8 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (map[
 		return nil, fmt.Errorf("describe groups: %w", err)
 	}
 	committed := adm.FetchManyOffsets(ctx, names...)
-	found, topics := make(map[string]*GroupDetails), make(map[string]bool)
+	found := make(map[string]*GroupDetails)
+	var positions [][]clientutil.Position
 	for _, name := range names {
 		g, ok := described[name]
 		if !ok || errors.Is(g.Err, kerr.GroupIDNotFound) || g.Err == nil && g.State == "Dead" {
@@ -208,72 +179,13 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (map[
 			}
 			continue
 		}
-		d := details(g, committed[name].Fetched)
-		for _, o := range d.Offsets {
-			topics[o.Topic] = true
+		d := &GroupDetails{
+			Name: g.Group, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol, Coordinator: g.Coordinator.NodeID,
+			Members: clientutil.Members(g),
 		}
-		found[name] = d
+		d.Offsets = clientutil.Positions(committed[name].Fetched, d.Members)
+		found[name], positions = d, append(positions, d.Offsets)
 	}
-	if len(topics) == 0 {
-		return found, nil // no topic would mean all
-	}
-	// An error is one of some partitions: their end and lag stay unknown.
-	ends, _ := adm.ListEndOffsets(ctx, slices.Collect(maps.Keys(topics))...)
-	for _, d := range found {
-		for i := range d.Offsets {
-			o := &d.Offsets[i]
-			if o.End = offsetOf(ends, o.Topic, o.Partition); o.End != nil && o.Committed != nil {
-				lag := max(*o.End-*o.Committed, 0)
-				o.Lag = &lag
-			}
-		}
-	}
+	clientutil.AddLags(ctx, adm, positions...)
 	return found, nil
-}
-
-func details(g kadm.DescribedGroup, committed kadm.OffsetResponses) *GroupDetails {
-	d := &GroupDetails{
-		Name: g.Group, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol, Coordinator: g.Coordinator.NodeID,
-		Members: []GroupMember{}, Offsets: []GroupOffset{},
-	}
-	type at struct {
-		topic     string
-		partition int32
-	}
-	rows := make(map[at]*GroupOffset)
-	row := func(topic string, partition int32) *GroupOffset {
-		key := at{topic, partition}
-		if rows[key] == nil {
-			rows[key] = &GroupOffset{Topic: topic, Partition: partition}
-		}
-		return rows[key]
-	}
-	committed.Each(func(o kadm.OffsetResponse) {
-		if o.At >= 0 {
-			row(o.Topic, o.Partition).Committed = &o.At
-		}
-	})
-	for _, m := range g.Members {
-		member := GroupMember{ID: m.MemberID, Client: m.ClientID, Host: strings.TrimPrefix(m.ClientHost, "/")}
-		if m.InstanceID != nil {
-			member.Instance = *m.InstanceID
-		}
-		if a, ok := m.Assigned.AsConsumer(); ok {
-			member.Assigned = make(map[string][]int32)
-			for _, t := range a.Topics {
-				member.Assigned[t.Topic] = slices.Sorted(slices.Values(t.Partitions))
-				for _, p := range t.Partitions {
-					row(t.Topic, p).Member = m.MemberID
-				}
-			}
-		}
-		d.Members = append(d.Members, member)
-	}
-	for _, r := range rows {
-		d.Offsets = append(d.Offsets, *r)
-	}
-	slices.SortFunc(d.Offsets, func(a, b GroupOffset) int {
-		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	return d
 }

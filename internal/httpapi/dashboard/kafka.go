@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/dial"
 )
 
 const (
@@ -136,8 +138,8 @@ func (k *kafkaSide) options(more ...kgo.Opt) ([]kgo.Opt, error) {
 		return nil, errors.New("this node knows no Kafka address of the cluster")
 	}
 	return append([]kgo.Opt{
-		kgo.SeedBrokers(brokers...), kgo.ClientID("raftsman-dashboard"), kgo.DisableClientMetrics(),
-		kgo.DialTimeout(time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.RetryTimeout(askTimeout),
+		kgo.SeedBrokers(brokers...), kgo.ClientID("raftsman-dashboard"),
+		kgo.RequestTimeoutOverhead(2 * time.Second), kgo.RetryTimeout(askTimeout),
 		kgo.MetadataMinAge(250 * time.Millisecond), kgo.ConnIdleTimeout(20 * time.Second),
 	}, more...), nil
 }
@@ -154,7 +156,7 @@ func (k *kafkaSide) admin() (*kadm.Client, error) {
 		if err != nil {
 			return nil, err
 		}
-		if k.client, err = kgo.NewClient(opts...); err != nil {
+		if k.client, err = dial.Kafka(dial.TCP(time.Second), opts...); err != nil {
 			return nil, fmt.Errorf("make a Kafka client: %w", err)
 		}
 	}

@@ -5,14 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"sync"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 )
 
 const (
@@ -65,30 +64,16 @@ func (d *Dashboard) ask(ctx context.Context, n health.Node) (f Figures, err erro
 	if _, _, err := net.SplitHostPort(n.HTTP); err != nil {
 		return f, fmt.Errorf("its HTTP address is %q", n.HTTP)
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, (&url.URL{Scheme: "http", Host: n.HTTP, Path: "/api/dashboard/figures"}).String(), nil)
-	if err != nil {
+	resp, err := d.client.Do(ctx, adminclient.Request{Addr: n.HTTP, Path: "/api/dashboard/figures"}, maxFigures)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return f, fmt.Errorf("%s did not answer within %v", n.HTTP, pollTimeout)
+	case err != nil:
 		return f, err
-	}
-	resp, err := d.client.Do(req)
-	if err != nil {
-		if ctx.Err() != nil {
-			return f, fmt.Errorf("%s did not answer within %v", n.HTTP, pollTimeout)
-		}
-		var why *url.Error
-		if errors.As(err, &why) {
-			err = why.Err
-		}
-		return f, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
+	case resp.Code != http.StatusOK:
 		return f, fmt.Errorf("%s answered %s", n.HTTP, resp.Status)
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxFigures))
-	if err != nil {
-		return f, fmt.Errorf("read from %s: %w", n.HTTP, err)
-	}
-	if err := json.Unmarshal(body, &f); err != nil {
+	if err := json.Unmarshal(resp.Body, &f); err != nil {
 		return f, fmt.Errorf("%s answered what makes no sense: %w", n.HTTP, err)
 	}
 	if f.Node != n.Node.Node {

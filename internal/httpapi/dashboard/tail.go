@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
@@ -107,7 +108,7 @@ func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, cou
 		if partition >= 0 && index != partition {
 			continue
 		}
-		start := offsetOf(starts, topic, index)
+		start := clientutil.Offset(starts, topic, index)
 		if end.Err != nil || start == nil {
 			unread++
 			continue
@@ -141,7 +142,7 @@ func (k *kafkaSide) read(ctx context.Context, topic string, from map[int32]kgo.O
 	if err != nil {
 		return err
 	}
-	client, err := kgo.NewClient(opts...)
+	client, err := dial.Kafka(dial.TCP(time.Second), opts...)
 	if err != nil {
 		return fmt.Errorf("make a Kafka client: %w", err)
 	}

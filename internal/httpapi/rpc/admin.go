@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/dial"
 )
 
 const (
@@ -25,17 +27,17 @@ type admin struct {
 }
 
 func newAdmin(self string, own func() net.Conn) (*admin, error) {
-	dialer := net.Dialer{Timeout: adminDial}
-	client, err := kgo.NewClient(
+	others := dial.TCP(adminDial)
+	open := func(ctx context.Context, addr string) (net.Conn, error) {
+		if addr == self {
+			return own(), nil
+		}
+		return others(ctx, addr)
+	}
+	client, err := dial.Kafka(open,
 		kgo.SeedBrokers(self), kgo.ClientID("http"),
-		kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-			if addr == self {
-				return own(), nil
-			}
-			return dialer.DialContext(ctx, network, addr)
-		}),
 		kgo.RetryTimeout(adminRetry), kgo.RequestTimeoutOverhead(5*time.Second),
-		kgo.MetadataMinAge(100*time.Millisecond), kgo.DisableClientMetrics(),
+		kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.RetryBackoffFn(func(n int) time.Duration { return min(time.Second, 50*time.Millisecond<<min(n, 5)) }),
 	)
 	if err != nil {

@@ -2,8 +2,6 @@ package rpc
 
 import (
 	"bytes"
-	"encoding/binary"
-	"hash/crc32"
 	"sync"
 	"time"
 
@@ -12,16 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
-
-const (
-	batchHeader    = 61
-	batchLengthEnd = 12 // what the length does not count
-	batchCRCAt     = 17
-	batchCRCEnd    = 21 // what the checksum does not cover
-)
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 var codecOf = map[v1.Compression]kgo.CompressionCodec{
 	v1.Compression_COMPRESSION_GZIP: kgo.GzipCompression(), v1.Compression_COMPRESSION_SNAPPY: kgo.SnappyCompression(),
@@ -45,36 +35,27 @@ var compressors = sync.OnceValue(func() map[v1.Compression]kgo.Compressor {
 // encodeBatch makes one record batch, magic 2. Records without a time get the present
 // one here, not before: a request that is sent on must not be larger than it came.
 func encodeBatch(records []*v1.Record, compression v1.Compression, p *v1.Producer) []byte {
-	now := time.Now().UnixMilli()
-	first, last := millis(records[0], now), int64(0)
-	var body, one []byte
-	for i, r := range records {
-		ms := millis(r, now)
-		last = max(last, ms)
-		rec := kmsg.Record{TimestampDelta64: ms - first, OffsetDelta: int32(i), Key: keyOf(r), Value: valueOf(r)}
-		for _, h := range r.Headers {
-			rec.Headers = append(rec.Headers, kmsg.Header{Key: h.Key, Value: h.Value})
-		}
-		one = rec.AppendTo(one[:0]) // its length, 0, takes one byte
-		body = binary.AppendVarint(body, int64(len(one)-1))
-		body = append(body, one[1:]...)
-	}
-	attributes := int16(0)
-	if c := compressors()[compression]; c != nil {
-		packed, codec := c.Compress(new(bytes.Buffer), body)
-		body, attributes = packed, int16(codec)
-	}
-	batch := kmsg.RecordBatch{
-		Length: int32(batchHeader - batchLengthEnd + len(body)), PartitionLeaderEpoch: -1, Magic: 2, Attributes: attributes,
-		LastOffsetDelta: int32(len(records) - 1), FirstTimestamp: first, MaxTimestamp: last,
-		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: int32(len(records)), Records: body,
-	}
+	var b seglog.Builder
 	if p != nil {
-		batch.ProducerID, batch.ProducerEpoch, batch.FirstSequence = p.Id, int16(p.Epoch), p.Sequence
+		b.Producer = &seglog.Sequence{ID: p.Id, Epoch: int16(p.Epoch), First: p.Sequence}
 	}
-	b := batch.AppendTo(make([]byte, 0, batchHeader+len(body)))
-	binary.BigEndian.PutUint32(b[batchCRCAt:], crc32.Checksum(b[batchCRCEnd:], castagnoli))
-	return b
+	now := time.Now().UnixMilli()
+	var headers []kmsg.Header
+	for _, r := range records {
+		headers = headers[:0]
+		for _, h := range r.Headers {
+			headers = append(headers, kmsg.Header{Key: h.Key, Value: h.Value})
+		}
+		b.Add(millis(r, now), keyOf(r), valueOf(r), headers...)
+	}
+	c := compressors()[compression]
+	if c == nil {
+		return b.Batch()
+	}
+	return b.Compressed(func(records []byte) ([]byte, int) {
+		packed, codec := c.Compress(new(bytes.Buffer), records)
+		return packed, int(codec)
+	})
 }
 
 func millis(r *v1.Record, now int64) int64 {

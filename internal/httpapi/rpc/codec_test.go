@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
@@ -156,11 +157,11 @@ func TestDecodeWithoutMemory(t *testing.T) {
 // What a producer has garbled is so in all replicas; what was damaged here is not.
 func TestDecodeKnowsDamage(t *testing.T) {
 	b := encodeBatch([]*v1.Record{{Time: stampOf(1)}}, v1.Compression_COMPRESSION_GZIP, nil)
-	b[batchHeader]++
+	b[seglog.BatchHeaderLen]++
 	if _, err := decode(t, b, 64<<20); err == nil || judged(err) {
 		t.Errorf("damaged: %v", err)
 	}
-	binary.BigEndian.PutUint32(b[batchCRCAt:], crc32.Checksum(b[batchCRCEnd:], castagnoli))
+	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
 	if _, err := decode(t, b, 64<<20); !judged(err) {
 		t.Errorf("garbled: %v", err)
 	}

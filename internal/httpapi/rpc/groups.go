@@ -4,13 +4,12 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 
 	"connectrpc.com/connect"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // groups implements the GroupService.
@@ -79,25 +78,16 @@ func (h groups) offsets(ctx context.Context, group string) ([]*v1.GroupOffset, e
 	if err != nil {
 		return nil, fmt.Errorf("group %s: %w", group, err)
 	}
-	var ends kadm.ListedOffsets
-	if len(committed) > 0 {
-		// Without them it is said that they are not known.
-		ends, _ = h.g.admin.ListEndOffsets(ctx, committed.Offsets().TopicsSet().Topics()...)
-	}
+	positions := clientutil.Positions(committed, nil)
+	clientutil.AddLags(ctx, h.g.admin.Client, positions)
 	var all []*v1.GroupOffset
-	committed.Each(func(c kadm.OffsetResponse) {
-		one := &v1.GroupOffset{Topic: c.Topic, Partition: c.Partition, Committed: c.At, End: -1, Lag: -1}
-		if end, ok := ends.Lookup(c.Topic, c.Partition); ok && end.Err == nil {
-			one.End, one.Lag = end.Offset, max(0, end.Offset-c.At)
+	for _, p := range positions {
+		one := &v1.GroupOffset{Topic: p.Topic, Partition: p.Partition, Committed: *p.Committed, End: -1, Lag: -1}
+		if p.End != nil {
+			one.End, one.Lag = *p.End, *p.Lag
 		}
 		all = append(all, one)
-	})
-	slices.SortFunc(all, func(a, b *v1.GroupOffset) int {
-		if c := strings.Compare(a.Topic, b.Topic); c != 0 {
-			return c
-		}
-		return int(a.Partition - b.Partition)
-	})
+	}
 	return all, nil
 }
 

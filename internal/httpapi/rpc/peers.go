@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptrace"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
+	"github.com/raftsman/raftsman/internal/dial"
 )
 
 const (
@@ -44,13 +44,11 @@ func newPeers(b Backend) *peers {
 // newTransport speaks cleartext HTTP/2: many requests on one connection, streams
 // and trailers.
 func newTransport() *http.Transport {
-	protocols := new(http.Protocols)
-	protocols.SetUnencryptedHTTP2(true)
-	return &http.Transport{
-		Protocols:   protocols,
-		HTTP2:       &http.HTTP2Config{SendPingTimeout: peerPing, PingTimeout: peerPing},
-		DialContext: (&net.Dialer{Timeout: peerDial}).DialContext, IdleConnTimeout: time.Minute, DisableCompression: true,
-	}
+	t := dial.HTTP(dial.TCP(peerDial))
+	t.Protocols, t.HTTP2 = new(http.Protocols), &http.HTTP2Config{SendPingTimeout: peerPing, PingTimeout: peerPing}
+	t.Protocols.SetUnencryptedHTTP2(true)
+	t.IdleConnTimeout, t.DisableCompression = time.Minute, true
+	return t
 }
 
 func (p *peers) close() { p.transport.CloseIdleConnections() }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // What any node can answer is asked of the home node, in order. What only reads
@@ -113,7 +114,7 @@ func (s *session) later(f func()) {
 	defer s.mu.Unlock()
 	if !s.closed {
 		s.go_(func() {
-			pause(s.ctx, retryPause)
+			_ = pace.Sleep(s.ctx, retryPause) // the loop looks at ctx
 			f()
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // Requests of groups go to the node that coordinates the group, in the order in
@@ -107,7 +108,7 @@ func (s *session) coordinator(ctx context.Context, group string) (int32, error) 
 		if err == nil || !errors.Is(err, kerr.CoordinatorNotAvailable) {
 			return node, err
 		}
-		if pause(ctx, retryPause); ctx.Err() != nil {
+		if _ = pace.Sleep(ctx, retryPause); ctx.Err() != nil {
 			return -1, err
 		}
 	}

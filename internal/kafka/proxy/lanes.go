@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // lane is the order of one partition's batches. Those that are done have left it.
@@ -247,6 +248,6 @@ func (ls *lanes) tend(l *lane) {
 			return // another one tends it
 		}
 		ls.mu.Unlock()
-		pause(ls.s.ctx, retryPause)
+		_ = pace.Sleep(ls.s.ctx, retryPause) // the loop looks at ctx
 	}
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 const (
@@ -48,7 +50,7 @@ func (v *view) watch(ctx context.Context, m *member) {
 		if v.lost(m, err) {
 			return
 		}
-		pause(ctx, heartbeat)
+		_ = pace.Sleep(ctx, heartbeat) // the loop looks at ctx
 	}
 }
 
@@ -76,7 +78,7 @@ func (v *view) follow(ctx context.Context, m *member, addr string) error {
 			return errors.New("it belongs to another cluster")
 		}
 		v.heard(m, addr, versions, r)
-		pause(ctx, heartbeat)
+		_ = pace.Sleep(ctx, heartbeat) // the loop looks at ctx
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -195,7 +197,7 @@ func (v *view) seek(ctx context.Context) {
 		if len(addrs) > 0 && len(v.up()) == 0 {
 			v.g.log.Debug("looking for nodes", "addrs", addrs)
 		}
-		pause(ctx, seedPause)
+		_ = pace.Sleep(ctx, seedPause) // the loop looks at ctx
 	}
 }
 
@@ -212,14 +214,4 @@ func (v *view) knock(ctx context.Context, addr string) {
 	}
 	r := resp.(*kmsg.MetadataResponse)
 	v.brokers(r.ClusterID, r.Brokers)
-}
-
-// pause waits, or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }

@@ -8,11 +8,11 @@ import (
 	"net"
 	"strconv"
 	"sync"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/tracing"
 )
@@ -66,8 +66,7 @@ func New(opts Options) (*Gateway, error) {
 		opts.Home = func() int32 { return 0 }
 	}
 	if opts.Dial == nil {
-		d := net.Dialer{KeepAlive: 15 * time.Second}
-		opts.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return d.DialContext(ctx, "tcp", addr) }
+		opts.Dial = dial.TCP(0)
 	}
 	limit := opts.Limits.MaxResponseMemory
 	if limit == 0 {

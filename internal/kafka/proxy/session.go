@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // class keeps apart what must not wait for each other on the way to a node.
@@ -230,7 +231,7 @@ func (s *session) resolve(ctx context.Context, parts []part) (nodes []int32, err
 			break
 		}
 		if again := look(); len(again) > 0 {
-			pause(ctx, retryPause)
+			_ = pace.Sleep(ctx, retryPause) // the loop looks at ctx
 		}
 	}
 	return nodes, errs

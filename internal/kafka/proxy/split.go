@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // ListOffsets, OffsetForLeaderEpoch, DeleteRecords and DescribeProducers are about
@@ -48,7 +49,7 @@ func (q *pieces[Q, R]) ask() []R {
 				break
 			}
 			q.s.g.metrics.retried.WithLabelValues(kmsg.NameForKey(q.call.Request.Key())).Add(float64(len(open)))
-			pause(q.s.ctx, retryPause)
+			_ = pace.Sleep(q.s.ctx, retryPause) // the loop looks at ctx
 		}
 		open = q.round(open, got, codes)
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	mendRetry      = 5 * time.Second
+	repairRetry    = 5 * time.Second
 	repairRetryMax = 5 * time.Minute
 	// mendPatience is how often a peer is asked that may only be a moment behind.
 	mendPatience = 3
@@ -63,7 +63,7 @@ type corruption struct {
 	err    *seglog.DamageError
 	closed *partition.DamagedError // of a replica that could not be opened
 	next   time.Time               // of the next try
-	delay  time.Duration
+	retry  pace.Backoff
 }
 
 type corruptReplicas struct {
@@ -103,7 +103,7 @@ func (m *repairer) add(id peers.PartitionID, replica uint64, segment int64, err 
 		d.closed = closed
 		return false
 	}
-	m.damaged[key] = &corruption{id: id, err: err, closed: closed, delay: mendRetry}
+	m.damaged[key] = &corruption{id: id, err: err, closed: closed, retry: pace.Backoff{Min: repairRetry, Max: repairRetryMax}}
 	for _, c := range []chan struct{}{m.kick, m.news} {
 		select {
 		case c <- struct{}{}:
@@ -178,11 +178,10 @@ func (m *repairer) try(ctx context.Context, key corruptSegment, d corruption) {
 	if err != nil {
 		m.log.Error("a damaged segment can't be mended from the other replicas now, trying again; the replica does not count as in sync",
 			"topic_id", d.id.TopicID, "partition", d.id.Index, "replica", key.replica,
-			"file", d.err.File, "byte", d.err.Offset, "reason", d.err.Reason, "retry_in", d.delay, "err", err)
+			"file", d.err.File, "byte", d.err.Offset, "reason", d.err.Reason, "retry_in", d.retry.Peek(), "err", err)
 		m.mu.Lock()
 		if now := m.damaged[key]; now != nil {
-			now.next = time.Now().Add(now.delay)
-			now.delay = min(2*now.delay, repairRetryMax)
+			now.next = time.Now().Add(now.retry.Next())
 		}
 		m.mu.Unlock()
 		return

@@ -208,12 +208,12 @@ func (f *osFile) WriteVAt(bufs [][]byte, off int64) (int64, error) {
 
 func (f *osFile) Sync() error {
 	for {
-		err := unix.Fdatasync(int(f.Fd()))
+		err := syncData(int(f.Fd()))
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
 		if err != nil {
-			return asFull(&fs.PathError{Op: "fdatasync", Path: f.Name(), Err: err})
+			return asFull(&fs.PathError{Op: syncCall, Path: f.Name(), Err: err})
 		}
 		return nil
 	}

@@ -12,24 +12,36 @@ import (
 
 const module = "github.com/raftsman/raftsman/"
 
-// layers, from the top: a package may import those below its own layer, and in
-// its own layer only where listed in sideways.
+// layers, from the top: a package may import only those in the layers below its own.
 var layers = [][]string{
-	{"cmd/raftsman", "internal/torture/simulation"},
+	{"cmd/raftsman"},
+	{"internal/cli", "internal/torture/simulation"},
+	{"internal/cli/debugcmd", "internal/cli/benchcmd"},
+	{"internal/cli/servecmd", "internal/cli/clustercmd", "internal/cli/backupcmd"},
+	{"internal/cli/kafkacmd"},
+	{"internal/cli/cmdutil", "internal/testkit/clitest"},
+	{"internal/cli/output"},
 	{"internal/testkit/testcluster", "internal/torture"},
 	{"internal/torture/picture"},
 	{"internal/torture/check", "internal/cluster/localetcd"},
 	{"internal/torture/history"},
 	{"pkg/node"},
-	{"internal/kafka/proxy", "internal/httpapi/rpc", "internal/backup"},
+	{"internal/admin"},
+	{"internal/broker"},
+	{"internal/replica/replicatest"},
+	{"internal/testkit/fixture"},
+	{"internal/coordinator", "internal/broker/producerid", "internal/replica/rebuild", "internal/replica/nodehealth", "internal/replica/leadership", "internal/replica/rollback", "internal/replica/integrity"},
+	{"internal/replica", "internal/cluster/registration"},
+	{"internal/kafka/proxy", "internal/httpapi/rpc", "internal/backup", "internal/cluster/join", "internal/cluster/peers", "internal/cluster/etcdclient"},
 	{"internal/kafka", "internal/httpapi", "internal/cluster/controller", "internal/httpapi/dashboard"},
-	{"internal/cluster/health", "internal/coordinator", "internal/cluster/etcdmember"},
+	{"internal/cluster/health", "internal/cluster/etcdmember", "internal/storage/datadir"},
 	{"internal/replica/partition", "internal/cluster", "internal/coordinator/group"},
 	{"pkg/replication", "internal/storage/seglog", "pkg/election", "internal/kafka/config", "internal/cluster/discovery"},
 	{"internal/storage/wal", "internal/raftnet", "internal/storage/manifest"},
 	{"internal/storage/lineage"},
-	{"internal/storage/identity", "internal/resources"},
-	{"internal/storage/vfs", "internal/featurelevel", "internal/tracing", "internal/testkit/freeport", "internal/kafka/clientutil", "internal/cli/logqueue", "internal/httpapi/guard"},
+	{"internal/storage/identity", "internal/resources", "internal/httpapi/adminclient"},
+	{"internal/storage/vfs", "internal/featurelevel", "internal/tracing", "internal/testkit/freeport", "internal/kafka/clientutil", "internal/httpapi/guard"},
+	{"internal/dial", "internal/pace", "internal/watchdog", "internal/cli/exitcode", "internal/cli/logqueue"},
 }
 
 // TestImportsPointDown keeps the architecture's arrows.

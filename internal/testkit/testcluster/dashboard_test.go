@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi/dashboard"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
@@ -87,7 +88,7 @@ func TestDashboard(t *testing.T) {
 			t.Errorf("node %d: groups %d %+v", id, code, all)
 		}
 		one, code := whole(t, m, "group?"+url.Values{"name": {"billing & sons"}}.Encode(), func(one dashboard.GroupDetails) bool {
-			return !slices.ContainsFunc(one.Offsets, func(o dashboard.GroupOffset) bool { return o.Lag == nil })
+			return !slices.ContainsFunc(one.Offsets, func(o clientutil.Position) bool { return o.Lag == nil })
 		})
 		if code != 200 || len(one.Offsets) != 1 || *one.Offsets[0].Committed != 15 || *one.Offsets[0].Lag != 50 {
 			t.Errorf("node %d: group %d %+v", id, code, one)

@@ -1,4 +1,4 @@
-package kafkacmd
+package clientutil
 
 import (
 	"testing"
@@ -31,7 +31,9 @@ func TestTotalLag(t *testing.T) {
 				committed[topic][p] = kadm.OffsetResponse{Offset: kadm.Offset{Topic: topic, Partition: p, At: at}}
 			}
 		}
-		got := totalLag(committed, ends)
+		positions := Positions(committed, nil)
+		addLags(positions, ends)
+		got := TotalLag(positions)
 		if got == nil && c.want != -1 || got != nil && *got != c.want {
 			t.Errorf("%s: %v, want %d", c.name, got, c.want)
 		}

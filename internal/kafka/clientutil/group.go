@@ -1,0 +1,135 @@
+package clientutil
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Member is a member of a group. Assigned is null unless it is a consumer.
+type Member struct {
+	ID       string             `json:"member_id"`
+	Instance string             `json:"instance_id,omitempty"`
+	Client   string             `json:"client_id"`
+	Host     string             `json:"host"`
+	Assigned map[string][]int32 `json:"assigned"`
+}
+
+// Position is where a group is in a partition that it reads or has read. What is not known, or
+// was never committed, is null.
+type Position struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Committed *int64 `json:"committed"`
+	End       *int64 `json:"end"`
+	Lag       *int64 `json:"lag"`
+	Member    string `json:"member_id,omitempty"`
+
+	deleted bool // its topic
+}
+
+// Members returns the members of a group. It is never nil.
+func Members(g kadm.DescribedGroup) []Member {
+	all := []Member{}
+	for _, m := range g.Members {
+		member := Member{ID: m.MemberID, Client: m.ClientID, Host: strings.TrimPrefix(m.ClientHost, "/")}
+		if m.InstanceID != nil {
+			member.Instance = *m.InstanceID
+		}
+		if a, ok := m.Assigned.AsConsumer(); ok {
+			member.Assigned = make(map[string][]int32)
+			for _, t := range a.Topics {
+				member.Assigned[t.Topic] = slices.Sorted(slices.Values(t.Partitions))
+			}
+		}
+		all = append(all, member)
+	}
+	return all
+}
+
+// Positions returns, in order, the partitions that a group has committed or that its members
+// are assigned. It is never nil. AddLags completes them.
+func Positions(committed kadm.OffsetResponses, members []Member) []Position {
+	type key struct {
+		topic     string
+		partition int32
+	}
+	rows := make(map[key]Position)
+	committed.Each(func(o kadm.OffsetResponse) {
+		if o.At >= 0 {
+			rows[key{o.Topic, o.Partition}] = Position{Topic: o.Topic, Partition: o.Partition, Committed: &o.At}
+		}
+	})
+	for _, m := range members {
+		for topic, partitions := range m.Assigned {
+			for _, p := range partitions {
+				at := key{topic, p}
+				rows[at] = Position{Topic: topic, Partition: p, Committed: rows[at].Committed, Member: m.ID}
+			}
+		}
+	}
+	all := slices.AppendSeq([]Position{}, maps.Values(rows))
+	slices.SortFunc(all, func(a, b Position) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return all
+}
+
+// AddLags fills in End and Lag for several groups at once. They stay null where a partition's
+// leader does not answer.
+func AddLags(ctx context.Context, adm *kadm.Client, groups ...[]Position) {
+	topics := make(map[string]bool)
+	for _, positions := range groups {
+		for _, p := range positions {
+			topics[p.Topic] = true
+		}
+	}
+	if len(topics) == 0 {
+		return // no topic would mean all
+	}
+	ends, _ := adm.ListEndOffsets(ctx, slices.Collect(maps.Keys(topics))...) // an error concerns some partitions
+	for _, positions := range groups {
+		addLags(positions, ends)
+	}
+}
+
+func addLags(positions []Position, ends kadm.ListedOffsets) {
+	for i := range positions {
+		p := &positions[i]
+		topic, _ := ends.Lookup(p.Topic, -1)
+		p.deleted = errors.Is(topic.Err, kerr.UnknownTopicOrPartition)
+		if p.End = Offset(ends, p.Topic, p.Partition); p.End != nil && p.Committed != nil {
+			p.Lag = new(max(*p.End-*p.Committed, 0))
+		}
+	}
+}
+
+// TotalLag adds up the lag of what was committed in topics that still exist. It is nil if some
+// of that is not known.
+func TotalLag(positions []Position) *int64 {
+	var total int64
+	for _, p := range positions {
+		switch {
+		case p.deleted || p.Committed == nil:
+		case p.Lag == nil:
+			return nil
+		default:
+			total += *p.Lag
+		}
+	}
+	return &total
+}
+
+// Offset returns a partition's listed offset, or nil if it has none.
+func Offset(listed kadm.ListedOffsets, topic string, partition int32) *int64 {
+	if o, ok := listed.Lookup(topic, partition); ok && o.Err == nil {
+		return &o.Offset
+	}
+	return nil
+}
