@@ -80,3 +80,20 @@ func TestNodeThatReachesNobody(t *testing.T) {
 		})
 	})
 }
+
+// Reports from before an election must not make a reopened replica stand against the winner.
+func TestClosedReplicaForgetsReports(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, StoreWAL, 1)
+	h.open(1, 1, 2, 3)
+	f := h.up[1].failover
+	f.store(10, 20, report{term: 1, logTerm: 1, logLast: 1, at: time.Now().Add(time.Hour)})
+	if err := h.group[1].Close(); err != nil {
+		t.Fatal(err)
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if r, ok := f.reports[10][20]; ok {
+		t.Fatalf("the closed replica still has the report %+v", r)
+	}
+}

@@ -147,7 +147,7 @@ func (h *Host) spawn(f func()) {
 }
 
 // Net is the network between the nodes, for messages that belong to no group.
-func (h *Host) Net() *raftnet.Net { return h.net }
+func (h *Host) Net() *Net { return h.net }
 
 // Group returns an open group.
 func (h *Host) Group(replica uint64) (*Group, bool) {
@@ -206,6 +206,9 @@ func (h *Host) publish(g *Group) error {
 }
 
 func (h *Host) remove(replica uint64) {
+	// A replica that is opened again does not know which reports a leader has made obsolete.
+	// It would count them and depose that leader.
+	defer h.failover.forget(replica)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.groups, replica)

@@ -199,10 +199,16 @@ func TestDeafNode(t *testing.T) {
 	}
 	eventually(t, "the first leader", leads)
 	for _, id := range []int32{leader, other} {
+		eventually(t, "link to the node that turns deaf", func() bool { return h.up[id].net.Alive(deaf) })
 		h.net.refuse(deaf, id, true)
 		h.net.drop(deaf, id)
 	}
-	if err := g.Transfer(deaf * 10); !errors.Is(err, ErrNotElected) {
+	var err error
+	eventually(t, "attempt at a transfer", func() bool { // the leader may not have heard from the replica yet
+		err = g.Transfer(deaf * 10)
+		return !errors.Is(err, ErrNotCaughtUp)
+	})
+	if !errors.Is(err, ErrNotElected) {
 		t.Fatalf("transfer to a deaf node: %v", err)
 	}
 	eventually(t, "the leader again", leads)

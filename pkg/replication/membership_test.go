@@ -219,7 +219,11 @@ func TestLearnersConfirmNobody(t *testing.T) {
 		t.Fatal("confirmed without the other voter")
 	}
 	h.open(other, 1, 2)
-	eventually(t, "the other voter's word", func() bool { return g.VerifyTerm(term) == nil })
+	// Not in the old term: a leader steps down once its majority is away for the lease.
+	eventually(t, "confirmation by the other voter", func() bool {
+		g := h.group[h.leader()]
+		return g.VerifyTerm(g.Status().Term) == nil
+	})
 }
 
 func parse(text string) (c raft.Configuration) {
