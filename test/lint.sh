@@ -36,8 +36,15 @@ lint -tags next "${next[@]}"
 for dir in $(grep -rl --include='*.go' '^//go:build !linux' ./cmd ./internal ./pkg | xargs -n1 dirname | sort -u); do
 	mapfile -t files < <(GOOS=darwin go list -f '{{range .GoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}' "$dir")
 	echo "lint: $dir, for systems other than Linux"
-	go vet "${files[@]}"
-	"$staticcheck" -checks inherit,-U1000 "${files[@]}" # only Linux uses some of the shared code
+	system=$(go env GOOS)
+	[[ "${files[*]}" != *_darwin.go* ]] || system=darwin
+	GOOS=$system go vet "${files[@]}"
+	GOOS=$system "$staticcheck" -checks inherit,-U1000 "${files[@]}" # only Linux uses some of the shared code
+done
+# Each file for macOS is self-contained, for the same reason.
+for file in $(find ./cmd ./internal ./pkg -name '*_darwin.go'); do
+	GOOS=darwin go vet "$file"
+	GOOS=darwin "$staticcheck" -checks inherit,-U1000 "$file"
 done
 
 for module in test/*/go.mod; do

@@ -275,7 +275,7 @@ func (o *Service) unheld(ctx context.Context, v *cluster.View, id peers.Partitio
 	if err := has(o.Self, o.Replicas.Held(id)); err != nil {
 		return err
 	}
-	msg, err := json.Marshal(peers.PartitionRef{TopicID: id.TopicID, Index: id.Index})
+	msg, err := json.Marshal(peers.PartitionRef(id))
 	if err != nil {
 		return err
 	}

@@ -76,7 +76,7 @@ func (r *Manager) answerHeld(from int32, msg []byte) ([]byte, error) {
 	if err := json.Unmarshal(msg, &asked); err != nil {
 		return nil, fmt.Errorf("the partition that node %d asks for: %w", from, err)
 	}
-	return json.Marshal(r.Held(peers.PartitionID{TopicID: asked.TopicID, Index: asked.Index}))
+	return json.Marshal(r.Held(peers.PartitionID(asked)))
 }
 
 // Held are the replicas of a partition on this disk, but for those that are set aside.

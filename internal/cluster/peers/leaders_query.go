@@ -18,7 +18,7 @@ const maxAsked = 2000
 func (l *Leaders) Query(ctx context.Context, net Transport) {
 	var asked []PartitionRef
 	for id := range l.Led() {
-		asked = append(asked, PartitionRef{id.TopicID, id.Index})
+		asked = append(asked, PartitionRef(id))
 	}
 	var wg sync.WaitGroup
 	for part := range slices.Chunk(asked, maxAsked) {
@@ -47,7 +47,7 @@ func (l *Leaders) handleQuery(from int32, msg []byte) ([]byte, error) {
 	defer l.mu.Unlock()
 	var records []leaderRecord
 	for _, a := range m.Partitions[:min(len(m.Partitions), maxAsked)] {
-		if k, ok := l.own[PartitionID{a.TopicID, a.Index}]; ok {
+		if k, ok := l.own[PartitionID(a)]; ok {
 			records = append(records, leaderRecord{TopicID: a.TopicID, Index: a.Index, Term: k.Term, Leading: true, InSync: k.InSync})
 		}
 	}
