@@ -260,7 +260,9 @@ func hostInfo() map[string]any {
 	if unix.Uname(&uts) == nil {
 		info["kernel"] = unix.ByteSliceToString(uts.Release[:])
 	}
-	addSystemInfo(info)
+	if memory, uptime, err := systemInfo(); err == nil {
+		info["memory_bytes"], info["uptime_seconds"] = memory, uptime
+	}
 	var files unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &files) == nil {
 		info["open_files_limit"] = files.Cur

@@ -2,9 +2,9 @@ package debugcmd
 
 import "golang.org/x/sys/unix"
 
-func addSystemInfo(info map[string]any) {
+// systemInfo returns the machine's memory in bytes and its uptime in seconds.
+func systemInfo() (memory uint64, uptime int64, err error) {
 	var sys unix.Sysinfo_t
-	if unix.Sysinfo(&sys) == nil {
-		info["memory_bytes"], info["uptime_seconds"] = uint64(sys.Totalram)*uint64(sys.Unit), sys.Uptime
-	}
+	err = unix.Sysinfo(&sys)
+	return uint64(sys.Totalram) * uint64(sys.Unit), int64(sys.Uptime), err
 }
