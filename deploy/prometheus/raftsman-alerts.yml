@@ -18,8 +18,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Node {{ $labels.instance }} runs and does not serve'
-          description: '/readyz of {{ $labels.instance }} has failed for 5 minutes; it says why.'
+          summary: 'Node {{ $labels.instance }} is running but not ready'
+          description: '/readyz of {{ $labels.instance }} has failed for 5 minutes. Its response gives the reason.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmannodenotready
       - alert: RaftsmanPeerUnreachable
         expr: 'raftsman_raftnet_peer_up == 0 unless on (job, instance, node) raftsman_node_retired == 1'
@@ -27,8 +27,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Node {{ $labels.instance }} gets no answer from node {{ $labels.node }}'
-          description: 'Node {{ $labels.node }} does not answer the pings of {{ $labels.instance }} on the peer port. If other nodes reach it the network between the two is at fault.'
+          summary: 'Node {{ $labels.instance }} gets no response from node {{ $labels.node }}'
+          description: 'Node {{ $labels.node }} does not respond to the pings of {{ $labels.instance }} on the peer port. If other nodes reach it, the network between the two is at fault.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanpeerunreachable
       - alert: RaftsmanClockSkew
         expr: 'max by (job) (raftsman_time_seconds - timestamp(raftsman_time_seconds)) - min by (job) (raftsman_time_seconds - timestamp(raftsman_time_seconds)) > 2'
@@ -37,7 +37,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The clocks of {{ $labels.job }} differ by {{ $value | humanizeDuration }}'
-          description: 'Records get their append time, and retention its age, from the clock of whichever node leads.'
+          description: 'Append times and retention use the clock of the leader.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanclockskew
       - alert: RaftsmanVersionsDiffer
         expr: 'count by (job) (count by (job, version) (raftsman_build_info)) > 1'
@@ -46,7 +46,7 @@ groups:
           severity: info
         annotations:
           summary: 'The nodes of {{ $labels.job }} run {{ $value }} versions'
-          description: 'An upgrade has not been finished for a day.'
+          description: 'An upgrade has been unfinished for a day.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanversionsdiffer
   - name: raftsman-cluster
     rules:
@@ -56,16 +56,16 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'No node of {{ $labels.job }} is the winner'
-          description: 'Nothing is placed, moved or rebuilt. Data is served on.'
+          summary: 'No node of {{ $labels.job }} is the controller'
+          description: 'Nothing is placed, moved or rebuilt. Produce and fetch continue.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmannowinner
       - alert: RaftsmanWinnerFlapping
         expr: 'sum by (job) (increase(raftsman_winner_terms_total[15m])) > 4'
         labels:
           severity: warning
         annotations:
-          summary: 'The winner of {{ $labels.job }} has changed {{ $value | humanize }} times in 15 minutes'
-          description: 'Leases expire: etcd is slow, or nodes are stopped for long.'
+          summary: 'The controller of {{ $labels.job }} has changed {{ $value | humanize }} times in 15 minutes'
+          description: 'Leases are expiring: etcd is slow, or nodes pause for a long time.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanwinnerflapping
       - alert: RaftsmanEtcdUnreachable
         expr: 'raftsman_etcd_connected == 0'
@@ -73,8 +73,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Node {{ $labels.instance }} does not reach etcd'
-          description: 'Data is served on. What needs etcd is refused at this node, and at all of them if none reaches it.'
+          summary: 'Node {{ $labels.instance }} cannot reach etcd'
+          description: 'Produce and fetch continue. This node refuses metadata changes.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanetcdunreachable
       - alert: RaftsmanUnregistered
         expr: 'raftsman_etcd_session == 0 and raftsman_etcd_connected == 1'
@@ -82,8 +82,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Node {{ $labels.instance }} reaches etcd and has no lease there'
-          description: 'To the others its lease has expired: its replicas are rebuilt elsewhere when --replica-rebuild-delay has passed.'
+          summary: 'Node {{ $labels.instance }} reaches etcd but has no lease'
+          description: 'Its replicas are rebuilt elsewhere when --replica-rebuild-delay has passed.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanunregistered
       - alert: RaftsmanEtcdSlow
         expr: 'histogram_quantile(0.99, sum by (job, instance, le) (rate(raftsman_etcd_request_seconds_bucket{op!="LeaseGrant"}[10m]))) > 1'
@@ -100,7 +100,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The metadata of {{ $labels.job }} is frozen'
-          description: 'etcd does not hold what it held: it is another one, empty, or an old backup. Nothing may be changed; data is served on.'
+          description: 'etcd is a different cluster, empty, or restored from an old backup. Metadata changes are refused; produce and fetch continue.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanmetadatafrozen
   - name: raftsman-partitions
     rules:
@@ -112,7 +112,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $value }} partitions of {{ $labels.job }} have no leader'
-          description: 'They can''t be written or read. A failover takes well below a second, so this is not one.'
+          description: 'They can''t be written or read. This has lasted longer than a failover.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanpartitionsoffline
       - alert: RaftsmanPartitionsUnderReplicated
         expr: 'sum by (job) (raftsman_partitions_under_replicated) > 0'
@@ -121,7 +121,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $value }} partitions of {{ $labels.job }} lack a replica'
-          description: 'One more lost node may take some of them away. After a node was lost its replicas are rebuilt when --replica-rebuild-delay has passed.'
+          description: 'The loss of another node may make some of them unavailable. After a node was lost its replicas are rebuilt when --replica-rebuild-delay has passed.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanpartitionsunderreplicated
       - alert: RaftsmanReplicaLagging
         expr: 'max by (job, node) (raftsman_follower_lag_seconds) > 30'
@@ -130,7 +130,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Replicas on node {{ $labels.node }} are {{ $value | humanizeDuration }} behind'
-          description: 'Node {{ $labels.node }} answers and can''t keep up, or it is away.'
+          description: 'Node {{ $labels.node }} is down or cannot keep up.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanreplicalagging
       - alert: RaftsmanLeadershipsFlapping
         expr: 'sum by (job) (increase(raftsman_leaderships_gained_total[30m])) > 6 * clamp_min(max by (job) (raftsman_partitions), 10)'
@@ -138,7 +138,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Leaderships of {{ $labels.job }} change all the time'
+          summary: 'Leaderships of {{ $labels.job }} change too often'
           description: '{{ $value | humanize }} changes in 30 minutes: more than six for each partition.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanleadershipsflapping
       - alert: RaftsmanFailoverSlow
@@ -155,8 +155,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $value }} damaged segments on {{ $labels.instance }} can''t be mended'
-          description: 'A checksum proves damage on this node''s disk, or it can''t be read, and no other replica had the bytes so far.'
+          summary: '{{ $value }} corrupt segments on {{ $labels.instance }} can''t be repaired'
+          description: 'A segment is corrupt or unreadable, and no other replica has supplied an intact copy.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanreplicasdamaged
   - name: raftsman-disk
     rules:
@@ -166,7 +166,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The disk of {{ $labels.instance }} is full'
-          description: 'Less than --min-free-disk is free: the node takes no records and leads nothing that another one can.'
+          description: 'Less than --min-free-disk is free: the node takes no records and gives up its leaderships.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmandiskfull
       - alert: RaftsmanDiskFillingUp
         expr: 'raftsman_disk_free_bytes < 2 * raftsman_disk_min_free_bytes or (predict_linear(raftsman_disk_free_bytes[6h], 86400) < raftsman_disk_min_free_bytes and raftsman_disk_free_bytes < 20 * raftsman_disk_min_free_bytes)'
@@ -193,7 +193,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The disk of {{ $labels.instance }} is much slower than the others'''
-          description: 'The node has handed its leaderships over for that, and goes on as a follower.'
+          description: 'The node has given up its leaderships and continues as a follower.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmandiskslow
       - alert: RaftsmanFsyncSlow
         expr: 'histogram_quantile(0.99, sum by (job, instance, le) (rate(raftsman_wal_fsync_seconds_bucket[5m]))) > 0.1'
@@ -201,7 +201,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'One fsync in a hundred of {{ $labels.instance }} takes {{ $value | humanizeDuration }}'
+          summary: 'The p99 fsync of {{ $labels.instance }} takes {{ $value | humanizeDuration }}'
           description: 'Every acknowledged record waits for one on a majority of its replicas'' nodes.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanfsyncslow
       - alert: RaftsmanCompactionFailing
@@ -220,8 +220,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'One Produce request in a hundred to {{ $labels.instance }} takes {{ $value | humanizeDuration }}'
-          description: 'From the request''s last byte to the response''s: the fsyncs of a majority are in it.'
+          summary: 'The p99 Produce request to {{ $labels.instance }} takes {{ $value | humanizeDuration }}'
+          description: 'From the request''s last byte to the response''s: this includes the fsyncs of a majority.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanproduceslow
       - alert: RaftsmanRequestsFailing
         expr: 'sum by (job, instance, error) (rate(raftsman_kafka_partition_errors_total{error=~"UNKNOWN_SERVER_ERROR|KAFKA_STORAGE_ERROR|CORRUPT_MESSAGE|REQUEST_TIMED_OUT"}[5m])) > 0.1'
@@ -229,8 +229,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} answers clients with {{ $labels.error }}'
-          description: '{{ $value | humanize }} partitions of Produce and Fetch requests a second.'
+          summary: '{{ $labels.instance }} responds to clients with {{ $labels.error }}'
+          description: '{{ $value | humanize }} partitions of Produce and Fetch requests per second.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanrequestsfailing
       - alert: RaftsmanGroupCoordinatorSlow
         expr: 'histogram_quantile(0.99, sum by (job, instance, le) (rate(raftsman_kafka_request_duration_seconds_bucket{api=~"OffsetCommit|Heartbeat"}[5m]))) > 1'
@@ -239,7 +239,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The group coordinators on {{ $labels.instance }} take {{ $value | humanizeDuration }}'
-          description: 'That is the 99th percentile of OffsetCommit and Heartbeat. Members whose heartbeats take longer than their session are thrown out of their groups.'
+          description: 'That is the 99th percentile of OffsetCommit and Heartbeat. Members whose heartbeats take longer than their session are removed from their groups.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmangroupcoordinatorslow
       - alert: RaftsmanClientMemoryFull
         expr: 'raftsman_kafka_request_memory_bytes > 0.9 * raftsman_kafka_request_memory_limit_bytes or raftsman_kafka_response_memory_bytes > 0.9 * raftsman_kafka_response_memory_limit_bytes'

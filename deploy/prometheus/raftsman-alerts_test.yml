@@ -56,7 +56,7 @@ tests:
             value: 1
           - labels: '{alertname="RaftsmanPeerUnreachable"}'
             value: 2
-  # One that runs and does not serve.
+  # One that is running but not ready.
   - interval: 1m
     input_series:
       - series: 'raftsman_ready{job="raftsman",instance="n1:8080"}'
@@ -105,7 +105,7 @@ tests:
         exp_samples:
           - labels: '{alertname="RaftsmanVersionsDiffer"}'
             value: 1
-  # Nobody is the winner. That of another cluster does not count.
+  # Nobody is the controller. That of another cluster does not count.
   - interval: 1m
     input_series:
       - series: 'raftsman_winner{job="raftsman",instance="n1:8080"}'

@@ -56,7 +56,7 @@ func ReadDump(fsys vfs.FS, dir, name, prefix string) (e cluster.Evidence, err er
 		return fail(err)
 	}
 	if !ok {
-		return fail(errors.New("it holds no identity.json: it is not a node's data directory, or was never used"))
+		return fail(errors.New("the directory has no identity.json: it is not a node's data directory, or was never used"))
 	}
 	keys, err := cluster.NewKeys(prefix, name)
 	if err != nil {

@@ -157,7 +157,7 @@ func (o *Service) wiped(v *cluster.View, a cluster.Assignment, m Member) bool {
 func recoverable(s SurvivorState, req RecoverRequest) error {
 	switch {
 	case !req.DataMayBeLost:
-		return errors.New("it was not confirmed that acknowledged records may be lost")
+		return errors.New("the possible loss of acknowledged records was not confirmed")
 	case req.Empty && s.Replica != 0:
 		return fmt.Errorf("node %d has replica %d of %s/%d, which survives", s.Node, s.Replica, s.Topic, s.Partition)
 	case s.Replica == 0 && !req.Empty:
@@ -165,11 +165,11 @@ func recoverable(s SurvivorState, req RecoverRequest) error {
 	case req.Replica != s.Replica:
 		return fmt.Errorf("node %d has replica %d, not %d", s.Node, s.Replica, req.Replica)
 	case req.Revision != s.Revision:
-		return fmt.Errorf("the assignment has changed since it was looked at (revision %d, now %d): look again", req.Revision, s.Revision)
+		return fmt.Errorf("the assignment changed in the meantime (revision %d, now %d): run the command again", req.Revision, s.Revision)
 	case s.Leader != 0:
 		return fmt.Errorf("node %d leads the partition: nothing needs to be recovered", s.Leader)
 	case !req.Empty && !slices.ContainsFunc(s.Members, func(m Member) bool { return m.Replica == s.Replica }):
-		return fmt.Errorf("replica %d is none of the group's voters: it may lack anything", s.Replica)
+		return fmt.Errorf("replica %d is not a voter of the group and may lack any record", s.Replica)
 	}
 	for _, node := range req.Destroyed {
 		if !slices.ContainsFunc(s.Members, func(m Member) bool { return m.Node == node }) {
@@ -182,7 +182,7 @@ func recoverable(s SurvivorState, req RecoverRequest) error {
 		named := slices.Contains(req.Destroyed, m.Node)
 		switch {
 		case m.Replica == s.Replica && named:
-			return fmt.Errorf("node %d was named as destroyed, and is the one that is asked", m.Node)
+			return fmt.Errorf("node %d was named as destroyed, but is the node that received this request", m.Node)
 		case m.RolledBack && m.Answers && !named: // it makes no majority
 		case m.Replica == s.Replica || m.Answers && !named:
 			left++
@@ -195,13 +195,13 @@ func recoverable(s SurvivorState, req RecoverRequest) error {
 	majority := len(s.Members)/2 + 1
 	switch {
 	case len(back) > 0:
-		return fmt.Errorf("named as destroyed, and not so: node %s answers or is registered in etcd", strings.Join(back, ", "))
+		return fmt.Errorf("node %s was named as destroyed, but responds or is registered in etcd", strings.Join(back, ", "))
 	case req.Empty && left > 0:
-		return fmt.Errorf("%d of %d replicas are on nodes that answer: see their logs for why they are not open", left, len(s.Members))
+		return fmt.Errorf("%d of %d replicas are on nodes that respond: see their logs for why they are not open", left, len(s.Members))
 	case left >= majority:
 		return fmt.Errorf("%d of %d replicas can be reached, a majority: they elect a leader by themselves", left, len(s.Members))
 	case len(unnamed) > 0:
-		return fmt.Errorf("node %s can't be reached and was not named as destroyed: bring it back, or name it if its data is gone for good", strings.Join(unnamed, ", "))
+		return fmt.Errorf("node %s can't be reached and was not named as destroyed: bring it back, or name it if its data is permanently lost", strings.Join(unnamed, ", "))
 	}
 	return nil
 }
@@ -217,9 +217,9 @@ func (o *Service) recoverPartition(ctx context.Context, req RecoverRequest) (Sur
 	v := o.Store.View()
 	switch {
 	case v.Frozen != "" || v.Halt != nil:
-		return s, httpapi.Refuse(httpapi.Conflict, fmt.Errorf("the cluster's metadata is frozen (%s): see to that first, docs/operations/etcd-loss.md", v.Frozen))
+		return s, httpapi.Refuse(httpapi.Conflict, fmt.Errorf("the cluster's metadata is frozen (%s): resolve that first, see docs/operations/etcd.md", v.Frozen))
 	case v.Source != cluster.SourceEtcd || !o.Store.Connected():
-		return s, httpapi.Refuse(httpapi.Unavailable, errors.New("etcd can't be reached: without it nobody can tell the lost replicas, should they return, that they are given up"))
+		return s, httpapi.Refuse(httpapi.Unavailable, errors.New("etcd can't be reached, and the recovery needs it to fence the lost replicas"))
 	}
 	err = recoverable(s, req)
 	if err == nil && req.Empty {
@@ -256,7 +256,7 @@ func (o *Service) recoverPartition(ctx context.Context, req RecoverRequest) (Sur
 	case err != nil:
 		return s, httpapi.Refuse(httpapi.Unavailable, err)
 	}
-	o.Logger.Warn("an operator gives a partition's lost replicas up", "empty", req.Empty, "topic", req.Topic, "partition", req.Partition,
+	o.Logger.Warn("an operator abandoned the lost replicas of a partition", "empty", req.Empty, "topic", req.Topic, "partition", req.Partition,
 		"survivor", s.Replica, "recovered_into", change.Assignment.Recovered.Into, "destroyed", req.Destroyed,
 		"replicas", cluster.FormatReplicas(change.Assignment.Replicas), "last_index", note.LastIndex, "high_watermark", note.HighWatermark)
 	s.Recovered = change.Assignment.Recovered
@@ -270,7 +270,7 @@ func (o *Service) unheld(ctx context.Context, v *cluster.View, id peers.Partitio
 		if len(held) == 0 {
 			return nil
 		}
-		return fmt.Errorf("node %d has data of it (replica %d): see its log for why that is not open", node, held[0])
+		return fmt.Errorf("node %d has data of the partition (replica %d): see its log for why the replica is not open", node, held[0])
 	}
 	if err := has(o.Self, o.Replicas.Held(id)); err != nil {
 		return err
@@ -287,11 +287,11 @@ func (o *Service) unheld(ctx context.Context, v *cluster.View, id peers.Partitio
 		}
 		reply, err := o.Host.Net().Call(ctx, peer, raftnet.Control, peers.KindHeld, msg)
 		if err != nil {
-			return fmt.Errorf("node %d did not say whether it has data of it (an older version can't): %w", peer, err)
+			return fmt.Errorf("node %d did not report whether it has data of the partition (an older version can't): %w", peer, err)
 		}
 		var held []uint64
 		if err := json.Unmarshal(reply, &held); err != nil {
-			return fmt.Errorf("what node %d has of it: %w", peer, err)
+			return fmt.Errorf("query the replicas on node %d: %w", peer, err)
 		}
 		if err := has(peer, held); err != nil {
 			return err
@@ -307,7 +307,7 @@ func (o *Service) Recovery() *httpapi.Recovery {
 		Recover: func(ctx context.Context, decision []byte) (any, error) {
 			var req RecoverRequest
 			if err := json.Unmarshal(decision, &req); err != nil {
-				return nil, httpapi.Refuse(httpapi.Invalid, fmt.Errorf("the decision makes no sense: %w", err))
+				return nil, httpapi.Refuse(httpapi.Invalid, fmt.Errorf("the decision is invalid: %w", err))
 			}
 			return o.recoverPartition(ctx, req)
 		},

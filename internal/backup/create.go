@@ -108,7 +108,7 @@ func (c *creator) lookBack(ctx context.Context, known []Listed, cluster string) 
 		m, err := readManifest(ctx, c.place, l)
 		var damage *DamageError
 		if errors.As(err, &damage) {
-			c.opts.Note(fmt.Sprintf("backup %s can't be built upon: %v", l.ID, err))
+			c.opts.Note(fmt.Sprintf("backup %s can't serve as the base of this one: %v", l.ID, err))
 			continue
 		}
 		if err != nil {

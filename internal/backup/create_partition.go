@@ -26,7 +26,7 @@ func (c *creator) partition(ctx context.Context, id string, t Topic, index int32
 		if !errors.As(err, &damage) {
 			return got, err
 		}
-		c.opts.Note(err.Error() + "; it is made again")
+		c.opts.Note(err.Error() + "; it is created again")
 	}
 	w := partWriter{creator: c, topic: t, part: Part{
 		Format: Format, Topic: t.Name, TopicID: t.ID, Partition: index, Start: planned.Start, End: planned.End, Compacted: t.Compacted(),
@@ -87,7 +87,7 @@ func (w *partWriter) goOn(ctx context.Context) error {
 	}
 	if !same {
 		if start < last.Next {
-			w.opts.Note(fmt.Sprintf("%s/%d is not what it was at offset %d: it is read again as a whole", w.topic.Name, w.part.Partition, last.Next-1))
+			w.opts.Note(fmt.Sprintf("%s/%d has changed at offset %d: it is read again in full", w.topic.Name, w.part.Partition, last.Next-1))
 		}
 		return nil
 	}
@@ -111,7 +111,7 @@ func (w *partWriter) former(ctx context.Context) ([]Object, error) {
 	part, err := readPart(ctx, w.place, w.last.ID, t, w.part.Partition, t.Partitions[w.part.Partition].Part)
 	var damage *DamageError
 	if errors.As(err, &damage) {
-		w.opts.Note(err.Error() + "; it is read again as a whole")
+		w.opts.Note(err.Error() + "; it is read again in full")
 		return nil, nil
 	}
 	if err != nil || part.Compacted {
@@ -224,7 +224,7 @@ func (w *partWriter) copy(ctx context.Context) error {
 			w.opts.done.offsetsDone.Add(w.part.End - w.next)
 			return w.flush(ctx)
 		case time.Since(moved) > patience:
-			return fmt.Errorf("nothing came from offset %d on for %v, and it ends at %d: the node's memory for answers may be full (--kafka-max-response-memory); if this goes through a gateway, name the nodes instead", w.next, patience, end)
+			return fmt.Errorf("no records arrived from offset %d for %v, and the partition ends at %d: the node's response memory may be full (--kafka-max-response-memory); use node addresses, not a gateway", w.next, patience, end)
 		}
 	}
 	return w.flush(ctx)

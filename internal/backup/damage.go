@@ -22,7 +22,7 @@ type DamageError struct {
 
 func (e *DamageError) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "the backup is damaged: object %s", e.Object)
+	fmt.Fprintf(&b, "the backup is corrupt: object %s", e.Object)
 	if e.To > 0 {
 		fmt.Fprintf(&b, ", bytes %d to %d", e.From, e.To-1)
 	}

@@ -110,7 +110,7 @@ func DecodeManifest(b []byte) (m Manifest, err error) {
 		return m, fmt.Errorf("manifest of a backup: %w", err)
 	}
 	if m.Format != Format {
-		return m, fmt.Errorf("manifest of a backup has format %d, this program knows %d: run a newer one", m.Format, Format)
+		return m, fmt.Errorf("manifest of a backup has format %d, this binary supports %d: run a newer one", m.Format, Format)
 	}
 	if !validID(m.ID) || m.ClusterID == "" {
 		return m, fmt.Errorf("manifest of a backup: id %.50q of cluster %.50q", m.ID, m.ClusterID)
@@ -177,7 +177,7 @@ func isSum(s string) bool {
 func encode(doc any) ([]byte, error) {
 	b, err := json.MarshalIndent(doc, "", " ")
 	if err == nil && len(b) > maxDocument {
-		err = errors.New("there is too much in it: back up fewer topics at a time")
+		err = errors.New("the backup is too large: back up fewer topics at a time")
 	}
 	return append(b, '\n'), err
 }

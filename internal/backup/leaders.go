@@ -106,7 +106,7 @@ func (s *source) ranges(ctx context.Context, topics []Topic, leaderWait time.Dur
 		return ctx.Err()
 	})
 	if err != nil {
-		return nil, fmt.Errorf("ask where partitions begin and end: %w", err)
+		return nil, fmt.Errorf("list the partitions' offsets: %w", err)
 	}
 	return found, nil
 }

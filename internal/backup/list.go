@@ -84,13 +84,13 @@ func Find(ctx context.Context, place Place, id string) (m Manifest, err error) {
 		case id == "" && l.Complete || l.ID == id && l.Complete:
 			return readManifest(ctx, place, l)
 		case l.ID == id:
-			return m, fmt.Errorf("backup %s in %s was interrupted: raftsman backup create goes on with it", id, place)
+			return m, fmt.Errorf("backup %s in %s was interrupted: raftsman backup create resumes it", id, place)
 		}
 	}
 	if id == "" {
 		return m, fmt.Errorf("there is no complete backup in %s", place)
 	}
-	return m, fmt.Errorf("there is no backup %s in %s: raftsman backup list shows those there are", id, place)
+	return m, fmt.Errorf("there is no backup %s in %s: raftsman backup list lists them", id, place)
 }
 
 func readManifest(ctx context.Context, place Place, l Listed) (m Manifest, err error) {

@@ -65,7 +65,7 @@ func DecodePart(b []byte) (p Part, err error) {
 		return p, fmt.Errorf("part of a backup: %w", err)
 	}
 	if p.Format != Format {
-		return p, fmt.Errorf("part of a backup has format %d, this program knows %d: run a newer one", p.Format, Format)
+		return p, fmt.Errorf("part of a backup has format %d, this binary supports %d: run a newer one", p.Format, Format)
 	}
 	if !validTopic(p.Topic) || !validTopicID(p.TopicID) || p.Partition < 0 || p.Start < 0 || p.End < p.Start {
 		return p, fmt.Errorf("part of a backup: %.300q/%d from %d to %d", p.Topic, p.Partition, p.Start, p.End)
@@ -128,7 +128,7 @@ func checkBatch(b seglog.Batch, floor int64) error {
 		return err
 	}
 	if b.BaseOffset() < floor || b.LastOffset() < b.BaseOffset() {
-		return fmt.Errorf("%w: offsets %d to %d behind offset %d", seglog.ErrInconsistent, b.BaseOffset(), b.LastOffset(), floor)
+		return fmt.Errorf("%w: offsets %d to %d after offset %d", seglog.ErrInconsistent, b.BaseOffset(), b.LastOffset(), floor)
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ import (
 func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err error) {
 	cluster, err := c.src.adm.BrokerMetadata(ctx)
 	if err != nil {
-		return m, fmt.Errorf("ask for the cluster: %w", err)
+		return m, fmt.Errorf("get the cluster: %w", err)
 	}
 	if err := c.lookBack(ctx, known, cluster.Cluster); err != nil {
 		return m, err
@@ -29,14 +29,14 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 	if n := len(known); n > 0 && !known[n-1].Complete && known[n-1].Err == nil && !c.opts.New {
 		m, err := readManifest(ctx, c.place, known[n-1])
 		if err != nil {
-			return m, fmt.Errorf("%w; begin another with --new", err)
+			return m, fmt.Errorf("%w; start another backup with --new", err)
 		}
 		why, err := c.outdated(ctx, m, cluster.Cluster)
 		if err != nil {
 			return m, err
 		}
 		if why == "" {
-			c.opts.Note(fmt.Sprintf("backup %s was interrupted and goes on", m.ID))
+			c.opts.Note(fmt.Sprintf("backup %s was interrupted and is resumed", m.ID))
 			return m, nil
 		}
 		c.opts.Note(fmt.Sprintf("backup %s was interrupted and %s; a new one begins", m.ID, why))
@@ -47,7 +47,7 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 		Selection: c.opts.Topics, NoGroups: c.opts.NoGroups, Topics: []Topic{}, Groups: []Group{},
 	}
 	if slices.ContainsFunc(known, func(l Listed) bool { return l.ID >= m.ID }) {
-		return m, fmt.Errorf("there is a backup of now or later in %s: is the clock right?", c.place)
+		return m, fmt.Errorf("%s has a backup dated now or later: check the clock", c.place)
 	}
 	if m.Topics, err = c.topics(ctx); err != nil {
 		return m, err
@@ -138,7 +138,7 @@ func (c *creator) topics(ctx context.Context) (topics []Topic, err error) {
 	}
 	configs, err := c.src.adm.DescribeTopicConfigs(ctx, names...)
 	if err != nil {
-		return nil, fmt.Errorf("ask for the topics' configurations: %w", err)
+		return nil, fmt.Errorf("get the topics' configurations: %w", err)
 	}
 	for i, t := range topics {
 		rc, err := configs.On(t.Name, nil)
@@ -146,7 +146,7 @@ func (c *creator) topics(ctx context.Context) (topics []Topic, err error) {
 			err = rc.Err
 		}
 		if err != nil {
-			return nil, fmt.Errorf("ask for the configuration of topic %s: %w", t.Name, err)
+			return nil, fmt.Errorf("get the configuration of topic %s: %w", t.Name, err)
 		}
 		topics[i].Config = changed(rc)
 	}
@@ -215,7 +215,7 @@ func (c *creator) listGroups(ctx context.Context) (listed kadm.ListedGroups, coo
 		}
 		coordinators, err = c.src.leaderships(ctx, offsetsTopic)
 		if err == nil && !maps.Equal(before, coordinators) {
-			err = errors.New("their coordinators change all the time")
+			err = errors.New("the group coordinators keep changing")
 		}
 		return err
 	})
@@ -238,7 +238,7 @@ func (c *creator) leaveOut(ctx context.Context, m *Manifest) error {
 		return nil
 	}
 	if len(m.LeftOut) == len(m.Topics) {
-		return fmt.Errorf("all that there is to back up is being restored (%s): try again when that is done, or delete the topics if it was given up", strings.Join(m.LeftOut, ", "))
+		return fmt.Errorf("all selected topics are being restored (%s): try again when the restore has finished, or delete them if it was abandoned", strings.Join(m.LeftOut, ", "))
 	}
 	out := func(topic string) bool { return slices.Contains(m.LeftOut, topic) }
 	m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return out(t.Name) })

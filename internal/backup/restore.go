@@ -201,7 +201,7 @@ func (r *restorer) checkGroups(ctx context.Context, groups []Group) error {
 		}
 		for _, o := range g.Offsets {
 			if at, ok := have.Lookup(o.Topic, o.Partition); ok && at.Err == nil && at.At >= 0 && at.At != o.Offset {
-				return fmt.Errorf("group %s has committed offset %d of %s/%d, and %d in the backup: overwrite the groups, or leave them out",
+				return fmt.Errorf("group %s has committed offset %d of %s/%d, and %d in the backup: use --overwrite-groups or --no-groups",
 					g.Group, at.At, o.Topic, o.Partition, o.Offset)
 			}
 		}
@@ -217,7 +217,7 @@ func (r *restorer) commit(ctx context.Context, g Group) error {
 	}
 	err := retry(ctx, func() error { return r.src.adm.CommitAllOffsets(ctx, g.Group, offsets) })
 	if errors.Is(err, kerr.UnknownMemberID) {
-		err = errors.New("it has members: stop them and restore again")
+		err = errors.New("the group has members: stop them and restore again")
 	}
 	if err != nil {
 		return fmt.Errorf("commit the offsets of group %s: %w", g.Group, err)
@@ -241,7 +241,7 @@ func (r *restorer) makeTopics(ctx context.Context) error {
 				same = append(same, t.into)
 			}
 			if len(have.Partitions) != len(t.Partitions) {
-				return fmt.Errorf("topic %s is there and has %d partitions, the one in the backup %d: restore it under another name", t.into, len(have.Partitions), len(t.Partitions))
+				return fmt.Errorf("topic %s exists with %d partitions, and has %d in the backup: restore it under another name", t.into, len(have.Partitions), len(t.Partitions))
 			}
 			continue
 		}
@@ -265,7 +265,7 @@ func (r *restorer) makeTopics(ctx context.Context) error {
 		}
 	}
 	if len(same) > 0 {
-		r.opts.Note(fmt.Sprintf("what was backed up is still there, and stays with all that came since: %s; to have it as it was, restore it under another name, or delete it first", strings.Join(same, ", ")))
+		r.opts.Note(fmt.Sprintf("these topics still exist and keep their newer records: %s; to get the backed-up state, use --rename or delete them first", strings.Join(same, ", ")))
 	}
 	return nil
 }
@@ -295,7 +295,7 @@ func (r *restorer) compareConfigs(ctx context.Context) error {
 			return errors.Join(err, have.Err)
 		})
 		if err != nil {
-			return fmt.Errorf("ask for the configuration of topic %s: %w", t.into, err)
+			return fmt.Errorf("get the configuration of topic %s: %w", t.into, err)
 		}
 		want, other := r.config(t), []string(nil)
 		for _, c := range have.Configs {
@@ -304,7 +304,7 @@ func (r *restorer) compareConfigs(ctx context.Context) error {
 			}
 		}
 		if len(other) > 0 {
-			r.opts.Note(fmt.Sprintf("topic %s was there and keeps its settings: %s", t.into, strings.Join(other, "; ")))
+			r.opts.Note(fmt.Sprintf("topic %s exists and keeps its settings: %s", t.into, strings.Join(other, "; ")))
 		}
 	}
 	return nil

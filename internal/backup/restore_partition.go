@@ -49,7 +49,7 @@ func (r *restorer) begin(ctx context.Context, t chosen, index int32) error {
 		return r.restored(ctx, t, part, s)
 	}
 	if s.Token != 0 && s.Token != q.Token {
-		return fmt.Errorf("topic %s is half restored, and not from backup %s: name the one that it was begun with, or delete the topic", t.into, r.m.ID)
+		return fmt.Errorf("topic %s is partly restored from another backup than %s: give the --id of that backup, or delete the topic", t.into, r.m.ID)
 	}
 	if s, err = r.target.begin(ctx, q); err != nil {
 		return err

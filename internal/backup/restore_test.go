@@ -57,7 +57,7 @@ func TestRestoreOverDeleted(t *testing.T) {
 			Work: Work{Note: func(s string) { notes += s }}})
 		return err
 	}
-	if err := restore("orders"); err != nil || !strings.Contains(notes, "stays with all that came since: orders;") {
+	if err := restore("orders"); err != nil || !strings.Contains(notes, "keep their newer records: orders;") {
 		t.Errorf("nothing was deleted: %v, %q", err, notes)
 	}
 	for _, at := range []int64{4, 10} {
@@ -114,7 +114,7 @@ func TestRestoreOfAnotherBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	place.setFail(nil)
-	if err := restore(made[1]); err == nil || !strings.Contains(err.Error(), "not from backup "+made[1].ID) {
+	if err := restore(made[1]); err == nil || !strings.Contains(err.Error(), "another backup than "+made[1].ID) {
 		t.Errorf("the newer backup: %v", err)
 	}
 	if err := restore(made[0]); err != nil {

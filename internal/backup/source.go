@@ -188,7 +188,7 @@ func (s *source) offsets(ctx context.Context, group string) (offsets kadm.Offset
 		return err
 	})
 	if err != nil {
-		err = fmt.Errorf("ask for the offsets of group %s: %w", group, err)
+		err = fmt.Errorf("get the offsets of group %s: %w", group, err)
 	}
 	return offsets, err
 }
@@ -206,7 +206,7 @@ func (s *source) bounds(ctx context.Context, topic string, partition int32) (sta
 	low, _ := starts.Lookup(topic, partition)
 	high, ok := ends.Lookup(topic, partition)
 	if err := errors.Join(low.Err, high.Err); err != nil || !ok {
-		return 0, 0, errors.Join(errors.New("nobody said where the partition begins and ends"), err)
+		return 0, 0, errors.Join(errors.New("no node reported the partition's offsets"), err)
 	}
 	return low.Offset, high.Offset, nil
 }

@@ -19,7 +19,7 @@ type stallGuard struct {
 func (g stallGuard) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(req.Context())
 	w := &stallWatch{ctx: ctx, cancel: cancel, limit: g.limit}
-	w.timer = time.AfterFunc(g.limit, func() { cancel(fmt.Errorf("the store has not sent or taken anything for %v", g.limit)) })
+	w.timer = time.AfterFunc(g.limit, func() { cancel(fmt.Errorf("the store has transferred nothing for %v", g.limit)) })
 	req = req.WithContext(ctx)
 	if req.Body != nil && req.Body != http.NoBody {
 		req.Body = &watchedBody{ReadCloser: req.Body, watch: w}

@@ -178,7 +178,7 @@ func (t *target) nodes(ctx context.Context) (map[int32]string, error) {
 		} `json:"nodes"`
 	}
 	if err := t.ask(ctx, http.MethodGet, "", "/cluster.json", "", nil, &cluster); err != nil {
-		return nil, fmt.Errorf("ask for the nodes: %w", err)
+		return nil, fmt.Errorf("get the nodes: %w", err)
 	}
 	addrs := make(map[int32]string)
 	for _, n := range cluster.Nodes {

@@ -27,7 +27,7 @@ func (b *Broker) GroupCoordinator(ctx context.Context, name string) (int32, erro
 		if t, ok := v.Topics[coordinator.OffsetsTopic]; !ok {
 			b.Groups.EnsureTopic()
 			if !b.Store.Connected() {
-				return 0, kafka.Errorf(kerr.CoordinatorNotAvailable, "%s does not exist yet, and etcd is away", coordinator.OffsetsTopic)
+				return 0, kafka.Errorf(kerr.CoordinatorNotAvailable, "%s does not exist yet, and etcd is unreachable", coordinator.OffsetsTopic)
 			}
 		} else if l, alive := b.Leader(v, coordinator.OffsetsTopic, peers.PartitionID{TopicID: t.ID, Index: group.Coordinates(name, t.Partitions)}); alive {
 			// A client that has lost its coordinator comes before the loss is noticed.

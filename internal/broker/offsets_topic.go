@@ -39,7 +39,7 @@ func (b *Broker) CreateOffsetsTopic(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%s can't be created: %w", coordinator.OffsetsTopic, err)
 	}
-	b.Logger.Info("created the topic of consumer groups", "topic", coordinator.OffsetsTopic, "partitions", partitions, "replicas", rf)
+	b.Logger.Info("created the consumer offsets topic", "topic", coordinator.OffsetsTopic, "partitions", partitions, "replicas", rf)
 	return nil
 }
 

@@ -46,7 +46,7 @@ func (b *Broker) CreateTopics(ctx context.Context, specs []kafka.CreateTopicSpec
 		} else if id, err := uuid.Parse(stored[j].ID); err == nil {
 			made[i].ID = id
 			if topics[j].ReplicationFactor == 2 {
-				b.Logger.Warn("a topic with two replicas takes no records while either node is down; use three, or --raise-two-replicas", "topic", topics[j].Name)
+				b.Logger.Warn("a topic with two replicas is unavailable while either node is down", "do", "use three replicas, or --raise-two-replicas", "topic", topics[j].Name)
 			}
 		}
 	}
@@ -258,7 +258,7 @@ func (b *Broker) InitProducerID(ctx context.Context) (int64, error) {
 	id, err := b.ProducerIDs.Take(ctx)
 	if err != nil {
 		// Clients ask a coordinator again when it is loading or away.
-		return 0, kafka.Errorf(kerr.CoordinatorLoadInProgress, "no producer id can be had: %s", err.Error())
+		return 0, kafka.Errorf(kerr.CoordinatorLoadInProgress, "no producer id is available: %s", err.Error())
 	}
 	return id, nil
 }

@@ -42,7 +42,7 @@ func checkBundle(t *testing.T, places map[string]string) {
 		}
 	}
 	out, errs, code = try.typed(t, places, "--file "+file+" --http {dead}")
-	if code != exitcode.Failed || !strings.Contains(errs, "no node answered") || !strings.Contains(out, "cluster/nodes.json") {
+	if code != exitcode.Failed || !strings.Contains(errs, "no node responded") || !strings.Contains(out, "cluster/nodes.json") {
 		t.Errorf("exit code %d: %s%s", code, out, errs)
 	}
 	if files := untar(t, file); files["host.json"] == "" {

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const docsFile = "../../docs/cli.md"
+const docsFile = "../../docs/reference/cli.md"
 
-// TestDocumentedCommands: docs/cli.md is what the commands say; go test -run
+// TestDocumentedCommands: docs/reference/cli.md is what the commands say; go test -run
 // TestDocumentedCommands -update writes it.
 func TestDocumentedCommands(t *testing.T) {
 	want := documentation()
@@ -25,7 +25,7 @@ func TestDocumentedCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Error("docs/cli.md is not what the commands say: go test ./internal/cli -run TestDocumentedCommands -update")
+		t.Error("docs/reference/cli.md is not what the commands say: go test ./internal/cli -run TestDocumentedCommands -update")
 	}
 }
 

@@ -32,7 +32,7 @@ func TestClusterVerifyExitCodes(t *testing.T) {
 		{"both", []string{gap, damage, damage, done}, 3, "2 differences remain"},
 		{"repaired, with a gap", []string{repaired, gap, done}, 4, "1 gap"},
 		{"error", []string{damage, `{"error":"topic \"a\" does not exist"}`}, 1, "does not exist"},
-		{"cut off", []string{damage}, 1, "the node ended"},
+		{"cut off", []string{damage}, 1, "the node stopped"},
 		{"many", append(slicesOf(damage, clustercmd.MaxDifferences+5), done), 3, "1005 differences remain"},
 	} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -15,10 +15,9 @@ func newCompletion() *cobra.Command {
 	return &cobra.Command{
 		Use:   "completion SHELL",
 		Short: "Print a script that completes commands, flags and names in a shell",
-		Long: `Prints a script for bash, zsh, fish or powershell. With it the tab key completes
-commands and flags, and the names of topics, groups, nodes, partitions and operations,
-for which the cluster is asked: RAFTSMAN_BROKERS and RAFTSMAN_HTTP say where, or the
-flags that are typed already. Nothing is offered when it does not answer in time.`,
+		Long: `Prints a completion script for bash, zsh, fish or powershell. It completes commands and
+flags, and queries the cluster for topics, groups, nodes, partitions and operations. It
+takes addresses from RAFTSMAN_BROKERS and RAFTSMAN_HTTP, or from flags on the line.`,
 		Example: `  source <(raftsman completion bash)                             # this shell; needs bash-completion
   raftsman completion bash > /etc/bash_completion.d/raftsman     # all shells from now on
   raftsman completion zsh > "${fpath[1]}/_raftsman"

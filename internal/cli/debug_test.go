@@ -174,7 +174,7 @@ func TestDebugDamage(t *testing.T) {
 		}
 		for _, format := range []string{"table", "json", "yaml"} {
 			out, err := execute(t, "debug", verb, "-o", format, dir)
-			if err == nil || !strings.Contains(err.Error(), "1 place is damaged") {
+			if err == nil || !strings.Contains(err.Error(), "1 place is corrupt") {
 				t.Errorf("%s %s: error %v", verb, format, err)
 			}
 			if found := damagesIn(t, format, out); len(found) != 1 || found[0].File != path || found[0].Offset > int64(at) || int64(at)-found[0].Offset > 200 {

@@ -89,7 +89,7 @@ func TestJoinRefuses(t *testing.T) {
 	}
 	for _, tc := range []struct{ line, answer, want string }{
 		{"", `{"cluster":"other","cluster_id":"c1","etcd":["http://127.0.0.1:1"]}`, `is a node of the cluster named "other", and --cluster says "default"`},
-		{"", "nonsense", "no node's"},
+		{"", "nonsense", "not from a node"},
 		{"--cluster-secret-file " + secret, good, "did not sign"},
 		{"--data-dir " + belonging, good, "belongs to cluster c0"},
 	} {

@@ -119,7 +119,7 @@ func TestExitCodesOfOperations(t *testing.T) {
 		{"cancelled", "node decommission 2", []cluster.Op{clitest.DecommissionStep(cluster.OpCancelled, 0, "")}, nil, 0, 4, "was cancelled"},
 		{"goes on", "node drain 2 --timeout 50ms", []cluster.Op{clitest.DecommissionStep(cluster.OpRunning, 1, "")}, nil, 0, 5, "raftsman ops cancel drain-2-"},
 		{"not to be waited for", "node drain 2 --no-wait", nil, nil, 0, 0, ""},
-		{"etcd away", "node drain 2", nil, &httpapi.Error{Text: "unavailable", Remedy: "ask again"}, 503, 1, "unavailable; ask again"},
+		{"etcd away", "node drain 2", nil, &httpapi.Error{Text: "unavailable", Remedy: "retry"}, 503, 1, "unavailable; retry"},
 		{"the same id", "node drain 2 --id x", nil, &httpapi.Error{Text: "operation exists", Remedy: "choose another"}, 409, 1, "operation exists"},
 		{"the answer was lost", "node drain 2", []cluster.Op{clitest.DecommissionStep(cluster.OpDone, 4, "")}, &httpapi.Error{Text: "operation exists"}, 409, 0, ""},
 		{"what another version refuses", "node drain 2", nil, &httpapi.Error{Text: "no", Remedy: "never"}, 400, 3, "no; never"},
@@ -129,7 +129,7 @@ func TestExitCodesOfOperations(t *testing.T) {
 		{"not a node", "node drain two", nil, nil, 0, 2, "node list"},
 		{"node 0", "node drain 0", nil, nil, 0, 2, "node list"},
 		{"not a partition", "partition move orders --to 1", nil, nil, 0, 2, "TOPIC/PARTITION"},
-		{"a node twice", "partition move orders/3 --to 1,1", nil, nil, 0, 2, "another node"},
+		{"a node twice", "partition move orders/3 --to 1,1", nil, nil, 0, 2, "must be distinct"},
 		{"nowhere to", "partition move orders/3", nil, nil, 0, 2, "to"},
 		{"nobody to lead", "partition transfer orders/3 --to 0", nil, nil, 0, 2, "shall lead"},
 	} {
@@ -205,7 +205,7 @@ func TestSeveralAddresses(t *testing.T) {
 	clitest.ClearEnv(t)
 	sick := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
-		_ = json.NewEncoder(w).Encode(httpapi.Error{Text: "etcd is away", Remedy: "wait"})
+		_ = json.NewEncoder(w).Encode(httpapi.Error{Text: "etcd is unreachable", Remedy: "wait"})
 	}))
 	defer sick.Close()
 	well := httptest.NewServer(&nodeAPI{files: map[string]string{"/rebalance": "api-rebalance.json"}})
@@ -214,7 +214,7 @@ func TestSeveralAddresses(t *testing.T) {
 	if out, errs, code := typed(t.Context(), "cluster rebalance status --http "+dead+","+sick.URL+","+well.URL); code != 0 || out != "rebalancing is paused\n" {
 		t.Errorf("exit code %d: %s%s", code, out, errs)
 	}
-	if _, errs, code := typed(t.Context(), "cluster rebalance status --http "+sick.URL+","+dead); code != 1 || !strings.Contains(errs, "etcd is away; wait") {
+	if _, errs, code := typed(t.Context(), "cluster rebalance status --http "+sick.URL+","+dead); code != 1 || !strings.Contains(errs, "etcd is unreachable; wait") {
 		t.Errorf("exit code %d: %s", code, errs)
 	}
 	_, errs, code := typed(t.Context(), "cluster health --http "+dead+","+dead2)

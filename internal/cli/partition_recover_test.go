@@ -42,7 +42,7 @@ func TestRecoverWithoutSurvivor(t *testing.T) {
 	for flags, says := range map[string]string{
 		"":              "name each of their nodes with --destroyed",
 		"--destroyed 2": fmt.Sprintf("Type this (orders/%d empty)", lost),
-		"--destroyed 2 --yes-i-know-data-may-be-lost": "--survivor 0 says that this is known",
+		"--destroyed 2 --yes-i-know-data-may-be-lost": "confirm that with --survivor 0",
 	} {
 		testetcd.Eventually(t, flags+" to be refused: "+says, func() bool { // once the lost leader is forgotten
 			said, code := recover(flags)
@@ -51,6 +51,6 @@ func TestRecoverWithoutSurvivor(t *testing.T) {
 	}
 	testetcd.Eventually(t, "the partition to begin anew", func() bool { // once the node's lease has run out
 		said, code := recover("--destroyed 2 --survivor 0 --yes-i-know-data-may-be-lost")
-		return code == 0 && strings.Contains(said, "began anew: node 1 leads")
+		return code == 0 && strings.Contains(said, "was recovered: node 1 leads")
 	})
 }

@@ -47,17 +47,17 @@ func run(ctx context.Context, args []string) int {
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "raftsman",
-		Short: "A partitioned, replicated log for Kafka clients, beside the etcd you have",
-		Long: `A partitioned, replicated log for Kafka clients, beside the etcd you have.
+		Short: "A partitioned, replicated log for Kafka clients, coordinated by etcd",
+		Long: `A partitioned, replicated log for Kafka clients, coordinated by etcd.
 
-Exit codes: 0 done; 1 failed, trying again may help; 2 the command line, an
-environment variable or the configuration file is wrong, trying again won't help;
-3 an operation was refused or has failed; 4 it was cancelled; 5 it goes on, but
---timeout is over. Those of cluster health and cluster verify are their own.
+Exit codes: 0 done; 1 failed, a retry may help; 2 the command line, an environment
+variable or the configuration file is wrong; 3 an operation was refused or failed; 4 it
+was cancelled; 5 it is still running after --timeout. cluster health and cluster verify
+have their own exit codes.
 
-Commands that go to the Kafka port take --brokers or RAFTSMAN_BROKERS, those that go to
-the HTTP port --http or RAFTSMAN_HTTP. Tables fit the terminal, and have colours there
-unless NO_COLOR is set; -o json and -o yaml are for programs.`,
+Commands that use the Kafka port take --brokers or RAFTSMAN_BROKERS. Commands that use
+the HTTP port take --http or RAFTSMAN_HTTP. Tables are coloured on a terminal unless
+NO_COLOR is set. Use -o json or -o yaml in scripts.`,
 		Example: `  raftsman dev                          # a cluster to try things with
   raftsman topic create orders
   echo hello | raftsman produce orders

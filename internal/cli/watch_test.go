@@ -52,7 +52,7 @@ func watchedStates() [][]httpapi.Operation {
 func TestWatchPrintsALinePerChange(t *testing.T) {
 	ctx, url := watchedAPI(t, watchedStates()...)
 	out, errs, code := typed(ctx, "ops list --watch --interval 100ms --http "+url)
-	if code != 0 || strings.Count(errs, "tried again") != 1 {
+	if code != 0 || strings.Count(errs, "retrying") != 1 {
 		t.Errorf("exit code %d, errors %q", code, errs)
 	}
 	got := regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ  `).ReplaceAllString(out, "")

@@ -20,7 +20,7 @@ func (s *Store) EditBrokerConfig(ctx context.Context, node int32, change func(co
 		if kv != nil {
 			var err error
 			if c, err = decode(kv.Value, func(*BrokerConfig) error { return checkFields[BrokerConfig](kv.Value) }); err != nil {
-				return nil, fmt.Errorf("%w: %s makes no sense: %w", ErrUnavailable, kv.Key, err)
+				return nil, fmt.Errorf("%w: %s is invalid: %w", ErrUnavailable, kv.Key, err)
 			}
 		}
 		next, err := change(c.Config)

@@ -34,7 +34,7 @@ var (
 	// until an operator has seen to it.
 	ErrFrozen = errors.New("cluster metadata is frozen")
 	// ErrFenced: another node has won; nothing was changed.
-	ErrFenced = errors.New("refused: another node has won")
+	ErrFenced = errors.New("refused: another node is the controller")
 	// ErrConflict: a key is not as the winner's view had it; plan again.
 	ErrConflict = errors.New("metadata has changed meanwhile")
 )
@@ -47,7 +47,7 @@ type FencedError struct {
 
 func (e *FencedError) Error() string {
 	if e.Winner == nil {
-		return fmt.Sprintf("refused: this node's election key %s (revision %d) is gone and nobody has won yet",
+		return fmt.Sprintf("refused: this node's election key %s (revision %d) is gone and no controller is elected yet",
 			e.Token.Key, e.Token.CreateRevision)
 	}
 	return fmt.Sprintf("%v: node %d at revision %d, this token has revision %d",

@@ -73,7 +73,7 @@ type testimony struct {
 func (e Evidence) read(keys Keys) (t testimony, err error) {
 	t.Evidence = e
 	if e.Format != EvidenceFormat || e.Node < 1 || e.Incarnation == "" || e.ClusterID == "" {
-		return t, fmt.Errorf("what %s says is no evidence of a node (format %d, node %d)", e.Source, e.Format, e.Node)
+		return t, fmt.Errorf("%s did not return a node's metadata dump (format %d, node %d)", e.Source, e.Format, e.Node)
 	}
 	if len(e.View) == 0 || string(e.View) == "null" {
 		return t, nil

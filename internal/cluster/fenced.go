@@ -184,13 +184,13 @@ func (f *Fenced) commit(ctx context.Context, b batch, counter int64) (int64, err
 		clientv3.OpGet(s.keys.Election()+"/", clientv3.WithFirstCreate()...),
 	})
 	if err != nil {
-		return 0, fmt.Errorf("write %d changes as the winner: %w", len(b.ops), err)
+		return 0, fmt.Errorf("write %d changes as the controller: %w", len(b.ops), err)
 	}
 	if res.ok {
 		return res.revision, nil
 	}
 	if own := res.first(0); own != nil && own.CreateRevision == f.token.CreateRevision {
-		return 0, fmt.Errorf("write %d changes as the winner: %w", len(b.ops), ErrConflict)
+		return 0, fmt.Errorf("write %d changes as the controller: %w", len(b.ops), ErrConflict)
 	}
 	fenced := &FencedError{Token: f.token}
 	if kv := res.first(1); kv != nil {

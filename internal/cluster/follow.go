@@ -47,7 +47,7 @@ func (s *Store) Run(ctx context.Context) error {
 	defer func() {
 		saver.Wait()
 		if err := s.save(); err != nil {
-			s.opts.Logger.Error("the copy of the cluster's metadata can't be written", "err", err)
+			s.opts.Logger.Error("cannot write the local copy of the metadata", "err", err)
 		}
 	}()
 
@@ -67,13 +67,13 @@ func (s *Store) Run(ctx context.Context) error {
 		case errors.Is(err, ErrFrozen):
 			pause = s.opts.ProbeInterval // it was logged; look now and then
 			if err := s.halt(ctx); err != nil {
-				s.opts.Logger.Debug("the other nodes could not be told in etcd of the freeze", "err", err)
+				s.opts.Logger.Debug("cannot record the freeze in etcd", "err", err)
 			}
 		case errors.Is(err, errReload):
-			s.opts.Logger.Info("loading the metadata anew", "err", err)
+			s.opts.Logger.Info("reloading the metadata", "err", err)
 		case s.awaySince.IsZero():
 			s.awaySince = s.opts.Clock.Now()
-			s.opts.Logger.Warn("etcd is away: the last known metadata stays in use, changes are refused",
+			s.opts.Logger.Warn("etcd is unreachable; using the last known metadata and refusing changes",
 				"revision", s.View().Revision, "err", err)
 		}
 		s.pause(ctx, pace.Jitter(pause))
@@ -92,10 +92,10 @@ func (s *Store) sleep(ctx context.Context, d time.Duration) {
 }
 
 // errReload ends a watch that can't go on where it was.
-var errReload = errors.New("the watch broke off")
+var errReload = errors.New("the watch ended")
 
 // errHangs ends a watch that may be with a member of etcd that tells nothing.
-var errHangs = errors.New("a member of etcd does not answer")
+var errHangs = errors.New("an etcd member does not respond")
 
 // follow loads everything and watches until something is wrong.
 func (s *Store) follow(ctx context.Context) error {
@@ -196,7 +196,7 @@ func (s *Store) noteBack(revision int64) {
 	if s.awaySince.IsZero() {
 		return
 	}
-	s.opts.Logger.Info("etcd is back: its metadata is followed again", "revision", revision,
+	s.opts.Logger.Info("etcd is back", "revision", revision,
 		"after", s.opts.Clock.Now().Sub(s.awaySince).Round(time.Millisecond))
 	s.awaySince = time.Time{}
 }
@@ -320,7 +320,7 @@ func (s *Store) decodeMeta(kv *mvccpb.KeyValue) (*Meta, error) {
 			s.report("meta", fromKV(kv), err)
 		}
 		if s.memory.meta == nil {
-			return nil, fmt.Errorf("%s makes no sense: %w", s.keys.Meta(), err)
+			return nil, fmt.Errorf("%s is invalid: %w", s.keys.Meta(), err)
 		}
 		m = *s.memory.meta
 	}

@@ -59,7 +59,7 @@ func judge(m memory, s sighting) (reason string, sticky bool) {
 	case s.revision < m.revision:
 		return fmt.Sprintf("etcd holds an older state: revision %d, it was %d (a restored backup?)", s.revision, m.revision), true
 	case s.meta.CreateRevision != m.meta.CreateRevision:
-		return "the key meta was deleted and made anew", true
+		return "the key meta was deleted and re-created", true
 	case m.sticky:
 		return m.frozen, true
 	}

@@ -143,7 +143,7 @@ func (s *Store) decodeCounter(key string, kv *mvccpb.KeyValue, floor int64) (Cou
 	if kv != nil {
 		var err error
 		if c, err = decode(kv.Value, (*Counter).check); err != nil { // never begun anew
-			return c, fmt.Errorf("%w: %s makes no sense and must be mended: %w", ErrUnavailable, key, err)
+			return c, fmt.Errorf("%w: %s is invalid and must be fixed: %w", ErrUnavailable, key, err)
 		}
 	}
 	if c.Next < floor {

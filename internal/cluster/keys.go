@@ -18,7 +18,7 @@ func NewKeys(prefix, cluster string) (Keys, error) {
 		prefix = DefaultPrefix
 	}
 	if cluster == "" || len(cluster) > 249 || strings.Trim(cluster, legalNameBytes) != "" || cluster == "." || cluster == ".." {
-		return Keys{}, fmt.Errorf("invalid cluster name %q: letters, digits, '.', '_' and '-' make one", cluster)
+		return Keys{}, fmt.Errorf("invalid cluster name %q: use letters, digits, '.', '_' and '-'", cluster)
 	}
 	return Keys{strings.TrimSuffix(prefix, "/") + "/" + cluster + "/"}, nil
 }

@@ -46,7 +46,7 @@ func TestLevelNeverFalls(t *testing.T) {
 	dir := t.TempDir()
 	s := made(t, c, dir)
 	put(t, c, "level", cluster.Level{Level: featurelevel.Known - 1})
-	v := s.sees(t, "that it makes no sense", func(v *cluster.View) bool { return v.Broken["level"] != "" })
+	v := s.sees(t, "that it is invalid", func(v *cluster.View) bool { return v.Broken["level"] != "" })
 	if v.Level.Level != featurelevel.Known || !strings.Contains(v.Broken["level"], "never falls") {
 		t.Errorf("level %d: %s", v.Level.Level, v.Broken["level"])
 	}

@@ -144,7 +144,7 @@ func (o *Op) Sensible() error {
 		}
 		for i, n := range o.Replicas {
 			if n < 1 || slices.Contains(o.Replicas[:i], n) {
-				return fmt.Errorf("replicas %v: each has to be another node", o.Replicas)
+				return fmt.Errorf("replicas %v: the nodes must be distinct", o.Replicas)
 			}
 		}
 	case "":
@@ -189,7 +189,7 @@ func (*Rebalance) check() error { return nil }
 // ValidateOpID allows what makes one part of a key.
 func ValidateOpID(id string) error {
 	if id == "" || len(id) > 100 || strings.Trim(id, legalNameBytes) != "" {
-		return fmt.Errorf("operation id %q: up to 100 letters, digits, '.', '_' and '-' make one", id)
+		return fmt.Errorf("operation id %q: use up to 100 letters, digits, '.', '_' and '-'", id)
 	}
 	return nil
 }
@@ -260,7 +260,7 @@ func (s *Store) CancelOps(ctx context.Context, ids []string) ([]error, int64) {
 			}
 			op, err := decode(kv.Value, (*Op).check)
 			if err != nil {
-				return nil, fmt.Errorf("%s makes no sense: %w", kv.Key, err)
+				return nil, fmt.Errorf("%s is invalid: %w", kv.Key, err)
 			}
 			if op.State.Final() {
 				return nil, fmt.Errorf("%w: %s", ErrOpEnded, op.State)

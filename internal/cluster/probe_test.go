@@ -41,7 +41,7 @@ func TestLateProbeReportsNothing(t *testing.T) {
 	s.sees(t, "the repaired key", func(v *cluster.View) bool { return len(v.Broken) == 0 })
 	close(release)
 	testetcd.Eventually(t, "the next probe", func() bool { return probes.Load() > holdAt.Load() })
-	if n := s.logs.count("a key in etcd makes no sense"); n != 1 {
+	if n := s.logs.count("invalid value in etcd"); n != 1 {
 		t.Errorf("the invalid key was reported %d times, want once", n)
 	}
 }

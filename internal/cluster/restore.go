@@ -41,7 +41,7 @@ func ReadSnapshot(ctx context.Context, client *clientv3.Client, keys Keys) (Snap
 const restoreBy = "raftsman cluster restore-metadata"
 
 // ErrRestoreOvertaken: somebody else wrote meta or began a restore meanwhile.
-var ErrRestoreOvertaken = errors.New("etcd was changed by somebody else meanwhile: look again and run it again")
+var ErrRestoreOvertaken = errors.New("etcd was changed in the meantime: review the plan and run it again")
 
 // Restore carries a plan out. Until its last transaction, which writes meta with
 // the raised epoch, the key frozen stops everybody; interrupted before that, a

@@ -52,7 +52,7 @@ func (r *restorer) wanted() (map[string][]byte, error) {
 	for rel, why := range r.views[0].v.Broken {
 		if k := parseKey(rel).kind; k == kindTopic || k == kindAssignment {
 			if _, known := out[rel]; !known {
-				r.differ("%s makes no sense (%s) and is written as it was", rel, why)
+				r.differ("%s is invalid (%s) and is written as it was", rel, why)
 				out[rel] = r.views[0].pic.items[rel].value
 			}
 		}
@@ -159,7 +159,7 @@ func (r *restorer) wrong() (why []string) {
 			case it.gone && !is:
 				why = append(why, rel+" was deleted, and its topic was not")
 			case is && now.bad && it.sensible() != nil:
-				why = append(why, rel+" makes no sense")
+				why = append(why, rel+" is invalid")
 			}
 		}
 	}

@@ -3,7 +3,7 @@ package cluster
 import "slices"
 
 // interrupted is the reason of operations that a restore ends.
-const interrupted = "the metadata was restored from the nodes' views while it was not done: look where things are, and ask again"
+const interrupted = "the metadata was restored from the nodes before the operation finished: check the current state and submit it again"
 
 // settings are the keys that say what operators want: the highest level, the newest view's wishes,
 // brokers' configurations and switch, and wishes that a view of another history adds, for a node that
@@ -47,7 +47,7 @@ func (r *restorer) operation(rel string, value []byte) ([]byte, error) {
 	if err != nil || op.State.Final() || r.plan.Well {
 		return value, nil
 	}
-	r.differ("%s (%s) was not done: it fails", rel, op.Kind)
+	r.differ("%s (%s) was unfinished and is marked as failed", rel, op.Kind)
 	op.State, op.Reason = OpFailed, interrupted
 	if op.Progress != nil {
 		p := *op.Progress

@@ -51,7 +51,7 @@ func TestRestoreKeepsWishesAndEndsOperations(t *testing.T) {
 	}
 	after := dump(t, c)
 	for _, rel := range []string{"ops/running", "ops/new"} {
-		if op := after[rel]; !strings.Contains(op, `"state":"failed"`) || !strings.Contains(op, "ask again") || strings.Contains(op, "estimate") {
+		if op := after[rel]; !strings.Contains(op, `"state":"failed"`) || !strings.Contains(op, "submit it again") || strings.Contains(op, "estimate") {
 			t.Errorf("%s is %s", rel, op)
 		}
 		delete(before, rel)

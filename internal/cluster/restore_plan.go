@@ -113,7 +113,7 @@ func (r *restorer) hear(evidence []Evidence) error {
 	seen := map[int32]string{}
 	for _, e := range evidence {
 		if other, twice := seen[e.Node]; twice {
-			return fmt.Errorf("node %d speaks twice, from %s and %s: leave one out", e.Node, other, e.Source)
+			return fmt.Errorf("node %d was given twice, as %s and %s: leave one out", e.Node, other, e.Source)
 		}
 		seen[e.Node] = e.Source
 		t, err := e.read(r.keys)
@@ -174,7 +174,7 @@ func (r *restorer) judgeEtcd() {
 	p.metaRev = it.modRevision
 	m, err := decode(it.value, (*Meta).check)
 	if err != nil {
-		p.Etcd = fmt.Sprintf("a meta that makes no sense: %v", err)
+		p.Etcd = fmt.Sprintf("an invalid meta key: %v", err)
 		return
 	}
 	m.CreateRevision, m.ModRevision = it.createRevision, it.modRevision

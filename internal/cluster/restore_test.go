@@ -225,7 +225,7 @@ func TestRestoreMergesViews(t *testing.T) {
 	anew := s.View().Assignments[cluster.TopicPartition{Topic: "t1"}]
 	anew.Recovered = &cluster.Recovery{From: 1, Into: 3, GivenUp: []uint64{1}, Term: 2}
 	put(t, c, "assignments/t1/0", anew)
-	s.sees(t, "that t1 began anew", func(v *cluster.View) bool {
+	s.sees(t, "that t1 began again", func(v *cluster.View) bool {
 		return v.Assignments[cluster.TopicPartition{Topic: "t1"}].Recovered != nil
 	})
 	old := s.evidence(t, 1) // before what follows

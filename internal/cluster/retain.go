@@ -129,8 +129,8 @@ func (s *Store) reportGone(kept map[string]item) {
 			continue
 		}
 		s.reported[rel] = mark
-		s.opts.Logger.Error("a key was deleted from etcd though its topic was not; its last value stays in use and data is served on",
-			"key", s.keys.base+rel, "do", "put it back from what the nodes know: raftsman cluster restore-metadata")
+		s.opts.Logger.Error("a key was deleted from etcd though its topic was not; keeping its last value",
+			"key", s.keys.base+rel, "do", "restore it from the nodes: raftsman cluster restore-metadata")
 	}
 }
 
@@ -139,7 +139,7 @@ func (s *Store) reportMended(was, is *View) {
 	for _, rel := range slices.Sorted(maps.Keys(was.Broken)) {
 		if _, still := is.Broken[rel]; !still {
 			delete(s.reported, rel)
-			s.opts.Logger.Info("a key in etcd is as it should be again", "key", s.keys.base+rel)
+			s.opts.Logger.Info("a key in etcd is valid again", "key", s.keys.base+rel)
 		}
 	}
 }

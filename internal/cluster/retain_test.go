@@ -88,7 +88,7 @@ func TestKeysDeletedByHand(t *testing.T) {
 	if d := same(before, dump(t, c)); d != "" {
 		t.Error(d)
 	}
-	if n := s.logs.count("as it should be again"); n != 2 {
+	if n := s.logs.count("is valid again"); n != 2 {
 		t.Errorf("%d keys are reported as mended", n)
 	}
 }
@@ -160,7 +160,7 @@ func TestLastGoodValueSurvives(t *testing.T) {
 		t.Fatalf("after a restart: %+v", v)
 	}
 	p := planOf(t, c, s, s.evidence(t, 1))
-	if p.Well || !strings.Contains(p.Etcd, "topics/t1 makes no sense") {
+	if p.Well || !strings.Contains(p.Etcd, "topics/t1 is invalid") {
 		t.Errorf("etcd is %s (well: %v)", p.Etcd, p.Well)
 	}
 	restore(t, c, s, p)

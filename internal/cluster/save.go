@@ -24,7 +24,7 @@ func (s *Store) keepSaved(ctx context.Context) {
 		began := s.opts.Clock.Now()
 		err := s.save()
 		if err != nil && !failed {
-			s.opts.Logger.Error("the copy of the cluster's metadata can't be written: this node could not start without etcd", "err", err)
+			s.opts.Logger.Error("cannot write the local copy of the metadata", "do", "check the disk; this node cannot restart without etcd", "err", err)
 		}
 		failed = err != nil
 		s.sleep(ctx, max(s.opts.SaveInterval, 20*s.opts.Clock.Now().Sub(began)))

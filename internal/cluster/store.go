@@ -123,10 +123,10 @@ func New(opts Options) (*Store, error) {
 	p, ok, err := readPicture(opts.FS, opts.Dir, keys)
 	if errors.Is(err, errDamaged) {
 		aside := vfs.Join(opts.Dir, diskName+".damaged")
-		opts.Logger.Error("the copy of the cluster's metadata is damaged and was set aside; this node needs etcd to start",
+		opts.Logger.Error("the local copy of the metadata is corrupt and was quarantined; this node needs etcd to start",
 			"file", aside, "err", err)
 		if err := opts.FS.Rename(vfs.Join(opts.Dir, diskName), aside); err != nil {
-			return nil, fmt.Errorf("set the damaged view aside: %w", err)
+			return nil, fmt.Errorf("quarantine the corrupt view: %w", err)
 		}
 		return s, nil
 	}
@@ -226,7 +226,7 @@ func (s *Store) report(rel string, it item, err error) {
 		return
 	}
 	s.reported[rel] = it.modRevision
-	s.opts.Logger.Error("a key in etcd makes no sense; its last good value stays in use until it is mended",
+	s.opts.Logger.Error("invalid value in etcd; keeping the last valid one",
 		"key", s.keys.base+rel, "revision", it.modRevision, "err", err)
 }
 
@@ -236,8 +236,8 @@ func (s *Store) noteLocked(halted string) {
 	switch was := s.view.Load().Frozen; {
 	case halted != "" && !s.told:
 		s.told = true
-		s.opts.Logger.Error("changes are refused, data is served on", "reason", halted, "key", s.keys.Frozen(),
-			"do", "see the log of the node that says so; if etcd has lost what it held: raftsman cluster restore-metadata")
+		s.opts.Logger.Error("metadata changes are frozen; produce and fetch continue", "reason", halted, "key", s.keys.Frozen(),
+			"do", "see the log of the node that froze them; if etcd has lost its data: raftsman cluster restore-metadata")
 	case halted == "" && was != "":
 		s.told = false
 		s.opts.Logger.Info("etcd holds the metadata again: changes are accepted", "was", was)
@@ -250,9 +250,9 @@ func (s *Store) freeze(reason string, sticky bool) {
 	defer s.mu.Unlock()
 	if !s.told {
 		s.told = true
-		s.opts.Logger.Error("etcd does not hold what it held: changes are refused, data is served on",
+		s.opts.Logger.Error("etcd metadata was lost or rolled back; changes are frozen, produce and fetch continue",
 			"reason", reason,
-			"do", "point the nodes at the right etcd, or bring back its latest data; if it is lost, rewrite it from what the nodes know: raftsman cluster restore-metadata")
+			"do", "point the nodes at the right etcd, or bring back its latest data; if it is lost, rewrite it from the nodes: raftsman cluster restore-metadata")
 	}
 	// The first verdict that only a restore can lift is the one that stays: later
 	// ones differ in numbers that grow.

@@ -108,14 +108,14 @@ func TestNonsenseKeepsTheLastGoodValue(t *testing.T) {
 	if v.Topics["t"].Partitions != 3 || len(v.Broken) != 2 || !v.IsBroken(cluster.TopicPartition{Topic: "t"}) {
 		t.Fatalf("view %+v", v)
 	}
-	if n := s.logs.count("makes no sense"); n != 2 {
+	if n := s.logs.count("invalid value in etcd"); n != 2 {
 		t.Fatalf("reported %d times", n)
 	}
 	if err := s.DeleteTopic(t.Context(), "t"); !errors.Is(err, cluster.ErrUnavailable) {
 		t.Fatalf("deleting what can't be read: %v", err)
 	}
 	put(t, c, "topics/t", `{"topic_id":"T","partitions":4,"replication_factor":1}`)
-	v = s.sees(t, "it mended", func(v *cluster.View) bool { return v.Topics["t"].Partitions == 4 })
+	v = s.sees(t, "it repaired", func(v *cluster.View) bool { return v.Topics["t"].Partitions == 4 })
 	if len(v.Broken) != 1 {
 		t.Fatalf("broken: %v", v.Broken)
 	}
@@ -149,7 +149,7 @@ func TestEtcdAwayAndBack(t *testing.T) {
 		t.Fatalf("create without etcd: %v", err)
 	}
 	eventually(t, "it to be logged", func() bool {
-		return s.logs.count("etcd is away") == 2 && s.logs.count("etcd is back") == 1
+		return s.logs.count("etcd is unreachable") == 2 && s.logs.count("etcd is back") == 1
 	})
 	if v := s.View(); len(v.Topics) != 1 || v.Frozen != "" {
 		t.Fatalf("view %+v", v)
@@ -210,7 +210,7 @@ func TestHangingMemberIsNotEtcdAway(t *testing.T) {
 		put(t, others, fmt.Sprintf("topics/t%d", i), `{"topic_id":"T","partitions":1,"replication_factor":1}`)
 		s.sees(t, "the change", topics(i+1))
 	}
-	if !s.Connected() || s.logs.count("etcd is away") != 0 || s.logs.count("loading the metadata anew") != 0 {
+	if !s.Connected() || s.logs.count("etcd is unreachable") != 0 || s.logs.count("reloading the metadata") != 0 {
 		t.Fatalf("connected: %v\n%s", s.Connected(), s.logs.all.String())
 	}
 }
@@ -312,7 +312,7 @@ func TestViewIsWrittenAfterAnError(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "missing")
 	s := made(t, testetcd.Start(t).Client(t), dir)
-	eventually(t, "an error", func() bool { return s.logs.count("can't be written") == 1 })
+	eventually(t, "an error", func() bool { return s.logs.count("cannot write the local copy") == 1 })
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -327,7 +327,7 @@ func TestDamagedViewIsSetAside(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := made(t, e.Client(t), dir)
-	if _, err := os.Stat(filepath.Join(dir, "view.json.damaged")); err != nil || s.logs.count("set aside") != 1 {
+	if _, err := os.Stat(filepath.Join(dir, "view.json.damaged")); err != nil || s.logs.count("quarantined") != 1 {
 		t.Fatalf("%v\n%s", err, s.logs.all.String())
 	}
 	if err := s.Close(); err != nil {
@@ -352,7 +352,7 @@ func TestDamagedViewIsSetAside(t *testing.T) {
 		t.Fatal(err)
 	}
 	s = made(t, e.Client(t), dir)
-	if s.logs.count("set aside") != 1 {
+	if s.logs.count("quarantined") != 1 {
 		t.Errorf("a flipped bit was not noticed:\n%s", s.logs.all.String())
 	}
 	s.sees(t, "a view that is not frozen", func(v *cluster.View) bool { return v.Source == cluster.SourceEtcd && v.Frozen == "" })

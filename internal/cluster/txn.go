@@ -66,7 +66,7 @@ func (s *Store) txn(ctx context.Context, cmps []clientv3.Cmp, then, els []client
 	}
 	if seen.meta == nil || seen.meta.ModRevision != guard.ModRevision {
 		if why, broken := s.View().Broken["meta"]; broken {
-			return result{}, unavailable(fmt.Errorf("%s makes no sense and must be mended: %s", s.keys.Meta(), why))
+			return result{}, unavailable(fmt.Errorf("%s is invalid and must be fixed: %s", s.keys.Meta(), why))
 		}
 		return result{}, unavailable(fmt.Errorf("%s has changed and was not read yet", s.keys.Meta()))
 	}

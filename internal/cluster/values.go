@@ -257,7 +257,7 @@ func checkNodes(nodes []int32) error {
 	}
 	for i, n := range nodes {
 		if n < 1 || slices.Contains(nodes[:i], n) {
-			return fmt.Errorf("%v: each has to be another node", nodes)
+			return fmt.Errorf("%v: the nodes must be distinct", nodes)
 		}
 	}
 	return nil

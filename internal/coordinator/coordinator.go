@@ -198,7 +198,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 		case errors.Is(err, errTermOver) || ctx.Err() != nil:
 			return
 		case err != nil:
-			c.log.Error("the groups of a partition can't be loaded from its log, trying again; until then their members wait", "err", err)
+			c.log.Error("cannot load the groups of a partition, retrying", "err", err)
 			_ = pace.Sleep(ctx, reloadDelay) // the loop looks at ctx
 			continue
 		}

@@ -59,7 +59,7 @@ func (c *Coordinator) load(ctx context.Context) (*group.Machine, error) {
 				// Clone keeps nil, a tombstone, and empty apart.
 				if err := m.Load(group.Record{Key: slices.Clone(key), Value: slices.Clone(value)}, began); err != nil {
 					if unread++; unread == 1 {
-						c.log.Warn("a record of a consumer group can't be read and does not count", "offset", offset, "err", err)
+						c.log.Warn("skipped an unreadable consumer group record", "offset", offset, "err", err)
 					}
 				}
 				return true
@@ -71,7 +71,7 @@ func (c *Coordinator) load(ctx context.Context) (*group.Machine, error) {
 	}
 	took := c.opts.Now().Sub(began)
 	c.opts.Metrics.loaded(took)
-	c.log.Info("coordinates the groups of the partition", "term", c.opts.Term, "records", records, "unreadable", unread,
+	c.log.Info("coordinating the groups of the partition", "term", c.opts.Term, "records", records, "unreadable", unread,
 		"end", end, "took", took)
 	return m, nil
 }

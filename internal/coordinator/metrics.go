@@ -43,15 +43,15 @@ func NewMetrics(r prometheus.Registerer) (*Metrics, error) {
 		coordinators: gauge("raftsman_group_coordinators", "Partitions of __consumer_offsets that this node coordinates, by state: loading or serving.", "state"),
 		groups:       gauge("raftsman_groups", "Consumer groups that this node coordinates, by state.", "state"),
 		members:      prometheus.NewGauge(prometheus.GaugeOpts{Name: "raftsman_group_members", Help: "Members of the groups that this node coordinates."}),
-		rebalances:   counter("raftsman_group_rebalances_total", "Rebalances of groups that have begun."),
+		rebalances:   counter("raftsman_group_rebalances_total", "Group rebalances that have started."),
 		durations: histogram("raftsman_group_rebalance_duration_seconds",
-			"From when a group was no longer stable until each member could have its assignment.", prometheus.ExponentialBuckets(0.005, 2, 17)),
-		expired:   counter("raftsman_group_expired_members_total", "Members that were removed because they were not heard for their session timeout."),
+			"Time from when a group stopped being stable until every member could get its assignment.", prometheus.ExponentialBuckets(0.005, 2, 17)),
+		expired:   counter("raftsman_group_expired_members_total", "Members removed because their session timed out."),
 		commits:   counter("raftsman_group_offset_commits_total", "Offsets that were committed, one for each partition."),
 		forgotten: counter("raftsman_group_expired_offsets_total", "Committed offsets that were removed because of their age."),
 		tooLarge:  counter("raftsman_group_oversized_writes_total", "Records of groups that were refused because they are larger than max.message.bytes of __consumer_offsets."),
 		loads: histogram("raftsman_group_load_duration_seconds",
-			"From when a partition of __consumer_offsets could be read until its groups were served.", prometheus.ExponentialBuckets(0.001, 2, 17)),
+			"Time to load a partition of __consumer_offsets until its groups were served.", prometheus.ExponentialBuckets(0.001, 2, 17)),
 	}
 	for _, s := range []state{loading, serving} {
 		m.coordinators.WithLabelValues(stateNames[s])

@@ -251,7 +251,7 @@ func (t *term) tooLarge(writes []*group.Write) {
 	for _, r := range writes[0].Records {
 		size += recordMax(r)
 	}
-	t.c.log.Error("a group can't be stored: raise max.message.bytes of __consumer_offsets, or have fewer members or partitions in the group",
+	t.c.log.Error("a group is too large to store", "do", "raise max.message.bytes of __consumer_offsets, or reduce the group's members or partitions",
 		"group", writes[0].Group, "bytes", size, "limit", t.c.opts.Log.MaxBatch())
 }
 

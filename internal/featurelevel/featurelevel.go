@@ -63,9 +63,9 @@ func Judge(cluster int, nodes []Node, force bool) Report {
 		switch {
 		case n.Away && !force && highest > cluster:
 			away = true
-			r.HeldBack = append(r.HeldBack, fmt.Sprintf("node %d is away and holds replicas: start it, or raftsman node decommission %d", n.Node, n.Node))
+			r.HeldBack = append(r.HeldBack, fmt.Sprintf("node %d is down and holds replicas: start it, or raftsman node decommission %d", n.Node, n.Node))
 		case !n.Away && n.Level < highest:
-			r.HeldBack = append(r.HeldBack, fmt.Sprintf("node %d runs %s, which knows levels up to %d: upgrade it", n.Node, named(n.Version), n.Level))
+			r.HeldBack = append(r.HeldBack, fmt.Sprintf("node %d runs %s, which supports levels up to %d: upgrade it", n.Node, named(n.Version), n.Level))
 		}
 	}
 	if !away {
@@ -87,6 +87,6 @@ func Check(cluster int, by string) error {
 	if cluster <= Known {
 		return nil
 	}
-	return fmt.Errorf("the cluster was raised to level %d by %s, and this program knows levels up to %d: run that version or a newer one on this node, with the same data directory; a level is never taken back (raftsman cluster level)",
+	return fmt.Errorf("the cluster was raised to level %d by %s, and this binary supports levels up to %d: run that version or a newer one on this node, with the same data directory; a level is never lowered (raftsman cluster level)",
 		cluster, named(by), Known)
 }

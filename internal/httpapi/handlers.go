@@ -20,7 +20,7 @@ func handler(opts Options, m *metrics) http.Handler {
 	mux := http.NewServeMux()
 	probe(mux, "/healthz", func(w http.ResponseWriter, _ *http.Request) {
 		if err := opts.Alive(); err != nil {
-			text(w, http.StatusServiceUnavailable, "to be started again: "+err.Error())
+			text(w, http.StatusServiceUnavailable, "needs a restart: "+err.Error())
 			return
 		}
 		text(w, http.StatusOK, "ok")
@@ -112,8 +112,8 @@ func evidence(w http.ResponseWriter, opts Options) {
 		body, err = json.Marshal(found)
 	}
 	if err != nil {
-		opts.Logger.Error("can't show what this node knows of the cluster", "err", err)
-		text(w, http.StatusInternalServerError, "can't show what this node knows of the cluster")
+		opts.Logger.Error("cannot export this node's view of the cluster", "err", err)
+		text(w, http.StatusInternalServerError, "cannot export this node's view of the cluster")
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")

@@ -37,7 +37,7 @@ func answer(w http.ResponseWriter, r *http.Request, opts Options, status int, f 
 	if err != nil {
 		e := explained(err)
 		if e.Status == http.StatusInternalServerError {
-			opts.Logger.Error("a request of an operator failed", "method", r.Method, "path", r.URL.Path, "err", err)
+			opts.Logger.Error("an administrative request failed", "method", r.Method, "path", r.URL.Path, "err", err)
 		}
 		if e.Status == http.StatusServiceUnavailable {
 			after := "2" // seconds; etcd is away or has a new leader
@@ -74,18 +74,18 @@ func explained(err error) *Error {
 		status int
 		remedy string
 	}{
-		{cluster.ErrOpUnknown, http.StatusNotFound, "raftsman ops list shows those there are"},
-		{cluster.ErrTopicUnknown, http.StatusNotFound, "raftsman topic list shows those there are"},
+		{cluster.ErrOpUnknown, http.StatusNotFound, "raftsman ops list lists them"},
+		{cluster.ErrTopicUnknown, http.StatusNotFound, "raftsman topic list lists them"},
 		{cluster.ErrOpExists, http.StatusConflict, "choose another id, or leave it out"},
-		{cluster.ErrOpEnded, http.StatusConflict, "ask for the opposite: undrain a node, or move the partition back"},
+		{cluster.ErrOpEnded, http.StatusConflict, "submit the opposite operation: undrain the node, or move the partition back"},
 		{cluster.ErrFrozen, http.StatusServiceUnavailable, "raftsman cluster health says what to do"},
-		{cluster.ErrUnavailable, http.StatusServiceUnavailable, "ask again under the same id when etcd answers; raftsman cluster health"},
+		{cluster.ErrUnavailable, http.StatusServiceUnavailable, "retry with the same id when etcd responds; raftsman cluster health"},
 	} {
 		if errors.Is(err, e.is) {
 			return &Error{e.status, err.Error(), e.remedy}
 		}
 	}
-	return &Error{http.StatusInternalServerError, err.Error(), "look at the node's log"}
+	return &Error{http.StatusInternalServerError, err.Error(), "check the node's log"}
 }
 
 // byProgram refuses what a web page may have sent: see the package's comment.
@@ -95,10 +95,10 @@ func byProgram(r *http.Request) error { return byProgramAs(r, "application/json"
 // without being asked first.
 func byProgramAs(r *http.Request, want string) error {
 	if origin := r.Header.Get("Origin"); origin != "" {
-		return refusal(http.StatusForbidden, fmt.Sprintf("this comes from a web page (Origin %.100q)", origin), "use raftsman, or curl")
+		return refusal(http.StatusForbidden, fmt.Sprintf("the request comes from a web page (Origin %.100q)", origin), "use raftsman, or curl")
 	}
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" {
-		return refusal(http.StatusForbidden, fmt.Sprintf("this comes from a web page (Sec-Fetch-Site %.20q)", site), "use raftsman, or curl")
+		return refusal(http.StatusForbidden, fmt.Sprintf("the request comes from a web page (Sec-Fetch-Site %.20q)", site), "use raftsman, or curl")
 	}
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != want {
 		return refusal(http.StatusUnsupportedMediaType, fmt.Sprintf("the content type is %.100q", r.Header.Get("Content-Type")), "send Content-Type: "+want)
@@ -119,7 +119,7 @@ func body(r *http.Request, into any) error {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(into); err != nil {
-		return refusal(http.StatusBadRequest, "the body makes no sense: "+err.Error(), "send one JSON object, as docs/operations/nodes.md shows")
+		return refusal(http.StatusBadRequest, "the body is invalid: "+err.Error(), "send one JSON object, as docs/reference/http.md shows")
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
 		return refusal(http.StatusBadRequest, "there is more than one JSON object in the body", "send one")

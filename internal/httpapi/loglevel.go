@@ -31,7 +31,7 @@ func logLevel(mux *http.ServeMux, opts Options) {
 				return nil, refusal(http.StatusBadRequest, fmt.Sprintf("the level is %.20q", want.Level), "it must be debug, info, warn or error")
 			}
 			opts.LogLevel.Set(level)
-			opts.Logger.Warn("the log's level was changed", "level", level, "remote", r.RemoteAddr)
+			opts.Logger.Warn("the log level was changed", "level", level, "remote", r.RemoteAddr)
 			return now(), nil
 		})
 	})

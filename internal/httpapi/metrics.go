@@ -24,10 +24,10 @@ func newMetrics(r prometheus.Registerer, log *slog.Logger) (*metrics, error) {
 	m := &metrics{
 		registerer: r,
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "raftsman_http_request_seconds", Help: "HTTP requests, by what answers them.",
+			Name: "raftsman_http_request_seconds", Help: "Duration of HTTP requests, by route.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 4, 8)}, []string{"path"}),
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "raftsman_http_requests_total", Help: "HTTP requests, by what answers them and the status."}, []string{"path", "code"}),
+			Name: "raftsman_http_requests_total", Help: "HTTP requests, by route and status."}, []string{"path", "code"}),
 		log: log,
 	}
 	if r == nil {

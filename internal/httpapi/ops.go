@@ -153,14 +153,14 @@ func create(r *http.Request, o Operator) (any, error) {
 		ReplicationFactor: req.ReplicationFactor,
 	}
 	if err := op.Sensible(); err != nil {
-		return nil, refusal(http.StatusBadRequest, err.Error(), "see docs/operations/nodes.md for what each kind needs")
+		return nil, refusal(http.StatusBadRequest, err.Error(), "see docs/reference/etcd-keys.md for the fields of each kind")
 	}
 	id := req.ID
 	if id == "" {
 		id = NewOpID(op)
 	}
 	if err := cluster.ValidateOpID(id); err != nil {
-		return nil, refusal(http.StatusBadRequest, err.Error(), `leave "id" out to have one made`)
+		return nil, refusal(http.StatusBadRequest, err.Error(), `omit "id" to have one generated`)
 	}
 	if err := o.CreateOp(r.Context(), id, op); err != nil {
 		return nil, err

@@ -206,19 +206,19 @@ func TestBadOperations(t *testing.T) {
 		status int
 		want   string
 	}{
-		{``, 400, "makes no sense"},
+		{``, 400, "is invalid"},
 		{`null`, 400, "kind"},
-		{`[]`, 400, "makes no sense"},
+		{`[]`, 400, "is invalid"},
 		{`{"kind":"drain","node":2} {}`, 400, "more than one"},
 		{`{"kind":"drain","nodes":2}`, 400, `unknown field \"nodes\"`},
 		{`{"kind":"drain","node":2,"state":"done"}`, 400, "unknown field"},
 		{`{"kind":"drain"}`, 400, "the number of a node"},
-		{`{"kind":"drain","node":3000000000}`, 400, "makes no sense"},
+		{`{"kind":"drain","node":3000000000}`, 400, "is invalid"},
 		{`{"kind":"erase","node":2}`, 400, "unknown kind"},
 		{`{"kind":"move","topic":"a/b","replicas":[1]}`, 400, "topic"},
-		{`{"kind":"move","topic":"a","replicas":[1,1]}`, 400, "another node"},
+		{`{"kind":"move","topic":"a","replicas":[1,1]}`, 400, "must be distinct"},
 		{`{"kind":"transfer","topic":"a"}`, 400, "shall lead"},
-		{`{"id":"a/b","kind":"drain","node":2}`, 400, "leave"},
+		{`{"id":"a/b","kind":"drain","node":2}`, 400, "omit"},
 		{`{"kind":"move","topic":"` + strings.Repeat("a", 70<<10) + `"}`, 413, "more than"},
 	} {
 		status, body, _ := send(t, "POST", base+"/ops", tc.body)

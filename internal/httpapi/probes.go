@@ -30,11 +30,11 @@ func probes(mux *http.ServeMux, p Probes) {
 		probe(mux, "/leader", func(w http.ResponseWriter, _ *http.Request) {
 			switch leading, node := p.Leader(); {
 			case leading:
-				text(w, http.StatusOK, "this node is the winner")
+				text(w, http.StatusOK, "this node is the controller")
 			case node > 0:
-				text(w, http.StatusServiceUnavailable, fmt.Sprintf("node %d is the winner", node))
+				text(w, http.StatusServiceUnavailable, fmt.Sprintf("node %d is the controller", node))
 			default:
-				text(w, http.StatusServiceUnavailable, "no winner is known")
+				text(w, http.StatusServiceUnavailable, "no controller is known")
 			}
 		})
 	}

@@ -59,9 +59,9 @@ func TestProbes(t *testing.T) {
 		}{
 			{"/healthz", false, 0, 200, "ok"},
 			{"/readyz", false, 0, 200, "ready"},
-			{"/leader", true, 1, 200, "this node is the winner"},
-			{"/leader", false, 2, 503, "node 2 is the winner"},
-			{"/leader", false, 0, 503, "no winner is known"},
+			{"/leader", true, 1, 200, "this node is the controller"},
+			{"/leader", false, 2, 503, "node 2 is the controller"},
+			{"/leader", false, 0, 503, "no controller is known"},
 			{"/replica", false, 0, 200, "7 replicas"},
 			{"/replica?lag=10s", false, 0, 200, "at most 3s behind"},
 			{"/replica?lag=2s", false, 0, 503, "3s behind"},

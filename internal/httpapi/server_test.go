@@ -74,11 +74,11 @@ func TestReadinessFollowsTheNode(t *testing.T) {
 	var ready atomic.Bool
 	base := start(t, Options{Ready: func() error {
 		if !ready.Load() {
-			return errors.New("no winner yet")
+			return errors.New("no controller yet")
 		}
 		return nil
 	}})
-	if status, body, _ := get(t, base+"/readyz"); status != 503 || !strings.Contains(body, "no winner yet") {
+	if status, body, _ := get(t, base+"/readyz"); status != 503 || !strings.Contains(body, "no controller yet") {
 		t.Errorf("/readyz before: %d %q", status, body)
 	}
 	if status, _, _ := get(t, base+"/healthz"); status != 200 {

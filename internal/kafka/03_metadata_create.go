@@ -145,7 +145,7 @@ func (s *Server) createAsked(ctx context.Context, api string, names []string) []
 			errs[i] = nil
 		}
 		if errs[i] != nil && !errors.Is(errs[i], context.Canceled) && s.noise.allow(api+" "+names[i]) {
-			s.log.Warn("a topic that a client has asked for can't be created", "topic", names[i], "err", errs[i])
+			s.log.Warn("cannot create a topic that a client requested", "topic", names[i], "err", errs[i])
 		}
 	}
 	return errs

@@ -92,7 +92,7 @@ func (s *Server) electEach(ctx context.Context, x *exchange, partitions []TopicP
 			errs[i] = kerr.ElectionNotNeeded
 		case unclean:
 			errs[i] = Errorf(kerr.EligibleLeadersNotAvailable,
-				"Unclean leader election is not supported: it would lose acknowledged records. Bring replicas back until a majority is there; if they are lost for good see raftsman partition recover.")
+				"Unclean leader election is not supported: it would lose acknowledged records. Bring replicas back until a majority is there; if they are lost permanently see raftsman partition recover.")
 		default:
 			wanted, at = append(wanted, tp), append(at, i)
 		}

@@ -12,7 +12,7 @@ import (
 //	0    flexible
 //	1    the client may forbid another number of replicas (KIP-860)
 //
-// Each partition becomes a move of the winner's (docs/operations/rebalancing.md).
+// Each partition becomes a move of the winner's (docs/operations/nodes.md).
 // The answer comes when it is under way or waits for its turn. Another target
 // for a partition that is moving takes the place of the first; null stops it,
 // as far as that is possible. Any node takes it, and it does not wait in the

@@ -36,7 +36,7 @@ func (s *Server) memoryMetrics() []prometheus.Collector {
 		gauge(prefix+"fetch_sessions", "Incremental fetch sessions.", func() int64 { n, _, _ := s.sessions.counts(); return n }),
 		gauge(prefix+"fetch_session_partitions", "Partitions of all incremental fetch sessions.", func() int64 { _, n, _ := s.sessions.counts(); return n }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: prefix + "fetch_session_evictions_total", Help: "Incremental fetch sessions that made way for another.",
+			Name: prefix + "fetch_session_evictions_total", Help: "Incremental fetch sessions that were evicted.",
 		}, func() float64 { _, _, n := s.sessions.counts(); return float64(n) }),
 	}
 }

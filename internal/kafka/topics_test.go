@@ -84,7 +84,7 @@ func TestAutoCreateUnderWay(t *testing.T) {
 		want *kerr.Error
 	}{
 		{"created", nil, nil},
-		{"can't now", Errorf(kerr.RequestTimedOut, "etcd is away"), kerr.LeaderNotAvailable},
+		{"can't now", Errorf(kerr.RequestTimedOut, "etcd is unreachable"), kerr.LeaderNotAvailable},
 		{"can't ever", kerr.InvalidReplicationFactor, kerr.InvalidReplicationFactor},
 		{"unexpected", errors.New("boom"), kerr.UnknownServerError},
 	} {

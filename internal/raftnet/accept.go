@@ -32,7 +32,7 @@ func (n *Net) accept() {
 		if !n.door.enter(host) {
 			nc.Close()
 			if n.door.mayTell(host, time.Now()) {
-				n.opts.Logger.Warn("too many connections on the peer port are in their handshake: some are closed unheard",
+				n.opts.Logger.Warn("too many handshakes on the peer port; closing some connections",
 					"remote", nc.RemoteAddr(), "limit", maxHandshakes, "limit_per_address", maxHostHandshakes)
 			}
 			continue

@@ -71,7 +71,7 @@ func (r probe) resolve(_ []byte, err error) {
 func (p *peer) setImpaired(c *conn, is bool) {
 	switch was := p.slots[1+c.slot].impaired.Swap(is); {
 	case is && !was:
-		p.n.opts.Logger.Warn("a peer answers pings, but data does not get through; check the MTU and firewalls on the path", "node", p.node)
+		p.n.opts.Logger.Warn("a peer responds to pings, but data does not get through", "do", "check the MTU and the firewalls on the path", "node", p.node)
 	case was && !is:
 		p.n.opts.Logger.Info("data gets through to the peer again", "node", p.node)
 	}

@@ -96,7 +96,7 @@ func (p *peer) noteRefusal(reason string) {
 	p.refusal = reason
 	p.mu.Unlock()
 	if fresh && reason != "" {
-		p.n.opts.Logger.Warn("a peer's address answers, but refuses this node; check its address and cluster", "node", p.node, "reason", reason)
+		p.n.opts.Logger.Warn("a peer refuses this node", "do", "check --peer-advertise and --cluster of both nodes", "node", p.node, "reason", reason)
 	}
 }
 

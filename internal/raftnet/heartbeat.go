@@ -146,7 +146,7 @@ func (b *beat) answered(resp raft.AppendEntriesResponse, err error) {
 	}
 }
 
-var errMissed = errors.New("raftnet: the replica did not answer the heartbeat")
+var errMissed = errors.New("raftnet: the replica did not respond the heartbeat")
 
 // heartbeat is an append that says nothing but who leads. It waits while the
 // peer is down or does not hold the replica: raft would back off for seconds,

@@ -49,8 +49,8 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 		frames:     counter("frames_total", "Frames, by class of connection and direction.", "class", "direction"),
 		conns:      gauge("connections", "Open connections, dialled and accepted.", "class"),
 		dials:      counter("dials_total", "Dials to peers by result: ok, failed or refused.", "result"),
-		dropped:    counter("dropped_total", "Requests that were answered with an error instead of being handed in.", "reason"),
-		up:         gauge("peer_up", "1 while the peer answers pings.", "node"),
+		dropped:    counter("dropped_total", "Requests that were rejected before they reached raft.", "reason"),
+		up:         gauge("peer_up", "1 while the peer responds to pings.", "node"),
 		rtt: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: "raftsman", Subsystem: "raftnet", Name: "ping_rtt_seconds", Help: "Time from ping to pong.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2.5, 11),

@@ -18,7 +18,7 @@ import (
 // Nobody is chosen for that. A follower rests as long as what it answers was committed
 // without it; when another one stalls, that is no longer so, and it rests no more.
 //
-// docs/adr/0030-a-follower-that-nobody-waits-for-is-sent-batches.md has the argument.
+// docs/adr/0030 has the argument.
 
 const (
 	// restTime is the longest rest. Commits wait for two at most when the follower

@@ -23,7 +23,7 @@ func (r *Manager) begunAnew(id peers.PartitionID, replica uint64, a cluster.Assi
 	}
 	for other, its := range r.onDisk {
 		if its.id() == id && !a.IsGivenUp(other) {
-			return fmt.Errorf("replica %d would begin partition %d of topic id %s anew, and this node has replica %d of it, with data: nothing was changed; put the assignment back: raftsman cluster restore-metadata",
+			return fmt.Errorf("replica %d would re-create partition %d of topic id %s, and this node has replica %d of it, with data: nothing was changed; restore the assignment: raftsman cluster restore-metadata",
 				replica, id.Index, id.TopicID, other)
 		}
 	}

@@ -160,7 +160,7 @@ func (c *Compactor) settle(replica uint64, err error, again bool) {
 
 func (c *Compactor) report(p *partition.Partition, job compactionJob, stats seglog.CompactStats, took time.Duration, err error) {
 	if err != nil {
-		c.Logger.Error("a compaction failed, trying again; what it has replaced stays replaced, and nothing is lost",
+		c.Logger.Error("a compaction failed, retrying",
 			"topic", p.Topic(), "partition", job.id.Index, "retry_in", job.retry.Peek(), "err", err)
 		return
 	}
@@ -181,7 +181,7 @@ func (m *compactionMetrics) register(c *Compactor) error {
 	m.failed = counter("raftsman_compactions_failed_total", "Compactions that failed and are tried again.")
 	m.read = counter("raftsman_compaction_read_bytes_total", "Bytes that compactions have read.")
 	m.written = counter("raftsman_compaction_written_bytes_total", "Bytes that compactions have written.")
-	m.reclaimed = counter("raftsman_compaction_reclaimed_bytes_total", "Bytes by which segments became less through compactions.")
+	m.reclaimed = counter("raftsman_compaction_reclaimed_bytes_total", "Bytes that compactions have freed.")
 	m.seconds = counter("raftsman_compaction_seconds_total", "Time that compactions have taken.")
 	pending := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "raftsman_compactions_pending", Help: "Replicas on this node with a compaction that was decided and not carried out yet."},

@@ -34,7 +34,7 @@ func (r *Manager) tooLarge(v *cluster.View) map[string]bool {
 	defer r.mu.Unlock()
 	for topic := range skipped {
 		if !r.unopened[topic] {
-			r.log.Error("a topic's replicas are not opened: they would not fit into memory; delete it, or raise --max-replicas", "topic", topic, "max_replicas", r.maxReplicas)
+			r.log.Error("a topic's replicas are not opened because they would not fit into memory", "do", "delete the topic, or raise --max-replicas", "topic", topic, "max_replicas", r.maxReplicas)
 		}
 	}
 	r.unopened = skipped

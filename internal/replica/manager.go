@@ -280,7 +280,7 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 	})
 	failed := r.do(ctx, jobs)
 	if err := r.forgetFreed(v); err != nil {
-		r.log.Warn("a note of a deleted topic stays", "err", err)
+		r.log.Warn("cannot remove a marker file of a deleted topic", "err", err)
 	}
 	return failed || pending
 }
@@ -330,7 +330,7 @@ func (r *Manager) end(id peers.PartitionID, err error) {
 	}
 	r.mu.Unlock()
 	if r.sayOnce(id, err) {
-		r.log.Error("replica can't be opened or removed, trying again", "topic_id", id.TopicID, "partition", id.Index, "err", err)
+		r.log.Error("replica can't be opened or removed, retrying", "topic_id", id.TopicID, "partition", id.Index, "err", err)
 	}
 }
 

@@ -23,7 +23,7 @@ func (r *Manager) ReplicaDir(replica uint64) string {
 func (r *Manager) openOne(id peers.PartitionID, topic string, replica uint64, a cluster.Assignment, settings partition.Settings) error {
 	if a.Recovered != nil && a.Recovered.Into == replica {
 		if err := r.inherit(id, topic, a.Recovered, settings); err != nil {
-			return fmt.Errorf("begin %s/%d anew from replica %d: %w", topic, id.Index, a.Recovered.From, err)
+			return fmt.Errorf("recover %s/%d from replica %d: %w", topic, id.Index, a.Recovered.From, err)
 		}
 	}
 	if err := r.begunAnew(id, replica, a); err != nil {
@@ -42,7 +42,7 @@ func (r *Manager) openOne(id peers.PartitionID, topic string, replica uint64, a 
 // openFormer opens a replica that its partition's assignment does not name any
 // more, or whose assignment is missing. It has bootstrapped already if it had to.
 func (r *Manager) openFormer(f replicaFile, replica uint64, a cluster.Assignment, settings partition.Settings) error {
-	r.log.Info("opening a replica that no assignment names: it stays until its group's leader has confirmed that it was removed",
+	r.log.Info("opening an unassigned replica until its leader confirms its removal",
 		"topic", f.Topic, "partition", f.Index, "replica", replica)
 	return r.openPartition(f, nil, a, settings)
 }

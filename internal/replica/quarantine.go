@@ -85,9 +85,9 @@ func (r *Manager) setAside(id peers.PartitionID, topic string, up map[uint64]uin
 			return fmt.Errorf("close replica %d: %w", replica, err)
 		}
 		if err := r.writeAside(id, topic, replica, into); err != nil {
-			return fmt.Errorf("set replica %d aside: %w", replica, err)
+			return fmt.Errorf("quarantine replica %d: %w", replica, err)
 		}
-		r.log.Warn("a replica is set aside: an operator gave its group up, a majority of which was lost; its data is kept and not served",
+		r.log.Warn("quarantined a replica of a partition that was recovered without it; its data is kept",
 			"topic", topic, "partition", id.Index, "replica", replica, "recovered_into", into, "dir", r.ReplicaDir(replica))
 	}
 	return nil
@@ -138,7 +138,7 @@ func (r *Manager) inherit(id peers.PartitionID, topic string, note *cluster.Reco
 		if err := r.host.Inherit(note.From, note.Into, note.Term); err != nil {
 			return err
 		}
-		r.log.Warn("the partition begins anew from this replica, as an operator decided: what its lost majority had acknowledged and this replica had not is lost",
+		r.log.Warn("recovering the partition from this replica; acknowledged records that it lacks are lost",
 			"topic", topic, "partition", id.Index, "survivor", note.From, "replica", note.Into, "last_index", note.LastIndex)
 	}
 	f, err := r.readReplicaFile(vfs.Join(r.ReplicaDir(note.Into), replicaFileName))

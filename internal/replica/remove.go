@@ -65,7 +65,7 @@ type RemoverOptions struct {
 func NewRemover(opts RemoverOptions) (*Remover, error) {
 	f := &Remover{RemoverOptions: opts, asked: make(map[uint64]asked), freed: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "raftsman_replicas_freed_total",
-		Help: "Replicas whose data was removed since their group's leader had confirmed that they are no members any more."})}
+		Help: "Replicas whose data was removed after their leader confirmed that they were replaced."})}
 	if err := opts.Registerer.Register(f.freed); err != nil {
 		return nil, fmt.Errorf("register metric of freed replicas: %w", err)
 	}

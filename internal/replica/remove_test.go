@@ -34,7 +34,7 @@ func TestReplacedOf(t *testing.T) {
 		{"no assignment", cluster.View{}, 0},
 		{"another topic of that name", cluster.View{Assignments: assigned("y", 8, 9)}, 0},
 		{"changes are frozen", cluster.View{Assignments: assigned("x", 8, 9), Frozen: "restored"}, 0},
-		{"the key makes no sense", cluster.View{Assignments: assigned("x", 8, 9), Broken: map[string]string{"assignments/t/0": "?"}}, 0},
+		{"the key is invalid", cluster.View{Assignments: assigned("x", 8, 9), Broken: map[string]string{"assignments/t/0": "?"}}, 0},
 	} {
 		if got := len(replacedOf(&c.view, open)); got != c.want {
 			t.Errorf("%s: %d replaced, want %d", c.name, got, c.want)

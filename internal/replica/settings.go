@@ -46,7 +46,7 @@ func (r *Manager) base(v *cluster.View) partition.Settings {
 	}
 	if r.bases.CompareAndSwap(last, &baseSettings{own, all, s}) {
 		for _, err := range brokers.Ignored() {
-			r.log.Warn("a broker configuration in etcd counts as not set: mend it with kafka-configs, or below config/brokers/", "err", err)
+			r.log.Warn("ignoring an invalid broker configuration in etcd", "do", "fix it with kafka-configs, or under config/brokers/", "err", err)
 		}
 	}
 	return s

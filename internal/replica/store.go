@@ -115,7 +115,7 @@ func (r *Manager) recall(replica uint64, damage error) (replicaFile, error) {
 		for _, rep := range slices.Concat(a.Replicas, a.Former) {
 			if rep.ID == replica {
 				f := replicaFile{Topic: tp.Topic, TopicID: a.TopicID, Index: tp.Partition, Replica: replica}
-				r.log.Warn("whose data a replica's directory holds was damaged, and is written anew as its assignment has it", "err", damage, "topic", tp.Topic, "partition", tp.Partition, "replica", replica)
+				r.log.Warn("a replica.json was corrupt and is rewritten from the assignment", "err", damage, "topic", tp.Topic, "partition", tp.Partition, "replica", replica)
 				return f, r.putReplicaFile(f)
 			}
 		}
@@ -186,9 +186,9 @@ func (r *Manager) tellForgotten(v *cluster.View) {
 			r.forgotten = make(map[uint64]bool)
 		}
 		r.forgotten[replica] = true
-		r.log.Warn("a replica stays on this disk though etcd does not know its topic, which may have been deleted while this node was away",
+		r.log.Warn("keeping a replica whose topic is not in etcd",
 			"topic", f.Topic, "topic_id", f.TopicID, "partition", f.Index, "replica", replica, "dir", r.ReplicaDir(replica),
-			"do", "if the topic was deleted, stop this node and remove the directory; if not, put it back from what the nodes know: raftsman cluster restore-metadata")
+			"do", "if the topic was deleted, stop this node and remove the directory; otherwise restore it from the nodes: raftsman cluster restore-metadata")
 	}
 }
 
@@ -214,7 +214,7 @@ func (r *Manager) deleteOne(id peers.PartitionID, replica uint64, reason string,
 	delete(r.onDisk, replica)
 	delete(r.aside, replica)
 	r.mu.Unlock()
-	r.log.Info("removed a replica, "+reason, append([]any{"topic_id", id.TopicID, "partition", id.Index, "replica", replica}, facts...)...)
+	r.log.Info("removed a replica", append([]any{"reason", reason, "topic_id", id.TopicID, "partition", id.Index, "replica", replica}, facts...)...)
 	return nil
 }
 

@@ -200,7 +200,7 @@ func (r *Manager) refused(v *cluster.View, names map[string]string) (all []uint6
 func (r *Manager) refuse(id peers.PartitionID, topic string, replica uint64) {
 	err := fmt.Errorf("replica %d was freed here", replica)
 	if r.sayOnce(id, err) {
-		r.log.Error("an assignment names a replica whose data was removed from this node: it is not opened again, since it has forgotten its votes; the winner replaces it by a new one",
+		r.log.Error("an assignment names a replica that was removed from this node; the controller will replace it",
 			"topic", topic, "partition", id.Index, "replica", replica)
 	}
 }

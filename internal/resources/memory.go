@@ -1,5 +1,5 @@
 // Package resources derives a node's budgets from the memory and the volume that it has.
-// docs/limits.md lists them.
+// docs/reference/limits.md lists them.
 package resources
 
 import "github.com/KimMachineGun/automemlimit/memlimit"

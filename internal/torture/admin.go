@@ -223,7 +223,7 @@ func (r *run) compare(ctx context.Context, repair bool) (found []node.Difference
 		}
 	}
 	if resp == nil {
-		return nil, errors.Join(err, errors.New("no node answers; see --http"))
+		return nil, errors.Join(err, errors.New("no node responds; see --http"))
 	}
 	defer resp.Body.Close()
 	for lines := json.NewDecoder(resp.Body); ; {

@@ -71,7 +71,7 @@ func (r *run) harm(ctx context.Context, t shutter, rnd *rand.Rand, do func(Disk,
 				return err
 			}
 			if found = differences; len(found) > 0 {
-				return errors.New("damaged still")
+				return errors.New("corrupt still")
 			}
 			return nil
 		})

@@ -67,7 +67,7 @@ func received(p partition, offset int64, raw *kmsg.FetchResponseTopicPartition) 
 }
 
 func damaged(at int64, err error) history.Run {
-	return history.Run{At: at, Records: []history.Record{{Client: "damaged bytes: " + text(err)}}}
+	return history.Run{At: at, Records: []history.Record{{Client: "corrupt bytes: " + text(err)}}}
 }
 
 // runs puts records at consecutive offsets together.

@@ -163,7 +163,7 @@ func (e *told) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error 
 		return nil
 	}
 	if err != nil {
-		e.log.Warn("traces can't be sent and are dropped until the collector answers (--trace-endpoint)", "endpoint", e.endpoint, "err", err)
+		e.log.Warn("cannot send traces; dropping them", "do", "check the collector at --trace-endpoint", "endpoint", e.endpoint, "err", err)
 		return nil
 	}
 	e.log.Info("traces are sent again", "endpoint", e.endpoint)

@@ -47,7 +47,7 @@ func (t *Watchdog) late(now time.Time) error {
 	for _, loop := range slices.Sorted(maps.Keys(t.loops)) {
 		l := t.loops[loop]
 		if d := now.Sub(l.last); d > l.timeout {
-			errs = append(errs, fmt.Errorf("the loop %q has not turned for %v", loop, d.Round(time.Second)))
+			errs = append(errs, fmt.Errorf("the loop %q has made no progress for %v", loop, d.Round(time.Second)))
 		}
 	}
 	return errors.Join(errs...)

@@ -36,7 +36,7 @@ func (s *Session) sweepOnce(ctx context.Context, name string) {
 			Then(clientv3.OpDelete(string(kv.Key))).
 			Commit()
 		if err == nil && done.Succeeded {
-			s.cfg.Logger.Warn("removed a key of the election that was under no lease: it was put there or overwritten by hand, and nobody could have won past it",
+			s.cfg.Logger.Warn("removed an election key that had no lease and blocked the election",
 				"key", string(kv.Key))
 		}
 	}

@@ -95,7 +95,7 @@ func (r *runner) report(err error) {
 		return
 	}
 	r.told = err.Error()
-	r.cfg.Session.Logger.Warn("no session in etcd, trying again", "err", err)
+	r.cfg.Session.Logger.Warn("no session in etcd, retrying", "err", err)
 }
 
 type fatalError struct{ err error }
@@ -260,7 +260,7 @@ func (r *runner) lead(ctx context.Context, s *Session) {
 		l, err := Campaign(ctx, s, r.cfg.Name, r.cfg.Value)
 		if err != nil {
 			if ctx.Err() == nil {
-				r.cfg.Session.Logger.Warn("campaign failed, trying again", "err", err)
+				r.cfg.Session.Logger.Warn("campaign failed, retrying", "err", err)
 				sleep(ctx, s.cfg.Clock, pause.next())
 			}
 			continue

@@ -212,7 +212,7 @@ func (s *Session) renew(last time.Time) {
 		case s.gone(err):
 		default:
 			if !failing && s.ctx.Err() == nil {
-				s.cfg.Logger.Warn("lease could not be renewed, trying again", "lease", s.hex(), "deadline", s.Deadline(), "err", err)
+				s.cfg.Logger.Warn("lease could not be renewed, retrying", "lease", s.hex(), "deadline", s.Deadline(), "err", err)
 			}
 			failing, wait = true, retry
 		}

@@ -26,7 +26,7 @@ const (
 
 // Config of a Node. A zero value stands for the default that its comment
 // names; the flag of `raftsman serve` that sets a field is in parentheses. The defaults of
-// sizes are lower on a small volume or with little memory (docs/limits.md).
+// sizes are lower on a small volume or with little memory (docs/reference/limits.md).
 type Config struct {
 	// NodeID is the node's number and its Kafka broker id (--node-id). With 0
 	// a new data directory gets the next free number from etcd and keeps it.

@@ -118,7 +118,7 @@ func (n *Node) openReplication(strict bool) (err error) {
 func (n *Node) openReplicas() (err error) {
 	c, memory, files := &n.cfg, n.cfg.memory(), openDescriptors()
 	if files < fewDescriptors {
-		n.log.Warn("this process may have few files and connections open; raise the limit (LimitNOFILE= of a systemd unit, ulimit -n)", "limit", int(files), "connections_of_clients", files.clients())
+		n.log.Warn("the limit of open files is low", "do", "raise it (LimitNOFILE= of a systemd unit, ulimit -n)", "limit", int(files), "connections_of_clients", files.clients())
 	}
 	opts := seglog.WriterOptions{Logger: n.log, FS: c.FS, Dir: n.dir.Path(), MinFree: c.MinFreeDisk,
 		TailBytes: memory.Tails(), ReadCacheBytes: memory.ReadCache(), IndexCacheBytes: memory.IndexCache()}

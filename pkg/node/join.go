@@ -66,7 +66,7 @@ func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Cont
 	switch {
 	case errors.Is(err, join.ErrOwnEtcd):
 		var p problems
-		p.add("--etcd-endpoints", strings.Join(cfg.Etcd.Endpoints, ","), "data directory %s belongs to a cluster whose nodes run etcd themselves; leave that out, it is known there", cfg.DataDir)
+		p.add("--etcd-endpoints", strings.Join(cfg.Etcd.Endpoints, ","), "data directory %s belongs to a cluster with embedded etcd; omit this setting", cfg.DataDir)
 		return &ConfigError{p}
 	case err != nil && ctx.Err() != nil:
 		return nil

@@ -129,7 +129,7 @@ func hostAddress() (string, error) {
 			return n.IP.String(), nil
 		}
 	}
-	return "", errors.New("this host has no address but loopback: say what to advertise")
+	return "", errors.New("this host has only a loopback address: set the address to advertise")
 }
 
 // Advertised is the address that others are told of a port that is bound. Empty is

@@ -64,7 +64,7 @@ func New(cfg Config) (_ *Node, err error) {
 	}
 	n.onClose("data directory", n.dir.Close)
 	if n.dir.Corrupt != nil {
-		n.log.Warn("identity.json was damaged, and is written anew as the stores have it", "file", n.dir.Corrupt.File, "err", n.dir.Corrupt, "identity", n.dir.ID.String())
+		n.log.Warn("identity.json was corrupt and is rewritten from the stores", "file", n.dir.Corrupt.File, "err", n.dir.Corrupt, "identity", n.dir.ID.String())
 	}
 	if cfg.NodeID != 0 && n.dir.Claimed && n.dir.ID.NodeID != cfg.NodeID {
 		return nil, fmt.Errorf("data directory %s belongs to node %d, and --node-id says %d: use the directory of that node, or an empty one", cfg.DataDir, n.dir.ID.NodeID, cfg.NodeID)
@@ -131,7 +131,7 @@ func (n *Node) Status() string {
 		line += "; not ready: " + err.Error()
 	}
 	if !n.store.Connected() {
-		line += "; etcd is away"
+		line += "; etcd is unreachable"
 	}
 	return line
 }

@@ -82,7 +82,7 @@ func (n *Node) readiness() error {
 	case n.handover.Stopping():
 		return errors.New("the node is stopping")
 	case !n.host.Healthy():
-		return errors.New("the disk of the write-ahead log does not answer")
+		return errors.New("the disk of the write-ahead log does not respond")
 	}
 	return cmp.Or(n.monitor.SpaceError(), n.rollbacks.Readiness())
 }

@@ -23,7 +23,7 @@ func (n *Node) reconcile(ctx context.Context) {
 		v := n.store.View()
 		if err := fits(v); err != nil && (last == nil || v.Level != last.Level) {
 			// Whoever has written the key may have meant another number: that stops no node.
-			n.log.Error("this node goes on, and would not start again: a replica stops where it meets what this program does not know", "err", err)
+			n.log.Error("the cluster's feature level is higher than this binary supports", "do", "upgrade this node before you restart it", "err", err)
 		}
 		n.host.Net().SetLevel(v.Level.Level)
 		if v != last || pending {

@@ -70,7 +70,7 @@ func (c Config) Validate() error {
 		}
 	}
 	if c.TraceSample > 1 {
-		p.add("--trace-sample", c.TraceSample, "use a part of all requests, from 0 to 1")
+		p.add("--trace-sample", c.TraceSample, "use a fraction from 0 to 1")
 	}
 	c.Etcd.validate(&p)
 	c.validateAddresses(&p)
@@ -215,7 +215,7 @@ func advertise(p *problems, flag, value string) {
 	}
 	host, _, _ := net.SplitHostPort(value)
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		p.add(flag, value, "nobody can connect to it; use an address that clients reach, or auto")
+		p.add(flag, value, "clients can't connect to it; use an address that they reach, or auto")
 	}
 }
 
@@ -292,7 +292,7 @@ func (c *Config) validateRaft(p *problems) {
 		p.add("--rebalance-moves", c.RebalanceMoves, "use 1 to 10000")
 	}
 	if c.HeartbeatTimeout < 2*time.Second {
-		p.add("--heartbeat-timeout", c.HeartbeatTimeout, "use 2s or more: lost nodes are noticed earlier whatever it is")
+		p.add("--heartbeat-timeout", c.HeartbeatTimeout, "use 2s or more: failed nodes are detected earlier regardless")
 	}
 	if c.ElectionTimeout < c.HeartbeatTimeout {
 		p.add("--election-timeout", c.ElectionTimeout, "use at least --heartbeat-timeout, which is %v", c.HeartbeatTimeout)

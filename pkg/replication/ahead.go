@@ -18,7 +18,7 @@ import (
 //   - no commit index leaves the node that is above what is durable here (durableOf);
 //   - entries that change the group, or begin a term, are written before they are sent.
 //
-// docs/adr/0026-followers-write-while-the-leader-does.md has the argument.
+// docs/adr/0026 has the argument.
 
 // aheadLog is a store that can be ahead of its disk.
 type aheadLog interface {

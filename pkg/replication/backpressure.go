@@ -59,11 +59,11 @@ func (s *stageSender) ease(sent int64, took time.Duration, written float64) {
 		}
 		facts := []any{"peer", s.peer, "node", s.node, "written_bytes_per_second", int64(written), "sent_bytes_per_second", int64(got)}
 		if written > 4*got || took.Seconds()*written > got*(easeMost/2).Seconds() {
-			s.g.log.Warn("a follower can't catch up while producers write so fast: it gets less than they write", facts...)
+			s.g.log.Warn("a follower can't catch up: producers write faster than it receives", facts...)
 			return
 		}
 		s.eased, s.least = now, int64(got/4)
-		s.g.log.Info("producers are slowed down until a follower has caught up", facts...)
+		s.g.log.Info("throttling producers until a follower has caught up", facts...)
 	}
 	until := now.Add(2*took + stageLinger)
 	if last := s.eased.Add(easeMost); until.After(last) {

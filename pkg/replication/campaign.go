@@ -26,11 +26,11 @@ func (g *Group) stand(term uint64) {
 		}
 	}
 	if lost := g.leadership.Load(); lost.leader != 0 {
-		g.log.Info("the leader is lost: standing for election", "leader", lost.leader, "term", lost.term)
+		g.log.Info("the leader is lost: campaigning", "leader", lost.leader, "term", lost.term)
 	}
 	_, err := g.trans.DeliverContext(g.life, &raft.TimeoutNowRequest{RPCHeader: g.header()})
 	if err != nil {
-		g.log.Debug("could not stand for election", "err", err)
+		g.log.Debug("could not campaign", "err", err)
 	}
 }
 

@@ -287,7 +287,7 @@ func (h *Host) closeStores() error {
 	if h.net != nil {
 		errs = append(errs, h.net.Close())
 		if err := h.history.Save(); err != nil { // a full disk is no reason for a failed stop
-			h.cfg.Logger.Warn("the newest claims about the peers' disks are not saved", "err", err)
+			h.cfg.Logger.Warn("cannot save the peers' disk marks", "err", err)
 		}
 	}
 	if h.manifests != nil {

@@ -210,7 +210,7 @@ func (g *Group) recoverBy(q inquiry, inquired bool) error {
 				return err
 			}
 			if len(f.voters) == 1 && f.voters[0] == g.replica {
-				g.log.Error("the only replica was rolled back; records that it acknowledged after the copy was taken are lost")
+				g.log.Error("the only replica was rolled back; records acknowledged after the copy was taken are lost")
 			}
 		}
 	}

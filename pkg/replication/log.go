@@ -82,7 +82,7 @@ func (g *Group) unreadable(index uint64, err error) error {
 		g.WantSnapshot()
 		return err
 	}
-	g.log.Warn("an old entry can't be read; the log is released up to it, and followers that need it are sent a snapshot", "err", err)
+	g.log.Warn("an old entry can't be read; followers that need it get a snapshot", "err", err)
 	if err := g.store.DeleteRange(1, index); err != nil {
 		return err
 	}

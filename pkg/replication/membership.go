@@ -95,7 +95,7 @@ func (g *Group) moveMembership(ctx context.Context) {
 	}
 	if err := g.take(step, target); err != nil {
 		if ctx.Err() == nil {
-			g.log.Warn("membership step failed, trying again", "step", step.kind, "of", step.replica, "err", err)
+			g.log.Warn("membership step failed, retrying", "step", step.kind, "of", step.replica, "err", err)
 		}
 		return
 	}
@@ -119,7 +119,7 @@ func (g *Group) take(s step, target *Target) error {
 	switch s.kind {
 	case stepAdd:
 		if err := g.shorten(); err != nil {
-			g.log.Warn("no snapshot before a replica is added: it may be sent more of the log than of segments", "err", err)
+			g.log.Warn("no snapshot before adding a replica; it may catch up from the log", "err", err)
 		}
 		return g.await(g.raft.AddNonvoter(id, addr, 0, stepTimeout))
 	case stepPromote:

@@ -25,7 +25,7 @@ func newMetrics(h *Host, r prometheus.Registerer) (*metrics, error) {
 			Name: "raftsman_leaderships_lost_total", Help: "Times that a replica here ceased to lead its partition."}),
 		failover: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "raftsman_failover_seconds",
-			Help:    "Of partitions that this node came to lead: from when it noticed that there was no leader until it led.",
+			Help:    "Time from when this node noticed that a partition had no leader until it became the leader.",
 			Buckets: prometheus.ExponentialBuckets(0.005, 2, 14)}),
 		leaderless: prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "raftsman_replicas_leaderless", Help: "Replicas here that know no leader of their partition."},

@@ -250,7 +250,7 @@ func (g *Group) checkReach() error {
 		g.end.set(have, list[0].Term)
 	}
 	if have < recorded {
-		return fmt.Errorf("the newest manifest is at index %d, but one at %d was durable: the log of manifests is damaged; remove the replica and let it be rebuilt", have, recorded)
+		return fmt.Errorf("the newest manifest is at index %d, but one at %d was durable: the log of manifests is corrupt; remove the replica and let it be rebuilt", have, recorded)
 	}
 	// A snapshot may have been installed and the log before it not removed yet.
 	if err := dropForeign(g.store, g.end.get()); err != nil {

@@ -108,7 +108,7 @@ func (h *Host) checkProgress(g *Group, now time.Time) {
 		to := successors[w.tries%len(successors)]
 		g.alter(func() {
 			if g.Transfer(to) == nil {
-				g.log.Warn("handed the leadership over: committed entries are not applied here", "to", to, "for", waited)
+				g.log.Warn("transferred leadership: committed entries are not applied here", "to", to, "for", waited)
 			}
 		})
 	case len(successors) >= len(voters)/2+1:

@@ -55,7 +55,7 @@ func (h *Host) CheckDisk(witness string, claims []DiskClaim) {
 	if !lost {
 		return
 	}
-	h.cfg.Logger.Error("the data directory is an older copy of itself; its replicas recover from their peers before they vote",
+	h.cfg.Logger.Error("the data directory was rolled back; its replicas recover from their peers before they vote",
 		"dir", h.cfg.Dir, "witness", witness, "run", mark.Run, "position", mark.Position)
 	var wg sync.WaitGroup
 	groups := h.Groups()

@@ -157,7 +157,7 @@ func (h *Host) snapshotLoop(ctx context.Context) {
 			wg.Go(func() {
 				defer func() { <-slots }()
 				if err := g.Snapshot(); err != nil && ctx.Err() == nil && !noSpace(err) { // who found none says so
-					g.log.Warn("snapshot failed, the log can't be released; trying again", "err", err)
+					g.log.Warn("snapshot failed, the log can't be released; retrying", "err", err)
 				}
 			})
 		}

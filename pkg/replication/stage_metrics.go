@@ -40,9 +40,9 @@ func newStageMetrics(r prometheus.Registerer) (*stageMetrics, error) {
 		received:   counter("received_bytes_total", "Bytes of segments fetched from leaders."),
 		rounds:     counter("rounds_total", "Manifests whose segments were sent, each with the difference to the one before."),
 		done: prometheus.NewGaugeVec(prometheus.GaugeOpts(opts("staged_bytes",
-			"Of a replica here that is catching up: bytes of the leader's segments that it has.")), labels),
+			"Bytes of the leader's segments that a replica catching up here has received.")), labels),
 		total: prometheus.NewGaugeVec(prometheus.GaugeOpts(opts("staged_total_bytes",
-			"Of a replica here that is catching up: bytes of the leader's segments in all.")), labels),
+			"Total bytes of the leader's segments for a replica catching up here.")), labels),
 	}
 	if r == nil {
 		return m, nil

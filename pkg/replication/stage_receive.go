@@ -111,7 +111,7 @@ func (g *Group) beginInstall(manifest []byte) error {
 		return nil
 	})
 	if err != nil {
-		g.log.Warn("refused a manifest of the leader, which will stage its segments again", "err", err)
+		g.log.Warn("refused a manifest; the leader will send its segments again", "err", err)
 	}
 	return err
 }
@@ -121,7 +121,7 @@ func (g *Group) beginInstall(manifest []byte) error {
 // down before it takes another request. The next open installs the manifest.
 func (g *Group) halt(err error) {
 	g.halted.CompareAndSwap(nil, &err)
-	g.log.Error("a manifest of the leader could not be installed, and the replica is closed: mend the cause; it is opened again without a restart of the node, and the manifest is installed then", "err", err)
+	g.log.Error("cannot install the leader's manifest; the replica is closed", "do", "fix the cause; the replica reopens without a restart of the node", "err", err)
 	<-g.begun
 	g.shutdown()
 	g.host.spawn(func() {
@@ -203,7 +203,7 @@ func (h *Host) handleStage(from int32, msg []byte) ([]byte, error) {
 		if cause := context.Cause(ctx); cause != nil {
 			err = cause
 		}
-		g.log.Warn("fetching segments was cut off; what is here is kept", "node", from,
+		g.log.Warn("segment transfer was interrupted; keeping what has arrived", "node", from,
 			"staged_bytes", watch.done.Load(), "total_bytes", watch.total.Load(), "err", err)
 	}
 	return nil, err

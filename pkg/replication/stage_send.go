@@ -107,7 +107,7 @@ func (s *stageSender) rounds(ctx context.Context) ([]byte, error) {
 		at, sent := time.Now(), s.sent
 		err = s.round(ctx, manifest, end)
 		if errors.Is(err, errLetGo) {
-			s.g.log.Info("let go of pinned segments, sending goes on with the newest manifest", "peer", s.peer, "sent_bytes", s.sent)
+			s.g.log.Info("released pinned segments; continuing with the newest manifest", "peer", s.peer, "sent_bytes", s.sent)
 			if took := time.Since(at); took < s.g.host.cfg.CatchUpPinTime && s.sent > sent && !s.isMove() { // too many bytes were pinned
 				if s.mayEase() {
 					s.ease(s.sent-sent, took, float64(s.g.host.cfg.CatchUpPinBytes)/took.Seconds())
@@ -154,7 +154,7 @@ func (s *stageSender) keepUp(grown int64, in time.Duration) {
 	rate := s.throttle.rate
 	if s.isMove() {
 		if rate > 0 && in > 0 && float64(grown)/in.Seconds() > float64(rate)/2 {
-			s.g.log.Warn("a partition is written nearly as fast as a new replica of it may be filled: raise --rebalance-rate, or the move will not end while it lasts",
+			s.g.log.Warn("a partition is written almost as fast as its new replica is filled", "do", "raise --rebalance-rate, or the move will not finish",
 				"peer", s.peer, "bytes_per_second", int64(float64(grown)/in.Seconds()), "rebalance_rate", rate)
 		}
 		return

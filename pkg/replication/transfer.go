@@ -31,7 +31,7 @@ var ErrNotCaughtUp = errors.New("the replica does not have all that the leader h
 var ErrNotElected = errors.New("the replica was not elected")
 
 // errLeaving says that a transfer is under way already.
-var errLeaving = errors.New("the leadership is being handed over already")
+var errLeaving = errors.New("a leadership transfer is already in progress")
 
 // Transfer hands the leadership to another replica, and returns when it was
 // handed over or can't be. If the other one is not elected soon, this one steps

@@ -5,7 +5,7 @@
 //	python/           the same protocol for clients in Python
 //	cluster_test.go   three nodes and etcd as processes
 //	drive_test.go     starting agents, and what they said
-//	matrix_test.go    clients × features: the table in docs/kafka-compatibility.md
+//	matrix_test.go    clients × features: the table in docs/reference/kafka.md
 //	features_test.go  what a client does alone; admin_test.go, group_test.go: the others
 //	failover_test.go  every client while every node is killed once
 //	churn_test.go     ten members of three clients, killed, paused and added

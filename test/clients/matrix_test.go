@@ -84,7 +84,7 @@ func (c *cells) set(t testing.TB, feature, client string, err error) {
 }
 
 // TestMatrix runs every feature with every client and compares the outcome with
-// the table in docs/kafka-compatibility.md; with -update it writes the table.
+// the table in docs/reference/kafka.md; with -update it writes the table.
 func TestMatrix(t *testing.T) {
 	c := startCluster(t, "--auto-create-topics")
 	out := &cells{got: map[[2]string]error{}}

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs each fuzz target for FUZZTIME (30s) and says how long all together ran,
-# in wall-clock and in worker hours, as docs/reliability.md adds them up.
+# in wall-clock and in worker hours.
 #
 #   test/fuzz/run.sh [REGEXP OF TARGETS]
 #

@@ -64,17 +64,17 @@ var damages = []damage{
 		name := filesOf(t, dir, "wal", "*.wal")[0]
 		at := firstFrame(t, name) + 70
 		change(t, name, flipped(at))
-		return []string{name, "damaged at byte", "raftsman debug", "empty data directory"}
+		return []string{name, "corrupt at byte", "raftsman debug", "empty data directory"}
 	}},
 	{"header of a log file", false, func(t *testing.T, dir, _ string) []string {
 		name := filesOf(t, dir, "wal", "*.wal")[0]
 		change(t, name, flipped(50))
-		return []string{name, "damaged at byte 0", "raftsman debug"}
+		return []string{name, "corrupt at byte 0", "raftsman debug"}
 	}},
 	{"log file cut short", false, func(t *testing.T, dir, _ string) []string {
 		name := filesOf(t, dir, "wal", "*.wal")[0]
 		change(t, name, func(b []byte) []byte { return b[:len(b)/2] })
-		return []string{name, "damaged at byte", "raftsman debug"}
+		return []string{name, "corrupt at byte", "raftsman debug"}
 	}},
 	{"oldest log file missing", false, func(t *testing.T, dir, _ string) []string {
 		name := filesOf(t, dir, "wal", "*.wal")[0]
@@ -133,13 +133,13 @@ var damages = []damage{
 	{"bit in a manifest", false, func(t *testing.T, dir, _ string) []string {
 		name := filesOf(t, dir, "manifests", "*.manifests")[0]
 		change(t, name, flipped(300))
-		return []string{name, "damaged at byte", "raftsman debug"}
+		return []string{name, "corrupt at byte", "raftsman debug"}
 	}},
 	{"manifest log missing", true, func(t *testing.T, dir, _ string) []string {
 		if err := os.Remove(filesOf(t, dir, "manifests", "*.manifests")[0]); err != nil {
 			t.Fatal(err)
 		}
-		return []string{"replica can't be opened", "the log of manifests is damaged"}
+		return []string{"replica can't be opened", "the log of manifests is corrupt"}
 	}},
 	{"segment missing", true, func(t *testing.T, dir, _ string) []string {
 		name := filesOf(t, dir, "partitions", "*", "log", "*.log")[0]
@@ -151,7 +151,7 @@ var damages = []damage{
 	{"sealed segment cut short", true, func(t *testing.T, dir, _ string) []string {
 		name := filesOf(t, dir, "partitions", "*", "log", "*.log")[0]
 		change(t, name, func(b []byte) []byte { return b[:len(b)-9] })
-		return []string{"replica can't be opened", name, "damaged at byte"}
+		return []string{"replica can't be opened", name, "corrupt at byte"}
 	}},
 }
 
@@ -323,7 +323,7 @@ func TestDamagedSegmentRead(t *testing.T) {
 	leader := c.node(c.leader("numbers", 0))
 	var told []string
 	for line := range strings.Lines(leader.logs()) {
-		if strings.Contains(line, "a segment is damaged") {
+		if strings.Contains(line, "a segment is corrupt") {
 			told = append(told, line)
 		}
 	}

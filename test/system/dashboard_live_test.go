@@ -139,11 +139,11 @@ func nodeKilled(t *testing.T, c *cluster, b *browser) {
 	killed := time.Now()
 	known := make(chan time.Duration, 1)
 	go func() {
-		for !strings.Contains(c.page(1, "/health.json"), "node 3 is away") && time.Since(killed) < time.Minute {
+		for !strings.Contains(c.page(1, "/health.json"), "node 3 is down") && time.Since(killed) < time.Minute {
 		}
 		known <- time.Since(killed)
 	}()
-	b.until("node 3 to be shown as away", `document.querySelector('tr[data-key="3"] [data-title=State]').textContent.startsWith("away")`, time.Minute)
+	b.until("node 3 to be shown as away", `document.querySelector('tr[data-key="3"] [data-title=State]').textContent.startsWith("down")`, time.Minute)
 	shown, api := time.Since(killed), <-known
 	t.Logf("node 3 killed: the API says so after %v, the page after %v", api.Round(time.Millisecond), shown.Round(time.Millisecond))
 	b.until("tiles and findings to say so too", `document.querySelector('[data-tile=Nodes]').textContent === "2 of 3" && document.querySelector('li[data-kind=node-away]')`, 10*time.Second)

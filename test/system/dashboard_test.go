@@ -167,7 +167,7 @@ func numbers(t *testing.T, c *cluster, b *browser, admin *kadm.Client) {
 	}
 	ask(&status, "cluster", "status")
 	b.open(home + "/")
-	same("winner", tile("Winner"), fmt.Sprint("node ", status.Winner))
+	same("winner", tile("Controller"), fmt.Sprint("node ", status.Winner))
 	same("topics", tile("Topics"), status.Topics)
 	same("partitions", tile("Partitions"), status.Partitions)
 	same("without a leader", tile("Without a leader"), status.Leaderless)

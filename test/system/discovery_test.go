@@ -341,7 +341,7 @@ func TestNewDiskAndCopy(t *testing.T) {
 	}
 	run(4, 2)
 	<-l.node(4).done
-	if out := l.node(4).logs(); !strings.Contains(out, "is a copy: its member of etcd") {
+	if out := l.node(4).logs(); !strings.Contains(out, "is a copy: its etcd member") {
 		t.Error(out)
 	}
 }
@@ -401,13 +401,13 @@ func TestNobodyOnTheLAN(t *testing.T) {
 	l.run(1, "--discover", "--discover-timeout", "2s")
 	<-l.node(1).done
 	out := l.node(1).logs()
-	if code := l.node(1).cmd.ProcessState.ExitCode(); code != 1 || !strings.Contains(out, "no node answered on 239.255.77.77:7077 (interface eth0)") || !strings.Contains(out, "--bootstrap") {
+	if code := l.node(1).cmd.ProcessState.ExitCode(); code != 1 || !strings.Contains(out, "no node responded on 239.255.77.77:7077 (interface eth0)") || !strings.Contains(out, "--bootstrap") {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
 	l.run(2, "--join", l.http[0], "--discover-timeout", "2s")
 	<-l.node(2).done
 	out = l.node(2).logs()
-	if code := l.node(2).cmd.ProcessState.ExitCode(); code != 1 || !strings.Contains(out, "in vain") {
+	if code := l.node(2).cmd.ProcessState.ExitCode(); code != 1 || !strings.Contains(out, "did not respond for") {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
 }

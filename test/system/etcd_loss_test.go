@@ -341,7 +341,7 @@ func (c *cluster) restore(oneStopped bool) {
 	waitFor(c.t, "all nodes to thaw", 30*time.Second, func() bool {
 		return c.each(func(i clusterInfo) bool { return i.Frozen == "" && i.Epoch == result.Epoch })
 	})
-	waitFor(c.t, "a winner", 30*time.Second, func() bool { return c.winnerOrNone() > 0 })
+	waitFor(c.t, "a controller", 30*time.Second, func() bool { return c.winnerOrNone() > 0 })
 	waitFor(c.t, "all nodes to be registered", 30*time.Second, func() bool {
 		return strings.Count(c.etcdctl("get", "--prefix", "--keys-only", "/raftsman/default/nodes/"), "/nodes/") == 3
 	})

@@ -110,7 +110,7 @@ func TestWithoutEtcd(t *testing.T) {
 
 	at = time.Now()
 	c.startEtcd()
-	waitFor(t, "a winner", 60*time.Second, func() bool { return c.winnerOrNone() > 0 })
+	waitFor(t, "a controller", 60*time.Second, func() bool { return c.winnerOrNone() > 0 })
 	t.Logf("a winner %v after etcd was started", time.Since(at).Round(time.Millisecond))
 	waitFor(t, "all nodes to be registered", 30*time.Second, func() bool {
 		return strings.Count(c.etcdctl("get", "--prefix", "--keys-only", "/raftsman/default/nodes/"), "/nodes/") == 4

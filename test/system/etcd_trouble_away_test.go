@@ -47,7 +47,7 @@ func TestEtcdWithoutLeader(t *testing.T) {
 		for _, p := range x.etcds[:2] {
 			p.signal(how)
 		}
-		x.hasLogged("etcd is away")
+		x.hasLogged("etcd is unreachable")
 		x.endures(4 * x.ttl)
 		x.changes(1, "meanwhile-"+how.String()[:4])
 		x.changes(2, "meanwhile-"+how.String()[:4])
@@ -59,7 +59,7 @@ func TestEtcdWithoutLeader(t *testing.T) {
 				p.start()
 			}
 		}
-		waitFor(t, "a winner", 60*time.Second, func() bool { return x.winnerOrNone() > 0 })
+		waitFor(t, "a controller", 60*time.Second, func() bool { return x.winnerOrNone() > 0 })
 		x.hasLogged("etcd is back")
 		x.mended("after-" + how.String()[:4])
 		x.quiet(8)

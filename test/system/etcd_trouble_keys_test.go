@@ -30,8 +30,8 @@ func TestNonsense(t *testing.T) {
 		winner[i] = strings.TrimPrefix(winner[i], "/raftsman/default/")
 	}
 	for i, s := range []spoilt{
-		{key: "meta", refuse: "meta makes no sense"},
-		{key: "meta", value: `{"cluster_id":"x","epoch":0}`, refuse: "meta makes no sense"},
+		{key: "meta", refuse: "meta is invalid"},
+		{key: "meta", value: `{"cluster_id":"x","epoch":0}`, refuse: "meta is invalid"},
 		{key: "nodes/2", heals: true},
 		{key: winner[1], heals: true}, // of one that waits
 		{key: winner[0], heals: true},
@@ -69,7 +69,7 @@ func (x *trouble) spoil(topic string, s spoilt) {
 	x.etcdctl("put", key, s.value)
 	x.t.Logf("%s = %s", s.key, s.value)
 	if s.silent {
-		x.hasLogged("changes are refused, data is served on")
+		x.hasLogged("metadata changes are frozen; produce and fetch continue")
 	} else {
 		x.hasLogged("key=" + key)
 	}
@@ -88,8 +88,8 @@ func (x *trouble) spoil(topic string, s spoilt) {
 	if s.silent {
 		x.hasLogged("changes are accepted")
 	} else {
-		x.hasLogged("as it should be again\" key=" + key)
-		x.once("level=ERROR", "makes no sense", "key="+key+" ", "err=")
+		x.hasLogged("is valid again\" key=" + key)
+		x.once("level=ERROR", "invalid value in etcd", "key="+key+" ", "err=")
 	}
 	waitFor(x.t, "topic "+topic, 60*time.Second, func() bool { return x.created(2, topic) })
 	waitFor(x.t, "all nodes to be registered", 30*time.Second, func() bool {
@@ -150,7 +150,7 @@ func TestKeysDeletedByHand(t *testing.T) {
 		waitFor(t, "another winner", 30*time.Second, func() bool { n := x.winnerOrNone(); return n > 0 && n != w })
 	}
 	waitFor(t, "the new winner to say what it does not place", 30*time.Second, func() bool {
-		return strings.Contains(x.node(joined).logs(), "a partition is never begun anew")
+		return strings.Contains(x.node(joined).logs(), "a partition is never re-created")
 	})
 	for _, key := range lost {
 		if now := x.value(key); now != "" {

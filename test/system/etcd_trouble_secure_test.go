@@ -156,7 +156,7 @@ func TestEtcdUsers(t *testing.T) {
 		etcdStarted: func(c *cluster) {
 			ctl := &cluster{t: t, etcdURL: c.etcdURL} // without credentials: there is no user yet
 			waitFor(t, "etcd", 30*time.Second, func() bool { return strings.Contains(ctl.tryEtcdctl("", "endpoint", "health"), "is healthy") })
-			for _, args := range [][]string{ // as in docs/operations/etcd.md
+			for _, args := range [][]string{ // as in docs/operations/security.md
 				{"user", "add", "root:topsecret"},
 				{"user", "grant-role", "root", "root"},
 				{"role", "add", "raftsman"},

@@ -51,7 +51,7 @@ func TestLeases(t *testing.T) {
 			}
 		}
 	}
-	waitFor(t, "a winner", 30*time.Second, func() bool { return x.winnerOrNone() > 0 })
+	waitFor(t, "a controller", 30*time.Second, func() bool { return x.winnerOrNone() > 0 })
 	registered()
 	unmoved(before)
 

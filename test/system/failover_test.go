@@ -120,8 +120,8 @@ func TestWinnerPaused(t *testing.T) {
 	ttl := 3 * time.Second
 	c := startCluster(t, 3, ttl)
 	old := c.winner()
-	waitFor(t, "the winner to know it", 20*time.Second, func() bool {
-		return strings.Contains(c.node(old).logs(), "this node is the winner")
+	waitFor(t, "the controller to know it", 20*time.Second, func() bool {
+		return strings.Contains(c.node(old).logs(), "this node is the controller")
 	})
 	c.node(old).signal(syscall.SIGSTOP)
 	at := time.Now()
@@ -143,7 +143,7 @@ func TestWinnerPaused(t *testing.T) {
 		t.Errorf("assignments changed:\n%s\nwas\n%s", after, before)
 	}
 	for _, line := range strings.Split(c.node(old).logs(), "\n") {
-		if strings.Contains(line, "winner") {
+		if strings.Contains(line, "controller") {
 			t.Log(line)
 		}
 	}

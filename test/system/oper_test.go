@@ -58,7 +58,7 @@ func TestOperator(t *testing.T) {
 
 	// A node is lost: everything is served, and the screen says what to do.
 	c.node(3).kill()
-	t.Log(c.healthy(1, "node 3 is away: 6 partitions with a replica less", "start it again"))
+	t.Log(c.healthy(1, "node 3 is down: 6 partitions missing a replica", "start it again"))
 	if out, code := c.operator("node", "list"); code != 0 || !strings.Contains(out, "away") {
 		t.Errorf("node list: exit code %d\n%s", code, out)
 	}
@@ -80,7 +80,7 @@ func TestOperator(t *testing.T) {
 	c.etcdctl("put", "/raftsman/default/config/rebalance", `{"paused":false}`)
 	c.healthy(0)
 	c.etcdctl("put", "/raftsman/default/ops/nonsense", `no JSON`)
-	c.healthy(1, "1 key in etcd with a value that makes no sense", "etcdctl get /raftsman/default/ops/nonsense")
+	c.healthy(1, "1 key in etcd with an invalid value", "etcdctl get /raftsman/default/ops/nonsense")
 	c.etcdctl("del", "/raftsman/default/ops/nonsense")
 	c.healthy(0)
 
@@ -88,8 +88,8 @@ func TestOperator(t *testing.T) {
 	for _, e := range c.etcds {
 		e.kill()
 	}
-	t.Log(c.healthy(1, "does not reach etcd"))
-	if out, code := c.operator("node", "drain", "2"); code != 1 || !strings.Contains(out, "ask again") {
+	t.Log(c.healthy(1, "can't reach etcd"))
+	if out, code := c.operator("node", "drain", "2"); code != 1 || !strings.Contains(out, "retry") {
 		t.Errorf("drain without etcd: exit code %d\n%s", code, out)
 	}
 	for _, n := range c.nodes {

@@ -65,7 +65,7 @@ func TestPaused(t *testing.T) {
 	refused, empty := 0, 0
 	for _, p := range x.nodes {
 		for line := range strings.SplitSeq(p.logs(), "\n") {
-			if strings.Contains(line, "transaction refused: this node's leadership is over") {
+			if strings.Contains(line, "transaction refused: this node is no longer the controller") {
 				refused++
 				if strings.Contains(line, " changes=0 ") { // it asks who has won
 					empty++
@@ -156,7 +156,7 @@ func (x *pausing) holder(v victim, taken map[int]string) (node int) {
 	p := x.before[v.of]
 	switch v.role {
 	case roleWinner:
-		waitFor(x.t, "a winner", 30*time.Second, func() bool { node = x.theWinner(); return node > 0 })
+		waitFor(x.t, "a controller", 30*time.Second, func() bool { node = x.theWinner(); return node > 0 })
 	case roleLeader:
 		node = p.Leader
 	case roleFollower:

@@ -82,7 +82,7 @@ func TestDecommission(t *testing.T) {
 				id = c.opIDs()[0]
 			}
 			began := time.Now()
-			waitFor(t, "the winner to begin", 20*time.Second, func() bool { return c.op(id).State == "running" })
+			waitFor(t, "the controller to begin", 20*time.Second, func() bool { return c.op(id).State == "running" })
 			op, samples := c.awaitOp(id, 10*time.Minute)
 			end := time.Now()
 			if op.State != "done" {

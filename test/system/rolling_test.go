@@ -75,7 +75,7 @@ func TestRollingRestart(t *testing.T) {
 					t.Fatalf("partition %d: a client saw an error: %v", l.partition, err)
 				}
 			}
-			if !strings.Contains(p.logs(), "leaderships handed over") {
+			if !strings.Contains(p.logs(), "leaderships transferred") {
 				t.Errorf("node %d did not say that it handed its leaderships over", id)
 			}
 		}

@@ -20,7 +20,7 @@ import (
 
 const vmPartitions = 6
 
-// vmSettings are those of docs/operations/systemd.md for three machines.
+// vmSettings are those of docs/operations/install.md for three machines.
 const vmSettings = `data-dir: /var/lib/raftsman
 etcd-endpoints: [http://vm1:2379, http://vm2:2379, http://vm3:2379]
 kafka-addr: 0.0.0.0:9092
@@ -36,7 +36,7 @@ session-ttl: 4s
 // TestSystemd has three machines that systemd runs on. The package is installed on
 // each, with three etcd of the example unit: the cluster forms, and through restarts
 // of all nodes no client sees an error. A second node on one host, a reload, a hung
-// process, an upgrade, a removal and a purge do what docs/operations/systemd.md says.
+// process, an upgrade, a removal and a purge do what docs/operations/install.md says.
 func TestSystemd(t *testing.T) {
 	t.Parallel()
 	began := time.Now()
@@ -83,7 +83,7 @@ func TestSystemd(t *testing.T) {
 				t.Fatalf("partition %d: a client saw an error: %v", l.partition, err)
 			}
 		}
-		tells(t, v, "leaderships handed over", "Stopped raftsman", "Started raftsman")
+		tells(t, v, "leaderships transferred", "Stopped raftsman", "Started raftsman")
 	}
 	done("restarted all")
 	reload(t, vms[0])
@@ -252,9 +252,9 @@ func reload(t *testing.T, v *vm) {
 	v.write("/etc/raftsman/raftsman.yaml", vmSettings+"log-level: debug\nrack: b\n")
 	v.run("systemctl", "reload", "raftsman")
 	waitFor(t, "the reload", 20*time.Second, func() bool {
-		return strings.Contains(v.journal("raftsman"), "read the settings again") && v.show("raftsman", "ActiveState") == "active"
+		return strings.Contains(v.journal("raftsman"), "reloaded the settings") && v.show("raftsman", "ActiveState") == "active"
 	})
-	tells(t, v, `msg="read the settings again" log_level=debug`, "settings=[rack]")
+	tells(t, v, `msg="reloaded the settings" log_level=debug`, "settings=[rack]")
 	if now := v.show("raftsman", "MainPID"); now != pid {
 		t.Errorf("a reload made process %s out of %s", now, pid)
 	}
@@ -297,7 +297,7 @@ func removal(t *testing.T, v *vm, deb string) {
 		t.Errorf("after the removal the node is %s", state)
 	}
 	v.run("sh", "-ec", "[ ! -e /usr/bin/raftsman ] && [ -s /etc/raftsman/raftsman.yaml ] && [ -s /var/lib/raftsman/identity.json ]")
-	tells(t, v, "leaderships handed over", "Stopped raftsman")
+	tells(t, v, "leaderships transferred", "Stopped raftsman")
 
 	v.install(deb) // with the settings of before
 	v.run("systemctl", "start", "raftsman")

@@ -15,7 +15,8 @@ import (
 // repairMessage matches the log messages of a node that cannot read something it has
 // stored, or that replaces it with a copy from elsewhere.
 var repairMessage = regexp.MustCompile(`msg="[^"]*(damaged|corrupt|mended|repair|rebuil|set aside|quarantin|fetching segments|` +
-	`can't be (read|opened)|can't apply|does not decode|makes no sense|malformed|does not hold what it held)`)
+	`can't be (read|opened)|cannot (read|load)|unreadable|can't apply|does not decode|invalid|malformed|lost or rolled back|` +
+	`makes no sense|does not hold what it held)`)
 
 // checkCopyWithoutEtcd kills the cluster and starts bin/raftsman on a copy of all three
 // data directories while etcd is down. Then the release's files are the only source of

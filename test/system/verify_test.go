@@ -176,7 +176,7 @@ func TestDamagedReplicaIsMended(t *testing.T) {
 	}
 	said := c.node(2).logs()
 	for _, name := range removed {
-		if m := missing(said, []string{"replica can't be opened", "mended a damaged segment", name, "the file is missing"}); m != "" {
+		if m := missing(said, []string{"replica can't be opened", "repaired a corrupt segment", name, "the file is missing"}); m != "" {
 			t.Errorf("the node did not say %q", m)
 		}
 		aside := filepath.Join(filepath.Dir(filepath.Dir(name)), "damaged")

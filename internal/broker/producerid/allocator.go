@@ -102,11 +102,11 @@ func (p *Allocator) load() {
 	r, err := readProducerReserve(p.fs, p.dir)
 	switch {
 	case err != nil:
-		p.log.Warn("the reserve of producer ids can't be read and is given up; etcd hands out new ones", "err", err)
+		p.log.Warn("cannot read the producer id reserve; requesting new ids from etcd", "err", err)
 	case r.Identity == p.id:
 		p.reserve, p.since, p.inherited = r.Blocks, r.Rollback, true
 	case len(r.Blocks) > 0:
-		p.log.Warn("the reserve of producer ids belongs to another node and is given up; etcd hands out new ones", "belongs_to", r.Identity.String())
+		p.log.Warn("the producer id reserve belongs to another node; requesting new ids from etcd", "belongs_to", r.Identity.String())
 	}
 }
 
@@ -193,7 +193,7 @@ func (p *Allocator) local() (id int64, ok bool, err error) {
 		}
 		if err := p.saveLocked(); err != nil {
 			p.ready = idBlock{} // nobody knows whether they are still on disk
-			return 0, false, fmt.Errorf("write down which producer ids are used: %w", err)
+			return 0, false, fmt.Errorf("record the used producer ids: %w", err)
 		}
 	}
 	p.ready.Next++
@@ -229,7 +229,7 @@ func (p *Allocator) Skip(floor int64) error {
 		p.reserve[i] = b.above(p.floor)
 	}
 	if err := p.saveLocked(); err != nil {
-		return fmt.Errorf("write down which producer ids are given up: %w", err)
+		return fmt.Errorf("record the discarded producer ids: %w", err)
 	}
 	return nil
 }
@@ -255,12 +255,12 @@ func (p *Allocator) Replenish(ctx context.Context) {
 		defer p.mu.Unlock()
 		p.filling = false
 		if err != nil {
-			p.log.Debug("no producer ids in reserve, trying again with the next one", "err", err)
+			p.log.Debug("no producer ids in reserve, retrying with the next one", "err", err)
 			return
 		}
 		p.addLocked(first)
 		if err := p.saveLocked(); err != nil {
-			p.log.Warn("the reserve of producer ids can't be written: new producers could not start after a restart without etcd", "err", err)
+			p.log.Warn("cannot write the producer id reserve", "do", "check the disk; new producers cannot start after a restart without etcd", "err", err)
 		}
 	})
 }

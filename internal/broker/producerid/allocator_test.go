@@ -24,7 +24,7 @@ type counter struct {
 
 func (c *counter) alloc(_ context.Context, n int64) (int64, error) {
 	if c.away {
-		return 0, errors.New("etcd is away")
+		return 0, errors.New("etcd is unreachable")
 	}
 	first := c.next
 	c.next += n

@@ -16,7 +16,7 @@ import (
 )
 
 func NewBackup() *cobra.Command {
-	return cmdutil.Group("backup", "Back topics, configurations and groups' offsets up, and restore them",
+	return cmdutil.Group("backup", "Back up and restore topics, configurations and group offsets",
 		newBackupCreate(), newBackupList(), newBackupVerify(), newBackupRestore())
 }
 
@@ -50,8 +50,8 @@ type workFlags struct {
 
 func (w *workFlags) bind(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.Int64Var(&w.work.Rate, "rate", 0, "bytes a second to read at most; 0: no limit")
-	f.IntVar(&w.work.Concurrency, "concurrency", 4, "partitions at a time; each needs about three times --object-bytes of memory")
+	f.Int64Var(&w.work.Rate, "rate", 0, "maximum bytes per second to read; 0: no limit")
+	f.IntVar(&w.work.Concurrency, "concurrency", 4, "partitions to copy at once; each needs about three times --object-bytes of memory")
 	f.BoolVar(&w.quiet, "quiet", false, "show no progress")
 }
 
@@ -59,7 +59,7 @@ func (w *workFlags) bind(cmd *cobra.Command) {
 func (w *workFlags) begin(cmd *cobra.Command, verb string) (backup.Work, func(), error) {
 	switch {
 	case w.work.Rate < 0:
-		return w.work, nil, exitcode.Invalid(errors.New("--rate is bytes a second, or 0 for no limit"))
+		return w.work, nil, exitcode.Invalid(errors.New("--rate is bytes per second, or 0 for no limit"))
 	case w.work.Concurrency < 1 || w.work.Concurrency > 256:
 		return w.work, nil, exitcode.Invalid(fmt.Errorf("--concurrency is %d: it must be from 1 to 256", w.work.Concurrency))
 	}

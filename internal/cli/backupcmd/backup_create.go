@@ -22,13 +22,14 @@ func newBackupCreate() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "create PLACE [TOPIC...]",
-		Short: "Back topics and groups' offsets up",
-		Long: `Copies topics (names or patterns; default: all), their configurations and what groups have committed
-for them to PLACE. Each partition is copied up to where it ended at the start; what comes later is left
-to the next backup. Only what the place does not have yet is read and written, except that compacted
-topics are read as a whole, up to their present end. A backup that was interrupted goes on where it
-was. Topics that are being restored are left out, and a partition without a leader is kept as the
-last backup has it; the exit code is 1 then.
+		Short: "Back up topics and group offsets",
+		Long: `Copies topics (names or patterns; default: all), their configurations and committed group offsets
+to PLACE. Each partition is copied up to its end at the start of the backup. Later backups copy only
+new records, except that compacted topics are read in full. Run the same command again to resume an
+interrupted backup.
+
+Topics that are being restored are skipped, and a partition without a leader keeps its content from
+the previous backup. In both cases the exit code is 1.
 
 ` + placeHelp + `
 
@@ -58,7 +59,7 @@ docs/operations/backup.md`,
 			m, err := backup.Create(cmd.Context(), to, client, opts)
 			end()
 			if err != nil && cmd.Context().Err() != nil {
-				return fmt.Errorf("interrupted; the same command goes on with it (%w)", err)
+				return fmt.Errorf("interrupted; run the same command to resume (%w)", err)
 			}
 			if err != nil {
 				return damaged(err)
@@ -66,7 +67,7 @@ docs/operations/backup.md`,
 			row := rowOf(m)
 			err = output.Render(cmd, form, row, row.table)
 			if err == nil && len(m.LeftOut) > 0 {
-				err = fmt.Errorf("%s: make another backup when they are restored; if that was given up, delete them", row.leftOut())
+				err = fmt.Errorf("%s: make another backup when they are restored; if the restore was abandoned, delete them", row.leftOut())
 			}
 			if len(m.Missing) > 0 {
 				err = errors.Join(err, fmt.Errorf("%s; see raftsman cluster health, and make another backup then", row.missing()))
@@ -74,9 +75,9 @@ docs/operations/backup.md`,
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&opts.NoGroups, "no-groups", false, "leave the groups' offsets out")
-	cmd.Flags().BoolVar(&opts.New, "new", false, "begin anew, even if a backup was interrupted")
-	cmd.Flags().IntVar(&opts.ObjectBytes, "object-bytes", backup.DefaultObjectBytes, "about how large the objects are")
+	cmd.Flags().BoolVar(&opts.NoGroups, "no-groups", false, "do not back up group offsets")
+	cmd.Flags().BoolVar(&opts.New, "new", false, "start a new backup, even if one was interrupted")
+	cmd.Flags().IntVar(&opts.ObjectBytes, "object-bytes", backup.DefaultObjectBytes, "approximate size of a backup object, in bytes")
 	kafka.Bind(cmd)
 	place.bind(cmd)
 	work.bind(cmd)

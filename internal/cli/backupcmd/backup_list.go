@@ -87,8 +87,8 @@ func newBackupList() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:     "list PLACE",
-		Short:   "Show the backups in a place",
-		Long:    "Shows the backups in a place, oldest first, by what their manifests say.\n\n" + placeHelp,
+		Short:   "List the backups in a location",
+		Long:    "Lists the backups in PLACE from their manifests, oldest first.\n\n" + placeHelp,
 		Example: "  raftsman backup list /var/backups/raftsman",
 		Args:    cmdutil.ExactArgs("PLACE"),
 		RunE: func(cmd *cobra.Command, args []string) error {

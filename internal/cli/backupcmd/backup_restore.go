@@ -33,11 +33,10 @@ func newBackupRestore() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore PLACE [TOPIC...]",
 		Short: "Restore a backup into a cluster",
-		Long: `Makes the topics of a backup (names or patterns; default: all), fills them with the records that they
-had, at the same offsets, and commits the groups' offsets. Each object is checked before anything of it
-is sent: a backup that is damaged is refused with the place. Topics that are there must be empty. They
-take records from producers once everything is restored. A restore that was interrupted, or refused,
-goes on where it was when it is repeated with the --id that it showed.
+		Long: `Creates the topics of a backup (names or patterns; default: all), restores their records at the
+original offsets, and commits the group offsets. Each object is verified before it is sent, and a
+corrupt one stops the restore. Existing topics must be empty. Producers can write once everything is
+restored. To resume an interrupted or refused restore, repeat it with the --id that it printed.
 
 ` + placeHelp + `
 
@@ -84,7 +83,7 @@ docs/operations/backup.md`,
 			done, err := backup.Restore(cmd.Context(), from, m, client, backupCaller(&to, cmd), opts)
 			end()
 			if err != nil && cmd.Context().Err() != nil {
-				return fmt.Errorf("interrupted; the same command with --id %s goes on with it (%w)", m.ID, err)
+				return fmt.Errorf("interrupted; run the same command with --id %s to resume (%w)", m.ID, err)
 			}
 			if err != nil {
 				return damaged(err)
@@ -99,11 +98,11 @@ docs/operations/backup.md`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&id, "id", "", "which backup (default: the newest that is complete)")
+	f.StringVar(&id, "id", "", "backup to use (default: the newest complete one)")
 	f.StringToStringVar(&rename, "rename", nil, "restore a topic under another name, OLD=NEW; may be repeated")
-	f.StringArrayVar(&config, "config", nil, "a setting for the topics that are made, NAME=VALUE, over what they had; may be repeated")
-	f.Int16Var(&opts.ReplicationFactor, "replication-factor", 0, "replicas of the topics that are made; 0: as many as they had")
-	f.BoolVar(&opts.NoGroups, "no-groups", false, "leave the groups' offsets alone")
+	f.StringArrayVar(&config, "config", nil, "override a setting of the created topics, NAME=VALUE; may be repeated")
+	f.Int16Var(&opts.ReplicationFactor, "replication-factor", 0, "replication factor of the created topics; 0: as in the backup")
+	f.BoolVar(&opts.NoGroups, "no-groups", false, "do not restore group offsets")
 	f.BoolVar(&opts.OverwriteGroups, "overwrite-groups", false, "replace offsets that groups have committed in this cluster")
 	kafka.Bind(cmd)
 	to.Bind(cmd)

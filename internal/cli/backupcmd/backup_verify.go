@@ -27,9 +27,9 @@ func newBackupVerify() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "verify PLACE",
-		Short: "Read a backup and compare it with its checksums",
-		Long: `Reads all of a backup and says where it is not what was written: object, bytes, partition and offsets.
-It needs no cluster. Exit codes: 0 it is whole; 3 it is damaged; 1 it could not be read.
+		Short: "Verify the checksums of a backup",
+		Long: `Reads a whole backup and reports corruption by object, bytes, partition and offsets. It needs no
+cluster. Exit codes: 0 intact; 3 corrupt; 1 the backup could not be read.
 
 ` + placeHelp,
 		Example: `  raftsman backup verify /var/backups/raftsman
@@ -69,7 +69,7 @@ It needs no cluster. Exit codes: 0 it is whole; 3 it is damaged; 1 it could not 
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&id, "id", "", "which backup (default: the newest that is complete)")
+	cmd.Flags().StringVar(&id, "id", "", "backup to use (default: the newest complete one)")
 	place.bind(cmd)
 	work.bind(cmd)
 	form.Bind(cmd)

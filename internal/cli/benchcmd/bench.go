@@ -27,8 +27,8 @@ func NewBench() *cobra.Command {
 }
 
 const benchTopicHelp = `
-Without a TOPIC one is made, and deleted at the end. With -o json the result is an
-object, with the histogram; how it goes is shown on standard error.`
+Without a TOPIC, the command creates one and deletes it at the end. With -o json the
+result includes the histogram. Progress goes to standard error.`
 
 // benchFlags are those of all benchmarks.
 type benchFlags struct {
@@ -43,11 +43,11 @@ type benchFlags struct {
 
 func (b *benchFlags) bind(cmd *cobra.Command, duration time.Duration, size int) {
 	f := cmd.Flags()
-	f.DurationVar(&b.duration, "duration", duration, "how long to go on; Ctrl-C ends it earlier, and shows the result")
-	f.IntVar(&b.size, "size", size, "bytes of a record's value; random, so that they can't be compressed")
-	f.Int32Var(&b.partitions, "partitions", 3, "partitions of the topic that is made")
-	f.Int16Var(&b.replicas, "replication-factor", -1, "replicas of each of them; -1: the cluster's default")
-	f.BoolVar(&b.keep, "keep", false, "keep the topic that is made")
+	f.DurationVar(&b.duration, "duration", duration, "how long to run; Ctrl-C stops earlier and shows the result")
+	f.IntVar(&b.size, "size", size, "bytes of a record's value, which is random and does not compress")
+	f.Int32Var(&b.partitions, "partitions", 3, "partitions of the created topic")
+	f.Int16Var(&b.replicas, "replication-factor", -1, "replication factor of the created topic; -1: the cluster's default")
+	f.BoolVar(&b.keep, "keep", false, "keep the created topic")
 	b.kafka.Bind(cmd)
 	b.format.Bind(cmd)
 	cmd.ValidArgsFunction = b.kafka.CompleteTopics
@@ -106,7 +106,7 @@ func (b *benchFlags) remove(cmd *cobra.Command, topic string) error {
 	return b.kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
 		resps, err := adm.DeleteTopics(ctx, topic)
 		if err = errors.Join(err, resps[topic].Err); err != nil {
-			return fmt.Errorf("delete topic %q, which was made for the benchmark: %w; raftsman topic delete %s", topic, err, topic)
+			return fmt.Errorf("delete the benchmark's topic %q: %w; raftsman topic delete %s", topic, err, topic)
 		}
 		return nil
 	})

@@ -29,8 +29,8 @@ func newBenchConsume() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "consume [TOPIC]",
 		Short: "Measure how fast records are read",
-		Long: `Reads a topic from its start to the end that it has now, and measures how long each
-fetch takes that brings records. A topic that is made for it is filled first.
+		Long: `Reads a topic from its start to its current end, and measures each fetch that returns
+records. A topic that the command creates is filled first.
 ` + benchTopicHelp,
 		Example: `  raftsman bench consume orders
   raftsman bench consume orders --clients 3 --records 1000000 -o json
@@ -39,9 +39,9 @@ fetch takes that brings records. A topic that is made for it is filled first.
 		RunE: func(cmd *cobra.Command, args []string) error { return b.run(cmd, args) },
 	}
 	f := cmd.Flags()
-	f.Int64Var(&b.records, "records", 0, "stop after so many records; 0: at the end")
+	f.Int64Var(&b.records, "records", 0, "stop after this many records; 0: at the end")
 	f.IntVar(&b.clients, "clients", 1, "clients, which share the partitions")
-	f.Int64Var(&b.fill, "fill", 200_000, "without a TOPIC: records to fill it with")
+	f.Int64Var(&b.fill, "fill", 200_000, "without a TOPIC: records to fill the created topic with")
 	b.bind(cmd, time.Minute, 1024)
 	return cmd
 }

@@ -53,12 +53,11 @@ func newBenchFailover() *cobra.Command {
 	var b benchFailover
 	cmd := &cobra.Command{
 		Use:   "failover [TOPIC]",
-		Short: "Measure how long partitions acknowledge nothing while leaders change",
-		Long: `Writes a steady stream to every partition of a topic, and shows each time that a
-partition has acknowledged nothing for longer than --threshold: how long, and who
-leads it then. Meanwhile kill, stop, drain or cut off nodes as you like; or let
---transfer hand leaderships over, one every --every. A record is tried until it is
-acknowledged, so none fails; its time counts from when it was due.
+		Short: "Measure how long partitions are unavailable while leaders change",
+		Long: `Writes at a steady rate to every partition of a topic, and reports each gap without an
+acknowledgement that exceeds --threshold, with the leader after the gap. Kill, stop,
+drain or disconnect nodes meanwhile, or use --transfer. Records are retried until they
+are acknowledged, and their latency counts from when they were due.
 ` + benchTopicHelp,
 		Example: `  raftsman bench failover --duration 2m            # and kill nodes meanwhile
   raftsman bench failover --transfer 10 --every 3s
@@ -67,10 +66,10 @@ acknowledged, so none fails; its time counts from when it was due.
 		RunE: func(cmd *cobra.Command, args []string) error { return b.run(cmd, args) },
 	}
 	f := cmd.Flags()
-	f.Float64Var(&b.rate, "rate", 100, "records in a second, to each partition")
-	f.DurationVar(&b.threshold, "threshold", 100*time.Millisecond, "shortest time without an acknowledgement that is shown")
-	f.IntVar(&b.transfers, "transfer", 0, "leaderships to hand over; needs --http")
-	f.DurationVar(&b.every, "every", 3*time.Second, "with --transfer: time between two")
+	f.Float64Var(&b.rate, "rate", 100, "records per second to each partition")
+	f.DurationVar(&b.threshold, "threshold", 100*time.Millisecond, "shortest gap without an acknowledgement to report")
+	f.IntVar(&b.transfers, "transfer", 0, "number of leadership transfers to request; needs --http")
+	f.DurationVar(&b.every, "every", 3*time.Second, "with --transfer: time between transfers")
 	b.ask.To.Bind(cmd)
 	b.bind(cmd, 30*time.Second, 100)
 	return cmd
@@ -295,8 +294,8 @@ func (w *gapWatch) result() *gapResult {
 
 func (g *gapResult) table(w io.Writer) {
 	fmt.Fprintln(w)
-	output.Cells(w, "leaderships handed over", g.Transfers)
-	output.Cells(w, "times without an acknowledgement", fmt.Sprintf("%d of %s or more", g.Count, msText(g.ThresholdMS)))
+	output.Cells(w, "leadership transfers", g.Transfers)
+	output.Cells(w, "gaps without an acknowledgement", fmt.Sprintf("%d of %s or more", g.Count, msText(g.ThresholdMS)))
 	output.Cells(w, "the longest", msText(g.Longest))
 	if len(g.Gaps) == 0 {
 		return

@@ -34,11 +34,10 @@ func newBenchProduce() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "produce [TOPIC]",
 		Short: "Measure how fast records are written and acknowledged",
-		Long: `Writes records as fast as --in-flight allows, or at --rate, and measures the time
-until each is acknowledged. With --rate the time counts from when a record was due,
-so that a pause of the cluster counts for all that had to wait (no coordinated
-omission). Without, most of the time is waiting in the client: for latencies use
---rate, or a small --in-flight.
+		Long: `Writes records as fast as --in-flight allows, or at --rate, and measures the time until
+each is acknowledged. With --rate, latency counts from when a record was due, which
+avoids coordinated omission. Without it, most of the time is spent in the client's
+queue: to measure latency, use --rate or a small --in-flight.
 ` + benchTopicHelp,
 		Example: `  raftsman bench produce
   raftsman bench produce --rate 5000 --size 200 --duration 1m
@@ -47,13 +46,13 @@ omission). Without, most of the time is waiting in the client: for latencies use
 		RunE: func(cmd *cobra.Command, args []string) error { return b.run(cmd, args) },
 	}
 	f := cmd.Flags()
-	f.Int64Var(&b.records, "records", 0, "stop after so many records; 0: no limit")
-	f.Float64Var(&b.rate, "rate", 0, "records in a second, of all clients together; 0: as many as go")
-	f.IntVar(&b.clients, "clients", 1, "clients, each with connections of its own")
-	f.IntVar(&b.inFlight, "in-flight", 10_000, "records that may wait for their acknowledgement, of each client")
-	f.StringVar(&b.acks, "acks", "all", "whose acknowledgement to wait for: all or 1 (the leader)")
+	f.Int64Var(&b.records, "records", 0, "stop after this many records; 0: no limit")
+	f.Float64Var(&b.rate, "rate", 0, "records per second of all clients together; 0: no limit")
+	f.IntVar(&b.clients, "clients", 1, "clients, each with its own connections")
+	f.IntVar(&b.inFlight, "in-flight", 10_000, "unacknowledged records per client")
+	f.StringVar(&b.acks, "acks", "all", "acknowledgement level: all or 1")
 	f.StringVar(&b.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
-	f.DurationVar(&b.linger, "linger", 0, "how long the client waits for further records of a batch")
+	f.DurationVar(&b.linger, "linger", 0, "how long the client waits to fill a batch")
 	b.bind(cmd, 10*time.Second, 1024)
 	return cmd
 }
@@ -67,7 +66,7 @@ func (b *benchProduce) check() error {
 	case b.inFlight < 1 || b.inFlight > 10_000_000:
 		return fmt.Errorf("--in-flight is %d: it must be between 1 and 10000000", b.inFlight)
 	case b.acks == "0":
-		return errors.New("--acks 0: nothing is acknowledged then, and nothing could be measured")
+		return errors.New("--acks 0: there are no acknowledgements to measure")
 	}
 	return b.benchFlags.check()
 }

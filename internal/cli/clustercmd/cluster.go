@@ -59,7 +59,7 @@ type clusterStatus struct {
 }
 
 func NewCluster() *cobra.Command {
-	return cmdutil.Group("cluster", "See the whole cluster, compare its replicas, and mend its metadata",
+	return cmdutil.Group("cluster", "Inspect the cluster, compare its replicas, and restore its metadata",
 		newClusterStatus(), newClusterHealth(), newClusterVerify(), newLevel(), newAcceptRollback(), newRebalance(), newRestoreMetadata())
 }
 
@@ -70,9 +70,9 @@ func newClusterStatus() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show the nodes, the winner, and partitions that lack something",
-		Long: `Asks a node for the cluster, and the Kafka addresses that the nodes advertise for
-its topics. Exits with 1 if a partition has no leader.`,
+		Short: "Show the nodes, the controller, and partitions with problems",
+		Long: `Reads the cluster from a node's HTTP port, and its topics from the Kafka addresses that
+the nodes advertise. Exits with 1 if a partition has no leader.`,
 		Example: `  raftsman cluster status
   raftsman cluster status --http 10.0.0.1:8080 -o json
   raftsman cluster status --watch`,
@@ -154,7 +154,7 @@ func (s *clusterStatus) levelText() string {
 	if all <= s.Level {
 		return fmt.Sprint(s.Level)
 	}
-	return fmt.Sprintf("%d, and all nodes know %d (raftsman cluster level)", s.Level, all)
+	return fmt.Sprintf("%d, and all nodes support %d (raftsman cluster level)", s.Level, all)
 }
 
 func (s *clusterStatus) table(w io.Writer) {
@@ -165,7 +165,7 @@ func (s *clusterStatus) table(w io.Writer) {
 	output.Cells(w, "cluster", s.Cluster)
 	output.Cells(w, "cluster id", s.ClusterID)
 	output.Cells(w, "etcd", strings.Join(s.Etcd, ","))
-	output.Cells(w, "winner", winner)
+	output.Cells(w, "controller", winner)
 	if s.Frozen != "" {
 		output.Cells(w, "frozen", output.Bad(s.Frozen))
 	}

@@ -19,15 +19,14 @@ func newLevel() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "level",
-		Short: "Show which features the versions of all nodes allow, and finish an upgrade",
-		Long: `Shows the cluster's level, and each node's version with the highest level that it
-knows. What a new version adds to logs, to etcd or between nodes is used only from its
-level on. Until the level is raised every node can go back to its former version.
+		Short: "Show the feature level, or raise it to finish an upgrade",
+		Long: `Shows the cluster's feature level, and each node's version with the highest level that
+it supports. New formats are used only from their level on, so every node can be
+downgraded until the level is raised.
 
---raise finishes an upgrade: it raises the level to what all nodes know. Older
-versions can't start in this cluster after that, and it can't be taken back. It is
-refused while a node runs an older version, or is away and holds replicas (--force
-leaves out those that are away).` + opCodes,
+--raise finishes an upgrade by raising the level to the highest that all nodes support.
+This cannot be undone, and older versions can no longer start. It is refused while a node
+runs an older version, or is down and holds replicas (--force ignores nodes that are down).` + opCodes,
 		Example: `  raftsman cluster level
   raftsman cluster level --raise`,
 		Args: cmdutil.NoArgs,
@@ -42,7 +41,7 @@ leaves out those that are away).` + opCodes,
 			return output.Render(cmd, ask.format, r, func(w io.Writer) { levelTable(w, r) })
 		},
 	}
-	cmd.Flags().BoolVar(&raise, "raise", false, "raise the level to what all nodes know, for good")
+	cmd.Flags().BoolVar(&raise, "raise", false, "permanently raise the level to the highest that all nodes support")
 	ask.bind(cmd)
 	return cmd
 }

@@ -55,13 +55,13 @@ func newRestoreMetadata() *cobra.Command {
 	var f restoreFlags
 	cmd := &cobra.Command{
 		Use:   "restore-metadata",
-		Short: "Rewrite the cluster's keys in etcd from what the nodes know",
-		Long: `For an etcd that was lost, emptied or restored from a backup. The nodes have frozen
-changes then and serve records on. This reads the view of every node (of a stopped one from
-its data directory), shows what it is going to write and asks. It rewrites topics, assignments
-and tombstones, raises the numbers of producers, replicas and nodes above all that were given
-out, and raises the cluster's epoch, which ends the freeze. It changes no record and stops no
-client. Interrupted, it is run again.`,
+		Short: "Rewrite the cluster's keys in etcd from the nodes' copies",
+		Long: `Use this after etcd was lost, emptied or restored from a backup. The nodes have then frozen
+metadata changes, while produce and fetch continue. The command reads every node's copy of the
+metadata (from the data directory, for a stopped node), shows its plan and asks for confirmation.
+It rewrites topics, assignments and tombstones, raises the id counters above every id in use, and
+raises the cluster's epoch, which ends the freeze. It changes no record and stops no client. If it
+is interrupted, run it again.`,
 		Example: `  raftsman cluster restore-metadata --dry-run
   raftsman cluster restore-metadata --http 10.0.0.1:8080 --etcd-endpoints http://10.0.0.9:2379
   raftsman cluster restore-metadata --http 10.0.0.1:8080 --data-dir /var/lib/raftsman --yes`,
@@ -81,8 +81,8 @@ client. Interrupted, it is run again.`,
 	fs.StringSliceVar(&f.http, "http", []string{"127.0.0.1:8080"}, "HTTP addresses of nodes, HOST:PORT,...; the others are found through them (environment: RAFTSMAN_HTTP)")
 	fs.StringArrayVar(&f.dataDirs, "data-dir", nil, "data directory of a node that is stopped; may be repeated")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show what would be written, and write nothing")
-	fs.BoolVar(&f.yes, "yes", false, "do not ask")
-	fs.BoolVar(&f.force, "force", false, "restore though etcd seems to be well, or holds another cluster under this prefix")
+	fs.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	fs.BoolVar(&f.force, "force", false, "restore even if etcd seems healthy, or holds another cluster under this prefix")
 	fs.BoolVar(&f.allowMissing, "allow-missing-nodes", false, "restore without the views of some nodes")
 	f.format.Bind(cmd)
 	return cmd
@@ -110,7 +110,7 @@ func (f *restoreFlags) run(cmd *cobra.Command) error {
 	defer cancel()
 	now, err := cluster.ReadSnapshot(ctx, client, keys)
 	if err != nil {
-		return fmt.Errorf("%w; etcd must be there, with a majority, before its keys can be rewritten", err)
+		return fmt.Errorf("%w; etcd needs a quorum before its keys can be rewritten", err)
 	}
 	plan, err := cluster.PlanRestore(keys, now, found.evidence)
 	if err != nil {
@@ -155,7 +155,7 @@ func (f *restoreFlags) dial(from cmdutil.Origins, used []string) (*clientv3.Clie
 // refusals says why the plan is not carried out without a further flag.
 func (f *restoreFlags) refusals(r *restoreResult) (why []string) {
 	if r.Well && !f.force {
-		why = append(why, "etcd holds what the nodes know and nothing is frozen: there is nothing to restore; --force does it all the same")
+		why = append(why, "etcd matches the nodes and nothing is frozen: there is nothing to restore; use --force to restore anyway")
 	}
 	if r.Foreign != "" && !f.force {
 		why = append(why, fmt.Sprintf("etcd holds another cluster (%s) under %s, whose keys would be overwritten: check --etcd-endpoints and --cluster, or use --force", r.Foreign, r.Prefix))
@@ -172,7 +172,7 @@ func (f *restoreFlags) confirm(cmd *cobra.Command, r *restoreResult) error {
 		return nil
 	}
 	if in, ok := cmd.InOrStdin().(*os.File); ok && !output.IsTerminal(in) {
-		return exitcode.Invalid(errors.New("nobody can be asked: use --dry-run to see what it would do, and --yes to do it"))
+		return exitcode.Invalid(errors.New("no terminal to confirm on: use --dry-run to see the plan, and --yes to carry it out"))
 	}
 	if err := output.RenderTo(cmd.ErrOrStderr(), r.table); err != nil {
 		return err
@@ -197,7 +197,7 @@ func (f *restoreFlags) carryOut(cmd *cobra.Command, client *clientv3.Client, key
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("restore the metadata: %w; the nodes stay frozen and serve records on: run it again to complete it", err)
+		return fmt.Errorf("restore the metadata: %w; changes stay frozen while produce and fetch continue: run it again to complete it", err)
 	}
 	r.Restored = true
 	live := f.awaitThaw(cmd, r)

@@ -65,7 +65,7 @@ func (f *restoreFlags) gather(cmd *cobra.Command) (*gathered, error) {
 		g.evidence = append(g.evidence, e)
 	}
 	if len(g.evidence) == 0 {
-		return nil, fmt.Errorf("no node answers: %s; name one with --http, or give data directories with --data-dir", strings.Join(g.unreachable, "; "))
+		return nil, fmt.Errorf("no node responds: %s; name one with --http, or give data directories with --data-dir", strings.Join(g.unreachable, "; "))
 	}
 	return g, nil
 }

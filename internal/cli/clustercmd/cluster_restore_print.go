@@ -27,7 +27,7 @@ func (r *restoreResult) table(w io.Writer) {
 		output.Cells(w, id, "MISSING", "-", "-", "-", "-", "-", "-")
 	}
 	for _, u := range r.Unreachable {
-		fmt.Fprintln(w, "no answer from", u)
+		fmt.Fprintln(w, "no response from", u)
 	}
 	fmt.Fprintln(w)
 	if len(r.Differences) > 0 {

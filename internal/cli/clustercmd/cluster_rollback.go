@@ -18,7 +18,7 @@ prove that it has every acknowledged record, and the partition stays without a l
 
 Put the newer data directories back if they still exist. Otherwise this command resumes each such
 partition from its longest log. Records acknowledged after the copies were taken may be lost, so it
-needs --force. All nodes of these partitions must be running. See docs/operations/rollback.md.` + opCodes,
+needs --force. All nodes of these partitions must be running. See docs/operations/recovery.md.` + opCodes,
 		Example: `  raftsman cluster accept-rollback --force`,
 		Args:    cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

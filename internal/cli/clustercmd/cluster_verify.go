@@ -49,21 +49,20 @@ func newClusterVerify() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "verify [TOPIC...]",
-		Short: "Compare the replicas of all partitions, byte by byte, and find damage",
-		Long: `Asks any node to compare the replicas of all partitions, or of the topics that are
-named: the stored record batches of the range that all replicas have, and the
-checksums of batches and segments. The cluster works on meanwhile.
+		Short: "Compare the replicas of all partitions and find corruption",
+		Long: `Compares the replicas of all partitions, or of the named topics: the stored batches in
+the range that all replicas have, and the checksums of batches and segments. The cluster
+stays in service. Each difference has one of these kinds:
 
-damage      a checksum proves that a copy is not what was written. With --repair the
-            segment is fetched anew from a replica that has it whole, and taken only
-            if its checksum is the one that the damaged replica has kept. The damaged
-            file stays in the replica's directory, in damaged/.
-divergence  copies differ and all are what was written: nothing is changed.
-unreadable  a batch is stored as its producer sent it, and consumers can't read it.
-            docs/operations/verify.md says how to get them past it.
+damage      A checksum shows that a copy is corrupt. --repair fetches the segment from
+            another replica and accepts it only if it has the expected checksum. The
+            corrupt file is kept in the replica's damaged/ directory.
+divergence  Copies differ although their checksums are valid. Nothing is changed.
+unreadable  A batch is stored as its producer sent it, and consumers can't decode it.
+            See docs/operations/recovery.md.
 
 Exit codes: 0 no differences, or all were repaired; 3 differences remain; 4 no
-differences, but a replica could not be asked, or not wholly; 1 failed; 2 wrong usage.`,
+differences, but a replica could not be checked in full; 1 failed; 2 usage.`,
 		Example: `  raftsman cluster verify
   raftsman cluster verify orders --repair
   raftsman cluster verify --rate 8388608 -o json`,
@@ -82,8 +81,8 @@ differences, but a replica could not be asked, or not wholly; 1 failed; 2 wrong 
 			return report.verdict()
 		},
 	}
-	cmd.Flags().Int64Var(&opts.Rate, "rate", 64<<20, "how many bytes a second each node reads for this at most, 0 for no limit")
-	cmd.Flags().BoolVar(&opts.Repair, "repair", false, "mend what a checksum proves damaged, from another replica")
+	cmd.Flags().Int64Var(&opts.Rate, "rate", 64<<20, "maximum bytes per second that each node reads; 0: no limit")
+	cmd.Flags().BoolVar(&opts.Repair, "repair", false, "repair corrupt segments from another replica")
 	cmd.Flags().BoolVar(&quiet, "quiet", false, "show no progress")
 	to.Bind(cmd)
 	format.Bind(cmd)
@@ -129,7 +128,7 @@ func runVerify(cmd *cobra.Command, to *cmdutil.HTTPFlags, opts node.VerifyOption
 			return report, nil
 		}
 	}
-	return nil, fmt.Errorf("the node ended before the verification did: %w", cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
+	return nil, fmt.Errorf("the node stopped before the verification finished: %w", cmp.Or(lines.Err(), io.ErrUnexpectedEOF))
 }
 
 func (r *verifyReport) add(d node.Difference) {

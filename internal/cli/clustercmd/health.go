@@ -24,13 +24,13 @@ func newClusterHealth() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Say what is wrong with the cluster, and what to do",
-		Long: `Asks a node what is wrong, the worst first, and what to do about it. The answer is
-what that node sees; a node that is cut off calls the others away.
+		Short: "Show what is wrong with the cluster, and what to do",
+		Long: `Shows findings and their remedies, the worst first. The report is one node's view: a
+node that is cut off reports the others as down.
 
-Exit codes: 0 healthy; 1 degraded: everything is served, and something needs an
-eye; 2 usage; 3 broken: some partitions can't be used, or nothing can be changed;
-5 no node answered. docs/operations/health.md explains each finding.`,
+Exit codes: 0 healthy; 1 degraded: everything is served, but something needs attention;
+2 usage; 3 broken: some partitions are unavailable, or metadata can't be changed;
+5 no node responded. docs/reference/health.md explains each finding.`,
 		Example: `  raftsman cluster health
   raftsman cluster health --watch
   raftsman cluster health --http 10.0.0.1:8080,10.0.0.2:8080 -o json`,
@@ -42,7 +42,7 @@ eye; 2 usage; 3 broken: some partitions can't be used, or nothing can be changed
 				if err := to.GetJSON(cmd, "/health.json", &r); err != nil {
 					var nobody cmdutil.UnreachableError
 					if errors.As(err, &nobody) {
-						err = exitcode.With(exitcode.Unfinished, fmt.Errorf("%w\nlook at the processes and their logs; --http-addr of raftsman serve is a node's HTTP address", err))
+						err = exitcode.With(exitcode.Unfinished, fmt.Errorf("%w\ncheck the processes and their logs; --http-addr of raftsman serve is a node's HTTP address", err))
 					}
 					return output.Frame{}, err
 				}

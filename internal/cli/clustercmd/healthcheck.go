@@ -20,7 +20,7 @@ func NewHealthcheck() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:     "healthcheck",
-		Short:   "Ask a node whether it serves: exit code 0 or 1",
+		Short:   "Check whether a node is ready: exit code 0 or 1",
 		Example: "  raftsman healthcheck --http 127.0.0.1:8080",
 		Args:    cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -29,12 +29,12 @@ func NewHealthcheck() *cobra.Command {
 				return err
 			}
 			if status != http.StatusOK {
-				return fmt.Errorf("the node answers %d: %s", status, output.FirstLine(body))
+				return fmt.Errorf("the node responded with %d: %s", status, output.FirstLine(body))
 			}
 			return output.Render(cmd, format, map[string]bool{"ready": true}, func(w io.Writer) { fmt.Fprintln(w, "ready") })
 		},
 	}
-	cmd.Flags().DurationVar(&timeout, "timeout", 3*time.Second, "how long to wait for the answer")
+	cmd.Flags().DurationVar(&timeout, "timeout", 3*time.Second, "how long to wait for the response")
 	to.Bind(cmd)
 	format.Bind(cmd)
 	return cmd

@@ -17,7 +17,7 @@ import (
 )
 
 func NewNode() *cobra.Command {
-	return cmdutil.Group("node", "See the nodes, and take them out of service",
+	return cmdutil.Group("node", "List nodes, and take them out of service",
 		newNodeList(), newNodeDescribe(), newDrain(), newUndrain(), newDecommission())
 }
 
@@ -28,7 +28,7 @@ func newNodeList() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the nodes, those that are away too",
+		Short: "List the nodes, including those that are down",
 		Example: `  raftsman node list
   raftsman node list --watch --interval 1s
   raftsman node list --http 10.0.0.1:8080,10.0.0.2:8080 -o json`,
@@ -133,7 +133,7 @@ func indexNode(nodes []health.Node, id int32) int {
 func nodeNumber(text string) (int32, error) {
 	id, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || id < 1 {
-		return 0, exitcode.Invalid(fmt.Errorf("%q is not the number of a node; raftsman node list shows them", text))
+		return 0, exitcode.Invalid(fmt.Errorf("%q is not a node id; raftsman node list shows them", text))
 	}
 	return int32(id), nil
 }
@@ -142,7 +142,7 @@ func (d *nodeDescription) table(w io.Writer) {
 	output.Cells(w, "node", d.Node.Node.Node)
 	output.Cells(w, "state", stateTone(cmdutil.NodeState(d.Node)))
 	if d.AwaySince != nil {
-		output.Cells(w, "away since", d.AwaySince.Format(time.RFC3339))
+		output.Cells(w, "down since", d.AwaySince.Format(time.RFC3339))
 	}
 	output.Cells(w, "kafka", output.OrDash(d.Kafka))
 	output.Cells(w, "http", output.OrDash(d.HTTP))

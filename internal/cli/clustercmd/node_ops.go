@@ -24,9 +24,9 @@ func newDrain() *cobra.Command {
 	var ask OpFlags
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
-		Short: "Take a node's leaderships and give it no new replicas, as before a restart",
-		Long: `Hands every partition that the node leads to another one, and places nothing on it
-until raftsman node undrain. Its replicas stay, and follow.` + opHelp,
+		Short: "Transfer a node's leaderships and stop placing replicas on it",
+		Long: `Transfers every partition that the node leads to another replica, and places no new
+replicas on the node until raftsman node undrain. Its replicas stay as followers.` + opHelp,
 		Example: `  raftsman node drain 2
   raftsman node drain 2 --timeout 5m && systemctl restart raftsman && raftsman node undrain 2`,
 		Args: cmdutil.ExactArgs("NODE"),
@@ -45,7 +45,7 @@ func newUndrain() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "undrain NODE",
 		Short:   "Put a node back into service, after drain or decommission",
-		Long:    "Ends what drain or decommission asked for. Replicas that have moved away stay where\nthey are until the cluster is balanced again." + opHelp,
+		Long:    "Ends a drain or decommission. Replicas that have moved stay where they are until the\ncluster is balanced again." + opHelp,
 		Example: "  raftsman node undrain 2",
 		Args:    cmdutil.ExactArgs("NODE"),
 		RunE:    func(cmd *cobra.Command, args []string) error { return ask.runOnNode(cmd, cluster.OpUndrain, args[0]) },
@@ -62,10 +62,10 @@ func newDecommission() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "decommission NODE",
-		Short: "Move everything off a node, for good",
-		Long: `Moves all replicas off the node; when it is done the node can be stopped and its
-disk wiped. A node that is dead already can be decommissioned too: its replicas
-are rebuilt from the others at once. Asks first when a person types it.` + opHelp,
+		Short: "Move all replicas off a node permanently",
+		Long: `Moves all replicas off the node, after which you can stop it and wipe its disk. If the
+node is dead, its replicas are rebuilt from the others at once. On a terminal the
+command asks for confirmation.` + opHelp,
 		Example: `  raftsman node decommission 2
   raftsman node decommission 2 --yes --no-wait`,
 		Args: cmdutil.ExactArgs("NODE"),
@@ -114,7 +114,7 @@ func askDecommission(cmd *cobra.Command, n health.Node) error {
 	if n.Bytes > 0 {
 		size = ", about " + health.Size(n.Bytes)
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "Move %s%s off node %d, for good? [y/N] ", output.Plural(n.Replicas, "replica", "replicas"), size, n.Node.Node)
+	fmt.Fprintf(cmd.ErrOrStderr(), "Permanently move %s%s off node %d? [y/N] ", output.Plural(n.Replicas, "replica", "replicas"), size, n.Node.Node)
 	line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("read the answer: %w", err)

@@ -20,7 +20,7 @@ import (
 )
 
 func NewOps() *cobra.Command {
-	return cmdutil.Group("ops", "See operations, wait for them and cancel them", newOpsList(), newOpsDescribe(), newOpsWait(), newOpsCancel())
+	return cmdutil.Group("ops", "List operations, wait for them and cancel them", newOpsList(), newOpsDescribe(), newOpsWait(), newOpsCancel())
 }
 
 func newOpsList() *cobra.Command {
@@ -47,7 +47,7 @@ func newOpsList() *cobra.Command {
 			}, nil)
 		},
 	}
-	cmd.Flags().BoolVar(&active, "active", false, "only those that have not ended")
+	cmd.Flags().BoolVar(&active, "active", false, "only unfinished operations")
 	to.Bind(cmd)
 	view.Bind(cmd)
 	return cmd
@@ -129,7 +129,7 @@ func newOpsWait() *cobra.Command {
 	var ask waitFlags
 	cmd := &cobra.Command{
 		Use:     "wait ID",
-		Short:   "Wait until an operation has ended, and show how far it is",
+		Short:   "Wait for an operation and show its progress",
 		Long:    "Waits until an operation has ended." + opCodes,
 		Example: "  raftsman ops wait drain-2-5f3a3d49 --timeout 10m",
 		Args:    cmdutil.ExactArgs("ID"),
@@ -153,8 +153,8 @@ func newOpsCancel() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cancel ID",
 		Short: "Stop an operation",
-		Long: `Asks the winner to stop an operation and to go back to how it was, where that is
-safe. Exits with 3 if it has ended already.`,
+		Long: `Asks the controller to stop an operation and to revert it where that is safe. Exits
+with 3 if the operation has already ended.`,
 		Example: "  raftsman ops cancel drain-2-5f3a3d49",
 		Args:    cmdutil.ExactArgs("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {

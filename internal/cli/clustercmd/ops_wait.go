@@ -22,13 +22,13 @@ import (
 const (
 	opCodes = `
 
-Exit codes: 0 done; 1 it could not be asked for or seen; 2 usage; 3 refused or
-failed, the reason is printed; 4 cancelled; 5 it goes on, but --timeout is over or
-it was interrupted.`
+Exit codes: 0 done; 1 the operation could not be submitted or read; 2 usage; 3 refused
+or failed, with the reason; 4 cancelled; 5 still running after --timeout or an
+interruption.`
 	opHelp = `
 
-It is carried out by the winner, and goes on whatever becomes of this command,
-which waits and shows how far it is; Ctrl-C ends the waiting alone.` + opCodes
+The controller carries the operation out. This command only waits and shows the
+progress, so Ctrl-C does not stop the operation.` + opCodes
 
 	// opUnseen is how long a node may not know yet what another one was asked for.
 	opUnseen = 15 * time.Second
@@ -42,7 +42,7 @@ type waitFlags struct {
 }
 
 func (f *waitFlags) bind(cmd *cobra.Command) {
-	cmd.Flags().DurationVar(&f.timeout, "timeout", 0, "how long to wait; 0: until it has ended. The operation goes on after that")
+	cmd.Flags().DurationVar(&f.timeout, "timeout", 0, "how long to wait; 0: until the operation ends. A timeout does not stop it")
 	f.To.Bind(cmd)
 	f.format.Bind(cmd)
 }
@@ -57,8 +57,8 @@ type OpFlags struct {
 func (f *OpFlags) bind(cmd *cobra.Command) {
 	f.waitFlags.bind(cmd)
 	cmd.Flags().BoolVar(&f.noWait, "no-wait", false, "print the operation's id and return at once")
-	cmd.Flags().BoolVar(&f.force, "force", false, "even what would be refused for its risk")
-	cmd.Flags().StringVar(&f.id, "id", "", "the operation's id; default: one is made up")
+	cmd.Flags().BoolVar(&f.force, "force", false, "proceed even if the operation would be refused as risky")
+	cmd.Flags().StringVar(&f.id, "id", "", "the operation's id (default: generated)")
 }
 
 // run asks for an operation and waits for its end, unless it shall not.
@@ -88,7 +88,7 @@ func (f *OpFlags) Ask(cmd *cobra.Command, op cluster.Op) (made httpapi.Operation
 	}
 	err = f.To.Call(cmd, http.MethodPost, "/ops", req, &made)
 	if err != nil && cmd.Context().Err() != nil {
-		return made, exitcode.With(exitcode.Unfinished, fmt.Errorf("interrupted while asking; see whether it was begun: raftsman ops wait %s; stop it: raftsman ops cancel %s", req.ID, req.ID))
+		return made, exitcode.With(exitcode.Unfinished, fmt.Errorf("interrupted while submitting; to see whether it started: raftsman ops wait %s; to stop it: raftsman ops cancel %s", req.ID, req.ID))
 	}
 	if f.id == "" && cmdutil.HasStatus(err, http.StatusConflict) {
 		return httpapi.Operation{ID: req.ID, Op: op}, nil // made by the first try, whose answer was lost
@@ -128,22 +128,22 @@ func (f *waitFlags) wait(cmd *cobra.Command, id string) error {
 			seen = true
 			showOperation(shown, o)
 		case cmdutil.HasStatus(err, http.StatusNotFound) && (seen || time.Since(begun) > opUnseen):
-			return fmt.Errorf("operation %s is gone: somebody has removed its key", id)
+			return fmt.Errorf("operation %s is gone: its key was deleted", id)
 		case ctx.Err() == nil && !cmdutil.HasStatus(err, http.StatusNotFound):
 			var usage exitcode.UsageError
 			if errors.As(err, &usage) {
 				return err
 			}
-			shown.Note("no node can be asked now, the operation goes on: " + output.FirstLine([]byte(err.Error())))
+			shown.Note("no node responds now, the operation continues: " + output.FirstLine([]byte(err.Error())))
 		}
 		select {
 		case <-ctx.Done():
 			shown.End()
 			why := "interrupted"
 			if cmd.Context().Err() == nil {
-				why = "--timeout is over"
+				why = "--timeout has expired"
 			}
-			return exitcode.With(exitcode.Unfinished, fmt.Errorf("%s: the operation goes on; see it: raftsman ops wait %s; stop it: raftsman ops cancel %s", why, id, id))
+			return exitcode.With(exitcode.Unfinished, fmt.Errorf("%s: the operation continues; to follow it: raftsman ops wait %s; to stop it: raftsman ops cancel %s", why, id, id))
 		case <-poll.C:
 		}
 	}

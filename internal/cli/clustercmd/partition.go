@@ -19,7 +19,7 @@ import (
 )
 
 func NewPartition() *cobra.Command {
-	return cmdutil.Group("partition", "See partitions, move them, and recover them", newPartitionList(), newMove(), newTransfer(), newPartitionRecover())
+	return cmdutil.Group("partition", "List, move and recover partitions", newPartitionList(), newMove(), newTransfer(), newPartitionRecover())
 }
 
 func newPartitionList() *cobra.Command {
@@ -64,9 +64,9 @@ func newPartitionList() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&topic, "topic", "", "only those of this topic")
-	f.StringVar(&node, "node", "", "only those with a replica on this node")
-	f.BoolVar(&problems, "problems", false, "only those that lack something, or are on the way elsewhere")
+	f.StringVar(&topic, "topic", "", "only partitions of this topic")
+	f.StringVar(&node, "node", "", "only partitions with a replica on this node")
+	f.BoolVar(&problems, "problems", false, "only partitions that are offline, under-replicated or moving")
 	to.Bind(cmd)
 	view.Bind(cmd)
 	cmdutil.CompleteFlag(cmd, "topic", to.CompleteTopics)
@@ -147,8 +147,7 @@ func newMove() *cobra.Command {
 		Use:   "move TOPIC/PARTITION --to NODE,NODE,...",
 		Short: "Move a partition's replicas to the given nodes",
 		Long: `Moves a partition's replicas to the given nodes, the preferred leader first. New
-replicas are filled before old ones are removed, so the partition is served all
-the time.` + opHelp,
+replicas catch up before old ones are removed, so the partition stays available.` + opHelp,
 		Example: `  raftsman partition move orders/3 --to 1,4,5
   raftsman partition move orders/3 --to 1,4,5 --no-wait`,
 		Args: cmdutil.ExactArgs("TOPIC/PARTITION"),
@@ -160,7 +159,7 @@ the time.` + opHelp,
 			return ask.run(cmd, cluster.Op{Kind: cluster.OpMove, Topic: tp.Topic, Partition: tp.Partition, Replicas: nodes})
 		},
 	}
-	cmd.Flags().Int32SliceVar(&nodes, "to", nil, "the nodes that shall hold it, the preferred leader first (required)")
+	cmd.Flags().Int32SliceVar(&nodes, "to", nil, "target nodes, the preferred leader first (required)")
 	ask.bind(cmd)
 	required(cmd, "to")
 	cmd.ValidArgsFunction = ask.To.CompletePartitions
@@ -175,7 +174,7 @@ func newTransfer() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "transfer TOPIC/PARTITION --to NODE",
 		Short:   "Make one of a partition's replicas its leader",
-		Long:    "Hands a partition's leadership to the replica on the given node." + opHelp,
+		Long:    "Transfers a partition's leadership to the replica on the given node." + opHelp,
 		Example: "  raftsman partition transfer orders/3 --to 2",
 		Args:    cmdutil.ExactArgs("TOPIC/PARTITION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -186,7 +185,7 @@ func newTransfer() *cobra.Command {
 			return ask.run(cmd, cluster.Op{Kind: cluster.OpTransfer, Topic: tp.Topic, Partition: tp.Partition, Node: node})
 		},
 	}
-	cmd.Flags().Int32Var(&node, "to", 0, "the node that shall lead (required)")
+	cmd.Flags().Int32Var(&node, "to", 0, "the new leader's node (required)")
 	ask.bind(cmd)
 	required(cmd, "to")
 	cmd.ValidArgsFunction = ask.To.CompletePartitions

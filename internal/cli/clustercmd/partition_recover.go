@@ -63,16 +63,15 @@ func newPartitionRecover() *cobra.Command {
 	var f recoverFlags
 	cmd := &cobra.Command{
 		Use:   "recover TOPIC PARTITION",
-		Short: "Let a partition begin anew after a majority of its replicas was destroyed",
-		Long: `For a partition that has lost the data of most of its replicas for good: it has no leader
-then, and never will by itself. This shows what each surviving replica has, and lets the partition
-begin anew from one of them, with new replicas beside it. If none is left, and all are named, it
-begins anew without any records.
+		Short: "Recover a partition after quorum loss (may lose data)",
+		Long: `A partition that has permanently lost most of its replicas never elects a leader. This command
+shows what each surviving replica has, and restarts the partition from one of them with new
+replicas. If no replica is left and all nodes are named, the partition restarts empty.
 
-Records that were acknowledged may be lost: the destroyed majority may have had some that no
-survivor has. If the nodes can still be brought back, bring them back instead. Without --destroyed it
-only shows what is left. A node that was named and comes back later sets its old replica aside; while
-etcd is away it can't know, so see to it that it does not come back. docs/operations/lost-majority.md`,
+Acknowledged records that no survivor has are lost, so bring the nodes back instead if you can.
+Without --destroyed the command changes nothing. A named node that returns quarantines its old
+replica, but only if it reaches etcd or another node: make sure that it does not return.
+See docs/operations/recovery.md.`,
 		Example: `  raftsman partition recover payments 3
   raftsman partition recover payments 3 --destroyed 2,3
   raftsman partition recover payments 3 --destroyed 2,3 --survivor 1 --yes-i-know-data-may-be-lost`,
@@ -87,9 +86,9 @@ etcd is away it can't know, so see to it that it does not come back. docs/operat
 	}
 	fs := cmd.Flags()
 	f.to.Bind(cmd)
-	fs.Int32SliceVar(&f.destroyed, "destroyed", nil, "nodes whose replica of this partition is lost for good, NODE,...; all that don't answer must be named")
-	fs.Int32Var(&f.survivor, "survivor", 0, "node whose replica the partition begins anew from (default: the one with the longest log); 0 with --yes-i-know-data-may-be-lost: begin anew empty, no replica is left")
-	fs.BoolVar(&f.yes, "yes-i-know-data-may-be-lost", false, "do not ask")
+	fs.Int32SliceVar(&f.destroyed, "destroyed", nil, "nodes whose replica is permanently lost, NODE,...; name every node that does not respond")
+	fs.Int32Var(&f.survivor, "survivor", 0, "node whose replica to recover from (default: the one with the longest log); 0 with --yes-i-know-data-may-be-lost: no replica is left, restart empty")
+	fs.BoolVar(&f.yes, "yes-i-know-data-may-be-lost", false, "do not ask for confirmation")
 	f.format.Bind(cmd)
 	cmd.ValidArgsFunction = f.to.CompleteTopics
 	return cmd
@@ -111,7 +110,7 @@ func (f *recoverFlags) run(cmd *cobra.Command, topic string, index int32) error 
 		if err := output.Render(cmd, f.format, r, r.table); err != nil {
 			return err
 		}
-		return exitcode.Invalid(errors.New("nothing was changed; if the data of the missing replicas is gone for good, name each of their nodes with --destroyed, as in 2,3"))
+		return exitcode.Invalid(errors.New("nothing was changed; if the data of the missing replicas is permanently lost, name each of their nodes with --destroyed, as in 2,3"))
 	}
 	if err := f.confirm(cmd, r); err != nil {
 		return err
@@ -145,7 +144,7 @@ func (f *recoverFlags) look(cmd *cobra.Command, topic string, index int32) (*rec
 	}
 	if len(r.Survivors) == 0 {
 		if r.other.Node == 0 {
-			return nil, errors.Join(fmt.Errorf("no node that answers has a replica of %s/%d", topic, index), failed)
+			return nil, errors.Join(fmt.Errorf("no node that responds has a replica of %s/%d", topic, index), failed)
 		}
 		r.Missing = r.other.Members
 		return r, nil
@@ -181,18 +180,18 @@ func (f *recoverFlags) choose(r *recoverResult) (node.SurvivorState, error) {
 			return s, nil
 		}
 	}
-	return node.SurvivorState{}, exitcode.Invalid(fmt.Errorf("--survivor %d: that node has no replica of %s/%d, or does not answer", f.survivor, r.Topic, r.Partition))
+	return node.SurvivorState{}, exitcode.Invalid(fmt.Errorf("--survivor %d: that node has no replica of %s/%d, or does not respond", f.survivor, r.Topic, r.Partition))
 }
 
 func (f *recoverFlags) confirm(cmd *cobra.Command, r *recoverResult) error {
 	if f.yes && r.Chosen == 0 && !cmd.Flags().Changed("survivor") {
-		return exitcode.Invalid(fmt.Errorf("no replica of %s/%d is left, all its records would be lost: --survivor 0 says that this is known", r.Topic, r.Partition))
+		return exitcode.Invalid(fmt.Errorf("no replica of %s/%d is left, all its records would be lost: confirm that with --survivor 0", r.Topic, r.Partition))
 	}
 	if f.yes {
 		return nil
 	}
 	if in, ok := cmd.InOrStdin().(*os.File); ok && !output.IsTerminal(in) {
-		return exitcode.Invalid(errors.New("nobody can be asked: --yes-i-know-data-may-be-lost does not ask"))
+		return exitcode.Invalid(errors.New("no terminal to confirm on: use --yes-i-know-data-may-be-lost"))
 	}
 	if err := output.RenderTo(cmd.ErrOrStderr(), r.table); err != nil {
 		return err
@@ -204,9 +203,9 @@ func (f *recoverFlags) confirm(cmd *cobra.Command, r *recoverResult) error {
 		lost, what, from = "No replica is left: all records of the partition", "this", "without them"
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), `
-%s are lost for good, and the nodes %v
-must not come back with their old data while etcd is away.
-Type %s (%s) to begin anew %s: `, lost, f.destroyed, what, name, from)
+%s are permanently lost, and the nodes %v
+must not return with their old data while etcd is unreachable.
+Type %s (%s) to recover %s: `, lost, f.destroyed, what, name, from)
 	line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("read the answer: %w", err)
@@ -238,7 +237,7 @@ func (f *recoverFlags) carryOut(cmd *cobra.Command, r *recoverResult, chosen nod
 		return fmt.Errorf("recover %s/%d: %w", r.Topic, r.Partition, err)
 	}
 	if written.Recovered == nil {
-		return fmt.Errorf("node %d did not say what it has written: look with raftsman topic describe %s", chosen.Node, r.Topic)
+		return fmt.Errorf("node %d did not report the result: check with raftsman topic describe %s", chosen.Node, r.Topic)
 	}
 	ctx, cancel = context.WithTimeout(cmd.Context(), recoverWait)
 	defer cancel()
@@ -251,9 +250,9 @@ func (f *recoverFlags) carryOut(cmd *cobra.Command, r *recoverResult, chosen nod
 		select {
 		case <-ctx.Done():
 			if req.Empty {
-				return fmt.Errorf("it is written that %s/%d begins anew, and it has no leader yet: see raftsman cluster health; nothing needs to be repeated", r.Topic, r.Partition)
+				return fmt.Errorf("the recovery of %s/%d is recorded, but it has no leader yet: see raftsman cluster health; do not repeat the command", r.Topic, r.Partition)
 			}
-			return fmt.Errorf("it is written that %s/%d begins anew as replica %d, and node %d does not lead it yet: see its log; nothing needs to be repeated",
+			return fmt.Errorf("the recovery of %s/%d as replica %d is recorded, but node %d does not lead it yet: see its log; do not repeat the command",
 				r.Topic, r.Partition, written.Recovered.Into, chosen.Node)
 		case <-time.After(200 * time.Millisecond):
 		}
@@ -273,17 +272,17 @@ func (r *recoverResult) table(w io.Writer) {
 		output.Cells(w, s.Node, s.Replica, s.LastTerm, s.LastIndex, s.HighWatermark, state)
 	}
 	for _, m := range r.Missing {
-		state := "does not answer"
+		state := "does not respond"
 		switch {
 		case m.Answers:
-			state = "its node is up, and did not tell of it"
+			state = "its node is up, and did not report it"
 		case m.Registered:
-			state = "does not answer; its lease in etcd has not run out yet"
+			state = "does not respond; its lease in etcd has not expired yet"
 		}
 		output.Cells(w, m.Node, m.Replica, "?", "?", "?", state)
 	}
 	if r.Recovered {
-		fmt.Fprintf(w, "\n%s/%d began anew: node %d leads, its high watermark is %d\n", r.Topic, r.Partition, r.Leader, r.HighWatermark)
+		fmt.Fprintf(w, "\n%s/%d was recovered: node %d leads, its high watermark is %d\n", r.Topic, r.Partition, r.Leader, r.HighWatermark)
 	}
 }
 

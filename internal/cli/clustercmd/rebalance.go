@@ -13,9 +13,9 @@ import (
 )
 
 func newRebalance() *cobra.Command {
-	return cmdutil.Group("rebalance", "Pause and resume the spreading of replicas and leaders",
-		newSwitch("pause", "Stop spreading replicas and leaders anew, until resume", true),
-		newSwitch("resume", "Spread replicas and leaders again", false),
+	return cmdutil.Group("rebalance", "Pause and resume the balancing of replicas and leaders",
+		newSwitch("pause", "Pause the balancer", true),
+		newSwitch("resume", "Resume the balancer", false),
 		newRebalanceStatus())
 }
 
@@ -45,7 +45,7 @@ func newRebalanceStatus() *cobra.Command {
 		view output.View
 	)
 	cmd := &cobra.Command{
-		Use: "status", Short: "Say whether rebalancing is paused", Example: "  raftsman cluster rebalance status", Args: cmdutil.NoArgs,
+		Use: "status", Short: "Show whether the balancer is paused", Example: "  raftsman cluster rebalance status", Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return view.Run(cmd, func() (output.Frame, error) {
 				var s httpapi.Switch

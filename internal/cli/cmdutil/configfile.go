@@ -39,7 +39,7 @@ func readConfigFile(file string, explicit bool) (map[string]fileValue, error) {
 		return nil, fmt.Errorf("--config: file %s: %w", file, err)
 	}
 	if err := d.Decode(&more); err != io.EOF {
-		return nil, fmt.Errorf("--config: file %s: one YAML document is wanted, this has more", file)
+		return nil, fmt.Errorf("--config: file %s: it must contain exactly one YAML document", file)
 	}
 	top := doc.Content[0]
 	if top.Kind == yaml.ScalarNode && top.Tag == "!!null" {

@@ -27,7 +27,7 @@ type HTTPFlags struct {
 
 func (h *HTTPFlags) Bind(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&h.addrs, "http", []string{"127.0.0.1:8080"},
-		"HTTP addresses of one or more nodes, HOST:PORT,...; the first that answers is asked (environment: RAFTSMAN_HTTP)")
+		"HTTP addresses of one or more nodes, HOST:PORT,...; the first that responds is used (environment: RAFTSMAN_HTTP)")
 }
 
 const (
@@ -121,7 +121,7 @@ func (h *HTTPFlags) request(cmd *cobra.Command, method, path string, send []byte
 	if len(failed) == 1 {
 		return 0, nil, UnreachableError{fmt.Errorf("can't reach the node at %s; is it running? --http or RAFTSMAN_HTTP name the nodes' HTTP addresses", failed[0])}
 	}
-	return 0, nil, UnreachableError{fmt.Errorf("no node answers:\n  %s\nare they running? --http or RAFTSMAN_HTTP name the nodes' HTTP addresses", strings.Join(failed, "\n  "))}
+	return 0, nil, UnreachableError{fmt.Errorf("no node responds:\n  %s\nare they running? --http or RAFTSMAN_HTTP name the nodes' HTTP addresses", strings.Join(failed, "\n  "))}
 }
 
 // Nodes is the client of all commands. It gives up early on an address where nobody is.
@@ -140,7 +140,7 @@ func RequestNode(parent context.Context, method, addr, path, kind string, send [
 	case errors.As(err, new(adminclient.AddressError)):
 		return 0, nil, exitcode.Invalid(fmt.Errorf("--http: %w", err))
 	case err != nil && ctx.Err() != nil && parent.Err() == nil:
-		return 0, nil, fmt.Errorf("no answer within %s", timeout)
+		return 0, nil, fmt.Errorf("no response within %s", timeout)
 	case err != nil:
 		return 0, nil, err
 	}

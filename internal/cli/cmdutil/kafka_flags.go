@@ -128,7 +128,7 @@ func (k *KafkaFlags) Look(cmd *cobra.Command, f func(ctx context.Context, adm *k
 func TopicMetadata(ctx context.Context, adm *kadm.Client, name string) (kadm.TopicDetail, error) {
 	m, err := adm.Metadata(ctx, name)
 	if err != nil {
-		return kadm.TopicDetail{}, fmt.Errorf("ask for topic %q: %w", name, err)
+		return kadm.TopicDetail{}, fmt.Errorf("get topic %q: %w", name, err)
 	}
 	t, ok := m.Topics[name]
 	if !ok {
@@ -181,7 +181,7 @@ func EnsureTopic(ctx context.Context, client *kgo.Client, name string) (partitio
 	for began := time.Now(); ; {
 		resp, err := req.RequestWith(ctx, client)
 		if err != nil {
-			return 0, fmt.Errorf("ask for topic %q: %w", name, err)
+			return 0, fmt.Errorf("get topic %q: %w", name, err)
 		}
 		if len(resp.Topics) != 1 {
 			return 0, fmt.Errorf("asked for topic %q, got %d topics", name, len(resp.Topics))
@@ -190,7 +190,7 @@ func EnsureTopic(ctx context.Context, client *kgo.Client, name string) (partitio
 		switch {
 		case errors.Is(err, kerr.UnknownTopicOrPartition):
 			if time.Since(began) > creationTimeout {
-				return 0, fmt.Errorf("%w, raftsman topic create %s makes it", UnknownTopic(ctx, kadm.NewClient(client), name), name)
+				return 0, fmt.Errorf("%w, raftsman topic create %s creates it", UnknownTopic(ctx, kadm.NewClient(client), name), name)
 			}
 		case errors.Is(err, kerr.LeaderNotAvailable): // being created
 		case err != nil:

@@ -27,7 +27,7 @@ import (
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
-var updateMetrics = flag.Bool("update-metrics", false, "rewrite the tables of docs/metrics.md")
+var updateMetrics = flag.Bool("update-metrics", false, "rewrite the tables of docs/reference/metrics.md")
 
 // family is a metric as it is registered.
 type family struct {
@@ -131,7 +131,7 @@ func exported(t *testing.T) (map[string]family, []*dto.MetricFamily) {
 }
 
 // TestMetrics holds what a node exports against the rules of Prometheus, against
-// docs/metrics.md (go test ./internal/cli/cmdutil -run TestMetrics -update-metrics writes
+// docs/reference/metrics.md (go test ./internal/cli/cmdutil -run TestMetrics -update-metrics writes
 // its tables), and what the alerts and the dashboard ask for against what there is.
 func TestMetrics(t *testing.T) {
 	all, families := exported(t)
@@ -170,7 +170,7 @@ func TestMetrics(t *testing.T) {
 	t.Run("dashboard", func(t *testing.T) { checkDashboard(t, all) })
 }
 
-// areas are the tables of docs/metrics.md: the first that fits a metric has it.
+// areas are the tables of docs/reference/metrics.md: the first that fits a metric has it.
 var areas = []struct{ title, prefixes string }{
 	{"Kafka clients", "kafka_"},
 	{"Consumer groups", "group_ groups_ coordinator_"},
@@ -180,7 +180,7 @@ var areas = []struct{ title, prefixes string }{
 	{"Compaction", "compaction"},
 	{"Disk", "disk_ wal_"},
 	{"Other nodes", "raftnet_ nodes"},
-	{"etcd, the winner, operations", "etcd_ winner metadata_ operations"},
+	{"etcd, controller, operations", "etcd_ winner metadata_ operations"},
 	{"HTTP", "http_"},
 	{"The node", ""},
 }
@@ -200,7 +200,7 @@ func tables(all map[string]family) string {
 		if len(of[a.title]) == 0 {
 			continue
 		}
-		fmt.Fprintf(&b, "\n## %s\n\n| name | type | labels | what |\n|---|---|---|---|\n", a.title)
+		fmt.Fprintf(&b, "\n## %s\n\n| name | type | labels | meaning |\n|---|---|---|---|\n", a.title)
 		slices.SortFunc(of[a.title], func(x, y family) int { return cmp.Compare(x.name, y.name) })
 		for _, f := range of[a.title] {
 			fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.name, f.kind, strings.Join(f.labels, ", "), f.help)
@@ -219,7 +219,7 @@ func fits(name, prefixes string) bool {
 const tablesBegin = "<!-- from here on generated: go test ./internal/cli/cmdutil -run TestMetrics -update-metrics -->\n"
 
 func checkDocs(t *testing.T, all map[string]family) {
-	const path = "../../../docs/metrics.md"
+	const path = "../../../docs/reference/metrics.md"
 	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -238,16 +238,16 @@ func checkDocs(t *testing.T, all map[string]family) {
 	documented, registered := strings.Split(have, "\n"), strings.Split(want, "\n")
 	for _, line := range registered {
 		if !slices.Contains(documented, line) {
-			t.Errorf("docs/metrics.md lacks %s", line)
+			t.Errorf("docs/reference/metrics.md lacks %s", line)
 		}
 	}
 	for _, line := range documented {
 		if !slices.Contains(registered, line) {
-			t.Errorf("docs/metrics.md has what there is not: %s", line)
+			t.Errorf("docs/reference/metrics.md has what there is not: %s", line)
 		}
 	}
 	if !t.Failed() && have != want {
-		t.Error("the tables of docs/metrics.md are in another order")
+		t.Error("the tables of docs/reference/metrics.md are in another order")
 	}
 }
 

@@ -26,7 +26,7 @@ func Group(use, short string, verbs ...*cobra.Command) *cobra.Command {
 			}
 			return exitcode.Invalid(fmt.Errorf("unknown command %q for %q; see %s --help", args[0], cmd.CommandPath(), cmd.CommandPath()))
 		}
-		return exitcode.Invalid(fmt.Errorf("%s needs a verb; see %s --help", cmd.CommandPath(), cmd.CommandPath()))
+		return exitcode.Invalid(fmt.Errorf("%s needs a subcommand; see %s --help", cmd.CommandPath(), cmd.CommandPath()))
 	}}
 	cmd.AddCommand(verbs...)
 	var examples []string // the first of each verb

@@ -67,16 +67,14 @@ func newDebugBundle() *cobra.Command {
 	var b bundleFlags
 	cmd := &cobra.Command{
 		Use:   "bundle",
-		Short: "Gather what explains a problem into one file",
-		Long: `Gathers into a .tar.gz what somebody else needs to understand a problem: what each
-node says of itself and of the cluster, its metrics and what its goroutines do (if it
-serves --pprof), the configuration file, the environment of this shell, logs, and
-this host. Nothing is changed, and no record is read.
+		Short: "Collect diagnostics into one file",
+		Long: `Writes a .tar.gz with each node's view of the cluster, its metrics and its goroutines (if
+it runs with --pprof), the configuration file, this shell's environment, logs, and facts
+about this host. It changes nothing and reads no records.
 
-Passwords, secrets and tokens are replaced by ***. Names of topics and groups and
-addresses stay: look at the file before you hand it on. What could not be gathered
-is listed, and in bundle.json too. Exits with 1 if no node answered; the file is
-written all the same.`,
+Passwords, secrets and tokens are replaced by ***. Topic names, group names and addresses
+stay, so review the file before you share it. Items that could not be collected are listed,
+also in bundle.json. If no node responds, the file is still written and the exit code is 1.`,
 		Example: `  raftsman debug bundle
   raftsman debug bundle --http 10.0.0.1:8080,10.0.0.2:8080 --log /var/log/raftsman.log
   raftsman debug bundle --unit raftsman --since 2h --file problem.tar.gz`,
@@ -86,9 +84,9 @@ written all the same.`,
 	f := cmd.Flags()
 	f.StringVar(&b.file, "file", "", "file to write (default: raftsman-bundle-TIME.tar.gz)")
 	f.StringVar(&b.config, "config", cmdutil.DefaultConfigFile, "a node's configuration file on this host")
-	f.StringArrayVar(&b.logs, "log", nil, "log file on this host, of which the last 16 MiB are taken; may be repeated")
-	f.StringArrayVar(&b.units, "unit", nil, "systemd unit on this host, whose journal is taken; may be repeated")
-	f.DurationVar(&b.since, "since", 24*time.Hour, "with --unit: how far back")
+	f.StringArrayVar(&b.logs, "log", nil, "log file on this host, of which the last 16 MiB are included; may be repeated")
+	f.StringArrayVar(&b.units, "unit", nil, "systemd unit on this host whose journal is included; may be repeated")
+	f.DurationVar(&b.since, "since", 24*time.Hour, "with --unit: how much of the journal to include")
 	b.to.Bind(cmd)
 	b.format.Bind(cmd)
 	return cmd
@@ -122,7 +120,7 @@ func (b *bundleFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	if nodes == 0 {
-		return fmt.Errorf("no node answered; %s holds what this host knows (--http or RAFTSMAN_HTTP name the nodes' HTTP addresses)", name)
+		return fmt.Errorf("no node responded; %s holds what this host knows (--http or RAFTSMAN_HTTP name the nodes' HTTP addresses)", name)
 	}
 	return nil
 }
@@ -282,7 +280,7 @@ func (r *bundleReport) table(w io.Writer) {
 			output.Cells(w, m.Name, output.FirstLine([]byte(m.Reason)))
 		}
 	}
-	fmt.Fprintf(w, "\nwritten to %s; look at it before you hand it on\n", r.File)
+	fmt.Fprintf(w, "\nwritten to %s; review it before you share it\n", r.File)
 }
 
 // bundle writes files into a .tar.gz. The first error stays.

@@ -20,21 +20,19 @@ import (
 )
 
 func NewDebug() *cobra.Command {
-	return cmdutil.Group("debug", "Read a stopped node's files, and gather what explains a problem", newDebugWAL(), newDebugSegment(), newDebugManifest(), newDebugBundle())
+	return cmdutil.Group("debug", "Inspect a stopped node's files, and collect diagnostics", newDebugWAL(), newDebugSegment(), newDebugManifest(), newDebugBundle())
 }
 
 // debugHelp ends the help of each verb.
 const debugHelp = `
-Files are only read. Stop the node first, or read a copy: what is being written
-looks torn.
+The command only reads. Stop the node first or use a copy, because a file that is being
+written looks torn.
 
-With -o json each thing found is one JSON object on a line of its own, with
--o yaml one document; both name what it is in "kind". Everything is printed as it
-is found, so files may be of any size.
+With -o json each item is one JSON object per line, and with -o yaml one document; "kind"
+names its type. Output is streamed, so files may be of any size.
 
-Exit codes: 0 all of it checks, 1 something is damaged or can't be read, 2 the
-command line is wrong. A torn end is no damage: a crash leaves one, and nothing
-in it was acknowledged.`
+Exit codes: 0 intact; 1 corrupt or unreadable; 2 usage. A torn end is not corruption: a
+crash leaves one, and it holds nothing that was acknowledged.`
 
 // item is something found; its fields are its JSON names.
 type item interface {
@@ -123,7 +121,7 @@ func (e *emitter) damage(file string, offset int64, reason string) error {
 func (e *emitter) finish(err error) error {
 	err = errors.Join(err, e.out.Flush())
 	if err == nil && e.damages > 0 {
-		return fmt.Errorf("%s damaged; what the node does about it and what you can do is in docs/operations/debug.md", output.Plural(e.damages, "place is", "places are"))
+		return fmt.Errorf("%s corrupt; see docs/operations/recovery.md", output.Plural(e.damages, "place is", "places are"))
 	}
 	return err
 }

@@ -23,7 +23,7 @@ func newDebugManifest() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "manifest FILE-OR-DIR...",
-		Short: "Show the manifests of all groups, and where their log is damaged",
+		Short: "Show the manifests of all groups, and where their log is corrupt",
 		Long: `Show a log of manifests: the newest snapshot of each raft group, with the segments
 that it names (base offset, bytes, crc32c, last offset), the log start, leader
 epochs, producers and the raft configuration.

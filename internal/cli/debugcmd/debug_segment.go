@@ -23,15 +23,13 @@ func newDebugSegment() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "segment FILE-OR-DIR...",
-		Short: "Show the record batches of segments, and where they are damaged",
-		Long: `Show segment files: each batch whose checksum is right, with its offsets, leader
-epoch, producer, codec and timestamps, and for each file whether its index fits.
-The crc of a file is the one that the newest manifest has of it, if the segment is
-sealed (see raftsman debug manifest).
+		Short: "Show the record batches of segments, and where they are corrupt",
+		Long: `Shows segment files: each batch with a valid checksum, with its offsets, leader epoch,
+producer, codec and timestamps, and whether each file's index matches. The crc of a
+sealed file equals the one in the newest manifest (see raftsman debug manifest).
 
-A path is a segment (….log), or a directory below which all segments are read, as
-DATA-DIR/partitions or one replica's directory. An index that does not fit is no
-damage: the node makes it anew.
+A path is a segment (….log) or a directory above segments, such as DATA-DIR/partitions.
+An index that does not match is not corruption: the node rebuilds it.
 ` + debugHelp,
 		Example: `  raftsman debug segment --summary /var/lib/raftsman
   raftsman debug segment --records /var/lib/raftsman/partitions/71/log/00000000000000000000.log`,
@@ -74,9 +72,9 @@ func (d *segmentDump) readAll(paths []string) error {
 		}
 	}
 	if d.files == 0 {
-		return fmt.Errorf("no segments are there (files of 20 digits, a generation if they were compacted, and .log)")
+		return fmt.Errorf("no segments found (files named with 20 digits, an optional generation, and .log)")
 	}
-	return d.e.text("%s; %s", output.Plural(d.files, "segment", "segments"), output.Plural(d.e.damages, "damaged place", "damaged places"))
+	return d.e.text("%s; %s", output.Plural(d.files, "segment", "segments"), output.Plural(d.e.damages, "corrupt place", "corrupt places"))
 }
 
 // wants finds the replica's id among the directories of a path.

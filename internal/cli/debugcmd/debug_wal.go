@@ -24,14 +24,13 @@ func newDebugWAL() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "wal FILE-OR-DIR...",
-		Short: "Show what a write-ahead log holds, and where it is damaged",
-		Long: `Show the files of a write-ahead log: each file's header (whose it is, its number,
-where its predecessor ends), each frame whose checksums are right, and for each
-raft group what its frames come to: entries, term and vote, stable values.
+		Short: "Show what a write-ahead log holds, and where it is corrupt",
+		Long: `Shows the files of a write-ahead log: each file's header (owner, number, end of its
+predecessor), each frame with valid checksums, and the resulting state of each raft
+group: entries, term, vote and stable values.
 
-A path is a log file, a log directory (DATA-DIR/wal) or a data directory. Of a
-directory the files are also checked against one another, and every end but the
-last file's is known exactly; a single file that was cut short looks torn.
+A path is a log file, a log directory (DATA-DIR/wal) or a data directory. The files of
+a directory are also checked against each other. A single truncated file looks torn.
 ` + debugHelp,
 		Example: `  raftsman debug wal --summary /var/lib/raftsman
   raftsman debug wal --topic orders/3 /var/lib/raftsman
@@ -279,5 +278,5 @@ func (d *walDump) showGroups() error {
 			return err
 		}
 	}
-	return d.e.text("%s; %s", output.Plural(len(all), "group", "groups"), output.Plural(d.e.damages, "damaged place", "damaged places"))
+	return d.e.text("%s; %s", output.Plural(len(all), "group", "groups"), output.Plural(d.e.damages, "corrupt place", "corrupt places"))
 }

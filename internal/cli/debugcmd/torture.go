@@ -34,8 +34,8 @@ const (
 
 const tortureCodes = `
 
-Exit codes: 0 the history is valid; 1 it is not: something was promised and not kept;
-2 there is no verdict, the reason is printed.`
+Exit codes: 0 the history is valid; 1 a guarantee was violated; 2 no verdict, with the
+reason.`
 
 // tortureFlags are those of raftsman torture.
 type tortureFlags struct {
@@ -55,18 +55,16 @@ func NewTorture() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "torture",
 		Short: "Put a cluster under load and faults, and check what its clients saw",
-		Long: `Writes, reads, commits and administers by many clients, does harm to the cluster
-meanwhile, notes each operation's begin and end in a history, and checks that the history
-is one that a log of its promises can have.
+		Long: `Runs clients that produce, fetch, commit and administer while it injects faults. It
+records every operation in a history and checks that history against the guarantees.
 
-Without --brokers the cluster is made for it, an etcd and --nodes nodes in this process,
-or with --processes each node as a process of this binary, which is killed and stopped
-too. With --brokers it is one that runs already: its topics are left alone, leaderships
-and replicas of the run's own topics are moved, and what else is to be done to it is
---nemesis-command's. The topics torture-... stay there.
+Without --brokers it starts an etcd and --nodes nodes in this process. With --processes
+each node is a process, which it also kills and pauses. With --brokers it uses a running
+cluster: it moves leaders and replicas of its own topics and of __consumer_offsets, and
+runs --nemesis-command for other faults. Its topics, torture-..., remain afterwards.
 
-The history, the data of a cluster that was made, and pictures of violations go to
---dir, which is removed after a valid run if it was not named.` + tortureCodes,
+The history, the nodes' data and diagrams of violations go to --dir. A temporary
+directory is removed after a valid run.` + tortureCodes,
 		Example: `  raftsman torture --duration 1m
   raftsman torture --processes --nodes 5 --nemesis kill,pause,partition --seed 42
   raftsman torture --brokers 127.0.0.1:9092 --http 127.0.0.1:8080 --nemesis transfer,move
@@ -78,18 +76,18 @@ The history, the data of a cluster that was made, and pictures of violations go 
 	f.kafka.Bind(cmd)
 	f.to.Bind(cmd)
 	f.format.Bind(cmd)
-	flags.DurationVar(&f.Duration, "duration", 30*time.Second, "how long to do harm; recovery and the last reads come on top")
-	flags.Uint64Var(&f.Seed, "seed", 0, "of every choice; default: another one each time")
-	flags.IntVar(&f.nodes, "nodes", 3, "number of nodes of a cluster that is made")
+	flags.DurationVar(&f.Duration, "duration", 30*time.Second, "how long to inject faults, not counting recovery and the final reads")
+	flags.Uint64Var(&f.Seed, "seed", 0, "seed of all random choices (default: random)")
+	flags.IntVar(&f.nodes, "nodes", 3, "number of nodes to start")
 	flags.IntVar(&f.Partitions, "partitions", 6, "partitions of the topic that is written to")
-	flags.IntVar(&f.Rate, "rate", 300, "batches of 1 to 5 records a second, about")
-	flags.StringSliceVar(&f.Nemesis, "nemesis", nil, "faults to choose from, or none: restart, partition, one-way, flap, delay, loss, reset, etcd, lease, kill, pause (these two with --processes), wipe, bit-flip, truncate, rollback, node-down, node-cut-off, link-cut, mtu, far, starve (with --processes), disk-hang, slow-fsync, disk-cap (these three without), transfer, move, disconnect, command (default: all that can be)")
+	flags.IntVar(&f.Rate, "rate", 300, "approximate batches per second, of 1 to 5 records each")
+	flags.StringSliceVar(&f.Nemesis, "nemesis", nil, "faults to choose from, or none: restart, partition, one-way, flap, delay, loss, reset, etcd, lease, kill, pause (these two with --processes), wipe, bit-flip, truncate, rollback, node-down, node-cut-off, link-cut, mtu, far, starve (with --processes), disk-hang, slow-fsync, disk-cap (these three without), transfer, move, disconnect, command (default: all that apply)")
 	flags.StringVar(&f.NemesisCommand, "nemesis-command", "", "a fault of your own, run by sh with RAFTSMAN_FAULT=begin, later =end, and a number in RAFTSMAN_RANDOM")
-	flags.DurationVar(&f.Recovery, "recovery", 2*time.Minute, "how long the cluster may take to be well after the last fault")
-	flags.BoolVar(&f.FailFast, "fail-fast", false, "end at the first violation")
+	flags.DurationVar(&f.Recovery, "recovery", 2*time.Minute, "how long the cluster may take to recover after the last fault")
+	flags.BoolVar(&f.FailFast, "fail-fast", false, "stop at the first violation")
 	flags.BoolVar(&f.processes, "processes", false, "run each node as a process of this binary")
 	flags.StringVar(&f.program, "program", "", "the raftsman that --processes runs (default: this one)")
-	flags.StringVar(&f.dir, "dir", "", "an empty directory for history, pictures and data (default: a temporary one)")
+	flags.StringVar(&f.dir, "dir", "", "an empty directory for the history, diagrams and data (default: a temporary one)")
 	flags.BoolVar(&f.quiet, "quiet", false, "show no progress")
 	cmd.AddCommand(newTortureCheck())
 	return cmd
@@ -117,7 +115,7 @@ func (f *tortureFlags) run(cmd *cobra.Command) error {
 	case f.Duration <= 0 || f.Recovery <= 0:
 		return noRun(errors.New("--duration and --recovery must be positive"))
 	case given && f.processes:
-		return noRun(errors.New("--processes makes a cluster, --brokers names one: give one of them"))
+		return noRun(errors.New("--processes starts a cluster, --brokers names one: give one of them"))
 	}
 	if !cmd.Flags().Changed("seed") {
 		f.Seed = rand.Uint64() >> 16
@@ -137,11 +135,11 @@ func (f *tortureFlags) run(cmd *cobra.Command) error {
 	}
 	report, err := f.against(cmd, given, dir)
 	if err != nil {
-		return noRun(fmt.Errorf("%w (what there is of the history: %s)", err, f.History))
+		return noRun(fmt.Errorf("%w (partial history: %s)", err, f.History))
 	}
 	v := verdict{Valid: report.Valid(), Seed: f.Seed, History: f.History, Again: f.Header.Command, Report: report}
 	if v.Picture, err = drawFirst(f.History, report); err != nil {
-		f.Logger.Warn("the picture could not be drawn", "err", err)
+		f.Logger.Warn("cannot draw the diagram", "err", err)
 	}
 	if v.Valid && f.dir == "" {
 		v.History = ""
@@ -311,7 +309,7 @@ func newTortureCheck() *cobra.Command {
 			}
 			v := verdict{Valid: report.Valid(), Seed: h.Seed, History: args[0], Again: h.Command, Report: report}
 			if v.Picture, err = drawFirst(args[0], report); err != nil {
-				return noRun(fmt.Errorf("draw the picture: %w", err))
+				return noRun(fmt.Errorf("draw the diagram: %w", err))
 			}
 			if err := output.Render(cmd, format, v, v.table); err != nil {
 				return noRun(err)

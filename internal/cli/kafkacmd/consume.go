@@ -45,16 +45,15 @@ func NewConsume() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "consume TOPIC",
 		Short: "Read a topic's records",
-		Long: `Prints records up to the ends that the partitions had at the start, or forever
-with --follow. Records of a partition are in order; there is no order between
-partitions. With --group the partitions are shared with the group's other members,
-and what was printed is committed; it goes on until it is interrupted. Without, no
-consumer group is used, and nothing is committed.
+		Long: `Prints records up to the ends that the partitions had at the start, or indefinitely with
+--follow. Records are ordered within a partition only. With --group the command joins a
+consumer group, commits what it has printed, and runs until it is interrupted. Without
+--group it commits nothing.
 
 Formats:
   value       the value and a newline
   raw         the value's bytes, and nothing between records
-  json        a JSON object in a line; raftsman produce --format json reads it
+  json        one JSON object per line; raftsman produce --format json reads it
   yaml        a YAML document
   hex         partition, offset, key and value in hexadecimal, between tabs
   '%p %k\n'   a format: %t topic, %p partition, %o offset, %d timestamp, %k key, %v value,
@@ -62,9 +61,8 @@ Formats:
   '{{.Key}}'  a Go template and a newline, with .Topic .Partition .Offset .Timestamp
               .Key .Value .Headers (.Key, .Value), and the functions hex, base64, json
 
---key, --value and --header choose records: each takes a text that must be in it,
-or a regular expression between slashes. What they leave out counts neither for
---max nor as printed; with --group it is committed all the same.`,
+--key, --value and --header filter records by a substring, or by a regular expression
+between slashes. Filtered records do not count for --max, but --group commits them.`,
 		Example: `  raftsman consume orders
   raftsman consume orders --follow --offset end --print-key
   raftsman consume orders --partition 0,2 --offset 100 --max 10 --format json
@@ -79,8 +77,8 @@ or a regular expression between slashes. What they leave out counts neither for
 	f := cmd.Flags()
 	f.Int32SliceVar(&c.partitions, "partition", nil, "partitions to read, N,... (default: all)")
 	f.StringVar(&c.offset, "offset", "start", "where to start: "+whereHelp)
-	f.StringVar(&c.until, "until", "", "where to stop, before what is there: as --offset (default: the end as it is at the start; with --follow never)")
-	f.Int64VarP(&c.max, "max", "n", 0, "stop after so many records; 0: no limit")
+	f.StringVar(&c.until, "until", "", "where to stop, exclusive, in the form of --offset (default: the current end; none with --follow)")
+	f.Int64VarP(&c.max, "max", "n", 0, "stop after this many records; 0: no limit")
 	f.BoolVarP(&c.follow, "follow", "f", false, "wait for further records at the end")
 	f.StringVarP(&c.format, "format", "o", "value", "how to print a record: value, raw, json, yaml, hex, a format with %k and so on, or a Go template")
 	f.BoolVar(&c.printKey, "print-key", false, "with --format value: the key and a tab first")

@@ -23,7 +23,7 @@ type headerMatch struct {
 	value match // nil: any
 }
 
-const matchHelp = "a text that is in it, or /REGEXP/"
+const matchHelp = "a substring, or /REGEXP/"
 
 // parseMatch reads a text or a /regular expression/.
 func parseMatch(flag, text string) (match, error) {

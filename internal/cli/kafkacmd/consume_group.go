@@ -24,7 +24,7 @@ func (c *ConsumeFlags) runGroup(cmd *cobra.Command, topic string) error {
 	case len(c.partitions) > 0:
 		return exitcode.Invalid(errors.New("--partition with --group: the group assigns the partitions"))
 	case c.to != nil:
-		return exitcode.Invalid(errors.New("--until with --group: a group goes on until it is interrupted; --max stops it"))
+		return exitcode.Invalid(errors.New("--until with --group: a group runs until it is interrupted; use --max to stop it"))
 	}
 	err := c.kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
 		_, err := cmdutil.TopicMetadata(ctx, adm, topic)

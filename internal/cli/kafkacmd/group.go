@@ -31,7 +31,7 @@ type listedGroup struct {
 }
 
 func NewGroup() *cobra.Command {
-	return cmdutil.Group("group", "See consumer groups, move their offsets, delete them",
+	return cmdutil.Group("group", "List consumer groups, reset their offsets, and delete them",
 		newGroupList(), newGroupDescribe(), newGroupReset(), newGroupDelete())
 }
 
@@ -43,7 +43,7 @@ func newGroupList() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the consumer groups, and how far they are behind",
+		Short: "List the consumer groups and their lag",
 		Example: `  raftsman group list
   raftsman group list --state Empty -o json`,
 		Args: cmdutil.NoArgs,

@@ -33,7 +33,7 @@ func newGroupDescribe() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "describe NAME",
-		Short: "Show a group's members, what they are assigned, and how far they are behind",
+		Short: "Show a group's members, assignments and lag",
 		Example: `  raftsman group describe orders-billing
   raftsman group describe orders-billing --watch
   raftsman group describe orders-billing -o json`,
@@ -65,7 +65,7 @@ func describeGroup(ctx context.Context, adm *kadm.Client, name string) (*groupDe
 		err = committed.Error()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("ask for the offsets of group %q: %w", name, err)
+		return nil, fmt.Errorf("get the offsets of group %q: %w", name, err)
 	}
 	d.Offsets = clientutil.Positions(committed, d.Members)
 	ctx, cancel := context.WithTimeout(ctx, offsetsTimeout)
@@ -101,5 +101,5 @@ func refuseMembers(g kadm.DescribedGroup) error {
 		return nil
 	}
 	return exitcode.With(exitcode.Refused, errors.New("group "+fmt.Sprintf("%q", g.Group)+" has "+output.Plural(len(g.Members), "member", "members")+
-		": they would go on where they are; stop them first (raftsman group describe "+g.Group+" shows them)"))
+		": they would overwrite the new offsets; stop them first (raftsman group describe "+g.Group+" shows them)"))
 }

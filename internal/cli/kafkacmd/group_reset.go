@@ -38,13 +38,12 @@ func newGroupReset() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "reset NAME --to WHERE",
-		Short: "Move a group's committed offsets",
-		Long: `Moves the committed offsets of a group without members: to the start or the end of
-each partition, to an offset, to the last records, or to the first record that is
-not older than a time.
-Shows what it would do; does it with --execute. Without --topic it is about all
-partitions that the group has offsets for. What lies outside of a partition's
-records is moved to its start or end.`,
+		Short: "Reset a group's committed offsets",
+		Long: `Resets the committed offsets of a group without members: to the start or the end of each
+partition, to an offset, to the last N records, or to the first record at or after a time.
+It only shows the changes unless you give --execute. Without --topic it applies to every
+partition that the group has an offset for. An offset outside a partition's range is
+moved to its start or end.`,
 		Example: `  raftsman group reset orders-billing --to start
   raftsman group reset orders-billing --to @2026-11-21T08:00:00Z --topic orders --execute
   raftsman group reset orders-billing --to 4200 --topic orders:0,3 --execute`,
@@ -74,7 +73,7 @@ records is moved to its start or end.`,
 						output.Cells(w, r.Topic, r.Partition, offsetText(r.From), r.To)
 					}
 					if !execute {
-						fmt.Fprintln(w, "nothing was changed; --execute does it")
+						fmt.Fprintln(w, "nothing was changed; add --execute to apply this")
 					}
 				})
 			})
@@ -83,7 +82,7 @@ records is moved to its start or end.`,
 	f := cmd.Flags()
 	f.StringVar(&to, "to", "", whereHelp+" (required)")
 	f.StringArrayVar(&topics, "topic", nil, "only this topic, TOPIC[:PARTITION,...]; may be repeated")
-	f.BoolVar(&execute, "execute", false, "do it; without it nothing is changed")
+	f.BoolVar(&execute, "execute", false, "apply the changes instead of only showing them")
 	if err := cmd.MarkFlagRequired("to"); err != nil {
 		panic(fmt.Sprintf("BUG: --to: %v", err))
 	}
@@ -124,14 +123,14 @@ func planReset(ctx context.Context, adm *kadm.Client, name string, to Position, 
 			return nil, err
 		}
 	} else if len(chosen) == 0 {
-		return nil, fmt.Errorf("%w; name topics with --topic to give it offsets to begin at", err)
+		return nil, fmt.Errorf("%w; name topics with --topic to give it initial offsets", err)
 	}
 	committed, err := adm.FetchOffsets(ctx, name)
 	if err == nil {
 		err = committed.Error()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("ask for the offsets of group %q: %w", name, err)
+		return nil, fmt.Errorf("get the offsets of group %q: %w", name, err)
 	}
 	if len(chosen) == 0 {
 		committed.Each(func(o kadm.OffsetResponse) { chosen[o.Topic] = append(chosen[o.Topic], o.Partition) })
@@ -176,7 +175,7 @@ func commitReset(ctx context.Context, adm *kadm.Client, name string, resets []gr
 		err = resp.Error()
 	}
 	if errors.Is(err, kerr.UnknownMemberID) {
-		return exitcode.With(exitcode.Refused, fmt.Errorf("group %q has members by now: stop them first", name))
+		return exitcode.With(exitcode.Refused, fmt.Errorf("group %q now has members: stop them first", name))
 	}
 	if err != nil {
 		return fmt.Errorf("commit offsets of group %q: %w", name, err)

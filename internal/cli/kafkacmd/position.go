@@ -89,7 +89,7 @@ func limitsOf(ctx context.Context, adm *kadm.Client, to Position, topics []strin
 		b.times, err = adm.ListOffsetsAfterMilli(ctx, to.ms, topics...)
 	}
 	if err != nil {
-		return b, fmt.Errorf("ask for the offsets of %s: %w", strings.Join(topics, ", "), err)
+		return b, fmt.Errorf("get the offsets of %s: %w", strings.Join(topics, ", "), err)
 	}
 	return b, nil
 }
@@ -99,7 +99,7 @@ func (b limits) place(to Position, topic string, partition int32) (int64, error)
 	start, end := clientutil.Offset(b.starts, topic, partition), clientutil.Offset(b.ends, topic, partition)
 	if start == nil || end == nil {
 		reason := errors.Join(listError(b.starts, nil, topic, partition), listError(b.ends, nil, topic, partition))
-		return 0, fmt.Errorf("ask for the offsets of partition %d of topic %q: %w", partition, topic, reason)
+		return 0, fmt.Errorf("get the offsets of partition %d of topic %q: %w", partition, topic, reason)
 	}
 	switch to.Kind {
 	case ToEarliest:
@@ -111,7 +111,7 @@ func (b limits) place(to Position, topic string, partition int32) (int64, error)
 	case toTime:
 		o, ok := b.times.Lookup(topic, partition)
 		if !ok || o.Err != nil {
-			return 0, fmt.Errorf("ask for the time in partition %d of topic %q: %w", partition, topic, listError(b.times, nil, topic, partition))
+			return 0, fmt.Errorf("get the time in partition %d of topic %q: %w", partition, topic, listError(b.times, nil, topic, partition))
 		}
 		if o.Offset >= 0 {
 			return o.Offset, nil

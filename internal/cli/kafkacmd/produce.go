@@ -51,13 +51,12 @@ func NewProduce() *cobra.Command {
 	var p produceFlags
 	cmd := &cobra.Command{
 		Use:   "produce TOPIC",
-		Short: "Write lines to a topic, a record each",
-		Long: `Reads lines from standard input or a file and writes each as a record, without
-its newline. With --format json a line is a JSON object as raftsman consume
---format json writes it: key, value, headers and timestamp, of which all may be
-missing; what is no UTF-8 is in key_base64 and value_base64, and a value that is
-null is a tombstone. Topic and offset are ignored, and so is the partition unless
---keep-partitions.
+		Short: "Write lines to a topic, one record per line",
+		Long: `Reads lines from standard input or a file and writes each as a record, without its
+newline. With --format json each line is an object as raftsman consume --format json
+prints it, with the optional fields key, value, headers and timestamp. Binary data goes in
+key_base64 and value_base64, and a null value is a tombstone. Topic and offset are
+ignored, and so is the partition unless you give --keep-partitions.
 
 Exits with 1 if a line could not be read or a record was not acknowledged.`,
 		Example: `  echo hello | raftsman produce greetings
@@ -69,16 +68,16 @@ Exits with 1 if a line could not be read or a record was not acknowledged.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&p.file, "file", "-", "file to read; -: standard input")
-	f.StringVar(&p.format, "format", "lines", "what a line is: lines: a value, after a key if there is a --key-separator; json: an object")
+	f.StringVar(&p.format, "format", "lines", "input format: lines (a value, after a key with --key-separator) or json (one object per line)")
 	f.StringVar(&p.key, "key", "", "key of every record (default: none)")
 	f.StringVar(&p.keySeparator, "key-separator", "", "text between key and value in a line (default: lines have no keys)")
 	f.StringArrayVarP(&p.headers, "header", "H", nil, "header of every record, NAME=VALUE; may be repeated")
 	f.Int32Var(&p.partition, "partition", -1, "partition to write to; -1: by key, or spread")
 	f.BoolVar(&p.keepPartitions, "keep-partitions", false, "with --format json: write each record to the partition that its line names")
-	f.StringVar(&p.acks, "acks", "all", "whose acknowledgement to wait for: all, 1 (the leader) or 0 (nobody); below all, a retry may duplicate records")
+	f.StringVar(&p.acks, "acks", "all", "acknowledgement level: all, 1 or 0; below all, a retry may duplicate records")
 	f.StringVar(&p.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
-	f.Float64Var(&p.rate, "rate", 0, "records to write in a second; 0: no limit")
-	f.DurationVar(&p.timeout, "timeout", 30*time.Second, "how long a record may take before it has failed")
+	f.Float64Var(&p.rate, "rate", 0, "records per second; 0: no limit")
+	f.DurationVar(&p.timeout, "timeout", 30*time.Second, "how long to wait for a record's acknowledgement")
 	f.Int32Var(&p.batchBytes, "max-message-bytes", 1_000_012, "largest batch, and so the largest record; the topic's max.message.bytes must allow it")
 	p.kafka.Bind(cmd)
 	p.output.Bind(cmd)

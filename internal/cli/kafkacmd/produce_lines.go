@@ -41,7 +41,7 @@ func (p *produceFlags) parser() (lineParser, error) {
 func (p *produceFlags) parseLine(line []byte) (*kgo.Record, error) {
 	key, value, ok := splitKey(line, []byte(p.keySeparator))
 	if !ok {
-		return nil, fmt.Errorf("it has no key: %q is not in it", p.keySeparator)
+		return nil, fmt.Errorf("it has no key: it does not contain %q", p.keySeparator)
 	}
 	if p.key != "" {
 		key = []byte(p.key)
@@ -66,13 +66,13 @@ func (p *produceFlags) parseJSON(line []byte) (*kgo.Record, error) {
 	r := &kgo.Record{Key: fromJSON(j.Key, j.KeyBase64), Value: fromJSON(j.Value, j.ValueBase64), Partition: max(p.partition, 0)}
 	if p.keepPartitions {
 		if r.Partition = j.Partition; j.Partition < 0 {
-			return nil, fmt.Errorf("partition %d: there is none below 0", j.Partition)
+			return nil, fmt.Errorf("partition %d: it must not be negative", j.Partition)
 		}
 	}
 	if j.Timestamp != "" {
 		t, err := time.Parse(time.RFC3339Nano, j.Timestamp)
 		if err != nil {
-			return nil, fmt.Errorf("timestamp %q: it must be as 2026-11-21T08:00:00.000Z", j.Timestamp)
+			return nil, fmt.Errorf("timestamp %q: it must have the form 2026-11-21T08:00:00.000Z", j.Timestamp)
 		}
 		r.Timestamp = t
 	}

@@ -254,7 +254,7 @@ func TestWrongLines(t *testing.T) {
 		{produceFlags{format: "json"}, `{"value":"x"} {}`, "follows"},
 		{produceFlags{format: "json"}, `{"timestamp":"today"}`, "today"},
 		{produceFlags{format: "json"}, `{"value_base64":"!"}`, "not a record"},
-		{produceFlags{format: "json", keepPartitions: true}, `{"partition":-1}`, "below 0"},
+		{produceFlags{format: "json", keepPartitions: true}, `{"partition":-1}`, "must not be negative"},
 	} {
 		parse, err := tc.flags.parser()
 		if err != nil {

@@ -33,7 +33,7 @@ type topicInfo struct {
 }
 
 func NewTopic() *cobra.Command {
-	return cmdutil.Group("topic", "Create, see, alter and delete topics", newTopicCreate(), newTopicList(), newTopicDescribe(), newTopicAlter(), newTopicDelete())
+	return cmdutil.Group("topic", "Create, describe, alter and delete topics", newTopicCreate(), newTopicList(), newTopicDescribe(), newTopicAlter(), newTopicDelete())
 }
 
 func newTopicCreate() *cobra.Command {
@@ -64,7 +64,7 @@ func newTopicCreate() *cobra.Command {
 				case exists && !tolerant && asked.again() && hasPartitions(ctx, adm, args[0], partitions):
 					return fmt.Errorf("topic %q exists, and this command may have created it: the connection broke before the answer; raftsman topic describe %s shows it, --if-not-exists leaves it as it is", args[0], args[0])
 				case exists && !tolerant:
-					return fmt.Errorf("topic %q exists already: raftsman topic describe %s shows it, --if-not-exists leaves it as it is", args[0], args[0])
+					return fmt.Errorf("topic %q already exists: raftsman topic describe %s shows it, --if-not-exists leaves it as it is", args[0], args[0])
 				case err != nil && !exists:
 					return fmt.Errorf("create topic %q: %w", args[0], asked.doubt(Explained(err, resp.ErrMessage)))
 				}
@@ -75,7 +75,7 @@ func newTopicCreate() *cobra.Command {
 				warnOfPairs(cmd, args[0], info.ReplicationFactor)
 				return output.Render(cmd, format, topicCreated{info, !exists}, func(w io.Writer) {
 					if exists {
-						fmt.Fprintf(w, "%s exists already\n", args[0])
+						fmt.Fprintf(w, "%s already exists\n", args[0])
 					} else {
 						fmt.Fprintf(w, "created %s\n", args[0])
 					}
@@ -87,7 +87,7 @@ func newTopicCreate() *cobra.Command {
 	f.Int32Var(&partitions, "partitions", -1, "number of partitions; -1: the cluster's default")
 	f.Int16Var(&replicas, "replication-factor", -1, "replicas of each partition; -1: the cluster's default")
 	f.StringArrayVar(&configs, "config", nil, "a setting of the topic, NAME=VALUE; may be repeated")
-	f.BoolVar(&tolerant, "if-not-exists", false, "succeed if the topic exists already")
+	f.BoolVar(&tolerant, "if-not-exists", false, "succeed if the topic already exists")
 	cmdutil.CompleteFlag(cmd, "config", completeConfigs("="))
 	cmd.ValidArgsFunction = cobra.NoFileCompletions
 	kafka.Bind(cmd)
@@ -115,7 +115,7 @@ func (r *topicRequests) doubt(err error) error {
 	if r.sent.Load() == 0 || errors.As(err, &answer) {
 		return err
 	}
-	return fmt.Errorf("no answer came, but it may have been done (raftsman topic list shows the topics there are): %w", err)
+	return fmt.Errorf("no response arrived, but the request may have succeeded (see raftsman topic list): %w", err)
 }
 
 // hasPartitions says whether a topic may have been created with so many partitions.
@@ -138,7 +138,7 @@ func AwaitLeaders(ctx context.Context, adm *kadm.Client, topic string) (topicInf
 	for {
 		details, err := adm.ListTopics(ctx, topic)
 		if err != nil {
-			return topicInfo{Name: topic}, fmt.Errorf("its leaders can't be seen: %w", err)
+			return topicInfo{Name: topic}, fmt.Errorf("its leaders can't be determined: %w", err)
 		}
 		t := details[topic]
 		s := Summary(t)
@@ -183,7 +183,7 @@ func newTopicDelete() *cobra.Command {
 				unknown := errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
 				switch {
 				case unknown && !tolerant && asked.again():
-					return fmt.Errorf("topic %q does not exist, and this command may have deleted it: the connection broke before the answer; raftsman topic list shows the topics there are", args[0])
+					return fmt.Errorf("topic %q does not exist, and this command may have deleted it: the connection broke before the answer; raftsman topic list lists them", args[0])
 				case unknown && !tolerant:
 					return cmdutil.UnknownTopic(ctx, adm, args[0])
 				case err != nil && !unknown:

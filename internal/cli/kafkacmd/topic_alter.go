@@ -32,10 +32,10 @@ func newTopicAlter() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "alter NAME",
 		Short: "Change a topic's settings, its partitions or its replicas",
-		Long: `Changes what is named and leaves the rest. Settings take effect at once, on
-running partitions too. One that is deleted falls back to what was set for the
-nodes, or to its default. A new replication factor is an operation: the command waits for it
-until --timeout is over, and it goes on after that (exit code 5).`,
+		Long: `Changes the named settings and leaves the others. Settings take effect at once. A deleted
+setting falls back to the nodes' value or to its default. A change of the replication
+factor is an operation: the command waits for it until --timeout, after which the
+operation continues and the exit code is 5.`,
 		Example: `  raftsman topic alter orders --config retention.ms=86400000 --delete-config max.message.bytes
   raftsman topic alter orders --partitions 24
   raftsman topic alter orders --replication-factor 3`,
@@ -72,7 +72,7 @@ until --timeout is over, and it goes on after that (exit code 5).`,
 				}
 				return output.Render(cmd, format, topicAltered{args[0], !check}, func(w io.Writer) {
 					if check {
-						fmt.Fprintf(w, "%s can be altered so\n", args[0])
+						fmt.Fprintf(w, "%s can be altered as requested\n", args[0])
 					} else {
 						fmt.Fprintf(w, "altered %s\n", args[0])
 					}
@@ -82,10 +82,10 @@ until --timeout is over, and it goes on after that (exit code 5).`,
 	}
 	f := cmd.Flags()
 	f.StringArrayVar(&set, "config", nil, "a setting of the topic, NAME=VALUE; may be repeated")
-	f.StringArrayVar(&unset, "delete-config", nil, "a setting to go back to its default, NAME; may be repeated")
-	f.Int32Var(&partitions, "partitions", 0, "the new number of partitions; it can't shrink, and keys may go to other partitions from then on")
+	f.StringArrayVar(&unset, "delete-config", nil, "a setting to reset to its default, NAME; may be repeated")
+	f.Int32Var(&partitions, "partitions", 0, "the new number of partitions; it can't shrink, and keys may map to other partitions afterwards")
 	f.Int16Var(&factor, "replication-factor", 0, "the new number of replicas of each partition")
-	f.BoolVar(&check, "validate-only", false, "change nothing, say whether it could be")
+	f.BoolVar(&check, "validate-only", false, "validate the request and change nothing")
 	cmdutil.CompleteFlag(cmd, "config", completeConfigs("="))
 	cmdutil.CompleteFlag(cmd, "delete-config", completeConfigs(""))
 	cmd.ValidArgsFunction = kafka.CompleteTopics

@@ -126,7 +126,7 @@ func topicSettings(ctx context.Context, adm *kadm.Client, name string) ([]topicS
 		err = Explained(resources[0].Err, resources[0].ErrMessage)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("ask for the configuration of topic %q: %w", name, err)
+		return nil, fmt.Errorf("get the configuration of topic %q: %w", name, err)
 	}
 	settings := []topicSetting{}
 	for _, c := range resources[0].Configs {

@@ -33,7 +33,7 @@ func awaitFactor(ctx context.Context, adm *kadm.Client, topic string, factor int
 		}
 		select {
 		case <-ctx.Done():
-			return exitcode.With(exitcode.Unfinished, fmt.Errorf("the replicas of %s are still changing, and that goes on; see it: raftsman ops list", topic))
+			return exitcode.With(exitcode.Unfinished, fmt.Errorf("the replicas of %s are still changing; to follow that: raftsman ops list", topic))
 		case <-poll.C:
 		}
 	}

@@ -33,7 +33,7 @@ func (o *Format) Set(text string) error {
 
 func (o *Format) Bind(cmd *cobra.Command) {
 	*o = "table"
-	cmd.Flags().VarP(o, "output", "o", "how to show the result: "+strings.Join(Formats, ", "))
+	cmd.Flags().VarP(o, "output", "o", "output format: "+strings.Join(Formats, ", "))
 	err := cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(Formats, cobra.ShellCompDirectiveNoFileComp))
 	if err != nil {
 		panic(fmt.Sprintf("BUG: completion of --output: %v", err))

@@ -41,7 +41,7 @@ func TestLayoutIsTabwriters(t *testing.T) {
 func TestTablesFit(t *testing.T) {
 	var in bytes.Buffer
 	Heading(&in, "ID", "WHAT", "STATE", "REASON")
-	Cells(&in, "move-orders-3-5f3a3d49", "move of orders/3 to 1,2,3", Bad("failed"), "orders/3: no replica is in sync yet, and node 7 does not answer")
+	Cells(&in, "move-orders-3-5f3a3d49", "move of orders/3 to 1,2,3", Bad("failed"), "orders/3: no replica is in sync yet, and node 7 does not respond")
 	Cells(&in, "x", "y", Warn("waiting"), "-")
 	for width := 20; width < 140; width++ {
 		s := screen{Terminal: true, colour: width%2 == 0, Width: width}

@@ -34,8 +34,8 @@ const minInterval = 100 * time.Millisecond
 
 func (v *View) Bind(cmd *cobra.Command) {
 	v.format.Bind(cmd)
-	cmd.Flags().BoolVarP(&v.Watch, "watch", "w", false, "show it until Ctrl-C: on a terminal drawn anew, else a line for each change")
-	cmd.Flags().DurationVar(&v.interval, "interval", 2*time.Second, "with --watch: how often to look")
+	cmd.Flags().BoolVarP(&v.Watch, "watch", "w", false, "refresh until Ctrl-C: redraw on a terminal, otherwise print a line per change")
+	cmd.Flags().DurationVar(&v.interval, "interval", 2*time.Second, "with --watch: refresh interval")
 }
 
 // Run shows what look finds. verdict, which may be nil, is the command's result
@@ -155,7 +155,7 @@ type change struct{ key, line string }
 func (c *changeLog) failed(err error) error {
 	if text := err.Error(); text != c.problem {
 		c.problem = text
-		fmt.Fprintf(c.errs, "raftsman: %s; tried again\n", text)
+		fmt.Fprintf(c.errs, "raftsman: %s; retrying\n", text)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ type setting struct {
 }
 
 func NewConfig() *cobra.Command {
-	return cmdutil.Group("config", "See the configuration", newConfigPrint())
+	return cmdutil.Group("config", "Inspect the configuration", newConfigPrint())
 }
 
 func newConfigPrint() *cobra.Command {

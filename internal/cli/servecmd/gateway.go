@@ -51,13 +51,13 @@ func NewGateway() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gateway",
 		Short: "Put a cluster behind one address for Kafka and HTTP clients",
-		Long: `Serves the Kafka protocol as if it were the only broker of the cluster, and forwards
-each part of a request to the node that leads or coordinates it. It keeps nothing: run
-as many as you like, behind one balancer that --advertise names. On its HTTP address it
-sends what is asked of the HTTP gateway, and of operators' paths, on to nodes that are ready.
+		Long: `Serves the Kafka protocol as the cluster's only broker, and forwards each part of a request
+to the node that leads or coordinates it. It is stateless, so you can run several behind
+the load balancer that --advertise names. On its HTTP address it forwards the records API
+and the administrative routes to ready nodes.
 
-The nodes' addresses are read from etcd, or given with --nodes and, for HTTP,
---http-nodes. Both may be given: with these a gateway starts while etcd is away. Once it knows the nodes it needs no etcd.`,
+The gateway finds the nodes through etcd, or through --nodes and --http-nodes. With those
+two flags it can start while etcd is down. Once it knows the nodes it does not need etcd.`,
 		Example: `  raftsman gateway --nodes 10.0.0.1:9092,10.0.0.2:9092 --addr 0.0.0.0:9092 --advertise kafka.example.com:9092
   raftsman gateway --etcd-endpoints http://10.0.0.1:2379 --addr 0.0.0.0:9092 --advertise auto`,
 		Args: cmdutil.NoArgs,
@@ -66,15 +66,15 @@ The nodes' addresses are read from etcd, or given with --nodes and, for HTTP,
 	f := cmd.Flags()
 	c := &g.etcd.cfg
 	f.StringSliceVar(&g.nodes, "nodes", nil, "Kafka addresses of one or more nodes, HOST:PORT,...; the others are found through them")
-	f.StringVar(&g.listener, "node-listener", node.DefaultListener, "name of the nodes' Kafka listener that the gateway connects to, where etcd tells their addresses")
+	f.StringVar(&g.listener, "node-listener", node.DefaultListener, "name of the nodes' Kafka listener to connect to, when the addresses come from etcd")
 	f.StringVar(&g.addr, "addr", "127.0.0.1:9092", "address to serve the Kafka protocol on")
-	f.StringVar(&g.advertise, "advertise", "", "address that clients are told, such as the balancer's; auto is this host's first address that is not loopback (default: the bound one)")
+	f.StringVar(&g.advertise, "advertise", "", "address advertised to clients, such as the load balancer's; auto is this host's first non-loopback address (default: the bound address)")
 	f.StringVar(&c.HTTPAddr, "http-addr", "127.0.0.1:8080", "address to serve HTTP on: health, metrics, the HTTP gateway")
 	f.StringSliceVar(&g.httpNodes, "http-nodes", nil, "HTTP addresses of one or more nodes, HOST:PORT,...; the others are found through them")
-	f.IntVar(&g.http.MaxRequestBytes, "http-max-request-bytes", 4<<20, "bytes of a request to the HTTP gateway")
-	f.IntVar(&g.http.MaxRequests, "http-max-requests", 256, "requests to the HTTP gateway that are answered at once, and as many streams beside them; further ones are refused")
-	f.StringSliceVar(&g.http.AllowedHosts, "http-allowed-hosts", nil, "names by which the HTTP gateway may be called, besides addresses, localhost and the host's own; * is any")
-	f.StringSliceVar(&g.http.AllowedOrigins, "http-allowed-origins", nil, "web pages elsewhere that may call the HTTP gateway, such as https://ops.example.com; * is any")
+	f.IntVar(&g.http.MaxRequestBytes, "http-max-request-bytes", 4<<20, "maximum bytes of a request to the HTTP gateway")
+	f.IntVar(&g.http.MaxRequests, "http-max-requests", 256, "maximum concurrent requests to the HTTP gateway, and as many streams; further ones are refused")
+	f.StringSliceVar(&g.http.AllowedHosts, "http-allowed-hosts", nil, "host names that the HTTP gateway accepts, besides addresses, localhost and the host's own name; * is any")
+	f.StringSliceVar(&g.http.AllowedOrigins, "http-allowed-origins", nil, "origins of web pages that may call the HTTP gateway, such as https://ops.example.com; * is any")
 	f.StringVar(&c.Cluster, "cluster", "default", "name of the cluster, part of its keys in etcd")
 	f.StringSliceVar(&c.Etcd.Endpoints, "etcd-endpoints", nil, "etcd's client URLs (default: none with --nodes, else http://127.0.0.1:2379)")
 	f.StringVar(&c.Etcd.DiscoverySRV, "etcd-discovery-srv", "", "domain whose SRV records name etcd, instead of endpoints")
@@ -84,9 +84,9 @@ The nodes' addresses are read from etcd, or given with --nodes and, for HTTP,
 	f.StringVar(&c.Etcd.Key, "etcd-key", "", "key of the client certificate, PEM file")
 	f.StringVar(&c.Etcd.User, "etcd-user", "", "etcd user, as NAME or NAME:PASSWORD")
 	f.StringVar(&c.Etcd.PasswordFile, "etcd-password-file", "", "file with the etcd user's password")
-	f.IntVar(&g.limits.MaxConnections, "kafka-max-connections", 10_000, "connections of clients; further ones are refused")
+	f.IntVar(&g.limits.MaxConnections, "kafka-max-connections", 10_000, "maximum client connections; further ones are refused")
 	f.Int64Var(&g.limits.MaxRequestMemory, "kafka-max-request-memory", 512<<20, "bytes of all Kafka requests in flight; a request waits unread until it fits")
-	f.Int64Var(&g.limits.MaxResponseMemory, "kafka-max-response-memory", 512<<20, "bytes of all answers of nodes that clients have not taken yet; a node's answer waits until it fits")
+	f.Int64Var(&g.limits.MaxResponseMemory, "kafka-max-response-memory", 512<<20, "bytes of node responses that clients have not read yet; a response waits until it fits")
 	f.BoolVar(&c.PprofEnabled, "pprof", false, "serve /debug/pprof/ on the HTTP address")
 	g.etcd.bindTraces(f)
 	g.etcd.bindLog(f)
@@ -174,7 +174,7 @@ func (g *gatewayFlags) tracer(log *slog.Logger) (*tracing.Tracer, error) {
 		return nil, nil
 	}
 	if g.etcd.traceSample < 0 || g.etcd.traceSample > 1 {
-		return nil, exitcode.Invalid(fmt.Errorf("--trace-sample %v: use a part of all requests, from 0 to 1", g.etcd.traceSample))
+		return nil, exitcode.Invalid(fmt.Errorf("--trace-sample %v: use a fraction from 0 to 1", g.etcd.traceSample))
 	}
 	t, err := tracing.New(tracing.Config{Endpoint: c.TraceEndpoint, Sample: g.etcd.traceSample, Cluster: c.Cluster, Version: cmdutil.Version(), Logger: log})
 	if err != nil {
@@ -248,7 +248,7 @@ func (s *nodeSeeds) addresses(ctx context.Context) ([]string, error) {
 			}
 		}
 	} else {
-		err = fmt.Errorf("ask etcd where the nodes are: %w", err)
+		err = fmt.Errorf("read the nodes' addresses from etcd: %w", err)
 	}
 	all := slices.Clone(s.nodes)
 	for _, addr := range s.last {
@@ -257,7 +257,7 @@ func (s *nodeSeeds) addresses(ctx context.Context) ([]string, error) {
 		}
 	}
 	if len(all) > 0 && err != nil {
-		s.log.Debug("etcd does not answer", "err", err)
+		s.log.Debug("etcd does not respond", "err", err)
 		err = nil
 	}
 	return all, err

@@ -29,7 +29,7 @@ const (
 // useHugePages has the kernel back the beginning of the heap by huge pages, which
 // the runtime does not ask for. It has to come before that memory is in use. On a
 // virtual machine, the page faults of a heap in small pages cost a busy node more
-// than everything else it does (docs/performance.md).
+// than everything else it does (docs/adr/0025).
 func useHugePages(ctx context.Context) {
 	if mode, err := os.ReadFile("/proc/sys/vm/overcommit_memory"); err != nil || bytes.HasPrefix(mode, []byte("2")) {
 		return // addresses would count as memory

@@ -28,17 +28,17 @@ type joinFlags struct {
 }
 
 func (w *joinFlags) bind(f *pflag.FlagSet) {
-	f.BoolVar(&w.discover, "discover", false, "find the cluster on the local network, by UDP multicast, instead of --etcd-endpoints; listen on the address that it was found from")
-	f.BoolVar(&w.bootstrap, "bootstrap", false, "with --discover: make the cluster, etcd included, if there is none; nodes that start together agree on one")
-	f.StringVar(&w.join, "join", "", "HTTP address of any node of the cluster, HOST:PORT, to ask instead of --etcd-endpoints")
-	f.BoolVar(&w.discoverable, "discoverable", false, "answer nodes that use --discover, though this one knows its etcd from --etcd-endpoints or --join")
+	f.BoolVar(&w.discover, "discover", false, "find the cluster on the local network by UDP multicast, instead of --etcd-endpoints, and listen on that interface")
+	f.BoolVar(&w.bootstrap, "bootstrap", false, "with --discover: create the cluster and its etcd if there is none; nodes that start together agree on one")
+	f.StringVar(&w.join, "join", "", "HTTP address of any node of the cluster to join, HOST:PORT, instead of --etcd-endpoints")
+	f.BoolVar(&w.discoverable, "discoverable", false, "respond to nodes that use --discover, although this node uses --etcd-endpoints or --join")
 	f.StringVar(&w.group, "discover-group", discovery.DefaultGroup, "multicast address and port on which nodes find each other")
-	f.StringVar(&w.iface, "discover-interface", "", "network interface to find others on (default: that of the last start, else the one that the group is routed to)")
-	f.DurationVar(&w.timeout, "discover-timeout", 5*time.Second, "how long to listen before nobody is there")
-	f.StringVar(&w.secretFile, "cluster-secret-file", "", "file with a secret that all nodes share and sign with what they say to those that look for the cluster")
+	f.StringVar(&w.iface, "discover-interface", "", "network interface for discovery (default: that of the last start, else the one that the group is routed to)")
+	f.DurationVar(&w.timeout, "discover-timeout", 5*time.Second, "how long to wait for discovery replies")
+	f.StringVar(&w.secretFile, "cluster-secret-file", "", "file with a shared secret that signs discovery messages")
 	f.IntVar(&w.clientPort, "etcd-client-port", 2379, "port for clients of the etcd member that this node may run (--discover, --join)")
 	f.IntVar(&w.peerPort, "etcd-peer-port", 2380, "port for peers of the etcd member that this node may run (--discover, --join)")
-	f.DurationVar(&w.testDelay, "discover-test-delay", 0, "for tests: stop for up to this long between the steps of a first node's choice")
+	f.DurationVar(&w.testDelay, "discover-test-delay", 0, "for tests: pause for up to this long between the steps of bootstrapping")
 	_ = f.MarkHidden("discover-test-delay") // the flag is there
 }
 
@@ -58,10 +58,10 @@ func (w *joinFlags) check(from cmdutil.Origins) error {
 		}
 	}
 	if w.discover && w.join != "" {
-		wrong("--discover and --join exclude each other: give the one or the other")
+		wrong("--discover and --join exclude each other: give one of them")
 	}
 	if w.bootstrap && !w.discover {
-		wrong("--bootstrap needs --discover: nodes find out on the network which of them is the first")
+		wrong("--bootstrap needs --discover: nodes choose the first node by discovery")
 	}
 	if w.join != "" {
 		if host, port, err := net.SplitHostPort(w.join); err != nil || host == "" || port == "" {

@@ -34,9 +34,9 @@ func (n *nodeFlags) reloader(cmd *cobra.Command, from cmdutil.Origins) func() er
 			return fmt.Errorf("--log-level %q: %w", fresh.logLevel, err)
 		}
 		level.Set(l)
-		log.Info("read the settings again", "log_level", fresh.logLevel)
+		log.Info("reloaded the settings", "log_level", fresh.logLevel)
 		if waiting := changed(began, settingsOf(again.Flags(), from)); len(waiting) > 0 {
-			log.Warn("settings have changed that a restart is needed for", "settings", waiting)
+			log.Warn("some changed settings need a restart", "settings", waiting)
 		}
 		return nil
 	}

@@ -46,7 +46,7 @@ type nodeFlags struct {
 func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	c := &n.cfg
 	f.StringVar(&n.configFile, "config", cmdutil.DefaultConfigFile, "YAML file with settings by flag name")
-	f.Int32Var(&c.NodeID, "node-id", 0, "this node's id and Kafka broker id; 0 keeps the data directory's, or has etcd hand one out")
+	f.Int32Var(&c.NodeID, "node-id", 0, "this node's id and Kafka broker id; 0: keep the data directory's id, or get one from etcd")
 	f.StringVar(&c.DataDir, "data-dir", "", "directory for this node's data (required)")
 	f.StringVar(&c.Cluster, "cluster", "default", "name of the cluster, part of its keys in etcd")
 	f.StringVar(&c.Rack, "rack", "", "failure domain; replicas are spread over racks first")
@@ -59,52 +59,52 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.StringVar(&c.Etcd.User, "etcd-user", "", "etcd user, as NAME or NAME:PASSWORD")
 	f.StringVar(&c.Etcd.PasswordFile, "etcd-password-file", "", "file with the etcd user's password")
 	f.StringVar(&n.kafkaAddr, "kafka-addr", "127.0.0.1:9092", "address to serve the Kafka protocol on")
-	f.StringVar(&n.kafkaAdvertise, "kafka-advertise", "", "address that Kafka clients are told; auto is this host's first address that is not loopback (default: the bound one)")
-	f.StringArrayVar(&n.listeners, "kafka-listener", nil, "further Kafka listener, NAME=ADDR[,advertise=ADDR]; may be repeated")
-	f.StringVar(&c.KafkaGatewayAddr, "kafka-gateway-addr", "", "address to serve the Kafka protocol on as the only broker of the cluster, for clients that reach one address only (default: none)")
-	f.StringVar(&c.KafkaGatewayAdvertise, "kafka-gateway-advertise", "", "address that clients of --kafka-gateway-addr are told (default: the bound one)")
+	f.StringVar(&n.kafkaAdvertise, "kafka-advertise", "", "address advertised to Kafka clients; auto is this host's first non-loopback address (default: the bound address)")
+	f.StringArrayVar(&n.listeners, "kafka-listener", nil, "additional Kafka listener, NAME=ADDR[,advertise=ADDR]; may be repeated")
+	f.StringVar(&c.KafkaGatewayAddr, "kafka-gateway-addr", "", "address of a Kafka gateway on this node, for clients that reach only one address (default: none)")
+	f.StringVar(&c.KafkaGatewayAdvertise, "kafka-gateway-advertise", "", "address advertised to clients of --kafka-gateway-addr (default: the bound address)")
 	f.StringVar(&c.HTTPAddr, "http-addr", "127.0.0.1:8080", "address to serve HTTP on: health, metrics, gateway")
-	f.StringVar(&c.HTTPAdvertise, "http-advertise", "", "HTTP address that others are told (default: the bound one)")
-	f.IntVar(&c.HTTPMaxRequestBytes, "http-max-request-bytes", 4<<20, "bytes of a request to the HTTP gateway, without compression")
-	f.IntVar(&c.HTTPMaxRequests, "http-max-requests", 256, "requests to the HTTP gateway that are answered at once, and as many streams beside them; further ones are refused")
-	f.StringSliceVar(&c.HTTPAllowedHosts, "http-allowed-hosts", nil, "names by which the HTTP gateway may be called, besides addresses, localhost and the node's own; * is any")
-	f.StringSliceVar(&c.HTTPAllowedOrigins, "http-allowed-origins", nil, "web pages elsewhere that may call the HTTP gateway, such as https://ops.example.com; * is any")
-	f.StringVar(&c.PeerAddr, "peer-addr", "127.0.0.1:7070", "address to serve other nodes on")
-	f.StringVar(&c.PeerAdvertise, "peer-advertise", "", "address that other nodes are told (default: the bound one)")
-	f.DurationVar(&c.SessionTTL, "session-ttl", 10*time.Second, "life of the node's lease in etcd without a renewal")
+	f.StringVar(&c.HTTPAdvertise, "http-advertise", "", "advertised HTTP address (default: the bound address)")
+	f.IntVar(&c.HTTPMaxRequestBytes, "http-max-request-bytes", 4<<20, "maximum bytes of a request to the HTTP gateway, uncompressed")
+	f.IntVar(&c.HTTPMaxRequests, "http-max-requests", 256, "maximum concurrent requests to the HTTP gateway, and as many streams; further ones are refused")
+	f.StringSliceVar(&c.HTTPAllowedHosts, "http-allowed-hosts", nil, "host names that the HTTP gateway accepts, besides addresses, localhost and the node's own name; * is any")
+	f.StringSliceVar(&c.HTTPAllowedOrigins, "http-allowed-origins", nil, "origins of web pages that may call the HTTP gateway, such as https://ops.example.com; * is any")
+	f.StringVar(&c.PeerAddr, "peer-addr", "127.0.0.1:7070", "address to listen on for other nodes")
+	f.StringVar(&c.PeerAdvertise, "peer-advertise", "", "address advertised to other nodes (default: the bound address)")
+	f.DurationVar(&c.SessionTTL, "session-ttl", 10*time.Second, "time to live of the node's lease in etcd")
 	f.StringVar(&c.RaftStore, "raft-store", "wal", "wal: one write-ahead log for all partitions; boltdb: a raft-boltdb file for each")
-	f.BoolVar(&n.rebuildDamaged, "rebuild-damaged", true, "a node whose own log is damaged sets its data aside and is rebuilt from the others, if they have all of it; false: it refuses to start")
+	f.BoolVar(&n.rebuildDamaged, "rebuild-damaged", true, "rebuild a node with a corrupt log from the others, if they have all its data; false: refuse to start")
 	f.Int64Var(&c.WAL.FileSize, "wal-file-size", 64<<20, "bytes of one file of the write-ahead log; the default is lower on a small volume")
-	f.Int64Var(&c.WAL.SizeLimit, "wal-size-limit", 1<<30, "bytes that the write-ahead log is kept within; the default is lower on a small volume")
-	f.Int64Var(&c.MinFreeDisk, "min-free-disk", 512<<20, "bytes free on the data directory's disk below which no records are taken from clients; negative: no limit; the default is lower on a small volume")
+	f.Int64Var(&c.WAL.SizeLimit, "wal-size-limit", 1<<30, "maximum bytes of the write-ahead log; the default is lower on a small volume")
+	f.Int64Var(&c.MinFreeDisk, "min-free-disk", 512<<20, "free bytes on the data volume below which the node refuses records; negative: no limit; the default is lower on a small volume")
 	f.Int64Var(&c.SegmentBytes, "segment-bytes", 256<<20, "default segment.bytes of topics; the default is lower on a small volume")
-	f.Int64Var(&n.catchUpRate, "catchup-rate", 100<<20, "bytes of segments sent in a second to followers that are too far behind, all together; 0: no limit")
-	f.IntVar(&c.CatchUpConcurrency, "catchup-concurrency", 2, "followers that segments are sent to at once")
-	f.Int64Var(&n.compactionRate, "compaction-rate", 50<<20, "bytes a second that are read and written to compact topics, all together; 0: no limit")
-	f.Int64Var(&n.scrubRate, "scrub-rate", 4<<20, "bytes a second that are read in the background to find and mend damaged segments; 0: none")
-	f.Int64Var(&c.CompactionMemory, "compaction-memory", 128<<20, "bytes that compaction takes to remember keys; the default is lower with little memory")
-	f.Int64Var(&n.rebalanceRate, "rebalance-rate", 50<<20, "bytes a second that the node sends, and that it receives, for replicas that are moved or rebuilt; 0: no limit")
-	f.IntVar(&c.RebalanceMoves, "rebalance-moves", 8, "replicas that the winner moves at a time, in the whole cluster")
-	f.DurationVar(&n.rebuildDelay, "replica-rebuild-delay", 10*time.Minute, "how long a node may be away before the winner rebuilds its replicas elsewhere; 0: never")
-	f.DurationVar(&n.drainTimeout, "drain-timeout", 30*time.Second, "how long a node that stops waits for others to take over what it leads; 0: it does not wait")
-	f.DurationVar(&n.leaderReturn, "leader-return-delay", 45*time.Second, "how long a restarted node serves before leaderships return to it, when clients have dropped their old connections; 0: at once")
-	f.StringVar(&c.ReplicaSelector, "replica-selector", node.ReadLeader, "where consumers that name their rack (client.rack) read: leader, or rack-aware: from an in-sync replica in that rack")
-	f.BoolVar(&c.AutoCreateTopics, "auto-create-topics", true, "create a topic when a client asks for one that does not exist, as Kafka does")
-	f.Int32Var(&c.DefaultPartitions, "default-partitions", 1, "partitions of a topic created without a number")
-	f.Int16Var(&c.DefaultReplicationFactor, "default-replication-factor", 0, "replicas of a topic created without a number; 0: three, or as many as there are nodes")
+	f.Int64Var(&n.catchUpRate, "catchup-rate", 100<<20, "total bytes per second of segments sent to followers that are far behind; 0: no limit")
+	f.IntVar(&c.CatchUpConcurrency, "catchup-concurrency", 2, "maximum followers that receive segments at once")
+	f.Int64Var(&n.compactionRate, "compaction-rate", 50<<20, "total bytes per second that compaction reads and writes; 0: no limit")
+	f.Int64Var(&n.scrubRate, "scrub-rate", 4<<20, "bytes per second read in the background to find and repair corrupt segments; 0: off")
+	f.Int64Var(&c.CompactionMemory, "compaction-memory", 128<<20, "bytes of memory for the keys of a compaction; the default is lower with little memory")
+	f.Int64Var(&n.rebalanceRate, "rebalance-rate", 50<<20, "bytes per second that the node sends, and receives, to move or rebuild replicas; 0: no limit")
+	f.IntVar(&c.RebalanceMoves, "rebalance-moves", 8, "replicas that the controller moves at once, in the whole cluster")
+	f.DurationVar(&n.rebuildDelay, "replica-rebuild-delay", 10*time.Minute, "how long a node may be down before the controller rebuilds its replicas elsewhere; 0: never")
+	f.DurationVar(&n.drainTimeout, "drain-timeout", 30*time.Second, "how long a stopping node waits for its leadership transfers; 0: do not wait")
+	f.DurationVar(&n.leaderReturn, "leader-return-delay", 45*time.Second, "how long a restarted node serves before it gets leaderships back, so that clients drop their old connections; 0: at once")
+	f.StringVar(&c.ReplicaSelector, "replica-selector", node.ReadLeader, "where consumers with a client.rack read: leader, or rack-aware (an in-sync replica in their rack)")
+	f.BoolVar(&c.AutoCreateTopics, "auto-create-topics", true, "create a topic when a client requests one that does not exist, as Kafka does")
+	f.Int32Var(&c.DefaultPartitions, "default-partitions", 1, "default number of partitions of a new topic")
+	f.Int16Var(&c.DefaultReplicationFactor, "default-replication-factor", 0, "default replication factor of a new topic; 0: three, or the number of nodes if lower")
 	f.BoolVar(&c.RaiseTwoReplicas, "raise-two-replicas", false, "give three replicas to a topic that is created with two, which would not survive the loss of a node (raise.two.replicas.enable)")
 	f.Int32Var(&c.MessageMaxBytes, "message-max-bytes", 1_048_588, "default max.message.bytes of topics")
 	f.Int64Var(&c.KafkaMaxRequestMemory, "kafka-max-request-memory", 512<<20, "bytes of all Kafka requests in flight; a request waits unread until it fits; the default is lower with little memory")
-	f.Int64Var(&c.KafkaMaxResponseMemory, "kafka-max-response-memory", 512<<20, "bytes of all Kafka responses that clients have not taken yet; fetches get less as it fills up; the default is lower with little memory")
+	f.Int64Var(&c.KafkaMaxResponseMemory, "kafka-max-response-memory", 512<<20, "bytes of Kafka responses that clients have not read yet; fetches shrink as it fills; the default is lower with little memory")
 	f.Int64Var(&c.MemoryLimit, "memory-limit", 0, "bytes of memory that caches, budgets and max-replicas are derived from; 0: the container's limit, or else the machine's memory")
-	f.IntVar(&c.MaxReplicas, "max-replicas", 0, "replicas that this node may be given; 0: one for each 512 KiB of memory-limit; negative: no limit")
-	f.IntVar(&c.MetricsTopics, "metrics-topics", 100, "topics that have metrics of their own, the first to come; the others are counted together; 0: none have")
+	f.IntVar(&c.MaxReplicas, "max-replicas", 0, "maximum replicas on this node; 0: one per 512 KiB of memory-limit; negative: no limit")
+	f.IntVar(&c.MetricsTopics, "metrics-topics", 100, "number of topics with their own metric series; the others are counted together")
 	n.bindTraces(f)
 	n.bindGroups(f)
 	n.join.bind(f)
-	f.DurationVar(&c.HeartbeatTimeout, "heartbeat-timeout", 40*time.Second, "how long a replica waits for its leader before raft lets it stand for election by itself; lost nodes are noticed much earlier")
+	f.DurationVar(&c.HeartbeatTimeout, "heartbeat-timeout", 40*time.Second, "raft's own timeout before a follower campaigns; failed nodes are detected much earlier")
 	f.DurationVar(&c.ElectionTimeout, "election-timeout", 0, "how long a candidate waits for votes; 0: as heartbeat-timeout")
-	f.DurationVar(&c.LeaderLease, "leader-lease", 2*time.Second, "how long a leader leads while the nodes of a majority of its replicas can't be reached")
+	f.DurationVar(&c.LeaderLease, "leader-lease", 2*time.Second, "how long a leader keeps leading while it can't reach a majority of its replicas")
 	f.BoolVar(&c.PprofEnabled, "pprof", false, "serve /debug/pprof/ on the HTTP address")
 	n.bindLog(f)
 }
@@ -112,21 +112,21 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 // bindTraces binds what nodes and gateways have in common of traces.
 func (n *nodeFlags) bindTraces(f *pflag.FlagSet) {
 	f.StringVar(&n.cfg.TraceEndpoint, "trace-endpoint", "", "OpenTelemetry collector to send traces of produce requests to, over gRPC, http://HOST:4317 (default: none)")
-	f.Float64Var(&n.traceSample, "trace-sample", 0.01, "part of produce requests that is traced, from 0 to 1, besides those that come from a trace")
+	f.Float64Var(&n.traceSample, "trace-sample", 0.01, "fraction of produce requests to trace, from 0 to 1, besides those that are already part of a trace")
 }
 
 // bindGroups binds the settings of consumer groups. Kafka's names are in the help.
 func (n *nodeFlags) bindGroups(f *pflag.FlagSet) {
 	g := &n.cfg.Groups
-	f.Int32Var(&g.TopicPartitions, "offsets-topic-partitions", 50, "partitions of __consumer_offsets when it is made (offsets.topic.num.partitions)")
-	f.Int16Var(&g.TopicReplicationFactor, "offsets-topic-replication-factor", 0, "replicas of __consumer_offsets when it is made (offsets.topic.replication.factor); 0: three, or as many as there are nodes")
+	f.Int32Var(&g.TopicPartitions, "offsets-topic-partitions", 50, "partitions of __consumer_offsets at its creation (offsets.topic.num.partitions)")
+	f.Int16Var(&g.TopicReplicationFactor, "offsets-topic-replication-factor", 0, "replication factor of __consumer_offsets (offsets.topic.replication.factor); 0: three, or the number of nodes if lower")
 	f.DurationVar(&g.MinSessionTimeout, "group-min-session-timeout", 6*time.Second, "shortest session timeout that a group's member may ask for (group.min.session.timeout.ms)")
 	f.DurationVar(&g.MaxSessionTimeout, "group-max-session-timeout", 30*time.Minute, "longest session timeout that a group's member may ask for (group.max.session.timeout.ms)")
 	f.DurationVar(&n.initialDelay, "group-initial-rebalance-delay", 3*time.Second, "how long the first rebalance of an empty group waits for more members (group.initial.rebalance.delay.ms); 0: it does not wait")
-	f.IntVar(&g.MaxSize, "group-max-size", math.MaxInt32, "members that a group may have (group.max.size)")
-	f.DurationVar(&n.retention, "offsets-retention", 7*24*time.Hour, "how long committed offsets outlive the use of their group (offsets.retention.minutes); 0: for ever")
-	f.DurationVar(&g.OffsetsRetentionCheck, "offsets-retention-check-interval", 10*time.Minute, "how often offsets are looked at for expiry (offsets.retention.check.interval.ms)")
-	f.IntVar(&g.MaxOffsetMetadata, "offset-metadata-max-bytes", 4096, "bytes of metadata that a committed offset may have (offset.metadata.max.bytes)")
+	f.IntVar(&g.MaxSize, "group-max-size", math.MaxInt32, "maximum members of a group (group.max.size)")
+	f.DurationVar(&n.retention, "offsets-retention", 7*24*time.Hour, "how long the offsets of an unused group are kept (offsets.retention.minutes); 0: forever")
+	f.DurationVar(&g.OffsetsRetentionCheck, "offsets-retention-check-interval", 10*time.Minute, "how often offsets are checked for expiry (offsets.retention.check.interval.ms)")
+	f.IntVar(&g.MaxOffsetMetadata, "offset-metadata-max-bytes", 4096, "maximum bytes of metadata of a committed offset (offset.metadata.max.bytes)")
 }
 
 func (n *nodeFlags) bindLog(f *pflag.FlagSet) {
@@ -206,6 +206,12 @@ func NewServe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a node",
+		Long: `Runs a node until SIGTERM or SIGINT, and then transfers its leaderships. It needs --data-dir,
+and one of --etcd-endpoints, --join or --discover unless etcd runs on this host. All ports listen
+on loopback by default.
+
+Each flag can also be set as RAFTSMAN_<FLAG> in the environment or in the --config file.
+docs/reference/configuration.md lists the settings by topic.`,
 		Example: `  raftsman serve --node-id 1 --data-dir /var/lib/raftsman \
     --etcd-endpoints http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379 \
     --kafka-addr 0.0.0.0:9092 --kafka-advertise auto --peer-addr 0.0.0.0:7070 --http-addr 0.0.0.0:8080
@@ -236,7 +242,7 @@ func NewServe() *cobra.Command {
 // survive: waiting for a disk that failed could take for ever, and the other
 // nodes take over as soon as the connections break.
 func endNow(err error) {
-	cmdutil.FlushLog(cmdutil.DiskFailureFlushTimeout, "raftsman: this node's disk failed, it ends at once; replace or mend the disk before it is started again:", err)
+	cmdutil.FlushLog(cmdutil.DiskFailureFlushTimeout, "raftsman: this node's disk failed, so it exits at once; replace or repair the disk before you restart it:", err)
 	os.Exit(1)
 }
 

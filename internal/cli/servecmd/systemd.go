@@ -45,12 +45,12 @@ func supervise(ctx context.Context, n supervised, reload func() error, log *slog
 	signal.Notify(hangup, syscall.SIGHUP)
 	s := supervisor{node: n, reload: reload, hangup: hangup, log: log, tell: func(state string) {
 		if _, err := daemon.SdNotify(false, state); err != nil {
-			log.Warn("systemd can't be told of this node", "err", err)
+			log.Warn("cannot notify systemd", "err", err)
 		}
 	}}
 	var err error
 	if s.watchdog, err = daemon.SdWatchdogEnabled(false); err != nil {
-		log.Warn("systemd's watchdog gets no signs of life", "err", err)
+		log.Warn("cannot notify the systemd watchdog", "err", err)
 	}
 	ended := make(chan struct{})
 	var wg sync.WaitGroup
@@ -79,7 +79,7 @@ func (s *supervisor) run(stopping, ended <-chan struct{}) {
 			return
 		case <-stopping:
 			stopping, ready = nil, nil
-			s.tell(daemon.SdNotifyStopping + "\nSTATUS=handing over what this node leads")
+			s.tell(daemon.SdNotifyStopping + "\nSTATUS=transferring leaderships")
 			continue
 		case <-ready:
 			ready, serving = nil, true
@@ -97,7 +97,7 @@ func (s *supervisor) run(stopping, ended <-chan struct{}) {
 // was paused nothing can be said about its loops.
 func (s *supervisor) sign(serving, stopping, paused bool) {
 	if err := s.node.Alive(); err != nil && !paused {
-		s.log.Error("this node has to be started again; systemd does so if the unit has a watchdog", "err", err)
+		s.log.Error("the node is stuck", "do", "restart it; systemd does so if the unit has a watchdog", "err", err)
 		return
 	}
 	state := daemon.SdNotifyWatchdog
@@ -116,7 +116,7 @@ func (s *supervisor) reloadNow(serving bool) {
 		s.tell(fmt.Sprintf("%s\nMONOTONIC_USEC=%d", daemon.SdNotifyReloading, monotonic()))
 	}
 	if err := s.reload(); err != nil {
-		s.log.Error("the settings could not be read again: those of before stay", "err", err)
+		s.log.Error("cannot reload the settings; keeping the current ones", "err", err)
 	}
 	if serving {
 		s.tell(daemon.SdNotifyReady + "\nSTATUS=" + s.node.Status())

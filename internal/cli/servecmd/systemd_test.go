@@ -101,7 +101,7 @@ func TestSupervisor(t *testing.T) {
 		p.falls(nil)
 		close(stopping)
 		time.Sleep(3 * time.Second)
-		expect("when it stops", "STOPPING=1\nSTATUS=handing over what this node leads", "WATCHDOG=1")
+		expect("when it stops", "STOPPING=1\nSTATUS=transferring leaderships", "WATCHDOG=1")
 		close(ended)
 		<-gone
 	})

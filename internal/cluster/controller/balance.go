@@ -88,7 +88,7 @@ func (w *world) spreadRacks() {
 				from = i
 			}
 		}
-		w.move(p, from, to, "racks are evened out")
+		w.move(p, from, to, "balancing racks")
 	}
 }
 
@@ -157,7 +157,7 @@ func (b *balancer) level() bool {
 			return false
 		}
 		b.index()
-		if b.give(from, takers, "replicas are evened out",
+		if b.give(from, takers, "balancing replicas",
 			func(to *node, _ int64) bool { return from.replicas-to.replicas >= 2 },
 			func(to *node) int64 { // the size that evens out the bytes along with the replicas
 				return (from.bytes - to.bytes) / int64(from.replicas-to.replicas)
@@ -191,7 +191,7 @@ func (b *balancer) levelBytes() bool {
 			continue
 		}
 		b.index()
-		if b.give(from, takers, "bytes are evened out",
+		if b.give(from, takers, "balancing bytes",
 			func(to *node, size int64) bool { return out(to) && size > 0 && size < from.bytes-to.bytes },
 			func(to *node) int64 { return (from.bytes - to.bytes) / 2 }) {
 			return true

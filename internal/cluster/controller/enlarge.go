@@ -27,7 +27,7 @@ func enlarge(w *world) {
 			topic.ReplicationFactor = int16(want)
 			w.changes = append(w.changes, Change{
 				Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: name, Partition: -1}, Topic: topic,
-				Reason: fmt.Sprintf("%d nodes take replicas now, and it shall have %d", len(w.takers), want),
+				Reason: fmt.Sprintf("%d nodes accept replicas now, and it needs %d", len(w.takers), want),
 			})
 		}
 		for i := range parts {
@@ -88,7 +88,7 @@ func followSize(w *world) {
 			topic.ReplicationFactor = int16(fewest)
 			w.changes = append(w.changes, Change{
 				Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: name, Partition: -1}, Topic: topic,
-				Reason: "all its partitions have as many",
+				Reason: "all its partitions have that many",
 			})
 		}
 	}

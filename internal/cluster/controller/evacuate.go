@@ -71,7 +71,7 @@ func (w *world) findLeaving() (some bool) {
 		case n.wish == cluster.WishDecommissioned:
 			n.leaving = fmt.Sprintf("node %d is decommissioned", n.id)
 		case late:
-			n.leaving = fmt.Sprintf("node %d has been away for %s", n.id, w.facts.RebuildDelay)
+			n.leaving = fmt.Sprintf("node %d has been down for %s", n.id, w.facts.RebuildDelay)
 		default:
 			continue
 		}
@@ -80,7 +80,7 @@ func (w *world) findLeaving() (some bool) {
 	if 2*away > holders {
 		w.pending = true
 		w.blocked(cluster.TopicPartition{Partition: -1}, fmt.Sprintf(
-			"%d of the %d nodes that hold replicas are away at once: nothing is rebuilt before most of them are back", away, holders))
+			"%d of the %d nodes that hold replicas are down at once: nothing is rebuilt until most of them are back", away, holders))
 		return false
 	}
 	return some
@@ -116,7 +116,7 @@ func (w *world) rehome(p *part, index int) {
 		if to = w.best(taken, w.here, p.bytes); to == nil {
 			why := fmt.Sprintf("%d replicas need as many ready nodes, there are %d", len(p.nodes), len(w.takers))
 			if len(w.takers) >= len(p.nodes) {
-				why = "every ready node has one of the partition already, has one that is not removed yet, or has no room for one"
+				why = "every ready node already has a replica of the partition, is still removing one, or has no room for one"
 			}
 			w.blocked(p.tp, fmt.Sprintf("%s, and its replicas have nowhere to go: %s", from.leaving, why))
 			return

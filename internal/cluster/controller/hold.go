@@ -8,10 +8,10 @@ import "github.com/raftsman/raftsman/internal/cluster"
 // that were placed before.
 func hold(view *cluster.View, tp cluster.TopicPartition, ever int32) (at cluster.TopicPartition, why string) {
 	if tp.Partition < ever {
-		return tp, "its assignment was deleted from etcd, and a partition is never begun anew; put it back from what the nodes know: raftsman cluster restore-metadata"
+		return tp, "its assignment was deleted from etcd, and a partition is never re-created; restore it from the nodes: raftsman cluster restore-metadata"
 	}
 	if why, broken := view.Broken["replica-ids"]; broken {
-		return cluster.TopicPartition{Topic: tp.Topic, Partition: -1}, "the key replica-ids makes no sense and must be mended: " + why
+		return cluster.TopicPartition{Topic: tp.Topic, Partition: -1}, "the key replica-ids is invalid and must be fixed: " + why
 	}
 	return at, ""
 }

@@ -48,7 +48,7 @@ func TestUnreadableCounter(t *testing.T) {
 	for _, line := range []string{"node 1", "topic t id=T partitions=3 rf=1", "broken replica-ids"} {
 		m.do(t, line)
 	}
-	if got := m.do(t, "plan"); got != "blocked t: the key replica-ids makes no sense and must be mended: nonsense\n" {
+	if got := m.do(t, "plan"); got != "blocked t: the key replica-ids is invalid and must be fixed: nonsense\n" {
 		t.Error(got)
 	}
 }

@@ -54,7 +54,7 @@ func (w *world) reorder(room int, system bool) {
 		for _, n := range members[i] {
 			replicas = append(replicas, p.a.Replicas[slices.Index(p.nodes, n)])
 		}
-		w.replace(p, replicas, "leaderships are evened out")
+		w.replace(p, replicas, "balancing leaderships")
 	}
 }
 

@@ -85,7 +85,7 @@ func (o *operator) step(id string, op *cluster.Op) {
 	case op.State != "" && op.State != cluster.OpPending && !begun:
 		o.end(op, cluster.OpRefused, fmt.Sprintf("unknown state %q: leave it out", op.State))
 	case op.Cancel && !begun:
-		o.end(op, cluster.OpCancelled, "it had not begun")
+		o.end(op, cluster.OpCancelled, "it had not started")
 	case op.Kind == cluster.OpMove || op.Kind == cluster.OpTransfer:
 		o.stepPartition(op, begun)
 	case op.Kind == cluster.OpReplicationFactor:

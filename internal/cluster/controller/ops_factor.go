@@ -32,7 +32,7 @@ func (o *operator) stepFactor(id string, op *cluster.Op, begun bool) {
 	if !known {
 		topic.ReplicationFactor = op.ReplicationFactor
 		o.changes = append(o.changes, Change{
-			Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: op.Topic, Partition: -1}, Topic: topic, Reason: "an operator asked for it",
+			Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: op.Topic, Partition: -1}, Topic: topic, Reason: "an operator requested it",
 		})
 	}
 	s, progress := o.topics[op.Topic], cluster.Progress{Total: int(topic.Partitions)}

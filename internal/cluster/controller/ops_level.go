@@ -19,7 +19,7 @@ func (o *operator) raise(op *cluster.Op) {
 	_, broken := o.view.Broken["level"]
 	switch {
 	case broken:
-		o.end(op, cluster.OpRefused, "the key level makes no sense, mend it first")
+		o.end(op, cluster.OpRefused, "the key level is invalid, fix it first")
 		return
 	case r.Possible == r.Level && len(r.HeldBack) > 0:
 		o.end(op, cluster.OpRefused, strings.Join(r.HeldBack, "; "))
@@ -27,7 +27,7 @@ func (o *operator) raise(op *cluster.Op) {
 	}
 	op.Started = o.time()
 	if r.Possible == r.Level {
-		o.end(op, cluster.OpDone, fmt.Sprintf("the cluster is at level %d already, and no node knows a higher one", r.Level))
+		o.end(op, cluster.OpDone, fmt.Sprintf("the cluster is already at level %d, and no node supports a higher one", r.Level))
 		return
 	}
 	to := cluster.Level{Level: r.Possible}
@@ -38,7 +38,7 @@ func (o *operator) raise(op *cluster.Op) {
 	}
 	o.changes = append(o.changes, Change{
 		Kind: cluster.Raise, Level: to, Revision: o.view.Level.ModRevision, NodesRevision: o.view.Revision,
-		Reason: "an operator asks for it, and all nodes know it",
+		Reason: "an operator requested it, and all nodes support it",
 	})
 	o.end(op, cluster.OpDone, fmt.Sprintf("the cluster is at level %d: nodes of older versions can't start any more", r.Possible))
 }

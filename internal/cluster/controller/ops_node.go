@@ -19,7 +19,7 @@ func (o *operator) stepNode(id string, op *cluster.Op, begun bool) {
 		}
 		return
 	case broken:
-		o.wait(op, fmt.Sprintf("config/nodes/%d makes no sense, mend or delete it", op.Node))
+		o.wait(op, fmt.Sprintf("config/nodes/%d is invalid, fix or delete it", op.Node))
 		if begun {
 			op.State = cluster.OpRunning
 		}
@@ -37,7 +37,7 @@ func (o *operator) stepNode(id string, op *cluster.Op, begun bool) {
 	switch {
 	case !begun:
 		if why := refuse(n); why != "" && !op.Force {
-			o.end(op, cluster.OpRefused, why+` ("force":true does it all the same)`)
+			o.end(op, cluster.OpRefused, why+` ("force":true overrides this)`)
 			return
 		}
 		o.supersede(id, op)
@@ -49,7 +49,7 @@ func (o *operator) stepNode(id string, op *cluster.Op, begun bool) {
 		return
 	case op.Cancel:
 		o.wish(n, "")
-		o.end(op, cluster.OpCancelled, "node "+fmt.Sprint(n.id)+" serves again; what has moved stays where it is")
+		o.end(op, cluster.OpCancelled, "node "+fmt.Sprint(n.id)+" serves again; replicas that have moved stay where they are")
 		return
 	}
 	p := *op.Progress
@@ -211,7 +211,7 @@ func (o *operator) decommissionProgress(id string, op *cluster.Op, n *node) {
 	p.BytesDone = max(p.BytesDone, p.BytesTotal-bytes)
 	op.Reason = ""
 	if left == 0 && !o.wishes[n] {
-		o.end(op, cluster.OpDone, fmt.Sprintf("node %d holds nothing any more: it may be stopped for good", n.id))
+		o.end(op, cluster.OpDone, fmt.Sprintf("node %d holds no replicas any more and can be stopped permanently", n.id))
 		return
 	}
 	o.estimate(id, op, n)

@@ -62,12 +62,12 @@ func (o *operator) beginMove(op *cluster.Op, p *part) {
 		fresh++
 	}
 	if rf := int(o.view.Topics[op.Topic].ReplicationFactor); len(want) != rf && !op.Resize && !op.Force {
-		o.end(op, cluster.OpRefused, fmt.Sprintf(`the topic has %d replicas, not %d ("force":true does it all the same)`, rf, len(want)))
+		o.end(op, cluster.OpRefused, fmt.Sprintf(`the topic has %d replicas, not %d ("force":true overrides this)`, rf, len(want)))
 		return
 	}
 	if slices.Equal(want, p.a.Replicas) && p.settled() {
 		op.Started = o.time()
-		o.end(op, cluster.OpDone, "it is there already")
+		o.end(op, cluster.OpDone, "the replicas are already there")
 		return
 	}
 	if why := o.unsettled(p); why != "" {
@@ -105,13 +105,13 @@ func (o *operator) moveRefusal(n *node, id int32, force bool) string {
 	case n == nil || !n.up && n.replicas == 0:
 		return fmt.Sprintf("node %d is unknown: %s", id, o.known())
 	case !n.up:
-		return fmt.Sprintf("node %d is away", id)
+		return fmt.Sprintf("node %d is down", id)
 	case n.state == cluster.StateFull:
 		return fmt.Sprintf("the disk of node %d is full", id)
 	case n.state != cluster.StateReady:
 		return fmt.Sprintf("node %d is %s", id, n.state)
 	case n.wish != "" && !force:
-		return fmt.Sprintf(`node %d is %s ("force":true does it all the same)`, id, n.wish)
+		return fmt.Sprintf(`node %d is %s ("force":true overrides this)`, id, n.wish)
 	}
 	return ""
 }
@@ -166,7 +166,7 @@ func (o *operator) beginTransfer(op *cluster.Op, p *part) {
 	}
 	switch n := p.nodes[i]; {
 	case !o.live(p.a.Replicas[i]):
-		o.end(op, cluster.OpRefused, fmt.Sprintf("node %d is away", n.id))
+		o.end(op, cluster.OpRefused, fmt.Sprintf("node %d is down", n.id))
 		return
 	case n.wish != "" || n.state != cluster.StateReady:
 		state := n.wish
@@ -192,7 +192,7 @@ func (o *operator) beginTransfer(op *cluster.Op, p *part) {
 	if i > 0 {
 		o.assign(op, p, slices.Concat(p.a.Replicas[i:i+1], p.a.Replicas[:i], p.a.Replicas[i+1:]))
 	} else if p.leader.id == op.Node {
-		o.end(op, cluster.OpDone, fmt.Sprintf("node %d leads already", op.Node))
+		o.end(op, cluster.OpDone, fmt.Sprintf("node %d already leads", op.Node))
 	}
 }
 
@@ -201,7 +201,7 @@ func (o *operator) follow(op *cluster.Op, p *part) {
 	if p.a.Generation < op.Generation { // its assignment was never written
 		op.State, op.Generation = cluster.OpPending, 0
 		if op.Cancel {
-			o.end(op, cluster.OpCancelled, "it had not begun")
+			o.end(op, cluster.OpCancelled, "it had not started")
 			return
 		}
 		if op.Kind == cluster.OpMove {
@@ -230,9 +230,9 @@ func (o *operator) followTransfer(op *cluster.Op, p *part) {
 	case p.leader != nil && p.leader.id == op.Node:
 		o.end(op, cluster.OpDone, fmt.Sprintf("node %d leads", op.Node))
 	case n.id != op.Node:
-		o.end(op, cluster.OpFailed, fmt.Sprintf("node %d is preferred by now, by a later change", n.id))
+		o.end(op, cluster.OpFailed, fmt.Sprintf("node %d is now preferred because of a later change", n.id))
 	case !n.up || n.wish != "":
-		o.end(op, cluster.OpFailed, fmt.Sprintf("node %d is away or drained by now", n.id))
+		o.end(op, cluster.OpFailed, fmt.Sprintf("node %d is now down or drained", n.id))
 	}
 }
 
@@ -243,7 +243,7 @@ func (o *operator) followMove(op *cluster.Op, p *part) {
 	}
 	switch {
 	case !same:
-		o.end(op, cluster.OpFailed, "its replicas are elsewhere by now, by a later change: "+cluster.FormatReplicas(p.a.Replicas))
+		o.end(op, cluster.OpFailed, "a later change has moved its replicas elsewhere: "+cluster.FormatReplicas(p.a.Replicas))
 		return
 	case p.settled():
 		o.end(op, cluster.OpDone, "")

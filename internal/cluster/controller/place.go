@@ -101,7 +101,7 @@ func (w *world) placeWanted(tp cluster.TopicPartition, topic cluster.Topic) bool
 	want := topic.Replicas[tp.Partition]
 	for _, id := range want {
 		if n := w.nodes[id]; n == nil || !n.up {
-			w.blocked(tp, fmt.Sprintf("it is wanted on node %d, which is not there; bring the node back, or delete the topic", id))
+			w.blocked(tp, fmt.Sprintf("it is assigned to node %d, which is not registered; bring the node back, or delete the topic", id))
 			return false
 		}
 	}

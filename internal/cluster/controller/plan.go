@@ -121,7 +121,7 @@ func reincarnate(w *world) {
 		why := fmt.Sprintf("the disk of node %d was wiped", n.id)
 		freed := slices.Contains(n.freed, p.a.Replicas[wiped].ID)
 		if freed {
-			why = fmt.Sprintf("node %d has freed replica %d", n.id, p.a.Replicas[wiped].ID)
+			why = fmt.Sprintf("node %d has removed replica %d", n.id, p.a.Replicas[wiped].ID)
 		}
 		// With a leader the members are between the former ones and these: most of
 		// either will do.

@@ -37,12 +37,12 @@ func Run(ctx context.Context, l *election.Leadership, store *cluster.Store, opts
 		fenced: store.Fenced(l.Token), blocked: map[string]bool{}, opts: opts,
 		away: map[int32]time.Time{}, written: map[string]time.Time{},
 	}
-	logger.Info("this node is the winner", "key", l.Token.Key, "revision", l.Token.CreateRevision)
+	logger.Info("this node is the controller", "key", l.Token.Key, "revision", l.Token.CreateRevision)
 	err := t.run(ctx)
 	if cause := l.Err(); errors.Is(cause, election.ErrExpired) || errors.Is(cause, election.ErrLeaseGone) || errors.Is(cause, election.ErrKeyLost) {
 		t.confirm(context.WithoutCancel(ctx))
 	}
-	logger.Info("this node is no longer the winner", "cause", context.Cause(ctx), "err", err)
+	logger.Info("this node is no longer the controller", "cause", context.Cause(ctx), "err", err)
 	return err
 }
 
@@ -76,7 +76,7 @@ func (t *term) run(ctx context.Context) error {
 			case errors.Is(err, cluster.ErrFenced):
 				return err
 			case err != nil:
-				t.logger.Warn("the winner's round failed, trying again", "err", err)
+				t.logger.Warn("the controller's round failed, retrying", "err", err)
 				_ = pace.Sleep(ctx, pace.Jitter(backoff.Next())) // the loop looks at ctx
 				continue
 			case rev > 0:
@@ -175,14 +175,14 @@ func (t *term) watchAway(view *cluster.View, now time.Time) {
 			continue
 		}
 		if _, up := view.Nodes[id]; up {
-			t.logger.Info("a node that was away is back", "node", id)
+			t.logger.Info("a node is back", "node", id)
 		}
 		delete(t.away, id)
 	}
 	for id := range missing {
 		if _, known := t.away[id]; !known {
 			t.away[id] = now
-			t.logger.Warn("a node that holds replicas is away", "node", id, "rebuilt_after", t.opts.RebuildDelay)
+			t.logger.Warn("a node that holds replicas is down", "node", id, "rebuilt_after", t.opts.RebuildDelay)
 		}
 	}
 }
@@ -229,7 +229,7 @@ func (t *term) reportFenced(err error, kv ...any) {
 	if fenced.Winner != nil {
 		winner, node = fenced.Winner.CreateRevision, fenced.Winner.Node
 	}
-	t.logger.Warn("transaction refused: this node's leadership is over",
+	t.logger.Warn("transaction refused: this node is no longer the controller",
 		append(kv, "token_revision", fenced.Token.CreateRevision, "winner", node, "winner_revision", winner)...)
 }
 

@@ -171,7 +171,7 @@ func TestNodeThatStaysAwayIsRebuilt(t *testing.T) {
 	if on(before, 5) == 0 || len(v.Nodes) != 4 {
 		t.Fatalf("%d replicas before, nodes %v", on(before, 5), v.Nodes)
 	}
-	if !n.logs.has(`msg="a node that holds replicas is away" node=5`) || !n.logs.has("node 5 has been away for 500ms") {
+	if !n.logs.has(`msg="a node that holds replicas is down" node=5`) || !n.logs.has("node 5 has been down for 500ms") {
 		t.Errorf("the log does not tell:\n%s", n.logs.all.String())
 	}
 }
@@ -183,9 +183,9 @@ func TestNodeThatReturnsKeepsItsReplicas(t *testing.T) {
 	if _, err := c.Delete(t.Context(), n.store.Keys().Node(4)); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "it was noticed", func() bool { return n.logs.has("a node that holds replicas is away") })
+	testetcd.Eventually(t, "it was noticed", func() bool { return n.logs.has("a node that holds replicas is down") })
 	register(t, c, n, 4, "i4")
-	testetcd.Eventually(t, "its return was noticed", func() bool { return n.logs.has("a node that was away is back") })
+	testetcd.Eventually(t, "its return was noticed", func() bool { return n.logs.has("a node is back") })
 	for tp, a := range n.store.View().Assignments {
 		if !reflect.DeepEqual(a, before.Assignments[tp]) {
 			t.Errorf("%s was changed: %+v", tp, a)

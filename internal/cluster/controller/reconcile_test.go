@@ -248,7 +248,7 @@ func TestTermEndsWhenFenced(t *testing.T) {
 	if err := controller.Run(t.Context(), la, a.store, controller.Options{}, a.log); !errors.Is(err, cluster.ErrFenced) {
 		t.Fatalf("term ended with %v", err)
 	}
-	for _, s := range []string{"refused: another node has won",
+	for _, s := range []string{"refused: another node is the controller",
 		fmt.Sprintf("token_revision=%d", la.Token.CreateRevision), fmt.Sprintf("winner_revision=%d", lb.Token.CreateRevision)} {
 		if !a.logs.has(s) {
 			t.Errorf("the log lacks %q:\n%s", s, a.logs.all.String())

@@ -22,7 +22,7 @@ func Recover(view *cluster.View, tp cluster.TopicPartition, note cluster.Recover
 	case view.Meta == nil || !ok:
 		return Change{}, fmt.Errorf("partition %s has no assignment", tp)
 	case view.IsBroken(tp):
-		return Change{}, fmt.Errorf("the assignment or the topic of %s makes no sense in etcd: mend the key first", tp)
+		return Change{}, fmt.Errorf("the assignment or the topic of %s is invalid in etcd: fix the key first", tp)
 	}
 	if _, dead := view.Deleted[a.TopicID]; dead {
 		return Change{}, fmt.Errorf("the topic of %s is being deleted", tp)
@@ -33,7 +33,7 @@ func Recover(view *cluster.View, tp cluster.TopicPartition, note cluster.Recover
 	}
 	empty := note.From == 0
 	if !empty && (survivor.Node == 0 || a.IsGivenUp(note.From)) {
-		return Change{}, fmt.Errorf("replica %d is none of partition %s: they are %s", note.From, tp, cluster.FormatReplicas(a.Replicas))
+		return Change{}, fmt.Errorf("replica %d does not belong to partition %s, whose replicas are %s", note.From, tp, cluster.FormatReplicas(a.Replicas))
 	}
 	w := newWorld(view, Facts{})
 	ids := newIDs(w)
@@ -51,7 +51,7 @@ func Recover(view *cluster.View, tp cluster.TopicPartition, note cluster.Recover
 
 	next, home := a, int32(0)
 	next.Initial, next.Former, next.Replicas = nil, nil, nil
-	reason := "begun anew without its records, all replicas were lost"
+	reason := "re-created without its records, all replicas were lost"
 	if empty {
 		// Nobody inherits: Into is no replica's id, and From any of the lost ones.
 		note.From = a.Replicas[0].ID

@@ -40,7 +40,7 @@ func TestRecover(t *testing.T) {
 		t.Errorf("note %+v", note)
 	}
 	empty, err := Recover(view, tp, cluster.Recovery{Term: 1000}, cluster.Node{})
-	const anew = "replace t/0 3.5 4:101 5:102 1:103: begun anew without its records, all replicas were lost"
+	const anew = "replace t/0 3.5 4:101 5:102 1:103: re-created without its records, all replicas were lost"
 	if err != nil || empty.String() != anew {
 		t.Errorf("%s, %v\nwant %s", empty, err, anew)
 	}

@@ -15,7 +15,7 @@ import (
 // this relies on.
 func Without(view *cluster.View, id int32) (from []int32, err error) {
 	if view.Frozen != "" {
-		return nil, errors.New("changes of the cluster are frozen: " + view.Frozen)
+		return nil, errors.New("metadata changes are frozen: " + view.Frozen)
 	}
 	others := *view // what this node said in its former life does not count
 	others.Nodes = maps.Clone(view.Nodes)
@@ -29,7 +29,7 @@ func Without(view *cluster.View, id int32) (from []int32, err error) {
 		}
 		switch {
 		case view.IsBroken(p.tp):
-			return nil, fmt.Errorf("%s: its keys in etcd make no sense", p.tp)
+			return nil, fmt.Errorf("%s: its keys in etcd are invalid", p.tp)
 		case p.leader == nil:
 			return nil, fmt.Errorf("%s has no leader on another node", p.tp)
 		case !p.seen:

@@ -100,7 +100,7 @@ func (a *Answerer) Run(ctx context.Context) {
 		}
 		if err != nil && !told {
 			told = true
-			a.opts.Logger.Warn("can't be found on the network, trying on", "group", a.opts.Group, "err", err)
+			a.opts.Logger.Warn("cannot respond to discovery, retrying", "group", a.opts.Group, "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -233,6 +233,6 @@ func (a *Answerer) note(m Message, now time.Time) {
 		return
 	}
 	o.told = now
-	a.opts.Logger.Error("another cluster of the same name is on this network: they are two and stay two; keep one, and start the nodes of the other with empty data directories, or give it another --cluster name",
+	a.opts.Logger.Error("another cluster of the same name is on this network", "do", "keep one and start the nodes of the other with empty data directories, or give it another --cluster name",
 		"cluster", a.opts.Cluster, "this", a.clusterID, "other", m.ClusterID, "other_node", m.HTTP)
 }

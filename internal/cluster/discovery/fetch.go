@@ -79,7 +79,7 @@ func Fetch(ctx context.Context, addr string, secret []byte) (c Cluster, err erro
 
 func parseCluster(body []byte) (c Cluster, err error) {
 	if err := json.Unmarshal(body, &c); err != nil {
-		return c, fmt.Errorf("it is no node's: %w", err)
+		return c, fmt.Errorf("the response is not from a node: %w", err)
 	}
 	return c, c.check()
 }

@@ -53,7 +53,7 @@ type NobodyError struct {
 
 func (e *NobodyError) Error() string {
 	var s strings.Builder
-	fmt.Fprintf(&s, "no node answered on %s (interface %s) in %v", e.Group, e.Interface, e.Waited)
+	fmt.Fprintf(&s, "no node responded on %s (interface %s) in %v", e.Group, e.Interface, e.Waited)
 	if e.Only != "" {
 		fmt.Fprintf(&s, ", for cluster %s, which the data directory belongs to", e.Only)
 	}
@@ -203,7 +203,7 @@ func (l *looker) receive(p received) {
 	}
 	if !l.toldOther {
 		l.toldOther = true
-		l.opts.Logger.Warn("somebody looks for a cluster of this name with another secret: no cluster is made while that goes on; give all nodes the same --cluster-secret-file", "from", p.from)
+		l.opts.Logger.Warn("a node with another secret is looking for this cluster; bootstrap is paused", "do", "give all nodes the same --cluster-secret-file", "from", p.from)
 	}
 }
 
@@ -212,7 +212,7 @@ func (l *looker) cantSend(err error) {
 	l.sendErr = err
 	if !l.toldSend {
 		l.toldSend = true
-		l.opts.Logger.Warn("can't ask on the network, trying on", "group", l.opts.Group, "interface", l.sock.place.Interface, "err", err)
+		l.opts.Logger.Warn("cannot send discovery messages, retrying", "group", l.opts.Group, "interface", l.sock.place.Interface, "err", err)
 	}
 }
 
@@ -251,11 +251,11 @@ func (l *looker) nobody() error {
 // begin runs what takes its time beside the talk.
 func (l *looker) begin(ctx context.Context, step Step) {
 	if step == Make {
-		l.opts.Logger.Info("nobody has a cluster, and all others stand back: making one", "cluster", l.opts.Cluster)
+		l.opts.Logger.Info("no cluster found; creating one", "cluster", l.opts.Cluster)
 		l.made <- l.opts.Maker.Make(ctx)
 		return
 	}
-	l.opts.Logger.Info("somebody else was first: what was made is discarded", "cluster", l.opts.Cluster)
+	l.opts.Logger.Info("another node created the cluster first; discarding this one", "cluster", l.opts.Cluster)
 	l.made <- l.opts.Maker.Discard()
 }
 

@@ -124,7 +124,7 @@ func TestThreeLookAtOnce(t *testing.T) {
 func TestNobodyIsThere(t *testing.T) {
 	_, err := Look(t.Context(), LookOptions{Options: onLoopback(t, ""), Timing: quick})
 	var nobody *NobodyError
-	if !errors.As(err, &nobody) || !strings.Contains(err.Error(), "no node answered on 239.255.77.77") {
+	if !errors.As(err, &nobody) || !strings.Contains(err.Error(), "no node responded on 239.255.77.77") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -257,7 +257,7 @@ func TestFetch(t *testing.T) {
 		{"", body, ""},
 		{"swordfish", body, ""},
 		{"another", body, "did not sign"},
-		{"", "nonsense", "no node's"},
+		{"", "nonsense", "not from a node"},
 		{"", "{}", "names no cluster"},
 		{"", `{"cluster":"c","cluster_id":"x"}`, "0 endpoints"},
 		{"", `{"cluster":"c","cluster_id":"x","etcd":["file:///etc"]}`, "no endpoint of etcd"},

@@ -93,7 +93,7 @@ func findPlace(opts Options, end bool) (Place, error) {
 	if p, ok := placeAmong(out, netip.Addr{}); ok {
 		return p, nil
 	}
-	return Place{}, errors.New("no network interface is up that has an IPv4 address and multicast and leads out of this machine, as a bridge for containers does not; name one with --discover-interface")
+	return Place{}, errors.New("no network interface is up with an IPv4 address and multicast (container bridges do not count); name one with --discover-interface")
 }
 
 // having are the interfaces with these flags, without loopback.

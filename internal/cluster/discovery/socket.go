@@ -194,13 +194,13 @@ type counters struct {
 func newCounters(r prometheus.Registerer) (*counters, error) {
 	c := &counters{
 		received: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "raftsman_discovery_received_total", Help: "Datagrams received on the discovery group, by what became of them.",
+			Name: "raftsman_discovery_received_total", Help: "Datagrams received on the discovery group, by outcome.",
 		}, []string{"result"}),
 		answers: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "raftsman_discovery_answers_total", Help: "Answers to nodes that look for a cluster, sent or held back.",
+			Name: "raftsman_discovery_answers_total", Help: "Responses to nodes that look for a cluster, sent or suppressed.",
 		}, []string{"result"}),
 		others: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "raftsman_discovery_other_clusters", Help: "Other clusters of the same name that were heard in the last minute.",
+			Name: "raftsman_discovery_other_clusters", Help: "Other clusters of the same name seen in the last minute.",
 		}),
 	}
 	if r == nil {

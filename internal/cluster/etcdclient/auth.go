@@ -48,7 +48,7 @@ func (c *Client) warnOfCertificate() {
 	const do = "put a new certificate and key in their files; the node need not be restarted"
 	switch left := cert.NotAfter.Sub(c.opts.Now()); {
 	case left < 0:
-		c.opts.Logger.Error("the client certificate for etcd has expired: etcd will not let this node in", "file", file, "not_after", cert.NotAfter, "do", do)
+		c.opts.Logger.Error("the client certificate for etcd has expired", "file", file, "not_after", cert.NotAfter, "do", do)
 	case left < 24*time.Hour:
 		c.opts.Logger.Warn("the client certificate for etcd expires within a day", "file", file, "not_after", cert.NotAfter, "do", do)
 	}

@@ -67,7 +67,7 @@ func (c *Client) findEtcd(ctx context.Context) (endpoints []string, current bool
 	case len(kept) == 0:
 		return nil, false, errors.Join(err, keptErr)
 	}
-	c.opts.Logger.Warn("etcd can't be looked up: this node uses the endpoints that it found last", "endpoints", kept, "err", err)
+	c.opts.Logger.Warn("cannot look up etcd in DNS; using the last known endpoints", "endpoints", kept, "err", err)
 	return kept, false, nil
 }
 
@@ -83,7 +83,7 @@ func (c *Client) findEtcdLater(ctx context.Context) {
 		if err != nil {
 			continue
 		}
-		c.opts.Logger.Info("etcd can be looked up again", "endpoints", found)
+		c.opts.Logger.Info("etcd can be looked up in DNS again", "endpoints", found)
 		kept := c.Client.Endpoints()
 		c.Client.SetEndpoints(found...)
 		c.keepEndpoints(kept, found)
@@ -121,6 +121,6 @@ func (c *Client) keepEndpoints(kept, found []string) {
 		err = vfs.WriteSealed(c.opts.FS, vfs.Join(c.opts.DataDir, endpointsFile), buf)
 	}
 	if err != nil {
-		c.opts.Logger.Warn("the endpoints of etcd can't be written down: this node will not start while DNS is away", "err", err)
+		c.opts.Logger.Warn("cannot save the etcd endpoints; the node will not start while DNS is down", "err", err)
 	}
 }

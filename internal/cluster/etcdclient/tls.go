@@ -74,7 +74,7 @@ func (c *Client) handshakes() func(error) {
 			return
 		}
 		told = what
-		c.opts.Logger.Error("TLS with etcd failed: it is as good as away", "err", err,
+		c.opts.Logger.Error("TLS with etcd failed", "err", err,
 			"do", "check --etcd-cacert, --etcd-cert and --etcd-key, and etcd's own certificate: who signed them, for which addresses, and until when")
 	}
 }

@@ -175,10 +175,10 @@ func (m *Membership) Discard() error {
 	resp, err := cli.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithCountOnly())
 	err = errors.Join(err, cli.Close())
 	if err != nil {
-		return fmt.Errorf("look whether the new etcd is empty: %w", err)
+		return fmt.Errorf("check whether the new etcd is empty: %w", err)
 	}
 	if resp.Header.Revision > 1 {
-		return fmt.Errorf("the etcd that was made in %s was written to before it was opened, and is not removed: look what it holds", m.cfg.DataDir)
+		return fmt.Errorf("the new etcd in %s was written to before it was opened, and is not removed: check its contents", m.cfg.DataDir)
 	}
 	// A crash half way must not leave a cluster that is open and has no etcd.
 	if err := m.update(func(r *Record) { r.State = stateMaking }); err != nil {
@@ -222,16 +222,16 @@ func (m *Membership) Restart(ctx context.Context) error {
 	}
 	slices.Sort(former)
 	if at := m.runsAt(ctx, dialTimeout, r.Member, slices.Compact(former)); at != "" {
-		return fmt.Errorf("data directory %s is a copy: its member of etcd, %s, runs at %s; stop that node, or start this one with an empty directory", m.cfg.DataDir, r.Member, at)
+		return fmt.Errorf("data directory %s is a copy: its etcd member, %s, runs at %s; stop that node, or start this one with an empty directory", m.cfg.DataDir, r.Member, at)
 	}
 	if why := m.rolledBack(r, others); why != "" && m.dir.hasEtcd() {
-		m.log.Error("this node's member of etcd is an older copy of itself, and is replaced", "member", r.Member, "because", why, "kept", rolledBackDir)
+		m.log.Error("this node's etcd member was rolled back; replacing it", "member", r.Member, "because", why, "kept", rolledBackDir)
 		if err := m.dir.setAside(); err != nil {
-			return fmt.Errorf("set the rolled-back member of etcd aside: %w", err)
+			return fmt.Errorf("quarantine the rolled-back etcd member: %w", err)
 		}
 	}
 	if !m.dir.hasEtcd() {
-		m.log.Warn("this node's member of etcd has no data here; another one takes its place when the others answer", "member", r.Member)
+		m.log.Warn("this node's etcd member has no data; it is replaced when the other members respond", "member", r.Member)
 		return m.update(func(r *Record) { r.Member, r.Former = "", r.Member })
 	}
 	if err := m.update(func(r *Record) { r.Starts++ }); err != nil {

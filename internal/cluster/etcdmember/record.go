@@ -45,7 +45,7 @@ type Record struct {
 
 func (r *Record) check() error {
 	if r.State != stateMaking && r.State != stateOpen || r.Cluster == "" || r.State == stateOpen && len(r.Endpoints) == 0 {
-		return errors.New("it makes no sense; put back what was there, or start with an empty data directory")
+		return errors.New("it is invalid; restore the file, or start with an empty data directory")
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func (d *Dir) etcd() string { return vfs.Join(d.path, etcdDir) }
 // clear removes an etcd that was never open, and then the record that says so.
 func (d *Dir) clear() error {
 	if err := d.fs.RemoveAll(d.etcd()); err != nil {
-		return fmt.Errorf("remove what was made of a cluster: %w", err)
+		return fmt.Errorf("remove the partly created cluster: %w", err)
 	}
 	if err := d.fs.RemoveAll(vfs.Join(d.path, recordFile)); err != nil {
 		return err

@@ -26,7 +26,7 @@ const (
 	answerTimeout = time.Second // for a member to say who it is
 )
 
-var errBeingAdded = errors.New("another node is being added to etcd; if that one is gone for good, remove it: etcdctl member list, etcdctl member remove ID")
+var errBeingAdded = errors.New("another node is being added to etcd; if that one is permanently lost, remove it: etcdctl member list, etcdctl member remove ID")
 
 // Run extends etcd by this node while it has less than three members, has its own
 // member promoted, and keeps the record true, until ctx ends. For clusters that run
@@ -73,10 +73,10 @@ func (m *Membership) Run(ctx context.Context) error {
 			blocked = time.Time{}
 		case blocked.IsZero():
 			blocked = time.Now()
-			m.log.Debug("upkeep of etcd's members", "err", err)
+			m.log.Debug("maintaining etcd membership", "err", err)
 		case time.Since(blocked) > tellAfter:
 			blocked = time.Now()
-			m.log.Warn("etcd's members can't be kept up; trying on", "err", err)
+			m.log.Warn("cannot maintain etcd membership, retrying", "err", err)
 		}
 		if busy {
 			next.Reset(upkeepSoon)
@@ -137,9 +137,9 @@ func (m *Membership) take(ctx context.Context, cli *clientv3.Client, members []*
 		if _, err := cli.MemberPromote(ctx, mine.ID); errors.Is(err, rpctypes.ErrMemberNotLearner) {
 			return true, nil
 		} else if err != nil { // most often it has not caught up yet
-			return true, fmt.Errorf("promote this node's member of etcd: %w", err)
+			return true, fmt.Errorf("promote this node's etcd member: %w", err)
 		}
-		m.log.Info("this node's member of etcd has a vote", "member", r.Member, "members", len(members))
+		m.log.Info("this node's etcd member was promoted to a voter", "member", r.Member, "members", len(members))
 		return true, nil
 	case !slices.Equal(mine.PeerURLs, []string{m.peerURLText()}):
 		if _, err := cli.MemberUpdate(ctx, mine.ID, []string{m.peerURLText()}); err != nil {
@@ -206,7 +206,7 @@ func (m *Membership) own(members []*etcdserverpb.Member) (*etcdserverpb.Member, 
 	r, _ := m.Record()
 	one := find(members, cmp.Or(r.Member, r.Former), m.peerURLText())
 	if one != nil && one.Name != "" && one.Name != r.Member && one.Name != r.Former {
-		return nil, fmt.Errorf("etcd knows another node's member, %s, at this node's address: start that node, at an address of its own; if it is gone for good, decommission it, or remove its member: etcdctl member remove %x", one.Name, one.ID)
+		return nil, fmt.Errorf("etcd knows another node's member, %s, at this node's address: start that node, at an address of its own; if it is permanently lost, decommission it, or remove its member: etcdctl member remove %x", one.Name, one.ID)
 	}
 	return one, nil
 }
@@ -292,7 +292,7 @@ func (m *Membership) ownEndpoints(ctx context.Context, cli *clientv3.Client, end
 		if ids[i] == 0 || ids[i] == known {
 			own = append(own, e)
 		} else if slices.Contains(r.Endpoints, e) { // else it was said
-			m.log.Warn("another etcd answers at an address of this cluster's, which is used no more", "endpoint", e, "etcd", fmt.Sprintf("%x", ids[i]), "want", fmt.Sprintf("%x", known))
+			m.log.Warn("another etcd responds at one of this cluster's addresses; ignoring that address", "endpoint", e, "etcd", fmt.Sprintf("%x", ids[i]), "want", fmt.Sprintf("%x", known))
 		}
 	}
 	return own
@@ -347,11 +347,11 @@ func (m *Membership) extend(ctx context.Context, cli *clientv3.Client) error {
 		// Its data is gone or could not be started: it is dead, and its number must not be
 		// used with an empty log.
 		if at := m.runsAt(ctx, answerTimeout, mine.Name, mine.ClientURLs); at != "" {
-			return fmt.Errorf("this node's former member of etcd, %s, is alive at %s, and stays", mine.Name, at)
+			return fmt.Errorf("this node's former etcd member, %s, is alive at %s, and stays", mine.Name, at)
 		}
-		m.log.Info("removing this node's former member of etcd, whose data is gone", "member", mine.Name)
+		m.log.Info("removing this node's former etcd member, whose data is gone", "member", mine.Name)
 		if _, err := cli.MemberRemove(ctx, mine.ID); err != nil {
-			return fmt.Errorf("remove this node's former member of etcd: %w", err)
+			return fmt.Errorf("remove this node's former etcd member: %w", err)
 		}
 		return nil
 	}
@@ -386,7 +386,7 @@ func (m *Membership) extend(ctx context.Context, cli *clientv3.Client) error {
 	if err := m.dir.fs.RemoveAll(m.dir.etcd()); err != nil {
 		return err
 	}
-	m.log.Info("this node becomes a member of etcd", "member", name, "peer", peer)
+	m.log.Info("this node is becoming an etcd member", "member", name, "peer", peer)
 	return m.start(embed.ClusterStateFlagExisting, strings.Join(initial, ","))
 }
 
@@ -432,7 +432,7 @@ func (m *Membership) retire(ctx context.Context, cli *clientv3.Client, gone *etc
 	if _, err := cli.MemberRemove(ctx, gone.ID); err != nil && !errors.Is(err, rpctypes.ErrMemberNotFound) {
 		return fmt.Errorf("remove member %s of a decommissioned node from etcd: %w", gone.Name, err)
 	}
-	m.log.Info("a decommissioned node's member of etcd is removed", "member", gone.Name)
+	m.log.Info("a decommissioned node's etcd member is removed", "member", gone.Name)
 	if r, _ := m.Record(); r.Member == gone.Name {
 		return m.leave()
 	}
@@ -441,7 +441,7 @@ func (m *Membership) retire(ctx context.Context, cli *clientv3.Client, gone *etc
 
 // leave makes the node a client of etcd. Its member was removed.
 func (m *Membership) leave() error {
-	m.log.Info("this node goes on as a client of etcd, since it is decommissioned")
+	m.log.Info("this node is decommissioned and continues as an etcd client")
 	m.stop()
 	if err := m.update(func(r *Record) { r.Member = "" }); err != nil {
 		return err
@@ -459,7 +459,7 @@ func (m *Membership) whyStopped(ctx context.Context, cli *clientv3.Client) error
 		if leave, _ := m.wishes(); leave { // another node was quicker
 			return m.leave()
 		}
-		return fmt.Errorf("this node's member of etcd, %s, was removed: remove %s and start the node again, without it or as a new one", r.Member, m.dir.etcd())
+		return fmt.Errorf("this node's etcd member, %s, was removed: remove %s and start the node again, without it or as a new one", r.Member, m.dir.etcd())
 	}
-	return fmt.Errorf("this node's member of etcd, %s, has stopped: see the log before this", r.Member)
+	return fmt.Errorf("this node's etcd member, %s, has stopped: see the log before this", r.Member)
 }

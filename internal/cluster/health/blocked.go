@@ -18,7 +18,7 @@ var blockedKinds = []struct {
 	{BlockedUnopened, "replicas-not-opened", Broken, "%s would not fit the memory of %s",
 		"delete the topic, or give the nodes more memory or a higher --max-replicas"},
 	{BlockedStalled, "partitions-stalled", Broken, "%s: the leader on %s commits nothing",
-		"look at the other findings, and at the disks and logs of the replicas' nodes"},
+		"check the other findings, and at the disks and logs of the replicas' nodes"},
 	{BlockedInSync, "partitions-too-few-in-sync", Broken, "%s: the leader on %s refuses acks=all, because fewer replicas than min.insync.replicas are in sync",
 		"bring the missing replicas back, or lower min.insync.replicas; a majority is always required"},
 	{BlockedRestoring, "partitions-restoring", Degraded, "%s: the leader on %s takes no records until the restore from a backup ends",

@@ -86,7 +86,7 @@ func links(in *Input) (found []Finding) {
 			found = append(found, Finding{Kind: kind, Severity: Degraded, Nodes: nodes, What: fmt.Sprintf(what, where), Do: do})
 		}
 	}
-	add("link-down", "there is no connection %s, though both ends run",
+	add("link-down", "there is no connection %s, though both ends are running",
 		"check routes and firewalls between their peer addresses; the loss of one more node can stop partitions",
 		func(id int32, c Condition) []int32 {
 			return slices.DeleteFunc(slices.Clone(c.Lost), func(peer int32) bool { return in.starved(peer) || in.starved(id) })
@@ -101,7 +101,7 @@ func links(in *Input) (found []Finding) {
 		}
 	}
 	add("link-slow", fmt.Sprintf("round trips %%s take up to %d ms", slowest),
-		"look at that path and its load; every acknowledgement that needs it takes as long",
+		"check that path and its load; every acknowledgement that needs it takes as long",
 		func(id int32, c Condition) []int32 {
 			return slices.DeleteFunc(slices.Collect(maps.Keys(c.FarMS)), func(peer int32) bool { return in.starved(peer) || in.starved(id) })
 		})
@@ -145,13 +145,13 @@ func overloaded(in *Input) (found []Finding) {
 		}
 	}
 	add("node-starved", "the process of %s waits for a processor, about %d ms each time",
-		"look at its CPU limit, steal time and swapping",
+		"check its CPU limit, steal time and swapping",
 		func(id int32, c Condition) (int64, bool) { return c.LateMS, in.starved(id) })
 	add("disks-saturated", "on %s producers have offered more than the disk takes for %d ms",
 		"raise the volume's throughput, add nodes, or produce less; records are acknowledged late",
 		func(_ int32, c Condition) (int64, bool) { return c.BacklogMS, c.BacklogMS >= saturatedMS })
 	add("disks-slow", "on %s a durable write takes up to %d ms",
-		"look at these disks and what else writes to them (iostat -x 1); records are acknowledged late",
+		"check these disks and what else writes to them (iostat -x 1); records are acknowledged late",
 		func(id int32, c Condition) (int64, bool) {
 			n := in.node(id)
 			return c.WriteMS, c.WriteMS >= slowWriteMS && c.BacklogMS < saturatedMS && (n == nil || n.SlowDiskMS == 0)
@@ -166,7 +166,7 @@ func unreported(in *Input) (found []Finding) {
 			found = append(found, Finding{
 				Kind: "status-not-written", Severity: Degraded, Nodes: []int32{id}, Keys: []string{fmt.Sprintf("%sstatus/%d", in.Base, id)},
 				What: fmt.Sprintf("node %d can't write its status to etcd, so moves and drains wait: %s", id, why),
-				Do:   "look at etcd's alarms and its --max-request-bytes: etcdctl alarm list",
+				Do:   "check etcd's alarms and its --max-request-bytes: etcdctl alarm list",
 			})
 		}
 	}

@@ -17,8 +17,8 @@ func frozen(in *Input) []Finding {
 	}
 	f := Finding{
 		Kind: "metadata-frozen", Severity: Broken,
-		What: "changes are refused, data is served on: " + in.View.Frozen,
-		Do:   "bring the right etcd back; if what it held is lost: raftsman cluster restore-metadata (docs/operations/etcd-loss.md)",
+		What: "metadata changes are frozen, produce and fetch continue: " + in.View.Frozen,
+		Do:   "bring the right etcd back; if its data is lost: raftsman cluster restore-metadata (docs/operations/etcd.md)",
 	}
 	if h := in.View.Halt; h != nil {
 		f.Since, f.Keys = &h.Since, []string{in.Base + "frozen"}
@@ -33,8 +33,8 @@ func unknown(in *Input) []Finding {
 	}
 	return []Finding{{
 		Kind: "metadata-unknown", Severity: Broken, Nodes: []int32{in.Self},
-		What: fmt.Sprintf("node %d knows nothing of the cluster: it has not reached etcd yet", in.Self),
-		Do:   "mend etcd at " + strings.Join(in.Endpoints, ",") + ", or this node's --etcd-endpoints; ask another node meanwhile",
+		What: fmt.Sprintf("node %d has no metadata: it has not reached etcd yet", in.Self),
+		Do:   "fix etcd at " + strings.Join(in.Endpoints, ",") + ", or this node's --etcd-endpoints; ask another node meanwhile",
 	}}
 }
 
@@ -44,8 +44,8 @@ func etcdAway(in *Input) []Finding {
 	}
 	return []Finding{{
 		Kind: "etcd-away", Severity: Degraded, Since: in.EtcdAway, Nodes: []int32{in.Self},
-		What: fmt.Sprintf("node %d does not reach etcd at %s: data is served on, topics, nodes and operations can't be changed", in.Self, strings.Join(in.Endpoints, ",")),
-		Do:   "mend etcd: etcdctl --endpoints " + strings.Join(in.Endpoints, ",") + " endpoint status",
+		What: fmt.Sprintf("node %d can't reach etcd at %s: produce and fetch continue, but topics, nodes and operations can't be changed", in.Self, strings.Join(in.Endpoints, ",")),
+		Do:   "fix etcd: etcdctl --endpoints " + strings.Join(in.Endpoints, ",") + " endpoint status",
 	}}
 }
 
@@ -61,11 +61,11 @@ func noWinner(in *Input) []Finding {
 	}
 	f := Finding{
 		Kind: "no-winner", Severity: Degraded, Keys: []string{in.Base + "leader/"},
-		What: "no node is the winner: nothing is placed, moved or rebuilt",
-		Do:   "wait for an election (up to --session-ttl); if it stays, look at the nodes' logs and at: etcdctl get --prefix " + in.Base + "leader",
+		What: "there is no controller: nothing is placed, moved or rebuilt",
+		Do:   "wait for an election (up to --session-ttl); if it persists, check the nodes' logs and at: etcdctl get --prefix " + in.Base + "leader",
 	}
 	if w != nil {
-		f.What = fmt.Sprintf("the winner, node %d, does not answer: nothing is placed, moved or rebuilt", w.Node)
+		f.What = fmt.Sprintf("the controller, node %d, does not respond: nothing is placed, moved or rebuilt", w.Node)
 		f.Nodes = []int32{w.Node}
 	}
 	return []Finding{f}
@@ -82,8 +82,8 @@ func brokenKeys(in *Input) []Finding {
 	}
 	return []Finding{{
 		Kind: "keys-broken", Severity: Degraded, Keys: keys,
-		What: fmt.Sprintf("%s in etcd with a value that makes no sense, the last good one stays in use: %s", plural(len(keys), "key"), some(why)),
-		Do:   "see and mend the value: etcdctl get " + keys[0],
+		What: fmt.Sprintf("%s in etcd with an invalid value, the last valid one stays in use: %s", plural(len(keys), "key"), some(why)),
+		Do:   "inspect and fix the value: etcdctl get " + keys[0],
 	}}
 }
 
@@ -93,8 +93,8 @@ func paused(in *Input) []Finding {
 	}
 	return []Finding{{
 		Kind: "rebalance-paused", Severity: Degraded, Keys: []string{in.Base + "config/rebalance"},
-		What: "rebalancing is paused: replicas and leaders are not spread anew",
-		Do:   "when it may go on: raftsman cluster rebalance resume",
+		What: "rebalancing is paused: replicas and leaders are not balanced",
+		Do:   "to resume it: raftsman cluster rebalance resume",
 	}}
 }
 
@@ -108,21 +108,21 @@ func disk(in *Input) (found []Finding) {
 	case d.Stuck:
 		found = append(found, Finding{
 			Kind: "disk-stuck", Severity: Degraded, Nodes: self,
-			What: fmt.Sprintf("the disk of node %d (%s) hangs: others lead", in.Self, d.Dir),
-			Do:   "look at the disk and the kernel's log (dmesg); the node goes on when the disk does",
+			What: fmt.Sprintf("the disk of node %d (%s) hangs: other nodes lead its partitions", in.Self, d.Dir),
+			Do:   "check the disk and the kernel log (dmesg); the node resumes when the disk does",
 		})
 	case d.Slowest > slowSync:
 		found = append(found, Finding{
 			Kind: "disk-slow", Severity: Degraded, Nodes: self,
-			What: fmt.Sprintf("the disk of node %d (%s) is slow: one sync in a hundred takes %s or more", in.Self, d.Dir, d.Slowest.Round(time.Millisecond)),
-			Do:   "look at what else writes to it (iostat -x 1), and at raftsman_wal_fsync_seconds",
+			What: fmt.Sprintf("the disk of node %d (%s) is slow: the 99th percentile of syncs is %s", in.Self, d.Dir, d.Slowest.Round(time.Millisecond)),
+			Do:   "check what else writes to it (iostat -x 1), and at raftsman_wal_fsync_seconds",
 		})
 	}
 	if !d.Full && d.MinFree > 0 && d.Free > 0 && d.Free < 2*d.MinFree {
 		found = append(found, Finding{
 			Kind: "disk-low", Severity: Degraded, Nodes: self,
 			What: fmt.Sprintf("the disk of node %d (%s) is nearly full: %s are free, below %s it takes no more records", in.Self, d.Dir, Size(d.Free), Size(d.MinFree)),
-			Do:   "make room, or shorten the topics' retention",
+			Do:   "free some space, or shorten the topics' retention",
 		})
 	}
 	return found

@@ -47,11 +47,11 @@ func nodesAway(in *Input) (found []Finding) {
 	others := slices.ContainsFunc(in.Nodes, func(n Node) bool { return n.Alive && n.Node.Node != in.Self })
 	for _, a := range all {
 		f := Finding{Kind: "node-away", Severity: Degraded, Nodes: a.nodes, Since: in.since(a.nodes)}
-		f.What = fmt.Sprintf("%s %s away", named(a.nodes), isAre(len(a.nodes)))
+		f.What = fmt.Sprintf("%s %s down", named(a.nodes), isAre(len(a.nodes)))
 		short := in.without(a.nodes)
 		if len(short.partitions) > 0 {
 			f.Partitions = short.names()
-			f.What += fmt.Sprintf(": %s with a replica less (%s)", short.count(), some(f.Partitions))
+			f.What += fmt.Sprintf(": %s missing a replica (%s)", short.count(), some(f.Partitions))
 		}
 		which := "NODE"
 		if len(a.nodes) == 1 {
@@ -59,10 +59,10 @@ func nodesAway(in *Input) (found []Finding) {
 		}
 		f.Do = strings.ReplaceAll(a.do, "NODE", which)
 		if len(a.peers) > 0 {
-			f.Do = fmt.Sprintf("etcd has %s registered still: if running, look at the network to %s; if not, %s", named(a.nodes), some(a.peers), f.Do)
+			f.Do = fmt.Sprintf("etcd still has %s registered: if running, check the network to %s; if not, %s", named(a.nodes), some(a.peers), f.Do)
 		}
 		if !others {
-			f.Do += fmt.Sprintf("; node %d reaches no other node at all: if they run, ask one of them", in.Self)
+			f.Do += fmt.Sprintf("; node %d reaches no other node: if they are running, query one of them", in.Self)
 		}
 		found = append(found, f)
 	}
@@ -119,19 +119,19 @@ func rebuild(in *Input, n *Node) string {
 	}
 	switch {
 	case widest == 0 && n.Replicas > 0:
-		return start + "its replicas can't be rebuilt elsewhere: no partition of it has a majority left"
+		return start + "its replicas can't be rebuilt elsewhere: none of its partitions has a majority left"
 	case widest == 0:
-		return start + "it holds no replicas, and is forgotten when its lease in etcd has run out"
+		return start + "it holds no replicas, and is forgotten when its lease in etcd expires"
 	case widest > ready:
 		return fmt.Sprintf(start+"its replicas can't be rebuilt elsewhere: that needs %d ready nodes, there are %d", widest, ready)
 	case n.Wish == cluster.WishDecommissioned:
 		return "its replicas are being rebuilt on other nodes: raftsman ops list"
 	case in.mostAway():
-		return start + "nothing is rebuilt while more than half of the nodes with replicas are away: look at etcd and the network"
+		return start + "nothing is rebuilt while more than half of the nodes with replicas are down: check etcd and the network"
 	case in.EtcdAway != nil:
-		return start + "its replicas are not rebuilt while etcd is away"
+		return start + "its replicas are not rebuilt while etcd is unreachable"
 	case in.RebuildDelay < 0:
-		return start + "its replicas are not rebuilt by themselves (--replica-rebuild-delay 0); if it does not come back: raftsman node decommission NODE"
+		return start + "its replicas are not rebuilt automatically (--replica-rebuild-delay 0); if it does not come back: raftsman node decommission NODE"
 	case n.AwaySince != nil && in.Now.Sub(*n.AwaySince) < in.RebuildDelay:
 		return fmt.Sprintf(start+"its replicas are rebuilt on other nodes in about %s, or now with: raftsman node decommission NODE", Span(in.RebuildDelay-in.Now.Sub(*n.AwaySince)))
 	}
@@ -150,25 +150,25 @@ func nodesOdd(in *Input) (found []Finding) {
 		case !n.Registered && in.EtcdAway == nil && in.View.Source == cluster.SourceEtcd:
 			found = append(found, Finding{
 				Kind: "node-unregistered", Severity: Degraded, Nodes: id,
-				What: fmt.Sprintf("node %d runs and is not registered in etcd: it gets no new replicas, and can't be the winner", n.Node.Node),
-				Do:   fmt.Sprintf("wait a few seconds; if it stays, look at its log and its connection to etcd: raftsman cluster health --http %s", n.HTTP),
+				What: fmt.Sprintf("node %d is running but not registered in etcd: it gets no new replicas, and can't be the controller", n.Node.Node),
+				Do:   fmt.Sprintf("wait a few seconds; if it persists, check its log and its connection to etcd: raftsman cluster health --http %s", n.HTTP),
 			})
 		case n.State == cluster.StateFull:
 			found = append(found, Finding{
 				Kind: "node-full", Severity: Degraded, Nodes: id,
-				What: fmt.Sprintf("the disk of node %d is nearly full: it takes no more records and leads nothing that others can lead", n.Node.Node),
-				Do:   "make room on its disk, shorten the topics' retention, or add a node",
+				What: fmt.Sprintf("the disk of node %d is nearly full: it takes no more records and gives up its leaderships", n.Node.Node),
+				Do:   "free some space on its disk, shorten the topics' retention, or add a node",
 			})
 		case n.SlowDiskMS > 0:
 			found = append(found, Finding{
 				Kind: "node-slow-disk", Severity: Degraded, Nodes: id,
-				What: fmt.Sprintf("the disk of node %d is much slower than those of the others (%d ms a write): it leads nothing that others can lead", n.Node.Node, n.SlowDiskMS),
-				Do:   "look at its disk: raftsman_wal_commit_median_seconds on each node; it leads again by itself when the disk is well",
+				What: fmt.Sprintf("the disk of node %d is much slower than the others (%d ms per write): it gives up its leaderships", n.Node.Node, n.SlowDiskMS),
+				Do:   "check its disk, and raftsman_wal_commit_median_seconds on each node; it leads again when the disk has recovered",
 			})
 		case n.State == cluster.StateDraining && n.Wish == "":
 			found = append(found, Finding{
 				Kind: "node-stopping", Severity: Degraded, Nodes: id,
-				What: fmt.Sprintf("node %d is stopping and hands over what it leads", n.Node.Node), Do: "nothing",
+				What: fmt.Sprintf("node %d is stopping and transfers its leaderships", n.Node.Node), Do: "nothing",
 			})
 		}
 	}
@@ -185,7 +185,7 @@ func wishes(in *Input) (found []Finding) {
 		case n.Wish == cluster.WishDrained:
 			f.Kind = "node-drained"
 			f.What = fmt.Sprintf("node %d is drained: it leads %s and gets no new replicas", id, plural(n.Leads, "partition"))
-			f.Do = fmt.Sprintf("when its work is done: raftsman node undrain %d", id)
+			f.Do = fmt.Sprintf("when the maintenance is done: raftsman node undrain %d", id)
 		case n.Wish == cluster.WishDecommissioned && n.Replicas > 0 && n.Alive:
 			f.Kind = "node-decommissioning"
 			f.What = fmt.Sprintf("node %d is being decommissioned: %s left on it", id, plural(n.Replicas, "replica"))

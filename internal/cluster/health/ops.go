@@ -35,8 +35,8 @@ func operations(in *Input) (found []Finding) {
 			continue
 		case (op.State == "" || op.State == cluster.OpPending) && op.Reason == "" && op.Created != nil && in.Now.Sub(*op.Created) > opsWait:
 			f.Kind, f.Since = "operation-waiting", op.Created
-			f.What = Title(op) + " waits: no winner has looked at it"
-			f.Do = "look for a winner: raftsman cluster status; to drop it: raftsman ops cancel " + id
+			f.What = Title(op) + " is waiting: no controller has picked it up"
+			f.Do = "check for a controller: raftsman cluster status; to drop it: raftsman ops cancel " + id
 		default:
 			f.Kind, f.Severity, f.Since = "operation-running", Info, cmp.Or(op.Started, op.Created)
 			f.What = fmt.Sprintf("%s is %d%% done", Title(op), Percent(op))

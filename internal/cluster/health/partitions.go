@@ -32,10 +32,10 @@ func unplaced(in *Input) (found []Finding) {
 			why.add(p, exceeds.Error(), "raftsman topic delete "+p.Topic)
 		case need > ready:
 			why.add(p, fmt.Sprintf("%d replicas need as many ready nodes, there are %d", need, ready),
-				"start or add nodes, or undrain some (raftsman node list); or create the topic anew with fewer replicas")
+				"start or add nodes, or undrain some (raftsman node list); or create the topic again with fewer replicas")
 		default:
-			why.add(p, "the winner has not placed them yet",
-				"wait a few seconds; if it stays, look for a winner: raftsman cluster status")
+			why.add(p, "the controller has not placed them yet",
+				"wait a few seconds; if it persists, check for a controller: raftsman cluster status")
 		}
 	}
 	for _, g := range why {
@@ -58,14 +58,14 @@ func leaderless(in *Input) (found []Finding) {
 			lost.add(p, cause, do, slices.Concat(p.RolledBack, p.Offline, p.Wiped)...)
 		case p.minority:
 			away := slices.Sorted(slices.Values(slices.Concat(p.Offline, p.Wiped)))
-			cause, do := "too many replicas are on "+named(away), "start "+named(away)+" again, with what was on the disks"
+			cause, do := "too many replicas are on "+named(away), "start "+named(away)+" again, with the existing data"
 			if len(p.Wiped) > 0 {
 				cause += "; " + named(p.Wiped) + " came back with an empty data directory"
 				do += "; put the old data directory of " + named(p.Wiped) + " back if there is one"
 			}
-			do += "; until then these can't be written; if the data is gone for good: raftsman partition recover"
+			do += "; until then these can't be written; if the data is permanently lost: raftsman partition recover"
 			if len(away) == len(p.Replicas) {
-				do += " begins them anew, empty"
+				do += " re-creates them empty"
 			}
 			lost.add(p, cause, do, away...)
 		case p.Leader < 0:
@@ -83,8 +83,8 @@ func leaderless(in *Input) (found []Finding) {
 	for _, g := range headless {
 		found = append(found, Finding{
 			Kind: "partitions-without-leader", Severity: Broken, Partitions: g.names(), Nodes: g.nodes,
-			What: fmt.Sprintf("%s without a leader (%s), though a majority of the replicas on %s answers", g.count(), some(g.names()), named(g.nodes)),
-			Do:   "wait a few seconds for an election; if it stays, look at the logs of these nodes",
+			What: fmt.Sprintf("%s without a leader (%s), though a majority of the replicas on %s responds", g.count(), some(g.names()), named(g.nodes)),
+			Do:   "wait a few seconds for an election; if it persists, check the logs of these nodes",
 		})
 	}
 	return found
@@ -106,15 +106,15 @@ func lagging(in *Input) (found []Finding) {
 		found = append(found, Finding{
 			Kind: "partitions-under-replicated", Severity: Degraded, Partitions: g.names(), Nodes: g.nodes,
 			What: fmt.Sprintf("%s under-replicated (%s): the replicas on %s are catching up", g.count(), some(g.names()), named(g.nodes)),
-			Do: fmt.Sprintf("wait; raftsman partition list --node %d --problems shows how many are left; if that does not fall, look at that node's disk, network and log",
+			Do: fmt.Sprintf("wait; raftsman partition list --node %d --problems shows how many are left; if that does not fall, check that node's disk, network and log",
 				g.nodes[0]),
 		})
 	}
 	for _, g := range moving {
 		found = append(found, Finding{
 			Kind: "partitions-moving", Severity: Info, Partitions: g.names(),
-			What: fmt.Sprintf("%s on the way to other replicas (%s)", g.count(), some(g.names())),
-			Do:   "nothing; raftsman ops list shows what was asked for",
+			What: fmt.Sprintf("%s moving to other replicas (%s)", g.count(), some(g.names())),
+			Do:   "nothing; raftsman ops list shows the operations",
 		})
 	}
 	return found
@@ -132,7 +132,7 @@ func wiped(in *Input) (found []Finding) {
 		found = append(found, Finding{
 			Kind: "replicas-wiped", Severity: Degraded, Partitions: g.names(), Nodes: g.nodes,
 			What: fmt.Sprintf("%s lost a replica (%s): %s came back with an empty data directory", g.count(), some(g.names()), named(g.nodes)),
-			Do:   "wait: the winner gives them new replicas there, which are filled from the leaders",
+			Do:   "wait: the controller gives them new replicas there, which are filled from the leaders",
 		})
 	}
 	return found
@@ -143,9 +143,9 @@ func rollbackAdvice(p *Partition) (cause, do string) {
 	cause = "the data directory of " + named(p.RolledBack) + " was rolled back to an older copy"
 	if away := slices.Concat(p.Offline, p.Wiped); len(away) > 0 {
 		return cause + ", and only " + named(away) + " can tell what it lacks",
-			"start " + named(away) + " again with its data; if that is gone for good: raftsman partition recover"
+			"start " + named(away) + " again with its data; if that is permanently lost: raftsman partition recover"
 	}
-	return cause, "wait a few seconds; if it stays, put the newer data directories back, or accept that acknowledged records may be lost: raftsman cluster accept-rollback --force"
+	return cause, "wait a few seconds; if it persists, put the newer data directories back, or accept that acknowledged records may be lost: raftsman cluster accept-rollback --force"
 }
 
 // rolledBack finds replicas that are recovering from a rollback of their disks.
@@ -159,8 +159,8 @@ func rolledBack(in *Input) (found []Finding) {
 	for _, g := range old {
 		found = append(found, Finding{
 			Kind: "replicas-rolled-back", Severity: Degraded, Partitions: g.names(), Nodes: g.nodes,
-			What: fmt.Sprintf("%s with a replica less (%s): the data directory of %s was rolled back to an older copy", g.count(), some(g.names()), named(g.nodes)),
-			Do:   "wait: they recover once all their other replicas answer; do not roll back another node before",
+			What: fmt.Sprintf("%s missing a replica (%s): the data directory of %s was rolled back to an older copy", g.count(), some(g.names()), named(g.nodes)),
+			Do:   "wait: they recover once all their other replicas respond; do not roll back another node until then",
 		})
 	}
 	return found

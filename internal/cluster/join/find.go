@@ -84,7 +84,7 @@ func (s *Session) explain(err error) error {
 	case errors.As(err, &nobody):
 		return fmt.Errorf("%w. If there is no cluster yet, start one with --bootstrap; if there is one, check that its nodes run with --discover or --discoverable, --cluster %s and the same --cluster-secret-file, that multicast reaches them (--discover-interface, --discover-group), or name one of them: --join HOST:PORT", err, s.opts.Cluster)
 	case errors.As(err, &several):
-		return fmt.Errorf("%w. They were made apart and are never merged. Say which one to join: --join HOST:PORT", err)
+		return fmt.Errorf("%w. They were created separately and are never merged. Choose one: --join HOST:PORT", err)
 	}
 	return err
 }
@@ -100,7 +100,7 @@ func (s *Session) fetch(ctx context.Context, addr, clusterID string) error {
 			break
 		}
 		if ctx.Err() != nil || time.Now().After(deadline) {
-			return fmt.Errorf("asked %s for its cluster for %v, in vain: %w. Check that a node's HTTP address is reached there, or name another node: --join HOST:PORT", addr, s.opts.Timeout, err)
+			return fmt.Errorf("%s did not respond for %v: %w. Check that this is a node's HTTP address and reachable, or name another node: --join HOST:PORT", addr, s.opts.Timeout, err)
 		}
 		select {
 		case <-ctx.Done():
@@ -117,7 +117,7 @@ func (s *Session) fetch(ctx context.Context, addr, clusterID string) error {
 	}
 	for _, e := range c.Etcd {
 		if u, err := url.Parse(e); err == nil && local(u.Hostname()) && !local(hostOf(addr)) {
-			return fmt.Errorf("%s reaches etcd at %s, which nobody can from another machine: start it with --etcd-endpoints that all nodes reach, or give this node --etcd-endpoints", addr, e)
+			return fmt.Errorf("%s reaches etcd at %s, which other machines can't: start it with --etcd-endpoints that all nodes reach, or give this node --etcd-endpoints", addr, e)
 		}
 	}
 	s.opts.Logger.Info("found the cluster", "cluster", c.Cluster, "id", c.ClusterID, "through", addr, "nodes", len(c.Nodes), "etcd", strings.Join(c.Etcd, ","))

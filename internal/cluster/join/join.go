@@ -98,7 +98,7 @@ func (s *Session) enter(ctx context.Context) error {
 		if !known || record.Host == "" || ctx.Err() != nil {
 			return err
 		}
-		o.Logger.Warn("the node goes on at the address that it had", "address", record.Host, "err", err)
+		o.Logger.Warn("the node keeps its previous address", "address", record.Host, "err", err)
 		s.listenOn = record.Host
 	}
 	s.addr, _ = netip.ParseAddr(s.listenOn)
@@ -154,12 +154,12 @@ func (s *Session) Announce(n Node) {
 	s.node.Store(&n)
 	if s.member != nil {
 		if err := s.member.Identified(n.ClusterID()); err != nil {
-			s.opts.Logger.Warn("which cluster this is can't be written down", "err", err)
+			s.opts.Logger.Warn("cannot save the cluster membership", "err", err)
 		}
 	}
 	http, err := n.HTTPAdvertised()
 	if err != nil {
-		s.opts.Logger.Warn("others can't be told this node's HTTP address", "err", err)
+		s.opts.Logger.Warn("cannot announce this node's HTTP address", "err", err)
 	} else if s.answerer != nil {
 		s.answerer.Serve(n.ClusterID(), http)
 	}

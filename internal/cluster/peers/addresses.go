@@ -65,7 +65,7 @@ func (p *Directory) handleAddress(from int32, msg []byte) ([]byte, error) {
 func (p *Directory) Load() {
 	nodes, err := readPeers(p.FS, p.DataDir)
 	if err != nil {
-		p.Logger.Warn("the addresses of the other nodes can't be read; etcd or they themselves will tell", "err", err)
+		p.Logger.Warn("cannot read the saved peer addresses; waiting for etcd or the peers", "err", err)
 	}
 	for _, node := range nodes {
 		if node.Node > 0 && node.Node != p.Self {
@@ -112,7 +112,7 @@ func (p *Directory) Save() {
 		return
 	}
 	if err := vfs.WriteSealed(p.FS, vfs.Join(p.DataDir, peersFile), buf); err != nil {
-		p.Logger.Warn("the addresses of the other nodes can't be written down", "err", err)
+		p.Logger.Warn("cannot save the peer addresses", "err", err)
 		return
 	}
 	p.written = string(buf)

@@ -34,7 +34,7 @@ func (d *Guard) Identify(ctx context.Context, want ClaimOptions) error {
 		}
 		if !told {
 			told = true
-			d.Logger.Warn("a new node needs etcd, with this cluster in it, to get its identity; waiting for it", "endpoints", want.Endpoints(), "err", err)
+			d.Logger.Warn("a new node needs etcd to get its identity; waiting for it", "endpoints", want.Endpoints(), "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -67,7 +67,7 @@ func (d *Guard) claim(ctx context.Context, id int32) error {
 		if id, err = d.Store.AllocNodeID(ctx); err != nil {
 			return err
 		}
-		d.Logger.Info("etcd handed out a node id; the data directory keeps it", "node", id)
+		d.Logger.Info("etcd assigned a node id", "node", id)
 	}
 	return d.Dir.Claim(meta.ClusterID, id)
 }

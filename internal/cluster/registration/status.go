@@ -200,7 +200,7 @@ func (r *Registrar) noteStatusWrite(ctx context.Context, err error) {
 		err = nil
 	}
 	if r.OnStatusWrite(err, time.Now()) {
-		r.Logger.Warn("the node's status can't be written to etcd; moves and drains wait for it", "err", err)
+		r.Logger.Warn("cannot write the node's status to etcd; moves and drains wait for it", "err", err)
 	}
 }
 

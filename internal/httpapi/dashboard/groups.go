@@ -32,14 +32,14 @@ func (k *kafkaSide) offsets(ctx context.Context, topic string) (any, error) {
 	}
 	m, err := adm.Metadata(ctx, topic)
 	if err != nil {
-		return nil, fmt.Errorf("ask for topic %q: %w", topic, err)
+		return nil, fmt.Errorf("get topic %q: %w", topic, err)
 	}
 	t, ok := m.Topics[topic]
 	switch {
 	case !ok, errors.Is(t.Err, kerr.UnknownTopicOrPartition), errors.Is(t.Err, kerr.InvalidTopicException):
 		return nil, unknownError{fmt.Errorf("topic %q does not exist", topic)}
 	case t.Err != nil:
-		return nil, fmt.Errorf("ask for topic %q: %w", topic, t.Err)
+		return nil, fmt.Errorf("get topic %q: %w", topic, t.Err)
 	}
 	o := Offsets{At: k.now().UnixMilli(), Start: []*int64{}, End: []*int64{}}
 	if len(t.Partitions) > maxOffsets {

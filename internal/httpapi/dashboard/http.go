@@ -25,7 +25,7 @@ func (d *Dashboard) routes() *http.ServeMux {
 	data("/api/dashboard/figures", func(w http.ResponseWriter, _ *http.Request) {
 		f, err := d.figures()
 		if err != nil {
-			refuse(w, http.StatusInternalServerError, err.Error(), "look at /metrics")
+			refuse(w, http.StatusInternalServerError, err.Error(), "check /metrics")
 			return
 		}
 		reply(w, http.StatusOK, f)
@@ -33,7 +33,7 @@ func (d *Dashboard) routes() *http.ServeMux {
 	data("/api/dashboard/offsets", d.shared(func(r *http.Request) (string, question, error) {
 		topic := r.URL.Query().Get("topic")
 		if topic == "" || len(topic) > maxName {
-			return "", nil, errors.New("topic: the name of one is needed")
+			return "", nil, errors.New("topic: a name is required")
 		}
 		return "offsets " + topic, func(ctx context.Context, k *kafkaSide) (any, error) { return k.offsets(ctx, topic) }, nil
 	}))
@@ -50,7 +50,7 @@ func (d *Dashboard) routes() *http.ServeMux {
 	data("/api/dashboard/records", d.shared(func(r *http.Request) (string, question, error) {
 		topic := r.URL.Query().Get("topic")
 		if topic == "" || len(topic) > maxName {
-			return "", nil, errors.New("topic: the name of one is needed")
+			return "", nil, errors.New("topic: a name is required")
 		}
 		partition, err := number(r, "partition", -1, -1, 1<<30)
 		if err != nil {
@@ -87,7 +87,7 @@ func (d *Dashboard) shared(parse func(r *http.Request) (key string, q question, 
 	return func(w http.ResponseWriter, r *http.Request) {
 		key, q, err := parse(r)
 		if err != nil {
-			refuse(w, http.StatusBadRequest, err.Error(), "see docs/operations/dashboard.md")
+			refuse(w, http.StatusBadRequest, err.Error(), "see docs/operations/monitoring.md")
 			return
 		}
 		value, err := d.kafka.ask(r.Context(), key, q)
@@ -153,7 +153,7 @@ func (d *Dashboard) once(w http.ResponseWriter, r *http.Request) {
 	case <-d.hub.done:
 		refuse(w, http.StatusServiceUnavailable, "the node is stopping", "ask another node")
 	case <-ctx.Done():
-		refuse(w, http.StatusServiceUnavailable, "the state was not ready in time", "ask again")
+		refuse(w, http.StatusServiceUnavailable, "the state was not ready in time", "retry")
 	}
 }
 

@@ -287,7 +287,7 @@ func TestAskingOtherNodes(t *testing.T) {
 	w.alive[7], w.http[7] = true, "no address"
 	w.alive[8] = false
 	d := newTest(t, w)
-	want := map[int32]string{1: "", 2: "", 3: "answers node 2", 4: "makes no sense", 5: "more than 262144 bytes", 6: "302", 7: "address", 8: "pings"}
+	want := map[int32]string{1: "", 2: "", 3: "is node 2", 4: "invalid response", 5: "more than 262144 bytes", 6: "302", 7: "address", 8: "pings"}
 	results := d.poll(t.Context(), w.look().Nodes)
 	if len(results) != len(want) {
 		t.Fatalf("%d answers", len(results))

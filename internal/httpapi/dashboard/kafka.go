@@ -70,7 +70,7 @@ func (k *kafkaSide) ask(ctx context.Context, key string, q question) (any, error
 			k.forgetLocked()
 			if len(k.kept) >= maxKept {
 				k.mu.Unlock()
-				return nil, errors.New("too much is asked of this node's dashboard at once")
+				return nil, errors.New("the dashboard of this node has too many concurrent requests")
 			}
 			a = &kept{ready: make(chan struct{})}
 			k.kept[key] = a
@@ -84,7 +84,7 @@ func (k *kafkaSide) ask(ctx context.Context, key string, q question) (any, error
 				return a.value, a.err
 			}
 		case <-ctx.Done():
-			return nil, fmt.Errorf("no answer within %v", askTimeout)
+			return nil, fmt.Errorf("no response within %v", askTimeout)
 		}
 	}
 }
@@ -119,7 +119,7 @@ func (k *kafkaSide) find(ctx context.Context, key string, a *kept, q question) (
 		a.err = ctx.Err()
 	}
 	if errors.Is(a.err, context.DeadlineExceeded) {
-		a.err = fmt.Errorf("the cluster did not answer within %v: %w", askTimeout, a.err)
+		a.err = fmt.Errorf("the cluster did not respond within %v: %w", askTimeout, a.err)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()

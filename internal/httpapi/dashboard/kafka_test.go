@@ -94,7 +94,7 @@ func TestQuestionsAreBounded(t *testing.T) {
 				switch {
 				case err == nil:
 					t.Error("an answer")
-				case strings.Contains(err.Error(), "too much"):
+				case strings.Contains(err.Error(), "too many"):
 					refused.Add(1)
 				case strings.Contains(err.Error(), "within"):
 					late.Add(1)

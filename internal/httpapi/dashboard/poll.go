@@ -42,7 +42,7 @@ func (d *Dashboard) poll(ctx context.Context, nodes []health.Node) []heard {
 		case n.Node.Node == d.opts.Node():
 			results[i].figures, results[i].err = d.figures()
 		case !n.Alive:
-			results[i].err = errors.New("it does not answer pings")
+			results[i].err = errors.New("it does not respond pings")
 		default:
 			wg.Go(func() {
 				select {
@@ -50,7 +50,7 @@ func (d *Dashboard) poll(ctx context.Context, nodes []health.Node) []heard {
 					defer func() { <-places }()
 					results[i].figures, results[i].err = d.ask(ctx, n)
 				case <-ctx.Done():
-					results[i].err = errors.New("there was no time left to ask it")
+					results[i].err = errors.New("the time to query it ran out")
 				}
 			})
 		}
@@ -67,17 +67,17 @@ func (d *Dashboard) ask(ctx context.Context, n health.Node) (f Figures, err erro
 	resp, err := d.client.Do(ctx, adminclient.Request{Addr: n.HTTP, Path: "/api/dashboard/figures"}, maxFigures)
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return f, fmt.Errorf("%s did not answer within %v", n.HTTP, pollTimeout)
+		return f, fmt.Errorf("%s did not respond within %v", n.HTTP, pollTimeout)
 	case err != nil:
 		return f, err
 	case resp.Code != http.StatusOK:
 		return f, fmt.Errorf("%s answered %s", n.HTTP, resp.Status)
 	}
 	if err := json.Unmarshal(resp.Body, &f); err != nil {
-		return f, fmt.Errorf("%s answered what makes no sense: %w", n.HTTP, err)
+		return f, fmt.Errorf("%s returned an invalid response: %w", n.HTTP, err)
 	}
 	if f.Node != n.Node.Node {
-		return f, fmt.Errorf("at %s answers node %d", n.HTTP, f.Node)
+		return f, fmt.Errorf("the node at %s is node %d", n.HTTP, f.Node)
 	}
 	return f, nil
 }

@@ -92,7 +92,7 @@ func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, cou
 	}
 	ends, err := adm.ListEndOffsets(ctx, topic)
 	if err != nil && len(ends) == 0 {
-		return nil, fmt.Errorf("ask for the end of topic %q: %w", topic, err)
+		return nil, fmt.Errorf("get the end of topic %q: %w", topic, err)
 	}
 	starts, _ := adm.ListStartOffsets(ctx, topic)
 	if o, ok := ends.Lookup(topic, -1); ok && errors.Is(o.Err, kerr.UnknownTopicOrPartition) || len(ends[topic]) == 0 {

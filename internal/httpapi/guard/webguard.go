@@ -55,10 +55,10 @@ func CrossSite(r *http.Request) *Refusal {
 		if u, err := url.Parse(origin); err == nil && u.Host != "" && strings.EqualFold(u.Host, r.Host) {
 			return nil
 		}
-		return &Refusal{fmt.Sprintf("this comes from a web page elsewhere (Origin %.100q)", origin), "use raftsman, or curl"}
+		return &Refusal{fmt.Sprintf("the request comes from a web page of another origin (Origin %.100q)", origin), "use raftsman, or curl"}
 	}
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" && site != "same-origin" && site != "none" {
-		return &Refusal{fmt.Sprintf("this comes from a web page elsewhere (Sec-Fetch-Site %.20q)", site), "use raftsman, or curl"}
+		return &Refusal{fmt.Sprintf("the request comes from a web page of another origin (Sec-Fetch-Site %.20q)", site), "use raftsman, or curl"}
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ func (g *admission) wrap(next http.Handler) http.Handler {
 			defer func() { <-places }()
 		default:
 			w.Header().Set("Retry-After", "1")
-			g.refuse(w, r, refuse(connect.CodeResourceExhausted, "this node answers %d requests already (--http-max-requests): ask again soon, or another node", cap(places)))
+			g.refuse(w, r, refuse(connect.CodeResourceExhausted, "this node is already serving %d requests (--http-max-requests): retry soon, or use another node", cap(places)))
 			return
 		}
 		// A copy: the server has to find its own body, to see that it was not read to its
@@ -138,7 +138,7 @@ func (g *admission) admit(w http.ResponseWriter, r *http.Request) *connect.Error
 		return refuse(connect.CodePermissionDenied, "%s", no.Reason)
 	}
 	if !slices.Contains(g.limits.AllowedOrigins, "*") && !slices.ContainsFunc(g.limits.AllowedOrigins, func(o string) bool { return strings.EqualFold(o, origin) }) {
-		return refuse(connect.CodePermissionDenied, "%s: name it with --http-allowed-origins if it may", no.Reason)
+		return refuse(connect.CodePermissionDenied, "%s: allow it with --http-allowed-origins", no.Reason)
 	}
 	h := w.Header()
 	h.Set("Access-Control-Allow-Origin", origin)

@@ -93,7 +93,7 @@ func (h nodes) DescribeNode(_ context.Context, req *connect.Request[v1.DescribeN
 }
 
 func errNoNode(id int32) error {
-	return refuse(connect.CodeNotFound, "there is no node %d; NodeService.ListNodes shows those there are", id)
+	return refuse(connect.CodeNotFound, "there is no node %d; NodeService.ListNodes lists them", id)
 }
 
 // DrainNode implements the service.
@@ -160,7 +160,7 @@ func (h operations) ListOperations(_ context.Context, req *connect.Request[v1.Li
 func (h operations) GetOperation(_ context.Context, req *connect.Request[v1.GetOperationRequest]) (*connect.Response[v1.GetOperationResponse], error) {
 	op, ok := h.g.backend.View().Ops[req.Msg.Id]
 	if !ok {
-		return nil, refuse(connect.CodeNotFound, "there is no operation %.250q; OperationService.ListOperations shows those there are", req.Msg.Id)
+		return nil, refuse(connect.CodeNotFound, "there is no operation %.250q; OperationService.ListOperations lists them", req.Msg.Id)
 	}
 	return connect.NewResponse(&v1.GetOperationResponse{Operation: operation(req.Msg.Id, &op)}), nil
 }

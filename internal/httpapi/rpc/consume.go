@@ -401,7 +401,7 @@ func (h records) Consume(ctx context.Context, req *connect.Request[v1.ConsumeReq
 		err = h.g.committing(ctx, r, group.Group)
 	}
 	if err != nil && h.g.ctx.Err() != nil {
-		return refuse(connect.CodeUnavailable, "the node stops: go on at another one")
+		return refuse(connect.CodeUnavailable, "the node is stopping: continue at another one")
 	}
 	return err
 }

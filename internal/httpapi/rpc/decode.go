@@ -84,7 +84,7 @@ func (c *chunks) batch(ctx context.Context, b seglog.Batch) error {
 		}
 	case !errors.Is(err, errOver) && ctx.Err() == nil && b.ValidateStored() == nil:
 		// It came so from its producer, and is the same in all replicas.
-		return &said{kerr.InvalidRecord, fmt.Sprintf("its producer has sent records that can't be read (%v): go on at offset %d", err, b.LastOffset()+1)}
+		return &said{kerr.InvalidRecord, fmt.Sprintf("its producer sent records that can't be read (%v): continue at offset %d", err, b.LastOffset()+1)}
 	}
 	return err
 }
@@ -132,7 +132,7 @@ func (c *chunks) add(r seglog.Record, most int) error {
 		return nil
 	}
 	if n := r.HeaderCount(); n > maxHeaders {
-		return &said{kerr.InvalidRecord, fmt.Sprintf("the record has %d headers, and the limit over HTTP is %d: go on at offset %d", n, maxHeaders, r.Offset+1)}
+		return &said{kerr.InvalidRecord, fmt.Sprintf("the record has %d headers, and the limit over HTTP is %d: continue at offset %d", n, maxHeaders, r.Offset+1)}
 	}
 	if c.weight >= most || len(c.records) >= chunkCount {
 		if err := c.flush(); err != nil {

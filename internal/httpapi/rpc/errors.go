@@ -27,18 +27,18 @@ func explained(err error) *connect.Error {
 		code   connect.Code
 		remedy string
 	}{
-		{context.DeadlineExceeded, connect.CodeDeadlineExceeded, "ask again, with more time"},
+		{context.DeadlineExceeded, connect.CodeDeadlineExceeded, "retry with a longer timeout"},
 		{context.Canceled, connect.CodeCanceled, ""},
-		{cluster.ErrOpUnknown, connect.CodeNotFound, "ListOperations shows those there are"},
-		{cluster.ErrTopicUnknown, connect.CodeNotFound, "ListTopics shows those there are"},
+		{cluster.ErrOpUnknown, connect.CodeNotFound, "ListOperations lists them"},
+		{cluster.ErrTopicUnknown, connect.CodeNotFound, "ListTopics lists them"},
 		{cluster.ErrOpExists, connect.CodeAlreadyExists, ""},
 		{cluster.ErrFrozen, connect.CodeUnavailable, "raftsman cluster health says what to do"},
-		{cluster.ErrUnavailable, connect.CodeUnavailable, "ask again when etcd answers; raftsman cluster health"},
+		{cluster.ErrUnavailable, connect.CodeUnavailable, "retry when etcd answers; raftsman cluster health"},
 
-		{kerr.UnknownTopicOrPartition, connect.CodeNotFound, "TopicService.ListTopics shows the topics there are"},
-		{kerr.UnknownTopicID, connect.CodeNotFound, "TopicService.ListTopics shows the topics there are"},
+		{kerr.UnknownTopicOrPartition, connect.CodeNotFound, "TopicService.ListTopics lists them"},
+		{kerr.UnknownTopicID, connect.CodeNotFound, "TopicService.ListTopics lists them"},
 		{kerr.TopicAlreadyExists, connect.CodeAlreadyExists, ""},
-		{kerr.GroupIDNotFound, connect.CodeNotFound, "GroupService.ListGroups shows the groups there are"},
+		{kerr.GroupIDNotFound, connect.CodeNotFound, "GroupService.ListGroups lists them"},
 		{kerr.OffsetOutOfRange, connect.CodeOutOfRange, "RecordService.ListOffsets says where partitions begin and end"},
 		{kerr.InvalidTopicException, connect.CodeInvalidArgument, ""},
 		{kerr.InvalidPartitions, connect.CodeInvalidArgument, ""},
@@ -72,11 +72,11 @@ func explained(err error) *connect.Error {
 	var ke *kerr.Error
 	if errors.As(err, &ke) {
 		if ke.Retriable {
-			return connect.NewError(connect.CodeUnavailable, fmt.Errorf("%w; ask again", err))
+			return connect.NewError(connect.CodeUnavailable, fmt.Errorf("%w; retry", err))
 		}
 		return connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	return connect.NewError(connect.CodeUnavailable, fmt.Errorf("%w; ask again, or another node", err))
+	return connect.NewError(connect.CodeUnavailable, fmt.Errorf("%w; retry, or use another node", err))
 }
 
 // kafkaError is the error of a code, with what the node said about it.

@@ -82,9 +82,9 @@ func (h records) Fetch(ctx context.Context, req *connect.Request[v1.FetchRequest
 	}).Stop()
 	if err := r.run(rctx); err != nil {
 		if over := r.why(); over == nil && len(resp.Msg.Records) == 0 && r.starved() {
-			return nil, refuse(connect.CodeResourceExhausted, "the %d MiB that this node has for records that are read over HTTP are in use (--memory-limit): ask again soon, or another node", h.g.memory.limit>>20)
+			return nil, refuse(connect.CodeResourceExhausted, "the %d MiB that this node has for HTTP readers are in use (--memory-limit): retry soon, or use another node", h.g.memory.limit>>20)
 		} else if over == nil && rctx.Err() != nil && ctx.Err() == nil {
-			return nil, refuse(connect.CodeUnavailable, "topic %s: no replica in sync has answered in time for some partition; ask again", msg.Topic)
+			return nil, refuse(connect.CodeUnavailable, "topic %s: no replica in sync has answered in time for some partition; retry", msg.Topic)
 		} else if over == nil && (len(resp.Msg.Records) == 0 || len(resp.Msg.Ends) < len(r.next)) {
 			return nil, err
 		} // else the next Fetch begins with the error

@@ -46,7 +46,7 @@ func (h groups) DescribeGroup(ctx context.Context, req *connect.Request[v1.Descr
 		return nil, fmt.Errorf("group %s: %w", name, err)
 	}
 	if d.State == "Dead" {
-		return nil, refuse(connect.CodeNotFound, "there is no group %.250q; GroupService.ListGroups shows those there are", name)
+		return nil, refuse(connect.CodeNotFound, "there is no group %.250q; GroupService.ListGroups lists them", name)
 	}
 	resp := &v1.DescribeGroupResponse{
 		Group:    &v1.GroupSummary{Group: name, State: d.State, ProtocolType: d.ProtocolType, Coordinator: d.Coordinator.NodeID},
@@ -133,7 +133,7 @@ func (h groups) ResetGroup(ctx context.Context, req *connect.Request[v1.ResetGro
 	case *v1.ResetGroupRequest_Offset:
 		to = &v1.Position{From: &v1.Position_Offset{Offset: t.Offset}}
 	default:
-		return nil, refuse(connect.CodeInvalidArgument, "say where to: edge, time or offset")
+		return nil, refuse(connect.CodeInvalidArgument, "set a target: edge, time or offset")
 	}
 	at, err := h.g.resolve(ctx, msg.Topic, msg.Partitions, to)
 	if err != nil {
@@ -145,7 +145,7 @@ func (h groups) ResetGroup(ctx context.Context, req *connect.Request[v1.ResetGro
 	}
 	for p, offset := range at {
 		if offset > ends[p] {
-			return nil, refuse(connect.CodeOutOfRange, "partition %d ends at %d: offset %d is behind that", p, ends[p], offset)
+			return nil, refuse(connect.CodeOutOfRange, "partition %d ends at %d: offset %d is beyond that", p, ends[p], offset)
 		}
 	}
 	if !msg.ValidateOnly {

@@ -55,14 +55,14 @@ func (g *Gateway) resolve(ctx context.Context, topic string, partitions []int32,
 		return wanted, g.fill(ctx, topic, wanted, v1.Edge_EDGE_START)
 	case *v1.Position_Time:
 		if from.Time.CheckValid() != nil {
-			return nil, refuse(connect.CodeInvalidArgument, "the time makes no sense")
+			return nil, refuse(connect.CodeInvalidArgument, "the time is invalid")
 		}
 		listed, err := g.listed(ctx, topic, g.after(from.Time.AsTime()))
 		return wanted, g.put(wanted, topic, listed, err)
 	case *v1.Position_Group:
 		return wanted, g.ofGroup(ctx, topic, wanted, from.Group)
 	}
-	return nil, refuse(connect.CodeInvalidArgument, "the position makes no sense")
+	return nil, refuse(connect.CodeInvalidArgument, "the position is invalid")
 }
 
 func checkOffsets(at map[int32]int64) error {
@@ -161,7 +161,7 @@ func (g *Gateway) put(wanted map[int32]int64, topic string, listed kadm.ListedOf
 		o, ok := listed.Lookup(topic, p)
 		switch {
 		case !ok:
-			return refuse(connect.CodeUnavailable, "topic %s, partition %d: no node tells its offsets now; ask again", topic, p)
+			return refuse(connect.CodeUnavailable, "topic %s, partition %d: no node reports its offsets now; retry", topic, p)
 		case o.Err != nil:
 			return fmt.Errorf("topic %s, partition %d: %w", topic, p, o.Err)
 		}
@@ -216,7 +216,7 @@ func (h records) ListOffsets(ctx context.Context, req *connect.Request[v1.ListOf
 	var after kadm.ListedOffsets
 	if req.Msg.Time != nil {
 		if req.Msg.Time.CheckValid() != nil {
-			return nil, refuse(connect.CodeInvalidArgument, "the time makes no sense")
+			return nil, refuse(connect.CodeInvalidArgument, "the time is invalid")
 		}
 		if after, err = h.g.listed(ctx, topic, h.g.after(req.Msg.Time.AsTime())); err != nil {
 			return nil, err
@@ -229,7 +229,7 @@ func (h records) ListOffsets(ctx context.Context, req *connect.Request[v1.ListOf
 		end, ok2 := ends.Lookup(topic, int32(i))
 		switch {
 		case !ok1 || !ok2:
-			one.Error = "no node tells its offsets now"
+			one.Error = "no node reports its offsets now"
 		case start.Err != nil:
 			one.Error = start.Err.Error()
 		case end.Err != nil:

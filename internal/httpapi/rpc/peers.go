@@ -117,7 +117,7 @@ func (p *peers) whileAlive(ctx context.Context, node int32) (context.Context, co
 		for {
 			changed := p.backend.TopicsChanged()
 			if !p.backend.Peer(node).Alive {
-				cancel(fmt.Errorf("node %d does not answer any more", node))
+				cancel(fmt.Errorf("node %d does not respond any more", node))
 				return
 			}
 			select {

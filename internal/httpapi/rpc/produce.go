@@ -125,7 +125,7 @@ func (g *Gateway) checkProduce(msg *v1.ProduceRequest) (kafka.TopicInfo, error) 
 func (g *Gateway) topic(name string) (kafka.TopicInfo, error) {
 	info, ok := g.backend.Topic(name)
 	if !ok {
-		return info, refuse(connect.CodeNotFound, "there is no topic %.250q; TopicService.CreateTopic makes one", name)
+		return info, refuse(connect.CodeNotFound, "there is no topic %.250q; TopicService.CreateTopic creates one", name)
 	}
 	return info, nil
 }

@@ -149,7 +149,7 @@ func (p *Proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	for {
 		addr := p.choose(tried)
 		if addr == "" {
-			return nil, refuse(connect.CodeUnavailable, "%w; ask again", last)
+			return nil, refuse(connect.CodeUnavailable, "%w; retry", last)
 		}
 		tried = append(tried, addr)
 		sent := new(atomic.Bool)
@@ -169,7 +169,7 @@ func (p *Proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 		p.bar(addr)
 		last = fmt.Errorf("node at %s: %w", addr, err)
 		if sent.Load() && !(f.again && f.whole) {
-			return nil, refuse(connect.CodeUnavailable, "the connection to the node at %s broke, and it is not known what it has done: %w", addr, err)
+			return nil, refuse(connect.CodeUnavailable, "the connection to the node at %s broke, and the outcome is unknown: %w", addr, err)
 		}
 	}
 }

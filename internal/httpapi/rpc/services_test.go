@@ -327,7 +327,7 @@ func unreadable(t *testing.T, c *testcluster.Cluster) {
 		from := func(offset int64) *v1.Position { return &v1.Position{From: &v1.Position_Offset{Offset: offset}} }
 		told := func(err error) {
 			t.Helper()
-			if code(err) != connect.CodeInvalidArgument || !strings.Contains(err.Error(), "partition 0, offset 1:") || !strings.Contains(err.Error(), "go on at offset 4") {
+			if code(err) != connect.CodeInvalidArgument || !strings.Contains(err.Error(), "partition 0, offset 1:") || !strings.Contains(err.Error(), "continue at offset 4") {
 				t.Fatalf("node %d: %v", node, err)
 			}
 		}

@@ -172,7 +172,7 @@ func (h topics) AddPartitions(ctx context.Context, req *connect.Request[v1.AddPa
 		return nil, err
 	}
 	if msg.Total < 1 {
-		return nil, refuse(connect.CodeInvalidArgument, "total is %d: name the number of partitions that the topic has afterwards", msg.Total)
+		return nil, refuse(connect.CodeInvalidArgument, "total is %d: give the total number of partitions that the topic should have", msg.Total)
 	}
 	update := h.g.admin.UpdatePartitions
 	if msg.ValidateOnly {
@@ -229,7 +229,7 @@ func (h topics) DeleteRecords(ctx context.Context, req *connect.Request[v1.Delet
 			return nil, refuse(connect.CodeNotFound, "topic %q has no partition %d, it has %d", info.Name, p, len(info.Partitions))
 		}
 		if before < -1 {
-			return nil, refuse(connect.CodeInvalidArgument, "partition %d: offset %d; -1 is all that is there", p, before)
+			return nil, refuse(connect.CodeInvalidArgument, "partition %d: offset %d; use -1 for all records", p, before)
 		}
 		offsets.AddOffset(info.Name, p, before, -1)
 	}
@@ -241,7 +241,7 @@ func (h topics) DeleteRecords(ctx context.Context, req *connect.Request[v1.Delet
 	for p := range req.Msg.Before {
 		d, ok := deleted.Lookup(info.Name, p)
 		if !ok {
-			return nil, refuse(connect.CodeUnavailable, "topic %s, partition %d: no node has answered; ask again", info.Name, p)
+			return nil, refuse(connect.CodeUnavailable, "topic %s, partition %d: no node has answered; retry", info.Name, p)
 		}
 		if d.Err != nil {
 			return nil, fmt.Errorf("topic %s, partition %d: %w", info.Name, p, d.Err)

@@ -10,7 +10,7 @@ import (
 // Every configuration that is known is in the documentation, with what it does
 // here.
 func TestDocumented(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "kafka-compatibility.md"))
+	text, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "reference", "kafka.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

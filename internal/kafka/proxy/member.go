@@ -141,7 +141,7 @@ func (v *view) heard(m *member, addr string, versions map[int16][2]int16, r *kms
 	}
 	v.mu.Unlock()
 	if came {
-		v.g.log.Info("node is there", "node", m.id, "addr", addr)
+		v.g.log.Info("node is up", "node", m.id, "addr", addr)
 	}
 }
 
@@ -162,10 +162,10 @@ func (v *view) lost(m *member, err error) (gone bool) {
 	}
 	v.mu.Unlock()
 	if elsewhere && !was {
-		v.g.log.Warn("node is not where it should be; look at what it and the other advertise to Kafka clients", "node", m.id, "err", err)
+		v.g.log.Warn("another node responds at this node's address", "do", "check the Kafka addresses that both nodes advertise", "node", m.id, "err", err)
 	}
 	if was {
-		v.g.log.Warn("node is lost", "node", m.id, "err", err)
+		v.g.log.Warn("node is down", "node", m.id, "err", err)
 		v.closeControl(m.id)
 		v.g.cut(m.id)
 	}
@@ -186,7 +186,7 @@ func (v *view) seek(ctx context.Context) {
 		}
 		addrs, err := v.g.opts.Seeds(ctx)
 		if err != nil && !told {
-			v.g.log.Warn("can't find out where the nodes are, trying on", "err", err)
+			v.g.log.Warn("cannot look up the nodes, retrying", "err", err)
 		}
 		told = err != nil
 		var wg sync.WaitGroup
@@ -209,7 +209,7 @@ func (v *view) knock(ctx context.Context, addr string) {
 	defer l.close()
 	resp, err := v.g.ask(ctx, l, metadataRequest(), gatewayClient)
 	if err != nil {
-		v.g.log.Debug("no node answers", "addr", addr, "err", err)
+		v.g.log.Debug("no node responds", "addr", addr, "err", err)
 		return
 	}
 	r := resp.(*kmsg.MetadataResponse)

@@ -18,18 +18,18 @@ const prefix = "raftsman_kafka_gateway_"
 func newMetrics(g *Gateway, reg prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		refreshes: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: prefix + "refreshes_total", Help: "Questions to nodes about who leads."}),
+			Name: prefix + "refreshes_total", Help: "Metadata requests sent to nodes."}),
 		forwarded: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: prefix + "forwarded_total", Help: "Requests, and parts of requests, sent to nodes."}, []string{"api"}),
 		retried: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: prefix + "retried_total", Help: "Parts of requests that another node was asked for, since the first did not lead or was lost."}, []string{"api"}),
+			Name: prefix + "retried_total", Help: "Parts of requests that were retried on another node."}, []string{"api"}),
 	}
 	if reg == nil {
 		return m, nil
 	}
 	for _, c := range []prometheus.Collector{
 		m.refreshes, m.forwarded, m.retried,
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: prefix + "nodes", Help: "Nodes that answer."}, func() float64 {
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: prefix + "nodes", Help: "Nodes that respond."}, func() float64 {
 			up, _ := g.view.size()
 			return float64(up)
 		}),
@@ -37,7 +37,7 @@ func newMetrics(g *Gateway, reg prometheus.Registerer) (*metrics, error) {
 			_, known := g.view.size()
 			return float64(known)
 		}),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: prefix + "answer_memory_bytes", Help: "Nodes' answers that clients have not taken yet."}, func() float64 {
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: prefix + "answer_memory_bytes", Help: "Bytes of node responses that clients have not read yet."}, func() float64 {
 			return float64(g.answers.inUse())
 		}),
 	} {

@@ -257,6 +257,6 @@ func TestAnotherCluster(t *testing.T) {
 	g.view.mu.Unlock()
 	testetcd.Eventually(t, "the nodes to be refused", func() bool {
 		err := g.Ready()
-		return err != nil && strings.Contains(err.Error(), "start the gateway again")
+		return err != nil && strings.Contains(err.Error(), "restart the gateway")
 	})
 }

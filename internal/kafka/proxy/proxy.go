@@ -120,7 +120,7 @@ func (g *Gateway) Ready() error {
 	g.view.mu.Lock()
 	defer g.view.mu.Unlock()
 	if v := g.view; v.foreign != "" {
-		return fmt.Errorf("no node of cluster %s can be reached, only some of cluster %s: if the cluster was made anew, start the gateway again", v.cluster, v.foreign)
+		return fmt.Errorf("no node of cluster %s can be reached, only some of cluster %s: if the cluster was re-created, restart the gateway", v.cluster, v.foreign)
 	}
 	return fmt.Errorf("no node can be reached, %d are known", len(g.view.members))
 }

@@ -259,7 +259,7 @@ func (v *view) brokers(clusterID *string, brokers []kmsg.MetadataResponseBroker)
 		}
 		v.mu.Unlock()
 		if tell {
-			v.g.log.Error("a node of another cluster answers: nothing is sent there; if the cluster was made anew, start the gateway again", "cluster", *clusterID, "want", want)
+			v.g.log.Error("a node of another cluster responds; ignoring it", "do", "if the cluster was re-created, restart the gateway", "cluster", *clusterID, "want", want)
 		}
 		return false
 	}

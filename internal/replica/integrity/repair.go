@@ -76,10 +76,10 @@ func (in *Service) newRepairer() (*repairer, error) {
 		in: in, log: in.Logger, pace: pace.Limiter{Rate: in.CatchUpRate}, kick: make(chan struct{}, 1), news: make(chan struct{}, 1),
 		damaged: make(map[corruptSegment]*corruption), placeholders: make(map[corruptSegment]bool), others: make(map[int32]corruptReplicas),
 		mended: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "raftsman_segments_mended_total", Help: "Damaged segments of this node that were mended from another replica."}),
+			Name: "raftsman_segments_mended_total", Help: "Corrupt segments of this node that were repaired from another replica."}),
 	}
 	waiting := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "raftsman_segments_damaged", Help: "Segments of this node that are known to be damaged and were not mended yet."},
+		Name: "raftsman_segments_damaged", Help: "Segments of this node that are known to be corrupt and were not repaired yet."},
 		func() float64 {
 			m.mu.Lock()
 			defer m.mu.Unlock()
@@ -87,7 +87,7 @@ func (in *Service) newRepairer() (*repairer, error) {
 		})
 	for _, c := range []prometheus.Collector{m.mended, waiting} {
 		if err := in.Registerer.Register(c); err != nil {
-			return nil, fmt.Errorf("register metrics of damage: %w", err)
+			return nil, fmt.Errorf("register repair metrics: %w", err)
 		}
 	}
 	return m, nil
@@ -176,7 +176,7 @@ func (m *repairer) try(ctx context.Context, key corruptSegment, d corruption) {
 		return
 	}
 	if err != nil {
-		m.log.Error("a damaged segment can't be mended from the other replicas now, trying again; the replica does not count as in sync",
+		m.log.Error("cannot repair a corrupt segment from the other replicas, retrying", "do", "bring back a node that has an intact copy; until then this replica is out of sync",
 			"topic_id", d.id.TopicID, "partition", d.id.Index, "replica", key.replica,
 			"file", d.err.File, "byte", d.err.Offset, "reason", d.err.Reason, "retry_in", d.retry.Peek(), "err", err)
 		m.mu.Lock()
@@ -188,7 +188,7 @@ func (m *repairer) try(ctx context.Context, key corruptSegment, d corruption) {
 	}
 	m.forget(key)
 	if mended {
-		m.log.Info("mended a damaged segment; what was damaged is kept in the replica's directory, remove it when it is not needed",
+		m.log.Info("repaired a corrupt segment", "do", "remove the corrupt copy from the replica's directory when you no longer need it",
 			"topic_id", d.id.TopicID, "partition", d.id.Index, "replica", key.replica,
 			"file", d.err.File, "byte", d.err.Offset, "from_node", from, "for", time.Since(began).Round(time.Millisecond))
 	}
@@ -257,7 +257,7 @@ func (m *repairer) from(id peers.PartitionID, key corruptSegment, closed *partit
 		r := m.in.Replicas
 		err := partition.MendClosed(r.Fs, r.ReplicaDir(key.replica), closed.Segment, fetch)
 		if errors.Is(err, errLetGo) {
-			m.log.Info("a damaged segment lies below the other replicas' log start by now: opening the replica without it", "replica", key.replica, "segment", key.segment)
+			m.log.Info("a corrupt segment is below the other replicas' log start; opening the replica without it", "replica", key.replica, "segment", key.segment)
 			m.placeholders[key] = closed.Active // the others may have its later part
 			return false, r.MakePlaceholder(key.replica, closed)
 		}
@@ -322,7 +322,7 @@ func (m *repairer) tell() {
 	}
 	msg, err := json.Marshal(replicas)
 	if err != nil {
-		panic(fmt.Sprintf("BUG: encode damaged replicas: %v", err)) // plain numbers
+		panic(fmt.Sprintf("BUG: encode corrupt replicas: %v", err)) // plain numbers
 	}
 	for _, peer := range m.in.Peers.Peers() {
 		m.in.Host.Net().Send(peer, peers.KindCorrupt, msg)
@@ -343,7 +343,7 @@ func (m *repairer) ownLocked() []uint64 {
 func (m *repairer) hear(from int32, msg []byte) ([]byte, error) {
 	var replicas []uint64
 	if err := json.Unmarshal(msg, &replicas); err != nil {
-		return nil, fmt.Errorf("damaged replicas of node %d: %w", from, err)
+		return nil, fmt.Errorf("corrupt replicas of node %d: %w", from, err)
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

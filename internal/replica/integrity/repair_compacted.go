@@ -25,7 +25,7 @@ func (m *repairer) compacted(ctx context.Context, id peers.PartitionID, key corr
 		if grown || !compactedAway(closed.Segment, from) {
 			return false, nil
 		}
-		m.log.Info("the other replicas have compacted a damaged segment: opening the replica without it, to take theirs", "replica", key.replica, "segment", key.segment)
+		m.log.Info("the other replicas have compacted a corrupt segment; replacing it with theirs", "replica", key.replica, "segment", key.segment)
 		if err := m.in.Replicas.MakePlaceholder(key.replica, closed); err != nil {
 			return false, err
 		}

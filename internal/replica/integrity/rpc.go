@@ -13,7 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
-// Messages about what replicas store. See docs/formats.md.
+// Messages about what replicas store. See docs/operations/recovery.md.
 
 const (
 	// digestBytes and digestBatches bound one digest, and detailBatches a list.
@@ -98,7 +98,7 @@ func (in *Service) handleDigests() {
 	net.Handle(peers.KindRepair, func(_ int32, msg []byte) ([]byte, error) {
 		var r segmentRequest
 		if err := json.Unmarshal(msg, &r); err != nil {
-			return nil, fmt.Errorf("mend: %w", err)
+			return nil, fmt.Errorf("repair: %w", err)
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), repairTimeout)
 		defer cancel()

@@ -40,7 +40,7 @@ func (in *Service) newScrubber() (*scrubber, error) {
 		read: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "raftsman_scrubbed_bytes_total", Help: "Bytes of segments that were read and compared with their checksums in the background."}),
 		last: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "raftsman_scrub_finished_timestamp_seconds", Help: "When all segments of this node had last been read so, in Unix seconds; 0 before that."}),
+			Name: "raftsman_scrub_finished_timestamp_seconds", Help: "When the last full scrub of this node finished, in Unix seconds; 0 before the first."}),
 	}
 	for _, c := range []prometheus.Collector{s.read, s.last} {
 		if err := in.Registerer.Register(c); err != nil {
@@ -118,7 +118,7 @@ func (s *scrubber) wait(ctx context.Context, bytes int64) error {
 func (s *scrubber) found(o *replica.Replica, d seglog.Damage) {
 	err := &seglog.DamageError{File: d.File, Offset: d.Pos, Reason: d.Reason}
 	if s.in.repairer.add(o.ID, o.ReplicaID, d.Segment, err, nil) {
-		s.log.Error("a segment that nobody has read lately is damaged, it is mended from another replica that still has it whole: look at the disk",
+		s.log.Error("scrubbing found a corrupt segment; repairing it from another replica", "do", "check the disk",
 			"topic", o.Topic, "partition", o.ID.Index, "replica", o.ReplicaID, "file", d.File, "byte", d.Pos, "reason", d.Reason)
 	}
 }

@@ -77,7 +77,7 @@ func (in *Service) IsCorrupt(replica uint64) bool { return in.repairer.isCorrupt
 func (in *Service) CompactedAt(ctx context.Context, id peers.PartitionID, replica uint64) (int64, error) {
 	node, known := in.Peers.NodeOf(replica)
 	if !known || !in.Peers.Alive(node) {
-		return 0, fmt.Errorf("the node of replica %d does not answer", replica)
+		return 0, fmt.Errorf("the node of replica %d does not respond", replica)
 	}
 	reply, err := in.ask(ctx, node, verifyRequest{TopicID: id.TopicID, Partition: id.Index, Replica: replica, Compacted: true})
 	return reply.Compacted, err

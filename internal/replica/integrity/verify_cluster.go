@@ -24,7 +24,7 @@ const (
 )
 
 // errVerifying says that a node verifies already.
-var errVerifying = errors.New("this node runs a verification already: wait for its end, or ask another node")
+var errVerifying = errors.New("this node is already running a verification: wait for it, or use another node")
 
 // Verify runs a verification for an operator; see gateway.Options.
 func (in *Service) Verify(ctx context.Context, options []byte, emit func(event any) error) error {
@@ -62,7 +62,7 @@ func (v *clusterVerifier) run(ctx context.Context) error {
 	}
 	for _, t := range v.opts.Topics {
 		if _, ok := view.Topics[t]; !ok {
-			return fmt.Errorf("topic %q does not exist; raftsman topic list shows those there are", t)
+			return fmt.Errorf("topic %q does not exist; raftsman topic list lists them", t)
 		}
 	}
 	var parts []cluster.TopicPartition
@@ -168,7 +168,7 @@ func (c *comparison) askAll(ctx context.Context, request func(*verified) verifyR
 			left = append(left, r)
 		} else if !c.assigned(r.ID) {
 			continue // it was moved away while it was compared
-		} else if err := c.incomplete(r.Replica, fmt.Sprintf("it could not be asked: %v", r.err)); err != nil {
+		} else if err := c.incomplete(r.Replica, fmt.Sprintf("it could not be queried: %v", r.err)); err != nil {
 			return err
 		}
 	}

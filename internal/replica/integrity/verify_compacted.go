@@ -70,7 +70,7 @@ func (c *comparison) compacted(ctx context.Context, from, to int64) (next int64,
 			return 0, err
 		}
 	}
-	return end, c.incomplete(cluster.Replica{}, "it was compacted again and again meanwhile, or a replica is behind: try again")
+	return end, c.incomplete(cluster.Replica{}, "it kept being compacted, or a replica is behind: try again")
 }
 
 func highestStart(layouts map[uint64]partition.Layout) (start int64) {

@@ -256,7 +256,7 @@ func (c *comparison) repair(ctx context.Context, r *verified, segment int64) str
 	}
 	r.fixed[segment] = repairMended
 	if err != nil {
-		r.fixed[segment] = fmt.Sprintf("not mended: %v", err)
+		r.fixed[segment] = fmt.Sprintf("not repaired: %v", err)
 	}
 	return r.fixed[segment]
 }

@@ -45,11 +45,11 @@ func (h *Balancer) Drain(ctx context.Context, hurry <-chan struct{}) {
 	facts := []any{"handed_over", max(0, led-left), "left", left, "for", time.Since(began).Round(time.Millisecond)}
 	switch {
 	case last.left > 0:
-		h.Logger.Warn("stopping before all leaderships were handed over: the other replicas elect leaders when this node is gone", facts...)
+		h.Logger.Warn("stopping before all leaderships were transferred", facts...)
 	case left > 0:
-		h.Logger.Info("leaderships handed over, but for those that no other replica can take", facts...)
+		h.Logger.Info("leaderships transferred, except those that no other replica can take", facts...)
 	default:
-		h.Logger.Info("leaderships handed over", facts...)
+		h.Logger.Info("leaderships transferred", facts...)
 	}
 }
 

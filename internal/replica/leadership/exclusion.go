@@ -62,7 +62,7 @@ func (h *Balancer) Exclude(reason string, on bool) {
 	if !h.excluded.set(reason, on) {
 		return
 	}
-	h.Logger.Info("reasons to hand leaderships over have changed", "reason", reason, "on", on, "all", strings.Join(h.excluded.all(), ", "))
+	h.Logger.Info("the reasons to give up leadership have changed", "reason", reason, "on", on, "all", strings.Join(h.excluded.all(), ", "))
 	h.Changed()
 	h.signal()
 	for _, peer := range h.Peers.Peers() {

@@ -177,13 +177,13 @@ func (h *Balancer) transfer(d transfer, shedding bool) (ok bool) {
 	node, _ := h.Peers.NodeOf(d.to)
 	facts := []any{"topic", d.p.Topic(), "partition", d.id.Index, "to", node, "for", time.Since(began).Round(time.Millisecond)}
 	if err != nil {
-		h.Logger.Info("leadership could not be handed over, trying again", append(facts, "err", err)...)
+		h.Logger.Info("leadership transfer failed, retrying", append(facts, "err", err)...)
 		return false
 	}
 	if shedding {
-		h.Logger.Debug("leadership handed over", facts...)
+		h.Logger.Debug("leadership transferred", facts...)
 	} else {
-		h.Logger.Info("leadership handed over to the preferred leader", facts...)
+		h.Logger.Info("leadership transferred to the preferred leader", facts...)
 	}
 	return true
 }

@@ -91,13 +91,13 @@ func (m *Monitor) ReplicaHealth(most time.Duration) (replicas int, behind time.D
 		return replicas, 0, nil
 	}
 	if unled > 0 {
-		return replicas, 0, fmt.Errorf("lag is not known: %d of %d replicas have no leader that answers", unled, replicas)
+		return replicas, 0, fmt.Errorf("lag is not known: %d of %d replicas have no leader that responds", unled, replicas)
 	}
 	told := m.slow.behind(time.Now())
 	for node := range leaders {
 		b, ok := told[node]
 		if !ok {
-			return replicas, 0, fmt.Errorf("lag is not known: node %d, which leads what is here, has not told yet", node)
+			return replicas, 0, fmt.Errorf("lag is not known: node %d, which leads replicas here, has not reported yet", node)
 		}
 		behind = max(behind, b)
 	}

@@ -237,9 +237,9 @@ func (m *Monitor) slowChanged(slow bool, own, others time.Duration) {
 	m.slow.slow.Store(slow)
 	facts := []any{"dir", m.DataDir, "write_and_fsync", own.Round(10 * time.Microsecond), "other_nodes", others.Round(10 * time.Microsecond)}
 	if slow {
-		m.Logger.Error("the disk of the write-ahead log is much slower than those of the other nodes: this node hands its leaderships over and takes none; look at the disk", facts...)
+		m.Logger.Error("the disk is much slower than those of the other nodes; giving up leadership", append(facts, "do", "check the disk")...)
 	} else {
-		m.Logger.Info("the disk of the write-ahead log is as quick as those of the other nodes again: this node takes leaderships", facts...)
+		m.Logger.Info("the disk is as fast as the others again; accepting leadership", facts...)
 	}
 	m.OnSlow(slow)
 }

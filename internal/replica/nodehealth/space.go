@@ -80,10 +80,10 @@ func (m *Monitor) checkSpace() {
 		return
 	}
 	if m.space.full.Load() {
-		m.Logger.Error("the disk is nearly full: this node takes no more records until there is space; make room, or shorten the topics' retention",
+		m.Logger.Error("the disk is nearly full; refusing records", "do", "free some space, or shorten the topics' retention",
 			"dir", m.DataDir, "free_bytes", free, "min_free_disk", m.MinFreeDisk)
 	} else {
-		m.Logger.Info("there is space again: this node takes records", "dir", m.DataDir, "free_bytes", free)
+		m.Logger.Info("the disk has space again; accepting records", "dir", m.DataDir, "free_bytes", free)
 	}
 	m.OnFull(m.space.full.Load())
 }

@@ -37,7 +37,7 @@ func (m *Monitor) watchDisk(ctx context.Context, server kafkaServer, ledElsewher
 		if left := m.Host.HealthyFor(); left > 0 {
 			look.Reset(left)
 			if !since.IsZero() {
-				m.Logger.Info("the disk answers again", "after", time.Since(since).Round(time.Millisecond))
+				m.Logger.Info("the disk responds again", "after", time.Since(since).Round(time.Millisecond))
 				since, suspended = time.Time{}, false
 				m.stuck.Store(false)
 				m.Changes.Notify()
@@ -50,7 +50,7 @@ func (m *Monitor) watchDisk(ctx context.Context, server kafkaServer, ledElsewher
 			since = time.Now()
 			m.stuck.Store(true)
 			m.Changes.Notify() // sessions find their partitions anew
-			m.Logger.Error("the disk of the write-ahead log hangs: this node answers neither nodes nor clients until it goes on; look at the disk", "dir", m.DataDir)
+			m.Logger.Error("the disk hangs; this node stops responding until it recovers", "do", "check the disk", "dir", m.DataDir)
 		}
 		if suspended {
 			continue

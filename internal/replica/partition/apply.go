@@ -216,7 +216,7 @@ func (p *Partition) fail(err error) {
 		return // the replica is being closed
 	}
 	p.stopGroup()
-	p.logger.Error("the replica can't apply committed entries and stops here; its log is intact: mend the cause and restart the node", "err", err)
+	p.logger.Error("the replica can't apply committed entries and has stopped", "do", "fix the cause and restart the node; the log is intact", "err", err)
 }
 
 // Snapshot implements replication.StateMachine.

@@ -90,11 +90,11 @@ func decodeCommand(ext []byte) (c command, err error) {
 		return c, errors.New("entry has no command")
 	}
 	if ext[0] != commandVersion {
-		return c, fmt.Errorf("entry has version %d, this program knows %d: run a newer one", ext[0], commandVersion)
+		return c, fmt.Errorf("entry has version %d, this binary supports %d: run a newer one", ext[0], commandVersion)
 	}
 	c.kind = kind(ext[1])
 	if c.kind < kindBatches || c.kind > lastKind {
-		return c, fmt.Errorf("entry has kind %d, which this program does not know: run a newer one", c.kind)
+		return c, fmt.Errorf("entry has kind %d, which this binary does not support: run a newer one", c.kind)
 	}
 	c.time = int64(binary.BigEndian.Uint64(ext[2:]))
 	rest := ext[commandHead:]

@@ -24,7 +24,7 @@ func TestEntryOfLaterVersion(t *testing.T) {
 	if _, err := p.Snapshot(); err == nil {
 		t.Error("it takes a snapshot, without the entry")
 	}
-	if !strings.Contains(said.String(), "stops here") || !strings.Contains(said.String(), "run a newer one") {
+	if !strings.Contains(said.String(), "has stopped") || !strings.Contains(said.String(), "run a newer one") {
 		t.Errorf("it says %q", said.String())
 	}
 }

@@ -61,7 +61,7 @@ func DecodeManifest(b []byte) (m Manifest, err error) {
 		return m, fmt.Errorf("manifest: %w", err)
 	}
 	if m.Version < 1 || m.Version > manifestVersion {
-		return m, fmt.Errorf("manifest has version %d, this program knows %d: run a newer one", m.Version, manifestVersion)
+		return m, fmt.Errorf("manifest has version %d, this binary supports %d: run a newer one", m.Version, manifestVersion)
 	}
 	if m.SegmentBytes <= 0 || m.Log.Start < 0 || m.Log.Next < m.Log.Start {
 		return m, fmt.Errorf("manifest: log start %d, next offset %d and segment bytes %d do not fit", m.Log.Start, m.Log.Next, m.SegmentBytes)

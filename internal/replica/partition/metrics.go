@@ -24,7 +24,7 @@ func NewMetrics(r prometheus.Registerer, places int) (*Metrics, error) {
 		topics: newTopicMetrics(places),
 		seconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "raftsman_commit_seconds",
-			Help:    "Of entries of records: from when the leader proposes one until a majority has it on disk and it is applied.",
+			Help:    "Time from when the leader proposes an entry of records until it is durable on a majority and applied.",
 			Buckets: prometheus.ExponentialBuckets(0.000125, 2, 17)}),
 		records: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "raftsman_committed_records_total", Help: "Records that partitions led here have stored, those of internal topics too."}),

@@ -400,7 +400,7 @@ func (p *Partition) Close() error {
 	err := p.group.Close()
 	p.accept(false)
 	if !ended && !p.ended(time.Second) {
-		p.logger.Error("an entry in flight was never answered; its producer is left without an answer")
+		p.logger.Error("an entry in flight was never resolved; its producer gets no response")
 	}
 	p.applyMu.Lock()
 	defer p.applyMu.Unlock()

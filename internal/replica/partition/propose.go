@@ -142,7 +142,7 @@ func (p *Partition) lead(ctx context.Context, term uint64) {
 		}
 		if err.Error() != told {
 			told = err.Error()
-			p.logger.Warn("the first entry of a new leader failed, trying again", "term", term, "err", err)
+			p.logger.Warn("the first entry of a new leader failed, retrying", "term", term, "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -151,7 +151,7 @@ func (p *Partition) lead(ctx context.Context, term uint64) {
 		}
 	}
 	p.began()
-	p.logger.Info("leads the partition", "term", term, "high_watermark", p.highWatermark())
+	p.logger.Info("leading the partition", "term", term, "high_watermark", p.highWatermark())
 
 	flights := make(chan flight, maxInFlight-1)
 	completed := make(chan struct{})

@@ -85,7 +85,7 @@ func (p *Partition) Fill(token int64, data []byte, most int32) error {
 			return fmt.Errorf("%w: transactions are not supported", ErrInvalidRecord)
 		}
 		if b.BaseOffset() < next || b.LastOffset() < b.BaseOffset() {
-			return fmt.Errorf("%w: a batch from %d to %d behind offset %d", ErrRefillData, b.BaseOffset(), b.LastOffset(), next)
+			return fmt.Errorf("%w: a batch from %d to %d after offset %d", ErrRefillData, b.BaseOffset(), b.LastOffset(), next)
 		}
 		if err := checkOffset(b.LastOffset()); err != nil {
 			return err

@@ -83,18 +83,18 @@ func (b *Rebuilder) Open(ctx context.Context, open func(strict bool) error) erro
 	if b.RefuseDamage {
 		return fmt.Errorf("%w (it does not rebuild itself: --rebuild-damaged is off)", damage)
 	}
-	b.Logger.Warn("this node's own log is damaged; it asks whether the others have all that is in it", "err", damage)
+	b.Logger.Warn("this node's log is corrupt; checking whether the others have all its data", "err", damage)
 	if err := b.spared(ctx); errors.Is(damage, replication.ErrManifestLost) && err != nil && ctx.Err() == nil {
-		b.Logger.Error("a replica has lost its manifest and can't be opened; the node does not rebuild itself, and goes on with the others", "err", damage, "because", err)
+		b.Logger.Error("a replica has lost its manifest and can't be opened; the other replicas continue", "err", damage, "because", err)
 		return open(false)
 	} else if err != nil {
 		return fmt.Errorf("%w (it does not rebuild itself: %w)", damage, err)
 	}
 	into, err := b.Dir.Quarantine(b.Now())
 	if err != nil {
-		return errors.Join(damage, fmt.Errorf("set the damaged data aside: %w", err))
+		return errors.Join(damage, fmt.Errorf("quarantine the corrupt data: %w", err))
 	}
-	b.Logger.Error("this node's log is damaged, and the others have all that was in it: its data was set aside, and its replicas are rebuilt from theirs; look at the disk, and remove the directory when you have looked at it",
+	b.Logger.Error("this node's log is corrupt; its data was quarantined and is rebuilt from the others", "do", "check the disk, and remove the quarantine directory when you have inspected it",
 		"err", damage, "kept", into, "incarnation", b.Dir.ID.Incarnation)
 	return open(false)
 }
@@ -114,7 +114,7 @@ func (b *Rebuilder) spared(ctx context.Context) error {
 		terms = newest
 		if err != nil && err.Error() != said {
 			said = err.Error()
-			b.Logger.Info("it waits: the others don't have all of it for certain", "because", err)
+			b.Logger.Info("waiting until the other nodes are known to have all data", "because", err)
 		}
 		switch now := time.Now(); {
 		case err != nil && now.Sub(begun) > b.RebuildTimeout:
@@ -171,7 +171,7 @@ func (b *Rebuilder) sparedNow(ctx context.Context) error {
 	}
 	for _, id := range from {
 		if ctx.Err() == nil && !b.Answers(v.Nodes[id]) {
-			return fmt.Errorf("node %d does not answer", id)
+			return fmt.Errorf("node %d does not respond", id)
 		}
 	}
 	return nil
@@ -182,7 +182,7 @@ func (b *Rebuilder) sparedNow(ctx context.Context) error {
 func (b *Rebuilder) roomToRebuild() error {
 	useless, stays := b.useless(b.Store.View())
 	if stays != nil {
-		b.Logger.Warn("what an earlier damage has left is kept", "because", stays)
+		b.Logger.Warn("keeping the data of an earlier rebuild", "because", stays)
 	}
 	free, err := b.FS.Free(b.DataDir)
 	if err != nil {
@@ -201,7 +201,7 @@ func (b *Rebuilder) roomToRebuild() error {
 		free += uint64(size)
 	}
 	if uint64(need) > free {
-		return fmt.Errorf("%d bytes are free, and its replicas would need %d beside what is kept of the damaged ones", free, need)
+		return fmt.Errorf("%d bytes are free, and its replicas would need %d beside what is kept of the corrupt ones", free, need)
 	}
 	return b.removeKept(useless)
 }
@@ -229,7 +229,7 @@ func (b *Rebuilder) removeKept(names []string) error {
 		if err := b.FS.RemoveAll(b.Dir.Path(name)); err != nil {
 			return err
 		}
-		b.Logger.Warn("removed what an earlier damage had left", "dir", b.Dir.Path(name))
+		b.Logger.Warn("removed the data of an earlier rebuild", "dir", b.Dir.Path(name))
 	}
 	return nil
 }
@@ -302,7 +302,7 @@ func (b *Rebuilder) Reclaim(snapshot func() health.Snapshot) {
 	}
 	if stays != nil && stays.Error() != b.told {
 		b.told = stays.Error()
-		b.Logger.Warn("the disk is nearly full, and what an earlier damage has left stays on it; remove it yourself if you don't need it", "because", stays)
+		b.Logger.Warn("the disk is nearly full and holds the data of an earlier rebuild", "do", "remove it if you do not need it", "because", stays)
 	}
 }
 

@@ -88,7 +88,7 @@ func (d *Dir) refuseOrphans() error {
 	for _, name := range append([]string{"wal"}, storeDirs...) {
 		names, err := d.fs.List(vfs.Join(d.dir, name))
 		if err == nil && slices.ContainsFunc(names, storeFile) {
-			return fmt.Errorf("data directory %s holds %s but no identity.json: it was damaged or copied in part; restore identity.json, or start with an empty directory and let the node be rebuilt", d.dir, name)
+			return fmt.Errorf("data directory %s holds %s but no identity.json: it was corrupt or copied in part; restore identity.json, or start with an empty directory and let the node be rebuilt", d.dir, name)
 		}
 	}
 	return nil

@@ -65,7 +65,7 @@ func (d *Dir) endMove() error {
 		err = errors.New("it names no directory")
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w; its damaged data was being set aside: start with an empty directory", d.Path(movingFile), err)
+		return fmt.Errorf("%s: %w; its corrupt data was being quarantined: start with an empty directory", d.Path(movingFile), err)
 	}
 	if id, ok, err := identity.Load(d.fs, d.dir); err != nil || !ok || id != m.Next {
 		if err := d.move(m.Into); err != nil {

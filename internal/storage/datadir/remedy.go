@@ -22,7 +22,7 @@ func WithRemedy(err error) error {
 	)
 	switch {
 	case errors.As(err, &inWAL), errors.As(err, &inManifest), errors.As(err, &inSegment), errors.As(err, &inFile):
-		return fmt.Errorf("%w; nothing was cut off: keep a copy, see what is left with `raftsman debug`, look at the disk, and start this node with an empty data directory to have it rebuilt from the others", err)
+		return fmt.Errorf("%w; nothing was cut off: keep a copy, see what is left with `raftsman debug`, check the disk, and start this node with an empty data directory to have it rebuilt from the others", err)
 	case errors.As(err, &foreign):
 		return fmt.Errorf("%w: give each node its own --data-dir, or put the file back where it belongs", err)
 	}

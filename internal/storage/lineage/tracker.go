@@ -67,7 +67,7 @@ func Open(opts Options) (*Tracker, error) {
 	var corrupt *vfs.DamageError
 	switch {
 	case errors.As(err, &corrupt):
-		opts.Logger.Warn("the disk history is corrupt and begins again; replicas are checked against their peers", "err", err)
+		opts.Logger.Warn("the disk history is corrupt and was reset; checking replicas against their peers", "err", err)
 		t.inUse = true
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:

@@ -82,7 +82,7 @@ func Read(fsys vfs.FS, name string, v Visitor) (report FileReport, err error) {
 			report.Torn = string(bad)
 			break
 		}
-		if err := damaged(&DamageError{File: name, Offset: off, Reason: fmt.Sprintf("%s; goes on at byte %d", bad, next)}); err != nil {
+		if err := damaged(&DamageError{File: name, Offset: off, Reason: fmt.Sprintf("%s; continues at byte %d", bad, next)}); err != nil {
 			return report, err
 		}
 		off = next

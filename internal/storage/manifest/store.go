@@ -53,7 +53,7 @@ type DamageError struct {
 }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("manifest log %s is damaged at byte %d: %s", e.File, e.Offset, e.Reason)
+	return fmt.Sprintf("manifest log %s is corrupt at byte %d: %s", e.File, e.Offset, e.Reason)
 }
 
 // Options of Open.

@@ -180,7 +180,7 @@ func (l *Log) index(x extent) ([]indexEntry, error) {
 		return entries, nil
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
-		l.logger.Warn("a segment's index is damaged, and is made anew", "file", x.seg.indexPath(), "err", err)
+		l.logger.Warn("a segment index is corrupt; rebuilding it", "file", x.seg.indexPath(), "err", err)
 	}
 	h, err := x.seg.open()
 	if errors.Is(err, fs.ErrNotExist) {

@@ -111,7 +111,7 @@ func (in *inspector) run() error {
 			}
 			in.report.Damaged++
 			if next < in.report.Size {
-				reason = fmt.Sprintf("%s; goes on at byte %d", reason, next)
+				reason = fmt.Sprintf("%s; continues at byte %d", reason, next)
 			}
 			if err := in.v.Damage(&DamageError{File: in.f.Name(), Offset: pos, Reason: reason}); err != nil {
 				return err

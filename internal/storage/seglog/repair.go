@@ -25,7 +25,7 @@ func (l *Log) Mend(base int64, aside string, fetch Fetch) (mended bool, err erro
 	defer l.tell()
 	mended, err = l.mend(base, aside, fetch)
 	if err != nil {
-		return false, fmt.Errorf("mend segment %d in %s: %w", base, l.dir, err)
+		return false, fmt.Errorf("repair segment %d in %s: %w", base, l.dir, err)
 	}
 	return mended, nil
 }
@@ -47,7 +47,7 @@ func (l *Log) mend(base int64, aside string, fetch Fetch) (mended bool, err erro
 	} else if l.closed() {
 		return false, ErrClosed
 	} else if !errors.As(err, &damage) {
-		l.logger.Warn("a segment can't be read, taking it for damaged", "base", base, "err", err)
+		l.logger.Warn("a segment can't be read; treating it as corrupt", "base", base, "err", err)
 	}
 	fetched, err := fetchIntact(l.fs, aside, info, fetch)
 	if err != nil {
@@ -141,7 +141,7 @@ func (l *Log) rewrite(name string, info SegmentInfo, aside, fetched string) erro
 	defer from.Close()
 	f, err := l.fs.OpenWrite(name)
 	if err != nil {
-		return fmt.Errorf("the active segment has lost its file, restart the node to have it mended: %w", err)
+		return fmt.Errorf("the active segment has lost its file, restart the node to have it repaired: %w", err)
 	}
 	size, err := f.Size()
 	if err == nil {
@@ -233,7 +233,7 @@ func MendClosed(fsys vfs.FS, dir, aside string, info SegmentInfo, fetch Fetch) e
 		err = exchange(fsys, name, aside, fetched)
 	}
 	if err != nil {
-		return fmt.Errorf("mend segment %d in %s: %w", info.Base, dir, err)
+		return fmt.Errorf("repair segment %d in %s: %w", info.Base, dir, err)
 	}
 	return nil
 }
@@ -244,7 +244,7 @@ func MendClosed(fsys vfs.FS, dir, aside string, info SegmentInfo, fetch Fetch) e
 // name it if it is the active one. No reader takes it for data: no batch in it checks.
 func StandIn(fsys vfs.FS, dir, aside string, info SegmentInfo) error {
 	if err := standIn(fsys, vfs.Join(dir, info.FileName()), aside, info); err != nil {
-		return fmt.Errorf("stand-in for segment %d in %s: %w", info.Base, dir, err)
+		return fmt.Errorf("placeholder for segment %d in %s: %w", info.Base, dir, err)
 	}
 	return nil
 }

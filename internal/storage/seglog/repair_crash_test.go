@@ -51,7 +51,7 @@ func mendCrash(t *testing.T, w *Writer, seed uint64, n int64, active, closed boo
 		}
 		mended, err := l.Mend(info.Base, "p/damaged", fetch)
 		if err == nil && !mended {
-			err = errors.New("not mended")
+			err = errors.New("not repaired")
 		}
 		return err
 	}

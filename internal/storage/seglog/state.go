@@ -26,7 +26,7 @@ type DamageError struct {
 }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("%s damaged at byte %d: %s", e.File, e.Offset, e.Reason)
+	return fmt.Sprintf("%s corrupt at byte %d: %s", e.File, e.Offset, e.Reason)
 }
 
 // SegmentInfo describes one segment file.

@@ -56,7 +56,7 @@ func (v *view) crc(from, to int64) (crc uint32) {
 func (l *Log) report(s *segment, err error) {
 	var d *DamageError
 	if errors.As(err, &d) && s.reported.CompareAndSwap(false, true) {
-		l.logger.Error("a segment is damaged, reads of the damaged batches fail here and it is mended from another replica that still has it whole: look at the disk",
+		l.logger.Error("a segment is corrupt; repairing it from another replica", "do", "check the disk; reads of the corrupt batches fail here until the repair",
 			"file", d.File, "byte", d.Offset, "reason", d.Reason)
 		l.onDamage(s.base, d)
 	}

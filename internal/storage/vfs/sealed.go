@@ -22,7 +22,7 @@ type DamageError struct {
 	Reason string
 }
 
-func (e *DamageError) Error() string { return fmt.Sprintf("%s is damaged: %s", e.File, e.Reason) }
+func (e *DamageError) Error() string { return fmt.Sprintf("%s is corrupt: %s", e.File, e.Reason) }
 
 // WriteSealed is WriteFileAtomic for a JSON object that is not empty, with its
 // checksum.

@@ -178,7 +178,7 @@ func (l *Log) checkBounds(set []*source) (err error) {
 		return err
 	}
 	if l.bounds != nil && l.bounds.spoilt {
-		l.opts.Logger.Warn("one of the two slots of the log's bounds is torn or damaged; the other one counts", "file", path)
+		l.opts.Logger.Warn("one of the two slots of the log's bounds is torn or corrupt; using the other", "file", path)
 	}
 	kept := len(set) == 0
 	for _, s := range set {

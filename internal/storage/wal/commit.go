@@ -400,7 +400,7 @@ func (c *committer) advance(r *request) error {
 	l.mu.Unlock()
 
 	if reserve != nil {
-		l.opts.Logger.Warn("disk is full: the write-ahead log goes on in its reserve", "file", f.path)
+		l.opts.Logger.Warn("disk is full: the write-ahead log continues in its reserve", "file", f.path)
 		born, err := l.name(reserve, f.seq)
 		if err == nil {
 			err = l.mustEnd(f.seq)

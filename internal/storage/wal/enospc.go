@@ -39,7 +39,7 @@ func (p patientFS) file(f vfs.File, err error) (vfs.File, error) {
 // cached says once that files can't be written around the page cache.
 func (l *Log) cached(why error) {
 	l.toldCached.Do(func() {
-		l.opts.Logger.Warn("the write-ahead log goes through the page cache, which is as safe and takes more CPU", "err", why)
+		l.opts.Logger.Warn("the write-ahead log uses the page cache instead of direct writes", "err", why)
 	})
 }
 
@@ -95,12 +95,12 @@ func (l *Log) untilRoom(write func() error) error {
 		if !errors.Is(err, syscall.ENOSPC) || !l.waits() {
 			l.progressed()
 			if told && err == nil {
-				l.opts.Logger.Info("there is room again: the write-ahead log goes on")
+				l.opts.Logger.Info("the disk has space again: the write-ahead log continues")
 			}
 			return err
 		}
 		if !told {
-			l.opts.Logger.Error("the disk is full: the write-ahead log can't even write in place, and nothing goes on here until there is room", "err", err)
+			l.opts.Logger.Error("the disk is full and the write-ahead log is blocked", "do", "free some space", "err", err)
 		}
 		time.Sleep(retryAfter)
 	}

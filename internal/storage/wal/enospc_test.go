@@ -45,7 +45,7 @@ func TestNoDirectWrites(t *testing.T) {
 	l := open(t, opts)
 	until(t, "a second file", func() bool { return asked.Load() > 1 })
 	must(t, l.Close())
-	if n := strings.Count(said.String(), "goes through the page cache"); n != 1 {
+	if n := strings.Count(said.String(), "uses the page cache"); n != 1 {
 		t.Errorf("it was said %d times:\n%s", n, &said)
 	}
 }

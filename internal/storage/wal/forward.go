@@ -158,7 +158,7 @@ func (l *Log) tooSmallLocked(live, credit int64) {
 		return
 	}
 	l.warned = time.Now()
-	l.opts.Logger.Warn("the limit of the write-ahead log is too small for what its groups keep live: the log exceeds it; raise --wal-size-limit",
+	l.opts.Logger.Warn("the write-ahead log exceeds its size limit", "do", "raise --wal-size-limit",
 		"limit", l.opts.SizeLimit, "size", l.usedLocked(), "live", live, "groups", len(l.groups), "copied", l.copied, "credit", credit)
 }
 

@@ -224,7 +224,7 @@ func (r *reader) batches(end int64) error {
 		}
 		d := &DamageError{File: r.file.Name(), Offset: b.off, Reason: b.reason}
 		if later > 0 {
-			d.Reason = fmt.Sprintf("%s; goes on at byte %d", b.reason, later)
+			d.Reason = fmt.Sprintf("%s; continues at byte %d", b.reason, later)
 		} else {
 			d.Reason = fmt.Sprintf("%s; nothing that checks follows, but the file ends at byte %d", b.reason, end)
 		}

@@ -69,7 +69,7 @@ func (l *Log) fitFiles() {
 	wanted := l.opts.FileSize
 	l.opts.FileSize = (largest + dataOffset + batchHead + pageSize - 1) / pageSize * pageSize
 	l.opts.SizeLimit = max(l.opts.SizeLimit, 8*l.opts.FileSize) // or the files that are always there would slow appends down
-	l.opts.Logger.Warn("the write-ahead log holds an entry that does not fit its files: they are larger until a start without such an entry",
+	l.opts.Logger.Warn("the write-ahead log holds an oversized entry; using larger files until a start without one",
 		"entry", largest, "wanted", wanted, "file_size", l.opts.FileSize)
 }
 
@@ -100,11 +100,11 @@ func (l *Log) adopt(set []*source, last *source, torn *bad) error {
 	}
 	for _, s := range set {
 		if s.unread != nil {
-			l.opts.Logger.Warn("the disk can't read a part of the write-ahead log that holds nothing; it goes on without", "err", s.unread)
+			l.opts.Logger.Warn("an unused part of the write-ahead log is unreadable; skipping it", "err", s.unread)
 		}
 	}
 	if torn.reason != endOfBatches {
-		l.opts.Logger.Info("left out a torn batch at the end of the write-ahead log", "file", last.file.Name(), "offset", torn.off, "reason", torn.reason)
+		l.opts.Logger.Info("discarded a torn batch at the end of the write-ahead log", "file", last.file.Name(), "offset", torn.off, "reason", torn.reason)
 	}
 	if err := l.settle(last); err != nil {
 		return err

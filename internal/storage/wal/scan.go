@@ -27,7 +27,7 @@ type DamageError struct {
 }
 
 func (e *DamageError) Error() string {
-	return fmt.Sprintf("write-ahead log file %s is damaged at byte %d: %s", e.File, e.Offset, e.Reason)
+	return fmt.Sprintf("write-ahead log file %s is corrupt at byte %d: %s", e.File, e.Offset, e.Reason)
 }
 
 // Frame is a frame as it was read. Data and Extensions are valid only as long
@@ -150,7 +150,7 @@ func checkChain(set []*source) error {
 		}
 		if !s.begun {
 			if i == 0 && s.seq != 1 {
-				return s.damage(linkOffset, "the files before it are missing, or its link is damaged")
+				return s.damage(linkOffset, "the files before it are missing, or its link is corrupt")
 			}
 			continue
 		}
@@ -162,7 +162,7 @@ func checkChain(set []*source) error {
 		}
 		p := set[i-1]
 		if !p.begun {
-			return p.damage(linkOffset, fmt.Sprintf("its link is damaged, for %s follows it", fileName(s.seq)))
+			return p.damage(linkOffset, fmt.Sprintf("its link is corrupt, for %s follows it", fileName(s.seq)))
 		}
 		if s.prev.end < dataOffset || s.prev.end > p.size {
 			return p.damage(p.size, fmt.Sprintf("%s says that it ends at byte %d", fileName(s.seq), s.prev.end))
@@ -340,12 +340,12 @@ func (s *source) unbegun() error {
 			return err
 		}
 		if _, reason := decodeBatchHeader(b, &s.sum, s.life, off); reason == "" {
-			return s.damage(linkOffset, "its link is damaged, for a batch follows it")
+			return s.damage(linkOffset, "its link is corrupt, for a batch follows it")
 		}
 	}
 	later, err := s.later(off)
 	if err == nil && later > 0 {
-		err = s.damage(linkOffset, fmt.Sprintf("its link is damaged, for the batch at byte %d follows it", later))
+		err = s.damage(linkOffset, fmt.Sprintf("its link is corrupt, for the batch at byte %d follows it", later))
 	}
 	return err
 }

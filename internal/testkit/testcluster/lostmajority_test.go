@@ -137,7 +137,7 @@ func TestLostMajority(t *testing.T) {
 			}{
 				{[]int32{2}, "not named as destroyed"},
 				{[]int32{2, 3, 4}, "holds no replica"},
-				{[]int32{1, 2, 3}, "the one that is asked"},
+				{[]int32{1, 2, 3}, "the node that received this request"},
 			} {
 				if refused := c.recover(t, 1, "numbers", refuse.named...); !strings.Contains(refused, refuse.why) {
 					t.Errorf("named %v: it answers %q", refuse.named, refused)

@@ -259,7 +259,7 @@ func TestStopHandsOver(t *testing.T) {
 	fresh(t, "with the node back", all)
 	c.Etcd.Restart(t)
 	c.finish(t, all)
-	done := logs.lines("leaderships handed over\" handed_over=")
+	done := logs.lines("leaderships transferred\" handed_over=")
 	if len(done) != 4 {
 		t.Errorf("%d of 4 stops handed over all that was led:\n%s", len(done), strings.Join(logs.lines("leadership"), "\n"))
 	}

@@ -93,7 +93,7 @@ func TestProbesAndGauges(t *testing.T) {
 		status, says := c.probe(t, id, "/leader")
 		if status == http.StatusOK {
 			winners++
-		} else if !strings.Contains(says, "is the winner") {
+		} else if !strings.Contains(says, "is the controller") {
 			t.Errorf("node %d: %d %q", id, status, says)
 		}
 	}

@@ -43,7 +43,7 @@ func TestDamagedLogIsRebuilt(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = n.Run(context.WithoutCancel(t.Context()))
-	for _, want := range []string{name, "damaged at byte", "does not rebuild itself", "empty data directory"} {
+	for _, want := range []string{name, "corrupt at byte", "does not rebuild itself", "empty data directory"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Fatalf("with one other node: %v; want %q in it", err, want)
 		}
@@ -137,7 +137,7 @@ func TestStoppedBeforeItIsRebuilt(t *testing.T) {
 	defer stop()
 	cfg := c.Member(2).cfg
 	cfg.Logger = slog.New(slog.NewTextHandler(eachLine(func(line string) {
-		if strings.Contains(line, "it asks whether the others have all") {
+		if strings.Contains(line, "checking whether the others have all") {
 			stop()
 		}
 	}), nil))

@@ -254,7 +254,7 @@ func TestNoWholeCopy(t *testing.T) {
 		if fileBytes(t, files[id]) != damaged[id] {
 			t.Errorf("node %d changed its file", id)
 		}
-		if at := v.differences[0].Copies[id-1]; !strings.HasPrefix(at.Repair, "not mended: ") {
+		if at := v.differences[0].Copies[id-1]; !strings.HasPrefix(at.Repair, "not repaired: ") {
 			t.Errorf("node %d: repair says %q", id, at.Repair)
 		}
 	}

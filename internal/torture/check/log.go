@@ -243,14 +243,14 @@ func (c *Checker) finishPart(p *part) {
 		newest = append(newest, max(top, r.millis))
 		if before, ok := last[s.client]; ok && s.client.once && r.is == history.OK && s.n < before {
 			op.ID = r.id
-			c.violate("producer-order", op, t, int64(o), "%s, of an idempotent producer, lies behind its record %d", s.record(), before)
+			c.violate("producer-order", op, t, int64(o), "%s, of an idempotent producer, comes after its record %d", s.record(), before)
 		}
 		if r.is == history.OK {
 			last[s.client] = max(last[s.client], s.n)
 		}
 		if s.epoch >= 0 && s.epoch < epoch {
 			op.ID = s.id
-			c.violate("epoch-order", op, t, int64(o), "leader epoch %d lies behind %d", s.epoch, epoch)
+			c.violate("epoch-order", op, t, int64(o), "leader epoch %d comes after %d", s.epoch, epoch)
 		}
 		epoch = max(epoch, s.epoch)
 	}

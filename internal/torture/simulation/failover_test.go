@@ -12,7 +12,7 @@ import (
 
 const ms = time.Millisecond
 
-// TestFailoverTime checks the bounds in docs/reliability.md.
+// TestFailoverTime checks the bounds in docs/performance.md.
 func TestFailoverTime(t *testing.T) {
 	silent := func(r *rig, m *member) { r.isolate(m, torture.Link{Cut: true}) }
 	killed := func(r *rig, m *member) {

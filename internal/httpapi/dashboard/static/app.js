@@ -27,10 +27,10 @@ function open(focus) {
   }
   const page = Object.hasOwn(pages, name) ? pages[name] : null;
   if (!page) {
-    main.append(h("h1", {}, "There is no such page"), h("p", {}, location.pathname));
+    main.append(h("h1", {}, "Page not found"), h("p", {}, location.pathname));
     view = { title: "No such page", update() {} };
   } else if (!store.known) {
-    main.append(h("p", { class: "none" }, "Asking the node …"));
+    main.append(h("p", { class: "none" }, "Loading …"));
     document.title = "raftsman";
     return;
   } else {
@@ -82,7 +82,7 @@ function tellLink() {
   put(link, live ? "live" + store.cluster.node : store.known ? "lost" : "asking", () => (live ? badge("ok", "live from node " + store.cluster.node) : badge(store.known ? "bad" : "plain", store.known ? "connection lost" : "connecting")));
   if (live) {
     banner.hidden = !store.outdated;
-    put(banner, "outdated" + store.outdated, () => ["This page is older than the node that serves it. ", h("button", { type: "button", onclick: () => location.reload() }, "Load it again")]);
+    put(banner, "outdated" + store.outdated, () => ["This page is older than the node that serves it. ", h("button", { type: "button", onclick: () => location.reload() }, "Reload")]);
   } else if (store.known) {
     banner.hidden = false;
     put(banner, "lost" + store.reason + store.heard, () => [

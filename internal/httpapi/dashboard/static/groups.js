@@ -14,7 +14,7 @@ const watched = (e, p) => put(e, p.error + Math.floor(p.stale ? p.age / 1000 : 0
 export function groups(main) {
   const live = h("span"), note = h("div");
   const table = new Table({
-    caption: "Groups", key: (g) => g.group, filter: (g) => g.group + " " + g.state, empty: "There is no group.",
+    caption: "Groups", key: (g) => g.group, filter: (g) => g.group + " " + g.state, empty: "There are no groups.",
     columns: [
       { title: "Group", main: true, value: (g) => g.group, show: (g) => groupLink(g.group) },
       { title: "State", value: (g) => g.state, show: (g) => stateBadge(g.state) },
@@ -40,7 +40,7 @@ export function group(main, query) {
   const name = query.get("name") || "";
   const live = h("span"), about = h("section", { class: "card" });
   const members = new Table({
-    caption: "Members", key: (m) => m.member_id, empty: "The group has no member.",
+    caption: "Members", key: (m) => m.member_id, empty: "The group has no members.",
     columns: [
       { title: "Member", main: true, value: (m) => m.member_id },
       { title: "Client", value: (m) => m.client_id },
@@ -50,7 +50,7 @@ export function group(main, query) {
     ],
   });
   const offsets = new Table({
-    caption: "Offsets", key: (o) => o.topic + "/" + o.partition, filter: (o) => o.topic + "/" + o.partition + " " + (o.member_id || ""), empty: "The group has committed nothing, and reads nothing.",
+    caption: "Offsets", key: (o) => o.topic + "/" + o.partition, filter: (o) => o.topic + "/" + o.partition + " " + (o.member_id || ""), empty: "The group has no committed offsets and no assignments.",
     columns: [
       { title: "Partition", main: true, value: (o) => o.topic + "/" + o.partition, show: (o) => h("span", {}, topicLink(o.topic), "/" + o.partition) },
       { title: "Committed", num: true, value: (o) => o.committed, show: (o) => count(o.committed) },
@@ -66,7 +66,7 @@ export function group(main, query) {
     put(about, JSON.stringify(g && { ...g, at: 0 }), () => [h("div", { class: "head" }, live), g && facts([
       ["State", stateBadge(g.state)], ["Coordinator", nodeLink(g.coordinator)], ["Protocol", [g.protocol_type, g.protocol].filter(Boolean).join("/") || "–"],
       ["Members", count(g.members.length)], ["Lag", count(g.offsets.reduce((sum, o) => sum + (o.lag || 0), 0))],
-      g.offsets.some((o) => o.lag === null) && ["Lag not known of", count(g.offsets.filter((o) => o.lag === null).length) + " partitions"],
+      g.offsets.some((o) => o.lag === null) && ["Lag unknown for", count(g.offsets.filter((o) => o.lag === null).length) + " partitions"],
     ])]);
     members.set(g ? g.members : []);
     offsets.set(g ? g.offsets : []);

@@ -8,7 +8,7 @@ export function nodes(main) {
   const table = new Table({ caption: "Nodes", columns: nodeColumns, key: (n) => String(n.node), filter: (n) => n.node + " " + nodeState(n) + " " + (n.rack || "") + " " + (n.kafka || "") });
   table.mark = (n) => (n.alive ? "" : "bad");
   main.append(h("h1", {}, "Nodes"), h("section", { class: "card" }, table.element),
-    h("p", { class: "dim" }, "Load is that of the last 5 s. Lag: how long ago the worst of a node’s replicas had all that its leader has; some tenths of a second are none."));
+    h("p", { class: "dim" }, "Load covers the last 5 s. Lag is how far the node’s slowest replica is behind its leader; a few tenths of a second are normal."));
   return { title: "Nodes", table, update: () => table.set(nodeRows()), tick: () => store.live || table.draw() };
 }
 
@@ -16,7 +16,7 @@ export function node(main, query) {
   const id = Number(query.get("id")), title = "Node " + id;
   const about = h("section", { class: "card" });
   const table = new Table({
-    caption: "Partitions of node " + id, key: (p) => p.topic + "/" + p.partition, filter: partitionFilter, empty: "The node holds no replica.",
+    caption: "Partitions of node " + id, key: (p) => p.topic + "/" + p.partition, filter: partitionFilter, empty: "The node holds no replicas.",
     columns: [{ title: "Partition", main: true, value: (p) => p.topic + "/" + p.partition, show: (p) => h("span", {}, topicLink(p.topic), "/" + p.partition) }, ...partitionColumns],
   });
   table.mark = markPartition;
@@ -29,20 +29,20 @@ export function node(main, query) {
       put(about, JSON.stringify([n, load, stale && Math.floor((store.now - load.at) / 1000), store.cluster.winner === id]), () => n ? [
         h("h2", {}, "State ", nodeBadge(n)),
         facts([
-          ["Winner", store.cluster.winner === id ? "yes" : "no"], ["Rack", n.rack || "–"], ["Version", n.version || "–"], ["Started", time(n.started)],
+          ["Controller", store.cluster.winner === id ? "yes" : "no"], ["Rack", n.rack || "–"], ["Version", n.version || "–"], ["Started", time(n.started)],
           ["Kafka", n.kafka || "–"], ["HTTP", n.http || "–"], ["Peers", n.peer || "–"],
           ["Leads", count(n.leads)], ["Replicas", count(n.replicas)], ["Behind", count(n.behind || 0)],
         ]),
         h("h2", {}, "Load"),
-        stale && h("p", { class: "note" }, load.at ? "Measured " + span(store.now - load.at) + " ago; there is nothing newer" + (load.error ? ": " + load.error : "") : "Not known: " + load.error),
+        stale && h("p", { class: "note" }, load.at ? "Measured " + span(store.now - load.at) + " ago; no newer data" + (load.error ? ": " + load.error : "") : "Not known: " + load.error),
         h("div", { class: stale ? "stale" : "" }, facts([
           ["Records stored/s", rate(load.records)], ["Bytes in/s", bytes(load.bytes_in)], ["Bytes out/s", bytes(load.bytes_out)], ["Client connections", count(load.connections)],
           ["Produce p50", seconds(load.produce_p50)], ["Produce p99", seconds(load.produce_p99)], ["Commit p99", seconds(load.commit_p99)], ["Fsync p99", seconds(load.fsync_p99)],
-          ["Lag of the worst replica", seconds(load.lag_seconds) + (load.lag_entries ? ", " + plural(load.lag_entries, "entry", "entries") : "")],
+          ["Lag of the slowest replica", seconds(load.lag_seconds) + (load.lag_entries ? ", " + plural(load.lag_entries, "entry", "entries") : "")],
           ["CPU of the process", load.cpu === null || load.cpu === undefined ? "–" : load.cpu.toFixed(2) + " cores"], ["Memory", bytes(load.memory)],
           ["Records on disk", bytes(load.stored)], ["Write-ahead log", bytes(load.log)], ["Disk free", bytes(load.disk_free)],
         ])),
-      ] : h("p", { class: "none" }, "The cluster knows no node " + id + "."));
+      ] : h("p", { class: "none" }, "The cluster has no node " + id + "."));
       if (!changed || [...changed].some((k) => k.startsWith("p/"))) table.set(store.all("p/").filter((p) => p.replicas.includes(id)));
     },
     tick: () => store.live || view.update(new Set()), // its figures grow old

@@ -14,7 +14,7 @@ function progress(o) {
 export function operations(main) {
   const table = new Table({
     caption: "Operations", key: (o) => o.id, filter: (o) => o.id + " " + o.title + " " + (o.state || "pending") + " " + (o.reason || ""), sort: [0, true],
-    empty: "Nobody has asked for an operation: raftsman node drain, raftsman partition move and others do.",
+    empty: "There are no operations. Commands such as raftsman node drain and raftsman partition move start them.",
     columns: [
       { title: "Operation", main: true, value: (o) => o.order, sign: (o) => o.title, show: (o) => h("span", {}, o.title, " ", h("span", { class: "dim" }, o.id)) },
       { title: "State", value: (o) => o.state || "pending", sign: (o) => o.cancel, show: (o) => h("span", {}, badge(kinds[o.state] || "plain", o.state || "pending"), o.cancel && o.state === "running" && badge("warn", "being cancelled")) },

@@ -27,13 +27,13 @@ function tile(name, value, more, kind, to) {
 export function overview(main) {
   const status = h("section", { class: "card" }), tiles = h("section", { class: "tiles", "aria-label": "Numbers" });
   const drawn = charts.map((c) => new Chart(c));
-  const spans = h("span", { class: "choice", role: "group", "aria-label": "Time that the charts show" }, choices.map((m) =>
+  const spans = h("span", { class: "choice", role: "group", "aria-label": "Time range of the charts" }, choices.map((m) =>
     h("button", { type: "button", class: "quiet", onclick: () => { chosen = chosen === m ? 0 : m; draw(); } }, m + " min")));
   const nodes = new Table({ caption: "Nodes", columns: nodeColumns, key: (n) => String(n.node) });
   const winners = h("section", { class: "card" });
   nodes.mark = (n) => (n.alive ? "" : "bad");
   main.append(h("h1", { class: "unseen" }, "Overview"), status, tiles,
-    h("section", { class: "card" }, h("div", { class: "head" }, h("h2", {}, "Throughput and latency"), h("span", { class: "dim" }, "each over 5 s, of the nodes that answer; measured while a page is open"), spans), h("div", { class: "charts" }, drawn.map((c) => c.element))),
+    h("section", { class: "card" }, h("div", { class: "head" }, h("h2", {}, "Throughput and latency"), h("span", { class: "dim" }, "5 s averages of the responding nodes, measured while a page is open"), spans), h("div", { class: "charts" }, drawn.map((c) => c.element))),
     h("section", { class: "card" }, h("h2", {}, link(href("nodes"), "Nodes")), nodes.element), winners);
 
   function draw() {
@@ -48,23 +48,23 @@ export function overview(main) {
       put(status, JSON.stringify(c.health), () => [h("h2", {}, "Health ", health(c.health.state)), findings(c.health.findings)]);
       put(tiles, JSON.stringify([c, store.all("winners")]), () => [
         tile("Nodes", c.nodes_up + " of " + c.nodes, "answer", c.nodes_up < c.nodes ? "bad" : "", href("nodes")),
-        tile("Winner", c.winner > 0 ? "node " + c.winner : "none", since(c), c.winner > 0 ? "" : "warn"),
+        tile("Controller", c.winner > 0 ? "node " + c.winner : "none", since(c), c.winner > 0 ? "" : "warn"),
         tile("Topics", count(c.topics), "", "", href("topics")),
-        tile("Partitions", count(c.partitions), c.moving ? plural(c.moving, "is on the move", "are on the move") : "", "", href("partitions")),
+        tile("Partitions", count(c.partitions), c.moving ? plural(c.moving, "is moving", "are moving") : "", "", href("partitions")),
         tile("Without a leader", count(c.leaderless), "partitions", c.leaderless ? "bad" : "", href("partitions", { odd: 1 })),
         tile("Under-replicated", count(c.under_replicated), "partitions", c.under_replicated ? "warn" : "", href("partitions", { odd: 1 })),
         tile("Operations", count(c.operations), c.rebalance_paused ? "rebalancing is paused" : "running or waiting", c.rebalance_paused ? "warn" : "", href("operations")),
-        tile("etcd", c.etcd_there ? "answers" : "away", c.source === "etcd" ? "node " + c.node + "’s view" : "from node " + c.node + "’s disk", c.etcd_there ? "" : "warn"),
+        tile("etcd", c.etcd_there ? "reachable" : "unreachable", c.source === "etcd" ? "node " + c.node + "’s view" : "from node " + c.node + "’s disk", c.etcd_there ? "" : "warn"),
       ]);
       nodes.set(nodeRows());
       draw();
       const terms = store.get("winners") || [];
       put(winners, JSON.stringify([terms, c.winner]), () => [
-        h("h2", {}, "Winners"),
-        h("p", { class: "dim" }, "The winner places and moves replicas. What the nodes that answer have seen since they started, the newest first."),
+        h("h2", {}, "Controllers"),
+        h("p", { class: "dim" }, "The controller places and moves replicas. These are the terms that the responding nodes have seen since they started, newest first."),
         terms.length ? h("ol", { class: "winners" }, terms.map((w, i) => h("li", { "data-revision": w.revision }, nodeLink(w.node), " ",
           h("span", {}, (w.before ? "before " : "since ") + time(w.seen)), i > 0 && h("span", { class: "dim" }, " until " + time(terms[i - 1].seen)),
-          h("span", { class: "dim" }, " revision " + count(w.revision))))) : h("p", { class: "none" }, "No winner was seen yet."),
+          h("span", { class: "dim" }, " revision " + count(w.revision))))) : h("p", { class: "none" }, "No controller has been seen yet."),
       ]);
     },
     tick() {

@@ -19,7 +19,7 @@ export function findings(list) {
 
 // state of a node: what the others see of it, then what it says of itself.
 export function nodeState(n) {
-  if (!n.alive) return n.away_since ? "away since " + time(n.away_since) : "away";
+  if (!n.alive) return n.away_since ? "down since " + time(n.away_since) : "down";
   if (!n.registered) return "not registered";
   return n.wish || n.state || "?";
 }
@@ -72,7 +72,7 @@ export const nodeRows = () => store.all("node/").map((n) => ({ ...n, load: store
 
 export const nodeColumns = [
   { title: "Node", main: true, value: (n) => n.node, sign: (n) => store.cluster.winner === n.node,
-    show: (n) => h("span", {}, nodeLink(n.node), store.cluster.winner === n.node && badge("info", "winner")) },
+    show: (n) => h("span", {}, nodeLink(n.node), store.cluster.winner === n.node && badge("info", "controller")) },
   { title: "State", value: nodeState, show: nodeBadge, sign: (n) => n.alive },
   { title: "Rack", wide: true, value: (n) => n.rack || null },
   { title: "Leads", num: true, value: (n) => n.leads, show: (n) => count(n.leads) },
@@ -93,7 +93,7 @@ export function replicas(p) {
 }
 
 function replicaState(p, n) {
-  if ((p.offline || []).includes(n)) return ["bad", "away"];
+  if ((p.offline || []).includes(n)) return ["bad", "down"];
   if ((p.wiped || []).includes(n)) return ["bad", "wiped"];
   if (p.leader === n) return ["lead", "leads"];
   if (p.in_sync.includes(n)) return ["ok", "in sync"];
@@ -116,7 +116,7 @@ export const markPartition = (p) => (p.leader < 0 ? "bad" : odd(p) ? "warn" : ""
 
 // partitionFilter is what the filter looks at.
 export const partitionFilter = (p) => p.topic + "/" + p.partition + " leader:" + (p.leader < 0 ? "none" : p.leader) + p.replicas.map((n) => " node:" + n).join("") +
-  (p.moving ? " moving" : "") + (p.in_sync.length < p.replicas.length ? " under-replicated" : "") + (p.offline || []).map((n) => " away:" + n).join("");
+  (p.moving ? " moving" : "") + (p.in_sync.length < p.replicas.length ? " under-replicated" : "") + (p.offline || []).map((n) => " down:" + n + " away:" + n).join("");
 
 // facts are names with values, in a list.
 export const facts = (list) => h("dl", { class: "facts" }, list.filter(Boolean).map(([name, value]) => h("div", {}, h("dt", {}, name), h("dd", { "data-fact": name }, value))));

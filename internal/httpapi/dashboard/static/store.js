@@ -142,11 +142,11 @@ export class Poll {
           this.at = performance.now();
           this.error = "";
         } else {
-          this.error = value.error || "the node answered " + answer.status;
+          this.error = value.error || "the node responded with " + answer.status;
         }
       }
     } catch {
-      this.error = "the node does not answer";
+      this.error = "the node does not respond";
     }
     clearTimeout(limit);
     if (this.ended) return;

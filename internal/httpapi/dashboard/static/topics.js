@@ -9,7 +9,7 @@ const bad = (n, kind) => (n ? badge(kind, count(n)) : "0");
 
 export function topics(main) {
   const table = new Table({
-    caption: "Topics", key: (t) => t.name, filter: (t) => t.name, empty: "There is no topic yet: raftsman topic create NAME",
+    caption: "Topics", key: (t) => t.name, filter: (t) => t.name, empty: "There are no topics yet: raftsman topic create NAME",
     columns: [
       { title: "Topic", main: true, value: (t) => t.name, show: (t) => h("span", {}, topicLink(t.name), t.name.startsWith("__") && badge("plain", "internal")) },
       { title: "Partitions", num: true, value: (t) => t.partitions, show: (t) => count(t.partitions) },
@@ -29,7 +29,7 @@ const relevant = (changed, prefix) => !changed || [...changed].some((k) => k.sta
 
 // more says which partitions are not in the state.
 const more = () => (store.cluster.partitions_shown < store.cluster.partitions ?
-  "Of " + count(store.cluster.partitions) + " partitions " + count(store.cluster.partitions_shown) + " are shown, first those that lack something; raftsman partition list shows all." : "");
+  "Of " + count(store.cluster.partitions) + " partitions " + count(store.cluster.partitions_shown) + " are shown, those with problems first; raftsman partition list shows all." : "");
 
 export function topic(main, query) {
   const name = query.get("name") || "";
@@ -67,7 +67,7 @@ export function topic(main, query) {
           ["Under-replicated", bad(t.under_replicated, "warn")], ["Moving", bad(t.moving, "info")], ["Size, about", bytes(t.bytes)], ["Id", h("code", {}, t.id)],
           ...Object.entries(t.config || {}).sort().map(([k, v]) => [k, v]),
         ]),
-        h("p", {}, link(href("records", { topic: name }), "Its last records")),
+        h("p", {}, link(href("records", { topic: name }), "Latest records")),
       ] : h("p", { class: "none" }, "There is no topic of this name."));
       poll.paused = !t;
       if (relevant(changed, "p/" + name + "/")) table.set(rows());
@@ -81,8 +81,8 @@ export function partitions(main, query) {
   const only = h("input", { type: "checkbox", id: "only", onchange: () => table.set(rows()) });
   only.checked = query.has("odd");
   const table = new Table({
-    caption: "Partitions", key: (p) => p.topic + "/" + p.partition, filter: partitionFilter, empty: "There is none.",
-    controls: h("label", { for: "only" }, only, " only those that lack something"),
+    caption: "Partitions", key: (p) => p.topic + "/" + p.partition, filter: partitionFilter, empty: "There are none.",
+    controls: h("label", { for: "only" }, only, " only partitions with problems"),
     columns: [
       { title: "Partition", main: true, value: (p) => p.topic + "/" + p.partition, show: (p) => h("span", {}, topicLink(p.topic), "/" + p.partition) },
       ...partitionColumns,
@@ -92,7 +92,7 @@ export function partitions(main, query) {
   table.mark = markPartition;
   const note = h("div");
   main.append(h("h1", {}, "Partitions"), h("section", { class: "card" }, note, table.element),
-    h("p", { class: "dim" }, "The filter looks at names and at words such as leader:2, node:3, away:1, under-replicated and moving; all of its words must match."));
+    h("p", { class: "dim" }, "Filter by name, or by terms such as leader:2, node:3, down:1, under-replicated and moving. All terms must match."));
   const rows = () => store.all("p/").filter((p) => !only.checked || odd(p));
   return {
     title: "Partitions", table,
@@ -120,7 +120,7 @@ export function records(main, query) {
   const poll = new Poll("/api/dashboard/records", { topic: name, partition, count: 50 }, 1000, (p) => {
     if (p.value && !p.error && !p.paused) {
       const none = !p.value.cut && !p.value.records.length;
-      put(note, (p.value.cut || "") + none, () => (none ? h("p", { class: "none" }, "There is no record yet.") : cutNote(p.value.cut)));
+      put(note, (p.value.cut || "") + none, () => (none ? h("p", { class: "none" }, "There are no records yet.") : cutNote(p.value.cut)));
       const keep = new Set();
       let at = list.firstChild;
       for (const r of p.value.records) {

@@ -1,0 +1,82 @@
+//go:build system
+
+package system
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestREADME runs the README's commands in a copy of the repository, and compares their output
+// with the README's. They run in a network namespace, where the default ports are free.
+func TestREADME(t *testing.T) {
+	t.Parallel()
+	dir, ns := t.TempDir(), fmt.Sprint("readme-", os.Getpid())
+	command(t, "", "sh", "-ec", `cd ../.. && cp -r README.md go.mod go.sum api cmd internal pkg "$0"`, dir)
+	command(t, "", "ip", "netns", "add", ns)
+	t.Cleanup(func() { _ = exec.Command("ip", "netns", "del", ns).Run() })
+	command(t, "", "ip", "-n", ns, "link", "set", "lo", "up")
+	shell := func(line string) []string {
+		// The PID namespace ends the children of `go run` with it.
+		return []string{"ip", "netns", "exec", ns, "unshare", "--pid", "--mount-proc", "--kill-child", "bash", "-o", "pipefail", "-c", line}
+	}
+
+	steps := consoleSteps(t, filepath.Join(dir, "README.md"))
+	server := &process{t: t, name: "dev", dir: dir, log: filepath.Join(dir, "dev.log"), env: []string{"TMPDIR=" + t.TempDir()}, args: shell(steps[0].command)}
+	server.start()
+	t.Cleanup(server.cleanUp)
+	waitFor(t, "the output of "+steps[0].command, 10*time.Minute, func() bool {
+		select {
+		case <-server.done:
+			t.Fatalf("%s has exited:\n%s", steps[0].command, server.logs())
+		default:
+		}
+		return steps[0].output.MatchString(server.logs())
+	})
+
+	for _, s := range steps[1:] {
+		run := func() ([]byte, error) {
+			args := shell(s.command)
+			cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
+			cmd.Dir, cmd.Env = dir, plainEnv()
+			return cmd.CombinedOutput()
+		}
+		if strings.Contains(s.command, "cluster health") { // a new partition's followers take a moment to be in sync
+			waitFor(t, "a healthy cluster", time.Minute, func() bool { _, err := run(); return err == nil })
+		}
+		if out, err := run(); err != nil || !s.output.Match(out) {
+			t.Fatalf("%s: %v\n%s\nthe README has: %s", s.command, err, out, s.output)
+		}
+	}
+}
+
+type consoleStep struct {
+	command string
+	output  *regexp.Regexp
+}
+
+// consoleSteps returns the commands in a page's console blocks. In their output, … stands for any text.
+func consoleSteps(t *testing.T, page string) (steps []consoleStep) {
+	t.Helper()
+	text, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, block := range regexp.MustCompile("(?s)```console(\n.*?\n)```").FindAllStringSubmatch(string(text), -1) {
+		for _, step := range strings.Split(block[1], "\n$ ")[1:] {
+			line, output, _ := strings.Cut(step, "\n")
+			pattern := strings.ReplaceAll(regexp.QuoteMeta(strings.TrimSpace(output)), "…", ".*")
+			steps = append(steps, consoleStep{line, regexp.MustCompile(`(?s)^` + pattern + `\s*$`)})
+		}
+	}
+	if len(steps) < 2 {
+		t.Fatalf("%s has %d commands", page, len(steps))
+	}
+	return steps
+}
