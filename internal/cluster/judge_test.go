@@ -43,7 +43,7 @@ func TestJudge(t *testing.T) {
 		"another cluster":         {mine, sighting{etcdID: 7, revision: 101, meta: meta("d", 9, 5)}, "another cluster", true},
 		"older epoch":             {mine, sighting{etcdID: 7, revision: 101, meta: meta("c", 1, 5)}, "epoch 1", true},
 		"older revision":          {mine, sighting{etcdID: 7, revision: 99, meta: meta("c", 2, 5)}, "revision 99", true},
-		"re-created":               {mine, sighting{etcdID: 7, revision: 101, meta: meta("c", 2, 101)}, "re-created", true},
+		"re-created":              {mine, sighting{etcdID: 7, revision: 101, meta: meta("c", 2, 101)}, "re-created", true},
 		"restored":                {mine, sighting{etcdID: 8, revision: 3, meta: meta("c", 3, 2)}, "", false},
 		"numbers grew": {mine, sighting{etcdID: 7, revision: 110, meta: meta("c", 2, 5),
 			counters: map[string]Counter{"producer-ids": {Next: 4001, ModRevision: 101}}}, "", false},
