@@ -40,7 +40,7 @@ func TestRecoverWithoutSurvivor(t *testing.T) {
 		return out + errs, code
 	}
 	for flags, says := range map[string]string{
-		"":              "name each of their nodes with --destroyed",
+		"":              "name each of their nodes with --destroyed 2",
 		"--destroyed 2": fmt.Sprintf("Type this (orders/%d empty)", lost),
 		"--destroyed 2 --yes-i-know-data-may-be-lost": "confirm that with --survivor 0",
 	} {

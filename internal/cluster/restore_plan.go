@@ -140,7 +140,7 @@ func (r *restorer) hear(evidence []Evidence) error {
 	base := r.views[0]
 	for _, t := range r.all {
 		if t.ClusterID != base.ClusterID {
-			return fmt.Errorf("node %d (%s) belongs to cluster %s and node %d (%s) to cluster %s: leave out the one that does not belong here",
+			return fmt.Errorf("node %d (%s) belongs to cluster %s and node %d (%s) to cluster %s: stop the one that does not belong here, and do not name it in --http or --data-dir",
 				t.Node, t.Source, t.ClusterID, base.Node, base.Source, base.ClusterID)
 		}
 	}

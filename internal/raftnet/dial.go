@@ -96,7 +96,7 @@ func (p *peer) noteRefusal(reason string) {
 	p.refusal = reason
 	p.mu.Unlock()
 	if fresh && reason != "" {
-		p.n.opts.Logger.Warn("a peer refuses this node", "do", "check --peer-advertise and --cluster of both nodes", "node", p.node, "reason", reason)
+		p.n.opts.Logger.Warn("a peer refuses this node", "do", "check --peer-advertise and --cluster of both nodes, or decommission the node if it was replaced", "node", p.node, "reason", reason)
 	}
 }
 

@@ -154,7 +154,7 @@ func judge(h hello, self identity.Identity, check func(node int32, incarnation s
 	case h.from.ClusterID != self.ClusterID:
 		return 0, fmt.Sprintf("this is cluster %s, not %s", self.ClusterID, h.from.ClusterID)
 	case h.target != self.NodeID:
-		return 0, fmt.Sprintf("this is node %d, not node %d", self.NodeID, h.target)
+		return 0, fmt.Sprintf("the address belongs to node %d, not node %d", self.NodeID, h.target)
 	case h.from.NodeID == self.NodeID:
 		return 0, fmt.Sprintf("this is node %d itself: two nodes have the same id", self.NodeID)
 	case h.from.NodeID <= 0:

@@ -72,7 +72,7 @@ func TestHandshakeRefusals(t *testing.T) {
 			t.Error(reason)
 		}
 		h = hello{version: 1, lowest: 1, from: identityOf(1), target: 3}
-		if _, reason := judge(h, identityOf(2), nil); !strings.Contains(reason, "this is node 2, not node 3") {
+		if _, reason := judge(h, identityOf(2), nil); !strings.Contains(reason, "belongs to node 2, not node 3") {
 			t.Error(reason)
 		}
 	})
@@ -85,7 +85,7 @@ func TestWrongNodeAtTheAddress(t *testing.T) {
 	d.set(3, addr)
 	var log syncBuffer
 	startNode(t, d, 1, func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
-	waitFor(t, "the reason", func() bool { return strings.Contains(log.String(), "this is node 2, not node 3") })
+	waitFor(t, "the reason", func() bool { return strings.Contains(log.String(), "belongs to node 2, not node 3") })
 }
 
 func TestGarbageOnTheListener(t *testing.T) {

@@ -87,7 +87,7 @@ func (r *Manager) setAside(id peers.PartitionID, topic string, up map[uint64]uin
 		if err := r.writeAside(id, topic, replica, into); err != nil {
 			return fmt.Errorf("quarantine replica %d: %w", replica, err)
 		}
-		r.log.Warn("quarantined a replica of a partition that was recovered without it; its data is kept",
+		r.log.Warn("retired a replica id after a quorum-loss recovery; its data is kept",
 			"topic", topic, "partition", id.Index, "replica", replica, "recovered_into", into, "dir", r.ReplicaDir(replica))
 	}
 	return nil

@@ -99,7 +99,7 @@ func (g *Group) moveMembership(ctx context.Context) {
 		}
 		return
 	}
-	g.log.Info("membership step done", "step", step.kind, "of", step.replica, "epoch", target.Epoch, "generation", target.Generation)
+	g.log.Info("changed the membership of the raft group", "step", step.kind, "of", step.replica, "epoch", target.Epoch, "generation", target.Generation)
 	g.poke()
 }
 

@@ -93,7 +93,7 @@ docs/operations/backup.md`,
 				for _, t := range done.Topics {
 					output.Cells(w, t.Topic, t.As, t.Partitions, t.Batches, health.Size(t.Bytes))
 				}
-				fmt.Fprintf(w, "\noffsets of %s\n", output.Plural(done.Groups, "group", "groups"))
+				fmt.Fprintf(w, "\nrestored the offsets of %s\n", output.Plural(done.Groups, "group", "groups"))
 			})
 		},
 	}

@@ -177,13 +177,13 @@ func (f *restoreFlags) confirm(cmd *cobra.Command, r *restoreResult) error {
 	if err := output.RenderTo(cmd.ErrOrStderr(), r.table); err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "\nType the cluster's name (%s) to write this: ", f.cluster)
+	fmt.Fprintf(cmd.ErrOrStderr(), "\nType the cluster's name, %q, to confirm: ", f.cluster)
 	line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("read the answer: %w", err)
 	}
 	if strings.TrimSpace(line) != f.cluster {
-		return errors.New("not confirmed; nothing was written (--yes does not ask)")
+		return errors.New("not confirmed; nothing was written (--yes skips the confirmation)")
 	}
 	return nil
 }

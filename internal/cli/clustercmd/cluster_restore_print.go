@@ -45,7 +45,7 @@ func (r *restoreResult) table(w io.Writer) {
 	if r.Restored {
 		verb = "written"
 	}
-	fmt.Fprintf(w, "%s: %s, %s, %s, numbers from %d (producers), %d (replicas), %d (nodes); then meta with epoch %d\n", verb,
+	fmt.Fprintf(w, "%s: %s, %s, %s, next ids %d (producers), %d (replicas), %d (nodes); new epoch %d\n", verb,
 		output.Plural(r.Topics, "topic", "topics"), output.Plural(r.Assignments, "assignment", "assignments"), output.Plural(r.Tombstones, "tombstone", "tombstones"),
 		r.ProducerIDs, r.ReplicaIDs, r.NodeIDs, r.Epoch)
 	for i, k := range r.Writes {

@@ -120,7 +120,7 @@ func askDecommission(cmd *cobra.Command, n health.Node) error {
 		return fmt.Errorf("read the answer: %w", err)
 	}
 	if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
-		return exitcode.With(exitcode.Cancelled, errors.New("not confirmed; nothing was done (--yes does not ask)"))
+		return exitcode.With(exitcode.Cancelled, errors.New("not confirmed; nothing was done (--yes skips the confirmation)"))
 	}
 	return nil
 }

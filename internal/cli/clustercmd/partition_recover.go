@@ -110,7 +110,11 @@ func (f *recoverFlags) run(cmd *cobra.Command, topic string, index int32) error 
 		if err := output.Render(cmd, f.format, r, r.table); err != nil {
 			return err
 		}
-		return exitcode.Invalid(errors.New("nothing was changed; if the data of the missing replicas is permanently lost, name each of their nodes with --destroyed, as in 2,3"))
+		var missing []string
+		for _, m := range r.Missing {
+			missing = append(missing, fmt.Sprint(m.Node))
+		}
+		return exitcode.Invalid(fmt.Errorf("nothing was changed; if the data of the missing replicas is permanently lost, name each of their nodes with --destroyed %s", strings.Join(missing, ",")))
 	}
 	if err := f.confirm(cmd, r); err != nil {
 		return err

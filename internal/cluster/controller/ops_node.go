@@ -37,7 +37,7 @@ func (o *operator) stepNode(id string, op *cluster.Op, begun bool) {
 	switch {
 	case !begun:
 		if why := refuse(n); why != "" && !op.Force {
-			o.end(op, cluster.OpRefused, why+` ("force":true overrides this)`)
+			o.end(op, cluster.OpRefused, why+` (--force or "force":true overrides this)`)
 			return
 		}
 		o.supersede(id, op)

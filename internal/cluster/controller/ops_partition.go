@@ -62,7 +62,7 @@ func (o *operator) beginMove(op *cluster.Op, p *part) {
 		fresh++
 	}
 	if rf := int(o.view.Topics[op.Topic].ReplicationFactor); len(want) != rf && !op.Resize && !op.Force {
-		o.end(op, cluster.OpRefused, fmt.Sprintf(`the topic has %d replicas, not %d ("force":true overrides this)`, rf, len(want)))
+		o.end(op, cluster.OpRefused, fmt.Sprintf(`the topic has %d replicas, not %d (--force or "force":true overrides this)`, rf, len(want)))
 		return
 	}
 	if slices.Equal(want, p.a.Replicas) && p.settled() {
@@ -111,7 +111,7 @@ func (o *operator) moveRefusal(n *node, id int32, force bool) string {
 	case n.state != cluster.StateReady:
 		return fmt.Sprintf("node %d is %s", id, n.state)
 	case n.wish != "" && !force:
-		return fmt.Sprintf(`node %d is %s ("force":true overrides this)`, id, n.wish)
+		return fmt.Sprintf(`node %d is %s (--force or "force":true overrides this)`, id, n.wish)
 	}
 	return ""
 }

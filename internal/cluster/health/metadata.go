@@ -39,7 +39,8 @@ func unknown(in *Input) []Finding {
 }
 
 func etcdAway(in *Input) []Finding {
-	if in.EtcdAway == nil || in.View.Source == cluster.SourceNone {
+	// A frozen node does not follow etcd, even if it reaches it.
+	if in.EtcdAway == nil || in.View.Source == cluster.SourceNone || in.View.Frozen != "" {
 		return nil
 	}
 	return []Finding{{
@@ -62,7 +63,7 @@ func noWinner(in *Input) []Finding {
 	f := Finding{
 		Kind: "no-winner", Severity: Degraded, Keys: []string{in.Base + "leader/"},
 		What: "there is no controller: nothing is placed, moved or rebuilt",
-		Do:   "wait for an election (up to --session-ttl); if it persists, check the nodes' logs and at: etcdctl get --prefix " + in.Base + "leader",
+		Do:   "wait for an election (up to --session-ttl); if it persists, check the nodes' logs and run: etcdctl get --prefix " + in.Base + "leader",
 	}
 	if w != nil {
 		f.What = fmt.Sprintf("the controller, node %d, does not respond: nothing is placed, moved or rebuilt", w.Node)
