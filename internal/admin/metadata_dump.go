@@ -18,8 +18,12 @@ import (
 // MetadataDump is what this node knows of the cluster, for a restore of the
 // metadata: its view, its replicas and what their groups have agreed upon, and
 // the producer ids that it holds.
-func (o *Service) MetadataDump() (any, error) {
-	view, err := o.Store.Picture()
+func (o *Service) MetadataDump(verifiers bool) (any, error) {
+	picture := o.Store.PublicPicture
+	if verifiers {
+		picture = o.Store.Picture
+	}
+	view, err := picture()
 	if err != nil {
 		return nil, fmt.Errorf("encode the view: %w", err)
 	}

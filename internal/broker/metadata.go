@@ -412,6 +412,7 @@ func (b *Broker) clusterError(err error) error {
 		{cluster.ErrInvalidPartitions, kerr.InvalidPartitions},
 		{cluster.ErrInvalidReplicationFactor, kerr.InvalidReplicationFactor},
 		{cluster.ErrInvalidReplicas, kerr.InvalidReplicaAssignment},
+		{cluster.ErrLevel, kerr.UnsupportedVersion},
 		{cluster.ErrFrozen, kerr.RequestTimedOut}, // clients give up in time and show the reason
 		{cluster.ErrUnavailable, kerr.RequestTimedOut},
 	} {

@@ -20,6 +20,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/kafkacmd"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/cli/securitycmd"
 	"github.com/raftsman/raftsman/internal/cli/servecmd"
 )
 
@@ -35,7 +36,7 @@ func Main(version string) int {
 func run(ctx context.Context, args []string) int {
 	root := newRoot()
 	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
+	err := root.ExecuteContext(cmdutil.WithProfile(ctx, root))
 	if err != nil && !exitcode.Silent(err) {
 		cmdutil.FlushLog(cmdutil.ExitFlushTimeout, "raftsman:", err)
 	} else {
@@ -56,7 +57,8 @@ was cancelled; 5 it is still running after --timeout. cluster health and cluster
 have their own exit codes.
 
 Commands that use the Kafka port take --brokers or RAFTSMAN_BROKERS. Commands that use
-the HTTP port take --http or RAFTSMAN_HTTP. Tables are coloured on a terminal unless
+the HTTP port take --http or RAFTSMAN_HTTP. For a secured cluster, --profile-file or
+RAFTSMAN_PROFILE_FILE has both, and the credentials. Tables are coloured on a terminal unless
 NO_COLOR is set. Use -o json or -o yaml in scripts.`,
 		Example: `  raftsman dev                          # a cluster to try things with
   raftsman topic create orders
@@ -67,9 +69,11 @@ NO_COLOR is set. Use -o json or -o yaml in scripts.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
+	cmdutil.BindProfile(root)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return exitcode.Invalid(cmdutil.SuggestFlag(cmd, err)) })
 	root.AddCommand(
 		servecmd.NewServe(), servecmd.NewGateway(), servecmd.NewDev(), kafkacmd.NewTopic(), clustercmd.NewPartition(), kafkacmd.NewGroup(), kafkacmd.NewProduce(), kafkacmd.NewConsume(), debugcmd.NewTorture(), clustercmd.NewCluster(), backupcmd.NewBackup(), clustercmd.NewNode(), clustercmd.NewOps(),
+		securitycmd.NewUser(), securitycmd.NewACL(), securitycmd.NewQuota(), securitycmd.NewSecurity(),
 		clustercmd.NewHealthcheck(), servecmd.NewConfig(), debugcmd.NewDebug(), benchcmd.NewBench(), newCompletion(), newVersion(), newManpages(),
 	)
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages ", fmt.Sprintf(".FlagUsagesWrapped %d ", helpWidth())))

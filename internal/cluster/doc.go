@@ -27,8 +27,11 @@
 //	config/brokers/<node>,
 //	config/brokers/default         BrokerConfig: {"config":{"log.retention.ms":"1000"}}
 //
-// Keys this version does not know (config/…, users/, acls/, quotas/, or a
-// later version's) are kept in the copy on disk and otherwise left alone. A
+//	users/<name>, acls/<id>,
+//	quotas/<entity>              auth.User, auth.ACL and auth.Limits: see View.Policy
+//	security                     Security
+//
+// Keys this version does not know (config/…, or a later version's) are kept in the copy on disk and otherwise left alone. A
 // value that makes no sense is logged once; the key's last good value stays in
 // the view, and View.Broken names the key, so that nobody takes the broken key
 // for a missing one.

@@ -143,6 +143,15 @@ func (d *draft) put(rel string, it item) {
 			v.ModRevision = it.modRevision
 			return nil
 		}, "config")
+	case kindUser, kindACL, kindQuota:
+		err = d.putAccess(k, it)
+	case kindSecurity:
+		var s Security
+		if s, err = decode(it.value, (*Security).check); err == nil {
+			n.Security = &s
+		} else if n.Security == nil {
+			n.Security = o.Security
+		}
 	case kindFrozen:
 		n.Halt = decodeFreeze(it.value)
 	}
@@ -231,6 +240,10 @@ func (d *draft) delete(rel string) {
 		n.Rebalance = Rebalance{}
 	case kindBrokerConfig:
 		delete(writable(d, k.kind, &n.Configs), k.node)
+	case kindUser, kindACL, kindQuota:
+		d.deleteAccess(k)
+	case kindSecurity:
+		n.Security = nil
 	case kindFrozen:
 		n.Halt = nil
 	}

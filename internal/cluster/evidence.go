@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -43,12 +44,26 @@ type ReplicaEvidence struct {
 
 // Picture returns what would be saved as view.json now; nil when nothing is
 // known of the cluster.
-func (s *Store) Picture() (json.RawMessage, error) {
+func (s *Store) Picture() (json.RawMessage, error) { return s.picture(true) }
+
+// withheld replaces a user's verifiers, which allow guessing the password offline.
+const withheld = `{"withheld":true}`
+
+// PublicPicture is Picture without the users' verifiers.
+func (s *Store) PublicPicture() (json.RawMessage, error) { return s.picture(false) }
+
+func (s *Store) picture(verifiers bool) (json.RawMessage, error) {
 	s.mu.Lock()
 	p := picture{memory: s.memory, items: maps.Clone(s.items)}
 	s.mu.Unlock()
 	if p.meta == nil {
 		return nil, nil
+	}
+	for rel, it := range p.items {
+		if !verifiers && strings.HasPrefix(rel, "users/") {
+			it.value, it.good = []byte(withheld), nil
+			p.items[rel] = it
+		}
 	}
 	return encodePicture(s.keys, p)
 }

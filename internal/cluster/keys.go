@@ -122,6 +122,10 @@ const (
 	kindBrokerConfig
 	kindLevel
 	kindStatusPage
+	kindUser
+	kindACL
+	kindQuota
+	kindSecurity
 )
 
 // parsed is a key below the base, taken apart.
@@ -149,6 +153,8 @@ func parseKey(rel string) parsed {
 		return parsed{kind: kindNodeIDs}
 	case "frozen":
 		return parsed{kind: kindFrozen}
+	case "security":
+		return parsed{kind: kindSecurity}
 	case "config/rebalance":
 		return parsed{kind: kindRebalance}
 	}
@@ -196,6 +202,8 @@ func parseKey(rel string) parsed {
 		if id, ok := parseInt32(node); isBroker && ok && id > 0 {
 			return parsed{kind: kindBrokerConfig, node: id}
 		}
+	case "users", "acls", "quotas":
+		return parseAccessKey(dir, rest)
 	case "deleted":
 		if rest != "" {
 			return parsed{kind: kindDeleted, name: rest}

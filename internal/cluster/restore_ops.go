@@ -21,6 +21,8 @@ func (r *restorer) settings(out map[string][]byte) error {
 		switch parseKey(rel).kind {
 		case kindWish, kindRebalance, kindBrokerConfig:
 			out[rel] = it.value
+		case kindUser, kindACL, kindQuota, kindSecurity:
+			r.access(out, rel, it)
 		case kindOp:
 			value, err := r.operation(rel, it.value)
 			if err != nil {
@@ -39,6 +41,20 @@ func (r *restorer) settings(out map[string][]byte) error {
 		}
 	}
 	return nil
+}
+
+// access restores a user, an ACL or a quota of the newest view alone, so that nothing revoked returns.
+func (r *restorer) access(out map[string][]byte, rel string, it item) {
+	switch now := r.etcd.items[rel]; {
+	case string(it.value) != withheld && it.good != nil:
+		out[rel] = it.good
+	case string(it.value) != withheld:
+		out[rel] = it.value
+	case now.modRevision == it.modRevision:
+		out[rel] = now.value
+	default:
+		r.differ("%s is left out: only a superuser or --data-dir gets its verifiers; create the user again", rel)
+	}
 }
 
 // operation is what becomes of one.
@@ -61,7 +77,7 @@ func (r *restorer) operation(rel string, value []byte) ([]byte, error) {
 // since they are what must never be forgotten.
 var restoreOrder = []keyKind{
 	kindLevel, kindProducerIDs, kindReplicaIDs, kindNodeIDs, kindDeleted, kindTopic, kindAssignment,
-	kindWish, kindRebalance, kindBrokerConfig, kindOp, kindOther,
+	kindWish, kindRebalance, kindBrokerConfig, kindOp, kindSecurity, kindUser, kindACL, kindQuota, kindOther,
 }
 
 func writtenAt(rel string) int { return slices.Index(restoreOrder, parseKey(rel).kind) }

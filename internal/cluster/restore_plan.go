@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -31,8 +32,22 @@ type Write struct {
 	Was    string `json:"was,omitempty"` // what etcd holds; empty for nothing
 }
 
+// MarshalJSON leaves a user's verifiers out.
+func (w Write) MarshalJSON() ([]byte, error) {
+	type plain Write
+	for _, value := range []*string{&w.Value, &w.Was} {
+		if *value != "" && parseKey(w.Key).kind == kindUser {
+			*value = withheld
+		}
+	}
+	return json.Marshal(plain(w))
+}
+
 // Brief is the value in a few words, for people.
 func (w Write) Brief() string {
+	if parseKey(w.Key).kind == kindUser {
+		return withheld
+	}
 	if parseKey(w.Key).kind != kindAssignment {
 		return w.Value
 	}

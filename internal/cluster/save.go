@@ -27,7 +27,23 @@ func (s *Store) keepSaved(ctx context.Context) {
 			s.opts.Logger.Error("cannot write the local copy of the metadata", "do", "check the disk; this node cannot restart without etcd", "err", err)
 		}
 		failed = err != nil
-		s.sleep(ctx, max(s.opts.SaveInterval, 20*s.opts.Clock.Now().Sub(began)))
+		took := s.opts.Clock.Now().Sub(began)
+		s.restAfterSave(ctx, max(s.opts.SaveInterval, 20*took), 2*took)
+	}
+}
+
+// restAfterSave waits for most, but only for least if access was changed: a node that restarts
+// without etcd must not bring back what was revoked.
+func (s *Store) restAfterSave(ctx context.Context, most, least time.Duration) {
+	passed := make(chan struct{})
+	defer s.opts.Clock.AfterFunc(most, func() { close(passed) })()
+	select {
+	case <-passed:
+	case <-ctx.Done():
+	case <-s.saveNow:
+		if least > 0 {
+			s.sleep(ctx, least)
+		}
 	}
 }
 

@@ -80,6 +80,7 @@ type Store struct {
 	view      atomic.Pointer[View]
 	connected atomic.Bool
 	retry     chan struct{} // try etcd again now
+	saveNow   chan struct{} // users, ACLs or quotas have changed
 	awaySince time.Time     // when it was logged that etcd is away; zero: it is not. Only the follower looks.
 
 	mu                     sync.Mutex
@@ -113,7 +114,7 @@ func New(opts Options) (*Store, error) {
 		return nil, errors.New("open the cluster store: no etcd client")
 	}
 	s := &Store{
-		opts: opts, keys: keys, retry: make(chan struct{}, 1),
+		opts: opts, keys: keys, retry: make(chan struct{}, 1), saveNow: make(chan struct{}, 1),
 		items: map[string]item{}, subs: map[*subscription]bool{}, reported: map[string]int64{},
 	}
 	s.view.Store(&View{})
@@ -197,6 +198,12 @@ func (s *Store) WaitFor(ctx context.Context, cond func(*View) bool) (*View, erro
 // publishLocked makes v the view and wakes everyone who waits for one.
 func (s *Store) publishLocked(v *View) {
 	s.reportMended(s.view.Load(), v)
+	if v.policy != s.view.Load().policy {
+		select {
+		case s.saveNow <- struct{}{}:
+		default:
+		}
+	}
 	s.view.Store(v)
 	s.dirty = true
 	s.wakeLocked()

@@ -68,6 +68,8 @@ type Node struct {
 	EtcdMember string `json:"etcd_member,omitempty"`
 	// IDAssigned says that the node runs without a configured id, under one from etcd.
 	IDAssigned bool `json:"id_assigned,omitempty"`
+	// Security is zero for a node that is not secured.
+	Security NodeSecurity `json:"security,omitzero"`
 
 	Lease       int64 `json:"-"`
 	ModRevision int64 `json:"-"`

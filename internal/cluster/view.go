@@ -3,6 +3,8 @@ package cluster
 import (
 	"maps"
 	"slices"
+
+	"github.com/raftsman/raftsman/internal/auth"
 )
 
 // Where a view came from.
@@ -44,6 +46,14 @@ type View struct {
 	Broken map[string]string
 
 	pages map[pageKey]NodeStatus // that Status is made of (status.go)
+
+	// Security is nil until the cluster is secured.
+	Security *Security
+	// What Policy is made of.
+	users  map[string]auth.User
+	acls   map[string]auth.ACL // by id
+	quotas map[auth.Entity]auth.Limits
+	policy *lazyPolicy
 }
 
 // TopicByID finds a topic by its id.

@@ -24,6 +24,8 @@ const (
 	// Integrity has disk marks between nodes and in etcd, entries for resumed producers
 	// and confirmed compactions, and records with timestamps before 1970.
 	Integrity = 2
+	// Security has users, ACLs and quotas in etcd, and TLS between nodes.
+	Security = 3
 )
 
 // Node is a node as its level is judged.

@@ -34,10 +34,12 @@
 //	GET  /rebalance        {"paused":false}
 //	PUT  /rebalance        switch the balancer
 //
+// security.go has the routes of the built-in CA, and rules.go says who may call each route.
+//
 // # Errors
 //
 // An error of these is {"error":"…","remedy":"…"}: 400 a request that makes no
-// sense, 403 from a web page, 404, 405, 409 an id that is taken, an operation
+// sense, 401 without valid credentials, 403 denied or from a web page, 404, 405, 409 an id that is taken, an operation
 // that has ended or a partition that is not empty, 413, 415 not application/json,
 // 421 another node leads the partition, 503 with Retry-After while etcd
 // is away or the metadata frozen. After a 503 the change may have been made or

@@ -7,17 +7,19 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/pprof"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
 )
 
 func handler(opts Options, m *metrics) http.Handler {
-	mux := http.NewServeMux()
+	mux := routes{http.NewServeMux(), opts}
 	probe(mux, "/healthz", func(w http.ResponseWriter, _ *http.Request) {
 		if err := opts.Alive(); err != nil {
 			text(w, http.StatusServiceUnavailable, "needs a restart: "+err.Error())
@@ -44,7 +46,7 @@ func handler(opts Options, m *metrics) http.Handler {
 	}))
 	mux.HandleFunc("GET /cluster.json", func(w http.ResponseWriter, r *http.Request) { clusterJSON(w, r, opts) })
 	if opts.Evidence != nil {
-		mux.HandleFunc("GET /cluster/view", func(w http.ResponseWriter, _ *http.Request) { evidence(w, opts) })
+		mux.HandleFunc("GET /cluster/view", func(w http.ResponseWriter, r *http.Request) { evidence(w, r, opts) })
 	}
 	if opts.Recovery != nil {
 		recovery(mux, opts)
@@ -54,6 +56,7 @@ func handler(opts Options, m *metrics) http.Handler {
 	}
 	if opts.Operator != nil {
 		operator(mux, opts)
+		security(mux, opts)
 	}
 	if opts.Verify != nil {
 		mux.HandleFunc("POST /cluster/verify", func(w http.ResponseWriter, r *http.Request) { verify(w, r, opts) })
@@ -65,15 +68,15 @@ func handler(opts Options, m *metrics) http.Handler {
 	}
 	if opts.Pprof {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-		mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
+		mux.HandleFunc("GET /debug/pprof/cmdline", cmdline)
 		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
 	for _, path := range opts.APIPaths {
-		mux.Handle(path, opts.API)
+		mux.mux.Handle(path, opts.API)
 	}
-	counted := m.count(guarded(opts, mux))
+	counted := m.count(guarded(opts, mux.mux))
 	limited := http.MaxBytesHandler(counted, maxBody)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		own := func(path string) bool { return strings.HasPrefix(r.URL.Path, path) } // they have bounds of their own
@@ -105,8 +108,9 @@ func clusterJSON(w http.ResponseWriter, r *http.Request, opts Options) {
 }
 
 // evidence can be large: it is compact, and not kept whole beside its encoding.
-func evidence(w http.ResponseWriter, opts Options) {
-	found, err := opts.Evidence()
+func evidence(w http.ResponseWriter, r *http.Request, opts Options) {
+	gate := opts.Access.Gate
+	found, err := opts.Evidence(gate != nil && gate.Super(new(auth.CallerOf(r.Context()))))
 	var body []byte
 	if err == nil {
 		body, err = json.Marshal(found)
@@ -119,6 +123,22 @@ func evidence(w http.ResponseWriter, opts Options) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Write(body) // an error means that the client has gone
+}
+
+// cmdline is pprof.Cmdline without the values of flags that hold secrets.
+func cmdline(w http.ResponseWriter, _ *http.Request) {
+	args := slices.Clone(os.Args)
+	for i, arg := range args {
+		name, _, joined := strings.Cut(arg, "=")
+		if secret := name == "--etcd-user" || name == "--join-token"; secret && joined {
+			args[i] = name + "=***"
+		} else if secret && i+1 < len(args) {
+			args[i+1] = "***"
+		}
+	}
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	fmt.Fprint(w, strings.Join(args, "\x00"))
 }
 
 func text(w http.ResponseWriter, status int, line string) {

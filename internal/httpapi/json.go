@@ -9,7 +9,9 @@ import (
 	"mime"
 	"net/http"
 
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/pki/enroll"
 )
 
 // maxOp bounds the body of a request that changes something.
@@ -38,6 +40,9 @@ func answer(w http.ResponseWriter, r *http.Request, opts Options, status int, f 
 		e := explained(err)
 		if e.Status == http.StatusInternalServerError {
 			opts.Logger.Error("an administrative request failed", "method", r.Method, "path", r.URL.Path, "err", err)
+		}
+		if e.Status == http.StatusUnauthorized {
+			w.Header().Set("WWW-Authenticate", access.Challenge)
 		}
 		if e.Status == http.StatusServiceUnavailable {
 			after := "2" // seconds; etcd is away or has a new leader
@@ -68,6 +73,12 @@ func explained(err error) *Error {
 	var known *Error
 	if errors.As(err, &known) {
 		return known
+	}
+	if refused, ok := errors.AsType[*enroll.Error](err); ok {
+		return &Error{Status: refused.Status, Text: refused.Text}
+	}
+	if refused := accessRefusal(err); refused != nil {
+		return refused
 	}
 	for _, e := range []struct {
 		is     error

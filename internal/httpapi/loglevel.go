@@ -12,7 +12,7 @@ type Level struct {
 	Level string `json:"level"` // debug, info, warn or error
 }
 
-func logLevel(mux *http.ServeMux, opts Options) {
+func logLevel(mux routes, opts Options) {
 	now := func() Level { return Level{strings.ToLower(opts.LogLevel.Level().String())} }
 	mux.HandleFunc("GET /log/level", func(w http.ResponseWriter, r *http.Request) {
 		answer(w, r, opts, http.StatusOK, func(*http.Request) (any, error) { return now(), nil })

@@ -10,6 +10,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 )
@@ -69,7 +71,7 @@ func NewOpID(op cluster.Op) string {
 }
 
 // operator adds the paths of Options.Operator.
-func operator(mux *http.ServeMux, opts Options) {
+func operator(mux routes, opts Options) {
 	o := opts.Operator
 	read := func(pattern string, f func(r *http.Request) (any, error)) {
 		mux.HandleFunc("GET "+pattern, func(w http.ResponseWriter, r *http.Request) { answer(w, r, opts, http.StatusOK, f) })
@@ -86,7 +88,7 @@ func operator(mux *http.ServeMux, opts Options) {
 	}
 	read("/health.json", func(*http.Request) (any, error) { return o.Health(), nil })
 	read("/nodes", func(*http.Request) (any, error) { return o.Snapshot().Nodes, nil })
-	read("/partitions", func(r *http.Request) (any, error) { return partitions(r, o.Snapshot()) })
+	read("/partitions", func(r *http.Request) (any, error) { return partitions(r, o.Snapshot(), opts.Access.Gate) })
 	read("/ops", func(*http.Request) (any, error) { return operations(o.View()), nil })
 	read("/ops/{id}", func(r *http.Request) (any, error) { return operation(o.View(), r.PathValue("id")) })
 	read("/level", func(*http.Request) (any, error) { return o.View().Levels(false), nil })
@@ -124,10 +126,16 @@ func operation(v *cluster.View, id string) (any, error) {
 }
 
 // partitions filters by ?topic= and ?node=.
-func partitions(r *http.Request, s health.Snapshot) (any, error) {
-	query := r.URL.Query()
+func partitions(r *http.Request, s health.Snapshot, gate *access.Gate) (any, error) {
+	query, caller := r.URL.Query(), auth.CallerOf(r.Context())
 	all := s.Partitions
+	if !gate.Super(&caller) {
+		all = slices.DeleteFunc(slices.Clone(all), func(p health.Partition) bool { return !gate.Permits(&caller, auth.Describe, auth.Topic(p.Topic)) })
+	}
 	if topic := query.Get("topic"); topic != "" {
+		if err := gate.Authorize(&caller, "GET /partitions", auth.Describe, auth.Topic(topic)); err != nil {
+			return nil, err
+		}
 		if _, ok := s.View.Topics[topic]; !ok {
 			return nil, fmt.Errorf("topic %.100q: %w", topic, cluster.ErrTopicUnknown)
 		}

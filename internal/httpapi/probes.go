@@ -20,12 +20,12 @@ type Probes struct {
 
 // probe adds a path for GET and HEAD, and OPTIONS, which is what HAProxy asks with
 // unless it is told otherwise.
-func probe(mux *http.ServeMux, path string, f http.HandlerFunc) {
+func probe(mux routes, path string, f http.HandlerFunc) {
 	mux.HandleFunc("GET "+path, f)
 	mux.HandleFunc("OPTIONS "+path, f)
 }
 
-func probes(mux *http.ServeMux, p Probes) {
+func probes(mux routes, p Probes) {
 	if p.Leader != nil {
 		probe(mux, "/leader", func(w http.ResponseWriter, _ *http.Request) {
 			switch leading, node := p.Leader(); {

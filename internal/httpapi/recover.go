@@ -29,7 +29,7 @@ const (
 func Refuse(status int, err error) error { return refusal(status, err.Error(), "") }
 
 // recovery adds the paths of Options.Recovery.
-func recovery(mux *http.ServeMux, opts Options) {
+func recovery(mux routes, opts Options) {
 	rec := opts.Recovery
 	mux.HandleFunc("GET /partition/recover", func(w http.ResponseWriter, r *http.Request) {
 		answer(w, r, opts, http.StatusOK, func(r *http.Request) (any, error) {

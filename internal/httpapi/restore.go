@@ -74,7 +74,7 @@ const (
 )
 
 // refill adds the paths of Options.Refiller.
-func refill(mux *http.ServeMux, opts Options) {
+func refill(mux routes, opts Options) {
 	f := opts.Refiller
 	mux.HandleFunc("GET /partition/refill", func(w http.ResponseWriter, r *http.Request) {
 		answer(w, r, opts, http.StatusOK, func(r *http.Request) (any, error) {

@@ -13,7 +13,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/net/netutil"
 
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
+	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 const (
@@ -30,6 +34,16 @@ const (
 type Options struct {
 	// Listener is closed with the server.
 	Listener net.Listener
+	// Keyring puts TLS on the listener. Access.Anonymous admits plaintext too. Default: no TLS.
+	Keyring *tlsnet.Keyring
+	// Access authenticates and authorizes, by the rules in rules.go. Default: security is off.
+	Access access.HTTP
+	// Admit decides instead of Access, on a gateway.
+	Admit func(r *http.Request, route string, need access.Need) (auth.Caller, error)
+	// PublicMetrics serves /metrics to anybody.
+	PublicMetrics bool
+	// Enrollment is the CA of a secured node.
+	Enrollment *enroll.Service
 	// MaxConnections are served at a time; others wait to be accepted. Default: no limit.
 	MaxConnections int
 	// Ready says why the node does not serve, or nil. It must not block.
@@ -44,8 +58,8 @@ type Options struct {
 	// or "". Default: nothing is signed.
 	Sign func(nonce string, body []byte) string
 	// Evidence returns what /cluster/view shows: all that this node knows of the
-	// cluster, for a restore. Default: no such path.
-	Evidence func() (any, error)
+	// cluster, for a restore. Only a superuser gets the users' verifiers. Default: no such path.
+	Evidence func(verifiers bool) (any, error)
 	// Recovery serves /partition/recover. Default: no such path.
 	Recovery *Recovery
 	// Refiller fills partitions from a backup. Default: no such paths.
@@ -103,6 +117,10 @@ func New(opts Options) (*Server, error) {
 	if opts.MaxConnections > 0 {
 		opts.Listener = netutil.LimitListener(opts.Listener, opts.MaxConnections)
 	}
+	opts.Listener = opts.Keyring.Listen(opts.Listener, tlsnet.Port{Plaintext: opts.Access.Anonymous, HTTP: true})
+	if opts.Admit == nil {
+		opts.Admit = opts.Access.Admit
+	}
 	if opts.Alive == nil {
 		opts.Alive = func() error { return nil }
 	}
@@ -128,13 +146,14 @@ func New(opts Options) (*Server, error) {
 	}
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
-	protocols.SetUnencryptedHTTP2(true) // gRPC needs it
+	protocols.SetUnencryptedHTTP2(true) // gRPC needs it; the listener hides TLS from net/http
 	return &Server{
 		listener: opts.Listener,
 		metrics:  m,
 		done:     make(chan struct{}),
 		http: &http.Server{
 			Handler:           handler(opts, m),
+			ConnContext:       tlsnet.WithConn,
 			Protocols:         protocols,
 			ReadHeaderTimeout: headerTimeout,
 			ReadTimeout:       readTimeout,

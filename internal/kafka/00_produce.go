@@ -2,8 +2,10 @@ package kafka
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"sync"
 	"time"
 
@@ -108,6 +110,9 @@ func (s *Server) produce(_ context.Context, x *exchange, req *kmsg.ProduceReques
 	for ti := range req.Topics {
 		t := &req.Topics[ti]
 		info, err := s.produceTopic(x.version, t)
+		if !errors.Is(err, kerr.UnknownTopicID) {
+			err = cmp.Or(x.topic(info.Name), err)
+		}
 		if refused != nil {
 			err = refused
 		}
@@ -129,7 +134,7 @@ func (op *produceOp) refusal() error {
 	case op.x.version < 3:
 		return errOldProduce
 	case op.req.TransactionID != nil:
-		return errTransactional
+		return cmp.Or(op.x.transaction(*op.req.TransactionID), errTransactional)
 	case op.req.Acks < -1 || op.req.Acks > 1:
 		return kerr.InvalidRequiredAcks
 	}
@@ -323,7 +328,7 @@ func (op *produceOp) encode(e *encoder) {
 		e.noTags()
 	}
 	if v >= 1 {
-		e.i32(0) // throttle
+		e.i32(op.x.throttleMillis())
 	}
 	e.endTags(hints.nodes)
 }

@@ -6,6 +6,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/quota"
 )
 
 // Fetch (key 1), versions 2-18
@@ -54,6 +57,7 @@ type fetchOp struct {
 
 	session *fetchSession // that this request goes on with; its parts and bell are the op's meanwhile
 	makes   bool          // a session is to be made of the partitions
+	quota   quota.Account
 	racks   map[int32]string
 
 	// Room for the usual request, so that it is allocated once.
@@ -67,11 +71,14 @@ func (s *Server) fetch(ctx context.Context, x *exchange, req *kmsg.FetchRequest)
 		s: s, x: x, req: req,
 		maxBytes: min(int(max(req.MaxBytes, 0)), s.opts.Limits.MaxFetchBytes),
 	}
+	if op.quota = x.account(auth.ConsumerByteRate); op.quota.Rate > 0 { // or one response would use up many seconds
+		op.maxBytes = int(min(float64(op.maxBytes), op.quota.Rate))
+	}
 	op.minBytes = min(int(req.MinBytes), op.maxBytes)
 	if x.version >= 7 {
 		switch req.SessionEpoch {
 		case sessionInitial, sessionFinal:
-			s.sessions.remove(req.SessionID) // a full fetch ends the session that it names
+			s.sessions.removeOwn(req.SessionID, ownerOf(x.caller)) // a full fetch ends the session that it names
 			op.makes = req.SessionEpoch == sessionInitial && op.refusal() == nil
 		default:
 			op.resume(ctx)
@@ -216,7 +223,12 @@ func (op *fetchOp) pass() bool {
 // batch if minOne.
 func (op *fetchOp) readAll(maxBytes int, minOne bool) (total int, urgent bool) {
 	op.held, op.more = false, false
+	pass := op.s.passes.Add(1)
 	for _, p := range op.parts {
+		if p.topic.authorize(op.x, pass) != nil {
+			urgent, p.quiet = true, false
+			continue
+		}
 		if p.refused != nil {
 			urgent = urgent || !unknownTopic(codeOf(p.refused))
 			continue
@@ -286,6 +298,9 @@ func (op *fetchOp) answer() {
 func (op *fetchOp) fail(err error) { op.send(codeOf(err), 0, nil) }
 
 func (op *fetchOp) send(code int16, session int32, parts []*fetchPart) {
+	if op.x.throttle = max(op.x.throttle, op.quota.Charge(float64(op.counted))); op.x.throttle > 0 {
+		op.s.metrics.throttled.Add(op.x.throttle.Seconds())
+	}
 	head := op.x.begin()
 	e := encoder{b: *head, flexible: op.x.flexible}
 	cuts := op.encode(&e, code, session, parts)

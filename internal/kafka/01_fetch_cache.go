@@ -48,7 +48,7 @@ func newSessionCache(slots int, memory int64, now func() time.Time) *sessionCach
 // add makes a session of a full fetch's partitions, whose token the fetch has. It
 // returns nil when there is no room.
 func (c *sessionCache) add(op *fetchOp) *fetchSession {
-	f := &fetchSession{ids: op.x.version >= 13, round: firstRound, token: make(chan struct{}, 1), parts: op.parts, bell: op.bell,
+	f := &fetchSession{owner: ownerOf(op.x.caller), ids: op.x.version >= 13, round: firstRound, token: make(chan struct{}, 1), parts: op.parts, bell: op.bell,
 		byKey: make(map[partKey]*fetchPart, len(op.parts))}
 	if f.bell == nil {
 		f.bell = make(chan struct{}, 1)
@@ -122,12 +122,12 @@ func (c *sessionCache) victimLocked(size int) *fetchSession {
 }
 
 // resume finds the session of an incremental fetch, and counts it.
-func (c *sessionCache) resume(id, epoch int32, ids bool) (*fetchSession, error) {
+func (c *sessionCache) resume(id, epoch int32, ids bool, by sessionOwner) (*fetchSession, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f := c.byID[id]
 	switch {
-	case f == nil:
+	case f == nil || f.owner != by:
 		return nil, kerr.FetchSessionIDNotFound
 	case f.epoch != epoch:
 		return nil, kerr.InvalidFetchSessionEpoch
@@ -162,6 +162,16 @@ func (c *sessionCache) shrink(f *fetchSession, n int, bytes int64) {
 		c.used, c.parts = c.used-bytes, c.parts-n
 	}
 	f.size, f.bytes = f.size-n, f.bytes-bytes
+}
+
+// removeOwn is remove for a client, who can end only its own sessions.
+func (c *sessionCache) removeOwn(id int32, by sessionOwner) {
+	c.mu.Lock()
+	f := c.byID[id]
+	c.mu.Unlock()
+	if f != nil && f.owner == by {
+		c.remove(id)
+	}
 }
 
 // remove ends a session, if it is there.

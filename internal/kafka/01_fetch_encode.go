@@ -5,7 +5,7 @@ package kafka
 // follow each other share an entry of the topic, as in Kafka.
 func (op *fetchOp) encode(e *encoder, code int16, session int32, parts []*fetchPart) (cuts []cut) {
 	hints := hints{s: op.s, listener: op.x.conn.listener}
-	e.i32(0) // throttle
+	e.i32(op.x.throttleMillis())
 	if op.x.version >= 7 {
 		e.i16(code)
 		e.i32(session)
@@ -73,6 +73,9 @@ func (op *fetchOp) encodePartition(e *encoder, p *fetchPart) {
 		e.count(aborted)
 	}
 	if v >= 11 {
+		if p.topic.denied != nil {
+			p.preferred = -1
+		}
 		e.i32(p.preferred)
 	}
 	size := 0
@@ -89,7 +92,7 @@ func (op *fetchOp) encodeTags(e *encoder, hints *hints, p *fetchPart) {
 		hint = hints.leader(p.topic.name, p.index)
 	}
 	switch {
-	case p.divergent && p.refused == nil:
+	case p.divergent && p.refused == nil && p.topic.denied == nil:
 		e.tags(1)
 		e.b = append(e.b, 0, 13) // tag, size
 		e.i32(p.endEpoch)

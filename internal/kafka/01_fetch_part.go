@@ -15,6 +15,21 @@ type fetchTopic struct {
 	byID  bool // instead of by name: from version 13 on
 	round uint32
 	err   error
+
+	pass   uint64 // in which denied was decided
+	denied error
+}
+
+// authorize decides anew in each pass, so that a revocation also reaches a fetch that waits, and
+// the partitions that a session remembers.
+func (t *fetchTopic) authorize(x *exchange, pass uint64) error {
+	if t.pass == pass || t.byID && t.name == "" {
+		return t.denied
+	}
+	if t.pass, t.denied = pass, x.topic(t.name); t.denied == nil && x.conn.srv.opts.Gate.Check(x.caller) != nil {
+		t.denied = kerr.NotLeaderForPartition // the client comes back, and has to log in
+	}
+	return t.denied
 }
 
 func newFetchTopic(version int16, t *kmsg.FetchRequestTopic) fetchTopic {
@@ -198,6 +213,9 @@ func (p *fetchPart) more() bool {
 
 // failure is the partition's error, if any.
 func (p *fetchPart) failure() error {
+	if p.topic.denied != nil {
+		return p.topic.denied
+	}
 	if p.refused != nil {
 		return p.refused
 	}

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
 )
 
 // Fetch sessions (KIP-227). A full fetch with epoch 0 asks for a session: its
@@ -61,10 +63,16 @@ func (p *fetchPart) weight() int64 {
 	return 480 + int64(len(p.topic.name))
 }
 
+// sessionOwner is the principal that a session belongs to. For others it does not exist.
+type sessionOwner string
+
+func ownerOf(c *auth.Caller) sessionOwner { return sessionOwner(c.Principal) }
+
 // fetchSession is a session; sessionCache has its id, epoch and age.
 type fetchSession struct {
-	id  int32
-	ids bool // partitions are named by topic ids
+	owner sessionOwner
+	id    int32
+	ids   bool // partitions are named by topic ids
 
 	// token is held by the fetch that uses the rest: a second one of the same
 	// session waits for it.
@@ -84,7 +92,7 @@ func (op *fetchOp) resume(ctx context.Context) {
 		op.fail(err)
 		return
 	}
-	f, err := op.s.sessions.resume(op.req.SessionID, op.req.SessionEpoch, op.x.version >= 13)
+	f, err := op.s.sessions.resume(op.req.SessionID, op.req.SessionEpoch, op.x.version >= 13, ownerOf(op.x.caller))
 	if err != nil {
 		op.fail(err)
 		return

@@ -49,15 +49,16 @@ func (s *Server) offsetsAsked(x *exchange, req *kmsg.ListOffsetsRequest) *kmsg.L
 		t := &req.Topics[i]
 		rt := kmsg.NewListOffsetsResponseTopic()
 		rt.Topic = t.Topic
+		denied := x.topic(t.Topic)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			rp := kmsg.NewListOffsetsResponseTopicPartition()
 			rp.Partition, rp.Offset, rp.Timestamp = p.Partition, -1, -1
 			tp := topicPartition{t.Topic, p.Partition}
-			var err error
-			if seen[tp] {
+			err := denied
+			if err == nil && seen[tp] {
 				err = kerr.InvalidRequest
-			} else {
+			} else if err == nil {
 				err = s.listOffset(x.version, req.IsolationLevel, t.Topic, p, &rp)
 			}
 			seen[tp] = true

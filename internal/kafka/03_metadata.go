@@ -2,10 +2,13 @@ package kafka
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
 )
 
 // Metadata (key 3), versions 0-13
@@ -16,7 +19,7 @@ import (
 //	4    the client says whether unknown topics are created; before, yes
 //	5    offline replicas
 //	7    leader epochs
-//	8    authorized operations: all of them, since nobody is refused any
+//	8    authorized operations
 //	9    flexible
 //	10   topic ids; from 12 on topics may be asked for by them
 //	13   an error of the whole response: there is none
@@ -29,8 +32,8 @@ func (s *Server) metadata(ctx context.Context, x *exchange, req *kmsg.MetadataRe
 	resp := kmsg.NewPtrMetadataResponse()
 	all := req.Topics == nil || (x.version == 0 && len(req.Topics) == 0)
 	var created map[string]error // what to answer instead of what is there
-	if !all && s.backend.Defaults().AutoCreate && (x.version < 4 || req.AllowAutoTopicCreation) {
-		created = s.autoCreate(ctx, x, names(req))
+	if !all {
+		created = s.admitTopics(ctx, x, names(req), s.backend.Defaults().AutoCreate && (x.version < 4 || req.AllowAutoTopicCreation))
 	}
 
 	s.awaitLive(ctx, req, all, created)
@@ -44,19 +47,21 @@ func (s *Server) metadata(ctx context.Context, x *exchange, req *kmsg.MetadataRe
 	resp.ClusterID = kmsg.StringPtr(s.backend.ClusterID())
 	resp.ControllerID = s.controller(brokers)
 	if req.IncludeClusterAuthorizedOperations {
-		resp.AuthorizedOperations = clusterOperations
+		resp.AuthorizedOperations = x.clusterOperations()
 	}
 	defer func() {
 		for i := range resp.Topics {
 			if req.IncludeTopicAuthorizedOperations && resp.Topics[i].ErrorCode == 0 {
-				resp.Topics[i].AuthorizedOperations = topicOperations
+				resp.Topics[i].AuthorizedOperations = x.operations(auth.Topic(*resp.Topics[i].Topic))
 			}
 		}
 	}()
 
 	if all {
 		for _, t := range s.backend.Topics() {
-			resp.Topics = append(resp.Topics, describeTopic(t, live))
+			if x.seesTopic(t.Name) {
+				resp.Topics = append(resp.Topics, describeTopic(t, live))
+			}
 		}
 		return resp
 	}
@@ -67,11 +72,31 @@ func (s *Server) metadata(ctx context.Context, x *exchange, req *kmsg.MetadataRe
 			continue
 		}
 		// By its name and by its id it is still one topic.
-		if rt := s.metadataTopic(t, live, created); rt.Topic == nil || named.first(*rt.Topic) {
+		if rt := s.metadataTopic(x, t, live, created); rt.Topic == nil || named.first(*rt.Topic) {
 			resp.Topics = append(resp.Topics, rt)
 		}
 	}
 	return resp
+}
+
+// admitTopics authorizes the topics that a request names, and has unknown ones created if
+// create is set. It returns what to answer for those that can't be described.
+func (s *Server) admitTopics(ctx context.Context, x *exchange, named []string, create bool) map[string]error {
+	refused := make(map[string]error)
+	named = slices.DeleteFunc(named, func(name string) bool {
+		err := x.topic(name)
+		if _, exists := s.backend.Topic(name); err == nil && create && !exists {
+			err = x.topicOrCluster(auth.Create, name)
+		}
+		if err != nil {
+			refused[name] = err
+		}
+		return err != nil
+	})
+	if create {
+		maps.Copy(refused, s.autoCreate(ctx, x, named))
+	}
+	return refused
 }
 
 // awaitLive gives an election that is under way a moment to end, but for topics
@@ -125,21 +150,23 @@ func names(req *kmsg.MetadataRequest) []string {
 }
 
 // metadataTopic answers for a topic that was asked for by name or id.
-func (s *Server) metadataTopic(t *kmsg.MetadataRequestTopic, live live, created map[string]error) kmsg.MetadataResponseTopic {
+func (s *Server) metadataTopic(x *exchange, t *kmsg.MetadataRequestTopic, live live, created map[string]error) kmsg.MetadataResponseTopic {
 	rt := kmsg.NewMetadataResponseTopic()
 	if t.Topic == nil {
 		info, ok := s.backend.TopicByID(t.TopicID)
-		if ok {
-			return describeTopic(info, live)
-		}
 		rt.TopicID, rt.ErrorCode = t.TopicID, kerr.UnknownTopicID.Code
+		if ok {
+			if rt.ErrorCode = codeOf(x.topic(info.Name)); rt.ErrorCode == 0 {
+				return describeTopic(info, live)
+			}
+		}
 		return rt
 	}
 	rt.Topic = t.Topic
-	if !validTopic(*t.Topic) {
-		rt.ErrorCode = kerr.InvalidTopicException.Code
-	} else if err := created[*t.Topic]; err != nil {
+	if err := created[*t.Topic]; err != nil {
 		rt.ErrorCode = codeOf(err)
+	} else if !validTopic(*t.Topic) {
+		rt.ErrorCode = kerr.InvalidTopicException.Code
 	} else if info, ok := s.backend.Topic(*t.Topic); ok {
 		return describeTopic(info, live)
 	} else {

@@ -6,6 +6,8 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/auth"
 )
 
 // maxAutoCreate bounds the topics that are being created because clients asked for
@@ -90,16 +92,19 @@ func (s *Server) autoCreate(ctx context.Context, x *exchange, names []string) ma
 			continue
 		}
 		tried[name] = kerr.UnknownTopicOrPartition
-		unknown = append(unknown, name)
+		if x.mutations().Charge(0) == 0 { // else the client asks again
+			unknown = append(unknown, name)
+		}
 	}
 	if len(unknown) == 0 {
-		return nil
+		return tried
 	}
+	x.mutations().Charge(float64(len(unknown)) * float64(s.backend.Defaults().Partitions))
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Limits.MetadataWait)
 	defer cancel()
 	waited := make(map[string]error)
 	for i, under := range s.creations.begin(unknown, func(ctx context.Context, names []string) []error {
-		return s.createAsked(ctx, x.api.name, names)
+		return s.createAsked(ctx, x, names)
 	}) {
 		if under == nil || s.backend.WasDeleted(unknown[i]) {
 			continue
@@ -130,7 +135,7 @@ func creationError(err error) error {
 }
 
 // createAsked creates topics of which clients have asked for the metadata.
-func (s *Server) createAsked(ctx context.Context, api string, names []string) []error {
+func (s *Server) createAsked(ctx context.Context, x *exchange, names []string) []error {
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Limits.ProduceTimeout)
 	defer cancel()
 	defaults := s.backend.Defaults()
@@ -141,10 +146,11 @@ func (s *Server) createAsked(ctx context.Context, api string, names []string) []
 	errs := make([]error, len(names))
 	for i, made := range s.backend.CreateTopics(ctx, specs) {
 		errs[i] = made.Err
+		x.changed(auth.Topic(names[i]), "created automatically", made.Err)
 		if errors.Is(made.Err, kerr.TopicAlreadyExists) {
 			errs[i] = nil
 		}
-		if errs[i] != nil && !errors.Is(errs[i], context.Canceled) && s.noise.allow(api+" "+names[i]) {
+		if errs[i] != nil && !errors.Is(errs[i], context.Canceled) && s.noise.allow(x.api.name+" "+names[i]) {
 			s.log.Warn("cannot create a topic that a client requested", "topic", names[i], "err", errs[i])
 		}
 	}

@@ -21,13 +21,17 @@ import (
 // others all or none. Answered when they are committed.
 
 func (s *Server) offsetCommit(_ context.Context, x *exchange, req *kmsg.OffsetCommitRequest) {
+	if err := x.group(req.Group); err != nil {
+		x.reply(commitResponse(req, func(topicIDPartition) int16 { return codeOf(err) }))
+		return
+	}
 	byID := x.version >= 10
 	refused := make(map[topicIDPartition]int16)
 	known := *req
 	known.Topics = nil
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		info, err := s.groupTopic(byID, t.Topic, t.TopicID)
+		info, err := s.groupTopic(x, byID, t.Topic, t.TopicID)
 		if byID {
 			t.Topic = info.Name
 		}

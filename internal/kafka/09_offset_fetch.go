@@ -28,7 +28,11 @@ func (s *Server) offsetFetch(_ context.Context, x *exchange, req *kmsg.OffsetFet
 			if err != nil {
 				resp = refuseFetch(req, codeOf(err))
 			}
-			x.replyOffsets(resp.(*kmsg.OffsetFetchResponse))
+			fetched := resp.(*kmsg.OffsetFetchResponse)
+			if err == nil {
+				fetched.Topics = visibleOffsets(x, fetched.Topics, req.Topics == nil, func(t *kmsg.OffsetFetchResponseTopic) string { return t.Topic }, denyOffsets)
+			}
+			x.replyOffsets(fetched)
 		})
 		return
 	}
@@ -90,7 +94,7 @@ func (s *Server) fetchGroup(x *exchange, req *kmsg.OffsetFetchRequest, g *kmsg.O
 	if byID {
 		known := g.Topics[:0:0]
 		for _, t := range g.Topics {
-			info, err := s.groupTopic(byID, t.Topic, t.TopicID)
+			info, err := s.groupTopic(x, byID, t.Topic, t.TopicID)
 			if err != nil {
 				unknown = append(unknown, noOffsets(t, codeOf(err)))
 				continue
@@ -114,6 +118,7 @@ func (s *Server) fetchGroup(x *exchange, req *kmsg.OffsetFetchRequest, g *kmsg.O
 			rg = groups[0]
 		}
 		if rg.ErrorCode == 0 {
+			rg.Topics = visibleOffsets(x, rg.Topics, g.Topics == nil, func(t *kmsg.OffsetFetchResponseGroupTopic) string { return t.Topic }, denyGroupOffsets)
 			rg.Topics = slices.Concat(rg.Topics, unknown)
 			if byID {
 				rg.Topics = s.withIDs(rg.Topics)
@@ -121,6 +126,33 @@ func (s *Server) fetchGroup(x *exchange, req *kmsg.OffsetFetchRequest, g *kmsg.O
 		}
 		done(rg)
 	})
+}
+
+// visibleOffsets hides the offsets of topics that the caller may not describe: a listing of all
+// leaves them out, and those that were named are denied.
+func visibleOffsets[T any](x *exchange, topics []T, listing bool, name func(*T) string, deny func(*T, int16)) (visible []T) {
+	for _, t := range topics {
+		if listing && !x.seesTopic(name(&t)) {
+			continue
+		}
+		if err := x.topic(name(&t)); err != nil {
+			deny(&t, codeOf(err))
+		}
+		visible = append(visible, t)
+	}
+	return visible
+}
+
+func denyOffsets(t *kmsg.OffsetFetchResponseTopic, code int16) {
+	for i, p := range t.Partitions {
+		t.Partitions[i] = kmsg.OffsetFetchResponseTopicPartition{Partition: p.Partition, Offset: -1, LeaderEpoch: -1, Metadata: new(string), ErrorCode: code}
+	}
+}
+
+func denyGroupOffsets(t *kmsg.OffsetFetchResponseGroupTopic, code int16) {
+	for i, p := range t.Partitions {
+		t.Partitions[i] = kmsg.OffsetFetchResponseGroupTopicPartition{Partition: p.Partition, Offset: -1, LeaderEpoch: -1, Metadata: new(string), ErrorCode: code}
+	}
 }
 
 // withIDs sees to it that all topics have an id: of those that the client did not

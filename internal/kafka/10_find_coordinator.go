@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -52,8 +53,11 @@ func (s *Server) coordinatorOf(ctx context.Context, x *exchange, kind int8, key 
 	none := Broker{ID: -1, Port: -1}
 	switch kind {
 	case coordinatorGroup:
+		if err := x.group(key); err != nil {
+			return none, err
+		}
 	case coordinatorTransaction:
-		return none, errTransactional
+		return none, cmp.Or(x.transaction(key), errTransactional)
 	default:
 		return none, errNoSuchKind
 	}

@@ -4,11 +4,13 @@ import (
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
 )
 
 // DescribeGroups (key 15), versions 0-6
 //
-//	3    authorized operations: not told
+//	3    authorized operations
 //	4    static members
 //	5    flexible
 //	6    error messages; a group that does not exist is GROUP_ID_NOT_FOUND, before
@@ -31,6 +33,9 @@ func (s *Server) describeGroups(_ context.Context, x *exchange, req *kmsg.Descri
 				g.ErrorCode, g.ErrorMessage = codeOf(err), messageOf(err)
 			} else if groups := resp.(*kmsg.DescribeGroupsResponse).Groups; len(groups) == 1 {
 				g = groups[0]
+			}
+			if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
+				g.AuthorizedOperations = x.operations(auth.Group(name))
 			}
 			all.settle(i, g)
 		})

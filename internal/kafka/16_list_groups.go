@@ -2,8 +2,11 @@ package kafka
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
 )
 
 // ListGroups (key 16), versions 0-5
@@ -19,6 +22,9 @@ func (s *Server) listGroups(_ context.Context, x *exchange, req *kmsg.ListGroups
 	s.backend.ListGroups(x.groupClient(), req, func(groups []kmsg.ListGroupsResponseGroup, err error) {
 		if err != nil {
 			s.partitionFailed(x, "", err)
+		}
+		if !x.sees(x.api.rule.cluster, auth.Cluster()) {
+			groups = slices.DeleteFunc(groups, func(g kmsg.ListGroupsResponseGroup) bool { return !x.sees(x.api.rule.group, auth.Group(g.Group)) })
 		}
 		resp := kmsg.NewPtrListGroupsResponse()
 		resp.ErrorCode, resp.Groups = codeOf(err), groups

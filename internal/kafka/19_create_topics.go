@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -56,6 +58,9 @@ func (s *Server) createTopics(ctx context.Context, x *exchange, req *kmsg.Create
 		if len(req.Topics) > maxCreate {
 			err = Errorf(kerr.PolicyViolation, "%d topics in one request, at most %d are allowed.", len(req.Topics), maxCreate)
 		}
+		if err = cmp.Or(x.topicOrCluster(x.api.rule.topic, t.Topic), err); err == nil && !req.ValidateOnly {
+			err = x.mutate(int(spec.Partitions), x.version >= 6)
+		}
 		rt.ErrorCode, rt.ErrorMessage = codeOf(err), messageOf(err)
 		resp.Topics = append(resp.Topics, rt)
 		if err == nil {
@@ -75,7 +80,11 @@ func (s *Server) createTopics(ctx context.Context, x *exchange, req *kmsg.Create
 			rt.ErrorCode, rt.ErrorMessage = codeOf(made.Err), messageOf(made.Err)
 			continue
 		}
-		rt.TopicID, rt.NumPartitions, rt.ReplicationFactor = made.ID, specs[i].Partitions, made.ReplicationFactor
+		if rt.TopicID = made.ID; !x.sees(auth.DescribeConfigs, auth.Topic(rt.Topic)) {
+			rt.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
+			continue
+		}
+		rt.NumPartitions, rt.ReplicationFactor = specs[i].Partitions, made.ReplicationFactor
 		if x.version >= 5 {
 			rt.Configs = createdConfigs(made.Configs)
 		}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,13 +33,24 @@ func (s *Server) deleteTopics(ctx context.Context, x *exchange, req *kmsg.Delete
 		rt := kmsg.NewDeleteTopicsResponseTopic()
 		rt.Topic, rt.TopicID = t.Topic, t.TopicID
 		info, err := s.namedTopic(t.Topic, t.TopicID)
+		if t.Topic != nil {
+			err = cmp.Or(x.topicOrCluster(x.api.rule.topic, *t.Topic), err)
+		} else if err == nil {
+			err = x.topicOrCluster(x.api.rule.topic, info.Name)
+		}
 		if err == nil && seen[info.ID] {
 			err = Errorf(kerr.InvalidRequest, "Duplicate topic name.")
 		}
 		if err == nil && InternalTopic(info.Name) {
 			err = errInternalTopic(info.Name)
 		}
+		if err == nil {
+			err = x.mutate(len(info.Partitions), x.version >= 5)
+		}
 		rt.ErrorCode, rt.ErrorMessage = codeOf(err), messageOf(err)
+		if t.Topic == nil && rt.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			rt.ErrorMessage = messageOf(kerr.TopicAuthorizationFailed) // without the topic's name
+		}
 		if err == nil {
 			seen[info.ID] = true
 			rt.Topic, rt.TopicID = kmsg.StringPtr(info.Name), info.ID

@@ -50,7 +50,7 @@ func (s *Server) deleteRecords(ctx context.Context, x *exchange, req *kmsg.Delet
 func (s *Server) deletePartition(ctx context.Context, x *exchange, topic string, p *kmsg.DeleteRecordsRequestTopicPartition) kmsg.DeleteRecordsResponseTopicPartition {
 	rp := kmsg.NewDeleteRecordsResponseTopicPartition()
 	rp.Partition, rp.LowWatermark = p.Partition, -1
-	part, err := s.partition(topic, p.Partition)
+	part, err := s.authorizedPartition(x, topic, p.Partition)
 	if err == nil && p.Offset < -1 {
 		err = kerr.OffsetOutOfRange
 	}

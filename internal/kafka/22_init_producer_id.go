@@ -1,9 +1,12 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
 )
 
 // InitProducerId (key 22), versions 0-5
@@ -19,8 +22,13 @@ func (s *Server) initProducerID(ctx context.Context, x *exchange, req *kmsg.Init
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	resp.ProducerID, resp.ProducerEpoch = -1, -1
 	if req.TransactionalID != nil {
-		resp.ErrorCode = codeOf(errTransactional)
+		resp.ErrorCode = codeOf(cmp.Or(x.transaction(*req.TransactionalID), errTransactional))
 		return resp
+	}
+	if !s.opts.Gate.GrantedSome(x.caller, x.api.rule.topic, auth.TopicType) {
+		if resp.ErrorCode = codeOf(x.cluster()); resp.ErrorCode != 0 {
+			return resp
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.opts.Limits.ProduceTimeout)
 	defer cancel()

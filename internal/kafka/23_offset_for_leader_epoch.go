@@ -36,7 +36,7 @@ func (s *Server) epochEnds(x *exchange, req *kmsg.OffsetForLeaderEpochRequest) *
 			e := &epochEnd{}
 			ends = append(ends, e)
 			asking.Go(func() error {
-				e.epoch, e.offset, e.err = s.epochEnd(req.Topics[i].Topic, p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch)
+				e.epoch, e.offset, e.err = s.epochEnd(x, req.Topics[i].Topic, p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch)
 				return nil
 			})
 		}
@@ -70,8 +70,8 @@ type epochEnd struct {
 	err    error
 }
 
-func (s *Server) epochEnd(topic string, index, current, epoch int32) (e int32, end int64, err error) {
-	part, err := s.partition(topic, index)
+func (s *Server) epochEnd(x *exchange, topic string, index, current, epoch int32) (e int32, end int64, err error) {
+	part, err := s.authorizedPartition(x, topic, index)
 	if err != nil {
 		return -1, -1, err
 	}

@@ -33,7 +33,9 @@ func (s *Server) describeConfigs(_ context.Context, x *exchange, req *kmsg.Descr
 			continue
 		}
 		var entries []config.Entry
-		if r.ResourceType == kmsg.ConfigResourceTypeGroupConfig && r.ResourceName != "" {
+		if denied := x.authorize(configured(r.ResourceType, r.ResourceName)); denied != nil {
+			err = denied
+		} else if r.ResourceType == kmsg.ConfigResourceTypeGroupConfig && r.ResourceName != "" {
 			err = nil
 		} else if err == nil {
 			entries, err = s.backend.DescribeConfigs(resource)

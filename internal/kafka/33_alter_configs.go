@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,7 +30,7 @@ func (s *Server) alterConfigs(ctx context.Context, x *exchange, req *kmsg.AlterC
 		r := &req.Resources[i]
 		rr := kmsg.NewAlterConfigsResponseResource()
 		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
-		err := rs.again(r.ResourceType, r.ResourceName)
+		err := cmp.Or(x.authorize(configured(r.ResourceType, r.ResourceName)), rs.again(r.ResourceType, r.ResourceName))
 		change := ConfigChange{Change: config.Change{Replace: true}}
 		for _, c := range r.Configs {
 			if c.Value == nil {

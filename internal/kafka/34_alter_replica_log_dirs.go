@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,7 +16,7 @@ import (
 // done, and one to elsewhere is LOG_DIR_NOT_FOUND. A replica that another node
 // has is REPLICA_NOT_AVAILABLE.
 
-func (s *Server) alterReplicaLogDirs(_ context.Context, _ *exchange, req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
+func (s *Server) alterReplicaLogDirs(_ context.Context, x *exchange, req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
 	in := make(map[string]map[TopicPartition]bool) // the replicas of each directory
 	for _, d := range s.backend.LogDirs() {
 		in[d.Path] = make(map[TopicPartition]bool, len(d.Replicas))
@@ -23,6 +24,7 @@ func (s *Server) alterReplicaLogDirs(_ context.Context, _ *exchange, req *kmsg.A
 			in[d.Path][r.TopicPartition] = true
 		}
 	}
+	denied := x.cluster()
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
 	at := make(map[string]int) // topics in the response
 	for i := range req.Dirs {
@@ -40,7 +42,7 @@ func (s *Server) alterReplicaLogDirs(_ context.Context, _ *exchange, req *kmsg.A
 			for _, index := range d.Topics[j].Partitions {
 				rp := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 				rp.Partition = index
-				rp.ErrorCode = codeOf(s.inLogDir(in, d.Dir, TopicPartition{name, index}))
+				rp.ErrorCode = codeOf(cmp.Or(denied, s.inLogDir(in, d.Dir, TopicPartition{name, index})))
 				resp.Topics[place].Partitions = append(resp.Topics[place].Partitions, rp)
 			}
 		}

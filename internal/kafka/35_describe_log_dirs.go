@@ -9,15 +9,18 @@ import (
 // DescribeLogDirs (key 35), versions 0-4 (KIP-113)
 //
 //	2    flexible
-//	3    an error of the whole response: there is none
+//	3    an error of the whole response
 //	4    size and free bytes of the directory's file system (KIP-827)
 //
 // A node has one directory and tells of its own replicas. Sizes are of record
 // batches in segments; what waits in the write-ahead log for its segment is not
 // counted. Null topics are all.
 
-func (s *Server) describeLogDirs(_ context.Context, _ *exchange, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
+func (s *Server) describeLogDirs(_ context.Context, x *exchange, req *kmsg.DescribeLogDirsRequest) *kmsg.DescribeLogDirsResponse {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
+	if resp.ErrorCode = codeOf(x.cluster()); resp.ErrorCode != 0 {
+		return resp
+	}
 	var wanted map[TopicPartition]bool
 	if req.Topics != nil {
 		wanted = make(map[TopicPartition]bool)

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,6 +38,10 @@ func (s *Server) createPartitions(ctx context.Context, x *exchange, req *kmsg.Cr
 		if times > 1 {
 			named[t.Topic] = 0
 			err = Errorf(kerr.InvalidRequest, "Duplicate topic name.")
+		}
+		if err = cmp.Or(x.topic(t.Topic), err); err == nil && !req.ValidateOnly {
+			info, _ := s.backend.Topic(t.Topic)
+			err = x.mutate(int(t.Count)-len(info.Partitions), x.version >= 3)
 		}
 		if err == nil {
 			specs, at = append(specs, spec), append(at, len(resp.Topics))

@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -36,7 +37,8 @@ func (s *Server) elect(ctx context.Context, x *exchange, req *kmsg.ElectLeadersR
 		return resp
 	}
 	var partitions []TopicPartition
-	if req.Topics == nil {
+	denied := x.cluster()
+	if resp.ErrorCode = codeOf(denied); req.Topics == nil && denied == nil {
 		for _, t := range s.backend.Topics() {
 			for _, p := range t.Partitions {
 				partitions = append(partitions, TopicPartition{t.Name, p.Index})
@@ -49,7 +51,10 @@ func (s *Server) elect(ctx context.Context, x *exchange, req *kmsg.ElectLeadersR
 		}
 	}
 	partitions = distinct(partitions, func(tp TopicPartition) TopicPartition { return tp })
-	errs := s.electEach(ctx, x, partitions, x.version >= 1 && req.ElectionType == electUnclean)
+	errs := slices.Repeat([]error{denied}, len(partitions))
+	if denied == nil {
+		errs = s.electEach(ctx, x, partitions, x.version >= 1 && req.ElectionType == electUnclean)
+	}
 	topics := make(map[string]int)
 	for i, tp := range partitions {
 		if req.Topics == nil && errors.Is(errs[i], kerr.ElectionNotNeeded) {

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,9 +31,7 @@ func (s *Server) incrementalAlterConfigs(ctx context.Context, x *exchange, req *
 		rr := kmsg.NewIncrementalAlterConfigsResponseResource()
 		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
 		ops, err := configOps(r)
-		if twice := rs.again(r.ResourceType, r.ResourceName); twice != nil {
-			err = twice
-		}
+		err = cmp.Or(x.authorize(configured(r.ResourceType, r.ResourceName)), rs.again(r.ResourceType, r.ResourceName), err)
 		change := ConfigChange{Change: config.Change{Ops: ops}}
 		if err == nil {
 			change.Resource, err = s.configResource(r.ResourceType, r.ResourceName)

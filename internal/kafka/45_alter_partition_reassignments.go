@@ -29,6 +29,10 @@ func (s *Server) alterReassignments(ctx context.Context, x *exchange, req *kmsg.
 func (s *Server) reassign(ctx context.Context, x *exchange, req *kmsg.AlterPartitionAssignmentsRequest) *kmsg.AlterPartitionAssignmentsResponse {
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
 	resp.AllowReplicationFactorChange = x.version < 1 || req.AllowReplicationFactorChange
+	if err := x.cluster(); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)
+		return resp
+	}
 	var moves []Reassignment
 	var at []*kmsg.AlterPartitionAssignmentsResponseTopicPartition
 	seen := make(map[TopicPartition]bool)

@@ -13,8 +13,12 @@ import (
 // their turn too; not what the balancer does by itself. Null topics are all. Any
 // node takes it.
 
-func (s *Server) listReassignments(_ context.Context, _ *exchange, req *kmsg.ListPartitionReassignmentsRequest) *kmsg.ListPartitionReassignmentsResponse {
+func (s *Server) listReassignments(_ context.Context, x *exchange, req *kmsg.ListPartitionReassignmentsRequest) *kmsg.ListPartitionReassignmentsResponse {
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
+	if err := x.cluster(); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)
+		return resp
+	}
 	topics := make(map[string]int)
 	for _, m := range s.backend.Reassignments() {
 		if req.Topics != nil && !slices.ContainsFunc(req.Topics, func(t kmsg.ListPartitionReassignmentsRequestTopic) bool {

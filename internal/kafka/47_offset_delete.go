@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,12 +17,12 @@ func (s *Server) offsetDelete(_ context.Context, x *exchange, req *kmsg.OffsetDe
 	known.Topics = nil
 	codes := make(map[topicPartition]int16)
 	for _, t := range req.Topics {
-		info, _ := s.backend.Topic(t.Topic)
+		info, err := s.groupTopic(x, false, t.Topic, [16]byte{})
 		good := t
 		good.Partitions = nil
 		for _, p := range t.Partitions {
 			if !partitionExists(&info, p.Partition) {
-				codes[topicPartition{t.Topic, p.Partition}] = kerr.UnknownTopicOrPartition.Code
+				codes[topicPartition{t.Topic, p.Partition}] = codeOf(cmp.Or(err, error(kerr.UnknownTopicOrPartition)))
 				continue
 			}
 			good.Partitions = append(good.Partitions, p)

@@ -19,8 +19,12 @@ import (
 
 const metadataTopic = "__cluster_metadata"
 
-func (s *Server) describeQuorum(_ context.Context, _ *exchange, req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumResponse {
+func (s *Server) describeQuorum(_ context.Context, x *exchange, req *kmsg.DescribeQuorumRequest) *kmsg.DescribeQuorumResponse {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
+	if err := x.cluster(); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)
+		return resp
+	}
 	known := len(req.Topics) == 1 && req.Topics[0].Topic == metadataTopic &&
 		len(req.Topics[0].Partitions) == 1 && req.Topics[0].Partitions[0].Partition == 0
 	for _, t := range req.Topics {

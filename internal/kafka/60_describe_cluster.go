@@ -40,7 +40,7 @@ func (s *Server) describeCluster(_ context.Context, x *exchange, req *kmsg.Descr
 		}
 	}
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = clusterOperations
+		resp.ClusterAuthorizedOperations = x.clusterOperations()
 	}
 	return resp
 }

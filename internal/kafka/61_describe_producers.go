@@ -35,7 +35,7 @@ func (s *Server) producersAsked(x *exchange, req *kmsg.DescribeProducersRequest)
 			}
 			rp := kmsg.NewDescribeProducersResponseTopicPartition()
 			rp.Partition = index
-			part, err := s.partition(t.Topic, index)
+			part, err := s.authorizedPartition(x, t.Topic, index)
 			var producers []ProducerInfo
 			if err == nil {
 				producers, err = part.Producers()

@@ -19,7 +19,7 @@ import (
 
 func (s *Server) listConfigResources(_ context.Context, x *exchange, req *kmsg.ListConfigResourcesRequest) *kmsg.ListConfigResourcesResponse {
 	resp := kmsg.NewPtrListConfigResourcesResponse()
-	if x.version == 0 {
+	if resp.ErrorCode = codeOf(x.cluster()); resp.ErrorCode != 0 || x.version == 0 {
 		return resp
 	}
 	for _, kind := range req.ResourceTypes {

@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
 )
 
 // DescribeTopicPartitions (key 75), version 0 (KIP-966)
@@ -21,7 +23,7 @@ const maxDescribedPartitions = 2000
 
 func (s *Server) describeTopicPartitions(ctx context.Context, x *exchange, req *kmsg.DescribeTopicPartitionsRequest) *kmsg.DescribeTopicPartitionsResponse {
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
-	names, err := s.fromCursor(req)
+	names, err := s.fromCursor(x, req)
 	if err != nil { // it has no place of its own: each topic gets it, as in Kafka
 		for i := range req.Topics {
 			rt := kmsg.NewDescribeTopicPartitionsResponseTopic()
@@ -38,6 +40,12 @@ func (s *Server) describeTopicPartitions(ctx context.Context, x *exchange, req *
 			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name}
 			return resp
 		}
+		if err := x.topic(name); err != nil {
+			rt := noSuchTopic(name)
+			rt.ErrorCode = codeOf(err)
+			resp.Topics = append(resp.Topics, rt)
+			continue
+		}
 		info, known := s.backend.Topic(name)
 		if !known {
 			if len(req.Topics) > 0 { // else it was deleted just now
@@ -50,7 +58,7 @@ func (s *Server) describeTopicPartitions(ctx context.Context, x *exchange, req *
 			first = min(int(req.Cursor.Partition), len(info.Partitions))
 		}
 		end := min(first+left, len(info.Partitions))
-		resp.Topics = append(resp.Topics, describePartitions(info, first, end, live))
+		resp.Topics = append(resp.Topics, describePartitions(info, first, end, live, x.operations(auth.Topic(name))))
 		if end < len(info.Partitions) {
 			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name, Partition: int32(end)}
 			return resp
@@ -61,14 +69,16 @@ func (s *Server) describeTopicPartitions(ctx context.Context, x *exchange, req *
 }
 
 // fromCursor names the topics that are asked for, in order, from the cursor's on.
-func (s *Server) fromCursor(req *kmsg.DescribeTopicPartitionsRequest) ([]string, error) {
+func (s *Server) fromCursor(x *exchange, req *kmsg.DescribeTopicPartitionsRequest) ([]string, error) {
 	var names []string
 	for i := range req.Topics {
 		names = append(names, req.Topics[i].Topic)
 	}
 	if len(names) == 0 {
 		for _, t := range s.backend.Topics() {
-			names = append(names, t.Name)
+			if x.seesTopic(t.Name) {
+				names = append(names, t.Name)
+			}
 		}
 	}
 	slices.Sort(names)
@@ -96,9 +106,9 @@ func noSuchTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 }
 
 // describePartitions tells of a topic's partitions from first to before end.
-func describePartitions(t TopicInfo, first, end int, live live) kmsg.DescribeTopicPartitionsResponseTopic {
+func describePartitions(t TopicInfo, first, end int, live live, operations int32) kmsg.DescribeTopicPartitionsResponseTopic {
 	rt := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	rt.Topic, rt.TopicID, rt.IsInternal, rt.AuthorizedOperations = &t.Name, t.ID, t.Internal, topicOperations
+	rt.Topic, rt.TopicID, rt.IsInternal, rt.AuthorizedOperations = &t.Name, t.ID, t.Internal, operations
 	for _, p := range t.Partitions[first:end] {
 		rp := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
 		rp.Partition, rp.LeaderID, rp.LeaderEpoch = p.Index, p.Leader, p.Epoch

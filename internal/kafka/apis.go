@@ -21,6 +21,7 @@ type api struct {
 	// grouped: the request goes to the coordinator of a group, which keeps it,
 	// byte slices that alias the frame included, and wants to know the client.
 	grouped    bool
+	rule       rule
 	newRequest func() kmsg.Request
 	// handle starts a request, in the connection's reader. It sees to it that
 	// the exchange is completed once, now or later.
@@ -101,16 +102,21 @@ func newAPITable(s *Server) *apiTable {
 		grouped(row(0, 5, "s 4 s s@3+ s@5+ s@5+ [{ s y }]", s.syncGroup)),
 		grouped(row(0, 6, "[s] 1@3+", s.describeGroups)),
 		grouped(row(0, 5, "[s]@4+ [s]@5+", s.listGroups)),
+		row(0, 1, "s", s.saslHandshake),
 		row(0, 4, "s@3+ s@3+", answer(s.apiVersions)),
 		row(0, 7, "[{ s 4 2 [{ 4 [4] }] [{ s s }] }] 4 1@1+", answer(s.createTopics)),
 		row(0, 6, "[s]@0-5 [{ s 16 }]@6+ 4", answer(s.deleteTopics)),
 		row(0, 2, "[{ s [{ 4 8 }] }] 4", s.deleteRecords),
 		row(0, 5, "s 4 8@3+ 2@3+", answer(s.initProducerID)),
 		row(2, 4, "4@3+ [{ s [{ 4 4@2+ 4 }] }]", s.offsetForLeaderEpoch),
+		row(0, 3, aclShape, answer(s.describeACLs)),
+		row(0, 3, "[{ "+aclShape+" }]", answer(s.createACLs)),
+		row(0, 3, "[{ "+aclShape+" }]", answer(s.deleteACLs)),
 		row(0, 4, "[{ 1 s [s] }] 1@1+ 1@3+", answer(s.describeConfigs)),
 		row(0, 2, "[{ 1 s [{ s s }] }] 1", answer(s.alterConfigs)),
 		row(0, 2, "[{ s [{ s [4] }] }]", answer(s.alterReplicaLogDirs)),
 		row(0, 4, "[{ s [4] }]", answer(s.describeLogDirs)),
+		row(0, 2, "y", s.saslAuthenticate),
 		row(0, 3, "[{ s 4 [{ [4] }] }] 4 1", answer(s.createPartitions)),
 		grouped(row(0, 2, "[s]", s.deleteGroups)),
 		row(0, 2, "1@1+ [{ s [4] }] 4", s.electLeaders),
@@ -118,6 +124,10 @@ func newAPITable(s *Server) *apiTable {
 		row(0, 1, "4 1@1+ [{ s [{ 4 [4] }] }]", s.alterReassignments),
 		row(0, 0, "4 [{ s [4] }]", answer(s.listReassignments)),
 		grouped(row(0, 0, "s [{ s [{ 4 }] }]", s.offsetDelete)),
+		row(0, 1, "[{ s 1 s }] 1", answer(s.describeClientQuotas)),
+		row(0, 1, "[{ [{ s s }] [{ s 8 1 }] }] 1", answer(s.alterClientQuotas)),
+		row(0, 0, "[{ s }]", answer(s.describeUserCredentials)),
+		row(0, 0, "[{ s 1 }] [{ s 1 4 y y }]", answer(s.alterUserCredentials)),
 		row(0, 2, "[{ s [{ 4 }] }]", answer(s.describeQuorum)),
 		row(0, 2, "1 1@1+ 1@2+", answer(s.describeCluster)),
 		row(0, 0, "[{ s [4] }]", s.describeProducers),
@@ -125,7 +135,8 @@ func newAPITable(s *Server) *apiTable {
 		row(0, 0, "[{ s }] 4 ?{ s 4 }", answer(s.describeTopicPartitions)),
 	}}
 	for _, a := range t.rows {
-		if s.opts.Forward != nil && a.key != apiVersionsKey {
+		a.rule = ruleOf(a.key)
+		if s.opts.Forward != nil && !a.rule.beforeLogin {
 			a.handle, a.grouped = s.forward, true
 		}
 		t.byKey[a.key] = a

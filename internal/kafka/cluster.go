@@ -104,6 +104,14 @@ func (s *Server) partition(topic string, index int32) (Partition, error) {
 	return p, err
 }
 
+// authorizedPartition is partition for a request that must be authorized for the topic first.
+func (s *Server) authorizedPartition(x *exchange, topic string, index int32) (Partition, error) {
+	if err := x.topic(topic); err != nil {
+		return nil, err
+	}
+	return s.partition(topic, index)
+}
+
 // checkEpoch compares the leader epoch that a client believes in with ours;
 // below 0 it has none.
 func checkEpoch(client, ours int32) error {

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -20,6 +21,17 @@ const (
 	ConfigBroker  = int8(kmsg.ConfigResourceTypeBroker)
 	configLoggers = int8(kmsg.ConfigResourceTypeBrokerLogger)
 )
+
+// configured is the resource whose ACLs guard a configuration.
+func configured(kind kmsg.ConfigResourceType, name string) auth.Resource {
+	switch kind {
+	case kmsg.ConfigResourceTypeTopic:
+		return auth.Topic(name)
+	case kmsg.ConfigResourceTypeGroupConfig:
+		return auth.Group(name)
+	}
+	return auth.Cluster()
+}
 
 // configResource checks a resource that a client named.
 func (s *Server) configResource(kind kmsg.ConfigResourceType, name string) (ConfigResource, error) {

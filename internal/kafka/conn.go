@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 // writeStep bounds what one write takes, and so what must move within
@@ -41,6 +43,9 @@ type conn struct {
 	cancel    context.CancelFunc
 	wg        sync.WaitGroup
 
+	login    login
+	clientID string // of the last request; belongs to the reader
+
 	advertised string
 	session    ForwardSession // nil with a backend
 }
@@ -49,18 +54,21 @@ func newConn(s *Server, l Listener, nc net.Conn, cancel context.CancelFunc) *con
 	return &conn{
 		srv: s, listener: l.Name, advertised: l.Advertised, nc: nc, remote: nc.RemoteAddr().String(), cancel: cancel,
 		queue: newQueue(s.opts.Limits.MaxPendingRequests, int64(s.opts.Limits.MaxPendingBytes), s.outgoing),
-		stop:  make(chan struct{}),
+		stop:  make(chan struct{}), login: login{anonymous: l.Anonymous},
 	}
 }
 
 // serve runs the connection until it ends and waits for all it started.
 func (c *conn) serve(ctx context.Context) {
 	if f := c.srv.opts.Forward; f != nil {
-		c.session = f.Open(ForwardClient{Listener: c.listener, Advertised: c.advertised, Remote: c.remote, Stop: c.stop, Abort: c.abort, HangUp: c.hangUp})
+		c.session = f.Open(ForwardClient{Listener: c.listener, Advertised: c.advertised, Remote: c.remote, Stop: c.stop, Abort: c.abort, HangUp: c.hangUp, Caller: c.login.caller.Load})
 	}
 	c.wg.Go(c.write)
 	err := c.read(ctx)
-	if errors.Is(err, errStopped) || c.draining.Load() {
+	c.endLogin()
+	if refused := new(*refusedLogin); errors.As(err, refused) {
+		c.refuse(err)
+	} else if errors.Is(err, errStopped) || c.draining.Load() {
 		c.queue.drain()
 	} else {
 		if c.session != nil { // a backend needs no connection to finish an append
@@ -70,6 +78,7 @@ func (c *conn) serve(ctx context.Context) {
 	}
 	c.wg.Wait()
 	c.abort(nil)
+	c.recognize()
 	if c.session != nil {
 		c.session.Close()
 	}
@@ -104,6 +113,9 @@ func (c *conn) abort(cause error) {
 
 // read takes requests off the connection and starts them, in order.
 func (c *conn) read(ctx context.Context) error {
+	if err := c.greet(ctx); err != nil {
+		return err
+	}
 	r := newFrameReader(c)
 	for {
 		size, key, version, err := r.next()
@@ -116,6 +128,9 @@ func (c *conn) read(ctx context.Context) error {
 		}
 		if !a.supports(version) && a.key != apiVersionsKey {
 			return badFramef("%s version %d is not supported, only %d to %d", a.name, version, a.min, a.max)
+		}
+		if err := c.admit(ctx, a, size); err != nil {
+			return err
 		}
 		if size > a.maxFrame(&c.srv.opts.Limits) {
 			return badFramef("%s request of %d bytes, at most %d are taken", a.name, size, a.maxFrame(&c.srv.opts.Limits))
@@ -130,13 +145,16 @@ func (c *conn) read(ctx context.Context) error {
 		if err := c.request(ctx, r, a, version, size, l); err != nil {
 			return err
 		}
+		if err := c.continueLogin(ctx, r); err != nil {
+			return err
+		}
 	}
 }
 
 // lease waits for memory for a request, which is not counted when it is small
 // and the only one that is unanswered.
 func (c *conn) lease(ctx context.Context, size int) (*lease, bool) {
-	if size <= freeRequest && c.queue.unanswered() == 1 {
+	if size <= freeRequest && c.queue.unanswered() == 1 || c.login.caller.Load() == nil { // admit has bounded the latter
 		return nil, true
 	}
 	b := c.srv.requests
@@ -155,7 +173,7 @@ func (c *conn) request(ctx context.Context, r *frameReader, a *api, version int1
 		frame  []byte
 		pooled *[]byte
 	)
-	if a.keepsFrame || a.grouped || size > maxPooled {
+	if a.keepsFrame || a.grouped || a.rule.secret || size > maxPooled {
 		frame = make([]byte, 0, min(size, frameStep))
 	} else {
 		pooled = buffers.get(size)
@@ -166,7 +184,7 @@ func (c *conn) request(ctx context.Context, r *frameReader, a *api, version int1
 	}
 	x := &exchange{
 		conn: c, api: a, version: version, flexible: a.flexible(version), size: size,
-		started: c.srv.now(), lease: l,
+		started: c.srv.now(), lease: l, caller: c.login.caller.Load(),
 	}
 	m := c.srv.metrics
 	m.received.Add(float64(size + 4))
@@ -177,9 +195,10 @@ func (c *conn) request(ctx context.Context, r *frameReader, a *api, version int1
 		return err
 	}
 	x.correlation = correlation
-	if a.grouped {
-		x.clientID = string(clientID)
+	if c.clientID != string(clientID) {
+		c.clientID = string(clientID)
 	}
+	x.clientID = c.clientID
 	if c.srv.opts.Tracer != nil {
 		x.readParent(tags)
 	}
@@ -196,8 +215,11 @@ func (c *conn) request(ctx context.Context, r *frameReader, a *api, version int1
 		*pooled = frame
 		buffers.put(pooled)
 	}
+	if a.rule.changes {
+		x.change = req
+	}
 	c.queue.push(x)
-	a.handle(ctx, x, req)
+	x.throttled(ctx, func() { a.handle(ctx, x, req) })
 	return nil
 }
 
@@ -280,7 +302,7 @@ func (c *conn) sendStep(part net.Buffers) error {
 		if err := c.nc.SetWriteDeadline(time.Now().Add(wait)); err != nil {
 			return err
 		}
-		written, err := part.WriteTo(c.nc)
+		written, err := tlsnet.WriteBuffers(c.nc, &part)
 		c.srv.metrics.sent.Add(float64(written))
 		if left -= wait; !errors.Is(err, os.ErrDeadlineExceeded) || left <= 0 || written == 0 && c.srv.outgoing.tight() {
 			return err

@@ -23,6 +23,7 @@
 //     until the connection's pending requests are within their bounds, in
 //     count and in bytes, and the node has memory for it (budget.go); unread
 //     bytes in the socket are the back-pressure.
+//     On a secured listener the client must have logged in (login.go).
 //  2. The body's shape is checked against a schema (shape.go) before kmsg
 //     decodes it: kmsg believes array counts and tag counts, and a frame of
 //     20 bytes can cost it gigabytes or minutes.
@@ -34,6 +35,8 @@
 //     JoinGroup for minutes. Other handlers run in
 //     the reader, so that a client which creates a topic and writes to it
 //     without waiting sees both in this order.
+//     A handler authorizes each resource by its API's rule (rules.go) before it does anything
+//     with it.
 //  4. One writer per connection sends responses in the order of requests,
 //     and gathers those that are ready into one write (queue.go, conn.go).
 //

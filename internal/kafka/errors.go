@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/auth/access"
 )
 
 // fault is a Kafka error with a message of its own for the client.
@@ -26,11 +28,14 @@ func Errorf(code *kerr.Error, format string, args ...any) error {
 // codeOf is the one place where errors become Kafka codes.
 func codeOf(err error) int16 {
 	var ke *kerr.Error
+	var denied *access.DeniedError
 	switch {
 	case err == nil:
 		return 0
 	case errors.As(err, &ke):
 		return ke.Code
+	case errors.As(err, &denied):
+		return deniedCode(denied.Resource.Type).Code
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return kerr.RequestTimedOut.Code
 	default:

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/raftsman/raftsman/internal/auth"
 )
 
 // exchange is one request and its response.
@@ -17,8 +19,11 @@ type exchange struct {
 	version     int16
 	flexible    bool
 	correlation int32
-	size        int    // of the request's frame
-	clientID    string // for APIs of groups only
+	size        int // of the request's frame
+	clientID    string
+	caller      *auth.Caller  // nil before the login
+	change      kmsg.Request  // for the audit log; nil if the API changes nothing
+	throttle    time.Duration // for the response; written before the handler answers
 	started     time.Time
 	lease       *lease                    // of the request's bytes; nil: not counted
 	produce     atomic.Pointer[produceOp] // nil for other requests
@@ -108,6 +113,12 @@ func (x *exchange) finish(head *[]byte, cuts []cut) {
 // reply answers with a kmsg response. It is called once, on any goroutine.
 func (x *exchange) reply(resp kmsg.Response) {
 	resp.SetVersion(x.version)
+	if r, ok := resp.(kmsg.SetThrottleResponse); ok && x.throttle > 0 {
+		r.SetThrottle(x.throttleMillis())
+	}
+	if x.change != nil && x.conn.srv.opts.Gate != nil {
+		x.audit(resp)
+	}
 	head := x.begin()
 	*head = resp.AppendTo(*head)
 	x.finish(head, nil)

@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/raftsman/raftsman/internal/auth"
 )
 
 // A server may have a Forwarder instead of a Backend: requests are read, checked
@@ -34,6 +36,8 @@ type ForwardClient struct {
 	Abort func(error)
 	// HangUp ends it for the client, and still starts the requests that have arrived.
 	HangUp func(error)
+	// Caller is who has logged in. It is not nil once a request has been started.
+	Caller func() *auth.Caller
 }
 
 // ForwardSession takes the requests of one connection.
@@ -102,7 +106,7 @@ func (c *Call) ReplyFetch(resp *kmsg.FetchResponse, release func()) {
 	e := encoder{b: *head, flexible: c.x.flexible}
 	var cuts []cut
 	held := 0
-	e.i32(0) // throttle
+	e.i32(resp.ThrottleMillis)
 	if v >= 7 {
 		e.i16(resp.ErrorCode)
 		e.i32(resp.SessionID)

@@ -110,7 +110,7 @@ func foreign(b []byte) string {
 		return "an SSH client on a Kafka listener"
 	}
 	if b[0] == 0x16 && b[1] == 3 {
-		return "a TLS hello on a plain-text listener: set the client's security.protocol to PLAINTEXT, or connect to a listener with TLS"
+		return "a TLS hello on a plain-text listener: set the client's security.protocol to PLAINTEXT, or start the node with --secure"
 	}
 	return ""
 }

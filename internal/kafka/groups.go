@@ -42,6 +42,9 @@ func (x *exchange) groupClient() GroupClient {
 	if err != nil {
 		host = x.conn.remote
 	}
+	if x.caller.Host.IsValid() { // behind a gateway it is the client's
+		host = x.caller.Host.String()
+	}
 	return GroupClient{ID: x.clientID, Host: "/" + host}
 }
 
@@ -57,8 +60,12 @@ func coordinate[Q kmsg.Request, P kmsg.Response](s *Server, x *exchange, group s
 	})
 }
 
-// coordinateWith hands a request to its coordinator and counts its errors.
+// coordinateWith authorizes a request for a group, hands it to the coordinator, and counts its errors.
 func (s *Server) coordinateWith(x *exchange, group string, req kmsg.Request, done func(kmsg.Response, error)) {
+	if err := x.group(group); err != nil {
+		done(nil, err)
+		return
+	}
 	s.backend.Coordinate(group, x.groupClient(), req, func(resp kmsg.Response, err error) {
 		if err != nil {
 			s.partitionFailed(x, group, err)
@@ -100,14 +107,17 @@ func partitionExists(t *TopicInfo, index int32) bool {
 	return index >= 0 && int(index) < len(t.Partitions)
 }
 
-// groupTopic finds a topic that a request of a group names, by id where that is
+// groupTopic finds and authorizes a topic that a request of a group names, by id where that is
 // how the version names it.
-func (s *Server) groupTopic(byID bool, name string, id [16]byte) (TopicInfo, error) {
+func (s *Server) groupTopic(x *exchange, byID bool, name string, id [16]byte) (TopicInfo, error) {
 	if byID {
 		if info, ok := s.backend.TopicByID(id); ok {
-			return info, nil
+			return info, x.topic(info.Name)
 		}
 		return TopicInfo{}, kerr.UnknownTopicID
+	}
+	if err := x.topic(name); err != nil {
+		return TopicInfo{Name: name}, err
 	}
 	if info, ok := s.backend.Topic(name); ok {
 		return info, nil

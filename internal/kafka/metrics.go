@@ -11,6 +11,7 @@ type metrics struct {
 	all         []prometheus.Collector // that are registered
 	received    prometheus.Counter
 	sent        prometheus.Counter
+	throttled   prometheus.Counter
 	connections *prometheus.GaugeVec
 	accepted    *prometheus.CounterVec
 	rejected    *prometheus.CounterVec
@@ -48,6 +49,8 @@ func newMetrics(reg prometheus.Registerer, prefix string) (*metrics, error) {
 			Name: prefix + "received_bytes_total", Help: "Bytes of request frames read."}),
 		sent: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: prefix + "sent_bytes_total", Help: "Bytes of responses written."}),
+		throttled: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: prefix + "throttled_seconds_total", Help: "Time that producers and consumers were told to wait for exceeding a quota."}),
 		connections: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: prefix + "connections", Help: "Open client connections."}, []string{"listener"}),
 		accepted: prometheus.NewCounterVec(prometheus.CounterOpts{
@@ -65,7 +68,7 @@ func newMetrics(reg prometheus.Registerer, prefix string) (*metrics, error) {
 			Name: prefix + "partition_errors_total",
 			Help: "Partitions that Produce or Fetch answered with an error."}, []string{"api", "error"}),
 	}
-	return m, m.register(m.received, m.sent, m.connections, m.accepted, m.rejected, m.requests, m.latency, m.errors)
+	return m, m.register(m.received, m.sent, m.throttled, m.connections, m.accepted, m.rejected, m.requests, m.latency, m.errors)
 }
 
 // register adds metrics, or takes all away if that fails.

@@ -9,10 +9,14 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/tracing"
 )
 
@@ -25,6 +29,8 @@ type Listener struct {
 	// Advertised is what the node tells clients while the backend does not
 	// list any broker for this listener. Host and port; may be empty.
 	Advertised string
+	// Anonymous serves clients that do not log in, although there is an Authenticator.
+	Anonymous bool
 }
 
 // Options of a server. Backend or Forward, Logger and at least one listener are
@@ -40,6 +46,14 @@ type Options struct {
 	// raftsman_kafka_.
 	MetricPrefix string
 
+	// Authenticator logs clients in; nil: all are anonymous.
+	Authenticator access.Authenticator
+	// Gate authorizes requests; nil allows all, as in a Forwarder, whose nodes decide.
+	Gate *access.Gate
+	// Access has the users, ACLs and quotas. Their APIs need it.
+	Access AccessStore
+	// Quotas throttle clients; nil: none.
+	Quotas *quota.Limiter
 	// RackAware sends consumers that name their rack to an in-sync replica there, as
 	// Kafka's RackAwareReplicaSelector does.
 	RackAware bool
@@ -75,6 +89,7 @@ type Limits struct {
 	MetadataWait       time.Duration // that Metadata and FindCoordinator wait for a topic that is being created, and for its first leaders; default 3 s
 	LeaderWait         time.Duration // that Metadata waits for an election under way; default 600 ms
 	ElectionWait       time.Duration // that Fetch and what else a leader answers wait for an election of the partition; default 500 ms
+	LoginTimeout       time.Duration // from connecting until the client has logged in; default 10 s
 	CloseTimeout       time.Duration // that Close waits for pending requests; default 5 s
 }
 
@@ -114,6 +129,7 @@ func (l *Limits) setDefaults() {
 	orTime(&l.MetadataWait, 3*time.Second)
 	orTime(&l.LeaderWait, 600*time.Millisecond)
 	orTime(&l.ElectionWait, 500*time.Millisecond)
+	orTime(&l.LoginTimeout, 10*time.Second)
 	orTime(&l.CloseTimeout, 5*time.Second)
 }
 
@@ -142,6 +158,7 @@ func (l *Limits) validate() error {
 		{"MetadataWait", int64(l.MetadataWait), 1 << 62},
 		{"LeaderWait", int64(l.LeaderWait), 1 << 62},
 		{"ElectionWait", int64(l.ElectionWait), 1 << 62},
+		{"LoginTimeout", int64(l.LoginTimeout), 1 << 62},
 		{"CloseTimeout", int64(l.CloseTimeout), 1 << 62},
 	} {
 		if v.have < 1 || v.have > v.most {
@@ -166,6 +183,8 @@ type Server struct {
 	racks    rackCache
 
 	creations *creations
+	strangers strangers
+	passes    atomic.Uint64 // of fetches over their partitions
 
 	ctx    context.Context // of connections; ends when Close gives up waiting
 	cancel context.CancelFunc
@@ -278,30 +297,32 @@ func (s *Server) accept(l Listener) error {
 			continue
 		}
 		backoff = 0
-		s.start(l, nc, false)
+		s.start(l, nc, nil)
 	}
 }
 
-// Connect returns a connection from within the process. It is as any client's of the
+// Connect returns a connection from within the process, for a caller who has logged in
+// elsewhere. It is as any client's of the
 // first listener, with the same checks and bounds, but that a Fetch reads the
 // replica that is here, a follower that is in sync too. It ends at once where a
 // client would be refused.
-func (s *Server) Connect() net.Conn {
+func (s *Server) Connect(caller auth.Caller) net.Conn {
 	near, far := net.Pipe()
-	s.start(s.opts.Listeners[0], far, true)
+	s.start(s.opts.Listeners[0], far, &caller)
 	return near
 }
 
 // start serves a connection in a goroutine of its own, unless there are too
 // many or the server is closing.
-func (s *Server) start(l Listener, nc net.Conn, inside bool) {
+func (s *Server) start(l Listener, nc net.Conn, inside *auth.Caller) {
 	if tc, ok := nc.(*net.TCPConn); ok {
 		tc.SetKeepAlive(true)
 	}
 	reset(nc)
 	ctx, cancel := context.WithCancel(s.ctx)
 	c := newConn(s, l, nc, cancel)
-	c.inside = inside
+	c.inside = inside != nil
+	c.login.caller.Store(inside)
 	s.mu.Lock()
 	full := len(s.conns) >= s.opts.Limits.MaxConnections
 	if s.closing || s.suspended || full {
@@ -339,6 +360,11 @@ func (s *Server) reportEnd(c *conn, cause error) {
 		s.metrics.rejected.WithLabelValues("protocol").Inc()
 		if host, _, err := net.SplitHostPort(c.remote); err != nil || s.noise.allow(host) {
 			s.log.Warn("kafka connection closed: bad request", "remote", c.remote, "listener", c.listener, "err", cause)
+		}
+	case errors.As(cause, new(*refusedLogin)):
+		s.metrics.rejected.WithLabelValues("login").Inc()
+		if s.noise.allow("login " + c.login.from.Host.String()) {
+			s.log.Warn("kafka connection closed: not authenticated", "remote", c.remote, "listener", c.listener, "err", cause)
 		}
 	case !ordinary(cause):
 		s.log.Debug("kafka connection ended", "remote", c.remote, "listener", c.listener, "err", cause)

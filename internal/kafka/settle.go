@@ -31,7 +31,7 @@ type electing struct {
 func (s *Server) onceSettled(ctx context.Context, x *exchange, all []asked, answer func()) {
 	var waits []electing
 	for _, a := range all {
-		if p, err := s.partition(a.topic, a.index); err == nil && p.Unsettled(a.epoch) {
+		if p, err := s.partition(a.topic, a.index); err == nil && p.Unsettled(a.epoch) && x.seesTopic(a.topic) {
 			waits = append(waits, electing{p, a.epoch})
 		}
 	}

@@ -7,6 +7,9 @@ import (
 
 var errSuspended = errors.New("the node can't serve now")
 
+// lingerer is a TCP connection, with or without TLS.
+type lingerer interface{ SetLinger(seconds int) error }
+
 // Suspend cuts all connections, and new ones as they come, until Resume: clients
 // turn to the other nodes at once instead of waiting for answers that this one
 // can't give. What they had sent may still take effect.
@@ -26,7 +29,7 @@ func (s *Server) Suspend() {
 // idempotent producer). It is set from the start, since a process that dies
 // closes nothing itself.
 func reset(nc net.Conn) {
-	if tc, ok := nc.(*net.TCPConn); ok {
+	if tc, ok := nc.(lingerer); ok {
 		tc.SetLinger(0)
 	}
 }
@@ -40,7 +43,7 @@ func (s *Server) Resume() {
 
 // orderly takes reset back: what is still to be sent is not lost by Close.
 func orderly(nc net.Conn) {
-	if tc, ok := nc.(*net.TCPConn); ok {
+	if tc, ok := nc.(lingerer); ok {
 		tc.SetLinger(-1)
 	}
 }

@@ -83,6 +83,9 @@ func (n *Net) welcome(nc net.Conn) (*conn, error) {
 		return nil, err
 	}
 	version, reason := judge(h, n.opts.Identity, n.opts.CheckPeer)
+	if err := checkCertificate(nc, h.from.NodeID); err != nil {
+		reason = err.Error()
+	}
 	a := answer{version: version, lowest: lowestVersion, from: n.opts.Identity, life: n.life, reason: reason}
 	if reason != "" {
 		a.version, a.status = protocolVersion, statusRefused

@@ -139,6 +139,9 @@ func (p *peer) shakeHands(ctx context.Context, nc net.Conn, class Class, slot by
 	defer stop()
 	h := hello{version: protocolVersion, lowest: lowestVersion, from: o.Identity, target: p.node, class: class, slot: slot, level: int(p.n.level.Load())}
 	h.greeting = o.Witness.Greet(p.node)
+	if err := checkCertificate(nc, p.node); err != nil {
+		return answer{}, &refusedError{err.Error()}
+	}
 	if _, err := nc.Write(h.encode()); err != nil {
 		return answer{}, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"net"
 
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/lineage"
@@ -168,6 +169,18 @@ func judge(h hello, self identity.Identity, check func(node int32, incarnation s
 		}
 	}
 	return version, ""
+}
+
+// checkCertificate binds a node's id to its certificate, on a connection that has one.
+func checkCertificate(nc net.Conn, claimed int32) error {
+	c, ok := nc.(interface{ CertifiedNode() (int32, bool) })
+	if !ok {
+		return nil
+	}
+	if node, certified := c.CertifiedNode(); certified && node != claimed {
+		return fmt.Errorf("the certificate is that of node %d, not node %d", node, claimed)
+	}
+	return nil
 }
 
 // judgeAnswer is the dialler's side of it.

@@ -6,6 +6,8 @@ import (
 	"net"
 	"runtime"
 	"sync"
+
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 const (
@@ -167,7 +169,7 @@ type writer struct {
 func newWriter(nc net.Conn) *writer {
 	w := &writer{nc: nc}
 	switch nc.(type) {
-	case *net.TCPConn, *net.UnixConn:
+	case *net.TCPConn, *net.UnixConn, *tlsnet.Conn:
 		w.vectored = true
 	}
 	return w
@@ -187,7 +189,7 @@ func (w *writer) write(batch []*frame) error {
 		return err
 	}
 	w.rest = w.pieces
-	_, err := w.rest.WriteTo(w.nc)
+	_, err := tlsnet.WriteBuffers(w.nc, &w.rest)
 	clear(w.pieces)
 	return err
 }

@@ -91,6 +91,6 @@ func (n *Net) turnedDown(nc net.Conn, err error) {
 		n.opts.Logger.Debug("turned a connection down", "remote", nc.RemoteAddr(), "err", err)
 		return
 	}
-	n.opts.Logger.Warn("rejected an unrecognised client on the peer port", "do", "only raftsman nodes connect here; Kafka clients use --kafka-addr, and HTTP clients --http-addr",
+	n.opts.Logger.Warn("rejected an unrecognised client on the peer port", "do", "only this cluster's nodes connect here, with their certificates if it is secured; Kafka clients use --kafka-addr, and HTTP clients --http-addr",
 		"remote", nc.RemoteAddr(), "err", err)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -238,6 +239,9 @@ type Config struct {
 	// if they lack little. Negative: none is kept. Default 512 MiB.
 	MinFreeDisk int64
 
+	// Security turns TLS, logins and ACLs on. Default: off.
+	Security Security
+
 	// Secret signs /cluster.json for those who ask with a nonce
 	// (--cluster-secret-file). Default: none.
 	Secret []byte
@@ -277,6 +281,10 @@ type Config struct {
 	// Clock is the time of day, for records' timestamps and retention.
 	// Default: time.Now.
 	Clock func() time.Time
+
+	// What Serve passes on.
+	credentials   *enroll.Credentials
+	etcdIsCurrent func() bool
 }
 
 // Etcd says how to reach etcd.
@@ -436,6 +444,7 @@ func (c *Config) setDefaults() {
 	if c.Clock == nil {
 		c.Clock = time.Now
 	}
+	c.setSecurityDefaults()
 	c.fitDefaults()
 }
 

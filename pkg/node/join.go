@@ -5,13 +5,16 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
+	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 	"github.com/raftsman/raftsman/internal/cluster/join"
+	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -20,9 +23,13 @@ import (
 type Join struct {
 	// Via is the HTTP address of any node of the cluster (--join).
 	Via string
+	// Token gets the node its certificate from the node at Via, or the one that Discover finds
+	// (--join-token). With a token, Via may be given beside Discover or Config.Etcd.
+	Token string
 	// Discover finds the cluster on the local network, by UDP multicast (--discover).
 	Discover bool
 	// Bootstrap, with Discover, creates the cluster and its etcd if there is none (--bootstrap).
+	// With security it needs no Discover, and implies Security.Bootstrap.
 	Bootstrap bool
 	// Discoverable answers nodes that use Discover (--discoverable).
 	Discoverable bool
@@ -46,9 +53,13 @@ type Join struct {
 func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Context) error) (err error) {
 	given := !j.EtcdAsFallback && (len(cfg.Etcd.Endpoints) > 0 || cfg.Etcd.DiscoverySRV != "")
 	unplaced := cfg.emptyAddresses()
-	if cfg.setDefaults(); j.Discover && j.Via != "" || j.Bootstrap && !j.Discover {
-		return errors.New("use either Join.Via or Join.Discover, and Join.Bootstrap only with the latter")
+	host := cfg.chosenHost()
+	cfg.Security.Enabled = cfg.Security.Enabled || j.Token != ""
+	if cfg.setDefaults(); j.Discover && j.Via != "" && j.Token == "" || j.Bootstrap && !j.Discover && !cfg.Security.Enabled {
+		return errors.New("use either Join.Via or Join.Discover, and Join.Bootstrap only with the latter or with security")
 	}
+	j.Bootstrap = j.Bootstrap && j.Token == "" // a token is for a cluster that exists
+	cfg.Security.Bootstrap = cfg.Security.Bootstrap || j.Bootstrap
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
@@ -56,7 +67,17 @@ func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Cont
 	if err != nil && !ok {
 		return err
 	}
+	secure := func(ctx context.Context, host, via string) (_ *etcdmember.TLS, err error) {
+		if cfg.Security.Enabled {
+			opts := cfg.enrollment(id.NodeID, host)
+			opts.Token, opts.Via = j.Token, via
+			opts.Bootstrap = opts.Bootstrap && (via == "" || !opts.BuiltIn())
+			cfg.credentials, err = enroll.Open(ctx, opts)
+		}
+		return cfg.etcdTLS(), err
+	}
 	s, err := join.Open(ctx, join.Options{
+		Secure: secure, Unsecure: enroll.DirOf(cfg.DataDir).Discard, Host: host,
 		DataDir: cfg.DataDir, Cluster: cfg.Cluster, Prefix: cfg.Etcd.Prefix, ClusterID: id.ClusterID, EtcdGiven: given,
 		Secret: cfg.Secret, Logger: cfg.Logger, Registerer: cfg.Registerer,
 		Discover: j.Discover, Bootstrap: j.Bootstrap, Discoverable: j.Discoverable, Via: j.Via,
@@ -74,7 +95,11 @@ func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Cont
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	cfg.adopt(s, unplaced)
+	if cfg.adopt(s, unplaced); cfg.credentials == nil { // the node was told where etcd is
+		if _, err := secure(ctx, "", j.Via); err != nil {
+			return err
+		}
+	}
 	n, err := New(cfg)
 	if err != nil {
 		return err
@@ -98,6 +123,16 @@ func (c *Config) emptyAddresses() (addrs []*string) {
 	return addrs
 }
 
+// chosenHost is the IP address that the operator has given the node, or "".
+func (c *Config) chosenHost() string {
+	for _, addr := range []string{c.PeerAddr, c.HTTPAddr} {
+		if a, err := netip.ParseAddrPort(addr); err == nil && !a.Addr().IsUnspecified() && (addr == c.PeerAddr || c.PeerAddr == "" && !a.Addr().IsLoopback()) {
+			return a.Addr().String()
+		}
+	}
+	return ""
+}
+
 // adopt takes over what a session has found.
 func (c *Config) adopt(s *join.Session, unplaced []*string) {
 	if others := s.OtherClusters(); others != nil {
@@ -109,6 +144,7 @@ func (c *Config) adopt(s *join.Session, unplaced []*string) {
 	c.Etcd.Endpoints, c.Etcd.DiscoverySRV = s.Record().Endpoints, ""
 	c.EtcdMember = func() string { return s.Record().Member }
 	if s.Record().OwnEtcd {
+		c.Security.EtcdUsesNodeCerts, c.etcdIsCurrent = true, s.EtcdIsCurrent
 		c.Etcd.Members = func() []string { return s.Record().Endpoints }
 	}
 	for _, addr := range unplaced {

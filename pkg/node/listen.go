@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 // listeners are a node's ports.
@@ -30,6 +31,8 @@ func (n *Node) listen() error {
 	if n.peerLn, err = take(n.cfg.PeerAddr, "--peer-addr"); err != nil {
 		return err
 	}
+	plaintext := n.cfg.Security.AllowPlaintext
+	n.peerLn = n.keyring.Listen(n.peerLn, tlsnet.Port{Plaintext: plaintext, Peers: n.admitPeer})
 	n.onClose("peer listener", closeOnce(n.peerLn))
 	if n.httpLn, err = take(n.cfg.HTTPAddr, "--http-addr"); err != nil {
 		return err
@@ -45,7 +48,7 @@ func (n *Node) listen() error {
 		if err != nil {
 			return fmt.Errorf("listener %s: %w", l.Name, err)
 		}
-		n.kafkaLns = append(n.kafkaLns, kafka.Listener{Net: ln, Name: l.Name, Advertised: advertise})
+		n.kafkaLns = append(n.kafkaLns, n.kafkaListener(ln, l.Name, advertise))
 	}
 	if n.cfg.KafkaGatewayAddr == "" {
 		return nil
@@ -59,8 +62,13 @@ func (n *Node) listen() error {
 	if err != nil {
 		return fmt.Errorf("--kafka-gateway-advertise: %w", err)
 	}
-	n.forwardLn = &kafka.Listener{Net: ln, Name: "gateway", Advertised: told}
+	n.forwardLn = new(n.kafkaListener(ln, "gateway", told))
 	return nil
+}
+
+func (n *Node) kafkaListener(ln net.Listener, name, advertised string) kafka.Listener {
+	plaintext := n.cfg.Security.AllowPlaintext
+	return kafka.Listener{Net: n.keyring.Listen(ln, tlsnet.Port{Plaintext: plaintext}), Name: name, Advertised: advertised, Anonymous: plaintext}
 }
 
 // closeOnce closes a listener that its server may have closed already.

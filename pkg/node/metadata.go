@@ -7,6 +7,8 @@ import (
 	"os"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/etcdclient"
 	"github.com/raftsman/raftsman/internal/cluster/registration"
@@ -27,8 +29,13 @@ type metadata struct {
 // need not answer. stop interrupts it.
 func (n *Node) connect(stop, ctx context.Context) (err error) {
 	c := &n.cfg
+	var secured []grpc.DialOption
+	if c.Security.EtcdUsesNodeCerts {
+		secured = c.etcdTLS().DialOptions(c.Etcd.Dial)
+	}
 	n.etcd, err = etcdclient.Open(stop, etcdclient.Options{
-		Target: etcdclient.Target(c.Etcd), SessionTTL: c.SessionTTL, FS: c.FS, DataDir: c.DataDir, Registerer: n.metrics, Logger: n.log, Now: n.now,
+		DialOptions: secured,
+		Target:      etcdclient.Target(c.Etcd), SessionTTL: c.SessionTTL, FS: c.FS, DataDir: c.DataDir, Registerer: n.metrics, Logger: n.log, Now: n.now,
 	})
 	if err != nil {
 		return unlessStopped(stop, err)
@@ -45,7 +52,7 @@ func (n *Node) connect(stop, ctx context.Context) (err error) {
 	n.hadView = n.store.View().Source == cluster.SourceDisk
 	peerAddr, httpAddr := n.advertisedAddrs()
 	n.guard = registration.NewGuard(registration.GuardOptions{
-		IDAssigned: c.NodeID == 0, PeerAddr: peerAddr, HTTPAddr: httpAddr, Dial: c.Dial, DialHTTP: c.DialHTTP, Dir: n.dir, Store: n.store, Logger: n.log,
+		IDAssigned: c.NodeID == 0, PeerAddr: peerAddr, HTTPAddr: httpAddr, Dial: c.Dial, DialHTTP: n.dialNodes(c.DialHTTP), Dir: n.dir, Store: n.store, Logger: n.log,
 	})
 	n.rebuilder = rebuild.New(rebuild.Options{
 		FS: c.FS, DataDir: c.DataDir, RefuseDamage: c.RefuseDamage, RebuildTimeout: c.RebuildTimeout, MinFreeDisk: c.MinFreeDisk,
@@ -59,6 +66,9 @@ func (n *Node) connect(stop, ctx context.Context) (err error) {
 // in this cluster.
 func (n *Node) identify(stop context.Context) error {
 	want := registration.ClaimOptions{NodeID: n.cfg.NodeID, Cluster: n.cfg.Cluster, DataDir: n.cfg.DataDir, Endpoints: n.etcd.Endpoints}
+	if n.cfg.credentials != nil {
+		want.NodeID = cmp.Or(want.NodeID, n.cfg.credentials.NodeID())
+	}
 	if err := n.guard.Identify(stop, want); err != nil {
 		return unlessStopped(stop, err)
 	}
@@ -87,7 +97,7 @@ func (n *Node) self() cluster.Node {
 		Rack: n.cfg.Rack, Version: n.cfg.Version, Level: featurelevel.Known, PID: os.Getpid(), Started: n.started.UTC().Truncate(time.Second),
 		State: n.handover.State(), Leads: n.leaders.Count(), Replicas: n.replicas.Count(),
 		Load: n.load.Note(time.Now(), n.host.WrittenBytes()), SlowDiskMS: n.monitor.SlowMS(), MaxBatch: n.cfg.maxBatch(),
-		Room: n.monitor.Room(), IDAssigned: n.cfg.NodeID == 0, MaxReplicas: max(n.cfg.MaxReplicas, 0),
+		Room: n.monitor.Room(), IDAssigned: n.cfg.NodeID == 0, MaxReplicas: max(n.cfg.MaxReplicas, 0), Security: n.registeredSecurity(),
 	}
 	if len(listeners) > 1 {
 		me.Listeners = listeners

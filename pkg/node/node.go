@@ -29,6 +29,7 @@ type Node struct {
 	dir *datadir.Dir
 	listeners
 	metadata
+	security
 	core
 	servers
 
@@ -68,6 +69,9 @@ func New(cfg Config) (_ *Node, err error) {
 	}
 	if cfg.NodeID != 0 && n.dir.Claimed && n.dir.ID.NodeID != cfg.NodeID {
 		return nil, fmt.Errorf("data directory %s belongs to node %d, and --node-id says %d: use the directory of that node, or an empty one", cfg.DataDir, n.dir.ID.NodeID, cfg.NodeID)
+	}
+	if err := n.openCredentials(); err != nil {
+		return nil, err
 	}
 	if err := n.listen(); err != nil {
 		return nil, err

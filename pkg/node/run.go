@@ -37,6 +37,7 @@ func (n *Node) Run(stop context.Context) (err error) {
 	for _, step := range []func() error{
 		func() error { return n.connect(stop, ctx) },
 		func() error { return n.identify(stop) },
+		func() error { return n.openSecurity(stop, ctx) },
 		func() error { return n.rebuilder.Open(stop, n.openCore) },
 		func() error { return n.guard.RefuseCopy() },
 		func() error { n.rollbacks.Consult(stop); return nil },

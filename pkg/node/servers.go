@@ -8,6 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/admin"
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/broker"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
@@ -44,6 +46,7 @@ func (n *Node) openServers() error {
 	}
 	n.kafka, err = kafka.New(kafka.Options{
 		Listeners: n.kafkaLns, Backend: n.broker, Logger: n.log, Registerer: n.cfg.Registerer,
+		Authenticator: n.authenticator(), Gate: n.gate, Access: n.broker, Quotas: quota.New(n.policy, time.Now),
 		RackAware: n.cfg.ReplicaSelector == ReadRack, LogRequests: n.cfg.LogRequests, Tracer: n.tracer, Synced: n.host.Synced,
 		Limits: kafka.Limits{
 			MaxConnections:   openDescriptors().clients(),
@@ -71,6 +74,7 @@ func (n *Node) openServers() error {
 		Probes:   httpapi.Probes{Leader: n.leaderProbe, Replica: n.replicaHealth},
 		Gatherer: gatherer(n.cfg.Registerer), Registerer: n.cfg.Registerer, Pprof: n.cfg.PprofEnabled, Logger: n.log,
 		LogLevel: n.cfg.LogLevel, LogRequests: n.cfg.LogRequests,
+		Keyring: n.keyring, Access: n.httpAccess(), Enrollment: n.enrollment, PublicMetrics: n.cfg.Security.PublicMetrics,
 		Hosts: n.hosts(), Sign: n.sign, API: n.http.Handler(), APIPaths: rpc.Paths(), Dashboard: n.dashboard,
 	})
 	return err
@@ -104,7 +108,7 @@ func (n *Node) openForwarder() (err error) {
 		return nil
 	}
 	n.forwarder, err = proxy.New(proxy.Options{
-		Listeners: []kafka.Listener{*n.forwardLn}, Seeds: n.kafkaAddresses, Home: n.ID,
+		Listeners: []kafka.Listener{*n.forwardLn}, Seeds: n.kafkaAddresses, Home: n.ID, Dial: n.dialNodes(nil), Authenticator: n.authenticator(),
 		Logger: n.log.With("door", "kafka gateway"), Registerer: n.cfg.Registerer, Tracer: n.tracer,
 		Limits: kafka.Limits{
 			MaxMessageBytes:  int(n.cfg.MessageMaxBytes),
@@ -128,7 +132,7 @@ func (n *Node) kafkaAddresses(context.Context) ([]string, error) {
 // openHTTPGateway makes the services of the HTTP port.
 func (n *Node) openHTTPGateway() (err error) {
 	n.http, err = rpc.New(rpc.Options{
-		Backend: httpBackend{n.broker, n.admin, n.kafka}, Kafka: n.kafkaLns[0].Advertised, Ready: n.readiness,
+		Backend: httpBackend{n.broker, n.admin, n.kafka}, Kafka: n.kafkaLns[0].Advertised, Ready: n.readiness, Access: n.httpAccess(), Dial: n.dialNodes(nil),
 		Logger: n.log.With("door", "http gateway"), Tracer: n.tracer,
 		Limits: rpc.Limits{
 			MaxRequestBytes: n.cfg.HTTPMaxRequestBytes, MaxRequests: n.cfg.HTTPMaxRequests, ReadMemory: n.cfg.memory().Unpacked(),
@@ -152,7 +156,7 @@ type httpBackend struct {
 var _ rpc.Backend = httpBackend{}
 
 // Connect implements rpc.Backend.
-func (b httpBackend) Connect() net.Conn { return b.server.Connect() }
+func (b httpBackend) Connect(caller auth.Caller) net.Conn { return b.server.Connect(caller) }
 
 // Peer implements rpc.Backend.
 func (b httpBackend) Peer(node int32) rpc.Peer {
@@ -169,7 +173,7 @@ func (n *Node) openDashboard() (err error) {
 			addrs, _ := n.kafkaAddresses(context.Background())
 			return addrs
 		},
-		Known: n.hosts(), Gatherer: gatherer(n.cfg.Registerer), Now: n.now, Logger: n.log,
+		Gate: n.gate, Dial: n.dialNodes(nil), Known: n.hosts(), Gatherer: gatherer(n.cfg.Registerer), Now: n.now, Logger: n.log,
 	})
 	return err
 }

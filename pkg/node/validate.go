@@ -77,6 +77,7 @@ func (c Config) Validate() error {
 	c.validateTopics(&p)
 	c.validateRaft(&p)
 	c.Groups.validate(&p)
+	c.Security.validate(&p)
 	if len(p) > 0 {
 		return &ConfigError{p}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/profile"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -101,7 +102,11 @@ func (f *restoreFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	client, err := f.dial(from, found.etcd)
+	p, err := cmdutil.Profile(cmd.Context())
+	if err != nil {
+		return err
+	}
+	client, err := f.dial(p, from, found.etcd)
 	if err != nil {
 		return err
 	}
@@ -140,7 +145,7 @@ func (f *restoreFlags) settings(cmd *cobra.Command) (cmdutil.Origins, error) {
 }
 
 // dial connects to the etcd of the flags, else to the one that the nodes use.
-func (f *restoreFlags) dial(from cmdutil.Origins, used []string) (*clientv3.Client, error) {
+func (f *restoreFlags) dial(p profile.Profile, from cmdutil.Origins, used []string) (*clientv3.Client, error) {
 	cmdutil.ChooseEtcd(&f.etcd, from)
 	e := &f.etcd
 	if len(e.Endpoints) == 0 && e.DiscoverySRV == "" {
@@ -148,6 +153,9 @@ func (f *restoreFlags) dial(from cmdutil.Origins, used []string) (*clientv3.Clie
 	}
 	if len(e.Endpoints) == 0 && e.DiscoverySRV == "" {
 		e.Endpoints = []string{"http://127.0.0.1:2379"}
+	}
+	if e.CACert == "" && e.Cert == "" && p.EtcdCert != "" && len(e.Endpoints) > 0 && strings.HasPrefix(e.Endpoints[0], "https://") {
+		e.CACert, e.Cert, e.Key = p.CA, p.EtcdCert, p.EtcdCert
 	}
 	return node.DialEtcd(*e, restoreAlive)
 }

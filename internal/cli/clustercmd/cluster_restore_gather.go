@@ -103,7 +103,11 @@ func (f *restoreFlags) ask(ctx context.Context, addr string, g *gathered) (e clu
 
 // fetchJSON asks a node for a path.
 func fetchJSON(ctx context.Context, addr, path string, limit int64, into any) error {
-	body, err := cmdutil.Nodes.Get(ctx, addr, path, limit)
+	nodes, err := cmdutil.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	body, err := nodes.Get(ctx, addr, path, limit)
 	if err != nil {
 		return err
 	}

@@ -210,7 +210,11 @@ func postStreaming(h *cmdutil.HTTPFlags, cmd *cobra.Command, path string, body [
 }
 
 func postStreamingTo(cmd *cobra.Command, addr, path string, body []byte) (*http.Response, error) {
-	resp, err := cmdutil.Nodes.Open(cmd.Context(), adminclient.Request{Method: http.MethodPost, Addr: addr, Path: path, Body: body})
+	nodes, err := cmdutil.Nodes(cmd.Context())
+	if err != nil {
+		return nil, err
+	}
+	resp, err := nodes.Open(cmd.Context(), adminclient.Request{Method: http.MethodPost, Addr: addr, Path: path, Body: body})
 	switch {
 	case errors.As(err, new(adminclient.AddressError)):
 		err = exitcode.Invalid(fmt.Errorf("--http: %w", err))

@@ -1,15 +1,22 @@
 package clustercmd
 
 import (
+	"bytes"
+	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 func NewHealthcheck() *cobra.Command {
@@ -25,6 +32,9 @@ func NewHealthcheck() *cobra.Command {
 		Args:    cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			status, body, err := to.Get(cmd, "/readyz", timeout)
+			if bytes.Contains(body, []byte(tlsnet.PlaintextRefusal)) {
+				status, body, err = readyOverTLS(cmd, &to, timeout)
+			}
 			if err != nil {
 				return err
 			}
@@ -38,4 +48,24 @@ func NewHealthcheck() *cobra.Command {
 	to.Bind(cmd)
 	format.Bind(cmd)
 	return cmd
+}
+
+// readyOverTLS asks a secured node without a profile, as a container's health check has to. It
+// sends no credentials, and like the probes of Kubernetes it does not verify the node.
+func readyOverTLS(cmd *cobra.Command, to *cmdutil.HTTPFlags, timeout time.Duration) (status int, body []byte, err error) {
+	addrs, err := to.Addresses(cmd)
+	if err != nil {
+		return 0, nil, err
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
+	defer cancel()
+	client := adminclient.Secured(dial.TCP(0), &tls.Config{InsecureSkipVerify: true}, nil)
+	defer client.Close()
+	var resp adminclient.Response
+	for _, addr := range addrs {
+		if resp, err = client.Do(ctx, adminclient.Request{Addr: strings.TrimPrefix(addr, "http://"), Path: "/readyz"}, cmdutil.MaxResponse); err == nil {
+			break
+		}
+	}
+	return resp.Code, resp.Body, err
 }

@@ -299,7 +299,11 @@ func askSurvivor(ctx context.Context, addr, topic string, index int32) (s node.S
 
 // callNode sends a request to one node and decodes its answer.
 func callNode(ctx context.Context, method, addr, path string, body []byte, into any) error {
-	resp, err := cmdutil.Nodes.Do(ctx, adminclient.Request{Method: method, Addr: addr, Path: path, Body: body}, cmdutil.MaxResponse)
+	nodes, err := cmdutil.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	resp, err := nodes.Do(ctx, adminclient.Request{Method: method, Addr: addr, Path: path, Body: body}, cmdutil.MaxResponse)
 	if err == nil && resp.Code != http.StatusOK {
 		said := new(httpapi.Error)
 		if json.Unmarshal(resp.Body, said) != nil || said.Text == "" {

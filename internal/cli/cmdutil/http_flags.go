@@ -5,18 +5,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
-	"os"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
-	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
+	"github.com/raftsman/raftsman/internal/profile"
 )
 
 // HTTPFlags say how to reach a node through HTTP.
@@ -62,22 +63,9 @@ func HasStatus(err error, status int) bool {
 	return errors.As(err, &e) && e.status == status
 }
 
-// Addresses are those of the flag, else of the environment.
+// Addresses are those of the flag, else of the environment, else of the profile.
 func (h *HTTPFlags) Addresses(cmd *cobra.Command) ([]string, error) {
-	list := h.addrs
-	if env := os.Getenv("RAFTSMAN_HTTP"); env != "" && !cmd.Flags().Changed("http") {
-		list = strings.Split(env, ",")
-	}
-	var addrs []string
-	for _, a := range list {
-		if a = strings.TrimSpace(a); a != "" {
-			addrs = append(addrs, a)
-		}
-	}
-	if len(addrs) == 0 {
-		return nil, exitcode.Invalid(errors.New("--http: no address"))
-	}
-	return addrs, nil
+	return addresses(cmd, "http", "RAFTSMAN_HTTP", h.addrs, func(p profile.Profile) []string { return p.HTTP })
 }
 
 // Get asks the first node that answers for a path and returns the answer's
@@ -111,6 +99,8 @@ func (h *HTTPFlags) request(cmd *cobra.Command, method, path string, send []byte
 			status, body = s, b
 		case errors.As(err, &usage) || cmd.Context().Err() != nil:
 			return 0, nil, err
+		case securityHint(err) != "" && !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET):
+			return 0, nil, fmt.Errorf("%s: %w; %s", addrs[at], err, securityHint(err))
 		default:
 			failed = append(failed, fmt.Sprintf("%s: %v", addrs[at], err))
 		}
@@ -124,9 +114,6 @@ func (h *HTTPFlags) request(cmd *cobra.Command, method, path string, send []byte
 	return 0, nil, UnreachableError{fmt.Errorf("no node responds:\n  %s\nare they running? --http or RAFTSMAN_HTTP name the nodes' HTTP addresses", strings.Join(failed, "\n  "))}
 }
 
-// Nodes is the client of all commands. It gives up early on an address where nobody is.
-var Nodes = adminclient.Proxied(dial.TCP(dialTimeout))
-
 func RequestOne(cmd *cobra.Command, method, addr, path string, send []byte, timeout time.Duration) (status int, body []byte, err error) {
 	return RequestNode(cmd.Context(), method, addr, path, "", send, timeout)
 }
@@ -135,7 +122,11 @@ func RequestOne(cmd *cobra.Command, method, addr, path string, send []byte, time
 func RequestNode(parent context.Context, method, addr, path, kind string, send []byte, timeout time.Duration) (status int, body []byte, err error) {
 	ctx, cancel := context.WithTimeout(parent, timeout)
 	defer cancel()
-	resp, err := Nodes.Do(ctx, adminclient.Request{Method: method, Addr: addr, Path: path, ContentType: kind, Body: send}, MaxResponse)
+	nodes, err := Nodes(parent)
+	if err != nil {
+		return 0, nil, err
+	}
+	resp, err := nodes.Do(ctx, adminclient.Request{Method: method, Addr: addr, Path: path, ContentType: kind, Body: send}, MaxResponse)
 	switch {
 	case errors.As(err, new(adminclient.AddressError)):
 		return 0, nil, exitcode.Invalid(fmt.Errorf("--http: %w", err))

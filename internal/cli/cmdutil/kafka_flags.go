@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/profile"
 )
 
 // How long commands wait: a person sits in front of them.
@@ -36,22 +36,9 @@ func (k *KafkaFlags) Bind(cmd *cobra.Command) {
 		"Kafka addresses of one or more nodes, HOST:PORT,... (environment: RAFTSMAN_BROKERS)")
 }
 
-// Addresses are the brokers of the flag, else of the environment.
+// Addresses are the brokers of the flag, else of the environment, else of the profile.
 func (k *KafkaFlags) Addresses(cmd *cobra.Command) ([]string, error) {
-	list := k.Brokers
-	if env := os.Getenv("RAFTSMAN_BROKERS"); env != "" && !cmd.Flags().Changed("brokers") {
-		list = strings.Split(env, ",")
-	}
-	var brokers []string
-	for _, b := range list {
-		if b = strings.TrimSpace(b); b != "" {
-			brokers = append(brokers, b)
-		}
-	}
-	if len(brokers) == 0 {
-		return nil, exitcode.Invalid(errors.New("--brokers: no address"))
-	}
-	return brokers, nil
+	return addresses(cmd, "brokers", "RAFTSMAN_BROKERS", k.Brokers, func(p profile.Profile) []string { return p.Brokers })
 }
 
 // Connect returns a client that has reached a broker.
@@ -65,7 +52,11 @@ func (k *KafkaFlags) Connect(cmd *cobra.Command, opts ...kgo.Opt) (*kgo.Client, 
 		kgo.RequestTimeoutOverhead(2 * time.Second), kgo.RetryTimeout(AdminTimeout),
 		kgo.MetadataMinAge(250 * time.Millisecond),
 	}, opts...)
-	client, err := dial.Kafka(dial.TCP(dialTimeout), opts...)
+	p, err := Profile(cmd.Context())
+	if err != nil {
+		return nil, err
+	}
+	client, err := p.Kafka(dial.TCP(dialTimeout), opts...)
 	if err != nil {
 		return nil, exitcode.Invalid(fmt.Errorf("--brokers %s: %w", strings.Join(brokers, ","), err))
 	}
@@ -80,6 +71,9 @@ func (k *KafkaFlags) Connect(cmd *cobra.Command, opts ...kgo.Opt) (*kgo.Client, 
 
 // unreachable says what to look at when no broker answers.
 func unreachable(brokers string, err error) error {
+	if hint := securityHint(err); hint != "" {
+		return fmt.Errorf("can't reach the cluster at %s: %w; %s", brokers, err, hint)
+	}
 	return fmt.Errorf("can't reach the cluster at %s: %w; is it running? --brokers or RAFTSMAN_BROKERS name the nodes' Kafka addresses; raftsman dev starts a cluster on 127.0.0.1:9092", brokers, err)
 }
 

@@ -49,7 +49,7 @@ func LayerSettings(cmd *cobra.Command, file string, explicit bool, skip ...strin
 	from := make(Origins)
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Name == "help" || slices.Contains(skip, f.Name) {
+		if f.Name == "help" || f.Name == ProfileFlag || slices.Contains(skip, f.Name) {
 			return
 		}
 		names = append(names, f.Name)
@@ -124,7 +124,7 @@ func unknownVariables(environ, names []string) (errs []error) {
 }
 
 // otherVariables are read elsewhere.
-var otherVariables = []string{"RAFTSMAN_CONFIG", "RAFTSMAN_BROKERS", "RAFTSMAN_HTTP", "RAFTSMAN_IMAGE"}
+var otherVariables = []string{"RAFTSMAN_CONFIG", "RAFTSMAN_BROKERS", "RAFTSMAN_HTTP", "RAFTSMAN_IMAGE", "RAFTSMAN_PROFILE_FILE", "RAFTSMAN_USER", "RAFTSMAN_PASSWORD"}
 
 // setFlag replaces a list as a whole; its elements are separated by spaces or
 // line ends if it may hold commas (a listener does), else by commas.

@@ -117,3 +117,11 @@ func edits(a, b string) int {
 	}
 	return row[len(b)]
 }
+
+// ShellQuote makes one word of a text, for a command that people are to copy.
+func ShellQuote(text string) string {
+	if text != "" && strings.Trim(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_@%+=:,./-") == "" {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

@@ -81,6 +81,9 @@ func settingsOf(f *pflag.FlagSet, from cmdutil.Origins) []setting {
 
 // masked hides the password in a value, if there is one.
 func masked(name, value string) string {
+	if name == "join-token" && value != "" {
+		return "***"
+	}
 	if name == "etcd-user" {
 		if user, _, ok := strings.Cut(value, ":"); ok {
 			return user + ":***"

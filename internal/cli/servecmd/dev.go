@@ -17,6 +17,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 	"github.com/raftsman/raftsman/internal/cluster/localetcd"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -31,6 +32,8 @@ type devFlags struct {
 	etcdPort  int
 	logLevel  string
 	logFormat string
+	security  node.Security
+	access    securityFlags
 }
 
 func NewDev() *cobra.Command {
@@ -41,8 +44,13 @@ func NewDev() *cobra.Command {
 		Long: `Runs an embedded etcd and three nodes in one process. Node 1 serves Kafka on
 127.0.0.1:9092, node 2 on 9093, node 3 on 9094, and etcd listens on
 127.0.0.1:2379, so that Kafka clients and etcdctl work without a flag. Topics
-are created when a client asks for them. Prints one line when it is ready.`,
+are created when a client asks for them. Prints one line when it is ready.
+
+With --secure it creates a CA, certificates and the user admin, and secures every port. The
+directory client in --data-dir gets ca.pem, profile.yaml for raftsman, librdkafka.conf for
+kcat -F, java.properties, and etcdctl.env.`,
 		Example: `  raftsman dev
+  raftsman dev --secure --data-dir ./data
   raftsman dev --data-dir ./data --kafka-port 19092 --http-port 18080 --etcd-port 12379`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -69,6 +77,8 @@ are created when a client asks for them. Prints one line when it is ready.`,
 	f.IntVar(&d.etcdPort, "etcd-port", 2379, "etcd's client port")
 	f.StringVar(&d.logLevel, "log-level", "warn", "debug, info, warn or error")
 	f.StringVar(&d.logFormat, "log-format", "text", "text or json")
+	d.access.bindAccess(f, &d.security)
+	bindClients(f, &d.security)
 	return cmd
 }
 
@@ -84,11 +94,19 @@ func (d *devFlags) run(ctx context.Context, out io.Writer) (err error) {
 	}
 	defer func() { err = errors.Join(err, cleanUp()) }()
 
-	etcd, err := d.startEtcd(ctx, dir)
+	d.access.apply(&d.security)
+	if err := (node.Config{DataDir: nodeDir(dir, 0), Security: d.security}).Validate(); err != nil {
+		return cmdutil.Explain(err, nil)
+	}
+	tls, err := d.certify(ctx, dir, logger)
 	if err != nil {
 		return err
 	}
-	defer etcd.Close()
+	stopEtcd, err := d.runEtcd(ctx, dir, tls, logger)
+	if err != nil {
+		return err
+	}
+	defer stopEtcd()
 
 	// A node that ends, for whatever reason, ends them all.
 	ctx, stop := context.WithCancel(ctx)
@@ -102,7 +120,7 @@ func (d *devFlags) run(ctx context.Context, out io.Writer) (err error) {
 	defer stop()
 	for i := range d.nodes {
 		cfg := node.Config{
-			NodeID: int32(i + 1), DataDir: filepath.Join(dir, fmt.Sprintf("node-%d", i+1)), Version: cmdutil.Version(),
+			NodeID: int32(i + 1), DataDir: nodeDir(dir, i), Version: cmdutil.Version(),
 			Listeners: []node.KafkaListener{{Name: "default", Addr: d.addr(d.kafkaPort, i), Advertise: d.advertise(d.kafkaPort, i)}},
 			HTTPAddr:  d.addr(d.httpPort, i), HTTPAdvertise: d.advertise(d.httpPort, i),
 			PeerAddr: d.addr(0, 0), AutoCreateTopics: true, PprofEnabled: true,
@@ -111,7 +129,13 @@ func (d *devFlags) run(ctx context.Context, out io.Writer) (err error) {
 			Logger:       logger.With("node", i+1),
 		}
 		cmdutil.Observe(&cfg)
-		cfg.Etcd.Endpoints = []string{"http://" + d.addr(d.etcdPort, 0)}
+		cfg.Etcd.Endpoints, cfg.Security = []string{"http://" + d.addr(d.etcdPort, 0)}, d.security
+		if tls != nil {
+			cfg.Etcd.Endpoints[0], cfg.Security.Bootstrap = "https://"+d.addr(d.etcdPort, 0), i == 0
+		}
+		if tls != nil && i > 0 { // the first node keeps the client settings
+			cfg.Security.ClientDir = ""
+		}
 		n, err := node.New(cfg)
 		if err != nil {
 			for _, n := range nodes {
@@ -134,8 +158,15 @@ func (d *devFlags) run(ctx context.Context, out io.Writer) (err error) {
 	if ready, err := d.waitForPeers(ctx, nodes, ended); !ready {
 		return err // nil when ctx ended first
 	}
-	fmt.Fprintf(out, "ready in %.1fs: kafka %s; http %s; etcd %s; data %s\n", time.Since(began).Seconds(),
-		d.list(d.kafkaPort), d.list(d.httpPort), d.addr(d.etcdPort, 0), dir)
+	settings, err := d.writeProfile()
+	if err != nil {
+		return err
+	}
+	if settings != "" {
+		settings = "; profile " + settings
+	}
+	fmt.Fprintf(out, "ready in %.1fs: kafka %s; http %s; etcd %s; data %s%s\n", time.Since(began).Seconds(),
+		d.list(d.kafkaPort), d.list(d.httpPort), d.addr(d.etcdPort, 0), dir, settings)
 	err = <-ended
 	stop()
 	for range len(nodes) - 1 {
@@ -218,12 +249,12 @@ func (d *devFlags) waitForPeers(ctx context.Context, nodes []*node.Node, ended <
 }
 
 // startEtcd runs an etcd member in this process.
-func (d *devFlags) startEtcd(ctx context.Context, dir string) (*embed.Etcd, error) {
+func (d *devFlags) startEtcd(ctx context.Context, dir string, tls *etcdmember.TLS) (*embed.Etcd, error) {
 	addr := d.addr(d.etcdPort, 0)
 	if ln, err := net.Listen("tcp", addr); err != nil {
 		return nil, fmt.Errorf("can't listen on %s for etcd: %w; choose another port with --etcd-port", addr, err)
 	} else if err := ln.Close(); err != nil {
 		return nil, err
 	}
-	return localetcd.Start(ctx, addr, filepath.Join(dir, "etcd"))
+	return localetcd.StartTLS(ctx, addr, filepath.Join(dir, "etcd"), tls)
 }

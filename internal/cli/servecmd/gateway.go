@@ -17,14 +17,18 @@ import (
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
 	"github.com/raftsman/raftsman/internal/httpapi/rpc"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/kafka/proxy"
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 	"github.com/raftsman/raftsman/internal/tracing"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -88,6 +92,7 @@ two flags it can start while etcd is down. Once it knows the nodes it does not n
 	f.Int64Var(&g.limits.MaxRequestMemory, "kafka-max-request-memory", 512<<20, "bytes of all Kafka requests in flight; a request waits unread until it fits")
 	f.Int64Var(&g.limits.MaxResponseMemory, "kafka-max-response-memory", 512<<20, "bytes of node responses that clients have not read yet; a response waits until it fits")
 	f.BoolVar(&c.PprofEnabled, "pprof", false, "serve /debug/pprof/ on the HTTP address")
+	bindCertificates(f, &c.Security)
 	g.etcd.bindTraces(f)
 	g.etcd.bindLog(f)
 	return cmd
@@ -114,6 +119,10 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 	if g.http.MaxRequestBytes < 1<<10 || g.http.MaxRequests < 1 {
 		return exitcode.Invalid(errors.New("--http-max-request-bytes must be at least 1024, and --http-max-requests at least 1"))
 	}
+	keyring, err := g.keyring(log)
+	if err != nil {
+		return err
+	}
 	etcd, keys, err := g.dialEtcd(from)
 	if err != nil {
 		return exitcode.Invalid(err)
@@ -136,10 +145,11 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 	}
 	defer httpLn.Close()
 	registry := cmdutil.NewRegistry()
-	listener := g.listener
+	listener, plaintext := g.listener, g.etcd.cfg.Security.AllowPlaintext
+	open := keyring.Dial(dial.TCP(seedTimeout), tlsnet.Target{Plaintext: plaintext})
 	kafkaSeeds := &nodeSeeds{nodes: g.nodes, of: func(n cluster.Node) string { return kafkaOf(n, listener) }, etcd: etcd, keys: keys, log: log}
 	webSeeds := &nodeSeeds{nodes: g.httpNodes, of: func(n cluster.Node) string { return n.HTTP }, etcd: etcd, keys: keys, log: log}
-	web, err := rpc.NewProxy(rpc.ProxyOptions{Seeds: webSeeds.addresses, Limits: g.http, Logger: log})
+	web, err := rpc.NewProxy(rpc.ProxyOptions{Seeds: webSeeds.addresses, Dial: open, Anonymous: plaintext, Limits: g.http, Logger: log})
 	if err != nil {
 		return err
 	}
@@ -149,22 +159,46 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 	}
 	defer tracer.Close()
 	kg, err := proxy.New(proxy.Options{
-		Listeners: []kafka.Listener{{Name: "gateway", Net: ln, Advertised: told}},
-		Seeds:     kafkaSeeds.addresses, Logger: log, Limits: g.limits, Registerer: registry, Tracer: tracer,
+		Listeners: []kafka.Listener{{Name: "gateway", Net: keyring.Listen(ln, tlsnet.Port{Plaintext: plaintext}), Advertised: told, Anonymous: plaintext}},
+		Dial:      open, Relay: keyring != nil,
+		Seeds: kafkaSeeds.addresses, Logger: log, Limits: g.limits, Registerer: registry, Tracer: tracer,
 	})
 	if err != nil {
 		return exitcode.Invalid(err)
 	}
-	hg, err := httpapi.New(httpapi.Options{
+	serving := httpapi.Options{
 		Listener: httpLn, Ready: kg.Ready, ClusterJSON: web.ClusterJSON, Gatherer: prometheus.Gatherer(registry), Pprof: g.etcd.cfg.PprofEnabled,
 		Logger: log, API: web.Handler(), APIPaths: rpc.ProxyPaths(),
-		Hosts: guard.Named(g.http.AllowedHosts, func() string { return "" }),
-	})
+		Hosts:   guard.Named(g.http.AllowedHosts, func() string { return "" }),
+		Keyring: keyring, Access: access.HTTP{Anonymous: plaintext}, PublicMetrics: g.etcd.cfg.Security.PublicMetrics,
+	}
+	runs := []func(context.Context) error{kg.Run, web.Run}
+	if keyring == nil {
+		tlsnet.WarnIfExposed(log, ln, httpLn)
+	} else {
+		serving.Admit = web.Admit
+		registry.MustRegister(keyring.Metric())
+		runs = append(runs, func(ctx context.Context) error { keyring.Run(ctx); return nil })
+	}
+	hg, err := httpapi.New(serving)
 	if err != nil {
 		return err
 	}
 	log.Info("serving", "kafka", ln.Addr().String(), "advertised", told, "http", httpLn.Addr().String())
-	return together(cmd.Context(), kg.Run, hg.Run, web.Run)
+	return together(cmd.Context(), append(runs, hg.Run)...)
+}
+
+// keyring is nil without --tls-cert.
+func (g *gatewayFlags) keyring(log *slog.Logger) (*tlsnet.Keyring, error) {
+	s := &g.etcd.cfg.Security
+	files := tlsnet.Files{Cert: s.Cert, Key: s.Key, CA: s.CA, ClientCA: s.ClientCA, PublicCert: s.PublicCert, PublicKey: s.PublicKey}
+	if files == (tlsnet.Files{}) {
+		return nil, nil
+	}
+	if s.Cert == "" || s.Key == "" || s.CA == "" || (s.PublicCert == "") != (s.PublicKey == "") {
+		return nil, exitcode.Invalid(errors.New("give --tls-cert, --tls-key and --tls-ca together (raftsman security certificate --gateway makes them), and --tls-public-cert with --tls-public-key"))
+	}
+	return tlsnet.Load(tlsnet.Options{Files: files, Cluster: g.etcd.cfg.Cluster, Role: auth.Gateway, Logger: log})
 }
 
 // tracer is nil without --trace-endpoint.

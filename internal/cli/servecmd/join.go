@@ -29,7 +29,7 @@ type joinFlags struct {
 
 func (w *joinFlags) bind(f *pflag.FlagSet) {
 	f.BoolVar(&w.discover, "discover", false, "find the cluster on the local network by UDP multicast, instead of --etcd-endpoints, and listen on that interface")
-	f.BoolVar(&w.bootstrap, "bootstrap", false, "with --discover: create the cluster and its etcd if there is none; nodes that start together agree on one")
+	f.BoolVar(&w.bootstrap, "bootstrap", false, "create the cluster and its etcd if there is none, and with --secure its CA and administrator; with --discover, nodes that start together agree on one")
 	f.StringVar(&w.join, "join", "", "HTTP address of any node of the cluster to join, HOST:PORT, instead of --etcd-endpoints")
 	f.BoolVar(&w.discoverable, "discoverable", false, "respond to nodes that use --discover, although this node uses --etcd-endpoints or --join")
 	f.StringVar(&w.group, "discover-group", discovery.DefaultGroup, "multicast address and port on which nodes find each other")
@@ -43,7 +43,7 @@ func (w *joinFlags) bind(f *pflag.FlagSet) {
 }
 
 // check finds what excludes each other.
-func (w *joinFlags) check(from cmdutil.Origins) error {
+func (w *joinFlags) check(from cmdutil.Origins, secured, hasToken bool) error {
 	var errs []error
 	wrong := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	for _, name := range []string{"etcd-endpoints", "etcd-discovery-srv"} {
@@ -53,15 +53,18 @@ func (w *joinFlags) check(from cmdutil.Origins) error {
 		if w.discover {
 			wrong("--discover and --%s (%s) exclude each other: etcd's address comes from the cluster that is found; to be found by others use --discoverable", name, from[name])
 		}
-		if w.join != "" {
+		if w.join != "" && !hasToken {
 			wrong("--join and --%s (%s) exclude each other: etcd's address comes from the node that is asked", name, from[name])
 		}
 	}
-	if w.discover && w.join != "" {
+	if w.discover && w.join != "" && !hasToken {
 		wrong("--discover and --join exclude each other: give one of them")
 	}
-	if w.bootstrap && !w.discover {
-		wrong("--bootstrap needs --discover: nodes choose the first node by discovery")
+	if w.bootstrap && !w.discover && !secured {
+		wrong("--bootstrap needs --discover, with which nodes choose the first node, or --secure")
+	}
+	if w.bootstrap && w.join != "" && !hasToken && secured {
+		wrong("--bootstrap and --join exclude each other: only the first node has --bootstrap")
 	}
 	if w.join != "" {
 		if host, port, err := net.SplitHostPort(w.join); err != nil || host == "" || port == "" {
@@ -90,7 +93,7 @@ func (w *joinFlags) check(from cmdutil.Origins) error {
 
 // used says whether the node comes to its cluster this way, or did before.
 func (w *joinFlags) used(from cmdutil.Origins, dataDir string) bool {
-	if w.discover || w.join != "" || w.discoverable {
+	if w.discover || w.join != "" || w.discoverable || w.bootstrap {
 		return true
 	}
 	_, err := vfs.OS.Stat(vfs.Join(dataDir, "membership.json"))
@@ -132,6 +135,10 @@ func (n *nodeFlags) serveFound(ctx context.Context, from cmdutil.Origins) (err e
 	if cfg.Secret, err = j.secret(); err != nil {
 		return err
 	}
+	token, err := n.security.joinToken(cfg.DataDir)
+	if err != nil {
+		return err
+	}
 	cfg.Listeners = slices.Clone(cfg.Listeners)
 	for flag, addr := range map[string]*string{"kafka-addr": &cfg.Listeners[0].Addr, "http-addr": &cfg.HTTPAddr, "peer-addr": &cfg.PeerAddr} {
 		if from[flag] == "default" {
@@ -139,7 +146,7 @@ func (n *nodeFlags) serveFound(ctx context.Context, from cmdutil.Origins) (err e
 		}
 	}
 	return node.Serve(ctx, cfg, node.Join{
-		Via: j.join, Discover: j.discover, Bootstrap: j.bootstrap, Discoverable: j.discoverable, Group: j.group, Interface: j.iface,
+		Token: token, Via: j.join, Discover: j.discover, Bootstrap: j.bootstrap, Discoverable: j.discoverable, Group: j.group, Interface: j.iface,
 		Timeout: j.timeout, EtcdClientPort: j.clientPort, EtcdPeerPort: j.peerPort, EtcdAsFallback: !n.toldEtcd(from), TestDelay: j.testDelay,
 	}, n.run)
 }

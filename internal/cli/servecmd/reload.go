@@ -9,16 +9,17 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // reloader returns what a running node does when it is told to read its settings
-// again: the log level is taken over, and of all else that has changed in the file it
+// again: the log level, --acl-report-only and the TLS files are taken over, and of all else that has changed in the file it
 // says that it waits for a restart. Settings that are wrong change nothing. The
 // client certificate for etcd is read at each connection anyway.
-func (n *nodeFlags) reloader(cmd *cobra.Command, from cmdutil.Origins) func() error {
+func (n *nodeFlags) reloader(cmd *cobra.Command, from cmdutil.Origins) func(*node.Node) error {
 	began := settingsOf(cmd.Flags(), from)
 	log, level := n.cfg.Logger, n.cfg.LogLevel
-	return func() error {
+	return func(running *node.Node) error {
 		var fresh nodeFlags
 		again := &cobra.Command{Use: cmd.Use}
 		fresh.bind(again.Flags())
@@ -38,14 +39,14 @@ func (n *nodeFlags) reloader(cmd *cobra.Command, from cmdutil.Origins) func() er
 		if waiting := changed(began, settingsOf(again.Flags(), from)); len(waiting) > 0 {
 			log.Warn("some changed settings need a restart", "settings", waiting)
 		}
-		return nil
+		return running.ReloadSecurity(fresh.cfg.Security.ACLReportOnly)
 	}
 }
 
 // copyFlags sets in to what was given on the command line.
 func copyFlags(from, to *pflag.FlagSet) (err error) {
 	from.Visit(func(f *pflag.Flag) {
-		if err != nil {
+		if err != nil || f.Name == cmdutil.ProfileFlag {
 			return
 		}
 		if list, ok := f.Value.(pflag.SliceValue); ok {
@@ -65,7 +66,7 @@ func changed(before, after []setting) (names []string) {
 	for i, b := range before {
 		a := after[i]
 		same := fmt.Sprint(a.Value) == fmt.Sprint(b.Value)
-		if a.Name != "log-level" && !same && !(a.Origin == "default" && b.Origin == "default") {
+		if a.Name != "log-level" && a.Name != "acl-report-only" && !same && !(a.Origin == "default" && b.Origin == "default") {
 			names = append(names, a.Name)
 		}
 	}

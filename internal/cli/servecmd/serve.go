@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -39,8 +40,10 @@ type nodeFlags struct {
 	retention      time.Duration
 	traceSample    float64
 	join           joinFlags
-	reload         func() error // reads the settings again
+	security       securityFlags
+	reload         func(*node.Node) error // reads the settings again
 	from           cmdutil.Origins
+	running        *node.Node
 }
 
 func (n *nodeFlags) bind(f *pflag.FlagSet) {
@@ -102,6 +105,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	n.bindTraces(f)
 	n.bindGroups(f)
 	n.join.bind(f)
+	n.security.bind(f, &c.Security)
 	f.DurationVar(&c.HeartbeatTimeout, "heartbeat-timeout", 40*time.Second, "raft's own timeout before a follower campaigns; failed nodes are detected much earlier")
 	f.DurationVar(&c.ElectionTimeout, "election-timeout", 0, "how long a candidate waits for votes; 0: as heartbeat-timeout")
 	f.DurationVar(&c.LeaderLease, "leader-lease", 2*time.Second, "how long a leader keeps leading while it can't reach a majority of its replicas")
@@ -147,7 +151,9 @@ func (n *nodeFlags) load(cmd *cobra.Command) (cmdutil.Origins, error) {
 	}
 	n.from = from
 	cmdutil.ChooseEtcd(&n.cfg.Etcd, from)
-	if err := n.join.check(from); err != nil {
+	n.security.apply(&n.cfg.Security)
+	secured := n.cfg.Security.Enabled || n.cfg.Security.Cert != "" || n.cfg.DataDir != "" && enroll.DirOf(n.cfg.DataDir).Secured()
+	if err := n.join.check(from, secured, n.security.joins()); err != nil {
 		return nil, exitcode.Invalid(err)
 	}
 	n.cfg.Listeners = []node.KafkaListener{{Name: "default", Addr: n.kafkaAddr, Advertise: n.kafkaAdvertise}}
@@ -216,7 +222,8 @@ docs/reference/configuration.md lists the settings by topic.`,
     --etcd-endpoints http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379 \
     --kafka-addr 0.0.0.0:9092 --kafka-advertise auto --peer-addr 0.0.0.0:7070 --http-addr 0.0.0.0:8080
   raftsman serve --data-dir /var/lib/raftsman --discover --bootstrap   # the same on three machines: a cluster, etcd included
-  raftsman serve --data-dir /var/lib/raftsman --join 10.0.0.2:8080     # one more node`,
+  raftsman serve --data-dir /var/lib/raftsman --join 10.0.0.2:8080     # one more node
+  raftsman serve --data-dir /var/lib/raftsman --bootstrap --secure  # a secured cluster; it prints how to add nodes`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			from, err := flags.load(cmd)
@@ -226,9 +233,13 @@ docs/reference/configuration.md lists the settings by topic.`,
 			cmdutil.Observe(&flags.cfg)
 			flags.cfg.OnDiskFailure = endNow
 			flags.reload = flags.reloader(cmd, from)
+			flags.cfg.Security.OnBootstrap = func(token string, expires time.Time) {
+				httpAddr, _ := flags.running.HTTPAdvertised() // the node has registered it
+				announce(cmd.OutOrStdout(), &flags.cfg, httpAddr, token, expires)
+			}
 			useHugePages(cmd.Context())
 			limitHeap(flags.cfg.MemoryLimit)
-			if flags.join.used(from, flags.cfg.DataDir) {
+			if flags.join.used(from, flags.cfg.DataDir) || flags.security.joins() {
 				return cmdutil.Explain(flags.serveFound(cmd.Context(), from), from)
 			}
 			return cmdutil.Explain(flags.serve(cmd.Context()), from)
@@ -257,13 +268,14 @@ func (f *nodeFlags) serve(ctx context.Context) error {
 
 // run runs a node until ctx ends, and connects it to signals and systemd.
 func (f *nodeFlags) run(n *node.Node, ctx context.Context) error {
+	f.running = n
 	again := make(chan os.Signal, 1)
 	signal.Notify(again, syscall.SIGINT, syscall.SIGTERM)
 	defer signal.Stop(again)
 	ended := make(chan struct{})
 	defer close(ended)
 	go hurry(ctx, again, ended, n.Hurry)
-	defer supervise(ctx, n, f.reload, f.cfg.Logger)()
+	defer supervise(ctx, n, func() error { return f.reload(n) }, f.cfg.Logger)()
 	return n.Run(ctx)
 }
 

@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"bytes"
 	"context"
 	"crypto/hmac"
 	"encoding/hex"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 // Headers of a request and an answer that are signed.
@@ -53,19 +55,29 @@ func Sign(secret []byte, nonce string, body []byte) string {
 }
 
 // Fetch asks a node for its cluster.
-func Fetch(ctx context.Context, addr string, secret []byte) (c Cluster, err error) {
+func Fetch(ctx context.Context, addr string, secret []byte) (Cluster, error) {
+	return FetchWith(ctx, dial.TCP(0), addr, secret)
+}
+
+// ErrSecured refuses a node without a certificate.
+var ErrSecured = errors.New("the cluster is secured: give this node --join-token (raftsman security join-token), or --tls-cert")
+
+// FetchWith is Fetch over the connections of open.
+func FetchWith(ctx context.Context, open dial.Func, addr string, secret []byte) (c Cluster, err error) {
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	where, nonce := addr+"/cluster.json", string(NewID())
 	req := adminclient.Request{Addr: addr, Path: "/cluster.json", Header: make(http.Header)}
 	req.Header.Set(HeaderNonce, nonce)
-	resp, err := adminclient.Once(dial.TCP(0)).Do(ctx, req, maxCluster)
+	resp, err := adminclient.Once(open).Do(ctx, req, maxCluster)
 	body := resp.Body
 	switch {
 	case err != nil:
 		return c, fmt.Errorf("%s: %w", where, err)
 	case resp.Code/100 == 3:
 		return c, fmt.Errorf("%s: a node does not redirect", where)
+	case resp.Code == http.StatusUnauthorized || bytes.Contains(body, []byte(tlsnet.PlaintextRefusal)):
+		return c, fmt.Errorf("%s: %w", addr, ErrSecured)
 	case resp.Code != http.StatusOK:
 		return c, fmt.Errorf("%s answered %s", where, resp.Status)
 	case len(secret) > 0 && !hmac.Equal([]byte(resp.Header.Get(HeaderSignature)), []byte(Sign(secret, nonce, body))):

@@ -38,12 +38,14 @@ type Target struct {
 // Options configure a node's client.
 type Options struct {
 	Target
-	SessionTTL time.Duration
-	FS         vfs.FS
-	DataDir    string // keeps the endpoints that DNS named last
-	Registerer prometheus.Registerer
-	Logger     *slog.Logger
-	Now        func() time.Time
+	// DialOptions replace how the client connects, Target.Dial included.
+	DialOptions []grpc.DialOption
+	SessionTTL  time.Duration
+	FS          vfs.FS
+	DataDir     string // keeps the endpoints that DNS named last
+	Registerer  prometheus.Registerer
+	Logger      *slog.Logger
+	Now         func() time.Time
 }
 
 // Client is a node's client of etcd, which follows changes of etcd's endpoints.
@@ -68,7 +70,10 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 		}
 		e.DiscoverySRV, c.stale = "", !current
 	}
-	if c.Client, err = newClient(e, opts.SessionTTL, c.handshakes(), grpc.WithChainUnaryInterceptor(observe)); err != nil {
+	if opts.DialOptions != nil {
+		e.Dial, e.CACert, e.Cert, e.Key = nil, "", "", ""
+	}
+	if c.Client, err = newClient(e, opts.SessionTTL, c.handshakes(), append(opts.DialOptions, grpc.WithChainUnaryInterceptor(observe))...); err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
 	c.warnOfCertificate()

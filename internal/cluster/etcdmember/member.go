@@ -7,10 +7,12 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
+	"os"
 	"reflect"
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -57,12 +59,15 @@ type Membership struct {
 	dir  *Dir
 	host string
 
-	published uint64 // Record.Starts as it is in etcd; belongs to Run
+	tls       *TLS        // nil: none; set before Run
+	peerTLS   atomic.Bool // see Record.PeerTLS
+	published uint64      // Record.Starts as it is in etcd; belongs to Run
 
-	mu     sync.Mutex
-	record Record
-	known  bool // the record is of a cluster
-	etcd   *embed.Etcd
+	mu      sync.Mutex
+	record  Record
+	known   bool // the record is of a cluster
+	etcd    *embed.Etcd
+	trusted []byte // the CAs that etcd was started with
 }
 
 // Open locks the data directory and reads what it belongs to.
@@ -111,6 +116,7 @@ func (m *Membership) update(change func(r *Record)) error {
 	r := m.record
 	r.Endpoints = slices.Clone(r.Endpoints)
 	change(&r)
+	r.PeerTLS = m.peerTLS.Load()
 	if m.known && reflect.DeepEqual(r, m.record) {
 		return nil
 	}
@@ -121,11 +127,15 @@ func (m *Membership) update(change func(r *Record)) error {
 	return nil
 }
 
-func (m *Membership) clientURL() url.URL { return m.url(m.cfg.ClientPort) }
-func (m *Membership) peerURL() url.URL   { return m.url(m.cfg.PeerPort) }
+func (m *Membership) clientURL() url.URL { return m.url(m.cfg.ClientPort, m.tls.strict()) }
+func (m *Membership) peerURL() url.URL   { return m.url(m.cfg.PeerPort, m.peerTLS.Load()) }
 
-func (m *Membership) url(port int) url.URL {
-	return url.URL{Scheme: "http", Host: net.JoinHostPort(m.host, strconv.Itoa(port))}
+func (m *Membership) url(port int, secured bool) url.URL {
+	u := url.URL{Scheme: "http", Host: net.JoinHostPort(m.host, strconv.Itoa(port))}
+	if secured {
+		u.Scheme = "https"
+	}
+	return u
 }
 
 // Identified notes the id that the cluster was found to have.
@@ -279,12 +289,17 @@ func (m *Membership) start(state, initial string) error {
 	cfg.InitialCluster, cfg.ClusterState, cfg.InitialClusterToken = initial, state, r.Token
 	cfg.AutoCompactionMode, cfg.AutoCompactionRetention = embed.CompactorModePeriodic, "1h"
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(newEtcdLog(m.log))
+	var trusted []byte
+	if m.tls != nil {
+		m.tls.Apply(cfg)
+		trusted, _ = os.ReadFile(m.tls.CA) // etcd reports an error
+	}
 	e, err := embed.StartEtcd(cfg)
 	if err != nil {
 		return fmt.Errorf("start etcd on %s and %s: %w", client.Host, peer.Host, err)
 	}
 	m.mu.Lock()
-	m.etcd = e
+	m.etcd, m.trusted = e, trusted
 	m.mu.Unlock()
 	return nil
 }
@@ -326,11 +341,12 @@ func (m *Membership) Close() error {
 // client makes a client of the cluster's etcd.
 func (m *Membership) client() (*clientv3.Client, error) {
 	r, _ := m.Record()
-	return clientOf(r.Endpoints)
+	return m.clientOf(r.Endpoints)
 }
 
-func clientOf(endpoints []string) (*clientv3.Client, error) {
+func (m *Membership) clientOf(endpoints []string) (*clientv3.Client, error) {
 	return clientv3.New(clientv3.Config{
 		Endpoints: endpoints, DialTimeout: dialTimeout, DialKeepAliveTime: dialTimeout, DialKeepAliveTimeout: dialTimeout, Logger: zap.NewNop(),
+		DialOptions: m.tls.DialOptions(nil),
 	})
 }

@@ -39,6 +39,8 @@ type Record struct {
 	// Former is the name of a member whose data this directory has lost, until there is
 	// another one.
 	Former string `json:"former,omitempty"`
+	// PeerTLS says that the member's peer URL is https.
+	PeerTLS bool `json:"peer_tls,omitempty"`
 	// Starts counts the member's restarts, which the others witness (rollback.go).
 	Starts uint64 `json:"starts,omitempty"`
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"sync"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -16,6 +17,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -57,9 +59,8 @@ func (m *Membership) askOthers(ctx context.Context, r Record) (all []testimony) 
 		asking sync.WaitGroup
 		mu     sync.Mutex
 	)
-	here := m.clientURL()
 	for _, endpoint := range r.Endpoints {
-		if endpoint == here.String() {
+		if m.isHere(endpoint) {
 			continue
 		}
 		asking.Go(func() {
@@ -78,7 +79,7 @@ func (m *Membership) ask(ctx context.Context, endpoint, name string) (t testimon
 	if !listens(ctx, endpoint) { // the etcd client would wait for it
 		return t, false
 	}
-	cli, err := clientOf([]string{endpoint})
+	cli, err := m.clientOf([]string{endpoint})
 	if err != nil {
 		return t, false
 	}
@@ -91,7 +92,7 @@ func (m *Membership) ask(ctx context.Context, endpoint, name string) (t testimon
 	if mine == nil {
 		return t, false
 	}
-	t.voters, t.clientURLs, t.match = voters(list.Members), mine.ClientURLs, matchOf(ctx, endpoint, mine)
+	t.voters, t.clientURLs, t.match = voters(list.Members), mine.ClientURLs, m.matchOf(ctx, endpoint, mine)
 	if got, err := cli.Get(ctx, m.startsKey(name), clientv3.WithSerializable()); err == nil && len(got.Kvs) > 0 {
 		t.starts, _ = strconv.ParseUint(string(got.Kvs[0].Value), 10, 64) // nonsense proves nothing
 	}
@@ -109,12 +110,14 @@ func listens(ctx context.Context, endpoint string) bool {
 
 // matchOf reads from a leader's raft status how far it has replicated to a member. It is 0
 // if the endpoint does not lead or does not say.
-func matchOf(ctx context.Context, endpoint string, member *etcdserverpb.Member) uint64 {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, endpoint+"/debug/vars", nil)
+func (m *Membership) matchOf(ctx context.Context, endpoint string, member *etcdserverpb.Member) uint64 {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.Replace(endpoint, "https://", "http://", 1)+"/debug/vars", nil) // the dialer adds TLS
 	if err != nil {
 		return 0
 	}
-	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	transport := dial.HTTP(m.tls.dial(nil))
+	transport.DisableKeepAlives = true
+	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return 0
 	}

@@ -39,7 +39,13 @@ func (m *Membership) Run(ctx context.Context) error {
 	defer cli.Close()
 	next := time.NewTimer(0)
 	defer next.Stop()
-	blocked := time.Time{}
+	var blocked, newCAs time.Time
+	var checkCAs <-chan time.Time
+	if m.tls != nil {
+		tick := time.NewTicker(upkeepSoon)
+		defer tick.Stop()
+		checkCAs = tick.C
+	}
 	for {
 		m.mu.Lock()
 		e := m.etcd
@@ -63,12 +69,19 @@ func (m *Membership) Run(ctx context.Context) error {
 				return err
 			}
 			continue
+		case <-checkCAs:
+			if err := m.followCAs(&newCAs); err != nil {
+				return err
+			}
+			continue
 		case <-next.C:
 		}
 		busy, err := m.upkeep(ctx, cli)
 		switch {
 		case ctx.Err() != nil:
 			return nil
+		case errors.Is(err, errNotRestarted):
+			return err
 		case err == nil:
 			blocked = time.Time{}
 		case blocked.IsZero():
@@ -141,6 +154,8 @@ func (m *Membership) take(ctx context.Context, cli *clientv3.Client, members []*
 		}
 		m.log.Info("this node's etcd member was promoted to a voter", "member", r.Member, "members", len(members))
 		return true, nil
+	case m.tls.strict() && !m.peerTLS.Load():
+		return true, m.movePeerToTLS(ctx, cli, mine.ID)
 	case !slices.Equal(mine.PeerURLs, []string{m.peerURLText()}):
 		if _, err := cli.MemberUpdate(ctx, mine.ID, []string{m.peerURLText()}); err != nil {
 			return false, fmt.Errorf("tell etcd this node's new address: %w", err)
@@ -395,12 +410,11 @@ func (m *Membership) extend(ctx context.Context, cli *clientv3.Client) error {
 func (m *Membership) runsAt(ctx context.Context, patience time.Duration, name string, endpoints []string) string {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	here := m.clientURL()
 	for _, e := range endpoints {
-		if e == here.String() {
+		if m.isHere(e) {
 			continue
 		}
-		cli, err := clientOf([]string{e})
+		cli, err := m.clientOf([]string{e})
 		if err != nil {
 			continue
 		}
@@ -443,6 +457,9 @@ func (m *Membership) retire(ctx context.Context, cli *clientv3.Client, gone *etc
 func (m *Membership) leave() error {
 	m.log.Info("this node is decommissioned and continues as an etcd client")
 	m.stop()
+	m.mu.Lock()
+	m.trusted = nil
+	m.mu.Unlock()
 	if err := m.update(func(r *Record) { r.Member = "" }); err != nil {
 		return err
 	}

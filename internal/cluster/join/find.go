@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
+	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 // host is the address of this machine that the others see.
@@ -27,8 +29,14 @@ func (s *Session) host(ctx context.Context) (string, error) {
 	if record, known := s.member.Record(); known && !s.opts.Discover {
 		return record.Host, nil
 	}
+	if !s.opts.Discover && s.opts.Host != "" {
+		return s.opts.Host, nil
+	}
 	place, err := discovery.AwaitPlace(ctx, s.discovery())
 	if err != nil {
+		if !s.opts.Discover {
+			return "", fmt.Errorf("choose this node's address with --peer-addr: %w", err)
+		}
 		return "", fmt.Errorf("--discover: %w", err)
 	}
 	return place.Addr.Addr().String(), nil
@@ -45,7 +53,7 @@ func (s *Session) discovery() discovery.Options {
 func (s *Session) look(ctx context.Context) error {
 	opts := discovery.LookOptions{Options: s.discovery(), Timing: discovery.DefaultTiming(s.opts.Timeout), Only: s.opts.ClusterID, Pause: s.pause(ctx)}
 	if s.opts.Bootstrap {
-		opts.Maker = s.member
+		opts.Maker = maker{s}
 	}
 	out, err := discovery.Look(ctx, opts)
 	if err != nil {
@@ -92,12 +100,22 @@ func (s *Session) explain(err error) error {
 // fetch gets from a node how to reach the cluster, and notes it. clusterID is what
 // it has to be, if that is known.
 func (s *Session) fetch(ctx context.Context, addr, clusterID string) error {
+	if err := s.secure(ctx, addr); err != nil {
+		return err
+	}
+	open := dial.TCP(0)
+	if s.tls != nil {
+		open = s.tls.Keyring.Dial(open, tlsnet.Target{Plaintext: s.tls.Plaintext})
+	}
 	var c discovery.Cluster
 	deadline := time.Now().Add(s.opts.Timeout)
 	for {
 		var err error
-		if c, err = discovery.Fetch(ctx, addr, s.opts.Secret); err == nil {
+		if c, err = discovery.FetchWith(ctx, open, addr, s.opts.Secret); err == nil {
 			break
+		}
+		if errors.Is(err, discovery.ErrSecured) {
+			return err
 		}
 		if ctx.Err() != nil || time.Now().After(deadline) {
 			return fmt.Errorf("%s did not respond for %v: %w. Check that this is a node's HTTP address and reachable, or name another node: --join HOST:PORT", addr, s.opts.Timeout, err)
@@ -119,6 +137,9 @@ func (s *Session) fetch(ctx context.Context, addr, clusterID string) error {
 		if u, err := url.Parse(e); err == nil && local(u.Hostname()) && !local(hostOf(addr)) {
 			return fmt.Errorf("%s reaches etcd at %s, which other machines can't: start it with --etcd-endpoints that all nodes reach, or give this node --etcd-endpoints", addr, e)
 		}
+	}
+	if err := s.tls.Check(); err != nil && c.OwnEtcd {
+		return err
 	}
 	s.opts.Logger.Info("found the cluster", "cluster", c.Cluster, "id", c.ClusterID, "through", addr, "nodes", len(c.Nodes), "etcd", strings.Join(c.Etcd, ","))
 	return s.member.Joined(c.ClusterID, c.OwnEtcd, c.Etcd)

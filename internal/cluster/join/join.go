@@ -28,6 +28,14 @@ type Options struct {
 	Logger                   *slog.Logger
 	Registerer               prometheus.Registerer
 
+	// Secure gets the node its certificate, for the address host. via is the HTTP address of a node
+	// of the cluster, or empty. It may be called again, after Unsecure. nil: security is off.
+	Secure func(ctx context.Context, host, via string) (*etcdmember.TLS, error)
+	// Unsecure discards the CA of a cluster that this node began to create, and gave up.
+	Unsecure func() error
+	// Host is where the first node of a cluster listens without Discover; empty: as with it.
+	Host string
+
 	Discover, Bootstrap, Discoverable bool
 	Via, Group, Interface             string
 	Timeout, TestDelay                time.Duration
@@ -53,7 +61,8 @@ type Session struct {
 	member   *etcdmember.Membership // nil for a node that was told where etcd is
 	addr     netip.Addr             // that others see, or saw at the last start
 	listenOn string
-	lastEtcd uint64 // cluster id of the etcd that the node knew last; 0: none
+	tls      *etcdmember.TLS // nil: none
+	lastEtcd uint64          // cluster id of the etcd that the node knew last; 0: none
 	outcome  discovery.Outcome
 	answerer *discovery.Answerer // may be nil
 	node     atomic.Pointer[Node]
@@ -67,7 +76,7 @@ func Open(ctx context.Context, opts Options) (*Session, error) {
 	case err != nil:
 	case opts.EtcdGiven && record != nil && record.OwnEtcd:
 		err = ErrOwnEtcd
-	case opts.Discover || opts.Via != "" || record != nil && !opts.EtcdGiven:
+	case opts.Discover || !opts.EtcdGiven && (opts.Via != "" || record != nil || opts.Bootstrap && opts.ClusterID == ""):
 		err = s.enter(ctx)
 	}
 	if err == nil && (opts.Discover || opts.Discoverable) {
@@ -105,12 +114,60 @@ func (s *Session) enter(ctx context.Context) error {
 	s.member.Listen(s.listenOn)
 	switch {
 	case known:
+		if err := s.secure(ctx, o.Via); err != nil {
+			return err
+		}
 		return s.member.Restart(ctx)
 	case o.Via != "":
 		return s.fetch(ctx, o.Via, "")
+	case o.Discover:
+		return s.look(ctx)
 	}
-	return s.look(ctx)
+	if err := (maker{s}).Make(ctx); err != nil {
+		return err
+	}
+	o.Logger.Info("this node is the first of a new cluster", "cluster", o.Cluster)
+	return s.member.Open()
 }
+
+func (s *Session) secure(ctx context.Context, via string) (err error) {
+	if s.opts.Secure != nil {
+		s.tls, err = s.opts.Secure(ctx, s.listenOn, via)
+	}
+	if err == nil && s.Record().OwnEtcd {
+		err = s.tls.Check()
+	}
+	s.member.Secure(s.tls)
+	return err
+}
+
+// maker creates a cluster: its CA, if it is secured, and its etcd.
+type maker struct{ s *Session }
+
+// Make implements discovery.Maker.
+func (m maker) Make(ctx context.Context) error {
+	if err := m.s.secure(ctx, ""); err != nil {
+		return err
+	}
+	if err := m.s.tls.Check(); err != nil {
+		return err
+	}
+	return m.s.member.Make(ctx)
+}
+
+// Open implements discovery.Maker.
+func (m maker) Open() error { return m.s.member.Open() }
+
+// Discard implements discovery.Maker.
+func (m maker) Discard() error {
+	if err := m.s.member.Discard(); err != nil || m.s.opts.Unsecure == nil {
+		return err
+	}
+	return m.s.opts.Unsecure()
+}
+
+// EtcdIsCurrent is false until the node's etcd member has taken up new CAs.
+func (s *Session) EtcdIsCurrent() bool { return s.member == nil || s.member.TrustsCurrentCAs() }
 
 // Host is the address of this machine that the other nodes see, or "" if the node was told
 // where etcd is.

@@ -4,23 +4,30 @@ package adminclient
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
 )
 
 // Client is safe for concurrent use.
-type Client struct{ http *http.Client }
+type Client struct {
+	http *http.Client
+	// Of Secured.
+	https         bool
+	authorization func() (string, error)
+}
 
 // New returns a client for nodes at their own addresses. It follows no redirects.
 func New(transport *http.Transport) *Client {
-	return &Client{&http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
+	return &Client{http: &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}}
 }
 
 // Once is New for rare requests. It keeps no connection open.
@@ -35,7 +42,17 @@ func Once(open dial.Func) *Client {
 func Proxied(open dial.Func) *Client {
 	transport := dial.HTTP(open)
 	transport.Proxy = http.ProxyFromEnvironment
-	return &Client{&http.Client{Transport: transport}}
+	return &Client{http: &http.Client{Transport: transport}}
+}
+
+// Secured is Proxied with TLS for addresses that name no scheme. It follows no redirects, and sends
+// the Authorization header, if that is not empty, only over TLS.
+func Secured(open dial.Func, cfg *tls.Config, authorization func() (string, error)) *Client {
+	transport := dial.HTTP(open)
+	transport.Proxy, transport.TLSClientConfig = http.ProxyFromEnvironment, cfg
+	c := New(transport)
+	c.https, c.authorization = true, authorization
+	return c
 }
 
 // Close closes idle connections.
@@ -55,6 +72,9 @@ type AddressError struct{ error }
 
 // Open sends a request. The caller closes the response's body.
 func (c *Client) Open(ctx context.Context, r Request) (*http.Response, error) {
+	if c.https && !strings.Contains(r.Addr, "://") {
+		r.Addr = "https://" + r.Addr
+	}
 	u, err := dial.URL(r.Addr, r.Path)
 	if err != nil {
 		return nil, AddressError{err}
@@ -64,6 +84,15 @@ func (c *Client) Open(ctx context.Context, r Request) (*http.Response, error) {
 		return nil, AddressError{err}
 	}
 	maps.Copy(req.Header, r.Header)
+	if c.authorization != nil && req.URL.Scheme == "https" {
+		value, err := c.authorization()
+		if err != nil {
+			return nil, err
+		}
+		if value != "" {
+			req.Header.Set("Authorization", value)
+		}
+	}
 	req.Header.Set(guard.HeaderProgram, "raftsman")
 	if r.ContentType != "" {
 		req.Header.Set("Content-Type", r.ContentType)

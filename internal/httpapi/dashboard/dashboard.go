@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
@@ -34,6 +35,10 @@ type Options struct {
 	// Known says whether the node may be called by a host's name, which is in small
 	// letters. Default: by none but localhost, and by addresses.
 	Known guard.Hosts
+	// Gate authorizes the caller in a request's context. Default: security is off.
+	Gate *access.Gate
+	// Dial connects to the Kafka and HTTP ports of nodes, as this node. Default: TCP.
+	Dial dial.Func
 	// Gatherer holds the node's metrics. Default: nothing is measured.
 	Gatherer prometheus.Gatherer
 	// Now is the clock. Default: time.Now.
@@ -78,14 +83,17 @@ func New(opts Options) (*Dashboard, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
+	if opts.Dial == nil {
+		opts.Dial = dial.TCP(time.Second)
+	}
 	files, page, err := staticFiles()
 	if err != nil {
 		return nil, err
 	}
-	transport := dial.HTTP(dial.TCP(pollTimeout))
+	transport := dial.HTTP(opts.Dial)
 	transport.MaxIdleConnsPerHost, transport.IdleConnTimeout = 1, 10*time.Second
 	d := &Dashboard{
-		opts: opts, files: files, page: page, kafka: newKafkaSide(opts.Brokers, opts.Now),
+		opts: opts, files: files, page: page, kafka: newKafkaSide(opts.Brokers, opts.Dial, opts.Now),
 		client: adminclient.New(transport),
 		hub:    hub{watchers: make(map[*watcher]struct{}), wake: make(chan struct{}, 1), done: make(chan struct{})},
 	}

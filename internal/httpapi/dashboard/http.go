@@ -19,7 +19,9 @@ func (d *Dashboard) routes() *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", d.static)
 	mux.HandleFunc("GET /ui/", d.static)
-	data := func(pattern string, f http.HandlerFunc) { mux.HandleFunc("GET "+pattern, d.guard(f)) }
+	data := func(pattern string, f http.HandlerFunc) {
+		mux.HandleFunc("GET "+pattern, d.guard(d.authorized(pattern, f)))
+	}
 	data("/api/dashboard/events", d.events)
 	data("/api/dashboard/state", d.once)
 	data("/api/dashboard/figures", func(w http.ResponseWriter, _ *http.Request) {
@@ -99,14 +101,15 @@ func (d *Dashboard) shared(parse func(r *http.Request) (key string, q question, 
 			w.Header().Set("Retry-After", "2")
 			refuse(w, http.StatusServiceUnavailable, err.Error(), "raftsman cluster health says what is wrong")
 		default:
-			reply(w, http.StatusOK, value)
+			reply(w, http.StatusOK, d.viewer(r.Context()).reduce(value))
 		}
 	}
 }
 
 // events sends messages until the client goes or the node stops.
 func (d *Dashboard) events(w http.ResponseWriter, r *http.Request) {
-	watcher := d.hub.join()
+	viewer := d.viewer(r.Context())
+	watcher := d.hub.join(viewer.filter())
 	if watcher == nil {
 		d.tooMany(w)
 		return
@@ -126,7 +129,7 @@ func (d *Dashboard) events(w http.ResponseWriter, r *http.Request) {
 		case <-d.hub.done:
 			return
 		case body := <-watcher.c:
-			if rc.SetWriteDeadline(time.Now().Add(sendTimeout)) != nil {
+			if !viewer.mayWatch() || rc.SetWriteDeadline(time.Now().Add(sendTimeout)) != nil {
 				return
 			}
 			if _, err := fmt.Fprintf(w, "data: %s\n\n", body); err != nil || rc.Flush() != nil {
@@ -138,7 +141,7 @@ func (d *Dashboard) events(w http.ResponseWriter, r *http.Request) {
 
 // once sends the whole state.
 func (d *Dashboard) once(w http.ResponseWriter, r *http.Request) {
-	watcher := d.hub.join()
+	watcher := d.hub.join(d.viewer(r.Context()).filter())
 	if watcher == nil {
 		d.tooMany(w)
 		return

@@ -20,6 +20,20 @@ const (
 type watcher struct {
 	c     chan []byte
 	whole bool // the next message has to be the whole state; guarded by hub.mu
+
+	// filter reduces a state to what the watcher may see; nil: all of it. Such a watcher gets
+	// messages of its own, from last, which hub.mu guards.
+	filter func(items) items
+	last   items
+}
+
+// see returns the watcher's share of a state.
+func (w *watcher) see(state items) items {
+	if w.filter == nil {
+		return state
+	}
+	w.last = w.filter(state)
+	return w.last
 }
 
 // hub hands messages to those who watch.
@@ -40,17 +54,17 @@ type hub struct {
 
 // join adds a watcher, who gets the last state if that is of now, else the next;
 // nil: there are too many, or the node stops.
-func (h *hub) join() *watcher {
+func (h *hub) join(filter func(items) items) *watcher {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed || len(h.watchers) >= maxWatchers {
 		return nil
 	}
-	w := &watcher{c: make(chan []byte, behind), whole: true}
+	w := &watcher{c: make(chan []byte, behind), whole: true, filter: filter}
 	h.watchers[w] = struct{}{}
 	if age := time.Since(h.madeAt); h.last != nil && age < time.Duration(h.made.Within)*time.Millisecond {
 		m := h.made
-		m.Reset, m.Age, m.Set, m.Points = true, age.Milliseconds(), whole(h.last), h.points[:len(h.points)-h.drawn]
+		m.Reset, m.Age, m.Set, m.Points = true, age.Milliseconds(), whole(w.see(h.last)), h.points[:len(h.points)-h.drawn]
 		w.c <- encode(m)
 		w.whole = false
 	}
@@ -116,29 +130,34 @@ func (h *hub) tell(now items, at time.Time, page string, began time.Time) {
 	changes.Set, changes.Del = diff(h.last, now)
 	changes.Points = h.points[len(h.points)-h.drawn:]
 	h.last, h.drawn = now, 0
-	var delta, all []byte // made when the first one wants it
+	all := func(w *watcher) []byte {
+		m := h.made
+		m.Reset, m.Set, m.Points = true, whole(w.see(now)), h.points
+		return encode(m)
+	}
+	// Those who see everything share their messages, which are made when the first one wants them.
+	sharedAll := sync.OnceValue(func() []byte { return all(new(watcher)) })
+	sharedDelta := sync.OnceValue(func() []byte { return encode(changes) })
 	for w := range h.watchers {
-		var body []byte
-		if w.whole || len(w.c) == cap(w.c) {
-			if all == nil {
-				m := h.made
-				m.Reset, m.Set, m.Points = true, whole(now), h.points
-				all = encode(m)
+		reset := w.whole || len(w.c) == cap(w.c)
+		for reset && len(w.c) > 0 { // nobody else sends: there is room then
+			select {
+			case <-w.c:
+			default:
 			}
-			body, w.whole = all, false
-			for len(w.c) > 0 { // nobody else sends: there is room then
-				select {
-				case <-w.c:
-				default:
-				}
-			}
-		} else {
-			if delta == nil {
-				delta = encode(changes)
-			}
-			body = delta
 		}
-		w.c <- body
+		switch w.whole = false; {
+		case reset && w.filter == nil:
+			w.c <- sharedAll()
+		case reset:
+			w.c <- all(w)
+		case w.filter == nil:
+			w.c <- sharedDelta()
+		default:
+			own, before := changes, w.last
+			own.Set, own.Del = diff(before, w.see(now))
+			w.c <- encode(own)
+		}
 	}
 }
 

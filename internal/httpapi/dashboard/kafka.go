@@ -29,6 +29,7 @@ type unknownError struct{ error }
 // kafkaSide asks the cluster as a Kafka client does.
 type kafkaSide struct {
 	brokers func() []string
+	dial    dial.Func
 	now     func() time.Time
 	places  chan struct{}
 
@@ -46,8 +47,8 @@ type kept struct {
 	until time.Time
 }
 
-func newKafkaSide(brokers func() []string, now func() time.Time) *kafkaSide {
-	return &kafkaSide{brokers: brokers, now: now, places: make(chan struct{}, askAtOnce), kept: make(map[string]*kept)}
+func newKafkaSide(brokers func() []string, open dial.Func, now func() time.Time) *kafkaSide {
+	return &kafkaSide{brokers: brokers, dial: open, now: now, places: make(chan struct{}, askAtOnce), kept: make(map[string]*kept)}
 }
 
 func (k *kafkaSide) close() {
@@ -156,7 +157,7 @@ func (k *kafkaSide) admin() (*kadm.Client, error) {
 		if err != nil {
 			return nil, err
 		}
-		if k.client, err = dial.Kafka(dial.TCP(time.Second), opts...); err != nil {
+		if k.client, err = dial.Kafka(k.dial, opts...); err != nil {
 			return nil, fmt.Errorf("make a Kafka client: %w", err)
 		}
 	}

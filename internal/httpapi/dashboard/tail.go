@@ -142,7 +142,7 @@ func (k *kafkaSide) read(ctx context.Context, topic string, from map[int32]kgo.O
 	if err != nil {
 		return err
 	}
-	client, err := dial.Kafka(dial.TCP(time.Second), opts...)
+	client, err := dial.Kafka(k.dial, opts...)
 	if err != nil {
 		return fmt.Errorf("make a Kafka client: %w", err)
 	}

@@ -14,10 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/dial"
 )
 
-const (
-	adminDial  = 2 * time.Second
-	adminRetry = 8 * time.Second // of what the cluster may be able to answer soon
-)
+const adminRetry = 8 * time.Second // of what the cluster may be able to answer soon
 
 // admin asks for what others have: groups of their coordinators, offsets of
 // partitions' leaders.
@@ -26,8 +23,7 @@ type admin struct {
 	kgo *kgo.Client
 }
 
-func newAdmin(self string, own func() net.Conn) (*admin, error) {
-	others := dial.TCP(adminDial)
+func newAdmin(self string, own func() net.Conn, others dial.Func) (*admin, error) {
 	open := func(ctx context.Context, addr string) (net.Conn, error) {
 		if addr == self {
 			return own(), nil

@@ -8,8 +8,11 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"connectrpc.com/grpchealth"
 
 	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
 )
 
@@ -20,11 +23,13 @@ const (
 
 // admission stands before the services.
 type admission struct {
-	limits  Limits
-	hosts   guard.Hosts
-	errors  *connect.ErrorWriter
-	calls   chan struct{}
-	streams chan struct{}
+	limits Limits
+	hosts  guard.Hosts
+	errors *connect.ErrorWriter
+	// identify authenticates a request; nil on a gateway, whose nodes do.
+	identify func(*http.Request) (auth.Caller, error)
+	calls    chan struct{}
+	streams  chan struct{}
 }
 
 func newAdmission(limits Limits, self func() string) *admission {
@@ -43,6 +48,14 @@ func (g *admission) wrap(next http.Handler) http.Handler {
 		if r.Method == http.MethodOptions { // of a page that may call: its browser asks first
 			w.WriteHeader(http.StatusNoContent)
 			return
+		}
+		if g.identify != nil && !strings.HasPrefix(r.URL.Path, "/"+grpchealth.HealthV1ServiceName+"/") {
+			caller, err := g.identify(r)
+			if err != nil {
+				g.refuse(w, r, explained(err))
+				return
+			}
+			r = r.WithContext(auth.WithCaller(r.Context(), caller))
 		}
 		places := g.calls
 		if isStream(r) {
@@ -114,6 +127,9 @@ func (p *paced) Unwrap() http.ResponseWriter { return p.ResponseWriter }
 
 // refuse answers in the protocol of the one who asks.
 func (g *admission) refuse(w http.ResponseWriter, r *http.Request, err *connect.Error) {
+	if err.Code() == connect.CodeUnauthenticated {
+		w.Header().Set("WWW-Authenticate", access.Challenge)
+	}
 	if g.errors.IsSupported(r) {
 		_ = g.errors.Write(w, r, err) // an error means that the client has gone
 		return
@@ -121,6 +137,8 @@ func (g *admission) refuse(w http.ResponseWriter, r *http.Request, err *connect.
 	status := http.StatusForbidden
 	if err.Code() == connect.CodeResourceExhausted {
 		status = http.StatusTooManyRequests
+	} else if err.Code() == connect.CodeUnauthenticated {
+		status = http.StatusUnauthorized
 	}
 	http.Error(w, err.Message(), status)
 }
@@ -144,7 +162,7 @@ func (g *admission) admit(w http.ResponseWriter, r *http.Request) *connect.Error
 	h.Set("Access-Control-Allow-Origin", origin)
 	h.Add("Vary", "Origin")
 	h.Set("Access-Control-Allow-Methods", "GET, POST")
-	h.Set("Access-Control-Allow-Headers", "Content-Type, Connect-Protocol-Version, Connect-Timeout-Ms, Grpc-Timeout, X-Grpc-Web, X-User-Agent")
+	h.Set("Access-Control-Allow-Headers", "Authorization, Content-Type, Connect-Protocol-Version, Connect-Timeout-Ms, Grpc-Timeout, X-Grpc-Web, X-User-Agent")
 	h.Set("Access-Control-Expose-Headers", "Grpc-Status, Grpc-Message, Grpc-Status-Details-Bin, "+HeaderAnswered+", "+HeaderWritten)
 	h.Set("Access-Control-Max-Age", "600")
 	return nil

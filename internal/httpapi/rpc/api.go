@@ -13,9 +13,14 @@ import (
 	"connectrpc.com/grpchealth"
 	"connectrpc.com/grpcreflect"
 
+	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/tracing"
 )
 
@@ -41,8 +46,8 @@ type Backend interface {
 	// TopicsChanged returns a channel that is closed at the next change of topics,
 	// leaders, replicas in sync or live nodes. Take it before looking.
 	TopicsChanged() <-chan struct{}
-	// Connect opens a connection to the node's own Kafka server.
-	Connect() net.Conn
+	// Connect opens a connection to the node's own Kafka server, with a caller's rights.
+	Connect(auth.Caller) net.Conn
 	// Peer says how a node can be reached.
 	Peer(node int32) Peer
 }
@@ -86,6 +91,10 @@ type Options struct {
 	// Kafka is the address by which the node's own Kafka server is known to clients of
 	// its first listener.
 	Kafka string
+	// Access authenticates callers, and authorizes them by the rules in rules.go. Default: security is off.
+	Access access.HTTP
+	// Dial connects to the Kafka and HTTP ports of other nodes, as this node. Default: TCP.
+	Dial dial.Func
 	// Ready says why the node does not serve, or nil. Default: always ready.
 	Ready  func() error
 	Limits Limits
@@ -96,6 +105,7 @@ type Options struct {
 // Gateway has the services of a node.
 type Gateway struct {
 	backend   Backend
+	gate      *access.Gate
 	log       *slog.Logger
 	asker     *asker
 	admin     *admin
@@ -119,19 +129,28 @@ func New(opts Options) (*Gateway, error) {
 	if opts.Ready == nil {
 		opts.Ready = func() error { return nil }
 	}
+	if opts.Dial == nil {
+		opts.Dial = dial.TCP(peerDial)
+	}
 	opts.Limits.setDefaults()
-	g := &Gateway{backend: opts.Backend, log: opts.Logger, asker: &asker{connect: opts.Backend.Connect}, tracer: opts.Tracer}
+	g := &Gateway{backend: opts.Backend, gate: opts.Access.Gate, log: opts.Logger, asker: &asker{connect: opts.Backend.Connect}, tracer: opts.Tracer}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.memory = newMemory(opts.Limits.ReadMemory)
-	g.peers = newPeers(g.backend)
-	g.producers = newProducers(g.initProducer)
+	g.peers = newPeers(g.backend, opts.Dial)
+	g.producers = newProducers(func(ctx context.Context) (*v1.Producer, error) { return g.initProducer(auth.WithCaller(ctx, g.self())) })
 	g.admission = newAdmission(opts.Limits, func() string { return opts.Backend.Peer(opts.Backend.NodeID()).HTTP })
+	g.admission.identify = opts.Access.Identify
 	var err error
-	if g.admin, err = newAdmin(opts.Kafka, opts.Backend.Connect); err != nil {
+	if g.admin, err = newAdmin(opts.Kafka, func() net.Conn { return opts.Backend.Connect(g.self()) }, opts.Dial); err != nil {
 		return nil, err
 	}
 	g.handler = g.admission.wrap(g.routes(opts))
 	return g, nil
+}
+
+// self is the node as a caller.
+func (g *Gateway) self() auth.Caller {
+	return auth.Caller{Principal: pki.NodeIdentity(g.backend.NodeID()).Principal(), Entry: access.EntryHTTP, Role: auth.Node}
 }
 
 // Close ends all streams and lets go of connections. Handlers are to be waited for
@@ -202,7 +221,7 @@ func (c checker) Check(_ context.Context, req *grpchealth.CheckRequest) (*grpche
 	return &grpchealth.CheckResponse{Status: grpchealth.StatusServing}, nil
 }
 
-// answers says in each response who answered, and bounds calls in time.
+// answers authorizes calls, bounds them in time, and says in each response who answered.
 type answers struct{ g *Gateway }
 
 // WrapUnary implements connect.Interceptor.
@@ -210,7 +229,7 @@ func (a *answers) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		resp, err := next(ctx, req)
+		resp, err := a.g.guarded(ctx, req, next)
 		self := strconv.Itoa(int(a.g.backend.NodeID()))
 		if err != nil {
 			e := explained(err)
@@ -234,7 +253,7 @@ func (a *answers) WrapStreamingClient(next connect.StreamingClientFunc) connect.
 // WrapStreamingHandler implements connect.Interceptor.
 func (a *answers) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
-		if err := next(ctx, conn); err != nil {
+		if err := next(ctx, a.g.guardStream(ctx, conn)); err != nil {
 			return explained(err)
 		}
 		return nil

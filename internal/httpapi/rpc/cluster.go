@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
@@ -75,7 +76,7 @@ func node(n *health.Node, v *cluster.View) *v1.Node {
 }
 
 // DescribeNode implements the service.
-func (h nodes) DescribeNode(_ context.Context, req *connect.Request[v1.DescribeNodeRequest]) (*connect.Response[v1.DescribeNodeResponse], error) {
+func (h nodes) DescribeNode(ctx context.Context, req *connect.Request[v1.DescribeNodeRequest]) (*connect.Response[v1.DescribeNodeResponse], error) {
 	s, id := h.g.backend.Snapshot(), req.Msg.Node
 	i := slices.IndexFunc(s.Nodes, func(n health.Node) bool { return n.Node.Node == id })
 	if i < 0 {
@@ -83,7 +84,7 @@ func (h nodes) DescribeNode(_ context.Context, req *connect.Request[v1.DescribeN
 	}
 	resp := &v1.DescribeNodeResponse{Node: node(&s.Nodes[i], s.View)}
 	for j := range s.Partitions {
-		if p := &s.Partitions[j]; slices.Contains(p.Replicas, id) {
+		if p := &s.Partitions[j]; slices.Contains(p.Replicas, id) && h.g.sees(ctx, auth.Describe, auth.Topic(p.Topic)) {
 			resp.Replicas = append(resp.Replicas, &v1.NodeReplica{
 				Topic: p.Topic, Partition: p.Partition, Leads: p.Leader == id, InSync: slices.Contains(p.InSync, id),
 			})

@@ -12,6 +12,8 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -82,6 +84,9 @@ func (r *reading) run(ctx context.Context) error {
 	since := make(map[int32]time.Time) // when a partition lost its reader, and made no progress
 	var last error
 	for {
+		if err := r.g.gate.Check(new(auth.CallerOf(ctx))); errors.As(err, new(*access.LoginError)) {
+			return err
+		}
 		changed := r.g.backend.TopicsChanged()
 		groups, left, err := r.spread(idle)
 		if err != nil {
@@ -208,7 +213,7 @@ func (r *reading) readThere(ctx context.Context, node int32, parts []int32) erro
 	defer stop()
 	late := time.AfterFunc(firstReply, stop)
 	defer late.Stop()
-	stream, err := client.Consume(slow, forwarded(&v1.ConsumeRequest{
+	stream, err := client.Consume(slow, forwarded(ctx, &v1.ConsumeRequest{
 		Topic: r.topic, Partitions: parts, Text: r.text,
 		Position: &v1.Position{From: &v1.Position_Offsets{Offsets: &v1.Offsets{Offsets: r.positions(parts)}}},
 	}, r.hops))

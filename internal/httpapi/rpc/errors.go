@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
@@ -21,6 +22,12 @@ func explained(err error) *connect.Error {
 	var known *connect.Error
 	if errors.As(err, &known) {
 		return known
+	}
+	if errors.As(err, new(*access.LoginError)) {
+		return connect.NewError(connect.CodeUnauthenticated, err)
+	}
+	if errors.As(err, new(*access.DeniedError)) {
+		return connect.NewError(connect.CodePermissionDenied, err)
 	}
 	for _, e := range []struct {
 		is     error
@@ -58,6 +65,8 @@ func explained(err error) *connect.Error {
 		{kerr.RebalanceInProgress, connect.CodeFailedPrecondition, "the group has members: stop them first"},
 		{kerr.IllegalGeneration, connect.CodeFailedPrecondition, "the group has members: stop them first"},
 		{kerr.TopicAuthorizationFailed, connect.CodePermissionDenied, ""},
+		{kerr.ClusterAuthorizationFailed, connect.CodePermissionDenied, ""},
+		{kerr.ThrottlingQuotaExceeded, connect.CodeResourceExhausted, "retry later"},
 		{kerr.OutOfOrderSequenceNumber, connect.CodeFailedPrecondition, "a sequence number was left out, or is older than the last five requests; take a new producer id"},
 		{kerr.InvalidProducerEpoch, connect.CodeFailedPrecondition, "take a new producer id"},
 		{kerr.UnknownServerError, connect.CodeInternal, "the node's log says more"},

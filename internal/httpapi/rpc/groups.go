@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
@@ -23,6 +24,9 @@ func (h groups) ListGroups(ctx context.Context, _ *connect.Request[v1.ListGroups
 	}
 	resp := &v1.ListGroupsResponse{}
 	for _, l := range listed.Sorted() {
+		if !h.g.sees(ctx, auth.Describe, auth.Cluster()) && !h.g.sees(ctx, auth.Describe, auth.Group(l.Group)) {
+			continue
+		}
 		resp.Groups = append(resp.Groups, &v1.GroupSummary{Group: l.Group, State: l.State, ProtocolType: l.ProtocolType, Coordinator: l.Coordinator})
 	}
 	return connect.NewResponse(resp), nil
@@ -82,6 +86,9 @@ func (h groups) offsets(ctx context.Context, group string) ([]*v1.GroupOffset, e
 	clientutil.AddLags(ctx, h.g.admin.Client, positions)
 	var all []*v1.GroupOffset
 	for _, p := range positions {
+		if !h.g.sees(ctx, auth.Describe, auth.Topic(p.Topic)) {
+			continue
+		}
 		one := &v1.GroupOffset{Topic: p.Topic, Partition: p.Partition, Committed: *p.Committed, End: -1, Lag: -1}
 		if p.End != nil {
 			one.End, one.Lag = *p.End, *p.Lag

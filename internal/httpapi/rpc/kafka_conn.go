@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka"
 )
 
@@ -19,7 +21,7 @@ const maxIdle = 64
 
 // asker makes requests to the own Kafka server.
 type asker struct {
-	connect func() net.Conn
+	connect func(auth.Caller) net.Conn
 
 	mu     sync.Mutex
 	closed bool
@@ -28,8 +30,9 @@ type asker struct {
 
 // inside is a connection to the own Kafka server, for one request at a time.
 type inside struct {
-	nc  net.Conn
-	buf []byte
+	nc     net.Conn
+	caller auth.Caller
+	buf    []byte
 }
 
 // unsentError says that a request did not reach the server.
@@ -37,21 +40,33 @@ type unsentError struct{ error }
 
 func (e unsentError) Unwrap() error { return e.error }
 
-func (a *asker) open() *inside { return &inside{nc: a.connect()} }
+// open connects as the caller in ctx.
+func (a *asker) open(ctx context.Context) *inside {
+	caller := auth.CallerOf(ctx)
+	return &inside{nc: a.connect(caller), caller: caller}
+}
+
+// take returns the caller's newest idle connection, or nil.
+func (a *asker) take(caller auth.Caller) *inside {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for i, c := range slices.Backward(a.idle) {
+		if c.caller == caller {
+			a.idle = slices.Delete(a.idle, i, i+1)
+			return c
+		}
+	}
+	return nil
+}
 
 // ask makes a request and waits for the answer, until ctx ends. It fails with an
 // unsentError if nothing can have come of it.
 func (a *asker) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	for {
-		a.mu.Lock()
-		var c *inside
-		if n := len(a.idle); n > 0 {
-			c, a.idle = a.idle[n-1], a.idle[:n-1]
-		}
-		a.mu.Unlock()
+		c := a.take(auth.CallerOf(ctx))
 		kept := c != nil
 		if !kept {
-			c = a.open()
+			c = a.open(ctx)
 		}
 		resp, err := c.ask(ctx, req)
 		if err == nil {
@@ -68,9 +83,11 @@ func (a *asker) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, error
 
 func (a *asker) keep(c *inside) {
 	a.mu.Lock()
-	if !a.closed && len(a.idle) < maxIdle {
-		a.idle = append(a.idle, c)
-		c = nil
+	if !a.closed {
+		if a.idle, c = append(a.idle, c), nil; len(a.idle) > maxIdle {
+			c = a.idle[0] // perhaps of a caller who has gone
+			a.idle = slices.Delete(a.idle, 0, 1)
+		}
 	}
 	a.mu.Unlock()
 	if c != nil {

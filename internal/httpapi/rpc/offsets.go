@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/auth"
 )
 
 // resolve says where the partitions of a request begin.
@@ -181,6 +182,10 @@ func (g *Gateway) ends(ctx context.Context, topic string, of map[int32]int64) (m
 
 // commit commits a group's offsets in a topic.
 func (g *Gateway) commit(ctx context.Context, group, topic string, at map[int32]int64) error {
+	// A stream commits long after it was authorized.
+	if err := g.gate.Authorize(new(auth.CallerOf(ctx)), "commit", auth.Read, auth.Group(group)); err != nil {
+		return err
+	}
 	offsets := make(kadm.Offsets)
 	for p, offset := range at {
 		offsets.AddOffset(topic, p, offset, -1)

@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/dial"
 )
 
@@ -36,15 +37,15 @@ type peers struct {
 	barred map[int32]time.Time // until then it is asked last
 }
 
-func newPeers(b Backend) *peers {
-	t := newTransport()
+func newPeers(b Backend, open dial.Func) *peers {
+	t := newTransport(open)
 	return &peers{backend: b, transport: t, client: &http.Client{Transport: t}, barred: make(map[int32]time.Time)}
 }
 
-// newTransport speaks cleartext HTTP/2: many requests on one connection, streams
-// and trailers.
-func newTransport() *http.Transport {
-	t := dial.HTTP(dial.TCP(peerDial))
+// newTransport speaks HTTP/2: many requests on one connection, streams and trailers. If there is
+// TLS, open has put it beneath.
+func newTransport(open dial.Func) *http.Transport {
+	t := dial.HTTP(open)
 	t.Protocols, t.HTTP2 = new(http.Protocols), &http.HTTP2Config{SendPingTimeout: peerPing, PingTimeout: peerPing}
 	t.Protocols.SetUnencryptedHTTP2(true)
 	t.IdleConnTimeout, t.DisableCompression = time.Minute, true
@@ -130,10 +131,11 @@ func (p *peers) whileAlive(ctx context.Context, node int32) (context.Context, co
 	return ctx, func() { cancel(nil) }
 }
 
-// forwarded prepares a request for another node.
-func forwarded[T any](msg *T, hops int) *connect.Request[T] {
+// forwarded prepares a request for another node, in the name of the caller in ctx.
+func forwarded[T any](ctx context.Context, msg *T, hops int) *connect.Request[T] {
 	req := connect.NewRequest(msg)
 	req.Header().Set(HeaderHops, strconv.Itoa(hops+1))
+	access.PassCaller(ctx, req.Header())
 	return req
 }
 
@@ -151,7 +153,7 @@ func final(err error) bool {
 		return false
 	}
 	switch e.Code() {
-	case connect.CodeInvalidArgument, connect.CodeOutOfRange, connect.CodePermissionDenied, connect.CodeFailedPrecondition,
+	case connect.CodeInvalidArgument, connect.CodeOutOfRange, connect.CodePermissionDenied, connect.CodeUnauthenticated, connect.CodeFailedPrecondition,
 		connect.CodeAlreadyExists, connect.CodeUnimplemented:
 		return true
 	}

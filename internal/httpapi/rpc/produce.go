@@ -313,7 +313,7 @@ func (g *Gateway) appendThere(ctx context.Context, leader int32, hops int, topic
 	ctx, stop := g.peers.whileAlive(ctx, leader)
 	defer stop()
 	ctx, sent := traced(ctx)
-	req := forwarded(&v1.ProduceRequest{Topic: topic, Partition: &b.index, Records: b.records, Compression: c, Producer: b.stamp}, hops)
+	req := forwarded(ctx, &v1.ProduceRequest{Topic: topic, Partition: &b.index, Records: b.records, Compression: c, Producer: b.stamp}, hops)
 	if g.tracer != nil {
 		tracing.ToHTTP(req.Header(), trace.SpanContextFromContext(ctx))
 	}

@@ -24,7 +24,9 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 )
 
@@ -38,9 +40,13 @@ const (
 // ProxyOptions are those of a Proxy. Seeds and Logger are needed.
 type ProxyOptions struct {
 	// Seeds are HTTP addresses of nodes, HOST:PORT; the others are found through them.
-	Seeds  func(context.Context) ([]string, error)
-	Limits Limits
-	Logger *slog.Logger
+	Seeds func(context.Context) ([]string, error)
+	// Dial connects to a node, with the gateway's certificate if it has one. Default: TCP.
+	Dial dial.Func
+	// Anonymous says that the gateway serves callers without credentials.
+	Anonymous bool
+	Limits    Limits
+	Logger    *slog.Logger
 }
 
 // Proxy sends HTTP requests on to nodes that are ready, one after the other.
@@ -69,8 +75,11 @@ func NewProxy(opts ProxyOptions) (*Proxy, error) {
 	if opts.Seeds == nil || opts.Logger == nil {
 		return nil, errors.New("HTTP proxy needs seeds and a logger")
 	}
+	if opts.Dial == nil {
+		opts.Dial = dial.TCP(peerDial)
+	}
 	opts.Limits.setDefaults()
-	p := &Proxy{opts: opts, transport: newTransport(), nodes: make(map[string]*target)}
+	p := &Proxy{opts: opts, transport: newTransport(opts.Dial), nodes: make(map[string]*target)}
 	p.transport.ResponseHeaderTimeout = writeSlack + callTimeout
 	p.admission = newAdmission(opts.Limits, func() string { return "" })
 	p.proxy = &httputil.ReverseProxy{
@@ -95,7 +104,7 @@ const writeSlack = 5 * time.Second
 
 // ProxyPaths are what a proxy has: the services, and what nodes tell operators.
 func ProxyPaths() []string {
-	return append(Paths(), "/health.json", "/nodes", "/partitions", "/ops", "/ops/", "/rebalance")
+	return append(Paths(), "/health.json", "/nodes", "/partitions", "/ops", "/ops/", "/rebalance", "/whoami")
 }
 
 // Handler sends on what is asked below ProxyPaths.
@@ -132,6 +141,7 @@ type forwardKey struct{}
 func (p *Proxy) rewrite(r *httputil.ProxyRequest) {
 	r.SetXForwarded()
 	r.Out.URL.Scheme = "http"
+	access.PassOrigin(r.In, r.Out.Header, p.opts.Anonymous)
 	r.Out.Header.Set(HeaderHops, strconv.Itoa(hops(r.In.Header)+1))
 	if strings.HasPrefix(r.In.URL.Path, "/raftsman.v1.") { // the guard has looked; other paths refuse pages
 		for _, name := range []string{"Origin", "Sec-Fetch-Site", "Sec-Fetch-Mode", "Sec-Fetch-Dest"} {

@@ -19,7 +19,7 @@ const (
 // readHere reads partitions from the own replicas until one of them does not serve
 // any more, or the reading is over.
 func (r *reading) readHere(ctx context.Context, parts []int32) error {
-	c := r.g.asker.open()
+	c := r.g.asker.open(ctx)
 	defer c.close()
 	held := r.newShare()
 	at, wait := r.positions(parts), time.Duration(0) // the first answer says where each begins

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka"
 )
 
@@ -73,11 +74,11 @@ func (h topics) CreateTopic(ctx context.Context, req *connect.Request[v1.CreateT
 }
 
 // ListTopics implements the service.
-func (h topics) ListTopics(_ context.Context, req *connect.Request[v1.ListTopicsRequest]) (*connect.Response[v1.ListTopicsResponse], error) {
+func (h topics) ListTopics(ctx context.Context, req *connect.Request[v1.ListTopicsRequest]) (*connect.Response[v1.ListTopicsResponse], error) {
 	resp := &v1.ListTopicsResponse{}
 	all := h.g.backend.Topics()
 	for i := range all {
-		if !all[i].Internal || req.Msg.Internal {
+		if (!all[i].Internal || req.Msg.Internal) && h.g.sees(ctx, auth.Describe, auth.Topic(all[i].Name)) {
 			resp.Topics = append(resp.Topics, summary(&all[i]))
 		}
 	}
@@ -111,6 +112,9 @@ func (h topics) DescribeTopic(ctx context.Context, req *connect.Request[v1.Descr
 		resp.Partitions = append(resp.Partitions, &v1.PartitionDetail{
 			Partition: p.Index, Leader: p.Leader, Term: p.Epoch, Replicas: p.Replicas, InSync: p.ISR, Offline: p.Offline,
 		})
+	}
+	if !h.g.sees(ctx, auth.DescribeConfigs, auth.Topic(info.Name)) {
+		return connect.NewResponse(resp), nil
 	}
 	described, err := h.g.admin.DescribeTopicConfigs(ctx, info.Name)
 	if err != nil {
@@ -174,16 +178,15 @@ func (h topics) AddPartitions(ctx context.Context, req *connect.Request[v1.AddPa
 	if msg.Total < 1 {
 		return nil, refuse(connect.CodeInvalidArgument, "total is %d: give the total number of partitions that the topic should have", msg.Total)
 	}
-	update := h.g.admin.UpdatePartitions
-	if msg.ValidateOnly {
-		update = h.g.admin.ValidateUpdatePartitions
-	}
-	updated, err := update(ctx, int(msg.Total), msg.Name)
+	grow := kmsg.NewPtrCreatePartitionsRequest()
+	grow.Version, grow.TimeoutMillis, grow.ValidateOnly = 3, int32(topicTimeout.Milliseconds()), msg.ValidateOnly
+	grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: msg.Name, Count: msg.Total}}
+	answer, err := h.g.asker.ask(ctx, grow)
 	if err != nil {
 		return nil, err
 	}
-	for _, u := range updated {
-		if err := told(u.Err, u.ErrMessage); err != nil {
+	for _, t := range answer.(*kmsg.CreatePartitionsResponse).Topics {
+		if err := kafkaError(t.ErrorCode, t.ErrorMessage); err != nil {
 			return nil, fmt.Errorf("topic %s: %w", msg.Name, err)
 		}
 	}

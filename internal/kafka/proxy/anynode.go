@@ -39,7 +39,8 @@ func reads(req kmsg.Request) bool {
 	switch req.(type) {
 	case *kmsg.MetadataRequest, *kmsg.FindCoordinatorRequest, *kmsg.InitProducerIDRequest, *kmsg.DescribeClusterRequest,
 		*kmsg.DescribeQuorumRequest, *kmsg.DescribeConfigsRequest, *kmsg.ListPartitionReassignmentsRequest,
-		*kmsg.DescribeTopicPartitionsRequest, *kmsg.ListConfigResourcesRequest:
+		*kmsg.DescribeTopicPartitionsRequest, *kmsg.ListConfigResourcesRequest, *kmsg.DescribeACLsRequest,
+		*kmsg.DescribeClientQuotasRequest, *kmsg.DescribeUserSCRAMCredentialsRequest:
 		return true
 	}
 	return false

@@ -29,6 +29,11 @@
 //
 // Record batches pass as they came, both ways, without being copied.
 //
+// # Security
+//
+// The gateway logs its clients in, and nodes authorize: each of a session's links says whom it
+// speaks for (identity.go). The gateway's own links only find nodes, leaders and coordinators.
+//
 // # Non-obvious
 //
 //   - The number of the gateway is 0, which is no node's, and the same for all

@@ -212,7 +212,7 @@ func (op *fetchOp) locate(open []*fetchPart) []int32 {
 		seen := make(map[topicKey]bool)
 		for i, p := range open {
 			if nodes[i], p.err = op.s.standings.preferred(op.req, p.part); p.err != nil {
-				nodes[i], p.err = op.s.g.view.leader(p.part)
+				nodes[i], p.err = op.s.leader(p.part)
 			}
 			if retriableLookup(p.err) && !seen[p.topicKey] {
 				seen[p.topicKey] = true
@@ -229,10 +229,9 @@ func (op *fetchOp) locate(open []*fetchPart) []int32 {
 		}
 		// Those that are led do not wait for the others.
 		if len(keys) < len(open) || op.someAsked() {
-			view := op.s.g.view
-			view.g.background(func(ctx context.Context) { view.refresh(ctx, keys) })
+			op.s.go_(func() { op.s.refresh(op.s.ctx, keys) })
 		} else {
-			op.s.g.view.refresh(ctx, keys)
+			op.s.refresh(ctx, keys)
 			look()
 		}
 		cancel()

@@ -130,6 +130,9 @@ func (op *fetchOp) answer() {
 		}
 	}
 	resp := kmsg.NewPtrFetchResponse()
+	for _, st := range op.taken {
+		resp.ThrottleMillis = max(resp.ThrottleMillis, st.resp.ThrottleMillis)
+	}
 	next := 0
 	for i := range op.req.Topics {
 		t := &op.req.Topics[i]

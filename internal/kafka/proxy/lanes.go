@@ -113,7 +113,7 @@ func (ls *lanes) sendableLocked(l *lane) []*batch {
 	if len(ready) == 0 || l.tending || again && flying != nil {
 		return nil
 	}
-	node, err := ls.s.g.view.leader(l.part)
+	node, err := ls.s.leader(l.part)
 	if final(err) {
 		if flying == nil {
 			for _, b := range ready {
@@ -221,7 +221,7 @@ func (b *batch) behindBounced() bool {
 // waits.
 func (ls *lanes) tend(l *lane) {
 	for ls.s.ctx.Err() == nil {
-		ls.s.g.view.refresh(ls.s.ctx, []topicKey{l.part.topicKey})
+		ls.s.refresh(ls.s.ctx, []topicKey{l.part.topicKey})
 		ls.mu.Lock()
 		if ls.closed {
 			ls.mu.Unlock()
@@ -233,7 +233,7 @@ func (ls *lanes) tend(l *lane) {
 				ls.settleLocked(b, b.giveUp(kerr.NotLeaderForPartition.Code))
 			}
 		}
-		_, err := ls.s.g.view.leader(l.part)
+		_, err := ls.s.leader(l.part)
 		if len(l.queue) == 0 || err == nil || final(err) {
 			l.tending = false
 			ls.pumpLocked([]*lane{l})

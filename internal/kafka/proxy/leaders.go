@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -135,6 +136,7 @@ func (v *view) learn(topics []kmsg.MetadataResponseTopic) {
 		switch {
 		case err == nil && t.Topic != nil:
 			v.learnLocked(t, now)
+		case errors.Is(err, kerr.TopicAuthorizationFailed): // true of one client, and the view is everybody's
 		case final(err) && t.ErrorCode != kerr.UnknownServerError.Code:
 			v.forgetLocked(key, err, now)
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 const (
@@ -45,9 +46,10 @@ type flight struct {
 // link is a connection to a node that belongs to one session: requests leave in
 // the order of send and are answered in it.
 type link struct {
-	g    *Gateway
-	node int32
-	addr string
+	g      *Gateway
+	node   int32
+	addr   string
+	client *kafka.ForwardClient // whom it speaks for; nil: the gateway itself
 
 	mu      sync.Mutex
 	err     error     // it is over
@@ -61,9 +63,12 @@ type link struct {
 }
 
 // dial makes a link at once; it connects in the background.
-func (g *Gateway) dial(node int32, addr string) *link {
+func (g *Gateway) dial(node int32, addr string) *link { return g.dialFor(nil, node, addr) }
+
+// dialFor is dial for a link that has a client's rights, and not the gateway's.
+func (g *Gateway) dialFor(client *kafka.ForwardClient, node int32, addr string) *link {
 	ctx, cancel := context.WithCancel(g.ctx)
-	l := &link{g: g, node: node, addr: addr, wake: make(chan struct{}, 1), cancel: cancel, stopped: make(chan struct{})}
+	l := &link{g: g, node: node, addr: addr, client: client, wake: make(chan struct{}, 1), cancel: cancel, stopped: make(chan struct{})}
 	g.wg.Go(func() { l.run(ctx) })
 	return l
 }
@@ -125,7 +130,7 @@ func (l *link) close() {
 func (l *link) run(ctx context.Context) {
 	defer close(l.stopped)
 	dctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	nc, err := l.g.opts.Dial(dctx, l.addr)
+	nc, err := l.connect(dctx)
 	cancel()
 	if err != nil {
 		l.fail(fmt.Errorf("connect to node %d: %w", l.node, err))
@@ -180,8 +185,8 @@ func (l *link) write(ctx context.Context, nc net.Conn) error {
 		stall := writeStall + time.Duration(size>>20)*time.Second
 		err := nc.SetWriteDeadline(time.Now().Add(stall)) // fails if the reader has ended the link meanwhile
 		if err == nil {
-			pending := bufs // WriteTo consumes it
-			_, err = pending.WriteTo(nc)
+			pending := bufs // writing consumes it
+			_, err = tlsnet.WriteBuffers(nc, &pending)
 		}
 		clear(bufs)
 		for _, f := range silent {

@@ -175,7 +175,8 @@ func (ls *lanes) landed(on *link, req *kmsg.ProduceRequest, batches []*batch, bo
 	}
 	touched := make([]*lane, 0, len(batches))
 	if resp != nil && err == nil {
-		results := resultsOf(resp)
+		results, whole := resultsOf(resp), batches[0].op.resp
+		whole.ThrottleMillis = max(whole.ThrottleMillis, resp.ThrottleMillis)
 		for _, b := range batches {
 			touched = append(touched, b.lane)
 			p := results[b.lane.part]

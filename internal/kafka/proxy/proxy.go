@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/tracing"
@@ -32,7 +33,12 @@ type Options struct {
 	// there; 0 for none. Default: none.
 	Home func() int32
 	// Dial connects to a node. Default: TCP.
-	Dial       func(ctx context.Context, addr string) (net.Conn, error)
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Authenticator logs clients in; nil: all are anonymous. Nodes are told who each client is
+	// wherever Dial connects with TLS.
+	Authenticator access.Authenticator
+	// Relay has the nodes log clients in, for a gateway that has no Authenticator of its own.
+	Relay      bool
 	Logger     *slog.Logger
 	Limits     kafka.Limits
 	Registerer prometheus.Registerer // may be nil
@@ -79,8 +85,12 @@ func New(opts Options) (*Gateway, error) {
 	if g.metrics, err = newMetrics(g, opts.Registerer); err != nil {
 		return nil, err
 	}
+	if opts.Relay {
+		g.opts.Authenticator = relay{g}
+	}
 	g.server, err = kafka.New(kafka.Options{
-		Listeners: opts.Listeners, Forward: g, Logger: opts.Logger, Limits: opts.Limits,
+		Authenticator: g.opts.Authenticator,
+		Listeners:     opts.Listeners, Forward: g, Logger: opts.Logger, Limits: opts.Limits,
 		Registerer: opts.Registerer, MetricPrefix: "raftsman_kafka_gateway_",
 	})
 	return g, err

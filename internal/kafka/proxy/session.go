@@ -42,6 +42,7 @@ type session struct {
 
 	lanes     lanes
 	standings standings
+	unknown   unknownTopics
 
 	mu     sync.Mutex
 	closed bool
@@ -151,7 +152,7 @@ func (s *session) link(node int32, c class) (*link, error) {
 			// Not here: what fails asks for the locks that the caller has.
 			s.go_(func() { old.fail(errLinkClosed) })
 		}
-		l = s.g.dial(node, addr)
+		l = s.g.dialFor(&s.client, node, addr)
 		s.links[key] = l
 	}
 	return l, nil
@@ -217,7 +218,7 @@ func (s *session) resolve(ctx context.Context, parts []part) (nodes []int32, err
 	look := func() (keys []topicKey) {
 		seen := make(map[topicKey]bool)
 		for i, p := range parts {
-			if nodes[i], errs[i] = s.g.view.leader(p); errs[i] == errUnasked && !seen[p.topicKey] {
+			if nodes[i], errs[i] = s.leader(p); errs[i] == errUnasked && !seen[p.topicKey] {
 				seen[p.topicKey] = true
 				keys = append(keys, p.topicKey)
 			}
@@ -225,7 +226,7 @@ func (s *session) resolve(ctx context.Context, parts []part) (nodes []int32, err
 		return keys
 	}
 	for keys := look(); len(keys) > 0; keys = look() {
-		s.g.view.refresh(ctx, keys)
+		s.refresh(ctx, keys)
 		if ctx.Err() != nil || s.ctx.Err() != nil {
 			look()
 			break

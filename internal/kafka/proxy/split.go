@@ -89,7 +89,7 @@ func (q *pieces[Q, R]) round(open []int, got []R, codes []int16) (left []int) {
 		})
 	}
 	if len(lost) > 0 {
-		q.s.g.view.refresh(q.s.ctx, lost)
+		q.s.refresh(q.s.ctx, lost)
 	}
 	wg.Wait()
 	return left

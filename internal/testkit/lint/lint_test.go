@@ -17,7 +17,7 @@ var layers = [][]string{
 	{"cmd/raftsman"},
 	{"internal/cli", "internal/torture/simulation"},
 	{"internal/cli/debugcmd", "internal/cli/benchcmd"},
-	{"internal/cli/servecmd", "internal/cli/clustercmd", "internal/cli/backupcmd"},
+	{"internal/cli/servecmd", "internal/cli/clustercmd", "internal/cli/backupcmd", "internal/cli/securitycmd"},
 	{"internal/cli/kafkacmd"},
 	{"internal/cli/cmdutil", "internal/testkit/clitest"},
 	{"internal/cli/output"},
@@ -34,14 +34,16 @@ var layers = [][]string{
 	{"internal/replica", "internal/cluster/registration"},
 	{"internal/kafka/proxy", "internal/httpapi/rpc", "internal/backup", "internal/cluster/join", "internal/cluster/peers", "internal/cluster/etcdclient"},
 	{"internal/kafka", "internal/httpapi", "internal/cluster/controller", "internal/httpapi/dashboard"},
-	{"internal/cluster/health", "internal/cluster/etcdmember", "internal/storage/datadir"},
+	{"internal/cluster/health", "internal/cluster/etcdmember", "internal/storage/datadir", "internal/pki/enroll"},
 	{"internal/replica/partition", "internal/cluster", "internal/coordinator/group"},
 	{"pkg/replication", "internal/storage/seglog", "pkg/election", "internal/kafka/config", "internal/cluster/discovery"},
 	{"internal/storage/wal", "internal/raftnet", "internal/storage/manifest"},
-	{"internal/storage/lineage"},
+	{"internal/storage/lineage", "internal/auth/access"},
+	{"internal/pki/tlsnet", "internal/auth/oauth", "internal/profile"},
+	{"internal/pki", "internal/auth/sasl", "internal/auth/quota"},
 	{"internal/storage/identity", "internal/resources", "internal/httpapi/adminclient"},
 	{"internal/storage/vfs", "internal/featurelevel", "internal/tracing", "internal/testkit/freeport", "internal/kafka/clientutil", "internal/httpapi/guard"},
-	{"internal/dial", "internal/pace", "internal/watchdog", "internal/cli/exitcode", "internal/cli/logqueue"},
+	{"internal/auth", "internal/auth/audit", "internal/dial", "internal/pace", "internal/watchdog", "internal/cli/exitcode", "internal/cli/logqueue"},
 }
 
 // TestImportsPointDown keeps the architecture's arrows.

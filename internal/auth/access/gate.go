@@ -1,0 +1,216 @@
+// Package access is the one place where a node authenticates callers and authorizes what they
+// ask. The Kafka server, the HTTP routes, the records API and the dashboard all ask a [Gate].
+//
+// Nodes and gateways, known by their certificates, may speak for a client (delegate.go). The
+// request then has that client's rights, and none of theirs.
+package access
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/audit"
+	"github.com/raftsman/raftsman/internal/auth/oauth"
+)
+
+// Options of a Gate. Policy, Now and Logger are required.
+type Options struct {
+	// Policy returns the current snapshot without blocking, or nil while the node has no metadata.
+	Policy func() *auth.Policy
+	// SuperUsers are principals that need no ACLs.
+	SuperUsers []string
+	// ReportOnly allows what the ACLs deny, and records it.
+	ReportOnly bool
+	// CommonName makes a certificate's principal of its common name, not its distinguished name.
+	CommonName bool
+	// MaxSession bounds the life of a SASL login; 0: only a token's expiry does.
+	MaxSession time.Duration
+	// DenyFile lists principals that are refused, whatever etcd says. It need not exist.
+	DenyFile string
+
+	Tokens     *oauth.Verifier       // nil: no OAUTHBEARER
+	Audit      *audit.Log            // may be nil
+	Registerer prometheus.Registerer // may be nil
+	Now        func() time.Time
+	Logger     *slog.Logger
+}
+
+// Gate is safe for concurrent use. A nil Gate stands for a node without security: it allows everything.
+type Gate struct {
+	opts       Options
+	reportOnly atomic.Bool
+	denied     atomic.Pointer[[]string] // from DenyFile, sorted
+	passwords  passwords
+	logins     *prometheus.CounterVec
+	denials    *prometheus.CounterVec
+}
+
+// New returns a gate that has read the deny file.
+func New(opts Options) (*Gate, error) {
+	g := &Gate{
+		opts: opts, passwords: newPasswords(max(runtime.GOMAXPROCS(0)/2, 1)),
+		logins: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "raftsman_logins_total", Help: "Attempts to log in, by mechanism and result. Each HTTP request is one."}, []string{"mechanism", "result"}),
+		denials: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "raftsman_acl_denials_total", Help: "Operations that the ACLs denied, or would deny in report-only mode."}, []string{"result"}),
+	}
+	g.SetReportOnly(opts.ReportOnly)
+	if err := g.readDenyFile(); err != nil || opts.Registerer == nil {
+		return g, err
+	}
+	dropped := prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "raftsman_audit_dropped_total", Help: "Audit events that were not written."},
+		func() float64 { return float64(opts.Audit.Dropped()) })
+	return g, errors.Join(opts.Registerer.Register(g.logins), opts.Registerer.Register(g.denials), opts.Registerer.Register(dropped))
+}
+
+// SetReportOnly switches Options.ReportOnly.
+func (g *Gate) SetReportOnly(on bool) { g.reportOnly.Store(on) }
+
+// ReportOnly reports whether denials are only recorded.
+func (g *Gate) ReportOnly() bool { return g != nil && g.reportOnly.Load() }
+
+// ErrUnavailable means that a caller can't be judged now, and may try again.
+var ErrUnavailable = errors.New("this node cannot check credentials now")
+
+// Check returns an error once a caller's login has ended: it has expired, the user was deleted,
+// or the principal is in the deny file. Entry points call it for every request.
+func (g *Gate) Check(c *auth.Caller) error {
+	if g == nil {
+		return nil
+	}
+	switch {
+	case !c.Expires.IsZero() && !g.opts.Now().Before(c.Expires):
+		return &LoginError{"the login has expired"}
+	case g.Bans(c.Principal):
+		return &LoginError{c.Principal + " is in this node's deny file"}
+	case c.Role != auth.Client:
+		return nil
+	}
+	p := g.opts.Policy()
+	if p == nil {
+		return fmt.Errorf("%w: it has no metadata yet", ErrUnavailable)
+	}
+	if c.Mechanism == auth.Plain || auth.HashOf(c.Mechanism) != nil {
+		if _, exists := p.Users[strings.TrimPrefix(c.Principal, auth.UserPrefix)]; !exists {
+			return &LoginError{"the user was deleted"}
+		}
+	}
+	return nil
+}
+
+// Super reports whether a caller is a superuser or a node. Report-only mode makes nobody one.
+func (g *Gate) Super(c *auth.Caller) bool {
+	return g == nil || c.Role == auth.Node || c.Role == auth.Client && slices.Contains(g.opts.SuperUsers, c.Principal)
+}
+
+// Granted reports what the ACLs say, also in report-only mode. It records nothing.
+func (g *Gate) Granted(c *auth.Caller, op auth.Operation, r auth.Resource) bool {
+	switch {
+	case g.Super(c):
+		return true
+	case c.Role == auth.Gateway: // what it needs to route requests
+		return op == auth.Describe || op == auth.DescribeConfigs && r.Type == auth.ClusterType
+	}
+	p := g.opts.Policy()
+	return p != nil && p.Allows(c.Principal, c.Host, op, r)
+}
+
+// GrantedSome is Granted for any resource of a type.
+func (g *Gate) GrantedSome(c *auth.Caller, op auth.Operation, t auth.ResourceType) bool {
+	if g.Super(c) {
+		return true
+	}
+	p := g.opts.Policy()
+	return c.Role == auth.Client && p != nil && p.AllowsSome(c.Principal, c.Host, op, t)
+}
+
+// Permits is for listings, which leave out what a caller may not see. It records nothing.
+func (g *Gate) Permits(c *auth.Caller, op auth.Operation, r auth.Resource) bool {
+	return g.ReportOnly() || g.Granted(c, op, r)
+}
+
+// Authorize decides about a resource that a request names, and records a denial. The error is a
+// *DeniedError.
+func (g *Gate) Authorize(c *auth.Caller, request string, op auth.Operation, r auth.Resource) error {
+	if g.Granted(c, op, r) {
+		return nil
+	}
+	return g.deny(c, request, &DeniedError{c.Principal, op, r}, g.ReportOnly())
+}
+
+// Enforce is Authorize for what changes security itself: it denies in report-only mode too.
+func (g *Gate) Enforce(c *auth.Caller, request string, op auth.Operation, r auth.Resource) error {
+	if g.Granted(c, op, r) {
+		return nil
+	}
+	return g.deny(c, request, &DeniedError{c.Principal, op, r}, false)
+}
+
+func (g *Gate) deny(c *auth.Caller, request string, denied *DeniedError, onlyReport bool) error {
+	e := event(audit.Denial, c)
+	e.Result, e.Request, e.Operation = audit.Denied, request, "superuser"
+	if denied.Operation != 0 {
+		e.Operation, e.Resource = denied.Operation.String(), denied.Resource.String()
+	}
+	if onlyReport {
+		e.Result = audit.WouldDeny
+	}
+	g.denials.WithLabelValues(e.Result).Inc()
+	g.opts.Audit.Record(e)
+	if onlyReport {
+		return nil
+	}
+	return denied
+}
+
+// Changed records an administrative change that was authorized, and how it ended. What a node
+// does for a client is recorded where the client asked for it.
+func (g *Gate) Changed(c *auth.Caller, request, resource, detail string, err error) {
+	if g == nil || c.Role == auth.Node {
+		return
+	}
+	e := event(audit.Change, c)
+	e.Result, e.Request, e.Resource, e.Detail = audit.OK, request, resource, detail
+	if err != nil {
+		e.Result, e.Error = audit.Failed, err.Error()
+	}
+	g.opts.Audit.Record(e)
+}
+
+// Refused records credentials that something other than the gate has refused.
+func (g *Gate) Refused(c *auth.Caller, why error) { _ = g.finish(c, why) }
+
+func event(kind string, c *auth.Caller) audit.Event {
+	return audit.Event{Kind: kind, Principal: c.Principal, Host: c.Host.String(), Entry: c.Entry, Mechanism: c.Mechanism}
+}
+
+// DeniedError says what a principal may not do.
+type DeniedError struct {
+	Principal string
+	Operation auth.Operation // 0: it takes a superuser
+	Resource  auth.Resource
+}
+
+func (e *DeniedError) Error() string {
+	switch {
+	case e.Operation == 0:
+		return e.Principal + " is not a superuser (--super-users)"
+	case e.Resource.Type == auth.ClusterType:
+		return fmt.Sprintf("%s lacks the permission %s on the cluster (raftsman acl create)", e.Principal, e.Operation)
+	}
+	return fmt.Sprintf("%s lacks the permission %s on %s %.250q (raftsman acl create)", e.Principal, e.Operation, e.Resource.Type, e.Resource.Name)
+}
+
+// LoginError says why credentials are refused. It holds no secret, and the client may read it.
+type LoginError struct{ Reason string }
+
+func (e *LoginError) Error() string { return "authentication failed: " + e.Reason }

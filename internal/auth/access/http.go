@@ -1,0 +1,127 @@
+package access
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
+)
+
+// Headers that count only from a node or a gateway. Their values are JSON in base64.
+const (
+	// HeaderCaller is the auth.Caller that a node has authenticated.
+	HeaderCaller = "Raftsman-Caller"
+	// HeaderOrigin is the Origin of a request that a gateway passes on with the client's own
+	// Authorization header.
+	HeaderOrigin = "Raftsman-Origin"
+)
+
+// Challenge is the value of WWW-Authenticate that makes a browser ask for a password.
+const Challenge = `Basic realm="raftsman", charset="UTF-8"`
+
+const httpLoginTimeout = 10 * time.Second
+
+// Need is what an HTTP route requires of its caller.
+type Need int
+
+// Needs.
+const (
+	NeedLogin    Need = iota + 1
+	NeedDescribe      // Describe on the cluster
+	NeedAlter         // Alter on the cluster
+	NeedSuper         // a superuser
+	NeedTrust         // a superuser, also in report-only mode: the route hands out credentials
+)
+
+// HTTP authenticates the requests of one port.
+type HTTP struct {
+	Gate      *Gate // nil: security is off
+	Anonymous bool  // callers without credentials are served
+}
+
+// Identify returns the caller of a request. The error is a *LoginError, or wraps ErrUnavailable.
+func (h HTTP) Identify(r *http.Request) (auth.Caller, error) {
+	g, from := h.Gate, NewOrigin(EntryHTTP, r.RemoteAddr, tlsnet.PeerOfRequest(r.Context()), h.Anonymous)
+	if g == nil {
+		return from.Caller(auth.Anonymous, ""), nil
+	}
+	if value := r.Header.Get(HeaderCaller); value != "" && g.trusts(from) {
+		text, _ := base64.StdEncoding.DecodeString(value) // then it is not JSON either
+		return g.asserted(text)
+	}
+	if value := r.Header.Get(HeaderOrigin); value != "" && g.trusts(from) {
+		text, _ := base64.StdEncoding.DecodeString(value)
+		if from = (Origin{}); json.Unmarshal(text, &from) != nil {
+			return auth.Caller{}, &LoginError{"the gateway sent a malformed " + HeaderOrigin}
+		}
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), httpLoginTimeout)
+	defer cancel()
+	if r.Header.Get("Authorization") == "" {
+		return g.Implicit(ctx, from)
+	}
+	c, err := g.credentials(ctx, r, from)
+	return c, g.finish(&c, err)
+}
+
+func (g *Gate) credentials(ctx context.Context, r *http.Request, from Origin) (auth.Caller, error) {
+	c := from.Caller(auth.Anonymous, "")
+	if !from.Encrypted {
+		return c, errors.New("passwords and tokens are accepted only over TLS")
+	}
+	var err error
+	if user, password, ok := r.BasicAuth(); ok {
+		c.Mechanism = auth.Plain
+		err = g.password(ctx, &c, user, password)
+	} else if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		c.Mechanism = auth.OAuthBearer
+		err = g.token(ctx, &c, "", strings.TrimSpace(token))
+	} else {
+		err = errors.New("the Authorization header is neither Basic nor Bearer")
+	}
+	return c, err
+}
+
+// Admit is Identify, and a *DeniedError for a caller who lacks what a route needs.
+func (h HTTP) Admit(r *http.Request, route string, need Need) (auth.Caller, error) {
+	c, err := h.Identify(r)
+	if err != nil {
+		return c, err
+	}
+	switch g := h.Gate; {
+	case need == NeedLogin || g.Super(&c):
+		return c, nil
+	case need == NeedDescribe:
+		return c, g.Authorize(&c, route, auth.Describe, auth.Cluster())
+	case need == NeedAlter:
+		return c, g.Authorize(&c, route, auth.Alter, auth.Cluster())
+	default:
+		return c, g.deny(&c, route, &DeniedError{Principal: c.Principal}, need == NeedSuper && g.ReportOnly())
+	}
+}
+
+// PassCaller makes a request to another node that of the caller in ctx.
+func PassCaller(ctx context.Context, h http.Header) { setJSON(h, HeaderCaller, auth.CallerOf(ctx)) }
+
+// PassOrigin makes out, a gateway's request to a node, that of the client who sent in.
+func PassOrigin(in *http.Request, out http.Header, anonymous bool) {
+	out.Del(HeaderCaller)
+	setJSON(out, HeaderOrigin, NewOrigin(EntryHTTPGateway, in.RemoteAddr, tlsnet.PeerOfRequest(in.Context()), anonymous))
+	if value := in.Header.Get("Authorization"); value != "" {
+		out.Set("Authorization", value)
+	}
+}
+
+func setJSON(h http.Header, name string, value any) {
+	text, err := json.Marshal(value)
+	if err != nil { // a time beyond the year 9999: the node refuses the request
+		text = []byte("?")
+	}
+	h.Set(name, base64.StdEncoding.EncodeToString(text))
+}

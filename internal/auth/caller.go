@@ -1,0 +1,58 @@
+package auth
+
+import (
+	"context"
+	"net/netip"
+	"time"
+)
+
+const (
+	// UserPrefix begins the principal of every client.
+	UserPrefix = "User:"
+	// Anonymous is the principal of a client that has not logged in.
+	Anonymous = UserPrefix + "ANONYMOUS"
+)
+
+// Mechanisms by which callers log in.
+const (
+	ScramSHA256 = "SCRAM-SHA-256"
+	ScramSHA512 = "SCRAM-SHA-512"
+	Plain       = "PLAIN" // HTTP's Basic too
+	OAuthBearer = "OAUTHBEARER"
+	Certificate = "certificate"
+)
+
+// Role is what a certificate of the cluster makes its holder.
+type Role string
+
+// Roles. Nodes and gateways may speak for clients.
+const (
+	Client  Role = ""
+	Node    Role = "node"
+	Gateway Role = "gateway"
+)
+
+// Caller is who makes a request. Gateways pass it on as JSON, which can't carry a role.
+type Caller struct {
+	Principal string     `json:"principal"`
+	Host      netip.Addr `json:"host"`
+	Entry     string     `json:"entry"`               // the entry point that the caller came through
+	Mechanism string     `json:"mechanism,omitempty"` // empty for Anonymous
+	Expires   time.Time  `json:"expires,omitzero"`    // of the login; zero: never
+	Role      Role       `json:"-"`
+}
+
+type callerKey struct{}
+
+// WithCaller returns a context of a request that a caller has made.
+func WithCaller(ctx context.Context, c Caller) context.Context {
+	return context.WithValue(ctx, callerKey{}, c)
+}
+
+// CallerOf returns the caller of WithCaller, or an anonymous one.
+func CallerOf(ctx context.Context) Caller {
+	if c, ok := ctx.Value(callerKey{}).(Caller); ok {
+		return c
+	}
+	return Caller{Principal: Anonymous}
+}

@@ -1,0 +1,222 @@
+// Package oauth verifies JSON Web Tokens with the keys of a JWKS endpoint.
+package oauth
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/MicahParks/keyfunc/v3"
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/raftsman/raftsman/internal/pki"
+)
+
+const (
+	refreshEvery = 5 * time.Minute
+	// refreshPause is the least time between two fetches: anybody can send a token with an unknown key id.
+	refreshPause = 2 * time.Second
+	fetchTimeout = 5 * time.Second
+	maxKeySet    = 1 << 20
+	clockSkew    = 30 * time.Second // for "nbf" alone: expiry is exact
+)
+
+// ErrNoKeys means that no token can be judged yet.
+var ErrNoKeys = errors.New("the keys of the token issuer could not be fetched yet")
+
+// Config says which tokens are valid. All but Claim and CA are required.
+type Config struct {
+	JWKSURL  string
+	Issuer   string
+	Audience string
+	Claim    string // that names the user; default "sub"
+	CA       string // file of the CAs that verify JWKSURL; default: the system's
+}
+
+// CheckURL refuses an endpoint whose keys could be forged on the way.
+func CheckURL(text string) error {
+	u, err := url.Parse(text)
+	if err == nil {
+		addr, _ := netip.ParseAddr(u.Hostname())
+		local := u.Hostname() == "localhost" || addr.IsLoopback()
+		if u.Scheme == "https" && u.Host != "" || u.Scheme == "http" && local || u.Scheme == "file" && u.Path != "" {
+			return nil
+		}
+	}
+	return errors.New("use https://HOST/PATH or file:///PATH; http is only for loopback")
+}
+
+// Verifier is safe for concurrent use.
+type Verifier struct {
+	cfg    Config
+	cache  string
+	log    *slog.Logger
+	client *http.Client
+
+	keys   atomic.Pointer[keyfunc.Keyfunc]
+	wanted chan chan struct{} // requests for a fetch; Run closes each after the attempt
+}
+
+// New returns a verifier with the keys that the file cache has from an earlier run, so that a
+// node can start while the issuer is down. Run fetches new ones.
+func New(cfg Config, cache string, log *slog.Logger) (*Verifier, error) {
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+	if cfg.CA != "" {
+		pool, err := pki.ReadPool(cfg.CA)
+		if err != nil {
+			return nil, fmt.Errorf("--oauth-ca: %w", err)
+		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: pool}
+	}
+	v := &Verifier{cfg: cfg, cache: cache, log: log, wanted: make(chan chan struct{}, 1024)}
+	v.client = &http.Client{Transport: transport, Timeout: fetchTimeout, CheckRedirect: func(r *http.Request, _ []*http.Request) error {
+		return CheckURL(r.URL.String())
+	}}
+	if set, err := os.ReadFile(cache); err == nil {
+		_ = v.adopt(set) // it is fetched anyway
+	}
+	return v, nil
+}
+
+// Run keeps the keys current until ctx ends.
+func (v *Verifier) Run(ctx context.Context) {
+	var waiting []chan struct{}
+	for failed := false; ; {
+		for len(v.wanted) > 0 {
+			waiting = append(waiting, <-v.wanted)
+		}
+		err := v.refresh(ctx)
+		if err != nil && !failed && ctx.Err() == nil {
+			v.log.Warn("cannot fetch the token issuer's keys; keeping the known ones", "do", "check --oauth-jwks-url and --oauth-ca", "err", err)
+		}
+		failed = err != nil
+		for _, done := range waiting {
+			close(done)
+		}
+		waiting = nil
+		earliest := time.After(refreshPause)
+		select {
+		case <-ctx.Done():
+		case <-time.After(refreshEvery):
+		case done := <-v.wanted:
+			waiting = append(waiting, done)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-earliest:
+		}
+	}
+}
+
+func (v *Verifier) refresh(ctx context.Context) error {
+	set, err := v.fetch(ctx)
+	if err != nil {
+		return err
+	}
+	if err := v.adopt(set); err != nil {
+		return err
+	}
+	return pki.WriteFile(v.cache, set)
+}
+
+func (v *Verifier) fetch(ctx context.Context) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, v.cfg.JWKSURL, nil)
+	if err != nil {
+		return nil, err
+	}
+	if req.URL.Scheme == "file" {
+		return os.ReadFile(req.URL.Path)
+	}
+	resp, err := v.client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("the JWKS endpoint answered %s", resp.Status)
+	}
+	return io.ReadAll(io.LimitReader(resp.Body, maxKeySet))
+}
+
+func (v *Verifier) adopt(set []byte) error {
+	keys, err := keyfunc.NewJWKSetJSON(set)
+	if err != nil {
+		return fmt.Errorf("read the key set: %w", err)
+	}
+	v.keys.Store(&keys)
+	return nil
+}
+
+// asymmetric leaves out "none", and HMAC, which could be keyed with a public key.
+var asymmetric = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"}
+
+// Verify checks a token's signature, issuer, audience and lifetime, and returns its user. A token
+// with an unknown key waits for the keys to be fetched again.
+func (v *Verifier) Verify(ctx context.Context, token string, now time.Time) (user string, expires time.Time, err error) {
+	claims := jwt.MapClaims{}
+	_, err = jwt.ParseWithClaims(token, claims, func(t *jwt.Token) (any, error) { return v.key(ctx, t) },
+		jwt.WithValidMethods(asymmetric), jwt.WithIssuer(v.cfg.Issuer), jwt.WithAudience(v.cfg.Audience),
+		jwt.WithExpirationRequired(), jwt.WithLeeway(clockSkew), jwt.WithTimeFunc(func() time.Time { return now }))
+	if err != nil {
+		return "", time.Time{}, reason(err)
+	}
+	exp, err := claims.GetExpirationTime()
+	if err != nil || !now.Before(exp.Time) {
+		return "", time.Time{}, jwt.ErrTokenExpired
+	}
+	claim := cmp.Or(v.cfg.Claim, "sub")
+	if user, _ = claims[claim].(string); user == "" {
+		return "", time.Time{}, fmt.Errorf("token has no claim %q", claim)
+	}
+	return user, exp.Time, nil
+}
+
+func (v *Verifier) key(ctx context.Context, t *jwt.Token) (any, error) {
+	if keys := v.keys.Load(); keys != nil {
+		if key, err := (*keys).Keyfunc(t); err == nil {
+			return key, nil
+		}
+	}
+	done := make(chan struct{})
+	select {
+	case v.wanted <- done:
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return nil, ErrNoKeys
+		}
+	default:
+	}
+	keys := v.keys.Load()
+	if keys == nil {
+		return nil, ErrNoKeys
+	}
+	return (*keys).Keyfunc(t)
+}
+
+// reason returns an error that quotes nothing of the token.
+func reason(err error) error {
+	for _, known := range []error{
+		ErrNoKeys, jwt.ErrTokenExpired, jwt.ErrTokenNotValidYet, jwt.ErrTokenInvalidIssuer, jwt.ErrTokenInvalidAudience,
+		jwt.ErrTokenRequiredClaimMissing, jwt.ErrTokenSignatureInvalid,
+	} {
+		if errors.Is(err, known) {
+			return known
+		}
+	}
+	if errors.Is(err, jwt.ErrTokenUnverifiable) {
+		return errors.New("token is not signed with a key of the issuer")
+	}
+	return jwt.ErrTokenMalformed
+}

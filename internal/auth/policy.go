@@ -1,0 +1,165 @@
+package auth
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+)
+
+// Policy is the users, ACLs and quotas at one revision. It is immutable. The zero value has none.
+type Policy struct {
+	Users  map[string]User
+	Quotas map[Entity]Limits
+
+	acls       []ACL // sorted, without duplicates
+	grants     map[string]*grants
+	unreadable bool
+	secret     []byte
+}
+
+// grants are the ACLs of one principal, indexed so that a decision does not depend on their number.
+type grants struct {
+	literal, prefixed map[Resource][]entry
+	lengths           []int // of the prefixes, ascending
+}
+
+type entry struct {
+	operation  Operation
+	permission Permission
+	anyHost    bool
+	hosts      netip.Prefix // invalid, and so without a match, if the ACL has a host name
+}
+
+// NewPolicy indexes ACLs. It keeps the maps of users and quotas, which must not change any more.
+func NewPolicy(users map[string]User, acls []ACL, quotas map[Entity]Limits) *Policy {
+	p := &Policy{Users: users, Quotas: quotas, grants: make(map[string]*grants)}
+	for _, a := range slices.Compact(slices.SortedFunc(slices.Values(acls), ACL.Compare)) {
+		if a == Unreadable() {
+			p.unreadable = true
+			continue
+		}
+		p.acls = append(p.acls, a)
+		if p.grants[a.Principal] == nil {
+			p.grants[a.Principal] = &grants{literal: make(map[Resource][]entry), prefixed: make(map[Resource][]entry)}
+		}
+		p.grants[a.Principal].add(a)
+	}
+	if len(users) > 0 {
+		v, _ := users[slices.Min(slices.Collect(maps.Keys(users)))].Strongest()
+		p.secret = v.ServerKey
+	}
+	return p
+}
+
+func (g *grants) add(a ACL) {
+	e := entry{operation: a.Operation, permission: a.Permission, anyHost: a.Host == Wildcard}
+	e.hosts, _ = ParseHost(a.Host)
+	key := Resource{a.Type, a.Name}
+	if a.Pattern == Literal {
+		g.literal[key] = append(g.literal[key], e)
+		return
+	}
+	g.prefixed[key] = append(g.prefixed[key], e)
+	if at, known := slices.BinarySearch(g.lengths, len(a.Name)); !known {
+		g.lengths = slices.Insert(g.lengths, at, len(a.Name))
+	}
+}
+
+// ACLs returns those that a filter selects, in order.
+func (p *Policy) ACLs(f Filter) (found []ACL) {
+	for _, a := range p.acls {
+		if f.Matches(a) {
+			found = append(found, a)
+		}
+	}
+	return found
+}
+
+// Allows reports whether the ACLs let a principal at an address do an operation on a resource.
+func (p *Policy) Allows(principal string, host netip.Addr, op Operation, r Resource) bool {
+	q := question{host: host, operation: op}
+	for _, g := range p.of(principal) {
+		q.consider(g.literal[r])
+		q.considerPatterns(g, r)
+	}
+	return q.allowed && !q.denied && !p.unreadable
+}
+
+// AllowsSome reports whether the operation is allowed on some resource of a type.
+func (p *Policy) AllowsSome(principal string, host netip.Addr, op Operation, t ResourceType) bool {
+	all := p.of(principal)
+	// A pattern covers endless names, so only the denies of other patterns can exhaust it.
+	somewhereBelow := func(prefix string) bool {
+		q := question{host: host, operation: op}
+		for _, g := range all {
+			q.considerPatterns(g, Resource{t, prefix})
+		}
+		return q.allowed && !q.denied && !p.unreadable
+	}
+	for _, g := range all {
+		for r := range g.literal {
+			if r.Type == t && r.Name != Wildcard && p.Allows(principal, host, op, r) {
+				return true
+			}
+		}
+		for r := range g.prefixed {
+			if r.Type == t && somewhereBelow(r.Name) {
+				return true
+			}
+		}
+	}
+	return somewhereBelow("")
+}
+
+var noGrants grants
+
+func (p *Policy) of(principal string) [2]*grants {
+	all := [2]*grants{p.grants[principal], p.grants[UserPrefix+Wildcard]}
+	for i := range all {
+		if all[i] == nil {
+			all[i] = &noGrants
+		}
+	}
+	return all
+}
+
+// question gathers what ACLs say about one operation.
+type question struct {
+	host            netip.Addr
+	operation       Operation
+	allowed, denied bool
+}
+
+// considerPatterns looks at the wildcard and at every prefix of the resource's name.
+func (q *question) considerPatterns(g *grants, r Resource) {
+	q.consider(g.literal[Resource{r.Type, Wildcard}])
+	for _, n := range g.lengths {
+		if n > len(r.Name) {
+			break
+		}
+		q.consider(g.prefixed[Resource{r.Type, r.Name[:n]}])
+	}
+}
+
+func (q *question) consider(entries []entry) {
+	for _, e := range entries {
+		switch exact := e.operation == q.operation || e.operation == All; {
+		case !e.anyHost && !e.hosts.Contains(q.host):
+		case e.permission == Deny:
+			q.denied = q.denied || exact
+		case exact || implies(e.operation, q.operation):
+			q.allowed = true
+		}
+	}
+}
+
+// implies reports whether allowing one operation allows another.
+func implies(granted, wanted Operation) bool {
+	switch wanted {
+	case Describe:
+		return granted == Read || granted == Write || granted == Delete || granted == Alter
+	case DescribeConfigs:
+		return granted == AlterConfigs
+	}
+	return false
+}

@@ -1,0 +1,165 @@
+package securitycmd
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
+)
+
+// aclFlags describe ACLs to create, or select some. In a selection, what is left out matches any.
+type aclFlags struct {
+	allow, deny, principals     []string
+	topics, groups, txnIDs      []string
+	operationNames, hosts       []string
+	cluster, prefixed, matching bool
+
+	// Made by parse. An empty name stands for any.
+	grants     []grant
+	resources  []auth.Resource
+	operations []auth.Operation
+	pattern    auth.Pattern
+	creates    bool
+}
+
+type grant struct {
+	permission auth.Permission
+	principal  string
+}
+
+func (f *aclFlags) bind(cmd *cobra.Command) {
+	fs := cmd.Flags()
+	fs.StringArrayVar(&f.allow, "allow", nil, "principal that is allowed, User:NAME or User:* for all; may be repeated")
+	fs.StringArrayVar(&f.deny, "deny", nil, "principal that is denied; may be repeated")
+	fs.StringSliceVar(&f.topics, "topic", nil, "topics, or * for all")
+	fs.StringArrayVar(&f.groups, "group", nil, "consumer group, or * for all; may be repeated")
+	fs.StringArrayVar(&f.txnIDs, "transactional-id", nil, "transactional id, or * for all; may be repeated")
+	fs.BoolVar(&f.cluster, "cluster", false, "the cluster as the resource")
+	fs.BoolVar(&f.prefixed, "prefixed", false, "the names are prefixes")
+	fs.StringSliceVar(&f.operationNames, "operation", nil, "read, write, create, delete, alter, describe, describe-configs, alter-configs, idempotent-write or all")
+	fs.StringSliceVar(&f.hosts, "host", nil, "IP addresses or CIDR ranges of the clients (default: any)")
+	if cmd.Name() != "create" {
+		fs.StringArrayVar(&f.principals, "principal", nil, "principal that is allowed or denied; may be repeated")
+		fs.BoolVar(&f.matching, "matching", false, "also the ACLs whose prefix or wildcard covers the names")
+	}
+}
+
+// parse checks the flags. To create ACLs they must be complete.
+func (f *aclFlags) parse(create bool) error {
+	for permission, principals := range map[auth.Permission][]string{auth.Allow: f.allow, auth.Deny: f.deny, auth.AnyPermission: f.principals} {
+		for _, principal := range principals {
+			if create && (!strings.HasPrefix(principal, auth.UserPrefix) || principal == auth.UserPrefix) || auth.CheckPrincipal(principal) != nil {
+				return fmt.Errorf("principal %q: use User:NAME", principal)
+			}
+			f.grants = append(f.grants, grant{permission, principal})
+		}
+	}
+	for kind, names := range map[auth.ResourceType][]string{auth.TopicType: f.topics, auth.GroupType: f.groups, auth.TransactionalIDType: f.txnIDs} {
+		for _, name := range names {
+			if name == "" {
+				return fmt.Errorf("--%s is empty: give a name, or * for all", kind)
+			}
+			f.resources = append(f.resources, auth.Resource{Type: kind, Name: name})
+		}
+	}
+	if f.cluster {
+		f.resources = append(f.resources, auth.Cluster())
+	}
+	f.operations = make([]auth.Operation, len(f.operationNames))
+	for i, name := range f.operationNames {
+		if err := f.operations[i].UnmarshalText([]byte(name)); err != nil {
+			return fmt.Errorf("--operation: %w", err)
+		}
+	}
+	switch f.pattern = auth.AnyPattern; {
+	case f.prefixed && f.matching:
+		return errors.New("give either --prefixed or --matching")
+	case f.prefixed:
+		f.pattern = auth.Prefixed
+	case f.matching:
+		f.pattern = auth.Match
+	case create:
+		f.pattern = auth.Literal
+	}
+	if f.creates = create; create {
+		return f.checkComplete()
+	}
+	return nil
+}
+
+// checkComplete refuses ACLs that would never match: a deny among them would protect nothing.
+func (f *aclFlags) checkComplete() error {
+	if len(f.grants) == 0 || len(f.resources) == 0 || len(f.operations) == 0 {
+		return errors.New("an ACL needs --allow or --deny, a resource (--topic, --group, --transactional-id or --cluster), and --operation")
+	}
+	for _, host := range f.hosts {
+		if _, ok := auth.ParseHost(host); !ok && host != auth.Wildcard {
+			return fmt.Errorf("--host %q: use an IP address or a CIDR range; host names are not resolved", host)
+		}
+	}
+	for _, r := range f.resources {
+		if r.Type == auth.TopicType && strings.Contains(r.Name, auth.Wildcard) && r.Name != auth.Wildcard || r.Name == auth.Wildcard && f.prefixed {
+			return fmt.Errorf("--%s %q: * stands for all names only by itself; for a prefix give the name without it, and --prefixed", r.Type, r.Name)
+		}
+	}
+	for _, op := range f.operations {
+		if !slices.ContainsFunc(f.resources, func(r auth.Resource) bool { return applies(op, r.Type) }) {
+			return fmt.Errorf("--operation %s applies to none of these resources", op)
+		}
+	}
+	if len(f.hosts) == 0 {
+		f.hosts = []string{auth.Wildcard}
+	}
+	return nil
+}
+
+func applies(op auth.Operation, t auth.ResourceType) bool {
+	return op == auth.All || op == auth.Delete && t == auth.ClusterType || slices.Contains(t.Operations(), op)
+}
+
+func (f *aclFlags) selectsAll() bool {
+	return len(f.grants)+len(f.resources)+len(f.operations)+len(f.hosts) == 0 && !f.prefixed
+}
+
+// filters has one for each combination of the flags, but for operations that don't apply to a resource.
+func (f *aclFlags) filters() (all []kmsg.DeleteACLsRequestFilter) {
+	for _, g := range orAny(f.grants, grant{permission: auth.AnyPermission}) {
+		for _, r := range orAny(f.resources, auth.Resource{Type: auth.AnyType}) {
+			for _, op := range orAny(f.operations, auth.AnyOperation) {
+				for _, host := range orAny(f.hosts, "") {
+					pattern := f.pattern
+					if r.Type == auth.ClusterType && pattern == auth.Prefixed {
+						pattern = auth.Literal
+					}
+					if f.creates && !applies(op, r.Type) {
+						continue
+					}
+					all = append(all, kmsg.DeleteACLsRequestFilter{
+						ResourceType: kmsg.ACLResourceType(r.Type), ResourceName: orNil(r.Name), ResourcePatternType: kmsg.ACLResourcePatternType(pattern),
+						Principal: orNil(g.principal), Host: orNil(host), Operation: kmsg.ACLOperation(op), PermissionType: kmsg.ACLPermissionType(g.permission),
+					})
+				}
+			}
+		}
+	}
+	return all
+}
+
+func orAny[T any](given []T, anything T) []T {
+	if len(given) == 0 {
+		return []T{anything}
+	}
+	return given
+}
+
+func orNil(text string) *string {
+	if text == "" {
+		return nil
+	}
+	return &text
+}

@@ -1,0 +1,279 @@
+// Package securitycmd has the commands for users, ACLs, quotas and certificates.
+package securitycmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/pki"
+	"github.com/raftsman/raftsman/internal/profile"
+)
+
+const maxPassword = 1024
+
+// user is what commands show of one.
+type user struct {
+	Name       string   `json:"user"`
+	Mechanisms []string `json:"mechanisms"`
+}
+
+// NewUser returns raftsman user.
+func NewUser() *cobra.Command {
+	return cmdutil.Group("user", "Create, list and delete the users that log in with a password",
+		newSetPassword("create", "Create a user for SCRAM-SHA-256, SCRAM-SHA-512, PLAIN and HTTP", false),
+		newSetPassword("set-password", "Change a user's password; open connections stay", true), newUserList(), newUserDelete())
+}
+
+// refusal is a Kafka error in the node's own words.
+func refusal(err error, message string) error {
+	if err == nil || message == "" {
+		return explain(err)
+	}
+	return errors.New(message)
+}
+
+// explain replaces the client's text for a denial.
+func explain(err error) error {
+	if denied, ok := errors.AsType[*kadm.AuthError](err); ok {
+		err = denied.Err
+	}
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return fmt.Errorf("%w This takes a superuser, or an ACL on the cluster", kerr.ClusterAuthorizationFailed)
+	}
+	return err
+}
+
+// users returns all, or the named one if it exists.
+func users(ctx context.Context, adm *kadm.Client, names ...string) (found []kadm.DescribedUserSCRAM, err error) {
+	described, err := adm.DescribeUserSCRAMs(ctx, names...)
+	if err != nil {
+		return nil, fmt.Errorf("list users: %w", explain(err))
+	}
+	for _, u := range described.Sorted() {
+		if u.Err == nil {
+			found = append(found, u)
+		} else if !errors.Is(u.Err, kerr.ResourceNotFound) {
+			return nil, refusal(u.Err, u.ErrMessage)
+		}
+	}
+	return found, nil
+}
+
+// alterUser changes one credential, since a request can't change two of the same user.
+func alterUser(ctx context.Context, adm *kadm.Client, name string, del []kadm.DeleteSCRAM, set []kadm.UpsertSCRAM) error {
+	altered, err := adm.AlterUserSCRAMs(ctx, del, set)
+	if err != nil {
+		return explain(err)
+	}
+	return refusal(altered[name].Err, altered[name].ErrMessage)
+}
+
+func newSetPassword(verb, short string, exists bool) *cobra.Command {
+	var (
+		kafka     cmdutil.KafkaFlags
+		format    output.Format
+		fromStdin bool
+		clientDir string
+	)
+	cmd := &cobra.Command{
+		Use: verb + " NAME", Short: short, Args: cmdutil.ExactArgs("NAME"),
+		Example: fmt.Sprintf("  raftsman user %[1]s alice --password-stdin < password.txt\n  raftsman user %[1]s billing --client-dir ./billing  # with a random password", verb),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			name := strings.TrimPrefix(args[0], auth.UserPrefix)
+			password, err := choosePassword(cmd.InOrStdin(), fromStdin, clientDir != "")
+			if err = cmp.Or(auth.CheckUserName(name), err); err != nil {
+				return exitcode.Invalid(err)
+			}
+			err = kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
+				if err := checkExistence(ctx, adm, name, exists); err != nil {
+					return err
+				}
+				if clientDir != "" { // first, so that a random password is not lost
+					if err := writeClientDir(cmd, clientDir, "", func(p *profile.Profile) { p.User, p.Password = name, password }); err != nil {
+						return err
+					}
+				}
+				return setPassword(ctx, adm, name, password)
+			})
+			if err != nil {
+				return err
+			}
+			return output.Render(cmd, format, user{name, []string{auth.ScramSHA256, auth.ScramSHA512}}, func(w io.Writer) {
+				if exists {
+					fmt.Fprintf(w, "changed the password of user %s\n", name)
+				} else {
+					fmt.Fprintf(w, "created user %s; raftsman acl create gives it permissions\n", name)
+				}
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&fromStdin, "password-stdin", false, "read the password from standard input")
+	cmd.Flags().StringVar(&clientDir, "client-dir", "", "write the user's client settings to this directory; without --password-stdin the password is random")
+	kafka.Bind(cmd)
+	format.Bind(cmd)
+	return cmd
+}
+
+func checkExistence(ctx context.Context, adm *kadm.Client, name string, want bool) error {
+	switch found, err := users(ctx, adm, name); {
+	case err != nil:
+		return err
+	case len(found) > 0 && !want:
+		return fmt.Errorf("user %q exists; raftsman user set-password changes its password", name)
+	case len(found) == 0 && want:
+		return fmt.Errorf("user %q does not exist; raftsman user list shows all", name)
+	}
+	return nil
+}
+
+func setPassword(ctx context.Context, adm *kadm.Client, name, password string) error {
+	for i, mechanism := range []kadm.ScramMechanism{kadm.ScramSha512, kadm.ScramSha256} {
+		err := alterUser(ctx, adm, name, nil, []kadm.UpsertSCRAM{{User: name, Mechanism: mechanism, Iterations: auth.MinIterations, Password: password}})
+		if err != nil && i > 0 {
+			return fmt.Errorf("the password is set for SCRAM-SHA-512 alone: %w; run raftsman user set-password", err)
+		} else if err != nil {
+			return fmt.Errorf("set the password of user %q: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// choosePassword reads one line, whose end and byte order mark are not part of the password.
+func choosePassword(stdin io.Reader, fromStdin, mayGenerate bool) (string, error) {
+	if !fromStdin && mayGenerate {
+		return rand.Text(), nil
+	}
+	if !fromStdin {
+		return "", errors.New("give --password-stdin, or --client-dir for a random password")
+	}
+	text, err := io.ReadAll(io.LimitReader(stdin, 2*maxPassword))
+	if err != nil {
+		return "", fmt.Errorf("read the password: %w", err)
+	}
+	switch text = bytes.TrimRight(pki.TrimBOM(text), "\r\n"); {
+	case len(text) == 0:
+		return "", errors.New("the password on standard input is empty")
+	case len(text) > maxPassword || !utf8.Valid(text) || bytes.ContainsAny(text, "\r\n\x00"):
+		return "", fmt.Errorf("the password must be one line of UTF-8, with at most %d bytes", maxPassword)
+	}
+	return string(text), nil
+}
+
+// writeClientDir writes settings with the addresses of the command's own profile. ca is in PEM;
+// if it is empty, that profile's is copied.
+func writeClientDir(cmd *cobra.Command, dir, ca string, credentials func(*profile.Profile)) error {
+	own, err := cmdutil.Profile(cmd.Context())
+	if err != nil {
+		return err
+	}
+	if dir, err = filepath.Abs(dir); err != nil {
+		return err
+	}
+	if ca == "" {
+		text, err := os.ReadFile(own.CA)
+		if err != nil {
+			return exitcode.Invalid(errors.New("--client-dir needs a profile with the cluster's CA: give --profile-file"))
+		}
+		ca = string(text)
+	}
+	p := profile.Profile{Brokers: own.Brokers, HTTP: own.HTTP, CA: filepath.Join(dir, profile.CAFile)}
+	credentials(&p)
+	if old, err := profile.Read(filepath.Join(dir, profile.FileName)); err == nil && old.User != p.User {
+		return exitcode.Invalid(fmt.Errorf("%s has the settings of another user: choose another directory", dir))
+	}
+	if err := pki.WriteFile(p.CA, []byte(ca)); err != nil {
+		return err
+	}
+	return p.WriteDir(dir)
+}
+
+func newUserList() *cobra.Command {
+	var (
+		kafka  cmdutil.KafkaFlags
+		format output.Format
+	)
+	cmd := &cobra.Command{
+		Use: "list", Short: "List the users", Example: "  raftsman user list", Args: cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			listed := []user{}
+			if err := kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
+				found, err := users(ctx, adm)
+				for _, u := range found {
+					one := user{Name: u.User}
+					for _, c := range u.CredInfos {
+						one.Mechanisms = append(one.Mechanisms, c.Mechanism.String())
+					}
+					listed = append(listed, one)
+				}
+				return err
+			}); err != nil {
+				return err
+			}
+			return output.Render(cmd, format, listed, func(w io.Writer) {
+				output.Heading(w, "USER", "MECHANISMS")
+				for _, u := range listed {
+					output.Cells(w, u.Name, strings.Join(u.Mechanisms, ","))
+				}
+			})
+		},
+	}
+	kafka.Bind(cmd)
+	format.Bind(cmd)
+	return cmd
+}
+
+func newUserDelete() *cobra.Command {
+	var (
+		kafka  cmdutil.KafkaFlags
+		format output.Format
+	)
+	cmd := &cobra.Command{
+		Use: "delete NAME", Short: "Delete a user and end its connections; its ACLs stay", Example: "  raftsman user delete alice", Args: cmdutil.ExactArgs("NAME"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			name := strings.TrimPrefix(args[0], auth.UserPrefix)
+			if own, err := cmdutil.Profile(cmd.Context()); err == nil && own.User == name {
+				return exitcode.Invalid(fmt.Errorf("%q is the profile's own user: delete it as another one", name))
+			}
+			if err := kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error { return deleteUser(ctx, adm, name) }); err != nil {
+				return err
+			}
+			return output.Render(cmd, format, map[string]string{"deleted": name}, func(w io.Writer) { fmt.Fprintf(w, "deleted user %s\n", name) })
+		},
+	}
+	kafka.Bind(cmd)
+	format.Bind(cmd)
+	return cmd
+}
+
+func deleteUser(ctx context.Context, adm *kadm.Client, name string) error {
+	found, err := users(ctx, adm, name)
+	if err != nil {
+		return err
+	}
+	if len(found) == 0 {
+		return fmt.Errorf("user %q does not exist; raftsman user list shows all", name)
+	}
+	for _, c := range found[0].CredInfos {
+		if err := alterUser(ctx, adm, name, []kadm.DeleteSCRAM{{User: name, Mechanism: c.Mechanism}}, nil); err != nil {
+			return fmt.Errorf("delete the %s credential of user %q: %w", c.Mechanism, name, err)
+		}
+	}
+	return nil
+}

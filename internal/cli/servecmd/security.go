@@ -1,0 +1,119 @@
+package servecmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/pkg/node"
+)
+
+// securityFlags are what node.Security does not take as it is given.
+type securityFlags struct {
+	superUsers       string
+	auditLog         string
+	token, tokenFile string
+}
+
+// bindCertificates binds what nodes and gateways have in common.
+func bindCertificates(f *pflag.FlagSet, s *node.Security) {
+	f.StringVar(&s.Cert, "tls-cert", "", "PEM file with a certificate of your own CA; turns security on, and is reloaded when it changes")
+	f.StringVar(&s.Key, "tls-key", "", "PEM file with the key of --tls-cert")
+	f.StringVar(&s.CA, "tls-ca", "", "PEM file with the CAs that sign the cluster's nodes and gateways")
+	f.StringVar(&s.PublicCert, "tls-public-cert", "", "PEM file with a certificate for clients that connect by one of its names, such as a public CA's")
+	f.StringVar(&s.PublicKey, "tls-public-key", "", "PEM file with the key of --tls-public-cert")
+	bindClients(f, s)
+}
+
+// bindClients binds what raftsman dev has too.
+func bindClients(f *pflag.FlagSet, s *node.Security) {
+	f.StringVar(&s.ClientCA, "tls-client-ca", "", "PEM file with further CAs, which sign only clients")
+	f.BoolVar(&s.AllowPlaintext, "allow-plaintext", false, "also serve connections without TLS or a login, as User:ANONYMOUS, while a running cluster is being secured")
+	f.BoolVar(&s.PublicMetrics, "public-metrics", false, "serve /metrics without a login when security is on")
+}
+
+// bindAccess binds what nodes and raftsman dev have in common.
+func (w *securityFlags) bindAccess(f *pflag.FlagSet, s *node.Security) {
+	f.BoolVar(&s.Enabled, "secure", false, "require TLS, logins and ACLs on every port; a data directory that has run secured stays so")
+	f.StringSliceVar(&s.Hosts, "tls-hosts", nil, "further host names and addresses for the certificate of the built-in CA")
+	f.StringVar(&s.Principal, "tls-principal", node.PrincipalDN, "principal of a client certificate: dn (User:CN=alice,O=Example) or cn (User:alice)")
+	f.BoolVar(&s.ACLReportOnly, "acl-report-only", false, "allow what the ACLs deny, and write it to the audit log")
+	f.StringVar(&w.superUsers, "super-users", "User:admin", "principals that need no ACLs, separated by semicolons (super.users)")
+	f.DurationVar(&s.MaxSession, "sasl-max-session", 0, "how long a SASL login lasts before the client must log in again (connections.max.reauth.ms); 0: no limit")
+	f.StringVar(&s.OAuth.JWKSURL, "oauth-jwks-url", "", "URL of the token issuer's keys; enables OAUTHBEARER and Bearer")
+	f.StringVar(&s.OAuth.Issuer, "oauth-issuer", "", "required iss claim of tokens")
+	f.StringVar(&s.OAuth.Audience, "oauth-audience", "", "required aud claim of tokens")
+	f.StringVar(&s.OAuth.Claim, "oauth-claim", "sub", "claim of a token that names the user")
+	f.StringVar(&s.OAuth.CA, "oauth-ca", "", "PEM file with the CAs that verify --oauth-jwks-url (default: the system's)")
+}
+
+func (w *securityFlags) bind(f *pflag.FlagSet, s *node.Security) {
+	bindCertificates(f, s)
+	w.bindAccess(f, s)
+	f.StringVar(&w.token, "join-token", "", "token with which a new node gets its certificate from the node at --join; turns security on")
+	f.StringVar(&w.tokenFile, "join-token-file", "", "file with --join-token; a node that has its certificate does not need it to exist")
+	f.StringVar(&s.ClientDir, "client-dir", "", "where --bootstrap --secure writes the administrator's client settings (default: client in --data-dir)")
+	f.StringVar(&s.DenyFile, "deny-file", "", "file with principals that this node refuses, one on each line (default: security/deny in --data-dir)")
+	f.StringVar(&w.auditLog, "audit-log", "", "file of the audit log, - for standard output, or off (default: audit.log in --data-dir)")
+}
+
+// apply completes the settings.
+func (w *securityFlags) apply(s *node.Security) {
+	s.Enabled = s.Enabled || w.joins()
+	s.SuperUsers = nil
+	for principal := range strings.SplitSeq(w.superUsers, ";") {
+		if principal = strings.TrimSpace(principal); principal != "" {
+			s.SuperUsers = append(s.SuperUsers, principal)
+		}
+	}
+	switch w.auditLog {
+	case "-":
+		s.Audit = os.Stdout
+	case "off":
+		s.Audit = io.Discard
+	default:
+		s.AuditFile = w.auditLog
+	}
+}
+
+func (w *securityFlags) joins() bool { return w.token != "" || w.tokenFile != "" }
+
+// joinToken is empty if the file is gone and no longer needed.
+func (w *securityFlags) joinToken(dataDir string) (string, error) {
+	if w.token != "" || w.tokenFile == "" {
+		return strings.TrimSpace(w.token), nil
+	}
+	token, err := profile.ReadSecret(w.tokenFile)
+	if token = strings.TrimSpace(token); err == nil && token == "" {
+		err = errors.New("it is empty")
+	}
+	if err != nil && !enroll.DirOf(dataDir).Enrolled() {
+		return "", fmt.Errorf("--join-token-file %s: %w", w.tokenFile, err)
+	}
+	return token, nil
+}
+
+// announce tells the operator how to go on after a bootstrap. Under systemd and in a container
+// standard output is a log, so there the token is only in its file.
+func announce(out io.Writer, cfg *node.Config, httpAddr, token string, expires time.Time) {
+	dir, _ := filepath.Abs(cmp.Or(cfg.Security.ClientDir, filepath.Join(cfg.DataDir, "client"))) // it was just written
+	fmt.Fprintf(out, "The cluster is secured. To administer it:\n  export RAFTSMAN_PROFILE_FILE=%s\n", cmdutil.ShellQuote(filepath.Join(dir, profile.FileName)))
+	if token == "" {
+		return
+	}
+	how := "--join-token " + token
+	if os.Getenv("JOURNAL_STREAM") != "" || os.Getpid() == 1 {
+		how = "--join-token-file " + cmdutil.ShellQuote(filepath.Join(dir, enroll.TokenFile)) + " # or a copy of it"
+	}
+	fmt.Fprintf(out, "To add a node, until %s:\n  raftsman serve --data-dir DIR --join %s %s\n", expires.Format(time.RFC3339), httpAddr, how)
+}

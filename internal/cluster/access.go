@@ -1,0 +1,142 @@
+package cluster
+
+import (
+	"encoding/json"
+	"errors"
+	"maps"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/auth"
+)
+
+// User is the key of a user. The name is URL-escaped.
+func (k Keys) User(name string) string { return k.base + "users/" + url.PathEscape(name) }
+
+// ACL is the key of an ACL. Operators may choose any id.
+func (k Keys) ACL(id string) string { return k.base + "acls/" + id }
+
+// Quota is the key of an entity's quotas.
+func (k Keys) Quota(e auth.Entity) string { return k.base + "quotas/" + e.Path() }
+
+// Security is the key of Security.
+func (k Keys) Security() string { return k.base + "security" }
+
+// Security records that a cluster was secured, and where its built-in CA is. It holds no secret,
+// and no node trusts a CA because it is named here.
+type Security struct {
+	By    int32     `json:"by"` // the node that created the administrator
+	Since time.Time `json:"since"`
+	// Of the built-in CA; zero if operators bring their own certificates.
+	Generation  int64   `json:"ca_generation,omitempty"`
+	Fingerprint string  `json:"ca_fingerprint,omitempty"`
+	Rotating    bool    `json:"ca_rotating,omitempty"` // the previous CA is still trusted
+	Holders     []int32 `json:"ca_holders,omitempty"`  // nodes that keep its key
+}
+
+func (s *Security) check() error {
+	if s.By < 1 || s.Generation < 0 {
+		return errors.New(`"by" must be a node id, and "ca_generation" must not be negative`)
+	}
+	return nil
+}
+
+// NodeSecurity is what a secured node registers about itself.
+type NodeSecurity struct {
+	Plaintext  bool      `json:"allows_plaintext,omitempty"`
+	ReportOnly bool      `json:"acl_report_only,omitempty"`
+	Expires    time.Time `json:"certificate_expires"`
+	Generation int64     `json:"ca_generation,omitempty"` // that all of its ports have taken up
+}
+
+// lazyPolicy is shared by the views between two changes of users, ACLs or quotas.
+type lazyPolicy struct {
+	once   sync.Once
+	policy *auth.Policy
+}
+
+var emptyPolicy auth.Policy
+
+// Policy returns the users, ACLs and quotas as one snapshot, or nil if nothing is known yet.
+func (v *View) Policy() *auth.Policy {
+	switch {
+	case v.Source == SourceNone:
+		return nil
+	case v.policy == nil:
+		return &emptyPolicy
+	}
+	v.policy.once.Do(func() { v.policy.policy = auth.NewPolicy(v.users, slices.Collect(maps.Values(v.acls)), v.quotas) })
+	return v.policy.policy
+}
+
+// parseAccessKey takes a key below users/, acls/ or quotas/ apart.
+func parseAccessKey(dir, rest string) parsed {
+	switch dir {
+	case "users":
+		if name, err := url.PathUnescape(rest); err == nil && url.PathEscape(name) == rest && auth.CheckUserName(name) == nil {
+			return parsed{kind: kindUser, name: name}
+		}
+	case "acls":
+		return parsed{kind: kindACL, name: rest}
+	case "quotas":
+		if _, ok := auth.ParseEntity(rest); ok {
+			return parsed{kind: kindQuota, name: rest}
+		}
+	}
+	return parsed{}
+}
+
+func (d *draft) putAccess(k parsed, it item) error {
+	n, o := &d.next, d.old
+	n.policy = new(lazyPolicy)
+	switch k.kind {
+	case kindUser:
+		return set(d, k.kind, &n.users, o.users, k.name, it, func(u *auth.User) error { return u.Validate() })
+	case kindQuota:
+		entity, _ := auth.ParseEntity(k.name)
+		return set(d, k.kind, &n.quotas, o.quotas, entity, it, func(l *auth.Limits) error { return l.Validate(entity) })
+	}
+	err := set(d, k.kind, &n.acls, o.acls, k.name, it, func(a *auth.ACL) error { return checkACL(a, it.value) })
+	if _, known := n.acls[k.name]; err != nil && !known && !onlyAllows(it.value) {
+		writable(d, k.kind, &n.acls)[k.name] = auth.Unreadable()
+	}
+	return err
+}
+
+// checkACL fills in the fields that people may leave out.
+func checkACL(a *auth.ACL, value []byte) error {
+	if err := checkFields[auth.ACL](value, "permission", "principal", "operation", "resource_type"); err != nil {
+		return err
+	}
+	if a.Host == "" {
+		a.Host = auth.Wildcard
+	}
+	if a.Pattern == 0 {
+		a.Pattern = auth.Literal
+	}
+	if a.Type == auth.ClusterType && a.Name == "" {
+		a.Name = auth.ClusterName
+	}
+	return a.Validate()
+}
+
+func onlyAllows(value []byte) bool {
+	var a struct{ Permission auth.Permission }
+	return json.Unmarshal(value, &a) == nil && a.Permission == auth.Allow
+}
+
+func (d *draft) deleteAccess(k parsed) {
+	n := &d.next
+	n.policy = new(lazyPolicy)
+	switch k.kind {
+	case kindUser:
+		delete(writable(d, k.kind, &n.users), k.name)
+	case kindACL:
+		delete(writable(d, k.kind, &n.acls), k.name)
+	case kindQuota:
+		entity, _ := auth.ParseEntity(k.name)
+		delete(writable(d, k.kind, &n.quotas), entity)
+	}
+}

@@ -1,0 +1,124 @@
+package dashboard
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+)
+
+// The dashboard gathers its data once for all viewers, with the node's rights. Each route is
+// authorized before that, and each answer is reduced to what its viewer may see.
+
+// rule is what a route requires: an operation on a resource, which a query parameter names.
+type rule struct {
+	operation auth.Operation // 0: the route is a listing
+	resource  auth.ResourceType
+	parameter string
+}
+
+var rules = map[string]rule{
+	"/api/dashboard/events":  {auth.Describe, auth.ClusterType, ""},
+	"/api/dashboard/state":   {auth.Describe, auth.ClusterType, ""},
+	"/api/dashboard/figures": {auth.Describe, auth.ClusterType, ""},
+	"/api/dashboard/offsets": {auth.Describe, auth.TopicType, "topic"},
+	"/api/dashboard/records": {auth.Read, auth.TopicType, "topic"},
+	"/api/dashboard/group":   {auth.Describe, auth.GroupType, "name"},
+	"/api/dashboard/groups":  {},
+}
+
+// authorized puts a route under its rule.
+func (d *Dashboard) authorized(path string, next http.HandlerFunc) http.HandlerFunc {
+	rule, declared := rules[path]
+	if !declared {
+		panic("BUG: no access rule is declared for " + path)
+	}
+	return func(w http.ResponseWriter, r *http.Request) {
+		resource := auth.Cluster()
+		if rule.parameter != "" {
+			resource = auth.Resource{Type: rule.resource, Name: r.URL.Query().Get(rule.parameter)}
+		}
+		if rule.operation != 0 {
+			if err := d.opts.Gate.Authorize(new(auth.CallerOf(r.Context())), "GET "+path, rule.operation, resource); err != nil {
+				refuse(w, http.StatusForbidden, err.Error(), "")
+				return
+			}
+		}
+		next(w, r)
+	}
+}
+
+// viewer is who looks at the dashboard.
+type viewer struct {
+	gate   *access.Gate
+	caller auth.Caller
+}
+
+func (d *Dashboard) viewer(ctx context.Context) *viewer {
+	return &viewer{d.opts.Gate, auth.CallerOf(ctx)}
+}
+
+func (v *viewer) sees(op auth.Operation, r auth.Resource) bool {
+	return v.gate.Permits(&v.caller, op, r)
+}
+
+// mayWatch is false once the viewer's login or permission has ended.
+func (v *viewer) mayWatch() bool {
+	return v.gate.Check(&v.caller) == nil && v.sees(auth.Describe, auth.Cluster())
+}
+
+// filter returns what reduces a state for the viewer, or nil if nothing has to.
+func (v *viewer) filter() func(items) items {
+	if v.gate.Super(&v.caller) {
+		return nil
+	}
+	return v.items
+}
+
+func (v *viewer) items(all items) items {
+	visible := make(items, len(all))
+	for key, value := range all {
+		kind, rest, _ := strings.Cut(key, "/")
+		topic, _, _ := strings.Cut(rest, "/")
+		var row TopicRow
+		switch {
+		case kind != "topic" && kind != "p":
+			visible[key] = value
+		case !v.sees(auth.Describe, auth.Topic(topic)):
+		case kind == "p" || v.sees(auth.DescribeConfigs, auth.Topic(topic)):
+			visible[key] = value
+		case json.Unmarshal(value, &row) == nil:
+			row.Config = nil
+			visible.put(key, row)
+		}
+	}
+	return visible
+}
+
+// reduce returns a copy of a shared answer without what the viewer may not see.
+func (v *viewer) reduce(answer any) any {
+	switch a := answer.(type) {
+	case Groups:
+		if listed := len(a.Groups); !v.sees(auth.Describe, auth.Cluster()) {
+			a.Groups = slices.DeleteFunc(slices.Clone(a.Groups), func(g Group) bool { return !v.sees(auth.Describe, auth.Group(g.Name)) })
+			a.Total -= listed - len(a.Groups)
+		}
+		a.Groups = slices.Clone(a.Groups)
+		for i, g := range a.Groups {
+			if !v.sees(auth.Describe, auth.Group(g.Name)) { // ListGroups tells no more
+				a.Groups[i] = Group{Name: g.Name, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator}
+			}
+		}
+		return a
+	case *GroupDetails:
+		details := *a
+		details.Offsets = slices.DeleteFunc(slices.Clone(a.Offsets), func(p clientutil.Position) bool { return !v.sees(auth.Describe, auth.Topic(p.Topic)) })
+		return &details
+	}
+	return answer
+}

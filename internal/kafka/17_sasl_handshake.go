@@ -1,0 +1,42 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/access"
+)
+
+// SaslHandshake (key 17), versions 0-1
+//
+//	0  the mechanism's messages follow as bare frames
+//	1  they follow in SaslAuthenticate
+//
+// A client that has logged in with SASL may do so again, as the same user (KIP-368).
+func (s *Server) saslHandshake(ctx context.Context, x *exchange, req *kmsg.SASLHandshakeRequest) {
+	l, resp := &x.conn.login, kmsg.NewPtrSASLHandshakeResponse()
+	defer x.reply(resp)
+	if s.opts.Authenticator == nil || x.conn.inside {
+		resp.ErrorCode = kerr.IllegalSaslState.Code
+		return
+	}
+	implicit := x.caller != nil && (x.caller.Mechanism == "" || x.caller.Mechanism == auth.Certificate)
+	if l.exchange != nil || implicit {
+		resp.ErrorCode, l.failed = kerr.IllegalSaslState.Code, &refusedLogin{errors.New("SaslHandshake out of order")}
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.opts.Limits.LoginTimeout)
+	defer cancel()
+	exchange, err := s.opts.Authenticator.Begin(ctx, l.from, req.Mechanism)
+	if refused, ok := errors.AsType[*access.MechanismError](err); ok {
+		resp.ErrorCode, resp.SupportedMechanisms, l.failed = kerr.UnsupportedSaslMechanism.Code, refused.Offered, &refusedLogin{err}
+	} else if err != nil {
+		x.conn.abort(err)
+	} else {
+		resp.SupportedMechanisms, l.exchange, l.raw = []string{req.Mechanism}, exchange, x.version == 0
+	}
+}

@@ -1,0 +1,37 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// DescribeAcls (key 29), versions 0-3: see acls.go.
+func (s *Server) describeACLs(_ context.Context, x *exchange, req *kmsg.DescribeACLsRequest) *kmsg.DescribeACLsResponse {
+	resp := kmsg.NewPtrDescribeACLsResponse()
+	filter := aclFilter(&kmsg.DeleteACLsRequestFilter{
+		ResourceType: req.ResourceType, ResourceName: req.ResourceName, ResourcePatternType: req.ResourcePatternType,
+		Principal: req.Principal, Host: req.Host, Operation: req.Operation, PermissionType: req.PermissionType,
+	})
+	policy, err := s.policy(x)
+	if s.opts.Gate == nil {
+		err = errSecurityDisabled
+	}
+	if err = cmp.Or(err, invalid(filter.Validate())); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)
+		return resp
+	}
+	var last *kmsg.DescribeACLsResponseResource
+	for _, a := range policy.ACLs(filter) {
+		kind, pattern := kmsg.ACLResourceType(a.Type), kmsg.ACLResourcePatternType(a.Pattern)
+		if last == nil || last.ResourceType != kind || last.ResourceName != a.Name || last.ResourcePatternType != pattern {
+			resp.Resources = append(resp.Resources, kmsg.DescribeACLsResponseResource{ResourceType: kind, ResourceName: a.Name, ResourcePatternType: pattern})
+			last = &resp.Resources[len(resp.Resources)-1]
+		}
+		last.ACLs = append(last.ACLs, kmsg.DescribeACLsResponseResourceACL{
+			Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+		})
+	}
+	return resp
+}

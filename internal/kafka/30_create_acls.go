@@ -1,0 +1,40 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
+)
+
+// CreateAcls (key 30), versions 0-3: see acls.go. An ACL that exists is no error.
+func (s *Server) createACLs(ctx context.Context, x *exchange, req *kmsg.CreateACLsRequest) *kmsg.CreateACLsResponse {
+	ctx, cancel := context.WithTimeout(ctx, s.adminTimeout(0))
+	defer cancel()
+	refused := s.mayChangeACLs(x, len(req.Creations))
+	outcomes := make(map[auth.ACL]error)
+	var valid []auth.ACL
+	for i := range req.Creations {
+		a := createdACL(&req.Creations[i])
+		if _, again := outcomes[a]; again || refused != nil {
+			continue
+		}
+		if outcomes[a] = invalid(a.Validate()); outcomes[a] == nil {
+			valid = append(valid, a)
+		}
+	}
+	if len(valid) > 0 {
+		for i, err := range s.opts.Access.CreateACLs(ctx, valid) {
+			s.unexpected(x, "", err)
+			outcomes[valid[i]] = err
+		}
+	}
+	resp := kmsg.NewPtrCreateACLsResponse()
+	for i := range req.Creations {
+		err := cmp.Or(refused, outcomes[createdACL(&req.Creations[i])])
+		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: codeOf(err), ErrorMessage: messageOf(err)})
+	}
+	return resp
+}

@@ -1,0 +1,57 @@
+package kafka
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
+)
+
+// scramMechanisms are indexed by their numbers in the protocol.
+var scramMechanisms = [...]string{1: auth.ScramSHA256, 2: auth.ScramSHA512}
+
+// DescribeUserScramCredentials (key 50), version 0 (KIP-554)
+//
+// It tells mechanisms and iterations, never a salt or a key. No users means all.
+func (s *Server) describeUserCredentials(_ context.Context, x *exchange, req *kmsg.DescribeUserSCRAMCredentialsRequest) *kmsg.DescribeUserSCRAMCredentialsResponse {
+	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
+	var names []string
+	named := make(map[string]int)
+	for _, u := range req.Users {
+		if named[u.Name]++; named[u.Name] == 1 {
+			names = append(names, u.Name)
+		}
+	}
+	policy, refused := s.policy(x)
+	if resp.ErrorCode, resp.ErrorMessage = codeOf(refused), messageOf(refused); refused == nil && len(names) == 0 {
+		names = slices.Sorted(maps.Keys(policy.Users))
+	}
+	for _, name := range names {
+		result, err := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: name}, refused
+		if err == nil && named[name] > 1 {
+			err = Errorf(kerr.DuplicateResource, "user %q appears more than once", name)
+		}
+		if err == nil {
+			result.CredentialInfos, err = credentialInfos(policy, name)
+		}
+		result.ErrorCode, result.ErrorMessage = codeOf(err), messageOf(err)
+		resp.Results = append(resp.Results, result)
+	}
+	return resp
+}
+
+func credentialInfos(policy *auth.Policy, name string) (infos []kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo, err error) {
+	for number, mechanism := range scramMechanisms {
+		if v, ok := policy.Users[name].SCRAM[mechanism]; ok {
+			infos = append(infos, kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{Mechanism: int8(number), Iterations: int32(v.Iterations)})
+		}
+	}
+	if len(infos) == 0 {
+		return nil, Errorf(kerr.ResourceNotFound, "user %q does not exist", name)
+	}
+	return infos, nil
+}

@@ -1,0 +1,132 @@
+// Package profile reads and writes what a client needs to reach a secured cluster: raftsman's own
+// profile, and the settings of librdkafka, Java clients and etcdctl.
+package profile
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"gopkg.in/yaml.v3"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/pki"
+)
+
+// Profile is the content of profile.yaml. The zero value has no addresses, TLS or credentials.
+type Profile struct {
+	Brokers Addresses `yaml:"brokers,omitempty"`
+	HTTP    Addresses `yaml:"http,omitempty"`
+
+	TLS  bool   `yaml:"tls,omitempty"` // with the system's CAs; CA and Cert imply it
+	CA   string `yaml:"ca,omitempty"`
+	Cert string `yaml:"cert,omitempty"`
+	Key  string `yaml:"key,omitempty"`
+
+	Mechanism    string `yaml:"mechanism,omitempty"` // default SCRAM-SHA-512
+	User         string `yaml:"user,omitempty"`
+	Password     string `yaml:"password,omitempty"`
+	PasswordFile string `yaml:"password-file,omitempty"`
+	TokenFile    string `yaml:"token-file,omitempty"` // read at each login
+
+	EtcdEndpoints Addresses `yaml:"etcd-endpoints,omitempty"`
+	EtcdCert      string    `yaml:"etcd-cert,omitempty"` // with its key, for the embedded etcd
+}
+
+// Addresses are a list, or one text with commas.
+type Addresses []string
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (a *Addresses) UnmarshalYAML(node *yaml.Node) error {
+	if node.Kind == yaml.ScalarNode {
+		*a = strings.Split(node.Value, ",")
+		return nil
+	}
+	return node.Decode((*[]string)(a))
+}
+
+func (p *Profile) files() []*string {
+	return []*string{&p.CA, &p.Cert, &p.Key, &p.PasswordFile, &p.TokenFile, &p.EtcdCert}
+}
+
+// Read reads a profile. The files that it names are relative to its directory, and become absolute.
+func Read(name string) (p Profile, err error) {
+	text, err := os.ReadFile(name)
+	if err != nil {
+		return p, err
+	}
+	dec := yaml.NewDecoder(bytes.NewReader(text))
+	dec.KnownFields(true)
+	if err := dec.Decode(&p); err != nil && !errors.Is(err, io.EOF) {
+		return Profile{}, fmt.Errorf("%s: %s", name, withoutValues(err))
+	}
+	dir, err := filepath.Abs(filepath.Dir(name))
+	if err != nil {
+		return p, err
+	}
+	for _, file := range p.files() {
+		if *file != "" && !filepath.IsAbs(*file) {
+			*file = filepath.Join(dir, *file)
+		}
+	}
+	if p.PasswordFile != "" {
+		if p.Password, err = ReadSecret(p.PasswordFile); err != nil {
+			return p, fmt.Errorf("%s: password-file: %w", name, err)
+		}
+	}
+	if err := p.validate(); err != nil {
+		return p, fmt.Errorf("%s: %w", name, err)
+	}
+	return p, nil
+}
+
+// withoutValues removes what the YAML decoder quotes of the file, which may be a password.
+func withoutValues(err error) string {
+	parts := strings.Split(strings.ReplaceAll(err.Error(), " in type profile.Profile", ""), "`")
+	for i := 1; i < len(parts); i += 2 {
+		parts[i] = "..."
+	}
+	return strings.Join(strings.Fields(strings.Join(parts, "")), " ")
+}
+
+func (p *Profile) validate() error {
+	switch p.Mechanism = strings.ToUpper(p.Mechanism); {
+	case p.Mechanism != "" && p.Mechanism != auth.Plain && auth.HashOf(p.Mechanism) == nil:
+		return errors.New("mechanism: use SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN; for OAUTHBEARER give only token-file")
+	case (p.Cert == "") != (p.Key == ""):
+		return errors.New("give cert and key together")
+	}
+	return nil
+}
+
+// ReadSecret reads a file with one line.
+func ReadSecret(name string) (string, error) {
+	text, err := os.ReadFile(name)
+	return strings.TrimRight(string(pki.TrimBOM(text)), "\r\n"), err
+}
+
+// TLSConfig returns nil if the profile does not use TLS.
+func (p *Profile) TLSConfig() (cfg *tls.Config, err error) {
+	if !p.TLS && p.CA == "" && p.Cert == "" {
+		return nil, nil
+	}
+	cfg = new(tls.Config)
+	if p.CA != "" {
+		if cfg.RootCAs, err = pki.ReadPool(p.CA); err != nil {
+			return nil, fmt.Errorf("ca: %w", err)
+		}
+	}
+	if p.Cert != "" {
+		pair, err := tls.LoadX509KeyPair(p.Cert, p.Key)
+		if err != nil {
+			return nil, fmt.Errorf("cert and key: %w", err)
+		}
+		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	}
+	return cfg, nil
+}

@@ -1,0 +1,178 @@
+package node
+
+import (
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/oauth"
+	"github.com/raftsman/raftsman/internal/pki/enroll"
+)
+
+// Security says how a node is secured. docs/operations/security.md describes the procedures.
+type Security struct {
+	// Enabled puts TLS on every port, and requires logins and ACLs (--secure). Cert and
+	// Join.Token imply it, and so does a data directory that has run secured.
+	Enabled bool
+	// Bootstrap makes this node the first secured one (--bootstrap): it creates the administrator,
+	// and without Cert a CA. It has no effect at later starts.
+	Bootstrap bool
+	// OnBootstrap is called once, when that has happened. The token is empty without the built-in CA.
+	OnBootstrap func(joinToken string, expires time.Time)
+	// ClientDir gets the administrator's client settings (--client-dir). Default: client in DataDir.
+	ClientDir string
+
+	// Cert, Key and CA are PEM files that replace the built-in CA (--tls-cert, --tls-key,
+	// --tls-ca). They are reloaded when they change.
+	Cert, Key, CA string
+	// ClientCA has further CAs, which sign only clients (--tls-client-ca).
+	ClientCA string
+	// PublicCert and PublicKey are presented to clients that connect by one of their names
+	// (--tls-public-cert, --tls-public-key).
+	PublicCert, PublicKey string
+	// Hosts are further names and addresses for the built-in CA's certificate (--tls-hosts).
+	Hosts []string
+	// Principal is PrincipalDN or PrincipalCN (--tls-principal). Default PrincipalDN, as in Kafka.
+	Principal string
+	// EtcdUsesNodeCerts connects to Etcd.Endpoints as to the embedded etcd: with the node's
+	// certificate, expecting a node's.
+	EtcdUsesNodeCerts bool
+
+	// AllowPlaintext also serves connections without TLS or a login, as User:ANONYMOUS, and talks
+	// to nodes that are not secured (--allow-plaintext). It is for securing a running cluster.
+	AllowPlaintext bool
+	// ACLReportOnly allows what the ACLs deny, and writes it to the audit log (--acl-report-only).
+	ACLReportOnly bool
+	// SuperUsers need no ACLs (--super-users). Default User:admin.
+	SuperUsers []string
+	// MaxSession is how long a SASL login lasts before the client has to log in again
+	// (--sasl-max-session). Default: until its token expires, or for ever.
+	MaxSession time.Duration
+	// OAuth enables OAUTHBEARER and HTTP's Bearer.
+	OAuth OAuth
+	// DenyFile lists principals that this node refuses (--deny-file). Default: security/deny in DataDir.
+	DenyFile string
+	// PublicMetrics serves /metrics without a login (--public-metrics).
+	PublicMetrics bool
+	// AuditFile is the audit log, which is rotated by size (--audit-log). Default: audit.log in DataDir.
+	AuditFile string
+	// Audit takes the audit log instead of AuditFile.
+	Audit io.Writer
+}
+
+// OAuth says which JSON Web Tokens are valid.
+type OAuth struct {
+	// JWKSURL has the issuer's keys (--oauth-jwks-url). Default: tokens are refused.
+	JWKSURL string
+	// Issuer and Audience must be in each token (--oauth-issuer, --oauth-audience).
+	Issuer, Audience string
+	// Claim names the user (--oauth-claim). Default "sub".
+	Claim string
+	// CA is a PEM file that verifies JWKSURL (--oauth-ca). Default: the system's CAs.
+	CA string
+}
+
+// What makes the principal of a client certificate, for Security.Principal.
+const (
+	PrincipalDN = "dn" // User:CN=alice,O=Example
+	PrincipalCN = "cn" // User:alice
+)
+
+func (c *Config) setSecurityDefaults() {
+	s, dir := &c.Security, enroll.DirOf(c.DataDir)
+	s.Enabled = s.Enabled || s.Cert != "" || c.DataDir != "" && dir.Secured()
+	or(&s.Principal, PrincipalDN)
+	or(&s.ClientDir, filepath.Join(c.DataDir, "client"))
+	or(&s.DenyFile, dir.Path("deny"))
+	or(&s.AuditFile, filepath.Join(c.DataDir, "audit.log"))
+	if len(s.SuperUsers) == 0 {
+		s.SuperUsers = []string{auth.UserPrefix + enroll.Admin}
+	}
+}
+
+func (s *Security) validate(p *problems) {
+	if (s.Cert == "") != (s.Key == "") || (s.Cert == "") != (s.CA == "") {
+		p.add("--tls-cert", s.Cert, "give --tls-cert, --tls-key and --tls-ca together")
+	}
+	if (s.PublicCert == "") != (s.PublicKey == "") {
+		p.add("--tls-public-cert", s.PublicCert, "give --tls-public-cert and --tls-public-key together")
+	}
+	if s.Principal != PrincipalDN && s.Principal != PrincipalCN {
+		p.add("--tls-principal", s.Principal, "use %s or %s", PrincipalDN, PrincipalCN)
+	}
+	for _, host := range s.Hosts {
+		if _, err := netip.ParseAddr(host); err != nil && (host == "" || strings.Trim(host, legalName+"*") != "" || strings.ContainsAny(host, ":/ ")) {
+			p.add("--tls-hosts", host, "use host names and IP addresses, without scheme or port")
+		}
+	}
+	for _, principal := range s.SuperUsers {
+		if !strings.HasPrefix(principal, auth.UserPrefix) || principal == auth.UserPrefix+auth.Wildcard {
+			p.add("--super-users", principal, "use User:NAME, with semicolons between several")
+		}
+	}
+	if s.MaxSession != 0 && s.MaxSession < time.Second {
+		p.add("--sasl-max-session", s.MaxSession, "use 1s or more, or 0 for no limit")
+	}
+	s.OAuth.validate(p)
+	if s.Enabled {
+		return
+	}
+	// A node that ignored these would look secured, and not be.
+	for _, set := range []struct{ flag, value string }{
+		{"--tls-client-ca", s.ClientCA}, {"--tls-public-cert", s.PublicCert}, {"--oauth-jwks-url", s.OAuth.JWKSURL},
+	} {
+		if set.value != "" {
+			p.add(set.flag, withoutPassword(set.value), "it needs --secure")
+		}
+	}
+	if s.ACLReportOnly {
+		p.add("--acl-report-only", true, "it needs --secure")
+	}
+}
+
+func (o *OAuth) validate(p *problems) {
+	if *o == (OAuth{}) || *o == (OAuth{Claim: "sub"}) {
+		return
+	}
+	if err := oauth.CheckURL(o.JWKSURL); err != nil {
+		p.add("--oauth-jwks-url", withoutPassword(o.JWKSURL), "%v", err)
+	}
+	if o.Issuer == "" {
+		p.add("--oauth-issuer", "", `give the "iss" claim of the tokens`)
+	}
+	if o.Audience == "" {
+		p.add("--oauth-audience", "", `give the "aud" claim of the tokens: without it, tokens for any other service would be accepted`)
+	}
+}
+
+// certificateHosts are the names and addresses at which the node may be reached.
+func (c *Config) certificateHosts(more ...string) []string {
+	hostname, _ := os.Hostname() // without one there is one name less
+	hosts := slices.Concat(more, c.Security.Hosts, c.HTTPAllowedHosts, []string{hostname, "localhost", "127.0.0.1", "::1"})
+	addrs := []string{c.HTTPAddr, c.HTTPAdvertise, c.PeerAddr, c.PeerAdvertise, c.KafkaGatewayAddr, c.KafkaGatewayAdvertise}
+	for _, l := range c.Listeners {
+		addrs = append(addrs, l.Addr, l.Advertise)
+	}
+	for _, addr := range addrs {
+		host, _, err := net.SplitHostPort(addr)
+		if ip := net.ParseIP(host); addr == "auto" || err == nil && (host == "" || ip != nil && ip.IsUnspecified()) {
+			host, _ = hostAddress()
+		}
+		hosts = append(hosts, host)
+	}
+	for i, host := range hosts {
+		if ip, err := netip.ParseAddr(host); err == nil {
+			hosts[i] = ip.WithZone("").String()
+		} else if hosts[i] = strings.ToLower(strings.TrimSuffix(host, ".")); host == "*" || strings.Trim(host, legalName+"*") != "" {
+			hosts[i] = ""
+		}
+	}
+	slices.Sort(hosts)
+	return slices.DeleteFunc(slices.Compact(hosts), func(host string) bool { return host == "" })
+}
