@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
 )
 
 // announce opens a connection that promises a Produce of size bytes and sends
@@ -246,7 +248,7 @@ func TestSlowFetchers(t *testing.T) {
 	for i := range conns {
 		var nc net.Conn
 		if i%10 == 0 {
-			nc = r.srv.Connect() // where the response stays: sockets may take it all
+			nc = r.srv.Connect(auth.Caller{Principal: auth.Anonymous}) // where the response stays: sockets may take it all
 		} else {
 			tcp, err := net.Dial("tcp", r.addr)
 			if err != nil {
@@ -303,7 +305,7 @@ func TestStalledFetchers(t *testing.T) {
 			req.MaxBytes, req.Topics[0].Partitions[0].PartitionMaxBytes = 50<<20, 50<<20
 			req.MaxWaitMillis = 300_000
 			for range stalled {
-				nc := r.srv.Connect() // no socket takes anything
+				nc := r.srv.Connect(auth.Caller{Principal: auth.Anonymous}) // no socket takes anything
 				t.Cleanup(func() { nc.Close() })
 				if _, err := nc.Write(frameOf(req, 12, 1)); err != nil {
 					t.Fatal(err)

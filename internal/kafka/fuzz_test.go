@@ -19,7 +19,7 @@ func pipeServer(t testing.TB) (*Server, *memBackend) {
 	back.brokers = []Broker{{ID: 1, Host: "localhost", Port: 9092}}
 	back.mustCreate("t", 2)
 	s, err := New(Options{
-		Listeners: []Listener{{Name: "default", Net: noListener{}}}, Backend: back,
+		Listeners: []Listener{{Name: "default", Net: noListener{}}}, Backend: back, Access: newMemAccess(),
 		Logger: slog.New(slog.DiscardHandler),
 		Limits: Limits{MaxRequestBytes: 1 << 22, MaxControlBytes: 1 << 21, CreateWait: time.Millisecond, MetadataWait: time.Millisecond},
 	})

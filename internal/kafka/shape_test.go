@@ -42,6 +42,8 @@ func fill(v reflect.Value) {
 		v.SetInt(5)
 	case reflect.Uint8, reflect.Uint16:
 		v.SetUint(5)
+	case reflect.Float64:
+		v.SetFloat(5)
 	default:
 		panic("BUG: " + v.Kind().String())
 	}

@@ -340,7 +340,11 @@ func TestEveryVersion(t *testing.T) {
 		for v := a.min; v <= a.max; v++ {
 			t.Run(fmt.Sprint(a.name, " v", v), func(t *testing.T) {
 				t.Parallel()
-				r := newRig(t, nil)
+				var change func(*Options)
+				if _, secured := accessCases[a.key]; secured {
+					change = secure(true)
+				}
+				r := newRig(t, change)
 				r.back.brokers = append(r.back.brokers, Broker{ID: 2, Host: "other", Port: 9093})
 				r.back.mustCreate("t", 3)
 				r.back.mustCreate("s", 1)

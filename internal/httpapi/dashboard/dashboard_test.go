@@ -39,7 +39,7 @@ func run(t *testing.T, w *world, f func(t *testing.T, d *Dashboard)) {
 
 func join(t *testing.T, d *Dashboard) *watcher {
 	t.Helper()
-	w := d.hub.join()
+	w := d.hub.join(nil)
 	if w == nil {
 		t.Fatal("there is no room for a watcher")
 	}
@@ -198,7 +198,7 @@ func TestManyWatchersCostOneLook(t *testing.T) {
 		for range maxWatchers {
 			all = append(all, join(t, d))
 		}
-		if d.hub.join() != nil {
+		if d.hub.join(nil) != nil {
 			t.Error("there is no limit")
 		}
 		for _, watcher := range all {
@@ -251,7 +251,7 @@ func TestWatchersAreLetGoAtTheEnd(t *testing.T) {
 		cancel()
 		<-d.hub.done
 		wg.Wait()
-		if d.hub.join() != nil {
+		if d.hub.join(nil) != nil {
 			t.Error("one may still join")
 		}
 		if _, err := d.kafka.admin(); err == nil {

@@ -10,9 +10,13 @@ import (
 	"testing/synctest"
 	"time"
 	"unicode/utf8"
+
+	"github.com/raftsman/raftsman/internal/dial"
 )
 
-func testKafka() *kafkaSide { return newKafkaSide(func() []string { return nil }, time.Now) }
+func testKafka() *kafkaSide {
+	return newKafkaSide(func() []string { return nil }, dial.TCP(0), time.Now)
+}
 
 func TestSameQuestionIsAskedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

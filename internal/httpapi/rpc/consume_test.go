@@ -11,6 +11,8 @@ import (
 	"time"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka"
 )
 
@@ -26,9 +28,9 @@ func (failing) Topic(string) (kafka.TopicInfo, bool) {
 	return kafka.TopicInfo{Name: "t", Partitions: []kafka.PartitionInfo{{Leader: 1, ISR: []int32{1}}}}, true
 }
 
-func (f failing) Connect() net.Conn {
+func (f failing) Connect(caller auth.Caller) net.Conn {
 	f.asked()
-	return f.lonely.Connect()
+	return f.lonely.Connect(caller)
 }
 
 // A replica that fails at once, and is the only one, is not asked without a pause.
@@ -42,7 +44,7 @@ func TestReadingPauses(t *testing.T) {
 				cancel()
 			}
 		}}
-		g := &Gateway{backend: b, log: slog.New(slog.DiscardHandler), asker: &asker{connect: b.Connect}, peers: newPeers(b)}
+		g := &Gateway{backend: b, log: slog.New(slog.DiscardHandler), asker: &asker{connect: b.Connect}, peers: newPeers(b, dial.TCP(0))}
 		r := &reading{g: g, topic: "t", next: map[int32]int64{0: 0}, seen: make(map[int32]bool), emit: func(*v1.ConsumeResponse) error { return nil }}
 		if err := r.run(ctx); err == nil || asked < 2 || asked > 1000 {
 			t.Errorf("it was asked %d times, %v", asked, err)
@@ -62,13 +64,13 @@ func TestNothingIsCommittedOnceTheClientHasGone(t *testing.T) {
 	var asked atomic.Int32
 	admin, err := newAdmin("127.0.0.1:1", func() net.Conn {
 		asked.Add(1)
-		return b.lonely.Connect()
-	})
+		return b.lonely.Connect(auth.Caller{})
+	}, dial.TCP(0))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer admin.close()
-	r.g = &Gateway{backend: b, log: slog.New(slog.DiscardHandler), asker: &asker{connect: b.Connect}, peers: newPeers(b), admin: admin}
+	r.g = &Gateway{backend: b, log: slog.New(slog.DiscardHandler), asker: &asker{connect: b.Connect}, peers: newPeers(b, dial.TCP(0)), admin: admin}
 	if err := r.g.committing(ctx, r, "g"); !errors.Is(err, context.Canceled) || r.next[0] != 5 || asked.Load() > 0 {
 		t.Errorf("read up to %d, asked for a coordinator %d times, %v", r.next[0], asked.Load(), err)
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
@@ -34,7 +35,7 @@ var aTopic = kafka.TopicInfo{Name: "t", ID: [16]byte{1}, Partitions: []kafka.Par
 
 func (lonely) Topic(name string) (kafka.TopicInfo, bool) { return aTopic, name == "t" }
 
-func (lonely) Connect() net.Conn {
+func (lonely) Connect(auth.Caller) net.Conn {
 	near, far := net.Pipe()
 	far.Close()
 	return near

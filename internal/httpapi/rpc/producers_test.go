@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -88,7 +89,7 @@ func (d dying) Topic(string) (kafka.TopicInfo, bool) {
 	return kafka.TopicInfo{Name: "t", ID: aTopic.ID, Partitions: []kafka.PartitionInfo{{Leader: leader}}}, true
 }
 
-func (d dying) Connect() net.Conn {
+func (d dying) Connect(auth.Caller) net.Conn {
 	near, far := net.Pipe()
 	go func() {
 		defer far.Close()

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
+	"github.com/raftsman/raftsman/internal/dial"
 )
 
 // beside is a node that knows another one's address.
@@ -37,7 +38,7 @@ func TestLeaderSaysWhetherItHasWritten(t *testing.T) {
 			}
 			_ = connect.NewErrorWriter().Write(w, r, err)
 		})}
-		g := &Gateway{backend: b, peers: newPeers(b)}
+		g := &Gateway{backend: b, peers: newPeers(b, dial.TCP(0))}
 		defer g.peers.close()
 		doubt, err := g.appendThere(t.Context(), 2, 0, "t", v1.Compression_COMPRESSION_UNSPECIFIED, &batch{records: []*v1.Record{{}}})
 		if err == nil || doubt != c.want {
