@@ -131,6 +131,9 @@ func TestCommands(t *testing.T) {
 			golden(t, filepath.Join("cli", strings.ReplaceAll(tc.path, " ", "-")), tc.try(t, places))
 		})
 	}
+	for _, tc := range securedCases {
+		done[tc.path] = true
+	}
 	eachCommand(newRoot(), func(cmd *cobra.Command) {
 		path := strings.TrimPrefix(cmd.CommandPath(), "raftsman ")
 		if !cmd.HasSubCommands() && !done[path] {
@@ -227,7 +230,9 @@ func masks(text string, places map[string]string) string {
 			text = strings.ReplaceAll(text, value, name)
 		}
 	}
-	text = regexp.MustCompile(regexp.QuoteMeta(os.Getenv("RAFTSMAN_BROKERS"))).ReplaceAllString(text, "BROKERS")
+	if brokers := os.Getenv("RAFTSMAN_BROKERS"); brokers != "" {
+		text = strings.ReplaceAll(text, brokers, "BROKERS")
+	}
 	return address.ReplaceAllStringFunc(text, func(a string) string {
 		if slices.Contains([]string{"127.0.0.1:9092", "127.0.0.1:8080", "127.0.0.1:7070", "127.0.0.1:2379"}, a) {
 			return a // in a text, as an example

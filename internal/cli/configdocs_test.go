@@ -15,6 +15,7 @@ import (
 var settingGroups = []struct{ title, prefixes string }{
 	{"Node", "config data-dir node-id rack"},
 	{"Listeners", "kafka-addr kafka-advertise kafka-listener kafka-gateway- peer- http-"},
+	{"Security", "secure join-token client-dir tls- allow-plaintext acl- super-users sasl- oauth- deny-file audit-log public-metrics"},
 	{"Discovery", "discover bootstrap join cluster-secret-file etcd-client-port etcd-peer-port"},
 	{"etcd", "etcd- cluster session-ttl"},
 	{"Topics", "auto-create-topics default- raise-two-replicas message-max-bytes segment-bytes replica-selector"},

@@ -36,7 +36,7 @@ func Main(version string) int {
 func run(ctx context.Context, args []string) int {
 	root := newRoot()
 	root.SetArgs(args)
-	err := root.ExecuteContext(cmdutil.WithProfile(ctx, root))
+	err := root.ExecuteContext(ctx)
 	if err != nil && !exitcode.Silent(err) {
 		cmdutil.FlushLog(cmdutil.ExitFlushTimeout, "raftsman:", err)
 	} else {

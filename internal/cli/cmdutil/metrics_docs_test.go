@@ -86,7 +86,7 @@ func exported(t *testing.T) (map[string]family, []*dto.MetricFamily) {
 	cfg := node.Config{
 		NodeID: 1, DataDir: filepath.Join(t.TempDir(), "node"), Logger: logger, SessionTTL: 2 * time.Second,
 		Listeners: []node.KafkaListener{{Name: "default", Addr: "127.0.0.1:0"}}, HTTPAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0",
-		WAL: node.WAL{FileSize: 2 << 20},
+		WAL: node.WAL{FileSize: 2 << 20}, Security: node.Security{Enabled: true, Bootstrap: true},
 	}
 	cfg.Etcd.Endpoints = []string{etcd.Endpoint()}
 	Observe(&cfg)

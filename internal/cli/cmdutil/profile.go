@@ -35,21 +35,20 @@ type connection struct {
 
 type connectionKey struct{}
 
-// BindProfile adds ProfileFlag to the root command.
+// BindProfile adds ProfileFlag to the root command. The profile is read when a command first needs
+// it: raftsman dev may be about to write it.
 func BindProfile(root *cobra.Command) {
-	root.PersistentFlags().String(ProfileFlag, "", "YAML file with a cluster's addresses, CA and credentials (environment: RAFTSMAN_PROFILE_FILE)")
-}
-
-// WithProfile returns the context to execute the root command with. The profile is read when a
-// command first needs it: raftsman dev may be about to write it.
-func WithProfile(ctx context.Context, root *cobra.Command) context.Context {
-	return context.WithValue(ctx, connectionKey{}, sync.OnceValues(func() (*connection, error) {
-		c, err := connect(cmp.Or(root.PersistentFlags().Lookup(ProfileFlag).Value.String(), os.Getenv("RAFTSMAN_PROFILE_FILE")))
+	name := root.PersistentFlags().String(ProfileFlag, "", "YAML file with a cluster's addresses, CA and credentials (environment: RAFTSMAN_PROFILE_FILE)")
+	load := sync.OnceValues(func() (*connection, error) {
+		c, err := connect(cmp.Or(*name, os.Getenv("RAFTSMAN_PROFILE_FILE")))
 		if err != nil {
 			return nil, exitcode.Invalid(fmt.Errorf("--%s: %w", ProfileFlag, err))
 		}
 		return c, nil
-	}))
+	})
+	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
+		cmd.SetContext(context.WithValue(cmd.Context(), connectionKey{}, load))
+	}
 }
 
 func connect(name string) (c *connection, err error) {

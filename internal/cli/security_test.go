@@ -1,0 +1,152 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/testkit/clitest"
+)
+
+// securedCases are commandCases for raftsman dev --secure, with its administrator's profile.
+var securedCases = []commandCase{
+	{path: "user create", json: "alice --password-stdin -o json", input: "secret\n", fails: "alice --password-stdin"},
+	{path: "user set-password", json: "alice --password-stdin -o json", input: "other\n", fails: "bob --password-stdin"},
+	{path: "user list", json: "-o json", fails: "alice"},
+	{path: "user delete", json: "alice -o json", fails: "alice"},
+	{path: "acl create", json: "--allow User:alice --topic orders --operation read -o json", fails: "--allow alice --topic orders --operation read"},
+	{path: "acl list", json: "--topic orders -o json", fails: "--operation reed"},
+	{path: "acl delete", json: "--principal User:alice -o json", fails: "--principal User:alice"},
+	{path: "quota set", json: "--user alice --producer-byte-rate 1MiB -o json", fails: "--user alice --producer-byte-rate 0"},
+	{path: "quota list", json: "-o json", fails: "--brokers {dead}"},
+	{path: "security status", json: "-o json", fails: "--profile-file {out}/none.yaml"},
+	{path: "security join-token", json: "-o json", fails: "--ttl 0s"},
+	{path: "security certificate", json: "bob --dir {out}/bob -o json", fails: "edge --gateway --dir {out}/edge"},
+	{path: "security ca", why: "it prints PEM", fails: "--http {dead}"},
+	{path: "security rotate-ca", json: "-o json", fails: "--timeout 1s"},
+	{path: "security retire-ca", json: "-o json", fails: "--timeout 1s"},
+}
+
+// startSecured runs raftsman dev --secure with one node, and makes its profile that of all commands.
+func startSecured(t *testing.T) {
+	t.Helper()
+	clitest.ClearEnv(t)
+	dataDir := t.TempDir()
+	port := func() string { return strings.TrimPrefix(clitest.DeadAddr(t), "127.0.0.1:") }
+	ready, out := io.Pipe()
+	root := newRoot()
+	root.SetOut(out)
+	root.SetArgs([]string{"dev", "--secure", "--nodes", "1", "--log-level", "error", "--data-dir", dataDir, "--kafka-port", port(), "--http-port", port(), "--etcd-port", port()})
+	ctx, stop := context.WithCancel(context.Background())
+	ended := make(chan error, 1)
+	go func() {
+		err := root.ExecuteContext(ctx)
+		out.CloseWithError(fmt.Errorf("raftsman dev has ended: %v", err))
+		ended <- err
+	}()
+	t.Cleanup(func() {
+		stop()
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	})
+	if _, err := bufio.NewReader(ready).ReadString('\n'); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("RAFTSMAN_PROFILE_FILE", filepath.Join(dataDir, "client", "profile.yaml"))
+}
+
+// TestSecuredCommands is TestCommands for the commands of a secured cluster.
+func TestSecuredCommands(t *testing.T) {
+	startSecured(t)
+	places := map[string]string{"{out}": t.TempDir(), "{dead}": clitest.DeadAddr(t)}
+	for _, tc := range securedCases {
+		t.Run(tc.path, func(t *testing.T) {
+			golden(t, filepath.Join("cli", strings.ReplaceAll(tc.path, " ", "-")), tc.try(t, places))
+		})
+	}
+}
+
+func TestAccessFromTheCommandLine(t *testing.T) {
+	startSecured(t)
+	places := map[string]string{"{out}": t.TempDir()}
+	expect := func(code int, input, line, want string) {
+		t.Helper()
+		out, errs, got := (&commandCase{input: input}).typed(t, places, line)
+		if got != code || !strings.Contains(strings.Join(strings.Fields(out+errs), " "), want) {
+			t.Errorf("%s: exit code %d, want %d and %q in:\n%s%s", line, got, code, want, out, errs)
+		}
+	}
+	const asAlice, asBob = " --profile-file {out}/alice/profile.yaml", " --profile-file {out}/bob/profile.yaml"
+	expect(0, "", "topic create orders", "created orders")
+
+	// A byte order mark and a line end are not part of a password.
+	expect(0, "\ufeffp@ss \"wörd\"\r\n", "user create alice --password-stdin --client-dir {out}/alice", "created user alice")
+	expect(exitcode.Failed, "a\n", "produce orders"+asAlice, "AUTHORIZATION_FAILED")
+	expect(0, "", "acl create --allow User:alice --topic ord --prefixed --group billing --operation read,write", "allow User:alice * write topic ord prefixed")
+	expect(0, "a\n", "produce orders"+asAlice, "1 record")
+	expect(0, "", "consume orders --group billing --max 1"+asAlice, "a")
+	expect(exitcode.Failed, "", "topic delete orders"+asAlice, "AUTHORIZATION_FAILED")
+	expect(exitcode.Failed, "", "node list"+asAlice, "User:alice lacks the permission describe on the cluster")
+	expect(exitcode.Failed, "", "acl create --allow User:alice --cluster --operation all"+asAlice, "lacks the permission alter")
+	expect(0, "", "acl create --deny User:* --topic orders --operation write --host 127.0.0.0/8", "deny")
+	expect(exitcode.Failed, "a\n", "produce orders"+asAlice, "AUTHORIZATION_FAILED")
+	expect(0, "", "acl list --topic orders --matching --operation write", "topic ord prefixed deny")
+
+	expect(0, "", "security certificate bob --dir {out}/bob", "CN=bob")
+	expect(0, "", "acl create --allow User:CN=bob --cluster --operation describe", "allow")
+	expect(0, "", "cluster health"+asBob, "healthy")
+
+	for line, want := range map[string]string{
+		"acl delete":                                                         "--all",
+		"acl delete --all --topic orders":                                    "--all",
+		"acl delete --topic=":                                                "--all",
+		"acl create --allow User:a --topic t":                                "--operation",
+		"user create carol":                                                  "--password-stdin",
+		"user create carol --password-stdin":                                 "empty",
+		"user create * --client-dir {out}/all":                               "reserved",
+		"user delete admin":                                                  "own user",
+		"user create carol --client-dir {out}/alice":                         "another user",
+		"acl create --deny User:a --topic t* --operation read":               "--prefixed",
+		"acl create --deny User:a --group g --operation write":               "applies to none",
+		"acl create --deny User:a --topic t --operation read --host db.corp": "not resolved",
+		"quota set --producer-byte-rate 1":                                   "entity is empty",
+		"quota set --user a --ip 10.0.0.1 --producer-byte-rate 1":            "combined",
+		"quota set --user a --producer-byte-rate 1,5MB":                      "not a number",
+	} {
+		expect(exitcode.Usage, "", line, want)
+	}
+	expect(0, "", "quota set --default-user --client-id etl --producer-byte-rate 10MiB --consumer-byte-rate 1000", "<default> etl - producer_byte_rate 10485760")
+	expect(0, "", "quota set --default-user --client-id etl --producer-byte-rate none -o json", `"limits": { "consumer_byte_rate": 1000 }`)
+
+	// A profile that would lose the cluster can't retire the CA that it depends on.
+	expect(0, "", "user create ops --client-dir {out}/ops", "created")
+	expect(0, "", "security rotate-ca", "previous CA is still trusted")
+	expect(0, "", "acl create --allow User:ops --cluster --operation describe", "allow")
+	expect(exitcode.Failed, "", "security retire-ca --profile-file {out}/ops/profile.yaml", "lacks the new CA")
+
+	t.Setenv("RAFTSMAN_USER", "alice")
+	t.Setenv("RAFTSMAN_PASSWORD", "p@ss \"wörd\"")
+	expect(0, "", "topic list", "orders")
+	t.Setenv("RAFTSMAN_PASSWORD", "wrong")
+	expect(exitcode.Failed, "", "topic list", "check the user and the password")
+	expect(exitcode.Failed, "", "node list", "invalid user name or password")
+
+	t.Setenv("RAFTSMAN_USER", "")
+	t.Setenv("RAFTSMAN_PASSWORD", "")
+	p, err := profile.Read(os.Getenv("RAFTSMAN_PROFILE_FILE"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("RAFTSMAN_PROFILE_FILE", "")
+	expect(exitcode.Failed, "", "topic list --brokers "+p.Brokers[0], "--profile-file")
+	expect(exitcode.Failed, "", "cluster status --http "+p.HTTP[0], "--profile-file")
+	expect(0, "", "healthcheck --http "+p.HTTP[0], "ready")
+}
