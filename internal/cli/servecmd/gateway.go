@@ -179,6 +179,7 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 		serving.Admit = web.Admit
 		registry.MustRegister(keyring.Metric())
 		runs = append(runs, func(ctx context.Context) error { keyring.Run(ctx); return nil })
+		defer reloadOnHangup(keyring, log)()
 	}
 	hg, err := httpapi.New(serving)
 	if err != nil {

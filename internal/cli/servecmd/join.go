@@ -135,7 +135,7 @@ func (n *nodeFlags) serveFound(ctx context.Context, from cmdutil.Origins) (err e
 	if cfg.Secret, err = j.secret(); err != nil {
 		return err
 	}
-	token, err := n.security.joinToken(cfg.DataDir)
+	token, err := n.security.joinToken(ctx, cfg.DataDir, cfg.Logger)
 	if err != nil {
 		return err
 	}

@@ -3,12 +3,17 @@ package servecmd
 import (
 	"fmt"
 	"log/slog"
+	"os"
+	"os/signal"
 	"slices"
+	"sync"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -40,6 +45,25 @@ func (n *nodeFlags) reloader(cmd *cobra.Command, from cmdutil.Origins) func(*nod
 			log.Warn("some changed settings need a restart", "settings", waiting)
 		}
 		return running.ReloadSecurity(fresh.cfg.Security.ACLReportOnly)
+	}
+}
+
+// reloadOnHangup reloads a gateway's certificates at each SIGHUP, until stop is called.
+func reloadOnHangup(keyring *tlsnet.Keyring, log *slog.Logger) (stop func()) {
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for range hangups {
+			if err := keyring.Reload(); err != nil {
+				log.Error("cannot reload the TLS certificates; keeping the previous ones", "do", "correct the files", "err", err)
+			}
+		}
+	})
+	return func() {
+		signal.Stop(hangups)
+		close(hangups)
+		wg.Wait()
 	}
 }
 

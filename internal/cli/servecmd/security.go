@@ -2,9 +2,12 @@ package servecmd
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/profile"
 	"github.com/raftsman/raftsman/pkg/node"
@@ -88,16 +92,26 @@ func (w *securityFlags) apply(s *node.Security) {
 
 func (w *securityFlags) joins() bool { return w.token != "" || w.tokenFile != "" }
 
-// joinToken is empty if the file is gone and no longer needed.
-func (w *securityFlags) joinToken(dataDir string) (string, error) {
+// joinToken waits for a file that the first node may be about to write. The token is empty if the
+// file is gone and no longer needed.
+func (w *securityFlags) joinToken(ctx context.Context, dataDir string, log *slog.Logger) (string, error) {
 	if w.token != "" || w.tokenFile == "" {
 		return strings.TrimSpace(w.token), nil
 	}
+	needed := !enroll.DirOf(dataDir).Enrolled()
 	token, err := profile.ReadSecret(w.tokenFile)
+	if needed && errors.Is(err, fs.ErrNotExist) {
+		log.Info("waiting for the join token", "file", w.tokenFile)
+		ctx, cancel := context.WithTimeout(ctx, enroll.JoinPatience)
+		defer cancel()
+		for errors.Is(err, fs.ErrNotExist) && pace.Sleep(ctx, 200*time.Millisecond) == nil {
+			token, err = profile.ReadSecret(w.tokenFile)
+		}
+	}
 	if token = strings.TrimSpace(token); err == nil && token == "" {
 		err = errors.New("it is empty")
 	}
-	if err != nil && !enroll.DirOf(dataDir).Enrolled() {
+	if err != nil && needed {
 		return "", fmt.Errorf("--join-token-file %s: %w", w.tokenFile, err)
 	}
 	return token, nil

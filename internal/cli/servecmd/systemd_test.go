@@ -18,6 +18,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+
+	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // patient is a node whose state a test chooses.
@@ -149,7 +151,7 @@ func TestReload(t *testing.T) {
 	} {
 		write(step.file)
 		log.Reset()
-		err := reload()
+		err := reload(new(node.Node))
 		if failed := err != nil; failed != step.failed {
 			t.Errorf("%q: %v", step.file, err)
 		}

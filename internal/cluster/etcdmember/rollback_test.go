@@ -31,7 +31,7 @@ func TestRolledBackMemberIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.restart(t)
-	cli, err := clientOf([]string{a.clientURLText()})
+	cli, err := a.clientOf([]string{a.clientURLText()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -155,6 +155,9 @@ func (m *Membership) take(ctx context.Context, cli *clientv3.Client, members []*
 		m.log.Info("this node's etcd member was promoted to a voter", "member", r.Member, "members", len(members))
 		return true, nil
 	case m.tls.strict() && !m.peerTLS.Load():
+		if m.cfg.Node != nil && m.cfg.Node() == 0 {
+			return true, nil // its start may yet be refused, because other nodes have no certificates
+		}
 		return true, m.movePeerToTLS(ctx, cli, mine.ID)
 	case !slices.Equal(mine.PeerURLs, []string{m.peerURLText()}):
 		if _, err := cli.MemberUpdate(ctx, mine.ID, []string{m.peerURLText()}); err != nil {

@@ -18,7 +18,12 @@ import (
 
 // host is the address of this machine that the others see.
 func (s *Session) host(ctx context.Context) (string, error) {
+	record, known := s.member.Record()
+	chosen := s.opts.Host
 	if s.opts.Via != "" {
+		if chosen != "" && (!known || record.Host == chosen) && (!local(chosen) || local(hostOf(s.opts.Via))) {
+			return chosen, nil
+		}
 		conn, err := net.Dial("udp", s.opts.Via) // asks the routing table, and sends nothing
 		if err != nil {
 			return "", fmt.Errorf("--join %s: %w", s.opts.Via, err)
@@ -26,11 +31,11 @@ func (s *Session) host(ctx context.Context) (string, error) {
 		defer conn.Close()
 		return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap().String(), nil
 	}
-	if record, known := s.member.Record(); known && !s.opts.Discover {
+	if known && !s.opts.Discover && (chosen == "" || isOwn(record.Host)) {
 		return record.Host, nil
 	}
-	if !s.opts.Discover && s.opts.Host != "" {
-		return s.opts.Host, nil
+	if !s.opts.Discover && chosen != "" {
+		return chosen, nil
 	}
 	place, err := discovery.AwaitPlace(ctx, s.discovery())
 	if err != nil {
@@ -40,6 +45,15 @@ func (s *Session) host(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("--discover: %w", err)
 	}
 	return place.Addr.Addr().String(), nil
+}
+
+// isOwn reports whether this machine has an address.
+func isOwn(host string) bool {
+	conn, err := net.ListenPacket("udp", net.JoinHostPort(host, "0"))
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
 }
 
 func (s *Session) discovery() discovery.Options {

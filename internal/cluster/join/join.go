@@ -33,7 +33,7 @@ type Options struct {
 	Secure func(ctx context.Context, host, via string) (*etcdmember.TLS, error)
 	// Unsecure discards the CA of a cluster that this node began to create, and gave up.
 	Unsecure func() error
-	// Host is where the first node of a cluster listens without Discover; empty: as with it.
+	// Host is the address that the operator has given the node, or empty. Discover ignores it.
 	Host string
 
 	Discover, Bootstrap, Discoverable bool

@@ -202,6 +202,9 @@ func Open(ctx context.Context, o Options) (*Credentials, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; if the certificate has expired, start this node with --join and a new --join-token", err)
 	}
+	if pki.GenerationOf(c.Keyring.Material().Leaf) == 0 { // only a copy, which nothing would renew
+		return nil, errors.New("this node was secured with a certificate of your own CA: give --tls-cert, --tls-key and --tls-ca at every start")
+	}
 	return c, nil
 }
 

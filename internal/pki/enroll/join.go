@@ -20,8 +20,10 @@ import (
 	"github.com/raftsman/raftsman/internal/pki"
 )
 
+// JoinPatience is how long a new node waits for the first one to come up.
+const JoinPatience = 30 * time.Second
+
 const (
-	joinPatience   = 30 * time.Second // for the other node to come up
 	requestTimeout = 10 * time.Second
 	maxResponse    = 1 << 20
 )
@@ -39,15 +41,20 @@ func (c *Credentials) join(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(joinPatience); ; {
+	for deadline, told := time.Now().Add(JoinPatience), false; ; told = true {
 		issued, err := c.askWithToken(ctx, token, Enrollment{Token: c.Token, Node: c.Node, Hosts: c.Hosts, Request: request})
 		if err == nil {
 			// A CA that this node holds is not the cluster's, or is out of date.
 			return errors.Join(os.RemoveAll(c.Dir.authority()), c.Dir.install(key, issued))
 		}
-		refused, answered := errors.AsType[*Error](err)
-		if answered && refused.Status != http.StatusServiceUnavailable || time.Now().After(deadline) || pace.Sleep(ctx, 500*time.Millisecond) != nil {
+		if refused, ok := errors.AsType[*Error](err); ok && refused.Status != http.StatusServiceUnavailable {
 			return fmt.Errorf("get a certificate from %s: %w", c.Via, err)
+		}
+		if !told {
+			c.Logger.Info("waiting for a certificate", "from", c.Via, "err", err)
+		}
+		if time.Now().After(deadline) || pace.Sleep(ctx, 500*time.Millisecond) != nil {
+			return fmt.Errorf("get a certificate from %s: %w; check that --join is the HTTP address of a running node", c.Via, err)
 		}
 	}
 }

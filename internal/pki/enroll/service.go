@@ -30,6 +30,8 @@ const (
 type ServiceOptions struct {
 	Self  int32
 	Store *cluster.Store
+	// Plaintext is set if the node can talk to nodes that are not secured.
+	Plaintext bool
 	// ClientDir gets the administrator's settings, with the addresses in Addresses.
 	ClientDir string
 	Addresses profile.Profile
@@ -93,6 +95,9 @@ func (s *Service) establish(ctx context.Context) error {
 	if err := v.CheckSecurityLevel(); err != nil {
 		return fmt.Errorf("%w; until then start this node without --secure", err)
 	}
+	if others := s.unsecured(v); len(others) > 0 && !s.Plaintext {
+		return fmt.Errorf("nodes %v run without security, and could not reach this one: add --allow-plaintext until every node is secured", others)
+	}
 	if s.creds.NodeID() != s.Self {
 		if err := s.renew(ctx, v); err != nil {
 			return err
@@ -113,6 +118,11 @@ func (s *Service) establish(ctx context.Context) error {
 		s.OnBootstrap(*token)
 	}
 	return nil
+}
+
+// unsecured lists the other registered nodes that have no certificate.
+func (s *Service) unsecured(v *cluster.View) []int32 {
+	return slices.DeleteFunc(slices.Clone(v.NodeIDList()), func(id int32) bool { return id == s.Self || !v.Nodes[id].Security.Expires.IsZero() })
 }
 
 // Run renews the certificate and follows the CA until ctx ends.

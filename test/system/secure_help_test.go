@@ -1,0 +1,302 @@
+//go:build system
+
+package system
+
+import (
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/profile"
+)
+
+// site is machines whose nodes are started one by one, each time with other flags. Machine 1
+// secures the cluster, and has the administrator's settings.
+type site struct {
+	*cluster
+	serve          [][]string // of each machine: the command without the flags that change
+	peer, etcdPeer []string
+	written        []string // to the topic "lines"
+}
+
+// newSite makes n machines on loopback, without a node.
+func newSite(t *testing.T, n int) *site {
+	t.Helper()
+	s := &site{cluster: &cluster{t: t, dir: t.TempDir()}}
+	t.Cleanup(func() {
+		for _, p := range slices.Concat(s.nodes, s.etcds) {
+			if p.cmd == nil {
+				continue
+			}
+			p.cleanUp()
+			if out := p.logs(); t.Failed() {
+				t.Logf("%s wrote at last:\n%s", p.name, out[max(0, len(out)-6000):])
+			}
+		}
+	})
+	for id := 1; id <= n; id++ {
+		p, name := ports(t, 5), fmt.Sprintf("machine-%d", id)
+		at := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", p[i]) }
+		s.kafka, s.http, s.peer, s.etcdPeer = append(s.kafka, at(0)), append(s.http, at(1)), append(s.peer, at(2)), append(s.etcdPeer, at(4))
+		s.nodes = append(s.nodes, &process{t: t, name: name, log: filepath.Join(s.dir, name+".log"), env: []string{"GOMAXPROCS=1"}})
+		s.serve = append(s.serve, []string{
+			binary(t, "raftsman"), "serve", "--data-dir", s.data(id), "--wal-file-size", walFileSize, "--session-ttl", "4s",
+			"--kafka-addr", at(0), "--http-addr", at(1), "--peer-addr", at(2), "--etcd-client-port", fmt.Sprint(p[3]), "--etcd-peer-port", fmt.Sprint(p[4]),
+		})
+	}
+	return s
+}
+
+// newLANSite makes n machines in network namespaces, whose nodes have no address flags.
+func newLANSite(t *testing.T, n int) *site {
+	t.Helper()
+	l := newLAN(t, n)
+	s := &site{cluster: l.cluster}
+	for id := 1; id <= n; id++ {
+		s.node(id).env = []string{"GOMAXPROCS=1"}
+		s.peer, s.etcdPeer = append(s.peer, l.lab.ip(id)+":7070"), append(s.etcdPeer, l.lab.ip(id)+":2380")
+		s.serve = append(s.serve, []string{
+			"ip", "netns", "exec", l.lab.ns(id), binary(t, "raftsman"), "serve", "--data-dir", s.data(id), "--wal-file-size", walFileSize, "--session-ttl", "4s",
+		})
+	}
+	return s
+}
+
+// data names a machine's data directory, or a file in it.
+func (s *site) data(id int, file ...string) string {
+	return filepath.Join(append([]string{s.dir, fmt.Sprintf("machine-%d", id), "data"}, file...)...)
+}
+
+func (s *site) launch(id int, flags ...string) {
+	s.t.Helper()
+	s.node(id).args = slices.Concat(s.serve[id-1], flags)
+	s.node(id).start()
+}
+
+// up starts a node and waits until it serves.
+func (s *site) up(id int, flags ...string) {
+	s.t.Helper()
+	s.launch(id, flags...)
+	s.waitReady(id)
+}
+
+func (s *site) stop(id int) {
+	s.t.Helper()
+	s.node(id).signal(syscall.SIGTERM)
+	<-s.node(id).done
+}
+
+// refuses starts a node that must end, and say why.
+func (s *site) refuses(id int, says string, flags ...string) {
+	s.t.Helper()
+	p := s.node(id)
+	before := len(p.logs())
+	s.launch(id, flags...)
+	select {
+	case <-p.done:
+	case <-time.After(time.Minute):
+		s.t.Fatalf("the node runs, and should say %q", says)
+	}
+	if out := p.logs()[before:]; p.cmd.ProcessState.Success() || !strings.Contains(out, says) {
+		s.t.Errorf("the node should fail and say %q: %v\n%s", says, p.cmd.ProcessState, out)
+	}
+}
+
+func (s *site) awaitLog(id int, text string) {
+	s.t.Helper()
+	waitFor(s.t, fmt.Sprintf("machine %d to log %q", id, text), time.Minute, func() bool { return strings.Contains(s.node(id).logs(), text) })
+}
+
+// joining are the flags with which a node gets its certificate through another.
+func (s *site) joining(via int, more ...string) []string {
+	s.t.Helper()
+	return append([]string{"--join", s.http[via-1], "--join-token", strings.TrimSpace(s.admin("security", "join-token"))}, more...)
+}
+
+// try runs a command as the administrator, and returns its standard output.
+func (s *site) try(stdin string, args ...string) (string, error) {
+	ctx, cancel := contextOf(s.t, 3*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, binary(s.t, "raftsman"), args...)
+	cmd.Env = append(plainEnv(), "RAFTSMAN_BROKERS="+strings.Join(s.kafka, ","), "RAFTSMAN_HTTP="+strings.Join(s.http, ","))
+	if name := s.data(1, "client", profile.FileName); fileExists(name) {
+		cmd.Env = append(cmd.Env, "RAFTSMAN_PROFILE_FILE="+name)
+	}
+	var errs strings.Builder
+	cmd.Stdin, cmd.Stderr = strings.NewReader(stdin), &errs
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("raftsman %v: %w\n%s%s", args, err, out, errs.String())
+	}
+	return string(out), err
+}
+
+func fileExists(name string) bool {
+	_, err := os.Stat(name)
+	return err == nil
+}
+
+func (s *site) admin(args ...string) string {
+	s.t.Helper()
+	out, err := s.try("", args...)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return out
+}
+
+// until repeats an attempt until it succeeds.
+func (s *site) until(what string, attempt func() error) {
+	s.t.Helper()
+	var last error
+	defer func() {
+		if last != nil {
+			s.t.Log(last)
+		}
+	}()
+	waitFor(s.t, what, 90*time.Second, func() bool { last = attempt(); return last == nil })
+}
+
+// works changes the metadata, writes a record, and reads all that were written so far.
+func (s *site) works(when string) {
+	s.t.Helper()
+	for _, args := range [][]string{{"lines"}, {fmt.Sprint("topic-", len(s.written)), "--replication-factor", "1"}} {
+		s.until("a topic to be created "+when, func() error {
+			_, err := s.try("", append([]string{"topic", "create", "--partitions", "1"}, args...)...)
+			if err != nil && strings.Contains(err.Error(), "TOPIC_ALREADY_EXISTS") {
+				return nil
+			}
+			return err
+		})
+	}
+	if _, err := s.try(when+"\n", "produce", "lines"); err != nil {
+		s.t.Fatal(err)
+	}
+	s.written = append(s.written, when)
+	if got, want := s.admin("consume", "lines"), strings.Join(s.written, "\n")+"\n"; got != want {
+		s.t.Fatalf("%s the topic holds %q, want %q", when, got, want)
+	}
+	s.t.Log("works", when)
+}
+
+// awaitNodes waits until `security status` lists n registered nodes, and all satisfy cond.
+func (s *site) awaitNodes(what string, n int, cond func(enroll.Status, enroll.NodeStatus) bool) {
+	s.t.Helper()
+	s.until(what, func() error {
+		out, err := s.try("", "security", "status", "-o", "json")
+		var status enroll.Status
+		if err != nil || json.Unmarshal([]byte(out), &status) != nil {
+			return fmt.Errorf("%v\n%s", err, out)
+		}
+		nodes := slices.DeleteFunc(status.Nodes, func(n enroll.NodeStatus) bool { return !n.Registered })
+		if len(nodes) != n || slices.ContainsFunc(nodes, func(n enroll.NodeStatus) bool { return !cond(status, n) }) {
+			return fmt.Errorf("the status is %s", out)
+		}
+		return nil
+	})
+}
+
+func enforces(s enroll.Status, n enroll.NodeStatus) bool {
+	return n.Secured && !n.Plaintext && !n.ReportOnly && n.Generation == s.Generation
+}
+
+// awaitHolders waits until just these machines have the CA's key on disk.
+func (s *site) awaitHolders(want ...int) {
+	s.t.Helper()
+	waitFor(s.t, fmt.Sprintf("machines %v to hold the CA's key", want), time.Minute, func() bool {
+		for id := 1; id <= len(s.nodes); id++ {
+			if fileExists(s.data(id, "security", "authority.json")) != slices.Contains(want, id) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// adminEtcdctl runs etcdctl with the settings that the first node wrote.
+func (s *site) adminEtcdctl(args ...string) (string, error) {
+	return tryRun(20*time.Second, append([]string{"sh", "-c", `. "$0" && exec "$@"`, s.data(1, "client", "etcdctl.env"), binary(s.t, "etcdctl")}, args...)...)
+}
+
+// awaitMembers waits until etcd's members are voters on these machines, and have only URLs of one scheme.
+func (s *site) awaitMembers(etcdctl func(...string) (string, error), scheme string, machines ...int) {
+	s.t.Helper()
+	s.until(fmt.Sprintf("etcd members with %s on machines %v", scheme, machines), func() error {
+		out, err := etcdctl("member", "list")
+		n := len(machines)
+		absent := func(id int) bool { return !strings.Contains(out, scheme+"://"+s.etcdPeer[id-1]+",") }
+		if err != nil || slices.ContainsFunc(machines, absent) || strings.Count(out, scheme+"://") != 2*n || strings.Count(out, "://") != 2*n || strings.Count(out, ", false") != n {
+			return fmt.Errorf("%v\n%s", err, out)
+		}
+		return nil
+	})
+}
+
+// adminProfile is read anew each time, since its CA changes.
+func (s *site) adminProfile() profile.Profile {
+	s.t.Helper()
+	p, err := profile.Read(s.data(1, "client", profile.FileName))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return p
+}
+
+func tlsOf(t *testing.T, p profile.Profile) *tls.Config {
+	t.Helper()
+	cfg, err := p.TLSConfig()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cfg
+}
+
+// getAs asks for a URL with a profile's TLS and credentials.
+func getAs(t *testing.T, p profile.Profile, url string) (status int, body string, err error) {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if login, err := p.Authorization(); err != nil {
+		t.Fatal(err)
+	} else if login != "" {
+		req.Header.Set("Authorization", login)
+	}
+	client := http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{TLSClientConfig: tlsOf(t, p), DisableKeepAlives: true}}
+	resp, err := client.Do(req)
+	if err != nil {
+		return 0, "", err
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	return resp.StatusCode, string(text), err
+}
+
+// refusesPlaintext checks that a node's HTTP port gives nothing away without TLS.
+func (s *site) refusesPlaintext(id int) {
+	s.t.Helper()
+	if status, body, _ := getAs(s.t, profile.Profile{}, "http://"+s.http[id-1]+"/nodes"); status == http.StatusOK {
+		s.t.Errorf("machine %d answers without TLS: %s", id, body)
+	}
+}
+
+func readText(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}

@@ -1,0 +1,204 @@
+//go:build system
+
+package system
+
+import (
+	"crypto/tls"
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/pki"
+	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/profile"
+)
+
+// TestSecuredFromTheStart follows a cluster that `serve --bootstrap --secure` has made: nodes
+// join, restart, leave and are replaced.
+func TestSecuredFromTheStart(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 4)
+	s.up(1, "--bootstrap", "--secure")
+	printed := regexp.MustCompile(`raftsman serve --data-dir DIR (--join \S+ --join-token \S+)`).FindStringSubmatch(s.node(1).logs())
+	if printed == nil {
+		t.Fatal("the first node does not print how to add another")
+	}
+	join := strings.Fields(printed[1])
+	s.refusesBadTokens(2, join[3])
+	s.up(2, join...)
+	s.up(3, "--join", s.http[1], "--join-token-file", s.data(1, "client", enroll.TokenFile))
+	s.awaitMembers(s.adminEtcdctl, "https", 1, 2, 3)
+	s.awaitHolders(1, 2, 3)
+	s.up(4, join...)
+	s.awaitNodes("four secured nodes", 4, enforces)
+	s.awaitHolders(1, 2, 3)
+	s.works("at first")
+	s.admitsOnlyNodes()
+	s.runsTools()
+
+	for _, p := range s.nodes {
+		p.kill()
+	}
+	s.node(1).start()
+	s.node(2).start()
+	s.launch(3)
+	s.launch(4)
+	for id := 1; id <= 4; id++ {
+		s.waitReady(id)
+		s.refusesPlaintext(id)
+	}
+	s.works("after all were killed")
+	if n := strings.Count(s.node(1).logs(), "--join-token"); n != 1 {
+		t.Errorf("the first node printed %d tokens in two starts", n)
+	}
+
+	s.node(3).kill()
+	if err := os.RemoveAll(s.data(3)); err != nil {
+		t.Fatal(err)
+	}
+	s.up(3, s.joining(4, "--node-id", "3")...)
+	s.awaitHolders(1, 2, 3)
+	waitFor(t, "the new disk to have an etcd member", time.Minute, func() bool { return fileExists(s.data(3, "etcd")) })
+	s.awaitMembers(s.adminEtcdctl, "https", 1, 2, 3)
+	s.works("after a disk was replaced")
+
+	s.admin("node", "decommission", "2", "--yes")
+	s.awaitMembers(s.adminEtcdctl, "https", 1, 3, 4)
+	s.awaitHolders(1, 3, 4)
+	s.stop(2)
+	s.works("after a holder of the CA was decommissioned")
+}
+
+// refusesBadTokens starts a new node with everything but a valid token.
+func (s *site) refusesBadTokens(id int, good string) {
+	s.t.Helper()
+	expired := strings.TrimSpace(s.admin("security", "join-token", "--ttl", "1s"))
+	parsed, err := pki.ParseToken(expired)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	other, err := pki.NewAuthority("default", time.Now())
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	f := func(says, token string, more ...string) {
+		s.t.Helper()
+		s.refuses(id, says, append([]string{"--join", s.http[0], "--join-token", token}, more...)...)
+	}
+	f("malformed or incomplete; raftsman security join-token makes one", good[:60])
+	f("not from this cluster's current CA: raftsman security join-token", good[:len(good)-8]+expired[len(good)-8:])
+	f("for another CA than that node's: raftsman security join-token", other.NewToken(time.Now().Add(time.Hour)))
+	f("check --cluster", good, "--cluster", "other")
+	waitFor(s.t, "a token to expire", time.Minute, func() bool { return time.Now().After(parsed.Expires) })
+	f("the join token expired at", expired)
+	s.refuses(id, "the cluster is secured: give this node --join-token", "--join", s.http[0])
+	s.refuses(id, "--join-token needs --join", "--join-token", good)
+	s.refuses(id, "give --join and --join-token", "--secure")
+}
+
+// admitsOnlyNodes tries the ports of etcd and of peers as a client of the cluster.
+func (s *site) admitsOnlyNodes() {
+	t, dir := s.t, filepath.Join(s.dir, "bob")
+	t.Helper()
+	s.admin("security", "certificate", "bob", "--dir", dir)
+	admin, bobs, nodes := s.adminProfile(), filepath.Join(dir, "cert.pem"), s.data(2, "security", "node.pem")
+	for _, who := range []struct {
+		name, cert string
+		admitted   bool
+	}{{"nobody", "", false}, {"a client", bobs, false}, {"a node", nodes, true}} {
+		p := profile.Profile{CA: admin.CA, Cert: who.cert, Key: who.cert}
+		for _, url := range []string{admin.EtcdEndpoints[0], "https://" + s.etcdPeer[0]} {
+			if status, _, err := getAs(t, p, url+"/version"); (status == http.StatusOK) != who.admitted {
+				t.Errorf("%s at %s: %d, %v", who.name, url, status, err)
+			}
+		}
+		if who.admitted {
+			continue
+		}
+		// With TLS 1.3 a client learns of the refusal at its first read.
+		conn, err := tls.Dial("tcp", s.peer[0], tlsOf(t, p))
+		if err == nil {
+			_ = conn.SetDeadline(time.Now().Add(30 * time.Second))
+			_, err = conn.Read(make([]byte, 1))
+			conn.Close()
+		}
+		if err == nil || !strings.Contains(err.Error(), "remote error: tls") {
+			t.Errorf("%s at the peer port: %v", who.name, err)
+		}
+	}
+	for _, addr := range []string{strings.TrimPrefix(admin.EtcdEndpoints[0], "https://"), s.etcdPeer[0]} {
+		if status, _, _ := getAs(t, profile.Profile{}, "http://"+addr+"/version"); status == http.StatusOK {
+			t.Errorf("etcd answers at %s without TLS", addr)
+		}
+	}
+}
+
+// runsTools runs the commands that make connections of their own, with only the profile.
+func (s *site) runsTools() {
+	s.t.Helper()
+	place := filepath.Join(s.dir, "backup")
+	s.admin("backup", "create", place, "lines")
+	s.admin("backup", "restore", place, "--rename", "lines=restored")
+	if got, want := s.admin("consume", "restored"), s.admin("consume", "lines"); got != want {
+		s.t.Errorf("restored %q, want %q", got, want)
+	}
+	s.admin("cluster", "verify")
+	s.admin("bench", "produce", "--records", "100", "--partitions", "1")
+	s.admin("bench", "consume", "lines")
+	s.admin("cluster", "restore-metadata", "--dry-run", "--force")
+}
+
+// TestSecuredWithOwnEtcd: the nodes are told where etcd is. Users and the CA outlive its loss.
+func TestSecuredWithOwnEtcd(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 2)
+	s.spawnEtcd(clusterSpec{})
+	etcd := []string{"--etcd-endpoints", s.etcdURL[0]}
+	first := append([]string{"--bootstrap", "--secure"}, etcd...)
+	s.up(1, first...)
+	s.refuses(2, "node 1 has secured this cluster already: instead of --bootstrap give --join and --join-token", first...)
+	s.up(2, s.joining(1, etcd...)...)
+	s.awaitHolders(1, 2)
+	s.works("at first")
+	s.stop(2)
+	s.up(2, etcd...)
+	s.refusesPlaintext(2)
+
+	s.replaceEtcd("")
+	s.until("the metadata to be restored", func() error {
+		_, err := s.try("", "cluster", "restore-metadata", "--yes")
+		return err
+	})
+	s.works("after etcd was lost")
+	s.awaitNodes("two secured nodes", 2, func(status enroll.Status, n enroll.NodeStatus) bool {
+		return enforces(status, n) && n.Generation == 1 && n.HoldsCA
+	})
+	s.admin("security", "rotate-ca")
+	s.admin("security", "retire-ca")
+	s.works("with a new CA")
+}
+
+// TestSecuredByDiscovery: nodes with no address flags find a secured cluster on the network.
+func TestSecuredByDiscovery(t *testing.T) {
+	t.Parallel()
+	s := newLANSite(t, 2)
+	s.up(1, "--discover", "--bootstrap", "--secure", "--discover-timeout", "2s")
+	s.refuses(2, "--join-token", "--discover")
+	s.refuses(2, "--join-token", "--discover", "--bootstrap", "--secure")
+	s.up(2, "--discover", "--join-token-file", s.data(1, "client", enroll.TokenFile))
+	s.awaitMembers(s.adminEtcdctl, "https", 1, 2)
+	s.works("with two nodes")
+	if _, err := os.Stat(s.data(2, "client")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the second node has an administrator's settings: %v", err)
+	}
+	if strings.Contains(s.node(1).logs(), exposedWarning) {
+		t.Error("a secured node warns that it is not")
+	}
+}
+
+const exposedWarning = "security is off: anyone who reaches these ports"
