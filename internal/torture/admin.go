@@ -29,14 +29,12 @@ func (r *run) admin(ctx context.Context, name string, rnd *rand.Rand) error {
 		return err
 	}
 	defer c.close()
-	adm := kadm.NewClient(c.kafka)
-	adm.SetTimeoutMillis(int32(requestTimeout.Milliseconds()))
 	w := writer{client: c}
 	for n := 0; wait(ctx, r.stretch(time.Duration(100+rnd.IntN(900))*time.Millisecond)); n++ {
 		if rnd.IntN(3) > 0 {
 			// The first of several partitions keeps everything, to be compared in the end.
 			if p := r.pick(rnd); p.index > 0 || r.partitions == 1 {
-				c.deleteRecords(ctx, adm, p, rnd)
+				c.deleteRecords(ctx, p, rnd)
 			}
 			continue
 		}
@@ -52,7 +50,7 @@ func (r *run) admin(ctx context.Context, name string, rnd *rand.Rand) error {
 		}
 		_, _, _ = c.read(ctx, partition{topic, 0}, history.Leader, 0, 0, 1<<20) // the history has it
 		id := r.hist.Begin(history.Event{Op: history.Drop, Client: name, Topic: topic})
-		_, err := adm.DeleteTopic(ctx, topic)
+		_, err := c.admin().DeleteTopic(ctx, topic)
 		is := history.OK
 		if err != nil {
 			is = history.Unknown
@@ -63,10 +61,16 @@ func (r *run) admin(ctx context.Context, name string, rnd *rand.Rand) error {
 	return nil
 }
 
+func (c *client) admin() *kadm.Client {
+	adm := kadm.NewClient(c.kafka())
+	adm.SetTimeoutMillis(int32(requestTimeout.Milliseconds()))
+	return adm
+}
+
 // create makes a topic. One that exists already was made by an earlier try.
 func (r *run) create(ctx context.Context, c *client, topic string, partitions int32) error {
 	id := r.hist.Begin(history.Event{Op: history.Create, Client: c.name, Topic: topic})
-	adm := kadm.NewClient(c.kafka)
+	adm := kadm.NewClient(c.kafka())
 	adm.SetTimeoutMillis(int32(2 * requestTimeout.Milliseconds()))
 	create, cancel := context.WithTimeout(ctx, 4*requestTimeout)
 	defer cancel()
@@ -82,7 +86,7 @@ func (r *run) create(ctx context.Context, c *client, topic string, partitions in
 }
 
 // deleteRecords deletes up to somewhere before the end.
-func (c *client) deleteRecords(ctx context.Context, adm *kadm.Client, p partition, rnd *rand.Rand) {
+func (c *client) deleteRecords(ctx context.Context, p partition, rnd *rand.Rand) {
 	start, high, err := c.bounds(ctx, p)
 	if err != nil || high-start < 2 {
 		return
@@ -91,7 +95,7 @@ func (c *client) deleteRecords(ctx context.Context, adm *kadm.Client, p partitio
 	id := c.hist.Begin(history.Event{Op: history.Truncate, Client: c.name, Topic: p.topic, Partition: p.index, Offset: to})
 	var offsets kadm.Offsets
 	offsets.AddOffset(p.topic, p.index, to, -1)
-	resp, err := adm.DeleteRecords(ctx, offsets)
+	resp, err := c.admin().DeleteRecords(ctx, offsets)
 	got, ok := resp.Lookup(p.topic, p.index)
 	switch {
 	case err == nil && ok && got.Err == nil:

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/torture/history"
 )
@@ -41,7 +40,9 @@ type leadership struct {
 type client struct {
 	name    string
 	hist    *history.Writer
-	kafka   *kgo.Client
+	run     *run
+	conns   *kgo.Client // see kafka
+	login   *login      // of conns
 	leaders map[partition]leadership
 	racks   map[int32]string
 	// appendTimeout is how long an append may take before its outcome is unknown.
@@ -59,14 +60,26 @@ func (r *run) options(name string) []kgo.Opt {
 }
 
 func (r *run) client(name string) (*client, error) {
-	k, err := r.newClient(r.options(name)...)
+	k, l, err := r.newClient(r.options(name)...)
 	if err != nil {
 		return nil, err
 	}
-	return &client{name: name, hist: r.hist, kafka: k, leaders: make(map[partition]leadership), racks: make(map[int32]string), appendTimeout: requestTimeout}, nil
+	return &client{name: name, hist: r.hist, run: r, conns: k, login: l, leaders: make(map[partition]leadership), racks: make(map[int32]string), appendTimeout: requestTimeout}, nil
 }
 
-func (c *client) close() { c.kafka.Close() }
+// kafka returns the Kafka client, which is a new one when the run has a new login.
+func (c *client) kafka() *kgo.Client {
+	if c.run.current(c.login) {
+		return c.conns
+	}
+	if k, l, err := c.run.newClient(c.run.options(c.name)...); err == nil { // else moveClients reports that one is left
+		c.conns.Close()
+		c.conns, c.login = k, l
+	}
+	return c.conns
+}
+
+func (c *client) close() { c.conns.Close() }
 
 // leader says who leads a partition, as far as is known.
 func (c *client) leader(ctx context.Context, p partition) (leadership, error) {
@@ -79,7 +92,7 @@ func (c *client) leader(ctx context.Context, p partition) (leadership, error) {
 	req.Topics = append(req.Topics, topic)
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	resp, err := req.RequestWith(ctx, c.kafka)
+	resp, err := req.RequestWith(ctx, c.kafka())
 	if err != nil {
 		return leadership{}, err
 	}
@@ -109,7 +122,7 @@ func (c *client) forget(p partition) { delete(c.leaders, p) }
 func (c *client) ask(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	return c.kafka.Broker(int(node)).Request(ctx, req)
+	return c.kafka().Broker(int(node)).Request(ctx, req)
 }
 
 // refused are answers to an append that can't have had an effect.
@@ -132,7 +145,7 @@ func (c *client) append(ctx context.Context, p partition, acks int16, records []
 	req.Topics = append(req.Topics, topic)
 	ctx, cancel := context.WithTimeout(ctx, c.appendTimeout)
 	defer cancel()
-	answer, err := c.kafka.Broker(int(l.node)).Request(ctx, req)
+	answer, err := c.kafka().Broker(int(l.node)).Request(ctx, req)
 	if err != nil {
 		c.forget(p)
 		var dial *net.OpError
@@ -202,8 +215,4 @@ func text(err error) string {
 	}
 	s := err.Error()
 	return s[:min(len(s), 200)]
-}
-
-func (r *run) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
-	return dial.Kafka(func(ctx context.Context, addr string) (net.Conn, error) { return r.dialer.connect(ctx, "tcp", addr) }, opts...)
 }

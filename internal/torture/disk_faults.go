@@ -120,6 +120,8 @@ func file(d Disk, rnd *rand.Rand, wanted func(kind string) bool) (path string, s
 				return err
 			case info.IsDir() && (strings.HasPrefix(name, "damaged") || name == "staged"):
 				// kept for people, or not in use yet
+			case dir == d.Dir && (name == "security" || strings.HasPrefix(name, "audit.log")):
+				// certificates, which an operator has to replace, and a log that no node reads
 			case info.IsDir():
 				if err := walk(at); err != nil {
 					return err

@@ -50,7 +50,7 @@ func (pl *places) drop(_ context.Context, _ *kgo.Client, gone map[string][]int32
 // life is from a member's joining to its leaving.
 func (r *run) life(ctx context.Context, name string, polls int) error {
 	pl := &places{next: make(map[partition]int64)}
-	k, err := r.newClient(append(r.options(name),
+	k, l, err := r.newClient(append(r.options(name),
 		kgo.ConsumerGroup(memberGroup), kgo.ConsumeTopics(r.topic), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(min(r.stretch(fetchWait), longestWait)), kgo.FetchMaxPartitionBytes(16<<10),
 		kgo.SessionTimeout(6*time.Second), kgo.HeartbeatInterval(min(r.stretch(500*time.Millisecond), 2*time.Second)), kgo.RebalanceTimeout(10*time.Second),
@@ -59,7 +59,7 @@ func (r *run) life(ctx context.Context, name string, polls int) error {
 		return err
 	}
 	defer k.CloseAllowingRebalance()
-	for range polls {
+	for ; polls > 0 && r.current(l); polls-- {
 		poll, cancel := context.WithTimeout(ctx, r.stretch(time.Second))
 		fetches := k.PollRecords(poll, 500)
 		cancel()
@@ -199,7 +199,7 @@ func (c *client) coordinator(ctx context.Context, group string) (int32, error) {
 	req.CoordinatorKey, req.CoordinatorKeys = group, []string{group}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	resp, err := req.RequestWith(ctx, c.kafka)
+	resp, err := req.RequestWith(ctx, c.kafka())
 	if err != nil {
 		return 0, err
 	}

@@ -17,6 +17,8 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/localetcd"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
+	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/profile"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
 )
 
@@ -25,6 +27,7 @@ type LocalConfig struct {
 	Nodes   int
 	Dir     string // for all data; it exists
 	Program string // a raftsman that each node is a process of; empty: nodes in this process
+	Secure  bool   // from the start; it needs Program, and Linux
 	Version string
 	Logger  *slog.Logger // of nodes in this process
 }
@@ -56,6 +59,7 @@ type member struct {
 	runs              engine // nil: it does not
 	start             func() (engine, error)
 	paused            bool
+	stage             stage // of its next start
 	drive             Drive // of a node in this process
 	logger            *slog.Logger
 	processLog        string
@@ -83,6 +87,9 @@ func Local(ctx context.Context, cfg LocalConfig) (t Target, err error) {
 			err = errors.Join(err, l.Close())
 		}
 	}()
+	if cfg.Secure && (cfg.Program == "" || !canFindDialer) {
+		return nil, errors.New("only a cluster of processes on Linux can be secured")
+	}
 	ports, err := freeport.Addrs(1 + 3*cfg.Nodes)
 	if err != nil {
 		return nil, err
@@ -111,25 +118,68 @@ func Local(ctx context.Context, cfg LocalConfig) (t Target, err error) {
 		}
 		m.start = func() (engine, error) { return startInside(m, cfg.Version) }
 		if cfg.Program != "" {
-			m.start = func() (engine, error) { return startProcess(m) }
+			m.start = func() (engine, error) { return l.startProcess(m) }
+		}
+		if cfg.Secure {
+			m.stage = enforcing
 		}
 		l.nodes = append(l.nodes, m)
 		if m.runs, err = m.start(); err != nil {
 			return nil, fmt.Errorf("start node %d: %w", id, err)
 		}
+		if cfg.Secure {
+			if err := l.awaitBootstrap(ctx, m); err != nil {
+				return nil, err
+			}
+		}
 	}
-	for _, m := range l.nodes {
-		if err := m.waitReady(ctx); err != nil {
+	if err := l.waitReady(ctx); err != nil {
+		return nil, err
+	}
+	if cfg.Secure {
+		if err := l.createUser(ctx); err != nil {
 			return nil, err
 		}
 	}
 	return l, nil
 }
 
-func (m *member) waitReady(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+// startProcess starts a node as far secured as it is to be, and tells the network its process.
+func (l *local) startProcess(m *member) (engine, error) {
+	flags, err := l.securityFlags(m)
+	if err != nil {
+		return nil, err
+	}
+	runs, err := startProcess(m, flags...)
+	if err == nil {
+		l.net.runsAs(m.id, runs.(*process).cmd.Process.Pid)
+	}
+	return runs, err
+}
+
+func (l *local) waitReady(ctx context.Context) (err error) {
+	var admin profile.Profile
+	if l.cfg.Secure {
+		if admin, err = l.profile(enroll.Admin); err != nil {
+			return err
+		}
+	}
+	client, err := webClient(admin, dial.TCP(httpTimeout))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for _, m := range l.nodes {
+		if err := m.waitReady(ctx, client); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *member) waitReady(ctx context.Context, client *adminclient.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, firstStartTimeout)
 	defer cancel()
-	client := adminclient.Once(dial.TCP(httpTimeout))
 	for {
 		attempt, cancel := context.WithTimeout(ctx, httpTimeout)
 		_, err := client.Get(attempt, m.web, "/readyz", 1<<10)

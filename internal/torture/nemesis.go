@@ -66,10 +66,21 @@ func choose(all []fault, want []string) ([]fault, error) {
 	return chosen, nil
 }
 
+// underFaults runs the nemesis for a while. Each turn of a run has its own choices.
+func (r *run) underFaults(ctx context.Context, d time.Duration, faults []fault, turn uint64) error {
+	r.phase("faults")
+	limited, over := context.WithTimeout(ctx, d)
+	defer over()
+	r.mu.Lock()
+	r.enough = over
+	r.mu.Unlock()
+	return errors.Join(r.nemesis(limited, faults, turn), ctx.Err())
+}
+
 // nemesis does faults, one after the other or two at a time, until ctx ends, and
 // undoes all of them. An error: nothing was tried out, or something is broken for good.
-func (r *run) nemesis(ctx context.Context, faults []fault) (err error) {
-	rnd := rand.New(rand.NewPCG(r.Seed, 1<<32))
+func (r *run) nemesis(ctx context.Context, faults []fault, turn uint64) (err error) {
+	rnd := rand.New(rand.NewPCG(r.Seed, 1<<32+turn))
 	if len(faults) == 0 {
 		<-ctx.Done()
 		return nil

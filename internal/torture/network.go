@@ -1,8 +1,11 @@
 package torture
 
 import (
+	"bufio"
 	"bytes"
+	"errors"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"sync"
@@ -12,13 +15,14 @@ import (
 )
 
 // network stands between the nodes: each is told to others by the address of a wire
-// of its own, and who dials is read from the first bytes of a connection. So every
-// direction of every pair has its own rule, for nodes in this process and in others.
+// of its own, and wire.caller finds out who dials. So every direction of every pair
+// has its own rule, for nodes in this process and in others.
 type network struct {
 	mu     sync.Mutex
 	turned sync.Cond
 	rules  map[[2]int32]rule // from, to
 	wires  []*wire
+	pids   map[int32]int // of the nodes that are processes
 	closed bool
 }
 
@@ -34,7 +38,7 @@ type rule struct {
 const retransmission = 200 * time.Millisecond
 
 func newNetwork() *network {
-	n := &network{rules: make(map[[2]int32]rule)}
+	n := &network{rules: make(map[[2]int32]rule), pids: make(map[int32]int)}
 	n.turned.L = &n.mu
 	return n
 }
@@ -169,6 +173,36 @@ func (w *wire) forget(c net.Conn) {
 // callerTimeout is how long a node may take to say who it is.
 const callerTimeout = 10 * time.Second
 
+// runsAs tells the network a node's new process.
+func (n *network) runsAs(node int32, pid int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.pids[node] = pid
+}
+
+// tlsHandshake is the first byte of a TLS connection.
+const tlsHandshake = 0x16
+
+// caller returns the node that has dialled, and keeps what it has read in first. In plaintext the
+// node's hello names it. TLS hides that and stays end to end, so the kernel is asked which process
+// has the socket.
+func (w *wire) caller(in net.Conn, first *bytes.Buffer) (int32, error) {
+	r := bufio.NewReader(io.TeeReader(in, first))
+	if b, err := r.Peek(1); err != nil || b[0] != tlsHandshake {
+		return raftnet.Caller(r)
+	}
+	for range 5 {
+		w.net.mu.Lock()
+		pids := maps.Clone(w.net.pids)
+		w.net.mu.Unlock()
+		if node, found := dialerOf(in, pids); found {
+			return node, nil
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	return 0, errors.New("no node has the connection's other end")
+}
+
 func (w *wire) serve(in net.Conn) {
 	defer w.forget(in)
 	if !w.track(in, [2]int32{-1, w.node}) {
@@ -179,7 +213,7 @@ func (w *wire) serve(in net.Conn) {
 	if w.peers {
 		in.SetReadDeadline(time.Now().Add(callerTimeout))
 		var err error
-		if from, err = raftnet.Caller(io.TeeReader(in, &first)); err != nil {
+		if from, err = w.caller(in, &first); err != nil {
 			return
 		}
 		in.SetReadDeadline(time.Time{})

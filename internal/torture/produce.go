@@ -131,7 +131,7 @@ func (c *client) initSession(ctx context.Context) (*session, error) {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	resp, err := req.RequestWith(ctx, c.kafka)
+	resp, err := req.RequestWith(ctx, c.kafka())
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -147,18 +147,29 @@ func (r *run) franz(ctx context.Context, name string, rnd *rand.Rand) error {
 	if r.NoZstd {
 		codecs = codecs[:2]
 	}
-	k, err := r.newClient(append(r.options(name),
+	codec := codecs[rnd.IntN(len(codecs))]
+	w := writer{client: &client{name: name, hist: r.hist}, once: true}
+	for ctx.Err() == nil {
+		if err := r.franzLife(ctx, &w, codec, rnd); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// franzLife produces until the run has a new login, and waits for all outcomes.
+func (r *run) franzLife(ctx context.Context, w *writer, codec kgo.CompressionCodec, rnd *rand.Rand) error {
+	k, l, err := r.newClient(append(r.options(w.name),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MaxBufferedRecords(4096),
 		kgo.ProduceRequestTimeout(requestTimeout), kgo.RetryTimeout(time.Minute),
-		kgo.ProducerBatchCompression(codecs[rnd.IntN(len(codecs))]))...)
+		kgo.ProducerBatchCompression(codec))...)
 	if err != nil {
 		return err
 	}
 	defer k.Close()
-	w := writer{client: &client{name: name, hist: r.hist}, once: true}
 	var flying sync.WaitGroup
 	defer flying.Wait()
-	for r.pace(ctx, rnd) {
+	for r.pace(ctx, rnd) && r.current(l) {
 		p, now := r.pick(rnd), time.Now()
 		for range 1 + rnd.IntN(5) {
 			records, ids := w.begin(p, 1, now.UnixMilli())

@@ -32,6 +32,7 @@ func newRun(t *testing.T, target Target) *run {
 	r := &run{Config: Config{Logger: slog.New(slog.DiscardHandler)}, target: target, partitions: 2, topic: "t",
 		web: adminclient.Once(dial.TCP(0)), checker: check.New(), pending: make(map[int64]history.Event),
 		dialer: &dialer{dial: target.dial, conns: make(map[net.Conn]bool)}}
+	r.login.Store(new(login))
 	var err error
 	if r.hist, err = history.New(filepath.Join(t.TempDir(), "history.jsonl"), history.Header{}, r.saw); err != nil {
 		t.Fatal(err)

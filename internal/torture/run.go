@@ -11,10 +11,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
+	"github.com/raftsman/raftsman/internal/profile"
 	"github.com/raftsman/raftsman/internal/torture/check"
 	"github.com/raftsman/raftsman/internal/torture/history"
 )
@@ -38,6 +39,10 @@ type Config struct {
 	History        string         // a file that does not exist yet
 	Header         history.Header // what is put into it
 	Logger         *slog.Logger
+	// Profile has the TLS settings and the credentials for a Remote cluster that is secured.
+	Profile profile.Profile
+	// SecureWhileRunning secures a Local cluster of processes under the load, and rotates its CA.
+	SecureWhileRunning bool
 	// FailFast ends the run at the first violation.
 	FailFast bool
 	// Progress is told how it goes once a second. It may be nil.
@@ -47,7 +52,7 @@ type Config struct {
 // Progress is how it goes.
 type Progress struct {
 	Elapsed    time.Duration
-	Phase      string // "faults", "recovery", "final reads", "comparison"
+	Phase      string // "faults", "recovery", "final reads", "comparison", or a step of securing
 	Records    int64  // acknowledged
 	Operations int64
 	Faults     int64
@@ -58,15 +63,18 @@ type Progress struct {
 // run is one run.
 type run struct {
 	Config
-	target     Target
-	hist       *history.Writer
-	dialer     *dialer
-	web        *adminclient.Client
-	topic      string
-	partitions int
-	began      time.Time
-	grace      context.Context // in which what was sent may end
-	probes     int             // so far; belongs to the nemesis
+	target Target
+	hist   *history.Writer
+	dialer *dialer
+	web    *adminclient.Client
+	login  atomic.Pointer[login]
+	// applications adds the clients whose failed requests are counted.
+	applications bool
+	topic        string
+	partitions   int
+	began        time.Time
+	grace        context.Context // in which what was sent may end
+	probes       int             // so far; belongs to the nemesis
 
 	mu      sync.Mutex
 	checker *check.Checker
@@ -83,10 +91,12 @@ type run struct {
 func Run(ctx context.Context, cfg Config, t Target) (*check.Report, error) {
 	r := &run{Config: cfg, target: t, partitions: cfg.Partitions, began: time.Now(), checker: check.New(), pending: make(map[int64]history.Event),
 		dialer: &dialer{dial: t.dial, conns: make(map[net.Conn]bool)}}
-	r.web = adminclient.New(dial.HTTP(func(ctx context.Context, addr string) (net.Conn, error) { return t.dial(ctx, "tcp", addr) }))
-	defer r.web.Close()
+	if err := r.logIn(); err != nil {
+		return nil, err
+	}
+	defer func() { r.web.Close() }()
 	// A topic of its own: nothing else writes to it.
-	r.topic = fmt.Sprintf("torture-%x-%x", cfg.Seed, r.began.Unix())
+	r.topic = fmt.Sprintf("%s%x-%x", loadPrefix, cfg.Seed, r.began.Unix())
 	faults, err := choose(r.faults(), cfg.Nemesis)
 	if err != nil {
 		return nil, err
@@ -171,14 +181,12 @@ func (r *run) all(ctx context.Context, faults []fault) error {
 	wait := r.work(working)
 	defer func() { stop(); give(); _ = wait() }()
 
-	r.phase("faults")
-	nemesis, over := context.WithTimeout(ctx, r.Duration)
-	r.mu.Lock()
-	r.enough = over
-	r.mu.Unlock()
-	err = r.nemesis(nemesis, faults)
-	over()
-	if err = errors.Join(err, ctx.Err()); err != nil {
+	if r.SecureWhileRunning {
+		err = r.secureWhileRunning(ctx, r.target.(*local), main, faults)
+	} else {
+		err = r.underFaults(ctx, r.Duration, faults, 0)
+	}
+	if err != nil {
 		return err
 	}
 	if r.failed() {
@@ -235,6 +243,9 @@ func (r *run) expect() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.idle = map[string]bool{"reader-more": true, memberGroup: true, committerGroup: true}
+	if r.applications {
+		r.idle["app-producer"], r.idle[applicationGroup] = true, true
+	}
 	for i := range producersEach {
 		for _, kind := range []string{"plain", "stubborn", "franz", "reader"} {
 			r.idle[fmt.Sprint(kind, i)] = true
@@ -322,6 +333,11 @@ func (r *run) work(ctx context.Context) (wait func() error) {
 	start("reader-more", r.reader)
 	start("committer", r.committer)
 	start("admin", r.admin)
+	if r.applications {
+		start("app-producer", r.appProducer)
+		start("app-consumer", r.appConsumer)
+		start("app-monitor", r.appMonitor)
+	}
 	return func() error {
 		wg.Wait()
 		mu.Lock()

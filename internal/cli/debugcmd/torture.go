@@ -45,6 +45,7 @@ type tortureFlags struct {
 	format    output.Format
 	nodes     int
 	processes bool
+	secure    bool
 	dir       string
 	program   string
 	quiet     bool
@@ -63,10 +64,17 @@ each node is a process, which it also kills and pauses. With --brokers it uses a
 cluster: it moves leaders and replicas of its own topics and of __consumer_offsets, and
 runs --nemesis-command for other faults. Its topics, torture-..., remain afterwards.
 
+With --secure the processes require TLS, logins and ACLs from the start. With
+--secure-while-running they begin without, and under the load they are secured in two
+rolling restarts and get a new CA; faults happen only if --nemesis names them, between the
+steps. Both need Linux, and count the requests that fail after a client's usual retries.
+Without a fault, one such request is a violation.
+
 The history, the nodes' data and diagrams of violations go to --dir. A temporary
 directory is removed after a valid run.` + tortureCodes,
 		Example: `  raftsman torture --duration 1m
   raftsman torture --processes --nodes 5 --nemesis kill,pause,partition --seed 42
+  raftsman torture --processes --secure-while-running --duration 2m
   raftsman torture --brokers 127.0.0.1:9092 --http 127.0.0.1:8080 --nemesis transfer,move
   raftsman torture check history.jsonl`,
 		Args: cmdutil.NoArgs,
@@ -86,6 +94,8 @@ directory is removed after a valid run.` + tortureCodes,
 	flags.DurationVar(&f.Recovery, "recovery", 2*time.Minute, "how long the cluster may take to recover after the last fault")
 	flags.BoolVar(&f.FailFast, "fail-fast", false, "stop at the first violation")
 	flags.BoolVar(&f.processes, "processes", false, "run each node as a process of this binary")
+	flags.BoolVar(&f.secure, "secure", false, "with --processes: run the cluster with TLS, logins and ACLs")
+	flags.BoolVar(&f.SecureWhileRunning, "secure-while-running", false, "with --processes: secure the cluster and rotate its CA under the load")
 	flags.StringVar(&f.program, "program", "", "the raftsman that --processes runs (default: this one)")
 	flags.StringVar(&f.dir, "dir", "", "an empty directory for the history, diagrams and data (default: a temporary one)")
 	flags.BoolVar(&f.quiet, "quiet", false, "show no progress")
@@ -116,6 +126,15 @@ func (f *tortureFlags) run(cmd *cobra.Command) error {
 		return noRun(errors.New("--duration and --recovery must be positive"))
 	case given && f.processes:
 		return noRun(errors.New("--processes starts a cluster, --brokers names one: give one of them"))
+	case f.secure && f.SecureWhileRunning:
+		return noRun(errors.New("--secure starts a secured cluster, --secure-while-running one that is not: give one of them"))
+	case (f.secure || f.SecureWhileRunning) && !f.processes:
+		return noRun(errors.New("--secure and --secure-while-running need --processes; for a secured cluster at --brokers give --profile-file"))
+	case f.SecureWhileRunning && f.nodes < 3:
+		return noRun(errors.New("--secure-while-running needs at least 3 nodes, so that one can restart"))
+	}
+	if f.SecureWhileRunning && len(f.Nemesis) == 0 {
+		f.Nemesis = []string{"none"}
 	}
 	if !cmd.Flags().Changed("seed") {
 		f.Seed = rand.Uint64() >> 16
@@ -169,9 +188,12 @@ func (f *tortureFlags) against(cmd *cobra.Command, given bool, dir string) (repo
 		}
 		n := len(client.DiscoveredBrokers())
 		client.Close()
+		if f.Profile, err = cmdutil.Profile(ctx); err != nil {
+			return nil, err
+		}
 		return torture.Run(ctx, f.Config, torture.Remote(brokers, http, n))
 	}
-	cfg := torture.LocalConfig{Nodes: f.nodes, Dir: dir, Version: cmdutil.Version(), Logger: slog.New(slog.DiscardHandler)}
+	cfg := torture.LocalConfig{Nodes: f.nodes, Dir: dir, Secure: f.secure, Version: cmdutil.Version(), Logger: slog.New(slog.DiscardHandler)}
 	if log, err := os.Create(filepath.Join(dir, "nodes.log")); err == nil {
 		defer log.Close()
 		cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
@@ -212,7 +234,7 @@ func (f *tortureFlags) directory() (dir string, cleanUp func(), err error) {
 // again is the command line that makes the same choices.
 func (f *tortureFlags) again(cmd *cobra.Command) string {
 	line := []string{"raftsman torture", fmt.Sprint("--seed ", f.Seed)}
-	for _, name := range []string{"brokers", "http", "duration", "nodes", "partitions", "rate", "nemesis", "nemesis-command", "processes", "program", "recovery", "fail-fast"} {
+	for _, name := range []string{"brokers", "http", "duration", "nodes", "partitions", "rate", "nemesis", "nemesis-command", "processes", "secure", "secure-while-running", "program", "recovery", "fail-fast"} {
 		if flag := cmd.Flags().Lookup(name); flag.Changed {
 			value := strings.Trim(flag.Value.String(), "[]")
 			if strings.ContainsAny(value, " '\"$;&|()<>") {
@@ -268,6 +290,11 @@ func (v verdict) table(w io.Writer) {
 	output.Cells(w, "observed", v.Observed)
 	output.Cells(w, "partitions", v.Partitions)
 	output.Cells(w, "former leaders' answers", v.Former)
+	if r := v.Requests; r != nil {
+		output.Cells(w, "requests with retries", r.Made)
+		output.Cells(w, "failed requests", r.Failed)
+		output.Cells(w, "slowest request", fmt.Sprintf("%.1f s", r.Slowest))
+	}
 	if v.History != "" {
 		output.Cells(w, "history", v.History)
 	}

@@ -33,6 +33,7 @@ type Report struct {
 	Faults     int            `json:"faults"`
 	Former     int            `json:"former_leaders_answers"` // that did not show what was known by then
 	Seconds    float64        `json:"seconds"`                // of the history
+	Requests   *Requests      `json:"requests,omitempty"`     // nil: the history has no history.Request
 	Violations []Violation    `json:"violations"`
 	NotListed  int            `json:"violations_not_listed,omitempty"`
 }
@@ -52,6 +53,7 @@ type Checker struct {
 	groups  map[groupKey]*committed
 	open    map[int64]*pending
 	watches map[string]*watch // by client
+	faulted bool              // a fault has begun
 }
 
 type key struct {
@@ -137,10 +139,12 @@ func (c *Checker) begin(e history.Event) {
 	if e.Op == history.Commit || e.Op == history.Committed {
 		c.beginGroup(op)
 	}
+	c.beginRequests(op)
 	c.open[e.ID] = op
 }
 
 func (c *Checker) end(op *pending, e history.Event) {
+	c.endRequest(op, e)
 	switch op.Op {
 	case history.Produce:
 		c.endProduce(op, e)
@@ -152,6 +156,10 @@ func (c *Checker) end(op *pending, e history.Event) {
 		delete(c.watches, op.Client)
 	case history.Commit, history.Committed:
 		c.endGroup(op, e)
+	case history.Step:
+		if e.Is != history.OK {
+			c.violate("failed-step", op, e.T, -1, "%s: %s", op.Text, e.Text)
+		}
 	case history.Recover:
 		if e.Is != history.OK {
 			c.violate("not-recovered", op, e.T, -1, "the cluster does not work again after the last fault: %s", e.Text)

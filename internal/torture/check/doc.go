@@ -31,6 +31,8 @@
 //     group begins no later than at the highest offset that was committed.
 //   - While a connected majority of a partition's replicas has working disks, the partition
 //     acknowledges within the bound that the history states for that time.
+//   - In a history with requests of applications: none fails before the first fault, no client
+//     is refused for its login, its ACLs or a certificate, and every step of an operator works.
 //   - In the end replicas are equal, and the cluster works again.
 //
 // The offsets of a partition are no more than the appends that were begun, so that a

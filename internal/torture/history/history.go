@@ -57,6 +57,10 @@ const (
 	// Serve is a time in which a connected majority of the partition's replicas has working
 	// disks, and its client writes to it. The acknowledgements must be at most Millis apart.
 	Serve Kind = "serve"
+	// Request is a call of a client with a library's usual timeouts and retries; Text says which.
+	Request Kind = "request"
+	// Step is something that an operator does to the cluster, and must work; Text says what.
+	Step Kind = "step"
 	// Recover waits until everything works again after the last fault.
 	Recover Kind = "recover"
 	// Verify compares the replicas: Differences.
