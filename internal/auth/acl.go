@@ -45,6 +45,9 @@ func (a ACL) Validate() error {
 	case a.Type == ClusterType && a.Name != ClusterName:
 		return errors.New("the only valid name for the cluster resource is " + ClusterName)
 	}
+	if _, ok := ParseHost(a.Host); !ok && strings.Contains(a.Host, "/") {
+		return fmt.Errorf("host %.100q is not a valid CIDR range", a.Host)
+	}
 	return cmp.Or(checkName("resource name", a.Name), checkName("host", a.Host), CheckPrincipal(a.Principal))
 }
 
@@ -73,6 +76,9 @@ func ParseHost(host string) (netip.Prefix, bool) {
 		return netip.PrefixFrom(addr, addr.BitLen()), true
 	}
 	prefix, err := netip.ParsePrefix(host)
+	if prefix.Addr().Is4In6() && prefix.Bits() >= 96 { // callers' addresses are unmapped
+		prefix = netip.PrefixFrom(prefix.Addr().Unmap(), prefix.Bits()-96)
+	}
 	return prefix, err == nil
 }
 

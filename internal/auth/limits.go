@@ -90,7 +90,7 @@ func (e Entity) Validate() error {
 	if e.IP.Present && (e.User.Present || e.ClientID.Present) {
 		return errors.New("an IP address can't be combined with a user or a client id")
 	}
-	if addr, err := netip.ParseAddr(e.IP.Name); e.IP.Present && !e.IP.Default && (err != nil || addr.Unmap().String() != e.IP.Name) {
+	if addr, err := netip.ParseAddr(e.IP.Name); e.IP.Present && !e.IP.Default && (err != nil || addr.Unmap().WithZone("").String() != e.IP.Name) {
 		return fmt.Errorf("%.100q is not an IP address in its shortest form", e.IP.Name)
 	}
 	for _, p := range e.Parts() {

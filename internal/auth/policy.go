@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"maps"
 	"net/netip"
 	"slices"
 )
@@ -14,7 +13,7 @@ type Policy struct {
 	acls       []ACL // sorted, without duplicates
 	grants     map[string]*grants
 	unreadable bool
-	secret     []byte
+	decoyKey   []byte
 }
 
 // grants are the ACLs of one principal, indexed so that a decision does not depend on their number.
@@ -44,9 +43,11 @@ func NewPolicy(users map[string]User, acls []ACL, quotas map[Entity]Limits) *Pol
 		}
 		p.grants[a.Principal].add(a)
 	}
-	if len(users) > 0 {
-		v, _ := users[slices.Min(slices.Collect(maps.Keys(users)))].Strongest()
-		p.secret = v.ServerKey
+	first := ""
+	for name, u := range users {
+		if u.DecoyKey != "" && (first == "" || name < first) {
+			first, p.decoyKey = name, []byte(u.DecoyKey)
+		}
 	}
 	return p
 }

@@ -27,6 +27,9 @@ const (
 // User is what is stored to check a password.
 type User struct {
 	SCRAM map[string]Verifier `json:"scram"` // by mechanism
+	// DecoyKey is random, and optional. That of one user keys the salts of unknown users. Anybody can
+	// ask for such a salt, so a key derived from a password would allow guessing it offline.
+	DecoyKey string `json:"decoy_key,omitempty"`
 }
 
 // Verifier is a SCRAM credential (RFC 5802). It is not enough to log in.
@@ -78,7 +81,7 @@ func (h Hash) Verifier(salted, salt []byte, iterations int) Verifier {
 
 // NewUser returns a user whose password is valid for both SCRAM mechanisms.
 func NewUser(password string) (User, error) {
-	u := User{SCRAM: make(map[string]Verifier)}
+	u := User{SCRAM: make(map[string]Verifier), DecoyKey: rand.Text()}
 	for _, mechanism := range []string{ScramSHA256, ScramSHA512} {
 		h, salt := HashOf(mechanism), make([]byte, saltBytes)
 		rand.Read(salt)
@@ -137,5 +140,5 @@ func (p *Policy) Verifier(user, mechanism string) (Verifier, bool) {
 		return v, true
 	}
 	h := HashOf(mechanism)
-	return Verifier{Iterations: MinIterations, Salt: h.HMAC(p.secret, "decoy "+user)[:saltBytes], StoredKey: make([]byte, h().Size())}, false
+	return Verifier{Iterations: MinIterations, Salt: h.HMAC(p.decoyKey, "decoy "+user)[:saltBytes], StoredKey: make([]byte, h().Size())}, false
 }

@@ -61,15 +61,22 @@ func (g *Gate) readDenyFile() error {
 // parseDenyFile takes a name without a type for a user: in an emergency no line may be ignored.
 func parseDenyFile(text []byte) (principals []string) {
 	for line := range strings.Lines(string(pki.TrimBOM(text))) {
-		line, _, _ = strings.Cut(" "+line, " #")
-		if line = strings.TrimSpace(line); line == "" {
-			continue
+		line, _, _ = strings.Cut(" "+strings.ReplaceAll(line, "\t", " "), " #")
+		if line = strings.TrimSpace(line); line != "" {
+			principals = append(principals, principalOf(line))
 		}
-		if auth.CheckPrincipal(line) != nil {
-			line = auth.UserPrefix + line
-		}
-		principals = append(principals, line)
 	}
 	slices.Sort(principals)
 	return principals
+}
+
+// principalOf allows for user names with a colon, such as system:serviceaccount:shop:orders.
+func principalOf(line string) string {
+	kind, name, typed := strings.Cut(line, ":")
+	for _, known := range []string{"User", "Node", "Gateway"} {
+		if typed && strings.EqualFold(strings.TrimSpace(kind), known) {
+			return known + ":" + strings.TrimSpace(name)
+		}
+	}
+	return auth.UserPrefix + line
 }

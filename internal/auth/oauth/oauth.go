@@ -4,7 +4,9 @@ package oauth
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -62,6 +64,7 @@ type Verifier struct {
 	cache  string
 	log    *slog.Logger
 	client *http.Client
+	pause  time.Duration // refreshPause, but in tests
 
 	keys   atomic.Pointer[keyfunc.Keyfunc]
 	wanted chan chan struct{} // requests for a fetch; Run closes each after the attempt
@@ -78,12 +81,14 @@ func New(cfg Config, cache string, log *slog.Logger) (*Verifier, error) {
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool}
 	}
-	v := &Verifier{cfg: cfg, cache: cache, log: log, wanted: make(chan chan struct{}, 1024)}
+	v := &Verifier{cfg: cfg, cache: cache, log: log, pause: refreshPause, wanted: make(chan chan struct{}, 1024)}
 	v.client = &http.Client{Transport: transport, Timeout: fetchTimeout, CheckRedirect: func(r *http.Request, _ []*http.Request) error {
 		return CheckURL(r.URL.String())
 	}}
-	if set, err := os.ReadFile(cache); err == nil {
-		_ = v.adopt(set) // it is fetched anyway
+	if text, err := os.ReadFile(cache); err == nil {
+		if set, err := parseKeySet(text); err == nil && set.Source == v.source() {
+			_ = v.adopt(set) // it is fetched anyway
+		}
 	}
 	return v, nil
 }
@@ -104,7 +109,7 @@ func (v *Verifier) Run(ctx context.Context) {
 			close(done)
 		}
 		waiting = nil
-		earliest := time.After(refreshPause)
+		earliest := time.After(v.pause)
 		select {
 		case <-ctx.Done():
 		case <-time.After(refreshEvery):
@@ -120,14 +125,27 @@ func (v *Verifier) Run(ctx context.Context) {
 }
 
 func (v *Verifier) refresh(ctx context.Context) error {
-	set, err := v.fetch(ctx)
+	text, err := v.fetch(ctx)
+	if err != nil {
+		return err
+	}
+	set, err := parseKeySet(text)
 	if err != nil {
 		return err
 	}
 	if err := v.adopt(set); err != nil {
 		return err
 	}
-	return pki.WriteFile(v.cache, set)
+	set.Source = v.source()
+	if text, err = json.Marshal(set); err != nil {
+		return err
+	}
+	return pki.WriteFile(v.cache, text)
+}
+
+// source marks the cache, so that the keys of a former issuer do not verify tokens.
+func (v *Verifier) source() string {
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(v.cfg.Issuer+" "+v.cfg.JWKSURL)))
 }
 
 func (v *Verifier) fetch(ctx context.Context) ([]byte, error) {
@@ -149,8 +167,8 @@ func (v *Verifier) fetch(ctx context.Context) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(resp.Body, maxKeySet))
 }
 
-func (v *Verifier) adopt(set []byte) error {
-	keys, err := keyfunc.NewJWKSetJSON(set)
+func (v *Verifier) adopt(set keySet) error {
+	keys, err := set.keyfunc()
 	if err != nil {
 		return fmt.Errorf("read the key set: %w", err)
 	}
@@ -164,10 +182,13 @@ var asymmetric = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", 
 // Verify checks a token's signature, issuer, audience and lifetime, and returns its user. A token
 // with an unknown key waits for the keys to be fetched again.
 func (v *Verifier) Verify(ctx context.Context, token string, now time.Time) (user string, expires time.Time, err error) {
-	claims := jwt.MapClaims{}
-	_, err = jwt.ParseWithClaims(token, claims, func(t *jwt.Token) (any, error) { return v.key(ctx, t) },
-		jwt.WithValidMethods(asymmetric), jwt.WithIssuer(v.cfg.Issuer), jwt.WithAudience(v.cfg.Audience),
-		jwt.WithExpirationRequired(), jwt.WithLeeway(clockSkew), jwt.WithTimeFunc(func() time.Time { return now }))
+	claims, unknownKey, err := v.parse(token, now)
+	if unknownKey {
+		if !v.awaitFetch(ctx) {
+			return "", time.Time{}, ErrNoKeys
+		}
+		claims, _, err = v.parse(token, now)
+	}
 	if err != nil {
 		return "", time.Time{}, reason(err)
 	}
@@ -182,27 +203,42 @@ func (v *Verifier) Verify(ctx context.Context, token string, now time.Time) (use
 	return user, exp.Time, nil
 }
 
-func (v *Verifier) key(ctx context.Context, t *jwt.Token) (any, error) {
-	if keys := v.keys.Load(); keys != nil {
-		if key, err := (*keys).Keyfunc(t); err == nil {
-			return key, nil
+// parse also reports whether newer keys could verify the token. Without a key id, only a wrong
+// signature shows that.
+func (v *Verifier) parse(token string, now time.Time) (claims jwt.MapClaims, unknownKey bool, err error) {
+	claims = jwt.MapClaims{}
+	unnamed := false
+	key := func(t *jwt.Token) (any, error) {
+		keys := v.keys.Load()
+		if keys == nil {
+			unknownKey = true
+			return nil, ErrNoKeys
 		}
+		key, err := (*keys).Keyfunc(t)
+		unknownKey, unnamed = err != nil, t.Header["kid"] == nil
+		return key, err
 	}
+	_, err = jwt.ParseWithClaims(token, claims, key,
+		jwt.WithValidMethods(asymmetric), jwt.WithIssuer(v.cfg.Issuer), jwt.WithAudience(v.cfg.Audience),
+		jwt.WithExpirationRequired(), jwt.WithLeeway(clockSkew), jwt.WithTimeFunc(func() time.Time { return now }))
+	unverified := errors.Is(err, jwt.ErrTokenSignatureInvalid) || errors.Is(err, jwt.ErrTokenUnverifiable)
+	return claims, unknownKey || unnamed && unverified, err
+}
+
+// awaitFetch returns false if ctx ends first. It does not wait while too many others do.
+func (v *Verifier) awaitFetch(ctx context.Context) bool {
 	done := make(chan struct{})
 	select {
 	case v.wanted <- done:
-		select {
-		case <-done:
-		case <-ctx.Done():
-			return nil, ErrNoKeys
-		}
 	default:
+		return true
 	}
-	keys := v.keys.Load()
-	if keys == nil {
-		return nil, ErrNoKeys
+	select {
+	case <-done:
+		return true
+	case <-ctx.Done():
+		return false
 	}
-	return (*keys).Keyfunc(t)
 }
 
 // reason returns an error that quotes nothing of the token.

@@ -5,6 +5,7 @@
 package quota
 
 import (
+	"crypto/sha256"
 	"maps"
 	"net/netip"
 	"strings"
@@ -17,7 +18,9 @@ import (
 const (
 	// maxBuckets bounds the memory that made-up client ids can take. Further clients share one bucket.
 	maxBuckets = 100_000
-	sweepEvery = time.Minute
+	// maxClientID is the longest client id that a bucket keeps. Of a longer one it keeps a digest.
+	maxClientID = 128
+	sweepEvery  = time.Minute
 	// maxDelay bounds the debt, so that one mistake does not silence a client for hours.
 	maxDelay = 5 * time.Minute
 	// mutationBurst is Kafka's window for controller_mutation_rate. Other quotas save up one second.
@@ -63,6 +66,10 @@ func (l *Limiter) Account(quota string, c *auth.Caller, clientID string) Account
 		return Account{}
 	}
 	rate, sharedBy, _ := p.Quota(quota, strings.TrimPrefix(c.Principal, auth.UserPrefix), clientID)
+	if len(sharedBy.ClientID.Name) > maxClientID {
+		digest := sha256.Sum256([]byte(clientID))
+		sharedBy.ClientID.Name = string(digest[:])
+	}
 	return Account{rate, l, key{quota, sharedBy}}
 }
 

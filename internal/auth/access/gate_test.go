@@ -1,0 +1,115 @@
+package access
+
+import (
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/auth"
+)
+
+func TestRights(t *testing.T) {
+	r := newRig(t, Options{})
+	asNode, _ := r.Implicit(t.Context(), node)
+	asGateway, _ := r.Implicit(t.Context(), gateway)
+	f := func(c *auth.Caller, op auth.Operation, resource auth.Resource, want bool) {
+		t.Helper()
+		if err := r.Authorize(c, "Test", op, resource); (err == nil) != want || r.Permits(c, op, resource) != want {
+			t.Errorf("%s may %s %s: %v", c.Principal, op, resource, err)
+		}
+	}
+	alice := r.user("alice")
+	f(alice, auth.Read, auth.Topic("t"), true)
+	f(alice, auth.Write, auth.Topic("t"), false)
+	f(r.user("admin"), auth.Alter, auth.Cluster(), true)
+	f(&asNode, auth.Write, auth.Topic("t"), true)
+	f(&asGateway, auth.Describe, auth.Topic("t"), true)
+	f(&asGateway, auth.Read, auth.Topic("t"), false)
+	f(&asGateway, auth.DescribeConfigs, auth.Topic("t"), false)
+	r.policy = nil
+	f(alice, auth.Read, auth.Topic("t"), false)
+	r.Gate = nil
+	f(alice, auth.Alter, auth.Cluster(), true)
+}
+
+func TestReportOnly(t *testing.T) {
+	r := newRig(t, Options{ReportOnly: true})
+	alice := r.user("alice")
+	if err := r.Authorize(alice, "Produce", auth.Write, auth.Topic("t")); err != nil || !r.Permits(alice, auth.Describe, auth.Topic("u")) {
+		t.Errorf("denied: %v", err)
+	}
+	const want = `"event":"denial","result":"would-deny","principal":"User:alice","host":"10.0.0.1","entry":"kafka","mechanism":"PLAIN","request":"Produce","operation":"write","resource":"topic:t"`
+	if got := r.recorded(); !strings.Contains(got, want) {
+		t.Errorf("recorded %s", got)
+	}
+	fails[*DeniedError](t, r.Enforce(alice, "CreateAcls", auth.Alter, auth.Cluster()), "alter on the cluster")
+	_, err := r.logIn(stranger, auth.Plain, plain("alice", "wrong"))
+	fails[*LoginError](t, err, "invalid user name or password")
+
+	r.SetReportOnly(false)
+	fails[*DeniedError](t, r.Authorize(alice, "Produce", auth.Write, auth.Topic("t")), `write on topic "t"`)
+}
+
+func TestALoginEnds(t *testing.T) {
+	f := func(end func(*rig), want string) {
+		t.Helper()
+		r := newRig(t, Options{MaxSession: time.Hour, ReportOnly: true})
+		admin := r.user("admin")
+		if err := r.Check(admin); err != nil {
+			t.Error(err)
+		}
+		end(r)
+		fails[*LoginError](t, r.Check(admin), want)
+	}
+	f(func(r *rig) { r.clock = r.clock.Add(time.Hour) }, "expired")
+	f(func(r *rig) { r.setUsers("alice") }, "deleted")
+	f(func(r *rig) { r.ban("admin") }, "deny file")
+}
+
+func TestParseDenyFile(t *testing.T) {
+	f := func(text string, want ...string) {
+		t.Helper()
+		if got := parseDenyFile([]byte(text)); !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	f("")
+	f("\xef\xbb\xbfUser:bob\r\n# a comment\r\n\r\n  alice  \r\n", "User:alice", "User:bob")
+	f("alice # left\nbob\t# left\nc#d", "User:alice", "User:bob", "User:c#d")
+	f("Node:3\ngateway:edge\nuser: alice", "Gateway:edge", "Node:3", "User:alice")
+	f("User:CN=carol,O=The Shop", "User:CN=carol,O=The Shop")
+	f("system:serviceaccount:shop:orders", "User:system:serviceaccount:shop:orders")
+	f("node", "User:node")
+}
+
+func TestDenyFileIsFollowed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, Options{})
+		go r.Run(t.Context())
+		after := func(err error, want bool) {
+			t.Helper()
+			time.Sleep(denyFilePoll)
+			if synctest.Wait(); err != nil || r.Bans("User:alice") != want {
+				t.Errorf("banned: %v, %v", !want, err)
+			}
+		}
+		name := r.opts.DenyFile
+		after(os.WriteFile(name, []byte("alice"), 0o600), true)
+		after(errors.Join(os.Remove(name), os.Mkdir(name, 0o700)), true) // unreadable
+		after(os.Remove(name), false)
+	})
+}
+
+// A line with a user's name is never ignored, whatever comes before it.
+func FuzzDenyFile(f *testing.F) {
+	f.Add("\xef\xbb\xbfNode:1 # left\r\n\t#\r")
+	f.Fuzz(func(t *testing.T, before string) {
+		if _, found := slices.BinarySearch(parseDenyFile([]byte(before+"\nalice")), "User:alice"); !found {
+			t.Fatal("alice is not banned")
+		}
+	})
+}
