@@ -111,7 +111,11 @@ func (s *Server) produce(_ context.Context, x *exchange, req *kmsg.ProduceReques
 		t := &req.Topics[ti]
 		info, err := s.produceTopic(x.version, t)
 		if !errors.Is(err, kerr.UnknownTopicID) {
-			err = cmp.Or(x.topic(info.Name), err)
+			denied := x.topic(info.Name)
+			if denied != nil && x.version >= 13 && !x.seesTopic(info.Name) {
+				denied = kerr.TopicAuthorizationFailed // the client knows the id, and is not told the name
+			}
+			err = cmp.Or(denied, err)
 		}
 		if refused != nil {
 			err = refused

@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 const (
@@ -48,6 +49,10 @@ func (g *admission) wrap(next http.Handler) http.Handler {
 		if r.Method == http.MethodOptions { // of a page that may call: its browser asks first
 			w.WriteHeader(http.StatusNoContent)
 			return
+		}
+		// Without TLS a node can't be told from a client.
+		if peer := tlsnet.PeerOfRequest(r.Context()); peer.Encrypted && peer.Identity.Role == auth.Client {
+			r.Header.Del(HeaderHops)
 		}
 		if g.identify != nil && !strings.HasPrefix(r.URL.Path, "/"+grpchealth.HealthV1ServiceName+"/") {
 			caller, err := g.identify(r)

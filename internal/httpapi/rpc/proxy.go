@@ -124,6 +124,8 @@ func (p *Proxy) Handler() http.Handler {
 			f.body = body
 			f.whole = true
 			r.Body = io.NopCloser(bytes.NewReader(body))
+		} else if r.ProtoMajor == 2 {
+			f.open = r.Body
 		}
 		p.proxy.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), forwardKey{}, f)))
 	}))
@@ -134,7 +136,18 @@ type forward struct {
 	body  []byte
 	whole bool // body is all of it
 	again bool // it changes nothing: it may be sent twice
+
+	open io.Closer // the body that the client is still sending; may be nil
 }
+
+// earlyAnswer is a node's answer to a request that has not ended. Closing it waits until the
+// transport stops reading the request, which a refused client may never end.
+type earlyAnswer struct {
+	io.ReadCloser
+	request io.Closer
+}
+
+func (a earlyAnswer) Close() error { return errors.Join(a.request.Close(), a.ReadCloser.Close()) }
 
 type forwardKey struct{}
 
@@ -172,6 +185,9 @@ func (p *Proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 		resp, err := p.transport.RoundTrip(out)
 		switch {
 		case err == nil:
+			if f.open != nil {
+				resp.Body = earlyAnswer{resp.Body, f.open}
+			}
 			return resp, nil
 		case r.Context().Err() != nil:
 			return nil, r.Context().Err()

@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -21,7 +22,9 @@ func (s *session) describeLogDirs(call *kafka.Call, req *kmsg.DescribeLogDirsReq
 			resp.Dirs = append(resp.Dirs, d)
 			return
 		}
-		for _, d := range r.(*kmsg.DescribeLogDirsResponse).Dirs {
+		one := r.(*kmsg.DescribeLogDirsResponse)
+		resp.ErrorCode = cmp.Or(resp.ErrorCode, one.ErrorCode)
+		for _, d := range one.Dirs {
 			d.Dir = fmt.Sprintf("%d:%s", node, d.Dir)
 			resp.Dirs = append(resp.Dirs, d)
 		}

@@ -12,8 +12,9 @@ import (
 )
 
 // The gateway knows every topic, and a client may not. A topic that exists is denied by its
-// leader. So that one which does not exist looks the same, a node is asked in the client's name
-// before the client is told "unknown".
+// leader. So that one which does not exist or has no leader looks the same, a node is asked in
+// the client's name whether it may describe the topic. If not, the request goes to that node,
+// which denies it in the same words as a leader.
 
 // visibleFor is how long a node's word on that counts.
 const visibleFor = time.Second
@@ -32,18 +33,23 @@ type visibility struct {
 // leader is view.leader for the session's client.
 func (s *session) leader(p part) (int32, error) {
 	node, err := s.g.view.leader(p)
-	if s.g.opts.Authenticator == nil || p.name == "" || !errors.Is(err, kerr.UnknownTopicOrPartition) {
+	unknown := errors.Is(err, kerr.UnknownTopicOrPartition)
+	if s.g.opts.Authenticator == nil || p.name == "" || !unknown && !errors.Is(err, kerr.LeaderNotAvailable) {
 		return node, err
 	}
 	s.unknown.mu.Lock()
-	defer s.unknown.mu.Unlock()
-	switch v := s.unknown.byName[p.name]; {
-	case time.Now().After(v.until):
+	v := s.unknown.byName[p.name]
+	s.unknown.mu.Unlock()
+	switch stale := time.Now().After(v.until); {
+	case stale && unknown:
 		return -1, errUnasked
-	case v.denied:
-		return -1, kerr.TopicAuthorizationFailed
+	case stale || !v.denied:
+		return node, err
 	}
-	return node, err
+	if home, ok := s.g.view.home(); ok {
+		return home, nil
+	}
+	return -1, kerr.LeaderNotAvailable
 }
 
 // refresh is view.refresh for the session's client.
