@@ -75,7 +75,7 @@ var routeCases = []webCase{
 
 	{route: "POST /ops", body: `{"kind":"drain","node":3}`, needs: alterCluster, harmless: `{"kind":"none"}`, status: malformed},
 	{route: "POST /ops/{id}/cancel", path: "/ops/none/cancel", body: "{}", needs: alterCluster, status: notFound},
-	{route: "PUT /rebalance", body: `{"paused":true}`, needs: alterCluster},
+	{route: "PUT /rebalance", body: `{"paused":false}`, needs: alterCluster, harmless: `{"paused":true}`},
 	{route: "PUT /log/level", body: `{"level":"error"}`, needs: alterCluster, nodeOnly: true},
 	{route: "POST /cluster/verify", body: `{"topics":["$TOPIC"]}`, needs: alterCluster, nodeOnly: true},
 

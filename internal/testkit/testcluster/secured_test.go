@@ -121,6 +121,8 @@ func startSecured(t *testing.T) *secured {
 	kafkaAddr, httpAddr := s.startGateway(t, web)
 	s.kafkaDoors = []door{{"node", s.Brokers(), "kafka"}, {"node's gateway", gateway, "kafka-gateway"}, {"gateway", []string{kafkaAddr}, "kafka-gateway"}}
 	s.httpDoors = []door{{"node", web, "http"}, {"gateway", []string{httpAddr}, "http-gateway"}}
+	// Tests rely on node 1 leading their topics.
+	s.wantStatus(t, "admin", web[0], webCall{method: http.MethodPut, path: "/rebalance", body: `{"paused":true}`}, http.StatusOK)
 	s.createTopic(t, ordersTopic)
 	s.append(t, ordersTopic, "first")
 	s.commit(t, readersGroup, ordersTopic)
