@@ -77,9 +77,11 @@ func testListingsAreFiltered(t *testing.T, s *secured) {
 	check(t, s.httpDoors[0].addrs[0], []listing{
 		{client, webCall{path: "/api/dashboard/groups"}, readersGroup, hiddenGroup},
 		{client, webCall{path: "/api/dashboard/group?name=readers"}, ordersTopic, hiddenTopic},
-		{operator, webCall{path: "/api/dashboard/state"}, ordersTopic, hiddenTopic},
+		// Rows are filtered. Health findings are the cluster's, and may name any topic.
+		{operator, webCall{path: "/api/dashboard/state"}, `"topic/` + ordersTopic, `"topic/` + hiddenTopic},
+		{operator, webCall{path: "/api/dashboard/state"}, `"p/` + ordersTopic, `"p/` + hiddenTopic},
 		{operator, webCall{path: "/api/dashboard/state"}, ordersTopic, setting},
-		{operator, webCall{path: "/api/dashboard/events"}, ordersTopic, hiddenTopic},
+		{operator, webCall{path: "/api/dashboard/events"}, `"topic/` + ordersTopic, `"topic/` + hiddenTopic},
 	})
 }
 
