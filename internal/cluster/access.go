@@ -3,6 +3,7 @@ package cluster
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"net/url"
 	"slices"
@@ -99,10 +100,15 @@ func (d *draft) putAccess(k parsed, it item) error {
 		return set(d, k.kind, &n.quotas, o.quotas, entity, it, func(l *auth.Limits) error { return l.Validate(entity) })
 	}
 	err := set(d, k.kind, &n.acls, o.acls, k.name, it, func(a *auth.ACL) error { return checkACL(a, it.value) })
-	if _, known := n.acls[k.name]; err != nil && !known && !onlyAllows(it.value) {
-		writable(d, k.kind, &n.acls)[k.name] = auth.Unreadable()
+	if last, known := n.acls[k.name]; err == nil || known && last != auth.Unreadable() {
+		return err
 	}
-	return err
+	if onlyAllows(it.value) {
+		delete(writable(d, k.kind, &n.acls), k.name)
+		return err
+	}
+	writable(d, k.kind, &n.acls)[k.name] = auth.Unreadable()
+	return fmt.Errorf("%w; it may be a deny, so only superusers have access until the key is corrected or deleted", err)
 }
 
 // checkACL fills in the fields that people may leave out.

@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -107,6 +109,7 @@ func (s *Store) EditUser(ctx context.Context, name string, change func(map[strin
 		if err := change(u.SCRAM); err != nil {
 			return nil, err
 		}
+		u.DecoyKey = cmp.Or(u.DecoyKey, rand.Text())
 		return replace(key, kv, u, len(u.SCRAM) > 0)
 	}}})
 	return rev, errs[0]

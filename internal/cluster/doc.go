@@ -26,12 +26,12 @@
 //	config/rebalance               Rebalance: {"paused":true} stops the balancer
 //	config/brokers/<node>,
 //	config/brokers/default         BrokerConfig: {"config":{"log.retention.ms":"1000"}}
-//
 //	users/<name>, acls/<id>,
-//	quotas/<entity>              auth.User, auth.ACL and auth.Limits: see View.Policy
-//	security                     Security
+//	quotas/<entity>                auth.User, auth.ACL and auth.Limits: see View.Policy
+//	security                       Security
 //
-// Keys this version does not know (config/…, or a later version's) are kept in the copy on disk and otherwise left alone. A
+// Keys this version does not know (config/…, or a later version's) are kept in
+// the copy on disk and otherwise left alone. A
 // value that makes no sense is logged once; the key's last good value stays in
 // the view, and View.Broken names the key, so that nobody takes the broken key
 // for a missing one.

@@ -18,6 +18,9 @@ func FuzzDecodeValue(f *testing.F) {
 		"producer-ids":    `{"next":5}`,
 		"replica-ids":     `{"next":5}`,
 		"node-ids":        `{"next":5}`,
+		"acls/a":          `{"permission":"deny","principal":"User:a","operation":"all","resource_type":"cluster"}`,
+		"quotas/users/a":  `{"producer_byte_rate":5}`,
+		"security":        `{"by":1}`,
 	}
 	keys, err := NewKeys("", "c")
 	if err != nil {
@@ -31,6 +34,7 @@ func FuzzDecodeValue(f *testing.F) {
 	}
 	f.Add("assignments/t/0", []byte(`{"topic_id":"T","replicas":[{"node":1},{"node":1}]}`))
 	f.Add("assignments/../-1", []byte(`null`))
+	f.Add("users/a", []byte(`{"scram":{"SCRAM-SHA-256":{"iterations":4096,"salt":"AA==","stored_key":"","server_key":""}}}`))
 	f.Add("nodes/007", []byte(`[]`))
 	f.Add("topics/t", []byte(`{"topic_id":"T","partitions":1e99}`))
 	f.Add("topics/t", []byte(`{"topic_id":"T","partitions":100000,"replication_factor":9,"config":{}}`))
@@ -41,6 +45,9 @@ func FuzzDecodeValue(f *testing.F) {
 		v := &d.next
 		if v.Meta == nil || len(v.Nodes) < 1 || len(v.Topics) < 1 || len(v.Assignments) < 1 || v.ReplicaIDs.Next < 1 {
 			t.Fatalf("lost something: %+v", v)
+		}
+		if len(v.acls) < 1 || len(v.quotas) < 1 || v.Security == nil {
+			t.Fatalf("lost an ACL, a quota or the security record: %+v", v)
 		}
 		for tp, a := range v.Assignments {
 			if len(a.Replicas) == 0 || a.Generation < 1 || tp.Partition < 0 || ValidateTopicName(tp.Topic) != nil {

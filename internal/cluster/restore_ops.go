@@ -45,16 +45,37 @@ func (r *restorer) settings(out map[string][]byte) error {
 
 // access restores a user, an ACL or a quota of the newest view alone, so that nothing revoked returns.
 func (r *restorer) access(out map[string][]byte, rel string, it item) {
-	switch now := r.etcd.items[rel]; {
-	case string(it.value) != withheld && it.good != nil:
-		out[rel] = it.good
-	case string(it.value) != withheld:
-		out[rel] = it.value
-	case now.modRevision == it.modRevision:
-		out[rel] = now.value
-	default:
-		r.differ("%s is left out: only a superuser or --data-dir gets its verifiers; create the user again", rel)
+	if string(it.value) == withheld {
+		it = r.verifiers(rel, it)
 	}
+	switch {
+	case string(it.value) == withheld:
+		r.differ("%s is left out: only a superuser or --data-dir gets its verifiers; create the user again", rel)
+	case it.good != nil:
+		out[rel] = it.good
+	default:
+		out[rel] = it.value
+	}
+}
+
+// verifiers looks for the same write of a withheld user in the other views and in etcd. Without
+// one it returns it.
+func (r *restorer) verifiers(rel string, it item) item {
+	var copies []item
+	for _, w := range r.views {
+		if w.pic.etcdID == r.views[0].pic.etcdID {
+			copies = append(copies, w.pic.items[rel])
+		}
+	}
+	if r.plan.Foreign == "" {
+		copies = append(copies, r.etcd.items[rel])
+	}
+	for _, c := range copies {
+		if c.createRevision == it.createRevision && c.modRevision == it.modRevision && string(c.value) != withheld {
+			return c
+		}
+	}
+	return it
 }
 
 // operation is what becomes of one.

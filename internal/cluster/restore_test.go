@@ -108,9 +108,9 @@ func TestRestoreIntoAnEmptiedPrefix(t *testing.T) {
 	if _, err := s.AllocProducerIDs(t.Context(), 5000); err != nil {
 		t.Fatal(err)
 	}
-	put(t, c, "users/u", `{"unknown":"to this version"}`)
-	s.sees(t, "the user", func(v *cluster.View) bool { return v.ProducerIDs.Next == 5001 })
-	eventually(t, "the user", func() bool { e := s.evidence(t, 1); return strings.Contains(string(e.View), "users/u") })
+	put(t, c, "later/u", `{"unknown":"to this version"}`)
+	s.sees(t, "the ids", func(v *cluster.View) bool { return v.ProducerIDs.Next == 5001 })
+	eventually(t, "the unknown key", func() bool { e := s.evidence(t, 1); return strings.Contains(string(e.View), "later/u") })
 	before := dump(t, c)
 	if _, err := c.Delete(t.Context(), base, withPrefix); err != nil {
 		t.Fatal(err)

@@ -10,7 +10,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
+	"unicode"
 
 	"gopkg.in/yaml.v3"
 
@@ -44,7 +46,7 @@ type Addresses []string
 // UnmarshalYAML implements yaml.Unmarshaler.
 func (a *Addresses) UnmarshalYAML(node *yaml.Node) error {
 	if node.Kind == yaml.ScalarNode {
-		*a = strings.Split(node.Value, ",")
+		*a = strings.FieldsFunc(node.Value, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 		return nil
 	}
 	return node.Decode((*[]string)(a))
@@ -85,13 +87,22 @@ func Read(name string) (p Profile, err error) {
 	return p, nil
 }
 
-// withoutValues removes what the YAML decoder quotes of the file, which may be a password.
+var (
+	yamlLine     = regexp.MustCompile(`^yaml: (?:unmarshal errors:\s+)?(line \d+: )`)
+	unknownField = regexp.MustCompile(`^field ([a-z_-]+) not found in type `)
+)
+
+// withoutValues keeps only the line and an unknown setting's name. The YAML decoder's own
+// messages quote the file, which may hold a password.
 func withoutValues(err error) string {
-	parts := strings.Split(strings.ReplaceAll(err.Error(), " in type profile.Profile", ""), "`")
-	for i := 1; i < len(parts); i += 2 {
-		parts[i] = "..."
+	line := ""
+	if found := yamlLine.FindStringSubmatch(err.Error()); found != nil {
+		line = found[1]
+		if field := unknownField.FindStringSubmatch(err.Error()[len(found[0]):]); field != nil {
+			return line + "unknown setting " + field[1]
+		}
 	}
-	return strings.Join(strings.Fields(strings.Join(parts, "")), " ")
+	return line + "invalid YAML: write each setting once as NAME: VALUE, and quote values with special characters"
 }
 
 func (p *Profile) validate() error {

@@ -33,6 +33,9 @@ func (p Profile) WriteDir(dir string) error {
 	if err != nil {
 		return err
 	}
+	if strings.ContainsAny(p.User+p.Password, "\r\n") {
+		return errors.New("the user name or password has a line break, which client settings can't hold")
+	}
 	if p.User != "" {
 		p.Mechanism = cmp.Or(p.Mechanism, auth.ScramSHA512)
 	}
