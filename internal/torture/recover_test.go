@@ -213,7 +213,7 @@ func TestNoFaults(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		broken := errors.New("no such command")
-		err := r.nemesis(ctx, []fault{{name: "command", begin: func(context.Context, *rand.Rand) (string, func() error, error) { return "", nil, broken }}})
+		err := r.nemesis(ctx, []fault{{name: "command", begin: func(context.Context, *rand.Rand) (string, func() error, error) { return "", nil, broken }}}, 0)
 		if !errors.Is(err, broken) {
 			t.Errorf("the nemesis ends with %v", err)
 		}

@@ -109,6 +109,12 @@ func (w *world) do(t *testing.T, line string) string {
 		if words[0] == "away" {
 			delete(v.Nodes, id)
 		}
+	case "certificate": // a node is secured, with a certificate that is valid so long
+		n := v.Nodes[number(t, args[0])]
+		n.Security = cluster.NodeSecurity{Expires: now.Add(span(t, args[1])), Plaintext: opts["plaintext"] != "", ReportOnly: opts["report-only"] != ""}
+		v.Nodes[n.Node] = n
+	case "rotating":
+		v.Security = &cluster.Security{Rotating: args[0] == "yes"}
 	case "unregistered":
 		delete(v.Nodes, number(t, args[0]))
 	case "lag":
