@@ -49,6 +49,9 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 	if slices.ContainsFunc(known, func(l Listed) bool { return l.ID >= m.ID }) {
 		return m, fmt.Errorf("%s has a backup dated now or later: check the clock", c.place)
 	}
+	if err := c.checkHidden(ctx); err != nil {
+		return m, err
+	}
 	if m.Topics, err = c.topics(ctx); err != nil {
 		return m, err
 	}

@@ -76,6 +76,7 @@ NO_COLOR is set. Use -o json or -o yaml in scripts.`,
 		securitycmd.NewUser(), securitycmd.NewACL(), securitycmd.NewQuota(), securitycmd.NewSecurity(),
 		clustercmd.NewHealthcheck(), servecmd.NewConfig(), debugcmd.NewDebug(), benchcmd.NewBench(), newCompletion(), newVersion(), newManpages(),
 	)
+	explainDenials(root)
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages ", fmt.Sprintf(".FlagUsagesWrapped %d ", helpWidth())))
 	return root
 }

@@ -89,11 +89,28 @@ func TestAccessFromTheCommandLine(t *testing.T) {
 
 	// A byte order mark and a line end are not part of a password.
 	expect(0, "\ufeffp@ss \"wörd\"\r\n", "user create alice --password-stdin --client-dir {out}/alice", "created user alice")
-	expect(exitcode.Failed, "a\n", "produce orders"+asAlice, "AUTHORIZATION_FAILED")
+	expect(exitcode.Failed, "a\n", "produce orders"+asAlice, "It needs write on the topic")
 	expect(0, "", "acl create --allow User:alice --topic ord --prefixed --group billing --operation read,write", "allow User:alice * write topic ord prefixed")
 	expect(0, "a\n", "produce orders"+asAlice, "1 record")
 	expect(0, "", "consume orders --group billing --max 1"+asAlice, "a")
-	expect(exitcode.Failed, "", "topic delete orders"+asAlice, "AUTHORIZATION_FAILED")
+	expect(exitcode.Failed, "", "topic delete orders"+asAlice, "It needs delete on the topic")
+	expect(exitcode.Failed, "", "consume orders --group other"+asAlice, "with --group on the group")
+	expect(exitcode.Failed, "", "group describe other"+asAlice, `describe group "other": GROUP_AUTHORIZATION_FAILED`)
+	expect(exitcode.Failed, "", "user list"+asAlice, "It needs describe on the cluster")
+	expect(exitcode.Failed, "", "quota list"+asAlice, "It needs describe-configs on the cluster")
+	expect(0, "", "topic describe orders"+asAlice, "settings hidden")
+
+	// A backup does not pass for complete if ACLs hide something.
+	expect(exitcode.Failed, "", "backup create {out}/backup"+asAlice, "ACLs hide some topics")
+	expect(exitcode.Failed, "", "backup create {out}/backup orders"+asAlice, "describe-configs on the topics")
+	expect(0, "", "user create saver --client-dir {out}/saver", "created")
+	const asSaver = " --profile-file {out}/saver/profile.yaml"
+	expect(0, "", "acl create --allow User:saver --topic * --operation read,describe-configs", "allow")
+	expect(exitcode.Failed, "", "backup create {out}/backup"+asSaver, "ACLs hide some groups")
+	expect(0, "", "backup create {out}/backup orders"+asSaver, "only the topics and groups that this user may describe")
+	expect(0, "", "acl create --allow User:saver --group * --operation describe", "allow")
+	expect(0, "", "backup create {out}/backup"+asSaver, "complete 1 1 1")
+
 	expect(exitcode.Failed, "", "node list"+asAlice, "User:alice lacks the permission describe on the cluster")
 	expect(exitcode.Failed, "", "acl create --allow User:alice --cluster --operation all"+asAlice, "lacks the permission alter")
 	expect(0, "", "acl create --deny User:* --topic orders --operation write --host 127.0.0.0/8", "deny")

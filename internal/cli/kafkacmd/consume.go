@@ -310,6 +310,9 @@ func FetchError(fetches kgo.Fetches) error {
 		if errors.Is(e.Err, context.DeadlineExceeded) {
 			continue // of a poll that brought records, too
 		}
+		if e.Topic == "" {
+			return e.Err
+		}
 		return fmt.Errorf("read partition %d of topic %q: %w", e.Partition, e.Topic, e.Err)
 	}
 	return nil

@@ -79,7 +79,9 @@ func groupTable(w io.Writer, groups []listedGroup) {
 // knownGroup describes a group that must exist.
 func knownGroup(ctx context.Context, adm *kadm.Client, name string) (kadm.DescribedGroup, error) {
 	described, err := adm.DescribeGroups(ctx, name)
-	if err == nil {
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
+		err = shards.Errs[0].Err
+	} else if err == nil {
 		err = described.Error()
 	}
 	g := described[name]

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
@@ -20,8 +21,9 @@ type topicDescription struct {
 	topicInfo
 	// Settings are the configurations that are not at their default, with what
 	// says so; Config of topicInfo has those that were set for the topic itself.
-	Settings []topicSetting  `json:"settings"`
-	Details  []partitionInfo `json:"partition_details"`
+	Settings       []topicSetting  `json:"settings"`
+	SettingsDenied bool            `json:"settings_denied,omitempty"`
+	Details        []partitionInfo `json:"partition_details"`
 }
 
 // topicSetting is a configuration of a topic.
@@ -91,7 +93,10 @@ func describe(ctx context.Context, adm *kadm.Client, name string) (*topicDescrip
 		return nil, err
 	}
 	d := &topicDescription{topicInfo: Summary(t), Details: []partitionInfo{}}
-	if d.Settings, err = topicSettings(ctx, adm, name); err != nil {
+	d.Settings, err = topicSettings(ctx, adm, name)
+	if d.SettingsDenied = errors.Is(err, kerr.TopicAuthorizationFailed); d.SettingsDenied {
+		d.Settings = []topicSetting{}
+	} else if err != nil {
 		return nil, err
 	}
 	for _, s := range d.Settings {
@@ -142,6 +147,9 @@ func (d *topicDescription) table(w io.Writer) {
 	output.Cells(w, "id", d.ID)
 	output.Cells(w, "partitions", d.Partitions)
 	output.Cells(w, "replication factor", d.ReplicationFactor)
+	if d.SettingsDenied {
+		output.Cells(w, "settings", "hidden: they need the permission describe-configs")
+	}
 	for _, s := range d.Settings {
 		output.Cells(w, s.Name, s.Value, "("+s.origin()+")")
 	}

@@ -85,7 +85,7 @@ func newACLCommand(cmd *cobra.Command, run func(context.Context, *kgo.Client, *a
 
 func codeError(code int16, message *string) error {
 	if message == nil {
-		return explain(kerr.ErrorForCode(code))
+		return kerr.ErrorForCode(code)
 	}
 	return refusal(kerr.ErrorForCode(code), *message)
 }

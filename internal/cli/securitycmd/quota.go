@@ -61,7 +61,7 @@ of the client id.`,
 				for _, a := range altered {
 					err = errors.Join(err, refusal(a.Err, a.ErrMessage))
 				}
-				return explain(err)
+				return err
 			})
 		},
 	}
@@ -154,7 +154,7 @@ func showQuotas(cmd *cobra.Command, kafka *cmdutil.KafkaFlags, format output.For
 		if err = change(ctx, adm); err == nil {
 			described, err = adm.DescribeClientQuotas(ctx, false, nil)
 		}
-		return explain(err)
+		return err
 	}); err != nil {
 		return err
 	}

@@ -44,27 +44,16 @@ func NewUser() *cobra.Command {
 // refusal is a Kafka error in the node's own words.
 func refusal(err error, message string) error {
 	if err == nil || message == "" {
-		return explain(err)
+		return err
 	}
 	return errors.New(message)
-}
-
-// explain replaces the client's text for a denial.
-func explain(err error) error {
-	if denied, ok := errors.AsType[*kadm.AuthError](err); ok {
-		err = denied.Err
-	}
-	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		return fmt.Errorf("%w This takes a superuser, or an ACL on the cluster", kerr.ClusterAuthorizationFailed)
-	}
-	return err
 }
 
 // users returns all, or the named one if it exists.
 func users(ctx context.Context, adm *kadm.Client, names ...string) (found []kadm.DescribedUserSCRAM, err error) {
 	described, err := adm.DescribeUserSCRAMs(ctx, names...)
 	if err != nil {
-		return nil, fmt.Errorf("list users: %w", explain(err))
+		return nil, fmt.Errorf("list users: %w", err)
 	}
 	for _, u := range described.Sorted() {
 		if u.Err == nil {
@@ -80,7 +69,7 @@ func users(ctx context.Context, adm *kadm.Client, names ...string) (found []kadm
 func alterUser(ctx context.Context, adm *kadm.Client, name string, del []kadm.DeleteSCRAM, set []kadm.UpsertSCRAM) error {
 	altered, err := adm.AlterUserSCRAMs(ctx, del, set)
 	if err != nil {
-		return explain(err)
+		return err
 	}
 	return refusal(altered[name].Err, altered[name].ErrMessage)
 }
