@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,6 +23,7 @@ var codecs = map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip"
 // kafkaClient is franz-go: acks=all, idempotent as by default, without linger.
 type kafkaClient struct {
 	addrs    []string
+	tls      *tls.Config // nil for plaintext
 	replicas int16
 	first    int32 // id of the first broker
 	maxBatch int32 // bytes; 0: as topics and producers have it by default
@@ -29,12 +32,60 @@ type kafkaClient struct {
 	adm      *kadm.Client
 }
 
-func newKafkaClient(addrs []string, first int32) (*kafkaClient, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addrs...))
+func newKafkaClient(addrs []string, first int32, secure *tls.Config) (k *kafkaClient, err error) {
+	k = &kafkaClient{addrs: addrs, tls: secure, replicas: int16(len(addrs)), first: first}
+	if k.cl, err = k.dial(); err != nil {
+		return nil, err
+	}
+	k.adm = kadm.NewClient(k.cl)
+	return k, nil
+}
+
+// dial returns a client with connections of its own.
+func (k *kafkaClient) dial(opts ...kgo.Opt) (*kgo.Client, error) {
+	if k.tls != nil {
+		opts = append(opts, kgo.DialTLSConfig(k.tls))
+	}
+	return kgo.NewClient(append(opts, kgo.SeedBrokers(k.addrs...))...)
+}
+
+// connect returns a client once all brokers know each other and, with certs, enforce the ACLs.
+func connect(ctx context.Context, cfg *config, ps *processes, addrs []string, certs *certificates, acls int, limit time.Duration) (*kafkaClient, error) {
+	var secure *tls.Config
+	if certs != nil {
+		secure = certs.load
+	}
+	k, err := newKafkaClient(addrs, 1, secure)
 	if err != nil {
 		return nil, err
 	}
-	return &kafkaClient{addrs: addrs, replicas: int16(len(addrs)), first: first, cl: cl, adm: kadm.NewClient(cl)}, nil
+	k.codec = codecs[cfg.compression]
+	if cfg.size > usualSize {
+		k.maxBatch = int32(cfg.size) + 1024 // with the heads of batch and record
+	}
+	err = ps.until(ctx, "all brokers", limit, func(ctx context.Context) error {
+		m, err := k.adm.BrokerMetadata(ctx)
+		if err == nil && len(m.Brokers) != len(addrs) {
+			err = fmt.Errorf("%d brokers", len(m.Brokers))
+		}
+		return err
+	})
+	if err == nil && certs != nil {
+		err = certs.grant(ctx, ps, addrs, acls)
+	}
+	if err != nil {
+		k.close()
+		return nil, err
+	}
+	return k, nil
+}
+
+// asClient keeps a nil pointer out of the interface.
+func asClient(k *kafkaClient, err error) (client, error) {
+	if err != nil {
+		return nil, err
+	}
+	return k, nil
 }
 
 func (k *kafkaClient) close() { k.cl.Close() }
@@ -130,13 +181,13 @@ type kafkaProducer struct {
 }
 
 func (k *kafkaClient) producer(ctx context.Context, how producing) (producer, error) {
-	opts := []kgo.Opt{kgo.SeedBrokers(k.addrs...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	opts := []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(k.codec), kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.ProducerLinger(0), kgo.MaxBufferedRecords(1 << 20), kgo.WithContext(ctx)}
 	if k.maxBatch > 0 {
 		opts = append(opts, kgo.ProducerBatchMaxBytes(k.maxBatch))
 	}
-	cl, err := kgo.NewClient(opts...)
+	cl, err := k.dial(opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +222,7 @@ func (k *kafkaClient) consumeAll(ctx context.Context, partitions int, f func(par
 }
 
 func (k *kafkaClient) consumeFrom(ctx context.Context, from map[int32]kgo.Offset, f func(*kgo.Record) bool) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(k.addrs...), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}))
+	cl, err := k.dial(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}))
 	if err != nil {
 		return err
 	}

@@ -24,6 +24,8 @@ type config struct {
 
 	bin, dir, out string
 	base          string
+	kafkaJars     string
+	jvmWarm       time.Duration
 	compression   string
 	raftsmanFlags []string
 	rounds, tries int
@@ -42,7 +44,9 @@ type config struct {
 
 func (cfg *config) bind(f *flag.FlagSet) {
 	f.StringVar(&cfg.workloads, "workloads", defaultWorkloads, "what to measure, by comma; name:N is a workload with N partitions\n"+workloadHelp())
-	f.StringVar(&cfg.systemNames, "systems", allSystems(), "what is measured, by comma; also "+baseSystem+", with -base")
+	f.StringVar(&cfg.systemNames, "systems", allSystems(), "what is measured, by comma; also "+baseSystem+", with -base, and kafka, kafka-flush and kafka-secure, with -kafka-jars")
+	f.StringVar(&cfg.kafkaJars, "kafka-jars", "", "directory with the jars of Apache Kafka, such as libs of a release; java must be on the PATH")
+	f.DurationVar(&cfg.jvmWarm, "jvm-warm", 3*time.Minute, "how long a round of Kafka warms up, so that its JVM has compiled it")
 	f.StringVar(&cfg.base, "base", "", "another raftsman program, such as a release, to measure as the system "+baseSystem)
 	f.StringVar(&cfg.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd, for the systems raftsman and "+baseSystem+"; consecutive messages overlap, so batches compress well")
 	f.StringVar(&cfg.bin, "bin", "bin", "directory with the programs raftsman, etcd and nats-server")
@@ -74,7 +78,7 @@ func (cfg *config) bind(f *flag.FlagSet) {
 func allSystems() string {
 	var names []string
 	for _, s := range systems {
-		if s.name != baseSystem {
+		if s.name != baseSystem && !s.jvm {
 			names = append(names, s.name)
 		}
 	}
@@ -94,6 +98,9 @@ func (cfg *config) check() (remove func(), err error) {
 		}
 		if name == baseSystem && cfg.base == "" {
 			return remove, errors.New("-systems: " + baseSystem + " needs -base, the path of a raftsman program")
+		}
+		if systems[i].jvm && cfg.kafkaJars == "" {
+			return remove, fmt.Errorf("-systems: %s needs -kafka-jars, the directory with Kafka's jars", name)
 		}
 		if cfg.compression != "none" && name != baseSystem && name != "raftsman" {
 			return remove, fmt.Errorf("-compression: %s is measured without compression; use -systems raftsman,%s", name, baseSystem)

@@ -23,6 +23,8 @@ const (
 	inMemory  = "kfake"
 
 	byLibrdkafka = "raftsman-librdkafka"
+	secured      = "raftsman-secure"
+	manyACLs     = "raftsman-secure-10k"
 )
 
 // limits is what raftsman has to show, on the built binary with real fsync, in one run with the
@@ -34,6 +36,8 @@ var limits = []limit{
 	{workload: "pipelined:16", figure: "rate", than: jetStream, bound: 3.5},
 	{workload: "pipelined:16", figure: "rate", than: always, bound: 6},
 	{workload: "pipelined:16", figure: "servers_us", than: jetStream, most: true, bound: 0.35},
+	{workload: "pipelined:16", of: secured, figure: "rate", than: "raftsman", bound: 0.7},
+	{workload: "pipelined:16", of: manyACLs, figure: "rate", than: secured, bound: 0.95},
 	{workload: "pipelined:100", figure: "rate", than: "pipelined:16", bound: 0.8},
 	{workload: "pipelined:1000", figure: "rate", than: "pipelined:16", bound: 0.8},
 

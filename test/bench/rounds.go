@@ -168,6 +168,14 @@ func (e *env) settled(ctx context.Context, limit time.Duration) (leaders []int, 
 	return leaders, err
 }
 
+// warmUp is how long load runs before it counts.
+func (e *env) warmUp() time.Duration {
+	if e.system.jvm {
+		return max(e.cfg.warm, e.cfg.jvmWarm)
+	}
+	return e.cfg.warm
+}
+
 // measure counts what is used while f runs. Several spans add up.
 func (e *env) measure(f func() error) error {
 	before, err := takeSample()

@@ -17,11 +17,18 @@ type system struct {
 	// inMemory is said of one that keeps nothing on disk and has one node: reading it cold,
 	// killing its leader and its idle partitions say nothing.
 	inMemory bool
+	// jvm is set if it needs -kafka-jars, and warms up for -jvm-warm.
+	jvm bool
 }
 
 var systems = append([]system{
 	{name: "raftsman", start: startRaftsman, version: raftsmanVersion},
 	{name: baseSystem, start: startBase, version: baseVersion},
+	securedRaftsman(secured, 10),
+	securedRaftsman(manyACLs, 10_000),
+	apacheKafka("kafka", 0),
+	apacheKafka("kafka-flush", 0, "log.flush.interval.messages=1"),
+	apacheKafka("kafka-secure", 10),
 	{name: "jetstream", start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
 		return startJetStream(ctx, cfg, ps, "")
 	}, version: jetStreamVersion},

@@ -76,7 +76,7 @@ func startKfake(ctx context.Context, _ *config, ps *processes) (client, error) {
 	if err := ps.spawn("node", "kfake", self, kfakeCommand, strconv.Itoa(ports[0])); err != nil {
 		return nil, err
 	}
-	k, err := newKafkaClient([]string{fmt.Sprintf("127.0.0.1:%d", ports[0])}, 0)
+	k, err := newKafkaClient([]string{fmt.Sprintf("127.0.0.1:%d", ports[0])}, 0, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -12,23 +12,23 @@ import (
 const baseSystem = "base"
 
 func startRaftsman(ctx context.Context, cfg *config, ps *processes) (client, error) {
-	return startProgram(ctx, cfg, ps, cfg.binary("raftsman"))
+	return asClient(startNodes(ctx, cfg, ps, cfg.binary("raftsman"), 0))
 }
 
 func startBase(ctx context.Context, cfg *config, ps *processes) (client, error) {
-	return startProgram(ctx, cfg, ps, cfg.base)
+	return asClient(startNodes(ctx, cfg, ps, cfg.base, 0))
 }
 
-func startProgram(ctx context.Context, cfg *config, ps *processes, program string) (client, error) {
-	k, err := startNodes(ctx, cfg, ps, program)
-	if err != nil {
-		return nil, err
-	}
-	return k, nil
+// securedRaftsman has mutual TLS on client and peer links, and enforces that many ACLs.
+func securedRaftsman(name string, acls int) system {
+	return system{name: name, version: raftsmanVersion, start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
+		return asClient(startNodes(ctx, cfg, ps, cfg.binary("raftsman"), acls))
+	}}
 }
 
-// startNodes starts an etcd and three nodes, with default settings but for -raftsman-flags.
-func startNodes(ctx context.Context, cfg *config, ps *processes, program string) (*kafkaClient, error) {
+// startNodes starts an etcd and three nodes, with default settings but for -raftsman-flags. With
+// acls above zero they are secured.
+func startNodes(ctx context.Context, cfg *config, ps *processes, program string, acls int) (*kafkaClient, error) {
 	ports, err := freePorts(2 + 3*3)
 	if err != nil {
 		return nil, err
@@ -39,45 +39,37 @@ func startNodes(ctx context.Context, cfg *config, ps *processes, program string)
 		"--advertise-client-urls", etcd, "--initial-cluster", "e="+peer, "--logger", "zap", "--log-level", "error"); err != nil {
 		return nil, err
 	}
-	var kafka []string
+	var certs *certificates
+	if acls > 0 {
+		if certs, err = newCertificates(ps.dir); err != nil {
+			return nil, err
+		}
+	}
+	var kafka, web []string
 	for i := range 3 {
 		p := ports[2+3*i:]
-		kafka = append(kafka, fmt.Sprintf("127.0.0.1:%d", p[0]))
+		kafka, web = append(kafka, fmt.Sprintf("127.0.0.1:%d", p[0])), append(web, fmt.Sprintf("127.0.0.1:%d", p[1]))
 		name := fmt.Sprintf("node-%d", i+1)
 		args := append([]string{program, "serve", "--node-id", fmt.Sprint(i + 1),
 			"--data-dir", filepath.Join(ps.dir, name), "--etcd-endpoints", etcd, "--kafka-addr", kafka[i],
-			"--http-addr", fmt.Sprintf("127.0.0.1:%d", p[1]), "--peer-addr", fmt.Sprintf("127.0.0.1:%d", p[2])},
+			"--http-addr", web[i], "--peer-addr", fmt.Sprintf("127.0.0.1:%d", p[2])},
 			cfg.raftsmanFlags...)
+		if certs != nil {
+			args = append(args, "--tls-cert", certs.nodeFiles[i], "--tls-key", certs.nodeFiles[i], "--tls-ca", certs.caFile, "--super-users", adminPrincipal)
+		}
 		if err := ps.spawn("node", name, args...); err != nil {
 			return nil, err
 		}
-		ps.all[len(ps.all)-1].metrics = fmt.Sprintf("http://127.0.0.1:%d/metrics", p[1])
-	}
-	k, err := newKafkaClient(kafka, 1)
-	if err != nil {
-		return nil, err
-	}
-	k.codec = codecs[cfg.compression]
-	if cfg.size > usualSize {
-		k.maxBatch = int32(cfg.size) + 1024 // with the heads of batch and record
-	}
-	err = ps.until(ctx, "three raftsman nodes", time.Minute, func(ctx context.Context) error {
-		for i := range 3 {
-			if err := answers(ctx, fmt.Sprintf("http://127.0.0.1:%d/readyz", ports[3+3*i])); err != nil {
-				return err
-			}
+		if certs == nil {
+			ps.all[len(ps.all)-1].metrics = "http://" + web[i] + "/metrics"
 		}
-		m, err := k.adm.BrokerMetadata(ctx)
-		if err == nil && len(m.Brokers) != 3 {
-			err = fmt.Errorf("%d brokers", len(m.Brokers))
-		}
-		return err
-	})
-	if err != nil {
-		k.close()
-		return nil, err
 	}
-	return k, nil
+	for _, addr := range web {
+		if err := ps.until(ctx, "a raftsman node", time.Minute, func(ctx context.Context) error { return answers(ctx, "http://"+addr+"/readyz") }); err != nil {
+			return nil, err
+		}
+	}
+	return connect(ctx, cfg, ps, kafka, certs, acls, time.Minute)
 }
 
 // answers says whether a GET is answered with 200.

@@ -32,6 +32,7 @@ func short(t *testing.T, system, workload string) *config {
 		}
 	}
 	cfg, err := configured(t, "-bin", bin, "-systems", system, "-workloads", workload, "-round", "500ms", "-warm", "100ms",
+		"-kafka-jars", os.Getenv("KAFKA_JARS"), "-jvm-warm", "5s",
 		"-retain", "1073741824", // so that nothing of it is removed
 		"-out", filepath.Join(t.TempDir(), "out.jsonl"))
 	if err != nil {
@@ -49,6 +50,9 @@ func TestSystems(t *testing.T) {
 			continue // the same code as raftsman, with another program
 		}
 		t.Run(s.name, func(t *testing.T) {
+			if s.jvm && os.Getenv("KAFKA_JARS") == "" {
+				t.Skip("set KAFKA_JARS to the directory with Kafka's jars")
+			}
 			cfg := short(t, s.name, "pipelined:3")
 			r := oneRound(t.Context(), cfg, cfg.chosen[0], s)
 			if r.Error != "" {

@@ -27,7 +27,7 @@ func soak(ctx context.Context, e *env) (figures, error) {
 		return nil, err
 	}
 	defer l.close()
-	if err := pass(ctx, e.cfg.warm); err != nil {
+	if err := pass(ctx, e.warmUp()); err != nil {
 		return nil, err
 	}
 	var seen []watched

@@ -55,7 +55,7 @@ func tailing(ctx context.Context, e *env) (figures, error) {
 	if err := eventually(ctx, time.Minute+time.Duration(len(tailers))*100*time.Millisecond, func() error { return waiting(tailers) }); err != nil {
 		return nil, err
 	}
-	if err := pass(ctx, e.cfg.warm); err != nil {
+	if err := pass(ctx, e.warmUp()); err != nil {
 		return nil, err
 	}
 	h := new(histogram)

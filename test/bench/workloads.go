@@ -101,7 +101,7 @@ func (e *env) perMessage(n uint64) figures {
 
 // steady lets a load warm up, then counts for a round.
 func (e *env) steady(ctx context.Context, l *load) (figures, error) {
-	if err := pass(ctx, e.cfg.warm); err != nil {
+	if err := pass(ctx, e.warmUp()); err != nil {
 		return nil, err
 	}
 	h := new(histogram)

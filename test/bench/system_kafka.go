@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// jvmFlags are those of Kafka's own start script, with a heap of 1 GiB.
+var jvmFlags = []string{"-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+	"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"}
+
+// apacheKafka is a system of three Kafka brokers that are controllers too. With acls above zero
+// every link has mutual TLS, and that many ACLs are enforced.
+func apacheKafka(name string, acls int, settings ...string) system {
+	return system{name: name, version: kafkaVersion, jvm: true, start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
+		return asClient(startKafka(ctx, cfg, ps, acls, settings))
+	}}
+}
+
+func startKafka(ctx context.Context, cfg *config, ps *processes, acls int, settings []string) (*kafkaClient, error) {
+	ports, err := freePorts(2 * 3)
+	if err != nil {
+		return nil, err
+	}
+	var addrs, voters []string
+	for i := range 3 {
+		addrs = append(addrs, fmt.Sprintf("127.0.0.1:%d", ports[i]))
+		voters = append(voters, fmt.Sprintf("%d@127.0.0.1:%d", i+1, ports[3+i]))
+	}
+	var certs *certificates
+	if acls > 0 {
+		if certs, err = newCertificates(ps.dir); err != nil {
+			return nil, err
+		}
+	}
+	for i := range 3 {
+		name := fmt.Sprintf("node-%d", i+1)
+		lines := slices.Concat([]string{
+			"process.roles=broker,controller", fmt.Sprint("node.id=", i+1), "controller.quorum.voters=" + strings.Join(voters, ","),
+			fmt.Sprintf("listeners=BROKER://%s,CONTROLLER://127.0.0.1:%d", addrs[i], ports[3+i]),
+			"controller.listener.names=CONTROLLER", "inter.broker.listener.name=BROKER", "log.dirs=" + filepath.Join(ps.dir, name),
+			"min.insync.replicas=2", "auto.create.topics.enable=false",
+			// Retention must keep up, or a warm-up of minutes fills the disk.
+			"log.retention.check.interval.ms=5000", "log.initial.task.delay.ms=0", "log.segment.delete.delay.ms=1000",
+		}, kafkaSecurity(certs, i), settings)
+		if err := spawnKafka(ctx, cfg, ps, name, lines); err != nil {
+			return nil, err
+		}
+	}
+	return connect(ctx, cfg, ps, addrs, certs, acls, 3*time.Minute)
+}
+
+func kafkaSecurity(certs *certificates, node int) []string {
+	if certs == nil {
+		return []string{"listener.security.protocol.map=BROKER:PLAINTEXT,CONTROLLER:PLAINTEXT"}
+	}
+	return []string{
+		"listener.security.protocol.map=BROKER:SSL,CONTROLLER:SSL", "ssl.client.auth=required",
+		"ssl.keystore.type=PEM", "ssl.keystore.location=" + certs.nodeFiles[node], "ssl.truststore.type=PEM", "ssl.truststore.location=" + certs.caFile,
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=" + adminPrincipal + ";" + nodePrincipal,
+	}
+}
+
+func spawnKafka(ctx context.Context, cfg *config, ps *processes, name string, settings []string) error {
+	file := filepath.Join(ps.dir, name+".properties")
+	if err := os.WriteFile(file, []byte(strings.Join(settings, "\n")+"\n"), 0o644); err != nil {
+		return err
+	}
+	classes := filepath.Join(cfg.kafkaJars, "*")
+	format := exec.CommandContext(ctx, "java", "-cp", classes, "kafka.tools.StorageTool", "format", "-t", "cmFmdHNtYW4tYmVuY2gtMQ", "-c", file)
+	if out, err := format.CombinedOutput(); err != nil {
+		return fmt.Errorf("format Kafka's storage: %w: %s", err, out)
+	}
+	return ps.spawn("node", name, slices.Concat([]string{"java"}, jvmFlags, []string{"-cp", classes, "kafka.Kafka", file})...)
+}
+
+func kafkaVersion(_ context.Context, cfg *config) (string, error) {
+	jars, err := filepath.Glob(filepath.Join(cfg.kafkaJars, "kafka_2.*.jar"))
+	if err != nil || len(jars) == 0 {
+		return "", fmt.Errorf("-kafka-jars %s has no broker: give the directory libs of a Kafka release", cfg.kafkaJars)
+	}
+	return strings.TrimSuffix(filepath.Base(jars[0]), ".jar"), nil
+}
