@@ -10,6 +10,8 @@
 //	failover_test.go  every client while every node is killed once
 //	churn_test.go     ten members of three clients, killed, paused and added
 //	scale_test.go     many topics and groups, by the admin calls of two clients
+//	security_test.go  every client with every way to log in, and with a wrong secret
+//	secured_test.go   its cluster, users and ACLs; issuer_test.go: its token issuer
 //	record_test.go    what the clients send, kept for the fuzzer (make record-requests)
 //
 // `make test-clients` runs it.

@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,7 +20,7 @@ type run struct {
 	client string
 	cmd    *exec.Cmd
 	stdin  io.Closer
-	stderr bytes.Buffer
+	stderr output
 	done   chan struct{} // closed when the process has ended
 	on     func(agent.Event)
 
@@ -31,6 +30,25 @@ type run struct {
 	acked     []int
 	last      *agent.Event // the done event
 	trouble   []string
+}
+
+// output is what a process has written so far. It may be read while the process runs.
+type output struct {
+	mu   sync.Mutex
+	text []byte
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.text = append(o.text, p...)
+	return len(p), nil
+}
+
+func (o *output) String() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return string(o.text)
 }
 
 // through are the brokers' addresses that a client's agents are given instead of

@@ -40,6 +40,7 @@ type Header struct {
 type Job struct {
 	Op         string            `json:"op"`
 	Brokers    []string          `json:"brokers"`
+	Login      Login             `json:"login"`
 	Topic      string            `json:"topic"`
 	Partition  int32             `json:"partition"`
 	Offset     int64             `json:"offset"`
@@ -56,6 +57,7 @@ type Job struct {
 	Session    int               `json:"session"`    // timeout, milliseconds
 	Every      int               `json:"every"`      // milliseconds between a load's records
 	First      int               `json:"first"`      // a load's first number
+	Impatient  bool              `json:"impatient"`  // a producer gives up soon, where the client would retry for long
 }
 
 // Event is one thing that a job has done or seen.

@@ -31,10 +31,22 @@ var confluent = Client{
 
 func confluentConfig(j Job, more kafka.ConfigMap) *kafka.ConfigMap {
 	c := kafka.ConfigMap{"bootstrap.servers": strings.Join(j.Brokers, ",")}
+	for _, property := range j.Login.librdkafka() {
+		name, value, _ := strings.Cut(property, "=")
+		c[name] = value
+	}
 	for k, v := range more {
 		c[k] = v
 	}
 	return &c
+}
+
+// confluentToken gives a producer or a consumer the login's token, if it has one.
+func confluentToken(h kafka.Handle, l Login) error {
+	if l.Mechanism != OAuthBearer {
+		return nil
+	}
+	return h.SetOAuthBearerToken(kafka.OAuthBearerToken{TokenValue: l.Secret, Principal: l.User, Expiration: time.Now().Add(time.Hour)})
 }
 
 func confluentProducer(j Job) (*kafka.Producer, error) {
@@ -45,7 +57,11 @@ func confluentProducer(j Job) (*kafka.Producer, error) {
 	if j.MaxBytes > 0 {
 		more["message.max.bytes"] = j.MaxBytes
 	}
-	return kafka.NewProducer(confluentConfig(j, more))
+	p, err := kafka.NewProducer(confluentConfig(j, more))
+	if err != nil {
+		return nil, err
+	}
+	return p, confluentToken(p, j.Login)
 }
 
 func confluentMessage(j Job, r Record) *kafka.Message {
@@ -173,6 +189,9 @@ func confluentMember(ctx context.Context, j Job, emit Emit) (Event, error) {
 	}
 	c, err := kafka.NewConsumer(confluentConfig(j, more))
 	if err != nil {
+		return Event{}, err
+	}
+	if err := confluentToken(c, j.Login); err != nil {
 		return Event{}, err
 	}
 	err = c.Subscribe(j.Topic, func(_ *kafka.Consumer, ev kafka.Event) error {

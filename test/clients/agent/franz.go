@@ -41,7 +41,10 @@ func franzProducer(j Job) (*kgo.Client, error) {
 	if j.MaxBytes > 0 {
 		opts = append(opts, kgo.ProducerBatchMaxBytes(int32(j.MaxBytes)))
 	}
-	return kgo.NewClient(opts...)
+	if j.Impatient {
+		opts = append(opts, kgo.RecordRetries(0))
+	}
+	return j.Login.Franz(opts...)
 }
 
 func franzProduce(ctx context.Context, j Job, _ Emit) (Event, error) {
@@ -129,7 +132,7 @@ func franzMember(ctx context.Context, j Job, emit Emit) (Event, error) {
 	if j.Instance != "" {
 		opts = append(opts, kgo.InstanceID(j.Instance))
 	}
-	cl, err := kgo.NewClient(opts...)
+	cl, err := j.Login.Franz(opts...)
 	if err != nil {
 		return Event{}, err
 	}

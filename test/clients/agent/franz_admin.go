@@ -11,7 +11,7 @@ import (
 // franzAdmin makes an Op of what needs only an admin client.
 func franzAdmin(do func(context.Context, *kadm.Client, Job) (Event, error)) Op {
 	return func(ctx context.Context, j Job, _ Emit) (Event, error) {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(j.Brokers...))
+		cl, err := j.Login.Franz(kgo.SeedBrokers(j.Brokers...))
 		if err != nil {
 			return Event{}, err
 		}

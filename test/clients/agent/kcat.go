@@ -25,13 +25,20 @@ var kcat = Client{
 
 // kcatCommand is a kcat that dies with this process.
 func kcatCommand(j Job, args ...string) *exec.Cmd {
-	cmd := exec.Command("kcat", append([]string{"-b", strings.Join(j.Brokers, ",")}, args...)...)
+	common := []string{"-b", strings.Join(j.Brokers, ",")}
+	for _, property := range j.Login.librdkafka() {
+		common = append(common, "-X", property)
+	}
+	cmd := exec.Command("kcat", append(common, args...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	cmd.Stderr = os.Stderr
 	return cmd
 }
 
 func kcatProduce(_ context.Context, j Job, _ Emit) (Event, error) {
+	if j.Login.Mechanism == OAuthBearer {
+		return Event{}, ErrNone // Debian's librdkafka has no OIDC, and kcat takes no token
+	}
 	common := []string{"-P", "-t", j.Topic, "-p", fmt.Sprint(j.Partition), "-X", fmt.Sprintf("enable.idempotence=%v", j.Idempotent)}
 	if j.Codec != "" {
 		common = append(common, "-z", j.Codec)

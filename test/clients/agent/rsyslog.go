@@ -40,7 +40,7 @@ func startRsyslog(ctx context.Context, j Job) (net.Conn, func(), error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	params := []string{fmt.Sprintf("enable.idempotence=%v", j.Idempotent)}
+	params := append(j.Login.librdkafka(), fmt.Sprintf("enable.idempotence=%v", j.Idempotent))
 	if j.Codec != "" {
 		params = append(params, "compression.codec="+j.Codec)
 	}
@@ -90,12 +90,15 @@ func awaitEnd(ctx context.Context, j Job, end int64) error {
 }
 
 func rsyslogProduce(ctx context.Context, j Job, _ Emit) (Event, error) {
+	if j.Login.Mechanism == OAuthBearer {
+		return Event{}, ErrNone // Debian's librdkafka has no OIDC, and omkafka takes no token
+	}
 	for _, r := range j.Records {
 		if r.Key != nil || r.Value == nil || r.Headers != nil || r.Time != 0 {
 			return Event{}, ErrNone
 		}
 	}
-	before, err := franzOffsetAt(ctx, Job{Brokers: j.Brokers, Topic: j.Topic, Partition: j.Partition, Time: -1}, nil)
+	before, err := franzOffsetAt(ctx, Job{Brokers: j.Brokers, Login: j.Login, Topic: j.Topic, Partition: j.Partition, Time: -1}, nil)
 	if err != nil {
 		before.Count = 0 // the topic is yet to be created
 	}

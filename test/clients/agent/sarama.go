@@ -54,6 +54,9 @@ func saramaProducer(j Job) *sarama.Config {
 	if j.MaxBytes > 0 {
 		c.Producer.MaxMessageBytes = j.MaxBytes
 	}
+	if j.Impatient {
+		c.Metadata.Retry.Max = 0
+	}
 	return c
 }
 
@@ -75,7 +78,11 @@ func saramaMessage(j Job, r Record) *sarama.ProducerMessage {
 }
 
 func saramaProduce(_ context.Context, j Job, _ Emit) (Event, error) {
-	p, err := sarama.NewSyncProducer(j.Brokers, saramaProducer(j))
+	c := saramaProducer(j)
+	if err := saramaLogin(c, j.Login); err != nil {
+		return Event{}, err
+	}
+	p, err := sarama.NewSyncProducer(j.Brokers, c)
 	if err != nil {
 		return Event{}, err
 	}
@@ -201,6 +208,9 @@ func saramaMember(ctx context.Context, j Job, emit Emit) (Event, error) {
 	c := saramaConfig()
 	if j.Assignor == "cooperative" {
 		return Event{}, ErrNone
+	}
+	if err := saramaLogin(c, j.Login); err != nil {
+		return Event{}, err
 	}
 	c.Consumer.Group.Rebalance.GroupStrategies = []sarama.BalanceStrategy{sarama.NewBalanceStrategyRange()}
 	c.Consumer.Group.Session.Timeout = j.session()

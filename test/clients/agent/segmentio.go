@@ -30,6 +30,10 @@ func segmentioWriter(j Job) (*kafka.Writer, error) {
 	if j.Idempotent {
 		return nil, ErrNone
 	}
+	dialer, err := segmentioDialer(j.Login)
+	if err != nil {
+		return nil, err
+	}
 	codecs := map[string]kafka.Compression{
 		"": 0, "none": 0, "gzip": kafka.Gzip, "snappy": kafka.Snappy, "lz4": kafka.Lz4, "zstd": kafka.Zstd,
 	}
@@ -42,6 +46,9 @@ func segmentioWriter(j Job) (*kafka.Writer, error) {
 			}
 			return parts[0]
 		}),
+	}
+	if dialer.TLS != nil {
+		w.Transport = &kafka.Transport{TLS: dialer.TLS, SASL: dialer.SASLMechanism}
 	}
 	return w, nil
 }
@@ -161,9 +168,13 @@ func segmentioMember(ctx context.Context, j Job, emit Emit) (Event, error) {
 	if j.Instance != "" || j.Assignor == "cooperative" {
 		return Event{}, ErrNone
 	}
+	dialer, err := segmentioDialer(j.Login)
+	if err != nil {
+		return Event{}, err
+	}
 	r := kafka.NewReader(kafka.ReaderConfig{
 		Brokers: j.Brokers, Topic: j.Topic, GroupID: j.Group, MaxWait: 500 * time.Millisecond, StartOffset: kafka.FirstOffset,
-		GroupBalancers: []kafka.GroupBalancer{kafka.RangeGroupBalancer{}},
+		GroupBalancers: []kafka.GroupBalancer{kafka.RangeGroupBalancer{}}, Dialer: dialer,
 		SessionTimeout: j.session(), HeartbeatInterval: j.heartbeat(), RebalanceTimeout: j.session(),
 	})
 	for ctx.Err() == nil {

@@ -1,12 +1,30 @@
 """confluent-kafka (Debian's python3-confluent-kafka and librdkafka) as an agent."""
 
+import time
+
 import agent
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource, NewPartitions, NewTopic
 
 
+def security(login):
+    if not login["ca"]:
+        return {}
+    c = {"security.protocol": "SSL", "ssl.ca.location": login["ca"], "ssl.endpoint.identification.algorithm": "https"}
+    if login["cert"]:
+        c.update({"ssl.certificate.location": login["cert"], "ssl.key.location": login["cert"]})
+    if login["mechanism"]:
+        c.update({"security.protocol": "SASL_SSL", "sasl.mechanism": login["mechanism"]})
+    if login["mechanism"] == "OAUTHBEARER":
+        c["oauth_cb"] = lambda _: (login["secret"], time.time() + 3600)
+    elif login["mechanism"]:
+        c.update({"sasl.username": login["user"], "sasl.password": login["secret"]})
+    return c
+
+
 def config(job, **more):
-    return {"bootstrap.servers": ",".join(job["brokers"]), **{k.replace("_", "."): v for k, v in more.items()}}
+    return {"bootstrap.servers": ",".join(job["brokers"]), **security(job["login"]),
+            **{k.replace("_", "."): v for k, v in more.items()}}
 
 
 def producer(job):

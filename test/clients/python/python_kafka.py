@@ -1,5 +1,8 @@
 """python-kafka (Debian's python3-kafka) as an agent."""
 
+import logging
+from types import SimpleNamespace
+
 import agent
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import ConfigResource, ConfigResourceType, NewPartitions, NewTopic
@@ -8,13 +11,27 @@ from kafka.coordinator.assignors.range import RangePartitionAssignor
 from kafka.structs import OffsetAndMetadata
 
 
+def security(login):
+    if not login["ca"]:
+        return {}
+    logging.basicConfig(level=logging.ERROR)  # a failed login is only logged
+    return {
+        "security_protocol": "SASL_SSL" if login["mechanism"] else "SSL",
+        "ssl_cafile": login["ca"], "ssl_certfile": login["cert"] or None, "ssl_keyfile": login["cert"] or None,
+        "sasl_mechanism": login["mechanism"] or None,
+        "sasl_plain_username": login["user"], "sasl_plain_password": login["secret"],
+        "sasl_oauth_token_provider": SimpleNamespace(token=lambda: login["secret"]),
+    }
+
+
 def producer(job):
     if job["idempotent"]:
         raise agent.NoFeature("python-kafka has no idempotent producer")
     codec = job["codec"] if job["codec"] not in ("", "none") else None
     more = {"max_request_size": job["max_bytes"]} if job["max_bytes"] else {}
     return KafkaProducer(bootstrap_servers=job["brokers"], acks="all", compression_type=codec, retries=1000,
-                         max_in_flight_requests_per_connection=1, retry_backoff_ms=100, **more)
+                         max_in_flight_requests_per_connection=1, retry_backoff_ms=100, **more,
+                         **security(job["login"]))
 
 
 def produce(job):
@@ -80,7 +97,8 @@ def member(job):
         raise agent.NoFeature("python-kafka has neither static members nor cooperative rebalancing")
     c = KafkaConsumer(bootstrap_servers=job["brokers"], group_id=job["group"], enable_auto_commit=False,
                       auto_offset_reset="earliest", session_timeout_ms=job["session"],
-                      heartbeat_interval_ms=job["session"] // 6, partition_assignment_strategy=[RangePartitionAssignor])
+                      heartbeat_interval_ms=job["session"] // 6, partition_assignment_strategy=[RangePartitionAssignor],
+                      **security(job["login"]))
     c.subscribe([job["topic"]], listener=Listener())
     while not agent.left.is_set():
         batches = c.poll(200, max_records=200)
