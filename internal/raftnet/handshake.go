@@ -62,11 +62,19 @@ func seal(version, lowest uint16, body []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
+// tlsHandshake is how a TLS connection begins.
+const tlsHandshake = "\x16\x03"
+
+var errTLS = errors.New("the other side speaks TLS")
+
 // readSealed reads one handshake message and checks it.
 func readSealed(r io.Reader) (version, lowest uint16, body []byte, err error) {
 	var prelude [preludeLen]byte
 	if _, err := io.ReadFull(r, prelude[:]); err != nil {
 		return 0, 0, nil, err
+	}
+	if string(prelude[:2]) == tlsHandshake {
+		return 0, 0, nil, errTLS
 	}
 	if string(prelude[:4]) != magic {
 		return 0, 0, nil, errors.New("the other side does not speak raftsman's node protocol")

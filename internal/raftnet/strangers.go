@@ -91,6 +91,10 @@ func (n *Net) turnedDown(nc net.Conn, err error) {
 		n.opts.Logger.Debug("turned a connection down", "remote", nc.RemoteAddr(), "err", err)
 		return
 	}
+	if errors.Is(err, errTLS) { // usual while a running cluster is being secured
+		n.opts.Logger.Info("declined TLS on the peer port, because this node is not secured", "remote", nc.RemoteAddr())
+		return
+	}
 	n.opts.Logger.Warn("rejected an unrecognised client on the peer port", "do", "only this cluster's nodes connect here, with their certificates if it is secured; Kafka clients use --kafka-addr, and HTTP clients --http-addr",
 		"remote", nc.RemoteAddr(), "err", err)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
@@ -131,7 +132,8 @@ func (n *Node) openSecurity(stop, ctx context.Context) (err error) {
 		n.log.Warn("security is not enforced yet", "do", "when all clients have moved, remove these settings",
 			"allow_plaintext", s.AllowPlaintext, "acl_report_only", s.ACLReportOnly)
 	}
-	n.start(ctx, part{"certificates", loop(n.keyring.Run)}, part{"renewal", loop(n.enrollment.Run)}, part{"deny file", loop(n.gate.Run)})
+	n.start(ctx, part{"certificates", loop(n.keyring.Run)}, part{"renewal", loop(n.enrollment.Run)}, part{"deny file", loop(n.gate.Run)},
+		part{"security status", loop(n.reportSecurity)})
 	return nil
 }
 
@@ -197,6 +199,22 @@ func (n *Node) registeredSecurity() cluster.NodeSecurity {
 		}
 	}
 	return s
+}
+
+// reportSecurity has etcd told of a change at once: a rotation of the CA waits for that.
+func (n *Node) reportSecurity(ctx context.Context) {
+	select {
+	case <-n.built:
+	case <-ctx.Done():
+		return
+	}
+	var told cluster.NodeSecurity
+	for pace.Sleep(ctx, time.Second) == nil {
+		if now := n.registeredSecurity(); now != told {
+			told = now
+			n.reportSoon()
+		}
+	}
 }
 
 // warnIfExposed warns about the ports that other machines can reach.

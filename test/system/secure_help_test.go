@@ -11,12 +11,17 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/profile"
 )
@@ -25,9 +30,9 @@ import (
 // secures the cluster, and has the administrator's settings.
 type site struct {
 	*cluster
-	serve          [][]string // of each machine: the command without the flags that change
-	peer, etcdPeer []string
-	written        []string // to the topic "lines"
+	serve                      [][]string // of each machine: the command without the flags that change
+	peer, etcdClient, etcdPeer []string
+	written                    []string // to the topic "lines"
 }
 
 // newSite makes n machines on loopback, without a node.
@@ -49,6 +54,7 @@ func newSite(t *testing.T, n int) *site {
 		p, name := ports(t, 5), fmt.Sprintf("machine-%d", id)
 		at := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", p[i]) }
 		s.kafka, s.http, s.peer, s.etcdPeer = append(s.kafka, at(0)), append(s.http, at(1)), append(s.peer, at(2)), append(s.etcdPeer, at(4))
+		s.etcdClient = append(s.etcdClient, at(3))
 		s.nodes = append(s.nodes, &process{t: t, name: name, log: filepath.Join(s.dir, name+".log"), env: []string{"GOMAXPROCS=1"}})
 		s.serve = append(s.serve, []string{
 			binary(t, "raftsman"), "serve", "--data-dir", s.data(id), "--wal-file-size", walFileSize, "--session-ttl", "4s",
@@ -66,6 +72,7 @@ func newLANSite(t *testing.T, n int) *site {
 	for id := 1; id <= n; id++ {
 		s.node(id).env = []string{"GOMAXPROCS=1"}
 		s.peer, s.etcdPeer = append(s.peer, l.lab.ip(id)+":7070"), append(s.etcdPeer, l.lab.ip(id)+":2380")
+		s.etcdClient = append(s.etcdClient, l.lab.ip(id)+":2379")
 		s.serve = append(s.serve, []string{
 			"ip", "netns", "exec", l.lab.ns(id), binary(t, "raftsman"), "serve", "--data-dir", s.data(id), "--wal-file-size", walFileSize, "--session-ttl", "4s",
 		})
@@ -89,6 +96,20 @@ func (s *site) up(id int, flags ...string) {
 	s.t.Helper()
 	s.launch(id, flags...)
 	s.waitReady(id)
+}
+
+// waitReady asks with or without TLS, as the node requires.
+func (s *site) waitReady(id int) {
+	s.t.Helper()
+	s.until(fmt.Sprintf("machine %d to be ready", id), func() error {
+		select {
+		case <-s.node(id).done:
+			s.t.Fatalf("the node on machine %d has ended", id)
+		default:
+		}
+		_, err := tryRun(20*time.Second, binary(s.t, "raftsman"), "healthcheck", "--http", s.http[id-1])
+		return err
+	})
 }
 
 func (s *site) stop(id int) {
@@ -173,10 +194,7 @@ func (s *site) works(when string) {
 	s.t.Helper()
 	for _, args := range [][]string{{"lines"}, {fmt.Sprint("topic-", len(s.written)), "--replication-factor", "1"}} {
 		s.until("a topic to be created "+when, func() error {
-			_, err := s.try("", append([]string{"topic", "create", "--partitions", "1"}, args...)...)
-			if err != nil && strings.Contains(err.Error(), "TOPIC_ALREADY_EXISTS") {
-				return nil
-			}
+			_, err := s.try("", append([]string{"topic", "create", "--if-not-exists", "--partitions", "1"}, args...)...)
 			return err
 		})
 	}
@@ -265,10 +283,16 @@ func tlsOf(t *testing.T, p profile.Profile) *tls.Config {
 // getAs asks for a URL with a profile's TLS and credentials.
 func getAs(t *testing.T, p profile.Profile, url string) (status int, body string, err error) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	return requestAs(t, p, http.MethodGet, url, "")
+}
+
+func requestAs(t *testing.T, p profile.Profile, method, url, send string) (status int, body string, err error) {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(send))
 	if err != nil {
 		t.Fatal(err)
 	}
+	req.Header.Set("Content-Type", "application/json")
 	if login, err := p.Authorization(); err != nil {
 		t.Fatal(err)
 	} else if login != "" {
@@ -284,14 +308,6 @@ func getAs(t *testing.T, p profile.Profile, url string) (status int, body string
 	return resp.StatusCode, string(text), err
 }
 
-// refusesPlaintext checks that a node's HTTP port gives nothing away without TLS.
-func (s *site) refusesPlaintext(id int) {
-	s.t.Helper()
-	if status, body, _ := getAs(s.t, profile.Profile{}, "http://"+s.http[id-1]+"/nodes"); status == http.StatusOK {
-		s.t.Errorf("machine %d answers without TLS: %s", id, body)
-	}
-}
-
 func readText(t *testing.T, name string) string {
 	t.Helper()
 	text, err := os.ReadFile(name)
@@ -299,4 +315,37 @@ func readText(t *testing.T, name string) string {
 		t.Fatal(err)
 	}
 	return string(text)
+}
+
+func writeText(t *testing.T, name, text string) string {
+	t.Helper()
+	if err := pki.WriteFile(name, []byte(text)); err != nil {
+		t.Fatal(err)
+	}
+	return name
+}
+
+// pingAs asks once for metadata, with a profile's TLS and credentials.
+func pingAs(t *testing.T, p profile.Profile, addr string) error {
+	t.Helper()
+	client, err := p.Kafka(dial.TCP(10*time.Second), kgo.SeedBrokers(addr), kgo.RequestRetries(0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	return client.Ping(t.Context())
+}
+
+// manualCommands returns the commands in the console blocks of one section of the operations manual.
+func manualCommands(t *testing.T, page, heading string) (commands []string) {
+	t.Helper()
+	_, section, _ := strings.Cut(readText(t, filepath.Join("..", "..", "docs", "operations", page)), "# "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n##")
+	for _, found := range regexp.MustCompile(`(?m)^ *\$ ((?:.*\\\n)*.*)`).FindAllStringSubmatch(section, -1) {
+		commands = append(commands, found[1])
+	}
+	if len(commands) == 0 {
+		t.Fatalf("%s has no commands under %q", page, heading)
+	}
+	return commands
 }

@@ -35,6 +35,15 @@ func TestSecureARunningCluster(t *testing.T) {
 	}
 	s.awaitNodes("three lenient nodes", 3, func(_ enroll.Status, n enroll.NodeStatus) bool { return n.Secured && n.Plaintext && n.ReportOnly })
 	s.works("after the first rolling restart")
+	s.awaitLog(2, "declined TLS on the peer port")
+	for _, noise := range []string{"does not speak raftsman's node protocol", "Server closed"} {
+		if strings.Contains(s.node(2).logs(), noise) {
+			t.Errorf("a node warns of %q, although nothing is wrong", noise)
+		}
+	}
+	if got := s.plaintextPorts(1); len(got) != 5 {
+		t.Errorf("with --allow-plaintext only these ports answer it: %v", got)
+	}
 	if out, err := s.raftsman("consume", "lines"); err != nil || !strings.Contains(out, "after the first") {
 		t.Errorf("a client without TLS: %v\n%s", err, out)
 	}
@@ -49,6 +58,7 @@ func TestSecureARunningCluster(t *testing.T) {
 	for id := 1; id <= 3; id++ {
 		s.refusesPlaintext(id)
 	}
+	s.refusesStrangers()
 }
 
 // TestRotateCA rotates the CA of three nodes and their embedded etcd. One node misses the first

@@ -3,19 +3,17 @@
 package system
 
 import (
-	"crypto/tls"
 	"errors"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
-	"github.com/raftsman/raftsman/internal/profile"
 )
 
 // TestSecuredFromTheStart follows a cluster that `serve --bootstrap --secure` has made: nodes
@@ -38,7 +36,7 @@ func TestSecuredFromTheStart(t *testing.T) {
 	s.awaitNodes("four secured nodes", 4, enforces)
 	s.awaitHolders(1, 2, 3)
 	s.works("at first")
-	s.admitsOnlyNodes()
+	s.refusesStrangers()
 	s.runsTools()
 
 	for _, p := range s.nodes {
@@ -50,9 +48,11 @@ func TestSecuredFromTheStart(t *testing.T) {
 	s.launch(4)
 	for id := 1; id <= 4; id++ {
 		s.waitReady(id)
-		s.refusesPlaintext(id)
 	}
 	s.works("after all were killed")
+	for id := 1; id <= 4; id++ {
+		s.refusesPlaintext(id)
+	}
 	if n := strings.Count(s.node(1).logs(), "--join-token"); n != 1 {
 		t.Errorf("the first node printed %d tokens in two starts", n)
 	}
@@ -69,7 +69,7 @@ func TestSecuredFromTheStart(t *testing.T) {
 
 	s.admin("node", "decommission", "2", "--yes")
 	s.awaitMembers(s.adminEtcdctl, "https", 1, 3, 4)
-	s.awaitHolders(1, 3, 4)
+	s.awaitHolders(1, 2, 3, 4)
 	s.stop(2)
 	s.works("after a holder of the CA was decommissioned")
 }
@@ -99,43 +99,6 @@ func (s *site) refusesBadTokens(id int, good string) {
 	s.refuses(id, "the cluster is secured: give this node --join-token", "--join", s.http[0])
 	s.refuses(id, "--join-token needs --join", "--join-token", good)
 	s.refuses(id, "give --join and --join-token", "--secure")
-}
-
-// admitsOnlyNodes tries the ports of etcd and of peers as a client of the cluster.
-func (s *site) admitsOnlyNodes() {
-	t, dir := s.t, filepath.Join(s.dir, "bob")
-	t.Helper()
-	s.admin("security", "certificate", "bob", "--dir", dir)
-	admin, bobs, nodes := s.adminProfile(), filepath.Join(dir, "cert.pem"), s.data(2, "security", "node.pem")
-	for _, who := range []struct {
-		name, cert string
-		admitted   bool
-	}{{"nobody", "", false}, {"a client", bobs, false}, {"a node", nodes, true}} {
-		p := profile.Profile{CA: admin.CA, Cert: who.cert, Key: who.cert}
-		for _, url := range []string{admin.EtcdEndpoints[0], "https://" + s.etcdPeer[0]} {
-			if status, _, err := getAs(t, p, url+"/version"); (status == http.StatusOK) != who.admitted {
-				t.Errorf("%s at %s: %d, %v", who.name, url, status, err)
-			}
-		}
-		if who.admitted {
-			continue
-		}
-		// With TLS 1.3 a client learns of the refusal at its first read.
-		conn, err := tls.Dial("tcp", s.peer[0], tlsOf(t, p))
-		if err == nil {
-			_ = conn.SetDeadline(time.Now().Add(30 * time.Second))
-			_, err = conn.Read(make([]byte, 1))
-			conn.Close()
-		}
-		if err == nil || !strings.Contains(err.Error(), "remote error: tls") {
-			t.Errorf("%s at the peer port: %v", who.name, err)
-		}
-	}
-	for _, addr := range []string{strings.TrimPrefix(admin.EtcdEndpoints[0], "https://"), s.etcdPeer[0]} {
-		if status, _, _ := getAs(t, profile.Profile{}, "http://"+addr+"/version"); status == http.StatusOK {
-			t.Errorf("etcd answers at %s without TLS", addr)
-		}
-	}
 }
 
 // runsTools runs the commands that make connections of their own, with only the profile.
@@ -169,6 +132,7 @@ func TestSecuredWithOwnEtcd(t *testing.T) {
 	s.up(2, etcd...)
 	s.refusesPlaintext(2)
 
+	s.etcds[0].kill()
 	s.replaceEtcd("")
 	s.until("the metadata to be restored", func() error {
 		_, err := s.try("", "cluster", "restore-metadata", "--yes")
@@ -181,6 +145,30 @@ func TestSecuredWithOwnEtcd(t *testing.T) {
 	s.admin("security", "rotate-ca")
 	s.admin("security", "retire-ca")
 	s.works("with a new CA")
+}
+
+// TestDecommissionAllHoldersOfTheCA: the remaining node gets the key from those that leave.
+func TestDecommissionAllHoldersOfTheCA(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 4)
+	s.spawnEtcd(clusterSpec{})
+	etcd := []string{"--etcd-endpoints", s.etcdURL[0]}
+	s.up(1, append(etcd, "--bootstrap", "--secure")...)
+	s.up(2, s.joining(1, etcd...)...)
+	s.up(3, s.joining(1, etcd...)...)
+	s.awaitHolders(1, 2, 3)
+	s.up(4, s.joining(1, etcd...)...)
+
+	s.node(4).signal(syscall.SIGSTOP) // so that it misses the steps in between
+	for _, id := range []string{"1", "2", "3"} {
+		s.admin("node", "decommission", id, "--yes", "--force", "--no-wait")
+	}
+	s.node(4).signal(syscall.SIGCONT)
+	s.awaitHolders(1, 2, 3, 4)
+	for id := 1; id <= 3; id++ {
+		s.node(id).kill()
+	}
+	s.admin("security", "join-token", "--http", s.http[3])
 }
 
 // TestSecuredByDiscovery: nodes with no address flags find a secured cluster on the network.

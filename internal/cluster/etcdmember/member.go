@@ -19,6 +19,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -27,6 +28,9 @@ const (
 	wanted         = 3 // members of an etcd that the nodes run themselves
 	requestTimeout = 5 * time.Second
 	dialTimeout    = 3 * time.Second
+	// stopGrace is how long a stopping member lets requests finish. etcd itself would wait 7 s for
+	// the other nodes' watches, which never end.
+	stopGrace = time.Second
 )
 
 // Config of a Membership. All but Logger are required.
@@ -67,7 +71,8 @@ type Membership struct {
 	record  Record
 	known   bool // the record is of a cluster
 	etcd    *embed.Etcd
-	trusted []byte // the CAs that etcd was started with
+	servers []*grpc.Server // of etcd's client port
+	trusted []byte         // the CAs that etcd was started with
 }
 
 // Open locks the data directory and reads what it belongs to.
@@ -289,6 +294,11 @@ func (m *Membership) start(state, initial string) error {
 	cfg.InitialCluster, cfg.ClusterState, cfg.InitialClusterToken = initial, state, r.Token
 	cfg.AutoCompactionMode, cfg.AutoCompactionRetention = embed.CompactorModePeriodic, "1h"
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(newEtcdLog(m.log))
+	cfg.ServiceRegister = func(s *grpc.Server) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.servers = append(m.servers, s)
+	}
 	var trusted []byte
 	if m.tls != nil {
 		m.tls.Apply(cfg)
@@ -324,12 +334,19 @@ func newName() string { return "raftsman-" + uuid.NewString()[:8] }
 // stop ends the member, if it runs, and waits for its end.
 func (m *Membership) stop() {
 	m.mu.Lock()
-	e := m.etcd
-	m.etcd = nil
+	e, servers := m.etcd, m.servers
+	m.etcd, m.servers = nil, nil
 	m.mu.Unlock()
-	if e != nil {
-		e.Close()
+	if e == nil {
+		return
 	}
+	cut := time.AfterFunc(stopGrace, func() {
+		for _, s := range servers {
+			s.Stop()
+		}
+	})
+	defer cut.Stop()
+	e.Close()
 }
 
 // Close stops the member and unlocks the directory. Run has ended before.

@@ -290,7 +290,11 @@ func (s *Service) askHolder(ctx context.Context, path string, in, out any) error
 	v := s.Store.View()
 	holders := recordOf(v).Holders
 	last := errors.New("none is registered")
-	for _, id := range holders {
+	ask := holders
+	if path == PathEnroll { // if all holders were decommissioned at once, only they have the key
+		ask = slices.Concat(holders, slices.DeleteFunc(v.NodeIDList(), func(id int32) bool { return v.Wishes[id].State != cluster.WishDecommissioned }))
+	}
+	for _, id := range ask {
 		if n, registered := v.Nodes[id]; registered && id != s.Self {
 			last = post(ctx, s.client, n.HTTP, path, in, out)
 			if refused, ok := errors.AsType[*Error](last); last == nil || ok && refused.Status != http.StatusServiceUnavailable {
