@@ -22,6 +22,9 @@ func TestRedact(t *testing.T) {
 		{"Authorization: Bearer abc.def", "Authorization: Bearer ***"},
 		{"-----BEGIN EC PRIVATE KEY-----\nabc\n-----END EC PRIVATE KEY-----\nx", "-----BEGIN EC PRIVATE KEY-----\n***\n-----END EC PRIVATE KEY-----\nx"},
 		{"-----BEGIN PRIVATE KEY-----\nabc", "-----BEGIN PRIVATE KEY-----\n***\n"},
+		{"--join-token rmjoin1.a-b_c --rack a", "--join-token rmjoin1.*** --rack a"},
+		{`{"stored_key":"a+b/c=","decoy_key":"ABC"}`, `{"stored_key":"***","decoy_key":"***"}`},
+		{`value:"{\\\"server_key\\\":\\\"abc=\\\"}"`, `value:"{\\\"server_key\\\":\\\"***\\\"}"`},
 		{"nothing to hide: 10.0.0.1:8080", "nothing to hide: 10.0.0.1:8080"},
 	} {
 		if got := string(redact([]byte(tc.text))); got != tc.want {

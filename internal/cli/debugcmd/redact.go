@@ -15,8 +15,8 @@ var (
 	secretURLs = regexp.MustCompile(`([A-Za-z][A-Za-z0-9+.-]*://[^\s/:@"']*:)[^\s/@"']+@`)
 	// A header.
 	secretHeaders = regexp.MustCompile(`(?i)(authorization["']?\s*[:=]\s*["']?(?:basic|bearer)\s+)[^\s"']+`)
-	// A join token, and the keys of a SCRAM verifier or the CA.
-	secretKeys = regexp.MustCompile(`(rmjoin1\.|"(?:salt|stored_key|server_key|token_key)":\s*")[A-Za-z0-9+/=_-]+`)
+	// A join token, and the keys of a SCRAM verifier or the CA, also in JSON that a log has quoted.
+	secretKeys = regexp.MustCompile(`(rmjoin1\.|"(?:salt|stored_key|server_key|decoy_key|token_key)\\*":\s*\\*")[A-Za-z0-9+/=_-]+`)
 	// A private key in PEM.
 	secretPEM = regexp.MustCompile(`(?s)(-----BEGIN [A-Z ]*PRIVATE KEY-----).*?(-----END [A-Z ]*PRIVATE KEY-----|$)`)
 )

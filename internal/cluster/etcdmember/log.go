@@ -2,12 +2,17 @@ package etcdmember
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"runtime"
+	"strings"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 )
+
+// servingEnded is logged for each of etcd's listeners, also when they are closed on purpose.
+const servingEnded = "setting up serving from embedded etcd failed."
 
 // bridge passes etcd's log on: errors as warnings, since etcd mends most of them
 // itself, all else at debug level. After a fatal one zap ends the process.
@@ -63,7 +68,17 @@ func (b *bridge) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	for _, f := range append(b.fields[:len(b.fields):len(b.fields)], fields...) {
 		f.AddTo(enc)
 	}
-	b.log.Log(context.Background(), levelOf(e.Level), "etcd: "+e.Message, "fields", enc.Fields)
+	for name, field := range enc.Fields {
+		// etcd quotes whole requests and responses, and the values of users hold SCRAM verifiers.
+		if strings.Contains(fmt.Sprint(field), `value:"`) {
+			enc.Fields[name] = "***"
+		}
+	}
+	level := levelOf(e.Level)
+	if cause, _ := enc.Fields["error"].(string); e.Message == servingEnded && strings.Contains(cause, "closed") {
+		level = slog.LevelDebug
+	}
+	b.log.Log(context.Background(), level, "etcd: "+e.Message, "fields", enc.Fields)
 	return nil
 }
 
