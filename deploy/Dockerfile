@@ -25,6 +25,7 @@ COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /out/raftsman /raftsman
 # A new volume takes the owner of the directory that it covers.
 COPY --from=build --chown=65532:65532 /out/data /var/lib/raftsman
+COPY --from=build --chown=65532:65532 /out/data /var/lib/raftsman-client
 ENV RAFTSMAN_DATA_DIR=/var/lib/raftsman
 USER 65532:65532
 VOLUME /var/lib/raftsman

@@ -32,6 +32,7 @@ contents:
   - {src: ../systemd/etcd.service, dst: /usr/share/doc/raftsman/examples/etcd.service, file_info: {mode: 0644}}
   - {src: ../systemd/etcd.default, dst: /usr/share/doc/raftsman/examples/etcd.default, file_info: {mode: 0644}}
   - {src: ../systemd/raftsman.yaml, dst: /usr/share/doc/raftsman/examples/raftsman.yaml, file_info: {mode: 0644}}
+  - {src: ../systemd/raftsman-secure.yaml, dst: /usr/share/doc/raftsman/examples/raftsman-secure.yaml, file_info: {mode: 0644}}
   - {src: ../prometheus/raftsman-alerts.yml, dst: /usr/share/doc/raftsman/examples/raftsman-alerts.yml, file_info: {mode: 0644}}
   - {src: ../grafana/raftsman.json, dst: /usr/share/doc/raftsman/examples/grafana.json, file_info: {mode: 0644}}
 overrides:

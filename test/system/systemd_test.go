@@ -33,10 +33,11 @@ leader-return-delay: 3s
 session-ttl: 4s
 `
 
-// TestSystemd has three machines that systemd runs on. The package is installed on
-// each, with three etcd of the example unit: the cluster forms, and through restarts
-// of all nodes no client sees an error. A second node on one host, a reload, a hung
-// process, an upgrade, a removal and a purge do what docs/operations/install.md says.
+// TestSystemd has three machines that systemd runs on. The package is installed on each,
+// and first runs secured. Then it runs with three etcd of the example unit: the cluster
+// forms, and through restarts of all nodes no client sees an error. A second node on one
+// host, a reload, a hung process, an upgrade, a removal and a purge do what
+// docs/operations/install.md says.
 func TestSystemd(t *testing.T) {
 	t.Parallel()
 	began := time.Now()
@@ -46,6 +47,10 @@ func TestSystemd(t *testing.T) {
 	vms := startVMs(t, 3)
 	for _, v := range vms {
 		v.install(deb)
+	}
+	securedUnits(t, vms)
+	done("secured nodes served")
+	for _, v := range vms {
 		v.copy(binary(t, "etcd"), "/usr/local/bin/etcd")
 		v.run("sh", "-ec", `cd /usr/share/doc/raftsman/examples && cp etcd.service /etc/systemd/system/
 			sed '/^ETCD_INITIAL_CLUSTER=/!s/vm1/'"$(hostname)"'/' etcd.default >/etc/default/etcd
