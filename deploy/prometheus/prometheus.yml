@@ -9,6 +9,10 @@ rule_files:
 
 scrape_configs:
   - job_name: raftsman
+    # For a secured cluster:
+    # scheme: https
+    # tls_config: {ca_file: /etc/prometheus/raftsman-ca.pem}
+    # basic_auth: {username: prometheus, password_file: /etc/prometheus/raftsman-password}
     static_configs:
       - targets:
           - 10.0.0.1:8080

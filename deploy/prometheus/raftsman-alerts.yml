@@ -250,3 +250,32 @@ groups:
           summary: 'The memory for clients of {{ $labels.instance }} is full'
           description: '{{ $value | humanize1024 }}B of requests or responses are held: clients wait.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanclientmemoryfull
+  - name: raftsman-security
+    rules:
+      - alert: RaftsmanCertificateExpiring
+        expr: 'raftsman_tls_certificate_expiry_seconds - time() < 30 * 86400 >= 3 * 86400'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
+          description: 'The certificate or its CA has less than 30 days left. Clients and nodes refuse it afterwards.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmancertificateexpiring
+      - alert: RaftsmanCertificateAboutToExpire
+        expr: 'raftsman_tls_certificate_expiry_seconds - time() < 3 * 86400'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The certificate of {{ $labels.instance }} expires within three days'
+          description: 'Clients and nodes refuse it afterwards. Certificates that were issued together expire together.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmancertificateabouttoexpire
+      - alert: RaftsmanLoginsFailing
+        expr: 'sum by (job) (rate(raftsman_logins_total{result="failed"}[5m])) > 1'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $value | humanize }} logins per second fail in {{ $labels.job }}'
+          description: 'A client has wrong credentials, or somebody guesses passwords. The audit log has the users and addresses.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanloginsfailing

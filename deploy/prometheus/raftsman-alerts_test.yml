@@ -468,6 +468,53 @@ tests:
         exp_samples:
           - labels: '{alertname="RaftsmanClientMemoryFull"}'
             value: 1
+  # Certificates: n1's has 30 days left after half an hour, and n2's half a year.
+  - interval: 5m
+    input_series:
+      - series: 'raftsman_tls_certificate_expiry_seconds{job="raftsman",instance="n1:8080"}'
+        values: '2593800x24'
+      - series: 'raftsman_tls_certificate_expiry_seconds{job="raftsman",instance="n2:8080"}'
+        values: '15768000x24'
+    promql_expr_test:
+      - eval_time: 25m
+        expr: count by (alertname) (ALERTS)
+        exp_samples: []
+      - eval_time: 50m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanCertificateExpiring",instance="n1:8080"}'
+            value: 1
+  # A gateway's certificate has less than three days left.
+  - interval: 1m
+    input_series:
+      - series: 'raftsman_tls_certificate_expiry_seconds{job="gateway",instance="g1:8080"}'
+        values: '200000x20'
+    promql_expr_test:
+      - eval_time: 15m
+        expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanCertificateAboutToExpire",severity="critical"}'
+            value: 1
+  # Failed logins add up over the nodes of a cluster. A few, and successful ones, do not count.
+  - interval: 1m
+    input_series:
+      - series: 'raftsman_logins_total{job="raftsman",instance="n1:8080",mechanism="PLAIN",result="failed"}'
+        values: '0+40x20'
+      - series: 'raftsman_logins_total{job="raftsman",instance="n2:8080",mechanism="PLAIN",result="failed"}'
+        values: '0+40x20'
+      - series: 'raftsman_logins_total{job="raftsman-b",instance="b1:8080",mechanism="PLAIN",result="failed"}'
+        values: '0+5x20'
+      - series: 'raftsman_logins_total{job="raftsman-b",instance="b1:8080",mechanism="PLAIN",result="ok"}'
+        values: '0+6000x20'
+    promql_expr_test:
+      - eval_time: 4m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 15m
+        expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanLoginsFailing",job="raftsman"}'
+            value: 1
   # What people read.
   - interval: 1m
     input_series:
