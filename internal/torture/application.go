@@ -1,12 +1,15 @@
 package torture
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/torture/history"
@@ -87,14 +90,35 @@ func (r *run) appConsumer(ctx context.Context, name string, _ *rand.Rand) error 
 func (r *run) appMonitor(ctx context.Context, name string, _ *rand.Rand) error {
 	return r.application(ctx, name, func(k *kgo.Client, goOn func() bool) {
 		for adm := kadm.NewClient(k); goOn(); {
-			r.request(name, "list end offsets", func() error {
+			r.request(name, "list end offsets", r.followMoves(func() error {
 				ends, err := adm.ListEndOffsets(r.grace, r.topic)
-				return errors.Join(err, ends.Error())
-			})
-			r.request(name, "fetch committed offsets", func() error {
+				return cmp.Or(err, ends.Error())
+			}))
+			r.request(name, "fetch committed offsets", r.followMoves(func() error {
 				committed, err := adm.FetchOffsets(r.grace, applicationGroup)
-				return errors.Join(err, committed.Error())
-			})
+				return cmp.Or(err, committed.Error())
+			}))
 		}
 	})
+}
+
+// adminPatience is twice as long as franz-go caches metadata for admin calls.
+const adminPatience = 10 * time.Second
+
+// followMoves repeats an admin call that went to a stopped node or to a former leader, as Java's
+// admin client does. franz-go does that for producers and consumers only.
+func (r *run) followMoves(call func() error) func() error {
+	return func() error {
+		for until := time.Now().Add(adminPatience); ; {
+			err := call()
+			cause := err
+			if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
+				cause = shards.Errs[0].Err
+			}
+			moved := errors.Is(cause, syscall.ECONNREFUSED) || errors.Is(cause, kerr.NotLeaderForPartition)
+			if !moved || time.Now().After(until) || !wait(r.grace, pause) {
+				return err
+			}
+		}
+	}
 }
