@@ -12,6 +12,7 @@ type Policy struct {
 
 	acls       []ACL // sorted, without duplicates
 	grants     map[string]*grants
+	named      grants // of all principals together
 	unreadable bool
 	decoyKey   []byte
 }
@@ -31,7 +32,7 @@ type entry struct {
 
 // NewPolicy indexes ACLs. It keeps the maps of users and quotas, which must not change any more.
 func NewPolicy(users map[string]User, acls []ACL, quotas map[Entity]Limits) *Policy {
-	p := &Policy{Users: users, Quotas: quotas, grants: make(map[string]*grants)}
+	p := &Policy{Users: users, Quotas: quotas, grants: make(map[string]*grants), named: *newGrants()}
 	for _, a := range slices.Compact(slices.SortedFunc(slices.Values(acls), ACL.Compare)) {
 		if a == Unreadable() {
 			p.unreadable = true
@@ -39,9 +40,10 @@ func NewPolicy(users map[string]User, acls []ACL, quotas map[Entity]Limits) *Pol
 		}
 		p.acls = append(p.acls, a)
 		if p.grants[a.Principal] == nil {
-			p.grants[a.Principal] = &grants{literal: make(map[Resource][]entry), prefixed: make(map[Resource][]entry)}
+			p.grants[a.Principal] = newGrants()
 		}
 		p.grants[a.Principal].add(a)
+		p.named.add(a)
 	}
 	first := ""
 	for name, u := range users {
@@ -50,6 +52,10 @@ func NewPolicy(users map[string]User, acls []ACL, quotas map[Entity]Limits) *Pol
 		}
 	}
 	return p
+}
+
+func newGrants() *grants {
+	return &grants{literal: make(map[Resource][]entry), prefixed: make(map[Resource][]entry)}
 }
 
 func (g *grants) add(a ACL) {
@@ -84,6 +90,13 @@ func (p *Policy) Allows(principal string, host netip.Addr, op Operation, r Resou
 		q.considerPatterns(g, r)
 	}
 	return q.allowed && !q.denied && !p.unreadable
+}
+
+// Names reports whether any ACL is about a resource, for whichever principal or operation.
+func (p *Policy) Names(r Resource) bool {
+	g := &p.named
+	return p.unreadable || g.literal[r] != nil || g.literal[Resource{r.Type, Wildcard}] != nil ||
+		slices.ContainsFunc(g.lengths, func(n int) bool { return n <= len(r.Name) && g.prefixed[Resource{r.Type, r.Name[:n]}] != nil })
 }
 
 // AllowsSome reports whether the operation is allowed on some resource of a type.

@@ -106,6 +106,7 @@ func TestAccessInTheViewAndOnDisk(t *testing.T) {
 		}
 	}
 	restarted.start(t)
+	restarted.sees(t, "etcd", func(v *cluster.View) bool { return v.Source == cluster.SourceEtcd })
 	restarted.setPassword(t, "a/b c", "")
 	restarted.revoke(t)
 	rev, err = restarted.EditQuota(t.Context(), aliceQuota, func(l auth.Limits) { clear(l) })
@@ -178,7 +179,7 @@ func TestAccessNeedsItsLevel(t *testing.T) {
 func TestAccessIsSavedAtOnce(t *testing.T) {
 	t.Parallel()
 	c, dir := testetcd.Start(t).Client(t), t.TempDir()
-	made(t, c, "")
+	made(t, c, "").setPassword(t, "alice", "secret")
 	store, err := cluster.New(cluster.Options{Client: c, Cluster: "test", Dir: dir, SaveInterval: time.Hour})
 	if err != nil {
 		t.Fatal(err)

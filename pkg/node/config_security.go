@@ -49,6 +49,8 @@ type Security struct {
 	AllowPlaintext bool
 	// ACLReportOnly allows what the ACLs deny, and writes it to the audit log (--acl-report-only).
 	ACLReportOnly bool
+	// ACLAllowUnnamed lets every principal use a resource that no ACL is about (--acl-allow-unnamed).
+	ACLAllowUnnamed bool
 	// SuperUsers need no ACLs (--super-users). Default User:admin.
 	SuperUsers []string
 	// MaxSession is how long a SASL login lasts before the client has to log in again
@@ -130,6 +132,9 @@ func (s *Security) validate(p *problems) {
 		if set.value != "" {
 			p.add(set.flag, withoutPassword(set.value), "it needs --secure")
 		}
+	}
+	if s.ACLAllowUnnamed {
+		p.add("--acl-allow-unnamed", true, "it needs --secure")
 	}
 	if s.ACLReportOnly {
 		p.add("--acl-report-only", true, "it needs --secure")

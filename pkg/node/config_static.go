@@ -34,6 +34,7 @@ func staticConfig(c *Config) map[string]string {
 	if c.DefaultReplicationFactor > 0 {
 		set("default.replication.factor", strconv.Itoa(int(c.DefaultReplicationFactor)))
 	}
+	set("connections.max.reauth.ms", strconv.FormatInt(c.Security.MaxSession.Milliseconds(), 10))
 	c.Groups.static(set)
 	return static
 }

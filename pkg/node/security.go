@@ -140,7 +140,8 @@ func (n *Node) openSecurity(stop, ctx context.Context) (err error) {
 func (n *Node) openGate(ctx context.Context) (err error) {
 	s := &n.cfg.Security
 	opts := access.Options{
-		Policy: n.policy, SuperUsers: s.SuperUsers, ReportOnly: s.ACLReportOnly, CommonName: s.Principal == PrincipalCN, MaxSession: s.MaxSession,
+		Policy: n.policy, SuperUsers: s.SuperUsers, ReportOnly: s.ACLReportOnly, AllowUnnamed: s.ACLAllowUnnamed,
+		CommonName: s.Principal == PrincipalCN, MaxSession: s.MaxSession,
 		DenyFile: s.DenyFile, Audit: n.openAudit(), Registerer: n.metrics, Now: time.Now, Logger: n.log,
 	}
 	if o := s.OAuth; o.JWKSURL != "" {

@@ -30,6 +30,8 @@ type Options struct {
 	SuperUsers []string
 	// ReportOnly allows what the ACLs deny, and records it.
 	ReportOnly bool
+	// AllowUnnamed allows everything on a resource that no ACL is about.
+	AllowUnnamed bool
 	// CommonName makes a certificate's principal of its common name, not its distinguished name.
 	CommonName bool
 	// MaxSession bounds the life of a SASL login; 0: only a token's expiry does.
@@ -121,7 +123,7 @@ func (g *Gate) Granted(c *auth.Caller, op auth.Operation, r auth.Resource) bool 
 		return op == auth.Describe || op == auth.DescribeConfigs && r.Type == auth.ClusterType
 	}
 	p := g.opts.Policy()
-	return p != nil && p.Allows(c.Principal, c.Host, op, r)
+	return p != nil && (p.Allows(c.Principal, c.Host, op, r) || g.opts.AllowUnnamed && !p.Names(r))
 }
 
 // GrantedSome is Granted for any resource of a type.
@@ -130,7 +132,8 @@ func (g *Gate) GrantedSome(c *auth.Caller, op auth.Operation, t auth.ResourceTyp
 		return true
 	}
 	p := g.opts.Policy()
-	return c.Role == auth.Client && p != nil && p.AllowsSome(c.Principal, c.Host, op, t)
+	return c.Role == auth.Client && p != nil &&
+		(p.AllowsSome(c.Principal, c.Host, op, t) || g.opts.AllowUnnamed && !p.Names(auth.Resource{Type: t}))
 }
 
 // Permits is for listings, which leave out what a caller may not see. It records nothing.

@@ -36,6 +36,30 @@ func TestRights(t *testing.T) {
 	f(alice, auth.Alter, auth.Cluster(), true)
 }
 
+func TestAllowUnnamed(t *testing.T) {
+	r := newRig(t, Options{AllowUnnamed: true})
+	alice, admin := r.user("alice"), r.user("admin")
+	acl := func(name string, pattern auth.Pattern) auth.ACL {
+		return auth.ACL{Permission: auth.Allow, Principal: "User:bob", Host: auth.Wildcard, Operation: auth.Read, Type: auth.TopicType, Name: name, Pattern: pattern}
+	}
+	f := func(acls []auth.ACL, topic string, want, wantSome bool) {
+		t.Helper()
+		r.policy = auth.NewPolicy(r.policy.Users, acls, nil)
+		if got, some := r.Granted(alice, auth.Write, auth.Topic(topic)), r.GrantedSome(alice, auth.Write, auth.TopicType); got != want || some != wantSome {
+			t.Errorf("%v: on %s %v, on some topic %v", acls, topic, got, some)
+		}
+		if !r.Granted(admin, auth.Write, auth.Topic(topic)) || r.Super(alice) {
+			t.Error("the superusers have changed")
+		}
+	}
+	some := []auth.ACL{acl("orders", auth.Literal), acl("pay", auth.Prefixed)}
+	f(some, "other", true, true)
+	f(some, "orders", false, true)
+	f(some, "payments", false, true)
+	f([]auth.ACL{acl(auth.Wildcard, auth.Literal)}, "other", false, false)
+	f([]auth.ACL{auth.Unreadable()}, "other", false, false)
+}
+
 func TestReportOnly(t *testing.T) {
 	r := newRig(t, Options{ReportOnly: true})
 	alice := r.user("alice")

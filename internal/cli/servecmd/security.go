@@ -52,6 +52,7 @@ func (w *securityFlags) bindAccess(f *pflag.FlagSet, s *node.Security) {
 	f.StringSliceVar(&s.Hosts, "tls-hosts", nil, "further host names and addresses for the certificate of the built-in CA")
 	f.StringVar(&s.Principal, "tls-principal", node.PrincipalDN, "principal of a client certificate: dn (User:CN=alice,O=Example) or cn (User:alice)")
 	f.BoolVar(&s.ACLReportOnly, "acl-report-only", false, "allow what the ACLs deny, and write it to the audit log")
+	f.BoolVar(&s.ACLAllowUnnamed, "acl-allow-unnamed", false, "let every principal use a resource that no ACL is about (allow.everyone.if.no.acl.found)")
 	f.StringVar(&w.superUsers, "super-users", "User:admin", "principals that need no ACLs, separated by semicolons (super.users)")
 	f.DurationVar(&s.MaxSession, "sasl-max-session", 0, "how long a SASL login lasts before the client must log in again (connections.max.reauth.ms); 0: no limit")
 	f.StringVar(&s.OAuth.JWKSURL, "oauth-jwks-url", "", "URL of the token issuer's keys; enables OAUTHBEARER and Bearer")

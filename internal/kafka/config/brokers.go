@@ -20,6 +20,7 @@ var brokerTable = []Def{
 	{Name: "background.threads", Type: Int, Default: "10", valid: atLeast(1), Inert: inertThreads, Doc: "Threads for background work."},
 	{Name: "broker.id", Type: Int, ReadOnly: true, Doc: "The node's number (--node-id)."},
 	{Name: "broker.rack", Type: String, ReadOnly: true, Unset: true, Doc: "The node's rack (--rack)."},
+	{Name: "connections.max.reauth.ms", Type: Long, Default: "0", ReadOnly: true, Doc: "How long a SASL login lasts; 0: no limit (--sasl-max-session)."},
 	{Name: "default.replication.factor", Type: Int, Default: "3", valid: between(1, 9),
 		Doc: "Default replication factor; if unset, three or the number of nodes if lower (--default-replication-factor)."},
 	{Name: "delete.topic.enable", Type: Boolean, Default: "true", ReadOnly: true, Doc: "Whether topics can be deleted."},
