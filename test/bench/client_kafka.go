@@ -64,7 +64,7 @@ func connect(ctx context.Context, cfg *config, ps *processes, addrs []string, ce
 		k.maxBatch = int32(cfg.size) + 1024 // with the heads of batch and record
 	}
 	err = ps.until(ctx, "all brokers", limit, func(ctx context.Context) error {
-		m, err := k.adm.BrokerMetadata(ctx)
+		m, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, k.cl) // kadm would repeat its first answer
 		if err == nil && len(m.Brokers) != len(addrs) {
 			err = fmt.Errorf("%d brokers", len(m.Brokers))
 		}

@@ -65,6 +65,9 @@ func startNodes(ctx context.Context, cfg *config, ps *processes, program string,
 		}
 	}
 	for _, addr := range web {
+		if certs != nil {
+			break // they are ready when they enforce the ACLs
+		}
 		if err := ps.until(ctx, "a raftsman node", time.Minute, func(ctx context.Context) error { return answers(ctx, "http://"+addr+"/readyz") }); err != nil {
 			return nil, err
 		}
