@@ -3,6 +3,7 @@ package auth
 import (
 	"net/netip"
 	"slices"
+	"sync"
 )
 
 // Policy is the users, ACLs and quotas at one revision. It is immutable. The zero value has none.
@@ -12,7 +13,7 @@ type Policy struct {
 
 	acls       []ACL // sorted, without duplicates
 	grants     map[string]*grants
-	named      grants // of all principals together
+	named      func() *grants // of all principals together; nil in the zero value
 	unreadable bool
 	decoyKey   []byte
 }
@@ -32,7 +33,14 @@ type entry struct {
 
 // NewPolicy indexes ACLs. It keeps the maps of users and quotas, which must not change any more.
 func NewPolicy(users map[string]User, acls []ACL, quotas map[Entity]Limits) *Policy {
-	p := &Policy{Users: users, Quotas: quotas, grants: make(map[string]*grants), named: *newGrants()}
+	p := &Policy{Users: users, Quotas: quotas, grants: make(map[string]*grants)}
+	p.named = sync.OnceValue(func() *grants {
+		all := newGrants()
+		for _, a := range p.acls {
+			all.add(a)
+		}
+		return all
+	})
 	for _, a := range slices.Compact(slices.SortedFunc(slices.Values(acls), ACL.Compare)) {
 		if a == Unreadable() {
 			p.unreadable = true
@@ -43,7 +51,6 @@ func NewPolicy(users map[string]User, acls []ACL, quotas map[Entity]Limits) *Pol
 			p.grants[a.Principal] = newGrants()
 		}
 		p.grants[a.Principal].add(a)
-		p.named.add(a)
 	}
 	first := ""
 	for name, u := range users {
@@ -94,7 +101,10 @@ func (p *Policy) Allows(principal string, host netip.Addr, op Operation, r Resou
 
 // Names reports whether any ACL is about a resource, for whichever principal or operation.
 func (p *Policy) Names(r Resource) bool {
-	g := &p.named
+	if p.named == nil {
+		return false
+	}
+	g := p.named()
 	return p.unreadable || g.literal[r] != nil || g.literal[Resource{r.Type, Wildcard}] != nil ||
 		slices.ContainsFunc(g.lengths, func(n int) bool { return n <= len(r.Name) && g.prefixed[Resource{r.Type, r.Name[:n]}] != nil })
 }
