@@ -313,6 +313,10 @@ func (s *storm) agreed() string {
 	for group := range s.groups {
 		all := s.replicas(group)
 		for _, g := range all {
+			// raft counts an entry as applied once it is queued for the state machine.
+			if len(s.lists[g.replica].snapshot()) != len(s.lists[all[0].replica].snapshot()) {
+				return fmt.Sprintf("group %d: replicas %d and %d hold different numbers of values", group, all[0].replica, g.replica)
+			}
 			if g.AppliedIndex() != all[0].AppliedIndex() || g.raft.CommitIndex() != g.raft.LastIndex() || g.raft.LastIndex() != all[0].raft.LastIndex() {
 				var states []string
 				for _, g := range all {
