@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -27,6 +28,10 @@ import (
 
 // rolledBackDir keeps the data of the last member that was found to be rolled back.
 const rolledBackDir = "etcd.rolled-back"
+
+// testimonyTimeout allows for a busy witness and several round trips. It delays a start only
+// if a member listens and does not answer.
+const testimonyTimeout = 3 * time.Second
 
 // testimony is what another member knows of this one.
 type testimony struct {
@@ -53,7 +58,7 @@ func (m *Membership) publishStarts(ctx context.Context, cli *clientv3.Client) er
 
 // askOthers returns the testimonies of the members that answer soon.
 func (m *Membership) askOthers(ctx context.Context, r Record) (all []testimony) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, testimonyTimeout)
 	defer cancel()
 	var (
 		asking sync.WaitGroup
