@@ -74,14 +74,14 @@ func Restore(ctx context.Context, client *clientv3.Client, keys Keys, p *Restore
 	for done := 0; done < len(p.Writes); {
 		ops, size := []clientv3.Op{}, 0
 		for _, w := range p.Writes[done:] {
-			if len(ops) == maxTxnOps || len(ops) > 0 && size+len(w.Value) > maxTxnBytes {
+			if len(ops) == maxTxnOps || len(ops) > 0 && size+len(w.stored()) > maxTxnBytes {
 				break
 			}
-			size += len(w.Value) + len(w.Key) + len(keys.base)
+			size += len(w.stored()) + len(w.Key) + len(keys.base)
 			if w.Delete {
 				ops = append(ops, clientv3.OpDelete(keys.base+w.Key))
 			} else {
-				ops = append(ops, clientv3.OpPut(keys.base+w.Key, w.Value))
+				ops = append(ops, clientv3.OpPut(keys.base+w.Key, w.stored()))
 			}
 		}
 		if err := commit(fmt.Sprintf("write keys %d to %d of %d", done+1, done+len(ops), len(p.Writes)), []clientv3.Cmp{unchanged, own}, ops); err != nil {

@@ -2,7 +2,7 @@ package cluster
 
 import (
 	"bytes"
-	"encoding/json"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -30,24 +30,29 @@ type Write struct {
 	Value  string `json:"value,omitempty"`
 	Delete bool   `json:"delete,omitempty"`
 	Was    string `json:"was,omitempty"` // what etcd holds; empty for nothing
+
+	secret string // what is stored if Value is withheld
 }
 
-// MarshalJSON leaves a user's verifiers out.
-func (w Write) MarshalJSON() ([]byte, error) {
-	type plain Write
-	for _, value := range []*string{&w.Value, &w.Was} {
-		if *value != "" && parseKey(w.Key).kind == kindUser {
-			*value = withheld
-		}
+// concealed keeps a user's verifiers out of the fields that are printed.
+func (w Write) concealed() Write {
+	if parseKey(w.Key).kind != kindUser {
+		return w
 	}
-	return json.Marshal(plain(w))
+	if w.Value != "" {
+		w.secret, w.Value = w.Value, withheld
+	}
+	if w.Was != "" {
+		w.Was = withheld
+	}
+	return w
 }
+
+// stored is the value that goes into etcd.
+func (w Write) stored() string { return cmp.Or(w.secret, w.Value) }
 
 // Brief is the value in a few words, for people.
 func (w Write) Brief() string {
-	if parseKey(w.Key).kind == kindUser {
-		return withheld
-	}
 	if parseKey(w.Key).kind != kindAssignment {
 		return w.Value
 	}
@@ -284,7 +289,7 @@ func (r *restorer) diff(wanted map[string][]byte) {
 		if is && bytes.Equal(was.value, value) && was.lease == 0 {
 			continue
 		}
-		r.plan.Writes = append(r.plan.Writes, Write{Key: rel, Value: string(value), Was: string(was.value)})
+		r.plan.Writes = append(r.plan.Writes, Write{Key: rel, Value: string(value), Was: string(was.value)}.concealed())
 	}
 	for rel, it := range r.etcd.items {
 		if _, keep := wanted[rel]; keep || it.lease != 0 || rel == "meta" || rel == "frozen" {
@@ -293,7 +298,7 @@ func (r *restorer) diff(wanted map[string][]byte) {
 		if k := parseKey(rel).kind; k == kindNode || k == kindCandidate || k == kindStatus || k == kindStatusPage {
 			continue // of the living, whatever became of their lease
 		}
-		r.plan.Writes = append(r.plan.Writes, Write{Key: rel, Delete: true, Was: string(it.value)})
+		r.plan.Writes = append(r.plan.Writes, Write{Key: rel, Delete: true, Was: string(it.value)}.concealed())
 	}
 	slices.SortFunc(r.plan.Writes, func(a, b Write) int {
 		if d := writtenAt(a.Key) - writtenAt(b.Key); d != 0 {
