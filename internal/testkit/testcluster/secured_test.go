@@ -108,6 +108,7 @@ func startSecured(t *testing.T) *secured {
 			OAuth: node.OAuth{JWKSURL: keys, Issuer: "issuer", Audience: "raftsman"},
 		}
 		cfg.PprofEnabled, cfg.LogLevel, cfg.Groups.TopicPartitions = true, &s.level, 3
+		cfg.SessionTTL = 30 * time.Second // the tables need node 1 registered, and a new session changes etcd
 		if cfg.NodeID == 1 {
 			cfg.KafkaGatewayAddr = gateway[0]
 		}
