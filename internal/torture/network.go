@@ -198,7 +198,7 @@ func (w *wire) caller(in net.Conn, first *bytes.Buffer) (int32, error) {
 		if node, found := dialerOf(in, pids); found {
 			return node, nil
 		}
-		time.Sleep(10 * time.Millisecond)
+		time.Sleep(10 * time.Millisecond) // dialerOf can miss a socket, and the kernel offers nothing to wait on
 	}
 	return 0, errors.New("no node has the connection's other end")
 }
