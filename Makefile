@@ -163,7 +163,7 @@ bench-peers: build-bench ## raftsman beside JetStream and a Kafka server in memo
 	bin/bench run $(ARGS)
 
 .PHONY: test-bench
-test-bench: build-bench ## tests of the bench: its arithmetic, and a short round of each system
+test-bench: build-bench ## tests of the bench: its arithmetic, and a short round of each system; of Kafka with KAFKA_JARS=DIR
 	cd test/bench && ../failures.sh go test -count=1 -timeout 10m -v ./...
 
 .PHONY: image
