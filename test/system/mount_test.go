@@ -34,7 +34,8 @@ func ownMounts(t *testing.T) bool {
 	}
 	cmd := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.count=1", "-test.v", "-test.timeout", limit.String())
 	cmd.Env = append(os.Environ(), mark+"="+t.Name())
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	cmd.Stdout = t.Output() // under this test's name, not that of a parallel one
+	cmd.Stderr = cmd.Stdout
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Unshareflags: syscall.CLONE_NEWNS}
 	if err := cmd.Run(); err != nil {
 		t.Fatalf("%s with its own mounts: %v", t.Name(), err)

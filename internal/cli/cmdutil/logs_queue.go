@@ -38,7 +38,7 @@ func NewProcessLogger(level, format string) (*slog.Logger, error) {
 	return newLogger(logQueue.Load(), level, format)
 }
 
-// FlushLog prints a line, if one is given, and waits a while for the log to be written.
+// FlushLog ends the log with a line, if one is given, and waits a while for the log to be written.
 func FlushLog(patience time.Duration, words ...any) {
 	q := logQueue.Load()
 	switch {
@@ -46,7 +46,7 @@ func FlushLog(patience time.Duration, words ...any) {
 	case q == nil:
 		fmt.Fprintln(os.Stderr, words...)
 	default:
-		fmt.Fprintln(q, words...)
+		q.End(fmt.Appendln(nil, words...))
 	}
 	if q != nil {
 		q.Flush(patience)

@@ -21,6 +21,7 @@ type Writer struct {
 	bytes   int
 	gap     uint64        // lines dropped since the last one that was queued
 	drained chan struct{} // closed when the goroutine that writes has ended; nil: none runs
+	ended   bool          // the last line is queued
 }
 
 // New returns a Writer that queues up to limit bytes. notice makes the line that stands for
@@ -33,18 +34,35 @@ func New(to io.Writer, limit int, notice func(dropped uint64) []byte) *Writer {
 func (w *Writer) Write(line []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.bytes > 0 && w.bytes+len(line) > w.limit {
+	switch {
+	case w.ended:
+	case w.bytes > 0 && w.bytes+len(line) > w.limit:
 		w.gap++
 		w.dropped.Add(1)
-		return len(line), nil
+	default:
+		w.sendLocked(line)
 	}
+	return len(line), nil
+}
+
+// End queues the line that says why the process ends, even if the queue is full. Later
+// lines are discarded, so that it is the last line of the log.
+func (w *Writer) End(line []byte) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.ended {
+		w.ended = true
+		w.sendLocked(line)
+	}
+}
+
+func (w *Writer) sendLocked(line []byte) {
 	w.closeGapLocked()
 	w.queueLocked(append([]byte(nil), line...))
 	if w.drained == nil {
 		w.drained = make(chan struct{})
 		go w.drain()
 	}
-	return len(line), nil
 }
 
 func (w *Writer) closeGapLocked() {

@@ -39,3 +39,23 @@ func TestClosedReader(t *testing.T) {
 		t.Errorf("%d lines counted as dropped, want 1", w.Dropped())
 	}
 }
+
+func TestEndIsLastAndNeverDropped(t *testing.T) {
+	r, to := io.Pipe()
+	w := New(to, 4, notice)
+	for i := range 3 {
+		fmt.Fprintf(w, "%d\n", i)
+	}
+	w.End([]byte("the cause\n"))
+	go func() {
+		w.Flush(time.Minute)
+		fmt.Fprintln(w, "3")
+		w.End([]byte("a consequence\n"))
+		w.Flush(time.Minute)
+		to.Close()
+	}()
+	got, _ := io.ReadAll(r)
+	if want := "0\n1\n1 dropped\nthe cause\n"; string(got) != want {
+		t.Errorf("read %q, want %q", got, want)
+	}
+}
