@@ -137,10 +137,17 @@ func TestNoElectionWithoutMajority(t *testing.T) {
 // replica that can't be reached it fails soon, and the group takes entries again.
 func TestTransfer(t *testing.T) {
 	t.Parallel()
-	h := startHosts(t, StoreWAL, 3)
+	h := startHosts(t, StoreWAL, 0)
+	h.fs = func(int32) FS { return vfs.NewMem() } // a transfer gives up if a vote's fsync stalls
+	for id := int32(1); id <= 3; id++ {
+		h.start(id)
+	}
 	h.openAll(3)
 	h.propose("1")
 	h.wantAll([]string{"1"}) // a majority may do without the one that takes over
+	for _, g := range h.group {
+		eventually(t, "connections to a majority", func() bool { return !g.unfit() })
+	}
 	from := h.leader()
 	to, third := from%3+1, (from+1)%3+1
 	g, held, released := h.group[from], false, false
