@@ -25,6 +25,10 @@ const newsTimeout = 500 * time.Millisecond
 // answerTimeout is how long a process may take to say who it is.
 const answerTimeout = 2 * time.Second
 
+// slowAnswerTimeout replaces it before a start at a new address, once the old address has
+// accepted a connection. An overloaded process must not be taken for a dead one there.
+const slowAnswerTimeout = 10 * time.Second
+
 // GuardOptions configure a Guard.
 type GuardOptions struct {
 	IDAssigned         bool   // the node has no configured id
@@ -60,7 +64,7 @@ func (d *Guard) RefuseSecond(ctx context.Context) error {
 		v = d.Store.View()
 	}
 	other, known := v.Nodes[d.Dir.ID.NodeID]
-	if !known || d.inPlaceOf(other) || !d.Answers(other) {
+	if !known || d.inPlaceOf(other) || !d.answersWithin(other, slowAnswerTimeout) {
 		return nil
 	}
 	return d.inUse(other)
@@ -111,23 +115,31 @@ func (d *Guard) inUse(other cluster.Node) error {
 
 // Answers asks at a node's HTTP address whether it is that node that serves
 // there: another one may have its address by now.
-func (d *Guard) Answers(other cluster.Node) bool {
+func (d *Guard) Answers(other cluster.Node) bool { return d.answersWithin(other, answerTimeout) }
+
+// answersWithin allows answerTimeout for the connection, and patience for the answer.
+func (d *Guard) answersWithin(other cluster.Node, patience time.Duration) bool {
 	// Once this node's own network is up it can tell an answer of its own: the address of
 	// its former process may lead to it.
 	if d.net != nil || loopback(other.HTTP) && !loopback(other.Peer) {
-		return d.answersPeers(other)
+		return d.answersPeers(other, patience)
 	}
-	return d.answersHTTP(other)
+	return d.answersHTTP(other, patience)
 }
 
-func (d *Guard) answersHTTP(other cluster.Node) bool {
+func (d *Guard) answersHTTP(other cluster.Node, patience time.Duration) bool {
 	open := d.DialHTTP
 	if open == nil {
 		open = dial.TCP(0)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
+	connect := func(ctx context.Context, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+		defer cancel()
+		return open(ctx, addr)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	body, err := adminclient.Once(open).Get(ctx, other.HTTP, "/cluster.json", 16<<20)
+	body, err := adminclient.Once(connect).Get(ctx, other.HTTP, "/cluster.json", 16<<20)
 	if err != nil {
 		return false
 	}
@@ -142,7 +154,7 @@ func (d *Guard) answersHTTP(other cluster.Node) bool {
 
 // answersPeers asks at a node's peer address. It may lead to this process, which has
 // the incarnation of its former one.
-func (d *Guard) answersPeers(other cluster.Node) bool {
+func (d *Guard) answersPeers(other cluster.Node, patience time.Duration) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()
 	conn, err := d.Dial(ctx, other.Peer)
@@ -150,7 +162,7 @@ func (d *Guard) answersPeers(other cluster.Node) bool {
 		return false
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(answerTimeout)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
 		return false
 	}
 	found, life, err := raftnet.Ask(conn, d.Dir.ID)

@@ -60,7 +60,7 @@ func (d *Guard) claim(ctx context.Context, id int32) error {
 		if err != nil {
 			return fmt.Errorf("%w: %w", cluster.ErrUnavailable, err)
 		}
-		if other, known := v.Nodes[id]; known && !d.inPlaceOf(other) && d.answersHTTP(other) {
+		if other, known := v.Nodes[id]; known && !d.inPlaceOf(other) && d.answersHTTP(other, slowAnswerTimeout) {
 			return d.inUse(other)
 		}
 	} else {

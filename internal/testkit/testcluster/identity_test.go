@@ -22,9 +22,12 @@ import (
 
 // second starts another process's node, with a data directory and addresses of its
 // own, and returns why it ends.
-func (c *Cluster) second(t *testing.T, id int32, dir string) error {
+func (c *Cluster) second(t *testing.T, id int32, dir string, change ...func(*node.Config)) error {
 	t.Helper()
 	cfg := c.Member(id).cfg
+	for _, apply := range change {
+		apply(&cfg)
+	}
 	cfg.DataDir, cfg.Registerer = dir, prometheus.NewRegistry()
 	cfg.Listeners = []node.KafkaListener{{Name: "default", Addr: "127.0.0.1:0"}}
 	cfg.PeerAddr, cfg.HTTPAddr = "127.0.0.1:0", "127.0.0.1:0"
@@ -77,6 +80,11 @@ func TestSecondProcess(t *testing.T) {
 	fresh(t, "before", all)
 	before := m.store.View().Nodes
 	for id := int32(1); id <= 3; id++ {
+		// A copy relies on this when etcd is slow or away.
+		testetcd.Eventually(t, "the node to have saved its address", func() bool {
+			view, err := os.ReadFile(filepath.Join(c.dataDir(id), "view.json"))
+			return err == nil && strings.Contains(string(view), c.Member(id).Node.PeerAddr())
+		})
 		for what, dir := range map[string]string{"a new directory": filepath.Join(t.TempDir(), "new"), "a copy": copyDir(t, c.dataDir(id))} {
 			err := c.second(t, id, dir)
 			if err == nil {
@@ -88,13 +96,20 @@ func TestSecondProcess(t *testing.T) {
 			fresh(t, "beside "+what, all)
 		}
 	}
-	testetcd.Eventually(t, "node 1 to have kept where it is", func() bool {
-		view, err := os.ReadFile(filepath.Join(c.dataDir(1), "view.json"))
-		return err == nil && strings.Contains(string(view), c.Member(1).Node.PeerAddr())
+	first := c.Member(1).Node.PeerAddr()
+	slow := testetcd.NewSlow(t, "http://"+c.Member(1).Node.HTTPAddr())
+	slow.Delay(2500*time.Millisecond, 3*time.Second)
+	err := c.second(t, 1, copyDir(t, c.dataDir(1)), func(cfg *node.Config) {
+		cfg.DialHTTP = func(ctx context.Context, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", strings.TrimPrefix(slow.URL(), "http://"))
+		}
 	})
+	if err == nil || !strings.Contains(err.Error(), "is in use by a live process at "+first) {
+		t.Errorf("a copy of a node that answers slowly: %v", err)
+	}
 	c.Etcd.Cut()
-	err := c.second(t, 1, copyDir(t, c.dataDir(1)))
-	if first := c.Member(1).Node.PeerAddr(); err == nil || !strings.Contains(err.Error(), "is in use by a live process at "+first) {
+	err = c.second(t, 1, copyDir(t, c.dataDir(1)))
+	if err == nil || !strings.Contains(err.Error(), "is in use by a live process at "+first) {
 		t.Errorf("a copy without etcd: %v", err)
 	}
 	c.Etcd.Mend(t)
