@@ -19,17 +19,22 @@ var _ kafka.Groups = (*Broker)(nil)
 
 // GroupCoordinator implements kafka.Groups.
 func (b *Broker) GroupCoordinator(ctx context.Context, name string) (int32, error) {
+	return b.findCoordinator(ctx, b.Groups.Topic, name)
+}
+
+// findCoordinator returns the live leader of the partition of an internal topic that has a name.
+func (b *Broker) findCoordinator(ctx context.Context, topic *coordinator.Topic, name string) (int32, error) {
 	retry := time.NewTicker(awaitPause)
 	defer retry.Stop()
 	for {
 		changed := b.Changes.Wait()
 		v := b.Store.View()
-		if t, ok := v.Topics[coordinator.OffsetsTopic]; !ok {
-			b.Groups.EnsureTopic()
+		if t, ok := v.Topics[topic.Name]; !ok {
+			topic.Ensure()
 			if !b.Store.Connected() {
-				return 0, kafka.Errorf(kerr.CoordinatorNotAvailable, "%s does not exist yet, and etcd is unreachable", coordinator.OffsetsTopic)
+				return 0, kafka.Errorf(kerr.CoordinatorNotAvailable, "%s does not exist yet, and etcd is unreachable", topic.Name)
 			}
-		} else if l, alive := b.Leader(v, coordinator.OffsetsTopic, peers.PartitionID{TopicID: t.ID, Index: group.Coordinates(name, t.Partitions)}); alive {
+		} else if l, alive := b.Leader(v, topic.Name, peers.PartitionID{TopicID: t.ID, Index: group.Coordinates(name, t.Partitions)}); alive {
 			// A client that has lost its coordinator comes before the loss is noticed.
 			if l.Node == b.NodeID() || b.Monitor.OnlyOthersReach(l.Node) || b.Liveness.Answer(ctx, map[int32]bool{l.Node: true}, make(map[int32]bool)) {
 				return l.Node, nil
@@ -39,7 +44,7 @@ func (b *Broker) GroupCoordinator(ctx context.Context, name string) (int32, erro
 		case <-changed:
 		case <-retry.C:
 		case <-ctx.Done():
-			return 0, kafka.Errorf(kerr.CoordinatorNotAvailable, "%s", b.Groups.WhyUnavailable())
+			return 0, kafka.Errorf(kerr.CoordinatorNotAvailable, "%s", topic.WhyUnavailable())
 		}
 	}
 }
@@ -54,7 +59,11 @@ func (b *Broker) Coordinate(name string, c kafka.GroupClient, req kmsg.Request, 
 	}
 	index := group.Coordinates(name, t.Partitions)
 	if co := b.Groups.Of(index); co != nil {
-		if commit, ok := req.(*kmsg.OffsetCommitRequest); ok && b.Store.Connected() { // else the view may be old
+		commit, _ := req.(*kmsg.OffsetCommitRequest)
+		if inTransaction, ok := req.(group.TxnCommit); ok {
+			commit = inTransaction.OffsetCommitRequest
+		}
+		if commit != nil && b.Store.Connected() { // else the view may be old
 			b.Groups.Identify(v, commit)
 		}
 		co.Do(group.Client(c), req, done)

@@ -19,6 +19,7 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/nodehealth"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/transactions"
 )
 
 // Broker is the node as its Kafka server sees it.
@@ -38,16 +39,17 @@ type Options struct {
 	DataDir   string
 	Listeners []kafka.Listener
 
-	Store       *cluster.Store
-	Peers       *peers.Directory
-	Leaders     *peers.Leaders
-	Liveness    *peers.Liveness
-	Changes     *peers.Notifier
-	Replicas    *replica.Manager
-	Monitor     *nodehealth.Monitor
-	Groups      *coordinator.Manager
-	ProducerIDs *producerid.Allocator
-	Logger      *slog.Logger
+	Store        *cluster.Store
+	Peers        *peers.Directory
+	Leaders      *peers.Leaders
+	Liveness     *peers.Liveness
+	Changes      *peers.Notifier
+	Replicas     *replica.Manager
+	Monitor      *nodehealth.Monitor
+	Groups       *coordinator.Manager
+	Transactions *transactions.Manager
+	ProducerIDs  *producerid.Allocator
+	Logger       *slog.Logger
 }
 
 // New starts nothing.
@@ -385,7 +387,7 @@ func (b *Broker) Partition(topic string, index int32) (kafka.Partition, error) {
 	id := peers.PartitionID{TopicID: t.ID, Index: index}
 	p, ok := b.Replicas.Get(id)
 	if !ok && b.Replicas.Opening(id) {
-		return openingPartition{b, id}, nil
+		return openingPartition{b, id, topic}, nil
 	}
 	if !ok || b.Monitor.Stalled() && b.ledElsewhere(id) {
 		return nil, kerr.NotLeaderForPartition

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/replica/nodehealth"
 	"github.com/raftsman/raftsman/internal/replica/partition"
@@ -25,7 +26,8 @@ type localPartition struct {
 var _ kafka.Partition = localPartition{}
 
 // Append implements kafka.Partition.
-func (l localPartition) Append(batch []byte, acks int16, done func(kafka.AppendResult)) {
+func (l localPartition) Append(batch []byte, acks int16, number int64, done func(kafka.AppendResult)) {
+	w := writeOf(batch, acks, number)
 	if l.disk.Full() {
 		done(kafka.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: nodehealth.ErrDiskFull})
 		return
@@ -33,7 +35,7 @@ func (l localPartition) Append(batch []byte, acks int16, done func(kafka.AppendR
 	refused := func(r partition.AppendResult) func(bool) {
 		return func(here bool) {
 			if here && errors.Is(r.Err, partition.ErrNotTaken) {
-				l.take(batch, acks, done)
+				l.take(w, done)
 				return
 			}
 			done(appended(r))
@@ -42,7 +44,7 @@ func (l localPartition) Append(batch []byte, acks int16, done func(kafka.AppendR
 	if l.redirects.join(l.id, refused(partition.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: partition.ErrNotTaken})) {
 		return
 	}
-	l.append(batch, acks, func(r partition.AppendResult) {
+	l.p.Store(w, func(r partition.AppendResult) {
 		if errors.Is(r.Err, partition.ErrNotLeader) {
 			l.redirects.answer(l.id, refused(r))
 			return
@@ -52,17 +54,21 @@ func (l localPartition) Append(batch []byte, acks int16, done func(kafka.AppendR
 }
 
 // take is Append for a batch that has waited in redirects, and whose turn it is.
-func (l localPartition) take(batch []byte, acks int16, done func(kafka.AppendResult)) {
-	l.append(batch, acks, func(r partition.AppendResult) { done(appended(r)) })
+func (l localPartition) take(w partition.Write, done func(kafka.AppendResult)) {
+	l.p.Store(w, func(r partition.AppendResult) { done(appended(r)) })
 }
 
-func (l localPartition) append(batch []byte, acks int16, done func(partition.AppendResult)) {
-	if acks == kafka.AcksAll {
-		l.p.AppendAll(batch, done)
-	} else {
-		l.p.Append(batch, done)
-	}
+func writeOf(batch []byte, acks int16, number int64) partition.Write {
+	return partition.Write{Batch: batch, Number: number, All: acks == kafka.AcksAll}
 }
+
+// Identity implements kafka.Partition.
+func (l localPartition) Identity() txn.Partition {
+	return txn.Partition{Topic: l.p.Topic(), TopicID: l.id.TopicID, Index: l.id.Index}
+}
+
+// OpenNumber implements kafka.Partition.
+func (l localPartition) OpenNumber(p txn.Producer) int64 { return l.p.OpenNumber(p.ID, p.Epoch) }
 
 func appended(r partition.AppendResult) kafka.AppendResult {
 	return kafka.AppendResult{BaseOffset: r.BaseOffset, LogStart: r.LogStart, AppendTime: r.AppendTime, Logged: r.Logged,
@@ -70,19 +76,31 @@ func appended(r partition.AppendResult) kafka.AppendResult {
 }
 
 // Read implements kafka.Partition.
-func (l localPartition) Read(offset int64, maxBytes int, minOne bool) (kafka.Data, kafka.Offsets, error) {
-	data, o, err := l.p.Read(offset, maxBytes, minOne)
-	if err != nil {
-		return nil, kafkaOffsets(o), kafkaError(err)
+func (l localPartition) Read(r kafka.Reading) (kafka.Data, kafka.Offsets, error) {
+	if r.Follower && (l.follows == nil || !l.follows.closely(l.id)) {
+		o, _ := l.p.Offsets()
+		return nil, kafka.Offsets(o), kerr.NotLeaderForPartition
 	}
-	l.p.CountRead(data.Len())
-	return &data, kafkaOffsets(o), nil
+	got, err := l.p.Fetch(partition.Fetch(r))
+	if err != nil {
+		return nil, kafka.Offsets(got.Offsets), kafkaError(err)
+	}
+	l.p.CountRead(got.Data.Len())
+	return &fetched{got.Data, got.Aborted}, kafka.Offsets(got.Offsets), nil
 }
+
+// fetched implements kafka.Data.
+type fetched struct {
+	seglog.Data
+	aborted []seglog.Aborted
+}
+
+func (f *fetched) Aborted() []seglog.Aborted { return f.aborted }
 
 // Offsets implements kafka.Partition.
 func (l localPartition) Offsets() (kafka.Offsets, bool) {
 	o, leading := l.p.Offsets()
-	return kafkaOffsets(o), leading
+	return kafka.Offsets(o), leading
 }
 
 // Unsettled implements kafka.Partition.
@@ -97,23 +115,9 @@ func (l localPartition) Unsettled(epoch int32) bool {
 	return here || !elsewhere
 }
 
-// ReadFollower implements kafka.Partition.
-func (l localPartition) ReadFollower(offset int64, maxBytes int, minOne bool) (kafka.Data, kafka.Offsets, error) {
-	if l.follows == nil || !l.follows.closely(l.id) {
-		o, _ := l.p.Offsets()
-		return nil, kafkaOffsets(o), kerr.NotLeaderForPartition
-	}
-	data, o, err := l.p.ReadFollower(offset, maxBytes, minOne)
-	if err != nil {
-		return nil, kafkaOffsets(o), kafkaError(err)
-	}
-	l.p.CountRead(data.Len())
-	return &data, kafkaOffsets(o), nil
-}
-
 // Watch implements kafka.Partition.
 func (l localPartition) Watch(w kafka.Watcher, seen kafka.Offsets, leading bool) {
-	l.p.Watch(w, partition.Offsets{Start: seen.Start, HighWatermark: seen.HighWatermark, Epoch: seen.Epoch}, leading)
+	l.p.Watch(w, partition.Offsets(seen), leading)
 }
 
 // Unwatch implements kafka.Partition.
@@ -160,10 +164,6 @@ func recordErrors(err error) (all []kafka.RecordError) {
 	return all
 }
 
-func kafkaOffsets(o partition.Offsets) kafka.Offsets {
-	return kafka.Offsets{Start: o.Start, HighWatermark: o.HighWatermark, LastStable: o.HighWatermark, Epoch: o.Epoch}
-}
-
 // kafkaError gives an error of the partition its Kafka code, and keeps its text.
 func kafkaError(err error) error {
 	if err == nil {
@@ -187,6 +187,9 @@ func kafkaError(err error) error {
 		{partition.ErrTooFewInSync, kerr.NotEnoughReplicas},
 		{partition.ErrTooFewCopies, kerr.NotEnoughReplicasAfterAppend},
 		{partition.ErrProducerEpoch, kerr.InvalidProducerEpoch},
+		{partition.ErrTransactionOver, kerr.TransactionAbortable},
+		{partition.ErrEarlierTransaction, kerr.TransactionAbortable},
+		{partition.ErrInTransaction, kerr.InvalidTxnState},
 		{partition.ErrTooLarge, kerr.MessageTooLarge},
 		{partition.ErrInvalidRecord, kerr.InvalidRecord},
 		{partition.ErrPolicy, kerr.PolicyViolation},

@@ -6,14 +6,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/kafka"
 )
 
 // openingPartition is a replica that is being opened. Its group may have elected it
 // by now, and the other nodes may send clients here.
 type openingPartition struct {
-	b  *Broker
-	id peers.PartitionID
+	b     *Broker
+	id    peers.PartitionID
+	topic string
 }
 
 var _ kafka.Partition = openingPartition{}
@@ -22,10 +24,10 @@ var _ kafka.Partition = openingPartition{}
 func (o openingPartition) Unsettled(int32) bool { return o.b.Replicas.Opening(o.id) }
 
 // Append implements kafka.Partition.
-func (o openingPartition) Append(batch []byte, acks int16, done func(kafka.AppendResult)) {
+func (o openingPartition) Append(batch []byte, acks int16, number int64, done func(kafka.AppendResult)) {
 	o.b.redirects.answer(o.id, func(here bool) {
 		if p, ok := o.b.Replicas.Get(o.id); here && ok {
-			o.b.local(p, o.id).take(batch, acks, done)
+			o.b.local(p, o.id).take(writeOf(batch, acks, number), done)
 			return
 		}
 		done(kafka.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: kerr.NotLeaderForPartition})
@@ -38,15 +40,18 @@ func (o openingPartition) Offsets() (kafka.Offsets, bool) {
 }
 
 // Read implements kafka.Partition.
-func (o openingPartition) Read(int64, int, bool) (kafka.Data, kafka.Offsets, error) {
+func (o openingPartition) Read(kafka.Reading) (kafka.Data, kafka.Offsets, error) {
 	none, _ := o.Offsets()
 	return nil, none, kerr.NotLeaderForPartition
 }
 
-// ReadFollower implements kafka.Partition.
-func (o openingPartition) ReadFollower(offset int64, maxBytes int, minOne bool) (kafka.Data, kafka.Offsets, error) {
-	return o.Read(offset, maxBytes, minOne)
+// Identity implements kafka.Partition.
+func (o openingPartition) Identity() txn.Partition {
+	return txn.Partition{Topic: o.topic, TopicID: o.id.TopicID, Index: o.id.Index}
 }
+
+// OpenNumber implements kafka.Partition.
+func (openingPartition) OpenNumber(txn.Producer) int64 { return 0 }
 
 // Watch implements kafka.Partition: Backend.TopicsChanged tells when the replica can
 // be found.

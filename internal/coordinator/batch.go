@@ -7,13 +7,19 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
-// encodeBatch makes one batch of records that were written at a time, in ms.
-func encodeBatch(records []group.Record, ms int64) []byte {
+// encodeBatch makes one batch of records that were written at a time, in ms. txn may be nil.
+func encodeBatch(records []group.Record, ms int64, txn *group.Transaction) []byte {
 	var b seglog.Builder
 	for _, r := range records {
 		b.Add(ms, r.Key, r.Value)
 	}
-	return b.Batch()
+	if txn == nil {
+		return b.Batch()
+	}
+	b.Producer = &seglog.Sequence{ID: txn.ProducerID, Epoch: txn.Epoch, First: -1}
+	batch := b.Batch()
+	batch.SetTransactional()
+	return batch
 }
 
 // recordMax is the most that a record takes.

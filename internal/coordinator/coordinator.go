@@ -42,6 +42,7 @@ type Coordinator struct {
 	state    state
 	waiting  int // requests that are not answered
 	calls    []*call
+	markings []*marking
 	removed  []group.DeletedTopic
 	groups   group.Config
 	altered  bool // groups is news to the machine
@@ -195,7 +196,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		m, err := c.load(ctx)
 		switch {
-		case errors.Is(err, errTermOver) || ctx.Err() != nil:
+		case errors.Is(err, ErrTermOver) || ctx.Err() != nil:
 			return
 		case err != nil:
 			c.log.Error("cannot load the groups of a partition, retrying", "err", err)
@@ -220,9 +221,12 @@ func (c *Coordinator) enter(s state) {
 	c.mu.Lock()
 	c.opts.Metrics.enter(c.state, s)
 	c.state = s
-	calls := c.calls
-	c.calls = nil
+	calls, markings := c.calls, c.markings
+	c.calls, c.markings = nil, nil
 	c.mu.Unlock()
+	for _, x := range markings {
+		x.done(kerr.NotLeaderForPartition)
+	}
 	for _, x := range calls {
 		c.answer(x, nil, kerr.NotCoordinator)
 	}

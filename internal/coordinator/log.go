@@ -4,9 +4,10 @@ import (
 	"slices"
 
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
-// Log is a replica of a partition of __consumer_offsets.
+// Log is a replica of a partition of a coordinator's topic.
 type Log interface {
 	// Serves says whether the replica leads in a term and has applied all of
 	// earlier ones; then its offsets are those of the log.
@@ -17,11 +18,11 @@ type Log interface {
 	// Read returns whole batches, back to back, from the one that holds offset on,
 	// about maxBytes of them and at least one. The caller owns the bytes.
 	Read(offset int64, maxBytes int) ([]byte, error)
-	// Append stores a batch if it is committed in the given term. It never
-	// blocks, and calls done once, on any goroutine, with nil when the batch is
-	// committed. Errors: partition's.
-	Append(term uint64, batch []byte, done func(error))
-	// MaxBatch is the size of the largest batch that Append takes for now.
+	// Store is partition.Partition.Store. A coordinator gives it its term.
+	Store(w partition.Write, done func(partition.AppendResult))
+	// Outcomes is partition.Partition.Outcomes.
+	Outcomes() (open []partition.OpenTransaction, aborted []seglog.Aborted, err error)
+	// MaxBatch is the size of the largest batch that Store takes for now.
 	MaxBatch() int
 	// Verify returns nil once a majority has confirmed that the replica has led in
 	// a term from before the call on.
@@ -49,8 +50,10 @@ func (r partitionLog) Read(offset int64, maxBytes int) ([]byte, error) {
 	return slices.Concat(data.Bytes()...), nil
 }
 
-func (r partitionLog) Append(term uint64, batch []byte, done func(error)) {
-	r.p.AppendIn(term, batch, func(res partition.AppendResult) { done(res.Err) })
+func (r partitionLog) Store(w partition.Write, done func(partition.AppendResult)) { r.p.Store(w, done) }
+
+func (r partitionLog) Outcomes() ([]partition.OpenTransaction, []seglog.Aborted, error) {
+	return r.p.Outcomes()
 }
 
 func (r partitionLog) MaxBatch() int { return r.p.MaxBatch() }

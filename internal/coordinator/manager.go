@@ -24,8 +24,9 @@ const OffsetsTopic = "__consumer_offsets"
 // node leads, for as long as a term lasts.
 type Manager struct {
 	ManagerOptions
+	Topic   *Topic
 	metrics *Metrics
-	wg      sync.WaitGroup // run, coordinators, the topic's creation
+	wg      sync.WaitGroup // run and the coordinators
 
 	// The configuration, as of these revisions of the keys that alter it. run's alone.
 	config    group.Config
@@ -36,9 +37,6 @@ type Manager struct {
 	stop     context.CancelFunc // of run
 	held     map[int32]*heldGroups
 	handoffs map[int32][]handoff // for coordinators that have not begun
-	creating bool
-	uncreate context.CancelFunc // of the topic's creation
-	failed   error              // why the topic could not be created
 
 	recreated atomic.Pointer[recreated]
 }
@@ -78,6 +76,7 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 		return nil, err
 	}
 	g := &Manager{ManagerOptions: opts, metrics: metrics, held: make(map[int32]*heldGroups), handoffs: make(map[int32][]handoff), revisions: [2]int64{-1}}
+	g.Topic = NewTopic(OffsetsTopic, opts.CreateTopic, opts.Changes)
 	opts.Host.Net().Handle(peers.KindSessions, g.importSessions)
 	return g, nil
 }
@@ -130,13 +129,7 @@ func (g *Manager) configure(v *cluster.View) {
 
 // follow starts and ends coordinators as leaderships come and go.
 func (g *Manager) follow(ctx context.Context, v *cluster.View) {
-	t := v.Topics[OffsetsTopic]
-	leads := make(map[int32]*partition.Partition)
-	for i := range t.Partitions {
-		if p, ok := g.Replicas.Get(peers.PartitionID{TopicID: t.ID, Index: i}); ok && p.Group().Status().Leading {
-			leads[i] = p
-		}
-	}
+	leads := Led(v.Topics[OffsetsTopic], g.Replicas)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closed {
@@ -211,9 +204,7 @@ func (g *Manager) Close() {
 	if g.stop != nil {
 		g.stop()
 	}
-	if g.uncreate != nil {
-		g.uncreate()
-	}
 	g.mu.Unlock()
+	g.Topic.Close()
 	g.wg.Wait()
 }

@@ -39,9 +39,11 @@ type term struct {
 
 // flight is a batch on its way.
 type flight struct {
-	writes []*group.Write
-	landed bool // under Coordinator.mu
-	err    error
+	writes  []*group.Write
+	marking *marking // instead of writes, until it is answered
+	ended   partition.Ending
+	landed  bool // under Coordinator.mu
+	err     error
 }
 
 func newTerm(c *Coordinator, m *group.Machine) *term { return &term{c: c, m: m} }
@@ -91,7 +93,8 @@ func (t *term) round() {
 	flights := c.flights[:landed:landed]
 	c.flights = c.flights[landed:]
 	calls, removed, verified := c.calls, t.removedLocked(), c.verified
-	c.calls, c.verified = nil, nil
+	markings := c.markings
+	c.calls, c.verified, c.markings = nil, nil, nil
 	altered, groups, bequests := c.altered, c.groups, c.bequests
 	c.altered, c.bequests = false, nil
 	c.mu.Unlock()
@@ -102,7 +105,15 @@ func (t *term) round() {
 	}
 	for _, f := range flights {
 		if t.land(f); t.failed {
+			refuseMarkers(flights)
 			break
+		}
+	}
+	for _, x := range markings {
+		if t.failed {
+			x.done(kerr.NotLeaderForPartition)
+		} else {
+			t.send(&flight{marking: x}, partition.Write{Marker: &x.marker})
 		}
 	}
 	t.conclude(verified)
@@ -175,7 +186,11 @@ func (c *Coordinator) flying() int {
 // of a batch makes room.
 func (t *term) flush() {
 	most := min(maxBatchBytes, t.c.opts.Log.MaxBatch())
-	for len(t.writes) > 0 && t.c.flying() < maxFlights {
+	for len(t.writes) > 0 {
+		txn := t.writes[0].Transaction
+		if txn == nil && t.c.flying() >= maxFlights { // a transaction's batch is shared by nobody
+			break
+		}
 		n, size := 0, seglog.BatchHeaderLen
 		var records []group.Record
 		for n < len(t.writes) {
@@ -183,14 +198,18 @@ func (t *term) flush() {
 			for _, r := range t.writes[n].Records {
 				more += recordMax(r)
 			}
-			if n > 0 && size+more > most {
+			if n > 0 && (size+more > most || txn != nil || t.writes[n].Transaction != nil) {
 				break
 			}
 			size += more
 			records = append(records, t.writes[n].Records...)
 			n++
 		}
-		t.send(&flight{writes: t.writes[:n:n]}, encodeBatch(records, t.now.UnixMilli()))
+		w := partition.Write{Batch: encodeBatch(records, t.now.UnixMilli(), txn)}
+		if txn != nil {
+			w.Number = txn.Number
+		}
+		t.send(&flight{writes: t.writes[:n:n]}, w)
 		t.writes = t.writes[n:]
 	}
 	if len(t.writes) == 0 {
@@ -201,14 +220,15 @@ func (t *term) flush() {
 	}
 }
 
-func (t *term) send(f *flight, batch []byte) {
+func (t *term) send(f *flight, w partition.Write) {
 	c := t.c
 	c.mu.Lock()
 	c.flights = append(c.flights, f)
 	c.mu.Unlock()
-	c.opts.Log.Append(c.opts.Term, batch, func(err error) {
+	w.Term = c.opts.Term
+	c.opts.Log.Store(w, func(r partition.AppendResult) {
 		c.mu.Lock()
-		f.landed, f.err = true, err
+		f.landed, f.err, f.ended = true, r.Err, r.Ended
 		head := len(c.flights) > 0 && c.flights[0] == f
 		c.mu.Unlock()
 		if head {
@@ -221,6 +241,10 @@ func (t *term) send(f *flight, batch []byte) {
 func (t *term) land(f *flight) {
 	if f.err != nil && !refused(f.err) {
 		t.failed = true // nobody knows, or the term is over
+		return
+	}
+	if f.marking != nil {
+		t.landMarker(f)
 		return
 	}
 	err := f.err
@@ -258,14 +282,19 @@ func (t *term) tooLarge(writes []*group.Write) {
 // refused says whether a batch is known not to be in the log, though the replica
 // may go on leading.
 func refused(err error) bool {
-	return errors.Is(err, partition.ErrTooLarge) || errors.Is(err, partition.ErrBusy)
+	return errors.Is(err, partition.ErrTooLarge) || errors.Is(err, partition.ErrBusy) || partition.OutOfTransaction(err)
 }
 
 // refusal is what Kafka's clients are told: its errors of an append are turned
 // into those of a coordinator.
 func refusal(err error) error {
-	if errors.Is(err, partition.ErrTooLarge) {
+	switch {
+	case errors.Is(err, partition.ErrTooLarge):
 		return kerr.MessageTooLarge
+	case errors.Is(err, partition.ErrProducerEpoch):
+		return kerr.InvalidProducerEpoch
+	case partition.OutOfTransaction(err):
+		return kerr.TransactionAbortable
 	}
 	return kerr.CoordinatorNotAvailable
 }
@@ -303,6 +332,8 @@ func (t *term) resign() {
 	t.wg.Wait()
 	t.reads.refuse(c)
 	c.mu.Lock()
+	flights := c.flights
 	c.flights, c.verified = nil, nil
 	c.mu.Unlock()
+	refuseMarkers(flights)
 }

@@ -26,6 +26,9 @@ const (
 	Integrity = 2
 	// Security has users, ACLs and quotas in etcd, and TLS between nodes.
 	Security = 3
+	// Transactions has entries and manifests with transactions, and the records and
+	// configurations of KIP-848 groups.
+	Transactions = 4
 )
 
 // Node is a node as its level is judged.

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // Produce (key 0), versions 0-13
@@ -23,7 +25,7 @@ import (
 //	8    error message in the response
 //	9    flexible
 //	10   the current leader with NOT_LEADER_OR_FOLLOWER (KIP-951)
-//	12   may add partitions to a transaction (KIP-890): there are none here
+//	12   adds partitions to the transaction (KIP-890): 00_produce_transaction.go
 //	13   topic ids
 //
 // Each partition carries one batch, which is handed to Partition.Append; the
@@ -52,10 +54,9 @@ const (
 	batchAttributesAt = 21
 	batchHeader       = 61
 
-	codecMask     = 0x07
-	codecZstd     = 4
-	transactional = 0x10
-	control       = 0x20
+	codecMask = 0x07
+	codecZstd = 4
+	control   = 0x20
 )
 
 // keptWhole: a batch that is a smaller share of its request than one in so many gets
@@ -64,15 +65,14 @@ const (
 const keptWhole = 64
 
 var (
-	errOldProduce    = Errorf(kerr.UnsupportedVersion, "produce below version 3 is not supported: message formats before magic 2")
-	errTransactional = Errorf(kerr.TransactionalIDAuthorizationFailed, "transactions are not supported")
-	errNoBatch       = Errorf(kerr.InvalidRecord, "a partition must have one record batch, this one has none")
-	errBatches       = Errorf(kerr.InvalidRecord, "a partition must have exactly one record batch, this one has more")
-	errBaseOffset    = Errorf(kerr.InvalidRecord, "the base offset of a record batch must be 0: the broker gives offsets")
-	errControl       = Errorf(kerr.InvalidRecord, "clients must not write control records")
-	errTxnBatch      = Errorf(kerr.InvalidTxnState, "transactional batch outside of a transaction")
-	errZstd          = Errorf(kerr.UnsupportedCompressionType, "zstd needs produce version 7")
-	errTruncBatch    = Errorf(kerr.CorruptMessage, "record batch is truncated")
+	errOldProduce = Errorf(kerr.UnsupportedVersion, "produce below version 3 is not supported: message formats before magic 2")
+	errNoBatch    = Errorf(kerr.InvalidRecord, "a partition must have one record batch, this one has none")
+	errBatches    = Errorf(kerr.InvalidRecord, "a partition must have exactly one record batch, this one has more")
+	errBaseOffset = Errorf(kerr.InvalidRecord, "the base offset of a record batch must be 0: the broker gives offsets")
+	errControl    = Errorf(kerr.InvalidRecord, "clients must not write control records")
+	errTxnBatch   = Errorf(kerr.InvalidTxnState, "a transactional batch needs a transactional id in its request")
+	errZstd       = Errorf(kerr.UnsupportedCompressionType, "zstd needs produce version 7")
+	errTruncBatch = Errorf(kerr.CorruptMessage, "record batch is truncated")
 )
 
 // produceOp is a Produce request under way.
@@ -95,7 +95,7 @@ type producePart struct {
 	res   AppendResult
 }
 
-func (s *Server) produce(_ context.Context, x *exchange, req *kmsg.ProduceRequest) {
+func (s *Server) produce(ctx context.Context, x *exchange, req *kmsg.ProduceRequest) {
 	n := 0
 	for i := range req.Topics {
 		n += len(req.Topics[i].Partitions)
@@ -107,6 +107,7 @@ func (s *Server) produce(_ context.Context, x *exchange, req *kmsg.ProduceReques
 	refused := op.refusal()
 	x.produce.Store(op)
 	i := 0
+	var checked []checkedBatch // of a transactional request
 	for ti := range req.Topics {
 		t := &req.Topics[ti]
 		info, err := s.produceTopic(x.version, t)
@@ -124,10 +125,16 @@ func (s *Server) produce(_ context.Context, x *exchange, req *kmsg.ProduceReques
 			op.mu.Lock()
 			op.parts[i].topic = info.Name
 			op.mu.Unlock()
-			op.start(i, &info, err, &t.Partitions[pi])
+			p := &t.Partitions[pi]
+			if part := op.check(i, &info, err, p); part != nil && req.TransactionID != nil {
+				checked = append(checked, checkedBatch{index: i, part: part, records: p.Records})
+			} else if part != nil {
+				op.append(i, part, p.Records, 0)
+			}
 			i++
 		}
 	}
+	op.enlist(ctx, checked)
 	op.arm()
 	op.settle(-1, AppendResult{}) // the one in left that kept the answer back
 }
@@ -137,10 +144,10 @@ func (op *produceOp) refusal() error {
 	switch {
 	case op.x.version < 3:
 		return errOldProduce
-	case op.req.TransactionID != nil:
-		return cmp.Or(op.x.transaction(*op.req.TransactionID), errTransactional)
 	case op.req.Acks < -1 || op.req.Acks > 1:
 		return kerr.InvalidRequiredAcks
+	case op.req.TransactionID != nil:
+		return op.x.transactional(*op.req.TransactionID)
 	}
 	return nil
 }
@@ -168,8 +175,8 @@ func writable(info TopicInfo) (TopicInfo, error) {
 	return info, nil
 }
 
-// start hands one partition's batch over, or settles it with an error.
-func (op *produceOp) start(i int, info *TopicInfo, err error, p *kmsg.ProduceRequestTopicPartition) {
+// check returns the partition for a batch, or settles the batch with an error.
+func (op *produceOp) check(i int, info *TopicInfo, err error, p *kmsg.ProduceRequestTopicPartition) Partition {
 	var part Partition
 	if err == nil {
 		part, err = op.s.partition(info.Name, p.Partition)
@@ -181,19 +188,26 @@ func (op *produceOp) start(i int, info *TopicInfo, err error, p *kmsg.ProduceReq
 		}
 		err = checkBatch(p.Records, op.x.version, limit)
 	}
+	if err == nil && op.req.TransactionID == nil && seglog.Batch(p.Records).Transactional() {
+		err = errTxnBatch
+	}
 	if err != nil {
 		op.settle(i, AppendResult{Err: err})
-		return
+		return nil
 	}
 	op.trace.begin(i, info.Name, p)
 	if len(p.Records) < op.x.size/keptWhole {
 		p.Records = bytes.Clone(p.Records)
 	}
+	return part
+}
+
+func (op *produceOp) append(i int, part Partition, batch []byte, number int64) {
 	// The batch aliases the request until it is committed or refused, also when
 	// the client no longer waits.
 	l := op.x.lease
 	l.hold()
-	part.Append(p.Records, op.req.Acks, func(res AppendResult) {
+	part.Append(batch, op.req.Acks, number, func(res AppendResult) {
 		op.settle(i, res)
 		l.drop()
 	})
@@ -230,8 +244,6 @@ func checkBatch(b []byte, version int16, limit int) error {
 		return errZstd
 	case attributes&control != 0:
 		return errControl
-	case attributes&transactional != 0:
-		return errTxnBatch
 	}
 	return nil
 }
@@ -263,15 +275,15 @@ func (op *produceOp) settle(i int, res AppendResult) {
 
 // arm starts the request's timeout, unless there is nothing to wait for.
 func (op *produceOp) arm() {
-	timeout := millis(op.req.TimeoutMillis)
-	if timeout == 0 {
-		timeout = op.s.opts.Limits.ProduceTimeout
-	}
 	op.mu.Lock()
 	if op.left > 1 {
-		op.timer = time.AfterFunc(timeout, op.expire)
+		op.timer = time.AfterFunc(op.timeout(), op.expire)
 	}
 	op.mu.Unlock()
+}
+
+func (op *produceOp) timeout() time.Duration {
+	return cmp.Or(millis(op.req.TimeoutMillis), op.s.opts.Limits.ProduceTimeout)
 }
 
 func (op *produceOp) expire() {
@@ -339,7 +351,7 @@ func (op *produceOp) encode(e *encoder) {
 
 func (op *produceOp) encodePartition(e *encoder, hints *hints, index int32, p *producePart) {
 	v, res := op.x.version, p.res
-	code := codeOf(res.Err)
+	code := op.x.txnCode(codeOf(res.Err))
 	if res.Err != nil {
 		res.BaseOffset, res.AppendTime, res.LogStart = -1, -1, -1
 	}

@@ -233,7 +233,7 @@ func (op *fetchOp) readAll(maxBytes int, minOne bool) (total int, urgent bool) {
 			urgent = urgent || !unknownTopic(codeOf(p.refused))
 			continue
 		}
-		if p.still() {
+		if p.still() && p.committed == (op.req.IsolationLevel == readCommitted) {
 			continue
 		}
 		if p.held {

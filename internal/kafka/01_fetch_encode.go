@@ -1,5 +1,7 @@
 package kafka
 
+import "github.com/raftsman/raftsman/internal/storage/seglog"
+
 // encode writes the response's body without the records, and says where they
 // belong. The data is the response's from now on. Partitions of a topic that
 // follow each other share an entry of the topic, as in Kafka.
@@ -66,11 +68,7 @@ func (op *fetchOp) encodePartition(e *encoder, p *fetchPart) {
 		e.i64(o.Start)
 	}
 	if v >= 4 {
-		aborted := -1 // null
-		if op.req.IsolationLevel == 1 {
-			aborted = 0
-		}
-		e.count(aborted)
+		op.encodeAborted(e, p)
 	}
 	if v >= 11 {
 		if p.topic.denied != nil {
@@ -83,6 +81,23 @@ func (op *fetchOp) encodePartition(e *encoder, p *fetchPart) {
 		size = p.data.Len()
 	}
 	e.count(size) // bytes are encoded as arrays are
+}
+
+func (op *fetchOp) encodeAborted(e *encoder, p *fetchPart) {
+	if op.req.IsolationLevel != readCommitted {
+		e.count(-1) // null
+		return
+	}
+	var aborted []seglog.Aborted
+	if p.data != nil {
+		aborted = p.data.Aborted()
+	}
+	e.count(len(aborted))
+	for _, a := range aborted {
+		e.i64(a.ProducerID)
+		e.i64(a.First)
+		e.noTags()
+	}
 }
 
 // encodeTags ends a partition.

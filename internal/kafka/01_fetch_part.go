@@ -71,6 +71,7 @@ type fetchPart struct {
 	maxBytes  int32
 	epoch     int32 // of the leader that the client believes in; below 0: any
 	lastEpoch int32 // of what it read last; below 0: unknown
+	committed bool  // it reads with readCommitted
 
 	part    Partition
 	refused error // why there is nothing to read: no part
@@ -146,6 +147,8 @@ func (p *fetchPart) leaveAlone() {
 // read looks at the partition.
 func (p *fetchPart) read(op *fetchOp, maxBytes int, minOne bool) {
 	p.err, p.data, p.divergent, p.leading, p.preferred, p.quiet = nil, nil, false, true, -1, false
+	p.committed = op.req.IsolationLevel == readCommitted
+	reading := Reading{Offset: p.offset, MaxBytes: maxBytes, MinOne: minOne, Committed: p.committed}
 	if p.epoch >= 0 || p.lastEpoch >= 0 {
 		p.offsets, p.err = leading(p.part, p.epoch)
 	}
@@ -158,11 +161,11 @@ func (p *fetchPart) read(op *fetchOp, maxBytes int, minOne bool) {
 		}
 	}
 	if p.err == nil && !p.divergent {
-		p.data, p.offsets, p.err = p.part.Read(p.offset, maxBytes, minOne)
+		p.data, p.offsets, p.err = p.part.Read(reading)
 	}
 	if p.err != nil && op.anyReplica() && p.lastEpoch < 0 && errors.Is(p.err, kerr.NotLeaderForPartition) {
-		p.leading = false
-		p.data, p.offsets, p.err = p.part.ReadFollower(p.offset, maxBytes, minOne)
+		p.leading, reading.Follower = false, true
+		p.data, p.offsets, p.err = p.part.Read(reading)
 	}
 	if p.leading && p.ahead() && p.part.Confirm() != nil {
 		p.err, p.divergent = kerr.NotLeaderForPartition, false // the next one may have that
@@ -174,7 +177,18 @@ func (p *fetchPart) read(op *fetchOp, maxBytes int, minOne bool) {
 		p.data.Release()
 		p.data = nil
 	}
-	p.quiet = p.err == nil && !p.divergent && p.offset >= p.offsets.HighWatermark
+	p.quiet = p.err == nil && !p.divergent && p.offset >= p.readable()
+}
+
+// readCommitted is the isolation level that hides open and aborted transactions.
+const readCommitted = 1
+
+// readable is where the client's reads end for now.
+func (p *fetchPart) readable() int64 {
+	if p.committed {
+		return p.offsets.LastStable
+	}
+	return p.offsets.HighWatermark
 }
 
 // ahead says that the client is to be told to go back, or to begin anew, because it knows of
@@ -208,7 +222,7 @@ func (p *fetchPart) more() bool {
 	if p.data != nil {
 		next = p.data.Next()
 	}
-	return p.err == nil && !p.divergent && p.preferred < 0 && next < p.offsets.HighWatermark
+	return p.err == nil && !p.divergent && p.preferred < 0 && next < p.readable()
 }
 
 // failure is the partition's error, if any.

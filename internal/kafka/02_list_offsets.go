@@ -95,7 +95,7 @@ func (s *Server) listOffset(version int16, isolation int8, topic string, p *kmsg
 		rp.Offset, rp.Timestamp, rp.LeaderEpoch, ok, err = part.OffsetForTimestamp(ts)
 	case ts == timeLatest:
 		rp.Offset, rp.LeaderEpoch, ok = o.HighWatermark, o.Epoch, true
-		if isolation == 1 {
+		if isolation == readCommitted {
 			rp.Offset = o.LastStable
 		}
 	case ts == timeEarliest, ts == timeLocalStart && version >= 8:
@@ -105,6 +105,9 @@ func (s *Server) listOffset(version int16, isolation int8, topic string, p *kmsg
 	case ts == timeTieredEnd && version >= 9, ts == timeTieredUpload && version >= 11:
 	default:
 		err = kerr.UnsupportedVersion
+	}
+	if found := p.Timestamp >= 0 || p.Timestamp == timeMax; found && isolation == readCommitted && rp.Offset >= o.LastStable {
+		ok = false
 	}
 	if !ok || err != nil {
 		rp.Offset, rp.Timestamp, rp.LeaderEpoch = -1, -1, -1

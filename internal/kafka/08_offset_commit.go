@@ -21,11 +21,20 @@ import (
 // others all or none. Answered when they are committed.
 
 func (s *Server) offsetCommit(_ context.Context, x *exchange, req *kmsg.OffsetCommitRequest) {
+	s.commitOffsets(x, req, func(resp *kmsg.OffsetCommitResponse) { x.reply(resp) }, func(known *kmsg.OffsetCommitRequest, done func(kmsg.Response, error)) {
+		s.backend.Coordinate(req.Group, x.groupClient(), known, done)
+	})
+}
+
+// commitOffsets has store take the partitions that exist and are allowed, and replies for all.
+func (s *Server) commitOffsets(x *exchange, req *kmsg.OffsetCommitRequest, reply func(*kmsg.OffsetCommitResponse),
+	store func(*kmsg.OffsetCommitRequest, func(kmsg.Response, error)),
+) {
 	if err := x.group(req.Group); err != nil {
-		x.reply(commitResponse(req, func(topicIDPartition) int16 { return codeOf(err) }))
+		reply(commitResponse(req, func(topicIDPartition) int16 { return codeOf(err) }))
 		return
 	}
-	byID := x.version >= 10
+	byID := req.Version >= 10
 	refused := make(map[topicIDPartition]int16)
 	known := *req
 	known.Topics = nil
@@ -52,13 +61,14 @@ func (s *Server) offsetCommit(_ context.Context, x *exchange, req *kmsg.OffsetCo
 		}
 	}
 	if len(known.Topics) == 0 {
-		x.reply(commitResponse(req, func(at topicIDPartition) int16 { return refused[at] }))
+		reply(commitResponse(req, func(at topicIDPartition) int16 { return refused[at] }))
 		return
 	}
-	s.coordinateWith(x, req.Group, &known, func(resp kmsg.Response, err error) {
+	store(&known, func(resp kmsg.Response, err error) {
 		if err != nil {
+			s.partitionFailed(x, req.Group, err)
 			code := codeOf(err)
-			x.reply(commitResponse(req, func(at topicIDPartition) int16 {
+			reply(commitResponse(req, func(at topicIDPartition) int16 {
 				if c, bad := refused[at]; bad {
 					return c
 				}
@@ -71,7 +81,7 @@ func (s *Server) offsetCommit(_ context.Context, x *exchange, req *kmsg.OffsetCo
 				refused[idPartition(t.Topic, t.TopicID, p.Partition)] = p.ErrorCode
 			}
 		}
-		x.reply(commitResponse(req, func(at topicIDPartition) int16 { return refused[at] }))
+		reply(commitResponse(req, func(at topicIDPartition) int16 { return refused[at] }))
 	})
 }
 

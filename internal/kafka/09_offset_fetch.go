@@ -14,7 +14,7 @@ import (
 //	2    no topics (null) means all that the group has; an error of the whole
 //	5    leader epochs
 //	6    flexible
-//	7    require stable: wait for transactions; there are none
+//	7    require stable: UNSTABLE_OFFSET_COMMIT while a transaction has an offset
 //	8    many groups in one request
 //	9    members of KIP-848 groups
 //	10   topic ids

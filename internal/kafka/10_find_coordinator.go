@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -17,9 +16,8 @@ import (
 //
 // The coordinator of a group is the leader of the group's partition of
 // __consumer_offsets, which the first request creates. As long as there is no
-// such leader clients get COORDINATOR_NOT_AVAILABLE, which they retry. There are
-// no transactions: a transactional producer must not retry for ever, so it gets
-// an error that is fatal to every client.
+// such leader clients get COORDINATOR_NOT_AVAILABLE, which they retry. The same holds
+// for a transactional id and __transaction_state.
 
 const (
 	coordinatorGroup       = 0
@@ -51,17 +49,17 @@ func (s *Server) findCoordinator(ctx context.Context, x *exchange, req *kmsg.Fin
 // coordinatorOf finds the coordinator of a key and its address.
 func (s *Server) coordinatorOf(ctx context.Context, x *exchange, kind int8, key string) (Broker, error) {
 	none := Broker{ID: -1, Port: -1}
+	node, err := int32(-1), errNoSuchKind
 	switch kind {
 	case coordinatorGroup:
-		if err := x.group(key); err != nil {
-			return none, err
+		if err = x.group(key); err == nil {
+			node, err = s.backend.GroupCoordinator(ctx, key)
 		}
 	case coordinatorTransaction:
-		return none, cmp.Or(x.transaction(key), errTransactional)
-	default:
-		return none, errNoSuchKind
+		if err = x.transactional(key); err == nil {
+			node, err = s.opts.Transactions.TransactionCoordinator(ctx, key)
+		}
 	}
-	node, err := s.backend.GroupCoordinator(ctx, key)
 	if err != nil {
 		return none, err
 	}

@@ -13,7 +13,7 @@ import (
 //	0    the advertised ranges
 //	1    throttle time
 //	3    flexible, but for the response's header; client software
-//	4    supported features may start at version 0; we have none
+//	4    supported features may start at version 0
 //
 // An unknown version is answered in version 0 with UNSUPPORTED_VERSION and
 // the range of key 18 alone (KIP-511), so that any client can go down to it.
@@ -36,6 +36,7 @@ func (s *Server) apiVersions(_ context.Context, x *exchange, req *kmsg.ApiVersio
 		}
 		resp.ApiKeys = append(resp.ApiKeys, k)
 	}
+	s.features().tell(resp, x.version)
 	return resp
 }
 

@@ -1,43 +1,52 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/coordinator/txn"
 )
 
 // InitProducerId (key 22), versions 0-5
 //
 //	2    flexible
 //	3    the producer's present id and epoch (KIP-360)
+//	4    PRODUCER_FENCED
 //
 // An idempotent producer gets a new id with epoch 0, also when it has one and
 // asks for a higher epoch: a new id is as good, and nobody need know the old.
-// Transactional ids are refused with an error that is fatal to every client.
+// A transactional id goes to its coordinator, which fences the previous producer.
+
+var errHalfProducer = Errorf(kerr.InvalidRequest, "give both a producer id and an epoch, or neither")
 
 func (s *Server) initProducerID(ctx context.Context, x *exchange, req *kmsg.InitProducerIDRequest) *kmsg.InitProducerIDResponse {
 	resp := kmsg.NewPtrInitProducerIDResponse()
-	resp.ProducerID, resp.ProducerEpoch = -1, -1
-	if req.TransactionalID != nil {
-		resp.ErrorCode = codeOf(cmp.Or(x.transaction(*req.TransactionalID), errTransactional))
-		return resp
-	}
-	if !s.opts.Gate.GrantedSome(x.caller, x.api.rule.topic, auth.TopicType) {
-		if resp.ErrorCode = codeOf(x.cluster()); resp.ErrorCode != 0 {
-			return resp
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, s.opts.Limits.ProduceTimeout)
-	defer cancel()
-	id, err := s.backend.InitProducerID(ctx)
+	p, err := s.producerFor(ctx, x, req)
 	if err != nil {
-		s.unexpected(x, "", err)
-		resp.ErrorCode = codeOf(err)
-		return resp
+		p = txn.Nobody
 	}
-	resp.ProducerID, resp.ProducerEpoch = id, 0
+	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = x.txnFailed("", err), p.ID, p.Epoch
 	return resp
+}
+
+func (s *Server) producerFor(ctx context.Context, x *exchange, req *kmsg.InitProducerIDRequest) (p txn.Producer, err error) {
+	if req.TransactionalID != nil {
+		err = x.transactional(*req.TransactionalID)
+	} else if !s.opts.Gate.GrantedSome(x.caller, x.api.rule.topic, auth.TopicType) {
+		err = x.cluster()
+	}
+	switch {
+	case err != nil:
+		return p, err
+	case (req.ProducerID == -1) != (req.ProducerEpoch == -1):
+		return p, errHalfProducer
+	case req.TransactionalID != nil:
+		by := x.transactor(*req.TransactionalID, req.ProducerID, req.ProducerEpoch)
+		return s.opts.Transactions.InitTransactions(ctx, by, millis(req.TransactionTimeoutMillis))
+	}
+	p.ID, err = s.backend.InitProducerID(ctx)
+	return p, err
 }

@@ -8,9 +8,7 @@ import (
 
 // DescribeProducers (key 61), version 0 (KIP-664)
 //
-// The idempotent producers that a partition remembers, asked of its leader.
-// There are no transactions: the coordinator's epoch and the start of a
-// transaction are -1.
+// The producers that a partition remembers, with their open transactions, asked of its leader.
 
 func (s *Server) describeProducers(ctx context.Context, x *exchange, req *kmsg.DescribeProducersRequest) {
 	var all []asked
@@ -43,7 +41,7 @@ func (s *Server) producersAsked(x *exchange, req *kmsg.DescribeProducersRequest)
 			for _, p := range producers {
 				ap := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
 				ap.ProducerID, ap.ProducerEpoch, ap.LastSequence, ap.LastTimestamp = p.ID, int32(p.Epoch), p.LastSequence, p.LastTime
-				ap.CoordinatorEpoch, ap.CurrentTxnStartOffset = -1, -1
+				ap.CoordinatorEpoch, ap.CurrentTxnStartOffset = p.CoordinatorEpoch, p.OpenAt
 				rp.ActiveProducers = append(rp.ActiveProducers, ap)
 			}
 			if err != nil {

@@ -107,8 +107,13 @@ func newAPITable(s *Server) *apiTable {
 		row(0, 7, "[{ s 4 2 [{ 4 [4] }] [{ s s }] }] 4 1@1+", answer(s.createTopics)),
 		row(0, 6, "[s]@0-5 [{ s 16 }]@6+ 4", answer(s.deleteTopics)),
 		row(0, 2, "[{ s [{ 4 8 }] }] 4", s.deleteRecords),
-		row(0, 5, "s 4 8@3+ 2@3+", answer(s.initProducerID)),
+		row(0, 5, "s 4 8@3+ 2@3+", blocking(s.initProducerID)),
 		row(2, 4, "4@3+ [{ s [{ 4 4@2+ 4 }] }]", s.offsetForLeaderEpoch),
+		row(0, 3, "s 8 2 [{ s [4] }]", blocking(s.addPartitionsToTxn)),
+		row(0, 4, "s 8 2 s", blocking(s.addOffsetsToTxn)),
+		row(0, 5, "s 8 2 1", blocking(s.endTxn)),
+		row(0, 2, "[{ 8 2 1 [{ s [4] }] 4 1@2+ }]", blocking(s.writeTxnMarkers)),
+		row(0, 6, "s s 8 2 4@3+ s@3+ s@3+ [{ s@0-5 16@6+ [{ 4 8 4@2+ s }] }]", s.txnOffsetCommit),
 		row(0, 3, aclShape, answer(s.describeACLs)),
 		row(0, 3, "[{ "+aclShape+" }]", answer(s.createACLs)),
 		row(0, 3, "[{ "+aclShape+" }]", answer(s.deleteACLs)),
@@ -131,6 +136,8 @@ func newAPITable(s *Server) *apiTable {
 		row(0, 2, "[{ s [{ 4 }] }]", answer(s.describeQuorum)),
 		row(0, 2, "1 1@1+ 1@2+", answer(s.describeCluster)),
 		row(0, 0, "[{ s [4] }]", s.describeProducers),
+		row(0, 0, "[s]", blocking(s.describeTransactions)),
+		grouped(row(0, 2, "[s] [8] 8@1+ s@2+", blocking(s.listTransactions))), // its tags alias the frame
 		row(0, 1, "[1]@1+", answer(s.listConfigResources)),
 		row(0, 0, "[{ s }] 4 ?{ s 4 }", answer(s.describeTopicPartitions)),
 	}}

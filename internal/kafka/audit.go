@@ -110,6 +110,14 @@ func (x *exchange) auditOperations(response kmsg.Response, note auditNote) bool 
 				note(auth.Group(x.change.(*kmsg.OffsetDeleteRequest).Group), p.ErrorCode, "%s/%d", t.Topic, p.Partition)
 			}
 		}
+	case *kmsg.WriteTxnMarkersResponse:
+		for _, m := range resp.Markers {
+			for _, t := range m.Topics {
+				for _, p := range t.Partitions {
+					note(auth.Topic(t.Topic), p.ErrorCode, "abort producer %d in partition %d", m.ProducerID, p.Partition)
+				}
+			}
+		}
 	case *kmsg.ElectLeadersResponse:
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {

@@ -1,6 +1,10 @@
 package kafka
 
-import "context"
+import (
+	"context"
+
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+)
 
 // Backend is the node behind the door. All methods may be called at once from
 // many goroutines; those without a context answer from memory and never
@@ -86,7 +90,9 @@ type Partition interface {
 	// done is quick and does not block. The batch belongs to the partition for
 	// good: it aliases the request's buffer, which nobody else writes to.
 	// With AcksAll the topic's min.insync.replicas applies.
-	Append(batch []byte, acks int16, done func(AppendResult))
+	// A transactional batch comes with its transaction's number, any other with 0.
+	Append(batch []byte, acks int16, number int64, done func(AppendResult))
+	TransactionalPartition
 
 	FetchPartition
 
@@ -155,5 +161,7 @@ type Data interface {
 	Bytes() [][]byte
 	Len() int
 	Next() int64 // the offset behind the last batch
+	// Aborted are the transactions whose batches a committed read must skip.
+	Aborted() []seglog.Aborted
 	Release()
 }

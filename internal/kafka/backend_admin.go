@@ -152,4 +152,8 @@ type ProducerInfo struct {
 	Epoch        int16
 	LastSequence int32
 	LastTime     int64 // ms
+	// CoordinatorEpoch is that of its last marker, and OpenAt the first offset of its open
+	// transaction. Either may be -1.
+	CoordinatorEpoch int32
+	OpenAt           int64
 }

@@ -24,6 +24,7 @@ const writeStep = 4 << 20
 // the caller, the writer and parked fetches are in wg.
 type conn struct {
 	srv      *Server
+	serial   int64 // higher for a later connection
 	listener string
 	inside   bool // from within the process: Server.Connect
 	nc       net.Conn
@@ -52,7 +53,7 @@ type conn struct {
 
 func newConn(s *Server, l Listener, nc net.Conn, cancel context.CancelFunc) *conn {
 	return &conn{
-		srv: s, listener: l.Name, advertised: l.Advertised, nc: nc, remote: nc.RemoteAddr().String(), cancel: cancel,
+		srv: s, serial: s.accepted.Add(1), listener: l.Name, advertised: l.Advertised, nc: nc, remote: nc.RemoteAddr().String(), cancel: cancel,
 		queue: newQueue(s.opts.Limits.MaxPendingRequests, int64(s.opts.Limits.MaxPendingBytes), s.outgoing),
 		stop:  make(chan struct{}), login: login{anonymous: l.Anonymous},
 	}

@@ -78,6 +78,4 @@
 //     a client that has gone thus costs its partitions nothing after one ring.
 //   - A session's partitions belong to whoever holds its token; only Ring comes
 //     from elsewhere, under the partition's lock.
-//   - The last stable offset is whatever the partition says; without
-//     transactions that is the high watermark.
 package kafka

@@ -10,6 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // A server may have a Forwarder instead of a Backend: requests are read, checked
@@ -20,6 +21,8 @@ import (
 type Forwarder interface {
 	// Range is what of an API may be advertised; false is nothing.
 	Range(key, least, most int16) (int16, int16, bool)
+	// Features are those of the nodes.
+	Features() Features
 	// Open is called for each connection, before its first request.
 	Open(c ForwardClient) ForwardSession
 }
@@ -89,9 +92,10 @@ type pieces struct {
 	release func()
 }
 
-func (p *pieces) Bytes() [][]byte { return p.bytes[:] }
-func (p *pieces) Len() int        { return len(p.bytes[0]) }
-func (p *pieces) Next() int64     { return 0 } // only reads are asked
+func (p *pieces) Bytes() [][]byte           { return p.bytes[:] }
+func (p *pieces) Len() int                  { return len(p.bytes[0]) }
+func (p *pieces) Next() int64               { return 0 } // only reads are asked
+func (p *pieces) Aborted() []seglog.Aborted { return nil }
 func (p *pieces) Release() {
 	if p.release != nil {
 		p.release()

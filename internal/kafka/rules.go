@@ -41,6 +41,11 @@ var rules = map[kmsg.Key]rule{
 	kmsg.DeleteRecords:                {topic: auth.Delete, changes: true},
 	kmsg.InitProducerID:               {transaction: auth.Write, topic: auth.Write, cluster: auth.IdempotentWrite}, // without an id, any topic or the cluster
 	kmsg.OffsetForLeaderEpoch:         {topic: auth.Describe},
+	kmsg.AddPartitionsToTxn:           {transaction: auth.Write, topic: auth.Write},
+	kmsg.AddOffsetsToTxn:              {transaction: auth.Write, group: auth.Read},
+	kmsg.EndTxn:                       {transaction: auth.Write},
+	kmsg.WriteTxnMarkers:              {cluster: auth.Alter, changes: true}, // or ClusterAction
+	kmsg.TxnOffsetCommit:              {transaction: auth.Write, group: auth.Read, topic: auth.Read},
 	kmsg.DescribeACLs:                 {cluster: auth.Describe},
 	kmsg.CreateACLs:                   {cluster: auth.Alter, changes: true},
 	kmsg.DeleteACLs:                   {cluster: auth.Alter, changes: true},
@@ -63,6 +68,8 @@ var rules = map[kmsg.Key]rule{
 	kmsg.DescribeQuorum:               {cluster: auth.Describe},
 	kmsg.DescribeCluster:              {anyCaller: true},
 	kmsg.DescribeProducers:            {topic: auth.Read},
+	kmsg.DescribeTransactions:         {transaction: auth.Describe},
+	kmsg.ListTransactions:             {transaction: auth.Describe, cluster: auth.ClusterAction}, // the latter to hold commits
 	kmsg.ListConfigResources:          {cluster: auth.DescribeConfigs},
 	kmsg.DescribeTopicPartitions:      {topic: auth.Describe},
 }

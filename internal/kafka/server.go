@@ -52,6 +52,10 @@ type Options struct {
 	Gate *access.Gate
 	// Access has the users, ACLs and quotas. Their APIs need it.
 	Access AccessStore
+	// Transactions serves their APIs, once Level has featurelevel.Transactions.
+	Transactions Transactions
+	// Level returns the cluster's feature level; nil: 0.
+	Level func() int
 	// Quotas throttle clients; nil: none.
 	Quotas *quota.Limiter
 	// RackAware sends consumers that name their rack to an in-sync replica there, as
@@ -185,6 +189,7 @@ type Server struct {
 	creations *creations
 	strangers strangers
 	passes    atomic.Uint64 // of fetches over their partitions
+	accepted  atomic.Int64  // connections
 
 	ctx    context.Context // of connections; ends when Close gives up waiting
 	cancel context.CancelFunc

@@ -21,6 +21,7 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/rollback"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/transactions"
 	"github.com/raftsman/raftsman/internal/watchdog"
 	"github.com/raftsman/raftsman/pkg/election"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -42,11 +43,12 @@ type core struct {
 	handover  *leadership.Balancer
 	monitor   *nodehealth.Monitor
 
-	producerIDs *producerid.Allocator
-	groups      *coordinator.Manager
-	broker      *broker.Broker
-	admin       *admin.Service
-	registrar   *registration.Registrar
+	producerIDs  *producerid.Allocator
+	groups       *coordinator.Manager
+	transactions *transactions.Manager
+	broker       *broker.Broker
+	admin        *admin.Service
+	registrar    *registration.Registrar
 
 	load             registration.WriteRate
 	partitionMetrics *partition.Metrics
@@ -191,14 +193,21 @@ func (n *Node) openServices() (err error) {
 		Self: n.ID(), Registerer: n.metrics, Store: n.store, Host: n.host, Leaders: n.leaders, Replicas: n.replicas, Changes: n.changes,
 		Logger: n.log, Now: n.now,
 		ConfigOf:    func(v *cluster.View) group.Config { return c.Groups.altered(n.replicas.Configs(v)) },
-		CreateTopic: func(ctx context.Context) error { return n.broker.CreateOffsetsTopic(ctx) },
+		CreateTopic: func(ctx context.Context) error { return n.broker.CreateInternalTopic(ctx, coordinator.OffsetsTopic) },
+	}); err != nil {
+		return err
+	}
+	if n.transactions, err = transactions.NewManager(transactions.ManagerOptions{
+		Self: n.ID(), Registerer: n.metrics, Store: n.store, Net: n.host.Net(), Leaders: n.leaders, Replicas: n.replicas, Groups: n.groups,
+		Changes: n.changes, Logger: n.log, Now: n.now, Config: n.transactionConfig, NewID: n.producerIDs.Take,
+		CreateTopic: func(ctx context.Context) error { return n.broker.CreateInternalTopic(ctx, transactions.StateTopic) },
 	}); err != nil {
 		return err
 	}
 	n.broker = broker.New(broker.Options{
 		Self: n.ID(), Cluster: n.ClusterID(), Rack: c.Rack, FS: c.FS, DataDir: c.DataDir, Listeners: n.kafkaLns,
 		Store: n.store, Peers: n.peers, Leaders: n.leaders, Liveness: n.verifier, Changes: n.changes, Replicas: n.replicas,
-		Monitor: n.monitor, Groups: n.groups, ProducerIDs: n.producerIDs, Logger: n.log,
+		Monitor: n.monitor, Groups: n.groups, Transactions: n.transactions, ProducerIDs: n.producerIDs, Logger: n.log,
 	})
 	n.onStop("broker", quietly(n.broker.Close))
 	n.admin = admin.New(admin.Options{

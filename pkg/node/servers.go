@@ -47,6 +47,7 @@ func (n *Node) openServers() error {
 	n.kafka, err = kafka.New(kafka.Options{
 		Listeners: n.kafkaLns, Backend: n.broker, Logger: n.log, Registerer: n.cfg.Registerer,
 		Authenticator: n.authenticator(), Gate: n.gate, Access: n.broker, Quotas: quota.New(n.policy, time.Now),
+		Transactions: n.broker, Level: func() int { return n.store.View().Level.Level },
 		RackAware: n.cfg.ReplicaSelector == ReadRack, LogRequests: n.cfg.LogRequests, Tracer: n.tracer, Synced: n.host.Synced,
 		Limits: kafka.Limits{
 			MaxConnections:   openDescriptors().clients(),

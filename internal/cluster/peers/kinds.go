@@ -20,4 +20,7 @@ const (
 	KindDisk      = byte(replication.KindUser + 18) // one way: a node's disk and condition
 	KindHeld      = byte(replication.KindUser + 19) // which replicas of a partition are on the disk
 	KindSessions  = byte(replication.KindUser + 24) // one way: the sessions of consumer groups
+
+	KindTransactionQuestion = byte(replication.KindUser + 25) // one way: an enlistment or a marker
+	KindTransactionAnswer   = byte(replication.KindUser + 26) // one way: the answer to one
 )

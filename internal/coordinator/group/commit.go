@@ -23,9 +23,13 @@ import (
 // Offsets are written as one batch, and seen by OffsetFetch once that is
 // committed.
 
-func (m *Machine) commit(w waiter, req *kmsg.OffsetCommitRequest) {
-	g := m.groups[req.Group]
-	if err := checkCommit(g, req); err != nil {
+// With a transaction it is TxnOffsetCommit (transaction.go).
+func (m *Machine) commit(w waiter, req *kmsg.OffsetCommitRequest, txn *Transaction) {
+	g, check := m.groups[req.Group], checkCommit
+	if txn != nil {
+		check = checkTxnCommit
+	}
+	if err := check(g, req); err != nil {
 		m.reply(w, Refuse(req, err))
 		return
 	}
@@ -33,7 +37,7 @@ func (m *Machine) commit(w waiter, req *kmsg.OffsetCommitRequest) {
 		g = m.open(req.Group)
 		defer m.closeUnused(g)
 	}
-	if x := g.members[req.MemberID]; x != nil && g.state != completing {
+	if x := g.members[req.MemberID]; x != nil && g.state != completing && txn == nil {
 		m.touch(x)
 	}
 	offers := m.offers(g, req)
@@ -45,9 +49,13 @@ func (m *Machine) commit(w waiter, req *kmsg.OffsetCommitRequest) {
 	}
 	m.write(g, recs, func(err error) {
 		for _, o := range accepted {
-			if err == nil {
+			switch {
+			case err != nil:
+			case txn != nil:
+				m.holdOffset(txn.ProducerID, heldOffset{g, o.place, o.slot}, o.committed)
+			default:
 				m.stats.Commits++
-				o.slot.committed, o.slot.known = o.committed, true
+				o.slot.count(o.committed, o.slot.undecided)
 			}
 			g.settle(o.topic, o.partition, o.slot)
 		}
@@ -55,7 +63,7 @@ func (m *Machine) commit(w waiter, req *kmsg.OffsetCommitRequest) {
 			refuseCommits(resp, commitRefusal(err).Code)
 		}
 		m.reply(w, resp)
-	})
+	}).Transaction = txn
 }
 
 // checkCommit is Kafka's check of who may commit: members of the generation, but

@@ -22,7 +22,8 @@
 // SyncGroup while it is completing (sync.go). Between the two the generation
 // goes up, the protocol is chosen and the leader is told of all members. Static
 // members (KIP-345) that come back without their id take their own place
-// (static.go). Offsets are in commit.go, fetch.go, delete.go and expire.go.
+// (static.go). Offsets are in commit.go, fetch.go, delete.go and expire.go,
+// and those of open transactions in transaction.go.
 //
 // # Records
 //
@@ -100,8 +101,5 @@
 // # Room
 //
 // A KIP-848 group would be another type beside group in Machine.groups, loaded
-// from the kinds that load skips. Offsets of open transactions would be a second
-// place beside offset.committed, by producer id, that a marker moves over; they
-// would make OffsetFetch answer UNSTABLE_OFFSET_COMMIT where it is asked for
-// stable offsets.
+// from the kinds that load skips.
 package group

@@ -63,7 +63,7 @@ func (m *Machine) expired(g *group) []place {
 		for _, partition := range t.Partitions {
 			o := g.offsets[t.Topic][partition]
 			switch {
-			case o.pending > 0:
+			case o.pending > 0 || len(o.undecided) > 0:
 			case o.expires >= 0 && now >= o.expires,
 				o.expires < 0 && retention >= 0 && now-since(o) >= int64(retention/time.Millisecond):
 				gone = append(gone, place{t.Topic, partition})

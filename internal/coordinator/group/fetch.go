@@ -83,13 +83,13 @@ func (m *Machine) answerFetch(w waiter, req *kmsg.OffsetFetchRequest) {
 		for _, asked := range req.Groups {
 			one := kmsg.NewOffsetFetchResponseGroup()
 			one.Group = asked.Group
-			one.Topics = m.groups[asked.Group].fetch(asked.Topics)
+			one.Topics = m.groups[asked.Group].fetch(asked.Topics, req.RequireStable)
 			resp.Groups = append(resp.Groups, one)
 		}
 		m.reply(w, resp)
 		return
 	}
-	for _, t := range m.groups[req.Group].fetch(askedFor(req.Topics)) {
+	for _, t := range m.groups[req.Group].fetch(askedFor(req.Topics), req.RequireStable) {
 		topic := kmsg.NewOffsetFetchResponseTopic()
 		topic.Topic = t.Topic
 		topic.Partitions = make([]kmsg.OffsetFetchResponseTopicPartition, len(t.Partitions))
@@ -106,7 +106,7 @@ func (m *Machine) answerFetch(w waiter, req *kmsg.OffsetFetchRequest) {
 // fetch returns the offsets that were asked for, or all for nil. g may be nil. A
 // partition that is asked for more than once is answered once: its metadata is much
 // longer than the question.
-func (g *group) fetch(asked []kmsg.OffsetFetchRequestGroupTopic) []kmsg.OffsetFetchResponseGroupTopic {
+func (g *group) fetch(asked []kmsg.OffsetFetchRequestGroupTopic, stable bool) []kmsg.OffsetFetchResponseGroupTopic {
 	if asked == nil {
 		asked = g.listed(false)
 	}
@@ -129,7 +129,7 @@ func (g *group) fetch(asked []kmsg.OffsetFetchRequestGroupTopic) []kmsg.OffsetFe
 			tp := topicPartition{a.Topic, a.TopicID, partition}
 			if _, again := seen[tp]; !again {
 				seen[tp] = struct{}{}
-				t.Partitions = append(t.Partitions, have[partition].fetch(partition, a.TopicID))
+				t.Partitions = append(t.Partitions, have[partition].fetch(partition, a.TopicID, stable))
 			}
 		}
 	}
@@ -138,10 +138,12 @@ func (g *group) fetch(asked []kmsg.OffsetFetchRequestGroupTopic) []kmsg.OffsetFe
 
 // fetch returns a partition's offset. o may be nil. An offset of another topic,
 // of the same name and since deleted, is none.
-func (o *offset) fetch(partition int32, topicID [16]byte) (p kmsg.OffsetFetchResponseGroupTopicPartition) {
+func (o *offset) fetch(partition int32, topicID [16]byte, stable bool) (p kmsg.OffsetFetchResponseGroupTopicPartition) {
 	none := [16]byte{}
 	p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = partition, -1, -1, noMetadata
-	if o != nil && o.known && (topicID == none || o.topicID == none || o.topicID == topicID) {
+	if o != nil && stable && len(o.undecided) > 0 {
+		p.ErrorCode = kerr.UnstableOffsetCommit.Code
+	} else if o != nil && o.known && (topicID == none || o.topicID == none || o.topicID == topicID) {
 		p.Offset, p.LeaderEpoch, p.Metadata = o.offset, o.epoch, o.metadata
 	}
 	return p

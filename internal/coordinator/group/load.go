@@ -46,6 +46,7 @@ func (m *Machine) loaded(name string) *group {
 func (m *Machine) loadOffset(name, topic string, partition int32, value []byte) error {
 	if value == nil {
 		if g := m.groups[name]; g != nil {
+			g.slot(topic, partition).undecided = nil
 			g.drop(topic, partition)
 			m.closeLoaded(g)
 		}
@@ -56,7 +57,7 @@ func (m *Machine) loadOffset(name, topic string, partition int32, value []byte) 
 		return err
 	}
 	o := m.loaded(name).slot(topic, partition)
-	o.committed, o.known = c, true
+	o.count(c, o.undecided)
 	return nil
 }
 

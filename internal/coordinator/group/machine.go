@@ -34,6 +34,8 @@ type Reply struct {
 type Write struct {
 	Records []Record
 	Group   string // that they are about
+	// Transaction, if not nil, needs the records in a transactional batch of their own.
+	Transaction *Transaction
 
 	done    func(err error)
 	then    []func() // what waits for it and for all before
@@ -62,13 +64,14 @@ type Effects struct {
 // from Load to Resign. It is not safe for concurrent use. The time that it is
 // given must never go back; where it does, it stands still.
 type Machine struct {
-	cfg      Config
-	groups   map[string]*group
-	timers   timers
-	expiry   timer    // the next look at the offsets' ages
-	queue    []*Write // on their way, in order
-	resigned bool
-	stats    Stats
+	cfg       Config
+	groups    map[string]*group
+	undecided map[int64][]heldOffset // by producer
+	timers    timers
+	expiry    timer    // the next look at the offsets' ages
+	queue     []*Write // on their way, in order
+	resigned  bool
+	stats     Stats
 
 	// The event under way.
 	now time.Time
@@ -77,7 +80,7 @@ type Machine struct {
 
 // New makes a machine without groups. The configuration must be valid.
 func New(cfg Config) *Machine {
-	m := &Machine{cfg: cfg.WithDefaults(), groups: make(map[string]*group)}
+	m := &Machine{cfg: cfg.WithDefaults(), groups: make(map[string]*group), undecided: make(map[int64][]heldOffset)}
 	m.expiry.fire = m.expireOffsets
 	return m
 }
@@ -139,7 +142,7 @@ func (m *Machine) shrink(g *group) {
 }
 
 // Handle takes in one request about exactly one group: JoinGroup, SyncGroup,
-// Heartbeat, LeaveGroup, OffsetCommit, OffsetFetch (Groups has one element from
+// Heartbeat, LeaveGroup, OffsetCommit, TxnCommit, OffsetFetch (Groups has one element from
 // version 8 on), DescribeGroups and DeleteGroups (one name each), OffsetDelete;
 // and ListGroups, which lists all groups of this machine. Any other request is a
 // bug of the caller and panics.
@@ -168,7 +171,9 @@ func (m *Machine) Handle(now time.Time, ref any, c Client, req kmsg.Request) Eff
 	case *kmsg.LeaveGroupRequest:
 		m.leaveGroup(w, req)
 	case *kmsg.OffsetCommitRequest:
-		m.commit(w, req)
+		m.commit(w, req, nil)
+	case TxnCommit:
+		m.commit(w, req.OffsetCommitRequest, &req.Transaction)
 	case *kmsg.OffsetFetchRequest:
 		m.fetchOffsets(w, req)
 	case *kmsg.DescribeGroupsRequest:
@@ -269,7 +274,7 @@ func (m *Machine) reply(w waiter, resp kmsg.Response) {
 }
 
 // write sends records about g to the log. done is called with the outcome.
-func (m *Machine) write(g *group, records []Record, done func(err error)) {
+func (m *Machine) write(g *group, records []Record, done func(err error)) *Write {
 	g.writes++
 	g.kept = true
 	w := &Write{Records: records, Group: g.name, done: func(err error) {
@@ -278,6 +283,7 @@ func (m *Machine) write(g *group, records []Record, done func(err error)) {
 	}}
 	m.queue = append(m.queue, w)
 	m.fx.Writes = append(m.fx.Writes, w)
+	return w
 }
 
 // sorted returns all groups, by name: whatever goes through all of them must do

@@ -14,9 +14,10 @@ type committed struct {
 // are on their way it may say less than the log will.
 type offset struct {
 	committed
-	known   bool       // there is a committed offset
-	pending int        // commits and tombstones on their way
-	sent    *committed // the last commit on its way; nil when nothing is pending
+	known     bool        // there is a committed offset
+	pending   int         // commits and tombstones on their way
+	sent      *committed  // the last commit on its way; nil when nothing is pending
+	undecided []undecided // in the order of the log, one for each producer
 }
 
 // latest is what the log will say in the end, if it takes all commits.
@@ -24,8 +25,14 @@ func (o *offset) latest() *committed {
 	if o.sent != nil {
 		return o.sent
 	}
+	if n := len(o.undecided); n > 0 && !o.undecided[n-1].superseded {
+		return &o.undecided[n-1].committed
+	}
 	return &o.committed
 }
+
+// unused reports whether nothing is or will be known of the offset.
+func (o *offset) unused() bool { return !o.known && o.pending == 0 && len(o.undecided) == 0 }
 
 var noMetadata = new(string)
 
@@ -58,7 +65,7 @@ func (g *group) settle(topic string, partition int32, o *offset) {
 		return
 	}
 	o.sent = nil
-	if !o.known {
+	if o.unused() {
 		g.drop(topic, partition)
 	}
 }
@@ -103,7 +110,7 @@ func (m *Machine) forget(g *group, places []place, done func(err error)) {
 		m.write(g, recs.done(), func(err error) {
 			for i, p := range chunk {
 				if err == nil {
-					offsets[i].known = false
+					offsets[i].known, offsets[i].undecided = false, nil
 				}
 				g.settle(p.topic, p.partition, offsets[i])
 			}

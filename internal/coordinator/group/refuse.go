@@ -26,6 +26,8 @@ func refuse(req kmsg.Request, code int16) kmsg.Response {
 		resp.(*kmsg.HeartbeatResponse).ErrorCode = code
 	case *kmsg.LeaveGroupRequest:
 		resp.(*kmsg.LeaveGroupResponse).ErrorCode = code
+	case TxnCommit:
+		return refuse(req.OffsetCommitRequest, code)
 	case *kmsg.OffsetCommitRequest:
 		resp := resp.(*kmsg.OffsetCommitResponse)
 		for _, t := range req.Topics {

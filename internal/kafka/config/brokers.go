@@ -66,4 +66,9 @@ var brokerTable = []Def{
 		Inert: "a node has one log directory", Doc: "Bytes per second that are moved between log directories."},
 	{Name: "replica.lag.time.max.ms", Type: Long, Default: "10000", ReadOnly: true, Doc: "How long a replica may be behind before it counts as out of sync."},
 	{Name: "sasl.kerberos.min.time.before.relogin", Type: Long, Default: "60000", Inert: "there is no Kerberos", Doc: "How long the server waits between two attempts to log in."},
+	{Name: "transaction.max.timeout.ms", Type: Int, Default: "900000", valid: atLeast(1), Doc: "The longest transaction timeout that a producer may ask for."},
+	{Name: "transaction.state.log.num.partitions", Type: Int, Default: "16", valid: between(1, 10_000), Doc: "Partitions of __transaction_state, when it is made."},
+	{Name: "transaction.state.log.replication.factor", Type: Short, Default: "3", valid: between(1, 9),
+		Doc: "Replicas that __transaction_state gets as soon as there are as many nodes."},
+	{Name: "transactional.id.expiration.ms", Type: Int, Default: "604800000", valid: atLeast(1), Doc: "How long an unused transactional id is kept."},
 }

@@ -210,9 +210,7 @@ func (s *session) rewriteCoordinators(req *kmsg.FindCoordinatorRequest, resp kms
 		if code != 0 {
 			return
 		}
-		if req.CoordinatorType == 0 { // of a group
-			s.g.view.setCoordinator(key, *node)
-		}
+		s.g.view.setCoordinator(coordinated{req.CoordinatorType, key}, *node)
 		*node = NodeID
 		*host, *port = address(s.client.Advertised)
 	}

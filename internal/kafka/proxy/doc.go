@@ -24,6 +24,7 @@
 //	ListOffsets, OffsetForLeaderEpoch,
 //	DeleteRecords, DescribeProducers split.go     by leader
 //	groups                           groups.go    to the coordinator
+//	transactions                         transactions.go                              to the coordinator
 //	log directories                  logdirs.go   to all, or to the one that is named
 //	the rest                         anynode.go   to the home node
 //

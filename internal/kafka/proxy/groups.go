@@ -27,14 +27,14 @@ const (
 	syncLimit        = 10 * time.Minute // a SyncGroup waits for the group's leader
 )
 
-// grouped forwards a request about one group.
+// grouped forwards a request about one group or transactional id.
 func (s *session) grouped(ctx context.Context, call *kafka.Call) {
 	s.askCoordinator(ctx, call, time.Now().Add(splitLimit))
 }
 
 // askCoordinator is grouped for a request that may be sent again until a time.
 func (s *session) askCoordinator(ctx context.Context, call *kafka.Call, until time.Time) {
-	group, limit := groupOf(call.Request)
+	group, class, limit := routeOf(call.Request)
 	refuse := func(err error) {
 		if !s.fetchElsewhere(call, until, err) {
 			call.Reply(refuseGroup(call.Request, coordinatorCode(err)))
@@ -49,7 +49,7 @@ func (s *session) askCoordinator(ctx context.Context, call *kafka.Call, until ti
 	if !s.takes(node, call.Request) {
 		return
 	}
-	l, err := s.link(node, classGroup)
+	l, err := s.link(node, class)
 	if err == nil {
 		f := newFlight(call.Request, call.ClientID())
 		f.deadline = time.Now().Add(limit)
@@ -95,14 +95,14 @@ func (s *session) fetchElsewhere(call *kafka.Call, until time.Time, err error) b
 }
 
 // coordinator returns the node that coordinates a group.
-func (s *session) coordinator(ctx context.Context, group string) (int32, error) {
+func (s *session) coordinator(ctx context.Context, group coordinated) (int32, error) {
 	if node, known := s.g.view.coordinator(group); known {
 		return node, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, coordinatorLimit)
 	defer cancel()
 	req := kmsg.NewPtrFindCoordinatorRequest()
-	req.Version, req.CoordinatorKeys = 4, []string{group}
+	req.Version, req.CoordinatorType, req.CoordinatorKeys = 4, group.kind, []string{group.name}
 	for {
 		node, err := s.findCoordinator(ctx, req)
 		if err == nil || !errors.Is(err, kerr.CoordinatorNotAvailable) {
@@ -133,7 +133,7 @@ func (s *session) findCoordinator(ctx context.Context, req *kmsg.FindCoordinator
 		if _, there := s.g.view.address(c.NodeID); !there {
 			return -1, kerr.CoordinatorNotAvailable
 		}
-		s.g.view.setCoordinator(c.Key, c.NodeID)
+		s.g.view.setCoordinator(coordinated{req.CoordinatorType, c.Key}, c.NodeID)
 		return c.NodeID, nil
 	}
 	return -1, kerr.CoordinatorNotAvailable
@@ -142,7 +142,7 @@ func (s *session) findCoordinator(ctx context.Context, req *kmsg.FindCoordinator
 // byCoordinator asks the coordinators of groups about theirs, and returns a result
 // for each group. results are those of an answer, refused is one for a group that
 // could not be asked about.
-func byCoordinator[R any](s *session, call *kafka.Call, groups []string, request func(some []string) kmsg.Request,
+func byCoordinator[R any](s *session, call *kafka.Call, kind int8, groups []string, request func(some []string) kmsg.Request,
 	results func(resp kmsg.Response, each func(group string, code int16, r R)), refused func(group string, code int16) R,
 ) []R {
 	told := make(map[string]R)
@@ -153,7 +153,7 @@ func byCoordinator[R any](s *session, call *kafka.Call, groups []string, request
 	}
 	nodes := make(map[int32][]string)
 	for _, group := range groups {
-		if node, err := s.coordinator(s.ctx, group); err != nil {
+		if node, err := s.coordinator(s.ctx, coordinated{kind, group}); err != nil {
 			refuse([]string{group}, coordinatorCode(err))
 		} else {
 			nodes[node] = append(nodes[node], group)
@@ -176,14 +176,14 @@ func byCoordinator[R any](s *session, call *kafka.Call, groups []string, request
 		if a.err != nil {
 			refuse(nodes[a.node], kerr.CoordinatorNotAvailable.Code)
 			for _, group := range nodes[a.node] {
-				s.g.view.forgetCoordinator(group, a.node)
+				s.g.view.forgetCoordinator(coordinated{kind, group}, a.node)
 			}
 			continue
 		}
 		refuse(nodes[a.node], kerr.UnknownServerError.Code) // if the node leaves it out
 		results(a.resp, func(group string, code int16, r R) {
 			if movedGroup(code) {
-				s.g.view.forgetCoordinator(group, a.node)
+				s.g.view.forgetCoordinator(coordinated{kind, group}, a.node)
 			}
 			told[group] = r
 		})
@@ -203,7 +203,7 @@ func (s *session) offsetFetch(call *kafka.Call, req *kmsg.OffsetFetchRequest) {
 		names = append(names, g.Group)
 	}
 	resp := kmsg.NewPtrOffsetFetchResponse()
-	resp.Groups = byCoordinator(s, call, names, func(some []string) kmsg.Request {
+	resp.Groups = byCoordinator(s, call, ofGroup, names, func(some []string) kmsg.Request {
 		sub := *req
 		sub.Groups = nil
 		for _, name := range some {
@@ -224,7 +224,7 @@ func (s *session) offsetFetch(call *kafka.Call, req *kmsg.OffsetFetchRequest) {
 
 func (s *session) describeGroups(call *kafka.Call, req *kmsg.DescribeGroupsRequest) {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
-	resp.Groups = byCoordinator(s, call, req.Groups, func(some []string) kmsg.Request {
+	resp.Groups = byCoordinator(s, call, ofGroup, req.Groups, func(some []string) kmsg.Request {
 		sub := *req
 		sub.Groups = some
 		return &sub
@@ -242,7 +242,7 @@ func (s *session) describeGroups(call *kafka.Call, req *kmsg.DescribeGroupsReque
 
 func (s *session) deleteGroups(call *kafka.Call, req *kmsg.DeleteGroupsRequest) {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
-	resp.Groups = byCoordinator(s, call, req.Groups, func(some []string) kmsg.Request {
+	resp.Groups = byCoordinator(s, call, ofGroup, req.Groups, func(some []string) kmsg.Request {
 		sub := *req
 		sub.Groups = some
 		return &sub

@@ -9,6 +9,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// routeOf is whose coordinator gets a request, on which link, and how long its answer may take.
+func routeOf(req kmsg.Request) (coordinated, class, time.Duration) {
+	if of, ok := transactionOf(req); ok {
+		return of, classTransaction, groupLimit
+	}
+	name, limit := groupOf(req)
+	return coordinated{ofGroup, name}, classGroup, limit
+}
+
 // groupOf is the group that a request is about, and how long its answer may take.
 func groupOf(req kmsg.Request) (string, time.Duration) {
 	switch req := req.(type) {
@@ -41,6 +50,9 @@ func movedGroup(code int16) bool {
 // groupCode is the error in a node's answer to a request about one group, or the
 // first one of a partition.
 func groupCode(req kmsg.Request, body []byte) int16 {
+	if _, ok := transactionOf(req); ok {
+		return transactionCode(req, body)
+	}
 	at := 0
 	switch req := req.(type) {
 	case *kmsg.JoinGroupRequest:
@@ -123,7 +135,7 @@ func refuseGroup(req kmsg.Request, code int16) kmsg.Response {
 	case *kmsg.OffsetFetchRequest:
 		return refuseFetch(req, code)
 	}
-	panic("BUG: not a request of one group: " + kmsg.NameForKey(req.Key()))
+	return refuseTransaction(req, code)
 }
 
 func refuseCommit(req *kmsg.OffsetCommitRequest, code int16) *kmsg.OffsetCommitResponse {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
@@ -20,6 +21,7 @@ const (
 	seedPause      = 500 * time.Millisecond // between rounds of looking for nodes
 	forgetAfter    = 15 * time.Minute       // a node that nobody has named since
 
+	featureBeats  = 10 // heartbeats between questions for features, which a raised level changes
 	gatewayClient = "raftsman-gateway"
 )
 
@@ -29,9 +31,10 @@ type member struct {
 	addr     string
 	up       bool               // it answers
 	versions map[int16][2]int16 // of its APIs; nil: unknown
-	lists    []int32            // the nodes that it knows
-	seen     time.Time          // when a node named it last
-	told     bool               // that another one is in its place
+	features kafka.Features
+	lists    []int32   // the nodes that it knows
+	seen     time.Time // when a node named it last
+	told     bool      // that another one is in its place
 }
 
 var errElsewhere = errors.New("another node answers at its address")
@@ -59,14 +62,19 @@ func (v *view) watch(ctx context.Context, m *member) {
 func (v *view) follow(ctx context.Context, m *member, addr string) error {
 	l := v.g.dial(m.id, addr)
 	defer l.close()
-	versions, err := v.askVersions(ctx, l)
+	speaks, err := v.askVersions(ctx, l)
 	if err != nil {
 		return err
 	}
 	if err := v.confirm(ctx, l, m.id); err != nil {
 		return err
 	}
-	for {
+	for beat := 1; ; beat++ {
+		if beat%featureBeats == 0 {
+			if speaks, err = v.askVersions(ctx, l); err != nil {
+				return err
+			}
+		}
 		hctx, cancel := context.WithTimeout(ctx, heartbeatLimit)
 		resp, err := v.g.ask(hctx, l, metadataRequest(), gatewayClient)
 		cancel()
@@ -77,7 +85,7 @@ func (v *view) follow(ctx context.Context, m *member, addr string) error {
 		if !v.brokers(r.ClusterID, r.Brokers) {
 			return errors.New("it belongs to another cluster")
 		}
-		v.heard(m, addr, versions, r)
+		v.heard(m, addr, speaks, r)
 		_ = pace.Sleep(ctx, heartbeat) // the loop looks at ctx
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -106,28 +114,25 @@ func (v *view) confirm(ctx context.Context, l *link, id int32) error {
 	return nil
 }
 
-func (v *view) askVersions(ctx context.Context, l *link) (map[int16][2]int16, error) {
+func (v *view) askVersions(ctx context.Context, l *link) (*kmsg.ApiVersionsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, heartbeatLimit)
 	defer cancel()
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "raftsman-gateway", "1"
+	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 4, "raftsman-gateway", "1"
 	resp, err := v.g.ask(ctx, l, req, gatewayClient)
 	if err != nil {
 		return nil, err
 	}
 	r := resp.(*kmsg.ApiVersionsResponse)
-	if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-		return nil, err
-	}
-	versions := make(map[int16][2]int16, len(r.ApiKeys))
-	for _, k := range r.ApiKeys {
-		versions[k.ApiKey] = [2]int16{k.MinVersion, k.MaxVersion}
-	}
-	return versions, nil
+	return r, kerr.ErrorForCode(r.ErrorCode)
 }
 
 // heard notes that a node has answered.
-func (v *view) heard(m *member, addr string, versions map[int16][2]int16, r *kmsg.MetadataResponse) {
+func (v *view) heard(m *member, addr string, speaks *kmsg.ApiVersionsResponse, r *kmsg.MetadataResponse) {
+	versions := make(map[int16][2]int16, len(speaks.ApiKeys))
+	for _, k := range speaks.ApiKeys {
+		versions[k.ApiKey] = [2]int16{k.MinVersion, k.MaxVersion}
+	}
 	lists := make([]int32, 0, len(r.Brokers))
 	for i := range r.Brokers {
 		lists = append(lists, r.Brokers[i].NodeID)
@@ -135,6 +140,7 @@ func (v *view) heard(m *member, addr string, versions map[int16][2]int16, r *kms
 	v.mu.Lock()
 	came := !m.up
 	m.up, m.addr, m.versions, m.lists, m.told = true, addr, versions, lists, false
+	m.features = kafka.Features{Supported: speaks.SupportedFeatures, Finalized: speaks.FinalizedFeatures, Epoch: speaks.FinalizedFeaturesEpoch}
 	v.chooseHomeLocked()
 	if came {
 		v.notifyLocked()

@@ -151,6 +151,9 @@ func (g *Gateway) Range(key, least, most int16) (int16, int16, bool) {
 	return g.view.versions(key, least, most)
 }
 
+// Features implements kafka.Forwarder.
+func (g *Gateway) Features() kafka.Features { return g.view.features() }
+
 // Open implements kafka.Forwarder.
 func (g *Gateway) Open(c kafka.ForwardClient) kafka.ForwardSession {
 	s := newSession(g, c)

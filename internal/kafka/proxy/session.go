@@ -20,6 +20,7 @@ const (
 	classFetch         // two of them: one may be parked for what nobody wants any more
 	classFetch2
 	classGroup
+	classTransaction // does not wait behind a JoinGroup
 	classOther
 )
 
@@ -75,6 +76,20 @@ func (s *session) Start(ctx context.Context, call *kafka.Call) {
 	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest, *kmsg.HeartbeatRequest, *kmsg.LeaveGroupRequest,
 		*kmsg.OffsetCommitRequest, *kmsg.OffsetDeleteRequest:
 		s.grouped(ctx, call)
+	case *kmsg.AddPartitionsToTxnRequest, *kmsg.AddOffsetsToTxnRequest, *kmsg.EndTxnRequest, *kmsg.TxnOffsetCommitRequest:
+		s.grouped(ctx, call)
+	case *kmsg.InitProducerIDRequest:
+		if req.TransactionalID != nil {
+			s.grouped(ctx, call)
+			return
+		}
+		s.anyNode(ctx, call, nil)
+	case *kmsg.DescribeTransactionsRequest:
+		s.go_(func() { s.describeTransactions(call, req) })
+	case *kmsg.ListTransactionsRequest:
+		s.go_(func() { s.listTransactions(call, req) })
+	case *kmsg.WriteTxnMarkersRequest:
+		s.go_(func() { s.writeTxnMarkers(call, req) })
 	case *kmsg.OffsetFetchRequest:
 		if req.Version < 8 || len(req.Groups) == 1 {
 			s.grouped(ctx, call)

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka"
 )
 
 const (
@@ -34,7 +36,7 @@ type view struct {
 	names   map[[16]byte]string
 	missing map[topicKey]absence
 	asked   map[topicKey]chan struct{}
-	groups  map[string]int32 // coordinators
+	groups  map[coordinated]int32 // coordinators
 	control map[[2]int32]*link
 	turn    uint32
 	changed chan struct{} // closed with the next change
@@ -46,7 +48,7 @@ type view struct {
 func newView(g *Gateway) *view {
 	return &view{
 		g: g, homeID: -1, members: make(map[int32]*member), topics: make(map[string]*topic), names: make(map[[16]byte]string),
-		missing: make(map[topicKey]absence), asked: make(map[topicKey]chan struct{}), groups: make(map[string]int32),
+		missing: make(map[topicKey]absence), asked: make(map[topicKey]chan struct{}), groups: make(map[coordinated]int32),
 		control: make(map[[2]int32]*link), changed: make(chan struct{}),
 	}
 }
@@ -173,8 +175,19 @@ func (v *view) size() (up, known int) {
 	return len(v.upLocked()), len(v.members)
 }
 
-// coordinator returns the node that coordinates a group, if that is known.
-func (v *view) coordinator(group string) (int32, bool) {
+// coordinated is a group or a transactional id.
+type coordinated struct {
+	kind int8 // as in FindCoordinator
+	name string
+}
+
+const (
+	ofGroup       = 0
+	ofTransaction = 1
+)
+
+// coordinator returns the node that coordinates it, if that is known.
+func (v *view) coordinator(group coordinated) (int32, bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	node, ok := v.groups[group]
@@ -191,8 +204,8 @@ const (
 	maxGroupName = 1 << 10
 )
 
-func (v *view) setCoordinator(group string, node int32) {
-	if len(group) > maxGroupName {
+func (v *view) setCoordinator(group coordinated, node int32) {
+	if len(group.name) > maxGroupName {
 		return // it is asked for each time
 	}
 	v.mu.Lock()
@@ -205,12 +218,25 @@ func (v *view) setCoordinator(group string, node int32) {
 
 // forgetCoordinator has a group's coordinator looked for again, unless it is
 // another one by now.
-func (v *view) forgetCoordinator(group string, node int32) {
+func (v *view) forgetCoordinator(group coordinated, node int32) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.groups[group] == node {
 		delete(v.groups, group)
 	}
+}
+
+// features are those of the node that has seen the lowest feature level.
+func (v *view) features() (lowest kafka.Features) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	found := false
+	for _, m := range v.members {
+		if m.up && (!found || m.features.Epoch < lowest.Epoch) {
+			lowest, found = m.features, true
+		}
+	}
+	return lowest
 }
 
 // versions is what all nodes that are there take of an API.

@@ -52,7 +52,7 @@ func (c *comparison) compacted(ctx context.Context, from, to int64) (next int64,
 	}
 	for range valuesTries {
 		// What one replica has removed because of a record behind to, another may have.
-		if end <= to {
+		if max(end, settled(layouts)) <= to {
 			sums, err := c.values(ctx, from, to)
 			if err != nil || sameValues(sums) {
 				return end, err
@@ -61,7 +61,7 @@ func (c *comparison) compacted(ctx context.Context, from, to int64) (next int64,
 				return 0, err
 			}
 			start := highestStart(layouts)
-			if end <= to && start <= from { // nothing of that kind has come meanwhile
+			if max(end, settled(layouts)) <= to && start <= from { // nothing of that kind has come meanwhile
 				return end, c.reportValues(from, to, sums)
 			}
 			from = max(from, start)
@@ -71,6 +71,14 @@ func (c *comparison) compacted(ctx context.Context, from, to int64) (next int64,
 		}
 	}
 	return end, c.incomplete(cluster.Replica{}, "it kept being compacted, or a replica is behind: try again")
+}
+
+// settled is where the markers end for which a replica may have removed aborted batches.
+func settled(layouts map[uint64]partition.Layout) (end int64) {
+	for _, l := range layouts {
+		end = max(end, l.Settled)
+	}
+	return end
 }
 
 func highestStart(layouts map[uint64]partition.Layout) (start int64) {

@@ -20,7 +20,8 @@ type outcome struct {
 
 type batchOutcome struct {
 	base      int64
-	duplicate bool // of a batch that was stored before, at base
+	duplicate bool   // of a batch that was stored before, at base
+	ended     Ending // of a marker
 	err       error
 }
 
@@ -74,6 +75,8 @@ func (p *Partition) applyCommand(l *raft.Log) (*outcome, error) {
 			return &outcome{err: ErrOtherTerm}, nil
 		}
 		return p.applyBatches(l, c)
+	case kindTransactions:
+		return p.applySteps(l, c)
 	case kindEpochStart:
 		p.state.epoch = int32(l.Term)
 		p.state.epochs = p.state.epochs.begin(int32(l.Term), p.log.State().Next)
@@ -83,13 +86,15 @@ func (p *Partition) applyCommand(l *raft.Log) (*outcome, error) {
 		start := min(c.arg[0], p.log.State().Next)
 		p.log.SetStart(start)
 		p.state.epochs = p.state.epochs.trim(start)
+		p.state.transactions.aborted = p.state.transactions.aborted.from(start)
 		p.freeSoon(p.log)
 	case kindReached:
 		if c.arg[0] > p.state.reached[0] || c.arg[0] == p.state.reached[0] && c.arg[1] > p.state.reached[1] {
 			p.state.reached = c.arg
 		}
 	case kindExpire:
-		p.state.producers.expire(c.arg[0])
+		p.state.producers.expire(c.arg[0], p.state.transactions.isOpen)
+		p.state.transactions.expire(c.arg[0], c.time)
 	case kindSegmentBytes:
 		return &outcome{}, p.setSegmentBytes(c.arg[0])
 	case kindRoll:
@@ -139,28 +144,42 @@ func (p *Partition) applyBatches(l *raft.Log, c command) (*outcome, error) {
 		if b, rest, err = seglog.NextBatch(rest); err != nil {
 			return nil, err
 		}
-		base, duplicate, err := p.applyOne(b, int32(l.Term), c.time, begin)
+		base, duplicate, err := p.applyOne(b, 0, int32(l.Term), c.time, begin)
 		if err != nil && !isVerdict(err) {
 			return nil, err
 		}
-		out.batches = append(out.batches, batchOutcome{base, duplicate, err})
+		out.batches = append(out.batches, batchOutcome{base: base, duplicate: duplicate, err: err})
 	}
+	return p.completed(out, l), nil
+}
+
+// completed adds to an outcome what all its batches share.
+func (p *Partition) completed(out *outcome, l *raft.Log) *outcome {
 	out.logStart = p.log.Start()
 	if !l.AppendedAt.IsZero() {
 		out.logged = l.AppendedAt.UnixNano()
 	}
-	return out, nil
+	return out
 }
 
 // isVerdict tells an answer to a producer from a failure of the replica.
 func isVerdict(err error) bool {
-	return errors.Is(err, ErrOutOfOrderSequence) || errors.Is(err, ErrUnknownProducer) || errors.Is(err, ErrProducerEpoch)
+	return errors.Is(err, ErrOutOfOrderSequence) || errors.Is(err, ErrUnknownProducer) || errors.Is(err, ErrRefilling) || OutOfTransaction(err)
 }
 
-func (p *Partition) applyOne(b seglog.Batch, epoch int32, time int64, begin newcomers) (base int64, duplicate bool, err error) {
+// applyOne stores a batch of the transaction with a number, or with 0 of none. A coordinator's
+// batches in a transaction have no sequence numbers.
+func (p *Partition) applyOne(b seglog.Batch, number int64, epoch int32, time int64, begin newcomers) (base int64, duplicate bool, err error) {
 	id := b.ProducerID()
 	first, last := b.BaseSequence(), int32(0)
+	transaction := Transaction{id, b.ProducerEpoch(), number}
 	if id >= 0 {
+		if err := p.state.transactions.admit(transaction); err != nil {
+			return -1, false, err
+		}
+	}
+	inSequence := id >= 0 && (number == 0 || first >= 0)
+	if inSequence {
 		last = lastSequence(first, b.LastOffsetDelta())
 		base, duplicate, err := p.state.producers.check(id, b.ProducerEpoch(), first, last, begin)
 		if err != nil {
@@ -176,7 +195,10 @@ func (p *Partition) applyOne(b seglog.Batch, epoch int32, time int64, begin newc
 	}
 	p.next = base + int64(b.LastOffsetDelta()) + 1
 	p.state.active.begin(p.log, time)
-	if id >= 0 {
+	if number != 0 {
+		p.state.transactions.extend(transaction, base, time)
+	}
+	if inSequence {
 		p.state.producers.store(id, b.ProducerEpoch(), sequenced{first, last, base}, time)
 	}
 	return base, false, nil
@@ -242,6 +264,7 @@ func (p *Partition) Snapshot() (raft.FSMSnapshot, error) {
 		Compactions:  p.state.compactions.pending(st.Compacted.Seq),
 		CompactSeq:   p.state.compactions.seq,
 		Graces:       p.state.graces,
+		Transactions: p.state.transactions.state(),
 		Refill:       p.state.refill,
 		Refilled:     p.state.refilled,
 	}.versioned()}, nil
@@ -290,11 +313,12 @@ func (p *Partition) restore(m Manifest) error {
 	p.mu.Unlock()
 	p.state = state{
 		epoch: m.Epoch, epochs: m.Epochs, reached: m.Reached, segmentBytes: m.SegmentBytes,
-		producers:   restoreProducers(m.Producers, m.ExpiredID),
-		compactions: compactions{seq: m.CompactSeq, list: m.Compactions},
-		graces:      m.Graces,
-		refill:      m.Refill,
-		refilled:    m.Refilled,
+		producers:    restoreProducers(m.Producers, m.ExpiredID),
+		compactions:  compactions{seq: m.CompactSeq, list: m.Compactions},
+		graces:       m.Graces,
+		transactions: restoreTransactions(m.Transactions),
+		refill:       m.Refill,
+		refilled:     m.Refilled,
 	}
 	p.durableCompaction.Store(m.Log.Compacted.Seq)
 	if err := p.openLog(m.Log); err != nil {

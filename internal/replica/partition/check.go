@@ -32,8 +32,8 @@ var (
 )
 
 // check accepts exactly one well-formed batch as a client may produce it.
-func (p *Partition) check(b []byte, s *Settings) (seglog.Batch, error) {
-	batch, rest, err := seglog.NextBatch(b)
+func (p *Partition) check(it *pending, s *Settings) (seglog.Batch, error) {
+	batch, rest, err := seglog.NextBatch(it.batch)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +46,7 @@ func (p *Partition) check(b []byte, s *Settings) (seglog.Batch, error) {
 	rules := s.rules(p.cfg.Now)
 	violations, err := batch.Admit(rules)
 	if err == nil {
-		err = checkHeader(batch)
+		err = checkHeader(batch, it)
 	}
 	if err == nil && len(violations) > 0 {
 		err = p.rejected(violations, rules)
@@ -57,16 +57,17 @@ func (p *Partition) check(b []byte, s *Settings) (seglog.Batch, error) {
 	return batch, err
 }
 
-func checkHeader(b seglog.Batch) error {
+func checkHeader(b seglog.Batch, it *pending) error {
+	fromCoordinator := it.term != 0 && it.number != 0
 	_, horizon := b.DeleteHorizon()
 	switch {
 	case b.Control():
 		return fmt.Errorf("%w: clients can't write control batches", ErrInvalidRecord)
 	case horizon:
 		return fmt.Errorf("%w: clients can't set a delete horizon", ErrInvalidRecord)
-	case b.Transactional():
-		return fmt.Errorf("%w: transactions are not supported", ErrInvalidRecord)
-	case b.ProducerID() >= 0 && (b.BaseSequence() < 0 || b.ProducerEpoch() < 0):
+	case b.Transactional() != (it.number > 0) || b.Transactional() && b.ProducerID() < 0:
+		return fmt.Errorf("%w: a transactional batch needs a producer and its transaction", ErrInvalidRecord)
+	case b.ProducerID() >= 0 && (b.BaseSequence() < 0 && !fromCoordinator || b.ProducerEpoch() < 0):
 		return fmt.Errorf("%w: producer %d without a sequence", ErrInvalidRecord, b.ProducerID())
 	case b.LogAppendTime():
 		return &RecordsError{Err: errTimestamps, Records: []RecordError{{

@@ -30,11 +30,16 @@ const (
 	kindResumedBatches kind = 14
 	kindGracedCompact  kind = 15
 	kindCompacted      kind = 16
+
+	// kindTransactions has batches and markers, each with a step (steps.go). It needs
+	// featurelevel.Transactions.
+	kindTransactions kind = 17
 )
 
 // kindNames are for people.
 var kindNames = [...]string{"?", "batches", "epoch start", "log start", "reached", "expire", "segment bytes", "term batches",
-	"roll", "compact", "refill begin", "refill", "refill end", "ordered batches", "resumed batches", "compact with grace", "compacted"}
+	"roll", "compact", "refill begin", "refill", "refill end", "ordered batches", "resumed batches", "compact with grace", "compacted",
+	"transactions"}
 
 // DescribeEntry names what the Extensions of an entry say; "" if they are none of a
 // partition's.
@@ -58,16 +63,17 @@ const (
 
 // command is the decoded Extensions of an entry.
 type command struct {
-	kind kind
-	time int64    // ms since 1970, from the clock of the leader that proposed it
-	arg  [2]int64 // by kind
+	kind  kind
+	time  int64    // ms since 1970, from the clock of the leader that proposed it
+	arg   [2]int64 // by kind
+	steps []step   // of kindTransactions
 }
 
 func args(k kind) int {
 	switch k {
 	case kindBatches, kindOrderedBatches, kindResumedBatches:
 		return 0
-	case kindReached, kindCompact, kindGracedCompact, kindCompacted, kindRefillBegin, kindRefillEnd:
+	case kindReached, kindCompact, kindGracedCompact, kindCompacted, kindRefillBegin, kindRefillEnd, kindTransactions:
 		return 2
 	default:
 		return 1
@@ -76,11 +82,14 @@ func args(k kind) int {
 
 func (c command) encode() []byte {
 	n := args(c.kind)
-	b := make([]byte, 0, commandHead+8*n)
+	b := make([]byte, 0, commandHead+8*n+markerStepLen*len(c.steps))
 	b = append(b, commandVersion, byte(c.kind))
 	b = binary.BigEndian.AppendUint64(b, uint64(c.time))
 	for _, v := range c.arg[:n] {
 		b = binary.BigEndian.AppendUint64(b, uint64(v))
+	}
+	for _, s := range c.steps {
+		b = s.appendTo(b)
 	}
 	return b
 }
@@ -99,6 +108,12 @@ func decodeCommand(ext []byte) (c command, err error) {
 	c.time = int64(binary.BigEndian.Uint64(ext[2:]))
 	rest := ext[commandHead:]
 	n := args(c.kind)
+	if c.kind == kindTransactions && len(rest) > 8*n {
+		if c.steps, err = decodeSteps(rest[8*n:]); err != nil {
+			return c, err
+		}
+		rest = rest[:8*n]
+	}
 	if len(rest) != 8*n {
 		return c, fmt.Errorf("entry of kind %d has %d bytes of arguments, want %d", c.kind, len(rest), 8*n)
 	}

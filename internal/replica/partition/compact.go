@@ -89,8 +89,16 @@ func (p *Partition) Compact(ctx context.Context, limits CompactLimits) (stats se
 		}
 		return limits.Wait(ctx, bytes)
 	}
+	aborted, err := p.abortedBetween(log, 0, c.UpTo)
+	if errors.Is(err, seglog.ErrClosed) {
+		return stats, false, nil
+	} else if err != nil {
+		p.stuck.Store(true)
+		return stats, true, err
+	}
 	stats, err = log.Compact(ctx, seglog.CompactRequest{
-		Seq: c.Seq, UpTo: c.UpTo, SegmentBytes: c.SegmentBytes, Now: cmp.Or(c.Cutoff, c.Time), Horizon: c.Horizon,
+		Aborted: seglog.NewAbortedSet(aborted),
+		Seq:     c.Seq, UpTo: c.UpTo, SegmentBytes: c.SegmentBytes, Now: cmp.Or(c.Cutoff, c.Time), Horizon: c.Horizon,
 		Memory: limits.Memory, Wait: wait,
 	})
 	if errors.Is(err, seglog.ErrClosed) {

@@ -10,11 +10,11 @@ import (
 // planCompaction says whether a log is to be compacted now, and up to which
 // offset. first tells the time in ms of a segment's first batch.
 //
-// Only sealed segments are compacted, up to the first that has a record younger
+// Only sealed segments are compacted, up to the first that is not stable or has a record younger
 // than min.compaction.lag.ms. There has to be enough in them that was never
 // compacted (min.cleanable.dirty.ratio), or something too old
 // (max.compaction.lag.ms, KIP-354), or tombstones whose time has come.
-func planCompaction(st seglog.State, s Settings, now time.Time, first func(base int64) (int64, bool)) (upTo int64, due bool) {
+func planCompaction(st seglog.State, lastStable int64, s Settings, now time.Time, first func(base int64) (int64, bool)) (upTo int64, due bool) {
 	if !s.CleanupCompact {
 		return 0, false
 	}
@@ -30,7 +30,7 @@ func planCompaction(st seglog.State, s Settings, now time.Time, first func(base 
 			expired = expired || seg.DeleteHorizon > 0 && seg.DeleteHorizon <= now.UnixMilli()
 			continue
 		}
-		if s.MinCompactionLag > 0 && seg.MaxTimestamp > now.Add(-s.MinCompactionLag).UnixMilli() {
+		if seg.LastOffset >= lastStable || s.MinCompactionLag > 0 && seg.MaxTimestamp > now.Add(-s.MinCompactionLag).UnixMilli() {
 			break
 		}
 		dirty += seg.Bytes

@@ -3,7 +3,8 @@ package partition
 import (
 	"errors"
 	"fmt"
-	"math"
+	"maps"
+	"slices"
 )
 
 // ErrPolicy: the topic is compacted only, and keeps the last record of each key.
@@ -51,6 +52,10 @@ type Producer struct {
 	Epoch        int16
 	LastSequence int32
 	LastTime     int64 // ms, of its last batch by the leader's clock
+	// CoordinatorEpoch is that of its last marker, and OpenAt the first offset of its open
+	// transaction. Either may be -1.
+	CoordinatorEpoch int32
+	OpenAt           int64
 }
 
 // Producers lists the idempotent producers by id. Errors: ErrNotLeader, ErrRefilling: that
@@ -60,18 +65,34 @@ func (p *Partition) Producers() ([]Producer, error) {
 		return nil, ErrNotLeader
 	}
 	p.applyMu.Lock()
-	states, refill := p.state.producers.state(), p.state.refill
-	p.applyMu.Unlock()
-	if refill != 0 {
+	defer p.applyMu.Unlock()
+	if p.state.refill != 0 {
 		return nil, ErrRefilling
 	}
-	list := make([]Producer, 0, len(states))
-	for _, s := range states {
-		one := Producer{ID: s.ID, Epoch: s.Epoch, LastSequence: -1, LastTime: s.Time}
-		if n := len(s.Batches); n > 0 {
-			one.LastSequence = int32(min(s.Batches[n-1][1], math.MaxInt32))
+	all := make(map[int64]*Producer)
+	of := func(id int64, epoch int16, time int64) *Producer {
+		if all[id] == nil {
+			all[id] = &Producer{ID: id, LastSequence: -1, CoordinatorEpoch: -1, OpenAt: -1}
 		}
-		list = append(list, one)
+		one := all[id]
+		if epoch > one.Epoch {
+			one.Epoch, one.LastSequence = epoch, -1
+		}
+		one.LastTime = max(one.LastTime, time)
+		return one
+	}
+	for id, s := range p.state.producers.byID {
+		of(id, s.epoch, s.time).LastSequence = s.last[s.n-1].last
+	}
+	for id, t := range p.state.transactions.open {
+		of(id, t.Epoch, t.Since).OpenAt = t.First
+	}
+	for id, t := range p.state.transactions.finished {
+		of(id, t.Epoch, t.Time).CoordinatorEpoch = t.CoordinatorEpoch
+	}
+	list := make([]Producer, 0, len(all))
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		list = append(list, *all[id])
 	}
 	return list, nil
 }

@@ -34,6 +34,10 @@
 //	kind 14 resumed batches  –                    kind 1; unknown producers begin anywhere
 //	kind 15 compact with grace                    kind 9; tombstones also wait for kind 16
 //	kind 16 compacted     i64 compaction, i64 ms  all replicas have carried it out
+//	kind 17 transactions i64 term or 0, i64 rule for unknown producers, steps
+//
+// A step of kind 17 is u8 1 and the i64 number of the next batch's transaction, or 0; or a
+// marker: u8 2 (commit) or 3 (abort), i64 number, i64 producer, i16 epoch, i32 coordinator epoch.
 //
 // A program that meets a kind which it does not know stops the replica. A new kind is
 // proposed only where the cluster's level (Config.Level, internal/featurelevel) says that all
@@ -55,6 +59,14 @@
 // the same everywhere: replicas end with the same files, at different times. What
 // was noted and not carried out yet is in the manifest. Tombstones go
 // delete.retention.ms after the last replica has removed the values before them (grace.go).
+//
+// # Transactions
+//
+// A transactional batch carries its transaction's number, which the coordinator gives out only
+// after it has durably added the partition. The first batch opens the transaction, and its marker
+// records the number as finished, even if no batch came. A batch of a finished number is refused,
+// so the log's order settles every race, and no transaction stays open (transactions.go). Readers
+// get the aborted ones from an index (aborted.go).
 //
 // # Refill
 //

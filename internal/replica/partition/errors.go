@@ -30,6 +30,12 @@ var (
 	ErrTooFewCopies = errors.New("the batch is stored on a majority, but on fewer replicas than min.insync.replicas")
 	// ErrProducerEpoch: the producer's epoch is older than one that wrote already.
 	ErrProducerEpoch = errors.New("producer epoch is stale")
+	// ErrTransactionOver: the batch's transaction has its marker already.
+	ErrTransactionOver = errors.New("the transaction has ended")
+	// ErrEarlierTransaction: another transaction of the producer is open. The marker of this one aborts it.
+	ErrEarlierTransaction = errors.New("an earlier transaction of the producer is still open in the partition")
+	// ErrInTransaction: the batch is not transactional, and its producer has an open transaction.
+	ErrInTransaction = errors.New("the producer has an open transaction, and the batch is not transactional")
 	// ErrTooLarge: the batch exceeds max.message.bytes.
 	ErrTooLarge = errors.New("batch is larger than max.message.bytes")
 	// ErrInvalidRecord: the batch is well formed but not acceptable.
@@ -39,3 +45,8 @@ var (
 	// ErrClosed: the replica is closed.
 	ErrClosed = errors.New("the replica is closed")
 )
+
+// OutOfTransaction reports whether a write was refused for its producer's epoch or transaction.
+func OutOfTransaction(err error) bool {
+	return errors.Is(err, ErrProducerEpoch) || errors.Is(err, ErrTransactionOver) || errors.Is(err, ErrEarlierTransaction) || errors.Is(err, ErrInTransaction)
+}

@@ -3,7 +3,7 @@
 package partition
 
 // lastKind is the last kind of entries that this program knows.
-const lastKind = kindCompacted
+const lastKind = kindTransactions
 
 // began is where a later version adds an entry to the start of a leader's term.
 func (*Partition) began() {}

@@ -7,7 +7,7 @@ import "github.com/raftsman/raftsman/internal/featurelevel"
 // kindNote is a kind of entries that older programs don't know: at the start of a
 // term it tells the cluster's level. It changes no state.
 const (
-	kindNote kind = 17
+	kindNote kind = 18
 
 	lastKind = kindNote
 )

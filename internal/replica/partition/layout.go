@@ -14,11 +14,13 @@ type Layout struct {
 	// time. Behind it there is what was appended, batch for batch.
 	CompactedUpTo int64        `json:"compacted_up_to"`
 	Log           seglog.State `json:"log"`
+	// Settled is the offset behind the last marker that has aborted batches below CompactedUpTo, or 0.
+	Settled int64 `json:"settled,omitempty"`
 }
 
 // Layout returns what this replica's segments are.
 func (p *Partition) Layout() (l Layout, err error) {
-	_, st, pending, err := p.undone()
+	log, st, pending, err := p.undone()
 	if err != nil {
 		return l, err
 	}
@@ -31,7 +33,11 @@ func (p *Partition) Layout() (l Layout, err error) {
 			l.CompactedUpTo = max(l.CompactedUpTo, s.LastOffset+1)
 		}
 	}
-	return l, nil
+	aborted, err := p.abortedBetween(log, l.CompactedUpTo, l.CompactedUpTo)
+	if n := len(aborted); n > 0 {
+		l.Settled = aborted[n-1].Marker + 1
+	}
+	return l, err
 }
 
 // Values sums up the last value of each key in a range below this replica's high
@@ -41,11 +47,17 @@ func (p *Partition) Values(ctx context.Context, r seglog.ValuesRequest, memory i
 	if err != nil {
 		return v, err
 	}
-	pin := log.Pin()
-	defer func() { err = errors.Join(err, pin.Close()) }()
-	if next := pin.State().Next; r.To > next {
+	if next := log.State().Next; r.To > next {
 		return v, fmt.Errorf("values up to offset %d: this replica has applied all before %d only", r.To, next)
 	}
+	aborted, err := p.abortedBetween(log, r.From, r.To)
+	if err != nil {
+		return v, err
+	}
+	// Other replicas may not have the later markers yet.
+	r.Aborted = seglog.NewAbortedSet(aborted[:len(aborted)-len(markersFrom(aborted, r.To))])
+	pin := log.Pin()
+	defer func() { err = errors.Join(err, pin.Close()) }()
 	return pin.Values(ctx, r, memory)
 }
 

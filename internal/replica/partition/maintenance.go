@@ -80,7 +80,7 @@ func (p *Partition) upkeep() (due [][]byte) {
 		due = append(due, p.command(kindSegmentBytes, size))
 	}
 	before := max(now.Add(-producerExpiry).UnixMilli(), p.state.producers.beyond(maxProducers))
-	if p.state.producers.idle(before) {
+	if t := &p.state.transactions; p.state.producers.idle(before, t.isOpen) || len(t.expirable(before, now.UnixMilli())) > 0 {
 		due = append(due, p.command(kindExpire, before))
 	}
 	if base, ok := p.log.Active(); ok && p.state.active.old(s, now) {
@@ -88,6 +88,7 @@ func (p *Partition) upkeep() (due [][]byte) {
 	}
 	log, st := p.log, p.log.State()
 	pending := p.state.compactions.pending(st.Compacted.Seq)
+	stable := p.state.transactions.lastStable(st.Start, st.Next)
 	busy := len(pending) > 0
 	waits := busy && !p.stuck.Load() && now.Before(time.UnixMilli(pending[0].Time).Add(compactionFirst))
 	stays := p.state.active.stays(s, now)
@@ -105,7 +106,7 @@ func (p *Partition) upkeep() (due [][]byte) {
 	if start := retain(st, s, now, stays); start > st.Start && !waits {
 		due = append(due, p.command(kindLogStart, start))
 	}
-	if upTo, ok := planCompaction(st, s, now, log.FirstTimestamp); ok && !busy {
+	if upTo, ok := planCompaction(st, stable, s, now, log.FirstTimestamp); ok && !busy {
 		k := kindCompact
 		if p.atLevel(featurelevel.Integrity) {
 			k = kindGracedCompact

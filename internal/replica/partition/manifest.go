@@ -31,20 +31,24 @@ type Manifest struct {
 	Refilled int64 `json:"refilled,omitempty"`
 	// Graces keep tombstones beyond their delete horizons.
 	Graces []Grace `json:"graces,omitempty"`
+	// Transactions is nil in a partition that knows of none.
+	Transactions *transactionState `json:"transactions,omitempty"`
 }
 
 const (
-	// manifestVersion 2 has generations of segments and compactions, 3 a refill, 4 graces. A
+	// manifestVersion 2 has generations of segments and compactions, 3 a refill, 4 graces, 5 transactions. A
 	// manifest without any is written as version 1, which older programs read.
-	manifestVersion = 4
+	manifestVersion = 5
 	maxManifest     = 64 << 20 // bytes
 )
 
 // versioned gives a manifest the lowest version that tells all that is in it.
 func (m Manifest) versioned() Manifest {
 	switch {
-	case len(m.Graces) > 0:
+	case m.Transactions != nil:
 		m.Version = manifestVersion
+	case len(m.Graces) > 0:
+		m.Version = 4
 	case m.Refill != 0:
 		m.Version = 3
 	case m.Log.Plain() && m.CompactSeq == 0:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -92,6 +93,7 @@ type state struct {
 	epoch        int32 // of the last leader that began
 	epochs       epochs
 	producers    *producers
+	transactions transactions
 	reached      [2]int64
 	segmentBytes int64
 	active       active
@@ -105,6 +107,7 @@ type state struct {
 type Offsets struct {
 	Start         int64 // first readable offset
 	HighWatermark int64 // one after the last committed record
+	LastStable    int64 // below it no transaction is open
 	Epoch         int32 // leader epoch: the leader's raft term
 }
 
@@ -126,6 +129,8 @@ type Partition struct {
 
 	durableCompaction atomic.Int64 // the last one that a durable manifest has
 
+	abortReader abortReader
+
 	// mu guards what readers see.
 	commitsSlowly atomic.Bool // see answerRepeats
 
@@ -134,6 +139,8 @@ type Partition struct {
 	offsets   Offsets
 	reached   [2]int64
 	history   epochs
+	openNow   map[int64]OpenTransaction // by producer
+	aborted   abortIndex
 	leading   bool // may serve: leads, and the epoch start of the term was applied
 	status    replication.Status
 	watchers  map[Watcher]struct{}
@@ -260,7 +267,12 @@ func (p *Partition) publish() {
 	}
 	p.reached, p.restoring = p.state.reached, p.state.refill != 0
 	p.history = p.state.epochs
-	now := Offsets{Start: p.log.Start(), HighWatermark: p.next, Epoch: p.state.epoch}
+	t := &p.state.transactions
+	if p.aborted = t.aborted; t.changed {
+		p.openNow, t.changed = maps.Clone(t.open), false
+	}
+	start := p.log.Start()
+	now := Offsets{Start: start, HighWatermark: p.next, LastStable: t.lastStable(start, p.next), Epoch: p.state.epoch}
 	wake := now != p.offsets
 	p.offsets = now
 	p.leadingLocked()

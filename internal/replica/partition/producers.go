@@ -92,20 +92,20 @@ func (s *producers) store(id int64, epoch int16, b sequenced, time int64) {
 	p.time = time
 }
 
-// expire forgets producers that wrote nothing since before (ms).
-func (s *producers) expire(before int64) {
+// expire forgets producers that wrote nothing since before (ms), unless they are needed.
+func (s *producers) expire(before int64, needed func(id int64) bool) {
 	for id, p := range s.byID {
-		if p.time < before {
+		if p.time < before && !needed(id) {
 			delete(s.byID, id)
 			s.expired = max(s.expired, id)
 		}
 	}
 }
 
-// idle reports whether any producer wrote nothing since before (ms).
-func (s *producers) idle(before int64) bool {
-	for _, p := range s.byID {
-		if p.time < before {
+// idle reports whether expire would forget a producer.
+func (s *producers) idle(before int64, needed func(id int64) bool) bool {
+	for id, p := range s.byID {
+		if p.time < before && !needed(id) {
 			return true
 		}
 	}

@@ -18,15 +18,18 @@ import (
 type AppendResult struct {
 	BaseOffset int64 // of the batch's first record; -1 with an error
 	LogStart   int64
-	AppendTime int64 // ms, with LogAppendTime; else -1
-	Logged     int64 // Unix nanoseconds: when raft handed its entry to the log; 0 with an error
+	AppendTime int64  // ms, with LogAppendTime; else -1
+	Logged     int64  // Unix nanoseconds: when raft handed its entry to the log; 0 with an error
+	Ended      Ending // of a marker
 	Err        error
 }
 
 // pending is a batch that waits for its place in an entry, and then for its commit.
 type pending struct {
 	batch   []byte
-	term    uint64 // in which it counts; 0 is any
+	number  int64   // of the batch's transaction, or 0
+	marker  *Marker // instead of a batch
+	term    uint64  // in which it counts; 0 is any
 	done    func(AppendResult)
 	all     bool // see AppendAll
 	copies  int  // replicas that must have it; 0 is a majority
@@ -76,7 +79,11 @@ func (p *Partition) append(it pending) {
 
 func (p *Partition) enqueue(it pending) error {
 	s := p.currentSettings()
-	b, err := p.check(it.batch, &s)
+	var b seglog.Batch
+	var err error
+	if it.marker == nil {
+		b, err = p.check(&it, &s)
+	}
 	if err != nil {
 		return err
 	}
@@ -92,7 +99,7 @@ func (p *Partition) enqueue(it pending) error {
 	p.queueMu.Lock()
 	defer p.queueMu.Unlock()
 	// Before any refusal that clients retry, so that a later batch does not overtake this one.
-	it.resumed = len(p.strangers) > 0 && p.strangers.resumes(b, p.cfg.Now())
+	it.resumed = len(p.strangers) > 0 && b != nil && p.strangers.resumes(b, p.cfg.Now())
 	if err != nil {
 		return err
 	}
@@ -250,6 +257,15 @@ func (p *Partition) propose(ctx context.Context, flights chan<- flight, size int
 func (p *Partition) head(items []pending) []byte {
 	idempotent := func(it pending) bool { return seglog.Batch(it.batch).ProducerID() >= 0 }
 	switch first := items[0]; {
+	case slices.ContainsFunc(items, func(it pending) bool { return it.transactional() }):
+		c := command{kind: kindTransactions, time: p.cfg.Now().UnixMilli(), arg: [2]int64{int64(first.term), int64(atZero)}}
+		if first.resumed {
+			c.arg[1] = int64(anywhere)
+		}
+		for i := range items {
+			c.steps = append(c.steps, items[i].step())
+		}
+		return c.encode()
 	case first.term != 0:
 		return p.command(kindTermBatches, int64(first.term))
 	case first.resumed:
@@ -275,6 +291,11 @@ func (p *Partition) take(size int64) []pending {
 	p.flying++
 	n, bytes := 0, 0
 	for n < min(len(p.queue), most) && (n == 0 || bytes+len(p.queue[n].batch) <= maxEntryBytes && p.queue[n].term == p.queue[0].term && p.queue[n].resumed == p.queue[0].resumed) {
+		if p.queue[n].transactional() {
+			if most = min(most, maxSteps); n >= most {
+				break
+			}
+		}
 		bytes += len(p.queue[n].batch)
 		n++
 	}
@@ -324,7 +345,7 @@ func (p *Partition) complete(f flight) (later []heldAnswer) {
 		p.committed(f, out)
 		for i, it := range f.items {
 			b := out.batches[i]
-			r := AppendResult{BaseOffset: b.base, LogStart: out.logStart, AppendTime: p.appendTime(it, b), Logged: out.logged, Err: b.err}
+			r := AppendResult{BaseOffset: b.base, LogStart: out.logStart, AppendTime: p.appendTime(it, b), Logged: out.logged, Ended: b.ended, Err: b.err}
 			if errors.Is(b.err, ErrUnknownProducer) {
 				p.queueMu.Lock()
 				p.strangers.refused(it.batch, p.cfg.Now())

@@ -11,23 +11,84 @@ import (
 // at the high watermark yields no data, and so does no room. Release the data when it
 // was sent.
 func (p *Partition) Read(offset int64, maxBytes int, minOne bool) (seglog.Data, Offsets, error) {
+	got, err := p.Fetch(Fetch{Offset: offset, MaxBytes: maxBytes, MinOne: minOne})
+	return got.Data, got.Offsets, err
+}
+
+// Fetch is the general form of Read.
+type Fetch struct {
+	Offset   int64
+	MaxBytes int
+	MinOne   bool
+	// Committed stops at the last stable offset, and lists the aborted transactions.
+	Committed bool
+	// Follower reads from a replica that follows a leader. What is above the high watermark
+	// known here may exist: ErrNotAvailable. While somebody waits for it, the leader is asked to
+	// tell soon what is committed.
+	Follower bool
+}
+
+// Fetched is the result of a Fetch. Offsets is valid also with an error.
+type Fetched struct {
+	Data    seglog.Data
+	Offsets Offsets
+	Aborted []seglog.Aborted // that overlap Data, in the order of their markers
+}
+
+// Fetch reads batches.
+func (p *Partition) Fetch(f Fetch) (got Fetched, err error) {
 	p.mu.Lock()
-	log, o, leading := p.log, p.offsets, p.leading
+	log, o, index, serves := p.log, p.offsets, p.aborted, p.leading
+	if f.Follower {
+		serves = !p.closed && p.log != nil && !p.status.Leading && p.status.Leader != 0
+	}
 	p.mu.Unlock()
-	if !leading {
-		return seglog.Data{}, o, ErrNotLeader
+	got.Offsets = o
+	limit := o.HighWatermark
+	if f.Committed {
+		limit = o.LastStable
 	}
-	if offset < o.Start || offset > o.HighWatermark {
-		return seglog.Data{}, o, ErrOutOfRange
+	if serves && f.Follower && f.Offset >= limit {
+		p.group.FollowCommits()
 	}
-	if offset == o.HighWatermark || maxBytes <= 0 && !minOne {
-		return seglog.Data{}, o, nil
+	switch {
+	case !serves:
+		return got, ErrNotLeader
+	case f.Offset > o.HighWatermark && f.Follower:
+		return got, ErrNotAvailable
+	case f.Offset < o.Start || f.Offset > o.HighWatermark:
+		return got, ErrOutOfRange
+	case f.Offset >= limit || f.MaxBytes <= 0 && !f.MinOne:
+		return got, nil
+	case f.Committed && index.last() >= f.Offset:
+		got.Data, got.Aborted, err = p.readWithAborted(log, index, f, limit)
+	default:
+		got.Data, err = log.Read(f.Offset, f.MaxBytes, f.MinOne, limit)
 	}
-	data, err := log.Read(offset, maxBytes, minOne, o.HighWatermark)
 	if errors.Is(err, seglog.ErrOutOfRange) {
 		err = ErrOutOfRange // the log start rose meanwhile
 	}
-	return data, o, err
+	return got, err
+}
+
+// readWithAborted starts again if a compaction ends meanwhile: the list leaves out what was
+// compacted, so it must fit the batches.
+func (p *Partition) readWithAborted(log *seglog.Log, index abortIndex, f Fetch, limit int64) (seglog.Data, []seglog.Aborted, error) {
+	for {
+		before := log.Compacted().Seq
+		data, err := log.Read(f.Offset, f.MaxBytes, f.MinOne, limit)
+		if err != nil || data.Len() == 0 {
+			return data, nil, err
+		}
+		aborted, err := p.abortReader.between(log, index, f.Offset, data.Next())
+		current := log.Compacted().Seq == before
+		if current && err == nil {
+			return data, aborted, nil
+		}
+		if data.Release(); current {
+			return seglog.Data{}, nil, err
+		}
+	}
 }
 
 // Offsets returns the partition's offsets; leading says whether they are the
@@ -43,32 +104,6 @@ func (p *Partition) Closed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.closed
-}
-
-// ReadFollower is Read on a replica that follows a leader. What is above the high
-// watermark known here may exist: ErrNotAvailable. While somebody waits for it,
-// the leader is asked to tell soon what is committed.
-func (p *Partition) ReadFollower(offset int64, maxBytes int, minOne bool) (seglog.Data, Offsets, error) {
-	p.mu.Lock()
-	log, o, follows := p.log, p.offsets, !p.closed && p.log != nil && !p.status.Leading && p.status.Leader != 0
-	p.mu.Unlock()
-	switch {
-	case !follows:
-		return seglog.Data{}, o, ErrNotLeader
-	case offset < o.Start:
-		return seglog.Data{}, o, ErrOutOfRange
-	case offset >= o.HighWatermark:
-		p.group.FollowCommits()
-		if offset > o.HighWatermark {
-			return seglog.Data{}, o, ErrNotAvailable
-		}
-		return seglog.Data{}, o, nil
-	}
-	data, err := log.Read(offset, maxBytes, minOne, o.HighWatermark)
-	if errors.Is(err, seglog.ErrOutOfRange) {
-		err = ErrOutOfRange
-	}
-	return data, o, err
 }
 
 // Watcher is told that something has changed. Ring is called with locks held: it

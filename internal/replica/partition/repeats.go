@@ -37,7 +37,7 @@ func (p *Partition) answerRepeats(items []pending) []pending {
 
 // storedAt returns the offset of an idempotent producer's batch that has been applied. applyMu is held.
 func (p *Partition) storedAt(b seglog.Batch) (base int64, ok bool) {
-	if b.ProducerID() < 0 || p.broken != nil || p.log == nil {
+	if len(b) == 0 || b.ProducerID() < 0 || p.broken != nil || p.log == nil {
 		return 0, false
 	}
 	first := b.BaseSequence()

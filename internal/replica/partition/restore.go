@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -81,8 +82,8 @@ func (p *Partition) Fill(token int64, data []byte, most int32) error {
 		if err := p.checkLevel(b); err != nil {
 			return err
 		}
-		if b.Transactional() || b.Control() {
-			return fmt.Errorf("%w: transactions are not supported", ErrInvalidRecord)
+		if (b.Transactional() || b.Control()) && !p.atLevel(featurelevel.Transactions) {
+			return fmt.Errorf("%w: transactions need feature level %d: raftsman cluster level --raise", ErrInvalidRecord, featurelevel.Transactions)
 		}
 		if b.BaseOffset() < next || b.LastOffset() < b.BaseOffset() {
 			return fmt.Errorf("%w: a batch from %d to %d after offset %d", ErrRefillData, b.BaseOffset(), b.LastOffset(), next)
@@ -107,8 +108,8 @@ func (p *Partition) Fill(token int64, data []byte, most int32) error {
 	return nil
 }
 
-// EndRefill opens the partition: its log starts at start and goes on at next, and
-// it takes records as any other. Errors: ErrNotLeader, ErrNoRefill, ErrRefillData,
+// EndRefill opens the partition: its log starts at start and goes on at next, behind
+// markers that abort the transactions still open, and it takes records as any other. Errors: ErrNotLeader, ErrNoRefill, ErrRefillData,
 // ErrStorage.
 func (p *Partition) EndRefill(token, start, next int64) error {
 	r, err := p.Refill()
@@ -171,6 +172,9 @@ func (p *Partition) applyRefill(l *raft.Log, c command) (*outcome, error) {
 	p.state.refill, p.state.refilled = 0, p.state.refill
 	p.log.Skip(next)
 	p.next = next
+	if err := p.abortRestored(int32(l.Term), c.time); err != nil {
+		return nil, err
+	}
 	p.log.SetStart(start)
 	p.state.epochs = p.state.epochs.trim(start)
 	p.freeSoon(p.log)
@@ -213,11 +217,9 @@ func (p *Partition) applyFill(l *raft.Log, c command) (*outcome, error) {
 		case base < p.next:
 			return &outcome{err: fmt.Errorf("%w: a batch from %d to %d, where the next offset is %d", ErrRefillData, base, b.LastOffset(), p.next)}, nil
 		}
-		if err := p.log.Append(b, base, int32(l.Term)); err != nil {
+		if err := p.fillOne(b, int32(l.Term), c.time); err != nil {
 			return nil, err
 		}
-		p.next = b.LastOffset() + 1
-		p.state.active.begin(p.log, c.time)
 	}
 	return &outcome{}, nil
 }

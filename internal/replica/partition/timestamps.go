@@ -14,6 +14,9 @@ func (p *Partition) stamp(items []pending) {
 	}
 	now := p.cfg.Now().UnixMilli()
 	for i := range items {
+		if items[i].marker != nil {
+			continue
+		}
 		seglog.Batch(items[i].batch).SetMaxTimestamp(now, true)
 		items[i].appendTime = now
 	}

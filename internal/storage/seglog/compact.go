@@ -24,6 +24,8 @@ type CompactRequest struct {
 	// Tombstones whose delete horizon is not behind Now go. Those that no
 	// compaction has met before get Horizon. Both in ms.
 	Now, Horizon int64
+	// Aborted has the aborted transactions with batches below UpTo. All others there are committed.
+	Aborted AbortedSet
 	// Memory bounds the map of keys, in bytes. If they do not fit, the segments are
 	// read several times, and a bit is kept for each record.
 	Memory int64
@@ -44,6 +46,9 @@ type CompactStats struct {
 // later one with their key below UpTo, and tombstones whose time has come
 // (cleanup.policy=compact). Offsets stay, so there are gaps. The last batch below
 // UpTo stays in any case, without records if need be: a reader always gets there.
+//
+// It also settles transactions: aborted batches go, committed ones become ordinary batches, and
+// markers go as tombstones do.
 //
 // It makes new files and puts them, durable, in the place of the old ones, a
 // group of segments at a time; readers go on. The old files go with a
@@ -184,9 +189,12 @@ func (c *compaction) learnParts(dirty int64) error {
 
 func (c *compaction) mine(h keyHash) bool { return c.parts == 1 || h.hi%c.parts == c.part }
 
+// void reports whether a batch has no records that count for their keys.
+func (c *compaction) void(b Batch) bool { return b.Control() || c.req.Aborted.Has(b) }
+
 // collect takes in the keys of a batch.
 func (c *compaction) collect(b Batch, dirty int64) error {
-	if b.Control() {
+	if c.void(b) {
 		return nil
 	}
 	var full error
@@ -208,7 +216,7 @@ func (c *compaction) mark() error {
 	n := int64(0)
 	for _, x := range c.rest() {
 		err := c.scan(x, func(b Batch) error {
-			if b.Control() {
+			if c.void(b) {
 				return nil
 			}
 			decode(b, func(r record) bool {

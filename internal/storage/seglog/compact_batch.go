@@ -9,10 +9,13 @@ import (
 type batchCleaner struct {
 	now     int64 // tombstones whose horizon is not behind it go
 	horizon int64 // of tombstones that no compaction has met before
+	aborted AbortedSet
+	settled int64 // offset below which earlier compactions have settled the transactions
 
-	kept []record
-	body []byte // records of the result, before compression
-	out  []byte
+	kept  []record
+	body  []byte // records of the result, before compression
+	out   []byte
+	plain []byte // a committed batch without its transaction
 }
 
 // clean returns what is left of a batch: the batch itself if that is all of it,
@@ -20,11 +23,18 @@ type batchCleaner struct {
 // valid until the next call. dead says which records have a later one with
 // their key; it is asked once for each, in order.
 //
-// Records without a key go too, and control batches stay, as in Kafka. A batch
+// Records without a key go too, as in Kafka. A batch
 // that does not decode, though its CRC is right, stays as it is.
 func (c *batchCleaner) clean(b Batch, hold bool, dead func(offset int64, key []byte) bool) (Batch, error) {
-	if b.Control() {
-		return b, nil
+	switch {
+	case b.Control():
+		return c.cleanMarker(b, hold)
+	case c.aborted.Has(b):
+		return c.drop(b, hold)
+	case b.Transactional():
+		c.plain = append(c.plain[:0], b...)
+		b = c.plain
+		b.setAttributes(b.Attributes() &^ attrTxn)
 	}
 	var result Batch
 	err := b.decoded(func(p []byte) error {
@@ -60,6 +70,39 @@ func (c *batchCleaner) clean(b Batch, hold bool, dead func(offset int64, key []b
 	})
 	clear(c.kept)
 	return result, err
+}
+
+// cleanMarker keeps a control batch until its horizon, for readers that have seen its transaction
+// unsettled.
+func (c *batchCleaner) cleanMarker(b Batch, hold bool) (result Batch, err error) {
+	if horizon, seen := b.DeleteHorizon(); seen && horizon <= c.now && b.BaseOffset() < c.settled || b.NumRecords() == 0 {
+		return c.drop(b, hold)
+	} else if seen {
+		return b, nil
+	}
+	err = b.decoded(func(p []byte) error {
+		c.kept = c.kept[:0]
+		if err := b.each(p, func(r record) bool { c.kept = append(c.kept, r); return true }); err != nil {
+			return err
+		}
+		result, err = c.rebuild(b, true, c.horizon)
+		return err
+	})
+	clear(c.kept)
+	return result, err
+}
+
+// drop returns nothing, or with hold an ordinary batch without records.
+func (c *batchCleaner) drop(b Batch, hold bool) (Batch, error) {
+	if !hold {
+		return nil, nil
+	}
+	c.kept = c.kept[:0]
+	empty, err := c.rebuild(b, false, 0)
+	if err == nil {
+		empty.setAttributes(empty.Attributes() &^ (attrTxn | attrControl))
+	}
+	return empty, err
 }
 
 // decoded calls fn with the records' bytes, without compression.

@@ -16,7 +16,7 @@ func (c *compaction) replace(group []extent, last bool) error {
 	st.Pass, st.Done = c.req.Seq, group[len(group)-1].last+1
 	w := compactWriter{c: c, generation: st.Generation + 1}
 	unchanged := len(group) == 1
-	cleaner := batchCleaner{now: c.req.Now, horizon: c.req.Horizon}
+	cleaner := batchCleaner{now: c.req.Now, horizon: c.req.Horizon, aborted: c.req.Aborted, settled: c.st.UpTo}
 	for i, x := range group {
 		err := c.scan(x, func(b Batch) error {
 			c.stats.Records += int64(b.NumRecords())

@@ -12,6 +12,8 @@ import (
 type ValuesRequest struct {
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
+	// Aborted are the transactions that do not count.
+	Aborted AbortedSet `json:"-"`
 }
 
 // Values sums up the last value of each key, without those that were deleted.
@@ -27,7 +29,7 @@ type Values struct {
 // Values reads the range once, or several times if the keys do not fit into
 // memory, and checks what it reads: a DamageError says that it can't be summed up.
 func (p *Pin) Values(ctx context.Context, r ValuesRequest, memory int64) (Values, error) {
-	c := compaction{log: p.log, ctx: ctx, pin: p, buf: make([]byte, scanBytes), req: CompactRequest{Memory: memory,
+	c := compaction{log: p.log, ctx: ctx, pin: p, buf: make([]byte, scanBytes), req: CompactRequest{Memory: memory, Aborted: r.Aborted,
 		Wait: func(ctx context.Context, _ int) error { return context.Cause(ctx) }}}
 	for _, info := range p.st.Segments {
 		if info.LastOffset >= r.From && info.Base < r.To {
@@ -72,7 +74,7 @@ func (v *valuesSum) run() error {
 
 // batch calls visit for the records of a batch whose keys are of this part.
 func (v *valuesSum) batch(b Batch, visit func(h keyHash, offset int64, r record) error) (err error) {
-	if b.Control() {
+	if v.void(b) {
 		return nil
 	}
 	decode(b, func(r record) bool {

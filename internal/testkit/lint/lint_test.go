@@ -28,7 +28,7 @@ var layers = [][]string{
 	{"pkg/node"},
 	{"internal/admin"},
 	{"internal/broker"},
-	{"internal/replica/replicatest"},
+	{"internal/replica/replicatest", "internal/transactions"},
 	{"internal/testkit/fixture"},
 	{"internal/coordinator", "internal/broker/producerid", "internal/replica/rebuild", "internal/replica/nodehealth", "internal/replica/leadership", "internal/replica/rollback", "internal/replica/integrity"},
 	{"internal/replica", "internal/cluster/registration"},
@@ -43,7 +43,7 @@ var layers = [][]string{
 	{"internal/pki", "internal/auth/sasl", "internal/auth/quota"},
 	{"internal/storage/identity", "internal/resources", "internal/httpapi/adminclient"},
 	{"internal/storage/vfs", "internal/featurelevel", "internal/tracing", "internal/testkit/freeport", "internal/kafka/clientutil", "internal/httpapi/guard"},
-	{"internal/auth", "internal/auth/audit", "internal/dial", "internal/pace", "internal/watchdog", "internal/cli/exitcode", "internal/cli/logqueue"},
+	{"internal/coordinator/txn", "internal/auth", "internal/auth/audit", "internal/dial", "internal/pace", "internal/watchdog", "internal/cli/exitcode", "internal/cli/logqueue"},
 }
 
 // TestImportsPointDown keeps the architecture's arrows.

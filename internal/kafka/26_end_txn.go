@@ -1,0 +1,39 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/coordinator/txn"
+)
+
+// EndTxn (key 26), versions 0-5
+//
+//	2    PRODUCER_FENCED
+//	3    flexible
+//	4    TRANSACTION_ABORTABLE
+//	5    a new epoch for the next transaction (KIP-890)
+//
+// Below version 5 nothing tells a delayed request from one for the producer's next transaction
+// (KAFKA-17754). If that was begun on a newer connection, this one is closed: a client that still
+// waits on it asks again.
+
+func (s *Server) endTxn(ctx context.Context, x *exchange, req *kmsg.EndTxnRequest) *kmsg.EndTxnResponse {
+	var next txn.Producer
+	err := x.transactional(req.TransactionalID)
+	if err == nil {
+		next, err = s.opts.Transactions.EndTransaction(ctx, x.transactor(req.TransactionalID, req.ProducerID, req.ProducerEpoch), req.Commit)
+	}
+	if errors.Is(err, ErrSuperseded) {
+		x.conn.abort(err)
+		return nil
+	}
+	if err != nil {
+		next = txn.Nobody
+	}
+	resp := kmsg.NewPtrEndTxnResponse()
+	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = x.txnFailed(req.TransactionalID, err), next.ID, next.Epoch
+	return resp
+}

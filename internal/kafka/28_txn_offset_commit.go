@@ -1,0 +1,63 @@
+package kafka
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// TxnOffsetCommit (key 28), versions 0-6
+//
+//	2    leader epochs
+//	3    flexible; the member whose offsets they are (KIP-447)
+//	4    TRANSACTION_ABORTABLE
+//	5    adds the group to the transaction (KIP-890)
+//	6    topic ids
+//
+// It is an OffsetCommit whose offsets count once the transaction commits.
+
+func (s *Server) txnOffsetCommit(ctx context.Context, x *exchange, req *kmsg.TxnOffsetCommitRequest) {
+	commit := asOffsetCommit(req)
+	reply := func(resp *kmsg.OffsetCommitResponse) { x.reply(x.asTxnResponse(resp)) }
+	if err := x.transactional(req.TransactionalID); err != nil {
+		reply(commitResponse(commit, func(topicIDPartition) int16 { return codeOf(err) }))
+		return
+	}
+	by := x.transactor(req.TransactionalID, req.ProducerID, req.ProducerEpoch)
+	s.commitOffsets(x, commit, reply, func(known *kmsg.OffsetCommitRequest, done func(kmsg.Response, error)) {
+		x.conn.wg.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, enlistPatience)
+			defer cancel()
+			s.opts.Transactions.CommitInTransaction(ctx, by, x.groupClient(), known, done)
+		})
+	})
+}
+
+func asOffsetCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
+	commit := kmsg.NewPtrOffsetCommitRequest()
+	if commit.Version = 8; req.Version >= 6 {
+		commit.Version = 10
+	}
+	commit.Group, commit.Generation, commit.MemberID, commit.InstanceID = req.Group, req.Generation, req.MemberID, req.InstanceID
+	for _, t := range req.Topics {
+		topic := kmsg.OffsetCommitRequestTopic{Topic: t.Topic, TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions,
+				kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata})
+		}
+		commit.Topics = append(commit.Topics, topic)
+	}
+	return commit
+}
+
+func (x *exchange) asTxnResponse(committed *kmsg.OffsetCommitResponse) *kmsg.TxnOffsetCommitResponse {
+	resp := kmsg.NewPtrTxnOffsetCommitResponse()
+	for _, t := range committed.Topics {
+		topic := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: x.txnCode(p.ErrorCode)})
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	return resp
+}

@@ -1,0 +1,50 @@
+package kafka
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/coordinator/txn"
+)
+
+// DescribeTransactions (key 65), version 0 (KIP-664)
+//
+// Topics that the caller may not describe are left out.
+
+func (s *Server) describeTransactions(ctx context.Context, x *exchange, req *kmsg.DescribeTransactionsRequest) *kmsg.DescribeTransactionsResponse {
+	resp := kmsg.NewPtrDescribeTransactionsResponse()
+	seen := make(once[string])
+	for _, id := range req.TransactionalIDs {
+		if !seen.first(id) {
+			continue
+		}
+		var state txn.State
+		err := x.transactional(id)
+		if err == nil {
+			state, err = s.opts.Transactions.DescribeTransaction(ctx, id)
+		}
+		if err == nil && !state.Known() {
+			err = kerr.TransactionalIDNotFound
+		}
+		one := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: x.txnFailed(id, err)}
+		if err == nil {
+			x.describeTransaction(&one, state)
+		}
+		resp.TransactionStates = append(resp.TransactionStates, one)
+	}
+	return resp
+}
+
+func (x *exchange) describeTransaction(one *kmsg.DescribeTransactionsResponseTransactionState, state txn.State) {
+	one.State, one.TimeoutMillis, one.StartTimestamp = state.Phase.String(), int32(state.Timeout.Milliseconds()), state.Started
+	one.ProducerID, one.ProducerEpoch = state.Producer.ID, state.Producer.Epoch
+	for _, p := range state.Partitions {
+		if n := len(one.Topics); n > 0 && one.Topics[n-1].Topic == p.Topic {
+			one.Topics[n-1].Partitions = append(one.Topics[n-1].Partitions, p.Index)
+		} else if x.seesTopic(p.Topic) {
+			one.Topics = append(one.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: p.Topic, Partitions: []int32{p.Index}})
+		}
+	}
+}

@@ -1,0 +1,93 @@
+package kafka
+
+import (
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/coordinator/txn"
+)
+
+// ListTransactions (key 66), versions 0-2 (KIP-664)
+//
+//	1    a filter by duration (KIP-994)
+//	2    a filter by a regular expression for the whole id (KIP-1152)
+//
+// A node lists the ids that it coordinates: clients ask all nodes. With a txn.Hold the request
+// holds commits back for a backup instead.
+
+// maxIDPattern bounds the work of compiling a client's regular expression.
+const maxIDPattern = 4 << 10
+
+func (s *Server) listTransactions(ctx context.Context, x *exchange, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
+	resp := kmsg.NewPtrListTransactionsResponse()
+	var err error
+	if hold, ok := txn.HoldOf(req); ok {
+		err = s.holdCommits(ctx, x, hold, resp)
+	} else {
+		err = s.listMatching(ctx, x, req, resp)
+	}
+	resp.ErrorCode = x.txnFailed("", err)
+	return resp
+}
+
+func (s *Server) holdCommits(ctx context.Context, x *exchange, hold txn.Hold, resp *kmsg.ListTransactionsResponse) error {
+	if err := x.cluster(); err != nil {
+		return err
+	}
+	quiets, err := s.opts.Transactions.HoldCommits(ctx, hold)
+	txn.AddQuiets(resp, quiets)
+	return err
+}
+
+func (s *Server) listMatching(ctx context.Context, x *exchange, req *kmsg.ListTransactionsRequest, resp *kmsg.ListTransactionsResponse) error {
+	named, err := idFilter(req.TransactionalIDPattern)
+	if err != nil {
+		return err
+	}
+	phases := make(map[txn.Phase]bool)
+	for _, name := range req.StateFilters {
+		if phase, err := kmsg.ParseTransactionState(name); err == nil && phase.String() == name {
+			phases[phase] = true
+		} else {
+			resp.UnknownStateFilters = append(resp.UnknownStateFilters, name)
+		}
+	}
+	slices.Sort(req.ProducerIDFilters)
+	now := s.now().UnixMilli()
+	found, err := s.opts.Transactions.ListTransactions(ctx, func(t txn.State) bool {
+		_, listed := slices.BinarySearch(req.ProducerIDFilters, t.Producer.ID)
+		return (len(req.StateFilters) == 0 || phases[t.Phase]) && (len(req.ProducerIDFilters) == 0 || listed) &&
+			(req.DurationFilterMillis < 0 || now-t.Started > req.DurationFilterMillis)
+	})
+	for _, id := range slices.Sorted(maps.Keys(found)) {
+		if named(id) && x.sees(x.api.rule.transaction, auth.TransactionalID(id)) {
+			resp.TransactionStates = append(resp.TransactionStates, kmsg.ListTransactionsResponseTransactionState{
+				TransactionalID: id, ProducerID: found[id].Producer.ID, TransactionState: found[id].Phase.String()})
+		}
+	}
+	return err
+}
+
+func idFilter(pattern *string) (func(string) bool, error) {
+	if pattern == nil || *pattern == "" {
+		return func(string) bool { return true }, nil
+	}
+	if len(*pattern) > maxIDPattern {
+		return nil, kerr.InvalidRegularExpression
+	}
+	re, err := regexp.Compile(*pattern)
+	if err != nil {
+		return nil, kerr.InvalidRegularExpression
+	}
+	re.Longest()
+	return func(id string) bool {
+		at := re.FindStringIndex(id)
+		return at != nil && at[0] == 0 && at[1] == len(id)
+	}, nil
+}

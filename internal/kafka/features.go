@@ -1,0 +1,50 @@
+package kafka
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/featurelevel"
+)
+
+// Features are those of an ApiVersions response (KIP-584). Clients choose protocols by the
+// finalized ones.
+type Features struct {
+	Supported []kmsg.ApiVersionsResponseSupportedFeature
+	Finalized []kmsg.ApiVersionsResponseFinalizedFeature
+	Epoch     int64 // rises when Finalized changes
+}
+
+// knownFeatures are Kafka's, each with the feature level that finalizes it.
+var knownFeatures = []struct {
+	name    string
+	version int16
+	level   int
+}{
+	{"transaction.version", 2, featurelevel.Transactions},
+}
+
+func (s *Server) features() (f Features) {
+	if s.opts.Forward != nil {
+		return s.opts.Forward.Features()
+	}
+	if s.opts.Level != nil {
+		f.Epoch = int64(s.opts.Level())
+	}
+	for _, k := range knownFeatures {
+		f.Supported = append(f.Supported, kmsg.ApiVersionsResponseSupportedFeature{Name: k.name, MaxVersion: k.version})
+		if f.Epoch >= int64(k.level) {
+			f.Finalized = append(f.Finalized, kmsg.ApiVersionsResponseFinalizedFeature{Name: k.name, MinVersionLevel: k.version, MaxVersionLevel: k.version})
+		}
+	}
+	return f
+}
+
+// tell adds the features to a response. Below version 4 clients fail on a minimum of 0.
+func (f Features) tell(resp *kmsg.ApiVersionsResponse, version int16) {
+	resp.FinalizedFeatures, resp.FinalizedFeaturesEpoch = f.Finalized, f.Epoch
+	for _, one := range f.Supported {
+		if version >= 4 || one.MinVersion > 0 {
+			resp.SupportedFeatures = append(resp.SupportedFeatures, one)
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/featurelevel"
+)
+
+// atLevel reports whether the cluster has a feature level.
+func (s *Server) atLevel(level int) bool { return s.opts.Level != nil && s.opts.Level() >= level }
+
+// transactional admits a request about a transactional id.
+func (x *exchange) transactional(id string) error {
+	if err := x.transaction(id); err != nil {
+		return err
+	}
+	return x.hasTransactions()
+}
+
+// hasTransactions fails with an error that is fatal to the client, which would retry most others
+// for ever.
+func (x *exchange) hasTransactions() error {
+	if x.conn.srv.atLevel(featurelevel.Transactions) {
+		return nil
+	}
+	code := kerr.UnsupportedVersion
+	if x.conn.librdkafka.Load() {
+		code = kerr.TransactionalIDAuthorizationFailed
+	}
+	return Errorf(code, "transactions need feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Transactions)
+}
+
+// txnVersions are the first versions of an API that have something; never is for what none has.
+type txnVersions struct{ fenced, abortable, v2 int16 }
+
+const never = 1<<15 - 1
+
+var txnVersionsOf = map[kmsg.Key]txnVersions{
+	kmsg.Produce:            {fenced: never, abortable: 11, v2: 12},
+	kmsg.InitProducerID:     {fenced: 4, abortable: 5, v2: never},
+	kmsg.AddPartitionsToTxn: {fenced: 2, abortable: never, v2: never},
+	kmsg.AddOffsetsToTxn:    {fenced: 2, abortable: 4, v2: never},
+	kmsg.EndTxn:             {fenced: 2, abortable: 4, v2: 5},
+	kmsg.TxnOffsetCommit:    {fenced: never, abortable: 4, v2: 5},
+}
+
+func (x *exchange) transactor(id string, producer int64, epoch int16) Transactor {
+	return Transactor{
+		ID: id, Producer: txn.Producer{ID: producer, Epoch: epoch},
+		V2: x.version >= txnVersionsOf[kmsg.Key(x.api.key)].v2, Connection: x.conn.serial,
+	}
+}
+
+// txnCode replaces a code that the request's version does not have.
+func (x *exchange) txnCode(code int16) int16 {
+	switch {
+	case code == kerr.ProducerFenced.Code && x.version < txnVersionsOf[kmsg.Key(x.api.key)].fenced:
+		return kerr.InvalidProducerEpoch.Code
+	case code == kerr.TransactionAbortable.Code && x.version < txnVersionsOf[kmsg.Key(x.api.key)].abortable:
+		return kerr.InvalidTxnState.Code
+	}
+	return code
+}
+
+// txnFailed counts an error, if there is one, and returns its code.
+func (x *exchange) txnFailed(id string, err error) int16 {
+	if err != nil {
+		x.conn.srv.partitionFailed(x, id, err)
+	}
+	return x.txnCode(codeOf(err))
+}
+
+// blocking turns a function that waits for commits into a handler that does not wait in the
+// reader. A nil response leaves the request unanswered.
+func blocking[Q kmsg.Request, T any, P interface {
+	*T
+	kmsg.Response
+}](f func(ctx context.Context, x *exchange, req Q) P) func(context.Context, *exchange, Q) {
+	return func(ctx context.Context, x *exchange, req Q) {
+		x.conn.wg.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, x.conn.srv.opts.Limits.ProduceTimeout)
+			defer cancel()
+			if resp := f(ctx, x, req); resp != nil {
+				x.reply(resp)
+			} else {
+				x.silence()
+			}
+		})
+	}
+}
+
+// txnPartition finds a partition by its topic's name.
+func (s *Server) txnPartition(topic string, index int32) (txn.Partition, error) {
+	info, ok := s.backend.Topic(topic)
+	if !ok || !partitionExists(&info, index) {
+		return txn.Partition{}, kerr.UnknownTopicOrPartition
+	}
+	return txn.Partition{Topic: topic, TopicID: uuid.UUID(info.ID).String(), Index: index}, nil
+}
+
+// unavailable reports whether an error of a coordinator goes away by itself.
+func unavailable(err error) bool {
+	return errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.ConcurrentTransactions)
+}

@@ -1,0 +1,77 @@
+package partition
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+)
+
+// A step says what one item of a kindTransactions entry is. Batches are in the entry's data, in
+// the order of their steps.
+type step struct {
+	op     stepOp
+	marker Marker // of a batch, only Number
+}
+
+type stepOp uint8
+
+const (
+	stepBatch  stepOp = 1
+	stepCommit stepOp = 2
+	stepAbort  stepOp = 3
+
+	batchStepLen  = 1 + 8
+	markerStepLen = batchStepLen + 8 + 2 + 4
+	// maxSteps keeps an entry's steps within the room that maxEntryBytes leaves.
+	maxSteps = 256
+)
+
+var errSteps = errors.New("entry has a truncated step")
+
+func (it *pending) step() step {
+	switch {
+	case it.marker == nil:
+		return step{stepBatch, Marker{Transaction: Transaction{Number: it.number}}}
+	case it.marker.Commit:
+		return step{stepCommit, *it.marker}
+	}
+	return step{stepAbort, *it.marker}
+}
+
+// transactional reports whether the item needs a kindTransactions entry.
+func (it *pending) transactional() bool { return it.marker != nil || it.number != 0 }
+
+func (s step) appendTo(b []byte) []byte {
+	be := binary.BigEndian
+	b = be.AppendUint64(append(b, byte(s.op)), uint64(s.marker.Number))
+	if s.op == stepBatch {
+		return b
+	}
+	b = be.AppendUint64(b, uint64(s.marker.ProducerID))
+	b = be.AppendUint16(b, uint16(s.marker.Epoch))
+	return be.AppendUint32(b, uint32(s.marker.CoordinatorEpoch))
+}
+
+func decodeSteps(b []byte) (steps []step, err error) {
+	be := binary.BigEndian
+	for len(b) > 0 {
+		s, size := step{op: stepOp(b[0])}, markerStepLen
+		switch s.op {
+		case stepBatch:
+			size = batchStepLen
+		case stepCommit, stepAbort:
+		default:
+			return nil, fmt.Errorf("entry has a step of kind %d, which this binary does not support: run a newer one", s.op)
+		}
+		if len(b) < size {
+			return nil, errSteps
+		}
+		s.marker.Number = int64(be.Uint64(b[1:]))
+		if s.op != stepBatch {
+			s.marker.ProducerID, s.marker.Epoch = int64(be.Uint64(b[9:])), int16(be.Uint16(b[17:]))
+			s.marker.CoordinatorEpoch, s.marker.Commit = int32(be.Uint32(b[19:])), s.op == stepCommit
+		}
+		steps, b = append(steps, s), b[size:]
+	}
+	return steps, nil
+}

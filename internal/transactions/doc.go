@@ -1,0 +1,27 @@
+// Package transactions coordinates Kafka's transactions on the partitions of __transaction_state
+// that a node leads. internal/coordinator/txn decides, and each partition enforces the decisions
+// (internal/replica/partition). Nothing here needs etcd once the topic exists.
+//
+// # A transaction's way
+//
+//  1. Before a partition's first batch, its leader asks the coordinator to enlist the partition.
+//     The coordinator answers with the transaction's number once its log has the partition.
+//  2. EndTxn writes the decision. From then on the transaction cannot fail.
+//  3. The coordinator sends markers until every partition has one, and writes that it is complete.
+//     The client is answered then, or after markerPatience. A new coordinator repeats this step.
+//
+// # Safety
+//
+// A request changes the state in memory, appends it in the coordinator's term, and waits. Requests
+// for one id so share commits. Each record has the id's whole state, and a failed append ends the
+// session, which is loaded again. Nobody is told of a state before it is committed, and an answer
+// without a write of its own also waits until a majority has confirmed the term.
+//
+// Enlisting is the exception: a deposed coordinator may approve of a transaction that has ended,
+// because the partition then has its marker and refuses the batch.
+//
+// # Lock order
+//
+// Manager.mu, Coordinator.mu and relay.mu are leaves. Log.Store is called under session.mu, which
+// keeps records in the order of decisions.
+package transactions

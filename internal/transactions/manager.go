@@ -1,0 +1,185 @@
+package transactions
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/coordinator"
+	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/replica"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+)
+
+// StateTopic is where transactional ids live. Its name is Kafka's.
+const StateTopic = "__transaction_state"
+
+// ManagerOptions configure a Manager.
+type ManagerOptions struct {
+	Self       int32
+	Registerer prometheus.Registerer
+	Store      *cluster.Store
+	Net        *raftnet.Net
+	Leaders    *peers.Leaders
+	Replicas   *replica.Manager
+	Groups     *coordinator.Manager
+	Changes    *peers.Notifier
+	Logger     *slog.Logger
+	Now        func() time.Time
+	Config     func() Config
+	NewID      func(context.Context) (int64, error)
+	// CreateTopic creates StateTopic, unless it exists.
+	CreateTopic func(context.Context) error
+}
+
+// Manager runs a coordinator for each partition of StateTopic that this node leads, and carries
+// enlistments and markers between the nodes.
+type Manager struct {
+	ManagerOptions
+	Topic   *coordinator.Topic
+	metrics *Metrics
+	relay   *relay
+
+	mu   sync.Mutex
+	held map[int32]held
+}
+
+// held is the coordinator of one partition.
+type held struct {
+	*Coordinator
+	replica *partition.Partition
+	stop    context.CancelFunc
+}
+
+// NewManager handles the peers' messages. It is called before the network starts.
+func NewManager(opts ManagerOptions) (*Manager, error) {
+	metrics, err := NewMetrics(opts.Registerer)
+	if err != nil {
+		return nil, err
+	}
+	m := &Manager{ManagerOptions: opts, metrics: metrics, held: make(map[int32]held)}
+	m.Topic = coordinator.NewTopic(StateTopic, opts.CreateTopic, opts.Changes)
+	m.relay = newRelay(opts.Self, opts.Net, opts.Changes, m.serve)
+	return m, nil
+}
+
+// Run follows what this node leads until ctx ends, and returns when nothing runs any more.
+func (m *Manager) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	for ctx.Err() == nil {
+		changed := m.Changes.Wait()
+		m.follow(ctx, &running)
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	m.Topic.Close()
+	m.relay.close()
+	running.Wait()
+}
+
+func (m *Manager) follow(ctx context.Context, running *sync.WaitGroup) {
+	leads := coordinator.Led(m.Store.View().Topics[StateTopic], m.Replicas)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for i, h := range m.held {
+		if p := leads[i]; p != h.replica || p.Group().Status().Term != h.Term {
+			h.stop()
+			delete(m.held, i)
+		}
+	}
+	for i, p := range leads {
+		status := p.Group().Status()
+		if _, runs := m.held[i]; runs || !status.Leading {
+			continue
+		}
+		c := New(Options{
+			Log: coordinator.Of(p), Term: status.Term, Config: m.Config, NewID: m.NewID, Mark: m.mark, Now: m.Now, Metrics: m.metrics,
+			Logger: m.Logger.With("topic", StateTopic, "partition", i),
+		})
+		ctx, stop := context.WithCancel(ctx)
+		m.held[i] = held{c, p, stop}
+		running.Go(func() { c.Run(ctx) })
+	}
+}
+
+// PartitionOf returns the partition of StateTopic that has an id; ok is false without the topic.
+func PartitionOf(v *cluster.View, id string) (p peers.PartitionID, ok bool) {
+	t, ok := v.Topics[StateTopic]
+	if !ok {
+		return p, false
+	}
+	return peers.PartitionID{TopicID: t.ID, Index: group.Coordinates(id, t.Partitions)}, true
+}
+
+// Of returns the coordinator of an id, or why it is not on this node.
+func (m *Manager) Of(id string) (*Coordinator, error) {
+	p, ok := PartitionOf(m.Store.View(), id)
+	if !ok {
+		return nil, kerr.NotCoordinator
+	}
+	m.mu.Lock()
+	h, ok := m.held[p.Index]
+	m.mu.Unlock()
+	if ok {
+		return h.Coordinator, nil
+	}
+	if replica, here := m.Replicas.Get(p); here && replica.Takes() {
+		return nil, kerr.CoordinatorLoadInProgress // elected just now
+	}
+	return nil, kerr.NotCoordinator
+}
+
+// All returns the coordinators on this node by partition, or an error if one is about to begin.
+func (m *Manager) All() (map[int32]*Coordinator, error) {
+	leads := coordinator.Led(m.Store.View().Topics[StateTopic], m.Replicas)
+	m.mu.Lock()
+	all := maps.Clone(m.held)
+	m.mu.Unlock()
+	found := make(map[int32]*Coordinator, len(leads))
+	for i := range leads {
+		if found[i] = all[i].Coordinator; found[i] == nil {
+			return nil, kerr.CoordinatorLoadInProgress
+		}
+	}
+	return found, nil
+}
+
+// leader returns the node to ask about a partition, or 0.
+func (m *Manager) leader(id peers.PartitionID) int32 {
+	if p, here := m.Replicas.Get(id); here && p.Takes() {
+		return m.Self
+	}
+	if l, ok := m.Leaders.Of(id); ok && l.Node != m.Self {
+		return l.Node
+	}
+	return 0
+}
+
+// serve answers this node or a peer.
+func (m *Manager) serve(ctx context.Context, q question) (a answer) {
+	switch {
+	case q.Enlist != nil:
+		c, err := m.Of(string(q.Enlist.ID))
+		if err == nil {
+			a.Number, err = c.Enlist(ctx, *q.Enlist)
+		}
+		a.fail(err)
+	case q.Marker != nil:
+		for i, err := range m.MarkHere(ctx, *q.Marker, q.Partitions) {
+			if err == nil {
+				a.Marked = append(a.Marked, i)
+			}
+		}
+	}
+	return a
+}

@@ -1,0 +1,18 @@
+package node
+
+import (
+	"time"
+
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/transactions"
+)
+
+// transactionConfig reads the broker configurations of transactions.
+func (n *Node) transactionConfig() transactions.Config {
+	brokers := n.replicas.Configs(n.store.View())
+	millis := func(name string) time.Duration {
+		e, _ := brokers.Broker(name)
+		return time.Duration(config.Number(e.Value)) * time.Millisecond
+	}
+	return transactions.Config{MaxTimeout: millis("transaction.max.timeout.ms"), Expiration: millis("transactional.id.expiration.ms")}
+}
