@@ -26,7 +26,12 @@ type localPartition struct {
 var _ kafka.Partition = localPartition{}
 
 // Append implements kafka.Partition.
-func (l localPartition) Append(batch []byte, acks int16, number int64, done func(kafka.AppendResult)) {
+func (l localPartition) Append(batch []byte, acks int16, done func(kafka.AppendResult)) {
+	l.AppendInTransaction(batch, acks, 0, done)
+}
+
+// AppendInTransaction implements kafka.Partition.
+func (l localPartition) AppendInTransaction(batch []byte, acks int16, number int64, done func(kafka.AppendResult)) {
 	w := writeOf(batch, acks, number)
 	if l.disk.Full() {
 		done(kafka.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: nodehealth.ErrDiskFull})

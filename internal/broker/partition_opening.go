@@ -24,7 +24,12 @@ var _ kafka.Partition = openingPartition{}
 func (o openingPartition) Unsettled(int32) bool { return o.b.Replicas.Opening(o.id) }
 
 // Append implements kafka.Partition.
-func (o openingPartition) Append(batch []byte, acks int16, number int64, done func(kafka.AppendResult)) {
+func (o openingPartition) Append(batch []byte, acks int16, done func(kafka.AppendResult)) {
+	o.AppendInTransaction(batch, acks, 0, done)
+}
+
+// AppendInTransaction implements kafka.Partition.
+func (o openingPartition) AppendInTransaction(batch []byte, acks int16, number int64, done func(kafka.AppendResult)) {
 	o.b.redirects.answer(o.id, func(here bool) {
 		if p, ok := o.b.Replicas.Get(o.id); here && ok {
 			o.b.local(p, o.id).take(writeOf(batch, acks, number), done)

@@ -140,7 +140,7 @@ func TestBatchesKeepTheirOrder(t *testing.T) {
 	n.Replicas = r
 	n.redirects.known, n.redirects.changed = who.known, who.Wait
 	first, second := make(chan int64, 1), make(chan int64, 1)
-	openingPartition{n, id}.Append(fuzzBatch(1, 10), kafka.AcksAll, func(r kafka.AppendResult) { first <- r.BaseOffset })
+	openingPartition{b: n, id: id}.Append(fuzzBatch(1, 10), kafka.AcksAll, func(r kafka.AppendResult) { first <- r.BaseOffset })
 	n.local(p, id).Append(fuzzBatch(1, 10), kafka.AcksAll, func(r kafka.AppendResult) { second <- r.BaseOffset })
 	who.set(true, false)
 	if a, b := <-first, <-second; a != 0 || b != 1 {

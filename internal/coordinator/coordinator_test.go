@@ -386,9 +386,9 @@ type deafLog struct {
 	refused atomic.Int64
 }
 
-func (l *deafLog) Append(_ uint64, _ []byte, done func(error)) {
+func (l *deafLog) Store(_ partition.Write, done func(partition.AppendResult)) {
 	if l.refused.Add(1) < 100 { // or time would not go on
-		go done(partition.ErrNotLeader)
+		go done(partition.AppendResult{Err: partition.ErrNotLeader})
 	}
 }
 
@@ -482,7 +482,7 @@ func TestEncodeBatch(t *testing.T) {
 		{Key: []byte("a"), Value: []byte("1")}, {Key: []byte("b")}, {Key: []byte{}, Value: []byte{}},
 		{Key: bytes.Repeat([]byte("k"), 300), Value: bytes.Repeat([]byte("v"), 70_000)},
 	}
-	b, rest, err := seglog.NextBatch(encodeBatch(records, 1234))
+	b, rest, err := seglog.NextBatch(encodeBatch(records, 1234, nil))
 	if err != nil || len(rest) != 0 {
 		t.Fatal(err, len(rest))
 	}
@@ -508,7 +508,7 @@ func TestEncodeBatch(t *testing.T) {
 
 // Whatever the log holds, loading it ends without a panic.
 func FuzzLoad(f *testing.F) {
-	good := encodeBatch([]group.Record{{Key: []byte{0, 1, 0, 1, 'g', 0, 1, 't', 0, 0, 0, 0}, Value: []byte{0, 1}}}, 1)
+	good := encodeBatch([]group.Record{{Key: []byte{0, 1, 0, 1, 'g', 0, 1, 't', 0, 0, 0, 0}, Value: []byte{0, 1}}}, 1, nil)
 	f.Add(good)
 	f.Add(append(good, good...))
 	f.Fuzz(func(t *testing.T, log []byte) {
@@ -523,11 +523,16 @@ func FuzzLoad(f *testing.F) {
 // bytesLog is a log that is whatever one likes.
 type bytesLog []byte
 
-func (l bytesLog) Serves(uint64) (start, end int64, ok bool)   { return 0, 1 << 40, true }
-func (l bytesLog) Changed() <-chan struct{}                    { return nil }
-func (l bytesLog) Append(_ uint64, _ []byte, done func(error)) { done(nil) }
-func (l bytesLog) MaxBatch() int                               { return 1 << 20 }
-func (l bytesLog) Verify(uint64) error                         { return nil }
+func (l bytesLog) Serves(uint64) (start, end int64, ok bool) { return 0, 1 << 40, true }
+func (l bytesLog) Changed() <-chan struct{}                  { return nil }
+func (l bytesLog) Store(_ partition.Write, done func(partition.AppendResult)) {
+	done(partition.AppendResult{})
+}
+func (l bytesLog) Outcomes() ([]partition.OpenTransaction, []seglog.Aborted, error) {
+	return nil, nil, nil
+}
+func (l bytesLog) MaxBatch() int       { return 1 << 20 }
+func (l bytesLog) Verify(uint64) error { return nil }
 func (l bytesLog) Read(offset int64, _ int) ([]byte, error) {
 	if offset > 0 {
 		return nil, nil

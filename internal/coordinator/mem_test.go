@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // memLog is a partition in memory, led in a term or not.
@@ -84,7 +85,12 @@ func (l *memLog) MaxBatch() int {
 	return l.most
 }
 
-func (l *memLog) Append(term uint64, batch []byte, done func(error)) {
+func (l *memLog) Outcomes() ([]partition.OpenTransaction, []seglog.Aborted, error) {
+	return nil, nil, nil
+}
+
+func (l *memLog) Store(w partition.Write, answer func(partition.AppendResult)) {
+	term, batch, done := w.Term, w.Batch, func(err error) { answer(partition.AppendResult{Err: err}) }
 	most := l.MaxBatch()
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -207,10 +207,15 @@ func (op *produceOp) append(i int, part Partition, batch []byte, number int64) {
 	// the client no longer waits.
 	l := op.x.lease
 	l.hold()
-	part.Append(batch, op.req.Acks, number, func(res AppendResult) {
+	done := func(res AppendResult) {
 		op.settle(i, res)
 		l.drop()
-	})
+	}
+	if number == 0 {
+		part.Append(batch, op.req.Acks, done)
+	} else {
+		part.AppendInTransaction(batch, op.req.Acks, number, done)
+	}
 }
 
 // checkBatch sees to what the protocol asks of a partition's records; what is

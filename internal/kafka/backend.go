@@ -90,8 +90,7 @@ type Partition interface {
 	// done is quick and does not block. The batch belongs to the partition for
 	// good: it aliases the request's buffer, which nobody else writes to.
 	// With AcksAll the topic's min.insync.replicas applies.
-	// A transactional batch comes with its transaction's number, any other with 0.
-	Append(batch []byte, acks int16, number int64, done func(AppendResult))
+	Append(batch []byte, acks int16, done func(AppendResult))
 	TransactionalPartition
 
 	FetchPartition

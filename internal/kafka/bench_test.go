@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // sinkConn takes writes without a socket.
@@ -27,15 +29,16 @@ type freePartition struct {
 
 type freeData struct{ bytes [][]byte }
 
-func (d *freeData) Bytes() [][]byte { return d.bytes }
-func (d *freeData) Len() int        { return len(d.bytes[0]) }
-func (d *freeData) Next() int64     { return 1 << 40 }
-func (d *freeData) Release()        {}
+func (d *freeData) Bytes() [][]byte           { return d.bytes }
+func (d *freeData) Len() int                  { return len(d.bytes[0]) }
+func (d *freeData) Next() int64               { return 1 << 40 }
+func (d *freeData) Aborted() []seglog.Aborted { return nil }
+func (d *freeData) Release()                  {}
 
 func (p *freePartition) Append(_ []byte, _ int16, done func(AppendResult)) {
 	done(AppendResult{AppendTime: -1})
 }
-func (p *freePartition) Read(int64, int, bool) (Data, Offsets, error) {
+func (p *freePartition) Read(Reading) (Data, Offsets, error) {
 	return &p.data, Offsets{HighWatermark: 1 << 40}, nil
 }
 

@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // memBackend is a cluster in memory: one node that leads everything unless a
@@ -142,6 +144,8 @@ func (b *memBackend) part(topic string, index int) *memPartition {
 
 // memPartition is a log of batches in memory.
 type memPartition struct {
+	TransactionalPartition // transactions are tested on real partitions
+
 	mu       sync.Mutex
 	batches  []memBatch
 	next     int64
@@ -252,7 +256,11 @@ func (p *memPartition) offsetsLocked() Offsets {
 	return Offsets{Start: p.start, HighWatermark: p.next, LastStable: p.next, Epoch: p.epoch}
 }
 
-func (p *memPartition) Read(offset int64, maxBytes int, minOne bool) (Data, Offsets, error) {
+func (p *memPartition) Read(r Reading) (Data, Offsets, error) {
+	offset, maxBytes, minOne := r.Offset, r.MaxBytes, r.MinOne
+	if r.Follower {
+		return p.readFollower(offset, maxBytes, minOne)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.deposed {
@@ -291,9 +299,10 @@ type memData struct {
 	gone  bool
 }
 
-func (d *memData) Bytes() [][]byte { return d.bytes }
-func (d *memData) Len() int        { return d.size }
-func (d *memData) Next() int64     { return d.next }
+func (d *memData) Bytes() [][]byte           { return d.bytes }
+func (d *memData) Len() int                  { return d.size }
+func (d *memData) Next() int64               { return d.next }
+func (d *memData) Aborted() []seglog.Aborted { return nil }
 func (d *memData) Release() {
 	d.p.mu.Lock()
 	defer d.p.mu.Unlock()
@@ -330,7 +339,7 @@ func (p *memPartition) setElecting(elected bool) {
 	p.wakeLocked()
 }
 
-func (p *memPartition) ReadFollower(offset int64, maxBytes int, minOne bool) (Data, Offsets, error) {
+func (p *memPartition) readFollower(offset int64, maxBytes int, minOne bool) (Data, Offsets, error) {
 	p.mu.Lock()
 	follows, o := p.follows, p.offsetsLocked()
 	p.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/broker"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/replica"
 )
@@ -60,10 +61,10 @@ func TestGroupsAltered(t *testing.T) {
 			t.Errorf("%s is %q, want %s", name, e.Value, want)
 		}
 	}
-	if n, set := broker.OffsetsReplicas(b); n != 2 || !set {
+	if n, set := broker.InternalReplicas(b, coordinator.OffsetsTopic); n != 2 || !set {
 		t.Errorf("%d replicas, set: %v", n, set)
 	}
-	if n, set := broker.OffsetsReplicas(config.Brokers{}); n != 3 || set {
+	if n, set := broker.InternalReplicas(config.Brokers{}, coordinator.OffsetsTopic); n != 3 || set {
 		t.Errorf("by default %d replicas, set: %v", n, set)
 	}
 	low := config.Change{Ops: []config.Op{{Kind: config.Set, Name: "group.max.session.timeout.ms", Value: "5000"}}}

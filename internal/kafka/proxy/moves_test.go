@@ -70,7 +70,7 @@ func TestOffsetsOfMovedCoordinator(t *testing.T) {
 			s := newScript(t)
 			s.hangsUp = lost
 			p := s.producer()
-			p.g.view.setCoordinator("g", 2)
+			p.g.view.setCoordinator(coordinated{ofGroup, "g"}, 2)
 			req := kmsg.NewPtrOffsetFetchRequest()
 			req.Version, req.Group = version, "g"
 			req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: "t", Partitions: []int32{0}}}

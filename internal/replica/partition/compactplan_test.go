@@ -55,7 +55,7 @@ func TestPlanCompaction(t *testing.T) {
 			}
 			return never, false
 		}
-		upTo, due := planCompaction(c.st, c.s, time.UnixMilli(1_000_000), first)
+		upTo, due := planCompaction(c.st, math.MaxInt64, c.s, time.UnixMilli(1_000_000), first)
 		if upTo != c.upTo || due != c.due {
 			t.Errorf("%s: up to %d, %t, want up to %d, %t", c.name, upTo, due, c.upTo, c.due)
 		}

@@ -102,7 +102,7 @@ func TestExpiredProducerMayGoOn(t *testing.T) {
 	s.store(3, 0, sequenced{0, 9, 0}, 100)
 	s.store(4, 0, sequenced{0, 9, 10}, 100)
 	s.store(4, 0, sequenced{10, 19, 20}, 200)
-	s.expire(150)
+	s.expire(150, func(int64) bool { return false })
 	if _, _, err := s.check(3, 0, 10, 19, anywhereIfExpired); err != nil {
 		t.Fatalf("an expired producer goes on: %v", err)
 	}

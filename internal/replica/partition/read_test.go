@@ -37,7 +37,8 @@ func TestFollowerBehind(t *testing.T) {
 	}
 	p.status = replication.Status{Leader: 2, Term: 1}
 	for offset, want := range map[int64]error{4: ErrOutOfRange, 5: nil, 10: nil, 11: ErrNotAvailable} {
-		data, _, err := p.ReadFollower(offset, 1, true)
+		got, err := p.Fetch(Fetch{Offset: offset, MaxBytes: 1, MinOne: true, Follower: true})
+		data := got.Data
 		if !errors.Is(err, want) {
 			t.Errorf("offset %d: %v, want %v", offset, err, want)
 		}

@@ -181,7 +181,7 @@ func (r *replica) something(rnd *rand.Rand) {
 		c.kind, data = kindBatches, fromProducer(r.t, 10+rnd.Int64N(3), rnd.Int32N(3))
 	}
 	r.apply(c, data)
-	if c.kind == kindExpire && r.p.state.producers.idle(c.arg[0]) {
+	if c.kind == kindExpire && r.p.state.producers.idle(c.arg[0], r.p.state.transactions.isOpen) {
 		r.t.Fatalf("producers are known that wrote nothing since %d", c.arg[0])
 	}
 }

@@ -171,7 +171,7 @@ func batchOf(t *testing.T, records int) []byte {
 	}
 	be.PutUint32(b[8:], uint32(len(b)-12))
 	be.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
-	if _, err := checker(time.Now()).check(b, &Settings{}); err != nil {
+	if _, err := checker(time.Now()).check(&pending{batch: b}, &Settings{}); err != nil {
 		t.Fatal(err)
 	}
 	return b

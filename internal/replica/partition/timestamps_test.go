@@ -62,7 +62,7 @@ func TestTimestampBounds(t *testing.T) {
 		{"the leader's time is taken anyway", 10 * s, 10 * s, true, timed(5, 5, 5), nil},
 	} {
 		settings := Settings{TimestampBeforeMax: c.before, TimestampAfterMax: c.after, LogAppendTime: c.appendTime}
-		_, err := p.check(c.batch, &settings)
+		_, err := p.check(&pending{batch: c.batch}, &settings)
 		var e *RecordsError
 		if (err != nil) != (c.bad != nil) || err != nil && (!errors.As(err, &e) || !errors.Is(err, seglog.ErrInvalidTimestamp)) {
 			t.Errorf("%s: %v", c.name, err)
@@ -86,7 +86,7 @@ func TestProducerSetsNoAppendTime(t *testing.T) {
 		b := timed(5, 5, 5)
 		b.SetMaxTimestamp(5, true)
 		settings := Settings{LogAppendTime: appendTime}
-		if _, err := checker(time.Now()).check(b, &settings); !errors.Is(err, seglog.ErrInvalidTimestamp) {
+		if _, err := checker(time.Now()).check(&pending{batch: b}, &settings); !errors.Is(err, seglog.ErrInvalidTimestamp) {
 			t.Errorf("LogAppendTime %v: %v", appendTime, err)
 		}
 	}
@@ -97,7 +97,7 @@ func TestRecordErrorsAreBounded(t *testing.T) {
 	times := make([]int64, 3000)
 	settings := Settings{TimestampBeforeMax: time.Second}
 	var e *RecordsError
-	if _, err := checker(time.Now()).check(timed(0, 0, times...), &settings); !errors.As(err, &e) || len(e.Records) != 1000 {
+	if _, err := checker(time.Now()).check(&pending{batch: timed(0, 0, times...)}, &settings); !errors.As(err, &e) || len(e.Records) != 1000 {
 		t.Errorf("%v", err)
 	}
 }
@@ -107,7 +107,7 @@ func TestEarlyTimestampsNeedTheLevel(t *testing.T) {
 	p := checker(time.Now())
 	p.cfg.Level = func() int { return featurelevel.Refill }
 	for _, b := range []seglog.Batch{timed(-5000, -1, -5000), timed(100, 100, 50)} {
-		if _, err := p.check(b, &Settings{}); !errors.Is(err, seglog.ErrInvalidTimestamp) {
+		if _, err := p.check(&pending{batch: b}, &Settings{}); !errors.Is(err, seglog.ErrInvalidTimestamp) {
 			t.Errorf("base timestamp %d: %v", b.BaseTimestamp(), err)
 		}
 	}
