@@ -241,6 +241,15 @@ groups:
           summary: 'The group coordinators on {{ $labels.instance }} take {{ $value | humanizeDuration }}'
           description: 'That is the 99th percentile of OffsetCommit and Heartbeat. Members whose heartbeats take longer than their session are removed from their groups.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmangroupcoordinatorslow
+      - alert: RaftsmanTransactionOpen
+        expr: 'max by (job) (raftsman_oldest_open_transaction_seconds) > 900'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A transaction in {{ $labels.job }} has been open for {{ $value | humanizeDuration }}'
+          description: 'Consumers with read_committed wait for it. raftsman cluster health names the partition.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmantransactionopen
       - alert: RaftsmanClientMemoryFull
         expr: 'raftsman_kafka_request_memory_bytes > 0.9 * raftsman_kafka_request_memory_limit_bytes or raftsman_kafka_response_memory_bytes > 0.9 * raftsman_kafka_response_memory_limit_bytes'
         for: 5m

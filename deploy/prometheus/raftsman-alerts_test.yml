@@ -515,6 +515,22 @@ tests:
         exp_samples:
           - labels: '{alertname="RaftsmanLoginsFailing",job="raftsman"}'
             value: 1
+  # A transaction stays open, while others come and go.
+  - interval: 1m
+    input_series:
+      - series: 'raftsman_oldest_open_transaction_seconds{job="raftsman",instance="n1:8080"}'
+        values: '0+60x20'
+      - series: 'raftsman_oldest_open_transaction_seconds{job="raftsman-b",instance="b1:8080"}'
+        values: '30x20'
+    promql_expr_test:
+      - eval_time: 15m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 18m
+        expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanTransactionOpen",job="raftsman"}'
+            value: 1
   # What people read.
   - interval: 1m
     input_series:

@@ -241,7 +241,7 @@ func TestRestoreOfLostEnd(t *testing.T) {
 	}
 	for next := map[int32]int64{0: 1, 1: 0}; next[0] < 5 || next[1] < 5; {
 		before := maps.Clone(next)
-		if clientutil.Skip(ctx, client, "again", next); maps.Equal(next, before) {
+		if clientutil.Skip(ctx, client, "again", next, false); maps.Equal(next, before) {
 			t.Fatalf("consumers wait at %v, and the partitions end at 5", next)
 		}
 	}

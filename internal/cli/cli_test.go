@@ -131,7 +131,7 @@ func TestCommands(t *testing.T) {
 			golden(t, filepath.Join("cli", strings.ReplaceAll(tc.path, " ", "-")), tc.try(t, places))
 		})
 	}
-	for _, tc := range securedCases {
+	for _, tc := range slices.Concat(securedCases, txnCases) {
 		done[tc.path] = true
 	}
 	eachCommand(newRoot(), func(cmd *cobra.Command) {

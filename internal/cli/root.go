@@ -22,6 +22,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/cli/securitycmd"
 	"github.com/raftsman/raftsman/internal/cli/servecmd"
+	"github.com/raftsman/raftsman/internal/cli/txncmd"
 )
 
 // Main runs the process's command line and returns its exit code. version is the release's,
@@ -72,7 +73,7 @@ NO_COLOR is set. Use -o json or -o yaml in scripts.`,
 	cmdutil.BindProfile(root)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return exitcode.Invalid(cmdutil.SuggestFlag(cmd, err)) })
 	root.AddCommand(
-		servecmd.NewServe(), servecmd.NewGateway(), servecmd.NewDev(), kafkacmd.NewTopic(), clustercmd.NewPartition(), kafkacmd.NewGroup(), kafkacmd.NewProduce(), kafkacmd.NewConsume(), debugcmd.NewTorture(), clustercmd.NewCluster(), backupcmd.NewBackup(), clustercmd.NewNode(), clustercmd.NewOps(),
+		servecmd.NewServe(), servecmd.NewGateway(), servecmd.NewDev(), kafkacmd.NewTopic(), clustercmd.NewPartition(), kafkacmd.NewGroup(), txncmd.New(), kafkacmd.NewProduce(), kafkacmd.NewConsume(), debugcmd.NewTorture(), clustercmd.NewCluster(), backupcmd.NewBackup(), clustercmd.NewNode(), clustercmd.NewOps(),
 		securitycmd.NewUser(), securitycmd.NewACL(), securitycmd.NewQuota(), securitycmd.NewSecurity(),
 		clustercmd.NewHealthcheck(), servecmd.NewConfig(), debugcmd.NewDebug(), benchcmd.NewBench(), newCompletion(), newVersion(), newManpages(),
 	)

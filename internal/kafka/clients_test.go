@@ -135,7 +135,7 @@ func TestKadm(t *testing.T) {
 	}
 }
 
-// A transactional client fails with a clear error instead of retrying.
+// Below their feature level, a transactional client fails with a clear error instead of retrying.
 func TestFranzGoTransactions(t *testing.T) {
 	r := newRig(t, nil)
 	c := r.client(kgo.TransactionalID("tx"))
@@ -144,7 +144,7 @@ func TestFranzGoTransactions(t *testing.T) {
 	if err == nil {
 		err = c.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("v")}).FirstErr()
 	}
-	if !errors.Is(err, kerr.TransactionalIDAuthorizationFailed) {
+	if !errors.Is(err, kerr.UnsupportedVersion) {
 		t.Error(err)
 	}
 }

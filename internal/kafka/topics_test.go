@@ -322,15 +322,15 @@ func TestCreateTopicsChecks(t *testing.T) {
 	}
 }
 
-func TestTransactionsAreRefused(t *testing.T) {
+func TestTransactionsNeedTheirLevel(t *testing.T) {
 	c := newRig(t, nil).dial()
 	init := kmsg.NewPtrInitProducerIDRequest()
 	init.TransactionalID = kmsg.StringPtr("tx")
 	for v := int16(0); v <= 5; v++ {
-		wantCode(t, "init", ask[*kmsg.InitProducerIDResponse](c, init, v).ErrorCode, kerr.TransactionalIDAuthorizationFailed)
+		wantCode(t, "init", ask[*kmsg.InitProducerIDResponse](c, init, v).ErrorCode, kerr.UnsupportedVersion)
 	}
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorType, find.CoordinatorKey, find.CoordinatorKeys = 1, "tx", []string{"tx"}
-	wantCode(t, "find", ask[*kmsg.FindCoordinatorResponse](c, find, 3).ErrorCode, kerr.TransactionalIDAuthorizationFailed)
-	wantCode(t, "find", ask[*kmsg.FindCoordinatorResponse](c, find, 6).Coordinators[0].ErrorCode, kerr.TransactionalIDAuthorizationFailed)
+	wantCode(t, "find", ask[*kmsg.FindCoordinatorResponse](c, find, 3).ErrorCode, kerr.UnsupportedVersion)
+	wantCode(t, "find", ask[*kmsg.FindCoordinatorResponse](c, find, 6).Coordinators[0].ErrorCode, kerr.UnsupportedVersion)
 }

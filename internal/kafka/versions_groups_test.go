@@ -454,7 +454,7 @@ func TestFindNoCoordinator(t *testing.T) {
 	}{
 		"no leader":       {0, 0, kerr.CoordinatorNotAvailable},
 		"dead leader":     {9, 0, kerr.CoordinatorNotAvailable},
-		"transactions":    {1, 1, kerr.TransactionalIDAuthorizationFailed},
+		"transactions":    {1, 1, kerr.UnsupportedVersion},
 		"of another kind": {1, 7, kerr.InvalidRequest},
 	} {
 		r := newRig(t, nil)

@@ -343,6 +343,8 @@ func TestEveryVersion(t *testing.T) {
 				var change func(*Options)
 				if _, secured := accessCases[a.key]; secured {
 					change = secure(true)
+				} else if _, ok := transactionCases[a.key]; ok {
+					change = withTransactions
 				}
 				r := newRig(t, change)
 				r.back.brokers = append(r.back.brokers, Broker{ID: 2, Host: "other", Port: 9093})

@@ -32,6 +32,7 @@ type ConsumeFlags struct {
 	headers       []string
 	Timeout       time.Duration
 	group         string
+	isolation     string
 
 	// Read from the flags:
 	From   Position
@@ -88,6 +89,7 @@ between slashes. Filtered records do not count for --max, but --group commits th
 	f.StringArrayVar(&c.headers, "header", nil, "only records with this header, NAME or NAME=VALUE, where VALUE is "+matchHelp+"; may be repeated")
 	f.DurationVar(&c.Timeout, "timeout", 30*time.Second, "without --follow: how long to wait for the next record before giving up")
 	f.StringVar(&c.group, "group", "", "read as a member of this consumer group")
+	f.StringVar(&c.isolation, "isolation", readUncommitted, "read_committed leaves out aborted transactions, and stops at the first open one")
 	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		switch name { // what they were called
 		case "output":
@@ -102,8 +104,21 @@ between slashes. Filtered records do not count for --max, but --group commits th
 	cmdutil.CompleteFlag(cmd, "offset", completeWhere)
 	cmdutil.CompleteFlag(cmd, "until", completeWhere)
 	cmdutil.CompleteFlag(cmd, "format", cobra.FixedCompletions(recordFormats, cobra.ShellCompDirectiveNoFileComp))
+	cmdutil.CompleteFlag(cmd, "isolation", cobra.FixedCompletions([]string{readUncommitted, readCommitted}, cobra.ShellCompDirectiveNoFileComp))
 	cmdutil.CompleteFlag(cmd, "group", c.kafka.CompleteGroups)
 	return cmd
+}
+
+// The values of --isolation are those of Kafka's isolation.level.
+const readUncommitted, readCommitted = "read_uncommitted", "read_committed"
+
+func (c *ConsumeFlags) committed() bool { return c.isolation == readCommitted }
+
+func (c *ConsumeFlags) isolationLevel() kgo.Opt {
+	if c.committed() {
+		return kgo.FetchIsolationLevel(kgo.ReadCommitted())
+	}
+	return kgo.FetchIsolationLevel(kgo.ReadUncommitted())
 }
 
 // parse checks the flags.
@@ -127,6 +142,8 @@ func (c *ConsumeFlags) parse() (err error) {
 	switch {
 	case c.max < 0:
 		return fmt.Errorf("--max is %d: it must not be negative", c.max)
+	case c.isolation != readUncommitted && !c.committed():
+		return fmt.Errorf("--isolation is %q: use %s or %s", c.isolation, readUncommitted, readCommitted)
 	case c.Timeout <= 0:
 		return fmt.Errorf("--timeout is %s: it must be positive", c.Timeout)
 	}
@@ -157,7 +174,8 @@ func (c *ConsumeFlags) run(cmd *cobra.Command, topic string) error {
 		return nil
 	}
 	client, err := c.kafka.Connect(cmd, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: spans.Starts()}),
-		kgo.FetchMaxPartitionBytes(8<<20), kgo.FetchMaxBytes(32<<20), kgo.FetchMaxWait(500*time.Millisecond))
+		kgo.FetchMaxPartitionBytes(8<<20), kgo.FetchMaxBytes(32<<20), kgo.FetchMaxWait(500*time.Millisecond), c.isolationLevel(),
+		kgo.KeepControlRecords()) // they show how far a partition is read
 	if err != nil {
 		return err
 	}
@@ -234,7 +252,7 @@ func (c *ConsumeFlags) copy(ctx context.Context, client *kgo.Client, topic strin
 			if c.follow && c.to != nil && c.to.Kind == toTime && r.Timestamp.UnixMilli() >= c.to.ms {
 				s.End = r.Offset
 			}
-			if r.Offset < s.End {
+			if r.Offset < s.End && !r.Attrs.IsControl() {
 				if enough, err := out.record(r); enough || err != nil {
 					return err
 				}
@@ -299,7 +317,7 @@ func (c *ConsumeFlags) PollOrSkip(wait context.Context, client *kgo.Client, topi
 		if !silent || wait.Err() != nil {
 			return fetches
 		}
-		if left.skip(wait, client, topic); len(left) == 0 {
+		if left.skip(wait, client, topic, c.committed()); len(left) == 0 {
 			return nil
 		}
 	}

@@ -34,7 +34,8 @@ func (c *ConsumeFlags) runGroup(cmd *cobra.Command, topic string) error {
 		return err
 	}
 	client, err := c.kafka.Connect(cmd, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(c.group), kgo.ConsumeResetOffset(c.From.kafka()),
-		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.FetchMaxWait(500*time.Millisecond))
+		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.FetchMaxWait(500*time.Millisecond),
+		c.isolationLevel(), kgo.KeepControlRecords()) // committing behind them leaves no lag
 	if err != nil {
 		return err
 	}
@@ -56,10 +57,12 @@ func (c *ConsumeFlags) copyGroup(ctx context.Context, client *kgo.Client, p *pri
 		for it := fetches.RecordIter(); !it.Done() && !enough; {
 			r := it.Next()
 			var err error
+			if done = append(done, r); r.Attrs.IsControl() {
+				continue
+			}
 			if enough, err = p.record(r); err != nil {
 				return err
 			}
-			done = append(done, r)
 		}
 		if err := p.out.Flush(); err != nil {
 			return fmt.Errorf("write: %w", err)

@@ -39,17 +39,30 @@ func (c *ConsumeFlags) Spans(ctx context.Context, adm *kadm.Client, topic string
 	if err != nil {
 		return nil, err
 	}
+	if c.committed() {
+		if from.ends, err = adm.ListCommittedOffsets(ctx, topic); err != nil {
+			return nil, fmt.Errorf("get the last stable offsets of %s: %w", topic, err)
+		}
+	}
 	to := from
 	if c.to != nil && c.to.Kind == toTime {
 		if to, err = limitsOf(ctx, adm, *c.to, []string{topic}); err != nil {
 			return nil, err
 		}
+		if c.committed() {
+			to.ends = from.ends
+		}
 	}
 	all := make(Spans, len(wanted))
 	for _, p := range wanted {
-		if all[p], err = c.span(from, to, topic, p); err != nil {
+		s, err := c.span(from, to, topic, p)
+		if err != nil {
 			return nil, err
 		}
+		if c.committed() && !c.follow { // a time may lie in an open transaction
+			s.End = min(s.End, *clientutil.Offset(from.ends, topic, p))
+		}
+		all[p] = s
 	}
 	return all, nil
 }
@@ -123,12 +136,12 @@ func (s Spans) Advance(client *kgo.Client, fetches kgo.Fetches) {
 
 // skip has spans begin behind offsets without a record, and removes those of which
 // nothing is left.
-func (s Spans) skip(ctx context.Context, client *kgo.Client, topic string) {
+func (s Spans) skip(ctx context.Context, client *kgo.Client, topic string, committed bool) {
 	next := make(map[int32]int64, len(s))
 	for p, span := range s {
 		next[p] = span.start
 	}
-	clientutil.Skip(ctx, client, topic, next)
+	clientutil.Skip(ctx, client, topic, next, committed)
 	for p, start := range next {
 		s[p] = span{start, s[p].End}
 	}

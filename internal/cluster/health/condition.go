@@ -23,6 +23,8 @@ type Condition struct {
 	// Blocked are some of its replicas that take no records, and MoreBlocked counts the rest.
 	Blocked     []Blocked `json:"blocked,omitempty"`
 	MoreBlocked int       `json:"more_blocked,omitempty"`
+	// OpenTransaction is nil if there is none.
+	OpenTransaction *OpenTransaction `json:"open_transaction,omitempty"`
 	// StatusError is why its status can't be written to etcd, which answers.
 	StatusError string `json:"status_error,omitempty"`
 }

@@ -171,7 +171,7 @@ func (k *kafkaSide) read(ctx context.Context, topic string, from map[int32]kgo.O
 		}
 		found.Records = newest(found.Records, count)
 		if silent {
-			clientutil.Skip(ctx, client, topic, next)
+			clientutil.Skip(ctx, client, topic, next, false)
 		}
 		for p, end := range until {
 			if next[p] >= end {

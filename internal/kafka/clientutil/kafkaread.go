@@ -21,7 +21,12 @@ const (
 // have removed a partition's last records, and a consumer passes over what it leaves of
 // them without a word. What can't be asked for now stays as it is. A client that consumes
 // asks only when its own fetch has ended: it must not wait for long.
-func Skip(ctx context.Context, client *kgo.Client, topic string, next map[int32]int64) {
+// It passes markers too, and with committed the records of aborted transactions.
+func Skip(ctx context.Context, client *kgo.Client, topic string, next map[int32]int64, committed bool) {
+	opts := kgo.ProcessFetchPartitionOpts{IsolationLevel: kgo.ReadUncommitted()}
+	if committed {
+		opts.IsolationLevel = kgo.ReadCommitted()
+	}
 	m, err := kadm.NewClient(client).Metadata(ctx, topic)
 	if err != nil {
 		return
@@ -37,7 +42,9 @@ func Skip(ctx context.Context, client *kgo.Client, topic string, next map[int32]
 	}
 	for leader, parts := range asked {
 		req := kmsg.NewPtrFetchRequest()
-		req.MaxBytes, req.SessionEpoch = nodeBytes, -1
+		if req.MaxBytes, req.SessionEpoch = nodeBytes, -1; committed {
+			req.IsolationLevel = 1
+		}
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: t.ID, Partitions: parts}}
 		resp, err := req.RequestWith(ctx, client.Broker(int(leader)))
 		if err != nil || len(resp.Topics) != 1 {
@@ -45,7 +52,8 @@ func Skip(ctx context.Context, client *kgo.Client, topic string, next map[int32]
 		}
 		for i := range resp.Topics[0].Partitions {
 			p := &resp.Topics[0].Partitions[i]
-			got, behind := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: next[p.Partition]}, p, kgo.DefaultDecompressor(), nil)
+			opts.Offset = next[p.Partition]
+			got, behind := kgo.ProcessFetchPartition(opts, p, kgo.DefaultDecompressor(), nil)
 			if len(got.Records) > 0 {
 				behind = got.Records[0].Offset
 			}

@@ -17,7 +17,7 @@ func TestSkip(t *testing.T) {
 		{map[int32]int64{0: 0, 1: 0, 7: 5}, map[int32]int64{0: 0, 1: 0, 7: 5}}, // records; and no such partition
 	} {
 		next := maps.Clone(tc.from)
-		if clientutil.Skip(t.Context(), client, "table", next); !maps.Equal(next, tc.want) {
+		if clientutil.Skip(t.Context(), client, "table", next, false); !maps.Equal(next, tc.want) {
 			t.Errorf("from %v: got %v, want %v", tc.from, next, tc.want)
 		}
 	}

@@ -114,7 +114,7 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Co
 	own := health.Condition{
 		LateMS: m.Host.Net().Lateness().Milliseconds(), WriteMS: write.Milliseconds(), BacklogMS: m.Host.Backlog().Milliseconds(),
 	}
-	own.Blocked = m.blocked()
+	own.Blocked, own.OpenTransaction = m.blocked(), m.oldestTransaction(now)
 	if len(own.Blocked) > maxBlocked {
 		own.Blocked, own.MoreBlocked = own.Blocked[:maxBlocked], len(own.Blocked)-maxBlocked
 	}

@@ -64,7 +64,7 @@ type Monitor struct {
 func New(opts Options) (*Monitor, error) {
 	m := &Monitor{Options: opts}
 	opts.Host.Net().Handle(peers.KindDisk, m.hearReport)
-	return m, errors.Join(m.registerSpace(), m.registerSlowDisk())
+	return m, errors.Join(m.registerSpace(), m.registerSlowDisk(), m.registerTransactions())
 }
 
 // Run measures until ctx ends. While the disk hangs, server sends clients to the partitions'

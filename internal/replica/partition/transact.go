@@ -52,7 +52,7 @@ func (p *Partition) OpenNumber(producer int64, epoch int16) int64 {
 	return 0
 }
 
-// OldestOpen returns the transaction that holds back the last stable offset.
+// OldestOpen returns the transaction that holds back this leader's last stable offset.
 func (p *Partition) OldestOpen() (oldest OpenTransaction, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,7 +61,7 @@ func (p *Partition) OldestOpen() (oldest OpenTransaction, ok bool) {
 			oldest, ok = t, true
 		}
 	}
-	return oldest, ok && !p.restoring
+	return oldest, ok && p.leading && !p.restoring
 }
 
 // Outcomes returns the transactions that are open, and the aborted ones that the log still has.

@@ -17,7 +17,7 @@ var layers = [][]string{
 	{"cmd/raftsman"},
 	{"internal/cli", "internal/torture/simulation"},
 	{"internal/cli/debugcmd", "internal/cli/benchcmd"},
-	{"internal/cli/servecmd", "internal/cli/clustercmd", "internal/cli/backupcmd", "internal/cli/securitycmd"},
+	{"internal/cli/servecmd", "internal/cli/clustercmd", "internal/cli/backupcmd", "internal/cli/securitycmd", "internal/cli/txncmd"},
 	{"internal/cli/kafkacmd"},
 	{"internal/cli/cmdutil", "internal/testkit/clitest"},
 	{"internal/cli/output"},

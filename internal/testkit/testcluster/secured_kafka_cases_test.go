@@ -1,10 +1,13 @@
 package testcluster
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/coordinator/txn"
 )
 
 // kafkaCase is one use of a Kafka API, and what it requires.
@@ -31,14 +34,13 @@ const (
 func kafkaCases(t *testing.T) []kafkaCase {
 	credential := setCredential(t, "table", 1)
 	member := []error{kerr.UnknownMemberID}
-	transactions := []error{kerr.TransactionalIDAuthorizationFailed} // they are not supported, and refused with this code
-	return append(configCases(), []kafkaCase{
+	return append(slices.Concat(configCases(), transactionCases()), []kafkaCase{
 		{needs: allOf(onTopic(opWrite)), from: 3, byID: 13, request: func(of subject) kmsg.Request {
 			req := produceTo(of.topic, "more")
 			req.Topics[0].TopicID = of.topicID
 			return req
 		}},
-		{variant: "transactional", needs: allOf(onTransaction(opWrite)), from: 3, byID: 13, harmless: transactions, request: func(of subject) kmsg.Request {
+		{variant: "transactional", needs: allOf(onTransaction(opWrite), onTopic(opWrite)), from: 3, byID: 13, request: func(of subject) kmsg.Request {
 			req := produceTo(of.topic, "more")
 			req.TransactionID, req.Topics[0].TopicID = new(transactionID), of.topicID
 			return req
@@ -73,7 +75,7 @@ func kafkaCases(t *testing.T) []kafkaCase {
 		{needs: allOf(onGroup(opDescribe)), request: func(of subject) kmsg.Request {
 			return &kmsg.FindCoordinatorRequest{CoordinatorKey: of.group, CoordinatorKeys: []string{of.group}}
 		}},
-		{variant: "transactional", needs: allOf(onTransaction(opDescribe)), from: 1, harmless: transactions, request: func(subject) kmsg.Request {
+		{variant: "transactional", needs: allOf(onTransaction(opDescribe)), from: 1, request: func(subject) kmsg.Request {
 			return &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKey: transactionID, CoordinatorKeys: []string{transactionID}}
 		}},
 		{needs: allOf(onGroup(opRead)), consumes: aGroupName, harmless: []error{kerr.MemberIDRequired}, request: func(of subject) kmsg.Request {
@@ -102,8 +104,8 @@ func kafkaCases(t *testing.T) []kafkaCase {
 			}},
 		{needs: anyOf(onTopic(opWrite), onCluster(opIdempotentWrite)), denial: kerr.ClusterAuthorizationFailed,
 			request: func(subject) kmsg.Request { return kmsg.NewPtrInitProducerIDRequest() }},
-		{variant: "transactional", needs: allOf(onTransaction(opWrite)), harmless: transactions, request: func(subject) kmsg.Request {
-			return &kmsg.InitProducerIDRequest{TransactionalID: new(transactionID), ProducerID: -1, ProducerEpoch: -1}
+		{variant: "transactional", needs: allOf(onTransaction(opWrite)), request: func(subject) kmsg.Request {
+			return &kmsg.InitProducerIDRequest{TransactionalID: new(transactionID), TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}
 		}},
 		{needs: allOf(onTopic(opDescribe)), request: func(of subject) kmsg.Request {
 			return &kmsg.OffsetForLeaderEpochRequest{ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{
@@ -184,4 +186,38 @@ func configCases() (cases []kafkaCase) {
 		}})
 	}
 	return cases
+}
+
+// transactionCases come from a producer that does not hold the id, so they change nothing.
+func transactionCases() []kafkaCase {
+	const producer = 1 << 40
+	stranger := []error{kerr.InvalidProducerIDMapping}
+	return []kafkaCase{
+		{needs: allOf(onTransaction(opWrite), onTopic(opWrite)), harmless: stranger, request: func(of subject) kmsg.Request {
+			return &kmsg.AddPartitionsToTxnRequest{TransactionalID: transactionID, ProducerID: producer, Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: of.topic, Partitions: []int32{0}}}}
+		}},
+		{needs: allOf(onTransaction(opWrite), onGroup(opRead)), harmless: stranger, request: func(of subject) kmsg.Request {
+			return &kmsg.AddOffsetsToTxnRequest{TransactionalID: transactionID, ProducerID: producer, Group: of.group}
+		}},
+		{needs: allOf(onTransaction(opWrite)), harmless: stranger, request: func(subject) kmsg.Request {
+			return &kmsg.EndTxnRequest{TransactionalID: transactionID, ProducerID: producer}
+		}},
+		{needs: allOf(onTransaction(opWrite), onGroup(opRead), onTopic(opRead)), byID: 6, harmless: stranger, request: func(of subject) kmsg.Request {
+			return &kmsg.TxnOffsetCommitRequest{TransactionalID: transactionID, ProducerID: producer, Group: of.group, Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{
+				Topic: of.topic, TopicID: of.topicID, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{}},
+			}}}
+		}},
+		{needs: anyOf(onCluster(opAlter), onCluster(kmsg.ACLOperationClusterAction)), request: func(of subject) kmsg.Request {
+			return &kmsg.WriteTxnMarkersRequest{Markers: []kmsg.WriteTxnMarkersRequestMarker{{ProducerID: producer, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: of.topic, Partitions: []int32{0}}}}}}
+		}},
+		{needs: allOf(onTransaction(opDescribe)), harmless: []error{kerr.TransactionalIDNotFound}, request: func(subject) kmsg.Request {
+			return &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{transactionID}}
+		}},
+		{request: func(subject) kmsg.Request { return kmsg.NewPtrListTransactionsRequest() }},
+		{variant: "holding commits", needs: allOf(onCluster(kmsg.ACLOperationClusterAction)), request: func(subject) kmsg.Request {
+			req := kmsg.NewPtrListTransactionsRequest()
+			txn.Hold{Token: "table"}.Set(req)
+			return req
+		}},
+	}
 }

@@ -1,0 +1,134 @@
+package txncmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/pace"
+)
+
+// aborted is the result of raftsman txn abort.
+type aborted struct {
+	ID         string             `json:"id,omitempty"`
+	Producer   int64              `json:"producer"`
+	Partitions map[string][]int32 `json:"partitions"` // empty if nothing was open
+}
+
+func newAbort() *cobra.Command {
+	var (
+		kafka    cmdutil.KafkaFlags
+		format   output.Format
+		topic    string
+		producer int64
+	)
+	cmd := &cobra.Command{
+		Use:   "abort {ID | --topic TOPIC --producer N}",
+		Short: "Abort an open transaction",
+		Long: `Aborts the open transaction of a transactional id in all its partitions, and fences its
+producer, which must then be restarted. A commit that arrives first is not undone.
+
+A transaction that raftsman txn list --topic shows without an id has lost its coordinator's
+state. Abort it with --topic and --producer.`,
+		Example: `  raftsman txn abort billing-0
+  raftsman txn abort --topic orders --producer 4001`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			byID := len(args) == 1 && topic == "" && producer < 0
+			if !byID && (len(args) > 0 || topic == "" || producer < 0) {
+				return exitcode.Invalid(errors.New("give one transactional id, or both --topic and --producer"))
+			}
+			return kafka.AdminWith(cmd, nil, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) (err error) {
+				var a aborted
+				if byID {
+					a, err = abortID(ctx, adm, client, args[0])
+				} else {
+					a, err = abortOrphan(ctx, adm, topic, producer)
+				}
+				if err != nil {
+					return err
+				}
+				return output.Render(cmd, format, a, a.table)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&topic, "topic", "", "the topic in which a transaction without an id is open")
+	cmd.Flags().Int64Var(&producer, "producer", -1, "the producer id of that transaction")
+	cmdutil.CompleteFlag(cmd, "topic", kafka.CompleteTopics)
+	kafka.Bind(cmd)
+	format.Bind(cmd)
+	return cmd
+}
+
+func (a aborted) table(w io.Writer) {
+	switch {
+	case len(a.Partitions) == 0:
+		fmt.Fprintf(w, "producer %d has no open transaction\n", a.Producer)
+	case a.ID != "":
+		fmt.Fprintf(w, "fenced producer %d of %q; its transaction has ended\n", a.Producer, a.ID)
+	default:
+		fmt.Fprintf(w, "aborted the transaction of producer %d\n", a.Producer)
+	}
+}
+
+// busyPause is the wait before a coordinator is asked again that still writes markers.
+const busyPause = 100 * time.Millisecond
+
+func abortID(ctx context.Context, adm *kadm.Client, client *kgo.Client, id string) (aborted, error) {
+	t, err := describe(ctx, adm, id)
+	a := aborted{ID: id, Producer: t.Producer, Partitions: t.Partitions}
+	switch {
+	case err != nil || t.Started == nil:
+		return a, err
+	case t.State != "Ongoing":
+		return a, exitcode.With(exitcode.Refused, fmt.Errorf("the transaction is decided (%s), and ends when its partitions have leaders: see raftsman cluster health", t.State))
+	}
+	req := kmsg.NewPtrInitProducerIDRequest()
+	req.TransactionalID, req.TransactionTimeoutMillis = &id, 1 // its next producer sets its own
+	for {
+		resp, err := req.RequestWith(ctx, client)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err == nil {
+			return a, nil
+		}
+		if !errors.Is(err, kerr.ConcurrentTransactions) || pace.Sleep(ctx, busyPause) != nil {
+			return a, fmt.Errorf("abort the transaction of %q: %w", id, err)
+		}
+	}
+}
+
+func abortOrphan(ctx context.Context, adm *kadm.Client, topic string, producer int64) (aborted, error) {
+	a := aborted{Producer: producer, Partitions: make(map[string][]int32)}
+	open, err := openIn(ctx, adm, topic)
+	if err != nil {
+		return a, err
+	}
+	open = slices.DeleteFunc(open, func(o openTransaction) bool { return o.Producer != producer })
+	if i := slices.IndexFunc(open, func(o openTransaction) bool { return o.ID != nil }); i >= 0 {
+		return a, exitcode.With(exitcode.Refused, fmt.Errorf("the transaction belongs to the id %q, and could still commit elsewhere: abort it by that id", *open[i].ID))
+	}
+	for _, o := range open {
+		written, err := adm.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: producer, ProducerEpoch: o.Epoch, CoordinatorEpoch: -1, Topics: kadm.TopicsSet{topic: {o.Partition: {}}}})
+		err = firstShard(err)
+		written.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, p.Err) })
+		if err != nil {
+			return a, fmt.Errorf("abort the transaction in partition %d: %w", o.Partition, err)
+		}
+		a.Partitions[topic] = append(a.Partitions[topic], o.Partition)
+	}
+	return a, nil
+}

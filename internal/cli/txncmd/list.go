@@ -1,0 +1,144 @@
+package txncmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/output"
+)
+
+func newList() *cobra.Command {
+	var (
+		kafka cmdutil.KafkaFlags
+		view  output.View
+		open  bool
+		topic string
+	)
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List transactional ids, or the transactions that are open in a topic",
+		Long: `Lists the transactional ids with the state of their latest transaction. With --topic it
+asks the topic's partitions instead, and lists the transactions at which read_committed
+consumers wait there.`,
+		Example: `  raftsman txn list --open
+  raftsman txn list --topic orders`,
+		Args: cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return view.Run(cmd, kafka.Look(cmd, func(ctx context.Context, adm *kadm.Client) (output.Frame, error) {
+				if topic != "" {
+					all, err := openIn(ctx, adm, topic)
+					return output.Frame{Value: all, Table: func(w io.Writer) { openTable(w, all) }}, err
+				}
+				all, err := list(ctx, adm, nil, open)
+				return output.Frame{Value: all, Table: func(w io.Writer) { listTable(w, all) }}, err
+			}), nil)
+		},
+	}
+	cmd.Flags().BoolVar(&open, "open", false, "only ids whose transaction has begun and is not complete")
+	cmd.Flags().StringVar(&topic, "topic", "", "list the open transactions in this topic's partitions")
+	cmdutil.CompleteFlag(cmd, "topic", kafka.CompleteTopics)
+	kafka.Bind(cmd)
+	view.Bind(cmd)
+	return cmd
+}
+
+// describedAtOnce bounds a request.
+const describedAtOnce = 1000
+
+// list describes the ids of some producers, or with nil of all.
+func list(ctx context.Context, adm *kadm.Client, producers []int64, open bool) ([]transaction, error) {
+	var states []string
+	if open {
+		states = openStates
+	}
+	listed, err := adm.ListTransactions(ctx, producers, states)
+	if err != nil {
+		return nil, fmt.Errorf("list transactions: %w", firstShard(err))
+	}
+	all := []transaction{}
+	for ids := range slices.Chunk(listed.TransactionalIDs(), describedAtOnce) {
+		described, err := adm.DescribeTransactions(ctx, ids...)
+		if err != nil {
+			return nil, fmt.Errorf("describe transactions: %w", firstShard(err))
+		}
+		for _, d := range described.Sorted() {
+			switch {
+			case errors.Is(d.Err, kerr.TransactionalIDNotFound): // it has just expired
+			case d.Err != nil:
+				return nil, fmt.Errorf("describe transactional id %q: %w", d.TxnID, d.Err)
+			case !open || slices.Contains(openStates, d.State):
+				all = append(all, transactionOf(d))
+			}
+		}
+	}
+	return all, nil
+}
+
+func listTable(w io.Writer, all []transaction) {
+	output.Heading(w, "ID", "STATE", "OPEN FOR", "PRODUCER", "EPOCH", "PARTITIONS", "COORDINATOR")
+	for _, t := range all {
+		partitions := 0
+		for _, some := range t.Partitions {
+			partitions += len(some)
+		}
+		output.Cells(w, t.ID, t.State, t.age(), t.Producer, t.Epoch, partitions, t.Coordinator)
+	}
+}
+
+// openTransaction is one as a partition knows it.
+type openTransaction struct {
+	Partition   int32 `json:"partition"`
+	FirstOffset int64 `json:"first_offset"`
+	Producer    int64 `json:"producer"`
+	Epoch       int16 `json:"epoch"`
+	// ID is null if no coordinator has a transaction of the producer with this partition.
+	ID *string `json:"id"`
+}
+
+func openIn(ctx context.Context, adm *kadm.Client, topic string) ([]openTransaction, error) {
+	t, err := cmdutil.TopicMetadata(ctx, adm, topic)
+	if err != nil {
+		return nil, err
+	}
+	described, err := adm.DescribeProducers(ctx, kadm.TopicDetails{topic: t}.TopicsSet())
+	err = firstShard(err)
+	described.EachPartition(func(p kadm.DescribedProducersPartition) { err = cmp.Or(err, p.Err) })
+	if err != nil {
+		return nil, fmt.Errorf("describe the producers of topic %q: %w", topic, err)
+	}
+	all, producers := []openTransaction{}, []int64(nil)
+	for _, p := range described.SortedProducers() {
+		if p.CurrentTxnStartOffset >= 0 {
+			all = append(all, openTransaction{Partition: p.Partition, FirstOffset: p.CurrentTxnStartOffset, Producer: p.ProducerID, Epoch: p.ProducerEpoch})
+			producers = append(producers, p.ProducerID)
+		}
+	}
+	if len(all) == 0 {
+		return all, nil
+	}
+	known, err := list(ctx, adm, producers, true)
+	for i, o := range all {
+		if at := slices.IndexFunc(known, func(t transaction) bool {
+			return t.Producer == o.Producer && slices.Contains(t.Partitions[topic], o.Partition)
+		}); at >= 0 {
+			all[i].ID = &known[at].ID
+		}
+	}
+	return all, err
+}
+
+func openTable(w io.Writer, all []openTransaction) {
+	output.Heading(w, "PARTITION", "FIRST OFFSET", "PRODUCER", "EPOCH", "ID")
+	for _, o := range all {
+		output.Cells(w, o.Partition, o.FirstOffset, o.Producer, o.Epoch, *cmp.Or(o.ID, new("-")))
+	}
+}
