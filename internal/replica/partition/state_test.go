@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"reflect"
 	"testing"
 	"time"
 
@@ -16,7 +17,7 @@ func TestCommandRoundTrip(t *testing.T) {
 			want.arg[i] = int64(i) - 5
 		}
 		got, err := decodeCommand(want.encode())
-		if err != nil || got != want {
+		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("kind %d: got %+v, %v", k, got, err)
 		}
 	}
