@@ -14,7 +14,7 @@ import (
 //	2-4  how long the offsets are to be kept
 //	6    leader epochs (KIP-320)
 //	7    static members (KIP-345)
-//	9    GROUP_ID_NOT_FOUND where it was ILLEGAL_GENERATION
+//	9    GROUP_ID_NOT_FOUND where it was ILLEGAL_GENERATION; members of KIP-848 groups
 //	10   topic ids, beside the names that the caller has found
 //
 // Below that a caller may put ids beside the names, which are stored with the offsets;
@@ -25,11 +25,17 @@ import (
 
 // With a transaction it is TxnOffsetCommit (transaction.go).
 func (m *Machine) commit(w waiter, req *kmsg.OffsetCommitRequest, txn *Transaction) {
-	g, check := m.groups[req.Group], checkCommit
-	if txn != nil {
-		check = checkTxnCommit
+	g := m.groups[req.Group]
+	var err *kerr.Error
+	switch {
+	case g != nil && g.consumers != nil && g.state != dead:
+		err = m.checkConsumerCommit(g.consumers, req, txn != nil)
+	case txn != nil:
+		err = checkTxnCommit(g, req)
+	default:
+		err = checkCommit(g, req)
 	}
-	if err := check(g, req); err != nil {
+	if err != nil {
 		m.reply(w, Refuse(req, err))
 		return
 	}

@@ -33,6 +33,9 @@ type Config struct {
 	// (offsets.retention.check.interval.ms, 10 min).
 	OffsetsRetentionCheck time.Duration
 
+	// Consumer is for KIP-848 groups.
+	Consumer ConsumerConfig
+
 	// NewMemberID makes a member id that was never used, from the client id or,
 	// for a static member, the group instance id: "<it>-<UUID>" in Kafka.
 	// Required; the machine's one source of randomness.
@@ -61,6 +64,7 @@ func (c Config) WithDefaults() Config {
 	if c.MaxOffsetMetadata == 0 {
 		c.MaxOffsetMetadata = 4096
 	}
+	c.Consumer = c.Consumer.withDefaults()
 	return c
 }
 
@@ -79,5 +83,5 @@ func (c Config) Validate() error {
 	case c.NewMemberID == nil:
 		return errors.New("NewMemberID is missing")
 	}
-	return nil
+	return c.Consumer.validate()
 }

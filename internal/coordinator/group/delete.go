@@ -52,12 +52,15 @@ func (m *Machine) bury(g *group, done func(err *kerr.Error)) {
 		}
 	}
 	m.forget(g, g.places(""), func(err error) {
-		if err != nil || !g.logged {
-			over(err)
-			return
-		}
 		// Last, so that a crash before leaves a group that can be deleted.
-		m.write(g, []Record{{Key: groupKey(g.name)}}, over)
+		switch {
+		case err == nil && g.consumers != nil:
+			m.write(g, g.consumerTombstones(), over)
+		case err == nil && g.logged:
+			m.write(g, []Record{{Key: groupKey(g.name)}}, over)
+		default:
+			over(err)
+		}
 	})
 }
 

@@ -12,27 +12,35 @@ import (
 // DescribeGroups
 //
 //	4    instance ids
-//	6    GROUP_ID_NOT_FOUND for a group that is not there (KIP-1043): before, it is Dead
+//	6    GROUP_ID_NOT_FOUND for a missing or KIP-848 group (KIP-1043): before, it is Dead
 //
 // ListGroups
 //
 //	4    a filter by state, case-insensitive (KIP-518)
 //	5    a filter by type (KIP-848)
 
-// groupType is the type of all groups of this package.
-const groupType = "classic"
+// groupType is the type by which ListGroups knows a group.
+func (g *group) groupType() string {
+	if g.consumers != nil {
+		return "consumer"
+	}
+	return "classic"
+}
 
 func (m *Machine) describe(w waiter, req *kmsg.DescribeGroupsRequest) {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	for _, name := range req.Groups {
 		one := kmsg.NewDescribeGroupsResponseGroup()
 		one.Group = name
-		if g := m.groups[name]; g != nil {
+		if g := m.groups[name]; g != nil && g.consumers == nil {
 			g.describe(&one)
 		} else {
 			one.State = dead.String()
 			if w.version >= 6 {
 				msg := fmt.Sprintf("Group %s not found.", name)
+				if g != nil {
+					msg = fmt.Sprintf("Group %s is not a classic group.", name)
+				}
 				one.ErrorCode, one.ErrorMessage = kerr.GroupIDNotFound.Code, &msg
 			}
 		}
@@ -63,11 +71,11 @@ func (m *Machine) list(w waiter, req *kmsg.ListGroupsRequest) {
 	}
 	resp := kmsg.NewPtrListGroupsResponse()
 	for _, g := range m.sorted() {
-		if !wanted(req.StatesFilter, g.state.String()) || !wanted(req.TypesFilter, groupType) {
+		if !wanted(req.StatesFilter, g.state.String()) || !wanted(req.TypesFilter, g.groupType()) {
 			continue
 		}
 		one := kmsg.NewListGroupsResponseGroup()
-		one.Group, one.ProtocolType, one.GroupState, one.GroupType = g.name, g.kind, g.state.String(), groupType
+		one.Group, one.ProtocolType, one.GroupState, one.GroupType = g.name, g.kind, g.state.String(), g.groupType()
 		resp.Groups = append(resp.Groups, one)
 	}
 	m.reply(w, resp)

@@ -11,8 +11,8 @@ import (
 //
 //   - the group has become empty, or the commit if that is later;
 //   - the commit, in a group that only stores offsets and never had members;
-//   - the commit, in a stable group of consumers none of which subscribes to the
-//     topic.
+//   - the commit, in a stable classic group of consumers or in a KIP-848 group, if no
+//     member subscribes to the topic.
 //
 // What a client asked for itself (OffsetCommit 2-4) goes before that. An empty
 // group without offsets is deleted.
@@ -33,10 +33,10 @@ func (m *Machine) expireOffsets() {
 
 // buryUnused deletes a group of which nothing is left.
 func (m *Machine) buryUnused(g *group) {
-	if m.resigned || g.state != empty || len(g.offsets) > 0 || len(g.pending) > 0 || m.groups[g.name] != g {
+	if m.resigned || g.state != empty || len(g.offsets) > 0 || len(g.pending) > 0 || g.out.busy() || m.groups[g.name] != g {
 		return
 	}
-	if !g.logged {
+	if !g.logged && g.consumers == nil {
 		m.close(g)
 		return
 	}
@@ -51,13 +51,14 @@ func (m *Machine) expired(g *group) []place {
 	case g.state == empty:
 		since = func(o *offset) int64 { return max(o.at, g.changed) }
 	case g.state == stable && g.kind == consumerProtocol && g.topicsKnown:
+	case g.consumers != nil && g.state != dead:
 	default:
 		return nil
 	}
 	now, retention := m.now.UnixMilli(), m.cfg.OffsetsRetention
 	var gone []place
 	for _, t := range g.listed(false) {
-		if g.state == stable && g.subscribed(t.Topic) {
+		if (g.state == stable || g.state == reconciling) && g.subscribed(t.Topic) {
 			continue
 		}
 		for _, partition := range t.Partitions {

@@ -13,6 +13,7 @@ import (
 //	2    no topics: all
 //	7    stable offsets on request (KIP-447)
 //	8    groups; here always one
+//	9    members of KIP-848 groups
 //	10   topic ids, beside the names that the caller has found
 //
 // A group or partition without an offset has offset -1 and no error. If writes
@@ -21,6 +22,10 @@ import (
 // the last commit of who had it, or it would put the offset back.
 
 func (m *Machine) fetchOffsets(w waiter, req *kmsg.OffsetFetchRequest) {
+	if err := m.checkFetch(req); err != nil {
+		m.reply(w, Refuse(req, err))
+		return
+	}
 	if !m.unsettled(req) {
 		m.answerFetch(w, req)
 		return

@@ -13,7 +13,7 @@ import (
 // which topics they subscribe.
 const consumerProtocol = "consumer"
 
-// group is a classic group. Methods change nothing but the group; what needs
+// group is a group of either type. Methods change nothing but the group; what needs
 // timers, replies or writes is the machine's.
 type group struct {
 	name       string
@@ -23,10 +23,15 @@ type group struct {
 	kind       string  // protocol type, of the last members; "" for a group that only stores offsets
 	protocol   *string // what the generation has agreed on; nil in a group without one
 
+	// consumers is nil in a classic group. A KIP-848 group has no classic members, votes or phases.
+	consumers *consumerGroup
+	out outbox
+
 	members map[string]*member
 	order   []*member          // by time of joining: what is done to all members is done in this order
 	static  map[string]*member // by group instance id
 	leader  *member            // nil without members
+	unled bool // it was downgraded, and no member has been told that it leads
 	pending map[string]*timer  // member ids that were given out and have not joined (KIP-394)
 
 	votes    map[string]int // how many members offer a protocol
@@ -47,7 +52,7 @@ type group struct {
 
 	offsets map[string]map[int32]*offset // by topic and partition
 
-	logged bool // the log holds a metadata record of it, or may
+	logged bool // the log holds a classic record of it, or may
 	kept   bool // something of it was sent to the log, ever
 	writes int  // on their way
 
@@ -194,6 +199,9 @@ func (g *group) subscribe() {
 // subscribed says whether a member may be reading the topic. A subscription
 // that can't be read may be to any topic.
 func (g *group) subscribed(topic string) bool {
+	if g.consumers != nil {
+		return g.consumers.subscribed(topic)
+	}
 	if !g.topicsKnown {
 		return g.kind == consumerProtocol
 	}

@@ -122,6 +122,11 @@ func (m *Machine) joinNew(g *group, w waiter, c Client, req *kmsg.JoinGroupReque
 		m.admit(g, id, w, c, req, ps)
 		return
 	}
+	m.requireID(g, w, id, req)
+}
+
+// requireID tells a new member the id to join with (KIP-394).
+func (m *Machine) requireID(g *group, w waiter, id string, req *kmsg.JoinGroupRequest) {
 	t := &timer{}
 	t.fire = func() { m.expirePending(g, id) }
 	m.timers.set(t, m.now.Add(millis(req.SessionTimeoutMillis)))

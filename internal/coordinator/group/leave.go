@@ -11,23 +11,29 @@ import (
 //	3    many, each by member id, by instance id or by both (KIP-345)
 
 func (m *Machine) leaveGroup(w waiter, req *kmsg.LeaveGroupRequest) {
-	resp := kmsg.NewPtrLeaveGroupResponse()
-	g := m.groups[req.Group]
-	switch {
+	switch g := m.groups[req.Group]; {
 	case req.Group == "":
-		resp.ErrorCode = kerr.InvalidGroupID.Code
+		m.reply(w, Refuse(req, kerr.InvalidGroupID))
 	case g != nil && g.state == dead:
-		resp.ErrorCode = kerr.CoordinatorNotAvailable.Code
-	case w.version < 3:
-		resp.ErrorCode = code(m.leave(g, []kmsg.LeaveGroupRequestMember{{MemberID: req.MemberID}})[0])
+		m.reply(w, Refuse(req, kerr.CoordinatorNotAvailable))
 	default:
-		for i, err := range m.leave(g, req.Members) {
-			one := kmsg.NewLeaveGroupResponseMember()
-			one.MemberID, one.InstanceID, one.ErrorCode = req.Members[i].MemberID, req.Members[i].InstanceID, code(err)
-			resp.Members = append(resp.Members, one)
-		}
+		m.reply(w, leaveResponse(req, func(who []kmsg.LeaveGroupRequestMember) []*kerr.Error { return m.leave(g, who) }))
 	}
-	m.reply(w, resp)
+}
+
+// leaveResponse has leave remove the members that a request names.
+func leaveResponse(req *kmsg.LeaveGroupRequest, leave func([]kmsg.LeaveGroupRequestMember) []*kerr.Error) *kmsg.LeaveGroupResponse {
+	resp := kmsg.NewPtrLeaveGroupResponse()
+	if req.Version < 3 {
+		resp.ErrorCode = code(leave([]kmsg.LeaveGroupRequestMember{{MemberID: req.MemberID}})[0])
+		return resp
+	}
+	for i, err := range leave(req.Members) {
+		one := kmsg.NewLeaveGroupResponseMember()
+		one.MemberID, one.InstanceID, one.ErrorCode = req.Members[i].MemberID, req.Members[i].InstanceID, code(err)
+		resp.Members = append(resp.Members, one)
+	}
+	return resp
 }
 
 // leave removes members together, so that there is one rebalance, and returns an

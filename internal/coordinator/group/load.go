@@ -29,6 +29,10 @@ func (m *Machine) load(rec Record) error {
 		} else if err = m.loadGroup(name, rec.Value); err != nil {
 			err = fmt.Errorf("group %q: %w", name, err)
 		}
+	case keyEpoch, keyTopics, keyMember, keyTargetEpoch, keyTarget, keyCurrent, keyPattern:
+		if err = m.stage(version, name, &r, rec.Value); err != nil {
+			err = fmt.Errorf("consumer group %q, key %d: %w", name, version, err)
+		}
 	}
 	return err
 }
@@ -106,13 +110,18 @@ func (m *Machine) loadGroup(name string, value []byte) error {
 	if err != nil {
 		return err
 	}
-	g := m.loaded(name)
+	m.adopt(m.loaded(name), v)
+	return nil
+}
+
+// adopt makes a group without timers the classic group of a record.
+func (m *Machine) adopt(g *group, v kmsg.GroupMetadataValue) {
 	g.reset()
-	g.logged = true
+	g.logged, g.unled = true, v.Leader == nil
 	g.generation, g.kind, g.changed = v.Generation, v.ProtocolType, max(v.CurrentStateTimestamp, 0)
 	if len(v.Members) == 0 {
 		g.subscribe()
-		return nil
+		return
 	}
 	g.enter(stable)
 	g.protocol = v.Protocol
@@ -131,7 +140,6 @@ func (m *Machine) loadGroup(name string, value []byte) error {
 		}
 	}
 	g.subscribe()
-	return nil
 }
 
 // readGroup decodes a generation. The bytes in it are the record's.
@@ -192,7 +200,7 @@ func readMember(r *reader, version int16) (one kmsg.GroupMetadataValueMember) {
 }
 
 // reset makes a group one that only stores offsets, with the offsets it has.
-// None of its timers is set: it is being loaded.
+// It stops no timers.
 func (g *group) reset() {
 	g.enter(empty)
 	g.stats.Members -= len(g.order)

@@ -67,6 +67,9 @@ type Machine struct {
 	cfg       Config
 	groups    map[string]*group
 	undecided map[int64][]heldOffset // by producer
+	topics *Topics
+	staged map[string]staged // by group, until Loaded
+	maxWrite int
 	timers    timers
 	expiry    timer    // the next look at the offsets' ages
 	queue     []*Write // on their way, in order
@@ -81,6 +84,7 @@ type Machine struct {
 // New makes a machine without groups. The configuration must be valid.
 func New(cfg Config) *Machine {
 	m := &Machine{cfg: cfg.WithDefaults(), groups: make(map[string]*group), undecided: make(map[int64][]heldOffset)}
+	m.topics, m.staged, m.maxWrite = NewTopics(nil), make(map[string]staged), maxWrite
 	m.expiry.fire = m.expireOffsets
 	return m
 }
@@ -89,7 +93,7 @@ func New(cfg Config) *Machine {
 // each one from the log's start, in order. An error names what it can't read: a
 // record that is damaged, or of a version that a newer program wrote. The
 // machine is as it was before, and the caller may go on, losing what the record
-// says. Records of kinds that classic groups don't use (KIP-848, share groups)
+// says. Records of other kinds of groups (share groups, Streams groups)
 // are skipped. The machine keeps no part of the record. now is not used by the
 // formats that are known.
 func (m *Machine) Load(r Record, now time.Time) error {
@@ -97,7 +101,7 @@ func (m *Machine) Load(r Record, now time.Time) error {
 }
 
 // Loaded ends recovery, once: the members of all groups get a fresh session
-// timeout. Only Load comes before it and everything else after it.
+// timeout. Only Load and SetTopics come before it, and everything else after it.
 func (m *Machine) Loaded(now time.Time) Effects {
 	m.begin(now)
 	m.timers.set(&m.expiry, m.now.Add(m.cfg.OffsetsRetentionCheck))
@@ -106,8 +110,10 @@ func (m *Machine) Loaded(now time.Time) Effects {
 			m.touch(x)
 			x.unheard = true
 		}
+		m.electLeader(g)
 		m.shrink(g)
 	}
+	m.buildStaged()
 	return m.end()
 }
 
@@ -130,6 +136,7 @@ func (m *Machine) Configure(now time.Time, cfg Config) Effects {
 			m.shrink(g)
 		}
 	}
+	m.reviewConsumerGroups()
 	return m.end()
 }
 
@@ -142,8 +149,9 @@ func (m *Machine) shrink(g *group) {
 }
 
 // Handle takes in one request about exactly one group: JoinGroup, SyncGroup,
-// Heartbeat, LeaveGroup, OffsetCommit, TxnCommit, OffsetFetch (Groups has one element from
-// version 8 on), DescribeGroups and DeleteGroups (one name each), OffsetDelete;
+// Heartbeat, LeaveGroup, ConsumerHeartbeat, OffsetCommit, TxnCommit, OffsetFetch (Groups has
+// one element from version 8 on), DescribeGroups, ConsumerGroupDescribe and DeleteGroups (one
+// name each), OffsetDelete;
 // and ListGroups, which lists all groups of this machine. Any other request is a
 // bug of the caller and panics.
 //
@@ -160,10 +168,24 @@ func (m *Machine) Handle(now time.Time, ref any, c Client, req kmsg.Request) Eff
 		return Effects{Replies: []Reply{{ref, Refuse(req, kerr.NotCoordinator)}}}
 	}
 	m.begin(now)
-	w := waiter{ref, req.GetVersion()}
-	switch req := req.(type) {
+	one := call{waiter{ref, req.GetVersion()}, c, req}
+	if name, changes := membersOf(req); changes {
+		m.serve(name, one)
+	} else {
+		m.dispatch(one)
+	}
+	return m.end()
+}
+
+func (m *Machine) dispatch(c call) {
+	w := c.waiter
+	switch req := c.req.(type) {
+	case ConsumerHeartbeat:
+		m.consumerHeartbeat(c, req)
+	case *kmsg.ConsumerGroupDescribeRequest:
+		m.describeConsumers(w, req)
 	case *kmsg.JoinGroupRequest:
-		m.joinGroup(w, c, req)
+		m.joinGroup(w, c.client, req)
 	case *kmsg.SyncGroupRequest:
 		m.syncGroup(w, req)
 	case *kmsg.HeartbeatRequest:
@@ -187,7 +209,6 @@ func (m *Machine) Handle(now time.Time, ref any, c Client, req kmsg.Request) Eff
 	default:
 		panic("BUG: not a request about groups: " + kmsg.NameForKey(req.Key()))
 	}
-	return m.end()
 }
 
 // Stored tells the outcome of a Write: nil if it is committed. An error means
@@ -244,6 +265,7 @@ func (m *Machine) Resign(now time.Time) Effects {
 			m.answerJoins(g, x, joinError(kerr.NotCoordinator, x.id))
 			m.answerSyncs(x, synced{err: kerr.NotCoordinator})
 		}
+		m.refuseWaiting(g, kerr.NotCoordinator)
 		g.become(dead, m.now)
 	}
 	for _, w := range m.queue {
@@ -311,6 +333,7 @@ func (m *Machine) open(name string) *group {
 	m.stats.Groups[g.state]++
 	g.join.fire = func() { m.joinPhaseOver(g) }
 	g.sync.fire = func() { m.syncPhaseOver(g) }
+	g.out.retry.fire = func() { m.send(g) }
 	m.groups[name] = g
 	return g
 }

@@ -127,3 +127,33 @@ func (r *reader) tags(known func(tag int, value []byte)) {
 		}
 	}
 }
+
+func (r *reader) strings() (all []string) {
+	for n := r.count(1); n > 0 && r.err == nil; n-- {
+		all = append(all, r.string())
+	}
+	return all
+}
+
+func (r *reader) int32s() []int32 {
+	all := make([]int32, r.count(4))
+	for i := range all {
+		all[i] = r.int32()
+	}
+	return all
+}
+
+func (r *reader) uuid() (id [16]byte) {
+	copy(id[:], r.take(len(id)))
+	return id
+}
+
+// tag reads the tagged fields that end a structure, and has read decode the one numbered 0.
+func (r *reader) tag(read func(*reader)) {
+	r.tags(func(tag int, value []byte) {
+		if inner := (reader{src: value, flexible: true}); tag == 0 {
+			read(&inner)
+			r.err = inner.err
+		}
+	})
+}

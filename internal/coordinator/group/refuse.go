@@ -26,6 +26,15 @@ func refuse(req kmsg.Request, code int16) kmsg.Response {
 		resp.(*kmsg.HeartbeatResponse).ErrorCode = code
 	case *kmsg.LeaveGroupRequest:
 		resp.(*kmsg.LeaveGroupResponse).ErrorCode = code
+	case ConsumerHeartbeat:
+		resp.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode = code
+	case *kmsg.ConsumerGroupDescribeRequest:
+		resp := resp.(*kmsg.ConsumerGroupDescribeResponse)
+		for _, name := range req.Groups {
+			one := kmsg.NewConsumerGroupDescribeResponseGroup()
+			one.Group, one.ErrorCode = name, code
+			resp.Groups = append(resp.Groups, one)
+		}
 	case TxnCommit:
 		return refuse(req.OffsetCommitRequest, code)
 	case *kmsg.OffsetCommitRequest:

@@ -15,8 +15,10 @@ const (
 	stable
 	// dead: the group is being deleted; its tombstones are on their way.
 	dead
+	// reconciling: members of a KIP-848 group are on their way to their targets.
+	reconciling
 )
 
-var stateNames = [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}
+var stateNames = [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Reconciling"}
 
 func (s state) String() string { return stateNames[s] }

@@ -1,15 +1,18 @@
 package group
 
-// Stats are what a machine counts. Groups and Members are as it stands; the others
+// Stats are what a machine counts. The first three are as it stands; the others
 // only grow.
 type Stats struct {
 	Groups  [len(stateNames)]int // by state
 	Members int
+	ConsumerGroups int // the KIP-848 groups among Groups
 
 	Rebalances     uint64 // that have begun
 	ExpiredMembers uint64 // whose session was over
 	Commits        uint64 // offsets that were stored
 	ExpiredOffsets uint64
+	LateMembers uint64 // of KIP-848 groups, removed at their rebalance timeout
+	Upgrades, Downgrades uint64 // conversions to and from KIP-848 groups
 }
 
 // EachState tells how many groups are in each state, by Kafka's names.
@@ -32,5 +35,8 @@ func (g *group) enter(s state) {
 // close forgets a group.
 func (m *Machine) close(g *group) {
 	m.stats.Groups[g.state]--
+	if g.consumers != nil {
+		m.stats.ConsumerGroups--
+	}
 	delete(m.groups, g.name)
 }

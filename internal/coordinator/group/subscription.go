@@ -1,5 +1,7 @@
 package group
 
+import "github.com/twmb/franz-go/pkg/kmsg"
+
 // addSubscription adds the topics that a consumer subscribes to, as it said when
 // it joined, to a set. It returns false if that can't be read: the protocol's
 // metadata is the clients' own affair and may be anything.
@@ -16,4 +18,65 @@ func addSubscription(topics map[string]struct{}, metadata []byte) bool {
 	}
 	r.bytes() // user data; later versions have more after it
 	return r.err == nil
+}
+
+// classicSubscription is what a consumer says in JoinGroup.
+type classicSubscription struct {
+	topics []string // sorted and distinct
+	owned  []place  // a member that rebalances eagerly has released all before it joins
+	rack   string
+}
+
+// newestEmbedded is the last version of subscriptions and assignments. Later ones begin like it.
+const newestEmbedded = 3
+
+func readSubscription(metadata []byte) (s classicSubscription, ok bool) {
+	r := reader{src: metadata}
+	version := r.int16()
+	s.topics = sortedNames(r.strings())
+	r.bytes() // user data
+	if version >= 1 {
+		s.owned = r.places()
+	}
+	if version >= 2 {
+		r.int32() // generation
+	}
+	if version >= 3 {
+		s.rack = r.string()
+	}
+	return s, version >= 0 && r.err == nil
+}
+
+// readAssignment decodes what a leader has assigned to a consumer. No bytes are no partitions.
+func readAssignment(assignment []byte) (places []place, userData, ok bool) {
+	if len(assignment) == 0 {
+		return nil, false, true
+	}
+	r := reader{src: assignment}
+	version := r.int16()
+	places = r.places()
+	userData = len(r.bytes()) > 0
+	return places, userData, version >= 0 && r.err == nil
+}
+
+func (r *reader) places() (all []place) {
+	for n := r.count(6); n > 0 && r.err == nil; n-- {
+		topic := r.string()
+		for _, index := range r.int32s() {
+			all = append(all, place{topic, index})
+		}
+	}
+	return all
+}
+
+// classicAssignment encodes partitions in the version of a member's subscription.
+func (t *Topics) classicAssignment(s partitionSet, subscription []byte) []byte {
+	r := reader{src: subscription}
+	a := kmsg.ConsumerMemberAssignment{Version: min(max(r.int16(), 0), newestEmbedded)}
+	for id, indexes := range s.byTopic() {
+		if topic := t.byID[id]; topic != nil {
+			a.Topics = append(a.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: topic.Name, Partitions: indexes})
+		}
+	}
+	return a.AppendTo(nil)
 }

@@ -1,0 +1,128 @@
+package assignor
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+)
+
+// holder is a member with the partitions that it has so far.
+type holder struct {
+	wants, has bitset // topics
+	shares     []*share
+	byTopic    map[int32]*share
+
+	load    int // the number of its partitions, once a move is complete
+	rung    int // its position in the ladder
+	settled bool
+
+	seen  int     // the last search that reached it
+	giver *holder // in the move that is planned
+}
+
+// share is what a holder has of one topic.
+type share struct {
+	topic   int32
+	indexes []int32
+	kept    int // the first so many are from the previous assignment
+}
+
+func (h *holder) add(p Partition) *share {
+	s := h.byTopic[p.Topic]
+	if s == nil {
+		s = &share{topic: p.Topic}
+		h.byTopic[p.Topic], h.shares = s, append(h.shares, s)
+	}
+	s.indexes = append(s.indexes, p.Index)
+	h.has.set(p.Topic, true)
+	return s
+}
+
+// take removes a partition of one of the topics, which the holder must have. It prefers one that
+// moves anyway, and then the topic that it has most of, so that topics stay spread.
+func (h *holder) take(topics bitset) Partition {
+	var best *share
+	for _, s := range h.shares {
+		if len(s.indexes) == 0 || !topics.get(s.topic) {
+			continue
+		}
+		if len(s.indexes) > s.kept {
+			best = s
+			break
+		}
+		if best == nil || len(s.indexes) > len(best.indexes) {
+			best = s
+		}
+	}
+	last := len(best.indexes) - 1
+	p := Partition{best.topic, best.indexes[last]}
+	best.indexes, best.kept = best.indexes[:last], min(best.kept, last)
+	h.has.set(p.Topic, last > 0)
+	return p
+}
+
+// ladder has the holders that are not settled, in ascending order of load.
+type ladder []*holder
+
+func newLadder(holders []holder) ladder {
+	l := make(ladder, len(holders))
+	for i := range holders {
+		l[i] = &holders[i]
+	}
+	slices.SortStableFunc(l, func(a, b *holder) int { return cmp.Compare(a.load, b.load) })
+	l.number()
+	return l
+}
+
+func (l ladder) number() {
+	for i, h := range l {
+		h.rung = i
+	}
+}
+
+// shift changes a holder's load by +1 or -1. One swap with the last or first of its equals keeps
+// the order.
+func (l ladder) shift(h *holder, by int) {
+	var edge int
+	if by > 0 {
+		edge = sort.Search(len(l), func(i int) bool { return l[i].load > h.load }) - 1
+	} else {
+		edge = sort.Search(len(l), func(i int) bool { return l[i].load >= h.load })
+	}
+	other := l[edge]
+	l[edge], l[h.rung] = h, other
+	other.rung, h.rung = h.rung, edge
+	h.load += by
+}
+
+// settle takes holders off the ladder.
+func (l *ladder) settle(done func(*holder) bool) {
+	*l = slices.DeleteFunc(*l, func(h *holder) bool {
+		h.settled = done(h)
+		return h.settled
+	})
+	l.number()
+}
+
+type bitset []uint64
+
+func newBitset(size int) bitset { return make(bitset, (size+63)/64) }
+
+func (s bitset) get(i int32) bool { return s[i>>6]&(1<<(i&63)) != 0 }
+
+func (s bitset) set(i int32, on bool) {
+	if on {
+		s[i>>6] |= 1 << (i & 63)
+	} else {
+		s[i>>6] &^= 1 << (i & 63)
+	}
+}
+
+func (s bitset) intersects(t bitset) bool {
+	for i, word := range s {
+		if word&t[i] != 0 {
+			return true
+		}
+	}
+	return false
+}

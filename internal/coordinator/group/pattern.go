@@ -1,0 +1,78 @@
+package group
+
+import (
+	"fmt"
+	"regexp"
+	"regexp/syntax"
+	"slices"
+	"time"
+)
+
+// maxPatternSize bounds the program of a regular expression, which runs on every topic's name.
+const maxPatternSize = 20_000
+
+// pattern is a regular expression that members of a group subscribe to.
+type pattern struct {
+	text          string
+	re            *regexp.Regexp // nil if the log has one that does not compile
+	subscriptions int            // that have it
+
+	topics   []string // the matches that its members may describe, sorted
+	resolved time.Time
+	matches  []string // in seen, sorted
+	seen     *Topics  // nil until this machine has resolved it
+}
+
+// compilePattern reads RE2 syntax. The result matches whole names.
+func compilePattern(text string) (*regexp.Regexp, error) {
+	tree, err := syntax.Parse(text, syntax.Perl)
+	if err != nil {
+		return nil, err
+	}
+	if programSize(tree) > maxPatternSize {
+		return nil, fmt.Errorf("it expands to more than %d elements", maxPatternSize)
+	}
+	return regexp.Compile(`^(?:` + tree.String() + `)$`)
+}
+
+func programSize(re *syntax.Regexp) int {
+	size := 1
+	if re.Op == syntax.OpLiteral {
+		size = len(re.Rune)
+	}
+	for _, sub := range re.Sub {
+		size += programSize(sub)
+	}
+	if re.Op == syntax.OpRepeat {
+		size *= max(re.Min, re.Max, 1)
+	}
+	return size
+}
+
+// resolve brings a pattern up to date, with the permissions of a member that has it.
+func (m *Machine) resolve(c *consumerGroup, p *pattern, sees func(topic string) bool) {
+	if p == nil || p.re == nil || p.seen == m.topics && m.now.Sub(p.resolved) < m.cfg.Consumer.RegexRefresh {
+		return
+	}
+	first := p.resolved.IsZero()
+	p.match(m.topics)
+	p.resolved = m.now
+	topics := slices.DeleteFunc(slices.Clone(p.matches), func(name string) bool { return sees != nil && !sees(name) })
+	if first || !slices.Equal(topics, p.topics) {
+		p.topics = topics
+		c.unsaved.patterns = append(c.unsaved.patterns, p.text)
+		c.review = always
+	}
+}
+
+// match runs the expression on the names that are new since the last time.
+func (p *pattern) match(topics *Topics) {
+	p.matches = slices.DeleteFunc(p.matches, func(name string) bool { return topics.byName[name] == nil })
+	for name := range topics.byName {
+		if (p.seen == nil || p.seen.byName[name] == nil) && p.re.MatchString(name) {
+			p.matches = append(p.matches, name)
+		}
+	}
+	slices.Sort(p.matches)
+	p.seen = topics
+}
