@@ -57,6 +57,9 @@ func (b *Broker) DescribeConfigs(r kafka.ConfigResource) ([]config.Entry, error)
 		}
 		return b.topicEntries(v, t.Config), nil
 	}
+	if r.Type == kafka.ConfigGroup {
+		return b.groupEntries(v, r.Name), nil
+	}
 	if r.Name == "" {
 		return allBrokersEntries(v), nil
 	}
@@ -116,6 +119,8 @@ func (b *Broker) AlterConfigs(ctx context.Context, changes []kafka.ConfigChange,
 		switch is, err := b.alterFactor(ctx, c, validateOnly); {
 		case is:
 			errs[i] = err
+		case c.Resource.Type == kafka.ConfigGroup:
+			errs[i] = b.alterGroup(ctx, c, validateOnly)
 		case c.Resource.Type != kafka.ConfigTopic:
 			errs[i] = b.alterBroker(ctx, c, validateOnly)
 		case validateOnly:

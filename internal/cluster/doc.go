@@ -26,6 +26,7 @@
 //	config/rebalance               Rebalance: {"paused":true} stops the balancer
 //	config/brokers/<node>,
 //	config/brokers/default         BrokerConfig: {"config":{"log.retention.ms":"1000"}}
+//	config/groups/<group>          GroupConfig, with the name URL-escaped
 //	users/<name>, acls/<id>,
 //	quotas/<entity>                auth.User, auth.ACL and auth.Limits: see View.Policy
 //	security                       Security

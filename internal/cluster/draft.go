@@ -143,6 +143,11 @@ func (d *draft) put(rel string, it item) {
 			v.ModRevision = it.modRevision
 			return nil
 		}, "config")
+	case kindGroupConfig:
+		err = setStrict(d, k.kind, &n.GroupConfigs, o.GroupConfigs, k.name, it, func(v *GroupConfig) error {
+			v.ModRevision = it.modRevision
+			return nil
+		}, "config")
 	case kindUser, kindACL, kindQuota:
 		err = d.putAccess(k, it)
 	case kindSecurity:
@@ -240,6 +245,8 @@ func (d *draft) delete(rel string) {
 		n.Rebalance = Rebalance{}
 	case kindBrokerConfig:
 		delete(writable(d, k.kind, &n.Configs), k.node)
+	case kindGroupConfig:
+		delete(writable(d, k.kind, &n.GroupConfigs), k.name)
 	case kindUser, kindACL, kindQuota:
 		d.deleteAccess(k)
 	case kindSecurity:

@@ -126,6 +126,7 @@ const (
 	kindACL
 	kindQuota
 	kindSecurity
+	kindGroupConfig
 )
 
 // parsed is a key below the base, taken apart.
@@ -133,7 +134,7 @@ type parsed struct {
 	kind keyKind
 	node int32
 	page int32
-	name string // topic, topic id, operation id, or the candidate's lease
+	name string // topic, topic id, group, operation id, or the candidate's lease
 	tp   TopicPartition
 }
 
@@ -194,6 +195,9 @@ func parseKey(rel string) parsed {
 		node, isNode := strings.CutPrefix(rest, "nodes/")
 		if id, ok := parseInt32(node); isNode && ok && id > 0 {
 			return parsed{kind: kindWish, node: id}
+		}
+		if strings.HasPrefix(rel, groupConfigs) {
+			return parseGroupConfigKey(rel)
 		}
 		if rest == "brokers/default" {
 			return parsed{kind: kindBrokerConfig}

@@ -6,7 +6,7 @@ import "slices"
 const interrupted = "the metadata was restored from the nodes before the operation finished: check the current state and submit it again"
 
 // settings are the keys that say what operators want: the highest level, the newest view's wishes,
-// brokers' configurations and switch, and wishes that a view of another history adds, for a node that
+// brokers' and groups' configurations and switch, and wishes that a view of another history adds, for a node that
 // was decommissioned shall not be filled again. Operations that ended stay to be
 // read. Others fail, because nobody knows what was done of them since, unless
 // they are in an etcd that nothing is wrong with.
@@ -19,7 +19,7 @@ func (r *restorer) settings(out map[string][]byte) error {
 	}
 	for rel, it := range base.pic.items {
 		switch parseKey(rel).kind {
-		case kindWish, kindRebalance, kindBrokerConfig:
+		case kindWish, kindRebalance, kindBrokerConfig, kindGroupConfig:
 			out[rel] = it.value
 		case kindUser, kindACL, kindQuota, kindSecurity:
 			r.access(out, rel, it)
@@ -98,7 +98,7 @@ func (r *restorer) operation(rel string, value []byte) ([]byte, error) {
 // since they are what must never be forgotten.
 var restoreOrder = []keyKind{
 	kindLevel, kindProducerIDs, kindReplicaIDs, kindNodeIDs, kindDeleted, kindTopic, kindAssignment,
-	kindWish, kindRebalance, kindBrokerConfig, kindOp, kindSecurity, kindUser, kindACL, kindQuota, kindOther,
+	kindWish, kindRebalance, kindBrokerConfig, kindGroupConfig, kindOp, kindSecurity, kindUser, kindACL, kindQuota, kindOther,
 }
 
 func writtenAt(rel string) int { return slices.Index(restoreOrder, parseKey(rel).kind) }

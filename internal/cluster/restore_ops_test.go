@@ -19,6 +19,7 @@ func TestRestoreKeepsWishesAndEndsOperations(t *testing.T) {
 	for rel, value := range map[string]string{
 		"config/nodes/2":   `{"state":"decommissioned"}`,
 		"config/rebalance": `{"paused":true}`,
+		"config/groups/a%2Fb": `{"config":{"consumer.session.timeout.ms":"50000"}}`,
 		"config/brokers/2": `{"config":{"log.retention.ms":"5"}}`,
 		"config/later":     `{"of":"a later version"}`,
 		"ops/done":         `{"kind":"drain","node":1,"state":"done","finished":"2026-11-21T12:00:00Z"}`,

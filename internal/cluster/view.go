@@ -39,6 +39,7 @@ type View struct {
 	Wishes      map[int32]NodeWish // by node
 	Rebalance   Rebalance
 	Configs     map[int32]BrokerConfig // by node; 0: of all nodes
+	GroupConfigs map[string]GroupConfig // by group
 	Halt        *Freeze                // the key frozen; nil when there is none
 
 	// Broken maps keys (below the base) whose value makes no sense to the

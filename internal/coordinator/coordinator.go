@@ -14,13 +14,15 @@ import (
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
-// Options of a coordinator. All but Metrics and MaxWaiting are needed.
+// Options of a coordinator. All but Topics, Metrics and MaxWaiting are needed.
 type Options struct {
 	Log    Log
 	Term   uint64 // of the replica's leadership
 	Groups group.Config
 	Now    func() time.Time
 	Logger *slog.Logger
+	// Topics returns the present topics without blocking. Default: there are none.
+	Topics func() *group.Topics
 	// Metrics count what coordinators do. Default: nobody sees them.
 	Metrics *Metrics
 	// MaxWaiting bounds the requests that are not answered, joins that wait for
@@ -74,6 +76,10 @@ type call struct {
 func New(opts Options) *Coordinator {
 	if opts.MaxWaiting == 0 {
 		opts.MaxWaiting = 20_000
+	}
+	if opts.Topics == nil {
+		none := group.NewTopics(nil)
+		opts.Topics = func() *group.Topics { return none }
 	}
 	if opts.Metrics == nil {
 		opts.Metrics, _ = NewMetrics(nil) // without a registerer nothing fails

@@ -30,7 +30,7 @@ type Manager struct {
 
 	// The configuration, as of these revisions of the keys that alter it. run's alone.
 	config    group.Config
-	revisions [2]int64
+	revisions [4]int64
 
 	mu       sync.Mutex
 	closed   bool
@@ -39,6 +39,7 @@ type Manager struct {
 	handoffs map[int32][]handoff // for coordinators that have not begun
 
 	recreated atomic.Pointer[recreated]
+	topics atomic.Pointer[group.Topics] // set before the first coordinator begins
 }
 
 // heldGroups is the coordinator of one partition in one term.
@@ -75,7 +76,7 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &Manager{ManagerOptions: opts, metrics: metrics, held: make(map[int32]*heldGroups), handoffs: make(map[int32][]handoff), revisions: [2]int64{-1}}
+	g := &Manager{ManagerOptions: opts, metrics: metrics, held: make(map[int32]*heldGroups), handoffs: make(map[int32][]handoff), revisions: [4]int64{-1}}
 	g.Topic = NewTopic(OffsetsTopic, opts.CreateTopic, opts.Changes)
 	opts.Host.Net().Handle(peers.KindSessions, g.importSessions)
 	return g, nil
@@ -99,7 +100,10 @@ func (g *Manager) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := g.Changes.Wait()
 		v := g.Store.View()
-		g.configure(v)
+		if v != last {
+			g.configure(v)
+			g.shareTopics(last, v)
+		}
 		g.follow(ctx, v)
 		if last != nil && v != last {
 			g.forget(last, v)
@@ -114,7 +118,10 @@ func (g *Manager) Run(ctx context.Context) {
 
 // configure tells the coordinators how groups are configured, when that has changed.
 func (g *Manager) configure(v *cluster.View) {
-	revisions := [2]int64{v.Configs[g.Self].ModRevision, v.Configs[0].ModRevision}
+	revisions := [4]int64{v.Configs[g.Self].ModRevision, v.Configs[0].ModRevision, int64(len(v.GroupConfigs))}
+	for _, c := range v.GroupConfigs {
+		revisions[3] += c.ModRevision
+	}
 	if revisions == g.revisions {
 		return
 	}
@@ -153,7 +160,7 @@ func (g *Manager) startLocked(ctx context.Context, v *cluster.View, index int32,
 	ctx, cancel := context.WithCancel(ctx)
 	h := &heldGroups{p: p, term: term, began: time.Now(), cancel: cancel}
 	h.c = New(Options{
-		Log: Of(p), Term: term, Groups: g.config, Now: g.Now, Metrics: g.metrics,
+		Log: Of(p), Term: term, Groups: g.config, Topics: g.topics.Load, Now: g.Now, Metrics: g.metrics,
 		Logger: g.Logger.With("topic", OffsetsTopic, "partition", index),
 	})
 	// Topics may have been deleted while nobody coordinated the partition.

@@ -25,6 +25,12 @@ type Metrics struct {
 	forgotten    prometheus.Counter
 	tooLarge     prometheus.Counter
 	loads        prometheus.Histogram
+
+	// Of KIP-848 groups.
+	consumerGroups prometheus.Gauge
+	late prometheus.Counter
+	conversions *prometheus.CounterVec
+	upgrades, downgrades prometheus.Counter
 }
 
 // NewMetrics makes the metrics and registers them if r is not nil.
@@ -52,10 +58,16 @@ func NewMetrics(r prometheus.Registerer) (*Metrics, error) {
 		tooLarge:  counter("raftsman_group_oversized_writes_total", "Records of groups that were refused because they are larger than max.message.bytes of __consumer_offsets."),
 		loads: histogram("raftsman_group_load_duration_seconds",
 			"Time to load a partition of __consumer_offsets until its groups were served.", prometheus.ExponentialBuckets(0.001, 2, 17)),
+
+		consumerGroups: prometheus.NewGauge(prometheus.GaugeOpts{Name: "raftsman_consumer_protocol_groups", Help: "Groups that this node coordinates and that use the consumer protocol of KIP-848."}),
+		late: counter("raftsman_group_rebalance_timeouts_total", "Members removed from KIP-848 groups because they did not release partitions or rejoin in time."),
+		conversions: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "raftsman_group_conversions_total", Help: "Groups that were converted, by their new type: consumer or classic."}, []string{"type"}),
 	}
 	for _, s := range []state{loading, serving} {
 		m.coordinators.WithLabelValues(stateNames[s])
 	}
+	m.upgrades, m.downgrades = m.conversions.WithLabelValues("consumer"), m.conversions.WithLabelValues("classic")
 	none := group.Stats{}
 	none.EachState(func(state string, _ int) { m.groups.WithLabelValues(state) })
 	if r == nil {
@@ -73,7 +85,10 @@ func NewMetrics(r prometheus.Registerer) (*Metrics, error) {
 }
 
 func (m *Metrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.coordinators, m.groups, m.members, m.rebalances, m.durations, m.expired, m.commits, m.forgotten, m.tooLarge, m.loads}
+	return []prometheus.Collector{
+		m.coordinators, m.groups, m.members, m.rebalances, m.durations, m.expired, m.commits, m.forgotten, m.tooLarge, m.loads,
+		m.consumerGroups, m.late, m.conversions,
+	}
 }
 
 // Close unregisters them.
@@ -115,6 +130,7 @@ func (m *Metrics) stats(last, now *group.Stats) {
 		i++
 	})
 	m.members.Add(float64(now.Members - last.Members))
+	m.consumerGroups.Add(float64(now.ConsumerGroups - last.ConsumerGroups))
 	for _, c := range []struct {
 		counter     prometheus.Counter
 		before, now uint64
@@ -123,6 +139,9 @@ func (m *Metrics) stats(last, now *group.Stats) {
 		{m.expired, last.ExpiredMembers, now.ExpiredMembers},
 		{m.commits, last.Commits, now.Commits},
 		{m.forgotten, last.ExpiredOffsets, now.ExpiredOffsets},
+		{m.late, last.LateMembers, now.LateMembers},
+		{m.upgrades, last.Upgrades, now.Upgrades},
+		{m.downgrades, last.Downgrades, now.Downgrades},
 	} {
 		if c.now > c.before {
 			c.counter.Add(float64(c.now - c.before))

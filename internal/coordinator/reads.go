@@ -9,7 +9,7 @@ import (
 // from a leader that was deposed.
 func isRead(resp kmsg.Response) bool {
 	switch resp.(type) {
-	case *kmsg.OffsetFetchResponse, *kmsg.DescribeGroupsResponse, *kmsg.ListGroupsResponse,
+	case *kmsg.OffsetFetchResponse, *kmsg.DescribeGroupsResponse, *kmsg.ConsumerGroupDescribeResponse, *kmsg.ListGroupsResponse,
 		*kmsg.DeleteGroupsResponse, *kmsg.OffsetDeleteResponse:
 		return true
 	}

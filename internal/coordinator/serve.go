@@ -53,6 +53,7 @@ func (t *term) serve(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	t.tick()
+	t.take(t.m.SetTopics(t.now, t.c.opts.Topics()))
 	t.take(t.m.Loaded(t.now))
 	t.c.mu.Lock()
 	removed := t.removedLocked()
@@ -103,6 +104,7 @@ func (t *term) round() {
 	if altered {
 		t.take(t.m.Configure(t.now, groups))
 	}
+	t.take(t.m.SetTopics(t.now, c.opts.Topics()))
 	for _, f := range flights {
 		if t.land(f); t.failed {
 			refuseMarkers(flights)

@@ -13,7 +13,7 @@ import (
 //	3    authorized operations
 //	4    static members
 //	5    flexible
-//	6    error messages; a group that does not exist is GROUP_ID_NOT_FOUND, before
+//	6    error messages; a missing group or a KIP-848 group is GROUP_ID_NOT_FOUND, before
 //	     it is Dead
 
 func (s *Server) describeGroups(_ context.Context, x *exchange, req *kmsg.DescribeGroupsRequest) {

@@ -19,7 +19,7 @@ import (
 // are unknown are left out. What was not set and has no default is null.
 // Nothing is sensitive: passwords are no configurations here. A broker
 // describes itself, and with an empty name what was set for all brokers. A group
-// has no configurations of its own, which is no error, whether it exists or not.
+// has configurations whether it exists or not.
 
 func (s *Server) describeConfigs(_ context.Context, x *exchange, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
@@ -35,8 +35,6 @@ func (s *Server) describeConfigs(_ context.Context, x *exchange, req *kmsg.Descr
 		var entries []config.Entry
 		if denied := x.authorize(configured(r.ResourceType, r.ResourceName)); denied != nil {
 			err = denied
-		} else if r.ResourceType == kmsg.ConfigResourceTypeGroupConfig && r.ResourceName != "" {
-			err = nil
 		} else if err == nil {
 			entries, err = s.backend.DescribeConfigs(resource)
 		}

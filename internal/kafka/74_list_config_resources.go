@@ -14,8 +14,8 @@ import (
 //	0    subscriptions to client metrics (KIP-714), which there are none of
 //	1    the types that are asked for; none means all
 //
-// What has configurations: topics and live brokers. Groups and client metrics
-// have none here, and there are no broker loggers.
+// What has configurations: topics, live brokers, and groups for which something is set.
+// Client metrics have none here, and there are no broker loggers.
 
 func (s *Server) listConfigResources(_ context.Context, x *exchange, req *kmsg.ListConfigResourcesRequest) *kmsg.ListConfigResourcesResponse {
 	resp := kmsg.NewPtrListConfigResourcesResponse()
@@ -38,6 +38,11 @@ func (s *Server) listConfigResources(_ context.Context, x *exchange, req *kmsg.L
 	}
 	wanted := func(kind int8) bool {
 		return len(req.ResourceTypes) == 0 || slices.Contains(req.ResourceTypes, kind)
+	}
+	if wanted(ConfigGroup) {
+		for _, name := range s.backend.ConfiguredGroups() {
+			add(ConfigGroup, name)
+		}
 	}
 	if wanted(ConfigBroker) {
 		for _, b := range s.brokers(x.conn.listener) {

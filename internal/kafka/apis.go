@@ -138,6 +138,8 @@ func newAPITable(s *Server) *apiTable {
 		row(0, 0, "[{ s [4] }]", s.describeProducers),
 		row(0, 0, "[s]", blocking(s.describeTransactions)),
 		grouped(row(0, 2, "[s] [8] 8@1+ s@2+", blocking(s.listTransactions))), // its tags alias the frame
+		grouped(row(0, 1, "s s 4 s s 4 [s] s@1+ s [{ 16 [4] }]", s.consumerGroupHeartbeat)),
+		grouped(row(0, 1, "[s] 1", s.consumerGroupDescribe)),
 		row(0, 1, "[1]@1+", answer(s.listConfigResources)),
 		row(0, 0, "[{ s }] 4 ?{ s 4 }", answer(s.describeTopicPartitions)),
 	}}

@@ -87,7 +87,7 @@ type CreatePartitionsSpec struct {
 	Assignments [][]int32
 }
 
-// ConfigResource is what has configurations: a topic, by name; a broker, by
+// ConfigResource is what has configurations: a topic or group, by name; a broker, by
 // number; or all brokers, without a name.
 type ConfigResource struct {
 	Type int8 // as in the protocol

@@ -11,7 +11,7 @@ import (
 )
 
 // The configuration APIs (keys 32, 33 and 44) name resources by a type and a
-// name: topics; brokers by number, or without a name all of them together. A
+// name: topics; groups; brokers by number, or without a name all of them together. A
 // broker's own configuration is that broker's to tell and change: clients send
 // such a request there.
 
@@ -19,8 +19,12 @@ import (
 const (
 	ConfigTopic   = int8(kmsg.ConfigResourceTypeTopic)
 	ConfigBroker  = int8(kmsg.ConfigResourceTypeBroker)
+	ConfigGroup = int8(kmsg.ConfigResourceTypeGroupConfig)
 	configLoggers = int8(kmsg.ConfigResourceTypeBrokerLogger)
 )
+
+// maxConfiguredGroup bounds a group's name where it becomes a key in etcd.
+const maxConfiguredGroup = 1024
 
 // configured is the resource whose ACLs guard a configuration.
 func configured(kind kmsg.ConfigResourceType, name string) auth.Resource {
@@ -56,10 +60,14 @@ func (s *Server) configResource(kind kmsg.ConfigResourceType, name string) (Conf
 			return r, Errorf(kerr.InvalidRequest, "Unexpected broker id, expected %d or empty string, but received %s", s.backend.NodeID(), name)
 		}
 		r.Name = strconv.FormatInt(id, 10) // not 01, or +1
+	case ConfigGroup:
+		if name == "" || len(name) > maxConfiguredGroup {
+			return r, Errorf(kerr.InvalidRequest, "A group with configurations needs a name of 1 to %d bytes.", maxConfiguredGroup)
+		}
 	case configLoggers:
 		return r, Errorf(kerr.InvalidRequest, "Log levels can't be read or changed while the node runs: there are no broker loggers")
 	default:
-		return r, Errorf(kerr.InvalidRequest, "Unsupported resource type %d: topics (%d) and brokers (%d) have configurations", r.Type, ConfigTopic, ConfigBroker)
+		return r, Errorf(kerr.InvalidRequest, "Unsupported resource type %d: topics (%d), brokers (%d) and groups (%d) have configurations", r.Type, ConfigTopic, ConfigBroker, ConfigGroup)
 	}
 	return r, nil
 }

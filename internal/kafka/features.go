@@ -20,6 +20,7 @@ var knownFeatures = []struct {
 	version int16
 	level   int
 }{
+	{"group.version", 1, featurelevel.Transactions},
 	{"transaction.version", 2, featurelevel.Transactions},
 }
 

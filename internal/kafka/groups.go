@@ -22,13 +22,17 @@ type Groups interface {
 	// to the backend until then. It does not block.
 	//
 	// Requests are JoinGroup, SyncGroup, Heartbeat, LeaveGroup, OffsetCommit,
-	// OffsetFetch and OffsetDelete; DescribeGroups and DeleteGroups with one name.
+	// OffsetFetch, OffsetDelete and group.ConsumerHeartbeat; DescribeGroups,
+	// ConsumerGroupDescribe and DeleteGroups with one name.
 	// Topics have names in them, in all versions.
 	Coordinate(group string, c GroupClient, req kmsg.Request, done func(kmsg.Response, error))
 
 	// ListGroups hands the request to every coordinator on this node; done gets
 	// all groups that match, and the error of those that could not tell.
 	ListGroups(c GroupClient, req *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, error))
+
+	// ConfiguredGroups names the groups that have configurations of their own, in order.
+	ConfiguredGroups() []string
 }
 
 // GroupClient is who sent a request, as DescribeGroups shows it.

@@ -102,6 +102,8 @@ func (g *memGroups) ListGroups(c GroupClient, req *kmsg.ListGroupsRequest, done 
 	})
 }
 
+func (g *memGroups) ConfiguredGroups() []string { return []string{"configured"} }
+
 // set makes the next requests fail.
 func (g *memGroups) set(err error) {
 	g.mu.Lock()

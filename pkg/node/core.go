@@ -11,7 +11,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/cluster/registration"
 	"github.com/raftsman/raftsman/internal/coordinator"
-	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/integrity"
@@ -192,7 +191,7 @@ func (n *Node) openServices() (err error) {
 	if n.groups, err = coordinator.NewManager(coordinator.ManagerOptions{
 		Self: n.ID(), Registerer: n.metrics, Store: n.store, Host: n.host, Leaders: n.leaders, Replicas: n.replicas, Changes: n.changes,
 		Logger: n.log, Now: n.now,
-		ConfigOf:    func(v *cluster.View) group.Config { return c.Groups.altered(n.replicas.Configs(v)) },
+		ConfigOf:    n.groupConfig,
 		CreateTopic: func(ctx context.Context) error { return n.broker.CreateInternalTopic(ctx, coordinator.OffsetsTopic) },
 	}); err != nil {
 		return err

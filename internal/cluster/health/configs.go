@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -30,6 +31,9 @@ func invalidConfigs(in *Input) []Finding {
 			rel = "config/brokers/default"
 		}
 		check(rel, in.View.Configs[node].Config, config.Broker)
+	}
+	for _, name := range slices.Sorted(maps.Keys(in.View.GroupConfigs)) {
+		check(cluster.GroupConfigKey(name), in.View.GroupConfigs[name].Config, config.Group)
 	}
 	if len(keys) == 0 {
 		return nil

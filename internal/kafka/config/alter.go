@@ -77,7 +77,7 @@ func (b Brokers) CheckBroker() error {
 	if number(low.Value) > number(high.Value) {
 		return invalid("conflict broker config setting group.min.session.timeout.ms (%s) > group.max.session.timeout.ms (%s)", low.Value, high.Value)
 	}
-	return nil
+	return b.checkTiming(nil)
 }
 
 // With returns the layers with other values from one source.

@@ -1,4 +1,4 @@
-// Package config knows Kafka's configurations of topics and brokers: their
+// Package config knows Kafka's configurations of topics, groups and brokers: their
 // names, types, defaults and valid values, and which of several values counts.
 // It is pure: no clock, no etcd, no log.
 //

@@ -240,6 +240,24 @@ func (s *session) describeGroups(call *kafka.Call, req *kmsg.DescribeGroupsReque
 	call.Reply(resp)
 }
 
+func (s *session) describeConsumerGroups(call *kafka.Call, req *kmsg.ConsumerGroupDescribeRequest) {
+	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
+	resp.Groups = byCoordinator(s, call, ofGroup, req.Groups, func(some []string) kmsg.Request {
+		sub := *req
+		sub.Groups = some
+		return &sub
+	}, func(resp kmsg.Response, each func(string, int16, kmsg.ConsumerGroupDescribeResponseGroup)) {
+		for _, g := range resp.(*kmsg.ConsumerGroupDescribeResponse).Groups {
+			each(g.Group, g.ErrorCode, g)
+		}
+	}, func(name string, code int16) kmsg.ConsumerGroupDescribeResponseGroup {
+		g := kmsg.NewConsumerGroupDescribeResponseGroup()
+		g.Group, g.ErrorCode = name, code
+		return g
+	})
+	call.Reply(resp)
+}
+
 func (s *session) deleteGroups(call *kafka.Call, req *kmsg.DeleteGroupsRequest) {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	resp.Groups = byCoordinator(s, call, ofGroup, req.Groups, func(some []string) kmsg.Request {

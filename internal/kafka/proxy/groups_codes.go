@@ -27,6 +27,8 @@ func groupOf(req kmsg.Request) (string, time.Duration) {
 		return req.Group, syncLimit
 	case *kmsg.HeartbeatRequest:
 		return req.Group, groupLimit
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		return req.Group, groupLimit
 	case *kmsg.LeaveGroupRequest:
 		return req.Group, groupLimit
 	case *kmsg.OffsetCommitRequest:
@@ -63,6 +65,8 @@ func groupCode(req kmsg.Request, body []byte) int16 {
 		if req.GetVersion() >= 1 {
 			at = 4
 		}
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		at = 4
 	case *kmsg.OffsetCommitRequest, *kmsg.OffsetFetchRequest:
 		return offsetsCode(req, body)
 	}
@@ -120,6 +124,10 @@ func refuseGroup(req kmsg.Request, code int16) kmsg.Response {
 		return resp
 	case *kmsg.HeartbeatRequest:
 		resp := kmsg.NewPtrHeartbeatResponse()
+		resp.ErrorCode = code
+		return resp
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 		resp.ErrorCode = code
 		return resp
 	case *kmsg.LeaveGroupRequest:

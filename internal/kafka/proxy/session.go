@@ -74,7 +74,7 @@ func (s *session) Start(ctx context.Context, call *kafka.Call) {
 	case *kmsg.DescribeProducersRequest:
 		s.go_(func() { s.describeProducers(call, req) })
 	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest, *kmsg.HeartbeatRequest, *kmsg.LeaveGroupRequest,
-		*kmsg.OffsetCommitRequest, *kmsg.OffsetDeleteRequest:
+		*kmsg.OffsetCommitRequest, *kmsg.OffsetDeleteRequest, *kmsg.ConsumerGroupHeartbeatRequest:
 		s.grouped(ctx, call)
 	case *kmsg.AddPartitionsToTxnRequest, *kmsg.AddOffsetsToTxnRequest, *kmsg.EndTxnRequest, *kmsg.TxnOffsetCommitRequest:
 		s.grouped(ctx, call)
@@ -98,6 +98,8 @@ func (s *session) Start(ctx context.Context, call *kafka.Call) {
 		s.go_(func() { s.offsetFetch(call, req) })
 	case *kmsg.DescribeGroupsRequest:
 		s.go_(func() { s.describeGroups(call, req) })
+	case *kmsg.ConsumerGroupDescribeRequest:
+		s.go_(func() { s.describeConsumerGroups(call, req) })
 	case *kmsg.DeleteGroupsRequest:
 		s.go_(func() { s.deleteGroups(call, req) })
 	case *kmsg.ListGroupsRequest:

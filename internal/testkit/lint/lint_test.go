@@ -43,7 +43,7 @@ var layers = [][]string{
 	{"internal/pki", "internal/auth/sasl", "internal/auth/quota"},
 	{"internal/storage/identity", "internal/resources", "internal/httpapi/adminclient"},
 	{"internal/storage/vfs", "internal/featurelevel", "internal/tracing", "internal/testkit/freeport", "internal/kafka/clientutil", "internal/httpapi/guard"},
-	{"internal/coordinator/txn", "internal/auth", "internal/auth/audit", "internal/dial", "internal/pace", "internal/watchdog", "internal/cli/exitcode", "internal/cli/logqueue"},
+	{"internal/coordinator/txn", "internal/coordinator/assignor", "internal/auth", "internal/auth/audit", "internal/dial", "internal/pace", "internal/watchdog", "internal/cli/exitcode", "internal/cli/logqueue"},
 }
 
 // TestImportsPointDown keeps the architecture's arrows.

@@ -1,0 +1,54 @@
+package broker
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+)
+
+// maxConfiguredGroups bounds the group configurations, which every node holds in memory.
+const maxConfiguredGroups = 10_000
+
+// ConfiguredGroups implements kafka.Groups.
+func (b *Broker) ConfiguredGroups() []string {
+	return slices.Sorted(maps.Keys(b.Store.View().GroupConfigs))
+}
+
+// groupEntries are all configurations of a group, whether it exists or not.
+func (b *Broker) groupEntries(v *cluster.View, group string) (entries []config.Entry) {
+	brokers := b.configs(v)
+	for _, name := range config.GroupNames() {
+		entries = append(entries, brokers.Group(v.GroupConfigs[group].Config, name))
+	}
+	return entries
+}
+
+// alterGroup changes what is set for a group, which need not exist.
+func (b *Broker) alterGroup(ctx context.Context, c kafka.ConfigChange, validateOnly bool) error {
+	v := b.Store.View()
+	if v.Level.Level < featurelevel.Transactions {
+		return kafka.Errorf(kerr.UnsupportedVersion, "group configurations need feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.Transactions)
+	}
+	brokers := b.configs(v)
+	alter := func(set map[string]string) (map[string]string, error) {
+		next, err := brokers.AlterGroup(set, c.Change)
+		if len(set) == 0 && len(next) > 0 && len(v.GroupConfigs) >= maxConfiguredGroups {
+			return nil, kafka.Errorf(kerr.PolicyViolation, "%d groups have configurations, which is the limit: delete those of unused groups", len(v.GroupConfigs))
+		}
+		return next, err
+	}
+	if validateOnly {
+		_, err := alter(v.GroupConfigs[c.Resource.Name].Config)
+		return b.alterError(err)
+	}
+	rev, err := b.Store.EditGroupConfig(ctx, c.Resource.Name, alter)
+	b.see(ctx, rev)
+	return b.alterError(err)
+}

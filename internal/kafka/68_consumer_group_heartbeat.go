@@ -1,0 +1,53 @@
+package kafka
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/featurelevel"
+)
+
+// ConsumerGroupHeartbeat (key 68), versions 0-1 (KIP-848)
+//
+//	1    regular expressions; the client chooses its member id
+//
+// The sender must be allowed to describe every topic that it names. A regular expression matches
+// only topics that it may describe.
+
+func (s *Server) consumerGroupHeartbeat(_ context.Context, x *exchange, req *kmsg.ConsumerGroupHeartbeatRequest) {
+	refuse := func(err error) {
+		resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
+		resp.ErrorCode, resp.ErrorMessage = codeOf(err), messageOf(err)
+		x.reply(resp)
+	}
+	if err := s.admitHeartbeat(x, req); err != nil {
+		refuse(err)
+		return
+	}
+	s.backend.Coordinate(req.Group, x.groupClient(), group.ConsumerHeartbeat{ConsumerGroupHeartbeatRequest: req, Sees: x.seesTopic}, func(resp kmsg.Response, err error) {
+		if err != nil {
+			s.partitionFailed(x, req.Group, err)
+			refuse(err)
+			return
+		}
+		x.reply(resp)
+	})
+}
+
+func (s *Server) admitHeartbeat(x *exchange, req *kmsg.ConsumerGroupHeartbeatRequest) error {
+	if err := x.group(req.Group); err != nil {
+		return err
+	}
+	if !s.atLevel(featurelevel.Transactions) {
+		return Errorf(kerr.UnsupportedVersion, "group.protocol=consumer needs feature level %d: use group.protocol=classic, or upgrade all nodes and run raftsman cluster level --raise", featurelevel.Transactions)
+	}
+	for _, topic := range req.SubscribedTopicNames {
+		if err := x.topic(topic); err != nil {
+			return err
+		}
+	}
+	return nil
+}
