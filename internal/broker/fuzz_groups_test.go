@@ -25,3 +25,5 @@ func (elsewhere) Coordinate(_ string, _ kafka.GroupClient, _ kmsg.Request, done 
 func (elsewhere) ListGroups(_ kafka.GroupClient, _ *kmsg.ListGroupsRequest, done func([]kmsg.ListGroupsResponseGroup, error)) {
 	done(nil, nil)
 }
+
+func (elsewhere) ConfiguredGroups() []string { return nil }

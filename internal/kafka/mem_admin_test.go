@@ -152,6 +152,9 @@ func (b *memBackend) DescribeConfigs(r ConfigResource) (entries []config.Entry, 
 	if r.Type == ConfigTopic {
 		return b.entriesLocked(b.topics[r.Name].info.Config), nil
 	}
+	if r.Type == ConfigGroup {
+		return []config.Entry{b.layersLocked().Group(nil, config.GroupSessionTimeout)}, nil
+	}
 	for _, name := range config.BrokerNames() {
 		if e, ok := b.layersLocked().Broker(name); ok {
 			entries = append(entries, e)
@@ -180,6 +183,8 @@ func (b *memBackend) alterLocked(c ConfigChange, validateOnly bool) error {
 	switch {
 	case c.Resource.Type == ConfigTopic:
 		set, alter = &b.topics[c.Resource.Name].info.Config, b.layersLocked().AlterTopic
+	case c.Resource.Type == ConfigGroup:
+		set, alter = new(map[string]string), b.layersLocked().AlterGroup
 	case c.Resource.Name != "":
 		set = &b.own
 	}

@@ -102,7 +102,7 @@ func (g *memGroups) ListGroups(c GroupClient, req *kmsg.ListGroupsRequest, done 
 	})
 }
 
-func (g *memGroups) ConfiguredGroups() []string { return []string{"configured"} }
+func (g *memGroups) ConfiguredGroups() []string { return nil }
 
 // set makes the next requests fail.
 func (g *memGroups) set(err error) {

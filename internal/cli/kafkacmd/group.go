@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // groupInfo is what is known of a consumer group.
@@ -21,6 +22,7 @@ type groupInfo struct {
 	State        string `json:"state"`
 	ProtocolType string `json:"protocol_type"`
 	Coordinator  int32  `json:"coordinator"`
+	GroupType string `json:"group_type"` // classic or consumer
 }
 
 // listedGroup is a consumer group in a list. Its lag is that of all partitions for
@@ -53,40 +55,40 @@ func newGroupList() *cobra.Command {
 				if err != nil {
 					return output.Frame{}, fmt.Errorf("list groups: %w", err)
 				}
-				groups := []listedGroup{}
+				groups, typeOf := []listedGroup{}, clientutil.GroupTypes(ctx, adm)
 				for _, g := range listed.Sorted() {
-					groups = append(groups, listedGroup{groupInfo: groupInfo{g.Group, g.State, g.ProtocolType, g.Coordinator}})
+					groups = append(groups, listedGroup{groupInfo: groupInfo{g.Group, g.State, g.ProtocolType, g.Coordinator, typeOf(g.Group)}})
 				}
 				addLags(ctx, adm, groups)
 				return output.Frame{Value: groups, Table: func(w io.Writer) { groupTable(w, groups) }}, nil
 			}), nil)
 		},
 	}
-	cmd.Flags().StringSliceVar(&states, "state", nil, "only groups in these states: Stable, Empty, PreparingRebalance, CompletingRebalance")
-	cmdutil.CompleteFlag(cmd, "state", cobra.FixedCompletions([]string{"Stable", "Empty", "PreparingRebalance", "CompletingRebalance"}, cobra.ShellCompDirectiveNoFileComp))
+	cmd.Flags().StringSliceVar(&states, "state", nil, "only groups in these states: Stable, Empty, PreparingRebalance, CompletingRebalance, Reconciling")
+	cmdutil.CompleteFlag(cmd, "state", cobra.FixedCompletions([]string{"Stable", "Empty", "PreparingRebalance", "CompletingRebalance", "Reconciling"}, cobra.ShellCompDirectiveNoFileComp))
 	kafka.Bind(cmd)
 	view.Bind(cmd)
 	return cmd
 }
 
 func groupTable(w io.Writer, groups []listedGroup) {
-	output.Heading(w, "GROUP", "STATE", "TYPE", "COORDINATOR", "LAG")
+	output.Heading(w, "GROUP", "STATE", "TYPE", "COORDINATOR", "LAG", "PROTOCOL")
 	for _, g := range groups {
-		output.Cells(w, g.Group, g.State, output.OrDash(g.ProtocolType), g.Coordinator, offsetText(g.Lag))
+		output.Cells(w, g.Group, g.State, output.OrDash(g.ProtocolType), g.Coordinator, offsetText(g.Lag), output.OrDash(g.GroupType))
 	}
 }
 
 // knownGroup describes a group that must exist.
-func knownGroup(ctx context.Context, adm *kadm.Client, name string) (kadm.DescribedGroup, error) {
-	described, err := adm.DescribeGroups(ctx, name)
+func knownGroup(ctx context.Context, adm *kadm.Client, name string) (clientutil.Group, error) {
+	described, err := clientutil.DescribeGroups(ctx, adm, name)
+	g := described[name]
 	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
 		err = shards.Errs[0].Err
 	} else if err == nil {
-		err = described.Error()
+		err = g.Err
 	}
-	g := described[name]
 	switch {
-	case errors.Is(err, kerr.GroupIDNotFound), err == nil && g.State == "Dead":
+	case errors.Is(err, kerr.GroupIDNotFound):
 		return g, unknownGroup(ctx, adm, name)
 	case err != nil:
 		return g, fmt.Errorf("describe group %q: %w", name, Explained(err, g.ErrMessage))

@@ -57,8 +57,8 @@ func describeGroup(ctx context.Context, adm *kadm.Client, name string) (*groupDe
 		return nil, err
 	}
 	d := &groupDescription{
-		groupInfo: groupInfo{g.Group, g.State, g.ProtocolType, g.Coordinator.NodeID},
-		Protocol:  g.Protocol, Members: clientutil.Members(g),
+		groupInfo: groupInfo{g.Name, g.State, g.ProtocolType, g.Coordinator, g.Type},
+		Protocol:  g.Protocol, Members: g.Members,
 	}
 	committed, err := adm.FetchOffsets(ctx, name)
 	if err == nil {
@@ -78,16 +78,10 @@ func (d *groupDescription) table(w io.Writer) {
 	output.Cells(w, "group", d.Group)
 	output.Cells(w, "state", d.State)
 	output.Cells(w, "protocol", output.OrDash(strings.Trim(d.ProtocolType+"/"+d.Protocol, "/")))
+	output.Cells(w, "group protocol", d.GroupType)
 	output.Cells(w, "coordinator", d.Coordinator)
 	fmt.Fprintln(w)
-	output.Heading(w, "MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNED")
-	for _, m := range d.Members {
-		var assigned []string
-		for _, topic := range slices.Sorted(maps.Keys(m.Assigned)) {
-			assigned = append(assigned, topic+":"+output.Numbers(m.Assigned[topic]))
-		}
-		output.Cells(w, m.ID, output.OrDash(m.Instance), output.OrDash(m.Client), m.Host, output.OrDash(strings.Join(assigned, " ")))
-	}
+	d.memberTable(w)
 	fmt.Fprintln(w)
 	output.Heading(w, "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "MEMBER")
 	for _, o := range d.Offsets {
@@ -95,11 +89,38 @@ func (d *groupDescription) table(w io.Writer) {
 	}
 }
 
+func (d *groupDescription) memberTable(w io.Writer) {
+	if d.GroupType == clientutil.Classic {
+		output.Heading(w, "MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNED")
+	} else {
+		output.Heading(w, "MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNED", "TARGET", "PROTOCOL")
+	}
+	for _, m := range d.Members {
+		cells := []any{m.ID, output.OrDash(m.Instance), output.OrDash(m.Client), m.Host, partitionsText(m.Assigned)}
+		switch {
+		case d.GroupType == clientutil.Classic:
+		case m.Target == nil:
+			cells = append(cells, "reached", m.Protocol)
+		default:
+			cells = append(cells, partitionsText(m.Target), m.Protocol)
+		}
+		output.Cells(w, cells...)
+	}
+}
+
+func partitionsText(partitions map[string][]int32) string {
+	var texts []string
+	for _, topic := range slices.Sorted(maps.Keys(partitions)) {
+		texts = append(texts, topic+":"+output.Numbers(partitions[topic]))
+	}
+	return output.OrDash(strings.Join(texts, " "))
+}
+
 // refuseMembers says why a group's offsets can't be moved, or nil.
-func refuseMembers(g kadm.DescribedGroup) error {
+func refuseMembers(g clientutil.Group) error {
 	if len(g.Members) == 0 {
 		return nil
 	}
-	return exitcode.With(exitcode.Refused, errors.New("group "+fmt.Sprintf("%q", g.Group)+" has "+output.Plural(len(g.Members), "member", "members")+
-		": they would overwrite the new offsets; stop them first (raftsman group describe "+g.Group+" shows them)"))
+	return exitcode.With(exitcode.Refused, errors.New("group "+fmt.Sprintf("%q", g.Name)+" has "+output.Plural(len(g.Members), "member", "members")+
+		": they would overwrite the new offsets; stop them first (raftsman group describe "+g.Name+" shows them)"))
 }

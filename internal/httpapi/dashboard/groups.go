@@ -60,6 +60,7 @@ type Group struct {
 	Name         string `json:"group"`
 	State        string `json:"state"`
 	ProtocolType string `json:"protocol_type"`
+	GroupType string `json:"group_type"` // classic or consumer; empty if it was not described
 	Coordinator  int32  `json:"coordinator"`
 	Members      *int   `json:"members"`
 	Partitions   *int   `json:"partitions"` // with a committed offset or a member
@@ -116,7 +117,7 @@ func (k *kafkaSide) groups(ctx context.Context) (any, error) {
 			continue
 		}
 		members, partitions, lag := len(d.Members), len(d.Offsets), int64(0)
-		g.State, g.Members, g.Partitions, g.Lag = d.State, &members, &partitions, &lag
+		g.State, g.GroupType, g.Members, g.Partitions, g.Lag = d.State, d.GroupType, &members, &partitions, &lag
 		for _, o := range d.Offsets {
 			if o.Lag == nil {
 				g.Unknown++
@@ -136,6 +137,7 @@ type GroupDetails struct {
 	State        string                `json:"state"`
 	ProtocolType string                `json:"protocol_type"`
 	Protocol     string                `json:"protocol"`
+	GroupType string `json:"group_type"`
 	Coordinator  int32                 `json:"coordinator"`
 	Members      []clientutil.Member   `json:"members"`
 	Offsets      []clientutil.Position `json:"offsets"`
@@ -161,7 +163,7 @@ func (k *kafkaSide) group(ctx context.Context, name string) (any, error) {
 // describeGroups leaves out groups that do not exist or whose coordinator does not
 // answer; that is an error only of a single one.
 func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (map[string]*GroupDetails, error) {
-	described, err := adm.DescribeGroups(ctx, names...)
+	described, err := clientutil.DescribeGroups(ctx, adm, names...)
 	if err != nil && len(described) == 0 {
 		return nil, fmt.Errorf("describe groups: %w", err)
 	}
@@ -170,7 +172,7 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (map[
 	var positions [][]clientutil.Position
 	for _, name := range names {
 		g, ok := described[name]
-		if !ok || errors.Is(g.Err, kerr.GroupIDNotFound) || g.Err == nil && g.State == "Dead" {
+		if !ok || errors.Is(g.Err, kerr.GroupIDNotFound) {
 			continue
 		}
 		if err := errors.Join(g.Err, committed[name].Err); err != nil {
@@ -180,8 +182,8 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (map[
 			continue
 		}
 		d := &GroupDetails{
-			Name: g.Group, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol, Coordinator: g.Coordinator.NodeID,
-			Members: clientutil.Members(g),
+			Name: g.Name, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol, GroupType: g.Type,
+			Coordinator: g.Coordinator, Members: g.Members,
 		}
 		d.Offsets = clientutil.Positions(committed[name].Fetched, d.Members)
 		found[name], positions = d, append(positions, d.Offsets)

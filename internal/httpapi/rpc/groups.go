@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 
 	"connectrpc.com/connect"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -38,32 +40,24 @@ func (h groups) DescribeGroup(ctx context.Context, req *connect.Request[v1.Descr
 	if name == "" {
 		return nil, errNoGroup()
 	}
-	d, err := settled(ctx, func() (kadm.DescribedGroup, error) {
-		described, err := h.g.admin.DescribeGroups(ctx, name)
-		if err != nil {
-			return kadm.DescribedGroup{}, err
-		}
-		d, err := described.On(name, nil)
+	d, err := settled(ctx, func() (clientutil.Group, error) {
+		described, err := clientutil.DescribeGroups(ctx, h.g.admin.Client, name)
+		d := described[name]
 		return d, told(cmp.Or(d.Err, err), d.ErrMessage)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("group %s: %w", name, err)
 	}
-	if d.State == "Dead" {
-		return nil, refuse(connect.CodeNotFound, "there is no group %.250q; GroupService.ListGroups lists them", name)
-	}
 	resp := &v1.DescribeGroupResponse{
-		Group:    &v1.GroupSummary{Group: name, State: d.State, ProtocolType: d.ProtocolType, Coordinator: d.Coordinator.NodeID},
+		Group:    &v1.GroupSummary{Group: name, State: d.State, ProtocolType: d.ProtocolType, Coordinator: d.Coordinator},
 		Protocol: d.Protocol,
 	}
 	for _, m := range d.Members {
-		one := &v1.GroupMember{MemberId: m.MemberID, ClientId: m.ClientID, ClientHost: m.ClientHost}
-		if m.InstanceID != nil {
-			one.InstanceId = *m.InstanceID
-		}
-		if assigned, ok := m.Assigned.AsConsumer(); ok {
-			for _, t := range assigned.Topics {
-				one.Assigned = append(one.Assigned, &v1.GroupAssignment{Topic: t.Topic, Partitions: t.Partitions})
+		one := &v1.GroupMember{MemberId: m.ID, InstanceId: m.Instance, ClientId: m.Client, ClientHost: "/" + m.Host}
+		for _, topic := range slices.Sorted(maps.Keys(m.Assigned)) {
+			// As in Kafka, only a KIP-848 group's assignment needs permission for its topics.
+			if d.Type == clientutil.Classic || h.g.sees(ctx, auth.Describe, auth.Topic(topic)) {
+				one.Assigned = append(one.Assigned, &v1.GroupAssignment{Topic: topic, Partitions: m.Assigned[topic]})
 			}
 		}
 		resp.Members = append(resp.Members, one)

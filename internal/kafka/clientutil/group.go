@@ -19,6 +19,10 @@ type Member struct {
 	Client   string             `json:"client_id"`
 	Host     string             `json:"host"`
 	Assigned map[string][]int32 `json:"assigned"`
+
+	// In a KIP-848 group: the protocol that the member speaks, and its target while that differs.
+	Protocol string `json:"protocol,omitempty"`
+	Target map[string][]int32 `json:"target,omitzero"`
 }
 
 // Position is where a group is in a partition that it reads or has read. What is not known, or
@@ -34,7 +38,7 @@ type Position struct {
 	deleted bool // its topic
 }
 
-// Members returns the members of a group. It is never nil.
+// Members returns the members of a classic group. It is never nil.
 func Members(g kadm.DescribedGroup) []Member {
 	all := []Member{}
 	for _, m := range g.Members {
