@@ -149,7 +149,7 @@ func TestDescribeNamedConfigs(t *testing.T) {
 	}
 }
 
-// A group has no configurations of its own, and that is no error.
+// A group has configurations whether it exists or not.
 func TestDescribeGroupConfigs(t *testing.T) {
 	client := newRig(t, nil).dial()
 	for name, want := range map[string]*kerr.Error{"g": nil, "": kerr.InvalidRequest} {
@@ -158,7 +158,7 @@ func TestDescribeGroupConfigs(t *testing.T) {
 		rr.ResourceType, rr.ResourceName = kmsg.ConfigResourceTypeGroupConfig, name
 		req.Resources = append(req.Resources, rr)
 		got := ask[*kmsg.DescribeConfigsResponse](client, req, 4).Resources[0]
-		if wantCode(t, name, got.ErrorCode, want); len(got.Configs) > 0 {
+		if wantCode(t, name, got.ErrorCode, want); (len(got.Configs) > 0) != (want == nil) {
 			t.Errorf("%q: %+v", name, got.Configs)
 		}
 	}

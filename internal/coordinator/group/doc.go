@@ -1,13 +1,13 @@
-// Package group is the coordinator of classic consumer groups as a pure state
+// Package group is the coordinator of consumer groups, classic and KIP-848, as a pure state
 // machine: events and the time go in, responses and records come out. It reads
 // no clock, does no I/O, starts no goroutine and logs nothing.
 //
 // One Machine holds every group whose coordinator is one partition of
 // __consumer_offsets (Coordinates says which), from the time its node leads that
-// partition until it does not: Load for each record of the log, Loaded, then
-// Handle, Stored and Tick as things happen, and Resign.
+// partition until it does not: Load for each record of the log, SetTopics and Loaded, then
+// Handle, Stored, SetTopics and Tick as things happen, and Resign.
 //
-// # States
+// # States of a classic group
 //
 //	          first member joins                 all joined, or time is up
 //	Empty ───────────────────────► PreparingRebalance ──────────────► CompletingRebalance
@@ -34,7 +34,9 @@
 //	                                with a time of expiry, or 4 with a topic id
 //	2     group                     its generation with members, subscriptions and
 //	                                assignments; read 0-4, written 3
-//	3-    other kinds of groups     skipped
+//	3-8,  a KIP-848 group           see consumer_record.go
+//	16
+//	else  other kinds of groups     skipped
 //
 // A generation is written when its assignment is complete, before anybody gets
 // it; when a static member has a new id, before it is told; and when the last
@@ -98,8 +100,33 @@
 //   - Names are bounded to what 16 bits of length can hold (the older versions
 //     and the records); flexible requests could carry longer ones.
 //
-// # Room
+// # KIP-848 groups
 //
-// A KIP-848 group would be another type beside group in Machine.groups, loaded
-// from the kinds that load skips.
+// Such a group has group.consumers (consumer.go), and shares only its offsets with the classic
+// code. It is Empty, Reconciling or Stable. A change of members, subscriptions, topics or assignor
+// gives it a new epoch, with a target for each member (target.go). Each heartbeat takes its member
+// one step towards that target (reconcile.go): it releases what it loses, and then gets the epoch
+// and the partitions that are free. consumerGroup.owners has one owner for each partition, who
+// keeps it until it reports the release or is removed.
+//
+// A group has one flush on its way at most (outbox.go). Requests and timeouts that could change its
+// members wait meanwhile, and then share the next assignment and flush. A response leaves once its
+// flush is stored. A refused Write is repeated, so the log always holds a prefix of the changes. A
+// large flush takes several Writes, in an order that is safe to load at any point (takeUnsaved).
+// Loading builds the group from the last value of each key (consumer_load.go).
+//
+// The first KIP-848 member converts a classic group, whose members are then served by translation
+// (migrate.go, consumer_classic.go). The group is converted back once only classic members are
+// left and all have the same epoch. It then rebalances, because it has no leader.
+//
+// Non-obvious:
+//
+//   - The assignors run in the machine. They take milliseconds for 10,000 partitions, once for each
+//     flush, so no assignment is ever computed from an outdated group.
+//   - A log with records of both types holds a classic group.
+//   - Loading runs the assignor. If that changes a target, the last flush was incomplete.
+//   - The assignment is repeated until the member confirms it: franz-go repeats a heartbeat whose
+//     response was lost without asking for it.
+//   - A regular expression is resolved once for the group, with the permissions of the member
+//     whose heartbeat finds it outdated.
 package group

@@ -128,6 +128,9 @@ func (w *world) checkStats() {
 
 // consistent checks a group against itself.
 func consistent(m *Machine, g *group) error {
+	if g.consumers != nil {
+		return consistentConsumers(g)
+	}
 	joining, unsynced, votes, static := 0, 0, map[string]int{}, 0
 	for _, x := range g.order {
 		if g.members[x.id] != x {

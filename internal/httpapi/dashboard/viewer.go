@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"maps"
 	"slices"
 	"strings"
 
@@ -118,6 +119,16 @@ func (v *viewer) reduce(answer any) any {
 	case *GroupDetails:
 		details := *a
 		details.Offsets = slices.DeleteFunc(slices.Clone(a.Offsets), func(p clientutil.Position) bool { return !v.sees(auth.Describe, auth.Topic(p.Topic)) })
+		if a.GroupType == clientutil.Consumer { // as in ConsumerGroupDescribe
+			hidden := func(topic string, _ []int32) bool { return !v.sees(auth.Describe, auth.Topic(topic)) }
+			details.Members = slices.Clone(a.Members)
+			for i := range details.Members {
+				m := &details.Members[i]
+				m.Assigned, m.Target = maps.Clone(m.Assigned), maps.Clone(m.Target)
+				maps.DeleteFunc(m.Assigned, hidden)
+				maps.DeleteFunc(m.Target, hidden)
+			}
+		}
 		return &details
 	}
 	return answer

@@ -31,6 +31,12 @@ func TestDocumented(t *testing.T) {
 			t.Errorf("%s: %q", name, l)
 		}
 	}
+	for _, name := range GroupNames() {
+		d, _ := Group(name)
+		if l := line(name); l == "" || (d.Inert != "") != strings.Contains(l, "without effect") {
+			t.Errorf("%s: %q", name, l)
+		}
+	}
 	derived := map[string]bool{}
 	for _, list := range synonyms {
 		for _, s := range list {

@@ -99,7 +99,8 @@ func (m *member) run(ctx context.Context, t *testing.T) {
 // rebalancing says whether a commit was refused because the group moves on: what
 // stays with the member is committed later, the rest read again.
 func rebalancing(err error) bool {
-	return errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.UnknownMemberID)
+	return errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.UnknownMemberID) ||
+		errors.Is(err, kerr.StaleMemberEpoch)
 }
 
 // stop has the member stop reading; its client leaves the group if it is dynamic.

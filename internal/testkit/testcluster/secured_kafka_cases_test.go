@@ -92,6 +92,10 @@ func kafkaCases(t *testing.T) []kafkaCase {
 			return &kmsg.LeaveGroupRequest{Group: of.group, MemberID: "m", Members: []kmsg.LeaveGroupRequestMember{{MemberID: "m"}}}
 		}},
 		{needs: allOf(onGroup(opDescribe)), request: func(of subject) kmsg.Request { return &kmsg.DescribeGroupsRequest{Groups: []string{of.group}} }},
+		{needs: allOf(onGroup(opRead), onTopic(opDescribe)), consumes: aGroupName, request: func(of subject) kmsg.Request { return firstHeartbeat(of.group, "m", of.topic) }},
+		{needs: allOf(onGroup(opDescribe)), harmless: []error{kerr.GroupIDNotFound}, request: func(of subject) kmsg.Request { // testConsumerProtocolHidesTopics
+			return &kmsg.ConsumerGroupDescribeRequest{Groups: []string{of.group}}
+		}},
 		{request: func(subject) kmsg.Request { return new(kmsg.ListGroupsRequest) }}, // testListingsAreFiltered
 		{needs: anyOf(onTopic(opCreate), onCluster(opCreate)), denial: kerr.TopicAuthorizationFailed, consumes: aTopicName,
 			request: func(of subject) kmsg.Request { return creationOf(of.topic, 1) }},
@@ -167,19 +171,18 @@ func configCases() (cases []kafkaCase) {
 		on             func(kmsg.ACLOperation) permit
 		name           func(subject) string
 		setting, value string
-		harmless       []error
 	}{
-		{topicConfig, onTopic, func(of subject) string { return of.topic }, "retention.ms", "86400000", nil},
-		{brokerConfig, onCluster, func(subject) string { return "" }, "log.retention.ms", "86400000", nil},
-		{groupConfig, onGroup, func(of subject) string { return of.group }, "consumer.session.timeout.ms", "50000", []error{kerr.InvalidRequest}}, // groups have no settings
+		{topicConfig, onTopic, func(of subject) string { return of.topic }, "retention.ms", "86400000"},
+		{brokerConfig, onCluster, func(subject) string { return "" }, "log.retention.ms", "86400000"},
+		{groupConfig, onGroup, func(of subject) string { return of.group }, "consumer.session.timeout.ms", "50000"},
 	} {
 		cases = append(cases, kafkaCase{variant: r.kind.String(), needs: allOf(r.on(opDescribeConfigs)), request: func(of subject) kmsg.Request {
 			return &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: r.kind, ResourceName: r.name(of)}}}
-		}}, kafkaCase{variant: r.kind.String(), needs: allOf(r.on(opAlterConfigs)), harmless: r.harmless, request: func(of subject) kmsg.Request {
+		}}, kafkaCase{variant: r.kind.String(), needs: allOf(r.on(opAlterConfigs)), request: func(of subject) kmsg.Request {
 			return &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
 				ResourceType: r.kind, ResourceName: r.name(of), Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: r.setting, Value: &r.value}},
 			}}}
-		}}, kafkaCase{variant: r.kind.String(), needs: allOf(r.on(opAlterConfigs)), harmless: r.harmless, request: func(of subject) kmsg.Request {
+		}}, kafkaCase{variant: r.kind.String(), needs: allOf(r.on(opAlterConfigs)), request: func(of subject) kmsg.Request {
 			return &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 				ResourceType: r.kind, ResourceName: r.name(of), Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: r.setting, Value: &r.value}},
 			}}}

@@ -46,6 +46,7 @@ func TestSecuredCluster(t *testing.T) {
 		{"every HTTP route", testEveryHTTPRoute},
 		{"every procedure", testEveryProcedure},
 		{"listings", testListingsAreFiltered},
+		{"consumer protocol", testConsumerProtocolHidesTopics},
 		{"authorized operations", testAuthorizedOperations},
 		{"Kafka logins", testKafkaLogins},
 		{"HTTP logins", testHTTPLogins},

@@ -8,6 +8,8 @@ const groupLink = (name) => link(href("group", { name }), name || "(no name)");
 
 const stateBadge = (state) => badge(state === "Stable" ? "ok" : state === "Empty" ? "plain" : "info", state);
 
+const partitionsText = (of) => Object.entries(of || {}).sort().map(([t, p]) => t + ":" + p.join(",")).join(" ") || "–";
+
 // watched puts how old an answer is into an element.
 const watched = (e, p) => put(e, p.error + Math.floor(p.stale ? p.age / 1000 : 0) + p.stale + Boolean(p.value), () => asOf(p));
 
@@ -18,6 +20,7 @@ export function groups(main) {
     columns: [
       { title: "Group", main: true, value: (g) => g.group, show: (g) => groupLink(g.group) },
       { title: "State", value: (g) => g.state, show: (g) => stateBadge(g.state) },
+      { title: "Protocol", wide: true, value: (g) => g.group_type || null },
       { title: "Members", num: true, value: (g) => g.members },
       { title: "Partitions", num: true, wide: true, value: (g) => g.partitions },
       { title: "Lag", num: true, value: (g) => g.lag, sign: (g) => g.unknown, show: (g) => h("span", {}, count(g.lag), g.unknown > 0 && badge("plain", "+ " + g.unknown + " unknown")) },
@@ -46,7 +49,8 @@ export function group(main, query) {
       { title: "Client", value: (m) => m.client_id },
       { title: "Host", wide: true, value: (m) => m.host },
       { title: "Instance", wide: true, value: (m) => m.instance_id || null },
-      { title: "Assigned", value: (m) => Object.entries(m.assigned || {}).sort().map(([t, p]) => t + ":" + p.join(",")).join(" ") || "–" },
+      { title: "Protocol", wide: true, value: (m) => m.protocol || "classic" },
+      { title: "Assigned", value: (m) => partitionsText(m.assigned) + (m.target ? " → " + partitionsText(m.target) : "") },
     ],
   });
   const offsets = new Table({
@@ -65,7 +69,7 @@ export function group(main, query) {
     watched(live, p);
     put(about, JSON.stringify(g && { ...g, at: 0 }), () => [h("div", { class: "head" }, live), g && facts([
       ["State", stateBadge(g.state)], ["Coordinator", nodeLink(g.coordinator)], ["Protocol", [g.protocol_type, g.protocol].filter(Boolean).join("/") || "–"],
-      ["Members", count(g.members.length)], ["Lag", count(g.offsets.reduce((sum, o) => sum + (o.lag || 0), 0))],
+      ["Group protocol", g.group_type], ["Members", count(g.members.length)], ["Lag", count(g.offsets.reduce((sum, o) => sum + (o.lag || 0), 0))],
       g.offsets.some((o) => o.lag === null) && ["Lag unknown for", count(g.offsets.filter((o) => o.lag === null).length) + " partitions"],
     ])]);
     members.set(g ? g.members : []);
