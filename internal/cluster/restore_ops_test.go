@@ -17,15 +17,15 @@ func TestRestoreKeepsWishesAndEndsOperations(t *testing.T) {
 	s := made(t, c, t.TempDir())
 	populate(t, c, s, 1)
 	for rel, value := range map[string]string{
-		"config/nodes/2":   `{"state":"decommissioned"}`,
-		"config/rebalance": `{"paused":true}`,
+		"config/nodes/2":      `{"state":"decommissioned"}`,
+		"config/rebalance":    `{"paused":true}`,
 		"config/groups/a%2Fb": `{"config":{"consumer.session.timeout.ms":"50000"}}`,
-		"config/brokers/2": `{"config":{"log.retention.ms":"5"}}`,
-		"config/later":     `{"of":"a later version"}`,
-		"ops/done":         `{"kind":"drain","node":1,"state":"done","finished":"2026-11-21T12:00:00Z"}`,
-		"ops/running":      `{"kind":"decommission","node":2,"state":"running","progress":{"done":1,"total":2,"estimate_seconds":9}}`,
-		"ops/new":          `{"kind":"drain","node":1}`,
-		"ops/nonsense":     `[]`,
+		"config/brokers/2":    `{"config":{"log.retention.ms":"5"}}`,
+		"config/later":        `{"of":"a later version"}`,
+		"ops/done":            `{"kind":"drain","node":1,"state":"done","finished":"2026-11-21T12:00:00Z"}`,
+		"ops/running":         `{"kind":"decommission","node":2,"state":"running","progress":{"done":1,"total":2,"estimate_seconds":9}}`,
+		"ops/new":             `{"kind":"drain","node":1}`,
+		"ops/nonsense":        `[]`,
 	} {
 		if _, err := c.Put(t.Context(), base+rel, value); err != nil {
 			t.Fatal(err)

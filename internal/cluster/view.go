@@ -23,24 +23,24 @@ type View struct {
 	Loaded        int64  // revision at which all was read from etcd; changes have followed without a gap
 	Frozen        string // why changes are refused; empty when they are not
 
-	Meta        *Meta // nil before the cluster was made
-	Level       Level
-	Nodes       map[int32]Node
-	Candidates  map[string]Candidate // by lease in hex
-	Winner      *Candidate
-	Topics      map[string]Topic
-	Assignments map[TopicPartition]Assignment
-	Status      map[int32]NodeStatus
-	Deleted     map[string]Tombstone // by topic id
-	ProducerIDs Counter
-	ReplicaIDs  Counter
-	NodeIDs     Counter
-	Ops         map[string]Op      // by id
-	Wishes      map[int32]NodeWish // by node
-	Rebalance   Rebalance
-	Configs     map[int32]BrokerConfig // by node; 0: of all nodes
+	Meta         *Meta // nil before the cluster was made
+	Level        Level
+	Nodes        map[int32]Node
+	Candidates   map[string]Candidate // by lease in hex
+	Winner       *Candidate
+	Topics       map[string]Topic
+	Assignments  map[TopicPartition]Assignment
+	Status       map[int32]NodeStatus
+	Deleted      map[string]Tombstone // by topic id
+	ProducerIDs  Counter
+	ReplicaIDs   Counter
+	NodeIDs      Counter
+	Ops          map[string]Op      // by id
+	Wishes       map[int32]NodeWish // by node
+	Rebalance    Rebalance
+	Configs      map[int32]BrokerConfig // by node; 0: of all nodes
 	GroupConfigs map[string]GroupConfig // by group
-	Halt        *Freeze                // the key frozen; nil when there is none
+	Halt         *Freeze                // the key frozen; nil when there is none
 
 	// Broken maps keys (below the base) whose value makes no sense to the
 	// reason. The view holds their last good value, or none.

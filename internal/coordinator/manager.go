@@ -39,7 +39,7 @@ type Manager struct {
 	handoffs map[int32][]handoff // for coordinators that have not begun
 
 	recreated atomic.Pointer[recreated]
-	topics atomic.Pointer[group.Topics] // set before the first coordinator begins
+	topics    atomic.Pointer[group.Topics] // set before the first coordinator begins
 }
 
 // heldGroups is the coordinator of one partition in one term.

@@ -27,9 +27,9 @@ type Metrics struct {
 	loads        prometheus.Histogram
 
 	// Of KIP-848 groups.
-	consumerGroups prometheus.Gauge
-	late prometheus.Counter
-	conversions *prometheus.CounterVec
+	consumerGroups       prometheus.Gauge
+	late                 prometheus.Counter
+	conversions          *prometheus.CounterVec
 	upgrades, downgrades prometheus.Counter
 }
 
@@ -60,7 +60,7 @@ func NewMetrics(r prometheus.Registerer) (*Metrics, error) {
 			"Time to load a partition of __consumer_offsets until its groups were served.", prometheus.ExponentialBuckets(0.001, 2, 17)),
 
 		consumerGroups: prometheus.NewGauge(prometheus.GaugeOpts{Name: "raftsman_consumer_protocol_groups", Help: "Groups that this node coordinates and that use the consumer protocol of KIP-848."}),
-		late: counter("raftsman_group_rebalance_timeouts_total", "Members removed from KIP-848 groups because they did not release partitions or rejoin in time."),
+		late:           counter("raftsman_group_rebalance_timeouts_total", "Members removed from KIP-848 groups because they did not release partitions or rejoin in time."),
 		conversions: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "raftsman_group_conversions_total", Help: "Groups that were converted, by their new type: consumer or classic."}, []string{"type"}),
 	}

@@ -19,7 +19,7 @@ import (
 const (
 	ConfigTopic   = int8(kmsg.ConfigResourceTypeTopic)
 	ConfigBroker  = int8(kmsg.ConfigResourceTypeBroker)
-	ConfigGroup = int8(kmsg.ConfigResourceTypeGroupConfig)
+	ConfigGroup   = int8(kmsg.ConfigResourceTypeGroupConfig)
 	configLoggers = int8(kmsg.ConfigResourceTypeBrokerLogger)
 )
 

@@ -70,8 +70,8 @@ var rules = map[kmsg.Key]rule{
 	kmsg.DescribeProducers:            {topic: auth.Read},
 	kmsg.DescribeTransactions:         {transaction: auth.Describe},
 	kmsg.ListTransactions:             {transaction: auth.Describe, cluster: auth.ClusterAction}, // the latter to hold commits
-	kmsg.ConsumerGroupHeartbeat: {group: auth.Read, topic: auth.Describe},
-	kmsg.ConsumerGroupDescribe: {group: auth.Describe, topic: auth.Describe},
+	kmsg.ConsumerGroupHeartbeat:       {group: auth.Read, topic: auth.Describe},
+	kmsg.ConsumerGroupDescribe:        {group: auth.Describe, topic: auth.Describe},
 	kmsg.ListConfigResources:          {cluster: auth.DescribeConfigs},
 	kmsg.DescribeTopicPartitions:      {topic: auth.Describe},
 }

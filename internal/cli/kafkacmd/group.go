@@ -22,7 +22,7 @@ type groupInfo struct {
 	State        string `json:"state"`
 	ProtocolType string `json:"protocol_type"`
 	Coordinator  int32  `json:"coordinator"`
-	GroupType string `json:"group_type"` // classic or consumer
+	GroupType    string `json:"group_type"` // classic or consumer
 }
 
 // listedGroup is a consumer group in a list. Its lag is that of all partitions for

@@ -36,7 +36,7 @@ func benchJoin(group, id string) *kmsg.JoinGroupRequest {
 	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = 45_000, 60_000
 	for _, name := range []string{"range", "cooperative-sticky"} {
 		p := kmsg.NewJoinGroupRequestProtocol()
-		p.Name, p.Metadata = name, subscription("topic-1+topic-2")
+		p.Name, p.Metadata = name, subscriptionOf("topic-1+topic-2")
 		req.Protocols = append(req.Protocols, p)
 	}
 	return req

@@ -60,7 +60,7 @@ type sim struct {
 	log    []Record
 	seen   hash.Hash
 
-	last Stats // of the machine, before it resigned
+	last                 Stats // of the machine, before it resigned
 	upgrades, downgrades uint64
 }
 

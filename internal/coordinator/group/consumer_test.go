@@ -155,7 +155,7 @@ func TestAssignorIsElected(t *testing.T) {
 	r.want(enter("y", names("a b"), assignedBy("range")), "1 [a0 a1 a2 b0 b1 b2]")
 	r.want(enter("x", names("a b")), "2 [] every 500ms")
 	r.want(beat("y", 1), "1 [a2 b2]")
-	r.want(beat("x", 2, assignedBy("uniform")), "3 [] every 500ms")
+	r.want(beat("x", 2, assignedBy("uniform")), "3 every 500ms")
 	r.shows("Reconciling 3 uniform, x@3 [], y@1 [a2 b2]")
 }
 

@@ -17,7 +17,7 @@ func FuzzLoad(f *testing.F) {
 	for i := range 2 {
 		x := kmsg.NewGroupMetadataValueMember()
 		x.MemberID, x.SessionTimeoutMillis = fmt.Sprintf("m%d", i), 10_000
-		x.Subscription, x.Assignment = subscription("T1"), []byte("a")
+		x.Subscription, x.Assignment = subscriptionOf("T1"), []byte("a")
 		group.Members = append(group.Members, x)
 	}
 	offset := kmsg.NewOffsetCommitValue()

@@ -25,13 +25,13 @@ type group struct {
 
 	// consumers is nil in a classic group. A KIP-848 group has no classic members, votes or phases.
 	consumers *consumerGroup
-	out outbox
+	out       outbox
 
 	members map[string]*member
 	order   []*member          // by time of joining: what is done to all members is done in this order
 	static  map[string]*member // by group instance id
 	leader  *member            // nil without members
-	unled bool // it was downgraded, and no member has been told that it leads
+	unled   bool               // it was downgraded, and no member has been told that it leads
 	pending map[string]*timer  // member ids that were given out and have not joined (KIP-394)
 
 	votes    map[string]int // how many members offer a protocol

@@ -19,7 +19,11 @@ func (m *Machine) heartbeat(w waiter, req *kmsg.HeartbeatRequest) {
 	x.resp.Version = w.version
 	x.resp.ErrorCode = code(m.beat(req))
 	x.one[0] = Reply{w.ref, &x.resp}
-	m.fx.Replies = x.one[:]
+	if len(m.fx.Replies) == 0 {
+		m.fx.Replies = x.one[:]
+	} else {
+		m.fx.Replies = append(m.fx.Replies, x.one[0])
+	}
 }
 
 func (m *Machine) beat(req *kmsg.HeartbeatRequest) *kerr.Error {

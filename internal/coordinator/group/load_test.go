@@ -20,7 +20,7 @@ func TestReadGroup(t *testing.T) {
 			x := kmsg.NewGroupMetadataValueMember()
 			x.MemberID, x.InstanceID, x.ClientID, x.ClientHost = id, kmsg.StringPtr("i"+id), "client", "/host"
 			x.SessionTimeoutMillis, x.RebalanceTimeoutMillis = 10_000, 60_000
-			x.Subscription, x.Assignment = subscription("T1+T2"), []byte("assigned "+id)
+			x.Subscription, x.Assignment = subscriptionOf("T1+T2"), []byte("assigned "+id)
 			x.UnknownTags.Set(3, nil)
 			v.Members = append(v.Members, x)
 		}
@@ -51,7 +51,7 @@ func TestReadGroup(t *testing.T) {
 			if version >= 3 {
 				instance = " i" + id
 			}
-			want += fmt.Sprintf(" %s client /host 10s %s %q assigned %s%s", id, rebalance, subscription("T1+T2"), id, instance)
+			want += fmt.Sprintf(" %s client /host 10s %s %q assigned %s%s", id, rebalance, subscriptionOf("T1+T2"), id, instance)
 		}
 		if strings.Join(strings.Fields(got), "") != strings.Join(strings.Fields(want), "") {
 			t.Errorf("version %d:\n got %s\nwant %s", version, got, want)

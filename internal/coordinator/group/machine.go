@@ -67,9 +67,9 @@ type Machine struct {
 	cfg       Config
 	groups    map[string]*group
 	undecided map[int64][]heldOffset // by producer
-	topics *Topics
-	staged map[string]staged // by group, until Loaded
-	maxWrite int
+	topics    *Topics
+	staged    map[string]staged // by group, until Loaded
+	maxWrite  int
 	timers    timers
 	expiry    timer    // the next look at the offsets' ages
 	queue     []*Write // on their way, in order

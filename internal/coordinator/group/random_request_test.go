@@ -65,7 +65,7 @@ func (w *world) join(c *client, id string) kmsg.Request {
 	for _, name := range []string{"range", "sticky", "roundrobin"} {
 		if w.r.IntN(6) > 0 {
 			p := kmsg.NewJoinGroupRequestProtocol()
-			p.Name, p.Metadata = name, subscription([]string{"T0", "T0+T1", "T0", "T0", "!"}[w.r.IntN(5)])
+			p.Name, p.Metadata = name, subscriptionOf([]string{"T0", "T0+T1", "T0", "T0", "!"}[w.r.IntN(5)])
 			req.Protocols = append(req.Protocols, p)
 		}
 	}

@@ -41,7 +41,7 @@ func (s *script) request(kind string, opts map[string]string) kmsg.Request {
 		for p := range strings.SplitSeq(list, ",") {
 			name, topics, _ := strings.Cut(p, ":")
 			one := kmsg.NewJoinGroupRequestProtocol()
-			one.Name, one.Metadata = name, subscription(topics)
+			one.Name, one.Metadata = name, subscriptionOf(topics)
 			req.Protocols = append(req.Protocols, one)
 		}
 		if list == "" {
@@ -170,9 +170,9 @@ func (s *script) offsetRequest(kind string, opts map[string]string, group string
 	return nil
 }
 
-// subscription is a consumer's metadata; topics are joined with +, and a ! makes
+// subscriptionOf is a consumer's metadata; topics are joined with +, and a ! makes
 // garbage of it.
-func subscription(topics string) []byte {
+func subscriptionOf(topics string) []byte {
 	if topics == "!" {
 		return []byte{0, 0, 0x7f, 0xff, 0xff, 0xff, 'x'}
 	}

@@ -3,15 +3,15 @@ package group
 // Stats are what a machine counts. The first three are as it stands; the others
 // only grow.
 type Stats struct {
-	Groups  [len(stateNames)]int // by state
-	Members int
+	Groups         [len(stateNames)]int // by state
+	Members        int
 	ConsumerGroups int // the KIP-848 groups among Groups
 
-	Rebalances     uint64 // that have begun
-	ExpiredMembers uint64 // whose session was over
-	Commits        uint64 // offsets that were stored
-	ExpiredOffsets uint64
-	LateMembers uint64 // of KIP-848 groups, removed at their rebalance timeout
+	Rebalances           uint64 // that have begun
+	ExpiredMembers       uint64 // whose session was over
+	Commits              uint64 // offsets that were stored
+	ExpiredOffsets       uint64
+	LateMembers          uint64 // of KIP-848 groups, removed at their rebalance timeout
 	Upgrades, Downgrades uint64 // conversions to and from KIP-848 groups
 }
 

@@ -60,7 +60,7 @@ type Group struct {
 	Name         string `json:"group"`
 	State        string `json:"state"`
 	ProtocolType string `json:"protocol_type"`
-	GroupType string `json:"group_type"` // classic or consumer; empty if it was not described
+	GroupType    string `json:"group_type"` // classic or consumer; empty if it was not described
 	Coordinator  int32  `json:"coordinator"`
 	Members      *int   `json:"members"`
 	Partitions   *int   `json:"partitions"` // with a committed offset or a member
@@ -137,7 +137,7 @@ type GroupDetails struct {
 	State        string                `json:"state"`
 	ProtocolType string                `json:"protocol_type"`
 	Protocol     string                `json:"protocol"`
-	GroupType string `json:"group_type"`
+	GroupType    string                `json:"group_type"`
 	Coordinator  int32                 `json:"coordinator"`
 	Members      []clientutil.Member   `json:"members"`
 	Offsets      []clientutil.Position `json:"offsets"`

@@ -3,8 +3,8 @@ package dashboard
 import (
 	"context"
 	"encoding/json"
-	"net/http"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 

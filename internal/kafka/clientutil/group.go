@@ -21,8 +21,8 @@ type Member struct {
 	Assigned map[string][]int32 `json:"assigned"`
 
 	// In a KIP-848 group: the protocol that the member speaks, and its target while that differs.
-	Protocol string `json:"protocol,omitempty"`
-	Target map[string][]int32 `json:"target,omitzero"`
+	Protocol string             `json:"protocol,omitempty"`
+	Target   map[string][]int32 `json:"target,omitzero"`
 }
 
 // Position is where a group is in a partition that it reads or has read. What is not known, or

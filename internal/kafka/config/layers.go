@@ -16,7 +16,7 @@ const (
 	DynamicDefaultBroker Source = 3
 	StaticBroker         Source = 4
 	Default              Source = 5
-	DynamicGroup Source = 8
+	DynamicGroup         Source = 8
 )
 
 // Value is what one source says.
