@@ -1,25 +1,30 @@
 #!/usr/bin/env bash
 # Prints a directory with a set of jars from pom.xml. Maven fetches them on first use.
-#   jars.sh            Kafka 4: the broker, the client, the tools, Streams, Connect and MirrorMaker 2
+#   jars.sh            Kafka 4: the broker, the client, the tools and Streams
+#   jars.sh connect    Kafka Connect, its file connectors and MirrorMaker 2
 #   jars.sh client-3   the Java client of Kafka 3
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 set=${1:-kafka}
 if ! grep -qF "<id>$set</id>" "$here/pom.xml"; then
-	echo "jars.sh: pom.xml has no set named $set; use kafka or client-3" >&2
+	echo "jars.sh: pom.xml has no set named $set; use kafka, connect or client-3" >&2
 	exit 2
 fi
-dir=${XDG_CACHE_HOME:-$HOME/.cache}/raftsman/$set-$(cksum <"$here/pom.xml" | cut -d' ' -f1)
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/raftsman
+dir=$cache/$set-$(cksum <"$here/pom.xml" | cut -d' ' -f1)
+if [ ! -d "$dir" ]; then
+	mkdir -p "$cache"
+	exec 9>"$cache/maven.lock" # Maven's repository is not safe for concurrent use
+	flock 9
+fi
 if [ ! -d "$dir" ]; then
 	if ! command -v mvn >/dev/null; then
 		echo "jars.sh: Maven is missing; install it, or run test/system/prepare.sh" >&2
 		exit 1
 	fi
-	mkdir -p "$(dirname "$dir")"
-	part=$(mktemp -d "$dir.XXXXXX")
-	trap 'rm -rf "$part"' EXIT
+	rm -rf "$dir.part"
 	MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC ${MAVEN_OPTS:-}" mvn -q -B -f "$here/pom.xml" -P "$set" \
-		org.apache.maven.plugins:maven-dependency-plugin:2.8:copy-dependencies -DoutputDirectory="$part" >&2
-	[ -d "$dir" ] || mv "$part" "$dir" # another run may have finished first
+		org.apache.maven.plugins:maven-dependency-plugin:2.8:copy-dependencies -DoutputDirectory="$dir.part" >&2
+	mv "$dir.part" "$dir"
 fi
 echo "$dir"
