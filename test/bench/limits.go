@@ -18,9 +18,10 @@ type limit struct {
 }
 
 const (
-	jetStream = "jetstream"
-	always    = "jetstream-always"
-	inMemory  = "kfake"
+	jetStream  = "jetstream"
+	always     = "jetstream-always"
+	inMemory   = "kfake"
+	kafkaFlush = "kafka-flush"
 
 	byLibrdkafka = "raftsman-librdkafka"
 	secured      = "raftsman-secure"
@@ -43,6 +44,9 @@ var limits = []limit{
 
 	{workload: "single:1", figure: "p50_ms", than: always, most: true, bound: 0.55},
 	{workload: "single:1", figure: "p99_ms", than: always, most: true, bound: 1},
+
+	{workload: "transaction:4", figure: "rate", than: kafkaFlush, bound: 1.5},
+	{workload: "transactions:4", figure: "rate", than: kafkaFlush, bound: 1.5},
 
 	{workload: "read-warm:1", figure: "rate", than: jetStream, bound: 2.5},
 	{workload: "read-warm:1", figure: "rate", than: inMemory, bound: 1},

@@ -20,6 +20,7 @@ type env struct {
 	partitions int
 	ledgers    []*ledger // by partition
 	used       usage     // in the spans that count
+	committed  uint64    // records in transactions, which the ledgers do not have
 }
 
 // figures are what a workload found, by name.

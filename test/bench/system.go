@@ -27,7 +27,7 @@ var systems = append([]system{
 	securedRaftsman(secured, 10),
 	securedRaftsman(manyACLs, 10_000),
 	apacheKafka("kafka", 0),
-	apacheKafka("kafka-flush", 0, "log.flush.interval.messages=1"),
+	apacheKafka(kafkaFlush, 0, "log.flush.interval.messages=1"),
 	apacheKafka("kafka-secure", 10),
 	{name: "jetstream", start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
 		return startJetStream(ctx, cfg, ps, "")

@@ -68,6 +68,14 @@ func TestSystems(t *testing.T) {
 	}
 }
 
+func TestTransactions(t *testing.T) {
+	cfg := short(t, "raftsman", "transactions")
+	cfg.warm = 3 * time.Second // for the coordinators' election
+	if r := oneRound(t.Context(), cfg, cfg.chosen[0], cfg.systems[0]); r.Error != "" || r.Verdict.Acked == 0 || r.Verdict.Read != r.Verdict.Acked {
+		t.Errorf("%+v", r)
+	}
+}
+
 // TestLossIsSeen: an acknowledgement of something that is not there fails a round.
 func TestLossIsSeen(t *testing.T) {
 	cfg := short(t, "kfake", "single")

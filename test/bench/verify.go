@@ -16,6 +16,9 @@ const readIdle = 30 * time.Second
 
 // verify reads all partitions and compares them with what was acknowledged.
 func verify(ctx context.Context, e *env) (total verdict, err error) {
+	if e.committed > 0 {
+		return verifyCommitted(ctx, e)
+	}
 	if c, ok := e.client.(wholeReader); ok && e.partitions > manyPartitions {
 		return verifyWhole(ctx, e, c)
 	}

@@ -24,6 +24,8 @@ var workloads = []workload{
 	{name: "pipelined", partitions: 1, run: pipelined, help: "-window messages outstanding, as many as go through"},
 	{name: "single", partitions: 1, run: single, help: "one message at a time"},
 	{name: "connections", partitions: 1, run: connections, help: "-connections producers, each with one message at a time"},
+	{name: "transaction", partitions: 4, run: transacting(1), help: "commits of one producer, each with ten records; for raftsman and Kafka"},
+	{name: "transactions", partitions: 4, run: transacting(32), help: "the same with 32 producers"},
 	{name: "read-warm", partitions: 1, run: readWarm, help: "catch-up reads of -read-bytes from the page cache"},
 	{name: "read-cold", partitions: 1, run: readCold, onDisk: true, root: true, help: "the same, with the page cache dropped before each; needs root"},
 	{name: "tail", partitions: 1000, run: tailing, help: "-consumers at the end of the partitions, -rate messages a second"},
