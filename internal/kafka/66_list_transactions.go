@@ -27,9 +27,12 @@ const maxIDPattern = 4 << 10
 func (s *Server) listTransactions(ctx context.Context, x *exchange, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
 	resp := kmsg.NewPtrListTransactionsResponse()
 	var err error
-	if hold, ok := txn.HoldOf(req); ok {
+	switch hold, holds := txn.HoldOf(req); {
+	case s.opts.Transactions == nil:
+		err = x.hasTransactions()
+	case holds:
 		err = s.holdCommits(ctx, x, hold, resp)
-	} else {
+	default:
 		err = s.listMatching(ctx, x, req, resp)
 	}
 	resp.ErrorCode = x.txnFailed("", err)

@@ -277,5 +277,5 @@ func (p *memPartition) Producers() ([]ProducerInfo, error) {
 	if _, leading := p.Offsets(); !leading {
 		return nil, kerr.NotLeaderForPartition
 	}
-	return []ProducerInfo{{ID: 9, Epoch: 2, LastSequence: 41, LastTime: 1_700_000_000_000}}, nil
+	return []ProducerInfo{{ID: 9, Epoch: 2, LastSequence: 41, LastTime: 1_700_000_000_000, CoordinatorEpoch: -1, OpenAt: -1}}, nil
 }

@@ -128,7 +128,7 @@ func TestManifestVersions(t *testing.T) {
 	}
 	for name, text := range map[string]string{
 		"refilled by nobody":   `{"version":3,"log":{"start":0,"next":5},"segment_bytes":100,"refill":-1}`,
-		"version 5":            `{"version":5,"log":{"start":0,"next":5},"segment_bytes":100}`,
+		"version 6":            `{"version":6,"log":{"start":0,"next":5},"segment_bytes":100}`,
 		"carried out before":   `{"version":2,"log":{"start":0,"next":5,"compacted":{"seq":2}},"compactions":[{"seq":2,"segment_bytes":9}],"compact_seq":2,"segment_bytes":100}`,
 		"not decided yet":      `{"version":2,"log":{"start":0,"next":5},"compactions":[{"seq":2,"segment_bytes":9}],"compact_seq":1,"segment_bytes":100}`,
 		"in another order":     `{"version":2,"log":{"start":0,"next":5},"compactions":[{"seq":2,"segment_bytes":9},{"seq":1,"segment_bytes":9}],"compact_seq":2,"segment_bytes":100}`,
