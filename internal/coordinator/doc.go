@@ -22,7 +22,7 @@
 //
 // # Safety
 //
-// Batches are appended in the coordinator's term only (Partition.AppendIn): one
+// Batches are appended in the coordinator's term only (partition.Write.Term): one
 // that is late, because leadership was lost and regained, is void, so that an old
 // state never writes over a newer one. A batch whose fate is unknown ends the
 // machine: everything is answered with NOT_COORDINATOR, and if the replica still
@@ -32,6 +32,13 @@
 // majority has confirmed the term after the request came: a leader that was
 // deposed and does not know it can't tell offsets of the past. One confirmation
 // serves all reads that wait.
+//
+// # Transactions
+//
+// Offsets of a transaction are a transactional batch, and stay pending in the machine until
+// their marker is committed. Markers pass through the same goroutine (Mark), so that no fetch
+// after a marker's acknowledgement sees the old offsets. [Scan] leaves out aborted batches.
+// internal/transactions shares [Log], [Scan] and [Topic].
 //
 // # Sessions
 //
