@@ -67,8 +67,9 @@ func (c *client) admin() *kadm.Client {
 	return adm
 }
 
-// create makes a topic. One that exists already was made by an earlier try.
-func (r *run) create(ctx context.Context, c *client, topic string, partitions int32) error {
+// create makes a topic. One that exists already was made by an earlier try. settings are pairs of
+// a configuration's name and value.
+func (r *run) create(ctx context.Context, c *client, topic string, partitions int32, settings ...string) error {
 	id := r.hist.Begin(history.Event{Op: history.Create, Client: c.name, Topic: topic})
 	adm := kadm.NewClient(c.kafka())
 	adm.SetTimeoutMillis(int32(2 * requestTimeout.Milliseconds()))
@@ -76,6 +77,9 @@ func (r *run) create(ctx context.Context, c *client, topic string, partitions in
 	defer cancel()
 	forever := "-1" // what is removed was asked for
 	configs := map[string]*string{"retention.ms": &forever, "retention.bytes": &forever}
+	for pair := range slices.Chunk(settings, 2) {
+		configs[pair[0]] = &pair[1]
+	}
 	_, err := adm.CreateTopic(create, partitions, int16(min(3, r.target.size())), configs, topic)
 	is := history.OK
 	if err != nil {
@@ -91,7 +95,11 @@ func (c *client) deleteRecords(ctx context.Context, p partition, rnd *rand.Rand)
 	if err != nil || high-start < 2 {
 		return
 	}
-	to := start + rnd.Int64N((high-start)/2+1)
+	c.truncate(ctx, p, start+rnd.Int64N((high-start)/2+1))
+}
+
+// truncate deletes the records below an offset.
+func (c *client) truncate(ctx context.Context, p partition, to int64) {
 	id := c.hist.Begin(history.Event{Op: history.Truncate, Client: c.name, Topic: p.topic, Partition: p.index, Offset: to})
 	var offsets kadm.Offsets
 	offsets.AddOffset(p.topic, p.index, to, -1)
@@ -155,8 +163,11 @@ func (r *run) ask(ctx context.Context, op httpapi.OpRequest) error {
 	return r.call(ctx, http.MethodPost, "/ops", op, new(httpapi.Operation))
 }
 
-// offsetsTopic has what groups commit.
-const offsetsTopic = "__consumer_offsets"
+// The coordinators' topics.
+const (
+	offsetsTopic = "__consumer_offsets"
+	stateTopic   = "__transaction_state"
+)
 
 // placed are the partitions of the run's topics, as a node sees them.
 func (r *run) placed(ctx context.Context) ([]health.Partition, error) {
@@ -165,7 +176,7 @@ func (r *run) placed(ctx context.Context) ([]health.Partition, error) {
 		return nil, err
 	}
 	for _, p := range all {
-		if strings.HasPrefix(p.Topic, r.topic) || p.Topic == offsetsTopic {
+		if strings.HasPrefix(p.Topic, r.topic) || p.Topic == offsetsTopic || p.Topic == stateTopic && r.has.transactions {
 			ours = append(ours, p)
 		}
 	}
@@ -215,6 +226,9 @@ func (r *run) compare(ctx context.Context, repair bool) (found []node.Difference
 	topics := []string{r.topic}
 	if slices.ContainsFunc(placed, func(p health.Partition) bool { return p.Topic == offsetsTopic }) { // it's made for the first group
 		topics = append(topics, offsetsTopic)
+	}
+	if r.has.transactions {
+		topics = append(topics, stateTopic, r.inputTopic(), r.output().topic, r.compacted().topic)
 	}
 	body, err := json.Marshal(node.VerifyOptions{Topics: topics, Repair: repair})
 	if err != nil {

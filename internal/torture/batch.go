@@ -34,23 +34,37 @@ func recordOf(v []byte) history.Record {
 
 // session is what an idempotent producer says of itself; the zero one is none's.
 type session struct {
-	id    int64
-	epoch int16
+	id            int64
+	epoch         int16
+	transactional bool
 }
 
 // batch encodes records for a produce request.
 func batch(s *session, sequence int32, millis int64, records ...history.Record) []byte {
+	return keyedBatch(s, sequence, millis, 0, records)
+}
+
+const transactionalBatch = 0x10 // in a batch's attributes
+
+// keyedBatch numbers the records' keys from key on. With 0 they have none.
+func keyedBatch(s *session, sequence int32, millis, key int64, records []history.Record) []byte {
 	b := kmsg.NewRecordBatch()
 	b.PartitionLeaderEpoch, b.Magic = -1, 2
 	b.ProducerID, b.ProducerEpoch, b.FirstSequence = -1, -1, -1
 	if s != nil {
 		b.ProducerID, b.ProducerEpoch, b.FirstSequence = s.id, s.epoch, sequence
+		if s.transactional {
+			b.Attributes = transactionalBatch
+		}
 	}
 	b.FirstTimestamp, b.MaxTimestamp = millis, millis
 	b.NumRecords, b.LastOffsetDelta = int32(len(records)), int32(len(records)-1)
 	for i, r := range records {
 		rec := kmsg.NewRecord()
 		rec.OffsetDelta, rec.Value = int32(i), value(r)
+		if key > 0 {
+			rec.Key = fmt.Append(nil, key+int64(i))
+		}
 		body := rec.AppendTo(nil) // with a length of 0, which takes one byte
 		rec.Length = int32(len(body) - 1)
 		b.Records = rec.AppendTo(b.Records)

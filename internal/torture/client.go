@@ -42,6 +42,7 @@ type client struct {
 	hist    *history.Writer
 	run     *run
 	conns   *kgo.Client // see kafka
+	opts    []kgo.Opt   // of conns
 	login   *login      // of conns
 	leaders map[partition]leadership
 	racks   map[int32]string
@@ -55,16 +56,17 @@ func (r *run) options(name string) []kgo.Opt {
 		kgo.SeedBrokers(r.target.brokers()...), kgo.ClientID("raftsman-torture-" + name), kgo.MaxVersions(kversion.V3_0_0()),
 		kgo.RequestTimeoutOverhead(requestTimeout), kgo.RetryTimeout(requestTimeout),
 		kgo.MetadataMinAge(100 * time.Millisecond), kgo.MetadataMaxAge(r.stretch(5 * time.Second)),
-		kgo.RetryBackoffFn(func(int) time.Duration { return pause }),
+		kgo.RetryBackoffFn(func(int) time.Duration { return pause }), kgo.DisableClientMetrics(),
 	}
 }
 
-func (r *run) client(name string) (*client, error) {
-	k, l, err := r.newClient(r.options(name)...)
+func (r *run) client(name string, opts ...kgo.Opt) (*client, error) {
+	opts = append(r.options(name), opts...)
+	k, l, err := r.newClient(opts...)
 	if err != nil {
 		return nil, err
 	}
-	return &client{name: name, hist: r.hist, run: r, conns: k, login: l, leaders: make(map[partition]leadership), racks: make(map[int32]string), appendTimeout: requestTimeout}, nil
+	return &client{name: name, hist: r.hist, run: r, conns: k, opts: opts, login: l, leaders: make(map[partition]leadership), racks: make(map[int32]string), appendTimeout: requestTimeout}, nil
 }
 
 // kafka returns the Kafka client, which is a new one when the run has a new login.
@@ -72,7 +74,7 @@ func (c *client) kafka() *kgo.Client {
 	if c.run.current(c.login) {
 		return c.conns
 	}
-	if k, l, err := c.run.newClient(c.run.options(c.name)...); err == nil { // else moveClients reports that one is left
+	if k, l, err := c.run.newClient(c.opts...); err == nil { // else moveClients reports that one is left
 		c.conns.Close()
 		c.conns, c.login = k, l
 	}
@@ -133,12 +135,17 @@ var refused = map[int16]bool{
 
 // append sends a batch to its partition's leader and says what became of it.
 func (c *client) append(ctx context.Context, p partition, acks int16, records []byte) (offset int64, is history.Outcome, err error) {
+	return c.appendIn(ctx, nil, p, acks, records)
+}
+
+// appendIn is append with a transactional id, which may be nil.
+func (c *client) appendIn(ctx context.Context, txnID *string, p partition, acks int16, records []byte) (offset int64, is history.Outcome, err error) {
 	l, err := c.leader(ctx, p)
 	if err != nil {
 		return 0, history.Failed, err
 	}
 	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = acks, int32(c.appendTimeout.Milliseconds())
+	req.TransactionID, req.Acks, req.TimeoutMillis = txnID, acks, int32(c.appendTimeout.Milliseconds())
 	topic, part := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
 	topic.Topic, part.Partition, part.Records = p.topic, p.index, records
 	topic.Partitions = append(topic.Partitions, part)

@@ -4,143 +4,17 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"strings"
-	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/torture/history"
 )
 
-// The group of all members, and the committer's.
-const (
-	memberGroup    = "torture-members"
-	committerGroup = "torture-committer"
-)
+// committerGroup has no members.
+const committerGroup = "torture-committer"
 
-// member consumes as a member of a group, and leaves and joins again now and then.
-func (r *run) member(ctx context.Context, name string, rnd *rand.Rand) error {
-	for life := 0; ctx.Err() == nil; life++ {
-		if err := r.life(ctx, name, 30+rnd.IntN(100)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// places are the next offsets of a member's partitions.
-type places struct {
-	mu   sync.Mutex
-	next map[partition]int64
-}
-
-func (pl *places) drop(_ context.Context, _ *kgo.Client, gone map[string][]int32) {
-	pl.mu.Lock()
-	defer pl.mu.Unlock()
-	for topic, list := range gone {
-		for _, i := range list {
-			delete(pl.next, partition{topic, i})
-		}
-	}
-}
-
-// life is from a member's joining to its leaving.
-func (r *run) life(ctx context.Context, name string, polls int) error {
-	pl := &places{next: make(map[partition]int64)}
-	k, l, err := r.newClient(append(r.options(name),
-		kgo.ConsumerGroup(memberGroup), kgo.ConsumeTopics(r.topic), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(min(r.stretch(fetchWait), longestWait)), kgo.FetchMaxPartitionBytes(16<<10),
-		kgo.SessionTimeout(6*time.Second), kgo.HeartbeatInterval(min(r.stretch(500*time.Millisecond), 2*time.Second)), kgo.RebalanceTimeout(10*time.Second),
-		kgo.OnPartitionsRevoked(pl.drop), kgo.OnPartitionsLost(pl.drop))...)
-	if err != nil {
-		return err
-	}
-	defer k.CloseAllowingRebalance()
-	for ; polls > 0 && r.current(l); polls-- {
-		poll, cancel := context.WithTimeout(ctx, r.stretch(time.Second))
-		fetches := k.PollRecords(poll, 500)
-		cancel()
-		if ctx.Err() != nil {
-			return nil
-		}
-		offsets := make(map[string]map[int32]kgo.EpochOffset)
-		fetches.EachPartition(func(f kgo.FetchTopicPartition) {
-			if len(f.Records) == 0 {
-				return
-			}
-			p := partition{f.Topic, f.Partition}
-			next := r.consumed(pl, name, p, f.Records)
-			if offsets[p.topic] == nil {
-				offsets[p.topic] = make(map[int32]kgo.EpochOffset)
-			}
-			offsets[p.topic][p.index] = kgo.EpochOffset{Epoch: -1, Offset: next}
-		})
-		fetches.EachError(func(topic string, i int32, err error) {
-			if strings.HasPrefix(err.Error(), "encoded ") { // a checksum or a length is wrong
-				r.gotDamage(pl, name, partition{topic, i}, err)
-			}
-		})
-		if len(offsets) > 0 {
-			r.commit(ctx, k, name, offsets)
-		}
-		k.AllowRebalance()
-	}
-	return nil
-}
-
-// consumed notes what a member was given, and where it is then.
-func (r *run) consumed(pl *places, name string, p partition, records []*kgo.Record) (next int64) {
-	pl.mu.Lock()
-	defer pl.mu.Unlock()
-	from, on := pl.next[p]
-	if !on {
-		from = history.FromCommitted
-	}
-	got := runs(records)
-	id := r.hist.Begin(history.Event{Op: history.Read, Client: name, Via: history.Group, Group: memberGroup, Topic: p.topic, Partition: p.index, Offset: from})
-	r.hist.End(id, history.Event{Is: history.OK, Runs: got})
-	pl.next[p] = after(got, 0)
-	return pl.next[p]
-}
-
-// gotDamage notes damaged bytes. The client asks for them again: the member stays where it is.
-func (r *run) gotDamage(pl *places, name string, p partition, err error) {
-	pl.mu.Lock()
-	defer pl.mu.Unlock()
-	at := pl.next[p]
-	id := r.hist.Begin(history.Event{Op: history.Read, Client: name, Via: history.Group, Group: memberGroup, Topic: p.topic, Partition: p.index, Offset: at})
-	r.hist.End(id, history.Event{Is: history.OK, Runs: []history.Run{damaged(at, err)}})
-}
-
-func (r *run) commit(ctx context.Context, k *kgo.Client, name string, offsets map[string]map[int32]kgo.EpochOffset) {
-	ids := make(map[partition]int64)
-	for topic, list := range offsets {
-		for i, o := range list {
-			ids[partition{topic, i}] = r.hist.Begin(history.Event{Op: history.Commit, Client: name, Group: memberGroup, Topic: topic, Partition: i, Offset: o.Offset})
-		}
-	}
-	commit, cancel := context.WithTimeout(ctx, 2*requestTimeout)
-	defer cancel()
-	k.CommitOffsetsSync(commit, offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
-		if err == nil && resp != nil {
-			for _, t := range resp.Topics {
-				for _, p := range t.Partitions {
-					at := partition{t.Topic, p.Partition}
-					if id, ok := ids[at]; ok && p.ErrorCode == 0 {
-						r.hist.End(id, history.Event{Is: history.OK})
-						delete(ids, at)
-					}
-				}
-			}
-		}
-		for _, id := range ids { // an earlier try of the same request may have been taken
-			r.hist.End(id, history.Event{Is: history.Unknown, Text: text(err)})
-		}
-	})
-}
+var errNothing = errors.New("an answer about nothing")
 
 // committer commits offsets of a group of its own without being a member, higher ones
 // and now and then a reset, each request once, and reads them and the members' back.
@@ -194,9 +68,19 @@ func (r *run) committer(ctx context.Context, name string, rnd *rand.Rand) error 
 	return nil
 }
 
+// Kinds of coordinators.
+const (
+	groupCoordinator = 0
+	txnCoordinator   = 1
+)
+
 func (c *client) coordinator(ctx context.Context, group string) (int32, error) {
+	return c.findCoordinator(ctx, groupCoordinator, group)
+}
+
+func (c *client) findCoordinator(ctx context.Context, kind int8, key string) (int32, error) {
 	req := kmsg.NewPtrFindCoordinatorRequest()
-	req.CoordinatorKey, req.CoordinatorKeys = group, []string{group}
+	req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = kind, key, []string{key}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	resp, err := req.RequestWith(ctx, c.kafka())
@@ -225,7 +109,7 @@ func (c *client) commitOnce(ctx context.Context, node int32, e history.Event) er
 			return kerr.ErrorForCode(p.ErrorCode)
 		}
 	}
-	return errors.New("an answer about nothing")
+	return errNothing
 }
 
 // committed asks whoever coordinates a group now for its offset of a partition.
@@ -246,34 +130,43 @@ func (c *client) committed(ctx context.Context, group string, p partition) error
 }
 
 func (c *client) committedOnce(ctx context.Context, node int32, e history.Event) (int64, error) {
-	req := kmsg.NewPtrOffsetFetchRequest()
-	req.Group = e.Group // up to version 7
-	req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: e.Topic, Partitions: []int32{e.Partition}}}
-	group := kmsg.NewOffsetFetchRequestGroup()
-	group.Group, group.Topics = e.Group, []kmsg.OffsetFetchRequestGroupTopic{{Topic: e.Topic, Partitions: []int32{e.Partition}}}
-	req.Groups = append(req.Groups, group)
-	answer, err := c.ask(ctx, node, req)
+	answer, err := c.ask(ctx, node, offsetFetch(e.Group, partition{e.Topic, e.Partition}, false))
 	if err != nil {
 		return 0, err
 	}
-	resp := answer.(*kmsg.OffsetFetchResponse)
+	offset, _, err := fetchedOffset(answer.(*kmsg.OffsetFetchResponse))
+	return offset, err
+}
+
+func offsetFetch(name string, p partition, stable bool) *kmsg.OffsetFetchRequest {
+	req := kmsg.NewPtrOffsetFetchRequest()
+	req.Group, req.RequireStable = name, stable // the name is here up to version 7
+	req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: p.topic, Partitions: []int32{p.index}}}
+	group := kmsg.NewOffsetFetchRequestGroup()
+	group.Group, group.Topics = name, []kmsg.OffsetFetchRequestGroupTopic{{Topic: p.topic, Partitions: []int32{p.index}}}
+	req.Groups = append(req.Groups, group)
+	return req
+}
+
+// fetchedOffset returns the one offset of a response.
+func fetchedOffset(resp *kmsg.OffsetFetchResponse) (offset int64, metadata *string, err error) {
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	for _, g := range resp.Groups {
 		if err := kerr.ErrorForCode(g.ErrorCode); err != nil {
-			return 0, err
+			return 0, nil, err
 		}
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
-				return p.Offset, kerr.ErrorForCode(p.ErrorCode)
+				return p.Offset, p.Metadata, kerr.ErrorForCode(p.ErrorCode)
 			}
 		}
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			return p.Offset, kerr.ErrorForCode(p.ErrorCode)
+			return p.Offset, p.Metadata, kerr.ErrorForCode(p.ErrorCode)
 		}
 	}
-	return 0, errors.New("an answer about nothing")
+	return 0, nil, errNothing
 }

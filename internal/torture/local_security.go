@@ -26,7 +26,7 @@ const (
 )
 
 const (
-	// loadUser is no superuser. It has ACLs for the topics and groups that begin with loadPrefix.
+	// loadUser is no superuser. It has ACLs for the topics, groups and transactional ids that begin with loadPrefix.
 	loadUser   = "torture"
 	loadPrefix = "torture-"
 
@@ -97,6 +97,7 @@ func (l *local) createUser(ctx context.Context) error {
 		{"user", "create", loadUser, "--client-dir", l.clientDir(loadUser)},
 		slices.Concat(allow, []string{"--topic", loadPrefix, "--operation", "read,write,create,delete"}),
 		slices.Concat(allow, []string{"--group", loadPrefix, "--operation", "read"}),
+		slices.Concat(allow, []string{"--transactional-id", loadPrefix, "--operation", "write"}),
 	} {
 		if _, err := l.command(ctx, args...); err != nil {
 			return err

@@ -138,7 +138,7 @@ func (c *client) initSession(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &session{resp.ProducerID, resp.ProducerEpoch}, nil
+	return &session{id: resp.ProducerID, epoch: resp.ProducerEpoch}, nil
 }
 
 // franz is franz-go's idempotent producer, with several requests in flight.

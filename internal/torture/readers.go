@@ -15,9 +15,10 @@ import (
 
 // fetched is what a replica answered.
 type fetched struct {
-	runs        []history.Run
-	start, high int64
-	out         bool
+	runs         []history.Run
+	start, high  int64
+	next, stable int64 // where to go on, and the last stable offset
+	out          bool
 }
 
 // How long a fetch waits for records: usually, and in a stretched run.
@@ -27,9 +28,18 @@ const (
 )
 
 // fetch reads a partition from an offset, from its leader or another replica.
-func (c *client) fetch(ctx context.Context, p partition, l leadership, node int32, offset int64, bytes int32) (got fetched, err error) {
+func (c *client) fetch(ctx context.Context, p partition, l leadership, node int32, offset int64, bytes int32) (fetched, error) {
+	return c.fetchIsolated(ctx, p, l, node, offset, bytes, false)
+}
+
+// fetchIsolated is fetch with read_committed on request, which does not wait for records.
+func (c *client) fetchIsolated(ctx context.Context, p partition, l leadership, node int32, offset int64, bytes int32, committed bool) (got fetched, err error) {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.SessionEpoch, req.MinBytes, req.MaxBytes, req.MaxWaitMillis, req.Rack = -1, -1, 1, bytes, int32(fetchWait.Milliseconds()), c.racks[node]
+	isolation := kgo.ReadUncommitted()
+	if committed {
+		isolation, req.IsolationLevel, req.MaxWaitMillis = kgo.ReadCommitted(), 1, 0
+	}
 	topic, part := kmsg.NewFetchRequestTopic(), kmsg.NewFetchRequestTopicPartition()
 	part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch = p.index, offset, bytes, l.epoch
 	topic.Topic, topic.Partitions = p.topic, append(topic.Partitions, part)
@@ -52,14 +62,14 @@ func (c *client) fetch(ctx context.Context, p partition, l leadership, node int3
 	if err := kerr.ErrorForCode(raw.ErrorCode); err != nil {
 		return got, err
 	}
-	return received(p, offset, &raw), nil
+	return received(p, offset, isolation, &raw), nil
 }
 
 // received reads what a replica has sent. Damaged bytes are a record that nobody has
 // written, behind the good ones.
-func received(p partition, offset int64, raw *kmsg.FetchResponseTopicPartition) fetched {
-	batches, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, Topic: p.topic, Partition: p.index}, raw, kgo.DefaultDecompressor(), nil)
-	got := fetched{runs: runs(batches.Records), start: raw.LogStartOffset, high: raw.HighWatermark}
+func received(p partition, offset int64, isolation kgo.IsolationLevel, raw *kmsg.FetchResponseTopicPartition) fetched {
+	batches, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, Topic: p.topic, Partition: p.index, IsolationLevel: isolation}, raw, kgo.DefaultDecompressor(), nil)
+	got := fetched{runs: runs(batches.Records), start: raw.LogStartOffset, high: raw.HighWatermark, next: next, stable: raw.LastStableOffset}
 	if batches.Err != nil {
 		got.runs = append(got.runs, damaged(after(got.runs, offset), batches.Err))
 	}

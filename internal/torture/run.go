@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,6 +76,8 @@ type run struct {
 	began        time.Time
 	grace        context.Context // in which what was sent may end
 	probes       int             // so far; belongs to the nemesis
+	has          features        // set before the clients start
+	keyed        atomic.Int64    // writes to the compacted topic
 
 	mu      sync.Mutex
 	checker *check.Checker
@@ -138,7 +141,11 @@ func (r *run) saw(e history.Event) {
 	case history.Produce:
 		r.now.Records++
 		delete(r.idle, op.Client)
-	case history.Read:
+	case history.Transact:
+		delete(r.idle, cmp.Or(op.Group, op.Client))
+	case history.Write:
+		r.now.Records += op.Count
+	case history.Read, history.ReadCommitted:
 		if len(e.Runs) > 0 {
 			delete(r.idle, op.Client)
 		}
@@ -169,8 +176,11 @@ func (r *run) all(ctx context.Context, faults []fault) error {
 	}
 	defer main.close()
 	r.phase("start")
-	if err := r.until(ctx, 30*time.Second, func() error { return r.create(ctx, main, r.topic, int32(r.partitions)) }); err != nil {
+	if err := r.until(ctx, startTime, func() error { return r.create(ctx, main, r.topic, int32(r.partitions)) }); err != nil {
 		return fmt.Errorf("create topic %s: %w", r.topic, err)
+	}
+	if err := r.prepareFeatures(ctx, main); err != nil {
+		return err
 	}
 
 	working, stop := context.WithCancel(ctx)
@@ -211,12 +221,20 @@ func (r *run) all(ctx context.Context, faults []fault) error {
 	if err := errors.Join(r.finals(ctx), r.lastCommits(ctx)); err != nil {
 		return err
 	}
+	if r.has.transactions {
+		if err := r.finalTransactions(ctx); err != nil {
+			return err
+		}
+	}
 	r.phase("comparison")
 	if len(r.target.http()) == 0 {
 		return nil
 	}
 	return r.verify(ctx)
 }
+
+// startTime is how long each step before the load may take.
+const startTime = 30 * time.Second
 
 // graceTime is how long after the recovery what was sent may take to end.
 const graceTime = 30 * time.Second
@@ -245,6 +263,14 @@ func (r *run) expect() {
 	r.idle = map[string]bool{"reader-more": true, memberGroup: true, committerGroup: true}
 	if r.applications {
 		r.idle["app-producer"], r.idle[applicationGroup] = true, true
+	}
+	if r.has.transactions {
+		for _, name := range []string{"txn-v1", "txn-v2", "txn-franz", "txn-reader", transformGroup} {
+			r.idle[name] = true
+		}
+	}
+	if r.has.newGroups {
+		r.idle[mixedGroup] = true
 	}
 	for i := range producersEach {
 		for _, kind := range []string{"plain", "stubborn", "franz", "reader"} {
@@ -328,7 +354,7 @@ func (r *run) work(ctx context.Context) (wait func() error) {
 		start(fmt.Sprint("stubborn", i), r.stubborn)
 		start(fmt.Sprint("franz", i), r.franz)
 		start(fmt.Sprint("reader", i), r.reader)
-		start(fmt.Sprint("member", i), r.member)
+		start(fmt.Sprint("member", i), r.member(memberGroup))
 	}
 	start("reader-more", r.reader)
 	start("committer", r.committer)
@@ -337,6 +363,17 @@ func (r *run) work(ctx context.Context) (wait func() error) {
 		start("app-producer", r.appProducer)
 		start("app-consumer", r.appConsumer)
 		start("app-monitor", r.appMonitor)
+	}
+	if r.has.transactions {
+		start("txn-v1", r.transact(false))
+		start("txn-v2", r.transact(true))
+		start("txn-franz", r.franzTransact)
+		start("txn-reader", r.committedReader)
+		start("transformer-v1", r.transform(false))
+		start("transformer-v2", r.transform(true))
+	}
+	for i := 0; r.has.newGroups && i < mixedMembers; i++ {
+		start(fmt.Sprint("mixed", i), r.member(mixedGroup))
 	}
 	return func() error {
 		wg.Wait()
@@ -351,8 +388,11 @@ const producersEach = 2
 
 // pace waits for the next turn of one client; false: it is over.
 func (r *run) pace(ctx context.Context, rnd *rand.Rand) bool {
-	mean := r.stretch(time.Second * 3 * producersEach / time.Duration(r.Rate))
-	return wait(ctx, time.Duration(rnd.Int64N(int64(2*mean))))
+	return wait(ctx, time.Duration(rnd.Int64N(int64(2*r.meanPause()))))
+}
+
+func (r *run) meanPause() time.Duration {
+	return r.stretch(time.Second * 3 * producersEach / time.Duration(r.Rate))
 }
 
 // stretch is how long a pause is in this run.
@@ -444,7 +484,11 @@ func (r *run) lastCommits(ctx context.Context) error {
 		return err
 	}
 	defer c.close()
-	for _, group := range []string{memberGroup, committerGroup} {
+	groups := []string{memberGroup, committerGroup}
+	if r.has.newGroups {
+		groups = append(groups, mixedGroup)
+	}
+	for _, group := range groups {
 		i := 0
 		err := r.until(ctx, r.Recovery, func() error {
 			for ; i < r.partitions; i++ {

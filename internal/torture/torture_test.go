@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/torture/check"
@@ -42,7 +43,8 @@ func TestTortureInProcess(t *testing.T) {
 	for _, v := range report.Violations {
 		t.Errorf("%s at %s/%d, offset %d: %s", v.Kind, v.Topic, v.Partition, v.Offset, v.Text)
 	}
-	for _, kind := range []string{"produce ok", "produce failed", "read ok", "commit ok", "committed ok", "bounds ok", "recover ok", "verify ok"} {
+	for _, kind := range []string{"produce ok", "produce failed", "read ok", "commit ok", "committed ok", "bounds ok", "recover ok", "verify ok",
+		"transaction ok", "transaction failed", "write-offset ok", "read-committed ok", "stable-offset ok", "own ok"} {
 		if report.Operations[kind] == 0 {
 			t.Errorf("no %q among %v", kind, report.Operations)
 		}
@@ -119,7 +121,7 @@ func TestDamagedBytes(t *testing.T) {
 			next[len(next)-3] ^= 1
 		}
 		p := partition{"t", 0}
-		got := received(p, 0, &kmsg.FetchResponseTopicPartition{HighWatermark: 2, RecordBatches: append(sent, next...)})
+		got := received(p, 0, kgo.ReadUncommitted(), &kmsg.FetchResponseTopicPartition{HighWatermark: 2, RecordBatches: append(sent, next...)})
 		c := check.New()
 		for i := range int64(2) {
 			c.Add(history.Event{ID: i, Op: history.Produce, Client: "a", N: i, Topic: p.topic})

@@ -58,11 +58,13 @@ func NewTorture() *cobra.Command {
 		Short: "Put a cluster under load and faults, and check what its clients saw",
 		Long: `Runs clients that produce, fetch, commit and administer while it injects faults. It
 records every operation in a history and checks that history against the guarantees.
+The clients also use transactions and both group protocols if the cluster has them.
 
 Without --brokers it starts an etcd and --nodes nodes in this process. With --processes
 each node is a process, which it also kills and pauses. With --brokers it uses a running
-cluster: it moves leaders and replicas of its own topics and of __consumer_offsets, and
-runs --nemesis-command for other faults. Its topics, torture-..., remain afterwards.
+cluster: it moves leaders and replicas of its own topics, __consumer_offsets and
+__transaction_state, and runs --nemesis-command for other faults. Its topics,
+torture-..., remain afterwards.
 
 With --secure the processes require TLS, logins and ACLs from the start. With
 --secure-while-running they begin without, and under the load they are secured in two
@@ -290,6 +292,9 @@ func (v verdict) table(w io.Writer) {
 	output.Cells(w, "observed", v.Observed)
 	output.Cells(w, "partitions", v.Partitions)
 	output.Cells(w, "former leaders' answers", v.Former)
+	if v.LateAnomalies > 0 {
+		output.Cells(w, "late-request anomalies", fmt.Sprintf("%d (no violations: transaction protocol 1, KAFKA-17754)", v.LateAnomalies))
+	}
 	if r := v.Requests; r != nil {
 		output.Cells(w, "requests with retries", r.Made)
 		output.Cells(w, "failed requests", r.Failed)

@@ -36,6 +36,9 @@ type Report struct {
 	Requests   *Requests      `json:"requests,omitempty"`     // nil: the history has no history.Request
 	Violations []Violation    `json:"violations"`
 	NotListed  int            `json:"violations_not_listed,omitempty"`
+	// LateAnomalies counts the transactions that a delayed request tore or exposed. Version 1 of the
+	// transaction protocol cannot prevent that (KAFKA-17754), so they are no violations.
+	LateAnomalies int `json:"late_request_anomalies,omitempty"`
 }
 
 // Valid says that there is no violation.
@@ -52,13 +55,19 @@ type Checker struct {
 	dropped map[string]bool // topics whose deletion has begun
 	groups  map[groupKey]*committed
 	open    map[int64]*pending
-	watches map[string]*watch // by client
-	faulted bool              // a fault has begun
+	watches map[string]*watch    // by client
+	faulted bool                 // a fault has begun
+	tenures map[string][]*tenure // by group
+	txns    transactions
 }
 
 type key struct {
 	topic     string
 	partition int32
+}
+
+func (k key) compare(other key) int {
+	return cmp.Or(cmp.Compare(k.topic, other.topic), cmp.Compare(k.partition, other.partition))
 }
 
 // pending is an operation that has begun, with what was known then.
@@ -69,6 +78,8 @@ type pending struct {
 	toldStart  int64 // log start, by leaders up to the operation's term
 	event      int64 // its number
 	commit     *commitment
+	txn        *transaction
+	offer      *offer // the group's newest committed one, then
 }
 
 // New makes one for a new history.
@@ -77,6 +88,7 @@ func New() *Checker {
 		report:  Report{Operations: make(map[string]int), Violations: []Violation{}},
 		clients: make(map[string]*client), parts: make(map[key]*part), dropped: make(map[string]bool),
 		groups: make(map[groupKey]*committed), open: make(map[int64]*pending), watches: make(map[string]*watch),
+		tenures: make(map[string][]*tenure), txns: newTransactions(),
 	}
 }
 
@@ -134,17 +146,21 @@ func (c *Checker) begin(e history.Event) {
 			c.watches[e.Client] = &watch{op, e.T}
 		case history.Drop:
 			c.dropped[e.Topic] = true
+		case history.Own:
+			c.beginOwn(op)
 		}
 	}
 	if e.Op == history.Commit || e.Op == history.Committed {
 		c.beginGroup(op)
 	}
 	c.beginRequests(op)
+	c.beginTransactional(op)
 	c.open[e.ID] = op
 }
 
 func (c *Checker) end(op *pending, e history.Event) {
 	c.endRequest(op, e)
+	c.endTransactional(op, e)
 	switch op.Op {
 	case history.Produce:
 		c.endProduce(op, e)
@@ -156,6 +172,8 @@ func (c *Checker) end(op *pending, e history.Event) {
 		delete(c.watches, op.Client)
 	case history.Commit, history.Committed:
 		c.endGroup(op, e)
+	case history.Own:
+		c.endOwn(op)
 	case history.Step:
 		if e.Is != history.OK {
 			c.violate("failed-step", op, e.T, -1, "%s: %s", op.Text, e.Text)
@@ -178,6 +196,8 @@ func (c *Checker) end(op *pending, e history.Event) {
 	switch op.Op {
 	case history.Read:
 		c.endRead(op, e)
+	case history.Commit:
+		c.proveTenures(op, e.T)
 	case history.Bounds:
 		c.seen(c.part(op.Topic, op.Partition), op, e)
 	case history.Truncate:
@@ -239,13 +259,12 @@ func (c *Checker) Finish() *Report {
 			keys = append(keys, k)
 		}
 	}
-	slices.SortFunc(keys, func(a, b key) int {
-		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.partition, b.partition))
-	})
+	slices.SortFunc(keys, key.compare)
 	c.report.Partitions = len(keys)
 	for _, k := range keys {
 		c.finishPart(c.parts[k])
 	}
+	c.finishTransactions()
 	slices.SortStableFunc(c.report.Violations, func(a, b Violation) int { return cmp.Compare(a.T, b.T) })
 	return &c.report
 }

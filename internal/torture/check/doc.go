@@ -37,4 +37,31 @@
 //
 // The offsets of a partition are no more than the appends that were begun, so that a
 // history can't make the checker allocate more than its own size.
+//
+// # Owners
+//
+// No two members of a group own a partition at once, in either group protocol. A member that was
+// removed learns that late, so it counts as an owner only up to its last acknowledged commit.
+//
+// # Transactions
+//
+// Transactions have topics of their own. A client asks for a commit only when all its writes are
+// acknowledged, so the offsets of all records that may be visible are known. A read with
+// read_committed covers a range of offsets, and shows of each write in it that it is visible or
+// absent. A stable fetch of a group's offset shows the same of the transaction that wrote it.
+//
+//   - Nothing is visible of a transaction that was aborted or refused, or has not asked to commit.
+//   - No transaction is both visible and absent, whether or not its client knows the outcome. In a
+//     compacted topic a record is not absent if a later one with its key may be committed.
+//   - Nothing is absent of a transaction whose commit was acknowledged.
+//   - A transaction does not commit if it asks after a newer instance has got its transactional id.
+//   - Every visible input below its group's offset has an output in one committed transaction.
+//   - In the end the last stable offset is the high watermark, and groups' offsets are stable.
+//
+// Writes of different transactions may interleave, as in Kafka. Version 1 of the protocol cannot
+// tell a delayed request from one of the producer's next transaction (KAFKA-17754). The history
+// names the transactions that its clients expose to that, and their anomalies are only counted.
+//
+// The checker remembers the last 32,768 to 65,536 records of each such partition, and older ones
+// only until they have been read. It does not judge later reads of what it has forgotten.
 package check

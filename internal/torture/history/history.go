@@ -47,6 +47,8 @@ const (
 	Commit Kind = "commit"
 	// Committed asks for the committed offset: Offset, -1 for none.
 	Committed Kind = "committed"
+	// Own lasts while a member of Group takes a partition for its own.
+	Own Kind = "own"
 	// Create and Drop make and delete a topic.
 	Create Kind = "create-topic"
 	Drop   Kind = "delete-topic"
@@ -110,11 +112,17 @@ type Event struct {
 	Reset     bool   `json:"reset,omitempty"`
 	Millis    int64  `json:"millis,omitempty"`
 
+	Txn    int64   `json:"txn,omitempty"` // at the begin or at the end
+	Count  int64   `json:"count,omitempty"`
+	Key    int64   `json:"key,omitempty"`
+	Source *Source `json:"source,omitempty"`
+
 	Is          Outcome `json:"is,omitempty"`
 	Offset      int64   `json:"offset,omitempty"` // at the begin or at the end
 	Runs        []Run   `json:"runs,omitempty"`
 	Start       int64   `json:"start,omitempty"`
 	High        int64   `json:"high,omitempty"`
+	Stable      int64   `json:"stable,omitempty"` // the last stable offset
 	Out         bool    `json:"out,omitempty"`
 	Node        int32   `json:"node,omitempty"`
 	Term        int64   `json:"term,omitempty"`
