@@ -132,7 +132,7 @@ func (c *Checker) shown(l *txnLog, op *pending, t, offset int64, rec history.Rec
 		}
 		c.anomaly(txn, violation(kind, op, t, offset, "offset %d holds %s, which no transaction that asked for its commit has written there", offset, rec))
 	case rec != history.Record{Client: w.txn.client, N: w.n}:
-		c.violate("changed", op, t, offset, "offset %d holds %s, and was acknowledged for %s/%d", offset, rec, w.txn.client, w.n)
+		c.anomaly(w.txn.id, violation("changed", op, t, offset, "offset %d holds %s, and was acknowledged for %s/%d", offset, rec, w.txn.client, w.n))
 	default:
 		w.visible = true
 		c.present(w.txn, op, t, offset)
