@@ -23,7 +23,13 @@ const (
 	// mixed one and a classic one in turn.
 	mixedGroup   = "torture-mixed"
 	mixedMembers = 3
+
+	memberSession = 6 * time.Second
 )
+
+func (r *run) heartbeatInterval() time.Duration {
+	return min(r.stretch(500*time.Millisecond), memberSession/3)
+}
 
 // pickProtocol returns the options for one of the group protocols and assignors that the cluster has.
 func (r *run) pickProtocol(rnd *rand.Rand) []kgo.Opt {
@@ -38,7 +44,7 @@ func (r *run) memberOptions(name, group, topic string, protocol []kgo.Opt) []kgo
 	return append(append(r.options(name), protocol...),
 		kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(min(r.stretch(fetchWait), longestWait)), kgo.FetchMaxPartitionBytes(16<<10),
-		kgo.SessionTimeout(6*time.Second), kgo.HeartbeatInterval(min(r.stretch(500*time.Millisecond), 2*time.Second)), kgo.RebalanceTimeout(10*time.Second))
+		kgo.SessionTimeout(memberSession), kgo.HeartbeatInterval(r.heartbeatInterval()), kgo.RebalanceTimeout(10*time.Second))
 }
 
 // member returns a client that consumes in a group, and leaves and joins again now and then.
@@ -48,7 +54,7 @@ func (r *run) member(group string) func(context.Context, string, *rand.Rand) err
 			m := &membership{run: r, name: name, group: group, next: make(map[partition]int64), owned: make(map[partition]int64)}
 			var protocol []kgo.Opt
 			if group == mixedGroup {
-				protocol, m.linger = r.pickProtocol(rnd), time.Duration(rnd.Int64N(int64(min(r.stretch(time.Second), 6*time.Second))))
+				protocol, m.linger = r.pickProtocol(rnd), time.Duration(rnd.Int64N(int64(min(r.stretch(time.Second), 4*time.Second))))
 			}
 			err = m.consume(ctx, 30+rnd.IntN(100), protocol)
 		}
