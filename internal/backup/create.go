@@ -38,7 +38,7 @@ type CreateOptions struct {
 }
 
 // Create makes a backup, or goes on with one of the same topics that was interrupted.
-// What it returns is complete and durable.
+// What it returns is complete and durable; see Manifest.NotAtomic.
 func Create(ctx context.Context, place Place, client *kgo.Client, opts CreateOptions) (m Manifest, err error) {
 	opts.begin()
 	if opts.ObjectBytes == 0 {
@@ -49,35 +49,55 @@ func Create(ctx context.Context, place Place, client *kgo.Client, opts CreateOpt
 		opts.Now = time.Now
 	}
 	src := newSource(client)
-	known, err := List(ctx, place)
+	for spoiled := 0; ; spoiled++ {
+		c := creator{place: place, src: src, opts: opts, spoiled: spoiled}
+		m, err = c.create(ctx)
+		again := errors.Is(err, errCutSpoiled) || errors.Is(err, errFirstTransaction)
+		if m.isCut() && (err == nil || again) { // after other errors it may be resumed during the lease
+			c.releaseCompaction(ctx, &m)
+		}
+		if !again {
+			return m, err
+		}
+		opts.Note(fmt.Sprintf("backup %s would not be atomic (%v); a new one begins", m.ID, err))
+		opts.New, opts.done = true, new(counters)
+	}
+}
+
+// create carries out one plan.
+func (c *creator) create(ctx context.Context) (m Manifest, err error) {
+	known, err := List(ctx, c.place)
 	if err != nil {
 		return m, err
 	}
-	c := creator{place: place, src: src, opts: opts}
-	c.compacted = sync.OnceValues(func() (map[string]bool, error) { return everCompacted(ctx, place, known) })
-	plan, err := c.plan(ctx, known)
-	if err != nil {
+	c.compacted = sync.OnceValues(func() (map[string]bool, error) { return everCompacted(ctx, c.place, known) })
+	if m, err = c.plan(ctx, known); err != nil {
 		return m, err
 	}
-	if c.parts, err = listParts(ctx, place, plan.ID); err != nil {
+	if c.parts, err = listParts(ctx, c.place, m.ID); err != nil {
 		return m, err
 	}
-	m = plan
+	c.atCut = m.isCut()
 	if err := c.partitions(ctx, &m); err != nil {
 		return m, err
 	}
-	m.Completed = opts.Now().UTC()
-	_, err = putDocument(ctx, place, manifestName(m.ID), m)
+	m.Completed = c.opts.Now().UTC()
+	if err := c.conclude(ctx, &m); err != nil {
+		return m, err
+	}
+	_, err = putDocument(ctx, c.place, manifestName(m.ID), m)
 	return m, err
 }
 
 // creator makes one backup.
 type creator struct {
-	place Place
-	src   *source
-	opts  CreateOptions
-	last  *Manifest         // the last complete backup of this cluster in the place
-	parts map[string]string // of this backup: topic id and partition to SHA-256
+	place   Place
+	src     *source
+	opts    CreateOptions
+	last    *Manifest         // the last complete backup of this cluster in the place
+	parts   map[string]string // of this backup: topic id and partition to SHA-256
+	atCut   bool              // the plan is a cut
+	spoiled int               // plans that this call of Create has given up
 	// compacted returns the ids of the topics that were compacted in any backup.
 	compacted func() (map[string]bool, error)
 }
@@ -131,9 +151,15 @@ func (c *creator) partitions(ctx context.Context, m *Manifest) error {
 		}
 	}
 	c.opts.report()
-	group, ctx := errgroup.WithContext(ctx)
+	var renewing sync.WaitGroup
+	defer renewing.Wait()
+	group, ctx := errgroup.WithContext(ctx) // which ends with group.Wait
 	group.SetLimit(c.opts.Concurrency)
-	for _, t := range m.Topics {
+	held := newUnread(m.Topics)
+	if c.atCut {
+		renewing.Go(func() { c.renewHolds(ctx, m.ID, held) })
+	}
+	for _, t := range compactedFirst(m.Topics) {
 		for i := range t.Partitions {
 			group.Go(func() error {
 				if ctx.Err() != nil {
@@ -150,6 +176,7 @@ func (c *creator) partitions(ctx context.Context, m *Manifest) error {
 					return fmt.Errorf("back up %s/%d: %w", t.Name, i, err)
 				}
 				t.Partitions[i] = got
+				held.done(t.partitionID(int32(i)))
 				c.opts.done.partitionsDone.Add(1)
 				c.opts.report()
 				return nil
@@ -157,4 +184,17 @@ func (c *creator) partitions(ctx context.Context, m *Manifest) error {
 		}
 	}
 	return group.Wait()
+}
+
+// compactedFirst orders topics so that compaction waits as briefly as possible.
+func compactedFirst(topics []Topic) []Topic {
+	var compacted, others []Topic
+	for _, t := range topics {
+		if t.Compacted() {
+			compacted = append(compacted, t)
+		} else {
+			others = append(others, t)
+		}
+	}
+	return append(compacted, others...)
 }

@@ -31,6 +31,11 @@ func (c *creator) partition(ctx context.Context, id string, t Topic, index int32
 	w := partWriter{creator: c, topic: t, part: Part{
 		Format: Format, Topic: t.Name, TopicID: t.ID, Partition: index, Start: planned.Start, End: planned.End, Compacted: t.Compacted(),
 	}}
+	if c.atCut && t.Compacted() { // spares the reading if a plan is resumed too late
+		if err := c.checkCut(ctx, id, t, index, planned); err != nil {
+			return got, err
+		}
+	}
 	if err := w.look(ctx); err != nil {
 		return got, err
 	}
@@ -39,6 +44,11 @@ func (c *creator) partition(ctx context.Context, id string, t Topic, index int32
 	}
 	if err := w.copy(ctx); err != nil {
 		return got, err
+	}
+	if c.atCut { // any topic may have become a compacted one
+		if err := c.checkCut(ctx, id, t, index, planned); err != nil {
+			return got, err
+		}
 	}
 	got = w.part.totals()
 	got.Part, err = putDocument(ctx, c.place, partName(id, t.ID, index), w.part)
@@ -202,7 +212,7 @@ func (w *partWriter) copy(ctx context.Context) error {
 		if w.next < planned {
 			catchUp = time.Now().Add(patience)
 		}
-		if w.part.Compacted && end > w.part.End && time.Now().Before(catchUp) {
+		if w.part.Compacted && !w.atCut && end > w.part.End && time.Now().Before(catchUp) {
 			// Compaction may have removed a key's last record below the end for one behind
 			// it: that one must be in the backup, too.
 			w.opts.done.offsets.Add(end - w.part.End)

@@ -19,8 +19,26 @@
 //
 // The offsets of groups are read first, then where each partition ends. A partition is
 // backed up from its log start to that end. So no group has an offset behind the
-// end of its partition. A compacted partition is backed up to where it ends when it is
-// read: compaction may have removed a key's record below the first end for one behind it.
+// end of its partition. In a cluster without transactions, a compacted partition is backed up
+// to where it ends when it is read: compaction may have removed a key's record below the first
+// end for a later one.
+//
+// # Transactions
+//
+// If __transaction_state exists, the topics, offsets and ends are read again as a cut (cut.go):
+// all coordinators hold commits back, after finishing those that they had decided. Below the
+// ends, a transaction then has its commit marker in all of its partitions or in none. The log is
+// copied as it is, and a restore aborts what is open at its end. So a later backup can add the
+// marker to the same objects.
+//
+// Compaction is held back from before the cut until a partition is read (cut_compaction.go).
+// Neither hold is durable, and safety rests on comparisons instead: a cut counts only if each
+// coordinator has the same term and number of commits after it, and a majority confirms the
+// leaders that told the ends. A part is written only if the number of its partition's compactions
+// is still that of the cut. Otherwise a new backup begins.
+//
+// Where no cut is possible, Manifest.Atomicity says why. A manifest has FormatTransactions only
+// if an older binary would misread it.
 //
 // # Increments
 //

@@ -12,8 +12,11 @@ import (
 )
 
 const (
-	// Format is the version of manifests, plans and parts.
+	// Format is the version of parts, and of the manifests and plans that every release handles.
 	Format = 1
+	// FormatTransactions is the version of manifests and plans that a binary must refuse unless it
+	// knows transactions.
+	FormatTransactions = 2
 
 	maxDocument   = 512 << 20 // bytes of a manifest, plan or part
 	maxPartitions = 100_000   // of a topic
@@ -35,8 +38,10 @@ type Manifest struct {
 	LeftOut []string `json:"left_out,omitempty"`
 	// Missing are partitions that had no leader.
 	Missing []Missing `json:"missing,omitempty"`
-	Topics  []Topic   `json:"topics"`
-	Groups  []Group   `json:"groups"`
+	// Atomicity is nil in the backups of releases without transactions.
+	Atomicity *Atomicity `json:"atomicity,omitempty"`
+	Topics    []Topic    `json:"topics"`
+	Groups    []Group    `json:"groups"`
 }
 
 // Topic is one of a backup.
@@ -53,11 +58,17 @@ func (t Topic) Compacted() bool {
 	return slices.Contains(strings.Split(strings.ReplaceAll(t.Config["cleanup.policy"], " ", ""), ","), "compact")
 }
 
+func (t Topic) transactional() bool {
+	return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Transactional })
+}
+
 // Partition is one of a Topic.
 type Partition struct {
 	// Start is the log start and End one behind the last offset.
 	Start int64 `json:"start"`
 	End   int64 `json:"end"`
+	// Compactions is how many had been decided at the cut. Only a plan has it.
+	Compactions int64 `json:"compactions,omitempty"`
 	// The rest is missing in a plan. Part is the SHA-256 of the Part.
 	Part    string `json:"part,omitempty"`
 	Bytes   int64  `json:"bytes,omitempty"`
@@ -65,6 +76,8 @@ type Partition struct {
 	Objects int    `json:"objects,omitempty"`
 	// MaxProducerID is the highest in it, or -1.
 	MaxProducerID int64 `json:"max_producer_id,omitempty"`
+	// Transactional says that it has batches or markers of transactions.
+	Transactional bool `json:"transactional,omitempty"`
 }
 
 // Group is a consumer group with what it has committed.
@@ -83,6 +96,14 @@ type Offset struct {
 
 // Complete says that it is a manifest, not a plan.
 func (m *Manifest) Complete() bool { return !m.Completed.IsZero() }
+
+// neededFormat is the lowest whose readers would neither restore nor resume it wrongly.
+func (m *Manifest) neededFormat() int {
+	if m.NotAtomic() != "" || m.isCut() && !m.Complete() || slices.ContainsFunc(m.Topics, Topic.transactional) {
+		return FormatTransactions
+	}
+	return Format
+}
 
 // Totals are the sums of all partitions.
 func (m *Manifest) Totals() (partitions int, batches, bytes int64) {
@@ -109,8 +130,11 @@ func DecodeManifest(b []byte) (m Manifest, err error) {
 	if err := json.Unmarshal(b, &m); err != nil {
 		return m, fmt.Errorf("manifest of a backup: %w", err)
 	}
-	if m.Format != Format {
-		return m, fmt.Errorf("manifest of a backup has format %d, this binary supports %d: run a newer one", m.Format, Format)
+	if m.Format != Format && m.Format != FormatTransactions {
+		return m, fmt.Errorf("manifest of a backup has format %d, this binary supports up to %d: run a newer one", m.Format, FormatTransactions)
+	}
+	if a := m.Atomicity; a != nil && a.Atomic != (a.Reason == "") {
+		return m, fmt.Errorf("manifest of a backup: atomic is %v, with the reason %.300q", a.Atomic, a.Reason)
 	}
 	if !validID(m.ID) || m.ClusterID == "" {
 		return m, fmt.Errorf("manifest of a backup: id %.50q of cluster %.50q", m.ID, m.ClusterID)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -64,9 +65,15 @@ func (s *source) leaderships(ctx context.Context, topics ...string) (map[topicPa
 	return all, nil
 }
 
+// span is where a partition begins and ends, as its leader in an epoch has said.
+type span struct {
+	start, end int64
+	epoch      int32
+}
+
 // ranges asks the leaders where the partitions of some topics begin and end. Partitions for
 // which none has answered after leaderWait are left out.
-func (s *source) ranges(ctx context.Context, topics []Topic, leaderWait time.Duration) (map[topicPartition]Partition, error) {
+func (s *source) ranges(ctx context.Context, topics []Topic, leaderWait time.Duration) (map[topicPartition]span, error) {
 	if len(topics) == 0 {
 		return nil, nil
 	}
@@ -75,7 +82,7 @@ func (s *source) ranges(ctx context.Context, topics []Topic, leaderWait time.Dur
 	for _, t := range topics {
 		names, total = append(names, t.Name), total+len(t.Partitions)
 	}
-	found := make(map[topicPartition]Partition, total)
+	found := make(map[topicPartition]span, total)
 	until := time.Now().Add(leaderWait)
 	err := retry(ctx, func() error {
 		leaders, err := s.leaderships(ctx, names...)
@@ -92,14 +99,21 @@ func (s *source) ranges(ctx context.Context, topics []Topic, leaderWait time.Dur
 				}
 			}
 		}
+		var mu sync.Mutex
+		var wg sync.WaitGroup
 		for node, led := range byNode {
-			ends, starts := s.listOffsets(ctx, node, led, listLatest), s.listOffsets(ctx, node, led, listEarliest)
-			for tp, end := range ends {
-				if start, ok := starts[tp]; ok {
-					found[tp] = Partition{Start: min(start, end), End: end}
+			wg.Go(func() {
+				ends, starts := s.listOffsets(ctx, node, led, listLatest), s.listOffsets(ctx, node, led, listEarliest)
+				mu.Lock()
+				defer mu.Unlock()
+				for tp, end := range ends {
+					if start, ok := starts[tp]; ok {
+						found[tp] = span{min(start.Offset, end.Offset), end.Offset, end.LeaderEpoch}
+					}
 				}
-			}
+			})
 		}
+		wg.Wait()
 		if len(found) < total && time.Now().Before(until) {
 			return kerr.LeaderNotAvailable
 		}
@@ -113,7 +127,7 @@ func (s *source) ranges(ctx context.Context, topics []Topic, leaderWait time.Dur
 
 // listOffsets returns the offsets that a node tells of its partitions, and none if it does
 // not answer.
-func (s *source) listOffsets(ctx context.Context, node int32, led []topicPartition, timestamp int64) map[topicPartition]int64 {
+func (s *source) listOffsets(ctx context.Context, node int32, led []topicPartition, timestamp int64) map[topicPartition]kmsg.ListOffsetsResponseTopicPartition {
 	req := kmsg.NewPtrListOffsetsRequest()
 	for _, tp := range led {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.topic {
@@ -132,11 +146,11 @@ func (s *source) listOffsets(ctx context.Context, node int32, led []topicPartiti
 	if err != nil {
 		return nil
 	}
-	offsets := make(map[topicPartition]int64)
+	offsets := make(map[topicPartition]kmsg.ListOffsetsResponseTopicPartition)
 	for _, t := range answer.Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 && p.Offset >= 0 {
-				offsets[topicPartition{t.Topic, p.Partition}] = p.Offset
+				offsets[topicPartition{t.Topic, p.Partition}] = p
 			}
 		}
 	}

@@ -57,8 +57,8 @@ func (c *creator) planRanges(ctx context.Context, m *Manifest) error {
 	}
 	for _, t := range m.Topics {
 		for i := range int32(len(t.Partitions)) {
-			var led bool
-			if t.Partitions[i], led = ranges[topicPartition{t.Name, i}]; led {
+			if r, led := ranges[topicPartition{t.Name, i}]; led {
+				t.Partitions[i] = Partition{Start: r.start, End: r.end}
 				continue
 			}
 			part, from, err := c.earlier(ctx, t, i)

@@ -35,6 +35,8 @@ type Object struct {
 	Last LastBatch `json:"last"`
 	// MaxProducerID is the highest in it, or -1.
 	MaxProducerID int64 `json:"max_producer_id"`
+	// Transactional says that it has batches or markers of transactions.
+	Transactional bool `json:"transactional,omitempty"`
 }
 
 // LastBatch tells a batch from others that might be at its offset.
@@ -55,6 +57,7 @@ func (p *Part) totals() Partition {
 		t.Bytes += o.Bytes
 		t.Batches += o.Batches
 		t.MaxProducerID = max(t.MaxProducerID, o.MaxProducerID)
+		t.Transactional = t.Transactional || o.Transactional
 	}
 	return t
 }
@@ -113,6 +116,7 @@ func describe(data []byte) (o Object, err error) {
 		o.Next = b.LastOffset() + 1
 		o.Last = lastBatch(b)
 		o.MaxProducerID = max(o.MaxProducerID, b.ProducerID())
+		o.Transactional = o.Transactional || b.Transactional() || b.Control()
 	}
 	for at := 0; at < len(data); at += blockBytes {
 		o.Blocks += fmt.Sprintf("%08x", crc32.Checksum(data[at:min(at+blockBytes, len(data))], castagnoli))

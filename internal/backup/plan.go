@@ -31,7 +31,7 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 		if err != nil {
 			return m, fmt.Errorf("%w; start another backup with --new", err)
 		}
-		why, err := c.outdated(ctx, m, cluster.Cluster)
+		why, err := c.outdated(ctx, &m, cluster.Cluster)
 		if err != nil {
 			return m, err
 		}
@@ -55,6 +55,9 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 	if m.Topics, err = c.topics(ctx); err != nil {
 		return m, err
 	}
+	if err := c.configure(ctx, m.Topics); err != nil {
+		return m, err
+	}
 	// Before the ends: no group may be behind the end of its partition.
 	if !c.opts.NoGroups {
 		if err := c.groups(ctx, &m); err != nil {
@@ -62,6 +65,10 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 		}
 	}
 	if err := c.planRanges(ctx, &m); err != nil {
+		return m, err
+	}
+	// What was read so far has waited for leaders, which a cut must not.
+	if err := c.makeAtomic(ctx, &m); err != nil {
 		return m, err
 	}
 	if err := c.leaveOut(ctx, &m); err != nil {
@@ -72,12 +79,17 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 }
 
 // outdated says why a plan can't be carried out any more, "" if it can.
-func (c *creator) outdated(ctx context.Context, m Manifest, cluster string) (why string, err error) {
+func (c *creator) outdated(ctx context.Context, m *Manifest, cluster string) (why string, err error) {
 	switch {
 	case m.ClusterID != cluster:
 		return "is of another cluster", nil
 	case !slices.Equal(m.Selection, c.opts.Topics) || m.NoGroups != c.opts.NoGroups:
 		return "is of other topics", nil
+	case m.Atomicity == nil:
+		if may, err := c.src.mayHaveTransactions(ctx); may || err != nil {
+			return "is of a release that does not know transactions", err
+		}
+		m.Atomicity = &Atomicity{Atomic: true}
 	}
 	details, err := c.src.topics(ctx)
 	if err != nil {
@@ -100,15 +112,15 @@ func (c *creator) outdated(ctx context.Context, m Manifest, cluster string) (why
 				return fmt.Sprintf("%s/%d has a leader again", t.Name, i), nil
 			case !led && !missing:
 				return fmt.Sprintf("%s/%d has no leader now", t.Name, i), nil
-			case led && p.End < planned.End:
-				return fmt.Sprintf("%s/%d ends at offset %d now, not at %d", t.Name, i, p.End, planned.End), nil
+			case led && p.end < planned.End:
+				return fmt.Sprintf("%s/%d ends at offset %d now, not at %d", t.Name, i, p.end, planned.End), nil
 			}
 		}
 	}
 	return "", nil
 }
 
-// topics lists those that were asked for.
+// topics lists those that were asked for, without their configurations.
 func (c *creator) topics(ctx context.Context) (topics []Topic, err error) {
 	for _, pattern := range c.opts.Topics {
 		if _, err := path.Match(pattern, ""); err != nil {
@@ -120,7 +132,6 @@ func (c *creator) topics(ctx context.Context) (topics []Topic, err error) {
 		return nil, fmt.Errorf("list topics: %w", err)
 	}
 	hit := make(map[string]bool)
-	var names []string
 	for _, t := range details.Sorted() {
 		if t.IsInternal || !c.wanted(t.Topic, hit) {
 			continue
@@ -129,7 +140,7 @@ func (c *creator) topics(ctx context.Context) (topics []Topic, err error) {
 			return nil, fmt.Errorf("topic %s: %w", t.Topic, t.Err)
 		}
 		topic := Topic{Name: t.Topic, ID: uuidOf(t.ID), ReplicationFactor: int16(max(t.Partitions.NumReplicas(), 1)), Partitions: make([]Partition, len(t.Partitions))}
-		topics, names = append(topics, topic), append(names, t.Topic)
+		topics = append(topics, topic)
 	}
 	for _, pattern := range c.opts.Topics {
 		if !hit[pattern] {
@@ -139,9 +150,21 @@ func (c *creator) topics(ctx context.Context) (topics []Topic, err error) {
 	if len(topics) == 0 {
 		return []Topic{}, nil
 	}
+	return topics, nil
+}
+
+// configure fills in the configurations of topics.
+func (c *creator) configure(ctx context.Context, topics []Topic) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	var names []string
+	for _, t := range topics {
+		names = append(names, t.Name)
+	}
 	configs, err := c.src.adm.DescribeTopicConfigs(ctx, names...)
 	if err != nil {
-		return nil, fmt.Errorf("get the topics' configurations: %w", err)
+		return fmt.Errorf("get the topics' configurations: %w", err)
 	}
 	for i, t := range topics {
 		rc, err := configs.On(t.Name, nil)
@@ -149,11 +172,11 @@ func (c *creator) topics(ctx context.Context) (topics []Topic, err error) {
 			err = rc.Err
 		}
 		if err != nil {
-			return nil, fmt.Errorf("get the configuration of topic %s: %w", t.Name, err)
+			return fmt.Errorf("get the configuration of topic %s: %w", t.Name, err)
 		}
 		topics[i].Config = changed(rc)
 	}
-	return topics, nil
+	return nil
 }
 
 func (c *creator) wanted(topic string, hit map[string]bool) bool {
@@ -176,13 +199,14 @@ func (c *creator) groups(ctx context.Context, m *Manifest) error {
 	if err != nil {
 		return fmt.Errorf("list groups: %w", err)
 	}
-	for _, name := range listed.Groups() {
-		offsets, err := c.src.offsets(ctx, name)
-		if err != nil {
-			return err
-		}
+	names := listed.Groups()
+	offsets, err := c.src.offsets(ctx, names)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
 		g := Group{Group: name}
-		for _, o := range offsets.Sorted() {
+		for _, o := range offsets[name].Sorted() {
 			if o.At >= 0 && int(o.Partition) < size[o.Topic] {
 				g.Offsets = append(g.Offsets, Offset{o.Topic, o.Partition, o.At, o.Metadata})
 			}

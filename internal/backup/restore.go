@@ -45,6 +45,10 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 	if err != nil {
 		return done, err
 	}
+	if err := r.checkLevel(ctx); err != nil {
+		return done, err
+	}
+	r.warnNotAtomic(m.NotAtomic())
 	groups := r.groups()
 	if err := r.checkGroups(ctx, groups); err != nil {
 		return done, err
@@ -56,6 +60,7 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 	if err := r.makeTopics(ctx); err != nil {
 		return done, err
 	}
+	r.checkSelection()
 	for _, t := range r.topics {
 		for _, p := range t.Partitions {
 			opts.done.partitions.Add(1)
@@ -80,7 +85,7 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 	if err := r.each(ctx, r.open); err != nil {
 		return done, err
 	}
-	done.Groups = len(groups)
+	done.Groups, done.NotAtomic = len(groups), r.notAtomic
 	for _, t := range r.topics {
 		one := RestoredTopic{Topic: t.Name, As: t.into, Partitions: len(t.Partitions)}
 		for _, p := range t.Partitions {
@@ -95,6 +100,8 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 type Restored struct {
 	Topics []RestoredTopic `json:"topics"`
 	Groups int             `json:"groups"`
+	// NotAtomic says why transactions may have been restored in part.
+	NotAtomic string `json:"not_atomic,omitempty"`
 }
 
 // RestoredTopic is one of them.
@@ -114,9 +121,12 @@ type restorer struct {
 	target target
 	opts   *RestoreOptions
 	topics []chosen
+	// surviving are the ids of the backup's topics that the cluster still has.
+	surviving map[string]bool
 
-	mu     sync.Mutex
-	filled map[string]int64 // next offsets of the partitions that are being filled
+	mu        sync.Mutex
+	filled    map[string]int64 // next offsets of the partitions that are being filled
+	notAtomic string
 }
 
 // chosen is a topic to restore, and what its name shall be.
@@ -194,13 +204,17 @@ func (r *restorer) checkGroups(ctx context.Context, groups []Group) error {
 	if r.opts.OverwriteGroups {
 		return nil
 	}
+	var names []string
 	for _, g := range groups {
-		have, err := r.src.offsets(ctx, g.Group)
-		if err != nil {
-			return err
-		}
+		names = append(names, g.Group)
+	}
+	have, err := r.src.offsets(ctx, names)
+	if err != nil {
+		return err
+	}
+	for _, g := range groups {
 		for _, o := range g.Offsets {
-			if at, ok := have.Lookup(o.Topic, o.Partition); ok && at.Err == nil && at.At >= 0 && at.At != o.Offset {
+			if at, ok := have[g.Group].Lookup(o.Topic, o.Partition); ok && at.Err == nil && at.At >= 0 && at.At != o.Offset {
 				return fmt.Errorf("group %s has committed offset %d of %s/%d, and %d in the backup: use --overwrite-groups or --no-groups",
 					g.Group, at.At, o.Topic, o.Partition, o.Offset)
 			}
@@ -235,10 +249,11 @@ func (r *restorer) makeTopics(ctx context.Context) error {
 		return fmt.Errorf("list topics: %w", err)
 	}
 	var same []string
+	r.surviving = make(map[string]bool)
 	for _, t := range r.topics {
 		if have, ok := there[t.into]; ok && have.Err == nil {
 			if uuidOf(have.ID) == t.ID {
-				same = append(same, t.into)
+				same, r.surviving[t.ID] = append(same, t.into), true
 			}
 			if len(have.Partitions) != len(t.Partitions) {
 				return fmt.Errorf("topic %s exists with %d partitions, and has %d in the backup: restore it under another name", t.into, len(have.Partitions), len(t.Partitions))

@@ -97,6 +97,7 @@ func (r *restorer) fill(ctx context.Context, t chosen, index int32) (err error) 
 			if data, err = readObject(ctx, r.place, &r.opts.Work, part, o); err != nil {
 				return err
 			}
+			r.checkUnjudged(data)
 		}
 		for len(data) > 0 {
 			chunk, rest, err := split(data, max(part.Start, next))

@@ -1,9 +1,11 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -179,18 +181,32 @@ func (s *source) refilling(ctx context.Context, asked kadm.TopicsSet) (yes bool,
 	return yes, err
 }
 
-// offsets are what a group has committed.
-func (s *source) offsets(ctx context.Context, group string) (offsets kadm.OffsetResponses, err error) {
-	err = retry(ctx, func() (err error) {
-		if offsets, err = s.adm.FetchOffsets(ctx, group); err == nil {
-			err = offsets.Error()
+// offsets returns what groups have committed, by group. Offsets in open transactions do not count.
+func (s *source) offsets(ctx context.Context, groups []string) (map[string]kadm.OffsetResponses, error) {
+	const perRequest = 1000
+	all := make(map[string]kadm.OffsetResponses, len(groups))
+	for left := range slices.Chunk(groups, perRequest) {
+		err := retry(ctx, func() (err error) {
+			fetched := s.adm.FetchManyOffsets(ctx, left...)
+			left = slices.DeleteFunc(slices.Clone(left), func(group string) bool {
+				g, answered := fetched[group]
+				failed := cmp.Or(g.Err, g.Fetched.Error())
+				if !answered {
+					failed = kerr.CoordinatorNotAvailable
+				}
+				if failed != nil {
+					err = fmt.Errorf("get the offsets of group %s: %w", group, failed)
+				}
+				all[group] = g.Fetched
+				return failed == nil
+			})
+			return err
+		})
+		if err != nil {
+			return nil, err
 		}
-		return err
-	})
-	if err != nil {
-		err = fmt.Errorf("get the offsets of group %s: %w", group, err)
 	}
-	return offsets, err
+	return all, nil
 }
 
 // bounds are the log start and the high watermark.

@@ -31,7 +31,7 @@ var permissions = map[string]string{
 	"user set-password": "alter on the cluster",
 	"quota list":        "describe-configs on the cluster",
 	"quota set":         "alter-configs and describe-configs on the cluster",
-	"backup create":     "read and describe-configs on the topics, and describe on the groups and on the topic __consumer_offsets",
+	"backup create":     "read and describe-configs on the topics, and describe on the groups and on the topics __consumer_offsets and __transaction_state; with transactions also cluster-action on the cluster",
 }
 
 // explainDenials makes cmd and its subcommands say which permission a denied request needs.

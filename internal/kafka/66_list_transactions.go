@@ -19,7 +19,7 @@ import (
 //	2    a filter by a regular expression for the whole id (KIP-1152)
 //
 // A node lists the ids that it coordinates: clients ask all nodes. With a txn.Hold the request
-// holds commits back for a backup instead.
+// holds commits back for a backup instead, and with a txn.CompactionHold compactions.
 
 // maxIDPattern bounds the work of compiling a client's regular expression.
 const maxIDPattern = 4 << 10
@@ -27,11 +27,14 @@ const maxIDPattern = 4 << 10
 func (s *Server) listTransactions(ctx context.Context, x *exchange, req *kmsg.ListTransactionsRequest) *kmsg.ListTransactionsResponse {
 	resp := kmsg.NewPtrListTransactionsResponse()
 	var err error
+	compaction, holdsCompaction := txn.CompactionHoldOf(req)
 	switch hold, holds := txn.HoldOf(req); {
 	case s.opts.Transactions == nil:
 		err = x.hasTransactions()
 	case holds:
 		err = s.holdCommits(ctx, x, hold, resp)
+	case holdsCompaction:
+		err = s.holdCompaction(ctx, x, compaction, resp)
 	default:
 		err = s.listMatching(ctx, x, req, resp)
 	}
@@ -46,6 +49,14 @@ func (s *Server) holdCommits(ctx context.Context, x *exchange, hold txn.Hold, re
 	quiets, err := s.opts.Transactions.HoldCommits(ctx, hold)
 	txn.AddQuiets(resp, quiets)
 	return err
+}
+
+func (s *Server) holdCompaction(ctx context.Context, x *exchange, hold txn.CompactionHold, resp *kmsg.ListTransactionsResponse) error {
+	if err := x.cluster(); err != nil {
+		return err
+	}
+	txn.AddLeaderships(resp, s.opts.Transactions.HoldCompaction(ctx, hold))
+	return nil
 }
 
 func (s *Server) listMatching(ctx context.Context, x *exchange, req *kmsg.ListTransactionsRequest, resp *kmsg.ListTransactionsResponse) error {

@@ -35,6 +35,9 @@ type Transactions interface {
 	// These concern all coordinators on this node.
 	ListTransactions(ctx context.Context, match func(txn.State) bool) (map[string]txn.State, error)
 	HoldCommits(ctx context.Context, h txn.Hold) ([]txn.Quiet, error)
+
+	// HoldCompaction concerns the replicas on this node, and answers for those that lead.
+	HoldCompaction(ctx context.Context, h txn.CompactionHold) []txn.Leadership
 }
 
 // Transactor is who sent a transactional request.

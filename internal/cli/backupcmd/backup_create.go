@@ -28,8 +28,12 @@ to PLACE. Each partition is copied up to its end at the start of the backup. Lat
 new records, except that compacted topics are read in full. Run the same command again to resume an
 interrupted backup.
 
+A backup has each transaction wholly or not at all, with its group offsets. For that, commits wait
+a moment at the start, and compaction waits until a partition is copied.
+
 Topics that are being restored are skipped, and a partition without a leader keeps its content from
-the previous backup. In both cases the exit code is 1.
+the previous backup. In both cases, and if transactions cannot be kept atomic, the backup is
+completed and the exit code is 1.
 
 ` + placeHelp + `
 
@@ -64,6 +68,9 @@ docs/operations/backup.md`,
 			if err != nil {
 				return damaged(err)
 			}
+			if m.Atomicity.Cut && !work.quiet {
+				w.Note(fmt.Sprintf("transactions are atomic in this backup; commits were held back for %d ms", m.Atomicity.HeldMillis))
+			}
 			row := rowOf(m)
 			err = output.Render(cmd, form, row, row.table)
 			if err == nil && len(m.LeftOut) > 0 {
@@ -71,6 +78,9 @@ docs/operations/backup.md`,
 			}
 			if len(m.Missing) > 0 {
 				err = errors.Join(err, fmt.Errorf("%s; see raftsman cluster health, and make another backup then", row.missing()))
+			}
+			if why := row.notAtomic(); why != "" {
+				err = errors.Join(err, errors.New(why))
 			}
 			return err
 		},

@@ -17,23 +17,24 @@ import (
 
 // backupRow is a backup as it is shown.
 type backupRow struct {
-	ID         string           `json:"id"`
-	State      string           `json:"state"` // complete, interrupted or damaged
-	Cluster    string           `json:"cluster_id,omitempty"`
-	Created    time.Time        `json:"created,omitzero"`
-	Completed  time.Time        `json:"completed,omitzero"`
-	Topics     []string         `json:"topics"`
-	Partitions int              `json:"partitions"`
-	LeftOut    []string         `json:"left_out,omitempty"` // they were being restored
-	Missing    []backup.Missing `json:"missing,omitempty"`  // they had no leader
-	Groups     int              `json:"groups"`
-	Batches    int64            `json:"batches"`
-	Bytes      int64            `json:"bytes"`
-	Error      string           `json:"error,omitempty"`
+	ID         string            `json:"id"`
+	State      string            `json:"state"` // complete, interrupted or damaged
+	Cluster    string            `json:"cluster_id,omitempty"`
+	Created    time.Time         `json:"created,omitzero"`
+	Completed  time.Time         `json:"completed,omitzero"`
+	Topics     []string          `json:"topics"`
+	Partitions int               `json:"partitions"`
+	LeftOut    []string          `json:"left_out,omitempty"` // they were being restored
+	Missing    []backup.Missing  `json:"missing,omitempty"`  // they had no leader
+	Atomicity  *backup.Atomicity `json:"atomicity,omitempty"`
+	Groups     int               `json:"groups"`
+	Batches    int64             `json:"batches"`
+	Bytes      int64             `json:"bytes"`
+	Error      string            `json:"error,omitempty"`
 }
 
 func rowOf(m backup.Manifest) backupRow {
-	row := backupRow{ID: m.ID, State: "complete", Cluster: m.ClusterID, Created: m.Created, Completed: m.Completed, Topics: []string{}, LeftOut: m.LeftOut, Missing: m.Missing, Groups: len(m.Groups)}
+	row := backupRow{ID: m.ID, State: "complete", Cluster: m.ClusterID, Created: m.Created, Completed: m.Completed, Topics: []string{}, LeftOut: m.LeftOut, Missing: m.Missing, Atomicity: m.Atomicity, Groups: len(m.Groups)}
 	row.Partitions, row.Batches, row.Bytes = m.Totals()
 	for _, t := range m.Topics {
 		row.Topics = append(row.Topics, t.Name)
@@ -64,6 +65,14 @@ func (r backupRow) missing() string {
 		all = append(all, fmt.Sprintf("and %d more (-o json)", more))
 	}
 	return fmt.Sprintf("backup %s lacks %s that had no leader: %s", r.ID, output.Plural(len(r.Missing), "partition", "partitions"), strings.Join(all, ", "))
+}
+
+// notAtomic says why a backup may have a part of a transaction, or is empty.
+func (r backupRow) notAtomic() string {
+	if r.Atomicity == nil || r.Atomicity.Atomic || r.State == "interrupted" {
+		return ""
+	}
+	return fmt.Sprintf("backup %s is not atomic, it may have a part of a transaction: %s", r.ID, r.Atomicity.Reason)
 }
 
 func (r backupRow) table(w io.Writer) { backupTable(w, []backupRow{r}) }
@@ -116,6 +125,9 @@ func newBackupList() *cobra.Command {
 					}
 					if len(r.Missing) > 0 {
 						fmt.Fprintf(w, "\n%s\n", r.missing())
+					}
+					if why := r.notAtomic(); why != "" {
+						fmt.Fprintf(w, "\n%s\n", why)
 					}
 				}
 			})

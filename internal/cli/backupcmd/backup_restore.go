@@ -38,6 +38,9 @@ original offsets, and commits the group offsets. Each object is verified before 
 corrupt one stops the restore. Existing topics must be empty. Producers can write once everything is
 restored. To resume an interrupted or refused restore, repeat it with the --id that it printed.
 
+Transactions that were open at the time of the backup are aborted. The command warns if it may
+restore a part of a transaction.
+
 ` + placeHelp + `
 
 docs/operations/backup.md`,
@@ -94,6 +97,9 @@ docs/operations/backup.md`,
 					output.Cells(w, t.Topic, t.As, t.Partitions, t.Batches, health.Size(t.Bytes))
 				}
 				fmt.Fprintf(w, "\nrestored the offsets of %s\n", output.Plural(done.Groups, "group", "groups"))
+				if done.NotAtomic != "" {
+					fmt.Fprintf(w, "transactions may be restored in part: %s\n", done.NotAtomic)
+				}
 			})
 		},
 	}

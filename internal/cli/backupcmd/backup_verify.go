@@ -59,6 +59,9 @@ cluster. Exit codes: 0 intact; 3 corrupt; 1 the backup could not be read.
 			}
 			err = output.Render(cmd, form, v, func(w io.Writer) {
 				v.table(w)
+				if why := v.notAtomic(); why != "" {
+					fmt.Fprintf(w, "\n%s\n", why)
+				}
 				for _, d := range v.Damage {
 					fmt.Fprintf(w, "\n%v\n", d)
 				}

@@ -115,6 +115,9 @@ func (s *session) listTransactions(call *kafka.Call, req *kmsg.ListTransactionsR
 		if quiets, ok := txn.QuietsOf(one); ok {
 			txn.AddQuiets(resp, quiets)
 		}
+		if led, ok := txn.LeadershipsOf(one); ok {
+			txn.AddLeaderships(resp, led)
+		}
 		for _, t := range one.TransactionStates {
 			if !seen[t.TransactionalID] {
 				seen[t.TransactionalID] = true

@@ -59,6 +59,7 @@
 // the same everywhere: replicas end with the same files, at different times. What
 // was noted and not carried out yet is in the manifest. Tombstones go
 // delete.retention.ms after the last replica has removed the values before them (grace.go).
+// A backup keeps the leader from deciding until it has read the log (compact_hold.go).
 //
 // # Transactions
 //

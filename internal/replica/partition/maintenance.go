@@ -91,6 +91,7 @@ func (p *Partition) upkeep() (due [][]byte) {
 	stable := p.state.transactions.lastStable(st.Start, st.Next)
 	busy := len(pending) > 0
 	waits := busy && !p.stuck.Load() && now.Before(time.UnixMilli(pending[0].Time).Add(compactionFirst))
+	held := p.compactionHeldLocked(now)
 	stays := p.state.active.stays(s, now)
 	cutoff := p.state.graces.cutoff(now.UnixMilli())
 	p.applyMu.Unlock()
@@ -106,7 +107,7 @@ func (p *Partition) upkeep() (due [][]byte) {
 	if start := retain(st, s, now, stays); start > st.Start && !waits {
 		due = append(due, p.command(kindLogStart, start))
 	}
-	if upTo, ok := planCompaction(st, stable, s, now, log.FirstTimestamp); ok && !busy {
+	if upTo, ok := planCompaction(st, stable, s, now, log.FirstTimestamp); ok && !busy && !held {
 		k := kindCompact
 		if p.atLevel(featurelevel.Integrity) {
 			k = kindGracedCompact

@@ -127,6 +127,8 @@ type Partition struct {
 	stuck   atomic.Bool   // the last Compact failed
 	damaged *DamagedError // why the segments can't be opened
 
+	compactionHolds map[string]time.Time // by token, until when; guarded by applyMu
+
 	durableCompaction atomic.Int64 // the last one that a durable manifest has
 
 	abortReader abortReader

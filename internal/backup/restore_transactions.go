@@ -1,0 +1,81 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+)
+
+// checkLevel refuses a cluster that cannot store the transactions, before anything is changed.
+func (r *restorer) checkLevel(ctx context.Context) error {
+	i := slices.IndexFunc(r.topics, func(t chosen) bool { return t.transactional() })
+	if i < 0 {
+		return nil
+	}
+	var now struct {
+		Level int `json:"level"`
+	}
+	if err := r.target.ask(ctx, http.MethodGet, "", "/level", "", nil, &now); err != nil {
+		return fmt.Errorf("get the cluster's feature level: %w", err)
+	}
+	if now.Level < featurelevel.Transactions {
+		return fmt.Errorf("topic %s has transactions, which need feature level %d, and the cluster is at level %d: upgrade its nodes and run raftsman cluster level --raise",
+			r.topics[i].Name, featurelevel.Transactions, now.Level)
+	}
+	return nil
+}
+
+// warnNotAtomic says, once, that transactions may be restored in part.
+func (r *restorer) warnNotAtomic(reason string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.notAtomic == "" && reason != "" {
+		r.notAtomic = reason
+		r.opts.Note("transactions may be restored in part: " + reason)
+	}
+}
+
+// checkSelection warns if transactions are restored without some of what they may have written.
+func (r *restorer) checkSelection() {
+	var left []string
+	restores := false
+	for _, t := range r.m.Topics {
+		switch restored := slices.ContainsFunc(r.topics, func(c chosen) bool { return c.ID == t.ID && !r.surviving[c.ID] }); {
+		case !t.transactional():
+		case restored:
+			restores = true
+		default:
+			left = append(left, t.Name)
+		}
+	}
+	const most = 10
+	switch {
+	case !restores:
+	case len(left) > most:
+		r.warnNotAtomic(fmt.Sprintf("%d other topics of the backup have transactions and are not restored", len(left)))
+	case len(left) > 0:
+		r.warnNotAtomic("other topics of the backup have transactions and are not restored: " + strings.Join(left, ", "))
+	case r.m.NoGroups || len(r.groups()) < len(r.m.Groups):
+		r.warnNotAtomic("group offsets that they may have committed are left out")
+	}
+}
+
+// checkUnjudged warns of transactions in a backup whose manifest says nothing about them.
+func (r *restorer) checkUnjudged(batches []byte) {
+	for r.m.Atomicity == nil && len(batches) > 0 {
+		b, rest, err := seglog.NextBatch(batches)
+		if err != nil {
+			return
+		}
+		if b.Transactional() {
+			r.warnNotAtomic("the backup was made by a release that does not know transactions")
+			return
+		}
+		batches = rest
+	}
+}
