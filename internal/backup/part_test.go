@@ -124,7 +124,7 @@ func TestDecode(t *testing.T) {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	for name, change := range map[string]func(m *Manifest, p *Part){
-		"a later format":       func(m *Manifest, p *Part) { m.Format, p.Format = 2, 2 },
+		"a later format":       func(m *Manifest, p *Part) { m.Format, p.Format = FormatTransactions+1, Format+1 },
 		"a topic's id":         func(m *Manifest, p *Part) { m.Topics[0].ID, p.TopicID = "../..", "../.." },
 		"a topic's name":       func(m *Manifest, p *Part) { m.Topics[0].Name, p.Topic = "a/b", "a/b" },
 		"the end before start": func(m *Manifest, p *Part) { m.Topics[0].Partitions[0].End, p.End = 3, 3 },

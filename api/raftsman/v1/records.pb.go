@@ -130,6 +130,58 @@ func (Edge) EnumDescriptor() ([]byte, []int) {
 	return file_raftsman_v1_records_proto_rawDescGZIP(), []int{1}
 }
 
+// Isolation says what a reader sees of Kafka's transactions. Their markers take up
+// offsets, and are never returned.
+type Isolation int32
+
+const (
+	Isolation_ISOLATION_UNSPECIFIED      Isolation = 0 // read uncommitted
+	Isolation_ISOLATION_READ_UNCOMMITTED Isolation = 1 // also the records of open and aborted transactions
+	// No records of aborted transactions, and a partition ends before its oldest open one.
+	Isolation_ISOLATION_READ_COMMITTED Isolation = 2
+)
+
+// Enum value maps for Isolation.
+var (
+	Isolation_name = map[int32]string{
+		0: "ISOLATION_UNSPECIFIED",
+		1: "ISOLATION_READ_UNCOMMITTED",
+		2: "ISOLATION_READ_COMMITTED",
+	}
+	Isolation_value = map[string]int32{
+		"ISOLATION_UNSPECIFIED":      0,
+		"ISOLATION_READ_UNCOMMITTED": 1,
+		"ISOLATION_READ_COMMITTED":   2,
+	}
+)
+
+func (x Isolation) Enum() *Isolation {
+	p := new(Isolation)
+	*p = x
+	return p
+}
+
+func (x Isolation) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Isolation) Descriptor() protoreflect.EnumDescriptor {
+	return file_raftsman_v1_records_proto_enumTypes[2].Descriptor()
+}
+
+func (Isolation) Type() protoreflect.EnumType {
+	return &file_raftsman_v1_records_proto_enumTypes[2]
+}
+
+func (x Isolation) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Isolation.Descriptor instead.
+func (Isolation) EnumDescriptor() ([]byte, []int) {
+	return file_raftsman_v1_records_proto_rawDescGZIP(), []int{2}
+}
+
 type Header struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -757,6 +809,7 @@ type FetchRequest struct {
 	MaxRecords    int32                  `protobuf:"varint,4,opt,name=max_records,json=maxRecords,proto3" json:"max_records,omitempty"` // default 100, at most 10,000
 	MaxWait       *durationpb.Duration   `protobuf:"bytes,5,opt,name=max_wait,json=maxWait,proto3" json:"max_wait,omitempty"`           // for the first record; default 0.5 s, at most 20 s
 	Text          bool                   `protobuf:"varint,6,opt,name=text,proto3" json:"text,omitempty"`                               // keys and values that are UTF-8 come as text
+	Isolation     Isolation              `protobuf:"varint,7,opt,name=isolation,proto3,enum=raftsman.v1.Isolation" json:"isolation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -831,6 +884,13 @@ func (x *FetchRequest) GetText() bool {
 		return x.Text
 	}
 	return false
+}
+
+func (x *FetchRequest) GetIsolation() Isolation {
+	if x != nil {
+		return x.Isolation
+	}
+	return Isolation_ISOLATION_UNSPECIFIED
 }
 
 // Consumed is a record that was read.
@@ -1002,6 +1062,7 @@ type ConsumeRequest struct {
 	MaxRecords    int64                  `protobuf:"varint,4,opt,name=max_records,json=maxRecords,proto3" json:"max_records,omitempty"` // then it ends; 0: it does not
 	UntilEnd      bool                   `protobuf:"varint,5,opt,name=until_end,json=untilEnd,proto3" json:"until_end,omitempty"`       // it ends where the partitions ended when it began
 	Text          bool                   `protobuf:"varint,6,opt,name=text,proto3" json:"text,omitempty"`                               // keys and values that are UTF-8 come as text
+	Isolation     Isolation              `protobuf:"varint,7,opt,name=isolation,proto3,enum=raftsman.v1.Isolation" json:"isolation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1076,6 +1137,13 @@ func (x *ConsumeRequest) GetText() bool {
 		return x.Text
 	}
 	return false
+}
+
+func (x *ConsumeRequest) GetIsolation() Isolation {
+	if x != nil {
+		return x.Isolation
+	}
+	return Isolation_ISOLATION_UNSPECIFIED
 }
 
 type ConsumeResponse struct {
@@ -1237,7 +1305,8 @@ func (x *InitProducerResponse) GetProducer() *Producer {
 type ListOffsetsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Topic         string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
-	Time          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"` // absent: no at_time
+	Time          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`                                       // absent: no at_time
+	Isolation     Isolation              `protobuf:"varint,3,opt,name=isolation,proto3,enum=raftsman.v1.Isolation" json:"isolation,omitempty"` // bounds end and at_time
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1284,6 +1353,13 @@ func (x *ListOffsetsRequest) GetTime() *timestamppb.Timestamp {
 		return x.Time
 	}
 	return nil
+}
+
+func (x *ListOffsetsRequest) GetIsolation() Isolation {
+	if x != nil {
+		return x.Isolation
+	}
+	return Isolation_ISOLATION_UNSPECIFIED
 }
 
 type PartitionOffsets struct {
@@ -1460,7 +1536,7 @@ const file_raftsman_v1_records_proto_rawDesc = "" +
 	"\aoffsets\x18\x03 \x01(\v2\x14.raftsman.v1.OffsetsH\x00R\aoffsets\x120\n" +
 	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampH\x00R\x04time\x122\n" +
 	"\x05group\x18\x05 \x01(\v2\x1a.raftsman.v1.GroupPositionH\x00R\x05groupB\x06\n" +
-	"\x04from\"\xe2\x01\n" +
+	"\x04from\"\x98\x02\n" +
 	"\fFetchRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
 	"\n" +
@@ -1470,7 +1546,8 @@ const file_raftsman_v1_records_proto_rawDesc = "" +
 	"\vmax_records\x18\x04 \x01(\x05R\n" +
 	"maxRecords\x124\n" +
 	"\bmax_wait\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\amaxWait\x12\x12\n" +
-	"\x04text\x18\x06 \x01(\bR\x04text\"\xc3\x02\n" +
+	"\x04text\x18\x06 \x01(\bR\x04text\x124\n" +
+	"\tisolation\x18\a \x01(\x0e2\x16.raftsman.v1.IsolationR\tisolation\"\xc3\x02\n" +
 	"\bConsumed\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12.\n" +
@@ -1494,7 +1571,7 @@ const file_raftsman_v1_records_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a7\n" +
 	"\tEndsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x05R\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xcb\x01\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x81\x02\n" +
 	"\x0eConsumeRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1e\n" +
 	"\n" +
@@ -1504,7 +1581,8 @@ const file_raftsman_v1_records_proto_rawDesc = "" +
 	"\vmax_records\x18\x04 \x01(\x03R\n" +
 	"maxRecords\x12\x1b\n" +
 	"\tuntil_end\x18\x05 \x01(\bR\buntilEnd\x12\x12\n" +
-	"\x04text\x18\x06 \x01(\bR\x04text\"\x9a\x01\n" +
+	"\x04text\x18\x06 \x01(\bR\x04text\x124\n" +
+	"\tisolation\x18\a \x01(\x0e2\x16.raftsman.v1.IsolationR\tisolation\"\x9a\x01\n" +
 	"\x0fConsumeResponse\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12/\n" +
 	"\arecords\x18\x02 \x03(\v2\x15.raftsman.v1.ConsumedR\arecords\x12\x12\n" +
@@ -1513,10 +1591,11 @@ const file_raftsman_v1_records_proto_rawDesc = "" +
 	"\x04node\x18\x05 \x01(\x05R\x04node\"\x15\n" +
 	"\x13InitProducerRequest\"I\n" +
 	"\x14InitProducerResponse\x121\n" +
-	"\bproducer\x18\x01 \x01(\v2\x15.raftsman.v1.ProducerR\bproducer\"Z\n" +
+	"\bproducer\x18\x01 \x01(\v2\x15.raftsman.v1.ProducerR\bproducer\"\x90\x01\n" +
 	"\x12ListOffsetsRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12.\n" +
-	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\x98\x01\n" +
+	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x124\n" +
+	"\tisolation\x18\x03 \x01(\x0e2\x16.raftsman.v1.IsolationR\tisolation\"\x98\x01\n" +
 	"\x10PartitionOffsets\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\x05R\tpartition\x12\x14\n" +
 	"\x05start\x18\x02 \x01(\x03R\x05start\x12\x10\n" +
@@ -1540,7 +1619,11 @@ const file_raftsman_v1_records_proto_rawDesc = "" +
 	"\x10EDGE_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
 	"EDGE_START\x10\x01\x12\f\n" +
-	"\bEDGE_END\x10\x022\x8e\x03\n" +
+	"\bEDGE_END\x10\x02*d\n" +
+	"\tIsolation\x12\x19\n" +
+	"\x15ISOLATION_UNSPECIFIED\x10\x00\x12\x1e\n" +
+	"\x1aISOLATION_READ_UNCOMMITTED\x10\x01\x12\x1c\n" +
+	"\x18ISOLATION_READ_COMMITTED\x10\x022\x8e\x03\n" +
 	"\rRecordService\x12D\n" +
 	"\aProduce\x12\x1b.raftsman.v1.ProduceRequest\x1a\x1c.raftsman.v1.ProduceResponse\x12C\n" +
 	"\x05Fetch\x12\x19.raftsman.v1.FetchRequest\x1a\x1a.raftsman.v1.FetchResponse\"\x03\x90\x02\x01\x12F\n" +
@@ -1560,76 +1643,80 @@ func file_raftsman_v1_records_proto_rawDescGZIP() []byte {
 	return file_raftsman_v1_records_proto_rawDescData
 }
 
-var file_raftsman_v1_records_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_raftsman_v1_records_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_raftsman_v1_records_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_raftsman_v1_records_proto_goTypes = []any{
 	(Compression)(0),              // 0: raftsman.v1.Compression
 	(Edge)(0),                     // 1: raftsman.v1.Edge
-	(*Header)(nil),                // 2: raftsman.v1.Header
-	(*Record)(nil),                // 3: raftsman.v1.Record
-	(*Producer)(nil),              // 4: raftsman.v1.Producer
-	(*ProduceRequest)(nil),        // 5: raftsman.v1.ProduceRequest
-	(*Written)(nil),               // 6: raftsman.v1.Written
-	(*ProduceResponse)(nil),       // 7: raftsman.v1.ProduceResponse
-	(*Offsets)(nil),               // 8: raftsman.v1.Offsets
-	(*GroupPosition)(nil),         // 9: raftsman.v1.GroupPosition
-	(*Position)(nil),              // 10: raftsman.v1.Position
-	(*FetchRequest)(nil),          // 11: raftsman.v1.FetchRequest
-	(*Consumed)(nil),              // 12: raftsman.v1.Consumed
-	(*FetchResponse)(nil),         // 13: raftsman.v1.FetchResponse
-	(*ConsumeRequest)(nil),        // 14: raftsman.v1.ConsumeRequest
-	(*ConsumeResponse)(nil),       // 15: raftsman.v1.ConsumeResponse
-	(*InitProducerRequest)(nil),   // 16: raftsman.v1.InitProducerRequest
-	(*InitProducerResponse)(nil),  // 17: raftsman.v1.InitProducerResponse
-	(*ListOffsetsRequest)(nil),    // 18: raftsman.v1.ListOffsetsRequest
-	(*PartitionOffsets)(nil),      // 19: raftsman.v1.PartitionOffsets
-	(*ListOffsetsResponse)(nil),   // 20: raftsman.v1.ListOffsetsResponse
-	nil,                           // 21: raftsman.v1.Offsets.OffsetsEntry
-	nil,                           // 22: raftsman.v1.FetchResponse.NextEntry
-	nil,                           // 23: raftsman.v1.FetchResponse.EndsEntry
-	(*timestamppb.Timestamp)(nil), // 24: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
+	(Isolation)(0),                // 2: raftsman.v1.Isolation
+	(*Header)(nil),                // 3: raftsman.v1.Header
+	(*Record)(nil),                // 4: raftsman.v1.Record
+	(*Producer)(nil),              // 5: raftsman.v1.Producer
+	(*ProduceRequest)(nil),        // 6: raftsman.v1.ProduceRequest
+	(*Written)(nil),               // 7: raftsman.v1.Written
+	(*ProduceResponse)(nil),       // 8: raftsman.v1.ProduceResponse
+	(*Offsets)(nil),               // 9: raftsman.v1.Offsets
+	(*GroupPosition)(nil),         // 10: raftsman.v1.GroupPosition
+	(*Position)(nil),              // 11: raftsman.v1.Position
+	(*FetchRequest)(nil),          // 12: raftsman.v1.FetchRequest
+	(*Consumed)(nil),              // 13: raftsman.v1.Consumed
+	(*FetchResponse)(nil),         // 14: raftsman.v1.FetchResponse
+	(*ConsumeRequest)(nil),        // 15: raftsman.v1.ConsumeRequest
+	(*ConsumeResponse)(nil),       // 16: raftsman.v1.ConsumeResponse
+	(*InitProducerRequest)(nil),   // 17: raftsman.v1.InitProducerRequest
+	(*InitProducerResponse)(nil),  // 18: raftsman.v1.InitProducerResponse
+	(*ListOffsetsRequest)(nil),    // 19: raftsman.v1.ListOffsetsRequest
+	(*PartitionOffsets)(nil),      // 20: raftsman.v1.PartitionOffsets
+	(*ListOffsetsResponse)(nil),   // 21: raftsman.v1.ListOffsetsResponse
+	nil,                           // 22: raftsman.v1.Offsets.OffsetsEntry
+	nil,                           // 23: raftsman.v1.FetchResponse.NextEntry
+	nil,                           // 24: raftsman.v1.FetchResponse.EndsEntry
+	(*timestamppb.Timestamp)(nil), // 25: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 26: google.protobuf.Duration
 }
 var file_raftsman_v1_records_proto_depIdxs = []int32{
-	2,  // 0: raftsman.v1.Record.headers:type_name -> raftsman.v1.Header
-	24, // 1: raftsman.v1.Record.time:type_name -> google.protobuf.Timestamp
-	3,  // 2: raftsman.v1.ProduceRequest.records:type_name -> raftsman.v1.Record
+	3,  // 0: raftsman.v1.Record.headers:type_name -> raftsman.v1.Header
+	25, // 1: raftsman.v1.Record.time:type_name -> google.protobuf.Timestamp
+	4,  // 2: raftsman.v1.ProduceRequest.records:type_name -> raftsman.v1.Record
 	0,  // 3: raftsman.v1.ProduceRequest.compression:type_name -> raftsman.v1.Compression
-	4,  // 4: raftsman.v1.ProduceRequest.producer:type_name -> raftsman.v1.Producer
-	6,  // 5: raftsman.v1.ProduceResponse.written:type_name -> raftsman.v1.Written
-	21, // 6: raftsman.v1.Offsets.offsets:type_name -> raftsman.v1.Offsets.OffsetsEntry
+	5,  // 4: raftsman.v1.ProduceRequest.producer:type_name -> raftsman.v1.Producer
+	7,  // 5: raftsman.v1.ProduceResponse.written:type_name -> raftsman.v1.Written
+	22, // 6: raftsman.v1.Offsets.offsets:type_name -> raftsman.v1.Offsets.OffsetsEntry
 	1,  // 7: raftsman.v1.GroupPosition.otherwise:type_name -> raftsman.v1.Edge
 	1,  // 8: raftsman.v1.Position.edge:type_name -> raftsman.v1.Edge
-	8,  // 9: raftsman.v1.Position.offsets:type_name -> raftsman.v1.Offsets
-	24, // 10: raftsman.v1.Position.time:type_name -> google.protobuf.Timestamp
-	9,  // 11: raftsman.v1.Position.group:type_name -> raftsman.v1.GroupPosition
-	10, // 12: raftsman.v1.FetchRequest.position:type_name -> raftsman.v1.Position
-	25, // 13: raftsman.v1.FetchRequest.max_wait:type_name -> google.protobuf.Duration
-	24, // 14: raftsman.v1.Consumed.time:type_name -> google.protobuf.Timestamp
-	2,  // 15: raftsman.v1.Consumed.headers:type_name -> raftsman.v1.Header
-	12, // 16: raftsman.v1.FetchResponse.records:type_name -> raftsman.v1.Consumed
-	22, // 17: raftsman.v1.FetchResponse.next:type_name -> raftsman.v1.FetchResponse.NextEntry
-	23, // 18: raftsman.v1.FetchResponse.ends:type_name -> raftsman.v1.FetchResponse.EndsEntry
-	10, // 19: raftsman.v1.ConsumeRequest.position:type_name -> raftsman.v1.Position
-	12, // 20: raftsman.v1.ConsumeResponse.records:type_name -> raftsman.v1.Consumed
-	4,  // 21: raftsman.v1.InitProducerResponse.producer:type_name -> raftsman.v1.Producer
-	24, // 22: raftsman.v1.ListOffsetsRequest.time:type_name -> google.protobuf.Timestamp
-	19, // 23: raftsman.v1.ListOffsetsResponse.partitions:type_name -> raftsman.v1.PartitionOffsets
-	5,  // 24: raftsman.v1.RecordService.Produce:input_type -> raftsman.v1.ProduceRequest
-	11, // 25: raftsman.v1.RecordService.Fetch:input_type -> raftsman.v1.FetchRequest
-	14, // 26: raftsman.v1.RecordService.Consume:input_type -> raftsman.v1.ConsumeRequest
-	16, // 27: raftsman.v1.RecordService.InitProducer:input_type -> raftsman.v1.InitProducerRequest
-	18, // 28: raftsman.v1.RecordService.ListOffsets:input_type -> raftsman.v1.ListOffsetsRequest
-	7,  // 29: raftsman.v1.RecordService.Produce:output_type -> raftsman.v1.ProduceResponse
-	13, // 30: raftsman.v1.RecordService.Fetch:output_type -> raftsman.v1.FetchResponse
-	15, // 31: raftsman.v1.RecordService.Consume:output_type -> raftsman.v1.ConsumeResponse
-	17, // 32: raftsman.v1.RecordService.InitProducer:output_type -> raftsman.v1.InitProducerResponse
-	20, // 33: raftsman.v1.RecordService.ListOffsets:output_type -> raftsman.v1.ListOffsetsResponse
-	29, // [29:34] is the sub-list for method output_type
-	24, // [24:29] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	9,  // 9: raftsman.v1.Position.offsets:type_name -> raftsman.v1.Offsets
+	25, // 10: raftsman.v1.Position.time:type_name -> google.protobuf.Timestamp
+	10, // 11: raftsman.v1.Position.group:type_name -> raftsman.v1.GroupPosition
+	11, // 12: raftsman.v1.FetchRequest.position:type_name -> raftsman.v1.Position
+	26, // 13: raftsman.v1.FetchRequest.max_wait:type_name -> google.protobuf.Duration
+	2,  // 14: raftsman.v1.FetchRequest.isolation:type_name -> raftsman.v1.Isolation
+	25, // 15: raftsman.v1.Consumed.time:type_name -> google.protobuf.Timestamp
+	3,  // 16: raftsman.v1.Consumed.headers:type_name -> raftsman.v1.Header
+	13, // 17: raftsman.v1.FetchResponse.records:type_name -> raftsman.v1.Consumed
+	23, // 18: raftsman.v1.FetchResponse.next:type_name -> raftsman.v1.FetchResponse.NextEntry
+	24, // 19: raftsman.v1.FetchResponse.ends:type_name -> raftsman.v1.FetchResponse.EndsEntry
+	11, // 20: raftsman.v1.ConsumeRequest.position:type_name -> raftsman.v1.Position
+	2,  // 21: raftsman.v1.ConsumeRequest.isolation:type_name -> raftsman.v1.Isolation
+	13, // 22: raftsman.v1.ConsumeResponse.records:type_name -> raftsman.v1.Consumed
+	5,  // 23: raftsman.v1.InitProducerResponse.producer:type_name -> raftsman.v1.Producer
+	25, // 24: raftsman.v1.ListOffsetsRequest.time:type_name -> google.protobuf.Timestamp
+	2,  // 25: raftsman.v1.ListOffsetsRequest.isolation:type_name -> raftsman.v1.Isolation
+	20, // 26: raftsman.v1.ListOffsetsResponse.partitions:type_name -> raftsman.v1.PartitionOffsets
+	6,  // 27: raftsman.v1.RecordService.Produce:input_type -> raftsman.v1.ProduceRequest
+	12, // 28: raftsman.v1.RecordService.Fetch:input_type -> raftsman.v1.FetchRequest
+	15, // 29: raftsman.v1.RecordService.Consume:input_type -> raftsman.v1.ConsumeRequest
+	17, // 30: raftsman.v1.RecordService.InitProducer:input_type -> raftsman.v1.InitProducerRequest
+	19, // 31: raftsman.v1.RecordService.ListOffsets:input_type -> raftsman.v1.ListOffsetsRequest
+	8,  // 32: raftsman.v1.RecordService.Produce:output_type -> raftsman.v1.ProduceResponse
+	14, // 33: raftsman.v1.RecordService.Fetch:output_type -> raftsman.v1.FetchResponse
+	16, // 34: raftsman.v1.RecordService.Consume:output_type -> raftsman.v1.ConsumeResponse
+	18, // 35: raftsman.v1.RecordService.InitProducer:output_type -> raftsman.v1.InitProducerResponse
+	21, // 36: raftsman.v1.RecordService.ListOffsets:output_type -> raftsman.v1.ListOffsetsResponse
+	32, // [32:37] is the sub-list for method output_type
+	27, // [27:32] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_raftsman_v1_records_proto_init() }
@@ -1654,7 +1741,7 @@ func file_raftsman_v1_records_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_raftsman_v1_records_proto_rawDesc), len(file_raftsman_v1_records_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,

@@ -69,6 +69,7 @@ shows what each surviving replica has, and restarts the partition from one of th
 replicas. If no replica is left and all nodes are named, the partition restarts empty.
 
 Acknowledged records that no survivor has are lost, so bring the nodes back instead if you can.
+A transaction that loses records here keeps those in other partitions: it is no longer atomic.
 Without --destroyed the command changes nothing. A named node that returns quarantines its old
 replica, but only if it reaches etcd or another node: make sure that it does not return.
 See docs/operations/recovery.md.`,

@@ -128,6 +128,16 @@ func (s snapshotItem) line() string {
 	for _, c := range m.Compactions {
 		lines = append(lines, fmt.Sprintf("            compaction %d, up to offset %d, was decided %s", c.Seq, c.UpTo, millis(c.Time)))
 	}
+	if t := m.Transactions; t != nil {
+		for _, open := range t.Open {
+			lines = append(lines, fmt.Sprintf("            producer %d epoch %d has an open transaction from offset %d, since %s", open.ProducerID, open.Epoch, open.First, millis(open.Since)))
+		}
+		aborted := int64(len(t.Aborted.Recent))
+		for _, run := range t.Aborted.Runs {
+			aborted += run.Count
+		}
+		lines = append(lines, "            "+output.Plural(aborted, "aborted transaction", "aborted transactions"))
+	}
 	return strings.Join(lines, "\n")
 }
 

@@ -150,6 +150,7 @@ type segmentBatch struct {
 	Codec         string `json:"codec"`
 	Transactional bool   `json:"transactional,omitempty"`
 	Control       bool   `json:"control,omitempty"`
+	Marker        string `json:"marker,omitempty"` // commit or abort
 	BaseTimestamp string `json:"base_timestamp,omitempty"`
 	DeleteHorizon string `json:"delete_horizon,omitempty"`
 	MaxTimestamp  string `json:"max_timestamp,omitempty"`
@@ -171,7 +172,12 @@ func (b segmentBatch) line() string {
 	if b.Control {
 		s += ", control"
 	}
-	if b.DeleteHorizon != "" {
+	if b.Marker != "" {
+		s += ", " + b.Marker + " marker"
+	}
+	if b.DeleteHorizon != "" && b.Control {
+		s += ", may go at " + b.DeleteHorizon
+	} else if b.DeleteHorizon != "" {
 		s += ", tombstones may go at " + b.DeleteHorizon
 	}
 	return s
@@ -220,7 +226,7 @@ func (d *segmentDump) batch(name string, pos int64, b seglog.Batch) error {
 			DeleteHorizon: horizon,
 			File:          name, Position: pos, Size: len(b), Base: b.BaseOffset(), Last: b.LastOffset(), Records: b.NumRecords(), Epoch: b.LeaderEpoch(),
 			ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(), Sequence: b.BaseSequence(), Codec: seglog.Codecs[b.Codec()],
-			Transactional: b.Transactional(), Control: b.Control(),
+			Transactional: b.Transactional(), Control: b.Control(), Marker: markerOf(b),
 			BaseTimestamp: millis(b.BaseTimestamp()), MaxTimestamp: millis(b.MaxTimestamp()), CRC: fmt.Sprintf("%08x", b.CRC()),
 		})
 		if err != nil {
@@ -243,6 +249,16 @@ func (d *segmentDump) batch(name string, pos int64, b seglog.Batch) error {
 		return d.e.damage(name, pos, "the batch's records can't be decoded: "+err.Error())
 	}
 	return errors.Join(err, failed)
+}
+
+func markerOf(b seglog.Batch) string {
+	switch m, ok := b.Marker(); {
+	case !ok:
+		return ""
+	case m.Commit:
+		return "commit"
+	}
+	return "abort"
 }
 
 func optionalText(b []byte) *string {

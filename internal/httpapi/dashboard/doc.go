@@ -10,7 +10,7 @@
 //	GET /api/dashboard/offsets   ?topic=NAME: where its partitions begin and end
 //	GET /api/dashboard/groups    consumer groups with their lag
 //	GET /api/dashboard/group     ?name=NAME: one of them, with members and partitions
-//	GET /api/dashboard/records   ?topic=NAME&partition=N&count=N: a topic's last records
+//	GET /api/dashboard/records   ?topic=NAME&partition=N&count=N&isolation=read_committed: a topic's last records
 //
 // # What it costs
 //

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const (
@@ -62,8 +64,12 @@ func (d *Dashboard) routes() *http.ServeMux {
 		if err != nil {
 			return "", nil, err
 		}
-		return fmt.Sprintf("records %d %d %s", partition, count, topic), func(ctx context.Context, k *kafkaSide) (any, error) {
-			return k.tail(ctx, topic, int32(partition), count)
+		level, err := isolation(r)
+		if err != nil {
+			return "", nil, err
+		}
+		return fmt.Sprintf("records %d %d %v %s", partition, count, level, topic), func(ctx context.Context, k *kafkaSide) (any, error) {
+			return k.tail(ctx, topic, int32(partition), count, level)
 		}, nil
 	}))
 	return mux
@@ -82,6 +88,16 @@ func number(r *http.Request, name string, without, least, most int) (int, error)
 		return 0, fmt.Errorf("%s must be a number from %d to %d", name, least, most)
 	}
 	return n, nil
+}
+
+func isolation(r *http.Request) (kgo.IsolationLevel, error) {
+	switch r.URL.Query().Get("isolation") {
+	case "", "read_uncommitted":
+		return kgo.ReadUncommitted(), nil
+	case "read_committed":
+		return kgo.ReadCommitted(), nil
+	}
+	return kgo.ReadUncommitted(), errors.New("isolation must be read_uncommitted or read_committed")
 }
 
 // shared answers a question that the Kafka protocol answers.

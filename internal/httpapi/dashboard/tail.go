@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -22,6 +23,7 @@ import (
 const (
 	maxTail      = 50   // records
 	maxAcross    = 32   // partitions that are read together
+	maxSearched  = 1000 // offsets of a partition, after which no further window is read
 	maxShown     = 2048 // bytes of a key or value
 	maxBinary    = 64   // bytes of one that is no text
 	maxHeaders   = 16
@@ -84,13 +86,37 @@ func show(b []byte) *Text {
 	return t
 }
 
+// window is the part of a partition that is read next.
+type window struct {
+	start       int64 // of the log
+	next, until int64
+	from        int64 // where this window began
+	records     int   // found in this and the later windows
+	sparse      bool  // transactions take up some of its offsets
+}
+
+// tailing is one search for the last records of a topic.
+type tailing struct {
+	*kafkaSide
+	topic    string
+	count    int
+	level    kgo.IsolationLevel
+	found    *Tail
+	bytes    int
+	unpacker boundedUnpacker
+}
+
 // tail reads the last records of a partition, or of all with -1.
-func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, count int) (any, error) {
+func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, count int, level kgo.IsolationLevel) (any, error) {
 	adm, err := k.admin()
 	if err != nil {
 		return nil, err
 	}
-	ends, err := adm.ListEndOffsets(ctx, topic)
+	list := adm.ListEndOffsets
+	if level == kgo.ReadCommitted() {
+		list = adm.ListCommittedOffsets
+	}
+	ends, err := list(ctx, topic)
 	if err != nil && len(ends) == 0 {
 		return nil, fmt.Errorf("get the end of topic %q: %w", topic, err)
 	}
@@ -103,88 +129,106 @@ func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, cou
 		found.Cut = fmt.Sprintf("the topic has more than %d partitions: choose one", maxAcross)
 		return found, nil
 	}
-	from, until, unread := make(map[int32]kgo.Offset), make(map[int32]int64), 0
+	if _, ok := ends.Lookup(topic, partition); partition >= 0 && !ok {
+		return nil, unknownError{fmt.Errorf("topic %q has no partition %d", topic, partition)}
+	}
+	windows, unread := make(map[int32]*window), 0
 	for index, end := range ends[topic] {
-		if partition >= 0 && index != partition {
-			continue
-		}
-		start := clientutil.Offset(starts, topic, index)
-		if end.Err != nil || start == nil {
+		switch start := clientutil.Offset(starts, topic, index); {
+		case partition >= 0 && index != partition:
+		case end.Err != nil || start == nil:
 			unread++
-			continue
-		}
-		if first := max(*start, end.Offset-int64(count)); first < end.Offset {
-			from[index], until[index] = kgo.NewOffset().At(first), end.Offset
+		case *start < end.Offset:
+			windows[index] = &window{start: *start, from: end.Offset}
 		}
 	}
-	if partition >= 0 && len(from) == 0 && unread == 0 {
-		if _, ok := ends.Lookup(topic, partition); !ok {
-			return nil, unknownError{fmt.Errorf("topic %q has no partition %d", topic, partition)}
-		}
-	}
-	if len(from) > 0 {
-		if err := k.read(ctx, topic, from, until, count, found); err != nil {
-			return nil, err
-		}
-	}
-	unread += len(until)
-	if unread > 0 {
+	t := tailing{kafkaSide: k, topic: topic, count: count, level: level, found: found}
+	failed, err := t.search(ctx, windows)
+	if unread += failed; unread > 0 {
 		found.Cut = fmt.Sprintf("%d of %d partitions could not be read to their end just now", unread, len(ends[topic]))
 	}
-	return found, nil
+	return found, err
 }
 
-// read adds the records up to until, and removes from it what was read to the end.
-func (k *kafkaSide) read(ctx context.Context, topic string, from map[int32]kgo.Offset, until map[int32]int64, count int, found *Tail) error {
-	var unpacker boundedUnpacker
-	opts, err := k.options(kgo.WithDecompressor(&unpacker), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}), kgo.KeepControlRecords(),
+// search reads the last offsets of partitions, and ever larger windows before them where markers
+// and aborted records leave too few. It returns how many partitions it could not read.
+func (t *tailing) search(ctx context.Context, windows map[int32]*window) (unread int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout/2)
+	defer cancel()
+	for size, searched := int64(t.count), int64(0); len(windows) > 0; size, searched = 4*size, searched+size {
+		if searched >= maxSearched {
+			t.found.Cut = fmt.Sprintf("only the last %d offsets of each partition were searched", searched)
+			break
+		}
+		for _, w := range windows {
+			w.until, w.from = w.from, max(w.start, w.from-size)
+			w.next, w.sparse = w.from, t.level == kgo.ReadCommitted()
+		}
+		if err := t.read(ctx, windows); err != nil {
+			return 0, err
+		}
+		maps.DeleteFunc(windows, func(_ int32, w *window) bool {
+			if w.next < w.until {
+				unread++
+			}
+			return w.next < w.until || !w.sparse || w.records >= t.count || w.from == w.start
+		})
+	}
+	return unread, nil
+}
+
+// read adds the records in the windows, as far as time and memory allow.
+func (t *tailing) read(ctx context.Context, windows map[int32]*window) error {
+	from, next := make(map[int32]kgo.Offset), make(map[int32]int64)
+	for p, w := range windows {
+		from[p], next[p] = kgo.NewOffset().At(w.from), w.from
+	}
+	opts, err := t.options(kgo.WithDecompressor(&t.unpacker), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{t.topic: from}),
+		kgo.KeepControlRecords(), kgo.FetchIsolationLevel(t.level),
 		kgo.FetchMaxPartitionBytes(1<<20), kgo.FetchMaxBytes(4<<20), kgo.BrokerMaxReadBytes(64<<20), kgo.FetchMaxWait(silence))
 	if err != nil {
 		return err
 	}
-	client, err := dial.Kafka(k.dial, opts...)
+	client, err := dial.Kafka(t.dial, opts...)
 	if err != nil {
 		return fmt.Errorf("make a Kafka client: %w", err)
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, askTimeout/2)
-	defer cancel()
-	next := make(map[int32]int64, len(from))
-	for p, offset := range from {
-		next[p] = offset.EpochOffset().Offset
-	}
-	for bytes := 0; len(until) > 0 && bytes < maxTailBytes; {
+	for len(next) > 0 && t.bytes < maxTailBytes && ctx.Err() == nil && !t.unpacker.refused.Load() {
 		short, cancel := context.WithTimeout(ctx, silence)
 		fetches := client.PollRecords(short, maxTail)
 		silent := short.Err() != nil && fetches.NumRecords() == 0
 		cancel()
-		for it := fetches.RecordIter(); !it.Done(); {
-			r := it.Next()
-			bytes += len(r.Key) + len(r.Value)
-			end, wanted := until[r.Partition]
-			if wanted {
+		fetches.EachRecord(func(r *kgo.Record) {
+			t.bytes += len(r.Key) + len(r.Value)
+			if _, wanted := next[r.Partition]; wanted {
 				next[r.Partition] = r.Offset + 1
+				t.add(windows[r.Partition], r)
 			}
-			if wanted && r.Offset < end && !r.Attrs.IsControl() {
-				found.Records = append(found.Records, shownRecord(r))
-			}
-		}
-		found.Records = newest(found.Records, count)
+		})
+		t.found.Records = newest(t.found.Records, t.count)
 		if silent {
-			clientutil.Skip(ctx, client, topic, next, false)
+			clientutil.Skip(ctx, client, t.topic, next, t.level == kgo.ReadCommitted())
 		}
-		for p, end := range until {
-			if next[p] >= end {
-				delete(until, p)
+		for p, offset := range next {
+			if windows[p].next = offset; offset >= windows[p].until {
 				delete(next, p)
-				client.PauseFetchPartitions(map[string][]int32{topic: {p}}) // new records would hide that the others are silent
+				client.PauseFetchPartitions(map[string][]int32{t.topic: {p}}) // new records would hide that the others are silent
 			}
-		}
-		if ctx.Err() != nil || unpacker.refused.Load() {
-			return nil // what is missing is said
 		}
 	}
 	return nil
+}
+
+func (t *tailing) add(w *window, r *kgo.Record) {
+	switch {
+	case r.Offset >= w.until:
+	case r.Attrs.IsControl():
+		w.sparse = true
+	default:
+		w.records++
+		t.found.Records = append(t.found.Records, shownRecord(r))
+	}
 }
 
 // boundedUnpacker keeps a few compressed batches from taking the node's memory.

@@ -34,6 +34,7 @@ type reading struct {
 	topic string
 	hops  int
 	text  bool
+	level v1.Isolation
 	// emit hands records on, one at a time; an error ends the reading.
 	emit func(*v1.ConsumeResponse) error
 	most int64 // records; 0: no limit
@@ -214,7 +215,7 @@ func (r *reading) readThere(ctx context.Context, node int32, parts []int32) erro
 	late := time.AfterFunc(firstReply, stop)
 	defer late.Stop()
 	stream, err := client.Consume(slow, forwarded(ctx, &v1.ConsumeRequest{
-		Topic: r.topic, Partitions: parts, Text: r.text,
+		Topic: r.topic, Partitions: parts, Text: r.text, Isolation: r.level,
 		Position: &v1.Position{From: &v1.Position_Offsets{Offsets: &v1.Offsets{Offsets: r.positions(parts)}}},
 	}, r.hops))
 	if err != nil {
@@ -379,15 +380,15 @@ func (h records) Consume(ctx context.Context, req *connect.Request[v1.ConsumeReq
 	if msg.MaxRecords < 0 {
 		return refuse(connect.CodeInvalidArgument, "max_records is %d", msg.MaxRecords)
 	}
-	r := &reading{g: h.g, topic: msg.Topic, hops: hops(req.Header()), text: msg.Text, most: msg.MaxRecords, seen: make(map[int32]bool)}
+	r := &reading{g: h.g, topic: msg.Topic, hops: hops(req.Header()), text: msg.Text, level: msg.Isolation, most: msg.MaxRecords, seen: make(map[int32]bool)}
 	begins, cancelBegin := context.WithTimeout(ctx, callTimeout)
 	defer cancelBegin()
 	var err error
-	if r.next, err = h.g.resolve(begins, msg.Topic, msg.Partitions, msg.Position); err != nil {
+	if r.next, err = h.g.resolve(begins, msg.Topic, msg.Partitions, msg.Position, msg.Isolation); err != nil {
 		return err
 	}
 	if msg.UntilEnd {
-		if r.until, err = h.g.ends(begins, msg.Topic, r.next); err != nil {
+		if r.until, err = h.g.ends(begins, msg.Topic, r.next, msg.Isolation); err != nil {
 			return err
 		}
 	}

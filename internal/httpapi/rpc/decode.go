@@ -36,7 +36,8 @@ type chunks struct {
 	r       *reading
 	share   *share
 	part    int32
-	end     int64 // high watermark
+	end     int64 // high watermark, or last stable offset
+	aborted abortFilter
 	node    int32
 	next    int64 // offset behind what was decoded
 	records []*v1.Consumed
@@ -50,7 +51,12 @@ func (c *chunks) all(ctx context.Context, batches []byte) (err error) {
 	from := c.next
 	for len(batches) > 0 && err == nil {
 		var b seglog.Batch
-		if b, batches, err = seglog.NextBatch(batches); err == nil && b.LastOffset() >= c.next {
+		if b, batches, err = seglog.NextBatch(batches); err != nil {
+			break
+		}
+		if c.aborted.hides(b) || b.Control() {
+			c.next = max(c.next, b.LastOffset()+1)
+		} else if b.LastOffset() >= c.next {
 			err = c.batch(ctx, b)
 		}
 	}
@@ -62,10 +68,6 @@ func (c *chunks) all(ctx context.Context, batches []byte) (err error) {
 }
 
 func (c *chunks) batch(ctx context.Context, b seglog.Batch) error {
-	if b.Control() {
-		c.next = b.LastOffset() + 1
-		return nil
-	}
 	plain, most, err := c.open(ctx, b)
 	var stop error
 	if err == nil {

@@ -33,10 +33,10 @@ func (h records) Fetch(ctx context.Context, req *connect.Request[v1.FetchRequest
 	if msg.Position.GetGroup().GetAutoCommit() {
 		return nil, refuse(connect.CodeInvalidArgument, "auto_commit is for Consume: commit the answer's next with GroupService.CommitOffsets")
 	}
-	r := &reading{g: h.g, topic: msg.Topic, hops: hops(req.Header()), text: msg.Text, most: most, seen: make(map[int32]bool), keeps: true}
+	r := &reading{g: h.g, topic: msg.Topic, hops: hops(req.Header()), text: msg.Text, level: msg.Isolation, most: most, seen: make(map[int32]bool), keeps: true}
 	defer afterAnswer(ctx, r.release)
 	var err error
-	if r.next, err = h.g.resolve(ctx, msg.Topic, msg.Partitions, msg.Position); err != nil {
+	if r.next, err = h.g.resolve(ctx, msg.Topic, msg.Partitions, msg.Position, msg.Isolation); err != nil {
 		return nil, err
 	}
 	resp := connect.NewResponse(&v1.FetchResponse{Ends: make(map[int32]int64, len(r.next))})

@@ -13,7 +13,10 @@ import (
 )
 
 // resolve says where the partitions of a request begin.
-func (g *Gateway) resolve(ctx context.Context, topic string, partitions []int32, at *v1.Position) (map[int32]int64, error) {
+func (g *Gateway) resolve(ctx context.Context, topic string, partitions []int32, at *v1.Position, level v1.Isolation) (map[int32]int64, error) {
+	if err := checkIsolation(level); err != nil {
+		return nil, err
+	}
 	info, err := g.topic(topic)
 	if err != nil {
 		return nil, err
@@ -35,9 +38,9 @@ func (g *Gateway) resolve(ctx context.Context, topic string, partitions []int32,
 	}
 	switch from := at.GetFrom().(type) {
 	case nil:
-		return wanted, g.fill(ctx, topic, wanted, v1.Edge_EDGE_START)
+		return wanted, g.fill(ctx, topic, wanted, v1.Edge_EDGE_START, level)
 	case *v1.Position_Edge:
-		return wanted, g.fill(ctx, topic, wanted, from.Edge)
+		return wanted, g.fill(ctx, topic, wanted, from.Edge, level)
 	case *v1.Position_Offset:
 		for p := range wanted {
 			wanted[p] = from.Offset
@@ -53,15 +56,22 @@ func (g *Gateway) resolve(ctx context.Context, topic string, partitions []int32,
 		if err := checkOffsets(from.Offsets.GetOffsets()); err != nil {
 			return nil, err
 		}
-		return wanted, g.fill(ctx, topic, wanted, v1.Edge_EDGE_START)
+		return wanted, g.fill(ctx, topic, wanted, v1.Edge_EDGE_START, level)
 	case *v1.Position_Time:
 		if from.Time.CheckValid() != nil {
 			return nil, refuse(connect.CodeInvalidArgument, "the time is invalid")
 		}
 		listed, err := g.listed(ctx, topic, g.after(from.Time.AsTime()))
-		return wanted, g.put(wanted, topic, listed, err)
+		if err := g.put(wanted, topic, listed, err); err != nil || !committedOnly(level) {
+			return wanted, err
+		}
+		ends, err := g.ends(ctx, topic, wanted, level)
+		for p, end := range ends {
+			wanted[p] = min(wanted[p], end)
+		}
+		return wanted, err
 	case *v1.Position_Group:
-		return wanted, g.ofGroup(ctx, topic, wanted, from.Group)
+		return wanted, g.ofGroup(ctx, topic, wanted, from.Group, level)
 	}
 	return nil, refuse(connect.CodeInvalidArgument, "the position is invalid")
 }
@@ -76,7 +86,7 @@ func checkOffsets(at map[int32]int64) error {
 }
 
 // ofGroup fills in what a group has committed.
-func (g *Gateway) ofGroup(ctx context.Context, topic string, wanted map[int32]int64, group *v1.GroupPosition) error {
+func (g *Gateway) ofGroup(ctx context.Context, topic string, wanted map[int32]int64, group *v1.GroupPosition, level v1.Isolation) error {
 	if group.GetGroup() == "" {
 		return refuse(connect.CodeInvalidArgument, "the group has no name")
 	}
@@ -94,11 +104,11 @@ func (g *Gateway) ofGroup(ctx context.Context, topic string, wanted map[int32]in
 			wanted[p] = c.At
 		}
 	}
-	return g.fill(ctx, topic, wanted, group.Otherwise)
+	return g.fill(ctx, topic, wanted, group.Otherwise, level)
 }
 
 // fill gives partitions without an offset that of an edge.
-func (g *Gateway) fill(ctx context.Context, topic string, wanted map[int32]int64, edge v1.Edge) error {
+func (g *Gateway) fill(ctx context.Context, topic string, wanted map[int32]int64, edge v1.Edge, level v1.Isolation) error {
 	missing := make(map[int32]int64)
 	for p, offset := range wanted {
 		if offset < 0 {
@@ -111,7 +121,7 @@ func (g *Gateway) fill(ctx context.Context, topic string, wanted map[int32]int64
 	list := g.admin.ListStartOffsets
 	switch edge {
 	case v1.Edge_EDGE_END:
-		list = g.admin.ListEndOffsets
+		list = g.endsAt(level)
 	case v1.Edge_EDGE_UNSPECIFIED, v1.Edge_EDGE_START:
 	default:
 		return refuse(connect.CodeInvalidArgument, "edge %d is not known", edge)
@@ -172,12 +182,12 @@ func (g *Gateway) put(wanted map[int32]int64, topic string, listed kadm.ListedOf
 }
 
 // ends are where partitions end now.
-func (g *Gateway) ends(ctx context.Context, topic string, of map[int32]int64) (map[int32]int64, error) {
+func (g *Gateway) ends(ctx context.Context, topic string, of map[int32]int64, level v1.Isolation) (map[int32]int64, error) {
 	ends := make(map[int32]int64, len(of))
 	for p := range of {
 		ends[p] = -1
 	}
-	return ends, g.fill(ctx, topic, ends, v1.Edge_EDGE_END)
+	return ends, g.fill(ctx, topic, ends, v1.Edge_EDGE_END, level)
 }
 
 // commit commits a group's offsets in a topic.
@@ -205,7 +215,10 @@ func (g *Gateway) commit(ctx context.Context, group, topic string, at map[int32]
 
 // ListOffsets implements the service.
 func (h records) ListOffsets(ctx context.Context, req *connect.Request[v1.ListOffsetsRequest]) (*connect.Response[v1.ListOffsetsResponse], error) {
-	topic := req.Msg.Topic
+	topic, level := req.Msg.Topic, req.Msg.Isolation
+	if err := checkIsolation(level); err != nil {
+		return nil, err
+	}
 	info, err := h.g.topic(topic)
 	if err != nil {
 		return nil, err
@@ -214,7 +227,7 @@ func (h records) ListOffsets(ctx context.Context, req *connect.Request[v1.ListOf
 	if err != nil {
 		return nil, err
 	}
-	ends, err := h.g.listed(ctx, topic, h.g.admin.ListEndOffsets)
+	ends, err := h.g.listed(ctx, topic, h.g.endsAt(level))
 	if err != nil {
 		return nil, err
 	}
@@ -242,7 +255,7 @@ func (h records) ListOffsets(ctx context.Context, req *connect.Request[v1.ListOf
 		default:
 			one.Start, one.End = start.Offset, end.Offset
 			// Without a record that is young enough the end is listed.
-			if at, ok := after.Lookup(topic, int32(i)); ok && at.Err == nil && at.Timestamp >= 0 {
+			if at, ok := after.Lookup(topic, int32(i)); ok && at.Err == nil && at.Timestamp >= 0 && (!committedOnly(level) || at.Offset < end.Offset) {
 				one.AtTime = &at.Offset
 			}
 		}

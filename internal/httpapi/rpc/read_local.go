@@ -25,7 +25,11 @@ func (r *reading) readHere(ctx context.Context, parts []int32) error {
 	at, wait := r.positions(parts), time.Duration(0) // the first answer says where each begins
 	order := append([]int32(nil), parts...)
 	for {
-		resp, err := c.ask(ctx, fetchRequest(r.topic, order, at, wait))
+		req := fetchRequest(r.topic, order, at, wait)
+		if committedOnly(r.level) {
+			req.IsolationLevel = readCommitted
+		}
+		resp, err := c.ask(ctx, req)
 		if err != nil {
 			return err
 		}
@@ -77,6 +81,9 @@ func (r *reading) takeFetched(ctx context.Context, held *share, p *kmsg.FetchRes
 		return from, fmt.Errorf("topic %s, partition %d, offset %d: %w", r.topic, p.Partition, from, err)
 	}
 	c := chunks{r: r, share: held, part: p.Partition, end: p.HighWatermark, node: r.g.backend.NodeID(), next: from}
+	if committedOnly(r.level) {
+		c.end, c.aborted = p.LastStableOffset, newAbortFilter(p.AbortedTransactions)
+	}
 	if !r.keeps {
 		defer held.release()
 	}

@@ -106,7 +106,14 @@ export function partitions(main, query) {
 // records shows the last records of a topic: as text, whatever is in them.
 export function records(main, query) {
   const name = query.get("topic") || "", partition = query.get("partition") || "-1";
-  const choose = h("select", { "aria-label": "Partition", onchange: () => go(href("records", choose.value === "-1" ? { topic: name } : { topic: name, partition: choose.value })) });
+  const isolation = query.get("isolation") === "read_committed" ? "read_committed" : "read_uncommitted";
+  const chosen = () => go(href("records", {
+    topic: name, ...(choose.value !== "-1" && { partition: choose.value }), ...(level.value === "read_committed" && { isolation: level.value }),
+  }));
+  const choose = h("select", { "aria-label": "Partition", onchange: chosen });
+  const level = h("select", { "aria-label": "Isolation level", onchange: chosen },
+    h("option", { value: "read_uncommitted" }, "read uncommitted"), h("option", { value: "read_committed" }, "read committed"));
+  level.value = isolation;
   const pause = h("button", { type: "button", class: "quiet", "aria-pressed": "false", onclick: () => {
     poll.paused = !poll.paused;
     pause.setAttribute("aria-pressed", String(poll.paused));
@@ -114,10 +121,10 @@ export function records(main, query) {
   } }, "Pause");
   const live = h("span"), note = h("div"), list = h("ol", { class: "records" }), lines = new Map();
   main.append(h("h1", {}, "Records of ", topicLink(name)), h("section", { class: "card" },
-    h("div", { class: "bar" }, choose, pause, h("span", { class: "grow" }), live), note, list));
+    h("div", { class: "bar" }, choose, level, pause, h("span", { class: "grow" }), live), note, list));
   const show = () => put(live, poll.error + poll.stale + poll.paused + Boolean(poll.value) + Math.floor(poll.age / 1000) * Number(poll.stale || poll.paused), () =>
     poll.paused ? badge("old", "paused " + span(poll.age) + " ago") : asOf(poll));
-  const poll = new Poll("/api/dashboard/records", { topic: name, partition, count: 50 }, 1000, (p) => {
+  const poll = new Poll("/api/dashboard/records", { topic: name, partition, isolation, count: 50 }, 1000, (p) => {
     if (p.value && !p.error && !p.paused) {
       const none = !p.value.cut && !p.value.records.length;
       put(note, (p.value.cut || "") + none, () => (none ? h("p", { class: "none" }, "There are no records yet.") : cutNote(p.value.cut)));
