@@ -180,6 +180,7 @@ func TestGateway(t *testing.T) {
 	t.Run("Retries", func(t *testing.T) { sendTwice(t, dial(t, addr)) })
 	t.Run("Large", func(t *testing.T) { large(t, c) })
 	t.Run("Unreadable", func(t *testing.T) { unreadable(t, c) })
+	t.Run("Isolation", func(t *testing.T) { isolation(t, c) })
 	t.Run("Refusals", func(t *testing.T) { refusals(t, addr) })
 	t.Run("ReflectionAndHealth", func(t *testing.T) { described(t, addr) })
 	t.Run("Proxy", func(t *testing.T) { proxied(t, c, away) })

@@ -60,6 +60,7 @@ func TestSecuredCluster(t *testing.T) {
 		{"quotas", testQuotas},
 		{"audit log", testAuditLog},
 		{"acks=0", testAcksZeroOverTLS},
+		{"atomic backup", testAtomicBackup},
 		{"without etcd", testEnforcementWithoutEtcd}, // last: it leaves node 3 stopped
 	} {
 		t.Run(part.name, func(t *testing.T) { part.run(t, s) })
