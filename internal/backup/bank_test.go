@@ -122,8 +122,8 @@ func (b *bank) await(t *testing.T, more int64) {
 	}
 }
 
-// readAll returns the committed records of a topic on a single node, where nothing may be open.
-func readAll(t *testing.T, client *kgo.Client, topic string, partitions int32) (all []*kgo.Record) {
+// readDecided returns the committed records of a topic on a single node, where nothing may be open.
+func readDecided(t *testing.T, client *kgo.Client, topic string, partitions int32) (all []*kgo.Record) {
 	t.Helper()
 	for p := range partitions {
 		var got testcluster.Committed
@@ -145,7 +145,7 @@ func readAll(t *testing.T, client *kgo.Client, topic string, partitions int32) (
 // audit checks the books of a bank that was restored with a suffix to its topics' names.
 func audit(t *testing.T, client *kgo.Client, suffix string) {
 	t.Helper()
-	ledger, balances := readAll(t, client, "ledger"+suffix, ledgers), readAll(t, client, "accounts"+suffix, accounts)
+	ledger, balances := readDecided(t, client, "ledger"+suffix, ledgers), readDecided(t, client, "accounts"+suffix, accounts)
 	for teller := range tellers {
 		name := ordersOf(teller)
 		offsets, err := kadm.NewClient(client).FetchOffsets(t.Context(), name)

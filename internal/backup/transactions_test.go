@@ -203,7 +203,7 @@ func TestTransactionAcrossBackups(t *testing.T) {
 			_, err := Restore(ctx, place, m, client, caller(c), RestoreOptions{Topics: []string{"t"}, Rename: map[string]string{"t": name}})
 			must(err)
 		}
-		if got := readAll(t, client, name, 1); len(got) != want {
+		if got := readDecided(t, client, name, 1); len(got) != want {
 			t.Errorf("%s has %d committed records", name, len(got))
 		}
 	}

@@ -23,7 +23,7 @@ import (
 const (
 	maxTail      = 50   // records
 	maxAcross    = 32   // partitions that are read together
-	maxSearched  = 1000 // offsets of a partition, after which no further window is read
+	maxSearched  = 1000 // offsets of a partition, after which no further stretch is read
 	maxShown     = 2048 // bytes of a key or value
 	maxBinary    = 64   // bytes of one that is no text
 	maxHeaders   = 16
@@ -86,12 +86,12 @@ func show(b []byte) *Text {
 	return t
 }
 
-// window is the part of a partition that is read next.
-type window struct {
+// stretch is the part of a partition that is read next.
+type stretch struct {
 	start       int64 // of the log
 	next, until int64
-	from        int64 // where this window began
-	records     int   // found in this and the later windows
+	from        int64 // where this stretch began
+	records     int   // found in this and the later stretches
 	sparse      bool  // transactions take up some of its offsets
 }
 
@@ -132,42 +132,42 @@ func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, cou
 	if _, ok := ends.Lookup(topic, partition); partition >= 0 && !ok {
 		return nil, unknownError{fmt.Errorf("topic %q has no partition %d", topic, partition)}
 	}
-	windows, unread := make(map[int32]*window), 0
+	stretches, unread := make(map[int32]*stretch), 0
 	for index, end := range ends[topic] {
 		switch start := clientutil.Offset(starts, topic, index); {
 		case partition >= 0 && index != partition:
 		case end.Err != nil || start == nil:
 			unread++
 		case *start < end.Offset:
-			windows[index] = &window{start: *start, from: end.Offset}
+			stretches[index] = &stretch{start: *start, from: end.Offset}
 		}
 	}
 	t := tailing{kafkaSide: k, topic: topic, count: count, level: level, found: found}
-	failed, err := t.search(ctx, windows)
+	failed, err := t.search(ctx, stretches)
 	if unread += failed; unread > 0 {
 		found.Cut = fmt.Sprintf("%d of %d partitions could not be read to their end just now", unread, len(ends[topic]))
 	}
 	return found, err
 }
 
-// search reads the last offsets of partitions, and ever larger windows before them where markers
+// search reads the last offsets of partitions, and ever larger stretches before them where markers
 // and aborted records leave too few. It returns how many partitions it could not read.
-func (t *tailing) search(ctx context.Context, windows map[int32]*window) (unread int, err error) {
+func (t *tailing) search(ctx context.Context, stretches map[int32]*stretch) (unread int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout/2)
 	defer cancel()
-	for size, searched := int64(t.count), int64(0); len(windows) > 0; size, searched = 4*size, searched+size {
+	for size, searched := int64(t.count), int64(0); len(stretches) > 0; size, searched = 4*size, searched+size {
 		if searched >= maxSearched {
 			t.found.Cut = fmt.Sprintf("only the last %d offsets of each partition were searched", searched)
 			break
 		}
-		for _, w := range windows {
+		for _, w := range stretches {
 			w.until, w.from = w.from, max(w.start, w.from-size)
 			w.next, w.sparse = w.from, t.level == kgo.ReadCommitted()
 		}
-		if err := t.read(ctx, windows); err != nil {
+		if err := t.read(ctx, stretches); err != nil {
 			return 0, err
 		}
-		maps.DeleteFunc(windows, func(_ int32, w *window) bool {
+		maps.DeleteFunc(stretches, func(_ int32, w *stretch) bool {
 			if w.next < w.until {
 				unread++
 			}
@@ -177,10 +177,10 @@ func (t *tailing) search(ctx context.Context, windows map[int32]*window) (unread
 	return unread, nil
 }
 
-// read adds the records in the windows, as far as time and memory allow.
-func (t *tailing) read(ctx context.Context, windows map[int32]*window) error {
+// read adds the records in the stretches, as far as time and memory allow.
+func (t *tailing) read(ctx context.Context, stretches map[int32]*stretch) error {
 	from, next := make(map[int32]kgo.Offset), make(map[int32]int64)
-	for p, w := range windows {
+	for p, w := range stretches {
 		from[p], next[p] = kgo.NewOffset().At(w.from), w.from
 	}
 	opts, err := t.options(kgo.WithDecompressor(&t.unpacker), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{t.topic: from}),
@@ -203,7 +203,7 @@ func (t *tailing) read(ctx context.Context, windows map[int32]*window) error {
 			t.bytes += len(r.Key) + len(r.Value)
 			if _, wanted := next[r.Partition]; wanted {
 				next[r.Partition] = r.Offset + 1
-				t.add(windows[r.Partition], r)
+				t.add(stretches[r.Partition], r)
 			}
 		})
 		t.found.Records = newest(t.found.Records, t.count)
@@ -211,7 +211,7 @@ func (t *tailing) read(ctx context.Context, windows map[int32]*window) error {
 			clientutil.Skip(ctx, client, t.topic, next, t.level == kgo.ReadCommitted())
 		}
 		for p, offset := range next {
-			if windows[p].next = offset; offset >= windows[p].until {
+			if stretches[p].next = offset; offset >= stretches[p].until {
 				delete(next, p)
 				client.PauseFetchPartitions(map[string][]int32{t.topic: {p}}) // new records would hide that the others are silent
 			}
@@ -220,7 +220,7 @@ func (t *tailing) read(ctx context.Context, windows map[int32]*window) error {
 	return nil
 }
 
-func (t *tailing) add(w *window, r *kgo.Record) {
+func (t *tailing) add(w *stretch, r *kgo.Record) {
 	switch {
 	case r.Offset >= w.until:
 	case r.Attrs.IsControl():

@@ -136,11 +136,11 @@ func (h groups) ResetGroup(ctx context.Context, req *connect.Request[v1.ResetGro
 	default:
 		return nil, refuse(connect.CodeInvalidArgument, "set a target: edge, time or offset")
 	}
-	at, err := h.g.resolve(ctx, msg.Topic, msg.Partitions, to)
+	at, err := h.g.resolve(ctx, msg.Topic, msg.Partitions, to, v1.Isolation_ISOLATION_READ_UNCOMMITTED)
 	if err != nil {
 		return nil, err
 	}
-	ends, err := h.g.ends(ctx, msg.Topic, at)
+	ends, err := h.g.ends(ctx, msg.Topic, at, v1.Isolation_ISOLATION_READ_UNCOMMITTED)
 	if err != nil {
 		return nil, err
 	}
