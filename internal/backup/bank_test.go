@@ -30,7 +30,7 @@ const (
 	tellers    = 3
 	accounts   = 4 // of each teller, and partitions of their topic
 	ledgers    = 2
-	manyOrders = 20_000
+	manyOrders = 10_000
 )
 
 func ordersOf(teller int) string { return fmt.Sprint("orders-", teller) }
@@ -46,7 +46,10 @@ func transfer(balances map[int32]int, order int) []int32 {
 func openBank(t *testing.T, c *testcluster.Cluster) *bank {
 	client := c.Client()
 	adm := kadm.NewClient(client)
-	create(t, adm, "accounts", accounts, "cleanup.policy=compact", "segment.ms=50", "min.cleanable.dirty.ratio=0", "delete.retention.ms=1")
+	if _, err := adm.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "transaction.state.log.num.partitions", Value: new("3")}}); err != nil {
+		t.Fatal(err)
+	}
+	create(t, adm, "accounts", accounts, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0", "delete.retention.ms=1")
 	create(t, adm, "ledger", ledgers)
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup

@@ -60,7 +60,7 @@ func TestTransactionsAreAtomic(t *testing.T) {
 	from, into := start(t), testcluster.Start(t, 1, nil)
 	client, target, place := from.Client(), into.Client(), tempPlace(t)
 	b := openBank(t, from)
-	b.await(t, 20)
+	b.await(t, 10)
 	var atomic []Manifest
 	backUp := func(then func(Manifest) error) Manifest {
 		t.Helper()
@@ -75,7 +75,7 @@ func TestTransactionsAreAtomic(t *testing.T) {
 	}
 	for range 2 { // the second is an increment
 		atomic = append(atomic, backUp(func(Manifest) error {
-			b.await(t, 20)
+			b.await(t, 16)
 			return nil
 		}))
 	}

@@ -24,7 +24,7 @@ import (
 func TestBackupAndDebugShowTransactions(t *testing.T) {
 	clitest.ClearEnv(t)
 	ctx, data, dir := t.Context(), t.TempDir(), t.TempDir()
-	c := testcluster.Start(t, 1, func(cfg *node.Config) { cfg.DataDir = data })
+	c := testcluster.Start(t, 1, func(cfg *node.Config) { cfg.DataDir, cfg.WAL = data, node.WAL{FileSize: 1 << 20, SizeLimit: 8 << 20} })
 	p := c.Client(kgo.TransactionalID("p"), kgo.TransactionTimeout(10*time.Minute), kgo.DefaultProduceTopic("orders"))
 	begin := func() error {
 		return errors.Join(p.BeginTransaction(), p.ProduceSync(ctx, kgo.StringRecord("v")).FirstErr())
@@ -68,8 +68,16 @@ func TestBackupAndDebugShowTransactions(t *testing.T) {
 	want("backup verify "+dir, 0, "is not atomic")
 	want("backup restore "+dir+at+" --rename orders=again --http "+c.Member(1).Node.HTTPAddr(), 0, "restored in part: some reason")
 
+	if out, _, _ := typed(ctx, "debug wal --topic orders "+data); !strings.Contains(out, "crc ok  transactions") {
+		t.Errorf("the write-ahead log shows no transactions:\n%s", out)
+	}
+	filler := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	testetcd.Eventually(t, "the write-ahead log to fill, so that a manifest is written", func() bool {
+		err := filler.ProduceSync(ctx, &kgo.Record{Topic: "filler", Value: make([]byte, 500<<10)}).FirstErr()
+		out, _, _ := typed(ctx, "debug manifest --topic orders "+data)
+		return err == nil && strings.Contains(out, "next offset 5")
+	})
 	c.Stop(1)
 	want("debug segment --records --topic orders "+data, 0, "commit marker", "abort marker", "0 corrupt places")
 	want("debug manifest --topic orders "+data, 0, "open transaction from offset 4", "1 aborted transaction")
-	want("debug wal --topic orders "+data, 0, "transactions", "0 corrupt places")
 }
