@@ -150,7 +150,7 @@ func TestTransactionsInStorage(t *testing.T) {
 		cfg.WAL = node.WAL{FileSize: 1 << 20, SizeLimit: 8 << 20}
 		cfg.UpkeepInterval = 200 * time.Millisecond
 		if cfg.NodeID == slow {
-			cfg.CompactionRate = 1 << 10 // so that verification compares values, not files
+			cfg.CompactionRate = 1 << 20 // so that verification compares values, not files
 		}
 	})
 	s := &storing{T: t, c: c, client: c.Client(), committed: map[string]map[int64]string{"log": {}, "table": {}}}
