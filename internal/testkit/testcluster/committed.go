@@ -17,7 +17,8 @@ type Committed struct {
 	Start, LastStable, HighWatermark int64
 }
 
-// ReadCommitted reads a node's replica, leader or not, from its start to its last stable offset.
+// ReadCommitted reads a node's replica from its start to its last stable offset. Followers need
+// node.ReadRack.
 func ReadCommitted(ctx context.Context, client *kgo.Client, node int32, topic string, partition int32) (got Committed, err error) {
 	adm := kadm.NewClient(client)
 	topics, err := adm.ListTopics(ctx, topic)
@@ -30,7 +31,7 @@ func ReadCommitted(ctx context.Context, client *kgo.Client, node int32, topic st
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, at, 256<<10
 		req := kmsg.NewPtrFetchRequest()
-		req.IsolationLevel, req.SessionEpoch = 1, -1
+		req.IsolationLevel, req.SessionEpoch, req.Rack = 1, -1, "nowhere" // followers serve only readers with a rack
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: topics[topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 		resp, err := req.RequestWith(ctx, client.Broker(int(node)))
 		if err != nil {

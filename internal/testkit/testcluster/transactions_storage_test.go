@@ -148,7 +148,7 @@ func TestTransactionsInStorage(t *testing.T) {
 	const slow, away = 1, 3
 	c := Start(t, 3, func(cfg *node.Config) {
 		cfg.WAL = node.WAL{FileSize: 1 << 20, SizeLimit: 8 << 20}
-		cfg.UpkeepInterval = 200 * time.Millisecond
+		cfg.UpkeepInterval, cfg.ReplicaSelector = 200*time.Millisecond, node.ReadRack
 		if cfg.NodeID == slow {
 			cfg.CompactionRate = 1 << 20 // so that verification compares values, not files
 		}
