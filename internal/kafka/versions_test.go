@@ -343,7 +343,7 @@ func TestEveryVersion(t *testing.T) {
 				var change func(*Options)
 				if _, secured := accessCases[a.key]; secured {
 					change = secure(true)
-				} else if _, ok := transactionCases[a.key]; ok {
+				} else if _, ok := transactionCases[a.key]; ok || consumerGroupCases[a.key].check != nil {
 					change = withTransactions
 				}
 				r := newRig(t, change)

@@ -19,8 +19,9 @@ import (
 // A field that is null has not changed since the member's last heartbeat.
 
 const (
-	// awaitingInterval is the heartbeat interval of a member that waits for partitions.
-	awaitingInterval = 500 * time.Millisecond
+	// awaitingInterval is the heartbeat interval of a member that waits for partitions. librdkafka
+	// also uses it as the timeout of the next heartbeat.
+	awaitingInterval = time.Second
 	// maxSubscription bounds the bytes of a member's subscription, so that its record can be stored.
 	maxSubscription = 512 << 10
 )
@@ -299,7 +300,9 @@ func (m *Machine) updateConsumer(g *group, x *consumer, client Client, req Consu
 	}
 	said := req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil
 	if said && c.subscribe(x, names, regex, re) {
-		c.review = always
+		if c.review = always; len(names) > 0 {
+			return // as in Kafka, named topics are assigned a heartbeat before the matches of a new pattern
+		}
 	}
 	m.resolve(c, x.subscription.pattern, req.Sees)
 }

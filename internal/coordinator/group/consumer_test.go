@@ -15,7 +15,7 @@ func revoking(t *testing.T, cfg ConsumerConfig) *rig {
 	r := newRig(t, cfg)
 	r.want(enter("x"), "1 [a0 a1 a2 a3]")
 	r.want(beat("x", 1, owning("a0 a1 a2 a3")), "1")
-	r.want(enter("y"), "2 [] every 500ms")
+	r.want(enter("y"), "2 [] every 1s")
 	r.want(beat("x", 1), "1 [a0 a1]")
 	return r
 }
@@ -24,7 +24,7 @@ func TestPartitionMovesAfterItsRelease(t *testing.T) {
 	r := revoking(t, ConsumerConfig{})
 	r.want(beat("x", 1, owning("a0 a1 a2")), "1 [a0 a1]")
 	r.reload()
-	r.want(beat("y", 2, owning("")), "2 every 500ms")
+	r.want(beat("y", 2, owning("")), "2 every 1s")
 	r.shows("Reconciling 2 uniform, x@1 [a0 a1], y@2 []")
 	r.want(beat("x", 1, owning("a0 a1")), "2")
 	r.want(beat("y", 2), "2 [a2 a3]")
@@ -88,7 +88,7 @@ func TestConsumerTimeouts(t *testing.T) {
 	r := revoking(t, ConsumerConfig{})
 	r.pass(40 * time.Second)
 	r.want(beat("x", 1), "1 [a0 a1]")
-	r.want(beat("y", 2, owning("")), "2 every 500ms")
+	r.want(beat("y", 2, owning("")), "2 every 1s")
 	r.pass(20 * time.Second) // x has not released them
 	r.want(beat("x", 1), "UNKNOWN_MEMBER_ID")
 	r.want(beat("y", 2), "3 [a0 a1 a2 a3]")
@@ -137,7 +137,7 @@ func TestTopicsAndPatterns(t *testing.T) {
 
 	hidden := "d"
 	sees := func(req *ConsumerHeartbeat) { req.Sees = func(topic string) bool { return topic != hidden } }
-	r.want(beat("x", 4, matching("[c-e]|"), sees), "5 [c0]") // the empty alternative matches no whole name
+	r.want(beat("x", 4, names(""), matching("[c-e]|"), sees), "5 [c0]") // the empty alternative matches no whole name
 	r.reload()
 	r.shows("Stable 5 uniform, x@5 [c0]")
 	r.setTopics("a1 c1 d1 e1")
@@ -146,16 +146,17 @@ func TestTopicsAndPatterns(t *testing.T) {
 	r.setTopics("a1 c1 d1 e1")
 	r.want(beat("x", 6, sees), "7 [c0 d0 e0]")
 	r.want(beat("x", 7, matching("")), "7 []")
-	r.shows("Reconciling 8 uniform, x@7 []")
+	r.want(beat("x", 7, owning(""), names("a"), matching("c")), "9 [a0]")
+	r.want(beat("x", 9), "10 [a0 c0]")
 }
 
 func TestAssignorIsElected(t *testing.T) {
 	r := newRig(t, ConsumerConfig{})
 	r.setTopics("a3 b3")
 	r.want(enter("y", names("a b"), assignedBy("range")), "1 [a0 a1 a2 b0 b1 b2]")
-	r.want(enter("x", names("a b")), "2 [] every 500ms")
+	r.want(enter("x", names("a b")), "2 [] every 1s")
 	r.want(beat("y", 1), "1 [a2 b2]")
-	r.want(beat("x", 2, assignedBy("uniform")), "3 every 500ms")
+	r.want(beat("x", 2, assignedBy("uniform")), "3 every 1s")
 	r.shows("Reconciling 3 uniform, x@3 [], y@1 [a2 b2]")
 }
 

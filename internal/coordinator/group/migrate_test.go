@@ -19,13 +19,13 @@ func classicGroup(t *testing.T, cfg ConsumerConfig) *rig {
 // mixedGroup has c1 and the KIP-848 member x, with two partitions each.
 func mixedGroup(t *testing.T, cfg ConsumerConfig) *rig {
 	r := classicGroup(t, cfg)
-	r.want(enter("x"), "2 [] every 500ms")
+	r.want(enter("x"), "2 [] every 1s")
 	r.reload()
 	r.want(classicBeat("c1", 1), "REBALANCE_IN_PROGRESS")
 	r.want(commitBy(7, "c1", 1, "a3"), "ok")
 	r.want(classicJoin("c1", "a0 a1 a2 a3"), `c1@1 led by ""`)
 	r.want(classicSync("c1", 1, ""), "[a0 a1]")
-	r.want(beat("x", 2), "2 [] every 500ms")
+	r.want(beat("x", 2), "2 [] every 1s")
 	r.want(classicJoin("c1", "a0 a1"), `c1@2 led by ""`)
 	r.want(classicSync("c1", 2, ""), "[a0 a1]")
 	r.want(beat("x", 2), "2 [a2 a3]")
@@ -55,7 +55,7 @@ func TestMigrationBothWays(t *testing.T) {
 
 func TestClassicMemberMustKeepUp(t *testing.T) {
 	r := classicGroup(t, ConsumerConfig{})
-	r.want(enter("x"), "2 [] every 500ms")
+	r.want(enter("x"), "2 [] every 1s")
 	r.want(classicBeat("c1", 1), "REBALANCE_IN_PROGRESS")
 	r.pass(20 * time.Second)
 	r.want(beat("x", 2), "3 [a0 a1 a2 a3]")
@@ -70,7 +70,7 @@ func TestUpgradeDuringARebalance(t *testing.T) {
 	r.want(classicJoin("c1", "a0 a1 a2 a3"), `c1@2 led by "c1"`)
 	r.want(classicSync("c1", 2, "a0"), "[a0]")
 	parked := r.want(classicJoin("", ""), "waits")
-	r.want(enter("x"), "3 [] every 500ms")
+	r.want(enter("x"), "3 [] every 1s")
 	r.is(parked, `c2@3 led by ""`)
 	r.shows("Reconciling 3 uniform, c1@2 [a0 a1 a2 a3], c2@3 [], x@3 []")
 }
