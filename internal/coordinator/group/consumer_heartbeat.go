@@ -33,6 +33,10 @@ type ConsumerHeartbeat struct {
 	Sees func(topic string) bool
 }
 
+func (req ConsumerHeartbeat) subscribes() bool {
+	return req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil
+}
+
 // failure is an error with a message for the client.
 type failure struct {
 	code    *kerr.Error
@@ -107,11 +111,15 @@ func (m *Machine) checkHeartbeat(g *group, c Client, req ConsumerHeartbeat) *fai
 		return invalid("InstanceId can't be empty.")
 	case blank(req.RackID):
 		return invalid("RackId can't be empty.")
+	case joins && req.RebalanceTimeoutMillis == -1 && req.Topics == nil && req.subscribes():
+		// librdkafka sends this if it left the group during a revocation and subscribes again.
+		// INVALID_REQUEST would be fatal to it.
+		return fail(kerr.FencedMemberEpoch, "The member has left the group, and must rejoin with all fields.")
 	case joins && req.RebalanceTimeoutMillis == -1:
 		return invalid("RebalanceTimeoutMs must be provided in first request.")
 	case joins && (req.Topics == nil || len(req.Topics) > 0):
 		return invalid("TopicPartitions must be empty when (re-)joining.")
-	case joins && req.SubscribedTopicNames == nil && req.SubscribedTopicRegex == nil:
+	case joins && !req.subscribes():
 		return invalid("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
 	case req.MemberEpoch == epochAway && req.InstanceID == nil && !g.hasStaticConsumer(req.MemberID): // franz-go omits it
 		return invalid("InstanceId can't be null.")
@@ -298,8 +306,7 @@ func (m *Machine) updateConsumer(g *group, x *consumer, client Client, req Consu
 	if req.SubscribedTopicRegex != nil {
 		regex = *req.SubscribedTopicRegex
 	}
-	said := req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil
-	if said && c.subscribe(x, names, regex, re) {
+	if req.subscribes() && c.subscribe(x, names, regex, re) {
 		if c.review = always; len(names) > 0 {
 			return // as in Kafka, named topics are assigned a heartbeat before the matches of a new pattern
 		}
@@ -329,7 +336,7 @@ func (m *Machine) heartbeatResponse(g *group, x *consumer, req ConsumerHeartbeat
 	}
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = new(x.id), x.epoch, int32(interval.Milliseconds())
-	full := req.RebalanceTimeoutMillis != -1 && r.given && (req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil)
+	full := req.RebalanceTimeoutMillis != -1 && r.given && req.subscribes()
 	if full || !x.confirmed {
 		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
 		for topic, indexes := range x.assigned.byTopic() {

@@ -72,6 +72,7 @@ func TestHeartbeatsThatAreRefused(t *testing.T) {
 	f("INVALID_REQUEST", owning("a0"))
 	f("INVALID_REQUEST", instance(""))
 	f("INVALID_REQUEST", names(strings.Repeat("topic ", 100_000)))
+	f("FENCED_MEMBER_EPOCH", func(req *ConsumerHeartbeat) { *req = beat("x", 0, names("a")) })
 	f("UNSUPPORTED_ASSIGNOR", assignedBy("sticky"))
 	f("INVALID_REGULAR_EXPRESSION", matching("a)|(b"))
 	f("INVALID_REGULAR_EXPRESSION", matching(strings.Repeat("a{1000}", 30)))
