@@ -56,7 +56,7 @@ func awaitGroup(t *testing.T, adm *kadm.Client, groupType string, members int) {
 // expression, while its topic grows and its coordinator stops without etcd.
 func TestConsumerProtocol(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, func(cfg *node.Config) { cfg.KafkaGatewayAddr, cfg.DrainTimeout = "127.0.0.1:0", -1 })
+	c := Start(t, 3, func(cfg *node.Config) { cfg.KafkaGatewayAddr, cfg.DrainTimeout, cfg.AutoCreateTopics = "127.0.0.1:0", -1, false })
 	adm := c.admin(t)
 	c.quickHeartbeats(t)
 	var first int32
