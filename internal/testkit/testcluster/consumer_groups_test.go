@@ -56,16 +56,15 @@ func awaitGroup(t *testing.T, adm *kadm.Client, groupType string, members int) {
 // expression, while its topic grows and its coordinator stops without etcd.
 func TestConsumerProtocol(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, func(cfg *node.Config) { cfg.KafkaGatewayAddr, cfg.DrainTimeout, cfg.AutoCreateTopics = "127.0.0.1:0", -1, false })
+	c := Start(t, 3, func(cfg *node.Config) { cfg.KafkaGatewayAddr, cfg.DrainTimeout = "127.0.0.1:0", -1 })
 	adm := c.admin(t)
 	c.quickHeartbeats(t)
 	var first int32
 	testetcd.Eventually(t, "a coordinator", func() bool { first = coordinator(t.Context(), adm); return first > 0 })
 	gateway := kgo.SeedBrokers(c.Member(first%3 + 1).Node.KafkaGatewayAddr())
 
-	a := c.join(t, "a", "orders", kgo.ServerSideBalancer())
-	awaitGroup(t, adm, clientutil.Consumer, 1)
 	c.create(t, adm, "orders", 4)
+	a := c.join(t, "a", "orders", kgo.ServerSideBalancer())
 	b := c.join(t, "b", "orders", kgo.ServerSideBalancer(), kgo.ConsumeRegex(), gateway)
 	share(t, 4, a, b)
 	if _, err := adm.UpdatePartitions(t.Context(), 6, "orders"); err != nil {
