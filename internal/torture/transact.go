@@ -61,6 +61,8 @@ func (m *mischief) once(ctx context.Context) {
 	}
 	short := m.timeout == m.run.txnTimeout(true)
 	switch choice := m.rnd.IntN(24); {
+	case err != nil && choice < 8, choice == 9 && (short || m.rnd.IntN(4) == 0):
+		m.abandon()
 	case err != nil || choice < 4:
 		m.end(ctx, false, err)
 	case choice == 4:
@@ -74,8 +76,6 @@ func (m *mischief) once(ctx context.Context) {
 	case choice == 8 && short:
 		wait(ctx, m.timeout*time.Duration(5+m.rnd.IntN(8))/10)
 		m.end(ctx, true, nil)
-	case choice == 9 && short:
-		m.abandon()
 	default:
 		m.end(ctx, true, nil)
 	}

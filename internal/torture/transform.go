@@ -120,7 +120,7 @@ func (t *transformer) once(ctx context.Context, c claim) {
 	t.begin(transformGroup)
 	err = t.write(ctx, t.run.output(), int64(len(source.Offsets)), 0, source)
 	// Now and then the partition goes to another member before or after the offset is sent.
-	choice := t.rnd.IntN(30)
+	choice := t.rnd.IntN(16)
 	if choice == 0 {
 		t.stall(ctx)
 	}

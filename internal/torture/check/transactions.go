@@ -134,7 +134,7 @@ func (c *Checker) judge(x *transaction, op *pending, t, offset int64) {
 func (c *Checker) anomaly(txn int64, v Violation) {
 	uncounted, exposed := c.txns.exposed[txn]
 	switch {
-	case !exposed || v.Kind == "fenced-commit":
+	case !exposed:
 		v.Ops = append(v.Ops, txn)
 		c.note(v)
 	case uncounted:
