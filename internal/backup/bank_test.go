@@ -27,7 +27,7 @@ type bank struct {
 }
 
 const (
-	tellers    = 3
+	tellers    = 2
 	accounts   = 4 // of each teller, and partitions of their topic
 	ledgers    = 2
 	manyOrders = 10_000
@@ -49,7 +49,7 @@ func openBank(t *testing.T, c *testcluster.Cluster) *bank {
 	if _, err := adm.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "transaction.state.log.num.partitions", Value: new("3")}}); err != nil {
 		t.Fatal(err)
 	}
-	create(t, adm, "accounts", accounts, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0", "delete.retention.ms=1")
+	create(t, adm, "accounts", accounts, "cleanup.policy=compact", "segment.ms=200", "min.cleanable.dirty.ratio=0", "delete.retention.ms=1")
 	create(t, adm, "ledger", ledgers)
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -95,7 +95,7 @@ func (b *bank) work(ctx context.Context, session *kgo.GroupTransactSession, tell
 		if err := session.Begin(); err != nil {
 			return err
 		}
-		order, next, commit := int(fetches.Records()[0].Offset), maps.Clone(balances), attempt%16 != 0
+		order, next, commit := int(fetches.Records()[0].Offset), maps.Clone(balances), attempt%8 != 0
 		records := []*kgo.Record{{Topic: "ledger", Partition: int32(order % ledgers), Key: key, Value: fmt.Append(nil, order)}}
 		for _, account := range transfer(next, order) {
 			if !commit {

@@ -63,7 +63,7 @@ func testRefusals(t *testing.T, c *testcluster.Cluster) {
 	refusedAs("a batch across what is there", fill(5, encoded(161, 5, 10)), httpapi.Conflict)
 	refusedAs("batches out of order", fill(5, slices.Concat(encoded(180, 1, 10), encoded(170, 1, 10))), httpapi.Conflict)
 	refusedAs("a broken batch", fill(5, broken), httpapi.Invalid)
-	refusedAs("a control batch", fill(5, control), httpapi.Invalid)
+	refusedAs("a control batch that is no marker", fill(5, control), httpapi.Invalid)
 	refusedAs("half a batch", fill(5, encoded(170, 1, 10)[:70]), httpapi.Invalid)
 	refusedAs("no batch", fill(5, nil), httpapi.Conflict)
 	refusedAs("an end with another token", tgt.end(ctx, req(6, 152, 200)), httpapi.Conflict)

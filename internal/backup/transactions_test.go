@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -45,95 +44,143 @@ func tempPlace(t *testing.T) Place {
 	return place
 }
 
-// loseHold ends a plan's hold as a restart would, and waits until compaction has passed the cut.
-func loseHold(t *testing.T, client *kgo.Client, m Manifest) {
-	c := creator{src: newSource(client)}
-	testetcd.Eventually(t, "a compaction", func() bool {
-		led, _ := c.src.holdCompactionEverywhere(t.Context(), compactionHold(m.ID, 0, partitionIDs(m.Topics[:1])))
-		return led[m.Topics[0].partitionID(0)].Compactions > m.Topics[0].Partitions[0].Compactions
-	})
+// lingering delays the offsets of groups, so that anything that can commit meanwhile does.
+type lingering struct{}
+
+func (lingering) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.OffsetFetch.Int16() {
+		time.Sleep(50 * time.Millisecond)
+	}
 }
 
 // TestTransactionsAreAtomic backs a bank up while it works and its accounts are compacted.
 func TestTransactionsAreAtomic(t *testing.T) {
 	t.Parallel()
-	from, into := start(t), testcluster.Start(t, 1, nil)
-	client, target, place := from.Client(), into.Client(), tempPlace(t)
+	from := start(t)
+	client, place := from.Client(kgo.WithHooks(lingering{})), tempPlace(t)
 	b := openBank(t, from)
-	b.await(t, 10)
-	var atomic []Manifest
-	backUp := func(then func(Manifest) error) Manifest {
-		t.Helper()
-		m, err := Create(t.Context(), afterPlan{place, then}, client, CreateOptions{LeaderWait: time.Minute})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if t.Logf("%+v", *m.Atomicity); m.Format != FormatTransactions {
-			t.Errorf("a backup with transactions has format %d", m.Format)
-		}
-		return m
-	}
+	b.await(t, 8)
+	var all []Manifest
 	for range 2 { // the second is an increment
-		atomic = append(atomic, backUp(func(Manifest) error {
+		m, err := Create(t.Context(), afterPlan{place, func(Manifest) error {
 			b.await(t, 16)
 			return nil
-		}))
+		}}, client, CreateOptions{LeaderWait: time.Minute})
+		if err != nil || !m.isCut() || m.Format != FormatTransactions {
+			t.Fatalf("format %d, %+v, %v", m.Format, m.Atomicity, err)
+		}
+		all = append(all, m)
 	}
-
-	var plan Manifest
-	for _, lose := range []bool{false, true} {
-		_, err := Create(t.Context(), afterPlan{place, func(m Manifest) error { plan = m; return errInterrupted }}, client, CreateOptions{LeaderWait: time.Minute})
-		if !errors.Is(err, errInterrupted) {
-			t.Fatal(err)
-		}
-		if b.await(t, 5); lose {
-			loseHold(t, client, plan)
-		}
-		m := backUp(func(Manifest) error { return nil })
-		if atomic = append(atomic, m); lose && m.ID == plan.ID {
-			t.Error("a backup was resumed after compaction had passed it")
-		}
-	}
-
-	spoiled := backUp(func(m Manifest) error {
-		if m.isCut() {
-			loseHold(t, client, m)
-		}
-		return nil
-	})
 	b.stop()
-
-	restore := func(m Manifest, suffix string, call Caller, topics ...string) (Restored, error) {
-		opts := RestoreOptions{Topics: topics, ReplicationFactor: 1, Rename: make(map[string]string)}
+	into := testcluster.Start(t, 1, nil)
+	target := into.Client()
+	for i, m := range all {
+		suffix, opts := fmt.Sprint(".", i), RestoreOptions{ReplicationFactor: 1, Rename: make(map[string]string)}
 		for _, topic := range m.Topics {
-			if len(topics) == 0 || slices.Contains(topics, topic.Name) {
-				opts.Rename[topic.Name] = topic.Name + suffix
-			}
+			opts.Rename[topic.Name] = topic.Name + suffix
 		}
-		return Restore(t.Context(), place, m, target, call, opts)
-	}
-	for i, m := range atomic {
-		suffix := fmt.Sprint(".", i)
-		if done, err := restore(m, suffix, caller(into)); err != nil || done.NotAtomic != "" || !m.Atomicity.Atomic {
+		if done, err := Restore(t.Context(), place, m, target, caller(into), opts); err != nil || done.NotAtomic != "" {
 			t.Fatalf("backup %d: %+v, %v", i, done, err)
 		}
 		audit(t, target, suffix)
 	}
+}
 
-	unjudged := atomic[0]
+// TestCompactionAndTheCut resumes backups whose hold has lasted, or has not.
+func TestCompactionAndTheCut(t *testing.T) {
+	t.Parallel()
+	ctx := t.Context()
+	c := testcluster.Start(t, 1, func(cfg *node.Config) { cfg.UpkeepInterval = 50 * time.Millisecond })
+	client, producer, place := c.Client(), c.Client(kgo.TransactionalID("p")), tempPlace(t)
+	adm := kadm.NewClient(client)
+	config := map[string]*string{"cleanup.policy": new("compact"), "segment.ms": new("1"), "min.cleanable.dirty.ratio": new("0")}
+	if _, err := adm.CreateTopics(ctx, 1, 1, config, "a", "b"); err != nil {
+		t.Fatal(err)
+	}
+	version := 0
+	write := func() {
+		version++
+		record := func(topic string) *kgo.Record {
+			return &kgo.Record{Topic: topic, Key: []byte("k"), Value: fmt.Append(nil, version)}
+		}
+		if err := errors.Join(producer.BeginTransaction(), producer.ProduceSync(ctx, record("a"), record("b")).FirstErr(), producer.EndTransaction(ctx, kgo.TryCommit)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// loseHold ends the hold as a restart would, and waits until compaction has passed the cut.
+	loseHold := func(m Manifest) {
+		src := newSource(client)
+		write()
+		testetcd.Eventually(t, "a compaction", func() bool {
+			led, _ := src.holdCompactionEverywhere(ctx, compactionHold(m.ID, 0, partitionIDs(m.Topics)))
+			return led[m.Topics[0].partitionID(0)].Compactions > m.Topics[0].Partitions[0].Compactions
+		})
+	}
+	restores := 0
+	restore := func(m Manifest, call Caller, opts RestoreOptions) (Restored, error) {
+		restores++
+		opts.Rename = map[string]string{"a": fmt.Sprint("a", restores)}
+		if len(opts.Topics) == 0 {
+			opts.Rename["b"] = fmt.Sprint("b", restores)
+		}
+		return Restore(ctx, place, m, client, call, opts)
+	}
+	opts := CreateOptions{Topics: []string{"a", "b"}, LeaderWait: time.Minute}
+	var offsets kadm.Offsets
+	offsets.AddOffset("a", 0, 0, -1)
+	testetcd.Eventually(t, "a commit", func() bool { return adm.CommitAllOffsets(ctx, "g", offsets) == nil })
+	write()
+	var atomic Manifest
+	for _, lost := range []bool{false, true} {
+		var plan Manifest
+		_, err := Create(ctx, afterPlan{place, func(m Manifest) error { plan = m; return errInterrupted }}, client, opts)
+		if !errors.Is(err, errInterrupted) || plan.Format != FormatTransactions {
+			t.Fatalf("format %d, %v", plan.Format, err)
+		}
+		want := version
+		if write(); lost {
+			loseHold(plan)
+		}
+		if atomic, err = Create(ctx, place, client, opts); err != nil || !atomic.isCut() || lost && atomic.ID == plan.ID {
+			t.Fatalf("hold lost %v: backup %s after plan %s: %+v, %v", lost, atomic.ID, plan.ID, atomic.Atomicity, err)
+		}
+		if atomic.ID != plan.ID { // also if a compaction was on its way into the log at the cut
+			want = version
+		}
+		if _, err := restore(atomic, caller(c), RestoreOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		for _, topic := range opts.Topics {
+			got := readDecided(t, client, fmt.Sprint(topic, restores), 1)
+			if len(got) == 0 || string(got[len(got)-1].Value) != fmt.Sprint(want) {
+				t.Errorf("hold lost %v: %s has %d records, and the last is not version %d", lost, topic, len(got), want)
+			}
+		}
+	}
+	spoiled, err := Create(ctx, afterPlan{place, func(m Manifest) error {
+		if m.isCut() {
+			loseHold(m)
+		}
+		return nil
+	}}, client, opts)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	unjudged := atomic // which has a marker at least
 	unjudged.Atomicity = nil
-	for i, c := range []struct {
-		m      Manifest
-		topics []string
-		says   string
+	for _, one := range []struct {
+		m    Manifest
+		opts RestoreOptions
+		says string
 	}{
-		{spoiled, []string{"ledger"}, "compaction has passed"},
-		{atomic[0], []string{"ledger"}, "are not restored: accounts"},
-		{atomic[0], []string{"accounts", "ledger"}, "group offsets"},
-		{unjudged, nil, "does not know transactions"},
+		{spoiled, RestoreOptions{}, "compaction has passed"},
+		{atomic, RestoreOptions{Topics: []string{"a"}}, "are not restored: b"},
+		{atomic, RestoreOptions{NoGroups: true}, "group offsets"},
+		{unjudged, RestoreOptions{}, "does not know transactions"},
 	} {
-		if done, err := restore(c.m, fmt.Sprint("-", i), caller(into), c.topics...); err != nil || !strings.Contains(done.NotAtomic, c.says) {
-			t.Errorf("%q, %v; want %q", done.NotAtomic, err, c.says)
+		if done, err := restore(one.m, caller(c), one.opts); err != nil || !strings.Contains(done.NotAtomic, one.says) {
+			t.Errorf("%q, %v; want %q", done.NotAtomic, err, one.says)
 		}
 	}
 
@@ -144,9 +191,9 @@ func TestTransactionsAreAtomic(t *testing.T) {
 		if path == "/level" {
 			return http.StatusOK, []byte(`{"level":3}`), nil
 		}
-		return caller(into)(ctx, method, addr, path, contentType, body)
+		return caller(c)(ctx, method, addr, path, contentType, body)
 	}
-	if _, err := restore(atomic[0], "-old", atLevel3); err == nil || !strings.Contains(err.Error(), "cluster level --raise") {
+	if _, err := restore(atomic, atLevel3, RestoreOptions{}); err == nil || !strings.Contains(err.Error(), "cluster level --raise") {
 		t.Errorf("below the level: %v", err)
 	}
 }

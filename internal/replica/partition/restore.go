@@ -85,6 +85,9 @@ func (p *Partition) Fill(token int64, data []byte, most int32) error {
 		if (b.Transactional() || b.Control()) && !p.atLevel(featurelevel.Transactions) {
 			return fmt.Errorf("%w: transactions need feature level %d: raftsman cluster level --raise", ErrInvalidRecord, featurelevel.Transactions)
 		}
+		if _, ok := b.Marker(); b.Control() && b.NumRecords() > 0 && (!ok || b.LastOffsetDelta() > 0) {
+			return fmt.Errorf("%w: the control batch at offset %d is no transaction marker", ErrInvalidRecord, b.BaseOffset())
+		}
 		if b.BaseOffset() < next || b.LastOffset() < b.BaseOffset() {
 			return fmt.Errorf("%w: a batch from %d to %d after offset %d", ErrRefillData, b.BaseOffset(), b.LastOffset(), next)
 		}

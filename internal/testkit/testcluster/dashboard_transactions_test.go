@@ -25,8 +25,8 @@ func TestDashboardTailOfTransactions(t *testing.T) {
 	r.end(p, kgo.TryAbort)
 	testetcd.Eventually(t, "the last markers", func() bool { return r.unstable() == 3*2 })
 	for query, want := range map[string][]string{
-		"partition=0&count=2":                          {"open", "last stable"},
-		"partition=0":                                  {"open", "last stable", "aborted", "second", "first"},
+		"partition=0&count=2": {"open", "last stable"},
+		"partition=0":         {"open", "last stable", "aborted", "second", "first"},
 		"partition=0&count=1&isolation=read_committed": {"second"},
 		"isolation=read_committed":                     {"second", "second", "second", "first", "first", "first"},
 	} {
