@@ -59,7 +59,8 @@ func (r *run) prepareFeatures(ctx context.Context, c *client) error {
 func (c *client) tune(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	heartbeat, session := new(fmt.Sprint(c.run.heartbeatInterval().Milliseconds())), new(fmt.Sprint(memberSession.Milliseconds()))
+	timeout, interval := c.run.memberTimes(mixedGroup)
+	session, heartbeat := new(fmt.Sprint(timeout.Milliseconds())), new(fmt.Sprint(interval.Milliseconds()))
 	_, _ = c.admin().AlterBrokerConfigs(ctx, []kadm.AlterConfig{
 		{Name: "transaction.state.log.num.partitions", Value: new("2")},
 		{Name: "group.consumer.min.heartbeat.interval.ms", Value: heartbeat},

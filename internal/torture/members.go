@@ -21,14 +21,24 @@ const (
 	memberGroup = "torture-members"
 	// The members of mixedGroup pick a protocol whenever they join. So it is a group of KIP-848, a
 	// mixed one and a classic one in turn.
-	mixedGroup   = "torture-mixed"
-	mixedMembers = 3
-
-	memberSession = 6 * time.Second
+	mixedGroup = "torture-mixed"
 )
 
-func (r *run) heartbeatInterval() time.Duration {
-	return min(r.stretch(500*time.Millisecond), memberSession/3)
+// mixedMembers is the size of mixedGroup. Each member adds much to the cost of a simulated hour.
+func (r *run) mixedMembers() int {
+	if r.Stretch > 1 {
+		return 2
+	}
+	return 3
+}
+
+// memberTimes returns a group's session timeout and heartbeat interval.
+func (r *run) memberTimes(group string) (session, heartbeat time.Duration) {
+	session = 6 * time.Second
+	if group != memberGroup {
+		session = min(r.stretch(session), 18*time.Second)
+	}
+	return session, min(r.stretch(500*time.Millisecond), session/3)
 }
 
 // pickProtocol returns the options for one of the group protocols and assignors that the cluster has.
@@ -41,10 +51,11 @@ func (r *run) pickProtocol(rnd *rand.Rand) []kgo.Opt {
 }
 
 func (r *run) memberOptions(name, group, topic string, protocol []kgo.Opt) []kgo.Opt {
+	session, heartbeat := r.memberTimes(group)
 	return append(append(r.options(name), protocol...),
 		kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(min(r.stretch(fetchWait), longestWait)), kgo.FetchMaxPartitionBytes(16<<10),
-		kgo.SessionTimeout(memberSession), kgo.HeartbeatInterval(r.heartbeatInterval()), kgo.RebalanceTimeout(10*time.Second))
+		kgo.SessionTimeout(session), kgo.HeartbeatInterval(heartbeat), kgo.RebalanceTimeout(session+4*time.Second))
 }
 
 // member returns a client that consumes in a group, and leaves and joins again now and then.

@@ -372,7 +372,7 @@ func (r *run) work(ctx context.Context) (wait func() error) {
 		start("transformer-v1", r.transform(false))
 		start("transformer-v2", r.transform(true))
 	}
-	for i := 0; r.has.newGroups && i < mixedMembers; i++ {
+	for i := 0; r.has.newGroups && i < r.mixedMembers(); i++ {
 		start(fmt.Sprint("mixed", i), r.member(mixedGroup))
 	}
 	return func() error {
