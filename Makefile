@@ -111,6 +111,12 @@ test-clients: build build-etcd ## real clients against three nodes; needs root a
 	./test/system/prepare.sh
 	cd test/clients && ../failures.sh go test $(BUILD) $(IN_MEMORY) -vet=off -count=1 -parallel 10 -timeout 40m -v . $(if $(UPDATE),-update)
 
+.PHONY: test-differential
+test-differential: ## the same requests to Apache Kafka and to raftsman; needs Java, and Maven or KAFKA_JARS=DIR; UPDATE=1 records Kafka's responses
+	export KAFKA_JARS="$${KAFKA_JARS:-$$(./test/clients/java/jars.sh)}" && \
+	$(TEST) $(IN_MEMORY) -tags differential -parallel 8 ./test/differential -run '^TestKafka$$' $(if $(UPDATE),-update) && \
+	$(TEST) $(IN_MEMORY) -tags differential -parallel 8 ./test/differential -skip '^TestKafka$$'
+
 .PHONY: record-requests
 record-requests: build build-etcd ## record what real clients send, for FuzzRecorded; needs what test-clients needs
 	./test/system/prepare.sh

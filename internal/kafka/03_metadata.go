@@ -30,6 +30,11 @@ import (
 
 func (s *Server) metadata(ctx context.Context, x *exchange, req *kmsg.MetadataRequest) *kmsg.MetadataResponse {
 	resp := kmsg.NewPtrMetadataResponse()
+	for i := range req.Topics {
+		if t := &req.Topics[i]; x.version >= 12 && t.TopicID != [16]byte{} {
+			t.Topic = nil // the id counts: Java sends an empty name with it
+		}
+	}
 	all := req.Topics == nil || (x.version == 0 && len(req.Topics) == 0)
 	var created map[string]error // what to answer instead of what is there
 	if !all {

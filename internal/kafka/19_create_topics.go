@@ -107,7 +107,7 @@ func createdConfigs(entries []config.Entry) []kmsg.CreateTopicsResponseTopicConf
 	configs := make([]kmsg.CreateTopicsResponseTopicConfig, 0, len(entries))
 	for i := range entries {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
-		c.Name, c.Value, c.Source = entries[i].Def.Name, &entries[i].Value, int8(entries[i].Source)
+		c.Name, c.Value, c.Source = entries[i].Def.Name, new(entries[i].Def.Type.Normal(entries[i].Value)), int8(entries[i].Source)
 		configs = append(configs, c)
 	}
 	return configs

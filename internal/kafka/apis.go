@@ -134,6 +134,7 @@ func newAPITable(s *Server) *apiTable {
 		row(0, 0, "[{ s }]", answer(s.describeUserCredentials)),
 		row(0, 0, "[{ s 1 }] [{ s 1 4 y y }]", answer(s.alterUserCredentials)),
 		row(0, 2, "[{ s [{ 4 }] }]", answer(s.describeQuorum)),
+		row(0, 2, "4 [{ s 2 1 }] 1@1+", answer(s.updateFeatures)),
 		row(0, 2, "1 1@1+ 1@2+", answer(s.describeCluster)),
 		row(0, 0, "[{ s [4] }]", s.describeProducers),
 		row(0, 0, "[s]", blocking(s.describeTransactions)),

@@ -66,6 +66,7 @@ var rules = map[kmsg.Key]rule{
 	kmsg.DescribeUserSCRAMCredentials: {cluster: auth.Describe},
 	kmsg.AlterUserSCRAMCredentials:    {cluster: auth.Alter, changes: true, secret: true},
 	kmsg.DescribeQuorum:               {cluster: auth.Describe},
+	kmsg.UpdateFeatures:               {cluster: auth.Alter}, // it changes nothing
 	kmsg.DescribeCluster:              {anyCaller: true},
 	kmsg.DescribeProducers:            {topic: auth.Read},
 	kmsg.DescribeTransactions:         {transaction: auth.Describe},

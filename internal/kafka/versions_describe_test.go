@@ -49,6 +49,14 @@ var describeCases = map[int16]versionCase{
 			}
 		},
 	},
+	57: {
+		func(*rig, int16) kmsg.Request {
+			return &kmsg.UpdateFeaturesRequest{FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "share.version", MaxVersionLevel: 1}}}
+		},
+		func(t *testing.T, _ *rig, _ int16, resp kmsg.Response) {
+			wantCode(t, "a missing feature", resp.(*kmsg.UpdateFeaturesResponse).ErrorCode, kerr.InvalidUpdateVersion)
+		},
+	},
 	74: {
 		func(r *rig, v int16) kmsg.Request { return kmsg.NewPtrListConfigResourcesRequest() },
 		func(t *testing.T, r *rig, v int16, resp kmsg.Response) {

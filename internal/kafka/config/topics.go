@@ -5,7 +5,7 @@ const (
 	inertFlush    = "every record is fsynced on a majority before it is acknowledged"
 	inertIndex    = "indexes are sized by the server"
 	inertRemote   = "there is no tiered storage"
-	inertLevel    = "the server does not compress: batches stay as producers sent them"
+	inertLevel    = "the server compresses at each codec's default level"
 	inertThrottle = "moves are throttled by --rebalance-rate"
 	inertFormat   = "all batches have the format of Kafka 0.11 and later"
 	inertFiles    = "files go when a snapshot no longer needs them"
@@ -29,8 +29,8 @@ var topicTable = []Def{
 		Doc: "Level of gzip for compression.type=gzip."},
 	{Name: "compression.lz4.level", Type: Int, Default: "9", valid: between(1, 17), Inert: inertLevel,
 		Doc: "Level of lz4 for compression.type=lz4."},
-	{Name: "compression.type", Type: String, Default: "producer", valid: oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"), Inert: inertLevel,
-		Doc: "How batches are compressed: as the producer has done it."},
+	{Name: "compression.type", Type: String, Default: "producer", valid: oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"),
+		Doc: "The codec in which batches are stored; producer keeps them as they are sent."},
 	{Name: "compression.zstd.level", Type: Int, Default: "3", valid: between(-131072, 22), Inert: inertLevel,
 		Doc: "Level of zstd for compression.type=zstd."},
 	{Name: "delete.retention.ms", Type: Long, Default: "86400000", valid: atLeast(0),

@@ -31,7 +31,8 @@ var (
 	errTimestamps = fmt.Errorf("%w: One or more records have been rejected due to invalid timestamp", seglog.ErrInvalidTimestamp)
 )
 
-// check accepts exactly one well-formed batch as a client may produce it.
+// check accepts exactly one well-formed batch as a client may produce it, and puts it into
+// the topic's compression.
 func (p *Partition) check(it *pending, s *Settings) (seglog.Batch, error) {
 	batch, rest, err := seglog.NextBatch(it.batch)
 	if err != nil {
@@ -54,7 +55,20 @@ func (p *Partition) check(it *pending, s *Settings) (seglog.Batch, error) {
 	if err == nil {
 		err = p.checkLevel(batch)
 	}
+	if err == nil && it.term == 0 { // not a coordinator's
+		batch, err = s.recompress(batch)
+		it.batch = batch
+	}
 	return batch, err
+}
+
+// recompress applies compression.type. The result has to fit max.message.bytes too.
+func (s *Settings) recompress(b seglog.Batch) (seglog.Batch, error) {
+	b, err := b.Recompress(s.Compression)
+	if err == nil && s.MaxMessageBytes > 0 && len(b) > int(s.MaxMessageBytes) {
+		err = fmt.Errorf("%w: %d bytes in the topic's compression.type, limit %d", ErrTooLarge, len(b), s.MaxMessageBytes)
+	}
+	return b, err
 }
 
 func checkHeader(b seglog.Batch, it *pending) error {

@@ -71,6 +71,8 @@ type Settings struct {
 	MaxRecordBytes  int32         // max.decompressed.message.bytes; 0 is no limit
 	MinInSync       int           // min.insync.replicas
 
+	Compression seglog.Compression // compression.type
+
 	// CleanupDelete and CleanupCompact are cleanup.policy. With neither nothing is
 	// removed.
 	CleanupDelete, CleanupCompact bool

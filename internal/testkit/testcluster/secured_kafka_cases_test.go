@@ -148,6 +148,7 @@ func kafkaCases(t *testing.T) []kafkaCase {
 		{needs: allOf(onCluster(opDescribe)), request: func(subject) kmsg.Request {
 			return &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}}
 		}},
+		{needs: allOf(onCluster(opAlter)), request: func(subject) kmsg.Request { return new(kmsg.UpdateFeaturesRequest) }},
 		{request: func(subject) kmsg.Request { return &kmsg.DescribeClusterRequest{EndpointType: 1} }},
 		{needs: allOf(onTopic(opRead)), request: func(of subject) kmsg.Request {
 			return &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: of.topic, Partitions: []int32{0}}}}

@@ -1,0 +1,43 @@
+package kafka
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// UpdateFeatures (key 57), versions 0-2 (KIP-584)
+//
+//	1    validation only; safe and unsafe downgrades
+//	2    one error for the whole request
+//
+// Features follow the cluster's feature level, so only a request that changes nothing succeeds.
+
+func (s *Server) updateFeatures(_ context.Context, x *exchange, req *kmsg.UpdateFeaturesRequest) *kmsg.UpdateFeaturesResponse {
+	resp := kmsg.NewPtrUpdateFeaturesResponse()
+	err, features := x.cluster(), s.features()
+	for _, u := range req.FeatureUpdates {
+		err = cmp.Or(err, features.checkUnchanged(u.Feature, u.MaxVersionLevel))
+		resp.Results = append(resp.Results, kmsg.UpdateFeaturesResponseResult{Feature: u.Feature})
+	}
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage, resp.Results = codeOf(err), messageOf(err), nil
+	}
+	return resp
+}
+
+func (f Features) checkUnchanged(name string, version int16) error {
+	var present int16
+	for _, one := range f.Finalized {
+		if one.Name == name {
+			present = one.MaxVersionLevel
+		}
+	}
+	if version == present {
+		return nil
+	}
+	return Errorf(kerr.InvalidUpdateVersion,
+		"%s is at version %d, and can't be set to %d: features follow the cluster's level, which only raftsman cluster level --raise changes", name, present, version)
+}
