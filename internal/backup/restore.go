@@ -289,6 +289,7 @@ func (r *restorer) makeTopics(ctx context.Context) error {
 func (r *restorer) config(t chosen) map[string]string {
 	config := make(map[string]string)
 	maps.Copy(config, t.Config)
+	delete(config, "remote.storage.enable") // earlier versions accepted it, without effect
 	maps.Copy(config, r.opts.Config)
 	return config
 }

@@ -41,7 +41,7 @@ func (b *Broker) topicEntries(v *cluster.View, set map[string]string) []config.E
 	entries := make([]config.Entry, 0, len(config.TopicNames()))
 	for _, name := range config.TopicNames() {
 		if e, _ := brokers.Topic(set, name); !e.Def.Hidden || e.Source == config.DynamicTopic {
-			entries = append(entries, e)
+			entries = append(entries, e.Normal())
 		}
 	}
 	return entries
@@ -68,7 +68,7 @@ func (b *Broker) DescribeConfigs(r kafka.ConfigResource) ([]config.Entry, error)
 	entries := make([]config.Entry, 0, len(config.BrokerNames()))
 	for _, name := range config.BrokerNames() {
 		if e, ok := brokers.Broker(name); ok {
-			entries = append(entries, e)
+			entries = append(entries, e.Normal())
 		}
 	}
 	return entries, nil
@@ -180,11 +180,19 @@ func (b *Broker) alterBroker(ctx context.Context, c kafka.ConfigChange, validate
 	}
 	if validateOnly {
 		_, err := alter(v.Configs[node].Config)
-		return b.alterError(err)
+		return b.alterBrokerError(err)
 	}
 	rev, err := b.Store.EditBrokerConfig(ctx, node, alter)
 	b.see(ctx, rev)
-	return b.alterError(err)
+	return b.alterBrokerError(err)
+}
+
+// alterBrokerError is alterError with the code that Kafka has for a broker's invalid value.
+func (b *Broker) alterBrokerError(err error) error {
+	if bad, ok := errors.AsType[config.Invalid](err); ok {
+		return kafka.Errorf(kerr.InvalidRequest, "%s", bad)
+	}
+	return b.clusterError(err)
 }
 
 // alterError gives an error of a change of configurations its Kafka code.

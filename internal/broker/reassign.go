@@ -46,6 +46,8 @@ func (b *Broker) Reassign(ctx context.Context, wanted []kafka.Reassignment) []er
 		case w.Replicas == nil && !is:
 			errs[i] = kerr.NoReassignmentInProgress
 			continue
+		case w.Replicas != nil && !is && hasReplicas(v.Assignments[tp], w.Replicas):
+			continue
 		case w.Replicas != nil:
 			if errs[i] = b.checkNodes(v, w.Replicas); errs[i] != nil {
 				continue
@@ -86,6 +88,11 @@ func (b *Broker) Reassign(ctx context.Context, wanted []kafka.Reassignment) []er
 		})
 	}
 	return errs
+}
+
+// hasReplicas reports whether a partition is assigned to these nodes, in this order.
+func hasReplicas(a cluster.Assignment, nodes []int32) bool {
+	return len(nodes) > 0 && slices.EqualFunc(a.Replicas, nodes, func(r cluster.Replica, node int32) bool { return r.Node == node })
 }
 
 // begun waits until the winner has looked at operations, for a while: it may be

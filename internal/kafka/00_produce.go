@@ -72,7 +72,8 @@ var (
 	errControl    = Errorf(kerr.InvalidRecord, "clients must not write control records")
 	errTxnBatch   = Errorf(kerr.InvalidTxnState, "a transactional batch needs a transactional id in its request")
 	errZstd       = Errorf(kerr.UnsupportedCompressionType, "zstd needs produce version 7")
-	errTruncBatch = Errorf(kerr.CorruptMessage, "record batch is truncated")
+	errTruncBatch = Errorf(kerr.InvalidRecord, "record batch is truncated")
+	errLength     = Errorf(kerr.CorruptMessage, "the length of the record batch is below that of its header")
 )
 
 // produceOp is a Produce request under way.
@@ -228,16 +229,18 @@ func checkBatch(b []byte, version int16, limit int) error {
 		return errTruncBatch
 	}
 	if magic := b[batchMagicAt]; magic < 2 {
-		return Errorf(kerr.UnsupportedForMessageFormat, "magic %d is not supported, only 2", magic)
+		return Errorf(kerr.InvalidRecord, "magic %d is not supported, only 2", magic)
 	} else if magic > 2 {
-		return Errorf(kerr.InvalidRecord, "magic %d is not known", magic)
+		return Errorf(kerr.CorruptMessage, "magic %d is not known", magic)
 	}
 	if len(b) < batchHeader {
 		return errTruncBatch
 	}
 	length := int64(int32(uint32(b[batchLengthAt])<<24|uint32(b[batchLengthAt+1])<<16|uint32(b[batchLengthAt+2])<<8|uint32(b[batchLengthAt+3]))) + batchLengthEnd
 	switch attributes := b[batchAttributesAt+1]; {
-	case length < batchHeader || length > int64(len(b)):
+	case length < batchHeader:
+		return errLength
+	case length > int64(len(b)):
 		return errTruncBatch
 	case binary.BigEndian.Uint64(b) != 0:
 		return errBaseOffset

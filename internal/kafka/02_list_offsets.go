@@ -44,7 +44,12 @@ func (s *Server) listOffsets(ctx context.Context, x *exchange, req *kmsg.ListOff
 
 func (s *Server) offsetsAsked(x *exchange, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
 	resp := kmsg.NewPtrListOffsetsResponse()
-	seen := make(map[topicPartition]bool)
+	named := make(map[topicPartition]int)
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			named[topicPartition{t.Topic, p.Partition}]++
+		}
+	}
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		rt := kmsg.NewListOffsetsResponseTopic()
@@ -56,12 +61,14 @@ func (s *Server) offsetsAsked(x *exchange, req *kmsg.ListOffsetsRequest) *kmsg.L
 			rp.Partition, rp.Offset, rp.Timestamp = p.Partition, -1, -1
 			tp := topicPartition{t.Topic, p.Partition}
 			err := denied
-			if err == nil && seen[tp] {
+			if named[tp] == 0 {
+				continue // answered already
+			} else if err == nil && named[tp] > 1 {
 				err = kerr.InvalidRequest
 			} else if err == nil {
 				err = s.listOffset(x.version, req.IsolationLevel, t.Topic, p, &rp)
 			}
-			seen[tp] = true
+			named[tp] = 0
 			rp.ErrorCode = codeOf(err)
 			s.unexpected(x, t.Topic, err)
 			if x.version == 0 && err == nil && rp.Offset >= 0 && p.MaxNumOffsets > 0 {

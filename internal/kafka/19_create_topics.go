@@ -51,6 +51,9 @@ func (s *Server) createTopics(ctx context.Context, x *exchange, req *kmsg.Create
 		rt := kmsg.NewCreateTopicsResponseTopic()
 		rt.Topic, rt.NumPartitions, rt.ReplicationFactor = t.Topic, -1, -1
 		spec, err := s.createSpec(t)
+		if _, exists := s.backend.Topic(t.Topic); exists && err != nil {
+			err = Errorf(kerr.TopicAlreadyExists, "Topic '%s' already exists.", t.Topic)
+		}
 		if times > 1 {
 			named[t.Topic] = 0
 			err = Errorf(kerr.InvalidRequest, "Duplicate topic name.")
@@ -107,7 +110,7 @@ func createdConfigs(entries []config.Entry) []kmsg.CreateTopicsResponseTopicConf
 	configs := make([]kmsg.CreateTopicsResponseTopicConfig, 0, len(entries))
 	for i := range entries {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
-		c.Name, c.Value, c.Source = entries[i].Def.Name, new(entries[i].Def.Type.Normal(entries[i].Value)), int8(entries[i].Source)
+		c.Name, c.Value, c.Source = entries[i].Def.Name, &entries[i].Value, int8(entries[i].Source)
 		configs = append(configs, c)
 	}
 	return configs
@@ -121,6 +124,9 @@ func (s *Server) createSpec(t *kmsg.CreateTopicsRequestTopic) (CreateTopicSpec, 
 	}
 	if InternalTopic(t.Topic) {
 		return spec, errInternalTopic(t.Topic)
+	}
+	if t.Topic == metadataTopic {
+		return spec, Errorf(kerr.InvalidRequest, "The name %s is reserved for Kafka's metadata log.", t.Topic)
 	}
 	for _, c := range t.Configs {
 		if c.Value == nil {
@@ -136,16 +142,16 @@ func (s *Server) createSpec(t *kmsg.CreateTopicsRequestTopic) (CreateTopicSpec, 
 	}
 	defaults := s.backend.Defaults()
 	switch {
-	case spec.Partitions == -1:
-		spec.Partitions = defaults.Partitions
-	case spec.Partitions < 1:
-		return spec, Errorf(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
-	}
-	switch {
 	case spec.ReplicationFactor == -1:
 		spec.ReplicationFactor = defaults.ReplicationFactor
 	case spec.ReplicationFactor < 1:
 		return spec, Errorf(kerr.InvalidReplicationFactor, "Replication factor was set to an invalid non-positive value.")
+	}
+	switch {
+	case spec.Partitions == -1:
+		spec.Partitions = defaults.Partitions
+	case spec.Partitions < 1:
+		return spec, Errorf(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
 	}
 	return spec, nil
 }

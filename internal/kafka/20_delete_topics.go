@@ -28,7 +28,13 @@ func (s *Server) deleteTopics(ctx context.Context, x *exchange, req *kmsg.Delete
 	resp := kmsg.NewPtrDeleteTopicsResponse()
 	var infos []TopicInfo
 	var at []int // their places in the response
-	seen := make(map[[16]byte]bool, len(topics))
+	named := make(map[[16]byte]int, len(topics))
+	for _, t := range topics {
+		if info, err := s.namedTopic(t.Topic, t.TopicID); err == nil {
+			named[info.ID]++
+		}
+	}
+	refused := make(once[[16]byte])
 	for _, t := range topics {
 		rt := kmsg.NewDeleteTopicsResponseTopic()
 		rt.Topic, rt.TopicID = t.Topic, t.TopicID
@@ -38,7 +44,11 @@ func (s *Server) deleteTopics(ctx context.Context, x *exchange, req *kmsg.Delete
 		} else if err == nil {
 			err = x.topicOrCluster(x.api.rule.topic, info.Name)
 		}
-		if err == nil && seen[info.ID] {
+		if err == nil && named[info.ID] > 1 {
+			if !refused.first(info.ID) {
+				continue
+			}
+			rt.Topic, rt.TopicID = &info.Name, info.ID
 			err = Errorf(kerr.InvalidRequest, "Duplicate topic name.")
 		}
 		if err == nil && InternalTopic(info.Name) {
@@ -52,7 +62,6 @@ func (s *Server) deleteTopics(ctx context.Context, x *exchange, req *kmsg.Delete
 			rt.ErrorMessage = messageOf(kerr.TopicAuthorizationFailed) // without the topic's name
 		}
 		if err == nil {
-			seen[info.ID] = true
 			rt.Topic, rt.TopicID = kmsg.StringPtr(info.Name), info.ID
 			infos, at = append(infos, info), append(at, len(resp.Topics))
 		}

@@ -54,7 +54,7 @@ func describeConfig(e *config.Entry, req *kmsg.DescribeConfigsRequest) kmsg.Desc
 	c := kmsg.NewDescribeConfigsResponseResourceConfig()
 	c.Name, c.ReadOnly = e.Def.Name, e.Def.ReadOnly
 	if !e.Null {
-		c.Value = new(e.Def.Type.Normal(e.Value))
+		c.Value = &e.Value
 	}
 	c.Source, c.ConfigType = kmsg.ConfigSource(e.Source), kmsg.ConfigType(e.Def.Type)
 	c.IsDefault = e.Source == config.Default

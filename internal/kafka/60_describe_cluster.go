@@ -13,13 +13,19 @@ import (
 //	1    endpoints of brokers or of controllers: brokers only
 //	2    fenced brokers, on request: those that are not live (KIP-1073)
 
-const endpointBrokers = 1
+const (
+	endpointBrokers     = 1
+	endpointControllers = 2
+)
 
 func (s *Server) describeCluster(_ context.Context, x *exchange, req *kmsg.DescribeClusterRequest) *kmsg.DescribeClusterResponse {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ControllerID = -1
 	if x.version >= 1 && req.EndpointType != endpointBrokers {
 		err := Errorf(kerr.UnsupportedEndpointType, "only endpoints of brokers are known")
+		if req.EndpointType == endpointControllers {
+			err = Errorf(kerr.MismatchedEndpointType, "raftsman has no KRaft controllers: connect with bootstrap.servers")
+		}
 		resp.ErrorCode, resp.ErrorMessage, resp.EndpointType = codeOf(err), messageOf(err), req.EndpointType
 		return resp
 	}

@@ -1,8 +1,11 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -34,6 +37,9 @@ func (s *Server) producersAsked(x *exchange, req *kmsg.DescribeProducersRequest)
 			rp := kmsg.NewDescribeProducersResponseTopicPartition()
 			rp.Partition = index
 			part, err := s.authorizedPartition(x, t.Topic, index)
+			if errors.Is(err, kerr.UnknownTopicOrPartition) {
+				err = cmp.Or(checkTopicName(t.Topic), err)
+			}
 			var producers []ProducerInfo
 			if err == nil {
 				producers, err = part.Producers()

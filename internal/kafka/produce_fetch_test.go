@@ -37,16 +37,16 @@ func TestProduceRefusals(t *testing.T) {
 		{"acks -2", 9, func(q *kmsg.ProduceRequest) { q.Acks = -2 }, good, kerr.InvalidRequiredAcks},
 		{"transactional id", 9, func(q *kmsg.ProduceRequest) { q.TransactionID = &text }, good, kerr.UnsupportedVersion},
 		{"no records", 9, nil, nil, kerr.InvalidRecord},
-		{"too short for magic", 9, nil, good[:16], kerr.CorruptMessage},
-		{"too short for a header", 9, nil, good[:60], kerr.CorruptMessage},
-		{"truncated", 9, nil, good[:len(good)-1], kerr.CorruptMessage},
+		{"too short for magic", 9, nil, good[:16], kerr.InvalidRecord},
+		{"too short for a header", 9, nil, good[:60], kerr.InvalidRecord},
+		{"truncated", 9, nil, good[:len(good)-1], kerr.InvalidRecord},
 		{"two batches", 9, nil, append(testBatch(10), good...), kerr.InvalidRecord},
 		{"bytes after the batch", 9, nil, append(testBatch(10), 0), kerr.InvalidRecord},
 		{"negative length", 9, nil, edit(8, 0xff, false), kerr.CorruptMessage},
 		{"checksum", 9, nil, edit(len(good)-1, 9, false), kerr.CorruptMessage},
-		{"magic 0", 9, nil, edit(16, 0, false), kerr.UnsupportedForMessageFormat},
-		{"magic 1", 9, nil, edit(16, 1, false), kerr.UnsupportedForMessageFormat},
-		{"magic 3", 9, nil, edit(16, 3, false), kerr.InvalidRecord},
+		{"magic 0", 9, nil, edit(16, 0, false), kerr.InvalidRecord},
+		{"magic 1", 9, nil, edit(16, 1, false), kerr.InvalidRecord},
+		{"magic 3", 9, nil, edit(16, 3, false), kerr.CorruptMessage},
 		{"too large", 9, nil, testBatch(1000), kerr.MessageTooLarge},
 		{"zstd too early", 6, nil, edit(22, codecZstd, true), kerr.UnsupportedCompressionType},
 		{"zstd", 7, nil, edit(22, codecZstd, true), nil},
@@ -453,8 +453,7 @@ func TestListOffsets(t *testing.T) {
 	twice := listOffsetsReq("t", timeLatest, 0)
 	twice.Topics = append(twice.Topics, twice.Topics[0])
 	topics := ask[*kmsg.ListOffsetsResponse](r.dial(), twice, 11).Topics
-	wantCode(t, "once", topics[0].Partitions[0].ErrorCode, nil)
-	wantCode(t, "twice", topics[1].Partitions[0].ErrorCode, kerr.InvalidRequest)
+	wantCode(t, "twice", topics[0].Partitions[0].ErrorCode, kerr.InvalidRequest)
 	old := ask[*kmsg.ListOffsetsResponse](r.dial(), listOffsetsReq("t", timeLatest, 0), 0).Topics[0].Partitions[0]
 	if len(old.OldStyleOffsets) != 1 || old.OldStyleOffsets[0] != 3 {
 		t.Errorf("version 0: %v", old.OldStyleOffsets)

@@ -91,7 +91,6 @@ func heartbeatErrorCases(s *session) {
 	} {
 		s.ask(c[0], enter("1", fmt.Sprint("@g", i), "a", c[1]))
 	}
-	s.must(enter("1", "@g", "a", "SubscribedTopicNames: null, SubscribedTopicRegex: '@.'"))
 	s.await("#@a", enter("1", "@g", "a", "SubscribedTopicNames: null, SubscribedTopicRegex: '@.'"))
 	s.ask("a pattern", describeConsumers, "Epoch AssignmentEpoch MemberEpoch")
 }
@@ -126,13 +125,14 @@ func migrationCases(s *session) {
 	s.ask("the classic member", "Heartbeat 4 {Group: @g, MemberID: $m1, Generation: 1}")
 	s.ask("the classic member", commit("8", "@g", "MemberID: $m1, Generation: 1,", "@a", ""))
 	s.set("generation", s.ask("the classic member", join("9", "@g", classic+"MemberID: $m1")).(*kmsg.JoinGroupResponse).Generation)
-	s.ask("the classic member", "SyncGroup 5 {Group: @g, MemberID: $m1, Generation: $generation}", encoded)
+	s.ask("the classic member", "SyncGroup 5 {ProtocolType: consumer, Protocol: range, Group: @g, MemberID: $m1, Generation: $generation}", encoded)
 	s.ask("an old generation", "Heartbeat 4 {Group: @g, MemberID: $m1, Generation: 1}")
 	s.ask("another protocol type", join("9", "@g", ""), "MemberID")
 	s.heartbeat("the new member gets its partition", "z", beat("z", "$z", ""))
 	s.ask("the new member leaves", beat("z", "-1", ""))
 	s.ask("classic again", "DescribeGroups 6 {Groups: @g}", encoded)
 
+	s.forget()
 	s.must(join("3", "@other", ""))
 	s.ask("into a group of another protocol type", enter("1", "@other", "z", ""))
 	s.must(commit("8", "@offsets", "", "@a", "Offset: 4"))

@@ -25,6 +25,9 @@ func join(versions, group, fields string) string {
 		versions, group, fields)
 }
 
+// chosen is the protocol of join, as SyncGroup repeats it.
+const chosen = "ProtocolType: test, Protocol: range, "
+
 func commitCases(s *session) {
 	s.topic("@a", 2)
 	s.ask("an unknown group", fetchOffsets("1,2,7,8,10", "@g", "@a", ""))
@@ -82,8 +85,9 @@ func classicGroupCases(s *session) {
 	s.ask("before the assignment", "DescribeGroups 5 {Groups: @g}")
 	s.ask("before the assignment", "Heartbeat 4 {"+member+"}")
 	s.ask("before the assignment", commit("9", "@g", member, "@a", ""))
-	s.ask("another protocol", "SyncGroup 5 {"+member+"ProtocolType: test, Protocol: other}")
-	s.ask("the leader", "SyncGroup 0-5 {"+member+"GroupAssignment: {MemberID: $m1, MemberAssignment: share}}")
+	s.ask("another protocol", "SyncGroup 5 {"+chosen+member+"Protocol: other}")
+	s.ask("no protocol", "SyncGroup 5 {"+member+"}")
+	s.ask("the leader", "SyncGroup 0-5 {"+chosen+member+"GroupAssignment: {MemberID: $m1, MemberAssignment: share}}")
 	s.ask("a member", "Heartbeat 0-4 {"+member+"}")
 	s.ask("a member", commit("2,9", "@g", member, "@a", ""))
 	for _, c := range [][2]string{
@@ -91,7 +95,7 @@ func classicGroupCases(s *session) {
 		{"an empty group name", "Group: ''"}, {"no member", "MemberID: '', Generation: -1"}, {"an unknown instance", "InstanceID: i"},
 	} {
 		s.ask(c[0], "Heartbeat 4 {"+member+c[1]+"}")
-		s.ask(c[0], "SyncGroup 5 {"+member+c[1]+"}")
+		s.ask(c[0], "SyncGroup 5 {"+chosen+member+c[1]+"}")
 		if c[1] != "Group: ''" { // another scenario has that group
 			s.ask(c[0], commit("9", "@g", member+c[1]+",", "@a", ""))
 		}
@@ -126,11 +130,11 @@ func rebalanceCases(s *session) {
 	s.await("REBALANCE_IN_PROGRESS", "Heartbeat 4 {"+first+"Generation: 1}")
 	s.ask("while members join", "DescribeGroups 5 {Groups: @g}")
 	s.ask("while members join", commit("9", "@g", first+"Generation: 1,", "@a", ""))
-	s.ask("while members join", "SyncGroup 5 {"+first+"Generation: 1}")
+	s.ask("while members join", "SyncGroup 5 {"+chosen+first+"Generation: 1}")
 	s.ask("the leader", join("9", "@g", first))
 	joined()
-	synced := s.begin("the follower", "SyncGroup 5 {"+second+"Generation: 2}")
-	s.ask("the leader, which gets nothing", "SyncGroup 5 {"+first+"Generation: 2, GroupAssignment: {MemberID: $m2, MemberAssignment: all}}")
+	synced := s.begin("the follower", "SyncGroup 5 {"+chosen+second+"Generation: 2}")
+	s.ask("the leader, which gets nothing", "SyncGroup 5 {"+chosen+first+"Generation: 2, GroupAssignment: {MemberID: $m2, MemberAssignment: all}}")
 	synced()
 	s.ask("the follower again, unchanged", join("9", "@g", second))
 	s.ask("two members", "DescribeGroups 5 {Groups: @g}")
@@ -145,9 +149,9 @@ func staticMemberCases(s *session) {
 	s.ask("a new instance", join("5", "@g", "InstanceID: i"))
 	s.must("SyncGroup 3 {" + old + "GroupAssignment: {MemberID: $m1, MemberAssignment: share}}")
 	s.ask("the instance restarts", join("8,9", "@g", "InstanceID: i"))
-	s.ask("the new member", "SyncGroup 5 {"+old+"MemberID: $m3}")
+	s.ask("the new member", "SyncGroup 5 {"+chosen+old+"MemberID: $m3}")
 	s.ask("the replaced member", "Heartbeat 4 {"+old+"}")
-	s.ask("the replaced member", "SyncGroup 5 {"+old+"}")
+	s.ask("the replaced member", "SyncGroup 5 {"+chosen+old+"}")
 	s.ask("the replaced member", commit("9", "@g", old, "@a", ""))
 	s.ask("the replaced member", join("9", "@g", "MemberID: $m1, InstanceID: i"))
 	s.ask("the replaced member", "LeaveGroup 5 {Group: @g, Members: {MemberID: $m1, InstanceID: i}}")

@@ -63,6 +63,7 @@ func produceCases(s *session) {
 	s.topic("@stamped", 1, "message.timestamp.type=LogAppendTime")
 	s.ask("append time", produce("3,13", "@stamped", "{Time: $start+31536000000}"))
 	s.ask("append time", fetch("12", "@stamped", "", ""))
+	s.ask("append time, the first and a repeated batch", produce("10,11", "@stamped", "{Producer: 900004, Epoch: 0, Sequence: 0}"))
 	s.topic("@copies", 1, "min.insync.replicas=2")
 	s.ask("min.insync.replicas above the replicas", produce("9", "@copies", "{}"))
 	s.topic("@unpacked", 1, "max.decompressed.message.bytes=100")

@@ -45,7 +45,7 @@ func createTopicsCases(s *session) {
 	create("a topic", "0-7", "{Topic: @a$v, "+one+"}", "")
 	create("the defaults", "4,7", "{Topic: @d$v, NumPartitions: -1, ReplicationFactor: -1}", "")
 	create("an existing topic", "2,7", "{Topic: @a7, "+one+"}", "")
-	create("validation", "7", "{Topic: @checked, "+one+"}", "ValidateOnly: true")
+	s.ask("validation", "CreateTopics 7 {ValidateOnly: true, TimeoutMillis: 60000, Topics: {Topic: @checked, "+one+"}}", "Configs TopicID")
 	s.ask("a topic that was only validated", "Metadata 12 {Topics: {Topic: @checked}}")
 	create("validation of an existing topic", "7", "{Topic: @a7, "+one+"}", "ValidateOnly: true")
 	s.topic("@dot.ted", 1)

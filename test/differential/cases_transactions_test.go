@@ -11,9 +11,9 @@ import (
 
 // protocol is a generation of transactional clients, with the versions that it sends.
 type protocol struct {
-	name                   string
-	produce, offsets, end  string
-	addsPartitionsByItself bool
+	name                  string
+	produce, offsets, end string
+	explicit              bool // it adds partitions and groups with requests of their own
 }
 
 var protocols = []protocol{{"txn1", "11", "3", "3", true}, {"txn2", "12", "5", "5", false}}
@@ -63,7 +63,7 @@ func (s *session) awaitMarkers() {
 }
 
 func (p protocol) write(s *session) {
-	if p.addsPartitionsByItself {
+	if p.explicit {
 		s.must(addPartition("3", ""))
 	}
 	s.must(writeInTransaction(p.produce, ""))
@@ -71,7 +71,7 @@ func (p protocol) write(s *session) {
 }
 
 func (p protocol) addGroup(s *session) {
-	if p.addsPartitionsByItself {
+	if p.explicit {
 		s.must("AddOffsetsToTxn 3 {" + holder + "Group: @g}")
 	}
 }
@@ -79,7 +79,7 @@ func (p protocol) addGroup(s *session) {
 // finish ends the transaction. If the response is lost, the producer keeps its epoch.
 func (p protocol) finish(s *session, commit, lost bool) {
 	resp := s.must(endTransaction(p.end, commit)).(*kmsg.EndTxnResponse)
-	if s.awaitMarkers(); !p.addsPartitionsByItself && !lost {
+	if s.awaitMarkers(); !p.explicit && !lost {
 		s.become(resp.ProducerID, resp.ProducerEpoch)
 	}
 }
@@ -120,7 +120,7 @@ func (p protocol) stateCases(s *session, reach func(protocol, *session)) {
 		"a batch": writeInTransaction(p.produce, ""), "offsets": commitInTransaction(p.offsets, ""),
 		"commit": endTransaction(p.end, true), "abort": endTransaction(p.end, false),
 	}
-	if p.addsPartitionsByItself {
+	if p.explicit {
 		maps.Copy(requests, map[string]string{
 			"a new epoch, old client": initProducer("3", holder), "a partition": addPartition("3", ""), "a partition, old client": addPartition("1", ""),
 			"a group": "AddOffsetsToTxn 4 {" + holder + "Group: @g}", "a group, old client": "AddOffsetsToTxn 1 {" + holder + "Group: @g}",
@@ -180,7 +180,7 @@ func (p protocol) readCases(s *session) {
 	s.ask("the stable offset of a truncated transaction", listOffsets("7", "@a", "Timestamp: -1", "IsolationLevel: 1,"))
 	s.initialize(first["x"], "")
 	s.ask("fenced", fetch("12", "@a", "FetchOffset: 7", "IsolationLevel: 1,"))
-	if p.addsPartitionsByItself {
+	if p.explicit {
 		s.must(addPartition("3", ""))
 	}
 	s.ask("a new epoch that does not start at 0", writeInTransaction(p.produce, "Sequence: 3"))

@@ -25,6 +25,8 @@ var (
 	ignored = setOf("Version UnknownTags ThrottleMillis ErrorMessage Documentation Host Port ClientHost ClusterID Dir TotalBytes UsableBytes Size")
 	// besideError are the fields that a client still reads when their struct has an error.
 	besideError = setOf("ErrorCode ErrorRecords Topic TopicID Partition Group Key MemberID InstanceID TransactionalID ResourceName User Feature")
+	// always are the fields whose default is a value like any other.
+	always = setOf("Partition ProducerID CoordinatorEpoch")
 	// opaque fields have numbers of which only the presence matters.
 	opaque = setOf("LeaderEpoch CoordinatorEpoch FinalizedFeaturesEpoch LastFetchTimestamp LastCaughtUpTimestamp")
 	times  = setOf("Timestamp LastTimestamp StartTimestamp LogAppendTime")
@@ -42,7 +44,7 @@ func (s *session) render(v reflect.Value, hide map[string]bool) string {
 	var parts []string
 	for i := range v.NumField() {
 		name, field := v.Type().Field(i).Name, v.Field(i)
-		if ignored[name] || hide[name] || failed && !besideError[name] || name != "Partition" && reflect.DeepEqual(field.Interface(), blank.Field(i).Interface()) {
+		if ignored[name] || hide[name] || failed && !besideError[name] || !always[name] && reflect.DeepEqual(field.Interface(), blank.Field(i).Interface()) {
 			continue
 		}
 		switch text := s.renderValue(name, field, hide); {
@@ -111,6 +113,8 @@ func (s *session) renderNumber(name string, n int64) string {
 	case n < 0:
 	case name == "ProducerID":
 		return s.alias("p", fmt.Sprint(n))
+	case name == "MemberEpoch", name == "Epoch", name == "AssignmentEpoch":
+		return s.alias("e", fmt.Sprint(n))
 	case name == "SessionID":
 		return s.alias("s", fmt.Sprint(n))
 	case times[name] && n >= s.start && n < s.start+1000:

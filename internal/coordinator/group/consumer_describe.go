@@ -41,7 +41,7 @@ func (x *consumer) describe(topics *Topics) kmsg.ConsumerGroupDescribeResponseGr
 	y.MemberID, y.InstanceID, y.RackID, y.MemberEpoch = x.id, orNull(x.instance), orNull(x.rack), x.epoch
 	y.ClientID, y.ClientHost = x.client.ID, x.client.Host
 	y.SubscribedTopics, y.SubscribedTopicRegex = x.subscription.names, new(x.subscription.regex())
-	y.Assignment, y.TargetAssignment = topics.describe(x.assigned), topics.describe(x.target)
+	y.Assignment, y.TargetAssignment = topics.describe(x.assigned.union(x.revoking)), topics.describe(x.target)
 	if y.MemberType = 1; x.classic != nil {
 		y.MemberType = 0
 	}

@@ -25,7 +25,7 @@ func TestPartitionMovesAfterItsRelease(t *testing.T) {
 	r.want(beat("x", 1, owning("a0 a1 a2")), "1 [a0 a1]")
 	r.reload()
 	r.want(beat("y", 2, owning("")), "2 every 1s")
-	r.shows("Reconciling 2 uniform, x@1 [a0 a1], y@2 []")
+	r.shows("Reconciling 2 uniform, x@1 [a0 a1 a2 a3], y@2 []")
 	r.want(beat("x", 1, owning("a0 a1")), "2")
 	r.want(beat("y", 2), "2 [a2 a3]")
 	r.want(beat("y", 2), "2 [a2 a3]") // until it confirms
@@ -158,7 +158,7 @@ func TestAssignorIsElected(t *testing.T) {
 	r.want(enter("x", names("a b")), "2 [] every 1s")
 	r.want(beat("y", 1), "1 [a2 b2]")
 	r.want(beat("x", 2, assignedBy("uniform")), "3 every 1s")
-	r.shows("Reconciling 3 uniform, x@3 [], y@1 [a2 b2]")
+	r.shows("Reconciling 3 uniform, x@3 [], y@1 [a0 a1 a2 b0 b1 b2]")
 }
 
 func TestNothingIsAnnouncedBeforeItIsStored(t *testing.T) {

@@ -82,6 +82,8 @@ func (m *Machine) deleteOffsets(w waiter, req *kmsg.OffsetDeleteRequest) {
 	g := m.groups[req.Group]
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	switch {
+	case req.Group == "":
+		resp.ErrorCode = kerr.InvalidGroupID.Code
 	case g == nil || g.state == dead:
 		resp.ErrorCode = kerr.GroupIDNotFound.Code
 	case g.state != empty && g.kind != consumerProtocol:

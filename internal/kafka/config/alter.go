@@ -45,7 +45,9 @@ func (b Brokers) AlterTopic(set map[string]string, c Change) (map[string]string,
 		return nil, err
 	}
 	known := maps.Clone(next)
-	maps.DeleteFunc(known, func(name, _ string) bool { return topicDefs[name] == nil }) // another version has set it
+	maps.DeleteFunc(known, func(name, value string) bool { // another version has set it
+		return topicDefs[name] == nil || name == RemoteStorage && value == set[name]
+	})
 	return next, b.CheckTopic(known)
 }
 

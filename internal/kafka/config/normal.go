@@ -7,9 +7,15 @@ import (
 	"strings"
 )
 
-// Normal returns a value as Kafka describes it. Tools compare that with their own rendering, to
-// see whether they have to alter it. A value that is not of the type stays as it is.
-func (t Type) Normal(value string) string {
+// Normal returns the entry with its value as Kafka describes it. Tools compare that with their own
+// rendering, to see whether they have to alter it. Synonyms stay as they were typed.
+func (e Entry) Normal() Entry {
+	e.Value = e.Def.Type.normal(e.Value)
+	return e
+}
+
+// normal leaves a value that is not of the type as it is.
+func (t Type) normal(value string) string {
 	value = strings.TrimSpace(value)
 	if t.check(value) != nil {
 		return value

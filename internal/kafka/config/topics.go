@@ -11,6 +11,9 @@ const (
 	inertFiles    = "files go when a snapshot no longer needs them"
 )
 
+// RemoteStorage can't be enabled. Topics and backups of earlier versions may have it, without effect.
+const RemoteStorage = "remote.storage.enable"
+
 // refuseTrue refuses to switch on what does not exist here.
 func refuseTrue(why string) func(string) string {
 	return func(v string) string {
@@ -89,8 +92,9 @@ var topicTable = []Def{
 		Doc: "Whether nothing more is copied to tiered storage."},
 	{Name: "remote.log.delete.on.disable", Type: Boolean, Default: "false", Inert: inertRemote,
 		Doc: "Whether what is in tiered storage goes when that is switched off."},
-	{Name: "remote.storage.enable", Type: Boolean, Default: "false", Inert: inertRemote,
-		Doc: "Whether the topic has tiered storage."},
+	{Name: RemoteStorage, Type: Boolean, Default: "false",
+		refuse: refuseTrue("raftsman has no tiered storage: remove the setting, and choose a retention that fits the nodes' disks"),
+		Doc:    "Whether the topic has tiered storage."},
 	{Name: "retention.bytes", Type: Long, Default: "-1",
 		Doc: "How large a partition becomes before its oldest segments are deleted; a negative value is no limit."},
 	{Name: "retention.ms", Type: Long, Default: "604800000", valid: atLeast(-1),
@@ -134,6 +138,8 @@ var synonyms = map[string][]Synonym{
 	"min.compaction.lag.ms":           {{"log.cleaner.min.compaction.lag.ms", 1}},
 	"min.insync.replicas":             {{"min.insync.replicas", 1}},
 	"preallocate":                     {{"log.preallocate", 1}},
+	"remote.copy.lag.bytes":           {{"log.remote.copy.lag.bytes", 1}},
+	"remote.copy.lag.ms":              {{"log.remote.copy.lag.ms", 1}},
 	"retention.bytes":                 {{"log.retention.bytes", 1}},
 	"retention.ms":                    {{"log.retention.ms", 1}, {"log.retention.minutes", 60_000}, {"log.retention.hours", 3_600_000}},
 	"segment.bytes":                   {{"log.segment.bytes", 1}},

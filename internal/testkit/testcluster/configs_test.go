@@ -181,7 +181,7 @@ func TestAlterRefusals(t *testing.T) {
 		{"retention.ms", "x", kerr.InvalidConfig, "Invalid value x for configuration retention.ms: Not a number of type LONG"},
 		{"no.such", "1", kerr.InvalidConfig, "Unknown topic config name: no.such"},
 		{"unclean.leader.election.enable", "true", kerr.InvalidConfig, "never leads"},
-		{"remote.storage.enable", "true", nil, ""},
+		{"remote.storage.enable", "true", kerr.InvalidConfig, "no tiered storage"},
 		{"compression.type", "zstd", nil, ""},
 		{"min.insync.replicas", "2", nil, ""},
 		{"min.compaction.lag.ms", "9223372036854775807", nil, ""},
@@ -200,8 +200,8 @@ func TestAlterRefusals(t *testing.T) {
 		words       string
 	}{
 		{"log.dirs", "/tmp", kerr.InvalidRequest, "Cannot update these configs dynamically: [log.dirs]"},
-		{"no.such", "1", kerr.InvalidConfig, "Unknown broker config name: no.such"},
-		{"num.partitions", "0", kerr.InvalidConfig, "Value must be at least 1"},
+		{"no.such", "1", kerr.InvalidRequest, "Unknown broker config name: no.such"},
+		{"num.partitions", "0", kerr.InvalidRequest, "Value must be at least 1"},
 	} {
 		rs, err := adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{change(r.name, r.value)}, 1)
 		if err == nil {

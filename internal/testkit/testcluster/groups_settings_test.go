@@ -179,7 +179,7 @@ func TestGroupSettingsAltered(t *testing.T) {
 		change("group.min.session.timeout.ms", "6000"), change("group.max.size", "0"), change("offsets.retention.minutes", "0"),
 		change("group.initial.rebalance.delay.ms", "soon"), change("offsets.topic.replication.factor", "10"),
 	} {
-		if err := alter(bad); !errors.Is(err, kerr.InvalidConfig) {
+		if err := alter(bad); !errors.Is(err, kerr.InvalidRequest) {
 			t.Errorf("%s=%s: %v", bad.Name, *bad.Value, err)
 		}
 	}
