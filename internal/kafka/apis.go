@@ -143,6 +143,7 @@ func newAPITable(s *Server) *apiTable {
 		grouped(row(0, 1, "[s] 1", s.consumerGroupDescribe)),
 		row(0, 1, "[1]@1+", answer(s.listConfigResources)),
 		row(0, 0, "[{ s }] 4 ?{ s 4 }", answer(s.describeTopicPartitions)),
+		row(1, 1, "s s 4 s [s]", answer(s.shareGroupHeartbeat)),
 	}}
 	for _, a := range t.rows {
 		a.rule = ruleOf(a.key)

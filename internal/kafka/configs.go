@@ -64,6 +64,8 @@ func (s *Server) configResource(kind kmsg.ConfigResourceType, name string) (Conf
 		if name == "" || len(name) > maxConfiguredGroup {
 			return r, Errorf(kerr.InvalidRequest, "A group with configurations needs a name of 1 to %d bytes.", maxConfiguredGroup)
 		}
+	case int8(kmsg.ConfigResourceTypeClientMetrics):
+		return r, Errorf(kerr.InvalidRequest, "raftsman has no client telemetry: read metrics from the clients themselves")
 	case configLoggers:
 		return r, Errorf(kerr.InvalidRequest, "Log levels can't be read or changed while the node runs: there are no broker loggers")
 	default:

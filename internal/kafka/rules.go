@@ -75,6 +75,7 @@ var rules = map[kmsg.Key]rule{
 	kmsg.ConsumerGroupDescribe:        {group: auth.Describe, topic: auth.Describe},
 	kmsg.ListConfigResources:          {cluster: auth.DescribeConfigs},
 	kmsg.DescribeTopicPartitions:      {topic: auth.Describe},
+	kmsg.ShareGroupHeartbeat:          {anyCaller: true}, // it is always refused
 }
 
 func ruleOf(key int16) rule {

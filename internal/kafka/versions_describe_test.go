@@ -57,6 +57,14 @@ var describeCases = map[int16]versionCase{
 			wantCode(t, "a missing feature", resp.(*kmsg.UpdateFeaturesResponse).ErrorCode, kerr.InvalidUpdateVersion)
 		},
 	},
+	76: {
+		func(*rig, int16) kmsg.Request {
+			return &kmsg.ShareGroupHeartbeatRequest{GroupID: "g", MemberID: "m", SubscribedTopicNames: []string{"t"}}
+		},
+		func(t *testing.T, _ *rig, _ int16, resp kmsg.Response) {
+			wantCode(t, "a share group", resp.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode, kerr.UnsupportedVersion)
+		},
+	},
 	74: {
 		func(r *rig, v int16) kmsg.Request { return kmsg.NewPtrListConfigResourcesRequest() },
 		func(t *testing.T, r *rig, v int16, resp kmsg.Response) {

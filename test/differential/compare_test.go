@@ -135,6 +135,7 @@ func startRaftsman(t *testing.T) target {
 
 // TestRaftsman compares raftsman's responses with those that Kafka gave.
 func TestRaftsman(t *testing.T) {
+	t.Parallel()
 	to := startRaftsman(t)
 	results := run(t, to)
 	ours, kafkas, listed := byCase(t, results), byCase(t, readSections(t, recordedFile)), listedDifferences(t)

@@ -40,7 +40,8 @@ func reads(req kmsg.Request) bool {
 	case *kmsg.MetadataRequest, *kmsg.FindCoordinatorRequest, *kmsg.InitProducerIDRequest, *kmsg.DescribeClusterRequest,
 		*kmsg.DescribeQuorumRequest, *kmsg.DescribeConfigsRequest, *kmsg.ListPartitionReassignmentsRequest,
 		*kmsg.DescribeTopicPartitionsRequest, *kmsg.ListConfigResourcesRequest, *kmsg.DescribeACLsRequest,
-		*kmsg.DescribeClientQuotasRequest, *kmsg.DescribeUserSCRAMCredentialsRequest, *kmsg.UpdateFeaturesRequest:
+		*kmsg.DescribeClientQuotasRequest, *kmsg.DescribeUserSCRAMCredentialsRequest, *kmsg.UpdateFeaturesRequest,
+		*kmsg.ShareGroupHeartbeatRequest:
 		return true
 	}
 	return false

@@ -149,6 +149,7 @@ func kafkaCases(t *testing.T) []kafkaCase {
 			return &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}}
 		}},
 		{needs: allOf(onCluster(opAlter)), request: func(subject) kmsg.Request { return new(kmsg.UpdateFeaturesRequest) }},
+		{harmless: []error{kerr.UnsupportedVersion}, request: func(subject) kmsg.Request { return new(kmsg.ShareGroupHeartbeatRequest) }},
 		{request: func(subject) kmsg.Request { return &kmsg.DescribeClusterRequest{EndpointType: 1} }},
 		{needs: allOf(onTopic(opRead)), request: func(of subject) kmsg.Request {
 			return &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: of.topic, Partitions: []int32{0}}}}

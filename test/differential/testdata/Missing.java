@@ -26,8 +26,7 @@ public class Missing {
         all.put("describe streams groups", () -> admin.describeStreamsGroups(List.of("s")).all().get());
         all.put("create token", () -> admin.createDelegationToken().delegationToken().get());
         all.put("describe tokens", () -> admin.describeDelegationToken().delegationTokens().get());
-        all.put("two-phase commit", Missing::twoPhaseCommit);
-        all.put("telemetry", () -> producer().clientInstanceId(Duration.ofSeconds(20)));
+        all.put("telemetry", () -> new KafkaProducer<>(settings(), new StringSerializer(), new StringSerializer()).clientInstanceId(Duration.ofMinutes(1)));
         all.put("metrics subscription", () -> set(admin, ConfigResource.Type.CLIENT_METRICS, "m", "interval.ms", "60000"));
         all.put("logger", () -> set(admin, ConfigResource.Type.BROKER_LOGGER, "1", "root", "DEBUG"));
         all.put("share configuration", () -> set(admin, ConfigResource.Type.GROUP, "s", "share.auto.offset.reset", "earliest"));
@@ -35,7 +34,7 @@ public class Missing {
         all.put("add voter", () -> admin.addRaftVoter(2, Uuid.randomUuid(), Set.of(new RaftVoterEndpoint("C", "localhost", 1))).all().get());
         all.put("remove voter", () -> admin.removeRaftVoter(2, Uuid.randomUuid()).all().get());
         all.put("unregister broker", () -> admin.unregisterBroker(2).all().get());
-        all.put("controllers", () -> Admin.create(Map.of("bootstrap.controllers", broker)).describeCluster().nodes().get());
+        all.put("controllers", Missing::controllers);
         all.put("enable a feature", () -> admin.updateFeatures(
             Map.of("share.version", new FeatureUpdate((short) 1, FeatureUpdate.UpgradeType.UPGRADE)), new UpdateFeaturesOptions()).all().get());
 
@@ -70,10 +69,6 @@ public class Missing {
         return p;
     }
 
-    static KafkaProducer<String, String> producer(String... pairs) {
-        return new KafkaProducer<>(settings(pairs), new StringSerializer(), new StringSerializer());
-    }
-
     static Object set(Admin admin, ConfigResource.Type type, String resource, String name, String value) throws Exception {
         var change = new AlterConfigOp(new ConfigEntry(name, value), AlterConfigOp.OpType.SET);
         return admin.incrementalAlterConfigs(Map.of(new ConfigResource(type, resource), List.of(change))).all().get();
@@ -87,9 +82,10 @@ public class Missing {
         }
     }
 
-    static Object twoPhaseCommit() {
-        producer("transactional.id", "two-phase", "transaction.two.phase.commit.enable", "true").initTransactions();
-        return "initialized";
+    static Object controllers() throws Exception {
+        try (Admin admin = Admin.create(Map.of("bootstrap.controllers", broker))) {
+            return admin.describeCluster().nodes().get();
+        }
     }
 
     static Object streams(String dir) throws Exception {

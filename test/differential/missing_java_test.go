@@ -1,0 +1,46 @@
+//go:build differential
+
+package differential
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestJavaIsToldWhatIsMissing runs Kafka's own clients against raftsman.
+func TestJavaIsToldWhatIsMissing(t *testing.T) {
+	t.Parallel()
+	to := startRaftsman(t)
+	var log strings.Builder
+	program := java(t, "testdata/Missing.java", to.addr, t.TempDir())
+	program.Stderr = &log
+	out, err := program.Output()
+	if err != nil {
+		t.Fatalf("%v: %s", err, &log)
+	}
+	for feature, outcome := range map[string]string{
+		"share consumer":          "UnsupportedVersionException: .*(?i:share)",
+		"describe share groups":   "UnsupportedVersionException: .*SHARE_GROUP",
+		"share offsets":           "UnsupportedVersionException: .*SHARE_GROUP",
+		"streams group":           "UnsupportedVersionException: .*STREAMS group protocol",
+		"describe streams groups": "UnsupportedVersionException: .*STREAMS_GROUP",
+		"create token":            "UnsupportedVersionException: .*DELEGATION_TOKEN",
+		"describe tokens":         "UnsupportedVersionException: .*DELEGATION_TOKEN",
+		"add voter":               "UnsupportedVersionException: .*RAFT_VOTER",
+		"remove voter":            "UnsupportedVersionException: .*RAFT_VOTER",
+		"unregister broker":       "UnsupportedVersionException: .*UNREGISTER_BROKER",
+		"telemetry":               "returned null",
+		"metrics subscription":    "InvalidRequestException: .*no client telemetry",
+		"logger":                  "InvalidRequestException: .*no broker loggers",
+		"share configuration":     "InvalidConfigurationException: Unknown group config",
+		"tiered storage":          "InvalidConfigurationException: .*no tiered storage",
+		"controllers":             "MismatchedEndpointTypeException: .*no KRaft controllers",
+		"enable a feature":        "InvalidUpdateVersionException: .*raftsman cluster level",
+	} {
+		got := regexp.MustCompile("(?m)^" + feature + ": .*").Find(out)
+		if !regexp.MustCompile(": " + outcome).Match(got) {
+			t.Errorf("%s: got %q, want %s", feature, got, outcome)
+		}
+	}
+}
