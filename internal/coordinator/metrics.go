@@ -59,7 +59,7 @@ func NewMetrics(r prometheus.Registerer) (*Metrics, error) {
 		loads: histogram("raftsman_group_load_duration_seconds",
 			"Time to load a partition of __consumer_offsets until its groups were served.", prometheus.ExponentialBuckets(0.001, 2, 17)),
 
-		consumerGroups: prometheus.NewGauge(prometheus.GaugeOpts{Name: "raftsman_consumer_protocol_groups", Help: "Groups that this node coordinates and that use the consumer protocol of KIP-848."}),
+		consumerGroups: prometheus.NewGauge(prometheus.GaugeOpts{Name: "raftsman_group_consumer_protocol_groups", Help: "Groups that this node coordinates and that use the consumer protocol of KIP-848."}),
 		late:           counter("raftsman_group_rebalance_timeouts_total", "Members removed from KIP-848 groups because they did not release partitions or rejoin in time."),
 		conversions: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "raftsman_group_conversions_total", Help: "Groups that were converted, by their new type: consumer or classic."}, []string{"type"}),

@@ -78,7 +78,9 @@ func (d *groupDescription) table(w io.Writer) {
 	output.Cells(w, "group", d.Group)
 	output.Cells(w, "state", d.State)
 	output.Cells(w, "protocol", output.OrDash(strings.Trim(d.ProtocolType+"/"+d.Protocol, "/")))
-	output.Cells(w, "group protocol", d.GroupType)
+	if d.GroupType == clientutil.Consumer {
+		output.Cells(w, "type", "consumer (KIP-848)")
+	}
 	output.Cells(w, "coordinator", d.Coordinator)
 	fmt.Fprintln(w)
 	d.memberTable(w)
@@ -90,7 +92,7 @@ func (d *groupDescription) table(w io.Writer) {
 }
 
 func (d *groupDescription) memberTable(w io.Writer) {
-	if d.GroupType == clientutil.Classic {
+	if d.GroupType != clientutil.Consumer {
 		output.Heading(w, "MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNED")
 	} else {
 		output.Heading(w, "MEMBER", "INSTANCE", "CLIENT", "HOST", "ASSIGNED", "TARGET", "PROTOCOL")
@@ -98,7 +100,7 @@ func (d *groupDescription) memberTable(w io.Writer) {
 	for _, m := range d.Members {
 		cells := []any{m.ID, output.OrDash(m.Instance), output.OrDash(m.Client), m.Host, partitionsText(m.Assigned)}
 		switch {
-		case d.GroupType == clientutil.Classic:
+		case d.GroupType != clientutil.Consumer:
 		case m.Target == nil:
 			cells = append(cells, "reached", m.Protocol)
 		default:

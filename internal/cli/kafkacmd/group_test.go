@@ -139,3 +139,21 @@ func TestGroupWithMembersIsRefused(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestConsumerGroupTable(t *testing.T) {
+	d := groupDescription{groupInfo: groupInfo{GroupType: clientutil.Consumer}, Members: []clientutil.Member{
+		{ID: "m-1", Host: "h", Protocol: clientutil.Classic, Assigned: map[string][]int32{"a": {0}}},
+		{ID: "m-2", Host: "h", Protocol: clientutil.Consumer, Target: map[string][]int32{"a": {1}}},
+	}}
+	var out bytes.Buffer
+	if err := output.RenderTo(&out, d.memberTable); err != nil {
+		t.Fatal(err)
+	}
+	want := `MEMBER  INSTANCE  CLIENT  HOST  ASSIGNED  TARGET   PROTOCOL
+m-1     -         -       h     a:0       reached  classic
+m-2     -         -       h     -         a:1      consumer
+`
+	if out.String() != want {
+		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
+	}
+}
