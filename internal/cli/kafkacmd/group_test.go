@@ -102,7 +102,7 @@ func TestResetPlaces(t *testing.T) {
 func TestGroupTable(t *testing.T) {
 	number := func(n int64) *int64 { return &n }
 	d := groupDescription{
-		groupInfo: groupInfo{"g", "Stable", "consumer", 2}, Protocol: "range",
+		groupInfo: groupInfo{"g", "Stable", "consumer", 2, clientutil.Classic}, Protocol: "range",
 		Members: []clientutil.Member{{ID: "m-1", Client: "c", Host: "10.0.0.9", Assigned: map[string][]int32{"b": {0}, "a": {0, 1}}}},
 		Offsets: []clientutil.Position{
 			{Topic: "a", Partition: 0, Committed: number(5), End: number(9), Lag: number(4), Member: "m-1"},
@@ -131,10 +131,10 @@ a      1          -          -    -    m-1
 }
 
 func TestGroupWithMembersIsRefused(t *testing.T) {
-	if err := refuseMembers(kadm.DescribedGroup{Group: "g", State: "Empty"}); err != nil {
+	if err := refuseMembers(clientutil.Group{Name: "g", State: "Empty"}); err != nil {
 		t.Error(err)
 	}
-	err := refuseMembers(kadm.DescribedGroup{Group: "g", Members: make([]kadm.DescribedGroupMember, 2)})
+	err := refuseMembers(clientutil.Group{Name: "g", Members: make([]clientutil.Member, 2)})
 	if exitcode.Of(err) != exitcode.Refused {
 		t.Errorf("got %v", err)
 	}
