@@ -355,9 +355,9 @@ func consistentConsumers(g *group) error {
 	return nil
 }
 
-// converge lets the clients run without faults, for longer than a session, and checks the result.
+// converge lets the clients run without faults, for several sessions, and checks the result.
 func (s *sim) converge() {
-	for range 25 {
+	for range 50 {
 		for _, c := range s.clients {
 			c.act()
 			s.drain()
