@@ -94,6 +94,9 @@ func (s *session) renderValue(name string, v reflect.Value, hide map[string]bool
 func (s *session) renderList(name string, v reflect.Value, hide map[string]bool) string {
 	var items []string
 	for i := range v.Len() {
+		if g, ok := v.Index(i).Interface().(kmsg.ListGroupsResponseGroup); ok && g.Group == "" {
+			continue // it has no prefix, and every scenario would see it
+		}
 		if item := s.renderValue(name, v.Index(i), hide); !strings.Contains(strings.ReplaceAll(item, s.prefix, ""), prefixEnd) {
 			items = append(items, item)
 		}
