@@ -30,6 +30,12 @@ func (r *run) prepareFeatures(ctx context.Context, c *client) error {
 	if err := r.until(ctx, startTime, func() (err error) { r.has, err = c.features(ctx); return err }); err != nil {
 		return fmt.Errorf("ask for the cluster's features: %w", err)
 	}
+	// The first request creates the offsets topic, which can take longer than applications retry.
+	if r.applications {
+		if err := r.until(ctx, startTime, func() error { _, err := c.coordinator(ctx, applicationGroup); return err }); err != nil {
+			return fmt.Errorf("find a group coordinator: %w", err)
+		}
+	}
 	if !r.has.transactions {
 		r.Logger.Warn("running without transactions: the cluster or the user's ACLs do not allow them")
 		return nil

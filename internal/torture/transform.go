@@ -122,13 +122,13 @@ func (t *transformer) once(ctx context.Context, c claim) {
 	// Now and then the partition goes to another member before or after the offset is sent.
 	choice := t.rnd.IntN(16)
 	if choice == 0 {
-		t.stall(ctx)
+		t.stall(ctx, c.partition, from)
 	}
 	if err == nil {
 		err = t.offer(ctx, c, got.next)
 	}
 	if choice == 1 {
-		t.stall(ctx)
+		t.stall(ctx, c.partition, from)
 	}
 	t.run.pace(ctx, t.rnd)
 	t.end(ctx, err == nil && t.rnd.IntN(8) > 0, err)
@@ -137,11 +137,17 @@ func (t *transformer) once(ctx context.Context, c claim) {
 	}
 }
 
-// stall leaves the group, and waits for a part of the transaction's timeout.
-func (t *transformer) stall(ctx context.Context) {
+// stall leaves the group, and waits until another member has committed an offset of the partition,
+// or for most of the transaction's timeout.
+func (t *transformer) stall(ctx context.Context, of partition, from int64) {
+	until := time.Now().Add(t.timeout * 3 / 4)
 	t.leave()
 	t.group = nil
-	wait(ctx, time.Duration(t.rnd.Int64N(int64(t.timeout/2))))
+	for time.Now().Before(until) && t.run.pace(ctx, t.rnd) {
+		if now, err := t.stableOffset(ctx, of, ""); err == nil && now != from {
+			return
+		}
+	}
 }
 
 // askGroup sends a request to the group's coordinator, once.
