@@ -31,7 +31,7 @@ type consumerGroup struct {
 	answers []answer
 	unsaved unsaved
 
-	// undowngradable is the epoch in which the classic record was refused.
+	// undowngradable is the epoch in which the classic record was too large, or 0.
 	undowngradable int32
 }
 

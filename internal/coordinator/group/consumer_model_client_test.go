@@ -43,6 +43,7 @@ type simClient struct {
 	next       kmsg.Key
 	leaderOf   []kmsg.JoinGroupResponseMember
 	assignedIn *Topics // as the leader
+	assignedAt int32   // in which generation
 }
 
 type simRequest struct {
@@ -170,7 +171,10 @@ func (c *simClient) assign() (all []kmsg.SyncGroupRequestGroupAssignment) {
 	if c.assignedIn = nil; len(c.leaderOf) == 0 {
 		return nil
 	}
-	c.assignedIn = c.topics
+	if c.assignedIn = c.topics; c.assignedAt == c.epoch {
+		c.assignedIn = new(Topics) // its earlier assignment may count, so it joins again
+	}
+	c.assignedAt = c.epoch
 	subscriptions, shares := make([]classicSubscription, len(c.leaderOf)), make([]partitionSet, len(c.leaderOf))
 	for i, x := range c.leaderOf {
 		subscriptions[i], _ = readSubscription(x.ProtocolMetadata)

@@ -381,7 +381,7 @@ func (s *sim) converge() {
 	for _, c := range s.clients {
 		for _, p := range c.owned {
 			if t := s.topics.byID[p.topic]; t == nil || !c.wants(t.Name) || c.zombie {
-				s.fatalf("%s keeps a partition of %v", c.id, t)
+				s.fatalf("%s keeps a partition of %v in a %s group", c.id, t, s.m.groups["g"].groupType())
 			}
 			delete(wanted, p)
 		}

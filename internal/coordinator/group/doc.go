@@ -121,8 +121,8 @@
 //
 // Non-obvious:
 //
-//   - The assignors run in the machine. They take milliseconds for 10,000 partitions, once for each
-//     flush, so no assignment is ever computed from an outdated group.
+//   - The assignors run in the machine. They are fast, and run once for each flush, so no
+//     assignment is ever computed from an outdated group.
 //   - A log with records of both types holds a classic group.
 //   - Loading runs the assignor. If that changes a target, the last flush was incomplete.
 //   - The assignment is repeated until the member confirms it: franz-go repeats a heartbeat whose

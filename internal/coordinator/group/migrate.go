@@ -128,7 +128,9 @@ func (m *Machine) downgrade(g *group) {
 		if err != nil {
 			c.undowngradable = g.generation
 			m.refuseWaiting(g, metadataRefusal(err))
-			m.settle(g)
+			if m.settle(g); !tooLarge(refusal(err)) {
+				c.undowngradable = 0 // the next request tries again
+			}
 			return
 		}
 		g.out.records = g.consumerTombstones()
