@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/dial"
@@ -129,6 +130,8 @@ func startSecured(t *testing.T) *secured {
 	s.createTopic(t, ordersTopic)
 	s.append(t, ordersTopic, "first")
 	s.commit(t, readersGroup, ordersTopic)
+	s.awaitNodes(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: transactionID, CoordinatorType: 1}, // it creates the transactions' topic
+		func(resp kmsg.Response) bool { return errorsIn(resp) == nil })
 	return s
 }
 
