@@ -162,6 +162,8 @@ func (s *secured) unchangedBy(t *testing.T, of subject, run func()) {
 		return append(facts, fmt.Sprintf("offsets %d to %d", start, s.endOf(t, of.topic)), fmt.Sprintf("committed %x", committed.AppendTo(nil)),
 			fmt.Sprint("groups ", namesOf(groups, func(g kmsg.ListGroupsResponseGroup) string { return g.Group })), "log level "+s.level.String())
 	}
+	// A producer that is denied only its topic still reaches a coordinator, whose topic is then created.
+	s.administer(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: 1, CoordinatorKey: transactionID})
 	before := look()
 	run()
 	after := look()
