@@ -119,7 +119,7 @@ func TestConsumeSpans(t *testing.T) {
 		{"start", "30", true, 0, 10, 30},
 		{"start", "end", true, 0, 10, 20},
 	} {
-		c := ConsumeFlags{offset: tc.offset, until: tc.until, follow: tc.follow, format: "value", Timeout: 1}
+		c := ConsumeFlags{offset: tc.offset, until: tc.until, follow: tc.follow, format: "value", Timeout: 1, isolation: readUncommitted}
 		if err := c.parse(); err != nil {
 			t.Fatal(err)
 		}

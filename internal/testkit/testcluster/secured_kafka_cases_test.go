@@ -224,5 +224,10 @@ func transactionCases() []kafkaCase {
 			txn.Hold{Token: "table"}.Set(req)
 			return req
 		}},
+		{variant: "holding compaction", needs: allOf(onCluster(kmsg.ACLOperationClusterAction)), request: func(subject) kmsg.Request {
+			req := kmsg.NewPtrListTransactionsRequest()
+			txn.CompactionHold{Hold: txn.Hold{Token: "table"}}.Set(req)
+			return req
+		}},
 	}
 }
