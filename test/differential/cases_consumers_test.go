@@ -150,6 +150,8 @@ func groupConfigCases(s *session) {
 		s.trySetting(groupResource, "@g", setting)
 	}
 	s.must(alterConfigs("1", groupResource, "@g", configs("consumer.heartbeat.interval.ms=6000")))
+	s.await("HeartbeatIntervalMillis=6000", enter("1", "@g", "a", "")) // coordinators learn of a change a moment later
+	s.forget()
 	s.ask("a configured interval", enter("1", "@g", "a", ""))
 	s.ask("groups", "ListConfigResources 1 {ResourceTypes: 32}")
 }
