@@ -109,7 +109,11 @@ test-system: build build-next build-etcd build-releases ## tests with real proce
 .PHONY: test-clients
 test-clients: build build-etcd ## real clients against three nodes; needs root and a C compiler; RAFTSMAN_MINUTES=10: for longer
 	./test/system/prepare.sh
-	cd test/clients && ../failures.sh go test $(BUILD) $(IN_MEMORY) -vet=off -count=1 -parallel 10 -timeout 40m -v . $(if $(UPDATE),-update)
+	cd test/clients && ../failures.sh go test $(BUILD) $(IN_MEMORY) -vet=off -count=1 -parallel 10 -timeout 40m -v . $(ARGS)
+
+.PHONY: test-clients-all
+test-clients-all: ## every client in every test, Streams and Connect under kills, and MirrorMaker 2; UPDATE=1 writes the manual's table
+	$(MAKE) --no-print-directory test-clients ARGS='-all $(if $(UPDATE),-update) $(ARGS)'
 
 .PHONY: test-differential
 test-differential: ## the same requests to Apache Kafka and to raftsman; needs Java, and Maven or KAFKA_JARS=DIR; UPDATE=1 records Kafka's responses

@@ -61,6 +61,18 @@ func (p *process) kill() {
 	<-p.done
 }
 
+func (p *process) name() string { return strings.TrimSuffix(filepath.Base(p.log), ".log") }
+
+// mustRun fails the test if the process has ended.
+func (p *process) mustRun() {
+	p.t.Helper()
+	select {
+	case <-p.done:
+		p.t.Fatalf("%s has ended", p.name())
+	default:
+	}
+}
+
 // spawner starts processes, for ever on one thread: the kernel sends Pdeathsig
 // when the thread ends that started the process, not when the test does.
 var spawner = sync.OnceValue(func() chan<- func() {
@@ -107,6 +119,8 @@ type cluster struct {
 	http  []string
 	adm   *kadm.Client // the test's own view, through franz-go
 	cl    *kgo.Client
+
+	gateway string // its Kafka address, after startGateway
 }
 
 func startCluster(t testing.TB, extra ...string) *cluster {
@@ -136,13 +150,7 @@ func startNodes(t testing.TB, extra func(node int) []string) *cluster {
 	for i := range 3 {
 		c.waitReady(i + 1)
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.MetadataMinAge(100*time.Millisecond),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(cl.Close)
-	c.cl, c.adm = cl, kadm.NewClient(cl)
+	c.openClients()
 	waitFor(t, "three brokers", 30*time.Second, func() error {
 		m, err := c.adm.BrokerMetadata(kadm.WithAuthorizedOps(t.Context())) // else the client tells what it heard first
 		if err == nil && len(m.Brokers) != 3 {
@@ -151,6 +159,37 @@ func startNodes(t testing.TB, extra func(node int) []string) *cluster {
 		return err
 	})
 	return c
+}
+
+// openClients makes the test's own clients.
+func (c *cluster) openClients() {
+	c.t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(cl.Close)
+	c.cl, c.adm = cl, kadm.NewClient(cl)
+}
+
+func (c *cluster) startGateway() {
+	c.t.Helper()
+	p := ports(c.t, 2)
+	c.gateway = fmt.Sprint("127.0.0.1:", p[0])
+	probes := fmt.Sprint("127.0.0.1:", p[1])
+	c.spawn("gateway", binary(c.t, "raftsman"), "gateway", "--nodes", strings.Join(c.kafka, ","), "--addr", c.gateway, "--http-addr", probes)
+	c.awaitProbe("the gateway", probes)
+}
+
+// writeFile writes a file in the cluster's directory, and returns its path.
+func (c *cluster) writeFile(name, text string) string {
+	c.t.Helper()
+	path := filepath.Join(c.dir, name)
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+		c.t.Fatal(err)
+	}
+	return path
 }
 
 func (c *cluster) spawn(name string, args ...string) *process {
@@ -168,9 +207,14 @@ func (c *cluster) spawn(name string, args ...string) *process {
 
 func (c *cluster) waitReady(id int) {
 	c.t.Helper()
-	waitFor(c.t, fmt.Sprintf("node %d to be ready", id), 60*time.Second, func() error {
+	c.awaitProbe(fmt.Sprint("node ", id), c.http[id-1])
+}
+
+func (c *cluster) awaitProbe(who, address string) {
+	c.t.Helper()
+	waitFor(c.t, who+" to be ready", 60*time.Second, func() error {
 		client := http.Client{Timeout: time.Second}
-		resp, err := client.Get("http://" + c.http[id-1] + "/readyz")
+		resp, err := client.Get("http://" + address + "/readyz")
 		if err == nil {
 			resp.Body.Close()
 			if resp.StatusCode != http.StatusOK {

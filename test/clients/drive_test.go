@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"sync"
 	"syscall"
 
@@ -57,16 +55,11 @@ var through map[string][]string
 
 // start starts an agent. on, if not nil, is called with each event, in order.
 func start(client string, j agent.Job, on func(agent.Event)) (*run, error) {
-	r := &run{client: client, done: make(chan struct{}), committed: map[int32]int64{}, on: on}
-	switch client {
-	case "python-kafka":
-		r.cmd = exec.Command("/usr/bin/python3", filepath.Join("python", "python_kafka.py"))
-	case "confluent-python":
-		r.cmd = exec.Command("/usr/bin/python3", filepath.Join("python", "confluent.py"))
-	default:
-		r.cmd = exec.Command(os.Args[0])
-		r.cmd.Env = append(plainEnv(), agentEnv+"="+client)
+	cmd, err := agentCommand(client)
+	if err != nil {
+		return nil, err
 	}
+	r := &run{client: client, cmd: cmd, done: make(chan struct{}), committed: map[int32]int64{}, on: on}
 	r.cmd.Stderr = &r.stderr
 	stdin, err := r.cmd.StdinPipe()
 	if err != nil {

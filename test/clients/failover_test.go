@@ -17,7 +17,8 @@ type outcome struct{ produced, consumed error }
 
 // exactlyOnce are the clients whose producers are idempotent: each number is
 // there once and in order. Of the others none may be missing.
-var exactlyOnce = map[string]bool{"franz-go": true, "sarama": true, "librdkafka": true, "confluent-python": true, "kcat": true}
+var exactlyOnce = map[string]bool{"franz-go": true, "sarama": true, "librdkafka": true, "confluent-python": true, "kcat": true,
+	"java-3": true, "java-4": true, "kafkajs": true, "aiokafka": true}
 
 // failover has every client write numbers to a partition and read them in a
 // group while each node is killed once, which kills every leader and every
@@ -31,7 +32,7 @@ func failover(t *testing.T, c *cluster) map[string]*outcome {
 	}
 	var pairs []*pair
 	watch := watchCommits(t, c)
-	for _, client := range clientNames {
+	for _, client := range selected() {
 		tr := trial{cluster: c, client: client, topic: "failover-" + client, group: "failover-" + client}
 		if err := c.create(t.Context(), tr.topic, 1); err != nil {
 			t.Fatal(err)

@@ -18,10 +18,17 @@ type trial struct {
 	client string
 	topic  string
 	group  string
+
+	brokers  []string // for the jobs, if not the nodes
+	assignor string   // of the members, unless a job names another
 }
 
 func (tr trial) job(op string) agent.Job {
-	return agent.Job{Op: op, Brokers: tr.kafka, Topic: tr.topic, Group: tr.group, Count: 1, Session: sessionTimeout}
+	j := agent.Job{Op: op, Brokers: tr.kafka, Topic: tr.topic, Group: tr.group, Count: 1, Session: sessionTimeout, Assignor: tr.assignor}
+	if tr.brokers != nil {
+		j.Brokers = tr.brokers
+	}
+	return j
 }
 
 func (tr trial) do(ctx context.Context, j agent.Job) (agent.Event, error) {
@@ -30,8 +37,12 @@ func (tr trial) do(ctx context.Context, j agent.Job) (agent.Event, error) {
 
 // read reads the first n records of partition 0 with franz-go.
 func (tr trial) read(ctx context.Context, n int) ([]*kgo.Record, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(tr.kafka...), kgo.FetchMaxPartitionBytes(8<<20), kgo.ConsumePartitions(
-		map[string]map[int32]kgo.Offset{tr.topic: {0: kgo.NewOffset().AtStart()}}))
+	return tr.readPartition(ctx, 0, n)
+}
+
+func (tr trial) readPartition(ctx context.Context, partition int32, n int, opts ...kgo.Opt) ([]*kgo.Record, error) {
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(tr.kafka...), kgo.FetchMaxPartitionBytes(8<<20), kgo.ConsumePartitions(
+		map[string]map[int32]kgo.Offset{tr.topic: {partition: kgo.NewOffset().AtStart()}}))...)
 	if err != nil {
 		return nil, err
 	}

@@ -131,7 +131,7 @@ func resume(ctx context.Context, tr trial) error {
 				return err
 			}
 			if got := len(m.seen()); got < 50*partitions {
-				return fmt.Errorf("round %d: %d records", round, got)
+				return fmt.Errorf("round %d: %d records; the member wrote: %s", round, got, tail(m.stderr.String()))
 			}
 			return nil
 		})

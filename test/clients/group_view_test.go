@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/test/clients/agent"
 )
 
 // groupView is a group as its coordinator describes it.
@@ -40,6 +42,9 @@ func (tr trial) described(ctx context.Context) (groupView, error) {
 func (tr trial) describedBy(ctx context.Context, node int) (groupView, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
+	if tr.assignor == agent.ServerSide {
+		return tr.describedServerSideBy(ctx, node)
+	}
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups = []string{tr.group}
 	resp, err := tr.cl.Broker(node).Request(ctx, req)

@@ -3,7 +3,9 @@ package clients
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -13,8 +15,22 @@ import (
 	"github.com/raftsman/raftsman/test/clients/agent"
 )
 
-// clientNames are the matrix's columns.
-var clientNames = []string{"franz-go", "sarama", "kafka-go", "librdkafka", "confluent-python", "python-kafka", "kcat", "rsyslog"}
+var (
+	// quickClients run every test. The others run only the rows of shortRows, unless -all is set.
+	quickClients = []string{"franz-go", "sarama", "kafka-go", "librdkafka", "confluent-python", "python-kafka", "kcat", "rsyslog"}
+	// clientNames are the matrix's columns.
+	clientNames = slices.Concat([]string{"java-4", "java-3"}, quickClients, []string{"kafkajs", "aiokafka"})
+)
+
+// selected returns the clients that run every test.
+func selected() []string {
+	if *all {
+		return clientNames
+	}
+	return quickClients
+}
+
+var rows = flag.String("rows", "", "run only those rows of the matrix that match this regular expression")
 
 // feature tries something with a client. ErrNone: the client has no such thing.
 type feature func(context.Context, trial) error
@@ -45,7 +61,15 @@ var features = slices.Concat(
 		{"delete records", deleteRecords},
 		{"list and describe groups", seeGroups},
 		{"delete groups", deleteGroup},
+	},
+	kip848Rows, transactionRows,
+	[]row{
+		{"KIP-848 through a gateway", throughGateway(kip848Rows[0])},
+		{"transactions through a gateway", throughGateway(transactionRows...)},
 	})
+
+// shortRows are the rows that every client runs without -all.
+var shortRows = slices.Concat(kip848Rows[:1], transactionRows)
 
 const (
 	producesThroughKills = "produce, each node killed once"
@@ -62,6 +86,9 @@ func codecRows(what string, try func(int) feature) (out []row) {
 // known are the cells that are `no`, and why. The test fails when one of them
 // works, and when another one does not.
 var known = map[[2]string]string{}
+
+// notRun is a cell that this run left out.
+const notRun = "not run"
 
 // cells are the results by feature and client.
 type cells struct {
@@ -84,15 +111,30 @@ func (c *cells) set(t testing.TB, feature, client string, err error) {
 }
 
 // TestMatrix runs every feature with every client and compares the outcome with
-// the table in docs/reference/kafka.md; with -update it writes the table.
+// the table in docs/reference/kafka.md; with -all and -update it writes the table.
 func TestMatrix(t *testing.T) {
+	if *update && !*all {
+		t.Fatal("-update needs -all: make test-clients-all UPDATE=1")
+	}
+	only, err := regexp.Compile(*rows)
+	if err != nil {
+		t.Fatalf("-rows: %v", err)
+	}
 	c := startCluster(t, "--auto-create-topics")
+	c.startGateway()
+	c.shortenSessions()
 	out := &cells{got: map[[2]string]error{}}
 	t.Run("alone", func(t *testing.T) {
 		for _, client := range clientNames {
 			t.Run(client, func(t *testing.T) {
 				t.Parallel()
 				for i, f := range features {
+					if !slices.Contains(selected(), client) && !slices.ContainsFunc(shortRows, func(r row) bool { return r.name == f.name }) {
+						continue
+					}
+					if !only.MatchString(f.name) {
+						continue
+					}
 					name := fmt.Sprintf("%s-%d", client, i)
 					began := time.Now()
 					ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
@@ -110,7 +152,7 @@ func TestMatrix(t *testing.T) {
 			out.set(t, consumesThroughKills, client, r.consumed)
 		}
 	})
-	if !t.Failed() || *update {
+	if *rows == "" && (!t.Failed() || *update) {
 		checkTable(t, out.table())
 	}
 }
@@ -135,7 +177,7 @@ func (c *cells) table() string {
 			err, ran := c.got[key]
 			switch {
 			case !ran:
-				b.WriteString(" not run |")
+				b.WriteString(" " + notRun + " |")
 			case err == nil:
 				b.WriteString(" yes |")
 			case errors.Is(err, agent.ErrNone):

@@ -52,6 +52,8 @@ func TestRecord(t *testing.T) {
 		}
 		return extra
 	})
+	c.startGateway()
+	c.shortenSessions()
 	through = rec.brokers
 	t.Cleanup(func() { through = nil })
 	t.Run("clients", func(t *testing.T) {

@@ -42,7 +42,7 @@ func TestSecurity(t *testing.T) {
 	if err := s.create(ctx, forbidden, 1); err != nil {
 		t.Fatal(err)
 	}
-	for _, client := range clientNames {
+	for _, client := range selected() {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
 			try := func(name, topic string, f feature) {

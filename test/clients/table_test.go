@@ -8,6 +8,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -38,12 +40,33 @@ func checkTable(t *testing.T, table string) {
 		if err := os.WriteFile(path, []byte(before+tableBegin+table+tableEnd+after), 0o644); err != nil {
 			t.Fatal(err)
 		}
-	case old != table:
-		t.Errorf("the table in %s is not what was seen (-update writes it); seen:\n%s", path, table)
+	case !agrees(old, table):
+		t.Errorf("the table in %s is not what was seen (make test-clients-all UPDATE=1 writes it); seen:\n%s", path, table)
 	}
 }
 
-// versions are those of the clients, from go.mod and from Debian.
+// agrees reports whether the tables are equal, but for cells that were not run.
+func agrees(written, seen string) bool {
+	return slices.EqualFunc(strings.Split(written, "|"), strings.Split(seen, "|"), func(w, s string) bool {
+		return w == s || !*all && strings.TrimSpace(s) == notRun
+	})
+}
+
+// pinned returns the version that follows a text in a list of dependencies.
+func pinned(t *testing.T, file, before string) string {
+	t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := regexp.MustCompile(regexp.QuoteMeta(before) + `([0-9.]+)`).FindSubmatch(text)
+	if found == nil {
+		t.Fatalf("%s has no version after %s", file, before)
+	}
+	return string(found[1])
+}
+
+// versions are those of the clients, from the lists of dependencies and from Debian.
 func versions(t *testing.T) string {
 	t.Helper()
 	mod, err := os.ReadFile("go.mod")
@@ -73,6 +96,8 @@ func versions(t *testing.T) string {
 	}
 	return strings.Join([]string{
 		"| client | version |", "|---|---|",
+		"| java-4 | kafka-clients " + pinned(t, "java/pom.xml", "<kafka>") + " |",
+		"| java-3 | kafka-clients " + pinned(t, "java/pom.xml", "<kafka3>") + " |",
 		"| franz-go | " + module("github.com/twmb/franz-go") + " |",
 		"| sarama | " + module("github.com/IBM/sarama") + " |",
 		"| kafka-go | " + module("github.com/segmentio/kafka-go") + " |",
@@ -81,5 +106,7 @@ func versions(t *testing.T) string {
 		"| python-kafka | Debian's " + debian("python3-kafka") + " |",
 		fmt.Sprintf("| kcat | Debian's %s with librdkafka %s |", debian("kcat"), debian("librdkafka1")),
 		fmt.Sprintf("| rsyslog | Debian's omkafka %s with librdkafka %s |", debian("rsyslog-kafka"), debian("librdkafka1")),
+		"| kafkajs | " + pinned(t, "js/package.json", `"kafkajs": "`) + " |",
+		"| aiokafka | " + pinned(t, "python/requirements.txt", "aiokafka==") + " |",
 	}, "\n")
 }

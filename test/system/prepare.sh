@@ -39,6 +39,14 @@ start_docker() {
 	done
 }
 
+# fetch_clients fills the cache with the Kafka clients that Debian does not package. It works in the
+# background, since Maven makes hundreds of requests in turn. The tests call the same scripts, which
+# wait for it, and report what could not be fetched.
+fetch_clients() (
+	cd "$(dirname "$0")/../clients"
+	setsid --fork nice sh -c 'java/jars.sh kafka; java/jars.sh client-3; ./modules.sh js; ./modules.sh python' </dev/null >/dev/null 2>&1
+)
+
 [ "$(id -u)" = 0 ] || fail "must run as root: it installs packages and starts containers"
 missing=()
 command -v kcat >/dev/null || missing+=(kcat)
@@ -53,14 +61,18 @@ command -v chromium-headless-shell >/dev/null || missing+=(chromium-headless-she
 command -v rpm >/dev/null || missing+=(rpm)
 command -v docker-compose >/dev/null || missing+=(docker-compose)
 command -v gcc >/dev/null || missing+=(gcc libc6-dev)
+command -v javac >/dev/null || missing+=(default-jdk-headless)
+command -v mvn >/dev/null || missing+=(maven)
+command -v npm >/dev/null || missing+=(nodejs npm)
 { command -v promtool && command -v prometheus; } >/dev/null || missing+=(prometheus)
 if ! docker_answers; then
 	# A docker on the PATH may be only a client.
 	{ command -v docker && command -v dockerd; } >/dev/null || missing+=(docker.io)
 	command -v iptables >/dev/null || missing+=(iptables)
 fi
-for package in systemd dbus procps python3-confluent-kafka python3-kafka python3-lz4 python3-snappy python3-zstandard rsyslog rsyslog-kafka; do
+for package in systemd dbus procps python3-confluent-kafka python3-kafka python3-lz4 python3-pip python3-snappy python3-zstandard rsyslog rsyslog-kafka; do
 	dpkg-query -W -f '${Status}' "$package" 2>/dev/null | grep -q ' installed$' || missing+=("$package")
 done
 [ ${#missing[@]} = 0 ] || install_packages "${missing[@]}"
+fetch_clients
 docker_answers || start_docker

@@ -53,16 +53,25 @@ type Job struct {
 	Config     map[string]string `json:"config"`     // of a topic
 	Group      string            `json:"group"`      //
 	Instance   string            `json:"instance"`   // of a static member
-	Assignor   string            `json:"assignor"`   // range, cooperative; "": range
+	Assignor   string            `json:"assignor"`   // range, cooperative, server; "": range
 	Session    int               `json:"session"`    // timeout, milliseconds
 	Every      int               `json:"every"`      // milliseconds between a load's records
-	First      int               `json:"first"`      // a load's first number
+	First      int               `json:"first"`      // the first number of a load or of transactions
 	Impatient  bool              `json:"impatient"`  // a producer gives up soon, where the client would retry for long
+
+	Committed     bool   `json:"committed"`     // a consumer reads with read_committed
+	Transactional string `json:"transactional"` // the transactional id
+	Commits       []bool `json:"commits"`       // one for each transaction; false aborts it
+	Source        string `json:"source"`        // a topic from which each transaction consumes one record, in Group
+	Hold          bool   `json:"hold"`          // a transaction stays open until the standard input ends
 }
+
+// ServerSide is the Assignor of a member that uses the group protocol of KIP-848.
+const ServerSide = "server"
 
 // Event is one thing that a job has done or seen.
 type Event struct {
-	Kind    string            `json:"kind"` // records, committed, acked, assigned, done
+	Kind    string            `json:"kind"` // records, committed, acked, assigned, open, done
 	Records []Record          `json:"records,omitempty"`
 	Offsets map[int32]int64   `json:"offsets,omitempty"`
 	Numbers []int             `json:"numbers,omitempty"`

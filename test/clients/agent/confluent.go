@@ -17,6 +17,7 @@ var confluent = Client{
 	"offset_at":         confluentOffsetAt,
 	"load":              confluentLoad,
 	"member":            confluentMember,
+	"transact":          confluentTransact,
 	"create_topic":      confluentAdmin(confluentCreateTopic),
 	"describe_topic":    confluentAdmin(confluentDescribeTopic),
 	"create_partitions": confluentAdmin(confluentCreatePartitions),
@@ -54,6 +55,9 @@ func confluentProducer(j Job) (*kafka.Producer, error) {
 	if j.Codec != "" {
 		more["compression.type"] = j.Codec
 	}
+	if j.Transactional != "" {
+		more["transactional.id"], more["enable.idempotence"] = j.Transactional, true
+	}
 	if j.MaxBytes > 0 {
 		more["message.max.bytes"] = j.MaxBytes
 	}
@@ -81,19 +85,26 @@ func confluentProduce(_ context.Context, j Job, _ Emit) (Event, error) {
 		return Event{}, err
 	}
 	defer p.Close()
-	reports := make(chan kafka.Event, len(j.Records))
-	for _, r := range j.Records {
-		r.Partition = j.Partition
+	for i := range j.Records {
+		j.Records[i].Partition = j.Partition
+	}
+	return Event{}, confluentDeliver(p, j, j.Records)
+}
+
+// confluentDeliver returns once the records are acknowledged.
+func confluentDeliver(p *kafka.Producer, j Job, records []Record) error {
+	reports := make(chan kafka.Event, len(records))
+	for _, r := range records {
 		if err := p.Produce(confluentMessage(j, r), reports); err != nil {
-			return Event{}, err
+			return err
 		}
 	}
-	for range j.Records {
+	for range records {
 		if m := (<-reports).(*kafka.Message); m.TopicPartition.Error != nil {
-			return Event{}, m.TopicPartition.Error
+			return m.TopicPartition.Error
 		}
 	}
-	return Event{}, nil
+	return nil
 }
 
 func confluentRecord(m *kafka.Message) Record {
@@ -108,7 +119,7 @@ func confluentRecord(m *kafka.Message) Record {
 }
 
 func confluentConsume(ctx context.Context, j Job, _ Emit) (Event, error) {
-	c, err := kafka.NewConsumer(confluentConfig(j, kafka.ConfigMap{"group.id": "unused", "enable.auto.commit": false}))
+	c, err := kafka.NewConsumer(confluentConfig(j, kafka.ConfigMap{"group.id": "unused", "enable.auto.commit": false, "isolation.level": j.isolation()}))
 	if err != nil {
 		return Event{}, err
 	}
@@ -183,6 +194,12 @@ func confluentMember(ctx context.Context, j Job, emit Emit) (Event, error) {
 	}
 	if j.Assignor == "cooperative" {
 		more["partition.assignment.strategy"] = "cooperative-sticky"
+	}
+	if j.Assignor == ServerSide {
+		more["group.protocol"] = "consumer"
+		delete(more, "partition.assignment.strategy")
+		delete(more, "session.timeout.ms")
+		delete(more, "heartbeat.interval.ms")
 	}
 	if j.Instance != "" {
 		more["group.instance.id"] = j.Instance

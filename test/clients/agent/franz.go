@@ -14,6 +14,7 @@ var franz = Client{
 	"offset_at":         franzOffsetAt,
 	"load":              franzLoad,
 	"member":            franzMember,
+	"transact":          franzTransact,
 	"create_topic":      franzAdmin(franzCreateTopic),
 	"describe_topic":    franzAdmin(franzDescribeTopic),
 	"create_partitions": franzAdmin(franzCreatePartitions),
@@ -76,7 +77,11 @@ func franzRecord(r *kgo.Record) Record {
 }
 
 func franzConsume(ctx context.Context, j Job, _ Emit) (Event, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(j.Brokers...), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{
+	isolation := kgo.ReadUncommitted()
+	if j.Committed {
+		isolation = kgo.ReadCommitted()
+	}
+	cl, err := kgo.NewClient(kgo.SeedBrokers(j.Brokers...), kgo.FetchIsolationLevel(isolation), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{
 		j.Topic: {j.Partition: kgo.NewOffset().At(j.Offset)},
 	}))
 	if err != nil {
@@ -128,6 +133,9 @@ func franzMember(ctx context.Context, j Job, emit Emit) (Event, error) {
 		kgo.DisableAutoCommit(), kgo.Balancers(balancer), kgo.BlockRebalanceOnPoll(),
 		kgo.SessionTimeout(j.session()), kgo.HeartbeatInterval(j.heartbeat()),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.OnPartitionsAssigned(assigned),
+	}
+	if j.Assignor == ServerSide {
+		opts = append(opts, kgo.ServerSideBalancer())
 	}
 	if j.Instance != "" {
 		opts = append(opts, kgo.InstanceID(j.Instance))

@@ -11,6 +11,14 @@ func (j Job) session() time.Duration { return time.Duration(j.Session) * time.Mi
 
 func (j Job) heartbeat() time.Duration { return j.session() / 6 }
 
+// isolation is the value of a consumer's isolation.level.
+func (j Job) isolation() string {
+	if j.Committed {
+		return "read_committed"
+	}
+	return "read_uncommitted"
+}
+
 // firstError keeps the first error of several goroutines.
 type firstError struct {
 	mu  sync.Mutex

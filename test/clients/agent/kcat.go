@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 )
@@ -21,6 +22,7 @@ var kcat = Client{
 	"offset_at": kcatOffsetAt,
 	"load":      kcatLoad,
 	"member":    kcatMember,
+	"transact":  kcatTransact,
 }
 
 // kcatCommand is a kcat that dies with this process.
@@ -99,7 +101,7 @@ func kcatRecord(line []byte) (Record, error) {
 
 func kcatConsume(_ context.Context, j Job, _ Emit) (Event, error) {
 	out, err := kcatCommand(j, "-C", "-J", "-t", j.Topic, "-p", fmt.Sprint(j.Partition),
-		"-o", fmt.Sprint(j.Offset), "-c", fmt.Sprint(j.Count)).Output()
+		"-o", fmt.Sprint(j.Offset), "-c", fmt.Sprint(j.Count), "-X", "isolation.level="+j.isolation()).Output()
 	var e Event
 	for line := range bytes.Lines(out) {
 		r, err := kcatRecord(line)
@@ -145,8 +147,27 @@ func kcatLoad(ctx context.Context, j Job, emit Emit) (Event, error) {
 	return Event{}, err
 }
 
+// kcatTransact runs one kcat for each transaction, which commits at the end of its input. It has
+// only one partition's records, and cannot be told to abort once they are acknowledged.
+func kcatTransact(_ context.Context, j Job, _ Emit) (Event, error) {
+	if j.Source != "" || j.Hold || j.Count > 1 || slices.Contains(j.Commits, false) {
+		return Event{}, ErrNone
+	}
+	for i := range j.Commits {
+		cmd := kcatCommand(j, "-P", "-t", j.Topic, "-p", "0", "-X", "transactional.id="+j.Transactional)
+		cmd.Stdin = strings.NewReader(fmt.Sprintln(j.First + i))
+		if err := cmd.Run(); err != nil {
+			return Event{}, err
+		}
+	}
+	return Event{}, nil
+}
+
 // kcatMember leaves the commits to librdkafka, each half a second.
 func kcatMember(ctx context.Context, j Job, emit Emit) (Event, error) {
+	if j.Assignor == ServerSide {
+		return Event{}, ErrNone
+	}
 	strategy := map[string]string{"": "range", "range": "range", "cooperative": "cooperative-sticky"}[j.Assignor]
 	args := []string{"-G", j.Group, "-J", "-u", "-X", "auto.offset.reset=earliest", "-X", "auto.commit.interval.ms=500",
 		"-X", fmt.Sprintf("session.timeout.ms=%d", j.Session), "-X", fmt.Sprintf("heartbeat.interval.ms=%d", j.Session/6),

@@ -15,6 +15,7 @@ var saramaClient = Client{
 	"offset_at":         saramaOffsetAt,
 	"load":              saramaLoad,
 	"member":            saramaMember,
+	"transact":          saramaTransact,
 	"create_topic":      saramaAdmin(saramaCreateTopic),
 	"describe_topic":    saramaAdmin(saramaDescribeTopic),
 	"create_partitions": saramaAdmin(saramaCreatePartitions),
@@ -108,7 +109,11 @@ func saramaRecord(m *sarama.ConsumerMessage) Record {
 }
 
 func saramaConsume(ctx context.Context, j Job, _ Emit) (Event, error) {
-	c, err := sarama.NewConsumer(j.Brokers, saramaConfig())
+	config := saramaConfig()
+	if j.Committed {
+		config.Consumer.IsolationLevel = sarama.ReadCommitted
+	}
+	c, err := sarama.NewConsumer(j.Brokers, config)
 	if err != nil {
 		return Event{}, err
 	}
@@ -206,7 +211,7 @@ func (h saramaHandler) ConsumeClaim(s sarama.ConsumerGroupSession, claim sarama.
 
 func saramaMember(ctx context.Context, j Job, emit Emit) (Event, error) {
 	c := saramaConfig()
-	if j.Assignor == "cooperative" {
+	if j.Assignor == "cooperative" || j.Assignor == ServerSide {
 		return Event{}, ErrNone
 	}
 	if err := saramaLogin(c, j.Login); err != nil {

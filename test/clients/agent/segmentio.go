@@ -99,6 +99,9 @@ func segmentioRecord(m kafka.Message) Record {
 }
 
 func segmentioConsume(ctx context.Context, j Job, _ Emit) (Event, error) {
+	if j.Committed {
+		return Event{}, ErrNone // with ReadCommitted it still returns aborted records
+	}
 	r := kafka.NewReader(kafka.ReaderConfig{
 		Brokers: j.Brokers, Topic: j.Topic, Partition: int(j.Partition), MaxBytes: 8 << 20, MaxWait: 500 * time.Millisecond,
 	})
@@ -165,7 +168,7 @@ func segmentioLoad(ctx context.Context, j Job, emit Emit) (Event, error) {
 }
 
 func segmentioMember(ctx context.Context, j Job, emit Emit) (Event, error) {
-	if j.Instance != "" || j.Assignor == "cooperative" {
+	if j.Instance != "" || j.Assignor == "cooperative" || j.Assignor == ServerSide {
 		return Event{}, ErrNone
 	}
 	dialer, err := segmentioDialer(j.Login)

@@ -54,6 +54,23 @@ def paced(job):
         time.sleep(job["every"] / 1000)
 
 
+def transactions(job):
+    """For each transaction: the value that it writes, and whether it commits."""
+    for i, commit in enumerate(job["commits"]):
+        yield str(job["first"] + i).encode(), commit
+
+
+def opened(job):
+    """Reports that a transaction has written its records, and returns when it may end."""
+    emit("open")
+    if job["hold"]:
+        left.wait()
+
+
+def isolation(job):
+    return "read_committed" if job["committed"] else "read_uncommitted"
+
+
 def _watch():
     sys.stdin.read()
     left.set()

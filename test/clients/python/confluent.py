@@ -51,7 +51,7 @@ def record(m):
 
 
 def consume(job):
-    c = Consumer(config(job, group_id="unused", enable_auto_commit=False))
+    c = Consumer(config(job, group_id="unused", enable_auto_commit=False, isolation_level=agent.isolation(job)))
     c.assign([TopicPartition(job["topic"], job["partition"], job["offset"])])
     out = []
     while len(out) < job["count"]:
@@ -93,7 +93,30 @@ def load(job):
         raise RuntimeError("not delivered: %s" % errors)
 
 
+def transact(job):
+    p = Producer(config(job, transactional_id=job["transactional"]))
+    p.init_transactions(60)
+    if job["source"]:
+        c = Consumer(config(job, group_id=job["group"], enable_auto_commit=False, auto_offset_reset="earliest"))
+        c.subscribe([job["source"]])
+    for value, commit in agent.transactions(job):
+        p.begin_transaction()
+        for partition in range(job["count"]):
+            p.produce(job["topic"], value, partition=partition)
+        p.flush(60)
+        if job["source"]:
+            m = c.poll(60)
+            if m is None or m.error():
+                raise RuntimeError("no record: %s" % (m and m.error()))
+            offsets = [TopicPartition(m.topic(), m.partition(), m.offset() + 1)]
+            p.send_offsets_to_transaction(offsets, c.consumer_group_metadata(), 60)
+        agent.opened(job)
+        (p.commit_transaction if commit else p.abort_transaction)(60)
+
+
 def member(job):
+    if job["assignor"] == "server":
+        raise agent.NoFeature("librdkafka 2.0 has no KIP-848")
     strategy = "cooperative-sticky" if job["assignor"] == "cooperative" else "range"
     c = config(job, group_id=job["group"], enable_auto_commit=False, auto_offset_reset="earliest",
                session_timeout_ms=job["session"], heartbeat_interval_ms=job["session"] // 6,
@@ -151,6 +174,7 @@ def describe_topic(a, job):
 
 agent.serve({
     "produce": produce, "consume": consume, "offset_at": offset_at, "load": load, "member": member,
+    "transact": transact,
     "create_topic": admin(lambda a, j: wait(a.create_topics(
         [NewTopic(j["topic"], j["count"], 3, config=j["config"] or {})])) and None),
     "describe_topic": admin(describe_topic),

@@ -55,6 +55,8 @@ def assigned_consumer(job):
 
 
 def consume(job):
+    if job["committed"]:
+        raise agent.NoFeature("python-kafka has no read_committed")
     c, tp = assigned_consumer(job)
     c.seek(tp, job["offset"])
     out = []
@@ -93,8 +95,8 @@ class Listener(ConsumerRebalanceListener):
 
 
 def member(job):
-    if job["instance"] or job["assignor"] == "cooperative":
-        raise agent.NoFeature("python-kafka has neither static members nor cooperative rebalancing")
+    if job["instance"] or job["assignor"] in ("cooperative", "server"):
+        raise agent.NoFeature("python-kafka has no static members, cooperative rebalancing or KIP-848")
     c = KafkaConsumer(bootstrap_servers=job["brokers"], group_id=job["group"], enable_auto_commit=False,
                       auto_offset_reset="earliest", session_timeout_ms=job["session"],
                       heartbeat_interval_ms=job["session"] // 6, partition_assignment_strategy=[RangePartitionAssignor],

@@ -1,0 +1,185 @@
+package clients
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/test/clients/agent"
+)
+
+const kafkaSettings = `
+process.roles=broker,controller
+node.id=1
+listeners=PLAINTEXT://127.0.0.1:%[1]d,CONTROLLER://127.0.0.1:%[2]d
+controller.listener.names=CONTROLLER
+controller.quorum.voters=1@127.0.0.1:%[2]d
+log.dirs=%[3]s
+offsets.topic.replication.factor=1
+offsets.topic.num.partitions=1
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+transaction.state.log.num.partitions=1
+log.cleaner.dedupe.buffer.size=2000000
+`
+
+// startKafka starts one broker of Apache Kafka, and returns it as a cluster without nodes.
+func startKafka(t *testing.T) *cluster {
+	t.Helper()
+	p := ports(t, 2)
+	c := &cluster{t: t, dir: t.TempDir(), kafka: []string{fmt.Sprint("127.0.0.1:", p[0])}}
+	settings := c.writeFile("kafka.properties", fmt.Sprintf(kafkaSettings, p[0], p[1], filepath.Join(c.dir, "data")))
+	format := java(need(t, kafkaJars)+"/*", "kafka.tools.StorageTool", "format", "--cluster-id", "bWlycm9yLXNvdXJjZS0wMQ", "--config", settings)
+	if out, err := exec.CommandContext(t.Context(), format[0], format[1:]...).CombinedOutput(); err != nil {
+		t.Fatalf("format Kafka's storage: %v: %s", err, out)
+	}
+	broker := c.spawn("kafka", java(need(t, kafkaJars)+"/*", "kafka.Kafka", settings)...)
+	c.openClients()
+	waitFor(t, "Kafka", 3*time.Minute, func() error {
+		broker.mustRun()
+		return c.cl.Ping(t.Context())
+	})
+	return c
+}
+
+// mirrorSettings returns the configuration in the manual's page on migration, with the clusters' addresses.
+func mirrorSettings(t *testing.T, kafka, raftsman *cluster) string {
+	t.Helper()
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "operations", "migration.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, settings, _ := strings.Cut(string(page), "```properties\n")
+	settings, _, _ = strings.Cut(settings, "```")
+	for name, c := range map[string]*cluster{"kafka": kafka, "raftsman": raftsman} {
+		address := regexp.MustCompile(`(?m)^(` + name + `\.bootstrap\.servers *= *).*`)
+		if !address.MatchString(settings) {
+			t.Fatalf("the page's configuration has no %s.bootstrap.servers", name)
+		}
+		settings = address.ReplaceAllString(settings, "${1}"+strings.Join(c.kafka, ","))
+	}
+	return settings + fmt.Sprintf("listeners = http://127.0.0.1:%d\n", ports(t, 1)[0])
+}
+
+// TestMigration follows the manual to move a topic and two groups from Kafka to raftsman with
+// MirrorMaker 2. The topic has deleted and aborted records, so the clusters' offsets differ.
+func TestMigration(t *testing.T) {
+	onlyWithAll(t)
+	const partitions, each, deleted, lag = 2, 5000, 100, 500
+	ctx := t.Context()
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	from, to := trial{cluster: startKafka(t), topic: "orders"}, trial{cluster: startCluster(t), topic: "orders"}
+	must(from.adm.CreateTopic(ctx, partitions, 1, map[string]*string{"retention.ms": new("86400000")}, from.topic))
+	written := 0
+	write := func() {
+		var records []*kgo.Record
+		for range each {
+			for p := range int32(partitions) {
+				records = append(records, &kgo.Record{Topic: from.topic, Partition: p, Key: fmt.Append(nil, "key-", written), Value: fmt.Append(nil, written),
+					Headers: []kgo.RecordHeader{{Key: "h", Value: []byte("v")}}})
+			}
+			written++
+		}
+		must(nil, from.cl.ProduceSync(ctx, records...).FirstErr())
+	}
+	offsetsAt := func(at int64) (out kadm.Offsets) {
+		for p := range int32(partitions) {
+			out.AddOffset(from.topic, p, at, -1)
+		}
+		return out
+	}
+	write()
+	must(from.adm.DeleteRecords(ctx, offsetsAt(deleted)))
+	must(do(ctx, "franz-go", from.transactions(-1, false, true)))
+	for _, group := range []string{"current", "lagging"} {
+		must(nil, from.adm.CommitAllOffsets(ctx, group, offsetsAt(deleted)))
+	}
+
+	mirror := to.spawn("mirror-maker", java(need(t, connectJars)+"/*", "org.apache.kafka.connect.mirror.MirrorMaker",
+		to.writeFile("mirror.properties", mirrorSettings(t, from.cluster, to.cluster)))...)
+	copied := follow(t, to.kafka, to.topic, func(*kgo.Record) error { return nil })
+	copied.await(1, mirror)
+	write()
+	end := int64(written + 4) // two transactions have a record and a marker each
+	must(nil, from.adm.CommitAllOffsets(ctx, "current", offsetsAt(end)))
+	must(nil, from.adm.CommitAllOffsets(ctx, "lagging", offsetsAt(end-lag)))
+	kept := written - deleted + 1
+	copied.await(partitions*kept, mirror)
+
+	copies := readStable(t, to.kafka, to.topic)
+	sameRecords(t, readStable(t, from.kafka, from.topic), copies)
+	waitFor(t, "the groups' offsets", 3*time.Minute, func() error {
+		mirror.mustRun()
+		return errors.Join(to.unread(copies, "current", 0, 0), to.unread(copies, "lagging", lag, 2*lag))
+	})
+	mirror.kill()
+	config, err := agent.Clients["franz-go"]["describe_config"](ctx, to.job(""), nil)
+	if err != nil || config.Config["retention.ms"] != "86400000" {
+		t.Errorf("the copy has retention.ms=%s: %v", config.Config["retention.ms"], err)
+	}
+
+	to.group = "current"
+	must(nil, to.cl.ProduceSync(ctx, &kgo.Record{Topic: to.topic, Value: []byte("moved")}).FirstErr())
+	member, err := start("java-4", to.job("member"), nil)
+	must(member, err)
+	defer member.kill()
+	waitFor(t, "the moved consumer", time.Minute, func() error {
+		if got := member.seen(); len(got) != 1 || string(got[0].Value) != "moved" {
+			return fmt.Errorf("it read %d records, want only the new one", len(got))
+		}
+		return nil
+	})
+}
+
+// sameRecords checks that each partition has the same records in both lists, whatever their offsets.
+func sameRecords(t *testing.T, originals, copies []*kgo.Record) {
+	t.Helper()
+	byPartition := func(records []*kgo.Record) map[int32][]string {
+		out := map[int32][]string{}
+		for _, r := range records {
+			out[r.Partition] = append(out[r.Partition], fmt.Sprintf("%q %q %q %d", r.Key, r.Value, r.Headers, r.Timestamp.UnixMilli()))
+		}
+		return out
+	}
+	if !maps.EqualFunc(byPartition(originals), byPartition(copies), slices.Equal) {
+		t.Fatalf("the %d copied records differ from Kafka's %d", len(copies), len(originals))
+	}
+}
+
+// unread returns an error unless the group has, in each partition, between least and most of the records left to read.
+func (tr trial) unread(records []*kgo.Record, group string, least, most int) error {
+	offsets, err := tr.adm.FetchOffsets(tr.t.Context(), group)
+	if err != nil {
+		return err
+	}
+	left := map[int32]int{}
+	for _, r := range records {
+		left[r.Partition] += 0
+		if o, _ := offsets.Lookup(tr.topic, r.Partition); r.Offset >= o.At {
+			left[r.Partition]++
+		}
+	}
+	for _, n := range left {
+		if n < least || n > most {
+			return fmt.Errorf("group %s has %v records left by partition, want %d to %d", group, left, least, most)
+		}
+	}
+	tr.t.Logf("group %s has %v records left by partition", group, left)
+	return nil
+}

@@ -1,0 +1,29 @@
+#!/usr/bin/env bash
+# Prints a directory with the clients that Debian does not package, and fetches them on first use.
+#   modules.sh js       js/package.json, for NODE_PATH
+#   modules.sh python   python/requirements.txt, for PYTHONPATH
+set -euo pipefail
+cd "$(dirname "$0")"
+case ${1:-} in
+js) list=js/package.json ;;
+python) list=python/requirements.txt ;;
+*)
+	echo "usage: modules.sh js|python" >&2
+	exit 2
+	;;
+esac
+dir=${XDG_CACHE_HOME:-$HOME/.cache}/raftsman/$1-$(cksum <"$list" | cut -d' ' -f1)
+if [ ! -d "$dir" ]; then
+	mkdir -p "$(dirname "$dir")"
+	part=$(mktemp -d "$dir.XXXXXX")
+	trap 'rm -rf "$part"' EXIT
+	if [ "$1" = js ]; then
+		cp "$list" "$part"
+		npm install --prefix "$part" --ignore-scripts --no-audit --no-fund --loglevel error >&2
+		mv "$part/node_modules" "$part/modules"
+	else
+		/usr/bin/python3 -m pip install --quiet --no-deps --only-binary :all: --root-user-action ignore --target "$part/modules" -r "$list" >&2
+	fi
+	[ -d "$dir" ] || mv "$part/modules" "$dir" # another run may have finished first
+fi
+echo "$dir"
