@@ -240,6 +240,9 @@ func (c *cluster) create(ctx context.Context, topic string, partitions int) erro
 	})
 }
 
+// givenPorts keeps tests that run in parallel from choosing the same port.
+var givenPorts sync.Map
+
 // ports returns free ones beneath those that the system gives to connections going
 // out: a node that is started again finds its own free.
 func ports(t testing.TB, n int) (out []int) {
@@ -253,8 +256,10 @@ func ports(t testing.TB, n int) (out []int) {
 			}
 			continue
 		}
-		defer ln.Close()
-		out = append(out, port)
+		ln.Close()
+		if _, taken := givenPorts.LoadOrStore(port, true); !taken {
+			out = append(out, port)
+		}
 	}
 	return out
 }

@@ -69,7 +69,7 @@ var features = slices.Concat(
 	})
 
 // shortRows are the rows that every client runs without -all.
-var shortRows = slices.Concat(kip848Rows[:1], transactionRows)
+var shortRows = slices.Concat(kip848Rows[:1], transactionRows[1:])
 
 const (
 	producesThroughKills = "produce, each node killed once"
@@ -128,6 +128,7 @@ func TestMatrix(t *testing.T) {
 		for _, client := range clientNames {
 			t.Run(client, func(t *testing.T) {
 				t.Parallel()
+				prepare(t, client)
 				for i, f := range features {
 					if !slices.Contains(selected(), client) && !slices.ContainsFunc(shortRows, func(r row) bool { return r.name == f.name }) {
 						continue

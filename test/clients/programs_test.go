@@ -86,11 +86,21 @@ func need(t testing.TB, get func() (string, error)) string {
 	return path
 }
 
+// prepare fetches and compiles what a client needs, so that this does not count against a job's time.
+func prepare(t testing.TB, client string) {
+	t.Helper()
+	if _, err := agentCommand(client); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // agentCommand returns the command that runs a client as an agent.
 func agentCommand(client string) (*exec.Cmd, error) {
 	command := func(env string, args ...string) *exec.Cmd {
 		cmd := exec.Command(args[0], args[1:]...)
-		cmd.Env = append(plainEnv(), env)
+		if cmd.Env = plainEnv(); env != "" {
+			cmd.Env = append(cmd.Env, env)
+		}
 		return cmd
 	}
 	python := func(modules, file string) *exec.Cmd {
@@ -109,7 +119,7 @@ func agentCommand(client string) (*exec.Cmd, error) {
 		return command("NODE_PATH="+modules, "node", filepath.Join("js", "kafka.js")), err
 	case "java-3", "java-4":
 		path, err := agentPaths[client]()
-		return command("CLASSPATH=", java(path, "Agent")...), err
+		return command("", java(path, "Agent")...), err
 	}
 	return command(agentEnv+"="+client, os.Args[0]), nil
 }

@@ -45,6 +45,7 @@ func TestSecurity(t *testing.T) {
 	for _, client := range selected() {
 		t.Run(client, func(t *testing.T) {
 			t.Parallel()
+			prepare(t, client)
 			try := func(name, topic string, f feature) {
 				t.Run(name, func(t *testing.T) {
 					t.Parallel()

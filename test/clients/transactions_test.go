@@ -16,7 +16,8 @@ import (
 
 // transactionRows are the matrix's rows about transactions.
 var transactionRows = []row{
-	{"transactions: commit, abort", commitAndAbort},
+	{"transactions: commit", commitOnly},
+	{"transactions: commit and abort in turn", commitAndAbort},
 	{"`read_committed`", readCommitted},
 	{"offsets in a transaction", offsetsInTransaction},
 	{"a new producer fences the old one", fencing},
@@ -76,6 +77,16 @@ func (tr trial) holds(ctx context.Context, committed, written []string) error {
 		}
 	}
 	return nil
+}
+
+func commitOnly(ctx context.Context, tr trial) error {
+	if err := tr.create(ctx, tr.topic, 2); err != nil {
+		return err
+	}
+	if _, err := tr.do(ctx, tr.transactions(0, true, true)); err != nil {
+		return err
+	}
+	return tr.holds(ctx, []string{"0", "1"}, []string{"0", "1"})
 }
 
 func commitAndAbort(ctx context.Context, tr trial) error {
@@ -150,7 +161,8 @@ func offsetsInTransaction(ctx context.Context, tr trial) error {
 	return tr.holds(ctx, []string{"0", "1"}, []string{"0", "1", "2"})
 }
 
-var fenced = regexp.MustCompile(`(?i)fenced|old epoch|newer producer`)
+// fenced is how clients report PRODUCER_FENCED and INVALID_PRODUCER_EPOCH. sarama has no text for the first.
+var fenced = regexp.MustCompile(`(?i)fenced|old epoch|newer producer|code = 90`)
 
 // fencing starts a second producer with the id of one whose transaction is open. The first must be
 // unable to commit, and say why.

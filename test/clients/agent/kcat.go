@@ -147,15 +147,15 @@ func kcatLoad(ctx context.Context, j Job, emit Emit) (Event, error) {
 	return Event{}, err
 }
 
-// kcatTransact runs one kcat for each transaction, which commits at the end of its input. It has
-// only one partition's records, and cannot be told to abort once they are acknowledged.
+// kcatTransact runs one kcat for each transaction, over two partitions. kcat commits at the end of
+// its input, and has no way to wait for acknowledgements before that or before an abort.
 func kcatTransact(_ context.Context, j Job, _ Emit) (Event, error) {
-	if j.Source != "" || j.Hold || j.Count > 1 || slices.Contains(j.Commits, false) {
+	if j.Source != "" || j.Hold || j.Count != 2 || slices.Contains(j.Commits, false) {
 		return Event{}, ErrNone
 	}
 	for i := range j.Commits {
-		cmd := kcatCommand(j, "-P", "-t", j.Topic, "-p", "0", "-X", "transactional.id="+j.Transactional)
-		cmd.Stdin = strings.NewReader(fmt.Sprintln(j.First + i))
+		cmd := kcatCommand(j, "-P", "-K", ":", "-t", j.Topic, "-X", "transactional.id="+j.Transactional)
+		cmd.Stdin = strings.NewReader(fmt.Sprintf("4:%[1]d\n0:%[1]d\n", j.First+i)) // the keys hash to both partitions
 		if err := cmd.Run(); err != nil {
 			return Event{}, err
 		}

@@ -20,42 +20,50 @@ public final class Tools {
     /** Stands for the end of the process. */
     private static final class Exited extends Error {}
 
-    /** The code of the running tool's first call of exit; some tools catch Exited and call it again. */
-    private static Integer code;
+    private static final ByteArrayOutputStream OUTPUT = new ByteArrayOutputStream();
+    private static final ByteArrayOutputStream ERRORS = new ByteArrayOutputStream();
+
+    /** The running tool's result, from its first call of exit on. Some tools catch Exited and go on. */
+    private static Result result;
 
     public static void main(String[] args) throws Exception {
         var json = new Gson();
         var commands = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         var results = System.out;
         Exit.setShutdownHookAdder((name, hook) -> {});
-        Exit.setExitProcedure((status, message) -> {
-            code = code == null ? status : code;
+        Exit.setExitProcedure((code, message) -> {
+            end(code);
             throw new Exited();
         });
         for (String line; (line = commands.readLine()) != null; ) {
-            results.println(json.toJson(run(json.fromJson(line, Command.class))));
+            run(json.fromJson(line, Command.class));
+            results.println(json.toJson(result));
         }
         Runtime.getRuntime().halt(0);
     }
 
-    private static Result run(Command command) throws ReflectiveOperationException {
+    private static void run(Command command) throws ReflectiveOperationException {
         var main = Class.forName(command.main).getMethod("main", String[].class);
-        var output = new ByteArrayOutputStream();
-        var errors = new ByteArrayOutputStream();
         var ownErrors = System.err;
+        result = null;
+        OUTPUT.reset();
+        ERRORS.reset();
         System.setIn(new ByteArrayInputStream(command.input.getBytes(StandardCharsets.UTF_8)));
-        System.setOut(new PrintStream(output, true, StandardCharsets.UTF_8));
-        System.setErr(new PrintStream(errors, true, StandardCharsets.UTF_8));
-        code = null;
+        System.setOut(new PrintStream(OUTPUT, true, StandardCharsets.UTF_8));
+        System.setErr(new PrintStream(ERRORS, true, StandardCharsets.UTF_8));
         try {
             main.invoke(null, (Object) command.args);
+            end(0);
         } catch (InvocationTargetException e) {
-            if (code == null) {
-                e.getCause().printStackTrace();
-                code = 1;
-            }
+            e.getCause().printStackTrace();
+            end(1);
         }
         System.setErr(ownErrors);
-        return new Result(code == null ? 0 : code, output.toString(StandardCharsets.UTF_8), errors.toString(StandardCharsets.UTF_8));
+    }
+
+    private static void end(int code) {
+        if (result == null) {
+            result = new Result(code, OUTPUT.toString(StandardCharsets.UTF_8), ERRORS.toString(StandardCharsets.UTF_8));
+        }
     }
 }
