@@ -161,11 +161,18 @@ func startNodes(t testing.TB, extra func(node int) []string) *cluster {
 	return c
 }
 
+// ownOptions are those of the test's own client. It does not compress, since kafkajs lacks most codecs.
+func ownOptions(brokers []string) []kgo.Opt {
+	return []kgo.Opt{
+		kgo.SeedBrokers(brokers...), kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()),
+	}
+}
+
 // openClients makes the test's own clients.
 func (c *cluster) openClients() {
 	c.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.MetadataMinAge(100*time.Millisecond),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	cl, err := kgo.NewClient(ownOptions(c.kafka)...)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -101,7 +101,7 @@ func (s secured) login(mechanism, user string) agent.Login {
 
 func (s secured) connect(login agent.Login, brokers ...string) *kgo.Client {
 	s.t.Helper()
-	cl, err := login.Franz(kgo.SeedBrokers(brokers...), kgo.MetadataMinAge(100*time.Millisecond), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	cl, err := login.Franz(ownOptions(brokers)...)
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -3,6 +3,8 @@ import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
+import org.apache.kafka.streams.kstream.Grouped;
+import org.apache.kafka.streams.kstream.Materialized;
 
 /**
  * A Kafka Streams application that counts the values of the topic "words", exactly once. It has a
@@ -26,8 +28,8 @@ public final class Count {
 
         var builder = new StreamsBuilder();
         builder.<String, String>stream("words")
-            .groupBy((key, word) -> word)
-            .count()
+            .groupBy((key, word) -> word, Grouped.as("by-word"))
+            .count(Materialized.as("totals"))
             .toStream()
             .mapValues(count -> Long.toString(count))
             .to("counts");
