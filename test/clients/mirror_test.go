@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -117,8 +116,8 @@ func TestMigration(t *testing.T) {
 	copied.await(1, mirror)
 	write()
 	end := int64(written + 4) // two transactions have a record and a marker each
-	must(nil, from.adm.CommitAllOffsets(ctx, "current", offsetsAt(end)))
 	must(nil, from.adm.CommitAllOffsets(ctx, "lagging", offsetsAt(end-lag)))
+	must(nil, from.adm.CommitAllOffsets(ctx, "current", offsetsAt(end)))
 	kept := written - deleted + 1
 	copied.await(partitions*kept, mirror)
 
@@ -126,7 +125,10 @@ func TestMigration(t *testing.T) {
 	sameRecords(t, readStable(t, from.kafka, from.topic), copies)
 	waitFor(t, "the groups' offsets", 3*time.Minute, func() error {
 		mirror.mustRun()
-		return errors.Join(to.unread(copies, "current", 0, 0), to.unread(copies, "lagging", lag, 2*lag))
+		if err := to.unread(copies, "current", 0, 0); err != nil {
+			return err
+		}
+		return to.unread(copies, "lagging", lag, kept-1) // MirrorMaker rounds its offsets down
 	})
 	mirror.kill()
 	config, err := agent.Clients["franz-go"]["describe_config"](ctx, to.job(""), nil)
