@@ -76,11 +76,12 @@ func (f *follower) await(n int, writers ...*process) {
 	}
 }
 
-// readStable waits until no transaction is open in the topic, and returns its committed records.
-func readStable(t testing.TB, brokers []string, topic string) (out []*kgo.Record) {
+// readStable waits until no transaction is open in the topic, and returns its committed records,
+// unless the options choose another isolation level.
+func readStable(t testing.TB, brokers []string, topic string, opts ...kgo.Opt) (out []*kgo.Record) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(brokers...), kgo.ConsumeTopics(topic), kgo.MetadataMinAge(100*time.Millisecond),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	own := append(ownOptions(brokers), kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	cl, err := kgo.NewClient(append(own, opts...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

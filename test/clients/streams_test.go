@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -64,6 +65,25 @@ func (w *wordCount) write(n int) {
 	w.written += n
 }
 
+// awaitOpenTransaction returns while the output has undecided records, or once all words are counted.
+// Right after a commit, which is when counts appear, a kill would interrupt no transaction.
+func (w *wordCount) awaitOpenTransaction() {
+	w.t.Helper()
+	waitFor(w.t, "an open transaction", 5*time.Minute, func() error {
+		ends, err := w.adm.ListEndOffsets(w.t.Context(), "counts")
+		stable, err2 := w.adm.ListCommittedOffsets(w.t.Context(), "counts")
+		if err := errors.Join(err, err2, ends.Error(), stable.Error()); err != nil {
+			return err
+		}
+		for p, end := range ends["counts"] {
+			if stable["counts"][p].Offset < end.Offset || w.counts.seen() == w.written {
+				return nil
+			}
+		}
+		return errors.New("all records are decided")
+	})
+}
+
 // finish waits until the application has committed all its input, and checks that each word was
 // counted as often as it was written.
 func (w *wordCount) finish() {
@@ -118,6 +138,7 @@ func TestStreamsThroughKills(t *testing.T) {
 		}
 		w.write(half)
 		w.counts.await(w.written-half+1, w.instances...)
+		w.awaitOpenTransaction()
 		if round == rounds-1 {
 			victims = slices.Concat(w.nodes, w.instances)
 		}
@@ -138,5 +159,6 @@ func TestStreamsThroughKills(t *testing.T) {
 	}
 	w.write(half)
 	w.finish()
-	t.Logf("%4.0f s: %d words written, %d counts read", time.Since(began).Seconds(), w.written, w.counts.seen())
+	stored := len(readStable(t, w.kafka, "counts", kgo.FetchIsolationLevel(kgo.ReadUncommitted())))
+	t.Logf("%4.0f s: %d words written, %d counts committed, %d aborted", time.Since(began).Seconds(), w.written, w.counts.seen(), stored-w.counts.seen())
 }
