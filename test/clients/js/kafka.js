@@ -129,6 +129,11 @@ async function createTopic(a, job) {
   if (!(await a.createTopics({ topics: [topic] }))) throw new Error('the topic exists')
 }
 
+async function deleteRecords(a, job) {
+  await a.fetchTopicOffsets(job.topic) // deleteTopicRecords does not load the topic's metadata itself
+  await a.deleteTopicRecords({ topic: job.topic, partitions: [{ partition: job.partition, offset: String(job.offset) }] })
+}
+
 async function describeConfig(a, job) {
   const { resources } = await a.describeConfigs({ resources: [resource(job)] })
   return { config: Object.fromEntries(resources[0].configEntries.map(e => [e.configName, e.configValue])) }
@@ -148,7 +153,7 @@ serve({
   delete_topic: admin(async (a, j) => void (await a.deleteTopics({ topics: [j.topic] }))),
   describe_config: admin(describeConfig),
   alter_config: admin(async (a, j) => void (await a.alterConfigs({ resources: [{ ...resource(j), configEntries: entries(j) }] }))),
-  delete_records: admin(async (a, j) => void (await a.deleteTopicRecords({ topic: j.topic, partitions: [{ partition: j.partition, offset: String(j.offset) }] }))),
+  delete_records: admin(deleteRecords),
   list_groups: admin(async a => ({ names: (await a.listGroups()).groups.map(g => g.groupId) })),
   describe_group: admin(describeGroup),
   delete_group: admin(async (a, j) => void (await a.deleteGroups([j.group]))),
