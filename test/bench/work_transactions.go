@@ -11,7 +11,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const recordsPerTransaction = 10
+const (
+	recordsPerTransaction = 10
+	// Kafka may answer CONCURRENT_TRANSACTIONS until the previous transaction's markers are written.
+	// By default franz-go then waits up to 5 s for metadata, which would be all that is measured.
+	retryPause = 10 * time.Millisecond
+)
 
 // transacting is a workload of producers that each commit one transaction after the other. Its
 // rate is that of commits.
@@ -39,7 +44,8 @@ func transacting(producers int) func(context.Context, *env) (figures, error) {
 }
 
 func (k *kafkaClient) transact(ctx context.Context, e *env, id string, l *load, stop *atomic.Bool) error {
-	cl, err := k.dial(kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(k.codec), kgo.ProducerLinger(0))
+	cl, err := k.dial(kgo.TransactionalID(id), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(k.codec), kgo.ProducerLinger(0),
+		kgo.MetadataMinAge(retryPause), kgo.ConcurrentTransactionsBackoff(retryPause), kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }))
 	if err != nil {
 		return err
 	}
