@@ -1,17 +1,19 @@
 package group
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // replaceStatic lets a client that has no member id take the place of the static
 // member with its instance id (KIP-345). The member gets a new id, and whoever
-// still uses the old one is fenced. In a stable group whose protocol stays the
-// same nothing is rebalanced: the new id is stored, and the client gets the
-// assignment that the old one had.
+// still uses the old one is fenced. In a stable group nothing is rebalanced if
+// the protocol and the member's topics stay the same: the new id is stored, and
+// the client gets the assignment that the old one had.
 func (m *Machine) replaceStatic(g *group, x *member, id string, w waiter, c Client, req *kmsg.JoinGroupRequest, ps []protocol) {
-	before := x.id
+	before, topics := x.id, g.topicsOf(x)
 	m.answerJoins(g, x, joinError(kerr.FencedInstanceID, before))
 	m.answerSyncs(x, synced{err: kerr.FencedInstanceID})
 	delete(g.members, before)
@@ -23,13 +25,21 @@ func (m *Machine) replaceStatic(g *group, x *member, id string, w waiter, c Clie
 	switch {
 	case g.state == preparing:
 		m.completeIfJoined(g)
-	case g.state == stable && g.protocol != nil && g.elect() == *g.protocol:
+	case g.state == stable && g.protocol != nil && g.elect() == *g.protocol && slices.Equal(topics, g.topicsOf(x)):
 		m.storeReplaced(g, x, before, w)
 	default:
 		// While it is completing, the leader may already be at work with the old
 		// id: the new one would get no assignment.
 		m.prepare(g)
 	}
+}
+
+// topicsOf returns the topics that a classic member subscribes to, or nil if it is not a consumer.
+func (g *group) topicsOf(x *member) []string {
+	if s, ok := readSubscription(x.metadata(orEmpty(g.protocol))); ok && g.kind == consumerProtocol {
+		return s.topics
+	}
+	return nil
 }
 
 // storeReplaced stores the new id of a static member before telling it.
