@@ -220,6 +220,10 @@ func (r *run) command(ctx context.Context, rnd *rand.Rand) (string, func() error
 	return fmt.Sprint("with RAFTSMAN_RANDOM=", number), end, do(ctx, "begin")
 }
 
+// refusalPause follows a failed dial. A KIP-848 member of franz-go that is fetching its offsets
+// dials again at once, which would take a core, and in a simulation would stop the clock.
+const refusalPause = 20 * time.Millisecond
+
 // dialer makes the clients' connections, and remembers them for disconnect.
 type dialer struct {
 	dial func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -245,6 +249,7 @@ func (d *dialer) connect(ctx context.Context, network, addr string) (net.Conn, e
 	defer cancel()
 	c, err := d.dial(ctx, network, addr)
 	if err != nil {
+		wait(ctx, refusalPause)
 		return nil, err
 	}
 	d.mu.Lock()
