@@ -35,7 +35,9 @@ func (op *fetchOp) park(ctx context.Context, timeout <-chan time.Time) {
 		op.bell = make(chan struct{}, 1)
 	}
 	for _, p := range op.parts {
-		p.watch(op.bell)
+		if p.held || !p.urgent() { // the others have their answer, and a closed one would ring at once
+			p.watch(op.bell)
+		}
 	}
 	for {
 		var changed <-chan struct{}

@@ -152,6 +152,7 @@ type memPartition struct {
 	start    int64
 	epoch    int32
 	deposed  bool
+	closed   bool          // rings every watcher at once
 	elected  bool          // about to serve
 	adrift   bool          // nobody is known to lead
 	refuse   *AppendResult // of all appends
@@ -357,7 +358,7 @@ func (p *memPartition) readFollower(offset int64, maxBytes int, minOne bool) (Da
 func (p *memPartition) Watch(w Watcher, seen Offsets, leading bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.offsetsLocked() != seen || p.deposed == leading {
+	if p.closed || p.offsetsLocked() != seen || p.deposed == leading {
 		w.Ring()
 		return
 	}

@@ -116,6 +116,22 @@ func TestFetchWaitsForElectionBeyondMaxWait(t *testing.T) {
 	eventually(t, "the watch ends", func() bool { return r.back.part("t", 0).watched() == 0 })
 }
 
+func TestFetchDoesNotSpinOnClosedReplicaDuringElection(t *testing.T) {
+	r := startElecting(t, true, 50*time.Millisecond)
+	closed := r.back.part("t", 1)
+	closed.mu.Lock()
+	closed.deposed, closed.closed = true, true
+	closed.mu.Unlock()
+	c, req := r.dial(), fetchReq("t", topicID(r, "t"), 0, 0, 1)
+	resp, _ := c.receive(req, c.send(req, 13))
+	for _, p := range resp.(*kmsg.FetchResponse).Topics[0].Partitions {
+		wantCode(t, "answer", p.ErrorCode, kerr.NotLeaderForPartition)
+	}
+	if passes := r.srv.passes.Load(); passes > 5 {
+		t.Errorf("the partitions were read %d times, although nothing changed", passes)
+	}
+}
+
 // A session's partition that is waited for is told of when it serves.
 func TestSessionWaitsForElection(t *testing.T) {
 	r := startElecting(t, true, time.Hour)
