@@ -35,7 +35,10 @@ func (c *client) fetch(ctx context.Context, p partition, l leadership, node int3
 // fetchIsolated is fetch with read_committed on request, which does not wait for records.
 func (c *client) fetchIsolated(ctx context.Context, p partition, l leadership, node int32, offset int64, bytes int32, committed bool) (got fetched, err error) {
 	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.SessionEpoch, req.MinBytes, req.MaxBytes, req.MaxWaitMillis, req.Rack = -1, -1, 1, bytes, int32(fetchWait.Milliseconds()), c.racks[node]
+	req.ReplicaID, req.SessionEpoch, req.MinBytes, req.MaxBytes, req.MaxWaitMillis = -1, -1, 1, bytes, int32(fetchWait.Milliseconds())
+	if node != l.node { // with a rack, a former leader would answer as a follower
+		req.Rack = c.racks[node]
+	}
 	isolation := kgo.ReadUncommitted()
 	if committed {
 		isolation, req.IsolationLevel, req.MaxWaitMillis = kgo.ReadCommitted(), 1, 0
