@@ -164,9 +164,15 @@ func (g *Group) unfit() bool {
 }
 
 // yields says that any other voter is a better candidate now. After a stall that lasts for
-// one election: the others may need this replica's longer log.
+// one election if the others may need this replica's longer log. If they are a majority, it lasts
+// for several: what stalled this replica may also delay their learning of it.
 func (g *Group) yields() bool {
-	return g.unfit() || time.Since(g.recentStalls().last) < substitute+2*g.host.net.Slack()
+	since := time.Since(g.recentStalls().last) - 2*g.host.net.Slack()
+	if g.unfit() || since < substitute {
+		return true
+	}
+	voters, _ := g.members()
+	return since < 3*substitute && len(g.successors()) >= len(voters)/2+1
 }
 
 // admits reports whether a request from the network may reach raft.
