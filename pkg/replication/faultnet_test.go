@@ -5,13 +5,15 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // faultNet is a network whose ways can be cut, one direction at a time, slowed
 // down and broken. It is made of TCP, or of pipes for tests with fake time.
 type faultNet struct {
-	pipes bool
+	pipes     bool
+	lostDials atomic.Int32 // that began during a cut, and wait for their timeout
 
 	mu        sync.Mutex
 	listeners map[int32]*pipeListener
@@ -127,6 +129,8 @@ func (n *faultNet) dialer(from int32) func(context.Context, string) (net.Conn, e
 		lost, no := there.cut || back.cut, there.noDial
 		n.mu.Unlock()
 		if lost {
+			n.lostDials.Add(1)
+			defer n.lostDials.Add(-1)
 			<-ctx.Done()
 			return nil, context.Cause(ctx)
 		}

@@ -268,6 +268,9 @@ func (s *storm) within(limit time.Duration, story []string, missing func() strin
 
 // joined says which nodes do not reach each other, or miss a leader.
 func (s *storm) joined() string {
+	if s.net.lostDials.Load() > 0 {
+		return "a dial hangs, and its peer may yet be taken for dead"
+	}
 	for a, h := range s.up {
 		for b := range s.up {
 			if a != b && !h.net.Alive(b) {
