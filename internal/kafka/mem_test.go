@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -145,6 +146,8 @@ func (b *memBackend) part(topic string, index int) *memPartition {
 // memPartition is a log of batches in memory.
 type memPartition struct {
 	TransactionalPartition // transactions are tested on real partitions
+
+	rungAtOnce atomic.Int32 // watches that found a change
 
 	mu       sync.Mutex
 	batches  []memBatch
@@ -359,6 +362,7 @@ func (p *memPartition) Watch(w Watcher, seen Offsets, leading bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || p.offsetsLocked() != seen || p.deposed == leading {
+		p.rungAtOnce.Add(1)
 		w.Ring()
 		return
 	}

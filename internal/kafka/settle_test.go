@@ -116,22 +116,6 @@ func TestFetchWaitsForElectionBeyondMaxWait(t *testing.T) {
 	eventually(t, "the watch ends", func() bool { return r.back.part("t", 0).watched() == 0 })
 }
 
-func TestFetchDoesNotSpinOnClosedReplicaDuringElection(t *testing.T) {
-	r := startElecting(t, true, 50*time.Millisecond)
-	closed := r.back.part("t", 1)
-	closed.mu.Lock()
-	closed.deposed, closed.closed = true, true
-	closed.mu.Unlock()
-	c, req := r.dial(), fetchReq("t", topicID(r, "t"), 0, 0, 1)
-	resp, _ := c.receive(req, c.send(req, 13))
-	for _, p := range resp.(*kmsg.FetchResponse).Topics[0].Partitions {
-		wantCode(t, "answer", p.ErrorCode, kerr.NotLeaderForPartition)
-	}
-	if passes := r.srv.passes.Load(); passes > 5 {
-		t.Errorf("the partitions were read %d times, although nothing changed", passes)
-	}
-}
-
 // A session's partition that is waited for is told of when it serves.
 func TestSessionWaitsForElection(t *testing.T) {
 	r := startElecting(t, true, time.Hour)
@@ -172,23 +156,24 @@ func TestSessionWaitsForElection(t *testing.T) {
 }
 
 // A fetch that waits for one partition's election does not look again and again at one
-// that is led elsewhere.
+// that is led elsewhere, whether its replica here follows or is closed.
 func TestFetchRestsBesideRefusedPartition(t *testing.T) {
-	r := startElecting(t, false, time.Hour)
-	refused := r.back.part("t", 1)
-	refused.setLeading(false, 4) // it has a replica here, that follows
-	refused.armed = make(chan struct{}, 1)
-	c := r.dial()
-	req := fetchReq("t", topicID(r, "t"), 0, 0, 1)
-	id := c.send(req, 13)
-	select {
-	case <-refused.armed: // it is watched, and that does not ring at once
-	case <-time.After(10 * time.Second):
-		t.Fatal("the fetch does not rest")
+	for _, closed := range []bool{false, true} {
+		r := startElecting(t, false, time.Hour)
+		refused := r.back.part("t", 1)
+		refused.setLeading(false, 4)
+		refused.closed = closed
+		c := r.dial()
+		req := fetchReq("t", topicID(r, "t"), 0, 1, 0)
+		id := c.send(req, 13)
+		eventually(t, "the fetch waits", func() bool { return r.back.part("t", 0).watched() == 1 })
+		r.back.setLeader("t", 0, 1, 4)
+		resp, _ := c.receive(req, id)
+		parts := resp.(*kmsg.FetchResponse).Topics[0].Partitions
+		wantCode(t, "led elsewhere", parts[0].ErrorCode, kerr.NotLeaderForPartition)
+		wantCode(t, "elected", parts[1].ErrorCode, nil)
+		if n := refused.rungAtOnce.Load(); n > 0 {
+			t.Errorf("closed %v: the refused partition woke the fetch %d times", closed, n)
+		}
 	}
-	r.back.setLeader("t", 0, 1, 4)
-	resp, _ := c.receive(req, id)
-	parts := resp.(*kmsg.FetchResponse).Topics[0].Partitions
-	wantCode(t, "elected", parts[0].ErrorCode, nil)
-	wantCode(t, "led elsewhere", parts[1].ErrorCode, kerr.NotLeaderForPartition)
 }
