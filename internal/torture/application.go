@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"math/rand/v2"
 	"syscall"
 	"time"
@@ -105,8 +106,8 @@ func (r *run) appMonitor(ctx context.Context, name string, _ *rand.Rand) error {
 // adminPatience is twice as long as franz-go caches metadata for admin calls.
 const adminPatience = 10 * time.Second
 
-// followMoves repeats an admin call that went to a stopped node or to a former leader, as Java's
-// admin client does. franz-go does that for producers and consumers only.
+// followMoves repeats an admin call that went to a stopped or restarted node or to a former leader,
+// as Java's admin client does. franz-go does that reliably for producers and consumers only.
 func (r *run) followMoves(call func() error) func() error {
 	return func() error {
 		for until := time.Now().Add(adminPatience); ; {
@@ -115,7 +116,7 @@ func (r *run) followMoves(call func() error) func() error {
 			if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
 				cause = shards.Errs[0].Err
 			}
-			moved := errors.Is(cause, syscall.ECONNREFUSED) || errors.Is(cause, kerr.NotLeaderForPartition)
+			moved := errors.Is(cause, syscall.ECONNREFUSED) || errors.Is(cause, io.EOF) || errors.Is(cause, syscall.ECONNRESET) || errors.Is(cause, kerr.NotLeaderForPartition)
 			if !moved || time.Now().After(until) || !wait(r.grace, pause) {
 				return err
 			}
