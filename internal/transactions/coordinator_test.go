@@ -48,8 +48,13 @@ func inWorld(t *testing.T, f func(*world)) {
 	})
 }
 
-// elect needs mu, or that nothing else runs.
 func (w *world) elect() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.electLocked()
+}
+
+func (w *world) electLocked() {
 	w.stop()
 	w.term++
 	metrics, _ := NewMetrics(prometheus.NewRegistry())
@@ -74,7 +79,7 @@ func (w *world) effect(term uint64, do func()) bool {
 		do()
 	}
 	if w.failAt == 0 {
-		w.elect()
+		w.electLocked()
 	}
 	return term == w.term
 }
