@@ -126,6 +126,7 @@ func (b *browser) until(what, expression string, limit time.Duration) time.Durat
 	defer cancel()
 	if err := chromedp.Run(ctx, chromedp.Poll("Boolean("+expression+")", nil, chromedp.WithPollingInterval(20*time.Millisecond), chromedp.WithPollingTimeout(0))); err != nil {
 		b.shoot("failed")
+		b.clean() // the console may name the cause
 		b.t.Fatalf("waited %v for %s: %v; the page says\n%s", limit, what, err, eval[string](b, "document.body.innerText.slice(0, 3000)"))
 	}
 	return time.Since(began)

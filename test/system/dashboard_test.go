@@ -20,8 +20,10 @@ const hostile = `<img src=x onerror="window.pwned=1"><script>window.pwned=1</scr
 
 // TestDashboard drives a real browser over every page, while a cluster with 1,000
 // partitions works, loses a node, and loses the one that serves the page.
+//
+// It is not parallel: Chromium aborts its requests with ERR_NETWORK_CHANGED when a network
+// interface comes or goes, as those of other tests' containers do.
 func TestDashboard(t *testing.T) {
-	t.Parallel()
 	if _, err := exec.LookPath("chromium-headless-shell"); err != nil {
 		t.Fatalf("%v: run these tests with `make test-system`", err)
 	}
