@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"bufio"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -223,12 +222,7 @@ func TestConnectionLimit(t *testing.T) {
 	r := newRig(t, func(o *Options) { o.Limits.MaxConnections = 1 })
 	first := r.dial()
 	ask[*kmsg.ApiVersionsResponse](first, kmsg.NewPtrApiVersionsRequest(), 0)
-	if nc, err := net.Dial("tcp", r.addr); err == nil { // it may be refused so soon that there never is one
-		(&rawClient{t: t, nc: nc, br: bufio.NewReader(nc)}).closed()
-		nc.Close()
-	} else if !errors.Is(err, syscall.ECONNRESET) {
-		t.Fatal(err)
-	}
+	r.refused()
 	ask[*kmsg.ApiVersionsResponse](first, kmsg.NewPtrApiVersionsRequest(), 0)
 }
 

@@ -3,12 +3,14 @@ package kafka
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"hash/crc32"
 	"io"
 	"log/slog"
 	"net"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -96,6 +98,19 @@ func (r *rig) dial() *rawClient {
 	}
 	r.t.Cleanup(func() { nc.Close() })
 	return &rawClient{t: r.t, nc: nc, br: bufio.NewReader(nc)}
+}
+
+// refused wants a new connection to be closed. The reset may arrive before the dial returns.
+func (r *rig) refused() {
+	r.t.Helper()
+	nc, err := net.Dial("tcp", r.addr)
+	if errors.Is(err, syscall.ECONNRESET) {
+		return
+	} else if err != nil {
+		r.t.Fatal(err)
+	}
+	defer nc.Close()
+	(&rawClient{t: r.t, nc: nc, br: bufio.NewReader(nc)}).closed()
 }
 
 var formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID("raw"))

@@ -183,7 +183,7 @@ func TestTimeBeforeLoginIsBounded(t *testing.T) {
 		secure(false)(o)
 		o.Limits.LoginTimeout = 50 * time.Millisecond
 	})
-	r.dial().closed()
+	r.refused()
 	// Requests that need no login do not prolong it.
 	chatty := r.dial()
 	eventually(t, "the connection ends", func() bool {
@@ -208,7 +208,7 @@ func TestConnectionsBeforeLoginAreBounded(t *testing.T) {
 		eventually(t, "a connection has ended", func() bool { return len(r.srv.open()) == open })
 	}
 	first, second := stranger(), stranger()
-	r.dial().closed()
+	r.refused()
 	waitFor(2)
 	if _, err := first.logIn(aliceLogin.AsSha256Mechanism()); err != nil {
 		t.Fatal(err)

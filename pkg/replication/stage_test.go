@@ -203,8 +203,8 @@ func TestPinLimit(t *testing.T) {
 	leader := h.leader()
 	away := leader%3 + 1
 	h.stop(away)
-	for i := range 60 {
-		v := fmt.Sprintf("%d %s", i, strings.Repeat("x", 64<<10))
+	for i := range 36 { // just over SnapshotBytes: each round decodes all of it
+		v := fmt.Sprintf("%d %s", i, strings.Repeat("x", 32<<10))
 		h.propose(v)
 		want = append(want, v)
 	}

@@ -20,12 +20,12 @@ type proxy struct {
 	conns map[net.Conn]bool // nil once closed
 }
 
-func newProxy(listen, target string) (*proxy, error) {
+func newProxy(listen, target string, answer func(io.Writer, net.Conn)) (*proxy, error) {
 	l, err := net.Listen("tcp", listen)
 	if err != nil {
 		return nil, err
 	}
-	p := &proxy{listener: l, target: target, conns: map[net.Conn]bool{}}
+	p := &proxy{listener: l, target: target, answer: answer, conns: map[net.Conn]bool{}}
 	p.wg.Go(p.accept)
 	return p, nil
 }

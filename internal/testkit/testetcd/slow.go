@@ -37,7 +37,7 @@ func NewSlow(t testing.TB, target string) *Slow {
 			break
 		}
 		at := local(ports[0])
-		if s.proxy, err = newProxy(at.Host, to.Host); err == nil {
+		if s.proxy, err = newProxy(at.Host, to.Host, s.copy); err == nil {
 			s.url = at.String()
 			break
 		}
@@ -45,7 +45,6 @@ func NewSlow(t testing.TB, target string) *Slow {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.proxy.answer = s.copy
 	t.Cleanup(s.proxy.close)
 	return s
 }

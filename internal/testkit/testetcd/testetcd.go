@@ -205,7 +205,7 @@ func (s *Server) Mend(t testing.TB) {
 
 func (s *Server) mend() (err error) {
 	if s.proxy == nil {
-		s.proxy, err = newProxy(s.clientURL.Host, s.innerURL.Host)
+		s.proxy, err = newProxy(s.clientURL.Host, s.innerURL.Host, nil)
 	}
 	return err
 }
