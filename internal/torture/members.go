@@ -80,18 +80,49 @@ type membership struct {
 	linger      time.Duration // how long it keeps partitions that it is asked to give up
 
 	mu    sync.Mutex
+	id    string              // the member id under which the operations in owned began
 	next  map[partition]int64 // offsets
-	owned map[partition]int64 // history.Own operations
+	owned map[partition]int64 // history.Own operations; 0 for a partition that was kept from a former id
 }
 
-func (m *membership) gain(_ context.Context, _ *kgo.Client, assigned map[string][]int32) {
+func (m *membership) gain(_ context.Context, k *kgo.Client, assigned map[string][]int32) {
+	id, _ := k.GroupMetadata()
+	m.gainAs(id, assigned)
+}
+
+// gainAs takes the partitions that a rebalance has added. Those that it has taken are gone by now.
+func (m *membership) gainAs(id string, assigned map[string][]int32) {
+	m.actsAs(id)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for topic, list := range assigned {
 		for _, i := range list {
 			if p := (partition{topic, i}); m.owned[p] == 0 {
-				m.owned[p] = m.hist.Begin(history.Event{Op: history.Own, Client: m.name, Group: m.group, Topic: topic, Partition: i})
+				m.owned[p] = 0
 			}
+		}
+	}
+	for p, op := range m.owned {
+		if op == 0 {
+			m.owned[p] = m.hist.Begin(history.Event{Op: history.Own, Client: m.name, Group: m.group, Topic: p.topic, Partition: p.index})
+		}
+	}
+}
+
+// actsAs ends what the member owned under another id. A classic franz-go member that was removed
+// joins under a new id without reporting its partitions as lost. Its commits are then accepted
+// again, but prove nothing about the time between.
+func (m *membership) actsAs(id string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if id == m.id {
+		return
+	}
+	m.id = id
+	for p, op := range m.owned {
+		if op != 0 {
+			m.hist.End(op, history.Event{Is: history.OK})
+			m.owned[p] = 0
 		}
 	}
 }
@@ -204,8 +235,9 @@ func (m *membership) commit(ctx context.Context, k *kgo.Client, next map[partiti
 	}
 	commit, cancel := context.WithTimeout(ctx, 2*requestTimeout)
 	defer cancel()
-	k.CommitOffsetsSync(commit, map[string]map[int32]kgo.EpochOffset{m.topic: offsets}, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
+	k.CommitOffsetsSync(commit, map[string]map[int32]kgo.EpochOffset{m.topic: offsets}, func(_ *kgo.Client, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse, err error) {
 		if err == nil && resp != nil {
+			m.actsAs(req.MemberID)
 			for _, t := range resp.Topics {
 				for _, p := range t.Partitions {
 					if id, ok := ids[p.Partition]; ok && p.ErrorCode == 0 {
