@@ -27,7 +27,8 @@ func (s *Server) consumerGroupHeartbeat(_ context.Context, x *exchange, req *kms
 		refuse(err)
 		return
 	}
-	s.backend.Coordinate(req.Group, x.groupClient(), group.ConsumerHeartbeat{ConsumerGroupHeartbeatRequest: req, Sees: x.seesTopic}, func(resp kmsg.Response, err error) {
+	heartbeat := group.ConsumerHeartbeat{ConsumerGroupHeartbeatRequest: req, Sees: x.seesTopic, Settles: x.conn.librdkafka.Load()}
+	s.backend.Coordinate(req.Group, x.groupClient(), heartbeat, func(resp kmsg.Response, err error) {
 		if err != nil {
 			s.partitionFailed(x, req.Group, err)
 			refuse(err)

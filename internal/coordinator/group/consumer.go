@@ -76,6 +76,7 @@ type consumer struct {
 	epoch    int32
 	previous int32 // the epoch that its client has if the last response was lost
 	progress progress
+	settled  time.Time // settleTime after it got its epoch
 
 	target   partitionSet // what it shall have in the group's epoch
 	assigned partitionSet // what it may use

@@ -22,6 +22,9 @@ const (
 	// awaitingInterval is the heartbeat interval of a member that waits for partitions. librdkafka
 	// also uses it as the timeout of the next heartbeat.
 	awaitingInterval = time.Second
+	// settleTime is how long a member that needs it keeps a new assignment. It is the default of
+	// Kafka's group.consumer.assignment.interval.ms.
+	settleTime = time.Second
 	// maxSubscription bounds the bytes of a member's subscription, so that its record can be stored.
 	maxSubscription = 512 << 10
 )
@@ -31,6 +34,9 @@ type ConsumerHeartbeat struct {
 	*kmsg.ConsumerGroupHeartbeatRequest
 	// Sees reports whether the sender may describe a topic. It must not block. Nil allows all.
 	Sees func(topic string) bool
+	// Settles spaces the member's assignments by settleTime. librdkafka needs that: it never joins
+	// again if an unsubscribe and a subscribe both fall into one revocation.
+	Settles bool
 }
 
 func (req ConsumerHeartbeat) subscribes() bool {
@@ -320,7 +326,12 @@ func (m *Machine) heartbeatResponse(g *group, x *consumer, req ConsumerHeartbeat
 		return unknownConsumer(g.name, x.id).response()
 	}
 	released := !r.mayOwn(x.revoking)
-	g.reconcile(x, r)
+	settling := req.Settles && x.progress == reconciled && x.epoch != epochJoin && x.epoch != g.generation && m.now.Before(x.settled)
+	if before := x.epoch; !settling {
+		if g.reconcile(x, r); x.epoch != before {
+			x.settled = m.now.Add(settleTime)
+		}
+	}
 	if released {
 		m.excuse(x)
 	}
@@ -331,7 +342,7 @@ func (m *Machine) heartbeatResponse(g *group, x *consumer, req ConsumerHeartbeat
 		x.confirmed = slices.Equal(r.owned, x.assigned)
 	}
 	interval := m.cfg.Consumer.timingOf(g.name).HeartbeatInterval
-	if x.progress == unreleased {
+	if settling || x.progress == unreleased {
 		interval = min(interval, awaitingInterval)
 	}
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()

@@ -110,6 +110,21 @@ func TestConsumerTimeouts(t *testing.T) {
 	r.lists("consumer Empty")
 }
 
+func TestSettlingConsumer(t *testing.T) {
+	settles := func(req *ConsumerHeartbeat) { req.Settles = true }
+	r := newRig(t, ConsumerConfig{})
+	r.want(enter("x", settles), "1 [a0 a1 a2 a3]")
+	r.want(beat("x", 1, settles, owning("a0 a1 a2 a3")), "1")
+	r.want(beat("x", 1, settles, names("b")), "1 every 1s")
+	r.pass(settleTime - time.Millisecond)
+	r.want(beat("x", 1, settles), "1 every 1s")
+	r.pass(time.Millisecond)
+	r.want(beat("x", 1, settles), "1 []")
+	r.want(beat("x", 1, settles, owning("")), "2 [b0 b1]")
+	r.want(enter("x", settles), "3 [a0 a1 a2 a3]") // a member that joins again does not wait
+	r.want(beat("x", 3, names("b")), "3 []")       // nor does one of another client
+}
+
 func TestStaticConsumers(t *testing.T) {
 	r := newRig(t, ConsumerConfig{MaxSize: 2})
 	r.want(enter("x", instance("i")), "1 [a0 a1 a2 a3]")
