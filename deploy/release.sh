@@ -26,7 +26,7 @@ CGO_ENABLED=0 go build -trimpath -o "$stage/sbom" ./deploy/sbom
 for arch in $ARCHS; do
 	name=raftsman-$version-linux-$arch
 	mkdir -p "$stage/$name"
-	cp -r "$stage/bin/$arch/raftsman" "$stage/man" "$stage/completion" LICENSE README.md CHANGELOG.md deploy/systemd "$stage/$name"
+	cp -r "$stage/bin/$arch/raftsman" "$stage/man" "$stage/completion" LICENSE README.md CHANGELOG.md docs deploy/systemd "$stage/$name"
 	tar -C "$stage" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=go=rX,u+rw -c "$name" | gzip -9n >"dist/$name.tar.gz"
 	"$stage/sbom" -version "$version" "$stage/bin/$arch/raftsman" >"dist/$name.cdx.json"
 done

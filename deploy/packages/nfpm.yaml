@@ -29,6 +29,7 @@ contents:
   - {src: ../../dist/stage/completion/raftsman.zsh, dst: /usr/share/zsh/site-functions/_raftsman, packager: rpm, file_info: {mode: 0644}}
   - {src: ../../LICENSE, dst: /usr/share/doc/raftsman/copyright, packager: deb, file_info: {mode: 0644}}
   - {src: ../../LICENSE, dst: /usr/share/licenses/raftsman/LICENSE, packager: rpm, file_info: {mode: 0644}}
+  - {src: ../../docs, dst: /usr/share/doc/raftsman/docs, type: tree}
   - {src: ../systemd/etcd.service, dst: /usr/share/doc/raftsman/examples/etcd.service, file_info: {mode: 0644}}
   - {src: ../systemd/etcd.default, dst: /usr/share/doc/raftsman/examples/etcd.default, file_info: {mode: 0644}}
   - {src: ../systemd/raftsman.yaml, dst: /usr/share/doc/raftsman/examples/raftsman.yaml, file_info: {mode: 0644}}

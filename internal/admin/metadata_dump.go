@@ -97,7 +97,7 @@ func (o *Service) ClusterJSON() any {
 		others = o.OtherClusters()
 	}
 	return map[string]any{
-		"own_etcd": o.OwnEtcd, "other_clusters": others,
+		"own_etcd": o.OwnEtcd, "other_clusters": others, "etcd_reachable": o.Store.Connected(),
 		"epoch": epoch, "level": v.Level.Level,
 		"cluster": o.Cluster, "cluster_id": o.ID.ClusterID, "etcd": o.Endpoints(), "nodes": nodes,
 		"self": map[string]any{"node": o.Self, "incarnation": o.ID.Incarnation}, "winner": o.Broker.ControllerID(), "frozen": v.Frozen, "source": v.Source,

@@ -50,7 +50,7 @@ func TestWrongSettings(t *testing.T) {
 		{"not a duration in a flag", "--session-ttl=10", "", "", []string{"--session-ttl", `"10"`, "10s"}},
 		{"listener", "--kafka-listener=9092", "", "", []string{"--kafka-listener", `"9092"`, "NAME=ADDR"}},
 		{"log level", "--log-level=loud", "", "", []string{"--log-level", `"loud"`, "debug, info, warn or error"}},
-		// Values of the right type that make no sense: only serve checks them.
+		// Values of the right type that make no sense.
 		{"value in the file", "serve", "rack: r\nsession-ttl: 1s\n", "", []string{"--session-ttl", `"1s"`, "line 2", "2s or more"}},
 		{"value in a variable", "serve", "", "RAFTSMAN_RAFT_STORE=rocks", []string{"--raft-store", `"rocks"`, "environment RAFTSMAN_RAFT_STORE", "wal or boltdb"}},
 		{"value of a flag", "serve --segment-bytes=1", "", "", []string{"--segment-bytes", `"1"`, "16384"}},

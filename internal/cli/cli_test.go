@@ -97,6 +97,13 @@ var commandCases = []commandCase{
 	{path: "torture check", json: "testdata/torture-history.jsonl -o json", fails: "{out}/none.jsonl"},
 	{path: "manpages", why: "it writes files", fails: "{out}/man {out}/more"},
 
+	{path: "profile create", json: "test -b {dead} -o json", fails: "test --http {dead}"},
+	{path: "profile use", json: "test -o json", fails: "tset"},
+	{path: "profile list", json: "-o json", fails: "test"},
+	{path: "profile describe", json: "test -o json", fails: "other"},
+	{path: "profile delete", json: "test -o json", fails: "test"},
+
+	{path: "topic trim", json: "orders --before end -o json", fails: "orders --before 99999999"},
 	{path: "topic delete", json: "orders -o json", fails: "orders"},
 }
 
@@ -159,7 +166,7 @@ func checkRecords(t *testing.T, places map[string]string) {
 		}
 		return out
 	}
-	ok("a:1\nb:2\nc:3\nc:4\n", "produce fresh --acks 1 --key-separator : --header h=x --compression zstd", "4 records\n")
+	ok("a:1\nb:2\nc:3\nc:4\n", "produce fresh --acks 1 --key-separator : --header h=x --compression zstd", "created topic fresh with 1 partition\n4 records\n")
 	ok("", "consume fresh --print-key", "a\t1\nb\t2\nc\t3\nc\t4\n")
 	ok("", "consume fresh --offset -2", "3\n4\n")
 	ok("", "consume fresh --offset 1 --until 3", "2\n3\n")
@@ -169,16 +176,9 @@ func checkRecords(t *testing.T, places map[string]string) {
 	ok("", "consume fresh --group readers --max 3", "1\n2\n3\n")
 	ok("", "consume fresh --group readers --max 1", "4\n")
 	lines := ok("", "consume fresh --format json", "")
-	ok(lines, "produce copy --format json --keep-partitions", "4 records\n")
+	ok(lines, "produce copy --format json --keep-partitions", "created topic copy with 1 partition\n4 records\n")
 	if got := ok("", "consume copy --format json", ""); strings.ReplaceAll(got, `"copy"`, `"fresh"`) != lines {
 		t.Errorf("got\n%s of\n%s", got, lines)
-	}
-}
-
-func eachCommand(cmd *cobra.Command, f func(cmd *cobra.Command)) {
-	f(cmd)
-	for _, sub := range cmd.Commands() {
-		eachCommand(sub, f)
 	}
 }
 

@@ -17,7 +17,7 @@ func newCompletion() *cobra.Command {
 		Short: "Print a script that completes commands, flags and names in a shell",
 		Long: `Prints a completion script for bash, zsh, fish or powershell. It completes commands and
 flags, and queries the cluster for topics, groups, nodes, partitions and operations. It
-takes addresses from RAFTSMAN_BROKERS and RAFTSMAN_HTTP, or from flags on the line.`,
+finds the cluster as the command would, and leaves out names that would need quotes.`,
 		Example: `  source <(raftsman completion bash)                             # this shell; needs bash-completion
   raftsman completion bash > /etc/bash_completion.d/raftsman     # all shells from now on
   raftsman completion zsh > "${fpath[1]}/_raftsman"

@@ -240,7 +240,7 @@ func TestDebugUsage(t *testing.T) {
 			t.Errorf("%v: exit code %d, want 2", args, code)
 		}
 	}
-	for _, args := range [][]string{{"debug", "wal", t.TempDir()}, {"debug", "segment", "/nonexistent"}, {"debug", "manifest", t.TempDir()}} {
+	for _, args := range [][]string{{"debug", "wal", t.TempDir()}, {"debug", "segment", t.TempDir()}, {"debug", "manifest", t.TempDir()}} {
 		if code := run(t.Context(), args); code != 1 {
 			t.Errorf("%v: exit code %d, want 1", args, code)
 		}

@@ -18,11 +18,13 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/debugcmd"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/kafkacmd"
-	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/cli/profilecmd"
 	"github.com/raftsman/raftsman/internal/cli/securitycmd"
 	"github.com/raftsman/raftsman/internal/cli/servecmd"
 	"github.com/raftsman/raftsman/internal/cli/txncmd"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // Main runs the process's command line and returns its exit code. version is the release's,
@@ -39,7 +41,7 @@ func run(ctx context.Context, args []string) int {
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
 	if err != nil && !exitcode.Silent(err) {
-		cmdutil.FlushLog(cmdutil.ExitFlushTimeout, "raftsman:", err)
+		cmdutil.FlushLog(cmdutil.ExitFlushTimeout, "raftsman:", textio.PrintableLines(err.Error()))
 	} else {
 		cmdutil.FlushLog(cmdutil.ExitFlushTimeout)
 	}
@@ -52,21 +54,24 @@ func newRoot() *cobra.Command {
 		Short: "A partitioned, replicated log for Kafka clients, coordinated by etcd",
 		Long: `A partitioned, replicated log for Kafka clients, coordinated by etcd.
 
-Exit codes: 0 done; 1 failed, a retry may help; 2 the command line, an environment
-variable or the configuration file is wrong; 3 an operation was refused or failed; 4 it
-was cancelled; 5 it is still running after --timeout. cluster health and cluster verify
-have their own exit codes.
+One address is enough: --brokers (-b) or RAFTSMAN_BROKERS for a node's Kafka port, or --http
+or RAFTSMAN_HTTP for its HTTP port. A profile keeps addresses and credentials under a name:
+see raftsman profile --help.
 
-Commands that use the Kafka port take --brokers or RAFTSMAN_BROKERS. Commands that use
-the HTTP port take --http or RAFTSMAN_HTTP. For a secured cluster, --profile-file or
-RAFTSMAN_PROFILE_FILE has both, and the credentials. Tables are coloured on a terminal unless
-NO_COLOR is set. Use -o json or -o yaml in scripts.`,
+Exit codes: 0 done; 1 failed, a retry may help; 2 the command line, an environment
+variable or an input file is wrong; 3 the cluster refused the request, or an operation
+failed, and a retry will not help; 4 cancelled; 5 still running after --timeout.
+cluster health and cluster verify have their own exit codes.
+
+Commands that delete ask first, but only on a terminal. Tables are coloured on a terminal
+unless NO_COLOR is set. Use -o json or -o yaml in scripts.`,
 		Example: `  raftsman dev                          # a cluster to try things with
   raftsman topic create orders
   echo hello | raftsman produce orders
   raftsman consume orders --follow
   raftsman cluster status --watch
   raftsman cluster health               # what is wrong, and what to do`,
+		Version:       cmdutil.Version(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
@@ -74,18 +79,22 @@ NO_COLOR is set. Use -o json or -o yaml in scripts.`,
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return exitcode.Invalid(cmdutil.SuggestFlag(cmd, err)) })
 	root.AddCommand(
 		servecmd.NewServe(), servecmd.NewGateway(), servecmd.NewDev(), kafkacmd.NewTopic(), clustercmd.NewPartition(), kafkacmd.NewGroup(), txncmd.New(), kafkacmd.NewProduce(), kafkacmd.NewConsume(), debugcmd.NewTorture(), clustercmd.NewCluster(), backupcmd.NewBackup(), clustercmd.NewNode(), clustercmd.NewOps(),
-		securitycmd.NewUser(), securitycmd.NewACL(), securitycmd.NewQuota(), securitycmd.NewSecurity(),
+		securitycmd.NewUser(), securitycmd.NewACL(), securitycmd.NewQuota(), securitycmd.NewSecurity(), profilecmd.New(),
 		clustercmd.NewHealthcheck(), servecmd.NewConfig(), debugcmd.NewDebug(), benchcmd.NewBench(), newCompletion(), newVersion(), newManpages(),
 	)
-	explainDenials(root)
-	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages ", fmt.Sprintf(".FlagUsagesWrapped %d ", helpWidth())))
+	root.InitDefaultVersionFlag()
+	root.SetVersionTemplate(currentVersion().String() + "\n")
+	eachCommand(root, func(cmd *cobra.Command) {
+		flagvalue.Wrap(cmd.Flags())
+		explainErrors(cmd)
+	})
+	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages ", fmt.Sprintf(".FlagUsagesWrapped %d ", cmdutil.HelpWidth())))
 	return root
 }
 
-// helpWidth is how wide the help of flags is.
-func helpWidth() int {
-	if s := output.ScreenOf(os.Stdout); s.Terminal {
-		return min(s.Width, 120)
+func eachCommand(cmd *cobra.Command, f func(cmd *cobra.Command)) {
+	f(cmd)
+	for _, sub := range cmd.Commands() {
+		eachCommand(sub, f)
 	}
-	return 100
 }

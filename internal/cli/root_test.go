@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 )
 
@@ -65,18 +66,19 @@ func TestExitCodes(t *testing.T) {
 		{"topic list --brokers " + dead, 1},
 		{"consume t --brokers " + dead, 1},
 		{"produce t --brokers " + dead, 1},
-		{"produce t --file /does/not/exist", 1},
+		{"produce t --file /does/not/exist", 2},
 		{"nonsense", 2},
 		{"topic", 2},
 		{"topic nonsense", 2},
 		{"topic create", 2},
-		{"topic describe a b", 2},
+		{"topic describe", 2},
+		{"--version", 0},
 		{"topic alter t", 2},
 		{"topic alter t --config retention.ms", 2},
 		{"topic alter t --delete-config retention.ms=1", 2},
 		{"topic alter t --partitions 0", 2},
 		{"topic alter t --partitions 3 --brokers " + dead, 1},
-		{"topic list extra", 2},
+		{"node ls extra", 2},
 		{"topic list --broker x", 2},
 		{"topic list -o xml", 2},
 		{"topic list --brokers ,", 2},
@@ -146,4 +148,14 @@ func TestEverythingHasHelp(t *testing.T) {
 		}
 	}
 	walk(newRoot())
+}
+
+func TestSizesTakeUnits(t *testing.T) {
+	eachCommand(newRoot(), func(cmd *cobra.Command) {
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			if strings.HasPrefix(f.Value.Type(), "int") && (strings.HasSuffix(f.Name, "-bytes") || strings.Contains(" "+f.Usage, " bytes")) && !flagvalue.IsSize(f) {
+				t.Errorf("%s --%s counts bytes: mark it with flagvalue.Sizes", cmd.CommandPath(), f.Name)
+			}
+		})
+	})
 }

@@ -89,20 +89,20 @@ func TestAccessFromTheCommandLine(t *testing.T) {
 
 	// A byte order mark and a line end are not part of a password.
 	expect(0, "\ufeffp@ss \"wörd\"\r\n", "user create alice --password-stdin --client-dir {out}/alice", "created user alice")
-	expect(exitcode.Failed, "a\n", "produce orders"+asAlice, "It needs write on the topic")
+	expect(exitcode.Refused, "a\n", "produce orders"+asAlice, "It needs write on the topic")
 	expect(0, "", "acl create --allow User:alice --topic ord --prefixed --group billing --operation read,write", "allow User:alice * write topic ord prefixed")
 	expect(0, "a\n", "produce orders"+asAlice, "1 record")
 	expect(0, "", "consume orders --group billing --max 1"+asAlice, "a")
-	expect(exitcode.Failed, "", "topic delete orders"+asAlice, "It needs delete on the topic")
-	expect(exitcode.Failed, "", "consume orders --group other"+asAlice, "with --group on the group")
-	expect(exitcode.Failed, "", "group describe other"+asAlice, `describe group "other": GROUP_AUTHORIZATION_FAILED`)
-	expect(exitcode.Failed, "", "user list"+asAlice, "It needs describe on the cluster")
-	expect(exitcode.Failed, "", "quota list"+asAlice, "It needs describe-configs on the cluster")
+	expect(exitcode.Refused, "", "topic delete orders"+asAlice, "It needs delete on the topic")
+	expect(exitcode.Refused, "", "consume orders --group other"+asAlice, "with --group on the group")
+	expect(exitcode.Refused, "", "group describe other"+asAlice, `describe group "other": GROUP_AUTHORIZATION_FAILED`)
+	expect(exitcode.Refused, "", "user list"+asAlice, "It needs describe on the cluster")
+	expect(exitcode.Refused, "", "quota list"+asAlice, "It needs describe-configs on the cluster")
 	expect(0, "", "topic describe orders"+asAlice, "settings hidden")
 
 	// A backup does not pass for complete if ACLs hide something.
 	expect(exitcode.Failed, "", "backup create {out}/backup"+asAlice, "ACLs hide some topics")
-	expect(exitcode.Failed, "", "backup create {out}/backup orders"+asAlice, "describe-configs on the topics")
+	expect(exitcode.Refused, "", "backup create {out}/backup orders"+asAlice, "describe-configs on the topics")
 	expect(0, "", "user create saver --client-dir {out}/saver", "created")
 	const asSaver = " --profile-file {out}/saver/profile.yaml"
 	expect(0, "", "acl create --allow User:saver --topic * --operation read,describe-configs", "allow")
@@ -111,10 +111,10 @@ func TestAccessFromTheCommandLine(t *testing.T) {
 	expect(0, "", "acl create --allow User:saver --group * --operation describe", "allow")
 	expect(0, "", "backup create {out}/backup"+asSaver, "complete 1 1 1")
 
-	expect(exitcode.Failed, "", "node list"+asAlice, "User:alice lacks the permission describe on the cluster")
-	expect(exitcode.Failed, "", "acl create --allow User:alice --cluster --operation all"+asAlice, "lacks the permission alter")
+	expect(exitcode.Refused, "", "node list"+asAlice, "User:alice lacks the permission describe on the cluster")
+	expect(exitcode.Refused, "", "acl create --allow User:alice --cluster --operation all"+asAlice, "lacks the permission alter")
 	expect(0, "", "acl create --deny User:* --topic orders --operation write --host 127.0.0.0/8", "deny")
-	expect(exitcode.Failed, "a\n", "produce orders"+asAlice, "AUTHORIZATION_FAILED")
+	expect(exitcode.Refused, "a\n", "produce orders"+asAlice, "AUTHORIZATION_FAILED")
 	expect(0, "", "acl list --topic orders --matching --operation write", "topic ord prefixed deny")
 
 	expect(0, "", "security certificate bob --dir {out}/bob", "CN=bob")
@@ -153,8 +153,8 @@ func TestAccessFromTheCommandLine(t *testing.T) {
 	t.Setenv("RAFTSMAN_PASSWORD", "p@ss \"wörd\"")
 	expect(0, "", "topic list", "orders")
 	t.Setenv("RAFTSMAN_PASSWORD", "wrong")
-	expect(exitcode.Failed, "", "topic list", "check the user and the password")
-	expect(exitcode.Failed, "", "node list", "invalid user name or password")
+	expect(exitcode.Refused, "", "topic list", "check the user and the password")
+	expect(exitcode.Refused, "", "node list", "invalid user name or password")
 
 	t.Setenv("RAFTSMAN_USER", "")
 	t.Setenv("RAFTSMAN_PASSWORD", "")
@@ -164,6 +164,6 @@ func TestAccessFromTheCommandLine(t *testing.T) {
 	}
 	t.Setenv("RAFTSMAN_PROFILE_FILE", "")
 	expect(exitcode.Failed, "", "topic list --brokers "+p.Brokers[0], "--profile-file")
-	expect(exitcode.Failed, "", "cluster status --http "+p.HTTP[0], "--profile-file")
+	expect(exitcode.Refused, "", "cluster status --http "+p.HTTP[0], "--profile-file")
 	expect(0, "", "healthcheck --http "+p.HTTP[0], "ready")
 }

@@ -12,7 +12,7 @@ func TestConfigPrint(t *testing.T) {
 	for _, format := range output.Formats {
 		clitest.ClearEnv(t)
 		t.Setenv("RAFTSMAN_ETCD_USER", "root:hunter2")
-		t.Setenv("ETCDCTL_ENDPOINTS", "http://a:hunter2@h:1,http://b:hunter2@h:2")
+		t.Setenv("ETCDCTL_ENDPOINTS", "http://h:1,http://h:2")
 		out, err := execute(t, "config", "print", "-o", format, "--rack", "r1")
 		if err != nil {
 			t.Fatal(err)

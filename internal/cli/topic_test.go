@@ -114,11 +114,11 @@ func TestTopicAnswersLost(t *testing.T) {
 		says string
 	}{
 		{"create orders --partitions 2", resets, 1, "this command may have created it"},
-		{"create orders --partitions 2", passes, 1, `topic "orders" already exists`},
-		{"create orders --partitions 3", resets, 1, `topic "orders" already exists`},
+		{"create orders --partitions 2", passes, 3, `topic "orders" already exists`},
+		{"create orders --partitions 3", resets, 3, `topic "orders" already exists`},
 		{"create orders --if-not-exists", resets, 0, "orders already exists"},
 		{"delete orders", resets, 1, "this command may have deleted it"},
-		{"delete orders", passes, 1, `topic "orders" does not exist; raftsman topic list`},
+		{"delete orders", passes, 3, `topic "orders" does not exist; raftsman topic list`},
 		{"delete orders --if-exists", resets, 0, "orders does not exist"},
 		{"create orders", closes, 1, "the request may have succeeded"},
 		{"delete orders", closes, 1, "the request may have succeeded"},

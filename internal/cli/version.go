@@ -17,6 +17,14 @@ type versionInfo struct {
 	Platform string `json:"platform"`
 }
 
+func currentVersion() versionInfo {
+	return versionInfo{cmdutil.Version(), runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
+}
+
+func (v versionInfo) String() string {
+	return fmt.Sprintf("raftsman %s %s %s", v.Version, v.Go, v.Platform)
+}
+
 func newVersion() *cobra.Command {
 	var format output.Format
 	cmd := &cobra.Command{
@@ -26,10 +34,8 @@ func newVersion() *cobra.Command {
   raftsman version -o json`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v := versionInfo{cmdutil.Version(), runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
-			return output.Render(cmd, format, v, func(w io.Writer) {
-				fmt.Fprintf(w, "raftsman %s %s %s\n", v.Version, v.Go, v.Platform)
-			})
+			v := currentVersion()
+			return output.Render(cmd, format, v, func(w io.Writer) { fmt.Fprintln(w, v) })
 		},
 	}
 	format.Bind(cmd)

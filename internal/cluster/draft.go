@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"maps"
 	"strings"
 )
@@ -95,6 +96,9 @@ func (d *draft) put(rel string, it item) {
 			v.CreateRevision, v.ModRevision = it.createRevision, it.modRevision
 			return v.check()
 		})
+		if err != nil {
+			err = explainTopic(k.name, it.value, n.Topics[k.name], err)
+		}
 	case kindAssignment:
 		err = set(d, k.kind, &n.Assignments, o.Assignments, k.tp, it, func(v *Assignment) error {
 			v.ModRevision = it.modRevision
@@ -162,7 +166,9 @@ func (d *draft) put(rel string, it item) {
 	}
 	if err != nil {
 		writable(d, -1, &n.Broken)[rel] = err.Error()
-		d.reported(rel, it, err)
+		if !errors.Is(err, errIncomplete) {
+			d.reported(rel, it, err)
+		}
 	} else if _, was := n.Broken[rel]; was {
 		delete(writable(d, -1, &n.Broken), rel)
 	}

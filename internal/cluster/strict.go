@@ -1,11 +1,12 @@
 package cluster
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"reflect"
 	"strings"
+
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // Values that operators write by hand are checked field by field: a misspelt or missing
@@ -13,10 +14,8 @@ import (
 
 // checkFields refuses a value of type T that has an unknown field or lacks a required one.
 func checkFields[T any](data []byte, required ...string) error {
-	dec := json.NewDecoder(bytes.NewReader(data))
-	dec.DisallowUnknownFields()
-	if err := dec.Decode(new(T)); err != nil {
-		return fmt.Errorf("%s: the fields are %s", strings.TrimPrefix(err.Error(), "json: "), strings.Join(fieldNames[T](), ", "))
+	if err := textio.UnmarshalStrict(data, new(T)); err != nil {
+		return fmt.Errorf("%w (the fields are %s)", err, strings.Join(fieldNames[T](), ", "))
 	}
 	for _, name := range required {
 		if !hasField(data, name) {
@@ -29,7 +28,7 @@ func checkFields[T any](data []byte, required ...string) error {
 // hasField matches names as encoding/json does, without regard to case.
 func hasField(data []byte, name string) bool {
 	var fields map[string]json.RawMessage
-	if json.Unmarshal(data, &fields) != nil {
+	if textio.Unmarshal(data, &fields) != nil {
 		return false
 	}
 	for have := range fields {

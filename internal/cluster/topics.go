@@ -86,7 +86,7 @@ func (v *View) Collision(name string) error {
 func (s *Store) brokenTopic(name string) error {
 	v := s.View()
 	if why, broken := v.Broken["topics/"+name]; broken {
-		return fmt.Errorf("%w: %s: %s; it must be fixed: raftsman cluster restore-metadata", ErrTopicExists, s.keys.Topic(name), why)
+		return fmt.Errorf("%w: %s: %s; correct the key with etcdctl, or run raftsman cluster restore-metadata", ErrTopicExists, s.keys.Topic(name), why)
 	}
 	if v.hasLost(name) { // others serve it: who asks for it is to ask again
 		return fmt.Errorf("%w: %s: %s; put it back: raftsman cluster restore-metadata", ErrUnavailable, s.keys.Topic(name), goneReason)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // FormatVersion is the version of the keys and values that this code writes.
@@ -197,8 +199,11 @@ func decode[T any](data []byte, check func(*T) error) (v T, err error) {
 	if len(data) > maxValue {
 		return v, fmt.Errorf("%d bytes are too many", len(data))
 	}
-	if err := json.Unmarshal(data, &v); err != nil {
-		return v, err
+	if json.Unmarshal(data, &v) != nil { // a person may have written it
+		v = *new(T)
+		if err := textio.Unmarshal(data, &v); err != nil {
+			return v, err
+		}
 	}
 	return v, check(&v)
 }

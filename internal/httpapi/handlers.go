@@ -45,6 +45,9 @@ func handler(opts Options, m *metrics) http.Handler {
 		Timeout:             20 * time.Second,
 	}))
 	mux.HandleFunc("GET /cluster.json", func(w http.ResponseWriter, r *http.Request) { clusterJSON(w, r, opts) })
+	mux.HandleFunc("GET /addresses", func(w http.ResponseWriter, r *http.Request) {
+		answer(w, r, opts, http.StatusOK, func(*http.Request) (any, error) { return Addresses{append([]string{}, opts.KafkaAddrs...)}, nil })
+	})
 	if opts.Evidence != nil {
 		mux.HandleFunc("GET /cluster/view", func(w http.ResponseWriter, r *http.Request) { evidence(w, r, opts) })
 	}
@@ -62,7 +65,7 @@ func handler(opts Options, m *metrics) http.Handler {
 		mux.HandleFunc("POST /cluster/verify", func(w http.ResponseWriter, r *http.Request) { verify(w, r, opts) })
 	}
 	if opts.Dashboard != nil {
-		for _, pattern := range []string{"GET /{$}", "GET /ui/", "GET /api/dashboard/"} {
+		for _, pattern := range []string{"GET /{$}", "GET /ui/", "GET /api/dashboard/", "POST /api/dashboard/"} {
 			mux.Handle(pattern, opts.Dashboard)
 		}
 	}
@@ -86,6 +89,11 @@ func handler(opts Options, m *metrics) http.Handler {
 		}
 		limited.ServeHTTP(w, r)
 	})
+}
+
+// Addresses is the answer of GET /addresses: how Kafka clients reach this node or gateway.
+type Addresses struct {
+	Kafka []string `json:"kafka"`
 }
 
 func clusterJSON(w http.ResponseWriter, r *http.Request, opts Options) {

@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // maxOp bounds the body of a request that changes something.
@@ -127,13 +128,8 @@ func body(r *http.Request, into any) error {
 	if len(data) > maxOp {
 		return refusal(http.StatusRequestEntityTooLarge, fmt.Sprintf("the body has more than %d bytes", maxOp), "send less")
 	}
-	dec := json.NewDecoder(bytes.NewReader(data))
-	dec.DisallowUnknownFields()
-	if err := dec.Decode(into); err != nil {
+	if err := textio.UnmarshalStrict(data, into); err != nil {
 		return refusal(http.StatusBadRequest, "the body is invalid: "+err.Error(), "send one JSON object, as docs/reference/http.md shows")
-	}
-	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return refusal(http.StatusBadRequest, "there is more than one JSON object in the body", "send one")
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // Probes answer load balancers about one node: each is 200 or 503, with a line
@@ -47,7 +49,7 @@ func replica(w http.ResponseWriter, r *http.Request, p Probes) {
 	var most time.Duration
 	if lag := r.URL.Query().Get("lag"); lag != "" {
 		var err error
-		if most, err = time.ParseDuration(lag); err != nil || most < time.Second {
+		if most, err = units.ParseDuration(lag); err != nil || most < time.Second {
 			text(w, http.StatusBadRequest, "lag must be a time of a second or more with its unit, such as 10s or 2m")
 			return
 		}

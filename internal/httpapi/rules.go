@@ -34,10 +34,12 @@ var rules = map[string]rule{
 	"GET /leader": anybody, "OPTIONS /leader": anybody,
 	"GET /replica": anybody, "OPTIONS /replica": anybody,
 
-	"GET /whoami":         loggedIn,
-	"GET /{$}":            loggedIn,
-	"GET /ui/":            loggedIn,
-	"GET /api/dashboard/": loggedIn, // and the dashboard's own rules
+	"GET /addresses":       loggedIn,
+	"GET /whoami":          loggedIn,
+	"GET /{$}":             loggedIn,
+	"GET /ui/":             loggedIn,
+	"POST /api/dashboard/": loggedIn, // each action authorizes and audits itself
+	"GET /api/dashboard/":  loggedIn, // and the dashboard's own rules
 
 	"GET /metrics":      describes, // or anybody, with Options.PublicMetrics
 	"GET /cluster.json": describes,

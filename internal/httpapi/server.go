@@ -54,6 +54,8 @@ type Options struct {
 	Alive func() error
 	// ClusterJSON returns what /cluster.json shows. It must not block.
 	ClusterJSON func() any
+	// KafkaAddrs are the advertised Kafka addresses, which /addresses shows.
+	KafkaAddrs []string
 	// Sign returns the signature of /cluster.json for the nonce of the one who asks,
 	// or "". Default: nothing is signed.
 	Sign func(nonce string, body []byte) string

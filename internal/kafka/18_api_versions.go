@@ -37,6 +37,9 @@ func (s *Server) apiVersions(_ context.Context, x *exchange, req *kmsg.ApiVersio
 		resp.ApiKeys = append(resp.ApiKeys, k)
 	}
 	s.features().tell(resp, x.version)
+	if req.ClientSoftwareName == OwnSoftware && s.opts.HTTPAddr != "" && (s.opts.Authenticator == nil || x.conn.login.caller.Load() != nil) {
+		resp.UnknownTags.Set(TagHTTPAddress, []byte(s.opts.HTTPAddr))
+	}
 	return resp
 }
 
@@ -69,3 +72,10 @@ func validSoftware(s string) bool {
 	}
 	return s != ""
 }
+
+// A client that has logged in, and whose software is OwnSoftware, finds the server's HTTP address
+// in the tagged field TagHTTPAddress of the response.
+const (
+	OwnSoftware    = "raftsman"
+	TagHTTPAddress = 0x7261
+)

@@ -274,7 +274,7 @@ func (c *conn) write() {
 }
 
 func (c *conn) logRequest(x *exchange, now time.Time) {
-	c.srv.log.Info("request", "api", x.api.name, "version", x.version, "remote", c.remote, "listener", c.listener,
+	c.srv.log.Info("request", "api", x.api.name, "version", x.version, "client_id", x.clientID, "remote", c.remote, "listener", c.listener,
 		"bytes", x.size, "response_bytes", x.out.size, "took", now.Sub(x.started))
 }
 

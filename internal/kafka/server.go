@@ -54,6 +54,8 @@ type Options struct {
 	Access AccessStore
 	// Transactions serves their APIs, once Level has featurelevel.Transactions.
 	Transactions Transactions
+	// HTTPAddr is told to raftsman's own commands, so that one address is enough for them.
+	HTTPAddr string
 	// Level returns the cluster's feature level; nil: 0.
 	Level func() int
 	// Quotas throttle clients; nil: none.

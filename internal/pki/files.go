@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // Fingerprint is the SHA-256 hash of a certificate, in hex.
@@ -20,7 +22,7 @@ func Fingerprint(cert *x509.Certificate) string {
 
 // ParseCertificates reads all certificates of a PEM text, which must have one.
 func ParseCertificates(text []byte) (certs []*x509.Certificate, err error) {
-	for block, rest := pem.Decode(TrimBOM(text)); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(textio.Lenient(text)); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
 			continue
 		}
@@ -35,9 +37,6 @@ func ParseCertificates(text []byte) (certs []*x509.Certificate, err error) {
 	}
 	return certs, nil
 }
-
-// TrimBOM removes the byte order mark that some editors save.
-func TrimBOM(text []byte) []byte { return bytes.TrimPrefix(text, []byte("\xef\xbb\xbf")) }
 
 // Pool makes a pool of certificates.
 func Pool(certs ...*x509.Certificate) *x509.CertPool {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 const handshakeTimeout = 5 * time.Second
@@ -32,7 +33,7 @@ func (p *Profile) Kafka(open dial.Func, opts ...kgo.Opt) (*kgo.Client, error) {
 	case p.User == "" && p.TokenFile == "":
 	case p.User == "":
 		opts = append(opts, kgo.SASL(oauth.Oauth(func(context.Context) (oauth.Auth, error) {
-			token, err := ReadSecret(p.TokenFile)
+			token, err := textio.ReadSecret(p.TokenFile)
 			return oauth.Auth{Token: token}, err
 		})))
 	case p.Mechanism == auth.Plain:
@@ -70,7 +71,7 @@ func (p *Profile) Authorization() (string, error) {
 	case p.User != "":
 		return "Basic " + base64.StdEncoding.EncodeToString([]byte(p.User+":"+p.Password)), nil
 	case p.TokenFile != "":
-		token, err := ReadSecret(p.TokenFile)
+		token, err := textio.ReadSecret(p.TokenFile)
 		return "Bearer " + token, err
 	}
 	return "", nil

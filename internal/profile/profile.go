@@ -18,6 +18,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/pki"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // Profile is the content of profile.yaml. The zero value has no addresses, TLS or credentials.
@@ -62,6 +63,9 @@ func Read(name string) (p Profile, err error) {
 	if err != nil {
 		return p, err
 	}
+	if text, err = textio.Decode(text); err != nil {
+		return p, fmt.Errorf("%s: %w", name, err)
+	}
 	dec := yaml.NewDecoder(bytes.NewReader(text))
 	dec.KnownFields(true)
 	if err := dec.Decode(&p); err != nil && !errors.Is(err, io.EOF) {
@@ -72,12 +76,12 @@ func Read(name string) (p Profile, err error) {
 		return p, err
 	}
 	for _, file := range p.files() {
-		if *file != "" && !filepath.IsAbs(*file) {
+		if *file = textio.ExpandHome(*file); *file != "" && !filepath.IsAbs(*file) {
 			*file = filepath.Join(dir, *file)
 		}
 	}
 	if p.PasswordFile != "" {
-		if p.Password, err = ReadSecret(p.PasswordFile); err != nil {
+		if p.Password, err = textio.ReadSecret(p.PasswordFile); err != nil {
 			return p, fmt.Errorf("%s: password-file: %w", name, err)
 		}
 	}
@@ -115,12 +119,6 @@ func (p *Profile) validate() error {
 	return nil
 }
 
-// ReadSecret reads a file with one line.
-func ReadSecret(name string) (string, error) {
-	text, err := os.ReadFile(name)
-	return strings.TrimRight(string(pki.TrimBOM(text)), "\r\n"), err
-}
-
 // TLSConfig returns nil if the profile does not use TLS.
 func (p *Profile) TLSConfig() (cfg *tls.Config, err error) {
 	if !p.TLS && p.CA == "" && p.Cert == "" {
@@ -133,11 +131,23 @@ func (p *Profile) TLSConfig() (cfg *tls.Config, err error) {
 		}
 	}
 	if p.Cert != "" {
-		pair, err := tls.LoadX509KeyPair(p.Cert, p.Key)
+		pair, err := p.keyPair()
 		if err != nil {
 			return nil, fmt.Errorf("cert and key: %w", err)
 		}
 		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	return cfg, nil
+}
+
+func (p *Profile) keyPair() (tls.Certificate, error) {
+	cert, err := os.ReadFile(p.Cert)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := os.ReadFile(p.Key)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(textio.Lenient(cert), textio.Lenient(key))
 }

@@ -77,6 +77,9 @@ type Config struct {
 	// HTTPAllowedOrigins are web pages elsewhere that may call the HTTP gateway, such as
 	// https://ops.example.com (--http-allowed-origins); "*" is any.
 	HTTPAllowedOrigins []string
+	// HTTPAllowActions lets the console change things from other machines although no ACLs are
+	// enforced (--http-allow-actions).
+	HTTPAllowActions bool
 	// PeerAddr is where other nodes connect (--peer-addr). Default
 	// 127.0.0.1:7070.
 	PeerAddr string

@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
+
+	"github.com/raftsman/raftsman/internal/httpapi"
 )
 
 // lifecycle is what starts and stops a node's parts.
@@ -34,14 +37,22 @@ func (n *Node) Run(stop context.Context) (err error) {
 		err = errors.Join(err, n.shutDown())
 		n.end(err)
 	}()
+	var identified atomic.Bool
+	started := httpapi.WhileStarting(n.httpLn, n.keyring, func() string {
+		if identified.Load() {
+			return "the node is opening its data"
+		}
+		return "the node is waiting for etcd; check --etcd-endpoints"
+	})
+	defer started()
 	for _, step := range []func() error{
 		func() error { return n.connect(stop, ctx) },
-		func() error { return n.identify(stop) },
+		func() error { defer identified.Store(true); return n.identify(stop) },
 		func() error { return n.openSecurity(stop, ctx) },
 		func() error { return n.rebuilder.Open(stop, n.openCore) },
 		func() error { return n.guard.RefuseCopy() },
 		func() error { n.rollbacks.Consult(stop); return nil },
-		n.openServers,
+		func() error { started(); return n.openServers() },
 	} {
 		if err := step(); errors.Is(err, errInterrupted) || err != nil && errors.Is(err, stop.Err()) {
 			return nil

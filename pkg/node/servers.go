@@ -47,7 +47,7 @@ func (n *Node) openServers() error {
 	n.kafka, err = kafka.New(kafka.Options{
 		Listeners: n.kafkaLns, Backend: n.broker, Logger: n.log, Registerer: n.cfg.Registerer,
 		Authenticator: n.authenticator(), Gate: n.gate, Access: n.broker, Quotas: quota.New(n.policy, time.Now),
-		Transactions: n.broker, Level: func() int { return n.store.View().Level.Level },
+		HTTPAddr: n.httpAdvertised(), Transactions: n.broker, Level: func() int { return n.store.View().Level.Level },
 		RackAware: n.cfg.ReplicaSelector == ReadRack, LogRequests: n.cfg.LogRequests, Tracer: n.tracer, Synced: n.host.Synced,
 		Limits: kafka.Limits{
 			MaxConnections:   openDescriptors().clients(),
@@ -76,7 +76,7 @@ func (n *Node) openServers() error {
 		Gatherer: gatherer(n.cfg.Registerer), Registerer: n.cfg.Registerer, Pprof: n.cfg.PprofEnabled, Logger: n.log,
 		LogLevel: n.cfg.LogLevel, LogRequests: n.cfg.LogRequests,
 		Keyring: n.keyring, Access: n.httpAccess(), Enrollment: n.enrollment, PublicMetrics: n.cfg.Security.PublicMetrics,
-		Hosts: n.hosts(), Sign: n.sign, API: n.http.Handler(), APIPaths: rpc.Paths(), Dashboard: n.dashboard,
+		KafkaAddrs: n.kafkaAdvertised(), Hosts: n.hosts(), Sign: n.sign, API: n.http.Handler(), APIPaths: rpc.Paths(), Dashboard: n.dashboard,
 	})
 	return err
 }
@@ -109,7 +109,7 @@ func (n *Node) openForwarder() (err error) {
 		return nil
 	}
 	n.forwarder, err = proxy.New(proxy.Options{
-		Listeners: []kafka.Listener{*n.forwardLn}, Seeds: n.kafkaAddresses, Home: n.ID, Dial: n.dialNodes(nil), Authenticator: n.authenticator(),
+		Listeners: []kafka.Listener{*n.forwardLn}, HTTPAddr: n.httpAdvertised(), Seeds: n.kafkaAddresses, Home: n.ID, Dial: n.dialNodes(nil), Authenticator: n.authenticator(),
 		Logger: n.log.With("door", "kafka gateway"), Registerer: n.cfg.Registerer, Tracer: n.tracer,
 		Limits: kafka.Limits{
 			MaxMessageBytes:  int(n.cfg.MessageMaxBytes),
@@ -174,17 +174,30 @@ func (n *Node) openDashboard() (err error) {
 			addrs, _ := n.kafkaAddresses(context.Background())
 			return addrs
 		},
+		Connect: n.kafka.Connect, AllowActions: n.cfg.HTTPAllowActions,
+		Submit: func(ctx context.Context, op cluster.Op) (string, error) {
+			id := httpapi.NewOpID(op)
+			return id, n.admin.CreateOp(ctx, id, op)
+		},
 		Gate: n.gate, Dial: n.dialNodes(nil), Known: n.hosts(), Gatherer: gatherer(n.cfg.Registerer), Now: n.now, Logger: n.log,
 	})
 	return err
 }
 
 // hosts are the names by which browsers may call this node.
-func (n *Node) hosts() guard.Hosts {
-	return guard.Named(n.cfg.HTTPAllowedHosts, func() string {
-		told, _ := n.HTTPAdvertised() // without one there is one name less
-		return told
-	})
+func (n *Node) hosts() guard.Hosts { return guard.Named(n.cfg.HTTPAllowedHosts, n.httpAdvertised) }
+
+// httpAdvertised is empty if the address can't be determined.
+func (n *Node) httpAdvertised() string {
+	told, _ := n.HTTPAdvertised()
+	return told
+}
+
+func (n *Node) kafkaAdvertised() (addrs []string) {
+	for _, l := range n.kafkaLns {
+		addrs = append(addrs, l.Advertised)
+	}
+	return addrs
 }
 
 // sign is the signature of an answer for one who knows the cluster's secret.

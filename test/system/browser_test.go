@@ -185,3 +185,23 @@ func (b *browser) press(keys string) {
 }
 
 const enter, tab, escape = kb.Enter, kb.Tab, kb.Escape
+
+// looks checks the page in both widths and both schemes, and keeps a screenshot of each.
+func (b *browser) looks(page string) {
+	b.t.Helper()
+	t := b.t
+	for _, width := range []int64{1280, 390} {
+		for _, scheme := range []string{"light", "dark"} {
+			b.size(width, 900, scheme)
+			name := fmt.Sprintf("%s-%d-%s", page, width, scheme)
+			b.shoot(name)
+			if over := eval[int](b, "document.documentElement.scrollWidth - document.documentElement.clientWidth"); over > 0 {
+				t.Errorf("%s: %d pixels too wide: %s", name, over, eval[string](b, tooWide))
+			}
+			if dark := eval[bool](b, `getComputedStyle(document.documentElement).backgroundColor === "rgb(15, 18, 21)"`); dark != (scheme == "dark") {
+				t.Errorf("%s is not %s", name, scheme)
+			}
+		}
+	}
+	b.size(1280, 900, "light")
+}

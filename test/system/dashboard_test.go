@@ -34,7 +34,9 @@ func TestDashboard(t *testing.T) {
 	home := "http://" + c.http[0]
 
 	b.size(1280, 900, "light")
+	waitFor(t, "a history", time.Minute, func() bool { return strings.Count(c.page(1, "/api/dashboard/history"), `"time"`) > 2 })
 	b.open(home + "/")
+	b.until("the past in the charts", `(async () => (await import("/ui/static/store.js")).store.points.filter((p) => p.step).length > 1)()`, 10*time.Second)
 	b.until("the charts to be drawn", `[...document.querySelectorAll("path.line")].filter((p) => p.getAttribute("d").includes("L")).length >= 5`, 30*time.Second)
 	pages(t, b, home)
 	b.clean()
@@ -113,25 +115,13 @@ func pages(t *testing.T, b *browser, home string) {
 		{"records", "/ui/records?topic=numbers", ".records li:nth-child(50)"},
 		{"groups", "/ui/groups", "tbody tr:nth-child(2) td[data-title=Lag][data-value]"},
 		{"group", "/ui/group?name=billing", "tbody tr:nth-child(6)"},
+		{"unsecured", "/ui/access", ".none"},
 		{"operations", "/ui/operations", "progress"},
 		{"overview", "/ui/", "tbody tr:nth-child(3) td[data-title=Lag][data-value]"},
 	} {
 		b.open(home + p.path)
 		b.until(p.name+" to show something", fmt.Sprintf("document.querySelector(%q)", p.shows), 20*time.Second)
-		for _, width := range []int64{1280, 390} {
-			for _, scheme := range []string{"light", "dark"} {
-				b.size(width, 900, scheme)
-				name := fmt.Sprintf("%s-%d-%s", p.name, width, scheme)
-				b.shoot(name)
-				if over := eval[int](b, "document.documentElement.scrollWidth - document.documentElement.clientWidth"); over > 0 {
-					t.Errorf("%s: %d pixels too wide: %s", name, over, eval[string](b, tooWide))
-				}
-				if dark := eval[bool](b, `getComputedStyle(document.documentElement).backgroundColor === "rgb(15, 18, 21)"`); dark != (scheme == "dark") {
-					t.Errorf("%s is not %s", name, scheme)
-				}
-			}
-		}
-		b.size(1280, 900, "light")
+		b.looks(p.name)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/pki"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // The deny file revokes access while etcd is down. It has one principal on each line, and
@@ -60,7 +60,7 @@ func (g *Gate) readDenyFile() error {
 
 // parseDenyFile takes a name without a type for a user: in an emergency no line may be ignored.
 func parseDenyFile(text []byte) (principals []string) {
-	for line := range strings.Lines(string(pki.TrimBOM(text))) {
+	for line := range strings.Lines(string(textio.Lenient(text))) {
 		line, _, _ = strings.Cut(" "+strings.ReplaceAll(line, "\t", " "), " #")
 		if line = strings.TrimSpace(line); line != "" {
 			principals = append(principals, principalOf(line))

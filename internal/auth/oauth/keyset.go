@@ -8,7 +8,7 @@ import (
 
 	"github.com/MicahParks/keyfunc/v3"
 
-	"github.com/raftsman/raftsman/internal/pki"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // keySet is a JSON Web Key Set (RFC 7517), reduced to the public keys that verify signatures.
@@ -37,7 +37,7 @@ func parseKeySet(text []byte) (keySet, error) {
 		Source string            `json:"raftsman_source"`
 		Keys   []json.RawMessage `json:"keys"`
 	}
-	if err := json.Unmarshal(pki.TrimBOM(text), &all); err != nil {
+	if err := json.Unmarshal(textio.Lenient(text), &all); err != nil {
 		return keySet{}, fmt.Errorf("read the key set: %w", err)
 	}
 	if all.Keys == nil {

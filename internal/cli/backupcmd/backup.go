@@ -11,6 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/backup"
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 )
@@ -51,6 +52,7 @@ type workFlags struct {
 func (w *workFlags) bind(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.Int64Var(&w.work.Rate, "rate", 0, "maximum bytes per second to read; 0: no limit")
+	flagvalue.Sizes(f, "rate")
 	f.IntVar(&w.work.Concurrency, "concurrency", 4, "partitions to copy at once; each needs about three times --object-bytes of memory")
 	f.BoolVar(&w.quiet, "quiet", false, "show no progress")
 }

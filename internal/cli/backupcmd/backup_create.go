@@ -9,6 +9,7 @@ import (
 	"github.com/raftsman/raftsman/internal/backup"
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/output"
 )
 
@@ -88,6 +89,7 @@ docs/operations/backup.md`,
 	cmd.Flags().BoolVar(&opts.NoGroups, "no-groups", false, "do not back up group offsets")
 	cmd.Flags().BoolVar(&opts.New, "new", false, "start a new backup, even if one was interrupted")
 	cmd.Flags().IntVar(&opts.ObjectBytes, "object-bytes", backup.DefaultObjectBytes, "approximate size of a backup object, in bytes")
+	flagvalue.Sizes(cmd.Flags(), "object-bytes")
 	kafka.Bind(cmd)
 	place.bind(cmd)
 	work.bind(cmd)

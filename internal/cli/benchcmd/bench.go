@@ -18,8 +18,10 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/kafkacmd"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 func NewBench() *cobra.Command {
@@ -45,6 +47,7 @@ func (b *benchFlags) bind(cmd *cobra.Command, duration time.Duration, size int) 
 	f := cmd.Flags()
 	f.DurationVar(&b.duration, "duration", duration, "how long to run; Ctrl-C stops earlier and shows the result")
 	f.IntVar(&b.size, "size", size, "bytes of a record's value, which is random and does not compress")
+	flagvalue.Sizes(f, "size")
 	f.Int32Var(&b.partitions, "partitions", 3, "partitions of the created topic")
 	f.Int16Var(&b.replicas, "replication-factor", -1, "replication factor of the created topic; -1: the cluster's default")
 	f.BoolVar(&b.keep, "keep", false, "keep the created topic")
@@ -89,7 +92,7 @@ func (b *benchFlags) topic(cmd *cobra.Command, args []string) (t benchTopic, rem
 		}
 		t = benchTopic{"raftsman-bench-" + strings.ToLower(rand.Text()[:8]), b.partitions, true}
 		if resp, err := adm.CreateTopic(ctx, b.partitions, b.replicas, nil, t.name); err != nil {
-			return fmt.Errorf("create topic %q: %w", t.name, kafkacmd.Explained(err, resp.ErrMessage))
+			return fmt.Errorf("create topic %q: %w", t.name, clientutil.Explain(err, resp.ErrMessage))
 		}
 		_, err := kafkacmd.AwaitLeaders(ctx, adm, t.name)
 		return err
@@ -97,7 +100,11 @@ func (b *benchFlags) topic(cmd *cobra.Command, args []string) (t benchTopic, rem
 	if !t.made || b.keep {
 		return t, func() error { return nil }, err
 	}
-	return t, func() error { return b.remove(cmd, t.name) }, err
+	remove = func() error { return b.remove(cmd, t.name) }
+	if err != nil {
+		_ = remove() // it may not have been created, and err says more
+	}
+	return t, remove, err
 }
 
 // remove deletes the topic, though the command was interrupted.

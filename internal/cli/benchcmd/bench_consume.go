@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/kafkacmd"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // benchConsume are the settings of bench consume.
@@ -102,7 +103,7 @@ func (b *benchConsume) fillTopic(cmd *cobra.Command, t benchTopic) error {
 // read reads all partitions with some clients.
 func (b *benchConsume) read(cmd *cobra.Command, t benchTopic) (*meter, error) {
 	var all kafkacmd.Spans
-	c := kafkacmd.ConsumeFlags{From: kafkacmd.Position{Kind: kafkacmd.ToEarliest}}
+	c := kafkacmd.ConsumeFlags{From: clientutil.Where{Kind: clientutil.ToEarliest}}
 	err := b.kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) (err error) {
 		all, err = c.Spans(ctx, adm, t.name)
 		return err

@@ -68,7 +68,7 @@ are acknowledged, and their latency counts from when they were due.
 	f := cmd.Flags()
 	f.Float64Var(&b.rate, "rate", 100, "records per second to each partition")
 	f.DurationVar(&b.threshold, "threshold", 100*time.Millisecond, "shortest gap without an acknowledgement to report")
-	f.IntVar(&b.transfers, "transfer", 0, "number of leadership transfers to request; needs --http")
+	f.IntVar(&b.transfers, "transfer", 0, "number of leadership transfers to request")
 	f.DurationVar(&b.every, "every", 3*time.Second, "with --transfer: time between transfers")
 	b.ask.To.Bind(cmd)
 	b.bind(cmd, 30*time.Second, 100)

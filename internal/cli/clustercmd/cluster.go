@@ -1,18 +1,16 @@
 package clustercmd
 
 import (
-	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
-	"github.com/raftsman/raftsman/internal/cli/kafkacmd"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
@@ -56,6 +54,10 @@ type clusterStatus struct {
 	Health          health.Severity `json:"health,omitempty"`
 	Rebalance       string          `json:"rebalance,omitempty"` // on, paused
 	Operations      int             `json:"operations"`          // that have not ended
+	// EtcdReachable is as the node that answered sees it; null if that node does not tell.
+	EtcdReachable *bool `json:"etcd_reachable"`
+	// Down are the nodes that do not respond, or have no registration in etcd.
+	Down []health.Node `json:"down"`
 }
 
 func NewCluster() *cobra.Command {
@@ -71,8 +73,8 @@ func newClusterStatus() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the nodes, the controller, and partitions with problems",
-		Long: `Reads the cluster from a node's HTTP port, and its topics from the Kafka addresses that
-the nodes advertise. Exits with 1 if a partition has no leader.`,
+		Long: `Shows the cluster as one node sees it, including nodes that are down.
+Exits with 1 if a partition has no leader.`,
 		Example: `  raftsman cluster status
   raftsman cluster status --http 10.0.0.1:8080 -o json
   raftsman cluster status --watch`,
@@ -97,31 +99,33 @@ the nodes advertise. Exits with 1 if a partition has no leader.`,
 
 func statusOf(cmd *cobra.Command, to *cmdutil.HTTPFlags) (*clusterStatus, error) {
 	s := new(clusterStatus)
-	if err := to.GetJSON(cmd, "/cluster.json", &s.ClusterInfo); err != nil {
+	if err := to.GetJSON(cmd, "/cluster.json", s); err != nil {
 		return nil, err
 	}
 	if err := s.operations(cmd, to); err != nil {
 		return nil, err
 	}
-	var kafka cmdutil.KafkaFlags
-	for _, n := range s.Nodes {
-		kafka.Brokers = append(kafka.Brokers, n.Kafka)
+	nodes, err := listNodes(to, cmd)
+	if err != nil {
+		return nil, err
 	}
-	if len(kafka.Brokers) == 0 {
-		return s, nil // nobody is registered: nobody to ask
+	s.Down = slices.DeleteFunc(nodes, func(n health.Node) bool { return n.Alive && n.Registered })
+	var partitions []health.Partition
+	if err := to.GetJSON(cmd, "/partitions", &partitions); err != nil {
+		return nil, err
 	}
-	err := kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
-		details, err := adm.ListTopicsWithInternal(ctx)
-		for _, t := range details {
-			info := kafkacmd.Summary(t)
-			s.Topics++
-			s.Partitions += info.Partitions
-			s.Leaderless += info.Leaderless
-			s.UnderReplicated += info.UnderReplicated
+	topics := make(map[string]bool)
+	for _, p := range partitions {
+		topics[p.Topic] = true
+		if p.Leader < 0 {
+			s.Leaderless++
 		}
-		return err
-	})
-	return s, err
+		if len(p.InSync) < len(p.Replicas) {
+			s.UnderReplicated++
+		}
+	}
+	s.Topics, s.Partitions = len(topics), len(partitions)
+	return s, nil
 }
 
 // operations adds what operators have asked for, and what is wrong.
@@ -164,7 +168,11 @@ func (s *clusterStatus) table(w io.Writer) {
 	}
 	output.Cells(w, "cluster", s.Cluster)
 	output.Cells(w, "cluster id", s.ClusterID)
-	output.Cells(w, "etcd", strings.Join(s.Etcd, ","))
+	if etcd := strings.Join(s.Etcd, ","); s.EtcdReachable != nil && !*s.EtcdReachable {
+		output.Cells(w, "etcd", output.Bad(etcd+" (unreachable; this is the node's last view)"))
+	} else {
+		output.Cells(w, "etcd", etcd)
+	}
 	output.Cells(w, "controller", winner)
 	if s.Frozen != "" {
 		output.Cells(w, "frozen", output.Bad(s.Frozen))
@@ -177,7 +185,14 @@ func (s *clusterStatus) table(w io.Writer) {
 	output.Cells(w, "health", fmt.Sprintf("%s (raftsman cluster health)", s.Health))
 	fmt.Fprintln(w)
 	output.Heading(w, "NODE", "KAFKA", "HTTP", "RACK", "STATE", "LEADS", "REPLICAS")
+	rows := make(map[int32][]any)
 	for _, n := range s.Nodes {
-		output.Cells(w, n.Node, n.Kafka, n.HTTP, output.OrDash(n.Rack), stateTone(n.State), n.Leads, n.Replicas)
+		rows[n.Node] = []any{n.Node, n.Kafka, n.HTTP, output.OrDash(n.Rack), stateTone(n.State), n.Leads, n.Replicas}
+	}
+	for _, n := range s.Down {
+		rows[n.Node.Node] = []any{n.Node.Node, output.OrDash(n.Kafka), output.OrDash(n.HTTP), output.OrDash(n.Rack), stateTone(cmdutil.NodeState(n)), n.Leads, n.Replicas}
+	}
+	for _, id := range slices.Sorted(maps.Keys(rows)) {
+		output.Cells(w, rows[id]...)
 	}
 }

@@ -1,11 +1,9 @@
 package clustercmd
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -34,7 +32,7 @@ const (
 type restoreFlags struct {
 	etcd         node.Etcd
 	cluster      string
-	http         []string
+	to           cmdutil.HTTPFlags
 	dataDirs     []string
 	dryRun       bool
 	yes          bool
@@ -79,7 +77,7 @@ is interrupted, run it again.`,
 	fs.StringVar(&f.etcd.Key, "etcd-key", "", "key of the client certificate, PEM file")
 	fs.StringVar(&f.etcd.User, "etcd-user", "", "etcd user, as NAME or NAME:PASSWORD")
 	fs.StringVar(&f.etcd.PasswordFile, "etcd-password-file", "", "file with the etcd user's password")
-	fs.StringSliceVar(&f.http, "http", []string{"127.0.0.1:8080"}, "HTTP addresses of nodes, HOST:PORT,...; the others are found through them (environment: RAFTSMAN_HTTP)")
+	f.to.Bind(cmd)
 	fs.StringArrayVar(&f.dataDirs, "data-dir", nil, "data directory of a node that is stopped; may be repeated")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "show what would be written, and write nothing")
 	fs.BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
@@ -128,7 +126,7 @@ func (f *restoreFlags) run(cmd *cobra.Command) error {
 			return err
 		}
 		if len(result.Refused) > 0 {
-			return fmt.Errorf("refused: %s", strings.Join(result.Refused, "; "))
+			return exitcode.Refusef("refused: %s", strings.Join(result.Refused, "; "))
 		}
 		return nil
 	}
@@ -141,7 +139,7 @@ func (f *restoreFlags) run(cmd *cobra.Command) error {
 // settings layers what reaches etcd: from flags and the environment. A node's
 // configuration file has keys that this command does not know.
 func (f *restoreFlags) settings(cmd *cobra.Command) (cmdutil.Origins, error) {
-	return cmdutil.LayerSettings(cmd, os.DevNull, false, "output", "http", "data-dir", "dry-run", "yes", "force", "allow-missing-nodes")
+	return cmdutil.LayerSettings(cmd, os.DevNull, false, "output", "http", "brokers", "data-dir", "dry-run", "yes", "force", "allow-missing-nodes")
 }
 
 // dial connects to the etcd of the flags, else to the one that the nodes use.
@@ -186,12 +184,12 @@ func (f *restoreFlags) confirm(cmd *cobra.Command, r *restoreResult) error {
 		return err
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "\nType the cluster's name, %q, to confirm: ", f.cluster)
-	line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return fmt.Errorf("read the answer: %w", err)
+	line, err := cmdutil.ReadAnswer(cmd)
+	if err != nil {
+		return err
 	}
-	if strings.TrimSpace(line) != f.cluster {
-		return errors.New("not confirmed; nothing was written (--yes skips the confirmation)")
+	if line != f.cluster {
+		return exitcode.With(exitcode.Cancelled, errors.New("not confirmed; nothing was written (--yes skips the confirmation)"))
 	}
 	return nil
 }

@@ -3,8 +3,8 @@ package clustercmd
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -36,12 +36,15 @@ func (f *restoreFlags) gather(cmd *cobra.Command) (*gathered, error) {
 			g.evidence = append(g.evidence, e)
 		}
 	}
-	addrs := f.http
-	if env := os.Getenv("RAFTSMAN_HTTP"); env != "" && !cmd.Flags().Changed("http") {
-		addrs = strings.Split(env, ",")
-	}
-	if len(f.dataDirs) > 0 && !cmd.Flags().Changed("http") && os.Getenv("RAFTSMAN_HTTP") == "" {
-		addrs = nil // all of them may be stopped, and whoever is at the default address is a guess
+	var addrs []string
+	// With data directories all nodes may be stopped, and whoever is at the default address is a guess.
+	if len(f.dataDirs) == 0 || cmdutil.AddressGiven(cmd) {
+		var err error
+		if addrs, err = f.to.Addresses(cmd); errors.As(err, new(cmdutil.UnreachableError)) {
+			g.unreachable = append(g.unreachable, err.Error())
+		} else if err != nil {
+			return nil, err
+		}
 	}
 	asked := map[string]bool{}
 	for len(addrs) > 0 {

@@ -21,6 +21,7 @@ func TestRestoreAsks(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		cmd := &cobra.Command{}
+		cmd.SetContext(t.Context())
 		cmd.SetIn(strings.NewReader(tt.in))
 		cmd.SetErr(&out)
 		f := restoreFlags{yes: tt.yes}

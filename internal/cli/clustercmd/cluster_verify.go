@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/pkg/node"
@@ -82,6 +83,7 @@ differences, but a replica could not be checked in full; 1 failed; 2 usage.`,
 		},
 	}
 	cmd.Flags().Int64Var(&opts.Rate, "rate", 64<<20, "maximum bytes per second that each node reads; 0: no limit")
+	flagvalue.Sizes(cmd.Flags(), "rate")
 	cmd.Flags().BoolVar(&opts.Repair, "repair", false, "repair corrupt segments from another replica")
 	cmd.Flags().BoolVar(&quiet, "quiet", false, "show no progress")
 	to.Bind(cmd)

@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // healthShown is how many findings fit a screen.
@@ -79,13 +80,13 @@ func healthScreen(w io.Writer, r *health.Report, clock bool) {
 	fmt.Fprintf(w, "%s, %s, %s\n", output.Plural(r.Nodes, "node answers", "nodes answer"), output.Plural(r.Topics, "topic", "topics"), output.Plural(r.Partitions, "partition", "partitions"))
 	shown := r.Findings[:min(len(r.Findings), healthShown)]
 	for _, f := range shown {
-		fmt.Fprintf(w, "\n%s  %s", severity(f.Severity, fmt.Sprintf("%-8s", f.Severity)), output.Printable(f.What))
+		fmt.Fprintf(w, "\n%s  %s", severity(f.Severity, fmt.Sprintf("%-8s", f.Severity)), textio.Printable(f.What))
 		if f.Since != nil && !clock {
 			fmt.Fprintf(w, " (since %s)", f.Since.UTC().Format(time.RFC3339))
 		} else if f.Since != nil {
 			fmt.Fprintf(w, " (for %s)", health.Span(r.Time.Sub(*f.Since)))
 		}
-		fmt.Fprintf(w, "\n%-8s  do: %s\n", "", output.Printable(f.Do))
+		fmt.Fprintf(w, "\n%-8s  do: %s\n", "", textio.Printable(f.Do))
 	}
 	if more := len(r.Findings) - len(shown); more > 0 {
 		fmt.Fprintf(w, "\n%s: raftsman cluster health -o json\n", output.Plural(more, "more finding", "more findings"))

@@ -31,6 +31,7 @@ func NewHealthcheck() *cobra.Command {
 		Example: "  raftsman healthcheck --http 127.0.0.1:8080",
 		Args:    cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			to.OneNode(cmd)
 			status, body, err := to.Get(cmd, "/readyz", timeout)
 			if bytes.Contains(body, []byte(tlsnet.PlaintextRefusal)) {
 				status, body, err = readyOverTLS(cmd, &to, timeout)

@@ -49,7 +49,7 @@ func nodeTable(w io.Writer, nodes []health.Node) {
 	output.Heading(w, "ID", "KAFKA", "HTTP", "PEER", "RACK", "STATE", "VERSION", "LEADS", "REPLICAS", "STARTED")
 	for _, n := range nodes {
 		output.Cells(w, n.Node.Node, output.OrDash(n.Kafka), output.OrDash(n.HTTP), output.OrDash(n.Peer), output.OrDash(n.Rack), stateTone(cmdutil.NodeState(n)), output.OrDash(n.Version), n.Leads, n.Replicas,
-			n.Started.UTC().Format(time.RFC3339))
+			started(n.Started))
 	}
 }
 
@@ -121,7 +121,7 @@ func findNode(h *cmdutil.HTTPFlags, cmd *cobra.Command, text string) (n health.N
 		for _, n := range nodes {
 			ids = append(ids, n.Node.Node)
 		}
-		return n, fmt.Errorf("there is no node %d, the nodes are %s; raftsman node list shows them", id, output.Numbers(ids))
+		return n, exitcode.Refusef("there is no node %d, the nodes are %s; raftsman node list shows them", id, output.Numbers(ids))
 	}
 	return nodes[i], nil
 }
@@ -150,7 +150,7 @@ func (d *nodeDescription) table(w io.Writer) {
 	output.Cells(w, "rack", output.OrDash(d.Rack))
 	output.Cells(w, "version", output.OrDash(d.Version))
 	output.Cells(w, "incarnation", output.OrDash(d.Incarnation))
-	output.Cells(w, "started", d.Started.UTC().Format(time.RFC3339))
+	output.Cells(w, "started", started(d.Started))
 	output.Cells(w, "leads", d.Leads)
 	output.Cells(w, "replicas", fmt.Sprintf("%d, %d not in sync", d.Replicas, d.Behind))
 	if d.Bytes > 0 {
@@ -158,4 +158,11 @@ func (d *nodeDescription) table(w io.Writer) {
 	}
 	fmt.Fprintln(w)
 	partitionTable(w, d.Partitions)
+}
+
+func started(t time.Time) string {
+	if t.IsZero() {
+		return "unknown"
+	}
+	return t.UTC().Format(time.RFC3339)
 }

@@ -1,20 +1,14 @@
 package clustercmd
 
 import (
-	"bufio"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
-	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
@@ -57,8 +51,8 @@ func newUndrain() *cobra.Command {
 
 func newDecommission() *cobra.Command {
 	var (
-		ask OpFlags
-		yes bool
+		ask     OpFlags
+		confirm cmdutil.Confirmation
 	)
 	cmd := &cobra.Command{
 		Use:   "decommission NODE",
@@ -70,7 +64,7 @@ command asks for confirmation.` + opHelp,
   raftsman node decommission 2 --yes --no-wait`,
 		Args: cmdutil.ExactArgs("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !yes {
+			if confirm.Wanted(cmd) {
 				if err := confirmDecommission(cmd, &ask.To, args[0]); err != nil {
 					return err
 				}
@@ -78,17 +72,13 @@ command asks for confirmation.` + opHelp,
 			return ask.runOnNode(cmd, cluster.OpDecommission, args[0])
 		},
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "don't ask")
+	confirm.Bind(cmd)
 	ask.bind(cmd)
 	cmd.ValidArgsFunction = ask.To.CompleteNodes
 	return cmd
 }
 
-// confirmDecommission asks a person who types; a script means what it says.
 func confirmDecommission(cmd *cobra.Command, to *cmdutil.HTTPFlags, text string) error {
-	if in, ok := cmd.InOrStdin().(*os.File); !ok || !output.IsTerminal(in) {
-		return nil
-	}
 	n, err := findLeaving(to, cmd, text)
 	if err != nil {
 		return err
@@ -114,15 +104,7 @@ func askDecommission(cmd *cobra.Command, n health.Node) error {
 	if n.Bytes > 0 {
 		size = ", about " + health.Size(n.Bytes)
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "Permanently move %s%s off node %d? [y/N] ", output.Plural(n.Replicas, "replica", "replicas"), size, n.Node.Node)
-	line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return fmt.Errorf("read the answer: %w", err)
-	}
-	if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
-		return exitcode.With(exitcode.Cancelled, errors.New("not confirmed; nothing was done (--yes skips the confirmation)"))
-	}
-	return nil
+	return cmdutil.Ask(cmd, fmt.Sprintf("Permanently move %s%s off node %d?", output.Plural(n.Replicas, "replica", "replicas"), size, n.Node.Node))
 }
 
 func (o *OpFlags) runOnNode(cmd *cobra.Command, kind cluster.OpKind, text string) error {

@@ -17,6 +17,8 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/suggest"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 func NewOps() *cobra.Command {
@@ -167,7 +169,7 @@ with 3 if the operation has already ended.`,
 				return err
 			}
 			return output.Render(cmd, format, o, func(w io.Writer) {
-				fmt.Fprintf(w, "cancelling %s; raftsman ops wait %s shows when it has stopped\n", args[0], args[0])
+				fmt.Fprintf(w, "cancelling %s; raftsman ops wait %s shows when it has stopped\n", textio.Printable(args[0]), suggest.Operand(args[0]))
 			})
 		},
 	}

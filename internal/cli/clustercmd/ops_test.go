@@ -24,6 +24,7 @@ func TestDecommissionAsks(t *testing.T) {
 	for answer, want := range map[string]int{"y\n": 0, "YES\n": 0, "\n": exitcode.Cancelled, "n\n": exitcode.Cancelled, "": exitcode.Cancelled} {
 		cmd := newDecommission()
 		var errs bytes.Buffer
+		cmd.SetContext(t.Context())
 		cmd.SetIn(strings.NewReader(answer))
 		cmd.SetErr(&errs)
 		err := askDecommission(cmd, health.Node{Node: cluster.Node{Node: 2, Replicas: 37}, Bytes: 5 << 30})

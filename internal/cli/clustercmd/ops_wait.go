@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/suggest"
 )
 
 const (
@@ -88,7 +89,7 @@ func (f *OpFlags) Ask(cmd *cobra.Command, op cluster.Op) (made httpapi.Operation
 	}
 	err = f.To.Call(cmd, http.MethodPost, "/ops", req, &made)
 	if err != nil && cmd.Context().Err() != nil {
-		return made, exitcode.With(exitcode.Unfinished, fmt.Errorf("interrupted while submitting; to see whether it started: raftsman ops wait %s; to stop it: raftsman ops cancel %s", req.ID, req.ID))
+		return made, exitcode.With(exitcode.Unfinished, fmt.Errorf("interrupted while submitting; to see whether it started: raftsman ops wait %s; to stop it: raftsman ops cancel %s", suggest.Operand(req.ID), suggest.Operand(req.ID)))
 	}
 	if f.id == "" && cmdutil.HasStatus(err, http.StatusConflict) {
 		return httpapi.Operation{ID: req.ID, Op: op}, nil // made by the first try, whose answer was lost
@@ -143,7 +144,7 @@ func (f *waitFlags) wait(cmd *cobra.Command, id string) error {
 			if cmd.Context().Err() == nil {
 				why = "--timeout has expired"
 			}
-			return exitcode.With(exitcode.Unfinished, fmt.Errorf("%s: the operation continues; to follow it: raftsman ops wait %s; to stop it: raftsman ops cancel %s", why, id, id))
+			return exitcode.With(exitcode.Unfinished, fmt.Errorf("%s: the operation continues; to follow it: raftsman ops wait %s; to stop it: raftsman ops cancel %s", why, suggest.Operand(id), suggest.Operand(id)))
 		case <-poll.C:
 		}
 	}

@@ -128,12 +128,13 @@ func notes(p *health.Partition) string {
 	return output.OrDash(strings.Join(out, "; "))
 }
 
-// parsePartition reads TOPIC/PARTITION.
-func parsePartition(text string) (tp cluster.TopicPartition, err error) {
+// parsePartition reads TOPIC/PARTITION, or the same as two arguments.
+func parsePartition(args []string) (tp cluster.TopicPartition, err error) {
+	text := strings.Join(args, "/")
 	topic, number, ok := strings.Cut(text, "/")
 	n, nerr := strconv.ParseInt(number, 10, 32)
 	if !ok || nerr != nil || n < 0 || cluster.ValidateTopicName(topic) != nil {
-		return tp, exitcode.Invalid(fmt.Errorf("%q is not TOPIC/PARTITION, as in orders/3", text))
+		return tp, exitcode.Invalid(fmt.Errorf("%q is not TOPIC/PARTITION, as in orders/3", strings.Join(args, " ")))
 	}
 	return cluster.TopicPartition{Topic: topic, Partition: int32(n)}, nil
 }
@@ -150,9 +151,8 @@ func newMove() *cobra.Command {
 replicas catch up before old ones are removed, so the partition stays available.` + opHelp,
 		Example: `  raftsman partition move orders/3 --to 1,4,5
   raftsman partition move orders/3 --to 1,4,5 --no-wait`,
-		Args: cmdutil.ExactArgs("TOPIC/PARTITION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			tp, err := parsePartition(args[0])
+			tp, err := parsePartition(args)
 			if err != nil {
 				return err
 			}
@@ -176,9 +176,8 @@ func newTransfer() *cobra.Command {
 		Short:   "Make one of a partition's replicas its leader",
 		Long:    "Transfers a partition's leadership to the replica on the given node." + opHelp,
 		Example: "  raftsman partition transfer orders/3 --to 2",
-		Args:    cmdutil.ExactArgs("TOPIC/PARTITION"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			tp, err := parsePartition(args[0])
+			tp, err := parsePartition(args)
 			if err != nil {
 				return err
 			}

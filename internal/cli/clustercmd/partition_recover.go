@@ -1,7 +1,6 @@
 package clustercmd
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -62,7 +61,7 @@ type recoverResult struct {
 func newPartitionRecover() *cobra.Command {
 	var f recoverFlags
 	cmd := &cobra.Command{
-		Use:   "recover TOPIC PARTITION",
+		Use:   "recover TOPIC/PARTITION",
 		Short: "Recover a partition after quorum loss (may lose data)",
 		Long: `A partition that has permanently lost most of its replicas never elects a leader. This command
 shows what each surviving replica has, and restarts the partition from one of them with new
@@ -73,16 +72,15 @@ A transaction that loses records here keeps those in other partitions: it is no 
 Without --destroyed the command changes nothing. A named node that returns quarantines its old
 replica, but only if it reaches etcd or another node: make sure that it does not return.
 See docs/operations/recovery.md.`,
-		Example: `  raftsman partition recover payments 3
-  raftsman partition recover payments 3 --destroyed 2,3
-  raftsman partition recover payments 3 --destroyed 2,3 --survivor 1 --yes-i-know-data-may-be-lost`,
-		Args: cmdutil.ExactArgs("TOPIC", "PARTITION"),
+		Example: `  raftsman partition recover payments/3
+  raftsman partition recover payments/3 --destroyed 2,3
+  raftsman partition recover payments/3 --destroyed 2,3 --survivor 1 --yes-i-know-data-may-be-lost`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			index, err := strconv.ParseInt(args[1], 10, 32)
-			if err != nil || index < 0 {
-				return exitcode.Invalid(fmt.Errorf("PARTITION %q is not a number", args[1]))
+			tp, err := parsePartition(args)
+			if err != nil {
+				return err
 			}
-			return f.run(cmd, args[0], int32(index))
+			return f.run(cmd, tp.Topic, tp.Partition)
 		},
 	}
 	fs := cmd.Flags()
@@ -91,7 +89,7 @@ See docs/operations/recovery.md.`,
 	fs.Int32Var(&f.survivor, "survivor", 0, "node whose replica to recover from (default: the one with the longest log); 0 with --yes-i-know-data-may-be-lost: no replica is left, restart empty")
 	fs.BoolVar(&f.yes, "yes-i-know-data-may-be-lost", false, "do not ask for confirmation")
 	f.format.Bind(cmd)
-	cmd.ValidArgsFunction = f.to.CompleteTopics
+	cmd.ValidArgsFunction = f.to.CompletePartitions
 	return cmd
 }
 
@@ -211,12 +209,12 @@ func (f *recoverFlags) confirm(cmd *cobra.Command, r *recoverResult) error {
 %s are permanently lost, and the nodes %v
 must not return with their old data while etcd is unreachable.
 Type %s (%s) to recover %s: `, lost, f.destroyed, what, name, from)
-	line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return fmt.Errorf("read the answer: %w", err)
+	line, err := cmdutil.ReadAnswer(cmd)
+	if err != nil {
+		return err
 	}
-	if strings.TrimSpace(line) != name {
-		return errors.New("not confirmed; nothing was changed")
+	if line != name {
+		return exitcode.With(exitcode.Cancelled, errors.New("not confirmed; nothing was changed"))
 	}
 	return nil
 }

@@ -4,13 +4,17 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // completeTimeout is short: a person waits with a finger on the tab key.
@@ -24,7 +28,7 @@ func complete[T any](h *HTTPFlags, cmd *cobra.Command, args []string, path strin
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), completeTimeout)
 	defer cancel()
-	cmd.SetContext(ctx)
+	cmd.SetContext(withConnection(ctx, cmd))
 	var list []T
 	if err := h.GetJSON(cmd, path, &list); err != nil {
 		return nil, none
@@ -33,7 +37,7 @@ func complete[T any](h *HTTPFlags, cmd *cobra.Command, args []string, path strin
 	for _, one := range list {
 		names = append(names, name(one))
 	}
-	return slices.Compact(names), none
+	return completable(slices.Compact(names)), none
 }
 
 // complete offers what the cluster names through the Kafka protocol; nothing when
@@ -45,7 +49,7 @@ func (k *KafkaFlags) complete(cmd *cobra.Command, args []string, list func(ctx c
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), completeTimeout)
 	defer cancel()
-	cmd.SetContext(ctx)
+	cmd.SetContext(withConnection(ctx, cmd))
 	err := k.Admin(cmd, func(ctx context.Context, adm *kadm.Client) (err error) {
 		names, err = list(ctx, adm)
 		return err
@@ -54,7 +58,33 @@ func (k *KafkaFlags) complete(cmd *cobra.Command, args []string, list func(ctx c
 		return nil, none
 	}
 	slices.Sort(names)
-	return names, none
+	return completable(slices.DeleteFunc(names, func(name string) bool { return strings.Contains(name, "\t") })), none
+}
+
+// completable keeps the names that are one plain shell word, since not every shell's script quotes
+// them. What follows a tab is a description.
+func completable(entries []string) (safe []string) {
+	for _, entry := range entries {
+		name, description, described := strings.Cut(entry, "\t")
+		if name == "" || strings.HasPrefix(name, "_activeHelp_") || strings.ContainsFunc(name, func(r rune) bool {
+			return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_@%+=:,./-", r)
+		}) {
+			continue
+		}
+		if described {
+			name += "\t" + textio.Printable(description)
+		}
+		safe = append(safe, name)
+	}
+	return safe
+}
+
+// CompleteProfiles offers the named profiles.
+func CompleteProfiles(_ *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+	if len(args) == 0 {
+		names, _ = profile.UserStore().Names() // without them nothing is offered
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
 func (k *KafkaFlags) CompleteTopics(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {

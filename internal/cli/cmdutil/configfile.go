@@ -7,9 +7,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"regexp"
 	"strings"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // fileValue is a setting in the configuration file.
@@ -31,14 +34,17 @@ func readConfigFile(file string, explicit bool) (map[string]fileValue, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--config: %w", err)
 	}
+	if b, err = textio.Decode(b); err != nil {
+		return nil, fmt.Errorf("--config: file %s: %w", file, err)
+	}
 	var doc, more yaml.Node
 	d := yaml.NewDecoder(bytes.NewReader(b))
 	if err := d.Decode(&doc); err == io.EOF {
 		return nil, nil // nothing but comments
 	} else if err != nil {
-		return nil, fmt.Errorf("--config: file %s: %w", file, err)
+		return nil, fmt.Errorf("--config: file %s: %w%s", file, err, yamlHint(b, err))
 	}
-	if err := d.Decode(&more); err != io.EOF {
+	if err := d.Decode(&more); err != io.EOF && (err != nil || more.Content[0].Tag != "!!null" || d.Decode(&more) != io.EOF) {
 		return nil, fmt.Errorf("--config: file %s: it must contain exactly one YAML document", file)
 	}
 	top := doc.Content[0]
@@ -85,10 +91,29 @@ func readValue(key, node *yaml.Node) (fileValue, error) {
 		switch {
 		case n.Kind != yaml.ScalarNode:
 			return v, fmt.Errorf("key %q must be a value or a list of values, line %d is neither", key.Value, n.Line)
+		case n.Tag == "!!null" && n.Value != "":
+			return v, fmt.Errorf("key %q has no value, which is what %s means in YAML: write %[2]q for that text, or remove the line to have the default", key.Value, n.Value)
 		case n.Tag == "!!null":
 			return v, fmt.Errorf("key %q has no value: give one, or remove the line to have the default", key.Value)
 		}
 		v.values = append(v.values, n.Value)
 	}
 	return v, nil
+}
+
+var tabIndent = regexp.MustCompile(`(?m)^ *\t`)
+
+// yamlHint names the usual causes of the parser's errors, as the end of a message.
+func yamlHint(text []byte, err error) string {
+	switch said := err.Error(); {
+	case tabIndent.Match(text) && (strings.Contains(said, "tab") || strings.Contains(said, "cannot start any token")):
+		return "; indent with spaces, not tabs"
+	case strings.Contains(said, "escape"), strings.Contains(said, "hexdecimal"):
+		return "; put text with backslashes in single quotes"
+	case strings.Contains(said, "anchor"), strings.Contains(said, "alphabetic or numeric"), strings.Contains(said, "cannot start any token"):
+		return "; put a value that begins with *, &, @ or % in quotes"
+	case strings.Contains(said, "mapping values"):
+		return `; each key begins its line, and a value with ": " needs quotes`
+	}
+	return ""
 }

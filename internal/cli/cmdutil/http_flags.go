@@ -17,19 +17,15 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
-	"github.com/raftsman/raftsman/internal/profile"
 )
 
 // HTTPFlags say how to reach a node through HTTP.
 type HTTPFlags struct {
-	addrs     []string
+	found     resolved
 	preferred int // the one that answered last, to be asked first
 }
 
-func (h *HTTPFlags) Bind(cmd *cobra.Command) {
-	cmd.Flags().StringSliceVar(&h.addrs, "http", []string{"127.0.0.1:8080"},
-		"HTTP addresses of one or more nodes, HOST:PORT,...; the first that responds is used (environment: RAFTSMAN_HTTP)")
-}
+func (h *HTTPFlags) Bind(cmd *cobra.Command) { bindAddresses(cmd, httpPort) }
 
 const (
 	// MaxResponse bounds what is read from a node: cluster.json of a large cluster.
@@ -63,9 +59,23 @@ func HasStatus(err error, status int) bool {
 	return errors.As(err, &e) && e.status == status
 }
 
-// Addresses are those of the flag, else of the environment, else of the profile.
+// Addresses are those that were given, or else those of the given brokers.
 func (h *HTTPFlags) Addresses(cmd *cobra.Command) ([]string, error) {
-	return addresses(cmd, "http", "RAFTSMAN_HTTP", h.addrs, func(p profile.Profile) []string { return p.HTTP })
+	return h.found.addresses(cmd, httpPort)
+}
+
+// OneNode makes the flags mean a single node, which is the local one unless its HTTP address or
+// exactly one broker was given. It suits a probe that inherits the variables of a whole cluster.
+func (h *HTTPFlags) OneNode(cmd *cobra.Command) {
+	if addrs, of, _ := givenAddresses(cmd, httpPort); of == kafkaPort && len(addrs) > 1 && !flagAddresses(cmd).any() && !ProfileOnCommandLine(cmd) {
+		h.found.addrs = []string{ports[httpPort].standard}
+	}
+}
+
+// IsRefusal reports whether a node gave an answer that a retry will not change.
+func IsRefusal(err error) bool {
+	e, ok := errors.AsType[*responseError](err)
+	return ok && e.status/100 == 4 && e.status != http.StatusRequestTimeout && e.status != http.StatusTooManyRequests
 }
 
 // Get asks the first node that answers for a path and returns the answer's

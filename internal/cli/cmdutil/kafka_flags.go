@@ -16,7 +16,8 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/dial"
-	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/suggest"
 )
 
 // How long commands wait: a person sits in front of them.
@@ -29,16 +30,13 @@ const (
 )
 
 // KafkaFlags say how to reach the cluster through the Kafka protocol.
-type KafkaFlags struct{ Brokers []string }
+type KafkaFlags struct{ found resolved }
 
-func (k *KafkaFlags) Bind(cmd *cobra.Command) {
-	cmd.Flags().StringSliceVar(&k.Brokers, "brokers", []string{"127.0.0.1:9092"},
-		"Kafka addresses of one or more nodes, HOST:PORT,... (environment: RAFTSMAN_BROKERS)")
-}
+func (k *KafkaFlags) Bind(cmd *cobra.Command) { bindAddresses(cmd, kafkaPort) }
 
-// Addresses are the brokers of the flag, else of the environment, else of the profile.
+// Addresses are the brokers that were given, or else those of the given HTTP addresses.
 func (k *KafkaFlags) Addresses(cmd *cobra.Command) ([]string, error) {
-	return addresses(cmd, "brokers", "RAFTSMAN_BROKERS", k.Brokers, func(p profile.Profile) []string { return p.Brokers })
+	return k.found.addresses(cmd, kafkaPort)
 }
 
 // Connect returns a client that has reached a broker.
@@ -47,8 +45,22 @@ func (k *KafkaFlags) Connect(cmd *cobra.Command, opts ...kgo.Opt) (*kgo.Client, 
 	if err != nil {
 		return nil, err
 	}
+	client, err := newKafkaClient(cmd, brokers, opts...)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), pingTimeout)
+	defer cancel()
+	if err := client.Ping(ctx); err != nil {
+		client.Close()
+		return nil, unreachable(strings.Join(brokers, ","), err)
+	}
+	return client, nil
+}
+
+func newKafkaClient(cmd *cobra.Command, brokers []string, opts ...kgo.Opt) (*kgo.Client, error) {
 	opts = append([]kgo.Opt{
-		kgo.SeedBrokers(brokers...), kgo.ClientID("raftsman-cli"), kgo.SoftwareNameAndVersion("raftsman", softwareVersion()),
+		kgo.SeedBrokers(brokers...), kgo.ClientID("raftsman-cli"), kgo.SoftwareNameAndVersion(kafka.OwnSoftware, softwareVersion()),
 		kgo.RequestTimeoutOverhead(2 * time.Second), kgo.RetryTimeout(AdminTimeout),
 		kgo.MetadataMinAge(250 * time.Millisecond),
 	}, opts...)
@@ -59,12 +71,6 @@ func (k *KafkaFlags) Connect(cmd *cobra.Command, opts ...kgo.Opt) (*kgo.Client, 
 	client, err := p.Kafka(dial.TCP(dialTimeout), opts...)
 	if err != nil {
 		return nil, exitcode.Invalid(fmt.Errorf("--brokers %s: %w", strings.Join(brokers, ","), err))
-	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), pingTimeout)
-	defer cancel()
-	if err := client.Ping(ctx); err != nil {
-		client.Close()
-		return nil, unreachable(strings.Join(brokers, ","), err)
 	}
 	return client, nil
 }
@@ -152,10 +158,10 @@ func UnknownTopic(ctx context.Context, adm *kadm.Client, name string) error {
 }
 
 func NoTopic(name string, names []string) error {
-	if near := NearestName(name, names); near != "" {
-		return fmt.Errorf("topic %q %w; did you mean %q? raftsman topic list shows all", name, errNoTopic, near)
+	if near := suggest.NearestName(name, names); near != "" {
+		return exitcode.Refusef("topic %q %w; did you mean %q? raftsman topic list shows all", name, errNoTopic, near)
 	}
-	return fmt.Errorf("topic %q %w; raftsman topic list shows all", name, errNoTopic)
+	return exitcode.Refusef("topic %q %w; raftsman topic list shows all", name, errNoTopic)
 }
 
 // creationTimeout is how long a topic may be unknown after it was asked for: a
@@ -184,7 +190,7 @@ func EnsureTopic(ctx context.Context, client *kgo.Client, name string) (partitio
 		switch {
 		case errors.Is(err, kerr.UnknownTopicOrPartition):
 			if time.Since(began) > creationTimeout {
-				return 0, fmt.Errorf("%w, raftsman topic create %s creates it", UnknownTopic(ctx, kadm.NewClient(client), name), name)
+				return 0, fmt.Errorf("%w, raftsman topic create %s creates it", UnknownTopic(ctx, kadm.NewClient(client), name), suggest.Operand(name))
 			}
 		case errors.Is(err, kerr.LeaderNotAvailable): // being created
 		case err != nil:

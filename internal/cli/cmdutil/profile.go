@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"strings"
 	"sync"
 	"syscall"
 
@@ -22,10 +21,17 @@ import (
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
-// ProfileFlag is the global flag that names the profile.
-const ProfileFlag = "profile-file"
+// The global flags that choose a profile.
+const (
+	ProfileFlag     = "profile"
+	ProfileFileFlag = "profile-file"
+)
+
+// IsProfileFlag reports whether a flag chooses a profile, and so is no setting of a node.
+func IsProfileFlag(name string) bool { return name == ProfileFlag || name == ProfileFileFlag }
 
 // connection is how commands reach the cluster.
 type connection struct {
@@ -35,20 +41,68 @@ type connection struct {
 
 type connectionKey struct{}
 
-// BindProfile adds ProfileFlag to the root command. The profile is read when a command first needs
-// it: raftsman dev may be about to write it.
+// BindProfile adds the flags that choose a profile to the root command. The profile is read when a
+// command first needs it: raftsman dev may be about to write it.
 func BindProfile(root *cobra.Command) {
-	name := root.PersistentFlags().String(ProfileFlag, "", "YAML file with a cluster's addresses, CA and credentials (environment: RAFTSMAN_PROFILE_FILE)")
-	load := sync.OnceValues(func() (*connection, error) {
-		c, err := connect(cmp.Or(*name, os.Getenv("RAFTSMAN_PROFILE_FILE")))
+	root.PersistentFlags().String(ProfileFlag, "", "named profile with a cluster's addresses and credentials (environment: RAFTSMAN_PROFILE)")
+	root.PersistentFlags().String(ProfileFileFlag, "", "YAML file with a cluster's addresses, CA and credentials (environment: RAFTSMAN_PROFILE_FILE)")
+	CompleteFlag(root, ProfileFlag, CompleteProfiles)
+	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) { cmd.SetContext(withConnection(cmd.Context(), cmd)) }
+}
+
+func withConnection(ctx context.Context, cmd *cobra.Command) context.Context {
+	return context.WithValue(ctx, connectionKey{}, sync.OnceValues(func() (*connection, error) {
+		file, source, err := chooseProfile(cmd)
 		if err != nil {
-			return nil, exitcode.Invalid(fmt.Errorf("--%s: %w", ProfileFlag, err))
+			return nil, exitcode.Invalid(fmt.Errorf("%s: %w", source, err))
+		}
+		c, err := connect(file)
+		if err != nil {
+			return nil, exitcode.Invalid(fmt.Errorf("%s: %w", source, err))
 		}
 		return c, nil
-	})
-	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
-		cmd.SetContext(context.WithValue(cmd.Context(), connectionKey{}, load))
+	}))
+}
+
+// flagText is empty for a flag that was not given, or that the command does not have.
+func flagText(cmd *cobra.Command, name string) string {
+	if f := cmd.Flag(name); f != nil && f.Changed {
+		return f.Value.String()
 	}
+	return ""
+}
+
+// ProfileOnCommandLine reports whether a flag has chosen a profile.
+func ProfileOnCommandLine(cmd *cobra.Command) bool {
+	return flagText(cmd, ProfileFlag) != "" || flagText(cmd, ProfileFileFlag) != ""
+}
+
+// chooseProfile returns the profile's file, which may be none, and what chose it. The current
+// profile yields to any address, so that its credentials do not go to another cluster.
+func chooseProfile(cmd *cobra.Command) (file, source string, err error) {
+	for _, level := range []struct{ name, nameSource, file, fileSource string }{
+		{flagText(cmd, ProfileFlag), "--" + ProfileFlag, flagText(cmd, ProfileFileFlag), "--" + ProfileFileFlag},
+		{TrimLineEnd(os.Getenv("RAFTSMAN_PROFILE")), "RAFTSMAN_PROFILE", TrimLineEnd(os.Getenv("RAFTSMAN_PROFILE_FILE")), "RAFTSMAN_PROFILE_FILE"},
+	} {
+		switch {
+		case level.name != "" && level.file != "":
+			return "", level.nameSource, fmt.Errorf("%s also names a profile: give only one of them", level.fileSource)
+		case level.file != "":
+			return textio.ExpandHome(level.file), level.fileSource, nil
+		case level.name != "":
+			file, err = profile.UserStore().Find(level.name)
+			return file, level.nameSource, err
+		}
+	}
+	if flagAddresses(cmd).any() || variableAddresses().any() {
+		return "", "credentials", nil
+	}
+	name, err := profile.UserStore().Current()
+	if name == "" {
+		return "", "credentials", err
+	}
+	file, err = profile.UserStore().Find(name)
+	return file, "the current profile", err
 }
 
 func connect(name string) (c *connection, err error) {
@@ -59,10 +113,10 @@ func connect(name string) (c *connection, err error) {
 			return nil, err
 		}
 	}
-	if user := os.Getenv("RAFTSMAN_USER"); user != "" {
+	if user := TrimLineEnd(os.Getenv("RAFTSMAN_USER")); user != "" {
 		p.User, p.Password = user, ""
 	}
-	if p.Password = cmp.Or(os.Getenv("RAFTSMAN_PASSWORD"), p.Password); p.User != "" && p.Password == "" {
+	if p.Password = cmp.Or(TrimLineEnd(os.Getenv("RAFTSMAN_PASSWORD")), p.Password); p.User != "" && p.Password == "" {
 		return nil, fmt.Errorf("user %q has no password: give password or password-file, or RAFTSMAN_PASSWORD", p.User)
 	}
 	cfg, err := p.TLSConfig()
@@ -83,7 +137,7 @@ func connectionOf(ctx context.Context) (*connection, error) {
 			return load()
 		}
 	}
-	return connect(os.Getenv("RAFTSMAN_PROFILE_FILE"))
+	return connect("")
 }
 
 // Profile returns the command line's profile, which may be empty.
@@ -104,28 +158,6 @@ func Nodes(ctx context.Context) (*adminclient.Client, error) {
 	return c.nodes, nil
 }
 
-// addresses are those of a flag if it was given, else of a variable, else of the profile, else the flag's default.
-func addresses(cmd *cobra.Command, flag, variable string, list []string, of func(profile.Profile) []string) (addrs []string, err error) {
-	p, err := Profile(cmd.Context())
-	if err != nil {
-		return nil, err
-	}
-	if env := os.Getenv(variable); !cmd.Flags().Changed(flag) && env != "" {
-		list = strings.Split(env, ",")
-	} else if !cmd.Flags().Changed(flag) && len(of(p)) > 0 {
-		list = of(p)
-	}
-	for _, a := range list {
-		if a = strings.TrimSpace(a); a != "" {
-			addrs = append(addrs, a)
-		}
-	}
-	if len(addrs) == 0 {
-		return nil, exitcode.Invalid(fmt.Errorf("--%s: no address", flag))
-	}
-	return addrs, nil
-}
-
 // securityHint says what to change if an error comes from TLS or a login, and is empty otherwise.
 func securityHint(err error) string {
 	switch {
@@ -134,9 +166,9 @@ func securityHint(err error) string {
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return "check ca in the profile, and that the node's certificate has this host (--tls-hosts)"
 	case errors.Is(err, kerr.IllegalSaslState), errors.As(err, new(tls.RecordHeaderError)), errors.Is(err, http.ErrSchemeMismatch):
-		return "the node is not secured: leave --profile-file and RAFTSMAN_PROFILE_FILE out"
+		return "the node is not secured: use no profile, or one without TLS and credentials"
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.As(err, new(*kgo.ErrFirstReadEOF)):
-		return "the node closed the connection: if it is secured, give its profile with --profile-file or RAFTSMAN_PROFILE_FILE, and if it is not, leave that out"
+		return "the node closed the connection: if it is secured, give its profile with --profile or --profile-file, and if it is not, leave that out"
 	}
 	return ""
 }

@@ -7,12 +7,15 @@ import (
 	"regexp"
 	"slices"
 	"sort"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/flagvalue"
+	"github.com/raftsman/raftsman/internal/suggest"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -41,15 +44,21 @@ func environment(name string) string {
 	return "RAFTSMAN_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 
+// TrimLineEnd removes what a file with CRLF leaves at the end of a variable.
+func TrimLineEnd(value string) string { return strings.TrimRight(value, "\r\n") }
+
+func variable(name string) string { return TrimLineEnd(os.Getenv(name)) }
+
 // LayerSettings fills in what the command line left open. skip names flags that are no
 // settings. All that is wrong is reported at once.
 func LayerSettings(cmd *cobra.Command, file string, explicit bool, skip ...string) (Origins, error) {
+	flagvalue.Wrap(cmd.Flags())
 	values, err := readConfigFile(file, explicit)
 	errs := []error{err}
 	from := make(Origins)
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if f.Name == "help" || f.Name == ProfileFlag || slices.Contains(skip, f.Name) {
+		if f.Name == "help" || IsProfileFlag(f.Name) || slices.Contains(skip, f.Name) {
 			return
 		}
 		names = append(names, f.Name)
@@ -60,15 +69,15 @@ func LayerSettings(cmd *cobra.Command, file string, explicit bool, skip ...strin
 		switch {
 		case f.Changed:
 			from[f.Name] = "flag --" + f.Name
-		case os.Getenv(env) != "":
+		case variable(env) != "":
 			from[f.Name] = "environment " + env
-			err = setFlag(f, os.Getenv(env))
+			err = setFlag(f, variable(env))
 		case isInFile:
 			from[f.Name] = fmt.Sprintf("file %s line %d", file, inFile.line)
 			err = setFromFile(f, inFile)
-		case borrowed != "" && os.Getenv(borrowed) != "":
+		case borrowed != "" && variable(borrowed) != "":
 			from[f.Name] = "environment " + borrowed
-			err = setFlag(f, os.Getenv(borrowed))
+			err = setFlag(f, variable(borrowed))
 		default:
 			from[f.Name] = "default"
 		}
@@ -93,7 +102,7 @@ func unknownKeys(file string, left map[string]fileValue, names []string) (errs [
 	sort.Slice(keys, func(i, j int) bool { return left[keys[i]].line < left[keys[j]].line })
 	for _, key := range keys {
 		msg := fmt.Sprintf("file %s line %d: unknown key %q", file, left[key].line, left[key].key)
-		if near := nearest(key, names); near != "" {
+		if near := suggest.Nearest(key, names); near != "" {
 			msg += fmt.Sprintf("; did you mean %q?", near)
 		} else {
 			msg += "; raftsman config print lists all keys"
@@ -116,7 +125,7 @@ func unknownVariables(environ, names []string) (errs []error) {
 		if !ours || value == "" || slices.Contains(names, name) || slices.Contains(otherVariables, variable) || kubernetes.MatchString(variable) {
 			continue
 		}
-		if near := nearest(name, names); near != "" {
+		if near := suggest.Nearest(name, names); near != "" {
 			errs = append(errs, fmt.Errorf("environment %s: unknown setting; did you mean %s?", variable, environment(near)))
 		}
 	}
@@ -124,7 +133,7 @@ func unknownVariables(environ, names []string) (errs []error) {
 }
 
 // otherVariables are read elsewhere.
-var otherVariables = []string{"RAFTSMAN_CONFIG", "RAFTSMAN_BROKERS", "RAFTSMAN_HTTP", "RAFTSMAN_IMAGE", "RAFTSMAN_PROFILE_FILE", "RAFTSMAN_USER", "RAFTSMAN_PASSWORD"}
+var otherVariables = []string{"RAFTSMAN_CONFIG", "RAFTSMAN_BROKERS", "RAFTSMAN_HTTP", "RAFTSMAN_IMAGE", "RAFTSMAN_PROFILE", "RAFTSMAN_PROFILE_FILE", "RAFTSMAN_USER", "RAFTSMAN_PASSWORD"}
 
 // setFlag replaces a list as a whole; its elements are separated by spaces or
 // line ends if it may hold commas (a listener does), else by commas.
@@ -132,17 +141,30 @@ func setFlag(f *pflag.Flag, value string) error {
 	if list, ok := f.Value.(pflag.SliceValue); ok && f.Value.Type() == "stringArray" {
 		return list.Replace(strings.Fields(value))
 	}
+	if list, ok := f.Value.(pflag.SliceValue); ok && f.Value.Type() == "stringSlice" && !strings.Contains(value, `"`) {
+		return list.Replace(splitList(value))
+	}
 	if err := f.Value.Set(value); err != nil {
-		return wrongValue(f, value)
+		return wrongValue(f, value, err)
 	}
 	return nil
+}
+
+// splitList cuts at commas, and drops the spaces around them.
+func splitList(text string) (list []string) {
+	for item := range strings.SplitSeq(text, ",") {
+		if item = strings.TrimSpace(item); item != "" {
+			list = append(list, item)
+		}
+	}
+	return list
 }
 
 func setFromFile(f *pflag.Flag, v fileValue) error {
 	if list, ok := f.Value.(pflag.SliceValue); ok {
 		values := v.values
 		if !v.list && f.Value.Type() == "stringSlice" {
-			values = strings.Split(values[0], ",")
+			values = splitList(values[0])
 		}
 		return list.Replace(values)
 	}
@@ -152,20 +174,15 @@ func setFromFile(f *pflag.Flag, v fileValue) error {
 	return setFlag(f, v.values[0])
 }
 
-// wrongValue says what a flag takes.
-func wrongValue(f *pflag.Flag, value string) error {
-	want := map[string]string{
-		"bool":     "true or false",
-		"int":      "a whole number",
-		"int16":    "a whole number from -32768 to 32767",
-		"int32":    "a whole number from -2147483648 to 2147483647",
-		"int64":    "a whole number",
-		"duration": "a number with its unit, such as 500ms, 10s or 2m",
-	}[f.Value.Type()]
-	if want == "" {
-		want = "a " + f.Value.Type()
+// wrongValue says why a flag refused a value.
+func wrongValue(f *pflag.Flag, value string, cause error) error {
+	if errors.As(cause, new(*strconv.NumError)) {
+		cause = errors.New("it must be a number")
+		if strings.HasSuffix(f.Value.Type(), "Slice") {
+			cause = errors.New("it must be whole numbers, separated by commas")
+		}
 	}
-	return fmt.Errorf("%q: it must be %s", value, want)
+	return fmt.Errorf("%q: %w", value, cause)
 }
 
 // Explain says of each wrong setting where it came from.
@@ -205,7 +222,7 @@ func ChooseEtcd(e *node.Etcd, from Origins) {
 			e.DiscoverySRV = ""
 		}
 	}
-	password := os.Getenv("ETCDCTL_PASSWORD")
+	password := TrimLineEnd(os.Getenv("ETCDCTL_PASSWORD"))
 	if password != "" && e.User != "" && e.PasswordFile == "" && !strings.Contains(e.User, ":") {
 		e.User += ":" + password
 	}

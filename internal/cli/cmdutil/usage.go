@@ -3,7 +3,6 @@ package cmdutil
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,7 +10,10 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/suggest"
 )
+
+var verbAliases = map[string][]string{"list": {"ls"}, "delete": {"rm"}}
 
 // Group is a noun; it needs a verb.
 func Group(use, short string, verbs ...*cobra.Command) *cobra.Command {
@@ -21,7 +23,7 @@ func Group(use, short string, verbs ...*cobra.Command) *cobra.Command {
 			for _, verb := range cmd.Commands() {
 				names = append(names, verb.Name())
 			}
-			if near := nearest(args[0], names); near != "" {
+			if near := suggest.Nearest(args[0], names); near != "" {
 				return exitcode.Invalid(fmt.Errorf("unknown command %q for %q; did you mean %s?", args[0], cmd.CommandPath(), near))
 			}
 			return exitcode.Invalid(fmt.Errorf("unknown command %q for %q; see %s --help", args[0], cmd.CommandPath(), cmd.CommandPath()))
@@ -29,6 +31,9 @@ func Group(use, short string, verbs ...*cobra.Command) *cobra.Command {
 		return exitcode.Invalid(fmt.Errorf("%s needs a subcommand; see %s --help", cmd.CommandPath(), cmd.CommandPath()))
 	}}
 	cmd.AddCommand(verbs...)
+	for _, verb := range verbs {
+		verb.Aliases = append(verb.Aliases, verbAliases[verb.Name()]...)
+	}
 	var examples []string // the first of each verb
 	for _, verb := range verbs {
 		first, _, _ := strings.Cut(verb.Example, "\n")
@@ -43,6 +48,16 @@ func ExactArgs(names ...string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != len(names) {
 			return exitcode.Invalid(fmt.Errorf("%s takes %s, got %s; see %s --help", CommandName(cmd), strings.Join(names, " "), output.Plural(len(args), "argument", "arguments"), cmd.CommandPath()))
+		}
+		return nil
+	}
+}
+
+// AtLeastOne wants one or more arguments.
+func AtLeastOne(name string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return exitcode.Invalid(fmt.Errorf("%s takes at least one %s; see %s --help", CommandName(cmd), name, cmd.CommandPath()))
 		}
 		return nil
 	}
@@ -64,7 +79,7 @@ func NoArgs(cmd *cobra.Command, args []string) error {
 func SuggestFlag(cmd *cobra.Command, err error) error {
 	var wrong *pflag.InvalidValueError
 	if errors.As(err, &wrong) && wrong.GetFlag() != nil {
-		return fmt.Errorf("--%s %w; see %s --help", wrong.GetFlag().Name, wrongValue(wrong.GetFlag(), wrong.GetValue()), cmd.CommandPath())
+		return fmt.Errorf("--%s %w; see %s --help", wrong.GetFlag().Name, wrongValue(wrong.GetFlag(), wrong.GetValue(), wrong.Unwrap()), cmd.CommandPath())
 	}
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {
@@ -72,56 +87,8 @@ func SuggestFlag(cmd *cobra.Command, err error) error {
 	}
 	var names []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
-	if near := nearest(unknown.GetSpecifiedName(), names); near != "" {
+	if near := suggest.Nearest(unknown.GetSpecifiedName(), names); near != "" {
 		return fmt.Errorf("%w; did you mean --%s?", err, near)
 	}
 	return fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
-}
-
-// nearest returns the name that is fewest edits away, if it is near at all.
-func nearest(name string, names []string) string {
-	best, least := "", max(2, len(name)/3)+1
-	for _, n := range names {
-		if d := edits(name, n); d < least {
-			best, least = n, d
-		}
-	}
-	return best
-}
-
-// NearestName is for names that people choose, of which more than half must be
-// right.
-func NearestName(name string, names []string) string {
-	if near := nearest(name, names); edits(name, near)*2 < len(name) {
-		return near
-	}
-	return ""
-}
-
-// edits is the Levenshtein distance.
-func edits(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := diagonal
-			if a[i] != b[j] {
-				cost = 1 + slices.Min([]int{diagonal, row[j], row[j+1]})
-			}
-			diagonal, row[j+1] = row[j+1], cost
-		}
-	}
-	return row[len(b)]
-}
-
-// ShellQuote makes one word of a text, for a command that people are to copy.
-func ShellQuote(text string) string {
-	if text != "" && strings.Trim(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_@%+=:,./-") == "" {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

@@ -116,7 +116,8 @@ type verdict struct {
 }
 
 func (f *tortureFlags) run(cmd *cobra.Command) error {
-	given := cmd.Flags().Changed("brokers") || os.Getenv("RAFTSMAN_BROKERS") != ""
+	// A profile that no flag names may be production's.
+	given := cmd.Flags().Changed("brokers") || cmd.Flags().Changed("http") || cmdutil.ProfileOnCommandLine(cmd) || os.Getenv("RAFTSMAN_BROKERS") != ""
 	switch {
 	case f.Partitions < 1 || f.Partitions > 1000:
 		return noRun(fmt.Errorf("--partitions is %d: it must be between 1 and 1000", f.Partitions))

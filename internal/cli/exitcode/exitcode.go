@@ -9,8 +9,8 @@ import (
 // Exit codes.
 const (
 	Failed     = 1 // trying again may help
-	Usage      = 2 // the command line or the configuration is wrong
-	Refused    = 3 // an operation was refused or has failed
+	Usage      = 2 // the command line, the configuration or the input is wrong
+	Refused    = 3 // a request was refused, or an operation has failed
 	Cancelled  = 4 // somebody did not want it
 	Unfinished = 5 // it goes on, or nobody knows
 
@@ -45,6 +45,12 @@ func With(code int, err error) error { return Error{code, err} }
 
 // Invalid marks an error of the command line or the configuration.
 func Invalid(err error) error { return UsageError{err} }
+
+// Refusef is an error that a retry will not cure.
+func Refusef(format string, args ...any) error { return Error{Refused, fmt.Errorf(format, args...)} }
+
+// Chosen reports whether an error was given an exit code.
+func Chosen(err error) bool { return errors.As(err, new(Error)) || errors.As(err, new(UsageError)) }
 
 // Silent reports whether an error has only an exit code, and nothing to print.
 func Silent(err error) bool {

@@ -16,6 +16,8 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // ConsumeFlags are the settings of raftsman consume.
@@ -35,10 +37,10 @@ type ConsumeFlags struct {
 	isolation     string
 
 	// Read from the flags:
-	From   Position
-	to     *Position // nil: no --until
+	From   clientutil.Where
+	to     *clientutil.Where // nil: no --until
 	print  printer
-	filter filter
+	filter clientutil.Filter
 }
 
 func NewConsume() *cobra.Command {
@@ -49,7 +51,8 @@ func NewConsume() *cobra.Command {
 		Long: `Prints records up to the ends that the partitions had at the start, or indefinitely with
 --follow. Records are ordered within a partition only. With --group the command joins a
 consumer group, commits what it has printed, and runs until it is interrupted. Without
---group it commits nothing.
+--group it commits nothing. On a terminal, control characters are shown as escapes; a pipe
+or a file gets every byte.
 
 Formats:
   value       the value and a newline
@@ -76,8 +79,8 @@ between slashes. Filtered records do not count for --max, but --group commits th
 		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd, args[0]) },
 	}
 	f := cmd.Flags()
-	f.Int32SliceVar(&c.partitions, "partition", nil, "partitions to read, N,... (default: all)")
-	f.StringVar(&c.offset, "offset", "start", "where to start: "+whereHelp)
+	f.Int32SliceVarP(&c.partitions, "partition", "p", nil, "partitions to read, N,... (default: all)")
+	f.StringVar(&c.offset, "offset", "start", "where to start: "+clientutil.WhereHelp)
 	f.StringVar(&c.until, "until", "", "where to stop, exclusive, in the form of --offset (default: the current end; none with --follow)")
 	f.Int64VarP(&c.max, "max", "n", 0, "stop after this many records; 0: no limit")
 	f.BoolVarP(&c.follow, "follow", "f", false, "wait for further records at the end")
@@ -88,7 +91,7 @@ between slashes. Filtered records do not count for --max, but --group commits th
 	f.StringVar(&c.value, "value", "", "only records whose value matches: "+matchHelp)
 	f.StringArrayVar(&c.headers, "header", nil, "only records with this header, NAME or NAME=VALUE, where VALUE is "+matchHelp+"; may be repeated")
 	f.DurationVar(&c.Timeout, "timeout", 30*time.Second, "without --follow: how long to wait for the next record before giving up")
-	f.StringVar(&c.group, "group", "", "read as a member of this consumer group")
+	f.StringVarP(&c.group, "group", "g", "", "read as a member of this consumer group")
 	f.StringVar(&c.isolation, "isolation", readUncommitted, "read_committed leaves out aborted transactions, and stops at the first open one")
 	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		switch name { // what they were called
@@ -109,6 +112,8 @@ between slashes. Filtered records do not count for --max, but --group commits th
 	return cmd
 }
 
+const matchHelp = "a substring, or /REGEXP/"
+
 // The values of --isolation are those of Kafka's isolation.level.
 const readUncommitted, readCommitted = "read_uncommitted", "read_committed"
 
@@ -124,11 +129,11 @@ func (c *ConsumeFlags) isolationLevel() kgo.Opt {
 // parse checks the flags.
 func (c *ConsumeFlags) parse() (err error) {
 	now := time.Now()
-	if c.From, err = parseWhere("--offset", c.offset, now); err != nil {
+	if c.From, err = clientutil.ParseWhere("--offset", c.offset, now); err != nil {
 		return err
 	}
 	if c.until != "" {
-		to, err := parseWhere("--until", c.until, now)
+		to, err := clientutil.ParseWhere("--until", c.until, now)
 		if err != nil {
 			return err
 		}
@@ -147,8 +152,8 @@ func (c *ConsumeFlags) parse() (err error) {
 	case c.Timeout <= 0:
 		return fmt.Errorf("--timeout is %s: it must be positive", c.Timeout)
 	}
-	if c.filter, err = newFilter(c.key, c.value, c.headers); err != nil {
-		return err
+	if c.filter, err = clientutil.NewFilter(c.key, c.value, c.headers); err != nil {
+		return fmt.Errorf("--%w", err)
 	}
 	c.print, err = newPrinter(c.format, c.printKey, c.printOffset)
 	return err
@@ -191,10 +196,10 @@ const lastPatience = time.Second
 // deadline is when --follow has waited long enough for a next record, though none
 // comes that is as late as --until.
 func (c *ConsumeFlags) deadline() (time.Time, bool) {
-	if !c.follow || c.to == nil || c.to.Kind != toTime {
+	if !c.follow || c.to == nil || c.to.Kind != clientutil.ToTime {
 		return time.Time{}, false
 	}
-	return time.UnixMilli(max(c.to.ms, time.Now().Add(lastPatience).UnixMilli())), true
+	return time.UnixMilli(max(c.to.Millis, time.Now().Add(lastPatience).UnixMilli())), true
 }
 
 // printing is the output with its filter, and how far it is.
@@ -202,6 +207,7 @@ type printing struct {
 	c             *ConsumeFlags
 	out           *bufio.Writer
 	line          []byte
+	terminal      bool
 	seen, printed atomic.Int64
 	stop          func() // of the live line
 }
@@ -210,7 +216,7 @@ type printing struct {
 // they are.
 func (c *ConsumeFlags) printing(cmd *cobra.Command) *printing {
 	p := &printing{c: c, out: bufio.NewWriterSize(cmd.OutOrStdout(), 256<<10), stop: func() {}}
-	if !output.ScreenOf(cmd.OutOrStdout()).Terminal {
+	if p.terminal = output.ScreenOf(cmd.OutOrStdout()).Terminal; !p.terminal {
 		p.stop = output.Live(cmd.ErrOrStderr(), func() string {
 			return fmt.Sprintf("%s read, %d printed", output.Plural(p.seen.Load(), "record", "records"), p.printed.Load())
 		})
@@ -221,10 +227,12 @@ func (c *ConsumeFlags) printing(cmd *cobra.Command) *printing {
 // record prints a record that is chosen; enough says that --max is reached.
 func (p *printing) record(r *kgo.Record) (enough bool, err error) {
 	p.seen.Add(1)
-	if !p.c.filter.wants(r) {
+	if !p.c.filter.Wants(r) {
 		return false, nil
 	}
-	p.line = p.c.print(p.line[:0], r)
+	if p.line = p.c.print(p.line[:0], r); p.terminal {
+		p.line = []byte(textio.PrintableLines(string(p.line)))
+	}
 	if _, err := p.out.Write(p.line); err != nil {
 		return false, fmt.Errorf("write: %w", err)
 	}
@@ -249,7 +257,7 @@ func (c *ConsumeFlags) copy(ctx context.Context, client *kgo.Client, topic strin
 			if !ok || r.Offset < s.start {
 				continue
 			}
-			if c.follow && c.to != nil && c.to.Kind == toTime && r.Timestamp.UnixMilli() >= c.to.ms {
+			if c.follow && c.to != nil && c.to.Kind == clientutil.ToTime && r.Timestamp.UnixMilli() >= c.to.Millis {
 				s.End = r.Offset
 			}
 			if r.Offset < s.End && !r.Attrs.IsControl() {

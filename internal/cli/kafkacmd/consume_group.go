@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // groupCommitTimeout is for the last commit and for leaving.
@@ -33,7 +34,7 @@ func (c *ConsumeFlags) runGroup(cmd *cobra.Command, topic string) error {
 	if err != nil {
 		return err
 	}
-	client, err := c.kafka.Connect(cmd, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(c.group), kgo.ConsumeResetOffset(c.From.kafka()),
+	client, err := c.kafka.Connect(cmd, kgo.ConsumeTopics(topic), kgo.ConsumerGroup(c.group), kgo.ConsumeResetOffset(groupStart(c.From)),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.FetchMaxWait(500*time.Millisecond),
 		c.isolationLevel(), kgo.KeepControlRecords()) // committing behind them leaves no lag
 	if err != nil {
@@ -75,17 +76,17 @@ func (c *ConsumeFlags) copyGroup(ctx context.Context, client *kgo.Client, p *pri
 	return nil
 }
 
-// kafka is the place as a client of a group begins there.
-func (w Position) kafka() kgo.Offset {
+// groupStart is the place as a client of a group begins there.
+func groupStart(w clientutil.Where) kgo.Offset {
 	switch w.Kind {
-	case toLatest:
+	case clientutil.ToLatest:
 		return kgo.NewOffset().AtEnd()
-	case toOffset:
-		return kgo.NewOffset().At(w.offset)
-	case toTail:
-		return kgo.NewOffset().AtEnd().Relative(-w.offset)
-	case toTime:
-		return kgo.NewOffset().AfterMilli(w.ms)
+	case clientutil.ToOffset:
+		return kgo.NewOffset().At(w.Offset)
+	case clientutil.ToTail:
+		return kgo.NewOffset().AtEnd().Relative(-w.Offset)
+	case clientutil.ToTime:
+		return kgo.NewOffset().AfterMilli(w.Millis)
 	}
 	return kgo.NewOffset().AtStart()
 }

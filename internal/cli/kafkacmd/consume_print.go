@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // printer appends a record as it is shown.
@@ -138,8 +139,8 @@ func appendValue(b []byte, r *kgo.Record, key, offset bool) []byte {
 	return append(b, '\n')
 }
 
-// jsonRecord is a record as consume --format json writes it and produce --format
-// json reads it. Bytes that are not UTF-8 are in the base64 fields, so that nothing
+// jsonRecord is a record as consume --format json writes it.
+// Bytes that are not UTF-8 are in the base64 fields, so that nothing
 // is lost.
 type jsonRecord struct {
 	Topic       string       `json:"topic"`
@@ -174,7 +175,7 @@ func appendJSON(b []byte, r *kgo.Record) []byte {
 	if err != nil {
 		panic(fmt.Sprintf("BUG: encode record: %v", err)) // numbers and strings
 	}
-	b = append(b, line...)
+	b = append(b, textio.PrintableJSON(line)...)
 	return append(b, '\n')
 }
 

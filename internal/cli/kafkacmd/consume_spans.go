@@ -2,7 +2,6 @@ package kafkacmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -40,17 +39,17 @@ func (c *ConsumeFlags) Spans(ctx context.Context, adm *kadm.Client, topic string
 		return nil, err
 	}
 	if c.committed() {
-		if from.ends, err = adm.ListCommittedOffsets(ctx, topic); err != nil {
+		if from.Ends, err = adm.ListCommittedOffsets(ctx, topic); err != nil {
 			return nil, fmt.Errorf("get the last stable offsets of %s: %w", topic, err)
 		}
 	}
 	to := from
-	if c.to != nil && c.to.Kind == toTime {
+	if c.to != nil && c.to.Kind == clientutil.ToTime {
 		if to, err = limitsOf(ctx, adm, *c.to, []string{topic}); err != nil {
 			return nil, err
 		}
 		if c.committed() {
-			to.ends = from.ends
+			to.Ends = from.Ends
 		}
 	}
 	all := make(Spans, len(wanted))
@@ -60,7 +59,7 @@ func (c *ConsumeFlags) Spans(ctx context.Context, adm *kadm.Client, topic string
 			return nil, err
 		}
 		if c.committed() && !c.follow { // a time may lie in an open transaction
-			s.End = min(s.End, *clientutil.Offset(from.ends, topic, p))
+			s.End = min(s.End, *clientutil.Offset(from.Ends, topic, p))
 		}
 		all[p] = s
 	}
@@ -69,39 +68,28 @@ func (c *ConsumeFlags) Spans(ctx context.Context, adm *kadm.Client, topic string
 
 // span is what to read of one partition. What is gone already is left out; one
 // can't wait for records at an offset that does not exist yet.
-func (c *ConsumeFlags) span(from, to limits, topic string, partition int32) (s span, err error) {
-	if s.start, err = from.place(c.From, topic, partition); err != nil {
+func (c *ConsumeFlags) span(from, to clientutil.Limits, topic string, partition int32) (s span, err error) {
+	if s.start, err = from.Place(c.From, topic, partition); err != nil {
 		return s, err
 	}
-	if c.follow && c.From.Kind == toOffset && c.From.offset > s.start {
-		if end := clientutil.Offset(from.ends, topic, partition); *end < c.From.offset {
-			return s, fmt.Errorf("--offset: partition %d of topic %q ends at %d, before %d", partition, topic, *end, c.From.offset)
+	if c.follow && c.From.Kind == clientutil.ToOffset && c.From.Offset > s.start {
+		if end := clientutil.Offset(from.Ends, topic, partition); *end < c.From.Offset {
+			return s, fmt.Errorf("--offset: partition %d of topic %q ends at %d, before %d", partition, topic, *end, c.From.Offset)
 		}
 	}
 	switch {
 	case c.to == nil && c.follow:
 		s.End = math.MaxInt64
 	case c.to == nil:
-		s.End, err = from.place(Position{Kind: toLatest}, topic, partition)
-	case c.follow && c.to.Kind == toOffset:
-		s.End = c.to.offset
-	case c.follow && c.to.Kind == toTime && to.beyond(topic, partition):
+		s.End, err = from.Place(clientutil.Where{Kind: clientutil.ToLatest}, topic, partition)
+	case c.follow && c.to.Kind == clientutil.ToOffset:
+		s.End = c.to.Offset
+	case c.follow && c.to.Kind == clientutil.ToTime && to.Beyond(topic, partition):
 		s.End = math.MaxInt64 // until a record is late enough
 	default:
-		s.End, err = to.place(*c.to, topic, partition)
+		s.End, err = to.Place(*c.to, topic, partition)
 	}
 	return s, err
-}
-
-// listError says why there is no offset.
-func listError(listed kadm.ListedOffsets, err error, topic string, partition int32) error {
-	if o, ok := listed.Lookup(topic, partition); ok {
-		return o.Err
-	}
-	if err == nil {
-		return errors.New("no answer")
-	}
-	return err
 }
 
 // DropEmpty removes spans without a record.

@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/suggest"
 )
 
 // groupInfo is what is known of a consumer group.
@@ -25,8 +26,8 @@ type groupInfo struct {
 	GroupType    string `json:"group_type"` // classic or consumer
 }
 
-// listedGroup is a consumer group in a list. Its lag is that of all partitions for
-// which it has committed an offset; null where a partition's end is not known.
+// listedGroup is a consumer group in a list. Its lag is that of all partitions of the topics
+// for which it has committed an offset; null where a partition's end is not known.
 type listedGroup struct {
 	groupInfo
 	Lag *int64 `json:"lag"`
@@ -91,24 +92,27 @@ func knownGroup(ctx context.Context, adm *kadm.Client, name string) (clientutil.
 	case errors.Is(err, kerr.GroupIDNotFound):
 		return g, unknownGroup(ctx, adm, name)
 	case err != nil:
-		return g, fmt.Errorf("describe group %q: %w", name, Explained(err, g.ErrMessage))
+		return g, fmt.Errorf("describe group %q: %w", name, clientutil.Explain(err, g.ErrMessage))
 	}
 	return g, nil
 }
 
+var errNoGroup = errors.New("does not exist")
+
 // unknownGroup says that there is no such group, and which one may be meant.
 func unknownGroup(ctx context.Context, adm *kadm.Client, name string) error {
 	all, _ := adm.ListGroups(ctx) // without them nothing is suggested
-	if near := cmdutil.NearestName(name, all.Groups()); near != "" {
-		return fmt.Errorf("group %q does not exist; did you mean %q? raftsman group list shows all", name, near)
+	if near := suggest.NearestName(name, all.Groups()); near != "" {
+		return exitcode.Refusef("group %q %w; did you mean %q? raftsman group list shows all", name, errNoGroup, near)
 	}
-	return fmt.Errorf("group %q does not exist; raftsman group list shows all", name)
+	return exitcode.Refusef("group %q %w; raftsman group list shows all", name, errNoGroup)
 }
 
 func newGroupDelete() *cobra.Command {
 	var (
 		kafka    cmdutil.KafkaFlags
 		tolerant bool
+		confirm  cmdutil.Confirmation
 		format   output.Format
 	)
 	cmd := &cobra.Command{
@@ -117,6 +121,9 @@ func newGroupDelete() *cobra.Command {
 		Example: "  raftsman group delete orders-billing",
 		Args:    cmdutil.ExactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := confirm.Confirm(cmd, fmt.Sprintf("Delete group %q and all its offsets?", args[0])); err != nil {
+				return err
+			}
 			return kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
 				resp, err := adm.DeleteGroup(ctx, args[0])
 				if err == nil {
@@ -124,18 +131,19 @@ func newGroupDelete() *cobra.Command {
 				}
 				switch {
 				case errors.Is(err, kerr.GroupIDNotFound) && tolerant:
-					return renderDeleted(cmd, format, deleted{args[0], false})
+					return output.Render(cmd, format, deleted{args[0], false}, deleted{args[0], false}.table)
 				case errors.Is(err, kerr.GroupIDNotFound):
 					return unknownGroup(ctx, adm, args[0])
 				case errors.Is(err, kerr.NonEmptyGroup):
-					return exitcode.With(exitcode.Refused, fmt.Errorf("group %q has members: stop them first (raftsman group describe %s shows them)", args[0], args[0]))
+					return exitcode.With(exitcode.Refused, fmt.Errorf("group %q has members: stop them first (raftsman group describe %s shows them)", args[0], suggest.Operand(args[0])))
 				case err != nil:
 					return fmt.Errorf("delete group %q: %w", args[0], err)
 				}
-				return renderDeleted(cmd, format, deleted{args[0], true})
+				return output.Render(cmd, format, deleted{args[0], true}, deleted{args[0], true}.table)
 			})
 		},
 	}
+	confirm.Bind(cmd)
 	cmd.Flags().BoolVar(&tolerant, "if-exists", false, "succeed if there is no such group")
 	cmd.ValidArgsFunction = kafka.CompleteGroups
 	kafka.Bind(cmd)

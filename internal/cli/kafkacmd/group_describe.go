@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/suggest"
 )
 
 // groupDescription is a consumer group with its members and offsets.
@@ -70,7 +71,7 @@ func describeGroup(ctx context.Context, adm *kadm.Client, name string) (*groupDe
 	d.Offsets = clientutil.Positions(committed, d.Members)
 	ctx, cancel := context.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()
-	clientutil.AddLags(ctx, adm, d.Offsets)
+	d.Offsets = clientutil.AddLags(ctx, adm, d.Offsets)[0]
 	return d, nil
 }
 
@@ -124,5 +125,5 @@ func refuseMembers(g clientutil.Group) error {
 		return nil
 	}
 	return exitcode.With(exitcode.Refused, errors.New("group "+fmt.Sprintf("%q", g.Name)+" has "+output.Plural(len(g.Members), "member", "members")+
-		": they would overwrite the new offsets; stop them first (raftsman group describe "+g.Name+" shows them)"))
+		": they would overwrite the new offsets; stop them first (raftsman group describe "+suggest.Operand(g.Name)+" shows them)"))
 }

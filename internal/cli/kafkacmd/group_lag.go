@@ -25,7 +25,7 @@ func addLags(ctx context.Context, adm *kadm.Client, groups []listedGroup) {
 	for i, g := range groups {
 		positions[i] = clientutil.Positions(committed[g.Group].Fetched, nil)
 	}
-	clientutil.AddLags(ctx, adm, positions...)
+	positions = clientutil.AddLags(ctx, adm, positions...)
 	for i, g := range groups {
 		if resp, ok := committed[g.Group]; ok && resp.Err == nil && resp.Fetched.Error() == nil {
 			groups[i].Lag = clientutil.TotalLag(positions[i])

@@ -13,20 +13,13 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/suggest"
 )
-
-// groupReset is what a reset does to one partition.
-type groupReset struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	From      *int64 `json:"from"` // nil if nothing was committed
-	To        int64  `json:"to"`
-}
 
 func newGroupReset() *cobra.Command {
 	var (
@@ -35,6 +28,7 @@ func newGroupReset() *cobra.Command {
 		to      string
 		topics  []string
 		execute bool
+		create  bool
 	)
 	cmd := &cobra.Command{
 		Use:   "reset NAME --to WHERE",
@@ -49,7 +43,7 @@ moved to its start or end.`,
   raftsman group reset orders-billing --to 4200 --topic orders:0,3 --execute`,
 		Args: cmdutil.ExactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			where, err := parseWhere("--to", to, time.Now())
+			where, err := clientutil.ParseWhere("--to", to, time.Now())
 			if err != nil {
 				return exitcode.Invalid(err)
 			}
@@ -58,12 +52,12 @@ moved to its start or end.`,
 				return exitcode.Invalid(err)
 			}
 			return kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
-				resets, err := planReset(ctx, adm, args[0], where, chosen)
+				resets, err := planReset(ctx, adm, args[0], where, chosen, create, cmd.ErrOrStderr())
 				if err != nil {
 					return err
 				}
 				if execute {
-					if err := commitReset(ctx, adm, args[0], resets); err != nil {
+					if err := clientutil.CommitReset(ctx, adm, args[0], resets); err != nil {
 						return err
 					}
 				}
@@ -80,9 +74,10 @@ moved to its start or end.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&to, "to", "", whereHelp+" (required)")
+	f.StringVar(&to, "to", "", clientutil.WhereHelp+" (required)")
 	f.StringArrayVar(&topics, "topic", nil, "only this topic, TOPIC[:PARTITION,...]; may be repeated")
 	f.BoolVar(&execute, "execute", false, "apply the changes instead of only showing them")
+	f.BoolVar(&create, "create", false, "make a new group even if its name looks like a misspelling of another's")
 	if err := cmd.MarkFlagRequired("to"); err != nil {
 		panic(fmt.Sprintf("BUG: --to: %v", err))
 	}
@@ -116,14 +111,23 @@ func parseChosen(texts []string) (map[string][]int32, error) {
 }
 
 // planReset says what is to be moved where.
-func planReset(ctx context.Context, adm *kadm.Client, name string, to Position, chosen map[string][]int32) ([]groupReset, error) {
-	// A group that does not exist yet may be given offsets to begin at.
-	if g, err := knownGroup(ctx, adm, name); err == nil {
-		if err := refuseMembers(g); err != nil {
-			return nil, err
+func planReset(ctx context.Context, adm *kadm.Client, name string, to clientutil.Where, chosen map[string][]int32, create bool, notes io.Writer) ([]clientutil.Reset, error) {
+	g, err := knownGroup(ctx, adm, name)
+	switch {
+	case err == nil:
+		err = refuseMembers(g)
+	case !errors.Is(err, errNoGroup):
+	case len(chosen) == 0:
+		err = fmt.Errorf("%w; name topics with --topic to give it initial offsets", err)
+	case create:
+		err = nil
+	default:
+		if err = refuseTypo(ctx, adm, name); err == nil {
+			fmt.Fprintf(notes, "note: group %q does not exist yet; these are its initial offsets\n", name)
 		}
-	} else if len(chosen) == 0 {
-		return nil, fmt.Errorf("%w; name topics with --topic to give it initial offsets", err)
+	}
+	if err != nil {
+		return nil, err
 	}
 	committed, err := adm.FetchOffsets(ctx, name)
 	if err == nil {
@@ -136,49 +140,20 @@ func planReset(ctx context.Context, adm *kadm.Client, name string, to Position, 
 		committed.Each(func(o kadm.OffsetResponse) { chosen[o.Topic] = append(chosen[o.Topic], o.Partition) })
 	}
 	if len(chosen) == 0 {
-		return nil, fmt.Errorf("group %q has no offsets; name topics with --topic", name)
+		return nil, exitcode.Refusef("group %q has no offsets; name topics with --topic", name)
 	}
 	bounds, err := limitsOf(ctx, adm, to, slices.Sorted(maps.Keys(chosen)))
 	if err != nil {
 		return nil, err
 	}
-	var resets []groupReset
-	for _, topic := range slices.Sorted(maps.Keys(chosen)) {
-		partitions := chosen[topic]
-		if len(partitions) == 0 {
-			for p := range bounds.starts[topic] {
-				partitions = append(partitions, p)
-			}
-		}
-		slices.Sort(partitions)
-		for _, p := range slices.Compact(partitions) {
-			r := groupReset{Topic: topic, Partition: p}
-			if o, ok := committed.Lookup(topic, p); ok && o.At >= 0 {
-				r.From = &o.At
-			}
-			if r.To, err = bounds.place(to, topic, p); err != nil {
-				return nil, err
-			}
-			resets = append(resets, r)
-		}
-	}
-	return resets, nil
+	return clientutil.PlanReset(committed, bounds, to, chosen)
 }
 
-func commitReset(ctx context.Context, adm *kadm.Client, name string, resets []groupReset) error {
-	offsets := make(kadm.Offsets)
-	for _, r := range resets {
-		offsets.Add(kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.To, LeaderEpoch: -1})
-	}
-	resp, err := adm.CommitOffsets(ctx, name, offsets)
-	if err == nil {
-		err = resp.Error()
-	}
-	if errors.Is(err, kerr.UnknownMemberID) {
-		return exitcode.With(exitcode.Refused, fmt.Errorf("group %q now has members: stop them first", name))
-	}
-	if err != nil {
-		return fmt.Errorf("commit offsets of group %q: %w", name, err)
+// refuseTypo returns an error for a new group whose name looks like a misspelling of another's.
+func refuseTypo(ctx context.Context, adm *kadm.Client, name string) error {
+	all, _ := adm.ListGroups(ctx) // without them there is nothing to compare
+	if meant := suggest.Misspelt(name, all.Groups()); meant != "" {
+		return exitcode.Refusef("group %q does not exist; did you mean %q? --create makes a new group of that name", name, meant)
 	}
 	return nil
 }

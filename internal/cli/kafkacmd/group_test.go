@@ -18,33 +18,33 @@ func TestParseWhere(t *testing.T) {
 	now, day := time.UnixMilli(100_900_000), time.Date(1970, 1, 2, 0, 0, 0, 0, time.Local)
 	for _, tc := range []struct {
 		text string
-		want Position
+		want clientutil.Where
 		bad  bool
 	}{
-		{"earliest", Position{Kind: ToEarliest}, false},
-		{"latest", Position{Kind: toLatest}, false},
-		{"0", Position{Kind: toOffset}, false},
-		{"4200", Position{Kind: toOffset, offset: 4200}, false},
-		{"1970-01-01T00:00:01.5Z", Position{Kind: toTime, ms: 1500}, false},
-		{"1970-01-01T01:00:00+01:00", Position{Kind: toTime}, false},
-		{"", Position{}, true},
-		{"1969-12-31T23:59:59Z", Position{}, true},
-		{"2026-11-21", Position{}, true},
-		{"start", Position{Kind: ToEarliest}, false},
-		{"end", Position{Kind: toLatest}, false},
-		{"-7", Position{Kind: toTail, offset: 7}, false},
-		{"@1500", Position{Kind: toTime, ms: 1500}, false},
-		{"@-15m", Position{Kind: toTime, ms: 100_000_000}, false},
-		{"@15m", Position{Kind: toTime, ms: 101_800_000}, false},
-		{"@1970-01-02", Position{Kind: toTime, ms: day.UnixMilli()}, false},
-		{"@1970-01-02T00:00", Position{Kind: toTime, ms: day.UnixMilli()}, false},
-		{"@1970-01-01T00:00:01Z", Position{Kind: toTime, ms: 1000}, false},
-		{"@-9999h", Position{}, true},
-		{"@", Position{}, true},
-		{"1.5", Position{}, true},
-		{"middle", Position{}, true},
+		{"earliest", clientutil.Where{Kind: clientutil.ToEarliest}, false},
+		{"latest", clientutil.Where{Kind: clientutil.ToLatest}, false},
+		{"0", clientutil.Where{Kind: clientutil.ToOffset}, false},
+		{"4200", clientutil.Where{Kind: clientutil.ToOffset, Offset: 4200}, false},
+		{"1970-01-01T00:00:01.5Z", clientutil.Where{Kind: clientutil.ToTime, Millis: 1500}, false},
+		{"1970-01-01T01:00:00+01:00", clientutil.Where{Kind: clientutil.ToTime}, false},
+		{"", clientutil.Where{}, true},
+		{"1969-12-31T23:59:59Z", clientutil.Where{}, true},
+		{"2026-11-21", clientutil.Where{}, true},
+		{"start", clientutil.Where{Kind: clientutil.ToEarliest}, false},
+		{"end", clientutil.Where{Kind: clientutil.ToLatest}, false},
+		{"-7", clientutil.Where{Kind: clientutil.ToTail, Offset: 7}, false},
+		{"@1500", clientutil.Where{Kind: clientutil.ToTime, Millis: 1500}, false},
+		{"@-15m", clientutil.Where{Kind: clientutil.ToTime, Millis: 100_000_000}, false},
+		{"@15m", clientutil.Where{Kind: clientutil.ToTime, Millis: 101_800_000}, false},
+		{"@1970-01-02", clientutil.Where{Kind: clientutil.ToTime, Millis: day.UnixMilli()}, false},
+		{"@1970-01-02T00:00", clientutil.Where{Kind: clientutil.ToTime, Millis: day.UnixMilli()}, false},
+		{"@1970-01-01T00:00:01Z", clientutil.Where{Kind: clientutil.ToTime, Millis: 1000}, false},
+		{"@-9999h", clientutil.Where{}, true},
+		{"@", clientutil.Where{}, true},
+		{"1.5", clientutil.Where{}, true},
+		{"middle", clientutil.Where{}, true},
 	} {
-		if got, err := parseWhere("--to", tc.text, now); got != tc.want || (err != nil) != tc.bad {
+		if got, err := clientutil.ParseWhere("--to", tc.text, now); got != tc.want || (err != nil) != tc.bad {
 			t.Errorf("%q: got %+v, %v", tc.text, got, err)
 		}
 	}
@@ -70,31 +70,31 @@ func TestResetPlaces(t *testing.T) {
 		}
 		return kadm.ListedOffsets{"t": all}
 	}
-	b := limits{starts: listed(10, 0), ends: listed(20, 0), times: listed(15, -1)}
+	b := clientutil.Limits{Starts: listed(10, 0), Ends: listed(20, 0), Times: listed(15, -1)}
 	for _, tc := range []struct {
-		to        Position
+		to        clientutil.Where
 		partition int32
 		want      int64
 	}{
-		{Position{Kind: ToEarliest}, 0, 10},
-		{Position{Kind: toLatest}, 0, 20},
-		{Position{Kind: toOffset, offset: 12}, 0, 12},
-		{Position{Kind: toOffset, offset: 5}, 0, 10},
-		{Position{Kind: toOffset, offset: 50}, 0, 20},
-		{Position{Kind: toTail, offset: 3}, 0, 17},
-		{Position{Kind: toTail, offset: 30}, 0, 10},
-		{Position{Kind: toTime}, 0, 15},
-		{Position{Kind: toTime}, 1, 0}, // no record is that late
+		{clientutil.Where{Kind: clientutil.ToEarliest}, 0, 10},
+		{clientutil.Where{Kind: clientutil.ToLatest}, 0, 20},
+		{clientutil.Where{Kind: clientutil.ToOffset, Offset: 12}, 0, 12},
+		{clientutil.Where{Kind: clientutil.ToOffset, Offset: 5}, 0, 10},
+		{clientutil.Where{Kind: clientutil.ToOffset, Offset: 50}, 0, 20},
+		{clientutil.Where{Kind: clientutil.ToTail, Offset: 3}, 0, 17},
+		{clientutil.Where{Kind: clientutil.ToTail, Offset: 30}, 0, 10},
+		{clientutil.Where{Kind: clientutil.ToTime}, 0, 15},
+		{clientutil.Where{Kind: clientutil.ToTime}, 1, 0}, // no record is that late
 	} {
-		if got, err := b.place(tc.to, "t", tc.partition); err != nil || got != tc.want {
+		if got, err := b.Place(tc.to, "t", tc.partition); err != nil || got != tc.want {
 			t.Errorf("%+v of partition %d: got %d, %v; want %d", tc.to, tc.partition, got, err, tc.want)
 		}
 	}
-	b.ends["t"][0] = kadm.ListedOffset{Topic: "t", Err: kerr.LeaderNotAvailable}
-	if _, err := b.place(Position{Kind: toLatest}, "t", 0); err == nil {
+	b.Ends["t"][0] = kadm.ListedOffset{Topic: "t", Err: kerr.LeaderNotAvailable}
+	if _, err := b.Place(clientutil.Where{Kind: clientutil.ToLatest}, "t", 0); err == nil {
 		t.Error("a partition without a leader has an end")
 	}
-	if _, err := b.place(Position{Kind: toLatest}, "t", 7); err == nil {
+	if _, err := b.Place(clientutil.Where{Kind: clientutil.ToLatest}, "t", 7); err == nil {
 		t.Error("a partition that does not exist has an end")
 	}
 }

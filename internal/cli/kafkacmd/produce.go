@@ -1,23 +1,17 @@
 package kafkacmd
 
 import (
-	"bufio"
-	"bytes"
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/time/rate"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/output"
 )
 
@@ -31,20 +25,23 @@ const (
 
 // produceFlags are the settings of raftsman produce.
 type produceFlags struct {
-	kafka          cmdutil.KafkaFlags
-	file           string
-	format         string
-	key            string
-	keySeparator   string
-	headers        []string
-	partition      int32
-	keepPartitions bool
-	acks           string
-	compression    string
-	rate           float64
-	timeout        time.Duration
-	batchBytes     int32
-	output         output.Format
+	kafka                    cmdutil.KafkaFlags
+	file                     string
+	format                   string
+	key                      string
+	keySeparator             string
+	headers                  []string
+	partition                int32
+	keepPartitions           bool
+	acks                     string
+	compression              string
+	rate                     float64
+	timeout                  time.Duration
+	batchBytes               int32
+	output                   output.Format
+	encoding                 string
+	raw, skipInvalid, create bool
+	fromLine                 int64
 }
 
 func NewProduce() *cobra.Command {
@@ -52,13 +49,17 @@ func NewProduce() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "produce TOPIC",
 		Short: "Write lines to a topic, one record per line",
-		Long: `Reads lines from standard input or a file and writes each as a record, without its
-newline. With --format json each line is an object as raftsman consume --format json
-prints it, with the optional fields key, value, headers and timestamp. Binary data goes in
-key_base64 and value_base64, and a null value is a tombstone. Topic and offset are
-ignored, and so is the partition unless you give --keep-partitions.
+		Long: `Reads lines from standard input or a file and writes each as a record. Line ends, byte order
+marks and blank lines are left out, and UTF-16 becomes UTF-8. --raw keeps every byte but LF.
 
-Exits with 1 if a line could not be read or a record was not acknowledged.`,
+With --format json each line is an object as raftsman consume --format json prints it, with
+the optional fields key, value, headers and timestamp. A key or value that is no string is
+stored as its JSON text, binary data goes in key_base64 and value_base64, and a null value is
+a tombstone. A timestamp is RFC 3339 or milliseconds. Topic and offset are ignored, and so is
+the partition unless you give --keep-partitions.
+
+A file is checked first: if a line is invalid, nothing is written and the exit code is 2. From
+a pipe, or when a record is not acknowledged, the command stops and says where to resume.`,
 		Example: `  echo hello | raftsman produce greetings
   raftsman produce orders --file orders.txt --key-separator : --compression zstd
   seq 100 | raftsman produce orders --key customer-7 --header source=import --rate 10
@@ -69,16 +70,22 @@ Exits with 1 if a line could not be read or a record was not acknowledged.`,
 	f := cmd.Flags()
 	f.StringVar(&p.file, "file", "-", "file to read; -: standard input")
 	f.StringVar(&p.format, "format", "lines", "input format: lines (a value, after a key with --key-separator) or json (one object per line)")
-	f.StringVar(&p.key, "key", "", "key of every record (default: none)")
-	f.StringVar(&p.keySeparator, "key-separator", "", "text between key and value in a line (default: lines have no keys)")
+	f.StringVarP(&p.key, "key", "k", "", "key of every record (default: none)")
+	f.StringVar(&p.keySeparator, "key-separator", "", `text between key and value in a line, such as : or \t (default: lines have no keys)`)
 	f.StringArrayVarP(&p.headers, "header", "H", nil, "header of every record, NAME=VALUE; may be repeated")
-	f.Int32Var(&p.partition, "partition", -1, "partition to write to; -1: by key, or spread")
+	f.Int32VarP(&p.partition, "partition", "p", -1, "partition to write to; -1: by key, or spread")
 	f.BoolVar(&p.keepPartitions, "keep-partitions", false, "with --format json: write each record to the partition that its line names")
 	f.StringVar(&p.acks, "acks", "all", "acknowledgement level: all, 1 or 0; below all, a retry may duplicate records")
 	f.StringVar(&p.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	f.Float64Var(&p.rate, "rate", 0, "records per second; 0: no limit")
 	f.DurationVar(&p.timeout, "timeout", 30*time.Second, "how long to wait for a record's acknowledgement")
-	f.Int32Var(&p.batchBytes, "max-message-bytes", 1_000_012, "largest batch, and so the largest record; the topic's max.message.bytes must allow it")
+	f.Int32Var(&p.batchBytes, "max-message-bytes", 0, "largest batch, and so the largest record (default: the topic's max.message.bytes)")
+	f.StringVar(&p.encoding, "encoding", "auto", "encoding of the input: auto (UTF-8 or UTF-16), windows-1252, latin1 and others")
+	f.BoolVar(&p.raw, "raw", false, "keep every byte of a line: binary data, carriage returns, byte order marks and empty lines")
+	f.BoolVar(&p.skipInvalid, "skip-invalid", false, "report invalid lines, and write the others")
+	f.Int64Var(&p.fromLine, "from-line", 1, "number of the first line to write, to resume after a failure")
+	f.BoolVar(&p.create, "create", false, "create the topic if it does not exist, even if its name looks like a misspelling of another's")
+	flagvalue.Sizes(f, "max-message-bytes")
 	p.kafka.Bind(cmd)
 	p.output.Bind(cmd)
 	cmd.ValidArgsFunction = p.kafka.CompleteTopics
@@ -97,7 +104,7 @@ func (p *produceFlags) options() ([]kgo.Opt, error) {
 		return nil, fmt.Errorf("--partition is %d: it must be at least 0, or -1 for any", p.partition)
 	case p.timeout < time.Second:
 		return nil, fmt.Errorf("--timeout is %s: it must be at least 1s", p.timeout)
-	case p.batchBytes < 1<<10 || p.batchBytes > MaxLine:
+	case p.batchBytes != 0 && p.batchBytes < 1<<10 || p.batchBytes > MaxLine:
 		return nil, fmt.Errorf("--max-message-bytes is %d: it must be between %d and %d", p.batchBytes, 1<<10, MaxLine)
 	case p.format != "lines" && p.format != "json":
 		return nil, fmt.Errorf("--format %q: it must be lines or json", p.format)
@@ -107,13 +114,14 @@ func (p *produceFlags) options() ([]kgo.Opt, error) {
 		return nil, errors.New("--key and --key-separator exclude each other")
 	case p.keepPartitions && (p.format != "json" || p.partition >= 0):
 		return nil, errors.New("--keep-partitions is for --format json, without --partition")
+	case p.raw && p.encoding != "auto":
+		return nil, errors.New("--raw and --encoding exclude each other")
+	case p.fromLine < 1:
+		return nil, fmt.Errorf("--from-line is %d: lines count from 1", p.fromLine)
 	case p.rate < 0:
 		return nil, fmt.Errorf("--rate is %g: it must not be negative", p.rate)
 	}
-	opts := []kgo.Opt{
-		kgo.ProducerBatchMaxBytes(p.batchBytes), kgo.MaxBufferedRecords(maxBufferedRecords), kgo.MaxBufferedBytes(maxBufferedBytes),
-		kgo.AllowAutoTopicCreation(),
-	}
+	opts := []kgo.Opt{kgo.MaxBufferedRecords(maxBufferedRecords), kgo.MaxBufferedBytes(maxBufferedBytes)}
 	more, err := WriteOptions(p.acks, p.compression)
 	if err != nil {
 		return nil, err
@@ -152,176 +160,61 @@ func (p *produceFlags) run(cmd *cobra.Command, topic string) error {
 	if err != nil {
 		return exitcode.Invalid(err)
 	}
-	parse, err := p.parser()
+	in, err := p.input(topic)
 	if err != nil {
 		return exitcode.Invalid(err)
 	}
-	in := cmd.InOrStdin()
+	source := cmd.InOrStdin()
 	if p.file != "-" {
 		f, err := os.Open(p.file)
 		if err != nil {
-			return fmt.Errorf("--file: %w", err)
+			return exitcode.Invalid(fmt.Errorf("--file: %w", err))
 		}
 		defer f.Close()
-		in = f
+		source = f
 	}
-	client, err := p.kafka.Connect(cmd, opts...)
+	if err := p.prepare(cmd, in, source); err != nil {
+		return err
+	}
+	client, err := p.kafka.Connect(cmd, append(opts, kgo.ProducerBatchMaxBytes(int32(in.limit.bytes)))...)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	partitions, err := cmdutil.EnsureTopic(cmd.Context(), client, topic)
-	if err != nil {
-		return err
-	}
-	if p.partition >= partitions {
-		return fmt.Errorf("--partition %d: topic %q has %s", p.partition, topic, output.Plural(int(partitions), "partition", "partitions"))
-	}
 
 	began := time.Now()
-	s := &sender{client: client, topic: topic, parse: parse, partitions: partitions, pace: newPace(p.rate), timeout: deliveryTimeout{limit: p.timeout}}
-	stop := output.Live(cmd.ErrOrStderr(), func() string { return fmt.Sprintf("%d written, %d failed", s.written.Load(), s.failed.Load()) })
-	err = s.sendAll(cmd.Context(), in)
+	s := &sender{client: client, in: in, pace: newPace(p.rate), timeout: deliveryTimeout{limit: p.timeout}, notes: cmd.ErrOrStderr()}
+	stop := output.Live(cmd.ErrOrStderr(), func() string { return fmt.Sprintf("%d written", s.summary().Records) })
+	err = s.sendAll(cmd.Context(), source)
 	stop()
-	sum := produceSummary{topic, s.written.Load(), s.failed.Load(), s.bytes.Load(), time.Since(began).Seconds()}
+	sum := s.summary()
+	sum.Topic, sum.Seconds = topic, time.Since(began).Seconds()
 	if p.output == "table" {
-		fmt.Fprintln(cmd.ErrOrStderr(), output.Plural(sum.Records, "record", "records"))
-	} else if err := output.Render(cmd, p.output, sum, nil); err != nil {
+		fmt.Fprintln(cmd.ErrOrStderr(), sum)
 		return err
 	}
-	return s.result(err)
+	return errors.Join(output.Render(cmd, p.output, sum, nil), err)
 }
 
 // produceSummary is what produce -o json and yaml show.
 type produceSummary struct {
-	Topic   string  `json:"topic"`
-	Records int64   `json:"records"` // acknowledged
-	Failed  int64   `json:"failed"`
-	Bytes   int64   `json:"bytes"` // of keys and values that were acknowledged
-	Seconds float64 `json:"seconds"`
+	Topic      string  `json:"topic"`
+	Records    int64   `json:"records"` // acknowledged
+	Failed     int64   `json:"failed"`
+	Bytes      int64   `json:"bytes"` // of keys and values that were acknowledged
+	Seconds    float64 `json:"seconds"`
+	Blank      int64   `json:"blank_lines,omitempty"`
+	Skipped    int64   `json:"skipped_lines,omitempty"` // by --skip-invalid
+	ResumeLine int64   `json:"resume_line,omitempty"`   // after a failure
 }
 
-// newPace limits how many records are written in a second; 0 is no limit.
-func newPace(perSecond float64) *rate.Limiter {
-	if perSecond <= 0 {
-		return rate.NewLimiter(rate.Inf, 0)
+func (s produceSummary) String() string {
+	text := output.Plural(s.Records, "record", "records")
+	if s.Skipped > 0 {
+		text += ", " + output.Plural(s.Skipped, "invalid line", "invalid lines") + " skipped"
 	}
-	return rate.NewLimiter(rate.Limit(perSecond), max(1, int(perSecond/100)))
-}
-
-// deliveryTimeout gives up records some time after they were read. The client's own
-// timeout counts from a record's timestamp, which may be of any age.
-type deliveryTimeout struct {
-	limit time.Duration
-	ctx   context.Context // shared by the records that are read before until
-	until time.Time
-}
-
-func (d *deliveryTimeout) context() context.Context {
-	if now := time.Now(); !now.Before(d.until) {
-		window := d.limit / 10
-		ctx, cancel := context.WithCancel(context.Background())
-		time.AfterFunc(d.limit+window, cancel)
-		d.ctx, d.until = ctx, now.Add(window)
+	if s.Blank > 0 {
+		text += ", " + output.Plural(s.Blank, "blank line", "blank lines") + " skipped"
 	}
-	return d.ctx
-}
-
-// sender writes lines and counts what became of them.
-type sender struct {
-	client     *kgo.Client
-	topic      string
-	partitions int32 // that the topic has
-	parse      lineParser
-	pace       *rate.Limiter
-	timeout    deliveryTimeout
-
-	written, failed, bytes atomic.Int64
-	mu                     sync.Mutex
-	first                  error // the first failure
-}
-
-// sendAll writes all lines and waits for their acknowledgements, or until ctx
-// ends. The reader may be stuck in a terminal then: it is left behind, its
-// client refuses its records.
-func (s *sender) sendAll(ctx context.Context, in io.Reader) error {
-	read := make(chan error, 1)
-	go func() { read <- s.sendLines(ctx, in) }()
-	var err error
-	select {
-	case err = <-read:
-	case <-ctx.Done():
-		err = errors.New("interrupted")
-	}
-	wait := ctx
-	if ctx.Err() != nil { // what was read already may still arrive
-		var cancel context.CancelFunc
-		wait, cancel = context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
-		defer cancel()
-	}
-	if flushErr := s.client.Flush(wait); flushErr != nil {
-		err = errors.Join(err, fmt.Errorf("%s not acknowledged", output.Plural(s.client.BufferedProduceRecords(), "record was", "records were")))
-	}
-	return err
-}
-
-func (s *sender) sendLines(ctx context.Context, in io.Reader) error {
-	lines := bufio.NewScanner(in)
-	lines.Buffer(make([]byte, 256<<10), MaxLine)
-	lines.Split(splitLines)
-	for n := int64(1); lines.Scan(); n++ {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		r, err := s.parse(bytes.Clone(lines.Bytes()))
-		if err == nil && r.Partition >= s.partitions {
-			err = fmt.Errorf("partition %d: topic %q has %s, from 0", r.Partition, s.topic, output.Plural(s.partitions, "partition", "partitions"))
-		}
-		if err != nil {
-			s.fail(fmt.Errorf("line %d: %w", n, err))
-			continue
-		}
-		r.Topic = s.topic
-		if err := s.pace.Wait(ctx); err != nil {
-			return err
-		}
-		// Produce blocks while too much is waiting. Its context is not ours: an
-		// interrupt lets what was read already be written.
-		s.client.Produce(s.timeout.context(), r, s.done)
-	}
-	if err := lines.Err(); err != nil {
-		return fmt.Errorf("read: %w", err)
-	}
-	return nil
-}
-
-func (s *sender) done(r *kgo.Record, err error) {
-	if errors.Is(err, context.Canceled) && r.Context.Err() != nil {
-		err = kgo.ErrRecordTimeout
-	}
-	if err != nil {
-		s.fail(err)
-		return
-	}
-	s.written.Add(1)
-	s.bytes.Add(int64(len(r.Key) + len(r.Value)))
-}
-
-func (s *sender) fail(err error) {
-	s.failed.Add(1)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.first == nil {
-		s.first = err
-	}
-}
-
-// result adds the records that failed to err.
-func (s *sender) result(err error) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if n := s.failed.Load(); n > 0 {
-		err = errors.Join(fmt.Errorf("%s; the first: %w", output.Plural(n, "record failed", "records failed"), s.first), err)
-	}
-	return err
+	return text
 }

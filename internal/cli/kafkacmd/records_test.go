@@ -1,18 +1,17 @@
 package kafkacmd
 
 import (
-	"bufio"
 	"bytes"
 	"math"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
-	"testing/iotest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 func TestParseTopicConfig(t *testing.T) {
@@ -28,40 +27,17 @@ func TestParseTopicConfig(t *testing.T) {
 }
 
 func TestTopicChanges(t *testing.T) {
-	got, err := topicChanges([]string{"b=2", "a=1"}, []string{"c"})
+	got, err := topicChanges([]string{"b=2", "a=1"}, []string{"retention.ms"})
 	text := ""
 	for _, c := range got {
 		text += c.Name + " "
 	}
-	if err != nil || text != "a b c " || *got[0].Value != "1" || got[2].Value != nil || got[0].Op == got[2].Op {
+	if err != nil || text != "a b retention.ms " || *got[0].Value != "1" || got[2].Value != nil || got[0].Op == got[2].Op {
 		t.Errorf("got %+v, %v", got, err)
 	}
-	for _, bad := range [][2]string{{"a=1", "a"}, {"a=1", ""}, {"a=1", "b=2"}, {"a", "b"}} {
+	for _, bad := range [][2]string{{"a=1", "a"}, {"a=1", ""}, {"a=1", "b=2"}, {"a", "b"}, {"a=1", "retention.mss"}} {
 		if _, err := topicChanges([]string{bad[0]}, []string{bad[1]}); err == nil {
 			t.Errorf("%v passes", bad)
-		}
-	}
-}
-
-func TestSplitLinesKeepsEveryByte(t *testing.T) {
-	for _, tc := range []struct {
-		in   string
-		want []string
-	}{
-		{"", nil},
-		{"\n", []string{""}},
-		{"a", []string{"a"}},
-		{"a\nb\n", []string{"a", "b"}},
-		{"a\r\n\n\x00\xff", []string{"a\r", "", "\x00\xff"}},
-	} {
-		lines := bufio.NewScanner(iotest.OneByteReader(strings.NewReader(tc.in)))
-		lines.Split(splitLines)
-		var got []string
-		for lines.Scan() {
-			got = append(got, lines.Text())
-		}
-		if !slices.Equal(got, tc.want) {
-			t.Errorf("%q: got %q, want %q", tc.in, got, tc.want)
 		}
 	}
 }
@@ -123,7 +99,7 @@ func TestConsumeSpans(t *testing.T) {
 		if err := c.parse(); err != nil {
 			t.Fatal(err)
 		}
-		l := limits{starts: listed(10), ends: listed(20), times: listed(tc.time)}
+		l := clientutil.Limits{Starts: listed(10), Ends: listed(20), Times: listed(tc.time)}
 		got, err := c.span(l, l, "t", 0)
 		if (err != nil) != (tc.start < 0) || err == nil && got != (span{tc.start, tc.end}) {
 			t.Errorf("%+v: got %+v, %v", tc, got, err)
@@ -133,41 +109,6 @@ func TestConsumeSpans(t *testing.T) {
 	all.DropEmpty()
 	if _, ok := all[0]; !ok || len(all) != 1 {
 		t.Errorf("left %v", all)
-	}
-}
-
-func TestFilters(t *testing.T) {
-	r := &kgo.Record{Key: []byte("user-17"), Value: []byte(`{"total":1234}`), Headers: []kgo.RecordHeader{{Key: "a", Value: []byte("x1")}, {Key: "a", Value: []byte("y2")}, {Key: "b"}}}
-	for _, tc := range []struct {
-		key, value string
-		headers    []string
-		want       bool
-	}{
-		{"", "", nil, true},
-		{"ser", "", nil, true},
-		{"^user", "", nil, false}, // no regular expression
-		{"/^user-1./", "total", nil, true},
-		{"user", "/total.:[0-9]{5}/", nil, false},
-		{"", "", []string{"a", "b"}, true},
-		{"", "", []string{"c"}, false},
-		{"", "", []string{"a=y"}, true},
-		{"", "", []string{"a=/^.2$/", "a=x1"}, true},
-		{"", "", []string{"b=z"}, false},
-		{"", "", []string{"b="}, true},
-		{"/", "", nil, false},
-	} {
-		f, err := newFilter(tc.key, tc.value, tc.headers)
-		if err != nil || f.wants(r) != tc.want {
-			t.Errorf("%+v: %v, %v", tc, err, f.wants(r))
-		}
-		if f.wants(&kgo.Record{}) != (tc.key == "" && tc.value == "" && tc.headers == nil) {
-			t.Errorf("%+v: wrong of a record that is empty", tc)
-		}
-	}
-	for _, bad := range [][3]string{{"/(/", "", "a"}, {"", "/[/", "a"}, {"", "", "=x"}, {"", "", ""}, {"", "", "a=/(/"}} {
-		if _, err := newFilter(bad[0], bad[1], bad[2:]); err == nil {
-			t.Errorf("%q passes", bad)
-		}
 	}
 }
 
@@ -250,10 +191,13 @@ func TestWrongLines(t *testing.T) {
 		{produceFlags{format: "json"}, "", "not a JSON object"},
 		{produceFlags{format: "json"}, "null", "not a JSON object"},
 		{produceFlags{format: "json"}, `{"vaule":"x"}`, "vaule"},
-		{produceFlags{format: "json"}, `{"value":7}`, "not a record"},
+		{produceFlags{format: "json"}, `{"value":"\ud800"}`, "surrogate"},
+		{produceFlags{format: "json"}, `{"value":"x","value_base64":"eA=="}`, "both"},
+		{produceFlags{format: "json"}, `{"timestamp":1700000000}`, "seconds"},
+		{produceFlags{format: "json"}, `{"headers":7}`, "headers"},
 		{produceFlags{format: "json"}, `{"value":"x"} {}`, "follows"},
 		{produceFlags{format: "json"}, `{"timestamp":"today"}`, "today"},
-		{produceFlags{format: "json"}, `{"value_base64":"!"}`, "not a record"},
+		{produceFlags{format: "json"}, `{"value_base64":"!"}`, "base64"},
 		{produceFlags{format: "json", keepPartitions: true}, `{"partition":-1}`, "must not be negative"},
 	} {
 		parse, err := tc.flags.parser()
@@ -272,4 +216,21 @@ func TestWrongLines(t *testing.T) {
 	if r, err := parse([]byte("v")); err != nil || string(r.Key) != "k" || string(r.Value) != "v" || r.Partition != 4 || len(r.Headers) != 2 || string(r.Headers[0].Value) != "1" {
 		t.Errorf("got %+v, %v", r, err)
 	}
+}
+
+func FuzzParseJSON(f *testing.F) {
+	f.Add([]byte(`{"key":7,"value":{"a":"\ud83d\ude00"},"timestamp":1700000000000,"headers":{"a":null}}`))
+	f.Add([]byte(`{"value_base64":"/w==","headers":[{"key":"a","value":"\\ud800"}]}`))
+	p := produceFlags{format: "json"}
+	f.Fuzz(func(t *testing.T, line []byte) {
+		r, err := p.parseJSON(line)
+		if err != nil {
+			return
+		}
+		r.Timestamp = time.UnixMilli(0)
+		again, err := p.parseJSON(appendJSON(nil, r))
+		if err != nil || !bytes.Equal(again.Key, r.Key) || !bytes.Equal(again.Value, r.Value) || len(again.Headers) != len(r.Headers) {
+			t.Fatalf("%q does not survive a round trip: %v", line, err)
+		}
+	})
 }

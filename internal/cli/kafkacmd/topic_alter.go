@@ -1,6 +1,7 @@
 package kafkacmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,12 +17,14 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 func newTopicAlter() *cobra.Command {
 	var (
 		kafka      cmdutil.KafkaFlags
+		choice     topicChoice
 		set        []string
 		unset      []string
 		partitions int32
@@ -30,16 +33,16 @@ func newTopicAlter() *cobra.Command {
 		format     output.Format
 	)
 	cmd := &cobra.Command{
-		Use:   "alter NAME",
+		Use:   "alter NAME...",
 		Short: "Change a topic's settings, its partitions or its replicas",
 		Long: `Changes the named settings and leaves the others. Settings take effect at once. A deleted
 setting falls back to the nodes' value or to its default. A change of the replication
 factor is an operation: the command waits for it until --timeout, after which the
-operation continues and the exit code is 5.`,
-		Example: `  raftsman topic alter orders --config retention.ms=86400000 --delete-config max.message.bytes
+operation continues and the exit code is 5.` + choiceHelp,
+		Example: `  raftsman topic alter orders --config retention.ms=1d --delete-config max.message.bytes
   raftsman topic alter orders --partitions 24
   raftsman topic alter orders --replication-factor 3`,
-		Args: cmdutil.ExactArgs("NAME"),
+		Args: cmdutil.AtLeastOne("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			changes, err := topicChanges(set, unset)
 			if err == nil && len(changes) == 0 && !cmd.Flags().Changed("partitions") && !cmd.Flags().Changed("replication-factor") {
@@ -54,61 +57,64 @@ operation continues and the exit code is 5.`,
 			if err != nil {
 				return exitcode.Invalid(err)
 			}
-			return kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
-				err := alterTopic(ctx, adm, args[0], changes, partitions, check)
+			names, err := choice.resolve(cmd, &kafka, args)
+			if err != nil {
+				return err
+			}
+			return eachTopic(cmd, &kafka, format, names, choice.single(args), func(ctx context.Context, call topicCall) (topicAltered, error) {
+				altered := topicAltered{call.name, !check}
+				err := alterTopic(ctx, call.adm, call.name, changes, partitions, check)
 				if err == nil && factor > 0 {
-					err = alterFactor(ctx, adm, args[0], factor, check)
+					err = alterFactor(ctx, call.adm, call.name, factor, check)
 				}
 				if errors.Is(err, kerr.UnknownTopicOrPartition) {
-					return cmdutil.UnknownTopic(ctx, adm, args[0])
+					return altered, cmdutil.UnknownTopic(ctx, call.adm, call.name)
 				}
 				if err != nil {
-					return fmt.Errorf("alter topic %q: %w%s", args[0], err, nearSetting(changes))
+					return altered, fmt.Errorf("alter topic %q: %w%s", call.name, err, nearSetting(set))
 				}
-				if warnOfPairs(cmd, args[0], int(factor)); factor > 0 && !check {
-					if err := awaitFactor(ctx, adm, args[0], int(factor)); err != nil {
-						return err
-					}
+				if warnOfPairs(cmd, call.name, int(factor)); factor > 0 && !check {
+					err = awaitFactor(ctx, call.adm, call.name, int(factor))
 				}
-				return output.Render(cmd, format, topicAltered{args[0], !check}, func(w io.Writer) {
-					if check {
-						fmt.Fprintf(w, "%s can be altered as requested\n", args[0])
-					} else {
-						fmt.Fprintf(w, "altered %s\n", args[0])
-					}
-				})
+				return altered, err
 			})
 		},
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&set, "config", nil, "a setting of the topic, NAME=VALUE; may be repeated")
+	f.StringArrayVarP(&set, "config", "c", nil, "a setting of the topic, NAME=VALUE, with a unit if you like; may be repeated")
 	f.StringArrayVar(&unset, "delete-config", nil, "a setting to reset to its default, NAME; may be repeated")
-	f.Int32Var(&partitions, "partitions", 0, "the new number of partitions; it can't shrink, and keys may map to other partitions afterwards")
-	f.Int16Var(&factor, "replication-factor", 0, "the new number of replicas of each partition")
+	f.Int32VarP(&partitions, "partitions", "p", 0, "the new number of partitions; it can't shrink, and keys may map to other partitions afterwards")
+	f.Int16VarP(&factor, "replication-factor", "r", 0, "the new number of replicas of each partition")
 	f.BoolVar(&check, "validate-only", false, "validate the request and change nothing")
 	cmdutil.CompleteFlag(cmd, "config", completeConfigs("="))
 	cmdutil.CompleteFlag(cmd, "delete-config", completeConfigs(""))
-	cmd.ValidArgsFunction = kafka.CompleteTopics
+	choice.bind(cmd, &kafka)
 	kafka.Bind(cmd)
 	format.Bind(cmd)
 	return cmd
 }
 
-// nearSetting says what may be meant by a setting that is not known here.
-func nearSetting(changes []kadm.AlterConfig) string {
-	names := config.TopicNames()
-	for _, c := range changes {
-		if near := cmdutil.NearestName(c.Name, names); near != "" && !slices.Contains(names, c.Name) {
-			return fmt.Sprintf("; did you mean %s?", near)
-		}
+// nearSetting says what may be meant by a NAME or NAME=VALUE that is not known here.
+func nearSetting(settings []string) (hint string) {
+	for _, s := range settings {
+		name, _, _ := strings.Cut(s, "=")
+		hint = cmp.Or(hint, config.TopicHint(name))
 	}
-	return ""
+	return hint
 }
 
 // topicAltered is what topic alter shows.
 type topicAltered struct {
 	Name    string `json:"name"`
 	Altered bool   `json:"altered"` // false: it was only checked
+}
+
+func (a topicAltered) table(w io.Writer) {
+	if a.Altered {
+		fmt.Fprintf(w, "altered %s\n", a.Name)
+	} else {
+		fmt.Fprintf(w, "%s can be altered as requested\n", a.Name)
+	}
 }
 
 // topicChanges reads what is to be set and deleted.
@@ -124,6 +130,9 @@ func topicChanges(set, unset []string) ([]kadm.AlterConfig, error) {
 	for _, name := range unset {
 		if _, both := values[name]; both || name == "" || strings.Contains(name, "=") {
 			return nil, fmt.Errorf("--delete-config %q: it must be the NAME of a setting that --config does not set", name)
+		}
+		if _, known := config.Topic(name); !known { // Kafka's protocol lets that succeed
+			return nil, fmt.Errorf("--delete-config %q: topics have no such setting%s", name, config.TopicHint(name))
 		}
 		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
 	}
@@ -141,7 +150,7 @@ func alterTopic(ctx context.Context, adm *kadm.Client, topic string, changes []k
 			err = errors.New("no answer")
 		}
 		if err == nil {
-			err = Explained(rs[0].Err, rs[0].ErrMessage)
+			err = clientutil.Explain(rs[0].Err, rs[0].ErrMessage)
 		}
 		if err != nil {
 			return err
@@ -158,7 +167,7 @@ func alterTopic(ctx context.Context, adm *kadm.Client, topic string, changes []k
 	if err != nil {
 		return err
 	}
-	return Explained(rs[topic].Err, rs[topic].ErrMessage)
+	return clientutil.Explain(rs[topic].Err, rs[topic].ErrMessage)
 }
 
 // completeConfigs offers the names of topics' settings.

@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 // topicDescription is a topic with its partitions.
@@ -61,27 +62,52 @@ type partitionInfo struct {
 
 func newTopicDescribe() *cobra.Command {
 	var (
-		kafka cmdutil.KafkaFlags
-		view  output.View
+		kafka  cmdutil.KafkaFlags
+		view   output.View
+		choice topicChoice
 	)
 	cmd := &cobra.Command{
-		Use:   "describe NAME",
+		Use:   "describe NAME...",
 		Short: "Show a topic's settings, partitions, leaders, replicas and offsets",
+		Long:  "Shows the settings that are not at their default, and each partition." + choiceHelp,
 		Example: `  raftsman topic describe orders
   raftsman topic describe orders --watch
   raftsman topic describe orders -o json`,
-		Args: cmdutil.ExactArgs("NAME"),
+		Args: cmdutil.AtLeastOne("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return view.Run(cmd, kafka.Look(cmd, func(ctx context.Context, adm *kadm.Client) (output.Frame, error) {
+				if !choice.single(args) {
+					return describeSeveral(ctx, adm, &choice, args)
+				}
 				d, err := describe(ctx, adm, args[0])
 				return output.Frame{Value: d, Table: d.table}, err
 			}), nil)
 		},
 	}
-	cmd.ValidArgsFunction = kafka.CompleteTopics
+	choice.bind(cmd, &kafka)
 	kafka.Bind(cmd)
 	view.Bind(cmd)
 	return cmd
+}
+
+func describeSeveral(ctx context.Context, adm *kadm.Client, choice *topicChoice, args []string) (output.Frame, error) {
+	topics, err := adm.ListTopicsWithInternal(ctx)
+	if err != nil {
+		return output.Frame{}, fmt.Errorf("list topics: %w", err)
+	}
+	names, err := choice.among(topics, args)
+	all := make([]*topicDescription, len(names))
+	for i := 0; i < len(names) && err == nil; i++ {
+		all[i], err = describe(ctx, adm, names[i])
+	}
+	return output.Frame{Value: all, Table: func(w io.Writer) {
+		for i, d := range all {
+			if i > 0 {
+				fmt.Fprintln(w)
+			}
+			d.table(w)
+		}
+	}}, err
 }
 
 // offsetsTimeout is short: a partition without a leader has no offsets to wait for.
@@ -128,7 +154,7 @@ func topicSettings(ctx context.Context, adm *kadm.Client, name string) ([]topicS
 		err = errors.New("no answer")
 	}
 	if err == nil {
-		err = Explained(resources[0].Err, resources[0].ErrMessage)
+		err = clientutil.Explain(resources[0].Err, resources[0].ErrMessage)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("get the configuration of topic %q: %w", name, err)
@@ -151,6 +177,9 @@ func (d *topicDescription) table(w io.Writer) {
 		output.Cells(w, "settings", "hidden: they need the permission describe-configs")
 	}
 	for _, s := range d.Settings {
+		if unit := config.WithUnit(s.Name, s.Value); unit != "" {
+			s.Value += " = " + unit
+		}
 		output.Cells(w, s.Name, s.Value, "("+s.origin()+")")
 	}
 	fmt.Fprintln(w)

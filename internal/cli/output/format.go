@@ -12,6 +12,8 @@ import (
 	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
 	"gopkg.in/yaml.v3"
+
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // Format is the flag -o: how a command shows its result.
@@ -62,11 +64,17 @@ func Render(cmd *cobra.Command, format Format, value any, table func(w io.Writer
 	return err
 }
 
+// EncodeJSON writes indented JSON without a character that controls a terminal.
 func EncodeJSON(w io.Writer, value any) error {
-	enc := json.NewEncoder(w)
+	var buf bytes.Buffer
+	enc := json.NewEncoder(&buf)
 	enc.SetEscapeHTML(false)
 	enc.SetIndent("", "  ")
-	return enc.Encode(value)
+	if err := enc.Encode(value); err != nil {
+		return err
+	}
+	_, err := w.Write(textio.PrintableJSON(buf.Bytes()))
+	return err
 }
 
 // EncodeYAML goes by way of JSON, which is YAML in another style, so that names
@@ -81,16 +89,23 @@ func EncodeYAML(w io.Writer, value any) error {
 		return err
 	}
 	blockStyle(&doc)
-	enc := yaml.NewEncoder(w)
+	buf.Reset()
+	enc := yaml.NewEncoder(&buf)
 	enc.SetIndent(2)
 	if err := enc.Encode(&doc); err != nil {
 		return err
 	}
-	return enc.Close()
+	if err := enc.Close(); err != nil {
+		return err
+	}
+	_, err := w.Write(textio.PrintableJSON(buf.Bytes())) // double quotes take JSON's escapes
+	return err
 }
 
 func blockStyle(n *yaml.Node) {
-	n.Style = 0
+	if textio.PrintableLines(n.Value) == n.Value {
+		n.Style = 0
+	}
 	for _, c := range n.Content {
 		blockStyle(c)
 	}

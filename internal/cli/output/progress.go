@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // Progress shows how far an operation is: to a person as a bar that is drawn
@@ -26,6 +28,7 @@ func NewProgress(w io.Writer) *Progress {
 func (p *Progress) Note(text string) { p.Show(text, text) }
 
 func (p *Progress) Show(line, key string) {
+	line = textio.Printable(line)
 	switch {
 	case p.Terminal:
 		// A line that wraps could not be drawn over.

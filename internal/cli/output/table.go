@@ -7,10 +7,11 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // screen is where tables are shown.
@@ -67,9 +68,9 @@ func Cells(w io.Writer, values ...any) {
 	texts := make([]string, len(values))
 	for i, v := range values {
 		if t, ok := v.(Tone); ok {
-			texts[i] = Tone{t.code, Printable(t.text)}.String()
+			texts[i] = Tone{t.code, textio.Printable(t.text)}.String()
 		} else {
-			texts[i] = Printable(fmt.Sprint(v))
+			texts[i] = textio.Printable(fmt.Sprint(v))
 		}
 	}
 	fmt.Fprintln(w, strings.Join(texts, "\t"))
@@ -82,23 +83,6 @@ func Heading(w io.Writer, names ...string) {
 		values[i] = bold(n)
 	}
 	Cells(w, values...)
-}
-
-// Printable shows what would move a terminal's cursor, or be a column of its own:
-// some texts come from clients.
-func Printable(text string) string {
-	if strings.IndexFunc(text, unicode.IsControl) < 0 {
-		return text
-	}
-	var b strings.Builder
-	for _, r := range text {
-		if unicode.IsControl(r) {
-			fmt.Fprintf(&b, "\\x%02x", r)
-		} else {
-			b.WriteRune(r)
-		}
-	}
-	return b.String()
 }
 
 // columnGap lies between two columns; no column is made narrower than

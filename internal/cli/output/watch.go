@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // View is how a command shows a state: once, or again and again.
@@ -112,7 +113,7 @@ func (r *redrawn) state(s Frame) error {
 }
 
 func (r *redrawn) failed(err error) error {
-	return r.draw(Bad("not reached now: " + Printable(FirstLine([]byte(err.Error())))).String())
+	return r.draw(Bad("not reached now: " + textio.Printable(FirstLine([]byte(err.Error())))).String())
 }
 
 func (r *redrawn) draw(problem string) error {
@@ -155,7 +156,7 @@ type change struct{ key, line string }
 func (c *changeLog) failed(err error) error {
 	if text := err.Error(); text != c.problem {
 		c.problem = text
-		fmt.Fprintf(c.errs, "raftsman: %s; retrying\n", text)
+		fmt.Fprintf(c.errs, "raftsman: %s; retrying\n", textio.PrintableLines(text))
 	}
 	return nil
 }
@@ -214,7 +215,7 @@ func (c *changeLog) document(value any) (string, error) {
 	if err := enc.Encode(value); err != nil {
 		return "", fmt.Errorf("encode as JSON: %w", err)
 	}
-	return buf.String(), nil
+	return string(textio.PrintableJSON(buf.Bytes())), nil
 }
 
 // changes are the lines of now that were not there, and those rows of the last

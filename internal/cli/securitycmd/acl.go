@@ -8,8 +8,6 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,12 +15,17 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // NewACL returns raftsman acl.
 func NewACL() *cobra.Command {
-	var all bool
-	remove := newACLCommand(&cobra.Command{
+	var (
+		all     bool
+		confirm cmdutil.Confirmation
+		remove  *cobra.Command
+	)
+	remove = newACLCommand(&cobra.Command{
 		Use: "delete", Short: "Delete the ACLs that match, and list them",
 		Long:    "Deletes the ACLs that raftsman acl list shows with the same flags.",
 		Example: "  raftsman acl delete --allow User:alice --topic orders --operation read\n  raftsman acl delete --principal User:alice",
@@ -30,8 +33,20 @@ func NewACL() *cobra.Command {
 		if f.selectsAll() != all {
 			return nil, exitcode.Invalid(errors.New("say which ACLs to delete, or give only --all"))
 		}
+		if confirm.Wanted(remove) {
+			acls, err := listACLs(ctx, client, f)
+			if err == nil && len(acls) > 0 {
+				err = cmdutil.Ask(remove, fmt.Sprintf("Delete %s? (raftsman acl list shows them)", output.Plural(len(acls), "ACL", "ACLs")))
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+		ctx, cancel := context.WithTimeout(remove.Context(), cmdutil.AdminTimeout)
+		defer cancel()
 		return deleteACLs(ctx, client, f)
 	})
+	confirm.Bind(remove)
 	remove.Flags().BoolVar(&all, "all", false, "delete every ACL")
 	return cmdutil.Group("acl", "Allow and deny operations on topics, groups and the cluster",
 		newACLCommand(&cobra.Command{
@@ -62,11 +77,15 @@ func newACLCommand(cmd *cobra.Command, run func(context.Context, *kgo.Client, *a
 		if err := flags.parse(cmd.Name() == "create"); err != nil {
 			return exitcode.Invalid(err)
 		}
-		var acls []auth.ACL
-		if err := kafka.AdminWith(cmd, nil, func(ctx context.Context, _ *kadm.Client, client *kgo.Client) (err error) {
-			acls, err = run(ctx, client, &flags)
+		client, err := kafka.Connect(cmd)
+		if err != nil {
 			return err
-		}); err != nil {
+		}
+		defer client.Close()
+		ctx, cancel := context.WithTimeout(cmd.Context(), cmdutil.AdminTimeout)
+		defer cancel()
+		acls, err := run(ctx, client, &flags)
+		if err != nil {
 			return err
 		}
 		acls = slices.Compact(slices.SortedFunc(slices.Values(acls), auth.ACL.Compare))
@@ -83,13 +102,6 @@ func newACLCommand(cmd *cobra.Command, run func(context.Context, *kgo.Client, *a
 	return cmd
 }
 
-func codeError(code int16, message *string) error {
-	if message == nil {
-		return kerr.ErrorForCode(code)
-	}
-	return refusal(kerr.ErrorForCode(code), *message)
-}
-
 func createACLs(ctx context.Context, client *kgo.Client, f *aclFlags) (acls []auth.ACL, err error) {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, w := range f.filters() {
@@ -104,7 +116,7 @@ func createACLs(ctx context.Context, client *kgo.Client, f *aclFlags) (acls []au
 		return nil, fmt.Errorf("create ACLs: %w", err)
 	}
 	for _, r := range resp.Results {
-		if err := codeError(r.ErrorCode, r.ErrorMessage); err != nil {
+		if err := clientutil.Code(r.ErrorCode, r.ErrorMessage); err != nil {
 			return nil, fmt.Errorf("create ACLs: %w", err)
 		}
 	}
@@ -125,7 +137,7 @@ func listACLs(ctx context.Context, client *kgo.Client, f *aclFlags) (acls []auth
 			Principal: w.Principal, Host: w.Host, Operation: w.Operation, PermissionType: w.PermissionType,
 		}).RequestWith(ctx, client)
 		if err == nil {
-			err = codeError(resp.ErrorCode, resp.ErrorMessage)
+			err = clientutil.Code(resp.ErrorCode, resp.ErrorMessage)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("list ACLs: %w", err)
@@ -145,7 +157,7 @@ func deleteACLs(ctx context.Context, client *kgo.Client, f *aclFlags) (acls []au
 		return nil, fmt.Errorf("delete ACLs: %w", err)
 	}
 	for _, r := range resp.Results {
-		if err := codeError(r.ErrorCode, r.ErrorMessage); err != nil {
+		if err := clientutil.Code(r.ErrorCode, r.ErrorMessage); err != nil {
 			return nil, fmt.Errorf("delete ACLs: %w", err)
 		}
 		for _, m := range r.MatchingACLs {
@@ -153,7 +165,7 @@ func deleteACLs(ctx context.Context, client *kgo.Client, f *aclFlags) (acls []au
 		}
 	}
 	if len(acls) == 0 && !f.selectsAll() {
-		return nil, errors.New("no ACL matches, so none was deleted; raftsman acl list shows all")
+		return nil, exitcode.Refusef("no ACL matches, so none was deleted; raftsman acl list shows all")
 	}
 	return acls, nil
 }

@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -19,6 +18,8 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 const defaultEntity = "<default>"
@@ -59,7 +60,7 @@ of the client id.`,
 			return showQuotas(cmd, &kafka, format, func(ctx context.Context, adm *kadm.Client) error {
 				altered, err := adm.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{entry})
 				for _, a := range altered {
-					err = errors.Join(err, refusal(a.Err, a.ErrMessage))
+					err = errors.Join(err, clientutil.Explain(a.Err, a.ErrMessage))
 				}
 				return err
 			})
@@ -124,8 +125,8 @@ func parseRate(name, text string) (float64, error) {
 	if value, err := strconv.ParseFloat(text, 64); err == nil {
 		return value, nil
 	}
-	bytes, err := humanize.ParseBytes(strings.TrimSuffix(text, "/s"))
-	if err != nil || !strings.HasSuffix(name, "_byte_rate") || strings.Contains(text, ",") {
+	bytes, err := units.ParseSize(text)
+	if err != nil || !strings.HasSuffix(name, "_byte_rate") {
 		return 0, errors.New("it is not a number")
 	}
 	return float64(bytes), nil

@@ -2,7 +2,6 @@
 package securitycmd
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -12,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -22,11 +20,11 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/textio"
 )
-
-const maxPassword = 1024
 
 // user is what commands show of one.
 type user struct {
@@ -41,14 +39,6 @@ func NewUser() *cobra.Command {
 		newSetPassword("set-password", "Change a user's password; open connections stay", true), newUserList(), newUserDelete())
 }
 
-// refusal is a Kafka error in the node's own words.
-func refusal(err error, message string) error {
-	if err == nil || message == "" {
-		return err
-	}
-	return errors.New(message)
-}
-
 // users returns all, or the named one if it exists.
 func users(ctx context.Context, adm *kadm.Client, names ...string) (found []kadm.DescribedUserSCRAM, err error) {
 	described, err := adm.DescribeUserSCRAMs(ctx, names...)
@@ -59,7 +49,7 @@ func users(ctx context.Context, adm *kadm.Client, names ...string) (found []kadm
 		if u.Err == nil {
 			found = append(found, u)
 		} else if !errors.Is(u.Err, kerr.ResourceNotFound) {
-			return nil, refusal(u.Err, u.ErrMessage)
+			return nil, clientutil.Explain(u.Err, u.ErrMessage)
 		}
 	}
 	return found, nil
@@ -71,7 +61,7 @@ func alterUser(ctx context.Context, adm *kadm.Client, name string, del []kadm.De
 	if err != nil {
 		return err
 	}
-	return refusal(altered[name].Err, altered[name].ErrMessage)
+	return clientutil.Explain(altered[name].Err, altered[name].ErrMessage)
 }
 
 func newSetPassword(verb, short string, exists bool) *cobra.Command {
@@ -106,9 +96,9 @@ func newSetPassword(verb, short string, exists bool) *cobra.Command {
 			}
 			return output.Render(cmd, format, user{name, []string{auth.ScramSHA256, auth.ScramSHA512}}, func(w io.Writer) {
 				if exists {
-					fmt.Fprintf(w, "changed the password of user %s\n", name)
+					fmt.Fprintf(w, "changed the password of user %s\n", textio.Printable(name))
 				} else {
-					fmt.Fprintf(w, "created user %s; raftsman acl create gives it permissions\n", name)
+					fmt.Fprintf(w, "created user %s; raftsman acl create gives it permissions\n", textio.Printable(name))
 				}
 			})
 		},
@@ -125,9 +115,9 @@ func checkExistence(ctx context.Context, adm *kadm.Client, name string, want boo
 	case err != nil:
 		return err
 	case len(found) > 0 && !want:
-		return fmt.Errorf("user %q exists; raftsman user set-password changes its password", name)
+		return exitcode.Refusef("user %q exists; raftsman user set-password changes its password", name)
 	case len(found) == 0 && want:
-		return fmt.Errorf("user %q does not exist; raftsman user list shows all", name)
+		return exitcode.Refusef("user %q does not exist; raftsman user list shows all", name)
 	}
 	return nil
 }
@@ -144,7 +134,7 @@ func setPassword(ctx context.Context, adm *kadm.Client, name, password string) e
 	return nil
 }
 
-// choosePassword reads one line, whose end and byte order mark are not part of the password.
+// choosePassword reads a password, or makes one.
 func choosePassword(stdin io.Reader, fromStdin, mayGenerate bool) (string, error) {
 	if !fromStdin && mayGenerate {
 		return rand.Text(), nil
@@ -152,17 +142,7 @@ func choosePassword(stdin io.Reader, fromStdin, mayGenerate bool) (string, error
 	if !fromStdin {
 		return "", errors.New("give --password-stdin, or --client-dir for a random password")
 	}
-	text, err := io.ReadAll(io.LimitReader(stdin, 2*maxPassword))
-	if err != nil {
-		return "", fmt.Errorf("read the password: %w", err)
-	}
-	switch text = bytes.TrimRight(pki.TrimBOM(text), "\r\n"); {
-	case len(text) == 0:
-		return "", errors.New("the password on standard input is empty")
-	case len(text) > maxPassword || !utf8.Valid(text) || bytes.ContainsAny(text, "\r\n\x00"):
-		return "", fmt.Errorf("the password must be one line of UTF-8, with at most %d bytes", maxPassword)
-	}
-	return string(text), nil
+	return cmdutil.ReadPassword(stdin)
 }
 
 // writeClientDir writes settings with the addresses of the command's own profile. ca is in PEM;
@@ -230,8 +210,9 @@ func newUserList() *cobra.Command {
 
 func newUserDelete() *cobra.Command {
 	var (
-		kafka  cmdutil.KafkaFlags
-		format output.Format
+		confirm cmdutil.Confirmation
+		kafka   cmdutil.KafkaFlags
+		format  output.Format
 	)
 	cmd := &cobra.Command{
 		Use: "delete NAME", Short: "Delete a user and end its connections; its ACLs stay", Example: "  raftsman user delete alice", Args: cmdutil.ExactArgs("NAME"),
@@ -240,12 +221,16 @@ func newUserDelete() *cobra.Command {
 			if own, err := cmdutil.Profile(cmd.Context()); err == nil && own.User == name {
 				return exitcode.Invalid(fmt.Errorf("%q is the profile's own user: delete it as another one", name))
 			}
+			if err := confirm.Confirm(cmd, fmt.Sprintf("Delete user %q and end its connections?", name)); err != nil {
+				return err
+			}
 			if err := kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error { return deleteUser(ctx, adm, name) }); err != nil {
 				return err
 			}
-			return output.Render(cmd, format, map[string]string{"deleted": name}, func(w io.Writer) { fmt.Fprintf(w, "deleted user %s\n", name) })
+			return output.Render(cmd, format, map[string]string{"deleted": name}, func(w io.Writer) { fmt.Fprintf(w, "deleted user %s\n", textio.Printable(name)) })
 		},
 	}
+	confirm.Bind(cmd)
 	kafka.Bind(cmd)
 	format.Bind(cmd)
 	return cmd
@@ -257,7 +242,7 @@ func deleteUser(ctx context.Context, adm *kadm.Client, name string) error {
 		return err
 	}
 	if len(found) == 0 {
-		return fmt.Errorf("user %q does not exist; raftsman user list shows all", name)
+		return exitcode.Refusef("user %q does not exist; raftsman user list shows all", name)
 	}
 	for _, c := range found[0].CredInfos {
 		if err := alterUser(ctx, adm, name, []kadm.DeleteSCRAM{{User: name, Mechanism: c.Mechanism}}, nil); err != nil {

@@ -1,13 +1,16 @@
 package servecmd
 
 import (
+	"cmp"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/output"
 )
 
@@ -31,7 +34,8 @@ func newConfigPrint() *cobra.Command {
 		Use:   "print",
 		Short: "Print a node's settings and where each one comes from",
 		Long: `Prints the settings that raftsman serve would have with the same flags,
-environment and file. Passwords are not printed.`,
+environment and file, and refuses those that it would refuse. Only --data-dir may be left
+out. Passwords are not printed.`,
 		Example: `  raftsman config print
   RAFTSMAN_RACK=a raftsman config print --config ./raftsman.yaml -o json`,
 		Args: cmdutil.NoArgs,
@@ -39,6 +43,9 @@ environment and file. Passwords are not printed.`,
 			from, err := flags.load(cmd)
 			if err != nil {
 				return err
+			}
+			if err := flags.validate(); err != nil {
+				return cmdutil.Explain(err, from)
 			}
 			settings := settingsOf(cmd.Flags(), from)
 			return output.Render(cmd, format, settings, func(w io.Writer) {
@@ -48,14 +55,22 @@ environment and file. Passwords are not printed.`,
 					if !ok {
 						text = strings.Join(s.Value.([]string), ",")
 					}
-					output.Cells(w, s.Name, output.OrDash(text), s.Origin)
+					output.Cells(w, s.Name, output.OrDash(flagvalue.Shown(cmd.Flags().Lookup(s.Name), text)), s.Origin)
 				}
 			})
 		},
 	}
 	flags.bind(cmd.Flags())
 	format.Bind(cmd)
+	cmdutil.GroupFlags(cmd, SettingGroups)
 	return cmd
+}
+
+// validate returns what serve would refuse, but for a missing data directory.
+func (n *nodeFlags) validate() error {
+	cfg := n.fitted()
+	cfg.DataDir = cmp.Or(cfg.DataDir, os.DevNull)
+	return cfg.Validate()
 }
 
 // settingsOf lists the flags that have an origin, in order of name.

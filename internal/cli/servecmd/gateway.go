@@ -21,6 +21,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi"
@@ -91,6 +92,7 @@ two flags it can start while etcd is down. Once it knows the nodes it does not n
 	f.IntVar(&g.limits.MaxConnections, "kafka-max-connections", 10_000, "maximum client connections; further ones are refused")
 	f.Int64Var(&g.limits.MaxRequestMemory, "kafka-max-request-memory", 512<<20, "bytes of all Kafka requests in flight; a request waits unread until it fits")
 	f.Int64Var(&g.limits.MaxResponseMemory, "kafka-max-response-memory", 512<<20, "bytes of node responses that clients have not read yet; a response waits until it fits")
+	flagvalue.Sizes(f, "http-max-request-bytes", "kafka-max-request-memory", "kafka-max-response-memory")
 	f.BoolVar(&c.PprofEnabled, "pprof", false, "serve /debug/pprof/ on the HTTP address")
 	bindCertificates(f, &c.Security)
 	g.etcd.bindTraces(f)
@@ -160,14 +162,14 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 	defer tracer.Close()
 	kg, err := proxy.New(proxy.Options{
 		Listeners: []kafka.Listener{{Name: "gateway", Net: keyring.Listen(ln, tlsnet.Port{Plaintext: plaintext}), Advertised: told, Anonymous: plaintext}},
-		Dial:      open, Relay: keyring != nil,
+		Dial:      open, Relay: keyring != nil, HTTPAddr: httpLn.Addr().String(),
 		Seeds: kafkaSeeds.addresses, Logger: log, Limits: g.limits, Registerer: registry, Tracer: tracer,
 	})
 	if err != nil {
 		return exitcode.Invalid(err)
 	}
 	serving := httpapi.Options{
-		Listener: httpLn, Ready: kg.Ready, ClusterJSON: web.ClusterJSON, Gatherer: prometheus.Gatherer(registry), Pprof: g.etcd.cfg.PprofEnabled,
+		Listener: httpLn, Ready: kg.Ready, ClusterJSON: web.ClusterJSON, KafkaAddrs: []string{told}, Gatherer: prometheus.Gatherer(registry), Pprof: g.etcd.cfg.PprofEnabled,
 		Logger: log, API: web.Handler(), APIPaths: rpc.ProxyPaths(),
 		Hosts:   guard.Named(g.http.AllowedHosts, func() string { return "" }),
 		Keyring: keyring, Access: access.HTTP{Anonymous: plaintext}, PublicMetrics: g.etcd.cfg.Security.PublicMetrics,

@@ -70,7 +70,7 @@ func reloadOnHangup(keyring *tlsnet.Keyring, log *slog.Logger) (stop func()) {
 // copyFlags sets in to what was given on the command line.
 func copyFlags(from, to *pflag.FlagSet) (err error) {
 	from.Visit(func(f *pflag.Flag) {
-		if err != nil || f.Name == cmdutil.ProfileFlag {
+		if err != nil || cmdutil.IsProfileFlag(f.Name) {
 			return
 		}
 		if list, ok := f.Value.(pflag.SliceValue); ok {

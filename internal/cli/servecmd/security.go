@@ -15,10 +15,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/suggest"
+	"github.com/raftsman/raftsman/internal/textio"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -100,13 +101,13 @@ func (w *securityFlags) joinToken(ctx context.Context, dataDir string, log *slog
 		return strings.TrimSpace(w.token), nil
 	}
 	needed := !enroll.DirOf(dataDir).Enrolled()
-	token, err := profile.ReadSecret(w.tokenFile)
+	token, err := textio.ReadSecret(w.tokenFile)
 	if needed && errors.Is(err, fs.ErrNotExist) {
 		log.Info("waiting for the join token", "file", w.tokenFile)
 		ctx, cancel := context.WithTimeout(ctx, enroll.JoinPatience)
 		defer cancel()
 		for errors.Is(err, fs.ErrNotExist) && pace.Sleep(ctx, 200*time.Millisecond) == nil {
-			token, err = profile.ReadSecret(w.tokenFile)
+			token, err = textio.ReadSecret(w.tokenFile)
 		}
 	}
 	if token = strings.TrimSpace(token); err == nil && token == "" {
@@ -122,13 +123,13 @@ func (w *securityFlags) joinToken(ctx context.Context, dataDir string, log *slog
 // standard output is a log, so there the token is only in its file.
 func announce(out io.Writer, cfg *node.Config, httpAddr, token string, expires time.Time) {
 	dir, _ := filepath.Abs(cmp.Or(cfg.Security.ClientDir, filepath.Join(cfg.DataDir, "client"))) // it was just written
-	fmt.Fprintf(out, "The cluster is secured. To administer it:\n  export RAFTSMAN_PROFILE_FILE=%s\n", cmdutil.ShellQuote(filepath.Join(dir, profile.FileName)))
+	fmt.Fprintf(out, "The cluster is secured. To administer it:\n  export RAFTSMAN_PROFILE_FILE=%s\n", suggest.Quote(filepath.Join(dir, profile.FileName)))
 	if token == "" {
 		return
 	}
 	how := "--join-token " + token
 	if os.Getenv("JOURNAL_STREAM") != "" || os.Getpid() == 1 {
-		how = "--join-token-file " + cmdutil.ShellQuote(filepath.Join(dir, enroll.TokenFile)) + " # or a copy of it"
+		how = "--join-token-file " + suggest.Quote(filepath.Join(dir, enroll.TokenFile)) + " # or a copy of it"
 	}
 	fmt.Fprintf(out, "To add a node, until %s:\n  raftsman serve --data-dir DIR --join %s %s\n", expires.Format(time.RFC3339), httpAddr, how)
 }

@@ -15,7 +15,9 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/textio"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -72,6 +74,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.IntVar(&c.HTTPMaxRequests, "http-max-requests", 256, "maximum concurrent requests to the HTTP gateway, and as many streams; further ones are refused")
 	f.StringSliceVar(&c.HTTPAllowedHosts, "http-allowed-hosts", nil, "host names that the HTTP gateway accepts, besides addresses, localhost and the node's own name; * is any")
 	f.StringSliceVar(&c.HTTPAllowedOrigins, "http-allowed-origins", nil, "origins of web pages that may call the HTTP gateway, such as https://ops.example.com; * is any")
+	f.BoolVar(&c.HTTPAllowActions, "http-allow-actions", false, "without security: offer the console's actions to other machines too, not only on loopback")
 	f.StringVar(&c.PeerAddr, "peer-addr", "127.0.0.1:7070", "address to listen on for other nodes")
 	f.StringVar(&c.PeerAdvertise, "peer-advertise", "", "address advertised to other nodes (default: the bound address)")
 	f.DurationVar(&c.SessionTTL, "session-ttl", 10*time.Second, "time to live of the node's lease in etcd")
@@ -111,6 +114,9 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.DurationVar(&c.LeaderLease, "leader-lease", 2*time.Second, "how long a leader keeps leading while it can't reach a majority of its replicas")
 	f.BoolVar(&c.PprofEnabled, "pprof", false, "serve /debug/pprof/ on the HTTP address")
 	n.bindLog(f)
+	flagvalue.Sizes(f, "http-max-request-bytes", "wal-file-size", "wal-size-limit", "min-free-disk", "segment-bytes", "catchup-rate",
+		"compaction-rate", "scrub-rate", "compaction-memory", "rebalance-rate", "message-max-bytes", "kafka-max-request-memory",
+		"kafka-max-response-memory", "memory-limit", "offset-metadata-max-bytes")
 }
 
 // bindTraces binds what nodes and gateways have in common of traces.
@@ -142,8 +148,8 @@ func (n *nodeFlags) bindLog(f *pflag.FlagSet) {
 // load layers the settings and fills in the configuration.
 func (n *nodeFlags) load(cmd *cobra.Command) (cmdutil.Origins, error) {
 	file, explicit := n.configFile, cmd.Flags().Changed("config")
-	if env := os.Getenv("RAFTSMAN_CONFIG"); env != "" && !explicit {
-		file, explicit = env, true
+	if env := cmdutil.TrimLineEnd(os.Getenv("RAFTSMAN_CONFIG")); env != "" && !explicit {
+		file, explicit = textio.ExpandHome(env), true
 	}
 	from, err := cmdutil.LayerSettings(cmd, file, explicit, "config", "output")
 	if err != nil {
@@ -217,7 +223,7 @@ and one of --etcd-endpoints, --join or --discover unless etcd runs on this host.
 on loopback by default.
 
 Each flag can also be set as RAFTSMAN_<FLAG> in the environment or in the --config file.
-docs/reference/configuration.md lists the settings by topic.`,
+Sizes and durations take units, such as 512MiB or 7d; a size without one is in bytes.`,
 		Example: `  raftsman serve --node-id 1 --data-dir /var/lib/raftsman \
     --etcd-endpoints http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379 \
     --kafka-addr 0.0.0.0:9092 --kafka-advertise auto --peer-addr 0.0.0.0:7070 --http-addr 0.0.0.0:8080
@@ -246,6 +252,7 @@ docs/reference/configuration.md lists the settings by topic.`,
 		},
 	}
 	flags.bind(cmd.Flags())
+	cmdutil.GroupFlags(cmd, SettingGroups)
 	return cmd
 }
 

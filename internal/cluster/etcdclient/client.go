@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -23,6 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // Target says where etcd is and how to authenticate. Its fields are those of node.Etcd.
@@ -141,11 +141,10 @@ func newClient(e Target, ttl time.Duration, failed func(error), more ...grpc.Dia
 	}
 	user, password, _ := strings.Cut(e.User, ":")
 	if e.PasswordFile != "" {
-		b, err := os.ReadFile(e.PasswordFile)
-		if err != nil {
+		var err error
+		if password, err = textio.ReadSecret(e.PasswordFile); err != nil {
 			return nil, fmt.Errorf("--etcd-password-file: %w", err)
 		}
-		password = strings.TrimRight(string(b), "\r\n")
 	}
 	// Without a keep-alive time of its own the client takes half a minute to
 	// notice a dead endpoint, longer than a lease lasts.

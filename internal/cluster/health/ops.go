@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/suggest"
 )
 
 const (
@@ -22,13 +23,16 @@ const (
 func operations(in *Input) (found []Finding) {
 	for _, id := range OpIDs(in.View.Ops) {
 		op := in.View.Ops[id]
-		f := Finding{Severity: Degraded, Ops: []string{id}, Do: "raftsman ops describe " + id}
+		f := Finding{Severity: Degraded, Ops: []string{id}, Do: "raftsman ops describe " + suggest.Operand(id)}
 		switch {
 		case op.State == cluster.OpRefused || op.State == cluster.OpFailed:
 			if op.Finished == nil || in.Now.Sub(*op.Finished) > opsLately || repeated(in.View.Ops, op) {
 				continue
 			}
 			f.Kind, f.Since = "operation-"+string(op.State), op.Finished
+			if op.State == cluster.OpRefused { // it has changed nothing
+				f.Severity = Info
+			}
 			verb := map[cluster.OpState]string{cluster.OpRefused: "was refused", cluster.OpFailed: "failed"}[op.State]
 			f.What = fmt.Sprintf("%s %s: %s", Title(op), verb, op.Reason)
 		case op.State.Final():
@@ -36,7 +40,7 @@ func operations(in *Input) (found []Finding) {
 		case (op.State == "" || op.State == cluster.OpPending) && op.Reason == "" && op.Created != nil && in.Now.Sub(*op.Created) > opsWait:
 			f.Kind, f.Since = "operation-waiting", op.Created
 			f.What = Title(op) + " is waiting: no controller has picked it up"
-			f.Do = "check for a controller: raftsman cluster status; to drop it: raftsman ops cancel " + id
+			f.Do = "check for a controller: raftsman cluster status; to drop it: raftsman ops cancel " + suggest.Operand(id)
 		default:
 			f.Kind, f.Severity, f.Since = "operation-running", Info, cmp.Or(op.Started, op.Created)
 			f.What = fmt.Sprintf("%s is %d%% done", Title(op), Percent(op))
@@ -46,7 +50,7 @@ func operations(in *Input) (found []Finding) {
 			if op.Reason != "" {
 				f.What += ": " + op.Reason
 			}
-			f.Do = "raftsman ops wait " + id
+			f.Do = "raftsman ops wait " + suggest.Operand(id)
 		}
 		found = append(found, f)
 	}

@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"net/http"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
@@ -39,6 +42,12 @@ type Options struct {
 	Gate *access.Gate
 	// Dial connects to the Kafka and HTTP ports of nodes, as this node. Default: TCP.
 	Dial dial.Func
+	// Connect returns a connection to this node's Kafka server on which a caller is logged in.
+	Connect func(auth.Caller) net.Conn
+	// Submit starts an operation, and returns its id.
+	Submit func(context.Context, cluster.Op) (string, error)
+	// AllowActions offers actions to other machines although no ACLs are enforced.
+	AllowActions bool
 	// Gatherer holds the node's metrics. Default: nothing is measured.
 	Gatherer prometheus.Gatherer
 	// Now is the clock. Default: time.Now.
@@ -60,7 +69,10 @@ type Dashboard struct {
 	ownFigures Figures
 	ownAt      time.Time
 
-	hub hub
+	hub     hub
+	history history
+
+	searches, scanning chan struct{} // places
 }
 
 // New returns a dashboard that shows something once Run is called.
@@ -94,8 +106,8 @@ func New(opts Options) (*Dashboard, error) {
 	transport.MaxIdleConnsPerHost, transport.IdleConnTimeout = 1, 10*time.Second
 	d := &Dashboard{
 		opts: opts, files: files, page: page, kafka: newKafkaSide(opts.Brokers, opts.Dial, opts.Now),
-		client: adminclient.New(transport),
-		hub:    hub{watchers: make(map[*watcher]struct{}), wake: make(chan struct{}, 1), done: make(chan struct{})},
+		client: adminclient.New(transport), searches: make(chan struct{}, maxSearches), scanning: make(chan struct{}, maxScanning),
+		hub: hub{watchers: make(map[*watcher]struct{}), wake: make(chan struct{}, 1), done: make(chan struct{})},
 	}
 	d.mux = d.routes()
 	return d, nil
@@ -107,6 +119,9 @@ func (d *Dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) { d.mux.Se
 // Run makes the state for those who watch, until ctx ends: then they are let go.
 // It is called once.
 func (d *Dashboard) Run(ctx context.Context) {
+	var remembering sync.WaitGroup
+	remembering.Go(func() { d.remember(ctx) })
+	defer remembering.Wait()
 	defer d.client.Close()
 	defer d.kafka.close()
 	defer d.hub.close()
@@ -153,6 +168,7 @@ func (d *Dashboard) show(ctx context.Context) {
 		}
 		if first {
 			poll()
+			polls.Go(func() { d.hub.redraw(d.recall(ctx, look.Nodes)) })
 			first = false
 		}
 		d.hub.tell(d.state(look, tracks), d.opts.Now(), d.page, began)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,16 +31,9 @@ func (k *kafkaSide) offsets(ctx context.Context, topic string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := adm.Metadata(ctx, topic)
+	t, err := k.topic(ctx, topic)
 	if err != nil {
-		return nil, fmt.Errorf("get topic %q: %w", topic, err)
-	}
-	t, ok := m.Topics[topic]
-	switch {
-	case !ok, errors.Is(t.Err, kerr.UnknownTopicOrPartition), errors.Is(t.Err, kerr.InvalidTopicException):
-		return nil, unknownError{fmt.Errorf("topic %q does not exist", topic)}
-	case t.Err != nil:
-		return nil, fmt.Errorf("get topic %q: %w", topic, t.Err)
+		return nil, err
 	}
 	o := Offsets{At: k.now().UnixMilli(), Start: []*int64{}, End: []*int64{}}
 	if len(t.Partitions) > maxOffsets {
@@ -57,15 +51,16 @@ func (k *kafkaSide) offsets(ctx context.Context, topic string) (any, error) {
 
 // Group is a consumer group in a list.
 type Group struct {
-	Name         string `json:"group"`
-	State        string `json:"state"`
-	ProtocolType string `json:"protocol_type"`
-	GroupType    string `json:"group_type"` // classic or consumer; empty if it was not described
-	Coordinator  int32  `json:"coordinator"`
-	Members      *int   `json:"members"`
-	Partitions   *int   `json:"partitions"` // with a committed offset or a member
-	Lag          *int64 `json:"lag"`        // of those partitions whose lag is known
-	Unknown      int    `json:"unknown"`    // partitions whose lag is not
+	Name         string   `json:"group"`
+	State        string   `json:"state"`
+	ProtocolType string   `json:"protocol_type"`
+	GroupType    string   `json:"group_type"` // classic or consumer; empty if it was not described
+	Coordinator  int32    `json:"coordinator"`
+	Members      *int     `json:"members"`
+	Partitions   *int     `json:"partitions"` // with a committed offset or a member
+	Lag          *int64   `json:"lag"`        // of those partitions whose lag is known
+	Unknown      int      `json:"unknown"`    // partitions whose lag is not
+	Topics       []string `json:"topics,omitempty"`
 }
 
 // Groups are all groups, by name.
@@ -119,6 +114,9 @@ func (k *kafkaSide) groups(ctx context.Context) (any, error) {
 		members, partitions, lag := len(d.Members), len(d.Offsets), int64(0)
 		g.State, g.GroupType, g.Members, g.Partitions, g.Lag = d.State, d.GroupType, &members, &partitions, &lag
 		for _, o := range d.Offsets {
+			if !slices.Contains(g.Topics, o.Topic) {
+				g.Topics = append(g.Topics, o.Topic)
+			}
 			if o.Lag == nil {
 				g.Unknown++
 			} else {
@@ -170,6 +168,7 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (map[
 	committed := adm.FetchManyOffsets(ctx, names...)
 	found := make(map[string]*GroupDetails)
 	var positions [][]clientutil.Position
+	var ordered []*GroupDetails
 	for _, name := range names {
 		g, ok := described[name]
 		if !ok || errors.Is(g.Err, kerr.GroupIDNotFound) {
@@ -186,8 +185,10 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (map[
 			Coordinator: g.Coordinator, Members: g.Members,
 		}
 		d.Offsets = clientutil.Positions(committed[name].Fetched, d.Members)
-		found[name], positions = d, append(positions, d.Offsets)
+		found[name], ordered, positions = d, append(ordered, d), append(positions, d.Offsets)
 	}
-	clientutil.AddLags(ctx, adm, positions...)
+	for i, offsets := range clientutil.AddLags(ctx, adm, positions...) {
+		ordered[i].Offsets = offsets
+	}
 	return found, nil
 }

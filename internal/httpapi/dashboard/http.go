@@ -24,6 +24,17 @@ func (d *Dashboard) routes() *http.ServeMux {
 	data := func(pattern string, f http.HandlerFunc) {
 		mux.HandleFunc("GET "+pattern, d.guard(d.authorized(pattern, f)))
 	}
+	d.actionRoutes(mux)
+	mux.HandleFunc("POST /api/dashboard/search", d.guard(d.search))
+	data("/api/dashboard/session", d.session)
+	data("/api/dashboard/access", d.access)
+	data("/api/dashboard/history", func(w http.ResponseWriter, _ *http.Request) { reply(w, http.StatusOK, d.history.all()) })
+	data("/api/dashboard/settings", func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), askTimeout)
+		defer cancel()
+		all, err := d.kafka.settings(ctx, r.URL.Query().Get("topic"))
+		respond(w, all, err)
+	})
 	data("/api/dashboard/events", d.events)
 	data("/api/dashboard/state", d.once)
 	data("/api/dashboard/figures", func(w http.ResponseWriter, _ *http.Request) {

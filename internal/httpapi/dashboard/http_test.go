@@ -249,7 +249,7 @@ func TestPageIsSelfContained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	imported := regexp.MustCompile(`(?:from|href=|src=) ?"([^"#]+)"`)
+	imported := regexp.MustCompile(`(?:} from|href=|src=) ?"([^"#]+)"`)
 	for name, f := range files {
 		body := strings.ReplaceAll(string(f.body), "http://www.w3.org/2000/svg", "")
 		for _, bad := range []string{"innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval(", "new Function", "https://", "javascript:", "//cdn", "@import", "url("} {

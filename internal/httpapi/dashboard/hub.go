@@ -110,6 +110,19 @@ func (h *hub) close() {
 	}
 }
 
+// redraw replaces the lines, if there are any to replace them.
+func (h *hub) redraw(points []Point) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(points) == 0 {
+		return
+	}
+	h.points, h.drawn = points, 0
+	for w := range h.watchers {
+		w.whole = true
+	}
+}
+
 // draw adds a point to the lines.
 func (h *hub) draw(p Point) {
 	h.mu.Lock()

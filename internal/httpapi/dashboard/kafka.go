@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/dial"
@@ -164,4 +165,32 @@ func (k *kafkaSide) admin() (*kadm.Client, error) {
 	adm := kadm.NewClient(k.client)
 	adm.SetTimeoutMillis(int32((askTimeout / 2).Milliseconds()))
 	return adm, nil
+}
+
+// open returns a client of its own, which the caller closes.
+func (k *kafkaSide) open(more ...kgo.Opt) (*kgo.Client, error) {
+	opts, err := k.options(more...)
+	if err != nil {
+		return nil, err
+	}
+	return dial.Kafka(k.dial, opts...)
+}
+
+// topic returns an unknownError for one that does not exist.
+func (k *kafkaSide) topic(ctx context.Context, name string) (kadm.TopicDetail, error) {
+	adm, err := k.admin()
+	if err != nil {
+		return kadm.TopicDetail{}, err
+	}
+	m, err := adm.Metadata(ctx, name)
+	t, ok := m.Topics[name]
+	switch {
+	case err != nil:
+		return t, fmt.Errorf("get topic %q: %w", name, err)
+	case !ok, errors.Is(t.Err, kerr.UnknownTopicOrPartition), errors.Is(t.Err, kerr.InvalidTopicException):
+		return t, unknownError{fmt.Errorf("topic %q does not exist", name)}
+	case t.Err != nil:
+		return t, fmt.Errorf("get topic %q: %w", name, t.Err)
+	}
+	return t, nil
 }

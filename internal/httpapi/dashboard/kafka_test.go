@@ -117,7 +117,7 @@ func TestQuestionsAreBounded(t *testing.T) {
 }
 
 func TestShow(t *testing.T) {
-	if show(nil) != nil {
+	if brief.show(nil) != nil {
 		t.Error("null is shown as something")
 	}
 	for in, want := range map[string]Text{
@@ -128,7 +128,7 @@ func TestShow(t *testing.T) {
 		strings.Repeat("€", 1000):  {Text: strings.Repeat("€", maxShown/3), Bytes: 3000, Cut: true},
 		strings.Repeat("\xfe", 99): {Text: strings.Repeat("fe", maxBinary), Hex: true, Bytes: 99, Cut: true},
 	} {
-		if got := show([]byte(in)); *got != want {
+		if got := brief.show([]byte(in)); *got != want {
 			t.Errorf("%.10q: got %+v", in, got)
 		}
 	}
@@ -138,7 +138,7 @@ func FuzzShow(f *testing.F) {
 	f.Add([]byte("text"))
 	f.Add([]byte(strings.Repeat("€", 2000)))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		got := show(b)
+		got := brief.show(b)
 		switch {
 		case b == nil:
 			return

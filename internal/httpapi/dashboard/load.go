@@ -149,7 +149,8 @@ func loads(tracks map[int32]*track, now time.Time) map[int32]Load {
 
 // Point is one of the drawn lines: of all nodes that told, at one time.
 type Point struct {
-	At         int64    `json:"t"` // milliseconds since 1970, by the asked node's clock
+	At         int64    `json:"t"`              // milliseconds since 1970, by the asked node's clock
+	Step       int64    `json:"step,omitempty"` // milliseconds since the point before, if that is more than a second
 	Told       int      `json:"told"`
 	Nodes      int      `json:"nodes"` // that should have
 	Records    float64  `json:"records"`

@@ -3,14 +3,12 @@ package dashboard
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -38,52 +36,6 @@ type Tail struct {
 	At      int64    `json:"at"`
 	Records []Record `json:"records"`
 	Cut     string   `json:"cut,omitempty"` // what is left out
-}
-
-// Record is a record as far as it is shown.
-type Record struct {
-	Partition int32    `json:"partition"`
-	Offset    int64    `json:"offset"`
-	Time      int64    `json:"time"` // milliseconds since 1970
-	Key       *Text    `json:"key"`
-	Value     *Text    `json:"value"`
-	Headers   []Header `json:"headers,omitempty"`
-}
-
-// Header of a record.
-type Header struct {
-	Key   Text  `json:"key"`
-	Value *Text `json:"value"`
-}
-
-// Text is a beginning of some bytes: as they are if they are text, else in hex.
-type Text struct {
-	Text  string `json:"text"`
-	Hex   bool   `json:"hex,omitempty"`
-	Bytes int    `json:"bytes"` // of the whole
-	Cut   bool   `json:"cut,omitempty"`
-}
-
-func show(b []byte) *Text {
-	if b == nil {
-		return nil
-	}
-	t := &Text{Bytes: len(b)}
-	part := b[:min(len(b), maxShown)]
-	for cut := part; len(part) < len(b) && len(cut) > len(part)-utf8.UTFMax && len(cut) > 0; cut = cut[:len(cut)-1] {
-		if utf8.Valid(cut) { // not within a character
-			part = cut
-			break
-		}
-	}
-	if utf8.Valid(part) {
-		t.Text = string(part)
-	} else {
-		part = part[:min(len(part), maxBinary)]
-		t.Text, t.Hex = hex.EncodeToString(part), true
-	}
-	t.Cut = len(part) < len(b)
-	return t
 }
 
 // stretch is the part of a partition that is read next.
@@ -227,7 +179,7 @@ func (t *tailing) add(w *stretch, r *kgo.Record) {
 		w.sparse = true
 	default:
 		w.records++
-		t.found.Records = append(t.found.Records, shownRecord(r))
+		t.found.Records = append(t.found.Records, brief.record(r))
 	}
 }
 
@@ -247,14 +199,6 @@ func (u *boundedUnpacker) Decompress(src []byte, codec kgo.CompressionCodecType)
 		u.refused.Store(true)
 	}
 	return plain, err
-}
-
-func shownRecord(r *kgo.Record) Record {
-	s := Record{Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UnixMilli(), Key: show(r.Key), Value: show(r.Value)}
-	for _, h := range r.Headers[:min(len(r.Headers), maxHeaders)] {
-		s.Headers = append(s.Headers, Header{*show([]byte(h.Key)), show(h.Value)})
-	}
-	return s
 }
 
 func newest(all []Record, count int) []Record {

@@ -24,13 +24,17 @@ type rule struct {
 }
 
 var rules = map[string]rule{
-	"/api/dashboard/events":  {auth.Describe, auth.ClusterType, ""},
-	"/api/dashboard/state":   {auth.Describe, auth.ClusterType, ""},
-	"/api/dashboard/figures": {auth.Describe, auth.ClusterType, ""},
-	"/api/dashboard/offsets": {auth.Describe, auth.TopicType, "topic"},
-	"/api/dashboard/records": {auth.Read, auth.TopicType, "topic"},
-	"/api/dashboard/group":   {auth.Describe, auth.GroupType, "name"},
-	"/api/dashboard/groups":  {},
+	"/api/dashboard/events":   {auth.Describe, auth.ClusterType, ""},
+	"/api/dashboard/state":    {auth.Describe, auth.ClusterType, ""},
+	"/api/dashboard/figures":  {auth.Describe, auth.ClusterType, ""},
+	"/api/dashboard/offsets":  {auth.Describe, auth.TopicType, "topic"},
+	"/api/dashboard/records":  {auth.Read, auth.TopicType, "topic"},
+	"/api/dashboard/group":    {auth.Describe, auth.GroupType, "name"},
+	"/api/dashboard/groups":   {},
+	"/api/dashboard/session":  {},
+	"/api/dashboard/history":  {auth.Describe, auth.ClusterType, ""},
+	"/api/dashboard/access":   {auth.Describe, auth.ClusterType, ""},
+	"/api/dashboard/settings": {auth.DescribeConfigs, auth.TopicType, "topic"},
 }
 
 // authorized puts a route under its rule.
@@ -111,6 +115,7 @@ func (v *viewer) reduce(answer any) any {
 		}
 		a.Groups = slices.Clone(a.Groups)
 		for i, g := range a.Groups {
+			a.Groups[i].Topics = slices.DeleteFunc(slices.Clone(g.Topics), func(topic string) bool { return !v.sees(auth.Describe, auth.Topic(topic)) })
 			if !v.sees(auth.Describe, auth.Group(g.Name)) { // ListGroups tells no more
 				a.Groups[i] = Group{Name: g.Name, State: g.State, ProtocolType: g.ProtocolType, Coordinator: g.Coordinator}
 			}

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -90,6 +91,9 @@ func (g *admission) wrap(next http.Handler) http.Handler {
 			w = &paced{ResponseWriter: w, rc: rc}
 		}
 		next.ServeHTTP(w, &bounded)
+		if accepted := w.Header().Get("Accept-Post"); accepted != "" { // connect has answered 415, without a body
+			fmt.Fprintf(w, "the Content-Type is %.100q: send Content-Type: application/json, or application/connect+json for a stream; this call takes %s\n", r.Header.Get("Content-Type"), accepted)
+		}
 	})
 }
 

@@ -1,14 +1,18 @@
 package rpc
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // maxElements bounds the objects of a request: each takes much more memory than the
@@ -135,7 +139,22 @@ func (jsonCodec) Unmarshal(data []byte, message any) error {
 	if err := countJSON(data); err != nil {
 		return err
 	}
-	return protojson.UnmarshalOptions{RecursionLimit: 100}.Unmarshal(data, m)
+	options := protojson.UnmarshalOptions{RecursionLimit: 100}
+	err := options.Unmarshal(data, m)
+	if err == nil {
+		return nil
+	}
+	var plain json.RawMessage
+	if invalid := textio.Unmarshal(data, &plain); invalid != nil {
+		return invalid
+	}
+	if !json.Valid(data) && countJSON(plain) == nil { // it had a byte order mark, or was UTF-16
+		err = options.Unmarshal(plain, m)
+	}
+	if err != nil && strings.Contains(err.Error(), "invalid value for bytes") {
+		return fmt.Errorf("%w; key and value take base64: send text as keyText and valueText", err)
+	}
+	return err
 }
 
 // countJSON bounds the objects and values of a text.

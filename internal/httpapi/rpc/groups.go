@@ -77,7 +77,7 @@ func (h groups) offsets(ctx context.Context, group string) ([]*v1.GroupOffset, e
 		return nil, fmt.Errorf("group %s: %w", group, err)
 	}
 	positions := clientutil.Positions(committed, nil)
-	clientutil.AddLags(ctx, h.g.admin.Client, positions)
+	positions = clientutil.AddLags(ctx, h.g.admin.Client, positions)[0]
 	var all []*v1.GroupOffset
 	for _, p := range positions {
 		if !h.g.sees(ctx, auth.Describe, auth.Topic(p.Topic)) {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -79,15 +80,18 @@ func Positions(committed kadm.OffsetResponses, members []Member) []Position {
 		}
 	}
 	all := slices.AppendSeq([]Position{}, maps.Values(rows))
-	slices.SortFunc(all, func(a, b Position) int {
-		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
+	slices.SortFunc(all, Position.compare)
 	return all
 }
 
-// AddLags fills in End and Lag for several groups at once. They stay null where a partition's
-// leader does not answer.
-func AddLags(ctx context.Context, adm *kadm.Client, groups ...[]Position) {
+func (p Position) compare(q Position) int {
+	return cmp.Or(cmp.Compare(p.Topic, q.Topic), cmp.Compare(p.Partition, q.Partition))
+}
+
+// AddLags returns the positions of several groups with End and Lag, which stay null where a
+// partition's leader does not answer. It adds the other partitions of their topics. Without a
+// commit, all records of a partition count as lag.
+func AddLags(ctx context.Context, adm *kadm.Client, groups ...[]Position) [][]Position {
 	topics := make(map[string]bool)
 	for _, positions := range groups {
 		for _, p := range positions {
@@ -95,32 +99,53 @@ func AddLags(ctx context.Context, adm *kadm.Client, groups ...[]Position) {
 		}
 	}
 	if len(topics) == 0 {
-		return // no topic would mean all
+		return groups // no topic would mean all
 	}
-	ends, _ := adm.ListEndOffsets(ctx, slices.Collect(maps.Keys(topics))...) // an error concerns some partitions
-	for _, positions := range groups {
-		addLags(positions, ends)
+	names := slices.Collect(maps.Keys(topics))
+	var starts kadm.ListedOffsets
+	var wg sync.WaitGroup
+	wg.Go(func() { starts, _ = adm.ListStartOffsets(ctx, names...) })
+	ends, _ := adm.ListEndOffsets(ctx, names...) // an error concerns some partitions
+	wg.Wait()
+	all := make([][]Position, len(groups))
+	for i, positions := range groups {
+		all[i] = addLags(positions, starts, ends)
 	}
+	return all
 }
 
-func addLags(positions []Position, ends kadm.ListedOffsets) {
-	for i := range positions {
-		p := &positions[i]
-		topic, _ := ends.Lookup(p.Topic, -1)
-		p.deleted = errors.Is(topic.Err, kerr.UnknownTopicOrPartition)
-		if p.End = Offset(ends, p.Topic, p.Partition); p.End != nil && p.Committed != nil {
-			p.Lag = new(max(*p.End-*p.Committed, 0))
+func addLags(positions []Position, starts, ends kadm.ListedOffsets) []Position {
+	all := slices.Clone(positions)
+	for i, p := range positions {
+		if i > 0 && positions[i-1].Topic == p.Topic {
+			continue
+		}
+		for index := range ends[p.Topic] {
+			other := Position{Topic: p.Topic, Partition: index}
+			if _, listed := slices.BinarySearchFunc(positions, other, Position.compare); !listed && index >= 0 {
+				all = append(all, other)
+			}
 		}
 	}
+	slices.SortFunc(all, Position.compare)
+	for i := range all {
+		p := &all[i]
+		topic, _ := ends.Lookup(p.Topic, -1)
+		p.deleted = errors.Is(topic.Err, kerr.UnknownTopicOrPartition)
+		from := cmp.Or(p.Committed, Offset(starts, p.Topic, p.Partition))
+		if p.End = Offset(ends, p.Topic, p.Partition); p.End != nil && from != nil {
+			p.Lag = new(max(*p.End-*from, 0))
+		}
+	}
+	return all
 }
 
-// TotalLag adds up the lag of what was committed in topics that still exist. It is nil if some
-// of that is not known.
+// TotalLag adds up the lag in topics that still exist. It is nil if some of that is not known.
 func TotalLag(positions []Position) *int64 {
 	var total int64
 	for _, p := range positions {
 		switch {
-		case p.deleted || p.Committed == nil:
+		case p.deleted:
 		case p.Lag == nil:
 			return nil
 		default:

@@ -37,6 +37,8 @@ type Options struct {
 	// Authenticator logs clients in; nil: all are anonymous. Nodes are told who each client is
 	// wherever Dial connects with TLS.
 	Authenticator access.Authenticator
+	// HTTPAddr is as in kafka.Options.
+	HTTPAddr string
 	// Relay has the nodes log clients in, for a gateway that has no Authenticator of its own.
 	Relay      bool
 	Logger     *slog.Logger
@@ -89,8 +91,8 @@ func New(opts Options) (*Gateway, error) {
 		g.opts.Authenticator = relay{g}
 	}
 	g.server, err = kafka.New(kafka.Options{
-		Authenticator: g.opts.Authenticator,
-		Listeners:     opts.Listeners, Forward: g, Logger: opts.Logger, Limits: opts.Limits,
+		Authenticator: g.opts.Authenticator, HTTPAddr: opts.HTTPAddr,
+		Listeners: opts.Listeners, Forward: g, Logger: opts.Logger, Limits: opts.Limits,
 		Registerer: opts.Registerer, MetricPrefix: "raftsman_kafka_gateway_",
 	})
 	return g, err

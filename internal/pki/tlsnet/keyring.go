@@ -26,6 +26,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/pki"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 const pollEvery = 2 * time.Second
@@ -151,7 +152,7 @@ func (k *Keyring) read(old *Material) (*Material, error) {
 		if err != nil {
 			return nil, err
 		}
-		text[name] = pki.TrimBOM(content)
+		text[name] = textio.Lenient(content)
 		fmt.Fprintf(digest, "%d %s", len(content), content)
 	}
 	m := &Material{Bundle: text[f.CA], KeyPair: text[f.Cert], digest: [sha256.Size]byte(digest.Sum(nil))}

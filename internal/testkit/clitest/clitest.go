@@ -34,9 +34,10 @@ func DecommissionStep(state cluster.OpState, done int, reason string) cluster.Op
 	return op
 }
 
-// ClearEnv hides the variables of whoever runs the tests.
+// ClearEnv hides the variables and profiles of whoever runs the tests.
 func ClearEnv(t *testing.T) {
 	t.Helper()
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	for _, kv := range os.Environ() {
 		name, _, _ := strings.Cut(kv, "=")
 		if strings.HasPrefix(name, "RAFTSMAN_") || strings.HasPrefix(name, "ETCDCTL_") {

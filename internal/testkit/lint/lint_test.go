@@ -17,7 +17,7 @@ var layers = [][]string{
 	{"cmd/raftsman"},
 	{"internal/cli", "internal/torture/simulation"},
 	{"internal/cli/debugcmd", "internal/cli/benchcmd"},
-	{"internal/cli/servecmd", "internal/cli/clustercmd", "internal/cli/backupcmd", "internal/cli/securitycmd", "internal/cli/txncmd"},
+	{"internal/cli/servecmd", "internal/cli/clustercmd", "internal/cli/backupcmd", "internal/cli/securitycmd", "internal/cli/txncmd", "internal/cli/profilecmd"},
 	{"internal/cli/kafkacmd"},
 	{"internal/cli/cmdutil", "internal/testkit/clitest"},
 	{"internal/cli/output"},
@@ -43,7 +43,9 @@ var layers = [][]string{
 	{"internal/pki", "internal/auth/sasl", "internal/auth/quota"},
 	{"internal/storage/identity", "internal/resources", "internal/httpapi/adminclient"},
 	{"internal/storage/vfs", "internal/featurelevel", "internal/tracing", "internal/testkit/freeport", "internal/kafka/clientutil", "internal/httpapi/guard"},
-	{"internal/coordinator/txn", "internal/coordinator/assignor", "internal/auth", "internal/auth/audit", "internal/dial", "internal/pace", "internal/watchdog", "internal/cli/exitcode", "internal/cli/logqueue"},
+	{"internal/coordinator/txn", "internal/coordinator/assignor", "internal/auth", "internal/auth/audit", "internal/dial", "internal/pace", "internal/watchdog", "internal/cli/exitcode", "internal/cli/logqueue", "internal/cli/flagvalue"},
+	{"internal/textio"},
+	{"internal/suggest", "internal/units"},
 }
 
 // TestImportsPointDown keeps the architecture's arrows.

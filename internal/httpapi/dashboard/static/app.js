@@ -1,13 +1,16 @@
-import { h, badge, put, span, text, time } from "./dom.js";
+import { h, badge, plain, put, span, text, time } from "./dom.js";
 import { connect, onChange, onLink, store, watch } from "./store.js";
 import { overview } from "./overview.js";
 import { node, nodes } from "./nodes.js";
-import { onGo, partitions, records, topic, topics } from "./topics.js";
+import { partitions, topic, topics } from "./topics.js";
+import { records } from "./records.js";
+import { access } from "./access.js";
+import { onGo, session, startSession } from "./forms.js";
 import { group, groups } from "./groups.js";
 import { operations } from "./operations.js";
 
-const pages = { "": overview, nodes, node, topics, topic, partitions, records, groups, group, operations };
-const tabs = [["", "Overview"], ["nodes", "Nodes"], ["topics", "Topics"], ["partitions", "Partitions"], ["groups", "Groups"], ["operations", "Operations"]];
+const pages = { "": overview, nodes, node, topics, topic, partitions, records, groups, group, operations, access };
+const tabs = [["", "Overview"], ["nodes", "Nodes"], ["topics", "Topics"], ["partitions", "Partitions"], ["groups", "Groups"], ["operations", "Operations"], ["access", "Access"]];
 const within = { node: "nodes", topic: "topics", records: "topics", group: "groups" };
 
 const $ = (id) => document.getElementById(id);
@@ -46,7 +49,7 @@ function open(focus) {
 
 function titled() {
   const c = store.cluster;
-  document.title = (c && c.health.state !== "healthy" ? c.health.state + " – " : "") + (view ? view.title + " – " : "") + (c ? c.cluster + " – " : "") + "raftsman";
+  document.title = (c && c.health.state !== "healthy" ? c.health.state + " – " : "") + (view ? plain(view.title) + " – " : "") + (c ? c.cluster + " – " : "") + "raftsman";
 }
 
 function go(to) {
@@ -71,7 +74,7 @@ onChange((changed) => {
   if (!view) open(false);
   else view.update(changed);
   titled();
-  put($("foot"), JSON.stringify([c.node, c.version, c.cluster_id, c.etcd]), () => ["As node " + c.node + " sees it. ", h("span", {}, "raftsman " + (c.version || "") + ", cluster " + c.cluster_id + ", etcd " + c.etcd.join(", "))]);
+  put($("foot"), JSON.stringify([c.node, c.version, c.cluster_id, c.etcd]), () => ["As node " + c.node + " sees it. ", session.principal && "Logged in as " + session.principal + ". ", session.read_only && session.read_only + " ", h("span", {}, "raftsman " + (c.version || "") + ", cluster " + c.cluster_id + ", etcd " + c.etcd.join(", "))]);
 });
 
 // Whether it still comes: if not, the whole page says so.
@@ -127,13 +130,13 @@ setTheme(theme);
 
 // Keys.
 
-const keys = [["1 – 6", "the pages, in their order"], ["/", "filter"], ["j  k", "the next, the previous row"], ["[  ]", "the previous, the next hundred rows"], ["Enter", "open"], ["t", "colours"], ["?", "this list"], ["Esc", "close it, or leave the filter"]];
+const keys = [["1 – 7", "the pages, in their order"], ["/", "filter, or search"], ["j  k", "the next, the previous row"], ["[  ]", "the previous, the next hundred rows"], ["Enter", "open"], ["t", "colours"], ["?", "this list"], ["Esc", "close it, or leave the filter"]];
 $("keys").append(h("h2", { id: "keys-title" }, "Keys"), h("dl", {}, keys.map(([k, what]) => h("div", {}, h("dt", {}, h("kbd", {}, k)), h("dd", {}, what)))),
   h("button", { type: "button", onclick: () => $("keys").close() }, "Close"));
 $("help").addEventListener("click", () => $("keys").showModal());
 
 addEventListener("keydown", (e) => {
-  if (e.ctrlKey || e.metaKey || e.altKey || $("keys").open) return;
+  if (e.ctrlKey || e.metaKey || e.altKey || document.querySelector("dialog[open]")) return;
   if (/^(INPUT|SELECT|TEXTAREA)$/.test(e.target.tagName) && e.target.type !== "checkbox") {
     if (e.key === "Escape") {
       e.preventDefault(); // a browser would empty the filter, and the rows that were found be gone
@@ -146,6 +149,7 @@ addEventListener("keydown", (e) => {
   else if (e.key === "?") $("keys").showModal();
   else if (e.key === "t") $("theme").click();
   else if (e.key === "/" && table) table.focus();
+  else if (e.key === "/" && view && view.search) view.search.select();
   else if (e.key === "[" && table && !table.back.disabled) table.turn(-1);
   else if (e.key === "]" && table && !table.next.disabled) table.turn(1);
   else if (e.key === "j" || e.key === "k") step(e.key === "j" ? 1 : -1);
@@ -162,5 +166,6 @@ function step(by) {
 
 open(false);
 tellLink();
+await startSession();
 connect();
 watch();

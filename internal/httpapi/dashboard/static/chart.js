@@ -73,15 +73,15 @@ export class Chart {
       for (const p of points) {
         const v = p[l.of];
         if (v !== null && v !== undefined) {
-          path += (last !== null && p.t - last < gap ? "L" : "M") + this.x(p.t).toFixed(1) + " " + y(v).toFixed(1);
-          if (last === null || p.t - last >= gap) path += "h0.1"; // a single point is seen too
+          path += (last !== null && p.t - last < gap + (p.step || 0) ? "L" : "M") + this.x(p.t).toFixed(1) + " " + y(v).toFixed(1);
+          if (last === null || p.t - last >= gap + (p.step || 0)) path += "h0.1"; // a single point is seen too
           last = p.t;
         }
       }
       parts.push(s("path", { class: "line line-" + l.color, d: path }));
     }
     let part = "";
-    for (const p of points) if (p.told < p.nodes) part += "M" + this.x(p.t - 500).toFixed(1) + " " + (height - bottom) + "H" + this.x(p.t + 500).toFixed(1);
+    for (const p of points) if (p.told < p.nodes) part += "M" + this.x(p.t + 500 - (p.step || 1000)).toFixed(1) + " " + (height - bottom) + "H" + this.x(p.t + 500).toFixed(1);
     if (part) parts.push(s("path", { class: "partly", d: part }));
     const shown = points.find((p) => p.t === this.at) || null;
     if (shown) parts.push(s("line", { class: "cursor", x1: this.x(shown.t), x2: this.x(shown.t), y1: top, y2: height - bottom }));

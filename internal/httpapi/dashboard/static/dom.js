@@ -15,8 +15,12 @@ export function h(tag, props, ...children) {
   return e;
 }
 
+// plain spells out the characters that would reorder or hide the text beside them.
+export const plain = (value) => value.replace(/[\0-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/g,
+  (c) => "<U+" + c.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0") + ">");
+
 export function append(e, children) {
-  for (const c of [children].flat(Infinity)) if (c !== null && c !== undefined && c !== false) e.append(c);
+  for (const c of [children].flat(Infinity)) if (c !== null && c !== undefined && c !== false) e.append(typeof c === "string" ? plain(c) : c);
 }
 
 // s makes an element of SVG.
@@ -37,7 +41,7 @@ export function put(e, signature, make) {
 
 // text is put for one string.
 export function text(e, value) {
-  if (e.textContent !== value) e.textContent = value;
+  if (e.textContent !== plain(value)) e.textContent = plain(value);
 }
 
 const units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
@@ -85,7 +89,7 @@ const clock = new Intl.DateTimeFormat("en-GB", { hour: "2-digit", minute: "2-dig
 // time writes a moment in this browser's time zone, with the date unless it is today's.
 export function time(when) {
   const d = new Date(when);
-  if (!when || isNaN(d)) return "–";
+  if (!when || !(d >= 0)) return "–";
   const at = day.format(d);
   return (at === day.format(new Date()) ? "" : at + " ") + clock.format(d);
 }

@@ -2,6 +2,7 @@ import { h, put, badge, count, href, link } from "./dom.js";
 import { Poll } from "./store.js";
 import { Table } from "./table.js";
 import { asOf, cutNote, facts, nodeLink } from "./parts.js";
+import { action, ask, field, heading, place, post, select, where } from "./forms.js";
 import { topicLink } from "./topics.js";
 
 const groupLink = (name) => link(href("group", { name }), name || "(no name)");
@@ -63,7 +64,7 @@ export function group(main, query) {
       { title: "Member", wide: true, value: (o) => o.member_id || null },
     ],
   });
-  main.append(h("h1", {}, name || "(no name)"), about, h("section", { class: "card" }, h("h2", {}, "Partitions"), offsets.element), h("section", { class: "card" }, h("h2", {}, "Members"), members.element));
+  main.append(heading(name || "(no name)", action("Reset offsets", () => reset(name, poll.value ? poll.value.offsets : []))), about, h("section", { class: "card" }, h("h2", {}, "Partitions"), offsets.element), h("section", { class: "card" }, h("h2", {}, "Members"), members.element));
   const show = (p) => {
     const g = p.value;
     watched(live, p);
@@ -78,4 +79,33 @@ export function group(main, query) {
   };
   const poll = new Poll("/api/dashboard/group", { name }, 2000, show);
   return { title: "Group " + name, table: offsets, update() {}, tick: () => watched(live, poll), end: () => poll.end() };
+}
+
+// reset shows what would change, and then applies exactly that.
+function reset(group, offsets) {
+  const preview = h("div", { class: "preview" });
+  let plan = null;
+  const { form, button } = ask("Reset the offsets of " + group, "Preview", [
+    field("Topic", select("topic", [["", "all of the group"], ...new Set(offsets.map((o) => o.topic))])),
+    place("To", [["start", "the beginning"], ["end", "the end"], ["offset", "an offset"], ["time", "a time"]]), preview,
+  ], async (v) => {
+    if (plan) return post("reset-group", { group, plan }).finally(forget);
+    ({ plan } = await post("reset-group", { group, topic: v.topic, to: where(v) }));
+    const table = new Table({ caption: "Preview", key: (r) => r.topic + "/" + r.partition, columns: [
+      { title: "Partition", main: true, value: (r) => r.topic + "/" + r.partition },
+      { title: "From", num: true, value: (r) => r.from, show: (r) => count(r.from) },
+      { title: "To", num: true, value: (r) => r.to, show: (r) => count(r.to) },
+      { title: "Effect", num: true, value: (r) => (r.from === null ? "–" : r.to === r.from ? "none" : (r.to < r.from ? "repeats " : "skips ") + count(Math.abs(r.to - r.from))) },
+    ] });
+    table.set(plan);
+    preview.replaceChildren(table.element);
+    button.textContent = "Reset";
+    return true;
+  });
+  function forget() {
+    plan = null;
+    preview.replaceChildren();
+    button.textContent = "Preview";
+  }
+  form.addEventListener("input", forget);
 }

@@ -1,7 +1,8 @@
-import { h, put, bytes, count, plural, rate, seconds, span, time } from "./dom.js";
+import { h, put, bytes, count, href, plural, rate, seconds, span, time } from "./dom.js";
 import { store } from "./store.js";
 import { Table } from "./table.js";
 import { facts, markPartition, nodeBadge, nodeColumns, nodeRows, nodeState, partitionColumns, partitionFilter, patience } from "./parts.js";
+import { action, ask, go, heading, post } from "./forms.js";
 import { topicLink } from "./topics.js";
 
 export function nodes(main) {
@@ -20,11 +21,13 @@ export function node(main, query) {
     columns: [{ title: "Partition", main: true, value: (p) => p.topic + "/" + p.partition, show: (p) => h("span", {}, topicLink(p.topic), "/" + p.partition) }, ...partitionColumns],
   });
   table.mark = markPartition;
-  main.append(h("h1", {}, title), about, h("section", { class: "card" }, h("h2", {}, "Partitions with a replica here"), table.element));
+  const actions = h("span");
+  main.append(heading(title, actions), about, h("section", { class: "card" }, h("h2", {}, "Partitions with a replica here"), table.element));
   const view = {
     title, table,
     update(changed) {
-      const n = store.get("node/" + id), load = store.get("load/" + id) || {};
+      const n = store.get("node/" + id), told = store.get("load/" + id) || {}, load = told.at ? told : { error: told.error };
+      put(actions, String(n && Boolean(n.wish)), () => n && drainAction(id, Boolean(n.wish)));
       const stale = load.error || (load.at && store.now - load.at > patience());
       put(about, JSON.stringify([n, load, stale && Math.floor((store.now - load.at) / 1000), store.cluster.winner === id]), () => n ? [
         h("h2", {}, "State ", nodeBadge(n)),
@@ -48,4 +51,14 @@ export function node(main, query) {
     tick: () => store.live || view.update(new Set()), // its figures grow old
   };
   return view;
+}
+
+function drainAction(node, undo) {
+  const verb = undo ? "Undrain" : "Drain";
+  return action(verb, () => ask(verb + " node " + node, verb,
+    h("p", {}, undo ? "The node leads partitions and gets new replicas again." : "Its leaderships move to other nodes, and it gets no new replicas until you undrain it. Its replicas stay."),
+    async () => {
+      await post("drain", { node, undo });
+      go(href("operations"));
+    }));
 }

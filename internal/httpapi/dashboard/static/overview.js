@@ -33,7 +33,7 @@ export function overview(main) {
   const winners = h("section", { class: "card" });
   nodes.mark = (n) => (n.alive ? "" : "bad");
   main.append(h("h1", { class: "unseen" }, "Overview"), status, tiles,
-    h("section", { class: "card" }, h("div", { class: "head" }, h("h2", {}, "Throughput and latency"), h("span", { class: "dim" }, "5 s averages of the responding nodes, measured while a page is open"), spans), h("div", { class: "charts" }, drawn.map((c) => c.element))),
+    h("section", { class: "card" }, h("div", { class: "head" }, h("h2", {}, "Throughput and latency"), h("span", { class: "dim" }, "5 s averages of the responding nodes"), spans), h("div", { class: "charts" }, drawn.map((c) => c.element))),
     h("section", { class: "card" }, h("h2", {}, link(href("nodes"), "Nodes")), nodes.element), winners);
 
   function draw() {

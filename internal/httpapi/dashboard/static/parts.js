@@ -46,10 +46,10 @@ export const oldText = (load) => (!load || !load.at ? (load && load.error) || ""
 export function figure(title, of, write, more) {
   return {
     title, num: true, ...more,
-    value: (n) => (n.load ? n.load[of] ?? null : null),
+    value: (n) => (n.load && n.load.at ? n.load[of] ?? null : null),
     sign: (n) => Boolean(n.load && n.load.error),
     show: (n) => {
-      const v = n.load ? n.load[of] : null;
+      const v = n.load && n.load.at ? n.load[of] : null;
       return n.load && n.load.error && v !== null && v !== undefined ? h("span", { class: "stale", title: "as of " + time(n.load.at) + "; since then: " + n.load.error }, write(v)) : write(v);
     },
   };

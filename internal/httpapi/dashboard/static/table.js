@@ -1,4 +1,4 @@
-import { h, text, count } from "./dom.js";
+import { h, append, text, count } from "./dom.js";
 
 const pageSize = 100;
 
@@ -98,7 +98,8 @@ export class Table {
       const td = tr.children[i], value = c.value(row), sign = (c.sign ? c.sign(row) + "\u0000" : "") + (typeof value) + value;
       if (td.sign !== sign) {
         td.sign = sign;
-        td.replaceChildren(c.show ? c.show(row) : value === null || value === undefined ? "–" : String(value));
+        td.replaceChildren();
+        append(td, c.show ? c.show(row) : value === null || value === undefined ? "–" : String(value));
         if (value !== null && value !== undefined) td.setAttribute("data-value", value);
         else td.removeAttribute("data-value");
       }
@@ -120,5 +121,6 @@ function compare(a, b) {
   if (a === null || a === undefined) return -1;
   if (b === null || b === undefined) return 1;
   if (typeof a === "number" && typeof b === "number") return a - b;
-  return String(a).localeCompare(String(b), "en", { numeric: true });
+  const internal = String(a).startsWith("__") - String(b).startsWith("__"); // such topics come last
+  return internal || String(a).localeCompare(String(b), "en", { numeric: true });
 }

@@ -1,7 +1,9 @@
-import { h, put, badge, bytes, count, href, link, span, time } from "./dom.js";
+import { h, put, badge, bytes, count, href, link, rate } from "./dom.js";
 import { Poll, store } from "./store.js";
 import { Table } from "./table.js";
 import { asOf, cutNote, facts, markPartition, odd, partitionColumns, partitionFilter } from "./parts.js";
+import { heading } from "./forms.js";
+import { browseLink, createAction, growAction, produceAction, settings } from "./topic-forms.js";
 
 export const topicLink = (name) => link(href("topic", { name }), name);
 
@@ -21,7 +23,7 @@ export function topics(main) {
     ],
   });
   table.mark = (t) => (t.leaderless ? "bad" : t.under_replicated ? "warn" : "");
-  main.append(h("h1", {}, "Topics"), h("section", { class: "card" }, table.element));
+  main.append(heading("Topics", createAction()), h("section", { class: "card" }, table.element));
   return { title: "Topics", table, update: (changed) => relevant(changed, "topic/") && table.set(store.all("topic/")) };
 }
 
@@ -48,10 +50,20 @@ export function topic(main, query) {
   });
   table.mark = markPartition;
   const card = h("section", { class: "card" }, h("div", { class: "head" }, h("h2", {}, "Partitions"), h("span", { class: "dim" }, "offsets: "), live), note, table.element);
-  main.append(h("h1", {}, name), about, card);
+  const config = settings(name), speed = h("span", {}, "–"), readers = h("span", {}, "–");
+  let configured = "";
+  main.append(heading(name, browseLink(name), produceAction(name), growAction(name)), about, card, config.element);
+  const groups = new Poll("/api/dashboard/groups", null, 10000, (p) => {
+    const names = p.value ? p.value.groups.filter((g) => (g.topics || []).includes(name)).map((g) => g.group) : [];
+    put(readers, JSON.stringify([names, Boolean(p.value)]), () => (names.length ? names.map((g, i) => [i > 0 && ", ", link(href("group", { name: g }), g)]) : p.value ? "none" : "–"));
+  });
   const rows = () => store.all("p/" + name + "/").filter((p) => p.topic === name);
   const poll = new Poll("/api/dashboard/offsets", { topic: name }, 2000, (p) => {
-    if (p.value) offsets = p.value;
+    if (p.value && p.value.at !== offsets.at) {
+      const perSecond = growth(offsets, p.value);
+      put(speed, String(perSecond), () => rate(perSecond));
+      offsets = p.value;
+    }
     table.element.classList.toggle("stale-offsets", p.stale);
     put(note, more() + (offsets.cut || ""), () => [cutNote(more()), cutNote(offsets.cut)]);
     put(live, p.error + p.stale + Math.floor(p.stale ? p.age / 1000 : 0) + Boolean(p.value), () => asOf(p));
@@ -65,16 +77,23 @@ export function topic(main, query) {
         facts([
           ["Partitions", count(t.partitions)], ["Replication factor", count(t.replication_factor)], ["Without a leader", bad(t.leaderless, "bad")],
           ["Under-replicated", bad(t.under_replicated, "warn")], ["Moving", bad(t.moving, "info")], ["Size, about", bytes(t.bytes)], ["Id", h("code", {}, t.id)],
-          ...Object.entries(t.config || {}).sort().map(([k, v]) => [k, v]),
+          ["Records/s", speed], ["Consumer groups", readers],
         ]),
-        h("p", {}, link(href("records", { topic: name }), "Latest records")),
       ] : h("p", { class: "none" }, "There is no topic of this name."));
       poll.paused = !t;
+      config.element.hidden = !t;
+      if (t && configured !== (configured = JSON.stringify(t.config || {}))) config.refresh();
       if (relevant(changed, "p/" + name + "/")) table.set(rows());
     },
     tick: () => put(live, poll.error + poll.stale + Math.floor(poll.stale ? poll.age / 1000 : 0) + Boolean(poll.value), () => asOf(poll)),
-    end: () => poll.end(),
+    end() { poll.end(); groups.end(); },
   };
+}
+
+// growth is how many offsets a second were added between two answers; null if that is not known.
+function growth(before, now) {
+  if (!now.end.length || before.end.length !== now.end.length || [...before.end, ...now.end].includes(null)) return null;
+  return Math.max(0, now.end.reduce((sum, end, i) => sum + end - before.end[i], 0)) * 1000 / (now.at - before.at);
 }
 
 export function partitions(main, query) {
@@ -102,68 +121,3 @@ export function partitions(main, query) {
     },
   };
 }
-
-// records shows the last records of a topic: as text, whatever is in them.
-export function records(main, query) {
-  const name = query.get("topic") || "", partition = query.get("partition") || "-1";
-  const isolation = query.get("isolation") === "read_committed" ? "read_committed" : "read_uncommitted";
-  const chosen = () => go(href("records", {
-    topic: name, ...(choose.value !== "-1" && { partition: choose.value }), ...(level.value === "read_committed" && { isolation: level.value }),
-  }));
-  const choose = h("select", { "aria-label": "Partition", onchange: chosen });
-  const level = h("select", { "aria-label": "Isolation level", onchange: chosen },
-    h("option", { value: "read_uncommitted" }, "read uncommitted"), h("option", { value: "read_committed" }, "read committed"));
-  level.value = isolation;
-  const pause = h("button", { type: "button", class: "quiet", "aria-pressed": "false", onclick: () => {
-    poll.paused = !poll.paused;
-    pause.setAttribute("aria-pressed", String(poll.paused));
-    show();
-  } }, "Pause");
-  const live = h("span"), note = h("div"), list = h("ol", { class: "records" }), lines = new Map();
-  main.append(h("h1", {}, "Records of ", topicLink(name)), h("section", { class: "card" },
-    h("div", { class: "bar" }, choose, level, pause, h("span", { class: "grow" }), live), note, list));
-  const show = () => put(live, poll.error + poll.stale + poll.paused + Boolean(poll.value) + Math.floor(poll.age / 1000) * Number(poll.stale || poll.paused), () =>
-    poll.paused ? badge("old", "paused " + span(poll.age) + " ago") : asOf(poll));
-  const poll = new Poll("/api/dashboard/records", { topic: name, partition, isolation, count: 50 }, 1000, (p) => {
-    if (p.value && !p.error && !p.paused) {
-      const none = !p.value.cut && !p.value.records.length;
-      put(note, (p.value.cut || "") + none, () => (none ? h("p", { class: "none" }, "There are no records yet.") : cutNote(p.value.cut)));
-      const keep = new Set();
-      let at = list.firstChild;
-      for (const r of p.value.records) {
-        const key = r.partition + "/" + r.offset;
-        keep.add(key);
-        let li = lines.get(key);
-        if (!li) lines.set(key, (li = record(r)));
-        if (li === at) at = at.nextSibling;
-        else list.insertBefore(li, at);
-      }
-      for (const [key, li] of lines) if (!keep.has(key)) { li.remove(); lines.delete(key); }
-    }
-    list.classList.toggle("stale", p.stale || p.paused);
-    show();
-  }, !store.get("topic/" + name));
-  return {
-    title: "Records of " + name, focus: choose,
-    update() {
-      const t = store.get("topic/" + name), all = t ? t.partitions : 0;
-      put(choose, String(all), () => [h("option", { value: "-1" }, "all partitions"), ...Array.from({ length: all }, (_, i) => h("option", { value: i }, "partition " + i))]);
-      choose.value = partition;
-    },
-    tick: show,
-    end: () => poll.end(),
-  };
-}
-
-let go = () => {};
-export const onGo = (f) => { go = f; };
-
-function record(r) {
-  return h("li", { "data-key": r.partition + "/" + r.offset },
-    h("p", { class: "where" }, h("b", {}, r.partition + "/" + count(r.offset)), " ", h("time", { datetime: new Date(r.time).toISOString() }, time(r.time)), r.key && [" key ", bits(r.key)], r.value && " " + bytes(r.value.bytes),
-      (r.headers || []).map((x) => [" ", h("span", { class: "header" }, bits(x.key), "=", x.value ? bits(x.value) : "null")])),
-    r.value ? h("pre", { tabindex: r.value.text.length > 400 ? 0 : null }, r.value.hex && h("span", { class: "dim" }, "hex "), r.value.text, r.value.cut && badge("plain", "… of " + bytes(r.value.bytes))) : h("p", { class: "dim" }, "no value: a deletion"));
-}
-
-const bits = (t) => h("code", {}, t.hex ? "0x" + t.text : t.text, t.cut && "…");
-

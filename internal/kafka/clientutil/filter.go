@@ -1,4 +1,4 @@
-package kafkacmd
+package clientutil
 
 import (
 	"bytes"
@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// filter chooses records: all that is asked for must be there.
-type filter struct {
+// Filter chooses records: all that is asked for must be there.
+type Filter struct {
 	key, value match
 	headers    []headerMatch
 }
@@ -22,8 +22,6 @@ type headerMatch struct {
 	name  string
 	value match // nil: any
 }
-
-const matchHelp = "a substring, or /REGEXP/"
 
 // parseMatch reads a text or a /regular expression/.
 func parseMatch(flag, text string) (match, error) {
@@ -37,26 +35,27 @@ func parseMatch(flag, text string) (match, error) {
 	return func(b []byte) bool { return bytes.Contains(b, []byte(text)) }, nil
 }
 
-// newFilter reads the flags; empty ones take all.
-func newFilter(key, value string, headers []string) (f filter, err error) {
+// NewFilter takes substrings or /regular expressions/; empty ones take all. An error begins with
+// "key", "value" or "header".
+func NewFilter(key, value string, headers []string) (f Filter, err error) {
 	if key != "" {
-		if f.key, err = parseMatch("--key", key); err != nil {
+		if f.key, err = parseMatch("key", key); err != nil {
 			return f, err
 		}
 	}
 	if value != "" {
-		if f.value, err = parseMatch("--value", value); err != nil {
+		if f.value, err = parseMatch("value", value); err != nil {
 			return f, err
 		}
 	}
 	for _, text := range headers {
 		name, wanted, some := strings.Cut(text, "=")
 		if name == "" {
-			return f, fmt.Errorf("--header %q: it must be NAME or NAME=VALUE", text)
+			return f, fmt.Errorf("header %q: it must be NAME or NAME=VALUE", text)
 		}
 		h := headerMatch{name: name}
 		if some {
-			if h.value, err = parseMatch("--header", wanted); err != nil {
+			if h.value, err = parseMatch("header", wanted); err != nil {
 				return f, err
 			}
 		}
@@ -65,9 +64,9 @@ func newFilter(key, value string, headers []string) (f filter, err error) {
 	return f, nil
 }
 
-// wants says whether a record is chosen. A key or value that is missing matches
+// Wants says whether a record is chosen. A key or value that is missing matches
 // nothing.
-func (f *filter) wants(r *kgo.Record) bool {
+func (f *Filter) Wants(r *kgo.Record) bool {
 	if f.key != nil && (r.Key == nil || !f.key(r.Key)) || f.value != nil && (r.Value == nil || !f.value(r.Value)) {
 		return false
 	}

@@ -1,0 +1,89 @@
+package cli
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+)
+
+// permissions are what commands need on the Kafka port, whose denials name no operation.
+var permissions = map[string]string{
+	"produce":           "write on the topic",
+	"consume":           "read on the topic, and with --group on the group",
+	"topic create":      "create on the topic or on the cluster",
+	"topic delete":      "delete on the topic",
+	"topic trim":        "delete on the topic",
+	"topic describe":    "describe on the topic",
+	"topic alter":       "describe and alter-configs on the topic, and alter on it to add partitions",
+	"group describe":    "describe on the group and on its topics",
+	"group delete":      "delete on the group",
+	"group reset":       "read on the group and on its topics",
+	"txn list":          "describe on the transactional ids, and with --topic read on the topic",
+	"txn describe":      "describe on the transactional id",
+	"txn abort":         "write on the transactional id, or with --topic read on the topic and alter on the cluster",
+	"user create":       "alter on the cluster",
+	"user delete":       "alter on the cluster",
+	"user list":         "describe on the cluster",
+	"user set-password": "alter on the cluster",
+	"quota list":        "describe-configs on the cluster",
+	"quota set":         "alter-configs and describe-configs on the cluster",
+	"backup create":     "read and describe-configs on the topics, and describe on the groups and on the topics __consumer_offsets and __transaction_state; with transactions also cluster-action on the cluster",
+}
+
+// ownExitCodes are commands whose codes a supervisor or a monitor interprets.
+var ownExitCodes = []string{"serve", "gateway", "dev", "healthcheck", "cluster health", "cluster verify"}
+
+// explainErrors makes a command say which permission a denied request needs, and exit with 1 only
+// if a retry may help.
+func explainErrors(cmd *cobra.Command) {
+	run := cmd.RunE
+	if run == nil {
+		return
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		err, name := run(cmd, args), cmdutil.CommandName(cmd)
+		if code := kafkaCode(err); code != nil && strings.HasSuffix(code.Message, "_AUTHORIZATION_FAILED") {
+			err = fmt.Errorf("%w\nThe ACLs deny this. It needs %s: see raftsman acl create --help", err, cmp.Or(permissions[name], "a further permission"))
+		}
+		switch {
+		case err == nil || exitcode.Chosen(err) || slices.Contains(ownExitCodes, name):
+			return err
+		case errors.As(err, new(*fs.PathError)) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EISDIR)):
+			return exitcode.Invalid(err)
+		case permanent(err):
+			return exitcode.With(exitcode.Refused, err)
+		}
+		return err
+	}
+}
+
+func kafkaCode(err error) *kerr.Error {
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
+		err = shards.Errs[0].Err
+	}
+	code, _ := errors.AsType[*kerr.Error](err)
+	return code
+}
+
+// passing are errors that Kafka's clients do not retry, but that end by themselves.
+var passing = []*kerr.Error{kerr.UnknownServerError, kerr.BrokerNotAvailable, kerr.RebalanceInProgress, kerr.ReassignmentInProgress,
+	kerr.ConcurrentTransactions, kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.IllegalGeneration, kerr.UnknownMemberID}
+
+func permanent(err error) bool {
+	if code := kafkaCode(err); code != nil {
+		return !code.Retriable && !slices.Contains(passing, code)
+	}
+	return cmdutil.IsRefusal(err) || errors.As(err, new(*tls.CertificateVerificationError))
+}

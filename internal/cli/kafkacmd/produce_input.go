@@ -1,0 +1,150 @@
+package kafkacmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/textio"
+)
+
+// input turns lines into records that a topic takes.
+type input struct {
+	topic       string
+	lines       textio.Options
+	parse       lineParser
+	fromLine    int64
+	skipInvalid bool
+	partitions  int32 // of the topic; 0: not known yet
+	limit       sizeLimit
+}
+
+// sizeLimit is the largest batch, and how to raise it.
+type sizeLimit struct {
+	bytes  int
+	remedy string
+}
+
+func (p *produceFlags) input(topic string) (*input, error) {
+	encoding, err := textio.ParseEncoding(p.encoding)
+	if err != nil {
+		return nil, fmt.Errorf("--encoding %q: %w", p.encoding, err)
+	}
+	parse, err := p.parser()
+	return &input{
+		topic: topic, lines: textio.Options{Encoding: encoding, Raw: p.raw, MaxLine: MaxLine},
+		parse: parse, fromLine: p.fromLine, skipInvalid: p.skipInvalid,
+	}, err
+}
+
+// inputLine has a record, or says why it has none, or is blank.
+type inputLine struct {
+	number  int64
+	record  *kgo.Record
+	invalid error
+}
+
+// each calls f for the lines from --from-line on, until it returns an error.
+func (in *input) each(ctx context.Context, source io.Reader, f func(inputLine) error) error {
+	lines := textio.NewLines(source, in.lines)
+	for ctx.Err() == nil {
+		line, err := lines.Next()
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case errors.As(err, new(*textio.LongLineError)):
+			return exitcode.Invalid(fmt.Errorf("%w, which is more than any max.message.bytes allows", err))
+		case err != nil:
+			return fmt.Errorf("read: %w", err)
+		case line.Number < in.fromLine:
+			continue
+		}
+		l := inputLine{number: line.Number}
+		if l.record, err = in.record(line); err != nil {
+			l.record, l.invalid = nil, fmt.Errorf("line %d: %w", line.Number, err)
+		}
+		if err := f(l); err != nil {
+			return err
+		}
+	}
+	return errInterrupted
+}
+
+var errInterrupted = errors.New("interrupted")
+
+// record returns nil for a blank line.
+func (in *input) record(line textio.Line) (*kgo.Record, error) {
+	if line.Invalid != nil {
+		return nil, fmt.Errorf("%w; name the encoding, as in --encoding windows-1252, or keep the bytes with --raw", line.Invalid)
+	}
+	if !in.lines.Raw && len(bytes.Trim(line.Text, " \t")) == 0 {
+		return nil, nil
+	}
+	r, err := in.parse(bytes.Clone(line.Text))
+	switch {
+	case err != nil:
+		return nil, err
+	case in.partitions > 0 && r.Partition >= in.partitions:
+		return nil, fmt.Errorf("partition %d: topic %q has %s, from 0", r.Partition, in.topic, output.Plural(in.partitions, "partition", "partitions"))
+	case batchSize(r) > in.limit.bytes:
+		return nil, fmt.Errorf("the record needs %d bytes, and at most %d are allowed; %s", batchSize(r), in.limit.bytes, in.limit.remedy)
+	}
+	r.Topic = in.topic
+	return r, nil
+}
+
+// batchSize is the uncompressed size of a batch that holds only r, as the client counts it.
+func batchSize(r *kgo.Record) int {
+	const batchHeader, recordHeader = 65, 3
+	field := func(n int) int { return kbin.VarintLen(int32(n)) + n }
+	size := recordHeader + field(len(r.Key)) + field(len(r.Value)) + kbin.VarintLen(int32(len(r.Headers)))
+	for _, h := range r.Headers {
+		size += field(len(h.Key)) + field(len(h.Value))
+	}
+	return batchHeader + field(size)
+}
+
+// maxReported invalid lines are named; the others are counted.
+const maxReported = 5
+
+// check reads a source that can be read twice, and returns its invalid lines.
+func (in *input) check(ctx context.Context, source io.Reader) error {
+	file, ok := source.(*os.File)
+	if !ok || in.skipInvalid {
+		return nil
+	}
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return err
+	}
+	start, err := file.Seek(0, io.SeekCurrent)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	invalid := 0
+	err = in.each(ctx, io.NewSectionReader(file, start, math.MaxInt64-start), func(l inputLine) error {
+		if l.invalid != nil {
+			if invalid++; invalid <= maxReported {
+				errs = append(errs, l.invalid)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("%w; nothing was written", err)
+	}
+	if invalid > 0 {
+		return exitcode.Invalid(fmt.Errorf("%w\n%s invalid, so nothing was written; --skip-invalid writes the others", errors.Join(errs...), output.Plural(invalid, "line is", "lines are")))
+	}
+	return nil
+}

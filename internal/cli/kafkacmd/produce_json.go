@@ -1,0 +1,149 @@
+package kafkacmd
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/units"
+)
+
+// typedRecord is a line of --format json: a jsonRecord, or what people write in its place.
+type typedRecord struct {
+	Topic       json.RawMessage `json:"topic"`
+	Offset      json.RawMessage `json:"offset"`
+	Partition   int32           `json:"partition"`
+	Timestamp   json.RawMessage `json:"timestamp"`
+	Key         json.RawMessage `json:"key"`
+	KeyBase64   *string         `json:"key_base64"`
+	Value       json.RawMessage `json:"value"`
+	ValueBase64 *string         `json:"value_base64"`
+	Headers     json.RawMessage `json:"headers"`
+}
+
+type typedHeader struct {
+	Key         string          `json:"key"`
+	Value       json.RawMessage `json:"value"`
+	ValueBase64 *string         `json:"value_base64"`
+}
+
+// parseJSON reads what appendJSON writes.
+func (p *produceFlags) parseJSON(line []byte) (*kgo.Record, error) {
+	switch trimmed := string(bytes.TrimSpace(line)); {
+	case trimmed == "{", strings.HasPrefix(trimmed, "["):
+		return nil, errors.New("it is not a JSON object on one line; jq -c rewrites indented JSON, and jq -c '.[]' a list")
+	case !strings.HasPrefix(trimmed, "{"):
+		return nil, errors.New("it is not a JSON object")
+	}
+	var j typedRecord
+	if err := textio.UnmarshalStrict(line, &j); err != nil {
+		if text := err.Error(); strings.Contains(text, "unknown field") && !strings.Contains(text, "did you mean") {
+			return nil, fmt.Errorf("%w; a record has key, value, headers and timestamp; to store whole lines, leave out --format json", err)
+		}
+		return nil, err
+	}
+	r := &kgo.Record{Partition: max(p.partition, 0)}
+	if p.keepPartitions {
+		if r.Partition = j.Partition; j.Partition < 0 {
+			return nil, fmt.Errorf("partition %d: it must not be negative", j.Partition)
+		}
+	}
+	var errs [4]error
+	r.Key, errs[0] = fieldBytes("key", j.Key, j.KeyBase64)
+	r.Value, errs[1] = fieldBytes("value", j.Value, j.ValueBase64)
+	r.Timestamp, errs[2] = timestamp(j.Timestamp)
+	r.Headers, errs[3] = headersOf(j.Headers)
+	return r, cmp.Or(errs[:]...)
+}
+
+func isNull(raw json.RawMessage) bool { return len(raw) == 0 || string(raw) == "null" }
+
+// escapes finds each escape of a JSON string, and captures half of a surrogate pair.
+var escapes = regexp.MustCompile(`(?i)\\(?:ud[89ab]..\\ud[c-f]..|(ud[89a-f]..)|.)`)
+
+// fieldBytes returns a string's content, and the JSON text of anything else.
+func fieldBytes(name string, raw json.RawMessage, encoded *string) ([]byte, error) {
+	switch {
+	case encoded != nil && !isNull(raw):
+		return nil, fmt.Errorf("it has both %s and %[1]s_base64: keep one", name)
+	case encoded != nil:
+		b, err := base64.StdEncoding.DecodeString(*encoded)
+		if err != nil {
+			return nil, fmt.Errorf("%s_base64: %w", name, err)
+		}
+		return b, nil
+	case isNull(raw):
+		return nil, nil
+	case raw[0] != '"':
+		return raw, nil
+	}
+	var text string
+	if err := json.Unmarshal(raw, &text); err != nil {
+		return nil, err
+	}
+	if strings.ContainsRune(text, utf8.RuneError) {
+		for _, m := range escapes.FindAllSubmatch(raw, -1) {
+			if m[1] != nil {
+				return nil, fmt.Errorf("%s has %s, half of a surrogate pair, which is no character; put binary data in %[1]s_base64", name, m[0])
+			}
+		}
+	}
+	return []byte(text), nil
+}
+
+func timestamp(raw json.RawMessage) (time.Time, error) {
+	text := strings.Trim(string(raw), `"`)
+	if isNull(raw) || text == "" {
+		return time.Time{}, nil
+	}
+	if raw[0] == '"' && json.Unmarshal(raw, &text) == nil {
+		if t, err := time.Parse(time.RFC3339Nano, strings.Replace(text, " ", "T", 1)); err == nil {
+			return t, nil
+		}
+	}
+	switch ms, err := units.ParseInt(text); {
+	case err != nil || ms < 0:
+		return time.Time{}, fmt.Errorf("timestamp %.60q: it must be milliseconds since 1970, or have the form 2026-11-21T08:00:00.000Z", text)
+	case ms >= 1e9 && ms < 1e10, ms >= 1e13: // retention would delete the record at once, or never
+		return time.Time{}, fmt.Errorf("timestamp %d looks like seconds, microseconds or nanoseconds: write milliseconds, or the form 2026-11-21T08:00:00.000Z", ms)
+	default:
+		return time.UnixMilli(ms), nil
+	}
+}
+
+// headersOf takes a list of objects with key and value, or one object, whose order it keeps.
+func headersOf(raw json.RawMessage) (headers []kgo.RecordHeader, err error) {
+	var typed []typedHeader
+	switch {
+	case isNull(raw):
+	case raw[0] == '{':
+		dec := json.NewDecoder(bytes.NewReader(raw))
+		for _, err = dec.Token(); err == nil && dec.More(); {
+			var name json.Token
+			if name, err = dec.Token(); err == nil {
+				typed = append(typed, typedHeader{Key: fmt.Sprint(name)})
+				err = dec.Decode(&typed[len(typed)-1].Value)
+			}
+		}
+	default:
+		err = textio.UnmarshalStrict(raw, &typed)
+	}
+	for i := 0; i < len(typed) && err == nil; i++ {
+		headers = append(headers, kgo.RecordHeader{Key: typed[i].Key})
+		headers[i].Value, err = fieldBytes("value", typed[i].Value, typed[i].ValueBase64)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("headers: %w", err)
+	}
+	return headers, nil
+}

@@ -1,0 +1,120 @@
+package kafkacmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+)
+
+// trimmed is what topic trim does to one partition.
+type trimmed struct {
+	Partition int32 `json:"partition"`
+	From      int64 `json:"from"` // the first offset before
+	To        int64 `json:"to"`   // and after
+}
+
+type topicTrim struct {
+	kafka      cmdutil.KafkaFlags
+	before     string
+	partitions []int32
+	check      bool
+	confirm    cmdutil.Confirmation
+	format     output.Format
+}
+
+func newTopicTrim() *cobra.Command {
+	var t topicTrim
+	cmd := &cobra.Command{
+		Use:   "trim NAME --before WHERE",
+		Short: "Delete a topic's oldest records",
+		Long:  "Permanently deletes the records before an offset or a time. The others keep their offsets.\nOn a terminal it asks first.",
+		Example: `  raftsman topic trim orders --before @-7d
+  raftsman topic trim orders --before 4200 --partition 3 --validate-only`,
+		Args: cmdutil.ExactArgs("NAME"), ValidArgsFunction: t.kafka.CompleteTopics,
+		RunE: func(cmd *cobra.Command, args []string) error { return t.run(cmd, args[0]) },
+	}
+	f := cmd.Flags()
+	f.StringVar(&t.before, "before", "", "the first record to keep: "+clientutil.WhereHelp+" (required)")
+	f.Int32SliceVarP(&t.partitions, "partition", "p", nil, "partitions to trim, N,... (default: all)")
+	f.BoolVar(&t.check, "validate-only", false, "show what would be deleted, and delete nothing")
+	cmdutil.CompleteFlag(cmd, "before", completeWhere)
+	t.confirm.Bind(cmd)
+	t.kafka.Bind(cmd)
+	t.format.Bind(cmd)
+	return cmd
+}
+
+func (t *topicTrim) run(cmd *cobra.Command, topic string) error {
+	where, err := clientutil.ParseWhere("--before", t.before, time.Now())
+	if err != nil {
+		return exitcode.Invalid(err)
+	}
+	var plan []trimmed
+	if err := t.kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) (err error) {
+		plan, err = t.plan(ctx, adm, topic, where)
+		return err
+	}); err != nil {
+		return err
+	}
+	var records int64
+	offsets := make(kadm.Offsets)
+	for _, p := range plan {
+		if records += p.To - p.From; p.To > p.From {
+			offsets.Add(kadm.Offset{Topic: topic, Partition: p.Partition, At: p.To})
+		}
+	}
+	if records > 0 && !t.check {
+		if err := t.confirm.Confirm(cmd, fmt.Sprintf("Permanently delete up to %s of topic %s?", output.Plural(records, "record", "records"), topic)); err != nil {
+			return err
+		}
+		if err := t.kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
+			resp, err := adm.DeleteRecords(ctx, offsets)
+			return cmp.Or(err, resp.Error())
+		}); errors.Is(err, kerr.PolicyViolation) {
+			return fmt.Errorf("trim topic %q: %w", topic, clientutil.Explain(err, "its cleanup.policy must include delete"))
+		} else if err != nil {
+			return fmt.Errorf("trim topic %q: %w; raftsman topic describe shows where each partition begins now", topic, err)
+		}
+	}
+	return output.Render(cmd, t.format, plan, func(w io.Writer) {
+		output.Heading(w, "PARTITION", "OLD START", "NEW START")
+		for _, p := range plan {
+			output.Cells(w, p.Partition, p.From, p.To)
+		}
+		if t.check {
+			fmt.Fprintln(w, "nothing was deleted")
+		}
+	})
+}
+
+func (t *topicTrim) plan(ctx context.Context, adm *kadm.Client, topic string, where clientutil.Where) (plan []trimmed, err error) {
+	limits, err := limitsOf(ctx, adm, where, []string{topic})
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range t.partitions {
+		if _, exists := limits.Ends.Lookup(topic, p); !exists {
+			return nil, exitcode.Refusef("--partition %d: topic %q has %s", p, topic, output.Plural(len(limits.Ends[topic]), "partition", "partitions"))
+		}
+	}
+	moves, err := clientutil.PlanReset(nil, limits, where, map[string][]int32{topic: t.partitions})
+	for _, m := range moves {
+		if where.Kind == clientutil.ToOffset && where.Offset > m.To {
+			return nil, exitcode.Refusef("partition %d ends at offset %d, before %d; choose partitions with --partition, or delete all with --before end", m.Partition, m.To, where.Offset)
+		}
+		plan = append(plan, trimmed{m.Partition, limits.Starts[topic][m.Partition].Offset, m.To})
+	}
+	return plan, err
+}

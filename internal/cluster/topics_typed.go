@@ -1,0 +1,180 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/textio"
+)
+
+// typedTopic is a topic's key as an operator puts it. What it leaves out stays as it was. The
+// controller rewrites it as a Topic, and until then nodes keep the last valid value.
+type typedTopic struct {
+	ID                string                     `json:"topic_id"`
+	Partitions        *int32                     `json:"partitions"`
+	ReplicationFactor *int16                     `json:"replication_factor"`
+	Config            map[string]json.RawMessage `json:"config"` // null resets a setting
+	Replicas          map[int32][]int32          `json:"replicas"`
+	Placed            int32                      `json:"placed"`
+	Delete            bool                       `json:"delete"`
+}
+
+var errIncomplete = errors.New("the controller has not completed it yet; it never does if the name collides with another, or has data under an unknown topic_id")
+
+// explainTopic says why a value is no Topic: it is wrong, or the controller will complete it.
+func explainTopic(name string, value []byte, last Topic, invalid error) error {
+	if len(value) > maxValue {
+		return invalid
+	}
+	_, _, err := completeTopic(name, value, last)
+	return cmp.Or(err, errIncomplete)
+}
+
+// completeTopic applies a typed value to the last valid one. A new topic has no id yet.
+func completeTopic(name string, value []byte, last Topic) (t Topic, remove bool, err error) {
+	var typed typedTopic
+	if err := textio.UnmarshalStrict(value, &typed); err != nil {
+		return t, false, fmt.Errorf("%w (the fields are partitions, replication_factor, config, replicas and delete)", err)
+	}
+	switch {
+	case typed.ID != "" && typed.ID != last.ID:
+		return t, false, errors.New("it is incomplete, and its topic_id is not that of a known topic: leave topic_id out")
+	case typed.Delete && (last.ID == "" || strings.HasPrefix(name, "__")):
+		return t, false, errors.New("there is no such topic to delete, or it is an internal one")
+	case typed.Delete:
+		return last, true, nil
+	case last.ID == "" && (typed.Partitions == nil || typed.ReplicationFactor == nil):
+		return t, false, errors.New(`a new topic needs "partitions" and "replication_factor"`)
+	}
+	t = last
+	t.Partitions, t.ReplicationFactor = *cmp.Or(typed.Partitions, &last.Partitions), *cmp.Or(typed.ReplicationFactor, &last.ReplicationFactor)
+	switch {
+	case last.ID == "":
+		t.Replicas = typed.Replicas
+	case t.Partitions < last.Partitions:
+		return t, false, fmt.Errorf("%d partitions: the topic has %d, and can't shrink", t.Partitions, last.Partitions)
+	case t.Partitions != last.Partitions && strings.HasPrefix(name, "__"):
+		return t, false, errors.New("the partitions of an internal topic can't be changed")
+	case t.ReplicationFactor != last.ReplicationFactor:
+		return t, false, fmt.Errorf("the replication factor is %d: an operation of kind %s changes it", last.ReplicationFactor, OpReplicationFactor)
+	case typed.Replicas != nil && !maps.EqualFunc(typed.Replicas, last.Replicas, slices.Equal):
+		return t, false, fmt.Errorf("an operation of kind %s changes replicas", OpMove)
+	}
+	if t.Config, err = typedConfig(last.Config, typed.Config); err != nil {
+		return t, false, err
+	}
+	named := t
+	named.ID = "any"
+	return t, false, cmp.Or(ValidateTopicName(name), named.check())
+}
+
+// typedConfig takes numbers, true and false, and units.
+func typedConfig(last map[string]string, changes map[string]json.RawMessage) (map[string]string, error) {
+	all := make(map[string]string)
+	maps.Copy(all, last)
+	for _, name := range slices.Sorted(maps.Keys(changes)) {
+		def, known := config.Topic(name)
+		text := string(changes[name])
+		if delete(all, name); text == "null" && (known || last[name] != "") {
+			continue
+		}
+		if !known {
+			return nil, fmt.Errorf("config: topics have no setting %q%s", name, config.TopicHint(name))
+		}
+		_ = json.Unmarshal(changes[name], &text) // anything but a string stands for its text
+		text, err := config.Plain(name, text)
+		if err = cmp.Or(err, def.Check(text)); err != nil {
+			return nil, fmt.Errorf("config: %w", err)
+		}
+		all[name] = text
+	}
+	return all, nil
+}
+
+// CompleteTopics rewrites one topic that an operator has put, if there is one, and returns the
+// revision of that. Its errors are those of Apply.
+func (f *Fenced) CompleteTopics(ctx context.Context, v *View) (int64, error) {
+	for rel, why := range v.Broken {
+		if k := parseKey(rel); k.kind == kindTopic && why == errIncomplete.Error() {
+			if rev, err := f.complete(ctx, v, k.name); rev > 0 || err != nil {
+				return rev, err
+			}
+		}
+	}
+	for name, t := range v.Topics {
+		if _, broken := v.Broken["topics/"+name]; len(t.Config) == 0 || broken {
+			continue
+		}
+		if plain := withoutUnits(t.Config); plain != nil {
+			var b batch
+			t.Config = plain
+			if err := b.put(f.s.keys.Topic(name), t.ModRevision, t); err != nil {
+				return 0, err
+			}
+			return f.commit(ctx, b, 0)
+		}
+	}
+	return 0, nil
+}
+
+// withoutUnits returns nil if no value has a unit.
+func withoutUnits(values map[string]string) (plain map[string]string) {
+	for name, value := range values {
+		if text, err := config.Plain(name, value); err == nil && text != value {
+			if plain == nil {
+				plain = maps.Clone(values)
+			}
+			plain[name] = text
+		}
+	}
+	return plain
+}
+
+func (f *Fenced) complete(ctx context.Context, v *View, name string) (int64, error) {
+	key := f.s.keys.Topic(name)
+	cur, err := f.s.get(ctx, clientv3.OpGet(key))
+	if err != nil {
+		return 0, err
+	}
+	kv := cur.first(0)
+	if kv == nil || kv.ModRevision > v.Revision { // the next view has it
+		return 0, nil
+	}
+	t, remove, invalid := completeTopic(name, kv.Value, v.Topics[name])
+	if invalid != nil || t.ID == "" && (v.hasData(name) || v.Collision(name) != nil) {
+		return 0, nil
+	}
+	var b batch
+	if t.ID = cmp.Or(t.ID, uuid.NewString()); remove {
+		b.expect(key, kv.ModRevision)
+		b.ops = append(b.ops, clientv3.OpDelete(key))
+		err = b.put(f.s.keys.Deleted(t.ID), 0, Tombstone{Topic: name, Deleted: f.s.now()})
+	} else {
+		err = b.put(key, kv.ModRevision, t)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return f.commit(ctx, b, 0)
+}
+
+// hasData reports whether partitions of that name are assigned, and not deleted. A new id would
+// orphan their records.
+func (v *View) hasData(name string) bool {
+	for tp, a := range v.Assignments {
+		if _, deleted := v.Deleted[a.TopicID]; tp.Topic == name && !deleted {
+			return true
+		}
+	}
+	return false
+}

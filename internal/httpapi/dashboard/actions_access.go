@@ -1,0 +1,133 @@
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+)
+
+// Access is the users and ACLs of a secured cluster.
+type Access struct {
+	Users []string   `json:"users"`
+	ACLs  []auth.ACL `json:"acls"`
+}
+
+func (d *Dashboard) access(w http.ResponseWriter, r *http.Request) {
+	all := Access{[]string{}, []auth.ACL{}}
+	ctx, cancel := context.WithTimeout(r.Context(), askTimeout)
+	defer cancel()
+	err := d.call(r).asViewer(func(adm *kadm.Client, client *kgo.Client) error {
+		users, err := adm.DescribeUserSCRAMs(ctx)
+		if err != nil {
+			return err
+		}
+		for _, u := range users.Sorted() {
+			all.Users = append(all.Users, u.User)
+		}
+		resp, err := (&kmsg.DescribeACLsRequest{
+			ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+			Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+		}).RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		for _, r := range resp.Resources {
+			for _, a := range r.ACLs {
+				all.ACLs = append(all.ACLs, auth.ACL{
+					Permission: auth.Permission(a.PermissionType), Principal: a.Principal, Host: a.Host, Operation: auth.Operation(a.Operation),
+					Type: auth.ResourceType(r.ResourceType), Name: r.ResourceName, Pattern: auth.Pattern(r.ResourcePatternType),
+				})
+			}
+		}
+		return clientutil.Code(resp.ErrorCode, resp.ErrorMessage)
+	})
+	respond(w, all, err)
+}
+
+type userRequest struct {
+	User     string `json:"user"`
+	Password string `json:"password"`
+	Exists   bool   `json:"exists"` // change a password, and create nobody
+}
+
+func setUser(ctx context.Context, c *call, in userRequest) (any, error) {
+	if err := auth.CheckUserName(in.User); err != nil || in.Password == "" {
+		return nil, badRequest{cmp.Or(err, errors.New("the password is empty"))}
+	}
+	return nil, c.asViewer(func(adm *kadm.Client, _ *kgo.Client) error {
+		switch found, err := adm.DescribeUserSCRAMs(ctx, in.User); {
+		case err != nil:
+			return err
+		case len(found[in.User].CredInfos) > 0 && !in.Exists:
+			return badRequest{fmt.Errorf("user %q exists", in.User)}
+		case len(found[in.User].CredInfos) == 0 && in.Exists:
+			return unknownError{fmt.Errorf("user %q does not exist", in.User)}
+		}
+		for _, mechanism := range []kadm.ScramMechanism{kadm.ScramSha512, kadm.ScramSha256} { // a request changes one
+			done, err := adm.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: in.User, Mechanism: mechanism, Iterations: auth.MinIterations, Password: in.Password}})
+			if err = cmp.Or(err, clientutil.Explain(done[in.User].Err, done[in.User].ErrMessage)); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func deleteUser(ctx context.Context, c *call, in userRequest) (any, error) {
+	if c.caller.Principal == auth.UserPrefix+in.User {
+		return nil, badRequest{errors.New("that is your own user: delete it as another one")}
+	}
+	return nil, c.asViewer(func(adm *kadm.Client, _ *kgo.Client) error {
+		found, err := adm.DescribeUserSCRAMs(ctx, in.User)
+		if err == nil && len(found[in.User].CredInfos) == 0 {
+			return unknownError{fmt.Errorf("user %q does not exist", in.User)}
+		}
+		for _, cred := range found[in.User].CredInfos {
+			done, failed := adm.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: in.User, Mechanism: cred.Mechanism}}, nil)
+			err = cmp.Or(err, failed, clientutil.Explain(done[in.User].Err, done[in.User].ErrMessage))
+		}
+		return err
+	})
+}
+
+func createACL(ctx context.Context, c *call, a auth.ACL) (any, error) {
+	if err := a.Validate(); err != nil {
+		return nil, badRequest{err}
+	}
+	return nil, c.asViewer(func(_ *kadm.Client, client *kgo.Client) error {
+		resp, err := (&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{
+			ResourceType: kmsg.ACLResourceType(a.Type), ResourceName: a.Name, ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern),
+			Principal: a.Principal, Host: a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+		}}}).RequestWith(ctx, client)
+		for i := 0; err == nil && i < len(resp.Results); i++ {
+			err = clientutil.Code(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
+		}
+		return err
+	})
+}
+
+// deleteACL deletes exactly one: a valid ACL has no field that a filter reads as "any".
+func deleteACL(ctx context.Context, c *call, a auth.ACL) (any, error) {
+	if err := a.Validate(); err != nil {
+		return nil, badRequest{err}
+	}
+	return nil, c.asViewer(func(_ *kadm.Client, client *kgo.Client) error {
+		resp, err := (&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{
+			ResourceType: kmsg.ACLResourceType(a.Type), ResourceName: &a.Name, ResourcePatternType: kmsg.ACLResourcePatternType(a.Pattern),
+			Principal: &a.Principal, Host: &a.Host, Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+		}}}).RequestWith(ctx, client)
+		for i := 0; err == nil && i < len(resp.Results); i++ {
+			err = clientutil.Code(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
+		}
+		return err
+	})
+}

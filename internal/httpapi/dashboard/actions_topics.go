@@ -1,0 +1,161 @@
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+)
+
+// topicRequest creates or alters a topic. A zero leaves a number to the default, or as it is.
+type topicRequest struct {
+	Topic       string             `json:"topic"`
+	Partitions  int32              `json:"partitions"`
+	Replication int16              `json:"replication_factor"`
+	Config      map[string]*string `json:"config"` // null resets a setting
+}
+
+// plain converts units, and refuses unknown settings.
+func (in topicRequest) plain() error {
+	for name, value := range in.Config {
+		if _, known := config.Topic(name); !known {
+			return badRequest{fmt.Errorf("topics have no setting %.100q%s", name, config.TopicHint(name))}
+		}
+		if value != nil {
+			var err error
+			if *value, err = config.Plain(name, *value); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func createTopic(ctx context.Context, c *call, in topicRequest) (any, error) {
+	if err := in.plain(); err != nil {
+		return nil, err
+	}
+	return nil, c.asViewer(func(adm *kadm.Client, _ *kgo.Client) error {
+		resp, err := adm.CreateTopic(ctx, cmp.Or(in.Partitions, -1), cmp.Or(in.Replication, -1), in.Config, in.Topic)
+		return clientutil.Explain(err, resp.ErrMessage)
+	})
+}
+
+func alterTopic(ctx context.Context, c *call, in topicRequest) (any, error) {
+	if err := in.plain(); err != nil {
+		return nil, err
+	}
+	var changes []kadm.AlterConfig
+	for name, value := range in.Config {
+		change := kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: value}
+		if value == nil {
+			change.Op = kadm.DeleteConfig
+		}
+		changes = append(changes, change)
+	}
+	if in.Replication != 0 {
+		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: config.ReplicationFactor, Value: new(strconv.Itoa(int(in.Replication)))})
+	}
+	return nil, c.asViewer(func(adm *kadm.Client, _ *kgo.Client) error {
+		if len(changes) > 0 {
+			all, err := adm.AlterTopicConfigs(ctx, changes, in.Topic)
+			for _, r := range all {
+				err = cmp.Or(err, clientutil.Explain(r.Err, r.ErrMessage))
+			}
+			if err != nil {
+				return err
+			}
+		}
+		if in.Partitions == 0 {
+			return nil
+		}
+		all, err := adm.UpdatePartitions(ctx, int(in.Partitions), in.Topic)
+		return cmp.Or(err, clientutil.Explain(all[in.Topic].Err, all[in.Topic].ErrMessage))
+	})
+}
+
+// Setting is one configuration of a topic.
+type Setting struct {
+	Name  string `json:"name"`
+	Value string `json:"value"`
+	Unit  string `json:"with_unit,omitempty"`
+	Own   bool   `json:"own"` // set for this topic
+	Doc   string `json:"doc"`
+}
+
+func (k *kafkaSide) settings(ctx context.Context, topic string) (any, error) {
+	adm, err := k.admin()
+	if err != nil {
+		return nil, err
+	}
+	resources, err := adm.DescribeTopicConfigs(ctx, topic)
+	all := []Setting{}
+	for _, r := range resources {
+		if errors.Is(r.Err, kerr.UnknownTopicOrPartition) {
+			return nil, unknownError{fmt.Errorf("topic %q does not exist", topic)}
+		}
+		err = cmp.Or(err, clientutil.Explain(r.Err, r.ErrMessage))
+		for _, c := range r.Configs {
+			if def, known := config.Topic(c.Key); known {
+				all = append(all, Setting{c.Key, c.MaybeValue(), config.WithUnit(c.Key, c.MaybeValue()), c.Source == kmsg.ConfigSourceDynamicTopicConfig, def.Doc})
+			}
+		}
+	}
+	return all, err
+}
+
+type produceRequest struct {
+	Topic     string      `json:"topic"`
+	Partition *int32      `json:"partition"` // null: by key
+	Key       *string     `json:"key"`
+	Value     *string     `json:"value"`
+	Headers   [][2]string `json:"headers"`
+}
+
+func bytesOf(text *string) []byte {
+	if text == nil {
+		return nil
+	}
+	return []byte(*text)
+}
+
+func produce(ctx context.Context, c *call, in produceRequest) (any, error) {
+	if err := c.authorize(auth.Write, auth.Topic(in.Topic)); err != nil {
+		return nil, err
+	}
+	t, err := c.d.kafka.topic(ctx, in.Topic)
+	if err != nil {
+		return nil, err
+	}
+	if t.IsInternal {
+		return nil, badRequest{fmt.Errorf("only the nodes write to %s", in.Topic)}
+	}
+	r := &kgo.Record{Topic: in.Topic, Key: bytesOf(in.Key), Value: bytesOf(in.Value)}
+	for _, h := range in.Headers {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: h[0], Value: []byte(h[1])})
+	}
+	more := []kgo.Opt{kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(2 * maxAction), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.AllowIdempotentProduceCancellation()}
+	if in.Partition != nil {
+		if _, exists := t.Partitions[*in.Partition]; !exists {
+			return nil, unknownError{fmt.Errorf("topic %q has no partition %d", in.Topic, *in.Partition)}
+		}
+		r.Partition, more = *in.Partition, append(more, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	}
+	client, err := c.d.kafka.open(more...)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	err = client.ProduceSync(ctx, r).FirstErr()
+	return map[string]int64{"partition": int64(r.Partition), "offset": r.Offset}, c.audit(auth.Topic(in.Topic), fmt.Sprintf("a record at %d/%d", r.Partition, r.Offset), err)
+}

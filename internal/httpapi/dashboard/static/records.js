@@ -1,0 +1,133 @@
+import { h, put, badge, bytes, count, href, plural, span } from "./dom.js";
+import { Poll, store } from "./store.js";
+import { asOf, cutNote } from "./parts.js";
+import { field, go, heading, input, place, select, send, valuesOf, where } from "./forms.js";
+import { produceAction } from "./topic-forms.js";
+import { topicLink } from "./topics.js";
+import { record } from "./record.js";
+
+const starts = [["latest", "the latest"], ["start", "the beginning"], ["offset", "an offset"], ["time", "a time"], ["end", "now on"]];
+const maxLive = 32; // partitions of the view of the latest records: see tail.go
+const maxKept = 1000; // records on the page
+
+// records browses, searches and follows a topic. The address holds all that was asked for.
+export function records(main, query) {
+  const q = Object.fromEntries(query), topic = q.topic || "", partitions = store.get("topic/" + topic)?.partitions || 0;
+  const filtered = Boolean(q.key || q.value || q.header), hint = "text, or /regexp/";
+  if (!starts.some(([name]) => name === q.from) || q.from === "latest") q.from = filtered ? "start" : "latest";
+  const key = input("key", { value: q.key, placeholder: hint });
+  const form = h("form", { class: "search", role: "search", onsubmit: (e) => {
+    e.preventDefault();
+    go(href("records", Object.entries({ topic, ...valuesOf(form) }).filter(([, v]) => v)));
+  } },
+  field("Key", key), field("Value", input("value", { value: q.value, placeholder: hint })), field("Header", input("header", { value: q.header, placeholder: "NAME or NAME=VALUE" })),
+  field("Partition", select("partition", [["", "all"], ...Array.from({ length: partitions }, (_, i) => String(i))], q.partition || "")),
+  place("From", starts, q), field("Isolation level", select("isolation", [["", "read uncommitted"], ["read_committed", "read committed"]], q.isolation || "")),
+  h("label", { class: "check" }, h("input", { type: "checkbox", name: "follow", checked: Boolean(q.follow) }), " Follow"),
+  h("button", { type: "submit", class: "primary" }, "Search"));
+  const parts = { status: h("div", { class: "bar status" }), note: h("div"), list: h("ol", { class: "records" }) };
+  main.append(heading(["Records of ", topicLink(topic)], produceAction(topic)), h("section", { class: "card" }, form), h("section", { class: "card" }, parts.status, parts.note, parts.list));
+  const live = q.from === "latest" && (q.partition || partitions <= maxLive);
+  return { title: "Records of " + topic, search: key, update() {}, ...(live ? latest : search)(topic, q, parts) };
+}
+
+// latest shows the last 50 records, and keeps them current.
+function latest(topic, q, { status, note, list }) {
+  const age = h("span"), lines = new Map();
+  const pause = h("button", { type: "button", class: "quiet", "aria-pressed": "false", onclick: () => {
+    poll.paused = !poll.paused;
+    pause.setAttribute("aria-pressed", String(poll.paused));
+    show();
+  } }, "Pause");
+  status.append(h("h2", {}, "The latest records"), age, h("span", { class: "grow" }), pause);
+  const show = () => put(age, poll.error + poll.stale + poll.paused + Boolean(poll.value) + Math.floor(poll.age / 1000) * Number(poll.stale || poll.paused), () =>
+    poll.paused ? badge("old", "paused " + span(poll.age) + " ago") : asOf(poll));
+  const poll = new Poll("/api/dashboard/records", { topic, partition: q.partition || -1, isolation: q.isolation || "", count: 50 }, 1000, (p) => {
+    if (p.value && !p.error && !p.paused) {
+      const none = !p.value.cut && !p.value.records.length, keep = new Set();
+      put(note, (p.value.cut || "") + none, () => (none ? h("p", { class: "none" }, "There are no records yet.") : cutNote(p.value.cut)));
+      let at = list.firstChild;
+      for (const r of p.value.records) {
+        const key = r.partition + "/" + r.offset;
+        keep.add(key);
+        if (!lines.has(key)) lines.set(key, record(topic, r));
+        if (lines.get(key) === at) at = at.nextSibling;
+        else list.insertBefore(lines.get(key), at);
+      }
+      for (const [key, li] of lines) if (!keep.has(key)) { li.remove(); lines.delete(key); }
+    }
+    list.classList.toggle("stale", p.stale);
+    show();
+  });
+  return { tick: show, end: () => poll.end() };
+}
+
+const endings = { complete: "The end is reached.", limit: "There may be more.", bytes: "A search reads at most 4 GiB at a time.", stopped: "Stopped." };
+
+// search has the node read the topic. Leaving the page ends the request, and so the reading.
+function search(topic, q, { status, note, list }) {
+  const follow = Boolean(q.follow) || q.from === "end";
+  const bar = h("progress", { "aria-label": "Searched" }), said = h("span", { role: "status" });
+  const button = h("button", { type: "button", onclick: () => (running ? running.abort() : run()) });
+  status.append(bar, said, h("span", { class: "grow" }), button);
+  let running = null, next = null, found = 0, scanned = 0, read = 0;
+
+  function tell(e) {
+    bar.max = e.total || 1;
+    bar.value = e.end === "complete" ? bar.max : e.done || 0;
+    status.dataset.end = e.end || "";
+    said.textContent = plural(found, "match", "matches") + " in " + count(scanned + e.scanned) + " records, " + bytes(read + e.bytes) + ". " + (endings[e.end] || (e.end ? "" : e.total === undefined ? "Starting …" : follow ? "Following …" : "Searching …"));
+    button.textContent = e.end ? (next ? "Continue" : "Search again") : "Stop";
+    button.hidden = e.end === "complete";
+    put(note, e.error || "", () => e.error && h("p", { class: "problem", role: "alert" }, e.error));
+  }
+
+  function add(r) {
+    const li = record(topic, r);
+    let before = null;
+    if (follow) before = list.firstChild;
+    else for (let at = list.lastChild; at && at.dataset.time > r.time && !at.dataset.key.startsWith(r.partition + "/"); at = at.previousSibling) before = at;
+    list.insertBefore(li, before);
+    if (++found > maxKept) (follow ? list.lastChild : list.firstChild).remove();
+  }
+
+  async function run() {
+    const mine = (running = new AbortController());
+    if (!next) {
+      list.replaceChildren();
+      found = scanned = read = 0;
+    }
+    let state = { scanned: 0, bytes: 0 };
+    tell(state);
+    try {
+      const answer = await send("search", {
+        topic, partition: q.partition ? Number(q.partition) : null, from: q.from === "latest" ? "-1" : where(q), next, key: q.key, value: q.value, header: q.header,
+        read_committed: q.isolation === "read_committed", follow, limit: q.one && !next ? 1 : 0,
+      }, mine.signal);
+      for await (const e of events(answer)) {
+        if (e.record) add(e.record);
+        else tell((state = e));
+      }
+      if (!state.end) throw new Error("The connection to the node broke.");
+    } catch (err) {
+      state = { ...state, ...(mine.signal.aborted ? { end: "stopped" } : { end: "failed", error: err.message }) };
+    }
+    [running, next] = [null, state.next || null];
+    tell(state);
+    scanned += state.scanned;
+    read += state.bytes;
+  }
+  run();
+  const end = () => running?.abort();
+  addEventListener("pagehide", end);
+  return { end() { end(); removeEventListener("pagehide", end); } };
+}
+
+async function* events(answer) {
+  const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
+  for (let rest = "", chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    const lines = (rest + chunk.value).split("\n");
+    rest = lines.pop();
+    for (const line of lines) yield JSON.parse(line);
+  }
+}

@@ -1,0 +1,61 @@
+import { h, href, link, put } from "./dom.js";
+import { Table } from "./table.js";
+import { action, area, ask, field, get, go, input, pairs, post } from "./forms.js";
+
+const number = (name, props) => input(name, { type: "number", min: 1, placeholder: "the default", ...props });
+
+export const createAction = () => action("Create topic", () => ask("Create a topic", "Create", [
+  field("Name", input("topic", { required: true })), field("Partitions", number("partitions")), field("Replication factor", number("replicas")),
+  field("Settings", area("config", { placeholder: "retention.ms=7d" }), "NAME=VALUE on each line. Sizes and times take units."),
+], async (v) => {
+  await post("create-topic", { topic: v.topic.trim(), partitions: Number(v.partitions), replication_factor: Number(v.replicas), config: Object.fromEntries(pairs(v.config)) });
+  go(href("topic", { name: v.topic.trim() }));
+}));
+
+export const growAction = (topic) => action("Add partitions", () => ask("Add partitions to " + topic, "Add", [
+  field("New number of partitions", number("partitions", { required: true, placeholder: null }), "It can't shrink again, and keys may map to other partitions afterwards."),
+], (v) => post("alter-topic", { topic, partitions: Number(v.partitions) })));
+
+export const produceAction = (topic) => action("Produce", () => {
+  const written = h("p", { role: "status" });
+  ask("Produce a record to " + topic, "Produce", [
+    field("Key", input("key", { placeholder: "none" })), field("Value", area("value", { rows: 6 })),
+    h("label", { class: "check" }, h("input", { type: "checkbox", name: "tombstone" }), " No value: a tombstone"),
+    field("Headers", area("headers", { rows: 2 }), "NAME=VALUE on each line."), field("Partition", number("partition", { min: 0, placeholder: "by key" })), written,
+  ], async (v) => {
+    const r = await post("produce", { topic, key: v.key || null, value: v.tombstone ? null : v.value, headers: pairs(v.headers), partition: v.partition ? Number(v.partition) : null });
+    put(written, r.partition + "/" + r.offset, () => "Written to partition " + r.partition + " at offset " + r.offset + ".");
+    return true;
+  });
+});
+
+// settings is a card with all of a topic's settings; refresh reads them again.
+export function settings(topic) {
+  const note = h("div"), edit = (s) => ask("Change " + s.name, "Save", [
+    h("p", { class: "dim" }, s.doc), field("Value", input("value", { value: s.with_unit || s.value }), "Sizes and times take units."),
+    s.own && h("label", { class: "check" }, h("input", { type: "checkbox", name: "reset" }), " Reset it to the default"),
+  ], async (v) => {
+    await post("alter-topic", { topic, config: { [s.name]: v.reset ? null : v.value } });
+    await refresh();
+  });
+  const table = new Table({
+    caption: "Settings", key: (s) => s.name, filter: (s) => s.name, sort: [2, true], empty: " ",
+    columns: [
+      { title: "Setting", main: true, value: (s) => s.name },
+      { title: "Value", value: (s) => s.with_unit || s.value },
+      { title: "From", wide: true, value: (s) => (s.own ? "this topic" : "default"), show: (s) => h("span", { class: s.own ? "badge info" : "dim" }, s.own ? "this topic" : "default") },
+      { title: "Change", num: true, value: (s) => s.value + s.own, show: (s) => action("Edit", () => edit(s), "Edit " + s.name) },
+    ],
+  });
+  async function refresh() {
+    try {
+      table.set(await get("settings", { topic }));
+      put(note, "", () => null);
+    } catch (err) {
+      put(note, err.message, () => h("p", { class: "note" }, err.message));
+    }
+  }
+  return { element: h("section", { class: "card" }, h("h2", {}, "Settings"), note, table.element), refresh };
+}
+
+export const browseLink = (topic) => Object.assign(link(href("records", { topic }), "Browse records"), { className: "button primary" });

@@ -1,0 +1,82 @@
+package httpapi
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
+)
+
+const (
+	// startingGrace is how long a start may take while requests just wait for it.
+	startingGrace = 500 * time.Millisecond
+	maxStarting   = 64 // connections
+)
+
+// WhileStarting answers on a listener that has no Server yet: /healthz with 200, and all else with
+// 503 and the reason. stop returns when the listener is free again, and may be called repeatedly.
+func WhileStarting(ln net.Listener, keyring *tlsnet.Keyring, reason func() string) (stop func()) {
+	tcp, ok := ln.(*net.TCPListener)
+	if !ok {
+		return func() {}
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(startingGrace):
+		}
+		secured, places := keyring.Listen(ln, tlsnet.Port{Plaintext: true, HTTP: true}), make(chan struct{}, maxStarting)
+		for {
+			conn, err := secured.Accept()
+			if err != nil {
+				return
+			}
+			places <- struct{}{}
+			wg.Go(func() {
+				defer func() { <-places }()
+				defer conn.Close()
+				defer context.AfterFunc(ctx, func() { conn.Close() })()
+				answerStarting(conn, reason())
+			})
+		}
+	})
+	return sync.OnceFunc(func() {
+		cancel()
+		_ = tcp.SetDeadline(time.Unix(1, 0)) // it fails only for a closed listener, which accepts nothing
+		wg.Wait()
+		_ = tcp.SetDeadline(time.Time{})
+	})
+}
+
+func answerStarting(conn net.Conn, reason string) {
+	if conn.SetDeadline(time.Now().Add(headerTimeout)) != nil {
+		return
+	}
+	in := bufio.NewReader(io.LimitReader(conn, maxHeader))
+	if first, err := in.Peek(1); err != nil || first[0] < 'A' { // TLS, before the node has a certificate
+		return
+	}
+	r, err := http.ReadRequest(in)
+	if err != nil {
+		return
+	}
+	status, line := http.StatusServiceUnavailable, "not ready: "+reason+"\n"
+	if r.URL.Path == "/healthz" {
+		status, line = http.StatusOK, "ok\n"
+	}
+	resp := http.Response{
+		StatusCode: status, ProtoMajor: 1, ProtoMinor: 1, Request: r, Close: true,
+		Header:        http.Header{"Content-Type": {"text/plain; charset=utf-8"}, "Cache-Control": {"no-store"}},
+		ContentLength: int64(len(line)), Body: io.NopCloser(strings.NewReader(line)),
+	}
+	_ = resp.Write(conn) // the client has gone
+}

@@ -1,0 +1,39 @@
+package clientutil
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/textio"
+)
+
+// Explain replaces the stock description of a Kafka error code, which often misleads, by the
+// node's own message. The result still is that code.
+func Explain(err error, message string) error {
+	code, ok := errors.AsType[*kerr.Error](err)
+	switch {
+	case err == nil || message == "":
+		return err
+	case !ok:
+		return fmt.Errorf("%w (%s)", err, textio.Printable(message))
+	}
+	return explained{err, code.Message + ": " + textio.Printable(message)}
+}
+
+// Code is Explain for a response's code and optional message.
+func Code(code int16, message *string) error {
+	if message == nil {
+		return kerr.ErrorForCode(code)
+	}
+	return Explain(kerr.ErrorForCode(code), *message)
+}
+
+type explained struct {
+	cause error
+	text  string
+}
+
+func (e explained) Error() string { return e.text }
+func (e explained) Unwrap() error { return e.cause }

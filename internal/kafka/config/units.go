@@ -1,0 +1,78 @@
+package config
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/suggest"
+	"github.com/raftsman/raftsman/internal/units"
+)
+
+// unitOf tells by a setting's name what it counts: bytes, steps of time, or neither.
+func unitOf(name string) (bytes bool, step time.Duration) {
+	suffix := name[strings.LastIndexByte(name, '.')+1:]
+	return suffix == "bytes", map[string]time.Duration{"ms": time.Millisecond, "minutes": time.Minute, "hours": time.Hour}[suffix]
+}
+
+// Plain converts a value that a person typed, such as 7d or 1GiB, to the number that Kafka's
+// protocol carries. Any other value is returned as it is.
+func Plain(name, value string) (string, error) {
+	bytes, step := unitOf(name)
+	typed := strings.TrimSpace(value)
+	if _, err := strconv.ParseInt(typed, 10, 64); err == nil || !bytes && step == 0 {
+		return value, nil
+	}
+	if strings.Contains(name, "retention.") && (strings.EqualFold(typed, "forever") || strings.EqualFold(typed, "unlimited")) {
+		return "-1", nil
+	}
+	n, err := units.ParseSize(typed)
+	if !bytes {
+		n, err = steps(typed, step)
+	}
+	if err == nil && n < 0 {
+		err = Invalid("a value with a unit must not be negative")
+	}
+	if err != nil {
+		return value, invalid("Invalid value %s for configuration %s: %s", value, name, err)
+	}
+	return strconv.FormatInt(n, 10), nil
+}
+
+func steps(text string, step time.Duration) (int64, error) {
+	if n, err := units.ParseInt(text); err == nil {
+		return n, nil
+	}
+	d, err := units.ParseDuration(text)
+	if err == nil && d%step != 0 {
+		err = fmt.Errorf("it must be a multiple of %s", units.FormatDuration(step))
+	}
+	return int64(d / step), err
+}
+
+// WithUnit returns a value as Plain would take it with a unit, or "" if a unit adds nothing.
+func WithUnit(name, value string) string {
+	bytes, step := unitOf(name)
+	switch n := number(value); {
+	case n == -1 && strings.Contains(name, "retention.") && bytes:
+		return "unlimited"
+	case n == -1 && strings.Contains(name, "retention."):
+		return "forever"
+	case n <= 0:
+	case bytes && units.FormatSize(n) != strconv.FormatInt(n, 10):
+		return units.FormatSize(n)
+	case step > 0 && n <= math.MaxInt64/int64(step):
+		return units.FormatDuration(time.Duration(n) * step)
+	}
+	return ""
+}
+
+// TopicHint suggests the topic setting that an unknown name may stand for, as the end of a message.
+func TopicHint(name string) string {
+	if near := suggest.NearestName(name, topicNames); near != "" && near != name {
+		return fmt.Sprintf("; did you mean %s?", near)
+	}
+	return ""
+}

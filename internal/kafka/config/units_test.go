@@ -1,0 +1,29 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestUnits(t *testing.T) {
+	f := func(name, typed, plain, shown string) {
+		t.Helper()
+		if got, err := Plain(name, typed); err != nil || got != plain || WithUnit(name, got) != shown {
+			t.Errorf("%s=%s: got %q, %v, shown as %q", name, typed, got, err, WithUnit(name, got))
+		}
+	}
+	f("retention.ms", "7d", "604800000", "7d")
+	f("retention.ms", "1500", "1500", "1.5s")
+	f("retention.ms", "forever", "-1", "forever")
+	f("retention.bytes", "-1", "-1", "unlimited")
+	f("segment.bytes", "1 GiB", "1073741824", "1GiB")
+	f("log.retention.hours", "2d", "48", "2d")
+	f("max.message.bytes", "1048588", "1048588", "")
+	f("flush.ms", "9223372036854775807", "9223372036854775807", "")
+	f("cleanup.policy", "7d", "7d", "")
+	for _, bad := range [][3]string{{"retention.ms", "1GiB", "7d"}, {"segment.bytes", "7d", "1GiB"}, {"log.roll.hours", "90m", "multiple of 1h"}, {"retention.ms", "-1ms", "negative"}} {
+		if _, err := Plain(bad[0], bad[1]); err == nil || !strings.Contains(err.Error(), bad[2]) {
+			t.Errorf("%v: got %v", bad, err)
+		}
+	}
+}

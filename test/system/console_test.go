@@ -1,0 +1,168 @@
+//go:build system
+
+package system
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/cdproto/security"
+	"github.com/chromedp/chromedp"
+)
+
+// TestConsole uses every action on a secured cluster, and then tries them as a user who may only look.
+func TestConsole(t *testing.T) {
+	s := newSite(t, 1)
+	s.up(1, "--bootstrap", "--secure")
+	var lines strings.Builder
+	for i := range 1_000_000 {
+		fmt.Fprintf(&lines, "order-%d {\"order\":%[1]d,\"id\":9007199254740993,\"items\":[{\"sku\":\"a-%d\"}]}\n", i, i%97)
+	}
+	b, home := startBrowser(t), "https://"+s.http[0]
+	b.run(security.SetIgnoreCertificateErrors(true), network.Enable())
+	b.size(1280, 720, "light")
+	b.logIn(s.adminProfile().User, s.adminProfile().Password)
+
+	b.open(home + "/ui/topics")
+	b.act("Create topic", "topic", "orders", "partitions", "4", "config", "retention.ms=3d")
+	b.sees("main", "3d")
+	b.act("Edit retention.ms", "value", "2w")
+	b.sees("main", "14d")
+	if _, err := s.try(lines.String(), "produce", "orders", "--key-separator", " ", "--compression", "lz4"); err != nil {
+		t.Fatal(err)
+	}
+	searches(b, home)
+
+	s.admin("group", "reset", "billing", "--topic", "orders", "--to", "end", "--execute")
+	b.open(home + "/ui/group?name=billing")
+	b.sees("main", "orders/3")
+	b.act("Reset offsets")
+	b.sees("dialog[open] .preview", "repeats")
+	b.looks("reset")
+	if !strings.Contains(s.admin("group", "list", "-o", "json"), `"lag": 0`) {
+		t.Error("the preview has changed offsets")
+	}
+	b.press(enter)
+	b.sees("[data-fact=Lag]", "1,000,002")
+
+	managesAccess(b, home)
+	b.open(home + "/ui/node?id=1")
+	b.act("Drain")
+	b.sees("main", "drain of node 1")
+	b.clean()
+
+	s.admin("acl", "create", "--allow", "User:viewer", "--topic", "*", "--group", "*", "--operation", "describe")
+	isDenied(b, home)
+	if !strings.Contains(s.admin("group", "list", "-o", "json"), `"lag": 1000002`) {
+		t.Error("a denied user has changed offsets or records")
+	}
+	s.until("the audit log", func() error {
+		log := readText(t, s.data(1, "audit.log"))
+		for _, want := range []string{"CreateTopics", "IncrementalAlterConfigs", "dashboard/produce", "dashboard/reset-group", "dashboard/drain", "AlterUserSCRAM", "DeleteACLs", "User:viewer"} {
+			if !strings.Contains(strings.ToLower(log), strings.ToLower(want)) {
+				return fmt.Errorf("no %s in\n%s", want, log)
+			}
+		}
+		if strings.Contains(log, viewerPassword) {
+			t.Error("the audit log has a password")
+		}
+		return nil
+	})
+}
+
+const viewerPassword = "only-looking"
+
+func searches(b *browser, home string) {
+	b.open(home + "/ui/records?topic=orders")
+	b.press("/")
+	b.press("order-765432" + enter)
+	took := b.until("the search to end", `document.querySelector(".status")?.dataset.end === "complete"`, time.Minute)
+	b.t.Logf("a million records were searched in %v", took)
+	b.sees(".status", "1 match in 1,000,000 records")
+	b.run(chromedp.Click(".json summary", chromedp.ByQuery))
+	b.sees(".json .leaf:nth-of-type(2)", `"id": 9007199254740993`)
+	b.looks("search")
+
+	b.open(home + "/ui/records?topic=orders&from=time&at=-1h")
+	b.sees(".status", "100 matches")
+	b.sees(".status button", "Continue")
+	b.run(chromedp.Click(".status button", chromedp.ByQuery))
+	b.until("the next hundred", `new Set([...document.querySelectorAll(".records li")].map((li) => li.dataset.key)).size === 200`, 20*time.Second)
+	b.looks("browse")
+
+	b.open(home + "/ui/records?topic=orders&from=end")
+	b.sees(".status", "Following")
+	for _, value := range []string{"\x00\x01binary", "evil\u202etxt.exe"} {
+		b.act("Produce", "key", value, "value", value)
+		b.sees("dialog[open]", "Written to partition")
+		b.looks("produce")
+		b.press(escape)
+	}
+	b.sees(".records", "00 01 62 69")
+	b.sees(".records", "evil<U+202E>txt.exe")
+	b.looks("follow")
+}
+
+func managesAccess(b *browser, home string) {
+	b.open(home + "/ui/access")
+	for _, user := range []string{"viewer", "leaver"} {
+		b.act("Create user", "user", user, "password", viewerPassword)
+		b.sees("main", user)
+		b.act("Create ACL", "principal", user, "operation", "describe", "resource_type", "cluster")
+		b.sees("main", "User:"+user)
+	}
+	b.looks("access")
+	b.act("Delete: allow User:leaver")
+	b.until("the ACL to go", `!document.querySelector("main").textContent.includes("User:leaver")`, 20*time.Second)
+	b.act("Delete user leaver")
+	b.until("the user to go", `!document.querySelector("main").textContent.includes("leaver")`, 20*time.Second)
+}
+
+func isDenied(b *browser, home string) {
+	b.logIn("viewer", viewerPassword)
+	for _, try := range [][]string{
+		{"group?name=billing", "Reset offsets"},
+		{"topics", "Create topic", "topic", "mine"},
+		{"topic?name=orders", "Produce", "value", "x"},
+		{"topic?name=orders", "Add partitions", "partitions", "9"},
+		{"node?id=1", "Drain"},
+		{"access", "Create user", "user", "mine", "password", "x"},
+		{"access", "Delete: allow User:viewer"},
+	} {
+		b.open(home + "/ui/" + try[0])
+		b.act(try[1], try[2:]...)
+		b.sees("dialog[open] .problem", "Denied")
+	}
+	b.looks("denied")
+	b.open(home + "/ui/records?topic=orders&key=order-1")
+	b.sees(".problem", "lacks the permission read")
+	b.clean("403")
+}
+
+func (b *browser) logIn(user, password string) {
+	b.run(network.SetExtraHTTPHeaders(network.Headers{"Authorization": "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))}))
+}
+
+func (b *browser) sees(selector, text string) {
+	b.t.Helper()
+	b.until(text, fmt.Sprintf("document.querySelector(%q)?.textContent.includes(%q)", selector, text), 20*time.Second)
+}
+
+// act opens an action's dialog by keyboard, fills in pairs of a field and its value, and submits it.
+func (b *browser) act(name string, fields ...string) {
+	b.t.Helper()
+	button := fmt.Sprintf(`[...document.querySelectorAll("button[data-action]")].find((e) => (e.ariaLabel || e.textContent).startsWith(%q))`, name)
+	b.until(name, button+` && !document.querySelector("dialog[open]")`, 20*time.Second)
+	eval[any](b, button+".focus()")
+	b.press(enter)
+	b.until("the dialog", `document.querySelector("dialog[open] form")`, 20*time.Second)
+	for i := 0; i < len(fields); i += 2 {
+		eval[any](b, fmt.Sprintf(`document.querySelector("dialog[open] [name=%s]").value = %q`, fields[i], fields[i+1]))
+	}
+	eval[any](b, `document.querySelector("dialog[open] [type=submit]").focus()`)
+	b.press(enter)
+}
