@@ -139,7 +139,9 @@ func (s *Store) reportMended(was, is *View) {
 	for _, rel := range slices.Sorted(maps.Keys(was.Broken)) {
 		if _, still := is.Broken[rel]; !still {
 			delete(s.reported, rel)
-			s.opts.Logger.Info("a key in etcd is valid again", "key", s.keys.base+rel)
+			if was.Broken[rel] != errIncomplete.Error() {
+				s.opts.Logger.Info("a key in etcd is valid again", "key", s.keys.base+rel)
+			}
 		}
 	}
 }

@@ -94,8 +94,10 @@ func searches(b *browser, home string) {
 	b.until("the next hundred", `new Set([...document.querySelectorAll(".records li")].map((li) => li.dataset.key)).size === 200`, 20*time.Second)
 	b.looks("browse")
 
-	b.open(home + "/ui/records?topic=orders&from=end")
-	b.sees(".status", "Following")
+	for i := range 20 { // more than a node runs at once: each ends with its page
+		b.open(fmt.Sprintf("%s/ui/records?topic=orders&from=end&page=%d", home, i))
+		b.sees(".status", "Following")
+	}
 	for _, value := range []string{"\x00\x01binary", "evil\u202etxt.exe"} {
 		b.act("Produce", "key", value, "value", value)
 		b.sees("dialog[open]", "Written to partition")

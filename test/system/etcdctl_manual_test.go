@@ -22,7 +22,11 @@ func TestEtcdctlManual(t *testing.T) {
 	shows := func(command string, texts ...string) {
 		t.Helper()
 		var out string
-		defer func() { t.Logf("%s:\n%s", command, out) }()
+		defer func() {
+			if t.Failed() {
+				t.Log(out)
+			}
+		}()
 		waitFor(t, fmt.Sprintf("%s to show %q", command, texts), time.Minute, func() bool {
 			out, _ = c.operator(strings.Fields(command)...)
 			for _, text := range texts {
@@ -67,7 +71,7 @@ func TestEtcdctlManual(t *testing.T) {
 	if len(effects) > 0 {
 		t.Errorf("the manual has no commands with %v", effects)
 	}
-	shows("cluster health -o json", "findings", "!/raftsman/default/", "!invalid")
+	shows("cluster health -o json", `"state": "healthy"`)
 
 	const topic = "/raftsman/default/topics/typed"
 	for value, says := range map[string]string{

@@ -1,4 +1,4 @@
-import { h, put, badge, bytes, count, href, plural, span } from "./dom.js";
+import { h, put, badge, bytes, href, plural, span } from "./dom.js";
 import { Poll, store } from "./store.js";
 import { asOf, cutNote } from "./parts.js";
 import { field, go, heading, input, place, select, send, valuesOf, where } from "./forms.js";
@@ -20,10 +20,10 @@ export function records(main, query) {
     e.preventDefault();
     go(href("records", Object.entries({ topic, ...valuesOf(form) }).filter(([, v]) => v)));
   } },
-  field("Key", key), field("Value", input("value", { value: q.value, placeholder: hint })), field("Header", input("header", { value: q.header, placeholder: "NAME or NAME=VALUE" })),
+  field("Key", key), field("Value", input("value", { value: q.value, placeholder: hint })), field("Header", input("header", { value: q.header, placeholder: "name=text" })),
   field("Partition", select("partition", [["", "all"], ...Array.from({ length: partitions }, (_, i) => String(i))], q.partition || "")),
-  place("From", starts, q), field("Isolation level", select("isolation", [["", "read uncommitted"], ["read_committed", "read committed"]], q.isolation || "")),
-  h("label", { class: "check" }, h("input", { type: "checkbox", name: "follow", checked: Boolean(q.follow) }), " Follow"),
+  place("From", starts, q), field("Isolation level", select("isolation", [["", "uncommitted"], ["read_committed", "committed"]], q.isolation || "")),
+  h("label", { class: "check" }, h("input", { type: "checkbox", name: "follow", checked: Boolean(q.follow) || q.from === "end" }), " Follow"),
   h("button", { type: "submit", class: "primary" }, "Search"));
   const parts = { status: h("div", { class: "bar status" }), note: h("div"), list: h("ol", { class: "records" }) };
   main.append(heading(["Records of ", topicLink(topic)], produceAction(topic)), h("section", { class: "card" }, form), h("section", { class: "card" }, parts.status, parts.note, parts.list));
@@ -76,7 +76,7 @@ function search(topic, q, { status, note, list }) {
     bar.max = e.total || 1;
     bar.value = e.end === "complete" ? bar.max : e.done || 0;
     status.dataset.end = e.end || "";
-    said.textContent = plural(found, "match", "matches") + " in " + count(scanned + e.scanned) + " records, " + bytes(read + e.bytes) + ". " + (endings[e.end] || (e.end ? "" : e.total === undefined ? "Starting …" : follow ? "Following …" : "Searching …"));
+    said.textContent = plural(found, "match", "matches") + " in " + plural(scanned + e.scanned, "record") + ", " + bytes(read + e.bytes) + ". " + (endings[e.end] || (e.end ? "" : e.total === undefined ? "Starting …" : follow ? "Following …" : "Searching …"));
     button.textContent = e.end ? (next ? "Continue" : "Search again") : "Stop";
     button.hidden = e.end === "complete";
     put(note, e.error || "", () => e.error && h("p", { class: "problem", role: "alert" }, e.error));
