@@ -170,5 +170,6 @@ func TestSettingsAsPeopleWriteThem(t *testing.T) {
 		}
 	}
 	expectLine(t, exitcode.Usage, "", "config print --config "+saved(t, "node-id: 010\n"), "line 1", "ambiguous")
+	expectLine(t, exitcode.Usage, "", "config print --config "+saved(t, "rack:\u00a0a\ncluster: b\n"), "U+00A0")
 	expectLine(t, exitcode.Usage, "", "config print --session-ttl 1s", "2s or more")
 }

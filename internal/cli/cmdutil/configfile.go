@@ -106,6 +106,10 @@ var tabIndent = regexp.MustCompile(`(?m)^ *\t`)
 // yamlHint names the usual causes of the parser's errors, as the end of a message.
 func yamlHint(text []byte, err error) string {
 	switch said := err.Error(); {
+	case bytes.Contains(text, []byte(":\u00a0")):
+		return "; a no-break space (U+00A0) follows a colon: replace it with a plain space"
+	case bytes.HasPrefix(bytes.TrimSpace(text), []byte("```")):
+		return "; remove the ``` lines around the settings"
 	case tabIndent.Match(text) && (strings.Contains(said, "tab") || strings.Contains(said, "cannot start any token")):
 		return "; indent with spaces, not tabs"
 	case strings.Contains(said, "escape"), strings.Contains(said, "hexdecimal"):
