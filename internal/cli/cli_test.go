@@ -103,7 +103,7 @@ var commandCases = []commandCase{
 	{path: "profile describe", json: "test -o json", fails: "other"},
 	{path: "profile delete", json: "test -o json", fails: "test"},
 
-	{path: "topic trim", json: "orders --before end -o json", fails: "orders --before 99999999"},
+	{path: "topic trim", json: "orders --before end -o json", fails: "orders --before end --partition 99"},
 	{path: "topic delete", json: "orders -o json", fails: "orders"},
 }
 

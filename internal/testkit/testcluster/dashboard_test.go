@@ -84,13 +84,13 @@ func TestDashboard(t *testing.T) {
 		all, code := whole(t, m, "groups", func(all dashboard.Groups) bool {
 			return !slices.ContainsFunc(all.Groups, func(g dashboard.Group) bool { return g.Lag == nil || g.Unknown > 0 })
 		})
-		if code != 200 || len(all.Groups) != 1 || *all.Groups[0].Lag != 50 || all.Groups[0].State != "Empty" || *all.Groups[0].Members != 0 {
+		if code != 200 || len(all.Groups) != 1 || *all.Groups[0].Lag != 65+50 || all.Groups[0].State != "Empty" || *all.Groups[0].Members != 0 {
 			t.Errorf("node %d: groups %d %+v", id, code, all)
 		}
 		one, code := whole(t, m, "group?"+url.Values{"name": {"billing & sons"}}.Encode(), func(one dashboard.GroupDetails) bool {
 			return !slices.ContainsFunc(one.Offsets, func(o clientutil.Position) bool { return o.Lag == nil })
 		})
-		if code != 200 || len(one.Offsets) != 1 || *one.Offsets[0].Committed != 15 || *one.Offsets[0].Lag != 50 {
+		if code != 200 || len(one.Offsets) != 3 || *one.Offsets[0].Lag != 65 || *one.Offsets[1].Committed != 15 || *one.Offsets[1].Lag != 50 {
 			t.Errorf("node %d: group %d %+v", id, code, one)
 		}
 		var tail dashboard.Tail

@@ -54,6 +54,9 @@ var routeCases = []webCase{
 	{route: "GET /security/ca", public: true, nodeOnly: true},
 
 	{route: "GET /whoami"},
+	{route: "GET /addresses"},
+	{route: "GET /api/dashboard/session", nodeOnly: true},
+	{route: "POST /api/dashboard/", path: "/api/dashboard/none", body: "{}", nodeOnly: true, status: notFound}, // TestConsole has the actions
 	{route: "GET /{$}", path: "/", nodeOnly: true},
 	{route: "GET /ui/", nodeOnly: true},
 	{route: "GET /api/dashboard/", path: "/api/dashboard/none", nodeOnly: true, status: notFound},
@@ -104,6 +107,9 @@ var routeCases = []webCase{
 	{route: "GET /api/dashboard/events", needs: describeCluster, nodeOnly: true},
 	{route: "GET /api/dashboard/state", needs: describeCluster, nodeOnly: true},
 	{route: "GET /api/dashboard/figures", needs: describeCluster, nodeOnly: true},
+	{route: "GET /api/dashboard/history", needs: describeCluster, nodeOnly: true},
+	{route: "GET /api/dashboard/access", needs: describeCluster, nodeOnly: true},
+	{route: "GET /api/dashboard/settings", path: "/api/dashboard/settings?topic=$TOPIC", needs: allOf(onTopic(opDescribeConfigs)), nodeOnly: true},
 	{route: "GET /api/dashboard/offsets", path: "/api/dashboard/offsets?topic=$TOPIC", needs: allOf(onTopic(opDescribe)), nodeOnly: true},
 	{route: "GET /api/dashboard/records", path: "/api/dashboard/records?topic=$TOPIC", needs: allOf(onTopic(opRead)), nodeOnly: true},
 	{route: "GET /api/dashboard/group", path: "/api/dashboard/group?name=$GROUP", needs: allOf(onGroup(opDescribe)), nodeOnly: true},
