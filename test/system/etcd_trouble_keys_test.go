@@ -36,7 +36,7 @@ func TestNonsense(t *testing.T) {
 		{key: winner[1], heals: true}, // of one that waits
 		{key: winner[0], heals: true},
 		{key: "topics/numbers"},
-		{key: "topics/side", value: `{"topic_id":"","partitions":4,"replication_factor":3}`},
+		{key: "topics/side", value: `{"topic_id":"","partitions":0,"replication_factor":3}`},
 		{key: "assignments/numbers/0"},
 		{key: "assignments/side/3", value: `{"topic_id":"x","replicas":[],"epoch":1,"generation":9}`},
 		{key: "status/2", heals: true},

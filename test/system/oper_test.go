@@ -123,7 +123,7 @@ func TestOperations(t *testing.T) {
 	if out, code := c.operator("node", "drain", "77"); code != 3 || !strings.Contains(out, "77") {
 		t.Errorf("drain of a node that is not there: exit code %d\n%s", code, out)
 	}
-	c.healthy(1, "drain of node 77 was refused")
+	c.healthy(0, "drain of node 77 was refused")
 
 	// By etcdctl, seen by the command.
 	c.etcdctl("put", "/raftsman/default/ops/by-hand", `{"kind":"decommission","node":4}`)
