@@ -221,6 +221,7 @@ func TestLostMajorityReturnsUnseen(t *testing.T) {
 	apart(c.Network.Cut)
 	c.launch(2)
 	c.launch(3)
+	c.waitReady(2)
 	testetcd.Eventually(t, "the lost nodes to elect a leader", func() bool {
 		l := c.survivor(t, 2, "numbers").Leader
 		return l == 2 || l == 3
