@@ -20,7 +20,7 @@ const topic = "bench"
 var codecs = map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(),
 	"snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
 
-// kafkaClient is franz-go: acks=all, idempotent as by default, without linger.
+// kafkaClient is franz-go: acks=all, idempotent as by default, without linger unless a workload has one.
 type kafkaClient struct {
 	addrs    []string
 	tls      *tls.Config // nil for plaintext
@@ -106,8 +106,12 @@ func (k *kafkaClient) create(ctx context.Context, partitions int, retain int64) 
 	return nil
 }
 
-func (k *kafkaClient) leaders(ctx context.Context) ([]int, error) {
-	req := kmsg.NewPtrMetadataRequest() // kadm would answer with what it has heard within the last seconds
+// kafka is for workloads that need Kafka's protocol.
+func (k *kafkaClient) kafka() *kafkaClient { return k }
+
+// metadata asks anew: kadm would answer with what it has heard within the last seconds.
+func (k *kafkaClient) metadata(ctx context.Context) ([]kmsg.MetadataResponseTopicPartition, error) {
+	req := kmsg.NewPtrMetadataRequest()
 	t := kmsg.NewMetadataRequestTopic()
 	t.Topic = kmsg.StringPtr(topic)
 	req.Topics = append(req.Topics, t)
@@ -118,11 +122,16 @@ func (k *kafkaClient) leaders(ctx context.Context) ([]int, error) {
 	if len(resp.Topics) != 1 {
 		return nil, fmt.Errorf("%d topics in an answer about one", len(resp.Topics))
 	}
-	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
+	return resp.Topics[0].Partitions, kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+}
+
+func (k *kafkaClient) leaders(ctx context.Context) ([]int, error) {
+	partitions, err := k.metadata(ctx)
+	if err != nil {
 		return nil, err
 	}
-	leaders := make([]int, len(resp.Topics[0].Partitions))
-	for _, p := range resp.Topics[0].Partitions {
+	leaders := make([]int, len(partitions))
+	for _, p := range partitions {
 		if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 			return nil, fmt.Errorf("partition %d: %w", p.Partition, err)
 		}
@@ -176,14 +185,15 @@ func (k *kafkaClient) bounds(ctx context.Context, partitions int) (start, end []
 }
 
 type kafkaProducer struct {
-	cl   *kgo.Client
-	done func(*message)
+	cl    *kgo.Client
+	done  func(*message)
+	keyed bool
 }
 
 func (k *kafkaClient) producer(ctx context.Context, how producing) (producer, error) {
 	opts := []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(k.codec), kgo.RequiredAcks(kgo.AllISRAcks()),
-		kgo.ProducerLinger(0), kgo.MaxBufferedRecords(1 << 20), kgo.WithContext(ctx)}
+		kgo.ProducerLinger(how.linger), kgo.MaxBufferedRecords(1 << 20), kgo.WithContext(ctx)}
 	if k.maxBatch > 0 {
 		opts = append(opts, kgo.ProducerBatchMaxBytes(k.maxBatch))
 	}
@@ -191,16 +201,19 @@ func (k *kafkaClient) producer(ctx context.Context, how producing) (producer, er
 	if err != nil {
 		return nil, err
 	}
-	return &kafkaProducer{cl, how.done}, nil
+	return &kafkaProducer{cl, how.done, how.keyed}, nil
 }
 
 func (p *kafkaProducer) send(m *message) {
+	record := &kgo.Record{Topic: topic, Partition: int32(m.partition), Value: m.value}
+	if p.keyed {
+		record.Key = m.value[:8]
+	}
 	// A record ends with its client, not before.
-	p.cl.Produce(context.Background(), &kgo.Record{Topic: topic, Partition: int32(m.partition), Value: m.value},
-		func(r *kgo.Record, err error) {
-			m.offset, m.err = r.Offset, err
-			p.done(m)
-		})
+	p.cl.Produce(context.Background(), record, func(r *kgo.Record, err error) {
+		m.offset, m.err = r.Offset, err
+		p.done(m)
+	})
 }
 
 func (p *kafkaProducer) close() { p.cl.Close() }

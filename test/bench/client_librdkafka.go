@@ -13,7 +13,7 @@ import (
 var withC = []system{{name: byLibrdkafka, start: startForLibrdkafka, version: librdkafkaVersion}}
 
 func startForLibrdkafka(ctx context.Context, cfg *config, ps *processes) (client, error) {
-	k, err := startNodes(ctx, cfg, ps, cfg.binary("raftsman"), 0)
+	k, err := startNodes(ctx, cfg, ps, cfg.binary("raftsman"), 0, cfg.raftsmanFlags)
 	if err != nil {
 		return nil, err
 	}

@@ -14,11 +14,12 @@ import (
 )
 
 // figureOrder is in which order figures are shown.
-var figureOrder = []string{"rate", "kept", "consumed", "sent", "p50_ms", "p99_ms", "p99_ms.alone", "gap_ms", "gap_max_ms", "node_cores", "node_mib", "restart_s", "servers_us", "client_us",
+var figureOrder = []string{"rate", "kept", "consumed", "sent", "p50_ms", "p99_ms", "p99_ms.alone", "gap_ms", "gap_max_ms", "node_cores", "node_mib", "node_goroutines", "restart_s", "create_s",
+	"servers_us", "client_us", "per_request", "per_entry", "leader_changes",
 	"server_cores", "client_cores", "p99_ms.growth", "mib.growth", "goroutines.growth", "failed", "resent"}
 
 // ratioOf are the figures whose ratio to raftsman's is shown.
-var ratioOf = []string{"rate", "p50_ms", "p99_ms", "gap_ms", "node_cores", "restart_s", "servers_us"}
+var ratioOf = []string{"rate", "p50_ms", "p99_ms", "gap_ms", "node_cores", "node_mib", "restart_s", "servers_us"}
 
 // A summary is of the rounds that count, of one workload and system.
 type summary struct {

@@ -4,6 +4,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -71,7 +72,7 @@ func TestLimitsNameWhatThereIs(t *testing.T) {
 		if !strings.Contains(figure, l.figure) {
 			t.Errorf("%v: no such figure", l)
 		}
-		if l.than != "" && placeOf(l.than) < 0 && !strings.Contains(allSystems(), l.than) {
+		if l.than != "" && placeOf(l.than) < 0 && !slices.ContainsFunc(systems, func(s system) bool { return s.name == l.than }) {
 			t.Errorf("%v: compared with nothing that there is", l)
 		}
 	}

@@ -22,17 +22,17 @@ type config struct {
 	chosen                 []*choice
 	systems                []*system
 
-	bin, dir, out string
-	base          string
-	kafkaJars     string
-	jvmWarm       time.Duration
-	compression   string
-	raftsmanFlags []string
-	rounds, tries int
-	round, warm   time.Duration
-	others        float64
-	fillCache     bool
-	retain        int64
+	bin, dir, out  string
+	base, released string
+	kafkaJars      string
+	jvmWarm        time.Duration
+	compression    string
+	raftsmanFlags  []string
+	rounds, tries  int
+	round, warm    time.Duration
+	others         float64
+	fillCache      bool
+	retain         int64
 
 	size, window, clients int
 	readBytes             int64
@@ -44,15 +44,16 @@ type config struct {
 
 func (cfg *config) bind(f *flag.FlagSet) {
 	f.StringVar(&cfg.workloads, "workloads", defaultWorkloads, "what to measure, by comma; name:N is a workload with N partitions\n"+workloadHelp())
-	f.StringVar(&cfg.systemNames, "systems", allSystems(), "what is measured, by comma; also "+baseSystem+", with -base, and kafka, kafka-flush and kafka-secure, with -kafka-jars")
+	f.StringVar(&cfg.systemNames, "systems", allSystems(), "what is measured, by comma; also base, with -base, released, with -released, and kafka, kafka-flush and kafka-secure, with -kafka-jars")
 	f.StringVar(&cfg.kafkaJars, "kafka-jars", "", "directory with the jars of Apache Kafka, such as libs of a release; java must be on the PATH")
 	f.DurationVar(&cfg.jvmWarm, "jvm-warm", 3*time.Minute, "how long a round of Kafka warms up, so that its JVM has compiled it")
-	f.StringVar(&cfg.base, "base", "", "another raftsman program, such as a release, to measure as the system "+baseSystem)
+	f.StringVar(&cfg.base, "base", "", "another raftsman program, such as the one before a change, to measure as the system "+baseSystem)
+	f.StringVar(&cfg.released, "released", "", "the released raftsman program, to measure as the system "+released+"; make build-releases builds it")
 	f.StringVar(&cfg.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd, for the systems raftsman and "+baseSystem+"; consecutive messages overlap, so batches compress well")
 	f.StringVar(&cfg.bin, "bin", "bin", "directory with the programs raftsman, etcd and nats-server")
 	f.StringVar(&cfg.dir, "dir", "", "directory on a real disk for the systems' data, which is removed again (default: a new one in the directory for temporary files)")
 	f.StringVar(&cfg.out, "out", "bench.jsonl", "results file, appended to")
-	f.Func("raftsman-flag", "a flag for raftsman serve, such as --wal-file-size=33554432; may be repeated", func(s string) error {
+	f.Func("raftsman-flag", "a flag for raftsman serve, not for base and released, such as --wal-file-size=33554432; may be repeated", func(s string) error {
 		cfg.raftsmanFlags = append(cfg.raftsmanFlags, s)
 		return nil
 	})
@@ -68,7 +69,7 @@ func (cfg *config) bind(f *flag.FlagSet) {
 	f.IntVar(&cfg.clients, "clients", 16, "producers with connections of their own, at most one a partition (pipelined, failover, soak)")
 	f.Int64Var(&cfg.readBytes, "read-bytes", 1<<30, "bytes to read, all partitions together (read-warm, read-cold)")
 	f.IntVar(&cfg.consumers, "consumers", 1000, "consumers, dealt out to the partitions (tail)")
-	f.IntVar(&cfg.rate, "rate", 10_000, "messages sent a second, all partitions together (tail)")
+	f.IntVar(&cfg.rate, "rate", 10_000, "messages sent a second, all partitions together (tail, consumers)")
 	f.IntVar(&cfg.connections, "connections", 100, "producers with one message outstanding (connections)")
 	f.IntVar(&cfg.kills, "kills", 10, "leaders killed in a round (failover)")
 	f.DurationVar(&cfg.settle, "settle", 15*time.Second, "how long nothing is done before idleness is measured (idle)")
@@ -78,7 +79,7 @@ func (cfg *config) bind(f *flag.FlagSet) {
 func allSystems() string {
 	var names []string
 	for _, s := range systems {
-		if s.name != baseSystem && !s.jvm {
+		if s.program == nil && !s.jvm {
 			names = append(names, s.name)
 		}
 	}
@@ -96,8 +97,8 @@ func (cfg *config) check() (remove func(), err error) {
 		if i < 0 {
 			return remove, fmt.Errorf("-systems: there is no %q; there are %s", name, allSystems())
 		}
-		if name == baseSystem && cfg.base == "" {
-			return remove, errors.New("-systems: " + baseSystem + " needs -base, the path of a raftsman program")
+		if program := systems[i].program; program != nil && program(cfg) == "" {
+			return remove, fmt.Errorf("-systems: %s needs -%[1]s, the path of a raftsman program", name)
 		}
 		if systems[i].jvm && cfg.kafkaJars == "" {
 			return remove, fmt.Errorf("-systems: %s needs -kafka-jars, the directory with Kafka's jars", name)

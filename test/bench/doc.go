@@ -1,6 +1,6 @@
 // Command bench measures raftsman beside others, in turn and under the same load.
 //
-//	bench run       workloads against raftsman, JetStream and kfake; appends to a results file
+//	bench run       workloads against raftsman, Kafka, JetStream and kfake; appends to a results file
 //	bench compare   medians and ratios of results files, and which limits they meet
 //	bench hops      Go benchmarks of this commit and another one, alternately, by benchstat
 //
@@ -10,7 +10,7 @@
 //
 // Where things are: rounds.go is the run; work_*.go are the workloads, on load.go, which keeps
 // messages outstanding; system.go with system_*.go starts and stops processes; client_*.go talk
-// to them; ledger.go compares what was acknowledged with what is there; usage.go counts CPU;
+// to them; ledger.go compares what was acknowledged with what is there; usage.go counts CPU, tally.go entries and leaders;
 // results.go, limits.go and compare.go are the figures; hops.go is the Go benchmarks.
 // docs/performance.md has how to run it, and ADR 22 why it is so.
 package main

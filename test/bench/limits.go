@@ -18,10 +18,11 @@ type limit struct {
 }
 
 const (
-	jetStream  = "jetstream"
-	always     = "jetstream-always"
-	inMemory   = "kfake"
-	kafkaFlush = "kafka-flush"
+	jetStream    = "jetstream"
+	always       = "jetstream-always"
+	inMemory     = "kfake"
+	kafkaDefault = "kafka"
+	kafkaFlush   = "kafka-flush"
 
 	byLibrdkafka = "raftsman-librdkafka"
 	secured      = "raftsman-secure"
@@ -39,8 +40,20 @@ var limits = []limit{
 	{workload: "pipelined:16", figure: "servers_us", than: jetStream, most: true, bound: 0.35},
 	{workload: "pipelined:16", of: secured, figure: "rate", than: "raftsman", bound: 0.7},
 	{workload: "pipelined:16", of: manyACLs, figure: "rate", than: secured, bound: 0.95},
-	{workload: "pipelined:100", figure: "rate", than: "pipelined:16", bound: 0.8},
-	{workload: "pipelined:1000", figure: "rate", than: "pipelined:16", bound: 0.8},
+
+	{workload: "keyed:1000", figure: "rate", than: kafkaDefault, bound: 4},
+	{workload: "keyed:1000", figure: "rate", than: released, bound: 3},
+	{workload: "keyed:1000", figure: "servers_us", than: released, most: true, bound: 0.3},
+	{workload: "pipelined:1000", figure: "rate", than: released, bound: 2.5},
+	{workload: "requests:1000", figure: "servers_us", than: released, most: true, bound: 0.25},
+	{workload: "requests:10000", figure: "rate", than: "requests:1000", bound: 0.5},
+	{workload: "requests:10000", figure: "leader_changes", most: true, bound: 0, worst: true},
+	{workload: "consumers:1000", figure: "p99_ms", than: released, most: true, bound: 0.25},
+
+	{workload: "pipelined:1", figure: "rate", than: baseSystem, bound: 0.95},
+	{workload: "pipelined:16", figure: "rate", than: baseSystem, bound: 0.95},
+	{workload: "single:1", figure: "rate", than: baseSystem, bound: 0.95},
+	{workload: "failover:1", figure: "gap_ms", than: baseSystem, most: true, bound: 1.05},
 
 	{workload: "single:1", figure: "p50_ms", than: always, most: true, bound: 0.55},
 	{workload: "single:1", figure: "p99_ms", than: always, most: true, bound: 1},
@@ -51,7 +64,6 @@ var limits = []limit{
 	{workload: "read-warm:1", figure: "rate", than: jetStream, bound: 2.5},
 	{workload: "read-warm:1", figure: "rate", than: inMemory, bound: 1},
 	{workload: "read-cold:1", figure: "rate", than: jetStream, bound: 1.5},
-	{workload: "tail:1000", figure: "p99_ms", most: true, bound: 10},
 
 	{workload: "connections:1", figure: "rate", than: jetStream, bound: 1},
 
@@ -63,6 +75,9 @@ var limits = []limit{
 	{workload: "failover:10000", figure: "gap_max_ms", most: true, bound: 3000, worst: true},
 
 	{workload: "idle:1000", figure: "node_cores", most: true, bound: 0.03},
+	{workload: "idle:10000", figure: "node_goroutines", most: true, bound: 999},
+	{workload: "idle:10000", figure: "node_cores", than: released, most: true, bound: 0.25},
+	{workload: "idle:10000", figure: "node_mib", than: kafkaDefault, most: true, bound: 1},
 	{workload: "idle:10000", figure: "restart_s", most: true, bound: 30},
 
 	{workload: "soak:16", figure: "p99_ms.growth", most: true, bound: 1.2},

@@ -12,6 +12,8 @@ import (
 // A load keeps a number of messages outstanding on each of its lanes. What fails is sent again.
 type load struct {
 	lanes     []*lane
+	ledgers   []*ledger // by partition
+	keyed     bool
 	producers []producer
 	latency   atomic.Pointer[histogram] // from send to acknowledgement
 	acked     atomic.Uint64
@@ -30,14 +32,15 @@ type loading struct {
 	clients int    // with connections of their own; lanes are dealt out to them
 	limit   uint64 // messages of each lane; 0: as many as can be
 	lossy   bool
+	keyed   bool // each message has a key, whose hash chooses its partition
+	linger  time.Duration
 }
 
-// A lane sends to one partition.
+// A lane sends to one partition, or to all if its load is keyed.
 type lane struct {
 	load      *load
 	number    int
 	partition int
-	ledger    *ledger
 	producer  producer
 	free      chan *message // messages that are not on their way; its capacity is the window
 
@@ -64,7 +67,7 @@ func startLoad(ctx context.Context, e *env, how loading) (*load, error) {
 
 // makeLoad makes lanes and producers. Senders have to end when the context ends that it returns.
 func makeLoad(ctx context.Context, e *env, how loading) (*load, context.Context, error) {
-	l := &load{limit: how.limit}
+	l := &load{limit: how.limit, ledgers: e.ledgers, keyed: how.keyed}
 	l.latency.Store(new(histogram))
 	lanes := cmp.Or(how.lanes, e.partitions)
 	for i := range lanes {
@@ -75,7 +78,7 @@ func makeLoad(ctx context.Context, e *env, how loading) (*load, context.Context,
 		for _, i := range numbers {
 			parts = append(parts, l.lanes[i].partition)
 		}
-		p, err := e.client.producer(ctx, producing{partitions: parts, done: done, lossy: how.lossy})
+		p, err := e.client.producer(ctx, producing{partitions: parts, done: done, lossy: how.lossy, keyed: how.keyed, linger: how.linger})
 		if err != nil {
 			l.close()
 			return nil, nil, fmt.Errorf("make a producer: %w", err)
@@ -109,7 +112,7 @@ func deal(lanes, clients int) [][]int {
 
 func newLane(l *load, e *env, number, window int) *lane {
 	p := number % e.partitions
-	ln := &lane{load: l, number: number, partition: p, ledger: e.ledgers[p], last: time.Now(), free: make(chan *message, window)}
+	ln := &lane{load: l, number: number, partition: p, last: time.Now(), free: make(chan *message, window)}
 	for range window {
 		ln.free <- &message{lane: ln, partition: p, value: make([]byte, e.cfg.size)}
 	}
@@ -131,6 +134,9 @@ func (ln *lane) send(ctx context.Context) {
 			}
 			m.id = identity(ln.number, seq)
 			seq++
+			if ln.load.keyed {
+				m.partition = int(stamp(0, m.id) % uint64(len(ln.load.ledgers)))
+			}
 		}
 		m.sent = time.Now()
 		fill(m.value, m.id, m.sent)
@@ -153,7 +159,7 @@ func done(m *message) {
 	now := time.Now()
 	l.latency.Load().add(now.Sub(m.sent))
 	l.acked.Add(1)
-	ln.ledger.ack(m.offset, m.id)
+	l.ledgers[m.partition].ack(m.offset, m.id)
 	ln.mu.Lock()
 	ln.longest, ln.last = max(ln.longest, now.Sub(ln.last)), now
 	ln.since++

@@ -110,9 +110,11 @@ func oneRound(ctx context.Context, cfg *config, w *choice, s *system) (r round) 
 	for range w.partitions {
 		e.ledgers = append(e.ledgers, &ledger{})
 	}
+	creating := time.Now()
 	if err := e.create(ctx); err != nil {
 		return failed(err)
 	}
+	created := time.Since(creating)
 	runtime.GC() // what earlier rounds left is not this one's
 	r.Figures, err = w.run(ctx, e)
 	r.Usage = e.used
@@ -122,6 +124,7 @@ func oneRound(ctx context.Context, cfg *config, w *choice, s *system) (r round) 
 		}
 		return failed(err)
 	}
+	r.Figures["create_s"] = created.Seconds()
 	if r.Verdict, err = verify(ctx, e); err != nil {
 		return failed(fmt.Errorf("read back: %w", err))
 	}

@@ -19,22 +19,27 @@ type system struct {
 	inMemory bool
 	// jvm is set if it needs -kafka-jars, and warms up for -jvm-warm.
 	jvm bool
+	// nats is set if it does not speak Kafka's protocol.
+	nats bool
+	// program, if not nil, returns the value of the flag that has the system's name: another build of raftsman.
+	program func(cfg *config) string
 }
 
 var systems = append([]system{
 	{name: "raftsman", start: startRaftsman, version: raftsmanVersion},
-	{name: baseSystem, start: startBase, version: baseVersion},
+	otherBuild(baseSystem, func(cfg *config) string { return cfg.base }),
+	otherBuild(released, func(cfg *config) string { return cfg.released }),
 	securedRaftsman(secured, 10),
 	securedRaftsman(manyACLs, 10_000),
-	apacheKafka("kafka", 0),
+	apacheKafka(kafkaDefault, 0),
 	apacheKafka(kafkaFlush, 0, "log.flush.interval.messages=1"),
 	apacheKafka("kafka-secure", 10),
 	{name: "jetstream", start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
 		return startJetStream(ctx, cfg, ps, "")
-	}, version: jetStreamVersion},
+	}, version: jetStreamVersion, nats: true},
 	{name: "jetstream-always", start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
 		return startJetStream(ctx, cfg, ps, "always")
-	}, version: jetStreamVersion},
+	}, version: jetStreamVersion, nats: true},
 	{name: "kfake", start: startKfake, version: kfakeVersion, inMemory: true},
 }, withC...)
 
@@ -89,6 +94,9 @@ type producing struct {
 	// lossy: servers will be killed, and an answer may be lost with them. A client that does not
 	// ask again by itself then calls done with an error.
 	lossy bool
+	// keyed: a message's identity is its key. Only clients of Kafka's protocol know keys and linger.
+	keyed  bool
+	linger time.Duration
 }
 
 // consuming is from where a partition is read.

@@ -8,27 +8,32 @@ import (
 	"time"
 )
 
-// baseSystem is another build of raftsman, named by -base.
-const baseSystem = "base"
+// These are other builds of raftsman, named by -base and -released.
+const baseSystem, released = "base", "released"
 
 func startRaftsman(ctx context.Context, cfg *config, ps *processes) (client, error) {
-	return asClient(startNodes(ctx, cfg, ps, cfg.binary("raftsman"), 0))
+	return asClient(startNodes(ctx, cfg, ps, cfg.binary("raftsman"), 0, cfg.raftsmanFlags))
 }
 
-func startBase(ctx context.Context, cfg *config, ps *processes) (client, error) {
-	return asClient(startNodes(ctx, cfg, ps, cfg.base, 0))
+func otherBuild(name string, program func(*config) string) system {
+	return system{name: name, program: program,
+		start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
+			return asClient(startNodes(ctx, cfg, ps, program(cfg), 0, nil))
+		},
+		version: func(ctx context.Context, cfg *config) (string, error) { return output(ctx, program(cfg), "version") },
+	}
 }
 
 // securedRaftsman has mutual TLS on client and peer links, and enforces that many ACLs.
 func securedRaftsman(name string, acls int) system {
 	return system{name: name, version: raftsmanVersion, start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
-		return asClient(startNodes(ctx, cfg, ps, cfg.binary("raftsman"), acls))
+		return asClient(startNodes(ctx, cfg, ps, cfg.binary("raftsman"), acls, cfg.raftsmanFlags))
 	}}
 }
 
-// startNodes starts an etcd and three nodes, with default settings but for -raftsman-flags. With
+// startNodes starts an etcd and three nodes, with default settings but for flags. With
 // acls above zero they are secured.
-func startNodes(ctx context.Context, cfg *config, ps *processes, program string, acls int) (*kafkaClient, error) {
+func startNodes(ctx context.Context, cfg *config, ps *processes, program string, acls int, flags []string) (*kafkaClient, error) {
 	ports, err := freePorts(2 + 3*3)
 	if err != nil {
 		return nil, err
@@ -53,7 +58,7 @@ func startNodes(ctx context.Context, cfg *config, ps *processes, program string,
 		args := append([]string{program, "serve", "--node-id", fmt.Sprint(i + 1),
 			"--data-dir", filepath.Join(ps.dir, name), "--etcd-endpoints", etcd, "--kafka-addr", kafka[i],
 			"--http-addr", web[i], "--peer-addr", fmt.Sprintf("127.0.0.1:%d", p[2])},
-			cfg.raftsmanFlags...)
+			flags...)
 		if certs != nil {
 			args = append(args, "--tls-cert", certs.nodeFiles[i], "--tls-key", certs.nodeFiles[i], "--tls-ca", certs.caFile, "--super-users", adminPrincipal)
 		}
@@ -96,8 +101,4 @@ func answers(ctx context.Context, url string) error {
 
 func raftsmanVersion(ctx context.Context, cfg *config) (string, error) {
 	return output(ctx, cfg.binary("raftsman"), "version")
-}
-
-func baseVersion(ctx context.Context, cfg *config) (string, error) {
-	return output(ctx, cfg.base, "version")
 }

@@ -46,7 +46,7 @@ func short(t *testing.T, system, workload string) *config {
 func TestSystems(t *testing.T) {
 	for i := range systems {
 		s := &systems[i]
-		if s.name == baseSystem {
+		if s.program != nil {
 			continue // the same code as raftsman, with another program
 		}
 		t.Run(s.name, func(t *testing.T) {
@@ -63,6 +63,31 @@ func TestSystems(t *testing.T) {
 			}
 			if left, err := os.ReadDir(cfg.dir); err != nil || len(left) > 0 {
 				t.Errorf("left behind: %v %v", left, err)
+			}
+		})
+	}
+}
+
+func TestWorkloadsOfManyPartitions(t *testing.T) {
+	for _, workload := range []string{"keyed:30", "requests:30", "consumers:30"} {
+		t.Run(workload, func(t *testing.T) {
+			cfg := short(t, "raftsman", workload)
+			w := *cfg.chosen[0].workload
+			w.run = func(ctx context.Context, e *env) (figures, error) {
+				f, err := cfg.chosen[0].run(ctx, e)
+				for partition, l := range e.ledgers {
+					if err == nil && l.acked == 0 {
+						t.Errorf("partition %d got nothing", partition)
+					}
+				}
+				return f, err
+			}
+			r := oneRound(t.Context(), cfg, &choice{workload: &w, partitions: 30}, cfg.systems[0])
+			if r.Error != "" || r.Verdict.Read < r.Verdict.Acked || r.Figures["rate"] <= 0 {
+				t.Errorf("%+v", r)
+			}
+			if w.name == "requests" && (r.Figures["per_request"] < 2 || r.Figures["per_entry"] < 1) {
+				t.Errorf("%+v", r.Figures)
 			}
 		})
 	}

@@ -23,15 +23,13 @@ func idle(ctx context.Context, e *env) (figures, error) {
 	}
 	nodes := float64(len(e.ps.nodes()))
 	f := figures{"node_cores": e.used.Roles["node"] / e.used.Seconds / nodes}
-	var bytes float64
-	for _, p := range e.ps.nodes() {
-		b, err := p.resident()
-		if err != nil {
-			return nil, err
-		}
-		bytes += b
+	var held watched
+	if err := held.look(ctx, e.ps.nodes()); err != nil {
+		return nil, err
 	}
-	f["node_mib"] = bytes / nodes / (1 << 20)
+	if f["node_mib"] = held.MiB / nodes; held.Goroutines > 0 {
+		f["node_goroutines"] = held.Goroutines / nodes
+	}
 	if f["restart_s"], err = restart(ctx, e); err != nil {
 		return nil, err
 	}

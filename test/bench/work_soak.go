@@ -1,13 +1,9 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"net/http"
 	"os"
-	"strconv"
-	"strings"
 	"time"
 )
 
@@ -73,34 +69,13 @@ func (w *watched) look(ctx context.Context, nodes []*process) error {
 		if p.metrics == "" {
 			continue
 		}
-		n, err := goroutines(ctx, p.metrics)
+		m, err := scrape(ctx, p.metrics)
 		if err != nil {
 			return err
 		}
-		w.Goroutines += n
+		w.Goroutines += m["go_goroutines"]
 	}
 	return nil
-}
-
-// goroutines asks a process's metrics.
-func goroutines(ctx context.Context, url string) (float64, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return 0, err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return 0, err
-	}
-	defer resp.Body.Close()
-	for lines := bufio.NewScanner(resp.Body); lines.Scan(); {
-		if text, ok := strings.CutPrefix(lines.Text(), "go_goroutines "); ok {
-			return strconv.ParseFloat(text, 64)
-		}
-	}
-	return 0, fmt.Errorf("%s has no go_goroutines", url)
 }
 
 // trends compares the last sixth of a soak with the first: of an hour ten minutes.

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // A tailer is a consumer at a partition's end.
@@ -28,26 +30,45 @@ func (t *tailer) take(_ int64, value []byte) bool {
 	return true
 }
 
-// tailing sends at a steady rate, and looks at how old messages are when consumers get them.
+// tailing has a client for each of -consumers.
 func tailing(ctx context.Context, e *env) (figures, error) {
+	tailers := make([]tailer, e.cfg.consumers)
+	return delivery(ctx, e, tailers, len(tailers), loading{clients: e.cfg.clients}, func(ctx context.Context, i int) error {
+		return e.client.consume(ctx, i%e.partitions, consuming{tail: true}, tailers[i].take)
+	})
+}
+
+// fewConsumers deals the partitions out to ten clients.
+func fewConsumers(ctx context.Context, e *env) (figures, error) {
+	tailers, shares := make([]tailer, e.partitions), deal(e.partitions, 10)
+	return delivery(ctx, e, tailers, len(shares), loading{clients: 4, linger: linger}, func(ctx context.Context, i int) error {
+		from := make(map[int32]kgo.Offset)
+		for _, partition := range shares[i] {
+			from[int32(partition)] = kgo.NewOffset().AtEnd()
+		}
+		return e.client.(kafkaSpeaker).kafka().consumeFrom(ctx, from, func(r *kgo.Record) bool { return tailers[r.Partition].take(r.Offset, r.Value) })
+	})
+}
+
+// delivery sends at a steady rate, and looks at how old messages are when consumers get them.
+func delivery(ctx context.Context, e *env, tailers []tailer, consumers int, how loading, consume func(context.Context, int) error) (figures, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
 	var latency atomic.Pointer[histogram]
 	latency.Store(new(histogram))
-	tailers := make([]*tailer, e.cfg.consumers)
+	for i := range tailers {
+		tailers[i].latency = &latency
+	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel(nil)
-	for i := range tailers {
-		t := &tailer{latency: &latency}
-		tailers[i] = t
+	for i := range consumers {
 		wg.Go(func() {
-			if err := e.client.consume(ctx, i%e.partitions, consuming{tail: true}, t.take); err != nil {
+			if err := consume(ctx, i); err != nil {
 				cancel(err)
 			}
 		})
 	}
-	s, err := startSteady(ctx, e)
+	s, err := startSteady(ctx, e, how)
 	if err != nil {
 		return nil, err
 	}
@@ -73,8 +94,8 @@ func tailing(ctx context.Context, e *env) (figures, error) {
 	if err := s.finish(ctx); err != nil {
 		return nil, err
 	}
-	for i, t := range tailers {
-		if n := t.strange.Load(); n > 0 {
+	for i := range tailers {
+		if n := tailers[i].strange.Load(); n > 0 {
 			return nil, fmt.Errorf("consumer %d got %d messages that did not follow the last", i, n)
 		}
 	}
@@ -86,9 +107,9 @@ func tailing(ctx context.Context, e *env) (figures, error) {
 }
 
 // waiting says which consumer has got nothing yet.
-func waiting(tailers []*tailer) error {
-	for i, t := range tailers {
-		if t.got.Load() == 0 {
+func waiting(tailers []tailer) error {
+	for i := range tailers {
+		if tailers[i].got.Load() == 0 {
 			return fmt.Errorf("consumer %d has got nothing yet", i)
 		}
 	}
@@ -99,8 +120,9 @@ func waiting(tailers []*tailer) error {
 const backlog = 1 << 14
 
 // startSteady sends at -rate, whatever is acknowledged.
-func startSteady(ctx context.Context, e *env) (*load, error) {
-	l, ctx, err := makeLoad(ctx, e, loading{window: backlog, clients: e.cfg.clients})
+func startSteady(ctx context.Context, e *env, how loading) (*load, error) {
+	how.window = backlog
+	l, ctx, err := makeLoad(ctx, e, how)
 	if err != nil {
 		return nil, err
 	}

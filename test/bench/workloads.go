@@ -6,6 +6,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // A workload is what is done in a round, with partitions that are there and empty.
@@ -15,6 +16,7 @@ type workload struct {
 	partitions int // unless told otherwise
 	run        func(ctx context.Context, e *env) (figures, error)
 	onDisk     bool // says nothing of a system in memory
+	kafka      bool // needs Kafka's protocol
 	once       bool // one long round
 	root       bool
 	ownDisk    bool // env.disk
@@ -22,13 +24,16 @@ type workload struct {
 
 var workloads = []workload{
 	{name: "pipelined", partitions: 1, run: pipelined, help: "-window messages outstanding, as many as go through"},
+	{name: "keyed", partitions: 1000, run: keyed, kafka: true, help: "four producers with 5 ms of linger and 4,096 keyed messages outstanding"},
+	{name: "requests", partitions: 1000, run: largeRequests, kafka: true, help: "requests of 333 batches with one message each, from a client that takes little CPU"},
 	{name: "single", partitions: 1, run: single, help: "one message at a time"},
 	{name: "connections", partitions: 1, run: connections, help: "-connections producers, each with one message at a time"},
-	{name: "transaction", partitions: 4, run: transacting(1), help: "commits of one producer, each with ten records; for raftsman and Kafka"},
-	{name: "transactions", partitions: 4, run: transacting(32), help: "the same with 32 producers"},
+	{name: "transaction", partitions: 4, run: transacting(1), kafka: true, help: "commits of one producer, each with ten records; for raftsman and Kafka"},
+	{name: "transactions", partitions: 4, run: transacting(32), kafka: true, help: "the same with 32 producers"},
 	{name: "read-warm", partitions: 1, run: readWarm, help: "catch-up reads of -read-bytes from the page cache"},
 	{name: "read-cold", partitions: 1, run: readCold, onDisk: true, root: true, help: "the same, with the page cache dropped before each; needs root"},
 	{name: "tail", partitions: 1000, run: tailing, help: "-consumers at the end of the partitions, -rate messages a second"},
+	{name: "consumers", partitions: 1000, run: fewConsumers, kafka: true, help: "ten consumers share the partitions; -rate messages a second, with 5 ms of linger"},
 	{name: "failover", partitions: 1, run: failover, onDisk: true, help: "the leader of partition 0 killed under load, -kills times"},
 	{name: "far-behind", partitions: 1, run: farBehind, onDisk: true, root: true, help: "pipelined, then beside a consumer that reads from the disk; needs root"},
 	{name: "slow-follower", partitions: 1, run: slowFollower, onDisk: true, help: "pipelined, then with a follower that runs a fifth of the time"},
@@ -38,7 +43,7 @@ var workloads = []workload{
 }
 
 // defaultWorkloads are those of the limits, but for the long ones.
-const defaultWorkloads = "pipelined:1,pipelined:16,pipelined:100,pipelined:1000,single,connections,read-warm,read-cold,tail,failover:1,failover:1000,idle:1000"
+const defaultWorkloads = "pipelined:1,pipelined:16,pipelined:1000,keyed,requests,single,connections,read-warm,read-cold,consumers,failover:1,failover:1000,idle:1000"
 
 func workloadHelp() string {
 	var b strings.Builder
@@ -87,6 +92,9 @@ func (w *workload) why(s *system) string {
 	if w.onDisk && s.inMemory {
 		return "it keeps nothing on disk"
 	}
+	if w.kafka && s.nats {
+		return "it does not speak Kafka's protocol"
+	}
 	return ""
 }
 
@@ -106,9 +114,13 @@ func (e *env) steady(ctx context.Context, l *load) (figures, error) {
 	if err := pass(ctx, e.warmUp()); err != nil {
 		return nil, err
 	}
+	before, err := e.tally(ctx)
+	if err != nil {
+		return nil, err
+	}
 	h := new(histogram)
 	var n uint64
-	err := e.measure(func() error {
+	err = e.measure(func() error {
 		l.latency.Store(h)
 		n = l.acked.Load()
 		err := pass(ctx, e.cfg.round)
@@ -127,7 +139,9 @@ func (e *env) steady(ctx context.Context, l *load) (figures, error) {
 	if failed := l.failed.Load(); failed > 0 {
 		f["failed"] = float64(failed)
 	}
-	return f, nil
+	after, err := e.tally(ctx)
+	after.since(before, f)
+	return f, err
 }
 
 // loaded runs a load, warms up, counts, and ends it.
@@ -136,6 +150,11 @@ func (e *env) loaded(ctx context.Context, how loading) (figures, error) {
 	if err != nil {
 		return nil, err
 	}
+	return e.finished(ctx, l)
+}
+
+// finished warms a load up, counts, and ends it.
+func (e *env) finished(ctx context.Context, l *load) (figures, error) {
 	f, err := e.steady(ctx, l)
 	if err != nil {
 		l.close()
@@ -146,6 +165,13 @@ func (e *env) loaded(ctx context.Context, how loading) (figures, error) {
 
 func pipelined(ctx context.Context, e *env) (figures, error) {
 	return e.loaded(ctx, loading{window: e.cfg.window, clients: e.cfg.clients})
+}
+
+// linger is the default of Kafka's producer.
+const linger = 5 * time.Millisecond
+
+func keyed(ctx context.Context, e *env) (figures, error) {
+	return e.loaded(ctx, loading{lanes: 4, window: 4096, clients: 4, keyed: true, linger: linger})
 }
 
 func single(ctx context.Context, e *env) (figures, error) {

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A tally is what the servers have counted by some time.
+type tally struct {
+	epochs                     map[int32]int32 // by partition; nil without Kafka's protocol
+	records, entries, requests float64         // 0 without raftsman's metrics
+}
+
+// kafkaSpeaker is a client of Kafka's protocol.
+type kafkaSpeaker interface{ kafka() *kafkaClient }
+
+func (e *env) tally(ctx context.Context) (t tally, err error) {
+	if c, ok := e.client.(kafkaSpeaker); ok {
+		partitions, err := c.kafka().metadata(ctx)
+		if err != nil {
+			return t, fmt.Errorf("ask for leader epochs: %w", err)
+		}
+		t.epochs = make(map[int32]int32, len(partitions))
+		for _, p := range partitions {
+			t.epochs[p.Partition] = p.LeaderEpoch
+		}
+	}
+	for _, p := range e.ps.nodes() {
+		if p.metrics == "" {
+			continue
+		}
+		m, err := scrape(ctx, p.metrics)
+		if err != nil {
+			return t, err
+		}
+		t.records += m["raftsman_committed_records_total"]
+		t.entries += m["raftsman_commit_seconds_count"]
+		t.requests += m[`raftsman_kafka_requests_total{api="Produce"}`]
+	}
+	return t, nil
+}
+
+// since adds to f what has happened after an earlier tally.
+func (t tally) since(before tally, f figures) {
+	if t.epochs != nil {
+		f["leader_changes"] = 0
+	}
+	for partition, epoch := range t.epochs {
+		if epoch != before.epochs[partition] {
+			f["leader_changes"]++
+		}
+	}
+	if records := t.records - before.records; t.entries > before.entries && t.requests > before.requests {
+		f["per_entry"], f["per_request"] = records/(t.entries-before.entries), records/(t.requests-before.requests)
+	}
+}
+
+// scrape returns a process's metrics by name, with their labels.
+func scrape(ctx context.Context, url string) (map[string]float64, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s: %s", url, resp.Status)
+	}
+	all := make(map[string]float64)
+	lines := bufio.NewScanner(resp.Body)
+	for lines.Scan() {
+		name, text, _ := strings.Cut(lines.Text(), " ")
+		if value, err := strconv.ParseFloat(text, 64); err == nil {
+			all[name] = value
+		}
+	}
+	return all, lines.Err()
+}
