@@ -8,9 +8,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/broker/producerid"
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/replica"
-	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -32,15 +30,10 @@ func (o *Service) MetadataDump(verifiers bool) (any, error) {
 		Node: o.Self, Incarnation: o.ID.Incarnation, Live: true, View: view, ProducerIDs: o.ProducerIDs.End(),
 	}
 	opened := make(map[uint64]bool)
-	o.Replicas.EachOpen(func(id peers.PartitionID, topic string, p *partition.Partition) {
-		g := p.Group()
-		s := g.Status()
-		r := cluster.ReplicaEvidence{Topic: topic, TopicID: id.TopicID, Partition: id.Index, Replica: g.Replica(), Leading: s.Leading, Term: s.Term}
-		r.Voters, _ = g.Members()
-		r.Epoch, r.Generation = p.Reached()
+	e.Replicas = o.Replicas.Evidence()
+	for _, r := range e.Replicas {
 		opened[r.Replica] = true
-		e.Replicas = append(e.Replicas, r)
-	})
+	}
 	for replica, f := range o.Replicas.Stored() {
 		if !opened[replica] {
 			e.Replicas = append(e.Replicas, f)

@@ -37,6 +37,18 @@ type SurvivorState struct {
 	// Revision is that of the assignment that this is about.
 	Revision  int64             `json:"revision"`
 	Recovered *cluster.Recovery `json:"recovered,omitempty"`
+	// Shard is the partition's, if it is in one. A recovery is then that of all partitions in
+	// the shard, and Neighbours are the others.
+	Shard      int32    `json:"shard,omitempty"`
+	Neighbours []string `json:"neighbours,omitempty"`
+}
+
+// group is the raft group that would be recovered.
+func (s SurvivorState) group() peers.PartitionID {
+	if s.Shard != 0 {
+		return peers.PartitionID{TopicID: cluster.ShardTopicID(s.Shard), Index: s.Shard}
+	}
+	return peers.PartitionID{TopicID: s.TopicID, Index: s.Partition}
 }
 
 // Member is a replica as another one's node sees it.
@@ -83,13 +95,18 @@ func (o *Service) survivor(topic string, index int32) (SurvivorState, error) {
 		return SurvivorState{}, httpapi.Refuse(httpapi.NotFound, fmt.Errorf("there is no partition %s/%d", topic, index))
 	}
 	id := peers.PartitionID{TopicID: t.ID, Index: index}
-	s := SurvivorState{Topic: topic, TopicID: t.ID, Partition: index, Node: o.Self, Revision: a.ModRevision, Recovered: a.Recovered}
+	s := SurvivorState{Topic: topic, TopicID: t.ID, Partition: index, Node: o.Self, Shard: a.Shard, Neighbours: v.Neighbours(tp)}
+	tp = v.GroupOf(tp)
+	if a, placed = v.Assigned(tp); !placed {
+		return s, httpapi.Refuse(httpapi.Conflict, fmt.Errorf("the key of %s is missing: raftsman cluster restore-metadata", tp))
+	}
+	s.Revision, s.Recovered = a.ModRevision, a.Recovered
 	l, ok := o.Broker.Leader(v, topic, id)
 	s.Term = l.Term
 	if ok {
 		s.Leader = l.Node
 	}
-	p, open := o.Replicas.Get(id)
+	own, open := o.Replicas.Find(s.group())
 	if !open {
 		s.Members = o.members(v, a, replica.ReplicaIDs(a.Replicas))
 		for _, m := range o.members(v, a, replica.ReplicaIDs(a.Former)) {
@@ -99,12 +116,14 @@ func (o *Service) survivor(topic string, index int32) (SurvivorState, error) {
 		}
 		return s, nil
 	}
-	g := p.Group()
+	g := own.Group()
 	s.Replica = g.Replica()
 	s.Term = max(s.Term, g.Status().Term)
 	s.LastTerm, s.LastIndex = g.LogEnd()
-	offsets, _ := p.Offsets()
-	s.HighWatermark = offsets.HighWatermark
+	if p, ok := o.Replicas.Get(id); ok {
+		offsets, _ := p.Offsets()
+		s.HighWatermark = offsets.HighWatermark
+	}
 	voters, _ := g.Members()
 	if assigned := replica.ReplicaIDs(a.Replicas); !slices.Contains(assigned, s.Replica) {
 		// A former replica may have missed any number of changes.
@@ -223,7 +242,7 @@ func (o *Service) recoverPartition(ctx context.Context, req RecoverRequest) (Sur
 	}
 	err = recoverable(s, req)
 	if err == nil && req.Empty {
-		err = o.unheld(ctx, v, peers.PartitionID{TopicID: s.TopicID, Index: s.Partition})
+		err = o.unheld(ctx, v, s.group())
 	}
 	if err != nil {
 		return s, httpapi.Refuse(httpapi.Conflict, err)
@@ -239,7 +258,7 @@ func (o *Service) recoverPartition(ctx context.Context, req RecoverRequest) (Sur
 		note.GivenUp = append(note.GivenUp, m.Replica)
 	}
 	tp := cluster.TopicPartition{Topic: req.Topic, Partition: req.Partition}
-	change, err := controller.Recover(v, tp, note, cluster.Node{Node: o.Self, Incarnation: o.ID.Incarnation})
+	change, err := controller.Recover(v, v.GroupOf(tp), note, cluster.Node{Node: o.Self, Incarnation: o.ID.Incarnation})
 	if err != nil {
 		return s, httpapi.Refuse(httpapi.Conflict, err)
 	}

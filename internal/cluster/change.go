@@ -29,12 +29,14 @@ const (
 	Enlarge
 	// Raise raises the cluster's level.
 	Raise
+	// Retire writes the tombstone of an empty shard.
+	Retire
 	// Blocked changes nothing: it says what can't be done and why.
 	Blocked
 )
 
 func (k ChangeKind) String() string {
-	return [...]string{"?", "place", "replace", "remove", "forget", "op", "forget op", "wish", "drop wish", "enlarge", "raise", "blocked"}[k]
+	return [...]string{"?", "place", "replace", "remove", "forget", "op", "forget op", "wish", "drop wish", "enlarge", "raise", "retire", "blocked"}[k]
 }
 
 // Change is one decision of the winner, with what it was based on: a

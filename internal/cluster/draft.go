@@ -104,6 +104,11 @@ func (d *draft) put(rel string, it item) {
 			v.ModRevision = it.modRevision
 			return v.check()
 		})
+	case kindShard:
+		err = set(d, k.kind, &n.Shards, o.Shards, k.tp.Partition, it, func(v *Assignment) error {
+			v.ModRevision = it.modRevision
+			return v.checkShard(k.tp.Partition)
+		})
 	case kindStatus:
 		err = set(d, k.kind, &n.Status, o.Status, k.node, it, func(v *NodeStatus) error { return v.check(k.node) })
 		d.repaged[k.node] = true
@@ -227,6 +232,8 @@ func (d *draft) delete(rel string) {
 		delete(writable(d, k.kind, &n.Topics), k.name)
 	case kindAssignment:
 		delete(writable(d, k.kind, &n.Assignments), k.tp)
+	case kindShard:
+		delete(writable(d, k.kind, &n.Shards), k.tp.Partition)
 	case kindStatus:
 		delete(writable(d, k.kind, &n.Status), k.node)
 		d.repaged[k.node] = true

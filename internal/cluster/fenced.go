@@ -105,6 +105,9 @@ func (f *Fenced) add(b *batch, c Change) (full bool, err error) {
 	case Forget:
 		b.expect(keys.Deleted(c.TopicID), c.Revision)
 		b.ops = append(b.ops, clientv3.OpDelete(keys.Deleted(c.TopicID)))
+	case Retire:
+		b.expect(keys.Assignment(c.TP), c.Revision)
+		return false, b.put(keys.Deleted(ShardTopicID(c.TP.Partition)), 0, Tombstone{Topic: ShardTopic, Deleted: f.s.now()})
 	case Remove:
 		b.expect(keys.Assignment(c.TP), c.Revision)
 		b.ops = append(b.ops, clientv3.OpDelete(keys.Assignment(c.TP)))
@@ -137,7 +140,7 @@ func (f *Fenced) add(b *batch, c Change) (full bool, err error) {
 			return false, err
 		}
 		b.expect(keys.Assignment(c.TP), c.Revision)
-		if c.Kind == Place {
+		if c.Kind == Place && !c.TP.IsShard() {
 			b.place(c)
 		}
 		b.ops = append(b.ops, clientv3.OpPut(keys.Assignment(c.TP), string(value)))

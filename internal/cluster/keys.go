@@ -41,10 +41,8 @@ func (k Keys) Election() string { return k.base + "leader" }
 // Topic is the key of a topic.
 func (k Keys) Topic(name string) string { return k.base + "topics/" + name }
 
-// Assignment is the key of a partition's assignment.
-func (k Keys) Assignment(tp TopicPartition) string {
-	return fmt.Sprintf("%sassignments/%s/%d", k.base, tp.Topic, tp.Partition)
-}
+// Assignment is the key of a partition's or a shard's assignment.
+func (k Keys) Assignment(tp TopicPartition) string { return k.base + tp.key() }
 
 // Status is the key of a node's status.
 func (k Keys) Status(id int32) string { return fmt.Sprintf("%sstatus/%d", k.base, id) }
@@ -99,7 +97,12 @@ type TopicPartition struct {
 	Partition int32
 }
 
-func (tp TopicPartition) String() string { return fmt.Sprintf("%s/%d", tp.Topic, tp.Partition) }
+func (tp TopicPartition) String() string {
+	if tp.IsShard() {
+		return fmt.Sprint("shard ", tp.Partition)
+	}
+	return fmt.Sprintf("%s/%d", tp.Topic, tp.Partition)
+}
 
 type keyKind int
 
@@ -127,6 +130,7 @@ const (
 	kindQuota
 	kindSecurity
 	kindGroupConfig
+	kindShard
 )
 
 // parsed is a key below the base, taken apart.
@@ -186,6 +190,10 @@ func parseKey(rel string) parsed {
 		topic, part, _ := strings.Cut(rest, "/")
 		if p, ok := parseInt32(part); ok && p >= 0 && p < MaxPartitions && ValidateTopicName(topic) == nil {
 			return parsed{kind: kindAssignment, tp: TopicPartition{topic, p}}
+		}
+	case "shards":
+		if shard, ok := parseInt32(rest); ok && shard > 0 {
+			return parsed{kind: kindShard, tp: ShardTP(shard)}
 		}
 	case "ops":
 		if ValidateOpID(rest) == nil {

@@ -34,7 +34,10 @@ func (r *restorer) wanted() (map[string][]byte, error) {
 		if err := a.check(); err != nil {
 			return nil, fmt.Errorf("BUG: assignment of %s: %w", tp, err)
 		}
-		if err := put("assignments/"+tp.String(), a); err != nil {
+		if tp.IsShard() {
+			known[a.TopicID] = true
+		}
+		if err := put(tp.key(), a); err != nil {
 			return nil, err
 		}
 	}
@@ -50,7 +53,7 @@ func (r *restorer) wanted() (map[string][]byte, error) {
 		}
 	}
 	for rel, why := range r.views[0].v.Broken {
-		if k := parseKey(rel).kind; k == kindTopic || k == kindAssignment {
+		if retainable(rel) {
 			if _, known := out[rel]; !known {
 				r.differ("%s is invalid (%s) and is written as it was", rel, why)
 				out[rel] = r.views[0].pic.items[rel].value
@@ -180,8 +183,8 @@ func (r *restorer) assignments(topics map[string]Topic) map[TopicPartition]Assig
 	best := map[TopicPartition]Assignment{}
 	from := map[TopicPartition]*witness{}
 	for _, w := range r.views {
-		for tp, a := range w.v.Assignments {
-			if t, ok := topics[tp.Topic]; !ok || t.ID != a.TopicID {
+		for tp, a := range w.v.AllAssigned() {
+			if !r.lives(topics, tp, a.TopicID) {
 				continue
 			}
 			have, known := best[tp]
@@ -197,7 +200,7 @@ func (r *restorer) assignments(topics map[string]Topic) map[TopicPartition]Assig
 			}
 			if !known || newer {
 				best[tp], from[tp] = a, w
-				r.raw["assignments/"+tp.String()] = w.pic.items["assignments/"+tp.String()].sensible()
+				r.raw[tp.key()] = w.pic.items[tp.key()].sensible()
 			}
 		}
 	}
@@ -205,11 +208,44 @@ func (r *restorer) assignments(topics map[string]Topic) map[TopicPartition]Assig
 		if have := best[tp]; g.Epoch > have.Epoch || g.Epoch == have.Epoch && g.Generation > have.Generation {
 			if a, ok := r.agreed(tp, g, have); ok {
 				best[tp] = a
-				delete(r.raw, "assignments/"+tp.String())
+				delete(r.raw, tp.key())
 			}
 		}
 	}
+	r.raiseSlots(best)
 	return best
+}
+
+// lives says whether a partition's topic, or a shard, is restored.
+func (r *restorer) lives(topics map[string]Topic, tp TopicPartition, topicID string) bool {
+	if _, dead := r.dead[topicID]; tp.IsShard() {
+		return !dead && topicID == ShardTopicID(tp.Partition)
+	}
+	t, ok := topics[tp.Topic]
+	return ok && t.ID == topicID
+}
+
+// raiseSlots keeps shards from giving out a slot that anybody knows to be used.
+func (r *restorer) raiseSlots(best map[TopicPartition]Assignment) {
+	raise := func(shard int32, next uint32) {
+		if a, ok := best[ShardTP(shard)]; ok && a.NextSlot < next {
+			a.NextSlot = next
+			best[ShardTP(shard)] = a
+			delete(r.raw, ShardTP(shard).key())
+		}
+	}
+	for _, w := range r.views {
+		for shard, a := range w.v.Shards {
+			raise(shard, a.NextSlot)
+		}
+	}
+	for _, t := range r.all {
+		for _, rep := range t.Replicas {
+			if rep.Topic == ShardTopic {
+				raise(rep.Partition, max(rep.NextSlot, 1))
+			}
+		}
+	}
 }
 
 func sameReplicas(a, b Assignment) bool { return slices.Equal(a.Replicas, b.Replicas) }
@@ -221,7 +257,7 @@ func (r *restorer) groups(topics map[string]Topic) map[TopicPartition]ReplicaEvi
 	for _, t := range r.all {
 		for _, rep := range t.Replicas {
 			tp := TopicPartition{rep.Topic, rep.Partition}
-			if topic, ok := topics[tp.Topic]; !ok || topic.ID != rep.TopicID || len(rep.Voters) == 0 || rep.Partition < 0 || rep.Partition >= topic.Partitions {
+			if !r.lives(topics, tp, rep.TopicID) || len(rep.Voters) == 0 || rep.Partition < 0 || !tp.IsShard() && rep.Partition >= topics[tp.Topic].Partitions {
 				continue
 			}
 			have, known := best[tp]
@@ -236,7 +272,8 @@ func (r *restorer) groups(topics map[string]Topic) map[TopicPartition]ReplicaEvi
 
 // agreed makes an assignment of a group's own configuration.
 func (r *restorer) agreed(tp TopicPartition, g ReplicaEvidence, have Assignment) (Assignment, bool) {
-	a := Assignment{TopicID: g.TopicID, Initial: have.Bootstrap(), Epoch: r.plan.meta.Epoch, Generation: g.Generation + 1, Recovered: have.Recovered}
+	a := Assignment{TopicID: g.TopicID, Initial: have.Bootstrap(), Epoch: r.plan.meta.Epoch, Generation: g.Generation + 1, Recovered: have.Recovered,
+		Shard: g.Shard, Slot: g.Slot}
 	for _, id := range g.Voters {
 		rep, ok := r.nodes[id]
 		if !ok {

@@ -53,7 +53,7 @@ func (w Write) stored() string { return cmp.Or(w.secret, w.Value) }
 
 // Brief is the value in a few words, for people.
 func (w Write) Brief() string {
-	if parseKey(w.Key).kind != kindAssignment {
+	if k := parseKey(w.Key).kind; k != kindAssignment && k != kindShard {
 		return w.Value
 	}
 	a, err := decode([]byte(w.Value), (*Assignment).check)
@@ -247,7 +247,7 @@ func (r *restorer) countMissing() {
 		for id := range w.v.Nodes {
 			missing[id] = !spoke[id]
 		}
-		for _, a := range w.v.Assignments {
+		for _, a := range w.v.AllAssigned() {
 			for _, rep := range a.Replicas {
 				missing[rep.Node] = !spoke[rep.Node]
 			}
@@ -264,7 +264,7 @@ func (r *restorer) countMissing() {
 // knowReplicas gathers where every replica is.
 func (r *restorer) knowReplicas() {
 	for _, w := range r.views {
-		for _, a := range w.v.Assignments {
+		for _, a := range w.v.AllAssigned() {
 			for _, rep := range slices.Concat(a.Former, a.Initial, a.Replicas) {
 				r.nodes[rep.ID] = rep
 			}

@@ -45,7 +45,7 @@ const goneReason = "the key was deleted from etcd, and its topic was not"
 // be data that nobody knows of, or that would be begun anew.
 func retainable(rel string) bool {
 	k := parseKey(rel).kind
-	return k == kindTopic || k == kindAssignment
+	return k == kindTopic || k == kindAssignment || k == kindShard
 }
 
 // keepGone takes the topics and assignments back into the draft that are missing
@@ -80,6 +80,12 @@ func (d *draft) keepGone(candidates map[string]item, epoch int64) map[string]ite
 	}
 	for _, rel := range order { // of topics that are there, or were kept
 		k := parseKey(rel)
+		if a, known := o.Shards[k.tp.Partition]; k.kind == kindShard && known {
+			if _, dead := n.Deleted[a.TopicID]; !dead {
+				writable(d, k.kind, &n.Shards)[k.tp.Partition] = a
+				keep(rel, candidates[rel])
+			}
+		}
 		if k.kind != kindAssignment {
 			continue
 		}

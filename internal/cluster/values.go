@@ -131,6 +131,12 @@ type Assignment struct {
 	// Recovered is set for good once a majority was lost and an operator let the
 	// partition begin anew.
 	Recovered *Recovery `json:"recovered,omitempty"`
+	// Shard and Slot are set for a partition in a shard. All but TopicID is then a copy of the
+	// shard's assignment, which the controller renews after that has changed.
+	Shard int32  `json:"shard,omitempty"`
+	Slot  uint32 `json:"slot,omitempty"`
+	// NextSlot, in a shard's own assignment, is above all slots that were given out.
+	NextSlot uint32 `json:"next_slot,omitempty"`
 
 	ModRevision int64 `json:"-"`
 }
@@ -160,6 +166,8 @@ type NodeStatus struct {
 	RolledBack []uint64 `json:"rolled_back,omitempty"`
 	// Bytes is how large the led partitions are, rounded to two digits or so.
 	Bytes map[string]map[int32]int64 `json:"bytes,omitempty"`
+	// Shards are those that it leads. The other fields tell of their partitions as of any.
+	Shards map[int32]ShardStatus `json:"shards,omitempty"`
 	// Assignments is the revision of the view that all this is about.
 	Assignments int64 `json:"assignments,omitempty"`
 	// Paged says that the status is too large for one value, and only in status-pages/.
@@ -286,6 +294,9 @@ func (a *Assignment) check() error {
 	}
 	if len(a.Replicas) == 0 {
 		return errors.New("no replicas")
+	}
+	if a.Shard < 0 || (a.Shard == 0) != (a.Slot == 0) {
+		return fmt.Errorf("shard %d, slot %d", a.Shard, a.Slot)
 	}
 	if err := checkReplicas(a.Replicas); err != nil {
 		return fmt.Errorf("replicas: %w", err)

@@ -30,6 +30,7 @@ type View struct {
 	Winner       *Candidate
 	Topics       map[string]Topic
 	Assignments  map[TopicPartition]Assignment
+	Shards       map[int32]Assignment
 	Status       map[int32]NodeStatus
 	Deleted      map[string]Tombstone // by topic id
 	ProducerIDs  Counter
@@ -73,17 +74,23 @@ func (v *View) Moving(tp TopicPartition) bool {
 	var leader *NodeStatus
 	var term uint64
 	for _, s := range v.Status {
-		if t := s.Leads[tp.Topic][tp.Partition]; t > term {
+		t := s.Leads[tp.Topic][tp.Partition]
+		if tp.IsShard() {
+			t = s.Shards[tp.Partition].Term
+		}
+		if t > term {
 			leader, term = &s, t
 		}
 	}
-	return leader != nil && (leader.Assignments < v.Assignments[tp].ModRevision || slices.Contains(leader.Moving[tp.Topic], tp.Partition))
+	a, _ := v.Assigned(tp)
+	return leader != nil && (leader.Assignments < a.ModRevision || slices.Contains(leader.Moving[tp.Topic], tp.Partition) ||
+		tp.IsShard() && leader.Shards[tp.Partition].Moving)
 }
 
 // Holders returns the nodes that hold replicas, or may still be needed to hand them over.
 func (v *View) Holders() map[int32]bool {
 	nodes := make(map[int32]bool)
-	for tp, a := range v.Assignments {
+	for tp, a := range v.AllAssigned() {
 		for _, r := range a.Replicas {
 			nodes[r.Node] = true
 		}
@@ -128,7 +135,7 @@ func (v *View) IsBroken(tp TopicPartition) bool {
 	if len(v.Broken) == 0 {
 		return false
 	}
-	_, a := v.Broken["assignments/"+tp.String()]
+	_, a := v.Broken[tp.key()]
 	_, t := v.Broken["topics/"+tp.Topic]
 	return a || t
 }

@@ -29,6 +29,8 @@ const (
 	// Transactions has entries and manifests with transactions, and the records and
 	// configurations of KIP-848 groups.
 	Transactions = 4
+	// Shards has raft groups that several partitions share, and their keys in etcd.
+	Shards = 5
 )
 
 // Node is a node as its level is judged.

@@ -3,7 +3,6 @@ package replica
 import (
 	"encoding/json"
 	"fmt"
-	"io/fs"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
@@ -12,13 +11,11 @@ import (
 
 // ReadClosed reads a segment of a replica that can't be opened.
 func (r *Manager) ReadClosed(id peers.PartitionID, replica uint64, segment, generation, pos int64, buf []byte) (int, error) {
-	r.mu.Lock()
-	f, ok := r.onDisk[replica]
-	r.mu.Unlock()
-	if !ok || f.id() != id {
-		return 0, fs.ErrNotExist
+	dir, err := r.partitionDir(id, replica)
+	if err != nil {
+		return 0, err
 	}
-	file, err := r.Fs.Open(partition.SegmentFile(r.ReplicaDir(replica), segment, generation))
+	file, err := r.Fs.Open(partition.SegmentFile(dir, segment, generation))
 	if err != nil {
 		return 0, err
 	}
@@ -26,11 +23,24 @@ func (r *Manager) ReadClosed(id peers.PartitionID, replica uint64, segment, gene
 	return file.ReadAt(buf, pos)
 }
 
-// EachOpen calls fn for all open replicas, with their topic's name.
-func (r *Manager) EachOpen(fn func(peers.PartitionID, string, *partition.Partition)) {
-	for _, o := range r.All() {
-		fn(o.ID, o.Topic, o.Partition)
+// Evidence returns what the open replicas have agreed upon: each group, and each member of a shard.
+func (r *Manager) Evidence() (all []cluster.ReplicaEvidence) {
+	for _, o := range r.Groups() {
+		s := o.Group().Status()
+		e := cluster.ReplicaEvidence{Topic: o.Topic, TopicID: o.ID.TopicID, Partition: o.ID.Index, Replica: o.ReplicaID, Leading: s.Leading, Term: s.Term}
+		e.Voters, _ = o.Group().Members()
+		e.Epoch, e.Generation = o.Reached()
+		if o.Shard != nil {
+			for _, p := range o.Shard.Members() {
+				m, member := p.Member(), e
+				member.Topic, member.TopicID, member.Partition, member.Shard, member.Slot = m.Topic, m.TopicID, m.Index, o.ID.Index, m.Slot
+				all = append(all, member)
+			}
+			e.NextSlot = o.Shard.NextSlot()
+		}
+		all = append(all, e)
 	}
+	return all
 }
 
 // Stored returns the replicas that have a directory.
@@ -46,28 +56,26 @@ func (r *Manager) Stored() map[uint64]cluster.ReplicaEvidence {
 
 // Holds says whether a replica of that partition is on this node's disk.
 func (r *Manager) Holds(replica uint64, id peers.PartitionID) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	held, ok := r.onDisk[replica]
-	return ok && held.id() == id
+	_, err := r.partitionDir(id, replica)
+	return err == nil
 }
 
 // MakePlaceholder has a replica opened without a segment that nobody has any more.
-func (r *Manager) MakePlaceholder(replica uint64, closed *partition.DamagedError) error {
-	if err := partition.StandIn(r.Fs, r.ReplicaDir(replica), closed.Segment); err != nil || !closed.Active {
+func (r *Manager) MakePlaceholder(closed *partition.DamagedError) error {
+	if err := partition.StandIn(r.Fs, closed.Dir, closed.Segment); err != nil || !closed.Active {
 		return err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.placeholders[replica] = closed.Segment.Base
+	r.placeholders[closed.Dir] = closed.Segment.Base
 	return nil
 }
 
 // Retry has a replica that could not be opened opened soon.
-func (r *Manager) Retry(id peers.PartitionID) {
+func (r *Manager) Retry(replica uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.fail, id)
+	delete(r.fail, r.onDisk[replica].id())
 }
 
 // answerHeld says which replicas of a partition are on this node's disk.

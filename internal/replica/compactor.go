@@ -28,10 +28,16 @@ type Compactor struct {
 	kick chan struct{}
 
 	mu      sync.Mutex
-	waiting map[uint64]*compactionJob // by replica
-	running bool                      // one that is not among them is being compacted
+	waiting map[compactionKey]*compactionJob
+	running bool // one that is not among them is being compacted
 
 	metrics compactionMetrics
+}
+
+// compactionKey is a replica of a partition.
+type compactionKey struct {
+	id      peers.PartitionID
+	replica uint64
 }
 
 // compactionJob is a replica that has something to compact.
@@ -45,7 +51,7 @@ type compactionJob struct {
 func NewCompactor(opts CompactorOptions) (*Compactor, error) {
 	c := &Compactor{
 		CompactorOptions: opts, pace: pace.Limiter{Rate: opts.CompactionRate}, kick: make(chan struct{}, 1),
-		waiting: make(map[uint64]*compactionJob),
+		waiting: make(map[compactionKey]*compactionJob),
 	}
 	if err := c.metrics.register(c); err != nil {
 		return nil, fmt.Errorf("register metrics of compaction: %w", err)
@@ -57,8 +63,8 @@ func NewCompactor(opts CompactorOptions) (*Compactor, error) {
 func (c *Compactor) Add(id peers.PartitionID, replica uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.waiting[replica] == nil {
-		c.waiting[replica] = &compactionJob{id: id, since: time.Now(), retry: pace.Backoff{Min: compactRetry, Max: compactRetryMax}}
+	if key := (compactionKey{id, replica}); c.waiting[key] == nil {
+		c.waiting[key] = &compactionJob{id: id, since: time.Now(), retry: pace.Backoff{Min: compactRetry, Max: compactRetryMax}}
 	}
 	select {
 	case c.kick <- struct{}{}:
@@ -78,40 +84,40 @@ func (c *Compactor) Run(ctx context.Context) {
 		case <-tick.C:
 		}
 		for ctx.Err() == nil {
-			replica, job, ok := c.due(time.Now())
+			key, job, ok := c.due(time.Now())
 			if !ok {
 				break
 			}
-			c.try(ctx, replica, job)
+			c.try(ctx, key, job)
 		}
 	}
 }
 
 // due returns the replica that has waited longest.
-func (c *Compactor) due(now time.Time) (replica uint64, job compactionJob, ok bool) {
+func (c *Compactor) due(now time.Time) (key compactionKey, job compactionJob, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for r, j := range c.waiting {
 		if !now.Before(j.next) && (!ok || j.since.Before(job.since)) {
-			replica, job, ok = r, *j, true
+			key, job, ok = r, *j, true
 		}
 	}
-	return replica, job, ok
+	return key, job, ok
 }
 
 // try carries out one compaction of a replica.
-func (c *Compactor) try(ctx context.Context, replica uint64, job compactionJob) {
-	p, open := c.Replicas.byReplica(replica)
+func (c *Compactor) try(ctx context.Context, key compactionKey, job compactionJob) {
+	p, open := c.Replicas.byReplica(key.id, key.replica)
 	if !open {
-		if !c.Replicas.Holds(replica, job.id) {
-			c.settle(replica, nil, false)
+		if !c.Replicas.Holds(key.replica, key.id) {
+			c.settle(key, nil, false)
 			return
 		}
-		c.settle(replica, nil, true) // it is being opened
+		c.settle(key, nil, true) // it is being opened
 		return
 	}
 	c.mu.Lock()
-	delete(c.waiting, replica) // what is decided from now on is added again
+	delete(c.waiting, key) // what is decided from now on is added again
 	c.running = true
 	c.mu.Unlock()
 	defer func() {
@@ -131,28 +137,28 @@ func (c *Compactor) try(ctx context.Context, replica uint64, job compactionJob) 
 	c.metrics.add(stats, took, err)
 	c.report(p, job, stats, took, err)
 	c.mu.Lock()
-	if c.waiting[replica] == nil {
-		c.waiting[replica] = &job // there may be more
+	if c.waiting[key] == nil {
+		c.waiting[key] = &job // there may be more
 	}
 	c.mu.Unlock()
-	c.settle(replica, err, true)
+	c.settle(key, err, true)
 }
 
 // settle says when a replica is tried again.
-func (c *Compactor) settle(replica uint64, err error, again bool) {
+func (c *Compactor) settle(key compactionKey, err error, again bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	j := c.waiting[replica]
+	j := c.waiting[key]
 	switch {
 	case j == nil:
 	case !again:
-		delete(c.waiting, replica)
+		delete(c.waiting, key)
 	case err != nil:
 		j.next = time.Now().Add(j.retry.Next())
 	default:
 		j.since = time.Now() // others first
 		j.retry.Reset()
-		if _, open := c.Replicas.byReplica(replica); !open {
+		if _, open := c.Replicas.byReplica(key.id, key.replica); !open {
 			j.next = j.since.Add(time.Second)
 		}
 	}

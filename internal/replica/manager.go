@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -63,16 +62,19 @@ type Manager struct {
 	maintenance  time.Duration // partition.Config.UpkeepInterval
 	metrics      *partition.Metrics
 
+	following sync.Mutex // one followShards at a time
+
 	mu           sync.Mutex
-	open         map[uint64]*Replica
-	list         []*Replica                       // what open holds; nil when that has changed
-	of           map[peers.PartitionID][]*Replica // the open replicas of each partition
+	open         map[uint64]*Replica              // raft groups
+	shards       []*Replica                       // those among them
+	list, groups []*Replica                       // see All and Groups; nil when that has changed
+	of           map[peers.PartitionID][]*Replica // the open replicas of each partition and shard
 	busy         map[peers.PartitionID]bool       // being opened or removed
 	opens        map[peers.PartitionID]bool       // a replica is being opened
 	fail         map[peers.PartitionID]time.Time
 	told         map[peers.PartitionID]string          // the failure that was logged
 	onDisk       map[uint64]replicaFile                // replicas with a directory
-	placeholders map[uint64]int64                      // newest segments that partition.StandIn has made, by replica
+	placeholders map[string]int64                      // newest segments that partition.StandIn has made, by their partition's directory
 	aside        map[uint64]bool                       // replicas that are never opened again, see setaside.go
 	freed        map[peers.PartitionID]map[uint64]bool // replicas whose data was removed, see freed.go
 	// retired are replicas that a peer says are to be set aside, with what their
@@ -83,127 +85,10 @@ type Manager struct {
 	unopened  map[string]bool // see tooLarge
 }
 
-type Replica struct {
-	ID        peers.PartitionID
-	Topic     string
-	ReplicaID uint64
-	Partition *partition.Partition
-	former    bool // no assignment named it when it was opened
-}
-
-// hasGroup says whether the replica knows who else is in its group.
-func (o *Replica) hasGroup() bool {
-	voters, _ := o.Partition.Group().Members()
-	return len(voters) > 0
-}
-
 const (
 	openWorkers = 8
 	openRetry   = 5 * time.Second
 )
-
-// Get returns the open replica of a partition; of two the one that leads, or else
-// the newer.
-func (r *Manager) Get(id peers.PartitionID) (*partition.Partition, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var best *Replica
-	for _, o := range r.of[id] {
-		if best == nil || o.Partition.Group().Status().Leading || o.ReplicaID > best.ReplicaID && !best.Partition.Group().Status().Leading {
-			best = o
-		}
-	}
-	if best == nil {
-		return nil, false
-	}
-	return best.Partition, true
-}
-
-// Opening says whether a replica of a partition is being opened. It may lead
-// before it can be found.
-func (r *Manager) Opening(id peers.PartitionID) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.opens[id]
-}
-
-func (r *Manager) setOpening(id peers.PartitionID, is bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if is {
-		r.opens[id] = true
-	} else {
-		delete(r.opens, id)
-	}
-}
-
-// Count is the number of open replicas.
-func (r *Manager) Count() int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.open)
-}
-
-// All returns the open replicas. The slice is shared: it is the same one until a
-// replica was opened or closed, and must not be changed.
-func (r *Manager) All() []*Replica {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.list == nil {
-		r.list = slices.AppendSeq(make([]*Replica, 0, len(r.open)), maps.Values(r.open))
-	}
-	return r.list
-}
-
-// Each calls fn for all open replicas.
-func (r *Manager) Each(fn func(peers.PartitionID, *partition.Partition)) {
-	for _, o := range r.All() {
-		fn(o.ID, o.Partition)
-	}
-}
-
-// byReplica returns an open replica by its id.
-func (r *Manager) byReplica(replica uint64) (*partition.Partition, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	o := r.open[replica]
-	if o == nil {
-		return nil, false
-	}
-	return o.Partition, true
-}
-
-// openOf returns the open replicas of a partition.
-func (r *Manager) openOf(id peers.PartitionID) []*Replica {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return slices.Clone(r.of[id])
-}
-
-func (r *Manager) add(o *Replica) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.open[o.ReplicaID], r.list = o, nil
-	r.of[o.ID] = append(r.of[o.ID], o)
-	delete(r.opens, o.ID)
-}
-
-// drop takes an open replica out, for the caller to close.
-func (r *Manager) drop(replica uint64) *Replica {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	o := r.open[replica]
-	if o == nil {
-		return nil
-	}
-	delete(r.open, replica)
-	r.list = nil
-	r.of[o.ID] = slices.DeleteFunc(r.of[o.ID], func(other *Replica) bool { return other == o })
-	if len(r.of[o.ID]) == 0 {
-		delete(r.of, o.ID)
-	}
-	return o
-}
 
 // Reconcile brings the open replicas in line with a view, and returns when it
 // has done what can be done now; pending says that something failed and is to
@@ -220,7 +105,7 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 	givenUp, tooLarge := r.givenUp(v), r.tooLarge(v)
 	named := make(map[uint64]bool)
 	ofTopic := make(map[string]partition.Settings)
-	for tp, a := range v.Assignments {
+	for tp, a := range v.Groups() {
 		id := peers.PartitionID{TopicID: a.TopicID, Index: tp.Partition}
 		if _, deleted := v.Deleted[a.TopicID]; deleted {
 			continue
@@ -248,8 +133,10 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 			continue
 		}
 		for _, o := range r.openOf(id) {
-			o.Partition.SetSettings(settings)
-			o.Partition.Group().SetTarget(target(a))
+			if o.Partition != nil {
+				o.Partition.SetSettings(settings)
+			}
+			o.Group().SetTarget(target(a))
 			mine = mine && (o.ReplicaID != replica || o.former && !o.hasGroup())
 		}
 		if mine && !tooLarge[tp.Topic] {
@@ -263,12 +150,13 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 	}
 	for replica, f := range r.closedFormer(v, named) {
 		id := f.id()
-		a := v.Assignments[cluster.TopicPartition{Topic: f.Topic, Partition: f.Index}]
+		a, _ := v.Assigned(f.tp())
 		add(id, func() error { return r.openFormer(f, replica, a, r.Settings(v, f.Topic)) })
 	}
 	for replica, id := range r.doomed(v) {
 		add(id, func() error { return r.deleteOne(id, replica, "its topic was deleted") })
 	}
+	pending = r.removeDeleted(add) || pending
 	r.tellForgotten(v)
 	for replica, id := range r.halfFreed() {
 		add(id, func() error { return r.finishFreed(id, replica) })
@@ -278,6 +166,7 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 	slices.SortFunc(jobs, func(a, b job) int {
 		return cmp.Or(cmp.Compare(a.id.TopicID, b.id.TopicID), cmp.Compare(a.id.Index, b.id.Index))
 	})
+	r.followShards()
 	failed := r.do(ctx, jobs)
 	if err := r.forgetFreed(v); err != nil {
 		r.log.Warn("cannot remove a marker file of a deleted topic", "err", err)
@@ -288,8 +177,8 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 // closeHalted takes out replicas that have closed themselves. That counts as a failure:
 // they are opened again after a pause, or at once to recover from a rollback.
 func (r *Manager) closeHalted(add func(peers.PartitionID, func() error)) {
-	for _, o := range r.All() {
-		if err := o.Partition.Group().Halted(); errors.Is(err, replication.ErrRolledBack) {
+	for _, o := range r.Groups() {
+		if err := o.Group().Halted(); errors.Is(err, replication.ErrRolledBack) {
 			add(o.ID, func() error {
 				defer r.rescan()
 				return r.closeOne(o.ReplicaID)
@@ -388,7 +277,8 @@ func ReplicaIDs(rs []cluster.Replica) []uint64 {
 func (r *Manager) Close() error {
 	r.mu.Lock()
 	all := r.open
-	r.open, r.list, r.of = make(map[uint64]*Replica), nil, make(map[peers.PartitionID][]*Replica)
+	r.open, r.of = make(map[uint64]*Replica), make(map[peers.PartitionID][]*Replica)
+	r.list, r.groups, r.shards = nil, nil, nil
 	r.mu.Unlock()
 	var (
 		mu   sync.Mutex
@@ -397,7 +287,7 @@ func (r *Manager) Close() error {
 	)
 	for _, o := range all {
 		wg.Go(func() {
-			if err := o.Partition.Close(); err != nil {
+			if err := o.machine().Close(); err != nil {
 				mu.Lock()
 				errs = append(errs, err)
 				mu.Unlock()
@@ -439,7 +329,7 @@ func NewManager(o Options) (*Manager, error) {
 		maintenance: o.Upkeep, log: o.Logger, now: o.Now, view: o.View, level: func() int { return o.View().Level.Level }, met: o.Met,
 		onStatus: o.OnStatus, found: o.OnOpened, stepped: o.OnStep, rescan: o.Rescan,
 		open: make(map[uint64]*Replica), of: make(map[peers.PartitionID][]*Replica), busy: make(map[peers.PartitionID]bool), opens: make(map[peers.PartitionID]bool),
-		fail: make(map[peers.PartitionID]time.Time), onDisk: make(map[uint64]replicaFile), placeholders: make(map[uint64]int64),
+		fail: make(map[peers.PartitionID]time.Time), onDisk: make(map[uint64]replicaFile), placeholders: make(map[string]int64),
 		aside: make(map[uint64]bool), freed: make(map[peers.PartitionID]map[uint64]bool), retired: make(map[uint64]uint64),
 	}
 	return r, r.scan()

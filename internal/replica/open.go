@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
+	"path/filepath"
 	"strconv"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -59,25 +61,33 @@ func (r *Manager) openPartition(f replicaFile, initial []uint64, a cluster.Assig
 	}
 	r.setOpening(id, true)
 	defer r.setOpening(id, false)
-	p, err := partition.Open(cfg)
-	var bad *partition.DamagedError
-	if errors.As(err, &bad) {
+	o := &Replica{ID: id, Topic: f.Topic, ReplicaID: f.Replica, former: initial == nil}
+	var err error
+	if f.tp().IsShard() {
+		o.Shard, err = partition.OpenShard(r.shardConfig(cfg))
+	} else {
+		o.Partition, err = partition.Open(cfg)
+	}
+	if bad, ok := errors.AsType[*partition.DamagedError](err); ok {
 		r.corrupt(id, f.Replica, bad.Segment.Base, bad.Damage, bad)
 	}
 	r.mu.Lock()
-	delete(r.placeholders, f.Replica) // what could not be opened with it is damaged elsewhere too, or again
+	// What could not be opened with them is damaged elsewhere too, or again.
+	maps.DeleteFunc(r.placeholders, func(dir string, _ int64) bool { return dir == cfg.Dir || filepath.Dir(dir) == cfg.Dir })
 	r.mu.Unlock()
 	if err != nil {
 		return datadir.WithRemedy(fmt.Errorf("open %s/%d: %w", f.Topic, f.Index, err))
 	}
 	if err := r.markLog(f.Replica); err != nil {
-		return errors.Join(fmt.Errorf("open %s/%d: %w", f.Topic, f.Index, err), p.Close())
+		return errors.Join(fmt.Errorf("open %s/%d: %w", f.Topic, f.Index, err), o.machine().Close())
 	}
 	if a.TopicID == f.TopicID {
-		p.Group().SetTarget(target(a))
+		o.Group().SetTarget(target(a))
 	}
-	r.add(&Replica{id, f.Topic, f.Replica, p, initial == nil})
-	if p.Group().Status().Leading {
+	if r.add(o); o.Shard != nil {
+		r.followShards()
+	}
+	if o.Group().Status().Leading {
 		r.found()
 	}
 	r.log.Debug("opened a replica", "topic", f.Topic, "partition", f.Index, "replica", f.Replica)
@@ -116,20 +126,25 @@ func (r *Manager) markLog(replica uint64) error {
 }
 
 func (r *Manager) partitionConfig(f replicaFile, settings partition.Settings) partition.Config {
-	id := f.id()
-	var standIn *int64
+	cfg := partition.Config{
+		Topic: f.Topic, TopicID: f.TopicID, Index: f.Index, Replica: f.Replica, Dir: r.ReplicaDir(f.Replica),
+		Host: r.host, Segments: r.segments, Settings: settings, Metrics: r.metrics, UpkeepInterval: r.maintenance,
+		OnHalt: r.rescan, Logger: r.log, Now: r.now, Level: r.level,
+	}
+	r.connect(f.id(), &cfg)
+	return cfg
+}
+
+// connect sets what in a configuration is about one partition.
+func (r *Manager) connect(id peers.PartitionID, cfg *partition.Config) {
+	own := cfg.Replica
 	r.mu.Lock()
-	if segment, ok := r.placeholders[f.Replica]; ok {
-		standIn = &segment
+	if segment, ok := r.placeholders[cfg.Dir]; ok {
+		cfg.StandIn = &segment
 	}
 	r.mu.Unlock()
-	return partition.Config{
-		StandIn:      standIn,
-		AskCompacted: func(ctx context.Context, replica uint64) (int64, error) { return r.askCompacted(ctx, id, replica) },
-		OnCompaction: func() { r.compact(id, f.Replica) }, UpkeepInterval: r.maintenance,
-		Topic: f.Topic, TopicID: f.TopicID, Index: f.Index, Replica: f.Replica,
-		Dir: r.ReplicaDir(f.Replica), Host: r.host, Segments: r.segments, Settings: settings, Metrics: r.metrics,
-		OnStatus: func(s replication.Status) { r.onStatus(id, f.Replica, s) }, OnHalt: r.rescan, Logger: r.log, Now: r.now, Level: r.level,
-		OnDamage: func(segment int64, err *seglog.DamageError) { r.corrupt(id, f.Replica, segment, err, nil) },
-	}
+	cfg.AskCompacted = func(ctx context.Context, replica uint64) (int64, error) { return r.askCompacted(ctx, id, replica) }
+	cfg.OnCompaction = func() { r.compact(id, own) }
+	cfg.OnStatus = func(s replication.Status) { r.onStatus(id, own, s) }
+	cfg.OnDamage = func(segment int64, err *seglog.DamageError) { r.corrupt(id, own, segment, err, nil) }
 }

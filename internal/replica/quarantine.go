@@ -64,7 +64,7 @@ func (r *Manager) givenUp(v *cluster.View) map[peers.PartitionID]map[uint64]uint
 	up := make(map[peers.PartitionID]map[uint64]uint64)
 	for replica, f := range r.onDisk {
 		into, is := r.retired[replica]
-		if a := v.Assignments[cluster.TopicPartition{Topic: f.Topic, Partition: f.Index}]; a.TopicID == f.TopicID && a.IsGivenUp(replica) {
+		if a, _ := v.Assigned(f.tp()); a.TopicID == f.TopicID && a.IsGivenUp(replica) {
 			into, is = a.Recovered.Into, true
 		}
 		if !is || r.aside[replica] {
@@ -96,7 +96,7 @@ func (r *Manager) setAside(id peers.PartitionID, topic string, up map[uint64]uin
 // closeOne closes a replica, if it is open.
 func (r *Manager) closeOne(replica uint64) error {
 	if o := r.drop(replica); o != nil {
-		return o.Partition.Close()
+		return o.machine().Close()
 	}
 	return nil
 }
@@ -171,7 +171,7 @@ func (r *Manager) handDown(id peers.PartitionID, topic string, note *cluster.Rec
 	case there == moved:
 		return fmt.Errorf("%s: exists %t, %s: exists %t; one of them must hold the data of the replica that survived", from, there, into, moved)
 	case there:
-		if err := partition.Settle(r.partitionConfig(replicaFile{Topic: topic, TopicID: id.TopicID, Index: id.Index, Replica: note.From}, settings), note.Into); err != nil {
+		if err := r.settle(replicaFile{Topic: topic, TopicID: id.TopicID, Index: id.Index, Replica: note.From}, settings, note.Into); err != nil {
 			return datadir.WithRemedy(err)
 		}
 		// Whatever a view says by then, until all is there this is no replica.
@@ -189,6 +189,14 @@ func (r *Manager) handDown(id peers.PartitionID, topic string, note *cluster.Rec
 	delete(r.onDisk, note.From)
 	r.mu.Unlock()
 	return nil
+}
+
+func (r *Manager) settle(f replicaFile, settings partition.Settings, into uint64) error {
+	cfg := r.partitionConfig(f, settings)
+	if f.tp().IsShard() {
+		return partition.SettleShard(r.shardConfig(cfg), into)
+	}
+	return partition.Settle(cfg, into)
 }
 
 func (r *Manager) exists(name string) (bool, error) {

@@ -98,8 +98,8 @@ func replacedOf(v *cluster.View, open []*Replica) (all []replaced) {
 		return nil
 	}
 	for _, o := range open {
-		tp := cluster.TopicPartition{Topic: o.Topic, Partition: o.ID.Index}
-		a, ok := v.Assignments[tp]
+		tp := o.TP()
+		a, ok := v.Assigned(tp)
 		if !ok || a.TopicID != o.ID.TopicID || v.IsBroken(tp) || slices.ContainsFunc(a.Replicas, func(r cluster.Replica) bool { return r.ID == o.ReplicaID }) {
 			continue
 		}
@@ -112,7 +112,7 @@ func replacedOf(v *cluster.View, open []*Replica) (all []replaced) {
 }
 
 func (f *Remover) round(ctx context.Context, v *cluster.View, now time.Time) {
-	open := f.Replicas.All()
+	open := f.Replicas.Groups()
 	if v == f.idle.view && same(open, f.idle.open) {
 		return
 	}

@@ -80,7 +80,7 @@ func TestMemberAgainIsNotFreed(t *testing.T) {
 	if done || err != nil || lerr != nil || strings.Join(names, " ") != "71 72" {
 		t.Errorf("freed %t, %v; partitions %v, %v", done, err, names, lerr)
 	}
-	if _, open := l.r.byReplica(72); open {
+	if _, open := l.r.byReplica(lonePartition, 72); open {
 		t.Error("its leader was asked while it could still vote and acknowledge records")
 	}
 }

@@ -81,7 +81,7 @@ func (rep *Reporter) sendHolds(peer int32) {
 	v := rep.Store.View()
 	var ids []uint64
 	for replica, f := range rep.Replicas.Stored() {
-		a, ok := v.Assignments[cluster.TopicPartition{Topic: f.Topic, Partition: f.Partition}]
+		a, ok := v.Assigned(cluster.TopicPartition{Topic: f.Topic, Partition: f.Partition})
 		if !ok || !slices.Contains(ReplicaIDs(a.Replicas), replica) {
 			ids = append(ids, replica)
 		}
@@ -108,7 +108,7 @@ func (rep *Reporter) handleHolds(from int32, msg []byte) ([]byte, error) {
 // sendRecovered tells a peer that came up which groups were given up.
 func (rep *Reporter) sendRecovered(peer int32) {
 	var records []recoveredRecord
-	for tp, a := range rep.Store.View().Assignments {
+	for tp, a := range rep.Store.View().Groups() {
 		if a.Recovered != nil {
 			records = append(records, recoveredRecord{a.TopicID, tp.Partition, a.Epoch, a.Generation, a.Recovered.GivenUp, a.Recovered.Into})
 		}
@@ -130,9 +130,9 @@ func (rep *Reporter) handleRecovered(from int32, msg []byte) ([]byte, error) {
 		return nil, fmt.Errorf("recovered partitions from node %d: %w", from, err)
 	}
 	v, news := rep.Store.View(), false
+	names := namesByID(v)
 	for _, rec := range m.Partitions {
-		name, _, _ := v.TopicByID(rec.TopicID)
-		own := v.Assignments[cluster.TopicPartition{Topic: name, Partition: rec.Index}]
+		own, _ := v.Assigned(cluster.TopicPartition{Topic: names[rec.TopicID], Partition: rec.Index})
 		if own.Epoch > rec.Epoch || own.Epoch == rec.Epoch && own.Generation >= rec.Generation {
 			continue
 		}
@@ -146,37 +146,76 @@ func (rep *Reporter) handleRecovered(from int32, msg []byte) ([]byte, error) {
 
 // refreshInSync tells the peers which replicas are in sync, where it changed.
 func (rep *Reporter) refreshInSync() {
-	rep.Replicas.Each(func(id peers.PartitionID, p *partition.Partition) {
-		s := p.Group().Status()
+	for _, o := range rep.Replicas.Groups() {
+		s := o.Group().Status()
 		if !s.Leading {
-			return
+			continue
 		}
-		before, _ := rep.Leaders.Of(id)
+		before, _ := rep.Leaders.Of(o.ID)
 		heirs := func(replica uint64) bool {
 			node, ok := rep.Peers.NodeOf(replica)
 			return ok && slices.Contains(before.InSync, node)
 		}
 		nodes := make([]int32, 0, 3)
-		for _, replica := range p.Group().InSync(partition.InSyncLag, heirs) {
+		for _, replica := range o.Group().InSync(partition.InSyncLag, heirs) {
 			if node, ok := rep.Peers.NodeOf(replica); ok && rep.Peers.Alive(node) && !rep.IsCorrupt(replica) {
 				nodes = append(nodes, node)
 			}
 		}
 		slices.Sort(nodes)
-		rep.Leaders.SetInSync(id, p.Group().Replica(), s.Term, nodes)
-	})
+		rep.Leaders.SetInSync(o.ID, o.ReplicaID, s.Term, nodes)
+		if o.Shard != nil {
+			for _, member := range rep.Replicas.Members(o) {
+				rep.Leaders.SetInSync(member.ID, o.ReplicaID, s.Term, nodes)
+			}
+		}
+	}
+}
+
+// namesByID returns the names of topics, and cluster.ShardTopic for shards.
+func namesByID(v *cluster.View) map[string]string {
+	names := make(map[string]string, len(v.Topics)+len(v.Shards))
+	for name, t := range v.Topics {
+		names[t.ID] = name
+	}
+	for _, a := range v.Shards {
+		names[a.TopicID] = cluster.ShardTopic
+	}
+	return names
+}
+
+func lagging(a cluster.Assignment, l peers.Leader) (nodes []int32) {
+	for _, r := range a.Replicas {
+		if !slices.Contains(l.InSync, r.Node) {
+			nodes = append(nodes, r.Node)
+		}
+	}
+	return nodes
+}
+
+func (rep *Reporter) shardStatus(id peers.PartitionID, a cluster.Assignment, l peers.Leader) cluster.ShardStatus {
+	s := cluster.ShardStatus{Term: l.Term, Moving: true, Lagging: lagging(a, l)}
+	if o, here := rep.Replicas.Find(id); here {
+		s.Partitions, s.Moving = len(o.Shard.Members()), !hasReached(o, a)
+	}
+	return s
 }
 
 // Status is what the node knows of what it leads, by the assignments of a view.
 func (rep *Reporter) Status(v *cluster.View) (s cluster.NodeStatus, newest int64) {
 	s = cluster.NodeStatus{Node: rep.Self, Assignments: v.Revision}
-	names := make(map[string]string, len(v.Topics))
-	for name, t := range v.Topics {
-		names[t.ID] = name
-	}
+	names := namesByID(v)
 	for id, l := range rep.Leaders.Led() {
 		topic, ok := names[id.TopicID]
 		if !ok {
+			continue
+		}
+		if topic == cluster.ShardTopic {
+			if s.Shards == nil {
+				s.Shards = make(map[int32]cluster.ShardStatus)
+			}
+			a := v.Shards[id.Index]
+			s.Shards[id.Index], newest = rep.shardStatus(id, a, l), max(newest, a.ModRevision)
 			continue
 		}
 		put(&s.Leads, topic, id.Index, l.Term)
@@ -196,14 +235,8 @@ func (rep *Reporter) Status(v *cluster.View) (s cluster.NodeStatus, newest int64
 			}
 			s.Moving[topic] = append(s.Moving[topic], id.Index)
 		}
-		var lagging []int32
-		for _, r := range a.Replicas {
-			if !slices.Contains(l.InSync, r.Node) {
-				lagging = append(lagging, r.Node)
-			}
-		}
-		if len(lagging) > 0 {
-			put(&s.Lagging, topic, id.Index, lagging)
+		if nodes := lagging(a, l); len(nodes) > 0 {
+			put(&s.Lagging, topic, id.Index, nodes)
 		}
 	}
 	s.Freed = rep.Replicas.refused(v, names)

@@ -29,6 +29,10 @@ func (f replicaFile) id() peers.PartitionID {
 	return peers.PartitionID{TopicID: f.TopicID, Index: f.Index}
 }
 
+func (f replicaFile) tp() cluster.TopicPartition {
+	return cluster.TopicPartition{Topic: f.Topic, Partition: f.Index}
+}
+
 const (
 	replicaFileName = "replica.json"
 	// removedSuffix marks the directory of a replica that is being removed.
@@ -111,7 +115,7 @@ func (r *Manager) scan() error {
 
 // recall writes a damaged replica.json anew, if an assignment names the replica.
 func (r *Manager) recall(replica uint64, damage error) (replicaFile, error) {
-	for tp, a := range r.view().Assignments {
+	for tp, a := range r.view().Groups() {
 		for _, rep := range slices.Concat(a.Replicas, a.Former) {
 			if rep.ID == replica {
 				f := replicaFile{Topic: tp.Topic, TopicID: a.TopicID, Index: tp.Partition, Replica: replica}
@@ -162,7 +166,7 @@ func (r *Manager) closedFormer(v *cluster.View, named map[uint64]bool) map[uint6
 	former := make(map[uint64]replicaFile)
 	for replica, f := range r.onDisk {
 		_, deleted := v.Deleted[f.TopicID]
-		if f.Heir != replica && r.open[replica] == nil && !r.aside[replica] && !r.freed[f.id()][replica] && !named[replica] && !deleted && v.Topics[f.Topic].ID == f.TopicID {
+		if f.Heir != replica && r.open[replica] == nil && !r.aside[replica] && !r.freed[f.id()][replica] && !named[replica] && !deleted && v.Knows(f.tp(), f.TopicID) {
 			former[replica] = f
 		}
 	}
@@ -179,7 +183,7 @@ func (r *Manager) tellForgotten(v *cluster.View) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for replica, f := range r.onDisk {
-		if _, deleted := v.Deleted[f.TopicID]; deleted || v.Topics[f.Topic].ID == f.TopicID || r.forgotten[replica] {
+		if _, deleted := v.Deleted[f.TopicID]; deleted || v.Knows(f.tp(), f.TopicID) || r.forgotten[replica] {
 			continue
 		}
 		if r.forgotten == nil {

@@ -182,7 +182,7 @@ func (r *Manager) refused(v *cluster.View, names map[string]string) (all []uint6
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id := range r.freed {
-		a := v.Assignments[cluster.TopicPartition{Topic: names[id.TopicID], Partition: id.Index}]
+		a, _ := v.Assigned(cluster.TopicPartition{Topic: names[id.TopicID], Partition: id.Index})
 		if a.TopicID != id.TopicID {
 			continue
 		}

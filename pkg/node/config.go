@@ -144,6 +144,10 @@ type Config struct {
 	// RebalanceMoves is how many replicas are moved at a time in the whole
 	// cluster, when this node is the winner (--rebalance-moves). Default 8.
 	RebalanceMoves int
+	// ShardsPerNode, when this node is the controller, has new partitions share raft groups, of
+	// which each node leads so many (--shards-per-node). It is experimental. Default 0: each
+	// partition has its own.
+	ShardsPerNode int
 	// ReplicaRebuildDelay is how long a node may be away before its replicas are
 	// rebuilt on others, when this node is the winner (--replica-rebuild-delay).
 	// Default 10 min; negative (0 for the flag): never.

@@ -225,7 +225,7 @@ func (n *Node) openServices() (err error) {
 // lead runs the controller.
 func (n *Node) lead(ctx context.Context, l *election.Leadership) error {
 	return controller.Run(ctx, l, n.store, controller.Options{
-		RebuildDelay: n.cfg.ReplicaRebuildDelay, Moves: n.cfg.RebalanceMoves, Rate: n.cfg.RebalanceRate,
+		RebuildDelay: n.cfg.ReplicaRebuildDelay, Moves: n.cfg.RebalanceMoves, Rate: n.cfg.RebalanceRate, ShardsPerNode: n.cfg.ShardsPerNode,
 		SystemTopics: n.broker.SystemTopics, Met: n.peers.All,
 	}, n.log)
 }

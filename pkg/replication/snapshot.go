@@ -214,6 +214,9 @@ func (h *Host) dueSnapshots() []*Group {
 			continue
 		}
 		limit := base
+		if g.cfg.Weight != nil && base == h.cfg.SnapshotBytes {
+			limit *= int64(max(g.cfg.Weight(), 1))
+		}
 		if g.sending(time.Now()) {
 			limit *= stagingFactor
 		}

@@ -284,6 +284,9 @@ func (r *recoverResult) table(w io.Writer) {
 		}
 		output.Cells(w, m.Node, m.Replica, "?", "?", "?", state)
 	}
+	if s := append(slices.Clone(r.Survivors), r.other)[0]; len(s.Neighbours) > 0 {
+		fmt.Fprintf(w, "\n%s/%d is in shard %d, which is recovered as a whole. The same applies to: %s\n", r.Topic, r.Partition, s.Shard, strings.Join(s.Neighbours, ", "))
+	}
 	if r.Recovered {
 		fmt.Fprintf(w, "\n%s/%d was recovered: node %d leads, its high watermark is %d\n", r.Topic, r.Partition, r.Leader, r.HighWatermark)
 	}

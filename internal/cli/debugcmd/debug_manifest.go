@@ -84,18 +84,19 @@ func (f manifestFile) line() string {
 
 // snapshotItem is a group's snapshot.
 type snapshotItem struct {
-	File      string              `json:"file"`
-	Offset    int64               `json:"offset"`
-	Group     uint64              `json:"group"`
-	Partition string              `json:"partition,omitempty"`
-	Dropped   bool                `json:"dropped,omitempty"`
-	ID        string              `json:"id,omitempty"`
-	Index     uint64              `json:"index"`
-	Term      uint64              `json:"term"`
-	Servers   []string            `json:"servers,omitempty"`
-	Bytes     int                 `json:"bytes"`
-	Manifest  *partition.Manifest `json:"manifest,omitempty"`
-	Problem   string              `json:"problem,omitempty"` // the record checks, what it says does not
+	File      string                   `json:"file"`
+	Offset    int64                    `json:"offset"`
+	Group     uint64                   `json:"group"`
+	Partition string                   `json:"partition,omitempty"`
+	Dropped   bool                     `json:"dropped,omitempty"`
+	ID        string                   `json:"id,omitempty"`
+	Index     uint64                   `json:"index"`
+	Term      uint64                   `json:"term"`
+	Servers   []string                 `json:"servers,omitempty"`
+	Bytes     int                      `json:"bytes"`
+	Manifest  *partition.Manifest      `json:"manifest,omitempty"`
+	Shard     *partition.ShardManifest `json:"shard,omitempty"`   // instead of Manifest
+	Problem   string                   `json:"problem,omitempty"` // the record checks, what it says does not
 }
 
 func (snapshotItem) kind() string { return "snapshot" }
@@ -109,7 +110,19 @@ func (s snapshotItem) line() string {
 	if s.Problem != "" {
 		return head + "; " + s.Problem
 	}
-	m := s.Manifest
+	if s.Shard == nil {
+		return manifestLines(head, s.Manifest)
+	}
+	lines := []string{head + fmt.Sprintf("; shard %d with %s, assignment %d/%d",
+		s.Shard.Shard, output.Plural(len(s.Shard.Members), "partition", "partitions"), s.Shard.Reached[0], s.Shard.Reached[1])}
+	for _, m := range s.Shard.Members {
+		m.Manifest.Reached = s.Shard.Reached
+		lines = append(lines, manifestLines(fmt.Sprintf("          slot %d: %s/%d", m.Slot, m.Topic, m.Index), &m.Manifest))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func manifestLines(head string, m *partition.Manifest) string {
 	lines := []string{head + fmt.Sprintf("; log start %d, next offset %d, leader epoch %d, %s, assignment %d/%d",
 		m.Log.Start, m.Log.Next, m.Epoch, output.Plural(len(m.Producers), "producer", "producers"), m.Reached[0], m.Reached[1])}
 	for _, seg := range m.Log.Segments {
@@ -208,6 +221,10 @@ func (d *manifestDump) snapshot(name string, r manifest.Record) snapshotItem {
 	}
 	for _, server := range r.Meta.Configuration.Servers {
 		s.Servers = append(s.Servers, string(server.ID))
+	}
+	if shard, err := partition.DecodeShardManifest(r.Payload); err == nil {
+		s.Shard = &shard
+		return s
 	}
 	m, err := partition.DecodeManifest(r.Payload)
 	if err != nil {

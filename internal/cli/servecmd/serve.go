@@ -91,6 +91,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.Int64Var(&c.CompactionMemory, "compaction-memory", 128<<20, "bytes of memory for the keys of a compaction; the default is lower with little memory")
 	f.Int64Var(&n.rebalanceRate, "rebalance-rate", 50<<20, "bytes per second that the node sends, and receives, to move or rebuild replicas; 0: no limit")
 	f.IntVar(&c.RebalanceMoves, "rebalance-moves", 8, "replicas that the controller moves at once, in the whole cluster")
+	f.IntVar(&c.ShardsPerNode, "shards-per-node", 0, "experimental: new partitions share raft groups, of which each node leads this many; 0: each partition has its own")
 	f.DurationVar(&n.rebuildDelay, "replica-rebuild-delay", 10*time.Minute, "how long a node may be down before the controller rebuilds its replicas elsewhere; 0: never")
 	f.DurationVar(&n.drainTimeout, "drain-timeout", 30*time.Second, "how long a stopping node waits for its leadership transfers; 0: do not wait")
 	f.DurationVar(&n.leaderReturn, "leader-return-delay", 45*time.Second, "how long a restarted node serves before it gets leaderships back, so that clients drop their old connections; 0: at once")

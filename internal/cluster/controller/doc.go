@@ -26,6 +26,8 @@
 //     which is preferred least often, evened out over all new partitions. With
 //     fewer nodes than replicas nothing is placed. Where the topic's creator has
 //     chosen nodes, those are taken, once all of them are registered.
+//     With Options.ShardsPerNode they go into shards (place_shared.go).
+//   - retireShards: shards without partitions get a tombstone.
 //   - evacuate: replicas of nodes that are away for longer than RebuildDelay, and
 //     of decommissioned nodes. When most nodes are away at once, none. One that is
 //     lost on its way gives its place back to the former replica, if that is live.
@@ -33,6 +35,7 @@
 //     fewer nodes get the replicas that they shall have, once there are as many
 //     nodes that take some; a partition all of its missing ones at once. None is
 //     ever taken away.
+//   - followShards: the copies of a shard's assignment in its partitions' keys.
 //   - balance: racks, replicas, bytes. A difference of one replica stays.
 //   - balanceLeaders: who is preferred, by the order of replicas.
 //

@@ -23,6 +23,9 @@ func evacuate(w *world) {
 	var tasks []task
 	for i := range w.parts {
 		p := &w.parts[i]
+		if p.member() {
+			continue
+		}
 		// One that a change waits for goes first: the others wait for the change.
 		index := slices.IndexFunc(p.a.Replicas, func(r cluster.Replica) bool {
 			n := w.nodes[r.Node]

@@ -66,7 +66,7 @@ func (o *operator) pin() {
 		if op.Kind != cluster.OpMove && op.Kind != cluster.OpTransfer || op.State == cluster.OpRefused {
 			continue
 		}
-		if p := o.find(op.TP()); p != nil {
+		if p, _ := o.groupFor(&op, o.find(op.TP())); p != nil {
 			p.pinned = true
 		}
 	}

@@ -57,6 +57,8 @@ func (o *operator) factorRefusal(op *cluster.Op) string {
 	switch {
 	case !exists:
 		return fmt.Sprintf("there is no topic %s", op.Topic)
+	case o.inShards(op.Topic):
+		return fmt.Sprintf("the partitions of %s are in shards, whose replication factor can't be changed", op.Topic)
 	case want < o.facts.Replicas[op.Topic]:
 		return fmt.Sprintf("%s has at least %d replicas: lower offsets.topic.replication.factor first", op.Topic, o.facts.Replicas[op.Topic])
 	case want > int(topic.ReplicationFactor) && want > len(o.takers):

@@ -189,7 +189,7 @@ func (o *operator) decommissionRefusal(n *node) string {
 func (o *operator) burden(n *node) (replicas int, bytes int64) {
 	for i := range o.parts {
 		p := &o.parts[i]
-		if len(p.a.Replicas) == 0 {
+		if len(p.a.Replicas) == 0 || p.member() {
 			continue
 		}
 		if slices.Contains(p.nodes, n) || !p.settled() && hasNode(p.a.Former, n.id) {

@@ -10,7 +10,11 @@ import (
 
 // stepPartition takes a move or transfer as far as it goes.
 func (o *operator) stepPartition(op *cluster.Op, begun bool) {
-	p := o.find(op.TP())
+	p, why := o.groupFor(op, o.find(op.TP()))
+	if why != "" {
+		o.end(op, cluster.OpRefused, why)
+		return
+	}
 	if p == nil || len(p.a.Replicas) == 0 {
 		switch {
 		case begun:

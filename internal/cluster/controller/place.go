@@ -14,6 +14,7 @@ func place(w *world) {
 	var placed [][]*node   // of the Place changes, in order
 	var absent [][]standIn // the same
 	first, room := len(w.changes), sync.OnceValue(w.view.Capacity)
+	shared := newSharing(w)
 	for _, name := range w.view.TopicNames() {
 		topic := w.view.Topics[name]
 		if _, broken := w.view.Broken["topics/"+name]; broken {
@@ -60,6 +61,12 @@ func place(w *world) {
 				w.blocked(whole, fmt.Sprintf("%d replicas need as many ready nodes, there are %d", factor, len(w.takers)))
 				break
 			}
+			if w.sharesGroups(name, topic) {
+				if !shared.place(tp, topic, others) {
+					break
+				}
+				continue
+			}
 			chosen := w.choose(factor - len(others))
 			if chosen == nil {
 				w.blocked(whole, "too many ready nodes have as many replicas as their --max-replicas allows")
@@ -93,6 +100,7 @@ func place(w *world) {
 		}
 		c.NewIDs = len(c.Assignment.Replicas)
 	}
+	shared.write()
 }
 
 // placeWanted places a partition on the nodes that its topic's creator has

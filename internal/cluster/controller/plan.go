@@ -17,6 +17,8 @@ type Options struct {
 	RebuildDelay time.Duration // until the replicas of a node that is away are rebuilt; negative: never
 	Moves        int           // replicas that move at a time
 	Rate         int64         // bytes a second that a node takes for moves, for estimates; -1: no limit
+	// ShardsPerNode is how many shards each node leads before new partitions share them; 0: none are made.
+	ShardsPerNode int
 	// SystemTopics tells how many replicas topics of the system shall have at least.
 	SystemTopics func(*cluster.View) map[string]int
 	// Met returns the last registration of each node, also of those that are away. It may be nil.
@@ -51,7 +53,7 @@ func plan(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
 	}
 	w := newWorld(view, facts)
 	w.ids = newIDs(w)
-	for _, planner := range []func(*world){remove, reincarnate, operate, place, evacuate, enlarge, followSize} {
+	for _, planner := range []func(*world){remove, reincarnate, operate, place, retireShards, evacuate, enlarge, followSize, followShards} {
 		planner(w)
 	}
 	before := len(w.changes)
@@ -161,7 +163,7 @@ func Forget(view *cluster.View, now time.Time) (changes []Change) {
 		return nil
 	}
 	used := map[string]bool{}
-	for _, a := range view.Assignments {
+	for _, a := range view.AllAssigned() {
 		used[a.TopicID] = true
 	}
 	for _, id := range slices.Sorted(maps.Keys(view.Deleted)) {

@@ -141,7 +141,7 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 		return 0, nil
 	}
 	for _, c := range changes {
-		if c.Kind == cluster.WriteOp && c.Op.State == view.Ops[c.OpID].State {
+		if c.Kind == cluster.WriteOp && c.Op.State == view.Ops[c.OpID].State || c.Reason == shardChanged {
 			t.logger.Debug("progress", factsOf(c)...)
 			continue
 		}
@@ -166,7 +166,7 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 // watchAway notes which nodes that hold replicas are not registered.
 func (t *term) watchAway(view *cluster.View, now time.Time) {
 	missing := map[int32]bool{}
-	for _, a := range view.Assignments {
+	for _, a := range view.Groups() {
 		for _, r := range a.Replicas {
 			if _, up := view.Nodes[r.Node]; !up {
 				missing[r.Node] = true
@@ -257,6 +257,11 @@ func factsOf(c Change) []any {
 		return []any{"topic", c.TP.Topic, "reason", c.Reason}
 	}
 	kv := []any{"topic", c.TP.Topic, "partition", c.TP.Partition}
+	if c.TP.IsShard() {
+		kv = []any{"shard", c.TP.Partition}
+	} else if c.Assignment.Shard != 0 {
+		kv = append(kv, "shard", c.Assignment.Shard)
+	}
 	if c.Kind == cluster.Place || c.Kind == cluster.Replace {
 		kv = append(kv, "replicas", cluster.FormatReplicas(c.Assignment.Replicas), "generation", c.Assignment.Generation)
 	}

@@ -17,7 +17,7 @@ import (
 // From is 0: no replica has survived, and an empty group is what is wanted.
 // The survivor may be a former replica; then it lies on survivorNode.
 func Recover(view *cluster.View, tp cluster.TopicPartition, note cluster.Recovery, survivorNode cluster.Node) (Change, error) {
-	a, ok := view.Assignments[tp]
+	a, ok := view.Assigned(tp)
 	switch {
 	case view.Meta == nil || !ok:
 		return Change{}, fmt.Errorf("partition %s has no assignment", tp)
@@ -82,7 +82,7 @@ func Recover(view *cluster.View, tp cluster.TopicPartition, note cluster.Recover
 // those in other racks first, then those that hold the fewest replicas.
 func companions(view *cluster.View, home int32, n int) []cluster.Node {
 	holds := map[int32]int{}
-	for _, a := range view.Assignments {
+	for _, a := range view.Groups() {
 		for _, r := range a.Replicas {
 			holds[r.Node]++
 		}

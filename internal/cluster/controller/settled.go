@@ -6,7 +6,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
-// part is a partition that has an assignment.
+// part is a partition or a shard that has an assignment.
 type part struct {
 	tp      cluster.TopicPartition
 	a       cluster.Assignment
@@ -17,6 +17,8 @@ type part struct {
 	moving  bool // and the members are not yet those
 	lagging []int32
 	bytes   int64
+	members int  // of a shard, by the assignments
+	held    int  // the same, by its leader
 	pinned  bool // an operator, or the topic's creator, has said where it shall be
 	touched bool // a planner has decided on it, or nobody shall
 }
@@ -82,12 +84,13 @@ func (w *world) hear() {
 		for topic, terms := range w.view.Status[id].Leads {
 			for index, term := range terms {
 				p := w.find(cluster.TopicPartition{Topic: topic, Partition: index})
-				if p != nil && (p.leader == nil || term > p.term || term == p.term && id < p.leader.id) {
+				if p != nil && !p.member() && (p.leader == nil || term > p.term || term == p.term && id < p.leader.id) {
 					p.leader, p.term = n, term
 				}
 			}
 		}
 	}
+	w.hearShards()
 	for i := range w.parts {
 		if p := &w.parts[i]; p.leader != nil {
 			p.leader.leading++

@@ -24,7 +24,7 @@ func Without(view *cluster.View, id int32) (from []int32, err error) {
 	on := func(r cluster.Replica) bool { return r.Node == id }
 	for i := range w.parts {
 		p := &w.parts[i]
-		if _, dead := view.Deleted[p.a.TopicID]; dead || !slices.ContainsFunc(p.a.Replicas, on) && !slices.ContainsFunc(p.a.Former, on) {
+		if _, dead := view.Deleted[p.a.TopicID]; dead || p.member() && w.shardOf(p) != nil || !slices.ContainsFunc(p.a.Replicas, on) && !slices.ContainsFunc(p.a.Former, on) {
 			continue
 		}
 		switch {

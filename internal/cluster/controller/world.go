@@ -109,10 +109,11 @@ func (w *world) findParts() {
 	if found < total {
 		w.findStrays()
 	}
+	w.findShards()
 	for i := range w.parts {
 		p := &w.parts[i]
 		_, dead := w.view.Deleted[p.a.TopicID]
-		p.touched = p.touched || dead || len(p.a.Replicas) == 0 || w.view.IsBroken(p.tp)
+		p.touched = p.touched || dead || p.member() || len(p.a.Replicas) == 0 || w.view.IsBroken(p.tp)
 	}
 }
 
@@ -188,6 +189,9 @@ func (w *world) findNodes() {
 	all := make([]*node, 0, total)
 	for i := range w.parts {
 		p, from := &w.parts[i], len(all)
+		if p.member() {
+			continue
+		}
 		for _, r := range p.a.Replicas {
 			all = append(all, at(r.Node))
 		}

@@ -33,7 +33,7 @@ type Leaders struct {
 	wg      sync.WaitGroup
 }
 
-// PartitionID is a partition of one life of a topic.
+// PartitionID is a partition of one life of a topic, or a shard (cluster.ShardTopicID).
 type PartitionID struct {
 	TopicID string
 	Index   int32
@@ -81,10 +81,15 @@ func (l *Leaders) Of(id PartitionID) (Leader, bool) {
 }
 
 // Count is the number of partitions that this node leads.
-func (l *Leaders) Count() int {
+func (l *Leaders) Count() (n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.own)
+	for id := range l.own {
+		if !cluster.IsShardID(id.TopicID) {
+			n++
+		}
+	}
+	return n
 }
 
 // Led returns what this node leads.

@@ -60,7 +60,7 @@ func (p *statusPace) due(now time.Time, by *election.Session, s cluster.NodeStat
 	switch same := reflect.DeepEqual; {
 	case by != p.by:
 		return 0, both
-	case !same(s.Leads, old.Leads), !same(s.Moving, old.Moving), !same(s.Freed, old.Freed), (len(s.RolledBack) > 0) != (len(old.RolledBack) > 0),
+	case !same(s.Leads, old.Leads), !same(s.Moving, old.Moving), !same(s.Freed, old.Freed), !same(s.Shards, old.Shards), (len(s.RolledBack) > 0) != (len(old.RolledBack) > 0),
 		old.Assignments < newest, self.State != p.self.State:
 		wait, what = statusPause, both
 	case !same(s.Lagging, old.Lagging), !same(s.RolledBack, old.RolledBack):
@@ -186,7 +186,7 @@ func (r *Registrar) look(ctx context.Context, pace *statusPace) time.Duration {
 		r.Logger.Debug("the copy of the status could not be written", "err", err)
 	}
 	switch {
-	case len(status.Moving) > 0, len(status.RolledBack) > 0:
+	case len(status.Moving) > 0, len(status.RolledBack) > 0, status.MovesShard():
 		return statusPause // nobody tells when a group has arrived or recovered
 	case what != neither:
 		return min(wait, sizePause)

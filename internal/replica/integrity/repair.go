@@ -53,6 +53,7 @@ type repairer struct {
 }
 
 type corruptSegment struct {
+	id      peers.PartitionID
 	replica uint64
 	segment int64 // base offset
 }
@@ -98,7 +99,7 @@ func (in *Service) newRepairer() (*repairer, error) {
 func (m *repairer) add(id peers.PartitionID, replica uint64, segment int64, err *seglog.DamageError, closed *partition.DamagedError) (news bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	key := corruptSegment{replica, segment}
+	key := corruptSegment{id, replica, segment}
 	if d := m.damaged[key]; d != nil {
 		d.closed = closed
 		return false
@@ -193,7 +194,7 @@ func (m *repairer) try(ctx context.Context, key corruptSegment, d corruption) {
 			"file", d.err.File, "byte", d.err.Offset, "from_node", from, "for", time.Since(began).Round(time.Millisecond))
 	}
 	if d.closed != nil {
-		m.in.Replicas.Retry(d.id)
+		m.in.Replicas.Retry(key.replica)
 		m.one.Lock()
 		again := m.placeholders[key]
 		delete(m.placeholders, key)
@@ -255,11 +256,11 @@ func (m *repairer) repair(ctx context.Context, id peers.PartitionID, key corrupt
 func (m *repairer) from(id peers.PartitionID, key corruptSegment, closed *partition.DamagedError, fetch seglog.Fetch) (bool, error) {
 	if closed != nil {
 		r := m.in.Replicas
-		err := partition.MendClosed(r.Fs, r.ReplicaDir(key.replica), closed.Segment, fetch)
+		err := partition.MendClosed(r.Fs, closed.Dir, closed.Segment, fetch)
 		if errors.Is(err, errLetGo) {
 			m.log.Info("a corrupt segment is below the other replicas' log start; opening the replica without it", "replica", key.replica, "segment", key.segment)
 			m.placeholders[key] = closed.Active // the others may have its later part
-			return false, r.MakePlaceholder(key.replica, closed)
+			return false, r.MakePlaceholder(closed)
 		}
 		return true, err
 	}
@@ -299,10 +300,10 @@ func (in *Service) repairSegment(ctx context.Context, r segmentRequest) (repairR
 	if err != nil {
 		return repairReply{}, err
 	}
-	mended, _, err := in.repairer.repair(ctx, id, corruptSegment{r.Replica, r.Segment}, nil)
-	key := corruptSegment{r.Replica, r.Segment}
+	mended, _, err := in.repairer.repair(ctx, id, corruptSegment{id, r.Replica, r.Segment}, nil)
+	key := corruptSegment{id, r.Replica, r.Segment}
 	if err != nil {
-		file := partition.SegmentFile(in.Replicas.ReplicaDir(r.Replica), r.Segment, p.Segment(r.Segment).Generation)
+		file := partition.SegmentFile(p.Dir(), r.Segment, p.Segment(r.Segment).Generation)
 		in.repairer.add(id, r.Replica, r.Segment, &seglog.DamageError{File: file, Reason: "found by a verification"}, nil)
 		return repairReply{}, err
 	}

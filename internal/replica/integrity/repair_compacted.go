@@ -26,7 +26,7 @@ func (m *repairer) compacted(ctx context.Context, id peers.PartitionID, key corr
 			return false, nil
 		}
 		m.log.Info("the other replicas have compacted a corrupt segment; replacing it with theirs", "replica", key.replica, "segment", key.segment)
-		if err := m.in.Replicas.MakePlaceholder(key.replica, closed); err != nil {
+		if err := m.in.Replicas.MakePlaceholder(closed); err != nil {
 			return false, err
 		}
 		m.placeholders[key] = true

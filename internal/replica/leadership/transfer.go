@@ -10,7 +10,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/replica"
-	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -117,8 +116,7 @@ func (h *Balancer) Run(ctx context.Context) {
 
 // transfer is one that a round has decided on.
 type transfer struct {
-	id peers.PartitionID
-	p  *partition.Partition
+	*replica.Replica
 	to uint64
 	// urgent ones are for a node that sheds its leaderships, or an operator's.
 	urgent bool
@@ -154,7 +152,7 @@ func (h *Balancer) round(ctx context.Context) (t tally) {
 			ok := h.transfer(d, shedding)
 			mu.Lock()
 			defer mu.Unlock()
-			h.noteLocked(d.id, ok, d.urgent, time.Now())
+			h.noteLocked(d.ID, ok, d.urgent, time.Now())
 			if ok {
 				t.moved++
 			} else {
@@ -173,9 +171,9 @@ func (h *Balancer) round(ctx context.Context) (t tally) {
 func (h *Balancer) transfer(d transfer, shedding bool) (ok bool) {
 	began := time.Now()
 	h.Liveness.NoteLoss() // clients that ask for the leader meanwhile wait for the next one
-	err := d.p.Group().Transfer(d.to)
+	err := d.Group().Transfer(d.to)
 	node, _ := h.Peers.NodeOf(d.to)
-	facts := []any{"topic", d.p.Topic(), "partition", d.id.Index, "to", node, "for", time.Since(began).Round(time.Millisecond)}
+	facts := []any{"topic", d.Topic, "partition", d.ID.Index, "to", node, "for", time.Since(began).Round(time.Millisecond)}
 	if err != nil {
 		h.Logger.Info("leadership transfer failed, retrying", append(facts, "err", err)...)
 		return false
@@ -217,15 +215,15 @@ func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tal
 		takes[node] = h.takesLeaderships(v, node)
 	}
 	since := make(map[uint64]time.Time)
-	h.Replicas.Each(func(id peers.PartitionID, p *partition.Partition) {
-		g := p.Group()
+	for _, o := range h.Replicas.Groups() {
+		g, tp := o.Group(), o.TP()
 		if !g.Status().Leading {
-			return
+			continue
 		}
-		tp := cluster.TopicPartition{Topic: p.Topic(), Partition: id.Index}
-		assigned := v.Assignments[tp].Replicas
+		a, _ := v.Assigned(tp)
+		assigned := a.Replicas
 		if !shedding && (len(assigned) == 0 || assigned[0].ID == g.Replica()) {
-			return
+			continue
 		}
 		order := replica.ReplicaIDs(assigned)
 		inSync := g.InSync(inSyncNow, nil)
@@ -260,7 +258,7 @@ func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tal
 		}
 		to, urgent := c.target(), shedding || asked[tp]
 		_, early := c.defeated(to)
-		wait := h.retry[id].again.Sub(now)
+		wait := h.retry[o.ID].again.Sub(now)
 		switch {
 		case to == 0:
 			t.alone++
@@ -271,11 +269,11 @@ func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tal
 			t.alone++
 			t.late++
 		case wait <= 0, urgent && wait > maxUrgentRetry: // put off for order's sake
-			due = append(due, transfer{id, p, to, urgent})
+			due = append(due, transfer{o, to, urgent})
 		default:
 			t.left++
 		}
-	})
+	}
 	h.since = since
 	return due, t
 }
@@ -285,7 +283,7 @@ func transfersAsked(v *cluster.View) map[cluster.TopicPartition]bool {
 	asked := make(map[cluster.TopicPartition]bool)
 	for _, op := range v.Ops {
 		if op.Kind == cluster.OpTransfer && op.State == cluster.OpRunning {
-			asked[cluster.TopicPartition{Topic: op.Topic, Partition: op.Partition}] = true
+			asked[v.GroupOf(op.TP())] = true
 		}
 	}
 	return asked

@@ -4,9 +4,6 @@ import (
 	"fmt"
 	"sync"
 	"time"
-
-	"github.com/raftsman/raftsman/internal/cluster/peers"
-	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
 // How far replicas are behind. Only a leader sees it: each second it measures the
@@ -34,8 +31,8 @@ func (m *Monitor) measureLags(now time.Time) {
 	l.mu.Lock()
 	before := l.unknown
 	l.mu.Unlock()
-	m.Replicas.Each(func(_ peers.PartitionID, p *partition.Partition) {
-		for _, f := range p.Group().Lags() {
+	for _, o := range m.Replicas.Groups() {
+		for _, f := range o.Group().Lags() {
 			node, ok := m.Peers.NodeOf(f.Replica)
 			if !ok {
 				continue
@@ -50,7 +47,7 @@ func (m *Monitor) measureLags(now time.Time) {
 			worst := nodes[node]
 			nodes[node] = nodeLag{max(worst.behind, f.Behind), max(worst.entries, f.Entries)}
 		}
-	})
+	}
 	l.mu.Lock()
 	l.nodes, l.unknown = nodes, unknown
 	l.mu.Unlock()

@@ -59,6 +59,10 @@ func (p *Partition) applyCommand(l *raft.Log) (*outcome, error) {
 	if err != nil {
 		return nil, err
 	}
+	return p.applyDecoded(l, c)
+}
+
+func (p *Partition) applyDecoded(l *raft.Log, c command) (*outcome, error) {
 	if err := p.ensureLog(); err != nil {
 		return nil, err
 	}
@@ -78,9 +82,7 @@ func (p *Partition) applyCommand(l *raft.Log) (*outcome, error) {
 	case kindTransactions:
 		return p.applySteps(l, c)
 	case kindEpochStart:
-		p.state.epoch = int32(l.Term)
-		p.state.epochs = p.state.epochs.begin(int32(l.Term), p.log.State().Next)
-		p.state.active.begin(p.log, c.time)
+		p.beginEpoch(int32(l.Term), c.time)
 		return &outcome{}, p.setSegmentBytes(c.arg[0])
 	case kindLogStart:
 		start := min(c.arg[0], p.log.State().Next)
@@ -89,9 +91,7 @@ func (p *Partition) applyCommand(l *raft.Log) (*outcome, error) {
 		p.state.transactions.aborted = p.state.transactions.aborted.from(start)
 		p.freeSoon(p.log)
 	case kindReached:
-		if c.arg[0] > p.state.reached[0] || c.arg[0] == p.state.reached[0] && c.arg[1] > p.state.reached[1] {
-			p.state.reached = c.arg
-		}
+		p.state.reached = laterOf(p.state.reached, c.arg)
 	case kindExpire:
 		p.state.producers.expire(c.arg[0], p.state.transactions.isOpen)
 		p.state.transactions.expire(c.arg[0], c.time)
@@ -107,6 +107,20 @@ func (p *Partition) applyCommand(l *raft.Log) (*outcome, error) {
 	return &outcome{}, nil
 }
 
+func (p *Partition) beginEpoch(epoch int32, time int64) {
+	p.state.epoch = epoch
+	p.state.epochs = p.state.epochs.begin(epoch, p.log.State().Next)
+	p.state.active.begin(p.log, time)
+}
+
+// laterOf compares assignments by epoch and generation.
+func laterOf(a, b [2]int64) [2]int64 {
+	if b[0] > a[0] || b[0] == a[0] && b[1] > a[1] {
+		return b
+	}
+	return a
+}
+
 // closedToRefill tells the entries that mean nothing while a partition is filled.
 func closedToRefill(k kind) bool {
 	switch k {
@@ -118,15 +132,20 @@ func closedToRefill(k kind) bool {
 
 const defaultSegment = 256 << 20
 
-// setSegmentBytes takes the size that an entry gives new segments. Leaders of earlier
+// usableSegmentBytes returns the size that an entry gives new segments. Leaders of earlier
 // versions have proposed 0 when they could not read their configuration: the default
 // counts then, which is the same on all replicas.
-func (p *Partition) setSegmentBytes(n int64) error {
+func usableSegmentBytes(n int64) int64 {
 	if n <= 0 || n > seglog.MaxSegmentBytes {
-		n = defaultSegment
+		return defaultSegment
 	}
-	p.state.segmentBytes = n
-	return p.log.SetSegmentBytes(n)
+	return n
+}
+
+func (p *Partition) setSegmentBytes(n int64) error {
+	p.state.segmentBytes = usableSegmentBytes(n)
+	p.proposedSize.Store(p.state.segmentBytes)
+	return p.log.SetSegmentBytes(p.state.segmentBytes)
 }
 
 func (p *Partition) applyBatches(l *raft.Log, c command) (*outcome, error) {
@@ -216,11 +235,13 @@ func (p *Partition) openLog(st seglog.State) error {
 	opts := p.cfg.Segments
 	opts.Dir = p.logDir()
 	opts.SegmentBytes, opts.OnDamage, opts.StandIn = p.state.segmentBytes, p.cfg.OnDamage, p.cfg.StandIn
+	opts.Late = p.shared()
 	log, err := seglog.Open(opts, st)
 	if err != nil {
-		p.damaged = damagedBy(err, st)
+		p.damaged = damagedBy(err, p.cfg.Dir, st)
 		return err
 	}
+	p.proposedSize.Store(p.state.segmentBytes)
 	p.cfg.StandIn = nil // what is restored later has its segments from others
 	p.mu.Lock()
 	p.log, p.next = log, st.Next
@@ -234,7 +255,7 @@ func (p *Partition) fail(err error) {
 		return
 	}
 	p.broken = fmt.Errorf("%w: %w", ErrStorage, err)
-	if errors.Is(err, seglog.ErrClosed) {
+	if errors.Is(err, seglog.ErrClosed) || p.removed.Load() {
 		return // the replica is being closed
 	}
 	p.stopGroup()
@@ -243,6 +264,14 @@ func (p *Partition) fail(err error) {
 
 // Snapshot implements replication.StateMachine.
 func (p *Partition) Snapshot() (raft.FSMSnapshot, error) {
+	s, err := p.capture()
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func (p *Partition) capture() (*snapshot, error) {
 	p.applyMu.Lock()
 	defer p.applyMu.Unlock()
 	if p.broken != nil {
@@ -282,6 +311,10 @@ func (p *Partition) Restore(r io.ReadCloser) error {
 	if err != nil {
 		return err
 	}
+	return p.install(m)
+}
+
+func (p *Partition) install(m Manifest) error {
 	p.stageMu.Lock()
 	defer p.stageMu.Unlock()
 	p.applyMu.Lock()

@@ -9,14 +9,14 @@ func (p *Partition) Restoring() bool {
 
 // TooFewInSync reports whether this leader refuses acks=all because of min.insync.replicas.
 func (p *Partition) TooFewInSync() bool {
-	copies := p.copiesWanted(p.currentSettings().MinInSync)
-	return copies > 0 && p.checkInSync(copies) != nil
+	copies := p.group.copiesWanted(p.currentSettings().MinInSync)
+	return copies > 0 && p.group.checkInSync(copies) != nil
 }
 
 // stopGroup keeps a broken replica from taking entries that it could never release.
 // applyMu is held.
 func (p *Partition) stopGroup() {
-	if g := p.opened.Load(); g != nil && p.broken != nil {
+	if g := p.group.opened(); g != nil && p.broken != nil {
 		g.Stop(p.broken)
 	}
 }

@@ -44,6 +44,9 @@ var kindNames = [...]string{"?", "batches", "epoch start", "log start", "reached
 // DescribeEntry names what the Extensions of an entry say; "" if they are none of a
 // partition's.
 func DescribeEntry(ext []byte) string {
+	if len(ext) >= commandHead && ext[0] == shardVersion {
+		return describeShardEntry(ext)
+	}
 	if len(ext) < commandHead || ext[0] != commandVersion {
 		return ""
 	}
@@ -101,12 +104,14 @@ func decodeCommand(ext []byte) (c command, err error) {
 	if ext[0] != commandVersion {
 		return c, fmt.Errorf("entry has version %d, this binary supports %d: run a newer one", ext[0], commandVersion)
 	}
-	c.kind = kind(ext[1])
+	return decodeArguments(kind(ext[1]), int64(binary.BigEndian.Uint64(ext[2:])), ext[commandHead:])
+}
+
+func decodeArguments(k kind, time int64, rest []byte) (c command, err error) {
+	c.kind, c.time = k, time
 	if c.kind < kindBatches || c.kind > lastKind {
 		return c, fmt.Errorf("entry has kind %d, which this binary does not support: run a newer one", c.kind)
 	}
-	c.time = int64(binary.BigEndian.Uint64(ext[2:]))
-	rest := ext[commandHead:]
 	n := args(c.kind)
 	if c.kind == kindTransactions && len(rest) > 8*n {
 		if c.steps, err = decodeSteps(rest[8*n:]); err != nil {

@@ -124,7 +124,7 @@ func (p *Partition) undone() (log *seglog.Log, st seglog.State, pending []Compac
 // freeSoon has a manifest written soon if there are files that only the last one
 // still names: they go with the next.
 func (p *Partition) freeSoon(log *seglog.Log) {
-	if g := p.opened.Load(); g != nil && log.Obsolete() > 0 {
+	if g := p.group.opened(); g != nil && log.Obsolete() > 0 {
 		g.WantSnapshot()
 	}
 }

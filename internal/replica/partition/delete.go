@@ -31,16 +31,8 @@ func (p *Partition) DeleteRecords(offset int64) (logStart int64, err error) {
 	case offset <= o.Start:
 		return o.Start, nil
 	}
-	f := p.group.Propose(nil, p.command(kindLogStart, offset))
-	if err := f.Error(); err != nil {
-		return -1, proposeError(err)
-	}
-	out, ok := f.Response().(*outcome)
-	if !ok {
-		return -1, ErrStorage
-	}
-	if out.err != nil {
-		return -1, out.err
+	if err := p.commit(nil, kindLogStart, offset); err != nil {
+		return -1, err
 	}
 	o, _ = p.Offsets()
 	return o.Start, nil

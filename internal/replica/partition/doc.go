@@ -3,8 +3,9 @@
 //
 // # A batch's way
 //
+// A partition has a raft group to itself (solo.go), or is a member of a Shard.
 // Append checks a batch (check.go) and queues it. While this replica leads, the
-// proposer (propose.go) gathers what is queued into one raft entry of up to
+// group's proposer (propose.go) gathers what is queued into one raft entry of up to
 // about 1 MiB, with a few entries in flight. When raft has committed an entry,
 // ApplyBatch (apply.go) drops duplicates of idempotent producers
 // (producers.go), assigns base offsets, hands the batches to the segments
@@ -44,6 +45,20 @@
 // nodes know it.
 //
 // Integers are big endian.
+//
+// # Shards
+//
+// The entries of a shard carry the commands of many partitions, each known by its slot:
+//
+//	u8 version (2) | u8 kind | i64 time in ms | by kind:
+//	kind 1 items        n × { slot | kind from above | length, arguments | bytes of the entry's data }
+//	kind 2 epoch start  –                           for all members
+//	kind 3 reached      i64 epoch, i64 generation
+//	kind 4 add          n × { slot | length, topic id | length, topic | partition | segment bytes }
+//
+// Numbers without a type are unsigned varints. An item for a slot without a member is void, and so
+// is the addition of a slot that was used. A shard's manifest has those of its members
+// (shard_manifest.go), and is installed whole or not at all (shard_stage.go).
 //
 // # Determinism
 //
@@ -101,4 +116,5 @@
 // # Lock order
 //
 // stageMu before applyMu before mu before queueMu; none is held while raft is called.
+// A shard's stageMu and applyMu come before those of its members.
 package partition

@@ -12,13 +12,13 @@ const (
 	lastKind = kindNote
 )
 
-// began writes a note, if all nodes know what that is. Nobody waits for it: a lost one
+// note writes a note, if all nodes know what that is. Nobody waits for it: a lost one
 // is missed by nobody.
-func (p *Partition) began() {
+func (p *Partition) note() {
 	if p.cfg.Level == nil {
 		return
 	}
 	if now := p.cfg.Level(); now >= featurelevel.Next {
-		p.group.Propose(nil, p.command(kindNote, int64(now)))
+		p.Group().Propose(nil, p.command(kindNote, int64(now)))
 	}
 }

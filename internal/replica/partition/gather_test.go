@@ -20,30 +20,76 @@ func TestGather(t *testing.T) {
 		{name: "two in flight, worth an entry", flying: []int{1, 1}, size: worthBytes / 4, goesAt: 4},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			p := &Partition{ready: make(chan struct{}, 1)}
+			p, g := queueOnly()
 			come := func(n, size int) {
 				for range n {
-					p.queue, p.queued = append(p.queue, pending{batch: make([]byte, size)}), p.queued+size
+					g.pushLocked(p, pending{batch: make([]byte, size)})
 				}
 			}
 			for _, n := range c.flying {
 				come(n, 1)
-				p.take(defaultSegment)
+				takeBatches(g)
 			}
 			went := 0
 			for i := 0; i < 100 && went == 0; i++ {
 				come(1, c.size)
-				went = len(p.take(defaultSegment))
+				went = len(takeBatches(g))
 			}
 			if went != c.goesAt {
 				t.Fatalf("%d batches went, want %d", went, c.goesAt)
 			}
 			for range c.landing {
-				p.landed()
+				g.landed()
 			}
-			if c.landing > 0 && (len(p.ready) == 0 || len(p.take(defaultSegment)) != 100) {
+			if c.landing > 0 && (len(g.ready) == 0 || len(takeBatches(g)) != 100) {
 				t.Error("what has gathered does not go when an entry has landed")
 			}
 		})
+	}
+}
+
+// queueOnly is a partition whose group has no raft.
+func queueOnly() (*Partition, *group) {
+	p := new(Partition)
+	p.group = newGroup(p, nil)
+	p.proposedSize.Store(defaultSegment)
+	return p, p.group
+}
+
+func takeBatches(g *group) (all []pending) {
+	for _, it := range g.take() {
+		all = append(all, it.batches...)
+	}
+	return all
+}
+
+// TestPartitionsTakeTurns: one entry carries all quiet partitions, and a busy one does not keep them waiting.
+func TestPartitionsTakeTurns(t *testing.T) {
+	busy, g := queueOnly()
+	for range 3 * maxEntryBytes / worthBytes {
+		g.pushLocked(busy, pending{batch: make([]byte, worthBytes)})
+	}
+	const quiet = 5000
+	for slot := range uint32(quiet) {
+		g.pushLocked(&Partition{slot: 1<<30 + slot}, pending{batch: make([]byte, 100), number: 1})
+	}
+	served, entries := 0, 0
+	for ; served < quiet; entries++ {
+		items := g.take()
+		g.landed()
+		for i, it := range items {
+			if it.p != busy {
+				served++
+				items[i].head = command{kind: kindTransactions, steps: []step{it.batches[0].step()}}.encode()
+			} else {
+				items[i].head = command{kind: kindBatches}.encode()
+			}
+		}
+		if size := len(gather(items)) + len(encodeItems(0, items)); size > 1<<20-9<<10 {
+			t.Fatalf("an entry of %d bytes", size)
+		}
+	}
+	if entries > 2 || len(busy.queue) == 0 {
+		t.Errorf("the quiet partitions took %d entries, and the busy one has %d batches left", entries, len(busy.queue))
 	}
 }

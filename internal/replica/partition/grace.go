@@ -97,10 +97,8 @@ func (p *Partition) confirmation(ctx context.Context) []byte {
 	if !ok {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askCompactedTimeout)
-	defer cancel()
 	done, err := p.Compacted()
-	voters, learners := p.group.Members()
+	voters, learners := p.Group().Members()
 	for _, replica := range slices.Concat(voters, learners) {
 		if err == nil && done >= wanted && replica != p.cfg.Replica && p.cfg.AskCompacted != nil {
 			var theirs int64

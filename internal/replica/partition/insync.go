@@ -18,20 +18,20 @@ func (p *Partition) AppendAll(batch []byte, done func(AppendResult)) {
 }
 
 // copiesWanted returns how many replicas must have a batch, or 0 if a majority is enough.
-func (p *Partition) copiesWanted(minInSync int) int {
+func (g *group) copiesWanted(minInSync int) int {
 	if minInSync < 3 { // two are a majority of three, or all
 		return 0
 	}
-	voters, _ := p.group.Members()
+	voters, _ := g.opened().Members()
 	if n := min(minInSync, len(voters)); n > len(voters)/2+1 {
 		return n
 	}
 	return 0
 }
 
-func (p *Partition) checkInSync(copies int) error {
+func (g *group) checkInSync(copies int) error {
 	// A new leader presumes that its followers are in sync until it knows.
-	if n := len(p.group.InSync(InSyncLag, func(uint64) bool { return true })); n > 0 && n < copies {
+	if n := len(g.opened().InSync(InSyncLag, func(uint64) bool { return true })); n > 0 && n < copies {
 		return fmt.Errorf("%w: %d of the %d that min.insync.replicas asks for", ErrTooFewInSync, n, copies)
 	}
 	return nil
@@ -44,9 +44,9 @@ type heldAnswer struct {
 }
 
 // answerLater answers the batches of the entry at index. ctx ends with the leader's term.
-func (p *Partition) answerLater(ctx context.Context, index uint64, answers []heldAnswer) {
+func (g *group) answerLater(ctx context.Context, index uint64, answers []heldAnswer) {
 	for _, a := range answers {
-		if err := p.awaitCopies(ctx, index, a.to.copies); err != nil {
+		if err := g.awaitCopies(ctx, index, a.to.copies); err != nil {
 			refuse([]pending{a.to}, err)
 		} else {
 			a.to.done(a.result)
@@ -58,15 +58,15 @@ func (p *Partition) answerLater(ctx context.Context, index uint64, answers []hel
 const recheckInSync = 250 * time.Millisecond
 
 // awaitCopies returns when so many replicas have the committed entry at index.
-func (p *Partition) awaitCopies(ctx context.Context, index uint64, copies int) error {
+func (g *group) awaitCopies(ctx context.Context, index uint64, copies int) error {
 	for {
 		wait, cancel := context.WithTimeout(ctx, recheckInSync)
-		err := p.group.AwaitReplicated(wait, index, copies)
+		err := g.opened().AwaitReplicated(wait, index, copies)
 		cancel()
 		if err == nil {
 			return nil
 		}
-		if ctx.Err() != nil || p.checkInSync(copies) != nil {
+		if ctx.Err() != nil || g.checkInSync(copies) != nil {
 			return ErrTooFewCopies
 		}
 	}

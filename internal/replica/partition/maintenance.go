@@ -1,8 +1,6 @@
 package partition
 
 import (
-	"cmp"
-	"context"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
@@ -10,10 +8,6 @@ import (
 )
 
 const (
-	upkeepInterval = 5 * time.Second
-	// keeperTurns: partitions do their upkeep in so many turns, each turn's at the
-	// same time. A thousand idle ones wake the process three times a second.
-	keeperTurns = 16
 	// producerExpiry is Kafka's producer.id.expiration.ms.
 	producerExpiry = 24 * time.Hour
 	// maxProducers of a partition are remembered after its leader's upkeep. They are in
@@ -28,51 +22,14 @@ const (
 	compactionFirst = 5 * time.Minute
 )
 
-// startKeeper runs the leader's upkeep until ctx ends: retention, compaction, the
-// expiry of idle producers, and segments that are old or of a changed size. What it
-// decides goes through the log, so that all replicas do the same.
-func (p *Partition) startKeeper(ctx context.Context) <-chan struct{} {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		every := cmp.Or(p.cfg.UpkeepInterval, upkeepInterval)
-		next := time.NewTimer(0)
-		defer next.Stop()
-		for {
-			next.Reset(untilTurn(time.Now(), p.cfg.Replica, every))
-			due := p.upkeep()
-			if ext := p.confirmation(ctx); ext != nil {
-				due = append(due, ext)
-			}
-			for _, ext := range due {
-				if err := p.group.Propose(nil, ext).Error(); err != nil {
-					break // no longer the leader; its successor will see to it
-				}
-			}
-			select {
-			case <-ctx.Done():
-				return
-			case <-next.C:
-			}
-		}
-	}()
-	return done
-}
-
-// untilTurn is how long it is until a replica's next turn.
-func untilTurn(now time.Time, replica uint64, every time.Duration) time.Duration {
-	turn := every / keeperTurns * time.Duration(replica%keeperTurns)
-	return every - (time.Duration(now.UnixNano())-turn)%every
-}
-
 // upkeep returns the entries that are due.
 func (p *Partition) upkeep() (due [][]byte) {
 	s, now, size := p.currentSettings(), p.cfg.Now(), p.segmentBytes()
-	p.queueMu.Lock()
+	p.group.queueMu.Lock()
 	p.strangers.expire(now)
-	p.queueMu.Unlock()
+	p.group.queueMu.Unlock()
 	p.applyMu.Lock()
-	if p.log == nil || p.broken != nil || p.state.refill != 0 {
+	if p.log == nil || p.broken != nil || p.state.refill != 0 || p.removed.Load() {
 		p.applyMu.Unlock()
 		return nil
 	}

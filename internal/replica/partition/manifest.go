@@ -64,6 +64,10 @@ func DecodeManifest(b []byte) (m Manifest, err error) {
 	if err := json.Unmarshal(b, &m); err != nil {
 		return m, fmt.Errorf("manifest: %w", err)
 	}
+	return m.checked()
+}
+
+func (m Manifest) checked() (Manifest, error) {
 	if m.Version < 1 || m.Version > manifestVersion {
 		return m, fmt.Errorf("manifest has version %d, this binary supports %d: run a newer one", m.Version, manifestVersion)
 	}

@@ -3,13 +3,12 @@ package partition
 import (
 	"encoding/binary"
 	"errors"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
 
 // Metrics count what the leaders among a node's partitions commit. They are
-// touched once for each raft entry, not for each record.
+// touched once for each partition in a raft entry, not for each record.
 type Metrics struct {
 	seconds prometheus.Histogram
 	records prometheus.Counter
@@ -56,15 +55,14 @@ func (m *Metrics) Unregister(r prometheus.Registerer) {
 // recordsAt is where a batch of magic 2 has the number of its records.
 const recordsAt = 57
 
-// committed counts an entry's batches that were stored.
-func (p *Partition) committed(f flight, out *outcome) {
+// committed counts an item's batches that were stored.
+func (p *Partition) committed(batches []pending, out *outcome) {
 	m := p.cfg.Metrics
 	if m == nil {
 		return
 	}
-	m.seconds.Observe(time.Since(f.began).Seconds())
 	records, bytes := 0, 0
-	for i, it := range f.items {
+	for i, it := range batches {
 		if b := out.batches[i]; b.err == nil && !b.duplicate && len(it.batch) >= recordsAt+4 {
 			records += int(binary.BigEndian.Uint32(it.batch[recordsAt:]))
 			bytes += len(it.batch)

@@ -150,7 +150,7 @@ func TestCompactionFreesSpaceMeanwhile(t *testing.T) {
 	for p.log.Segments() < 5 {
 		write()
 	}
-	if err := p.group.Propose(nil, p.command(kindCompact, p.log.OldestSegments()[4].Base, 0)).Error(); err != nil {
+	if err := p.Group().Propose(nil, p.command(kindCompact, p.log.OldestSegments()[4].Base, 0)).Error(); err != nil {
 		t.Fatal(err)
 	}
 	freed := false

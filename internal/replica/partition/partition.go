@@ -2,8 +2,6 @@ package partition
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"sync"
@@ -118,8 +116,12 @@ type Partition struct {
 	cfg    Config
 	topic  *topicCounters // may be nil
 	logger *slog.Logger
-	group  *replication.Group
-	opened atomic.Pointer[replication.Group] // group, once Open has it
+	group  *group
+	slot   uint32 // in its shard; 0 if the group is its own
+	// touched belongs to its shard's ApplyBatch.
+	touched bool
+	// removed is set when it has left its shard, which goes on.
+	removed atomic.Bool
 
 	// applyMu is held by raft's apply goroutine and by what must not run beside it.
 	applyMu sync.Mutex
@@ -135,9 +137,9 @@ type Partition struct {
 
 	abortReader abortReader
 
-	// mu guards what readers see.
-	commitsSlowly atomic.Bool // see answerRepeats
+	proposedSize atomic.Int64 // of new segments, by the last entry that says so
 
+	// mu guards what readers see.
 	mu        sync.Mutex
 	log       *seglog.Log // written under applyMu and mu
 	offsets   Offsets
@@ -156,67 +158,26 @@ type Partition struct {
 	stageMu    sync.Mutex // one staging, its removal or a Restore at a time; before the others
 	installing *Offsets   // the end of the manifest that Staged has agreed to: its Restore needs what is staged; guarded by stageMu
 
-	queueMu   sync.Mutex
+	// group.queueMu guards these.
 	queue     []pending
-	queued    int           // bytes
-	accepting bool          // raft leads here: what is queued will be proposed or refused
-	holds     int           // callers of hold: nothing is proposed
-	flying    int           // entries that were proposed and not answered
-	taken     int           // batches of the newest entry
-	calm      chan struct{} // closed when flying is 0; nil when nobody waits
-	ready     chan struct{}
+	queued    int // bytes
 	strangers strangers
-
-	statuses chan replication.Status
-	cancel   context.CancelFunc
-	done     chan struct{}
 }
 
-// Open opens a replica and joins its group.
-func Open(cfg Config) (*Partition, error) {
+func newPartition(cfg Config) *Partition {
 	p := &Partition{
-		cfg: cfg, settings: cfg.Settings,
-		logger:   cfg.Logger.With("topic", cfg.Topic, "partition", cfg.Index, "replica", cfg.Replica),
-		state:    state{producers: newProducers(), segmentBytes: cfg.Settings.SegmentBytes, epoch: -1},
-		statuses: make(chan replication.Status, 1), ready: make(chan struct{}, 1), done: make(chan struct{}),
+		cfg: cfg, settings: cfg.Settings, offsets: Offsets{Epoch: -1},
+		logger: cfg.Logger.With("topic", cfg.Topic, "partition", cfg.Index, "replica", cfg.Replica),
+		state:  state{producers: newProducers(), segmentBytes: cfg.Settings.SegmentBytes, epoch: -1},
 	}
-	p.offsets.Epoch = -1
 	if cfg.Metrics != nil {
 		p.topic = cfg.Metrics.topics.of(cfg.Topic)
 	}
-	if err := cfg.Segments.FS.MkdirAll(cfg.Dir); err != nil {
-		return nil, fmt.Errorf("open partition: %w", err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	p.cancel = cancel
-	var err error
-	p.group, err = cfg.Host.OpenGroup(replication.GroupConfig{
-		Replica: cfg.Replica, Name: fmt.Sprintf("%s/%d", cfg.Topic, cfg.Index), Initial: cfg.Initial, Term: cfg.Term,
-		StateMachine: p, OnStatus: p.onStatus, OnHalt: cfg.OnHalt, Membership: p, Hold: p.hold,
-	})
-	if err != nil {
-		cancel()
-		if p.log != nil {
-			err = errors.Join(err, p.log.Close())
-		}
-		if p.damaged != nil { // raft does not pass on why
-			err = errors.Join(err, p.damaged)
-		}
-		return nil, err
-	}
-	p.opened.Store(p.group)
-	p.applyMu.Lock()
-	p.stopGroup()
-	err = p.ensureLog()
-	p.publish()
-	p.applyMu.Unlock()
-	go p.run(ctx)
-	if err != nil { // its owner may open it again
-		return nil, errors.Join(fmt.Errorf("open partition: %w", err), p.Close())
-	}
-	p.sweepStaged()
-	return p, nil
+	return p
 }
+
+// shared says whether the partition is a member of a shard.
+func (p *Partition) shared() bool { return p.slot != 0 }
 
 func (p *Partition) logDir() string    { return vfs.Join(p.cfg.Dir, "log") }
 func (p *Partition) stagedDir() string { return vfs.Join(p.cfg.Dir, "staged") }
@@ -224,8 +185,11 @@ func (p *Partition) stagedDir() string { return vfs.Join(p.cfg.Dir, "staged") }
 // Topic is the partition's topic, by name.
 func (p *Partition) Topic() string { return p.cfg.Topic }
 
-// Group is the replica's raft group.
-func (p *Partition) Group() *replication.Group { return p.group }
+// Dir is the replica's directory.
+func (p *Partition) Dir() string { return p.cfg.Dir }
+
+// Group is the replica's raft group, which may be its shard's.
+func (p *Partition) Group() *replication.Group { return p.group.opened() }
 
 // SetSettings changes the topic's configuration.
 func (p *Partition) SetSettings(s Settings) {
@@ -243,23 +207,12 @@ func (p *Partition) currentSettings() Settings {
 	return p.settings
 }
 
-// onStatus comes from the group's goroutine.
-func (p *Partition) onStatus(s replication.Status) {
+// setStatus takes in who leads the group.
+func (p *Partition) setStatus(s replication.Status) {
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.status = s
 	p.leadingLocked()
-	accepting := s.Leading && !p.closed
-	p.mu.Unlock()
-	p.accept(accepting)
-	// Only the newest counts; this is the only sender.
-	select {
-	case <-p.statuses:
-	default:
-	}
-	p.statuses <- s
-	if p.cfg.OnStatus != nil {
-		p.cfg.OnStatus(s)
-	}
 }
 
 // publish shows readers what was applied. applyMu is held.
@@ -301,54 +254,14 @@ func (p *Partition) wakeLocked() {
 	clear(p.watchers)
 }
 
-// run has one term of leadership after another until ctx ends.
-func (p *Partition) run(ctx context.Context) {
-	defer close(p.done)
-	stop := func() {}
-	defer func() { stop() }()
-	var leads uint64 // the term that a proposer runs for
-	for {
-		var s replication.Status
-		select {
-		case <-ctx.Done():
-			return
-		case s = <-p.statuses:
-		}
-		term := uint64(0)
-		if s.Leading {
-			term = s.Term
-		}
-		if term == leads {
-			continue
-		}
-		stop()
-		stop, leads = func() {}, term
-		if term == 0 {
-			continue
-		}
-		termCtx, cancel := context.WithCancel(ctx)
-		ended := make(chan struct{})
-		go func() {
-			defer close(ended)
-			p.lead(termCtx, term)
-		}()
-		stop = func() {
-			cancel()
-			<-ended
-		}
-	}
-}
-
 // Reached implements replication.Membership.
 func (p *Partition) Reached() (epoch, generation int64) {
+	if p.shared() {
+		return p.group.owner.Reached()
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.reached[0], p.reached[1]
-}
-
-// EncodeReached implements replication.Membership.
-func (p *Partition) EncodeReached(epoch, generation int64) (data, ext []byte) {
-	return nil, p.command(kindReached, epoch, generation)
 }
 
 // Size is how many bytes the segments hold.
@@ -377,57 +290,26 @@ func (p *Partition) interrupt() {
 	}
 }
 
-// closePatience is how long Close waits for entries in flight.
-const closePatience = 10 * time.Second
-
-func (p *Partition) ended(limit time.Duration) bool {
-	t := time.NewTimer(limit)
-	defer t.Stop()
-	select {
-	case <-p.done:
-		return true
-	case <-t.C:
-		return false
-	}
-}
-
-// Close leaves the group, waits for everything that runs for this replica and
-// closes its segments. Pending appends are answered with ErrNotLeader.
-func (p *Partition) Close() error {
+// stopServing tells readers that the partition is being closed, and reports whether that is news.
+func (p *Partition) stopServing() bool {
 	p.mu.Lock()
-	if p.closed {
-		p.mu.Unlock()
-		return nil
-	}
+	defer p.mu.Unlock()
+	open := !p.closed
 	p.closed = true
 	p.leadingLocked()
 	p.wakeLocked()
-	p.mu.Unlock()
-	// The proposer first: raft does not answer every entry that is in flight
-	// when it shuts down. While it runs each one ends, at the latest when a leader
-	// without a majority steps down.
-	p.accept(false)
-	p.cancel()
-	// On a full disk an entry that is being applied waits for memory that nothing
-	// frees. What is not applied is in the log, and is replayed.
-	late := time.AfterFunc(closePatience, p.interrupt)
-	defer late.Stop()
-	ended := p.ended(closePatience)
-	err := p.group.Close()
-	p.accept(false)
-	if !ended && !p.ended(time.Second) {
-		p.logger.Error("an entry in flight was never resolved; its producer gets no response")
-	}
+	return open
+}
+
+// closeLog closes the segments, when nothing is applied any more.
+func (p *Partition) closeLog() error {
 	p.applyMu.Lock()
 	defer p.applyMu.Unlock()
 	if p.broken == nil {
 		p.broken = ErrClosed
 	}
-	p.mu.Lock()
-	log := p.log
-	p.mu.Unlock()
-	if log != nil {
-		err = errors.Join(err, log.Close())
+	if p.log == nil {
+		return nil
 	}
-	return err
+	return p.log.Close()
 }

@@ -49,7 +49,7 @@ func (p *Partition) Fetch(f Fetch) (got Fetched, err error) {
 		limit = o.LastStable
 	}
 	if serves && f.Follower && f.Offset >= limit {
-		p.group.FollowCommits()
+		p.Group().FollowCommits()
 	}
 	switch {
 	case !serves:

@@ -30,11 +30,11 @@ func TestFollowerBehind(t *testing.T) {
 	p := openMachine(t, w)
 	applyTo(t, command{kind: kindBatches}, batchOf(t, 10), p)
 	applyTo(t, command{kind: kindLogStart, arg: [2]int64{5}}, nil, p)
-	var err error
-	p.group, err = aloneOn(t, vfs.NewMem()).Host.OpenGroup(replication.GroupConfig{Replica: 1, Initial: []uint64{1, 2}, StateMachine: machine(vfs.NewMem(), w)})
+	raft, err := aloneOn(t, vfs.NewMem()).Host.OpenGroup(replication.GroupConfig{Replica: 1, Initial: []uint64{1, 2}, StateMachine: machine(vfs.NewMem(), w)})
 	if err != nil {
 		t.Fatal(err)
 	}
+	p.group.raft.Store(raft)
 	p.status = replication.Status{Leader: 2, Term: 1}
 	for offset, want := range map[int64]error{4: ErrOutOfRange, 5: nil, 10: nil, 11: ErrNotAvailable} {
 		got, err := p.Fetch(Fetch{Offset: offset, MaxBytes: 1, MinOne: true, Follower: true})

@@ -16,6 +16,7 @@ const damagedDir = "damaged"
 // DamagedError says that a replica can't be opened because of one segment, and
 // what that segment must be.
 type DamagedError struct {
+	Dir     string // the partition's
 	Segment seglog.SegmentInfo
 	Active  bool // it is the newest segment of the manifest
 	Damage  *seglog.DamageError
@@ -25,14 +26,14 @@ func (e *DamagedError) Error() string { return e.Damage.Error() }
 func (e *DamagedError) Unwrap() error { return e.Damage }
 
 // damagedBy tells which segment of a State an error of seglog.Open is about.
-func damagedBy(err error, st seglog.State) *DamagedError {
+func damagedBy(err error, dir string, st seglog.State) *DamagedError {
 	var damage *seglog.DamageError
 	if !errors.As(err, &damage) {
 		return nil
 	}
 	for i, info := range st.Segments {
 		if info.FileName() == filepath.Base(damage.File) {
-			return &DamagedError{Segment: info, Active: i == len(st.Segments)-1, Damage: damage}
+			return &DamagedError{Dir: dir, Segment: info, Active: i == len(st.Segments)-1, Damage: damage}
 		}
 	}
 	return nil
@@ -73,7 +74,7 @@ func (p *Partition) storedLocked() (*seglog.Log, error) {
 	if p.broken != nil {
 		return nil, p.broken
 	}
-	if p.log == nil {
+	if p.log == nil || p.removed.Load() {
 		return nil, ErrClosed
 	}
 	return p.log, nil
@@ -91,7 +92,7 @@ func (p *Partition) Replica() (Replica, error) {
 	if _, err := p.stored(); err != nil {
 		return Replica{}, err
 	}
-	applied := p.group.AppliedIndex()
+	applied := p.Group().AppliedIndex()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return Replica{Applied: applied, Start: p.offsets.Start, HighWatermark: p.offsets.HighWatermark}, nil

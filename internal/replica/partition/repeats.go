@@ -13,7 +13,7 @@ const slowCommit = time.Second
 // answerRepeats acknowledges the batches that are already stored, and returns the others.
 // On an overloaded disk, writing them again would leave no time for new ones.
 func (p *Partition) answerRepeats(items []pending) []pending {
-	if !p.commitsSlowly.Load() || !p.applyMu.TryLock() {
+	if !p.group.commitsSlowly.Load() || !p.applyMu.TryLock() {
 		return items
 	}
 	var fresh []pending

@@ -142,18 +142,10 @@ func (p *Partition) proposeRefill(data []byte, k kind, arg ...int64) error {
 	if _, leading := p.Offsets(); !leading {
 		return ErrNotLeader
 	}
-	if err := p.group.Stopped(); err != nil {
+	if err := p.Group().Stopped(); err != nil {
 		return err
 	}
-	f := p.group.Propose(data, p.command(k, arg...))
-	if err := f.Error(); err != nil {
-		return proposeError(err)
-	}
-	out, ok := f.Response().(*outcome)
-	if !ok {
-		return ErrStorage
-	}
-	return out.err
+	return p.commit(data, k, arg...)
 }
 
 // applyRefill applies an entry of a refill.

@@ -9,12 +9,7 @@ import (
 // state of a partition whose only replica is into (replication.Host.Settle). It
 // may be repeated. The replica's directory then holds all of the partition.
 func Settle(cfg Config, into uint64) error {
-	p := &Partition{
-		cfg: cfg, settings: cfg.Settings,
-		logger: cfg.Logger.With("topic", cfg.Topic, "partition", cfg.Index, "replica", cfg.Replica),
-		state:  state{producers: newProducers(), segmentBytes: cfg.Settings.SegmentBytes, epoch: -1},
-	}
-	p.offsets.Epoch = -1
+	p := newPartition(cfg)
 	if err := cfg.Segments.FS.MkdirAll(cfg.Dir); err != nil {
 		return fmt.Errorf("settle partition: %w", err)
 	}

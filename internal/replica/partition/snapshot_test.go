@@ -82,10 +82,12 @@ type replica struct {
 
 func machine(fsys vfs.FS, w *seglog.Writer) *Partition {
 	quiet := slog.New(slog.DiscardHandler)
-	return &Partition{
+	p := &Partition{
 		cfg:    Config{Dir: "/p", Segments: seglog.Options{FS: fsys, Writer: w, Logger: quiet}, Now: time.Now},
 		logger: quiet, state: state{producers: newProducers(), segmentBytes: 400, epoch: -1},
 	}
+	p.group = newGroup(p, quiet)
+	return p
 }
 
 // open restores the manifest and applies what comes after it, as a start does.

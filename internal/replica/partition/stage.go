@@ -104,13 +104,22 @@ func (p *Partition) Source(manifest []byte) (replication.Source, error) {
 	if err != nil {
 		return nil, err
 	}
+	pin, err := p.pinFor(m.Log)
+	if err != nil {
+		return nil, err
+	}
+	return pin, nil
+}
+
+// pinFor pins the segments of a manifest.
+func (p *Partition) pinFor(st seglog.State) (*seglog.Pin, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.log == nil {
 		return nil, ErrClosed
 	}
 	pin := p.log.Pin()
-	if err := pin.Serve(m.Log); err != nil {
+	if err := pin.Serve(st); err != nil {
 		return nil, errors.Join(fmt.Errorf("a newer manifest names other segments: %w", err), pin.Close())
 	}
 	return pin, nil

@@ -23,4 +23,4 @@ func (b bell) Ring() { close(b) }
 // VerifyTerm returns nil if this replica led in the given term from before the
 // call until a majority has confirmed it: what its state said when it was called
 // was then no older than any other's.
-func (p *Partition) VerifyTerm(term uint64) error { return p.group.VerifyTerm(term) }
+func (p *Partition) VerifyTerm(term uint64) error { return p.Group().VerifyTerm(term) }

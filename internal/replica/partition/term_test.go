@@ -89,8 +89,8 @@ func TestServesInItsTermOnly(t *testing.T) {
 	p := &Partition{
 		cfg:    Config{Dir: "p", Segments: seglog.Options{FS: vfs.NewMem(), Writer: writer, Logger: quiet}},
 		logger: quiet, state: state{producers: newProducers(), segmentBytes: 1 << 20},
-		statuses: make(chan replication.Status, 1), ready: make(chan struct{}, 1),
 	}
+	p.group = newGroup(p, quiet)
 	if err := p.cfg.Segments.FS.MkdirAll("p"); err != nil {
 		t.Fatal(err)
 	}
@@ -124,33 +124,33 @@ func TestServesInItsTermOnly(t *testing.T) {
 // TestTermsDoNotMix: an entry has batches of one term only, in the order in which
 // they came.
 func TestTermsDoNotMix(t *testing.T) {
-	p := &Partition{ready: make(chan struct{}, 1), accepting: true}
+	p, g := queueOnly()
 	for _, term := range []uint64{0, 0, 5, 5, 5, 6, 0} {
-		p.queue = append(p.queue, pending{batch: []byte("b"), term: term})
+		g.pushLocked(p, pending{batch: []byte("b"), term: term})
 	}
 	for _, want := range []struct {
 		n    int
 		term uint64
 	}{{2, 0}, {3, 5}, {1, 6}, {1, 0}, {0, 0}} {
-		items := p.take(smallSegment)
+		items := takeBatches(g)
 		if len(items) != want.n || want.n > 0 && items[0].term != want.term {
 			t.Fatalf("took %d batches %+v, want %+v", len(items), items, want)
 		}
 		if want.n > 0 {
-			p.landed()
+			g.landed()
 		}
 	}
-	p.hold(context.Background())()
+	g.hold(context.Background())()
 }
 
 // TestEntriesFitTheLog: what is gathered fits the smallest log file, of 1 MiB, which
 // begins with 8 KiB of its own.
 func TestEntriesFitTheLog(t *testing.T) {
-	p := &Partition{}
+	p, g := queueOnly()
 	for range 64 {
-		p.queue = append(p.queue, pending{batch: make([]byte, 16<<10)})
+		g.pushLocked(p, pending{batch: make([]byte, 16<<10)})
 	}
-	if data := gather(p.take(smallSegment)); len(data) > 1<<20-9<<10 {
+	if data := gather(g.take()); len(data) > 1<<20-9<<10 {
 		t.Errorf("an entry of %d bytes", len(data))
 	}
 }

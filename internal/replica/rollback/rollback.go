@@ -185,12 +185,12 @@ func (r *Watcher) Recovering() (replicas []uint64) {
 		return nil
 	}
 	v := r.Store.View()
-	for _, o := range r.Replicas.All() {
-		g := o.Partition.Group()
+	for _, o := range r.Replicas.Groups() {
+		g := o.Group()
 		if !g.RolledBack() && !errors.Is(g.Halted(), replication.ErrRolledBack) {
 			continue
 		}
-		a := v.Assignments[cluster.TopicPartition{Topic: o.Topic, Partition: o.ID.Index}]
+		a, _ := v.Assigned(o.TP())
 		if slices.Contains(replica.ReplicaIDs(a.Replicas), o.ReplicaID) {
 			replicas = append(replicas, o.ReplicaID)
 		}

@@ -29,10 +29,10 @@ type syncBatch struct {
 	joined  chan struct{} // capacity 1: waiting has grown
 }
 
-// syncRequest is what one log wants durable: its dir only if it is named.
+// syncRequest is what some logs want durable.
 type syncRequest struct {
 	files []vfs.File
-	dir   string
+	dirs  []string
 	loose bool       // bytes of files that are closed too: only a sync of the volume reaches them
 	err   chan error // capacity 1
 }
@@ -102,10 +102,7 @@ func (b *syncBatch) syncAll(batch []*syncRequest) []error {
 	calls, loose := 0, false
 	for _, r := range batch {
 		loose = loose || r.loose
-		calls += len(r.files)
-		if r.dir != "" {
-			calls++
-		}
+		calls += len(r.files) + len(r.dirs)
 	}
 	var whole error
 	together := loose || calls > fewSyncs
@@ -140,8 +137,10 @@ func (r *syncRequest) syncEach(fsys vfs.FS) error {
 			return err
 		}
 	}
-	if r.dir != "" {
-		return fsys.SyncDir(r.dir)
+	for _, dir := range r.dirs {
+		if err := fsys.SyncDir(dir); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -196,7 +196,7 @@ func (w *compactWriter) finish() (*segment, error) {
 	}
 	err := w.close()
 	if err == nil {
-		err = l.fs.SyncDir(l.dir)
+		err = l.syncDir()
 	}
 	if err != nil {
 		return nil, l.failCompact(err)

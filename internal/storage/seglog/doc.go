@@ -4,8 +4,8 @@
 //
 // Segments are a derived store. The node's write-ahead log holds every entry
 // until a durable manifest names the segment bytes that came from it, so
-// Append writes nothing and waits for no disk; SyncTo is the only call that
-// makes anything durable.
+// Append writes nothing and waits for no disk; SyncTo, or SyncAll for many
+// logs, is the only call that makes anything durable.
 //
 // # Files
 //

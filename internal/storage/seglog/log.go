@@ -25,6 +25,9 @@ type Options struct {
 	// StandIn is the active segment's base offset if its file holds nothing yet, but
 	// for what is appended from now on; see the function StandIn. Nil: it must be whole.
 	StandIn *int64
+	// Late has Dir and its parent made at the first write of a log without segments, and their
+	// names synced with it, so that Open waits for no disk.
+	Late bool
 	// OnFatal is called once when a write or fsync failed, with no lock held,
 	// on the goroutine of a SyncTo or of the Writer: it may close the log, but
 	// not wait for the Writer. The log accepts nothing more.
@@ -68,6 +71,7 @@ func (o *Options) setDefaults() error {
 type Log struct {
 	fs           vfs.FS
 	dir          string
+	late         atomic.Bool // dir and its parent may be missing, or not durable
 	logger       *slog.Logger
 	w            *Writer
 	segmentBytes int64

@@ -25,10 +25,12 @@ func Open(opts Options, st State) (*Log, error) {
 		segmentBytes: opts.SegmentBytes, interval: int64(opts.IndexInterval),
 		start: st.Start, next: st.Next, epoch: minEpoch, compacted: st.Compacted, ended: make(chan struct{}),
 	}
-	if err := makeDir(l.fs, l.dir); err != nil {
+	if opts.Late && len(st.Segments) == 0 {
+		l.late.Store(true)
+	} else if err := makeDir(l.fs, l.dir); err != nil {
 		return nil, fmt.Errorf("open segments: %w", err)
 	}
-	if err := cutNames(l.fs, l.dir, st); err != nil {
+	if err := cutNames(l.fs, l.dir, st); err != nil && !(l.late.Load() && errors.Is(err, fs.ErrNotExist)) {
 		return nil, fmt.Errorf("open segments: %w", err)
 	}
 	for i, info := range st.Segments {

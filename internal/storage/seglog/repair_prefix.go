@@ -68,7 +68,7 @@ func (l *Log) graft(ctx context.Context, pin *Pin, damaged int64, from State, fe
 		}
 		made = append(made, s)
 	}
-	if err := l.fs.SyncDir(l.dir); err != nil {
+	if err := l.syncDir(); err != nil {
 		return l.failCompact(err)
 	}
 	c.swap(c.segs, made, st)

@@ -232,6 +232,11 @@ func (s *segment) openFile() error {
 	if s.written == 0 {
 		open = s.log.fs.Create
 	}
+	if s.log.late.Load() {
+		if err := s.log.fs.MkdirAll(s.log.dir); err != nil {
+			return err
+		}
+	}
 	f, err := open(s.name)
 	if err != nil {
 		return err

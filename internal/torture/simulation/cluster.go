@@ -102,6 +102,9 @@ func (m *member) start() error {
 		Clock:    func() time.Time { return time.Now().Add(time.Duration(m.clock.Load())) },
 		Logger:   logger(m.at), Registerer: prometheus.NewRegistry(),
 	}
+	if os.Getenv("RAFTSMAN_SHARDS") != "" {
+		cfg.ShardsPerNode = 1
+	}
 	cfg.Etcd.Endpoints, cfg.Etcd.Dial = []string{"http://" + etcdAddr}, cfg.Dial
 	if m.c.tune != nil {
 		m.c.tune(&cfg)

@@ -1,0 +1,223 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftsman/raftsman/pkg/replication"
+)
+
+// A group is one replica of a raft group, and what its leader does for the partitions in it.
+type group struct {
+	owner   owner
+	logger  *slog.Logger
+	metrics *Metrics // may be nil
+	replica uint64
+	upkeep  time.Duration
+
+	raft          atomic.Pointer[replication.Group] // once open has it
+	commitsSlowly atomic.Bool                       // see answerRepeats
+
+	// queueMu also guards the partitions' queues.
+	queueMu   sync.Mutex
+	waiting   []*Partition  // with something in their queues, in the order of their turns
+	queued    int           // bytes
+	batches   int           // in all queues
+	accepting bool          // raft leads here: what is queued will be proposed or refused
+	holds     int           // callers of hold: nothing is proposed
+	flying    int           // entries that were proposed and not answered
+	taken     int           // batches of the newest entry
+	calm      chan struct{} // closed when flying is 0; nil when nobody waits
+	ready     chan struct{}
+
+	statuses chan replication.Status
+	changed  chan struct{} // owner.changes may have something
+	cancel   context.CancelFunc
+	done     chan struct{}
+}
+
+// An owner is the state machine of a group: a Partition that has one to itself, or a Shard.
+type owner interface {
+	replication.StateMachine
+	replication.Membership
+	partitions() []*Partition
+	// epochStart is the first entry of a term. began is called when it was applied.
+	epochStart() []byte
+	began()
+	// changes returns the entries that add partitions.
+	changes() [][]byte
+	// encode returns the Extensions of an entry. A Partition takes one item only.
+	encode(items []item) []byte
+	// interrupt ends an apply that waits for the disk.
+	interrupt()
+}
+
+func newGroup(o owner, logger *slog.Logger) *group {
+	return &group{owner: o, logger: logger, statuses: make(chan replication.Status, 1),
+		ready: make(chan struct{}, 1), changed: make(chan struct{}, 1), done: make(chan struct{})}
+}
+
+// open joins the raft group. cfg.OnStatus is called after the partitions and the proposer know.
+func (g *group) open(host *replication.Host, cfg replication.GroupConfig) error {
+	g.replica = cfg.Replica
+	cfg.StateMachine, cfg.Membership, cfg.Hold = g.owner, g.owner, g.hold
+	raft, err := host.OpenGroup(cfg)
+	if err != nil {
+		return err
+	}
+	g.raft.Store(raft)
+	ctx, cancel := context.WithCancel(context.Background())
+	g.cancel = cancel
+	go g.run(ctx)
+	return nil
+}
+
+// opened returns the raft group, or nil while it is being opened or its log is settled.
+func (g *group) opened() *replication.Group {
+	if g == nil {
+		return nil
+	}
+	return g.raft.Load()
+}
+
+// follow starts or stops the proposer. It has one caller at a time.
+func (g *group) follow(s replication.Status, closed bool) {
+	g.accept(s.Leading && !closed)
+	select { // only the newest counts
+	case <-g.statuses:
+	default:
+	}
+	g.statuses <- s
+}
+
+// run has one term of leadership after another until ctx ends.
+func (g *group) run(ctx context.Context) {
+	defer close(g.done)
+	stop := func() {}
+	defer func() { stop() }()
+	var leads uint64 // the term that a proposer runs for
+	for {
+		var s replication.Status
+		select {
+		case <-ctx.Done():
+			return
+		case s = <-g.statuses:
+		}
+		term := uint64(0)
+		if s.Leading {
+			term = s.Term
+		}
+		if term == leads {
+			continue
+		}
+		stop()
+		stop, leads = func() {}, term
+		if term == 0 {
+			continue
+		}
+		termCtx, cancel := context.WithCancel(ctx)
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			g.lead(termCtx, term)
+		}()
+		stop = func() {
+			cancel()
+			<-ended
+		}
+	}
+}
+
+// lead is one term of leadership. It returns when ctx ends or the term was lost.
+func (g *group) lead(ctx context.Context, term uint64) {
+	if !g.beginEpoch(ctx, term) {
+		return
+	}
+	g.owner.began()
+	flights := make(chan flight, maxInFlight-1)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for f := range flights {
+			if answers := g.complete(f); len(answers) > 0 {
+				wg.Go(func() { g.answerLater(ctx, f.future.Index(), answers) })
+			}
+			g.landed()
+		}
+	})
+	wg.Go(func() { g.keep(ctx) })
+	g.propose(ctx, flights)
+	close(flights)
+	wg.Wait()
+}
+
+// beginEpoch reports whether the first entry of the term was applied.
+func (g *group) beginEpoch(ctx context.Context, term uint64) bool {
+	raft := g.opened()
+	for told := ""; ; {
+		err := raft.Propose(nil, g.owner.epochStart()).Error()
+		if err == nil {
+			return true
+		}
+		if s := raft.Status(); ctx.Err() != nil || !s.Leading || s.Term != term {
+			return false
+		}
+		if err.Error() != told {
+			told = err.Error()
+			g.logger.Warn("the first entry of a new leader failed, retrying", "term", term, "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
+// closePatience is how long close waits for entries in flight.
+const closePatience = 10 * time.Second
+
+func (g *group) ended(limit time.Duration) bool {
+	t := time.NewTimer(limit)
+	defer t.Stop()
+	select {
+	case <-g.done:
+		return true
+	case <-t.C:
+		return false
+	}
+}
+
+// close leaves the raft group, and waits for everything that runs for it. Then it closes the
+// partitions' segments.
+func (g *group) close() error {
+	// The proposer first: raft does not answer every entry that is in flight
+	// when it shuts down. While it runs each one ends, at the latest when a leader
+	// without a majority steps down.
+	g.accept(false)
+	g.cancel()
+	// On a full disk an entry that is being applied waits for memory that nothing
+	// frees. What is not applied is in the log, and is replayed.
+	late := time.AfterFunc(closePatience, g.owner.interrupt)
+	defer late.Stop()
+	ended := g.ended(closePatience)
+	err := g.opened().Close()
+	g.accept(false)
+	if !ended && !g.ended(time.Second) {
+		g.logger.Error("an entry in flight was never resolved; its producer gets no response")
+	}
+	for _, p := range g.owner.partitions() {
+		err = errors.Join(err, p.closeLog())
+	}
+	return err
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

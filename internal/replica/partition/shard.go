@@ -1,0 +1,287 @@
+package partition
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/pkg/replication"
+)
+
+// ShardConfig describes one replica of a shard. Its functions must not block.
+type ShardConfig struct {
+	// Config is the group's, and what its members have in common. Index is the shard's number.
+	Config
+	// Member completes the configuration of a partition that is being opened. It has no Settings
+	// until SetSettings, and so loses nothing to retention.
+	Member func(Member, *Config)
+	// Deleted says whether a topic has a tombstone.
+	Deleted func(topicID string) bool
+	// OnMembers is told that Members has changed.
+	OnMembers func()
+	// OnCorrupt is told of each member that keeps the shard from being opened.
+	OnCorrupt func(Member, *DamagedError)
+}
+
+// A Shard is one replica of a raft group that partitions share.
+type Shard struct {
+	cfg     ShardConfig
+	logger  *slog.Logger
+	group   *group
+	members atomic.Pointer[members] // replaced under mu
+
+	// stageMu allows one staging, Restore or removal of members at a time. It is taken first.
+	stageMu  sync.Mutex
+	staging  staging
+	toBury   []uint32    // slots whose removal has failed
+	unburied atomic.Bool // there are some
+
+	// applyMu is held by raft's apply goroutine. It is taken before those of the members.
+	applyMu sync.Mutex
+	epoch   int32
+	broken  error
+	touched []*Partition  // whose applyMu this ApplyBatch holds
+	items   []decodedItem // for reuse
+	applied atomic.Uint64 // index of the last entry
+
+	// statusMu orders what members are told of the leadership.
+	statusMu sync.Mutex
+	status   replication.Status
+
+	mu      sync.Mutex
+	used    slots
+	reached [2]int64
+	wanted  []Addition
+	deleted map[uint32]bool // slots with a marker, see shard_delete.go
+	closed  bool
+}
+
+// members is immutable.
+type members struct {
+	bySlot map[uint32]*Partition
+	list   []*Partition // by slot
+}
+
+// MemberDir is the directory of a member in that of its shard.
+func MemberDir(shard string, slot uint32) string {
+	return vfs.Join(shard, strconv.FormatUint(uint64(slot), 10))
+}
+
+func newShard(cfg ShardConfig) (*Shard, error) {
+	s := &Shard{cfg: cfg, logger: cfg.Logger.With("shard", cfg.Index, "replica", cfg.Replica), epoch: -1}
+	s.members.Store(new(members))
+	s.group = newGroup(s, s.logger)
+	s.group.metrics, s.group.upkeep = cfg.Metrics, cfg.UpkeepInterval
+	if err := cfg.Segments.FS.MkdirAll(cfg.Dir); err != nil {
+		return nil, err
+	}
+	return s, s.readMarkers()
+}
+
+// OpenShard opens a replica of a shard and joins its group.
+func OpenShard(cfg ShardConfig) (*Shard, error) {
+	s, err := newShard(cfg)
+	if err != nil {
+		return nil, fmt.Errorf("open shard: %w", err)
+	}
+	err = s.group.open(cfg.Host, replication.GroupConfig{
+		Replica: cfg.Replica, Name: fmt.Sprint("shard ", cfg.Index), Initial: cfg.Initial, Term: cfg.Term,
+		OnStatus: s.onStatus, OnHalt: cfg.OnHalt, Weight: func() int { return len(s.Members()) },
+	})
+	if err != nil {
+		return nil, errors.Join(err, s.closeLogs())
+	}
+	s.applyMu.Lock()
+	if s.broken != nil {
+		s.Group().Stop(s.broken)
+	}
+	s.applyMu.Unlock()
+	s.sweep()
+	return s, nil
+}
+
+// SettleShard is Settle for a shard.
+func SettleShard(cfg ShardConfig, into uint64) error {
+	s, err := newShard(cfg)
+	if err != nil {
+		return fmt.Errorf("settle shard: %w", err)
+	}
+	return errors.Join(cfg.Host.Settle(cfg.Replica, into, s), s.closeLogs())
+}
+
+func (s *Shard) closeLogs() (err error) {
+	for _, p := range s.Members() {
+		err = errors.Join(err, p.closeLog())
+	}
+	return err
+}
+
+// Close closes the shard with its members. Pending appends are answered with ErrNotLeader.
+func (s *Shard) Close() error {
+	s.mu.Lock()
+	was := s.closed
+	s.closed = true
+	s.mu.Unlock()
+	if was {
+		return nil
+	}
+	for _, p := range s.Members() {
+		p.stopServing()
+	}
+	return s.group.close()
+}
+
+// Group is the replica's raft group.
+func (s *Shard) Group() *replication.Group { return s.group.opened() }
+
+// Members returns the partitions, by slot. The slice must not be changed.
+func (s *Shard) Members() []*Partition { return s.members.Load().list }
+
+// Member says which partition this is. Its slot is 0 if it is in no shard.
+func (p *Partition) Member() Member {
+	return Member{Slot: p.slot, TopicID: p.cfg.TopicID, Topic: p.cfg.Topic, Index: p.cfg.Index}
+}
+
+// Size is how many bytes the members' segments hold.
+func (s *Shard) Size() (bytes int64) {
+	for _, p := range s.Members() {
+		bytes += p.Size()
+	}
+	return bytes
+}
+
+// NextSlot is above all slots that were used.
+func (s *Shard) NextSlot() uint32 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.used) == 0 {
+		return 1
+	}
+	return s.used[len(s.used)-1][1] + 1
+}
+
+// Want has the leader add those of the partitions whose slots were never used.
+func (s *Shard) Want(all []Addition) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.wanted = slices.DeleteFunc(slices.Clone(all), func(a Addition) bool { return s.used.has(a.Slot) })
+	slices.SortFunc(s.wanted, func(a, b Addition) int { return cmp.Compare(a.Slot, b.Slot) })
+	if len(s.wanted) > 0 {
+		signal(s.group.changed)
+	}
+}
+
+// additionsPerEntry keeps an entry small, and what its neighbours wait for it short.
+const additionsPerEntry = 64
+
+func (s *Shard) changes() (entries [][]byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.wanted = slices.DeleteFunc(s.wanted, func(a Addition) bool { return s.used.has(a.Slot) })
+	for some := range slices.Chunk(s.wanted, additionsPerEntry) {
+		entries = append(entries, encodeAdditions(s.now(), some))
+	}
+	return entries
+}
+
+// newMember returns a partition without a log.
+func (s *Shard) newMember(m Member, segmentBytes int64) *Partition {
+	cfg := s.cfg.Config
+	cfg.Topic, cfg.TopicID, cfg.Index, cfg.Dir = m.Topic, m.TopicID, m.Index, MemberDir(s.cfg.Dir, m.Slot)
+	cfg.Settings, cfg.OnStatus = Settings{}, nil
+	s.cfg.Member(m, &cfg)
+	p := newPartition(cfg)
+	p.group, p.slot, p.state.segmentBytes = s.group, m.Slot, segmentBytes
+	return p
+}
+
+// change adds and removes members, and tells them who leads.
+func (s *Shard) change(add, remove []*Partition) {
+	if len(add)+len(remove) == 0 {
+		return
+	}
+	s.statusMu.Lock()
+	defer s.statusMu.Unlock()
+	s.mu.Lock()
+	next := make(map[uint32]*Partition, len(s.Members())+len(add))
+	maps.Copy(next, s.members.Load().bySlot)
+	for _, p := range add {
+		next[p.slot] = p
+		if s.closed {
+			p.stopServing()
+		}
+	}
+	for _, p := range remove {
+		delete(next, p.slot)
+	}
+	s.members.Store(&members{next, slices.SortedFunc(maps.Values(next), func(a, b *Partition) int { return cmp.Compare(a.slot, b.slot) })})
+	s.mu.Unlock()
+	for _, p := range add {
+		p.setStatus(s.status)
+		p.tellStatus(s.status)
+	}
+	for _, p := range remove {
+		p.tellStatus(replication.Status{Term: s.status.Term})
+	}
+	s.cfg.OnMembers()
+}
+
+func (p *Partition) tellStatus(s replication.Status) {
+	if p.cfg.OnStatus != nil {
+		p.cfg.OnStatus(s)
+	}
+}
+
+// onStatus comes from the raft group's goroutine.
+func (s *Shard) onStatus(status replication.Status) {
+	s.statusMu.Lock()
+	defer s.statusMu.Unlock()
+	s.status = status
+	for _, p := range s.Members() {
+		p.setStatus(status)
+	}
+	s.mu.Lock()
+	closed := s.closed
+	s.mu.Unlock()
+	s.group.follow(status, closed)
+	for _, p := range s.Members() {
+		p.tellStatus(status)
+	}
+	if s.cfg.OnStatus != nil {
+		s.cfg.OnStatus(status)
+	}
+}
+
+// Reached implements replication.Membership.
+func (s *Shard) Reached() (epoch, generation int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.reached[0], s.reached[1]
+}
+
+// EncodeReached implements replication.Membership.
+func (s *Shard) EncodeReached(epoch, generation int64) (data, ext []byte) {
+	return nil, encodeReached(s.now(), epoch, generation)
+}
+
+func (s *Shard) now() int64                 { return s.cfg.Now().UnixMilli() }
+func (s *Shard) partitions() []*Partition   { return s.Members() }
+func (s *Shard) epochStart() []byte         { return shardHead(shardEpochStart, s.now(), 0) }
+func (s *Shard) encode(items []item) []byte { return encodeItems(s.now(), items) }
+
+func (s *Shard) began() {
+	s.logger.Info("leading the shard", "term", s.Group().Status().Term, "partitions", len(s.Members()))
+}
+
+func (s *Shard) interrupt() {
+	for _, p := range s.Members() {
+		p.interrupt()
+	}
+}

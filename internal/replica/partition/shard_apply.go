@@ -1,0 +1,145 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+)
+
+// void is the outcome of an item whose slot has no member.
+var void = &outcome{err: ErrNotLeader}
+
+// ApplyBatch implements replication.StateMachine. Each member is published once, at the end.
+func (s *Shard) ApplyBatch(entries []*raft.Log) []any {
+	s.applyMu.Lock()
+	defer s.applyMu.Unlock()
+	responses := make([]any, len(entries))
+	for i, l := range entries {
+		if l.Type != raft.LogCommand {
+			continue
+		}
+		if s.broken == nil {
+			var err error
+			if responses[i], err = s.apply(l); err != nil {
+				s.fail(fmt.Errorf("apply entry %d of term %d: %w", l.Index, l.Term, err))
+			} else {
+				s.applied.Store(l.Index)
+			}
+		}
+		if s.broken != nil {
+			responses[i] = &outcome{err: s.broken}
+		}
+	}
+	for _, p := range s.touched {
+		if p.broken == nil {
+			p.broken = s.broken // it may have a part of an entry
+		}
+		p.publish()
+		p.touched = false
+		p.applyMu.Unlock()
+	}
+	clear(s.touched)
+	s.touched = s.touched[:0]
+	return responses
+}
+
+// touch locks a member until the end of ApplyBatch.
+func (s *Shard) touch(p *Partition) {
+	if !p.touched {
+		p.applyMu.Lock()
+		p.touched, s.touched = true, append(s.touched, p)
+	}
+}
+
+// apply returns an outcome for each item.
+func (s *Shard) apply(l *raft.Log) ([]*outcome, error) {
+	e, err := decodeShardEntry(l.Extensions, s.items[:0])
+	if err != nil {
+		return nil, err
+	}
+	s.items = e.items
+	switch e.kind {
+	case shardItems:
+		return s.applyItems(l, e.items)
+	case shardEpochStart:
+		s.epoch = int32(l.Term)
+		for _, p := range s.Members() {
+			s.touch(p)
+			p.beginEpoch(s.epoch, e.time)
+		}
+	case shardReached:
+		s.mu.Lock()
+		s.reached = laterOf(s.reached, e.reached)
+		s.mu.Unlock()
+	case shardAdd:
+		return nil, s.add(e.additions, e.time)
+	}
+	return nil, nil
+}
+
+func (s *Shard) applyItems(l *raft.Log, items []decodedItem) ([]*outcome, error) {
+	outcomes, bySlot := make([]*outcome, len(items)), s.members.Load().bySlot
+	part, rest := *l, l.Data
+	for i, it := range items {
+		if it.bytes > len(rest) {
+			return nil, errShardEntry
+		}
+		part.Data, rest = rest[:it.bytes:it.bytes], rest[it.bytes:]
+		outcomes[i] = void
+		p := bySlot[it.slot]
+		if p == nil || p.removed.Load() {
+			continue
+		}
+		s.touch(p)
+		if out, err := p.applyDecoded(&part, it.command); err == nil {
+			outcomes[i] = out
+		} else if !p.removed.Load() {
+			return nil, fmt.Errorf("partition %s/%d: %w", p.cfg.Topic, p.cfg.Index, err)
+		}
+	}
+	if len(rest) > 0 {
+		return nil, errShardEntry
+	}
+	return outcomes, nil
+}
+
+// add makes empty members in the present epoch. A slot that was used is passed over.
+func (s *Shard) add(additions []Addition, time int64) error {
+	var added []*Partition
+	defer func() { s.change(added, nil) }()
+	for _, a := range additions {
+		s.mu.Lock()
+		fresh := !s.used.has(a.Slot)
+		if fresh {
+			s.used = s.used.with(a.Slot)
+		}
+		s.mu.Unlock()
+		if !fresh || s.isMarked(a.Slot) {
+			continue
+		}
+		p := s.newMember(a.Member, usableSegmentBytes(a.SegmentBytes))
+		if err := p.ensureLog(); err != nil {
+			return fmt.Errorf("partition %s/%d: %w", a.Topic, a.Index, err)
+		}
+		s.touch(p)
+		p.beginEpoch(s.epoch, time)
+		p.publish()
+		added = append(added, p)
+	}
+	return nil
+}
+
+// fail stops the whole replica: a member that was passed over would have a hole.
+func (s *Shard) fail(err error) {
+	s.broken = fmt.Errorf("%w: %w", ErrStorage, err)
+	if errors.Is(err, seglog.ErrClosed) {
+		return // the replica is being closed
+	}
+	if g := s.Group(); g != nil {
+		g.Stop(s.broken)
+	}
+	s.logger.Error("the replica can't apply committed entries and has stopped", "do", "fix the cause and restart the node; the log is intact", "err", err)
+}

@@ -1,0 +1,184 @@
+package partition
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+)
+
+// A member of a deleted topic is removed on each node by itself, without a majority. Its directory
+// is renamed to a marker, which needs no space, and then emptied. While a manifest may name the
+// member, the marker has Restore pass over it.
+
+const deletedSuffix = ".deleted"
+
+// ErrStaging says that members can't be removed now, because the shard is catching up.
+var ErrStaging = errors.New("the shard is fetching segments")
+
+func (s *Shard) marker(slot uint32) string { return MemberDir(s.cfg.Dir, slot) + deletedSuffix }
+
+func (s *Shard) isMarked(slot uint32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.deleted[slot]
+}
+
+// listSlots returns the slots in the names of the shard's directory that have a suffix.
+func (s *Shard) listSlots(suffix string) (all []uint32, err error) {
+	names, err := s.cfg.Segments.FS.List(s.cfg.Dir)
+	for _, name := range names {
+		number, ok := strings.CutSuffix(name, suffix)
+		if slot, err := strconv.ParseUint(number, 10, 32); ok && err == nil {
+			all = append(all, uint32(slot))
+		}
+	}
+	return all, err
+}
+
+// readMarkers also finishes the removals that a crash has interrupted.
+func (s *Shard) readMarkers() error {
+	s.deleted = make(map[uint32]bool)
+	marked, err := s.listSlots(deletedSuffix)
+	if err != nil {
+		return err
+	}
+	return s.bury(marked)
+}
+
+// HasDeleted says whether RemoveDeleted has something to do.
+func (s *Shard) HasDeleted() bool {
+	return s.unburied.Load() || slices.ContainsFunc(s.Members(), func(p *Partition) bool { return s.cfg.Deleted(p.cfg.TopicID) })
+}
+
+// RemoveDeleted removes the members whose topics have tombstones, and their files.
+func (s *Shard) RemoveDeleted() (removed []Member, err error) {
+	if !s.stageMu.TryLock() {
+		return nil, ErrStaging
+	}
+	defer s.stageMu.Unlock()
+	gone := slices.DeleteFunc(slices.Clone(s.Members()), func(p *Partition) bool { return !s.cfg.Deleted(p.cfg.TopicID) })
+	for _, p := range gone {
+		removed = append(removed, p.Member())
+	}
+	return removed, s.remove(gone, nil)
+}
+
+// removeUnnamed removes what belongs to the used slots that are not named. stageMu is held.
+func (s *Shard) removeUnnamed(used slots, named map[uint32]bool) error {
+	stored, err := s.listSlots("")
+	if err != nil {
+		return err
+	}
+	stays := func(slot uint32) bool { return named[slot] || !used.has(slot) }
+	gone := slices.DeleteFunc(slices.Clone(s.Members()), func(p *Partition) bool { return stays(p.slot) })
+	return s.remove(gone, slices.DeleteFunc(stored, stays))
+}
+
+// remove closes members, and buries them and some more slots. It does not wait for an apply, which
+// may be waiting for the space that this frees. stageMu is held.
+func (s *Shard) remove(gone []*Partition, more []uint32) (err error) {
+	for _, p := range gone {
+		p.removed.Store(true)
+	}
+	s.change(nil, gone)
+	for _, p := range gone {
+		p.stopServing()
+		s.group.dismiss(p)
+		err = errors.Join(err, p.log.Close())
+		more = append(more, p.slot)
+	}
+	if g := s.Group(); g != nil && len(gone) > 0 {
+		g.WantSnapshot() // a follower can't be sent the old one any more
+	}
+	more = append(more, s.toBury...)
+	slices.Sort(more)
+	s.toBury = slices.Compact(more)
+	if err = errors.Join(err, s.bury(s.toBury)); err == nil {
+		s.toBury = nil
+	}
+	s.unburied.Store(err != nil)
+	return err
+}
+
+// bury makes markers durable, and then removes what is in them.
+func (s *Shard) bury(all []uint32) error {
+	if len(all) == 0 {
+		return nil
+	}
+	fsys := s.cfg.Segments.FS
+	for _, slot := range all {
+		if err := s.mark(slot); err != nil {
+			return err
+		}
+	}
+	if err := fsys.SyncDir(s.cfg.Dir); err != nil {
+		return err
+	}
+	for _, slot := range all {
+		names, err := fsys.List(s.marker(slot))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		for _, name := range names {
+			err = errors.Join(err, fsys.RemoveAll(vfs.Join(s.marker(slot), name)))
+		}
+		if err = errors.Join(err, fsys.RemoveAll(MemberDir(s.cfg.Dir, slot))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mark makes no marker for a member without a directory: no manifest of this replica names a file of it.
+func (s *Shard) mark(slot uint32) error {
+	fsys := s.cfg.Segments.FS
+	_, err := fsys.Stat(s.marker(slot))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fsys.Rename(MemberDir(s.cfg.Dir, slot), s.marker(slot))
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		s.mu.Lock()
+		s.deleted[slot] = true
+		s.mu.Unlock()
+	}
+	return err
+}
+
+// pruneMarkers removes the markers that a durable snapshot makes needless, unless a leader's
+// manifest has come since or may be about to: that may still name their members.
+func (s *Shard) pruneMarkers(snap *shardSnapshot) error {
+	if !s.stageMu.TryLock() {
+		return nil
+	}
+	defer s.stageMu.Unlock()
+	if s.staging.restores != snap.restores || s.staging.applied >= s.applied.Load() {
+		return nil
+	}
+	marked, err := s.listSlots(deletedSuffix)
+	if err != nil || len(marked) == 0 {
+		return err
+	}
+	named := make(map[uint32]bool, len(snap.members))
+	for _, m := range snap.manifest.Members {
+		named[m.Slot] = true
+	}
+	for _, slot := range marked {
+		if named[slot] || !snap.manifest.Used.has(slot) {
+			continue
+		}
+		if err := s.cfg.Segments.FS.RemoveAll(s.marker(slot)); err != nil {
+			return err
+		}
+		s.mu.Lock()
+		delete(s.deleted, slot)
+		s.mu.Unlock()
+	}
+	return nil
+}

@@ -1,0 +1,188 @@
+package partition
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+)
+
+// shardManifestVersion is apart from the versions of a partition's manifest, so that neither is
+// taken for the other.
+const shardManifestVersion = 101
+
+// ShardManifest is a shard's raft snapshot, as JSON.
+type ShardManifest struct {
+	Version int      `json:"version"`
+	Shard   int32    `json:"shard"`
+	Applied uint64   `json:"applied"` // index of the last entry in it
+	Epoch   int32    `json:"epoch"`
+	Reached [2]int64 `json:"reached"`
+	// Used are all slots that ever had a member. Those of deleted topics are not among Members.
+	Used    slots            `json:"used"`
+	Members []MemberManifest `json:"members"` // by slot
+}
+
+// MemberManifest is one partition in a ShardManifest.
+type MemberManifest struct {
+	Member
+	Manifest Manifest `json:"manifest"`
+}
+
+// DecodeShardManifest reads a shard's raft snapshot.
+func DecodeShardManifest(b []byte) (m ShardManifest, err error) {
+	if err := json.Unmarshal(b, &m); err != nil {
+		return m, fmt.Errorf("manifest: %w", err)
+	}
+	if m.Version != shardManifestVersion {
+		return m, fmt.Errorf("manifest of a shard has version %d, this binary supports %d: run a newer one", m.Version, shardManifestVersion)
+	}
+	if !m.Used.valid() {
+		return m, errors.New("manifest: the used slots are out of order")
+	}
+	last := uint32(0)
+	for _, member := range m.Members {
+		if member.Slot <= last || !m.Used.has(member.Slot) {
+			return m, fmt.Errorf("manifest: slot %d does not fit", member.Slot)
+		}
+		if _, err := member.Manifest.checked(); err != nil {
+			return m, fmt.Errorf("slot %d: %w", member.Slot, err)
+		}
+		last = member.Slot
+	}
+	return m, nil
+}
+
+func (s *Shard) decode(b []byte) (ShardManifest, error) {
+	m, err := DecodeShardManifest(b)
+	if err == nil && m.Shard != s.cfg.Index {
+		err = fmt.Errorf("the manifest is that of shard %d, not %d", m.Shard, s.cfg.Index)
+	}
+	return m, err
+}
+
+// shardSnapshot is a captured manifest and the logs that must be on disk for it.
+type shardSnapshot struct {
+	shard    *Shard
+	manifest ShardManifest
+	members  []*snapshot
+	restores uint64 // see staging.restores
+}
+
+// Snapshot implements replication.StateMachine.
+func (s *Shard) Snapshot() (raft.FSMSnapshot, error) {
+	s.applyMu.Lock()
+	defer s.applyMu.Unlock()
+	if s.broken != nil {
+		return nil, s.broken
+	}
+	s.mu.Lock()
+	snap := &shardSnapshot{shard: s, restores: s.staging.restores, manifest: ShardManifest{
+		Version: shardManifestVersion, Shard: s.cfg.Index, Applied: s.applied.Load(), Epoch: s.epoch, Reached: s.reached, Used: slices.Clone(s.used),
+	}}
+	s.mu.Unlock()
+	for _, p := range s.Members() {
+		one, err := p.capture()
+		if err != nil {
+			return nil, err
+		}
+		snap.members, snap.manifest.Members = append(snap.members, one), append(snap.manifest.Members, MemberManifest{p.Member(), one.manifest})
+	}
+	return snap, nil
+}
+
+// Persist makes the segments of all members durable with one sync, then the manifest, and only
+// then lets go of what that no longer names.
+func (s *shardSnapshot) Persist(sink raft.SnapshotSink) error {
+	if err := s.write(sink); err != nil {
+		return errors.Join(err, sink.Cancel())
+	}
+	if err := sink.Close(); err != nil {
+		return err
+	}
+	var errs []error
+	for _, m := range s.members {
+		m.compacted.Store(m.manifest.Log.Compacted.Seq)
+		errs = append(errs, m.log.RemoveObsolete(m.manifest.Log))
+	}
+	s.shard.sweep()
+	return errors.Join(append(errs, s.shard.pruneMarkers(s))...)
+}
+
+func (s *shardSnapshot) write(w io.Writer) error {
+	goals := make([]seglog.Goal, len(s.members))
+	for i, m := range s.members {
+		goals[i] = seglog.Goal{Log: m.log, State: m.manifest.Log}
+	}
+	if err := seglog.SyncAll(goals); err != nil {
+		return fmt.Errorf("sync segments: %w", err)
+	}
+	return json.NewEncoder(w).Encode(&s.manifest)
+}
+
+// Release has nothing to give back.
+func (*shardSnapshot) Release() {}
+
+// Restore implements replication.StateMachine. It looks at all members before it fails, so that
+// all corruption is known after one attempt.
+func (s *Shard) Restore(r io.ReadCloser) error {
+	defer r.Close()
+	b, err := io.ReadAll(io.LimitReader(r, maxManifest))
+	if err != nil {
+		return fmt.Errorf("read manifest: %w", err)
+	}
+	m, err := s.decode(b)
+	if err != nil {
+		return err
+	}
+	s.stageMu.Lock()
+	defer s.stageMu.Unlock()
+	s.applyMu.Lock()
+	defer s.applyMu.Unlock()
+	if err = s.restore(m); err != nil && s.broken == nil {
+		s.broken = fmt.Errorf("%w: %w", ErrStorage, err) // the node opens the replica again
+	}
+	return err
+}
+
+func (s *Shard) restore(m ShardManifest) error {
+	s.staging = staging{restores: s.staging.restores + 1} // its pins are of logs that are closed now
+	s.epoch = m.Epoch
+	s.applied.Store(m.Applied)
+	s.mu.Lock()
+	s.used, s.reached = m.Used, m.Reached
+	s.mu.Unlock()
+
+	var added []*Partition
+	var errs []error
+	live, named := s.members.Load().bySlot, make(map[uint32]bool, len(m.Members))
+	for _, member := range m.Members {
+		if s.isMarked(member.Slot) {
+			continue
+		}
+		p := live[member.Slot]
+		if p == nil {
+			p = s.newMember(member.Member, member.Manifest.SegmentBytes)
+		}
+		err := p.install(member.Manifest)
+		if err == nil && live[member.Slot] == nil {
+			added = append(added, p)
+		}
+		if err != nil && s.cfg.Deleted(member.TopicID) {
+			continue // nobody could repair it, and nobody needs it
+		}
+		if named[member.Slot] = true; err != nil {
+			errs = append(errs, fmt.Errorf("partition %s/%d: %w", member.Topic, member.Index, err))
+			if p.damaged != nil {
+				s.cfg.OnCorrupt(member.Member, p.damaged)
+			}
+		}
+	}
+	s.change(added, nil)
+	return errors.Join(append(errs, s.removeUnnamed(m.Used, named))...)
+}

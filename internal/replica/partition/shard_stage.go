@@ -1,0 +1,231 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"syscall"
+
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/pkg/replication"
+)
+
+var _ replication.Stager = (*Shard)(nil)
+
+// staging is what a follower holds for a leader's manifest. Shard.stageMu guards it.
+type staging struct {
+	applied uint64 // of the manifest
+	pins    []*seglog.Pin
+	// kept are the members whose live segments are those of the manifest, durably.
+	kept map[uint32][]seglog.SegmentInfo
+	// restores counts the manifests that were installed. It is changed under applyMu too.
+	restores uint64
+}
+
+func (s *staging) release() (err error) {
+	for _, pin := range s.pins {
+		err = errors.Join(err, pin.Close())
+	}
+	s.applied, s.pins, s.kept = 0, nil, nil
+	return err
+}
+
+func (s *Shard) dirsOf(slot uint32) (log, staged string) {
+	dir := MemberDir(s.cfg.Dir, slot)
+	return vfs.Join(dir, "log"), vfs.Join(dir, "staged")
+}
+
+// needs says whether installing a member takes files.
+func (s *Shard) needs(m MemberManifest) bool {
+	return len(m.Manifest.Log.Segments) > 0 && !s.isMarked(m.Slot) && !s.cfg.Deleted(m.TopicID)
+}
+
+// Stage implements replication.Stager. A file is known by its place among all segments of the manifest.
+func (s *Shard) Stage(ctx context.Context, manifest []byte, fetch replication.Fetch, progress func(done, total int64)) error {
+	m, err := s.decode(manifest)
+	if err != nil {
+		return err
+	}
+	s.stageMu.Lock()
+	defer s.stageMu.Unlock()
+	former := staging{pins: s.staging.pins} // they go when the new ones hold as much
+	s.staging.applied, s.staging.pins, s.staging.kept = m.Applied, nil, nil
+	err = s.stage(m, func(file int64, b []byte, off int64) (int, error) {
+		if err := ctx.Err(); err != nil {
+			return 0, err
+		}
+		return fetch(file, b, off)
+	}, progress)
+	if err := former.release(); err != nil {
+		s.logger.Warn("can't remove obsolete segments", "err", err)
+	}
+	if err == nil {
+		return nil
+	}
+	err = errors.Join(err, s.staging.release())
+	if errors.Is(err, syscall.ENOSPC) && !errors.Is(err, seglog.ErrPromised) { // else several replicas may fill the disk, and none gets on
+		for _, member := range m.Members {
+			_, staged := s.dirsOf(member.Slot)
+			err = errors.Join(err, s.cfg.Segments.FS.RemoveAll(staged))
+		}
+	}
+	return fmt.Errorf("stage segments: %w", err)
+}
+
+func (s *Shard) stage(m ShardManifest, fetch replication.Fetch, progress func(done, total int64)) error {
+	pins, err := s.pinLive()
+	if err != nil {
+		return err
+	}
+	var first, done, total int64
+	for _, member := range m.Members {
+		total += bytesOf(member.Manifest.Log)
+	}
+	fsys, kept := s.cfg.Segments.FS, make(map[uint32][]seglog.SegmentInfo)
+	for _, member := range m.Members {
+		st, pin := member.Manifest.Log, pins[member.Slot]
+		log, staged := s.dirsOf(member.Slot)
+		switch {
+		case !s.needs(member):
+		case pin != nil && slices.Equal(pin.State().Segments, st.Segments):
+			kept[member.Slot] = st.Segments
+		default:
+			if err := fsys.MkdirAll(log); err != nil { // its name is synced with that of staged
+				return err
+			}
+			err := s.cfg.Segments.Writer.Stage(fsys, staged, st, pin, func(base int64, b []byte, off int64) (int, error) {
+				return fetch(first+int64(slices.IndexFunc(st.Segments, func(info seglog.SegmentInfo) bool { return info.Base == base })), b, off)
+			}, func(part, _ int64) { progress(done+part, total) })
+			if err != nil {
+				return err
+			}
+		}
+		first, done = first+int64(len(st.Segments)), done+bytesOf(st)
+	}
+	progress(total, total)
+	s.staging.kept = kept
+	return fsys.SyncDir(s.cfg.Dir)
+}
+
+func bytesOf(st seglog.State) (bytes int64) {
+	for _, info := range st.Segments {
+		bytes += info.Bytes
+	}
+	return bytes
+}
+
+// pinLive pins the members' segments for the staging, and makes them durable.
+func (s *Shard) pinLive() (map[uint32]*seglog.Pin, error) {
+	s.applyMu.Lock()
+	broken := s.broken
+	pins := make(map[uint32]*seglog.Pin)
+	var goals []seglog.Goal
+	for _, p := range s.Members() {
+		pin := p.log.Pin()
+		pins[p.slot], s.staging.pins = pin, append(s.staging.pins, pin)
+		goals = append(goals, seglog.Goal{Log: p.log, State: pin.State()})
+	}
+	s.applyMu.Unlock()
+	if broken != nil {
+		return nil, broken
+	}
+	return pins, seglog.SyncAll(goals)
+}
+
+// Staged implements replication.Stager.
+func (s *Shard) Staged(manifest []byte) error {
+	m, err := s.decode(manifest)
+	if err != nil {
+		return err
+	}
+	s.stageMu.Lock()
+	defer s.stageMu.Unlock()
+	if applied := s.applied.Load(); m.Applied < applied {
+		return fmt.Errorf("the manifest ends at entry %d, this replica has applied %d", m.Applied, applied)
+	}
+	for _, member := range m.Members {
+		if !s.needs(member) || slices.Equal(s.staging.kept[member.Slot], member.Manifest.Log.Segments) {
+			continue
+		}
+		log, staged := s.dirsOf(member.Slot)
+		if err := seglog.Staged(s.cfg.Segments.FS, log, staged, member.Manifest.Log); err != nil {
+			return err
+		}
+	}
+	s.staging.applied = max(s.staging.applied, m.Applied)
+	return nil
+}
+
+// sweep removes stagings that the replica has overtaken by its log.
+func (s *Shard) sweep() {
+	if !s.stageMu.TryLock() {
+		return
+	}
+	defer s.stageMu.Unlock()
+	if s.staging.applied >= s.applied.Load() {
+		return
+	}
+	if err := s.staging.release(); err != nil {
+		s.logger.Warn("can't remove obsolete segments", "err", err)
+	}
+	for _, p := range s.Members() {
+		p.sweepStaged()
+	}
+}
+
+// source serves the segments of a manifest by their places.
+type source struct {
+	pins  []*seglog.Pin
+	files []sourceFile
+}
+
+type sourceFile struct {
+	pin  *seglog.Pin // nil if its topic was deleted
+	base int64
+}
+
+// Source implements replication.Stager.
+func (s *Shard) Source(manifest []byte) (replication.Source, error) {
+	m, err := s.decode(manifest)
+	if err != nil {
+		return nil, err
+	}
+	src, live := new(source), s.members.Load().bySlot
+	for _, member := range m.Members {
+		var pin *seglog.Pin
+		if p := live[member.Slot]; p != nil {
+			if pin, err = p.pinFor(member.Manifest.Log); err != nil {
+				return nil, errors.Join(err, src.Close())
+			}
+			src.pins = append(src.pins, pin)
+		}
+		for _, info := range member.Manifest.Log.Segments {
+			src.files = append(src.files, sourceFile{pin, info.Base})
+		}
+	}
+	return src, nil
+}
+
+func (s *source) ReadAt(file int64, p []byte, off int64) (int, error) {
+	if file < 0 || file >= int64(len(s.files)) || s.files[file].pin == nil {
+		return 0, fmt.Errorf("segment %d of the manifest: %w", file, fs.ErrNotExist)
+	}
+	return s.files[file].pin.ReadAt(s.files[file].base, p, off)
+}
+
+func (s *source) Held() (bytes int64) {
+	for _, pin := range s.pins {
+		bytes += pin.Held()
+	}
+	return bytes
+}
+
+func (s *source) Close() (err error) {
+	for _, pin := range s.pins {
+		err = errors.Join(err, pin.Close())
+	}
+	return err
+}

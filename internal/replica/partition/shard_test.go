@@ -1,0 +1,452 @@
+package partition
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"reflect"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+)
+
+// shardHistory is a shard's committed log, and for each member a partition with a group of its
+// own that has applied the same commands.
+type shardHistory struct {
+	t         *testing.T
+	rnd       *rand.Rand
+	writer    *seglog.Writer
+	log       []*raft.Log
+	outcomes  [][]*outcome
+	term      uint64
+	alone     map[uint32]*Partition
+	sequences map[[2]int64]int32 // by slot and producer
+	slots     uint32
+	deleted   map[string]bool
+	txn       int64
+}
+
+func newShardHistory(t *testing.T, seed uint64) *shardHistory {
+	h := &shardHistory{t: t, rnd: rand.New(rand.NewPCG(seed, 2)), writer: seglog.NewWriter(seglog.WriterOptions{}),
+		alone: map[uint32]*Partition{}, sequences: map[[2]int64]int32{}, deleted: map[string]bool{}}
+	t.Cleanup(func() {
+		for _, p := range h.alone {
+			_ = p.log.Close()
+		}
+		h.writer.Close()
+	})
+	h.elect()
+	return h
+}
+
+func topicOf(slot uint32) string { return fmt.Sprint("topic-", slot/2) }
+
+func (h *shardHistory) commit(ext, data []byte, outcomes []*outcome) {
+	h.log = append(h.log, &raft.Log{Type: raft.LogCommand, Index: uint64(len(h.log) + 1), Term: h.term, Data: data, Extensions: ext})
+	h.outcomes = append(h.outcomes, outcomes)
+}
+
+func (h *shardHistory) applyAlone(p *Partition, c command, data []byte) *outcome {
+	c.time = 10
+	return p.apply(&raft.Log{Term: h.term, Data: data, Extensions: c.encode()})
+}
+
+func (h *shardHistory) elect() {
+	h.term++
+	for _, p := range h.alone {
+		h.applyAlone(p, command{kind: kindEpochStart, arg: [2]int64{p.state.segmentBytes}}, nil)
+	}
+	h.commit(shardHead(shardEpochStart, 10, 0), nil, nil)
+}
+
+// add also names a slot that was used, as a leader with an old view does.
+func (h *shardHistory) add() {
+	h.slots++
+	p := machine(vfs.NewMem(), h.writer)
+	h.alone[h.slots] = p
+	h.applyAlone(p, command{kind: kindEpochStart, arg: [2]int64{400}}, nil)
+	var additions []Addition
+	for _, slot := range []uint32{h.slots, 1 + h.rnd.Uint32N(h.slots)} {
+		additions = append(additions, Addition{Member{slot, topicOf(slot), topicOf(slot), int32(slot % 2)}, 400})
+	}
+	h.commit(encodeAdditions(10, additions), nil, nil)
+}
+
+func (h *shardHistory) command(slot uint32) (c command, data []byte) {
+	p, rnd := h.alone[slot], h.rnd
+	switch rnd.IntN(12) {
+	case 0:
+		c.kind, c.arg[0] = kindLogStart, p.log.Start()+rnd.Int64N(p.next-p.log.Start()+1)
+	case 1:
+		c.kind, c.arg[0] = kindExpire, 500
+	case 2:
+		c.kind = kindRoll
+		c.arg[0], _ = p.log.Active()
+	case 3:
+		c.kind, c.arg[0] = kindSegmentBytes, 200+rnd.Int64N(600)
+	case 4:
+		c.kind, c.arg[0], data = kindTermBatches, int64(h.term)-rnd.Int64N(2), batchOf(h.t, 2)
+	case 5:
+		c.kind, data = kindBatches, slices.Concat(batchOf(h.t, 1+rnd.IntN(50)), batchOf(h.t, 1))
+	case 6: // of a transaction that may have ended
+		c.kind, c.arg[1], data = kindTransactions, int64(anywhere), fromProducer(h.t, 7, h.sequence(slot, 7))
+		c.steps = []step{{op: stepBatch, marker: Marker{Transaction: Transaction{Number: 1 + h.txn - rnd.Int64N(min(h.txn, 1)+1)}}}}
+	case 7:
+		h.txn++
+		c.kind, c.steps = kindTransactions, []step{{op: stepCommit + stepOp(rnd.IntN(2)), marker: Marker{Transaction: Transaction{7, 0, h.txn}}}}
+	default:
+		id := rnd.Int64N(3)
+		c.kind, data = kindOrderedBatches, fromProducer(h.t, id, h.sequence(slot, id))
+	}
+	return c, data
+}
+
+// sequence is mostly the next one, and sometimes a repeat or a gap.
+func (h *shardHistory) sequence(slot uint32, producer int64) int32 {
+	key := [2]int64{int64(slot), producer}
+	if h.rnd.IntN(4) == 0 {
+		return max(h.sequences[key]-2+h.rnd.Int32N(4), 0)
+	}
+	h.sequences[key]++
+	return h.sequences[key] - 1
+}
+
+func (h *shardHistory) grow(entries int) {
+	for range entries {
+		switch n := h.rnd.IntN(20); {
+		case n == 0:
+			h.elect()
+		case n == 1 || h.slots == 0:
+			h.add()
+		default:
+			var items []item
+			var data []byte
+			var outcomes []*outcome
+			for range 1 + h.rnd.IntN(5) {
+				slot := h.slots - h.rnd.Uint32N(min(h.slots, 8))
+				c, batches := h.command(slot)
+				items, data = append(items, item{p: &Partition{slot: slot}, head: c.encode(), bytes: len(batches)}), append(data, batches...)
+				outcomes = append(outcomes, h.applyAlone(h.alone[slot], c, batches))
+			}
+			h.commit(encodeItems(10, items), data, outcomes)
+		}
+	}
+}
+
+// deleteTopic deletes one that will get no more partitions.
+func (h *shardHistory) deleteTopic() {
+	if h.slots > 2 {
+		h.deleted[topicOf(1+h.rnd.Uint32N(h.slots-2))] = true
+	}
+}
+
+// shardReplica is a shard's state machine on a disk that can lose its power.
+type shardReplica struct {
+	*shardHistory
+	mem     *vfs.Mem
+	journal *journal
+	tails   *seglog.Writer
+	shard   *Shard
+	blind   bool // it sees no tombstone
+}
+
+func (h *shardHistory) replica() *shardReplica {
+	r := &shardReplica{shardHistory: h, mem: vfs.NewMem()}
+	r.must(errors.Join(r.mem.MkdirAll("/s"), r.mem.SyncDir("/")))
+	r.open()
+	h.t.Cleanup(r.powerOff)
+	return r
+}
+
+// must allows an error only when the power is cut.
+func (r *shardReplica) must(err error) bool {
+	r.t.Helper()
+	if err != nil && !r.mem.Crashed() {
+		r.t.Fatalf("after %d entries: %v", len(r.log), err)
+	}
+	return err == nil
+}
+
+func (r *shardReplica) open() {
+	r.t.Helper()
+	quiet := slog.New(slog.DiscardHandler)
+	r.journal = &journal{FS: r.mem}
+	r.tails = seglog.NewWriter(seglog.WriterOptions{TailBytes: 4 << 20, ChunkBytes: 4 << 10, MinFree: -1})
+	var err error
+	r.shard, err = newShard(ShardConfig{
+		Config: Config{Index: 9, Dir: "/s", Logger: quiet, Now: time.Now, Segments: seglog.Options{FS: r.journal, Writer: r.tails, Logger: quiet}},
+		Member: func(Member, *Config) {}, OnMembers: func() {}, OnCorrupt: func(Member, *DamagedError) {},
+		Deleted: func(id string) bool { return r.deleted[id] && !r.blind },
+	})
+	r.must(err)
+	if manifest := readManifest(r.t, r.mem); manifest != nil {
+		r.must(r.shard.Restore(io.NopCloser(bytes.NewReader(manifest))))
+	}
+}
+
+func (r *shardReplica) powerOff() {
+	r.mem.ArmCrash(1)
+	_ = r.shard.closeLogs()
+	r.tails.Close()
+	if r.journal.moved.Load() != nil {
+		r.mem.Crash(nil)
+	} else {
+		r.mem.Crash(r.rnd)
+	}
+}
+
+// journal notes a rename between directories until it is durable. Mem could keep half of it, and
+// a journaling file system can't.
+type journal struct {
+	vfs.FS
+	moved atomic.Pointer[string] // into that directory
+}
+
+func (j *journal) Rename(from, to string) error {
+	if dir := path.Dir(to); dir != path.Dir(from) {
+		j.moved.Store(&dir)
+	}
+	return j.FS.Rename(from, to)
+}
+
+func (j *journal) SyncDir(dir string) error {
+	err := j.FS.SyncDir(dir)
+	if into := j.moved.Load(); err == nil && into != nil && *into == dir {
+		j.moved.Store(nil)
+	}
+	return err
+}
+
+// applyUpTo compares each verdict with that of the partition that is alone.
+func (r *shardReplica) applyUpTo(index int) {
+	r.t.Helper()
+	from := int(r.shard.applied.Load())
+	for i, response := range r.shard.ApplyBatch(r.log[from:max(from, index)]) {
+		e, _ := decodeShardEntry(r.log[from+i].Extensions, nil)
+		for j, want := range r.outcomes[from+i] {
+			got := outcomeOf(response, j)
+			if !reflect.DeepEqual(got, want) && (got != void || !r.deleted[topicOf(e.items[j].slot)]) {
+				r.t.Fatalf("entry %d, item %d: %+v, alone %+v", from+i+1, j, got, want)
+			}
+		}
+	}
+	r.must(r.shard.broken)
+}
+
+func (r *shardReplica) check() {
+	r.t.Helper()
+	r.applyUpTo(len(r.log))
+	for _, slot := range slices.Sorted(maps.Keys(r.alone)) {
+		p, alone := r.shard.members.Load().bySlot[slot], r.alone[slot]
+		if p == nil {
+			if !r.deleted[topicOf(slot)] {
+				r.t.Fatalf("slot %d has no member", slot)
+			}
+			continue
+		}
+		r.must((&replica{p: p, whole: alone}).check())
+		if got, want := p.state.transactions.state(), alone.state.transactions.state(); fmt.Sprint(got) != fmt.Sprint(want) {
+			r.t.Fatalf("slot %d has the transactions %+v, alone %+v", slot, got, want)
+		}
+	}
+}
+
+func (r *shardReplica) snapshot(meanwhile func()) (manifest []byte, ok bool) {
+	r.t.Helper()
+	snap, err := r.shard.Snapshot()
+	r.must(err)
+	meanwhile()
+	sink := &manifestLog{fs: r.mem}
+	err = snap.Persist(sink)
+	return sink.Bytes(), !errors.Is(err, seglog.ErrClosed) && r.must(err) // closed: a member was removed meanwhile
+}
+
+func (r *shardReplica) removeDeleted() {
+	r.t.Helper()
+	_, err := r.shard.RemoveDeleted()
+	r.must(err)
+}
+
+// TestShardModel: members answer and store what partitions with groups of their own do, whenever
+// the power is cut in an addition, a deletion or a snapshot, and even if tombstones are forgotten.
+func TestShardModel(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(6) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			r, stored := newShardHistory(t, seed).replica(), 0
+			for range 80 {
+				r.grow(1 + r.rnd.IntN(8))
+				r.check()
+				if r.blind = false; r.rnd.IntN(6) == 0 {
+					r.deleteTopic()
+				}
+				if r.rnd.IntN(3) > 0 {
+					r.mem.ArmCrash(1 + r.rnd.Int64N(40))
+				}
+				if r.rnd.IntN(2) == 0 {
+					r.removeDeleted()
+				}
+				if _, ok := r.snapshot(r.removeDeleted); ok {
+					stored++
+				}
+				r.powerOff()
+				r.blind = true
+				r.open()
+			}
+			if stored < 10 {
+				t.Errorf("only %d snapshots were stored", stored)
+			}
+			r.blind = false
+			r.check()
+			r.removeDeleted()
+			r.snapshot(func() {})
+			names, err := r.mem.List("/s")
+			r.must(err)
+			for slot := range r.alone {
+				if r.deleted[topicOf(slot)] && (slices.Contains(names, fmt.Sprint(slot)) || slices.Contains(names, fmt.Sprint(slot, deletedSuffix))) {
+					t.Errorf("slot %d was deleted, and the directory has %v", slot, names)
+				}
+			}
+		})
+	}
+}
+
+// install has a follower catch up by a manifest. It returns how many bytes were fetched.
+func (r *shardReplica) install(leader *shardReplica, manifest []byte) (fetched int, ok bool) {
+	r.t.Helper()
+	src, err := leader.shard.Source(manifest)
+	leader.must(err)
+	defer src.Close()
+	err = r.shard.Stage(r.t.Context(), manifest, func(file int64, p []byte, off int64) (int, error) {
+		fetched += len(p)
+		return src.ReadAt(file, p, off)
+	}, func(int64, int64) {})
+	return fetched, r.must(err) && r.must(r.shard.Staged(manifest)) && r.must(vfs.WriteFileAtomic(r.mem, manifestFile, manifest)) &&
+		r.must(r.shard.Restore(io.NopCloser(bytes.NewReader(manifest))))
+}
+
+// TestShardCatchUpModel cuts a follower's power while it stages and installs manifests.
+func TestShardCatchUpModel(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(6) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			h := newShardHistory(t, seed)
+			leader, follower := h.replica(), h.replica()
+			for range 50 {
+				h.grow(h.rnd.IntN(6))
+				follower.applyUpTo(len(h.log))
+				h.grow(1 + h.rnd.IntN(8))
+				if leader.check(); h.rnd.IntN(6) == 0 {
+					h.deleteTopic()
+					[]*shardReplica{leader, follower}[h.rnd.IntN(2)].removeDeleted()
+				}
+				manifest, _ := leader.snapshot(func() {})
+				for follower.mem.ArmCrash(1 + h.rnd.Int64N(120)); ; {
+					_, ok := follower.install(leader, manifest)
+					if !ok || h.rnd.IntN(2) == 0 || follower.mem.Crashed() {
+						follower.powerOff()
+						follower.open()
+					}
+					if ok {
+						break
+					}
+				}
+				follower.check()
+				follower.powerOff()
+				follower.open()
+			}
+		})
+	}
+}
+
+// TestShardFetchesWhatIsMissing: a follower that lacks one batch fetches that, whatever its members hold.
+func TestShardFetchesWhatIsMissing(t *testing.T) {
+	t.Parallel()
+	h := newShardHistory(t, 1)
+	leader, follower := h.replica(), h.replica()
+	h.grow(500)
+	follower.check()
+	c, data := command{kind: kindBatches}, batchOf(t, 3)
+	h.commit(encodeItems(10, []item{{p: &Partition{slot: 1}, head: c.encode(), bytes: len(data)}}), data, []*outcome{h.applyAlone(h.alone[1], c, data)})
+	leader.check()
+	manifest, _ := leader.snapshot(func() {})
+	if err := follower.shard.Staged(manifest); !errors.Is(err, seglog.ErrNotStaged) {
+		t.Errorf("before anything is staged: %v", err)
+	}
+	if fetched, _ := follower.install(leader, manifest); fetched != len(data) {
+		t.Errorf("fetched %d bytes for a batch of %d", fetched, len(data))
+	}
+	h.grow(1)
+	follower.check()
+	if err := follower.shard.Staged(manifest); err == nil {
+		t.Error("it agrees to go back to the manifest")
+	}
+}
+
+// TestShardStopsAsAWhole: after an entry that can't be applied no member goes on.
+func TestShardStopsAsAWhole(t *testing.T) {
+	t.Parallel()
+	r := newShardHistory(t, 1).replica()
+	r.grow(50)
+	r.check()
+	entry := func(slot uint32, data []byte) *raft.Log {
+		return &raft.Log{Type: raft.LogCommand, Term: r.term, Data: data,
+			Extensions: encodeItems(10, []item{{p: &Partition{slot: slot}, head: command{kind: kindBatches}.encode(), bytes: len(data)}})}
+	}
+	for i, response := range r.shard.ApplyBatch([]*raft.Log{entry(1, []byte("no batch")), entry(2, batchOf(t, 1))}) {
+		if err := outcomeOf(response, 0).err; !errors.Is(err, ErrStorage) {
+			t.Errorf("entry %d: %v", i, err)
+		}
+	}
+	if _, err := r.shard.Snapshot(); err == nil {
+		t.Error("it takes a snapshot")
+	}
+}
+
+func FuzzDecodeShardEntry(f *testing.F) {
+	f.Add(encodeReached(1, 2, 3))
+	f.Add(encodeAdditions(1, []Addition{{Member{1, "id", "t", 2}, 400}}))
+	for k := kindBatches; k <= lastKind; k++ {
+		f.Add(encodeItems(1, []item{{p: &Partition{slot: 300}, head: command{kind: k}.encode(), bytes: 9}}))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		e, err := decodeShardEntry(b, nil)
+		if err != nil || e.kind != shardItems {
+			return
+		}
+		var items []item
+		for _, it := range e.items {
+			items = append(items, item{p: &Partition{slot: it.slot}, head: it.command.encode(), bytes: it.bytes})
+		}
+		if again, err := decodeShardEntry(encodeItems(e.time, items), nil); err != nil || !reflect.DeepEqual(again, e) {
+			t.Fatalf("%+v became %+v: %v", e, again, err)
+		}
+	})
+}
+
+func FuzzDecodeShardManifest(f *testing.F) {
+	f.Add([]byte(`{"version":101,"used":[[1,3],[7,7]],"members":[{"slot":2,"manifest":{"version":1,"log":{"start":0,"next":5},"segment_bytes":100}}]}`), uint32(4))
+	f.Fuzz(func(t *testing.T, b []byte, slot uint32) {
+		m, err := DecodeShardManifest(b)
+		if err != nil || slot == 0 || m.Used.has(slot) {
+			return
+		}
+		used := m.Used.with(slot)
+		if !used.valid() || !used.has(slot) || slices.ContainsFunc(m.Members, func(m MemberManifest) bool { return !used.has(m.Slot) }) {
+			t.Fatalf("with %d: %v", slot, used)
+		}
+	})
+}
