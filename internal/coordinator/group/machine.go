@@ -171,6 +171,8 @@ func (m *Machine) Handle(now time.Time, ref any, c Client, req kmsg.Request) Eff
 	one := call{waiter{ref, req.GetVersion()}, c, req}
 	if name, changes := membersOf(req); changes {
 		m.serve(name, one)
+	} else if g := m.converting(req); g != nil {
+		g.out.queued = append(g.out.queued, one)
 	} else {
 		m.dispatch(one)
 	}

@@ -150,3 +150,17 @@ func TestInterruptedConversions(t *testing.T) {
 	r = mixedGroup(t, ConsumerConfig{})
 	prefixes(r, beat("x", -1), func() { r.want(commitBy(7, "c1", 2, "a0"), "ok") })
 }
+
+func TestDescriptionWaitsForADowngrade(t *testing.T) {
+	r := mixedGroup(t, ConsumerConfig{})
+	r.paused = true
+	left := r.send(beat("x", -1))
+	r.land(nil)
+	r.is(left, "-1")
+	described := r.want(&kmsg.DescribeGroupsRequest{Version: 6, Groups: []string{classicJoin("", "").Group}}, "waits")
+	r.paused = false
+	r.land(nil)
+	if *described == "waits" {
+		t.Error("the description is never answered")
+	}
+}

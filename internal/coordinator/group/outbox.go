@@ -66,6 +66,22 @@ func membersOf(req kmsg.Request) (group string, changes bool) {
 	return "", false
 }
 
+// converting returns the group that a request describes, if it is becoming a classic one. The
+// request that has caused that was answered already, so the description must wait for it.
+func (m *Machine) converting(req kmsg.Request) *group {
+	var names []string
+	switch req := req.(type) {
+	case *kmsg.DescribeGroupsRequest:
+		names = req.Groups
+	case *kmsg.ConsumerGroupDescribeRequest:
+		names = req.Groups
+	}
+	if len(names) == 1 && m.groups[names[0]] != nil && m.groups[names[0]].out.converting {
+		return m.groups[names[0]]
+	}
+	return nil
+}
+
 // serve takes in requests that can change the members of a group, or queues them. Requests that
 // come together share one assignment and one flush.
 func (m *Machine) serve(name string, calls ...call) {
