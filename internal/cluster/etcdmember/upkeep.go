@@ -361,6 +361,7 @@ func (m *Membership) extend(ctx context.Context, cli *clientv3.Client) error {
 	if err != nil {
 		return err
 	}
+	members := list.Members
 	if mine != nil && (mine.Name != "" || m.dir.hasEtcd()) {
 		// Its data is gone or could not be started: it is dead, and its number must not be
 		// used with an empty log.
@@ -368,12 +369,13 @@ func (m *Membership) extend(ctx context.Context, cli *clientv3.Client) error {
 			return fmt.Errorf("this node's former etcd member, %s, is alive at %s, and stays", mine.Name, at)
 		}
 		m.log.Info("removing this node's former etcd member, whose data is gone", "member", mine.Name)
-		if _, err := cli.MemberRemove(ctx, mine.ID); err != nil {
+		removed, err := cli.MemberRemove(ctx, mine.ID)
+		if err != nil {
 			return fmt.Errorf("remove this node's former etcd member: %w", err)
 		}
-		return nil
+		mine, members = nil, removed.Members // it keeps the lock, or a node without a member could take its place
 	}
-	members, peer := list.Members, m.peerURLText()
+	peer := m.peerURLText()
 	if mine == nil {
 		if voters(members) >= wanted {
 			return m.update(func(r *Record) { r.Member = "" })
