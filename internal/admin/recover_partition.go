@@ -51,6 +51,27 @@ func (s SurvivorState) group() peers.PartitionID {
 	return peers.PartitionID{TopicID: s.TopicID, Index: s.Partition}
 }
 
+func (s SurvivorState) tp() cluster.TopicPartition {
+	if s.Shard != 0 {
+		return cluster.ShardTP(s.Shard)
+	}
+	return cluster.TopicPartition{Topic: s.Topic, Partition: s.Partition}
+}
+
+// shardOf returns the shard to recover a partition with. In a split that is the new one if it has
+// begun here, because it may have later records, or if the source was recovered already.
+func (o *Service) shardOf(v *cluster.View, tp cluster.TopicPartition) int32 {
+	source, into := v.Assignments[tp].Shard, v.SplitInto(tp)
+	if into == 0 {
+		return source
+	}
+	a, from := v.Shards[into], v.Shards[source]
+	if len(o.Replicas.Held(SurvivorState{Shard: into}.group())) > 0 || a.Recovered != nil || from.Recovered != nil && from.Generation >= a.Generation {
+		return into
+	}
+	return source
+}
+
 // Member is a replica as another one's node sees it.
 type Member struct {
 	Node    int32  `json:"node"` // 0: not known
@@ -95,8 +116,9 @@ func (o *Service) survivor(topic string, index int32) (SurvivorState, error) {
 		return SurvivorState{}, httpapi.Refuse(httpapi.NotFound, fmt.Errorf("there is no partition %s/%d", topic, index))
 	}
 	id := peers.PartitionID{TopicID: t.ID, Index: index}
-	s := SurvivorState{Topic: topic, TopicID: t.ID, Partition: index, Node: o.Self, Shard: a.Shard, Neighbours: v.Neighbours(tp)}
-	tp = v.GroupOf(tp)
+	s := SurvivorState{Topic: topic, TopicID: t.ID, Partition: index, Node: o.Self, Shard: o.shardOf(v, tp)}
+	s.Neighbours = slices.DeleteFunc(v.PartitionsOf(s.Shard), func(name string) bool { return name == tp.String() })
+	tp = s.tp()
 	if a, placed = v.Assigned(tp); !placed {
 		return s, httpapi.Refuse(httpapi.Conflict, fmt.Errorf("the key of %s is missing: raftsman cluster restore-metadata", tp))
 	}
@@ -257,8 +279,7 @@ func (o *Service) recoverPartition(ctx context.Context, req RecoverRequest) (Sur
 	for _, m := range s.Members {
 		note.GivenUp = append(note.GivenUp, m.Replica)
 	}
-	tp := cluster.TopicPartition{Topic: req.Topic, Partition: req.Partition}
-	change, err := controller.Recover(v, v.GroupOf(tp), note, cluster.Node{Node: o.Self, Incarnation: o.ID.Incarnation})
+	change, err := controller.Recover(v, s.tp(), note, cluster.Node{Node: o.Self, Incarnation: o.ID.Incarnation})
 	if err != nil {
 		return s, httpapi.Refuse(httpapi.Conflict, err)
 	}

@@ -282,7 +282,8 @@ func (b *Broker) Leader(v *cluster.View, topic string, id peers.PartitionID) (l 
 func (b *Broker) leaderOr(v *cluster.View, topic string, id peers.PartitionID, claim peers.Leader) (l peers.Leader, ok bool) {
 	l, ok = b.Leaders.Of(id)
 	ok = ok && b.Peers.Alive(l.Node)
-	if p, here := b.Replicas.Get(id); here {
+	// A shard's term says nothing of a partition that may have left it.
+	if p, here := b.Replicas.Get(id); here && !p.Shared() {
 		if s := p.Group().Status(); s.Leader != 0 && s.Term > l.Term {
 			if node, known := b.Peers.NodeOf(s.Leader); known {
 				l, ok = peers.Leader{Node: node, Term: s.Term}, b.Peers.Alive(node)
@@ -365,7 +366,7 @@ func (b *Broker) whoLeads(id peers.PartitionID) (here, elsewhere bool) {
 	elsewhere = ok && l.Node != b.NodeID() && b.Peers.Alive(l.Node)
 	if p, open := b.Replicas.Get(id); open {
 		here = p.Takes()
-		elsewhere = elsewhere && l.Term >= p.Group().Status().Term
+		elsewhere = elsewhere && (p.Sealed() || l.Term >= p.Group().Status().Term)
 	}
 	return here, elsewhere
 }

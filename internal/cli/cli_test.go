@@ -33,7 +33,7 @@ type commandCase struct {
 }
 
 // commandCases are in an order in which each finds what it needs. {next} is a
-// replica of orders/0 that does not lead, {data} the directory of a stopped node,
+// replica of orders/0 that does not lead, {shard} its shard, {data} the directory of a stopped node,
 // {out} a directory to write to, {dead} an address where nobody listens.
 var commandCases = []commandCase{
 	{path: "version", json: "-o json", fails: "extra"},
@@ -53,6 +53,10 @@ var commandCases = []commandCase{
 
 	{path: "partition list", json: "--topic orders -o json", fails: "--topic ordres"},
 	{path: "partition transfer", json: "orders/0 --to {next} -o json", fails: "orders --to 1"},
+	{path: "shard list", json: "-o json", fails: "--http {dead}"},
+	{path: "shard describe", json: "{shard} -o json", fails: "99999"},
+	{path: "shard transfer", json: "{shard} --to {next} -o json", fails: "orders/0 --to 1"},
+	{path: "shard move", json: "{shard} --to 3,2,1 -o json", fails: "0 --to 1,2,3"},
 	{path: "partition move", json: "orders/0 --to 1,2,3 -o json", fails: "orders/0 --to 1,1"},
 	{path: "node list", json: "-o json", fails: "--http {dead}"},
 	{path: "node describe", json: "1 -o json", fails: "7"},
@@ -132,8 +136,8 @@ func TestCommands(t *testing.T) {
 	for _, tc := range commandCases {
 		done[tc.path] = true
 		t.Run(tc.path, func(t *testing.T) {
-			if strings.Contains(tc.json, "{next}") {
-				places["{next}"] = nextReplica(t)
+			if strings.Contains(tc.json, "{next}") || strings.Contains(tc.json, "{shard}") {
+				places["{next}"], places["{shard}"] = nextReplica(t)
 			}
 			golden(t, filepath.Join("cli", strings.ReplaceAll(tc.path, " ", "-")), tc.try(t, places))
 		})
@@ -304,9 +308,8 @@ func mergeShapes(a, b any) any {
 }
 
 // nextReplica is a replica of orders/0 that can be its next leader.
-func nextReplica(t *testing.T) string {
+func nextReplica(t *testing.T) (next, shard string) {
 	t.Helper()
-	var next string
 	testetcd.Eventually(t, "a replica that can lead", func() bool {
 		out, err := execute(t, "partition", "list", "--topic", "orders", "-o", "json")
 		if err != nil {
@@ -318,10 +321,10 @@ func nextReplica(t *testing.T) string {
 		}
 		for _, node := range list[0].InSync {
 			if node != list[0].Leader {
-				next = fmt.Sprint(node)
+				next, shard = fmt.Sprint(node), fmt.Sprint(list[0].Shard)
 			}
 		}
 		return next != ""
 	})
-	return next
+	return next, shard
 }

@@ -78,7 +78,7 @@ unless NO_COLOR is set. Use -o json or -o yaml in scripts.`,
 	cmdutil.BindProfile(root)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return exitcode.Invalid(cmdutil.SuggestFlag(cmd, err)) })
 	root.AddCommand(
-		servecmd.NewServe(), servecmd.NewGateway(), servecmd.NewDev(), kafkacmd.NewTopic(), clustercmd.NewPartition(), kafkacmd.NewGroup(), txncmd.New(), kafkacmd.NewProduce(), kafkacmd.NewConsume(), debugcmd.NewTorture(), clustercmd.NewCluster(), backupcmd.NewBackup(), clustercmd.NewNode(), clustercmd.NewOps(),
+		servecmd.NewServe(), servecmd.NewGateway(), servecmd.NewDev(), kafkacmd.NewTopic(), clustercmd.NewPartition(), clustercmd.NewShard(), kafkacmd.NewGroup(), txncmd.New(), kafkacmd.NewProduce(), kafkacmd.NewConsume(), debugcmd.NewTorture(), clustercmd.NewCluster(), backupcmd.NewBackup(), clustercmd.NewNode(), clustercmd.NewOps(),
 		securitycmd.NewUser(), securitycmd.NewACL(), securitycmd.NewQuota(), securitycmd.NewSecurity(), profilecmd.New(),
 		clustercmd.NewHealthcheck(), servecmd.NewConfig(), debugcmd.NewDebug(), benchcmd.NewBench(), newCompletion(), newVersion(), newManpages(),
 	)

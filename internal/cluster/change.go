@@ -57,6 +57,7 @@ type Change struct {
 	Topic           Topic // Place: the topic, in whose key Placed is raised; Enlarge: with its new factor
 	CounterRevision int64 // mod revision of replica-ids; used when NewIDs > 0
 	NodesRevision   int64 // Raise: no node may have registered after this revision
+	SourceRevision  int64 // Place of a shard with a Split: mod revision of its source
 	NewIDs          int   // how many new replica ids the assignment takes
 }
 

@@ -142,6 +142,8 @@ func (f *Fenced) add(b *batch, c Change) (full bool, err error) {
 		b.expect(keys.Assignment(c.TP), c.Revision)
 		if c.Kind == Place && !c.TP.IsShard() {
 			b.place(c)
+		} else if c.Kind == Place && a.Split != nil {
+			b.expect(keys.Assignment(ShardTP(a.Split.From)), c.SourceRevision)
 		}
 		b.ops = append(b.ops, clientv3.OpPut(keys.Assignment(c.TP), string(value)))
 		b.bytes += len(value)

@@ -59,6 +59,8 @@ type Op struct {
 	Patient   bool    `json:"patient,omitempty"`   // move: wait where it would be refused for its risk now
 	Force     bool    `json:"force,omitempty"`     // even what would be refused for its risk
 	Cancel    bool    `json:"cancel,omitempty"`    // stop, and go back to how it was where that is safe
+	// Shard, in place of Topic and Partition, has a move or transfer act on a whole shard.
+	Shard int32 `json:"shard,omitempty"`
 	// ReplicationFactor is the new one of Topic.
 	ReplicationFactor int16 `json:"replication_factor,omitempty"`
 
@@ -103,8 +105,13 @@ func (p *Progress) Fraction() float64 {
 	return 1
 }
 
-// TP is the partition that a move or transfer is about.
-func (o *Op) TP() TopicPartition { return TopicPartition{o.Topic, o.Partition} }
+// TP is the partition or shard that a move or transfer is about.
+func (o *Op) TP() TopicPartition {
+	if o.Shard != 0 {
+		return ShardTP(o.Shard)
+	}
+	return TopicPartition{o.Topic, o.Partition}
+}
 
 func (o *Op) check() error { return nil } // the winner says what is wrong with it, in the key itself
 
@@ -127,7 +134,10 @@ func (o *Op) Sensible() error {
 			return fmt.Errorf("%s needs \"replication_factor\": 1 to %d", o.Kind, MaxReplicas)
 		}
 	case OpMove, OpTransfer:
-		if err := ValidateTopicName(o.Topic); err != nil {
+		if o.Shard < 0 || o.Shard > 0 && (o.Topic != "" || o.Partition != 0) {
+			return fmt.Errorf(`%s needs either "shard", the number of a shard, or "topic" and "partition"`, o.Kind)
+		}
+		if err := ValidateTopicName(o.Topic); err != nil && o.Shard == 0 {
 			return fmt.Errorf("%s needs \"topic\": %w", o.Kind, err)
 		}
 		if o.Partition < 0 {

@@ -262,7 +262,8 @@ func (r *restorer) groups(topics map[string]Topic) map[TopicPartition]ReplicaEvi
 			}
 			have, known := best[tp]
 			switch {
-			case !known, rep.Leading && !have.Leading, rep.Leading == have.Leading && rep.Term > have.Term:
+			case known && rep.Shard < have.Shard: // it has left that shard since
+			case !known, rep.Shard > have.Shard, rep.Leading && !have.Leading, rep.Leading == have.Leading && rep.Term > have.Term:
 				best[tp] = rep
 			}
 		}
@@ -273,7 +274,7 @@ func (r *restorer) groups(topics map[string]Topic) map[TopicPartition]ReplicaEvi
 // agreed makes an assignment of a group's own configuration.
 func (r *restorer) agreed(tp TopicPartition, g ReplicaEvidence, have Assignment) (Assignment, bool) {
 	a := Assignment{TopicID: g.TopicID, Initial: have.Bootstrap(), Epoch: r.plan.meta.Epoch, Generation: g.Generation + 1, Recovered: have.Recovered,
-		Shard: g.Shard, Slot: g.Slot}
+		Shard: g.Shard, Slot: g.Slot, Split: have.Split}
 	for _, id := range g.Voters {
 		rep, ok := r.nodes[id]
 		if !ok {

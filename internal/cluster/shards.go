@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // A shard is a raft group that partitions share. It is placed, moved and deleted as a partition
@@ -44,11 +45,61 @@ type ShardStatus struct {
 	Partitions int     `json:"partitions"`
 	Moving     bool    `json:"moving,omitempty"`  // see NodeStatus.Moving
 	Lagging    []int32 `json:"lagging,omitempty"` // nodes whose replicas are not in sync
+	// ManifestBytes is the size of its last snapshot, rounded.
+	ManifestBytes int64 `json:"manifest_bytes,omitempty"`
+}
+
+// Split says which partitions a new shard takes over from another one on the same nodes.
+type Split struct {
+	From       int32         `json:"from"`
+	Partitions []ShardMember `json:"partitions"` // by slot
+	At         time.Time     `json:"at"`
+}
+
+// ShardMember is a partition in a shard. A split does not change its slot.
+type ShardMember struct {
+	Slot      uint32 `json:"slot"`
+	TopicID   string `json:"topic_id"`
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+}
+
+// TP names the partition.
+func (m ShardMember) TP() TopicPartition { return TopicPartition{m.Topic, m.Partition} }
+
+func (s *Split) check(into int32) error {
+	last := uint32(0)
+	for _, m := range s.Partitions {
+		if m.Slot <= last || m.Partition < 0 {
+			return fmt.Errorf("split: slot %d does not fit", m.Slot)
+		}
+		last = m.Slot
+	}
+	if s.From < 1 || s.From >= into || last == 0 {
+		return errors.New("split: it needs partitions, and an older shard to take them from")
+	}
+	return nil
+}
+
+// SplitInto returns the new shard that a partition is leaving for, or 0.
+func (v *View) SplitInto(tp TopicPartition) int32 {
+	a := v.Assignments[tp]
+	for shard, into := range v.Shards {
+		if s := into.Split; s != nil && s.From == a.Shard && slices.Contains(s.Partitions, ShardMember{a.Slot, a.TopicID, tp.Topic, tp.Partition}) {
+			return shard
+		}
+	}
+	return 0
 }
 
 func (a *Assignment) checkShard(shard int32) error {
 	if a.TopicID != ShardTopicID(shard) || a.Shard != 0 || a.NextSlot < 1 {
 		return errors.New("its topic_id, shard or next_slot does not fit a shard")
+	}
+	if a.Split != nil {
+		if err := a.Split.check(shard); err != nil {
+			return err
+		}
 	}
 	return a.check()
 }
@@ -56,6 +107,7 @@ func (a *Assignment) checkShard(shard int32) error {
 // Following returns a member's assignment with the replicas of its shard's.
 func (a Assignment) Following(shard Assignment) Assignment {
 	shard.TopicID, shard.Shard, shard.Slot, shard.NextSlot, shard.ModRevision = a.TopicID, a.Shard, a.Slot, 0, a.ModRevision
+	shard.Split = nil
 	return shard
 }
 
@@ -122,17 +174,21 @@ func (s NodeStatus) MovesShard() bool {
 	return false
 }
 
-// Neighbours names the other partitions in a partition's shard, sorted.
-func (v *View) Neighbours(tp TopicPartition) (names []string) {
-	shard := v.Assignments[tp].Shard
+// PartitionsOf names the partitions of a shard, sorted, with those that it is taking over.
+func (v *View) PartitionsOf(shard int32) (names []string) {
 	if shard == 0 {
 		return nil
 	}
-	for other, a := range v.Assignments {
-		if a.Shard == shard && other != tp {
-			names = append(names, other.String())
+	for tp, a := range v.Assignments {
+		if a.Shard == shard {
+			names = append(names, tp.String())
+		}
+	}
+	if split := v.Shards[shard].Split; split != nil {
+		for _, m := range split.Partitions {
+			names = append(names, m.TP().String())
 		}
 	}
 	slices.Sort(names)
-	return names
+	return slices.Compact(names)
 }

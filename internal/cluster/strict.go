@@ -73,7 +73,7 @@ func checkOp(op *Op, data []byte) error {
 	}
 	err := checkFields[Op](data)
 	// This program omits partition 0, and always writes a state.
-	if err == nil && op.State == "" && (op.Kind == OpMove || op.Kind == OpTransfer) && !hasField(data, "partition") {
+	if err == nil && op.State == "" && (op.Kind == OpMove || op.Kind == OpTransfer) && op.Shard == 0 && !hasField(data, "partition") {
 		err = fmt.Errorf(`%s needs "partition": the number of a partition`, op.Kind)
 	}
 	if err != nil && op.State != OpRunning {

@@ -137,6 +137,8 @@ type Assignment struct {
 	Slot  uint32 `json:"slot,omitempty"`
 	// NextSlot, in a shard's own assignment, is above all slots that were given out.
 	NextSlot uint32 `json:"next_slot,omitempty"`
+	// Split is set in a new shard's assignment until its partitions' assignments name it.
+	Split *Split `json:"split,omitempty"`
 
 	ModRevision int64 `json:"-"`
 }

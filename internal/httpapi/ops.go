@@ -48,6 +48,7 @@ type OpRequest struct {
 	Force     bool           `json:"force,omitempty"`
 
 	ReplicationFactor int16 `json:"replication_factor,omitempty"`
+	Shard             int32 `json:"shard,omitempty"` // in place of Topic and Partition
 }
 
 // Switch is the body of PUT /rebalance, and the answer.
@@ -66,6 +67,9 @@ func NewOpID(op cluster.Op) string {
 	}
 	if op.Kind == cluster.OpMove || op.Kind == cluster.OpTransfer {
 		about = fmt.Sprintf("%.60s-%d", op.Topic, op.Partition)
+	}
+	if op.Shard != 0 {
+		about = fmt.Sprint("shard-", op.Shard)
 	}
 	return fmt.Sprintf("%.20s-%s-%.8s", op.Kind, about, uuid.NewString())
 }
@@ -158,7 +162,7 @@ func create(r *http.Request, o Operator) (any, error) {
 	}
 	op := cluster.Op{
 		Kind: req.Kind, Node: req.Node, Topic: req.Topic, Partition: req.Partition, Replicas: req.Replicas, Force: req.Force,
-		ReplicationFactor: req.ReplicationFactor,
+		ReplicationFactor: req.ReplicationFactor, Shard: req.Shard,
 	}
 	if err := op.Sensible(); err != nil {
 		return nil, refusal(http.StatusBadRequest, err.Error(), "see docs/reference/etcd-keys.md for the fields of each kind")

@@ -32,6 +32,9 @@ func (r *Manager) Evidence() (all []cluster.ReplicaEvidence) {
 		e.Epoch, e.Generation = o.Reached()
 		if o.Shard != nil {
 			for _, p := range o.Shard.Members() {
+				if p.Sealed() {
+					continue
+				}
 				m, member := p.Member(), e
 				member.Topic, member.TopicID, member.Partition, member.Shard, member.Slot = m.Topic, m.TopicID, m.Index, o.ID.Index, m.Slot
 				all = append(all, member)

@@ -47,7 +47,8 @@ type Manager struct {
 	log         *slog.Logger
 	onStatus    func(id peers.PartitionID, replica uint64, s replication.Status)
 	// found is told when a replica that was opened and leads already can be found.
-	found func()
+	found  func()
+	locate func([]cluster.Replica)
 	// rescan has reconcile called soon.
 	rescan func()
 	// stepped is told of each replica that was opened or removed.
@@ -105,7 +106,7 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 	givenUp, tooLarge := r.givenUp(v), r.tooLarge(v)
 	named := make(map[uint64]bool)
 	ofTopic := make(map[string]partition.Settings)
-	for tp, a := range v.Groups() {
+	for tp, a := range r.assigned(v) {
 		id := peers.PartitionID{TopicID: a.TopicID, Index: tp.Partition}
 		if _, deleted := v.Deleted[a.TopicID]; deleted {
 			continue
@@ -140,6 +141,7 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 			mine = mine && (o.ReplicaID != replica || o.former && !o.hasGroup())
 		}
 		if mine && !tooLarge[tp.Topic] {
+			pending = pending || a.Split != nil // its source may not be ready
 			add(id, func() error {
 				if err := r.closeOne(replica); err != nil { // an old view did not let it begin
 					return err
@@ -320,6 +322,8 @@ type Options struct {
 	OnOpened, OnStep func()
 	// Rescan asks for another Reconcile.
 	Rescan func()
+	// Locate is told where replicas are that the view does not name.
+	Locate func([]cluster.Replica)
 }
 
 // NewManager reads which replicas are on the disk, and opens none.
@@ -327,7 +331,7 @@ func NewManager(o Options) (*Manager, error) {
 	r := &Manager{
 		Fs: o.FS, dir: o.Dir, self: o.Self, incarnation: o.Incarnation, static: o.Static, maxBatch: o.MaxBatch, maxReplicas: o.MaxReplicas,
 		maintenance: o.Upkeep, log: o.Logger, now: o.Now, view: o.View, level: func() int { return o.View().Level.Level }, met: o.Met,
-		onStatus: o.OnStatus, found: o.OnOpened, stepped: o.OnStep, rescan: o.Rescan,
+		onStatus: o.OnStatus, found: o.OnOpened, stepped: o.OnStep, rescan: o.Rescan, locate: o.Locate,
 		open: make(map[uint64]*Replica), of: make(map[peers.PartitionID][]*Replica), busy: make(map[peers.PartitionID]bool), opens: make(map[peers.PartitionID]bool),
 		fail: make(map[peers.PartitionID]time.Time), onDisk: make(map[uint64]replicaFile), placeholders: make(map[string]int64),
 		aside: make(map[uint64]bool), freed: make(map[peers.PartitionID]map[uint64]bool), retired: make(map[uint64]uint64),

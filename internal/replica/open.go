@@ -28,6 +28,11 @@ func (r *Manager) openOne(id peers.PartitionID, topic string, replica uint64, a 
 			return fmt.Errorf("recover %s/%d from replica %d: %w", topic, id.Index, a.Recovered.From, err)
 		}
 	}
+	if r.unborn(replica, a) {
+		if ok, err := r.takeOver(id.Index, replica, a); !ok {
+			return err
+		}
+	}
 	if err := r.begunAnew(id, replica, a); err != nil {
 		return fmt.Errorf("open %s/%d: %w", topic, id.Index, err)
 	}

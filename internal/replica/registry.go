@@ -50,6 +50,10 @@ func (o *Replica) Group() *replication.Group { return o.machine().Group() }
 // Reached is the assignment that its group has reached.
 func (o *Replica) Reached() (epoch, generation int64) { return o.machine().Reached() }
 
+func (o *Replica) leads() bool {
+	return o.Group().Status().Leading && (o.Partition == nil || !o.Partition.Sealed())
+}
+
 // hasGroup says whether the replica knows who else is in its group.
 func (o *Replica) hasGroup() bool {
 	voters, _ := o.Group().Members()
@@ -62,7 +66,7 @@ func (r *Manager) Find(id peers.PartitionID) (best *Replica, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, o := range r.of[id] {
-		if best == nil || o.Group().Status().Leading || o.ReplicaID > best.ReplicaID && !best.Group().Status().Leading {
+		if best == nil || o.leads() || o.ReplicaID > best.ReplicaID && !best.leads() {
 			best = o
 		}
 	}

@@ -26,13 +26,14 @@ func (r *Manager) shardConfig(cfg partition.Config) partition.ShardConfig {
 			_, deleted := r.view().Deleted[topicID]
 			return deleted
 		},
+		Released: func(m partition.Member) bool { return released(r.view(), cfg.Index, m) },
 		OnCorrupt: func(m partition.Member, bad *partition.DamagedError) {
 			r.corrupt(idOf(m), cfg.Replica, bad.Segment.Base, bad.Damage, bad)
 		},
 	}
 }
 
-// removeDeleted adds a step for each shard that has members of deleted topics, and says whether there is one.
+// removeDeleted adds a step for each shard that has deleted or released members, and says whether there is one.
 func (r *Manager) removeDeleted(add func(peers.PartitionID, func() error)) (some bool) {
 	for _, o := range r.Groups() {
 		if o.Shard == nil || !o.Shard.HasDeleted() {
@@ -42,7 +43,7 @@ func (r *Manager) removeDeleted(add func(peers.PartitionID, func() error)) (some
 		add(o.ID, func() error {
 			removed, err := o.Shard.RemoveDeleted()
 			if len(removed) > 0 {
-				r.log.Info("removed partitions of deleted topics from a shard", "shard", o.ID.Index, "replica", o.ReplicaID, "partitions", len(removed))
+				r.log.Info("removed partitions that were deleted or split off from a shard", "shard", o.ID.Index, "replica", o.ReplicaID, "partitions", len(removed))
 			}
 			if errors.Is(err, partition.ErrStaging) {
 				return nil // Reconcile is called again
@@ -75,7 +76,7 @@ func (r *Manager) followShards() {
 		m := partition.Member{Slot: a.Slot, TopicID: a.TopicID, Topic: tp.Topic, Index: tp.Partition}
 		wanted[a.Shard] = append(wanted[a.Shard], partition.Addition{Member: m, SegmentBytes: settings.SegmentBytes})
 	}
-	news := false
+	news, splits := false, splitsOf(v)
 	for _, o := range shards {
 		missing := make(map[partition.Member]bool, len(wanted[o.ID.Index]))
 		for _, a := range wanted[o.ID.Index] {
@@ -83,14 +84,14 @@ func (r *Manager) followShards() {
 		}
 		var members []*partition.Partition
 		for _, p := range o.Shard.Members() {
-			if m := p.Member(); missing[m] {
+			if m := p.Member(); missing[m] || takenOver(v, o.ID.Index, m) {
 				delete(missing, m)
 				p.SetSettings(ofTopic[m.Topic])
 				members = append(members, p)
 			}
 		}
 		news = r.setMembers(o, members, missing) || news
-		o.Shard.Want(wanted[o.ID.Index])
+		o.Shard.Want(wanted[o.ID.Index], splits[o.ID.Index])
 	}
 	if news {
 		r.found()
@@ -152,7 +153,8 @@ func (r *Manager) partitionDir(id peers.PartitionID, replica uint64) (string, er
 	if ok && f.tp().IsShard() {
 		v := r.view()
 		topic, _, _ := v.TopicByID(id.TopicID)
-		if a := v.Assignments[cluster.TopicPartition{Topic: topic, Partition: id.Index}]; a.TopicID == id.TopicID && a.Shard == f.Index {
+		tp := cluster.TopicPartition{Topic: topic, Partition: id.Index}
+		if a := v.Assignments[tp]; a.TopicID == id.TopicID && (a.Shard == f.Index || v.SplitInto(tp) == f.Index) {
 			return partition.MemberDir(r.ReplicaDir(replica), a.Slot), nil
 		}
 	}

@@ -29,7 +29,7 @@ func startInside(m *member, version string) (engine, error) {
 		Listeners: []node.KafkaListener{{Name: node.DefaultListener, Addr: m.kafka}}, HTTPAddr: m.web,
 		PeerAddr: m.peer, PeerAdvertise: m.advertise, SessionTTL: sessionTTL, LeaderReturnDelay: -1,
 		ReplicaSelector: node.ReadRack, SegmentBytes: segmentBytes, WAL: node.WAL{FileSize: walFileSize, SizeLimit: walSizeLimit},
-		MinFreeDisk: -1, DrainTimeout: 5 * time.Second, Logger: m.logger, FS: m.drive.Wrap(vfs.OS),
+		ShardsPerNode: 1, MinFreeDisk: -1, DrainTimeout: 5 * time.Second, Logger: m.logger, FS: m.drive.Wrap(vfs.OS),
 		Groups: node.Groups{TopicPartitions: offsetsTopics, InitialRebalanceDelay: -1},
 	}
 	cfg.Etcd.Endpoints = []string{m.etcd}

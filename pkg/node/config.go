@@ -144,9 +144,9 @@ type Config struct {
 	// RebalanceMoves is how many replicas are moved at a time in the whole
 	// cluster, when this node is the winner (--rebalance-moves). Default 8.
 	RebalanceMoves int
-	// ShardsPerNode, when this node is the controller, has new partitions share raft groups, of
-	// which each node leads so many (--shards-per-node). It is experimental. Default 0: each
-	// partition has its own.
+	// ShardsPerNode is how many raft groups each node leads before new partitions share them, when
+	// this node is the controller (--shards-per-node). Default 4; -1 (0 for the flag), and
+	// RaftStoreBoltDB: each partition has its own.
 	ShardsPerNode int
 	// ReplicaRebuildDelay is how long a node may be away before its replicas are
 	// rebuilt on others, when this node is the winner (--replica-rebuild-delay).
@@ -418,6 +418,7 @@ func (c *Config) setDefaults() {
 	or(&c.ScrubPause, time.Minute)
 	or(&c.RebalanceRate, 50<<20)
 	or(&c.RebalanceMoves, 8)
+	or(&c.ShardsPerNode, 4)
 	or(&c.ReplicaRebuildDelay, 10*time.Minute)
 	or(&c.LeaderReturnDelay, 45*time.Second)
 	or(&c.DrainTimeout, 30*time.Second)
@@ -460,4 +461,12 @@ func or[T comparable](p *T, def T) {
 	if *p == zero {
 		*p = def
 	}
+}
+
+// shardsPerNode is 0 where there are to be none.
+func (c *Config) shardsPerNode() int {
+	if c.RaftStore != RaftStoreWAL {
+		return 0
+	}
+	return max(c.ShardsPerNode, 0)
 }

@@ -25,6 +25,7 @@ type nodeMetrics struct {
 	replicas, led, underReplicated, moving, segment *prometheus.Desc
 	topicSegment                                    *prometheus.Desc
 	lagSeconds, lagEntries                          *prometheus.Desc
+	shards, splits                                  *prometheus.Desc
 	stuck, minFree, operations                      *prometheus.Desc
 }
 
@@ -49,6 +50,8 @@ func newNodeMetrics(n *Node) *nodeMetrics {
 		retired:         desc("node_retired", "1 for each node that was decommissioned, holds nothing and is not registered: nothing is expected of it.", "node"),
 		topics:          desc("topics", "Topics of the cluster."),
 		partitions:      desc("partitions", "Partitions of the cluster."),
+		shards:          desc("shards", "Shards of the cluster: raft groups that partitions share."),
+		splits:          desc("shard_splits", "Splits of shards that have not ended, in the whole cluster."),
 		offline:         desc("partitions_offline", "Partitions of the cluster without a responding leader, as this node sees it."),
 		replicas:        desc("replicas", "Replicas that are open on this node."),
 		led:             desc("partitions_led", "Partitions that this node leads."),
@@ -69,7 +72,7 @@ func (m *nodeMetrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		m.build, m.info, m.clock, m.ready, m.draining, m.winner, m.winnerKnown, m.terms, m.etcdConnected, m.etcdSession, m.frozen,
 		m.nodes, m.retired, m.topics, m.partitions, m.offline, m.replicas, m.led, m.underReplicated, m.moving, m.segment, m.topicSegment,
-		m.lagSeconds, m.lagEntries, m.stuck, m.minFree, m.operations,
+		m.lagSeconds, m.lagEntries, m.stuck, m.minFree, m.operations, m.shards, m.splits,
 	} {
 		ch <- d
 	}
@@ -120,6 +123,14 @@ func (m *nodeMetrics) Collect(ch chan<- prometheus.Metric) {
 	gauge(m.nodes, float64(up), "up")
 	gauge(m.nodes, float64(down), "down")
 	m.collectPartitions(v, gauge)
+	splits := 0
+	for _, a := range v.Shards {
+		if a.Split != nil {
+			splits++
+		}
+	}
+	gauge(m.shards, float64(len(v.Shards)))
+	gauge(m.splits, float64(splits))
 	flag(m.stuck, !n.host.Healthy())
 	gauge(m.minFree, float64(max(n.cfg.MinFreeDisk, 0)))
 	states := map[cluster.OpState]int{cluster.OpPending: 0, cluster.OpRunning: 0}

@@ -289,10 +289,8 @@ func (c *Config) validateRaft(p *problems) {
 	if c.RebalanceRate != -1 && c.RebalanceRate < minCatchUpRate {
 		p.add("--rebalance-rate", c.RebalanceRate, "use %d bytes per second or more, or 0 for no limit", minCatchUpRate)
 	}
-	if c.ShardsPerNode < 0 || c.ShardsPerNode > 256 {
+	if c.ShardsPerNode < -1 || c.ShardsPerNode > 256 {
 		p.add("--shards-per-node", c.ShardsPerNode, "use 1 to 256, or 0 for no shards")
-	} else if c.ShardsPerNode > 0 && c.RaftStore != RaftStoreWAL {
-		p.add("--shards-per-node", c.ShardsPerNode, "shards need --raft-store %s", RaftStoreWAL)
 	}
 	if c.RebalanceMoves < 1 || c.RebalanceMoves > 10000 {
 		p.add("--rebalance-moves", c.RebalanceMoves, "use 1 to 10000")

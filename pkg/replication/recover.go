@@ -118,17 +118,7 @@ func (h *Host) settled(replica, into uint64) (*raft.SnapshotMeta, []byte, error)
 // inherit stores the snapshot, then the term, and last that the replica was
 // bootstrapped: by that Inherited knows that all of it is there.
 func inherit(snapshots *recordedSnapshots, st store, meta *raft.SnapshotMeta, manifest []byte, term uint64) error {
-	sink, err := snapshots.Create(meta.Version, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, nil)
-	if err != nil {
-		return err
-	}
-	if s, ok := sink.(*recordedSink); ok {
-		s.own = true // its files are in their place
-	}
-	if _, err := sink.Write(manifest); err != nil {
-		return errors.Join(err, sink.Cancel())
-	}
-	if err := sink.Close(); err != nil {
+	if err := snapshots.storeOwn(meta, manifest); err != nil {
 		return err
 	}
 	if err := st.SetUint64(keyCurrentTerm, term); err != nil {

@@ -148,7 +148,7 @@ func (b *table) check(who string) {
 
 // segmentBytes is what a node's segments take.
 func (c *cluster) segmentBytes(id int) (bytes int64) {
-	files, err := filepath.Glob(filepath.Join(c.dir, fmt.Sprintf("node-%d", id), "partitions", "*", "log", "*.log"))
+	files, err := filepath.Glob(filepath.Join(c.dir, fmt.Sprintf("node-%d", id), "partitions", "*", "*", "log", "*.log"))
 	if err != nil {
 		c.t.Fatal(err)
 	}

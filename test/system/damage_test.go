@@ -142,14 +142,14 @@ var damages = []damage{
 		return []string{"replica can't be opened", "the log of manifests is corrupt"}
 	}},
 	{"segment missing", true, func(t *testing.T, dir, _ string) []string {
-		name := filesOf(t, dir, "partitions", "*", "log", "*.log")[0]
+		name := filesOf(t, dir, "partitions", "*", "*", "log", "*.log")[0]
 		if err := os.Remove(name); err != nil {
 			t.Fatal(err)
 		}
 		return []string{"replica can't be opened", name, "the file is missing"}
 	}},
 	{"sealed segment cut short", true, func(t *testing.T, dir, _ string) []string {
-		name := filesOf(t, dir, "partitions", "*", "log", "*.log")[0]
+		name := filesOf(t, dir, "partitions", "*", "*", "log", "*.log")[0]
 		change(t, name, func(b []byte) []byte { return b[:len(b)-9] })
 		return []string{"replica can't be opened", name, "corrupt at byte"}
 	}},
@@ -196,7 +196,7 @@ func loaded(t *testing.T) (*cluster, *spread) {
 func (c *cluster) fewestSegments() int {
 	fewest := 1 << 30
 	for id := range c.nodes {
-		logs, err := filepath.Glob(filepath.Join(c.dataDir(id+1), "partitions", "*", "log"))
+		logs, err := filepath.Glob(filepath.Join(c.dataDir(id+1), "partitions", "*", "*", "log"))
 		if err != nil || len(logs) == 0 {
 			return 0
 		}
@@ -282,12 +282,7 @@ func TestDamagedSegmentRead(t *testing.T) {
 	c, _ := loaded(t)
 	at := 100_000
 	for id := 1; id <= 3; id++ {
-		for _, replica := range filesOf(t, c.dataDir(id), "partitions", "*", "replica.json") {
-			b, err := os.ReadFile(replica)
-			if err == nil && strings.Contains(string(b), `"partition":0`) {
-				change(t, filesOf(t, filepath.Dir(replica), "log", "*.log")[1], flipped(at))
-			}
-		}
+		change(t, filesOf(t, c.dirsOf("numbers", 0, id)[0], "log", "*.log")[1], flipped(at))
 		c.node(id).start()
 	}
 	for id := 1; id <= 3; id++ {

@@ -115,15 +115,31 @@ func (c *cluster) compareSegments(topic string, atLeast int64) {
 	c.t.Logf("segments hold the same bytes:\n%s", last)
 }
 
-// segmentsOf writes what a node's segments of a topic hold, in the order of
+// dirsOf returns the directories that a node's replicas have for a partition.
+func (c *cluster) dirsOf(topic string, partition, id int) (dirs []string) {
+	var a struct{ Shard, Slot int }
+	key := fmt.Sprintf("/raftsman/default/assignments/%s/%d", topic, partition)
+	if err := json.Unmarshal([]byte(c.etcdctl("get", "--print-value-only", key)), &a); err != nil {
+		c.t.Fatal(key, err)
+	}
+	slot := ""
+	if a.Shard != 0 {
+		topic, partition, slot = "#shard", a.Shard, fmt.Sprint(a.Slot)
+	}
+	files, _ := filepath.Glob(filepath.Join(c.dataDir(id), "partitions", "*", "replica.json"))
+	for _, name := range files {
+		b, _ := os.ReadFile(name) // it may be gone
+		if strings.Contains(string(b), fmt.Sprintf(`"topic":%q`, topic)) && strings.Contains(string(b), fmt.Sprintf(`"partition":%d,`, partition)) {
+			dirs = append(dirs, filepath.Join(filepath.Dir(name), slot))
+		}
+	}
+	return dirs
+}
+
+// segmentsOf writes what a node's segments of a topic's only partition hold, in the order of
 // offsets; staged says that it has others on their way.
 func (c *cluster) segmentsOf(topic string, id int, to io.Writer) (bytes int64, files int, staged bool) {
-	dirs, _ := filepath.Glob(filepath.Join(c.dataDir(id), "partitions", "*"))
-	for _, dir := range dirs {
-		b, err := os.ReadFile(filepath.Join(dir, "replica.json"))
-		if err != nil || !strings.Contains(string(b), fmt.Sprintf(`"topic":%q`, topic)) {
-			continue
-		}
+	for _, dir := range c.dirsOf(topic, 0, id) {
 		if _, err := os.Stat(filepath.Join(dir, "staged")); err == nil {
 			staged = true
 		}

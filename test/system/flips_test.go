@@ -42,9 +42,9 @@ var fileKinds = []fileKind{
 	{"bounds of the log", []string{"wal/bounds"}, (*flips).changesBounds, false},
 	{"spare log file", []string{"wal/spare-*.tmp", "wal/reserve.tmp"}, nil, false},
 	{"log of manifests", []string{"manifests/*.manifests"}, (*flips).changesManifests, true},
-	{"segment", []string{"partitions/*/log/*.log"}, (*flips).changesSegment, false},
-	{"index", []string{"partitions/*/log/*.index"}, (*flips).changesIndex, false},
-	{"checkpoint", []string{"partitions/*/log/active.checkpoint"}, nil, false},
+	{"segment", []string{"partitions/*/log/*.log", "partitions/*/*/log/*.log"}, (*flips).changesSegment, false},
+	{"index", []string{"partitions/*/log/*.index", "partitions/*/*/log/*.index"}, (*flips).changesIndex, false},
+	{"checkpoint", []string{"partitions/*/log/active.checkpoint", "partitions/*/*/log/active.checkpoint"}, nil, false},
 	{"replica.json", []string{"partitions/*/replica.json"}, always, false},
 	{"identity.json", []string{"identity.json"}, always, false},
 	{"view.json", []string{"view.json"}, always, false},
@@ -56,7 +56,7 @@ var fileKinds = []fileKind{
 }
 
 // untouched is what has nothing in it, or is kept only for people to look at.
-var untouched = []string{"LOCK", "view.json.damaged", "damaged-*", "partitions/*/damaged/*", "partitions/*/staged/*", "*.tmp", "partitions/*/*.tmp", "partitions/*.tmp", "partitions/*.removed"}
+var untouched = []string{"LOCK", "view.json.damaged", "damaged-*", "partitions/*/damaged/*", "partitions/*/staged/*", "partitions/*/*/damaged/*", "partitions/*/*/staged/*", "*.tmp", "partitions/*/*.tmp", "partitions/*.tmp", "partitions/*.removed"}
 
 func always(*flips, string, string, int64) bool { return true }
 
@@ -219,13 +219,28 @@ func (f *flips) named(dir, file string) (bytes int64, sealed bool) {
 	if !ok {
 		f.t.Fatalf("%s: not a segment's name", file)
 	}
-	out, _ := reads(f.t, "manifest", "--group", filepath.Base(filepath.Dir(filepath.Dir(file))), filepath.Join(dir, "manifests"))
+	_, below, _ := strings.Cut(file, "partitions/")
+	path := strings.Split(below, "/") // the replica, and the slot in a shard
+	out, _ := reads(f.t, "manifest", "--group", path[0], filepath.Join(dir, "manifests"))
 	for line := range strings.Lines(out) {
-		var snapshot struct{ Manifest struct{ Log seglog.State } }
+		var snapshot struct {
+			Manifest struct {
+				Log     seglog.State
+				Members []struct {
+					Slot     int
+					Manifest struct{ Log seglog.State }
+				}
+			}
+		}
 		if err := json.Unmarshal([]byte(line), &snapshot); err != nil {
 			f.t.Fatalf("%v in %s", err, line)
 		}
 		log := snapshot.Manifest.Log
+		for _, m := range snapshot.Manifest.Members {
+			if fmt.Sprint(m.Slot) == path[1] {
+				log = m.Manifest.Log
+			}
+		}
 		for i, s := range log.Segments {
 			if s.Base == base {
 				return s.Bytes, log.Sealed || i < len(log.Segments)-1

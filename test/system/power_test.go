@@ -342,7 +342,7 @@ func (p *power) checkCoverage() {
 	}
 	for i, d := range p.disks {
 		wal, _ := filepath.Glob(filepath.Join(d.data(), "wal", "*.wal"))
-		segments, _ := filepath.Glob(filepath.Join(d.data(), "partitions", "*", "log", "*.log"))
+		segments, _ := filepath.Glob(filepath.Join(d.data(), "partitions", "*", "*", "log", "*.log"))
 		manifests, _ := filepath.Glob(filepath.Join(d.data(), "manifests", "*.manifests"))
 		if len(wal) == 0 || len(manifests) == 0 {
 			p.Fatalf("node %d has no write-ahead log or manifests in %s", i+1, d.data())

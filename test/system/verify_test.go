@@ -84,7 +84,7 @@ func TestClusterVerify(t *testing.T) {
 	busy := startPaced(t, c.kafka, "busy", 0, 1000, time.Millisecond) // verified under load from here on
 	for range 5 {
 		id := 1 + r.IntN(3)
-		files := filesOf(t, c.dataDir(id), "partitions", "*", "log", "*.log")
+		files := filesOf(t, c.dataDir(id), "partitions", "*", "*", "log", "*.log")
 		name := files[r.IntN(len(files))]
 		if _, err := os.Stat(strings.TrimSuffix(name, ".log") + ".index"); err != nil {
 			continue // the active segment is being written
@@ -151,7 +151,7 @@ func TestDamagedReplicaIsMended(t *testing.T) {
 	dir := c.dataDir(2)
 	var removed []string
 	want := make(map[string]string)
-	for _, replica := range filesOf(t, dir, "partitions", "*", "log") {
+	for _, replica := range filesOf(t, dir, "partitions", "*", "*", "log") {
 		files := filesOf(t, replica, "*.log")
 		for _, name := range files[:2] {
 			want[name] = hash(t, name)

@@ -82,7 +82,7 @@ func (f *OpFlags) run(cmd *cobra.Command, op cluster.Op) error {
 // is asked after another one has failed does not begin a second one.
 func (f *OpFlags) Ask(cmd *cobra.Command, op cluster.Op) (made httpapi.Operation, err error) {
 	req := httpapi.OpRequest{
-		ID: f.id, Kind: op.Kind, Node: op.Node, Topic: op.Topic, Partition: op.Partition, Replicas: op.Replicas, Force: op.Force,
+		ID: f.id, Kind: op.Kind, Node: op.Node, Topic: op.Topic, Partition: op.Partition, Replicas: op.Replicas, Force: op.Force, Shard: op.Shard,
 	}
 	if req.ID == "" {
 		req.ID = httpapi.NewOpID(op)

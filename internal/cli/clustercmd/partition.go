@@ -91,19 +91,24 @@ func partitionTable(w io.Writer, list []health.Partition) {
 	output.Heading(w, "PARTITION", "LEADER", "TERM", "REPLICAS", "IN SYNC", "SIZE", "NOTES")
 	for i := range list {
 		p := &list[i]
-		leader, size := any(output.Bad("none")), "-"
-		if p.Leader > 0 {
-			leader = p.Leader
-		}
-		if p.Bytes > 0 {
-			size = health.Size(p.Bytes)
-		}
-		note := any("-")
-		if text := notes(p); text != "-" {
-			note = output.Warn(text)
-		}
+		leader, size, note := cellsOf(p, p.Bytes)
 		output.Cells(w, p.TP(), leader, p.Term, output.Numbers(p.Replicas), output.Numbers(p.InSync), size, note)
 	}
+}
+
+// cellsOf returns what the tables of partitions and of shards have in common.
+func cellsOf(p *health.Partition, bytes int64) (leader any, size string, note any) {
+	leader, size, note = output.Bad("none"), "-", "-"
+	if p.Leader > 0 {
+		leader = p.Leader
+	}
+	if bytes > 0 {
+		size = health.Size(bytes)
+	}
+	if text := notes(p); text != "-" {
+		note = output.Warn(text)
+	}
+	return leader, size, note
 }
 
 // notes says what is not as it should be, or "-".

@@ -152,6 +152,9 @@ func (f *recoverFlags) look(cmd *cobra.Command, topic string, index int32) (*rec
 		r.Missing = r.other.Members
 		return r, nil
 	}
+	// In a split, the new shard has all that its source has of the partition.
+	newest := slices.MaxFunc(r.Survivors, func(a, b node.SurvivorState) int { return cmp.Compare(a.Shard, b.Shard) }).Shard
+	r.Survivors = slices.DeleteFunc(r.Survivors, func(s node.SurvivorState) bool { return s.Shard != newest })
 	slices.SortFunc(r.Survivors, func(a, b node.SurvivorState) int {
 		return cmp.Or(cmp.Compare(b.LastTerm, a.LastTerm), cmp.Compare(b.LastIndex, a.LastIndex), cmp.Compare(a.Node, b.Node))
 	})
@@ -246,6 +249,9 @@ func (f *recoverFlags) carryOut(cmd *cobra.Command, r *recoverResult, chosen nod
 	defer cancel()
 	for {
 		s, err := askSurvivor(ctx, addr, r.Topic, r.Partition)
+		if err == nil && s.Shard != written.Shard {
+			return fmt.Errorf("shard %d was recovered, but %s/%d was being split off into shard %d, which has lost the same nodes: run the command again", written.Shard, r.Topic, r.Partition, s.Shard)
+		}
 		if err == nil && (req.Empty || s.Replica == written.Recovered.Into) && s.Leader != 0 {
 			r.Recovered, r.Leader, r.HighWatermark = true, s.Leader, s.HighWatermark
 			return nil

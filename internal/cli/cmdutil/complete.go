@@ -106,6 +106,12 @@ func (h *HTTPFlags) CompletePartitions(cmd *cobra.Command, args []string, _ stri
 	return complete(h, cmd, args, "/partitions", func(p health.Partition) string { return p.TP().String() })
 }
 
+// CompleteShards offers the numbers of the shards.
+func (h *HTTPFlags) CompleteShards(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	names, directive := complete(h, cmd, args, "/partitions", func(p health.Partition) string { return fmt.Sprint(p.Shard) })
+	return slices.DeleteFunc(names, func(name string) bool { return name == "0" }), directive
+}
+
 func (h *HTTPFlags) CompleteOps(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	return complete(h, cmd, args, "/ops", func(o httpapi.Operation) string { return o.ID + "\t" + health.Title(o.Op) + ", " + OpState(o) })
 }

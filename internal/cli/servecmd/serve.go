@@ -34,6 +34,7 @@ type nodeFlags struct {
 	compactionRate int64
 	scrubRate      int64
 	rebalanceRate  int64
+	shardsPerNode  int
 	rebuildDelay   time.Duration
 	rebuildDamaged bool
 	drainTimeout   time.Duration
@@ -91,7 +92,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.Int64Var(&c.CompactionMemory, "compaction-memory", 128<<20, "bytes of memory for the keys of a compaction; the default is lower with little memory")
 	f.Int64Var(&n.rebalanceRate, "rebalance-rate", 50<<20, "bytes per second that the node sends, and receives, to move or rebuild replicas; 0: no limit")
 	f.IntVar(&c.RebalanceMoves, "rebalance-moves", 8, "replicas that the controller moves at once, in the whole cluster")
-	f.IntVar(&c.ShardsPerNode, "shards-per-node", 0, "experimental: new partitions share raft groups, of which each node leads this many; 0: each partition has its own")
+	f.IntVar(&n.shardsPerNode, "shards-per-node", 4, "raft groups that each node leads before new partitions share them; 0: each partition has its own")
 	f.DurationVar(&n.rebuildDelay, "replica-rebuild-delay", 10*time.Minute, "how long a node may be down before the controller rebuilds its replicas elsewhere; 0: never")
 	f.DurationVar(&n.drainTimeout, "drain-timeout", 30*time.Second, "how long a stopping node waits for its leadership transfers; 0: do not wait")
 	f.DurationVar(&n.leaderReturn, "leader-return-delay", 45*time.Second, "how long a restarted node serves before it gets leaderships back, so that clients drop their old connections; 0: at once")
@@ -174,6 +175,7 @@ func (n *nodeFlags) load(cmd *cobra.Command) (cmdutil.Origins, error) {
 	n.cfg.CatchUpRate = orMinusOne(n.catchUpRate)
 	n.cfg.CompactionRate = orMinusOne(n.compactionRate)
 	n.cfg.ScrubRate = orMinusOne(n.scrubRate)
+	n.cfg.ShardsPerNode = orMinusOne(n.shardsPerNode)
 	n.cfg.RebalanceRate = orMinusOne(n.rebalanceRate)
 	n.cfg.ReplicaRebuildDelay = orMinusOne(n.rebuildDelay)
 	n.cfg.RefuseDamage = !n.rebuildDamaged

@@ -41,6 +41,9 @@ func balance(w *world) {
 		}
 		for w.budget > 0 && b.levelBytes() {
 		}
+		if len(w.changes) == before && !system && w.moving == 0 {
+			b.splitToLevel()
+		}
 		if len(w.changes) > before || len(w.facts.Replicas) == 0 {
 			return
 		}
@@ -100,8 +103,8 @@ func (w *world) move(p *part, index int, to *node, why string) {
 	w.replace(p, replicas, why)
 	w.shift(p, from, to)
 	if index == 0 {
-		from.leads--
-		to.leads++
+		from.leads -= p.weight()
+		to.leads += p.weight()
 	}
 	w.budget--
 }
@@ -158,7 +161,7 @@ func (b *balancer) level() bool {
 		}
 		b.index()
 		if b.give(from, takers, "balancing replicas",
-			func(to *node, _ int64) bool { return from.replicas-to.replicas >= 2 },
+			func(to *node, _ int64, weight int) bool { return from.replicas-to.replicas > weight },
 			func(to *node) int64 { // the size that evens out the bytes along with the replicas
 				return (from.bytes - to.bytes) / int64(from.replicas-to.replicas)
 			}) {
@@ -192,7 +195,9 @@ func (b *balancer) levelBytes() bool {
 		}
 		b.index()
 		if b.give(from, takers, "balancing bytes",
-			func(to *node, size int64) bool { return out(to) && size > 0 && size < from.bytes-to.bytes },
+			func(to *node, size int64, weight int) bool {
+				return out(to) && size > 0 && size < from.bytes-to.bytes && from.replicas-to.replicas >= weight
+			},
 			func(to *node) int64 { return (from.bytes - to.bytes) / 2 }) {
 			return true
 		}
@@ -200,10 +205,13 @@ func (b *balancer) levelBytes() bool {
 	return false
 }
 
+// wanted says whether a node should get a replica of so many bytes and partitions.
+type wanted func(to *node, size int64, weight int) bool
+
 // give moves one replica away from a node: to the first taker that is wanted
 // and can have one of its partitions, the one whose size is nearest to what
 // fits. No partition gets more replicas into one rack than it has in another.
-func (b *balancer) give(from *node, takers []*node, why string, want func(to *node, size int64) bool, fit func(*node) int64) bool {
+func (b *balancer) give(from *node, takers []*node, why string, want wanted, fit func(*node) int64) bool {
 	racks := b.byRack(from, takers, want)
 	if len(racks) == 0 {
 		return false
@@ -241,9 +249,9 @@ type choice struct {
 }
 
 // byRack lists the takers that are wanted, the rack with the best of them first.
-func (b *balancer) byRack(from *node, takers []*node, want func(*node, int64) bool) (racks []choice) {
+func (b *balancer) byRack(from *node, takers []*node, want wanted) (racks []choice) {
 	for rank, to := range takers {
-		if to == from || !want(to, 1) {
+		if to == from || !want(to, 1, 1) {
 			continue
 		}
 		i := slices.IndexFunc(racks, func(c choice) bool { return c.rack == to.rack })
@@ -258,7 +266,7 @@ func (b *balancer) byRack(from *node, takers []*node, want func(*node, int64) bo
 
 // reach is the rank of the best taker that can have a partition of from;
 // len(takers) if there is none.
-func (b *balancer) reach(p *part, from *node, racks []choice, takers []*node, want func(*node, int64) bool) int {
+func (b *balancer) reach(p *part, from *node, racks []choice, takers []*node, want wanted) int {
 	best := len(takers)
 	for _, c := range racks {
 		if c.rack != from.rack {
@@ -279,7 +287,7 @@ func (b *balancer) reach(p *part, from *node, racks []choice, takers []*node, wa
 			if rank >= best {
 				break
 			}
-			if to := takers[rank]; want(to, p.bytes) && to.holds(p.bytes) && !slices.Contains(p.nodes, to) {
+			if to := takers[rank]; want(to, p.bytes, p.weight()) && to.holds(p.bytes) && !slices.Contains(p.nodes, to) {
 				best = rank
 				break
 			}

@@ -62,10 +62,10 @@ func (w *world) addReplicas(p *part, want int) {
 		return
 	}
 	for _, n := range nodes[len(p.nodes):] {
-		n.replicas++
+		n.replicas += p.weight()
 		n.bytes += p.bytes
 		n.room -= p.bytes
-		n.rack.replicas++
+		n.rack.replicas += p.weight()
 	}
 	w.budget -= missing
 	w.replace(p, replicas, fmt.Sprintf("it has %d of %d replicas", len(p.nodes), want))
@@ -78,7 +78,7 @@ func followSize(w *world) {
 		topic, s := w.view.Topics[name], w.topics[name]
 		fewest := cluster.MaxReplicas
 		for i := s.from; i < s.to && fewest > int(topic.ReplicationFactor); i++ {
-			if p := &w.parts[i]; p.touched || !p.settled() {
+			if p := w.groupOf(&w.parts[i]); p == nil || p.touched || !p.settled() {
 				fewest = 0
 			} else {
 				fewest = min(fewest, len(p.a.Replicas))

@@ -166,7 +166,7 @@ func (w *world) lead(p *part, replicas []cluster.Replica, index int) {
 	if index > 0 {
 		return
 	}
-	p.nodes[0].leads--
+	p.nodes[0].leads -= p.weight()
 	best := 0
 	for i := 1; i < len(replicas); i++ {
 		if n := p.nodes[i]; n.takes() && (best == 0 || n.leads < p.nodes[best].leads) {
@@ -174,5 +174,5 @@ func (w *world) lead(p *part, replicas []cluster.Replica, index int) {
 		}
 	}
 	replicas[0], replicas[best] = replicas[best], replicas[0]
-	w.nodes[replicas[0].Node].leads++
+	w.nodes[replicas[0].Node].leads += p.weight()
 }

@@ -20,6 +20,9 @@ func balanceLeaders(w *world) {
 		return
 	}
 	before := len(w.changes)
+	if w.reorderShards(room); len(w.changes) > before {
+		return
+	}
 	if w.reorder(room, false); len(w.changes) == before && len(w.facts.Replicas) > 0 {
 		w.reorder(room, true)
 	}
@@ -31,7 +34,7 @@ func (w *world) reorder(room int, system bool) {
 	var members [][]*node
 	total := 0
 	for i := range w.parts {
-		if p := &w.parts[i]; !p.touched && !p.pinned && len(p.nodes) > 1 && w.whole(p) && (system || !w.ofSystem(p)) {
+		if p := &w.parts[i]; !p.touched && !p.pinned && len(p.nodes) > 1 && p.weight() == 1 && w.whole(p) && (system || !w.ofSystem(p)) {
 			parts = append(parts, p)
 			total += len(p.nodes)
 		}

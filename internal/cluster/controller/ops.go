@@ -30,6 +30,7 @@ type operator struct {
 	ops     map[string]cluster.Op // as they shall be
 	wishes  map[*node]bool        // nodes whose wish has changed
 	changed []Change              // assignments, each after its operation
+	errands map[errandKey]*errand
 }
 
 // operate reads what operators ask for: it begins operations, follows them, and
@@ -48,6 +49,7 @@ func operate(w *world) {
 		return cmp.Compare(o.ops[a].CreateRevision, o.ops[b].CreateRevision)
 	})
 	o.pin()
+	o.findErrands()
 	for _, id := range o.ids {
 		if op := o.ops[id]; !op.State.Final() {
 			o.step(id, &op)
@@ -66,7 +68,7 @@ func (o *operator) pin() {
 		if op.Kind != cluster.OpMove && op.Kind != cluster.OpTransfer || op.State == cluster.OpRefused {
 			continue
 		}
-		if p, _ := o.groupFor(&op, o.find(op.TP())); p != nil {
+		if p := o.groupOf(o.find(op.TP())); p != nil {
 			p.pinned = true
 		}
 	}
@@ -87,7 +89,7 @@ func (o *operator) step(id string, op *cluster.Op) {
 	case op.Cancel && !begun:
 		o.end(op, cluster.OpCancelled, "it had not started")
 	case op.Kind == cluster.OpMove || op.Kind == cluster.OpTransfer:
-		o.stepPartition(op, begun)
+		o.stepShared(op, begun)
 	case op.Kind == cluster.OpReplicationFactor:
 		o.stepFactor(id, op, begun)
 	case op.Kind == cluster.OpRaise:

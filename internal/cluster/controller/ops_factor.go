@@ -35,15 +35,19 @@ func (o *operator) stepFactor(id string, op *cluster.Op, begun bool) {
 			Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: op.Topic, Partition: -1}, Topic: topic, Reason: "an operator requested it",
 		})
 	}
-	s, progress := o.topics[op.Topic], cluster.Progress{Total: int(topic.Partitions)}
-	for i := s.from; i < s.to; i++ {
-		switch p := &o.parts[i]; {
+	progress := cluster.Progress{Total: int(topic.Partitions)}
+	groups, partitions := o.groupsOf(op.Topic)
+	for _, p := range groups {
+		p.pinned = p.pinned || len(p.members) > 0 && len(p.nodes) != want // it gets no new partitions
+		switch {
+		case len(p.nodes) != want && len(partitions[p]) < len(p.members):
+			o.split(p, partitions[p], "their topic gets another replication factor")
 		case len(p.nodes) < want:
 			o.addReplicas(p, want)
 		case len(p.nodes) > want:
 			o.dropReplica(p)
-		case p.settled():
-			progress.Done++
+		case p.settled() && p.copied():
+			progress.Done += len(partitions[p])
 		}
 	}
 	if op.Progress = &progress; known && progress.Done == progress.Total {
@@ -57,8 +61,6 @@ func (o *operator) factorRefusal(op *cluster.Op) string {
 	switch {
 	case !exists:
 		return fmt.Sprintf("there is no topic %s", op.Topic)
-	case o.inShards(op.Topic):
-		return fmt.Sprintf("the partitions of %s are in shards, whose replication factor can't be changed", op.Topic)
 	case want < o.facts.Replicas[op.Topic]:
 		return fmt.Sprintf("%s has at least %d replicas: lower offsets.topic.replication.factor first", op.Topic, o.facts.Replicas[op.Topic])
 	case want > int(topic.ReplicationFactor) && want > len(o.takers):
@@ -109,7 +111,7 @@ func (o *operator) dropReplica(p *part) {
 	}
 	replicas := slices.Delete(slices.Clone(p.a.Replicas), drop, drop+1)
 	if o.unsafe(p, replicas) == "" {
-		p.nodes[drop].replicas--
+		p.nodes[drop].replicas -= p.weight()
 		o.replace(p, replicas, "an operator asked for fewer replicas")
 	}
 }

@@ -103,9 +103,9 @@ func (o *operator) drainRefusal(n *node) string {
 		}
 		if ever, _ := o.heirs(p, n); ever == 0 {
 			if len(p.nodes) == 1 {
-				return fmt.Sprintf("node %d holds the only replica of %s: move it first, or give the topic more replicas", n.id, p.tp)
+				return fmt.Sprintf("node %d holds the only replica of %s: move it first, or give the topic more replicas", n.id, p.partition())
 			}
-			return fmt.Sprintf("every other replica of %s is on a node that is drained or decommissioned too", p.tp)
+			return fmt.Sprintf("every other replica of %s is on a node that is drained or decommissioned too", p.partition())
 		}
 	}
 	return ""
@@ -124,11 +124,11 @@ func (o *operator) drainProgress(_ string, op *cluster.Op, n *node) {
 		}
 		ever, now := o.heirs(p, n)
 		if ever == 0 {
-			stay++
+			stay += p.weight()
 			continue
 		}
-		if left++; now == 0 && waits == "" {
-			waits = fmt.Sprintf("waits: no other replica of %s is live and in sync", p.tp)
+		if left += p.weight(); now == 0 && waits == "" {
+			waits = fmt.Sprintf("waits: no other replica of %s is live and in sync", p.partition())
 		}
 	}
 	p := op.Progress
@@ -140,7 +140,7 @@ func (o *operator) drainProgress(_ string, op *cluster.Op, n *node) {
 	}
 	reason := fmt.Sprintf("node %d leads nothing and may be restarted", n.id)
 	if p := o.needing(n); p != nil {
-		reason = fmt.Sprintf("node %d leads nothing, but %s has no majority without it, and takes no records while it is stopped", n.id, p.tp)
+		reason = fmt.Sprintf("node %d leads nothing, but %s has no majority without it, and takes no records while it is stopped", n.id, p.partition())
 	}
 	if stay > 0 {
 		reason = fmt.Sprintf("node %d still leads %d partitions that no other node can lead", n.id, stay)
@@ -175,10 +175,10 @@ func (o *operator) decommissionRefusal(n *node) string {
 			continue
 		}
 		if left < len(p.nodes) {
-			return fmt.Sprintf("topic %s has %d replicas, and without node %d there are %d nodes for them", p.tp.Topic, len(p.nodes), n.id, left)
+			return fmt.Sprintf("topic %s has %d replicas, and without node %d there are %d nodes for them", p.partition().Topic, len(p.nodes), n.id, left)
 		}
 		if live := o.lives(p.voters()); 2*live <= len(p.voters()) {
-			return fmt.Sprintf("only %d of %d replicas of %s are live: its members can't be changed", live, len(p.voters()), p.tp)
+			return fmt.Sprintf("only %d of %d replicas of %s are live: its members can't be changed", live, len(p.voters()), p.partition())
 		}
 	}
 	return ""
@@ -193,7 +193,7 @@ func (o *operator) burden(n *node) (replicas int, bytes int64) {
 			continue
 		}
 		if slices.Contains(p.nodes, n) || !p.settled() && hasNode(p.a.Former, n.id) {
-			replicas++
+			replicas += p.weight()
 			bytes += p.bytes
 		}
 	}

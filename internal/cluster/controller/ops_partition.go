@@ -10,17 +10,15 @@ import (
 
 // stepPartition takes a move or transfer as far as it goes.
 func (o *operator) stepPartition(op *cluster.Op, begun bool) {
-	p, why := o.groupFor(op, o.find(op.TP()))
-	if why != "" {
-		o.end(op, cluster.OpRefused, why)
-		return
-	}
+	p := o.groupOf(o.find(op.TP()))
 	if p == nil || len(p.a.Replicas) == 0 {
 		switch {
 		case begun:
 			o.end(op, cluster.OpFailed, "the partition is gone")
 		case o.expected(op.TP()):
 			o.wait(op, "the partition is not placed yet")
+		case op.Shard != 0:
+			o.end(op, cluster.OpRefused, fmt.Sprintf("there is no %s", op.TP()))
 		default:
 			o.end(op, cluster.OpRefused, fmt.Sprintf("there is no partition %s", op.TP()))
 		}
@@ -30,7 +28,11 @@ func (o *operator) stepPartition(op *cluster.Op, begun bool) {
 		if begun {
 			return
 		}
-		o.wait(op, "the partition is being changed for another reason")
+		if p.inSplit {
+			o.wait(op, splitting)
+		} else {
+			o.wait(op, "the partition is being changed for another reason")
+		}
 		return
 	}
 	switch {
@@ -65,7 +67,11 @@ func (o *operator) beginMove(op *cluster.Op, p *part) {
 		want = append(want, cluster.Replica{Node: id, Incarnation: n.incarnation})
 		fresh++
 	}
-	if rf := int(o.view.Topics[op.Topic].ReplicationFactor); len(want) != rf && !op.Resize && !op.Force {
+	if op.Shard != 0 && len(want) != len(p.nodes) {
+		o.end(op, cluster.OpRefused, fmt.Sprintf("%s has %d replicas, not %d: change the replication factor of its topics instead", p.tp, len(p.nodes), len(want)))
+		return
+	}
+	if rf := int(o.view.Topics[op.Topic].ReplicationFactor); op.Shard == 0 && len(want) != rf && !op.Resize && !op.Force {
 		o.end(op, cluster.OpRefused, fmt.Sprintf(`the topic has %d replicas, not %d (--force or "force":true overrides this)`, rf, len(want)))
 		return
 	}
@@ -86,6 +92,9 @@ func (o *operator) beginMove(op *cluster.Op, p *part) {
 			return
 		}
 		o.end(op, cluster.OpRefused, fmt.Sprintf("%s: %s", p.tp, why))
+		return
+	}
+	if !o.alone(op, p) {
 		return
 	}
 	if fresh > 0 && o.budget < min(fresh, o.facts.Moves) {
@@ -138,19 +147,19 @@ func (o *operator) assign(op *cluster.Op, p *part, want []cluster.Replica) {
 		reason = fmt.Sprintf("an operator cancelled a %s", op.Kind)
 	}
 	for _, n := range p.nodes {
-		n.replicas--
+		n.replicas -= p.weight()
 		n.bytes -= p.bytes
 	}
-	p.nodes[0].leads--
+	p.nodes[0].leads -= p.weight()
 	mark := len(o.changes)
 	op.Generation = o.replace(p, want, reason).Generation
 	o.changed = append(o.changed, o.changes[mark:]...)
 	o.changes = o.changes[:mark]
 	for _, r := range want {
-		o.nodes[r.Node].replicas++
+		o.nodes[r.Node].replicas += p.weight()
 		o.nodes[r.Node].bytes += p.bytes
 	}
-	o.nodes[want[0].Node].leads++
+	o.nodes[want[0].Node].leads += p.weight()
 }
 
 // syncPatience is how long a transfer or a move waits for live replicas to be in
@@ -192,6 +201,9 @@ func (o *operator) beginTransfer(op *cluster.Op, p *part) {
 		o.wait(op, why)
 		return
 	}
+	if i > 0 && !o.alone(op, p) {
+		return
+	}
 	o.begin(op, 1, 0)
 	if i > 0 {
 		o.assign(op, p, slices.Concat(p.a.Replicas[i:i+1], p.a.Replicas[:i], p.a.Replicas[i+1:]))
@@ -231,7 +243,7 @@ func (o *operator) follow(op *cluster.Op, p *part) {
 
 func (o *operator) followTransfer(op *cluster.Op, p *part) {
 	switch n := p.nodes[0]; {
-	case p.leader != nil && p.leader.id == op.Node:
+	case p.leader != nil && p.leader.id == op.Node && p.copied():
 		o.end(op, cluster.OpDone, fmt.Sprintf("node %d leads", op.Node))
 	case n.id != op.Node:
 		o.end(op, cluster.OpFailed, fmt.Sprintf("node %d is now preferred because of a later change", n.id))
@@ -249,7 +261,7 @@ func (o *operator) followMove(op *cluster.Op, p *part) {
 	case !same:
 		o.end(op, cluster.OpFailed, "a later change has moved its replicas elsewhere: "+cluster.FormatReplicas(p.a.Replicas))
 		return
-	case p.settled():
+	case p.settled() && p.copied():
 		o.end(op, cluster.OpDone, "")
 		return
 	case p.leader == nil || !p.seen || op.Progress == nil:
@@ -281,6 +293,10 @@ func (o *operator) goBack(op *cluster.Op, p *part) bool {
 		return false
 	}
 	if op.Kind == cluster.OpTransfer && p.leader != nil && p.leader.id == op.Node {
+		return false
+	}
+	if o.sharesErrand(op) {
+		op.Reason = "it can be cancelled only together with those of the other partitions in its shard"
 		return false
 	}
 	waiting := slices.ContainsFunc(p.a.Replicas, func(r cluster.Replica) bool {

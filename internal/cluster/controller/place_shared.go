@@ -20,8 +20,7 @@ const (
 type sharing struct {
 	*world
 	open    map[*node][]*openShard // by preferred leader
-	leads   map[*node]int          // partitions in the shards that prefer a node
-	ofTopic map[*node]int          // the same, of topic
+	ofTopic map[*node]int          // partitions of topic that prefer a node
 	topic   string
 	changed []*openShard
 	joins   []join
@@ -32,6 +31,8 @@ type openShard struct {
 	*part
 	joined uint32
 }
+
+func (o *openShard) size() int { return len(o.members) + int(o.joined) }
 
 // join is a partition that goes into a shard.
 type join struct {
@@ -44,16 +45,16 @@ type join struct {
 // sharesGroups says whether a topic's new partitions go into shards.
 func (w *world) sharesGroups(name string, t cluster.Topic) bool {
 	return w.facts.ShardsPerNode > 0 && w.view.Level.Level >= featurelevel.Shards && w.ids.next < math.MaxInt32/2 &&
-		t.ReplicationFactor >= 3 && len(t.Replicas) == 0 && !strings.HasPrefix(name, "__")
+		t.ReplicationFactor >= 3 && len(t.Replicas) == 0 && !strings.HasPrefix(name, "__") &&
+		!strings.EqualFold(strings.TrimSpace(t.Config["raftsman.shared"]), "false")
 }
 
 func newSharing(w *world) *sharing {
-	s := &sharing{world: w, open: map[*node][]*openShard{}, leads: map[*node]int{}}
+	s := &sharing{world: w, open: map[*node][]*openShard{}}
 	for i := range w.shards() {
 		p := &w.shards()[i]
-		s.leads[p.nodes[0]] += p.members
 		_, dead := w.view.Deleted[p.a.TopicID]
-		if !dead && !p.pinned && !w.view.IsBroken(p.tp) && p.bytes < maxShardBytes && p.a.NextSlot < math.MaxInt32 {
+		if !dead && !p.pinned && !p.inSplit && p.manifestBytes < maxManifestBytes && !w.view.IsBroken(p.tp) && p.bytes < maxShardBytes && p.a.NextSlot < math.MaxInt32 {
 			s.open[p.nodes[0]] = append(s.open[p.nodes[0]], &openShard{part: p})
 		}
 	}
@@ -65,18 +66,18 @@ func newSharing(w *world) *sharing {
 func (s *sharing) place(tp cluster.TopicPartition, topic cluster.Topic, others []standIn) bool {
 	s.count(tp.Topic)
 	leader := slices.MinFunc(s.takers, func(a, b *node) int {
-		return cmp.Or(cmp.Compare(s.ofTopic[a], s.ofTopic[b]), cmp.Compare(s.leads[a], s.leads[b]), cmp.Compare(a.leads, b.leads))
+		return cmp.Or(cmp.Compare(s.ofTopic[a], s.ofTopic[b]), cmp.Compare(a.leads, b.leads))
 	})
 	var best *openShard
 	usable := 0
 	for _, o := range s.open[leader] {
 		if s.usable(o, int(topic.ReplicationFactor), others) {
-			if usable++; best == nil || o.members < best.members {
+			if usable++; best == nil || o.size() < best.size() {
 				best = o
 			}
 		}
 	}
-	if best == nil || best.members > 0 && usable < s.facts.ShardsPerNode {
+	if best == nil || best.size() > 0 && usable < s.facts.ShardsPerNode {
 		best = cmp.Or(s.create(leader, int(topic.ReplicationFactor), others), best)
 	}
 	if best == nil {
@@ -90,9 +91,16 @@ func (s *sharing) place(tp cluster.TopicPartition, topic cluster.Topic, others [
 		s.changed = append(s.changed, best)
 	}
 	s.joins = append(s.joins, join{tp, topic, best, best.a.NextSlot + best.joined})
+	if best.size() > 0 { // an empty shard counts as one
+		for _, n := range best.nodes {
+			n.replicas++
+			if n.takes() {
+				n.rack.replicas++
+			}
+		}
+		leader.leads++
+	}
 	best.joined++
-	best.members++
-	s.leads[leader]++
 	s.ofTopic[leader]++
 	return true
 }
@@ -113,13 +121,13 @@ func (s *sharing) count(topic string) {
 
 // usable says whether a shard is on nodes that a new partition could be placed on.
 func (s *sharing) usable(o *openShard, factor int, others []standIn) bool {
-	if len(o.nodes) != factor || o.members >= maxMembers {
+	if len(o.nodes) != factor || o.size() >= maxMembers {
 		return false
 	}
 	for i, n := range o.nodes {
 		r := o.a.Replicas[i]
 		standsIn := slices.ContainsFunc(others, func(other standIn) bool { return other.id == n.id && other.incarnation == r.Incarnation })
-		if !standsIn && !(n.takes() && s.live(r)) {
+		if !standsIn && !(n.takes() && s.live(r) && (n.holds(0) || o.size() == 0)) {
 			return false
 		}
 	}

@@ -199,6 +199,11 @@ func (t *term) nap(view *cluster.View, now time.Time) time.Duration {
 			nap = opWriteInterval
 		}
 	}
+	for _, a := range view.Shards {
+		if a.Split != nil {
+			nap = opWriteInterval
+		}
+	}
 	if t.settles > 0 {
 		nap = min(nap, t.settles)
 	}
@@ -278,7 +283,11 @@ func opFacts(c Change) []any {
 	case cluster.OpReplicationFactor:
 		kv = append(kv, "topic", c.Op.Topic, "replicas", c.Op.ReplicationFactor)
 	case cluster.OpMove, cluster.OpTransfer:
-		kv = append(kv, "topic", c.Op.Topic, "partition", c.Op.Partition)
+		if c.Op.Shard != 0 {
+			kv = append(kv, "shard", c.Op.Shard)
+		} else {
+			kv = append(kv, "topic", c.Op.Topic, "partition", c.Op.Partition)
+		}
 	default:
 		kv = append(kv, "node", c.Op.Node)
 	}

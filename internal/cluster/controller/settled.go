@@ -17,10 +17,14 @@ type part struct {
 	moving  bool // and the members are not yet those
 	lagging []int32
 	bytes   int64
-	members int  // of a shard, by the assignments
-	held    int  // the same, by its leader
 	pinned  bool // an operator, or the topic's creator, has said where it shall be
 	touched bool // a planner has decided on it, or nobody shall
+
+	// Of a shard:
+	members       []*part // by the assignments
+	held          int     // how many its leader has
+	manifestBytes int64
+	inSplit       bool // as the source or the new shard
 }
 
 // settled says that the group's members are those of the assignment.
@@ -93,7 +97,7 @@ func (w *world) hear() {
 	w.hearShards()
 	for i := range w.parts {
 		if p := &w.parts[i]; p.leader != nil {
-			p.leader.leading++
+			p.leader.leading += p.weight()
 			p.seen = w.view.Status[p.leader.id].Assignments >= p.a.ModRevision
 		}
 	}

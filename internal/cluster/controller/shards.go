@@ -9,10 +9,21 @@ import (
 )
 
 // The planners work on raft groups. A shard is one part; the parts of its members have no nodes
-// and no leader, and nobody but followShards and remove decides on them.
+// and no leader, and nobody but followShards, followSplits and remove decides on them.
 
 // member says whether the part is a partition in a shard.
 func (p *part) member() bool { return p.a.Shard != 0 }
+
+// weight is the number of partitions that a group counts for.
+func (p *part) weight() int { return max(len(p.members), 1) }
+
+// partition names a group for people: a shard by one of its partitions.
+func (p *part) partition() cluster.TopicPartition {
+	if len(p.members) > 0 {
+		return p.members[0].tp
+	}
+	return p.tp
+}
 
 // findShards adds the shards to the parts.
 func (w *world) findShards() {
@@ -21,6 +32,7 @@ func (w *world) findShards() {
 		w.strays[tp] = len(w.parts)
 		w.parts = append(w.parts, part{tp: tp, a: w.view.Shards[shard]})
 	}
+	w.holdSplits()
 }
 
 // shards are the last parts.
@@ -35,6 +47,7 @@ func (w *world) hearShards() {
 		for shard, s := range w.view.Status[n.id].Shards {
 			if p := w.find(cluster.ShardTP(shard)); n.up && p != nil && (p.leader == nil || s.Term > p.term) {
 				p.leader, p.term, p.moving, p.lagging, p.held = n, s.Term, s.Moving, s.Lagging, s.Partitions
+				p.manifestBytes = s.ManifestBytes
 			}
 		}
 	}
@@ -44,8 +57,9 @@ func (w *world) hearShards() {
 			continue
 		}
 		if shard := w.shardOf(p); shard != nil {
-			if shard.members++; shard.leader != nil {
-				shard.bytes += max(w.view.Status[shard.leader.id].Bytes[p.tp.Topic][p.tp.Partition], 0)
+			if shard.members = append(shard.members, p); shard.leader != nil {
+				p.bytes = max(w.view.Status[shard.leader.id].Bytes[p.tp.Topic][p.tp.Partition], 0)
+				shard.bytes += p.bytes
 			}
 		}
 	}
@@ -72,32 +86,18 @@ const shardChanged = "its shard has changed"
 // retireShards deletes the shards that have no partition, by the assignments and by their leaders.
 func retireShards(w *world) {
 	for i := range w.shards() {
-		if p := &w.shards()[i]; !p.touched && p.members == 0 && p.held == 0 && p.settled() && len(w.view.Broken) == 0 {
+		if p := &w.shards()[i]; !p.touched && len(p.members) == 0 && p.held == 0 && p.settled() && len(w.view.Broken) == 0 {
 			w.changes = append(w.changes, Change{Kind: cluster.Retire, TP: p.tp, Revision: p.a.ModRevision, Reason: "it has no partitions"})
 			p.touched = true
 		}
 	}
 }
 
-// groupFor returns the group that a move or transfer of a partition acts on, or says why there is none.
-func (w *world) groupFor(op *cluster.Op, p *part) (*part, string) {
-	if p == nil || !p.member() {
-		return p, ""
+// groupOf returns a partition's shard, or the part itself if it is a group. It is nil if the
+// shard's key is missing.
+func (w *world) groupOf(p *part) *part {
+	if p != nil && p.member() {
+		return w.shardOf(p)
 	}
-	shard := w.shardOf(p)
-	if shard == nil {
-		return nil, fmt.Sprintf("the key of shard %d is missing", p.a.Shard)
-	}
-	stays := op.Kind == cluster.OpTransfer && op.Node == shard.nodes[0].id ||
-		op.Kind == cluster.OpMove && slices.EqualFunc(op.Replicas, shard.nodes, func(id int32, n *node) bool { return id == n.id })
-	if shard.members > 1 && !stays && op.State != cluster.OpRunning {
-		return nil, fmt.Sprintf("%s shares shard %d with %d other partitions, and can't be moved or transferred alone; drain or decommission the node instead", p.tp, p.a.Shard, shard.members-1)
-	}
-	return shard, ""
-}
-
-// inShards says whether a partition of the topic is in a shard.
-func (w *world) inShards(topic string) bool {
-	s := w.topics[topic]
-	return slices.ContainsFunc(w.parts[s.from:s.to], func(p part) bool { return p.member() })
+	return p
 }

@@ -219,10 +219,10 @@ func (w *world) count() {
 	for i := range w.parts {
 		p := &w.parts[i]
 		for i, n := range p.nodes {
-			n.replicas++
+			n.replicas += p.weight()
 			n.bytes += p.bytes
 			if i == 0 {
-				n.leads++
+				n.leads += p.weight()
 			}
 			if !p.settled() && len(p.a.Former) > 0 && !hasID(p.a.Former, p.a.Replicas[i].ID) {
 				n.room -= p.bytes
@@ -253,16 +253,16 @@ func (w *world) recruit() {
 
 // shift counts a replica that moves.
 func (w *world) shift(p *part, from, to *node) {
-	from.replicas--
+	from.replicas -= p.weight()
 	from.bytes -= p.bytes
 	if from.takes() {
-		from.rack.replicas--
+		from.rack.replicas -= p.weight()
 	}
-	to.replicas++
+	to.replicas += p.weight()
 	to.bytes += p.bytes
 	to.room -= p.bytes
 	if to.takes() {
-		to.rack.replicas++
+		to.rack.replicas += p.weight()
 	}
 }
 

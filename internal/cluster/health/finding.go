@@ -87,7 +87,7 @@ func Assess(in Input) Report {
 		}
 	}
 	for _, check := range []func(*Input) []Finding{
-		frozen, unknown, unplaced, leaderless, blocked, nodesAway, links, nodesOdd, overloaded, wishes, lagging, wiped, rolledBack,
+		frozen, unknown, unplaced, leaderless, blocked, nodesAway, links, nodesOdd, overloaded, wishes, lagging, wiped, rolledBack, splits,
 		etcdAway, noWinner, disk, unreported, transactions, brokenKeys, invalidConfigs, operations, paused, fragile, versions, security,
 	} {
 		r.Findings = append(r.Findings, check(&in)...)

@@ -137,6 +137,9 @@ func (w *world) do(t *testing.T, line string) string {
 		topic := v.Topics[args[0]]
 		topic.Config = opts
 		v.Topics[args[0]] = topic
+	case "split":
+		topic, i, _ := strings.Cut(args[0], "/")
+		v.Shards = map[int32]cluster.Assignment{9: {Split: &cluster.Split{From: 4, At: now.Add(-span(t, args[1])), Partitions: []cluster.ShardMember{{Topic: topic, Partition: number(t, i)}}}}}
 	case "leaderless":
 		w.none[args[0]] = true
 	case "wish":

@@ -30,6 +30,8 @@ type Partition struct {
 	Bytes     int64   `json:"bytes,omitempty"`   // of one replica, about; 0: not known
 	// RolledBack are nodes whose replicas are recovering from a rollback of their disks.
 	RolledBack []int32 `json:"rolled_back,omitempty"`
+	// Shard is the raft group that it shares with other partitions, or 0.
+	Shard int32 `json:"shard,omitempty"`
 
 	minority bool // too few of the replicas can be there
 }
@@ -59,6 +61,7 @@ func Partitions(v *cluster.View, leader func(topic, topicID string, partition in
 			a, placed := v.Assignments[tp]
 			if placed && a.TopicID == t.ID {
 				l := leader(topic, t.ID, i)
+				p.Shard = a.Shard
 				p.fill(v, a, l, alive)
 				p.Moving = moving[tp] || l.Node > 0 && newer(a, v.Status[l.Node])
 				p.Bytes = v.Status[l.Node].Bytes[topic][i]

@@ -113,6 +113,13 @@ func (p *Directory) NoteHolds(node int32, replicas []uint64) {
 	}
 }
 
+// Locate takes in where replicas are that the view does not name.
+func (p *Directory) Locate(replicas []cluster.Replica) {
+	for _, r := range replicas {
+		p.NoteHolds(r.Node, []uint64{r.ID})
+	}
+}
+
 // NodeOf implements replication.Resolver.
 func (p *Directory) NodeOf(replica uint64) (int32, bool) {
 	p.mu.Lock()

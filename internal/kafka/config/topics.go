@@ -24,7 +24,7 @@ func refuseTrue(why string) func(string) string {
 	}
 }
 
-// topicTable is every topic configuration of Kafka 4.
+// topicTable is every topic configuration of Kafka 4, and one of ours.
 var topicTable = []Def{
 	{Name: "cleanup.policy", Type: List, Default: "delete", valid: listOf("compact", "delete"),
 		Doc: "Whether old records are deleted by time and size, compacted to the last record of each key, or both."},
@@ -84,6 +84,8 @@ var topicTable = []Def{
 		Doc: "How many replicas have a record before it is acknowledged with acks=all: at least a majority, and at most all."},
 	{Name: "preallocate", Type: Boolean, Default: "false", Inert: "files are preallocated by the server",
 		Doc: "Whether a new segment's file is preallocated."},
+	{Name: "raftsman.shared", Type: Boolean, Default: "true", Hidden: true,
+		Doc: "Whether the topic's new partitions may share raft groups with other partitions."},
 	{Name: "remote.copy.lag.bytes", Type: Long, Default: "-1", valid: atLeast(-1), Inert: inertRemote,
 		Doc: "How many bytes follow a segment before it is copied to tiered storage."},
 	{Name: "remote.copy.lag.ms", Type: Long, Default: "0", valid: atLeast(-1), Inert: inertRemote,

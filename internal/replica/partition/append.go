@@ -79,7 +79,7 @@ func (p *Partition) enqueue(it pending) error {
 	if err != nil {
 		return err
 	}
-	if !g.accepting || p.removed.Load() {
+	if !g.accepting || p.left() {
 		return ErrNotTaken
 	}
 	if p.queued > maxQueued || g.queued > maxQueuedInAll {
@@ -100,7 +100,7 @@ var ErrBusy = errors.New("too much is waiting to be committed, try again")
 func (p *Partition) Takes() bool {
 	p.group.queueMu.Lock()
 	defer p.group.queueMu.Unlock()
-	return p.group.accepting && !p.removed.Load()
+	return p.group.accepting && !p.left()
 }
 
 // head returns the command of an entry with batches.

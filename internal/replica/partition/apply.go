@@ -235,7 +235,7 @@ func (p *Partition) openLog(st seglog.State) error {
 	opts := p.cfg.Segments
 	opts.Dir = p.logDir()
 	opts.SegmentBytes, opts.OnDamage, opts.StandIn = p.state.segmentBytes, p.cfg.OnDamage, p.cfg.StandIn
-	opts.Late = p.shared()
+	opts.Late = p.Shared()
 	log, err := seglog.Open(opts, st)
 	if err != nil {
 		p.damaged = damagedBy(err, p.cfg.Dir, st)
@@ -280,8 +280,13 @@ func (p *Partition) capture() (*snapshot, error) {
 	if err := p.ensureLog(); err != nil {
 		return nil, err
 	}
-	st := p.log.State() // a compaction may end at any time: what is pending has to fit
-	return &snapshot{log: p.log, sweep: p.sweepStaged, compacted: &p.durableCompaction, manifest: Manifest{
+	return &snapshot{log: p.log, sweep: p.sweepStaged, compacted: &p.durableCompaction, manifest: p.manifestAt(p.log.State())}, nil
+}
+
+// manifestAt takes one State: a compaction may end at any time, and what is pending has to fit.
+// applyMu is held.
+func (p *Partition) manifestAt(st seglog.State) Manifest {
+	return Manifest{
 		Log:          st,
 		Epoch:        p.state.epoch,
 		Epochs:       p.state.epochs,
@@ -296,7 +301,7 @@ func (p *Partition) capture() (*snapshot, error) {
 		Transactions: p.state.transactions.state(),
 		Refill:       p.state.refill,
 		Refilled:     p.state.refilled,
-	}.versioned()}, nil
+	}.versioned()
 }
 
 // Restore implements replication.StateMachine: at start it cuts the segments to

@@ -55,9 +55,11 @@
 //	kind 2 epoch start  –                           for all members
 //	kind 3 reached      i64 epoch, i64 generation
 //	kind 4 add          n × { slot | length, topic id | length, topic | partition | segment bytes }
+//	kind 5 seal         new shard | length, plan | n × { slot | length, topic id | length, topic | partition }
 //
-// Numbers without a type are unsigned varints. An item for a slot without a member is void, and so
-// is the addition of a slot that was used. A shard's manifest has those of its members
+// Numbers without a type are unsigned varints. An item for a slot without a member, or with a sealed
+// one (shard_split.go), is void, and so is the addition of a slot that was used.
+// A shard's manifest has those of its members
 // (shard_manifest.go), and is installed whole or not at all (shard_stage.go).
 //
 // # Determinism

@@ -48,7 +48,7 @@ type owner interface {
 	// epochStart is the first entry of a term. began is called when it was applied.
 	epochStart() []byte
 	began()
-	// changes returns the entries that add partitions.
+	// changes returns the entries that add and seal partitions.
 	changes() [][]byte
 	// encode returns the Extensions of an entry. A Partition takes one item only.
 	encode(items []item) []byte

@@ -44,6 +44,9 @@ func (g *group) due(ctx context.Context) (entries [][]byte) {
 	defer cancel()
 	var items []item
 	for _, p := range g.owner.partitions() {
+		if p.left() {
+			continue
+		}
 		for _, head := range p.upkeep() {
 			items = append(items, item{p: p, head: head})
 		}
@@ -53,7 +56,7 @@ func (g *group) due(ctx context.Context) (entries [][]byte) {
 	}
 	for len(items) > 0 {
 		n := 1
-		if items[0].p.shared() {
+		if items[0].p.Shared() {
 			n = min(len(items), maxEntryBytes/itemOverhead)
 		}
 		entries, items = append(entries, g.owner.encode(items[:n])), items[n:]

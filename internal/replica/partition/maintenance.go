@@ -29,7 +29,7 @@ func (p *Partition) upkeep() (due [][]byte) {
 	p.strangers.expire(now)
 	p.group.queueMu.Unlock()
 	p.applyMu.Lock()
-	if p.log == nil || p.broken != nil || p.state.refill != 0 || p.removed.Load() {
+	if p.log == nil || p.broken != nil || p.state.refill != 0 {
 		p.applyMu.Unlock()
 		return nil
 	}

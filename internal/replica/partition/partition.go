@@ -122,6 +122,8 @@ type Partition struct {
 	touched bool
 	// removed is set when it has left its shard, which goes on.
 	removed atomic.Bool
+	// sealedFor is the new shard that it has left for, or 0.
+	sealedFor atomic.Int32
 
 	// applyMu is held by raft's apply goroutine and by what must not run beside it.
 	applyMu sync.Mutex
@@ -175,9 +177,6 @@ func newPartition(cfg Config) *Partition {
 	}
 	return p
 }
-
-// shared says whether the partition is a member of a shard.
-func (p *Partition) shared() bool { return p.slot != 0 }
 
 func (p *Partition) logDir() string    { return vfs.Join(p.cfg.Dir, "log") }
 func (p *Partition) stagedDir() string { return vfs.Join(p.cfg.Dir, "staged") }
@@ -240,7 +239,7 @@ func (p *Partition) publish() {
 
 // leadingLocked derives whether this replica may serve.
 func (p *Partition) leadingLocked() {
-	leading := !p.closed && p.status.Leading && uint64(p.offsets.Epoch) == p.status.Term && p.log != nil
+	leading := !p.closed && p.status.Leading && uint64(p.offsets.Epoch) == p.status.Term && p.log != nil && !p.Sealed()
 	if leading != p.leading {
 		p.leading = leading
 		p.wakeLocked()
@@ -256,7 +255,7 @@ func (p *Partition) wakeLocked() {
 
 // Reached implements replication.Membership.
 func (p *Partition) Reached() (epoch, generation int64) {
-	if p.shared() {
+	if p.Shared() {
 		return p.group.owner.Reached()
 	}
 	p.mu.Lock()

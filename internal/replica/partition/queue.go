@@ -70,7 +70,7 @@ func (g *group) accept(leading bool) {
 	refuse(left, ErrNotLeader)
 }
 
-// dismiss refuses what a partition that was removed has queued.
+// dismiss refuses what a partition that has left has queued.
 func (g *group) dismiss(p *Partition) {
 	g.queueMu.Lock()
 	left := g.popLocked(p, len(p.queue), p.queued)

@@ -40,7 +40,7 @@ func (p *Partition) Fetch(f Fetch) (got Fetched, err error) {
 	p.mu.Lock()
 	log, o, index, serves := p.log, p.offsets, p.aborted, p.leading
 	if f.Follower {
-		serves = !p.closed && p.log != nil && !p.status.Leading && p.status.Leader != 0
+		serves = !p.closed && p.log != nil && !p.status.Leading && p.status.Leader != 0 && !p.Sealed()
 	}
 	p.mu.Unlock()
 	got.Offsets = o

@@ -24,7 +24,9 @@ type ShardConfig struct {
 	Member func(Member, *Config)
 	// Deleted says whether a topic has a tombstone.
 	Deleted func(topicID string) bool
-	// OnMembers is told that Members has changed.
+	// Released says whether the new shard of a sealed member has committed an entry.
+	Released func(Member) bool
+	// OnMembers is told that Members or Seals has changed.
 	OnMembers func()
 	// OnCorrupt is told of each member that keeps the shard from being opened.
 	OnCorrupt func(Member, *DamagedError)
@@ -50,6 +52,10 @@ type Shard struct {
 	touched []*Partition  // whose applyMu this ApplyBatch holds
 	items   []decodedItem // for reuse
 	applied atomic.Uint64 // index of the last entry
+	retell  bool          // this ApplyBatch may have changed which members are served
+
+	durable       atomic.Uint64 // applied of the newest durable manifest
+	manifestBytes atomic.Int64  // its size
 
 	// statusMu orders what members are told of the leadership.
 	statusMu sync.Mutex
@@ -59,6 +65,8 @@ type Shard struct {
 	used    slots
 	reached [2]int64
 	wanted  []Addition
+	splits  []Split // wanted
+	seals   []Seal
 	deleted map[uint32]bool // slots with a marker, see shard_delete.go
 	closed  bool
 }
@@ -167,13 +175,17 @@ func (s *Shard) NextSlot() uint32 {
 	return s.used[len(s.used)-1][1] + 1
 }
 
-// Want has the leader add those of the partitions whose slots were never used.
-func (s *Shard) Want(all []Addition) {
+// ManifestBytes is the size of the newest manifest.
+func (s *Shard) ManifestBytes() int64 { return s.manifestBytes.Load() }
+
+// Want has the leader add those of the partitions whose slots were never used, and seal those that
+// are to leave.
+func (s *Shard) Want(all []Addition, splits []Split) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wanted = slices.DeleteFunc(slices.Clone(all), func(a Addition) bool { return s.used.has(a.Slot) })
 	slices.SortFunc(s.wanted, func(a, b Addition) int { return cmp.Compare(a.Slot, b.Slot) })
-	if len(s.wanted) > 0 {
+	if s.splits = splits; len(s.wanted) > 0 || slices.ContainsFunc(splits, s.unsealedLocked) {
 		signal(s.group.changed)
 	}
 }
@@ -187,6 +199,11 @@ func (s *Shard) changes() (entries [][]byte) {
 	s.wanted = slices.DeleteFunc(s.wanted, func(a Addition) bool { return s.used.has(a.Slot) })
 	for some := range slices.Chunk(s.wanted, additionsPerEntry) {
 		entries = append(entries, encodeAdditions(s.now(), some))
+	}
+	for _, split := range s.splits {
+		if s.unsealedLocked(split) {
+			entries = append(entries, encodeSeal(s.now(), split))
+		}
 	}
 	return entries
 }
@@ -221,7 +238,7 @@ func (s *Shard) change(add, remove []*Partition) {
 	for _, p := range remove {
 		delete(next, p.slot)
 	}
-	s.members.Store(&members{next, slices.SortedFunc(maps.Values(next), func(a, b *Partition) int { return cmp.Compare(a.slot, b.slot) })})
+	s.members.Store(&members{next, slices.SortedFunc(maps.Values(next), compareSlots)})
 	s.mu.Unlock()
 	for _, p := range add {
 		p.setStatus(s.status)
@@ -233,9 +250,24 @@ func (s *Shard) change(add, remove []*Partition) {
 	s.cfg.OnMembers()
 }
 
+func compareSlots(a, b *Partition) int { return cmp.Compare(a.slot, b.slot) }
+
+// tellStatus names this replica as a member's leader only while it serves. A leader that has not
+// applied a seal yet would announce a term that the member's new shard is still below, and clients
+// would ignore that shard's leader.
 func (p *Partition) tellStatus(s replication.Status) {
 	if p.cfg.OnStatus != nil {
+		_, serves := p.Offsets()
+		s.Leading = s.Leading && serves
 		p.cfg.OnStatus(s)
+	}
+}
+
+func (s *Shard) tellMembers() {
+	s.statusMu.Lock()
+	defer s.statusMu.Unlock()
+	for _, p := range s.Members() {
+		p.tellStatus(s.status)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
-// void is the outcome of an item whose slot has no member.
+// void is the outcome of an item whose slot has no member, or a sealed one.
 var void = &outcome{err: ErrNotLeader}
 
 // ApplyBatch implements replication.StateMachine. Each member is published once, at the end.
@@ -43,6 +43,10 @@ func (s *Shard) ApplyBatch(entries []*raft.Log) []any {
 	}
 	clear(s.touched)
 	s.touched = s.touched[:0]
+	if s.retell {
+		s.retell = false
+		s.tellMembers()
+	}
 	return responses
 }
 
@@ -65,10 +69,12 @@ func (s *Shard) apply(l *raft.Log) ([]*outcome, error) {
 	case shardItems:
 		return s.applyItems(l, e.items)
 	case shardEpochStart:
-		s.epoch = int32(l.Term)
+		s.epoch, s.retell = int32(l.Term), true
 		for _, p := range s.Members() {
-			s.touch(p)
-			p.beginEpoch(s.epoch, e.time)
+			if !p.Sealed() {
+				s.touch(p)
+				p.beginEpoch(s.epoch, e.time)
+			}
 		}
 	case shardReached:
 		s.mu.Lock()
@@ -76,6 +82,9 @@ func (s *Shard) apply(l *raft.Log) ([]*outcome, error) {
 		s.mu.Unlock()
 	case shardAdd:
 		return nil, s.add(e.additions, e.time)
+	case shardSeal:
+		s.retell = true
+		return nil, s.seal(Seal{e.split, l.Index, l.Term}, e.time)
 	}
 	return nil, nil
 }
@@ -90,7 +99,7 @@ func (s *Shard) applyItems(l *raft.Log, items []decodedItem) ([]*outcome, error)
 		part.Data, rest = rest[:it.bytes:it.bytes], rest[it.bytes:]
 		outcomes[i] = void
 		p := bySlot[it.slot]
-		if p == nil || p.removed.Load() {
+		if p == nil || p.left() {
 			continue
 		}
 		s.touch(p)

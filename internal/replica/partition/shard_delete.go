@@ -10,7 +10,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
-// A member of a deleted topic is removed on each node by itself, without a majority. Its directory
+// A member of a deleted topic, or a released one, is removed on each node by itself, without a majority. Its directory
 // is renamed to a marker, which needs no space, and then emptied. While a manifest may name the
 // member, the marker has Restore pass over it.
 
@@ -51,16 +51,20 @@ func (s *Shard) readMarkers() error {
 
 // HasDeleted says whether RemoveDeleted has something to do.
 func (s *Shard) HasDeleted() bool {
-	return s.unburied.Load() || slices.ContainsFunc(s.Members(), func(p *Partition) bool { return s.cfg.Deleted(p.cfg.TopicID) })
+	return s.unburied.Load() || slices.ContainsFunc(s.Members(), s.needless)
 }
 
-// RemoveDeleted removes the members whose topics have tombstones, and their files.
+func (s *Shard) needless(p *Partition) bool {
+	return s.cfg.Deleted(p.cfg.TopicID) || p.Sealed() && s.cfg.Released(p.Member())
+}
+
+// RemoveDeleted removes the members whose topics have tombstones or that were released, and their files.
 func (s *Shard) RemoveDeleted() (removed []Member, err error) {
 	if !s.stageMu.TryLock() {
 		return nil, ErrStaging
 	}
 	defer s.stageMu.Unlock()
-	gone := slices.DeleteFunc(slices.Clone(s.Members()), func(p *Partition) bool { return !s.cfg.Deleted(p.cfg.TopicID) })
+	gone := slices.DeleteFunc(slices.Clone(s.Members()), func(p *Partition) bool { return !s.needless(p) })
 	for _, p := range gone {
 		removed = append(removed, p.Member())
 	}

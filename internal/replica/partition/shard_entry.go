@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ const (
 	shardEpochStart shardKind = 2
 	shardReached    shardKind = 3
 	shardAdd        shardKind = 4
+	shardSeal       shardKind = 5
 )
 
 // Member names a partition in a shard. A slot is used once, and 0 never.
@@ -40,6 +42,7 @@ type shardEntry struct {
 	items     []decodedItem
 	reached   [2]int64
 	additions []Addition
+	split     Split
 }
 
 type decodedItem struct {
@@ -69,10 +72,22 @@ func encodeReached(time, epoch, generation int64) []byte {
 func encodeAdditions(time int64, additions []Addition) []byte {
 	b := shardHead(shardAdd, time, 0)
 	for _, a := range additions {
-		b = appendSized(appendSized(binary.AppendUvarint(b, uint64(a.Slot)), []byte(a.TopicID)), []byte(a.Topic))
-		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(a.Index)), uint64(usableSegmentBytes(a.SegmentBytes)))
+		b = binary.AppendUvarint(appendMember(b, a.Member), uint64(usableSegmentBytes(a.SegmentBytes)))
 	}
 	return b
+}
+
+func encodeSeal(time int64, split Split) []byte {
+	b := appendSized(binary.AppendUvarint(shardHead(shardSeal, time, 0), uint64(split.Into)), split.Plan)
+	for _, m := range split.Members {
+		b = appendMember(b, m)
+	}
+	return b
+}
+
+func appendMember(b []byte, m Member) []byte {
+	b = appendSized(appendSized(binary.AppendUvarint(b, uint64(m.Slot)), []byte(m.TopicID)), []byte(m.Topic))
+	return binary.AppendUvarint(b, uint64(m.Index))
 }
 
 func appendSized(b, field []byte) []byte {
@@ -134,10 +149,13 @@ func decodeShardEntry(ext []byte, items []decodedItem) (e shardEntry, err error)
 		e.reached, f.rest = [2]int64{int64(be.Uint64(f.rest)), int64(be.Uint64(f.rest[8:]))}, f.rest[16:]
 	case shardAdd:
 		for len(f.rest) > 0 {
-			e.additions = append(e.additions, Addition{
-				Member{uint32(f.number(1, math.MaxUint32)), string(f.sized()), string(f.sized()), int32(f.number(0, math.MaxInt32))},
-				int64(f.number(1, math.MaxInt64)),
-			})
+			e.additions = append(e.additions, Addition{f.member(0), int64(f.number(1, math.MaxInt64))})
+		}
+	case shardSeal:
+		e.split = Split{Into: int32(f.number(1, math.MaxInt32)), Plan: bytes.Clone(f.sized())}
+		for last := uint32(0); len(f.rest) > 0; {
+			m := f.member(last)
+			e.split.Members, last = append(e.split.Members, m), m.Slot
 		}
 	default:
 		return e, fmt.Errorf("entry of a shard has kind %d, which this binary does not support: run a newer one", e.kind)
@@ -146,6 +164,11 @@ func decodeShardEntry(ext []byte, items []decodedItem) (e shardEntry, err error)
 		err = errShardEntry
 	}
 	return e, err
+}
+
+// member reads one whose slot is above another.
+func (f *fields) member(above uint32) Member {
+	return Member{uint32(f.number(uint64(above)+1, math.MaxUint32)), string(f.sized()), string(f.sized()), int32(f.number(0, math.MaxInt32))}
 }
 
 func (f *fields) item(time int64) (it decodedItem, err error) {
@@ -167,6 +190,8 @@ func describeShardEntry(ext []byte) string {
 		return fmt.Sprintf("items: %d", len(e.items))
 	case e.kind == shardAdd:
 		return fmt.Sprintf("add partitions: %d", len(e.additions))
+	case e.kind == shardSeal:
+		return fmt.Sprintf("seal partitions for shard %d: %d", e.split.Into, len(e.split.Members))
 	case e.kind == shardReached:
 		return kindNames[kindReached]
 	}

@@ -26,6 +26,7 @@ type ShardManifest struct {
 	// Used are all slots that ever had a member. Those of deleted topics are not among Members.
 	Used    slots            `json:"used"`
 	Members []MemberManifest `json:"members"` // by slot
+	Seals   []Seal           `json:"seals,omitempty"`
 }
 
 // MemberManifest is one partition in a ShardManifest.
@@ -54,6 +55,15 @@ func DecodeShardManifest(b []byte) (m ShardManifest, err error) {
 			return m, fmt.Errorf("slot %d: %w", member.Slot, err)
 		}
 		last = member.Slot
+	}
+	for _, seal := range m.Seals {
+		last = 0
+		for _, member := range seal.Members {
+			if seal.Into < 1 || member.Slot <= last {
+				return m, fmt.Errorf("manifest: the seal for shard %d does not fit", seal.Into)
+			}
+			last = member.Slot
+		}
 	}
 	return m, nil
 }
@@ -86,7 +96,9 @@ func (s *Shard) Snapshot() (raft.FSMSnapshot, error) {
 		Version: shardManifestVersion, Shard: s.cfg.Index, Applied: s.applied.Load(), Epoch: s.epoch, Reached: s.reached, Used: slices.Clone(s.used),
 	}}
 	s.mu.Unlock()
-	for _, p := range s.Members() {
+	members := s.members.Load()
+	snap.manifest.Seals = s.sealsOf(members)
+	for _, p := range members.list {
 		one, err := p.capture()
 		if err != nil {
 			return nil, err
@@ -99,12 +111,15 @@ func (s *Shard) Snapshot() (raft.FSMSnapshot, error) {
 // Persist makes the segments of all members durable with one sync, then the manifest, and only
 // then lets go of what that no longer names.
 func (s *shardSnapshot) Persist(sink raft.SnapshotSink) error {
-	if err := s.write(sink); err != nil {
+	size, err := s.write(sink)
+	if err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
 	if err := sink.Close(); err != nil {
 		return err
 	}
+	s.shard.durable.Store(s.manifest.Applied)
+	s.shard.manifestBytes.Store(int64(size))
 	var errs []error
 	for _, m := range s.members {
 		m.compacted.Store(m.manifest.Log.Compacted.Seq)
@@ -114,15 +129,19 @@ func (s *shardSnapshot) Persist(sink raft.SnapshotSink) error {
 	return errors.Join(append(errs, s.shard.pruneMarkers(s))...)
 }
 
-func (s *shardSnapshot) write(w io.Writer) error {
+func (s *shardSnapshot) write(w io.Writer) (size int, err error) {
 	goals := make([]seglog.Goal, len(s.members))
 	for i, m := range s.members {
 		goals[i] = seglog.Goal{Log: m.log, State: m.manifest.Log}
 	}
 	if err := seglog.SyncAll(goals); err != nil {
-		return fmt.Errorf("sync segments: %w", err)
+		return 0, fmt.Errorf("sync segments: %w", err)
 	}
-	return json.NewEncoder(w).Encode(&s.manifest)
+	b, err := json.Marshal(&s.manifest)
+	if err != nil {
+		return 0, err
+	}
+	return w.Write(b)
 }
 
 // Release has nothing to give back.
@@ -144,6 +163,7 @@ func (s *Shard) Restore(r io.ReadCloser) error {
 	defer s.stageMu.Unlock()
 	s.applyMu.Lock()
 	defer s.applyMu.Unlock()
+	s.manifestBytes.Store(int64(len(b)))
 	if err = s.restore(m); err != nil && s.broken == nil {
 		s.broken = fmt.Errorf("%w: %w", ErrStorage, err) // the node opens the replica again
 	}
@@ -154,8 +174,9 @@ func (s *Shard) restore(m ShardManifest) error {
 	s.staging = staging{restores: s.staging.restores + 1} // its pins are of logs that are closed now
 	s.epoch = m.Epoch
 	s.applied.Store(m.Applied)
+	s.durable.Store(m.Applied)
 	s.mu.Lock()
-	s.used, s.reached = m.Used, m.Reached
+	s.used, s.reached, s.seals = m.Used, m.Reached, m.Seals
 	s.mu.Unlock()
 
 	var added []*Partition
@@ -184,5 +205,10 @@ func (s *Shard) restore(m ShardManifest) error {
 		}
 	}
 	s.change(added, nil)
+	for _, seal := range m.Seals {
+		if len(s.markSealed(seal)) > 0 {
+			s.cfg.OnMembers()
+		}
+	}
 	return errors.Join(append(errs, s.removeUnnamed(m.Used, named))...)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -35,11 +36,13 @@ type shardHistory struct {
 	slots     uint32
 	deleted   map[string]bool
 	txn       int64
+	only      []uint32 // if set, the slots that get commands, and none is added
+	fatalf    func(format string, args ...any)
 }
 
 func newShardHistory(t *testing.T, seed uint64) *shardHistory {
 	h := &shardHistory{t: t, rnd: rand.New(rand.NewPCG(seed, 2)), writer: seglog.NewWriter(seglog.WriterOptions{}),
-		alone: map[uint32]*Partition{}, sequences: map[[2]int64]int32{}, deleted: map[string]bool{}}
+		alone: map[uint32]*Partition{}, sequences: map[[2]int64]int32{}, deleted: map[string]bool{}, fatalf: t.Fatalf}
 	t.Cleanup(func() {
 		for _, p := range h.alone {
 			_ = p.log.Close()
@@ -127,7 +130,7 @@ func (h *shardHistory) grow(entries int) {
 		switch n := h.rnd.IntN(20); {
 		case n == 0:
 			h.elect()
-		case n == 1 || h.slots == 0:
+		case h.only == nil && (n == 1 || h.slots == 0):
 			h.add()
 		default:
 			var items []item
@@ -135,6 +138,15 @@ func (h *shardHistory) grow(entries int) {
 			var outcomes []*outcome
 			for range 1 + h.rnd.IntN(5) {
 				slot := h.slots - h.rnd.Uint32N(min(h.slots, 8))
+				if h.only != nil {
+					slot = h.only[h.rnd.IntN(len(h.only))]
+				}
+				if h.alone[slot] == nil { // it was sealed
+					batch := batchOf(h.t, 1)
+					items, data = append(items, item{p: &Partition{slot: slot}, head: command{kind: kindBatches}.encode(), bytes: len(batch)}), append(data, batch...)
+					outcomes = append(outcomes, void)
+					continue
+				}
 				c, batches := h.command(slot)
 				items, data = append(items, item{p: &Partition{slot: slot}, head: c.encode(), bytes: len(batches)}), append(data, batches...)
 				outcomes = append(outcomes, h.applyAlone(h.alone[slot], c, batches))
@@ -151,60 +163,108 @@ func (h *shardHistory) deleteTopic() {
 	}
 }
 
-// shardReplica is a shard's state machine on a disk that can lose its power.
-type shardReplica struct {
-	*shardHistory
+// disk can lose its power.
+type disk struct {
 	mem     *vfs.Mem
 	journal *journal
 	tails   *seglog.Writer
-	shard   *Shard
-	blind   bool // it sees no tombstone
+	noLinks bool
+}
+
+func (d *disk) powerOn() {
+	if d.journal = (&journal{FS: d.mem}); d.noLinks {
+		d.journal.FS = struct{ vfs.FS }{d.mem}
+	}
+	d.tails = seglog.NewWriter(seglog.WriterOptions{TailBytes: 4 << 20, ChunkBytes: 4 << 10, MinFree: -1})
+}
+
+func (d *disk) cut(rnd *rand.Rand, replicas ...*shardReplica) {
+	d.mem.ArmCrash(1)
+	for _, r := range replicas {
+		if r.shard != nil {
+			_ = r.shard.closeLogs()
+		}
+	}
+	d.tails.Close()
+	if d.journal.moved.Load() != nil {
+		rnd = nil
+	}
+	d.mem.Crash(rnd)
+}
+
+// shardReplica is a shard's state machine on a disk.
+type shardReplica struct {
+	*shardHistory
+	*disk
+	number int32
+	dir    string // its manifest lies beside it
+	shard  *Shard
+	blind  bool // it sees no tombstone
+	adjust func(*ShardConfig)
 }
 
 func (h *shardHistory) replica() *shardReplica {
-	r := &shardReplica{shardHistory: h, mem: vfs.NewMem()}
+	r := &shardReplica{shardHistory: h, disk: &disk{mem: vfs.NewMem()}, number: 9, dir: "/s", adjust: func(*ShardConfig) {}}
 	r.must(errors.Join(r.mem.MkdirAll("/s"), r.mem.SyncDir("/")))
 	r.open()
 	h.t.Cleanup(r.powerOff)
 	return r
 }
 
+// shardSink stores a manifest when it is closed.
+type shardSink struct {
+	manifestLog
+	r *shardReplica
+}
+
+func (s *shardSink) Close() error { return s.r.store(s.Bytes()) }
+
+func (r *shardReplica) store(manifest []byte) error {
+	return vfs.WriteSealed(r.mem, r.dir+".manifest", manifest)
+}
+
+// stored returns nil if there is no manifest.
+func (r *shardReplica) stored() []byte {
+	manifest, err := vfs.ReadSealed(r.mem, r.dir+".manifest", maxManifest)
+	if !errors.Is(err, fs.ErrNotExist) {
+		r.must(err)
+	}
+	return manifest
+}
+
 // must allows an error only when the power is cut.
 func (r *shardReplica) must(err error) bool {
 	r.t.Helper()
 	if err != nil && !r.mem.Crashed() {
-		r.t.Fatalf("after %d entries: %v", len(r.log), err)
+		r.fatalf("after %d entries: %v", len(r.log), err)
 	}
 	return err == nil
 }
 
 func (r *shardReplica) open() {
 	r.t.Helper()
+	r.powerOn()
+	r.restore()
+}
+
+func (r *shardReplica) restore() {
+	r.t.Helper()
 	quiet := slog.New(slog.DiscardHandler)
-	r.journal = &journal{FS: r.mem}
-	r.tails = seglog.NewWriter(seglog.WriterOptions{TailBytes: 4 << 20, ChunkBytes: 4 << 10, MinFree: -1})
-	var err error
-	r.shard, err = newShard(ShardConfig{
-		Config: Config{Index: 9, Dir: "/s", Logger: quiet, Now: time.Now, Segments: seglog.Options{FS: r.journal, Writer: r.tails, Logger: quiet}},
+	cfg := ShardConfig{
+		Config: Config{Index: r.number, Dir: r.dir, Logger: quiet, Now: time.Now, Segments: seglog.Options{FS: r.journal, Writer: r.tails, Logger: quiet}},
 		Member: func(Member, *Config) {}, OnMembers: func() {}, OnCorrupt: func(Member, *DamagedError) {},
 		Deleted: func(id string) bool { return r.deleted[id] && !r.blind },
-	})
-	r.must(err)
-	if manifest := readManifest(r.t, r.mem); manifest != nil {
+	}
+	r.adjust(&cfg)
+	var err error
+	r.shard, err = newShard(cfg)
+	r.must(errors.Join(err, r.mem.SyncDir("/")))
+	if manifest := r.stored(); manifest != nil {
 		r.must(r.shard.Restore(io.NopCloser(bytes.NewReader(manifest))))
 	}
 }
 
-func (r *shardReplica) powerOff() {
-	r.mem.ArmCrash(1)
-	_ = r.shard.closeLogs()
-	r.tails.Close()
-	if r.journal.moved.Load() != nil {
-		r.mem.Crash(nil)
-	} else {
-		r.mem.Crash(r.rnd)
-	}
-}
+func (r *shardReplica) powerOff() { r.cut(r.rnd, r) }
 
 // journal notes a rename between directories until it is durable. Mem could keep half of it, and
 // a journaling file system can't.
@@ -219,6 +279,8 @@ func (j *journal) Rename(from, to string) error {
 	}
 	return j.FS.Rename(from, to)
 }
+
+func (j *journal) Link(from, to string) error { return vfs.Link(j.FS, from, to) }
 
 func (j *journal) SyncDir(dir string) error {
 	err := j.FS.SyncDir(dir)
@@ -236,8 +298,10 @@ func (r *shardReplica) applyUpTo(index int) {
 		e, _ := decodeShardEntry(r.log[from+i].Extensions, nil)
 		for j, want := range r.outcomes[from+i] {
 			got := outcomeOf(response, j)
-			if !reflect.DeepEqual(got, want) && (got != void || !r.deleted[topicOf(e.items[j].slot)]) {
-				r.t.Fatalf("entry %d, item %d: %+v, alone %+v", from+i+1, j, got, want)
+			slot := e.items[j].slot
+			gone := r.deleted[topicOf(slot)] || r.alone[slot] == nil && r.shard.members.Load().bySlot[slot] == nil // or released
+			if !reflect.DeepEqual(got, want) && (got != void || !gone) && !r.mem.Crashed() {
+				r.fatalf("entry %d, item %d: %+v, alone %+v", from+i+1, j, got, want)
 			}
 		}
 	}
@@ -251,13 +315,13 @@ func (r *shardReplica) check() {
 		p, alone := r.shard.members.Load().bySlot[slot], r.alone[slot]
 		if p == nil {
 			if !r.deleted[topicOf(slot)] {
-				r.t.Fatalf("slot %d has no member", slot)
+				r.fatalf("slot %d has no member", slot)
 			}
 			continue
 		}
 		r.must((&replica{p: p, whole: alone}).check())
 		if got, want := p.state.transactions.state(), alone.state.transactions.state(); fmt.Sprint(got) != fmt.Sprint(want) {
-			r.t.Fatalf("slot %d has the transactions %+v, alone %+v", slot, got, want)
+			r.fatalf("slot %d has the transactions %+v, alone %+v", slot, got, want)
 		}
 	}
 }
@@ -267,7 +331,7 @@ func (r *shardReplica) snapshot(meanwhile func()) (manifest []byte, ok bool) {
 	snap, err := r.shard.Snapshot()
 	r.must(err)
 	meanwhile()
-	sink := &manifestLog{fs: r.mem}
+	sink := &shardSink{r: r}
 	err = snap.Persist(sink)
 	return sink.Bytes(), !errors.Is(err, seglog.ErrClosed) && r.must(err) // closed: a member was removed meanwhile
 }
@@ -333,7 +397,7 @@ func (r *shardReplica) install(leader *shardReplica, manifest []byte) (fetched i
 		fetched += len(p)
 		return src.ReadAt(file, p, off)
 	}, func(int64, int64) {})
-	return fetched, r.must(err) && r.must(r.shard.Staged(manifest)) && r.must(vfs.WriteFileAtomic(r.mem, manifestFile, manifest)) &&
+	return fetched, r.must(err) && r.must(r.shard.Staged(manifest)) && r.must(r.store(manifest)) &&
 		r.must(r.shard.Restore(io.NopCloser(bytes.NewReader(manifest))))
 }
 
@@ -418,12 +482,18 @@ func TestShardStopsAsAWhole(t *testing.T) {
 
 func FuzzDecodeShardEntry(f *testing.F) {
 	f.Add(encodeReached(1, 2, 3))
+	f.Add(encodeSeal(1, Split{7, []Member{{1, "id", "t", 2}, {4, "id", "t", 3}}, []byte("plan")}))
 	f.Add(encodeAdditions(1, []Addition{{Member{1, "id", "t", 2}, 400}}))
 	for k := kindBatches; k <= lastKind; k++ {
 		f.Add(encodeItems(1, []item{{p: &Partition{slot: 300}, head: command{kind: k}.encode(), bytes: 9}}))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e, err := decodeShardEntry(b, nil)
+		if err == nil && e.kind == shardSeal {
+			if again, err := decodeShardEntry(encodeSeal(e.time, e.split), nil); err != nil || !reflect.DeepEqual(again, e) {
+				t.Fatalf("%+v became %+v: %v", e, again, err)
+			}
+		}
 		if err != nil || e.kind != shardItems {
 			return
 		}

@@ -183,11 +183,21 @@ func (d *Dir) Close() error { return d.lock.Close() }
 // ProducerFile holds the producer ids that etcd has given to the node.
 const ProducerFile = "producer-ids.json"
 
-// HasSegments says whether the replica in a directory has stored any.
+// HasSegments says whether the replica in a directory has stored any, itself or for a member of its shard.
 func HasSegments(fsys vfs.FS, dir string) (bool, error) {
-	names, err := fsys.List(vfs.Join(dir, "log"))
+	names, err := fsys.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	return len(names) > 0, err
+	for _, name := range names {
+		if _, notSlot := strconv.ParseUint(name, 10, 32); notSlot == nil {
+			if has, err := HasSegments(fsys, vfs.Join(dir, name)); has || err != nil {
+				return has, err
+			}
+		} else if name == "log" {
+			segments, err := fsys.List(vfs.Join(dir, name))
+			return len(segments) > 0, err
+		}
+	}
+	return false, err
 }

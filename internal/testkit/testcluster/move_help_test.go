@@ -74,12 +74,13 @@ func (m metadata) assign(tp cluster.TopicPartition, nodes ...int32) cluster.Assi
 	})
 }
 
-// write changes a partition's assignment in a transaction of the winner.
+// write changes the assignment of a partition, or of its shard, in a transaction of the winner.
 func (m metadata) write(tp cluster.TopicPartition, change func(v *cluster.View, next *cluster.Assignment) (newIDs int)) cluster.Assignment {
 	m.t.Helper()
 	for {
 		v := m.await("the assignment", func(v *cluster.View) bool { return len(v.Assignments[tp].Replicas) > 0 && v.Winner != nil })
-		old := v.Assignments[tp]
+		group := v.GroupOf(tp)
+		old, _ := v.Assigned(group)
 		next := old
 		next.Initial = slices.Clone(old.Bootstrap())
 		// While it is not known how far the last change has come all of them are.
@@ -94,7 +95,7 @@ func (m metadata) write(tp cluster.TopicPartition, change func(v *cluster.View, 
 		next.Generation++
 		newIDs := change(v, &next)
 		token := election.Token{Key: v.Winner.Key, CreateRevision: v.Winner.CreateRevision}
-		_, err := m.store.Fenced(token).Apply(m.t.Context(), []cluster.Change{{Kind: cluster.Replace, TP: tp, Assignment: next,
+		_, err := m.store.Fenced(token).Apply(m.t.Context(), []cluster.Change{{Kind: cluster.Replace, TP: group, Assignment: next,
 			Revision: old.ModRevision, CounterRevision: v.ReplicaIDs.ModRevision, NewIDs: newIDs}})
 		if err != nil {
 			m.t.Logf("assign again: %v", err) // the view was old

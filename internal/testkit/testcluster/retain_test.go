@@ -43,7 +43,7 @@ func fill(t *testing.T, client *kgo.Client, topic string, from, n int) {
 // checksums.
 func (c *Cluster) segments(id int32) map[string]string {
 	c.t.Helper()
-	files, err := filepath.Glob(filepath.Join(c.dir, fmt.Sprint(id), "partitions", "*", "log", "*.log"))
+	files, err := filepath.Glob(filepath.Join(c.dir, fmt.Sprint(id), "partitions", "*", "*", "log", "*.log"))
 	if err != nil {
 		c.t.Fatal(err)
 	}

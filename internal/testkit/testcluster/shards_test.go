@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -204,10 +203,6 @@ func TestShardsMoveAsAWhole(t *testing.T) {
 	s := startSharded(t, 4)
 	s.create("a", 16)
 	s.write("a", 20)
-	first := s.keys("assignments/a/0")[0]
-	if op := s.operate("alone", fmt.Sprintf(`{"kind":"transfer","topic":"a","partition":0,"node":%d}`, first.Replicas[1].Node)); op.State != cluster.OpRefused || !strings.Contains(op.Reason, "shares shard") {
-		t.Errorf("a transfer of one member: %+v", op)
-	}
 	if op := s.operate("leave", `{"kind":"decommission","node":4}`); op.State != cluster.OpDone {
 		t.Fatalf("%+v", op)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/pkg/node"
@@ -113,10 +114,11 @@ func (s *storing) set(topic, name, value string) {
 	}
 }
 
-// files are a node's segments of a topic, oldest first.
 func (s *storing) files(id int32, topic string) []string {
+	tp := cluster.TopicPartition{Topic: topic}
+	a := s.c.metadata(s.T).await(topic, func(v *cluster.View) bool { return v.Assignments[tp].Slot != 0 }).Assignments[tp]
 	return slices.DeleteFunc(s.c.logFiles(id), func(name string) bool {
-		return !strings.Contains(fileBytes(s.T, filepath.Join(filepath.Dir(name), "..", "replica.json")), `"`+topic+`"`)
+		return !strings.Contains(name, fmt.Sprintf("/partitions/%d/%d/log/", replicaOn(a, id), a.Slot))
 	})
 }
 

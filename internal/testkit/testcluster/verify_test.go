@@ -100,7 +100,7 @@ func seeded(t *testing.T) *rand.Rand {
 // logFiles are the segment files of a node's only replica, oldest first.
 func (c *Cluster) logFiles(id int32) []string {
 	c.t.Helper()
-	files, err := filepath.Glob(filepath.Join(c.dir, fmt.Sprint(id), "partitions", "*", "log", "*.log"))
+	files, err := filepath.Glob(filepath.Join(c.dir, fmt.Sprint(id), "partitions", "*", "*", "log", "*.log"))
 	if err != nil {
 		c.t.Fatal(err)
 	}

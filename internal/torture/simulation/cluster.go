@@ -102,9 +102,7 @@ func (m *member) start() error {
 		Clock:    func() time.Time { return time.Now().Add(time.Duration(m.clock.Load())) },
 		Logger:   logger(m.at), Registerer: prometheus.NewRegistry(),
 	}
-	if os.Getenv("RAFTSMAN_SHARDS") != "" {
-		cfg.ShardsPerNode = 1
-	}
+	cfg.ShardsPerNode = 1 // so that few partitions share groups
 	cfg.Etcd.Endpoints, cfg.Etcd.Dial = []string{"http://" + etcdAddr}, cfg.Dial
 	if m.c.tune != nil {
 		m.c.tune(&cfg)

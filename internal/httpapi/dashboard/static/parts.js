@@ -108,6 +108,7 @@ export const odd = (p) => p.leader < 0 || p.moving || p.in_sync.length < p.repli
 export const partitionColumns = [
   { title: "Leader", num: true, value: (p) => p.leader, show: (p) => (p.leader < 0 ? badge("bad", "none") : String(p.leader)) },
   { title: "Term", num: true, wide: true, value: (p) => p.term },
+  { title: "Shard", num: true, wide: true, value: (p) => p.shard || 0, show: (p) => (p.shard ? String(p.shard) : "–") },
   { title: "Replicas", value: (p) => p.replicas.join(","), sign: replicaSign, show: replicas },
   { title: "In sync", num: true, wide: true, value: (p) => p.in_sync.length, sign: (p) => p.replicas.length, show: (p) => p.in_sync.length + " of " + p.replicas.length },
 ];
@@ -116,7 +117,7 @@ export const markPartition = (p) => (p.leader < 0 ? "bad" : odd(p) ? "warn" : ""
 
 // partitionFilter is what the filter looks at.
 export const partitionFilter = (p) => p.topic + "/" + p.partition + " leader:" + (p.leader < 0 ? "none" : p.leader) + p.replicas.map((n) => " node:" + n).join("") +
-  (p.moving ? " moving" : "") + (p.in_sync.length < p.replicas.length ? " under-replicated" : "") + (p.offline || []).map((n) => " down:" + n + " away:" + n).join("");
+  (p.shard ? " shard:" + p.shard : "") + (p.moving ? " moving" : "") + (p.in_sync.length < p.replicas.length ? " under-replicated" : "") + (p.offline || []).map((n) => " down:" + n + " away:" + n).join("");
 
 // facts are names with values, in a list.
 export const facts = (list) => h("dl", { class: "facts" }, list.filter(Boolean).map(([name, value]) => h("div", {}, h("dt", {}, name), h("dd", { "data-fact": name }, value))));

@@ -1,0 +1,172 @@
+package clustercmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+)
+
+// NewShard returns the commands about shards.
+func NewShard() *cobra.Command {
+	return cmdutil.Group("shard", "List and move the raft groups that partitions share", newShardList(), newShardDescribe(), newShardMove(), newShardTransfer())
+}
+
+// shard is what the partitions of a shard say of it.
+type shard struct {
+	Shard      int32   `json:"shard"`
+	Leader     int32   `json:"leader"` // -1: none
+	Term       uint64  `json:"term"`
+	Replicas   []int32 `json:"replicas"`
+	InSync     []int32 `json:"in_sync"`
+	Partitions int     `json:"partitions"`
+	Bytes      int64   `json:"bytes"`
+
+	members []health.Partition
+}
+
+// getShards returns the shards in order.
+func getShards(to *cmdutil.HTTPFlags, cmd *cobra.Command) ([]shard, error) {
+	var partitions []health.Partition
+	if err := to.GetJSON(cmd, "/partitions", &partitions); err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(partitions, func(a, b health.Partition) int { return cmp.Compare(a.Shard, b.Shard) })
+	all := []shard{}
+	for _, p := range partitions {
+		if p.Shard == 0 {
+			continue
+		}
+		if len(all) == 0 || all[len(all)-1].Shard != p.Shard {
+			all = append(all, shard{Shard: p.Shard, Leader: p.Leader, Term: p.Term, Replicas: p.Replicas, InSync: p.InSync})
+		}
+		s := &all[len(all)-1]
+		s.members, s.Partitions, s.Bytes = append(s.members, p), s.Partitions+1, s.Bytes+p.Bytes
+	}
+	return all, nil
+}
+
+func shardTable(w io.Writer, list []shard) {
+	output.Heading(w, "SHARD", "LEADER", "TERM", "REPLICAS", "IN SYNC", "PARTITIONS", "SIZE", "NOTES")
+	for _, s := range list {
+		leader, size, note := cellsOf(&s.members[0], s.Bytes)
+		output.Cells(w, s.Shard, leader, s.Term, output.Numbers(s.Replicas), output.Numbers(s.InSync), s.Partitions, size, note)
+	}
+}
+
+func parseShard(arg string) (int32, error) {
+	n, err := strconv.ParseInt(arg, 10, 32)
+	if err != nil || n < 1 {
+		return 0, exitcode.Invalid(fmt.Errorf("%q is not the number of a shard: see raftsman shard list", arg))
+	}
+	return int32(n), nil
+}
+
+func newShardList() *cobra.Command {
+	var (
+		to   cmdutil.HTTPFlags
+		view output.View
+	)
+	cmd := &cobra.Command{
+		Use:     "list",
+		Short:   "List shards with their leaders and replicas",
+		Example: "  raftsman shard list",
+		Args:    cmdutil.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return view.Run(cmd, func() (output.Frame, error) {
+				list, err := getShards(&to, cmd)
+				return output.Frame{Value: list, Table: func(w io.Writer) { shardTable(w, list) }}, err
+			}, nil)
+		},
+	}
+	to.Bind(cmd)
+	view.Bind(cmd)
+	return cmd
+}
+
+func newShardDescribe() *cobra.Command {
+	var (
+		to   cmdutil.HTTPFlags
+		view output.View
+	)
+	cmd := &cobra.Command{
+		Use:     "describe SHARD",
+		Short:   "Show a shard and its partitions",
+		Example: "  raftsman shard describe 4",
+		Args:    cmdutil.ExactArgs("SHARD"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			number, err := parseShard(args[0])
+			if err != nil {
+				return err
+			}
+			return view.Run(cmd, func() (output.Frame, error) {
+				list, err := getShards(&to, cmd)
+				if list = slices.DeleteFunc(list, func(s shard) bool { return s.Shard != number }); err != nil || len(list) == 0 {
+					return output.Frame{}, cmp.Or(err, fmt.Errorf("there is no shard %d: see raftsman shard list", number))
+				}
+				described := struct {
+					shard
+					Members []health.Partition `json:"members"`
+				}{list[0], list[0].members}
+				return output.Frame{Value: described, Table: func(w io.Writer) {
+					shardTable(w, list)
+					fmt.Fprintln(w)
+					partitionTable(w, described.Members)
+				}}, nil
+			}, nil)
+		},
+	}
+	to.Bind(cmd)
+	view.Bind(cmd)
+	cmd.ValidArgsFunction = to.CompleteShards
+	return cmd
+}
+
+// shardOperation completes a command that asks for op, whose flags it binds, on the shard that is its argument.
+func shardOperation(cmd *cobra.Command, ask *OpFlags, op *cluster.Op) *cobra.Command {
+	cmd.Args, cmd.ValidArgsFunction = cmdutil.ExactArgs("SHARD"), ask.To.CompleteShards
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if op.Shard, err = parseShard(args[0]); err != nil {
+			return err
+		}
+		return ask.run(cmd, *op)
+	}
+	ask.bind(cmd)
+	required(cmd, "to")
+	return cmd
+}
+
+func newShardMove() *cobra.Command {
+	op := &cluster.Op{Kind: cluster.OpMove}
+	cmd := &cobra.Command{
+		Use:   "move SHARD --to NODE,NODE,...",
+		Short: "Move a shard's replicas to the given nodes",
+		Long: `Moves all partitions of a shard to the given nodes, the preferred leader first. New
+replicas catch up before old ones are removed, so the partitions stay available.` + opHelp,
+		Example: "  raftsman shard move 4 --to 1,4,5",
+	}
+	cmd.Flags().Int32SliceVar(&op.Replicas, "to", nil, "target nodes, the preferred leader first (required)")
+	return shardOperation(cmd, new(OpFlags), op)
+}
+
+func newShardTransfer() *cobra.Command {
+	op, ask := &cluster.Op{Kind: cluster.OpTransfer}, new(OpFlags)
+	cmd := &cobra.Command{
+		Use:     "transfer SHARD --to NODE",
+		Short:   "Make one of a shard's replicas its leader",
+		Long:    "Transfers the leadership of all partitions of a shard to the replica on the given node." + opHelp,
+		Example: "  raftsman shard transfer 4 --to 2",
+	}
+	cmd.Flags().Int32Var(&op.Node, "to", 0, "the new leader's node (required)")
+	cmdutil.CompleteFlag(cmd, "to", ask.To.CompleteNodes)
+	return shardOperation(cmd, ask, op)
+}

@@ -1,0 +1,208 @@
+package partition
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+)
+
+// Members leave a shard only for a new one on the same nodes (docs/adr/0040):
+//
+//  1. The leader commits a seal. The members take nothing more, and stay in the shard's manifests.
+//  2. Each node that has a durable manifest behind the seal links their segments into its replica
+//     of the new shard, which begins with their state (Bequeath).
+//  3. When the new shard has committed an entry, the members are released, and removed as deleted
+//     ones are.
+
+// Split names the members that leave for a new shard. They keep their slots.
+type Split struct {
+	Into    int32    `json:"into"`
+	Members []Member `json:"members"` // by slot
+	// Plan tells a node that can't reach etcd who is in the new shard. It is opaque here.
+	Plan []byte `json:"plan"`
+}
+
+// Seal is a Split that was committed, with the position of its entry.
+type Seal struct {
+	Split
+	Index uint64 `json:"index"`
+	Term  uint64 `json:"term"`
+}
+
+// Errors of Bequeath.
+var (
+	// ErrNotSealed says that this replica has not sealed the members yet, or has released some.
+	ErrNotSealed = errors.New("the replica does not have all sealed partitions")
+	// ErrNoSnapshot says that the shard must take a snapshot first.
+	ErrNoSnapshot = errors.New("the seal is in no snapshot yet")
+)
+
+// Shared says whether the partition is a member of a shard.
+func (p *Partition) Shared() bool { return p.slot != 0 }
+
+// Sealed says whether the partition has left for a new shard.
+func (p *Partition) Sealed() bool { return p.sealedFor.Load() != 0 }
+
+// left says that its shard applies nothing more to the partition.
+func (p *Partition) left() bool { return p.removed.Load() || p.Sealed() }
+
+// Seals returns the seals of which this replica still has members.
+func (s *Shard) Seals() []Seal { return s.sealsOf(s.members.Load()) }
+
+func (s *Shard) sealsOf(all *members) []Seal {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(s.seals), func(seal Seal) bool {
+		return !slices.ContainsFunc(seal.Members, func(m Member) bool { return all.bySlot[m.Slot] != nil })
+	})
+}
+
+// unsealedLocked says whether sealing would change anything.
+func (s *Shard) unsealedLocked(split Split) bool {
+	bySlot := s.members.Load().bySlot
+	return slices.ContainsFunc(split.Members, func(m Member) bool {
+		p := bySlot[m.Slot]
+		return !s.used.has(m.Slot) || p != nil && p.Member() == m && !p.Sealed()
+	})
+}
+
+// seal applies a seal. A member that was never added is added first, so that all leave the same way.
+func (s *Shard) seal(seal Seal, time int64) error {
+	additions := make([]Addition, len(seal.Members))
+	for i, m := range seal.Members {
+		additions[i].Member = m
+	}
+	if err := s.add(additions, time); err != nil {
+		return err
+	}
+	sealed := s.markSealed(seal)
+	for _, p := range sealed {
+		s.touch(p)
+		if base, ok := p.log.Active(); ok {
+			p.log.Roll(base)
+		}
+		s.group.dismiss(p)
+	}
+	if len(sealed) > 0 {
+		seals := append(s.Seals(), seal)
+		s.mu.Lock()
+		s.seals = seals
+		s.mu.Unlock()
+		s.cfg.OnMembers()
+	}
+	return nil
+}
+
+// markSealed returns the members that were not sealed before. A seal is final.
+func (s *Shard) markSealed(seal Seal) (sealed []*Partition) {
+	bySlot := s.members.Load().bySlot
+	for _, m := range seal.Members {
+		if p := bySlot[m.Slot]; p != nil && p.Member() == m && p.sealedFor.CompareAndSwap(0, seal.Into) {
+			sealed = append(sealed, p)
+		}
+	}
+	return sealed
+}
+
+// Bequeath makes dir, durably, hold the members that were sealed for a new shard. It returns that
+// shard's first manifest, and the term that its terms must lie above. It may be repeated until the
+// manifest is stored.
+func (s *Shard) Bequeath(into int32, dir string) (manifest []byte, term uint64, err error) {
+	if !s.stageMu.TryLock() {
+		return nil, 0, ErrStaging
+	}
+	defer s.stageMu.Unlock()
+	seals := s.Seals()
+	at := slices.IndexFunc(seals, func(seal Seal) bool { return seal.Into == into })
+	if at < 0 {
+		return nil, 0, ErrNotSealed
+	}
+	m, pins, err := s.pinSealed(seals[at])
+	defer func() {
+		for _, pin := range pins {
+			err = errors.Join(err, pin.Close())
+		}
+	}()
+	if err != nil {
+		return nil, 0, err
+	}
+	// A start cuts segments to the manifest. An older one would cut those of the new shard.
+	if s.durable.Load() < seals[at].Index {
+		return nil, 0, ErrNoSnapshot
+	}
+	if err := s.clone(pins, dir); err != nil {
+		return nil, 0, fmt.Errorf("link segments: %w", err)
+	}
+	manifest, err = json.Marshal(&m)
+	return manifest, seals[at].Term, err
+}
+
+// pinSealed returns the new shard's manifest, and pins for its members. stageMu is held.
+func (s *Shard) pinSealed(seal Seal) (m ShardManifest, pins map[*Partition]*seglog.Pin, err error) {
+	m = ShardManifest{Version: shardManifestVersion, Shard: seal.Into, Applied: 1, Epoch: int32(seal.Term)}
+	pins = make(map[*Partition]*seglog.Pin)
+	for _, member := range seal.Members {
+		m.Used = m.Used.with(member.Slot)
+		if s.cfg.Deleted(member.TopicID) {
+			continue
+		}
+		p := s.members.Load().bySlot[member.Slot]
+		if p == nil || p.sealedFor.Load() != seal.Into {
+			return m, pins, ErrNotSealed
+		}
+		p.applyMu.Lock()
+		log, err := p.storedLocked()
+		if err == nil {
+			pins[p] = log.Pin()
+			m.Members = append(m.Members, MemberManifest{member, p.manifestAt(pins[p].State())})
+		}
+		p.applyMu.Unlock()
+		if err != nil {
+			return m, pins, err
+		}
+	}
+	return m, pins, nil
+}
+
+// dirsAtOnce are synced together: a journal commits them all in one go.
+const dirsAtOnce = 8
+
+func (s *Shard) clone(pins map[*Partition]*seglog.Pin, dir string) error {
+	fsys := s.cfg.Segments.FS
+	members := slices.SortedFunc(maps.Keys(pins), compareSlots)
+	var goals []seglog.Goal
+	for _, p := range members {
+		goals = append(goals, seglog.Goal{Log: p.log, State: pins[p].State()})
+	}
+	if err := errors.Join(seglog.SyncAll(goals), fsys.MkdirAll(dir)); err != nil {
+		return err
+	}
+	dirs := []string{filepath.Dir(dir), dir}
+	for _, p := range members {
+		own := MemberDir(dir, p.slot)
+		if err := fsys.RemoveAll(own); err != nil {
+			return err
+		}
+		if len(pins[p].State().Segments) == 0 {
+			continue
+		}
+		if err := pins[p].Clone(vfs.Join(own, "log")); err != nil {
+			return err
+		}
+		dirs = append(dirs, own, vfs.Join(own, "log"))
+	}
+	var syncs errgroup.Group
+	syncs.SetLimit(dirsAtOnce)
+	for _, dir := range dirs {
+		syncs.Go(func() error { return fsys.SyncDir(dir) })
+	}
+	return syncs.Wait()
+}
