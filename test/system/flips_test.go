@@ -224,8 +224,8 @@ func (f *flips) named(dir, file string) (bytes int64, sealed bool) {
 	out, _ := reads(f.t, "manifest", "--group", path[0], filepath.Join(dir, "manifests"))
 	for line := range strings.Lines(out) {
 		var snapshot struct {
-			Manifest struct {
-				Log     seglog.State
+			Manifest struct{ Log seglog.State }
+			Shard    struct {
 				Members []struct {
 					Slot     int
 					Manifest struct{ Log seglog.State }
@@ -236,7 +236,7 @@ func (f *flips) named(dir, file string) (bytes int64, sealed bool) {
 			f.t.Fatalf("%v in %s", err, line)
 		}
 		log := snapshot.Manifest.Log
-		for _, m := range snapshot.Manifest.Members {
+		for _, m := range snapshot.Shard.Members {
 			if fmt.Sprint(m.Slot) == path[1] {
 				log = m.Manifest.Log
 			}

@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"sync"
 	"syscall"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -19,7 +22,7 @@ var _ replication.Stager = (*Shard)(nil)
 type staging struct {
 	applied uint64 // of the manifest
 	pins    []*seglog.Pin
-	// kept are the members whose live segments are those of the manifest, durably.
+	// kept are the members whose live directories have the segments of the manifest, durably.
 	kept map[uint32][]seglog.SegmentInfo
 	// restores counts the manifests that were installed. It is changed under applyMu too.
 	restores uint64
@@ -75,39 +78,75 @@ func (s *Shard) Stage(ctx context.Context, manifest []byte, fetch replication.Fe
 	return fmt.Errorf("stage segments: %w", err)
 }
 
+// stagedAtOnce members share their round trips and their file system's commits.
+const stagedAtOnce = 8
+
 func (s *Shard) stage(m ShardManifest, fetch replication.Fetch, progress func(done, total int64)) error {
 	pins, err := s.pinLive()
 	if err != nil {
 		return err
 	}
-	var first, done, total int64
+	var (
+		first, total int64
+		mu           sync.Mutex // guards done and kept
+		done         int64
+		kept         = make(map[uint32][]seglog.SegmentInfo)
+	)
 	for _, member := range m.Members {
 		total += bytesOf(member.Manifest.Log)
 	}
-	fsys, kept := s.cfg.Segments.FS, make(map[uint32][]seglog.SegmentInfo)
+	work, failed := errgroup.WithContext(context.Background())
+	work.SetLimit(stagedAtOnce)
 	for _, member := range m.Members {
-		st, pin := member.Manifest.Log, pins[member.Slot]
-		log, staged := s.dirsOf(member.Slot)
-		switch {
-		case !s.needs(member):
-		case pin != nil && slices.Equal(pin.State().Segments, st.Segments):
-			kept[member.Slot] = st.Segments
-		default:
-			if err := fsys.MkdirAll(log); err != nil { // its name is synced with that of staged
-				return err
-			}
-			err := s.cfg.Segments.Writer.Stage(fsys, staged, st, pin, func(base int64, b []byte, off int64) (int, error) {
-				return fetch(first+int64(slices.IndexFunc(st.Segments, func(info seglog.SegmentInfo) bool { return info.Base == base })), b, off)
-			}, func(part, _ int64) { progress(done+part, total) })
-			if err != nil {
-				return err
-			}
+		st, firstFile, told := member.Manifest.Log, first, int64(0)
+		first += int64(len(st.Segments))
+		own := func(base int64, b []byte, off int64) (int, error) {
+			return fetch(firstFile+int64(slices.IndexFunc(st.Segments, func(info seglog.SegmentInfo) bool { return info.Base == base })), b, off)
 		}
-		first, done = first+int64(len(st.Segments)), done+bytesOf(st)
+		tell := func(part, _ int64) {
+			mu.Lock()
+			defer mu.Unlock()
+			done, told = done+part-told, part
+			progress(done, total)
+		}
+		if !s.needs(member) || failed.Err() != nil {
+			continue
+		}
+		work.Go(func() error {
+			stays, err := s.stageMember(member, pins[member.Slot], own, tell)
+			if stays {
+				tell(bytesOf(st), 0)
+				mu.Lock()
+				defer mu.Unlock()
+				kept[member.Slot] = st.Segments
+			}
+			return err
+		})
+	}
+	if err := work.Wait(); err != nil {
+		return err
 	}
 	progress(total, total)
 	s.staging.kept = kept
-	return fsys.SyncDir(s.cfg.Dir)
+	return s.cfg.Segments.FS.SyncDir(s.cfg.Dir)
+}
+
+// stageMember reports whether the member's own directory has all that it needs. pin is nil for a new one.
+func (s *Shard) stageMember(m MemberManifest, pin *seglog.Pin, fetch seglog.Fetch, progress func(done, total int64)) (stays bool, err error) {
+	fsys, st := s.cfg.Segments.FS, m.Manifest.Log
+	if pin != nil {
+		if slices.Equal(pin.State().Segments, st.Segments) {
+			return true, nil
+		}
+		if err := pin.StageEnd(st, fetch); err != nil || pin.Covers(st) {
+			return err == nil, err
+		}
+	}
+	log, staged := s.dirsOf(m.Slot)
+	if err := fsys.MkdirAll(log); err != nil { // its name is synced with that of staged
+		return false, err
+	}
+	return false, s.cfg.Segments.Writer.Stage(fsys, staged, st, pin, fetch, progress)
 }
 
 func bytesOf(st seglog.State) (bytes int64) {

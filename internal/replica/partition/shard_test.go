@@ -12,6 +12,7 @@ import (
 	"path"
 	"reflect"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -393,7 +394,10 @@ func (r *shardReplica) install(leader *shardReplica, manifest []byte) (fetched i
 	src, err := leader.shard.Source(manifest)
 	leader.must(err)
 	defer src.Close()
+	var mu sync.Mutex
 	err = r.shard.Stage(r.t.Context(), manifest, func(file int64, p []byte, off int64) (int, error) {
+		mu.Lock()
+		defer mu.Unlock()
 		fetched += len(p)
 		return src.ReadAt(file, p, off)
 	}, func(int64, int64) {})
@@ -458,6 +462,49 @@ func TestShardFetchesWhatIsMissing(t *testing.T) {
 	if err := follower.shard.Staged(manifest); err == nil {
 		t.Error("it agrees to go back to the manifest")
 	}
+}
+
+// TestShardStagesEndsOnly: a follower that is one batch behind in each of 500 members writes those
+// batches and nothing else, in each round.
+func TestShardStagesEndsOnly(t *testing.T) {
+	t.Parallel()
+	h := newShardHistory(t, 1)
+	leader, follower := h.replica(), h.replica()
+	for range 500 {
+		h.add()
+	}
+	each := func(c command, data []byte) {
+		for slot := uint32(1); slot <= h.slots; slot++ {
+			h.commit(encodeItems(10, []item{{p: &Partition{slot: slot}, head: c.encode(), bytes: len(data)}}), data, []*outcome{h.applyAlone(h.alone[slot], c, data)})
+		}
+	}
+	each(command{kind: kindSegmentBytes, arg: [2]int64{1 << 20}}, nil)
+	each(command{kind: kindBatches}, slices.Repeat(batchOf(t, 20), 10))
+	follower.applyUpTo(len(h.log))
+	follower.snapshot(func() {})
+	small := batchOf(t, 1)
+	for round := range 3 {
+		each(command{kind: kindBatches}, small)
+		leader.applyUpTo(len(h.log))
+		manifest, _ := leader.snapshot(func() {})
+		src, err := leader.shard.Source(manifest)
+		leader.must(err)
+		before, fetched := follower.mem.Used(), atomic.Int64{}
+		follower.must(follower.shard.Stage(t.Context(), manifest, func(file int64, p []byte, off int64) (int, error) {
+			fetched.Add(int64(len(p)))
+			return src.ReadAt(file, p, off)
+		}, func(int64, int64) {}))
+		leader.must(src.Close())
+		if want := int64(500 * len(small)); fetched.Load() != want || follower.mem.Used()-before != want {
+			t.Errorf("round %d: fetched %d bytes and stored %d, for %d that were missing", round, fetched.Load(), follower.mem.Used()-before, want)
+		}
+		if round == 2 {
+			follower.install(leader, manifest)
+		}
+	}
+	follower.powerOff()
+	follower.open()
+	follower.check()
 }
 
 // TestShardStopsAsAWhole: after an entry that can't be applied no member goes on.

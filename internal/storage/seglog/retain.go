@@ -180,7 +180,7 @@ func (p *Pin) keeps(info SegmentInfo) bool {
 	p.log.mu.Lock()
 	defer p.log.mu.Unlock()
 	s := x.seg
-	return s.sealed && !s.obsolete && s.named && s.synced >= s.bytes && s.infoLocked() == info
+	return !s.obsolete && s.named && (s.sealed && s.synced >= s.bytes && s.infoLocked() == info || s.ahead == info && s.bytes <= info.Bytes && info.Bytes > 0)
 }
 
 // frees is how many bytes of the log's segments go when st is installed instead.

@@ -34,6 +34,8 @@ type segment struct {
 	named   bool     // its name is durable
 	loose   bool     // its file was closed with bytes that are not; guarded by Log.syncMu
 
+	ahead SegmentInfo // what its file holds, durably, by Pin.StageEnd
+
 	firstTime  int64 // see Log.FirstTimestamp
 	firstKnown bool
 

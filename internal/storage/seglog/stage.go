@@ -49,7 +49,7 @@ type Fetch func(base int64, p []byte, off int64) (int, error)
 // of two States never mix.
 // One call at a time for a dir.
 func (w *Writer) Stage(fsys vfs.FS, dir string, st State, have *Pin, fetch Fetch, progress func(done, total int64)) error {
-	s := stager{fs: fsys, dir: dir, pin: have, fetch: fetch, progress: progress, room: &w.room, buf: make([]byte, stageBytes)}
+	s := stager{fs: fsys, dir: dir, pin: have, fetch: fetch, progress: progress, room: &w.room}
 	defer func() { s.giveRoom(s.promised) }()
 	if err := s.stage(st); err != nil {
 		return fmt.Errorf("stage segments in %s: %w", dir, err)
@@ -68,8 +68,8 @@ type stager struct {
 	buf      []byte
 
 	list        stagedList
-	durable     map[segmentKey]int64 // bytes of a segment that an earlier call has listed
-	unlisted    int64                // bytes completed since the list was written
+	durable     map[segmentKey]SegmentInfo // the beginnings that an earlier call has listed
+	unlisted    int64                      // bytes completed since the list was written
 	done, total int64
 }
 
@@ -92,6 +92,7 @@ func (s *stager) stage(st State) error {
 	for _, info := range st.Segments {
 		s.total += info.Bytes
 	}
+	s.buf = make([]byte, min(max(s.total, 1), stageBytes))
 	if done, err := s.complete(st, marker); err != nil || done {
 		s.note(s.total)
 		return err
@@ -151,9 +152,9 @@ func (s *stager) begin(st State) (err error) {
 	if s.list, err = readList(s.fs, s.dir); err != nil {
 		return err
 	}
-	s.durable = make(map[segmentKey]int64, len(s.list.Done))
+	s.durable = make(map[segmentKey]SegmentInfo, len(s.list.Done))
 	for _, info := range s.list.Done {
-		s.durable[info.key()] = info.Bytes
+		s.durable[info.key()] = info
 	}
 	s.list.keepOnly(st)
 	if err := s.writeList(); err != nil {

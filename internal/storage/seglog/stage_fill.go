@@ -23,7 +23,7 @@ func (s *stager) fill(f vfs.File, info SegmentInfo) error {
 	// What an earlier call left and has not listed may be in the cache alone: if its fsync
 	// has failed, the next one passes those bytes over. So they are written again.
 	file := func(p []byte, off int64) (int, error) {
-		if n, err := f.ReadAt(p, off); n < len(p) || off+int64(n) <= s.durable[info.key()] {
+		if n, err := f.ReadAt(p, off); n < len(p) {
 			return n, err
 		}
 		return f.WriteAt(p, off)
@@ -31,7 +31,12 @@ func (s *stager) fill(f vfs.File, info SegmentInfo) error {
 	remote := func(p []byte, off int64) (int, error) { return s.fetch(info.Base, p, off) }
 	local := func(p []byte, off int64) (int, error) { return s.pin.ReadAt(info.Base, p, off) }
 
-	crc, err := s.copy(nil, file, 0, size, 0) // nil: that takes no more room
+	listed := s.durable[info.key()]
+	if listed.Bytes > size {
+		listed = SegmentInfo{}
+	}
+	s.note(listed.Bytes)
+	crc, err := s.copy(nil, file, listed.Bytes, size, listed.CRC) // nil: that takes no more room
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,220 @@
+package controller
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/featurelevel"
+)
+
+// shardModel is a model whose shards do at once what their keys say.
+type shardModel struct {
+	*model
+	t        *testing.T
+	bytes    map[cluster.TopicPartition]int64
+	manifest int64          // bytes for each partition
+	headless map[int32]bool // shards without a leader
+	moving   bool           // no shard reaches a changed assignment
+	splits   int
+}
+
+func newShardModel(t *testing.T, nodes int) *shardModel {
+	m := &shardModel{model: newModel(), t: t, headless: map[int32]bool{}}
+	m.Shards, m.Level.Level = map[int32]cluster.Assignment{}, featurelevel.Shards
+	m.facts.ShardsPerNode, m.facts.Moves = 4, 8
+	for id := range nodes {
+		m.say("node %d", id+1)
+	}
+	return m
+}
+
+func (m *shardModel) say(format string, args ...any) { m.do(m.t, fmt.Sprintf(format, args...)) }
+
+func (m *shardModel) tell() {
+	m.report(nil, func(_ string, def int64) int64 { return def })
+	for id, s := range m.Status {
+		s.Shards = map[int32]cluster.ShardStatus{}
+		m.Status[id] = s
+	}
+	for shard, a := range m.Shards {
+		if n := len(m.PartitionsOf(shard)); !m.headless[shard] {
+			m.Status[a.Replicas[0].Node].Shards[shard] = cluster.ShardStatus{Term: 2, Partitions: n, ManifestBytes: int64(n) * m.manifest, Moving: m.moving && len(a.Former) > 0}
+		}
+	}
+	for tp, bytes := range m.bytes {
+		m.Status[m.Assignments[tp].Replicas[0].Node].Bytes[tp.Topic][tp.Partition] = bytes
+	}
+}
+
+// step plans and applies once, and says whether anything has changed.
+func (m *shardModel) step() bool {
+	m.t.Helper()
+	m.tell()
+	changes := slices.DeleteFunc(Plan(&m.View, m.facts), func(c Change) bool { return c.Kind == cluster.Blocked })
+	written, counter := map[cluster.TopicPartition]bool{}, m.ReplicaIDs.ModRevision
+	var others []Change
+	for _, c := range changes {
+		if (c.Kind == cluster.Place || c.Kind == cluster.Replace) && written[c.TP] {
+			m.t.Fatalf("%s is written twice", c.TP)
+		}
+		if written[c.TP] = true; !c.TP.IsShard() {
+			c.CounterRevision = counter
+			others = append(others, c)
+			continue
+		}
+		if was := m.Shards[c.TP.Partition]; was.ModRevision != c.Revision {
+			m.t.Fatalf("%s: based on revision %d, it is %d", c, c.Revision, was.ModRevision)
+		}
+		if c.Kind == cluster.Place && c.Assignment.Split != nil {
+			m.splits++
+		}
+		if c.Assignment.ModRevision = m.Revision + 1; c.Kind == cluster.Place || c.Kind == cluster.Replace {
+			m.Shards[c.TP.Partition] = c.Assignment
+		} else {
+			delete(m.Shards, c.TP.Partition)
+		}
+	}
+	if err := m.apply(others); err != nil {
+		m.t.Fatal(err)
+	}
+	return len(changes) > 0
+}
+
+func (m *shardModel) settle() {
+	m.t.Helper()
+	for round := 0; m.step(); round++ {
+		if round > 2000 {
+			m.t.Fatalf("no end of changes: %v", Plan(&m.View, m.facts))
+		}
+	}
+}
+
+func (m *shardModel) shardOf(topic string, partition int32) int32 {
+	return m.Assignments[cluster.TopicPartition{Topic: topic, Partition: partition}].Shard
+}
+
+func TestPartitionsShareShards(t *testing.T) {
+	m := newShardModel(t, 3)
+	m.say("topic a id=a partitions=1000 rf=3")
+	m.say("topic two id=two partitions=2 rf=2")
+	m.say("topic __internal id=i partitions=2 rf=3")
+	m.say("topic alone id=alone partitions=2 rf=3")
+	alone := m.Topics["alone"]
+	alone.Config = map[string]string{"raftsman.shared": "False"}
+	m.Topics["alone"] = alone
+	m.settle()
+	if replicas, leads := m.counts(); len(m.Shards) != 12 || spread(m.model, leads) > 1 || spread(m.model, replicas) > 1 {
+		t.Errorf("%d shards, replicas %v, leaders %v", len(m.Shards), replicas, leads)
+	}
+	for tp, a := range m.Assignments {
+		if (a.Shard != 0) != (tp.Topic == "a") {
+			t.Errorf("%s is in shard %d", tp, a.Shard)
+		}
+	}
+	m.say("delete a")
+	if m.settle(); len(m.Shards) > 0 {
+		t.Errorf("%d empty shards are left", len(m.Shards))
+	}
+}
+
+// TestShardsAreBalanced: new nodes get their share, by splits where whole shards are too large.
+func TestShardsAreBalanced(t *testing.T) {
+	for _, partitions := range []int{30, 100, 1000} {
+		for _, nodes := range []int{4, 5, 7, 20} {
+			m := newShardModel(t, 3)
+			m.say("topic a id=a partitions=%d rf=3", partitions)
+			m.settle()
+			for id := 4; id <= nodes; id++ {
+				m.say("node %d", id)
+			}
+			m.settle()
+			replicas, leads := m.counts()
+			mean, largest := float64(3*partitions)/float64(nodes), 0
+			for shard := range m.Shards {
+				largest = max(largest, len(m.PartitionsOf(shard)))
+			}
+			if float64(spread(m.model, replicas)) > max(mean/5, 1) || spread(m.model, leads) > 2*largest || m.splits > 3*nodes {
+				t.Errorf("%d partitions on %d nodes after %d splits: replicas %v, leaders %v", partitions, nodes, m.splits, replicas, leads)
+			}
+		}
+	}
+}
+
+func TestLargeShardsAreSplit(t *testing.T) {
+	m := newShardModel(t, 3)
+	m.facts.ShardsPerNode = 1
+	m.say("paused")
+	m.say("topic a id=a partitions=48 rf=3")
+	m.settle()
+	m.bytes = map[cluster.TopicPartition]int64{{Topic: "a"}: 2 * maxShardBytes}
+	if m.settle(); m.splits != 1 || len(m.PartitionsOf(m.shardOf("a", 0))) != 1 {
+		t.Errorf("after %d splits the large partition is with %v", m.splits, m.PartitionsOf(m.shardOf("a", 0)))
+	}
+	m.manifest = maxManifestBytes / 8
+	m.settle()
+	for shard := range m.Shards {
+		if n := len(m.PartitionsOf(shard)); n > 8 {
+			t.Errorf("shard %d has the manifests of %d partitions", shard, n)
+		}
+	}
+}
+
+// TestSourceKeepsWhatIsNotTakenOver also has a node wiped meanwhile, and the partitions deleted.
+func TestSourceKeepsWhatIsNotTakenOver(t *testing.T) {
+	m := newShardModel(t, 3)
+	m.facts.ShardsPerNode = 1
+	m.say("topic a id=a partitions=3 rf=3")
+	m.say("topic b id=b partitions=3 rf=3")
+	m.settle()
+	source := m.shardOf("a", 0)
+	before := m.Shards[source]
+	m.say(`ask x {"kind":"transfer","topic":"a","partition":0,"node":%d}`, before.Replicas[1].Node)
+	m.step()
+	into := slices.Max(slices.Collect(maps.Keys(m.Shards)))
+	m.headless[into] = true
+	m.say("node %d inc=new", before.Replicas[2].Node)
+	m.say("wait 3600")
+	if m.settle(); m.shardOf("a", 0) != source || m.Shards[source].Generation != before.Generation || m.Shards[into].Split == nil {
+		t.Fatalf("the source is %+v, the new shard %+v", m.Shards[source], m.Shards[into])
+	}
+	m.say("delete a")
+	m.settle()
+	if _, left := m.Shards[into]; left || m.Shards[source].Generation == before.Generation {
+		t.Errorf("the shards are %+v", m.Shards)
+	}
+}
+
+// TestMovesOfOneShardGoTogether: they share a split, and can only be cancelled together.
+func TestMovesOfOneShardGoTogether(t *testing.T) {
+	m := newShardModel(t, 3)
+	m.facts.ShardsPerNode = 1
+	m.say("paused")
+	m.say("topic a id=a partitions=9 rf=3")
+	m.settle()
+	m.say("node 4")
+	before := m.Shards[m.shardOf("a", 0)]
+	names := m.PartitionsOf(m.shardOf("a", 0))[:2]
+	for _, name := range names {
+		m.say(`ask %[1]s {"kind":"move","topic":"a","partition":%[1]s,"replicas":[4,%d,%d]}`, name[2:], before.Replicas[1].Node, before.Replicas[2].Node)
+	}
+	m.say(`ask bad {"kind":"move","topic":"a","partition":8,"replicas":[1,2,9]}`)
+	m.moving = true
+	m.settle()
+	first, second := m.Ops[names[0][2:]], m.Ops[names[1][2:]]
+	if m.splits != 1 || first.State != cluster.OpRunning || second.State != cluster.OpRunning || m.Ops["bad"].State != cluster.OpRefused {
+		t.Fatalf("after %d splits: %+v", m.splits, m.Ops)
+	}
+	m.say("cancel %s", names[0][2:])
+	if m.settle(); !strings.Contains(m.Ops[names[0][2:]].Reason, "only together") {
+		t.Errorf("cancelled alone: %+v", m.Ops[names[0][2:]])
+	}
+	m.moving = false
+	m.settle()
+	if replicas, _ := m.counts(); replicas[4] != 2 || m.Ops[names[1][2:]].State != cluster.OpDone {
+		t.Errorf("replicas %v, operations %+v", replicas, m.Ops)
+	}
+}
