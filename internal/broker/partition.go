@@ -67,6 +67,9 @@ func writeOf(batch []byte, acks int16, number int64) partition.Write {
 	return partition.Write{Batch: batch, Number: number, All: acks == kafka.AcksAll}
 }
 
+// Copies says whether a batch of that size is copied on its way into the log.
+func (l localPartition) Copies(bytes int) bool { return l.p.Copies(bytes) }
+
 // Identity implements kafka.Partition.
 func (l localPartition) Identity() txn.Partition {
 	return txn.Partition{Topic: l.p.Topic(), TopicID: l.id.TopicID, Index: l.id.Index}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -188,7 +189,8 @@ func (r *restorer) assignments(topics map[string]Topic) map[TopicPartition]Assig
 				continue
 			}
 			have, known := best[tp]
-			newer := a.Epoch > have.Epoch || a.Epoch == have.Epoch && a.Generation > have.Generation
+			// A partition only ever leaves a shard for one with a higher number.
+			newer := cmp.Or(cmp.Compare(a.Shard, have.Shard), cmp.Compare(a.Epoch, have.Epoch), cmp.Compare(a.Generation, have.Generation)) > 0
 			if known && (a.Epoch != have.Epoch || a.Generation != have.Generation || !sameReplicas(a, have)) {
 				taken := have
 				if newer {
@@ -205,7 +207,11 @@ func (r *restorer) assignments(topics map[string]Topic) map[TopicPartition]Assig
 		}
 	}
 	for tp, g := range r.groups(topics) {
-		if have := best[tp]; g.Epoch > have.Epoch || g.Epoch == have.Epoch && g.Generation > have.Generation {
+		have := best[tp]
+		if g.Shard != 0 && g.Shard <= have.Shard {
+			continue // the controller renews its copy of the shard's assignment
+		}
+		if g.Epoch > have.Epoch || g.Epoch == have.Epoch && g.Generation > have.Generation {
 			if a, ok := r.agreed(tp, g, have); ok {
 				best[tp] = a
 				delete(r.raw, tp.key())

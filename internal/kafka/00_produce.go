@@ -197,10 +197,16 @@ func (op *produceOp) check(i int, info *TopicInfo, err error, p *kmsg.ProduceReq
 		return nil
 	}
 	op.trace.begin(i, info.Name, p)
-	if len(p.Records) < op.x.size/keptWhole {
+	if len(p.Records) < op.x.size/keptWhole && !copies(part, p.Records) {
 		p.Records = bytes.Clone(p.Records)
 	}
 	return part
+}
+
+// copies says whether a partition lets go of a batch when it has answered it.
+func copies(part Partition, batch []byte) bool {
+	c, ok := part.(interface{ Copies(bytes int) bool })
+	return ok && c.Copies(len(batch))
 }
 
 func (op *produceOp) append(i int, part Partition, batch []byte, number int64) {

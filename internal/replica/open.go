@@ -56,7 +56,7 @@ func (r *Manager) openFormer(f replicaFile, replica uint64, a cluster.Assignment
 
 func (r *Manager) openPartition(f replicaFile, initial []uint64, a cluster.Assignment, settings partition.Settings) error {
 	if err := r.refuseLostLog(f.Replica); err != nil {
-		return fmt.Errorf("open %s/%d: %w", f.Topic, f.Index, err)
+		return fmt.Errorf("open %s: %w", f.tp(), err)
 	}
 	id := f.id()
 	cfg := r.partitionConfig(f, settings)
@@ -81,10 +81,10 @@ func (r *Manager) openPartition(f replicaFile, initial []uint64, a cluster.Assig
 	maps.DeleteFunc(r.placeholders, func(dir string, _ int64) bool { return dir == cfg.Dir || filepath.Dir(dir) == cfg.Dir })
 	r.mu.Unlock()
 	if err != nil {
-		return datadir.WithRemedy(fmt.Errorf("open %s/%d: %w", f.Topic, f.Index, err))
+		return datadir.WithRemedy(fmt.Errorf("open %s: %w", f.tp(), err))
 	}
 	if err := r.markLog(f.Replica); err != nil {
-		return errors.Join(fmt.Errorf("open %s/%d: %w", f.Topic, f.Index, err), o.machine().Close())
+		return errors.Join(fmt.Errorf("open %s: %w", f.tp(), err), o.machine().Close())
 	}
 	if a.TopicID == f.TopicID {
 		o.Group().SetTarget(target(a))

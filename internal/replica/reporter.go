@@ -164,11 +164,6 @@ func (rep *Reporter) refreshInSync() {
 		}
 		slices.Sort(nodes)
 		rep.Leaders.SetInSync(o.ID, o.ReplicaID, s.Term, nodes)
-		if o.Shard != nil {
-			for _, member := range rep.Replicas.Members(o) {
-				rep.Leaders.SetInSync(member.ID, o.ReplicaID, s.Term, nodes)
-			}
-		}
 	}
 }
 

@@ -132,16 +132,6 @@ func (r *Manager) joiningLocked(id peers.PartitionID) bool {
 	return slices.ContainsFunc(r.shards, func(o *Replica) bool { return o.missing[id] && o.Group().Status().Leading })
 }
 
-// Members returns the partitions that an open replica serves: itself, or those of a shard. The slice must not be changed.
-func (r *Manager) Members(o *Replica) []*Replica {
-	if o.Shard == nil {
-		return []*Replica{o}
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return o.members
-}
-
 // partitionDir returns where a replica on this node's disk has a partition, open or not.
 func (r *Manager) partitionDir(id peers.PartitionID, replica uint64) (string, error) {
 	r.mu.Lock()

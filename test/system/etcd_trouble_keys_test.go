@@ -114,6 +114,7 @@ func (x *trouble) created(node int, topic string) bool {
 func TestKeysDeletedByHand(t *testing.T) {
 	t.Parallel()
 	x := newTrouble(t, startCluster(t, 3, sessionTTL(t)))
+	x.etcdctl("put", "/raftsman/default/config/rebalance", `{"paused":true}`) // a shard moves although a key of its partitions is gone
 	keys := x.keys()
 	ids := x.value("replica-ids")
 	lost := []string{"assignments/numbers/0", "assignments/side/3", "topics/side"}

@@ -51,6 +51,7 @@ func TestOperator(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 2*time.Second)
 	c.create("orders", 6)
+	waitFor(t, "the new replicas to be in sync", time.Minute, func() bool { return c.threeInSync("orders", 6) })
 	t.Log(c.healthy(0, "cluster default is healthy", "3 nodes answer, 1 topic, 6 partitions"))
 	if out, code := c.operator("cluster", "status"); code != 0 || !strings.Contains(out, "healthy") || !strings.Contains(out, "rebalancing  on") {
 		t.Errorf("cluster status: exit code %d\n%s", code, out)

@@ -30,7 +30,13 @@ func TestREADME(t *testing.T) {
 	steps := consoleSteps(t, filepath.Join(dir, "README.md"))
 	server := &process{t: t, name: "dev", dir: dir, log: filepath.Join(dir, "dev.log"), env: []string{"TMPDIR=" + t.TempDir()}, args: shell(steps[0].command)}
 	server.start()
-	t.Cleanup(server.cleanUp)
+	t.Cleanup(func() {
+		server.cleanUp()
+		waitFor(t, "its children to end", time.Minute, func() bool {
+			pids, err := exec.Command("ip", "netns", "pids", ns).Output()
+			return err == nil && len(pids) == 0
+		})
+	})
 	waitFor(t, "the output of "+steps[0].command, 10*time.Minute, func() bool {
 		select {
 		case <-server.done:

@@ -26,6 +26,7 @@ type Leaders struct {
 	mu      sync.Mutex
 	known   map[PartitionID]Leader
 	own     map[PartitionID]Leader // what this node leads
+	shards  map[uint64]PartitionID // the shards among them, by replica
 	news    []leaderRecord         // for all peers
 	behind  []int32                // peers that are to be told everything
 	telling bool                   // tell runs
@@ -69,7 +70,7 @@ const (
 
 func NewLeaders(self int32, peers func() []int32, send func(int32, []byte), notify func([]PartitionID), log *slog.Logger) *Leaders {
 	return &Leaders{self: self, peers: peers, send: send, notify: notify, log: log,
-		known: make(map[PartitionID]Leader), own: make(map[PartitionID]Leader)}
+		known: make(map[PartitionID]Leader), own: make(map[PartitionID]Leader), shards: make(map[uint64]PartitionID)}
 }
 
 // Of returns the last known leader of a partition.
@@ -101,6 +102,7 @@ func (l *Leaders) Led() map[PartitionID]Leader {
 
 // Set notes whether a replica here leads, and has the peers told. Those are in sync with
 // a new leader that were with the one before: a change of the leader leaves nobody behind.
+// A partition in a shard has the shard's replica, and its in-sync set.
 func (l *Leaders) Set(id PartitionID, replica, term uint64, leading bool) {
 	l.mu.Lock()
 	before, led := l.own[id]
@@ -111,40 +113,62 @@ func (l *Leaders) Set(id PartitionID, replica, term uint64, leading bool) {
 	rec := leaderRecord{TopicID: id.TopicID, Index: id.Index, Term: term, Leading: leading}
 	if leading {
 		rec.InSync = slices.Clone(l.known[id].InSync)
+		if cluster.IsShardID(id.TopicID) {
+			l.shards[replica] = id
+		} else if shard, in := l.shards[replica]; in {
+			rec.InSync = slices.Clone(l.own[shard].InSync)
+		}
 		if !slices.Contains(rec.InSync, l.self) {
 			rec.InSync = append(rec.InSync, l.self)
 			slices.Sort(rec.InSync)
 		}
 		l.own[id] = Leader{l.self, term, rec.InSync, replica}
 	} else {
-		delete(l.own, id)
+		if delete(l.own, id); l.shards[replica] == id {
+			delete(l.shards, replica)
+		}
 		rec.Term = before.Term
 	}
 	l.announce(rec)
 }
 
-// SetInSync notes who is in sync with a replica that leads here, and has the peers told. If
-// it does not lead any more in that term, nothing changes.
+// SetInSync notes who is in sync with a replica that leads here, and with its partitions if it is
+// a shard's, and has the peers told. If it does not lead any more in that term, nothing changes.
 func (l *Leaders) SetInSync(id PartitionID, replica, term uint64, inSync []int32) {
 	l.mu.Lock()
-	if k := l.own[id]; k.replica != replica || k.Term != term {
+	k := l.own[id]
+	if k.replica != replica || k.Term != term {
 		l.mu.Unlock()
 		return
 	}
-	l.own[id] = Leader{l.self, term, inSync, replica}
-	l.announce(leaderRecord{TopicID: id.TopicID, Index: id.Index, Term: term, Leading: true, InSync: inSync})
+	ids := []PartitionID{id}
+	if l.shards[replica] == id && !slices.Equal(k.InSync, inSync) {
+		for member, k := range l.own {
+			if member != id && k.replica == replica && k.Term == term {
+				ids = append(ids, member)
+			}
+		}
+	}
+	records := make([]leaderRecord, len(ids))
+	for i, id := range ids {
+		l.own[id] = Leader{l.self, term, inSync, replica}
+		records[i] = leaderRecord{TopicID: id.TopicID, Index: id.Index, Term: term, Leading: true, InSync: inSync}
+	}
+	l.announce(records...)
 }
 
-// announce tells of a change, if it is one. It unlocks mu.
-func (l *Leaders) announce(rec leaderRecord) {
-	changed := l.mergeLocked(l.self, rec)
-	if changed {
-		l.news = append(l.news, rec)
-		l.tellLocked()
+// announce tells of those records that are changes. It unlocks mu.
+func (l *Leaders) announce(records ...leaderRecord) {
+	var changed []PartitionID
+	for _, rec := range records {
+		if l.mergeLocked(l.self, rec) {
+			l.news, changed = append(l.news, rec), append(changed, PartitionID{rec.TopicID, rec.Index})
+			l.tellLocked()
+		}
 	}
 	l.mu.Unlock()
-	if changed {
-		l.notify([]PartitionID{{rec.TopicID, rec.Index}})
+	if len(changed) > 0 {
+		l.notify(changed)
 	}
 }
 

@@ -145,9 +145,13 @@ func (p *Partition) nextItemLocked(room int) (n, bytes, steps int) {
 	return n, bytes, steps
 }
 
+// Copies says whether a batch of that size is copied into its entry even if it is alone there.
+// In a shard it seldom is, and its caller need not copy it out of a larger buffer.
+func (p *Partition) Copies(bytes int) bool { return p.Shared() && bytes < worthBytes }
+
 // gather makes the entry's data: a single batch as it is, several copied together.
 func gather(items []item) []byte {
-	if len(items) == 1 && len(items[0].batches) == 1 {
+	if len(items) == 1 && len(items[0].batches) == 1 && !items[0].p.Copies(items[0].bytes) {
 		return items[0].batches[0].batch
 	}
 	size := 0

@@ -104,7 +104,7 @@ func OpenShard(cfg ShardConfig) (*Shard, error) {
 		OnStatus: s.onStatus, OnHalt: cfg.OnHalt, Weight: func() int { return len(s.Members()) },
 	})
 	if err != nil {
-		return nil, errors.Join(err, s.closeLogs())
+		return nil, errors.Join(err, s.broken, s.closeLogs()) // raft does not pass on why
 	}
 	s.applyMu.Lock()
 	if s.broken != nil {
@@ -283,11 +283,11 @@ func (s *Shard) onStatus(status replication.Status) {
 	closed := s.closed
 	s.mu.Unlock()
 	s.group.follow(status, closed)
-	for _, p := range s.Members() {
-		p.tellStatus(status)
-	}
 	if s.cfg.OnStatus != nil {
 		s.cfg.OnStatus(status)
+	}
+	for _, p := range s.Members() {
+		p.tellStatus(status)
 	}
 }
 

@@ -23,7 +23,7 @@ type ShardManifest struct {
 	Applied uint64   `json:"applied"` // index of the last entry in it
 	Epoch   int32    `json:"epoch"`
 	Reached [2]int64 `json:"reached"`
-	// Used are all slots that ever had a member. Those of deleted topics are not among Members.
+	// Used are all slots that ever had a member. Deleted and released ones are not among Members.
 	Used    slots            `json:"used"`
 	Members []MemberManifest `json:"members"` // by slot
 	Seals   []Seal           `json:"seals,omitempty"`
