@@ -6,18 +6,25 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
-// replicaSlack is how far a node's replicas may be from the average, in percent, before a shard is split for that.
-const replicaSlack = 10
+// splitSlack is how far a node's replicas or leaderships may be from the average, in percent, before
+// a shard is split for that.
+const splitSlack = 10
+
+// outliers returns a test for the nodes that are too far from the average of those that take replicas.
+func (w *world) outliers(of func(*node) int) func(*node) bool {
+	sum := 0
+	for _, n := range w.takers {
+		sum += of(n)
+	}
+	return func(n *node) bool {
+		off := of(n)*len(w.takers) - sum
+		return 100*max(off, -off) > splitSlack*sum
+	}
+}
 
 // splitToLevel splits off a shard what level can move, when no whole shard is small enough.
 func (b *balancer) splitToLevel() {
-	sum := 0
-	for _, n := range b.takers {
-		sum += n.replicas
-	}
-	off := func(n *node) bool {
-		return 100*max(n.replicas*len(b.takers)-sum, sum-n.replicas*len(b.takers)) > replicaSlack*sum
-	}
+	off := b.outliers(func(n *node) int { return n.replicas })
 	takers := slices.Clone(b.takers)
 	slices.SortStableFunc(takers, byReplicas)
 	for _, from := range b.givers(byReplicas) {
@@ -46,16 +53,39 @@ func (w *world) reorderShards(room int) {
 		if room <= 0 || p.weight() < 2 || !w.movable(p) {
 			continue
 		}
-		best := 0
-		for i, n := range p.nodes {
-			if n.takes() && n.leads < p.nodes[best].leads {
-				best = i
-			}
-		}
+		best := p.leastPreferred()
 		if from, to := p.nodes[0], p.nodes[best]; from.leads-to.leads > p.weight() {
 			from.leads, to.leads, room = from.leads-p.weight(), to.leads+p.weight(), room-1
 			replicas := slices.Concat([]cluster.Replica{p.a.Replicas[best]}, p.a.Replicas[:best], p.a.Replicas[best+1:])
 			w.replace(p, replicas, "balancing leaderships")
 		}
+	}
+}
+
+// leastPreferred returns the index of the replica whose node could lead, and leads the least.
+func (p *part) leastPreferred() (best int) {
+	for i, n := range p.nodes {
+		if n.takes() && n.leads < p.nodes[best].leads {
+			best = i
+		}
+	}
+	return best
+}
+
+// splitToLead splits off a shard what can get another preferred leader, when no whole shard is small enough.
+func (w *world) splitToLead() {
+	if !slices.ContainsFunc(w.takers, w.outliers(func(n *node) int { return n.leads })) {
+		return
+	}
+	var best *part
+	most := 1
+	for i := range w.shards() {
+		p := &w.shards()[i]
+		if gap := p.nodes[0].leads - p.nodes[p.leastPreferred()].leads; gap > most && len(p.members) > 1 && w.movable(p) {
+			best, most = p, gap
+		}
+	}
+	if best != nil {
+		w.split(best, best.members[:min(most/2, len(best.members)-1)], "no whole shard can balance the leaderships")
 	}
 }

@@ -35,8 +35,11 @@
 //     fewer nodes get the replicas that they shall have, once there are as many
 //     nodes that take some; a partition all of its missing ones at once. None is
 //     ever taken away.
+//   - splitLarge: shards that have outgrown their bounds. Operations and the balancer
+//     split too, and followSplits, which runs early, ends each split (split.go).
 //   - followShards: the copies of a shard's assignment in its partitions' keys.
-//   - balance: racks, replicas, bytes. A difference of one replica stays.
+//   - balance: racks, replicas, bytes. A difference of one replica stays. A shard
+//     counts for as many as it has partitions.
 //   - balanceLeaders: who is preferred, by the order of replicas.
 //
 // What can't be done is a Blocked change with the reason, each reason once.

@@ -26,6 +26,9 @@ func balanceLeaders(w *world) {
 	if w.reorder(room, false); len(w.changes) == before && len(w.facts.Replicas) > 0 {
 		w.reorder(room, true)
 	}
+	if len(w.changes) == before && w.moving == 0 {
+		w.splitToLead()
+	}
 }
 
 // reorder changes the preferred leaders of up to room partitions, with or without the system's.

@@ -123,7 +123,7 @@ func TestPartitionsShareShards(t *testing.T) {
 
 // TestShardsAreBalanced: new nodes get their share, by splits where whole shards are too large.
 func TestShardsAreBalanced(t *testing.T) {
-	for _, partitions := range []int{30, 100, 1000} {
+	for _, partitions := range []int{30, 40, 100, 1000} {
 		for _, nodes := range []int{4, 5, 7, 20} {
 			m := newShardModel(t, 3)
 			m.say("topic a id=a partitions=%d rf=3", partitions)
@@ -133,11 +133,8 @@ func TestShardsAreBalanced(t *testing.T) {
 			}
 			m.settle()
 			replicas, leads := m.counts()
-			mean, largest := float64(3*partitions)/float64(nodes), 0
-			for shard := range m.Shards {
-				largest = max(largest, len(m.PartitionsOf(shard)))
-			}
-			if float64(spread(m.model, replicas)) > max(mean/5, 1) || spread(m.model, leads) > 2*largest || m.splits > 3*nodes {
+			mean := float64(partitions) / float64(nodes)
+			if float64(spread(m.model, replicas)) > max(3*mean/5, 1) || float64(spread(m.model, leads)) > max(mean/5, 3) || m.splits > 4*nodes {
 				t.Errorf("%d partitions on %d nodes after %d splits: replicas %v, leaders %v", partitions, nodes, m.splits, replicas, leads)
 			}
 		}
