@@ -42,7 +42,12 @@ func (k Keys) Election() string { return k.base + "leader" }
 func (k Keys) Topic(name string) string { return k.base + "topics/" + name }
 
 // Assignment is the key of a partition's or a shard's assignment.
-func (k Keys) Assignment(tp TopicPartition) string { return k.base + tp.key() }
+func (k Keys) Assignment(tp TopicPartition) string {
+	if tp.IsShard() {
+		return fmt.Sprintf("%sshards/%d", k.base, tp.Partition)
+	}
+	return fmt.Sprintf("%sassignments/%s/%d", k.base, tp.Topic, tp.Partition)
+}
 
 // Status is the key of a node's status.
 func (k Keys) Status(id int32) string { return fmt.Sprintf("%sstatus/%d", k.base, id) }

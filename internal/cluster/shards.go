@@ -32,12 +32,7 @@ func IsShardID(topicID string) bool { return strings.HasPrefix(topicID, shardIDP
 func (tp TopicPartition) IsShard() bool { return tp.Topic == ShardTopic }
 
 // key is that of its assignment, below the base.
-func (tp TopicPartition) key() string {
-	if tp.IsShard() {
-		return fmt.Sprint("shards/", tp.Partition)
-	}
-	return "assignments/" + tp.String()
-}
+func (tp TopicPartition) key() string { return Keys{}.Assignment(tp) }
 
 // ShardStatus is what a shard's leader says of it.
 type ShardStatus struct {

@@ -43,12 +43,8 @@ func fill(t *testing.T, client *kgo.Client, topic string, from, n int) {
 // checksums.
 func (c *Cluster) segments(id int32) map[string]string {
 	c.t.Helper()
-	files, err := filepath.Glob(filepath.Join(c.dir, fmt.Sprint(id), "partitions", "*", "*", "log", "*.log"))
-	if err != nil {
-		c.t.Fatal(err)
-	}
 	sums := make(map[string]string)
-	for _, name := range files {
+	for _, name := range c.logFiles(id) {
 		f, err := os.Open(name)
 		if err != nil {
 			continue // it was removed meanwhile

@@ -238,9 +238,9 @@ func (c *Cluster) editManifest(id int32, edit func(*partition.Manifest) error) (
 	if err != nil {
 		return err
 	}
-	m, err := partition.DecodeManifest(old)
+	m, err := partition.DecodeShardManifest(old)
 	if err == nil {
-		err = edit(&m)
+		err = edit(&m.Members[0].Manifest)
 	}
 	if err != nil {
 		return err

@@ -100,9 +100,13 @@ func seeded(t *testing.T) *rand.Rand {
 // logFiles are the segment files of a node's only replica, oldest first.
 func (c *Cluster) logFiles(id int32) []string {
 	c.t.Helper()
-	files, err := filepath.Glob(filepath.Join(c.dir, fmt.Sprint(id), "partitions", "*", "*", "log", "*.log"))
-	if err != nil {
-		c.t.Fatal(err)
+	var files []string
+	for _, slot := range []string{"", "*"} { // with a group of its own, and in a shard
+		some, err := filepath.Glob(filepath.Join(c.dir, fmt.Sprint(id), "partitions", "*", slot, "log", "*.log"))
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		files = append(files, some...)
 	}
 	slices.Sort(files)
 	return files
