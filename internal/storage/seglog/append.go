@@ -122,7 +122,7 @@ type appender struct {
 func (a *appender) put(p []byte) error {
 	for len(p) > 0 {
 		c := a.chunk
-		if c == nil || c.end+a.fill == c.off+c.size {
+		if c == nil || c.end+a.fill == c.limit {
 			if err := a.nextChunk(); err != nil {
 				return err
 			}
@@ -131,7 +131,7 @@ func (a *appender) put(p []byte) error {
 		if a.begin == nil {
 			a.begin = c
 		}
-		room := c.buf[c.end+a.fill-c.off:]
+		room := c.buf[c.end+a.fill-c.off : c.limit-c.off]
 		n := copy(room, p)
 		a.crc = crc32.Update(a.crc, castagnoli, room[:n])
 		a.fill += int64(n)

@@ -19,6 +19,7 @@ type chunk struct {
 	log   *Log // whose tail it is part of; nil for a block
 	off   int64
 	size  int64        // of buf, which is nil once refs is 0
+	limit int64        // the file position at which it is full
 	since int64        // tails.given before it
 	refs  atomic.Int32 // one for the tail or cache while it is found there
 
@@ -34,7 +35,7 @@ type chunk struct {
 	due   bool          // counted in tails.due; guarded by tails.mu
 }
 
-func (c *chunk) full() bool { return c.end == c.off+c.size }
+func (c *chunk) full() bool { return c.end == c.limit }
 
 // bytes are those of file positions [from, to), which must be valid.
 func (c *chunk) bytes(from, to int64) []byte { return c.buf[from-c.off : to-c.off : to-c.off] }
@@ -73,6 +74,7 @@ type tails struct {
 	budget  int64
 	used    int64
 	given   int64      // bytes of all chunks so far
+	grown   int64      // chunks that were larger than their log's last one
 	filling *list.List // *chunk, oldest first: not evictable
 	clean   *list.List // *chunk, oldest first: evictable
 	due     int        // filling chunks that the writer is about to write: full, or sealed
@@ -113,6 +115,9 @@ func (t *tails) sizeLocked(filled *chunk) int64 {
 	return size
 }
 
+// staggered is how many different lengths a log's first chunk of a size has.
+const staggered = 16
+
 // get returns an empty chunk for file positions from pos on; filled is as for
 // sizeLocked. It evicts clean chunks, and waits for the writer when there are
 // none. stop is asked before each wait, with mu held: an error ends the wait.
@@ -150,7 +155,11 @@ func (t *tails) get(l *Log, pos int64, filled *chunk, stop func() error) (*chunk
 	}
 	t.used += size
 	c := &chunk{home: t.memory, log: l, off: pos &^ (pageSize - 1), size: size, since: t.given, start: pos, end: pos, first: -1}
-	t.given += size
+	if t.given, c.limit = t.given+size, c.off+size; filled != nil && size > filled.size {
+		// Logs that are written in turns would all fill their chunks at the same moment, again and again.
+		t.grown++
+		c.limit -= size / pageSize * (t.grown % staggered) / staggered * pageSize
+	}
 	c.refs.Store(1)
 	c.elem = t.filling.PushBack(c)
 	t.mu.Unlock()

@@ -69,15 +69,36 @@ func (p patientFile) Sync() error {
 
 // Preallocate goes in steps, each of which shows that the disk works.
 func (p patientFile) Preallocate(size int64) error {
-	step := max(minBatch, size/32/pageSize*pageSize)
+	step := max(minBatch, size/64/pageSize*pageSize)
 	for end := int64(0); end < size; {
+		began := time.Now()
 		end = min(end+step, size)
 		if err := p.File.Preallocate(end); err != nil {
 			return err
 		}
-		p.log.progressed()
+		if p.log.progressed(); end < size && p.log.unhurried() {
+			time.Sleep(min(fillRest*time.Since(began), maxFillRest))
+		}
 	}
 	return nil
+}
+
+// Filling a file at full speed holds up the log's own writes for all that time. So the disk gets a
+// rest of fillRest times as long as each step took, while there is no hurry.
+const (
+	fillRest    = 6
+	maxFillRest = 20 * time.Millisecond
+)
+
+// unhurried says whether the log is running, and has most of its current file left.
+func (l *Log) unhurried() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.patient || l.closed || l.stopping || l.extra > 0 || len(l.files) == 0 {
+		return false
+	}
+	last := l.files[len(l.files)-1]
+	return last.end < last.size/3
 }
 
 // Hasten has writes wait for room no longer. Whoever is about to close the log calls it
