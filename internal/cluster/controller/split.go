@@ -51,10 +51,12 @@ func (w *world) split(source *part, members []*part, reason string) string {
 		plan.Partitions = append(plan.Partitions, cluster.ShardMember{Slot: p.a.Slot, TopicID: p.a.TopicID, Topic: p.tp.Topic, Partition: p.tp.Partition})
 	}
 	slices.SortFunc(plan.Partitions, func(a, b cluster.ShardMember) int { return cmp.Compare(a.Slot, b.Slot) })
-	// Initial names none of its replicas, so that none begins an empty group. Its generation is above
-	// the source's, which tells a later recovery of the source from an earlier one.
+	// Initial names a replica that never exists, so that none begins an empty group. The generation is
+	// above the source's, which tells a later recovery of the source from an earlier one.
+	nobody := source.a.Replicas[0]
+	nobody.ID = w.ids.take()
 	a := cluster.Assignment{
-		Replicas: slices.Clone(source.a.Replicas), Initial: source.a.Replicas, Split: plan, NextSlot: source.a.NextSlot,
+		Replicas: slices.Clone(source.a.Replicas), Initial: []cluster.Replica{nobody}, Split: plan, NextSlot: source.a.NextSlot,
 		Epoch: max(w.view.Meta.Epoch, source.a.Epoch), Generation: source.a.Generation + 1,
 	}
 	for i := range a.Replicas {

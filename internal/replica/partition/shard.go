@@ -202,7 +202,8 @@ func (s *Shard) changes() (entries [][]byte) {
 	}
 	for _, split := range s.splits {
 		if s.unsealedLocked(split) {
-			entries = append(entries, encodeSeal(s.now(), split))
+			// The empty entry tells the followers at once that the seal is committed.
+			entries = append(entries, encodeSeal(s.now(), split), s.encode(nil))
 		}
 	}
 	return entries

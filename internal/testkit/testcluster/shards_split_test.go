@@ -2,7 +2,9 @@ package testcluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -136,6 +138,33 @@ func TestSplitWithoutOneNode(t *testing.T) {
 	s.read("a")
 }
 
+// TestRollbackAcrossASplit: a disk from before a split is detected, and recovers both shards.
+func TestRollbackAcrossASplit(t *testing.T) {
+	t.Parallel()
+	s := startSharded(t, 3)
+	s.create("a", 6)
+	for range 10 { // the source's log gets longer than the new shard's
+		s.write("a", 1)
+	}
+	nodes := s.assignment("a", 0).Replicas
+	victim, old := nodes[2].Node, t.TempDir()
+	s.Stop(victim)
+	mustSucceed(t, os.CopyFS(old, os.DirFS(s.dataDir(victim))))
+	s.Restart(victim)
+	s.mustOperate("split", fmt.Sprintf(`{"kind":"transfer","topic":"a","partition":0,"node":%d}`, nodes[1].Node))
+	for i := range 2 { // and its term higher
+		s.mustOperate(fmt.Sprint("source-", i), fmt.Sprintf(`{"kind":"transfer","shard":%d,"node":%d}`, nodes[0].ID, nodes[1-i].Node))
+	}
+	s.write("a", 1)
+	s.inSync("a", victim)
+	s.Stop(victim)
+	mustSucceed(t, errors.Join(os.RemoveAll(s.dataDir(victim)), os.CopyFS(s.dataDir(victim), os.DirFS(old))))
+	s.Restart(victim)
+	s.mustOperate("back", fmt.Sprintf(`{"kind":"transfer","topic":"a","partition":0,"node":%d}`, victim))
+	s.write("a", 1)
+	s.read("a")
+}
+
 // TestReassignmentsShareASplit moves two topics' partitions by Kafka's API, and changes a replication factor.
 func TestReassignmentsShareASplit(t *testing.T) {
 	t.Parallel()
@@ -177,7 +206,7 @@ func (s *sharded) holdSplit(nodes ...int32) (release func()) {
 	s.t.Helper()
 	const base = "/raftsman/test/"
 	member := s.assignment("a", 0)
-	a := cluster.Assignment{TopicID: cluster.ShardTopicID(1000), Initial: member.Replicas, Epoch: member.Epoch, Generation: member.Generation + 1, NextSlot: 100,
+	a := cluster.Assignment{TopicID: cluster.ShardTopicID(1000), Initial: []cluster.Replica{{Node: 1, ID: 999, Incarnation: "none"}}, Epoch: member.Epoch, Generation: member.Generation + 1, NextSlot: 100,
 		Split: &cluster.Split{From: member.Shard, At: time.Now(), Partitions: []cluster.ShardMember{{Slot: member.Slot, TopicID: member.TopicID, Topic: "a"}}}}
 	for i, r := range member.Replicas {
 		r.ID = uint64(1000 + i)

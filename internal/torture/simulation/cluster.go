@@ -102,7 +102,6 @@ func (m *member) start() error {
 		Clock:    func() time.Time { return time.Now().Add(time.Duration(m.clock.Load())) },
 		Logger:   logger(m.at), Registerer: prometheus.NewRegistry(),
 	}
-	cfg.ShardsPerNode = 1 // so that few partitions share groups
 	cfg.Etcd.Endpoints, cfg.Etcd.Dial = []string{"http://" + etcdAddr}, cfg.Dial
 	if m.c.tune != nil {
 		m.c.tune(&cfg)

@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/torture"
 	"github.com/raftsman/raftsman/internal/torture/check"
 	"github.com/raftsman/raftsman/internal/torture/history"
+	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // What a schedule does. Its clients and its nemesis are in less of a hurry than those
@@ -58,7 +59,9 @@ func schedule(ctx context.Context, seed uint64, length time.Duration, dir, histo
 	if err != nil {
 		return nil, err
 	}
-	c, err := start(nodes, seed, filepath.Join(dir, fmt.Sprint("etcd-", seed)), nil)
+	c, err := start(nodes, seed, filepath.Join(dir, fmt.Sprint("etcd-", seed)), func(cfg *node.Config) {
+		cfg.ShardsPerNode = 1 // so that few partitions share groups
+	})
 	if err != nil {
 		return nil, err
 	}
