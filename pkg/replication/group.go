@@ -198,6 +198,23 @@ func (g *Group) AppliedIndex() uint64 { return g.raft.AppliedIndex() }
 // LastIndex is the index of the last entry of the log, committed or not.
 func (g *Group) LastIndex() uint64 { return g.raft.LastIndex() }
 
+// EntriesAfter returns the log's entries behind an index, committed or not. ok is false if there
+// are more than limit, or the log no longer has them all. They are read only.
+func (g *Group) EntriesAfter(index uint64, limit int) (entries []*raft.Log, ok bool) {
+	last := g.raft.LastIndex()
+	if last > index+uint64(limit) {
+		return nil, false
+	}
+	for index++; index <= last; index++ {
+		l := new(raft.Log)
+		if g.store.GetLog(index, l) != nil {
+			return nil, false
+		}
+		entries = append(entries, l)
+	}
+	return entries, true
+}
+
 // isStaging says whether a follower is being sent segments.
 func (g *Group) isStaging(follower uint64) bool {
 	_, is := g.sendingTo.Load(follower)

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -58,8 +60,11 @@ type Shard struct {
 	manifestBytes atomic.Int64  // its size
 
 	// statusMu orders what members are told of the leadership.
-	statusMu sync.Mutex
-	status   replication.Status
+	statusMu   sync.Mutex
+	status     replication.Status
+	sealsKnown bool // when it was elected, its log had no seal to apply
+	// entriesAfter is replication.Group.EntriesAfter.
+	entriesAfter func(index uint64, limit int) ([]*raft.Log, bool)
 
 	mu      sync.Mutex
 	used    slots
@@ -86,6 +91,12 @@ func newShard(cfg ShardConfig) (*Shard, error) {
 	s := &Shard{cfg: cfg, logger: cfg.Logger.With("shard", cfg.Index, "replica", cfg.Replica), epoch: -1}
 	s.members.Store(new(members))
 	s.group = newGroup(s, s.logger)
+	s.entriesAfter = func(index uint64, limit int) ([]*raft.Log, bool) {
+		if g := s.Group(); g != nil {
+			return g.EntriesAfter(index, limit)
+		}
+		return nil, false
+	}
 	s.group.metrics, s.group.upkeep = cfg.Metrics, cfg.UpkeepInterval
 	if err := cfg.Segments.FS.MkdirAll(cfg.Dir); err != nil {
 		return nil, err
@@ -243,32 +254,43 @@ func (s *Shard) change(add, remove []*Partition) {
 	s.mu.Unlock()
 	for _, p := range add {
 		p.setStatus(s.status)
-		p.tellStatus(s.status)
+		s.tell(p)
 	}
 	for _, p := range remove {
-		p.tellStatus(replication.Status{Term: s.status.Term})
+		s.tell(p)
 	}
 	s.cfg.OnMembers()
 }
 
 func compareSlots(a, b *Partition) int { return cmp.Compare(a.slot, b.slot) }
 
-// tellStatus names this replica as a member's leader only while it serves. A leader that has not
-// applied a seal yet would announce a term that the member's new shard is still below, and clients
-// would ignore that shard's leader.
-func (p *Partition) tellStatus(s replication.Status) {
-	if p.cfg.OnStatus != nil {
+// tell names this replica as a member's leader only if that can't have left by a seal that is not
+// applied yet. It would announce a term that the member's new shard is still below, and clients
+// would ignore that shard's leader. statusMu is held.
+func (s *Shard) tell(p *Partition) {
+	if status := s.status; p.cfg.OnStatus != nil {
 		_, serves := p.Offsets()
-		s.Leading = s.Leading && serves
-		p.cfg.OnStatus(s)
+		status.Leading = status.Leading && !p.left() && (serves || s.sealsKnown)
+		p.cfg.OnStatus(status)
 	}
+}
+
+// mostUnapplied entries are searched for a seal. With more, members are announced when they are served.
+const mostUnapplied = 32
+
+// knowsSeals says whether all seals in the log are applied.
+func (s *Shard) knowsSeals() bool {
+	entries, ok := s.entriesAfter(s.applied.Load(), mostUnapplied)
+	return ok && !slices.ContainsFunc(entries, func(l *raft.Log) bool {
+		return len(l.Extensions) > 1 && shardKind(l.Extensions[1]) == shardSeal
+	})
 }
 
 func (s *Shard) tellMembers() {
 	s.statusMu.Lock()
 	defer s.statusMu.Unlock()
 	for _, p := range s.Members() {
-		p.tellStatus(s.status)
+		s.tell(p)
 	}
 }
 
@@ -276,7 +298,7 @@ func (s *Shard) tellMembers() {
 func (s *Shard) onStatus(status replication.Status) {
 	s.statusMu.Lock()
 	defer s.statusMu.Unlock()
-	s.status = status
+	s.status, s.sealsKnown = status, status.Leading && s.knowsSeals()
 	for _, p := range s.Members() {
 		p.setStatus(status)
 	}
@@ -288,7 +310,7 @@ func (s *Shard) onStatus(status replication.Status) {
 		s.cfg.OnStatus(status)
 	}
 	for _, p := range s.Members() {
-		p.tellStatus(status)
+		s.tell(p)
 	}
 }
 

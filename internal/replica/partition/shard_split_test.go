@@ -20,7 +20,7 @@ type rule string
 const (
 	keepUntilCommitted rule = "the source keeps sealed members until the new shard has committed"
 	snapshotFirst      rule = "a node links segments only behind a snapshot of the source"
-	announceLate       rule = "a leader announces members only after it has applied its log"
+	announceLate       rule = "a leader announces members only after it has applied the seals in its log"
 )
 
 // splitModel is three nodes with real shards on disks that lose power. The model stands in for raft
@@ -77,12 +77,13 @@ func (m *splitModel) announce(slot uint32, s replication.Status) {
 // lead elects a replica, which may be far behind in applying its log, for a while.
 func (m *splitModel) lead(r *shardReplica) {
 	status := replication.Status{Leading: true, Term: r.term + 1}
-	r.shard.onStatus(status)
-	if m.without == announceLate {
-		for _, p := range r.shard.Members() {
-			m.announce(p.slot, status)
+	r.shard.entriesAfter = func(index uint64, limit int) ([]*raft.Log, bool) {
+		if m.without == announceLate {
+			return nil, true
 		}
+		return r.log[index:], len(r.log[index:]) <= limit
 	}
+	r.shard.onStatus(status)
 	r.elect()
 	r.applyUpTo(len(r.log))
 	r.shard.onStatus(replication.Status{Term: status.Term})
