@@ -40,8 +40,10 @@ type ShardStatus struct {
 	Partitions int     `json:"partitions"`
 	Moving     bool    `json:"moving,omitempty"`  // see NodeStatus.Moving
 	Lagging    []int32 `json:"lagging,omitempty"` // nodes whose replicas are not in sync
-	// ManifestBytes is the size of its last snapshot, rounded.
+	// ManifestBytes is the size of its last snapshot, rounded down to a MiB.
 	ManifestBytes int64 `json:"manifest_bytes,omitempty"`
+	// Hot are the slots of partitions that are busy enough for a shard of their own.
+	Hot []uint32 `json:"hot,omitempty"`
 }
 
 // Split says which partitions a new shard takes over from another one on the same nodes.

@@ -192,7 +192,7 @@ func (rep *Reporter) shardStatus(id peers.PartitionID, a cluster.Assignment, l p
 	s := cluster.ShardStatus{Term: l.Term, Moving: true, Lagging: lagging(a, l)}
 	if o, here := rep.Replicas.Find(id); here {
 		s.Partitions, s.Moving = len(o.Shard.Members()), !hasReached(o, a)
-		s.ManifestBytes = cluster.Round(o.Shard.ManifestBytes())
+		s.ManifestBytes, s.Hot = o.Shard.ManifestBytes()>>20<<20, o.Shard.Hot()
 	}
 	return s
 }

@@ -53,6 +53,7 @@ func testRollingUpgrade(t *testing.T, released string) {
 	u.roll(u.current)
 	u.raise(releasedLevel, featurelevel.Known, u.released, u.current)
 	u.restoreBackup(backup)
+	u.checkSideBySide()
 
 	u.rollForward(featurelevel.Known, featurelevel.Known+1, u.next)
 	u.roll(u.current)
@@ -80,6 +81,26 @@ func testBoltDBUpgrade(t *testing.T, released string) {
 	u.writeWithRelease()
 	u.checkIntact("on the release")
 	u.checkCopyWithoutEtcd()
+}
+
+// checkSideBySide makes sure that the release's partitions have kept their raft groups, and that
+// the restored ones, which are checked along with them from now on, are in shards.
+func (u *upgrade) checkSideBySide() {
+	u.t.Helper()
+	old, shared := 0, 0
+	u.json("assignments/", func(key, value string) {
+		switch inShard := strings.Contains(value, `"shard":`); {
+		case strings.HasPrefix(key, "restored-") && inShard:
+			shared++
+		case inShard:
+			u.t.Errorf("%s of the release is in a shard: %s", key, value)
+		default:
+			old++
+		}
+	})
+	if u.step("%d partitions have groups of their own, %d are in shards", old, shared); old == 0 || shared == 0 {
+		u.t.Fail()
+	}
 }
 
 // rollForward upgrades all nodes of a cluster at level from to a program that knows

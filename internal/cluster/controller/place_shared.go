@@ -54,7 +54,7 @@ func newSharing(w *world) *sharing {
 	for i := range w.shards() {
 		p := &w.shards()[i]
 		_, dead := w.view.Deleted[p.a.TopicID]
-		if !dead && !p.pinned && !p.inSplit && p.manifestBytes < maxManifestBytes && !w.view.IsBroken(p.tp) && p.bytes < maxShardBytes && p.a.NextSlot < math.MaxInt32 {
+		if !dead && !p.pinned && !p.inSplit && len(p.hot) == 0 && p.manifestBytes < maxManifestBytes && !w.view.IsBroken(p.tp) && p.bytes < maxShardBytes && p.a.NextSlot < math.MaxInt32 {
 			s.open[p.nodes[0]] = append(s.open[p.nodes[0]], &openShard{part: p})
 		}
 	}

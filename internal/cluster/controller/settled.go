@@ -24,7 +24,8 @@ type part struct {
 	members       []*part // by the assignments
 	held          int     // how many its leader has
 	manifestBytes int64
-	inSplit       bool // as the source or the new shard
+	hot           []uint32 // slots
+	inSplit       bool     // as the source or the new shard
 }
 
 // settled says that the group's members are those of the assignment.

@@ -47,7 +47,7 @@ func (w *world) hearShards() {
 		for shard, s := range w.view.Status[n.id].Shards {
 			if p := w.find(cluster.ShardTP(shard)); n.up && p != nil && (p.leader == nil || s.Term > p.term) {
 				p.leader, p.term, p.moving, p.lagging, p.held = n, s.Term, s.Moving, s.Lagging, s.Partitions
-				p.manifestBytes = s.ManifestBytes
+				p.manifestBytes, p.hot = s.ManifestBytes, s.Hot
 			}
 		}
 	}

@@ -17,6 +17,7 @@ type shardModel struct {
 	t        *testing.T
 	bytes    map[cluster.TopicPartition]int64
 	manifest int64          // bytes for each partition
+	hot      []uint32       // slots of each shard
 	headless map[int32]bool // shards without a leader
 	moving   bool           // no shard reaches a changed assignment
 	splits   int
@@ -42,7 +43,7 @@ func (m *shardModel) tell() {
 	}
 	for shard, a := range m.Shards {
 		if n := len(m.PartitionsOf(shard)); !m.headless[shard] {
-			m.Status[a.Replicas[0].Node].Shards[shard] = cluster.ShardStatus{Term: 2, Partitions: n, ManifestBytes: int64(n) * m.manifest, Moving: m.moving && len(a.Former) > 0}
+			m.Status[a.Replicas[0].Node].Shards[shard] = cluster.ShardStatus{Term: 2, Partitions: n, Hot: m.hot, ManifestBytes: int64(n) * m.manifest, Moving: m.moving && len(a.Former) > 0}
 		}
 	}
 	for tp, bytes := range m.bytes {
@@ -157,6 +158,10 @@ func TestLargeShardsAreSplit(t *testing.T) {
 		if n := len(m.PartitionsOf(shard)); n > 8 {
 			t.Errorf("shard %d has the manifests of %d partitions", shard, n)
 		}
+	}
+	m.hot = []uint32{m.Assignments[cluster.TopicPartition{Topic: "a", Partition: 47}].Slot}
+	if m.settle(); len(m.PartitionsOf(m.shardOf("a", 47))) != 1 {
+		t.Errorf("the hot partition is with %v", m.PartitionsOf(m.shardOf("a", 47)))
 	}
 }
 

@@ -119,15 +119,19 @@ func (w *world) tookOver(p *part) bool {
 	return p.settled() && (w.fits(p, p.a.Replicas) == w.lives(p.a.Replicas) || w.facts.Now.Sub(p.a.Split.At) > splitPatience)
 }
 
-// splitLarge halves the shards that have outgrown their bounds.
+// splitLarge halves the shards that have outgrown their bounds, and splits hot partitions off.
 func splitLarge(w *world) {
 	for i := range w.shards() {
 		switch p := &w.shards()[i]; {
 		case len(p.members) < 2 || p.touched || !w.whole(p):
 		case p.bytes > maxShardBytes:
 			w.split(p, half(p.members, func(m *part) int64 { return m.bytes + 1 }), "that has grown too large")
-		case p.manifestBytes > maxManifestBytes:
+		case p.manifestBytes >= maxManifestBytes:
 			w.split(p, half(p.members, func(*part) int64 { return 1 }), "that has too many producers or segments")
+		default:
+			if i := slices.IndexFunc(p.members, func(m *part) bool { return slices.Contains(p.hot, m.a.Slot) }); i >= 0 {
+				w.split(p, p.members[i:i+1], "it is busy enough to be alone")
+			}
 		}
 	}
 }

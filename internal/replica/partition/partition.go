@@ -120,6 +120,7 @@ type Partition struct {
 	slot   uint32 // in its shard; 0 if the group is its own
 	// touched belongs to its shard's ApplyBatch.
 	touched bool
+	heat    heat
 	// removed is set when it has left its shard, which goes on.
 	removed atomic.Bool
 	// sealedFor is the new shard that it has left for, or 0.

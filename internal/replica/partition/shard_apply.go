@@ -103,6 +103,7 @@ func (s *Shard) applyItems(l *raft.Log, items []decodedItem) ([]*outcome, error)
 			continue
 		}
 		s.touch(p)
+		p.heat.add(it.command.time, it.bytes)
 		if out, err := p.applyDecoded(&part, it.command); err == nil {
 			outcomes[i] = out
 		} else if !p.removed.Load() {

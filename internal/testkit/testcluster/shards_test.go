@@ -198,6 +198,26 @@ func TestShardsServeAndSurvive(t *testing.T) {
 	})
 }
 
+// TestShardDeletesWithoutAMajority: a tombstone frees the space on the only node that is left.
+func TestShardDeletesWithoutAMajority(t *testing.T) {
+	t.Parallel()
+	s := startSharded(t, 3)
+	s.create("a", 3)
+	s.create("b", 3)
+	s.write("a", 100)
+	s.write("b", 1)
+	doomed := s.assignment("a", 0)
+	testetcd.Eventually(t, "segments on disk", func() bool { return len(s.segments(1, doomed)) > 0 })
+	s.Stop(2)
+	s.Stop(3)
+	mustSucceed(t, s.metadata(t).store.DeleteTopic(t.Context(), "a"))
+	testetcd.Eventually(t, "the files of a to go", func() bool { return len(s.segments(1, doomed)) == 0 })
+	s.launch(2)
+	s.Restart(3)
+	s.write("b", 1)
+	s.read("b")
+}
+
 func TestShardsMoveAsAWhole(t *testing.T) {
 	t.Parallel()
 	s := startSharded(t, 4)
