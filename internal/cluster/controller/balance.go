@@ -161,7 +161,9 @@ func (b *balancer) level() bool {
 		}
 		b.index()
 		if b.give(from, takers, "balancing replicas",
-			func(to *node, _ int64, weight int) bool { return from.replicas-to.replicas > weight },
+			func(to *node, _ int64, weight int) bool {
+				return from.replicas-to.replicas >= 2 && (weight == 1 || weight <= b.spare(from, to))
+			},
 			func(to *node) int64 { // the size that evens out the bytes along with the replicas
 				return (from.bytes - to.bytes) / int64(from.replicas-to.replicas)
 			}) {

@@ -22,6 +22,16 @@ func (w *world) outliers(of func(*node) int) func(*node) bool {
 	}
 }
 
+// spare is how many replicas can go from one node to another without either passing the average,
+// after which some would have to be moved a second time.
+func (w *world) spare(from, to *node) int {
+	sum, n := 0, len(w.takers)
+	for _, taker := range w.takers {
+		sum += taker.replicas
+	}
+	return min(from.replicas-sum/n, (sum+n-1)/n-to.replicas, (from.replicas-to.replicas)-1)
+}
+
 // splitToLevel splits off a shard what level can move, when no whole shard is small enough.
 func (b *balancer) splitToLevel() {
 	off := b.outliers(func(n *node) int { return n.replicas })
@@ -37,7 +47,7 @@ func (b *balancer) splitToLevel() {
 		for _, i := range b.on[from] {
 			p := &b.parts[i]
 			if rank := b.reach(p, from, racks, takers, want); rank < len(takers) && len(p.members) > 1 {
-				n := min((from.replicas-takers[rank].replicas)/2, len(p.members)-1)
+				n := min(max(b.spare(from, takers[rank]), 1), len(p.members)-1)
 				b.split(p, p.members[:n], "no whole shard can balance the nodes")
 				return
 			}

@@ -21,6 +21,7 @@ type shardModel struct {
 	headless map[int32]bool // shards without a leader
 	moving   bool           // no shard reaches a changed assignment
 	splits   int
+	copied   int // replicas of partitions that were moved
 }
 
 func newShardModel(t *testing.T, nodes int) *shardModel {
@@ -72,6 +73,8 @@ func (m *shardModel) step() bool {
 		}
 		if c.Kind == cluster.Place && c.Assignment.Split != nil {
 			m.splits++
+		} else if c.Kind == cluster.Replace {
+			m.copied += c.NewIDs * len(m.PartitionsOf(c.TP.Partition))
 		}
 		if c.Assignment.ModRevision = m.Revision + 1; c.Kind == cluster.Place || c.Kind == cluster.Replace {
 			m.Shards[c.TP.Partition] = c.Assignment
@@ -135,6 +138,9 @@ func TestShardsAreBalanced(t *testing.T) {
 			m.settle()
 			replicas, leads := m.counts()
 			mean := float64(partitions) / float64(nodes)
+			if needed := 3*partitions - 3*(3*partitions/nodes); m.copied > needed+needed/20 {
+				t.Errorf("%d partitions on %d nodes: %d replicas were moved, %d suffice", partitions, nodes, m.copied, needed)
+			}
 			if float64(spread(m.model, replicas)) > max(3*mean/5, 1) || float64(spread(m.model, leads)) > max(mean/5, 3) || m.splits > 4*nodes {
 				t.Errorf("%d partitions on %d nodes after %d splits: replicas %v, leaders %v", partitions, nodes, m.splits, replicas, leads)
 			}
