@@ -119,17 +119,11 @@ func (l layout) String() string {
 	return fmt.Sprintf("replicas by node %v, leaders %v, %d replicas lag, %d partitions move", l.replicas, l.leads, l.lagging, l.moving)
 }
 
-// moved counts the replicas that were not there before.
+// moved counts the replicas that were not on their nodes before. A split gives replicas new ids, and moves none.
 func (l layout) moved(before layout) (n int) {
-	old := map[uint64]bool{}
-	for _, rs := range before.assigned {
+	for p, rs := range l.assigned {
 		for _, r := range rs {
-			old[r.ID] = true
-		}
-	}
-	for _, rs := range l.assigned {
-		for _, r := range rs {
-			if !old[r.ID] {
+			if !slices.ContainsFunc(before.assigned[p], func(old replica) bool { return old.Node == r.Node }) {
 				n++
 			}
 		}

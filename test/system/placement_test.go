@@ -31,10 +31,12 @@ func TestNodesJoin(t *testing.T) {
 	const rate = 50 << 20
 	c, s := startPlaced(t, 3, partitions, partitionSize(), "--rebalance-rate", strconv.Itoa(rate))
 	before, _ := c.awaitLayout("all in its place", time.Minute, func(l layout) bool { return l.whole() && l.level(1, 2, 3) })
+	c.etcdctl("put", "/raftsman/default/config/rebalance", `{"paused":true}`) // or the first would be sent a quarter
 	c.addNode()
 	c.addNode()
 	c.waitReady(4)
 	c.waitReady(5)
+	c.etcdctl("del", "/raftsman/default/config/rebalance")
 	after, took := c.awaitLayout("fifths", 10*time.Minute, func(l layout) bool { return l.whole() && l.level(1, 2, 3, 4, 5) })
 	var sizes []int64
 	for id := range 5 {
