@@ -77,7 +77,7 @@ type receiveWatch struct {
 	group       *Group
 	labels      []string
 	done, total atomic.Int64
-	got         int64
+	got         atomic.Int64
 	began, told time.Time
 }
 
@@ -88,11 +88,11 @@ func (m *stageMetrics) receive(g *Group) *receiveWatch {
 }
 
 func (w *receiveWatch) fetched(n int) {
-	w.got += int64(n)
+	w.got.Add(int64(n))
 	w.metrics.received.Add(float64(n))
 }
 
-// progress comes from the one goroutine that stages.
+// progress has one caller at a time.
 func (w *receiveWatch) progress(done, total int64) {
 	w.done.Store(done)
 	w.total.Store(total)
@@ -101,7 +101,7 @@ func (w *receiveWatch) progress(done, total int64) {
 	if now := time.Now(); now.Sub(w.told) >= progressEvery {
 		w.told = now
 		w.group.log.Info("fetching segments", "staged_bytes", done, "total_bytes", total,
-			"fetched_bytes", w.got, "for", now.Sub(w.began).Round(time.Second))
+			"fetched_bytes", w.got.Load(), "for", now.Sub(w.began).Round(time.Second))
 	}
 }
 

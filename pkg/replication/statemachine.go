@@ -41,7 +41,7 @@ type Stager interface {
 }
 
 // Fetch reads part of a file that the leader's manifest names. It returns as
-// ReadAt does; a short read without an error does not happen.
+// ReadAt does; a short read without an error does not happen. Several calls may run at once.
 type Fetch func(file int64, p []byte, off int64) (int, error)
 
 // Source serves Fetch on the leader's side.
