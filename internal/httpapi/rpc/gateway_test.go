@@ -205,3 +205,20 @@ func TestGateway(t *testing.T) {
 		})
 	})
 }
+
+// TestFetchBeyondTheEnd asks the leader's node and the followers', which read their own replicas.
+func TestFetchBeyondTheEnd(t *testing.T) {
+	t.Parallel()
+	c := testcluster.Start(t, 4, nil)
+	first := dial(t, c.Member(1).Node.HTTPAddr())
+	create(t, first, "short", 1)
+	produce(t, first, "short", 0, "a")
+	outside(t, first, "short", 4)
+	for id := int32(1); id <= 4; id++ {
+		_, err := dial(t, c.Member(id).Node.HTTPAddr()).Fetch(t.Context(), connect.NewRequest(&v1.FetchRequest{
+			Topic: "short", Position: &v1.Position{From: &v1.Position_Offset{Offset: 99}}}))
+		if code(err) != connect.CodeOutOfRange {
+			t.Errorf("node %d: %v", id, err)
+		}
+	}
+}

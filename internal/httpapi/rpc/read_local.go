@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 )
 
 const (
@@ -75,9 +77,22 @@ func fetchRequest(topic string, parts []int32, at map[int32]int64, wait time.Dur
 	return req
 }
 
+// readError is a partition's error, if it has one. A follower can't tell an offset that it is yet to
+// get from one beyond the end, so the leader is asked.
+func (r *reading) readError(ctx context.Context, p *kmsg.FetchResponseTopicPartition, from int64) error {
+	if err := kerr.ErrorForCode(p.ErrorCode); !errors.Is(err, kerr.OffsetNotAvailable) {
+		return err
+	}
+	ends, err := r.g.ends(ctx, r.topic, map[int32]int64{p.Partition: from}, v1.Isolation_ISOLATION_UNSPECIFIED)
+	if end, known := ends[p.Partition]; err == nil && known && from > end {
+		return kerr.OffsetOutOfRange
+	}
+	return nil // it is read again
+}
+
 // takeFetched hands on what was read of a partition and returns where it goes on.
 func (r *reading) takeFetched(ctx context.Context, held *share, p *kmsg.FetchResponseTopicPartition, from int64) (next int64, err error) {
-	if err := kerr.ErrorForCode(p.ErrorCode); err != nil && !errors.Is(err, kerr.OffsetNotAvailable) {
+	if err := r.readError(ctx, p, from); err != nil {
 		return from, fmt.Errorf("topic %s, partition %d, offset %d: %w", r.topic, p.Partition, from, err)
 	}
 	c := chunks{r: r, share: held, part: p.Partition, end: p.HighWatermark, node: r.g.backend.NodeID(), next: from}
