@@ -56,7 +56,7 @@ func (r *Manager) assigned(v *cluster.View) iter.Seq2[cluster.TopicPartition, cl
 			for _, seal := range o.Shard.Seals() {
 				var a cluster.Assignment
 				if _, known := v.Shards[seal.Into]; known || json.Unmarshal(seal.Plan, &a) != nil {
-					continue
+					continue // without a readable plan, the new shard waits for its key in etcd
 				}
 				r.locate(a.Replicas)
 				if !yield(cluster.ShardTP(seal.Into), a) {
