@@ -46,7 +46,7 @@ func (cfg *config) bind(f *flag.FlagSet) {
 	f.StringVar(&cfg.workloads, "workloads", defaultWorkloads, "what to measure, by comma; name:N is a workload with N partitions\n"+workloadHelp())
 	f.StringVar(&cfg.systemNames, "systems", allSystems(), "what is measured, by comma; also base, with -base, released, with -released, and kafka, kafka-flush and kafka-secure, with -kafka-jars")
 	f.StringVar(&cfg.kafkaJars, "kafka-jars", "", "directory with the jars of Apache Kafka, such as libs of a release; java must be on the PATH")
-	f.DurationVar(&cfg.jvmWarm, "jvm-warm", 3*time.Minute, "how long a round of Kafka warms up, so that its JVM has compiled it")
+	f.DurationVar(&cfg.jvmWarm, "jvm-warm", 3*time.Minute, "how long Kafka warms up at least, so that its JVM has compiled it; it goes on while its rate rises")
 	f.StringVar(&cfg.base, "base", "", "another raftsman program, such as the one before a change, to measure as the system "+baseSystem)
 	f.StringVar(&cfg.released, "released", "", "the released raftsman program, to measure as the system "+released+"; make build-releases builds it")
 	f.StringVar(&cfg.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd, for the systems raftsman and "+baseSystem+"; consecutive messages overlap, so batches compress well")
@@ -79,7 +79,7 @@ func (cfg *config) bind(f *flag.FlagSet) {
 func allSystems() string {
 	var names []string
 	for _, s := range systems {
-		if s.program == nil && !s.jvm {
+		if s.program == nil && !s.jvm() {
 			names = append(names, s.name)
 		}
 	}
@@ -100,7 +100,7 @@ func (cfg *config) check() (remove func(), err error) {
 		if program := systems[i].program; program != nil && program(cfg) == "" {
 			return remove, fmt.Errorf("-systems: %s needs -%[1]s, the path of a raftsman program", name)
 		}
-		if systems[i].jvm && cfg.kafkaJars == "" {
+		if systems[i].jvm() && cfg.kafkaJars == "" {
 			return remove, fmt.Errorf("-systems: %s needs -kafka-jars, the directory with Kafka's jars", name)
 		}
 		if cfg.compression != "none" && name != baseSystem && name != "raftsman" {
@@ -124,8 +124,8 @@ func (cfg *config) check() (remove func(), err error) {
 	if cfg.size < headerBytes || cfg.size > largestSize || cfg.size > usualSize && cfg.systemNames != "raftsman" {
 		return remove, fmt.Errorf("-size %d: want %d to %d, the most that every system takes by default, or up to %d with -systems raftsman", cfg.size, headerBytes, usualSize, largestSize)
 	}
-	if cfg.round <= 0 || cfg.warm < 0 || cfg.settle < 0 || cfg.soak <= 0 {
-		return remove, errors.New("-round and -soak must be positive, -warm and -settle not negative")
+	if cfg.round <= 0 || cfg.warm < 0 || cfg.settle < 0 || cfg.soak <= 0 || cfg.jvmWarm < time.Second {
+		return remove, errors.New("-round and -soak must be positive, -warm and -settle not negative, -jvm-warm at least 1s")
 	}
 	if cfg.retain < 64<<20 || cfg.readBytes < 1<<20 || cfg.readBytes > cfg.retain/2 {
 		return remove, errors.New("-retain must be at least 64 MiB, and -read-bytes 1 MiB to half of -retain")

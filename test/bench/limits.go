@@ -49,6 +49,8 @@ var limits = []limit{
 	{workload: "requests:10000", figure: "rate", than: "requests:1000", bound: 0.5},
 	{workload: "requests:10000", figure: "leader_changes", most: true, bound: 0, worst: true},
 	{workload: "consumers:1000", figure: "p99_ms", than: released, most: true, bound: 0.25},
+	{workload: "beside-busy:24", figure: "p99_ms", than: released, most: true, bound: 3},
+	{workload: "beside-create:24", figure: "p99_ms", than: released, most: true, bound: 3},
 
 	{workload: "pipelined:1", figure: "rate", than: baseSystem, bound: 0.95},
 	{workload: "pipelined:16", figure: "rate", than: baseSystem, bound: 0.95},

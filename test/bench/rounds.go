@@ -12,11 +12,11 @@ import (
 
 // env is what a workload has in a round.
 type env struct {
+	*deployment
 	cfg        *config
 	system     *system
-	ps         *processes
-	disk       *disk // nil unless the workload wants one of its own
-	client     client
+	kept       standby
+	workload   string
 	partitions int
 	ledgers    []*ledger // by partition
 	used       usage     // in the spans that count
@@ -38,6 +38,8 @@ func run(ctx context.Context, cfg *config) error {
 		return err
 	}
 	defer release()
+	kept := make(standby)
+	defer kept.remove()
 	var incomplete error
 	for _, w := range cfg.chosen {
 		for n := range cfg.roundsOf(w) {
@@ -45,7 +47,7 @@ func run(ctx context.Context, cfg *config) error {
 				if w.why(s) != "" {
 					continue
 				}
-				if err := counted(ctx, cfg, out, w, s, n+1); err != nil {
+				if err := counted(ctx, cfg, kept, out, w, s, n+1); err != nil {
 					if ctx.Err() != nil {
 						return context.Cause(ctx)
 					}
@@ -59,9 +61,9 @@ func run(ctx context.Context, cfg *config) error {
 }
 
 // counted repeats a round until nothing disturbed it.
-func counted(ctx context.Context, cfg *config, out *results, w *choice, s *system, n int) error {
+func counted(ctx context.Context, cfg *config, kept standby, out *results, w *choice, s *system, n int) error {
 	for try := range cfg.tries {
-		r := oneRound(ctx, cfg, w, s)
+		r := oneRound(ctx, cfg, kept, w, s)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -80,33 +82,24 @@ func counted(ctx context.Context, cfg *config, out *results, w *choice, s *syste
 	return fmt.Errorf("%s of %s: round %d was disturbed %d times: stop what else runs here, or raise -others and say so", w, s.name, n, cfg.tries)
 }
 
-// oneRound starts the system, runs the workload, reads back what was acknowledged, and stops it.
-func oneRound(ctx context.Context, cfg *config, w *choice, s *system) (r round) {
+// oneRound runs the workload on an empty system, and reads back what was acknowledged.
+func oneRound(ctx context.Context, cfg *config, kept standby, w *choice, s *system) (r round) {
 	r = round{Kind: "round", Time: time.Now().UTC().Truncate(time.Second), Workload: w.String(), System: s.name}
 	failed := func(err error) round {
 		r.Error = err.Error()
 		return r
 	}
-	dir, err := os.MkdirTemp(cfg.dir, "round-")
+	d, err := kept.take(ctx, cfg, w, s)
 	if err != nil {
 		return failed(err)
 	}
-	defer os.RemoveAll(dir)
-	var own *disk
-	if w.ownDisk {
-		if own, err = newDisk(ctx, dir, cfg.room()); err != nil {
+	defer func() { kept.release(ctx, d, w, s, r.Error != "") }()
+	if s.jvm() {
+		if err := setFlushing(ctx, d, s.flushes); err != nil {
 			return failed(err)
 		}
-		defer own.remove()
 	}
-	ps := &processes{dir: dir}
-	defer ps.stop()
-	cl, err := s.start(ctx, cfg, ps)
-	if err != nil {
-		return failed(err)
-	}
-	defer cl.close()
-	e := &env{cfg: cfg, system: s, ps: ps, disk: own, client: cl, partitions: w.partitions}
+	e := &env{deployment: d, kept: kept, cfg: cfg, system: s, workload: w.String(), partitions: w.partitions}
 	for range w.partitions {
 		e.ledgers = append(e.ledgers, &ledger{})
 	}
@@ -119,7 +112,7 @@ func oneRound(ctx context.Context, cfg *config, w *choice, s *system) (r round) 
 	r.Figures, err = w.run(ctx, e)
 	r.Usage = e.used
 	if err != nil {
-		for _, p := range ps.all {
+		for _, p := range d.ps.all {
 			err = errors.Join(err, p.ended())
 		}
 		return failed(err)
@@ -172,14 +165,6 @@ func (e *env) settled(ctx context.Context, limit time.Duration) (leaders []int, 
 	return leaders, err
 }
 
-// warmUp is how long load runs before it counts.
-func (e *env) warmUp() time.Duration {
-	if e.system.jvm {
-		return max(e.cfg.warm, e.cfg.jvmWarm)
-	}
-	return e.cfg.warm
-}
-
 // measure counts what is used while f runs. Several spans add up.
 func (e *env) measure(f func() error) error {
 	before, err := takeSample()
@@ -193,7 +178,7 @@ func (e *env) measure(f func() error) error {
 	if err != nil {
 		return err
 	}
-	e.used = e.used.plus(between(before, after, os.Getpid(), e.ps.roles()))
+	e.used = e.used.plus(between(before, after, os.Getpid(), e.kept.roles(e.ps)))
 	return nil
 }
 

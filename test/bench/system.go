@@ -17,13 +17,18 @@ type system struct {
 	// inMemory is said of one that keeps nothing on disk and has one node: reading it cold,
 	// killing its leader and its idle partitions say nothing.
 	inMemory bool
-	// jvm is set if it needs -kafka-jars, and warms up for -jvm-warm.
-	jvm bool
+	// brokers is set for Apache Kafka. Systems with the same value can use the same processes.
+	brokers string
+	// flushes is set if Kafka fsyncs every message.
+	flushes bool
 	// nats is set if it does not speak Kafka's protocol.
 	nats bool
 	// program, if not nil, returns the value of the flag that has the system's name: another build of raftsman.
 	program func(cfg *config) string
 }
+
+// jvm says whether it needs -kafka-jars, and warms up for -jvm-warm.
+func (s *system) jvm() bool { return s.brokers != "" }
 
 var systems = append([]system{
 	{name: "raftsman", start: startRaftsman, version: raftsmanVersion},
@@ -31,9 +36,9 @@ var systems = append([]system{
 	otherBuild(released, func(cfg *config) string { return cfg.released }),
 	securedRaftsman(secured, 10),
 	securedRaftsman(manyACLs, 10_000),
-	apacheKafka(kafkaDefault, 0),
-	apacheKafka(kafkaFlush, 0, "log.flush.interval.messages=1"),
-	apacheKafka("kafka-secure", 10),
+	apacheKafka(kafkaDefault, 0, false),
+	apacheKafka(kafkaFlush, 0, true),
+	apacheKafka("kafka-secure", 10, false),
 	{name: "jetstream", start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
 		return startJetStream(ctx, cfg, ps, "")
 	}, version: jetStreamVersion, nats: true},

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // jvmFlags are those of Kafka's own start script, with a heap of 1 GiB.
@@ -17,13 +20,34 @@ var jvmFlags = []string{"-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMilli
 
 // apacheKafka is a system of three Kafka brokers that are controllers too. With acls above zero
 // every link has mutual TLS, and that many ACLs are enforced.
-func apacheKafka(name string, acls int, settings ...string) system {
-	return system{name: name, version: kafkaVersion, jvm: true, start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
-		return asClient(startKafka(ctx, cfg, ps, acls, settings))
-	}}
+func apacheKafka(name string, acls int, flushes bool) system {
+	return system{name: name, version: kafkaVersion, brokers: fmt.Sprint(acls, " ACLs"), flushes: flushes,
+		start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
+			return asClient(startKafka(ctx, cfg, ps, acls))
+		}}
 }
 
-func startKafka(ctx context.Context, cfg *config, ps *processes, acls int, settings []string) (*kafkaClient, error) {
+// setFlushing sets or resets flush.messages=1 for all topics, the internal ones too.
+func setFlushing(ctx context.Context, d *deployment, on bool) error {
+	if d.flushes == on {
+		return nil
+	}
+	change := kadm.AlterConfig{Op: kadm.DeleteConfig, Name: "log.flush.interval.messages"}
+	if on {
+		change.Op, change.Value = kadm.SetConfig, kadm.StringPtr("1")
+	}
+	responses, err := d.client.(kafkaSpeaker).kafka().adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{change})
+	for _, r := range responses {
+		err = errors.Join(err, r.Err)
+	}
+	if err != nil {
+		return fmt.Errorf("change %s: %w", change.Name, err)
+	}
+	d.flushes = on
+	return nil
+}
+
+func startKafka(ctx context.Context, cfg *config, ps *processes, acls int) (*kafkaClient, error) {
 	ports, err := freePorts(2 * 3)
 	if err != nil {
 		return nil, err
@@ -48,7 +72,7 @@ func startKafka(ctx context.Context, cfg *config, ps *processes, acls int, setti
 			"min.insync.replicas=2", "auto.create.topics.enable=false",
 			// Retention must keep up, or a warm-up of minutes fills the disk.
 			"log.retention.check.interval.ms=5000", "log.initial.task.delay.ms=0", "log.segment.delete.delay.ms=1000",
-		}, kafkaSecurity(certs, i), settings)
+		}, kafkaSecurity(certs, i))
 		if err := spawnKafka(ctx, cfg, ps, name, lines); err != nil {
 			return nil, err
 		}

@@ -50,11 +50,11 @@ func TestSystems(t *testing.T) {
 			continue // the same code as raftsman, with another program
 		}
 		t.Run(s.name, func(t *testing.T) {
-			if s.jvm && os.Getenv("KAFKA_JARS") == "" {
+			if s.jvm() && os.Getenv("KAFKA_JARS") == "" {
 				t.Skip("set KAFKA_JARS to the directory with Kafka's jars")
 			}
 			cfg := short(t, s.name, "pipelined:3")
-			r := oneRound(t.Context(), cfg, cfg.chosen[0], s)
+			r := oneRound(t.Context(), cfg, nil, cfg.chosen[0], s)
 			if r.Error != "" {
 				t.Fatal(r.Error)
 			}
@@ -82,7 +82,7 @@ func TestWorkloadsOfManyPartitions(t *testing.T) {
 				}
 				return f, err
 			}
-			r := oneRound(t.Context(), cfg, &choice{workload: &w, partitions: 30}, cfg.systems[0])
+			r := oneRound(t.Context(), cfg, nil, &choice{workload: &w, partitions: 30}, cfg.systems[0])
 			if r.Error != "" || r.Verdict.Read < r.Verdict.Acked || r.Figures["rate"] <= 0 {
 				t.Errorf("%+v", r)
 			}
@@ -96,7 +96,7 @@ func TestWorkloadsOfManyPartitions(t *testing.T) {
 func TestTransactions(t *testing.T) {
 	cfg := short(t, "raftsman", "transactions")
 	cfg.warm = 3 * time.Second // for the coordinators' election
-	if r := oneRound(t.Context(), cfg, cfg.chosen[0], cfg.systems[0]); r.Error != "" || r.Verdict.Acked == 0 || r.Verdict.Read != r.Verdict.Acked {
+	if r := oneRound(t.Context(), cfg, nil, cfg.chosen[0], cfg.systems[0]); r.Error != "" || r.Verdict.Acked == 0 || r.Verdict.Read != r.Verdict.Acked {
 		t.Errorf("%+v", r)
 	}
 }
@@ -110,7 +110,7 @@ func TestLossIsSeen(t *testing.T) {
 		e.ledgers[0].ack(int64(e.ledgers[0].acked), identity(0, 1<<30)) // one past the end
 		return f, err
 	}
-	r := oneRound(t.Context(), cfg, &choice{workload: &w, partitions: 1}, cfg.systems[0])
+	r := oneRound(t.Context(), cfg, nil, &choice{workload: &w, partitions: 1}, cfg.systems[0])
 	if r.Verdict.Missing != 1 || !strings.Contains(r.Error, "1 can't be read") {
 		t.Errorf("%+v", r)
 	}

@@ -25,7 +25,7 @@ func failover(ctx context.Context, e *env) (figures, error) {
 		return nil, err
 	}
 	defer l.close()
-	if err := pass(ctx, e.warmUp()); err != nil {
+	if err := e.warmUp(ctx, l); err != nil {
 		return nil, err
 	}
 	var gaps []float64

@@ -76,7 +76,7 @@ func delivery(ctx context.Context, e *env, tailers []tailer, consumers int, how 
 	if err := eventually(ctx, time.Minute+time.Duration(len(tailers))*100*time.Millisecond, func() error { return waiting(tailers) }); err != nil {
 		return nil, err
 	}
-	if err := pass(ctx, e.warmUp()); err != nil {
+	if err := e.warmUp(ctx, s); err != nil {
 		return nil, err
 	}
 	h := new(histogram)

@@ -20,6 +20,7 @@ type workload struct {
 	once       bool // one long round
 	root       bool
 	ownDisk    bool // env.disk
+	fresh      bool // needs processes of its own: it kills them, or leaves more than its topic
 }
 
 var workloads = []workload{
@@ -34,11 +35,13 @@ var workloads = []workload{
 	{name: "read-cold", partitions: 1, run: readCold, onDisk: true, root: true, help: "the same, with the page cache dropped before each; needs root"},
 	{name: "tail", partitions: 1000, run: tailing, help: "-consumers at the end of the partitions, -rate messages a second"},
 	{name: "consumers", partitions: 1000, run: fewConsumers, kafka: true, help: "ten consumers share the partitions; -rate messages a second, with 5 ms of linger"},
-	{name: "failover", partitions: 1, run: failover, onDisk: true, help: "the leader of partition 0 killed under load, -kills times"},
+	{name: "failover", partitions: 1, run: failover, fresh: true, onDisk: true, help: "the leader of partition 0 killed under load, -kills times"},
 	{name: "far-behind", partitions: 1, run: farBehind, onDisk: true, root: true, help: "pipelined, then beside a consumer that reads from the disk; needs root"},
 	{name: "slow-follower", partitions: 1, run: slowFollower, onDisk: true, help: "pipelined, then with a follower that runs a fifth of the time"},
-	{name: "power", partitions: 1, run: powerCut, onDisk: true, root: true, ownDisk: true, help: "pipelined on a disk that then loses its power; fails if anything is lost; needs root"},
-	{name: "idle", partitions: 1000, run: idle, onDisk: true, help: "what partitions cost that nobody uses"},
+	{name: "beside-busy", partitions: 24, run: besideBusy, kafka: true, help: "latency of quiet partitions while a neighbour is written at full speed"},
+	{name: "beside-create", partitions: 24, run: besideCreation, fresh: true, kafka: true, help: "the same while 1,000 partitions are created"},
+	{name: "power", partitions: 1, run: powerCut, fresh: true, onDisk: true, root: true, ownDisk: true, help: "pipelined on a disk that then loses its power; fails if anything is lost; needs root"},
+	{name: "idle", partitions: 1000, run: idle, fresh: true, onDisk: true, help: "what partitions cost that nobody uses"},
 	{name: "soak", partitions: 16, run: soak, onDisk: true, once: true, help: "pipelined for -soak, with memory and goroutines watched"},
 }
 
@@ -111,7 +114,7 @@ func (e *env) perMessage(n uint64) figures {
 
 // steady lets a load warm up, then counts for a round.
 func (e *env) steady(ctx context.Context, l *load) (figures, error) {
-	if err := pass(ctx, e.warmUp()); err != nil {
+	if err := e.warmUp(ctx, l); err != nil {
 		return nil, err
 	}
 	before, err := e.tally(ctx)

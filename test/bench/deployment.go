@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+)
+
+// A deployment is a started system.
+type deployment struct {
+	ps      *processes
+	disk    *disk // nil unless the workload wants one of its own
+	client  client
+	warmth  warmth
+	flushes bool // see setFlushing
+}
+
+func deploy(ctx context.Context, cfg *config, s *system, ownDisk bool) (*deployment, error) {
+	dir, err := os.MkdirTemp(cfg.dir, "round-")
+	if err != nil {
+		return nil, err
+	}
+	d := &deployment{ps: &processes{dir: dir}}
+	if ownDisk {
+		d.disk, err = newDisk(ctx, dir, cfg.room())
+	}
+	if err == nil {
+		d.client, err = s.start(ctx, cfg, d.ps)
+	}
+	if err != nil {
+		d.remove()
+		return nil, err
+	}
+	return d, nil
+}
+
+// remove stops the system and deletes its data.
+func (d *deployment) remove() {
+	if d.client != nil {
+		d.client.close()
+	}
+	d.ps.stop()
+	if d.disk != nil {
+		d.disk.remove()
+	}
+	_ = os.RemoveAll(d.ps.dir) // it is scratch
+}
+
+// empty deletes the topic of Kafka's brokers, and waits until its files are gone.
+func (d *deployment) empty(ctx context.Context) error {
+	if _, err := d.client.(kafkaSpeaker).kafka().adm.DeleteTopic(ctx, topic); err != nil {
+		return err
+	}
+	return d.ps.until(ctx, "the topic's deletion", 5*time.Minute, func(context.Context) error {
+		left, err := filepath.Glob(filepath.Join(d.ps.dir, "*", topic+"-*"))
+		if err == nil && len(left) > 0 {
+			err = fmt.Errorf("%d directories are left", len(left))
+		}
+		return err
+	})
+}
+
+// standby holds Kafka's brokers between their rounds, idle and empty, because a JVM takes minutes
+// to warm up. The key is system.brokers. A nil standby keeps nothing.
+type standby map[string]*deployment
+
+// take returns a started system without partitions. The caller ends its use with release.
+func (kept standby) take(ctx context.Context, cfg *config, w *choice, s *system) (*deployment, error) {
+	defer syscall.Sync() // the last round's writes and deletions must not slow this one down
+	if d := kept[s.brokers]; d != nil && !w.fresh {
+		delete(kept, s.brokers)
+		return d, nil
+	}
+	return deploy(ctx, cfg, s, w.ownDisk)
+}
+
+// release keeps a deployment for its next round, or removes it.
+func (kept standby) release(ctx context.Context, d *deployment, w *choice, s *system, failed bool) {
+	if kept != nil && s.jvm() && !w.fresh && !failed {
+		err := d.empty(ctx)
+		if err == nil {
+			kept[s.brokers] = d
+			return
+		}
+		fmt.Fprintf(os.Stderr, "%s is started again for its next round: %v\n", s.name, err)
+	}
+	d.remove()
+}
+
+func (kept standby) remove() {
+	for _, d := range kept {
+		d.remove()
+	}
+}
+
+// roles adds the processes on standby to a round's, so that their CPU counts as that of others.
+func (kept standby) roles(ps *processes) map[int]string {
+	roles := ps.roles()
+	for _, d := range kept {
+		for pid := range d.ps.roles() {
+			roles[pid] = ""
+		}
+	}
+	return roles
+}
