@@ -153,7 +153,7 @@ func overloaded(in *Input) (found []Finding) {
 		"raise the volume's throughput, add nodes, or produce less; records are acknowledged late",
 		func(_ int32, c Condition) (int64, bool) { return c.BacklogMS, c.BacklogMS >= saturatedMS })
 	add("disks-slow", "on %s a durable write takes up to %d ms",
-		"check these disks and what else writes to them (iostat -x 1); records are acknowledged late",
+		"check these disks, their throughput limit and what else writes to them (iostat -x 1); records are acknowledged late",
 		func(id int32, c Condition) (int64, bool) {
 			n := in.node(id)
 			return c.WriteMS, c.WriteMS >= slowWriteMS && c.BacklogMS < saturatedMS && (n == nil || n.SlowDiskMS == 0)

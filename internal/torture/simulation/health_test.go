@@ -4,6 +4,7 @@ package simulation
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/torture"
+	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // TestHealthNamesTheFault brings about each lasting fault at node 1, or on all nodes.
@@ -56,6 +58,29 @@ func TestHealthNamesTheFault(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Few raft groups have few writes waiting, however much the producers offer. A disk at its cap may
+// then show as a slow one, whose remedy must name throughput too.
+func TestHealthNamesSaturatedDisksOfFewShards(t *testing.T) {
+	simulated(t, 6, func(r *rig) {
+		for p := range int32(6) {
+			r.load(p, 1<<20)
+		}
+		r.allDisks(torture.DiskSpeed{Rate: 4 << 20})
+		var report health.Report
+		defer func() { r.t.Logf("%+v", report.Findings) }()
+		r.await("all three nodes to be named", func() bool {
+			report = r.health(r.nodes[0])
+			named := 0
+			for _, f := range report.Findings {
+				if strings.HasPrefix(f.Kind, "disks-") && strings.Contains(f.Do, "throughput") {
+					named += len(f.Nodes)
+				}
+			}
+			return named == 3
+		})
+	}, func(cfg *node.Config) { cfg.ShardsPerNode = 1 })
 }
 
 // With one link cut, each node still names all leaders and the group coordinator.

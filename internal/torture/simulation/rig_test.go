@@ -32,7 +32,7 @@ type rig struct {
 }
 
 // simulated runs a test in simulated time, where a duration is the same on every machine.
-func simulated(t *testing.T, partitions int32, test func(*rig)) {
+func simulated(t *testing.T, partitions int32, test func(*rig), tunes ...func(*node.Config)) {
 	dir := t.TempDir()
 	runtime.GC() // see one
 	runtime.GC()
@@ -40,6 +40,9 @@ func simulated(t *testing.T, partitions int32, test func(*rig)) {
 		c, err := start(3, 1, dir, func(cfg *node.Config) {
 			// The tiny files of a schedule would cost several fsyncs for every batch.
 			cfg.WAL, cfg.SegmentBytes = node.WAL{FileSize: 16 << 20, SizeLimit: 256 << 20}, 64<<20
+			for _, tune := range tunes {
+				tune(cfg)
+			}
 		})
 		if err != nil {
 			t.Fatal(err)
