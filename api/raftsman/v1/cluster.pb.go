@@ -972,6 +972,7 @@ type Operation struct {
 	Total         int32                  `protobuf:"varint,14,opt,name=total,proto3" json:"total,omitempty"`
 	BytesDone     int64                  `protobuf:"varint,15,opt,name=bytes_done,json=bytesDone,proto3" json:"bytes_done,omitempty"`
 	BytesTotal    int64                  `protobuf:"varint,16,opt,name=bytes_total,json=bytesTotal,proto3" json:"bytes_total,omitempty"`
+	Shard         int32                  `protobuf:"varint,17,opt,name=shard,proto3" json:"shard,omitempty"` // of a move or transfer of a whole shard, in place of topic and partition
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1114,6 +1115,13 @@ func (x *Operation) GetBytesDone() int64 {
 func (x *Operation) GetBytesTotal() int64 {
 	if x != nil {
 		return x.BytesTotal
+	}
+	return 0
+}
+
+func (x *Operation) GetShard() int32 {
+	if x != nil {
+		return x.Shard
 	}
 	return 0
 }
@@ -1373,7 +1381,7 @@ const file_raftsman_v1_cluster_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\x05R\x04node\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"P\n" +
 	"\x18DecommissionNodeResponse\x124\n" +
-	"\toperation\x18\x01 \x01(\v2\x16.raftsman.v1.OperationR\toperation\"\xc7\x03\n" +
+	"\toperation\x18\x01 \x01(\v2\x16.raftsman.v1.OperationR\toperation\"\xdd\x03\n" +
 	"\tOperation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x12\n" +
@@ -1393,7 +1401,8 @@ const file_raftsman_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"bytes_done\x18\x0f \x01(\x03R\tbytesDone\x12\x1f\n" +
 	"\vbytes_total\x18\x10 \x01(\x03R\n" +
-	"bytesTotal\"/\n" +
+	"bytesTotal\x12\x14\n" +
+	"\x05shard\x18\x11 \x01(\x05R\x05shard\"/\n" +
 	"\x15ListOperationsRequest\x12\x16\n" +
 	"\x06active\x18\x01 \x01(\bR\x06active\"P\n" +
 	"\x16ListOperationsResponse\x126\n" +

@@ -168,7 +168,7 @@ func (h operations) GetOperation(_ context.Context, req *connect.Request[v1.GetO
 
 func operation(id string, op *cluster.Op) *v1.Operation {
 	o := &v1.Operation{
-		Id: id, Kind: string(op.Kind), Node: op.Node, Topic: op.Topic, Partition: op.Partition, Replicas: op.Replicas,
+		Id: id, Kind: string(op.Kind), Node: op.Node, Topic: op.Topic, Partition: op.Partition, Shard: op.Shard, Replicas: op.Replicas,
 		Force: op.Force, Cancel: op.Cancel, State: string(op.State), Reason: op.Reason, Created: stamp(op.Created), Finished: stamp(op.Finished),
 	}
 	if o.State == "" {
