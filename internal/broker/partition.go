@@ -23,7 +23,7 @@ type localPartition struct {
 	follows *followers
 }
 
-var _ kafka.Partition = localPartition{}
+var _ kafka.SharingPartition = localPartition{}
 
 // Append implements kafka.Partition.
 func (l localPartition) Append(batch []byte, acks int16, done func(kafka.AppendResult)) {
@@ -32,30 +32,46 @@ func (l localPartition) Append(batch []byte, acks int16, done func(kafka.AppendR
 
 // AppendInTransaction implements kafka.Partition.
 func (l localPartition) AppendInTransaction(batch []byte, acks int16, number int64, done func(kafka.AppendResult)) {
+	l.store(writeOf(batch, acks, number), done)
+}
+
+// Enqueue implements kafka.SharingPartition.
+func (l localPartition) Enqueue(batch []byte, acks int16, number int64, done func(kafka.AppendResult)) kafka.Flusher {
 	w := writeOf(batch, acks, number)
+	w.More = l.p.Shared()
+	if l.store(w, done); !w.More {
+		return nil
+	}
+	return l.p.Queue()
+}
+
+func (l localPartition) store(w partition.Write, done func(kafka.AppendResult)) {
 	if l.disk.Full() {
 		done(kafka.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: nodehealth.ErrDiskFull})
 		return
 	}
-	refused := func(r partition.AppendResult) func(bool) {
-		return func(here bool) {
-			if here && errors.Is(r.Err, partition.ErrNotTaken) {
-				l.take(w, done)
-				return
-			}
-			done(appended(r))
-		}
-	}
-	if l.redirects.join(l.id, refused(partition.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: partition.ErrNotTaken})) {
+	if l.redirects.holds(l.id) && l.redirects.join(l.id, l.refused(w, partition.ErrNotTaken, done)) {
 		return
 	}
 	l.p.Store(w, func(r partition.AppendResult) {
 		if errors.Is(r.Err, partition.ErrNotLeader) {
-			l.redirects.answer(l.id, refused(r))
+			l.redirects.answer(l.id, l.refused(w, r.Err, done))
 			return
 		}
 		done(appended(r))
 	})
+}
+
+// refused returns what to do with a refused batch once the leader is known.
+func (l localPartition) refused(w partition.Write, err error, done func(kafka.AppendResult)) func(here bool) {
+	w.More = false // its request has flushed by then
+	return func(here bool) {
+		if here && errors.Is(err, partition.ErrNotTaken) {
+			l.take(w, done)
+			return
+		}
+		done(appended(partition.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: err}))
+	}
 }
 
 // take is Append for a batch that has waited in redirects, and whose turn it is.
@@ -67,7 +83,7 @@ func writeOf(batch []byte, acks int16, number int64) partition.Write {
 	return partition.Write{Batch: batch, Number: number, All: acks == kafka.AcksAll}
 }
 
-// Copies says whether a batch of that size is copied on its way into the log.
+// Copies implements kafka.SharingPartition.
 func (l localPartition) Copies(bytes int) bool { return l.p.Copies(bytes) }
 
 // Identity implements kafka.Partition.
@@ -163,8 +179,7 @@ func (l localPartition) EpochEnd(epoch int32) (int32, int64, error) {
 
 // recordErrors are the records that a batch was refused for.
 func recordErrors(err error) (all []kafka.RecordError) {
-	var e *partition.RecordsError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*partition.RecordsError](err); ok {
 		for _, r := range e.Records {
 			all = append(all, kafka.RecordError{Index: r.Index, Message: r.Message})
 		}

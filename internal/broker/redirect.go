@@ -39,6 +39,14 @@ func (r *redirects) join(id peers.PartitionID, fn func(here bool)) bool {
 	return others
 }
 
+// holds says whether answers of a partition are waiting.
+func (r *redirects) holds(id peers.PartitionID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, some := r.waiting[id]
+	return some
+}
+
 // answer calls fn once this node leads (here), there is another leader to name,
 // or none came up.
 func (r *redirects) answer(id peers.PartitionID, fn func(here bool)) {

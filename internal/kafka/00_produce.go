@@ -108,6 +108,7 @@ func (s *Server) produce(ctx context.Context, x *exchange, req *kmsg.ProduceRequ
 	refused := op.refusal()
 	x.produce.Store(op)
 	i := 0
+	var queues unflushed
 	var checked []checkedBatch // of a transactional request
 	for ti := range req.Topics {
 		t := &req.Topics[ti]
@@ -130,11 +131,12 @@ func (s *Server) produce(ctx context.Context, x *exchange, req *kmsg.ProduceRequ
 			if part := op.check(i, &info, err, p); part != nil && req.TransactionID != nil {
 				checked = append(checked, checkedBatch{index: i, part: part, records: p.Records})
 			} else if part != nil {
-				op.append(i, part, p.Records, 0)
+				op.append(i, part, p.Records, 0, &queues)
 			}
 			i++
 		}
 	}
+	queues.flush()
 	op.enlist(ctx, checked)
 	op.arm()
 	op.settle(-1, AppendResult{}) // the one in left that kept the answer back
@@ -203,13 +205,7 @@ func (op *produceOp) check(i int, info *TopicInfo, err error, p *kmsg.ProduceReq
 	return part
 }
 
-// copies says whether a partition lets go of a batch when it has answered it.
-func copies(part Partition, batch []byte) bool {
-	c, ok := part.(interface{ Copies(bytes int) bool })
-	return ok && c.Copies(len(batch))
-}
-
-func (op *produceOp) append(i int, part Partition, batch []byte, number int64) {
+func (op *produceOp) append(i int, part Partition, batch []byte, number int64, queues *unflushed) {
 	// The batch aliases the request until it is committed or refused, also when
 	// the client no longer waits.
 	l := op.x.lease
@@ -218,7 +214,9 @@ func (op *produceOp) append(i int, part Partition, batch []byte, number int64) {
 		op.settle(i, res)
 		l.drop()
 	}
-	if number == 0 {
+	if sharing, ok := part.(SharingPartition); ok {
+		queues.add(sharing.Enqueue(batch, op.req.Acks, number, done))
+	} else if number == 0 {
 		part.Append(batch, op.req.Acks, done)
 	} else {
 		part.AppendInTransaction(batch, op.req.Acks, number, done)

@@ -47,6 +47,8 @@ func (op *produceOp) enlist(ctx context.Context, batches []checkedBatch) {
 		}
 	}
 	number, err := op.number(ctx, by, missing)
+	var queues unflushed
+	defer queues.flush()
 	for _, b := range batches {
 		if b.records.Transactional() && b.number == 0 && b.err == nil {
 			b.number, b.err = number, err
@@ -54,7 +56,7 @@ func (op *produceOp) enlist(ctx context.Context, batches []checkedBatch) {
 		if b.err != nil {
 			op.settle(b.index, AppendResult{Err: b.err})
 		} else {
-			op.append(b.index, b.part, b.records, b.number)
+			op.append(b.index, b.part, b.records, b.number, &queues)
 		}
 	}
 }

@@ -27,11 +27,12 @@ func Errorf(code *kerr.Error, format string, args ...any) error {
 
 // codeOf is the one place where errors become Kafka codes.
 func codeOf(err error) int16 {
+	if err == nil { // first, because the variables below are allocated
+		return 0
+	}
 	var ke *kerr.Error
 	var denied *access.DeniedError
 	switch {
-	case err == nil:
-		return 0
 	case errors.As(err, &ke):
 		return ke.Code
 	case errors.As(err, &denied):

@@ -26,6 +26,7 @@ type pending struct {
 	term    uint64  // in which it counts; 0 is any
 	done    func(AppendResult)
 	all     bool // see AppendAll
+	more    bool // see Write.More
 	copies  int  // replicas that must have it; 0 is a majority
 	resumed bool // its producer may begin with it (resume.go)
 	// appendTime is the batch's, once it is in an entry; 0 with CreateTime.
@@ -85,9 +86,8 @@ func (p *Partition) enqueue(it pending) error {
 	if p.queued > maxQueued || g.queued > maxQueuedInAll {
 		return ErrBusy
 	}
-	resting := g.batches == 0 || g.gathersLocked()
 	g.pushLocked(p, it)
-	if resting && !g.gathersLocked() {
+	if (!it.more || g.queued >= maxEntryBytes) && !g.gathersLocked() {
 		g.poke()
 	}
 	return nil

@@ -14,8 +14,9 @@ import (
 type outcome struct {
 	batches  []batchOutcome
 	logStart int64
-	logged   int64 // see AppendResult
-	err      error // of the entry as a whole
+	logged   int64           // see AppendResult
+	err      error           // of the entry as a whole
+	room     [1]batchOutcome // for batches, which is usually one
 }
 
 type batchOutcome struct {
@@ -149,7 +150,8 @@ func (p *Partition) setSegmentBytes(n int64) error {
 }
 
 func (p *Partition) applyBatches(l *raft.Log, c command) (*outcome, error) {
-	out := &outcome{batches: make([]batchOutcome, 0, 1)}
+	out := new(outcome)
+	out.batches = out.room[:0]
 	begin := anywhereIfExpired
 	switch c.kind {
 	case kindOrderedBatches:

@@ -35,6 +35,22 @@ type item struct {
 	bytes   int // of its data
 }
 
+// A Queue is where the batches of a raft group's partitions wait to be proposed. Those of one
+// group are equal.
+type Queue struct{ g *group }
+
+// Queue returns the queue of the partition's raft group.
+func (p *Partition) Queue() Queue { return Queue{p.group} }
+
+// Flush lets go the batches that were stored with Write.More. It does not block.
+func (q Queue) Flush() {
+	q.g.queueMu.Lock()
+	defer q.g.queueMu.Unlock()
+	if q.g.batches > 0 && !q.g.gathersLocked() {
+		q.g.poke()
+	}
+}
+
 func (g *group) pushLocked(p *Partition, it pending) {
 	if len(p.queue) == 0 {
 		g.waiting = append(g.waiting, p)

@@ -33,12 +33,15 @@ type Write struct {
 	Marker *Marker // instead of a batch
 	Term   uint64  // see AppendIn; 0 is any
 	All    bool    // see AppendAll
+	// More says that the caller has further batches, and calls Flush of the partition's Queue after
+	// the last. They can then share an entry.
+	More bool
 }
 
 // Store is the general form of Append. Transactions need featurelevel.Transactions, which their
 // coordinator has seen. Further errors: ErrTransactionOver, ErrEarlierTransaction.
 func (p *Partition) Store(w Write, done func(AppendResult)) {
-	p.append(pending{batch: w.Batch, number: w.Number, marker: w.Marker, term: w.Term, all: w.All, done: done})
+	p.append(pending{batch: w.Batch, number: w.Number, marker: w.Marker, term: w.Term, all: w.All, more: w.More, done: done})
 }
 
 // OpenNumber returns the number of a producer's open transaction, or 0 if none is open in that
