@@ -201,29 +201,36 @@ func TestReassignmentsShareASplit(t *testing.T) {
 	}
 }
 
-// holdSplit has a/0 split off, and keeps the controller from ending that: the partition's key is invalid.
-func (s *sharded) holdSplit(nodes ...int32) (release func()) {
+func (s *sharded) put(key string, v any) {
 	s.t.Helper()
-	const base = "/raftsman/test/"
-	member := s.assignment("a", 0)
+	value, err := cluster.Encode(v)
+	mustSucceed(s.t, err)
+	_, err = s.etcd.Put(s.t.Context(), "/raftsman/test/"+key, string(value))
+	mustSucceed(s.t, err)
+}
+
+// planSplit writes the key of shard 1000, which takes a/0 over, as the controller would.
+func (s *sharded) planSplit(member cluster.Assignment) cluster.Assignment {
+	s.t.Helper()
 	a := cluster.Assignment{TopicID: cluster.ShardTopicID(1000), Initial: []cluster.Replica{{Node: 1, ID: 999, Incarnation: "none"}}, Epoch: member.Epoch, Generation: member.Generation + 1, NextSlot: 100,
 		Split: &cluster.Split{From: member.Shard, At: time.Now(), Partitions: []cluster.ShardMember{{Slot: member.Slot, TopicID: member.TopicID, Topic: "a"}}}}
 	for i, r := range member.Replicas {
 		r.ID = uint64(1000 + i)
 		a.Replicas = append(a.Replicas, r)
 	}
-	put := func(key string, v any) {
-		value, err := cluster.Encode(v)
-		mustSucceed(s.t, err)
-		_, err = s.etcd.Put(s.t.Context(), base+key, string(value))
-		mustSucceed(s.t, err)
-	}
-	put("assignments/a/0", "held")
-	put("shards/1000", a)
-	for _, r := range a.Replicas {
+	s.put("shards/1000", a)
+	return a
+}
+
+// holdSplit has a/0 split off, and keeps the controller from ending that: the partition's key is invalid.
+func (s *sharded) holdSplit(nodes ...int32) (release func()) {
+	s.t.Helper()
+	member := s.assignment("a", 0)
+	s.put("assignments/a/0", "held")
+	for _, r := range s.planSplit(member).Replicas {
 		testetcd.Eventually(s.t, "the new shard to begin", func() bool { return !slices.Contains(nodes, r.Node) || s.holds(r.Node, r.ID) })
 	}
-	return func() { put("assignments/a/0", member) }
+	return func() { s.put("assignments/a/0", member) }
 }
 
 // TestSplitGoesOnWithoutEtcd: a node that has never seen the new shard's key makes its majority.
@@ -247,28 +254,36 @@ func TestSplitGoesOnWithoutEtcd(t *testing.T) {
 }
 
 // TestRecoverInASplit loses two of three nodes for good while a split is open. The survivor has begun
-// the new shard, or has not even seen the seal.
+// the new shard, has got halfway with that, or has not even seen the seal.
 func TestRecoverInASplit(t *testing.T) {
 	t.Parallel()
-	for _, begun := range []bool{true, false} {
-		t.Run(fmt.Sprint(begun), func(t *testing.T) {
+	for _, survivor := range []string{"begun", "halfway", "unsealed"} {
+		t.Run(survivor, func(t *testing.T) {
 			t.Parallel()
-			s := startSharded(t, 3)
+			var birth heldBirth
+			s := startSharded(t, 3, birth.tune)
 			s.create("a", 3)
 			s.write("a", 5)
 			s.inSync("a", 1)
 			var release func()
-			if begun {
+			switch survivor {
+			case "begun":
 				release = s.holdSplit(1, 2, 3)
 				s.write("a", 5)
 				s.inSync("a", 1)
-			} else {
+			case "halfway":
+				birth.hold(1)
+				release = s.holdSplit(2, 3)
+				birth.await(t, 1)
+				s.Stop(1)
+				birth.hold()
+			default:
 				s.Stop(1)
 				release = s.holdSplit(2, 3)
 			}
 			s.Stop(2)
 			s.Stop(3)
-			if !begun {
+			if survivor != "begun" {
 				s.Restart(1)
 			}
 			release()

@@ -31,10 +31,13 @@ type sharded struct {
 	written map[string][]int // records, by topic and partition
 }
 
-func startSharded(t *testing.T, nodes int) *sharded {
+func startSharded(t *testing.T, nodes int, tunes ...func(*node.Config)) *sharded {
 	c := Start(t, nodes, func(cfg *node.Config) {
 		cfg.ShardsPerNode, cfg.AutoCreateTopics = 1, false
 		cfg.WAL.SizeLimit = 8 * walFileSize
+		for _, tune := range tunes {
+			tune(cfg)
+		}
 	})
 	s := &sharded{Cluster: c, t: t, written: map[string][]int{}, etcd: c.Etcd.Client(t)}
 	s.client = c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
