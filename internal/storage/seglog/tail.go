@@ -85,7 +85,7 @@ type tails struct {
 
 func newTails(budget int64, chunkBytes int, kick func()) *tails {
 	t := &tails{kick: kick, filling: list.New(), clean: list.New()}
-	for _, part := range []int{maxPieces, maxPieces / 4, maxPieces / 16, 1} {
+	for _, part := range []int{maxPieces, maxPieces / 4, maxPieces / 8, maxPieces / 16, 1} {
 		t.sizes = append(t.sizes, int64(max(pageSize, chunkBytes/part/pageSize*pageSize)))
 	}
 	t.sizes = slices.Compact(t.sizes)
@@ -95,7 +95,7 @@ func newTails(budget int64, chunkBytes int, kick func()) *tails {
 	return t
 }
 
-// sizeLocked is that of a log's next chunk, after one that it has filled, if any. Half of
+// sizeLocked is that of a log's next chunk, after one that it has filled, if any. Most of
 // the budget is shared out by how much each log appends: its part is that of the filled
 // chunk in all that were given out since. So a few fast logs get large chunks, and
 // thousands of slow ones fit. It grows by one step at a time, since a single batch may
@@ -105,7 +105,7 @@ func (t *tails) sizeLocked(filled *chunk) int64 {
 	if filled == nil {
 		return size
 	}
-	share := int64(float64(t.budget/2) * float64(filled.size) / float64(t.given-filled.since))
+	share := int64(float64(t.budget/8*5) * float64(filled.size) / float64(t.given-filled.since))
 	for _, next := range t.sizes[1:] {
 		if next > share || size > filled.size {
 			break
