@@ -1,6 +1,9 @@
 package partition
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 // TestGather has batches come while entries are in flight, and sees when they may go.
 func TestGather(t *testing.T) {
@@ -46,6 +49,33 @@ func TestGather(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLinger(t *testing.T) {
+	f := func(partitions, waiting int, took, want time.Duration) {
+		t.Helper()
+		p, g := queueOnly()
+		for range partitions {
+			g.pushLocked(new(Partition), pending{batch: make([]byte, 100)})
+		}
+		g.take()
+		for range waiting {
+			g.pushLocked(p, pending{batch: make([]byte, 100)})
+		}
+		if got := g.linger(took); got != want {
+			t.Errorf("it lingers for %v", got)
+		}
+		if want > 0 && g.take() != nil {
+			t.Error("small batches do not wait for the entry to land")
+		}
+		if g.pushLocked(p, pending{batch: make([]byte, worthBytes)}); g.take() == nil {
+			t.Error("a large batch waits")
+		}
+	}
+	f(manyPartitions, 20, 2*time.Millisecond, time.Millisecond)
+	f(manyPartitions, 20, time.Second, maxLinger)
+	f(manyPartitions, 0, time.Second, 0)
+	f(manyPartitions-1, 20, time.Second, 0)
 }
 
 // queueOnly is a partition whose group has no raft.

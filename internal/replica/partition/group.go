@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -31,6 +32,7 @@ type group struct {
 	holds     int           // callers of hold: nothing is proposed
 	flying    int           // entries that were proposed and not answered
 	taken     int           // batches of the newest entry
+	spread    bool          // the newest entry has manyPartitions
 	calm      chan struct{} // closed when flying is 0; nil when nobody waits
 	ready     chan struct{}
 
@@ -142,10 +144,18 @@ func (g *group) lead(ctx context.Context, term uint64) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for f := range flights {
-			if answers := g.complete(f); len(answers) > 0 {
+			answers, linger := g.complete(f)
+			if len(answers) > 0 {
 				wg.Go(func() { g.answerLater(ctx, f.future.Index(), answers) })
 			}
-			g.landed()
+			if linger == 0 {
+				g.landed()
+				continue
+			}
+			wg.Go(func() {
+				_ = pace.Sleep(ctx, linger) // the entry lands either way
+				g.landed()
+			})
 		}
 	})
 	wg.Go(func() { g.keep(ctx) })

@@ -78,15 +78,16 @@ func (g *group) prepare(items []item) []item {
 }
 
 // complete waits for an entry and answers its producers. It returns the answers that have to
-// wait for more replicas.
-func (g *group) complete(f flight) (later []heldAnswer) {
+// wait for more replicas, and how long the entry lingers.
+func (g *group) complete(f flight) (later []heldAnswer, linger time.Duration) {
 	if err := f.future.Error(); err != nil {
 		for _, it := range f.items {
 			refuse(it.batches, proposeError(err))
 		}
-		return nil
+		return nil, 0
 	}
 	took := time.Since(f.began)
+	linger = g.linger(took)
 	g.commitsSlowly.Store(took > slowCommit)
 	if g.metrics != nil {
 		g.metrics.seconds.Observe(took.Seconds())
@@ -102,7 +103,7 @@ func (g *group) complete(f flight) (later []heldAnswer) {
 			later = it.p.answer(it.batches, out, later)
 		}
 	}
-	return later
+	return later, linger
 }
 
 // outcomeOf returns what became of an item, by the response to its entry.

@@ -3,6 +3,7 @@ package partition
 import (
 	"math"
 	"slices"
+	"time"
 )
 
 const (
@@ -18,6 +19,10 @@ const (
 	// Behind one entry of manyBatches it gathers too, until there are as many again: the
 	// producers that the entry before has answered are about to send.
 	manyBatches = 8
+	// An entry of manyPartitions comes of small batches from all sides. The next one gathers until
+	// it is committed, and up to maxLinger beyond that (docs/adr/0041).
+	manyPartitions = 4
+	maxLinger      = 8 * time.Millisecond
 	// maxQueued bounds what waits for a slow commit, in bytes; clients are
 	// asked to retry beyond it.
 	maxQueued = 64 << 20
@@ -66,7 +71,19 @@ func (g *group) gathersLocked() bool {
 	if g.flying == 0 || g.queued >= worthBytes {
 		return false
 	}
-	return g.flying >= fewInFlight || g.taken >= manyBatches && g.batches < g.taken
+	return g.spread || g.flying >= fewInFlight || g.taken >= manyBatches && g.batches < g.taken
+}
+
+// linger is for how long a committed entry still counts as in flight, so that the next one gathers
+// more. A producer that is alone and waits for its responses is never delayed: nothing of it is
+// queued before they are sent, which is when linger must be called.
+func (g *group) linger(took time.Duration) time.Duration {
+	g.queueMu.Lock()
+	defer g.queueMu.Unlock()
+	if !g.spread || g.batches == 0 || g.holds > 0 {
+		return 0
+	}
+	return min(took/2, maxLinger)
 }
 
 // accept opens the queues when raft leads here, before the term's first entry
@@ -129,6 +146,7 @@ func (g *group) take() []item {
 		g.taken += n
 		room -= bytes + itemOverhead + steps*markerStepLen
 	}
+	g.spread = len(items) >= manyPartitions
 	g.waiting = slices.Delete(g.waiting, 0, len(items))
 	for _, it := range items {
 		if len(it.p.queue) > 0 {
