@@ -247,6 +247,7 @@ Sizes and durations take units, such as 512MiB or 7d; a size without one is in b
 				announce(cmd.OutOrStdout(), &flags.cfg, httpAddr, token, expires)
 			}
 			useHugePages(cmd.Context())
+			relaxTimers()
 			limitHeap(flags.cfg.MemoryLimit)
 			if flags.join.used(from, flags.cfg.DataDir) || flags.security.joins() {
 				return cmdutil.Explain(flags.serveFound(cmd.Context(), from), from)
