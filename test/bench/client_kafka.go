@@ -90,6 +90,9 @@ func asClient(k *kafkaClient, err error) (client, error) {
 
 func (k *kafkaClient) close() { k.cl.Close() }
 
+// createAtOnce is below the 10,000 metadata records that Kafka's controller allows one request.
+const createAtOnce = 5000
+
 func (k *kafkaClient) create(ctx context.Context, partitions int, retain int64) error {
 	share := retain / int64(partitions)
 	segment := min(256<<20, max(1<<20, share/4)) // whole segments are removed, and one is being written
@@ -100,8 +103,14 @@ func (k *kafkaClient) create(ctx context.Context, partitions int, retain int64) 
 	if k.maxBatch > 0 {
 		settings["max.message.bytes"] = kadm.StringPtr(strconv.Itoa(int(k.maxBatch)))
 	}
-	if _, err := k.adm.CreateTopic(ctx, int32(partitions), k.replicas, settings, topic); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+	if _, err := k.adm.CreateTopic(ctx, int32(min(partitions, createAtOnce)), k.replicas, settings, topic); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return fmt.Errorf("create topic %s: %w", topic, err)
+	}
+	for have := createAtOnce; have < partitions; have += createAtOnce {
+		added, err := k.adm.UpdatePartitions(ctx, min(partitions, have+createAtOnce), topic)
+		if err = errors.Join(err, added.Error()); err != nil && !errors.Is(err, kerr.InvalidPartitions) { // an earlier try has added them
+			return fmt.Errorf("add partitions to %s: %w", topic, err)
+		}
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ type config struct {
 }
 
 func (cfg *config) bind(f *flag.FlagSet) {
-	f.StringVar(&cfg.workloads, "workloads", defaultWorkloads, "what to measure, by comma; name:N is a workload with N partitions\n"+workloadHelp())
+	f.StringVar(&cfg.workloads, "workloads", defaultWorkloads, "what to measure, by comma; name:N is a workload with N partitions, and name@a+b measures only those of -systems\n"+workloadHelp())
 	f.StringVar(&cfg.systemNames, "systems", allSystems(), "what is measured, by comma; also base, with -base, released, with -released, and kafka, kafka-flush and kafka-secure, with -kafka-jars")
 	f.StringVar(&cfg.kafkaJars, "kafka-jars", "", "directory with the jars of Apache Kafka, such as libs of a release; java must be on the PATH")
 	f.DurationVar(&cfg.jvmWarm, "jvm-warm", 3*time.Minute, "how long Kafka warms up at least, so that its JVM has compiled it; it goes on while its rate rises")
@@ -112,6 +112,11 @@ func (cfg *config) check() (remove func(), err error) {
 		w, err := choose(name)
 		if err != nil {
 			return remove, fmt.Errorf("-workloads: %w", err)
+		}
+		for _, only := range w.only {
+			if !slices.Contains(strings.Split(cfg.systemNames, ","), only) {
+				return remove, fmt.Errorf("-workloads: %s names %q: add that to -systems", name, only)
+			}
 		}
 		cfg.chosen = append(cfg.chosen, w)
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"time"
 )
 
@@ -44,7 +45,7 @@ func run(ctx context.Context, cfg *config) error {
 	for _, w := range cfg.chosen {
 		for n := range cfg.roundsOf(w) {
 			for _, s := range cfg.systems {
-				if w.why(s) != "" {
+				if w.why(s) != "" || w.only != nil && !slices.Contains(w.only, s.name) {
 					continue
 				}
 				if err := counted(ctx, cfg, kept, out, w, s, n+1); err != nil {

@@ -60,6 +60,7 @@ func workloadHelp() string {
 type choice struct {
 	*workload
 	partitions int
+	only       []string // the systems that it is measured with; nil: all
 }
 
 // String is the workload's name in results and limits.
@@ -69,6 +70,7 @@ func (c *choice) String() string { return fmt.Sprintf("%s:%d", c.name, c.partiti
 const maxPartitions = 20_000
 
 func choose(text string) (*choice, error) {
+	text, only, limited := strings.Cut(text, "@")
 	name, number, given := strings.Cut(text, ":")
 	for i := range workloads {
 		w := &workloads[i]
@@ -76,6 +78,9 @@ func choose(text string) (*choice, error) {
 			continue
 		}
 		c := &choice{workload: w, partitions: w.partitions}
+		if limited {
+			c.only = strings.Split(only, "+")
+		}
 		if given {
 			var err error
 			if c.partitions, err = strconv.Atoi(number); err != nil || c.partitions < 1 || c.partitions > maxPartitions {
