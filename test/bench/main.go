@@ -14,6 +14,7 @@ const usageText = `usage: bench COMMAND [FLAGS]
 
   run       measure workloads of raftsman and others, in turn; bench run -help has the flags
   compare   print medians, ratios and limits: bench compare RESULTS...
+  chart     print the rates beside Kafka's as SVG: bench chart RESULTS...
   hops      Go benchmarks of this commit and another one: bench hops -help`
 
 func main() {
@@ -35,6 +36,8 @@ func command(ctx context.Context, args []string) error {
 		return runCommand(ctx, args[1:])
 	case "compare":
 		return compare(args[1:])
+	case "chart":
+		return chart(args[1:])
 	case "hops":
 		return hops(ctx, args[1:])
 	case kfakeCommand:

@@ -1,0 +1,31 @@
+package main
+
+import (
+	"encoding/xml"
+	"slices"
+	"testing"
+)
+
+func TestChart(t *testing.T) {
+	rounds := []round{
+		{Workload: "requests:1000", System: "raftsman", Figures: figures{"rate": 9000}},
+		{Workload: "single:1", System: "raftsman", Figures: figures{"rate": 500}},
+		{Workload: "single:1", System: kafkaDefault, Figures: figures{"rate": 1000}},
+	}
+	if _, err := drawChart(summarise(rounds[:2])); err == nil {
+		t.Error("a chart without Kafka")
+	}
+	svg, err := drawChart(summarise(rounds))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got struct {
+		Texts []string `xml:"text"`
+	}
+	if err := xml.Unmarshal([]byte(svg), &got); err != nil {
+		t.Fatal(err)
+	}
+	if rows := got.Texts[1+len(bars):]; !slices.Equal(rows, []string{"single:1", "500 (0.50×)", "1000 (1.00×)"}) {
+		t.Errorf("the rows are %q", rows)
+	}
+}
