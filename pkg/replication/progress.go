@@ -193,7 +193,13 @@ func (g *Group) admits(cmd any) bool {
 		}
 		g.stable.expect(g.raft.CurrentTerm() + 1)
 		s := g.recentStalls()
-		return !g.unfit() && (s.count == 0 || time.Since(s.last) > shunned<<(s.count-1))
+		fit := !g.unfit() && (s.count == 0 || time.Since(s.last) > shunned<<(s.count-1))
+		if _, leader := g.raft.LeaderWithID(); fit && leader != "" && g.raft.State() == raft.Candidate {
+			// It lost an election that TimeoutNow began. Raft leaves it a candidate for the rest of
+			// that term, and a candidate does not campaign again on this request.
+			g.alter(func() { g.stand(0) })
+		}
+		return fit
 	}
 	return true
 }
