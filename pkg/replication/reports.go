@@ -77,8 +77,6 @@ func (f *failover) receive(node int32, msg []byte) ([]byte, error) {
 		}
 		g, here := f.host.Group(v[0])
 		if !here {
-			// It may be about to be opened, and need not wait for the next report then.
-			f.store(v[0], v[1], report{v[2], v[3], v[4], now})
 			continue
 		}
 		if g.Status().Leading {
