@@ -48,7 +48,7 @@ func TestLinks(t *testing.T) {
 			}
 		}
 		page, inDocs := strings.CutPrefix(name, "docs/")
-		if inDocs && page != "README.md" && !strings.HasPrefix(page, "adr/") && !strings.Contains(string(index), "("+page+")") {
+		if inDocs && strings.HasSuffix(page, ".md") && page != "README.md" && !strings.HasPrefix(page, "adr/") && !strings.Contains(string(index), "("+page+")") {
 			t.Errorf("docs/README.md does not list %s", page)
 		}
 		return nil
