@@ -1,6 +1,10 @@
 package replication
 
-import "time"
+import (
+	"maps"
+	"sync"
+	"time"
+)
 
 const (
 	// easeFrom is how long a round of segments takes at least before producers are slowed
@@ -12,7 +16,45 @@ const (
 	easeAfter = 10 * time.Minute
 	// easeBytes is what a round has sent at least if it tells how fast the follower gets it.
 	easeBytes = 16 << 20
+	// easeRounds is how many rounds may be shorter or smaller than that before they count too.
+	// Each file adds to a round's duration, so the rounds of a shard can stay small without ending.
+	easeRounds = 3
+	// pursuitGap is how long a follower must need no segments to count as caught up.
+	pursuitGap = 30 * time.Second
 )
+
+// pursuit is a follower's progress in catching up. It spans raft's attempts to send a snapshot:
+// the log may move on while the follower installs one.
+type pursuit struct {
+	lastRound   time.Duration
+	smallRounds int       // below easeFrom or easeBytes
+	eased       time.Time // since when producers are throttled; zero: they are not
+	least       int64     // bytes per second that they may write then in any case
+	suspended   time.Time
+}
+
+// pursuits holds each follower's pursuit between attempts.
+type pursuits struct {
+	mu     sync.Mutex
+	byPeer map[uint64]pursuit
+}
+
+func (p *pursuits) resume(peer uint64) pursuit {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.byPeer, func(_ uint64, old pursuit) bool { return time.Since(old.suspended) > pursuitGap })
+	return p.byPeer[peer]
+}
+
+func (p *pursuits) suspend(peer uint64, state pursuit) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.byPeer == nil {
+		p.byPeer = make(map[uint64]pursuit)
+	}
+	state.suspended = time.Now()
+	p.byPeer[peer] = state
+}
 
 // pace is how fast a leader proposes while a follower catches up by segments.
 type pace struct {
@@ -48,13 +90,18 @@ func (s *stageSender) mayEase() bool {
 func (s *stageSender) ease(sent int64, took time.Duration, written float64) {
 	now := time.Now()
 	got := float64(sent) / took.Seconds()
+	small := took < easeFrom || sent < easeBytes
+	if small {
+		s.smallRounds++
+	}
+	stuck := s.smallRounds > easeRounds
 	if s.eased.IsZero() {
 		rate := float64(s.throttle.rate)
 		if s.throttle == s.g.host.throttle {
 			rate /= float64(max(1, s.g.host.places.busy()))
 		}
 		throttled := rate > 0 && got > 0.8*rate // there is more to gain by keepUp
-		if took < easeFrom || sent < easeBytes || throttled || written < 0.7*got {
+		if small && !stuck || throttled || written < 0.7*got {
 			return
 		}
 		facts := []any{"peer", s.peer, "node", s.node, "written_bytes_per_second", int64(written), "sent_bytes_per_second", int64(got)}
@@ -62,7 +109,7 @@ func (s *stageSender) ease(sent int64, took time.Duration, written float64) {
 			s.g.log.Warn("a follower can't catch up: producers write faster than it receives", facts...)
 			return
 		}
-		s.eased, s.least = now, int64(got/4)
+		s.eased, s.least = now, max(int64(got/4), 1)
 		s.g.log.Info("throttling producers until a follower has caught up", facts...)
 	}
 	until := now.Add(2*took + stageLinger)
@@ -70,7 +117,7 @@ func (s *stageSender) ease(sent int64, took time.Duration, written float64) {
 		until = last
 	}
 	limit := newThrottle(max(int64(got/2), s.least))
-	if sent < easeBytes { // it does not tell how fast the follower gets it
+	if sent < easeBytes && !stuck { // it does not tell how fast the follower gets it
 		old := s.g.pace.Load()
 		if old == nil {
 			return
@@ -83,7 +130,7 @@ func (s *stageSender) ease(sent int64, took time.Duration, written float64) {
 // uneased lets producers go on as they like soon: the follower goes on by the log, or is
 // gone.
 func (s *stageSender) uneased() {
-	if old := s.g.pace.Load(); !s.eased.IsZero() && old != nil {
+	if old := s.g.pace.Load(); !s.eased.IsZero() && time.Since(s.eased) < easeMost && old != nil {
 		s.g.pace.Store(&pace{old.throttle, time.Now().Add(stageLinger)})
 	}
 }

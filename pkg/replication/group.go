@@ -99,6 +99,7 @@ type Group struct {
 	staging   atomic.Int32
 	lingers   atomic.Pointer[time.Time] // nil: nothing was sent yet
 	pace      atomic.Pointer[pace]      // nil: proposals are not slowed down
+	pursuits  pursuits
 	receiving receiving
 	wanted    wanted
 

@@ -59,9 +59,8 @@ func (g *Group) stageAt(ctx context.Context, peer uint64, manifest []byte, send 
 	}
 	metrics.sending.Inc()
 	g.staging.Add(1)
-	s := &stageSender{g: g, stager: stager, peer: peer, node: node, throttle: g.throttleTo(peer)}
+	s := &stageSender{g: g, stager: stager, peer: peer, node: node, throttle: g.throttleTo(peer), pursuit: g.pursuits.resume(peer)}
 	last, err := s.rounds(ctx)
-	s.uneased()
 	linger := time.Duration(0)
 	switch {
 	case err != nil:
@@ -71,7 +70,9 @@ func (g *Group) stageAt(ctx context.Context, peer uint64, manifest []byte, send 
 	default: // raft comes back soon
 		err, linger = raftnet.ErrSuperseded, stageLinger
 	}
+	s.uneased()
 	if err == nil || linger > 0 {
+		g.pursuits.suspend(peer, s.pursuit)
 		until := time.Now().Add(stageLinger)
 		g.lingers.Store(&until)
 	}
@@ -90,15 +91,13 @@ type stageSender struct {
 
 	throttle *throttle // of the node, or faster
 	sent     int64     // bytes, in all rounds
-	eased    time.Time // since when producers are slowed down; zero: they are not
-	least    int64     // bytes per second that they may write then in any case
+	pursuit
 }
 
-// rounds stages one manifest after another, each the newest, until none newer
-// has come meanwhile; it returns the last.
+// rounds stages one manifest after another, each the newest, until the log still
+// has the entries that follow one; it returns that one.
 func (s *stageSender) rounds(ctx context.Context) ([]byte, error) {
 	began, rounds := time.Now(), 0
-	var before time.Duration // how long the last round took
 	for {
 		manifest, end, err := s.g.newestManifest()
 		if err != nil {
@@ -122,26 +121,40 @@ func (s *stageSender) rounds(ctx context.Context) ([]byte, error) {
 			return nil, fmt.Errorf("stage segments at replica %d, %d bytes sent: %w", s.peer, s.sent, err)
 		}
 		rounds++
+		s.adapt(s.sent-sent, time.Since(at))
 		newest, _, err := s.g.newestManifest()
 		if err != nil {
 			return nil, err
 		}
-		if bytes.Equal(newest, manifest) {
+		if bytes.Equal(newest, manifest) || s.g.logReaches(end.index) {
 			if s.sent > 0 {
 				s.g.log.Info("segments sent", "peer", s.peer, "node", s.node, "sent_bytes", s.sent,
 					"rounds", rounds, "for", time.Since(began).Round(time.Millisecond))
 			}
 			return manifest, nil
 		}
-		took := time.Since(at)
-		if rounds > 1 {
-			if s.mayEase() {
-				s.ease(s.sent-sent, took, float64(s.sent-sent)/before.Seconds())
-			}
-			s.keepUp(s.sent-sent, before)
-		}
-		before = took
 	}
+}
+
+// logReaches says whether a follower that has all entries up to index can continue from the log.
+func (g *Group) logReaches(index uint64) bool {
+	first, err := g.store.FirstIndex()
+	return err == nil && first != 0 && first <= index
+}
+
+// adapt sets the rates of producers and of the next rounds. A round has sent what was written
+// during the one before.
+func (s *stageSender) adapt(sent int64, took time.Duration) {
+	if sent == 0 {
+		return
+	}
+	if s.lastRound > 0 {
+		if s.mayEase() {
+			s.ease(sent, took, float64(sent)/s.lastRound.Seconds())
+		}
+		s.keepUp(sent, s.lastRound)
+	}
+	s.lastRound = took
 }
 
 // isMove says that the follower is a new replica.

@@ -16,9 +16,10 @@ import (
 // stage the segments (stage_send.go): it pins them and tells the follower to
 // fetch what it lacks (stage_receive.go), part by part, through the node's
 // throttle. While that runs more is written and newer manifests come; so it is
-// done in rounds, each with the difference to the one before, until no newer
-// manifest has come during a round. Rounds that would be too slow for what is
-// written are allowed twice that rate, so there is an end to them.
+// done in rounds, each with the difference to the one before, until the log
+// still reaches back to the manifest of a round. Rounds that would be too slow
+// for what is written are allowed twice that rate, and if that does not help,
+// producers are throttled (backpressure.go).
 //
 // A follower serves one leader at a time, the one with the highest term, and
 // keeps what it has staged over restarts and changes of leader. It refuses to

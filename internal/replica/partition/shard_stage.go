@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -219,6 +220,9 @@ func (s *Shard) sweep() {
 type source struct {
 	pins  []*seglog.Pin
 	files []sourceFile
+
+	held    int64
+	counted time.Time
 }
 
 type sourceFile struct {
@@ -255,11 +259,17 @@ func (s *source) ReadAt(file int64, p []byte, off int64) (int, error) {
 	return s.files[file].pin.ReadAt(s.files[file].base, p, off)
 }
 
-func (s *source) Held() (bytes int64) {
-	for _, pin := range s.pins {
-		bytes += pin.Held()
+// recountHeld bounds how often Held visits every member: it is called before each read.
+const recountHeld = 100 * time.Millisecond
+
+func (s *source) Held() int64 {
+	if time.Since(s.counted) >= recountHeld {
+		s.held, s.counted = 0, time.Now()
+		for _, pin := range s.pins {
+			s.held += pin.Held()
+		}
 	}
-	return bytes
+	return s.held
 }
 
 func (s *source) Close() (err error) {

@@ -20,10 +20,9 @@ import (
 )
 
 // TestShardCatchesUpUnderLoad: a follower of 500 partitions that is behind the log's start gets in
-// sync while all of them are written without a pause.
+// sync while all of them are written without a pause. It saturates the machine, so it runs alone.
 func TestShardCatchesUpUnderLoad(t *testing.T) {
 	long(t)
-	t.Parallel()
 	s := startSharded(t, 3, func(cfg *node.Config) { cfg.WAL.SizeLimit = 32 * walFileSize })
 	s.create("a", 1500)
 	s.write("a", 20)
