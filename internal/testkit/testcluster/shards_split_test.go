@@ -169,6 +169,7 @@ func TestRollbackAcrossASplit(t *testing.T) {
 func TestReassignmentsShareASplit(t *testing.T) {
 	t.Parallel()
 	s := startSharded(t, 3)
+	mustSucceed(t, s.metadata(t).store.SetRebalance(t.Context(), true)) // it would split shards too
 	s.create("a", 9)
 	s.create("b", 6)
 	s.write("a", 5)

@@ -76,8 +76,14 @@ func TestSlowDisk(t *testing.T) {
 			pass(t, 200*time.Millisecond)
 		}
 	}
+	within("the slow node to say so", func() bool {
+		// Slow is relative, and the real disk may be busy with other tests.
+		const median = "raftsman_wal_commit_median_seconds"
+		others := time.Duration(max(c.metric(t, 1, median), c.metric(t, 3, median)) * float64(time.Second))
+		disks[2].Set(min(max(20*others, 60*time.Millisecond), 400*time.Millisecond))
+		return c.slowDisks(t, 1)[2] >= 50
+	})
 	within("the slow node to lead nothing", func() bool { return leads(2) == 0 && leads(1)+leads(3) == 3 })
-	within("the slow node to say so", func() bool { return c.slowDisks(t, 1)[2] >= 50 })
 	within("another node to know it", func() bool { return len(c.slowDisks(t, 3)) == 1 })
 	fresh(t, "with one slow", all)
 	disks[2].Set(0)
