@@ -3,6 +3,8 @@ package replication
 import (
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // TestReplicaThatOpensLate: its node has been up for long, without it, so that
@@ -22,16 +24,55 @@ func TestReplicaThatOpensLate(t *testing.T) {
 	t.Logf("it had everything after %v", time.Since(began).Round(time.Millisecond))
 }
 
-// withoutThird starts a group of three, led by node 1, and closes node 3's replica. It
-// returns when the leader has tried that one so often that it will not soon again.
-func withoutThird(t *testing.T) *storm {
+// ledByFirst starts a group of three, and has node 1 lead it.
+func ledByFirst(t *testing.T) *storm {
 	s := newStorm(t, 1, 3, 1, true)
 	s.slow = 30 * time.Second
 	t.Cleanup(s.end)
 	for id := int32(1); id <= 3; id++ {
 		s.start(id)
 	}
+	s.within(healLimit, nil, s.joined)
 	s.within(healLimit, nil, s.led)
+	s.within(healLimit, nil, s.agreed)
+	if leader := s.open[1].Status().Leader; leader != 1 {
+		if err := s.open[leader].Transfer(1); err != nil {
+			t.Fatal(err)
+		}
+		s.within(healLimit, nil, s.led)
+		s.within(healLimit, nil, s.agreed)
+	}
+	return s
+}
+
+// TestTransferToTheLoserOfAnElection: raft leaves the loser a candidate, which ignores TimeoutNow.
+func TestTransferToTheLoserOfAnElection(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		s := ledByFirst(t)
+		winner, loser := s.open[2], s.open[3]
+		s.net.slow(3, 1, 20*time.Millisecond)
+		s.net.slow(3, 2, 20*time.Millisecond)
+		loser.stand(0)
+		winner.stand(0)
+		s.within(healLimit, nil, s.led)
+		s.net.heal()
+		s.within(healLimit, nil, s.agreed)
+		if state := loser.raft.State(); state != raft.Candidate {
+			t.Fatalf("the loser is a %v", state)
+		}
+		if err := winner.Transfer(3); err != nil {
+			t.Fatal(err)
+		}
+		if s.within(healLimit, nil, s.led); !loser.Status().Leading {
+			t.Errorf("after the transfer: %+v", loser.Status())
+		}
+	})
+}
+
+// withoutThird starts a group of three, led by node 1, and closes node 3's replica. It
+// returns when the leader has tried that one so often that it will not soon again.
+func withoutThird(t *testing.T) *storm {
+	s := ledByFirst(t)
 	if err := s.open[3].Close(); err != nil {
 		t.Fatal(err)
 	}

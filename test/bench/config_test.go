@@ -22,14 +22,18 @@ func configured(t *testing.T, args ...string) (*config, error) {
 }
 
 func TestFlagsAreChecked(t *testing.T) {
-	cfg, err := configured(t, "-workloads", "pipelined:7,tail", "-systems", "kfake,raftsman")
+	cfg, err := configured(t, "-workloads", "pipelined:7@raftsman+kfake,tail", "-systems", "kfake,raftsman")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got := cfg.chosen[0].String() + " " + cfg.chosen[1].String() + " " + cfg.systems[0].name; got != "pipelined:7 tail:1000 kfake" {
 		t.Errorf("chose %s", got)
 	}
+	if got := strings.Join(cfg.chosen[0].only, " "); got != "raftsman kfake" || cfg.chosen[1].only != nil {
+		t.Errorf("the workloads are limited to %q and to %q", got, cfg.chosen[1].only)
+	}
 	for _, c := range [][]string{
+		{"-workloads", "single@"}, {"-workloads", "single@raftsman+released"},
 		{"-systems", "kafka"}, {"-systems", "base"}, {"-compression", "zip"}, {"-compression", "lz4"}, {"-systems", ""}, {"-workloads", "piped"}, {"-workloads", "single:0"}, {"-workloads", "single:many"},
 		{"-rounds", "0"}, {"-size", "15"}, {"-size", "2000000"}, {"-round", "0s"}, {"-retain", "1000"}, {"-read-bytes", "67108864"},
 		{"-dir", "/dev/shm/raftsman-bench-test"}, {"-retain", "9000000000000000"},
