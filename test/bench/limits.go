@@ -56,6 +56,7 @@ var limits = []limit{
 	{workload: "pipelined:16", figure: "rate", than: baseSystem, bound: 0.95},
 	{workload: "single:1", figure: "rate", than: baseSystem, bound: 0.95},
 	{workload: "failover:1", figure: "gap_ms", than: baseSystem, most: true, bound: 1.05},
+	{workload: "election:1", figure: "gap_ms", than: baseSystem, most: true, bound: 1.05},
 
 	{workload: "single:1", figure: "p50_ms", than: always, most: true, bound: 0.55},
 	{workload: "single:1", figure: "p99_ms", than: always, most: true, bound: 1},

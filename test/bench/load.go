@@ -34,6 +34,7 @@ type loading struct {
 	lossy   bool
 	keyed   bool // each message has a key, whose hash chooses its partition
 	linger  time.Duration
+	eager   bool // see producing
 }
 
 // A lane sends to one partition, or to all if its load is keyed.
@@ -47,7 +48,6 @@ type lane struct {
 	mu      sync.Mutex
 	last    time.Time     // of the last acknowledgement
 	longest time.Duration // between two, since forget
-	since   uint64        // acknowledgements since forget
 }
 
 // resendAfter is how long a failed message rests.
@@ -78,7 +78,7 @@ func makeLoad(ctx context.Context, e *env, how loading) (*load, context.Context,
 		for _, i := range numbers {
 			parts = append(parts, l.lanes[i].partition)
 		}
-		p, err := e.client.producer(ctx, producing{partitions: parts, done: done, lossy: how.lossy, keyed: how.keyed, linger: how.linger})
+		p, err := e.client.producer(ctx, producing{partitions: parts, done: done, lossy: how.lossy, keyed: how.keyed, linger: how.linger, eager: how.eager})
 		if err != nil {
 			l.close()
 			return nil, nil, fmt.Errorf("make a producer: %w", err)
@@ -162,7 +162,6 @@ func done(m *message) {
 	l.ledgers[m.partition].ack(m.offset, m.id)
 	ln.mu.Lock()
 	ln.longest, ln.last = max(ln.longest, now.Sub(ln.last)), now
-	ln.since++
 	ln.mu.Unlock()
 	m.again = false
 	ln.free <- m
@@ -172,18 +171,18 @@ func done(m *message) {
 func (l *load) forget() {
 	for _, ln := range l.lanes {
 		ln.mu.Lock()
-		ln.longest, ln.since = 0, 0
+		ln.longest = 0
 		ln.mu.Unlock()
 	}
 }
 
 // gap returns the longest time that any lane was without an acknowledgement since forget,
-// and how many lanes have had none.
-func (l *load) gap() (longest time.Duration, silent int) {
+// and how many lanes have had none since a later time: their gaps are still open.
+func (l *load) gap(since time.Time) (longest time.Duration, silent int) {
 	for _, ln := range l.lanes {
 		ln.mu.Lock()
 		longest = max(longest, ln.longest)
-		if ln.since == 0 {
+		if ln.last.Before(since) {
 			silent++
 		}
 		ln.mu.Unlock()

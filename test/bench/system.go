@@ -102,6 +102,7 @@ type producing struct {
 	// keyed: a message's identity is its key. Only clients of Kafka's protocol know keys and linger.
 	keyed  bool
 	linger time.Duration
+	eager  bool // franz-go retries and asks for metadata almost at once
 }
 
 // consuming is from where a partition is read.

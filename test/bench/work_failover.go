@@ -10,17 +10,28 @@ import (
 	"time"
 )
 
-// afterKill is how long after a leader's death gaps count that come of it. Later ones are those
-// of its restart.
-const afterKill = 5 * time.Second
+// killing is how leaders are killed under load.
+type killing struct {
+	before time.Duration // for which the leaders must not change before a kill
+	after  time.Duration // for which gaps count; later ones are those of the restart
+	eager  bool          // see producing
+}
 
-// beforeKill is how long all is at rest before. franz-go asks nobody for the new leader within
-// 5 s of its last metadata, and the last failover has had it ask.
-const beforeKill = 6 * time.Second
-
-// failover kills the leader of partition 0 under load, again and again.
+// failover has franz-go's defaults. It asks nobody for the new leader within 5 s of its last
+// metadata, and the last failover has had it ask.
 func failover(ctx context.Context, e *env) (figures, error) {
-	l, err := startLoad(ctx, e, loading{window: e.cfg.window, clients: e.cfg.clients, lossy: true})
+	return killing{before: 6 * time.Second, after: 5 * time.Second}.run(ctx, e)
+}
+
+// election leaves out the client's luck: by default it backs off for 250 ms whenever it happens
+// to ask the dead node for metadata.
+func election(ctx context.Context, e *env) (figures, error) {
+	return killing{before: time.Second, after: 300 * time.Millisecond, eager: true}.run(ctx, e)
+}
+
+// run kills the leader of partition 0, again and again.
+func (k killing) run(ctx context.Context, e *env) (figures, error) {
+	l, err := startLoad(ctx, e, loading{window: e.cfg.window, clients: e.cfg.clients, lossy: true, eager: k.eager})
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +42,7 @@ func failover(ctx context.Context, e *env) (figures, error) {
 	var gaps []float64
 	err = e.measure(func() error {
 		for i := range e.cfg.kills {
-			gap, err := kill(ctx, e, l)
+			gap, err := k.kill(ctx, e, l)
 			if err != nil {
 				return err
 			}
@@ -55,9 +66,9 @@ func failover(ctx context.Context, e *env) (figures, error) {
 	return f, nil
 }
 
-// atRest returns the leaders once they have been the same for beforeKill, with all replicas
+// atRest returns the leaders once they have been the same for k.before, with all replicas
 // there. A node that is back gets its leaderships some seconds after it has caught up.
-func atRest(ctx context.Context, e *env) (leaders []int, err error) {
+func (k killing) atRest(ctx context.Context, e *env) (leaders []int, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Minute, errors.New("the leaders have not come to rest in 10 minutes"))
 	defer cancel()
 	for since := time.Now(); ; {
@@ -67,7 +78,7 @@ func atRest(ctx context.Context, e *env) (leaders []int, err error) {
 		}
 		if !slices.Equal(now, leaders) {
 			leaders, since = now, time.Now()
-		} else if time.Since(since) >= beforeKill {
+		} else if time.Since(since) >= k.before {
 			return leaders, nil
 		}
 		if err := pass(ctx, 500*time.Millisecond); err != nil {
@@ -78,8 +89,8 @@ func atRest(ctx context.Context, e *env) (leaders []int, err error) {
 
 // kill kills a leader, returns the longest time without an acknowledgement that any partition
 // had of it, and has the node back.
-func kill(ctx context.Context, e *env, l *load) (gap time.Duration, err error) {
-	leaders, err := atRest(ctx, e)
+func (k killing) kill(ctx context.Context, e *env, l *load) (gap time.Duration, err error) {
+	leaders, err := k.atRest(ctx, e)
 	if err != nil {
 		return 0, err
 	}
@@ -88,11 +99,12 @@ func kill(ctx context.Context, e *env, l *load) (gap time.Duration, err error) {
 	if err := victim.cmd.Process.Signal(syscall.SIGKILL); err != nil {
 		return 0, fmt.Errorf("kill %s: %w", victim.name, err)
 	}
-	if err := pass(ctx, afterKill); err != nil {
+	if err := pass(ctx, k.after); err != nil {
 		return 0, err
 	}
+	end := time.Now()
 	err = eventually(ctx, 2*time.Minute, func() error {
-		longest, silent := l.gap()
+		longest, silent := l.gap(end)
 		if silent > 0 {
 			return fmt.Errorf("%d partitions take nothing since %s was killed%s", silent, victim.name, l.said())
 		}

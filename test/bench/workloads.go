@@ -36,6 +36,7 @@ var workloads = []workload{
 	{name: "tail", partitions: 1000, run: tailing, help: "-consumers at the end of the partitions, -rate messages a second"},
 	{name: "consumers", partitions: 1000, run: fewConsumers, kafka: true, help: "ten consumers share the partitions; -rate messages a second, with 5 ms of linger"},
 	{name: "failover", partitions: 1, run: failover, fresh: true, onDisk: true, help: "the leader of partition 0 killed under load, -kills times"},
+	{name: "election", partitions: 1, run: election, kafka: true, fresh: true, onDisk: true, help: "failover with a client that does not back off: the servers' part of the gap"},
 	{name: "far-behind", partitions: 1, run: farBehind, onDisk: true, root: true, help: "pipelined, then beside a consumer that reads from the disk; needs root"},
 	{name: "slow-follower", partitions: 1, run: slowFollower, onDisk: true, help: "pipelined, then with a follower that runs a fifth of the time"},
 	{name: "beside-busy", partitions: 24, run: besideBusy, kafka: true, help: "latency of quiet partitions while a neighbour is written at full speed"},
