@@ -264,6 +264,7 @@ func (f *failover) scan(regular bool) {
 		case o == nil || o.g != g || o.lost != *g.leadership.Load():
 			o = &orphan{g: g, lost: *g.leadership.Load(), since: now}
 			f.orphans[g.replica] = o
+			f.forgetOutdated(o)
 			g.noteOrphan(o)
 			g.setUrgent(true)
 			if node, ok := f.host.cfg.Resolver.NodeOf(o.lost.leader); ok && o.lost.leader != g.replica && !alive(node) {

@@ -119,6 +119,18 @@ func (f *failover) forget(replica uint64) {
 	delete(f.reports, replica)
 }
 
+// forgetOutdated drops a new orphan's reports from the time of its lost leader, or of that one's
+// election. Those logs have probably grown since, and two replicas that each believe that they have
+// the longer one split the vote. A replica that still has no leader reports again.
+func (f *failover) forgetOutdated(o *orphan) {
+	heard := o.g.raft.LastContact()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	maps.DeleteFunc(f.reports[o.g.replica], func(_ uint64, r report) bool {
+		return heard.Sub(r.at) > scanInterval || r.logTerm < o.lost.term && o.since.Sub(r.at) > scanInterval
+	})
+}
+
 // prune drops reports that no longer count.
 func (f *failover) prune(now time.Time) {
 	f.mu.Lock()

@@ -69,6 +69,38 @@ func TestTransferToTheLoserOfAnElection(t *testing.T) {
 	})
 }
 
+// TestOutdatedReports: by what they reported shortly before the leader was lost, in its election or
+// after their starts, each survivor would have the longer log, and they would split the vote.
+func TestOutdatedReports(t *testing.T) {
+	for _, written := range []bool{false, true} {
+		inFakeTime(t, func(t *testing.T) {
+			s := ledByFirst(t)
+			s.pass(reportTTL)
+			term := s.open[1].Status().Term
+			old := report{term: term, logTerm: term - 1, logLast: 1, at: time.Now()}
+			if written {
+				old.logTerm = term
+			}
+			for replica, other := range map[uint64]uint64{2: 3, 3: 2} {
+				s.open[replica].host.failover.store(replica, other, old)
+				s.net.slow(int32(replica), int32(other), 10*time.Millisecond)
+			}
+			s.pass(reportTTL / 3)
+			if written {
+				if err := s.open[1].Propose([]byte("a"), nil).Error(); err != nil {
+					t.Fatal(err)
+				}
+				s.within(healLimit, nil, s.agreed)
+			}
+			s.stop(1)
+			s.within(healLimit, nil, s.led)
+			if got := s.open[2].Status().Term; got != term+1 {
+				t.Errorf("written %t: the election took %d terms", written, got-term)
+			}
+		})
+	}
+}
+
 // withoutThird starts a group of three, led by node 1, and closes node 3's replica. It
 // returns when the leader has tried that one so often that it will not soon again.
 func withoutThird(t *testing.T) *storm {
