@@ -105,9 +105,11 @@ func (b *Rebuilder) spared(ctx context.Context) error {
 	var since time.Time // they have it
 	var terms map[cluster.TopicPartition]uint64
 	var said string
+	var concerned scope
 	for {
-		err := b.sparedNow(ctx)
-		newest := termsOf(b.Store.View(), b.Dir.ID.NodeID)
+		v := concerned.narrow(b.Store.View())
+		err := b.sparedNow(ctx, v)
+		newest := termsOf(v, b.Dir.ID.NodeID)
 		if err == nil && !since.IsZero() && rose(terms, newest) { // a new leader takes the former one's word for who is in sync
 			err = errors.New("a partition has another leader than a moment ago")
 		}
@@ -160,8 +162,7 @@ func rose(old, now map[cluster.TopicPartition]uint64) bool {
 }
 
 // sparedNow asks etcd's view, and each node that counts whether it is there.
-func (b *Rebuilder) sparedNow(ctx context.Context) error {
-	v := b.Store.View()
+func (b *Rebuilder) sparedNow(ctx context.Context, v *cluster.View) error {
 	if !b.Store.Connected() || v.Source != cluster.SourceEtcd {
 		return errors.New("etcd can't be asked what the others have")
 	}

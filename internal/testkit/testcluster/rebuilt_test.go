@@ -3,6 +3,7 @@ package testcluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -20,7 +21,8 @@ import (
 )
 
 // TestDamagedLogIsRebuilt: a node whose log is damaged refuses to start while the
-// others lack a majority without it, and is rebuilt from them when they have one.
+// others lack a majority without it, and is rebuilt from them when they have one, although
+// topics keep being created.
 func TestDamagedLogIsRebuilt(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -53,7 +55,20 @@ func TestDamagedLogIsRebuilt(t *testing.T) {
 	}
 
 	c.Restart(3)
+	admin, tried, created := c.admin(t), 0, 0
+	stop := meanwhile(func() {
+		tried++
+		shared := map[string]*string{"raftsman.shared": text(fmt.Sprint(tried%2 == 0))}
+		if _, err := admin.CreateTopic(t.Context(), 1, 3, shared, fmt.Sprint("new-", tried)); err == nil {
+			created++
+		}
+		pass(t, 300*time.Millisecond)
+	})
+	defer stop()
 	c.Restart(2)
+	if stop(); created == 0 {
+		t.Error("no topic was created while the node waited")
+	}
 	m.rebuilt("rebuilt", 2, incarnation, old)
 	kept, _ := filepath.Glob(filepath.Join(c.dataDir(2), "damaged-*", "wal", filepath.Base(name)))
 	if _, err := os.Stat(name); len(kept) != 1 {
