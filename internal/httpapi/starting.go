@@ -16,7 +16,9 @@ import (
 const (
 	// startingGrace is how long a start may take while requests just wait for it.
 	startingGrace = 500 * time.Millisecond
-	maxStarting   = 64 // connections
+	// lastAnswers is how long the end of a start waits for connections that were accepted.
+	lastAnswers = time.Second
+	maxStarting = 64 // connections
 )
 
 // WhileStarting answers on a listener that has no Server yet: /healthz with 200, and all else with
@@ -27,6 +29,7 @@ func WhileStarting(ln net.Listener, keyring *tlsnet.Keyring, reason func() strin
 		return func() {}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
+	answering, giveUp := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		select {
@@ -44,13 +47,14 @@ func WhileStarting(ln net.Listener, keyring *tlsnet.Keyring, reason func() strin
 			wg.Go(func() {
 				defer func() { <-places }()
 				defer conn.Close()
-				defer context.AfterFunc(ctx, func() { conn.Close() })()
+				defer context.AfterFunc(answering, func() { conn.Close() })()
 				answerStarting(conn, reason())
 			})
 		}
 	})
 	return sync.OnceFunc(func() {
 		cancel()
+		defer time.AfterFunc(lastAnswers, giveUp).Stop()
 		_ = tcp.SetDeadline(time.Unix(1, 0)) // it fails only for a closed listener, which accepts nothing
 		wg.Wait()
 		_ = tcp.SetDeadline(time.Time{})

@@ -1,0 +1,47 @@
+package httpapi
+
+import (
+	"bufio"
+	"io"
+	"net"
+	"net/http"
+	"testing"
+	"time"
+)
+
+// A probe that was accepted just before the start ended is answered, and a silent one does not
+// hold the start up.
+func TestProbeAtTheEndOfTheStart(t *testing.T) {
+	t.Parallel()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	accepted, stopped := make(chan struct{}), make(chan struct{})
+	stop := WhileStarting(ln, nil, func() string { accepted <- struct{}{}; return "starting" })
+	var probe net.Conn
+	for range 2 { // the first stays silent
+		if probe, err = net.Dial("tcp", ln.Addr().String()); err != nil {
+			t.Fatal(err)
+		}
+		defer probe.Close()
+		<-accepted
+	}
+	go func() { stop(); close(stopped) }()
+	if _, err := ln.Accept(); err == nil { // it returns when stop interrupts the listener
+		t.Fatal("an unexpected connection")
+	}
+	if _, err := io.WriteString(probe, "GET /healthz HTTP/1.0\r\n\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(probe), nil)
+	if err != nil || resp.StatusCode != http.StatusOK {
+		t.Fatalf("the probe got %v, %v", resp, err)
+	}
+	select {
+	case <-stopped:
+	case <-time.After(headerTimeout - time.Second):
+		t.Error("the start waits for a silent connection")
+	}
+}
