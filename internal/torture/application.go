@@ -78,7 +78,7 @@ func (r *run) appConsumer(ctx context.Context, name string, _ *rand.Rand) error 
 				return failed
 			})
 			if fetches.NumRecords() > 0 {
-				r.request(name, "commit", func() error { return k.CommitUncommittedOffsets(r.grace) })
+				r.request(name, "commit", r.followMoves(func() error { return k.CommitUncommittedOffsets(r.grace) }))
 				r.mu.Lock()
 				delete(r.idle, applicationGroup)
 				r.mu.Unlock()
@@ -106,8 +106,9 @@ func (r *run) appMonitor(ctx context.Context, name string, _ *rand.Rand) error {
 // adminPatience is twice as long as franz-go caches metadata for admin calls.
 const adminPatience = 10 * time.Second
 
-// followMoves repeats an admin call that went to a stopped or restarted node or to a former leader,
-// as Java's admin client does. franz-go does that reliably for producers and consumers only.
+// followMoves repeats a call that went to a stopped or restarted node or to a former leader,
+// as Java's clients do. franz-go does that reliably only to produce and to fetch: its search for a
+// coordinator ends if it picks the same stopped node twice in a row.
 func (r *run) followMoves(call func() error) func() error {
 	return func() error {
 		for until := time.Now().Add(adminPatience); ; {
