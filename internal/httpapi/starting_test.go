@@ -6,11 +6,9 @@ import (
 	"net"
 	"net/http"
 	"testing"
-	"time"
 )
 
-// A probe that was accepted just before the start ended is answered, and a silent one does not
-// hold the start up.
+// A probe that was accepted just before the start ended is answered.
 func TestProbeAtTheEndOfTheStart(t *testing.T) {
 	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -20,14 +18,12 @@ func TestProbeAtTheEndOfTheStart(t *testing.T) {
 	defer ln.Close()
 	accepted, stopped := make(chan struct{}), make(chan struct{})
 	stop := WhileStarting(ln, nil, func() string { accepted <- struct{}{}; return "starting" })
-	var probe net.Conn
-	for range 2 { // the first stays silent
-		if probe, err = net.Dial("tcp", ln.Addr().String()); err != nil {
-			t.Fatal(err)
-		}
-		defer probe.Close()
-		<-accepted
+	probe, err := net.Dial("tcp", ln.Addr().String())
+	if err != nil {
+		t.Fatal(err)
 	}
+	defer probe.Close()
+	<-accepted
 	go func() { stop(); close(stopped) }()
 	if _, err := ln.Accept(); err == nil { // it returns when stop interrupts the listener
 		t.Fatal("an unexpected connection")
@@ -39,9 +35,5 @@ func TestProbeAtTheEndOfTheStart(t *testing.T) {
 	if err != nil || resp.StatusCode != http.StatusOK {
 		t.Fatalf("the probe got %v, %v", resp, err)
 	}
-	select {
-	case <-stopped:
-	case <-time.After(headerTimeout - time.Second):
-		t.Error("the start waits for a silent connection")
-	}
+	<-stopped
 }

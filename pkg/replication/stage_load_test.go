@@ -2,7 +2,6 @@ package replication
 
 import (
 	"context"
-	"strings"
 	"testing"
 )
 
@@ -58,10 +57,12 @@ const beyondTrailing = 10
 
 // advance commits entries and takes a snapshot.
 func advance(t *testing.T, leader *Group, entries int) {
+	_, unlisted := new(list).EncodeReached(0, 0) // such entries fill the log, and not the manifest
 	for range entries {
-		if err := leader.Propose([]byte(strings.Repeat("x", 32<<10)), nil).Error(); err != nil {
-			t.Error(err)
-		}
+		leader.Propose(make([]byte, 32<<10), unlisted)
+	}
+	if err := leader.Propose([]byte("value"), nil).Error(); err != nil {
+		t.Error(err)
 	}
 	if err := leader.Snapshot(); err != nil {
 		t.Error(err)
