@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -211,10 +212,7 @@ func (g *Gateway) ask(ctx context.Context, l *link, req kmsg.Request, clientID s
 func decode(req kmsg.Request, body []byte) (kmsg.Response, error) {
 	resp := req.ResponseKind()
 	resp.SetVersion(req.GetVersion())
-	if req.Key() == 15 { // members' metadata
-		body = append([]byte(nil), body...)
-	}
-	return resp, kafka.DecodeAnswer(resp, body)
+	return resp, kafka.DecodeAnswer(resp, bytes.Clone(body)) // any response may have tagged fields
 }
 
 // newFlight encodes a request whose answer comes with done.
