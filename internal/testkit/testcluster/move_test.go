@@ -170,6 +170,7 @@ func TestDrainPastDeafNode(t *testing.T) {
 	t.Parallel()
 	var deaf atomic.Bool
 	c := Start(t, 3, func(cfg *node.Config) {
+		steadySession(cfg)
 		dial := cfg.Dial
 		cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			if cfg.NodeID == 3 && deaf.Load() {
