@@ -49,7 +49,7 @@
 //	clean      wholly in the file; kept for readers until memory is wanted
 //	evicted    no longer found by readers; reused when the last one lets go
 //
-// A log that was idle begins with a chunk of 16 KiB. The next ones have up to
+// A log that was idle begins with a chunk of 4 to 16 KiB. The next ones have up to
 // 1 MiB, by its part in all that the node appends (tails.sizeLocked): ten
 // thousand partitions that are all written to fit, and so do a hundred fast ones.
 //

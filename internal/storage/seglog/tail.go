@@ -74,6 +74,7 @@ type tails struct {
 	budget  int64
 	used    int64
 	given   int64      // bytes of all chunks so far
+	begun   int64      // chunks of logs that had none
 	grown   int64      // chunks that were larger than their log's last one
 	filling *list.List // *chunk, oldest first: not evictable
 	clean   *list.List // *chunk, oldest first: evictable
@@ -116,7 +117,22 @@ func (t *tails) sizeLocked(filled *chunk) int64 {
 }
 
 // staggered is how many different lengths a log's first chunk of a size has.
-const staggered = 16
+const staggered = 64
+
+// lengthLocked is how much of a chunk is used: at least a page. Logs that are written in turns
+// would all fill their chunks at the same moment, again and again, and new ones would create their
+// files at once. So each log's first chunk of a size ends at another place.
+func (t *tails) lengthLocked(size int64, filled *chunk) int64 {
+	switch {
+	case filled == nil: // too small for a direct write, so it may end within a page
+		t.begun++
+		return size - (size-pageSize)*(t.begun%staggered)/staggered
+	case size > filled.size:
+		t.grown++
+		return size - size/pageSize*(t.grown%staggered)/staggered*pageSize
+	}
+	return size
+}
 
 // get returns an empty chunk for file positions from pos on; filled is as for
 // sizeLocked. It evicts clean chunks, and waits for the writer when there are
@@ -155,11 +171,7 @@ func (t *tails) get(l *Log, pos int64, filled *chunk, stop func() error) (*chunk
 	}
 	t.used += size
 	c := &chunk{home: t.memory, log: l, off: pos &^ (pageSize - 1), size: size, since: t.given, start: pos, end: pos, first: -1}
-	if t.given, c.limit = t.given+size, c.off+size; filled != nil && size > filled.size {
-		// Logs that are written in turns would all fill their chunks at the same moment, again and again.
-		t.grown++
-		c.limit -= size / pageSize * (t.grown % staggered) / staggered * pageSize
-	}
+	t.given, c.limit = t.given+size, c.off+t.lengthLocked(size, filled)
 	c.refs.Store(1)
 	c.elem = t.filling.PushBack(c)
 	t.mu.Unlock()

@@ -277,3 +277,36 @@ func TestChunksByShare(t *testing.T) {
 		})
 	}
 }
+
+// TestNewLogsFillTheirChunksOneAfterAnother: a full chunk makes the writer create the log's
+// files, which stalls the node if a thousand logs get there at once.
+func TestNewLogsFillTheirChunksOneAfterAnother(t *testing.T) {
+	const n, rounds = 256, 20
+	w, mem := testWriter(t, WriterOptions{TailBytes: 64 << 20, ChunkBytes: 1 << 20, IdleAfter: time.Hour}), vfs.NewMem()
+	logs := make([]*Log, n)
+	for i := range logs {
+		logs[i] = mustOpen(t, Options{FS: mem, Dir: fmt.Sprint(i), Writer: w}, State{})
+	}
+	b := encode(t, 0, []rec{{value: make([]byte, 1000)}})
+	before := 0
+	for round := range int64(rounds) {
+		filled := 0
+		for _, l := range logs {
+			if err := l.Append(b, round, 0); err != nil {
+				t.Fatal(err)
+			}
+			l.mu.Lock()
+			if l.filled != nil {
+				filled++
+			}
+			l.mu.Unlock()
+		}
+		if filled-before > n/8 {
+			t.Fatalf("%d of %d logs filled their first chunk in round %d", filled-before, n, round)
+		}
+		before = filled
+	}
+	if before != n {
+		t.Errorf("%d of %d logs have filled a chunk", before, n)
+	}
+}
