@@ -26,6 +26,7 @@ import (
 type Broker struct {
 	Options
 	topics    topicCache
+	summaries summaries
 	redirects redirects
 	followers followers
 }
@@ -220,11 +221,7 @@ func (b *Broker) topic(v *cluster.View, name string, t cluster.Topic) kafka.Topi
 }
 
 func (b *Broker) build(v *cluster.View, name string, t cluster.Topic) kafka.TopicInfo {
-	info := kafka.TopicInfo{Name: name, Internal: kafka.InternalTopic(name), Config: t.Config}
-	if id, err := uuid.Parse(t.ID); err == nil {
-		info.ID = id
-	}
-	info.MaxMessageBytes = int(b.Replicas.Settings(v, name).MaxMessageBytes)
+	info := b.summarize(v, name, t)
 	info.Partitions = make([]kafka.PartitionInfo, t.Partitions)
 	claims := claimsOf(v, name, t.Partitions)
 	for i := range info.Partitions {

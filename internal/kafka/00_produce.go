@@ -157,13 +157,13 @@ func (op *produceOp) refusal() error {
 
 func (s *Server) produceTopic(version int16, t *kmsg.ProduceRequestTopic) (TopicInfo, error) {
 	if version >= 13 {
-		info, ok := s.backend.TopicByID(t.TopicID)
+		info, ok := s.summaryByID(t.TopicID)
 		if !ok {
 			return TopicInfo{}, kerr.UnknownTopicID
 		}
 		return writable(info)
 	}
-	info, ok := s.backend.Topic(t.Topic)
+	info, ok := s.summary(t.Topic)
 	if !ok {
 		return TopicInfo{Name: t.Topic}, kerr.UnknownTopicOrPartition
 	}
