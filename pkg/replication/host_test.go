@@ -430,7 +430,7 @@ func TestSparesAskForNoSnapshots(t *testing.T) {
 		h.propose(strings.Repeat("x", 512<<10))
 		spares := log.Stats().SizeBytes
 		host := Host{cfg: Config{WALSizeLimit: 2*spares - 2, SnapshotBytes: 1 << 20}, wal: log} // they bring it to half of that
-		limit, pinning := host.snapshotLimit(100)
+		limit, pinning := host.snapshotLimit(100, 0)
 		return limit == host.cfg.SnapshotBytes && pinning == 0
 	})
 }

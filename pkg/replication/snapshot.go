@@ -207,7 +207,7 @@ func (h *Host) dueSnapshots() []*Group {
 	}
 	var due []item
 	groups := h.Groups()
-	base, pinning := h.snapshotLimit(len(groups))
+	base, pinning := h.snapshotLimit(len(groups), weightOf(groups))
 	for _, g := range groups {
 		s, ok := g.store.(sized)
 		if !ok || g.raft == nil || g.Stopped() != nil {
@@ -237,9 +237,9 @@ func (h *Host) dueSnapshots() []*Group {
 const leastSnapshot = 64 << 10
 
 // snapshotLimit is the size of a group's live log above which it is due. When what
-// is used of the whole log is past half its limit each group has a share only, and the one
+// is used of the whole log is past crowdedFrom each group has a share only, and the one
 // that pins the oldest file is due in any case.
-func (h *Host) snapshotLimit(groups int) (limit int64, pinning uint64) {
+func (h *Host) snapshotLimit(groups, weight int) (limit int64, pinning uint64) {
 	limit = h.cfg.SnapshotBytes
 	if h.wal == nil {
 		return limit, 0
@@ -248,11 +248,34 @@ func (h *Host) snapshotLimit(groups int) (limit int64, pinning uint64) {
 		return 2 * leastSnapshot, 0 // above what a snapshot leaves
 	}
 	stats := h.wal.Stats()
-	if stats.UsedBytes < h.cfg.WALSizeLimit/2 { // spares stay, however many snapshots there are
+	if stats.UsedBytes < crowdedFrom(h.cfg.WALSizeLimit, weight) { // spares stay, however many snapshots there are
 		return limit, 0
 	}
 	share := h.cfg.WALSizeLimit / 8 / int64(max(groups, 1))
 	return min(limit, max(share, leastSnapshot)), stats.PinnedBy
+}
+
+// heavyWeight is the total GroupConfig.Weight from which snapshots are put off: they cost a write
+// for each state machine, however little that has gathered.
+const heavyWeight = 512
+
+// crowdedFrom is the size of the log from which snapshots must make room in it. The rest is for
+// what is appended while they are taken.
+func crowdedFrom(sizeLimit int64, weight int) int64 {
+	if weight >= heavyWeight {
+		return sizeLimit / 8 * 5
+	}
+	return sizeLimit / 2
+}
+
+// weightOf adds up the weights of the groups that have one.
+func weightOf(groups []*Group) (weight int) {
+	for _, g := range groups {
+		if g.cfg.Weight != nil {
+			weight += g.cfg.Weight()
+		}
+	}
+	return weight
 }
 
 // Snapshot takes a snapshot now, and releases the log behind it but for what
