@@ -232,7 +232,7 @@ func (s *segment) openFile() error {
 	if s.written == 0 {
 		open = s.log.fs.Create
 	}
-	if s.log.late.Load() {
+	if s.written == 0 && s.log.late.Load() {
 		if err := s.log.fs.MkdirAll(s.log.dir); err != nil {
 			return err
 		}

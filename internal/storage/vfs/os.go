@@ -40,10 +40,24 @@ const (
 
 func openPatiently(name string, flag int) (f *os.File, err error) {
 	err = patiently(func() error {
-		f, err = os.OpenFile(name, flag, 0o640)
+		f, err = openFile(name, flag)
 		return err
 	})
 	return f, asFull(err)
+}
+
+// openFile is os.OpenFile without the five system calls with which that tries to poll a file.
+// A node with more partitions than descriptors opens a segment for each write.
+func openFile(name string, flag int) (*os.File, error) {
+	for {
+		fd, err := unix.Open(name, flag|unix.O_CLOEXEC, 0o640)
+		if err == nil {
+			return os.NewFile(uintptr(fd), name), nil
+		}
+		if !errors.Is(err, unix.EINTR) {
+			return nil, &fs.PathError{Op: "open", Path: name, Err: err}
+		}
+	}
 }
 
 // patiently tries again what has found no descriptor.
