@@ -435,6 +435,30 @@ func TestSparesAskForNoSnapshots(t *testing.T) {
 	})
 }
 
+// TestHeavyGroupsPutSnapshotsOff: only groups of many state machines let the log grow beyond half
+// of its limit, and not far.
+func TestHeavyGroupsPutSnapshotsOff(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, StoreWAL, 1)
+	log := h.up[1].wal
+	makesRoom := func(percent int64, weights ...int) bool {
+		var groups []*Group
+		for _, weight := range weights {
+			groups = append(groups, &Group{cfg: GroupConfig{Weight: func() int { return weight }}})
+		}
+		for { // until no file was prepared meanwhile
+			used := log.Stats().UsedBytes
+			host := Host{cfg: Config{WALSizeLimit: used * 100 / percent, SnapshotBytes: 1 << 40}, wal: log}
+			if limit, _ := host.snapshotLimit(len(groups), weightOf(groups)); log.Stats().UsedBytes == used {
+				return limit < host.cfg.SnapshotBytes
+			}
+		}
+	}
+	if !makesRoom(55, 100, 100) || makesRoom(55, 300, 300) || !makesRoom(65, 300, 300) {
+		t.Error("light groups must make room at 55% of the limit, and heavy ones at 65% but not at 55%")
+	}
+}
+
 // TestSnapshotsWhileSending: the log of a group that sends its segments to a follower may
 // grow larger than others, but not for as long as that takes.
 func TestSnapshotsWhileSending(t *testing.T) {
