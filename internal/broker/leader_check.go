@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/kafka"
 )
 
 // awaitPause is how often a leader is looked for that is waited for.
@@ -18,11 +19,11 @@ func (b *Broker) AwaitLeaders(ctx context.Context, topics []string) {
 	sure := make(map[int32]bool)
 	for {
 		changed := b.Changes.Wait()
-		nodes, missing, first := b.leadersOf(topics)
-		if missing && !first && !b.Liveness.Electing() {
+		l := b.leadersOf(topics)
+		if l.missing && !l.first && !b.Liveness.Electing() {
 			return
 		}
-		if b.Liveness.Answer(ctx, nodes, sure) && !missing && !first {
+		if b.Liveness.Answer(ctx, l.nodes, sure) && !l.electable && !l.first {
 			return
 		}
 		select {
@@ -34,15 +35,21 @@ func (b *Broker) AwaitLeaders(ctx context.Context, topics []string) {
 	}
 }
 
-// leadersOf returns the other nodes that lead partitions of topics, whether a
-// placed partition has no leader that is alive, and whether a new partition is
-// about to get its first one.
-func (b *Broker) leadersOf(topics []string) (nodes map[int32]bool, missing, first bool) {
+// leaderSurvey is what this node knows about the leaders of some topics.
+type leaderSurvey struct {
+	nodes     map[int32]bool // other nodes that lead partitions
+	missing   bool           // a placed partition has no live leader
+	electable bool           // such a partition has enough live replicas to elect one
+	first     bool           // a new partition is about to get its first leader
+}
+
+// leadersOf surveys topics; nil is all.
+func (b *Broker) leadersOf(topics []string) leaderSurvey {
 	v := b.Store.View()
 	if topics == nil {
 		topics = v.TopicNames()
 	}
-	nodes = make(map[int32]bool)
+	s := leaderSurvey{nodes: make(map[int32]bool)}
 	for _, name := range topics {
 		t, ok := v.Topics[name]
 		if !ok {
@@ -52,21 +59,33 @@ func (b *Broker) leadersOf(topics []string) (nodes map[int32]bool, missing, firs
 			switch {
 			case p.Leader < 0:
 				_, placed := v.Assignments[cluster.TopicPartition{Topic: name, Partition: p.Index}]
-				missing = missing || placed
+				s.missing = s.missing || placed
+				s.electable = s.electable || placed && b.mayElect(p)
 				id := peers.PartitionID{TopicID: t.ID, Index: p.Index}
 				if _, led := b.Leaders.Of(id); !led {
-					first = b.Liveness.Expects(id) || first
+					s.first = b.Liveness.Expects(id) || s.first
 				}
 			case p.Leader != b.NodeID() && !b.Monitor.OnlyOthersReach(p.Leader):
-				nodes[p.Leader] = true
+				s.nodes[p.Leader] = true
 			}
 		}
 	}
-	return nodes, missing, first
+	return s
+}
+
+// mayElect says whether enough replicas of a partition are alive for an election. While replicas
+// move, the voters are not known here, so one is enough.
+func (b *Broker) mayElect(p kafka.PartitionInfo) bool {
+	alive := 0
+	for _, node := range p.Replicas {
+		if b.Peers.Alive(node) {
+			alive++
+		}
+	}
+	return alive > len(p.Replicas)/2 || alive > 0 && p.Leaving > 0
 }
 
 // KnowsLeaders reports whether every placed partition has a leader that is alive.
 func (b *Broker) KnowsLeaders() bool {
-	_, missing, _ := b.leadersOf(nil)
-	return !missing
+	return !b.leadersOf(nil).missing
 }

@@ -93,7 +93,7 @@ type Limits struct {
 	ContendedTimeout   time.Duration // for the next MiB of a request while others wait for its memory; default 5 s
 	CreateWait         time.Duration // that CreateTopics and CreatePartitions wait for leaders of what they created; default 5 s
 	MetadataWait       time.Duration // that Metadata and FindCoordinator wait for a topic that is being created, and for its first leaders; default 3 s
-	LeaderWait         time.Duration // that Metadata waits for an election under way; default 600 ms
+	LeaderWait         time.Duration // that Metadata waits for an election under way; default 1 s
 	ElectionWait       time.Duration // that Fetch and what else a leader answers wait for an election of the partition; default 500 ms
 	LoginTimeout       time.Duration // from connecting until the client has logged in; default 10 s
 	CloseTimeout       time.Duration // that Close waits for pending requests; default 5 s
@@ -133,7 +133,7 @@ func (l *Limits) setDefaults() {
 	orTime(&l.ContendedTimeout, 5*time.Second)
 	orTime(&l.CreateWait, 5*time.Second)
 	orTime(&l.MetadataWait, 3*time.Second)
-	orTime(&l.LeaderWait, 600*time.Millisecond)
+	orTime(&l.LeaderWait, time.Second)
 	orTime(&l.ElectionWait, 500*time.Millisecond)
 	orTime(&l.LoginTimeout, 10*time.Second)
 	orTime(&l.CloseTimeout, 5*time.Second)

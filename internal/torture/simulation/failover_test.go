@@ -12,14 +12,16 @@ import (
 
 const ms = time.Millisecond
 
+// killed ends a node's process.
+func killed(r *rig, m *member) {
+	m.powerOff(rand.New(rand.NewPCG(1, 1)))
+	r.net.refuse(m.at)
+	r.t.Cleanup(m.bury)
+}
+
 // TestFailoverTime checks the bounds in docs/performance.md.
 func TestFailoverTime(t *testing.T) {
 	silent := func(r *rig, m *member) { r.isolate(m, torture.Link{Cut: true}) }
-	killed := func(r *rig, m *member) {
-		m.powerOff(rand.New(rand.NewPCG(1, 1)))
-		r.net.reset(func(w way) bool { return w.from == m.at || w.to == m.at })
-		r.t.Cleanup(m.bury)
-	}
 	const rate = 4 << 20 // of which the log gets half, so a batch of 1 MiB takes 500 ms
 	for _, c := range []struct {
 		name       string
@@ -62,4 +64,33 @@ func TestFailoverTime(t *testing.T) {
 			})
 		})
 	}
+}
+
+// franz-go waits 5 s before it asks again, so the first answer must name the new leader.
+func TestMetadataOutwaitsSlowElection(t *testing.T) {
+	simulated(t, 1, func(r *rig) {
+		r.awaitAcknowledgement(r.load(0, 32<<10))
+		leader, other, _ := r.roles()
+		r.allDisks(torture.DiskSpeed{Fsync: 400 * ms})
+		began := time.Now()
+		killed(r, leader)
+		named := r.leaders(other)[0]
+		if took := time.Since(began); named < 0 || named == int32(leader.at) || took < 700*ms {
+			r.t.Errorf("after %s Metadata names node %d; want a successor of node %d, after an election of at least 700 ms", took, named, leader.at)
+		}
+	})
+}
+
+func TestMetadataDoesNotWaitWithoutQuorum(t *testing.T) {
+	simulated(t, 1, func(r *rig) {
+		r.awaitAcknowledgement(r.load(0, 32<<10))
+		leader, follower, last := r.roles()
+		began := time.Now()
+		killed(r, follower)
+		killed(r, leader)
+		named := r.leaders(last)[0]
+		if took := time.Since(began); named >= 0 || took > 300*ms {
+			r.t.Errorf("after %s Metadata names node %d; want no leader within 300 ms", took, named)
+		}
+	})
 }

@@ -53,11 +53,13 @@ type network struct {
 	listeners map[string]*listener
 	conns     map[*conn]bool // both ends of each
 	off       map[place]bool // hosts without power: nothing comes from there, and nothing gets there
+	refusing  map[place]bool // those of them that refuse connections, as if only their process had ended
 	port      int            // the last that was given to a connection
 }
 
 func newNetwork(seed uint64) *network {
 	n := &network{rnd: rand.New(rand.NewPCG(seed, 1<<33)), rules: make(map[way]rule), listeners: make(map[string]*listener), conns: make(map[*conn]bool), off: make(map[place]bool)}
+	n.refusing = make(map[place]bool)
 	n.turned.L = &n.mu
 	return n
 }
@@ -99,10 +101,21 @@ func (n *network) power(p place, on bool) {
 	defer n.mu.Unlock()
 	if on {
 		delete(n.off, p)
+		delete(n.refusing, p)
 		n.resetLocked(func(w way) bool { return w.from == p || w.to == p })
 	} else {
 		n.off[p] = true
 	}
+	n.wakeLocked()
+}
+
+// refuse makes a host without power look as if its process had ended: connections to it are
+// reset, and new ones refused.
+func (n *network) refuse(p place) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.refusing[p] = true
+	n.resetLocked(func(w way) bool { return w.from == p || w.to == p })
 	n.wakeLocked()
 }
 
@@ -160,14 +173,14 @@ func (n *network) dial(ctx context.Context, from place, addr string) (net.Conn, 
 	}
 	failed := func(err error) error { return &net.OpError{Op: "dial", Net: "tcp", Addr: host, Err: err} }
 	w := way{from, place(host.IP.To4()[3])}
-	for n.cutLocked(w) || n.cutLocked(w.back()) {
+	for !n.refusing[w.to] && (n.cutLocked(w) || n.cutLocked(w.back())) {
 		if ctx.Err() != nil {
 			return nil, failed(context.Cause(ctx))
 		}
 		n.turned.Wait()
 	}
 	l := n.listeners[addr]
-	if l == nil {
+	if l == nil || n.refusing[w.to] {
 		return nil, failed(syscall.ECONNREFUSED)
 	}
 	if ctx.Err() != nil {
