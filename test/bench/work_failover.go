@@ -12,15 +12,17 @@ import (
 
 // killing is how leaders are killed under load.
 type killing struct {
+	first  time.Duration // that the first kill waits longer
 	before time.Duration // for which the leaders must not change before a kill
 	after  time.Duration // for which gaps count; later ones are those of the restart
 	eager  bool          // see producing
 }
 
 // failover has franz-go's defaults. It asks nobody for the new leader within 5 s of its last
-// metadata, and the last failover has had it ask.
+// metadata, and the last failover has had it ask. A new client may ask a second time after 5 s,
+// if a record was produced while its first request was in flight.
 func failover(ctx context.Context, e *env) (figures, error) {
-	return killing{before: 6 * time.Second, after: 5 * time.Second}.run(ctx, e)
+	return killing{first: 5 * time.Second, before: 6 * time.Second, after: 5 * time.Second}.run(ctx, e)
 }
 
 // election leaves out the client's luck: by default it backs off for 250 ms whenever it happens
@@ -37,6 +39,9 @@ func (k killing) run(ctx context.Context, e *env) (figures, error) {
 	}
 	defer l.close()
 	if err := e.warmUp(ctx, l); err != nil {
+		return nil, err
+	}
+	if err := pass(ctx, k.first); err != nil {
 		return nil, err
 	}
 	var gaps []float64
