@@ -27,7 +27,7 @@ type env struct {
 // figures are what a workload found, by name.
 type figures map[string]float64
 
-// run makes all rounds: for each workload the systems in turn, round after round.
+// run makes all rounds.
 func run(ctx context.Context, cfg *config) error {
 	out, err := openResults(ctx, cfg)
 	if err != nil {
@@ -42,23 +42,40 @@ func run(ctx context.Context, cfg *config) error {
 	kept := make(standby)
 	defer kept.remove()
 	var incomplete error
-	for _, w := range cfg.chosen {
-		for n := range cfg.roundsOf(w) {
-			for _, s := range cfg.systems {
-				if w.why(s) != "" || w.only != nil && !slices.Contains(w.only, s.name) {
-					continue
-				}
-				if err := counted(ctx, cfg, kept, out, w, s, n+1); err != nil {
-					if ctx.Err() != nil {
-						return context.Cause(ctx)
-					}
-					incomplete = errors.Join(incomplete, err)
-				}
+	for _, t := range turns(cfg) {
+		if err := counted(ctx, cfg, kept, out, t.workload, t.system, t.round); err != nil {
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
 			}
+			incomplete = errors.Join(incomplete, err)
 		}
 	}
 	out.table(os.Stdout)
 	return incomplete
+}
+
+// A turn is one round of a workload on a system.
+type turn struct {
+	round    int // from 1
+	workload *choice
+	system   *system
+}
+
+// turns orders all rounds so that workloads and systems alternate: limits compare both, and a
+// machine's speed drifts.
+func turns(cfg *config) []turn {
+	var all []turn
+	for _, w := range cfg.chosen {
+		for n := range cfg.roundsOf(w) {
+			for _, s := range cfg.systems {
+				if w.why(s) == "" && (w.only == nil || slices.Contains(w.only, s.name)) {
+					all = append(all, turn{n + 1, w, s})
+				}
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b turn) int { return a.round - b.round })
+	return all
 }
 
 // counted repeats a round until nothing disturbed it.
