@@ -320,28 +320,37 @@ func TestDataOfRemovedMember(t *testing.T) {
 	nodes := three(t)
 	o, here := nodes[2], nodes[2].dir.etcd()
 	former := o.restartAs(t, here, here+".away").Former
-	nodes[0].remove(t, former)
+	nodes[0].remove(t, former, nodes[0])
 	if r := o.restartAs(t, here+".away", here); r.Member != "" || o.running() {
 		t.Errorf("member %q runs, which was removed", r.Member)
 	}
 }
 
-// remove removes a member as an operator does.
-func (o *one) remove(t *testing.T, name string) {
+// remove removes a member as an operator does, with a request to the member of via. o stays a member.
+func (o *one) remove(t *testing.T, name string, via *one) {
 	t.Helper()
-	cli, err := o.client()
-	if err != nil {
-		t.Fatal(err)
+	connect := func(to *one) *clientv3.Client {
+		cli, err := to.clientOf([]string{to.clientURLText()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { cli.Close() })
+		return cli
 	}
-	defer cli.Close()
-	list, err := cli.MemberList(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	id := find(list.Members, name, "").ID
+	own, asked := connect(o), connect(via)
 	testetcd.Eventually(t, "etcd to let go of a member", func() bool { // not before they all have been connected for 5 s
-		_, err := cli.MemberRemove(t.Context(), id)
-		return err == nil
+		ctx, cancel := context.WithTimeout(t.Context(), requestTimeout)
+		defer cancel()
+		list, err := own.MemberList(ctx)
+		if err != nil {
+			return false
+		}
+		member := find(list.Members, name, "")
+		if member != nil {
+			// The list decides: a member that serves its own removal may stop before it responds.
+			_, _ = asked.MemberRemove(ctx, member.ID)
+		}
+		return member == nil
 	})
 }
 
@@ -503,15 +512,20 @@ func TestEndedWhileTheMemberStops(t *testing.T) {
 }
 
 // TestRemovedMemberSaysSo: a member that an operator has removed does not go on in
-// silence.
+// silence, whichever member was asked to remove it.
 func TestRemovedMemberSaysSo(t *testing.T) {
 	t.Parallel()
-	nodes := three(t)
-	a, gone := nodes[0], nodes[2]
-	r, _ := gone.Record()
-	a.remove(t, r.Member)
-	if err := gone.wait(); err == nil || !strings.Contains(err.Error(), "was removed") {
-		t.Errorf("it said %v", err)
+	for name, asked := range map[string]int{"by another": 0, "by itself": 2} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			nodes := three(t)
+			gone := nodes[2]
+			r, _ := gone.Record()
+			nodes[0].remove(t, r.Member, nodes[asked])
+			if err := gone.wait(); err == nil || !strings.Contains(err.Error(), "was removed") {
+				t.Errorf("it said %v", err)
+			}
+			gone.stop = nil
+		})
 	}
-	gone.stop = nil
 }
