@@ -31,10 +31,11 @@ func TestShardCatchesUpUnderLoad(t *testing.T) {
 	for range 4 {
 		s.write("a", 10)
 	}
-	stop := meanwhile(func() { s.write("a", 2) })
+	var writes atomic.Int64
+	stop := meanwhile(func() { s.write("a", 2); writes.Add(1) })
 	defer stop()
 	s.Restart(3)
-	testetcd.Eventually(t, "node 3 to be in sync", func() bool {
+	inSync := func() bool {
 		topics, err := s.admin.ListTopics(t.Context(), "a")
 		whole := 0
 		for _, p := range topics["a"].Partitions {
@@ -43,8 +44,18 @@ func TestShardCatchesUpUnderLoad(t *testing.T) {
 			}
 		}
 		return err == nil && whole == 1500
-	})
+	}
+	// Catching up takes several rounds, whose duration depends on the machine. So the limit is in writes.
+	const mostWrites = 600
+	for !inSync() {
+		done := writes.Load()
+		if done > mostWrites {
+			t.Fatalf("node 3 is not in sync after %d writes to each partition", done)
+		}
+		testetcd.Eventually(t, "the next write", func() bool { return writes.Load() > done })
+	}
 	stop()
+	t.Logf("node 3 was in sync after %d writes to each partition", writes.Load())
 	if s.metric(t, 3, "raftsman_catchup_received_bytes_total") == 0 {
 		t.Error("node 3 has fetched no segments: it was not behind the log's start")
 	}
