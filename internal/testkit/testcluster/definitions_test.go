@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -39,7 +40,12 @@ func TestDefinitionsFromKafka(t *testing.T) {
 	if made, err := adm.ValidateCreateTopics(ctx, 1, -1, nil, "a_b"); err != nil || !errors.Is(made["a_b"].Err, kerr.InvalidTopicException) {
 		t.Errorf("a name that would collide: %+v, %v", made, err)
 	}
-	if found := adm.FindGroupCoordinators(ctx, "g")["g"]; found.Err != nil || found.NodeID != 100 {
+	var found kadm.FindCoordinatorResponse
+	testetcd.Eventually(t, "the offsets topic to get a leader", func() bool {
+		found = adm.FindGroupCoordinators(ctx, "g")["g"]
+		return !errors.Is(found.Err, kerr.CoordinatorNotAvailable)
+	})
+	if found.Err != nil || found.NodeID != 100 {
 		t.Errorf("the coordinator: %+v", found)
 	}
 }
