@@ -28,7 +28,7 @@ func TestShardCatchesUpUnderLoad(t *testing.T) {
 	s.write("a", 20)
 	s.inSync("a", 3)
 	s.Stop(3)
-	for range 4 {
+	for range 5 { // 75 MB, more than the write-ahead log holds
 		s.write("a", 10)
 	}
 	var writes atomic.Int64
