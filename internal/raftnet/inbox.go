@@ -66,8 +66,11 @@ func (t *Transport) receive(c *conn, h header, cmd any, body []byte) byte {
 		rpc.Reader = bytes.NewReader(body)
 	}
 	var answer any
-	if f := t.screen.Load(); f != nil && (h.kind == kindInstallSnapshot || h.kind == kindAppendEntries) {
-		answer = (*f)(cmd)
+	switch h.kind {
+	case kindInstallSnapshot, kindAppendEntries, kindRequestVote, kindRequestPreVote:
+		if f := t.screen.Load(); f != nil {
+			answer = (*f)(cmd)
+		}
 	}
 	return t.handIn(request{from: c, head: h}, rpc, answer)
 }

@@ -182,8 +182,8 @@ var interrupted = func() context.Context {
 	return ctx
 }()
 
-// SetScreen has f look at each append (but heartbeats) and snapshot that comes from
-// the network, before raft does. It may change the request, or return the response
+// SetScreen has f look at each append (but heartbeats), snapshot and vote request that comes
+// from the network, before raft does. It may change the request, or return the response
 // to it, which raft does not get to see then. It is called by the goroutines that
 // read connections.
 func (t *Transport) SetScreen(f func(cmd any) (answer any)) { t.screen.Store(&f) }

@@ -8,9 +8,9 @@ import (
 
 func TestChoose(t *testing.T) {
 	now := time.Now()
-	fresh := func(term, index uint64) report { return report{7, term, index, now} }
-	old := report{9, 9, 9, now.Add(-2 * reportTTL)}
-	former := report{6, 9, 9, now} // from before the lost leader's term
+	fresh := func(term, index uint64) report { return report{7, term, index, now, 0} }
+	old := report{9, 9, 9, now.Add(-2 * reportTTL), 0}
+	former := report{6, 9, 9, now, 0} // from before the lost leader's term
 	for name, c := range map[string]struct {
 		voters  []uint64
 		reports map[uint64]report

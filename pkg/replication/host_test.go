@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -105,6 +106,8 @@ type hosts struct {
 	group map[int32]*Group
 	fs    func(id int32) FS // of a node's disk; nil: the operating system's
 	net   *faultNet         // nil: plain TCP
+
+	resolver Resolver // of hosts that are started from now on; nil: this one
 }
 
 func (h *hosts) NodeOf(replica uint64) (int32, bool) { return int32(replica / 10), true }
@@ -179,7 +182,7 @@ func (h *hosts) start(id int32) {
 	}
 	host, err := Open(Config{
 		Dir: filepath.Join(h.dir, fmt.Sprint(id)), ClusterID: "test", NodeID: id, Incarnation: fmt.Sprint("i", id), FS: disk, Dial: dial,
-		Store: h.store, Listener: ln, Resolver: h, Logger: testLogger().With("node", id),
+		Store: h.store, Listener: ln, Resolver: cmp.Or[Resolver](h.resolver, h), Logger: testLogger().With("node", id),
 		// Raft's own timers do nothing while a test runs: what they do is done per node.
 		HeartbeatTimeout: time.Hour, CommitTimeout: time.Hour, LeaderLease: 300 * time.Millisecond,
 		SnapshotBytes: 1 << 20, TrailingBytes: 1 << 18, WALFileSize: 4 << 20, WALSizeLimit: 32 << 20,

@@ -115,8 +115,13 @@ func (l groupLog) DeleteRange(low, high uint64) error {
 // that brings nothing new, and cuts from an append what the newest snapshot of
 // this replica covers: raft would reject it, since it looks for the entry before
 // in the log alone, and the leader would go back to a snapshot for ever.
+// It also vouches for candidates (outdated.go).
 func (g *Group) screen(cmd any) (answer any) {
 	switch r := cmd.(type) {
+	case *raft.RequestVoteRequest:
+		g.vouch(&r.RPCHeader, position{r.LastLogIndex, r.LastLogTerm})
+	case *raft.RequestPreVoteRequest:
+		g.vouch(&r.RPCHeader, position{r.LastLogIndex, r.LastLogTerm})
 	case *raft.AppendEntriesRequest:
 		g.skipCovered(r)
 	case *raft.InstallSnapshotRequest:

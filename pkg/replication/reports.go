@@ -13,6 +13,7 @@ type report struct {
 	term             uint64 // its raft's current one
 	logTerm, logLast uint64 // of the last entry of its log; zeros if that takes no more
 	at               time.Time
+	node             int32 // that sent it; 0 for an own one
 }
 
 const (
@@ -40,12 +41,7 @@ func (f *failover) report(orphans []*orphan, now time.Time) {
 			r.logTerm, r.logLast = o.g.votingEnd()
 		}
 		f.store(o.g.replica, o.g.replica, r)
-		voters, learners := o.g.members()
-		for to := range both(voters, learners) {
-			at, ok := f.host.cfg.Resolver.NodeOf(to)
-			if !ok || to == o.g.replica {
-				continue
-			}
+		for to, at := range f.audience(o.g, r, now) {
 			msg := messages[at]
 			for _, v := range [...]uint64{to, o.g.replica, r.term, r.logTerm, r.logLast} {
 				msg = binary.BigEndian.AppendUint64(msg, v)
@@ -90,7 +86,7 @@ func (f *failover) receive(node int32, msg []byte) ([]byte, error) {
 				g.disowned.Store(&disowned{of: lead, at: now, pause: doubt})
 			}
 		}
-		f.store(v[0], v[1], report{v[2], v[3], v[4], now})
+		f.store(v[0], v[1], report{v[2], v[3], v[4], now, node})
 		scan = true
 	}
 	if answered {

@@ -238,7 +238,7 @@ func TestNoWorkAfterClose(t *testing.T) {
 func TestBetter(t *testing.T) {
 	now := time.Now()
 	reports := map[uint64]report{
-		1: {7, 5, 10, now}, 2: {7, 5, 12, now}, 3: {7, 5, 10, now}, 4: {6, 9, 99, now}, 5: {7, 9, 99, now.Add(-2 * reportTTL)},
+		1: {7, 5, 10, now, 1}, 2: {7, 5, 12, now, 2}, 3: {7, 5, 10, now, 3}, 4: {6, 9, 99, now, 4}, 5: {7, 9, 99, now.Add(-2 * reportTTL), 5},
 	}
 	voters := []uint64{1, 2, 3, 4, 5}
 	for own, want := range map[uint64]int{1: 1, 2: 0, 3: 2, 4: 0, 5: 0, 6: 0} {
