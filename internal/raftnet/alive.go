@@ -63,7 +63,30 @@ func (probe) keeps() bool { return false }
 
 func (r probe) resolve(_ []byte, err error) {
 	if err == nil && r.p != nil {
+		r.p.lapsed.Store(nil)
 		r.p.setImpaired(r.c, false)
+	}
+}
+
+// noteLapse is called with a peer's Data connections when its pongs have stopped. Under a wrong MTU,
+// a large message blocks the pings of each new Control connection. All connections are then replaced
+// before probe finds one silent, so their silence is added up until a full-size probe is answered.
+func (p *peer) noteLapse(conns []*conn, now time.Time) {
+	since := p.lapsed.Load()
+	if since == nil {
+		first := now
+		for _, c := range conns {
+			if heard := epoch.Add(time.Duration(c.heard.Load())); heard.Before(first) {
+				first = heard
+			}
+		}
+		p.lapsed.Store(&first)
+		return // the peer may be down
+	}
+	if now.Sub(*since) > probePatience*p.n.opts.PingTimeout {
+		for _, c := range conns {
+			p.setImpaired(c, true)
+		}
 	}
 }
 

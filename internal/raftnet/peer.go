@@ -23,6 +23,9 @@ type peer struct {
 	dialled  chan struct{} // closed after the first attempt at the Control connection
 	timeouts atomic.Uint32 // attempts at it that took too long
 
+	// lapsed is when data was last known to get through, if the pongs have stopped since; otherwise nil.
+	lapsed atomic.Pointer[time.Time]
+
 	mu      sync.Mutex
 	wg      sync.WaitGroup // grown under mu while not closed; part of Net.wg
 	closed  bool
@@ -241,6 +244,7 @@ func (p *peer) tick(now time.Time, late bool) {
 	p.mu.Unlock()
 	switch {
 	case up && silent > patience:
+		p.noteLapse(conns, now)
 		p.down(fmt.Sprintf("no pong for %s", silent.Round(time.Millisecond)))
 	case control != nil && quiet > 3*patience:
 		// Connected, but nothing comes: maybe the connection leads nowhere.

@@ -213,13 +213,14 @@ func (f *failover) orphaned(g *Group, now time.Time, alive func(int32) bool) boo
 	return ok && !alive(node)
 }
 
-// aliveNow looks up each node once.
+// aliveNow looks up each node once. One that responds to pings but takes no data counts as lost:
+// its word that it has stepped down may not get through.
 func (f *failover) aliveNow() func(int32) bool {
 	seen := make(map[int32]bool)
 	return func(node int32) bool {
 		up, ok := seen[node]
 		if !ok {
-			up = f.host.net.Alive(node)
+			up = f.host.net.Carries(node)
 			seen[node] = up
 		}
 		return up

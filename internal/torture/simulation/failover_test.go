@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -93,4 +94,25 @@ func TestMetadataDoesNotWaitWithoutQuorum(t *testing.T) {
 			r.t.Errorf("after %s Metadata names node %d; want no leader within 300 ms", took, named)
 		}
 	})
+}
+
+// A node that leads many partitions announces them in large messages, and its pings wait behind those.
+// Its connections are then replaced every second.
+func TestLargePacketsLostWithManyPartitions(t *testing.T) {
+	const bound = 11 * time.Second
+	for phase := range 5 { // announcements are repeated every 10 s
+		t.Run(fmt.Sprint(phase), func(t *testing.T) {
+			simulated(t, 60, func(r *rig) {
+				acknowledged := r.load(0, 32<<10)
+				r.awaitAcknowledgement(acknowledged)
+				time.Sleep(time.Duration(phase) * 2 * time.Second)
+				leader, other, _ := r.roles()
+				r.isolate(leader, torture.Link{MTU: 1200})
+				took := r.awaitReplaced(leader, other)
+				if r.t.Logf("replaced after %s; the bound is %s", took, bound); took > bound {
+					r.t.Fail()
+				}
+			})
+		})
+	}
 }
