@@ -111,6 +111,7 @@ func TestInstallCrashes(t *testing.T) {
 			t.Fatal(err)
 		}
 		eventually(t, "entries at the follower", func() bool { return leader.append(1, 1, numbers(1000, 1020)...) })
+		trans.Interrupt() // from now on no call waits for the follower, whose disk any write may crash
 		mem.ArmCrash(n)
 		// The first tries may meet the connection to the process before.
 		eventually(t, "the installation or the crash", func() bool { return leader.install(installed) == nil || mem.Crashed() })
