@@ -100,11 +100,12 @@ func TestMetadataDoesNotWaitWithoutQuorum(t *testing.T) {
 // Its connections are then replaced every second.
 func TestLargePacketsLostWithManyPartitions(t *testing.T) {
 	const bound = 11 * time.Second
-	for phase := range 5 { // announcements are repeated every 10 s
+	for phase := range 5 {
 		t.Run(fmt.Sprint(phase), func(t *testing.T) {
 			simulated(t, 60, func(r *rig) {
 				acknowledged := r.load(0, 32<<10)
 				r.awaitAcknowledgement(acknowledged)
+				// Simulated time: the fault begins at different points between two announcements, which are 10 s apart.
 				time.Sleep(time.Duration(phase) * 2 * time.Second)
 				leader, other, _ := r.roles()
 				r.isolate(leader, torture.Link{MTU: 1200})
