@@ -86,7 +86,7 @@ func (b *Broker) newTopic(ctx context.Context, spec kafka.CreateTopicSpec) (clus
 	if b.enoughFor(rf, live) {
 		return t, nil
 	}
-	if rf <= reached {
+	if b.enoughFor(rf, reached) {
 		return t, kafka.Errorf(kerr.RequestTimedOut, "%d nodes can be reached, and %d of them are registered in etcd by now: try again.", reached, live)
 	}
 	return t, kafka.Errorf(kerr.InvalidReplicationFactor, "Replication factor: %d larger than available brokers: %d.", rf, live)
@@ -171,12 +171,13 @@ func (b *Broker) see(ctx context.Context, rev int64) {
 // registered yet.
 const registerWait = 5 * time.Second
 
-// registered counts the registered nodes and those that answer. When there are
-// fewer than wanted and more answer, their leases ran out while etcd was away;
-// they register again in a moment, for which it waits.
-func (b *Broker) registered(ctx context.Context, want int) (live, reached int) {
+// registered counts the registered nodes and those that respond. A node that responds
+// without being registered has lost its lease and registers again in a moment. If the
+// responding nodes are enough for so many replicas, it waits for them.
+func (b *Broker) registered(ctx context.Context, factor int) (live, reached int) {
 	live, reached = len(b.Store.View().Nodes), b.Peers.Reached()
-	if live >= want || reached < want || !b.Store.Connected() {
+	want := min(factor, reached)
+	if live >= want || !b.enoughFor(factor, reached) || !b.Store.Connected() {
 		return live, reached
 	}
 	ctx, cancel := context.WithTimeout(ctx, registerWait)

@@ -1,12 +1,18 @@
 package testcluster
 
 import (
+	"errors"
 	"net/http"
+	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // TestEtcdAway: without etcd records are written and read, leaders fail over,
@@ -48,4 +54,50 @@ func TestEtcdAway(t *testing.T) {
 	}
 	c.Etcd.Restart(t)
 	fill(t, client, "another", 0, 1)
+}
+
+// With one node stopped and the lease of another expired, a majority still responds.
+// Creating a topic must not fail with an error that clients treat as permanent.
+func TestCreateTopicWhileLeaseIsExpired(t *testing.T) {
+	t.Parallel()
+	var relay *Relay
+	c := Start(t, 3, func(cfg *node.Config) {
+		if cfg.NodeID != 2 {
+			return
+		}
+		var err error
+		relay, err = NewRelay(strings.TrimPrefix(cfg.Etcd.Endpoints[0], "http://"))
+		mustSucceed(t, err)
+		t.Cleanup(relay.Close)
+		cfg.Etcd.Endpoints = []string{"http://" + relay.Addr()}
+	})
+	client, etcd := c.Client(), c.Etcd.Client(t)
+	fill(t, client, "before", 0, 1)
+	c.Stop(3)
+	relay.Turn(Held, Held, 0)
+	testetcd.Eventually(t, "only node 1 to be registered", func() bool {
+		resp, err := etcd.Get(t.Context(), "/raftsman/test/nodes/", clientv3.WithPrefix())
+		return err == nil && resp.Count == 1
+	})
+	create := func(validateOnly bool) error {
+		req := kmsg.NewPtrCreateTopicsRequest()
+		req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "after", NumPartitions: 1, ReplicationFactor: 3}}
+		req.ValidateOnly = validateOnly
+		resp, err := req.RequestWith(t.Context(), client.SeedBrokers()[0])
+		mustSucceed(t, err)
+		return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
+	}
+	await := func(what string, validateOnly bool, want error) {
+		testetcd.Eventually(t, what, func() bool {
+			err := create(validateOnly)
+			if err != nil && !errors.Is(err, kerr.RequestTimedOut) {
+				t.Fatalf("creating a topic: %v", err)
+			}
+			return errors.Is(err, want)
+		})
+	}
+	await("node 1 to miss the registration", true, kerr.RequestTimedOut)
+	relay.Turn(Open, Open, 0)
+	await("the topic to be created", false, nil)
+	fill(t, client, "after", 0, 1)
 }
