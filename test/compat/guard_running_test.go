@@ -9,8 +9,9 @@ import (
 )
 
 // rounds is how often the scenario runs before a difference counts as a loss. If nothing
-// differs, it runs once.
-const rounds = 5
+// differs, it runs once. A field that both versions show in half of the runs is taken for
+// lost with a probability of 4^-rounds.
+const rounds = 8
 
 func TestServedRoutes(t *testing.T) {
 	compareRunning(t, func(o observation) Facts { return o.routes }, 100, "routes of a node and a gateway",

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -34,8 +35,9 @@ type scenario struct {
 	observation
 	version *version
 	dir     string
-	// Ports. The nodes use kafka and http and the ports after them.
-	kafka, http, etcdPort, gatewayKafka, gatewayHTTP int
+	// Ports. The nodes use kafka and http and the ports after them, and the node of
+	// loseNode the three from extra on.
+	kafka, http, etcdPort, gatewayKafka, gatewayHTTP, extra int
 }
 
 // steps are command lines. KAFKA, HTTP and GATEWAY stand for address flags, and DIR
@@ -74,7 +76,7 @@ var steps = []string{
 }
 
 // topics are those that the steps create.
-var topics = []string{"orders", "scratch", "restored", "__consumer_offsets"}
+var topics = []string{"orders", "scratch", "restored", "wide", "__consumer_offsets"}
 
 // runScenario starts v, runs the steps, requests the routes, and reads the metrics and
 // the history of etcd.
@@ -87,11 +89,11 @@ func runScenario(ctx context.Context, v *version, routes []Route) observation {
 func (s *scenario) check(err error) { s.err = errors.Join(s.err, err) }
 
 func (s *scenario) run(ctx context.Context, routes []Route) (err error) {
-	if s.kafka, err = consecutivePorts(2*nodes + 3); err != nil {
+	if s.kafka, err = consecutivePorts(2*nodes + 6); err != nil {
 		return err
 	}
 	s.http, s.etcdPort = s.kafka+nodes, s.kafka+2*nodes
-	s.gatewayKafka, s.gatewayHTTP = s.etcdPort+1, s.etcdPort+2
+	s.gatewayKafka, s.gatewayHTTP, s.extra = s.etcdPort+1, s.etcdPort+2, s.etcdPort+3
 	if s.dir, err = os.MkdirTemp("", "raftsman-compat-"); err != nil {
 		return err
 	}
@@ -122,6 +124,7 @@ func (s *scenario) run(ctx context.Context, routes []Route) (err error) {
 	s.check(awaitOK(ctx, s.http, "/readyz"))
 	s.probe(ctx, routes)
 	s.scrape(ctx)
+	s.check(s.loseNode(ctx))
 	return s.readEtcd(ctx)
 }
 
@@ -213,4 +216,38 @@ func (s *scenario) createOperation(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(JSONFields(s.json, "node: POST /ops", r.body), s.step(ctx, "ops wait "+operationID+" HTTP -o json"))
+}
+
+// loseNode adds a node, gives it replicas and kills it. A healthy cluster reports lagging
+// replicas only by chance, so without this step the versions could differ in that field.
+func (s *scenario) loseNode(ctx context.Context) error {
+	running, kill := s.version.start(ctx, filepath.Join(s.dir, "extra.log"), "serve", "--node-id", strconv.Itoa(nodes+1),
+		"--data-dir", filepath.Join(s.dir, "extra"), "--etcd-endpoints", "http://"+loopback(s.etcdPort),
+		"--kafka-addr", loopback(s.extra), "--http-addr", loopback(s.extra+1), "--peer-addr", loopback(s.extra+2))
+	defer kill()
+	if err := awaitOK(running, s.extra+1, "/readyz"); err != nil {
+		return err
+	}
+	for _, step := range []string{"topic create wide --partitions 2 --replication-factor 4 KAFKA", "produce wide KAFKA"} {
+		if err := s.step(running, step); err != nil {
+			return err
+		}
+	}
+	kill()
+	return await(ctx, "a status with lagging replicas", func() error {
+		r, err := request(ctx, "GET", s.http, "/cluster/view", "")
+		if err != nil {
+			return err
+		}
+		facts := Facts{}
+		if err := JSONFields(facts, "node: GET /cluster/view", r.body, topics...); err != nil {
+			return err
+		}
+		maps.DeleteFunc(facts, func(fact string, _ bool) bool { return !strings.Contains(fact, ".value.lagging") })
+		if len(facts) == 0 {
+			return errors.New("no status has the field")
+		}
+		maps.Copy(s.json, facts)
+		return nil
+	})
 }
