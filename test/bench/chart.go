@@ -37,11 +37,7 @@ func drawChart(all summaries) (string, error) {
 		fmt.Fprintf(&b, `<text x="%d" y="%d">%s</text>`+"\n", x, y+13, html.EscapeString(s))
 	}
 	text(left, 8, "Records per second, and the ratio to Kafka's default. Each workload has its own scale.")
-	for i, bar := range bars {
-		rect(left+i*180, 32, 16, bar.colour)
-		text(left+i*180+22, 32, bar.label)
-	}
-	y := top
+	y, drawn := top, make([]bool, len(bars))
 	for _, workload := range slices.Sorted(maps.Keys(all)) {
 		rates := make([]float64, len(bars))
 		for i, bar := range bars {
@@ -56,10 +52,16 @@ func drawChart(all summaries) (string, error) {
 			if length := longest * rate / slices.Max(rates); rate > 0 {
 				rect(left, y, length, bars[i].colour)
 				text(left+int(length)+6, y, fmt.Sprintf("%s (%.2f×)", number(rate), rate/kafka))
-				y += step
+				y, drawn[i] = y+step, true
 			}
 		}
 		y += step / 2
+	}
+	for i, bar := range bars {
+		if drawn[i] {
+			rect(left+i*180, 32, 16, bar.colour)
+			text(left+i*180+22, 32, bar.label)
+		}
 	}
 	if y == top {
 		return "", errors.New("chart: no workload has rates of both raftsman and kafka: name the results of a run with both")

@@ -25,7 +25,8 @@ func TestChart(t *testing.T) {
 	if err := xml.Unmarshal([]byte(svg), &got); err != nil {
 		t.Fatal(err)
 	}
-	if rows := got.Texts[1+len(bars):]; !slices.Equal(rows, []string{"single:1", "500 (0.50×)", "1000 (1.00×)"}) {
-		t.Errorf("the rows are %q", rows)
+	want := []string{"single:1", "500 (0.50×)", "1000 (1.00×)", "Raftsman, with fsync", "Kafka, without fsync"}
+	if !slices.Equal(got.Texts[1:], want) {
+		t.Errorf("the rows and the legend are %q", got.Texts[1:])
 	}
 }
