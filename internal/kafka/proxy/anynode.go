@@ -134,6 +134,7 @@ func limitOf(req kmsg.Request) time.Duration {
 func (s *session) allNodes(call *kafka.Call, request func(node int32) kmsg.Request, each func(node int32, resp kmsg.Response, err error)) {
 	hctx, cancel := context.WithTimeout(s.ctx, homeLimit)
 	_, err := s.g.view.awaitHome(hctx)
+	s.g.view.awaitListed(hctx)
 	cancel()
 	if err != nil {
 		each(-1, nil, err)

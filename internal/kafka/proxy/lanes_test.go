@@ -132,7 +132,7 @@ func (s *script) answer(node int32, req kmsg.Request) (kmsg.Response, bool) {
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:
 		resp := kmsg.NewPtrApiVersionsResponse()
-		for _, r := range [][3]int16{{0, 0, s.most(node)}, {1, 0, 12}, {3, 0, 12}, {9, 0, 8}, {10, 0, 4}, {12, 0, 4}, {18, 0, 3}, {20, 0, 5}, {21, 0, 2}, {32, 0, 4}} {
+		for _, r := range [][3]int16{{0, 0, s.most(node)}, {1, 0, 12}, {3, 0, 12}, {9, 0, 8}, {10, 0, 4}, {12, 0, 4}, {16, 0, 4}, {18, 0, 3}, {20, 0, 5}, {21, 0, 2}, {32, 0, 4}} {
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: r[0], MinVersion: r[1], MaxVersion: r[2]})
 		}
 		return resp, true
@@ -154,6 +154,8 @@ func (s *script) answer(node int32, req kmsg.Request) (kmsg.Response, bool) {
 			resp.Coordinators = append(resp.Coordinators, kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: s.coordinator})
 		}
 		return resp, true
+	case *kmsg.ListGroupsRequest:
+		return &kmsg.ListGroupsResponse{Groups: []kmsg.ListGroupsResponseGroup{{Group: "of " + strconv.Itoa(int(node))}}}, true
 	case *kmsg.HeartbeatRequest:
 		s.mu.Lock()
 		defer s.mu.Unlock()

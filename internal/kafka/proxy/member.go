@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,6 +37,7 @@ type member struct {
 	lists    []int32   // the nodes that it knows
 	seen     time.Time // when a node named it last
 	told     bool      // that another one is in its place
+	refused  bool      // the last connection: nothing listens at its address
 }
 
 var errElsewhere = errors.New("another node answers at its address")
@@ -138,11 +141,11 @@ func (v *view) heard(m *member, addr string, speaks *kmsg.ApiVersionsResponse, r
 		lists = append(lists, r.Brokers[i].NodeID)
 	}
 	v.mu.Lock()
-	came := !m.up
+	came, relisted := !m.up, !slices.Equal(m.lists, lists)
 	m.up, m.addr, m.versions, m.lists, m.told = true, addr, versions, lists, false
 	m.features = kafka.Features{Supported: speaks.SupportedFeatures, Finalized: speaks.FinalizedFeatures, Epoch: speaks.FinalizedFeaturesEpoch}
 	v.chooseHomeLocked()
-	if came {
+	if came || relisted {
 		v.notifyLocked()
 	}
 	v.mu.Unlock()
@@ -155,15 +158,15 @@ func (v *view) heard(m *member, addr string, speaks *kmsg.ApiVersionsResponse, r
 // there. It returns true when the node is forgotten.
 func (v *view) lost(m *member, err error) (gone bool) {
 	v.mu.Lock()
-	was := m.up
-	m.up, m.lists = false, nil
+	was, wasRefused := m.up, m.refused
+	m.up, m.lists, m.refused = false, nil, errors.Is(err, syscall.ECONNREFUSED)
 	elsewhere := errors.Is(err, errElsewhere) && !m.told
 	m.told = m.told || elsewhere
 	if gone = time.Since(m.seen) > forgetAfter; gone {
 		delete(v.members, m.id)
 	}
 	v.chooseHomeLocked()
-	if was {
+	if was || m.refused != wasRefused {
 		v.notifyLocked()
 	}
 	v.mu.Unlock()
@@ -176,6 +179,28 @@ func (v *view) lost(m *member, err error) (gone bool) {
 		v.g.cut(m.id)
 	}
 	return gone
+}
+
+// awaitListed waits until ctx ends for nodes that the home node lists and that the gateway
+// has not reached, as after its start. It does not wait for one that refuses connections.
+func (v *view) awaitListed(ctx context.Context) {
+	for changed := v.changes(); v.missesListed(); changed = v.changes() {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (v *view) missesListed() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	home := v.members[v.homeID]
+	return home != nil && slices.ContainsFunc(home.lists, func(id int32) bool {
+		m := v.members[id]
+		return m != nil && !m.up && !m.refused
+	})
 }
 
 // seek looks for nodes at the given addresses as long as none is there.
