@@ -37,7 +37,7 @@ type member struct {
 	lists    []int32   // the nodes that it knows
 	seen     time.Time // when a node named it last
 	told     bool      // that another one is in its place
-	refused  bool      // the last connection: nothing listens at its address
+	refused  bool      // it refused the last connection, so it is not running
 }
 
 var errElsewhere = errors.New("another node answers at its address")
@@ -181,8 +181,8 @@ func (v *view) lost(m *member, err error) (gone bool) {
 	return gone
 }
 
-// awaitListed waits until ctx ends for nodes that the home node lists and that the gateway
-// has not reached, as after its start. It does not wait for one that refuses connections.
+// awaitListed returns when the gateway has reached every node in the home node's metadata,
+// or when ctx ends. It does not wait for a node that refuses connections.
 func (v *view) awaitListed(ctx context.Context) {
 	for changed := v.changes(); v.missesListed(); changed = v.changes() {
 		select {
