@@ -90,7 +90,7 @@ func parseAccessKey(dir, rest string) parsed {
 }
 
 func (d *draft) putAccess(k parsed, it item) error {
-	n, o := &d.next, d.old
+	n, o := d.next, d.old
 	n.policy = new(lazyPolicy)
 	switch k.kind {
 	case kindUser:
@@ -134,7 +134,7 @@ func onlyAllows(value []byte) bool {
 }
 
 func (d *draft) deleteAccess(k parsed) {
-	n := &d.next
+	n := d.next
 	n.policy = new(lazyPolicy)
 	switch k.kind {
 	case kindUser:

@@ -10,8 +10,8 @@ import (
 // view until it changes them.
 type draft struct {
 	keys    Keys
-	old     *View // where last good values of unreadable keys come from
-	next    View
+	old     *View            // where last good values of unreadable keys come from
+	next    *View            // allocated apart from the draft, so that a published view does not keep old alive
 	own     map[keyKind]bool // maps that are no longer shared
 	repaged map[int32]bool   // nodes for joinPages
 	// reported is told of every value that makes no sense.
@@ -20,13 +20,13 @@ type draft struct {
 
 // revise begins a draft with everything the old view holds.
 func revise(keys Keys, old *View, reported func(string, item, error)) *draft {
-	return &draft{keys: keys, old: old, next: *old, own: map[keyKind]bool{}, repaged: map[int32]bool{}, reported: reported}
+	return &draft{keys: keys, old: old, next: new(*old), own: map[keyKind]bool{}, repaged: map[int32]bool{}, reported: reported}
 }
 
 // reload begins an empty draft.
 func reload(keys Keys, old *View, reported func(string, item, error)) *draft {
 	d := revise(keys, old, reported)
-	d.next = View{Source: old.Source, EtcdClusterID: old.EtcdClusterID, Revision: old.Revision}
+	d.next = &View{Source: old.Source, EtcdClusterID: old.EtcdClusterID, Revision: old.Revision}
 	return d
 }
 
@@ -57,7 +57,7 @@ func set[K comparable, V any](d *draft, kind keyKind, m *map[K]V, old map[K]V, k
 
 // put takes in a key's value.
 func (d *draft) put(rel string, it item) {
-	k, n, o := parseKey(rel), &d.next, d.old
+	k, n, o := parseKey(rel), d.next, d.old
 	var err error
 	switch k.kind {
 	case kindOther:
@@ -217,7 +217,7 @@ func setCounter(c *Counter, old Counter, it item) error {
 
 // delete takes in that a key is gone.
 func (d *draft) delete(rel string) {
-	k, n := parseKey(rel), &d.next
+	k, n := parseKey(rel), d.next
 	switch k.kind {
 	case kindMeta:
 		n.Meta = nil

@@ -124,7 +124,7 @@ func (t *testimony) view(keys Keys) *View {
 	}
 	d.joinPages()
 	d.next.EtcdClusterID, d.next.Revision = t.pic.etcdID, t.pic.revision
-	return &d.next
+	return d.next
 }
 
 // frozen says why the node refuses changes.

@@ -395,8 +395,8 @@ func (s *Store) load(ctx context.Context) (int64, error) {
 	d.next.Frozen = d.next.halted()
 	s.noteLocked(d.next.Frozen)
 	s.items = items
-	s.rememberLocked(&d.next)
-	s.publishLocked(&d.next)
+	s.rememberLocked(d.next)
+	s.publishLocked(d.next)
 	return rev, nil
 }
 
@@ -458,7 +458,7 @@ func (s *Store) take(events []*clientv3.Event) error {
 		delete(s.items, rel)
 	}
 	maps.Copy(s.items, kept)
-	s.rememberLocked(&d.next)
-	s.publishLocked(&d.next)
+	s.rememberLocked(d.next)
+	s.publishLocked(d.next)
 	return nil
 }

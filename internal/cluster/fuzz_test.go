@@ -40,9 +40,9 @@ func FuzzDecodeValue(f *testing.F) {
 	f.Add("topics/t", []byte(`{"topic_id":"T","partitions":100000,"replication_factor":9,"config":{}}`))
 	base := d.next
 	f.Fuzz(func(t *testing.T, rel string, value []byte) {
-		d := revise(keys, &base, quiet)
+		d := revise(keys, base, quiet)
 		d.put(rel, item{value: value, createRevision: 9, modRevision: 9})
-		v := &d.next
+		v := d.next
 		if v.Meta == nil || len(v.Nodes) < 1 || len(v.Topics) < 1 || len(v.Assignments) < 1 || v.ReplicaIDs.Next < 1 {
 			t.Fatalf("lost something: %+v", v)
 		}

@@ -65,7 +65,7 @@ func (d *draft) keepGone(candidates map[string]item, epoch int64) map[string]ite
 		kept[rel] = it
 		writable(d, -1, &d.next.Broken)[rel] = goneReason
 	}
-	n, o := &d.next, d.old
+	n, o := d.next, d.old
 	order := slices.Sorted(maps.Keys(candidates))
 	for _, rel := range order {
 		k := parseKey(rel)

@@ -150,7 +150,7 @@ func (s *Store) adopt(p picture) {
 	d.next.Source, d.next.EtcdClusterID, d.next.Revision, d.next.Frozen = SourceDisk, p.etcdID, p.revision, p.frozen
 	s.items, s.memory = p.items, p.memory
 	s.memory.meta = d.next.Meta
-	s.view.Store(&d.next)
+	s.view.Store(d.next)
 	s.reportGone(s.goneLocked())
 }
 
