@@ -3,6 +3,7 @@
 package system
 
 import (
+	"cmp"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
@@ -33,6 +34,7 @@ type site struct {
 	serve                      [][]string // of each machine: the command without the flags that change
 	peer, etcdClient, etcdPeer []string
 	written                    []string // to the topic "lines"
+	program                    string   // of the administrator's commands; default bin/raftsman
 }
 
 // newSite makes n machines on loopback, without a node.
@@ -149,7 +151,7 @@ func (s *site) joining(via int, more ...string) []string {
 func (s *site) try(stdin string, args ...string) (string, error) {
 	ctx, cancel := contextOf(s.t, 3*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, binary(s.t, "raftsman"), args...)
+	cmd := exec.CommandContext(ctx, cmp.Or(s.program, binary(s.t, "raftsman")), args...)
 	cmd.Env = append(plainEnv(), "RAFTSMAN_BROKERS="+strings.Join(s.kafka, ","), "RAFTSMAN_HTTP="+strings.Join(s.http, ","))
 	if name := s.data(1, "client", profile.FileName); fileExists(name) {
 		cmd.Env = append(cmd.Env, "RAFTSMAN_PROFILE_FILE="+name)

@@ -3,53 +3,81 @@
 package system
 
 import (
+	"fmt"
 	"maps"
 	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 )
 
-// releasedBackup is a backup made by the release, and what it must contain.
-type releasedBackup struct {
-	dir  string
-	want storedState
+const restoredPrefix = "restored-"
+
+func (u *upgrade) backupDir() string { return filepath.Join(u.dir, "backup") }
+
+// backUp has the release's CLI back up the checked topics, in several objects a partition.
+func (u *upgrade) backUp() {
+	u.t.Helper()
+	u.retryCLI(u.released, slices.AppendSeq([]string{"backup", "create", u.backupDir(), "--quiet", "--object-bytes", "65536"}, maps.Keys(u.want.topics))...)
 }
 
-// backUp has the release's CLI back up all topics, in several objects a partition.
-func (u *upgrade) backUp() releasedBackup {
+// backUpIncrementally adds a second backup, and returns what it must contain. It must
+// continue plainLog1 at firstEnd, where the first backup ended.
+func (u *upgrade) backUpIncrementally(firstEnd int64) (want storedState) {
 	u.t.Helper()
-	b := releasedBackup{
-		dir:  filepath.Join(u.dir, "backup"),
-		want: storedState{topics: maps.Clone(u.want.topics), logs: maps.Clone(u.want.logs), offsets: maps.Clone(u.want.offsets)},
+	pattern := filepath.Join(u.backupDir(), "data", "*", fmt.Sprint(plainLog1.partition), "*.batches")
+	before, _ := filepath.Glob(pattern)
+	u.backUp()
+	after, _ := filepath.Glob(pattern)
+	if !slices.ContainsFunc(after, func(name string) bool {
+		first, _, _ := strings.Cut(filepath.Base(name), "-")
+		offset, err := strconv.ParseInt(first, 10, 64)
+		return err == nil && offset == firstEnd && !slices.Contains(before, name)
+	}) {
+		u.t.Fatalf("no object of the second backup continues %v at offset %d: %v", plainLog1, firstEnd, after)
 	}
-	u.retryCLI(u.released, "backup", "create", b.dir, "--quiet", "--object-bytes", "65536")
-	return b
+	want = storedState{topics: maps.Clone(u.want.topics), logs: maps.Clone(u.want.logs), offsets: maps.Clone(u.want.offsets)}
+	for _, txn := range u.want.transactions {
+		want.transactions = append(want.transactions, &storedTransaction{state: txn.state, records: txn.records})
+	}
+	return want
 }
 
 // restoreBackup verifies the backup with bin/raftsman and restores it under new topic
 // names. From then on checkIntact includes the restored topics and group offsets.
-func (u *upgrade) restoreBackup(b releasedBackup) {
+func (u *upgrade) restoreBackup(want storedState) {
 	u.t.Helper()
-	if out, err := u.cli(u.current, "backup", "verify", b.dir, "--quiet"); err != nil {
+	if out, err := u.cli(u.current, "backup", "verify", u.backupDir(), "--quiet"); err != nil {
 		u.t.Fatalf("bin/raftsman cannot verify the release's backup: %v\n%s", err, out)
 	}
-	const prefix = "restored-"
-	args := []string{"backup", "restore", b.dir, "--quiet"}
-	for name := range b.want.topics {
-		args = append(args, "--rename", name+"="+prefix+name)
+	args := []string{"backup", "restore", u.backupDir(), "--quiet"}
+	for name := range want.topics {
+		args = append(args, "--rename", name+"="+restoredPrefix+name)
 	}
 	u.retryCLI(u.current, args...) // a repeated restore resumes
 	u.step("the backup is restored")
-	for name, topic := range b.want.topics {
+	for name, topic := range want.topics {
 		// A backup always records the cleanup policy.
 		configs := map[string]string{"cleanup.policy": "delete"}
 		maps.Copy(configs, topic.configs)
-		u.want.topics[prefix+name] = storedTopic{id: u.topicID(prefix + name), partitions: topic.partitions, configs: configs}
+		u.want.topics[restoredPrefix+name] = storedTopic{id: u.topicID(restoredPrefix + name), partitions: topic.partitions, configs: configs}
 	}
-	for at, log := range b.want.logs {
-		u.want.logs[place{prefix + at.topic, at.partition}] = log
+	for at, log := range want.logs {
+		u.want.logs[place{restoredPrefix + at.topic, at.partition}] = log
 	}
-	for key, offset := range b.want.offsets {
-		key.at.topic = prefix + key.at.topic
+	for key, offset := range want.offsets {
+		key.at.topic = restoredPrefix + key.at.topic
 		u.want.offsets[key] = offset
+	}
+	for _, txn := range want.transactions {
+		restored := &storedTransaction{state: txn.state, records: map[place]offsetRange{}}
+		for at, offsets := range txn.records {
+			restored.records[place{restoredPrefix + at.topic, at.partition}] = offsets
+		}
+		if restored.state == txnOpen {
+			u.want.endTransaction(restored, txnAborted)
+		}
+		u.want.transactions = append(u.want.transactions, restored)
 	}
 	u.checkIntact("after the restore")
 }

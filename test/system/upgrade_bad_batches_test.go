@@ -27,7 +27,7 @@ const firstRelease = "fa460aa"
 // replica and in backups, byte for byte, and `cluster verify` lists them.
 func TestUpgradeWithBadBatches(t *testing.T) {
 	t.Parallel()
-	u := startUpgrade(t, releasedBinary(t, firstRelease), "wal")
+	u := startUpgrade(t, findRelease(t, firstRelease), "wal")
 	u.createTopic(u.released, "bad", 1)
 	u.awaitInSync()
 	batches := [][]byte{

@@ -24,6 +24,8 @@ func (u *upgrade) checkIntact(when string) {
 	u.checkRecords(when)
 	u.checkTimeLookups(when)
 	u.checkGroups(when)
+	u.checkConsumerGroup(when)
+	u.checkTransactions(when)
 	for id := 1; id <= 3; id++ {
 		u.eventually(fmt.Sprintf("%s: metadata on node %d", when, id), func() error { return errors.Join(u.compareTopics(id), u.compareConfigs(id)) })
 		u.checkNoRepairs(id)
@@ -31,19 +33,30 @@ func (u *upgrade) checkIntact(when string) {
 	u.step("everything is intact %s", when)
 }
 
-// checkRecords reads every partition from each of its three replicas.
+// checkRecords reads every partition from each live replica.
 func (u *upgrade) checkRecords(when string) {
 	u.t.Helper()
 	for at, want := range u.want.logs {
-		for id := 1; id <= 3; id++ {
-			u.eventually(fmt.Sprintf("%s: %v on node %d", when, at, id), func() error {
-				got, _, err := u.readReplica(id, at, want.start)
-				if err != nil {
-					return err
-				}
-				return got.diff(want)
-			})
-		}
+		u.checkLog(when, at, readUncommitted, want)
+	}
+}
+
+// Isolation levels of a fetch.
+const (
+	readUncommitted int8 = iota
+	readCommitted
+)
+
+func (u *upgrade) checkLog(when string, at place, isolation int8, want storedLog) {
+	u.t.Helper()
+	for _, id := range u.liveNodes() {
+		u.eventually(fmt.Sprintf("%s: %v on node %d at isolation level %d", when, at, id, isolation), func() error {
+			got, _, err := u.readReplica(id, at, want.start, isolation)
+			if err != nil {
+				return err
+			}
+			return got.diff(want)
+		})
 	}
 }
 
@@ -54,8 +67,8 @@ func (u *upgrade) nodeClient(id int) (*kgo.Client, error) {
 }
 
 // readReplica reads one node's replica, leader or follower, from an offset to its high
-// watermark. It also returns the raw batches.
-func (u *upgrade) readReplica(id int, at place, offset int64) (log storedLog, batches []byte, err error) {
+// watermark, or with readCommitted to its last stable offset. It also returns the raw batches.
+func (u *upgrade) readReplica(id int, at place, offset int64, isolation int8) (log storedLog, batches []byte, err error) {
 	client, err := u.nodeClient(id)
 	if err != nil {
 		return log, nil, err
@@ -66,6 +79,7 @@ func (u *upgrade) readReplica(id int, at place, offset int64) (log storedLog, ba
 	for {
 		req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 		part.Partition, part.FetchOffset, part.PartitionMaxBytes = at.partition, offset, mebi
+		req.IsolationLevel = isolation
 		req.Rack, req.Topics = upgradeRack(id), []kmsg.FetchRequestTopic{{Topic: at.topic, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 		resp, err := req.RequestWith(ctx, client.SeedBrokers()[0])
 		if err != nil {
@@ -75,11 +89,15 @@ func (u *upgrade) readReplica(id int, at place, offset int64) (log storedLog, ba
 			return log, nil, fmt.Errorf("fetch at %d: response %+v", offset, resp)
 		}
 		raw := &resp.Topics[0].Partitions[0]
-		got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset}, raw, kgo.DefaultDecompressor(), nil)
+		opts, end := kgo.ProcessFetchPartitionOpts{Offset: offset}, raw.HighWatermark
+		if isolation == readCommitted {
+			opts.IsolationLevel, end = kgo.ReadCommitted(), raw.LastStableOffset
+		}
+		got, next := kgo.ProcessFetchPartition(opts, raw, kgo.DefaultDecompressor(), nil)
 		if got.Err != nil {
 			return log, nil, fmt.Errorf("fetch at %d: %w", offset, got.Err)
 		}
-		log.start, log.end, batches = raw.LogStartOffset, raw.HighWatermark, append(batches, raw.RecordBatches...)
+		log.start, log.end, batches = raw.LogStartOffset, end, append(batches, raw.RecordBatches...)
 		for _, r := range got.Records {
 			log.records = append(log.records, storedRecordOf(r))
 		}
@@ -87,7 +105,7 @@ func (u *upgrade) readReplica(id int, at place, offset int64) (log storedLog, ba
 			return log, batches, nil
 		}
 		if next == offset {
-			return log, nil, fmt.Errorf("fetch at %d: no records below the high watermark %d", offset, log.end)
+			return log, nil, fmt.Errorf("fetch at %d: no records below offset %d", offset, log.end)
 		}
 		offset = next
 	}
@@ -160,11 +178,16 @@ func (u *upgrade) checkGroups(when string) {
 	for key := range u.want.offsets {
 		groups[key.group] = true
 	}
+	for _, txn := range u.want.transactions {
+		if txn.id != "" {
+			groups[txn.id] = true // it must have no offset unless the transaction is committed
+		}
+	}
 	u.admin(when+": group offsets", func(ctx context.Context, admin *kadm.Client) error {
 		got := map[groupPartition]storedOffset{}
 		for group := range groups {
 			fetched, err := admin.FetchOffsets(ctx, group)
-			if err := errors.Join(err, fetched.Error()); err != nil {
+			if err := errors.Join(err, fetched.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 				return err
 			}
 			fetched.Each(func(o kadm.OffsetResponse) {
@@ -221,8 +244,10 @@ func (u *upgrade) compareTopics(id int) error {
 	for _, topic := range resp.Topics {
 		listed[*topic.Topic] = topic
 	}
-	if _, ok := listed[deletedLog.topic]; ok {
-		return errors.New("the deleted topic is listed")
+	for _, topic := range u.want.deleted {
+		if _, ok := listed[topic]; ok {
+			return fmt.Errorf("the deleted topic %s is listed", topic)
+		}
 	}
 	for name, want := range u.want.topics {
 		if got := listed[name]; got.TopicID != want.id || len(got.Partitions) != want.partitions {

@@ -20,11 +20,21 @@ type debugItem struct {
 	Kind, Partition, File string
 	Group                 uint64
 	Index                 any // of a segment: "ok", "none" or what is wrong with it
-	Manifest              *struct {
-		Log struct {
-			Start, Next int64
-			Compacted   struct{ Seq int64 }
+	Manifest              *debugManifest
+	Shard                 *struct {
+		Members []struct {
+			Topic     string
+			Partition int32
+			Manifest  *debugManifest
 		}
+	}
+}
+
+// debugManifest is one partition's part of a raft snapshot.
+type debugManifest struct {
+	Log struct {
+		Start, Next int64
+		Compacted   struct{ Seq int64 }
 	}
 }
 
@@ -48,21 +58,26 @@ func (u *upgrade) snapshots(program string, id int) map[string]debugItem {
 		if item.Manifest != nil {
 			all[item.Partition] = item
 		}
+		if item.Shard != nil { // of the two shards of a split, the new one is listed last
+			for _, m := range item.Shard.Members {
+				all[place{m.Topic, m.Partition}.String()] = debugItem{Group: item.Group, Manifest: m.Manifest}
+			}
+		}
 	}
 	return all
 }
 
-// snapshotsCover returns an error unless every node has snapshots of the partitions
-// that include their log start, their compaction and some of their records.
+// snapshotsCover returns an error unless every live node has snapshots of the partitions
+// that include their log start, their compaction and all of their records.
 func (u *upgrade) snapshotsCover(program string, partitions ...place) error {
-	for id := 1; id <= 3; id++ {
+	for _, id := range u.liveNodes() {
 		all := u.snapshots(program, id)
 		for _, at := range partitions {
 			m := all[at.String()].Manifest
 			if m == nil {
 				return fmt.Errorf("node %d has no snapshot of %v", id, at)
 			}
-			if m.Log.Start != u.want.logs[at].start || m.Log.Next <= m.Log.Start || at == compactedLog && m.Log.Compacted.Seq == 0 {
+			if want := u.want.logs[at]; m.Log.Start != want.start || m.Log.Next < max(want.end, 1) || at == compactedLog && m.Log.Compacted.Seq == 0 {
 				return fmt.Errorf("the snapshot of %v on node %d is too old: %+v", at, id, m.Log)
 			}
 		}
@@ -70,42 +85,72 @@ func (u *upgrade) snapshotsCover(program string, partitions ...place) error {
 	return nil
 }
 
-// awaitSnapshots fills the WAL with records of the topic that is deleted later, until
-// the release has taken a snapshot of every other partition.
-func (u *upgrade) awaitSnapshots() {
+// forceSnapshots fills the WAL until the live nodes, which run program, have snapshots of
+// everything in u.want.logs. Each raft group first gets a batch that exceeds its share of
+// the WAL, so that it is due for a snapshot and keeps no earlier entry.
+func (u *upgrade) forceSnapshots(program string) {
 	u.t.Helper()
-	u.eventually("snapshots by the release", func() error {
-		if u.want.logs[deletedLog].end < 100 {
-			u.produce(deletedLog, kgo.NoCompression(), oversizedBatch(mebi/4), oversizedBatch(mebi/4))
+	partitions := slices.SortedFunc(maps.Keys(u.want.logs), func(a, b place) int { return cmp.Compare(b.String(), a.String()) })
+	groups, padded := u.raftGroups(), map[string]bool{}
+	for _, at := range partitions {
+		if !padded[groups[at]] {
+			padded[groups[at]] = true
+			u.produce(at, kgo.NoCompression(), oversizedBatch(mebi/4))
 		}
-		return u.snapshotsCover(u.released, plainLog, plainLog1, compactedLog, trimmedLog, expiredLog, place{"__consumer_offsets", 0})
+	}
+	partitions = append(partitions, place{"__consumer_offsets", 0})
+	filled := 0
+	u.eventually("snapshots of all partitions", func() error {
+		if filled++; filled <= 40 { // several times the WAL's limit
+			u.produce(fillerLog, kgo.NoCompression(), oversizedBatch(mebi/4), oversizedBatch(mebi/4), oversizedBatch(mebi/4))
+		}
+		return u.snapshotsCover(program, partitions...)
 	})
-	u.step("the release has taken snapshots")
+	u.step("nodes %v have taken snapshots", u.liveNodes())
 }
 
-// noteReleasedState records what the release has chosen itself, checks that it left
-// records that no snapshot covers, and starts to treat repairs as failures.
-func (u *upgrade) noteReleasedState() {
+// checkLogTail checks that the release left records that no snapshot covers. It exempts
+// the raft group of the compacted topic, which takes a snapshot after each compaction.
+func (u *upgrade) checkLogTail() {
 	u.t.Helper()
-	u.eventually("the cluster id and the producers' last batches", func() error {
-		resp, err := ask[*kmsg.MetadataResponse](u.cluster, 1, kmsg.NewPtrMetadataRequest())
-		if err != nil {
-			return err
+	groups := u.raftGroups()
+	for id := 1; id <= 3; id++ {
+		all := u.snapshots(u.released, id)
+		for _, at := range append(u.transactionLogs(), plainLog, plainLog1) {
+			if m := all[at.String()].Manifest; m != nil && m.Log.Next >= u.want.logs[at].end && groups[at] != groups[compactedLog] {
+				u.t.Fatalf("node %d has a snapshot of all of %v, so the upgrade would not replay the raft log", id, at)
+			}
 		}
-		_, batches, err := u.readReplica(1, plainLog, 0)
-		u.want.clusterID, u.want.lastBatches = *resp.ClusterID, lastBatches(batches)
+	}
+}
+
+// noteProducers records the last batch of each producer of plainLog.
+func (u *upgrade) noteProducers() {
+	u.t.Helper()
+	u.eventually("the producers' last batches", func() error {
+		_, batches, err := u.readReplica(1, plainLog, 0, readUncommitted)
+		u.want.lastBatches = lastBatches(batches)
 		return err
 	})
 	if producers := slices.Sorted(maps.Keys(u.want.lastBatches)); len(producers) < 10 || producers[0] < 0 {
 		u.t.Fatalf("%v has batches of the producers %v, want 10 idempotent ones", plainLog, producers)
 	}
+}
+
+// noteReleasedState records what the release has chosen itself, and starts to treat
+// repairs as failures.
+func (u *upgrade) noteReleasedState() {
+	u.t.Helper()
+	u.eventually("the cluster id", func() error {
+		resp, err := ask[*kmsg.MetadataResponse](u.cluster, 1, kmsg.NewPtrMetadataRequest())
+		if err == nil {
+			u.want.clusterID = *resp.ClusterID
+		}
+		return err
+	})
+	u.want.raftGroups = u.raftGroups()
 	for id := 1; id <= 3; id++ {
 		all := u.snapshots(u.released, id)
-		for _, at := range []place{plainLog, plainLog1} {
-			if m := all[at.String()].Manifest; m != nil && m.Log.Next >= u.want.logs[at].end {
-				u.t.Fatalf("node %d has a snapshot of all of %v, so the upgrade would not replay the raft log", id, at)
-			}
-		}
 		for at := range u.want.logs {
 			if item, ok := all[at.String()]; ok {
 				u.want.replicaDirs = append(u.want.replicaDirs, filepath.Join(u.dataDir(id), "partitions", fmt.Sprint(item.Group)))

@@ -11,16 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
-// levels returns the report of `cluster level` once all three nodes are registered.
-func (u *upgrade) levels() (r featurelevel.Report) {
-	u.t.Helper()
-	u.eventually("cluster level", func() (err error) {
-		r, err = u.tryLevels()
-		return err
-	})
-	return r
-}
-
+// tryLevels returns the report of `cluster level` if all three nodes are registered.
 func (u *upgrade) tryLevels() (r featurelevel.Report, err error) {
 	out, err := u.cli(u.current, "cluster", "level", "-o", "json")
 	if err != nil {

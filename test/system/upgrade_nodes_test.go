@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -28,6 +29,9 @@ type upgrade struct {
 	upgradeTraffic
 	released, current, next string // programs
 	store                   string // --raft-store
+	releasedLevel           int
+	down                    int  // the node that the test keeps stopped, or 0
+	mayFetch                bool // a snapshot transfer does not count as a repair
 	began                   time.Time
 	want                    storedState
 	// logStart is the position in each node's log from which a repair fails the test.
@@ -37,21 +41,33 @@ type upgrade struct {
 
 // startUpgrade starts a cluster of the released binary. Each node is its own rack, so
 // that a fetch can address any replica. The small WAL limit forces snapshots.
-func startUpgrade(t *testing.T, released, store string) *upgrade {
+func startUpgrade(t *testing.T, r releasedBinary, store string) *upgrade {
 	t.Helper()
-	u := &upgrade{released: released, current: binary(t, "raftsman"), next: binary(t, "raftsman-next"), store: store, began: time.Now()}
-	u.cluster = clusterSpec{nodes: 3, ttl: 3 * time.Second, program: released, flags: func(id int) []string {
-		return []string{
+	u := &upgrade{released: r.program, releasedLevel: r.level, current: binary(t, "raftsman"), next: binary(t, "raftsman-next"), store: store, began: time.Now()}
+	u.cluster = clusterSpec{nodes: 3, ttl: 3 * time.Second, program: r.program, flags: func(id int) []string {
+		flags := []string{
 			"--raft-store", store, "--rebuild-damaged=false", "--auto-create-topics=false",
 			"--rack", upgradeRack(id), "--replica-selector", "rack-aware",
 			"--wal-file-size", fmt.Sprint(mebi), "--wal-size-limit", fmt.Sprint(8 * mebi),
 			"--offsets-topic-partitions", "1", "--group-initial-rebalance-delay", "0",
 		}
+		if u.sharded() {
+			flags = append(flags, "--shards-per-node", "1")
+		}
+		return flags
 	}}.start(t)
+	if u.sharded() {
+		u.retryCLI(u.released, "cluster", "rebalance", "pause") // only the test splits shards
+	}
 	return u
 }
 
 func upgradeRack(id int) string { return fmt.Sprintf("rack-%d", id) }
+
+// liveNodes lists the nodes other than u.down.
+func (u *upgrade) liveNodes() []int {
+	return slices.DeleteFunc([]int{1, 2, 3}, func(id int) bool { return id == u.down })
+}
 
 // step logs progress with the time since the start.
 func (u *upgrade) step(format string, args ...any) {
@@ -60,15 +76,15 @@ func (u *upgrade) step(format string, args ...any) {
 }
 
 // eventually retries until try succeeds. It fails at once if a node exits or reports a
-// repair, so all nodes must have been started.
+// repair, so all nodes but u.down must have been started.
 func (u *upgrade) eventually(what string, try func() error) {
 	u.t.Helper()
 	deadline := time.Now().Add(upgradeTimeout)
 	poll := time.NewTicker(50 * time.Millisecond)
 	defer poll.Stop()
 	for err := try(); err != nil; err = try() {
-		for _, p := range u.nodes {
-			if closed(p.done) {
+		for _, id := range u.liveNodes() {
+			if p := u.node(id); closed(p.done) {
 				u.t.Fatalf("%s: %s (%s) ended with %v: %s", what, p.name, u.version(p), p.cmd.ProcessState, lastLine(p.logs()))
 			}
 		}
@@ -146,7 +162,9 @@ func (u *upgrade) restart(id int, program string) {
 	p.args[0] = program
 	p.start()
 	u.awaitInSync()
-	u.awaitTraffic()
+	if u.loads != nil {
+		u.awaitTraffic()
+	}
 	u.step("node %d runs %s", id, u.version(p))
 }
 

@@ -14,9 +14,12 @@ import (
 
 // repairMessage matches the log messages of a node that cannot read something it has
 // stored, or that replaces it with a copy from elsewhere.
-var repairMessage = regexp.MustCompile(`msg="[^"]*(damaged|corrupt|mended|repair|rebuil|set aside|quarantin|fetching segments|` +
+var repairMessage = regexp.MustCompile(`msg="[^"]*(damaged|corrupt|mended|repair|rebuil|set aside|quarantin|` +
 	`can't be (read|opened)|cannot (read|load)|unreadable|can't apply|does not decode|invalid|malformed|lost or rolled back|` +
 	`makes no sense|does not hold what it held)`)
+
+// fetchMessage is what a follower logs when a snapshot transfer begins.
+const fetchMessage = `msg="fetching segments from the leader"`
 
 // checkCopyWithoutEtcd kills the cluster and starts bin/raftsman on a copy of all three
 // data directories while etcd is down. Then the release's files are the only source of
@@ -56,7 +59,7 @@ func (u *upgrade) checkLogsForRepairs() {
 		text := p.logs()[start:]
 		text = text[:strings.LastIndexByte(text, '\n')+1]
 		for line := range strings.Lines(text) {
-			if repairMessage.MatchString(line) {
+			if repairMessage.MatchString(line) || !u.mayFetch && strings.Contains(line, fetchMessage) {
 				u.t.Fatalf("%s (%s) could not use what it had stored:\n%s", p.name, u.version(p), line)
 			}
 		}
@@ -77,7 +80,7 @@ func (u *upgrade) checkNoRepairs(id int) {
 			u.t.Fatalf("node %d has %s = %v", id, name, n)
 		}
 	}
-	for _, pattern := range []string{"damaged-*", "*.damaged", "rebuilding.json", "partitions/*.set-aside", "partitions/*/damaged"} {
+	for _, pattern := range []string{"damaged-*", "*.damaged", "rebuilding.json", "partitions/*.set-aside", "partitions/*/damaged", "partitions/*/*/damaged"} {
 		if found, _ := filepath.Glob(filepath.Join(u.dataDir(id), pattern)); len(found) > 0 {
 			u.t.Fatalf("node %d has quarantined files: %v", id, found)
 		}

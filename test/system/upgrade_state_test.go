@@ -7,18 +7,23 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // storedState is what a cluster must hold. The test derives it from what it sent;
-// only the ids and lastBatches come from the cluster.
+// only the ids, lastBatches, raftGroups and consumerGroup come from the cluster.
 type storedState struct {
 	topics        map[string]storedTopic
+	deleted       []string // topics
 	logs          map[place]storedLog
 	offsets       map[groupPartition]storedOffset
 	brokerConfigs map[int]map[string]string // dynamic configurations, by node
 	clusterID     string
 	lastBatches   map[int64][]byte // the last batch of each producer of plainLog, by producer id
 	replicaDirs   []string
+	raftGroups    map[place]string
+	transactions  []*storedTransaction
+	consumerGroup *kmsg.ConsumerGroupDescribeResponseGroup // nil without KIP-848
 }
 
 type storedTopic struct {

@@ -3,64 +3,69 @@
 package system
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 // TestUpgradeFromRelease checks, for each commit in test/compat/releases.txt, that
 // everything the released binary stored on disk, in etcd and in a backup is intact
-// after an upgrade to the working tree.
-//
-// The release writes the data (upgrade_write_test.go). Under load the nodes then move
-// to bin/raftsman one by one, back to the release and forward again, and the feature
-// level is raised. The same steps lead on to bin/raftsman-next, whose level is always
-// one higher, so that at least one raise has an effect. Finally all nodes are killed
-// and started again. No node may repair or refetch data at any point: that would hide
-// a format that the new binary cannot read (upgrade_repair_test.go).
+// after an upgrade to the working tree. A release's feature level decides what it writes.
 func TestUpgradeFromRelease(t *testing.T) {
 	t.Parallel()
-	for _, commit := range releasedCommits(t) {
+	commits := releasedCommits(t)
+	for i, commit := range commits {
 		t.Run(commit, func(t *testing.T) {
 			t.Parallel()
-			t.Run("wal", func(t *testing.T) { testRollingUpgrade(t, releasedBinary(t, commit)) })
-			t.Run("boltdb", func(t *testing.T) { testBoltDBUpgrade(t, releasedBinary(t, commit)) })
+			r := findRelease(t, commit)
+			t.Run("wal", func(t *testing.T) { testRollingUpgrade(t, r, i == len(commits)-1) })
+			t.Run("boltdb", func(t *testing.T) { testBoltDBUpgrade(t, r) })
+			t.Run("catch-up", func(t *testing.T) { testCatchUpAcrossVersions(t, r) })
+			t.Run("embedded-etcd", func(t *testing.T) { testEmbeddedEtcdUpgrade(t, r) })
 		})
 	}
 }
 
-func testRollingUpgrade(t *testing.T, released string) {
+// testRollingUpgrade has the release write the data (upgrade_write_test.go). Under load
+// the nodes then move to bin/raftsman one by one, back to the release and forward again,
+// and the feature level is raised. Finally all nodes are killed and started again. No node
+// may repair or refetch data at any point: that would hide a format that the new binary
+// cannot read (upgrade_repair_test.go).
+func testRollingUpgrade(t *testing.T, r releasedBinary, newest bool) {
 	t.Parallel()
-	u := startUpgrade(t, released, "wal")
+	u := startUpgrade(t, r, "wal")
 	u.writeWithRelease()
-	backup := u.backUp()
+	u.backUp()
+	backedUp := u.want.logs[plainLog1].end
+	u.writeLogTail()
+	backup := u.backUpIncrementally(backedUp)
 	u.checkIntact("on the release")
 	u.checkCopyWithoutEtcd()
 	u.startEtcd()
 	u.startAll()
 	u.startTraffic()
 
-	releasedLevel := u.levels().Level
-	u.rollForward(releasedLevel, featurelevel.Known, u.current)
+	u.rollForward(r.level, featurelevel.Known, u.current)
 	u.writeWithCurrent()
 	u.checkIntact("after the rolling upgrade")
 	u.roll(u.released)
 	u.checkIntact("back on the release")
 	u.roll(u.current)
-	u.raise(releasedLevel, featurelevel.Known, u.released, u.current)
+	u.raise(r.level, featurelevel.Known, u.released, u.current)
+	u.commitOpenTransactions()
 	u.restoreBackup(backup)
 	u.checkSideBySide()
-
-	u.rollForward(featurelevel.Known, featurelevel.Known+1, u.next)
-	u.roll(u.current)
-	u.roll(u.next)
-	u.checkNextFeatures(false)
-	u.raise(featurelevel.Known, featurelevel.Known+1, u.current, u.next)
-	u.checkNextFeatures(true)
+	level := featurelevel.Known
+	if newest { // this step does not depend on the release
+		u.upgradeToNext()
+		level++
+	}
 
 	// kcat may wait 10 s before it reconnects, so only franz-go runs through the kill.
 	u.kcat.finish(t, u.kafka)
@@ -70,37 +75,30 @@ func testRollingUpgrade(t *testing.T, released string) {
 	u.finishTraffic()
 	u.checkIntact("after SIGKILL")
 	u.checkClusterVerify()
-	u.awaitLevel(featurelevel.Known+1, featurelevel.Known+1)
+	u.awaitLevel(level, level)
+}
+
+// upgradeToNext repeats the upgrade with bin/raftsman-next, whose feature level is always
+// one higher than that of bin/raftsman.
+func (u *upgrade) upgradeToNext() {
+	u.t.Helper()
+	u.rollForward(featurelevel.Known, featurelevel.Known+1, u.next)
+	u.roll(u.current)
+	u.roll(u.next)
+	u.checkNextFeatures(false)
+	u.raise(featurelevel.Known, featurelevel.Known+1, u.current, u.next)
+	u.checkNextFeatures(true)
 }
 
 // testBoltDBUpgrade covers what differs with --raft-store boltdb: bin/raftsman must
 // read the release's raft log.
-func testBoltDBUpgrade(t *testing.T, released string) {
+func testBoltDBUpgrade(t *testing.T, r releasedBinary) {
 	t.Parallel()
-	u := startUpgrade(t, released, "boltdb")
+	u := startUpgrade(t, r, "boltdb")
 	u.writeWithRelease()
+	u.writeLogTail()
 	u.checkIntact("on the release")
 	u.checkCopyWithoutEtcd()
-}
-
-// checkSideBySide makes sure that the release's partitions have kept their raft groups, and that
-// the restored ones, which are checked along with them from now on, are in shards.
-func (u *upgrade) checkSideBySide() {
-	u.t.Helper()
-	old, shared := 0, 0
-	u.json("assignments/", func(key, value string) {
-		switch inShard := strings.Contains(value, `"shard":`); {
-		case strings.HasPrefix(key, "restored-") && inShard:
-			shared++
-		case inShard:
-			u.t.Errorf("%s of the release is in a shard: %s", key, value)
-		default:
-			old++
-		}
-	})
-	if u.step("%d partitions have groups of their own, %d are in shards", old, shared); old == 0 || shared == 0 {
-		u.t.Fail()
-	}
 }
 
 // rollForward upgrades all nodes of a cluster at level from to a program that knows
@@ -142,8 +140,15 @@ func releasedCommits(t *testing.T) (commits []string) {
 	return commits
 }
 
-// releasedBinary is the binary that test/compat/build.sh has built for a commit.
-func releasedBinary(t *testing.T, commit string) string {
+// releasedBinary is the program of a release, and the highest feature level that it supports.
+type releasedBinary struct {
+	program string
+	level   int
+}
+
+// findRelease returns what test/compat/build.sh has built for a commit. It starts one node
+// to learn the feature level, because a new cluster has the highest.
+func findRelease(t *testing.T, commit string) releasedBinary {
 	t.Helper()
 	path, err := filepath.Abs(filepath.Join("..", "..", ".cache", "releases", commit, "raftsman"))
 	if err != nil {
@@ -152,5 +157,13 @@ func releasedBinary(t *testing.T, commit string) string {
 	if _, err := os.Stat(path); err != nil {
 		t.Fatalf("%s is missing: run test/compat/build.sh", path)
 	}
-	return path
+	c := clusterSpec{nodes: 1, ttl: 30 * time.Second, program: path}.start(t)
+	var report featurelevel.Report
+	out := command(t, "", path, "cluster", "level", "--http", c.http[0], "-o", "json")
+	if err := json.Unmarshal(out, &report); err != nil || report.Level < 1 {
+		t.Fatalf("%s reports no feature level: %v\n%s", commit, err, out)
+	}
+	c.node(1).kill()
+	c.killEtcd()
+	return releasedBinary{path, report.Level}
 }

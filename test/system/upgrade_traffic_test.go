@@ -111,7 +111,7 @@ func (u *upgrade) finishTraffic() {
 	for at, want := range values {
 		for id := 1; id <= 3; id++ {
 			u.eventually(fmt.Sprintf("the load in %v on node %d", at, id), func() error {
-				got, _, err := u.readReplica(id, at, 0)
+				got, _, err := u.readReplica(id, at, 0, readUncommitted)
 				if err != nil {
 					return err
 				}

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"syscall"
@@ -16,9 +17,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 const upgradeSegmentBytes = 16 << 10
+
+// beyondTheTest is the timeout of open transactions and of idle group members.
+const beyondTheTest = 2 * time.Hour
 
 var (
 	plainLog     = place{"plain", 0}
@@ -27,33 +33,46 @@ var (
 	trimmedLog   = place{"trimmed", 0} // by DeleteRecords
 	expiredLog   = place{"expired", 0} // by retention.ms
 	deletedLog   = place{"deleted", 0}
+	fillerLog    = place{"filler", 0} // fills the WAL, and is not checked
 )
 
-// writeWithRelease fills the cluster and notes in u.want what was sent. The first part
-// of the data ends up in segments that snapshots name, the second only in the raft log.
+// writeWithRelease fills the cluster and notes in u.want what was sent. With the
+// WAL store, all of it ends up in segments that snapshots name.
 func (u *upgrade) writeWithRelease() {
 	u.t.Helper()
 	u.want = newStoredState()
 	segments := fmt.Sprint("segment.bytes=", upgradeSegmentBytes)
-	u.createStored(u.released, "compacted", 1, segments, "cleanup.policy=compact", "min.cleanable.dirty.ratio=1")
+	u.createStored(u.released, "compacted", 1, segments, "cleanup.policy=compact", "min.cleanable.dirty.ratio=1.0")
 	u.createStored(u.released, "expired", 1, segments, "retention.ms=-1")
 	u.createStored(u.released, "plain", 2, segments, "max.message.bytes=500000")
 	u.createStored(u.released, "trimmed", 1, segments)
 	u.createTopic(u.released, "deleted", 1)
+	u.createTopic(u.released, "filler", 1, u.ownRaftGroup()...)
+	u.setBrokerConfigs()
+	u.createTransactionTopics()
+	u.produce(deletedLog, kgo.NoCompression(), u.batches(1, time.Hour)...)
 	u.writeCompacted()
 	u.writeExpired()
 	u.writePlain(8)
 	u.produce(trimmedLog, kgo.NoCompression(), u.batches(30, time.Hour)...)
 	u.trim(205) // inside a batch
 	u.writeGroups()
-	u.setBrokerConfigs()
+	u.writeConsumerGroup()
+	u.writeTransactions()
 	u.checkRecords("compaction and retention on the release")
-	u.produce(deletedLog, kgo.NoCompression(), u.batches(1, time.Hour)...)
-	if u.store == "wal" { // boltdb takes no snapshot of so few entries
-		u.awaitSnapshots()
-	}
 	u.deleteTopic("deleted")
+	if u.sharded() {
+		u.splitWithRelease()
+	}
+	if u.store == "wal" { // boltdb takes no snapshot of so few entries
+		u.forceSnapshots(u.released)
+	}
+}
 
+// writeLogTail has the release add data that is only in the raft log.
+func (u *upgrade) writeLogTail() {
+	u.t.Helper()
+	u.deleteTopic("filler")
 	// With the default WAL limit nothing forces further snapshots, so the rest stays in
 	// the WAL, and a restarted follower never has a reason to fetch segments.
 	u.stopAll(syscall.SIGKILL)
@@ -66,7 +85,10 @@ func (u *upgrade) writeWithRelease() {
 		u.produce(at, kgo.SnappyCompression(), u.batches(1, time.Hour)...)
 	}
 	u.commit("billing", plainLog1, 811, "only in the raft log")
+	u.writeTransactions()
 	u.checkRecords("the release's raft log")
+	u.checkLogTail()
+	u.noteProducers()
 	u.noteReleasedState()
 	u.step("the release has written its data")
 }
@@ -78,6 +100,7 @@ func (u *upgrade) writeWithCurrent() {
 	u.createStored(u.current, "added", 1, "retention.bytes=1000000000")
 	u.produce(place{"added", 0}, kgo.ZstdCompression(), u.batches(2, time.Hour)...)
 	u.commit("billing", place{"added", 0}, 7, "written before the rollback")
+	u.writeTransactions()
 	u.trim(405)
 	u.eventually("a snapshot by bin/raftsman", func() error { return u.snapshotsCover(u.current, trimmedLog) })
 }
@@ -117,6 +140,7 @@ func (u *upgrade) deleteTopic(topic string) {
 		return nil
 	})
 	delete(u.want.logs, place{topic, 0})
+	u.want.deleted = append(u.want.deleted, topic)
 }
 
 // batches makes n batches of 20 records with unique keys, headers, compressible values
@@ -148,8 +172,19 @@ func oversizedBatch(bytes int) []*kgo.Record {
 // produce writes batches with a new idempotent producer and adds them to u.want.
 func (u *upgrade) produce(at place, codec kgo.CompressionCodec, batches ...[]*kgo.Record) {
 	u.t.Helper()
-	client := u.client(kgo.ProducerBatchCompression(codec), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))
+	client := u.producer(kgo.ProducerBatchCompression(codec))
 	defer client.Close()
+	u.produceWith(client, at, batches...)
+}
+
+// producer returns a client for produceWith, which the caller must close.
+func (u *upgrade) producer(opts ...kgo.Opt) *kgo.Client {
+	u.t.Helper()
+	return u.client(append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))...)
+}
+
+func (u *upgrade) produceWith(client *kgo.Client, at place, batches ...[]*kgo.Record) {
+	u.t.Helper()
 	ctx, cancel := contextOf(u.t, upgradeTimeout)
 	defer cancel()
 	log := u.want.logs[at]
@@ -163,7 +198,9 @@ func (u *upgrade) produce(at place, codec kgo.CompressionCodec, batches ...[]*kg
 			u.t.Fatalf("produce to %v: %v", at, err)
 		}
 	}
-	u.want.logs[at] = log
+	if at != fillerLog {
+		u.want.logs[at] = log
+	}
 }
 
 // writePlain writes n batches with each codec to both partitions.
@@ -190,7 +227,7 @@ func (u *upgrade) writeCompacted() {
 	}
 	u.produce(compactedLog, kgo.Lz4Compression(), batches...)
 	u.produce(compactedLog, kgo.NoCompression(), oversizedBatch(upgradeSegmentBytes))
-	u.alterTopic("compacted", "min.cleanable.dirty.ratio", "0.01")
+	u.alterTopic("compacted", "min.cleanable.dirty.ratio", "0.001")
 	log, last := u.want.logs[compactedLog], map[string]int64{}
 	for _, r := range log.records {
 		last[r.key] = r.offset
@@ -246,23 +283,35 @@ func (u *upgrade) commit(group string, at place, offset int64, metadata string) 
 	u.want.offsets[groupPartition{group, at}] = storedOffset{offset, metadata}
 }
 
-// setBrokerConfigs sets one configuration for all brokers and one for broker 2.
+// setBrokerConfigs sets configurations for all brokers and one for broker 2, and waits
+// until every node has them.
 func (u *upgrade) setBrokerConfigs() {
 	u.t.Helper()
-	set := func(name, value string, brokers ...int32) {
-		u.admin("set "+name, func(ctx context.Context, admin *kadm.Client) error {
-			resp, err := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: name, Value: kmsg.StringPtr(value)}}, brokers...)
+	set := func(configs map[string]string, brokers ...int32) {
+		var changes []kadm.AlterConfig
+		for name, value := range configs {
+			changes = append(changes, kadm.AlterConfig{Name: name, Value: kmsg.StringPtr(value)})
+		}
+		u.admin("set broker configurations", func(ctx context.Context, admin *kadm.Client) error {
+			resp, err := admin.AlterBrokerConfigs(ctx, changes, brokers...)
 			for _, r := range resp {
 				err = errors.Join(err, r.Err)
 			}
 			return err
 		})
 	}
-	set("group.max.size", "77")
-	set("num.partitions", "4", 2)
-	u.want.brokerConfigs = map[int]map[string]string{
-		1: {"group.max.size": "77"},
-		2: {"group.max.size": "77", "num.partitions": "4"},
-		3: {"group.max.size": "77"},
+	all, second := map[string]string{"group.max.size": "77"}, map[string]string{"num.partitions": "4"}
+	if u.releasedLevel >= featurelevel.Transactions {
+		all["transaction.state.log.num.partitions"] = "1"
+		for _, name := range []string{"transaction.max.timeout.ms", "group.consumer.max.session.timeout.ms", "group.consumer.session.timeout.ms"} {
+			all[name] = fmt.Sprint(beyondTheTest.Milliseconds())
+		}
+	}
+	set(all)
+	set(second, 2)
+	maps.Copy(second, all)
+	u.want.brokerConfigs = map[int]map[string]string{1: all, 2: second, 3: all}
+	for id := 1; id <= 3; id++ {
+		u.eventually("the broker configurations", func() error { return u.compareConfigs(id) })
 	}
 }

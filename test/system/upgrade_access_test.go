@@ -1,0 +1,114 @@
+//go:build system
+
+package system
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/profile"
+)
+
+// writeAccess creates a user, a client certificate, ACLs and quotas.
+func (e embeddedUpgrade) writeAccess() {
+	e.t.Helper()
+	e.admin("user", "create", "alice", "--client-dir", filepath.Join(e.dir, "alice"))
+	e.retry("security", "certificate", "billing", "--dir", filepath.Join(e.dir, "billing"))
+	e.retry("acl", "create", "--allow", "User:alice", "--allow", "User:CN=billing", "--topic", "line", "--prefixed", "--operation", "read", "--host", "127.0.0.0/8")
+	e.retry("acl", "create", "--deny", "User:*", "--topic", "lines-denied", "--operation", "all")
+	e.retry("quota", "set", "--user", "alice", "--producer-byte-rate", "1000000")
+	e.retry("quota", "set", "--client-id", "batch/1", "--consumer-byte-rate", "2000000")
+}
+
+// checkAccess checks that the cluster lists and enforces what writeAccess has created.
+func (e embeddedUpgrade) checkAccess(when string) {
+	e.t.Helper()
+	e.awaitNodes("three secured nodes "+when, 3, enforces)
+	e.checkListed(when, "user", []string{"user"}, "[admin]", "[alice]")
+	e.checkListed(when, "acl", []string{"permission", "principal", "host", "operation", "resource_type", "pattern", "resource_name"},
+		"[allow User:CN=billing 127.0.0.0/8 read topic prefixed line]",
+		"[allow User:alice 127.0.0.0/8 read topic prefixed line]",
+		"[deny User:* * all topic literal lines-denied]")
+	e.checkListed(when, "quota", []string{"user", "client_id", "limits"},
+		"[<nil> batch/1 map[consumer_byte_rate:2e+06]]",
+		"[alice <nil> map[producer_byte_rate:1e+06]]")
+	alice := e.clientProfile("alice")
+	for _, alice.Mechanism = range []string{"SCRAM-SHA-256", "SCRAM-SHA-512"} {
+		e.checkEnforced(alice.Mechanism+" "+when, alice)
+	}
+	e.checkEnforced("the release's client certificate "+when, e.clientProfile("billing"))
+}
+
+// checkIssuing checks that the release's CA still signs certificates that the nodes accept.
+func (e embeddedUpgrade) checkIssuing() {
+	e.t.Helper()
+	e.retry("security", "certificate", "billing", "--dir", filepath.Join(e.dir, "renewed"))
+	e.checkEnforced("a new client certificate", e.clientProfile("renewed"))
+}
+
+func (e embeddedUpgrade) clientProfile(dir string) profile.Profile {
+	e.t.Helper()
+	p, err := profile.Read(filepath.Join(e.dir, dir, profile.FileName))
+	if err != nil {
+		e.t.Fatal(err)
+	}
+	return p
+}
+
+// checkListed compares some fields of `raftsman NOUN list` with sorted rows.
+func (e embeddedUpgrade) checkListed(when, noun string, fields []string, want ...string) {
+	e.t.Helper()
+	e.until(noun+" list "+when, func() error {
+		var items []map[string]any
+		if err := json.Unmarshal([]byte(e.retry(noun, "list", "-o", "json")), &items); err != nil {
+			return err
+		}
+		var got []string
+		for _, item := range items {
+			var row []any
+			for _, field := range fields {
+				row = append(row, item[field])
+			}
+			got = append(got, fmt.Sprint(row))
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			return fmt.Errorf("got %q, want %q", got, want)
+		}
+		return nil
+	})
+}
+
+// checkEnforced logs in at each node, and describes a topic that an ACL allows, one that an
+// ACL denies and one without an ACL.
+func (e embeddedUpgrade) checkEnforced(what string, p profile.Profile) {
+	e.t.Helper()
+	client, err := p.Kafka(dial.TCP(10*time.Second), kgo.SeedBrokers(e.kafka...))
+	if err != nil {
+		e.t.Fatal(err)
+	}
+	defer client.Close()
+	for _, node := range client.SeedBrokers() {
+		for topic, want := range map[string]error{"lines": nil, "lines-denied": kerr.TopicAuthorizationFailed, "other": kerr.TopicAuthorizationFailed} {
+			e.until("the ACLs with "+what, func() error {
+				req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &topic}}}
+				resp, err := req.RequestWith(e.t.Context(), node)
+				if err != nil {
+					return err
+				}
+				if got := kerr.ErrorForCode(resp.Topics[0].ErrorCode); !errors.Is(got, want) {
+					return fmt.Errorf("topic %s: got %v, want %v", topic, got, want)
+				}
+				return nil
+			})
+		}
+	}
+}

@@ -1,0 +1,132 @@
+//go:build system
+
+package system
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/featurelevel"
+)
+
+// embeddedUpgrade is a cluster of three nodes that run etcd themselves.
+type embeddedUpgrade struct {
+	*site
+	secured bool
+}
+
+// testEmbeddedEtcdUpgrade has the release create a cluster with an embedded etcd, secured
+// if it supports that. All nodes are killed and return with bin/raftsman, so that no node
+// of the release can resupply anything. Then one node goes back to the release.
+func testEmbeddedEtcdUpgrade(t *testing.T, r releasedBinary) {
+	t.Parallel()
+	e := embeddedUpgrade{newSite(t, 3), r.level >= featurelevel.Security}
+	e.bootstrap(r.program)
+	e.works("on the release")
+	if e.secured {
+		e.writeAccess()
+		e.checkAccess("on the release")
+	}
+	want := e.identity()
+	check := func(when string) {
+		t.Helper()
+		e.works(when)
+		if got := e.identity(); got != want {
+			t.Fatalf("%s the cluster has\n%s\nand the release had\n%s", when, got, want)
+		}
+		if e.secured {
+			e.checkAccess(when)
+		}
+	}
+
+	for _, p := range e.nodes {
+		p.kill()
+	}
+	e.program = binary(t, "raftsman")
+	for id := 1; id <= 3; id++ {
+		e.serve[id-1][0] = e.program
+		e.launch(id)
+	}
+	for id := 1; id <= 3; id++ {
+		e.waitReady(id)
+	}
+	check("after the upgrade")
+	if e.secured {
+		e.checkIssuing()
+	}
+
+	e.stop(1)
+	e.serve[0][0] = r.program
+	e.up(1)
+	check("with one node back on the release")
+}
+
+func (e embeddedUpgrade) bootstrap(program string) {
+	e.t.Helper()
+	e.program = program
+	// Discovery stays on loopback, on a port of this test.
+	discovery := []string{"--discover-interface", "lo", "--discover-group", fmt.Sprint("239.255.77.77:", ports(e.t, 1)[0]), "--discover-timeout", "1s"}
+	for i, args := range e.serve {
+		args[0] = program
+		e.serve[i] = append(append(args, discovery...), "--rebuild-damaged=false")
+	}
+	scheme, join := "http", []string{"--join", e.http[0]}
+	if e.secured {
+		e.up(1, "--bootstrap", "--secure")
+		scheme, join = "https", e.joining(1)
+	} else {
+		e.up(1, "--bootstrap", "--discover")
+	}
+	e.up(2, join...)
+	e.up(3, join...)
+	e.awaitMembers(e.embeddedEtcdctl, scheme, 1, 2, 3)
+	if e.secured {
+		e.awaitHolders(1, 2, 3)
+	}
+}
+
+func (e embeddedUpgrade) embeddedEtcdctl(args ...string) (string, error) {
+	if e.secured {
+		return e.adminEtcdctl(args...)
+	}
+	return tryRun(20*time.Second, append([]string{binary(e.t, "etcdctl"), "--endpoints", strings.Join(e.etcdClient, ",")}, args...)...)
+}
+
+// identity describes what would change if etcd, one of its members or the CA were created again.
+func (e embeddedUpgrade) identity() (text string) {
+	e.t.Helper()
+	e.until("etcd's members and a key", func() error {
+		members, err := e.embeddedEtcdctl("member", "list")
+		if err != nil {
+			return err
+		}
+		out, err := e.embeddedEtcdctl("get", keyBase+"topics/lines", "-w", "json")
+		var got struct {
+			Kvs []struct {
+				Created int64 `json:"create_revision"`
+			}
+		}
+		if err != nil || json.Unmarshal([]byte(out), &got) != nil || len(got.Kvs) != 1 {
+			return fmt.Errorf("%v\n%s", err, out)
+		}
+		text = fmt.Sprintf("%s\na topic of revision %d\n", members, got.Kvs[0].Created)
+		return nil
+	})
+	if e.secured {
+		text += e.retry("security", "ca")
+	}
+	return text
+}
+
+// retry repeats an idempotent command until it succeeds, and returns its output.
+func (e embeddedUpgrade) retry(args ...string) (out string) {
+	e.t.Helper()
+	e.until(strings.Join(args, " "), func() (err error) {
+		out, err = e.try("", args...)
+		return err
+	})
+	return out
+}
