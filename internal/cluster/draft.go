@@ -166,6 +166,8 @@ func (d *draft) put(rel string, it item) {
 		} else if n.Security == nil {
 			n.Security = o.Security
 		}
+	case kindEnforced:
+		n.enforced = true
 	case kindFrozen:
 		n.Halt = decodeFreeze(it.value)
 	}
@@ -264,6 +266,8 @@ func (d *draft) delete(rel string) {
 		d.deleteAccess(k)
 	case kindSecurity:
 		n.Security = nil
+	case kindEnforced:
+		n.enforced = false
 	case kindFrozen:
 		n.Halt = nil
 	}

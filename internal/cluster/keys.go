@@ -136,6 +136,7 @@ const (
 	kindSecurity
 	kindGroupConfig
 	kindShard
+	kindEnforced
 )
 
 // parsed is a key below the base, taken apart.
@@ -165,6 +166,8 @@ func parseKey(rel string) parsed {
 		return parsed{kind: kindFrozen}
 	case "security":
 		return parsed{kind: kindSecurity}
+	case "security-enforced":
+		return parsed{kind: kindEnforced}
 	case "config/rebalance":
 		return parsed{kind: kindRebalance}
 	}

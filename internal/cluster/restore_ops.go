@@ -21,7 +21,7 @@ func (r *restorer) settings(out map[string][]byte) error {
 		switch parseKey(rel).kind {
 		case kindWish, kindRebalance, kindBrokerConfig, kindGroupConfig:
 			out[rel] = it.value
-		case kindUser, kindACL, kindQuota, kindSecurity:
+		case kindUser, kindACL, kindQuota, kindSecurity, kindEnforced:
 			r.access(out, rel, it)
 		case kindOp:
 			value, err := r.operation(rel, it.value)
@@ -98,7 +98,7 @@ func (r *restorer) operation(rel string, value []byte) ([]byte, error) {
 // since they are what must never be forgotten.
 var restoreOrder = []keyKind{
 	kindLevel, kindProducerIDs, kindReplicaIDs, kindNodeIDs, kindDeleted, kindTopic, kindAssignment,
-	kindWish, kindRebalance, kindBrokerConfig, kindGroupConfig, kindOp, kindSecurity, kindUser, kindACL, kindQuota, kindOther,
+	kindWish, kindRebalance, kindBrokerConfig, kindGroupConfig, kindOp, kindSecurity, kindEnforced, kindUser, kindACL, kindQuota, kindOther,
 }
 
 func writtenAt(rel string) int { return slices.Index(restoreOrder, parseKey(rel).kind) }

@@ -42,6 +42,9 @@ type Options struct {
 	// SaveInterval is the shortest time between two writes of view.json.
 	// Default 1 s.
 	SaveInterval time.Duration
+	// Unsecured marks the store of a node without a certificate. It refuses changes while the
+	// cluster enforces security.
+	Unsecured bool
 }
 
 func (o Options) withDefaults() Options {

@@ -90,6 +90,9 @@ func (s *Store) guarded() (*Meta, memory, error) {
 	if s.guard == nil {
 		return nil, memory{}, fmt.Errorf("%w: etcd was not reached since the start, or the cluster was not made yet", ErrUnavailable)
 	}
+	if s.opts.Unsecured && s.View().EnforcesSecurity() {
+		return nil, memory{}, unavailable(ErrUnsecured)
+	}
 	return s.guard, s.memory, nil
 }
 

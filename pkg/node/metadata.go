@@ -44,7 +44,7 @@ func (n *Node) connect(stop, ctx context.Context) (err error) {
 	name := fmt.Sprintf("node %d at %s", cmp.Or(n.ID(), c.NodeID), n.PeerAddr()) // for people who read etcd
 	n.store, err = cluster.New(cluster.Options{
 		Client: n.etcd.Client, Cluster: c.Cluster, Prefix: c.Etcd.Prefix, Name: name, ClusterID: n.ClusterID(),
-		FS: c.FS, Dir: c.DataDir, Logger: n.log, Version: c.Version,
+		FS: c.FS, Dir: c.DataDir, Logger: n.log, Version: c.Version, Unsecured: !c.Security.Enabled,
 	})
 	if err != nil {
 		return err
@@ -65,7 +65,9 @@ func (n *Node) connect(stop, ctx context.Context) (err error) {
 // identify makes sure that the node has an id which no other process uses, and that it can run
 // in this cluster.
 func (n *Node) identify(stop context.Context) error {
-	want := registration.ClaimOptions{NodeID: n.cfg.NodeID, Cluster: n.cfg.Cluster, DataDir: n.cfg.DataDir, Endpoints: n.etcd.Endpoints}
+	want := registration.ClaimOptions{
+		NodeID: n.cfg.NodeID, Cluster: n.cfg.Cluster, DataDir: n.cfg.DataDir, Unsecured: !n.cfg.Security.Enabled, Endpoints: n.etcd.Endpoints,
+	}
 	if n.cfg.credentials != nil {
 		want.NodeID = cmp.Or(want.NodeID, n.cfg.credentials.NodeID())
 	}

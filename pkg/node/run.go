@@ -60,6 +60,11 @@ func (n *Node) Run(stop context.Context) (err error) {
 			return err
 		}
 	}
+	select {
+	case err := <-n.fatal: // before any client is served
+		return err
+	default:
+	}
 	close(n.built)
 	n.start(ctx, n.parts()...)
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"net"
 	"strings"
 	"sync"
 	"time"
@@ -103,8 +102,7 @@ func (n *Node) policy() *auth.Policy { return n.store.View().Policy() }
 func (n *Node) openSecurity(stop, ctx context.Context) (err error) {
 	s := &n.cfg.Security
 	if !s.Enabled {
-		n.warnIfExposed()
-		return nil
+		return n.openUnsecured(stop, ctx)
 	}
 	if err := n.openGate(ctx); err != nil {
 		return err
@@ -202,7 +200,8 @@ func (n *Node) registeredSecurity() cluster.NodeSecurity {
 	return s
 }
 
-// reportSecurity has etcd told of a change at once: a rotation of the CA waits for that.
+// reportSecurity writes this node's changes to etcd at once, because a rotation of the CA waits
+// for them. It also records whether the cluster enforces security.
 func (n *Node) reportSecurity(ctx context.Context) {
 	select {
 	case <-n.built:
@@ -211,23 +210,14 @@ func (n *Node) reportSecurity(ctx context.Context) {
 	}
 	var told cluster.NodeSecurity
 	for pace.Sleep(ctx, time.Second) == nil {
+		if err := n.store.RecordEnforcement(ctx); err != nil {
+			n.log.Debug("cannot record whether security is enforced; retrying", "err", err)
+		}
 		if now := n.registeredSecurity(); now != told {
 			told = now
 			n.reportSoon()
 		}
 	}
-}
-
-// warnIfExposed warns about the ports that other machines can reach.
-func (n *Node) warnIfExposed() {
-	all := []net.Listener{n.peerLn, n.httpLn}
-	for _, l := range n.kafkaLns {
-		all = append(all, l.Net)
-	}
-	if n.forwardLn != nil {
-		all = append(all, n.forwardLn.Net)
-	}
-	tlsnet.WarnIfExposed(n.log, all...)
 }
 
 // ReloadSecurity reads the certificates again at once, and switches Security.ACLReportOnly. If

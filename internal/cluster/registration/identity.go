@@ -13,6 +13,7 @@ import (
 type ClaimOptions struct {
 	NodeID           int32 // 0: etcd assigns one
 	Cluster, DataDir string
+	Unsecured        bool            // the node has no certificate
 	Endpoints        func() []string // of etcd, for messages
 }
 
@@ -28,7 +29,7 @@ func (d *Guard) Identify(ctx context.Context, want ClaimOptions) error {
 	}
 	told := false
 	for {
-		err := d.claim(ctx, want.NodeID)
+		err := d.claim(ctx, want)
 		if err == nil || ctx.Err() != nil || !errors.Is(err, cluster.ErrUnavailable) && !errors.Is(err, cluster.ErrFrozen) {
 			return err
 		}
@@ -44,22 +45,26 @@ func (d *Guard) Identify(ctx context.Context, want ClaimOptions) error {
 	}
 }
 
-func (d *Guard) claim(ctx context.Context, id int32) error {
+func (d *Guard) claim(ctx context.Context, want ClaimOptions) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	meta, err := d.Store.EnsureMeta(ctx)
 	if err != nil {
 		return err
 	}
+	v, err := d.Store.WaitFor(ctx, func(v *cluster.View) bool { return v.Source == cluster.SourceEtcd })
+	if err != nil {
+		return fmt.Errorf("%w: %w", cluster.ErrUnavailable, err)
+	}
+	if want.Unsecured && !v.AdmitsNewUnsecured() {
+		return cluster.ErrUnsecured
+	}
+	id := want.NodeID
 	if id != 0 {
 		if err := d.Store.ReserveNodeID(ctx, id); err != nil {
 			return err
 		}
 		// Before the directory takes the id, so that it stays usable with another one.
-		v, err := d.Store.WaitFor(ctx, func(v *cluster.View) bool { return v.Source == cluster.SourceEtcd })
-		if err != nil {
-			return fmt.Errorf("%w: %w", cluster.ErrUnavailable, err)
-		}
 		if other, known := v.Nodes[id]; known && !d.inPlaceOf(other) && d.answersHTTP(other, slowAnswerTimeout) {
 			return d.inUse(other)
 		}

@@ -1,0 +1,48 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
+)
+
+// recheckTimeout is how long etcd has to report that security was turned off while this node was down.
+const recheckTimeout = 10 * time.Second
+
+// openUnsecured refuses a node without a certificate if the cluster enforces security, and ends
+// it if it learns that later. A node that has never seen security enforced does not wait for etcd.
+func (n *Node) openUnsecured(stop, ctx context.Context) error {
+	wait, cancel := context.WithTimeout(stop, recheckTimeout)
+	defer cancel()
+	v, err := n.store.WaitFor(wait, func(v *cluster.View) bool { return v.Source == cluster.SourceEtcd || !v.EnforcesSecurity() })
+	if err != nil {
+		return unlessStopped(stop, fmt.Errorf("etcd does not respond; by the local copy of the metadata %w", cluster.ErrUnsecured))
+	}
+	if v.EnforcesSecurity() {
+		return cluster.ErrUnsecured
+	}
+	n.start(ctx, part{"security", func(ctx context.Context) error {
+		if _, err := n.store.WaitFor(ctx, (*cluster.View).EnforcesSecurity); err != nil {
+			return err
+		}
+		return cluster.ErrUnsecured
+	}})
+	n.warnIfExposed()
+	return nil
+}
+
+// warnIfExposed warns about the ports that other machines can reach.
+func (n *Node) warnIfExposed() {
+	all := []net.Listener{n.peerLn, n.httpLn}
+	for _, l := range n.kafkaLns {
+		all = append(all, l.Net)
+	}
+	if n.forwardLn != nil {
+		all = append(all, n.forwardLn.Net)
+	}
+	tlsnet.WarnIfExposed(n.log, all...)
+}
