@@ -10,6 +10,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestLeaderOfDeletedTopic: a topic that has a deleted one's name does not get its leader
@@ -47,8 +48,7 @@ func TestLostLeadersAreKnown(t *testing.T) {
 // TestClaims: who leads the partitions of a topic is the same, asked for all of them or for
 // each.
 func TestClaims(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	const partitions = 20
 	v := &cluster.View{Topics: map[string]cluster.Topic{"t": {CreateRevision: 50}}, Status: make(map[int32]cluster.NodeStatus)}
@@ -70,8 +70,7 @@ func TestClaims(t *testing.T) {
 // before stays as it was.
 func TestTopicCache(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	var (
 		c       topicCache

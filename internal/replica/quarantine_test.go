@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -20,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -158,11 +157,7 @@ func appendBatches(t *testing.T, p *partition.Partition, n int) {
 // only while it still has everything.
 func TestRecoveryCrashes(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64() >> 16
-	if s, err := strconv.ParseUint(os.Getenv("RAFTSMAN_SEED"), 10, 64); err == nil {
-		seed = s
-	}
-	t.Logf("RAFTSMAN_SEED=%d", seed)
+	seed := testseed.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	crashes := 0
 	for n, calm := int64(1), 0; calm < 2; n++ {

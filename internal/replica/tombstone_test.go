@@ -4,15 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestFreedCrashes loses power at every write and sync of a replica's removal.
@@ -20,11 +19,7 @@ import (
 // it with all that it had, or never again, and says so.
 func TestFreedCrashes(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64() >> 16
-	if s, err := strconv.ParseUint(os.Getenv("RAFTSMAN_SEED"), 10, 64); err == nil {
-		seed = s
-	}
-	t.Logf("RAFTSMAN_SEED=%d", seed)
+	seed := testseed.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	crashes, whole := 0, 0
 	for n, calm := int64(1), 0; calm < 2; n++ {

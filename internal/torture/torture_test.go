@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 	"github.com/raftsman/raftsman/internal/torture/check"
 	"github.com/raftsman/raftsman/internal/torture/history"
 )
@@ -34,7 +35,7 @@ func TestTortureInProcess(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "history.jsonl")
 	var shown bytes.Buffer
 	report, err := Run(t.Context(), Config{
-		Duration: 8 * time.Second, Seed: uint64(time.Now().UnixNano()), Partitions: 3, Rate: 100, Recovery: 90 * time.Second, History: path, Logger: slog.New(slog.DiscardHandler),
+		Duration: 8 * time.Second, Seed: testseed.For(t), Partitions: 3, Rate: 100, Recovery: 90 * time.Second, History: path, Logger: slog.New(slog.DiscardHandler),
 		Progress: func(p Progress) { shown.Reset(); shown.WriteString(p.String()) },
 	}, cluster)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // openOn opens node 1, which never stands for election by itself, with its stores on a disk that can crash, and its replica 10.
@@ -88,7 +89,7 @@ func (f *fakeLeader) install(values []string) error { return f.installAt(fakeInd
 // what is appended behind it.
 func TestInstallCrashes(t *testing.T) {
 	t.Parallel()
-	rnd := rand.New(rand.NewPCG(testSeed(t), 3))
+	rnd := rand.New(rand.NewPCG(testseed.For(t), 3))
 	h := startHosts(t, StoreWAL, 0)
 	h.start(2)
 	trans, err := h.up[2].net.Group(20)

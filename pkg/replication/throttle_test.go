@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // clocked is a throttle on a clock that stands still but for what waits on it.
@@ -28,7 +30,7 @@ func clocked(rate int64) (t *throttle, now *time.Time) {
 // sizes, and a pause is not saved up.
 func TestThrottle(t *testing.T) {
 	const rate = 10 << 20
-	seed := testSeed(t)
+	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	th, now := clocked(rate)
 	for range 20 {

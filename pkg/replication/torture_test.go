@@ -19,6 +19,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // storm is a cluster with many groups whose network and nodes fail at random.
@@ -429,14 +430,11 @@ func (s *storm) calm(story []string) {
 }
 
 func stormSettings(t *testing.T, rounds int) (seed uint64, n int) {
-	seed = rand.Uint64()
-	if v := os.Getenv("RAFTSMAN_SEED"); v != "" {
-		seed, _ = strconv.ParseUint(v, 10, 64)
-	}
+	seed = testseed.For(t)
 	if v := os.Getenv("RAFTSMAN_ROUNDS"); v != "" {
 		rounds, _ = strconv.Atoi(v)
 	}
-	t.Logf("RAFTSMAN_SEED=%d RAFTSMAN_ROUNDS=%d", seed, rounds)
+	t.Logf("RAFTSMAN_ROUNDS=%d", rounds)
 	return seed, rounds
 }
 

@@ -45,7 +45,7 @@ func TestChurn(t *testing.T) {
 		kills = 3
 	}
 	kills = number64(t, "RAFTSMAN_KILLS", kills)
-	seed := number64(t, "RAFTSMAN_SEED", time.Now().UnixNano())
+	seed := number64(t, "RAFTSMAN_SEED", 1)
 	t.Logf("RAFTSMAN_SEED=%d", seed)
 	c := startCluster(t)
 	ch := &churn{

@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 const tableKeys = 10_000
@@ -167,7 +169,7 @@ func (c *cluster) segmentBytes(id int) (bytes int64) {
 func TestCompactionKilled(t *testing.T) {
 	t.Parallel()
 	updates, kills := fromEnv("RAFTSMAN_UPDATES", 100_000), fromEnv("RAFTSMAN_KILLS", 3)
-	rnd := rand.New(rand.NewPCG(uint64(fromEnv("RAFTSMAN_SEED", rand.IntN(1<<30)+1)), 0))
+	rnd := rand.New(rand.NewPCG(testseed.For(t), 0))
 	rate := 2 << 20 * max(1, updates/200_000) // slow enough to be found at it
 	c := startCluster(t, 3, 3*time.Second, "--compaction-rate", fmt.Sprint(rate))
 	b := c.table()

@@ -18,6 +18,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // lan is machines in namespaces on one bridge, each with a node that was told
@@ -167,7 +169,7 @@ func (l *lan) disturb(n int, longest time.Duration) (calm func()) {
 	stop := make(chan struct{})
 	var all sync.WaitGroup
 	for id := 1; id <= n; id++ {
-		p := l.node(id)
+		p, rnd := l.node(id), rand.New(rand.NewPCG(testseed.For(l.t), uint64(id)))
 		all.Go(func() {
 			wait := func(d time.Duration) bool {
 				select {
@@ -178,11 +180,11 @@ func (l *lan) disturb(n int, longest time.Duration) (calm func()) {
 				}
 			}
 			for range 3 {
-				if !wait(rand.N(4 * time.Second)) {
+				if !wait(time.Duration(rnd.IntN(4000)) * time.Millisecond) {
 					return
 				}
 				_ = p.cmd.Process.Signal(syscall.SIGSTOP) // "ip netns exec" has become the node
-				wait(rand.N(longest))
+				wait(time.Duration(rnd.Int64N(int64(longest))))
 				_ = p.cmd.Process.Signal(syscall.SIGCONT)
 			}
 		})
@@ -201,9 +203,10 @@ func TestThreeMachinesOneCommand(t *testing.T) {
 				t.Parallel()
 				l := newLAN(t, 3)
 				began := time.Now()
-				for i, id := range rand.Perm(3) {
+				rnd := rand.New(rand.NewPCG(testseed.For(t), uint64(round)))
+				for i, id := range rnd.Perm(3) {
 					if way == "at once" {
-						time.Sleep(rand.N(333 * time.Millisecond)) // that is the test
+						time.Sleep(time.Duration(rnd.IntN(333)) * time.Millisecond) // that is the test
 					} else if i == 1 {
 						waitFor(t, "somebody to be there", 3*time.Minute, func() bool { return slices.ContainsFunc([]int{1, 2, 3}, l.serves) })
 					}

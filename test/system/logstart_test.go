@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // trimmed is some topics that are written, compacted, retained and cut by
@@ -223,9 +225,8 @@ func (x *trimmed) check(who string) {
 // back, by whomever it is named, and nothing that it leaves is lost.
 func TestLogStart(t *testing.T) {
 	t.Parallel()
-	seed, kills := fromEnv("RAFTSMAN_SEED", rand.IntN(1<<30)+1), fromEnv("RAFTSMAN_KILLS", 3)
-	t.Logf("RAFTSMAN_SEED=%d", seed)
-	rnd := rand.New(rand.NewPCG(uint64(seed), 0))
+	seed, kills := testseed.For(t), fromEnv("RAFTSMAN_KILLS", 3)
+	rnd := rand.New(rand.NewPCG(seed, 0))
 	c := startCluster(t, 3, 3*time.Second)
 	x := newTrimmed(c)
 	writing, stopWriting := context.WithCancel(t.Context())

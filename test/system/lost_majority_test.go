@@ -11,10 +11,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // placed is an assignment as etcd has it.
@@ -58,11 +59,7 @@ func lines(from, n int) string {
 // three again, and the destroyed nodes change nothing when they return together.
 func TestLostMajority(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64() >> 16
-	if s, err := strconv.ParseUint(os.Getenv("RAFTSMAN_SEED"), 10, 64); err == nil {
-		seed = s
-	}
-	t.Logf("RAFTSMAN_SEED=%d", seed)
+	seed := testseed.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	c := startCluster(t, 5, 3*time.Second)
 	// Small segments: the survivor has manifests and a log behind them.

@@ -7,12 +7,14 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // startPlaced starts a cluster with a topic of filled partitions under load.
 func startPlaced(t *testing.T, nodes, partitions, bytes int, extra ...string) (*cluster, *spread) {
 	t.Helper()
-	seed := seedOf(t)
+	seed := testseed.For(t)
 	c := startCluster(t, nodes, 10*time.Second, extra...)
 	c.create("placed", partitions)
 	s := startSpread(t, c.kafka, seed)
@@ -142,7 +144,7 @@ func TestRacks(t *testing.T) {
 			t.Errorf("%v is in racks %v: %v", p, in, rs)
 		}
 	}
-	s := startSpread(t, c.kafka, seedOf(t))
+	s := startSpread(t, c.kafka, testseed.For(t))
 	s.add("racked", partitions, false, false)
 	s.writeAll()
 	waitFor(t, "a record in each partition", time.Minute, func() bool { return s.everywhere(0) })
@@ -160,15 +162,4 @@ func TestRacks(t *testing.T) {
 	}
 	s.finish(t)
 	s.verify(t, c.kafka)
-}
-
-// seedOf is RAFTSMAN_SEED, or one that is printed.
-func seedOf(t *testing.T) uint64 {
-	t.Helper()
-	seed := uint64(time.Now().UnixNano())
-	if n, err := strconv.ParseUint(envOr("RAFTSMAN_SEED", ""), 10, 64); err == nil {
-		seed = n
-	}
-	t.Logf("RAFTSMAN_SEED=%d", seed)
-	return seed
 }

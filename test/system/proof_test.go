@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestFrozenFsync freezes fdatasync of two of the three processes, whichever
@@ -244,11 +244,7 @@ func (c *cluster) relayed(t *testing.T) (relays []*testcluster.Relay, addrs []st
 // run's choices, RAFTSMAN_REPEAT makes it longer.
 func TestResponsesSwallowedThenKilled(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64() >> 16
-	if s, err := strconv.ParseUint(os.Getenv("RAFTSMAN_SEED"), 10, 64); err == nil {
-		seed = s
-	}
-	t.Logf("RAFTSMAN_SEED=%d", seed)
+	seed := testseed.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	c := startCluster(t, 3, 10*time.Second)
 	relays, addrs := c.relayed(t)

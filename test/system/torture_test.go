@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // tortured is what `raftsman torture -o json` says.
@@ -75,7 +77,7 @@ func (v tortured) valid(t *testing.T, code int) {
 func TestTortureProcesses(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "run")
-	v, code := torture(t, "--processes", "--duration", "12s", "--partitions", "4", "--rate", "150", "--quiet", "-o", "json", "--dir", dir)
+	v, code := torture(t, "--processes", "--seed", fmt.Sprint(testseed.For(t)), "--duration", "12s", "--partitions", "4", "--rate", "150", "--quiet", "-o", "json", "--dir", dir)
 	v.valid(t, code)
 	path := filepath.Join(dir, "history.jsonl")
 	again, code := torture(t, "check", path, "-o", "json")
@@ -104,11 +106,11 @@ func TestTortureProcesses(t *testing.T) {
 	}
 }
 
-// TestTortureFiveMinutes tortures three processes with a new seed each time. Torture itself
+// TestTortureFiveMinutes tortures three processes with every kind of fault. Torture itself
 // keeps the history, the nodes' logs and their data unless all is well; a failure says where.
 func TestTortureFiveMinutes(t *testing.T) {
 	// It takes longest of all that run side by side, so it does not wait for its turn.
-	wait := startTorture(t, "--processes", "--duration", "5m", "--rate", "30", "--quiet", "-o", "json")
+	wait := startTorture(t, "--processes", "--seed", fmt.Sprint(testseed.For(t)), "--duration", "5m", "--rate", "30", "--quiet", "-o", "json")
 	t.Parallel()
 	v, code := wait()
 	v.valid(t, code)

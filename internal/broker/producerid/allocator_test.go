@@ -5,15 +5,13 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // counter hands out blocks as etcd does, while it is there.
@@ -43,11 +41,7 @@ func openIDs(fsys vfs.FS, c *counter) *Allocator {
 // TestProducerIDsAreNeverGivenTwice takes ids through crashes at any moment, with
 // and without etcd: none comes twice, and there are some while etcd is away.
 func TestProducerIDsAreNeverGivenTwice(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	if text := os.Getenv("RAFTSMAN_SEED"); text != "" {
-		seed, _ = strconv.ParseUint(text, 10, 64)
-	}
-	t.Logf("RAFTSMAN_SEED=%d", seed)
+	seed := testseed.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	fsys := vfs.NewMem()
 	if err := errors.Join(fsys.MkdirAll("d"), fsys.SyncDir("")); err != nil {

@@ -3,29 +3,22 @@ package controller
 import (
 	"fmt"
 	"maps"
-	"os"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
-// seeds are those of a test: n of them, or the one in RAFTSMAN_SEED.
+// seeds are those of a test: n of them, or a quarter with -short.
 func seeds(t *testing.T, n uint64) (list []uint64) {
-	if s := os.Getenv("RAFTSMAN_SEED"); s != "" {
-		seed, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return []uint64{seed}
-	}
 	if testing.Short() {
 		n = (n + 3) / 4
 	}
-	for seed := range n {
-		list = append(list, seed)
+	first, count := testseed.Range(t, int(n))
+	for i := range uint64(count) {
+		list = append(list, first+i)
 	}
 	return list
 }

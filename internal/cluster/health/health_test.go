@@ -9,10 +9,11 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata with what Assess says now")
@@ -141,15 +142,7 @@ func TestSpanAndSize(t *testing.T) {
 // Whatever has happened to a cluster, a report says what and what to do, and is
 // the same each time.
 func TestAnyCluster(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	if text := os.Getenv("RAFTSMAN_SEED"); text != "" {
-		n, err := strconv.ParseUint(text, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		seed = n
-	}
-	t.Logf("RAFTSMAN_SEED=%d", seed)
+	seed := testseed.For(t)
 	rng := rand.New(rand.NewPCG(seed, 1))
 	lines := []string{
 		"node %d", "node %d state=full", "node %d inc=other", "silent %d 5m", "away %d 20m", "unregistered %d", "lag t0/%d 1", "leaderless t1/%d",

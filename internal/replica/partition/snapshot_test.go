@@ -11,9 +11,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"math/rand/v2"
-	"os"
 	"reflect"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -22,6 +20,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // manifestLog is a snapshot of raft's in a file.
@@ -193,11 +192,7 @@ func (r *replica) something(rnd *rand.Rand) {
 // newest. With the entries behind it a replica is as one that was never restarted, and
 // knows what producers send again.
 func TestSnapshotCrashes(t *testing.T) {
-	seed := rand.Uint64() >> 16
-	if s, err := strconv.ParseUint(os.Getenv("RAFTSMAN_SEED"), 10, 64); err == nil {
-		seed = s
-	}
-	t.Logf("RAFTSMAN_SEED=%d", seed)
+	seed := testseed.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	writer := seglog.NewWriter(seglog.WriterOptions{})
 	defer writer.Close()

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // transactor applies entries with transactions to a state machine that serves reads.
@@ -209,8 +210,7 @@ type model struct {
 }
 
 func newModel(t *testing.T) *model {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.For(t)
 	m := &model{transactor: newTransactor(t), rnd: rand.New(rand.NewPCG(seed, 0))}
 	for i := range m.current {
 		m.current[i] = Transaction{int64(i), 0, 1}

@@ -6,28 +6,14 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"sync"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
-
-// seeds are MANIFEST_CASES of them from a random one on, or MANIFEST_SEED.
-func seeds(t *testing.T, n int) (first uint64, count int) {
-	t.Helper()
-	first = rand.Uint64() >> 16
-	if v, err := strconv.ParseUint(os.Getenv("MANIFEST_SEED"), 10, 64); err == nil {
-		return v, 1
-	}
-	if v, err := strconv.Atoi(os.Getenv("MANIFEST_CASES")); err == nil {
-		n = v
-	}
-	return first, n
-}
 
 func options(fsys vfs.FS) Options {
 	return Options{FS: fsys, Dir: "/data/m", Identity: self, Logger: slog.New(slog.DiscardHandler)}
@@ -61,12 +47,12 @@ type state struct{ acked, under uint64 }
 // rewritten. Every group lists its newest acknowledged snapshot afterwards, or the one
 // that was under way.
 func TestCrash(t *testing.T) {
-	first, n := seeds(t, 300)
+	first, n := testseed.Range(t, 300)
 	batches := 0
 	for seed := first; seed < first+uint64(n); seed++ {
 		b, err := crashCase(seed)
 		if err != nil {
-			t.Fatalf("MANIFEST_SEED=%d: %v", seed, err)
+			t.Fatalf("RAFTSMAN_SEED=%d: %v", seed, err)
 		}
 		batches += b
 	}
@@ -169,7 +155,7 @@ func openCrashed(m *vfs.Mem, r *rand.Rand, groups []state) (*Store, error) {
 // TestTornStaysTorn: a record that a start has cut off is not made whole by the
 // next torn write at its place, which ends in the same bytes.
 func TestTornStaysTorn(t *testing.T) {
-	first, n := seeds(t, 4000)
+	first, n := testseed.Range(t, 4000)
 	cut := 0
 	for seed := first; seed < first+uint64(n); seed++ {
 		r := rand.New(rand.NewPCG(seed, 2))
@@ -180,7 +166,7 @@ func TestTornStaysTorn(t *testing.T) {
 		reopen := func() (s *Store, listed uint64) {
 			s, err := Open(options(m))
 			if err != nil {
-				t.Fatalf("MANIFEST_SEED=%d: %v", seed, err)
+				t.Fatalf("RAFTSMAN_SEED=%d: %v", seed, err)
 			}
 			if list, _ := s.Group(1).List(); len(list) > 0 {
 				listed = list[0].Index
@@ -200,7 +186,7 @@ func TestTornStaysTorn(t *testing.T) {
 				break
 			}
 			if cut++; listed != 1 {
-				t.Fatalf("MANIFEST_SEED=%d: lists %d; 1 is acknowledged, %d was under way", seed, listed, index)
+				t.Fatalf("RAFTSMAN_SEED=%d: lists %d; 1 is acknowledged, %d was under way", seed, listed, index)
 			}
 		}
 		s.Close()

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -13,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // together opens n logs whose syncs are made together.
@@ -49,15 +48,9 @@ func appendSome(t *testing.T, l *Log, r *rand.Rand) error {
 // and after a power loss at any of them each log opens at the last state whose
 // SyncTo has returned nil, with whole segments.
 func TestSyncedTogether(t *testing.T) {
-	first, n := rand.Uint64()>>16, 25
-	if v, err := strconv.ParseUint(os.Getenv("SEGLOG_SEED"), 10, 64); err == nil {
-		first, n = v, 1
-	}
-	if v, err := strconv.Atoi(os.Getenv("SEGLOG_CASES")); err == nil {
-		n = v
-	}
+	first, n := testseed.Range(t, 25)
 	for seed := first; seed < first+uint64(n); seed++ {
-		t.Run(fmt.Sprint("SEGLOG_SEED=", seed), func(t *testing.T) { togetherCase(t, rand.New(rand.NewPCG(seed, 1))) })
+		t.Run(fmt.Sprint("RAFTSMAN_SEED=", seed), func(t *testing.T) { togetherCase(t, rand.New(rand.NewPCG(seed, 1))) })
 	}
 }
 

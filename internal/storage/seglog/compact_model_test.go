@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestCompactModel drives a log through random updates, deletes, compactions,
@@ -118,7 +120,7 @@ func compactModel(t *testing.T, seed uint64) {
 // TestCompactCrashes crashes at every operation of a compaction, with and without
 // a manifest in the middle of it, and finishes it after the restart.
 func TestCompactCrashes(t *testing.T) {
-	seed := testSeed(t)
+	seed := testseed.For(t)
 	w := tinyWriter(t)
 	n := int64(1)
 	for ; compactCrash(t, w, seed, n); n++ {

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // keyed is a log of keyed records and what it must hold.
@@ -184,7 +186,7 @@ func compactNow(t testing.TB, l *Log, r CompactRequest) CompactStats {
 func TestCompactFreesAsItGoes(t *testing.T) {
 	mem := dirs(t)
 	l := mustOpen(t, Options{FS: mem, Dir: "p/log", Writer: tinyWriter(t), SegmentBytes: 4000, IndexInterval: 256}, State{})
-	k := &keyed{r: rand.New(rand.NewPCG(testSeed(t), 1))}
+	k := &keyed{r: rand.New(rand.NewPCG(testseed.For(t), 1))}
 	for range 200 {
 		k.append(t, l, 50)
 	}
@@ -376,7 +378,7 @@ func TestCompactLarge(t *testing.T) {
 func TestReadersDuringCompaction(t *testing.T) {
 	opts := Options{FS: dirs(t), Dir: "p/log", Writer: tinyWriter(t), SegmentBytes: 4000, IndexInterval: 256}
 	l := mustOpen(t, opts, State{})
-	k := &keyed{r: rand.New(rand.NewPCG(testSeed(t), 1))}
+	k := &keyed{r: rand.New(rand.NewPCG(testseed.For(t), 1))}
 	for range 300 {
 		k.append(t, l, 50)
 	}
@@ -421,7 +423,7 @@ func TestCompactFindsDamage(t *testing.T) {
 	told := make(chan int64, 1)
 	opts := Options{FS: mem, Dir: "p/log", Writer: tinyWriter(t), SegmentBytes: 4000, OnDamage: func(base int64, _ *DamageError) { told <- base }}
 	l := mustOpen(t, opts, State{})
-	k := &keyed{r: rand.New(rand.NewPCG(testSeed(t), 1))}
+	k := &keyed{r: rand.New(rand.NewPCG(testseed.For(t), 1))}
 	for range 100 {
 		k.append(t, l, 20)
 	}
@@ -480,7 +482,7 @@ func compactHalf(t *testing.T, l *Log, q CompactRequest, below int64) {
 // cut off and then given up.
 func TestCompactAfterHalf(t *testing.T) {
 	l := mustOpen(t, Options{FS: dirs(t), Dir: "p/log", Writer: tinyWriter(t), SegmentBytes: 4000}, State{})
-	k := &keyed{r: rand.New(rand.NewPCG(testSeed(t), 1))}
+	k := &keyed{r: rand.New(rand.NewPCG(testseed.For(t), 1))}
 	for seq := int64(1); seq <= 2; seq++ {
 		for range 200 {
 			k.append(t, l, 1000) // so many that the first compaction leaves some for the second
@@ -500,7 +502,7 @@ func TestCompactAfterHalf(t *testing.T) {
 func TestCompactEnds(t *testing.T) {
 	opts := Options{FS: dirs(t), Dir: "p/log", Writer: tinyWriter(t), SegmentBytes: 4000}
 	l := mustOpen(t, opts, State{})
-	k := &keyed{r: rand.New(rand.NewPCG(testSeed(t), 1))}
+	k := &keyed{r: rand.New(rand.NewPCG(testseed.For(t), 1))}
 	for range 400 {
 		k.append(t, l, 3000)
 	}

@@ -9,14 +9,8 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
-
-func testSeed(t *testing.T) uint64 {
-	t.Helper()
-	seed, _ := stageSeeds(t, 1)
-	t.Logf("RAFTSMAN_SEED=%d", seed)
-	return seed
-}
 
 // stored is a log of random batches on a real disk, with several segments, and
 // an exact copy of its directory.
@@ -89,7 +83,7 @@ func digestAll(t *testing.T, l *Log, maxBatches int) (whole Digest, damage []Dam
 // says in which segment, and in which batch if that has it in its checksum.
 // Mend then makes the file what it was.
 func TestDigestFindsEachFlip(t *testing.T) {
-	seed := testSeed(t)
+	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 1))
 	l, whole := stored(t, r)
 	clean, damage := digestAll(t, l, 0)
@@ -190,7 +184,7 @@ func (w *Writer) forgetAll(l *Log) {
 // TestMendRefusesOtherBytes: a peer whose file is damaged too, or is another one,
 // changes nothing; nor does one that sends less.
 func TestMendRefusesOtherBytes(t *testing.T) {
-	seed := testSeed(t)
+	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 2))
 	l, whole := stored(t, r)
 	info := l.State().Segments[1]
@@ -226,7 +220,7 @@ func TestMendRefusesOtherBytes(t *testing.T) {
 // TestMendClosed mends what Open refuses: segments that are missing, too short,
 // or (the active one) changed.
 func TestMendClosed(t *testing.T) {
-	seed := testSeed(t)
+	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 3))
 	for _, c := range []struct {
 		name   string
@@ -277,7 +271,7 @@ func TestMendClosed(t *testing.T) {
 // TestDamageIsTold: whoever runs into damage, a read or a lookup by time, tells
 // of it, once until it is mended.
 func TestDamageIsTold(t *testing.T) {
-	seed := testSeed(t)
+	seed := testseed.For(t)
 	r := rand.New(rand.NewPCG(seed, 4))
 	for _, c := range []struct {
 		name string

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestMemory takes and gives back blocks and pieces at random: no two share a
@@ -11,8 +13,7 @@ import (
 // it is whole again.
 func TestMemory(t *testing.T) {
 	const blocks, pieces = 7, 4
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	m := newMemory((blocks-1)*pieces*pageSize, pieces*pageSize)
 	type taken struct {

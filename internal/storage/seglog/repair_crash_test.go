@@ -9,13 +9,14 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestMendCrashes crashes at every operation of a Mend of a sealed and of the
 // active segment, of open logs and of closed ones. What is left afterwards is
 // damaged as before, or whole, and can be mended.
 func TestMendCrashes(t *testing.T) {
-	seed := testSeed(t)
+	seed := testseed.For(t)
 	w := tinyWriter(t)
 	for _, active := range []bool{false, true} {
 		for _, closed := range []bool{false, true} {
@@ -107,7 +108,7 @@ func damage(t *testing.T, mem *vfs.Mem, l *Log, r *rand.Rand, active bool) (st S
 // TestMendWhileItGrows: the newest segment goes on while what was damaged of it is fetched,
 // and may have ended by then. What came meanwhile stays.
 func TestMendWhileItGrows(t *testing.T) {
-	r := rand.New(rand.NewPCG(testSeed(t), 1))
+	r := rand.New(rand.NewPCG(testseed.For(t), 1))
 	for _, ends := range []bool{false, true} {
 		mem := dirs(t)
 		opts := Options{FS: mem, Dir: "p/log", Writer: tinyWriter(t)}
@@ -140,7 +141,7 @@ func TestMendWhileItGrows(t *testing.T) {
 // TestMendFailedSyncs fails each fsync of a Mend once. What the next one calls whole is so
 // after a power loss too, unless the log has ended by that.
 func TestMendFailedSyncs(t *testing.T) {
-	r := rand.New(rand.NewPCG(testSeed(t), 1))
+	r := rand.New(rand.NewPCG(testseed.For(t), 1))
 	w := tinyWriter(t)
 	for _, active := range []bool{false, true} {
 		for _, closed := range []bool{false, true} {

@@ -7,12 +7,13 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestGraft: a log with a damaged segment that the other one has compacted away
 // takes over that one's beginning, wherever a crash cuts it off, and goes on.
 func TestGraft(t *testing.T) {
-	seed := testSeed(t)
+	seed := testseed.For(t)
 	w := tinyWriter(t)
 	n := int64(1)
 	for ; graftCrash(t, w, seed, n); n++ {
@@ -104,7 +105,7 @@ func TestGraftAgain(t *testing.T) {
 		return mustOpen(t, Options{FS: dirs(t), Dir: "p/log", Writer: tinyWriter(t), SegmentBytes: 4000}, State{})
 	}
 	l, peer := open(), open()
-	k := &keyed{r: rand.New(rand.NewPCG(testSeed(t), 1))}
+	k := &keyed{r: rand.New(rand.NewPCG(testseed.For(t), 1))}
 	for range 100 {
 		b := k.batch(t, 300)
 		for _, l := range []*Log{l, peer} {

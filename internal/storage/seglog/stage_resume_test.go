@@ -5,25 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"syscall"
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
-
-func stageSeeds(t *testing.T, n int) (first uint64, count int) {
-	t.Helper()
-	if s := os.Getenv("RAFTSMAN_SEED"); s != "" {
-		seed, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return seed, 1
-	}
-	return rand.Uint64() >> 16, n
-}
 
 // leaderLog is a log of m's batches from one on, in files of its own size.
 func leaderLog(t *testing.T, w *Writer, m *model, upTo int, segmentBytes int64) *Log {
@@ -42,7 +29,7 @@ func leaderLog(t *testing.T, w *Writer, m *model, upTo int, segmentBytes int64) 
 // holds other batches at the same offsets. What is adopted in the end is the
 // last leader's log, byte by byte.
 func TestStageChangesLeader(t *testing.T) {
-	first, n := stageSeeds(t, 60)
+	first, n := testseed.Range(t, 60)
 	w := tinyWriter(t)
 	_, m := source(t, w)
 	other := mustOpen(t, Options{FS: vfs.NewMem(), Dir: "other", Writer: w, SegmentBytes: 4000}, State{})
@@ -362,7 +349,7 @@ func TestPinLeavesWhatOthersHold(t *testing.T) {
 // a compaction has put other segments in its place.
 func TestPinServesAnOlderState(t *testing.T) {
 	l := mustOpen(t, Options{FS: dirs(t), Dir: "p/log", Writer: tinyWriter(t), SegmentBytes: 4000}, State{})
-	k := &keyed{r: rand.New(rand.NewPCG(testSeed(t), 1))}
+	k := &keyed{r: rand.New(rand.NewPCG(testseed.For(t), 1))}
 	for range 100 {
 		k.append(t, l, 20)
 	}

@@ -3,6 +3,8 @@ package seglog
 import (
 	"math/rand/v2"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestValues: a log has the same last values whatever was compacted in it, and
@@ -12,7 +14,7 @@ func TestValues(t *testing.T) {
 		return mustOpen(t, Options{FS: dirs(t), Dir: "p/log", Writer: tinyWriter(t), SegmentBytes: 4000}, State{})
 	}
 	a, b, other := open(), open(), open()
-	k := &keyed{r: rand.New(rand.NewPCG(testSeed(t), 1))}
+	k := &keyed{r: rand.New(rand.NewPCG(testseed.For(t), 1))}
 	for i := range 500 {
 		batch := k.batch(t, 2000)
 		for _, l := range []*Log{a, b, other} {

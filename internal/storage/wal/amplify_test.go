@@ -8,16 +8,18 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestWriteAmplification: a log of eight small files whose groups keep more or
 // less live than it can hold writes at most twice what is appended, but for the
 // first turn. Where it is too small it says so once, and goes on beyond its limit.
 func TestWriteAmplification(t *testing.T) {
-	first, n := seeds(t, 1)
+	first, n := testseed.Range(t, 1)
 	for seed := first; seed < first+uint64(n); seed++ {
 		for _, share := range []int64{10, 20, 45, 120} { // percent of the limit that stays live
-			t.Run(fmt.Sprintf("WAL_SEED=%d/%d%%", seed, share), func(t *testing.T) {
+			t.Run(fmt.Sprintf("RAFTSMAN_SEED=%d/%d%%", seed, share), func(t *testing.T) {
 				amplifyCase(t, rand.New(rand.NewPCG(seed, uint64(share))), share)
 			})
 		}

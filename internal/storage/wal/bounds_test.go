@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // firstVersion is the head of a file of the first version, whose logs have no
@@ -65,7 +66,7 @@ func turned(t testing.TB, r *rand.Rand) (m *vfs.Mem, opts Options) {
 // TestMissingAtTheEnds: a log that lacks its oldest or its newest file, which
 // holds votes, is not opened; the error names the file.
 func TestMissingAtTheEnds(t *testing.T) {
-	first, n := seeds(t, 60)
+	first, n := testseed.Range(t, 60)
 	for seed := first; seed < first+uint64(n); seed++ {
 		r := rand.New(rand.NewPCG(seed, 31))
 		m, opts := turned(t, r)
@@ -81,7 +82,7 @@ func TestMissingAtTheEnds(t *testing.T) {
 		}
 		// The power may go while one file is in the making.
 		if all := logNames(t, m, opts.Dir); len(names) < 2 || all[len(all)-2] > names[len(names)-1] {
-			t.Fatalf("WAL_SEED=%d: %v should be there, %v are", seed, names, all)
+			t.Fatalf("RAFTSMAN_SEED=%d: %v should be there, %v are", seed, names, all)
 		}
 		gone := names[:1+r.IntN(len(names))]
 		if r.IntN(2) == 0 {
@@ -97,7 +98,7 @@ func TestMissingAtTheEnds(t *testing.T) {
 			named = named || err != nil && strings.Contains(err.Error(), path.Base(name))
 		}
 		if !errors.As(err, &d) || !named || !strings.Contains(d.Error(), "missing") {
-			t.Fatalf("WAL_SEED=%d: without %v: %v", seed, gone, err)
+			t.Fatalf("RAFTSMAN_SEED=%d: without %v: %v", seed, gone, err)
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // store is what raft wants of a log.
@@ -160,7 +162,7 @@ func wantValue(t testing.TB, s raft.StableStore, key, want string) {
 
 // TestSameAsBolt runs random operations on the log and on raft-boltdb.
 func TestSameAsBolt(t *testing.T) {
-	first, n := seeds(t, 6)
+	first, n := testseed.Range(t, 6)
 	for seed := first; seed < first+uint64(n); seed++ {
 		r := rand.New(rand.NewPCG(seed, 1))
 		opts := small(newMem(t))
@@ -172,7 +174,7 @@ func TestSameAsBolt(t *testing.T) {
 			t.Helper()
 			ea, eb := do(a), do(b)
 			if ea != nil || eb != nil {
-				t.Fatalf("WAL_SEED=%d: %v, boltdb: %v", seed, ea, eb)
+				t.Fatalf("RAFTSMAN_SEED=%d: %v, boltdb: %v", seed, ea, eb)
 			}
 		}
 		term := uint64(1)
@@ -229,21 +231,21 @@ func sameStores(t testing.TB, seed uint64, a, b store) {
 	bf, _ := b.FirstIndex()
 	bl, _ := b.LastIndex()
 	if af != bf || al != bl {
-		t.Fatalf("WAL_SEED=%d: entries %d to %d, boltdb has %d to %d", seed, af, al, bf, bl)
+		t.Fatalf("RAFTSMAN_SEED=%d: entries %d to %d, boltdb has %d to %d", seed, af, al, bf, bl)
 	}
 	for i := af; i > 0 && i <= al; i++ {
 		var x, y raft.Log
 		must(t, a.GetLog(i, &x))
 		must(t, b.GetLog(i, &y))
 		if !sameEntry(&x, &y) {
-			t.Fatalf("WAL_SEED=%d: entry %d differs", seed, i)
+			t.Fatalf("RAFTSMAN_SEED=%d: entry %d differs", seed, i)
 		}
 	}
 	for _, key := range []string{"CurrentTerm", "key0", "key1", "key2", "LastVoteTerm", "LastVoteCand"} {
 		x, ex := a.Get([]byte(key))
 		y, ey := b.Get([]byte(key))
 		if string(x) != string(y) || fmt.Sprint(ex) != fmt.Sprint(ey) {
-			t.Fatalf("WAL_SEED=%d: %s is %q (%v), in boltdb %q (%v)", seed, key, x, ex, y, ey)
+			t.Fatalf("RAFTSMAN_SEED=%d: %s is %q (%v), in boltdb %q (%v)", seed, key, x, ex, y, ey)
 		}
 	}
 }

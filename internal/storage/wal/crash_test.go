@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // state is what one group should hold.
@@ -205,14 +206,14 @@ func (m *model) recovered(g *Group) error {
 // that it had after its last acknowledgement. Each case is several crashes of
 // one log, so that recycled files are torn too.
 //
-// WAL_SEED=n runs one case again (the goroutines' order is not part of the
-// seed), WAL_CASES=n runs more of them.
+// RAFTSMAN_SEED=n begins with that case (the goroutines' order is not part of the
+// seed), and RAFTSMAN_CASES sets their number.
 func TestCrash(t *testing.T) {
 	n := 250
 	if testing.Short() {
 		n = 40
 	}
-	first, n := seeds(t, n)
+	first, n := testseed.Range(t, n)
 	var next, recycled, copied, ahead atomic.Uint64
 	var wg sync.WaitGroup
 	for range 4 {
@@ -220,7 +221,7 @@ func TestCrash(t *testing.T) {
 			for i := next.Add(1) - 1; i < uint64(n) && !t.Failed(); i = next.Add(1) - 1 {
 				files, bytes, early, err := crashCase(first + i)
 				if err != nil {
-					t.Errorf("WAL_SEED=%d: %v", first+i, err)
+					t.Errorf("RAFTSMAN_SEED=%d: %v", first+i, err)
 				}
 				recycled.Add(files)
 				copied.Add(bytes)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // limitGroup is a group of a mix and what it should hold.
@@ -55,9 +56,9 @@ func TestLimitHolds(t *testing.T) {
 	if testing.Short() {
 		n = 8
 	}
-	first, n := seeds(t, n)
+	first, n := testseed.Range(t, n)
 	for seed := first; seed < first+uint64(n); seed++ {
-		t.Run(fmt.Sprint("WAL_SEED=", seed), func(t *testing.T) { limitCase(t, rand.New(rand.NewPCG(seed, 9))) })
+		t.Run(fmt.Sprint("RAFTSMAN_SEED=", seed), func(t *testing.T) { limitCase(t, rand.New(rand.NewPCG(seed, 9))) })
 	}
 }
 

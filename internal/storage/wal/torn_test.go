@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // expected is what a log may hold of group 1: everything acknowledged, and of
@@ -265,16 +266,16 @@ func varied(r *rand.Rand, n int) func(w *scribe) {
 }
 
 // TestBatchTornAtEverySector lands every subset of the sectors of each batch,
-// for larger ones many by chance. WAL_SEED and WAL_CASES as for TestCrash: a
+// for larger ones many by chance. RAFTSMAN_SEED and RAFTSMAN_CASES as for TestCrash: a
 // case is a log.
 func TestBatchTornAtEverySector(t *testing.T) {
-	seed, n := seeds(t, 3)
+	seed, n := testseed.Range(t, 3)
 	if testing.Short() {
 		n = 1
 	}
 	points := 0
 	for s := seed; s < seed+uint64(n); s++ {
-		t.Logf("WAL_SEED=%d", s)
+		t.Logf("RAFTSMAN_SEED=%d", s)
 		r := rand.New(rand.NewPCG(s, 11))
 		tr := record(t, varied(r, 25))
 		p := newPlayer(tr)
@@ -317,7 +318,7 @@ func (p *player) everySubset(t *testing.T, i int, r *rand.Rand) (points int) {
 // TestTornTwice tears a batch, starts, and tears the next batch over the
 // remains of the first. The two differ.
 func TestTornTwice(t *testing.T) {
-	seed, n := seeds(t, 400)
+	seed, n := testseed.Range(t, 400)
 	if testing.Short() {
 		n = 60
 	}
@@ -335,9 +336,9 @@ func TestTornTwice(t *testing.T) {
 		for i := range at {
 			p.next(i)
 		}
-		tornTwice(t, r, p, tr.ops[at], fmt.Sprintf("WAL_SEED=%d", s))
+		tornTwice(t, r, p, tr.ops[at], fmt.Sprintf("RAFTSMAN_SEED=%d", s))
 	}
-	t.Logf("WAL_SEED=%d, %d cases", seed, n)
+	t.Logf("RAFTSMAN_SEED=%d, %d cases", seed, n)
 }
 
 func tornTwice(t *testing.T, r *rand.Rand, p *player, first change, what string) {

@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // book is what an observer outside of the nodes has seen of one group: votes
@@ -522,9 +523,9 @@ func freshRequests() {
 // on disks that lose power at random writes of elections. Seen from outside, no
 // node ever gives two votes in a term, no term has two leaders, no two nodes
 // apply different entries at one index, and nothing acknowledged is missing.
-// WAL_SEED and WAL_CASES as for TestCrash.
+// RAFTSMAN_SEED and RAFTSMAN_CASES as for TestCrash.
 func TestVotesThroughCrashes(t *testing.T) {
-	seed, n := seeds(t, 25)
+	seed, n := testseed.Range(t, 25)
 	if testing.Short() {
 		n = 4
 	}
@@ -545,7 +546,7 @@ func TestVotesThroughCrashes(t *testing.T) {
 				must(t, e.start(i))
 			}
 			for round := range 40 {
-				e.settle(fmt.Sprintf("WAL_SEED=%d, round %d", s, round))
+				e.settle(fmt.Sprintf("RAFTSMAN_SEED=%d, round %d", s, round))
 				for i := range e.disks {
 					if e.r.IntN(3) > 0 {
 						e.disks[i].ArmCrash(1 + e.r.Int64N(14))
@@ -553,7 +554,7 @@ func TestVotesThroughCrashes(t *testing.T) {
 				}
 				e.stir()
 			}
-			e.settle(fmt.Sprintf("WAL_SEED=%d, at the end", s))
+			e.settle(fmt.Sprintf("RAFTSMAN_SEED=%d, at the end", s))
 			for _, b := range e.books {
 				b.mu.Lock()
 				votes, leaders, values = votes+b.granted, leaders+len(b.leaders), values+len(b.acked)
@@ -562,7 +563,7 @@ func TestVotesThroughCrashes(t *testing.T) {
 			deaths += e.deaths
 		})
 	}
-	t.Logf("WAL_SEED=%d, %d cases: %d crashes, %d votes left a node, %d terms had a leader, %d values acknowledged", seed, n, deaths, votes, leaders, values)
+	t.Logf("RAFTSMAN_SEED=%d, %d cases: %d crashes, %d votes left a node, %d terms had a leader, %d values acknowledged", seed, n, deaths, votes, leaders, values)
 	if deaths < 20*n || votes < 20*n {
 		t.Error("hardly anything happened")
 	}

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 	"github.com/raftsman/raftsman/internal/torture/check"
 )
 
@@ -21,13 +22,7 @@ import (
 // RAFTSMAN_HOURS of them, from RAFTSMAN_SEED on. A run that was ended goes on where it
 // was with the next seed.
 func TestSimulation(t *testing.T) {
-	seed, hours := uint64(rand.Uint32()), 0.05
-	if v := os.Getenv("RAFTSMAN_SEED"); v != "" {
-		var err error
-		if seed, err = strconv.ParseUint(v, 10, 64); err != nil {
-			t.Fatal(err)
-		}
-	}
+	seed, hours := testseed.For(t), 0.05
 	if v := os.Getenv("RAFTSMAN_HOURS"); v != "" {
 		var err error
 		if hours, err = strconv.ParseFloat(v, 64); err != nil {
