@@ -130,9 +130,9 @@ func testRefusals(t *testing.T, c *testcluster.Cluster) {
 	if err != nil || status != http.StatusUnsupportedMediaType {
 		t.Errorf("as a web page may send it: %d, %v", status, err)
 	}
-	testetcd.Eventually(t, "a partition of the groups' topic", func() bool {
+	testetcd.Await(t, "a partition of the groups' topic", func() error {
 		_, err := tgt.stateAt(ctx, "", "__consumer_offsets", 0)
-		return err == nil
+		return err
 	})
 	_, err = tgt.begin(ctx, httpapi.RefillRequest{Topic: "__consumer_offsets", Token: 1})
 	refusedAs("the groups' topic", err, httpapi.Invalid)

@@ -6,10 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,16 +18,6 @@ import (
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
-
-func testSeed(t *testing.T) uint64 {
-	t.Helper()
-	seed := rand.Uint64() >> 16
-	if s, err := strconv.ParseUint(os.Getenv("RAFTSMAN_SEED"), 10, 64); err == nil {
-		seed = s
-	}
-	t.Logf("RAFTSMAN_SEED=%d", seed)
-	return seed
-}
 
 // TestReceivingOneAtATime: the newest leader stages, an older one is refused,
 // and nothing is staged while a manifest is being installed.

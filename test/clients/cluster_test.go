@@ -205,7 +205,11 @@ func (c *cluster) spawn(name string, args ...string) *process {
 	p.start()
 	c.t.Cleanup(func() {
 		p.kill()
-		if out, _ := os.ReadFile(p.log); c.t.Failed() && name != "etcd" {
+		out, _ := os.ReadFile(p.log)
+		if _, after, found := strings.Cut(string(out), "panic"); found && name != "etcd" {
+			c.t.Errorf("%s logged a panic%.2000s", name, after)
+		}
+		if c.t.Failed() && name != "etcd" {
 			c.t.Logf("%s wrote at last:\n%s", name, out[max(0, len(out)-4000):])
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -102,13 +103,22 @@ func (p *process) kill() {
 	<-p.done
 }
 
-// cleanUp ends the process. With RAFTSMAN_LOGS=directory its log is kept there.
+// panicLine matches a log message about a recovered panic, in text or JSON, and a crash.
+var panicLine = regexp.MustCompile(`(?m)^(panic: |.*\bmsg(=|":)("[^"]*|\w*)panic).*`)
+
+// cleanUp ends the process, and fails the test if it has panicked.
+// With RAFTSMAN_LOGS=directory its log is kept there.
 func (p *process) cleanUp() {
 	select {
 	case <-p.done:
 	default:
 		_ = p.cmd.Process.Kill()
 		<-p.done
+	}
+	if logs := p.logs(); strings.Contains(logs, "panic") && !strings.HasPrefix(p.name, "etcd") {
+		if line := panicLine.FindString(logs); line != "" {
+			p.t.Errorf("%s panicked: %s", p.name, line)
+		}
 	}
 	if dir := os.Getenv("RAFTSMAN_LOGS"); dir != "" {
 		name := filepath.Join(dir, strings.ReplaceAll(p.t.Name(), "/", "-")+"-"+p.name+".log")

@@ -84,7 +84,7 @@ func exported(t *testing.T) (map[string]family, []*dto.MetricFamily) {
 	}
 	etcd := testetcd.Start(t)
 	cfg := node.Config{
-		NodeID: 1, DataDir: filepath.Join(t.TempDir(), "node"), Logger: logger, SessionTTL: 2 * time.Second,
+		NodeID: 1, DataDir: filepath.Join(t.TempDir(), "node"), Logger: logger, SessionTTL: 30 * time.Second,
 		Listeners: []node.KafkaListener{{Name: "default", Addr: "127.0.0.1:0"}}, HTTPAddr: "127.0.0.1:0", PeerAddr: "127.0.0.1:0",
 		WAL: node.WAL{FileSize: 2 << 20}, Security: node.Security{Enabled: true, Bootstrap: true},
 	}

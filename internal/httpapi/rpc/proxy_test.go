@@ -21,7 +21,7 @@ import (
 func proxy(t *testing.T, seed string) string {
 	t.Helper()
 	p, err := rpc.NewProxy(rpc.ProxyOptions{
-		Seeds: func(context.Context) ([]string, error) { return []string{seed}, nil }, Logger: testcluster.Logger("proxy"),
+		Seeds: func(context.Context) ([]string, error) { return []string{seed}, nil }, Logger: testcluster.Logger(t),
 	})
 	if err != nil {
 		t.Fatal(err)

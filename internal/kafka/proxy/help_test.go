@@ -24,7 +24,7 @@ func gateway(t testing.TB, c *testcluster.Cluster, tune func(*proxy.Options)) (s
 	opts := proxy.Options{
 		Listeners: []kafka.Listener{{Name: "default", Net: ln, Advertised: ln.Addr().String()}},
 		Seeds:     func(context.Context) ([]string, error) { return c.Brokers(), nil },
-		Logger:    testcluster.Logger("gateway"),
+		Logger:    testcluster.Logger(t),
 	}
 	if tune != nil {
 		tune(&opts)

@@ -3,9 +3,6 @@ package wal
 import (
 	"bytes"
 	"encoding/binary"
-	"math/rand/v2"
-	"os"
-	"strconv"
 	"testing"
 	"time"
 
@@ -110,24 +107,6 @@ func until(t testing.TB, what string, ok func() bool) {
 			t.Fatalf("timeout: %s", what)
 		}
 	}
-}
-
-// seeds returns the seeds to run: n of them from a random one on, or what
-// WAL_SEED and WAL_CASES say.
-func seeds(t testing.TB, n int) (first uint64, count int) {
-	t.Helper()
-	first = rand.Uint64() >> 16
-	if s := os.Getenv("WAL_SEED"); s != "" {
-		v, err := strconv.ParseUint(s, 10, 64)
-		must(t, err)
-		first, n = v, 1
-	}
-	if s := os.Getenv("WAL_CASES"); s != "" {
-		v, err := strconv.Atoi(s)
-		must(t, err)
-		n = v
-	}
-	return first, n
 }
 
 // flip changes one byte of a file, durably.

@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -24,12 +23,20 @@ import (
 // log files with zeros, so the default of 64 MiB would dominate the cost of a test.
 const walFileSize = 2 << 20
 
+// sessionTTL outlasts the stalls of a busy machine.
+const sessionTTL = 30 * time.Second
+
+// ShortLease is for tests in which a lease expires: they wait for that, or stop nodes that cannot
+// revoke theirs. Such a stop takes up to half of the lease.
+func ShortLease(cfg *node.Config) { cfg.SessionTTL = 4 * time.Second }
+
 // Cluster is an etcd and some nodes.
 type Cluster struct {
 	Etcd    *testetcd.Server
 	Network *Network
 
 	t     testing.TB
+	log   *slog.Logger
 	dir   string
 	nodes map[int32]*Member
 	tune  func(*node.Config)
@@ -47,35 +54,24 @@ type Member struct {
 // their configuration, and may be nil.
 func Start(t testing.TB, n int, tune func(*node.Config)) *Cluster {
 	t.Helper()
-	c := &Cluster{Etcd: testetcd.Start(t), Network: newNetwork(), t: t, dir: t.TempDir(), nodes: make(map[int32]*Member), tune: tune}
+	c := &Cluster{Etcd: testetcd.Start(t), Network: newNetwork(), t: t, log: Logger(t), dir: t.TempDir(), nodes: make(map[int32]*Member), tune: tune}
 	t.Cleanup(c.stopAll)
+	t.Cleanup(func() { c.Etcd.Resume(t) }) // first, or each node waits to revoke its lease
 	for id := int32(1); id <= int32(n); id++ {
 		c.launch(id)
 	}
 	for id := int32(1); id <= int32(n); id++ {
 		c.waitReady(id)
 	}
-	testetcd.Eventually(t, "all nodes to know each other", func() bool {
-		for _, m := range c.nodes {
+	testetcd.Await(t, "all nodes to know each other", func() error {
+		for id, m := range c.nodes {
 			if !m.Node.Reaches(n) {
-				return false
+				return fmt.Errorf("node %d lacks a peer or the controller: %s", id, m.Node.Status())
 			}
 		}
-		return true
+		return nil
 	})
 	return c
-}
-
-// Logger writes to the test's log when RAFTSMAN_TEST_LOG is set.
-func Logger(name string) *slog.Logger {
-	if os.Getenv("RAFTSMAN_TEST_LOG") == "" {
-		return slog.New(slog.DiscardHandler)
-	}
-	level := slog.LevelInfo
-	if os.Getenv("RAFTSMAN_TEST_LOG") == "debug" {
-		level = slog.LevelDebug
-	}
-	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})).With("at", name)
 }
 
 func (c *Cluster) launch(id int32) {
@@ -90,20 +86,24 @@ func (c *Cluster) launch(id int32) {
 			c.t.Fatal(err)
 		}
 	}
+	log := c.log.With("at", id)
 	cfg := node.Config{
 		NodeID: id, DataDir: filepath.Join(c.dir, fmt.Sprint(id)), Cluster: "test",
 		Listeners: []node.KafkaListener{{Name: "default", Addr: addrs[0]}},
 		HTTPAddr:  addrs[1], PeerAddr: addrs[2],
-		SessionTTL: 2 * time.Second, DrainTimeout: stopLimit, AutoCreateTopics: true, LeaderReturnDelay: -1,
+		SessionTTL: sessionTTL, DrainTimeout: stopLimit, AutoCreateTopics: true, LeaderReturnDelay: -1,
 		Groups:    node.Groups{TopicPartitions: 8, InitialRebalanceDelay: -1},
 		WAL:       node.WAL{FileSize: walFileSize},
 		ScrubRate: -1, // what a test has damaged is found by what it is about
-		Logger:    Logger(fmt.Sprint("node ", id)), Registerer: prometheus.NewRegistry(),
+		Logger:    log, Registerer: prometheus.NewRegistry(),
 		Dial: c.Network.dialer(id), Listen: c.Network.listen,
 	}
 	cfg.Etcd.Endpoints = []string{c.Etcd.Endpoint()}
 	if c.tune != nil {
 		c.tune(&cfg)
+	}
+	if cfg.Logger != log {
+		cfg.Logger = slog.New(slog.NewMultiHandler(log.Handler(), cfg.Logger.Handler()))
 	}
 	n, err := node.New(cfg)
 	if err != nil {
@@ -127,6 +127,8 @@ func (c *Cluster) waitReady(id int32) {
 	select {
 	case <-m.Node.Ready():
 	case err := <-m.done:
+		m.cancel()
+		m.cancel = nil
 		c.t.Fatalf("node %d ended: %v", id, err)
 	case <-time.After(startLimit):
 		c.t.Fatalf("node %d is not ready after %v", id, startLimit)

@@ -3,12 +3,10 @@ package testcluster
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
-	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // TestCompactedUnderWatches: every watch of three nodes breaks off, and what they
@@ -16,7 +14,7 @@ import (
 // nobody loses its session or its leadership over it.
 func TestCompactedUnderWatches(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, func(cfg *node.Config) { cfg.SessionTTL = 30 * time.Second }) // etcd is away for a while
+	c := Start(t, 3, nil)
 	client := c.Client()
 	fill(t, client, "numbers", 0, 10)
 	direct, err := clientv3.New(testetcd.ClientConfig(c.Etcd.Inner()))

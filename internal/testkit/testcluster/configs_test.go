@@ -20,7 +20,7 @@ import (
 func configOf(t *testing.T, adm *kadm.Client, topic, name string) (c kadm.Config) {
 	t.Helper()
 	var rs kadm.ResourceConfigs
-	testetcd.Eventually(t, "the node that is asked to know the topic", func() bool {
+	testetcd.Await(t, "the node that is asked to know the topic", func() error {
 		var err error
 		if rs, err = adm.DescribeTopicConfigs(t.Context(), topic); err == nil {
 			err = rs[0].Err
@@ -28,7 +28,7 @@ func configOf(t *testing.T, adm *kadm.Client, topic, name string) (c kadm.Config
 		if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 			t.Fatal(err)
 		}
-		return err == nil
+		return err
 	})
 	for _, c := range rs[0].Configs {
 		if c.Key == name {

@@ -2,6 +2,7 @@ package testcluster
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -46,9 +47,12 @@ func (c *Cluster) quickHeartbeats(t *testing.T) {
 // awaitGroup waits until group g is stable, with a type and so many members.
 func awaitGroup(t *testing.T, adm *kadm.Client, groupType string, members int) {
 	t.Helper()
-	testetcd.Eventually(t, "a stable "+groupType+" group", func() bool {
-		all, _ := clientutil.DescribeGroups(t.Context(), adm, "g")
-		return all["g"].Type == groupType && all["g"].State == "Stable" && len(all["g"].Members) == members
+	testetcd.Await(t, "a stable "+groupType+" group", func() error {
+		all, err := clientutil.DescribeGroups(t.Context(), adm, "g")
+		if g := all["g"]; g.Type != groupType || g.State != "Stable" || len(g.Members) != members {
+			return errors.Join(err, fmt.Errorf("type %q, state %q, %d of %d members", g.Type, g.State, len(g.Members), members))
+		}
+		return nil
 	})
 }
 

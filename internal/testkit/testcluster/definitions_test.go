@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -52,7 +51,7 @@ func TestDefinitionsFromKafka(t *testing.T) {
 
 func TestConfiguredIDCollidesWithAssignedOne(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 1, func(cfg *node.Config) { cfg.NodeID, cfg.SessionTTL = 0, 10*time.Second }) // without a session it does not count as live
+	c := Start(t, 1, func(cfg *node.Config) { cfg.NodeID = 0 })
 	c.Member(1).cfg.NodeID = 1
 	dir := filepath.Join(t.TempDir(), "second")
 	if err := c.second(t, 1, dir); err == nil || !strings.Contains(err.Error(), "got that id from etcd") || !strings.Contains(err.Error(), "2 is free") {

@@ -20,7 +20,7 @@ import (
 // created again.
 func TestEtcdAway(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, nil)
+	c := Start(t, 3, ShortLease)
 	client := c.Client(kgo.ProducerLinger(0))
 	fill(t, client, "numbers", 0, 10)
 	c.Etcd.Stop()
@@ -62,6 +62,7 @@ func TestCreateTopicWhileLeaseIsExpired(t *testing.T) {
 	t.Parallel()
 	var relay *Relay
 	c := Start(t, 3, func(cfg *node.Config) {
+		ShortLease(cfg)
 		if cfg.NodeID != 2 {
 			return
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -19,7 +20,7 @@ type disks [4]*vfs.Freezer // disks[id]
 
 // startFrozen starts three nodes on disks that can freeze. The log's files are
 // small: it moves on to a next one, recycled or new, all the time.
-func startFrozen(t *testing.T) (*Cluster, disks) {
+func startFrozen(t *testing.T, tunes ...func(*node.Config)) (*Cluster, disks) {
 	var d disks
 	for id := range d {
 		d[id] = new(vfs.Freezer)
@@ -29,6 +30,9 @@ func startFrozen(t *testing.T) (*Cluster, disks) {
 		cfg.MessageMaxBytes = 256 << 10
 		cfg.WAL = node.WAL{FileSize: 2 << 20, SizeLimit: 16 << 20}
 		cfg.SegmentBytes = 4 << 20
+		for _, tune := range tunes {
+			tune(cfg)
+		}
 	})
 	t.Cleanup(func() {
 		for _, disk := range d {
@@ -42,14 +46,11 @@ func startFrozen(t *testing.T) (*Cluster, disks) {
 // run's choices, RAFTSMAN_ROUNDS makes it longer.
 func settings(t *testing.T, rounds int) (*rand.Rand, int) {
 	t.Helper()
-	seed := rand.Uint64() >> 16
-	if s, err := strconv.ParseUint(os.Getenv("RAFTSMAN_SEED"), 10, 64); err == nil {
-		seed = s
-	}
+	seed := testseed.For(t)
 	if n, err := strconv.Atoi(os.Getenv("RAFTSMAN_ROUNDS")); err == nil && n > 0 {
 		rounds = n
 	}
-	t.Logf("RAFTSMAN_SEED=%d RAFTSMAN_ROUNDS=%d", seed, rounds)
+	t.Logf("RAFTSMAN_ROUNDS=%d", rounds)
 	return rand.New(rand.NewPCG(seed, 0)), rounds
 }
 
@@ -70,7 +71,7 @@ func pass(t *testing.T, d time.Duration) {
 func TestFrozenPair(t *testing.T) {
 	long(t)
 	t.Parallel()
-	c, d := startFrozen(t)
+	c, d := startFrozen(t, ShortLease)
 	for i, pair := range [][2]int32{{1, 2}, {1, 3}, {2, 3}} {
 		topic := fmt.Sprint("numbers", i)
 		c.spread(t, topic, 3)

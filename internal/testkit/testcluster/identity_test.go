@@ -73,7 +73,7 @@ func copyDir(t *testing.T, from string) (to string) {
 // and nothing is lost.
 func TestSecondProcess(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, func(cfg *node.Config) { cfg.SessionTTL = 10 * time.Second }) // without a session it does not count as live
+	c := Start(t, 3, nil)
 	m := c.metadata(t)
 	c.spread(t, "twice", 3)
 	all := c.writers("twice", 3, 100, 10*time.Millisecond)
@@ -140,7 +140,7 @@ func TestSecondMachine(t *testing.T) {
 		return d.DialContext(ctx, "tcp", c.Member(1).Node.PeerAddr()) // the machine has both
 	}
 	c = Start(t, 1, func(cfg *node.Config) {
-		cfg.HTTPAdvertise, cfg.PeerAdvertise, cfg.Dial, cfg.SessionTTL = "127.0.0.1:8080", at, dial, 10*time.Second
+		cfg.HTTPAdvertise, cfg.PeerAdvertise, cfg.Dial = "127.0.0.1:8080", at, dial
 	})
 	m := c.metadata(t)
 	m.await("node 1", func(v *cluster.View) bool { return v.Nodes[1].Peer == first })

@@ -107,7 +107,14 @@ func (c *Cluster) appendUnknownEntry(t *testing.T, id int32) {
 
 func (c *Cluster) awaitHealthy(t *testing.T, id int32) {
 	t.Helper()
-	testetcd.Eventually(t, "a healthy cluster", func() bool { return strings.Contains(c.read(t, id, "/health.json"), `"state": "healthy"`) })
+	testetcd.Await(t, "a healthy cluster", func() error { return wantText(c.read(t, id, "/health.json"), `"state": "healthy"`) })
+}
+
+func wantText(got, want string) error {
+	if !strings.Contains(got, want) {
+		return fmt.Errorf("%q is not in %s", want, got)
+	}
+	return nil
 }
 
 func TestRestoreOffsetsAreBounded(t *testing.T) {

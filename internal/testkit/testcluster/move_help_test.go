@@ -22,7 +22,7 @@ type metadata struct {
 
 func (c *Cluster) metadata(t *testing.T) metadata {
 	t.Helper()
-	s, err := cluster.New(cluster.Options{Client: c.Etcd.Client(t), Cluster: "test", Logger: Logger("test")})
+	s, err := cluster.New(cluster.Options{Client: c.Etcd.Client(t), Cluster: "test", Logger: c.log.With("at", "test")})
 	if err != nil {
 		t.Fatal(err)
 	}

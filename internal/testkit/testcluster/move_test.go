@@ -170,7 +170,6 @@ func TestDrainPastDeafNode(t *testing.T) {
 	t.Parallel()
 	var deaf atomic.Bool
 	c := Start(t, 3, func(cfg *node.Config) {
-		steadySession(cfg)
 		dial := cfg.Dial
 		cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			if cfg.NodeID == 3 && deaf.Load() {
@@ -226,7 +225,6 @@ func TestStopHandsOver(t *testing.T) {
 	var logs heard
 	c := Start(t, 3, func(cfg *node.Config) {
 		cfg.Logger = slog.New(slog.NewTextHandler(&logs, nil))
-		cfg.SessionTTL = 10 * time.Second // a node without a session is handed nothing
 	})
 	m := c.metadata(t)
 	c.spread(t, "stops", 3)

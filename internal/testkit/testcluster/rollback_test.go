@@ -3,6 +3,7 @@ package testcluster
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"slices"
@@ -48,14 +49,17 @@ func (c *Cluster) snapshot(t *testing.T, id int32) (revert func()) {
 // awaitFinding waits until a node's health has a finding of a kind that says some words.
 func (c *Cluster) awaitFinding(t *testing.T, id int32, kind, words string) {
 	t.Helper()
-	testetcd.Eventually(t, kind+": "+words, func() bool {
+	testetcd.Await(t, kind+": "+words, func() error {
 		var report health.Report
 		if err := json.Unmarshal([]byte(c.read(t, id, "/health.json")), &report); err != nil {
 			t.Fatal(err)
 		}
-		return slices.ContainsFunc(report.Findings, func(f health.Finding) bool {
+		if !slices.ContainsFunc(report.Findings, func(f health.Finding) bool {
 			return f.Kind == kind && strings.Contains(f.What+"; "+f.Do, words)
-		})
+		}) {
+			return fmt.Errorf("the findings are %+v", report.Findings)
+		}
+		return nil
 	})
 }
 

@@ -111,7 +111,6 @@ func startSecured(t *testing.T) *secured {
 			OAuth: node.OAuth{JWKSURL: keys, Issuer: "issuer", Audience: "raftsman"},
 		}
 		cfg.PprofEnabled, cfg.LogLevel, cfg.Groups.TopicPartitions = true, &s.level, 3
-		cfg.SessionTTL = 30 * time.Second // the tables need node 1 registered, and a new session changes etcd
 		if cfg.NodeID == 1 {
 			cfg.KafkaGatewayAddr = gateway[0]
 		}
@@ -204,7 +203,7 @@ func (s *secured) token(t *testing.T, user, audience string, expires time.Time) 
 
 // startGateway assembles what `raftsman gateway` runs.
 func (s *secured) startGateway(t *testing.T, httpNodes []string) (kafkaAddr, httpAddr string) {
-	dir, log := t.TempDir(), Logger("gateway")
+	dir, log := t.TempDir(), s.log.With("at", "gateway")
 	files := tlsnet.Files{Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "cert.pem"), CA: filepath.Join(dir, "ca.pem")}
 	mustSucceed(t, os.WriteFile(files.Cert, s.keyPair(t, pki.Identity{Role: auth.Gateway, Name: "edge"}), 0o600))
 	mustSucceed(t, os.WriteFile(files.CA, []byte(s.ca.Bundle()), 0o600))

@@ -115,9 +115,9 @@ func (s *secured) wantStatus(t *testing.T, user, addr string, c webCall, want in
 // awaitBody repeats a call until its body has a text, because some answers are shared for a moment.
 func (s *secured) awaitBody(t *testing.T, user, addr string, c webCall, text string) (body string) {
 	t.Helper()
-	testetcd.Eventually(t, c.path+" to tell of "+text, func() bool {
+	testetcd.Await(t, c.path, func() error {
 		_, body = c.do(t, s.web(t, user), addr)
-		return strings.Contains(body, text)
+		return wantText(body, text)
 	})
 	return body
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -211,7 +212,12 @@ func (s *secured) administer(t *testing.T, req kmsg.Request) kmsg.Response {
 func (s *secured) awaitNodes(t *testing.T, req kmsg.Request, ok func(kmsg.Response) bool) {
 	t.Helper()
 	for _, addr := range s.Brokers() {
-		testetcd.Eventually(t, "all nodes to agree about "+kmsg.NameForKey(req.Key()), func() bool { return ok(s.wire(t, "admin", addr).ask(t, req)) })
+		testetcd.Await(t, "all nodes to agree about "+kmsg.NameForKey(req.Key()), func() error {
+			if resp := s.wire(t, "admin", addr).ask(t, req); !ok(resp) {
+				return fmt.Errorf("%s responds with %+v", addr, resp)
+			}
+			return nil
+		})
 	}
 }
 

@@ -30,7 +30,7 @@ func (s *sharded) described(id int32) kmsg.MetadataResponseTopicPartition {
 // before a split all mean the same after it.
 func TestClientStateSurvivesASplit(t *testing.T) {
 	t.Parallel()
-	s := startSharded(t, 3, steadySession)
+	s := startSharded(t, 3)
 	s.create("a", 6)
 	source, producer := s.assignment("a", 0), rawProducer{t, s.client, "a"}
 	leader := source.Replicas[0].Node
@@ -85,7 +85,7 @@ func TestClientStateSurvivesASplit(t *testing.T) {
 // and comes to lead the source. Clients would ignore the new shard if they got that term as an epoch.
 func TestEpochsOfANodeThatMissedASplit(t *testing.T) {
 	t.Parallel()
-	s := startSharded(t, 3, steadySession)
+	s := startSharded(t, 3)
 	s.create("a", 6)
 	s.write("a", 1)
 	source := s.assignment("a", 0)

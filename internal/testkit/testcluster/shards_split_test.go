@@ -49,7 +49,7 @@ func meanwhile(fn func()) (stop func()) {
 // TestSplitUnderLoad transfers one partition of a shard while it is written and read, and has an open transaction.
 func TestSplitUnderLoad(t *testing.T) {
 	t.Parallel()
-	s := startSharded(t, 3, steadySession)
+	s := startSharded(t, 3)
 	s.create("a", 9)
 	s.create("t", 6)
 	s.write("a", 5)
@@ -141,7 +141,7 @@ func TestSplitWithoutOneNode(t *testing.T) {
 // TestRollbackAcrossASplit: a disk from before a split is detected, and recovers both shards.
 func TestRollbackAcrossASplit(t *testing.T) {
 	t.Parallel()
-	s := startSharded(t, 3, steadySession)
+	s := startSharded(t, 3)
 	s.create("a", 6)
 	for range 10 { // the source's log gets longer than the new shard's
 		s.write("a", 1)

@@ -45,9 +45,6 @@ func startSharded(t *testing.T, nodes int, tunes ...func(*node.Config)) *sharded
 	return s
 }
 
-// steadySession keeps a node registered on a busy machine: operations are refused for one that is not.
-func steadySession(cfg *node.Config) { cfg.SessionTTL = 10 * time.Second }
-
 func (s *sharded) create(topic string, partitions int32) {
 	s.t.Helper()
 	_, err := s.admin.CreateTopic(s.t.Context(), partitions, 3, nil, topic)
@@ -226,7 +223,7 @@ func TestShardDeletesWithoutAMajority(t *testing.T) {
 
 func TestShardsMoveAsAWhole(t *testing.T) {
 	t.Parallel()
-	s := startSharded(t, 4, steadySession)
+	s := startSharded(t, 4)
 	s.create("a", 16)
 	s.write("a", 20)
 	if op := s.operate("leave", `{"kind":"decommission","node":4}`); op.State != cluster.OpDone {

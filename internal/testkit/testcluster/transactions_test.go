@@ -128,12 +128,12 @@ func (r transacting) commitOffset(p *kgo.Client, offset int64) {
 
 func (r transacting) awaitOffset(want int64) {
 	r.Helper()
-	testetcd.Eventually(r.T, fmt.Sprint("the stable offset ", want), func() bool {
+	testetcd.Await(r.T, fmt.Sprint("the stable offset ", want), func() error {
 		got, err := r.offset()
 		if err == nil && got != want {
 			r.Fatalf("the stable offset is %d, want %d", got, want)
 		}
-		return err == nil
+		return err
 	})
 }
 
@@ -207,7 +207,7 @@ func (r transacting) abortByHand() {
 // without etcd.
 func TestTransactionOutlivesItsNodes(t *testing.T) {
 	t.Parallel()
-	c := Start(t, 3, nil)
+	c := Start(t, 3, ShortLease)
 	r := c.transacting(t, "t")
 	p := r.producer(kgo.TransactionTimeout(10 * time.Minute))
 	r.begin(p, "first")

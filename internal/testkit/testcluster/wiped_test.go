@@ -198,7 +198,7 @@ func TestTwoOfThreeWiped(t *testing.T) {
 	rnd, rounds := settings(t, 1)
 	var logs heard
 	c := Start(t, 3, func(cfg *node.Config) {
-		cfg.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(&logs, verbose{}), nil))
+		cfg.Logger = slog.New(slog.NewTextHandler(&logs, nil))
 	})
 	m := c.metadata(t)
 	c.spread(t, "down", 3)
@@ -247,16 +247,6 @@ func TestTwoOfThreeWiped(t *testing.T) {
 		}
 	}
 	c.finish(t, all)
-}
-
-// verbose is the test's log, when it is asked for.
-type verbose struct{}
-
-func (verbose) Write(p []byte) (int, error) {
-	if os.Getenv("RAFTSMAN_TEST_LOG") == "" {
-		return len(p), nil
-	}
-	return os.Stderr.Write(p)
 }
 
 // read gets a path of a node's HTTP server.

@@ -8,7 +8,6 @@
 package testetcd
 
 import (
-	"context"
 	"fmt"
 	"net/url"
 	"os"
@@ -255,6 +254,16 @@ func (s *Server) Restart(t testing.TB) {
 	RestartAll(t, s)
 }
 
+// Resume undoes Stop, Cut and Freeze, whichever was called, for a cluster of one.
+func (s *Server) Resume(t testing.TB) {
+	t.Helper()
+	if s.etcd == nil {
+		s.Restart(t)
+	}
+	s.Thaw()
+	s.Mend(t)
+}
+
 // RestartAll starts stopped members together.
 func RestartAll(t testing.TB, servers ...*Server) {
 	t.Helper()
@@ -327,22 +336,5 @@ func ClientConfig(endpoints ...string) clientv3.Config {
 			Backoff:           backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1.5, Jitter: 0.2, MaxDelay: 200 * time.Millisecond},
 			MinConnectTimeout: 2 * time.Second,
 		})},
-	}
-}
-
-// Eventually polls a condition until it holds, and fails the test when it
-// does not within a generous time.
-func Eventually(t testing.TB, what string, cond func() bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for !cond() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("waited in vain: %s", what)
-		}
 	}
 }

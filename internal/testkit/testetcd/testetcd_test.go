@@ -33,9 +33,9 @@ func TestThreeMembersSurviveOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	servers[0].Stop()
-	testetcd.Eventually(t, "a write through the two that are left", func() bool {
+	testetcd.Await(t, "a write through the two that are left", func() error {
 		_, err := c.Put(t.Context(), "k", "w")
-		return err == nil
+		return err
 	})
 	servers[0].Restart(t)
 }
