@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // User is the key of a user. The name is URL-escaped.
@@ -113,7 +114,16 @@ func (d *draft) putAccess(k parsed, it item) error {
 
 // checkACL fills in the fields that people may leave out.
 func checkACL(a *auth.ACL, value []byte) error {
-	if err := checkFields[auth.ACL](value, "permission", "principal", "operation", "resource_type"); err != nil {
+	// Any other unknown field may be meant as a restriction, and ignoring it would allow too much.
+	var annotated struct {
+		auth.ACL
+		Comment json.RawMessage `json:"comment"`
+		By      json.RawMessage `json:"by"`
+	}
+	if err := textio.UnmarshalStrict(value, &annotated); err != nil {
+		return err
+	}
+	if err := requireFields(value, "permission", "principal", "operation", "resource_type"); err != nil {
 		return err
 	}
 	if a.Host == "" {

@@ -4,8 +4,8 @@
 // # Keys
 //
 // Below <prefix>/<cluster>/ (by default /raftsman/default/), values in small
-// JSON for people to read. Unknown fields are refused in the keys that operators write
-// (strict.go), and ignored in the others.
+// JSON for people to read. Unknown fields are ignored, except for near misses in the keys
+// that operators write (strict.go).
 //
 //	meta                           {"cluster_id":"…","epoch":1,"format":1,"created":"…"}
 //	level                          Level: {"level":1}, raised by the winner alone, see internal/featurelevel

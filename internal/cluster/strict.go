@@ -3,26 +3,93 @@ package cluster
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/suggest"
 	"github.com/raftsman/raftsman/internal/textio"
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // Values that operators write by hand are checked field by field: a misspelt or missing
 // field would be read as zero, and so act on another partition or undo a setting.
 
-// checkFields refuses a value of type T that has an unknown field or lacks a required one.
+// checkFields refuses a value of type T that has a near miss of a field, or lacks a required one.
+// Other unknown fields are annotations. A value with nothing but comments, such as {}, asks for the
+// defaults and needs no field.
 func checkFields[T any](data []byte, required ...string) error {
-	if err := textio.UnmarshalStrict(data, new(T)); err != nil {
-		return fmt.Errorf("%w (the fields are %s)", err, strings.Join(fieldNames[T](), ", "))
+	if reflect.TypeFor[T]() == reflect.TypeFor[Topic]() {
+		return checkTopicFields(data)
 	}
-	for _, name := range required {
+	var fields map[string]json.RawMessage
+	if err := textio.Unmarshal(data, &fields); err != nil {
+		return err
+	}
+	known, onlyComments := fieldTypes[T](), true
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if known[strings.ToLower(name)] != nil {
+			onlyComments = false
+			continue
+		}
+		if known["config"] != nil && isSetting(name) {
+			return fmt.Errorf(`unknown field %q; settings belong in "config"`, name)
+		}
+		if meant := nearMiss(data, name, fields[name], known); meant != "" {
+			return fmt.Errorf("unknown field %q; did you mean %q?", name, meant)
+		}
+		onlyComments = onlyComments && isComment(fields[name])
+	}
+	if onlyComments {
+		return nil
+	}
+	return requireFields(data, required...)
+}
+
+func requireFields(data []byte, names ...string) error {
+	for _, name := range names {
 		if !hasField(data, name) {
 			return fmt.Errorf("missing field %q", name)
 		}
 	}
 	return nil
+}
+
+// statusFields are written by the controller, so nothing is lost if one is misspelt. The state of a
+// NodeWish has its own check.
+var statusFields = []string{"state", "reason", "created", "started", "finished", "progress", "generation"}
+
+// nearMiss returns the field that an unknown one probably stands for, or "". The value counts too:
+// "note":"new disk" is no misspelling of "node".
+func nearMiss(data []byte, name string, value json.RawMessage, known map[string]reflect.Type) string {
+	meant := suggest.NearestName(strings.ToLower(name), slices.Sorted(maps.Keys(known)))
+	if meant == "" || slices.Contains(statusFields, meant) {
+		return ""
+	}
+	fits, absent := json.Unmarshal(value, reflect.New(known[meant]).Interface()) == nil, !hasField(data, meant)
+	if fits && absent || !isComment(value) && (fits || absent) {
+		return meant
+	}
+	return ""
+}
+
+// isComment reports whether a value is text, and not a number or a truth value in quotes.
+func isComment(value json.RawMessage) bool {
+	var text string
+	if json.Unmarshal(value, &text) != nil {
+		return false
+	}
+	_, notBool := units.ParseBool(text)
+	return notBool != nil && !json.Valid([]byte(text))
+}
+
+func isSetting(name string) bool {
+	_, ofTopic := config.Topic(name)
+	_, ofBroker := config.Broker(name)
+	_, ofGroup := config.Group(name)
+	return ofTopic || ofBroker || ofGroup
 }
 
 // hasField matches names as encoding/json does, without regard to case.
@@ -39,13 +106,14 @@ func hasField(data []byte, name string) bool {
 	return false
 }
 
-func fieldNames[T any]() (names []string) {
+func fieldTypes[T any]() map[string]reflect.Type {
+	types := make(map[string]reflect.Type)
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[T]()) {
 		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" {
-			names = append(names, name)
+			types[name] = f.Type
 		}
 	}
-	return names
+	return types
 }
 
 // setStrict is set for a value that operators write. If only its fields are wrong and no

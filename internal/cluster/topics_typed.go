@@ -31,6 +31,15 @@ type typedTopic struct {
 
 var errIncomplete = errors.New("the controller has not completed it yet; it never does if the name collides with another, or has data under an unknown topic_id")
 
+// checkTopicFields is checkFields for a Topic. One with "delete" is left to the controller, even
+// if it is complete otherwise.
+func checkTopicFields(value []byte) error {
+	if hasField(value, "delete") {
+		return errors.New(`the controller has not acted on "delete" yet`)
+	}
+	return checkFields[typedTopic](value)
+}
+
 // explainTopic says why a value is no Topic: it is wrong, or the controller will complete it.
 func explainTopic(name string, value []byte, last Topic, invalid error) error {
 	if len(value) > maxValue {
@@ -43,7 +52,7 @@ func explainTopic(name string, value []byte, last Topic, invalid error) error {
 // completeTopic applies a typed value to the last valid one. A new topic has no id yet.
 func completeTopic(name string, value []byte, last Topic) (t Topic, remove bool, err error) {
 	var typed typedTopic
-	if err := textio.UnmarshalStrict(value, &typed); err != nil {
+	if err := cmp.Or(textio.Unmarshal(value, &typed), checkFields[typedTopic](value)); err != nil {
 		return t, false, fmt.Errorf("%w (the fields are partitions, replication_factor, config, replicas and delete)", err)
 	}
 	switch {

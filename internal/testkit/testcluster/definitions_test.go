@@ -87,7 +87,7 @@ func TestTyposInEtcd(t *testing.T) {
 	put("config/rebalance", `{"paused":true}`)
 	for _, bad := range [][3]string{
 		{"config/rebalance", `{"pause":false}`, `unknown field "pause"`},
-		{"config/rebalance", `{}`, `missing field "paused"`},
+		{"config/rebalance", `{"enabled":false}`, `missing field "paused"`},
 		{"config/brokers/default", `{"log.retention.ms":"-1"}`, `unknown field "log.retention.ms"`},
 		{"topics/numbers", `{"topic_id":"` + topic.ID + `","partitions":3,"replication_factor":1,"configs":{}}`, `unknown field "configs"`},
 	} {
