@@ -16,7 +16,7 @@ func TestBadRequests(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := New(Options{Listener: ln})
+	s, err := New(Options{Listener: ln, Logger: panicLog(t.Error).logger()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,8 @@ func refuse(opts Options, r *http.Request) *guard.Refusal {
 	case below("/api/dashboard/"), slices.ContainsFunc(opts.APIPaths, below):
 		return nil // they use webguard, and answer in their own protocols
 	}
-	if no := guard.CrossSite(r); no != nil {
+	startsProfiler := path == "/debug/pprof/profile" || path == "/debug/pprof/trace"
+	if no := guard.CrossSite(r); no != nil && (startsProfiler || !guard.Navigation(r)) {
 		return no
 	}
 	// Programs call the other routes by the names of load balancers, which a node can't know.

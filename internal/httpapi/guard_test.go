@@ -35,3 +35,21 @@ func TestGuard(t *testing.T) {
 		}
 	}
 }
+
+func TestLinksFromOtherSites(t *testing.T) {
+	f := func(method, url, mode string, passes bool) {
+		t.Helper()
+		req := httptest.NewRequest(method, url, nil)
+		req.Header.Set("Sec-Fetch-Site", "cross-site")
+		req.Header.Set("Sec-Fetch-Mode", mode)
+		if no := refuse(Options{}, req); (no == nil) != passes {
+			t.Errorf("refusal: %v", no)
+		}
+	}
+	f("GET", "http://localhost/health.json", "navigate", true)
+	f("GET", "http://localhost/metrics", "navigate", true)
+	f("GET", "http://localhost/health.json", "no-cors", false)
+	f("POST", "http://localhost/ops", "navigate", false)
+	f("GET", "http://other.example/health.json", "navigate", false)
+	f("GET", "http://localhost/debug/pprof/profile", "navigate", false)
+}

@@ -39,7 +39,7 @@ func handler(opts Options, m *metrics) http.Handler {
 		logLevel(mux, opts)
 	}
 	mux.Handle("GET /metrics", promhttp.HandlerFor(opts.Gatherer, promhttp.HandlerOpts{
-		ErrorLog:            slog.NewLogLogger(opts.Logger.Handler(), slog.LevelWarn),
+		ErrorLog:            newErrorLog(opts.Logger, slog.LevelWarn),
 		ErrorHandling:       promhttp.ContinueOnError, // one bad metric hides no other
 		MaxRequestsInFlight: 4,
 		Timeout:             20 * time.Second,

@@ -162,7 +162,7 @@ func New(opts Options) (*Server, error) {
 			WriteTimeout:      writeTimeout,
 			IdleTimeout:       idleTimeout,
 			MaxHeaderBytes:    maxHeader,
-			ErrorLog:          slog.NewLogLogger(opts.Logger.Handler(), slog.LevelDebug),
+			ErrorLog:          newErrorLog(opts.Logger, slog.LevelDebug),
 		},
 	}, nil
 }

@@ -35,6 +35,9 @@ func start(t *testing.T, opts Options) (base string) {
 	if opts.Listener == nil {
 		opts.Listener = listen(t)
 	}
+	if opts.Logger == nil {
+		opts.Logger = panicLog(t.Error).logger()
+	}
 	s, err := New(opts)
 	if err != nil {
 		t.Fatal(err)
@@ -202,7 +205,7 @@ func TestRunEndsDespiteAStalledClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := New(Options{Listener: ln})
+	s, err := New(Options{Listener: ln, Logger: panicLog(t.Error).logger()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -237,7 +240,7 @@ func TestRequestUnderWayIsAnswered(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := New(Options{Listener: ln, ClusterJSON: func() any {
+	s, err := New(Options{Listener: ln, Logger: panicLog(t.Error).logger(), ClusterJSON: func() any {
 		close(entered)
 		<-release
 		return "late"
@@ -276,7 +279,7 @@ func TestCloseWithoutRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := New(Options{Listener: ln})
+	s, err := New(Options{Listener: ln, Logger: panicLog(t.Error).logger()})
 	if err != nil {
 		t.Fatal(err)
 	}

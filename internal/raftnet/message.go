@@ -1,11 +1,13 @@
 package raftnet
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"strconv"
 	"time"
 
+	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 )
 
@@ -217,13 +219,10 @@ func decodeInstall(c *cursor, src uint64) (*raft.InstallSnapshotRequest, []byte,
 }
 
 // checkConfiguration refuses bytes on which raft.DecodeConfiguration would panic.
-func checkConfiguration(b []byte) (err error) {
-	defer func() {
-		if r := recover(); r != nil {
-			err = fmt.Errorf("malformed raft configuration: %v", r)
-		}
-	}()
-	raft.DecodeConfiguration(b)
+func checkConfiguration(b []byte) error {
+	if err := codec.NewDecoder(bytes.NewBuffer(b), new(codec.MsgpackHandle)).Decode(new(raft.Configuration)); err != nil {
+		return fmt.Errorf("malformed raft configuration: %w", err)
+	}
 	return nil
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -105,6 +107,9 @@ func (g *Group) startRaft() (err error) {
 			return
 		}
 		if p := recover(); p != nil {
+			if _, bug := p.(runtime.Error); bug { // anything else is how raft reports the log's error
+				g.log.Error("BUG: raft panicked while starting", "panic", p, "stack", string(debug.Stack()))
+			}
 			err = fmt.Errorf("start raft: %v", p)
 		}
 	}()

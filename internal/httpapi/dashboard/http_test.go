@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"path"
 	"regexp"
+	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -25,7 +26,14 @@ func serve(t *testing.T, w *world) (*Dashboard, string) {
 		defer close(ended)
 		d.Run(ctx)
 	}()
-	s := httptest.NewServer(d)
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer func() {
+			if p := recover(); p != nil {
+				t.Errorf("%s panicked: %v\n%s", r.URL, p, debug.Stack())
+			}
+		}()
+		d.ServeHTTP(w, r)
+	}))
 	t.Cleanup(func() {
 		cancel()
 		<-ended

@@ -63,6 +63,11 @@ func CrossSite(r *http.Request) *Refusal {
 	return nil
 }
 
+// Navigation reports whether a browser is following a link. The linking page can't read the response.
+func Navigation(r *http.Request) bool {
+	return (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.Header.Get("Sec-Fetch-Mode") == "navigate" && r.Header.Get("Origin") == ""
+}
+
 // FromBrowser reports whether a request has any of the headers that browsers add.
 func FromBrowser(r *http.Request) bool {
 	return strings.HasPrefix(r.UserAgent(), "Mozilla/") || slices.ContainsFunc([]string{"Origin", "Referer", "Sec-Fetch-Site", "Accept-Language"},

@@ -158,7 +158,7 @@ func (g *admission) admit(w http.ResponseWriter, r *http.Request) *connect.Error
 		return refuse(connect.CodePermissionDenied, "%s: %s", no.Reason, no.Remedy)
 	}
 	no, origin := guard.CrossSite(r), r.Header.Get("Origin")
-	if no == nil {
+	if no == nil || guard.Navigation(r) && !strings.HasPrefix(r.URL.Path, "/raftsman.") { // a gateway's /health.json, but no RPC
 		return nil
 	}
 	if origin == "" {

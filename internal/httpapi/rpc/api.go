@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"runtime/debug"
 	"strconv"
 	"time"
 
@@ -187,7 +188,7 @@ func (g *Gateway) routes(opts Options) http.Handler {
 		connect.WithCompressMinBytes(1<<10),
 		connect.WithInterceptors(&answers{g}),
 		connect.WithRecover(func(_ context.Context, spec connect.Spec, _ http.Header, p any) error {
-			g.log.Error("BUG: a handler of the HTTP gateway panicked", "procedure", spec.Procedure, "panic", p)
+			g.log.Error("BUG: a handler of the HTTP gateway panicked", "procedure", spec.Procedure, "panic", p, "stack", string(debug.Stack()))
 			return connect.NewError(connect.CodeInternal, errors.New("the node has a bug: its log says more"))
 		}))...)
 	mux.Handle(raftsmanv1connect.NewRecordServiceHandler(records{g}, with))

@@ -83,13 +83,16 @@ func (h groups) offsets(ctx context.Context, group string) ([]*v1.GroupOffset, e
 		if !h.g.sees(ctx, auth.Describe, auth.Topic(p.Topic)) {
 			continue
 		}
-		one := &v1.GroupOffset{Topic: p.Topic, Partition: p.Partition, Committed: *p.Committed, End: -1, Lag: -1}
-		if p.End != nil {
-			one.End, one.Lag = *p.End, *p.Lag
-		}
-		all = append(all, one)
+		all = append(all, &v1.GroupOffset{Topic: p.Topic, Partition: p.Partition, Committed: orMinusOne(p.Committed), End: orMinusOne(p.End), Lag: orMinusOne(p.Lag)})
 	}
 	return all, nil
+}
+
+func orMinusOne(n *int64) int64 {
+	if n == nil {
+		return -1
+	}
+	return *n
 }
 
 // CommitOffsets implements the service.

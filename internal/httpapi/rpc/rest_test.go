@@ -16,7 +16,7 @@ import (
 // its connection is not looked at.
 func TestRestIsNoRequest(t *testing.T) {
 	t.Parallel()
-	g, err := New(Options{Backend: lonely{}, Kafka: "127.0.0.1:1", Logger: slog.New(slog.DiscardHandler), Limits: Limits{MaxRequestBytes: 1 << 10}})
+	g, err := New(Options{Backend: lonely{}, Kafka: "127.0.0.1:1", Logger: slog.New(complaints{&t}), Limits: Limits{MaxRequestBytes: 1 << 10}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func TestRestIsNoRequest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	srv, err := httpapi.New(httpapi.Options{Listener: ln, API: g.Handler(), APIPaths: Paths()})
+	srv, err := httpapi.New(httpapi.Options{Listener: ln, Logger: g.log, API: g.Handler(), APIPaths: Paths()})
 	if err != nil {
 		t.Fatal(err)
 	}

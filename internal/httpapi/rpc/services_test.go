@@ -206,6 +206,19 @@ func groups(t *testing.T, c clients) {
 	if _, err := c.DescribeGroup(ctx, connect.NewRequest(&v1.DescribeGroupRequest{Group: "g"})); code(err) != connect.CodeNotFound {
 		t.Errorf("described after its end: %v", err)
 	}
+
+	create(t, c, "halves", 2)
+	produce(t, c, "halves", 0, "1")
+	produce(t, c, "halves", 1, "1", "2")
+	if _, err := c.CommitOffsets(ctx, connect.NewRequest(&v1.CommitOffsetsRequest{Group: "half", Topic: "halves", Offsets: map[int32]int64{0: 1}})); err != nil {
+		t.Fatal(err)
+	}
+	if d, err = c.DescribeGroup(ctx, connect.NewRequest(&v1.DescribeGroupRequest{Group: "half"})); err != nil {
+		t.Fatal(err)
+	}
+	if o := d.Msg.Offsets; len(o) != 2 || o[0].Committed != 1 || o[1].Committed != -1 || o[1].Lag != 2 {
+		t.Errorf("with a partition without a commit: %v", o)
+	}
 }
 
 func operators(t *testing.T, c clients, node int32) {
