@@ -84,7 +84,7 @@ func decodePicture(keys Keys, data []byte) (p picture, err error) {
 	if dv.Format != diskFormat {
 		return p, fmt.Errorf("format %d", dv.Format)
 	}
-	if dv.Base != keys.base {
+	if keys.base != "" && dv.Base != keys.base {
 		return p, fmt.Errorf("%w: it is of %s, not of %s", errForeign, dv.Base, keys.base)
 	}
 	if p.etcdID, err = strconv.ParseUint(dv.EtcdClusterID, 16, 64); err != nil {
@@ -119,7 +119,22 @@ func LastEtcd(fsys vfs.FS, dir string, keys Keys) uint64 {
 	return p.etcdID
 }
 
-// readPicture reads view.json; ok is false when there is none.
+// SavedAssignments returns the valid assignments in a data directory's view.json, of whichever
+// cluster it is.
+func SavedAssignments(fsys vfs.FS, dir string) (map[TopicPartition]Assignment, error) {
+	p, _, err := readPicture(fsys, dir, Keys{})
+	all := make(map[TopicPartition]Assignment)
+	for rel, it := range p.items {
+		if k := parseKey(rel); k.kind == kindAssignment {
+			if a, err := decode(it.value, (*Assignment).check); err == nil {
+				all[k.tp] = a
+			}
+		}
+	}
+	return all, err
+}
+
+// readPicture reads view.json; ok is false when there is none. Zero keys match any cluster.
 func readPicture(fsys vfs.FS, dir string, keys Keys) (p picture, ok bool, err error) {
 	name := vfs.Join(dir, diskName)
 	f, err := fsys.Open(name)

@@ -84,25 +84,25 @@ func (f manifestFile) line() string {
 
 // snapshotItem is a group's snapshot.
 type snapshotItem struct {
-	File      string                   `json:"file"`
-	Offset    int64                    `json:"offset"`
-	Group     uint64                   `json:"group"`
-	Partition string                   `json:"partition,omitempty"`
-	Dropped   bool                     `json:"dropped,omitempty"`
-	ID        string                   `json:"id,omitempty"`
-	Index     uint64                   `json:"index"`
-	Term      uint64                   `json:"term"`
-	Servers   []string                 `json:"servers,omitempty"`
-	Bytes     int                      `json:"bytes"`
-	Manifest  *partition.Manifest      `json:"manifest,omitempty"`
-	Shard     *partition.ShardManifest `json:"shard,omitempty"`   // instead of Manifest
-	Problem   string                   `json:"problem,omitempty"` // the record checks, what it says does not
+	File   string `json:"file"`
+	Offset int64  `json:"offset"`
+	Group  uint64 `json:"group"`
+	label
+	Dropped  bool                     `json:"dropped,omitempty"`
+	ID       string                   `json:"id,omitempty"`
+	Index    uint64                   `json:"index"`
+	Term     uint64                   `json:"term"`
+	Servers  []string                 `json:"servers,omitempty"`
+	Bytes    int                      `json:"bytes"`
+	Manifest *partition.Manifest      `json:"manifest,omitempty"`
+	Shard    *partition.ShardManifest `json:"shard,omitempty"`   // with the chosen members; Manifest is set if that is one
+	Problem  string                   `json:"problem,omitempty"` // the record checks, what it says does not
 }
 
 func (snapshotItem) kind() string { return "snapshot" }
 
 func (s snapshotItem) line() string {
-	head := fmt.Sprintf("%10d  group %d %s: ", s.Offset, s.Group, output.OrDash(s.Partition))
+	head := fmt.Sprintf("%10d  group %d %s: ", s.Offset, s.Group, s.text())
 	if s.Dropped {
 		return head + "dropped"
 	}
@@ -113,7 +113,7 @@ func (s snapshotItem) line() string {
 	if s.Shard == nil {
 		return manifestLines(head, s.Manifest)
 	}
-	lines := []string{head + fmt.Sprintf("; shard %d with %s, assignment %d/%d",
+	lines := []string{head + fmt.Sprintf("; shard %d, showing %s, assignment %d/%d",
 		s.Shard.Shard, output.Plural(len(s.Shard.Members), "partition", "partitions"), s.Shard.Reached[0], s.Shard.Reached[1])}
 	for _, m := range s.Shard.Members {
 		m.Manifest.Reached = s.Shard.Reached
@@ -179,10 +179,11 @@ func (d *manifestDump) read(name string) error {
 	newest := make(map[uint64]snapshotItem)
 	report, err := manifest.Read(offline, name, manifest.Visitor{
 		Record: func(r manifest.Record) error {
-			if !d.filter.wants(r.Group) {
+			owner, wanted := d.filter.choose(r.Group)
+			if !wanted {
 				return nil
 			}
-			s := d.snapshot(name, r)
+			s := d.snapshot(name, owner, r)
 			if d.all {
 				return d.e.emit(s)
 			}
@@ -211,9 +212,9 @@ func (d *manifestDump) read(name string) error {
 	})
 }
 
-func (d *manifestDump) snapshot(name string, r manifest.Record) snapshotItem {
+func (d *manifestDump) snapshot(name string, owner label, r manifest.Record) snapshotItem {
 	s := snapshotItem{
-		File: name, Offset: r.Offset, Group: r.Group, Partition: d.filter.names[r.Group], Dropped: r.Dropped,
+		File: name, Offset: r.Offset, Group: r.Group, label: owner, Dropped: r.Dropped,
 		ID: r.Meta.ID, Index: r.Meta.Index, Term: r.Meta.Term, Bytes: len(r.Payload),
 	}
 	if r.Dropped {
@@ -223,7 +224,14 @@ func (d *manifestDump) snapshot(name string, r manifest.Record) snapshotItem {
 		s.Servers = append(s.Servers, string(server.ID))
 	}
 	if shard, err := partition.DecodeShardManifest(r.Payload); err == nil {
-		s.Shard = &shard
+		shard.Members = slices.DeleteFunc(shard.Members, func(m partition.MemberManifest) bool {
+			_, wanted := d.filter.choose(r.Group, m.Slot)
+			return !wanted
+		})
+		if s.Shard = &shard; len(shard.Members) == 1 {
+			s.Manifest = new(shard.Members[0].Manifest)
+			s.Manifest.Reached = shard.Reached
+		}
 		return s
 	}
 	m, err := partition.DecodeManifest(r.Payload)

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -62,7 +60,7 @@ func (d *segmentDump) readAll(paths []string) error {
 			switch {
 			case err != nil:
 				return err
-			case entry.IsDir() || name != path && !seglog.IsSegment(name) || !d.wants(name):
+			case entry.IsDir() || name != path && !seglog.IsSegment(name):
 				return nil
 			}
 			return d.read(name)
@@ -75,26 +73,6 @@ func (d *segmentDump) readAll(paths []string) error {
 		return fmt.Errorf("no segments found (files named with 20 digits, an optional generation, and .log)")
 	}
 	return d.e.text("%s; %s", output.Plural(d.files, "segment", "segments"), output.Plural(d.e.damages, "corrupt place", "corrupt places"))
-}
-
-// wants finds the replica's id among the directories of a path.
-func (d *segmentDump) wants(name string) bool {
-	return d.filter.wants(replicaIn(name))
-}
-
-// replicaIn is N of …/partitions/N/log/…, 0 if the path has another form.
-func replicaIn(name string) (id uint64) {
-	abs, err := filepath.Abs(name)
-	if err != nil {
-		return 0
-	}
-	parts := strings.Split(filepath.ToSlash(abs), "/")
-	if i := slices.Index(parts, "partitions"); i >= 0 && i+1 < len(parts) {
-		if _, err := fmt.Sscanf(parts[i+1], "%d", &id); err != nil {
-			return 0
-		}
-	}
-	return id
 }
 
 // segmentFile is a file and what it holds.
@@ -197,6 +175,10 @@ func (segmentRecord) kind() string { return "record" }
 func (r segmentRecord) line() string { return r.text }
 
 func (d *segmentDump) read(name string) error {
+	owner, wanted := d.filter.choose(slotIn(name))
+	if !wanted {
+		return nil
+	}
 	d.files++
 	report, err := seglog.InspectSegment(offline, name, seglog.SegmentVisitor{
 		Batch:  func(pos int64, b seglog.Batch) error { return d.batch(name, pos, b) },
@@ -206,7 +188,7 @@ func (d *segmentDump) read(name string) error {
 		return err
 	}
 	f := segmentFile{
-		File: report.File, Partition: d.filter.names[replicaIn(name)], Size: report.Size, CRC: fmt.Sprintf("%08x", report.CRC),
+		File: report.File, Partition: owner.Partition, Size: report.Size, CRC: fmt.Sprintf("%08x", report.CRC),
 		Base: report.Base, Generation: report.Generation, LastOffset: report.LastOffset, MaxTimestamp: millis(report.MaxTimestamp), Batches: report.Batches,
 		Records: report.Records, Index: report.Index, IndexEntries: report.IndexEntries, Damaged: report.Damaged,
 	}

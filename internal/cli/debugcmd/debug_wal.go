@@ -27,7 +27,8 @@ func newDebugWAL() *cobra.Command {
 		Short: "Show what a write-ahead log holds, and where it is corrupt",
 		Long: `Shows the files of a write-ahead log: each file's header (owner, number, end of its
 predecessor), each frame with valid checksums, and the resulting state of each raft
-group: entries, term, vote and stable values.
+group: entries, term, vote and stable values. In a shard, --topic chooses the frames of the
+topic's partitions and those of the whole group.
 
 A path is a log file, a log directory (DATA-DIR/wal) or a data directory. The files of
 a directory are also checked against each other. A single truncated file looks torn.
@@ -102,20 +103,20 @@ func (f walFile) line() string {
 
 // walFrame is a frame whose checksums are right.
 type walFrame struct {
-	File      string `json:"file"`
-	Offset    int64  `json:"offset"`
-	Batch     int64  `json:"batch"`
-	Group     uint64 `json:"group"`
-	Partition string `json:"partition,omitempty"`
-	Type      string `json:"type"`
-	Index     uint64 `json:"index"`
-	Term      uint64 `json:"term"`
-	Entry     string `json:"entry,omitempty"` // raft's type of an entry
-	Length    int    `json:"length"`
-	Data      int    `json:"data_bytes"`
-	Ext       int    `json:"extension_bytes"`
-	At        string `json:"appended_at,omitempty"`
-	Detail    string `json:"detail,omitempty"`
+	File   string `json:"file"`
+	Offset int64  `json:"offset"`
+	Batch  int64  `json:"batch"`
+	Group  uint64 `json:"group"`
+	label
+	Type   string `json:"type"`
+	Index  uint64 `json:"index"`
+	Term   uint64 `json:"term"`
+	Entry  string `json:"entry,omitempty"` // raft's type of an entry
+	Length int    `json:"length"`
+	Data   int    `json:"data_bytes"`
+	Ext    int    `json:"extension_bytes"`
+	At     string `json:"appended_at,omitempty"`
+	Detail string `json:"detail,omitempty"`
 }
 
 func (walFrame) kind() string { return "frame" }
@@ -125,7 +126,7 @@ func (f walFrame) line() string {
 	if f.Entry != "" {
 		what += " " + f.Entry
 	}
-	s := fmt.Sprintf("%10d  group %-6d %-24s %-20s index %-10d term %-6d %8d bytes  crc ok", f.Offset, f.Group, output.OrDash(f.Partition), what, f.Index, f.Term, f.Length)
+	s := fmt.Sprintf("%10d  group %-6d %-24s %-20s index %-10d term %-6d %8d bytes  crc ok", f.Offset, f.Group, f.text(), what, f.Index, f.Term, f.Length)
 	if f.Detail != "" {
 		s += "  " + f.Detail
 	}
@@ -154,20 +155,18 @@ func (d *walDump) file(r wal.FileReport) error {
 }
 
 func (d *walDump) frame(f wal.Frame) error {
-	if !d.filter.wants(f.Group) {
-		return nil
-	}
 	g := d.groups[f.Group]
 	if g == nil {
-		g = &walGroup{Group: f.Group, Partition: d.filter.names[f.Group], Stable: make(map[string]string)}
+		g = &walGroup{Group: f.Group, Stable: make(map[string]string)}
 		d.groups[f.Group] = g
 	}
 	g.apply(f)
-	if d.summary {
+	owner, wanted := d.filter.choose(f.Group, d.filter.names.addFrame(f)...)
+	if d.summary || !wanted {
 		return nil
 	}
 	shown := walFrame{
-		File: f.File, Offset: f.Offset, Batch: f.Batch, Group: f.Group, Partition: d.filter.names[f.Group], Type: f.Kind.String(),
+		File: f.File, Offset: f.Offset, Batch: f.Batch, Group: f.Group, label: owner, Type: f.Kind.String(),
 		Index: f.Index, Term: f.Term, Length: f.Size, Data: len(f.Data), Ext: len(f.Extensions),
 	}
 	switch f.Kind {
@@ -199,18 +198,18 @@ func stableValue(b []byte) string {
 
 // walGroup is what the frames of a group come to.
 type walGroup struct {
-	Group     uint64            `json:"group"`
-	Partition string            `json:"partition,omitempty"`
-	Frames    int               `json:"frames"`
-	Bytes     int64             `json:"bytes"`
-	First     uint64            `json:"first_index"` // 0: no entries
-	Last      uint64            `json:"last_index"`
-	Term      uint64            `json:"last_term"`
-	Gaps      int               `json:"gaps"` // entries that do not follow the one before
-	Voted     string            `json:"voted_for,omitempty"`
-	VoteTerm  uint64            `json:"vote_term,omitempty"`
-	Dropped   bool              `json:"dropped,omitempty"`
-	Stable    map[string]string `json:"stable,omitempty"`
+	Group uint64 `json:"group"`
+	label
+	Frames   int               `json:"frames"`
+	Bytes    int64             `json:"bytes"`
+	First    uint64            `json:"first_index"` // 0: no entries
+	Last     uint64            `json:"last_index"`
+	Term     uint64            `json:"last_term"`
+	Gaps     int               `json:"gaps"` // entries that do not follow the one before
+	Voted    string            `json:"voted_for,omitempty"`
+	VoteTerm uint64            `json:"vote_term,omitempty"`
+	Dropped  bool              `json:"dropped,omitempty"`
+	Stable   map[string]string `json:"stable,omitempty"`
 }
 
 func (walGroup) kind() string { return "group" }
@@ -223,7 +222,7 @@ func (g walGroup) line() string {
 	if g.Gaps > 0 {
 		entries += fmt.Sprintf(" (%s: frames are missing)", output.Plural(g.Gaps, "gap", "gaps"))
 	}
-	s := fmt.Sprintf("GROUP   %d %s: %s; %s, %d bytes", g.Group, output.OrDash(g.Partition), entries, output.Plural(g.Frames, "frame", "frames"), g.Bytes)
+	s := fmt.Sprintf("GROUP   %d %s: %s; %s, %d bytes", g.Group, g.text(), entries, output.Plural(g.Frames, "frame", "frames"), g.Bytes)
 	if g.VoteTerm > 0 {
 		s += fmt.Sprintf("; voted for %s in term %d", g.Voted, g.VoteTerm)
 	}
@@ -264,7 +263,7 @@ func (g *walGroup) apply(f wal.Frame) {
 	case wal.KindVote:
 		g.Voted, g.VoteTerm = string(f.Data), f.Term
 	case wal.KindDrop:
-		*g = walGroup{Group: g.Group, Partition: g.Partition, Stable: make(map[string]string), Frames: g.Frames, Bytes: g.Bytes, Dropped: true}
+		*g = walGroup{Group: g.Group, Stable: make(map[string]string), Frames: g.Frames, Bytes: g.Bytes, Dropped: true}
 	}
 	if g.First > g.Last {
 		g.First, g.Last, g.Term = 0, 0, 0
@@ -272,6 +271,12 @@ func (g *walGroup) apply(f wal.Frame) {
 }
 
 func (d *walDump) showGroups() error {
+	for id, g := range d.groups {
+		var wanted bool
+		if g.label, wanted = d.filter.choose(id); !wanted {
+			delete(d.groups, id)
+		}
+	}
 	all := slices.SortedFunc(maps.Values(d.groups), func(a, b *walGroup) int { return cmp.Compare(a.Group, b.Group) })
 	for _, g := range all {
 		if err := d.e.emit(*g); err != nil {

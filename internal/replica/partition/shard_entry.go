@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 )
 
 // shardVersion begins the Extensions of a shard's entries. The package comment has their format.
@@ -196,4 +197,25 @@ func describeShardEntry(ext []byte) string {
 		return kindNames[kindReached]
 	}
 	return kindNames[kindEpochStart]
+}
+
+// EntrySlots returns the slots that an entry of a shard concerns, and the members that it adds or
+// seals. Both are empty for an entry about the whole raft group, or one that is malformed.
+func EntrySlots(ext []byte) (slots []uint32, members []Member) {
+	e, err := decodeShardEntry(ext, nil)
+	if err != nil {
+		return nil, nil
+	}
+	members = e.split.Members
+	for _, a := range e.additions {
+		members = append(members, a.Member)
+	}
+	for _, m := range members {
+		slots = append(slots, m.Slot)
+	}
+	for _, it := range e.items {
+		slots = append(slots, it.slot)
+	}
+	slices.Sort(slots)
+	return slices.Compact(slots), members
 }
