@@ -59,13 +59,12 @@ func explainErrors(cmd *cobra.Command) {
 		}
 		switch {
 		case err == nil || exitcode.Chosen(err) || slices.Contains(ownExitCodes, name):
-			return err
 		case errors.As(err, new(*fs.PathError)) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EISDIR)):
-			return exitcode.Invalid(err)
+			err = exitcode.Permanent(exitcode.Usage, err)
 		case permanent(err):
-			return exitcode.With(exitcode.Refused, err)
+			err = exitcode.Permanent(exitcode.Refused, err)
 		}
-		return err
+		return cmdutil.CompatibleExit(err)
 	}
 }
 

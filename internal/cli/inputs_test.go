@@ -119,11 +119,11 @@ func checkTopicConveniences(t *testing.T) {
 	expectLine(t, 0, "", "topic describe orders-*", "604800000 = 7d", "orders-2")
 	expectLine(t, exitcode.Refused, "", "topic create none -p 0", "INVALID_PARTITIONS")
 	expectLine(t, exitcode.Usage, "", "topic alter orders --delete-config retention.mss", "did you mean retention.ms?")
-	expectLine(t, exitcode.Refused, "x\n", "produce ordrs", `did you mean "orders"`)
+	expectLine(t, 0, "x\n", "produce ordrs", `did you mean "orders"`)
 	expectLine(t, 0, "a\nb\nc\n", "produce orders -p 1")
 	expectLine(t, 0, "", "group reset billing --to start --topic orders:0 --execute")
 	expectLine(t, 0, "", "group ls -o json", `"lag": 3`)
-	expectLine(t, exitcode.Refused, "", "group reset biling --to start --topic orders --execute", `did you mean "billing"`)
+	expectLine(t, 0, "", "group reset biling --to start --topic orders --execute", `did you mean "billing"`)
 	expectLine(t, 0, "", "topic trim orders -p 1 --before 2")
 	if got := expectLine(t, 0, "", "consume orders --offset @-7d"); got != "c\n" {
 		t.Errorf("after the trim: %q", got)
@@ -171,5 +171,5 @@ func TestSettingsAsPeopleWriteThem(t *testing.T) {
 	}
 	expectLine(t, exitcode.Usage, "", "config print --config "+saved(t, "node-id: 010\n"), "line 1", "ambiguous")
 	expectLine(t, exitcode.Usage, "", "config print --config "+saved(t, "rack:\u00a0a\ncluster: b\n"), "U+00A0")
-	expectLine(t, exitcode.Usage, "", "config print --session-ttl 1s", "2s or more")
+	expectLine(t, 0, "", "config print --session-ttl 1s", "warning", "2s or more")
 }

@@ -63,8 +63,8 @@ variable or an input file is wrong; 3 the cluster refused the request, or an ope
 failed, and a retry will not help; 4 cancelled; 5 still running after --timeout.
 cluster health and cluster verify have their own exit codes.
 
-Commands that delete ask first, but only on a terminal. Tables are coloured on a terminal
-unless NO_COLOR is set. Use -o json or -o yaml in scripts.`,
+Commands that delete ask first when you type them at a terminal, but not in a script. Tables
+are coloured on a terminal unless NO_COLOR is set. Use -o json or -o yaml in scripts.`,
 		Example: `  raftsman dev                          # a cluster to try things with
   raftsman topic create orders
   echo hello | raftsman produce orders

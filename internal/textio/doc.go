@@ -7,4 +7,5 @@
 // The encoding is the one that the caller names, else that of a byte order mark, else UTF-16 if
 // every other byte of the first line is zero, else UTF-8. Lines end at LF or CRLF. They also end
 // at a lone CR if the input begins with such lines; elsewhere a lone CR is data.
+// Options.MaybeBinary asks for more evidence before either guess changes a byte.
 package textio

@@ -63,8 +63,9 @@ func foldName(name string) string {
 	return strings.NewReplacer("ibmcodepage", "cp", "windows", "cp", "latin1", "iso88591", "latin2", "iso88592", "latin9", "iso885915").Replace(name)
 }
 
-// decoded returns r in UTF-8. It waits for more input only while that may complete a byte order mark.
-func (e Encoding) decoded(r io.Reader) (io.Reader, Encoding, error) {
+// decoded returns r in UTF-8. It waits for more input only while that may complete a byte order
+// mark, or to confirm the encoding of input that may be binary.
+func (e Encoding) decoded(r io.Reader, maybeBinary bool) (io.Reader, Encoding, error) {
 	head := make([]byte, 0, 4096)
 	for mayBeMark(head) {
 		n, err := r.Read(head[len(head):cap(head)])
@@ -75,16 +76,28 @@ func (e Encoding) decoded(r io.Reader) (io.Reader, Encoding, error) {
 			return nil, e, err
 		}
 	}
+	detected := e.name == ""
 	if marked, ok := markOf(head); ok && (e.name == "" || e.table != nil) {
 		e = marked
 	} else if e.name == "" {
 		e = guess(head)
 	}
-	if r = io.MultiReader(bytes.NewReader(head), r); e.width > 0 || e.table != nil {
+	if maybeBinary && detected && e.width > 0 {
+		s := sample{Encoding: e, data: head, rest: r}
+		if err := s.fill(); err != nil {
+			return nil, e, err
+		}
+		if head, r = s.data, s.rest; !s.isText() {
+			e = utf8Encoding
+		}
+	}
+	if r = io.MultiReader(bytes.NewReader(head), r); e.converts() {
 		r = transform.NewReader(r, decoder{Encoding: e})
 	}
 	return r, e, nil
 }
+
+func (e Encoding) converts() bool { return e.width > 0 || e.table != nil }
 
 func mayBeMark(head []byte) bool {
 	for _, m := range marks {

@@ -15,6 +15,9 @@ type Options struct {
 	Encoding Encoding
 	// Raw decodes nothing and ends lines at LF alone, so that they keep every other byte.
 	Raw bool
+	// MaybeBinary is for input that need not be text. A detected UTF-16 or UTF-32 must be
+	// confirmed by the first lines, and a CR in binary data is no line end.
+	MaybeBinary bool
 	// MaxLine is the longest line in bytes.
 	MaxLine int
 }
@@ -25,6 +28,8 @@ type Line struct {
 	Text   []byte // valid until the next call of Next
 	// Invalid is an *EncodingError if the line is not text. Later lines can still be read.
 	Invalid error
+	// Converted says that the input is in another encoding than Text.
+	Converted bool
 }
 
 // Lines reads lines as they arrive.
@@ -35,6 +40,7 @@ type Lines struct {
 	number  int64
 	ends    string // the bytes that end a line; empty until the first line has ended
 	afterCR bool   // an LF that comes next belongs to the last line's end
+	unended bool   // the last line has no line end
 }
 
 // NewLines reads nothing yet.
@@ -57,22 +63,25 @@ func (l *Lines) Next() (Line, error) {
 		return Line{}, io.EOF
 	}
 	l.number++
-	line := Line{Number: l.number, Text: l.scanner.Bytes()}
-	if !l.opts.Raw {
+	line := Line{Number: l.number, Text: l.scanner.Bytes(), Converted: l.opts.Encoding.converts()}
+	if l.opts.Raw {
+		return line, nil
+	}
+	if !l.verbatim(line.Text) {
 		// Files that were joined have a mark at the start of each.
 		for bytes.HasPrefix(line.Text, []byte(byteOrderMark)) {
 			line.Text = line.Text[len(byteOrderMark):]
 		}
 		line.Text = bytes.TrimRight(line.Text, "\r")
-		line.Invalid = l.opts.Encoding.check(line.Text)
 	}
+	line.Invalid = l.opts.Encoding.check(line.Text)
 	return line, nil
 }
 
 func (l *Lines) start() (err error) {
 	if l.opts.Raw {
 		l.ends = "\n"
-	} else if l.in, l.opts.Encoding, err = l.opts.Encoding.decoded(l.in); err != nil {
+	} else if l.in, l.opts.Encoding, err = l.opts.Encoding.decoded(l.in, l.opts.MaybeBinary); err != nil {
 		return err
 	}
 	l.scanner = bufio.NewScanner(l.in)
@@ -94,7 +103,7 @@ func (l *Lines) split(data []byte, atEOF bool) (advance int, line []byte, err er
 	}
 	if l.ends == "" && bytes.IndexByte(data, '\n') >= 0 {
 		l.ends = "\n"
-	} else if l.ends == "" && bytes.IndexByte(bytes.TrimRight(data, "\r"), '\r') >= 0 {
+	} else if l.ends == "" && bytes.IndexByte(bytes.TrimRight(data, "\r"), '\r') >= 0 && !l.binary(data) {
 		l.ends = "\r\n"
 	}
 	if i := bytes.IndexAny(data, l.ends); i >= 0 {
@@ -104,6 +113,7 @@ func (l *Lines) split(data []byte, atEOF bool) (advance int, line []byte, err er
 	if !atEOF || len(data) == 0 || !l.opts.Raw && string(data) == dosEnd {
 		return 0, nil, nil
 	}
+	l.unended = true
 	return len(data), data, nil
 }
 

@@ -58,7 +58,7 @@ func newDecommission() *cobra.Command {
 		Use:   "decommission NODE",
 		Short: "Move all replicas off a node permanently",
 		Long: `Moves all replicas off the node, after which you can stop it and wipe its disk. If the
-node is dead, its replicas are rebuilt from the others at once. On a terminal the
+node is dead, its replicas are rebuilt from the others at once. Typed at a terminal, the
 command asks for confirmation.` + opHelp,
 		Example: `  raftsman node decommission 2
   raftsman node decommission 2 --yes --no-wait`,

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
@@ -22,10 +23,17 @@ func (c *Confirmation) Bind(cmd *cobra.Command) {
 	cmd.Flags().BoolVarP(&c.yes, "yes", "y", false, "do not ask for confirmation on a terminal")
 }
 
-// Wanted reports whether somebody sees the question and can answer it.
+// Wanted reports whether a person has typed the command, sees the question and can answer it.
 func (c *Confirmation) Wanted(cmd *cobra.Command) bool {
 	in, ok := cmd.InOrStdin().(*os.File)
-	return !c.yes && ok && output.IsTerminal(in) && output.ScreenOf(cmd.ErrOrStderr()).Terminal
+	return !c.yes && ok && leadsForeground(in) && output.ScreenOf(cmd.ErrOrStderr()).Terminal
+}
+
+// leadsForeground reports whether this process leads a terminal's foreground process group. An
+// interactive shell starts a group for each command line; a script's commands stay in the script's.
+func leadsForeground(terminal *os.File) bool {
+	group, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPGRP)
+	return err == nil && group == os.Getpid()
 }
 
 // Confirm is Ask, if the question is wanted.

@@ -80,9 +80,10 @@ func ProfileOnCommandLine(cmd *cobra.Command) bool {
 // chooseProfile returns the profile's file, which may be none, and what chose it. The current
 // profile yields to any address, so that its credentials do not go to another cluster.
 func chooseProfile(cmd *cobra.Command) (file, source string, err error) {
+	_, named := loginVariables()
 	for _, level := range []struct{ name, nameSource, file, fileSource string }{
 		{flagText(cmd, ProfileFlag), "--" + ProfileFlag, flagText(cmd, ProfileFileFlag), "--" + ProfileFileFlag},
-		{TrimLineEnd(os.Getenv("RAFTSMAN_PROFILE")), "RAFTSMAN_PROFILE", TrimLineEnd(os.Getenv("RAFTSMAN_PROFILE_FILE")), "RAFTSMAN_PROFILE_FILE"},
+		{named, "RAFTSMAN_PROFILE", TrimLineEnd(os.Getenv("RAFTSMAN_PROFILE_FILE")), "RAFTSMAN_PROFILE_FILE"},
 	} {
 		switch {
 		case level.name != "" && level.file != "":
@@ -113,7 +114,7 @@ func connect(name string) (c *connection, err error) {
 			return nil, err
 		}
 	}
-	if user := TrimLineEnd(os.Getenv("RAFTSMAN_USER")); user != "" {
+	if user, _ := loginVariables(); user != "" {
 		p.User, p.Password = user, ""
 	}
 	if p.Password = cmp.Or(TrimLineEnd(os.Getenv("RAFTSMAN_PASSWORD")), p.Password); p.User != "" && p.Password == "" {

@@ -3,6 +3,7 @@ package cmdutil
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"regexp"
 	"slices"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
+	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/suggest"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -86,7 +88,7 @@ func LayerSettings(cmd *cobra.Command, file string, explicit bool, skip ...strin
 		}
 	})
 	errs = append(errs, unknownKeys(file, values, names)...)
-	errs = append(errs, unknownVariables(os.Environ(), names)...)
+	warnOfVariables(cmd.ErrOrStderr(), names)
 	if err := errors.Join(errs...); err != nil {
 		return nil, exitcode.Invalid(err)
 	}
@@ -115,10 +117,10 @@ func unknownKeys(file string, left map[string]fileValue, names []string) (errs [
 // kubernetes sets such variables for each service; one may be named raftsman.
 var kubernetes = regexp.MustCompile(`_(SERVICE_HOST|SERVICE_PORT(_[A-Z0-9_]+)?|PORT|PORT_[0-9]+_(TCP|UDP)(_(PROTO|PORT|ADDR))?)$`)
 
-// unknownVariables finds misspelt variables. Others, that are like none of the
-// settings, may be another program's.
-func unknownVariables(environ, names []string) (errs []error) {
-	for _, kv := range environ {
+// warnOfVariables names variables that look like misspelt settings. They may be another
+// program's, and each new setting makes more of those look misspelt.
+func warnOfVariables(stderr io.Writer, names []string) {
+	for _, kv := range os.Environ() {
 		variable, value, _ := strings.Cut(kv, "=")
 		rest, ours := strings.CutPrefix(variable, "RAFTSMAN_")
 		name := strings.ToLower(strings.ReplaceAll(rest, "_", "-"))
@@ -126,14 +128,13 @@ func unknownVariables(environ, names []string) (errs []error) {
 			continue
 		}
 		if near := suggest.Nearest(name, names); near != "" {
-			errs = append(errs, fmt.Errorf("environment %s: unknown setting; did you mean %s?", variable, environment(near)))
+			output.Warnf(stderr, "environment %s is no setting and is ignored; did you mean %s?", variable, environment(near))
 		}
 	}
-	return errs
 }
 
 // otherVariables are read elsewhere.
-var otherVariables = []string{"RAFTSMAN_CONFIG", "RAFTSMAN_BROKERS", "RAFTSMAN_HTTP", "RAFTSMAN_IMAGE", "RAFTSMAN_PROFILE", "RAFTSMAN_PROFILE_FILE", "RAFTSMAN_USER", "RAFTSMAN_PASSWORD"}
+var otherVariables = []string{compatVariable, "RAFTSMAN_CONFIG", "RAFTSMAN_BROKERS", "RAFTSMAN_HTTP", "RAFTSMAN_IMAGE", "RAFTSMAN_PROFILE", "RAFTSMAN_PROFILE_FILE", "RAFTSMAN_USER", "RAFTSMAN_PASSWORD"}
 
 // setFlag replaces a list as a whole; its elements are separated by spaces or
 // line ends if it may hold commas (a listener does), else by commas.

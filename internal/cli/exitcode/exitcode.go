@@ -23,6 +23,7 @@ const (
 type Error struct {
 	Code int
 	error
+	permanent bool
 }
 
 func (e Error) Unwrap() error { return e.error }
@@ -41,13 +42,25 @@ type UsageError struct{ error }
 func (e UsageError) Unwrap() error { return e.error }
 
 // With gives an error, which may be nil, an exit code.
-func With(code int, err error) error { return Error{code, err} }
+func With(code int, err error) error { return Error{Code: code, error: err} }
 
 // Invalid marks an error of the command line or the configuration.
 func Invalid(err error) error { return UsageError{err} }
 
+// Permanent gives Usage or Refused to a failure that a retry will not cure, and for which 0.1.0
+// exits with Failed.
+func Permanent(code int, err error) error { return Error{code, err, true} }
+
+// IsPermanent reports whether an error has its code from Permanent or Refusef.
+func IsPermanent(err error) bool {
+	exit, _ := errors.AsType[Error](err)
+	return exit.permanent
+}
+
 // Refusef is an error that a retry will not cure.
-func Refusef(format string, args ...any) error { return Error{Refused, fmt.Errorf(format, args...)} }
+func Refusef(format string, args ...any) error {
+	return Permanent(Refused, fmt.Errorf(format, args...))
+}
 
 // Chosen reports whether an error was given an exit code.
 func Chosen(err error) bool { return errors.As(err, new(Error)) || errors.As(err, new(UsageError)) }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
@@ -57,7 +58,9 @@ moved to its start or end.`,
 					return err
 				}
 				if execute {
-					if err := clientutil.CommitReset(ctx, adm, args[0], resets); err != nil {
+					if err := clientutil.CommitReset(ctx, adm, args[0], resets); errors.Is(err, kerr.NonEmptyGroup) {
+						return exitcode.With(exitcode.Refused, err)
+					} else if err != nil {
 						return err
 					}
 				}
@@ -77,7 +80,7 @@ moved to its start or end.`,
 	f.StringVar(&to, "to", "", clientutil.WhereHelp+" (required)")
 	f.StringArrayVar(&topics, "topic", nil, "only this topic, TOPIC[:PARTITION,...]; may be repeated")
 	f.BoolVar(&execute, "execute", false, "apply the changes instead of only showing them")
-	f.BoolVar(&create, "create", false, "make a new group even if its name looks like a misspelling of another's")
+	f.BoolVar(&create, "create", false, "do not warn if a new group's name looks like a misspelling of another's")
 	if err := cmd.MarkFlagRequired("to"); err != nil {
 		panic(fmt.Sprintf("BUG: --to: %v", err))
 	}
@@ -122,9 +125,8 @@ func planReset(ctx context.Context, adm *kadm.Client, name string, to clientutil
 	case create:
 		err = nil
 	default:
-		if err = refuseTypo(ctx, adm, name); err == nil {
-			fmt.Fprintf(notes, "note: group %q does not exist yet; these are its initial offsets\n", name)
-		}
+		err = nil
+		noteNewGroup(ctx, adm, name, notes)
 	}
 	if err != nil {
 		return nil, err
@@ -149,11 +151,11 @@ func planReset(ctx context.Context, adm *kadm.Client, name string, to clientutil
 	return clientutil.PlanReset(committed, bounds, to, chosen)
 }
 
-// refuseTypo returns an error for a new group whose name looks like a misspelling of another's.
-func refuseTypo(ctx context.Context, adm *kadm.Client, name string) error {
+// noteNewGroup warns if the name of a new group looks like a misspelling of another's.
+func noteNewGroup(ctx context.Context, adm *kadm.Client, name string, notes io.Writer) {
+	fmt.Fprintf(notes, "note: group %q does not exist yet; these are its initial offsets\n", name)
 	all, _ := adm.ListGroups(ctx) // without them there is nothing to compare
 	if meant := suggest.Misspelt(name, all.Groups()); meant != "" {
-		return exitcode.Refusef("group %q does not exist; did you mean %q? --create makes a new group of that name", name, meant)
+		output.Warnf(notes, "group %q is new; did you mean %q? --create silences this warning", name, meant)
 	}
-	return nil
 }

@@ -50,7 +50,8 @@ func NewProduce() *cobra.Command {
 		Use:   "produce TOPIC",
 		Short: "Write lines to a topic, one record per line",
 		Long: `Reads lines from standard input or a file and writes each as a record. Line ends, byte order
-marks and blank lines are left out, and UTF-16 becomes UTF-8. --raw keeps every byte but LF.
+marks and blank lines are left out, and UTF-16 becomes UTF-8. A line that is not UTF-8 is stored
+as it is, with a warning. --raw keeps every byte but LF.
 
 With --format json each line is an object as raftsman consume --format json prints it, with
 the optional fields key, value, headers and timestamp. A key or value that is no string is
@@ -82,9 +83,9 @@ a pipe, or when a record is not acknowledged, the command stops and says where t
 	f.Int32Var(&p.batchBytes, "max-message-bytes", 0, "largest batch, and so the largest record (default: the topic's max.message.bytes)")
 	f.StringVar(&p.encoding, "encoding", "auto", "encoding of the input: auto (UTF-8 or UTF-16), windows-1252, latin1 and others")
 	f.BoolVar(&p.raw, "raw", false, "keep every byte of a line: binary data, carriage returns, byte order marks and empty lines")
-	f.BoolVar(&p.skipInvalid, "skip-invalid", false, "report invalid lines, and write the others")
+	f.BoolVar(&p.skipInvalid, "skip-invalid", false, "report lines that are invalid or not text, and write the others")
 	f.Int64Var(&p.fromLine, "from-line", 1, "number of the first line to write, to resume after a failure")
-	f.BoolVar(&p.create, "create", false, "create the topic if it does not exist, even if its name looks like a misspelling of another's")
+	f.BoolVar(&p.create, "create", false, "create the topic if it does not exist, and do not warn if its name looks misspelt")
 	flagvalue.Sizes(f, "max-message-bytes")
 	p.kafka.Bind(cmd)
 	p.output.Bind(cmd)
@@ -132,12 +133,13 @@ func (p *produceFlags) options() ([]kgo.Opt, error) {
 	return append(opts, more...), nil
 }
 
+var codecs = map[string]kgo.CompressionCodec{
+	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+	"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+}
+
 // WriteOptions are those of --acks and --compression.
 func WriteOptions(acks, compression string) ([]kgo.Opt, error) {
-	codecs := map[string]kgo.CompressionCodec{
-		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
-		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
-	}
 	codec, ok := codecs[compression]
 	if !ok {
 		return nil, fmt.Errorf("--compression %q: it must be none, gzip, snappy, lz4 or zstd", compression)
@@ -168,7 +170,7 @@ func (p *produceFlags) run(cmd *cobra.Command, topic string) error {
 	if p.file != "-" {
 		f, err := os.Open(p.file)
 		if err != nil {
-			return exitcode.Invalid(fmt.Errorf("--file: %w", err))
+			return exitcode.Permanent(exitcode.Usage, fmt.Errorf("--file: %w", err))
 		}
 		defer f.Close()
 		source = f
@@ -181,16 +183,25 @@ func (p *produceFlags) run(cmd *cobra.Command, topic string) error {
 		return err
 	}
 	defer client.Close()
+	large := client
+	if in.compressor != nil && in.limit.bytes < standardBatchBytes {
+		if large, err = p.kafka.Connect(cmd, append(opts, kgo.ProducerBatchMaxBytes(standardBatchBytes))...); err != nil {
+			return err
+		}
+		defer large.Close()
+	}
 
 	began := time.Now()
-	s := &sender{client: client, in: in, pace: newPace(p.rate), timeout: deliveryTimeout{limit: p.timeout}, notes: cmd.ErrOrStderr()}
+	s := &sender{client: client, large: large, in: in, pace: newPace(p.rate), timeout: deliveryTimeout{limit: p.timeout}, notes: cmd.ErrOrStderr()}
 	stop := output.Live(cmd.ErrOrStderr(), func() string { return fmt.Sprintf("%d written", s.summary().Records) })
 	err = s.sendAll(cmd.Context(), source)
 	stop()
 	sum := s.summary()
 	sum.Topic, sum.Seconds = topic, time.Since(began).Seconds()
-	if p.output == "table" {
+	if p.output == "table" || sum.Blank > 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), sum)
+	}
+	if p.output == "table" {
 		return err
 	}
 	return errors.Join(output.Render(cmd, p.output, sum, nil), err)

@@ -8,10 +8,12 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/textio"
@@ -24,8 +26,11 @@ type input struct {
 	parse       lineParser
 	fromLine    int64
 	skipInvalid bool
+	keepBlank   bool
+	keepGoing   bool  // after a line has failed
 	partitions  int32 // of the topic; 0: not known yet
 	limit       sizeLimit
+	compressor  kgo.Compressor // if set, limit applies to a record after compression
 }
 
 // sizeLimit is the largest batch, and how to raise it.
@@ -40,10 +45,18 @@ func (p *produceFlags) input(topic string) (*input, error) {
 		return nil, fmt.Errorf("--encoding %q: %w", p.encoding, err)
 	}
 	parse, err := p.parser()
-	return &input{
-		topic: topic, lines: textio.Options{Encoding: encoding, Raw: p.raw, MaxLine: MaxLine},
-		parse: parse, fromLine: p.fromLine, skipInvalid: p.skipInvalid,
-	}, err
+	if err != nil {
+		return nil, err
+	}
+	in := &input{
+		topic: topic, parse: parse, fromLine: p.fromLine, skipInvalid: p.skipInvalid,
+		lines:     textio.Options{Encoding: encoding, Raw: p.raw, MaybeBinary: p.format == "lines" && p.encoding == "auto", MaxLine: MaxLine},
+		keepBlank: p.raw || cmdutil.KeepsBlankLines(), keepGoing: cmdutil.ContinuesAfterFailure(),
+	}
+	if p.compression != "none" && p.batchBytes == 0 && !p.skipInvalid {
+		in.compressor, err = kgo.DefaultCompressor(codecs[p.compression])
+	}
+	return in, err
 }
 
 // inputLine has a record, or says why it has none, or is blank.
@@ -51,6 +64,7 @@ type inputLine struct {
 	number  int64
 	record  *kgo.Record
 	invalid error
+	notText error // why the record is not UTF-8 text
 }
 
 // each calls f for the lines from --from-line on, until it returns an error.
@@ -62,13 +76,13 @@ func (in *input) each(ctx context.Context, source io.Reader, f func(inputLine) e
 		case errors.Is(err, io.EOF):
 			return nil
 		case errors.As(err, new(*textio.LongLineError)):
-			return exitcode.Invalid(fmt.Errorf("%w, which is more than any max.message.bytes allows", err))
+			return exitcode.Permanent(exitcode.Usage, fmt.Errorf("%w, which is more than any max.message.bytes allows", err))
 		case err != nil:
 			return fmt.Errorf("read: %w", err)
 		case line.Number < in.fromLine:
 			continue
 		}
-		l := inputLine{number: line.Number}
+		l := inputLine{number: line.Number, notText: line.Invalid}
 		if l.record, err = in.record(line); err != nil {
 			l.record, l.invalid = nil, fmt.Errorf("line %d: %w", line.Number, err)
 		}
@@ -83,10 +97,10 @@ var errInterrupted = errors.New("interrupted")
 
 // record returns nil for a blank line.
 func (in *input) record(line textio.Line) (*kgo.Record, error) {
-	if line.Invalid != nil {
+	if line.Invalid != nil && (!in.lines.MaybeBinary || line.Converted || in.skipInvalid) {
 		return nil, fmt.Errorf("%w; name the encoding, as in --encoding windows-1252, or keep the bytes with --raw", line.Invalid)
 	}
-	if !in.lines.Raw && len(bytes.Trim(line.Text, " \t")) == 0 {
+	if !in.keepBlank && len(bytes.Trim(line.Text, " \t")) == 0 {
 		return nil, nil
 	}
 	r, err := in.parse(bytes.Clone(line.Text))
@@ -95,11 +109,24 @@ func (in *input) record(line textio.Line) (*kgo.Record, error) {
 		return nil, err
 	case in.partitions > 0 && r.Partition >= in.partitions:
 		return nil, fmt.Errorf("partition %d: topic %q has %s, from 0", r.Partition, in.topic, output.Plural(in.partitions, "partition", "partitions"))
-	case batchSize(r) > in.limit.bytes:
+	case batchSize(r) > in.limit.bytes && !in.fitsCompressed(r):
 		return nil, fmt.Errorf("the record needs %d bytes, and at most %d are allowed; %s", batchSize(r), in.limit.bytes, in.limit.remedy)
 	}
 	r.Topic = in.topic
 	return r, nil
+}
+
+// fitsCompressed reports whether compression brings a record's content within the limit.
+func (in *input) fitsCompressed(r *kgo.Record) bool {
+	if in.compressor == nil || batchSize(r) > standardBatchBytes {
+		return false
+	}
+	content := slices.Concat(r.Key, r.Value)
+	for _, h := range r.Headers {
+		content = append(append(content, h.Key...), h.Value...)
+	}
+	packed, _ := in.compressor.Compress(new(bytes.Buffer), content)
+	return len(packed) <= in.limit.bytes
 }
 
 // batchSize is the uncompressed size of a batch that holds only r, as the client counts it.
@@ -119,7 +146,7 @@ const maxReported = 5
 // check reads a source that can be read twice, and returns its invalid lines.
 func (in *input) check(ctx context.Context, source io.Reader) error {
 	file, ok := source.(*os.File)
-	if !ok || in.skipInvalid {
+	if !ok || in.skipInvalid || in.keepGoing {
 		return nil
 	}
 	info, err := file.Stat()
@@ -144,7 +171,7 @@ func (in *input) check(ctx context.Context, source io.Reader) error {
 		return fmt.Errorf("%w; nothing was written", err)
 	}
 	if invalid > 0 {
-		return exitcode.Invalid(fmt.Errorf("%w\n%s invalid, so nothing was written; --skip-invalid writes the others", errors.Join(errs...), output.Plural(invalid, "line is", "lines are")))
+		return exitcode.Permanent(exitcode.Usage, fmt.Errorf("%w\n%s invalid, so nothing was written; --skip-invalid writes the others", errors.Join(errs...), output.Plural(invalid, "line is", "lines are")))
 	}
 	return nil
 }

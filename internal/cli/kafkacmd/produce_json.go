@@ -3,7 +3,6 @@ package kafkacmd
 import (
 	"bytes"
 	"cmp"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -25,16 +24,16 @@ type typedRecord struct {
 	Partition   int32           `json:"partition"`
 	Timestamp   json.RawMessage `json:"timestamp"`
 	Key         json.RawMessage `json:"key"`
-	KeyBase64   *string         `json:"key_base64"`
+	KeyBase64   json.RawMessage `json:"key_base64"`
 	Value       json.RawMessage `json:"value"`
-	ValueBase64 *string         `json:"value_base64"`
+	ValueBase64 json.RawMessage `json:"value_base64"`
 	Headers     json.RawMessage `json:"headers"`
 }
 
 type typedHeader struct {
 	Key         string          `json:"key"`
 	Value       json.RawMessage `json:"value"`
-	ValueBase64 *string         `json:"value_base64"`
+	ValueBase64 json.RawMessage `json:"value_base64"`
 }
 
 // parseJSON reads what appendJSON writes.
@@ -71,17 +70,27 @@ func isNull(raw json.RawMessage) bool { return len(raw) == 0 || string(raw) == "
 // escapes finds each escape of a JSON string, and captures half of a surrogate pair.
 var escapes = regexp.MustCompile(`(?i)\\(?:ud[89ab]..\\ud[c-f]..|(ud[89a-f]..)|.)`)
 
-// fieldBytes returns a string's content, and the JSON text of anything else.
-func fieldBytes(name string, raw json.RawMessage, encoded *string) ([]byte, error) {
+// fieldBytes returns the content of a field or of its base64 form. If both have one, they must agree.
+func fieldBytes(name string, raw, encoded json.RawMessage) ([]byte, error) {
+	plain, err := plainBytes(name, raw)
+	if err != nil || isNull(encoded) {
+		return plain, err
+	}
+	var decoded []byte
+	switch err := textio.Unmarshal(encoded, &decoded); {
+	case err != nil:
+		return nil, fmt.Errorf("%s_base64: %w", name, err)
+	case isNull(raw):
+		return decoded, nil
+	case len(decoded) > 0 && !bytes.Equal(plain, decoded):
+		return nil, fmt.Errorf("it has both %s and %[1]s_base64, and they differ: keep one", name)
+	}
+	return plain, nil
+}
+
+// plainBytes returns a string's content, and the JSON text of anything else.
+func plainBytes(name string, raw json.RawMessage) ([]byte, error) {
 	switch {
-	case encoded != nil && !isNull(raw):
-		return nil, fmt.Errorf("it has both %s and %[1]s_base64: keep one", name)
-	case encoded != nil:
-		b, err := base64.StdEncoding.DecodeString(*encoded)
-		if err != nil {
-			return nil, fmt.Errorf("%s_base64: %w", name, err)
-		}
-		return b, nil
 	case isNull(raw):
 		return nil, nil
 	case raw[0] != '"':

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -47,6 +48,7 @@ func (d *deliveryTimeout) context() context.Context {
 // sender writes records until one fails, and knows from which line to resume.
 type sender struct {
 	client  *kgo.Client
+	large   *kgo.Client // for records that fit the topic only when compressed; may be client
 	in      *input
 	pace    *rate.Limiter
 	timeout deliveryTimeout
@@ -56,6 +58,7 @@ type sender struct {
 
 	mu      sync.Mutex
 	stopped bool // no further record is sent
+	warned  bool // of a line that is not text
 	sum     produceSummary
 	sent    int64 // records
 	last    int64 // the last line that was sent or skipped
@@ -91,8 +94,10 @@ func (s *sender) sendAll(parent context.Context, source io.Reader) (err error) {
 	wait, giveUp := context.WithCancel(context.WithoutCancel(parent))
 	defer giveUp()
 	defer context.AfterFunc(parent, func() { time.AfterFunc(interruptGrace, giveUp) })()
-	if s.client.Flush(wait) != nil {
-		s.client.Close() // fails what is left
+	for _, client := range slices.Compact([]*kgo.Client{s.client, s.large}) {
+		if client.Flush(wait) != nil {
+			client.Close() // fails what is left
+		}
 	}
 	s.pending.Wait()
 	return s.result(err)
@@ -103,11 +108,21 @@ func (s *sender) send(ctx context.Context, l inputLine) error {
 		return errInterrupted
 	}
 	before, err := s.admit(l)
-	if err == nil && l.record != nil {
-		// Produce blocks while too much is waiting. An interrupt does not cancel it.
-		s.client.Produce(s.timeout.context(), l.record, func(r *kgo.Record, err error) { s.done(r, failedRecord{l.number, before, err}) })
+	if err != nil || l.record == nil {
+		return err
 	}
-	return err
+	done := func(r *kgo.Record, err error) { s.done(r, failedRecord{l.number, before, err}) }
+	if s.large == s.client || batchSize(l.record) <= s.in.limit.bytes {
+		// Produce blocks while too much is waiting. An interrupt does not cancel it.
+		s.client.Produce(s.timeout.context(), l.record, done)
+		return nil
+	}
+	// The record keeps its place in the order, and has a batch of its own.
+	if err = s.client.Flush(ctx); err == nil {
+		err = s.large.ProduceSync(s.timeout.context(), l.record).FirstErr()
+	}
+	done(l.record, err)
+	return nil
 }
 
 // admit counts a line, and returns how many records were sent before it.
@@ -118,9 +133,11 @@ func (s *sender) admit(l inputLine) (int64, error) {
 	switch {
 	case s.stopped:
 		return 0, errInterrupted
+	case l.invalid != nil && !s.in.skipInvalid && s.in.keepGoing:
+		s.failLocked(failedRecord{l.number, before, errors.Unwrap(l.invalid)})
 	case l.invalid != nil && !s.in.skipInvalid:
 		s.sum.Failed++
-		return 0, exitcode.Invalid(l.invalid)
+		return 0, exitcode.Permanent(exitcode.Usage, l.invalid)
 	case l.invalid != nil:
 		if s.sum.Skipped++; s.sum.Skipped <= maxReported {
 			fmt.Fprintln(s.notes, "skipped", textio.Printable(l.invalid.Error()))
@@ -128,6 +145,10 @@ func (s *sender) admit(l inputLine) (int64, error) {
 	case l.record == nil:
 		s.sum.Blank++
 	default:
+		if l.notText != nil && !s.warned {
+			s.warned = true
+			output.Warnf(s.notes, "line %d: %v; such lines are stored as they are: --encoding converts them, and --raw silences this warning", l.number, l.notText)
+		}
 		s.sent++
 		s.pending.Add(1)
 	}
@@ -149,10 +170,16 @@ func (s *sender) done(r *kgo.Record, f failedRecord) {
 	case errors.Is(f.err, kerr.MessageTooLarge):
 		f.err = clientutil.Explain(f.err, "its batch exceeds the topic's max.message.bytes: raise that, or give a smaller --max-message-bytes")
 	}
+	s.failLocked(f)
+}
+
+func (s *sender) failLocked(f failedRecord) {
 	if s.sum.Failed++; s.first.err == nil || f.line < s.first.line {
 		s.first = f
 	}
-	s.stop()
+	if !s.in.keepGoing {
+		s.stop()
+	}
 }
 
 func (s *sender) summary() produceSummary {
@@ -166,6 +193,10 @@ func (s *sender) result(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f := s.first; f.err != nil {
+		failed := fmt.Errorf("%s; the first: line %d: %w", output.Plural(s.sum.Failed, "record failed", "records failed"), f.line, f.err)
+		if s.in.keepGoing {
+			return errors.Join(failed, err)
+		}
 		s.sum.ResumeLine = f.line
 		again := ""
 		if later := s.sum.Records - f.sentBefore; later > 0 {
@@ -174,7 +205,7 @@ func (s *sender) result(err error) error {
 		if errors.Is(f.err, kgo.ErrRecordTimeout) || errors.Is(f.err, kgo.ErrClientClosed) {
 			again += "; a record without an answer may have been written too"
 		}
-		return fmt.Errorf("%s; the first: line %d: %w\nall lines before it were written; resume with --from-line %[2]d%[4]s", output.Plural(s.sum.Failed, "record failed", "records failed"), f.line, f.err, again)
+		return fmt.Errorf("%w\nall lines before it were written; resume with --from-line %d%s", failed, f.line, again)
 	}
 	if err == nil {
 		return nil

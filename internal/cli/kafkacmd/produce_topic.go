@@ -26,7 +26,7 @@ const standardBatchBytes = 1_048_588
 // prepare tells the input what the topic takes, and checks a file. A missing topic is created
 // only after that.
 func (p *produceFlags) prepare(cmd *cobra.Command, in *input, source io.Reader) error {
-	if err := p.kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error { return p.inspect(ctx, adm, in) }); err != nil {
+	if err := p.kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error { return p.inspect(ctx, adm, in, cmd.ErrOrStderr()) }); err != nil {
 		return err
 	}
 	if err := in.check(cmd.Context(), source); err != nil {
@@ -51,7 +51,7 @@ func (p *produceFlags) prepare(cmd *cobra.Command, in *input, source io.Reader) 
 	return nil
 }
 
-func (p *produceFlags) inspect(ctx context.Context, adm *kadm.Client, in *input) error {
+func (p *produceFlags) inspect(ctx context.Context, adm *kadm.Client, in *input, notes io.Writer) error {
 	topics, err := adm.ListTopicsWithInternal(ctx, in.topic)
 	if err != nil {
 		return fmt.Errorf("get topic %q: %w", in.topic, err)
@@ -60,7 +60,7 @@ func (p *produceFlags) inspect(ctx context.Context, adm *kadm.Client, in *input)
 	case errors.Is(t.Err, kerr.UnknownTopicOrPartition):
 		all, _ := adm.ListTopics(ctx) // without them there is nothing to compare
 		if meant := suggest.Misspelt(in.topic, all.Names()); meant != "" && !p.create {
-			return exitcode.Refusef("topic %q does not exist; did you mean %q? --create makes a new topic of that name", in.topic, meant)
+			output.Warnf(notes, "topic %q does not exist yet; did you mean %q? --create silences this warning", in.topic, meant)
 		}
 	case t.Err != nil && !errors.Is(t.Err, kerr.LeaderNotAvailable):
 		return fmt.Errorf("topic %q: %w", in.topic, t.Err)

@@ -192,7 +192,7 @@ func TestWrongLines(t *testing.T) {
 		{produceFlags{format: "json"}, "null", "not a JSON object"},
 		{produceFlags{format: "json"}, `{"vaule":"x"}`, "vaule"},
 		{produceFlags{format: "json"}, `{"value":"\ud800"}`, "surrogate"},
-		{produceFlags{format: "json"}, `{"value":"x","value_base64":"eA=="}`, "both"},
+		{produceFlags{format: "json"}, `{"value":"y","value_base64":"eA=="}`, "both"},
 		{produceFlags{format: "json"}, `{"timestamp":1700000000}`, "seconds"},
 		{produceFlags{format: "json"}, `{"headers":7}`, "headers"},
 		{produceFlags{format: "json"}, `{"value":"x"} {}`, "follows"},

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
@@ -70,7 +71,7 @@ func ParseTopicConfig(pairs []string) (map[string]*string, error) {
 		k = strings.TrimSpace(k)
 		v, err := config.Plain(k, v)
 		if err != nil {
-			return nil, fmt.Errorf("--config: %w", err)
+			return nil, exitcode.Permanent(exitcode.Usage, fmt.Errorf("--config: %w", err))
 		}
 		values[k] = &v
 	}

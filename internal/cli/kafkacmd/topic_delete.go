@@ -28,7 +28,7 @@ func newTopicDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete NAME...",
 		Short: "Delete topics and all their records",
-		Long:  "Deletes topics. On a terminal it asks first." + choiceHelp,
+		Long:  "Deletes topics. Typed at a terminal, it asks first." + choiceHelp,
 		Example: `  raftsman topic delete orders
   raftsman topic delete 'test-*' --if-exists --yes`,
 		Args: cmdutil.AtLeastOne("NAME"),

@@ -34,8 +34,8 @@ func newConfigPrint() *cobra.Command {
 		Use:   "print",
 		Short: "Print a node's settings and where each one comes from",
 		Long: `Prints the settings that raftsman serve would have with the same flags,
-environment and file, and refuses those that it would refuse. Only --data-dir may be left
-out. Passwords are not printed.`,
+environment and file, and warns of those that it would refuse on this machine.
+Passwords are not printed.`,
 		Example: `  raftsman config print
   RAFTSMAN_RACK=a raftsman config print --config ./raftsman.yaml -o json`,
 		Args: cmdutil.NoArgs,
@@ -45,7 +45,7 @@ out. Passwords are not printed.`,
 				return err
 			}
 			if err := flags.validate(); err != nil {
-				return cmdutil.Explain(err, from)
+				output.Warnf(cmd.ErrOrStderr(), "raftsman serve would refuse these settings on this machine:\n%v", cmdutil.Explain(err, from))
 			}
 			settings := settingsOf(cmd.Flags(), from)
 			return output.Render(cmd, format, settings, func(w io.Writer) {

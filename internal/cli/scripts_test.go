@@ -1,0 +1,105 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/testkit/clitest"
+	"github.com/raftsman/raftsman/internal/testkit/testcluster"
+	"github.com/raftsman/raftsman/pkg/node"
+)
+
+// TestScripts runs what scripts for earlier releases rely on.
+func TestScripts(t *testing.T) {
+	clitest.ClearEnv(t)
+	n := testcluster.Start(t, 1, func(cfg *node.Config) { cfg.DrainTimeout = -1 }).Member(1).Node
+	t.Setenv("RAFTSMAN_BROKERS", n.KafkaAddr())
+	topics := 0
+	stores := func(t *testing.T, code int, input, flags, want string, says ...string) {
+		t.Helper()
+		topics++
+		expectLine(t, code, input, fmt.Sprintf("produce t%d %s", topics, flags), says...)
+		if got := expectLine(t, 0, "", fmt.Sprintf("consume t%d", topics)); got != want {
+			t.Errorf("stored %q, want %q", got, want)
+		}
+	}
+	t.Run("bytes", func(t *testing.T) {
+		const mixed = "one\nn\xe9e\n\x00\xff\r\n"
+		stores(t, 0, mixed, "", mixed, "warning: line 2", "Latin-1")
+		stores(t, 0, "", "--file "+saved(t, mixed), mixed)
+		stores(t, 0, mixed, "--skip-invalid", "one\n")
+		stores(t, exitcode.Usage, mixed, "--encoding utf-8", "one\n")
+		stores(t, 0, "x\x00y\x00", "", "x\x00y\x00\n")
+		stores(t, 0, "x\x00y\x00", "--encoding utf-16", "xy\n")
+		stores(t, 0, "x\x00y\x00\n\x00", "", "xy\n")
+		stores(t, exitcode.Usage, inUTF16("x\n")+"y", "", "x\n", "not valid UTF-16LE")
+		stores(t, 0, "x\n\n \n", "-o json", "x\n", "2 blank lines skipped")
+		stores(t, 0, `{"value":"x","value_base64":"eA==","key":"k","key_base64":""}`, "--format json", "x\n")
+		if _, errs, _ := (&commandCase{path: "produce", input: mixed}).typed(t, nil, "t1"); strings.Count(errs, "warning") != 1 {
+			t.Errorf("want one warning: %s", errs)
+		}
+	})
+	t.Run("a record that fits only when compressed", func(t *testing.T) {
+		lines := "first\n" + strings.Repeat("x", 50_000) + "\nlast\n"
+		expectLine(t, 0, "", "topic create narrow -c max.message.bytes=2000")
+		expectLine(t, 0, lines, "produce narrow --compression gzip")
+		if got := expectLine(t, 0, "", "consume narrow"); got != lines {
+			t.Errorf("stored %.20q, %d bytes", got, len(got))
+		}
+	})
+	t.Run("settings for another program or machine", func(t *testing.T) {
+		t.Setenv("RAFTSMAN_ETCD_ENDPOINT", "x")
+		expectLine(t, 0, "", "config print --etcd-cacert "+filepath.Join(t.TempDir(), "ca.pem"), "did you mean RAFTSMAN_ETCD_ENDPOINTS?", "would refuse")
+	})
+	t.Run("exit codes", func(t *testing.T) {
+		absent := filepath.Join(t.TempDir(), "absent")
+		for line, codes := range map[string][2]int{ // without and with RAFTSMAN_COMPAT
+			"topic describe absent": {3, 1}, "topic create a -p 0": {3, 1}, "ops describe absent": {3, 1}, "node describe 9": {3, 1},
+			"produce a --file " + absent: {2, 1}, "debug wal " + absent: {2, 1}, "topic create a -c retention.ms=soon": {2, 1},
+			"node drain 9": {3, 3}, "produce a --acks 2": {2, 2}, "config print --config " + absent: {2, 2},
+		} {
+			for compat, code := range codes {
+				t.Setenv("RAFTSMAN_COMPAT", fmt.Sprint(compat))
+				expectLine(t, code, "", line)
+			}
+		}
+	})
+	t.Run("RAFTSMAN_COMPAT", func(t *testing.T) {
+		t.Setenv("RAFTSMAN_USER", "service")
+		t.Setenv("RAFTSMAN_PROFILE", "staging")
+		expectLine(t, exitcode.Usage, "", "topic list")
+		t.Setenv("RAFTSMAN_COMPAT", "1")
+		stores(t, 0, "x\n\n \n", "", "x\n\n \n")
+		const keyed = "k=x\nno key\nk=y\n"
+		stores(t, exitcode.Failed, keyed, "--key-separator = -o json", "x\ny\n", "line 2", `"failed": 1`)
+		stores(t, exitcode.Failed, "", "--key-separator = --file "+saved(t, keyed), "x\ny\n")
+	})
+}
+
+// TestOnlyTypedCommandsAsk runs itself on a terminal, where the answer no is waiting.
+func TestOnlyTypedCommandsAsk(t *testing.T) {
+	const child = "TEST_COMMAND_LINE"
+	if line := os.Getenv(child); line != "" {
+		os.Exit(run(t.Context(), strings.Fields(line)))
+	}
+	for shell, want := range map[string]int{"-m": exitcode.Cancelled, "+m": 0} { // job control, as at a prompt; none, as in a script
+		clitest.ClearEnv(t)
+		expectLine(t, 0, "", "profile create old -b "+clitest.DeadAddr(t))
+		tty, keyboard := terminal(t, 80, 24)
+		if _, err := keyboard.WriteString("n\n"); err != nil {
+			t.Fatal(err)
+		}
+		cmd := exec.CommandContext(t.Context(), "sh", shell, "-c", `"$@"; exit $?`, "sh", os.Args[0], "-test.run=^"+t.Name()+"$")
+		cmd.Env = append(os.Environ(), child+"=profile delete old")
+		cmd.Stdin, cmd.Stderr, cmd.SysProcAttr = tty, tty, &syscall.SysProcAttr{Setsid: true, Setctty: true}
+		if err := cmd.Run(); cmd.ProcessState.ExitCode() != want {
+			t.Errorf("sh %s: %v, want exit code %d", shell, err, want)
+		}
+	}
+}
