@@ -41,7 +41,7 @@ func TestScripts(t *testing.T) {
 		stores(t, exitcode.Usage, inUTF16("x\n")+"y", "", "x\n", "not valid UTF-16LE")
 		stores(t, 0, "x\n\n \n", "-o json", "x\n", "2 blank lines skipped")
 		stores(t, 0, `{"value":"x","value_base64":"eA==","key":"k","key_base64":""}`, "--format json", "x\n")
-		if _, errs, _ := (&commandCase{path: "produce", input: mixed}).typed(t, nil, "t1"); strings.Count(errs, "warning") != 1 {
+		if _, errs, _ := (&commandCase{path: "produce", input: mixed}).typed(t, nil, "t1"); strings.Count(errs, "warning:") != 1 {
 			t.Errorf("want one warning: %s", errs)
 		}
 	})
