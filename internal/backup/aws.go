@@ -76,7 +76,8 @@ const roleTimeout = 5 * time.Second
 
 // sources lists the places in the order in which they count.
 func (p awsProfile) sources() ([]credentialSource, error) {
-	if id, secret := os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY"); (id == "") != (secret == "") {
+	id, secret := os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")
+	if id+secret != "" && (id+os.Getenv("AWS_ACCESS_KEY") == "" || secret+os.Getenv("AWS_SECRET_KEY") == "") { // the older names
 		return nil, errors.New("only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set: set both, or neither")
 	}
 	all := []credentialSource{
