@@ -28,8 +28,6 @@ QUICK        = $(addprefix ./,internal/storage/wal internal/raftnet internal/sto
 # Models and sweeps over many inputs that use their subject from one goroutine. The race
 # detector makes them ten times slower, and other tests cover their code with it.
 SWEEPS      := ^Test(.*Model|Graft|CompactCrashes|Memory|Edits|ReadBehindDamage|BatchTornAtEverySector|TornStaysTorn|WriteAmplification|MissingAtTheEnds|SameAsBolt)$$
-# Packages in which -short skips tests or cases.
-SHORTENED    = $(shell grep -rl --include='*_test.go' 'testing\.Short()' ./api ./cmd ./deploy ./internal ./pkg | sed 's,/[^/]*$$,,' | sort -u)
 
 .PHONY: help
 help: ## print this list
@@ -60,12 +58,15 @@ test: ## the quick tests, with real clusters in one process; needs only Go
 check: lint build-macos test-examples test-long test-simulation test-race ## lint, the macOS builds, the examples, long tests, a short simulation, the race detector; needs a C compiler
 
 .PHONY: lint
-lint: ## gofmt, go vet and staticcheck, for all modules and build tags
-	./test/lint.sh
+lint: lint-patches lint-new-files lint-go ## all Go files, new files in other languages, and that planted bugs apply; needs shellcheck
+
+lint-%:
+	./test/lint/$*.sh
 
 .PHONY: test-long
-test-long: ## the packages that have long tests, without -short and on disk, and the build tag next
-	$(TEST) -p 2 -parallel 8 ./internal/testkit/testcluster ./internal/storage/vfs $(SHORTENED)
+test-long: ## the tests that -short skips or shortens, on disk, and the build tag next
+	./test/long.sh env $(TEST) -p 2 -parallel 6 -timeout 20m
+	$(TEST) ./internal/storage/vfs
 	$(TEST) $(IN_MEMORY) -short -p 4 -tags next $(NEXT)
 
 .PHONY: test-examples
@@ -78,10 +79,10 @@ build-macos: ## cross-compile bin/raftsman-darwin-arm64 and -amd64
 
 .PHONY: test-simulation
 test-simulation: ## one simulated hour of faults, from a fixed seed
-	RAFTSMAN_SEED=1 RAFTSMAN_HOURS=1 $(MAKE) --no-print-directory simulate
+	RAFTSMAN_HOURS=1 $(MAKE) --no-print-directory simulate
 
 .PHONY: test-race
-test-race: ## the quick tests with the race detector
+test-race: precompile ## the quick tests with the race detector
 	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 4 -parallel 3 -timeout 15m $(QUICK)
 
 .PHONY: precompile
@@ -101,14 +102,21 @@ compat-planted: build build-next build-etcd build-releases ## break compatibilit
 	@./test/compat/planted.sh $(PLANTED)
 
 .PHONY: test-system
-test-system: build build-next build-etcd build-releases ## tests with real processes, clients and containers; needs root
+test-system: test-processes test-clients ## tests with real processes, clients and containers; needs root
+
+.PHONY: prepare
+prepare: ## install what lint and the system tests need, and start Docker; needs root on Debian
 	./test/system/prepare.sh
-	./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 5 -timeout 25m -v ./test/system/...
-	$(MAKE) --no-print-directory test-clients
+
+# The tools that the test of packages runs are compiled first, and not beside running clusters.
+.PHONY: test-processes
+test-processes: prepare build build-next build-etcd build-releases ## test-system without test-clients
+	CGO_ENABLED=0 go -C deploy/tools tool -n nfpm >/dev/null
+	$(STATIC) -o /dev/null ./deploy/sbom
+	./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 4 -timeout 25m -v ./test/system/...
 
 .PHONY: test-clients
-test-clients: build build-etcd ## real clients against three nodes; needs root and a C compiler; RAFTSMAN_MINUTES=10: for longer
-	./test/system/prepare.sh
+test-clients: prepare build build-etcd ## real clients against three nodes; needs root and a C compiler; RAFTSMAN_MINUTES=10: for longer
 	cd test/clients && ../failures.sh go test $(BUILD) $(IN_MEMORY) -vet=off -count=1 -parallel 10 -timeout 40m -v . $(ARGS)
 
 .PHONY: test-clients-all
@@ -122,13 +130,23 @@ test-differential: ## the same requests to Apache Kafka and to raftsman; needs J
 	$(TEST) $(IN_MEMORY) -tags differential -parallel 8 ./test/differential -skip '^TestKafka$$'
 
 .PHONY: record-requests
-record-requests: build build-etcd ## record what real clients send, for FuzzRecorded; needs what test-clients needs
-	./test/system/prepare.sh
+record-requests: prepare build build-etcd ## record what real clients send, for FuzzRecorded; needs what test-clients needs
 	cd test/clients && go test -count=1 -parallel 8 -timeout 20m -v -run '^TestRecord$$' . -record
 
 .PHONY: simulate
 simulate: ## clusters in simulated time; RAFTSMAN_HOURS=20 of them, from RAFTSMAN_SEED=1 on
 	$(TEST) -tags simulation -ldflags=-checklinkname=0 -v -timeout 0 ./internal/torture/simulation
+
+SOAK ?= test test-long simulate torture
+
+.PHONY: soak
+soak: ## with a new seed: the quick and long tests, ten simulated hours and ten minutes of torture; SOAK=test-system for other targets
+	@export RAFTSMAN_SEED=$${RAFTSMAN_SEED:-$$((RANDOM << 15 | RANDOM))} RAFTSMAN_HOURS=$${RAFTSMAN_HOURS:-10}; \
+	echo "soak: RAFTSMAN_SEED=$$RAFTSMAN_SEED"; ./test/stages.sh $(SOAK)
+
+.PHONY: stress
+stress: ## repeat tests 30 times under CPU load: PKG=./internal/cluster RUN=TestName [COUNT=30] [TAGS=system]
+	@RUN='$(value RUN)' ./test/stress.sh $(ARGS)
 
 .PHONY: fuzz
 fuzz: ## each fuzz target for FUZZTIME (30s); prints the hours
@@ -142,7 +160,7 @@ fuzz-planted: ## plant known bugs in copies of the code; the fuzz targets must f
 mutations: ## plant bugs in copies of the code; the tests of its packages must find each
 	@./test/mutations/run.sh
 
-TORTURE ?= --processes --duration 10m
+TORTURE ?= --processes --duration 10m $(if $(RAFTSMAN_SEED),--seed $(RAFTSMAN_SEED))
 
 .PHONY: torture
 torture: build ## torture a cluster of processes for ten minutes; TORTURE='--nodes 5 --seed 7 --duration 6h' for more

@@ -11,18 +11,6 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
-// seeds are those of a test: n of them, or a quarter with -short.
-func seeds(t *testing.T, n uint64) (list []uint64) {
-	if testing.Short() {
-		n = (n + 3) / 4
-	}
-	first, count := testseed.Range(t, int(n))
-	for i := range uint64(count) {
-		list = append(list, first+i)
-	}
-	return list
-}
-
 // ask writes an operation as an operator would.
 func (s *sim) ask(op cluster.Op) string {
 	s.serial++
@@ -101,7 +89,12 @@ func (s *sim) anything(nodes int) {
 // Whatever happens to a cluster, no plan breaks the rules, and when nothing
 // happens any more, it ends in a balanced cluster.
 func TestRandomClusters(t *testing.T) {
-	for _, seed := range seeds(t, 100) {
+	n := 100
+	if testing.Short() {
+		n = 25
+	}
+	first, n := testseed.Range(t, n)
+	for seed := first; seed < first+uint64(n); seed++ {
 		t.Run(fmt.Sprint("RAFTSMAN_SEED=", seed), func(t *testing.T) {
 			s := newSim(t, seed, Options{Moves: 1 + int(seed%5), RebuildDelay: time.Minute})
 			nodes := 4 + s.rng.IntN(5)

@@ -19,7 +19,8 @@ func TestCompactModel(t *testing.T) {
 	if testing.Short() {
 		seeds = 3
 	}
-	for seed := range seeds {
+	first := testseed.For(t)
+	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			t.Parallel()
 			compactModel(t, seed)

@@ -2,7 +2,7 @@
 # Runs gofmt, go vet and staticcheck on every Go file of the repository: in all modules,
 # and behind all build constraints.
 set -euo pipefail
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 export CGO_ENABLED=0 # as in the Makefile, so that compiled packages come from the build cache
 export GOGC=400 # the analyzers spend much of their time collecting garbage
 # These tags only add files, so one pass covers them all.
@@ -23,7 +23,7 @@ unformatted=$(gofmt -l api cmd deploy internal pkg test)
 
 unknown=$(grep -rh --include='*.go' '^//go:build' api cmd deploy internal pkg test | grep -oE '[a-z][a-z0-9_.]*' |
 	grep -vxE "go|build|${tags//,/|}|next|linux|race|cgo" | sort -u || true)
-[ -z "$unknown" ] || fail "test/lint.sh does not cover these build tags; add them there:" "$unknown"
+[ -z "$unknown" ] || fail "test/lint/go.sh does not cover these build tags; add them there:" "$unknown"
 
 staticcheck=$(go tool -n staticcheck)
 lint -tags "$tags" ./...
@@ -42,7 +42,7 @@ for dir in $(grep -rl --include='*.go' '^//go:build !linux' ./cmd ./internal ./p
 	GOOS=$system "$staticcheck" -checks inherit,-U1000 "${files[@]}" # only Linux uses some of the shared code
 done
 # Each file for macOS is self-contained, for the same reason.
-for file in $(find ./cmd ./internal ./pkg -name '*_darwin.go'); do
+find ./cmd ./internal ./pkg -name '*_darwin.go' | while read -r file; do
 	GOOS=darwin go vet "$file"
 	GOOS=darwin "$staticcheck" -checks inherit,-U1000 "$file"
 done

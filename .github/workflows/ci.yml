@@ -1,0 +1,24 @@
+name: ci
+on:
+  push:
+    branches: [main]
+  pull_request:
+permissions:
+  contents: read
+jobs:
+  ci:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    # The system tests need root on Debian, and start their own Docker daemon.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init --shm-size 8g --volume /var/lib/docker
+      env: # the checkout belongs to another user
+        GIT_CONFIG_COUNT: 1
+        GIT_CONFIG_KEY_0: safe.directory
+        GIT_CONFIG_VALUE_0: "*"
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # earlier releases and the version come from git history
+      - run: .ci/run
