@@ -140,11 +140,18 @@ func startHosts(t *testing.T, store string, n int32) *hosts {
 	return h
 }
 
+// testLogger raises again a panic that was recovered and logged, which fails the test.
 func testLogger() *slog.Logger {
-	if os.Getenv("RAFTSMAN_TEST_LOG") == "" {
-		return slog.New(slog.DiscardHandler)
+	out, level := io.Discard, slog.LevelError
+	if os.Getenv("RAFTSMAN_TEST_LOG") != "" {
+		out, level = os.Stderr, slog.LevelDebug
 	}
-	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	return slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: level, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == "panic" {
+			panic(a.Value.Any())
+		}
+		return a
+	}}))
 }
 
 // listen takes the port that the node had before, or a free one.

@@ -53,6 +53,18 @@ func TestGuardKnowsWhoAsks(t *testing.T) {
 	}
 }
 
+func TestGuardAdmitsLinksButNotToProcedures(t *testing.T) {
+	g := newAdmission(Limits{}, func() string { return "" })
+	for path, want := range map[string]bool{"/health.json": true, "/raftsman.v1.RecordService/Fetch": false} {
+		r := httptest.NewRequest(http.MethodGet, "http://localhost"+path, nil)
+		r.Header.Set("Sec-Fetch-Site", "cross-site")
+		r.Header.Set("Sec-Fetch-Mode", "navigate")
+		if err := g.admit(httptest.NewRecorder(), r); (err == nil) != want {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+}
+
 func TestGuardAnswersPreflight(t *testing.T) {
 	g := newAdmission(Limits{MaxRequestBytes: 1 << 10, MaxRequests: 1, AllowedOrigins: []string{"https://ops.example.com"}}, func() string { return "" })
 	h := g.wrap(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a preflight reached the services") }))

@@ -30,7 +30,7 @@ func proxy(t *testing.T, seed string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	srv, err := httpapi.New(httpapi.Options{Listener: ln, ClusterJSON: p.ClusterJSON, API: p.Handler(), APIPaths: rpc.ProxyPaths()})
+	srv, err := httpapi.New(httpapi.Options{Listener: ln, Logger: testcluster.Logger(t), ClusterJSON: p.ClusterJSON, API: p.Handler(), APIPaths: rpc.ProxyPaths()})
 	if err != nil {
 		t.Fatal(err)
 	}
