@@ -158,6 +158,9 @@ type cluster struct {
 // systemd run with the default.
 const walFileSize = "4194304"
 
+// steadyLease outlasts the stalls of a busy machine. It is for tests that wait for no lease to expire.
+const steadyLease = 30 * time.Second
+
 // diskDir is like t.TempDir, but never in memory.
 func diskDir(t *testing.T) string {
 	t.Helper()

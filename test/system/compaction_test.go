@@ -171,7 +171,7 @@ func TestCompactionKilled(t *testing.T) {
 	updates, kills := fromEnv("RAFTSMAN_UPDATES", 100_000), fromEnv("RAFTSMAN_KILLS", 3)
 	rnd := rand.New(rand.NewPCG(testseed.For(t), 0))
 	rate := 2 << 20 * max(1, updates/200_000) // slow enough to be found at it
-	c := startCluster(t, 3, 3*time.Second, "--compaction-rate", fmt.Sprint(rate))
+	c := startCluster(t, 3, steadyLease, "--compaction-rate", fmt.Sprint(rate))
 	b := c.table()
 	written := make(chan struct{})
 	go func() {

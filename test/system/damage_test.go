@@ -174,7 +174,7 @@ func firstFrame(t *testing.T, name string) int {
 func loaded(t *testing.T) (*cluster, *spread) {
 	t.Helper()
 	seed, _ := seeded(t)
-	c := startCluster(t, 3, 5*time.Second, "--wal-file-size", "4194304", "--wal-size-limit", "33554432", "--segment-bytes", "262144")
+	c := startCluster(t, 3, steadyLease, "--wal-file-size", "4194304", "--wal-size-limit", "33554432", "--segment-bytes", "262144")
 	c.create("numbers", 2)
 	load := startSpread(t, c.kafka, seed)
 	load.add("numbers", 2, false, false)

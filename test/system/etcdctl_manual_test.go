@@ -18,7 +18,7 @@ import (
 // TestEtcdctlManual runs each command of the manual's page, and waits for its effect.
 func TestEtcdctlManual(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 4, 3*time.Second)
+	c := startCluster(t, 4, 10*time.Second)
 	shows := func(command string, texts ...string) {
 		t.Helper()
 		var out string

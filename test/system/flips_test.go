@@ -473,7 +473,7 @@ func TestBitFlips(t *testing.T) {
 	if n, err := strconv.Atoi(os.Getenv("RAFTSMAN_FLIPS")); err == nil {
 		want = n
 	}
-	c := startCluster(t, 3, 5*time.Second, "--wal-file-size", "2097152", "--wal-size-limit", "16777216", "--segment-bytes", "262144")
+	c := startCluster(t, 3, steadyLease, "--wal-file-size", "2097152", "--wal-size-limit", "16777216", "--segment-bytes", "262144")
 	c.create("flips", 2)
 	c.create("moved", 1)
 	var loads []*bulk

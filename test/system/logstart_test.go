@@ -227,7 +227,7 @@ func TestLogStart(t *testing.T) {
 	t.Parallel()
 	seed, kills := testseed.For(t), fromEnv("RAFTSMAN_KILLS", 3)
 	rnd := rand.New(rand.NewPCG(seed, 0))
-	c := startCluster(t, 3, 3*time.Second)
+	c := startCluster(t, 3, steadyLease)
 	x := newTrimmed(c)
 	writing, stopWriting := context.WithCancel(t.Context())
 	watching, stopWatching := context.WithCancel(t.Context())

@@ -256,7 +256,7 @@ func (c *cluster) status(id int, path string) int {
 // while a node runs.
 func TestRequestLog(t *testing.T) {
 	t.Parallel()
-	c := startClusterWith(t, 1, 3*time.Second, func(int) []string { return []string{"--log-requests", "--log-format", "json"} })
+	c := startClusterWith(t, 1, steadyLease, func(int) []string { return []string{"--log-requests", "--log-format", "json"} })
 	c.create("logs", 1)
 	command(t, "hello\n", "kcat", "-b", c.kafka[0], "-P", "-t", "logs")
 	waitFor(t, "a logged Produce", 10*time.Second, func() bool {

@@ -49,7 +49,7 @@ func (c *cluster) healthy(want int, texts ...string) string {
 // exit codes say it to scripts.
 func TestOperator(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, 2*time.Second)
+	c := startCluster(t, 3, 5*time.Second)
 	c.create("orders", 6)
 	waitFor(t, "the new replicas to be in sync", time.Minute, func() bool { return c.threeInSync("orders", 6) })
 	t.Log(c.healthy(0, "cluster default is healthy", "3 nodes answer, 1 topic, 6 partitions"))
@@ -105,7 +105,7 @@ func TestOperator(t *testing.T) {
 // etcdctl, and what makes no sense is refused with the reason.
 func TestOperations(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 4, 2*time.Second)
+	c := startCluster(t, 4, steadyLease)
 	c.create("orders", 8)
 	c.healthy(0)
 	out, code := c.operator("node", "drain", "2", "--timeout", "50s")

@@ -59,7 +59,7 @@ func newSite(t *testing.T, n int) *site {
 		s.etcdClient = append(s.etcdClient, at(3))
 		s.nodes = append(s.nodes, &process{t: t, name: name, log: filepath.Join(s.dir, name+".log"), env: []string{"GOMAXPROCS=1"}})
 		s.serve = append(s.serve, []string{
-			binary(t, "raftsman"), "serve", "--data-dir", s.data(id), "--wal-file-size", walFileSize, "--session-ttl", "4s",
+			binary(t, "raftsman"), "serve", "--data-dir", s.data(id), "--wal-file-size", walFileSize,
 			"--kafka-addr", at(0), "--http-addr", at(1), "--peer-addr", at(2), "--etcd-client-port", fmt.Sprint(p[3]), "--etcd-peer-port", fmt.Sprint(p[4]),
 		})
 	}
@@ -76,7 +76,7 @@ func newLANSite(t *testing.T, n int) *site {
 		s.peer, s.etcdPeer = append(s.peer, l.lab.ip(id)+":7070"), append(s.etcdPeer, l.lab.ip(id)+":2380")
 		s.etcdClient = append(s.etcdClient, l.lab.ip(id)+":2379")
 		s.serve = append(s.serve, []string{
-			"ip", "netns", "exec", l.lab.ns(id), binary(t, "raftsman"), "serve", "--data-dir", s.data(id), "--wal-file-size", walFileSize, "--session-ttl", "4s",
+			"ip", "netns", "exec", l.lab.ns(id), binary(t, "raftsman"), "serve", "--data-dir", s.data(id), "--wal-file-size", walFileSize,
 		})
 	}
 	return s

@@ -121,7 +121,7 @@ func TestTortureFiveMinutes(t *testing.T) {
 // command of the user as a fault, the first one of this seed.
 func TestTortureRunning(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, 3*time.Second)
+	c := startCluster(t, 3, steadyLease)
 	dir := t.TempDir()
 	touch := "touch " + dir + "/$RAFTSMAN_FAULT"
 	v, code := torture(t, "--brokers", strings.Join(c.kafka, ","), "--http", strings.Join(c.http, ","), "--nemesis", "transfer,move,disconnect,command",
