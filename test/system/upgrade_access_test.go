@@ -43,16 +43,16 @@ func (e embeddedUpgrade) checkAccess(when string) {
 		"[alice <nil> map[producer_byte_rate:1e+06]]")
 	alice := e.clientProfile("alice")
 	for _, alice.Mechanism = range []string{"SCRAM-SHA-256", "SCRAM-SHA-512"} {
-		e.checkEnforced(alice.Mechanism+" "+when, alice)
+		e.checkEnforced(alice.Mechanism+" "+when, alice, e.kafka)
 	}
-	e.checkEnforced("the release's client certificate "+when, e.clientProfile("billing"))
+	e.checkEnforced("the release's client certificate "+when, e.clientProfile("billing"), e.kafka)
 }
 
 // checkIssuing checks that the release's CA still signs certificates that the nodes accept.
 func (e embeddedUpgrade) checkIssuing() {
 	e.t.Helper()
 	e.retry("security", "certificate", "billing", "--dir", filepath.Join(e.dir, "renewed"))
-	e.checkEnforced("a new client certificate", e.clientProfile("renewed"))
+	e.checkEnforced("a new client certificate", e.clientProfile("renewed"), e.kafka)
 }
 
 func (e embeddedUpgrade) clientProfile(dir string) profile.Profile {
@@ -87,11 +87,11 @@ func (e embeddedUpgrade) checkListed(when, noun string, fields []string, want ..
 	})
 }
 
-// checkEnforced logs in at each node, and describes a topic that an ACL allows, one that an
+// checkEnforced logs in at each broker, and describes a topic that an ACL allows, one that an
 // ACL denies and one without an ACL.
-func (e embeddedUpgrade) checkEnforced(what string, p profile.Profile) {
+func (e embeddedUpgrade) checkEnforced(what string, p profile.Profile, brokers []string) {
 	e.t.Helper()
-	client, err := p.Kafka(dial.TCP(10*time.Second), kgo.SeedBrokers(e.kafka...))
+	client, err := p.Kafka(dial.TCP(10*time.Second), kgo.SeedBrokers(brokers...))
 	if err != nil {
 		e.t.Fatal(err)
 	}

@@ -49,6 +49,9 @@ func testEmbeddedEtcdUpgrade(t *testing.T, r releasedBinary) {
 	for id := 1; id <= 3; id++ {
 		e.serve[id-1][0] = e.program
 		e.launch(id)
+		if id == 1 && e.secured { // etcd has no quorum yet, so the node depends on its own copy
+			e.checkEnforced("one node without etcd", e.clientProfile("alice"), e.kafka[:1])
+		}
 	}
 	for id := 1; id <= 3; id++ {
 		e.waitReady(id)
