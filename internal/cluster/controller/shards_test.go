@@ -226,3 +226,21 @@ func TestMovesOfOneShardGoTogether(t *testing.T) {
 		t.Errorf("replicas %v, operations %+v", replicas, m.Ops)
 	}
 }
+
+// TestMissingKeysDeleteNoShard: a shard without assigned partitions stays until its leader reports none.
+func TestMissingKeysDeleteNoShard(t *testing.T) {
+	m := newShardModel(t, 3)
+	m.say("topic a id=a partitions=1 rf=3")
+	m.settle()
+	clear(m.Topics)
+	clear(m.Assignments)
+	retires := func() bool {
+		return slices.ContainsFunc(Plan(&m.View, m.facts), func(c Change) bool { return c.Kind == cluster.Retire })
+	}
+	if retires() {
+		t.Error("the shard is deleted while its leader reports a partition")
+	}
+	if m.tell(); !retires() {
+		t.Error("the shard stays although its leader reports no partition")
+	}
+}

@@ -459,8 +459,8 @@ func TestShardFetchesWhatIsMissing(t *testing.T) {
 	}
 	h.grow(1)
 	follower.check()
-	if err := follower.shard.Staged(manifest); err == nil {
-		t.Error("it agrees to go back to the manifest")
+	if err := follower.shard.Staged(manifest); err == nil || errors.Is(err, seglog.ErrNotStaged) {
+		t.Errorf("a manifest that lacks an applied entry must be refused, whatever is staged: %v", err)
 	}
 }
 
