@@ -83,21 +83,10 @@ Available Commands:
 Flags:
       --internal        also internal topics, unlike
                         --other does
-  -o, --output string   how to show the result
+  -o, --output string   how to show the result (default
+                        "table")
+      --rate int        bytes per second (default 1KiB)
+      --since duration  age (default 1d)
 `)
-	wantEqual(t, []string{fmt.Sprint(h)}, "{[topic list] [list ls] [all] map[internal:{ bool} output:{o string}]}")
-}
-
-func TestLostInEveryRound(t *testing.T) {
-	lost := LostInEveryRound(3, func(round int) (released, current Facts) {
-		released, current = Facts{"kept": true, "late": true, "removed": true}, Facts{"kept": true, "added": true}
-		if round == 0 {
-			released["by chance"] = true
-		}
-		if round == 2 {
-			current["late"] = true
-		}
-		return released, current
-	})
-	wantEqual(t, lost, "removed")
+	wantEqual(t, []string{fmt.Sprint(h)}, "{[topic list] [list ls] [all] map[internal:{ bool } output:{o string table} rate:{ int 1024} since:{ duration 24h0m0s}] [raftsman topic list]}")
 }

@@ -23,65 +23,91 @@ type command struct {
 // of each command. A command or flag that is now an alias, hidden or deprecated passes.
 func TestCommands(t *testing.T) {
 	eachRelease(t, func(t *testing.T, release, current *version) {
-		commands := release.commands(t, nil)
+		commands := release.commands(t)
 		var lost []string
 		flags, hidden := 0, 0
+		names := release.source(t).HiddenFlags()
 		for _, c := range commands {
-			lost = append(lost, current.lostFrom(t, c)...)
+			c.hidden = make(map[string]flagUse)
+			for _, name := range names {
+				if use := release.tryFlag(c.path, "--"+name); use != rejected {
+					c.hidden[name] = use
+				}
+			}
+			lost = append(lost, current.lostFrom(c)...)
 			flags, hidden = flags+len(c.flags), hidden+len(c.hidden)
 		}
 		requireAtLeast(t, release, 50, len(commands), "commands")
 		requireAtLeast(t, release, 400, flags, "flags")
-		requireAtLeast(t, release, len(release.source(t).HiddenFlags()), hidden, "hidden flags")
+		requireAtLeast(t, release, len(names), hidden, "hidden flags")
 		reportLost(t, release, lost, "Keep the old name working, as an alias or a hidden flag if there is a new one.")
+	})
+}
+
+// TestFlagDefaults compares the default that the help shows for each flag of each command.
+func TestFlagDefaults(t *testing.T) {
+	eachRelease(t, func(t *testing.T, release, current *version) {
+		changed, defaults := Facts{}, 0
+		for _, c := range release.commands(t) {
+			h, _ := current.help(c.path)
+			for name, before := range c.flags {
+				if before.Default != "" {
+					defaults++
+				}
+				if now, listed := h.Flags[name]; listed && now.Default != before.Default {
+					changed.Add("default of raftsman %s --%s: %q -> %q", strings.Join(h.Path, " "), name, before.Default, now.Default)
+				}
+			}
+		}
+		requireAtLeast(t, release, 200, defaults, "defaults")
+		reportChanged(t, changed.Sorted())
 	})
 }
 
 // help returns false if there is no such command. cobra then fails, or prints the help of
 // the parent.
-func (v *version) help(t *testing.T, path []string) (Help, bool) {
-	out, err := v.run(t.Context(), nil, "", append(slices.Clone(path), "--help")...)
+func (v *version) help(path []string) (Help, bool) {
+	out, err := v.runOnce(append(slices.Clone(path), "--help")...)
 	h := ParseHelp(string(out))
 	return h, err == nil && len(h.Path) >= len(path)
 }
 
-// commands returns the command at path and all below it, once for each alias.
-func (v *version) commands(t *testing.T, path []string) []command {
-	h, ok := v.help(t, path)
+func (v *version) commands(t *testing.T) []command {
+	return v.commandsAt(t, v.source(t).HiddenCommands(), nil)
+}
+
+// commandsAt returns the command at path and all below it, once for each alias.
+func (v *version) commandsAt(t *testing.T, hidden, path []string) []command {
+	h, ok := v.help(path)
 	if !ok {
 		return nil
 	}
-	c := command{path, h.Flags, make(map[string]flagUse)}
-	for _, name := range v.source(t).HiddenFlags() {
-		if use := v.tryFlag(t, path, "--"+name); use != rejected {
-			c.hidden[name] = use
-		}
-	}
+	c := command{path: path, flags: h.Flags}
 	all := []command{c}
 	for _, alias := range h.Aliases {
 		if alias != path[len(path)-1] {
-			all = append(all, command{append(slices.Clone(path[:len(path)-1]), alias), c.flags, c.hidden})
+			all = append(all, command{path: append(slices.Clone(path[:len(path)-1]), alias), flags: c.flags})
 		}
 	}
 	for _, name := range h.Commands {
-		below := v.commands(t, append(slices.Clone(path), name))
+		below := v.commandsAt(t, hidden, append(slices.Clone(path), name))
 		if below == nil {
 			t.Fatalf("%s lists the command %v %s, but prints no help for it", v.name, path, name)
 		}
 		all = append(all, below...)
 	}
 	if len(h.Commands) > 0 {
-		for _, name := range v.source(t).HiddenCommands() {
-			all = append(all, v.commands(t, append(slices.Clone(path), name))...)
+		for _, name := range hidden {
+			all = append(all, v.commandsAt(t, hidden, append(slices.Clone(path), name))...)
 		}
 	}
 	return all
 }
 
 // lostFrom returns the parts of a released command that v does not accept.
-func (v *version) lostFrom(t *testing.T, c command) []string {
+func (v *version) lostFrom(c command) []string {
 	name := strings.Join(append([]string{"raftsman"}, c.path...), " ")
-	h, ok := v.help(t, c.path)
+	h, ok := v.help(c.path)
 	if !ok {
 		return []string{"command " + name}
 	}
@@ -95,14 +121,14 @@ func (v *version) lostFrom(t *testing.T, c command) []string {
 		switch {
 		case listed && now.Type != released.Type:
 			lost.Add("flag %s --%s of type %s (now %s)", name, long, released.Type, now.Type)
-		case !listed && v.tryFlag(t, c.path, "--"+long) != use:
+		case !listed && v.tryFlag(c.path, "--"+long) != use:
 			lost.Add("flag %s --%s", name, long)
-		case released.Shorthand != "" && now.Shorthand != released.Shorthand && (listed || v.tryFlag(t, c.path, "-"+released.Shorthand) != use):
+		case released.Shorthand != "" && now.Shorthand != released.Shorthand && (listed || v.tryFlag(c.path, "-"+released.Shorthand) != use):
 			lost.Add("shorthand -%s of %s --%s", released.Shorthand, name, long)
 		}
 	}
 	for long, use := range c.hidden {
-		if v.tryFlag(t, c.path, "--"+long) != use {
+		if v.tryFlag(c.path, "--"+long) != use {
 			lost.Add("hidden flag %s --%s", name, long)
 		}
 	}
@@ -118,8 +144,8 @@ const (
 )
 
 // tryFlag passes a flag without a value, after --help so that the command never runs.
-func (v *version) tryFlag(t *testing.T, path []string, flag string) flagUse {
-	_, err := v.run(t.Context(), nil, "", append(slices.Clone(path), "--help", flag)...)
+func (v *version) tryFlag(path []string, flag string) flagUse {
+	_, err := v.runOnce(append(slices.Clone(path), "--help", flag)...)
 	switch {
 	case err == nil:
 		return takesNoValue
@@ -190,7 +216,7 @@ func (v *version) settings(t *testing.T, config string, env []string) (settings 
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		return nil, err
 	}
-	out, err := v.run(t.Context(), env, "", "config", "print", "--config", file, "-o", "json")
+	out, err := v.run(t.Context(), env, "config", "print", "--config", file, "-o", "json")
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,10 @@ import (
 	"go/ast"
 	"go/types"
 	"regexp"
+	"strconv"
 	"strings"
+
+	"github.com/raftsman/raftsman/internal/units"
 )
 
 // Help is what `raftsman COMMAND --help` says.
@@ -14,16 +17,19 @@ type Help struct {
 	Aliases  []string // including its own name, if it has any
 	Commands []string
 	Flags    map[string]Flag
+	Examples []string
 }
 
 // Flag is one line of Help.
 type Flag struct {
 	Shorthand string
 	Type      string // "bool" if it takes no value
+	Default   string // without quotes, and sizes and durations in one spelling; "" if none is shown
 }
 
 var (
 	flagLine    = regexp.MustCompile(`^  (?:-(\w), |    )--([\w.-]+)(?: (\w+))?`)
+	flagDefault = regexp.MustCompile(`\(default ("[^"]*"|\S+)\)$`)
 	commandLine = regexp.MustCompile(`^  ([a-z][\w-]*)`)
 	commandWord = regexp.MustCompile(`^[a-z][\w-]*$`)
 )
@@ -41,12 +47,15 @@ func ParseHelp(text string) Help {
 			h.Path = append(h.Path, word)
 		}
 	}
-	var section string
+	var section, examples, flag string
+	descriptions := make(map[string]string)
 	for line := range strings.SplitSeq(text, "\n") {
 		switch {
 		case line == "":
 		case line[0] != ' ':
 			section = line
+		case section == "Examples:":
+			examples += line + "\n"
 		case section == "Aliases:":
 			h.Aliases = strings.Split(strings.TrimSpace(line), ", ")
 		case strings.HasSuffix(section, "Commands:"):
@@ -55,11 +64,30 @@ func ParseHelp(text string) Help {
 			}
 		case strings.HasSuffix(section, "Flags:"):
 			if match := flagLine.FindStringSubmatch(line); match != nil {
-				h.Flags[match[2]] = Flag{match[1], cmp.Or(match[3], "bool")}
+				flag = match[2]
+				h.Flags[flag] = Flag{Shorthand: match[1], Type: cmp.Or(match[3], "bool")}
 			}
+			descriptions[flag] += " " + strings.TrimSpace(line)
 		}
 	}
+	for name, f := range h.Flags {
+		if match := flagDefault.FindStringSubmatch(descriptions[name]); match != nil {
+			f.Default = canonicalDefault(f.Type, strings.Trim(match[1], `"`))
+			h.Flags[name] = f
+		}
+	}
+	h.Examples = commandLines(examples)
 	return h
+}
+
+func canonicalDefault(flagType, text string) string {
+	if d, err := units.ParseDuration(text); err == nil && flagType == "duration" {
+		return d.String()
+	}
+	if n, err := units.ParseSize(text); err == nil && strings.Contains(flagType, "int") {
+		return strconv.FormatInt(n, 10)
+	}
+	return text
 }
 
 // HiddenFlags returns the names of flags that some command leaves out of its help.

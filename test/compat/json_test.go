@@ -33,15 +33,3 @@ func TestLostFields(t *testing.T) {
 	check("map key renamed", ".host", small, large, edit(loose, "host", "name"))
 	check("document removed", ".arch .host .os", small, large)
 }
-
-func TestJSONFields(t *testing.T) {
-	facts := Facts{}
-	if err := JSONFields(facts, "x", []byte(`{"a":[{"7":true,"orders":true}]} {"op/drain-3-0123abcd":null,"p99":1}`), "orders"); err != nil {
-		t.Fatal(err)
-	}
-	wantEqual(t, facts.Sorted(), "x: field .a", "x: field .a[].*", "x: field .a[].* is a boolean",
-		"x: field .op/*", "x: field .p99", "x: field .p99 is a number")
-	if JSONFields(facts, "x", []byte("NAME  PARTITIONS")) == nil {
-		t.Error("a table passed for JSON")
-	}
-}

@@ -124,6 +124,11 @@ func (d Document) addFields(parent string, t *types.Struct, open []*types.Struct
 
 func (d Document) addType(path string, t types.Type, open []*types.Struct) {
 	t = deref(t)
+	if types.TypeString(t, nil) == "encoding/json.RawMessage" { // takes whatever the field took before
+		for _, kind := range []string{"boolean", "string", "number"} {
+			d.Facts.Add("%s is a %s", path, kind)
+		}
+	}
 	for _, method := range []string{"MarshalJSON", "MarshalText"} {
 		if m, _, _ := types.LookupFieldOrMethod(t, true, nil, method); m != nil {
 			d.Facts.Add("%s has its own encoding", path)

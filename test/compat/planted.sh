@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Proves that the compatibility guards detect breaks. Each patch in planted/ breaks one
-# thing in a copy of the tree, and the test that it names must fail and say what was lost.
+# thing in a copy of the tree, and the test that it names must fail and say what it found.
 #
 #   test/compat/planted.sh [NAME...]
 #
 # The lines before a patch's diff say how to check it:
 #
-#   test:     the test that must fail
+#   test:     the test or subtest that must fail
 #   reports:  text that the test's output must contain (optional)
 #   package:  where the test is (default ./test/compat)
 #   tags:     its build tags (default compat)
@@ -50,7 +50,7 @@ for patch in "${patches[@]}"; do
 	test=$(header test) reports=$(header reports)
 	[ -n "$test" ] || { echo "$patch names no test" >&2; exit 2; }
 	read -ra targets <<<"$(header make build)"
-	printf '%-32s %-24s ' "$(basename "$patch" .patch)" "$test"
+	printf '%-32s %-32s ' "$(basename "$patch" .patch)" "$test"
 	start=$SECONDS
 	copy
 	if ! (cd "$work/tree" && patch -s -p1 <"$top/$patch" && make -s "${targets[@]}") >"$work/log" 2>&1; then
@@ -58,7 +58,7 @@ for patch in "${patches[@]}"; do
 	elif (cd "$work/tree" && go test -trimpath -vet=off -tags "$(header tags compat)" -count=1 \
 		-run "^$test\$" "$(header package ./test/compat)") >"$work/log" 2>&1; then
 		problem="NOT FOUND"
-	elif ! grep -q -- "^--- FAIL: $test " "$work/log"; then
+	elif ! grep -q -- "^ *--- FAIL: $test " "$work/log"; then
 		problem="NOT FOUND: the run itself failed"
 	elif ! grep -qF -- "$reports" "$work/log"; then
 		problem="NOT FOUND: the test failed without reporting '$reports'"

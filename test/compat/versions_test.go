@@ -12,13 +12,15 @@ import (
 
 // version is a release or the working tree.
 type version struct {
-	name   string
-	binary string
-	load   func() (*Source, error)
+	name    string
+	dir     string
+	binary  string
+	outputs sync.Map // of runOnce
+	load    func() (*Source, error)
 }
 
 func newVersion(name, dir, binary string) *version {
-	return &version{name, binary, sync.OnceValues(func() (*Source, error) { return LoadSource(dir) })}
+	return &version{name: name, dir: dir, binary: binary, load: sync.OnceValues(func() (*Source, error) { return LoadSource(dir) })}
 }
 
 func (v *version) source(t *testing.T) *Source {

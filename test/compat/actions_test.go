@@ -1,0 +1,216 @@
+//go:build compat
+
+package compat
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"regexp"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// actions are the cases that are not lines of bash. Each adds what it observes to seen.
+var actions = map[string]func(c *cluster, ctx context.Context, seen object) error{
+	"@request every route":  (*cluster).probe,
+	"@scrape metrics":       (*cluster).scrape,
+	"@read background keys": (*cluster).readBackgroundKeys,
+	"@configure brokers":    (*cluster).configureBrokers,
+	"@begin a transaction":  (*cluster).beginTransaction,
+	"@stop node 3":          (*cluster).stopNode,
+}
+
+const operationID = "transfer-1"
+
+// query names what testdata/http.txt has created, for the routes that need it. seconds keeps
+// the profiles of /debug/pprof/ short.
+const query = "?topic=orders&partition=0&name=billing&seconds=1"
+
+// inputs does the same for the request messages of procedures.
+var inputs = map[string]any{"topic": "orders", "name": "orders", "group": "billing", "node": 1, "id": operationID, "max_wait": "20s"}
+
+var wildcard = regexp.MustCompile(`\{\w+(\.\.\.)?\}`)
+
+type response struct {
+	status      int
+	contentType string
+	body        []byte // nil for an event stream
+}
+
+func (c *cluster) request(ctx context.Context, method, url, body string) (response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, c.expand(url), strings.NewReader(body))
+	if err != nil {
+		return response{}, err
+	}
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return response{}, err
+	}
+	defer resp.Body.Close()
+	r := response{status: resp.StatusCode, contentType: resp.Header.Get("Content-Type")}
+	if !strings.HasPrefix(r.contentType, "text/event-stream") {
+		r.body, err = io.ReadAll(resp.Body)
+	}
+	return r, err
+}
+
+// probe requests each route of the release from a node and from the gateway. Requests
+// that could change something are empty.
+func (c *cluster) probe(ctx context.Context, seen object) error {
+	for _, route := range c.routes {
+		for where, base := range map[string]string{"node": "http://{http1}", "gateway": "http://{gateway-http}"} {
+			r, err := c.probeRoute(ctx, base, route)
+			if err != nil {
+				return err
+			}
+			if !Routed(r.status, r.contentType) {
+				continue
+			}
+			mediaType, _, _ := strings.Cut(r.contentType, ";")
+			response := object{"status": fmt.Sprint(r.status)}
+			if mediaType != "" {
+				response["content-type"] = mediaType
+			}
+			if strings.Contains(mediaType, "json") {
+				response["out"], _ = c.decode(string(r.body))
+			}
+			seen[where+" "+route.String()] = response
+		}
+	}
+	return nil
+}
+
+func (c *cluster) probeRoute(ctx context.Context, base string, route Route) (response, error) {
+	url := base + wildcard.ReplaceAllString(strings.TrimSuffix(route.Path, "{$}"), operationID)
+	if route.Method == http.MethodGet || route.Method == http.MethodOptions {
+		return c.request(ctx, route.Method, url+query, "")
+	}
+	message := make(map[string]any)
+	for _, field := range route.Input {
+		if v, ok := inputs[field]; ok {
+			message[field] = v
+		}
+	}
+	body, err := json.Marshal(message)
+	if err != nil {
+		return response{}, err
+	}
+	return c.request(ctx, route.Method, url, string(body))
+}
+
+// scrape records the metrics of the gateway and of all nodes together.
+func (c *cluster) scrape(ctx context.Context, seen object) error {
+	err := errors.Join(provokeErrors(ctx, c.addrs["kafka1"]), provokeErrors(ctx, c.addrs["gateway-kafka"]))
+	facts := Facts{}
+	for addr, where := range map[string]string{"{gateway-http}": "gateway", "{http1}": "node", "{http2}": "node", "{http3}": "node"} {
+		r, requestErr := c.request(ctx, http.MethodGet, "http://"+addr+"/metrics", "")
+		err = errors.Join(err, requestErr)
+		ScrapedMetrics(facts, where, string(r.body))
+	}
+	for fact := range facts {
+		seen[fact] = true
+	}
+	if len(facts) < 300 {
+		return errors.Join(err, fmt.Errorf("found only %d metric names, types and labels", len(facts)))
+	}
+	return err
+}
+
+// readBackgroundKeys records the values of the keys that etcdChanges leaves out.
+func (c *cluster) readBackgroundKeys(ctx context.Context, seen object) error {
+	all, err := c.etcd.Get(ctx, "/", clientv3.WithPrefix())
+	if err != nil {
+		return err
+	}
+	for _, kv := range all.Kvs {
+		if backgroundKey.Match(kv.Key) {
+			key := KeyShape(string(kv.Key))
+			values, _ := seen[key].([]any)
+			value, _ := c.decode(string(kv.Value))
+			seen[key] = append(values, value)
+		}
+	}
+	return nil
+}
+
+func (c *cluster) stopNode(ctx context.Context, seen object) error {
+	node := c.servers["node3"]
+	defer context.AfterFunc(ctx, func() { node.stop(syscall.SIGKILL) })()
+	node.stop(syscall.SIGTERM)
+	seen["exit"] = float64(node.exitCode)
+	c.nodes = 2
+	return c.awaitStatus(ctx)
+}
+
+// beginTransaction leaves the transaction billing-0 open, with one record in orders/0.
+func (c *cluster) beginTransaction(ctx context.Context, _ object) error {
+	client, err := c.kafka(kgo.TransactionalID("billing-0"), kgo.TransactionTimeout(15*time.Minute), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if err := await(ctx, "a transaction coordinator", client.BeginTransaction); err != nil {
+		return err
+	}
+	return client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("uncommitted")}).FirstErr()
+}
+
+// configureBrokers sets a dynamic configuration for all nodes and for one. No command does.
+func (c *cluster) configureBrokers(ctx context.Context, _ object) error {
+	client, err := c.kafka()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	change := []kadm.AlterConfig{{Name: "num.io.threads", Value: kadm.StringPtr("4")}}
+	for _, brokers := range [][]int32{nil, {1}} {
+		responses, err := kadm.NewClient(client).AlterBrokerConfigs(ctx, change, brokers...)
+		for _, r := range responses {
+			err = errors.Join(err, r.Err)
+		}
+		if err != nil {
+			return fmt.Errorf("alter the configuration of brokers %v: %w", brokers, err)
+		}
+	}
+	return nil
+}
+
+// provokeErrors makes a Kafka listener export its error counters: it fetches from an
+// unknown topic, and announces a request that is too large.
+func provokeErrors(ctx context.Context, addr string) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	fetch := kmsg.NewPtrFetchRequest()
+	fetch.Topics = []kmsg.FetchRequestTopic{{
+		Topic: "missing", TopicID: [16]byte{1}, Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()},
+	}}
+	if _, err := client.SeedBrokers()[0].Request(ctx, fetch); err != nil {
+		return fmt.Errorf("fetch from an unknown topic: %w", err)
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	if _, err := conn.Write([]byte{0x7f, 0xff, 0xff, 0xff}); err != nil {
+		return err
+	}
+	_, _ = io.Copy(io.Discard, conn) // returns when the server closes or resets the connection
+	return ctx.Err()
+}

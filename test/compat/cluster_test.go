@@ -1,0 +1,182 @@
+//go:build compat
+
+package compat
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+
+	"github.com/raftsman/raftsman/internal/testkit/freeport"
+)
+
+// cluster is an etcd with three nodes and a gateway of one version, or with one secured node.
+type cluster struct {
+	version *version
+	secured bool
+	dir     string   // working directory of the cases; holds all data and logs
+	env     []string // of the cases
+	routes  []Route  // of the release that is being compared
+
+	began   time.Time
+	addrs   map[string]string // by placeholder, such as "http1"
+	servers map[string]*server
+	nodes   int // nodes 1 to this are running
+	etcd    *clientv3.Client
+	http    *http.Client
+
+	keys map[string]string // etcd after the previous case
+	ends map[string]int64  // end offsets after the previous case, by topic ID and partition
+}
+
+// nodeFlags keep a stalled machine from causing a failover. net/http logs a recovered
+// panic at the debug level.
+const nodeFlags = "--session-ttl 10m --leader-lease 30s --log-level debug --pprof --min-free-disk -1 " +
+	"--wal-file-size 4194304 --offsets-topic-partitions 2 --group-initial-rebalance-delay 1ms --leader-return-delay 1ms"
+
+// start returns when all servers are ready. Call close even if it fails.
+func (c *cluster) start(ctx context.Context) (err error) {
+	c.began, c.servers, c.ends, c.nodes = time.Now(), map[string]*server{}, map[string]int64{}, 3
+	if err := errors.Join(c.chooseAddresses(), c.prepareShell()); err != nil {
+		return err
+	}
+	launch := func(name, binary, args string) {
+		c.servers[name] = startServer(ctx, c.dir, name, binary, strings.Fields(c.expand(args))...)
+	}
+	c.http = &http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	launch("etcd", filepath.Join(c.dir, "bin", "etcd"), "--data-dir etcd --unsafe-no-fsync --log-level error "+
+		"--listen-client-urls http://{etcd} --advertise-client-urls http://{etcd} --listen-peer-urls http://{etcd-peer} "+
+		"--initial-advertise-peer-urls http://{etcd-peer} --initial-cluster default=http://{etcd-peer}")
+	if err := c.awaitOK(ctx, "etcd", "http://{etcd}/health"); err != nil {
+		return err
+	}
+	if c.etcd, err = clientv3.New(clientv3.Config{Endpoints: []string{c.addrs["etcd"]}, Logger: zap.NewNop()}); err != nil {
+		return err
+	}
+	serve := func(id int, flags string) {
+		launch(fmt.Sprint("node", id), c.version.binary, fmt.Sprintf("serve --config raftsman.yaml --etcd-endpoints http://{etcd} "+
+			"--node-id %[1]d --data-dir node%[1]d --kafka-addr {kafka%[1]d} --http-addr {http%[1]d} --peer-addr {peer%[1]d} %s", id, flags))
+	}
+	if c.secured {
+		c.nodes = 1
+		serve(1, nodeFlags+" --secure --bootstrap --client-dir client")
+		return c.awaitSecured(ctx)
+	}
+	serve(1, nodeFlags) // alone at first, so that it becomes the controller
+	if err := c.awaitOK(ctx, "node1", "http://{http1}/leader"); err != nil {
+		return err
+	}
+	for id := 2; id <= c.nodes; id++ {
+		serve(id, nodeFlags)
+	}
+	for id := 1; id <= c.nodes; id++ {
+		if err := c.awaitOK(ctx, fmt.Sprint("node", id), fmt.Sprintf("http://{http%d}/readyz", id)); err != nil {
+			return err
+		}
+	}
+	launch("gateway", c.version.binary, "gateway --pprof --log-level debug --etcd-endpoints http://{etcd} --addr {gateway-kafka} --http-addr {gateway-http}")
+	return errors.Join(c.awaitOK(ctx, "gateway", "http://{gateway-http}/readyz"), c.awaitOK(ctx, "gateway", "http://{gateway-http}/nodes"),
+		c.awaitStatus(ctx), c.awaitCoordinator(ctx))
+}
+
+func (c *cluster) close() {
+	if c.etcd != nil {
+		c.etcd.Close()
+	}
+	for _, s := range c.servers {
+		s.stop(os.Kill)
+	}
+}
+
+// chooseAddresses reserves the ports. Nothing listens on those called spare.
+func (c *cluster) chooseAddresses() error {
+	names := strings.Fields("etcd etcd-peer gateway-kafka gateway-http kafka1 kafka2 kafka3 http1 http2 http3 peer1 peer2 peer3 spare1 spare2 spare3")
+	ports, err := freeport.Find(len(names))
+	c.addrs = make(map[string]string)
+	for i, port := range ports {
+		c.addrs[names[i]] = fmt.Sprint("127.0.0.1:", port)
+	}
+	return err
+}
+
+// expand replaces placeholders such as {http1} with addresses.
+func (c *cluster) expand(text string) string {
+	for name, addr := range c.addrs {
+		text = strings.ReplaceAll(text, "{"+name+"}", addr)
+	}
+	return text
+}
+
+// prepareShell gives the cases a PATH of a few programs, and variables that replace every
+// default address and file with the cluster's own.
+func (c *cluster) prepareShell() error {
+	bin := filepath.Join(c.dir, "bin")
+	functions, err := filepath.Abs("testdata/functions.sh")
+	err = errors.Join(err, os.Mkdir(bin, 0o700), os.WriteFile(filepath.Join(c.dir, "raftsman.yaml"), []byte("cluster: default\n"), 0o600))
+	for _, name := range append(strings.Fields("../../bin/etcd ../../bin/etcdctl cat cp curl cut grep jq ls mv sed seq sort uniq"), c.version.binary) {
+		path, lookErr := exec.LookPath(name)
+		path, absErr := filepath.Abs(path)
+		err = errors.Join(err, lookErr, absErr, os.Symlink(path, filepath.Join(bin, filepath.Base(name))))
+	}
+	c.env = append(c.env, "PATH="+bin, "HOME="+c.dir, "TMPDIR="+c.dir, "TZ=UTC", "BASH_ENV="+functions, "RAFTSMAN_CONFIG=raftsman.yaml",
+		"RAFTSMAN_BROKERS="+c.addrs["kafka1"], "RAFTSMAN_HTTP="+c.addrs["http1"], "ETCDCTL_ENDPOINTS=http://"+c.addrs["etcd"],
+		"ETCDCTL_DIAL_TIMEOUT=1m", "ETCDCTL_COMMAND_TIMEOUT=1m")
+	if c.secured {
+		c.env = append(c.env, "RAFTSMAN_PROFILE_FILE=client/profile.yaml")
+	}
+	return err
+}
+
+// awaitOK waits for a server to stop reporting that it is unavailable. It accepts 404, so
+// that a lost route is reported as a difference and not as a timeout.
+func (c *cluster) awaitOK(ctx context.Context, name, url string) error {
+	return await(c.servers[name].running, url, func() error {
+		r, err := c.request(ctx, http.MethodGet, url, "")
+		if err == nil && r.status >= 500 {
+			err = fmt.Errorf("status %d: %s", r.status, r.body)
+		}
+		return err
+	})
+}
+
+func (c *cluster) awaitSecured(ctx context.Context) error {
+	err := await(c.servers["node1"].running, "the administrator's login", func() error {
+		_, err := c.version.run(ctx, nil, "user", "list", "--brokers", c.addrs["kafka1"], "--profile-file", filepath.Join(c.dir, "client", "profile.yaml"))
+		return err
+	})
+	ca, readErr := os.ReadFile(filepath.Join(c.dir, "client", "ca.pem"))
+	if err := errors.Join(err, readErr); err != nil {
+		return err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(ca)
+	c.http.Transport = &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}}
+	return c.awaitOK(ctx, "node1", "https://{http1}/readyz")
+}
+
+var panicText = regexp.MustCompile(`(panic|fatal error:|BUG:).*`)
+
+// panics returns the panics in the servers' logs, recovered or not.
+func (c *cluster) panics() (err error) {
+	for name, s := range c.servers {
+		log, readErr := os.ReadFile(s.log)
+		err = errors.Join(err, readErr)
+		if text := panicText.Find(log); text != nil {
+			err = errors.Join(err, fmt.Errorf("%s logged a panic: %.2000s", name, text))
+		}
+	}
+	return err
+}

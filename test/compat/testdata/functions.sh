@@ -1,0 +1,46 @@
+# shellcheck shell=bash
+# Functions for the cases in this directory.
+
+# curl also reports the status and the content type, which the guard compares.
+curl() {
+	command curl --silent --show-error --write-out '%{stderr}\nHTTP status %{http_code} %{content_type}\n' "$@"
+}
+
+# http METHOD PATH [BODY [CURL-OPTION...]] calls node 1. A secured node sees the user admin.
+http() {
+	local to=("http://$RAFTSMAN_HTTP$2")
+	if [ -d client ]; then
+		to=(--cacert client/ca.pem --user "${LOGIN:-admin:$(sed -n "s/^sasl.password=//p" client/librdkafka.conf)}" "https://$RAFTSMAN_HTTP$2")
+	fi
+	curl --request "$1" --header 'Content-Type: application/json' "${to[@]}" ${3:+--data "$3"} "${@:4}"
+}
+
+# rpc SERVICE/METHOD MESSAGE
+rpc() { http POST "/raftsman.v1.$1" "${@:2}"; }
+
+# stream SERVICE/METHOD MESSAGE sends a message of under 256 bytes in Connect's envelope.
+stream() {
+	printf '\0\0\0\0%b%s' "\\x$(printf %02x "${#2}")" "$2" |
+		curl --header 'Content-Type: application/connect+json' --data-binary @- "http://$RAFTSMAN_HTTP/raftsman.v1.$1"
+}
+
+# put KEY VALUE
+put() { etcdctl put "/raftsman/default/$1" "$2"; }
+
+# produce BYTES [FLAG...] writes input with printf's escapes to the topic lines.
+produce() { printf %b "$1" >input && raftsman produce lines "${@:2}" < <(cat input); }
+
+# first_line COMMAND... prints a command's first line of output, and then terminates it.
+first_line() {
+	local line pid
+	exec 3< <(exec "$@")
+	pid=$!
+	read -r line <&3 && echo "$line" && kill "$pid"
+	cat <&3 >/dev/null
+	wait "$pid"
+}
+
+# port HOST:PORT
+port() { echo "${1##*:}"; }
+
+newest_backup() { raftsman backup list backups -o json | grep -oE '[0-9]{8}T[0-9.]+Z' | sort | sed -n '$p'; }
