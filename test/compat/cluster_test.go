@@ -37,8 +37,9 @@ type cluster struct {
 	etcd    *clientv3.Client
 	http    *http.Client
 
-	keys map[string]string // etcd after the previous case
-	ends map[string]int64  // end offsets after the previous case, by topic ID and partition
+	keys  map[string]string // etcd after the previous case
+	ends  map[string]int64  // end offsets after the previous case, by topic ID and partition
+	fresh map[string]int64  // end offsets that followers may not have reached, by query string
 }
 
 // nodeFlags keep a stalled machine from causing a failover. net/http logs a recovered
@@ -48,7 +49,8 @@ const nodeFlags = "--session-ttl 10m --leader-lease 30s --log-level debug --ppro
 
 // start returns when all servers are ready. Call close even if it fails.
 func (c *cluster) start(ctx context.Context) (err error) {
-	c.began, c.servers, c.ends, c.nodes = time.Now(), map[string]*server{}, map[string]int64{}, 3
+	c.began, c.nodes = time.Now(), 3
+	c.servers, c.ends, c.fresh = map[string]*server{}, map[string]int64{}, map[string]int64{}
 	if err := errors.Join(c.chooseAddresses(), c.prepareShell()); err != nil {
 		return err
 	}

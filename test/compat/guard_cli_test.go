@@ -22,6 +22,7 @@ type command struct {
 // TestCommands walks the release's command tree and asks the current binary for the help
 // of each command. A command or flag that is now an alias, hidden or deprecated passes.
 func TestCommands(t *testing.T) {
+	t.Parallel()
 	eachRelease(t, func(t *testing.T, release, current *version) {
 		commands := release.commands(t)
 		var lost []string
@@ -46,6 +47,7 @@ func TestCommands(t *testing.T) {
 
 // TestFlagDefaults compares the default that the help shows for each flag of each command.
 func TestFlagDefaults(t *testing.T) {
+	t.Parallel()
 	eachRelease(t, func(t *testing.T, release, current *version) {
 		changed, defaults := Facts{}, 0
 		for _, c := range release.commands(t) {

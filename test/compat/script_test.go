@@ -83,6 +83,8 @@ func (c *cluster) play(ctx context.Context, steps []step) (results []result, err
 var (
 	// readsStatus matches the cases that depend on what nodes publish with a delay.
 	readsStatus = regexp.MustCompile(`(?i)health|status|node|shard|raftsman partition|/partition|topic describe|DescribeTopic|verify|transfer|move|^@`)
+	// readsFollowers matches the cases that may read any replica.
+	readsFollowers = regexp.MustCompile(`RecordService/(Fetch|Consume)|/api/dashboard/|^@`)
 	// printsData matches the cases whose text is compared. The wording of tables may change.
 	printsData    = regexp.MustCompile(`raftsman consume [^|]*$|\| (jq|grep|sort)[^|]*$`)
 	writesRecords = regexp.MustCompile(`(?i)produce|restore|^@`)
@@ -94,6 +96,11 @@ func (c *cluster) runCase(ctx context.Context, line string) (r result, err error
 	defer cancel()
 	if readsStatus.MatchString(line) {
 		if err := c.awaitStatus(ctx); err != nil {
+			return r, err
+		}
+	}
+	if readsFollowers.MatchString(line) {
+		if err := c.awaitFollowers(ctx); err != nil {
 			return r, err
 		}
 	}

@@ -139,6 +139,25 @@ func (c *cluster) awaitStatus(ctx context.Context) error {
 	})
 }
 
+// awaitFollowers waits until every replica has applied the records stored so far.
+func (c *cluster) awaitFollowers(ctx context.Context) error {
+	return await(ctx, "the followers", func() error {
+		for partition, end := range c.fresh {
+			for id := 1; id <= c.nodes; id++ {
+				var state struct {
+					Replica int   // 0 if the node has none
+					End     int64 `json:"high_watermark"`
+				}
+				if err := c.getJSON(ctx, id, "/partition/recover?"+partition, &state); err != nil || state.Replica != 0 && state.End < end {
+					return errors.Join(err, fmt.Errorf("node %d has %s up to %d of %d", id, partition, state.End, end))
+				}
+			}
+			delete(c.fresh, partition)
+		}
+		return nil
+	})
+}
+
 // awaitCoordinator has the topic of the groups created, which on a slow machine takes
 // longer than a command waits.
 func (c *cluster) awaitCoordinator(ctx context.Context) error {
@@ -189,6 +208,7 @@ func (c *cluster) newRecords(ctx context.Context) ([]any, error) {
 			id, end := fmt.Sprint(topic.ID, p), ends[topic.Topic][p].Offset
 			if err == nil && end > c.ends[id] {
 				records, err = c.appendRecords(ctx, records, topic.Topic, p, c.ends[id], end)
+				c.fresh[fmt.Sprintf("topic=%s&partition=%d", topic.Topic, p)] = end
 			}
 			c.ends[id] = end
 		}
