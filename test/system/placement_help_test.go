@@ -256,10 +256,3 @@ func judge(t *testing.T, samples []sample, end time.Time) {
 		t.Error("most estimates are wrong")
 	}
 }
-
-func envOr(name, otherwise string) string {
-	if v := os.Getenv(name); v != "" {
-		return v
-	}
-	return otherwise
-}
