@@ -111,7 +111,7 @@ func reportChanged(t *testing.T, differences []string) {
 	if len(unexpected) > 0 {
 		t.Log("Scripts written against the release would break. Restore the behaviour, or see docs/internals/compatibility.md for the exceptions.")
 	}
-	if len(unused) > 0 {
+	if len(unused) > 0 && !t.Failed() { // a failed script may not have reached them
 		t.Errorf("these entries of accepted.txt match no difference:\n%s", strings.Join(unused, "\n"))
 	}
 }

@@ -36,7 +36,7 @@ header() {
 # linked again, and shares the built releases.
 copy() {
 	rm -rf "$work/tree"
-	mkdir -p "$work/tree/.cache" "$work/bin"
+	mkdir -p "$work/tree/.cache"
 	git ls-files -z -co --exclude-standard | while IFS= read -r -d '' f; do
 		if [ -e "$f" ]; then printf '%s\0' "$f"; fi
 	done | tar -c --null -T - | tar -x -C "$work/tree"
@@ -45,6 +45,8 @@ copy() {
 }
 
 test/compat/build.sh
+mkdir "$work/bin"
+cp bin/etcd bin/etcdctl "$work/bin"
 missed=0
 for patch in "${patches[@]}"; do
 	test=$(header test) reports=$(header reports)

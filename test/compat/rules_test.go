@@ -59,6 +59,8 @@ var rewrites = []struct{ pattern, replacement string }{
 	// All records of orders go to one partition, so that they are read in one order.
 	{`produce orders`, "$0 --partition 0"},
 	{`(Produce .*"topic":"orders"),"records"`, `$1,"partition":0,"records"`},
+	// Operations that were created at the same time have no fixed order.
+	{`/ListOperations .*`, "$0 | jq '.operations |= sort_by(.kind, .node, .state, .topic, .partition, .force, .id)'"},
 	// Examples that create, grow or delete an object get one of their own.
 	{`(topic create |CreateTopic .*"name":")orders`, "${1}orders{n}"},
 	{`raftsman topic (delete|alter) orders($| --partitions)`, "raftsman topic create orders{n} && raftsman topic $1 orders{n}$2"},
@@ -69,6 +71,8 @@ var rewrites = []struct{ pattern, replacement string }{
 	// IDs and times become ones that exist, and that do not depend on today's date.
 	{`--id \d{8}T\S+`, `--id "$$(newest_backup)"`},
 	{`20\d\d-11-21T`, "2020-11-21T"},
+	{`(shard \w+) 4`, "$1 $$(first_shard)"},
+	{`shard (move|transfer) .*`, "$0 --id shard-$1"},
 	{`1,4,5|1,2,4`, "3,1,2"},
 }
 

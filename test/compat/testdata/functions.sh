@@ -44,3 +44,5 @@ first_line() {
 port() { echo "${1##*:}"; }
 
 newest_backup() { raftsman backup list backups -o json | grep -oE '[0-9]{8}T[0-9.]+Z' | sort | sed -n '$p'; }
+
+first_shard() { raftsman shard list -o json | jq '.[0].shard'; }
