@@ -94,8 +94,8 @@ build-releases: ## build the commits in test/compat/releases.txt from git histor
 	./test/compat/build.sh
 
 .PHONY: test-compat
-test-compat: build build-etcd build-releases ## no API, flag, route, JSON field, metric or etcd key of a release is lost
-	$(TEST) -tags compat ./test/compat
+test-compat: build build-etcd build-releases ## every release keeps its names and its behaviour; needs curl and jq
+	$(TEST) $(IN_MEMORY) -timeout 20m -tags compat ./test/compat
 
 .PHONY: compat-planted
 compat-planted: build build-next build-etcd build-releases ## break compatibility in copies of the code; the guards must find each break
