@@ -209,6 +209,7 @@ func TestRestoreOfAccess(t *testing.T) {
 	stale, rolledBack := s.evidence(t, 1), dump(t, c)
 	s.setPassword(t, "bob", "")
 	s.setPassword(t, "carol", "new")
+	s.byHand(t, c, "security-enforced", "true")
 	s.revoke(t)
 	current, public, want := s.evidence(t, 3), s.evidence(t, 2), dump(t, c)
 	var err error

@@ -167,7 +167,7 @@ func (d *draft) put(rel string, it item) {
 			n.Security = o.Security
 		}
 	case kindEnforced:
-		n.enforced = true
+		n.enforced = new(string(it.value) != "false")
 	case kindFrozen:
 		n.Halt = decodeFreeze(it.value)
 	}
@@ -267,7 +267,7 @@ func (d *draft) delete(rel string) {
 	case kindSecurity:
 		n.Security = nil
 	case kindEnforced:
-		n.enforced = false
+		n.enforced = nil
 	case kindFrozen:
 		n.Halt = nil
 	}

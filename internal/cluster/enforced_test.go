@@ -17,6 +17,10 @@ func TestSecurityEnforcement(t *testing.T) {
 	t.Parallel()
 	c := testetcd.Start(t).Client(t)
 	s := made(t, c, "")
+	put(t, c, "topics/t", cluster.Topic{ID: "id", Partitions: 1, ReplicationFactor: 3})
+	put(t, c, "assignments/t/0", cluster.Assignment{TopicID: "id", Epoch: 1, Generation: 1, Replicas: []cluster.Replica{
+		{Node: 1, ID: 1, Incarnation: "a"}, {Node: 2, ID: 2, Incarnation: "a"}, {Node: 3, ID: 3, Incarnation: "a"},
+	}})
 	expires := time.Now().Add(time.Hour)
 	modes := map[string]cluster.NodeSecurity{
 		"none":   {},
@@ -31,17 +35,22 @@ func TestSecurityEnforcement(t *testing.T) {
 	}{
 		{"", "", false, true},
 		{"none none none", "", false, true},
-		{"open none none", `{"by":1}`, false, true},
-		{"none none", `{"by":1}`, false, false},
-		{"acls none none", "", false, false},
-		{"strict none", "", false, false},
+		{"", "invalid", false, false},
+		{"", `{"by":1}`, false, false},
+		{"open none none", "", false, true},
+		{"none none", "", false, false},
+		{"acls acls none", "", false, false},
+		{"acls acls", "", false, false},
+		{"strict", "", false, false},
 		{"strict strict none", "", true, false},
 		{"", "", true, false},
 		{"none", "", true, false},
+		{"open", "", true, false},
 		{"open open strict", "", true, false},
 		{"open open acls", "", true, false},
-		{"open open open", "", false, true},
-		{"", "invalid", false, false},
+		{"open open", "", false, true},
+		{"", "", false, false},
+		{"acls acls acls", "", true, false},
 	} {
 		ops := []clientv3.Op{clientv3.OpDelete(s.Keys().Security()), clientv3.OpPut(base+"step", fmt.Sprint(i))}
 		if step.record != "" {
@@ -68,6 +77,9 @@ func TestSecurityEnforcement(t *testing.T) {
 		if v.EnforcesSecurity() != step.enforces || v.AdmitsNewUnsecured() != step.admitsNew {
 			t.Errorf("step %d, %+v: enforces=%v, admitsNew=%v", i, step, v.EnforcesSecurity(), v.AdmitsNewUnsecured())
 		}
+		if len(nodes) == 0 || nodes[0] == "none" {
+			continue
+		}
 		if err := s.RecordEnforcement(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -78,7 +90,7 @@ func TestUnsecuredStoreChangesNothing(t *testing.T) {
 	t.Parallel()
 	c := testetcd.Start(t).Client(t)
 	s := made(t, c, "")
-	put(t, c, "security-enforced", "{}")
+	put(t, c, "security-enforced", "true")
 	var err error
 	if s.Store, err = cluster.New(cluster.Options{Client: c, Cluster: "test", Unsecured: true}); err != nil {
 		t.Fatal(err)

@@ -51,7 +51,7 @@ type View struct {
 
 	// Security is nil until the cluster is secured.
 	Security *Security
-	enforced bool // the key Keys.Enforced exists
+	enforced *bool // the key Keys.Enforced; nil if it is absent
 	// What Policy is made of.
 	users  map[string]auth.User
 	acls   map[string]auth.ACL // by id

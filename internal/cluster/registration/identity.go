@@ -13,7 +13,6 @@ import (
 type ClaimOptions struct {
 	NodeID           int32 // 0: etcd assigns one
 	Cluster, DataDir string
-	Unsecured        bool            // the node has no certificate
 	Endpoints        func() []string // of etcd, for messages
 }
 
@@ -29,7 +28,7 @@ func (d *Guard) Identify(ctx context.Context, want ClaimOptions) error {
 	}
 	told := false
 	for {
-		err := d.claim(ctx, want)
+		err := d.claim(ctx, want.NodeID)
 		if err == nil || ctx.Err() != nil || !errors.Is(err, cluster.ErrUnavailable) && !errors.Is(err, cluster.ErrFrozen) {
 			return err
 		}
@@ -45,7 +44,7 @@ func (d *Guard) Identify(ctx context.Context, want ClaimOptions) error {
 	}
 }
 
-func (d *Guard) claim(ctx context.Context, want ClaimOptions) error {
+func (d *Guard) claim(ctx context.Context, id int32) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	meta, err := d.Store.EnsureMeta(ctx)
@@ -56,10 +55,9 @@ func (d *Guard) claim(ctx context.Context, want ClaimOptions) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", cluster.ErrUnavailable, err)
 	}
-	if want.Unsecured && !v.AdmitsNewUnsecured() {
+	if d.Store.Unsecured() && !v.AdmitsNewUnsecured() {
 		return cluster.ErrUnsecured
 	}
-	id := want.NodeID
 	if id != 0 {
 		if err := d.Store.ReserveNodeID(ctx, id); err != nil {
 			return err

@@ -76,8 +76,8 @@ func (m *mixed) awaitRecord(enforced bool) {
 	etcd := m.Etcd.Client(m.t)
 	testetcd.Await(m.t, "the record in etcd", func() error {
 		resp, err := etcd.Get(m.t.Context(), "/raftsman/test/security-enforced")
-		if err == nil && (resp.Count == 1) != enforced {
-			return fmt.Errorf("%d keys, with enforced=%v", resp.Count, enforced)
+		if err == nil && (resp.Count == 0 || string(resp.Kvs[0].Value) != fmt.Sprint(enforced)) {
+			return fmt.Errorf("got %v, want %v", resp.Kvs, enforced)
 		}
 		return err
 	})
