@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -18,7 +19,7 @@ import (
 // field would be read as zero, and so act on another partition or undo a setting.
 
 // checkFields refuses a value of type T that has a near miss of a field, or lacks a required one.
-// Other unknown fields are annotations. A value with nothing but comments, such as {}, asks for the
+// Other unknown fields are ignored. A value with nothing but annotations, such as {}, asks for the
 // defaults and needs no field.
 func checkFields[T any](data []byte, required ...string) error {
 	if reflect.TypeFor[T]() == reflect.TypeFor[Topic]() {
@@ -28,10 +29,13 @@ func checkFields[T any](data []byte, required ...string) error {
 	if err := textio.Unmarshal(data, &fields); err != nil {
 		return err
 	}
-	known, onlyComments := fieldTypes[T](), true
+	known, onlyAnnotations := fieldTypes[T](), true
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		if known[strings.ToLower(name)] != nil {
-			onlyComments = false
+		isKnown := known[strings.ToLower(name)] != nil
+		if !isKnown && annotation.MatchString(name) {
+			continue
+		}
+		if onlyAnnotations = false; isKnown {
 			continue
 		}
 		if known["config"] != nil && isSetting(name) {
@@ -40,12 +44,30 @@ func checkFields[T any](data []byte, required ...string) error {
 		if meant := nearMiss(data, name, fields[name], known); meant != "" {
 			return fmt.Errorf("unknown field %q; did you mean %q?", name, meant)
 		}
-		onlyComments = onlyComments && isComment(fields[name])
 	}
-	if onlyComments {
+	if onlyAnnotations {
 		return nil
 	}
 	return requireFields(data, required...)
+}
+
+// annotation matches the names of fields that are clearly meant for people.
+var annotation = regexp.MustCompile(`(?i)^(_?comments?|notes?|description|reason|why|ticket|issue|(\w+_)?by|who|author|owner|team|user|date|time)$`)
+
+// refuseOptions refuses unknown fields that may be meant to change what happens, such as
+// "dry_run":true. It is for values that cannot be undone, and that no release accepted with them.
+func refuseOptions[T any](data []byte) error {
+	var fields map[string]json.RawMessage
+	if err := textio.Unmarshal(data, &fields); err != nil {
+		return err
+	}
+	known := fieldTypes[T]()
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if known[strings.ToLower(name)] == nil && !annotation.MatchString(name) {
+			return fmt.Errorf(`unknown field %q; remarks belong in "comment"`, name)
+		}
+	}
+	return nil
 }
 
 func requireFields(data []byte, names ...string) error {
@@ -62,7 +84,7 @@ func requireFields(data []byte, names ...string) error {
 var statusFields = []string{"state", "reason", "created", "started", "finished", "progress", "generation"}
 
 // nearMiss returns the field that an unknown one probably stands for, or "". The value counts too:
-// "note":"new disk" is no misspelling of "node".
+// "mode":"slow" is no misspelling of "node".
 func nearMiss(data []byte, name string, value json.RawMessage, known map[string]reflect.Type) string {
 	meant := suggest.NearestName(strings.ToLower(name), slices.Sorted(maps.Keys(known)))
 	if meant == "" || slices.Contains(statusFields, meant) {
@@ -86,6 +108,7 @@ func isComment(value json.RawMessage) bool {
 }
 
 func isSetting(name string) bool {
+	name = strings.NewReplacer("_", ".", "-", ".").Replace(strings.ToLower(name))
 	_, ofTopic := config.Topic(name)
 	_, ofBroker := config.Broker(name)
 	_, ofGroup := config.Group(name)

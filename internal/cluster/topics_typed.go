@@ -52,7 +52,7 @@ func explainTopic(name string, value []byte, last Topic, invalid error) error {
 // completeTopic applies a typed value to the last valid one. A new topic has no id yet.
 func completeTopic(name string, value []byte, last Topic) (t Topic, remove bool, err error) {
 	var typed typedTopic
-	if err := cmp.Or(textio.Unmarshal(value, &typed), checkFields[typedTopic](value)); err != nil {
+	if err := cmp.Or(textio.Unmarshal(value, &typed), checkFields[typedTopic](value), refuseOptions[typedTopic](value)); err != nil {
 		return t, false, fmt.Errorf("%w (the fields are partitions, replication_factor, config, replicas and delete)", err)
 	}
 	switch {

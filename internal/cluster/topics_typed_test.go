@@ -26,6 +26,8 @@ func TestCompleteTopic(t *testing.T) {
 	f(knownTopic, `{"partitions":4,"config":{"retention.ms":"1s","cleanup.policy":null,"segment.ms":60000}}`,
 		`{"topic_id":"id","partitions":4,"replication_factor":3,"config":{"retention.ms":"1000","segment.ms":"60000"},"placed":3}`)
 	f(knownTopic, `{"partitions":5,"comment":"more load"}`, `"partitions":5`)
+	f(knownTopic, `{"delete":true,"dry_run":true}`, `unknown field "dry_run"`)
+	f(knownTopic, `{"retention_ms":-1}`, `belong in "config"`)
 	f(knownTopic, `{"partitons":5}`, "did you mean")
 	f(knownTopic, `{"partitions":2}`, "can't shrink")
 	f(knownTopic, `{"replication_factor":1}`, "an operation")
