@@ -41,6 +41,7 @@ func TestWrongSettings(t *testing.T) {
 		{"two documents", "", "rack: a\n---\nrack: b\n", "", []string{"one YAML document"}},
 		{"binary", "", "\x00\x01\x02", "", []string{"--config"}},
 		// The environment.
+		{"unknown variable", "", "", "RAFTSMAN_ETCD_ENDPOINT=x", []string{"RAFTSMAN_ETCD_ENDPOINT:", "did you mean RAFTSMAN_ETCD_ENDPOINTS?"}},
 		{"not a number in a variable", "", "", "RAFTSMAN_NODE_ID=one", []string{"environment RAFTSMAN_NODE_ID", "node-id", `"one"`, "whole number"}},
 		{"not a bool in a variable", "", "", "RAFTSMAN_AUTO_CREATE_TOPICS=ja", []string{"environment RAFTSMAN_AUTO_CREATE_TOPICS", `"ja"`, "true or false"}},
 		// Flags.

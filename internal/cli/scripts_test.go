@@ -34,6 +34,7 @@ func TestScripts(t *testing.T) {
 		stores(t, 0, mixed, "", mixed, "warning: line 2", "Latin-1")
 		stores(t, 0, "", "--file "+saved(t, mixed), mixed)
 		stores(t, 0, mixed, "--skip-invalid", "one\n")
+		stores(t, 0, "one\rn\xe9e\rtwo\r", "--skip-invalid", "one\ntwo\n")
 		stores(t, exitcode.Usage, mixed, "--encoding utf-8", "one\n")
 		stores(t, 0, "x\x00y\x00", "", "x\x00y\x00\n")
 		stores(t, 0, "x\x00y\x00", "--encoding utf-16", "xy\n")
@@ -54,8 +55,9 @@ func TestScripts(t *testing.T) {
 		}
 	})
 	t.Run("settings for another program or machine", func(t *testing.T) {
-		t.Setenv("RAFTSMAN_ETCD_ENDPOINT", "x")
-		expectLine(t, 0, "", "config print --etcd-cacert "+filepath.Join(t.TempDir(), "ca.pem"), "did you mean RAFTSMAN_ETCD_ENDPOINTS?", "would refuse")
+		t.Setenv("RAFTSMAN_SECRET", "x")
+		t.Setenv("RAFTSMAN_ARCH", "arm64") // near "rack" only by a swap
+		expectLine(t, 0, "", "config print --etcd-cacert "+filepath.Join(t.TempDir(), "ca.pem"), "did you mean RAFTSMAN_SECURE?", "would refuse")
 	})
 	t.Run("exit codes", func(t *testing.T) {
 		absent := filepath.Join(t.TempDir(), "absent")

@@ -94,7 +94,7 @@ func (l *Lines) binary(data []byte) bool {
 }
 
 // verbatim reports whether a CR at the end of a line is data. Before an LF it is a line end in
-// UTF-8, and in what may be text in a single-byte encoding.
+// UTF-8 text, and in single-byte text that follows a line with CRLF.
 func (l *Lines) verbatim(line []byte) bool {
 	if !l.maybeBinary() || !bytes.HasSuffix(line, []byte("\r")) {
 		return false
@@ -102,5 +102,8 @@ func (l *Lines) verbatim(line []byte) bool {
 	if l.unended {
 		return l.binary(line)
 	}
-	return hasControls(line) && utf8Encoding.check(line) != nil
+	if !l.crlf && hasControls(line[:1]) { // such as a protobuf message
+		return true
+	}
+	return (!l.crlf || hasControls(line)) && utf8Encoding.check(line) != nil
 }

@@ -24,12 +24,11 @@ func TestMaybeBinary(t *testing.T) {
 	}
 	for _, data := range []string{
 		"x\x00y\x00", "\x00x\x00y", "x\x00y\x00z\x00\nx\x00", "w\x00x\x00y\x00\n\x00z\nzz",
-		"\x08\r\x10\x01", "\x96\r\x97", "\x00\x01\r", "\xff\xfe\x00\xd8ab",
+		"\x08\r\x10\x01", "\x08\r", "\x96\r\x97", "\xff\x80\r", "a\n\xff\x80\r", "\x00\x01\r", "\xff\xfe\x00\xd8ab",
 	} {
 		f(data, strings.Split(data, "\n")...)
 		f(data+"\n", strings.Split(data, "\n")...)
 	}
-	f("\x08\r", "\x08\r")
 	f("\xff\xfe\n", "\xff\xfe")
 	f("a\r\nn\xe9e\r\n", "a", "n\xe9e")
 	f("a\x01b\r\n", "a\x01b")

@@ -40,6 +40,7 @@ type Lines struct {
 	number  int64
 	ends    string // the bytes that end a line; empty until the first line has ended
 	afterCR bool   // an LF that comes next belongs to the last line's end
+	crlf    bool   // the last line of text ended with CRLF
 	unended bool   // the last line has no line end
 }
 
@@ -72,6 +73,7 @@ func (l *Lines) Next() (Line, error) {
 		for bytes.HasPrefix(line.Text, []byte(byteOrderMark)) {
 			line.Text = line.Text[len(byteOrderMark):]
 		}
+		l.crlf = bytes.HasSuffix(line.Text, []byte("\r"))
 		line.Text = bytes.TrimRight(line.Text, "\r")
 	}
 	line.Invalid = l.opts.Encoding.check(line.Text)

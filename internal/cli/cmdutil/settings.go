@@ -3,9 +3,7 @@ package cmdutil
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"regexp"
 	"slices"
 	"sort"
 	"strconv"
@@ -16,7 +14,6 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
-	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/suggest"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -88,7 +85,7 @@ func LayerSettings(cmd *cobra.Command, file string, explicit bool, skip ...strin
 		}
 	})
 	errs = append(errs, unknownKeys(file, values, names)...)
-	warnOfVariables(cmd.ErrOrStderr(), names)
+	errs = append(errs, checkVariables(cmd.ErrOrStderr(), names)...)
 	if err := errors.Join(errs...); err != nil {
 		return nil, exitcode.Invalid(err)
 	}
@@ -113,28 +110,6 @@ func unknownKeys(file string, left map[string]fileValue, names []string) (errs [
 	}
 	return errs
 }
-
-// kubernetes sets such variables for each service; one may be named raftsman.
-var kubernetes = regexp.MustCompile(`_(SERVICE_HOST|SERVICE_PORT(_[A-Z0-9_]+)?|PORT|PORT_[0-9]+_(TCP|UDP)(_(PROTO|PORT|ADDR))?)$`)
-
-// warnOfVariables names variables that look like misspelt settings. They may be another
-// program's, and each new setting makes more of those look misspelt.
-func warnOfVariables(stderr io.Writer, names []string) {
-	for _, kv := range os.Environ() {
-		variable, value, _ := strings.Cut(kv, "=")
-		rest, ours := strings.CutPrefix(variable, "RAFTSMAN_")
-		name := strings.ToLower(strings.ReplaceAll(rest, "_", "-"))
-		if !ours || value == "" || slices.Contains(names, name) || slices.Contains(otherVariables, variable) || kubernetes.MatchString(variable) {
-			continue
-		}
-		if near := suggest.Nearest(name, names); near != "" {
-			output.Warnf(stderr, "environment %s is no setting and is ignored; did you mean %s?", variable, environment(near))
-		}
-	}
-}
-
-// otherVariables are read elsewhere.
-var otherVariables = []string{compatVariable, "RAFTSMAN_CONFIG", "RAFTSMAN_BROKERS", "RAFTSMAN_HTTP", "RAFTSMAN_IMAGE", "RAFTSMAN_PROFILE", "RAFTSMAN_PROFILE_FILE", "RAFTSMAN_USER", "RAFTSMAN_PASSWORD"}
 
 // setFlag replaces a list as a whole; its elements are separated by spaces or
 // line ends if it may hold commas (a listener does), else by commas.

@@ -50,7 +50,7 @@ func (p *produceFlags) input(topic string) (*input, error) {
 	}
 	in := &input{
 		topic: topic, parse: parse, fromLine: p.fromLine, skipInvalid: p.skipInvalid,
-		lines:     textio.Options{Encoding: encoding, Raw: p.raw, MaybeBinary: p.format == "lines" && p.encoding == "auto", MaxLine: MaxLine},
+		lines:     textio.Options{Encoding: encoding, Raw: p.raw, MaybeBinary: p.format == "lines" && p.encoding == "auto" && !p.skipInvalid, MaxLine: MaxLine},
 		keepBlank: p.raw || cmdutil.KeepsBlankLines(), keepGoing: cmdutil.ContinuesAfterFailure(),
 	}
 	if p.compression != "none" && p.batchBytes == 0 && !p.skipInvalid {
@@ -97,7 +97,7 @@ var errInterrupted = errors.New("interrupted")
 
 // record returns nil for a blank line.
 func (in *input) record(line textio.Line) (*kgo.Record, error) {
-	if line.Invalid != nil && (!in.lines.MaybeBinary || line.Converted || in.skipInvalid) {
+	if line.Invalid != nil && (!in.lines.MaybeBinary || line.Converted) {
 		return nil, fmt.Errorf("%w; name the encoding, as in --encoding windows-1252, or keep the bytes with --raw", line.Invalid)
 	}
 	if !in.keepBlank && len(bytes.Trim(line.Text, " \t")) == 0 {
