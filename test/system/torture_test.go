@@ -106,11 +106,11 @@ func TestTortureProcesses(t *testing.T) {
 	}
 }
 
-// TestTortureFiveMinutes tortures three processes with every kind of fault. Torture itself
+// TestTortureTwoMinutes tortures three processes; `make soak` does so for longer. Torture itself
 // keeps the history, the nodes' logs and their data unless all is well; a failure says where.
-func TestTortureFiveMinutes(t *testing.T) {
+func TestTortureTwoMinutes(t *testing.T) {
 	// It takes longest of all that run side by side, so it does not wait for its turn.
-	wait := startTorture(t, "--processes", "--seed", fmt.Sprint(testseed.For(t)), "--duration", "5m", "--rate", "30", "--quiet", "-o", "json")
+	wait := startTorture(t, "--processes", "--seed", fmt.Sprint(testseed.For(t)), "--duration", "2m", "--rate", "30", "--quiet", "-o", "json")
 	t.Parallel()
 	v, code := wait()
 	v.valid(t, code)
