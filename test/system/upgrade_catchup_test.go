@@ -32,7 +32,8 @@ func testCatchUpAcrossVersions(t *testing.T, r releasedBinary) {
 }
 
 // catchUp stops a node until the others, which run sender, have dropped the entries that it
-// needs. The node returns with receiver, and must install a snapshot of every raft group.
+// needs. The node returns with receiver, and must install a snapshot of each raft group of
+// the test's topics. Transfers of internal topics are not asserted.
 // By then its segments have been extended, followed by others, compacted and deleted.
 func (u *upgrade) catchUp(id int, receiver, sender string) {
 	u.t.Helper()

@@ -44,7 +44,7 @@ type upgrade struct {
 func startUpgrade(t *testing.T, r releasedBinary, store string) *upgrade {
 	t.Helper()
 	u := &upgrade{released: r.program, releasedLevel: r.level, current: binary(t, "raftsman"), next: binary(t, "raftsman-next"), store: store, began: time.Now()}
-	u.cluster = clusterSpec{nodes: 3, ttl: 3 * time.Second, program: r.program, flags: func(id int) []string {
+	u.cluster = clusterSpec{nodes: 3, ttl: 10 * time.Second, program: r.program, flags: func(id int) []string {
 		flags := []string{
 			"--raft-store", store, "--rebuild-damaged=false", "--auto-create-topics=false",
 			"--rack", upgradeRack(id), "--replica-selector", "rack-aware",
