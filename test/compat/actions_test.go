@@ -26,6 +26,7 @@ var actions = map[string]func(c *cluster, ctx context.Context, seen object) erro
 	"@request every route":  (*cluster).probe,
 	"@scrape metrics":       (*cluster).scrape,
 	"@read background keys": (*cluster).readBackgroundKeys,
+	"@read etcd history":    (*cluster).readHistory,
 	"@configure brokers":    (*cluster).configureBrokers,
 	"@begin a transaction":  (*cluster).beginTransaction,
 	"@stop node 3":          (*cluster).stopNode,
@@ -54,7 +55,15 @@ func (c *cluster) request(ctx context.Context, method, url, body string) (respon
 		return response{}, err
 	}
 	req.Header.Set("Content-Type", "application/json")
-	resp, err := c.http.Do(req)
+	transport := &http.Transport{DisableKeepAlives: true}
+	if c.secured && req.URL.Host == c.addrs["http1"] {
+		if err := c.logIn(req, transport); err != nil {
+			return response{}, err
+		}
+	}
+	client := http.Client{Timeout: timeout, Transport: transport,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	resp, err := client.Do(req)
 	if err != nil {
 		return response{}, err
 	}
@@ -86,10 +95,30 @@ func (c *cluster) probe(ctx context.Context, seen object) error {
 			if strings.Contains(mediaType, "json") {
 				response["out"], _ = c.decode(string(r.body))
 			}
+			if lines, ok := response["out"].([]any); ok && route.Path == "/cluster/verify" {
+				response["out"] = lines[len(lines)-1] // a slow run reports its progress first
+			}
 			seen[where+" "+route.String()] = response
 		}
 	}
+	return errors.Join(atLeast(100, len(seen), "routes"), atLeast(1000, countPaths(seen), "fields in responses"))
+}
+
+// atLeast keeps an action from passing because it sees nothing with either version.
+func atLeast(least, found int, what string) error {
+	if found < least {
+		return fmt.Errorf("found only %d %s, expected at least %d", found, what, least)
+	}
 	return nil
+}
+
+func countPaths(v any) int {
+	paths := Facts{}
+	walkJSON("", v, func(path, _ string) bool {
+		paths[path] = true
+		return true
+	})
+	return len(paths)
 }
 
 func (c *cluster) probeRoute(ctx context.Context, base string, route Route) (response, error) {
@@ -122,10 +151,7 @@ func (c *cluster) scrape(ctx context.Context, seen object) error {
 	for fact := range facts {
 		seen[fact] = true
 	}
-	if len(facts) < 300 {
-		return errors.Join(err, fmt.Errorf("found only %d metric names, types and labels", len(facts)))
-	}
-	return err
+	return errors.Join(err, atLeast(300, len(facts), "metric names, types and labels"))
 }
 
 // readBackgroundKeys records the values of the keys that etcdChanges leaves out.
@@ -136,13 +162,37 @@ func (c *cluster) readBackgroundKeys(ctx context.Context, seen object) error {
 	}
 	for _, kv := range all.Kvs {
 		if backgroundKey.Match(kv.Key) {
-			key := KeyShape(string(kv.Key))
-			values, _ := seen[key].([]any)
-			value, _ := c.decode(string(kv.Value))
-			seen[key] = append(values, value)
+			c.addValue(seen, kv.Key, kv.Value)
 		}
 	}
-	return nil
+	return atLeast(6, len(seen), "kinds of background keys")
+}
+
+// readHistory records every value that etcd has held, including those that lasted only
+// while a case ran.
+func (c *cluster) readHistory(ctx context.Context, seen object) error {
+	newest, err := c.etcd.Get(ctx, "/", clientv3.WithLastRev()...)
+	if err != nil {
+		return err
+	}
+	for batch := range c.etcd.Watch(ctx, "/", clientv3.WithPrefix(), clientv3.WithRev(1), clientv3.WithFilterDelete()) {
+		for _, event := range batch.Events {
+			c.addValue(seen, event.Kv.Key, event.Kv.Value)
+		}
+		if n := len(batch.Events); n > 0 && batch.Events[n-1].Kv.ModRevision >= newest.Kvs[0].ModRevision {
+			return atLeast(150, countPaths(seen), "keys and fields")
+		}
+		err = batch.Err()
+	}
+	return fmt.Errorf("the watch ended early: %w", errors.Join(err, ctx.Err()))
+}
+
+// addValue appends a value to those of all keys with the same shape.
+func (c *cluster) addValue(seen object, key, value []byte) {
+	shape := KeyShape(string(key))
+	values, _ := seen[shape].([]any)
+	decoded, _ := c.decode(string(value))
+	seen[shape] = append(values, decoded)
 }
 
 func (c *cluster) stopNode(ctx context.Context, seen object) error {

@@ -24,6 +24,9 @@ func TestDifferences(t *testing.T) {
 	check(`[{"name":"a"}]`, `[{"name":"a"},{"name":"b"}]`, `: [{"name":"a"}] -> [{"name":"a"},{"name":"b"}]`)
 	check(`[{"name":"b","value":1}]`, `[{"name":"a","value":1},{"name":"b","value":2}]`, ".b.value: 1 -> 2")
 	check(`{"pid":1,"lagging":[2]}`, `{"pid":2}`)
+	check(`{"lagging":[2]}`, `{"lagging":[]}`)
+	check(`{"lagging":[2]}`, `{"lagging":"2"}`, ".lagging: a list -> a string")
+	check(`{"dump":{"lagging":[2]}}`, `{"dump":{"lagging":["2"]}}`, ".dump.lagging[]: a number -> a string")
 	check(`{"pid":1}`, `{}`, ".pid: 1 -> absent")
 	check(`{"pid":1}`, `{"pid":"1"}`, ".pid: a number -> absent")
 	check(`{"dump":[{"7":1},{"a":true,"lagging":1}]}`, `{"dump":[{"8":2}]}`, ".dump[].a: a boolean -> absent")
@@ -61,6 +64,14 @@ func TestUnconfined(t *testing.T) {
 		"raftsman manpages ../man":                          false,
 		"raftsman manpages $PREFIX/man":                     false,
 		"RAFTSMAN_HTTP= raftsman node list":                 false,
+		"raftsman node list --http {http1},vm2":             false,
+		"raftsman topic list -bvm1":                         false,
+		"curl vm1/ops -d '{}'":                              false,
+		"curl http://{http1}/ops vm1":                       false,
+		"curl -d @/etc/x http://{http1}/ops":                false,
+		"raftsman backup list ..":                           false,
+		"RAFTSMAN_ETCD_ENDPOINTS=vm1 raftsman config print": false,
+		"raftsman --log-level debug serve":                  false,
 		"raftsman serve --discover":                         false,
 	} {
 		if part := Unconfined(example); (part == "") != confined {

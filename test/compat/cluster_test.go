@@ -35,7 +35,6 @@ type cluster struct {
 	servers map[string]*server
 	nodes   int // nodes 1 to this are running
 	etcd    *clientv3.Client
-	http    *http.Client
 
 	keys  map[string]string // etcd after the previous case
 	ends  map[string]int64  // end offsets after the previous case, by topic ID and partition
@@ -57,8 +56,6 @@ func (c *cluster) start(ctx context.Context) (err error) {
 	launch := func(name, binary, args string) {
 		c.servers[name] = startServer(ctx, c.dir, name, binary, strings.Fields(c.expand(args))...)
 	}
-	c.http = &http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	launch("etcd", filepath.Join(c.dir, "bin", "etcd"), "--data-dir etcd --unsafe-no-fsync --log-level error "+
 		"--listen-client-urls http://{etcd} --advertise-client-urls http://{etcd} --listen-peer-urls http://{etcd-peer} "+
 		"--initial-advertise-peer-urls http://{etcd-peer} --initial-cluster default=http://{etcd-peer}")
@@ -128,7 +125,7 @@ func (c *cluster) prepareShell() error {
 	bin := filepath.Join(c.dir, "bin")
 	functions, err := filepath.Abs("testdata/functions.sh")
 	err = errors.Join(err, os.Mkdir(bin, 0o700), os.WriteFile(filepath.Join(c.dir, "raftsman.yaml"), []byte("cluster: default\n"), 0o600))
-	for _, name := range append(strings.Fields("../../bin/etcd ../../bin/etcdctl cat cp curl cut grep jq ls mv sed seq sort uniq"), c.version.binary) {
+	for _, name := range append(strings.Fields("../../bin/etcd ../../bin/etcdctl cat cp curl cut grep jq ls mv sed seq sleep sort uniq"), c.version.binary) {
 		path, lookErr := exec.LookPath(name)
 		path, absErr := filepath.Abs(path)
 		err = errors.Join(err, lookErr, absErr, os.Symlink(path, filepath.Join(bin, filepath.Base(name))))
@@ -159,14 +156,34 @@ func (c *cluster) awaitSecured(ctx context.Context) error {
 		_, err := c.version.run(ctx, nil, "user", "list", "--brokers", c.addrs["kafka1"], "--profile-file", filepath.Join(c.dir, "client", "profile.yaml"))
 		return err
 	})
-	ca, readErr := os.ReadFile(filepath.Join(c.dir, "client", "ca.pem"))
-	if err := errors.Join(err, readErr); err != nil {
+	if err != nil {
 		return err
 	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(ca)
-	c.http.Transport = &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}}
-	return c.awaitOK(ctx, "node1", "https://{http1}/readyz")
+	return c.awaitOK(ctx, "node1", "http://{http1}/readyz")
+}
+
+// logIn makes a request the administrator's. It reads the CA each time, because a case
+// may have rotated it.
+func (c *cluster) logIn(req *http.Request, transport *http.Transport) error {
+	ca, err := os.ReadFile(filepath.Join(c.dir, "client", "ca.pem"))
+	settings, readErr := os.ReadFile(filepath.Join(c.dir, "client", "librdkafka.conf"))
+	_, password, _ := strings.Cut(string(settings), "sasl.password=")
+	password, _, _ = strings.Cut(password, "\n")
+	req.URL.Scheme = "https"
+	req.SetBasicAuth("admin", password)
+	transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+	transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(ca)
+	return errors.Join(err, readErr)
+}
+
+// checkIdentity fails unless commands that name no address reach this cluster.
+func (c *cluster) checkIdentity(ctx context.Context) error {
+	r, err := c.shell(ctx, fmt.Sprintf(`{ raftsman cluster status -o json && etcdctl get --prefix / --print-value-only; } |
+		jq -es '(.[0].cluster_id // "none") as $id | .[1:] | map(objects) | any(.pid == %d) and any(.cluster_id == $id)'`, c.servers["node1"].process.Pid))
+	if err == nil && r.failed {
+		err = fmt.Errorf("commands do not reach the test's own cluster: %s", r.stderr)
+	}
+	return err
 }
 
 var panicText = regexp.MustCompile(`(panic|fatal error:|BUG:).*`)

@@ -19,8 +19,11 @@ type Tolerance struct {
 // Differences compares two decoded JSON values, and returns one "PATH: OLD -> NEW" for
 // each difference. Fields and settings that only current has are not differences.
 func (t Tolerance) Differences(path string, released, current any) (all []string) {
-	if reflect.DeepEqual(released, current) || t.Transient.MatchString(path) {
+	if reflect.DeepEqual(released, current) {
 		return nil
+	}
+	if t.Transient.MatchString(path) {
+		return changedTypes(path, released, current)
 	}
 	if current != (absent{}) && t.Varying.MatchString(path) {
 		before, now := Facts{}, Facts{}
@@ -29,7 +32,10 @@ func (t Tolerance) Differences(path string, released, current any) (all []string
 		for _, fact := range Lost(before, now) {
 			all = append(all, fact+" -> absent")
 		}
-		return all
+		if len(all) > 0 {
+			return all
+		}
+		return changedTypes(path, released, current)
 	}
 	switch before := settingsByName(released).(type) {
 	case map[string]any:
@@ -85,25 +91,61 @@ func settingsByName(v any) any {
 // numberedKey matches object keys that are data rather than names, such as "3" and "node/3".
 var numberedKey = regexp.MustCompile(`(^|/)\d+$`)
 
-// addShape adds the path and type of every scalar in v, merging the elements of each list.
+// addShape adds the path and type of every scalar in v that is not transient.
 func (t Tolerance) addShape(facts Facts, path string, v any) {
-	if t.Transient.MatchString(path) {
-		return
+	walkJSON(path, v, func(path, kind string) bool {
+		if t.Transient.MatchString(path) {
+			return false
+		}
+		if kind != anObject && kind != aList {
+			facts.Add("%s: %s", path, kind)
+		}
+		return true
+	})
+}
+
+// changedTypes reports the paths that both values have, but with no type in common.
+func changedTypes(path string, released, current any) (all []string) {
+	types := func(v any) map[string][]string {
+		byPath := make(map[string][]string)
+		walkJSON(path, v, func(path, kind string) bool {
+			byPath[path] = append(byPath[path], kind)
+			return true
+		})
+		return byPath
 	}
+	before, now := types(released), types(current)
+	for _, at := range slices.Sorted(maps.Keys(before)) {
+		if now[at] != nil && !slices.ContainsFunc(before[at], func(kind string) bool { return slices.Contains(now[at], kind) }) {
+			all = append(all, fmt.Sprintf("%s: %s -> %s", at, before[at][0], now[at][0]))
+		}
+	}
+	return all
+}
+
+const anObject, aList = "an object", "a list"
+
+// walkJSON visits each value but null, and its contents if visit returns true. The
+// elements of a list share one path.
+func walkJSON(path string, v any, visit func(path, kind string) bool) {
 	switch v := v.(type) {
 	case map[string]any:
-		for key, field := range v {
-			t.addShape(facts, path+"."+numberedKey.ReplaceAllString(key, "${1}"+unknown), field)
+		if visit(path, anObject) {
+			for key, field := range v {
+				walkJSON(path+"."+numberedKey.ReplaceAllString(key, "${1}"+unknown), field, visit)
+			}
 		}
 	case []any:
-		for _, element := range v {
-			t.addShape(facts, path+"[]", element)
+		if visit(path, aList) {
+			for _, element := range v {
+				walkJSON(path+"[]", element, visit)
+			}
 		}
 	case string:
-		facts.Add("%s: a string", path)
+		visit(path, "a string")
 	case float64:
-		facts.Add("%s: a number", path)
+		visit(path, "a number")
 	case bool:
-		facts.Add("%s: a boolean", path)
+		visit(path, "a boolean")
 	}
 }

@@ -43,16 +43,26 @@ func ManualExamples(page string) (examples []string) {
 	return examples
 }
 
+const (
+	ownAddress  = `(https?://)?\{[\w-]+\}`
+	addressFlag = `--(brokers|http|join|\S*(endpoints?|srv|url))[ =]`
+)
+
 var (
-	// harmless matches what only looks like a path or an address: etcd keys, patterns,
-	// times, partition lists and the host of an ACL.
-	harmless = regexp.MustCompile(`[ =]/raftsman/|--keys-only / |--value '[^']*'|T\d\d:[\d:Z]+|--topic \S+|--host [\d.]+/\d+`)
-	outside  = regexp.MustCompile(strings.Join([]string{
+	// harmless matches the permitted forms of what outside would refuse.
+	harmless = regexp.MustCompile(strings.Join([]string{
+		// etcd keys, patterns, times, partition lists and the host of an ACL
+		`[ =]/raftsman/|--keys-only / |--value '[^']*'|T\d\d:[\d:Z]+|--topic \S+|--host [\d.]+/\d+`,
+		`(-b |` + addressFlag + `)(` + ownAddress + `,?)+( |$)`,
+		`\bcurl( +(-[siG]+|-X \w+|(-H|-d|--data-urlencode) '[^'@]*'|` + ownAddress + `/[\w./-]*|'` + ownAddress + `/[^']*'))+( \||$)`,
+		`\b(RAFTSMAN_RACK|ETCDCTL_API|ETCDCTL_CACERT)=`,
+	}, "|"))
+	outside = regexp.MustCompile(strings.Join([]string{
 		`\d+\.\d+\.\d+\.\d+|localhost|[\w\]]:\d+|://[^{]`,
-		`(-b|--brokers|--http|--join|--\S*(endpoints?|srv|url))[ =][^{ ]+( |$)|curl\b[^{]*$`,
-		`(^|[\s='"<>(])(/|~\w)\S*|\.\./|\$\{?\w+`,
-		`\b(RAFTSMAN_(HTTP|BROKERS|CONFIG)|ETCDCTL_ENDPOINTS|PATH|HOME)\b`,
-		`raftsman (serve|dev|gateway|torture( -|$))|\bkill\b|&$`,
+		`(\s-[a-z]*b|` + addressFlag + `)\S*|\bcurl\b`,
+		`(^|[\s='"<>(@])(/|~\w|\.\.)\S*|/\.\.|\.\./|\$\{?\w+`,
+		`\b((RAFTSMAN|ETCDCTL|AWS)_\w+|PATH|HOME)\b`,
+		`raftsman( +-\S+( +\S+)?)* +(serve|dev|gateway|torture( -|$))|\bkill\b|&$`,
 	}, "|"))
 )
 

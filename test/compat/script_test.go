@@ -68,6 +68,9 @@ func (c *cluster) play(ctx context.Context, steps []step) (results []result, err
 	if err := c.start(ctx); err != nil {
 		return nil, err
 	}
+	if err := errors.Join(c.awaitStatus(ctx), c.checkIdentity(ctx)); err != nil {
+		return nil, err
+	}
 	for _, s := range steps {
 		began := time.Now()
 		r, err := c.runCase(ctx, s.line)

@@ -21,7 +21,7 @@ import (
 
 var (
 	// backgroundKey matches the keys that nodes write at times of their own.
-	backgroundKey = regexp.MustCompile(`^/\w+/default/((nodes|leader|status|status-pages|disks|shards|deleted)/|\w+-ids$|security$)`)
+	backgroundKey = regexp.MustCompile(`^/\w+/default/((nodes|leader|status|status-pages|disks|shards|deleted)/|\w+-ids$|security(-enforced)?$)`)
 	ended         = regexp.MustCompile(`"state":"(done|refused|failed|cancelled)"`)
 )
 
@@ -92,7 +92,7 @@ func unfinished(keys map[string]string) error {
 
 func (c *cluster) awaitRevision(ctx context.Context, revision int64) error {
 	return await(ctx, "the nodes to follow etcd", func() error {
-		for id := 1; id <= c.nodes && !c.secured; id++ {
+		for id := 1; id <= c.nodes; id++ {
 			var dump struct{ View struct{ Revision int64 } }
 			if err := c.getJSON(ctx, id, "/cluster/view", &dump); err != nil || dump.View.Revision < revision {
 				return errors.Join(err, fmt.Errorf("node %d has revision %d of %d", id, dump.View.Revision, revision))
@@ -103,11 +103,15 @@ func (c *cluster) awaitRevision(ctx context.Context, revision int64) error {
 }
 
 // awaitStatus waits until the published status shows exactly the running nodes, as alive
-// and in sync.
-func (c *cluster) awaitStatus(ctx context.Context) error {
-	if c.secured {
-		return nil
+// and in sync. It asks every node, because a client or the gateway may choose any.
+func (c *cluster) awaitStatus(ctx context.Context) (err error) {
+	for id := 1; id <= c.nodes && err == nil; id++ {
+		err = c.awaitStatusOn(ctx, id)
 	}
+	return err
+}
+
+func (c *cluster) awaitStatusOn(ctx context.Context, node int) error {
 	return await(ctx, "the status to settle", func() error {
 		var (
 			nodes []struct {
@@ -123,7 +127,7 @@ func (c *cluster) awaitStatus(ctx context.Context) error {
 				InSync   []int `json:"in_sync"`
 			}
 		)
-		err := errors.Join(c.getJSON(ctx, 1, "/nodes", &nodes), c.getJSON(ctx, 1, "/partitions", &partitions))
+		err := errors.Join(c.getJSON(ctx, node, "/nodes", &nodes), c.getJSON(ctx, node, "/partitions", &partitions))
 		for _, n := range nodes {
 			if n.Alive != (n.Node <= c.nodes) || n.State == "starting" || len(nodes) < c.nodes {
 				return fmt.Errorf("nodes %+v", nodes)
@@ -216,6 +220,10 @@ func (c *cluster) newRecords(ctx context.Context) ([]any, error) {
 	return records, err
 }
 
+// compressible is the value whose codec is compared. A client compresses a batch only if
+// that makes it smaller, which for other values depends on how they were batched.
+var compressible = strings.Repeat("0", 200)
+
 func (c *cluster) appendRecords(ctx context.Context, records []any, topic string, partition int32, next, end int64) ([]any, error) {
 	client, err := c.kafka(kgo.KeepControlRecords(), kgo.DisableFetchSessions(),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().At(next)}}))
@@ -236,6 +244,9 @@ func (c *cluster) appendRecords(ctx context.Context, records []any, topic string
 			text := fmt.Sprintf("%s/%d %s %s=%s", topic, partition, c.normalize(r.Timestamp.UTC().Format(time.RFC3339Nano)), showBytes(r.Key), showBytes(r.Value))
 			for _, h := range r.Headers {
 				text += fmt.Sprintf(" %s:%s", h.Key, showBytes(h.Value))
+			}
+			if string(r.Value) == compressible {
+				text += fmt.Sprint(" codec ", r.Attrs.CompressionType())
 			}
 			records = append(records, text)
 		}

@@ -27,6 +27,24 @@ stream() {
 # put KEY VALUE
 put() { etcdctl put "/raftsman/default/$1" "$2"; }
 
+# get KEY [FLAG...]
+get() { etcdctl get --print-value-only "/raftsman/default/$1" "${@:2}"; }
+
+# await FILTER COMMAND... polls a command that only reads, until a jq filter selects
+# something from its output. It prints that, and returns the command's exit code.
+await() {
+	local code
+	while true; do
+		"${@:2}" >polled
+		code=$?
+		jq -cn "first(inputs | $1)" polled | grep . && return "$code"
+		sleep 0.1
+	done
+}
+
+# compressible prints the value for which the guard also compares the codec.
+compressible() { printf '%0200d\n' 0; }
+
 # produce BYTES [FLAG...] writes input with printf's escapes to the topic lines.
 produce() { printf %b "$1" >input && raftsman produce lines "${@:2}" < <(cat input); }
 
