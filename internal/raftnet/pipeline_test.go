@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 func openPipeline(t testing.TB, from *Transport, to uint64) raft.AppendPipeline {
@@ -29,9 +31,10 @@ func TestPipelineDeliversInOrder(t *testing.T) {
 	respond(t, tb, nil)
 	p := openPipeline(t, ta, replica(1, 2))
 	const count = 2000
+	rnd := rand.New(rand.NewPCG(testseed.For(t), 0))
 	go func() {
 		for i := range count {
-			if _, err := p.AppendEntries(entries(uint64(i), 1, rand.IntN(3000)), &raft.AppendEntriesResponse{}); err != nil {
+			if _, err := p.AppendEntries(entries(uint64(i), 1, rnd.IntN(3000)), &raft.AppendEntriesResponse{}); err != nil {
 				t.Error(err)
 				return
 			}
@@ -210,15 +213,17 @@ func TestPipelineTorture(t *testing.T) {
 	for g := 2; g < 10; g++ {
 		ta, tb := openGroup(t, a, replica(g, 1)), openGroup(t, b, replica(g, 2))
 		respond(t, tb, nil)
+		rnd := rand.New(rand.NewPCG(testseed.For(t), uint64(g)))
 		wg.Go(func() {
 			for time.Now().Before(deadline) {
-				delivered.Add(int64(useAsRaftDoes(t, ta, replica(g, 2), deadline)))
+				delivered.Add(int64(useAsRaftDoes(t, rnd, ta, replica(g, 2), deadline)))
 			}
 		})
 	}
+	rnd := rand.New(rand.NewPCG(testseed.For(t), 0))
 	wg.Go(func() {
 		for time.Now().Before(deadline) {
-			<-time.After(time.Duration(rand.IntN(150)) * time.Millisecond)
+			<-time.After(time.Duration(rnd.IntN(150)) * time.Millisecond)
 			c.cut()
 		}
 	})
@@ -232,7 +237,7 @@ func TestPipelineTorture(t *testing.T) {
 // useAsRaftDoes sends in RPC mode, then pipelines until something fails: the
 // reader stops at the first failure, the sender at an error or when the reader
 // has stopped, and only then is the pipeline closed.
-func useAsRaftDoes(t *testing.T, tr *Transport, peer uint64, deadline time.Time) (delivered int) {
+func useAsRaftDoes(t *testing.T, rnd *rand.Rand, tr *Transport, peer uint64, deadline time.Time) (delivered int) {
 	id, addr := serverOf(peer)
 	if err := tr.AppendEntries(id, addr, entries(1, 1, 100), &raft.AppendEntriesResponse{}); err != nil {
 		t.Error(err)
@@ -268,7 +273,7 @@ func useAsRaftDoes(t *testing.T, tr *Transport, peer uint64, deadline time.Time)
 		select {
 		case <-finished:
 		default:
-			if _, err := p.AppendEntries(entries(i, 1, rand.IntN(50<<10)), &raft.AppendEntriesResponse{}); err == nil {
+			if _, err := p.AppendEntries(entries(i, 1, rnd.IntN(50<<10)), &raft.AppendEntriesResponse{}); err == nil {
 				continue
 			}
 		}

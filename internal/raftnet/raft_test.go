@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 const testHeartbeat = 300 * time.Millisecond
@@ -49,14 +51,15 @@ func applySome(t *testing.T, members []*member, count int) (done int) {
 	t.Helper()
 	var leader *member
 	waitFor(t, "a leader", func() bool { leader = leaderOf(members); return leader != nil })
+	rnd := rand.New(rand.NewPCG(testseed.For(t), leader.raft.LastIndex()))
 	var futures []raft.ApplyFuture
 	for range count {
-		size := rand.IntN(200)
-		switch rand.IntN(40) {
+		size := rnd.IntN(200)
+		switch rnd.IntN(40) {
 		case 0:
 			size = 64 << 10
 		case 1, 2, 3:
-			size = 1 + rand.IntN(4096)
+			size = 1 + rnd.IntN(4096)
 		}
 		futures = append(futures, leader.raft.Apply(make([]byte, size), 10*time.Second))
 	}
@@ -212,6 +215,8 @@ func TestConnectionsCutUnderLoad(t *testing.T) {
 	cutters := map[int32]*cutter{1: {}, 2: {}, 3: {}}
 	_, nets := threeNodes(t, func(o *Options) { o.Dial = cutters[o.Identity.NodeID].dial })
 	groups := groupsOn(t, nets, 4, testHeartbeat)
+	rnd := rand.New(rand.NewPCG(testseed.For(t), 0))
+	cuts := rand.New(rand.NewPCG(rnd.Uint64(), 1))
 	stop := make(chan struct{})
 	done := make(chan struct{})
 	go func() {
@@ -220,8 +225,8 @@ func TestConnectionsCutUnderLoad(t *testing.T) {
 			select {
 			case <-stop:
 				return
-			case <-time.After(time.Duration(rand.IntN(30)) * time.Millisecond):
-				cutters[int32(1+rand.IntN(3))].cut()
+			case <-time.After(time.Duration(cuts.IntN(30)) * time.Millisecond):
+				cutters[int32(1+cuts.IntN(3))].cut()
 			}
 		}
 	}()
@@ -235,7 +240,7 @@ func TestConnectionsCutUnderLoad(t *testing.T) {
 			}
 			var futures []raft.ApplyFuture
 			for range 20 {
-				futures = append(futures, leader.raft.Apply(make([]byte, rand.IntN(20<<10)), time.Second))
+				futures = append(futures, leader.raft.Apply(make([]byte, rnd.IntN(20<<10)), time.Second))
 			}
 			for _, f := range futures {
 				if f.Error() == nil {
