@@ -65,7 +65,7 @@ lint-%:
 
 .PHONY: test-long
 test-long: ## the tests that -short skips or shortens, on disk, and the build tag next
-	./test/long.sh env $(TEST) -p 2 -parallel 6 -timeout 20m
+	./test/long.sh env $(TEST) -p 2 -parallel 8 -timeout 20m
 	$(TEST) ./internal/storage/vfs
 	$(TEST) $(IN_MEMORY) -short -p 4 -tags next $(NEXT)
 
