@@ -159,14 +159,18 @@ func (m *mesh) between(a, b int32) map[mlink]*Relay {
 // cut leader is what is there. With -short it tries only the first case.
 func TestLeaderCutOffInEachWay(t *testing.T) {
 	t.Parallel()
-	c, m := startMeshed(t)
-	for i, cut := range cuts {
-		for leader := int32(1); leader <= 3; leader++ {
-			cutOff(t, c, m, fmt.Sprintf("cut-%d-%d", i, leader), leader, cut.name, cut.do)
-			if testing.Short() {
-				return
+	ways, leaders := cuts, int32(3)
+	if testing.Short() {
+		ways, leaders = cuts[:1], 1
+	}
+	for _, cut := range ways {
+		t.Run(cut.name, func(t *testing.T) {
+			t.Parallel()
+			c, m := startMeshed(t)
+			for leader := int32(1); leader <= leaders; leader++ {
+				cutOff(t, c, m, fmt.Sprint("cut-", leader), leader, cut.name, cut.do)
 			}
-		}
+		})
 	}
 }
 

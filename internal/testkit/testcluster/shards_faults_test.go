@@ -31,6 +31,7 @@ func TestShardCatchesUpUnderLoad(t *testing.T) {
 	for range 5 { // 75 MB, more than the write-ahead log holds
 		s.write("a", 10)
 	}
+	missed := slices.Clone(s.written["a"])
 	var writes atomic.Int64
 	stop := meanwhile(func() { s.write("a", 2); writes.Add(1) })
 	defer stop()
@@ -43,7 +44,8 @@ func TestShardCatchesUpUnderLoad(t *testing.T) {
 				whole++
 			}
 		}
-		return err == nil && whole == 1500
+		// Metadata can list a node that has just returned before its lag is known.
+		return err == nil && whole == 1500 && s.holdsRecords("a", 3, missed) == nil
 	}
 	// Catching up takes several rounds, whose duration depends on the machine. So the limit is in writes.
 	const mostWrites = 600

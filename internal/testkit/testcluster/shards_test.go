@@ -118,16 +118,22 @@ func (s *sharded) operate(id, op string) (done cluster.Op) {
 // inSync waits until a node has all of a topic.
 func (s *sharded) inSync(topic string, id int32) {
 	s.t.Helper()
-	testetcd.Eventually(s.t, fmt.Sprintf("node %d to have %s", id, topic), func() bool {
-		dirs, err := s.admin.DescribeBrokerLogDirs(s.t.Context(), id, nil)
-		whole := 0
-		dirs.EachPartition(func(p kadm.DescribedLogDirPartition) {
-			if p.Topic == topic && p.Size >= 1000*int64(s.written[topic][p.Partition]) {
-				whole++
-			}
-		})
-		return err == nil && whole == len(s.written[topic])
+	testetcd.Await(s.t, fmt.Sprintf("node %d to have %s", id, topic), func() error { return s.holdsRecords(topic, id, s.written[topic]) })
+}
+
+// holdsRecords asks a node whether it stores at least so many records of each partition.
+func (s *sharded) holdsRecords(topic string, id int32, records []int) error {
+	dirs, err := s.admin.DescribeBrokerLogDirs(s.t.Context(), id, nil)
+	whole := 0
+	dirs.EachPartition(func(p kadm.DescribedLogDirPartition) {
+		if p.Topic == topic && p.Size >= 1000*int64(records[p.Partition]) {
+			whole++
+		}
 	})
+	if err == nil && whole != len(records) {
+		return fmt.Errorf("%d of %d partitions are complete", whole, len(records))
+	}
+	return err
 }
 
 // segments returns a node's segment files of a partition.
