@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"gopkg.in/yaml.v3"
+	"go.yaml.in/yaml/v3"
 )
 
 // target is a broker under test.
