@@ -11,9 +11,9 @@ import (
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/nodehealth"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // restorer fills this node's partitions from a backup, over HTTP.
@@ -82,7 +82,7 @@ func refuseRefill(topic string, index int32, err error) error {
 		status = httpapi.Misdirected
 	case errors.Is(err, partition.ErrStorage):
 		status = httpapi.Unavailable
-	case errors.Is(err, seglog.ErrCorrupt), errors.Is(err, seglog.ErrUnsupportedMagic), errors.Is(err, partition.ErrInvalidRecord):
+	case errors.Is(err, record.ErrCorrupt), errors.Is(err, record.ErrUnsupportedMagic), errors.Is(err, partition.ErrInvalidRecord):
 		status = httpapi.Invalid
 	}
 	return httpapi.Refuse(status, fmt.Errorf("partition %s/%d: %w", topic, index, err))

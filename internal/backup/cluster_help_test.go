@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/pkg/node"
@@ -74,17 +74,17 @@ func produce(t *testing.T, client *kgo.Client, topic string, n, keys int) {
 	t.Helper()
 	r := rand.New(rand.NewPCG(1, uint64(n)))
 	for i := range n {
-		record := &kgo.Record{Topic: topic, Key: fmt.Appendf(nil, "key-%d", i%keys), Timestamp: time.UnixMilli(time.Now().UnixMilli() - r.Int64N(1000))}
+		produced := &kgo.Record{Topic: topic, Key: fmt.Appendf(nil, "key-%d", i%keys), Timestamp: time.UnixMilli(time.Now().UnixMilli() - r.Int64N(1000))}
 		if r.IntN(5) > 0 {
-			record.Value = make([]byte, r.IntN(3000)) // no codec makes it smaller
-			for j := range record.Value {
-				record.Value[j] = byte(r.Uint32())
+			produced.Value = make([]byte, r.IntN(3000)) // no codec makes it smaller
+			for j := range produced.Value {
+				produced.Value[j] = byte(r.Uint32())
 			}
 		}
 		if i%7 == 0 {
-			record.Headers = []kgo.RecordHeader{{Key: "h", Value: []byte("v")}, {Key: "none"}}
+			produced.Headers = []kgo.RecordHeader{{Key: "h", Value: []byte("v")}, {Key: "none"}}
 		}
-		client.Produce(t.Context(), record, func(_ *kgo.Record, err error) {
+		client.Produce(t.Context(), produced, func(_ *kgo.Record, err error) {
 			if err != nil {
 				t.Errorf("produce: %v", err)
 			}
@@ -134,8 +134,8 @@ func read(t *testing.T, client *kgo.Client, topic string, ends []int64) (all []s
 				break // a compacted partition's end
 			}
 			for rest := data; len(rest) > 0 && at < end; {
-				var b seglog.Batch
-				if b, rest, err = seglog.NextBatch(rest); err != nil {
+				var b record.Batch
+				if b, rest, err = record.NextBatch(rest); err != nil {
 					break
 				}
 				if at = b.LastOffset() + 1; b.BaseOffset() < end {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // partition backs one up. What is in the place already is not read again, or not
@@ -258,7 +258,7 @@ func (w *partWriter) startRose(start int64) {
 // first batches may begin before the offset that was asked for.
 func (w *partWriter) take(ctx context.Context, data []byte) error {
 	for rest := data; len(rest) > 0; {
-		b, behind, err := seglog.NextBatch(rest)
+		b, behind, err := record.NextBatch(rest)
 		if err != nil && len(rest) < len(data) {
 			return nil // cut off by the limit of the answer
 		}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // Part is what a backup has of a partition.
@@ -87,7 +87,7 @@ func (o Object) check(floor int64) error {
 	switch {
 	case o.First < floor || o.Next <= o.First || o.Last.Base < o.First || o.Last.Base >= o.Next:
 		return fmt.Errorf("it overlaps")
-	case o.Bytes < seglog.BatchHeaderLen || o.Bytes > maxObject || o.Batches < 1 || o.Batches > o.Bytes/seglog.BatchHeaderLen:
+	case o.Bytes < record.BatchHeaderLen || o.Bytes > maxObject || o.Batches < 1 || o.Batches > o.Bytes/record.BatchHeaderLen:
 		return fmt.Errorf("%d bytes, %d batches", o.Bytes, o.Batches)
 	case !isSum(o.SHA256) || o.MaxProducerID < -1:
 		return fmt.Errorf("sha256 %.80q", o.SHA256)
@@ -102,8 +102,8 @@ func (o Object) check(floor int64) error {
 func describe(data []byte) (o Object, err error) {
 	o = Object{Bytes: int64(len(data)), SHA256: sum(data), MaxProducerID: -1}
 	for rest := data; len(rest) > 0; {
-		var b seglog.Batch
-		if b, rest, err = seglog.NextBatch(rest); err != nil {
+		var b record.Batch
+		if b, rest, err = record.NextBatch(rest); err != nil {
 			return o, err
 		}
 		if err := checkBatch(b, o.Next); err != nil {
@@ -124,15 +124,15 @@ func describe(data []byte) (o Object, err error) {
 	return o, o.check(0)
 }
 
-func lastBatch(b seglog.Batch) LastBatch { return LastBatch{b.BaseOffset(), b.LeaderEpoch(), b.CRC()} }
+func lastBatch(b record.Batch) LastBatch { return LastBatch{b.BaseOffset(), b.LeaderEpoch(), b.CRC()} }
 
 // checkBatch checks a batch that must lie at floor or above.
-func checkBatch(b seglog.Batch, floor int64) error {
+func checkBatch(b record.Batch, floor int64) error {
 	if err := b.ValidateStored(); err != nil {
 		return err
 	}
 	if b.BaseOffset() < floor || b.LastOffset() < b.BaseOffset() {
-		return fmt.Errorf("%w: offsets %d to %d after offset %d", seglog.ErrInconsistent, b.BaseOffset(), b.LastOffset(), floor)
+		return fmt.Errorf("%w: offsets %d to %d after offset %d", record.ErrInconsistent, b.BaseOffset(), b.LastOffset(), floor)
 	}
 	return nil
 }
@@ -160,7 +160,7 @@ func (o Object) verify(name string, p *Part, data []byte) error {
 func (e DamageError) narrow(data []byte) *DamageError {
 	at, next := int64(0), e.First
 	for rest := data; len(rest) > 0; {
-		b, behind, err := seglog.NextBatch(rest)
+		b, behind, err := record.NextBatch(rest)
 		if err == nil {
 			err = b.ValidateStored()
 		}
@@ -168,7 +168,7 @@ func (e DamageError) narrow(data []byte) *DamageError {
 		switch {
 		case err != nil:
 			e.First, e.From, e.Reason = next, max(e.From, at), err.Error()
-			if after, _, err := seglog.NextBatch(behind); len(b) > 0 && err == nil && after.ValidateStored() == nil {
+			if after, _, err := record.NextBatch(behind); len(b) > 0 && err == nil && after.ValidateStored() == nil {
 				e.Next, e.To = after.BaseOffset(), min(e.To, end)
 			}
 			return &e

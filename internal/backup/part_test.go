@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // TestFlippedByte flips bytes of an object: each is refused, and the place that is
@@ -34,7 +34,7 @@ func TestFlippedByte(t *testing.T) {
 		for starts[batch+1] <= at {
 			batch++
 		}
-		hit, _, err := seglog.NextBatch(data[starts[batch]:])
+		hit, _, err := record.NextBatch(data[starts[batch]:])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -78,7 +78,7 @@ func TestSplit(t *testing.T) {
 			}
 			got, rest = append(got, chunk...), behind
 		}
-		first, _, err := seglog.NextBatch(got)
+		first, _, err := record.NextBatch(got)
 		if err != nil || first.LastOffset() < start || first.BaseOffset() > max(start, 100) {
 			t.Errorf("%s: from %d on the first batch is %d to %d, %v", name, start, first.BaseOffset(), first.LastOffset(), err)
 		}

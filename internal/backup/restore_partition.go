@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/httpapi"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // fillBytes is about how much is sent at a time: one entry of the partition's log.
@@ -128,11 +128,11 @@ func (r *restorer) fill(ctx context.Context, t chosen, index int32) (err error) 
 // the end: readers wait there for ever if nothing leads them behind it.
 func withoutRecord(offset int64) []byte {
 	b := kmsg.RecordBatch{
-		FirstOffset: offset, Length: seglog.BatchHeaderLen - 12, PartitionLeaderEpoch: -1, Magic: 2,
+		FirstOffset: offset, Length: record.BatchHeaderLen - 12, PartitionLeaderEpoch: -1, Magic: 2,
 		FirstTimestamp: -1, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
 	}
 	data := b.AppendTo(nil)
-	seglog.Batch(data).SetMaxTimestamp(-1, false) // which computes the checksum, too
+	record.Batch(data).SetMaxTimestamp(-1, false) // which computes the checksum, too
 	return data
 }
 
@@ -190,7 +190,7 @@ func (r *restorer) restored(ctx context.Context, t chosen, part *Part, s httpapi
 func split(data []byte, start int64) (chunk, rest []byte, err error) {
 	rest = data
 	for len(rest) > 0 {
-		b, behind, err := seglog.NextBatch(rest)
+		b, behind, err := record.NextBatch(rest)
 		if err != nil {
 			return nil, nil, err
 		}

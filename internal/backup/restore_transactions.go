@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // checkLevel refuses a cluster that cannot store the transactions, before anything is changed.
@@ -68,7 +68,7 @@ func (r *restorer) checkSelection() {
 // checkUnjudged warns of transactions in a backup whose manifest says nothing about them.
 func (r *restorer) checkUnjudged(batches []byte) {
 	for r.m.Atomicity == nil && len(batches) > 0 {
-		b, rest, err := seglog.NextBatch(batches)
+		b, rest, err := record.NextBatch(batches)
 		if err != nil {
 			return
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/pace"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 const (
@@ -275,7 +275,7 @@ func (s *source) holds(ctx context.Context, topic, topicID string, partition int
 	if err != nil || len(data) == 0 {
 		return false, start, err
 	}
-	b, _, err := seglog.NextBatch(data)
+	b, _, err := record.NextBatch(data)
 	if err != nil {
 		return false, start, err
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/nodehealth"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
@@ -276,7 +277,7 @@ func (a *alone) check(t *testing.T, old uint32) {
 		}
 		if n := len(a.stored[i]); n > 0 {
 			was := a.stored[i][int(old)%n]
-			b, _, err := seglog.NextBatch(fixture.ReadAll(t, p, was.base, was.size))
+			b, _, err := record.NextBatch(fixture.ReadAll(t, p, was.base, was.size))
 			if err != nil || crc32.ChecksumIEEE(b) != was.sum || b.BaseOffset() != was.base {
 				t.Fatalf("partition %d: the batch at %d has changed: %v", i, was.base, err)
 			}
@@ -307,7 +308,7 @@ func (a *alone) remember(t *testing.T, i int, b []byte, from int64) int64 {
 		t.Fatalf("partition %d: nothing at %d, below the high watermark", i, from)
 	}
 	for len(b) > 0 {
-		batch, rest, err := seglog.NextBatch(b)
+		batch, rest, err := record.NextBatch(b)
 		if err == nil {
 			err = sound(batch)
 		}
@@ -315,7 +316,7 @@ func (a *alone) remember(t *testing.T, i int, b []byte, from int64) int64 {
 			t.Fatalf("partition %d: batch at %d, wanted at %d: %v", i, batch.BaseOffset(), from, err)
 		}
 		s := stored{base: from, sum: crc32.ChecksumIEEE(batch), size: len(batch)}
-		if seglog.Records(batch, func(offset, ts int64, _, _ []byte) bool {
+		if record.Records(batch, func(offset, ts int64, _, _ []byte) bool {
 			s.times = append(s.times, recordTime{offset, ts})
 			return true
 		}) != nil { // it counts as one record

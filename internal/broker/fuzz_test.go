@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
 )
 
@@ -136,7 +136,7 @@ func (a *alone) produce(t *testing.T, version int16, topic string, index, timeou
 		}
 		return
 	}
-	b := seglog.Batch(sent)
+	b := record.Batch(sent)
 	if err := sound(b); err != nil {
 		t.Fatalf("took a batch that is none: %v", err)
 	}
@@ -172,7 +172,7 @@ func (a *alone) fetch(t *testing.T, version int16, topic string, index int32, of
 		total += len(p.RecordBatches)
 		next := offset
 		for b := p.RecordBatches; len(b) > 0; batches++ {
-			batch, rest, err := seglog.NextBatch(b)
+			batch, rest, err := record.NextBatch(b)
 			if err == nil {
 				err = sound(batch)
 			}

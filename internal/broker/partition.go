@@ -8,6 +8,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/nodehealth"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
@@ -116,10 +117,10 @@ func (l localPartition) Read(r kafka.Reading) (kafka.Data, kafka.Offsets, error)
 // fetched implements kafka.Data.
 type fetched struct {
 	seglog.Data
-	aborted []seglog.Aborted
+	aborted []record.Aborted
 }
 
-func (f *fetched) Aborted() []seglog.Aborted { return f.aborted }
+func (f *fetched) Aborted() []record.Aborted { return f.aborted }
 
 // Offsets implements kafka.Partition.
 func (l localPartition) Offsets() (kafka.Offsets, bool) {
@@ -220,12 +221,12 @@ func kafkaError(err error) error {
 		{partition.ErrRefilling, kerr.NotEnoughReplicas}, // clients try again, here
 		{partition.ErrStorage, kerr.KafkaStorageError},
 		{partition.ErrClosed, kerr.NotLeaderForPartition},
-		{seglog.ErrInconsistent, kerr.InvalidRecord},
-		{seglog.ErrCorrupt, kerr.CorruptMessage},
-		{seglog.ErrUnsupportedMagic, kerr.UnsupportedForMessageFormat},
-		{seglog.ErrUnknownCodec, kerr.UnsupportedCompressionType},
-		{seglog.ErrInvalidTimestamp, kerr.InvalidTimestamp},
-		{seglog.ErrTooLarge, kerr.MessageTooLarge},
+		{record.ErrInconsistent, kerr.InvalidRecord},
+		{record.ErrCorrupt, kerr.CorruptMessage},
+		{record.ErrUnsupportedMagic, kerr.UnsupportedForMessageFormat},
+		{record.ErrUnknownCodec, kerr.UnsupportedCompressionType},
+		{record.ErrInvalidTimestamp, kerr.InvalidTimestamp},
+		{record.ErrTooLarge, kerr.MessageTooLarge},
 	} {
 		if errors.Is(err, e.is) {
 			return kafka.Errorf(e.code, "%s", err.Error())

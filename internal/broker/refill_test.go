@@ -4,9 +4,9 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // TestRefillFitsTheLog: a request of a restore may bring more than a file of the log
@@ -28,7 +28,7 @@ func TestRefillFitsTheLog(t *testing.T) {
 	}
 	var batches []byte
 	for i := range int64(5) {
-		b := seglog.Batch(fuzzBatch(100, 5000))
+		b := record.Batch(fuzzBatch(100, 5000))
 		b.SetBaseOffset(100 * i)
 		batches = append(batches, b...)
 	}

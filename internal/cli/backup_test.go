@@ -19,7 +19,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/backup"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
@@ -55,7 +55,7 @@ func madeBackup(t *testing.T) (dir, object string) {
 	data := madeBatch(0, 5)
 	object, sum := put("data/"+topic+"/0/00000000000000000000", ".batches", data)
 	o := backup.Object{
-		First: 0, Next: 1, Bytes: int64(len(data)), Batches: 1, SHA256: sum, MaxProducerID: 5, Last: backup.LastBatch{CRC: seglog.Batch(data).CRC()},
+		First: 0, Next: 1, Bytes: int64(len(data)), Batches: 1, SHA256: sum, MaxProducerID: 5, Last: backup.LastBatch{CRC: record.Batch(data).CRC()},
 		Blocks: fmt.Sprintf("%08x", crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli))),
 	}
 	part := doc("backups/"+id+"/parts/"+topic+"-0", backup.Part{Format: 1, Topic: "orders", TopicID: topic, End: 1, Objects: []backup.Object{o}})

@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/raftsman/raftsman/internal/cli/debugcmd"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/manifest"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
@@ -33,7 +34,7 @@ func madeBatch(n int, producer int64) []byte {
 	rec := []byte{0, 0, 0, 1} // attributes, deltas, null key
 	rec = binary.AppendVarint(rec, int64(len(value)))
 	rec = append(append(rec, value...), 0)
-	b := make([]byte, seglog.BatchHeaderLen)
+	b := make([]byte, record.BatchHeaderLen)
 	b = append(binary.AppendVarint(b, int64(len(rec))), rec...)
 	be := binary.BigEndian
 	be.PutUint32(b[8:], uint32(len(b)-12))

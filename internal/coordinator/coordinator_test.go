@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // start runs a coordinator until the test ends, or stop is called.
@@ -482,7 +482,7 @@ func TestEncodeBatch(t *testing.T) {
 		{Key: []byte("a"), Value: []byte("1")}, {Key: []byte("b")}, {Key: []byte{}, Value: []byte{}},
 		{Key: bytes.Repeat([]byte("k"), 300), Value: bytes.Repeat([]byte("v"), 70_000)},
 	}
-	b, rest, err := seglog.NextBatch(encodeBatch(records, 1234, nil))
+	b, rest, err := record.NextBatch(encodeBatch(records, 1234, nil))
 	if err != nil || len(rest) != 0 {
 		t.Fatal(err, len(rest))
 	}
@@ -490,10 +490,10 @@ func TestEncodeBatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	if b.MaxTimestamp() != 1234 || b.BaseTimestamp() != 1234 || b.ProducerID() != -1 || b.LastOffsetDelta() != 3 {
-		t.Errorf("header of %x", []byte(b[:seglog.BatchHeaderLen]))
+		t.Errorf("header of %x", []byte(b[:record.BatchHeaderLen]))
 	}
 	i := 0
-	err = seglog.Records(b, func(offset, ts int64, key, value []byte) bool {
+	err = record.Records(b, func(offset, ts int64, key, value []byte) bool {
 		w := records[i]
 		if offset != int64(i) || ts != 1234 || !bytes.Equal(key, w.Key) || !bytes.Equal(value, w.Value) || (value == nil) != (w.Value == nil) {
 			t.Errorf("record %d: offset %d, time %d", i, offset, ts)
@@ -528,7 +528,7 @@ func (l bytesLog) Changed() <-chan struct{}                  { return nil }
 func (l bytesLog) Store(_ partition.Write, done func(partition.AppendResult)) {
 	done(partition.AppendResult{})
 }
-func (l bytesLog) Outcomes() ([]partition.OpenTransaction, []seglog.Aborted, error) {
+func (l bytesLog) Outcomes() ([]partition.OpenTransaction, []record.Aborted, error) {
 	return nil, nil, nil
 }
 func (l bytesLog) MaxBatch() int       { return 1 << 20 }

@@ -3,8 +3,8 @@ package coordinator
 import (
 	"slices"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // Log is a replica of a partition of a coordinator's topic.
@@ -21,7 +21,7 @@ type Log interface {
 	// Store is partition.Partition.Store. A coordinator gives it its term.
 	Store(w partition.Write, done func(partition.AppendResult))
 	// Outcomes is partition.Partition.Outcomes.
-	Outcomes() (open []partition.OpenTransaction, aborted []seglog.Aborted, err error)
+	Outcomes() (open []partition.OpenTransaction, aborted []record.Aborted, err error)
 	// MaxBatch is the size of the largest batch that Store takes for now.
 	MaxBatch() int
 	// Verify returns nil once a majority has confirmed that the replica has led in
@@ -52,7 +52,7 @@ func (r partitionLog) Read(offset int64, maxBytes int) ([]byte, error) {
 
 func (r partitionLog) Store(w partition.Write, done func(partition.AppendResult)) { r.p.Store(w, done) }
 
-func (r partitionLog) Outcomes() ([]partition.OpenTransaction, []seglog.Aborted, error) {
+func (r partitionLog) Outcomes() ([]partition.OpenTransaction, []record.Aborted, error) {
 	return r.p.Outcomes()
 }
 

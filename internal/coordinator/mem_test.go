@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // memLog is a partition in memory, led in a term or not.
@@ -85,7 +85,7 @@ func (l *memLog) MaxBatch() int {
 	return l.most
 }
 
-func (l *memLog) Outcomes() ([]partition.OpenTransaction, []seglog.Aborted, error) {
+func (l *memLog) Outcomes() ([]partition.OpenTransaction, []record.Aborted, error) {
 	return nil, nil, nil
 }
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // loadChunk is how much of the log is read at once.
@@ -41,7 +41,7 @@ func scan(ctx context.Context, log Log, term uint64, visit func(Stored)) error {
 	if err != nil {
 		return err
 	}
-	aborted, openFrom := seglog.NewAbortedSet(list), make(map[int64]int64, len(open))
+	aborted, openFrom := record.NewAbortedSet(list), make(map[int64]int64, len(open))
 	for _, t := range open {
 		openFrom[t.ProducerID] = t.First
 	}
@@ -57,8 +57,8 @@ func scan(ctx context.Context, log Log, term uint64, visit func(Stored)) error {
 			break // the log starts later by now, or all that is left was compacted away
 		}
 		for len(chunk) > 0 {
-			var b seglog.Batch
-			if b, chunk, err = seglog.NextBatch(chunk); err != nil {
+			var b record.Batch
+			if b, chunk, err = record.NextBatch(chunk); err != nil {
 				return fmt.Errorf("batch at offset %d: %w", at, err)
 			}
 			if b.LastOffset() < at {
@@ -71,7 +71,7 @@ func scan(ctx context.Context, log Log, term uint64, visit func(Stored)) error {
 			if first, ok := openFrom[b.ProducerID()]; ok && b.Transactional() && b.BaseOffset() >= first {
 				producer = b.ProducerID()
 			}
-			err := seglog.Records(b, func(offset, _ int64, key, value []byte) bool {
+			err := record.Records(b, func(offset, _ int64, key, value []byte) bool {
 				visit(Stored{offset, key, value, producer})
 				return true
 			})

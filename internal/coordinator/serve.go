@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // maxBatchBytes bounds the batch that several writes share; a larger write has
@@ -193,7 +193,7 @@ func (t *term) flush() {
 		if txn == nil && t.c.flying() >= maxFlights { // a transaction's batch is shared by nobody
 			break
 		}
-		n, size := 0, seglog.BatchHeaderLen
+		n, size := 0, record.BatchHeaderLen
 		var records []group.Record
 		for n < len(t.writes) {
 			more := 0

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // Produce (key 0), versions 0-13
@@ -191,7 +191,7 @@ func (op *produceOp) check(i int, info *TopicInfo, err error, p *kmsg.ProduceReq
 		}
 		err = checkBatch(p.Records, op.x.version, limit)
 	}
-	if err == nil && op.req.TransactionID == nil && seglog.Batch(p.Records).Transactional() {
+	if err == nil && op.req.TransactionID == nil && record.Batch(p.Records).Transactional() {
 		err = errTxnBatch
 	}
 	if err != nil {

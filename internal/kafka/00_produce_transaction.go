@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // enlistPatience bounds the wait for a transaction's coordinator.
@@ -19,7 +19,7 @@ var errTwoProducers = Errorf(kerr.InvalidProducerIDMapping, "the transactional b
 type checkedBatch struct {
 	index   int // in produceOp.parts
 	part    Partition
-	records seglog.Batch
+	records record.Batch
 	number  int64
 	err     error
 }

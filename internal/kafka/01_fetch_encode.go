@@ -1,6 +1,6 @@
 package kafka
 
-import "github.com/raftsman/raftsman/internal/storage/seglog"
+import "github.com/raftsman/raftsman/internal/record"
 
 // encode writes the response's body without the records, and says where they
 // belong. The data is the response's from now on. Partitions of a topic that
@@ -88,7 +88,7 @@ func (op *fetchOp) encodeAborted(e *encoder, p *fetchPart) {
 		e.count(-1) // null
 		return
 	}
-	var aborted []seglog.Aborted
+	var aborted []record.Aborted
 	if p.data != nil {
 		aborted = p.data.Aborted()
 	}

@@ -3,7 +3,7 @@ package kafka
 import (
 	"context"
 
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // Backend is the node behind the door. All methods may be called at once from
@@ -161,6 +161,6 @@ type Data interface {
 	Len() int
 	Next() int64 // the offset behind the last batch
 	// Aborted are the transactions whose batches a committed read must skip.
-	Aborted() []seglog.Aborted
+	Aborted() []record.Aborted
 	Release()
 }

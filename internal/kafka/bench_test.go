@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // sinkConn takes writes without a socket.
@@ -32,7 +32,7 @@ type freeData struct{ bytes [][]byte }
 func (d *freeData) Bytes() [][]byte           { return d.bytes }
 func (d *freeData) Len() int                  { return len(d.bytes[0]) }
 func (d *freeData) Next() int64               { return 1 << 40 }
-func (d *freeData) Aborted() []seglog.Aborted { return nil }
+func (d *freeData) Aborted() []record.Aborted { return nil }
 func (d *freeData) Release()                  {}
 
 func (p *freePartition) Append(_ []byte, _ int16, done func(AppendResult)) {

@@ -10,7 +10,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // A server may have a Forwarder instead of a Backend: requests are read, checked
@@ -95,7 +95,7 @@ type pieces struct {
 func (p *pieces) Bytes() [][]byte           { return p.bytes[:] }
 func (p *pieces) Len() int                  { return len(p.bytes[0]) }
 func (p *pieces) Next() int64               { return 0 } // only reads are asked
-func (p *pieces) Aborted() []seglog.Aborted { return nil }
+func (p *pieces) Aborted() []record.Aborted { return nil }
 func (p *pieces) Release() {
 	if p.release != nil {
 		p.release()

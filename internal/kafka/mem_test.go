@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // memBackend is a cluster in memory: one node that leads everything unless a
@@ -306,7 +306,7 @@ type memData struct {
 func (d *memData) Bytes() [][]byte           { return d.bytes }
 func (d *memData) Len() int                  { return d.size }
 func (d *memData) Next() int64               { return d.next }
-func (d *memData) Aborted() []seglog.Aborted { return nil }
+func (d *memData) Aborted() []record.Aborted { return nil }
 func (d *memData) Release() {
 	d.p.mu.Lock()
 	defer d.p.mu.Unlock()

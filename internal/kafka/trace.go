@@ -9,7 +9,7 @@ import (
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/tracing"
 )
 
@@ -49,17 +49,17 @@ func (t *producedTrace) begin(i int, topic string, p *kmsg.ProduceRequestTopicPa
 	if t == nil {
 		return
 	}
-	t.parts[i] = tracedPart{topic: topic, partition: p.Partition, bytes: len(p.Records), records: int(seglog.Batch(p.Records).NumRecords()), from: producer(p.Records), began: time.Now()}
+	t.parts[i] = tracedPart{topic: topic, partition: p.Partition, bytes: len(p.Records), records: int(record.Batch(p.Records).NumRecords()), from: producer(p.Records), began: time.Now()}
 }
 
 // producer is the span that the first record's producer was in, if its headers say
 // so. It is not looked for in what is compressed.
-func producer(b seglog.Batch) (from trace.SpanContext) {
+func producer(b record.Batch) (from trace.SpanContext) {
 	if b[batchAttributesAt+1]&codecMask != 0 {
 		return from
 	}
 	// A batch that is damaged is refused by its partition.
-	_ = seglog.WholeRecords(b, func(r seglog.Record) bool {
+	_ = record.WholeRecords(b, func(r record.Record) bool {
 		r.Headers(func(key string, value []byte) {
 			if sc, ok := tracing.FromRecord(key, value); ok {
 				from = sc

@@ -10,8 +10,8 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // BrokerConfigs are the layers of a node's own configuration in a view. static
@@ -148,7 +148,7 @@ func applyTopicConfig(s *partition.Settings, name, value string) {
 		policies := config.Items(value)
 		s.CleanupDelete, s.CleanupCompact = slices.Contains(policies, "delete"), slices.Contains(policies, "compact")
 	case "compression.type":
-		s.Compression = seglog.CompressionNamed(strings.TrimSpace(value))
+		s.Compression = record.CompressionNamed(strings.TrimSpace(value))
 	case "delete.retention.ms":
 		s.DeleteRetention = millis(value)
 	case "max.compaction.lag.ms":

@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // world is a log and partitions, with a coordinator that can fail over at any step.
@@ -97,7 +97,7 @@ func (w *world) mark(ctx context.Context, m partition.Marker, partitions []txn.P
 func (w *world) Store(write partition.Write, done func(partition.AppendResult)) {
 	var r partition.AppendResult
 	if !w.effect(write.Term, func() {
-		seglog.Batch(write.Batch).SetBaseOffset(w.end())
+		record.Batch(write.Batch).SetBaseOffset(w.end())
 		w.batches = append(w.batches, write.Batch)
 	}) {
 		r.Err = partition.ErrNotLeader
@@ -109,7 +109,7 @@ func (w *world) end() int64 {
 	if len(w.batches) == 0 {
 		return 0
 	}
-	return seglog.Batch(w.batches[len(w.batches)-1]).LastOffset() + 1
+	return record.Batch(w.batches[len(w.batches)-1]).LastOffset() + 1
 }
 
 func (w *world) Serves(term uint64) (start, end int64, ok bool) {
@@ -133,7 +133,7 @@ func (w *world) Verify(term uint64) error {
 
 func (w *world) Changed() <-chan struct{} { return nil }
 func (w *world) MaxBatch() int            { return 4 << 10 }
-func (w *world) Outcomes() ([]partition.OpenTransaction, []seglog.Aborted, error) {
+func (w *world) Outcomes() ([]partition.OpenTransaction, []record.Aborted, error) {
 	return nil, nil, nil
 }
 
@@ -192,7 +192,7 @@ func (w *world) wantOutcome(number int64, commit bool) {
 // exhaust stores the id with the last epoch that a client can have.
 func (w *world) exhaust() txn.Producer {
 	s := txn.State{Producer: txn.Producer{ID: 1000, Epoch: math.MaxInt16 - 1}, Last: txn.Nobody, Timeout: time.Minute, Updated: time.Now().UnixMilli()}
-	var b seglog.Builder
+	var b record.Builder
 	b.Add(0, txn.Key("id"), s.Value())
 	synctest.Wait()
 	w.batches = append(w.batches, b.Batch())

@@ -9,8 +9,8 @@ import (
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // session is the state from one load of the log until the term ends or a write fails.
@@ -84,7 +84,7 @@ func (s *session) store(id string, e *entry, next txn.State) {
 		s.commits.Add(1)
 	}
 	s.Metrics.count(e.State, next)
-	var b seglog.Builder
+	var b record.Builder
 	b.Add(next.Updated, txn.Key(id), next.Value())
 	s.ids[id], e.State, e.written = e, next, s.append(b.Batch())
 	s.follow(id, e)
@@ -209,7 +209,7 @@ func (s *session) expireSome() *write {
 		return nil
 	}
 	now, expiration := s.Now(), s.Config().Expiration
-	var tombstones seglog.Builder
+	var tombstones record.Builder
 	size := 0
 	for id, e := range s.ids {
 		if e.Active() || now.Sub(time.UnixMilli(e.Updated)) < expiration {

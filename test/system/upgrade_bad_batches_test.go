@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -113,8 +113,8 @@ func (u *upgrade) holdsBatches(id int, topic string, want [][]byte) error {
 	const checksumAt = 17
 	rest := resp.Topics[0].Partitions[0].RecordBatches
 	for i := range want {
-		var got seglog.Batch
-		if got, rest, err = seglog.NextBatch(rest); err != nil || !bytes.Equal(got[checksumAt:], want[i][checksumAt:]) {
+		var got record.Batch
+		if got, rest, err = record.NextBatch(rest); err != nil || !bytes.Equal(got[checksumAt:], want[i][checksumAt:]) {
 			return errors.Join(fmt.Errorf("batch %d differs", i), err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -181,7 +182,7 @@ func (d *segmentDump) read(name string) error {
 	}
 	d.files++
 	report, err := seglog.InspectSegment(offline, name, seglog.SegmentVisitor{
-		Batch:  func(pos int64, b seglog.Batch) error { return d.batch(name, pos, b) },
+		Batch:  func(pos int64, b record.Batch) error { return d.batch(name, pos, b) },
 		Damage: func(e *seglog.DamageError) error { return d.e.damage(e.File, e.Offset, e.Reason) },
 	})
 	if err != nil {
@@ -198,7 +199,7 @@ func (d *segmentDump) read(name string) error {
 	return d.e.emit(f)
 }
 
-func (d *segmentDump) batch(name string, pos int64, b seglog.Batch) error {
+func (d *segmentDump) batch(name string, pos int64, b record.Batch) error {
 	if !d.summary {
 		horizon := ""
 		if ms, ok := b.DeleteHorizon(); ok {
@@ -207,7 +208,7 @@ func (d *segmentDump) batch(name string, pos int64, b seglog.Batch) error {
 		err := d.e.emit(segmentBatch{
 			DeleteHorizon: horizon,
 			File:          name, Position: pos, Size: len(b), Base: b.BaseOffset(), Last: b.LastOffset(), Records: b.NumRecords(), Epoch: b.LeaderEpoch(),
-			ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(), Sequence: b.BaseSequence(), Codec: seglog.Codecs[b.Codec()],
+			ProducerID: b.ProducerID(), ProducerEpoch: b.ProducerEpoch(), Sequence: b.BaseSequence(), Codec: record.CodecNames[b.Codec()],
 			Transactional: b.Transactional(), Control: b.Control(), Marker: markerOf(b),
 			BaseTimestamp: millis(b.BaseTimestamp()), MaxTimestamp: millis(b.MaxTimestamp()), CRC: fmt.Sprintf("%08x", b.CRC()),
 		})
@@ -219,21 +220,21 @@ func (d *segmentDump) batch(name string, pos int64, b seglog.Batch) error {
 		return nil
 	}
 	var failed error
-	err := seglog.Records(b, func(offset, ts int64, key, value []byte) bool {
+	err := record.Records(b, func(offset, ts int64, key, value []byte) bool {
 		failed = d.e.emit(segmentRecord{
 			Offset: offset, Timestamp: millis(ts), Key: optionalText(key), Value: optionalText(value),
 			text: fmt.Sprintf("            %d  %s  key %s  value %s", offset, output.OrDash(millis(ts)), quoteShort(key, 200), quoteShort(value, 200)),
 		})
 		return failed == nil
 	})
-	if errors.Is(err, seglog.ErrCorrupt) || errors.Is(err, seglog.ErrTooLarge) {
+	if errors.Is(err, record.ErrCorrupt) || errors.Is(err, record.ErrTooLarge) {
 		// Its checksum is right: it came like this from its producer.
 		return d.e.damage(name, pos, "the batch's records can't be decoded: "+err.Error())
 	}
 	return errors.Join(err, failed)
 }
 
-func markerOf(b seglog.Batch) string {
+func markerOf(b record.Batch) string {
 	switch m, ok := b.Marker(); {
 	case !ok:
 		return ""

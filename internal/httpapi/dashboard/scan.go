@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // What a scan holds at a time. A single batch may be larger than the first three.
@@ -182,7 +182,7 @@ func (u *scanUnpacker) Decompress(src []byte, codec kgo.CompressionCodecType) (p
 	if u.used >= scanUnpackedBytes {
 		return nil, io.ErrShortBuffer
 	}
-	plain, u.err = seglog.Unpack(int(codec), src, scanBatchBytes)
+	plain, u.err = record.Unpack(int(codec), src, scanBatchBytes)
 	u.used += len(plain)
 	return plain, u.err
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 const (
@@ -151,7 +151,7 @@ func (s *search) run(ctx context.Context, d *Dashboard) (string, error) {
 		after, _ := s.scan.position()
 		if after > before || s.Follow && err == nil {
 			moved = time.Now()
-		} else if time.Since(moved) > stalledAfter || errors.Is(err, seglog.ErrTooLarge) || errors.As(err, new(unknownError)) {
+		} else if time.Since(moved) > stalledAfter || errors.Is(err, record.ErrTooLarge) || errors.As(err, new(unknownError)) {
 			return "", cmp.Or(err, errors.New("some partitions can't be read now"))
 		}
 		var pause time.Duration

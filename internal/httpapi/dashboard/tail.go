@@ -15,7 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 const (
@@ -194,8 +194,8 @@ func (u *boundedUnpacker) Decompress(src []byte, codec kgo.CompressionCodecType)
 	if codec == kgo.CodecNone {
 		return src, nil
 	}
-	plain, err := seglog.Unpack(int(codec), src, int(max(maxUnpacked-u.used.Load(), 1)))
-	if u.used.Add(int64(len(plain))); errors.Is(err, seglog.ErrTooLarge) {
+	plain, err := record.Unpack(int(codec), src, int(max(maxUnpacked-u.used.Load(), 1)))
+	if u.used.Add(int64(len(plain))); errors.Is(err, record.ErrTooLarge) {
 		u.refused.Store(true)
 	}
 	return plain, err

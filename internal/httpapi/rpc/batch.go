@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 var codecOf = map[v1.Compression]kgo.CompressionCodec{
@@ -35,9 +35,9 @@ var compressors = sync.OnceValue(func() map[v1.Compression]kgo.Compressor {
 // encodeBatch makes one record batch, magic 2. Records without a time get the present
 // one here, not before: a request that is sent on must not be larger than it came.
 func encodeBatch(records []*v1.Record, compression v1.Compression, p *v1.Producer) []byte {
-	var b seglog.Builder
+	var b record.Builder
 	if p != nil {
-		b.Producer = &seglog.Sequence{ID: p.Id, Epoch: int16(p.Epoch), First: p.Sequence}
+		b.Producer = &record.Sequence{ID: p.Id, Epoch: int16(p.Epoch), First: p.Sequence}
 	}
 	now := time.Now().UnixMilli()
 	var headers []kmsg.Header

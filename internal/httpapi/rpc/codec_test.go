@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
@@ -157,7 +157,7 @@ func TestDecodeWithoutMemory(t *testing.T) {
 // What a producer has garbled is so in all replicas; what was damaged here is not.
 func TestDecodeKnowsDamage(t *testing.T) {
 	b := encodeBatch([]*v1.Record{{Time: stampOf(1)}}, v1.Compression_COMPRESSION_GZIP, nil)
-	b[seglog.BatchHeaderLen]++
+	b[record.BatchHeaderLen]++
 	if _, err := decode(t, b, 64<<20); err == nil || judged(err) {
 		t.Errorf("damaged: %v", err)
 	}

@@ -14,7 +14,7 @@ import (
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 const (
@@ -200,7 +200,7 @@ func (r *reading) readThere(ctx context.Context, node int32, parts []int32) erro
 	_, large := r.large.LoadAndDelete(node)
 	if large {
 		limit = 0
-		if err := r.await(ctx, held, copies*seglog.MaxRecordsBytes); err != nil {
+		if err := r.await(ctx, held, copies*record.MaxRecordsBytes); err != nil {
 			return err
 		}
 	}

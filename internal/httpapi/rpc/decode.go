@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 const (
@@ -50,8 +50,8 @@ type chunks struct {
 func (c *chunks) all(ctx context.Context, batches []byte) (err error) {
 	from := c.next
 	for len(batches) > 0 && err == nil {
-		var b seglog.Batch
-		if b, batches, err = seglog.NextBatch(batches); err != nil {
+		var b record.Batch
+		if b, batches, err = record.NextBatch(batches); err != nil {
 			break
 		}
 		if c.aborted.hides(b) || b.Control() {
@@ -67,11 +67,11 @@ func (c *chunks) all(ctx context.Context, batches []byte) (err error) {
 	return c.flush()
 }
 
-func (c *chunks) batch(ctx context.Context, b seglog.Batch) error {
+func (c *chunks) batch(ctx context.Context, b record.Batch) error {
 	plain, most, err := c.open(ctx, b)
 	var stop error
 	if err == nil {
-		err = seglog.WholeRecords(plain, func(r seglog.Record) bool {
+		err = record.WholeRecords(plain, func(r record.Record) bool {
 			stop = c.add(r, most)
 			return stop == nil
 		})
@@ -93,14 +93,14 @@ func (c *chunks) batch(ctx context.Context, b seglog.Batch) error {
 
 // open returns the batch without compression, once there is memory for it, and how much of it
 // may go into one response.
-func (c *chunks) open(ctx context.Context, b seglog.Batch) (plain seglog.Batch, most int, err error) {
+func (c *chunks) open(ctx context.Context, b record.Batch) (plain record.Batch, most int, err error) {
 	cost, most := 0, chunkBytes
 	if !c.r.keeps && c.sent {
 		if err := c.settle(); err != nil {
 			return nil, 0, err
 		}
 	}
-	plain, err = seglog.Uncompressed(b, func(s seglog.Shape) bool {
+	plain, err = record.Uncompressed(b, func(s record.Shape) bool {
 		atOnce := chunkBytes + s.Heaviest
 		if c.r.keeps {
 			atOnce += maxFetched
@@ -125,11 +125,11 @@ func (c *chunks) open(ctx context.Context, b seglog.Batch) (plain seglog.Batch, 
 	if err := c.r.await(ctx, c.share, cost); err != nil {
 		return nil, 0, err
 	}
-	plain, err = seglog.Uncompressed(b, func(seglog.Shape) bool { return true })
+	plain, err = record.Uncompressed(b, func(record.Shape) bool { return true })
 	return plain, most, err
 }
 
-func (c *chunks) add(r seglog.Record, most int) error {
+func (c *chunks) add(r record.Record, most int) error {
 	if r.Offset < c.next {
 		return nil
 	}
@@ -167,7 +167,7 @@ func (c *chunks) settle() error {
 }
 
 // consumed copies a record for a client.
-func consumed(r seglog.Record, partition int32, text bool) *v1.Consumed {
+func consumed(r record.Record, partition int32, text bool) *v1.Consumed {
 	c := &v1.Consumed{Partition: partition, Offset: r.Offset, Time: timestamppb.New(time.UnixMilli(r.Timestamp))}
 	if r.Timestamp == -1 || c.Time.CheckValid() != nil {
 		c.Time = nil // none, or none that can be shown

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // readCommitted is Kafka's number for the isolation level.
@@ -46,7 +46,7 @@ func newAbortFilter(all []abortedTransaction) abortFilter {
 }
 
 // hides must see every batch of the response, in order.
-func (f *abortFilter) hides(b seglog.Batch) bool {
+func (f *abortFilter) hides(b record.Batch) bool {
 	for ; len(f.ahead) > 0 && f.ahead[0].FirstOffset <= b.LastOffset(); f.ahead = f.ahead[1:] {
 		if f.inside == nil {
 			f.inside = make(map[int64]bool)

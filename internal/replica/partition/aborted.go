@@ -7,6 +7,7 @@ import (
 	"sort"
 	"sync"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -20,11 +21,11 @@ const (
 )
 
 // abortIndex lists a partition's aborted transactions in the order of their markers. It has the
-// newest itself, and reads the others from the markers, which are linked (seglog.AbortLink). A
+// newest itself, and reads the others from the markers, which are linked (record.AbortLink). A
 // copy of an index never changes.
 type abortIndex struct {
 	Runs   []abortRun       `json:"runs,omitempty"`
-	Recent []seglog.Aborted `json:"recent,omitempty"`
+	Recent []record.Aborted `json:"recent,omitempty"`
 }
 
 // abortRun summarizes consecutive aborted transactions.
@@ -51,7 +52,7 @@ func (x abortIndex) last() int64 {
 }
 
 // with adds a transaction. Call it on the newest copy only.
-func (x abortIndex) with(a seglog.Aborted) abortIndex {
+func (x abortIndex) with(a record.Aborted) abortIndex {
 	if x.Recent = append(x.Recent, a); len(x.Recent) < 2*runLength {
 		return x
 	}
@@ -84,7 +85,7 @@ func (x abortIndex) from(offset int64) abortIndex {
 	}
 }
 
-func markersFrom(all []seglog.Aborted, offset int64) []seglog.Aborted {
+func markersFrom(all []record.Aborted, offset int64) []record.Aborted {
 	return all[sort.Search(len(all), func(i int) bool { return all[i].Marker >= offset }):]
 }
 
@@ -98,18 +99,18 @@ type abortReader struct {
 type readRun struct {
 	run   abortRun
 	floor int64
-	all   []seglog.Aborted
+	all   []record.Aborted
 }
 
 // between lists the aborted transactions that have a batch or their marker in [from, to), without
 // those that compaction has removed. from is at the log start or above.
-func (r *abortReader) between(log *seglog.Log, x abortIndex, from, to int64) (found []seglog.Aborted, err error) {
+func (r *abortReader) between(log *seglog.Log, x abortIndex, from, to int64) (found []record.Aborted, err error) {
 	if x.last() < from {
 		return nil, nil
 	}
 	from = max(from, log.Compacted().UpTo)
 	x = x.from(from)
-	add := func(all []seglog.Aborted) {
+	add := func(all []record.Aborted) {
 		for _, a := range markersFrom(all, from) {
 			if a.First < to {
 				found = append(found, a)
@@ -131,7 +132,7 @@ func (r *abortReader) between(log *seglog.Log, x abortIndex, from, to int64) (fo
 }
 
 // read follows the links from a run's newest marker down to floor.
-func (r *abortReader) read(log *seglog.Log, run abortRun, floor int64) (all []seglog.Aborted, err error) {
+func (r *abortReader) read(log *seglog.Log, run abortRun, floor int64) (all []record.Aborted, err error) {
 	r.mu.Lock()
 	i := slices.IndexFunc(r.cache, func(c readRun) bool { return c.run == run && c.floor <= floor })
 	if i >= 0 {
@@ -146,7 +147,7 @@ func (r *abortReader) read(log *seglog.Log, run abortRun, floor int64) (all []se
 		if err != nil {
 			return nil, err
 		}
-		all, at = append(all, seglog.Aborted{ProducerID: m.ProducerID, First: m.Link.First, Marker: at}), m.Link.Previous
+		all, at = append(all, record.Aborted{ProducerID: m.ProducerID, First: m.Link.First, Marker: at}), m.Link.Previous
 	}
 	slices.Reverse(all)
 	r.mu.Lock()
@@ -155,14 +156,14 @@ func (r *abortReader) read(log *seglog.Log, run abortRun, floor int64) (all []se
 	return all, nil
 }
 
-func readAbortMarker(log *seglog.Log, offset int64) (m seglog.Marker, err error) {
+func readAbortMarker(log *seglog.Log, offset int64) (m record.Marker, err error) {
 	data, err := log.Read(offset, 0, true, offset+1)
 	if err != nil {
 		return m, err
 	}
 	defer data.Release()
 	ok := false
-	if b, _, err := seglog.NextBatch(slices.Concat(data.Bytes()...)); err == nil && b.BaseOffset() == offset {
+	if b, _, err := record.NextBatch(slices.Concat(data.Bytes()...)); err == nil && b.BaseOffset() == offset {
 		m, ok = b.Marker()
 	}
 	if !ok || m.Link == nil || m.Link.Previous >= offset {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // AppendResult answers an Append.
@@ -56,7 +56,7 @@ func (p *Partition) append(it pending) {
 
 func (p *Partition) enqueue(it pending) error {
 	s, g := p.currentSettings(), p.group
-	var b seglog.Batch
+	var b record.Batch
 	var err error
 	if it.marker == nil {
 		b, err = p.check(&it, &s)
@@ -105,7 +105,7 @@ func (p *Partition) Takes() bool {
 
 // head returns the command of an entry with batches.
 func (p *Partition) head(items []pending) []byte {
-	idempotent := func(it pending) bool { return seglog.Batch(it.batch).ProducerID() >= 0 }
+	idempotent := func(it pending) bool { return record.Batch(it.batch).ProducerID() >= 0 }
 	switch first := items[0]; {
 	case slices.ContainsFunc(items, func(it pending) bool { return it.transactional() }):
 		c := command{kind: kindTransactions, time: p.cfg.Now().UnixMilli(), arg: [2]int64{int64(first.term), int64(atZero)}}

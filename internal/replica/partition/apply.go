@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -160,9 +161,9 @@ func (p *Partition) applyBatches(l *raft.Log, c command) (*outcome, error) {
 		begin = anywhere
 	}
 	for rest := l.Data; len(rest) > 0; {
-		var b seglog.Batch
+		var b record.Batch
 		var err error
-		if b, rest, err = seglog.NextBatch(rest); err != nil {
+		if b, rest, err = record.NextBatch(rest); err != nil {
 			return nil, err
 		}
 		base, duplicate, err := p.applyOne(b, 0, int32(l.Term), c.time, begin)
@@ -190,7 +191,7 @@ func isVerdict(err error) bool {
 
 // applyOne stores a batch of the transaction with a number, or with 0 of none. A coordinator's
 // batches in a transaction have no sequence numbers.
-func (p *Partition) applyOne(b seglog.Batch, number int64, epoch int32, time int64, begin newcomers) (base int64, duplicate bool, err error) {
+func (p *Partition) applyOne(b record.Batch, number int64, epoch int32, time int64, begin newcomers) (base int64, duplicate bool, err error) {
 	id := b.ProducerID()
 	first, last := b.BaseSequence(), int32(0)
 	transaction := Transaction{id, b.ProducerEpoch(), number}

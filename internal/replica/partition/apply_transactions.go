@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // applySteps applies a kindTransactions entry.
@@ -21,8 +21,8 @@ func (p *Partition) applySteps(l *raft.Log, c command) (*outcome, error) {
 		if s.op != stepBatch {
 			one.base, one.ended, err = p.applyMarker(s.marker, int32(l.Term), c.time)
 		} else {
-			var b seglog.Batch
-			if b, rest, err = seglog.NextBatch(rest); err != nil {
+			var b record.Batch
+			if b, rest, err = record.NextBatch(rest); err != nil {
 				return nil, err
 			}
 			if err = ErrRefilling; p.state.refill == 0 {
@@ -66,7 +66,7 @@ func (p *Partition) applyMarker(m Marker, term int32, now int64) (offset int64, 
 	// An earlier transaction is open only if its marker was lost with a majority of the replicas.
 	commit := m.Commit && (!isOpen || open.Number == m.Number)
 	offset = p.next
-	marker := seglog.Marker{ProducerID: m.ProducerID, Epoch: m.Epoch, Commit: commit, CoordinatorEpoch: m.CoordinatorEpoch}
+	marker := record.Marker{ProducerID: m.ProducerID, Epoch: m.Epoch, Commit: commit, CoordinatorEpoch: m.CoordinatorEpoch}
 	if err := p.appendMarker(marker, offset, term, now, now); err != nil {
 		return -1, Unchanged, err
 	}
@@ -77,17 +77,17 @@ func (p *Partition) applyMarker(m Marker, term int32, now int64) (offset int64, 
 }
 
 // appendMarker stores a marker, and closes its producer's open transaction.
-func (p *Partition) appendMarker(m seglog.Marker, offset int64, term int32, timestamp, now int64) error {
+func (p *Partition) appendMarker(m record.Marker, offset int64, term int32, timestamp, now int64) error {
 	s := &p.state.transactions
 	m.Link = nil
 	if open, ok := s.open[m.ProducerID]; ok && !m.Commit {
-		m.Link = &seglog.AbortLink{First: open.First, Previous: s.aborted.last()}
+		m.Link = &record.AbortLink{First: open.First, Previous: s.aborted.last()}
 	}
 	if err := p.log.Append(m.Batch(timestamp), offset, term); err != nil {
 		return err
 	}
 	if m.Link != nil {
-		s.aborted = s.aborted.with(seglog.Aborted{ProducerID: m.ProducerID, First: m.Link.First, Marker: offset})
+		s.aborted = s.aborted.with(record.Aborted{ProducerID: m.ProducerID, First: m.Link.First, Marker: offset})
 	}
 	s.close(m.ProducerID)
 	p.next = offset + 1
@@ -99,7 +99,7 @@ func (p *Partition) appendMarker(m seglog.Marker, offset int64, term int32, time
 const restoredNumber = -1
 
 // fillOne stores a batch from a backup at its own offset, and follows its transaction.
-func (p *Partition) fillOne(b seglog.Batch, term int32, now int64) error {
+func (p *Partition) fillOne(b record.Batch, term int32, now int64) error {
 	if m, ok := b.Marker(); ok && b.LastOffsetDelta() == 0 {
 		return p.appendMarker(m, b.BaseOffset(), term, b.MaxTimestamp(), now)
 	}
@@ -117,7 +117,7 @@ func (p *Partition) fillOne(b seglog.Batch, term int32, now int64) error {
 // abortRestored ends the transactions that were open when the backup was made.
 func (p *Partition) abortRestored(term int32, now int64) error {
 	for _, t := range p.state.transactions.listOpen() {
-		if err := p.appendMarker(seglog.Marker{ProducerID: t.ProducerID, Epoch: t.Epoch, CoordinatorEpoch: -1}, p.next, term, now, now); err != nil {
+		if err := p.appendMarker(record.Marker{ProducerID: t.ProducerID, Epoch: t.Epoch, CoordinatorEpoch: -1}, p.next, term, now, now); err != nil {
 			return err
 		}
 	}

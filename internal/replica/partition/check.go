@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // RecordsError says which records a batch was refused for (KIP-467).
@@ -28,13 +28,13 @@ func (e *RecordsError) Unwrap() error { return e.Err }
 // These have Kafka's sentences, and so have the errors of single records.
 var (
 	errRecords    = fmt.Errorf("%w: One or more records have been rejected", ErrInvalidRecord)
-	errTimestamps = fmt.Errorf("%w: One or more records have been rejected due to invalid timestamp", seglog.ErrInvalidTimestamp)
+	errTimestamps = fmt.Errorf("%w: One or more records have been rejected due to invalid timestamp", record.ErrInvalidTimestamp)
 )
 
 // check accepts exactly one well-formed batch as a client may produce it, and puts it into
 // the topic's compression.
-func (p *Partition) check(it *pending, s *Settings) (seglog.Batch, error) {
-	batch, rest, err := seglog.NextBatch(it.batch)
+func (p *Partition) check(it *pending, s *Settings) (record.Batch, error) {
+	batch, rest, err := record.NextBatch(it.batch)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (p *Partition) check(it *pending, s *Settings) (seglog.Batch, error) {
 }
 
 // recompress applies compression.type. The result has to fit max.message.bytes too.
-func (s *Settings) recompress(b seglog.Batch) (seglog.Batch, error) {
+func (s *Settings) recompress(b record.Batch) (record.Batch, error) {
 	b, err := b.Recompress(s.Compression)
 	if err == nil && s.MaxMessageBytes > 0 && len(b) > int(s.MaxMessageBytes) {
 		err = fmt.Errorf("%w: %d bytes in the topic's compression.type, limit %d", ErrTooLarge, len(b), s.MaxMessageBytes)
@@ -71,7 +71,7 @@ func (s *Settings) recompress(b seglog.Batch) (seglog.Batch, error) {
 	return b, err
 }
 
-func checkHeader(b seglog.Batch, it *pending) error {
+func checkHeader(b record.Batch, it *pending) error {
 	fromCoordinator := it.term != 0 && it.number != 0
 	_, horizon := b.DeleteHorizon()
 	switch {
@@ -91,9 +91,9 @@ func checkHeader(b seglog.Batch, it *pending) error {
 }
 
 // checkLevel refuses a batch that a node of an older version would take for corrupt.
-func (p *Partition) checkLevel(b seglog.Batch) error {
+func (p *Partition) checkLevel(b record.Batch) error {
 	if b.HasEarlyTimestamp() && !p.atLevel(featurelevel.Integrity) {
-		return fmt.Errorf("%w: timestamps before 1970 need feature level %d: raftsman cluster level --raise", seglog.ErrInvalidTimestamp, featurelevel.Integrity)
+		return fmt.Errorf("%w: timestamps before 1970 need feature level %d: raftsman cluster level --raise", record.ErrInvalidTimestamp, featurelevel.Integrity)
 	}
 	return nil
 }
@@ -101,8 +101,8 @@ func (p *Partition) checkLevel(b seglog.Batch) error {
 func (p *Partition) atLevel(l int) bool { return p.cfg.Level != nil && p.cfg.Level() >= l }
 
 // rules are what the topic's configuration asks of each record.
-func (s *Settings) rules(now func() time.Time) seglog.Rules {
-	r := seglog.Rules{NeedKey: s.CleanupCompact, MaxRecordBytes: s.MaxRecordBytes, MinTime: math.MinInt64, MaxTime: math.MaxInt64}
+func (s *Settings) rules(now func() time.Time) record.Rules {
+	r := record.Rules{NeedKey: s.CleanupCompact, MaxRecordBytes: s.MaxRecordBytes, MinTime: math.MinInt64, MaxTime: math.MaxInt64}
 	if s.LogAppendTime || s.TimestampBeforeMax <= 0 && s.TimestampAfterMax <= 0 {
 		return r
 	}
@@ -116,18 +116,18 @@ func (s *Settings) rules(now func() time.Time) seglog.Rules {
 	return r
 }
 
-func (p *Partition) rejected(violations []seglog.Violation, rules seglog.Rules) error {
+func (p *Partition) rejected(violations []record.Violation, rules record.Rules) error {
 	e := &RecordsError{Err: errRecords}
 	for _, v := range violations {
 		var message string
 		switch v.Rule {
-		case seglog.RuleKey:
+		case record.RuleKey:
 			message = fmt.Sprintf("Compacted topic cannot accept message without key in topic partition %s-%d.", p.cfg.Topic, p.cfg.Index)
-		case seglog.RuleTime:
+		case record.RuleTime:
 			e.Err = errTimestamps
 			message = fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
 				v.Timestamp, v.Index, rules.MinTime, rules.MaxTime)
-		case seglog.RuleSize:
+		case record.RuleSize:
 			message = fmt.Sprintf("The record has %d bytes after decompression, and max.decompressed.message.bytes is %d.", v.Bytes, rules.MaxRecordBytes)
 		}
 		e.Records = append(e.Records, RecordError{v.Index, message})
@@ -136,4 +136,4 @@ func (p *Partition) rejected(violations []seglog.Violation, rules seglog.Rules) 
 }
 
 // IsCorrupt tells a batch whose bytes were damaged on the way.
-func IsCorrupt(err error) bool { return errors.Is(err, seglog.ErrCorrupt) }
+func IsCorrupt(err error) bool { return errors.Is(err, record.ErrCorrupt) }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -97,7 +98,7 @@ func (p *Partition) Compact(ctx context.Context, limits CompactLimits) (stats se
 		return stats, true, err
 	}
 	stats, err = log.Compact(ctx, seglog.CompactRequest{
-		Aborted: seglog.NewAbortedSet(aborted),
+		Aborted: record.NewAbortedSet(aborted),
 		Seq:     c.Seq, UpTo: c.UpTo, SegmentBytes: c.SegmentBytes, Now: cmp.Or(c.Cutoff, c.Time), Horizon: c.Horizon,
 		Memory: limits.Memory, Wait: wait,
 	})

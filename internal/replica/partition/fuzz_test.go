@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -121,7 +122,7 @@ func FuzzCheck(f *testing.F) {
 		case be.Uint32(b[17:]) != crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)):
 			t.Fatal("left a wrong checksum")
 		}
-		if err := seglog.Records(batch, func(int64, int64, []byte, []byte) bool { return true }); err != nil {
+		if err := record.Records(batch, func(int64, int64, []byte, []byte) bool { return true }); err != nil {
 			t.Fatalf("took records that can't be read: %v", err)
 		}
 	})

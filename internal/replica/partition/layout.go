@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -55,7 +56,7 @@ func (p *Partition) Values(ctx context.Context, r seglog.ValuesRequest, memory i
 		return v, err
 	}
 	// Other replicas may not have the later markers yet.
-	r.Aborted = seglog.NewAbortedSet(aborted[:len(aborted)-len(markersFrom(aborted, r.To))])
+	r.Aborted = record.NewAbortedSet(aborted[:len(aborted)-len(markersFrom(aborted, r.To))])
 	pin := log.Pin()
 	defer func() { err = errors.Join(err, pin.Close()) }()
 	return pin.Values(ctx, r, memory)

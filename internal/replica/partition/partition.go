@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -69,7 +70,7 @@ type Settings struct {
 	MaxRecordBytes  int32         // max.decompressed.message.bytes; 0 is no limit
 	MinInSync       int           // min.insync.replicas
 
-	Compression seglog.Compression // compression.type
+	Compression record.Compression // compression.type
 
 	// CleanupDelete and CleanupCompact are cleanup.policy. With neither nothing is
 	// removed.

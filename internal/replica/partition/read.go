@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -32,7 +33,7 @@ type Fetch struct {
 type Fetched struct {
 	Data    seglog.Data
 	Offsets Offsets
-	Aborted []seglog.Aborted // that overlap Data, in the order of their markers
+	Aborted []record.Aborted // that overlap Data, in the order of their markers
 }
 
 // Fetch reads batches.
@@ -73,7 +74,7 @@ func (p *Partition) Fetch(f Fetch) (got Fetched, err error) {
 
 // readWithAborted starts again if a compaction ends meanwhile: the list leaves out what was
 // compacted, so it must fit the batches.
-func (p *Partition) readWithAborted(log *seglog.Log, index abortIndex, f Fetch, limit int64) (seglog.Data, []seglog.Aborted, error) {
+func (p *Partition) readWithAborted(log *seglog.Log, index abortIndex, f Fetch, limit int64) (seglog.Data, []record.Aborted, error) {
 	for {
 		before := log.Compacted().Seq
 		data, err := log.Read(f.Offset, f.MaxBytes, f.MinOne, limit)

@@ -3,7 +3,7 @@ package partition
 import (
 	"time"
 
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // slowCommit is the duration of a commit from which producers are likely to time out and
@@ -36,7 +36,7 @@ func (p *Partition) answerRepeats(items []pending) []pending {
 }
 
 // storedAt returns the offset of an idempotent producer's batch that has been applied. applyMu is held.
-func (p *Partition) storedAt(b seglog.Batch) (base int64, ok bool) {
+func (p *Partition) storedAt(b record.Batch) (base int64, ok bool) {
 	if len(b) == 0 || b.ProducerID() < 0 || p.broken != nil || p.log == nil {
 		return 0, false
 	}

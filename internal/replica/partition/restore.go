@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // Errors of a refill.
@@ -62,7 +62,7 @@ func (p *Partition) BeginRefill(token, offset int64) error {
 // returns when they are committed and applied here; after an error some may be. most
 // is the size of the largest batch that all replicas' logs take. data is the
 // partition's from now on. Errors: ErrNotLeader, ErrNoRefill, ErrRefillData,
-// ErrInvalidRecord, ErrStorage, and those of seglog.Batch.ValidateStored.
+// ErrInvalidRecord, ErrStorage, and those of record.Batch.ValidateStored.
 func (p *Partition) Fill(token int64, data []byte, most int32) error {
 	if len(data) == 0 {
 		return fmt.Errorf("%w: there are none", ErrRefillData)
@@ -71,9 +71,9 @@ func (p *Partition) Fill(token int64, data []byte, most int32) error {
 	begin, end := 0, 0 // of the last one in data
 	next := int64(0)
 	for rest := data; len(rest) > 0; {
-		var b seglog.Batch
+		var b record.Batch
 		var err error
-		if b, rest, err = seglog.NextBatch(rest); err != nil {
+		if b, rest, err = record.NextBatch(rest); err != nil {
 			return err
 		}
 		if err := b.ValidateStored(); err != nil {
@@ -200,9 +200,9 @@ func (p *Partition) applyFill(l *raft.Log, c command) (*outcome, error) {
 		return &outcome{err: ErrNoRefill}, nil
 	}
 	for rest := l.Data; len(rest) > 0; {
-		var b seglog.Batch
+		var b record.Batch
 		var err error
-		if b, rest, err = seglog.NextBatch(rest); err != nil {
+		if b, rest, err = record.NextBatch(rest); err != nil {
 			return nil, err
 		}
 		base := b.BaseOffset()

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // A batch in the middle of the sequence of a producer that the partition does not know
@@ -34,7 +34,7 @@ type stranger struct {
 }
 
 // refused notes a batch that was refused with ErrUnknownProducer.
-func (s *strangers) refused(b seglog.Batch, now time.Time) {
+func (s *strangers) refused(b record.Batch, now time.Time) {
 	if old, ok := (*s)[b.ProducerID()]; ok && old.epoch == b.ProducerEpoch() && now.Sub(old.since) < resumeLife {
 		s.resumes(b, now)
 		return
@@ -48,7 +48,7 @@ func (s *strangers) refused(b seglog.Batch, now time.Time) {
 }
 
 // resumes notes a batch that has arrived, and reports whether its producer may begin with it.
-func (s strangers) resumes(b seglog.Batch, now time.Time) bool {
+func (s strangers) resumes(b record.Batch, now time.Time) bool {
 	old, ok := s[b.ProducerID()]
 	if !ok || old.epoch != b.ProducerEpoch() || now.Sub(old.since) >= resumeLife {
 		return false

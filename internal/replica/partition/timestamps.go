@@ -3,7 +3,7 @@ package partition
 import (
 	"math"
 
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // stamp gives the batches of an entry the leader's time, if the topic wants that.
@@ -17,7 +17,7 @@ func (p *Partition) stamp(items []pending) {
 		if items[i].marker != nil {
 			continue
 		}
-		seglog.Batch(items[i].batch).SetMaxTimestamp(now, true)
+		record.Batch(items[i].batch).SetMaxTimestamp(now, true)
 		items[i].appendTime = now
 	}
 }
@@ -39,12 +39,12 @@ func (p *Partition) appendTime(it pending, b batchOutcome) int64 {
 		return -1 // it has gone, or can't be read now
 	}
 	defer data.Release()
-	var head [seglog.BatchHeaderLen]byte
+	var head [record.BatchHeaderLen]byte
 	n := 0
 	for _, piece := range data.Bytes() {
 		n += copy(head[n:], piece)
 	}
-	if first := seglog.Batch(head[:]); n == len(head) && first.LogAppendTime() {
+	if first := record.Batch(head[:]); n == len(head) && first.LogAppendTime() {
 		return first.MaxTimestamp()
 	}
 	return -1

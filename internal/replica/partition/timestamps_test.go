@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // timed is a batch of records at the given times, whose header says base and top.
-func timed(base, top int64, times ...int64) seglog.Batch {
-	b := make([]byte, seglog.BatchHeaderLen)
+func timed(base, top int64, times ...int64) record.Batch {
+	b := make([]byte, record.BatchHeaderLen)
 	be := binary.BigEndian
 	b[16] = 2
 	be.PutUint32(b[23:], uint32(len(times)-1))
@@ -47,7 +47,7 @@ func TestTimestampBounds(t *testing.T) {
 		name          string
 		before, after time.Duration
 		appendTime    bool
-		batch         seglog.Batch
+		batch         record.Batch
 		bad           []int32
 	}{
 		{"no bounds", 0, 0, false, timed(0, 9_000_000, 0, 9_000_000), nil},
@@ -64,7 +64,7 @@ func TestTimestampBounds(t *testing.T) {
 		settings := Settings{TimestampBeforeMax: c.before, TimestampAfterMax: c.after, LogAppendTime: c.appendTime}
 		_, err := p.check(&pending{batch: c.batch}, &settings)
 		var e *RecordsError
-		if (err != nil) != (c.bad != nil) || err != nil && (!errors.As(err, &e) || !errors.Is(err, seglog.ErrInvalidTimestamp)) {
+		if (err != nil) != (c.bad != nil) || err != nil && (!errors.As(err, &e) || !errors.Is(err, record.ErrInvalidTimestamp)) {
 			t.Errorf("%s: %v", c.name, err)
 			continue
 		}
@@ -86,7 +86,7 @@ func TestProducerSetsNoAppendTime(t *testing.T) {
 		b := timed(5, 5, 5)
 		b.SetMaxTimestamp(5, true)
 		settings := Settings{LogAppendTime: appendTime}
-		if _, err := checker(time.Now()).check(&pending{batch: b}, &settings); !errors.Is(err, seglog.ErrInvalidTimestamp) {
+		if _, err := checker(time.Now()).check(&pending{batch: b}, &settings); !errors.Is(err, record.ErrInvalidTimestamp) {
 			t.Errorf("LogAppendTime %v: %v", appendTime, err)
 		}
 	}
@@ -106,8 +106,8 @@ func TestRecordErrorsAreBounded(t *testing.T) {
 func TestEarlyTimestampsNeedTheLevel(t *testing.T) {
 	p := checker(time.Now())
 	p.cfg.Level = func() int { return featurelevel.Refill }
-	for _, b := range []seglog.Batch{timed(-5000, -1, -5000), timed(100, 100, 50)} {
-		if _, err := p.check(&pending{batch: b}, &Settings{}); !errors.Is(err, seglog.ErrInvalidTimestamp) {
+	for _, b := range []record.Batch{timed(-5000, -1, -5000), timed(100, 100, 50)} {
+		if _, err := p.check(&pending{batch: b}, &Settings{}); !errors.Is(err, record.ErrInvalidTimestamp) {
 			t.Errorf("base timestamp %d: %v", b.BaseTimestamp(), err)
 		}
 	}

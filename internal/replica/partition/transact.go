@@ -3,6 +3,7 @@ package partition
 import (
 	"fmt"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -68,7 +69,7 @@ func (p *Partition) OldestOpen() (oldest OpenTransaction, ok bool) {
 }
 
 // Outcomes returns the transactions that are open, and the aborted ones that the log still has.
-func (p *Partition) Outcomes() (open []OpenTransaction, aborted []seglog.Aborted, err error) {
+func (p *Partition) Outcomes() (open []OpenTransaction, aborted []record.Aborted, err error) {
 	p.applyMu.Lock()
 	log, err := p.storedLocked()
 	open, index, next := p.state.transactions.listOpen(), p.state.transactions.aborted, p.next
@@ -81,7 +82,7 @@ func (p *Partition) Outcomes() (open []OpenTransaction, aborted []seglog.Aborted
 }
 
 // abortedBetween is abortReader.between for what this replica has applied.
-func (p *Partition) abortedBetween(log *seglog.Log, from, to int64) ([]seglog.Aborted, error) {
+func (p *Partition) abortedBetween(log *seglog.Log, from, to int64) ([]record.Aborted, error) {
 	p.applyMu.Lock()
 	index := p.state.transactions.aborted
 	p.applyMu.Unlock()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
@@ -54,7 +55,7 @@ func (r *transactor) step(it pending) batchOutcome {
 func (r *transactor) write(t Transaction, key, value string) error {
 	r.Helper()
 	at := [2]int64{t.ProducerID, int64(t.Epoch)}
-	b := seglog.Builder{Producer: &seglog.Sequence{ID: t.ProducerID, Epoch: t.Epoch, First: r.sequences[at]}}
+	b := record.Builder{Producer: &record.Sequence{ID: t.ProducerID, Epoch: t.Epoch, First: r.sequences[at]}}
 	b.Add(r.now, []byte(key), []byte(value))
 	batch := b.Batch()
 	if t.Number != 0 {
@@ -94,14 +95,14 @@ func (r *transactor) compact() {
 	}
 }
 
-type record struct {
+type txnRecord struct {
 	offset     int64
 	key, value string
 }
 
 // committed reads as a Kafka client does: it knows only producers and first offsets of the aborted
 // transactions, each response by itself, and ends one at its marker.
-func (r *transactor) committed(from int64, maxBytes int) (all []record) {
+func (r *transactor) committed(from int64, maxBytes int) (all []txnRecord) {
 	r.Helper()
 	for {
 		got, err := r.p.Fetch(Fetch{Offset: from, MaxBytes: maxBytes, MinOne: true, Committed: true})
@@ -114,9 +115,9 @@ func (r *transactor) committed(from int64, maxBytes int) (all []record) {
 		rest, skipped := slices.Concat(got.Data.Bytes()...), make(map[int64]bool)
 		got.Data.Release()
 		for len(rest) > 0 {
-			var b seglog.Batch
-			b, rest, _ = seglog.NextBatch(rest)
-			got.Aborted = slices.DeleteFunc(got.Aborted, func(a seglog.Aborted) bool {
+			var b record.Batch
+			b, rest, _ = record.NextBatch(rest)
+			got.Aborted = slices.DeleteFunc(got.Aborted, func(a record.Aborted) bool {
 				skipped[a.ProducerID] = skipped[a.ProducerID] || a.First <= b.LastOffset()
 				return a.First <= b.LastOffset()
 			})
@@ -126,8 +127,8 @@ func (r *transactor) committed(from int64, maxBytes int) (all []record) {
 			if from = b.LastOffset() + 1; b.Control() || b.Transactional() && skipped[b.ProducerID()] {
 				continue
 			}
-			if err := seglog.Records(b, func(offset, _ int64, key, value []byte) bool {
-				all = append(all, record{offset, string(key), string(value)})
+			if err := record.Records(b, func(offset, _ int64, key, value []byte) bool {
+				all = append(all, txnRecord{offset, string(key), string(value)})
 				return true
 			}); err != nil {
 				r.Fatal(err)
@@ -136,7 +137,7 @@ func (r *transactor) committed(from int64, maxBytes int) (all []record) {
 	}
 }
 
-func values(all []record) (list []string) {
+func values(all []txnRecord) (list []string) {
 	for _, r := range all {
 		list = append(list, r.value)
 	}
@@ -205,8 +206,8 @@ type model struct {
 	*transactor
 	rnd     *rand.Rand
 	current [5]Transaction
-	open    [5][]record
-	counts  []record
+	open    [5][]txnRecord
+	counts  []txnRecord
 }
 
 func newModel(t *testing.T) *model {
@@ -224,7 +225,7 @@ func (m *model) act() {
 		m.finish(i, m.rnd.IntN(3) == 0)
 		return
 	}
-	r := record{m.p.next, fmt.Sprint(m.rnd.IntN(20)), fmt.Sprint("at ", m.p.next)}
+	r := txnRecord{m.p.next, fmt.Sprint(m.rnd.IntN(20)), fmt.Sprint("at ", m.p.next)}
 	if err := m.write(m.current[i], r.key, r.value); err != nil {
 		m.Fatal(err)
 	}
@@ -235,21 +236,21 @@ func (m *model) finish(i int, commit bool) {
 	m.current[i].Epoch += int16(m.rnd.IntN(2))
 	if m.end(m.current[i], commit); commit {
 		m.counts = append(m.counts, m.open[i]...)
-		slices.SortFunc(m.counts, func(a, b record) int { return int(a.offset - b.offset) })
+		slices.SortFunc(m.counts, func(a, b txnRecord) int { return int(a.offset - b.offset) })
 	}
 	m.open[i] = nil
 	m.current[i].Number++
 }
 
 // stable returns the records that a committed reader must get from an offset on.
-func (m *model) stable(from int64) []record {
+func (m *model) stable(from int64) []txnRecord {
 	limit := m.p.next
 	for _, open := range m.open {
 		if len(open) > 0 {
 			limit = min(limit, open[0].offset)
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(m.counts), func(r record) bool { return r.offset < from || r.offset >= limit })
+	return slices.DeleteFunc(slices.Clone(m.counts), func(r txnRecord) bool { return r.offset < from || r.offset >= limit })
 }
 
 // TestAbortedModel has so many aborts that most are read from the markers.
@@ -278,7 +279,7 @@ func TestAbortIndexIsBounded(t *testing.T) {
 	var x abortIndex
 	const n = (maxRuns + 50) * runLength
 	for i := range int64(n) {
-		x = x.with(seglog.Aborted{First: 2 * i, Marker: 2*i + 1})
+		x = x.with(record.Aborted{First: 2 * i, Marker: 2*i + 1})
 	}
 	next := int64(0)
 	for _, run := range x.Runs {
@@ -292,8 +293,8 @@ func TestAbortIndexIsBounded(t *testing.T) {
 	}
 }
 
-func table(all []record) map[string]record {
-	last := make(map[string]record)
+func table(all []txnRecord) map[string]txnRecord {
+	last := make(map[string]txnRecord)
 	for _, r := range all {
 		last[r.key] = r
 	}
@@ -320,7 +321,7 @@ func TestCompactedTransactionsModel(t *testing.T) {
 			m.restart()
 		}
 		got, want := m.committed(0, m.rnd.IntN(1000)), m.stable(0)
-		if !maps.Equal(table(got), table(want)) || slices.ContainsFunc(got, func(r record) bool { return !slices.Contains(want, r) }) || sum() != before {
+		if !maps.Equal(table(got), table(want)) || slices.ContainsFunc(got, func(r txnRecord) bool { return !slices.Contains(want, r) }) || sum() != before {
 			t.Fatalf("round %d: read %v, want the last values of %v", round, got, want)
 		}
 	}
@@ -336,7 +337,7 @@ func TestCompactedTransactionsModel(t *testing.T) {
 	}
 }
 
-func (r *transactor) batches(end int64) (all []seglog.Batch) {
+func (r *transactor) batches(end int64) (all []record.Batch) {
 	for at := r.p.log.Start(); at < end; at = all[len(all)-1].LastOffset() + 1 {
 		data, _, err := r.p.Read(at, 0, true)
 		if err != nil {

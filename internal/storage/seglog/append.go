@@ -1,9 +1,10 @@
 package seglog
 
 import (
-	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // Append adds one complete, valid batch with the given base offset, which is
@@ -13,8 +14,8 @@ import (
 // Append touches no file. It waits only while the node's tail memory is full
 // of bytes that the Writer has not written yet.
 func (l *Log) Append(batch []byte, baseOffset int64, leaderEpoch int32) error {
-	b := Batch(batch)
-	if err := b.checkFrame(); err != nil {
+	b := record.Batch(batch)
+	if err := b.CheckFrame(); err != nil {
 		return fmt.Errorf("append: %w", err)
 	}
 	last := baseOffset + int64(b.LastOffsetDelta())
@@ -43,14 +44,14 @@ func (l *Log) Append(batch []byte, baseOffset int64, leaderEpoch int32) error {
 	l.mu.Unlock()
 
 	// The fields that differ from what was produced lie in the first 16 bytes.
-	var head [posMagic]byte
-	copy(head[:], batch[:posMagic])
-	binary.BigEndian.PutUint64(head[:], uint64(baseOffset))
-	binary.BigEndian.PutUint32(head[posEpoch:], uint32(leaderEpoch))
+	var head [record.AssignedLen]byte
+	copy(head[:], batch[:record.AssignedLen])
+	record.Batch(head[:]).SetBaseOffset(baseOffset)
+	record.Batch(head[:]).SetLeaderEpoch(leaderEpoch)
 	err := a.put(head[:])
 	first := a.begin
 	if err == nil {
-		err = a.put(batch[posMagic:])
+		err = a.put(batch[record.AssignedLen:])
 	}
 
 	l.mu.Lock()
@@ -60,7 +61,7 @@ func (l *Log) Append(batch []byte, baseOffset int64, leaderEpoch int32) error {
 		seg.indexLocked(pos, baseOffset, l.interval)
 		seg.bytes += int64(len(batch))
 		seg.crc = a.crc
-		seg.maxTime = max(seg.maxTime, b.maxTime())
+		seg.maxTime = max(seg.maxTime, b.IndexTimestamp())
 		seg.last = last
 		l.next, l.epoch = last+1, leaderEpoch
 		if first.first < 0 {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
@@ -41,7 +42,7 @@ func appendSome(t *testing.T, l *Log, r *rand.Rand) error {
 	for i := range value {
 		value[i] = byte(r.Uint32())
 	}
-	return l.Append(encode(t, codecNone, []rec{{ts: 1, value: value}}), next, 1)
+	return l.Append(encode(t, recordtest.None, []rec{{Timestamp: 1, Value: value}}), next, 1)
 }
 
 // TestSyncedTogether: the syncs of many logs become a few of the whole volume,
@@ -179,7 +180,7 @@ func TestSyncedAgain(t *testing.T) {
 	})
 	w := testWriter(t, WriterOptions{FS: fsys, Dir: "p", IdleAfter: time.Hour})
 	l := mustOpen(t, Options{FS: fsys, Dir: "p", Writer: w}, State{})
-	b := encode(t, codecNone, []rec{{value: make([]byte, 3*directMin)}})
+	b := encode(t, recordtest.None, []rec{{Value: make([]byte, 3*directMin)}})
 	write := func() {
 		_, next := l.Offsets()
 		err := l.Append(b, next, 1)

@@ -7,15 +7,16 @@ import (
 	"math"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // kib is a batch of about size bytes of 1 KiB records.
-func kib(b *testing.B, size int) Batch {
+func kib(b *testing.B, size int) record.Batch {
 	recs := make([]rec, size>>10)
 	for i := range recs {
-		recs[i] = rec{ts: 1000, value: make([]byte, 1000)}
-		rand.Read(recs[i].value)
+		recs[i] = rec{Timestamp: 1000, Value: make([]byte, 1000)}
+		rand.Read(recs[i].Value)
 	}
 	return encode(b, 0, recs)
 }
@@ -25,7 +26,7 @@ func benchLog(b *testing.B, opts WriterOptions) *Log {
 	return mustOpen(b, Options{FS: vfs.OS, Dir: b.TempDir() + "/p", Writer: w, OnFatal: func(err error) { b.Error(err) }}, State{})
 }
 
-func appendMany(b *testing.B, l *Log, batch Batch, n int) {
+func appendMany(b *testing.B, l *Log, batch record.Batch, n int) {
 	_, next := l.Offsets()
 	for range n {
 		if err := l.Append(batch, next, 1); err != nil {
@@ -125,34 +126,5 @@ func BenchmarkState(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		l.State()
-	}
-}
-
-func BenchmarkValidate(b *testing.B) {
-	batch := kib(b, 350<<10)
-	b.SetBytes(int64(len(batch)))
-	b.ReportAllocs()
-	for b.Loop() {
-		if err := batch.Validate(); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
-func BenchmarkRecords(b *testing.B) {
-	for codec := range allCodecs {
-		b.Run(fmt.Sprint("codec", codec), func(b *testing.B) {
-			recs := make([]rec, 100)
-			for i := range recs {
-				recs[i] = rec{ts: 1000, value: fmt.Appendf(nil, "%01000d", i)}
-			}
-			batch := encode(b, codec, recs)
-			b.ReportAllocs()
-			for b.Loop() {
-				if err := Records(batch, func(int64, int64, []byte, []byte) bool { return true }); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
 	}
 }

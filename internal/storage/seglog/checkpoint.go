@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"sort"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -74,7 +75,7 @@ func (l *Log) loadCheckpoint(of SegmentInfo) scanned {
 	if of.Bytes < checkpointEvery {
 		return scanned{}
 	}
-	most := of.Bytes/BatchHeaderLen*indexEntryLen + (of.Bytes/checkpointEvery+1)*(checkpointHead+4)
+	most := of.Bytes/record.BatchHeaderLen*indexEntryLen + (of.Bytes/checkpointEvery+1)*(checkpointHead+4)
 	f, err := l.fs.Open(l.checkpointPath())
 	if err != nil {
 		return scanned{}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -53,7 +54,7 @@ func TestOpenFromCheckpoint(t *testing.T) {
 	l, m, r := mustOpen(t, opts, State{}), new(model), rand.New(rand.NewPCG(1, 2))
 	for range 4 {
 		for bytes := 0; bytes < 3<<19; {
-			b, recs := randomBatch(t, r, codecNone, 8, 4<<10, 1000)
+			b, recs := randomBatch(t, r, recordtest.None, 8, 4<<10, 1000)
 			bytes += len(b)
 			if err := l.Append(b, m.append(b, recs, 3).base(), 3); err != nil {
 				t.Fatal(err)

@@ -9,6 +9,8 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 // Prove reads a segment's file and returns nil if it is what was written: a
 // DamageError if not.
 func (p *Pin) Prove(base int64) error {

@@ -8,6 +8,8 @@ import (
 	"maps"
 	"math"
 	"slices"
+
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // CompactRequest says what a compaction does. But for Memory and Wait, which may
@@ -25,7 +27,7 @@ type CompactRequest struct {
 	// compaction has met before get Horizon. Both in ms.
 	Now, Horizon int64
 	// Aborted has the aborted transactions with batches below UpTo. All others there are committed.
-	Aborted AbortedSet
+	Aborted record.AbortedSet
 	// Memory bounds the map of keys, in bytes. If they do not fit, the segments are
 	// read several times, and a bit is kept for each record.
 	Memory int64
@@ -173,7 +175,7 @@ func (c *compaction) learnParts(dirty int64) error {
 			if x.last < dirty {
 				continue
 			}
-			if err := c.scan(x, func(b Batch) error { return c.collect(b, dirty) }); err != nil {
+			if err := c.scan(x, func(b record.Batch) error { return c.collect(b, dirty) }); err != nil {
 				return err
 			}
 		}
@@ -190,21 +192,20 @@ func (c *compaction) learnParts(dirty int64) error {
 func (c *compaction) mine(h keyHash) bool { return c.parts == 1 || h.hi%c.parts == c.part }
 
 // void reports whether a batch has no records that count for their keys.
-func (c *compaction) void(b Batch) bool { return b.Control() || c.req.Aborted.Has(b) }
+func (c *compaction) void(b record.Batch) bool { return b.Control() || c.req.Aborted.Has(b) }
 
 // collect takes in the keys of a batch.
-func (c *compaction) collect(b Batch, dirty int64) error {
+func (c *compaction) collect(b record.Batch, dirty int64) error {
 	if c.void(b) {
 		return nil
 	}
 	var full error
-	decode(b, func(r record) bool {
-		offset := b.BaseOffset() + r.offsetDelta
-		if r.key == nil || offset < dirty {
+	decode(b, func(r record.Record) bool {
+		if r.Key == nil || r.Offset < dirty {
 			return true
 		}
-		if h := hashKey(r.key); c.mine(h) {
-			full = c.keys.put(h, offset)
+		if h := hashKey(r.Key); c.mine(h) {
+			full = c.keys.put(h, r.Offset)
 		}
 		return full == nil
 	})
@@ -215,13 +216,13 @@ func (c *compaction) collect(b Batch, dirty int64) error {
 func (c *compaction) mark() error {
 	n := int64(0)
 	for _, x := range c.rest() {
-		err := c.scan(x, func(b Batch) error {
+		err := c.scan(x, func(b record.Batch) error {
 			if c.void(b) {
 				return nil
 			}
-			decode(b, func(r record) bool {
-				if r.key != nil {
-					if h := hashKey(r.key); c.mine(h) && c.keys.superseded(h, b.BaseOffset()+r.offsetDelta) {
+			decode(b, func(r record.Record) bool {
+				if r.Key != nil {
+					if h := hashKey(r.Key); c.mine(h) && c.keys.superseded(h, r.Offset) {
 						c.dead.set(n)
 					}
 				}
@@ -239,8 +240,8 @@ func (c *compaction) mark() error {
 
 // decode calls fn with the records of a batch. One that does not decode ends
 // early, each time at the same record: replace keeps it as it is.
-func decode(b Batch, fn func(r record) bool) {
-	_ = b.decoded(func(p []byte) error { return b.each(p, fn) })
+func decode(b record.Batch, fn func(r record.Record) bool) {
+	_ = record.WholeRecords(b, fn)
 }
 
 // superfluous is asked for each record that is left to be replaced, in order.

@@ -5,15 +5,17 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // BenchmarkCompact compacts 64 MiB of updates of 10,000 keys, in batches of some
 // 16 KiB. Its bytes per second are those of the segments that are compacted.
 func BenchmarkCompact(b *testing.B) {
-	for _, codec := range []int{codecNone, codecSnappy, codecZstd} {
+	for _, codec := range []int{recordtest.None, recordtest.Snappy, recordtest.Zstd} {
 		for _, memory := range []int64{128 << 20, 100 << 10} {
-			b.Run(fmt.Sprintf("%s/memory=%dKiB", Codecs[codec], memory>>10), func(b *testing.B) {
+			b.Run(fmt.Sprintf("%s/memory=%dKiB", record.CodecNames[codec], memory>>10), func(b *testing.B) {
 				r := rand.New(rand.NewPCG(1, 1))
 				w := testWriter(b, WriterOptions{})
 				l := mustOpen(b, Options{FS: vfs.OS, Dir: b.TempDir() + "/p", Writer: w, SegmentBytes: 8 << 20}, State{})
@@ -24,7 +26,7 @@ func BenchmarkCompact(b *testing.B) {
 						for k := range value {
 							value[k] = byte('a' + r.IntN(16))
 						}
-						recs[i] = rec{ts: 1000, key: fmt.Appendf(nil, "key-%d", r.IntN(10_000)), value: value}
+						recs[i] = rec{Timestamp: 1000, Key: fmt.Appendf(nil, "key-%d", r.IntN(10_000)), Value: value}
 					}
 					if err := l.Append(encode(b, codec, recs), next, 1); err != nil {
 						b.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"syscall"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -16,13 +17,13 @@ func (c *compaction) replace(group []extent, last bool) error {
 	st.Pass, st.Done = c.req.Seq, group[len(group)-1].last+1
 	w := compactWriter{c: c, generation: st.Generation + 1}
 	unchanged := len(group) == 1
-	cleaner := batchCleaner{now: c.req.Now, horizon: c.req.Horizon, aborted: c.req.Aborted, settled: c.st.UpTo}
+	cleaner := record.Cleaner{Now: c.req.Now, Horizon: c.req.Horizon, Aborted: c.req.Aborted, Settled: c.st.UpTo}
 	for i, x := range group {
-		err := c.scan(x, func(b Batch) error {
+		err := c.scan(x, func(b record.Batch) error {
 			c.stats.Records += int64(b.NumRecords())
 			hold := last && i == len(group)-1 && b.LastOffset() == x.last
-			out, err := cleaner.clean(b, hold, c.superfluous)
-			if errors.Is(err, ErrCorrupt) || errors.Is(err, ErrTooLarge) || errors.Is(err, ErrUnknownCodec) {
+			out, err := cleaner.Clean(b, hold, c.superfluous)
+			if errors.Is(err, record.ErrCorrupt) || errors.Is(err, record.ErrTooLarge) || errors.Is(err, record.ErrUnknownCodec) {
 				c.log.logger.Warn("a stored batch does not decode, compaction leaves it as it is", "dir", c.log.dir, "offset", b.BaseOffset(), "err", err)
 				out, err = b, nil
 			}
@@ -131,7 +132,7 @@ type compactWriter struct {
 }
 
 // append takes a batch.
-func (w *compactWriter) append(b Batch) error {
+func (w *compactWriter) append(b record.Batch) error {
 	l := w.c.log
 	if w.seg == nil {
 		w.seg = l.newSegment(segmentKey{b.BaseOffset(), w.generation})
@@ -149,7 +150,7 @@ func (w *compactWriter) append(b Batch) error {
 	w.crc = crc32.Update(w.crc, castagnoli, b)
 	s.bytes += int64(len(b))
 	s.last = b.LastOffset()
-	s.maxTime = max(s.maxTime, b.maxTime())
+	s.maxTime = max(s.maxTime, b.IndexTimestamp())
 	if at, ok := b.DeleteHorizon(); ok && (s.horizon == 0 || at < s.horizon) {
 		s.horizon = at
 	}

@@ -3,12 +3,14 @@ package seglog
 import (
 	"fmt"
 	"hash/crc32"
+
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // scan calls fn with the batches of a segment, each valid during the call. What
 // fn has seen counts only if scan returns nil: the checksum of the whole segment
 // is compared at its end.
-func (c *compaction) scan(x extent, fn func(b Batch) error) error {
+func (c *compaction) scan(x extent, fn func(b record.Batch) error) error {
 	err := c.scanned(x, fn)
 	if err != nil && !c.log.closed() {
 		c.log.report(x.seg, err)
@@ -16,22 +18,22 @@ func (c *compaction) scan(x extent, fn func(b Batch) error) error {
 	return err
 }
 
-func (c *compaction) scanned(x extent, fn func(b Batch) error) error {
+func (c *compaction) scanned(x extent, fn func(b record.Batch) error) error {
 	w := walker{seg: x.seg.name, end: x.end, last: x.last, next: x.seg.base, exact: true, epoch: minEpoch}
 	crc := uint32(0)
 	have := c.buf[:0] // bytes from w.pos on
 	for w.pos < x.end {
-		if len(have) < BatchHeaderLen || int64(len(have)) < Batch(have).Size() {
+		if len(have) < record.BatchHeaderLen || int64(len(have)) < record.Batch(have).Size() {
 			var err error
 			if have, err = c.fill(x, w.pos, have); err != nil {
 				return err
 			}
 		}
-		if len(have) < BatchHeaderLen {
+		if len(have) < record.BatchHeaderLen {
 			return x.seg.damage(w.pos, "no room for a batch header")
 		}
-		pos, size := w.pos, Batch(have).Size()
-		if err := w.check(Batch(have)); err != nil {
+		pos, size := w.pos, record.Batch(have).Size()
+		if err := w.check(record.Batch(have)); err != nil {
 			return err
 		}
 		if int64(len(have)) < size {
@@ -43,8 +45,8 @@ func (c *compaction) scanned(x extent, fn func(b Batch) error) error {
 				return x.seg.damage(pos, fmt.Sprintf("batch of %d bytes", size))
 			}
 		}
-		b := Batch(have[:size:size])
-		if sum := crc32.Checksum(b[posAttributes:], castagnoli); sum != b.CRC() {
+		b := record.Batch(have[:size:size])
+		if sum := b.ComputeCRC(); sum != b.CRC() {
 			return x.seg.damage(pos, fmt.Sprintf("batch has crc %08x, its header says %08x", sum, b.CRC()))
 		}
 		crc = crc32.Update(crc, castagnoli, b)
@@ -66,8 +68,8 @@ func (c *compaction) scanned(x extent, fn func(b Batch) error) error {
 // least the whole batch if its length is known and makes sense.
 func (c *compaction) fill(x extent, pos int64, have []byte) ([]byte, error) {
 	want := int64(scanBytes)
-	if len(have) >= BatchHeaderLen {
-		if size := Batch(have).Size(); size > want && size <= inspectBytes {
+	if len(have) >= record.BatchHeaderLen {
+		if size := record.Batch(have).Size(); size > want && size <= inspectBytes {
 			want = size
 		}
 	}

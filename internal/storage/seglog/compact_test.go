@@ -8,9 +8,10 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
@@ -20,34 +21,34 @@ type keyed struct {
 	all  []rec // every record ever appended, by offset
 	now  int64
 	seq  int64
-	base []Batch // as appended, to replay
+	base []record.Batch // as appended, to replay
 }
 
 // batch makes a random batch of updates and deletes, and of records without a key, which
 // are from before the topic was compacted. Some have the time of the append.
-func (k *keyed) batch(t testing.TB, keys int) Batch {
+func (k *keyed) batch(t testing.TB, keys int) record.Batch {
 	n := 1 + k.r.IntN(6)
 	recs := make([]rec, n)
 	for i := range recs {
 		k.now += int64(k.r.IntN(5))
-		recs[i] = rec{ts: max(0, k.now-int64(k.r.IntN(3))), key: fmt.Appendf(nil, "key-%d", k.r.IntN(keys))}
+		recs[i] = rec{Timestamp: max(0, k.now-int64(k.r.IntN(3))), Key: fmt.Appendf(nil, "key-%d", k.r.IntN(keys))}
 		if k.r.IntN(4) > 0 {
-			recs[i].value = bytes.Repeat([]byte{byte('a' + k.r.IntN(20))}, k.r.IntN(200))
+			recs[i].Value = bytes.Repeat([]byte{byte('a' + k.r.IntN(20))}, k.r.IntN(200))
 		}
 		if k.r.IntN(10) == 0 {
-			recs[i].key = nil
+			recs[i].Key = nil
 		}
 	}
-	codec := []int{0, 0, 1, 2, 3, 4, xerialSnappy}[k.r.IntN(7)]
+	codec := []int{0, 0, 1, 2, 3, 4, recordtest.XerialSnappy}[k.r.IntN(7)]
 	b := encode(t, codec, recs)
 	if k.r.IntN(4) == 0 {
 		b.SetMaxTimestamp(k.now, true)
 		for i := range recs {
-			recs[i].ts = k.now
+			recs[i].Timestamp = k.now
 		}
 	}
 	for i := range recs {
-		recs[i].offset = int64(len(k.all))
+		recs[i].Offset = int64(len(k.all))
 		k.all = append(k.all, recs[i])
 	}
 	k.base = append(k.base, b)
@@ -88,14 +89,14 @@ func readAllRecords(t testing.TB, l *Log, all []rec) (recs []rec) {
 		}
 		end := d.Next()
 		for rest := flat(d); len(rest) > 0; {
-			var b Batch
-			if b, rest, err = NextBatch(rest); err != nil {
+			var b record.Batch
+			if b, rest, err = record.NextBatch(rest); err != nil {
 				t.Fatal(err)
 			}
 			if err := b.ValidateStored(); err != nil {
 				t.Fatal(err)
 			}
-			err := Records(b, func(o, ts int64, key, value []byte) bool {
+			err := record.Records(b, func(o, ts int64, key, value []byte) bool {
 				if o >= offset {
 					recs = append(recs, rec{o, ts, bytes.Clone(key), slices.Clone(value)})
 				}
@@ -112,13 +113,13 @@ func readAllRecords(t testing.TB, l *Log, all []rec) (recs []rec) {
 	}
 	last := int64(-1)
 	for _, r := range recs {
-		if r.offset <= last {
-			t.Fatalf("offset %d after %d", r.offset, last)
+		if r.Offset <= last {
+			t.Fatalf("offset %d after %d", r.Offset, last)
 		}
-		last = r.offset
-		want := all[r.offset]
-		if want.ts != r.ts || !bytes.Equal(want.key, r.key) || !bytes.Equal(want.value, r.value) || (want.value == nil) != (r.value == nil) {
-			t.Fatalf("record at %d is %q at %d, not %q at %d", r.offset, r.key, r.ts, want.key, want.ts)
+		last = r.Offset
+		want := all[r.Offset]
+		if want.Timestamp != r.Timestamp || !bytes.Equal(want.Key, r.Key) || !bytes.Equal(want.Value, r.Value) || (want.Value == nil) != (r.Value == nil) {
+			t.Fatalf("record at %d is %q at %d, not %q at %d", r.Offset, r.Key, r.Timestamp, want.Key, want.Timestamp)
 		}
 	}
 	return recs
@@ -134,27 +135,27 @@ func checkCompacted(t testing.TB, l *Log, all []rec, end int64) {
 	lastOf := make(map[string]int64)
 	lastBelow := make(map[string]int64)
 	for _, r := range all {
-		lastOf[string(r.key)] = r.offset
-		if r.offset < end {
-			lastBelow[string(r.key)] = r.offset
+		lastOf[string(r.Key)] = r.Offset
+		if r.Offset < end {
+			lastBelow[string(r.Key)] = r.Offset
 		}
 	}
 	got := make(map[string]rec)
 	for _, r := range readAllRecords(t, l, all) {
-		got[string(r.key)] = r
-		if r.offset < end && (r.key == nil || lastBelow[string(r.key)] != r.offset) {
-			t.Fatalf("%q at %d is still there, the last one is at %d, compacted up to %d", r.key, r.offset, lastBelow[string(r.key)], end)
+		got[string(r.Key)] = r
+		if r.Offset < end && (r.Key == nil || lastBelow[string(r.Key)] != r.Offset) {
+			t.Fatalf("%q at %d is still there, the last one is at %d, compacted up to %d", r.Key, r.Offset, lastBelow[string(r.Key)], end)
 		}
 	}
 	for key, offset := range lastOf {
-		if offset < start || all[offset].key == nil {
+		if offset < start || all[offset].Key == nil {
 			continue
 		}
 		g, ok := got[key]
-		if ok && g.offset != offset {
-			t.Fatalf("%s: last at %d, want %d", key, g.offset, offset)
+		if ok && g.Offset != offset {
+			t.Fatalf("%s: last at %d, want %d", key, g.Offset, offset)
 		}
-		if !ok && all[offset].value != nil {
+		if !ok && all[offset].Value != nil {
 			t.Fatalf("%s is lost, its last value was at %d", key, offset)
 		}
 	}
@@ -164,10 +165,10 @@ func checkCompacted(t testing.TB, l *Log, all []rec, end int64) {
 func checkTimesLeft(t testing.TB, l *Log, left []rec, r *rand.Rand) {
 	t.Helper()
 	for range min(20, len(left)) {
-		ts := left[r.IntN(len(left))].ts
-		want := left[slices.IndexFunc(left, func(r rec) bool { return r.ts >= ts })]
-		if offset, at, ok, err := l.OffsetForTimestamp(ts); err != nil || !ok || offset != want.offset || at != want.ts {
-			t.Fatalf("time %d: (%d, %d, %t, %v), want (%d, %d)", ts, offset, at, ok, err, want.offset, want.ts)
+		ts := left[r.IntN(len(left))].Timestamp
+		want := left[slices.IndexFunc(left, func(r rec) bool { return r.Timestamp >= ts })]
+		if offset, at, ok, err := l.OffsetForTimestamp(ts); err != nil || !ok || offset != want.Offset || at != want.Timestamp {
+			t.Fatalf("time %d: (%d, %d, %t, %v), want (%d, %d)", ts, offset, at, ok, err, want.Offset, want.Timestamp)
 		}
 	}
 }
@@ -233,7 +234,7 @@ func TestCompactTombstones(t *testing.T) {
 	put := func(key string, value []byte, ts int64) {
 		t.Helper()
 		_, next := l.Offsets()
-		if err := l.Append(encode(t, 0, []rec{{ts: ts, key: []byte(key), value: value}}), next, 1); err != nil {
+		if err := l.Append(encode(t, 0, []rec{{Timestamp: ts, Key: []byte(key), Value: value}}), next, 1); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -247,9 +248,9 @@ func TestCompactTombstones(t *testing.T) {
 			t.Fatal(err)
 		}
 		for rest := flat(d); len(rest) > 0; {
-			var b Batch
-			b, rest, _ = NextBatch(rest)
-			if err := Records(b, func(o, ts int64, _, _ []byte) bool {
+			var b record.Batch
+			b, rest, _ = record.NextBatch(rest)
+			if err := record.Records(b, func(o, ts int64, _, _ []byte) bool {
 				if ts != 10+o {
 					t.Fatalf("record %d has timestamp %d", o, ts)
 				}
@@ -291,8 +292,8 @@ func roll(l *Log) {
 // where the log ends; and the next compaction removes it.
 func TestCompactKeepsTheEnd(t *testing.T) {
 	l := mustOpen(t, Options{FS: dirs(t), Dir: "p/log", Writer: tinyWriter(t)}, State{})
-	for i, codec := range []int{codecNone, codecZstd} {
-		b := encode(t, codec, []rec{{ts: 5, key: []byte("a")}, {ts: 5, key: []byte("b")}})
+	for i, codec := range []int{recordtest.None, recordtest.Zstd} {
+		b := encode(t, codec, []rec{{Timestamp: 5, Key: []byte("a")}, {Timestamp: 5, Key: []byte("b")}})
 		if err := l.Append(b, int64(2*i), 1); err != nil {
 			t.Fatal(err)
 		}
@@ -305,14 +306,14 @@ func TestCompactKeepsTheEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := Batch(flat(d))
-	if err := b.ValidateStored(); err != nil || b.NumRecords() != 0 || b.LastOffset() != 3 || b.Size() != BatchHeaderLen {
+	b := record.Batch(flat(d))
+	if err := b.ValidateStored(); err != nil || b.NumRecords() != 0 || b.LastOffset() != 3 || b.Size() != record.BatchHeaderLen {
 		t.Fatalf("left: %d records up to %d in %d bytes, %v", b.NumRecords(), b.LastOffset(), b.Size(), err)
 	}
 	if _, _, ok, err := l.OffsetForTimestamp(0); ok || err != nil {
 		t.Fatalf("a time is found in nothing: %t, %v", ok, err)
 	}
-	if err := l.Append(encode(t, 0, []rec{{ts: 9, key: []byte("c"), value: []byte("v")}}), 4, 1); err != nil {
+	if err := l.Append(encode(t, 0, []rec{{Timestamp: 9, Key: []byte("c"), Value: []byte("v")}}), 4, 1); err != nil {
 		t.Fatal(err)
 	}
 	roll(l)
@@ -322,31 +323,6 @@ func TestCompactKeepsTheEnd(t *testing.T) {
 	}
 }
 
-// TestCompactTogether: logs that are compacted at the same time do not get each other's
-// records, though they share the memory into which batches are decompressed.
-func TestCompactTogether(t *testing.T) {
-	var wg sync.WaitGroup
-	for i := range byte(8) {
-		want := rec{offset: 1, key: []byte("b"), value: bytes.Repeat([]byte{i}, 1<<20)}
-		b := encode(t, codecLZ4, []rec{{key: []byte("a")}, want})
-		wg.Go(func() {
-			var c batchCleaner
-			for range 20 {
-				out, err := c.clean(b, false, func(offset int64, _ []byte) bool { return offset != want.offset })
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				if left, err := recordsOf(out); err != nil || len(left) != 1 || !bytes.Equal(left[0].value, want.value) {
-					t.Errorf("%d records are left of log %d, or another value: %v", len(left), i, err)
-					return
-				}
-			}
-		})
-	}
-	wg.Wait()
-}
-
 // TestCompactLarge: what is left of several MiB, and of segments whose offsets are too
 // far apart for one, is found at its offset.
 func TestCompactLarge(t *testing.T) {
@@ -354,7 +330,7 @@ func TestCompactLarge(t *testing.T) {
 	const far = 1 << 33
 	offsets := []int64{0, 1, 2, 3, far} // the last one replaces the first
 	for _, offset := range offsets {
-		b := encode(t, 0, []rec{{ts: 5, key: []byte{byte(offset % far)}, value: make([]byte, 1<<20)}})
+		b := encode(t, 0, []rec{{Timestamp: 5, Key: []byte{byte(offset % far)}, Value: make([]byte, 1<<20)}})
 		if err := l.Append(b, offset, 1); err != nil {
 			t.Fatal(err)
 		}
@@ -366,7 +342,7 @@ func TestCompactLarge(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if b := Batch(flat(d)); b.BaseOffset() != offset {
+		if b := record.Batch(flat(d)); b.BaseOffset() != offset {
 			t.Errorf("at %d there is a batch of %d", offset, b.BaseOffset())
 		}
 	}

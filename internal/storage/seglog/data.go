@@ -1,6 +1,10 @@
 package seglog
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/raftsman/raftsman/internal/record"
+)
 
 // Data is what Read returns: whole, consecutive batches, as slices of memory
 // that is shared and must not be changed. Release it when they have been sent.
@@ -79,21 +83,21 @@ func (v *view) end() int64 { return v.pos + int64(v.size) }
 
 // header returns the batch header at pos, from buf if it lies in two pieces.
 // The view must hold it.
-func (v *view) header(pos int64, buf *[BatchHeaderLen]byte) Batch {
+func (v *view) header(pos int64, buf *[record.BatchHeaderLen]byte) record.Batch {
 	at := int(pos - v.pos)
 	for i, b := range v.bufs {
 		if at >= len(b) {
 			at -= len(b)
 			continue
 		}
-		if len(b)-at >= BatchHeaderLen {
-			return Batch(b[at : at+BatchHeaderLen])
+		if len(b)-at >= record.BatchHeaderLen {
+			return record.Batch(b[at : at+record.BatchHeaderLen])
 		}
 		n := copy(buf[:], b[at:])
 		for _, b := range v.bufs[i+1:] {
 			n += copy(buf[n:], b)
 		}
-		return Batch(buf[:])
+		return record.Batch(buf[:])
 	}
 	panic("BUG: header outside of a view")
 }

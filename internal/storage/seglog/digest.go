@@ -3,6 +3,8 @@ package seglog
 import (
 	"fmt"
 	"hash/crc32"
+
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // DigestRequest asks for a digest of the batches that hold records of
@@ -164,7 +166,7 @@ func (d *digester) keep() {
 }
 
 // take moves behind a batch that checks.
-func (d *digester) take(name string, b Batch) {
+func (d *digester) take(name string, b record.Batch) {
 	pos := d.at.Pos
 	d.at.CRC = crc32.Update(d.at.CRC, castagnoli, b)
 	d.at.Pos += int64(len(b))
@@ -191,7 +193,7 @@ func (d *digester) take(name string, b Batch) {
 	if !d.req.Decode {
 		return
 	}
-	if err := b.readable(); err != nil {
+	if err := b.CheckRecords(); err != nil {
 		d.Unreadable = append(d.Unreadable, UnreadableBatch{digest(), err.Error()})
 	}
 }
@@ -201,7 +203,7 @@ func (d *digester) skip(info SegmentInfo, name, reason string) error {
 	next, err := d.behind(info)
 	until := info.LastOffset + 1
 	if err == nil && next < info.Bytes {
-		var b Batch
+		var b record.Batch
 		if b, _, err = d.in.batch(next); err == nil && b != nil {
 			until = b.BaseOffset()
 		}
@@ -220,11 +222,11 @@ func (d *digester) skip(info SegmentInfo, name, reason string) error {
 // there, else by looking at each byte.
 func (d *digester) behind(info SegmentInfo) (int64, error) {
 	pos := d.at.Pos
-	if left := info.Bytes - pos; left >= BatchHeaderLen {
-		if err := d.in.read(pos, BatchHeaderLen); err != nil {
+	if left := info.Bytes - pos; left >= record.BatchHeaderLen {
+		if err := d.in.read(pos, record.BatchHeaderLen); err != nil {
 			return 0, err
 		}
-		h := Batch(d.in.buf)
+		h := record.Batch(d.in.buf)
 		if next := pos + h.Size(); d.in.implausible(h, left) == "" {
 			if next == info.Bytes {
 				return next, nil

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -13,7 +14,7 @@ func BenchmarkDigest(b *testing.B) {
 	for _, size := range []int{200, 4 << 10, 256 << 10} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			l := mustOpen(b, Options{FS: vfs.OS, Dir: filepath.Join(b.TempDir(), "log"), Writer: testWriter(b, WriterOptions{})}, State{})
-			batch := encode(b, codecNone, []rec{{ts: 1, value: make([]byte, size)}})
+			batch := encode(b, recordtest.None, []rec{{Timestamp: 1, Value: make([]byte, size)}})
 			for next := int64(0); l.Size() < 64<<20; next++ {
 				if err := l.Append(batch, next, 1); err != nil {
 					b.Fatal(err)

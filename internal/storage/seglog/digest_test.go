@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
@@ -23,7 +25,7 @@ func stored(t *testing.T, r *rand.Rand) (l *Log, copyDir string) {
 	}
 	t.Cleanup(func() { l.Close() })
 	for next := int64(0); l.Size() < 200<<10; {
-		b, _ := randomBatch(t, r, r.IntN(allCodecs), 20, 300, 1000)
+		b, _ := randomBatch(t, r, r.IntN(recordtest.NumCodecs), 20, 300, 1000)
 		if err := l.Append(b, next, int32(next/500)); err != nil {
 			t.Fatal(err)
 		}
@@ -97,7 +99,7 @@ func TestDigestFindsEachFlip(t *testing.T) {
 		if i%3 == 0 { // a header, more often than chance would have it
 			for _, b := range clean.List {
 				if b.Segment == info.Base && r.IntN(20) == 0 {
-					pos = b.Pos + r.Int64N(BatchHeaderLen)
+					pos = b.Pos + r.Int64N(record.BatchHeaderLen)
 				}
 			}
 		}

@@ -82,7 +82,7 @@
 //
 // Compact reads sealed segments twice: once those that were never compacted, for
 // the last offset of each key (keymap.go), and once all of them, to leave out what
-// has a later record with its key (compact_batch.go). As many neighbours as fit
+// has a later record with its key (record.Cleaner). As many neighbours as fit
 // into one segment become one file. It is written, fsynced and named in the
 // directory, and then takes their place in memory; readers that have the old ones
 // go on. The State says which generation each segment has and how far a

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -30,7 +31,7 @@ func TestFullDisk(t *testing.T) {
 			}}, State{})
 			full.Store(true)
 			for i := range int64(30) {
-				if err := l.Append(encode(t, 0, []rec{{value: make([]byte, 1000)}}), i, 0); err != nil {
+				if err := l.Append(encode(t, 0, []rec{{Value: make([]byte, 1000)}}), i, 0); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -65,7 +66,7 @@ func TestFullDisk(t *testing.T) {
 func batchAround(t *testing.T, p []byte, at int) (begin, end int) {
 	t.Helper()
 	for rest := p; len(rest) > 0; {
-		b, left, err := NextBatch(rest)
+		b, left, err := record.NextBatch(rest)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +87,7 @@ func TestReadOfDamagedRecord(t *testing.T) {
 	opts := Options{FS: mem, Dir: "d", Writer: tinyWriter(t), SegmentBytes: 2 << 10}
 	l := mustOpen(t, opts, State{})
 	for i := range int64(6) {
-		if err := l.Append(encode(t, 0, []rec{{value: bytes.Repeat([]byte{byte(i)}, 500)}}), i, 1); err != nil {
+		if err := l.Append(encode(t, 0, []rec{{Value: bytes.Repeat([]byte{byte(i)}, 500)}}), i, 1); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -10,74 +10,14 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
-
-func seedBatches(f *testing.F) {
-	for _, codec := range []int{0, 1, 2, 3, 4, xerialSnappy} {
-		f.Add([]byte(encode(f, codec, []rec{{ts: 5, value: []byte("one")}, {ts: 9, key: []byte("k")}})))
-	}
-}
-
-func FuzzNextBatch(f *testing.F) {
-	seedBatches(f)
-	f.Fuzz(func(t *testing.T, p []byte) {
-		for rest := p; len(rest) > 0; {
-			b, tail, err := NextBatch(rest)
-			if err != nil {
-				return
-			}
-			if int64(len(b)) != b.Size() || len(b)+len(tail) != len(rest) || len(b) < BatchHeaderLen {
-				t.Fatalf("split %d into %d and %d", len(rest), len(b), len(tail))
-			}
-			b.LastOffset()
-			rest = tail
-		}
-	})
-}
-
-func FuzzValidate(f *testing.F) {
-	seedBatches(f)
-	f.Fuzz(func(t *testing.T, p []byte) {
-		b := Batch(bytes.Clone(p))
-		if len(b) >= BatchHeaderLen {
-			recrc(b) // or nearly nothing would get past it
-		}
-		if b.Validate() != nil {
-			return
-		}
-		if b.NumRecords() != b.LastOffsetDelta()+1 {
-			t.Fatal("valid batch with wrong count")
-		}
-		b.SetBaseOffset(1 << 50)
-		b.SetLeaderEpoch(9)
-		if err := b.Validate(); err != nil {
-			t.Fatalf("invalid once its offset is set: %v", err)
-		}
-	})
-}
-
-func FuzzRecords(f *testing.F) {
-	seedBatches(f)
-	f.Fuzz(func(t *testing.T, p []byte) {
-		n, last := 0, int64(math.MinInt64)
-		err := Records(p, func(offset, _ int64, key, value []byte) bool {
-			if offset <= last && n > 0 && offset-last > math.MinInt32 {
-				t.Fatal("offsets do not grow")
-			}
-			n, last = n+1, offset
-			return true
-		})
-		if err == nil && n != int(Batch(p).NumRecords()) {
-			t.Fatalf("%d records of %d without an error", n, Batch(p).NumRecords())
-		}
-	})
-}
 
 func FuzzIndex(f *testing.F) {
 	info := SegmentInfo{Base: 7, Bytes: 10_000, CRC: 99, LastOffset: 80}
 	f.Add(encodeIndex(info, 4096, []indexEntry{{0, 0, math.MinInt64}, {40, 5000, 11}}))
-	f.Add(encodeIndex(info, 4096, []indexEntry{{0, 0, math.MinInt64}, {80, 10_000 - BatchHeaderLen, 11}}))
+	f.Add(encodeIndex(info, 4096, []indexEntry{{0, 0, math.MinInt64}, {80, 10_000 - record.BatchHeaderLen, 11}}))
 	f.Fuzz(func(t *testing.T, p []byte) {
 		p = bytes.Clone(p)
 		if len(p) >= indexHeaderLen {
@@ -103,7 +43,7 @@ func FuzzIndex(f *testing.F) {
 // FuzzOpen serves arbitrary bytes as a sealed and as an active segment: there
 // is a DamageError or there are batches, but no panic and no endless loop.
 func FuzzOpen(f *testing.F) {
-	a, b := encode(f, 0, []rec{{ts: 5, value: []byte("one")}}), encode(f, 1, []rec{{ts: 5}, {ts: 6}})
+	a, b := encode(f, 0, []rec{{Timestamp: 5, Value: []byte("one")}}), encode(f, 1, []rec{{Timestamp: 5}, {Timestamp: 6}})
 	b.SetBaseOffset(1)
 	f.Add(append(bytes.Clone(a), b...), int64(2))
 	f.Add(append(append(bytes.Clone(a), b...), 1, 2, 3), int64(2))
@@ -111,19 +51,19 @@ func FuzzOpen(f *testing.F) {
 	w := NewWriter(WriterOptions{ReadCacheBytes: 1 << 20})
 	f.Cleanup(func() { w.Close() })
 	f.Fuzz(func(t *testing.T, p []byte, last int64) {
-		if len(p) < BatchHeaderLen || last < 0 || last > 1000 {
+		if len(p) < record.BatchHeaderLen || last < 0 || last > 1000 {
 			return
 		}
 		info := SegmentInfo{Bytes: int64(len(p)), CRC: crc32.Checksum(p, castagnoli), LastOffset: last, MaxTimestamp: -1}
-		for rest := p; len(rest) >= BatchHeaderLen; {
-			h := Batch(rest)
-			info.MaxTimestamp = max(info.MaxTimestamp, h.maxTime())
-			if h.Size() < BatchHeaderLen || h.Size() > int64(len(rest)) {
+		for rest := p; len(rest) >= record.BatchHeaderLen; {
+			h := record.Batch(rest)
+			info.MaxTimestamp = max(info.MaxTimestamp, h.IndexTimestamp())
+			if h.Size() < record.BatchHeaderLen || h.Size() > int64(len(rest)) {
 				break
 			}
 			rest = rest[h.Size():]
 		}
-		active := encode(t, 0, []rec{{ts: 1}})
+		active := encode(t, 0, []rec{{Timestamp: 1}})
 		active.SetBaseOffset(last + 1)
 		after := SegmentInfo{Base: last + 1, Bytes: int64(len(active)), CRC: crc32.Checksum(active, castagnoli), LastOffset: last + 1, MaxTimestamp: 1}
 		for _, st := range []State{
@@ -171,7 +111,7 @@ func checkPieces(t *testing.T, d Data, offset int64, maxBytes int, files ...[]by
 	}
 	n, next := 0, offset
 	for rest := got; len(rest) > 0; n++ {
-		b, tail, err := NextBatch(rest)
+		b, tail, err := record.NextBatch(rest)
 		if err != nil {
 			t.Fatalf("read at %d: %v", offset, err)
 		}
@@ -192,7 +132,7 @@ func checkPieces(t *testing.T, d Data, offset int64, maxBytes int, files ...[]by
 // already: it is done only if the file is what the State says, and what is done
 // can be adopted and then opens, or is told to be damaged.
 func FuzzStage(f *testing.F) {
-	one := encode(f, 0, []rec{{ts: 5, value: []byte("one")}, {ts: 9, key: []byte("k")}})
+	one := encode(f, 0, []rec{{Timestamp: 5, Value: []byte("one")}, {Timestamp: 9, Key: []byte("k")}})
 	f.Add([]byte(one), []byte(one[:30]), int64(len(one)), int64(1), uint8(7), uint32(0))
 	f.Add([]byte(one), []byte("something else"), int64(len(one)), int64(1), uint8(200), uint32(0))
 	f.Add([]byte(one), []byte{}, int64(len(one)+1), int64(0), uint8(1), uint32(1))
@@ -204,8 +144,8 @@ func FuzzStage(f *testing.F) {
 			return
 		}
 		info := SegmentInfo{Bytes: size, CRC: crc32.Checksum(sent, castagnoli) + crc, LastOffset: last, MaxTimestamp: -1}
-		if len(sent) >= BatchHeaderLen {
-			info.MaxTimestamp = Batch(sent).maxTime()
+		if len(sent) >= record.BatchHeaderLen {
+			info.MaxTimestamp = record.Batch(sent).IndexTimestamp()
 		}
 		st := State{Next: last + 1, Segments: []SegmentInfo{info}}
 		mem := vfs.NewMem()
@@ -223,7 +163,7 @@ func FuzzStage(f *testing.F) {
 			}
 			return copy(p[:min(len(p), int(piece)+1)], sent[off:]), nil
 		}
-		right := size == int64(len(sent)) && crc == 0 && last >= 0 && last < math.MaxInt64 && size >= BatchHeaderLen
+		right := size == int64(len(sent)) && crc == 0 && last >= 0 && last < math.MaxInt64 && size >= record.BatchHeaderLen
 		if err := w.Stage(mem, "d", st, nil, fetch, nil); err != nil {
 			if right {
 				t.Fatalf("what was sent is what was wanted: %v", err)

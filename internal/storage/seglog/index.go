@@ -9,6 +9,8 @@ import (
 	"math"
 	"slices"
 	"sort"
+
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // indexEntry says where a batch begins, and what time it is before it.
@@ -118,7 +120,7 @@ func decodeIndex(p []byte, info SegmentInfo) ([]indexEntry, error) {
 
 func checkEntries(entries []indexEntry, info SegmentInfo) error {
 	for i, e := range entries {
-		ok := int64(e.pos)+BatchHeaderLen <= info.Bytes && int64(e.rel) <= info.LastOffset-info.Base
+		ok := int64(e.pos)+record.BatchHeaderLen <= info.Bytes && int64(e.rel) <= info.LastOffset-info.Base
 		if i == 0 {
 			ok = ok && e.pos == 0
 		} else {
@@ -222,7 +224,7 @@ func (l *Log) loadIndex(s *segment, info SegmentInfo) ([]indexEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	if size > indexHeaderLen+indexEntryLen*(info.Bytes/BatchHeaderLen+1) {
+	if size > indexHeaderLen+indexEntryLen*(info.Bytes/record.BatchHeaderLen+1) {
 		return nil, fmt.Errorf("%w: %d bytes", errBadIndex, size)
 	}
 	p := make([]byte, size)

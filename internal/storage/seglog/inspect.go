@@ -9,11 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
-
-// Codecs are the names of a batch's Codec.
-var Codecs = [...]string{"none", "gzip", "snappy", "lz4", "zstd"}
 
 // inspectBytes bounds one batch: what is larger is taken for damage. Producers
 // can't make such: max.message.bytes is 64 MiB at most.
@@ -41,7 +39,7 @@ type SegmentReport struct {
 type SegmentVisitor struct {
 	// Batch gets a batch that checks, and its place in the file. It is valid
 	// during the call.
-	Batch  func(pos int64, b Batch) error
+	Batch  func(pos int64, b record.Batch) error
 	Damage func(*DamageError) error
 }
 
@@ -122,7 +120,7 @@ func (in *inspector) run() error {
 		in.report.Batches++
 		in.report.Records += int64(b.NumRecords())
 		in.report.LastOffset = b.LastOffset()
-		in.report.MaxTimestamp = max(in.report.MaxTimestamp, b.maxTime())
+		in.report.MaxTimestamp = max(in.report.MaxTimestamp, b.IndexTimestamp())
 		in.next, in.epoch = b.LastOffset()+1, b.LeaderEpoch()
 		if err := in.v.Batch(pos, b); err != nil {
 			return err
@@ -133,22 +131,22 @@ func (in *inspector) run() error {
 }
 
 // batch reads and checks the batch at pos; reason says what is wrong with it.
-func (in *inspector) batch(pos int64) (b Batch, reason string, err error) {
+func (in *inspector) batch(pos int64) (b record.Batch, reason string, err error) {
 	left := in.report.Size - pos
-	if left < BatchHeaderLen {
+	if left < record.BatchHeaderLen {
 		return nil, fmt.Sprintf("%d bytes are too short for a batch", left), nil
 	}
-	if err := in.read(pos, BatchHeaderLen); err != nil {
+	if err := in.read(pos, record.BatchHeaderLen); err != nil {
 		return nil, "", err
 	}
-	h := Batch(in.buf)
+	h := record.Batch(in.buf)
 	if reason := in.implausible(h, left); reason != "" {
 		return nil, reason, nil
 	}
 	if err := in.read(pos, h.Size()); err != nil {
 		return nil, "", err
 	}
-	b = Batch(in.buf)
+	b = record.Batch(in.buf)
 	if err := b.ValidateStored(); err != nil {
 		return nil, err.Error(), nil
 	}
@@ -160,7 +158,7 @@ func (in *inspector) batch(pos int64) (b Batch, reason string, err error) {
 // does not cover, that the batch behind it contradicts. Of two that contradict
 // each other the one is wrong that leaves a gap of offsets, or that the third
 // contradicts, too; where nothing decides, as at the end of the file, the first.
-func (in *inspector) outOfLine(behind int64, b Batch) (reason string, err error) {
+func (in *inspector) outOfLine(behind int64, b record.Batch) (reason string, err error) {
 	if b.BaseOffset() == in.next && b.LeaderEpoch() == in.epoch {
 		return "", nil
 	}
@@ -187,11 +185,11 @@ func (in *inspector) outOfLine(behind int64, b Batch) (reason string, err error)
 
 // header reads the header of the batch at pos; nil where the file ends before it
 // does.
-func (in *inspector) header(pos int64) (Batch, error) {
-	if in.report.Size-pos < BatchHeaderLen {
+func (in *inspector) header(pos int64) (record.Batch, error) {
+	if in.report.Size-pos < record.BatchHeaderLen {
 		return nil, nil
 	}
-	h := make(Batch, BatchHeaderLen)
+	h := make(record.Batch, record.BatchHeaderLen)
 	if n, err := in.f.ReadAt(h, pos); n < len(h) {
 		return nil, fmt.Errorf("read %s at byte %d: %w", in.f.Name(), pos, err)
 	}
@@ -199,12 +197,12 @@ func (in *inspector) header(pos int64) (Batch, error) {
 }
 
 // implausible says why a header can't be that of the next batch.
-func (in *inspector) implausible(h Batch, left int64) string {
+func (in *inspector) implausible(h record.Batch, left int64) string {
 	size := h.Size()
 	switch {
 	case h.Magic() != 2:
 		return fmt.Sprintf("magic %d where a batch should begin", h.Magic())
-	case size < BatchHeaderLen || size > inspectBytes:
+	case size < record.BatchHeaderLen || size > inspectBytes:
 		return fmt.Sprintf("length %d of the batch is impossible", h.Length())
 	case size > left:
 		return fmt.Sprintf("batch of %d bytes, the file ends after %d", size, left)
@@ -220,13 +218,13 @@ func (in *inspector) implausible(h Batch, left int64) string {
 // is none.
 func (in *inspector) resync(pos int64) (int64, error) {
 	window := make([]byte, scanBytes)
-	for ; in.report.Size-pos >= BatchHeaderLen; pos += scanBytes - BatchHeaderLen + 1 {
+	for ; in.report.Size-pos >= record.BatchHeaderLen; pos += scanBytes - record.BatchHeaderLen + 1 {
 		p := window[:min(int64(len(window)), in.report.Size-pos)]
 		if n, err := in.f.ReadAt(p, pos); n < len(p) {
 			return 0, fmt.Errorf("read %s at byte %d: %w", in.f.Name(), pos, err)
 		}
-		for i := 0; i+BatchHeaderLen <= len(p); i++ {
-			h := Batch(p[i : i+BatchHeaderLen])
+		for i := 0; i+record.BatchHeaderLen <= len(p); i++ {
+			h := record.Batch(p[i : i+record.BatchHeaderLen])
 			at := pos + int64(i)
 			if h.Magic() != 2 || in.implausible(h, in.report.Size-at) != "" {
 				continue
@@ -286,7 +284,7 @@ func (in *inspector) index(fsys vfs.FS) error {
 	if err != nil {
 		return err
 	}
-	if size > indexHeaderLen+indexEntryLen*(r.Size/BatchHeaderLen+1) {
+	if size > indexHeaderLen+indexEntryLen*(r.Size/record.BatchHeaderLen+1) {
 		r.Index = fmt.Sprintf("%d bytes are too many", size)
 		return nil
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -17,9 +19,9 @@ func madeSegments(t testing.TB) (dir string, st State) {
 	w := testWriter(t, WriterOptions{Buffered: true})
 	l := mustOpen(t, Options{FS: vfs.OS, Dir: dir, Writer: w, SegmentBytes: 16 << 10, IndexInterval: 512}, State{})
 	for i := range int64(60) {
-		b := encode(t, int(i%allCodecs), []rec{{ts: 1000 + i, key: []byte("k"), value: bytes.Repeat([]byte{byte(i)}, 700)}})
-		if i%allCodecs != 0 {
-			b = encode(t, 0, []rec{{ts: 1000 + i, value: bytes.Repeat([]byte{byte(i)}, 700)}})
+		b := encode(t, int(i%recordtest.NumCodecs), []rec{{Timestamp: 1000 + i, Key: []byte("k"), Value: bytes.Repeat([]byte{byte(i)}, 700)}})
+		if i%recordtest.NumCodecs != 0 {
+			b = encode(t, 0, []rec{{Timestamp: 1000 + i, Value: bytes.Repeat([]byte{byte(i)}, 700)}})
 		}
 		if err := l.Append(b, i, 1); err != nil {
 			t.Fatal(err)
@@ -38,7 +40,7 @@ func madeSegments(t testing.TB) (dir string, st State) {
 func inspect(t testing.TB, name string) (report SegmentReport, offsets []int64, damages []*DamageError) {
 	t.Helper()
 	report, err := InspectSegment(vfs.OS, name, SegmentVisitor{
-		Batch:  func(_ int64, b Batch) error { offsets = append(offsets, b.BaseOffset()); return nil },
+		Batch:  func(_ int64, b record.Batch) error { offsets = append(offsets, b.BaseOffset()); return nil },
 		Damage: func(d *DamageError) error { damages = append(damages, d); return nil },
 	})
 	if err != nil {
@@ -139,7 +141,7 @@ func FuzzInspect(f *testing.F) {
 			t.Fatal(err)
 		}
 		r, offsets, _ := inspect(t, name)
-		if len(offsets)*BatchHeaderLen > len(data) {
+		if len(offsets)*record.BatchHeaderLen > len(data) {
 			t.Fatalf("%d batches in %d bytes: %+v", len(offsets), len(data), r)
 		}
 	})

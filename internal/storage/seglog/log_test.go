@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -21,7 +23,7 @@ func fill(t testing.TB, l *Log, n int, seed uint64) *model {
 	_, next := l.Offsets()
 	m := &model{start: next, next: next}
 	for i := range n {
-		b, recs := randomBatch(t, r, i%allCodecs, 5, 300, int64(1000+i))
+		b, recs := randomBatch(t, r, i%recordtest.NumCodecs, 5, 300, int64(1000+i))
 		mb := m.append(b, recs, 3)
 		if err := l.Append(b, mb.base(), 3); err != nil {
 			t.Fatal(err)
@@ -372,8 +374,8 @@ func TestConcurrent(t *testing.T) {
 					return
 				}
 				for rest := flat(d); len(rest) > 0; {
-					var b Batch
-					if b, rest, err = NextBatch(rest); err != nil || b.Validate() != nil || b.LastOffset() < at {
+					var b record.Batch
+					if b, rest, err = record.NextBatch(rest); err != nil || b.Validate() != nil || b.LastOffset() < at {
 						t.Errorf("bad batch at %d: %v", at, err)
 						return
 					}

@@ -3,8 +3,9 @@ package seglog
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"sort"
+
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 var errOutdated = errors.New("segment became obsolete")
@@ -115,8 +116,8 @@ func (l *Log) scanTimes(x extent, from, start int64, want func(top int64) bool, 
 		if o := byOffset(entries, x.seg.base, max(start, x.seg.base)); o.pos > e.pos {
 			e = o
 		}
-		err = l.walk(x, place{int64(e.pos), x.seg.base + int64(e.rel)}, func(h Batch, pos int64) (bool, error) {
-			if h.LastOffset() < start || !want(h.maxTime()) {
+		err = l.walk(x, place{int64(e.pos), x.seg.base + int64(e.rel)}, func(h record.Batch, pos int64) (bool, error) {
+			if h.LastOffset() < start || !want(h.IndexTimestamp()) {
 				return true, nil
 			}
 			more := true
@@ -138,9 +139,9 @@ func (l *Log) scanTimes(x extent, from, start int64, want func(top int64) bool, 
 
 // walk calls fn with the checked headers from a place on, until it says no
 // more or the segment ends.
-func (l *Log) walk(x extent, from place, fn func(h Batch, pos int64) (more bool, err error)) error {
+func (l *Log) walk(x extent, from place, fn func(h record.Batch, pos int64) (more bool, err error)) error {
 	w := walker{seg: x.seg.name, pos: from.pos, end: x.end, last: x.last, next: from.offset, exact: true, epoch: minEpoch}
-	var buf [BatchHeaderLen]byte
+	var buf [record.BatchHeaderLen]byte
 	var v *view
 	defer func() {
 		if v != nil {
@@ -149,10 +150,10 @@ func (l *Log) walk(x extent, from place, fn func(h Batch, pos int64) (more bool,
 	}()
 	for w.pos < x.end {
 		pos := w.pos
-		if x.end-pos < BatchHeaderLen {
+		if x.end-pos < record.BatchHeaderLen {
 			return x.seg.damage(pos, "no room for a batch header")
 		}
-		if v == nil || pos+BatchHeaderLen > v.end() {
+		if v == nil || pos+record.BatchHeaderLen > v.end() {
 			if v != nil {
 				v.release()
 				v = nil
@@ -177,7 +178,7 @@ func (l *Log) walk(x extent, from place, fn func(h Batch, pos int64) (more bool,
 // times calls fn for the records of the batch at pos. Nobody has decoded the
 // batch before: one that can't be, though its CRC is right, counts as a single
 // record.
-func (l *Log) times(x extent, h Batch, pos int64, fn func(offset, ts int64) bool) error {
+func (l *Log) times(x extent, h record.Batch, pos int64, fn func(offset, ts int64) bool) error {
 	v, err := l.view(x, pos, pos+h.Size())
 	if err != nil {
 		return err
@@ -185,15 +186,15 @@ func (l *Log) times(x extent, h Batch, pos int64, fn func(offset, ts int64) bool
 	defer v.release()
 	buf := buffer()
 	defer putBuffer(buf)
-	b := Batch(v.contiguous(buf))
-	if crc := crc32.Checksum(b[posAttributes:], castagnoli); crc != b.CRC() {
+	b := record.Batch(v.contiguous(buf))
+	if crc := b.ComputeCRC(); crc != b.CRC() {
 		l.w.blocks.forget(x.seg)
 		return x.seg.damage(pos, fmt.Sprintf("batch has crc %08x, its header says %08x", crc, b.CRC()))
 	}
-	err = Records(b, func(offset, ts int64, _, _ []byte) bool { return fn(offset, ts) })
+	err = record.Records(b, func(offset, ts int64, _, _ []byte) bool { return fn(offset, ts) })
 	if err != nil {
 		l.logger.Warn("stored batch does not decode", "dir", l.dir, "offset", b.BaseOffset(), "err", err)
-		fn(b.BaseOffset(), b.maxTime())
+		fn(b.BaseOffset(), b.IndexTimestamp())
 	}
 	return nil
 }

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -20,19 +22,19 @@ type model struct {
 type modelBatch struct {
 	bytes []byte // as stored
 	recs  []rec  // with offsets
-	input Batch
+	input record.Batch
 	epoch int32
 }
 
-func (b modelBatch) base() int64 { return b.recs[0].offset }
-func (b modelBatch) last() int64 { return b.recs[len(b.recs)-1].offset }
+func (b modelBatch) base() int64 { return b.recs[0].Offset }
+func (b modelBatch) last() int64 { return b.recs[len(b.recs)-1].Offset }
 
-func (m *model) append(b Batch, recs []rec, epoch int32) modelBatch {
+func (m *model) append(b record.Batch, recs []rec, epoch int32) modelBatch {
 	mb := modelBatch{bytes: bytes.Clone(b), input: b, epoch: epoch}
-	Batch(mb.bytes).SetBaseOffset(m.next)
-	Batch(mb.bytes).SetLeaderEpoch(epoch)
+	record.Batch(mb.bytes).SetBaseOffset(m.next)
+	record.Batch(mb.bytes).SetLeaderEpoch(epoch)
 	for i, r := range recs {
-		r.offset = m.next + int64(i)
+		r.Offset = m.next + int64(i)
 		mb.recs = append(mb.recs, r)
 	}
 	m.next += int64(len(recs))
@@ -58,7 +60,7 @@ func (m *model) read(offset, limit int64) (p []byte, ends []int) {
 func (m *model) forTime(ts int64) (rec, bool) {
 	for _, b := range m.batches {
 		for _, r := range b.recs {
-			if r.offset >= m.start && r.ts >= ts {
+			if r.Offset >= m.start && r.Timestamp >= ts {
 				return r, true
 			}
 		}
@@ -69,7 +71,7 @@ func (m *model) forTime(ts int64) (rec, bool) {
 func (m *model) maxTime() (best rec, ok bool) {
 	for _, b := range m.batches {
 		for _, r := range b.recs {
-			if r.offset >= m.start && (!ok || r.ts > best.ts) {
+			if r.Offset >= m.start && (!ok || r.Timestamp > best.Timestamp) {
 				best, ok = r, true
 			}
 		}
@@ -137,14 +139,14 @@ func checkTimes(t *testing.T, l *Log, m *model, r *rand.Rand, now int64) {
 		ts := max(0, now-int64(r.IntN(3000)))
 		want, wantOK := m.forTime(ts)
 		offset, at, ok, err := l.OffsetForTimestamp(ts)
-		if err != nil || ok != wantOK || ok && (offset != want.offset || at != want.ts) {
-			t.Fatalf("time %d: (%d, %d, %t, %v), want (%d, %d, %t)", ts, offset, at, ok, err, want.offset, want.ts, wantOK)
+		if err != nil || ok != wantOK || ok && (offset != want.Offset || at != want.Timestamp) {
+			t.Fatalf("time %d: (%d, %d, %t, %v), want (%d, %d, %t)", ts, offset, at, ok, err, want.Offset, want.Timestamp, wantOK)
 		}
 	}
 	want, wantOK := m.maxTime()
 	offset, at, ok, err := l.MaxTimestamp()
-	if err != nil || ok != wantOK || ok && (offset != want.offset || at != want.ts) {
-		t.Fatalf("max timestamp: (%d, %d, %t, %v), want (%d, %d, %t)", offset, at, ok, err, want.offset, want.ts, wantOK)
+	if err != nil || ok != wantOK || ok && (offset != want.Offset || at != want.Timestamp) {
+		t.Fatalf("max timestamp: (%d, %d, %t, %v), want (%d, %d, %t)", offset, at, ok, err, want.Offset, want.Timestamp, wantOK)
 	}
 }
 
@@ -188,13 +190,13 @@ func testModel(t *testing.T, seed uint64) {
 		now += int64(r.IntN(20))
 		switch k := r.IntN(100); {
 		case k < 45:
-			codec := []int{0, 0, 0, 1, 2, 3, 4, xerialSnappy}[r.IntN(8)]
+			codec := []int{0, 0, 0, 1, 2, 3, 4, recordtest.XerialSnappy}[r.IntN(8)]
 			size := []int{10, 100, 100, 3000, 9000}[r.IntN(5)]
 			b, recs := randomBatch(t, r, codec, 6, size, now)
 			if r.IntN(8) == 0 {
 				b.SetMaxTimestamp(now, true)
 				for i := range recs {
-					recs[i].ts = now
+					recs[i].Timestamp = now
 				}
 			}
 			epoch := int32(step / 50)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 	"sort"
+
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 const minEpoch = math.MinInt32
@@ -95,7 +97,7 @@ func (l *Log) readSegment(x extent, from place, offset int64, maxBytes int, minO
 		e := byOffset(entries, x.seg.base, max(offset, x.seg.base))
 		from = place{int64(e.pos), x.seg.base + int64(e.rel)}
 	}
-	want := int64(maxBytes) + l.interval + BatchHeaderLen
+	want := int64(maxBytes) + l.interval + record.BatchHeaderLen
 	for {
 		v, short := l.viewPart(x, from.pos, min(x.end, from.pos+want))
 		need, err := v.pick(x, from, offset, int64(maxBytes), minOne, limit, short)
@@ -130,20 +132,20 @@ func (l *Log) readSegment(x extent, from place, offset int64, maxBytes int, minO
 // error the view is cut to the good batches before it, if any.
 func (v *view) pick(x extent, from place, offset, maxBytes int64, minOne bool, limit int64, short error) (need int64, err error) {
 	w := walker{seg: x.seg.name, pos: from.pos, end: x.end, last: x.last, next: from.offset, exact: true, epoch: minEpoch}
-	var buf [BatchHeaderLen]byte
+	var buf [record.BatchHeaderLen]byte
 	begin, end := int64(-1), from.pos
 	last := from.pos                     // where the batch before end begins
 	next, lastNext := int64(0), int64(0) // the offsets behind end, and behind last
 	for w.pos < x.end && err == nil {
 		pos := w.pos
-		if x.end-pos < BatchHeaderLen {
+		if x.end-pos < record.BatchHeaderLen {
 			err = x.seg.damage(pos, "no room for a batch header")
 			break
 		}
-		if pos+BatchHeaderLen > v.end() {
+		if pos+record.BatchHeaderLen > v.end() {
 			reach := min(x.end, begin+maxBytes)
 			if begin < 0 {
-				reach = min(x.end, pos+BatchHeaderLen+max(maxBytes, scanAhead))
+				reach = min(x.end, pos+record.BatchHeaderLen+max(maxBytes, scanAhead))
 			}
 			if reach <= v.end() {
 				break

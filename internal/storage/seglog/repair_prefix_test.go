@@ -155,9 +155,9 @@ func TestGraftBehindHalf(t *testing.T) {
 	q := CompactRequest{Seq: 1, SegmentBytes: 1}
 	var all []rec
 	for _, recs := range [][]rec{
-		{{key: []byte("deleted"), value: []byte("v")}, {key: []byte("a"), value: []byte("v")}},
-		{{key: []byte("deleted")}},
-		{{key: []byte("b"), value: []byte("v")}},
+		{{Key: []byte("deleted"), Value: []byte("v")}, {Key: []byte("a"), Value: []byte("v")}},
+		{{Key: []byte("deleted")}},
+		{{Key: []byte("b"), Value: []byte("v")}},
 	} {
 		for _, l := range []*Log{own, other} {
 			if err := l.Append(encode(t, 0, recs), int64(len(all)), 1); err != nil {
@@ -170,7 +170,7 @@ func TestGraftBehindHalf(t *testing.T) {
 			}
 		}
 		for _, r := range recs {
-			r.offset = int64(len(all))
+			r.Offset = int64(len(all))
 			all = append(all, r)
 		}
 	}

@@ -1,6 +1,10 @@
 package seglog
 
-import "time"
+import (
+	"time"
+
+	"github.com/raftsman/raftsman/internal/record"
+)
 
 // Roll seals the active segment if it is the one that begins at base: the next
 // Append begins another. All replicas must do so between the same two batches.
@@ -47,8 +51,8 @@ func (l *Log) FirstTimestamp(base int64) (ts int64, ok bool) {
 	if ok {
 		return ts, true
 	}
-	err := l.walk(x, place{0, base}, func(h Batch, _ int64) (bool, error) {
-		ts, ok = h.maxTime(), true
+	err := l.walk(x, place{0, base}, func(h record.Batch, _ int64) (bool, error) {
+		ts, ok = h.IndexTimestamp(), true
 		return false, nil
 	})
 	if err != nil || !ok {

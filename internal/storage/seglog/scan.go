@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"io"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -21,13 +22,13 @@ type walker struct {
 }
 
 // check looks at the header of the batch at w.pos and moves behind the batch.
-func (w *walker) check(h Batch) error {
+func (w *walker) check(h record.Batch) error {
 	size, base := h.Size(), h.BaseOffset()
 	reason := ""
 	switch {
 	case h.Magic() != 2:
 		reason = fmt.Sprintf("magic %d", h.Magic())
-	case size < BatchHeaderLen || size > w.end-w.pos:
+	case size < record.BatchHeaderLen || size > w.end-w.pos:
 		reason = fmt.Sprintf("batch of %d bytes, the segment ends after %d", size, w.end-w.pos)
 	case base < w.next || w.exact && base != w.next:
 		reason = fmt.Sprintf("batch begins at offset %d, expected %d", base, w.next)
@@ -56,7 +57,7 @@ func scanFile(f io.ReaderAt, name string, info SegmentInfo, interval int64) (ent
 func scanRest(f io.ReaderAt, name string, info SegmentInfo, interval int64, known scanned) (entries []indexEntry, epoch int32, err error) {
 	var (
 		crc  = known.info.CRC
-		head [BatchHeaderLen]byte
+		head [record.BatchHeaderLen]byte
 		have int   // bytes of head
 		skip int64 // rest of a batch
 		top  = int64(-1)
@@ -90,14 +91,14 @@ func scanRest(f io.ReaderAt, name string, info SegmentInfo, interval int64, know
 			}
 			k := copy(head[have:], p)
 			p, have = p[k:], have+k
-			if have < BatchHeaderLen {
+			if have < record.BatchHeaderLen {
 				break
 			}
-			h, pos := Batch(head[:]), w.pos
+			h, pos := record.Batch(head[:]), w.pos
 			if bad = w.check(h); bad == nil {
 				entries = addEntry(entries, info.Base, h.BaseOffset(), pos, top, interval)
-				top = max(top, h.maxTime())
-				have, skip = 0, h.Size()-BatchHeaderLen
+				top = max(top, h.IndexTimestamp())
+				have, skip = 0, h.Size()-record.BatchHeaderLen
 			}
 		}
 	}

@@ -101,7 +101,7 @@ func logOf(t *testing.T, w *Writer, fsys vfs.FS, value string) *Log {
 	t.Helper()
 	l := mustOpen(t, Options{FS: fsys, Dir: "p/log", Writer: w, SegmentBytes: 1000}, State{})
 	for at := range int64(60) {
-		if err := l.Append(encode(t, 0, []rec{{ts: at, value: []byte(value)}}), at, 1); err != nil {
+		if err := l.Append(encode(t, 0, []rec{{Timestamp: at, Value: []byte(value)}}), at, 1); err != nil {
 			t.Fatal(err)
 		}
 	}

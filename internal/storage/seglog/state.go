@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 var (
@@ -104,7 +106,7 @@ func (st State) Validate() error {
 	}
 	floor := int64(0)
 	for i, s := range st.Segments {
-		if s.Base < floor || s.LastOffset < s.Base || s.LastOffset >= st.Next || s.Bytes < BatchHeaderLen ||
+		if s.Base < floor || s.LastOffset < s.Base || s.LastOffset >= st.Next || s.Bytes < record.BatchHeaderLen ||
 			s.Generation < 0 || s.Generation > st.Compacted.Generation {
 			return fmt.Errorf("segment state: segment %d of %d (base %d, generation %d, last offset %d, %d bytes) does not fit, next offset %d, generation %d",
 				i, len(st.Segments), s.Base, s.Generation, s.LastOffset, s.Bytes, st.Next, st.Compacted.Generation)

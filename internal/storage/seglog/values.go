@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // ValuesRequest asks for a digest of the last value of each key in [From, To).
@@ -13,7 +15,7 @@ type ValuesRequest struct {
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
 	// Aborted are the transactions that do not count.
-	Aborted AbortedSet `json:"-"`
+	Aborted record.AbortedSet `json:"-"`
 }
 
 // Values sums up the last value of each key, without those that were deleted.
@@ -61,9 +63,9 @@ type valuesSum struct {
 func (v *valuesSum) run() error {
 	for v.part = 0; v.part < v.parts; v.part++ {
 		v.compaction.keys.reset()
-		for _, visit := range []func(h keyHash, offset int64, r record) error{v.note, v.add} {
+		for _, visit := range []func(h keyHash, r record.Record) error{v.note, v.add} {
 			for _, x := range v.segs {
-				if err := v.scan(x, func(b Batch) error { return v.batch(b, visit) }); err != nil {
+				if err := v.scan(x, func(b record.Batch) error { return v.batch(b, visit) }); err != nil {
 					return err
 				}
 			}
@@ -73,34 +75,33 @@ func (v *valuesSum) run() error {
 }
 
 // batch calls visit for the records of a batch whose keys are of this part.
-func (v *valuesSum) batch(b Batch, visit func(h keyHash, offset int64, r record) error) (err error) {
+func (v *valuesSum) batch(b record.Batch, visit func(h keyHash, r record.Record) error) (err error) {
 	if v.void(b) {
 		return nil
 	}
-	decode(b, func(r record) bool {
-		offset := b.BaseOffset() + r.offsetDelta
-		if r.key == nil || offset < v.req.From || offset >= v.req.To {
+	decode(b, func(r record.Record) bool {
+		if r.Key == nil || r.Offset < v.req.From || r.Offset >= v.req.To {
 			return true
 		}
-		if h := hashKey(r.key); v.mine(h) {
-			err = visit(h, offset, r)
+		if h := hashKey(r.Key); v.mine(h) {
+			err = visit(h, r)
 		}
 		return err == nil
 	})
 	return err
 }
 
-func (v *valuesSum) note(h keyHash, offset int64, _ record) error {
-	return v.compaction.keys.put(h, offset)
+func (v *valuesSum) note(h keyHash, r record.Record) error {
+	return v.compaction.keys.put(h, r.Offset)
 }
 
-func (v *valuesSum) add(h keyHash, offset int64, r record) error {
-	if r.value == nil || v.compaction.keys.superseded(h, offset) {
+func (v *valuesSum) add(h keyHash, r record.Record) error {
+	if r.Value == nil || v.compaction.keys.superseded(h, r.Offset) {
 		return nil
 	}
-	v.buf = binary.BigEndian.AppendUint64(v.buf[:0], uint64(offset))
-	v.buf = binary.BigEndian.AppendUint64(v.buf, uint64(len(r.key)))
-	v.buf = append(append(v.buf, r.key...), r.value...)
+	v.buf = binary.BigEndian.AppendUint64(v.buf[:0], uint64(r.Offset))
+	v.buf = binary.BigEndian.AppendUint64(v.buf, uint64(len(r.Key)))
+	v.buf = append(append(v.buf, r.Key...), r.Value...)
 	sum := sha256.Sum256(v.buf)
 	v.keys++
 	v.sum[0] += binary.BigEndian.Uint64(sum[:])

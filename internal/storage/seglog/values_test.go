@@ -19,7 +19,7 @@ func TestValues(t *testing.T) {
 		batch := k.batch(t, 2000)
 		for _, l := range []*Log{a, b, other} {
 			if l == other && i == 499 {
-				batch = encode(t, 0, []rec{{ts: 1, key: []byte("key-1"), value: []byte("another")}})
+				batch = encode(t, 0, []rec{{Timestamp: 1, Key: []byte("key-1"), Value: []byte("another")}})
 			}
 			_, next := l.Offsets()
 			if err := l.Append(batch, next, 1); err != nil {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // verify checks the CRC of the batches in [from, to), whose headers were
@@ -15,11 +17,11 @@ func (v *view) verify(name string, from, to int64) (good, next int64, err error)
 	if !v.fromFile(from, to) {
 		return to, 0, nil
 	}
-	var buf [BatchHeaderLen]byte
+	var buf [record.BatchHeaderLen]byte
 	for good = from; good < to; {
 		h := v.header(good, &buf)
 		size := h.Size()
-		if crc := v.crc(good+posAttributes, good+size); crc != h.CRC() {
+		if crc := v.crc(good+record.CRCStart, good+size); crc != h.CRC() {
 			return good, next, &DamageError{File: name, Offset: good, Reason: fmt.Sprintf("crc32c of the batch is %08x, its header says %08x", crc, h.CRC())}
 		}
 		good, next = good+size, h.LastOffset()+1

@@ -49,7 +49,7 @@ func TestWriteFailure(t *testing.T) {
 			if err := l.SyncTo(l.State()); !errors.Is(err, c.boom) {
 				t.Fatalf("sync: %v", err)
 			}
-			b := encode(t, 0, []rec{{value: make([]byte, 1000)}})
+			b := encode(t, 0, []rec{{Value: make([]byte, 1000)}})
 			if err := l.Append(b, m.next, 3); !errors.Is(err, c.boom) {
 				t.Fatalf("append: %v", err)
 			}
@@ -81,7 +81,7 @@ func TestStuckDisk(t *testing.T) {
 		return nil
 	})
 	l := mustOpen(t, Options{FS: fsys, Dir: "d", Writer: w}, State{})
-	b := encode(t, 0, []rec{{value: make([]byte, 1000)}})
+	b := encode(t, 0, []rec{{Value: make([]byte, 1000)}})
 	done := make(chan error, 1)
 	const n = 300
 	go func() {
@@ -118,7 +118,7 @@ func TestCloseWakesAppend(t *testing.T) {
 		return nil
 	})
 	l := mustOpen(t, Options{FS: fsys, Dir: "d", Writer: w}, State{})
-	b := encode(t, 0, []rec{{value: make([]byte, 3000)}})
+	b := encode(t, 0, []rec{{Value: make([]byte, 3000)}})
 	done := make(chan error, 1)
 	go func() {
 		for i := int64(0); ; i++ {
@@ -165,7 +165,7 @@ func TestManyTrickles(t *testing.T) {
 func TestBatchLargerThanBudget(t *testing.T) {
 	w := tinyWriter(t)
 	l := mustOpen(t, Options{FS: vfs.NewMem(), Dir: "d", Writer: w}, State{})
-	b := encode(t, 0, []rec{{value: bytes.Repeat([]byte("abcd"), 100_000)}})
+	b := encode(t, 0, []rec{{Value: bytes.Repeat([]byte("abcd"), 100_000)}})
 	for i := range int64(3) {
 		if err := l.Append(b, i, 0); err != nil {
 			t.Fatal(err)
@@ -247,7 +247,7 @@ func TestChunksByShare(t *testing.T) {
 			for i := range logs {
 				logs[i] = mustOpen(t, Options{FS: mem, Dir: fmt.Sprint(i), Writer: w}, State{})
 			}
-			b := encode(t, 0, []rec{{value: make([]byte, 1000)}})
+			b := encode(t, 0, []rec{{Value: make([]byte, 1000)}})
 			appendTo := func(l *Log) (chunk int64) {
 				_, next := l.Offsets()
 				if err := l.Append(b, next, 0); err != nil {
@@ -287,7 +287,7 @@ func TestNewLogsFillTheirChunksOneAfterAnother(t *testing.T) {
 	for i := range logs {
 		logs[i] = mustOpen(t, Options{FS: mem, Dir: fmt.Sprint(i), Writer: w}, State{})
 	}
-	b := encode(t, 0, []rec{{value: make([]byte, 1000)}})
+	b := encode(t, 0, []rec{{Value: make([]byte, 1000)}})
 	before := 0
 	for round := range int64(rounds) {
 		filled := 0

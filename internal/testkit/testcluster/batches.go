@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/httpapi"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
@@ -33,7 +33,7 @@ func Batch(change func(*kmsg.RecordBatch), values ...string) []byte {
 	if change != nil {
 		change(&b)
 	}
-	b.Length = int32(seglog.BatchHeaderLen - 12 + len(b.Records))
+	b.Length = int32(record.BatchHeaderLen - 12 + len(b.Records))
 	raw := b.AppendTo(nil)
 	binary.BigEndian.PutUint32(raw[17:], crc32.Checksum(raw[21:], crc32.MakeTable(crc32.Castagnoli)))
 	return raw
@@ -45,8 +45,8 @@ func (c *Cluster) Plant(topic string, batches ...[]byte) {
 	c.t.Helper()
 	next := int64(0)
 	for _, b := range batches {
-		seglog.Batch(b).SetBaseOffset(next)
-		next = seglog.Batch(b).LastOffset() + 1
+		record.Batch(b).SetBaseOffset(next)
+		next = record.Batch(b).LastOffset() + 1
 	}
 	for _, step := range []struct{ path, contentType, body string }{
 		{"begin", "application/json", fmt.Sprintf(`{"topic":%q,"token":1}`, topic)},

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/storage/seglog"
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -127,7 +127,7 @@ func (s *storing) corruptAbortMarker(name string) (whole string) {
 	whole = fileBytes(s.T, name)
 	at := 0
 	for rest := []byte(whole); len(rest) > 0; {
-		b, after, err := seglog.NextBatch(rest)
+		b, after, err := record.NextBatch(rest)
 		mustSucceed(s.T, err)
 		if m, _ := b.Marker(); m.Link != nil {
 			at = len(whole) - len(after) - 2

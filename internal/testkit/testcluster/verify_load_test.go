@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/manifest"
@@ -182,13 +183,13 @@ func (c *Cluster) forge(id int32, name string, r *rand.Rand) (offset, pos int64)
 	c.t.Helper()
 	b := []byte(fileBytes(c.t.(*testing.T), name))
 	var places []int64
-	for p := int64(0); p < int64(len(b)); p += seglog.Batch(b[p:]).Size() {
+	for p := int64(0); p < int64(len(b)); p += record.Batch(b[p:]).Size() {
 		places = append(places, p)
 	}
 	pos = places[r.IntN(len(places))]
-	batch := seglog.Batch(b[pos:][:seglog.Batch(b[pos:]).Size()])
+	batch := record.Batch(b[pos:][:record.Batch(b[pos:]).Size()])
 	castagnoli := crc32.MakeTable(crc32.Castagnoli)
-	batch[seglog.BatchHeaderLen+100] ^= 1
+	batch[record.BatchHeaderLen+100] ^= 1
 	binary.BigEndian.PutUint32(batch[17:], crc32.Checksum(batch[21:], castagnoli))
 	if err := os.WriteFile(name, b, 0o600); err != nil {
 		c.t.Fatal(err)

@@ -1,4 +1,4 @@
-package seglog
+package record
 
 import (
 	"bytes"
@@ -22,7 +22,8 @@ const (
 	codecZstd
 )
 
-var codecNames = [...]string{"none", "gzip", "snappy", "lz4", "zstd"}
+// CodecNames has the name of each value of Batch.Codec that Validate accepts.
+var CodecNames = [...]string{"none", "gzip", "snappy", "lz4", "zstd"}
 
 // Decoders are pooled for the process: they carry no state from one use to the next.
 var (
@@ -52,7 +53,7 @@ type codecError struct {
 }
 
 func (e *codecError) reason() string {
-	return fmt.Sprintf("its %s data can't be decompressed: %v", codecNames[e.codec], e.err)
+	return fmt.Sprintf("its %s data can't be decompressed: %v", CodecNames[e.codec], e.err)
 }
 func (e *codecError) Error() string { return ErrCorrupt.Error() + ": " + e.reason() }
 func (e *codecError) Unwrap() error { return ErrCorrupt }

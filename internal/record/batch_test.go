@@ -1,17 +1,14 @@
-package seglog
+package record
 
 import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"hash/crc32"
 	"math/rand/v2"
 	"testing"
-)
 
-func recrc(b Batch) {
-	binary.BigEndian.PutUint32(b[posCRC:], crc32.Checksum(b[posAttributes:], castagnoli))
-}
+	"github.com/raftsman/raftsman/internal/record/recordtest"
+)
 
 func TestValidate(t *testing.T) {
 	set16 := func(at int, v uint16) func(Batch) {
@@ -47,7 +44,7 @@ func TestValidate(t *testing.T) {
 		{"max timestamp unset", set64(posMaxTime, -1), nil},
 		{"base timestamp before 1970", set64(posBaseTime, -2), nil},
 	} {
-		b := encode(t, 0, []rec{{ts: 5}, {ts: 9, key: []byte("k")}, {ts: 7, value: []byte("v")}})
+		b := encode(t, 0, []rec{{Timestamp: 5}, {Timestamp: 9, Key: []byte("k")}, {Timestamp: 7, Value: []byte("v")}})
 		c.change(b)
 		if err := b.Validate(); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, err, c.want)
@@ -60,7 +57,7 @@ func TestValidate(t *testing.T) {
 }
 
 func TestNextBatch(t *testing.T) {
-	a, b := encode(t, 0, []rec{{ts: 1}}), encode(t, 4, []rec{{ts: 2}, {ts: 3}})
+	a, b := encode(t, 0, []rec{{Timestamp: 1}}), encode(t, 4, []rec{{Timestamp: 2}, {Timestamp: 3}})
 	buf := append(append([]byte(nil), a...), b...)
 	one, rest, err := NextBatch(buf)
 	if err != nil || !bytes.Equal(one, a) {
@@ -79,9 +76,10 @@ func TestNextBatch(t *testing.T) {
 
 func TestRecordsOfEveryCodec(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for _, codec := range []int{0, 1, 2, 3, 4, xerialSnappy} {
+	for _, codec := range []int{0, 1, 2, 3, 4, recordtest.XerialSnappy} {
 		for range 20 {
-			b, recs := randomBatch(t, r, codec, 50, 200, 1000)
+			recs := recordtest.Random(r, 50, 200, 1000)
+			b := encode(t, codec, recs)
 			b.SetBaseOffset(70)
 			if err := b.Validate(); err != nil {
 				t.Fatal(err)
@@ -89,7 +87,7 @@ func TestRecordsOfEveryCodec(t *testing.T) {
 			i := 0
 			err := Records(b, func(offset, ts int64, key, value []byte) bool {
 				want := recs[i]
-				if offset != 70+int64(i) || ts != want.ts || !bytes.Equal(key, want.key) || !bytes.Equal(value, want.value) {
+				if offset != 70+int64(i) || ts != want.Timestamp || !bytes.Equal(key, want.Key) || !bytes.Equal(value, want.Value) {
 					t.Fatalf("codec %d: record %d differs", codec, i)
 				}
 				i++
@@ -113,9 +111,9 @@ func TestRecordsOfEveryCodec(t *testing.T) {
 // TestBombs: little input that wants to become much.
 func TestBombs(t *testing.T) {
 	zeros := make([]byte, 1<<20)
-	for _, codec := range []int{1, 2, 3, 4, xerialSnappy} {
-		p := compress(t, codec, zeros)
-		codec %= xerialSnappy - codecSnappy
+	for _, codec := range []int{1, 2, 3, 4, recordtest.XerialSnappy} {
+		p := recordtest.Compress(t, codec, zeros)
+		codec %= recordtest.XerialSnappy - codecSnappy
 		if _, err := unpack(packed{codec: codec, data: p}, len(zeros)-1); !errors.Is(err, ErrTooLarge) {
 			t.Errorf("codec %d: %v, want ErrTooLarge", codec, err)
 		}

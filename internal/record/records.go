@@ -1,4 +1,4 @@
-package seglog
+package record
 
 import (
 	"encoding/binary"
@@ -51,7 +51,7 @@ func WholeRecords(b Batch, fn func(Record) bool) error {
 
 // plain calls fn with the batch's records without compression.
 func (b Batch) plain(fn func(p []byte) error) error {
-	if err := b.checkFrame(); err != nil {
+	if err := b.CheckFrame(); err != nil {
 		return err
 	}
 	return b.decoded(fn)
@@ -154,4 +154,17 @@ func headersFit(p []byte) bool {
 		}
 	}
 	return len(p) == 0
+}
+
+// decoded calls fn with the records' bytes, without compression.
+func (b Batch) decoded(fn func(p []byte) error) error {
+	if b.Codec() == codecNone {
+		return fn(b[BatchHeaderLen:])
+	}
+	u, err := unpack(packed{codec: b.Codec(), data: b[BatchHeaderLen:]}, MaxRecordsBytes)
+	if err != nil {
+		return err
+	}
+	defer u.release()
+	return fn(u.bytes())
 }

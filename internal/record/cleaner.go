@@ -1,16 +1,16 @@
-package seglog
+package record
 
 import (
 	"encoding/binary"
 	"hash/crc32"
 )
 
-// batchCleaner makes what is left of batches. It is one goroutine's.
-type batchCleaner struct {
-	now     int64 // tombstones whose horizon is not behind it go
-	horizon int64 // of tombstones that no compaction has met before
-	aborted AbortedSet
-	settled int64 // offset below which earlier compactions have settled the transactions
+// Cleaner makes what is left of batches. It is one goroutine's.
+type Cleaner struct {
+	Now     int64 // tombstones whose horizon is not behind it go
+	Horizon int64 // of tombstones that no compaction has met before
+	Aborted AbortedSet
+	Settled int64 // offset below which earlier compactions have settled the transactions
 
 	kept  []record
 	body  []byte // records of the result, before compression
@@ -18,18 +18,18 @@ type batchCleaner struct {
 	plain []byte // a committed batch without its transaction
 }
 
-// clean returns what is left of a batch: the batch itself if that is all of it,
+// Clean returns what is left of a batch: the batch itself if that is all of it,
 // nothing if no record is left, unless hold wants the offsets kept. The result is
 // valid until the next call. dead says which records have a later one with
 // their key; it is asked once for each, in order.
 //
 // Records without a key go too, as in Kafka. A batch
 // that does not decode, though its CRC is right, stays as it is.
-func (c *batchCleaner) clean(b Batch, hold bool, dead func(offset int64, key []byte) bool) (Batch, error) {
+func (c *Cleaner) Clean(b Batch, hold bool, dead func(offset int64, key []byte) bool) (Batch, error) {
 	switch {
 	case b.Control():
 		return c.cleanMarker(b, hold)
-	case c.aborted.Has(b):
+	case c.Aborted.Has(b):
 		return c.drop(b, hold)
 	case b.Transactional():
 		c.plain = append(c.plain[:0], b...)
@@ -44,7 +44,7 @@ func (c *batchCleaner) clean(b Batch, hold bool, dead func(offset int64, key []b
 		err := b.each(p, func(r record) bool {
 			gone := dead(base+r.offsetDelta, r.key) || r.key == nil
 			if r.value == nil && !gone {
-				gone = seen && horizon <= c.now
+				gone = seen && horizon <= c.Now
 				tombstones = tombstones || !gone
 			}
 			if !gone {
@@ -62,7 +62,7 @@ func (c *batchCleaner) clean(b Batch, hold bool, dead func(offset int64, key []b
 			result = nil
 		default:
 			if !seen {
-				horizon = c.horizon
+				horizon = c.Horizon
 			}
 			result, err = c.rebuild(b, tombstones, horizon)
 		}
@@ -74,8 +74,8 @@ func (c *batchCleaner) clean(b Batch, hold bool, dead func(offset int64, key []b
 
 // cleanMarker keeps a control batch until its horizon, for readers that have seen its transaction
 // unsettled.
-func (c *batchCleaner) cleanMarker(b Batch, hold bool) (result Batch, err error) {
-	if horizon, seen := b.DeleteHorizon(); seen && horizon <= c.now && b.BaseOffset() < c.settled || b.NumRecords() == 0 {
+func (c *Cleaner) cleanMarker(b Batch, hold bool) (result Batch, err error) {
+	if horizon, seen := b.DeleteHorizon(); seen && horizon <= c.Now && b.BaseOffset() < c.Settled || b.NumRecords() == 0 {
 		return c.drop(b, hold)
 	} else if seen {
 		return b, nil
@@ -85,7 +85,7 @@ func (c *batchCleaner) cleanMarker(b Batch, hold bool) (result Batch, err error)
 		if err := b.each(p, func(r record) bool { c.kept = append(c.kept, r); return true }); err != nil {
 			return err
 		}
-		result, err = c.rebuild(b, true, c.horizon)
+		result, err = c.rebuild(b, true, c.Horizon)
 		return err
 	})
 	clear(c.kept)
@@ -93,7 +93,7 @@ func (c *batchCleaner) cleanMarker(b Batch, hold bool) (result Batch, err error)
 }
 
 // drop returns nothing, or with hold an ordinary batch without records.
-func (c *batchCleaner) drop(b Batch, hold bool) (Batch, error) {
+func (c *Cleaner) drop(b Batch, hold bool) (Batch, error) {
 	if !hold {
 		return nil, nil
 	}
@@ -105,22 +105,9 @@ func (c *batchCleaner) drop(b Batch, hold bool) (Batch, error) {
 	return empty, err
 }
 
-// decoded calls fn with the records' bytes, without compression.
-func (b Batch) decoded(fn func(p []byte) error) error {
-	if b.Codec() == codecNone {
-		return fn(b[BatchHeaderLen:])
-	}
-	u, err := unpack(packed{codec: b.Codec(), data: b[BatchHeaderLen:]}, MaxRecordsBytes)
-	if err != nil {
-		return err
-	}
-	defer u.release()
-	return fn(u.bytes())
-}
-
 // rebuild makes a batch of the records that are kept. Everything but what tells
 // of the records stays: offsets, epoch, producer and sequence.
-func (c *batchCleaner) rebuild(b Batch, tombstones bool, horizon int64) (Batch, error) {
+func (c *Cleaner) rebuild(b Batch, tombstones bool, horizon int64) (Batch, error) {
 	attributes := uint16(b.Attributes()) &^ attrHorizon
 	oldBase, base, top := b.BaseTimestamp(), b.BaseTimestamp(), b.MaxTimestamp()
 	if len(c.kept) > 0 && oldBase+c.kept[0].timeDelta >= -1 {

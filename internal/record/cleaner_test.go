@@ -1,19 +1,22 @@
-package seglog
+package record
 
 import (
 	"bytes"
 	"slices"
+	"sync"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/record/recordtest"
 )
 
 // FuzzClean compacts whatever passes for a stored batch: what is left is one too, at
 // the same offsets, with some of the records and nothing else, and compacting it once
 // more changes nothing.
 func FuzzClean(f *testing.F) {
-	for _, codec := range []int{0, 1, 2, 3, 4, xerialSnappy} {
+	for _, codec := range []int{0, 1, 2, 3, 4, recordtest.XerialSnappy} {
 		for which := range byte(4) {
 			f.Add([]byte(encode(f, codec, []rec{
-				{ts: 5, key: []byte("a"), value: []byte("one")}, {ts: 9, key: []byte("k")}, {ts: 2, value: []byte("x")}, {ts: 4, key: []byte("b"), value: []byte("y")},
+				{Timestamp: 5, Key: []byte("a"), Value: []byte("one")}, {Timestamp: 9, Key: []byte("k")}, {Timestamp: 2, Value: []byte("x")}, {Timestamp: 4, Key: []byte("b"), Value: []byte("y")},
 			})), which, true)
 		}
 	}
@@ -29,9 +32,9 @@ func FuzzClean(f *testing.F) {
 		if err != nil && !b.Control() {
 			return
 		}
-		c := batchCleaner{now: 100, horizon: 200}
+		c := Cleaner{Now: 100, Horizon: 200}
 		dead := func(offset int64, key []byte) bool { return which>>(offset&7)&1 != 0 && key != nil }
-		out, err := c.clean(b, hold, dead)
+		out, err := c.Clean(b, hold, dead)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,12 +60,12 @@ func FuzzClean(f *testing.F) {
 			t.Fatalf("%d records, %d of them there: %v", out.NumRecords(), len(after), err)
 		}
 		for _, r := range after {
-			i := slices.IndexFunc(before, func(o rec) bool { return o.offset == r.offset })
-			if i < 0 || before[i].ts != r.ts || !bytes.Equal(before[i].key, r.key) || !bytes.Equal(before[i].value, r.value) || r.key == nil {
-				t.Fatalf("record at %d was not there so", r.offset)
+			i := slices.IndexFunc(before, func(o rec) bool { return o.Offset == r.Offset })
+			if i < 0 || before[i].Timestamp != r.Timestamp || !bytes.Equal(before[i].Key, r.Key) || !bytes.Equal(before[i].Value, r.Value) || r.Key == nil {
+				t.Fatalf("record at %d was not there so", r.Offset)
 			}
 		}
-		again, err := c.clean(out, hold, dead)
+		again, err := c.Clean(out, hold, dead)
 		if err != nil || !bytes.Equal(again, out) {
 			t.Fatalf("compacting again changes %d bytes to %d: %v", len(out), len(again), err)
 		}
@@ -71,8 +74,33 @@ func FuzzClean(f *testing.F) {
 
 func recordsOf(b Batch) (recs []rec, err error) {
 	err = Records(b, func(offset, ts int64, key, value []byte) bool {
-		recs = append(recs, rec{offset, ts, slices.Clone(key), slices.Clone(value)})
+		recs = append(recs, rec{Offset: offset, Timestamp: ts, Key: slices.Clone(key), Value: slices.Clone(value)})
 		return true
 	})
 	return recs, err
+}
+
+// TestCompactTogether: logs that are compacted at the same time do not get each other's
+// records, though they share the memory into which batches are decompressed.
+func TestCompactTogether(t *testing.T) {
+	var wg sync.WaitGroup
+	for i := range byte(8) {
+		want := rec{Offset: 1, Key: []byte("b"), Value: bytes.Repeat([]byte{i}, 1<<20)}
+		b := encode(t, codecLZ4, []rec{{Key: []byte("a")}, want})
+		wg.Go(func() {
+			var c Cleaner
+			for range 20 {
+				out, err := c.Clean(b, false, func(offset int64, _ []byte) bool { return offset != want.Offset })
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				if left, err := recordsOf(out); err != nil || len(left) != 1 || !bytes.Equal(left[0].Value, want.Value) {
+					t.Errorf("%d records are left of log %d, or another value: %v", len(left), i, err)
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
 }

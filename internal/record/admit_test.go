@@ -1,17 +1,18 @@
-package seglog
+package record
 
 import (
 	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"math"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/klauspost/compress/s2"
+
+	"github.com/raftsman/raftsman/internal/record/recordtest"
 )
 
 var anyRecord = Rules{MinTime: math.MinInt64, MaxTime: math.MaxInt64}
@@ -43,8 +44,8 @@ func TestAdmitRefusesMalformedRecords(t *testing.T) {
 		"a value beyond the record":  {1, rawRecord(0, 1, 20, 'v', 0)},
 		"a varint of over five byte": {1, rawRecord(0x80, 0x80, 0x80, 0x80, 0x80, 0, 1, 2, 'v', 0)},
 	} {
-		for codec := range allCodecs {
-			b := frame(codec, compress(t, codec, c.body), c.count, 0, 0)
+		for codec := range recordtest.NumCodecs {
+			b := frame(codec, recordtest.Compress(t, codec, c.body), c.count, 0, 0)
 			if _, err := b.Admit(anyRecord); !errors.Is(err, ErrInconsistent) {
 				t.Errorf("%s, codec %d: %v", name, codec, err)
 			}
@@ -61,8 +62,8 @@ func TestAdmitRefusesBadCompression(t *testing.T) {
 		data  []byte
 	}
 	var all []packing
-	for _, codec := range []int{codecGzip, codecSnappy, codecLZ4, codecZstd, xerialSnappy} {
-		p := compress(t, codec, body)
+	for _, codec := range []int{codecGzip, codecSnappy, codecLZ4, codecZstd, recordtest.XerialSnappy} {
+		p := recordtest.Compress(t, codec, body)
 		if _, err := frame(codec, p, 1, 0, 0).Admit(anyRecord); err != nil {
 			t.Fatalf("codec %d: %v", codec, err)
 		}
@@ -72,9 +73,9 @@ func TestAdmitRefusesBadCompression(t *testing.T) {
 		}
 	}
 	halves := func(codec int) []byte {
-		return slices.Concat(compress(t, codec, body[:9]), compress(t, codec, body[9:]))
+		return slices.Concat(recordtest.Compress(t, codec, body[:9]), recordtest.Compress(t, codec, body[9:]))
 	}
-	unversioned := compress(t, xerialSnappy, body)
+	unversioned := recordtest.Compress(t, recordtest.XerialSnappy, body)
 	clear(unversioned[len(xerial):xerialHeader])
 	all = append(all, packing{"two members", codecGzip, halves(codecGzip)}, packing{"two frames", codecLZ4, halves(codecLZ4)},
 		packing{"version 0", codecSnappy, unversioned})
@@ -94,9 +95,9 @@ func TestAdmitRefusesBadCompression(t *testing.T) {
 }
 
 func TestAdmitComputesMaxTimestamp(t *testing.T) {
-	for codec := range allCodecs {
+	for codec := range recordtest.NumCodecs {
 		for _, claimed := range []int64{-1, 5, 90, 1 << 50} {
-			b := encode(t, codec, []rec{{ts: 50}, {ts: 90}, {ts: -70}})
+			b := encode(t, codec, []rec{{Timestamp: 50}, {Timestamp: 90}, {Timestamp: -70}})
 			b.SetMaxTimestamp(claimed, false)
 			if _, err := b.Admit(anyRecord); err != nil || b.MaxTimestamp() != 90 || b.Validate() != nil {
 				t.Errorf("codec %d, header %d: %d, %v", codec, claimed, b.MaxTimestamp(), err)
@@ -107,7 +108,7 @@ func TestAdmitComputesMaxTimestamp(t *testing.T) {
 
 func TestAdmitAppliesRules(t *testing.T) {
 	k := []byte("k")
-	records := []rec{{ts: 10, key: k}, {ts: 10}, {ts: 21, key: k}, {ts: -1, key: k}, {ts: 20, key: k, value: make([]byte, 100)}}
+	records := []rec{{Timestamp: 10, Key: k}, {Timestamp: 10}, {Timestamp: 21, Key: k}, {Timestamp: -1, Key: k}, {Timestamp: 20, Key: k, Value: make([]byte, 100)}}
 	for codec, want := range map[int]string{codecNone: "1:1 2:2 ", codecLZ4: "1:1 2:2 4:3 "} {
 		violations, err := encode(t, codec, records).Admit(Rules{NeedKey: true, MinTime: 10, MaxTime: 20, MaxRecordBytes: 100})
 		got := ""
@@ -121,11 +122,11 @@ func TestAdmitAppliesRules(t *testing.T) {
 }
 
 func TestAdmitLimitsUnpackedSize(t *testing.T) {
-	large := encode(t, codecZstd, []rec{{value: make([]byte, 3<<20)}})
+	large := encode(t, codecZstd, []rec{{Value: make([]byte, 3<<20)}})
 	if _, err := large.Admit(anyRecord); err != nil {
 		t.Errorf("a batch beyond the first size class: %v", err)
 	}
-	bomb := bytes.Repeat(compress(t, codecZstd, make([]byte, 1<<20)), MaxUnpackedBytes>>20+1)
+	bomb := bytes.Repeat(recordtest.Compress(t, codecZstd, make([]byte, 1<<20)), MaxUnpackedBytes>>20+1)
 	if _, err := frame(codecZstd, bomb, 1, 0, 0).Admit(anyRecord); !errors.Is(err, ErrTooLarge) || !strings.Contains(err.Error(), "64 MiB") {
 		t.Errorf("%v", err)
 	}
@@ -139,13 +140,13 @@ func TestAdmitLimitsUnpackedSize(t *testing.T) {
 func thousandRecords(tb testing.TB, codec int) Batch {
 	records := make([]rec, 1000)
 	for i := range records {
-		records[i] = rec{ts: int64(i), value: fmt.Appendf(nil, "%0100d", i*i)}
+		records[i] = rec{Timestamp: int64(i), Value: fmt.Appendf(nil, "%0100d", i*i)}
 	}
 	return encode(tb, codec, records)
 }
 
 func TestAdmitAllocatesNothingPerRecord(t *testing.T) {
-	for codec := range allCodecs {
+	for codec := range recordtest.NumCodecs {
 		b := thousandRecords(t, codec)
 		n := testing.AllocsPerRun(10, func() {
 			if _, err := b.Admit(anyRecord); err != nil {
@@ -155,19 +156,6 @@ func TestAdmitAllocatesNothingPerRecord(t *testing.T) {
 		if n > 100 || codec == codecNone && n > 0 { // under the race detector pools drop decoders
 			t.Errorf("codec %d: %v allocations for 1000 records", codec, n)
 		}
-	}
-}
-
-func BenchmarkAdmit(b *testing.B) {
-	for codec, name := range codecNames {
-		b.Run(name, func(b *testing.B) {
-			batch := thousandRecords(b, codec)
-			for b.Loop() {
-				if _, err := batch.Admit(anyRecord); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
 	}
 }
 
@@ -181,7 +169,7 @@ func FuzzAdmit(f *testing.F) {
 		b := Batch(bytes.Clone(p))
 		b.SetBaseOffset(0)
 		binary.BigEndian.PutUint32(b[posLength:], uint32(len(b)-batchPrefix))
-		binary.BigEndian.PutUint32(b[posCRC:], crc32.Checksum(b[posAttributes:], castagnoli))
+		binary.BigEndian.PutUint32(b[posCRC:], b.ComputeCRC())
 		if _, err := b.Admit(anyRecord); err != nil || b.LogAppendTime() {
 			return
 		}
@@ -193,7 +181,7 @@ func FuzzAdmit(f *testing.F) {
 			next, top = next+1, max(top, ts)
 			return true
 		})
-		if err != nil || next != b.LastOffset()+1 || top != b.MaxTimestamp() || b.ValidateStored() != nil || b.readable() != nil {
+		if err != nil || next != b.LastOffset()+1 || top != b.MaxTimestamp() || b.ValidateStored() != nil || b.CheckRecords() != nil {
 			t.Fatalf("%d records up to time %d, %v; the header has %d and %d", next, top, err, b.LastOffset()+1, b.MaxTimestamp())
 		}
 	})

@@ -1,4 +1,4 @@
-package seglog
+package record
 
 import (
 	"encoding/binary"

@@ -1,9 +1,8 @@
-package seglog
+package record
 
 import (
 	"cmp"
 	"encoding/binary"
-	"hash/crc32"
 	"slices"
 )
 
@@ -77,7 +76,7 @@ func (b Batch) SetTransactional() { b.setAttributes(b.Attributes() | attrTxn) }
 
 func (b Batch) setAttributes(attributes int16) {
 	binary.BigEndian.PutUint16(b[posAttributes:], uint16(attributes))
-	binary.BigEndian.PutUint32(b[posCRC:], crc32.Checksum(b[posAttributes:], castagnoli))
+	binary.BigEndian.PutUint32(b[posCRC:], b.ComputeCRC())
 }
 
 // Aborted is a transaction whose batches do not count: those of its producer from First to Marker.

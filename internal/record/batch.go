@@ -1,4 +1,4 @@
-package seglog
+package record
 
 import (
 	"encoding/binary"
@@ -31,6 +31,10 @@ var (
 const (
 	// BatchHeaderLen is the length of the header of a batch; records follow.
 	BatchHeaderLen = 61
+	// AssignedLen is the length of the header's prefix that SetBaseOffset and SetLeaderEpoch change.
+	AssignedLen = posMagic
+	// CRCStart is the position of the first byte that the CRC covers.
+	CRCStart = posAttributes
 
 	batchPrefix = 12 // base offset and length; the length counts what follows
 
@@ -76,6 +80,9 @@ func (b Batch) Magic() int8 { return int8(b[posMagic]) }
 
 // CRC is the stored CRC32C of the bytes from Attributes on.
 func (b Batch) CRC() uint32 { return binary.BigEndian.Uint32(b[posCRC:]) }
+
+// ComputeCRC returns the checksum of a whole batch, which equals CRC if the batch is intact.
+func (b Batch) ComputeCRC() uint32 { return crc32.Checksum(b[CRCStart:], castagnoli) }
 
 // Attributes has the codec in bits 0 to 2, and flags.
 func (b Batch) Attributes() int16 { return int16(binary.BigEndian.Uint16(b[posAttributes:])) }
@@ -142,12 +149,12 @@ func (b Batch) SetMaxTimestamp(ts int64, appendTime bool) {
 	}
 	binary.BigEndian.PutUint16(b[posAttributes:], attrs)
 	binary.BigEndian.PutUint64(b[posMaxTime:], uint64(ts))
-	binary.BigEndian.PutUint32(b[posCRC:], crc32.Checksum(b[posAttributes:], castagnoli))
+	binary.BigEndian.PutUint32(b[posCRC:], b.ComputeCRC())
 }
 
-// maxTime is what indexes and State use: MaxTimestamp, or the base timestamp
+// IndexTimestamp is what indexes and State use: MaxTimestamp, or the base timestamp
 // when the producer did not set it; -1 for a batch whose records are all gone.
-func (b Batch) maxTime() int64 {
+func (b Batch) IndexTimestamp() int64 {
 	if b.NumRecords() == 0 {
 		return -1
 	}
@@ -177,7 +184,7 @@ func NextBatch(buf []byte) (b Batch, rest []byte, err error) {
 // Validate checks the header of a batch as a producer sends it: magic, length, CRC, codec
 // and record count. Admit checks the records too.
 func (b Batch) Validate() error {
-	if len(b) >= BatchHeaderLen && b.LastOffsetDelta() < 0 && crc32.Checksum(b[posAttributes:], castagnoli) == b.CRC() {
+	if len(b) >= BatchHeaderLen && b.LastOffsetDelta() < 0 && b.ComputeCRC() == b.CRC() {
 		return fmt.Errorf("%w: last offset delta %d", ErrInconsistent, b.LastOffsetDelta())
 	}
 	if err := b.ValidateStored(); err != nil {
@@ -192,10 +199,10 @@ func (b Batch) Validate() error {
 // ValidateStored is Validate for a batch that may have been compacted: some of its
 // records, or all of them, may be missing.
 func (b Batch) ValidateStored() error {
-	if err := b.checkFrame(); err != nil {
+	if err := b.CheckFrame(); err != nil {
 		return err
 	}
-	if crc := crc32.Checksum(b[posAttributes:], castagnoli); crc != b.CRC() {
+	if crc := b.ComputeCRC(); crc != b.CRC() {
 		return fmt.Errorf("%w: crc %08x, header says %08x", ErrCorrupt, crc, b.CRC())
 	}
 	if b.Codec() > codecZstd {
@@ -210,8 +217,8 @@ func (b Batch) ValidateStored() error {
 	return nil
 }
 
-// checkFrame checks that b is exactly one complete batch of magic 2.
-func (b Batch) checkFrame() error {
+// CheckFrame checks that b is exactly one complete batch of magic 2.
+func (b Batch) CheckFrame() error {
 	_, rest, err := NextBatch(b)
 	if err == nil && len(rest) != 0 {
 		err = fmt.Errorf("%w: %d bytes after the batch", ErrCorrupt, len(rest))

@@ -1,4 +1,4 @@
-package seglog
+package record
 
 import (
 	"encoding/binary"
@@ -59,9 +59,9 @@ func (b Batch) Admit(rules Rules) ([]Violation, error) {
 	return w.violations, nil
 }
 
-// readable checks the records of a stored batch, which may have been compacted. One that
+// CheckRecords checks the records of a stored batch, which may have been compacted. One that
 // is too large to check passes.
-func (b Batch) readable() error {
+func (b Batch) CheckRecords() error {
 	w := recordWalk{rules: Rules{MinTime: math.MinInt64, MaxTime: math.MaxInt64}}
 	if err := w.batch(b, MaxRecordsBytes); !errors.Is(err, ErrTooLarge) {
 		return err

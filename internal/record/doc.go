@@ -1,0 +1,2 @@
+// Package record reads, checks and writes Kafka record batches (magic 2).
+package record
