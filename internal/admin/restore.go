@@ -43,7 +43,7 @@ func (r restorer) find(topic string, index int32) (s httpapi.RefillState, p *par
 	if !open {
 		return s, nil, nil
 	}
-	state, err := p.Refill()
+	state, err := p.Restorer().Progress()
 	if err != nil { // it does not lead
 		return s, nil, nil
 	}
@@ -93,18 +93,18 @@ func (r restorer) Begin(ctx context.Context, q httpapi.RefillRequest) (httpapi.R
 	if now := r.o.Store.View().Level.Level; now < featurelevel.Refill {
 		return httpapi.RefillState{}, httpapi.Refuse(httpapi.Conflict, fmt.Errorf("the cluster is at level %d, and restores need level %d: raftsman cluster level --raise", now, featurelevel.Refill))
 	}
-	return r.act(ctx, q.Topic, q.Partition, func(p *partition.Partition) error { return p.BeginRefill(q.Token, q.Offset) })
+	return r.act(ctx, q.Topic, q.Partition, func(p *partition.Partition) error { return p.Restorer().Begin(q.Token, q.Offset) })
 }
 
 // Fill implements httpapi.Refiller.
 func (r restorer) Fill(ctx context.Context, topic string, index int32, token int64, batches []byte) (httpapi.RefillState, error) {
 	most := r.o.Replicas.LargestBatch(r.o.Store.View())
-	return r.act(ctx, topic, index, func(p *partition.Partition) error { return p.Fill(token, batches, most) })
+	return r.act(ctx, topic, index, func(p *partition.Partition) error { return p.Restorer().Fill(token, batches, most) })
 }
 
 // End implements httpapi.Refiller.
 func (r restorer) End(ctx context.Context, q httpapi.RefillRequest) (httpapi.RefillState, error) {
-	return r.act(ctx, q.Topic, q.Partition, func(p *partition.Partition) error { return p.EndRefill(q.Token, q.Offset, q.Next) })
+	return r.act(ctx, q.Topic, q.Partition, func(p *partition.Partition) error { return p.Restorer().End(q.Token, q.Offset, q.Next) })
 }
 
 // RaiseProducerIDs implements httpapi.Refiller.

@@ -27,7 +27,7 @@ func (b *Broker) HoldCompaction(ctx context.Context, h txn.CompactionHold) (led 
 		}
 		seen[id] = true
 		o, leads := p.Offsets()
-		decided := p.HoldCompaction(h.Token, h.Lease)
+		decided := p.Compactor().Hold(h.Token, h.Lease)
 		if !leads {
 			continue
 		}

@@ -166,7 +166,7 @@ func startAlone(t testing.TB) *alone {
 		t.Fatal(err)
 	}
 	for i := range 2 {
-		p, err := partition.Open(partition.Config{
+		p, err := partition.OpenSolo(partition.Config{
 			Topic: "t", TopicID: "T", Index: int32(i), Replica: uint64(i + 1), Initial: []uint64{uint64(i + 1)},
 			Dir: vfs.Join("data", string(rune('a'+i))), Host: a.host,
 			Segments: seglog.Options{FS: mem, Writer: a.writer, Logger: quiet}, Logger: quiet, Now: time.Now,
@@ -175,7 +175,7 @@ func startAlone(t testing.TB) *alone {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a.parts = append(a.parts, p)
+		a.parts = append(a.parts, p.Partition())
 	}
 	a.ln = &pipeListener{conns: make(chan net.Conn), done: make(chan struct{})}
 	a.server, err = kafka.New(kafka.Options{
@@ -207,7 +207,7 @@ func (a *alone) stop() error {
 	}
 	err := a.server.Close()
 	for _, p := range a.parts {
-		err = errors.Join(err, p.Close())
+		err = errors.Join(err, p.Machine().Close())
 	}
 	return errors.Join(err, a.host.Close(), a.writer.Close())
 }

@@ -280,7 +280,7 @@ func (b *Broker) leaderOr(v *cluster.View, topic string, id peers.PartitionID, c
 	l, ok = b.Leaders.Of(id)
 	ok = ok && b.Peers.Alive(l.Node)
 	// A shard's term says nothing of a partition that may have left it.
-	if p, here := b.Replicas.Get(id); here && !p.Shared() {
+	if p, here := b.Replicas.Get(id); here && !p.Machine().CanSplit() {
 		if s := p.Group().Status(); s.Leader != 0 && s.Term > l.Term {
 			if node, known := b.Peers.NodeOf(s.Leader); known {
 				l, ok = peers.Leader{Node: node, Term: s.Term}, b.Peers.Alive(node)

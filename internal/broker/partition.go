@@ -54,7 +54,7 @@ func (l localPartition) store(w partition.Write, done func(kafka.AppendResult)) 
 	if l.redirects.holds(l.id) && l.redirects.join(l.id, l.refused(w, partition.ErrNotTaken, done)) {
 		return
 	}
-	l.p.Store(w, func(r partition.AppendResult) {
+	l.p.Append(w, func(r partition.AppendResult) {
 		if errors.Is(r.Err, partition.ErrNotLeader) {
 			l.redirects.answer(l.id, l.refused(w, r.Err, done))
 			return
@@ -77,7 +77,7 @@ func (l localPartition) refused(w partition.Write, err error, done func(kafka.Ap
 
 // take is Append for a batch that has waited in redirects, and whose turn it is.
 func (l localPartition) take(w partition.Write, done func(kafka.AppendResult)) {
-	l.p.Store(w, func(r partition.AppendResult) { done(appended(r)) })
+	l.p.Append(w, func(r partition.AppendResult) { done(appended(r)) })
 }
 
 func writeOf(batch []byte, acks int16, number int64) partition.Write {

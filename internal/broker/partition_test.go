@@ -98,7 +98,7 @@ func TestUnsureBatchIsStoredOnce(t *testing.T) {
 	writer := seglog.NewWriter(seglog.WriterOptions{})
 	defer writer.Close()
 	elected := make(chan struct{}, 100)
-	p, err := partition.Open(partition.Config{
+	opened, err := partition.OpenSolo(partition.Config{
 		Topic: "t", Replica: 1, Initial: []uint64{1, 2}, Dir: "data/p", Host: host, Logger: quiet, Now: time.Now,
 		Segments: seglog.Options{FS: mem, Writer: writer, Logger: quiet}, Settings: partition.Settings{SegmentBytes: 1 << 20, MaxMessageBytes: 1 << 16},
 		OnStatus: func(s replication.Status) {
@@ -110,7 +110,8 @@ func TestUnsureBatchIsStoredOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer p.Close()
+	defer opened.Close()
+	p := opened.Partition()
 
 	<-elected
 	testetcd.Eventually(t, "the replica to lead", func() bool { _, leads := p.Offsets(); return leads })

@@ -19,11 +19,11 @@ func TestRefillFitsTheLog(t *testing.T) {
 		}
 	}()
 	p := a.parts[0]
-	if err := p.BeginRefill(5, 0); err != nil {
+	if err := p.Restorer().Begin(5, 0); err != nil {
 		t.Fatal(err)
 	}
 	const most = 1<<20 - replica.EntryOverhead
-	if err := p.Fill(5, fuzzBatch(300, 5000), most); !errors.Is(err, partition.ErrRefillData) {
+	if err := p.Restorer().Fill(5, fuzzBatch(300, 5000), most); !errors.Is(err, partition.ErrRefillData) {
 		t.Errorf("a batch of 1.5 MB: %v", err)
 	}
 	var batches []byte
@@ -32,10 +32,10 @@ func TestRefillFitsTheLog(t *testing.T) {
 		b.SetBaseOffset(100 * i)
 		batches = append(batches, b...)
 	}
-	if err := p.Fill(5, batches, most); err != nil {
+	if err := p.Restorer().Fill(5, batches, most); err != nil {
 		t.Errorf("batches of together 2.5 MB: %v", err)
 	}
-	if r, err := p.Refill(); err != nil || r.Next != 500 {
+	if r, err := p.Restorer().Progress(); err != nil || r.Next != 500 {
 		t.Errorf("%+v, %v", r, err)
 	}
 }

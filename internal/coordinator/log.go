@@ -18,7 +18,7 @@ type Log interface {
 	// Read returns whole batches, back to back, from the one that holds offset on,
 	// about maxBytes of them and at least one. The caller owns the bytes.
 	Read(offset int64, maxBytes int) ([]byte, error)
-	// Store is partition.Partition.Store. A coordinator gives it its term.
+	// Store is partition.Partition.Append. A coordinator gives it its term.
 	Store(w partition.Write, done func(partition.AppendResult))
 	// Outcomes is partition.Partition.Outcomes.
 	Outcomes() (open []partition.OpenTransaction, aborted []record.Aborted, err error)
@@ -50,7 +50,9 @@ func (r partitionLog) Read(offset int64, maxBytes int) ([]byte, error) {
 	return slices.Concat(data.Bytes()...), nil
 }
 
-func (r partitionLog) Store(w partition.Write, done func(partition.AppendResult)) { r.p.Store(w, done) }
+func (r partitionLog) Store(w partition.Write, done func(partition.AppendResult)) {
+	r.p.Append(w, done)
+}
 
 func (r partitionLog) Outcomes() ([]partition.OpenTransaction, []record.Aborted, error) {
 	return r.p.Outcomes()

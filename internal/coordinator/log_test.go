@@ -40,12 +40,13 @@ func TestAppendsCountInTheirTerm(t *testing.T) {
 	}
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()
-	p, err := partition.Open(partition.Config{Topic: "t", Replica: 1, Initial: []uint64{1}, Dir: "/data/p", Host: host, Logger: quiet, Now: time.Now,
+	opened, err := partition.OpenSolo(partition.Config{Topic: "t", Replica: 1, Initial: []uint64{1}, Dir: "/data/p", Host: host, Logger: quiet, Now: time.Now,
 		Segments: seglog.Options{FS: mem, Writer: w, Logger: quiet}, Settings: partition.Settings{SegmentBytes: 1 << 20, MaxMessageBytes: 1 << 20}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer p.Close()
+	defer opened.Close()
+	p := opened.Partition()
 	log := Of(p)
 	deadline := time.After(20 * time.Second)
 	for {

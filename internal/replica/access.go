@@ -31,11 +31,11 @@ func (r *Manager) Evidence() (all []cluster.ReplicaEvidence) {
 		e.Voters, _ = o.Group().Members()
 		e.Epoch, e.Generation = o.Reached()
 		if o.Shard != nil {
-			for _, p := range o.Shard.Members() {
+			for _, p := range o.Shard.Partitions() {
 				if p.Sealed() {
 					continue
 				}
-				m, member := p.Member(), e
+				m, member := p.Identity(), e
 				member.Topic, member.TopicID, member.Partition, member.Shard, member.Slot = m.Topic, m.TopicID, m.Index, o.ID.Index, m.Slot
 				all = append(all, member)
 			}
@@ -64,8 +64,8 @@ func (r *Manager) Holds(replica uint64, id peers.PartitionID) bool {
 }
 
 // MakePlaceholder has a replica opened without a segment that nobody has any more.
-func (r *Manager) MakePlaceholder(closed *partition.DamagedError) error {
-	if err := partition.StandIn(r.Fs, closed.Dir, closed.Segment); err != nil || !closed.Active {
+func (r *Manager) MakePlaceholder(closed *partition.CorruptError) error {
+	if err := partition.MakePlaceholder(r.Fs, closed.Dir, closed.Segment); err != nil || !closed.Active {
 		return err
 	}
 	r.mu.Lock()

@@ -126,7 +126,7 @@ func (c *Compactor) try(ctx context.Context, key compactionKey, job compactionJo
 		c.mu.Unlock()
 	}()
 	began := time.Now()
-	stats, more, err := p.Compact(ctx, partition.CompactLimits{
+	stats, more, err := p.Compactor().Compact(ctx, partition.CompactLimits{
 		Memory: c.CompactionMemory,
 		Wait:   func(ctx context.Context, bytes int) error { return c.pace.Wait(ctx, int64(bytes)) },
 	})
@@ -202,7 +202,7 @@ func (m *compactionMetrics) register(c *Compactor) error {
 	dirty := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "raftsman_compaction_dirty_bytes", Help: "Bytes of sealed segments of compacted topics on this node that were never compacted."},
 		func() (bytes float64) {
-			c.Replicas.Each(func(_ peers.PartitionID, p *partition.Partition) { bytes += float64(p.DirtyBytes()) })
+			c.Replicas.Each(func(_ peers.PartitionID, p *partition.Partition) { bytes += float64(p.Compactor().DirtyBytes()) })
 			return bytes
 		})
 	for _, x := range []prometheus.Collector{m.done, m.failed, m.read, m.written, m.reclaimed, m.seconds, pending, dirty} {

@@ -56,7 +56,7 @@ type Manager struct {
 	// damaged is told of each damaged segment; closed is set if that keeps the
 	// replica from being opened.
 	view    func() *cluster.View
-	corrupt func(id peers.PartitionID, replica uint64, segment int64, err *seglog.DamageError, closed *partition.DamagedError) bool
+	corrupt func(id peers.PartitionID, replica uint64, segment int64, err *seglog.DamageError, closed *partition.CorruptError) bool
 	// compact is told of each replica that has something to compact.
 	compact      func(id peers.PartitionID, replica uint64)
 	askCompacted func(ctx context.Context, id peers.PartitionID, replica uint64) (int64, error)
@@ -75,7 +75,7 @@ type Manager struct {
 	fail         map[peers.PartitionID]time.Time
 	told         map[peers.PartitionID]string          // the failure that was logged
 	onDisk       map[uint64]replicaFile                // replicas with a directory
-	placeholders map[string]int64                      // newest segments that partition.StandIn has made, by their partition's directory
+	placeholders map[string]int64                      // newest segments that partition.MakePlaceholder has made, by their partition's directory
 	aside        map[uint64]bool                       // replicas that are never opened again, see setaside.go
 	freed        map[peers.PartitionID]map[uint64]bool // replicas whose data was removed, see freed.go
 	// retired are replicas that a peer says are to be set aside, with what their
@@ -346,7 +346,7 @@ type Services struct {
 	Segments seglog.Options
 	Metrics  *partition.Metrics
 	// Corrupt is told of a corrupt segment, and says whether that is news.
-	Corrupt func(id peers.PartitionID, replica uint64, segment int64, err *seglog.DamageError, closed *partition.DamagedError) bool
+	Corrupt func(id peers.PartitionID, replica uint64, segment int64, err *seglog.DamageError, closed *partition.CorruptError) bool
 	// Compact is told that a replica has a compaction to carry out.
 	Compact func(id peers.PartitionID, replica uint64)
 	// Compacted asks a replica on any node how far it has compacted.

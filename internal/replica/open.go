@@ -71,9 +71,12 @@ func (r *Manager) openPartition(f replicaFile, initial []uint64, a cluster.Assig
 	if f.tp().IsShard() {
 		o.Shard, err = partition.OpenShard(r.shardConfig(cfg))
 	} else {
-		o.Partition, err = partition.Open(cfg)
+		var solo *partition.Solo
+		if solo, err = partition.OpenSolo(cfg); err == nil {
+			o.Partition = solo.Partition()
+		}
 	}
-	if bad, ok := errors.AsType[*partition.DamagedError](err); ok {
+	if bad, ok := errors.AsType[*partition.CorruptError](err); ok {
 		r.corrupt(id, f.Replica, bad.Segment.Base, bad.Damage, bad)
 	}
 	r.mu.Lock()
@@ -133,7 +136,7 @@ func (r *Manager) markLog(replica uint64) error {
 func (r *Manager) partitionConfig(f replicaFile, settings partition.Settings) partition.Config {
 	cfg := partition.Config{
 		Topic: f.Topic, TopicID: f.TopicID, Index: f.Index, Replica: f.Replica, Dir: r.ReplicaDir(f.Replica),
-		Host: r.host, Segments: r.segments, Settings: settings, Metrics: r.metrics, UpkeepInterval: r.maintenance,
+		Host: r.host, Segments: r.segments, Settings: settings, Metrics: r.metrics, MaintenanceInterval: r.maintenance,
 		OnHalt: r.rescan, Logger: r.log, Now: r.now, Level: r.level,
 	}
 	r.connect(f.id(), &cfg)
@@ -145,11 +148,11 @@ func (r *Manager) connect(id peers.PartitionID, cfg *partition.Config) {
 	own := cfg.Replica
 	r.mu.Lock()
 	if segment, ok := r.placeholders[cfg.Dir]; ok {
-		cfg.StandIn = &segment
+		cfg.Placeholder = &segment
 	}
 	r.mu.Unlock()
 	cfg.AskCompacted = func(ctx context.Context, replica uint64) (int64, error) { return r.askCompacted(ctx, id, replica) }
 	cfg.OnCompaction = func() { r.compact(id, own) }
 	cfg.OnStatus = func(s replication.Status) { r.onStatus(id, own, s) }
-	cfg.OnDamage = func(segment int64, err *seglog.DamageError) { r.corrupt(id, own, segment, err, nil) }
+	cfg.OnCorruptSegment = func(segment int64, err *seglog.DamageError) { r.corrupt(id, own, segment, err, nil) }
 }

@@ -196,7 +196,7 @@ func (r *Manager) settle(f replicaFile, settings partition.Settings, into uint64
 	if f.tp().IsShard() {
 		return partition.SettleShard(r.shardConfig(cfg), into)
 	}
-	return partition.Settle(cfg, into)
+	return partition.SettleSolo(cfg, into)
 }
 
 func (r *Manager) exists(name string) (bool, error) {

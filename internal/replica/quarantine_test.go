@@ -142,7 +142,7 @@ func appendBatches(t *testing.T, p *partition.Partition, n int) {
 	t.Helper()
 	answers := make(chan partition.AppendResult, n)
 	for range n {
-		p.Append(fixture.PlainBatch(300), func(r partition.AppendResult) { answers <- r })
+		p.Append(partition.Write{Batch: fixture.PlainBatch(300)}, func(r partition.AppendResult) { answers <- r })
 	}
 	for range n {
 		if r := <-answers; r.Err != nil {

@@ -30,18 +30,11 @@ func (o *Replica) TP() cluster.TopicPartition {
 	return cluster.TopicPartition{Topic: o.Topic, Partition: o.ID.Index}
 }
 
-// machine is what partitions and shards have in common.
-type machine interface {
-	Group() *replication.Group
-	Reached() (epoch, generation int64)
-	Close() error
-}
-
-func (o *Replica) machine() machine {
+func (o *Replica) machine() partition.Machine {
 	if o.Shard != nil {
 		return o.Shard
 	}
-	return o.Partition
+	return o.Partition.Machine()
 }
 
 // Group is its raft group.

@@ -191,7 +191,7 @@ func lagging(a cluster.Assignment, l peers.Leader) (nodes []int32) {
 func (rep *Reporter) shardStatus(id peers.PartitionID, a cluster.Assignment, l peers.Leader) cluster.ShardStatus {
 	s := cluster.ShardStatus{Term: l.Term, Moving: true, Lagging: lagging(a, l)}
 	if o, here := rep.Replicas.Find(id); here {
-		s.Partitions, s.Moving = len(o.Shard.Members()), !hasReached(o, a)
+		s.Partitions, s.Moving = len(o.Shard.Partitions()), !hasReached(o, a)
 		s.ManifestBytes, s.Hot = o.Shard.ManifestBytes()>>20<<20, o.Shard.Hot()
 	}
 	return s
@@ -225,7 +225,7 @@ func (rep *Reporter) Status(v *cluster.View) (s cluster.NodeStatus, newest int64
 		}
 		newest = max(newest, a.ModRevision)
 		// One that is still being opened may lead already: how far it is will be known soon.
-		if !here || !hasReached(p, a) {
+		if !here || !hasReached(p.Machine(), a) {
 			if s.Moving == nil {
 				s.Moving = make(map[string][]int32)
 			}

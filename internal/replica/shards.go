@@ -14,20 +14,20 @@ import (
 // A shard's replica is opened, moved and removed as a partition's is. Its members come and go by its
 // log. One can be found once the view has its topic, and so its settings.
 
-func idOf(m partition.Member) peers.PartitionID {
+func idOf(m partition.Identity) peers.PartitionID {
 	return peers.PartitionID{TopicID: m.TopicID, Index: m.Index}
 }
 
 func (r *Manager) shardConfig(cfg partition.Config) partition.ShardConfig {
 	return partition.ShardConfig{
-		Config: cfg, OnMembers: r.rescan,
-		Member: func(m partition.Member, cfg *partition.Config) { r.connect(idOf(m), cfg) },
+		Config: cfg, OnChange: r.rescan,
+		Configure: func(m partition.Identity, cfg *partition.Config) { r.connect(idOf(m), cfg) },
 		Deleted: func(topicID string) bool {
 			_, deleted := r.view().Deleted[topicID]
 			return deleted
 		},
-		Released: func(m partition.Member) bool { return released(r.view(), cfg.Index, m) },
-		OnCorrupt: func(m partition.Member, bad *partition.DamagedError) {
+		Released: func(m partition.Identity) bool { return released(r.view(), cfg.Index, m) },
+		OnCorrupt: func(m partition.Identity, bad *partition.CorruptError) {
 			r.corrupt(idOf(m), cfg.Replica, bad.Segment.Base, bad.Damage, bad)
 		},
 	}
@@ -73,18 +73,18 @@ func (r *Manager) followShards() {
 			settings = r.Settings(v, tp.Topic)
 			ofTopic[tp.Topic] = settings
 		}
-		m := partition.Member{Slot: a.Slot, TopicID: a.TopicID, Topic: tp.Topic, Index: tp.Partition}
-		wanted[a.Shard] = append(wanted[a.Shard], partition.Addition{Member: m, SegmentBytes: settings.SegmentBytes})
+		m := partition.Identity{Slot: a.Slot, TopicID: a.TopicID, Topic: tp.Topic, Index: tp.Partition}
+		wanted[a.Shard] = append(wanted[a.Shard], partition.Addition{Identity: m, SegmentBytes: settings.SegmentBytes})
 	}
 	news, splits := false, splitsOf(v)
 	for _, o := range shards {
-		missing := make(map[partition.Member]bool, len(wanted[o.ID.Index]))
+		missing := make(map[partition.Identity]bool, len(wanted[o.ID.Index]))
 		for _, a := range wanted[o.ID.Index] {
-			missing[a.Member] = true
+			missing[a.Identity] = true
 		}
 		var members []*partition.Partition
-		for _, p := range o.Shard.Members() {
-			if m := p.Member(); missing[m] || takenOver(v, o.ID.Index, m) {
+		for _, p := range o.Shard.Partitions() {
+			if m := p.Identity(); missing[m] || takenOver(v, o.ID.Index, m) {
 				delete(missing, m)
 				p.SetSettings(ofTopic[m.Topic])
 				members = append(members, p)
@@ -99,7 +99,7 @@ func (r *Manager) followShards() {
 }
 
 // setMembers says whether the members are others than before.
-func (r *Manager) setMembers(shard *Replica, members []*partition.Partition, missing map[partition.Member]bool) bool {
+func (r *Manager) setMembers(shard *Replica, members []*partition.Partition, missing map[partition.Identity]bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.open[shard.ReplicaID] != shard {
@@ -114,7 +114,7 @@ func (r *Manager) setMembers(shard *Replica, members []*partition.Partition, mis
 	}
 	r.unlistMembersLocked(shard)
 	for _, p := range members {
-		o := &Replica{ID: idOf(p.Member()), Topic: p.Topic(), ReplicaID: shard.ReplicaID, Partition: p}
+		o := &Replica{ID: idOf(p.Identity()), Topic: p.Topic(), ReplicaID: shard.ReplicaID, Partition: p}
 		shard.members, r.of[o.ID] = append(shard.members, o), append(r.of[o.ID], o)
 	}
 	return true
@@ -145,7 +145,7 @@ func (r *Manager) partitionDir(id peers.PartitionID, replica uint64) (string, er
 		topic, _, _ := v.TopicByID(id.TopicID)
 		tp := cluster.TopicPartition{Topic: topic, Partition: id.Index}
 		if a := v.Assignments[tp]; a.TopicID == id.TopicID && (a.Shard == f.Index || v.SplitInto(tp) == f.Index) {
-			return partition.MemberDir(r.ReplicaDir(replica), a.Slot), nil
+			return partition.SlotDir(r.ReplicaDir(replica), a.Slot), nil
 		}
 	}
 	return "", fmt.Errorf("replica %d: %w", replica, fs.ErrNotExist)

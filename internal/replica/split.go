@@ -28,7 +28,7 @@ func splitsOf(v *cluster.View) map[int32][]partition.Split {
 		}
 		split, from := partition.Split{Into: into}, a.Split.From
 		for _, m := range a.Split.Partitions {
-			split.Members = append(split.Members, partition.Member{Slot: m.Slot, TopicID: m.TopicID, Topic: m.Topic, Index: m.Partition})
+			split.Partitions = append(split.Partitions, partition.Identity{Slot: m.Slot, TopicID: m.TopicID, Topic: m.Topic, Index: m.Partition})
 		}
 		a.Split = &cluster.Split{From: from}
 		var err error
@@ -75,10 +75,10 @@ func (r *Manager) unborn(replica uint64, a cluster.Assignment) bool {
 // takeOver gives a new shard's replica its first state, and reports whether the source was ready.
 func (r *Manager) takeOver(shard int32, replica uint64, a cluster.Assignment) (bool, error) {
 	for _, source := range r.openOf(shardID(a.Split.From)) {
-		manifest, term, err := source.Shard.Bequeath(shard, r.ReplicaDir(replica))
+		manifest, term, err := source.Shard.HandOff(shard, r.ReplicaDir(replica))
 		if errors.Is(err, partition.ErrNoSnapshot) {
 			if err = source.Group().Snapshot(); err == nil {
-				manifest, term, err = source.Shard.Bequeath(shard, r.ReplicaDir(replica))
+				manifest, term, err = source.Shard.HandOff(shard, r.ReplicaDir(replica))
 			}
 		}
 		if errors.Is(err, partition.ErrNotSealed) || errors.Is(err, partition.ErrStaging) || errors.Is(err, partition.ErrNoSnapshot) {
@@ -97,7 +97,7 @@ func (r *Manager) takeOver(shard int32, replica uint64, a cluster.Assignment) (b
 }
 
 // takenOver says whether a member's assignment still names an earlier shard.
-func takenOver(v *cluster.View, shard int32, m partition.Member) bool {
+func takenOver(v *cluster.View, shard int32, m partition.Identity) bool {
 	tp := cluster.TopicPartition{Topic: m.Topic, Partition: m.Index}
 	a := v.Assignments[tp]
 	_, deleted := v.Deleted[m.TopicID]
@@ -106,7 +106,7 @@ func takenOver(v *cluster.View, shard int32, m partition.Member) bool {
 
 // released says whether a member's assignment names a later shard. The controller writes that
 // only after the new shard has committed an entry.
-func released(v *cluster.View, shard int32, m partition.Member) bool {
+func released(v *cluster.View, shard int32, m partition.Identity) bool {
 	a := v.Assignments[cluster.TopicPartition{Topic: m.Topic, Partition: m.Index}]
 	return a.TopicID == m.TopicID && a.Slot == m.Slot && a.Shard > shard
 }

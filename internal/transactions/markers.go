@@ -114,7 +114,7 @@ func (m *Manager) MarkHere(ctx context.Context, marker partition.Marker, partiti
 func (m *Manager) markOne(marker partition.Marker, p txn.Partition, done func(error)) {
 	replica, here := m.Replicas.Get(idOf(p))
 	if here && p.Topic != coordinator.OffsetsTopic {
-		replica.Store(partition.Write{Marker: &marker}, func(r partition.AppendResult) { done(r.Err) })
+		replica.Append(partition.Write{Marker: &marker}, func(r partition.AppendResult) { done(r.Err) })
 	} else if groups := m.Groups.Of(p.Index); here && groups != nil {
 		groups.Mark(marker, done)
 	} else {

@@ -114,8 +114,8 @@ func (s snapshotItem) line() string {
 		return manifestLines(head, s.Manifest)
 	}
 	lines := []string{head + fmt.Sprintf("; shard %d, showing %s, assignment %d/%d",
-		s.Shard.Shard, output.Plural(len(s.Shard.Members), "partition", "partitions"), s.Shard.Reached[0], s.Shard.Reached[1])}
-	for _, m := range s.Shard.Members {
+		s.Shard.Shard, output.Plural(len(s.Shard.Partitions), "partition", "partitions"), s.Shard.Reached[0], s.Shard.Reached[1])}
+	for _, m := range s.Shard.Partitions {
 		m.Manifest.Reached = s.Shard.Reached
 		lines = append(lines, manifestLines(fmt.Sprintf("          slot %d: %s/%d", m.Slot, m.Topic, m.Index), &m.Manifest))
 	}
@@ -224,12 +224,12 @@ func (d *manifestDump) snapshot(name string, owner label, r manifest.Record) sna
 		s.Servers = append(s.Servers, string(server.ID))
 	}
 	if shard, err := partition.DecodeShardManifest(r.Payload); err == nil {
-		shard.Members = slices.DeleteFunc(shard.Members, func(m partition.MemberManifest) bool {
+		shard.Partitions = slices.DeleteFunc(shard.Partitions, func(m partition.SlotManifest) bool {
 			_, wanted := d.filter.choose(r.Group, m.Slot)
 			return !wanted
 		})
-		if s.Shard = &shard; len(shard.Members) == 1 {
-			s.Manifest = new(shard.Members[0].Manifest)
+		if s.Shard = &shard; len(shard.Partitions) == 1 {
+			s.Manifest = new(shard.Partitions[0].Manifest)
 			s.Manifest.Reached = shard.Reached
 		}
 		return s

@@ -51,7 +51,7 @@ func (n replicaNames) readReplica(name string) {
 		Replica   uint64 `json:"replica"`
 	}
 	if err == nil && json.Unmarshal(b, &file) == nil && file.Topic != "" {
-		n.add(file.Replica, partition.Member{Topic: file.Topic, Index: file.Partition})
+		n.add(file.Replica, partition.Identity{Topic: file.Topic, Index: file.Partition})
 	}
 }
 
@@ -62,7 +62,7 @@ func (n replicaNames) readSlots(dir string) {
 	for tp, a := range assignments {
 		for _, r := range slices.Concat(a.Replicas, a.Former) {
 			if n[r.ID][0] == cluster.ShardTP(a.Shard) {
-				n.add(r.ID, partition.Member{Slot: a.Slot, Topic: tp.Topic, Index: tp.Partition})
+				n.add(r.ID, partition.Identity{Slot: a.Slot, Topic: tp.Topic, Index: tp.Partition})
 			}
 		}
 	}
@@ -80,7 +80,7 @@ func (n replicaNames) readSlots(dir string) {
 	}
 }
 
-func (n replicaNames) add(replica uint64, m partition.Member) {
+func (n replicaNames) add(replica uint64, m partition.Identity) {
 	if n[replica] == nil {
 		n[replica] = make(map[uint32]cluster.TopicPartition)
 	}
@@ -89,8 +89,8 @@ func (n replicaNames) add(replica uint64, m partition.Member) {
 
 func (n replicaNames) addManifest(r manifest.Record) error {
 	if shard, err := partition.DecodeShardManifest(r.Payload); err == nil {
-		for _, m := range shard.Members {
-			n.add(r.Group, m.Member)
+		for _, m := range shard.Partitions {
+			n.add(r.Group, m.Identity)
 		}
 	}
 	return nil

@@ -62,7 +62,7 @@ type corruptSegment struct {
 type corruption struct {
 	id     peers.PartitionID
 	err    *seglog.DamageError
-	closed *partition.DamagedError // of a replica that could not be opened
+	closed *partition.CorruptError // of a replica that could not be opened
 	next   time.Time               // of the next try
 	retry  pace.Backoff
 }
@@ -96,7 +96,7 @@ func (in *Service) newRepairer() (*repairer, error) {
 
 // add notes damage, and says whether it was not known; closed is set for a replica that
 // could not be opened.
-func (m *repairer) add(id peers.PartitionID, replica uint64, segment int64, err *seglog.DamageError, closed *partition.DamagedError) (news bool) {
+func (m *repairer) add(id peers.PartitionID, replica uint64, segment int64, err *seglog.DamageError, closed *partition.CorruptError) (news bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	key := corruptSegment{id, replica, segment}
@@ -212,7 +212,7 @@ func (m *repairer) forget(key corruptSegment) {
 }
 
 // repair asks the other replicas of a partition, one after the other.
-func (m *repairer) repair(ctx context.Context, id peers.PartitionID, key corruptSegment, closed *partition.DamagedError) (mended bool, from int32, err error) {
+func (m *repairer) repair(ctx context.Context, id peers.PartitionID, key corruptSegment, closed *partition.CorruptError) (mended bool, from int32, err error) {
 	m.one.Lock()
 	defer m.one.Unlock()
 	peers := m.peersOf(id, key.replica)
@@ -229,7 +229,7 @@ func (m *repairer) repair(ctx context.Context, id peers.PartitionID, key corrupt
 			if closed != nil {
 				q.Last, q.Generation = &closed.Segment.LastOffset, closed.Segment.Generation
 			} else if p, err := m.in.replica(id.TopicID, id.Index, key.replica); err == nil {
-				q.Generation = p.Segment(key.segment).Generation
+				q.Generation = p.Storage().Segment(key.segment).Generation
 			}
 			mended, err = m.from(id, key, closed, m.in.fetchSegment(ctx, r.Node, q))
 			if err == nil {
@@ -253,10 +253,10 @@ func (m *repairer) repair(ctx context.Context, id peers.PartitionID, key corrupt
 	return false, 0, err
 }
 
-func (m *repairer) from(id peers.PartitionID, key corruptSegment, closed *partition.DamagedError, fetch seglog.Fetch) (bool, error) {
+func (m *repairer) from(id peers.PartitionID, key corruptSegment, closed *partition.CorruptError, fetch seglog.Fetch) (bool, error) {
 	if closed != nil {
 		r := m.in.Replicas
-		err := partition.MendClosed(r.Fs, closed.Dir, closed.Segment, fetch)
+		err := partition.RepairClosed(r.Fs, closed.Dir, closed.Segment, fetch)
 		if errors.Is(err, errLetGo) {
 			m.log.Info("a corrupt segment is below the other replicas' log start; opening the replica without it", "replica", key.replica, "segment", key.segment)
 			m.placeholders[key] = closed.Active // the others may have its later part
@@ -268,7 +268,7 @@ func (m *repairer) from(id peers.PartitionID, key corruptSegment, closed *partit
 	if err != nil {
 		return false, err
 	}
-	return p.Mend(key.segment, fetch)
+	return p.Storage().Repair(key.segment, fetch)
 }
 
 // peersOf returns a partition's other replicas, those on living nodes first.
@@ -303,7 +303,7 @@ func (in *Service) repairSegment(ctx context.Context, r segmentRequest) (repairR
 	mended, _, err := in.repairer.repair(ctx, id, corruptSegment{id, r.Replica, r.Segment}, nil)
 	key := corruptSegment{id, r.Replica, r.Segment}
 	if err != nil {
-		file := partition.SegmentFile(p.Dir(), r.Segment, p.Segment(r.Segment).Generation)
+		file := partition.SegmentFile(p.Dir(), r.Segment, p.Storage().Segment(r.Segment).Generation)
 		in.repairer.add(id, r.Replica, r.Segment, &seglog.DamageError{File: file, Reason: "found by a verification"}, nil)
 		return repairReply{}, err
 	}

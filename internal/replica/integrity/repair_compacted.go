@@ -13,7 +13,7 @@ import (
 // has compacted it meanwhile: nobody may ever have these bytes again. The
 // beginning of the damaged replica's log is replaced by the peer's. A replica that
 // is closed is opened with a stand-in for the segment first, and mended then.
-func (m *repairer) compacted(ctx context.Context, id peers.PartitionID, key corruptSegment, closed *partition.DamagedError, peer cluster.Replica, q segmentRequest) (done bool, err error) {
+func (m *repairer) compacted(ctx context.Context, id peers.PartitionID, key corruptSegment, closed *partition.CorruptError, peer cluster.Replica, q segmentRequest) (done bool, err error) {
 	reply, err := m.in.ask(ctx, peer.Node, verifyRequest{TopicID: id.TopicID, Partition: id.Index, Replica: peer.ID, Layout: true})
 	if err != nil || reply.Layout == nil {
 		return false, err
@@ -36,11 +36,11 @@ func (m *repairer) compacted(ctx context.Context, id peers.PartitionID, key corr
 	if err != nil {
 		return false, err
 	}
-	if !compactedAway(p.Segment(key.segment), from) {
+	if !compactedAway(p.Storage().Segment(key.segment), from) {
 		return false, nil
 	}
 	q.Generation = 0 // the peer is open: it knows its segments by their base
-	if err := p.Graft(ctx, key.segment, from, m.in.fetchSegment(ctx, peer.Node, q)); err != nil {
+	if err := p.Storage().ReplacePrefix(ctx, key.segment, from, m.in.fetchSegment(ctx, peer.Node, q)); err != nil {
 		return false, err
 	}
 	return true, nil

@@ -140,28 +140,28 @@ func (in *Service) examine(r verifyRequest) (reply verifyReply, err error) {
 			q.MaxBatches = bound
 		}
 		var d seglog.Digest
-		if d, reply.Start, err = p.Digest(q); err == nil {
+		if d, reply.Start, err = p.Storage().Digest(q); err == nil {
 			reply.Digest = &d
 		}
 	case r.Layout:
 		var l partition.Layout
-		if l, err = p.Layout(); err == nil {
+		if l, err = p.Storage().Layout(); err == nil {
 			reply.Layout = &l
 		}
 	case r.Values != nil:
 		ctx, cancel := context.WithTimeout(context.Background(), valuesTimeout)
 		defer cancel()
 		var v seglog.Values
-		if v, err = p.Values(ctx, *r.Values, in.CompactionMemory); err == nil {
+		if v, err = p.Storage().Values(ctx, *r.Values, in.CompactionMemory); err == nil {
 			reply.Values = &v
 		}
 	case r.Compacted:
-		reply.Compacted, err = p.Compacted()
+		reply.Compacted, err = p.Compactor().Compacted()
 	case r.Prove != nil:
-		reply.Damage, err = p.Prove(*r.Prove)
+		reply.Damage, err = p.Storage().Verify(*r.Prove)
 	default:
-		var at partition.Replica
-		if at, err = p.Replica(); err == nil {
+		var at partition.Progress
+		if at, err = p.Storage().Progress(); err == nil {
 			reply = verifyReply{Applied: at.Applied, Start: at.Start, HighWatermark: at.HighWatermark}
 		}
 	}
@@ -178,10 +178,10 @@ func (in *Service) readSegment(r segmentRequest) ([]byte, error) {
 	var got int
 	p, err := in.replica(r.TopicID, r.Partition, r.Replica)
 	if err == nil {
-		if at, err := p.Replica(); err == nil && r.Last != nil && at.Start > *r.Last {
+		if at, err := p.Storage().Progress(); err == nil && r.Last != nil && at.Start > *r.Last {
 			return nil, nil
 		}
-		got, err = p.ReadSegment(r.Segment, buf, r.Pos)
+		got, err = p.Storage().ReadSegment(r.Segment, buf, r.Pos)
 	} else {
 		got, err = in.Replicas.ReadClosed(peers.PartitionID{TopicID: r.TopicID, Index: r.Partition}, r.Replica, r.Segment, r.Generation, r.Pos, buf)
 	}

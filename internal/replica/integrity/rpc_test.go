@@ -11,7 +11,7 @@ import (
 func TestLetGoIsBelowTheStart(t *testing.T) {
 	r, p := replicatest.LeadingManager(t)
 	replicatest.FillPartition(t, p)
-	n, last := &Service{Options: Options{Replicas: r}}, p.Segment(0).LastOffset
+	n, last := &Service{Options: Options{Replicas: r}}, p.Storage().Segment(0).LastOffset
 	for _, want := range []int{1, 0} {
 		start, err := p.DeleteRecords(last + 1 - int64(want))
 		if err != nil {

@@ -74,13 +74,13 @@ func (s *scrubber) run(ctx context.Context) {
 
 // replica reads what one replica has stored of all that was committed until now.
 func (s *scrubber) replica(ctx context.Context, o *replica.Replica) error {
-	at, err := o.Partition.Replica()
+	at, err := o.Partition.Storage().Progress()
 	if err != nil {
 		return err
 	}
 	q := seglog.DigestRequest{From: at.Start, To: at.HighWatermark, MaxBytes: scrubChunk}
 	for q.From < q.To {
-		d, start, err := o.Partition.Digest(q)
+		d, start, err := o.Partition.Storage().Digest(q)
 		switch {
 		case err != nil:
 			return err

@@ -66,7 +66,7 @@ func (in *Service) Run(ctx context.Context) {
 
 // ReportCorrupt has a segment repaired, and says whether it was not known to be corrupt. closed
 // is set if the replica can't be opened because of it.
-func (in *Service) ReportCorrupt(id peers.PartitionID, replica uint64, segment int64, err *seglog.DamageError, closed *partition.DamagedError) bool {
+func (in *Service) ReportCorrupt(id peers.PartitionID, replica uint64, segment int64, err *seglog.DamageError, closed *partition.CorruptError) bool {
 	return in.repairer.add(id, replica, segment, err, closed)
 }
 

@@ -33,21 +33,6 @@ type pending struct {
 	appendTime int64
 }
 
-// Append stores one record batch. It never blocks; done is called exactly
-// once, on any goroutine: after the batch is committed and applied here, or
-// when it is known to be refused. With ErrNotLeader the batch may or may not
-// have been stored. The batch belongs to the partition from now on.
-func (p *Partition) Append(batch []byte, done func(AppendResult)) {
-	p.append(pending{batch: batch, done: done})
-}
-
-// AppendIn is Append for a batch that counts only if it is committed in the
-// given term: what was decided by the state of one term of leadership can't get
-// into the log of a later one.
-func (p *Partition) AppendIn(term uint64, batch []byte, done func(AppendResult)) {
-	p.append(pending{batch: batch, term: term, done: done})
-}
-
 func (p *Partition) append(it pending) {
 	if err := p.enqueue(it); err != nil {
 		refuse([]pending{it}, err)
@@ -148,7 +133,7 @@ func (p *Partition) answer(batches []pending, out *outcome, later []heldAnswer) 
 
 // commit proposes one command beside the queue, and waits until it was applied.
 func (p *Partition) commit(data []byte, k kind, arg ...int64) error {
-	f := p.Group().Propose(data, p.group.owner.encode([]item{{p: p, head: p.command(k, arg...), bytes: len(data)}}))
+	f := p.Group().Propose(data, p.group.machine.encode([]item{{p: p, head: p.command(k, arg...), bytes: len(data)}}))
 	if err := f.Error(); err != nil {
 		return proposeError(err)
 	}

@@ -28,40 +28,40 @@ type batchOutcome struct {
 }
 
 // ApplyBatch implements replication.StateMachine.
-func (p *Partition) ApplyBatch(entries []*raft.Log) []any {
-	p.applyMu.Lock()
-	defer p.applyMu.Unlock()
+func (s *Solo) ApplyBatch(entries []*raft.Log) []any {
+	s.p.applyMu.Lock()
+	defer s.p.applyMu.Unlock()
 	responses := make([]any, len(entries))
 	for i, l := range entries {
 		if l.Type != raft.LogCommand {
 			continue
 		}
-		responses[i] = p.apply(l)
+		responses[i] = s.apply(l)
 	}
-	p.publish()
+	s.p.publish()
 	return responses
 }
 
 // apply applies one entry. After an error the replica is broken: going on would
 // leave a hole.
-func (p *Partition) apply(l *raft.Log) *outcome {
-	if p.broken != nil {
-		return &outcome{err: p.broken}
+func (s *Solo) apply(l *raft.Log) *outcome {
+	if s.p.broken != nil {
+		return &outcome{err: s.p.broken}
 	}
-	out, err := p.applyCommand(l)
+	out, err := s.applyCommand(l)
 	if err != nil {
-		p.fail(fmt.Errorf("apply entry %d of term %d: %w", l.Index, l.Term, err))
-		return &outcome{err: p.broken}
+		s.fail(fmt.Errorf("apply entry %d of term %d: %w", l.Index, l.Term, err))
+		return &outcome{err: s.p.broken}
 	}
 	return out
 }
 
-func (p *Partition) applyCommand(l *raft.Log) (*outcome, error) {
+func (s *Solo) applyCommand(l *raft.Log) (*outcome, error) {
 	c, err := decodeCommand(l.Extensions)
 	if err != nil {
 		return nil, err
 	}
-	return p.applyDecoded(l, c)
+	return s.p.applyDecoded(l, c)
 }
 
 func (p *Partition) applyDecoded(l *raft.Log, c command) (*outcome, error) {
@@ -237,7 +237,7 @@ func (p *Partition) ensureLog() error {
 func (p *Partition) openLog(st seglog.State) error {
 	opts := p.cfg.Segments
 	opts.Dir = p.logDir()
-	opts.SegmentBytes, opts.OnDamage, opts.StandIn = p.state.segmentBytes, p.cfg.OnDamage, p.cfg.StandIn
+	opts.SegmentBytes, opts.OnDamage, opts.StandIn = p.state.segmentBytes, p.cfg.OnCorruptSegment, p.cfg.Placeholder
 	opts.Late = p.Shared()
 	log, err := seglog.Open(opts, st)
 	if err != nil {
@@ -245,7 +245,7 @@ func (p *Partition) openLog(st seglog.State) error {
 		return err
 	}
 	p.proposedSize.Store(p.state.segmentBytes)
-	p.cfg.StandIn = nil // what is restored later has its segments from others
+	p.cfg.Placeholder = nil // what is restored later has its segments from others
 	p.mu.Lock()
 	p.log, p.next = log, st.Next
 	p.mu.Unlock()
@@ -253,25 +253,25 @@ func (p *Partition) openLog(st seglog.State) error {
 }
 
 // fail makes the replica broken, once.
-func (p *Partition) fail(err error) {
-	if p.broken != nil {
+func (s *Solo) fail(err error) {
+	if s.p.broken != nil {
 		return
 	}
-	p.broken = fmt.Errorf("%w: %w", ErrStorage, err)
-	if errors.Is(err, seglog.ErrClosed) || p.removed.Load() {
+	s.p.broken = fmt.Errorf("%w: %w", ErrStorage, err)
+	if errors.Is(err, seglog.ErrClosed) || s.p.removed.Load() {
 		return // the replica is being closed
 	}
-	p.stopGroup()
-	p.logger.Error("the replica can't apply committed entries and has stopped", "do", "fix the cause and restart the node; the log is intact", "err", err)
+	s.stopGroup()
+	s.p.logger.Error("the replica can't apply committed entries and has stopped", "do", "fix the cause and restart the node; the log is intact", "err", err)
 }
 
 // Snapshot implements replication.StateMachine.
-func (p *Partition) Snapshot() (raft.FSMSnapshot, error) {
-	s, err := p.capture()
+func (s *Solo) Snapshot() (raft.FSMSnapshot, error) {
+	snap, err := s.p.capture()
 	if err != nil {
 		return nil, err
 	}
-	return s, nil
+	return snap, nil
 }
 
 func (p *Partition) capture() (*snapshot, error) {
@@ -283,7 +283,7 @@ func (p *Partition) capture() (*snapshot, error) {
 	if err := p.ensureLog(); err != nil {
 		return nil, err
 	}
-	return &snapshot{log: p.log, sweep: p.sweepStaged, compacted: &p.durableCompaction, manifest: p.manifestAt(p.log.State())}, nil
+	return &snapshot{log: p.log, sweep: p.sweepStaged, compacted: &p.compactor.durable, manifest: p.manifestAt(p.log.State())}, nil
 }
 
 // manifestAt takes one State: a compaction may end at any time, and what is pending has to fit.
@@ -309,7 +309,7 @@ func (p *Partition) manifestAt(st seglog.State) Manifest {
 
 // Restore implements replication.StateMachine: at start it cuts the segments to
 // the manifest; on a running follower it adopts the staged ones.
-func (p *Partition) Restore(r io.ReadCloser) error {
+func (s *Solo) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	b, err := io.ReadAll(io.LimitReader(r, maxManifest))
 	if err != nil {
@@ -319,7 +319,7 @@ func (p *Partition) Restore(r io.ReadCloser) error {
 	if err != nil {
 		return err
 	}
-	return p.install(m)
+	return s.p.install(m)
 }
 
 func (p *Partition) install(m Manifest) error {
@@ -361,7 +361,7 @@ func (p *Partition) restore(m Manifest) error {
 		refill:       m.Refill,
 		refilled:     m.Refilled,
 	}
-	p.durableCompaction.Store(m.Log.Compacted.Seq)
+	p.compactor.durable.Store(m.Log.Compacted.Seq)
 	if err := p.openLog(m.Log); err != nil {
 		return err
 	}

@@ -15,8 +15,8 @@ func (p *Partition) TooFewInSync() bool {
 
 // stopGroup keeps a broken replica from taking entries that it could never release.
 // applyMu is held.
-func (p *Partition) stopGroup() {
-	if g := p.group.opened(); g != nil && p.broken != nil {
-		g.Stop(p.broken)
+func (s *Solo) stopGroup() {
+	if g := s.p.group.opened(); g != nil && s.p.broken != nil {
+		g.Stop(s.p.broken)
 	}
 }

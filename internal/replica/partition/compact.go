@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
@@ -62,6 +64,14 @@ func (p *Partition) tellCompactions() {
 	}
 }
 
+// A Compactor carries out, on this node, the compactions that a partition's leader has decided.
+type Compactor struct {
+	p       *Partition
+	stuck   atomic.Bool          // the last Compact failed
+	durable atomic.Int64         // the last compaction that a durable manifest includes
+	holds   map[string]time.Time // expiry by token; guarded by p.applyMu
+}
+
 // CompactLimits are what a compaction may take.
 type CompactLimits struct {
 	Memory int64                                      // bytes, for keys
@@ -71,8 +81,8 @@ type CompactLimits struct {
 // Compact carries out the oldest compaction that was decided and not carried out
 // yet; ok is false if there is none. It may be called again after an error, and
 // goes on where it was. One call at a time.
-func (p *Partition) Compact(ctx context.Context, limits CompactLimits) (stats seglog.CompactStats, ok bool, err error) {
-	log, _, pending, err := p.undone()
+func (c *Compactor) Compact(ctx context.Context, limits CompactLimits) (stats seglog.CompactStats, ok bool, err error) {
+	log, _, pending, err := c.undone()
 	if errors.Is(err, ErrClosed) {
 		return stats, false, nil
 	}
@@ -82,44 +92,44 @@ func (p *Partition) Compact(ctx context.Context, limits CompactLimits) (stats se
 	if len(pending) == 0 {
 		return stats, false, nil
 	}
-	c := pending[0]
+	next := pending[0]
 	wait := func(ctx context.Context, bytes int) error {
-		p.freeSoon(log) // what was replaced by now
+		c.p.freeSoon(log) // what was replaced by now
 		if limits.Wait == nil {
 			return context.Cause(ctx)
 		}
 		return limits.Wait(ctx, bytes)
 	}
-	aborted, err := p.abortedBetween(log, 0, c.UpTo)
+	aborted, err := c.p.abortedBetween(log, 0, next.UpTo)
 	if errors.Is(err, seglog.ErrClosed) {
 		return stats, false, nil
 	} else if err != nil {
-		p.stuck.Store(true)
+		c.stuck.Store(true)
 		return stats, true, err
 	}
 	stats, err = log.Compact(ctx, seglog.CompactRequest{
 		Aborted: record.NewAbortedSet(aborted),
-		Seq:     c.Seq, UpTo: c.UpTo, SegmentBytes: c.SegmentBytes, Now: cmp.Or(c.Cutoff, c.Time), Horizon: c.Horizon,
+		Seq:     next.Seq, UpTo: next.UpTo, SegmentBytes: next.SegmentBytes, Now: cmp.Or(next.Cutoff, next.Time), Horizon: next.Horizon,
 		Memory: limits.Memory, Wait: wait,
 	})
 	if errors.Is(err, seglog.ErrClosed) {
 		return stats, false, nil // it goes on when the replica is open again
 	}
-	p.stuck.Store(err != nil && ctx.Err() == nil)
-	p.freeSoon(log)
+	c.stuck.Store(err != nil && ctx.Err() == nil)
+	c.p.freeSoon(log)
 	return stats, true, err
 }
 
 // undone is the log, with the compactions that were decided and not carried out in it
 // yet. Restore may put another log in its place at any time, which has carried out fewer.
-func (p *Partition) undone() (log *seglog.Log, st seglog.State, pending []Compaction, err error) {
-	p.applyMu.Lock()
-	defer p.applyMu.Unlock()
-	if log, err = p.storedLocked(); err != nil {
+func (c *Compactor) undone() (log *seglog.Log, st seglog.State, pending []Compaction, err error) {
+	c.p.applyMu.Lock()
+	defer c.p.applyMu.Unlock()
+	if log, err = c.p.storedLocked(); err != nil {
 		return nil, st, nil, err
 	}
 	st = log.State()
-	return log, st, p.state.compactions.pending(st.Compacted.Seq), nil
+	return log, st, c.p.state.compactions.pending(st.Compacted.Seq), nil
 }
 
 // freeSoon has a manifest written soon if there are files that only the last one
@@ -132,11 +142,11 @@ func (p *Partition) freeSoon(log *seglog.Log) {
 
 // DirtyBytes is how much there is in sealed segments that was never compacted; 0 if
 // the topic is not compacted.
-func (p *Partition) DirtyBytes() (bytes int64) {
-	if !p.currentSettings().CleanupCompact {
+func (c *Compactor) DirtyBytes() (bytes int64) {
+	if !c.p.currentSettings().CleanupCompact {
 		return 0
 	}
-	log, err := p.stored()
+	log, err := c.p.stored()
 	if err != nil {
 		return 0
 	}
@@ -150,7 +160,7 @@ func (p *Partition) DirtyBytes() (bytes int64) {
 }
 
 // Compacting is how many compactions were decided and not carried out here yet.
-func (p *Partition) Compacting() int {
-	_, _, pending, _ := p.undone()
+func (c *Compactor) Compacting() int {
+	_, _, pending, _ := c.undone()
 	return len(pending)
 }

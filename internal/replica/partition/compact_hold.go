@@ -12,28 +12,28 @@ const (
 	maxCompactionHolds = 64
 )
 
-// HoldCompaction keeps this replica from deciding a compaction, should it lead, for a lease. A
+// Hold keeps this replica from deciding a compaction, should it lead, for a lease. A
 // lease of 0 releases the token's hold. Holds are in memory only, so the caller must compare the
 // result, the number of compactions decided so far, with an earlier one.
-func (p *Partition) HoldCompaction(token string, lease time.Duration) (decided int64) {
-	p.applyMu.Lock()
-	defer p.applyMu.Unlock()
-	now := p.cfg.Now()
-	delete(p.compactionHolds, token)
-	if !p.compactionHeldLocked(now) {
-		p.compactionHolds = nil
+func (c *Compactor) Hold(token string, lease time.Duration) (decided int64) {
+	c.p.applyMu.Lock()
+	defer c.p.applyMu.Unlock()
+	now := c.p.cfg.Now()
+	delete(c.holds, token)
+	if !c.heldLocked(now) {
+		c.holds = nil
 	}
-	if lease > 0 && len(p.compactionHolds) < maxCompactionHolds {
-		if p.compactionHolds == nil {
-			p.compactionHolds = make(map[string]time.Time)
+	if lease > 0 && len(c.holds) < maxCompactionHolds {
+		if c.holds == nil {
+			c.holds = make(map[string]time.Time)
 		}
-		p.compactionHolds[token] = now.Add(min(lease, maxCompactionLease))
+		c.holds[token] = now.Add(min(lease, maxCompactionLease))
 	}
-	return p.state.compactions.seq
+	return c.p.state.compactions.seq
 }
 
-// compactionHeldLocked also forgets the holds that have expired. It needs applyMu.
-func (p *Partition) compactionHeldLocked(now time.Time) bool {
-	maps.DeleteFunc(p.compactionHolds, func(_ string, until time.Time) bool { return !now.Before(until) })
-	return len(p.compactionHolds) > 0
+// heldLocked also forgets the holds that have expired. It needs applyMu.
+func (c *Compactor) heldLocked(now time.Time) bool {
+	maps.DeleteFunc(c.holds, func(_ string, until time.Time) bool { return !now.Before(until) })
+	return len(c.holds) > 0
 }

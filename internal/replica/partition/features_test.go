@@ -14,14 +14,14 @@ import (
 func TestEntryOfLaterVersion(t *testing.T) {
 	t.Parallel()
 	var said strings.Builder
-	p := &Partition{logger: slog.New(slog.NewTextHandler(&said, nil))}
+	p := newSolo(Config{Logger: slog.New(slog.NewTextHandler(&said, nil))}).p
 	for i, k := range []kind{lastKind + 1, kindReached} {
-		out := p.apply(&raft.Log{Index: uint64(i + 1), Term: 1, Type: raft.LogCommand, Extensions: command{kind: k}.encode()})
+		out := solo(p).apply(&raft.Log{Index: uint64(i + 1), Term: 1, Type: raft.LogCommand, Extensions: command{kind: k}.encode()})
 		if !errors.Is(out.err, ErrStorage) || !strings.Contains(out.err.Error(), "run a newer one") {
 			t.Errorf("kind %d: %v", k, out.err)
 		}
 	}
-	if _, err := p.Snapshot(); err == nil {
+	if _, err := solo(p).Snapshot(); err == nil {
 		t.Error("it takes a snapshot, without the entry")
 	}
 	if !strings.Contains(said.String(), "has stopped") || !strings.Contains(said.String(), "run a newer one") {

@@ -80,8 +80,7 @@ func TestLinger(t *testing.T) {
 
 // queueOnly is a partition whose group has no raft.
 func queueOnly() (*Partition, *group) {
-	p := new(Partition)
-	p.group = newGroup(p, nil)
+	p := machine(nil, nil)
 	p.proposedSize.Store(defaultSegment)
 	return p, p.group
 }

@@ -74,15 +74,15 @@ func after(ms, duration int64) int64 {
 
 // Compacted returns the last compaction that this replica has carried out so that no crash
 // undoes it.
-func (p *Partition) Compacted() (seq int64, err error) {
-	log, err := p.stored()
+func (c *Compactor) Compacted() (seq int64, err error) {
+	log, err := c.p.stored()
 	if err != nil {
 		return 0, err
 	}
 	if seq = log.Compacted().Seq; log.Obsolete() == 0 {
 		return seq, nil
 	}
-	return p.durableCompaction.Load(), nil
+	return c.durable.Load(), nil
 }
 
 // askCompactedTimeout bounds the leader's questions in one upkeep.
@@ -90,24 +90,24 @@ const askCompactedTimeout = 2 * time.Second
 
 // confirmation returns the entry that begins the grace periods that can begin, or nil. A
 // replica that is away holds them back until it returns or is replaced.
-func (p *Partition) confirmation(ctx context.Context) []byte {
-	p.applyMu.Lock()
-	wanted, ok := p.state.graces.unconfirmed()
-	p.applyMu.Unlock()
+func (c *Compactor) confirmation(ctx context.Context) []byte {
+	c.p.applyMu.Lock()
+	wanted, ok := c.p.state.graces.unconfirmed()
+	c.p.applyMu.Unlock()
 	if !ok {
 		return nil
 	}
-	done, err := p.Compacted()
-	voters, learners := p.Group().Members()
+	done, err := c.Compacted()
+	voters, learners := c.p.Group().Members()
 	for _, replica := range slices.Concat(voters, learners) {
-		if err == nil && done >= wanted && replica != p.cfg.Replica && p.cfg.AskCompacted != nil {
+		if err == nil && done >= wanted && replica != c.p.cfg.Replica && c.p.cfg.AskCompacted != nil {
 			var theirs int64
-			theirs, err = p.cfg.AskCompacted(ctx, replica)
+			theirs, err = c.p.cfg.AskCompacted(ctx, replica)
 			done = min(done, theirs)
 		}
 	}
 	if err != nil || done < wanted {
 		return nil
 	}
-	return p.command(kindCompacted, done, p.currentSettings().DeleteRetention.Milliseconds())
+	return c.p.command(kindCompacted, done, c.p.currentSettings().DeleteRetention.Milliseconds())
 }

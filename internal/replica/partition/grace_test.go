@@ -32,7 +32,7 @@ func TestGraceBeginsWithTheLastReplica(t *testing.T) {
 		t.Errorf("after the first grace period tombstones up to %d go", got)
 	}
 
-	s, err := p.Snapshot()
+	s, err := solo(p).Snapshot()
 	if err != nil {
 		t.Fatal(err)
 	}

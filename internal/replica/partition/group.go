@@ -14,7 +14,7 @@ import (
 
 // A group is one replica of a raft group, and what its leader does for the partitions in it.
 type group struct {
-	owner   owner
+	machine stateMachine
 	logger  *slog.Logger
 	metrics *Metrics // may be nil
 	replica uint64
@@ -42,31 +42,15 @@ type group struct {
 	done     chan struct{}
 }
 
-// An owner is the state machine of a group: a Partition that has one to itself, or a Shard.
-type owner interface {
-	replication.StateMachine
-	replication.Membership
-	partitions() []*Partition
-	// epochStart is the first entry of a term. began is called when it was applied.
-	epochStart() []byte
-	began()
-	// changes returns the entries that add and seal partitions.
-	changes() [][]byte
-	// encode returns the Extensions of an entry. A Partition takes one item only.
-	encode(items []item) []byte
-	// interrupt ends an apply that waits for the disk.
-	interrupt()
-}
-
-func newGroup(o owner, logger *slog.Logger) *group {
-	return &group{owner: o, logger: logger, statuses: make(chan replication.Status, 1),
+func newGroup(o stateMachine, logger *slog.Logger) *group {
+	return &group{machine: o, logger: logger, statuses: make(chan replication.Status, 1),
 		ready: make(chan struct{}, 1), changed: make(chan struct{}, 1), done: make(chan struct{})}
 }
 
 // open joins the raft group. cfg.OnStatus is called after the partitions and the proposer know.
 func (g *group) open(host *replication.Host, cfg replication.GroupConfig) error {
 	g.replica = cfg.Replica
-	cfg.StateMachine, cfg.Membership, cfg.Hold = g.owner, g.owner, g.hold
+	cfg.StateMachine, cfg.Membership, cfg.Hold = g.machine, g.machine, g.hold
 	raft, err := host.OpenGroup(cfg)
 	if err != nil {
 		return err
@@ -139,7 +123,7 @@ func (g *group) lead(ctx context.Context, term uint64) {
 	if !g.beginEpoch(ctx, term) {
 		return
 	}
-	g.owner.began()
+	g.machine.began()
 	flights := make(chan flight, maxInFlight-1)
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -168,7 +152,7 @@ func (g *group) lead(ctx context.Context, term uint64) {
 func (g *group) beginEpoch(ctx context.Context, term uint64) bool {
 	raft := g.opened()
 	for told := ""; ; {
-		err := raft.Propose(nil, g.owner.epochStart()).Error()
+		err := raft.Propose(nil, g.machine.epochStart()).Error()
 		if err == nil {
 			return true
 		}
@@ -211,7 +195,11 @@ func (g *group) close() error {
 	g.cancel()
 	// On a full disk an entry that is being applied waits for memory that nothing
 	// frees. What is not applied is in the log, and is replayed.
-	late := time.AfterFunc(closePatience, g.owner.interrupt)
+	late := time.AfterFunc(closePatience, func() {
+		for _, p := range g.machine.Partitions() {
+			p.interrupt()
+		}
+	})
 	defer late.Stop()
 	ended := g.ended(closePatience)
 	err := g.opened().Close()
@@ -219,7 +207,7 @@ func (g *group) close() error {
 	if !ended && !g.ended(time.Second) {
 		g.logger.Error("an entry in flight was never resolved; its producer gets no response")
 	}
-	for _, p := range g.owner.partitions() {
+	for _, p := range g.machine.Partitions() {
 		err = errors.Join(err, p.closeLog())
 	}
 	return err

@@ -43,7 +43,7 @@ func TestHold(t *testing.T) {
 func TestRefusedLeavesRoom(t *testing.T) {
 	p, g := queueOnly()
 	g.accept(true)
-	p.Append(batchOf(t, 1), func(AppendResult) {})
+	p.Append(Write{Batch: batchOf(t, 1)}, func(AppendResult) {})
 	g.accept(false)
 	if p.queued != 0 || g.queued != 0 {
 		t.Errorf("%d bytes wait in an empty queue", p.queued)

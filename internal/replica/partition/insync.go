@@ -10,13 +10,6 @@ import (
 // sync. It is Kafka's replica.lag.time.max.ms.
 const InSyncLag = 10 * time.Second
 
-// AppendAll is Append for acks=all: done is called when min.insync.replicas replicas have
-// the batch, or all of them if there are fewer. Further errors: ErrTooFewInSync,
-// ErrTooFewCopies.
-func (p *Partition) AppendAll(batch []byte, done func(AppendResult)) {
-	p.append(pending{batch: batch, done: done, all: true})
-}
-
 // copiesWanted returns how many replicas must have a batch, or 0 if a majority is enough.
 func (g *group) copiesWanted(minInSync int) int {
 	if minInSync < 3 { // two are a majority of three, or all

@@ -30,7 +30,7 @@ func (g *group) keep(ctx context.Context) {
 			next.Reset(untilTurn(time.Now(), g.replica, every))
 			due = g.due(ctx)
 		}
-		for _, ext := range append(due, g.owner.changes()...) {
+		for _, ext := range append(due, g.machine.changes()...) {
 			if err := g.opened().Propose(nil, ext).Error(); err != nil {
 				break // no longer the leader; its successor will see to it
 			}
@@ -43,14 +43,14 @@ func (g *group) due(ctx context.Context) (entries [][]byte) {
 	ctx, cancel := context.WithTimeout(ctx, askCompactedTimeout)
 	defer cancel()
 	var items []item
-	for _, p := range g.owner.partitions() {
+	for _, p := range g.machine.Partitions() {
 		if p.left() {
 			continue
 		}
 		for _, head := range p.upkeep() {
 			items = append(items, item{p: p, head: head})
 		}
-		if head := p.confirmation(ctx); head != nil {
+		if head := p.compactor.confirmation(ctx); head != nil {
 			items = append(items, item{p: p, head: head})
 		}
 	}
@@ -59,7 +59,7 @@ func (g *group) due(ctx context.Context) (entries [][]byte) {
 		if items[0].p.Shared() {
 			n = min(len(items), maxEntryBytes/itemOverhead)
 		}
-		entries, items = append(entries, g.owner.encode(items[:n])), items[n:]
+		entries, items = append(entries, g.machine.encode(items[:n])), items[n:]
 	}
 	return entries
 }

@@ -20,8 +20,8 @@ type Layout struct {
 }
 
 // Layout returns what this replica's segments are.
-func (p *Partition) Layout() (l Layout, err error) {
-	log, st, pending, err := p.undone()
+func (s Storage) Layout() (l Layout, err error) {
+	log, st, pending, err := s.p.compactor.undone()
 	if err != nil {
 		return l, err
 	}
@@ -29,12 +29,12 @@ func (p *Partition) Layout() (l Layout, err error) {
 	for _, c := range pending {
 		l.CompactedUpTo = max(l.CompactedUpTo, c.UpTo)
 	}
-	for _, s := range st.Segments {
-		if s.Generation > 0 {
-			l.CompactedUpTo = max(l.CompactedUpTo, s.LastOffset+1)
+	for _, seg := range st.Segments {
+		if seg.Generation > 0 {
+			l.CompactedUpTo = max(l.CompactedUpTo, seg.LastOffset+1)
 		}
 	}
-	aborted, err := p.abortedBetween(log, l.CompactedUpTo, l.CompactedUpTo)
+	aborted, err := s.p.abortedBetween(log, l.CompactedUpTo, l.CompactedUpTo)
 	if n := len(aborted); n > 0 {
 		l.Settled = aborted[n-1].Marker + 1
 	}
@@ -43,15 +43,15 @@ func (p *Partition) Layout() (l Layout, err error) {
 
 // Values sums up the last value of each key in a range below this replica's high
 // watermark. It takes up to memory bytes for the keys.
-func (p *Partition) Values(ctx context.Context, r seglog.ValuesRequest, memory int64) (v seglog.Values, err error) {
-	log, err := p.stored()
+func (s Storage) Values(ctx context.Context, r seglog.ValuesRequest, memory int64) (v seglog.Values, err error) {
+	log, err := s.p.stored()
 	if err != nil {
 		return v, err
 	}
 	if next := log.State().Next; r.To > next {
 		return v, fmt.Errorf("values up to offset %d: this replica has applied all before %d only", r.To, next)
 	}
-	aborted, err := p.abortedBetween(log, r.From, r.To)
+	aborted, err := s.p.abortedBetween(log, r.From, r.To)
 	if err != nil {
 		return v, err
 	}
@@ -64,12 +64,12 @@ func (p *Partition) Values(ctx context.Context, r seglog.ValuesRequest, memory i
 
 // Graft replaces the beginning of the log, with a damaged segment in it, by another
 // replica's segments (seglog.Log.Graft).
-func (p *Partition) Graft(ctx context.Context, damaged int64, from seglog.State, fetch seglog.Fetch) error {
-	log, err := p.stored()
+func (s Storage) ReplacePrefix(ctx context.Context, damaged int64, from seglog.State, fetch seglog.Fetch) error {
+	log, err := s.p.stored()
 	if err != nil {
 		return err
 	}
 	err = log.Graft(ctx, damaged, from, fetch)
-	p.freeSoon(log)
+	s.p.freeSoon(log)
 	return err
 }

@@ -47,8 +47,8 @@ func (p *Partition) upkeep() (due [][]byte) {
 	pending := p.state.compactions.pending(st.Compacted.Seq)
 	stable := p.state.transactions.lastStable(st.Start, st.Next)
 	busy := len(pending) > 0
-	waits := busy && !p.stuck.Load() && now.Before(time.UnixMilli(pending[0].Time).Add(compactionFirst))
-	held := p.compactionHeldLocked(now)
+	waits := busy && !p.compactor.stuck.Load() && now.Before(time.UnixMilli(pending[0].Time).Add(compactionFirst))
+	held := p.compactor.heldLocked(now)
 	stays := p.state.active.stays(s, now)
 	cutoff := p.state.graces.cutoff(now.UnixMilli())
 	p.applyMu.Unlock()

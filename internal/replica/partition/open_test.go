@@ -60,14 +60,14 @@ func TestOpenWithoutSpace(t *testing.T) {
 	})
 	cfg := aloneOn(t, disk)
 	full.Store(true)
-	if p, err := Open(cfg); !errors.Is(err, syscall.ENOSPC) {
+	if p, err := OpenSolo(cfg); !errors.Is(err, syscall.ENOSPC) {
 		if err == nil {
 			p.Close()
 		}
 		t.Fatalf("opened on a full disk: %v", err)
 	}
 	full.Store(false)
-	p, err := Open(cfg)
+	p, err := OpenSolo(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,18 +95,19 @@ func leads(t *testing.T, p *Partition) (term uint64) {
 // TestAppendIn: what was decided in another term is not stored. The coordinator of that term
 // may have been followed by another one.
 func TestAppendIn(t *testing.T) {
-	p, err := Open(aloneOn(t, vfs.NewMem()))
+	opened, err := OpenSolo(aloneOn(t, vfs.NewMem()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer p.Close()
+	defer opened.Close()
+	p := opened.Partition()
 	term := leads(t, p)
 	for _, c := range []struct {
 		in   uint64
 		want error
 	}{{term - 1, ErrOtherTerm}, {term, nil}, {term + 1, ErrOtherTerm}} {
 		stored := make(chan error, 1)
-		p.AppendIn(c.in, batchOf(t, 1), func(r AppendResult) { stored <- r.Err })
+		p.Append(Write{Batch: batchOf(t, 1), Term: c.in}, func(r AppendResult) { stored <- r.Err })
 		if err := <-stored; !errors.Is(err, c.want) {
 			t.Errorf("in term %d, for term %d: %v", term, c.in, err)
 		}
@@ -121,11 +122,12 @@ func TestAppendIn(t *testing.T) {
 func TestCompactionFreesSpaceMeanwhile(t *testing.T) {
 	cfg := aloneOn(t, vfs.NewMem())
 	cfg.Settings.SegmentBytes = 1 << 10
-	p, err := Open(cfg)
+	opened, err := OpenSolo(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer p.Close()
+	defer opened.Close()
+	p := opened.Partition()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	tick := time.NewTicker(10 * time.Millisecond)
@@ -141,7 +143,7 @@ func TestCompactionFreesSpaceMeanwhile(t *testing.T) {
 	}
 	write := func() {
 		stored := make(chan error, 1)
-		p.Append(batchOf(t, 50), func(r AppendResult) { stored <- r.Err })
+		p.Append(Write{Batch: batchOf(t, 50)}, func(r AppendResult) { stored <- r.Err })
 		if err := <-stored; err != nil {
 			t.Fatal(err)
 		}
@@ -154,7 +156,7 @@ func TestCompactionFreesSpaceMeanwhile(t *testing.T) {
 		t.Fatal(err)
 	}
 	freed := false
-	_, ok, err := p.Compact(ctx, CompactLimits{Memory: 1 << 20, Wait: func(context.Context, int) error {
+	_, ok, err := p.compactor.Compact(ctx, CompactLimits{Memory: 1 << 20, Wait: func(context.Context, int) error {
 		if !freed && p.log.Obsolete() > 0 {
 			until("the files of replaced segments go", func() bool {
 				write() // hosts that rest look for snapshots seldom

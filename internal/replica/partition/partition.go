@@ -31,12 +31,12 @@ type Config struct {
 	// Segments are the options of the segments but for Dir and SegmentBytes.
 	Segments seglog.Options
 	// StandIn is the newest segment's base offset if partition.StandIn has made it.
-	StandIn *int64
+	Placeholder *int64
 	// Settings are the topic's, as far as the replica needs them.
 	Settings Settings
 	// OnDamage is told of a segment that can't be read while the replica is open.
 	// It must not block.
-	OnDamage func(segment int64, err *seglog.DamageError)
+	OnCorruptSegment func(segment int64, err *seglog.DamageError)
 	// OnCompaction is told that there is something for Compact to do. It must not
 	// block; nil if nobody compacts.
 	OnCompaction func()
@@ -53,9 +53,9 @@ type Config struct {
 	Now func() time.Time
 	// Level is the cluster's: entries of a later level are not proposed. Nil is 0.
 	Level func() int
-	// UpkeepInterval is how often the leader looks whether something is due:
+	// MaintenanceInterval is how often the leader looks whether something is due:
 	// retention, a compaction, a new segment. Default 5 s.
-	UpkeepInterval time.Duration
+	MaintenanceInterval time.Duration
 }
 
 // Settings are a topic's configuration. They may change at any time and matter
@@ -132,14 +132,10 @@ type Partition struct {
 	state   state
 	next    int64
 	broken  error
-	stuck   atomic.Bool   // the last Compact failed
-	damaged *DamagedError // why the segments can't be opened
-
-	compactionHolds map[string]time.Time // by token, until when; guarded by applyMu
-
-	durableCompaction atomic.Int64 // the last one that a durable manifest has
+	damaged *CorruptError // why the segments can't be opened
 
 	abortReader abortReader
+	compactor   Compactor
 
 	proposedSize atomic.Int64 // of new segments, by the last entry that says so
 
@@ -174,6 +170,7 @@ func newPartition(cfg Config) *Partition {
 		logger: cfg.Logger.With("topic", cfg.Topic, "partition", cfg.Index, "replica", cfg.Replica),
 		state:  state{producers: newProducers(), segmentBytes: cfg.Settings.SegmentBytes, epoch: -1},
 	}
+	p.compactor.p = p
 	if cfg.Metrics != nil {
 		p.topic = cfg.Metrics.topics.of(cfg.Topic)
 	}
@@ -191,6 +188,18 @@ func (p *Partition) Dir() string { return p.cfg.Dir }
 
 // Group is the replica's raft group, which may be its shard's.
 func (p *Partition) Group() *replication.Group { return p.group.opened() }
+
+// Machine returns the replica that holds the partition.
+func (p *Partition) Machine() Machine { return p.group.machine }
+
+// Compactor returns the partition's compactor.
+func (p *Partition) Compactor() *Compactor { return &p.compactor }
+
+// Storage returns the means to verify and repair the partition's segments.
+func (p *Partition) Storage() Storage { return Storage{p} }
+
+// Restorer returns the means to fill the partition from a backup.
+func (p *Partition) Restorer() Restorer { return Restorer{p} }
 
 // SetSettings changes the topic's configuration.
 func (p *Partition) SetSettings(s Settings) {
@@ -256,13 +265,10 @@ func (p *Partition) wakeLocked() {
 }
 
 // Reached implements replication.Membership.
-func (p *Partition) Reached() (epoch, generation int64) {
-	if p.Shared() {
-		return p.group.owner.Reached()
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.reached[0], p.reached[1]
+func (s *Solo) Reached() (epoch, generation int64) {
+	s.p.mu.Lock()
+	defer s.p.mu.Unlock()
+	return s.p.reached[0], s.p.reached[1]
 }
 
 // Size is how many bytes the segments hold.

@@ -83,7 +83,7 @@ func TestManyProducers(t *testing.T) {
 	}{{5 * time.Minute, maxProducers}, {12 * time.Hour, maxProducers}, {30 * 24 * time.Hour, 0}} {
 		p.cfg.Now = func() time.Time { return time.UnixMilli(0).Add(c.after) }
 		for _, entry := range p.upkeep() {
-			p.ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 1, Extensions: entry}})
+			solo(p).ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 1, Extensions: entry}})
 		}
 		have := p.state.producers
 		if _, known := have.byID[10]; known != (c.left > 0) || len(have.byID) != c.left || have.expired != int64(maxProducers+9-c.left) {

@@ -29,7 +29,7 @@ func (g *group) propose(ctx context.Context, flights chan<- flight) {
 			}
 			began := time.Now()
 			data := gather(items)
-			f := flight{g.opened().Propose(data, g.owner.encode(items)), items, began}
+			f := flight{g.opened().Propose(data, g.machine.encode(items)), items, began}
 			// Blocks while enough is in flight; what comes meanwhile shares the
 			// next entry. The completer always ends: raft answers every future.
 			flights <- f
@@ -72,7 +72,7 @@ func (g *group) prepare(items []item) []item {
 		fresh = append(fresh, it)
 	}
 	if len(resized) > 0 {
-		g.opened().Propose(nil, g.owner.encode(resized)) // if it is lost the keeper sees to it
+		g.opened().Propose(nil, g.machine.encode(resized)) // if it is lost the keeper sees to it
 	}
 	return fresh
 }

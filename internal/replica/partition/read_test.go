@@ -30,7 +30,7 @@ func TestFollowerBehind(t *testing.T) {
 	p := openMachine(t, w)
 	applyTo(t, command{kind: kindBatches}, batchOf(t, 10), p)
 	applyTo(t, command{kind: kindLogStart, arg: [2]int64{5}}, nil, p)
-	raft, err := aloneOn(t, vfs.NewMem()).Host.OpenGroup(replication.GroupConfig{Replica: 1, Initial: []uint64{1, 2}, StateMachine: machine(vfs.NewMem(), w)})
+	raft, err := aloneOn(t, vfs.NewMem()).Host.OpenGroup(replication.GroupConfig{Replica: 1, Initial: []uint64{1, 2}, StateMachine: solo(machine(vfs.NewMem(), w))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestMaxTimestampWhileWritten(t *testing.T) {
 	p.status = replication.Status{Leading: true, Term: 1}
 	applyTo(t, command{kind: kindEpochStart, arg: [2]int64{1 << 20}}, nil, p)
 	applyTo(t, command{kind: kindBatches}, timed(1000, 1000, 1000), p)
-	if err := p.Restore(io.NopCloser(bytes.NewReader(persist(t, p)))); err != nil { // what is in memory needs no file
+	if err := solo(p).Restore(io.NopCloser(bytes.NewReader(persist(t, p)))); err != nil { // what is in memory needs no file
 		t.Fatal(err)
 	}
 	if err := p.log.Append(timed(2000, 2000, 2000), p.next, 1); err != nil { // an ApplyBatch is under way

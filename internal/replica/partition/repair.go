@@ -13,54 +13,57 @@ import (
 // fetched in its place.
 const damagedDir = "damaged"
 
-// DamagedError says that a replica can't be opened because of one segment, and
+// CorruptError says that a replica can't be opened because of one segment, and
 // what that segment must be.
-type DamagedError struct {
+type CorruptError struct {
 	Dir     string // the partition's
 	Segment seglog.SegmentInfo
 	Active  bool // it is the newest segment of the manifest
 	Damage  *seglog.DamageError
 }
 
-func (e *DamagedError) Error() string { return e.Damage.Error() }
-func (e *DamagedError) Unwrap() error { return e.Damage }
+func (e *CorruptError) Error() string { return e.Damage.Error() }
+func (e *CorruptError) Unwrap() error { return e.Damage }
 
 // damagedBy tells which segment of a State an error of seglog.Open is about.
-func damagedBy(err error, dir string, st seglog.State) *DamagedError {
+func damagedBy(err error, dir string, st seglog.State) *CorruptError {
 	var damage *seglog.DamageError
 	if !errors.As(err, &damage) {
 		return nil
 	}
 	for i, info := range st.Segments {
 		if info.FileName() == filepath.Base(damage.File) {
-			return &DamagedError{Dir: dir, Segment: info, Active: i == len(st.Segments)-1, Damage: damage}
+			return &CorruptError{Dir: dir, Segment: info, Active: i == len(st.Segments)-1, Damage: damage}
 		}
 	}
 	return nil
 }
 
-// MendClosed replaces a damaged segment of a replica that could not be opened by
+// RepairClosed replaces a damaged segment of a replica that could not be opened by
 // what fetch returns, if its checksum is that of the replica's own manifest. The
 // damaged file is set aside in the replica's directory.
-func MendClosed(fsys vfs.FS, dir string, segment seglog.SegmentInfo, fetch seglog.Fetch) error {
+func RepairClosed(fsys vfs.FS, dir string, segment seglog.SegmentInfo, fetch seglog.Fetch) error {
 	return seglog.MendClosed(fsys, vfs.Join(dir, "log"), vfs.Join(dir, damagedDir), segment, fetch)
 }
 
 // StandIn makes a replica openable whose damaged segment lies below the group's log
 // start by now, so that nobody has it any more. If it is the newest one, Config.StandIn
 // must name it.
-func StandIn(fsys vfs.FS, dir string, segment seglog.SegmentInfo) error {
+func MakePlaceholder(fsys vfs.FS, dir string, segment seglog.SegmentInfo) error {
 	return seglog.StandIn(fsys, vfs.Join(dir, "log"), vfs.Join(dir, damagedDir), segment)
 }
 
-// Mend is MendClosed for an open replica; mended is false if the segment is what
+// Storage verifies and repairs a partition's segments on this node, whether it leads or not.
+type Storage struct{ p *Partition }
+
+// Repair is RepairClosed for an open replica; mended is false if the segment is what
 // it must be, or not needed any more. One Mend runs at a time.
-func (p *Partition) Mend(segment int64, fetch seglog.Fetch) (mended bool, err error) {
-	log, err := p.stored()
+func (s Storage) Repair(segment int64, fetch seglog.Fetch) (mended bool, err error) {
+	log, err := s.p.stored()
 	if err != nil {
 		return false, err
 	}
-	return log.Mend(segment, vfs.Join(p.cfg.Dir, damagedDir), fetch)
+	return log.Mend(segment, vfs.Join(s.p.cfg.Dir, damagedDir), fetch)
 }
 
 // stored is the log, whoever leads.
@@ -81,28 +84,28 @@ func (p *Partition) storedLocked() (*seglog.Log, error) {
 }
 
 // Replica is how far a replica is, whoever leads.
-type Replica struct {
+type Progress struct {
 	Applied       uint64 // index of the last applied entry
 	Start         int64  // first readable offset
 	HighWatermark int64  // one after the last record that was applied
 }
 
 // Replica returns how far this replica is.
-func (p *Partition) Replica() (Replica, error) {
-	if _, err := p.stored(); err != nil {
-		return Replica{}, err
+func (s Storage) Progress() (Progress, error) {
+	if _, err := s.p.stored(); err != nil {
+		return Progress{}, err
 	}
-	applied := p.Group().AppliedIndex()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return Replica{Applied: applied, Start: p.offsets.Start, HighWatermark: p.offsets.HighWatermark}, nil
+	applied := s.p.Group().AppliedIndex()
+	s.p.mu.Lock()
+	defer s.p.mu.Unlock()
+	return Progress{Applied: applied, Start: s.p.offsets.Start, HighWatermark: s.p.offsets.HighWatermark}, nil
 }
 
 // Digest sums up what this replica stores of a range below its high watermark.
 // If the range begins below the log start, which is returned in any case, the
 // Digest is empty.
-func (p *Partition) Digest(r seglog.DigestRequest) (d seglog.Digest, start int64, err error) {
-	log, err := p.stored()
+func (s Storage) Digest(r seglog.DigestRequest) (d seglog.Digest, start int64, err error) {
+	log, err := s.p.stored()
 	if err != nil {
 		return d, 0, err
 	}
@@ -121,8 +124,8 @@ func (p *Partition) Digest(r seglog.DigestRequest) (d seglog.Digest, start int64
 
 // Prove compares a segment with the checksum that this replica has kept of it;
 // damage is empty if it matches, or if the segment is gone.
-func (p *Partition) Prove(segment int64) (damage string, err error) {
-	log, err := p.stored()
+func (s Storage) Verify(segment int64) (damage string, err error) {
+	log, err := s.p.stored()
 	if err != nil {
 		return "", err
 	}
@@ -140,8 +143,8 @@ func (p *Partition) Prove(segment int64) (damage string, err error) {
 }
 
 // ReadSegment reads part of a segment for another replica.
-func (p *Partition) ReadSegment(segment int64, b []byte, off int64) (n int, err error) {
-	log, err := p.stored()
+func (s Storage) ReadSegment(segment int64, b []byte, off int64) (n int, err error) {
+	log, err := s.p.stored()
 	if err != nil {
 		return 0, err
 	}
@@ -151,14 +154,14 @@ func (p *Partition) ReadSegment(segment int64, b []byte, off int64) (n int, err 
 }
 
 // Segment describes the segment that begins at base; nothing if there is none.
-func (p *Partition) Segment(base int64) (info seglog.SegmentInfo) {
-	log, err := p.stored()
+func (s Storage) Segment(base int64) (info seglog.SegmentInfo) {
+	log, err := s.p.stored()
 	if err != nil {
 		return info
 	}
-	for _, s := range log.OldestSegments() {
-		if s.Base == base {
-			info = s
+	for _, seg := range log.OldestSegments() {
+		if seg.Base == base {
+			info = seg
 		}
 	}
 	return info

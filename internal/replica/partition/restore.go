@@ -32,29 +32,32 @@ type Refill struct {
 	Ended int64 `json:"ended,omitempty"`
 }
 
-// Refill tells of it. The error is ErrNotLeader.
-func (p *Partition) Refill() (r Refill, err error) {
-	o, leading := p.Offsets()
+// A Restorer fills an empty partition from a backup, through its leader.
+type Restorer struct{ p *Partition }
+
+// Progress returns how far the partition is filled. The error is ErrNotLeader.
+func (r Restorer) Progress() (Refill, error) {
+	o, leading := r.p.Offsets()
 	if !leading {
-		return r, ErrNotLeader
+		return Refill{}, ErrNotLeader
 	}
-	p.applyMu.Lock()
-	defer p.applyMu.Unlock()
-	return Refill{p.state.refill, o.Start, p.next, p.state.refilled}, nil
+	r.p.applyMu.Lock()
+	defer r.p.applyMu.Unlock()
+	return Refill{r.p.state.refill, o.Start, r.p.next, r.p.state.refilled}, nil
 }
 
-// BeginRefill makes an empty partition begin at offset and take batches with their
-// offsets, from Fill alone, until EndRefill. token, above 0, says what it is filled
+// Begin makes an empty partition begin at offset and take batches with their
+// offsets, from Fill alone, until End. token, above 0, says what it is filled
 // from; to begin again with the same one changes nothing. Errors: ErrNotLeader,
 // ErrNotEmpty, ErrRefilling (with another token), ErrStorage.
-func (p *Partition) BeginRefill(token, offset int64) error {
+func (r Restorer) Begin(token, offset int64) error {
 	if token <= 0 || offset < 0 {
 		return fmt.Errorf("%w: token %d, offset %d", ErrRefillData, token, offset)
 	}
 	if err := checkOffset(offset); err != nil {
 		return err
 	}
-	return p.proposeRefill(nil, kindRefillBegin, token, offset)
+	return r.propose(nil, kindRefillBegin, token, offset)
 }
 
 // Fill stores batches as they are, but for the leader epoch, at the offsets that
@@ -63,7 +66,7 @@ func (p *Partition) BeginRefill(token, offset int64) error {
 // is the size of the largest batch that all replicas' logs take. data is the
 // partition's from now on. Errors: ErrNotLeader, ErrNoRefill, ErrRefillData,
 // ErrInvalidRecord, ErrStorage, and those of record.Batch.ValidateStored.
-func (p *Partition) Fill(token int64, data []byte, most int32) error {
+func (r Restorer) Fill(token int64, data []byte, most int32) error {
 	if len(data) == 0 {
 		return fmt.Errorf("%w: there are none", ErrRefillData)
 	}
@@ -79,10 +82,10 @@ func (p *Partition) Fill(token int64, data []byte, most int32) error {
 		if err := b.ValidateStored(); err != nil {
 			return err
 		}
-		if err := p.checkLevel(b); err != nil {
+		if err := r.p.checkLevel(b); err != nil {
 			return err
 		}
-		if (b.Transactional() || b.Control()) && !p.atLevel(featurelevel.Transactions) {
+		if (b.Transactional() || b.Control()) && !r.p.atLevel(featurelevel.Transactions) {
 			return fmt.Errorf("%w: transactions need feature level %d: raftsman cluster level --raise", ErrInvalidRecord, featurelevel.Transactions)
 		}
 		if _, ok := b.Marker(); b.Control() && b.NumRecords() > 0 && (!ok || b.LastOffsetDelta() > 0) {
@@ -104,28 +107,28 @@ func (p *Partition) Fill(token int64, data []byte, most int32) error {
 		end += len(b)
 	}
 	for _, entry := range append(entries, data[begin:]) {
-		if err := p.proposeRefill(entry, kindRefill, token); err != nil {
+		if err := r.propose(entry, kindRefill, token); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// EndRefill opens the partition: its log starts at start and goes on at next, behind
+// End opens the partition: its log starts at start and goes on at next, behind
 // markers that abort the transactions still open, and it takes records as any other. Errors: ErrNotLeader, ErrNoRefill, ErrRefillData,
 // ErrStorage.
-func (p *Partition) EndRefill(token, start, next int64) error {
-	r, err := p.Refill()
+func (r Restorer) End(token, start, next int64) error {
+	now, err := r.Progress()
 	if err != nil {
 		return err
 	}
-	if r.Token != token {
+	if now.Token != token {
 		return ErrNoRefill
 	}
 	if err := checkOffset(next); err != nil {
 		return err
 	}
-	return p.proposeRefill(nil, kindRefillEnd, start, next)
+	return r.propose(nil, kindRefillEnd, start, next)
 }
 
 // maxRefillOffset leaves room for more records than any partition is ever sent.
@@ -138,14 +141,14 @@ func checkOffset(offset int64) error {
 	return nil
 }
 
-func (p *Partition) proposeRefill(data []byte, k kind, arg ...int64) error {
-	if _, leading := p.Offsets(); !leading {
+func (r Restorer) propose(data []byte, k kind, arg ...int64) error {
+	if _, leading := r.p.Offsets(); !leading {
 		return ErrNotLeader
 	}
-	if err := p.Group().Stopped(); err != nil {
+	if err := r.p.Group().Stopped(); err != nil {
 		return err
 	}
-	return p.commit(data, k, arg...)
+	return r.p.commit(data, k, arg...)
 }
 
 // applyRefill applies an entry of a refill.

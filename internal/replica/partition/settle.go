@@ -5,17 +5,17 @@ import (
 	"fmt"
 )
 
-// Settle makes all that a closed replica's log holds, committed or not, the
+// SettleSolo makes all that a closed replica's log holds, committed or not, the
 // state of a partition whose only replica is into (replication.Host.Settle). It
 // may be repeated. The replica's directory then holds all of the partition.
-func Settle(cfg Config, into uint64) error {
-	p := newPartition(cfg)
+func SettleSolo(cfg Config, into uint64) error {
+	s := newSolo(cfg)
 	if err := cfg.Segments.FS.MkdirAll(cfg.Dir); err != nil {
 		return fmt.Errorf("settle partition: %w", err)
 	}
-	err := cfg.Host.Settle(cfg.Replica, into, p)
-	if p.log != nil {
-		err = errors.Join(err, p.log.Close())
+	err := cfg.Host.Settle(cfg.Replica, into, s)
+	if s.p.log != nil {
+		err = errors.Join(err, s.p.log.Close())
 	}
 	return err
 }

@@ -23,15 +23,15 @@ type ShardConfig struct {
 	Config
 	// Member completes the configuration of a partition that is being opened. It has no Settings
 	// until SetSettings, and so loses nothing to retention.
-	Member func(Member, *Config)
+	Configure func(Identity, *Config)
 	// Deleted says whether a topic has a tombstone.
 	Deleted func(topicID string) bool
 	// Released says whether the new shard of a sealed member has committed an entry.
-	Released func(Member) bool
-	// OnMembers is told that Members or Seals has changed.
-	OnMembers func()
+	Released func(Identity) bool
+	// OnChange is told that Members or Seals has changed.
+	OnChange func()
 	// OnCorrupt is told of each member that keeps the shard from being opened.
-	OnCorrupt func(Member, *DamagedError)
+	OnCorrupt func(Identity, *CorruptError)
 }
 
 // A Shard is one replica of a raft group that partitions share.
@@ -82,8 +82,8 @@ type members struct {
 	list   []*Partition // by slot
 }
 
-// MemberDir is the directory of a member in that of its shard.
-func MemberDir(shard string, slot uint32) string {
+// SlotDir is the directory of a member in that of its shard.
+func SlotDir(shard string, slot uint32) string {
 	return vfs.Join(shard, strconv.FormatUint(uint64(slot), 10))
 }
 
@@ -97,7 +97,7 @@ func newShard(cfg ShardConfig) (*Shard, error) {
 		}
 		return nil, false
 	}
-	s.group.metrics, s.group.upkeep = cfg.Metrics, cfg.UpkeepInterval
+	s.group.metrics, s.group.upkeep = cfg.Metrics, cfg.MaintenanceInterval
 	if err := cfg.Segments.FS.MkdirAll(cfg.Dir); err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func OpenShard(cfg ShardConfig) (*Shard, error) {
 	}
 	err = s.group.open(cfg.Host, replication.GroupConfig{
 		Replica: cfg.Replica, Name: fmt.Sprint("shard ", cfg.Index), Initial: cfg.Initial, Term: cfg.Term,
-		OnStatus: s.onStatus, OnHalt: cfg.OnHalt, Weight: func() int { return len(s.Members()) },
+		OnStatus: s.onStatus, OnHalt: cfg.OnHalt, Weight: func() int { return len(s.Partitions()) },
 	})
 	if err != nil {
 		return nil, errors.Join(err, s.broken, s.closeLogs()) // raft does not pass on why
@@ -136,7 +136,7 @@ func SettleShard(cfg ShardConfig, into uint64) error {
 }
 
 func (s *Shard) closeLogs() (err error) {
-	for _, p := range s.Members() {
+	for _, p := range s.Partitions() {
 		err = errors.Join(err, p.closeLog())
 	}
 	return err
@@ -151,7 +151,7 @@ func (s *Shard) Close() error {
 	if was {
 		return nil
 	}
-	for _, p := range s.Members() {
+	for _, p := range s.Partitions() {
 		p.stopServing()
 	}
 	return s.group.close()
@@ -161,16 +161,16 @@ func (s *Shard) Close() error {
 func (s *Shard) Group() *replication.Group { return s.group.opened() }
 
 // Members returns the partitions, by slot. The slice must not be changed.
-func (s *Shard) Members() []*Partition { return s.members.Load().list }
+func (s *Shard) Partitions() []*Partition { return s.members.Load().list }
 
 // Member says which partition this is. Its slot is 0 if it is in no shard.
-func (p *Partition) Member() Member {
-	return Member{Slot: p.slot, TopicID: p.cfg.TopicID, Topic: p.cfg.Topic, Index: p.cfg.Index}
+func (p *Partition) Identity() Identity {
+	return Identity{Slot: p.slot, TopicID: p.cfg.TopicID, Topic: p.cfg.Topic, Index: p.cfg.Index}
 }
 
 // Size is how many bytes the members' segments hold.
 func (s *Shard) Size() (bytes int64) {
-	for _, p := range s.Members() {
+	for _, p := range s.Partitions() {
 		bytes += p.Size()
 	}
 	return bytes
@@ -221,11 +221,11 @@ func (s *Shard) changes() (entries [][]byte) {
 }
 
 // newMember returns a partition without a log.
-func (s *Shard) newMember(m Member, segmentBytes int64) *Partition {
+func (s *Shard) newMember(m Identity, segmentBytes int64) *Partition {
 	cfg := s.cfg.Config
-	cfg.Topic, cfg.TopicID, cfg.Index, cfg.Dir = m.Topic, m.TopicID, m.Index, MemberDir(s.cfg.Dir, m.Slot)
+	cfg.Topic, cfg.TopicID, cfg.Index, cfg.Dir = m.Topic, m.TopicID, m.Index, SlotDir(s.cfg.Dir, m.Slot)
 	cfg.Settings, cfg.OnStatus = Settings{}, nil
-	s.cfg.Member(m, &cfg)
+	s.cfg.Configure(m, &cfg)
 	p := newPartition(cfg)
 	p.group, p.slot, p.state.segmentBytes = s.group, m.Slot, segmentBytes
 	return p
@@ -239,7 +239,7 @@ func (s *Shard) change(add, remove []*Partition) {
 	s.statusMu.Lock()
 	defer s.statusMu.Unlock()
 	s.mu.Lock()
-	next := make(map[uint32]*Partition, len(s.Members())+len(add))
+	next := make(map[uint32]*Partition, len(s.Partitions())+len(add))
 	maps.Copy(next, s.members.Load().bySlot)
 	for _, p := range add {
 		next[p.slot] = p
@@ -259,7 +259,7 @@ func (s *Shard) change(add, remove []*Partition) {
 	for _, p := range remove {
 		s.tell(p)
 	}
-	s.cfg.OnMembers()
+	s.cfg.OnChange()
 }
 
 func compareSlots(a, b *Partition) int { return cmp.Compare(a.slot, b.slot) }
@@ -289,7 +289,7 @@ func (s *Shard) knowsSeals() bool {
 func (s *Shard) tellMembers() {
 	s.statusMu.Lock()
 	defer s.statusMu.Unlock()
-	for _, p := range s.Members() {
+	for _, p := range s.Partitions() {
 		s.tell(p)
 	}
 }
@@ -299,7 +299,7 @@ func (s *Shard) onStatus(status replication.Status) {
 	s.statusMu.Lock()
 	defer s.statusMu.Unlock()
 	s.status, s.sealsKnown = status, status.Leading && s.knowsSeals()
-	for _, p := range s.Members() {
+	for _, p := range s.Partitions() {
 		p.setStatus(status)
 	}
 	s.mu.Lock()
@@ -309,7 +309,7 @@ func (s *Shard) onStatus(status replication.Status) {
 	if s.cfg.OnStatus != nil {
 		s.cfg.OnStatus(status)
 	}
-	for _, p := range s.Members() {
+	for _, p := range s.Partitions() {
 		s.tell(p)
 	}
 }
@@ -327,16 +327,9 @@ func (s *Shard) EncodeReached(epoch, generation int64) (data, ext []byte) {
 }
 
 func (s *Shard) now() int64                 { return s.cfg.Now().UnixMilli() }
-func (s *Shard) partitions() []*Partition   { return s.Members() }
 func (s *Shard) epochStart() []byte         { return shardHead(shardEpochStart, s.now(), 0) }
 func (s *Shard) encode(items []item) []byte { return encodeItems(s.now(), items) }
 
 func (s *Shard) began() {
-	s.logger.Info("leading the shard", "term", s.Group().Status().Term, "partitions", len(s.Members()))
-}
-
-func (s *Shard) interrupt() {
-	for _, p := range s.Members() {
-		p.interrupt()
-	}
+	s.logger.Info("leading the shard", "term", s.Group().Status().Term, "partitions", len(s.Partitions()))
 }

@@ -70,7 +70,7 @@ func (s *Shard) apply(l *raft.Log) ([]*outcome, error) {
 		return s.applyItems(l, e.items)
 	case shardEpochStart:
 		s.epoch, s.retell = int32(l.Term), true
-		for _, p := range s.Members() {
+		for _, p := range s.Partitions() {
 			if !p.Sealed() {
 				s.touch(p)
 				p.beginEpoch(s.epoch, e.time)
@@ -130,7 +130,7 @@ func (s *Shard) add(additions []Addition, time int64) error {
 		if !fresh || s.isMarked(a.Slot) {
 			continue
 		}
-		p := s.newMember(a.Member, usableSegmentBytes(a.SegmentBytes))
+		p := s.newMember(a.Identity, usableSegmentBytes(a.SegmentBytes))
 		if err := p.ensureLog(); err != nil {
 			return fmt.Errorf("partition %s/%d: %w", a.Topic, a.Index, err)
 		}

@@ -19,7 +19,7 @@ const deletedSuffix = ".deleted"
 // ErrStaging says that members can't be removed now, because the shard is catching up.
 var ErrStaging = errors.New("the shard is fetching segments")
 
-func (s *Shard) marker(slot uint32) string { return MemberDir(s.cfg.Dir, slot) + deletedSuffix }
+func (s *Shard) marker(slot uint32) string { return SlotDir(s.cfg.Dir, slot) + deletedSuffix }
 
 func (s *Shard) isMarked(slot uint32) bool {
 	s.mu.Lock()
@@ -51,22 +51,22 @@ func (s *Shard) readMarkers() error {
 
 // HasDeleted says whether RemoveDeleted has something to do.
 func (s *Shard) HasDeleted() bool {
-	return s.unburied.Load() || slices.ContainsFunc(s.Members(), s.needless)
+	return s.unburied.Load() || slices.ContainsFunc(s.Partitions(), s.needless)
 }
 
 func (s *Shard) needless(p *Partition) bool {
-	return s.cfg.Deleted(p.cfg.TopicID) || p.Sealed() && s.cfg.Released(p.Member())
+	return s.cfg.Deleted(p.cfg.TopicID) || p.Sealed() && s.cfg.Released(p.Identity())
 }
 
 // RemoveDeleted removes the members whose topics have tombstones or that were released, and their files.
-func (s *Shard) RemoveDeleted() (removed []Member, err error) {
+func (s *Shard) RemoveDeleted() (removed []Identity, err error) {
 	if !s.stageMu.TryLock() {
 		return nil, ErrStaging
 	}
 	defer s.stageMu.Unlock()
-	gone := slices.DeleteFunc(slices.Clone(s.Members()), func(p *Partition) bool { return !s.needless(p) })
+	gone := slices.DeleteFunc(slices.Clone(s.Partitions()), func(p *Partition) bool { return !s.needless(p) })
 	for _, p := range gone {
-		removed = append(removed, p.Member())
+		removed = append(removed, p.Identity())
 	}
 	return removed, s.remove(gone, nil)
 }
@@ -78,7 +78,7 @@ func (s *Shard) removeUnnamed(used slots, named map[uint32]bool) error {
 		return err
 	}
 	stays := func(slot uint32) bool { return named[slot] || !used.has(slot) }
-	gone := slices.DeleteFunc(slices.Clone(s.Members()), func(p *Partition) bool { return stays(p.slot) })
+	gone := slices.DeleteFunc(slices.Clone(s.Partitions()), func(p *Partition) bool { return stays(p.slot) })
 	return s.remove(gone, slices.DeleteFunc(stored, stays))
 }
 
@@ -130,7 +130,7 @@ func (s *Shard) bury(all []uint32) error {
 		for _, name := range names {
 			err = errors.Join(err, fsys.RemoveAll(vfs.Join(s.marker(slot), name)))
 		}
-		if err = errors.Join(err, fsys.RemoveAll(MemberDir(s.cfg.Dir, slot))); err != nil {
+		if err = errors.Join(err, fsys.RemoveAll(SlotDir(s.cfg.Dir, slot))); err != nil {
 			return err
 		}
 	}
@@ -142,7 +142,7 @@ func (s *Shard) mark(slot uint32) error {
 	fsys := s.cfg.Segments.FS
 	_, err := fsys.Stat(s.marker(slot))
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fsys.Rename(MemberDir(s.cfg.Dir, slot), s.marker(slot))
+		err = fsys.Rename(SlotDir(s.cfg.Dir, slot), s.marker(slot))
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -170,7 +170,7 @@ func (s *Shard) pruneMarkers(snap *shardSnapshot) error {
 		return err
 	}
 	named := make(map[uint32]bool, len(snap.members))
-	for _, m := range snap.manifest.Members {
+	for _, m := range snap.manifest.Partitions {
 		named[m.Slot] = true
 	}
 	for _, slot := range marked {

@@ -23,7 +23,7 @@ const (
 )
 
 // Member names a partition in a shard. A slot is used once, and 0 never.
-type Member struct {
+type Identity struct {
 	Slot    uint32 `json:"slot"`
 	TopicID string `json:"topic_id"`
 	Topic   string `json:"topic"`
@@ -32,7 +32,7 @@ type Member struct {
 
 // Addition is a partition that is to be in a shard.
 type Addition struct {
-	Member
+	Identity
 	SegmentBytes int64
 }
 
@@ -73,20 +73,20 @@ func encodeReached(time, epoch, generation int64) []byte {
 func encodeAdditions(time int64, additions []Addition) []byte {
 	b := shardHead(shardAdd, time, 0)
 	for _, a := range additions {
-		b = binary.AppendUvarint(appendMember(b, a.Member), uint64(usableSegmentBytes(a.SegmentBytes)))
+		b = binary.AppendUvarint(appendMember(b, a.Identity), uint64(usableSegmentBytes(a.SegmentBytes)))
 	}
 	return b
 }
 
 func encodeSeal(time int64, split Split) []byte {
 	b := appendSized(binary.AppendUvarint(shardHead(shardSeal, time, 0), uint64(split.Into)), split.Plan)
-	for _, m := range split.Members {
+	for _, m := range split.Partitions {
 		b = appendMember(b, m)
 	}
 	return b
 }
 
-func appendMember(b []byte, m Member) []byte {
+func appendMember(b []byte, m Identity) []byte {
 	b = appendSized(appendSized(binary.AppendUvarint(b, uint64(m.Slot)), []byte(m.TopicID)), []byte(m.Topic))
 	return binary.AppendUvarint(b, uint64(m.Index))
 }
@@ -156,7 +156,7 @@ func decodeShardEntry(ext []byte, items []decodedItem) (e shardEntry, err error)
 		e.split = Split{Into: int32(f.number(1, math.MaxInt32)), Plan: bytes.Clone(f.sized())}
 		for last := uint32(0); len(f.rest) > 0; {
 			m := f.member(last)
-			e.split.Members, last = append(e.split.Members, m), m.Slot
+			e.split.Partitions, last = append(e.split.Partitions, m), m.Slot
 		}
 	default:
 		return e, fmt.Errorf("entry of a shard has kind %d, which this binary does not support: run a newer one", e.kind)
@@ -168,8 +168,8 @@ func decodeShardEntry(ext []byte, items []decodedItem) (e shardEntry, err error)
 }
 
 // member reads one whose slot is above another.
-func (f *fields) member(above uint32) Member {
-	return Member{uint32(f.number(uint64(above)+1, math.MaxUint32)), string(f.sized()), string(f.sized()), int32(f.number(0, math.MaxInt32))}
+func (f *fields) member(above uint32) Identity {
+	return Identity{uint32(f.number(uint64(above)+1, math.MaxUint32)), string(f.sized()), string(f.sized()), int32(f.number(0, math.MaxInt32))}
 }
 
 func (f *fields) item(time int64) (it decodedItem, err error) {
@@ -192,7 +192,7 @@ func describeShardEntry(ext []byte) string {
 	case e.kind == shardAdd:
 		return fmt.Sprintf("add partitions: %d", len(e.additions))
 	case e.kind == shardSeal:
-		return fmt.Sprintf("seal partitions for shard %d: %d", e.split.Into, len(e.split.Members))
+		return fmt.Sprintf("seal partitions for shard %d: %d", e.split.Into, len(e.split.Partitions))
 	case e.kind == shardReached:
 		return kindNames[kindReached]
 	}
@@ -201,14 +201,14 @@ func describeShardEntry(ext []byte) string {
 
 // EntrySlots returns the slots that an entry of a shard concerns, and the members that it adds or
 // seals. Both are empty for an entry about the whole raft group, or one that is malformed.
-func EntrySlots(ext []byte) (slots []uint32, members []Member) {
+func EntrySlots(ext []byte) (slots []uint32, members []Identity) {
 	e, err := decodeShardEntry(ext, nil)
 	if err != nil {
 		return nil, nil
 	}
-	members = e.split.Members
+	members = e.split.Partitions
 	for _, a := range e.additions {
-		members = append(members, a.Member)
+		members = append(members, a.Identity)
 	}
 	for _, m := range members {
 		slots = append(slots, m.Slot)

@@ -31,7 +31,7 @@ func (h *heat) add(now int64, bytes int) {
 // Hot returns the slots of the members that were hot of late.
 func (s *Shard) Hot() (slots []uint32) {
 	now := s.now()
-	for _, p := range s.Members() {
+	for _, p := range s.Partitions() {
 		if now < p.heat.until.Load() && !p.Sealed() {
 			slots = append(slots, p.slot)
 		}

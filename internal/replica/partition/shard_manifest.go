@@ -24,14 +24,14 @@ type ShardManifest struct {
 	Epoch   int32    `json:"epoch"`
 	Reached [2]int64 `json:"reached"`
 	// Used are all slots that ever had a member. Deleted and released ones are not among Members.
-	Used    slots            `json:"used"`
-	Members []MemberManifest `json:"members"` // by slot
-	Seals   []Seal           `json:"seals,omitempty"`
+	Used       slots          `json:"used"`
+	Partitions []SlotManifest `json:"members"` // by slot
+	Seals      []Seal         `json:"seals,omitempty"`
 }
 
-// MemberManifest is one partition in a ShardManifest.
-type MemberManifest struct {
-	Member
+// SlotManifest is one partition in a ShardManifest.
+type SlotManifest struct {
+	Identity
 	Manifest Manifest `json:"manifest"`
 }
 
@@ -47,7 +47,7 @@ func DecodeShardManifest(b []byte) (m ShardManifest, err error) {
 		return m, errors.New("manifest: the used slots are out of order")
 	}
 	last := uint32(0)
-	for _, member := range m.Members {
+	for _, member := range m.Partitions {
 		if member.Slot <= last || !m.Used.has(member.Slot) {
 			return m, fmt.Errorf("manifest: slot %d does not fit", member.Slot)
 		}
@@ -58,7 +58,7 @@ func DecodeShardManifest(b []byte) (m ShardManifest, err error) {
 	}
 	for _, seal := range m.Seals {
 		last = 0
-		for _, member := range seal.Members {
+		for _, member := range seal.Partitions {
 			if seal.Into < 1 || member.Slot <= last {
 				return m, fmt.Errorf("manifest: the seal for shard %d does not fit", seal.Into)
 			}
@@ -103,7 +103,7 @@ func (s *Shard) Snapshot() (raft.FSMSnapshot, error) {
 		if err != nil {
 			return nil, err
 		}
-		snap.members, snap.manifest.Members = append(snap.members, one), append(snap.manifest.Members, MemberManifest{p.Member(), one.manifest})
+		snap.members, snap.manifest.Partitions = append(snap.members, one), append(snap.manifest.Partitions, SlotManifest{p.Identity(), one.manifest})
 	}
 	return snap, nil
 }
@@ -181,14 +181,14 @@ func (s *Shard) restore(m ShardManifest) error {
 
 	var added []*Partition
 	var errs []error
-	live, named := s.members.Load().bySlot, make(map[uint32]bool, len(m.Members))
-	for _, member := range m.Members {
+	live, named := s.members.Load().bySlot, make(map[uint32]bool, len(m.Partitions))
+	for _, member := range m.Partitions {
 		if s.isMarked(member.Slot) {
 			continue
 		}
 		p := live[member.Slot]
 		if p == nil {
-			p = s.newMember(member.Member, member.Manifest.SegmentBytes)
+			p = s.newMember(member.Identity, member.Manifest.SegmentBytes)
 		}
 		err := p.install(member.Manifest)
 		if err == nil && live[member.Slot] == nil {
@@ -200,14 +200,14 @@ func (s *Shard) restore(m ShardManifest) error {
 		if named[member.Slot] = true; err != nil {
 			errs = append(errs, fmt.Errorf("partition %s/%d: %w", member.Topic, member.Index, err))
 			if p.damaged != nil {
-				s.cfg.OnCorrupt(member.Member, p.damaged)
+				s.cfg.OnCorrupt(member.Identity, p.damaged)
 			}
 		}
 	}
 	s.change(added, nil)
 	for _, seal := range m.Seals {
 		if len(s.markSealed(seal)) > 0 {
-			s.cfg.OnMembers()
+			s.cfg.OnChange()
 		}
 	}
 	return errors.Join(append(errs, s.removeUnnamed(m.Used, named))...)

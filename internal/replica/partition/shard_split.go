@@ -18,14 +18,14 @@ import (
 //
 //  1. The leader commits a seal. The members take nothing more, and stay in the shard's manifests.
 //  2. Each node that has a durable manifest behind the seal links their segments into its replica
-//     of the new shard, which begins with their state (Bequeath).
+//     of the new shard, which begins with their state (HandOff).
 //  3. When the new shard has committed an entry, the members are released, and removed as deleted
 //     ones are.
 
 // Split names the members that leave for a new shard. They keep their slots.
 type Split struct {
-	Into    int32    `json:"into"`
-	Members []Member `json:"members"` // by slot
+	Into       int32      `json:"into"`
+	Partitions []Identity `json:"members"` // by slot
 	// Plan tells a node that can't reach etcd who is in the new shard. It is opaque here.
 	Plan []byte `json:"plan"`
 }
@@ -37,7 +37,7 @@ type Seal struct {
 	Term  uint64 `json:"term"`
 }
 
-// Errors of Bequeath.
+// Errors of HandOff.
 var (
 	// ErrNotSealed says that this replica has not sealed the members yet, or has released some.
 	ErrNotSealed = errors.New("the replica does not have all sealed partitions")
@@ -61,24 +61,24 @@ func (s *Shard) sealsOf(all *members) []Seal {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(s.seals), func(seal Seal) bool {
-		return !slices.ContainsFunc(seal.Members, func(m Member) bool { return all.bySlot[m.Slot] != nil })
+		return !slices.ContainsFunc(seal.Partitions, func(m Identity) bool { return all.bySlot[m.Slot] != nil })
 	})
 }
 
 // unsealedLocked says whether sealing would change anything.
 func (s *Shard) unsealedLocked(split Split) bool {
 	bySlot := s.members.Load().bySlot
-	return slices.ContainsFunc(split.Members, func(m Member) bool {
+	return slices.ContainsFunc(split.Partitions, func(m Identity) bool {
 		p := bySlot[m.Slot]
-		return !s.used.has(m.Slot) || p != nil && p.Member() == m && !p.Sealed()
+		return !s.used.has(m.Slot) || p != nil && p.Identity() == m && !p.Sealed()
 	})
 }
 
 // seal applies a seal. A member that was never added is added first, so that all leave the same way.
 func (s *Shard) seal(seal Seal, time int64) error {
-	additions := make([]Addition, len(seal.Members))
-	for i, m := range seal.Members {
-		additions[i].Member = m
+	additions := make([]Addition, len(seal.Partitions))
+	for i, m := range seal.Partitions {
+		additions[i].Identity = m
 	}
 	if err := s.add(additions, time); err != nil {
 		return err
@@ -96,7 +96,7 @@ func (s *Shard) seal(seal Seal, time int64) error {
 		s.mu.Lock()
 		s.seals = seals
 		s.mu.Unlock()
-		s.cfg.OnMembers()
+		s.cfg.OnChange()
 	}
 	return nil
 }
@@ -104,18 +104,18 @@ func (s *Shard) seal(seal Seal, time int64) error {
 // markSealed returns the members that were not sealed before. A seal is final.
 func (s *Shard) markSealed(seal Seal) (sealed []*Partition) {
 	bySlot := s.members.Load().bySlot
-	for _, m := range seal.Members {
-		if p := bySlot[m.Slot]; p != nil && p.Member() == m && p.sealedFor.CompareAndSwap(0, seal.Into) {
+	for _, m := range seal.Partitions {
+		if p := bySlot[m.Slot]; p != nil && p.Identity() == m && p.sealedFor.CompareAndSwap(0, seal.Into) {
 			sealed = append(sealed, p)
 		}
 	}
 	return sealed
 }
 
-// Bequeath makes dir, durably, hold the members that were sealed for a new shard. It returns that
+// HandOff makes dir, durably, hold the members that were sealed for a new shard. It returns that
 // shard's first manifest, and the term that its terms must lie above. It may be repeated until the
 // manifest is stored.
-func (s *Shard) Bequeath(into int32, dir string) (manifest []byte, term uint64, err error) {
+func (s *Shard) HandOff(into int32, dir string) (manifest []byte, term uint64, err error) {
 	if !s.stageMu.TryLock() {
 		return nil, 0, ErrStaging
 	}
@@ -149,7 +149,7 @@ func (s *Shard) Bequeath(into int32, dir string) (manifest []byte, term uint64, 
 func (s *Shard) pinSealed(seal Seal) (m ShardManifest, pins map[*Partition]*seglog.Pin, err error) {
 	m = ShardManifest{Version: shardManifestVersion, Shard: seal.Into, Applied: 1, Epoch: int32(seal.Term)}
 	pins = make(map[*Partition]*seglog.Pin)
-	for _, member := range seal.Members {
+	for _, member := range seal.Partitions {
 		m.Used = m.Used.with(member.Slot)
 		if s.cfg.Deleted(member.TopicID) {
 			continue
@@ -162,7 +162,7 @@ func (s *Shard) pinSealed(seal Seal) (m ShardManifest, pins map[*Partition]*segl
 		log, err := p.storedLocked()
 		if err == nil {
 			pins[p] = log.Pin()
-			m.Members = append(m.Members, MemberManifest{member, p.manifestAt(pins[p].State())})
+			m.Partitions = append(m.Partitions, SlotManifest{member, p.manifestAt(pins[p].State())})
 		}
 		p.applyMu.Unlock()
 		if err != nil {
@@ -187,7 +187,7 @@ func (s *Shard) clone(pins map[*Partition]*seglog.Pin, dir string) error {
 	}
 	dirs := []string{filepath.Dir(dir), dir}
 	for _, p := range members {
-		own := MemberDir(dir, p.slot)
+		own := SlotDir(dir, p.slot)
 		if err := fsys.RemoveAll(own); err != nil {
 			return err
 		}
@@ -206,3 +206,6 @@ func (s *Shard) clone(pins map[*Partition]*seglog.Pin, dir string) error {
 	}
 	return syncs.Wait()
 }
+
+// CanSplit implements Machine.
+func (*Shard) CanSplit() bool { return true }

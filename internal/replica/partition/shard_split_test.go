@@ -31,7 +31,7 @@ type splitModel struct {
 	next          *shardHistory // of the new shard, once the seal is committed
 	without       rule
 	nodes         []*splitNode
-	leavers       []Member
+	leavers       []Identity
 	committed     bool              // the new shard has committed an entry
 	epochs        map[uint32]uint64 // the highest that was announced, by slot
 }
@@ -52,8 +52,8 @@ func newSplitModel(t *testing.T, seed uint64, without rule) *splitModel {
 	for i := range 3 {
 		n := &splitNode{source: &shardReplica{shardHistory: m.shardHistory, disk: &disk{mem: vfs.NewMem(), noLinks: i == 0}, number: 9, dir: "/s"}}
 		n.source.adjust = func(cfg *ShardConfig) {
-			cfg.Released = func(Member) bool { return n.closed || without == keepUntilCommitted && n.next.shard != nil }
-			cfg.Member = func(member Member, cfg *Config) {
+			cfg.Released = func(Identity) bool { return n.closed || without == keepUntilCommitted && n.next.shard != nil }
+			cfg.Configure = func(member Identity, cfg *Config) {
 				cfg.OnStatus = func(s replication.Status) { m.announce(member.Slot, s) }
 			}
 		}
@@ -103,7 +103,7 @@ func (m *splitModel) seal() {
 			base, _ := p.log.Active()
 			p.log.Roll(base)
 			next.alone[slot], next.only = p, append(next.only, slot)
-			m.leavers = append(m.leavers, Member{slot, topicOf(slot), topicOf(slot), int32(slot % 2)})
+			m.leavers = append(m.leavers, Identity{slot, topicOf(slot), topicOf(slot), int32(slot % 2)})
 			delete(m.alone, slot)
 			m.t.Cleanup(func() { _ = p.log.Close() })
 		}
@@ -112,7 +112,7 @@ func (m *splitModel) seal() {
 	for _, n := range m.nodes {
 		n.next.shardHistory = m.next
 	}
-	m.commit(encodeSeal(10, Split{Into: 10, Members: m.leavers}), nil, nil)
+	m.commit(encodeSeal(10, Split{Into: 10, Partitions: m.leavers}), nil, nil)
 }
 
 // begin opens a node's replica of the new shard: with the sealed members, or empty if the split has ended.
@@ -127,7 +127,7 @@ func (m *splitModel) begin(n *splitNode) {
 	if m.without == snapshotFirst {
 		n.source.shard.durable.Store(math.MaxUint64)
 	}
-	manifest, term, err := n.source.shard.Bequeath(10, "/t")
+	manifest, term, err := n.source.shard.HandOff(10, "/t")
 	if errors.Is(err, ErrNoSnapshot) {
 		n.source.snapshot(func() {})
 	} else if !errors.Is(err, ErrNotSealed) && n.source.must(err) && n.source.must(n.next.store(manifest)) {
@@ -251,7 +251,7 @@ func (m *splitModel) settle() {
 		n.source.check()
 		n.source.removeDeleted()
 		n.next.check()
-		if got, want := len(n.source.shard.Members())+len(n.next.shard.Members()), int(m.slots); got != want {
+		if got, want := len(n.source.shard.Partitions())+len(n.next.shard.Partitions()), int(m.slots); got != want {
 			m.fatalf("the two shards have %d members, of %d partitions", got, want)
 		}
 	}

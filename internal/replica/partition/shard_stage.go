@@ -38,12 +38,12 @@ func (s *staging) release() (err error) {
 }
 
 func (s *Shard) dirsOf(slot uint32) (log, staged string) {
-	dir := MemberDir(s.cfg.Dir, slot)
+	dir := SlotDir(s.cfg.Dir, slot)
 	return vfs.Join(dir, "log"), vfs.Join(dir, "staged")
 }
 
 // needs says whether installing a member takes files.
-func (s *Shard) needs(m MemberManifest) bool {
+func (s *Shard) needs(m SlotManifest) bool {
 	return len(m.Manifest.Log.Segments) > 0 && !s.isMarked(m.Slot) && !s.cfg.Deleted(m.TopicID)
 }
 
@@ -71,7 +71,7 @@ func (s *Shard) Stage(ctx context.Context, manifest []byte, fetch replication.Fe
 	}
 	err = errors.Join(err, s.staging.release())
 	if errors.Is(err, syscall.ENOSPC) && !errors.Is(err, seglog.ErrPromised) { // else several replicas may fill the disk, and none gets on
-		for _, member := range m.Members {
+		for _, member := range m.Partitions {
 			_, staged := s.dirsOf(member.Slot)
 			err = errors.Join(err, s.cfg.Segments.FS.RemoveAll(staged))
 		}
@@ -93,12 +93,12 @@ func (s *Shard) stage(m ShardManifest, fetch replication.Fetch, progress func(do
 		done         int64
 		kept         = make(map[uint32][]seglog.SegmentInfo)
 	)
-	for _, member := range m.Members {
+	for _, member := range m.Partitions {
 		total += bytesOf(member.Manifest.Log)
 	}
 	work, failed := errgroup.WithContext(context.Background())
 	work.SetLimit(stagedAtOnce)
-	for _, member := range m.Members {
+	for _, member := range m.Partitions {
 		st, firstFile, told := member.Manifest.Log, first, int64(0)
 		first += int64(len(st.Segments))
 		own := func(base int64, b []byte, off int64) (int, error) {
@@ -133,7 +133,7 @@ func (s *Shard) stage(m ShardManifest, fetch replication.Fetch, progress func(do
 }
 
 // stageMember reports whether the member's own directory has all that it needs. pin is nil for a new one.
-func (s *Shard) stageMember(m MemberManifest, pin *seglog.Pin, fetch seglog.Fetch, progress func(done, total int64)) (stays bool, err error) {
+func (s *Shard) stageMember(m SlotManifest, pin *seglog.Pin, fetch seglog.Fetch, progress func(done, total int64)) (stays bool, err error) {
 	fsys, st := s.cfg.Segments.FS, m.Manifest.Log
 	if pin != nil {
 		if slices.Equal(pin.State().Segments, st.Segments) {
@@ -163,7 +163,7 @@ func (s *Shard) pinLive() (map[uint32]*seglog.Pin, error) {
 	broken := s.broken
 	pins := make(map[uint32]*seglog.Pin)
 	var goals []seglog.Goal
-	for _, p := range s.Members() {
+	for _, p := range s.Partitions() {
 		pin := p.log.Pin()
 		pins[p.slot], s.staging.pins = pin, append(s.staging.pins, pin)
 		goals = append(goals, seglog.Goal{Log: p.log, State: pin.State()})
@@ -186,7 +186,7 @@ func (s *Shard) Staged(manifest []byte) error {
 	if applied := s.applied.Load(); m.Applied < applied {
 		return fmt.Errorf("the manifest ends at entry %d, this replica has applied %d", m.Applied, applied)
 	}
-	for _, member := range m.Members {
+	for _, member := range m.Partitions {
 		if !s.needs(member) || slices.Equal(s.staging.kept[member.Slot], member.Manifest.Log.Segments) {
 			continue
 		}
@@ -211,7 +211,7 @@ func (s *Shard) sweep() {
 	if err := s.staging.release(); err != nil {
 		s.logger.Warn("can't remove obsolete segments", "err", err)
 	}
-	for _, p := range s.Members() {
+	for _, p := range s.Partitions() {
 		p.sweepStaged()
 	}
 }
@@ -237,7 +237,7 @@ func (s *Shard) Source(manifest []byte) (replication.Source, error) {
 		return nil, err
 	}
 	src, live := new(source), s.members.Load().bySlot
-	for _, member := range m.Members {
+	for _, member := range m.Partitions {
 		var pin *seglog.Pin
 		if p := live[member.Slot]; p != nil {
 			if pin, err = p.pinFor(member.Manifest.Log); err != nil {

@@ -63,7 +63,7 @@ func (h *shardHistory) commit(ext, data []byte, outcomes []*outcome) {
 
 func (h *shardHistory) applyAlone(p *Partition, c command, data []byte) *outcome {
 	c.time = 10
-	return p.apply(&raft.Log{Term: h.term, Data: data, Extensions: c.encode()})
+	return solo(p).apply(&raft.Log{Term: h.term, Data: data, Extensions: c.encode()})
 }
 
 func (h *shardHistory) elect() {
@@ -82,7 +82,7 @@ func (h *shardHistory) add() {
 	h.applyAlone(p, command{kind: kindEpochStart, arg: [2]int64{400}}, nil)
 	var additions []Addition
 	for _, slot := range []uint32{h.slots, 1 + h.rnd.Uint32N(h.slots)} {
-		additions = append(additions, Addition{Member{slot, topicOf(slot), topicOf(slot), int32(slot % 2)}, 400})
+		additions = append(additions, Addition{Identity{slot, topicOf(slot), topicOf(slot), int32(slot % 2)}, 400})
 	}
 	h.commit(encodeAdditions(10, additions), nil, nil)
 }
@@ -252,8 +252,8 @@ func (r *shardReplica) restore() {
 	r.t.Helper()
 	quiet := slog.New(slog.DiscardHandler)
 	cfg := ShardConfig{
-		Config: Config{Index: r.number, Dir: r.dir, Logger: quiet, Now: time.Now, Segments: seglog.Options{FS: r.journal, Writer: r.tails, Logger: quiet}},
-		Member: func(Member, *Config) {}, OnMembers: func() {}, OnCorrupt: func(Member, *DamagedError) {},
+		Config:    Config{Index: r.number, Dir: r.dir, Logger: quiet, Now: time.Now, Segments: seglog.Options{FS: r.journal, Writer: r.tails, Logger: quiet}},
+		Configure: func(Identity, *Config) {}, OnChange: func() {}, OnCorrupt: func(Identity, *CorruptError) {},
 		Deleted: func(id string) bool { return r.deleted[id] && !r.blind },
 	}
 	r.adjust(&cfg)
@@ -529,8 +529,8 @@ func TestShardStopsAsAWhole(t *testing.T) {
 
 func FuzzDecodeShardEntry(f *testing.F) {
 	f.Add(encodeReached(1, 2, 3))
-	f.Add(encodeSeal(1, Split{7, []Member{{1, "id", "t", 2}, {4, "id", "t", 3}}, []byte("plan")}))
-	f.Add(encodeAdditions(1, []Addition{{Member{1, "id", "t", 2}, 400}}))
+	f.Add(encodeSeal(1, Split{7, []Identity{{1, "id", "t", 2}, {4, "id", "t", 3}}, []byte("plan")}))
+	f.Add(encodeAdditions(1, []Addition{{Identity{1, "id", "t", 2}, 400}}))
 	for k := kindBatches; k <= lastKind; k++ {
 		f.Add(encodeItems(1, []item{{p: &Partition{slot: 300}, head: command{kind: k}.encode(), bytes: 9}}))
 	}
@@ -562,7 +562,7 @@ func FuzzDecodeShardManifest(f *testing.F) {
 			return
 		}
 		used := m.Used.with(slot)
-		if !used.valid() || !used.has(slot) || slices.ContainsFunc(m.Members, func(m MemberManifest) bool { return !used.has(m.Slot) }) {
+		if !used.valid() || !used.has(slot) || slices.ContainsFunc(m.Partitions, func(m SlotManifest) bool { return !used.has(m.Slot) }) {
 			t.Fatalf("with %d: %v", slot, used)
 		}
 	})

@@ -79,15 +79,15 @@ type replica struct {
 	covered map[string]int // how many entries a manifest covers
 }
 
+// machine returns the partition of a Solo that runs without raft.
 func machine(fsys vfs.FS, w *seglog.Writer) *Partition {
 	quiet := slog.New(slog.DiscardHandler)
-	p := &Partition{
-		cfg:    Config{Dir: "/p", Segments: seglog.Options{FS: fsys, Writer: w, Logger: quiet}, Now: time.Now},
-		logger: quiet, state: state{producers: newProducers(), segmentBytes: 400, epoch: -1},
-	}
-	p.group = newGroup(p, quiet)
+	p := newSolo(Config{Dir: "/p", Segments: seglog.Options{FS: fsys, Writer: w, Logger: quiet}, Logger: quiet, Now: time.Now}).p
+	p.state.segmentBytes = 400
 	return p
 }
+
+func solo(p *Partition) *Solo { return p.Machine().(*Solo) }
 
 // open restores the manifest and applies what comes after it, as a start does.
 func (r *replica) open() error {
@@ -95,12 +95,12 @@ func (r *replica) open() error {
 	r.p = machine(r.mem, r.writer)
 	manifest := readManifest(r.t, r.mem)
 	if manifest != nil {
-		if err := r.p.Restore(io.NopCloser(bytes.NewReader(manifest))); err != nil {
+		if err := solo(r.p).Restore(io.NopCloser(bytes.NewReader(manifest))); err != nil {
 			return err
 		}
 	}
 	for _, l := range r.log[r.covered[string(manifest)]:] {
-		if out := r.p.apply(l); out.err != nil {
+		if out := solo(r.p).apply(l); out.err != nil {
 			return out.err
 		}
 	}
@@ -112,7 +112,7 @@ func (r *replica) apply(c command, data []byte) *outcome {
 	r.t.Helper()
 	l := &raft.Log{Type: raft.LogCommand, Index: uint64(len(r.log) + 1), Term: r.term, Data: data, Extensions: c.encode()}
 	r.log = append(r.log, l)
-	out, want := r.p.apply(l), r.whole.apply(l)
+	out, want := solo(r.p).apply(l), solo(r.whole).apply(l)
 	if out.err != nil || !reflect.DeepEqual(out, want) {
 		r.t.Fatalf("entry %d, %+v: %+v, without a restart %+v", l.Index, c, out, want)
 	}
@@ -235,7 +235,7 @@ func TestSnapshotCrashes(t *testing.T) {
 		for range 1 + rnd.IntN(12) {
 			write()
 		}
-		snap, err := r.p.Snapshot()
+		snap, err := solo(r.p).Snapshot()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -282,7 +282,7 @@ func TestSnapshotWhileCompacting(t *testing.T) {
 	apply := func(c command, data []byte) {
 		t.Helper()
 		index++
-		p.ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Index: index, Term: 1, Data: data, Extensions: c.encode()}})
+		solo(p).ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Index: index, Term: 1, Data: data, Extensions: c.encode()}})
 		if p.broken != nil {
 			t.Fatal(p.broken)
 		}
@@ -293,7 +293,7 @@ func TestSnapshotWhileCompacting(t *testing.T) {
 		apply(command{kind: kindCompact, arg: [2]int64{p.next}}, nil)
 		compacted := make(chan error, 1)
 		go func() {
-			_, _, err := p.Compact(t.Context(), CompactLimits{Memory: 1 << 20})
+			_, _, err := p.compactor.Compact(t.Context(), CompactLimits{Memory: 1 << 20})
 			compacted <- err
 		}()
 		for ended := false; !ended; {
@@ -304,7 +304,7 @@ func TestSnapshotWhileCompacting(t *testing.T) {
 				}
 			default:
 			}
-			s, err := p.Snapshot()
+			s, err := solo(p).Snapshot()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -325,7 +325,7 @@ func TestCompactionsOutliveTheLog(t *testing.T) {
 	p := openMachine(t, w)
 	applyTo(t, command{kind: kindCompact}, nil, p)
 	pending := persist(t, p)
-	if _, ok, err := p.Compact(t.Context(), CompactLimits{}); !ok || err != nil {
+	if _, ok, err := p.compactor.Compact(t.Context(), CompactLimits{}); !ok || err != nil {
 		t.Fatal(ok, err)
 	}
 	done := persist(t, p)
@@ -338,17 +338,17 @@ func TestCompactionsOutliveTheLog(t *testing.T) {
 	for range 4 {
 		looking.Go(func() {
 			for ctx.Err() == nil {
-				p.Compacting()
+				p.compactor.Compacting()
 			}
 		})
 	}
 	for range 2000 {
 		for want, manifest := range [][]byte{done, pending} {
 			told = 0
-			if err := p.Restore(io.NopCloser(bytes.NewReader(manifest))); err != nil {
+			if err := solo(p).Restore(io.NopCloser(bytes.NewReader(manifest))); err != nil {
 				t.Fatal(err)
 			}
-			if n := p.Compacting(); n != want || told != want {
+			if n := p.compactor.Compacting(); n != want || told != want {
 				t.Fatalf("%d compactions are pending, and %d are to be begun, want %d", n, told, want)
 			}
 		}
@@ -362,7 +362,7 @@ func TestRefillOutlivesARestart(t *testing.T) {
 	defer w.Close()
 	p := openMachine(t, w)
 	applyTo(t, command{kind: kindRefillBegin, arg: [2]int64{5, 7}}, nil, p)
-	if err := p.Restore(io.NopCloser(bytes.NewReader(persist(t, p)))); err != nil || p.state.refill != 5 {
+	if err := solo(p).Restore(io.NopCloser(bytes.NewReader(persist(t, p)))); err != nil || p.state.refill != 5 {
 		t.Errorf("it is filled from backup %d, want 5: %v", p.state.refill, err)
 	}
 }

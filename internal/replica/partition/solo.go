@@ -7,17 +7,27 @@ import (
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
-// Open opens a replica of a partition that has a raft group to itself, and joins that.
-func Open(cfg Config) (*Partition, error) {
+// A Solo is one replica of a raft group that holds exactly one partition.
+type Solo struct{ p *Partition }
+
+func newSolo(cfg Config) *Solo {
 	p := newPartition(cfg)
-	p.group = newGroup(p, p.logger)
-	p.group.metrics, p.group.upkeep = cfg.Metrics, cfg.UpkeepInterval
+	s := &Solo{p}
+	p.group = newGroup(s, p.logger)
+	p.group.metrics, p.group.upkeep = cfg.Metrics, cfg.MaintenanceInterval
+	return s
+}
+
+// OpenSolo opens a replica of a partition that has a raft group to itself, and joins that.
+func OpenSolo(cfg Config) (*Solo, error) {
+	s := newSolo(cfg)
+	p := s.p
 	if err := cfg.Segments.FS.MkdirAll(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("open partition: %w", err)
 	}
 	err := p.group.open(cfg.Host, replication.GroupConfig{
 		Replica: cfg.Replica, Name: fmt.Sprintf("%s/%d", cfg.Topic, cfg.Index), Initial: cfg.Initial, Term: cfg.Term,
-		OnStatus: p.onStatus, OnHalt: cfg.OnHalt,
+		OnStatus: s.onStatus, OnHalt: cfg.OnHalt,
 	})
 	if err != nil {
 		err = errors.Join(err, p.closeLog())
@@ -27,47 +37,61 @@ func Open(cfg Config) (*Partition, error) {
 		return nil, err
 	}
 	p.applyMu.Lock()
-	p.stopGroup()
+	s.stopGroup()
 	err = p.ensureLog()
 	p.publish()
 	p.applyMu.Unlock()
 	if err != nil { // its owner may open it again
-		return nil, errors.Join(fmt.Errorf("open partition: %w", err), p.Close())
+		return nil, errors.Join(fmt.Errorf("open partition: %w", err), s.Close())
 	}
 	p.sweepStaged()
-	return p, nil
+	return s, nil
 }
 
 // Close ends what Open has returned: it leaves the group, waits for everything that runs for this
 // replica and closes its segments. Pending appends are answered with ErrNotLeader.
-func (p *Partition) Close() error {
-	if !p.stopServing() {
+func (s *Solo) Close() error {
+	if !s.p.stopServing() {
 		return nil
 	}
-	return p.group.close()
+	return s.p.group.close()
 }
 
 // onStatus comes from the raft group's goroutine.
-func (p *Partition) onStatus(s replication.Status) {
-	p.setStatus(s)
-	p.group.follow(s, p.Closed())
-	if p.cfg.OnStatus != nil {
-		p.cfg.OnStatus(s)
+func (s *Solo) onStatus(status replication.Status) {
+	s.p.setStatus(status)
+	s.p.group.follow(status, s.p.Closed())
+	if s.p.cfg.OnStatus != nil {
+		s.p.cfg.OnStatus(status)
 	}
 }
 
 // EncodeReached implements replication.Membership.
-func (p *Partition) EncodeReached(epoch, generation int64) (data, ext []byte) {
-	return nil, p.command(kindReached, epoch, generation)
+func (s *Solo) EncodeReached(epoch, generation int64) (data, ext []byte) {
+	return nil, s.p.command(kindReached, epoch, generation)
 }
 
-func (p *Partition) partitions() []*Partition { return []*Partition{p} }
-func (p *Partition) epochStart() []byte       { return p.command(kindEpochStart, p.segmentBytes()) }
-func (*Partition) changes() [][]byte          { return nil }
-func (*Partition) encode(items []item) []byte { return items[0].head }
+func (s *Solo) epochStart() []byte         { return s.p.command(kindEpochStart, s.p.segmentBytes()) }
+func (s *Solo) changes() [][]byte          { return nil }
+func (s *Solo) encode(items []item) []byte { return items[0].head }
 
-func (p *Partition) began() {
-	p.note()
-	o, _ := p.Offsets()
-	p.logger.Info("leading the partition", "term", o.Epoch, "high_watermark", o.HighWatermark)
+func (s *Solo) began() {
+	s.p.note()
+	o, _ := s.p.Offsets()
+	s.p.logger.Info("leading the partition", "term", o.Epoch, "high_watermark", o.HighWatermark)
 }
+
+// Partition returns the raft group's only partition.
+func (s *Solo) Partition() *Partition { return s.p }
+
+// Partitions implements Machine.
+func (s *Solo) Partitions() []*Partition { return []*Partition{s.p} }
+
+// Group implements Machine.
+func (s *Solo) Group() *replication.Group { return s.p.Group() }
+
+// Size implements Machine.
+func (s *Solo) Size() int64 { return s.p.Size() }
+
+// CanSplit implements Machine.
+func (*Solo) CanSplit() bool { return false }

@@ -12,26 +12,26 @@ import (
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
-var _ replication.Stager = (*Partition)(nil)
+var _ replication.Stager = (*Solo)(nil)
 
 // maxStagedAge is how old an unfinished staging may be at a start. What it holds
 // is fetched again then.
 const maxStagedAge = 24 * time.Hour
 
 // Stage implements replication.Stager.
-func (p *Partition) Stage(ctx context.Context, manifest []byte, fetch replication.Fetch, progress func(done, total int64)) error {
+func (s *Solo) Stage(ctx context.Context, manifest []byte, fetch replication.Fetch, progress func(done, total int64)) error {
 	m, err := DecodeManifest(manifest)
 	if err != nil {
 		return err
 	}
-	p.stageMu.Lock()
-	defer p.stageMu.Unlock()
-	p.installing = nil // or nobody would stage
-	pin, err := p.pinLive()
+	s.p.stageMu.Lock()
+	defer s.p.stageMu.Unlock()
+	s.p.installing = nil // or nobody would stage
+	pin, err := s.p.pinLive()
 	if err != nil {
 		return err
 	}
-	err = p.cfg.Segments.Writer.Stage(p.cfg.Segments.FS, p.stagedDir(), m.Log, pin, func(base int64, b []byte, off int64) (int, error) {
+	err = s.p.cfg.Segments.Writer.Stage(s.p.cfg.Segments.FS, s.p.stagedDir(), m.Log, pin, func(base int64, b []byte, off int64) (int, error) {
 		if err := ctx.Err(); err != nil {
 			return 0, err
 		}
@@ -42,11 +42,11 @@ func (p *Partition) Stage(ctx context.Context, manifest []byte, fetch replicatio
 			err = errors.Join(err, pin.Close())
 		}
 		if errors.Is(err, syscall.ENOSPC) && !errors.Is(err, seglog.ErrPromised) { // else several replicas may fill the disk, and none gets on
-			err = errors.Join(err, p.removeStaged())
+			err = errors.Join(err, s.p.removeStaged())
 		}
 		return fmt.Errorf("stage segments: %w", err)
 	}
-	p.keepPin(pin)
+	s.p.keepPin(pin)
 	return nil
 }
 
@@ -78,33 +78,33 @@ func (p *Partition) keepPin(pin *seglog.Pin) {
 }
 
 // Staged implements replication.Stager.
-func (p *Partition) Staged(manifest []byte) error {
+func (s *Solo) Staged(manifest []byte) error {
 	m, err := DecodeManifest(manifest)
 	if err != nil {
 		return err
 	}
-	p.stageMu.Lock()
-	defer p.stageMu.Unlock()
-	p.mu.Lock()
-	applied := p.offsets.HighWatermark
-	p.mu.Unlock()
+	s.p.stageMu.Lock()
+	defer s.p.stageMu.Unlock()
+	s.p.mu.Lock()
+	applied := s.p.offsets.HighWatermark
+	s.p.mu.Unlock()
 	if m.Log.Next < applied {
 		return fmt.Errorf("the manifest ends at offset %d, this replica has applied all before %d", m.Log.Next, applied)
 	}
-	err = seglog.Staged(p.cfg.Segments.FS, p.logDir(), p.stagedDir(), m.Log)
-	if p.installing = nil; err == nil {
-		p.installing = &Offsets{HighWatermark: m.Log.Next, Epoch: m.Epoch}
+	err = seglog.Staged(s.p.cfg.Segments.FS, s.p.logDir(), s.p.stagedDir(), m.Log)
+	if s.p.installing = nil; err == nil {
+		s.p.installing = &Offsets{HighWatermark: m.Log.Next, Epoch: m.Epoch}
 	}
 	return err
 }
 
 // Source implements replication.Stager.
-func (p *Partition) Source(manifest []byte) (replication.Source, error) {
+func (s *Solo) Source(manifest []byte) (replication.Source, error) {
 	m, err := DecodeManifest(manifest)
 	if err != nil {
 		return nil, err
 	}
-	pin, err := p.pinFor(m.Log)
+	pin, err := s.p.pinFor(m.Log)
 	if err != nil {
 		return nil, err
 	}

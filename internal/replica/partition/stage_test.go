@@ -33,7 +33,7 @@ func openMachine(t *testing.T, w *seglog.Writer) *Partition {
 func applyTo(t *testing.T, c command, data []byte, replicas ...*Partition) {
 	t.Helper()
 	for _, p := range replicas {
-		p.ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 1, Data: data, Extensions: c.encode()}})
+		solo(p).ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 1, Data: data, Extensions: c.encode()}})
 		if p.broken != nil {
 			t.Fatal(p.broken)
 		}
@@ -43,7 +43,7 @@ func applyTo(t *testing.T, c command, data []byte, replicas ...*Partition) {
 // persist takes a snapshot and returns the manifest.
 func persist(t *testing.T, p *Partition) []byte {
 	t.Helper()
-	s, err := p.Snapshot()
+	s, err := solo(p).Snapshot()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func persist(t *testing.T, p *Partition) []byte {
 func stageFrom(t *testing.T, leader, follower *Partition) (manifest []byte, fetched int) {
 	t.Helper()
 	manifest = persist(t, leader)
-	source, err := leader.Source(manifest)
+	source, err := solo(leader).Source(manifest)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func stageFrom(t *testing.T, leader, follower *Partition) (manifest []byte, fetc
 		fetched += n
 		return n, err
 	}
-	if err := follower.Stage(t.Context(), manifest, fetch, nil); err != nil {
+	if err := solo(follower).Stage(t.Context(), manifest, fetch, nil); err != nil {
 		t.Fatal(err)
 	}
 	return manifest, fetched
@@ -87,10 +87,10 @@ func TestStagedSegmentsStay(t *testing.T) {
 			applyTo(t, command{kind: kindBatches}, batch, follower)
 		}
 	}
-	if behind, _ := stageFrom(t, follower, leader); leader.Staged(behind) == nil {
+	if behind, _ := stageFrom(t, follower, leader); solo(leader).Staged(behind) == nil {
 		t.Fatal("a replica would go back from offset 60 to 40")
 	}
-	if follower.Staged(persist(t, leader)) == nil {
+	if solo(follower).Staged(persist(t, leader)) == nil {
 		t.Fatal("a replica would agree to a manifest of which it has 40 of 60 records")
 	}
 	manifest, fetched := stageFrom(t, leader, follower)
@@ -100,10 +100,10 @@ func TestStagedSegmentsStay(t *testing.T) {
 
 	applyTo(t, command{kind: kindLogStart, arg: [2]int64{30}}, nil, follower)
 	persist(t, follower) // removes what is obsolete
-	if err := follower.Staged(manifest); err != nil {
+	if err := solo(follower).Staged(manifest); err != nil {
 		t.Fatal(err)
 	}
-	if err := follower.Restore(io.NopCloser(bytes.NewReader(manifest))); err != nil {
+	if err := solo(follower).Restore(io.NopCloser(bytes.NewReader(manifest))); err != nil {
 		t.Fatal(err)
 	}
 	if got, want := follower.log.State(), leader.log.State(); follower.next != leader.next || len(got.Segments) != len(want.Segments) || got.Start != 0 {
@@ -121,7 +121,7 @@ func TestStagingOnAFullDisk(t *testing.T) {
 		applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, i), leader)
 	}
 	manifest := persist(t, leader)
-	source, err := leader.Source(manifest)
+	source, err := solo(leader).Source(manifest)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +134,7 @@ func TestStagingOnAFullDisk(t *testing.T) {
 		return source.ReadAt(file, b, off)
 	}
 	for range 2 {
-		if err := follower.Stage(t.Context(), manifest, fetch, nil); !errors.Is(err, syscall.ENOSPC) {
+		if err := solo(follower).Stage(t.Context(), manifest, fetch, nil); !errors.Is(err, syscall.ENOSPC) {
 			t.Fatal(err)
 		}
 		if used := disk.Used(); used > 0 || fetched != 3 {
@@ -142,7 +142,7 @@ func TestStagingOnAFullDisk(t *testing.T) {
 		}
 	}
 	disk.SetCapacity(0)
-	if err := errors.Join(follower.Stage(t.Context(), manifest, fetch, nil), follower.Staged(manifest)); err != nil {
+	if err := errors.Join(solo(follower).Stage(t.Context(), manifest, fetch, nil), solo(follower).Staged(manifest)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -160,7 +160,7 @@ func TestUnusedStagingLetsGo(t *testing.T) {
 		applyTo(t, command{kind: kindBatches}, last, leader)
 		manifest, _ := stageFrom(t, leader, follower)
 		if agreed {
-			if err := follower.Staged(manifest); err != nil {
+			if err := solo(follower).Staged(manifest); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -209,15 +209,15 @@ func TestInstalledStagingStays(t *testing.T) {
 	applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, 0), leader, follower)
 	applyTo(t, command{kind: kindRoll}, nil, leader, follower)
 	applyTo(t, command{kind: kindCompact, arg: [2]int64{1}}, nil, leader) // the follower has other files
-	if _, _, err := leader.Compact(t.Context(), CompactLimits{Memory: 1 << 20}); err != nil {
+	if _, _, err := leader.compactor.Compact(t.Context(), CompactLimits{Memory: 1 << 20}); err != nil {
 		t.Fatal(err)
 	}
 	manifest, _ := stageFrom(t, leader, follower)
-	if err := follower.Staged(manifest); err != nil {
+	if err := solo(follower).Staged(manifest); err != nil {
 		t.Fatal(err)
 	}
 	persist(t, follower)
-	if err := follower.Restore(io.NopCloser(bytes.NewReader(manifest))); err != nil {
+	if err := solo(follower).Restore(io.NopCloser(bytes.NewReader(manifest))); err != nil {
 		t.Error(err)
 	}
 }
@@ -239,11 +239,11 @@ func TestFailureTellsTheRemedy(t *testing.T) {
 		}
 		return nil
 	})
-	err := follower.Restore(io.NopCloser(bytes.NewReader(manifest)))
+	err := solo(follower).Restore(io.NopCloser(bytes.NewReader(manifest)))
 	if !errors.Is(err, ErrStorage) || !errors.Is(err, syscall.EIO) || !strings.Contains(err.Error(), "install the manifest") || told.Len() > 0 {
 		t.Errorf("%v; told:\n%s", err, &told)
 	}
-	leader.ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 1, Extensions: []byte("of a later version")}})
+	solo(leader).ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 1, Extensions: []byte("of a later version")}})
 	if !strings.Contains(told.String(), "restart the node") {
 		t.Errorf("after an entry that can't be applied:\n%s", &told)
 	}
@@ -256,14 +256,14 @@ func TestBrokenReplicaStops(t *testing.T) {
 	defer w.Close()
 	p := openMachine(t, w)
 	batch := command{kind: kindBatches}.encode()
-	out := p.ApplyBatch([]*raft.Log{
+	out := solo(p).ApplyBatch([]*raft.Log{
 		{Type: raft.LogCommand, Term: 1, Data: []byte("half a batch"), Extensions: batch},
 		{Type: raft.LogCommand, Term: 1, Data: batchOf(t, 1), Extensions: batch},
 	})
 	if last := out[1].(*outcome); !errors.Is(last.err, ErrStorage) || p.next != 0 {
 		t.Errorf("the next entry: %+v; the replica goes on at offset %d", last, p.next)
 	}
-	if _, err := p.Snapshot(); !errors.Is(err, ErrStorage) {
+	if _, err := solo(p).Snapshot(); !errors.Is(err, ErrStorage) {
 		t.Errorf("a snapshot was taken, or failed otherwise: %v", err)
 	}
 }
@@ -278,7 +278,7 @@ func TestStagingWaitsForAnother(t *testing.T) {
 		applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, i), leader)
 	}
 	manifest := persist(t, leader)
-	source, err := leader.Source(manifest)
+	source, err := solo(leader).Source(manifest)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -290,7 +290,7 @@ func TestStagingWaitsForAnother(t *testing.T) {
 		}
 		return source.ReadAt(file, b, off)
 	}
-	if err := first.Stage(t.Context(), manifest, cut, nil); !errors.Is(err, errCut) {
+	if err := solo(first).Stage(t.Context(), manifest, cut, nil); !errors.Is(err, errCut) {
 		t.Fatal(err)
 	}
 	had, whole := disk.Used(), int64(0)
@@ -302,7 +302,7 @@ func TestStagingWaitsForAnother(t *testing.T) {
 	beside := func(file int64, b []byte, off int64) (int, error) {
 		if !asked {
 			asked = true
-			if err := first.Stage(t.Context(), manifest, source.ReadAt, nil); !errors.Is(err, seglog.ErrPromised) {
+			if err := solo(first).Stage(t.Context(), manifest, source.ReadAt, nil); !errors.Is(err, seglog.ErrPromised) {
 				t.Errorf("beside another one: %v", err)
 			}
 			if used := disk.Used(); used < had {
@@ -311,11 +311,11 @@ func TestStagingWaitsForAnother(t *testing.T) {
 		}
 		return source.ReadAt(file, b, off)
 	}
-	if err := second.Stage(t.Context(), manifest, beside, nil); err != nil {
+	if err := solo(second).Stage(t.Context(), manifest, beside, nil); err != nil {
 		t.Fatal(err)
 	}
 	disk.SetCapacity(0)
-	if err := first.Stage(t.Context(), manifest, source.ReadAt, nil); err != nil {
+	if err := solo(first).Stage(t.Context(), manifest, source.ReadAt, nil); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -60,7 +60,7 @@ func TestEpochBeginsBehindTheLast(t *testing.T) {
 	p := openMachine(t, w)
 	applyTo(t, command{kind: kindEpochStart, arg: [2]int64{400}}, nil, p)
 	applyTo(t, command{kind: kindBatches}, batchOf(t, 10), p)
-	p.ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 2, Extensions: command{kind: kindEpochStart, arg: [2]int64{400}}.encode()}})
+	solo(p).ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 2, Extensions: command{kind: kindEpochStart, arg: [2]int64{400}}.encode()}})
 	if epoch, end := p.state.epochs.end(1, 2, 10); epoch != 1 || end != 10 {
 		t.Errorf("epoch %d ends at %d, want 1 and 10", epoch, end)
 	}
@@ -170,7 +170,7 @@ func TestRetentionAndCompaction(t *testing.T) {
 		stuck bool
 		want  int
 	}{{0, false, 0}, {0, true, 1}, {4 * time.Minute, false, 0}, {5 * time.Minute, false, 1}} {
-		p.stuck.Store(c.stuck)
+		p.compactor.stuck.Store(c.stuck)
 		p.cfg.Now = func() time.Time { return time.UnixMilli(1000).Add(c.after) }
 		if due := p.upkeep(); len(due) != c.want {
 			t.Errorf("%v after the compaction was decided, it fails %t: %d entries are due, want %d", c.after, c.stuck, len(due), c.want)

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
-	"log/slog"
 	"testing"
 	"time"
 
@@ -20,16 +19,12 @@ import (
 func TestTermBatches(t *testing.T) {
 	writer := seglog.NewWriter(seglog.WriterOptions{})
 	defer writer.Close()
-	quiet := slog.New(slog.DiscardHandler)
-	p := &Partition{
-		cfg:    Config{Dir: "p", Segments: seglog.Options{FS: vfs.NewMem(), Writer: writer, Logger: quiet}},
-		logger: quiet, state: state{producers: newProducers(), segmentBytes: 1 << 20},
-	}
-	if err := p.cfg.Segments.FS.MkdirAll("p"); err != nil {
+	p := machine(vfs.NewMem(), writer)
+	if err := p.cfg.Segments.FS.MkdirAll("/p"); err != nil {
 		t.Fatal(err)
 	}
 	entry := func(index, term uint64, c command) *outcome {
-		return p.ApplyBatch([]*raft.Log{{
+		return solo(p).ApplyBatch([]*raft.Log{{
 			Type: raft.LogCommand, Index: index, Term: term, Data: append([]byte(nil), batchOf(t, 1)...), Extensions: c.encode(),
 		}})[0].(*outcome)
 	}
@@ -69,8 +64,8 @@ func TestReachedDoesNotFall(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, at := range [][2]int64{{1, 5}, {1, 4}, {0, 9}} {
-		p.ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 7, Extensions: command{kind: kindReached, arg: at}.encode()}})
-		if epoch, generation := p.Reached(); epoch != 1 || generation != 5 {
+		solo(p).ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 7, Extensions: command{kind: kindReached, arg: at}.encode()}})
+		if epoch, generation := solo(p).Reached(); epoch != 1 || generation != 5 {
 			t.Errorf("the assignment that was reached went from 1.5 to %d.%d", epoch, generation)
 		}
 	}
@@ -85,13 +80,8 @@ func TestReachedDoesNotFall(t *testing.T) {
 func TestServesInItsTermOnly(t *testing.T) {
 	writer := seglog.NewWriter(seglog.WriterOptions{})
 	defer writer.Close()
-	quiet := slog.New(slog.DiscardHandler)
-	p := &Partition{
-		cfg:    Config{Dir: "p", Segments: seglog.Options{FS: vfs.NewMem(), Writer: writer, Logger: quiet}},
-		logger: quiet, state: state{producers: newProducers(), segmentBytes: 1 << 20},
-	}
-	p.group = newGroup(p, quiet)
-	if err := p.cfg.Segments.FS.MkdirAll("p"); err != nil {
+	p := machine(vfs.NewMem(), writer)
+	if err := p.cfg.Segments.FS.MkdirAll("/p"); err != nil {
 		t.Fatal(err)
 	}
 	serves := func(when string, want bool) {
@@ -102,17 +92,17 @@ func TestServesInItsTermOnly(t *testing.T) {
 		}
 	}
 	begin := func(term uint64) {
-		p.ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: term, Extensions: command{kind: kindEpochStart, arg: [2]int64{1 << 20}}.encode()}})
+		solo(p).ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: term, Extensions: command{kind: kindEpochStart, arg: [2]int64{1 << 20}}.encode()}})
 	}
 	begin(3)
 	serves("a follower", false)
-	p.onStatus(replication.Status{Leader: 1, Term: 5, Leading: true})
+	solo(p).onStatus(replication.Status{Leader: 1, Term: 5, Leading: true})
 	serves("elected in term 5", false)
 	begin(5)
 	serves("term 5 has begun", true)
-	p.onStatus(replication.Status{Leader: 2, Term: 6})
+	solo(p).onStatus(replication.Status{Leader: 2, Term: 6})
 	serves("another leads", false)
-	p.onStatus(replication.Status{Leader: 1, Term: 7, Leading: true})
+	solo(p).onStatus(replication.Status{Leader: 1, Term: 7, Leading: true})
 	serves("elected again in term 7", false)
 	begin(7)
 	serves("term 7 has begun", true)

@@ -39,9 +39,9 @@ type Write struct {
 	More bool
 }
 
-// Store is the general form of Append. Transactions need featurelevel.Transactions, which their
+// Append stores a batch or a marker. Transactions need featurelevel.Transactions, which their
 // coordinator has seen. Further errors: ErrTransactionOver, ErrEarlierTransaction.
-func (p *Partition) Store(w Write, done func(AppendResult)) {
+func (p *Partition) Append(w Write, done func(AppendResult)) {
 	p.append(pending{batch: w.Batch, number: w.Number, marker: w.Marker, term: w.Term, all: w.All, more: w.More, done: done})
 }
 

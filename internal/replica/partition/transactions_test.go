@@ -39,7 +39,7 @@ func (r *transactor) apply(c command, data []byte) *outcome {
 	r.Helper()
 	r.now++
 	c.time = r.now
-	out := r.p.ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 1, Data: data, Extensions: c.encode()}})[0].(*outcome)
+	out := solo(r.p).ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 1, Data: data, Extensions: c.encode()}})[0].(*outcome)
 	if out.err != nil {
 		r.Fatal(out.err)
 	}
@@ -75,7 +75,7 @@ func (r *transactor) end(t Transaction, commit bool) batchOutcome {
 
 func (r *transactor) restart() {
 	r.Helper()
-	if err := r.p.Restore(io.NopCloser(bytes.NewReader(persist(r.T, r.p)))); err != nil {
+	if err := solo(r.p).Restore(io.NopCloser(bytes.NewReader(persist(r.T, r.p)))); err != nil {
 		r.Fatal(err)
 	}
 	r.p.abortReader.cache = nil
@@ -90,7 +90,7 @@ func (r *transactor) compact() {
 	o, _ := r.p.Offsets()
 	upTo, _ := planCompaction(r.p.log.State(), o.LastStable, Settings{CleanupCompact: true}, r.p.cfg.Now(), nil)
 	r.apply(command{kind: kindCompact, arg: [2]int64{upTo}}, nil)
-	if _, _, err := r.p.Compact(r.Context(), CompactLimits{Memory: 1 << 20}); err != nil {
+	if _, _, err := r.p.compactor.Compact(r.Context(), CompactLimits{Memory: 1 << 20}); err != nil {
 		r.Fatal(err)
 	}
 }
@@ -310,7 +310,7 @@ func TestCompactedTransactionsModel(t *testing.T) {
 			m.act()
 		}
 		sum := func() string {
-			v, err := m.p.Values(t.Context(), seglog.ValuesRequest{To: m.p.next}, 1<<20)
+			v, err := m.p.Storage().Values(t.Context(), seglog.ValuesRequest{To: m.p.next}, 1<<20)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -63,7 +63,7 @@ func FillPartition(t *testing.T, p *partition.Partition) {
 	t.Helper()
 	answers := make(chan partition.AppendResult, 1)
 	for range 40 {
-		p.Append(fixture.PlainBatch(300), func(r partition.AppendResult) { answers <- r })
+		p.Append(partition.Write{Batch: fixture.PlainBatch(300)}, func(r partition.AppendResult) { answers <- r })
 		if r := <-answers; r.Err != nil {
 			t.Fatal(r.Err)
 		}

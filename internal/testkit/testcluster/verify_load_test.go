@@ -241,7 +241,7 @@ func (c *Cluster) editManifest(id int32, edit func(*partition.Manifest) error) (
 	}
 	m, err := partition.DecodeShardManifest(old)
 	if err == nil {
-		err = edit(&m.Members[0].Manifest)
+		err = edit(&m.Partitions[0].Manifest)
 	}
 	if err != nil {
 		return err

@@ -1,0 +1,38 @@
+package partition
+
+import "github.com/raftsman/raftsman/pkg/replication"
+
+// A Machine is one replica of a raft group: a *Solo or a *Shard. It is safe for concurrent use.
+type Machine interface {
+	// Group returns the raft group.
+	Group() *replication.Group
+	// Reached returns the newest assignment that the raft group's membership has matched.
+	Reached() (epoch, generation int64)
+	// Partitions returns the partitions, ordered by slot. The caller must not change the slice.
+	Partitions() []*Partition
+	// Size returns how many bytes the partitions' segments hold.
+	Size() int64
+	// CanSplit reports whether partitions can leave for another raft group. If so, this raft
+	// group's leader may no longer be theirs.
+	CanSplit() bool
+	// Close leaves the raft group, waits for the replica's goroutines and closes the partitions.
+	// Pending appends fail with ErrNotLeader. Further calls do nothing.
+	Close() error
+}
+
+// A stateMachine is a Machine as raft and the leader's proposer use it. Entries are given as
+// their raft Extensions.
+type stateMachine interface {
+	Machine
+	replication.StateMachine
+	replication.Membership
+	replication.Stager
+	// epochStart returns the first entry of a leader's term.
+	epochStart() []byte
+	// began is called on the leader once that entry is applied.
+	began()
+	// changes returns the entries that are due to add and seal partitions.
+	changes() [][]byte
+	// encode returns the entry that carries the items. A Solo takes one item only.
+	encode(items []item) []byte
+}
