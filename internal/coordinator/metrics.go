@@ -1,20 +1,18 @@
 package coordinator
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/metricset"
 )
 
 // Metrics are those of all coordinators of a node. No label has a group's name:
 // there may be any number of them.
 type Metrics struct {
-	registerer prometheus.Registerer
-
 	coordinators *prometheus.GaugeVec
 	groups       *prometheus.GaugeVec
 	members      prometheus.Gauge
@@ -45,7 +43,6 @@ func NewMetrics(r prometheus.Registerer) (*Metrics, error) {
 		return prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: buckets})
 	}
 	m := &Metrics{
-		registerer:   r,
 		coordinators: gauge("raftsman_group_coordinators", "Partitions of __consumer_offsets that this node coordinates, by state: loading or serving.", "state"),
 		groups:       gauge("raftsman_groups", "Consumer groups that this node coordinates, by state.", "state"),
 		members:      prometheus.NewGauge(prometheus.GaugeOpts{Name: "raftsman_group_members", Help: "Members of the groups that this node coordinates."}),
@@ -70,35 +67,13 @@ func NewMetrics(r prometheus.Registerer) (*Metrics, error) {
 	m.upgrades, m.downgrades = m.conversions.WithLabelValues("consumer"), m.conversions.WithLabelValues("classic")
 	none := group.Stats{}
 	none.EachState(func(state string, _ int) { m.groups.WithLabelValues(state) })
-	if r == nil {
-		return m, nil
-	}
-	var errs []error
-	for _, c := range m.collectors() {
-		errs = append(errs, r.Register(c))
-	}
-	if err := errors.Join(errs...); err != nil {
-		m.Close()
+	if err := metricset.Register(r,
+		m.coordinators, m.groups, m.members, m.rebalances, m.durations, m.expired, m.commits, m.forgotten, m.tooLarge, m.loads,
+		m.consumerGroups, m.late, m.conversions,
+	); err != nil {
 		return nil, fmt.Errorf("register metrics of groups: %w", err)
 	}
 	return m, nil
-}
-
-func (m *Metrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{
-		m.coordinators, m.groups, m.members, m.rebalances, m.durations, m.expired, m.commits, m.forgotten, m.tooLarge, m.loads,
-		m.consumerGroups, m.late, m.conversions,
-	}
-}
-
-// Close unregisters them.
-func (m *Metrics) Close() {
-	if m.registerer == nil {
-		return
-	}
-	for _, c := range m.collectors() {
-		m.registerer.Unregister(c)
-	}
 }
 
 // enter counts a coordinator that goes from one state to another.

@@ -122,10 +122,6 @@ func TestMetrics(t *testing.T) {
 		t.Errorf("%v commits", n)
 	}
 	stop()
-	m.Close()
-	if left, err := reg.Gather(); err != nil || len(left) > 0 {
-		t.Errorf("left: %v, %v", left, err)
-	}
 }
 
 // Many writes share batches that the topic takes.

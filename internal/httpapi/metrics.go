@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"errors"
 	"log/slog"
 	"net/http"
 	"strconv"
@@ -9,12 +8,14 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/metricset"
 )
 
 // metrics of requests. path is the pattern that took one, never what a client
 // wrote, so there are no more values than patterns.
 type metrics struct {
-	registerer prometheus.Registerer // may be nil
+	registered metricset.Set
 	seconds    *prometheus.HistogramVec
 	requests   *prometheus.CounterVec
 	log        *slog.Logger // of each request; nil: none
@@ -22,7 +23,6 @@ type metrics struct {
 
 func newMetrics(r prometheus.Registerer, log *slog.Logger) (*metrics, error) {
 	m := &metrics{
-		registerer: r,
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "raftsman_http_request_seconds", Help: "Duration of HTTP requests, by route.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 4, 8)}, []string{"path"}),
@@ -30,21 +30,7 @@ func newMetrics(r prometheus.Registerer, log *slog.Logger) (*metrics, error) {
 			Name: "raftsman_http_requests_total", Help: "HTTP requests, by route and status."}, []string{"path", "code"}),
 		log: log,
 	}
-	if r == nil {
-		return m, nil
-	}
-	if err := errors.Join(r.Register(m.seconds), r.Register(m.requests)); err != nil {
-		m.unregister()
-		return nil, err
-	}
-	return m, nil
-}
-
-func (m *metrics) unregister() {
-	if m.registerer != nil {
-		m.registerer.Unregister(m.seconds)
-		m.registerer.Unregister(m.requests)
-	}
+	return m, m.registered.Register(r, m.seconds, m.requests)
 }
 
 // count wraps a mux.

@@ -199,7 +199,7 @@ func (s *Server) Run(ctx context.Context) error {
 func (s *Server) Close() error {
 	s.closeOnce.Do(func() {
 		s.closeErr = s.close()
-		s.metrics.unregister()
+		s.metrics.registered.Unregister()
 	})
 	return s.closeErr
 }

@@ -2,13 +2,14 @@ package kafka
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/metricset"
 )
 
 // metrics are the door's counters. Those of one API are resolved once and
 // live in its table entry.
 type metrics struct {
-	registerer  prometheus.Registerer  // may be nil
-	all         []prometheus.Collector // that are registered
+	registered  metricset.Set
 	received    prometheus.Counter
 	sent        prometheus.Counter
 	throttled   prometheus.Counter
@@ -44,7 +45,6 @@ func (s *Server) memoryMetrics() []prometheus.Collector {
 
 func newMetrics(reg prometheus.Registerer, prefix string) (*metrics, error) {
 	m := &metrics{
-		registerer: reg,
 		received: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: prefix + "received_bytes_total", Help: "Bytes of request frames read."}),
 		sent: prometheus.NewCounter(prometheus.CounterOpts{
@@ -68,26 +68,5 @@ func newMetrics(reg prometheus.Registerer, prefix string) (*metrics, error) {
 			Name: prefix + "partition_errors_total",
 			Help: "Partitions that Produce or Fetch answered with an error."}, []string{"api", "error"}),
 	}
-	return m, m.register(m.received, m.sent, m.throttled, m.connections, m.accepted, m.rejected, m.requests, m.latency, m.errors)
-}
-
-// register adds metrics, or takes all away if that fails.
-func (m *metrics) register(more ...prometheus.Collector) error {
-	if m.registerer == nil {
-		return nil
-	}
-	for _, c := range more {
-		if err := m.registerer.Register(c); err != nil {
-			m.unregister()
-			return err
-		}
-		m.all = append(m.all, c)
-	}
-	return nil
-}
-
-func (m *metrics) unregister() {
-	for _, c := range m.all {
-		m.registerer.Unregister(c)
-	}
+	return m, m.registered.Register(reg, m.received, m.sent, m.throttled, m.connections, m.accepted, m.rejected, m.requests, m.latency, m.errors)
 }

@@ -230,7 +230,7 @@ func New(opts Options) (*Server, error) {
 		sessions: newSessionCache(opts.Limits.MaxFetchSessions, opts.Limits.MaxSessionMemory, opts.Clock),
 		noise:    newNoiseLimit(opts.Clock), conns: make(map[*conn]struct{}), creations: newCreations(),
 	}
-	if err := m.register(s.memoryMetrics()...); err != nil {
+	if err := m.registered.Register(opts.Registerer, s.memoryMetrics()...); err != nil {
 		return nil, fmt.Errorf("register kafka metrics: %w", err)
 	}
 	s.apis = newAPITable(s)
@@ -401,7 +401,7 @@ func (s *Server) Close() error {
 		grace.Stop()
 		s.cancel()
 		s.sessions.clear()
-		s.metrics.unregister()
+		s.metrics.registered.Unregister()
 	})
 	s.wg.Wait()
 	return err

@@ -1,16 +1,17 @@
 package raftnet
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/metricset"
 )
 
 type metrics struct {
-	registerer prometheus.Registerer
+	registered metricset.Set
 	classes    [Bulk + 1]classMetrics
 	bytes      *prometheus.CounterVec
 	frames     *prometheus.CounterVec
@@ -44,13 +45,12 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 		return prometheus.NewGaugeVec(o, labels)
 	}
 	m := &metrics{
-		registerer: r,
-		bytes:      counter("bytes_total", "Bytes of frames, by class of connection and direction.", "class", "direction"),
-		frames:     counter("frames_total", "Frames, by class of connection and direction.", "class", "direction"),
-		conns:      gauge("connections", "Open connections, dialled and accepted.", "class"),
-		dials:      counter("dials_total", "Dials to peers by result: ok, failed or refused.", "result"),
-		dropped:    counter("dropped_total", "Requests that were rejected before they reached raft.", "reason"),
-		up:         gauge("peer_up", "1 while the peer responds to pings.", "node"),
+		bytes:   counter("bytes_total", "Bytes of frames, by class of connection and direction.", "class", "direction"),
+		frames:  counter("frames_total", "Frames, by class of connection and direction.", "class", "direction"),
+		conns:   gauge("connections", "Open connections, dialled and accepted.", "class"),
+		dials:   counter("dials_total", "Dials to peers by result: ok, failed or refused.", "result"),
+		dropped: counter("dropped_total", "Requests that were rejected before they reached raft.", "reason"),
+		up:      gauge("peer_up", "1 while the peer responds to pings.", "node"),
 		rtt: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Namespace: "raftsman", Subsystem: "raftnet", Name: "ping_rtt_seconds", Help: "Time from ping to pong.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2.5, 11),
@@ -64,31 +64,10 @@ func newMetrics(r prometheus.Registerer) (*metrics, error) {
 			connections: m.conns.WithLabelValues(class),
 		}
 	}
-	if r == nil {
-		return m, nil
-	}
-	var errs []error
-	for _, c := range m.collectors() {
-		errs = append(errs, r.Register(c))
-	}
-	if err := errors.Join(errs...); err != nil {
-		m.unregister()
+	if err := m.registered.Register(r, m.bytes, m.frames, m.conns, m.dials, m.dropped, m.up, m.rtt); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
 	return m, nil
-}
-
-func (m *metrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.bytes, m.frames, m.conns, m.dials, m.dropped, m.up, m.rtt}
-}
-
-func (m *metrics) unregister() {
-	if m.registerer == nil {
-		return
-	}
-	for _, c := range m.collectors() {
-		m.registerer.Unregister(c)
-	}
 }
 
 func (m *metrics) class(c Class) *classMetrics { return &m.classes[c] }

@@ -128,7 +128,7 @@ func (n *Net) Close() error {
 	}
 	n.wg.Wait()
 	if first {
-		n.metrics.unregister()
+		n.metrics.registered.Unregister()
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
@@ -205,12 +206,7 @@ func (m *compactionMetrics) register(c *Compactor) error {
 			c.Replicas.Each(func(_ peers.PartitionID, p *partition.Partition) { bytes += float64(p.Compactor().DirtyBytes()) })
 			return bytes
 		})
-	for _, x := range []prometheus.Collector{m.done, m.failed, m.read, m.written, m.reclaimed, m.seconds, pending, dirty} {
-		if err := c.Registerer.Register(x); err != nil {
-			return err
-		}
-	}
-	return nil
+	return metricset.Register(c.Registerer, m.done, m.failed, m.read, m.written, m.reclaimed, m.seconds, pending, dirty)
 }
 
 func (m *compactionMetrics) add(stats seglog.CompactStats, took time.Duration, err error) {

@@ -1,12 +1,12 @@
 package transactions
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/metricset"
 )
 
 // Metrics are those of all transaction coordinators of a node.
@@ -26,7 +26,7 @@ func NewMetrics(r prometheus.Registerer) (*Metrics, error) {
 		timeouts: prometheus.NewCounter(prometheus.CounterOpts{Name: "raftsman_transaction_timeouts_total", Help: "Transactions that were aborted because they timed out."}),
 		commits:  ended.WithLabelValues("commit"), aborts: ended.WithLabelValues("abort"),
 	}
-	if err := errors.Join(r.Register(m.ids), r.Register(m.active), r.Register(m.timeouts), r.Register(ended)); err != nil {
+	if err := metricset.Register(r, m.ids, m.active, m.timeouts, ended); err != nil {
 		return nil, fmt.Errorf("register metrics of transactions: %w", err)
 	}
 	return m, nil

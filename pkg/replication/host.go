@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/lineage"
@@ -41,6 +42,7 @@ type Host struct {
 
 	metrics      *metrics
 	stageMetrics *stageMetrics
+	registered   metricset.Set
 	pressure     chan struct{} // the log needs snapshots now
 
 	ctx    context.Context // ends at Close; parent of everything that the host runs
@@ -114,7 +116,7 @@ func Open(cfg Config) (_ *Host, err error) {
 	if h.metrics, err = newMetrics(h, cfg.Registerer); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
-	if h.stageMetrics, err = newStageMetrics(cfg.Registerer); err != nil {
+	if h.stageMetrics, err = newStageMetrics(&h.registered, cfg.Registerer); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
 	h.handleStaging()
@@ -281,8 +283,7 @@ func (h *Host) Close() error {
 
 func (h *Host) closeStores() error {
 	h.cancel()
-	h.stageMetrics.unregister()
-	h.metrics.unregister()
+	h.registered.Unregister()
 	var errs []error
 	if h.net != nil {
 		errs = append(errs, h.net.Close())

@@ -1,7 +1,6 @@
 package replication
 
 import (
-	"errors"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -10,7 +9,6 @@ import (
 
 // metrics count how leaderships come and go. They are touched when one changes.
 type metrics struct {
-	registerer   prometheus.Registerer
 	gained, lost prometheus.Counter
 	failover     prometheus.Histogram
 	leaderless   prometheus.Collector
@@ -18,7 +16,6 @@ type metrics struct {
 
 func newMetrics(h *Host, r prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
-		registerer: r,
 		gained: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "raftsman_leaderships_gained_total", Help: "Times that a replica here became the leader of its partition."}),
 		lost: prometheus.NewCounter(prometheus.CounterOpts{
@@ -31,31 +28,7 @@ func newMetrics(h *Host, r prometheus.Registerer) (*metrics, error) {
 			Name: "raftsman_replicas_leaderless", Help: "Replicas here that know no leader of their partition."},
 			func() float64 { return float64(h.failover.lost.Load()) }),
 	}
-	if r == nil {
-		return m, nil
-	}
-	var errs []error
-	for _, c := range m.collectors() {
-		errs = append(errs, r.Register(c))
-	}
-	if err := errors.Join(errs...); err != nil {
-		m.unregister()
-		return nil, err
-	}
-	return m, nil
-}
-
-func (m *metrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.gained, m.lost, m.failover, m.leaderless}
-}
-
-func (m *metrics) unregister() {
-	if m == nil || m.registerer == nil {
-		return
-	}
-	for _, c := range m.collectors() {
-		m.registerer.Unregister(c)
-	}
+	return m, h.registered.Register(r, m.gained, m.lost, m.failover, m.leaderless)
 }
 
 // changed notes what a group's status was and is now.

@@ -1,27 +1,27 @@
 package replication
 
 import (
-	"errors"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/metricset"
 )
 
 // stageMetrics are raftsman_catchup_*.
 type stageMetrics struct {
-	registerer prometheus.Registerer
-	sending    prometheus.Gauge
-	waiting    prometheus.Gauge
-	sent       prometheus.Counter
-	received   prometheus.Counter
-	rounds     prometheus.Counter
-	done       *prometheus.GaugeVec
-	total      *prometheus.GaugeVec
+	sending  prometheus.Gauge
+	waiting  prometheus.Gauge
+	sent     prometheus.Counter
+	received prometheus.Counter
+	rounds   prometheus.Counter
+	done     *prometheus.GaugeVec
+	total    *prometheus.GaugeVec
 }
 
-func newStageMetrics(r prometheus.Registerer) (*stageMetrics, error) {
+func newStageMetrics(registered *metricset.Set, r prometheus.Registerer) (*stageMetrics, error) {
 	opts := func(name, help string) prometheus.Opts {
 		return prometheus.Opts{Namespace: "raftsman", Subsystem: "catchup", Name: name, Help: help}
 	}
@@ -33,42 +33,17 @@ func newStageMetrics(r prometheus.Registerer) (*stageMetrics, error) {
 	}
 	labels := []string{"partition", "replica"}
 	m := &stageMetrics{
-		registerer: r,
-		sending:    gauge("sending", "Followers that this node is sending segments to."),
-		waiting:    gauge("waiting", "Followers that wait for another one's catch-up to end."),
-		sent:       counter("sent_bytes_total", "Bytes of segments sent to followers that were too far behind."),
-		received:   counter("received_bytes_total", "Bytes of segments fetched from leaders."),
-		rounds:     counter("rounds_total", "Manifests whose segments were sent, each with the difference to the one before."),
+		sending:  gauge("sending", "Followers that this node is sending segments to."),
+		waiting:  gauge("waiting", "Followers that wait for another one's catch-up to end."),
+		sent:     counter("sent_bytes_total", "Bytes of segments sent to followers that were too far behind."),
+		received: counter("received_bytes_total", "Bytes of segments fetched from leaders."),
+		rounds:   counter("rounds_total", "Manifests whose segments were sent, each with the difference to the one before."),
 		done: prometheus.NewGaugeVec(prometheus.GaugeOpts(opts("staged_bytes",
 			"Bytes of the leader's segments that a replica catching up here has received.")), labels),
 		total: prometheus.NewGaugeVec(prometheus.GaugeOpts(opts("staged_total_bytes",
 			"Total bytes of the leader's segments for a replica catching up here.")), labels),
 	}
-	if r == nil {
-		return m, nil
-	}
-	var errs []error
-	for _, c := range m.collectors() {
-		errs = append(errs, r.Register(c))
-	}
-	if err := errors.Join(errs...); err != nil {
-		m.unregister()
-		return nil, err
-	}
-	return m, nil
-}
-
-func (m *stageMetrics) collectors() []prometheus.Collector {
-	return []prometheus.Collector{m.sending, m.waiting, m.sent, m.received, m.rounds, m.done, m.total}
-}
-
-func (m *stageMetrics) unregister() {
-	if m == nil || m.registerer == nil {
-		return
-	}
-	for _, c := range m.collectors() {
-		m.registerer.Unregister(c)
-	}
+	return m, registered.Register(r, m.sending, m.waiting, m.sent, m.received, m.rounds, m.done, m.total)
 }
 
 // receiveWatch follows one staging on the follower.

@@ -20,6 +20,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/audit"
 	"github.com/raftsman/raftsman/internal/auth/oauth"
+	"github.com/raftsman/raftsman/internal/metricset"
 )
 
 // Options of a Gate. Policy, Now and Logger are required.
@@ -71,7 +72,7 @@ func New(opts Options) (*Gate, error) {
 	}
 	dropped := prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "raftsman_audit_dropped_total", Help: "Audit events that were not written."},
 		func() float64 { return float64(opts.Audit.Dropped()) })
-	return g, errors.Join(opts.Registerer.Register(g.logins), opts.Registerer.Register(g.denials), opts.Registerer.Register(dropped))
+	return g, metricset.Register(opts.Registerer, g.logins, g.denials, dropped)
 }
 
 // SetReportOnly switches Options.ReportOnly.

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/metricset"
 )
 
 // DefaultGroup is where nodes look for each other: organisation-local multicast.
@@ -203,15 +205,7 @@ func newCounters(r prometheus.Registerer) (*counters, error) {
 			Name: "raftsman_discovery_other_clusters", Help: "Other clusters of the same name seen in the last minute.",
 		}),
 	}
-	if r == nil {
-		return c, nil
-	}
-	for _, m := range []prometheus.Collector{c.received, c.answers, c.others} {
-		if err := r.Register(m); err != nil {
-			return nil, err
-		}
-	}
-	return c, nil
+	return c, metricset.Register(r, c.received, c.answers, c.others)
 }
 
 func (c *counters) add(result string) { c.received.WithLabelValues(result).Inc() }

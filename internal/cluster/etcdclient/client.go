@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/status"
 
+	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/textio"
 )
@@ -180,10 +181,8 @@ func (c *Client) observeEtcd() (grpc.UnaryClientInterceptor, error) {
 		Buckets: prometheus.ExponentialBuckets(0.0005, 2, 14)}, []string{"op"})
 	failed := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "raftsman_etcd_request_failures_total", Help: "Attempts of requests to etcd that failed, by operation and gRPC code."}, []string{"op", "code"})
-	for _, metric := range []prometheus.Collector{seconds, failed} {
-		if err := c.opts.Registerer.Register(metric); err != nil {
-			return nil, err
-		}
+	if err := metricset.Register(c.opts.Registerer, seconds, failed); err != nil {
+		return nil, err
 	}
 	return func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		began, op := time.Now(), path.Base(method)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/metricset"
 )
 
 // metrics are what the server's own, below raftsman_kafka_gateway_ too, don't tell.
@@ -24,10 +26,7 @@ func newMetrics(g *Gateway, reg prometheus.Registerer) (*metrics, error) {
 		retried: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: prefix + "retried_total", Help: "Parts of requests that were retried on another node."}, []string{"api"}),
 	}
-	if reg == nil {
-		return m, nil
-	}
-	for _, c := range []prometheus.Collector{
+	if err := metricset.Register(reg,
 		m.refreshes, m.forwarded, m.retried,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: prefix + "nodes", Help: "Nodes that respond."}, func() float64 {
 			up, _ := g.view.size()
@@ -40,10 +39,8 @@ func newMetrics(g *Gateway, reg prometheus.Registerer) (*metrics, error) {
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: prefix + "answer_memory_bytes", Help: "Bytes of node responses that clients have not read yet."}, func() float64 {
 			return float64(g.answers.inUse())
 		}),
-	} {
-		if err := reg.Register(c); err != nil {
-			return nil, fmt.Errorf("register kafka gateway metrics: %w", err)
-		}
+	); err != nil {
+		return nil, fmt.Errorf("register kafka gateway metrics: %w", err)
 	}
 	return m, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
@@ -86,10 +87,8 @@ func (in *Service) newRepairer() (*repairer, error) {
 			defer m.mu.Unlock()
 			return float64(len(m.damaged))
 		})
-	for _, c := range []prometheus.Collector{m.mended, waiting} {
-		if err := in.Registerer.Register(c); err != nil {
-			return nil, fmt.Errorf("register repair metrics: %w", err)
-		}
+	if err := metricset.Register(in.Registerer, m.mended, waiting); err != nil {
+		return nil, fmt.Errorf("register repair metrics: %w", err)
 	}
 	return m, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
@@ -42,10 +43,8 @@ func (in *Service) newScrubber() (*scrubber, error) {
 		last: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "raftsman_scrub_finished_timestamp_seconds", Help: "When the last full scrub of this node finished, in Unix seconds; 0 before the first."}),
 	}
-	for _, c := range []prometheus.Collector{s.read, s.last} {
-		if err := in.Registerer.Register(c); err != nil {
-			return nil, fmt.Errorf("register metrics of scrubbing: %w", err)
-		}
+	if err := metricset.Register(in.Registerer, s.read, s.last); err != nil {
+		return nil, fmt.Errorf("register metrics of scrubbing: %w", err)
 	}
 	return s, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/watchdog"
 )
 
@@ -259,10 +260,8 @@ func (m *Monitor) registerSlowDisk() error {
 				return 0
 			}),
 	}
-	for _, g := range gauges {
-		if err := m.Registerer.Register(g); err != nil {
-			return fmt.Errorf("register metrics of the disk's latency: %w", err)
-		}
+	if err := metricset.Register(m.Registerer, gauges...); err != nil {
+		return fmt.Errorf("register metrics of the disk's latency: %w", err)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/metricset"
 )
 
 // space watches what is left of the data directory's file system. Below
@@ -111,10 +112,8 @@ func (m *Monitor) registerSpace() error {
 				return 0
 			}),
 	}
-	for _, g := range gauges {
-		if err := m.Registerer.Register(g); err != nil {
-			return fmt.Errorf("register metrics of the disk: %w", err)
-		}
+	if err := metricset.Register(m.Registerer, gauges...); err != nil {
+		return fmt.Errorf("register metrics of the disk: %w", err)
 	}
 	return nil
 }

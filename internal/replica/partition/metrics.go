@@ -2,9 +2,10 @@ package partition
 
 import (
 	"encoding/binary"
-	"errors"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/metricset"
 )
 
 // Metrics count what the leaders among a node's partitions commit. They are
@@ -30,26 +31,7 @@ func NewMetrics(r prometheus.Registerer, places int) (*Metrics, error) {
 		bytes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "raftsman_committed_bytes_total", Help: "Bytes of the record batches of raftsman_committed_records_total, as stored."}),
 	}
-	var errs []error
-	for _, c := range m.collectors() {
-		errs = append(errs, r.Register(c))
-	}
-	if err := errors.Join(errs...); err != nil {
-		m.Unregister(r)
-		return nil, err
-	}
-	return m, nil
-}
-
-func (m *Metrics) collectors() []prometheus.Collector {
-	return append(m.topics.collectors(), m.seconds, m.records, m.bytes)
-}
-
-// Unregister takes them away again.
-func (m *Metrics) Unregister(r prometheus.Registerer) {
-	for _, c := range m.collectors() {
-		r.Unregister(c)
-	}
+	return m, metricset.Register(r, append(m.topics.collectors(), m.seconds, m.records, m.bytes)...)
 }
 
 // recordsAt is where a batch of magic 2 has the number of its records.

@@ -48,7 +48,7 @@ func TestTopicsHavePlaces(t *testing.T) {
 	if got, want := series(), map[string]float64{"t1": 1, "new": 0, OtherTopics: 48}; !maps.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
-	m.Unregister(r)
+	r = prometheus.NewRegistry()
 	none, err := NewMetrics(r, -1)
 	if err != nil {
 		t.Fatal(err)

@@ -82,11 +82,11 @@ func Open(opts Options) (*Log, error) {
 	l := &Log{opts: opts, groups: make(map[uint64]*Group), tail: tail{budget: opts.TailBytes}, opened: time.Now(), parked: make(map[*Group]bool)}
 	l.work.L, l.prepare.L = &l.mu, &l.mu
 	l.opts.FS = patientFS{opts.FS, l}
-	l.metrics = newMetrics(l, opts.Registerer)
+	l.metrics = newMetrics(l)
 	if err := l.recover(); err != nil {
 		return nil, errors.Join(err, l.closeFiles())
 	}
-	if err := l.metrics.register(); err != nil {
+	if err := l.metrics.register(opts.Registerer); err != nil {
 		return nil, errors.Join(err, l.closeFiles())
 	}
 	c := &committer{log: l, file: l.files[len(l.files)-1], forward: true, credit: opts.SizeLimit / 2, limit: batchLimit{bytes: firstBatch}}
@@ -259,7 +259,7 @@ func (l *Log) Close() error {
 		l.work.Signal()
 		l.mu.Unlock()
 		l.wg.Wait()
-		l.metrics.unregister()
+		l.metrics.registered.Unregister()
 		l.closeErr = errors.Join(l.fatal, l.closeFiles())
 	})
 	return l.closeErr

@@ -4,10 +4,12 @@ import (
 	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/metricset"
 )
 
 type metrics struct {
-	registerer prometheus.Registerer
+	registered metricset.Set
 	all        []prometheus.Collector
 
 	fsyncs       prometheus.Counter
@@ -16,9 +18,8 @@ type metrics struct {
 	batchEntries prometheus.Histogram
 }
 
-func newMetrics(l *Log, r prometheus.Registerer) *metrics {
+func newMetrics(l *Log) *metrics {
 	m := &metrics{
-		registerer: r,
 		fsyncs: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "raftsman_wal_fsyncs_total", Help: "Batches made durable by an fdatasync of the write-ahead log."}),
 		bytes: prometheus.NewCounter(prometheus.CounterOpts{
@@ -48,27 +49,11 @@ func newMetrics(l *Log, r prometheus.Registerer) *metrics {
 	return m
 }
 
-func (m *metrics) register() error {
-	if m.registerer == nil {
-		return nil
-	}
-	for i, c := range m.all {
-		if err := m.registerer.Register(c); err != nil {
-			m.all = m.all[:i]
-			m.unregister()
-			return fmt.Errorf("register metrics of the write-ahead log: %w", err)
-		}
+func (m *metrics) register(r prometheus.Registerer) error {
+	if err := m.registered.Register(r, m.all...); err != nil {
+		return fmt.Errorf("register metrics of the write-ahead log: %w", err)
 	}
 	return nil
-}
-
-func (m *metrics) unregister() {
-	if m.registerer == nil {
-		return
-	}
-	for _, c := range m.all {
-		m.registerer.Unregister(c)
-	}
 }
 
 // Fsyncs is the histogram of how long fsyncs took, raftsman_wal_fsync_seconds.
