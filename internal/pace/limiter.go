@@ -6,29 +6,46 @@ import (
 	"time"
 )
 
-// Limiter spaces out bytes so that no more than rate of them pass in a second.
+// Limiter lets no more than Rate bytes pass in a second, over all its callers together, in the
+// order in which they come. Time in which nothing passes is not saved up for a burst.
 type Limiter struct {
-	Rate int64 // bytes per second; 0 or less is no limit
+	Rate  int64 // bytes per second; 0 or less is no limit
+	Clock Clock // nil is real time
 
 	mu   sync.Mutex
-	free time.Time // when all that was let pass is paid for
+	free time.Time // when the bytes reserved so far have passed
 }
 
-// Wait returns when n bytes may pass, or ctx has ended. What was not used in
-// the past is not saved up.
-func (p *Limiter) Wait(ctx context.Context, n int64) error {
-	if p.Rate <= 0 {
-		return context.Cause(ctx)
-	}
-	p.mu.Lock()
+// Clock replaces real time in tests that cannot use testing/synctest.
+type Clock interface {
+	Now() time.Time
+	Sleep(ctx context.Context, d time.Duration) error
+}
+
+// Reserve counts n bytes against the rate, which must be positive, and returns how long they have to wait.
+func (l *Limiter) Reserve(n int64) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	now := time.Now()
-	if p.free.Before(now) {
-		p.free = now
+	if l.Clock != nil {
+		now = l.Clock.Now()
 	}
-	p.free = p.free.Add(time.Duration(float64(n) / float64(p.Rate) * float64(time.Second)))
-	delay := p.free.Sub(now)
-	p.mu.Unlock()
-	return Sleep(ctx, delay)
+	if l.free.Before(now) {
+		l.free = now
+	}
+	l.free = l.free.Add(time.Duration(float64(n) / float64(l.Rate) * float64(time.Second)))
+	return l.free.Sub(now)
+}
+
+// Wait returns when n bytes may pass, or ctx has ended.
+func (l *Limiter) Wait(ctx context.Context, n int64) error {
+	switch {
+	case l.Rate <= 0:
+		return context.Cause(ctx)
+	case l.Clock != nil:
+		return l.Clock.Sleep(ctx, l.Reserve(n))
+	}
+	return Sleep(ctx, l.Reserve(n))
 }
 
 // Sleep returns after a time, or when ctx has ended.

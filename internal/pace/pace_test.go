@@ -1,6 +1,8 @@
 package pace
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -22,9 +24,30 @@ func TestLimiterSavesNothingUp(t *testing.T) {
 		for range 2 {
 			time.Sleep(time.Hour) // fake time
 			began := time.Now()
-			if err := l.Wait(t.Context(), 300); err != nil || time.Since(began) != 3*time.Second {
+			if err := errors.Join(l.Wait(t.Context(), 1), l.Wait(t.Context(), 249), l.Wait(t.Context(), 50)); err != nil || time.Since(began) != 3*time.Second {
 				t.Errorf("waited %s, %v", time.Since(began), err)
 			}
 		}
 	})
+}
+
+func TestLimiterIsShared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := Limiter{Rate: 100}
+		if a, b := l.Reserve(100), l.Reserve(50); a != time.Second || b != 1500*time.Millisecond {
+			t.Errorf("two callers at once wait %v and %v", a, b)
+		}
+	})
+}
+
+func TestLimiterWaitEnds(t *testing.T) {
+	ctx, cancel := context.WithCancelCause(t.Context())
+	cause := errors.New("cause")
+	cancel(cause)
+	if err := (&Limiter{Rate: 1}).Wait(ctx, 1<<20); !errors.Is(err, cause) {
+		t.Errorf("with an ended context: %v", err)
+	}
+	if err := (&Limiter{Rate: -1}).Wait(t.Context(), 1<<40); err != nil {
+		t.Errorf("without a limit: %v", err)
+	}
 }

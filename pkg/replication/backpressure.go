@@ -4,6 +4,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 const (
@@ -56,9 +58,9 @@ func (p *pursuits) suspend(peer uint64, state pursuit) {
 	p.byPeer[peer] = state
 }
 
-// pace is how fast a leader proposes while a follower catches up by segments.
-type pace struct {
-	throttle *throttle
+// proposalLimit is how fast a leader proposes while a follower catches up by segments.
+type proposalLimit struct {
+	throttle *pace.Limiter
 	until    time.Time
 }
 
@@ -74,7 +76,7 @@ func (g *Group) Pace(bytes int) time.Duration {
 		g.pace.CompareAndSwap(p, nil)
 		return 0
 	}
-	return min(p.throttle.reserve(bytes), time.Until(p.until))
+	return min(p.throttle.Reserve(int64(bytes)), time.Until(p.until))
 }
 
 // mayEase says that producers may be slowed down for the follower: it is no new replica,
@@ -96,7 +98,7 @@ func (s *stageSender) ease(sent int64, took time.Duration, written float64) {
 	}
 	stuck := s.smallRounds > easeRounds
 	if s.eased.IsZero() {
-		rate := float64(s.throttle.rate)
+		rate := float64(s.throttle.Rate)
 		if s.throttle == s.g.host.throttle {
 			rate /= float64(max(1, s.g.host.places.busy()))
 		}
@@ -116,7 +118,7 @@ func (s *stageSender) ease(sent int64, took time.Duration, written float64) {
 	if last := s.eased.Add(easeMost); until.After(last) {
 		until = last
 	}
-	limit := newThrottle(max(int64(got/2), s.least))
+	limit := &pace.Limiter{Rate: max(int64(got/2), s.least)}
 	if sent < easeBytes && !stuck { // it does not tell how fast the follower gets it
 		old := s.g.pace.Load()
 		if old == nil {
@@ -124,13 +126,13 @@ func (s *stageSender) ease(sent int64, took time.Duration, written float64) {
 		}
 		limit = old.throttle
 	}
-	s.g.pace.Store(&pace{limit, until})
+	s.g.pace.Store(&proposalLimit{limit, until})
 }
 
 // uneased lets producers go on as they like soon: the follower goes on by the log, or is
 // gone.
 func (s *stageSender) uneased() {
 	if old := s.g.pace.Load(); !s.eased.IsZero() && time.Since(s.eased) < easeMost && old != nil {
-		s.g.pace.Store(&pace{old.throttle, time.Now().Add(stageLinger)})
+		s.g.pace.Store(&proposalLimit{old.throttle, time.Now().Add(stageLinger)})
 	}
 }

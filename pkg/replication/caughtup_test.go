@@ -1,11 +1,14 @@
 package replication
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // TestRounds: a follower has caught up when what was there at a round's beginning
@@ -38,22 +41,32 @@ type ask struct {
 	ok                bool
 }
 
+// blockingClock signals each Sleep on waits, and blocks it until release is closed.
+type blockingClock struct{ waits, release chan struct{} }
+
+func (blockingClock) Now() time.Time { return time.Now() }
+
+func (c blockingClock) Sleep(ctx context.Context, _ time.Duration) error {
+	select {
+	case c.waits <- struct{}{}:
+	default:
+	}
+	select {
+	case <-c.release:
+	case <-ctx.Done():
+	}
+	return context.Cause(ctx)
+}
+
 // TestEmptyReplicaIsNoVoter: as long as a new replica of a partition with few
 // entries has none of them it stays a learner, and no other replica is removed.
 func TestEmptyReplicaIsNoVoter(t *testing.T) {
 	t.Parallel()
 	h := startHosts(t, StoreWAL, 4)
-	waits, release := make(chan struct{}, 64), make(chan time.Time)
+	waits, release := make(chan struct{}, 64), make(chan struct{})
 	open := func(id int32, initial []uint64) {
 		host, m := h.up[id], &filed{}
-		host.moves.out = newThrottle(1)
-		host.moves.out.after = func(time.Duration) <-chan time.Time {
-			select {
-			case waits <- struct{}{}:
-			default:
-			}
-			return release
-		}
+		host.moves.out = &pace.Limiter{Rate: 1, Clock: blockingClock{waits, release}}
 		g, err := host.OpenGroup(GroupConfig{Replica: uint64(id) * 10, Name: "list", Initial: initial, StateMachine: m, Membership: m})
 		if err != nil {
 			t.Fatal(err)

@@ -97,8 +97,8 @@ type Group struct {
 	// rarer meanwhile, and until lingers has passed, so that the log still
 	// reaches back to their manifest.
 	staging   atomic.Int32
-	lingers   atomic.Pointer[time.Time] // nil: nothing was sent yet
-	pace      atomic.Pointer[pace]      // nil: proposals are not slowed down
+	lingers   atomic.Pointer[time.Time]     // nil: nothing was sent yet
+	pace      atomic.Pointer[proposalLimit] // nil: proposals are not slowed down
 	pursuits  pursuits
 	receiving receiving
 	wanted    wanted

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/metricset"
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/lineage"
@@ -33,7 +34,7 @@ type Host struct {
 	failover  *failover
 	sources   sources
 	places    stagePlaces
-	throttle  *throttle // of the segments that are sent to followers
+	throttle  *pace.Limiter // of the segments that are sent to followers
 	moves     moveThrottles
 	defeats   defeats
 	opened    time.Time
@@ -68,8 +69,8 @@ func Open(cfg Config) (_ *Host, err error) {
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.failover = newFailover(h)
 	h.inquirer = inquirer{host: h, wake: make(chan struct{}, 1)}
-	h.places.max, h.throttle = cfg.CatchUps, newThrottle(cfg.CatchUpRate)
-	h.moves = moveThrottles{out: newThrottle(cfg.MoveRate), in: newThrottle(cfg.MoveRate)}
+	h.places.max, h.throttle = cfg.CatchUps, &pace.Limiter{Rate: cfg.CatchUpRate}
+	h.moves = moveThrottles{out: &pace.Limiter{Rate: cfg.MoveRate}, in: &pace.Limiter{Rate: cfg.MoveRate}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, h.closeStores())

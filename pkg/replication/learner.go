@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // A new replica is a learner until it has caught up. What it needs of the past is
@@ -15,7 +17,7 @@ import (
 // that: its move ends when it is written less, or the rate is raised.
 
 // moveThrottles are a node's, of all its groups.
-type moveThrottles struct{ out, in *throttle }
+type moveThrottles struct{ out, in *pace.Limiter }
 
 const (
 	// history is how many bytes of the log a new replica may be sent as entries;
@@ -55,7 +57,7 @@ func (g *Group) isNew() bool {
 }
 
 // throttleTo is what segments for a follower have to pass.
-func (g *Group) throttleTo(follower uint64) *throttle {
+func (g *Group) throttleTo(follower uint64) *pace.Limiter {
 	if g.isLearner(follower) {
 		return g.host.moves.out
 	}
@@ -69,7 +71,7 @@ func (g *Group) paceHistory(ctx context.Context, follower, last uint64, bytes in
 	if last >= g.raft.LastIndex() || !g.isLearner(follower) || g.lacksLittle(last) {
 		return nil
 	}
-	return g.host.moves.out.wait(ctx, bytes)
+	return g.host.moves.out.Wait(ctx, int64(bytes))
 }
 
 // shorten takes a snapshot, and keeps no more of the log than the voters that are

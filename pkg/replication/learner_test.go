@@ -1,35 +1,31 @@
 package replication
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
-// counted is a throttle on a clock of its own, which runs while somebody waits; it
-// tells how long it has kept them waiting in all.
-func counted(rate int64) (t *throttle, waited func() time.Duration) {
-	var mu sync.Mutex
-	start := time.Unix(1000, 0)
-	at := start
-	t = newThrottle(rate)
-	t.now = func() time.Time {
-		mu.Lock()
-		defer mu.Unlock()
-		return at
-	}
-	t.after = func(d time.Duration) <-chan time.Time {
-		mu.Lock()
-		defer mu.Unlock()
-		at = at.Add(d)
-		c := make(chan time.Time, 1)
-		c <- at
-		return c
-	}
-	return t, func() time.Duration { return t.now().Sub(start) }
+// sleepClock advances only when somebody sleeps, and then at once.
+type sleepClock struct{ slept atomic.Int64 }
+
+func (c *sleepClock) Now() time.Time { return time.Unix(1000, c.slept.Load()) }
+
+func (c *sleepClock) Sleep(ctx context.Context, d time.Duration) error {
+	c.slept.Add(int64(d))
+	return context.Cause(ctx)
+}
+
+// counted returns a limiter that never blocks, and a function that adds up the waits it has imposed.
+func counted(rate int64) (l *pace.Limiter, waited func() time.Duration) {
+	c := new(sleepClock)
+	return &pace.Limiter{Rate: rate, Clock: c}, func() time.Duration { return time.Duration(c.slept.Load()) }
 }
 
 // TestNewReplicaIsPaced: a new replica of a partition with some history is sent

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/raftnet"
 )
 
@@ -213,7 +214,7 @@ func (h *Host) handleStage(from int32, msg []byte) ([]byte, error) {
 const progressEvery = 10 * time.Second
 
 // throttleIn is what the segments of a replica here have to pass; nil: nothing.
-func (h *Host) throttleIn(g *Group) *throttle {
+func (h *Host) throttleIn(g *Group) *pace.Limiter {
 	if g.isNew() {
 		return h.moves.in
 	}
@@ -223,10 +224,10 @@ func (h *Host) throttleIn(g *Group) *throttle {
 // fetchFrom returns how files are read from the leader. The parts of one read are under
 // way together: with one at a time a follower would get less than is written to a busy
 // partition meanwhile, and never catch up.
-func (h *Host) fetchFrom(ctx context.Context, node int32, token uint64, watch *receiveWatch, pace *throttle) Fetch {
+func (h *Host) fetchFrom(ctx context.Context, node int32, token uint64, watch *receiveWatch, throttle *pace.Limiter) Fetch {
 	part := func(file int64, p []byte, off int64) error {
-		if pace != nil {
-			if err := pace.wait(ctx, len(p)); err != nil {
+		if throttle != nil {
+			if err := throttle.Wait(ctx, int64(len(p))); err != nil {
 				return err
 			}
 		}

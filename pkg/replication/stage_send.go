@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/raftnet"
 )
 
@@ -89,8 +90,8 @@ type stageSender struct {
 	peer   uint64
 	node   int32
 
-	throttle *throttle // of the node, or faster
-	sent     int64     // bytes, in all rounds
+	throttle *pace.Limiter // of the node, or faster
+	sent     int64         // bytes, in all rounds
 	pursuit
 }
 
@@ -111,8 +112,8 @@ func (s *stageSender) rounds(ctx context.Context) ([]byte, error) {
 				if s.mayEase() {
 					s.ease(s.sent-sent, took, float64(s.g.host.cfg.CatchUpPinBytes)/took.Seconds())
 				}
-				if rate := s.throttle.rate; rate > 0 && rate < maxStageRate {
-					s.throttle = newThrottle(2 * rate) // it would end so again
+				if rate := s.throttle.Rate; rate > 0 && rate < maxStageRate {
+					s.throttle = &pace.Limiter{Rate: 2 * rate} // it would end so again
 				}
 			}
 			continue
@@ -164,7 +165,7 @@ func (s *stageSender) isMove() bool { return s.throttle == s.g.host.moves.out }
 // that is more than their share of the node's: a follower that is in sync is sent
 // all of it too. grown is what was written in a time, and sent in the round after.
 func (s *stageSender) keepUp(grown int64, in time.Duration) {
-	rate := s.throttle.rate
+	rate := s.throttle.Rate
 	if s.isMove() {
 		if rate > 0 && in > 0 && float64(grown)/in.Seconds() > float64(rate)/2 {
 			s.g.log.Warn("a partition is written almost as fast as its new replica is filled", "do", "raise --rebalance-rate, or the move will not finish",
@@ -172,12 +173,12 @@ func (s *stageSender) keepUp(grown int64, in time.Duration) {
 		}
 		return
 	}
-	if rate = s.g.host.throttle.rate; rate <= 0 || in <= 0 {
+	if rate = s.g.host.throttle.Rate; rate <= 0 || in <= 0 {
 		return
 	}
 	want := int64(2 * float64(grown) / in.Seconds())
 	if want*int64(max(1, s.g.host.places.busy())) > rate {
-		s.throttle = newThrottle(want)
+		s.throttle = &pace.Limiter{Rate: want}
 	} else {
 		s.throttle = s.g.host.throttle
 	}
@@ -217,7 +218,7 @@ func (s *stageSender) round(ctx context.Context, manifest []byte, end position) 
 // round is one manifest on its way to a follower. Its pins last as long.
 type round struct {
 	sender   *stageSender
-	throttle *throttle
+	throttle *pace.Limiter
 	ctx      context.Context // ends with the round; fetches wait on it
 	cancel   context.CancelCauseFunc
 	idle     *time.Timer
@@ -232,7 +233,7 @@ type round struct {
 func (r *round) read(file, off int64, n int) ([]byte, error) {
 	s := r.sender
 	r.idle.Reset(stageIdle)
-	if err := r.throttle.wait(r.ctx, n); err != nil {
+	if err := r.throttle.Wait(r.ctx, int64(n)); err != nil {
 		return nil, err
 	}
 	r.mu.Lock()

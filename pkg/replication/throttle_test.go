@@ -2,97 +2,36 @@ package replication
 
 import (
 	"context"
-	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/testkit/testseed"
+	"github.com/raftsman/raftsman/internal/pace"
 )
-
-// clocked is a throttle on a clock that stands still but for what waits on it.
-func clocked(rate int64) (t *throttle, now *time.Time) {
-	at := time.Unix(1000, 0)
-	t = newThrottle(rate)
-	t.now = func() time.Time { return at }
-	t.after = func(d time.Duration) <-chan time.Time {
-		at = at.Add(d)
-		c := make(chan time.Time, 1)
-		c <- at
-		return c
-	}
-	return t, &at
-}
-
-// TestThrottle: over any stretch no more than the rate passes, whatever the
-// sizes, and a pause is not saved up.
-func TestThrottle(t *testing.T) {
-	const rate = 10 << 20
-	seed := testseed.For(t)
-	r := rand.New(rand.NewPCG(seed, 1))
-	th, now := clocked(rate)
-	for range 20 {
-		begin, bytes := *now, 0
-		for range 1 + r.IntN(200) {
-			n := 1 + r.IntN(fetchBytes)
-			if err := th.wait(t.Context(), n); err != nil {
-				t.Fatal(err)
-			}
-			bytes += n
-		}
-		took, want := now.Sub(begin), time.Duration(float64(bytes)/rate*float64(time.Second))
-		if diff := took - want; diff < -time.Millisecond || diff > time.Millisecond {
-			t.Fatalf("%d bytes took %v, want %v", bytes, took, want)
-		}
-		*now = now.Add(time.Duration(r.IntN(5000)) * time.Millisecond)
-	}
-}
-
-func TestThrottleIsShared(t *testing.T) {
-	th, _ := clocked(1 << 20)
-	if a, b := th.reserve(1<<20), th.reserve(1<<19); a != time.Second || b != 1500*time.Millisecond {
-		t.Fatalf("two at once wait %v and %v", a, b)
-	}
-}
-
-func TestThrottleEnds(t *testing.T) {
-	th, _ := clocked(1 << 20)
-	th.after = func(time.Duration) <-chan time.Time { return nil }
-	ctx, cancel := context.WithCancelCause(t.Context())
-	cause := errors.New("cause")
-	cancel(cause)
-	if err := th.wait(ctx, 1<<20); !errors.Is(err, cause) {
-		t.Fatalf("got %v", err)
-	}
-	if err := newThrottle(-1).wait(t.Context(), 1<<40); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // TestKeepUp: a staging that its share of the rate would never end is given
 // twice what is written.
 func TestKeepUp(t *testing.T) {
-	h := &Host{throttle: newThrottle(100 << 20), places: stagePlaces{max: 2}}
+	h := &Host{throttle: &pace.Limiter{Rate: 100 << 20}, places: stagePlaces{max: 2}}
 	s := &stageSender{g: &Group{host: h}, throttle: h.throttle}
 	if err := h.places.take(t.Context(), stagePlace{1, 1}); err != nil {
 		t.Fatal(err)
 	}
 	s.keepUp(40<<20, time.Second)
 	if s.throttle != h.throttle {
-		t.Errorf("a slow writer's staging is sent at %d bytes per second", s.throttle.rate)
+		t.Errorf("a slow writer's staging is sent at %d bytes per second", s.throttle.Rate)
 	}
 	if err := h.places.take(t.Context(), stagePlace{2, 1}); err != nil {
 		t.Fatal(err)
 	}
 	s.keepUp(40<<20, time.Second) // the share is half now
-	if s.throttle.rate != 80<<20 {
-		t.Errorf("with 40 MiB/s written it is sent at %d bytes per second", s.throttle.rate)
+	if s.throttle.Rate != 80<<20 {
+		t.Errorf("with 40 MiB/s written it is sent at %d bytes per second", s.throttle.Rate)
 	}
 	s.keepUp(1<<20, time.Second)
 	if s.throttle != h.throttle {
-		t.Errorf("a writer that has slowed down is still sent at %d bytes per second", s.throttle.rate)
+		t.Errorf("a writer that has slowed down is still sent at %d bytes per second", s.throttle.Rate)
 	}
 }
 
@@ -114,7 +53,7 @@ func TestEase(t *testing.T) {
 			"gets much less":                 {100 * mib, 10 * time.Second, 50 * mib, 0},
 			"would take long":                {1000 * mib, 100 * time.Second, 35 * mib, 0},
 		} {
-			g := &Group{log: slog.New(slog.DiscardHandler), host: &Host{throttle: newThrottle(200 * mib)}}
+			g := &Group{log: slog.New(slog.DiscardHandler), host: &Host{throttle: &pace.Limiter{Rate: 200 * mib}}}
 			s := &stageSender{g: g, throttle: g.host.throttle}
 			s.ease(round.sent, round.took, round.written)
 			want := time.Duration(0)
