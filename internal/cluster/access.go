@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -73,43 +74,36 @@ func (v *View) Policy() *auth.Policy {
 	return v.policy.policy
 }
 
-// parseAccessKey takes a key below users/, acls/ or quotas/ apart.
-func parseAccessKey(dir, rest string) parsed {
-	switch dir {
-	case "users":
-		if name, err := url.PathUnescape(rest); err == nil && url.PathEscape(name) == rest && auth.CheckUserName(name) == nil {
-			return parsed{kind: kindUser, name: name}
-		}
-	case "acls":
-		return parsed{kind: kindACL, name: rest}
-	case "quotas":
-		if _, ok := auth.ParseEntity(rest); ok {
-			return parsed{kind: kindQuota, name: rest}
-		}
+func resetPolicy(d *draft, _ parsedKey) { d.next.policy = new(lazyPolicy) }
+
+func loadUser(u *auth.User, _ parsedKey, _ item) error    { return u.Validate() }
+func loadQuota(l *auth.Limits, k parsedKey, _ item) error { return l.Validate(k.entity) }
+
+func putSecurity(d *draft, _ parsedKey, it item) error {
+	s, err := decode(it.value, (*Security).check)
+	if d.next.Security = cmp.Or(d.next.Security, d.old.Security); err == nil {
+		d.next.Security = &s
 	}
-	return parsed{}
+	return err
 }
 
-func (d *draft) putAccess(k parsed, it item) error {
-	n, o := d.next, d.old
-	n.policy = new(lazyPolicy)
-	switch k.kind {
-	case kindUser:
-		return set(d, k.kind, &n.users, o.users, k.name, it, func(u *auth.User) error { return u.Validate() })
-	case kindQuota:
-		entity, _ := auth.ParseEntity(k.name)
-		return set(d, k.kind, &n.quotas, o.quotas, entity, it, func(l *auth.Limits) error { return l.Validate(entity) })
-	}
-	err := set(d, k.kind, &n.acls, o.acls, k.name, it, func(a *auth.ACL) error { return checkACL(a, it.value) })
-	if last, known := n.acls[k.name]; err == nil || known && last != auth.Unreadable() {
-		return err
-	}
-	if onlyAllows(it.value) {
-		delete(writable(d, k.kind, &n.acls), k.name)
-		return err
-	}
-	writable(d, k.kind, &n.acls)[k.name] = auth.Unreadable()
-	return fmt.Errorf("%w; it may be a deny, so only superusers have access until the key is corrected or deleted", err)
+// aclsField fails closed: an invalid ACL without an earlier valid value denies everything, unless it
+// is clearly an allow.
+func aclsField() viewField {
+	acls := mapField(func(v *View, k parsedKey) (*map[string]auth.ACL, string) { return &v.acls, k.name },
+		func(a *auth.ACL, _ parsedKey, it item) error { return checkACL(a, it.value) })
+	return viewField{func(d *draft, k parsedKey, it item) error {
+		err := acls.put(d, k, it)
+		if last, known := d.next.acls[k.name]; err == nil || known && last != auth.Unreadable() {
+			return err
+		}
+		if onlyAllows(it.value) {
+			acls.delete(d, k)
+			return err
+		}
+		writable(d, &d.next.acls)[k.name] = auth.Unreadable()
+		return fmt.Errorf("%w; it may be a deny, so only superusers have access until the key is corrected or deleted", err)
+	}, acls.delete}
 }
 
 // checkACL fills in the fields that people may leave out.
@@ -141,18 +135,4 @@ func checkACL(a *auth.ACL, value []byte) error {
 func onlyAllows(value []byte) bool {
 	var a struct{ Permission auth.Permission }
 	return json.Unmarshal(value, &a) == nil && a.Permission == auth.Allow
-}
-
-func (d *draft) deleteAccess(k parsed) {
-	n := d.next
-	n.policy = new(lazyPolicy)
-	switch k.kind {
-	case kindUser:
-		delete(writable(d, k.kind, &n.users), k.name)
-	case kindACL:
-		delete(writable(d, k.kind, &n.acls), k.name)
-	case kindQuota:
-		entity, _ := auth.ParseEntity(k.name)
-		delete(writable(d, k.kind, &n.quotas), entity)
-	}
 }

@@ -5,7 +5,7 @@
 //
 // Below <prefix>/<cluster>/ (by default /raftsman/default/), values in small
 // JSON for people to read. Unknown fields are ignored, except for near misses in the keys
-// that operators write (strict.go).
+// that operators write (strict.go). The table in key_kinds.go declares each kind of key.
 //
 //	meta                           {"cluster_id":"…","epoch":1,"format":1,"created":"…"}
 //	level                          Level: {"level":1}, raised by the winner alone, see internal/featurelevel
@@ -13,6 +13,7 @@
 //	leader/<lease in hex>          Candidate, under the node's lease; lowest create revision wins
 //	topics/<topic>                 Topic
 //	assignments/<topic>/<part.>    Assignment, written by the winner alone
+//	shards/<shard>                 RaftGroup, written by the winner alone
 //	status/<node>                  NodeStatus, under the node's lease
 //	status-pages/<node>/<page>     a part of a large NodeStatus, under the node's lease (status.go)
 //	disks/<node>                   DiskMarks; not part of the view

@@ -104,15 +104,14 @@ func (e Evidence) read(keys Keys) (t testimony, err error) {
 	if !ok {
 		return t, nil
 	}
-	m, err := decode(it.value, (*Meta).check)
+	m, err := decodeMeta(it)
 	if err != nil {
 		return t, fmt.Errorf("meta in the view of node %d (%s): %w", e.Node, e.Source, err)
 	}
-	m.CreateRevision, m.ModRevision = it.createRevision, it.modRevision
 	if m.ClusterID != e.ClusterID {
 		return t, fmt.Errorf("node %d (%s) belongs to cluster %s, and its view is of cluster %s", e.Node, e.Source, e.ClusterID, m.ClusterID)
 	}
-	t.meta, t.pic.meta = &m, &m
+	t.meta, t.pic.meta = m, m
 	return t, nil
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -21,14 +20,6 @@ type GroupConfig struct {
 
 // GroupConfigKey is the key of a group's configuration, below the base.
 func GroupConfigKey(group string) string { return groupConfigs + url.PathEscape(group) }
-
-func parseGroupConfigKey(rel string) parsed {
-	name, err := url.PathUnescape(strings.TrimPrefix(rel, groupConfigs))
-	if err != nil || name == "" || GroupConfigKey(name) != rel {
-		return parsed{}
-	}
-	return parsed{kind: kindGroupConfig, name: name}
-}
 
 // EditGroupConfig is EditBrokerConfig for a group. The key is deleted when nothing is set any more,
 // and an invalid value is replaced. The caller checks the feature level.

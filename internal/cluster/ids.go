@@ -96,7 +96,7 @@ func (s *Store) takeNodeID(ctx context.Context, chosen int32) (id int32, err err
 		used := map[int64]bool{}
 		for _, kv := range found.found[1].GetResponseRange().Kvs {
 			if k := parseKey(s.keys.relative(kv.Key)); k.kind == kindNode {
-				used[int64(k.node)] = true
+				used[int64(k.id)] = true
 			}
 		}
 		for _, a := range s.View().Assignments {

@@ -63,7 +63,7 @@ func (r *restorer) wanted() (map[string][]byte, error) {
 	}
 	// Keys that this version does not know are as the newest view has them.
 	for rel, it := range r.views[0].pic.items {
-		if parseKey(rel).kind == kindOther && it.lease == 0 {
+		if parseKey(rel).kind == kindUnknown && it.lease == 0 {
 			out[rel] = it.value
 		}
 	}
@@ -359,7 +359,7 @@ func (r *restorer) orphans(known map[string]bool) {
 	}
 	for _, w := range r.views {
 		for rel, it := range w.pic.items {
-			if parseKey(rel).kind == kindOther && it.lease == 0 {
+			if parseKey(rel).kind == kindUnknown && it.lease == 0 {
 				if base, ok := r.views[0].pic.items[rel]; !ok || !bytes.Equal(base.value, it.value) {
 					r.differ("%s differs between %s and %s, which has the newest view and is believed", rel, w.who(), r.views[0].who())
 				}

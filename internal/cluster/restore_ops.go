@@ -1,7 +1,5 @@
 package cluster
 
-import "slices"
-
 // interrupted is the reason of operations that a restore ends.
 const interrupted = "the metadata was restored from the nodes before the operation finished: check the current state and submit it again"
 
@@ -18,12 +16,12 @@ func (r *restorer) settings(out map[string][]byte) error {
 		}
 	}
 	for rel, it := range base.pic.items {
-		switch parseKey(rel).kind {
-		case kindWish, kindRebalance, kindBrokerConfig, kindGroupConfig:
+		switch k := parseKey(rel); {
+		case k.restore == restoreNewest:
 			out[rel] = it.value
-		case kindUser, kindACL, kindQuota, kindSecurity, kindEnforced:
+		case k.restore == restoreLastValid:
 			r.access(out, rel, it)
-		case kindOp:
+		case k.kind == kindOp:
 			value, err := r.operation(rel, it.value)
 			if err != nil {
 				return err
@@ -93,12 +91,3 @@ func (r *restorer) operation(rel string, value []byte) ([]byte, error) {
 	}
 	return Encode(op)
 }
-
-// restoreOrder is the order in which kinds of keys are written: numbers first,
-// since they are what must never be forgotten.
-var restoreOrder = []keyKind{
-	kindLevel, kindProducerIDs, kindReplicaIDs, kindNodeIDs, kindDeleted, kindTopic, kindAssignment,
-	kindWish, kindRebalance, kindBrokerConfig, kindGroupConfig, kindOp, kindSecurity, kindEnforced, kindUser, kindACL, kindQuota, kindOther,
-}
-
-func writtenAt(rel string) int { return slices.Index(restoreOrder, parseKey(rel).kind) }

@@ -292,19 +292,13 @@ func (r *restorer) diff(wanted map[string][]byte) {
 		r.plan.Writes = append(r.plan.Writes, Write{Key: rel, Value: string(value), Was: string(was.value)}.concealed())
 	}
 	for rel, it := range r.etcd.items {
-		if _, keep := wanted[rel]; keep || it.lease != 0 || rel == "meta" || rel == "frozen" {
+		if _, keep := wanted[rel]; keep || it.lease != 0 || parseKey(rel).restore == restoreNothing {
 			continue
-		}
-		if k := parseKey(rel).kind; k == kindNode || k == kindCandidate || k == kindStatus || k == kindStatusPage {
-			continue // of the living, whatever became of their lease
 		}
 		r.plan.Writes = append(r.plan.Writes, Write{Key: rel, Delete: true, Was: string(it.value)}.concealed())
 	}
 	slices.SortFunc(r.plan.Writes, func(a, b Write) int {
-		if d := writtenAt(a.Key) - writtenAt(b.Key); d != 0 {
-			return d
-		}
-		return strings.Compare(a.Key, b.Key)
+		return cmp.Or(parseKey(a.Key).order-parseKey(b.Key).order, strings.Compare(a.Key, b.Key))
 	})
 }
 

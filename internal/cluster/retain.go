@@ -63,7 +63,7 @@ func (d *draft) keepGone(candidates map[string]item, epoch int64) map[string]ite
 	keep := func(rel string, it item) {
 		it.gone = true
 		kept[rel] = it
-		writable(d, -1, &d.next.Broken)[rel] = goneReason
+		writable(d, &d.next.Broken)[rel] = goneReason
 	}
 	n, o := d.next, d.old
 	order := slices.Sorted(maps.Keys(candidates))
@@ -74,15 +74,15 @@ func (d *draft) keepGone(candidates map[string]item, epoch int64) map[string]ite
 		}
 		t, known := o.Topics[k.name]
 		if _, dead := n.Deleted[t.ID]; known && !dead {
-			writable(d, k.kind, &n.Topics)[k.name] = t
+			writable(d, &n.Topics)[k.name] = t
 			keep(rel, candidates[rel])
 		}
 	}
 	for _, rel := range order { // of topics that are there, or were kept
 		k := parseKey(rel)
-		if a, known := o.Shards[k.tp.Partition]; k.kind == kindShard && known {
+		if a, known := o.Shards[k.id]; k.kind == kindShard && known {
 			if _, dead := n.Deleted[a.TopicID]; !dead {
-				writable(d, k.kind, &n.Shards)[k.tp.Partition] = a
+				writable(d, &n.Shards)[k.id] = a
 				keep(rel, candidates[rel])
 			}
 		}
@@ -91,7 +91,7 @@ func (d *draft) keepGone(candidates map[string]item, epoch int64) map[string]ite
 		}
 		a, known := o.Assignments[k.tp]
 		if t, there := n.Topics[k.tp.Topic]; known && there && t.ID == a.TopicID {
-			writable(d, k.kind, &n.Assignments)[k.tp] = a
+			writable(d, &n.Assignments)[k.tp] = a
 			keep(rel, candidates[rel])
 		}
 	}

@@ -114,7 +114,7 @@ func (d *draft) joinPages() {
 		}
 		slices.Sort(s.Freed)
 		slices.Sort(s.RolledBack)
-		writable(d, kindStatus, &d.next.Status)[node] = s
+		writable(d, &d.next.Status)[node] = s
 	}
 }
 

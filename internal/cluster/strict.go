@@ -139,23 +139,6 @@ func fieldTypes[T any]() map[string]reflect.Type {
 	return types
 }
 
-// setStrict is set for a value that operators write. If only its fields are wrong and no
-// good value is known, the view gets what can be read of it: earlier versions accepted it.
-func setStrict[K comparable, V any](d *draft, kind keyKind, m *map[K]V, old map[K]V, key K, it item, check func(*V) error, required ...string) error {
-	last, known := (*m)[key]
-	if !known {
-		last, known = old[key]
-	}
-	if err := set(d, kind, m, old, key, it, check); err != nil {
-		return err
-	}
-	err := checkFields[V](it.value, required...)
-	if err != nil && known {
-		(*m)[key] = last
-	}
-	return err
-}
-
 // checkOp checks the fields of an operation. One that has not begun gets the flaw noted,
 // for the controller to refuse it in its key. The flaw of a running one is returned.
 func checkOp(op *Op, data []byte) error {
