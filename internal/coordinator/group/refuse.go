@@ -26,7 +26,7 @@ func refuse(req kmsg.Request, code int16) kmsg.Response {
 		resp.(*kmsg.HeartbeatResponse).ErrorCode = code
 	case *kmsg.LeaveGroupRequest:
 		resp.(*kmsg.LeaveGroupResponse).ErrorCode = code
-	case ConsumerHeartbeat:
+	case ConsumerHeartbeat, *kmsg.ConsumerGroupHeartbeatRequest:
 		resp.(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode = code
 	case *kmsg.ConsumerGroupDescribeRequest:
 		resp := resp.(*kmsg.ConsumerGroupDescribeResponse)

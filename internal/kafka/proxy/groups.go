@@ -37,7 +37,7 @@ func (s *session) askCoordinator(ctx context.Context, call *kafka.Call, until ti
 	group, class, limit := routeOf(call.Request)
 	refuse := func(err error) {
 		if !s.fetchElsewhere(call, until, err) {
-			call.Reply(refuseGroup(call.Request, coordinatorCode(err)))
+			call.Reply(coordinatorRefusal(call.Request, coordinatorError(err)))
 		}
 	}
 	node, err := s.coordinator(ctx, group)
@@ -82,7 +82,7 @@ func (s *session) askCoordinator(ctx context.Context, call *kafka.Call, until ti
 // clients are told, librdkafka never reads the partitions, and Java's consumer gives up
 // (COORDINATOR_NOT_AVAILABLE, before 3.9). It returns false for what is to be answered.
 func (s *session) fetchElsewhere(call *kafka.Call, until time.Time, err error) bool {
-	if _, reads := call.Request.(*kmsg.OffsetFetchRequest); !reads || !movedGroup(coordinatorCode(err)) {
+	if _, reads := call.Request.(*kmsg.OffsetFetchRequest); !reads || !movedGroup(coordinatorError(err).Code) {
 		return false
 	}
 	if time.Now().After(until) {
@@ -154,7 +154,7 @@ func byCoordinator[R any](s *session, call *kafka.Call, kind int8, groups []stri
 	nodes := make(map[int32][]string)
 	for _, group := range groups {
 		if node, err := s.coordinator(s.ctx, coordinated{kind, group}); err != nil {
-			refuse([]string{group}, coordinatorCode(err))
+			refuse([]string{group}, coordinatorError(err).Code)
 		} else {
 			nodes[node] = append(nodes[node], group)
 		}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/coordinator/group"
 )
 
 // routeOf is whose coordinator gets a request, on which link, and how long its answer may take.
@@ -108,88 +110,18 @@ func offsetsCode(req kmsg.Request, body []byte) int16 {
 	return 0
 }
 
-// refuseGroup answers a request about one group with an error.
-func refuseGroup(req kmsg.Request, code int16) kmsg.Response {
-	switch req := req.(type) {
-	case *kmsg.JoinGroupRequest:
-		resp := kmsg.NewPtrJoinGroupResponse()
-		resp.ErrorCode, resp.MemberID = code, req.MemberID
-		if req.Version < 7 {
-			resp.Protocol = new(string)
-		}
-		return resp
-	case *kmsg.SyncGroupRequest:
-		resp := kmsg.NewPtrSyncGroupResponse()
-		resp.ErrorCode = code
-		return resp
-	case *kmsg.HeartbeatRequest:
-		resp := kmsg.NewPtrHeartbeatResponse()
-		resp.ErrorCode = code
-		return resp
-	case *kmsg.ConsumerGroupHeartbeatRequest:
-		resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
-		resp.ErrorCode = code
-		return resp
-	case *kmsg.LeaveGroupRequest:
-		resp := kmsg.NewPtrLeaveGroupResponse()
-		resp.ErrorCode = code
-		return resp
-	case *kmsg.OffsetDeleteRequest:
-		resp := kmsg.NewPtrOffsetDeleteResponse()
-		resp.ErrorCode = code
-		return resp
-	case *kmsg.OffsetCommitRequest:
-		return refuseCommit(req, code)
-	case *kmsg.OffsetFetchRequest:
-		return refuseFetch(req, code)
+// coordinatorRefusal is the error response to a request about one consumer group or transactional id.
+func coordinatorRefusal(req kmsg.Request, err *kerr.Error) kmsg.Response {
+	if _, ok := transactionOf(req); ok {
+		return refuseTransaction(req, err.Code)
 	}
-	return refuseTransaction(req, code)
+	return group.Refuse(req, err)
 }
 
-func refuseCommit(req *kmsg.OffsetCommitRequest, code int16) *kmsg.OffsetCommitResponse {
-	resp := kmsg.NewPtrOffsetCommitResponse()
-	for i := range req.Topics {
-		t := &req.Topics[i]
-		rt := kmsg.NewOffsetCommitResponseTopic()
-		rt.Topic, rt.TopicID = t.Topic, t.TopicID
-		for _, p := range t.Partitions {
-			rp := kmsg.NewOffsetCommitResponseTopicPartition()
-			rp.Partition, rp.ErrorCode = p.Partition, code
-			rt.Partitions = append(rt.Partitions, rp)
-		}
-		resp.Topics = append(resp.Topics, rt)
+// coordinatorError is the Kafka error that a client gets when its coordinator could not be asked.
+func coordinatorError(err error) *kerr.Error {
+	if known, ok := errors.AsType[*kerr.Error](err); ok {
+		return known
 	}
-	return resp
-}
-
-func refuseFetch(req *kmsg.OffsetFetchRequest, code int16) *kmsg.OffsetFetchResponse {
-	resp := kmsg.NewPtrOffsetFetchResponse()
-	resp.ErrorCode = code
-	for i := range req.Groups {
-		rg := kmsg.NewOffsetFetchResponseGroup()
-		rg.Group, rg.ErrorCode = req.Groups[i].Group, code
-		resp.Groups = append(resp.Groups, rg)
-	}
-	if req.Version >= 2 {
-		return resp
-	}
-	for _, t := range req.Topics { // no error of the whole
-		rt := kmsg.NewOffsetFetchResponseTopic()
-		rt.Topic = t.Topic
-		for _, index := range t.Partitions {
-			rp := kmsg.NewOffsetFetchResponseTopicPartition()
-			rp.Partition, rp.Offset, rp.ErrorCode, rp.Metadata = index, -1, code, new(string)
-			rt.Partitions = append(rt.Partitions, rp)
-		}
-		resp.Topics = append(resp.Topics, rt)
-	}
-	return resp
-}
-
-func coordinatorCode(err error) int16 {
-	var ke *kerr.Error
-	if errors.As(err, &ke) {
-		return ke.Code
-	}
-	return kerr.CoordinatorNotAvailable.Code
+	return kerr.CoordinatorNotAvailable
 }

@@ -168,9 +168,9 @@ func (s *script) answer(node int32, req kmsg.Request) (kmsg.Response, bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if node != s.coordinator {
-			return refuseFetch(req, kerr.NotCoordinator.Code), !s.hangsUp
+			return coordinatorRefusal(req, kerr.NotCoordinator), !s.hangsUp
 		}
-		return refuseFetch(req, 0), true
+		return coordinatorRefusal(req, &kerr.Error{Code: 0}), true
 	case *kmsg.ProduceRequest:
 		s.before()
 		if s.write != nil {

@@ -88,7 +88,7 @@ func TestOffsetsOfMovedCoordinator(t *testing.T) {
 
 // Errors are found in all versions of the answers of groups.
 func TestGroupCode(t *testing.T) {
-	for _, key := range []int16{8, 9, 11, 12, 13, 14, 47} {
+	for _, key := range []int16{8, 9, 11, 12, 13, 14, 47, 68} {
 		for v := int16(0); v <= kmsg.RequestForKey(key).MaxVersion(); v++ {
 			req := kmsg.RequestForKey(key)
 			req.SetVersion(v)
@@ -101,8 +101,7 @@ func TestGroupCode(t *testing.T) {
 					req.Groups = []kmsg.OffsetFetchRequestGroup{{Group: "g"}}
 				}
 			}
-			resp := refuseGroup(req, kerr.NotCoordinator.Code)
-			resp.SetVersion(v)
+			resp := coordinatorRefusal(req, kerr.NotCoordinator)
 			if code := groupCode(req, resp.AppendTo(nil)); code != kerr.NotCoordinator.Code {
 				t.Errorf("%s version %d: %d", kmsg.NameForKey(key), v, code)
 			}

@@ -53,7 +53,7 @@ func transactionCode(req kmsg.Request, body []byte) int16 {
 	return 0
 }
 
-// refuseTransaction is refuseGroup for a producer's request.
+// refuseTransaction is the error response to a request that transactionOf accepts.
 func refuseTransaction(req kmsg.Request, code int16) kmsg.Response {
 	switch req := req.(type) {
 	case *kmsg.InitProducerIDRequest:
