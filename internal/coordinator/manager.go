@@ -13,7 +13,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/replica"
-	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -26,7 +25,8 @@ type Manager struct {
 	ManagerOptions
 	Topic   *Topic
 	metrics *Metrics
-	wg      sync.WaitGroup // run and the coordinators
+	running Set[*Coordinator]
+	wg      sync.WaitGroup // Run
 
 	// The configuration, as of these revisions of the keys that alter it. run's alone.
 	config    group.Config
@@ -34,21 +34,11 @@ type Manager struct {
 
 	mu       sync.Mutex
 	closed   bool
-	stop     context.CancelFunc // of run
-	held     map[int32]*heldGroups
+	stop     context.CancelFunc  // of run
 	handoffs map[int32][]handoff // for coordinators that have not begun
 
 	recreated atomic.Pointer[recreated]
 	topics    atomic.Pointer[group.Topics] // set before the first coordinator begins
-}
-
-// heldGroups is the coordinator of one partition in one term.
-type heldGroups struct {
-	c      *Coordinator
-	p      *partition.Partition
-	term   uint64
-	began  time.Time
-	cancel context.CancelFunc
 }
 
 // ManagerOptions configure a Manager.
@@ -76,7 +66,8 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &Manager{ManagerOptions: opts, metrics: metrics, held: make(map[int32]*heldGroups), handoffs: make(map[int32][]handoff), revisions: [4]int64{-1}}
+	g := &Manager{ManagerOptions: opts, metrics: metrics, handoffs: make(map[int32][]handoff), revisions: [4]int64{-1}}
+	g.running.ended = g.handOff
 	g.Topic = NewTopic(OffsetsTopic, opts.CreateTopic, opts.Changes)
 	opts.Host.Net().Handle(peers.KindSessions, g.importSessions)
 	return g, nil
@@ -127,81 +118,42 @@ func (g *Manager) configure(v *cluster.View) {
 	}
 	g.revisions = revisions
 	g.config = g.ConfigOf(v)
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, h := range g.held {
-		h.c.Configure(g.config)
+	for _, c := range g.All() {
+		c.Configure(g.config)
 	}
 }
 
 // follow starts and ends coordinators as leaderships come and go.
 func (g *Manager) follow(ctx context.Context, v *cluster.View) {
-	leads := Led(v.Topics[OffsetsTopic], g.Replicas)
-	g.mu.Lock()
+	g.mu.Lock() // importSessions must either find a new coordinator or leave its handoff before settleLocked
 	defer g.mu.Unlock()
 	if g.closed {
 		return
 	}
-	for i, h := range g.held {
-		if p := leads[i]; p != h.p || p.Group().Status().Term != h.term {
-			h.cancel()
-			delete(g.held, i)
+	g.running.Follow(ctx, v.Topics[OffsetsTopic], g.Replicas, func(index int32, log Log, term uint64) *Coordinator {
+		c := New(Options{
+			Log: log, Term: term, Groups: g.config, Topics: g.topics.Load, Now: g.Now, Metrics: g.metrics,
+			Logger: g.Logger.With("topic", OffsetsTopic, "partition", index),
+		})
+		// Topics may have been deleted while nobody coordinated the partition.
+		for id, d := range v.Deleted {
+			c.RemoveTopic(deletedTopic(id, d))
 		}
-	}
-	for i, p := range leads {
-		if s := p.Group().Status(); g.held[i] == nil && s.Leading {
-			g.startLocked(ctx, v, i, p, s.Term)
-		}
-	}
-}
-
-func (g *Manager) startLocked(ctx context.Context, v *cluster.View, index int32, p *partition.Partition, term uint64) {
-	all := ctx
-	ctx, cancel := context.WithCancel(ctx)
-	h := &heldGroups{p: p, term: term, began: time.Now(), cancel: cancel}
-	h.c = New(Options{
-		Log: Of(p), Term: term, Groups: g.config, Topics: g.topics.Load, Now: g.Now, Metrics: g.metrics,
-		Logger: g.Logger.With("topic", OffsetsTopic, "partition", index),
-	})
-	// Topics may have been deleted while nobody coordinated the partition.
-	for id, d := range v.Deleted {
-		h.c.RemoveTopic(deletedTopic(id, d))
-	}
-	g.held[index] = h
-	g.settleLocked(index, h)
-	id := peers.PartitionID{TopicID: v.Topics[OffsetsTopic].ID, Index: index}
-	g.wg.Go(func() {
-		defer cancel()
-		h.c.Run(ctx)
-		g.mu.Lock()
-		if g.held[index] == h {
-			delete(g.held, index)
-		}
-		g.mu.Unlock()
-		g.handOff(all, id, h)
+		g.settleLocked(index, c)
+		return c
 	})
 }
 
-// Of returns the coordinator of a partition, if it is here.
+// Of returns the coordinator of a partition, or nil if it does not run on this node.
 func (g *Manager) Of(index int32) *Coordinator {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if h := g.held[index]; h != nil {
-		return h.c
+	if r := g.running.Of(index); r != nil {
+		return r.Coordinator
 	}
 	return nil
 }
 
 // All returns the coordinators on this node.
-func (g *Manager) All() []*Coordinator {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	list := make([]*Coordinator, 0, len(g.held))
-	for _, h := range g.held {
-		list = append(list, h.c)
-	}
-	return list
-}
+func (g *Manager) All() []*Coordinator { return g.running.All() }
 
 // Close ends all coordinators: what waits is answered with NOT_COORDINATOR, and
 // what comes as well. It returns when nothing runs any more.
@@ -214,4 +166,5 @@ func (g *Manager) Close() {
 	g.mu.Unlock()
 	g.Topic.Close()
 	g.wg.Wait()
+	g.running.Wait()
 }

@@ -13,11 +13,9 @@ import (
 // forget tells the coordinators of topics that were deleted.
 func (g *Manager) forget(last, v *cluster.View) {
 	for _, t := range deletedSince(last, v) {
-		g.mu.Lock()
-		for _, h := range g.held {
-			h.c.RemoveTopic(t)
+		for _, c := range g.All() {
+			c.RemoveTopic(t)
 		}
-		g.mu.Unlock()
 	}
 }
 

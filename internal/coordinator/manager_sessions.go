@@ -45,8 +45,8 @@ type handoff struct {
 }
 
 // handOff tells the next leader of a partition what its last coordinator here knew.
-func (g *Manager) handOff(ctx context.Context, id peers.PartitionID, h *heldGroups) {
-	known, ago := h.c.Sessions()
+func (g *Manager) handOff(ctx context.Context, r *Running[*Coordinator]) {
+	known, ago := r.Coordinator.Sessions()
 	if len(known) == 0 {
 		return
 	}
@@ -55,8 +55,8 @@ func (g *Manager) handOff(ctx context.Context, id peers.PartitionID, h *heldGrou
 	defer cancel()
 	for {
 		changed := g.Changes.Wait()
-		if l, ok := g.Leaders.Of(id); ok && l.Term > h.term {
-			for _, msg := range sessionsMessages(id, h.term, known, ago+time.Since(began)) {
+		if l, ok := g.Leaders.Of(r.id); ok && l.Term > r.term {
+			for _, msg := range sessionsMessages(r.id, r.term, known, ago+time.Since(began)) {
 				if l.Node == g.Self {
 					_, _ = g.importSessions(l.Node, msg) // led here again
 				} else {
@@ -129,10 +129,10 @@ func (g *Manager) importSessions(from int32, msg []byte) ([]byte, error) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if h := g.held[m.Index]; h != nil && h.term > m.Term {
+	if r := g.running.Of(m.Index); r != nil && r.term > m.Term {
 		// A coordinator that tells late was paused, and its members' time was not.
-		if time.Since(h.began) < handoffTimeout {
-			h.c.Inherit(m.sessions())
+		if time.Since(r.began) < handoffTimeout {
+			r.Coordinator.Inherit(m.sessions())
 		}
 		return nil, nil
 	}
@@ -146,10 +146,10 @@ func (g *Manager) importSessions(from int32, msg []byte) ([]byte, error) {
 const maxHandoffs = 100
 
 // settleLocked gives a coordinator that begins what was kept for it.
-func (g *Manager) settleLocked(index int32, h *heldGroups) {
+func (g *Manager) settleLocked(index int32, c *Coordinator) {
 	for _, b := range g.handoffs[index] {
-		if ago := time.Since(b.at); b.Term < h.term && ago < handoffTimeout {
-			h.c.Inherit(b.sessions())
+		if ago := time.Since(b.at); b.Term < c.opts.Term && ago < handoffTimeout {
+			c.Inherit(b.sessions())
 		}
 	}
 	delete(g.handoffs, index)

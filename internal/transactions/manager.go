@@ -3,8 +3,6 @@ package transactions
 import (
 	"context"
 	"log/slog"
-	"maps"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,7 +14,6 @@ import (
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica"
-	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
 // StateTopic is where transactional ids live. Its name is Kafka's.
@@ -47,16 +44,7 @@ type Manager struct {
 	Topic   *coordinator.Topic
 	metrics *Metrics
 	relay   *relay
-
-	mu   sync.Mutex
-	held map[int32]held
-}
-
-// held is the coordinator of one partition.
-type held struct {
-	*Coordinator
-	replica *partition.Partition
-	stop    context.CancelFunc
+	running coordinator.Set[*Coordinator]
 }
 
 // NewManager handles the peers' messages. It is called before the network starts.
@@ -65,7 +53,7 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &Manager{ManagerOptions: opts, metrics: metrics, held: make(map[int32]held)}
+	m := &Manager{ManagerOptions: opts, metrics: metrics}
 	m.Topic = coordinator.NewTopic(StateTopic, opts.CreateTopic, opts.Changes)
 	m.relay = newRelay(opts.Self, opts.Net, opts.Changes, m.serve)
 	return m, nil
@@ -73,10 +61,9 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 
 // Run follows what this node leads until ctx ends, and returns when nothing runs any more.
 func (m *Manager) Run(ctx context.Context) {
-	var running sync.WaitGroup
 	for ctx.Err() == nil {
 		changed := m.Changes.Wait()
-		m.follow(ctx, &running)
+		m.running.Follow(ctx, m.Store.View().Topics[StateTopic], m.Replicas, m.newCoordinator)
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -84,32 +71,14 @@ func (m *Manager) Run(ctx context.Context) {
 	}
 	m.Topic.Close()
 	m.relay.close()
-	running.Wait()
+	m.running.Wait()
 }
 
-func (m *Manager) follow(ctx context.Context, running *sync.WaitGroup) {
-	leads := coordinator.Led(m.Store.View().Topics[StateTopic], m.Replicas)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for i, h := range m.held {
-		if p := leads[i]; p != h.replica || p.Group().Status().Term != h.Term {
-			h.stop()
-			delete(m.held, i)
-		}
-	}
-	for i, p := range leads {
-		status := p.Group().Status()
-		if _, runs := m.held[i]; runs || !status.Leading {
-			continue
-		}
-		c := New(Options{
-			Log: coordinator.Of(p), Term: status.Term, Config: m.Config, NewID: m.NewID, Mark: m.mark, Now: m.Now, Metrics: m.metrics,
-			Logger: m.Logger.With("topic", StateTopic, "partition", i),
-		})
-		ctx, stop := context.WithCancel(ctx)
-		m.held[i] = held{c, p, stop}
-		running.Go(func() { c.Run(ctx) })
-	}
+func (m *Manager) newCoordinator(index int32, log coordinator.Log, term uint64) *Coordinator {
+	return New(Options{
+		Log: log, Term: term, Config: m.Config, NewID: m.NewID, Mark: m.mark, Now: m.Now, Metrics: m.metrics,
+		Logger: m.Logger.With("topic", StateTopic, "partition", index),
+	})
 }
 
 // PartitionOf returns the partition of StateTopic that has an id; ok is false without the topic.
@@ -127,11 +96,8 @@ func (m *Manager) Of(id string) (*Coordinator, error) {
 	if !ok {
 		return nil, kerr.NotCoordinator
 	}
-	m.mu.Lock()
-	h, ok := m.held[p.Index]
-	m.mu.Unlock()
-	if ok {
-		return h.Coordinator, nil
+	if r := m.running.Of(p.Index); r != nil {
+		return r.Coordinator, nil
 	}
 	if replica, here := m.Replicas.Get(p); here && replica.Takes() {
 		return nil, kerr.CoordinatorLoadInProgress // elected just now
@@ -142,14 +108,13 @@ func (m *Manager) Of(id string) (*Coordinator, error) {
 // All returns the coordinators on this node by partition, or an error if one is about to begin.
 func (m *Manager) All() (map[int32]*Coordinator, error) {
 	leads := coordinator.Led(m.Store.View().Topics[StateTopic], m.Replicas)
-	m.mu.Lock()
-	all := maps.Clone(m.held)
-	m.mu.Unlock()
 	found := make(map[int32]*Coordinator, len(leads))
 	for i := range leads {
-		if found[i] = all[i].Coordinator; found[i] == nil {
+		r := m.running.Of(i)
+		if r == nil {
 			return nil, kerr.CoordinatorLoadInProgress
 		}
+		found[i] = r.Coordinator
 	}
 	return found, nil
 }
