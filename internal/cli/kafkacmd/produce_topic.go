@@ -89,13 +89,11 @@ func (p *produceFlags) limitOf(ctx context.Context, adm *kadm.Client, in *input)
 	if in.partitions == 0 {
 		return flag
 	}
-	resources, _ := adm.DescribeTopicConfigs(ctx, in.topic) // a producer may lack the permission
-	for _, r := range resources {
-		for _, c := range r.Configs {
-			n, _ := strconv.Atoi(c.MaybeValue())
-			if c.Key == "max.message.bytes" && (p.batchBytes == 0 || n < flag.bytes && p.compression == "none") {
-				return sizeLimit{min(max(n, 1<<10), MaxLine), fmt.Sprintf("raise the topic's limit: raftsman topic alter --config max.message.bytes=SIZE %s", suggest.Operand(in.topic))}
-			}
+	configs, _ := clientutil.TopicConfig(ctx, adm, in.topic) // a producer may lack the permission
+	for _, c := range configs {
+		n, _ := strconv.Atoi(c.MaybeValue())
+		if c.Key == "max.message.bytes" && (p.batchBytes == 0 || n < flag.bytes && p.compression == "none") {
+			return sizeLimit{min(max(n, 1<<10), MaxLine), fmt.Sprintf("raise the topic's limit: raftsman topic alter --config max.message.bytes=SIZE %s", suggest.Operand(in.topic))}
 		}
 	}
 	return flag

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -63,7 +61,10 @@ operation continues and the exit code is 5.` + choiceHelp,
 			}
 			return eachTopic(cmd, &kafka, format, names, choice.single(args), func(ctx context.Context, call topicCall) (topicAltered, error) {
 				altered := topicAltered{call.name, !check}
-				err := alterTopic(ctx, call.adm, call.name, changes, partitions, check)
+				err := clientutil.AlterTopicConfig(ctx, call.adm, call.name, changes, check)
+				if err == nil && partitions > 0 {
+					err = call.topics.Grow(ctx, call.name, partitions, check)
+				}
 				if err == nil && factor > 0 {
 					err = alterFactor(ctx, call.adm, call.name, factor, check)
 				}
@@ -123,10 +124,6 @@ func topicChanges(set, unset []string) ([]kadm.AlterConfig, error) {
 	if err != nil {
 		return nil, err
 	}
-	var changes []kadm.AlterConfig
-	for _, name := range slices.Sorted(maps.Keys(values)) {
-		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: values[name]})
-	}
 	for _, name := range unset {
 		if _, both := values[name]; both || name == "" || strings.Contains(name, "=") {
 			return nil, fmt.Errorf("--delete-config %q: it must be the NAME of a setting that --config does not set", name)
@@ -134,40 +131,8 @@ func topicChanges(set, unset []string) ([]kadm.AlterConfig, error) {
 		if _, known := config.Topic(name); !known { // Kafka's protocol lets that succeed
 			return nil, fmt.Errorf("--delete-config %q: topics have no such setting%s", name, config.TopicHint(name))
 		}
-		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
 	}
-	return changes, nil
-}
-
-func alterTopic(ctx context.Context, adm *kadm.Client, topic string, changes []kadm.AlterConfig, partitions int32, check bool) error {
-	if len(changes) > 0 {
-		alter := adm.AlterTopicConfigs
-		if check {
-			alter = adm.ValidateAlterTopicConfigs
-		}
-		rs, err := alter(ctx, changes, topic)
-		if err == nil && len(rs) != 1 {
-			err = errors.New("no answer")
-		}
-		if err == nil {
-			err = clientutil.Explain(rs[0].Err, rs[0].ErrMessage)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if partitions < 1 {
-		return nil
-	}
-	grow := adm.UpdatePartitions
-	if check {
-		grow = adm.ValidateUpdatePartitions
-	}
-	rs, err := grow(ctx, int(partitions), topic)
-	if err != nil {
-		return err
-	}
-	return clientutil.Explain(rs[topic].Err, rs[topic].ErrMessage)
+	return clientutil.ConfigChanges(values, unset...), nil
 }
 
 // completeConfigs offers the names of topics' settings.

@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/textio"
 )
 
@@ -113,7 +114,7 @@ func topicsText(names []string) string {
 type topicCall struct {
 	name   string
 	adm    *kadm.Client
-	client *kgo.Client
+	topics clientutil.Topics
 	asked  *topicRequests
 }
 
@@ -127,7 +128,7 @@ func eachTopic[R interface{ table(io.Writer) }](cmd *cobra.Command, kafka *cmdut
 		for i, name := range names {
 			asked.sent.Store(0)
 			ctx, cancel := context.WithTimeout(cmd.Context(), cmdutil.AdminTimeout)
-			result, err := change(ctx, topicCall{name, adm, client, &asked})
+			result, err := change(ctx, topicCall{name, adm, clientutil.Topics{Client: client, Timeout: cmdutil.BrokerTimeout}, &asked})
 			late := ctx.Err() != nil
 			cancel()
 			if failed = errors.Join(failed, err); err == nil {

@@ -1,7 +1,6 @@
 package kafkacmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +16,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
-	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/suggest"
 )
 
@@ -66,13 +64,8 @@ func newTopicCreate() *cobra.Command {
 }
 
 func (c *topicCreate) create(ctx context.Context, call topicCall, values map[string]*string) (topicCreated, error) {
-	name, create := call.name, call.adm.CreateTopics
-	if c.check {
-		create = call.adm.ValidateCreateTopics
-	}
-	all, err := create(ctx, c.partitions, c.replicas, values, name)
-	resp := all[name]
-	err = cmp.Or(err, clientutil.Explain(resp.Err, resp.ErrMessage))
+	name := call.name
+	resp, err := call.topics.Create(ctx, name, c.partitions, c.replicas, values, c.check)
 	exists := errors.Is(err, kerr.TopicAlreadyExists)
 	switch {
 	case exists && !c.tolerant && call.asked.again() && hasPartitions(ctx, call.adm, name, c.partitions):

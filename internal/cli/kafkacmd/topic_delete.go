@@ -7,14 +7,10 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
-	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/textio"
 )
 
@@ -41,7 +37,10 @@ func newTopicDelete() *cobra.Command {
 				return err
 			}
 			return eachTopic(cmd, &kafka, format, names, choice.single(args), func(ctx context.Context, call topicCall) (deleted, error) {
-				err := deleteTopic(ctx, call.adm, call.client, call.name)
+				m, err := call.adm.Metadata(ctx, call.name)
+				if err == nil { // the id is zero if the node that was asked does not know the topic yet
+					err = call.topics.Delete(ctx, call.name, m.Topics[call.name].ID)
+				}
 				unknown := errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
 				switch {
 				case unknown && !choice.tolerant && call.asked.again():
@@ -61,33 +60,6 @@ func newTopicDelete() *cobra.Command {
 	kafka.Bind(cmd)
 	format.Bind(cmd)
 	return cmd
-}
-
-// deleteTopic deletes a topic by its id: if the client has to ask again, the name may be
-// a newer topic's.
-func deleteTopic(ctx context.Context, adm *kadm.Client, client *kgo.Client, name string) error {
-	m, err := adm.Metadata(ctx, name)
-	if err != nil {
-		return err
-	}
-	t := kmsg.NewDeleteTopicsRequestTopic()
-	if t.TopicID = m.Topics[name].ID; t.TopicID == [16]byte{} {
-		t.Topic = &name // the node that was asked may not know it yet
-	}
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TimeoutMillis, req.Topics = int32(cmdutil.BrokerTimeout.Milliseconds()), []kmsg.DeleteTopicsRequestTopic{t}
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil {
-		return err
-	}
-	if len(resp.Topics) != 1 {
-		return fmt.Errorf("asked for one topic, got %d", len(resp.Topics))
-	}
-	message := ""
-	if said := resp.Topics[0].ErrorMessage; said != nil {
-		message = *said
-	}
-	return clientutil.Explain(kerr.ErrorForCode(resp.Topics[0].ErrorCode), message)
 }
 
 // deleted is what topic delete and group delete show.

@@ -149,18 +149,12 @@ func describe(ctx context.Context, adm *kadm.Client, name string) (*topicDescrip
 
 // topicSettings returns what is not at its default, by name.
 func topicSettings(ctx context.Context, adm *kadm.Client, name string) ([]topicSetting, error) {
-	resources, err := adm.DescribeTopicConfigs(ctx, name)
-	if err == nil && len(resources) != 1 {
-		err = errors.New("no answer")
-	}
-	if err == nil {
-		err = clientutil.Explain(resources[0].Err, resources[0].ErrMessage)
-	}
+	configs, err := clientutil.TopicConfig(ctx, adm, name)
 	if err != nil {
 		return nil, fmt.Errorf("get the configuration of topic %q: %w", name, err)
 	}
 	settings := []topicSetting{}
-	for _, c := range resources[0].Configs {
+	for _, c := range configs {
 		if source := c.Source.String(); source != "DEFAULT_CONFIG" && c.Value != nil {
 			settings = append(settings, topicSetting{c.Key, *c.Value, source})
 		}

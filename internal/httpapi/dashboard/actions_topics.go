@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -41,13 +42,17 @@ func (in topicRequest) plain() error {
 	return nil
 }
 
+func topicsOf(client *kgo.Client) clientutil.Topics {
+	return clientutil.Topics{Client: client, Timeout: 15 * time.Second}
+}
+
 func createTopic(ctx context.Context, c *call, in topicRequest) (any, error) {
 	if err := in.plain(); err != nil {
 		return nil, err
 	}
-	return nil, c.asViewer(func(adm *kadm.Client, _ *kgo.Client) error {
-		resp, err := adm.CreateTopic(ctx, cmp.Or(in.Partitions, -1), cmp.Or(in.Replication, -1), in.Config, in.Topic)
-		return clientutil.Explain(err, resp.ErrMessage)
+	return nil, c.asViewer(func(_ *kadm.Client, client *kgo.Client) error {
+		_, err := topicsOf(client).Create(ctx, in.Topic, cmp.Or(in.Partitions, -1), cmp.Or(in.Replication, -1), in.Config, false)
+		return err
 	})
 }
 
@@ -55,32 +60,15 @@ func alterTopic(ctx context.Context, c *call, in topicRequest) (any, error) {
 	if err := in.plain(); err != nil {
 		return nil, err
 	}
-	var changes []kadm.AlterConfig
-	for name, value := range in.Config {
-		change := kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: value}
-		if value == nil {
-			change.Op = kadm.DeleteConfig
-		}
-		changes = append(changes, change)
-	}
+	changes := clientutil.ConfigChanges(in.Config)
 	if in.Replication != 0 {
 		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: config.ReplicationFactor, Value: new(strconv.Itoa(int(in.Replication)))})
 	}
-	return nil, c.asViewer(func(adm *kadm.Client, _ *kgo.Client) error {
-		if len(changes) > 0 {
-			all, err := adm.AlterTopicConfigs(ctx, changes, in.Topic)
-			for _, r := range all {
-				err = cmp.Or(err, clientutil.Explain(r.Err, r.ErrMessage))
-			}
-			if err != nil {
-				return err
-			}
+	return nil, c.asViewer(func(adm *kadm.Client, client *kgo.Client) error {
+		if err := clientutil.AlterTopicConfig(ctx, adm, in.Topic, changes, false); err != nil || in.Partitions == 0 {
+			return err
 		}
-		if in.Partitions == 0 {
-			return nil
-		}
-		all, err := adm.UpdatePartitions(ctx, int(in.Partitions), in.Topic)
-		return cmp.Or(err, clientutil.Explain(all[in.Topic].Err, all[in.Topic].ErrMessage))
+		return topicsOf(client).Grow(ctx, in.Topic, in.Partitions, false)
 	})
 }
 
@@ -98,17 +86,14 @@ func (k *kafkaSide) settings(ctx context.Context, topic string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	resources, err := adm.DescribeTopicConfigs(ctx, topic)
+	configs, err := clientutil.TopicConfig(ctx, adm, topic)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return nil, unknownError{fmt.Errorf("topic %q does not exist", topic)}
+	}
 	all := []Setting{}
-	for _, r := range resources {
-		if errors.Is(r.Err, kerr.UnknownTopicOrPartition) {
-			return nil, unknownError{fmt.Errorf("topic %q does not exist", topic)}
-		}
-		err = cmp.Or(err, clientutil.Explain(r.Err, r.ErrMessage))
-		for _, c := range r.Configs {
-			if def, known := config.Topic(c.Key); known {
-				all = append(all, Setting{c.Key, c.MaybeValue(), config.WithUnit(c.Key, c.MaybeValue()), c.Source == kmsg.ConfigSourceDynamicTopicConfig, def.Doc})
-			}
+	for _, c := range configs {
+		if def, known := config.Topic(c.Key); known {
+			all = append(all, Setting{c.Key, c.MaybeValue(), config.WithUnit(c.Key, c.MaybeValue()), c.Source == kmsg.ConfigSourceDynamicTopicConfig, def.Doc})
 		}
 	}
 	return all, err

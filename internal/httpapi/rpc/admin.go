@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 const adminRetry = 8 * time.Second // of what the cluster may be able to answer soon
@@ -54,12 +55,7 @@ func settled[T any](ctx context.Context, ask func() (T, error)) (T, error) {
 		case !errors.Is(err, kerr.CoordinatorNotAvailable) && !errors.Is(err, kerr.CoordinatorLoadInProgress) && !errors.Is(err, kerr.NotCoordinator):
 			return v, err
 		}
-		pause := time.NewTimer(readAgain)
-		select {
-		case <-pause.C:
-		case <-ctx.Done():
-			pause.Stop()
-		}
+		_ = pace.Sleep(ctx, readAgain) // the loop looks at ctx
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/record"
 )
 
@@ -99,10 +100,7 @@ func (r *reading) run(ctx context.Context) error {
 			go func() {
 				u := unit{node: node, parts: parts}
 				if r.g.peers.isBarred(node) { // there is no better one: it may fail at once, again and again
-					select {
-					case <-time.After(readAgain):
-					case <-ctx.Done():
-					}
+					_ = pace.Sleep(ctx, readAgain) // read looks at ctx
 				}
 				u.err = r.read(ctx, node, parts)
 				ended <- u

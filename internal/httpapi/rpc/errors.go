@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/kafka"
 )
 
 // refuse makes an error for the client.
@@ -90,11 +91,26 @@ func explained(err error) *connect.Error {
 
 // kafkaError is the error of a code, with what the node said about it.
 func kafkaError(code int16, message *string) error {
-	err := kerr.ErrorForCode(code)
-	if err == nil || message == nil || *message == "" {
+	if message == nil {
+		return kerr.ErrorForCode(code)
+	}
+	return told(kerr.ErrorForCode(code), *message)
+}
+
+// told replaces the text of an error by the node's message, if there is one.
+func told(err error, message string) error {
+	if err == nil || message == "" {
 		return err
 	}
-	return &said{err, *message}
+	return &said{err, message}
+}
+
+// checkPartition refuses a partition that the topic does not have.
+func checkPartition(topic *kafka.TopicInfo, p int32) error {
+	if p < 0 || int(p) >= len(topic.Partitions) {
+		return refuse(connect.CodeNotFound, "topic %q has no partition %d, it has %d", topic.Name, p, len(topic.Partitions))
+	}
+	return nil
 }
 
 // said is a Kafka error in a node's own words.

@@ -109,8 +109,8 @@ func (h groups) CommitOffsets(ctx context.Context, req *connect.Request[v1.Commi
 		return nil, refuse(connect.CodeInvalidArgument, "there are no offsets")
 	}
 	for p := range msg.Offsets {
-		if p < 0 || int(p) >= len(info.Partitions) {
-			return nil, refuse(connect.CodeNotFound, "topic %q has no partition %d, it has %d", info.Name, p, len(info.Partitions))
+		if err := checkPartition(&info, p); err != nil {
+			return nil, err
 		}
 	}
 	if err := checkOffsets(msg.Offsets); err != nil {

@@ -59,9 +59,9 @@ func (a *asker) take(caller auth.Caller) *inside {
 	return nil
 }
 
-// ask makes a request and waits for the answer, until ctx ends. It fails with an
+// Request sends req at most once and waits for the response, until ctx ends. It fails with an
 // unsentError if nothing can have come of it.
-func (a *asker) ask(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+func (a *asker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	for {
 		c := a.take(auth.CallerOf(ctx))
 		kept := c != nil

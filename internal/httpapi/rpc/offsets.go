@@ -1,8 +1,11 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"connectrpc.com/connect"
@@ -10,9 +13,11 @@ import (
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
-// resolve says where the partitions of a request begin.
+// resolve returns the offset of a position in each of the partitions, or in all if none is named.
+// Unlike clientutil.Limits.Place, it returns an explicit offset as it is, without asking a leader.
 func (g *Gateway) resolve(ctx context.Context, topic string, partitions []int32, at *v1.Position, level v1.Isolation) (map[int32]int64, error) {
 	if err := checkIsolation(level); err != nil {
 		return nil, err
@@ -31,8 +36,8 @@ func (g *Gateway) resolve(ctx context.Context, topic string, partitions []int32,
 	}
 	wanted := make(map[int32]int64, len(partitions))
 	for _, p := range partitions {
-		if p < 0 || int(p) >= len(info.Partitions) {
-			return nil, refuse(connect.CodeNotFound, "topic %q has no partition %d, it has %d", topic, p, len(info.Partitions))
+		if err := checkPartition(&info, p); err != nil {
+			return nil, err
 		}
 		wanted[p] = -1
 	}
@@ -61,8 +66,7 @@ func (g *Gateway) resolve(ctx context.Context, topic string, partitions []int32,
 		if from.Time.CheckValid() != nil {
 			return nil, refuse(connect.CodeInvalidArgument, "the time is invalid")
 		}
-		listed, err := g.listed(ctx, topic, g.after(from.Time.AsTime()))
-		if err := g.put(wanted, topic, listed, err); err != nil || !committedOnly(level) {
+		if err := g.fillFrom(ctx, topic, wanted, g.after(from.Time.AsTime())); err != nil || !committedOnly(level) {
 			return wanted, err
 		}
 		ends, err := g.ends(ctx, topic, wanted, level)
@@ -88,7 +92,7 @@ func checkOffsets(at map[int32]int64) error {
 // ofGroup fills in what a group has committed.
 func (g *Gateway) ofGroup(ctx context.Context, topic string, wanted map[int32]int64, group *v1.GroupPosition, level v1.Isolation) error {
 	if group.GetGroup() == "" {
-		return refuse(connect.CodeInvalidArgument, "the group has no name")
+		return errNoGroup()
 	}
 	committed, err := settled(ctx, func() (kadm.OffsetResponses, error) {
 		return g.admin.FetchOffsetsForTopics(ctx, group.Group, topic)
@@ -107,33 +111,18 @@ func (g *Gateway) ofGroup(ctx context.Context, topic string, wanted map[int32]in
 	return g.fill(ctx, topic, wanted, group.Otherwise, level)
 }
 
-// fill gives partitions without an offset that of an edge.
+// fill sets each negative offset in wanted to its partition's start or end.
 func (g *Gateway) fill(ctx context.Context, topic string, wanted map[int32]int64, edge v1.Edge, level v1.Isolation) error {
-	missing := make(map[int32]int64)
-	for p, offset := range wanted {
-		if offset < 0 {
-			missing[p] = -1
-		}
-	}
-	if len(missing) == 0 {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(wanted)), func(offset int64) bool { return offset < 0 }) {
 		return nil
 	}
-	list := g.admin.ListStartOffsets
 	switch edge {
-	case v1.Edge_EDGE_END:
-		list = g.endsAt(level)
 	case v1.Edge_EDGE_UNSPECIFIED, v1.Edge_EDGE_START:
-	default:
-		return refuse(connect.CodeInvalidArgument, "edge %d is not known", edge)
+		return g.fillFrom(ctx, topic, wanted, g.admin.ListStartOffsets)
+	case v1.Edge_EDGE_END:
+		return g.fillFrom(ctx, topic, wanted, g.endsAt(level))
 	}
-	listed, err := g.listed(ctx, topic, list)
-	if err := g.put(missing, topic, listed, err); err != nil {
-		return err
-	}
-	for p, offset := range missing {
-		wanted[p] = offset
-	}
-	return nil
+	return refuse(connect.CodeInvalidArgument, "edge %d is not known", edge)
 }
 
 // lister asks for one kind of offsets.
@@ -155,22 +144,23 @@ func (g *Gateway) listed(ctx context.Context, topic string, list lister) (kadm.L
 		if err != nil || !known || complete || time.Now().After(deadline) {
 			return listed, err
 		}
-		select {
-		case <-time.After(readAgain):
-		case <-ctx.Done():
+		if pace.Sleep(ctx, readAgain) != nil {
 			return listed, ctx.Err()
 		}
 	}
 }
 
-// put takes the offsets that are wanted out of those that were listed.
-func (g *Gateway) put(wanted map[int32]int64, topic string, listed kadm.ListedOffsets, err error) error {
+// fillFrom sets each negative offset in wanted to the one that list reports for its partition.
+func (g *Gateway) fillFrom(ctx context.Context, topic string, wanted map[int32]int64, list lister) error {
+	listed, err := g.listed(ctx, topic, list)
 	if err != nil {
 		return err
 	}
-	for p := range wanted {
+	for p, offset := range wanted {
 		o, ok := listed.Lookup(topic, p)
 		switch {
+		case offset >= 0:
+			continue
 		case !ok:
 			return refuse(connect.CodeUnavailable, "topic %s, partition %d: no node reports its offsets now; retry", topic, p)
 		case o.Err != nil:
@@ -202,10 +192,7 @@ func (g *Gateway) commit(ctx context.Context, group, topic string, at map[int32]
 	}
 	_, err := settled(ctx, func() (kadm.OffsetResponses, error) {
 		committed, err := g.admin.CommitOffsets(ctx, group, offsets)
-		if err == nil {
-			err = committed.Error()
-		}
-		return committed, err
+		return committed, cmp.Or(err, committed.Error())
 	})
 	if err != nil {
 		return fmt.Errorf("commit offsets of group %s: %w", group, err)

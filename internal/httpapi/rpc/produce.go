@@ -266,7 +266,7 @@ func (g *Gateway) appendHere(ctx context.Context, topic string, b *batch, encode
 	t := kmsg.NewProduceRequestTopic()
 	t.Topic, t.Partitions = topic, []kmsg.ProduceRequestTopicPartition{p}
 	req.Topics = []kmsg.ProduceRequestTopic{t}
-	resp, err := g.asker.ask(ctx, req)
+	resp, err := g.asker.Request(ctx, req)
 	if err != nil {
 		var unsent unsentError
 		return !errors.As(err, &unsent), err
@@ -404,7 +404,7 @@ func (h records) InitProducer(ctx context.Context, _ *connect.Request[v1.InitPro
 func (g *Gateway) initProducer(ctx context.Context) (*v1.Producer, error) {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.Version, req.ProducerID, req.ProducerEpoch = 4, -1, -1
-	resp, err := g.asker.ask(ctx, req)
+	resp, err := g.asker.Request(ctx, req)
 	if err != nil {
 		return nil, err
 	}

@@ -135,6 +135,8 @@ func topics(t *testing.T, c clients) {
 	}
 	if _, err := c.AlterTopicConfig(ctx, connect.NewRequest(&v1.AlterTopicConfigRequest{Name: "things", Set: map[string]string{"retention.ms": "soon"}})); code(err) != connect.CodeInvalidArgument {
 		t.Errorf("retention.ms soon: %v", err)
+	} else if text := err.Error(); !strings.Contains(text, "topic things: ") || !strings.Contains(text, "soon") || strings.Contains(text, "INVALID_CONFIG") {
+		t.Errorf("want the topic and the node's message, without Kafka's name for the error: %v", err)
 	}
 	if _, err := c.AddPartitions(ctx, connect.NewRequest(&v1.AddPartitionsRequest{Name: "things", Total: 3})); err != nil {
 		t.Fatal(err)
@@ -196,6 +198,12 @@ func groups(t *testing.T, c clients) {
 		t.Errorf("reset behind the end: %v", err)
 	}
 	want(t, "after the reset", consume(t, c, &v1.ConsumeRequest{Topic: "work", Position: of(false), UntilEnd: true}), "1", "2", "3", "4")
+	if _, err := c.DeleteRecords(ctx, connect.NewRequest(&v1.DeleteRecordsRequest{Topic: "work", Before: map[int32]int64{0: 2}})); err != nil {
+		t.Fatal(err)
+	}
+	if r, err := c.ResetGroup(ctx, connect.NewRequest(&v1.ResetGroupRequest{Group: "g", Topic: "work", To: &v1.ResetGroupRequest_Offset{Offset: 1}})); err != nil || r.Msg.Offsets[0] != 1 {
+		t.Errorf("a reset before the start must keep its offset: %v, %v", r, err)
+	}
 	l, err := c.ListGroups(ctx, connect.NewRequest(&v1.ListGroupsRequest{}))
 	if err != nil || !slices.ContainsFunc(l.Msg.Groups, func(g *v1.GroupSummary) bool { return g.Group == "g" }) {
 		t.Errorf("groups %v, %v", l, err)

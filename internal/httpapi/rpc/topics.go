@@ -5,19 +5,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
-	"slices"
 	"time"
 
 	"connectrpc.com/connect"
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // topics implements the TopicService. The own Kafka server creates and deletes them, and
@@ -28,14 +28,25 @@ type topics struct{ g *Gateway }
 // topicTimeout is how long it may take to create or delete a topic, leaders included.
 const topicTimeout = 15 * time.Second
 
-var errOneTopic = errors.New("BUG: the answer is not about one topic")
+func (h topics) changes() clientutil.Topics {
+	return clientutil.Topics{Client: h.g.asker, Timeout: topicTimeout}
+}
 
-// told is an error of kadm with the node's own words for it.
-func told(err error, message string) error {
-	if err == nil || message == "" {
+// refusalOf words a Kafka error from clientutil as "SUBJECT: the node's message". Other errors pass unchanged.
+func refusalOf(subject string, err error) error {
+	if !errors.As(err, new(*kerr.Error)) {
 		return err
 	}
-	return &said{err, message}
+	return fmt.Errorf("%s: %w", subject, told(err, clientutil.NodeMessage(err)))
+}
+
+// configValues converts settings to the nullable form that Kafka requests have.
+func configValues(configs map[string]string) map[string]*string {
+	values := make(map[string]*string, len(configs))
+	for name, value := range configs {
+		values[name] = &value
+	}
+	return values
 }
 
 // CreateTopic implements the service.
@@ -44,27 +55,9 @@ func (h topics) CreateTopic(ctx context.Context, req *connect.Request[v1.CreateT
 	if msg.Name == "" || msg.Partitions < 0 || msg.ReplicationFactor < 0 || msg.ReplicationFactor > math.MaxInt16 {
 		return nil, refuse(connect.CodeInvalidArgument, "a topic needs a name, and no negative number of partitions or replicas")
 	}
-	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = msg.Name, cmp.Or(msg.Partitions, -1), int16(cmp.Or(msg.ReplicationFactor, -1))
-	for name, value := range msg.Configs {
-		c := kmsg.NewCreateTopicsRequestTopicConfig()
-		c.Name, c.Value = name, &value
-		t.Configs = append(t.Configs, c)
-	}
-	create := kmsg.NewPtrCreateTopicsRequest()
-	create.Version, create.TimeoutMillis, create.ValidateOnly = 7, int32(topicTimeout.Milliseconds()), msg.ValidateOnly
-	create.Topics = []kmsg.CreateTopicsRequestTopic{t}
-	answer, err := h.g.asker.ask(ctx, create)
+	made, err := h.changes().Create(ctx, msg.Name, cmp.Or(msg.Partitions, -1), int16(cmp.Or(msg.ReplicationFactor, -1)), configValues(msg.Configs), msg.ValidateOnly)
 	if err != nil {
-		return nil, err
-	}
-	all := answer.(*kmsg.CreateTopicsResponse).Topics
-	if len(all) != 1 {
-		return nil, errOneTopic
-	}
-	made := &all[0]
-	if err := kafkaError(made.ErrorCode, made.ErrorMessage); err != nil {
-		return nil, fmt.Errorf("topic %s: %w", msg.Name, err)
+		return nil, refusalOf("topic "+msg.Name, err)
 	}
 	resp := &v1.CreateTopicResponse{Partitions: made.NumPartitions, ReplicationFactor: int32(made.ReplicationFactor)}
 	if !msg.ValidateOnly {
@@ -116,19 +109,14 @@ func (h topics) DescribeTopic(ctx context.Context, req *connect.Request[v1.Descr
 	if !h.g.sees(ctx, auth.DescribeConfigs, auth.Topic(info.Name)) {
 		return connect.NewResponse(resp), nil
 	}
-	described, err := h.g.admin.DescribeTopicConfigs(ctx, info.Name)
+	configs, err := clientutil.TopicConfig(ctx, h.g.admin.Client, info.Name)
 	if err != nil {
-		return nil, err
+		return nil, refusalOf("configurations of topic "+info.Name, err)
 	}
-	for _, d := range described {
-		if err := told(d.Err, d.ErrMessage); err != nil {
-			return nil, fmt.Errorf("configurations of topic %s: %w", info.Name, err)
-		}
-		for _, c := range d.Configs {
-			resp.Configs = append(resp.Configs, &v1.TopicConfig{
-				Name: c.Key, Value: c.MaybeValue(), IsDefault: c.Source != kmsg.ConfigSourceDynamicTopicConfig,
-			})
-		}
+	for _, c := range configs {
+		resp.Configs = append(resp.Configs, &v1.TopicConfig{
+			Name: c.Key, Value: c.MaybeValue(), IsDefault: c.Source != kmsg.ConfigSourceDynamicTopicConfig,
+		})
 	}
 	return connect.NewResponse(resp), nil
 }
@@ -139,32 +127,17 @@ func (h topics) AlterTopicConfig(ctx context.Context, req *connect.Request[v1.Al
 	if _, err := h.g.topic(msg.Name); err != nil {
 		return nil, err
 	}
-	var changes []kadm.AlterConfig
-	for _, name := range slices.Sorted(maps.Keys(msg.Set)) {
-		value := msg.Set[name]
-		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value})
-	}
 	for _, name := range msg.Reset_ {
 		if _, both := msg.Set[name]; both {
 			return nil, refuse(connect.CodeInvalidArgument, "%q is to be set and to be reset", name)
 		}
-		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
 	}
+	changes := clientutil.ConfigChanges(configValues(msg.Set), msg.Reset_...)
 	if len(changes) == 0 {
 		return nil, refuse(connect.CodeInvalidArgument, "there is nothing in set or reset")
 	}
-	alter := h.g.admin.AlterTopicConfigs
-	if msg.ValidateOnly {
-		alter = h.g.admin.ValidateAlterTopicConfigs
-	}
-	altered, err := alter(ctx, changes, msg.Name)
-	if err != nil {
-		return nil, err
-	}
-	for _, a := range altered {
-		if err := told(a.Err, a.ErrMessage); err != nil {
-			return nil, fmt.Errorf("topic %s: %w", msg.Name, err)
-		}
+	if err := clientutil.AlterTopicConfig(ctx, h.g.admin.Client, msg.Name, changes, msg.ValidateOnly); err != nil {
+		return nil, refusalOf("topic "+msg.Name, err)
 	}
 	return connect.NewResponse(&v1.AlterTopicConfigResponse{}), nil
 }
@@ -178,17 +151,8 @@ func (h topics) AddPartitions(ctx context.Context, req *connect.Request[v1.AddPa
 	if msg.Total < 1 {
 		return nil, refuse(connect.CodeInvalidArgument, "total is %d: give the total number of partitions that the topic should have", msg.Total)
 	}
-	grow := kmsg.NewPtrCreatePartitionsRequest()
-	grow.Version, grow.TimeoutMillis, grow.ValidateOnly = 3, int32(topicTimeout.Milliseconds()), msg.ValidateOnly
-	grow.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: msg.Name, Count: msg.Total}}
-	answer, err := h.g.asker.ask(ctx, grow)
-	if err != nil {
-		return nil, err
-	}
-	for _, t := range answer.(*kmsg.CreatePartitionsResponse).Topics {
-		if err := kafkaError(t.ErrorCode, t.ErrorMessage); err != nil {
-			return nil, fmt.Errorf("topic %s: %w", msg.Name, err)
-		}
+	if err := h.changes().Grow(ctx, msg.Name, msg.Total, msg.ValidateOnly); err != nil {
+		return nil, refusalOf("topic "+msg.Name, err)
 	}
 	return connect.NewResponse(&v1.AddPartitionsResponse{}), nil
 }
@@ -199,20 +163,8 @@ func (h topics) DeleteTopic(ctx context.Context, req *connect.Request[v1.DeleteT
 	if err != nil {
 		return nil, err
 	}
-	t := kmsg.NewDeleteTopicsRequestTopic()
-	t.TopicID = info.ID
-	remove := kmsg.NewPtrDeleteTopicsRequest()
-	remove.Version, remove.TimeoutMillis, remove.Topics = 6, int32(topicTimeout.Milliseconds()), []kmsg.DeleteTopicsRequestTopic{t}
-	answer, err := h.g.asker.ask(ctx, remove)
-	if err != nil {
-		return nil, err
-	}
-	all := answer.(*kmsg.DeleteTopicsResponse).Topics
-	if len(all) != 1 {
-		return nil, errOneTopic
-	}
-	if err := kafkaError(all[0].ErrorCode, all[0].ErrorMessage); err != nil {
-		return nil, fmt.Errorf("topic %s: %w", info.Name, err)
+	if err := h.changes().Delete(ctx, info.Name, info.ID); err != nil {
+		return nil, refusalOf("topic "+info.Name, err)
 	}
 	return connect.NewResponse(&v1.DeleteTopicResponse{}), nil
 }
@@ -228,8 +180,8 @@ func (h topics) DeleteRecords(ctx context.Context, req *connect.Request[v1.Delet
 	}
 	offsets := make(kadm.Offsets)
 	for p, before := range req.Msg.Before {
-		if p < 0 || int(p) >= len(info.Partitions) {
-			return nil, refuse(connect.CodeNotFound, "topic %q has no partition %d, it has %d", info.Name, p, len(info.Partitions))
+		if err := checkPartition(&info, p); err != nil {
+			return nil, err
 		}
 		if before < -1 {
 			return nil, refuse(connect.CodeInvalidArgument, "partition %d: offset %d; use -1 for all records", p, before)

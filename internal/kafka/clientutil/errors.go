@@ -19,7 +19,7 @@ func Explain(err error, message string) error {
 	case !ok:
 		return fmt.Errorf("%w (%s)", err, textio.Printable(message))
 	}
-	return explained{err, code.Message + ": " + textio.Printable(message)}
+	return explained{err, code.Message + ": " + textio.Printable(message), message}
 }
 
 // Code is Explain for a response's code and optional message.
@@ -30,9 +30,16 @@ func Code(code int16, message *string) error {
 	return Explain(kerr.ErrorForCode(code), *message)
 }
 
+// NodeMessage returns the unaltered message that Explain has added to a Kafka error, or "".
+func NodeMessage(err error) string {
+	e, _ := errors.AsType[explained](err)
+	return e.message
+}
+
 type explained struct {
-	cause error
-	text  string
+	cause   error
+	text    string
+	message string // as the node sent it
 }
 
 func (e explained) Error() string { return e.text }

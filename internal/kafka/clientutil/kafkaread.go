@@ -1,5 +1,5 @@
-// Package clientutil has what users of franz-go in this project share: the positions and lag of
-// consumer groups, and the search for offsets that no longer hold a record.
+// Package clientutil has what users of franz-go in this project share: changes to topics, the
+// positions and lag of consumer groups, and the search for offsets that no longer hold a record.
 package clientutil
 
 import (

@@ -52,7 +52,7 @@ func CommitReset(ctx context.Context, adm *kadm.Client, group string, resets []R
 		err = resp.Error()
 	}
 	if errors.Is(err, kerr.UnknownMemberID) {
-		return explained{kerr.NonEmptyGroup, fmt.Sprintf("group %q now has members: stop them first", group)}
+		return explained{cause: kerr.NonEmptyGroup, text: fmt.Sprintf("group %q now has members: stop them first", group)}
 	}
 	if err != nil {
 		return fmt.Errorf("commit offsets of group %q: %w", group, err)

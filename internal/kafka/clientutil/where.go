@@ -75,7 +75,7 @@ func LimitsOf(ctx context.Context, adm *kadm.Client, to Where, topics []string) 
 func (b Limits) Place(to Where, topic string, partition int32) (int64, error) {
 	start, end := Offset(b.Starts, topic, partition), Offset(b.Ends, topic, partition)
 	if start == nil || end == nil {
-		reason := errors.Join(listError(b.Starts, nil, topic, partition), listError(b.Ends, nil, topic, partition))
+		reason := errors.Join(listError(b.Starts, topic, partition), listError(b.Ends, topic, partition))
 		return 0, fmt.Errorf("get the offsets of partition %d of topic %q: %w", partition, topic, reason)
 	}
 	switch to.Kind {
@@ -88,7 +88,7 @@ func (b Limits) Place(to Where, topic string, partition int32) (int64, error) {
 	case ToTime:
 		o, ok := b.Times.Lookup(topic, partition)
 		if !ok || o.Err != nil {
-			return 0, fmt.Errorf("get the time in partition %d of topic %q: %w", partition, topic, listError(b.Times, nil, topic, partition))
+			return 0, fmt.Errorf("get the time in partition %d of topic %q: %w", partition, topic, listError(b.Times, topic, partition))
 		}
 		if o.Offset >= 0 {
 			return o.Offset, nil
@@ -104,12 +104,9 @@ func (b Limits) Beyond(topic string, partition int32) bool {
 }
 
 // listError says why there is no offset.
-func listError(listed kadm.ListedOffsets, err error, topic string, partition int32) error {
+func listError(listed kadm.ListedOffsets, topic string, partition int32) error {
 	if o, ok := listed.Lookup(topic, partition); ok {
 		return o.Err
 	}
-	if err == nil {
-		return errors.New("no answer")
-	}
-	return err
+	return errNoAnswer
 }
