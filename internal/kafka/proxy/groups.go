@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/pace"
 )
@@ -139,22 +140,20 @@ func (s *session) findCoordinator(ctx context.Context, req *kmsg.FindCoordinator
 	return -1, kerr.CoordinatorNotAvailable
 }
 
-// byCoordinator asks the coordinators of groups about theirs, and returns a result
-// for each group. results are those of an answer, refused is one for a group that
-// could not be asked about.
+// byCoordinator splits a request about several consumer groups or transactional ids by coordinator,
+// and returns a result for each. request builds one coordinator's part, and results unpacks a
+// response to it. refusal builds that response where a coordinator could not be asked.
 func byCoordinator[R any](s *session, call *kafka.Call, kind int8, groups []string, request func(some []string) kmsg.Request,
-	results func(resp kmsg.Response, each func(group string, code int16, r R)), refused func(group string, code int16) R,
+	results func(resp kmsg.Response, each func(group string, code int16, r R)), refusal func(kmsg.Request, *kerr.Error) kmsg.Response,
 ) []R {
 	told := make(map[string]R)
-	refuse := func(some []string, code int16) {
-		for _, group := range some {
-			told[group] = refused(group, code)
-		}
+	refuse := func(some []string, err *kerr.Error) {
+		results(refusal(request(some), err), func(group string, _ int16, r R) { told[group] = r })
 	}
 	nodes := make(map[int32][]string)
 	for _, group := range groups {
 		if node, err := s.coordinator(s.ctx, coordinated{kind, group}); err != nil {
-			refuse([]string{group}, coordinatorError(err).Code)
+			refuse([]string{group}, coordinatorError(err))
 		} else {
 			nodes[node] = append(nodes[node], group)
 		}
@@ -174,13 +173,13 @@ func byCoordinator[R any](s *session, call *kafka.Call, kind int8, groups []stri
 	for range nodes {
 		a := <-ch
 		if a.err != nil {
-			refuse(nodes[a.node], kerr.CoordinatorNotAvailable.Code)
+			refuse(nodes[a.node], kerr.CoordinatorNotAvailable)
 			for _, group := range nodes[a.node] {
 				s.g.view.forgetCoordinator(coordinated{kind, group}, a.node)
 			}
 			continue
 		}
-		refuse(nodes[a.node], kerr.UnknownServerError.Code) // if the node leaves it out
+		refuse(nodes[a.node], kerr.UnknownServerError) // if the node leaves it out
 		results(a.resp, func(group string, code int16, r R) {
 			if movedGroup(code) {
 				s.g.view.forgetCoordinator(coordinated{kind, group}, a.node)
@@ -214,11 +213,7 @@ func (s *session) offsetFetch(call *kafka.Call, req *kmsg.OffsetFetchRequest) {
 		for _, g := range resp.(*kmsg.OffsetFetchResponse).Groups {
 			each(g.Group, g.ErrorCode, g)
 		}
-	}, func(name string, code int16) kmsg.OffsetFetchResponseGroup {
-		g := kmsg.NewOffsetFetchResponseGroup()
-		g.Group, g.ErrorCode = name, code
-		return g
-	})
+	}, group.Refuse)
 	call.Reply(resp)
 }
 
@@ -232,11 +227,7 @@ func (s *session) describeGroups(call *kafka.Call, req *kmsg.DescribeGroupsReque
 		for _, g := range resp.(*kmsg.DescribeGroupsResponse).Groups {
 			each(g.Group, g.ErrorCode, g)
 		}
-	}, func(name string, code int16) kmsg.DescribeGroupsResponseGroup {
-		g := kmsg.NewDescribeGroupsResponseGroup()
-		g.Group, g.ErrorCode = name, code
-		return g
-	})
+	}, group.Refuse)
 	call.Reply(resp)
 }
 
@@ -250,11 +241,7 @@ func (s *session) describeConsumerGroups(call *kafka.Call, req *kmsg.ConsumerGro
 		for _, g := range resp.(*kmsg.ConsumerGroupDescribeResponse).Groups {
 			each(g.Group, g.ErrorCode, g)
 		}
-	}, func(name string, code int16) kmsg.ConsumerGroupDescribeResponseGroup {
-		g := kmsg.NewConsumerGroupDescribeResponseGroup()
-		g.Group, g.ErrorCode = name, code
-		return g
-	})
+	}, group.Refuse)
 	call.Reply(resp)
 }
 
@@ -268,11 +255,7 @@ func (s *session) deleteGroups(call *kafka.Call, req *kmsg.DeleteGroupsRequest) 
 		for _, g := range resp.(*kmsg.DeleteGroupsResponse).Groups {
 			each(g.Group, g.ErrorCode, g)
 		}
-	}, func(name string, code int16) kmsg.DeleteGroupsResponseGroup {
-		g := kmsg.NewDeleteGroupsResponseGroup()
-		g.Group, g.ErrorCode = name, code
-		return g
-	})
+	}, group.Refuse)
 	call.Reply(resp)
 }
 

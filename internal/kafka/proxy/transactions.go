@@ -95,7 +95,13 @@ func (s *session) describeTransactions(call *kafka.Call, req *kmsg.DescribeTrans
 		for _, t := range resp.(*kmsg.DescribeTransactionsResponse).TransactionStates {
 			each(t.TransactionalID, t.ErrorCode, t)
 		}
-	}, func(id string, code int16) state { return state{TransactionalID: id, ErrorCode: code} })
+	}, func(req kmsg.Request, err *kerr.Error) kmsg.Response {
+		refused := kmsg.NewPtrDescribeTransactionsResponse()
+		for _, id := range req.(*kmsg.DescribeTransactionsRequest).TransactionalIDs {
+			refused.TransactionStates = append(refused.TransactionStates, state{TransactionalID: id, ErrorCode: err.Code})
+		}
+		return refused
+	})
 	call.Reply(resp)
 }
 
