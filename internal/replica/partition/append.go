@@ -4,8 +4,8 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/replica/partition/producers"
 )
 
 // AppendResult answers an Append.
@@ -61,7 +61,7 @@ func (p *Partition) enqueue(it pending) error {
 	g.queueMu.Lock()
 	defer g.queueMu.Unlock()
 	// Before any refusal that clients retry, so that a later batch does not overtake this one.
-	it.resumed = len(p.strangers) > 0 && b != nil && p.strangers.resumes(b, p.cfg.Now())
+	it.resumed = len(p.refused) > 0 && b != nil && p.refused.Resumes(b, p.cfg.Now())
 	if err != nil {
 		return err
 	}
@@ -93,9 +93,9 @@ func (p *Partition) head(items []pending) []byte {
 	idempotent := func(it pending) bool { return record.Batch(it.batch).ProducerID() >= 0 }
 	switch first := items[0]; {
 	case slices.ContainsFunc(items, func(it pending) bool { return it.transactional() }):
-		c := command{kind: kindTransactions, time: p.cfg.Now().UnixMilli(), arg: [2]int64{int64(first.term), int64(atZero)}}
+		c := command{kind: kindTransactions, time: p.cfg.Now().UnixMilli(), arg: [2]int64{int64(first.term), int64(producers.AtZero)}}
 		if first.resumed {
-			c.arg[1] = int64(anywhere)
+			c.arg[1] = int64(producers.Anywhere)
 		}
 		for i := range items {
 			c.steps = append(c.steps, items[i].step())
@@ -105,7 +105,7 @@ func (p *Partition) head(items []pending) []byte {
 		return p.command(kindTermBatches, int64(first.term))
 	case first.resumed:
 		return p.command(kindResumedBatches)
-	case slices.ContainsFunc(items, idempotent) && p.atLevel(featurelevel.Integrity):
+	case slices.ContainsFunc(items, idempotent) && p.cfg.allows(kindOrderedBatches):
 		return p.command(kindOrderedBatches)
 	}
 	return p.command(kindBatches)
@@ -119,7 +119,7 @@ func (p *Partition) answer(batches []pending, out *outcome, later []heldAnswer) 
 		r := AppendResult{BaseOffset: b.base, LogStart: out.logStart, AppendTime: p.appendTime(it, b), Logged: out.logged, Ended: b.ended, Err: b.err}
 		if errors.Is(b.err, ErrUnknownProducer) {
 			p.group.queueMu.Lock()
-			p.strangers.refused(it.batch, p.cfg.Now())
+			p.refused.Add(it.batch, p.cfg.Now())
 			p.group.queueMu.Unlock()
 		}
 		if it.copies > 0 && b.err == nil {

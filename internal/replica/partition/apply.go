@@ -7,7 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/replica/partition/producers"
+	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -48,7 +49,11 @@ func (s *Solo) apply(l *raft.Log) *outcome {
 	if s.p.broken != nil {
 		return &outcome{err: s.p.broken}
 	}
-	out, err := s.applyCommand(l)
+	var out *outcome
+	c, err := decodeCommand(l.Extensions)
+	if err == nil {
+		out, err = s.p.apply(l, c, l.Data)
+	}
 	if err != nil {
 		s.fail(fmt.Errorf("apply entry %d of term %d: %w", l.Index, l.Term, err))
 		return &outcome{err: s.p.broken}
@@ -56,56 +61,89 @@ func (s *Solo) apply(l *raft.Log) *outcome {
 	return out
 }
 
-func (s *Solo) applyCommand(l *raft.Log) (*outcome, error) {
-	c, err := decodeCommand(l.Extensions)
-	if err != nil {
-		return nil, err
-	}
-	return s.p.applyDecoded(l, c)
+// An entry is a committed command with what its raft entry adds.
+type entry struct {
+	command
+	data   []byte // the command's record batches
+	term   uint64
+	logged int64 // see AppendResult
 }
 
-func (p *Partition) applyDecoded(l *raft.Log, c command) (*outcome, error) {
+// apply applies one command of the raft entry l. A refusal is in the outcome. An error means that
+// the partition may hold a part of the command, and must apply nothing more. The caller holds
+// applyMu, and calls publish afterwards.
+func (p *Partition) apply(l *raft.Log, c command, data []byte) (*outcome, error) {
 	if err := p.ensureLog(); err != nil {
 		return nil, err
 	}
-	if p.state.refill != 0 && closedToRefill(c.kind) {
+	spec := &kinds[c.kind]
+	if p.state.refill != 0 && spec.flags&notWhileRestoring != 0 {
 		return &outcome{err: ErrRefilling}, nil
 	}
-	switch c.kind {
-	case kindRefillBegin, kindRefill, kindRefillEnd:
-		return p.applyRefill(l, c)
-	case kindBatches, kindOrderedBatches, kindResumedBatches:
-		return p.applyBatches(l, c)
-	case kindTermBatches:
-		if uint64(c.arg[0]) != l.Term {
-			return &outcome{err: ErrOtherTerm}, nil
-		}
-		return p.applyBatches(l, c)
-	case kindTransactions:
-		return p.applySteps(l, c)
-	case kindEpochStart:
-		p.beginEpoch(int32(l.Term), c.time)
-		return &outcome{}, p.setSegmentBytes(c.arg[0])
-	case kindLogStart:
-		start := min(c.arg[0], p.log.State().Next)
-		p.log.SetStart(start)
-		p.state.epochs = p.state.epochs.trim(start)
-		p.state.transactions.aborted = p.state.transactions.aborted.from(start)
-		p.freeSoon(p.log)
-	case kindReached:
-		p.state.reached = laterOf(p.state.reached, c.arg)
-	case kindExpire:
-		p.state.producers.expire(c.arg[0], p.state.transactions.isOpen)
-		p.state.transactions.expire(c.arg[0], c.time)
-	case kindSegmentBytes:
-		return &outcome{}, p.setSegmentBytes(c.arg[0])
-	case kindRoll:
-		p.log.Roll(c.arg[0])
-	case kindCompact, kindGracedCompact:
-		p.noteCompaction(c)
-	case kindCompacted:
-		p.state.graces = p.state.graces.confirmed(c.arg[0], after(c.time, c.arg[1]))
+	e := entry{command: c, data: data, term: l.Term}
+	if !l.AppendedAt.IsZero() {
+		e.logged = l.AppendedAt.UnixNano()
 	}
+	return spec.apply(p, e)
+}
+
+func (p *Partition) applyEpochStart(e entry) (*outcome, error) {
+	p.beginEpoch(int32(e.term), e.time)
+	return p.applySegmentBytes(e)
+}
+
+func (p *Partition) applySegmentBytes(e entry) (*outcome, error) {
+	p.state.segmentBytes = usableSegmentBytes(e.arg[0])
+	p.proposedSize.Store(p.state.segmentBytes)
+	return &outcome{}, p.log.SetSegmentBytes(p.state.segmentBytes)
+}
+
+func (p *Partition) applyLogStart(e entry) (*outcome, error) {
+	start := min(e.arg[0], p.log.State().Next)
+	p.log.SetStart(start)
+	p.state.epochs = p.state.epochs.trim(start)
+	p.state.transactions.Trim(start)
+	p.freeSoon(p.log)
+	return &outcome{}, nil
+}
+
+func (p *Partition) applyReached(e entry) (*outcome, error) {
+	p.state.reached = laterOf(p.state.reached, e.arg)
+	return &outcome{}, nil
+}
+
+func (p *Partition) applyExpire(e entry) (*outcome, error) {
+	p.state.producers.Expire(e.arg[0], p.state.transactions.IsOpen)
+	p.state.transactions.Expire(e.arg[0], e.time)
+	return &outcome{}, nil
+}
+
+func (p *Partition) applyRoll(e entry) (*outcome, error) {
+	p.log.Roll(e.arg[0])
+	return &outcome{}, nil
+}
+
+// applyCompact only records a compaction. The Compactor carries it out later.
+func (p *Partition) applyCompact(e entry) (*outcome, error) {
+	all := &p.state.compactions
+	all.seq++
+	next := Compaction{
+		Seq: all.seq, UpTo: min(max(e.arg[0], 0), p.next), Time: e.time, Horizon: after(e.time, e.arg[1]), SegmentBytes: p.state.segmentBytes,
+	}
+	if e.kind == kindGracedCompact {
+		next.Cutoff = p.state.graces.cutoff(e.time)
+		p.state.graces = p.state.graces.with(next)
+	}
+	all.list = append(all.pending(p.log.Compacted().Seq), next)
+	if n := len(all.list); n > maxCompactions {
+		all.list = all.list[n-maxCompactions:]
+	}
+	p.tellCompactions()
+	return &outcome{}, nil
+}
+
+func (p *Partition) applyCompacted(e entry) (*outcome, error) {
+	p.state.graces = p.state.graces.confirmed(e.arg[0], after(e.time, e.arg[1]))
 	return &outcome{}, nil
 }
 
@@ -123,15 +161,6 @@ func laterOf(a, b [2]int64) [2]int64 {
 	return a
 }
 
-// closedToRefill tells the entries that mean nothing while a partition is filled.
-func closedToRefill(k kind) bool {
-	switch k {
-	case kindBatches, kindTermBatches, kindOrderedBatches, kindResumedBatches, kindLogStart, kindCompact, kindGracedCompact:
-		return true
-	}
-	return false
-}
-
 const defaultSegment = 256 << 20
 
 // usableSegmentBytes returns the size that an entry gives new segments. Leaders of earlier
@@ -142,88 +171,6 @@ func usableSegmentBytes(n int64) int64 {
 		return defaultSegment
 	}
 	return n
-}
-
-func (p *Partition) setSegmentBytes(n int64) error {
-	p.state.segmentBytes = usableSegmentBytes(n)
-	p.proposedSize.Store(p.state.segmentBytes)
-	return p.log.SetSegmentBytes(p.state.segmentBytes)
-}
-
-func (p *Partition) applyBatches(l *raft.Log, c command) (*outcome, error) {
-	out := new(outcome)
-	out.batches = out.room[:0]
-	begin := anywhereIfExpired
-	switch c.kind {
-	case kindOrderedBatches:
-		begin = atZero
-	case kindResumedBatches:
-		begin = anywhere
-	}
-	for rest := l.Data; len(rest) > 0; {
-		var b record.Batch
-		var err error
-		if b, rest, err = record.NextBatch(rest); err != nil {
-			return nil, err
-		}
-		base, duplicate, err := p.applyOne(b, 0, int32(l.Term), c.time, begin)
-		if err != nil && !isVerdict(err) {
-			return nil, err
-		}
-		out.batches = append(out.batches, batchOutcome{base: base, duplicate: duplicate, err: err})
-	}
-	return p.completed(out, l), nil
-}
-
-// completed adds to an outcome what all its batches share.
-func (p *Partition) completed(out *outcome, l *raft.Log) *outcome {
-	out.logStart = p.log.Start()
-	if !l.AppendedAt.IsZero() {
-		out.logged = l.AppendedAt.UnixNano()
-	}
-	return out
-}
-
-// isVerdict tells an answer to a producer from a failure of the replica.
-func isVerdict(err error) bool {
-	return errors.Is(err, ErrOutOfOrderSequence) || errors.Is(err, ErrUnknownProducer) || errors.Is(err, ErrRefilling) || OutOfTransaction(err)
-}
-
-// applyOne stores a batch of the transaction with a number, or with 0 of none. A coordinator's
-// batches in a transaction have no sequence numbers.
-func (p *Partition) applyOne(b record.Batch, number int64, epoch int32, time int64, begin newcomers) (base int64, duplicate bool, err error) {
-	id := b.ProducerID()
-	first, last := b.BaseSequence(), int32(0)
-	transaction := Transaction{id, b.ProducerEpoch(), number}
-	if id >= 0 {
-		if err := p.state.transactions.admit(transaction); err != nil {
-			return -1, false, err
-		}
-	}
-	inSequence := id >= 0 && (number == 0 || first >= 0)
-	if inSequence {
-		last = lastSequence(first, b.LastOffsetDelta())
-		base, duplicate, err := p.state.producers.check(id, b.ProducerEpoch(), first, last, begin)
-		if err != nil {
-			return -1, false, err
-		}
-		if duplicate {
-			return base, true, nil
-		}
-	}
-	base = p.next
-	if err := p.log.Append(b, base, epoch); err != nil {
-		return -1, false, err
-	}
-	p.next = base + int64(b.LastOffsetDelta()) + 1
-	p.state.active.begin(p.log, time)
-	if number != 0 {
-		p.state.transactions.extend(transaction, base, time)
-	}
-	if inSequence {
-		p.state.producers.store(id, b.ProducerEpoch(), sequenced{first, last, base}, time)
-	}
-	return base, false, nil
 }
 
 // ensureLog opens the segments empty, when raft had no manifest to restore.
@@ -293,15 +240,15 @@ func (p *Partition) manifestAt(st seglog.State) Manifest {
 		Log:          st,
 		Epoch:        p.state.epoch,
 		Epochs:       p.state.epochs,
-		Producers:    p.state.producers.state(),
-		ExpiredID:    p.state.producers.expired,
+		Producers:    p.state.producers.Snapshot(),
+		ExpiredID:    p.state.producers.Expired(),
 		Reached:      p.state.reached,
 		SegmentBytes: p.state.segmentBytes,
 		ActiveSince:  p.state.active.since,
 		Compactions:  p.state.compactions.pending(st.Compacted.Seq),
 		CompactSeq:   p.state.compactions.seq,
 		Graces:       p.state.graces,
-		Transactions: p.state.transactions.state(),
+		Transactions: p.state.transactions.Snapshot(),
 		Refill:       p.state.refill,
 		Refilled:     p.state.refilled,
 	}.versioned()
@@ -354,10 +301,10 @@ func (p *Partition) restore(m Manifest) error {
 	p.mu.Unlock()
 	p.state = state{
 		epoch: m.Epoch, epochs: m.Epochs, reached: m.Reached, segmentBytes: m.SegmentBytes,
-		producers:    restoreProducers(m.Producers, m.ExpiredID),
+		producers:    producers.Restore(m.Producers, m.ExpiredID),
 		compactions:  compactions{seq: m.CompactSeq, list: m.Compactions},
 		graces:       m.Graces,
-		transactions: restoreTransactions(m.Transactions),
+		transactions: txnstate.Restore(m.Transactions),
 		refill:       m.Refill,
 		refilled:     m.Refilled,
 	}

@@ -53,7 +53,7 @@ func (p *Partition) check(it *pending, s *Settings) (record.Batch, error) {
 		err = p.rejected(violations, rules)
 	}
 	if err == nil {
-		err = p.checkLevel(batch)
+		err = p.cfg.checkLevel(batch)
 	}
 	if err == nil && it.term == 0 { // not a coordinator's
 		batch, err = s.recompress(batch)
@@ -91,14 +91,12 @@ func checkHeader(b record.Batch, it *pending) error {
 }
 
 // checkLevel refuses a batch that a node of an older version would take for corrupt.
-func (p *Partition) checkLevel(b record.Batch) error {
-	if b.HasEarlyTimestamp() && !p.atLevel(featurelevel.Integrity) {
+func (c *Config) checkLevel(b record.Batch) error {
+	if b.HasEarlyTimestamp() && c.level() < featurelevel.Integrity {
 		return fmt.Errorf("%w: timestamps before 1970 need feature level %d: raftsman cluster level --raise", record.ErrInvalidTimestamp, featurelevel.Integrity)
 	}
 	return nil
 }
-
-func (p *Partition) atLevel(l int) bool { return p.cfg.Level != nil && p.cfg.Level() >= l }
 
 // rules are what the topic's configuration asks of each record.
 func (s *Settings) rules(now func() time.Time) record.Rules {

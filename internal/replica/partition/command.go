@@ -6,41 +6,6 @@ import (
 	"fmt"
 )
 
-type kind uint8
-
-const (
-	kindBatches      kind = 1
-	kindEpochStart   kind = 2
-	kindLogStart     kind = 3
-	kindReached      kind = 4
-	kindExpire       kind = 5
-	kindSegmentBytes kind = 6
-	// kindTermBatches are batches that count only in the term in which they were
-	// meant to be proposed.
-	kindTermBatches kind = 7
-	kindRoll        kind = 8
-	kindCompact     kind = 9
-	// These fill an empty partition from a backup.
-	kindRefillBegin kind = 10
-	kindRefill      kind = 11
-	kindRefillEnd   kind = 12
-	// These need level.Integrity. The first two are kindBatches with other rules for unknown
-	// producers (resume.go); the others give tombstones a grace period (grace.go).
-	kindOrderedBatches kind = 13
-	kindResumedBatches kind = 14
-	kindGracedCompact  kind = 15
-	kindCompacted      kind = 16
-
-	// kindTransactions has batches and markers, each with a step (steps.go). It needs
-	// featurelevel.Transactions.
-	kindTransactions kind = 17
-)
-
-// kindNames are for people.
-var kindNames = [...]string{"?", "batches", "epoch start", "log start", "reached", "expire", "segment bytes", "term batches",
-	"roll", "compact", "refill begin", "refill", "refill end", "ordered batches", "resumed batches", "compact with grace", "compacted",
-	"transactions"}
-
 // DescribeEntry names what the Extensions of an entry say; "" if they are none of a
 // partition's.
 func DescribeEntry(ext []byte) string {
@@ -53,10 +18,7 @@ func DescribeEntry(ext []byte) string {
 	if _, err := decodeCommand(ext); err != nil {
 		return err.Error()
 	}
-	if k := int(ext[1]); k < len(kindNames) {
-		return kindNames[k]
-	}
-	return fmt.Sprintf("kind %d", ext[1])
+	return kinds[ext[1]].name
 }
 
 const (
@@ -72,19 +34,8 @@ type command struct {
 	steps []step   // of kindTransactions
 }
 
-func args(k kind) int {
-	switch k {
-	case kindBatches, kindOrderedBatches, kindResumedBatches:
-		return 0
-	case kindReached, kindCompact, kindGracedCompact, kindCompacted, kindRefillBegin, kindRefillEnd, kindTransactions:
-		return 2
-	default:
-		return 1
-	}
-}
-
 func (c command) encode() []byte {
-	n := args(c.kind)
+	n := kinds[c.kind].args
 	b := make([]byte, 0, commandHead+8*n+markerStepLen*len(c.steps))
 	b = append(b, commandVersion, byte(c.kind))
 	b = binary.BigEndian.AppendUint64(b, uint64(c.time))
@@ -109,11 +60,11 @@ func decodeCommand(ext []byte) (c command, err error) {
 
 func decodeArguments(k kind, time int64, rest []byte) (c command, err error) {
 	c.kind, c.time = k, time
-	if c.kind < kindBatches || c.kind > lastKind {
+	if c.kind < kindBatches || int(c.kind) >= len(kinds) {
 		return c, fmt.Errorf("entry has kind %d, which this binary does not support: run a newer one", c.kind)
 	}
-	n := args(c.kind)
-	if c.kind == kindTransactions && len(rest) > 8*n {
+	n := kinds[c.kind].args
+	if kinds[k].flags&hasSteps != 0 && len(rest) > 8*n {
 		if c.steps, err = decodeSteps(rest[8*n:]); err != nil {
 			return c, err
 		}

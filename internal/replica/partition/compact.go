@@ -41,23 +41,6 @@ func (c *compactions) pending(done int64) []Compaction {
 	return append([]Compaction(nil), c.list...)
 }
 
-func (p *Partition) noteCompaction(c command) {
-	all := &p.state.compactions
-	all.seq++
-	next := Compaction{
-		Seq: all.seq, UpTo: min(max(c.arg[0], 0), p.next), Time: c.time, Horizon: after(c.time, c.arg[1]), SegmentBytes: p.state.segmentBytes,
-	}
-	if c.kind == kindGracedCompact {
-		next.Cutoff = p.state.graces.cutoff(c.time)
-		p.state.graces = p.state.graces.with(next)
-	}
-	all.list = append(all.pending(p.log.Compacted().Seq), next)
-	if n := len(all.list); n > maxCompactions {
-		all.list = all.list[n-maxCompactions:]
-	}
-	p.tellCompactions()
-}
-
 func (p *Partition) tellCompactions() {
 	if p.cfg.OnCompaction != nil && len(p.state.compactions.list) > 0 {
 		p.cfg.OnCompaction()

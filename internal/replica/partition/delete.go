@@ -73,14 +73,16 @@ func (p *Partition) Producers() ([]Producer, error) {
 		one.LastTime = max(one.LastTime, time)
 		return one
 	}
-	for id, s := range p.state.producers.byID {
-		of(id, s.epoch, s.time).LastSequence = s.last[s.n-1].last
+	for b, time := range p.state.producers.Newest {
+		of(b.ID, b.Epoch, time).LastSequence = b.Last
 	}
-	for id, t := range p.state.transactions.open {
-		of(id, t.Epoch, t.Since).OpenAt = t.First
-	}
-	for id, t := range p.state.transactions.finished {
-		of(id, t.Epoch, t.Time).CoordinatorEpoch = t.CoordinatorEpoch
+	if transactions := p.state.transactions.Snapshot(); transactions != nil {
+		for _, t := range transactions.Open {
+			of(t.ProducerID, t.Epoch, t.Since).OpenAt = t.First
+		}
+		for _, t := range transactions.Finished {
+			of(t.ProducerID, t.Epoch, t.Time).CoordinatorEpoch = t.CoordinatorEpoch
+		}
 	}
 	list := make([]Producer, 0, len(all))
 	for _, id := range slices.Sorted(maps.Keys(all)) {

@@ -2,8 +2,8 @@
 
 package partition
 
-// lastKind is the last kind of entries that this program knows.
-const lastKind = kindTransactions
+// nextKinds are the kinds that only a build of the next version knows.
+var nextKinds []kindSpec
 
-// note is where a later version adds an entry to the start of a leader's term.
-func (*Partition) note() {}
+// note is where the next version adds an entry at the start of a leader's term.
+func (*Solo) note() {}

@@ -4,21 +4,17 @@ package partition
 
 import "github.com/raftsman/raftsman/internal/featurelevel"
 
-// kindNote is a kind of entries that older programs don't know: at the start of a
-// term it tells the cluster's level. It changes no state.
-const (
-	kindNote kind = 18
+// kindNote (feature level) changes no state. Upgrade tests use it as a kind that older programs
+// do not know.
+const kindNote kind = 18
 
-	lastKind = kindNote
-)
+var nextKinds = []kindSpec{
+	{"note", featurelevel.Next, 1, 0, func(*Partition, entry) (*outcome, error) { return &outcome{}, nil }},
+}
 
-// note writes a note, if all nodes know what that is. Nobody waits for it: a lost one
-// is missed by nobody.
-func (p *Partition) note() {
-	if p.cfg.Level == nil {
-		return
-	}
-	if now := p.cfg.Level(); now >= featurelevel.Next {
-		p.Group().Propose(nil, p.command(kindNote, int64(now)))
+// note proposes a kindNote if the feature level allows it, and does not wait for the result.
+func (s *Solo) note() {
+	if s.p.cfg.allows(kindNote) {
+		s.Group().Propose(nil, s.p.command(kindNote, int64(s.p.cfg.level())))
 	}
 }

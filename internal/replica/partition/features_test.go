@@ -15,8 +15,10 @@ func TestEntryOfLaterVersion(t *testing.T) {
 	t.Parallel()
 	var said strings.Builder
 	p := newSolo(Config{Logger: slog.New(slog.NewTextHandler(&said, nil))}).p
-	for i, k := range []kind{lastKind + 1, kindReached} {
-		out := solo(p).apply(&raft.Log{Index: uint64(i + 1), Term: 1, Type: raft.LogCommand, Extensions: command{kind: k}.encode()})
+	for i, k := range []kind{kind(len(kinds)), kindReached} {
+		ext := command{kind: kindReached}.encode()
+		ext[1] = byte(k)
+		out := solo(p).apply(&raft.Log{Index: uint64(i + 1), Term: 1, Type: raft.LogCommand, Extensions: ext})
 		if !errors.Is(out.err, ErrStorage) || !strings.Contains(out.err.Error(), "run a newer one") {
 			t.Errorf("kind %d: %v", k, out.err)
 		}

@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/replica/partition/producers"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 func FuzzDecodeCommand(f *testing.F) {
-	for k := kindBatches; k <= lastKind; k++ {
+	for k := kindBatches; int(k) < len(kinds); k++ {
 		f.Add(command{kind: k, time: 7, arg: [2]int64{1, 2}}.encode())
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -52,16 +53,16 @@ func FuzzDecodeManifest(f *testing.F) {
 		if err != nil || !reflect.DeepEqual(m.Log.Next, second.Log.Next) || len(m.Producers) != len(second.Producers) {
 			t.Fatalf("%+v became %+v: %v", m, second, err)
 		}
-		s := restoreProducers(m.Producers, m.ExpiredID)
+		s := producers.Restore(m.Producers, m.ExpiredID)
 		for _, p := range m.Producers {
 			if n := len(p.Batches); n > 0 {
-				_, _, _ = s.check(p.ID, p.Epoch, int32(p.Batches[n-1][0]), int32(p.Batches[n-1][1]), anywhereIfExpired)
+				_, _, _ = s.Check(producers.Batch{ID: p.ID, Epoch: p.Epoch, First: int32(p.Batches[n-1][0]), Last: int32(p.Batches[n-1][1])}, producers.AnywhereIfExpired)
 			}
-			_, _, _ = s.check(p.ID, p.Epoch+1, 0, 5, anywhereIfExpired)
+			_, _, _ = s.Check(producers.Batch{ID: p.ID, Epoch: p.Epoch + 1, First: 0, Last: 5}, producers.AnywhereIfExpired)
 		}
-		for id, p := range s.byID {
-			if p.n < 1 || p.n > keptBatches {
-				t.Fatalf("producer %d has %d batches", id, p.n)
+		for _, p := range s.Snapshot() {
+			if n := len(p.Batches); n < 1 || n > producers.KeptBatches {
+				t.Fatalf("producer %d has %d batches", p.ID, n)
 			}
 		}
 		m.Epochs.end(3, m.Epoch, m.Log.Next)

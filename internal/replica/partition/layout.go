@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -56,7 +57,7 @@ func (s Storage) Values(ctx context.Context, r seglog.ValuesRequest, memory int6
 		return v, err
 	}
 	// Other replicas may not have the later markers yet.
-	r.Aborted = record.NewAbortedSet(aborted[:len(aborted)-len(markersFrom(aborted, r.To))])
+	r.Aborted = record.NewAbortedSet(aborted[:len(aborted)-len(txnstate.MarkersFrom(aborted, r.To))])
 	pin := log.Pin()
 	defer func() { err = errors.Join(err, pin.Close()) }()
 	return pin.Values(ctx, r, memory)

@@ -3,7 +3,6 @@ package partition
 import (
 	"time"
 
-	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -26,7 +25,7 @@ const (
 func (p *Partition) upkeep() (due [][]byte) {
 	s, now, size := p.currentSettings(), p.cfg.Now(), p.segmentBytes()
 	p.group.queueMu.Lock()
-	p.strangers.expire(now)
+	p.refused.Expire(now)
 	p.group.queueMu.Unlock()
 	p.applyMu.Lock()
 	if p.log == nil || p.broken != nil || p.state.refill != 0 {
@@ -36,8 +35,8 @@ func (p *Partition) upkeep() (due [][]byte) {
 	if size > 0 && size != p.state.segmentBytes {
 		due = append(due, p.command(kindSegmentBytes, size))
 	}
-	before := max(now.Add(-producerExpiry).UnixMilli(), p.state.producers.beyond(maxProducers))
-	if t := &p.state.transactions; p.state.producers.idle(before, t.isOpen) || len(t.expirable(before, now.UnixMilli())) > 0 {
+	before := max(now.Add(-producerExpiry).UnixMilli(), p.state.producers.Cutoff(maxProducers))
+	if t := &p.state.transactions; p.state.producers.Idle(before, t.IsOpen) || len(t.Expirable(before, now.UnixMilli())) > 0 {
 		due = append(due, p.command(kindExpire, before))
 	}
 	if base, ok := p.log.Active(); ok && p.state.active.old(s, now) {
@@ -45,7 +44,7 @@ func (p *Partition) upkeep() (due [][]byte) {
 	}
 	log, st := p.log, p.log.State()
 	pending := p.state.compactions.pending(st.Compacted.Seq)
-	stable := p.state.transactions.lastStable(st.Start, st.Next)
+	stable := p.state.transactions.LastStable(st.Start, st.Next)
 	busy := len(pending) > 0
 	waits := busy && !p.compactor.stuck.Load() && now.Before(time.UnixMilli(pending[0].Time).Add(compactionFirst))
 	held := p.compactor.heldLocked(now)
@@ -66,7 +65,7 @@ func (p *Partition) upkeep() (due [][]byte) {
 	}
 	if upTo, ok := planCompaction(st, stable, s, now, log.FirstTimestamp); ok && !busy && !held {
 		k := kindCompact
-		if p.atLevel(featurelevel.Integrity) {
+		if p.cfg.allows(kindGracedCompact) {
 			k = kindGracedCompact
 		}
 		due = append(due, p.command(k, upTo, s.DeleteRetention.Milliseconds()))

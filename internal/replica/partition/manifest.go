@@ -7,20 +7,22 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/replica/partition/producers"
+	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // Manifest is a partition's raft snapshot, as JSON.
 type Manifest struct {
-	Version      int             `json:"version"`
-	Log          seglog.State    `json:"log"`
-	Epoch        int32           `json:"epoch"` // of the last leader that began
-	Epochs       epochs          `json:"epochs"`
-	Producers    []producerState `json:"producers,omitempty"`
-	ExpiredID    int64           `json:"expired_producer_id"` // the highest; -1 is none
-	Reached      [2]int64        `json:"reached"`             // epoch and generation of the assignment
-	SegmentBytes int64           `json:"segment_bytes"`
-	ActiveSince  int64           `json:"active_since,omitempty"` // ms: when the active segment was begun
+	Version      int                  `json:"version"`
+	Log          seglog.State         `json:"log"`
+	Epoch        int32                `json:"epoch"` // of the last leader that began
+	Epochs       epochs               `json:"epochs"`
+	Producers    []producers.Producer `json:"producers,omitempty"`
+	ExpiredID    int64                `json:"expired_producer_id"` // the highest; -1 is none
+	Reached      [2]int64             `json:"reached"`             // epoch and generation of the assignment
+	SegmentBytes int64                `json:"segment_bytes"`
+	ActiveSince  int64                `json:"active_since,omitempty"` // ms: when the active segment was begun
 	// Compactions were decided and not carried out yet, oldest first. CompactSeq is
 	// the number of the last that was decided.
 	Compactions []Compaction `json:"compactions,omitempty"`
@@ -32,7 +34,7 @@ type Manifest struct {
 	// Graces keep tombstones beyond their delete horizons.
 	Graces []Grace `json:"graces,omitempty"`
 	// Transactions is nil in a partition that knows of none.
-	Transactions *transactionState `json:"transactions,omitempty"`
+	Transactions *txnstate.Snapshot `json:"transactions,omitempty"`
 }
 
 const (

@@ -3,12 +3,13 @@ package partition
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/replica/partition/producers"
+	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -93,8 +94,8 @@ type Settings struct {
 type state struct {
 	epoch        int32 // of the last leader that began
 	epochs       epochs
-	producers    *producers
-	transactions transactions
+	producers    *producers.State
+	transactions txnstate.State
 	reached      [2]int64
 	segmentBytes int64
 	active       active
@@ -146,7 +147,7 @@ type Partition struct {
 	reached   [2]int64
 	history   epochs
 	openNow   map[int64]OpenTransaction // by producer
-	aborted   abortIndex
+	aborted   txnstate.AbortIndex
 	leading   bool // may serve: leads, and the epoch start of the term was applied
 	status    replication.Status
 	watchers  map[Watcher]struct{}
@@ -159,16 +160,16 @@ type Partition struct {
 	installing *Offsets   // the end of the manifest that Staged has agreed to: its Restore needs what is staged; guarded by stageMu
 
 	// group.queueMu guards these.
-	queue     []pending
-	queued    int // bytes
-	strangers strangers
+	queue   []pending
+	queued  int // bytes
+	refused producers.Refused
 }
 
 func newPartition(cfg Config) *Partition {
 	p := &Partition{
 		cfg: cfg, settings: cfg.Settings, offsets: Offsets{Epoch: -1},
 		logger: cfg.Logger.With("topic", cfg.Topic, "partition", cfg.Index, "replica", cfg.Replica),
-		state:  state{producers: newProducers(), segmentBytes: cfg.Settings.SegmentBytes, epoch: -1},
+		state:  state{producers: producers.New(), segmentBytes: cfg.Settings.SegmentBytes, epoch: -1},
 	}
 	p.compactor.p = p
 	if cfg.Metrics != nil {
@@ -235,11 +236,12 @@ func (p *Partition) publish() {
 	p.reached, p.restoring = p.state.reached, p.state.refill != 0
 	p.history = p.state.epochs
 	t := &p.state.transactions
-	if p.aborted = t.aborted; t.changed {
-		p.openNow, t.changed = maps.Clone(t.open), false
+	p.aborted = t.Aborted()
+	if open, changed := t.ChangedOpen(); changed {
+		p.openNow = open
 	}
 	start := p.log.Start()
-	now := Offsets{Start: start, HighWatermark: p.next, LastStable: t.lastStable(start, p.next), Epoch: p.state.epoch}
+	now := Offsets{Start: start, HighWatermark: p.next, LastStable: t.LastStable(start, p.next), Epoch: p.state.epoch}
 	wake := now != p.offsets
 	p.offsets = now
 	p.leadingLocked()

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -61,7 +62,7 @@ func (p *Partition) Fetch(f Fetch) (got Fetched, err error) {
 		return got, ErrOutOfRange
 	case f.Offset >= limit || f.MaxBytes <= 0 && !f.MinOne:
 		return got, nil
-	case f.Committed && index.last() >= f.Offset:
+	case f.Committed && index.Last() >= f.Offset:
 		got.Data, got.Aborted, err = p.readWithAborted(log, index, f, limit)
 	default:
 		got.Data, err = log.Read(f.Offset, f.MaxBytes, f.MinOne, limit)
@@ -74,7 +75,7 @@ func (p *Partition) Fetch(f Fetch) (got Fetched, err error) {
 
 // readWithAborted starts again if a compaction ends meanwhile: the list leaves out what was
 // compacted, so it must fit the batches.
-func (p *Partition) readWithAborted(log *seglog.Log, index abortIndex, f Fetch, limit int64) (seglog.Data, []record.Aborted, error) {
+func (p *Partition) readWithAborted(log *seglog.Log, index txnstate.AbortIndex, f Fetch, limit int64) (seglog.Data, []record.Aborted, error) {
 	for {
 		before := log.Compacted().Seq
 		data, err := log.Read(f.Offset, f.MaxBytes, f.MinOne, limit)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/replica/partition/producers"
 )
 
 // slowCommit is the duration of a commit from which producers are likely to time out and
@@ -40,7 +41,6 @@ func (p *Partition) storedAt(b record.Batch) (base int64, ok bool) {
 	if len(b) == 0 || b.ProducerID() < 0 || p.broken != nil || p.log == nil {
 		return 0, false
 	}
-	first := b.BaseSequence()
-	base, ok, _ = p.state.producers.check(b.ProducerID(), b.ProducerEpoch(), first, lastSequence(first, b.LastOffsetDelta()), anywhere)
+	base, ok, _ = p.state.producers.Check(producers.BatchOf(b), producers.Anywhere)
 	return base, ok
 }

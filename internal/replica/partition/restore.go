@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/record"
 )
@@ -82,10 +80,10 @@ func (r Restorer) Fill(token int64, data []byte, most int32) error {
 		if err := b.ValidateStored(); err != nil {
 			return err
 		}
-		if err := r.p.checkLevel(b); err != nil {
+		if err := r.p.cfg.checkLevel(b); err != nil {
 			return err
 		}
-		if (b.Transactional() || b.Control()) && !r.p.atLevel(featurelevel.Transactions) {
+		if (b.Transactional() || b.Control()) && !r.p.cfg.allows(kindTransactions) {
 			return fmt.Errorf("%w: transactions need feature level %d: raftsman cluster level --raise", ErrInvalidRecord, featurelevel.Transactions)
 		}
 		if _, ok := b.Marker(); b.Control() && b.NumRecords() > 0 && (!ok || b.LastOffsetDelta() > 0) {
@@ -149,75 +147,4 @@ func (r Restorer) propose(data []byte, k kind, arg ...int64) error {
 		return err
 	}
 	return r.p.commit(data, k, arg...)
-}
-
-// applyRefill applies an entry of a refill.
-func (p *Partition) applyRefill(l *raft.Log, c command) (*outcome, error) {
-	switch c.kind {
-	case kindRefillBegin:
-		return p.applyRefillBegin(c)
-	case kindRefill:
-		return p.applyFill(l, c)
-	}
-	start, next := c.arg[0], c.arg[1]
-	switch {
-	case p.state.refill == 0:
-		return &outcome{err: ErrNoRefill}, nil
-	case next < p.next || start < p.log.Start() || start > next:
-		return &outcome{err: fmt.Errorf("%w: end with offsets from %d to %d, where there are %d to %d",
-			ErrRefillData, start, next, p.log.Start(), p.next)}, nil
-	}
-	p.state.refill, p.state.refilled = 0, p.state.refill
-	p.log.Skip(next)
-	p.next = next
-	if err := p.abortRestored(int32(l.Term), c.time); err != nil {
-		return nil, err
-	}
-	p.log.SetStart(start)
-	p.state.epochs = p.state.epochs.trim(start)
-	p.freeSoon(p.log)
-	return &outcome{}, nil
-}
-
-func (p *Partition) applyRefillBegin(c command) (*outcome, error) {
-	token, offset := c.arg[0], c.arg[1]
-	switch {
-	case p.state.refill == token:
-		return &outcome{}, nil
-	case p.state.refill != 0:
-		return &outcome{err: fmt.Errorf("%w, another one", ErrRefilling)}, nil
-	case p.next != 0 || p.log.Start() != 0:
-		return &outcome{err: fmt.Errorf("%w: its offsets go from %d to %d", ErrNotEmpty, p.log.Start(), p.next)}, nil
-	}
-	if err := p.log.Begin(offset); err != nil {
-		return nil, err
-	}
-	p.state.refill, p.next = token, offset
-	return &outcome{}, nil
-}
-
-// applyFill stores batches at their own offsets. Of their producers nothing is
-// remembered: ids of another cluster say nothing in this one.
-func (p *Partition) applyFill(l *raft.Log, c command) (*outcome, error) {
-	if p.state.refill == 0 || p.state.refill != c.arg[0] {
-		return &outcome{err: ErrNoRefill}, nil
-	}
-	for rest := l.Data; len(rest) > 0; {
-		var b record.Batch
-		var err error
-		if b, rest, err = record.NextBatch(rest); err != nil {
-			return nil, err
-		}
-		base := b.BaseOffset()
-		switch {
-		case b.LastOffset() < p.next:
-			continue // sent twice
-		case base < p.next:
-			return &outcome{err: fmt.Errorf("%w: a batch from %d to %d, where the next offset is %d", ErrRefillData, base, b.LastOffset(), p.next)}, nil
-		}
-		if err := p.fillOne(b, int32(l.Term), c.time); err != nil {
-			return nil, err
-		}
-	}
-	return &outcome{}, nil
 }

@@ -91,20 +91,20 @@ func (s *Shard) apply(l *raft.Log) ([]*outcome, error) {
 
 func (s *Shard) applyItems(l *raft.Log, items []decodedItem) ([]*outcome, error) {
 	outcomes, bySlot := make([]*outcome, len(items)), s.members.Load().bySlot
-	part, rest := *l, l.Data
+	rest := l.Data
 	for i, it := range items {
 		if it.bytes > len(rest) {
 			return nil, errShardEntry
 		}
-		part.Data, rest = rest[:it.bytes:it.bytes], rest[it.bytes:]
-		outcomes[i] = void
+		data := rest[:it.bytes:it.bytes]
+		rest, outcomes[i] = rest[it.bytes:], void
 		p := bySlot[it.slot]
 		if p == nil || p.left() {
 			continue
 		}
 		s.touch(p)
 		p.heat.add(it.command.time, it.bytes)
-		if out, err := p.applyDecoded(&part, it.command); err == nil {
+		if out, err := p.apply(l, it.command, data); err == nil {
 			outcomes[i] = out
 		} else if !p.removed.Load() {
 			return nil, fmt.Errorf("partition %s/%d: %w", p.cfg.Topic, p.cfg.Index, err)

@@ -176,7 +176,7 @@ func (f *fields) item(time int64) (it decodedItem, err error) {
 	it.slot = uint32(f.number(1, math.MaxUint32))
 	k, arguments := kind(f.number(1, math.MaxInt8)), f.sized()
 	it.bytes = int(f.number(0, math.MaxInt32))
-	if f.err != nil || k == kindEpochStart || k == kindReached { // these are the whole shard's
+	if f.err != nil || int(k) < len(kinds) && kinds[k].flags&soloOnly != 0 {
 		return it, errShardEntry
 	}
 	it.command, err = decodeArguments(k, time, arguments)
@@ -194,9 +194,9 @@ func describeShardEntry(ext []byte) string {
 	case e.kind == shardSeal:
 		return fmt.Sprintf("seal partitions for shard %d: %d", e.split.Into, len(e.split.Partitions))
 	case e.kind == shardReached:
-		return kindNames[kindReached]
+		return kinds[kindReached].name
 	}
-	return kindNames[kindEpochStart]
+	return kinds[kindEpochStart].name
 }
 
 // EntrySlots returns the slots that an entry of a shard concerns, and the members that it adds or

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/replica/partition/producers"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -104,11 +105,11 @@ func (h *shardHistory) command(slot uint32) (c command, data []byte) {
 	case 5:
 		c.kind, data = kindBatches, slices.Concat(batchOf(h.t, 1+rnd.IntN(50)), batchOf(h.t, 1))
 	case 6: // of a transaction that may have ended
-		c.kind, c.arg[1], data = kindTransactions, int64(anywhere), fromProducer(h.t, 7, h.sequence(slot, 7))
+		c.kind, c.arg[1], data = kindTransactions, int64(producers.Anywhere), fromProducer(h.t, 7, h.sequence(slot, 7))
 		c.steps = []step{{op: stepBatch, marker: Marker{Transaction: Transaction{Number: 1 + h.txn - rnd.Int64N(min(h.txn, 1)+1)}}}}
 	case 7:
 		h.txn++
-		c.kind, c.steps = kindTransactions, []step{{op: stepCommit + stepOp(rnd.IntN(2)), marker: Marker{Transaction: Transaction{7, 0, h.txn}}}}
+		c.kind, c.steps = kindTransactions, []step{{op: stepCommit + stepOp(rnd.IntN(2)), marker: Marker{Transaction: txn(7, 0, h.txn)}}}
 	default:
 		id := rnd.Int64N(3)
 		c.kind, data = kindOrderedBatches, fromProducer(h.t, id, h.sequence(slot, id))
@@ -321,7 +322,7 @@ func (r *shardReplica) check() {
 			continue
 		}
 		r.must((&replica{p: p, whole: alone}).check())
-		if got, want := p.state.transactions.state(), alone.state.transactions.state(); fmt.Sprint(got) != fmt.Sprint(want) {
+		if got, want := p.state.transactions.Snapshot(), alone.state.transactions.Snapshot(); fmt.Sprint(got) != fmt.Sprint(want) {
 			r.fatalf("slot %d has the transactions %+v, alone %+v", slot, got, want)
 		}
 	}
@@ -531,7 +532,7 @@ func FuzzDecodeShardEntry(f *testing.F) {
 	f.Add(encodeReached(1, 2, 3))
 	f.Add(encodeSeal(1, Split{7, []Identity{{1, "id", "t", 2}, {4, "id", "t", 3}}, []byte("plan")}))
 	f.Add(encodeAdditions(1, []Addition{{Identity{1, "id", "t", 2}, 400}}))
-	for k := kindBatches; k <= lastKind; k++ {
+	for k := kindBatches; int(k) < len(kinds); k++ {
 		f.Add(encodeItems(1, []item{{p: &Partition{slot: 300}, head: command{kind: k}.encode(), bytes: 9}}))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/replica/partition/producers"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
@@ -143,7 +144,7 @@ func (r *replica) check() error {
 		}
 		states[i] = fmt.Sprintf("log %+v, epoch %d, epochs %v, reached %v, segments of %d since %d, compactions %d %v, refill %d, expired %d, producers %v",
 			p.log.State(), s.epoch, s.epochs, s.reached, s.segmentBytes, since,
-			s.compactions.seq, s.compactions.pending(p.log.Compacted().Seq), s.refill, s.producers.expired, s.producers.state())
+			s.compactions.seq, s.compactions.pending(p.log.Compacted().Seq), s.refill, s.producers.Expired(), s.producers.Snapshot())
 	}
 	if states[0] != states[1] {
 		return fmt.Errorf("its state is\n%s\nand without a restart\n%s", states[0], states[1])
@@ -182,7 +183,7 @@ func (r *replica) something(rnd *rand.Rand) {
 		c.kind, data = kindBatches, fromProducer(r.t, 10+rnd.Int64N(3), rnd.Int32N(3))
 	}
 	r.apply(c, data)
-	if c.kind == kindExpire && r.p.state.producers.idle(c.arg[0], r.p.state.transactions.isOpen) {
+	if c.kind == kindExpire && r.p.state.producers.Idle(c.arg[0], r.p.state.transactions.IsOpen) {
 		r.t.Fatalf("producers are known that wrote nothing since %d", c.arg[0])
 	}
 }
@@ -218,7 +219,7 @@ func TestSnapshotCrashes(t *testing.T) {
 			id, again := rnd.IntN(len(bases)), 0
 			sent := len(bases[id])
 			if sent > 0 && rnd.IntN(3) == 0 {
-				again = 1 + rnd.IntN(min(sent, keptBatches))
+				again = 1 + rnd.IntN(min(sent, producers.KeptBatches))
 			}
 			want := batchOutcome{base: r.p.next}
 			if again > 0 {
@@ -276,7 +277,7 @@ func TestSnapshotWhileCompacting(t *testing.T) {
 	}
 	defer func() { _ = p.log.Close() }()
 	for id := range int64(1000) { // they make a snapshot take a while
-		p.state.producers.store(id, 0, sequenced{}, 0)
+		p.state.producers.Store(producers.Batch{ID: id}, 0, 0)
 	}
 	index := uint64(0)
 	apply := func(c command, data []byte) {

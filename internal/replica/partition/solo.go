@@ -76,7 +76,7 @@ func (s *Solo) changes() [][]byte          { return nil }
 func (s *Solo) encode(items []item) []byte { return items[0].head }
 
 func (s *Solo) began() {
-	s.p.note()
+	s.note()
 	o, _ := s.p.Offsets()
 	s.p.logger.Info("leading the partition", "term", o.Epoch, "high_watermark", o.HighWatermark)
 }

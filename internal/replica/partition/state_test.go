@@ -1,19 +1,23 @@
 package partition
 
 import (
+	"encoding/json"
+	"math"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/replica/partition/producers"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 func TestCommandRoundTrip(t *testing.T) {
-	for k := kindBatches; k <= lastKind; k++ {
+	for k := kindBatches; int(k) < len(kinds); k++ {
 		want := command{kind: k, time: 1700000000000}
-		for i := range args(k) {
+		for i := range kinds[k].args {
 			want.arg[i] = int64(i) - 5
 		}
 		got, err := decodeCommand(want.encode())
@@ -175,5 +179,35 @@ func TestRetentionAndCompaction(t *testing.T) {
 		if due := p.upkeep(); len(due) != c.want {
 			t.Errorf("%v after the compaction was decided, it fails %t: %d entries are due, want %d", c.after, c.stuck, len(due), c.want)
 		}
+	}
+}
+
+// TestManyProducers: however many producers write, a manifest can hold those that are
+// remembered, and they are the last that wrote. Those may send again the next morning what
+// they sent last, and are forgotten some day.
+func TestManyProducers(t *testing.T) {
+	w := seglog.NewWriter(seglog.WriterOptions{})
+	defer w.Close()
+	p := openMachine(t, w)
+	for id := range int64(maxProducers + 10) {
+		p.state.producers.Store(producers.Batch{ID: id}, 0, id)
+	}
+	for _, c := range []struct {
+		after time.Duration
+		left  int
+	}{{5 * time.Minute, maxProducers}, {12 * time.Hour, maxProducers}, {30 * 24 * time.Hour, 0}} {
+		p.cfg.Now = func() time.Time { return time.UnixMilli(0).Add(c.after) }
+		for _, entry := range p.upkeep() {
+			solo(p).ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 1, Extensions: entry}})
+		}
+		have, expired := p.state.producers.Snapshot(), p.state.producers.Expired()
+		if len(have) != c.left || c.left > 0 && have[0].ID != 10 || expired != int64(maxProducers+9-c.left) {
+			t.Errorf("after %v %d producers are left, up to %d were forgotten", c.after, len(have), expired)
+		}
+	}
+	const most = math.MaxInt64
+	large := producers.Producer{ID: most, Epoch: math.MaxInt16, Time: most, Batches: slices.Repeat([][3]int64{{math.MaxInt32, math.MaxInt32, most}}, producers.KeptBatches)}
+	if b, err := json.Marshal(large); err != nil || len(b)*maxProducers > maxManifest/2 {
+		t.Errorf("a producer may have %d bytes, %v", len(b), err)
 	}
 }

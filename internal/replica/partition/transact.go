@@ -4,16 +4,16 @@ import (
 	"fmt"
 
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
-// Marker is the decision about a transaction. With Number 0 it aborts whichever transaction of
-// the producer is open.
-type Marker struct {
-	Transaction
-	Commit           bool  `json:"commit,omitempty"`
-	CoordinatorEpoch int32 `json:"coordinator_epoch"`
-}
+// The types of txnstate that callers of a Partition use.
+type (
+	Transaction     = txnstate.Transaction
+	OpenTransaction = txnstate.Open
+	Marker          = txnstate.Marker
+)
 
 // Ending is what a marker has done to its producer's open batches.
 type Ending uint8
@@ -72,7 +72,7 @@ func (p *Partition) OldestOpen() (oldest OpenTransaction, ok bool) {
 func (p *Partition) Outcomes() (open []OpenTransaction, aborted []record.Aborted, err error) {
 	p.applyMu.Lock()
 	log, err := p.storedLocked()
-	open, index, next := p.state.transactions.listOpen(), p.state.transactions.aborted, p.next
+	open, index, next := p.state.transactions.ListOpen(), p.state.transactions.Aborted(), p.next
 	p.applyMu.Unlock()
 	if err != nil {
 		return nil, nil, err
@@ -84,7 +84,7 @@ func (p *Partition) Outcomes() (open []OpenTransaction, aborted []record.Aborted
 // abortedBetween is abortReader.between for what this replica has applied.
 func (p *Partition) abortedBetween(log *seglog.Log, from, to int64) ([]record.Aborted, error) {
 	p.applyMu.Lock()
-	index := p.state.transactions.aborted
+	index := p.state.transactions.Aborted()
 	p.applyMu.Unlock()
 	aborted, err := p.abortReader.between(log, index, max(from, log.Start()), to)
 	if err != nil {

@@ -14,9 +14,15 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/replica/partition/producers"
+	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
+
+func txn(producer int64, epoch int16, number int64) Transaction {
+	return Transaction{ProducerID: producer, Epoch: epoch, Number: number}
+}
 
 // transactor applies entries with transactions to a state machine that serves reads.
 type transactor struct {
@@ -48,7 +54,7 @@ func (r *transactor) apply(c command, data []byte) *outcome {
 
 func (r *transactor) step(it pending) batchOutcome {
 	r.Helper()
-	return r.apply(command{kind: kindTransactions, arg: [2]int64{0, int64(atZero)}, steps: []step{it.step()}}, it.batch).batches[0]
+	return r.apply(command{kind: kindTransactions, arg: [2]int64{0, int64(producers.AtZero)}, steps: []step{it.step()}}, it.batch).batches[0]
 }
 
 // write sends one record in a transaction, or with number 0 outside of any.
@@ -146,7 +152,7 @@ func values(all []txnRecord) (list []string) {
 
 func TestLogOrderSettlesRaces(t *testing.T) {
 	r := newTransactor(t)
-	first, second, fenced := Transaction{7, 0, 10}, Transaction{7, 0, 11}, Transaction{7, 1, 12}
+	first, second, fenced := txn(7, 0, 10), txn(7, 0, 11), txn(7, 1, 12)
 	want := func(what string, got, want error) {
 		t.Helper()
 		if !errors.Is(got, want) {
@@ -157,7 +163,7 @@ func TestLogOrderSettlesRaces(t *testing.T) {
 	r.restart()
 	want("a batch behind its marker", r.write(first, "k", "late"), ErrTransactionOver)
 	want("the next transaction", r.write(second, "k", "second"), nil)
-	want("a plain batch meanwhile", r.write(Transaction{7, 0, 0}, "k", "plain"), ErrInTransaction)
+	want("a plain batch meanwhile", r.write(txn(7, 0, 0), "k", "plain"), ErrInTransaction)
 	if out := r.end(first, false); out.ended != Unchanged || r.p.OpenNumber(7, 0) != second.Number {
 		t.Errorf("a repeated marker has ended the next transaction: %+v", out)
 	}
@@ -165,19 +171,19 @@ func TestLogOrderSettlesRaces(t *testing.T) {
 		t.Errorf("with an open transaction: %+v", o)
 	}
 	r.end(second, true)
-	want("a transaction whose marker gets lost", r.write(Transaction{7, 0, 12}, "k", "orphan"), nil)
-	want("the one after it", r.write(Transaction{7, 0, 13}, "k", "blocked"), ErrEarlierTransaction)
+	want("a transaction whose marker gets lost", r.write(txn(7, 0, 12), "k", "orphan"), nil)
+	want("the one after it", r.write(txn(7, 0, 13), "k", "blocked"), ErrEarlierTransaction)
 	if fenced.Number = 13; r.end(fenced, true).ended != Aborted {
 		t.Error("another transaction's marker has committed the orphan")
 	}
-	want("the fenced epoch", r.write(Transaction{7, 0, 14}, "k", "zombie"), ErrProducerEpoch)
+	want("the fenced epoch", r.write(txn(7, 0, 14), "k", "zombie"), ErrProducerEpoch)
 
-	want("a transaction for an operator to abort", r.write(Transaction{7, 1, 14}, "k", "stuck"), nil)
-	want("an abort with another epoch", r.end(Transaction{7, 0, 0}, false).err, ErrProducerEpoch)
-	if out := r.end(Transaction{7, 1, 0}, true); out.ended != Aborted {
+	want("a transaction for an operator to abort", r.write(txn(7, 1, 14), "k", "stuck"), nil)
+	want("an abort with another epoch", r.end(txn(7, 0, 0), false).err, ErrProducerEpoch)
+	if out := r.end(txn(7, 1, 0), true); out.ended != Aborted {
 		t.Errorf("an operator's marker: %+v", out)
 	}
-	want("a batch behind it", r.write(Transaction{7, 1, 14}, "k", "late"), ErrTransactionOver)
+	want("a batch behind it", r.write(txn(7, 1, 14), "k", "late"), ErrTransactionOver)
 	if o, _ := r.p.Offsets(); !slices.Equal(values(r.committed(0, 1<<20)), []string{"second"}) || o.LastStable != o.HighWatermark {
 		t.Errorf("read %v at %+v", r.committed(0, 1<<20), o)
 	}
@@ -185,7 +191,7 @@ func TestLogOrderSettlesRaces(t *testing.T) {
 
 func TestExpirySparesTransactions(t *testing.T) {
 	r := newTransactor(t)
-	open, over := Transaction{1, 0, 5}, Transaction{2, 0, 5}
+	open, over := txn(1, 0, 5), txn(2, 0, 5)
 	if err := r.write(open, "k", "v"); err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +200,7 @@ func TestExpirySparesTransactions(t *testing.T) {
 	if err := r.write(over, "k", "late"); !errors.Is(err, ErrTransactionOver) {
 		t.Errorf("just after its marker: %v", err)
 	}
-	r.now += finishedLife.Milliseconds()
+	r.now += txnstate.FinishedLife.Milliseconds()
 	r.apply(command{kind: kindExpire, arg: [2]int64{r.now}}, nil)
 	if known, err := r.p.Producers(); err != nil || len(known) != 1 || known[0].OpenAt != 0 || r.write(open, "k", "w") != nil {
 		t.Errorf("known are %+v: %v", known, err)
@@ -214,7 +220,7 @@ func newModel(t *testing.T) *model {
 	seed := testseed.For(t)
 	m := &model{transactor: newTransactor(t), rnd: rand.New(rand.NewPCG(seed, 0))}
 	for i := range m.current {
-		m.current[i] = Transaction{int64(i), 0, 1}
+		m.current[i] = txn(int64(i), 0, 1)
 	}
 	return m
 }
@@ -270,26 +276,8 @@ func TestAbortedModel(t *testing.T) {
 			}
 		}
 	}
-	if index := m.p.state.transactions.aborted; len(index.Runs) < 2 || len(index.Recent) >= 2*runLength {
+	if index := m.p.state.transactions.Aborted(); len(index.Runs) < 2 || len(index.Recent) >= 2*txnstate.RunLength {
 		t.Errorf("%d runs and %d recent transactions", len(index.Runs), len(index.Recent))
-	}
-}
-
-func TestAbortIndexIsBounded(t *testing.T) {
-	var x abortIndex
-	const n = (maxRuns + 50) * runLength
-	for i := range int64(n) {
-		x = x.with(record.Aborted{First: 2 * i, Marker: 2*i + 1})
-	}
-	next := int64(0)
-	for _, run := range x.Runs {
-		if run.First != next || run.Oldest != next+1 || run.Newest != next+2*run.Count-1 {
-			t.Fatalf("%+v, want it to begin at %d", run, next)
-		}
-		next = run.Newest + 1
-	}
-	if len(x.Runs) != maxRuns || x.Recent[0].First != next || x.last() != 2*n-1 {
-		t.Errorf("%d runs, then %+v", len(x.Runs), x.Recent[0])
 	}
 }
 
@@ -374,7 +362,7 @@ func TestRefillAbortsWhatIsOpen(t *testing.T) {
 }
 
 func FuzzSteps(f *testing.F) {
-	f.Add(step{stepAbort, Marker{Transaction{1, 2, 3}, false, 4}}.appendTo(step{op: stepBatch}.appendTo(nil)))
+	f.Add(step{stepAbort, Marker{Transaction: txn(1, 2, 3), CoordinatorEpoch: 4}}.appendTo(step{op: stepBatch}.appendTo(nil)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		steps, err := decodeSteps(b)
 		if err != nil {

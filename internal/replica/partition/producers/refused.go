@@ -1,4 +1,4 @@
-package partition
+package producers
 
 import (
 	"maps"
@@ -19,47 +19,48 @@ import (
 
 const (
 	// resumeLife is how long a leader waits for the lowest sequence number to come again.
-	resumeLife   = 30 * time.Second
-	maxStrangers = 10_000
+	resumeLife = 30 * time.Second
+	maxRefused = 10_000
 )
 
-// strangers are the unknown producers that the leader has refused. They are not replicated:
-// another leader asks again.
-type strangers map[int64]stranger
+// Refused holds the unknown producers that a leader has refused. It is not replicated, so the next
+// leader refuses them once more. The zero value is empty.
+type Refused map[int64]refusal
 
-type stranger struct {
+type refusal struct {
 	epoch  int16
 	lowest int32 // sequence number
 	since  time.Time
 }
 
-// refused notes a batch that was refused with ErrUnknownProducer.
-func (s *strangers) refused(b record.Batch, now time.Time) {
+// Add records a batch that was refused with ErrUnknown.
+func (s *Refused) Add(b record.Batch, now time.Time) {
 	if old, ok := (*s)[b.ProducerID()]; ok && old.epoch == b.ProducerEpoch() && now.Sub(old.since) < resumeLife {
-		s.resumes(b, now)
+		s.Resumes(b, now)
 		return
 	}
 	if *s == nil {
-		*s = make(strangers)
+		*s = make(Refused)
 	}
-	if len(*s) < maxStrangers {
-		(*s)[b.ProducerID()] = stranger{epoch: b.ProducerEpoch(), lowest: b.BaseSequence(), since: now}
+	if len(*s) < maxRefused {
+		(*s)[b.ProducerID()] = refusal{epoch: b.ProducerEpoch(), lowest: b.BaseSequence(), since: now}
 	}
 }
 
-// resumes notes a batch that has arrived, and reports whether its producer may begin with it.
-func (s strangers) resumes(b record.Batch, now time.Time) bool {
+// Resumes records a batch's arrival, and reports whether its producer may begin with it.
+func (s Refused) Resumes(b record.Batch, now time.Time) bool {
 	old, ok := s[b.ProducerID()]
 	if !ok || old.epoch != b.ProducerEpoch() || now.Sub(old.since) >= resumeLife {
 		return false
 	}
 	behind := (old.lowest - b.BaseSequence()) & math.MaxInt32 // sequence numbers wrap
 	if behind > 0 && behind < math.MaxInt32/2 {
-		s[b.ProducerID()] = stranger{epoch: old.epoch, lowest: b.BaseSequence(), since: now}
+		s[b.ProducerID()] = refusal{epoch: old.epoch, lowest: b.BaseSequence(), since: now}
 	}
 	return behind == 0
 }
 
-func (s strangers) expire(now time.Time) {
-	maps.DeleteFunc(s, func(_ int64, old stranger) bool { return now.Sub(old.since) >= resumeLife })
+// Expire forgets the producers that have not resumed in time.
+func (s Refused) Expire(now time.Time) {
+	maps.DeleteFunc(s, func(_ int64, old refusal) bool { return now.Sub(old.since) >= resumeLife })
 }

@@ -1,0 +1,92 @@
+package partition
+
+import (
+	"fmt"
+
+	"github.com/raftsman/raftsman/internal/record"
+)
+
+func (p *Partition) applyRefillBegin(e entry) (*outcome, error) {
+	token, offset := e.arg[0], e.arg[1]
+	switch {
+	case p.state.refill == token:
+		return &outcome{}, nil
+	case p.state.refill != 0:
+		return &outcome{err: fmt.Errorf("%w, another one", ErrRefilling)}, nil
+	case p.next != 0 || p.log.Start() != 0:
+		return &outcome{err: fmt.Errorf("%w: its offsets go from %d to %d", ErrNotEmpty, p.log.Start(), p.next)}, nil
+	}
+	if err := p.log.Begin(offset); err != nil {
+		return nil, err
+	}
+	p.state.refill, p.next = token, offset
+	return &outcome{}, nil
+}
+
+// applyRefill stores batches at their own offsets. Of their producers nothing is
+// remembered: ids of another cluster say nothing in this one.
+func (p *Partition) applyRefill(e entry) (*outcome, error) {
+	if p.state.refill == 0 || p.state.refill != e.arg[0] {
+		return &outcome{err: ErrNoRefill}, nil
+	}
+	for rest := e.data; len(rest) > 0; {
+		var b record.Batch
+		var err error
+		if b, rest, err = record.NextBatch(rest); err != nil {
+			return nil, err
+		}
+		base := b.BaseOffset()
+		switch {
+		case b.LastOffset() < p.next:
+			continue // sent twice
+		case base < p.next:
+			return &outcome{err: fmt.Errorf("%w: a batch from %d to %d, where the next offset is %d", ErrRefillData, base, b.LastOffset(), p.next)}, nil
+		}
+		if err := p.fillOne(b, e); err != nil {
+			return nil, err
+		}
+	}
+	return &outcome{}, nil
+}
+
+// restoredNumber stands for the numbers of restored transactions, which a backup does not have.
+const restoredNumber = -1
+
+// fillOne stores a batch from a backup at its own offset, and tracks its transaction.
+func (p *Partition) fillOne(b record.Batch, e entry) error {
+	if m, ok := b.Marker(); ok && b.LastOffsetDelta() == 0 {
+		return p.appendMarker(m, b.BaseOffset(), b.MaxTimestamp(), e)
+	}
+	if err := p.appendAt(b, b.BaseOffset(), e); err != nil {
+		return err
+	}
+	if b.Transactional() && !b.Control() && b.NumRecords() > 0 {
+		p.state.transactions.Extend(Transaction{ProducerID: b.ProducerID(), Epoch: b.ProducerEpoch(), Number: restoredNumber}, b.BaseOffset(), e.time)
+	}
+	return nil
+}
+
+// applyRefill applies an entry of a refill.
+func (p *Partition) applyRefillEnd(e entry) (*outcome, error) {
+	start, next := e.arg[0], e.arg[1]
+	switch {
+	case p.state.refill == 0:
+		return &outcome{err: ErrNoRefill}, nil
+	case next < p.next || start < p.log.Start() || start > next:
+		return &outcome{err: fmt.Errorf("%w: end with offsets from %d to %d, where there are %d to %d",
+			ErrRefillData, start, next, p.log.Start(), p.next)}, nil
+	}
+	p.state.refill, p.state.refilled = 0, p.state.refill
+	p.log.Skip(next)
+	p.next = next
+	for _, t := range p.state.transactions.ListOpen() {
+		abort := record.Marker{ProducerID: t.ProducerID, Epoch: t.Epoch, CoordinatorEpoch: -1}
+		if err := p.appendMarker(abort, p.next, e.time, e); err != nil {
+			return nil, err
+		}
+	}
+	p.log.SetStart(start)
+	p.state.epochs = p.state.epochs.trim(start)
+	p.freeSoon(p.log)
+	return &outcome{}, nil
+}
