@@ -1,14 +1,8 @@
 package partition
 
 import (
-	"errors"
-	"fmt"
-	"io"
-
 	"github.com/hashicorp/raft"
 
-	"github.com/raftsman/raftsman/internal/replica/partition/producers"
-	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -26,39 +20,6 @@ type batchOutcome struct {
 	duplicate bool   // of a batch that was stored before, at base
 	ended     Ending // of a marker
 	err       error
-}
-
-// ApplyBatch implements replication.StateMachine.
-func (s *Solo) ApplyBatch(entries []*raft.Log) []any {
-	s.p.applyMu.Lock()
-	defer s.p.applyMu.Unlock()
-	responses := make([]any, len(entries))
-	for i, l := range entries {
-		if l.Type != raft.LogCommand {
-			continue
-		}
-		responses[i] = s.apply(l)
-	}
-	s.p.publish()
-	return responses
-}
-
-// apply applies one entry. After an error the replica is broken: going on would
-// leave a hole.
-func (s *Solo) apply(l *raft.Log) *outcome {
-	if s.p.broken != nil {
-		return &outcome{err: s.p.broken}
-	}
-	var out *outcome
-	c, err := decodeCommand(l.Extensions)
-	if err == nil {
-		out, err = s.p.apply(l, c, l.Data)
-	}
-	if err != nil {
-		s.fail(fmt.Errorf("apply entry %d of term %d: %w", l.Index, l.Term, err))
-		return &outcome{err: s.p.broken}
-	}
-	return out
 }
 
 // An entry is a committed command with what its raft entry adds.
@@ -183,7 +144,7 @@ func (p *Partition) ensureLog() error {
 
 func (p *Partition) openLog(st seglog.State) error {
 	opts := p.cfg.Segments
-	opts.Dir = p.logDir()
+	opts.Dir = logDir(p.cfg.Dir)
 	opts.SegmentBytes, opts.OnDamage, opts.StandIn = p.state.segmentBytes, p.cfg.OnCorruptSegment, p.cfg.Placeholder
 	opts.Late = p.Shared()
 	log, err := seglog.Open(opts, st)
@@ -196,123 +157,5 @@ func (p *Partition) openLog(st seglog.State) error {
 	p.mu.Lock()
 	p.log, p.next = log, st.Next
 	p.mu.Unlock()
-	return nil
-}
-
-// fail makes the replica broken, once.
-func (s *Solo) fail(err error) {
-	if s.p.broken != nil {
-		return
-	}
-	s.p.broken = fmt.Errorf("%w: %w", ErrStorage, err)
-	if errors.Is(err, seglog.ErrClosed) || s.p.removed.Load() {
-		return // the replica is being closed
-	}
-	s.stopGroup()
-	s.p.logger.Error("the replica can't apply committed entries and has stopped", "do", "fix the cause and restart the node; the log is intact", "err", err)
-}
-
-// Snapshot implements replication.StateMachine.
-func (s *Solo) Snapshot() (raft.FSMSnapshot, error) {
-	snap, err := s.p.capture()
-	if err != nil {
-		return nil, err
-	}
-	return snap, nil
-}
-
-func (p *Partition) capture() (*snapshot, error) {
-	p.applyMu.Lock()
-	defer p.applyMu.Unlock()
-	if p.broken != nil {
-		return nil, p.broken
-	}
-	if err := p.ensureLog(); err != nil {
-		return nil, err
-	}
-	return &snapshot{log: p.log, sweep: p.sweepStaged, compacted: &p.compactor.durable, manifest: p.manifestAt(p.log.State())}, nil
-}
-
-// manifestAt takes one State: a compaction may end at any time, and what is pending has to fit.
-// applyMu is held.
-func (p *Partition) manifestAt(st seglog.State) Manifest {
-	return Manifest{
-		Log:          st,
-		Epoch:        p.state.epoch,
-		Epochs:       p.state.epochs,
-		Producers:    p.state.producers.Snapshot(),
-		ExpiredID:    p.state.producers.Expired(),
-		Reached:      p.state.reached,
-		SegmentBytes: p.state.segmentBytes,
-		ActiveSince:  p.state.active.since,
-		Compactions:  p.state.compactions.pending(st.Compacted.Seq),
-		CompactSeq:   p.state.compactions.seq,
-		Graces:       p.state.graces,
-		Transactions: p.state.transactions.Snapshot(),
-		Refill:       p.state.refill,
-		Refilled:     p.state.refilled,
-	}.versioned()
-}
-
-// Restore implements replication.StateMachine: at start it cuts the segments to
-// the manifest; on a running follower it adopts the staged ones.
-func (s *Solo) Restore(r io.ReadCloser) error {
-	defer r.Close()
-	b, err := io.ReadAll(io.LimitReader(r, maxManifest))
-	if err != nil {
-		return fmt.Errorf("read manifest: %w", err)
-	}
-	m, err := DecodeManifest(b)
-	if err != nil {
-		return err
-	}
-	return s.p.install(m)
-}
-
-func (p *Partition) install(m Manifest) error {
-	p.stageMu.Lock()
-	defer p.stageMu.Unlock()
-	p.applyMu.Lock()
-	defer p.applyMu.Unlock()
-	if err := p.restore(m); err != nil {
-		err = fmt.Errorf("%w: install the manifest at offset %d: %w", ErrStorage, m.Log.Next, err)
-		if p.broken == nil {
-			p.broken = err // unlike after fail the node opens the replica again by itself, and tells of the error
-		}
-		return err
-	}
-	p.publish()
-	return nil
-}
-
-func (p *Partition) restore(m Manifest) error {
-	if p.log != nil {
-		if err := p.log.Close(); err != nil {
-			return err
-		}
-	}
-	err := seglog.Adopt(p.cfg.Segments.FS, p.logDir(), p.stagedDir(), m.Log)
-	if err != nil && !errors.Is(err, seglog.ErrNotStaged) {
-		return err
-	}
-	p.installing = nil
-	p.mu.Lock()
-	p.stagePin = nil // of a log that is closed; its segments were adopted
-	p.mu.Unlock()
-	p.state = state{
-		epoch: m.Epoch, epochs: m.Epochs, reached: m.Reached, segmentBytes: m.SegmentBytes,
-		producers:    producers.Restore(m.Producers, m.ExpiredID),
-		compactions:  compactions{seq: m.CompactSeq, list: m.Compactions},
-		graces:       m.Graces,
-		transactions: txnstate.Restore(m.Transactions),
-		refill:       m.Refill,
-		refilled:     m.Refilled,
-	}
-	p.compactor.durable.Store(m.Log.Compacted.Seq)
-	if err := p.openLog(m.Log); err != nil {
-		return err
-	}
-	p.state.active.begin(p.log, m.ActiveSince)
-	p.tellCompactions()
 	return nil
 }

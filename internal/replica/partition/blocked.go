@@ -12,11 +12,3 @@ func (p *Partition) TooFewInSync() bool {
 	copies := p.group.copiesWanted(p.currentSettings().MinInSync)
 	return copies > 0 && p.group.checkInSync(copies) != nil
 }
-
-// stopGroup keeps a broken replica from taking entries that it could never release.
-// applyMu is held.
-func (s *Solo) stopGroup() {
-	if g := s.p.group.opened(); g != nil && s.p.broken != nil {
-		g.Stop(s.p.broken)
-	}
-}

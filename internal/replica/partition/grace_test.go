@@ -36,7 +36,7 @@ func TestGraceBeginsWithTheLastReplica(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stored, err := json.Marshal(s.(*snapshot).manifest)
+	stored, err := json.Marshal(s.(*snapshot).manifest.(*Manifest))
 	if err != nil {
 		t.Fatal(err)
 	}

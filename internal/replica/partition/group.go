@@ -3,12 +3,16 @@ package partition
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -16,9 +20,7 @@ import (
 type group struct {
 	machine stateMachine
 	logger  *slog.Logger
-	metrics *Metrics // may be nil
-	replica uint64
-	upkeep  time.Duration
+	cfg     *Config
 
 	raft          atomic.Pointer[replication.Group] // once open has it
 	commitsSlowly atomic.Bool                       // see answerRepeats
@@ -42,16 +44,16 @@ type group struct {
 	done     chan struct{}
 }
 
-func newGroup(o stateMachine, logger *slog.Logger) *group {
-	return &group{machine: o, logger: logger, statuses: make(chan replication.Status, 1),
+func newGroup(m stateMachine, cfg *Config, logger *slog.Logger) *group {
+	return &group{machine: m, cfg: cfg, logger: logger, statuses: make(chan replication.Status, 1),
 		ready: make(chan struct{}, 1), changed: make(chan struct{}, 1), done: make(chan struct{})}
 }
 
 // open joins the raft group. cfg.OnStatus is called after the partitions and the proposer know.
-func (g *group) open(host *replication.Host, cfg replication.GroupConfig) error {
-	g.replica = cfg.Replica
+func (g *group) open(cfg replication.GroupConfig) error {
+	cfg.Replica, cfg.Initial, cfg.Term, cfg.OnHalt = g.cfg.Replica, g.cfg.Initial, g.cfg.Term, g.cfg.OnHalt
 	cfg.StateMachine, cfg.Membership, cfg.Hold = g.machine, g.machine, g.hold
-	raft, err := host.OpenGroup(cfg)
+	raft, err := g.cfg.Host.OpenGroup(cfg)
 	if err != nil {
 		return err
 	}
@@ -63,12 +65,7 @@ func (g *group) open(host *replication.Host, cfg replication.GroupConfig) error 
 }
 
 // opened returns the raft group, or nil while it is being opened or its log is settled.
-func (g *group) opened() *replication.Group {
-	if g == nil {
-		return nil
-	}
-	return g.raft.Load()
-}
+func (g *group) opened() *replication.Group { return g.raft.Load() }
 
 // follow starts or stops the proposer. It has one caller at a time.
 func (g *group) follow(s replication.Status, closed bool) {
@@ -171,6 +168,21 @@ func (g *group) beginEpoch(ctx context.Context, term uint64) bool {
 	}
 }
 
+// fail stops the whole replica after an entry could not be applied, because skipping the entry
+// would leave a hole. It returns the error for this entry and all later ones.
+func (g *group) fail(l *raft.Log, cause error) error {
+	cause = fmt.Errorf("apply entry %d of term %d: %w", l.Index, l.Term, cause)
+	broken := fmt.Errorf("%w: %w", ErrStorage, cause)
+	if errors.Is(cause, seglog.ErrClosed) {
+		return broken // the replica is being closed
+	}
+	if opened := g.opened(); opened != nil {
+		opened.Stop(broken)
+	}
+	g.logger.Error("the replica can't apply committed entries and has stopped", "do", "fix the cause and restart the node; the log is intact", "err", cause)
+	return broken
+}
+
 // closePatience is how long close waits for entries in flight.
 const closePatience = 10 * time.Second
 
@@ -207,6 +219,10 @@ func (g *group) close() error {
 	if !ended && !g.ended(time.Second) {
 		g.logger.Error("an entry in flight was never resolved; its producer gets no response")
 	}
+	return errors.Join(err, g.closeLogs())
+}
+
+func (g *group) closeLogs() (err error) {
 	for _, p := range g.machine.Partitions() {
 		err = errors.Join(err, p.closeLog())
 	}

@@ -17,7 +17,7 @@ const (
 // expiry of idle producers, and segments that are old or of a changed size. What it
 // decides goes through the log, so that all replicas do the same.
 func (g *group) keep(ctx context.Context) {
-	every := cmp.Or(g.upkeep, upkeepInterval)
+	every := cmp.Or(g.cfg.MaintenanceInterval, upkeepInterval)
 	next := time.NewTimer(0)
 	defer next.Stop()
 	for {
@@ -27,7 +27,7 @@ func (g *group) keep(ctx context.Context) {
 			return
 		case <-g.changed:
 		case <-next.C:
-			next.Reset(untilTurn(time.Now(), g.replica, every))
+			next.Reset(untilTurn(time.Now(), g.cfg.Replica, every))
 			due = g.due(ctx)
 		}
 		for _, ext := range append(due, g.machine.changes()...) {

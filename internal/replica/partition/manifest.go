@@ -3,9 +3,6 @@ package partition
 import (
 	"encoding/json"
 	"fmt"
-	"sync/atomic"
-
-	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/replica/partition/producers"
 	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
@@ -89,44 +86,51 @@ func (m Manifest) checked() (Manifest, error) {
 	return m, nil
 }
 
-// snapshot is a captured manifest and the log that must be on disk for it.
-type snapshot struct {
-	manifest Manifest
-	log      *seglog.Log
-	sweep    func()
-	// compacted, if not nil, is told the manifest's last compaction once it is durable.
-	compacted *atomic.Int64
+// state is what manifests carry beside the log.
+type state struct {
+	epoch        int32 // of the last leader that began
+	epochs       epochs
+	producers    *producers.State
+	transactions txnstate.State
+	reached      [2]int64
+	segmentBytes int64
+	active       active
+	compactions  compactions
+	graces       graces
+	refill       int64 // token of the backup that the partition is being filled from, or 0
+	refilled     int64 // the token of a refill that has ended, or 0
 }
 
-// Persist makes the named segments durable, then the manifest, and only then
-// lets go of segments that it no longer names.
-func (s *snapshot) Persist(sink raft.SnapshotSink) error {
-	err := s.persist(sink)
-	if err != nil {
-		_ = sink.Cancel()
-		return err
-	}
-	if err := sink.Close(); err != nil {
-		return err
-	}
-	if s.compacted != nil {
-		s.compacted.Store(s.manifest.Log.Compacted.Seq)
-	}
-	s.sweep()
-	return s.log.RemoveObsolete(s.manifest.Log)
+// manifestAt takes one State: a compaction may end at any time, and what is pending has to fit.
+// applyMu is held.
+func (s *state) manifest(st seglog.State) Manifest {
+	return Manifest{
+		Log:          st,
+		Epoch:        s.epoch,
+		Epochs:       s.epochs,
+		Producers:    s.producers.Snapshot(),
+		ExpiredID:    s.producers.Expired(),
+		Reached:      s.reached,
+		SegmentBytes: s.segmentBytes,
+		ActiveSince:  s.active.since,
+		Compactions:  s.compactions.pending(st.Compacted.Seq),
+		CompactSeq:   s.compactions.seq,
+		Graces:       s.graces,
+		Transactions: s.transactions.Snapshot(),
+		Refill:       s.refill,
+		Refilled:     s.refilled,
+	}.versioned()
 }
 
-func (s *snapshot) persist(sink raft.SnapshotSink) error {
-	if err := s.log.SyncTo(s.manifest.Log); err != nil {
-		return fmt.Errorf("sync segments: %w", err)
+// state is the inverse of state.manifest, except for active, which needs the open log.
+func (m Manifest) state() state {
+	return state{
+		epoch: m.Epoch, epochs: m.Epochs, reached: m.Reached, segmentBytes: m.SegmentBytes,
+		producers:    producers.Restore(m.Producers, m.ExpiredID),
+		compactions:  compactions{seq: m.CompactSeq, list: m.Compactions},
+		graces:       m.Graces,
+		transactions: txnstate.Restore(m.Transactions),
+		refill:       m.Refill,
+		refilled:     m.Refilled,
 	}
-	b, err := json.Marshal(&s.manifest)
-	if err != nil {
-		return err
-	}
-	_, err = sink.Write(b)
-	return err
 }
-
-// Release has nothing to give back.
-func (s *snapshot) Release() {}

@@ -90,21 +90,6 @@ type Settings struct {
 	TimestampBeforeMax, TimestampAfterMax time.Duration
 }
 
-// state is what manifests carry beside the log.
-type state struct {
-	epoch        int32 // of the last leader that began
-	epochs       epochs
-	producers    *producers.State
-	transactions txnstate.State
-	reached      [2]int64
-	segmentBytes int64
-	active       active
-	compactions  compactions
-	graces       graces
-	refill       int64 // token of the backup that the partition is being filled from, or 0
-	refilled     int64 // the token of a refill that has ended, or 0
-}
-
 // Offsets of a partition.
 type Offsets struct {
 	Start         int64 // first readable offset
@@ -154,10 +139,6 @@ type Partition struct {
 	settings  Settings
 	closed    bool
 	restoring bool
-	stagePin  *seglog.Pin // live segments that a complete staging relies on
-
-	stageMu    sync.Mutex // one staging, its removal or a Restore at a time; before the others
-	installing *Offsets   // the end of the manifest that Staged has agreed to: its Restore needs what is staged; guarded by stageMu
 
 	// group.queueMu guards these.
 	queue   []pending
@@ -178,8 +159,8 @@ func newPartition(cfg Config) *Partition {
 	return p
 }
 
-func (p *Partition) logDir() string    { return vfs.Join(p.cfg.Dir, "log") }
-func (p *Partition) stagedDir() string { return vfs.Join(p.cfg.Dir, "staged") }
+func logDir(dir string) string    { return vfs.Join(dir, "log") }
+func stagedDir(dir string) string { return vfs.Join(dir, "staged") }
 
 // Topic is the partition's topic, by name.
 func (p *Partition) Topic() string { return p.cfg.Topic }
@@ -264,13 +245,6 @@ func (p *Partition) wakeLocked() {
 		w.Ring()
 	}
 	clear(p.watchers)
-}
-
-// Reached implements replication.Membership.
-func (s *Solo) Reached() (epoch, generation int64) {
-	s.p.mu.Lock()
-	defer s.p.mu.Unlock()
-	return s.p.reached[0], s.p.reached[1]
 }
 
 // Size is how many bytes the segments hold.

@@ -89,8 +89,8 @@ func (g *group) complete(f flight) (later []heldAnswer, linger time.Duration) {
 	took := time.Since(f.began)
 	linger = g.linger(took)
 	g.commitsSlowly.Store(took > slowCommit)
-	if g.metrics != nil {
-		g.metrics.seconds.Observe(took.Seconds())
+	if g.cfg.Metrics != nil {
+		g.cfg.Metrics.seconds.Observe(took.Seconds())
 	}
 	for i, it := range f.items {
 		switch out := outcomeOf(f.future.Response(), i); {

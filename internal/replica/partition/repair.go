@@ -43,14 +43,14 @@ func damagedBy(err error, dir string, st seglog.State) *CorruptError {
 // what fetch returns, if its checksum is that of the replica's own manifest. The
 // damaged file is set aside in the replica's directory.
 func RepairClosed(fsys vfs.FS, dir string, segment seglog.SegmentInfo, fetch seglog.Fetch) error {
-	return seglog.MendClosed(fsys, vfs.Join(dir, "log"), vfs.Join(dir, damagedDir), segment, fetch)
+	return seglog.MendClosed(fsys, logDir(dir), vfs.Join(dir, damagedDir), segment, fetch)
 }
 
 // StandIn makes a replica openable whose damaged segment lies below the group's log
 // start by now, so that nobody has it any more. If it is the newest one, Config.StandIn
 // must name it.
 func MakePlaceholder(fsys vfs.FS, dir string, segment seglog.SegmentInfo) error {
-	return seglog.StandIn(fsys, vfs.Join(dir, "log"), vfs.Join(dir, damagedDir), segment)
+	return seglog.StandIn(fsys, logDir(dir), vfs.Join(dir, damagedDir), segment)
 }
 
 // Storage verifies and repairs a partition's segments on this node, whether it leads or not.
@@ -169,5 +169,5 @@ func (s Storage) Segment(base int64) (info seglog.SegmentInfo) {
 
 // SegmentFile is the name of a segment's file in a replica's directory.
 func SegmentFile(dir string, segment, generation int64) string {
-	return vfs.Join(dir, "log", seglog.FileName(segment, generation))
+	return vfs.Join(logDir(dir), seglog.FileName(segment, generation))
 }

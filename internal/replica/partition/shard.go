@@ -42,10 +42,12 @@ type Shard struct {
 	members atomic.Pointer[members] // replaced under mu
 
 	// stageMu allows one staging, Restore or removal of members at a time. It is taken first.
-	stageMu  sync.Mutex
-	staging  staging
-	toBury   []uint32    // slots whose removal has failed
-	unburied atomic.Bool // there are some
+	stageMu     sync.Mutex
+	stager      stager
+	stagedIndex uint64      // ShardManifest.Applied of the manifest that is ready to be installed, or 0
+	restores    uint64      // calls of Restore; changed under applyMu too
+	toBury      []uint32    // slots whose removal has failed
+	unburied    atomic.Bool // there are some
 
 	// applyMu is held by raft's apply goroutine. It is taken before those of the members.
 	applyMu sync.Mutex
@@ -90,14 +92,14 @@ func SlotDir(shard string, slot uint32) string {
 func newShard(cfg ShardConfig) (*Shard, error) {
 	s := &Shard{cfg: cfg, logger: cfg.Logger.With("shard", cfg.Index, "replica", cfg.Replica), epoch: -1}
 	s.members.Store(new(members))
-	s.group = newGroup(s, s.logger)
+	s.group = newGroup(s, &s.cfg.Config, s.logger)
+	s.stager = stager{cfg: &s.cfg.Config, logger: s.logger}
 	s.entriesAfter = func(index uint64, limit int) ([]*raft.Log, bool) {
 		if g := s.Group(); g != nil {
 			return g.EntriesAfter(index, limit)
 		}
 		return nil, false
 	}
-	s.group.metrics, s.group.upkeep = cfg.Metrics, cfg.MaintenanceInterval
 	if err := cfg.Segments.FS.MkdirAll(cfg.Dir); err != nil {
 		return nil, err
 	}
@@ -110,12 +112,9 @@ func OpenShard(cfg ShardConfig) (*Shard, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open shard: %w", err)
 	}
-	err = s.group.open(cfg.Host, replication.GroupConfig{
-		Replica: cfg.Replica, Name: fmt.Sprint("shard ", cfg.Index), Initial: cfg.Initial, Term: cfg.Term,
-		OnStatus: s.onStatus, OnHalt: cfg.OnHalt, Weight: func() int { return len(s.Partitions()) },
-	})
+	err = s.group.open(replication.GroupConfig{Name: fmt.Sprint("shard ", cfg.Index), OnStatus: s.onStatus, Weight: func() int { return len(s.Partitions()) }})
 	if err != nil {
-		return nil, errors.Join(err, s.broken, s.closeLogs()) // raft does not pass on why
+		return nil, errors.Join(err, s.broken, s.group.closeLogs()) // raft does not pass on why
 	}
 	s.applyMu.Lock()
 	if s.broken != nil {
@@ -132,14 +131,7 @@ func SettleShard(cfg ShardConfig, into uint64) error {
 	if err != nil {
 		return fmt.Errorf("settle shard: %w", err)
 	}
-	return errors.Join(cfg.Host.Settle(cfg.Replica, into, s), s.closeLogs())
-}
-
-func (s *Shard) closeLogs() (err error) {
-	for _, p := range s.Partitions() {
-		err = errors.Join(err, p.closeLog())
-	}
-	return err
+	return errors.Join(cfg.Host.Settle(cfg.Replica, into, s), s.group.closeLogs())
 }
 
 // Close closes the shard with its members. Pending appends are answered with ErrNotLeader.

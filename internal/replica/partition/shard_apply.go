@@ -1,12 +1,9 @@
 package partition
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // void is the outcome of an item whose slot has no member, or a sealed one.
@@ -24,7 +21,7 @@ func (s *Shard) ApplyBatch(entries []*raft.Log) []any {
 		if s.broken == nil {
 			var err error
 			if responses[i], err = s.apply(l); err != nil {
-				s.fail(fmt.Errorf("apply entry %d of term %d: %w", l.Index, l.Term, err))
+				s.broken = s.group.fail(l, err)
 			} else {
 				s.applied.Store(l.Index)
 			}
@@ -140,16 +137,4 @@ func (s *Shard) add(additions []Addition, time int64) error {
 		added = append(added, p)
 	}
 	return nil
-}
-
-// fail stops the whole replica: a member that was passed over would have a hole.
-func (s *Shard) fail(err error) {
-	s.broken = fmt.Errorf("%w: %w", ErrStorage, err)
-	if errors.Is(err, seglog.ErrClosed) {
-		return // the replica is being closed
-	}
-	if g := s.Group(); g != nil {
-		g.Stop(s.broken)
-	}
-	s.logger.Error("the replica can't apply committed entries and has stopped", "do", "fix the cause and restart the node; the log is intact", "err", err)
 }

@@ -157,24 +157,24 @@ func (s *Shard) mark(slot uint32) error {
 
 // pruneMarkers removes the markers that a durable snapshot makes needless, unless a leader's
 // manifest has come since or may be about to: that may still name their members.
-func (s *Shard) pruneMarkers(snap *shardSnapshot) error {
+func (s *Shard) pruneMarkers(durable *ShardManifest, restores uint64) error {
 	if !s.stageMu.TryLock() {
 		return nil
 	}
 	defer s.stageMu.Unlock()
-	if s.staging.restores != snap.restores || s.staging.applied >= s.applied.Load() {
+	if s.restores != restores || s.stagedIndex >= s.applied.Load() {
 		return nil
 	}
 	marked, err := s.listSlots(deletedSuffix)
 	if err != nil || len(marked) == 0 {
 		return err
 	}
-	named := make(map[uint32]bool, len(snap.members))
-	for _, m := range snap.manifest.Partitions {
+	named := make(map[uint32]bool, len(durable.Partitions))
+	for _, m := range durable.Partitions {
 		named[m.Slot] = true
 	}
 	for _, slot := range marked {
-		if named[slot] || !snap.manifest.Used.has(slot) {
+		if named[slot] || !durable.Used.has(slot) {
 			continue
 		}
 		if err := s.cfg.Segments.FS.RemoveAll(s.marker(slot)); err != nil {

@@ -8,8 +8,6 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // shardManifestVersion is apart from the versions of a partition's manifest, so that neither is
@@ -76,14 +74,6 @@ func (s *Shard) decode(b []byte) (ShardManifest, error) {
 	return m, err
 }
 
-// shardSnapshot is a captured manifest and the logs that must be on disk for it.
-type shardSnapshot struct {
-	shard    *Shard
-	manifest ShardManifest
-	members  []*snapshot
-	restores uint64 // see staging.restores
-}
-
 // Snapshot implements replication.StateMachine.
 func (s *Shard) Snapshot() (raft.FSMSnapshot, error) {
 	s.applyMu.Lock()
@@ -92,60 +82,27 @@ func (s *Shard) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, s.broken
 	}
 	s.mu.Lock()
-	snap := &shardSnapshot{shard: s, restores: s.staging.restores, manifest: ShardManifest{
+	m := &ShardManifest{
 		Version: shardManifestVersion, Shard: s.cfg.Index, Applied: s.applied.Load(), Epoch: s.epoch, Reached: s.reached, Used: slices.Clone(s.used),
-	}}
+	}
 	s.mu.Unlock()
-	members := s.members.Load()
-	snap.manifest.Seals = s.sealsOf(members)
-	for _, p := range members.list {
-		one, err := p.capture()
+	live, restores := s.members.Load(), s.restores
+	m.Seals = s.sealsOf(live)
+	snap := &snapshot{manifest: m, persisted: func(size int) error {
+		s.durable.Store(m.Applied)
+		s.manifestBytes.Store(int64(size))
+		s.sweep()
+		return s.pruneMarkers(m, restores)
+	}}
+	for _, p := range live.list {
+		one, err := p.capture(snap)
 		if err != nil {
 			return nil, err
 		}
-		snap.members, snap.manifest.Partitions = append(snap.members, one), append(snap.manifest.Partitions, SlotManifest{p.Identity(), one.manifest})
+		m.Partitions = append(m.Partitions, SlotManifest{p.Identity(), one})
 	}
 	return snap, nil
 }
-
-// Persist makes the segments of all members durable with one sync, then the manifest, and only
-// then lets go of what that no longer names.
-func (s *shardSnapshot) Persist(sink raft.SnapshotSink) error {
-	size, err := s.write(sink)
-	if err != nil {
-		return errors.Join(err, sink.Cancel())
-	}
-	if err := sink.Close(); err != nil {
-		return err
-	}
-	s.shard.durable.Store(s.manifest.Applied)
-	s.shard.manifestBytes.Store(int64(size))
-	var errs []error
-	for _, m := range s.members {
-		m.compacted.Store(m.manifest.Log.Compacted.Seq)
-		errs = append(errs, m.log.RemoveObsolete(m.manifest.Log))
-	}
-	s.shard.sweep()
-	return errors.Join(append(errs, s.shard.pruneMarkers(s))...)
-}
-
-func (s *shardSnapshot) write(w io.Writer) (size int, err error) {
-	goals := make([]seglog.Goal, len(s.members))
-	for i, m := range s.members {
-		goals[i] = seglog.Goal{Log: m.log, State: m.manifest.Log}
-	}
-	if err := seglog.SyncAll(goals); err != nil {
-		return 0, fmt.Errorf("sync segments: %w", err)
-	}
-	b, err := json.Marshal(&s.manifest)
-	if err != nil {
-		return 0, err
-	}
-	return w.Write(b)
-}
-
-// Release has nothing to give back.
-func (*shardSnapshot) Release() {}
 
 // Restore implements replication.StateMachine. It looks at all members before it fails, so that
 // all corruption is known after one attempt.
@@ -171,7 +128,8 @@ func (s *Shard) Restore(r io.ReadCloser) error {
 }
 
 func (s *Shard) restore(m ShardManifest) error {
-	s.staging = staging{restores: s.staging.restores + 1} // its pins are of logs that are closed now
+	s.stager.forget()
+	s.stagedIndex, s.restores = 0, s.restores+1
 	s.epoch = m.Epoch
 	s.applied.Store(m.Applied)
 	s.durable.Store(m.Applied)

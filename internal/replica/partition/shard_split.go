@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/raftsman/raftsman/internal/storage/seglog"
-	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // Members leave a shard only for a new one on the same nodes (docs/adr/0040):
@@ -162,7 +161,7 @@ func (s *Shard) pinSealed(seal Seal) (m ShardManifest, pins map[*Partition]*segl
 		log, err := p.storedLocked()
 		if err == nil {
 			pins[p] = log.Pin()
-			m.Partitions = append(m.Partitions, SlotManifest{member, p.manifestAt(pins[p].State())})
+			m.Partitions = append(m.Partitions, SlotManifest{member, p.state.manifest(pins[p].State())})
 		}
 		p.applyMu.Unlock()
 		if err != nil {
@@ -194,10 +193,10 @@ func (s *Shard) clone(pins map[*Partition]*seglog.Pin, dir string) error {
 		if len(pins[p].State().Segments) == 0 {
 			continue
 		}
-		if err := pins[p].Clone(vfs.Join(own, "log")); err != nil {
+		if err := pins[p].Clone(logDir(own)); err != nil {
 			return err
 		}
-		dirs = append(dirs, own, vfs.Join(own, "log"))
+		dirs = append(dirs, own, logDir(own))
 	}
 	var syncs errgroup.Group
 	syncs.SetLimit(dirsAtOnce)

@@ -184,7 +184,7 @@ func (d *disk) cut(rnd *rand.Rand, replicas ...*shardReplica) {
 	d.mem.ArmCrash(1)
 	for _, r := range replicas {
 		if r.shard != nil {
-			_ = r.shard.closeLogs()
+			_ = r.shard.group.closeLogs()
 		}
 	}
 	d.tails.Close()
@@ -401,7 +401,7 @@ func (r *shardReplica) install(leader *shardReplica, manifest []byte) (fetched i
 		defer mu.Unlock()
 		fetched += len(p)
 		return src.ReadAt(file, p, off)
-	}, func(int64, int64) {})
+	}, noProgress)
 	return fetched, r.must(err) && r.must(r.shard.Staged(manifest)) && r.must(r.store(manifest)) &&
 		r.must(r.shard.Restore(io.NopCloser(bytes.NewReader(manifest))))
 }
@@ -494,7 +494,7 @@ func TestShardStagesEndsOnly(t *testing.T) {
 		follower.must(follower.shard.Stage(t.Context(), manifest, func(file int64, p []byte, off int64) (int, error) {
 			fetched.Add(int64(len(p)))
 			return src.ReadAt(file, p, off)
-		}, func(int64, int64) {}))
+		}, noProgress))
 		leader.must(src.Close())
 		if want := int64(500 * len(small)); fetched.Load() != want || follower.mem.Used()-before != want {
 			t.Errorf("round %d: fetched %d bytes and stored %d, for %d that were missing", round, fetched.Load(), follower.mem.Used()-before, want)

@@ -309,7 +309,7 @@ func TestSnapshotWhileCompacting(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			m := s.(*snapshot).manifest
+			m := s.(*snapshot).manifest.(*Manifest)
 			if done := m.Log.Compacted.Seq; m.CompactSeq != seq+1 || done+int64(len(m.Compactions)) != m.CompactSeq {
 				t.Fatalf("%d compactions were decided, %d carried out, and pending are %+v", m.CompactSeq, done, m.Compactions)
 			}

@@ -3,18 +3,28 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"sync"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 // A Solo is one replica of a raft group that holds exactly one partition.
-type Solo struct{ p *Partition }
+type Solo struct {
+	p *Partition
+
+	// stageMu allows one snapshot transfer, sweep or Restore at a time.
+	stageMu    sync.Mutex
+	stager     stager
+	stagedNext int64    // the next offset of the manifest that was last given to Stage
+	installing *Offsets // the end of the manifest that Staged has accepted, until Restore
+}
 
 func newSolo(cfg Config) *Solo {
 	p := newPartition(cfg)
-	s := &Solo{p}
-	p.group = newGroup(s, p.logger)
-	p.group.metrics, p.group.upkeep = cfg.Metrics, cfg.MaintenanceInterval
+	s := &Solo{p: p, stager: stager{cfg: &p.cfg, logger: p.logger}}
+	p.group = newGroup(s, &p.cfg, p.logger)
 	return s
 }
 
@@ -25,10 +35,7 @@ func OpenSolo(cfg Config) (*Solo, error) {
 	if err := cfg.Segments.FS.MkdirAll(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("open partition: %w", err)
 	}
-	err := p.group.open(cfg.Host, replication.GroupConfig{
-		Replica: cfg.Replica, Name: fmt.Sprintf("%s/%d", cfg.Topic, cfg.Index), Initial: cfg.Initial, Term: cfg.Term,
-		OnStatus: s.onStatus, OnHalt: cfg.OnHalt,
-	})
+	err := p.group.open(replication.GroupConfig{Name: fmt.Sprintf("%s/%d", cfg.Topic, cfg.Index), OnStatus: s.onStatus})
 	if err != nil {
 		err = errors.Join(err, p.closeLog())
 		if p.damaged != nil { // raft does not pass on why
@@ -37,15 +44,28 @@ func OpenSolo(cfg Config) (*Solo, error) {
 		return nil, err
 	}
 	p.applyMu.Lock()
-	s.stopGroup()
+	if p.broken != nil { // an entry failed while the raft group was being opened
+		s.Group().Stop(p.broken)
+	}
 	err = p.ensureLog()
 	p.publish()
 	p.applyMu.Unlock()
 	if err != nil { // its owner may open it again
 		return nil, errors.Join(fmt.Errorf("open partition: %w", err), s.Close())
 	}
-	p.sweepStaged()
+	s.sweep()
 	return s, nil
+}
+
+// SettleSolo turns all that a closed replica's raft log holds, committed or not, into the state of
+// a raft group whose only replica is into (replication.Host.Settle). The directory then holds the
+// whole partition. It may be repeated.
+func SettleSolo(cfg Config, into uint64) error {
+	s := newSolo(cfg)
+	if err := cfg.Segments.FS.MkdirAll(cfg.Dir); err != nil {
+		return fmt.Errorf("settle partition: %w", err)
+	}
+	return errors.Join(cfg.Host.Settle(cfg.Replica, into, s), s.p.closeLog())
 }
 
 // Close ends what Open has returned: it leaves the group, waits for everything that runs for this
@@ -64,6 +84,44 @@ func (s *Solo) onStatus(status replication.Status) {
 	if s.p.cfg.OnStatus != nil {
 		s.p.cfg.OnStatus(status)
 	}
+}
+
+// ApplyBatch implements replication.StateMachine.
+func (s *Solo) ApplyBatch(entries []*raft.Log) []any {
+	s.p.applyMu.Lock()
+	defer s.p.applyMu.Unlock()
+	responses := make([]any, len(entries))
+	for i, l := range entries {
+		if l.Type != raft.LogCommand {
+			continue
+		}
+		responses[i] = s.apply(l)
+	}
+	s.p.publish()
+	return responses
+}
+
+// apply applies one entry, unless an earlier one has failed.
+func (s *Solo) apply(l *raft.Log) (out *outcome) {
+	if s.p.broken != nil {
+		return &outcome{err: s.p.broken}
+	}
+	c, err := decodeCommand(l.Extensions)
+	if err == nil {
+		out, err = s.p.apply(l, c, l.Data)
+	}
+	if err != nil {
+		s.p.broken = s.p.group.fail(l, err)
+		return &outcome{err: s.p.broken}
+	}
+	return out
+}
+
+// Reached implements replication.Membership.
+func (s *Solo) Reached() (epoch, generation int64) {
+	s.p.mu.Lock()
+	defer s.p.mu.Unlock()
+	return s.p.reached[0], s.p.reached[1]
 }
 
 // EncodeReached implements replication.Membership.

@@ -5,173 +5,231 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
+	"slices"
+	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
-var _ replication.Stager = (*Solo)(nil)
+const (
+	// stagedAtOnce partitions share their round trips and their file system's commits.
+	stagedAtOnce = 8
+	// maxStagedAge is how long the files of an unfinished snapshot transfer are kept.
+	maxStagedAge = 24 * time.Hour
+)
 
-// maxStagedAge is how old an unfinished staging may be at a start. What it holds
-// is fetched again then.
-const maxStagedAge = 24 * time.Hour
+// A stager is the follower's side of a snapshot transfer, for Solo and Shard alike. It fetches the
+// segments that a leader's manifest names, and keeps them until Partition.install adopts them.
+// All its methods need the state machine's stageMu.
+type stager struct {
+	cfg    *Config // of the replica
+	logger *slog.Logger
+	// pins keep retention and compaction from removing live segments that the manifest names.
+	pins []*seglog.Pin
+	// inPlace has the manifest's segments, by partition directory, where the live log holds them all durably.
+	inPlace map[string][]seglog.SegmentInfo
+}
 
-// Stage implements replication.Stager.
-func (s *Solo) Stage(ctx context.Context, manifest []byte, fetch replication.Fetch, progress func(done, total int64)) error {
-	m, err := DecodeManifest(manifest)
-	if err != nil {
+// A stageTarget is one partition's share of a leader's manifest.
+type stageTarget struct {
+	dir string
+	log seglog.State
+	// file returns the number under which the leader serves the segment with a base offset.
+	file func(base int64) int64
+	// deleted, if not nil, reports whether the partition has been deleted by now.
+	deleted func() bool
+}
+
+func (t stageTarget) needsFiles() bool {
+	return len(t.log.Segments) > 0 && (t.deleted == nil || !t.deleted())
+}
+
+// stage durably stores what the live partitions lack of the targets. After an error, the next
+// call resumes where this one stopped.
+func (s *stager) stage(ctx context.Context, live []*Partition, targets []stageTarget, fetch replication.Fetch, progress func(done, total int64)) error {
+	s.inPlace = nil
+	pins, byDir, err := pinLive(live)
+	if err == nil {
+		err = s.fetchAll(ctx, byDir, targets, fetch, progress)
+	}
+	if err == nil {
+		pins, s.pins = s.pins, pins // the new pins replace those of an earlier transfer
+	}
+	if s.unpin(pins); err == nil {
+		return nil
+	}
+	// Give the space back, or several replicas may fill the disk and none finish.
+	if errors.Is(err, syscall.ENOSPC) && !errors.Is(err, seglog.ErrPromised) {
+		for _, t := range targets {
+			err = errors.Join(err, s.cfg.Segments.FS.RemoveAll(stagedDir(t.dir)))
+		}
+		s.release()
+		err = errors.Join(err, s.cfg.Segments.FS.SyncDir(s.cfg.Dir))
+	}
+	return fmt.Errorf("stage segments: %w", err)
+}
+
+// pinLive pins the partitions' segments and makes them durable. The caller closes the pins, also
+// after an error.
+func pinLive(live []*Partition) (pins []*seglog.Pin, byDir map[string]*seglog.Pin, err error) {
+	byDir = make(map[string]*seglog.Pin)
+	var goals []seglog.Goal
+	for _, p := range live {
+		p.applyMu.Lock()
+		if err = p.broken; err == nil && p.log != nil {
+			pin := p.log.Pin()
+			pins, byDir[p.cfg.Dir] = append(pins, pin), pin
+			goals = append(goals, seglog.Goal{Log: p.log, State: pin.State()})
+		}
+		p.applyMu.Unlock()
+		if err != nil {
+			return pins, nil, err
+		}
+	}
+	return pins, byDir, seglog.SyncAll(goals)
+}
+
+func (s *stager) fetchAll(ctx context.Context, pins map[string]*seglog.Pin, targets []stageTarget, fetch replication.Fetch, progress func(done, total int64)) error {
+	var mu sync.Mutex // guards done and inPlace
+	var done, total int64
+	inPlace := make(map[string][]seglog.SegmentInfo)
+	for _, t := range targets {
+		total += bytesOf(t.log)
+	}
+	work, failed := errgroup.WithContext(context.Background())
+	work.SetLimit(stagedAtOnce)
+	for _, t := range targets {
+		if !t.needsFiles() || failed.Err() != nil {
+			continue
+		}
+		read := func(base int64, b []byte, off int64) (int, error) {
+			if err := ctx.Err(); err != nil {
+				return 0, err
+			}
+			return fetch(t.file(base), b, off)
+		}
+		var reported int64
+		report := func(bytes, _ int64) {
+			mu.Lock()
+			defer mu.Unlock()
+			done, reported = done+bytes-reported, bytes
+			progress(done, total)
+		}
+		work.Go(func() error {
+			complete, err := s.fetchOne(t, pins[t.dir], read, report)
+			if complete {
+				report(bytesOf(t.log), 0)
+				mu.Lock()
+				defer mu.Unlock()
+				inPlace[t.dir] = t.log.Segments
+			}
+			return err
+		})
+	}
+	if err := work.Wait(); err != nil {
 		return err
 	}
-	s.p.stageMu.Lock()
-	defer s.p.stageMu.Unlock()
-	s.p.installing = nil // or nobody would stage
-	pin, err := s.p.pinLive()
-	if err != nil {
+	progress(total, total)
+	if err := s.cfg.Segments.FS.SyncDir(s.cfg.Dir); err != nil {
 		return err
 	}
-	err = s.p.cfg.Segments.Writer.Stage(s.p.cfg.Segments.FS, s.p.stagedDir(), m.Log, pin, func(base int64, b []byte, off int64) (int, error) {
-		if err := ctx.Err(); err != nil {
-			return 0, err
-		}
-		return fetch(base, b, off)
-	}, progress)
-	if err != nil {
-		if pin != nil {
-			err = errors.Join(err, pin.Close())
-		}
-		if errors.Is(err, syscall.ENOSPC) && !errors.Is(err, seglog.ErrPromised) { // else several replicas may fill the disk, and none gets on
-			err = errors.Join(err, s.p.removeStaged())
-		}
-		return fmt.Errorf("stage segments: %w", err)
-	}
-	s.p.keepPin(pin)
+	s.inPlace = inPlace
 	return nil
 }
 
-// pinLive pins the live segments, which Stage may leave where they are.
-func (p *Partition) pinLive() (*seglog.Pin, error) {
-	p.applyMu.Lock()
-	defer p.applyMu.Unlock()
-	if p.broken != nil {
-		return nil, p.broken
-	}
-	if p.log == nil {
-		return nil, nil
-	}
-	return p.log.Pin(), nil
-}
-
-// keepPin holds what a complete staging relies on until Restore, the next
-// staging, the removal of this one or Close. The former pin goes only now: the new one holds as much.
-func (p *Partition) keepPin(pin *seglog.Pin) {
-	p.mu.Lock()
-	old := p.stagePin
-	p.stagePin = pin
-	p.mu.Unlock()
-	if old != nil {
-		if err := old.Close(); err != nil {
-			p.logger.Warn("can't remove obsolete segments", "err", err)
+// fetchOne completes a partition's active segment in place, and fetches the rest into its staging
+// directory. inPlace is true if there was no rest. pin is nil for a new partition.
+func (s *stager) fetchOne(t stageTarget, pin *seglog.Pin, fetch seglog.Fetch, progress func(done, total int64)) (inPlace bool, err error) {
+	if pin != nil {
+		if slices.Equal(pin.State().Segments, t.log.Segments) {
+			return true, nil
+		}
+		if err := pin.StageEnd(t.log, fetch); err != nil || pin.Covers(t.log) {
+			return err == nil, err
 		}
 	}
+	fsys := s.cfg.Segments.FS
+	if err := fsys.MkdirAll(logDir(t.dir)); err != nil { // its name is synced with the staging directory's
+		return false, err
+	}
+	return false, s.cfg.Segments.Writer.Stage(fsys, stagedDir(t.dir), t.log, pin, fetch, progress)
 }
 
-// Staged implements replication.Stager.
-func (s *Solo) Staged(manifest []byte) error {
-	m, err := DecodeManifest(manifest)
-	if err != nil {
-		return err
+func bytesOf(st seglog.State) (bytes int64) {
+	for _, info := range st.Segments {
+		bytes += info.Bytes
 	}
-	s.p.stageMu.Lock()
-	defer s.p.stageMu.Unlock()
-	s.p.mu.Lock()
-	applied := s.p.offsets.HighWatermark
-	s.p.mu.Unlock()
-	if m.Log.Next < applied {
-		return fmt.Errorf("the manifest ends at offset %d, this replica has applied all before %d", m.Log.Next, applied)
+	return bytes
+}
+
+// check returns nil if installing the targets would find all their segments.
+func (s *stager) check(targets []stageTarget) error {
+	for _, t := range targets {
+		if !t.needsFiles() || slices.Equal(s.inPlace[t.dir], t.log.Segments) {
+			continue
+		}
+		if err := seglog.Staged(s.cfg.Segments.FS, logDir(t.dir), stagedDir(t.dir), t.log); err != nil {
+			return err
+		}
 	}
-	err = seglog.Staged(s.p.cfg.Segments.FS, s.p.logDir(), s.p.stagedDir(), m.Log)
-	if s.p.installing = nil; err == nil {
-		s.p.installing = &Offsets{HighWatermark: m.Log.Next, Epoch: m.Epoch}
+	return nil
+}
+
+// release abandons a transfer, so that the live segments can be removed again.
+func (s *stager) release() {
+	s.unpin(s.pins)
+	s.forget()
+}
+
+// forget ends a transfer whose manifest is installed. The pins are void, since their logs are closed.
+func (s *stager) forget() { s.pins, s.inPlace = nil, nil }
+
+func (s *stager) unpin(pins []*seglog.Pin) {
+	if err := closePins(pins); err != nil {
+		s.logger.Warn("can't remove obsolete segments", "err", err)
+	}
+}
+
+func closePins(pins []*seglog.Pin) (err error) {
+	for _, pin := range pins {
+		err = errors.Join(err, pin.Close())
 	}
 	return err
 }
 
-// Source implements replication.Stager.
-func (s *Solo) Source(manifest []byte) (replication.Source, error) {
-	m, err := DecodeManifest(manifest)
+// sweep removes a partition's staging directory if the partition has caught up through the raft
+// log, or the directory is too old. A failure is only logged: nothing depends on the removal.
+func (s *stager) sweep(p *Partition) (removed bool) {
+	removed, err := s.removeUnused(p)
 	if err != nil {
-		return nil, err
-	}
-	pin, err := s.p.pinFor(m.Log)
-	if err != nil {
-		return nil, err
-	}
-	return pin, nil
-}
-
-// pinFor pins the segments of a manifest.
-func (p *Partition) pinFor(st seglog.State) (*seglog.Pin, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.log == nil {
-		return nil, ErrClosed
-	}
-	pin := p.log.Pin()
-	if err := pin.Serve(st); err != nil {
-		return nil, errors.Join(fmt.Errorf("a newer manifest names other segments: %w", err), pin.Close())
-	}
-	return pin, nil
-}
-
-// sweepStaged removes a staging that is of no use any more. Nothing depends on it: a
-// snapshot counts without.
-func (p *Partition) sweepStaged() {
-	if err := p.removeUnused(); err != nil {
 		p.logger.Warn("can't remove segments that were fetched to catch up", "err", err)
 	}
+	return removed
 }
 
-// removeUnused removes a staging if the replica has got there by its log, or nobody has
-// gone on with it for long. What is being staged, or installed, is left alone; an
-// installation was given up if the replica has applied what comes after its manifest.
-func (p *Partition) removeUnused() error {
-	if !p.stageMu.TryLock() {
-		return nil
-	}
-	defer p.stageMu.Unlock()
-	p.mu.Lock()
-	applied := p.offsets
-	p.mu.Unlock()
-	if end := p.installing; end != nil && applied.HighWatermark <= end.HighWatermark && applied.Epoch <= end.Epoch {
-		return nil
-	}
-	fsys, dir := p.cfg.Segments.FS, p.stagedDir()
+func (s *stager) removeUnused(p *Partition) (removed bool, err error) {
+	fsys, dir := s.cfg.Segments.FS, stagedDir(p.cfg.Dir)
 	info, err := fsys.Stat(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return false, nil
+	} else if err != nil {
+		return false, err
 	}
-	if err != nil {
-		return err
-	}
+	applied, _ := p.Offsets()
+	age := s.cfg.Now().Sub(info.ModTime())
 	next, ok, err := seglog.StagedNext(fsys, dir)
-	if err != nil {
-		return err
-	}
-	age := p.cfg.Now().Sub(info.ModTime())
-	if ok && next > applied.HighWatermark && age < maxStagedAge {
-		return nil
+	if err != nil || ok && next > applied.HighWatermark && age < maxStagedAge {
+		return false, err
 	}
 	p.logger.Info("removing segments that were fetched to catch up and are not needed", "next_offset", applied.HighWatermark, "staged_next_offset", next, "age", age.Round(time.Second))
-	return p.removeStaged()
-}
-
-// removeStaged needs stageMu.
-func (p *Partition) removeStaged() error {
-	if err := p.cfg.Segments.FS.RemoveAll(p.stagedDir()); err != nil {
-		return err
+	if err := fsys.RemoveAll(dir); err != nil {
+		return false, err
 	}
-	p.keepPin(nil)
-	return p.cfg.Segments.FS.SyncDir(p.cfg.Dir)
+	return true, fsys.SyncDir(p.cfg.Dir)
 }

@@ -54,6 +54,8 @@ func persist(t *testing.T, p *Partition) []byte {
 	return sink.Bytes()
 }
 
+func noProgress(_, _ int64) {}
+
 // stageFrom has a follower fetch what it lacks of a leader's manifest.
 func stageFrom(t *testing.T, leader, follower *Partition) (manifest []byte, fetched int) {
 	t.Helper()
@@ -68,7 +70,7 @@ func stageFrom(t *testing.T, leader, follower *Partition) (manifest []byte, fetc
 		fetched += n
 		return n, err
 	}
-	if err := solo(follower).Stage(t.Context(), manifest, fetch, nil); err != nil {
+	if err := solo(follower).Stage(t.Context(), manifest, fetch, noProgress); err != nil {
 		t.Fatal(err)
 	}
 	return manifest, fetched
@@ -134,7 +136,7 @@ func TestStagingOnAFullDisk(t *testing.T) {
 		return source.ReadAt(file, b, off)
 	}
 	for range 2 {
-		if err := solo(follower).Stage(t.Context(), manifest, fetch, nil); !errors.Is(err, syscall.ENOSPC) {
+		if err := solo(follower).Stage(t.Context(), manifest, fetch, noProgress); !errors.Is(err, syscall.ENOSPC) {
 			t.Fatal(err)
 		}
 		if used := disk.Used(); used > 0 || fetched != 3 {
@@ -142,7 +144,7 @@ func TestStagingOnAFullDisk(t *testing.T) {
 		}
 	}
 	disk.SetCapacity(0)
-	if err := errors.Join(solo(follower).Stage(t.Context(), manifest, fetch, nil), solo(follower).Staged(manifest)); err != nil {
+	if err := errors.Join(solo(follower).Stage(t.Context(), manifest, fetch, noProgress), solo(follower).Staged(manifest)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -188,13 +190,13 @@ func TestUnreadableStaging(t *testing.T) {
 		applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, 0), follower)
 		disk := follower.cfg.Segments.FS
 		follower.cfg.Segments.FS = vfs.NewFail(disk, func(op vfs.Op, name string) error {
-			if op == bad && strings.HasPrefix(name, follower.stagedDir()) {
+			if op == bad && strings.HasPrefix(name, stagedDir(follower.cfg.Dir)) {
 				return syscall.EIO
 			}
 			return nil
 		})
 		persist(t, follower)
-		if _, err := disk.Stat(follower.stagedDir()); bad == vfs.OpRead && !errors.Is(err, fs.ErrNotExist) {
+		if _, err := disk.Stat(stagedDir(follower.cfg.Dir)); bad == vfs.OpRead && !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("the staging is still there: %v", err)
 		}
 	}
@@ -230,7 +232,7 @@ func TestFailureTellsTheRemedy(t *testing.T) {
 	leader, follower := openMachine(t, w), openMachine(t, w)
 	var told strings.Builder
 	leader.logger = slog.New(slog.NewTextHandler(&told, nil))
-	follower.logger = leader.logger
+	leader.group.logger, follower.logger, follower.group.logger = leader.logger, leader.logger, leader.logger
 	applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, 0), leader)
 	manifest, _ := stageFrom(t, leader, follower)
 	follower.cfg.Segments.FS = vfs.NewFail(follower.cfg.Segments.FS, func(op vfs.Op, _ string) error {
@@ -290,7 +292,7 @@ func TestStagingWaitsForAnother(t *testing.T) {
 		}
 		return source.ReadAt(file, b, off)
 	}
-	if err := solo(first).Stage(t.Context(), manifest, cut, nil); !errors.Is(err, errCut) {
+	if err := solo(first).Stage(t.Context(), manifest, cut, noProgress); !errors.Is(err, errCut) {
 		t.Fatal(err)
 	}
 	had, whole := disk.Used(), int64(0)
@@ -302,7 +304,7 @@ func TestStagingWaitsForAnother(t *testing.T) {
 	beside := func(file int64, b []byte, off int64) (int, error) {
 		if !asked {
 			asked = true
-			if err := solo(first).Stage(t.Context(), manifest, source.ReadAt, nil); !errors.Is(err, seglog.ErrPromised) {
+			if err := solo(first).Stage(t.Context(), manifest, source.ReadAt, noProgress); !errors.Is(err, seglog.ErrPromised) {
 				t.Errorf("beside another one: %v", err)
 			}
 			if used := disk.Used(); used < had {
@@ -311,11 +313,33 @@ func TestStagingWaitsForAnother(t *testing.T) {
 		}
 		return source.ReadAt(file, b, off)
 	}
-	if err := solo(second).Stage(t.Context(), manifest, beside, nil); err != nil {
+	if err := solo(second).Stage(t.Context(), manifest, beside, noProgress); err != nil {
 		t.Fatal(err)
 	}
 	disk.SetCapacity(0)
-	if err := solo(first).Stage(t.Context(), manifest, source.ReadAt, nil); err != nil {
+	if err := solo(first).Stage(t.Context(), manifest, source.ReadAt, noProgress); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// TestActiveSegmentCompletedInPlace: a follower that lacks one batch stores only that, and a
+// snapshot of its own in the meantime does not undo the transfer.
+func TestActiveSegmentCompletedInPlace(t *testing.T) {
+	w := seglog.NewWriter(seglog.WriterOptions{})
+	defer w.Close()
+	leader, follower := openMachine(t, w), openMachine(t, w)
+	applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, 0), leader, follower)
+	missing := fromProducer(t, 1, 1)
+	applyTo(t, command{kind: kindBatches}, missing, leader)
+	manifest, fetched := stageFrom(t, leader, follower)
+	if _, err := follower.cfg.Segments.FS.Stat(stagedDir(follower.cfg.Dir)); fetched != len(missing) || !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("fetched %d bytes for a batch of %d; staging directory: %v", fetched, len(missing), err)
+	}
+	persist(t, follower)
+	if err := errors.Join(solo(follower).Staged(manifest), solo(follower).Restore(io.NopCloser(bytes.NewReader(manifest)))); err != nil {
+		t.Fatal(err)
+	}
+	if err := (&replica{p: follower, whole: leader}).check(); err != nil {
+		t.Error(err)
 	}
 }
