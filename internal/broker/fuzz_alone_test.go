@@ -110,6 +110,10 @@ func (a *alone) Topic(name string) (kafka.TopicInfo, bool) {
 	return t, ok
 }
 
+func (a *alone) TopicSummary(name string) (kafka.TopicInfo, bool) { return a.Topic(name) }
+
+func (a *alone) TopicSummaryByID(id [16]byte) (kafka.TopicInfo, bool) { return a.TopicByID(id) }
+
 func (a *alone) WasDeleted(string) bool { return false }
 
 func (a *alone) TopicByID(id [16]byte) (kafka.TopicInfo, bool) {

@@ -24,67 +24,54 @@ type localPartition struct {
 	follows *followers
 }
 
-var _ kafka.SharingPartition = localPartition{}
+var _ kafka.Partition = localPartition{}
 
-// Append implements kafka.Partition.
-func (l localPartition) Append(batch []byte, acks int16, done func(kafka.AppendResult)) {
-	l.AppendInTransaction(batch, acks, 0, done)
-}
-
-// AppendInTransaction implements kafka.Partition.
-func (l localPartition) AppendInTransaction(batch []byte, acks int16, number int64, done func(kafka.AppendResult)) {
-	l.store(writeOf(batch, acks, number), done)
-}
-
-// Enqueue implements kafka.SharingPartition.
-func (l localPartition) Enqueue(batch []byte, acks int16, number int64, done func(kafka.AppendResult)) kafka.Flusher {
-	w := writeOf(batch, acks, number)
-	w.More = l.p.Shared()
-	if l.store(w, done); !w.More {
-		return nil
-	}
-	return l.p.Queue()
-}
-
-func (l localPartition) store(w partition.Write, done func(kafka.AppendResult)) {
+// Append implements kafka.Partition. While the leader is unknown, writes wait in redirects, in order.
+func (l localPartition) Append(w kafka.Write, done func(kafka.AppendResult)) kafka.Flusher {
 	if l.disk.Full() {
 		done(kafka.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: nodehealth.ErrDiskFull})
-		return
+		return nil
 	}
 	if l.redirects.holds(l.id) && l.redirects.join(l.id, l.refused(w, partition.ErrNotTaken, done)) {
-		return
+		return nil
 	}
-	l.p.Append(w, func(r partition.AppendResult) {
+	write := writeOf(w)
+	write.More = true
+	queue := l.p.Append(write, func(r partition.AppendResult) {
 		if errors.Is(r.Err, partition.ErrNotLeader) {
 			l.redirects.answer(l.id, l.refused(w, r.Err, done))
 			return
 		}
 		done(appended(r))
 	})
+	if queue == nil {
+		return nil // a nil *Queue is not a nil Flusher
+	}
+	return queue
 }
 
 // refused returns what to do with a refused batch once the leader is known.
-func (l localPartition) refused(w partition.Write, err error, done func(kafka.AppendResult)) func(here bool) {
-	w.More = false // its request has flushed by then
+func (l localPartition) refused(w kafka.Write, err error, done func(kafka.AppendResult)) func(here bool) {
 	return func(here bool) {
 		if here && errors.Is(err, partition.ErrNotTaken) {
-			l.take(w, done)
+			l.resume(w, done)
 			return
 		}
 		done(appended(partition.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: err}))
 	}
 }
 
-// take is Append for a batch that has waited in redirects, and whose turn it is.
-func (l localPartition) take(w partition.Write, done func(kafka.AppendResult)) {
-	l.p.Append(w, func(r partition.AppendResult) { done(appended(r)) })
+// resume appends a write that has waited in redirects. Its request has flushed by now, so it waits for
+// no other write.
+func (l localPartition) resume(w kafka.Write, done func(kafka.AppendResult)) {
+	l.p.Append(writeOf(w), func(r partition.AppendResult) { done(appended(r)) })
 }
 
-func writeOf(batch []byte, acks int16, number int64) partition.Write {
-	return partition.Write{Batch: batch, Number: number, All: acks == kafka.AcksAll}
+func writeOf(w kafka.Write) partition.Write {
+	return partition.Write{Batch: w.Batch, Number: w.Number, All: w.Acks == kafka.AcksAll}
 }
 
-// Copies implements kafka.SharingPartition.
+// Copies implements kafka.Partition.
 func (l localPartition) Copies(bytes int) bool { return l.p.Copies(bytes) }
 
 // Identity implements kafka.Partition.

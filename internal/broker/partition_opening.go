@@ -24,20 +24,19 @@ var _ kafka.Partition = openingPartition{}
 func (o openingPartition) Unsettled(int32) bool { return o.b.Replicas.Opening(o.id) }
 
 // Append implements kafka.Partition.
-func (o openingPartition) Append(batch []byte, acks int16, done func(kafka.AppendResult)) {
-	o.AppendInTransaction(batch, acks, 0, done)
-}
-
-// AppendInTransaction implements kafka.Partition.
-func (o openingPartition) AppendInTransaction(batch []byte, acks int16, number int64, done func(kafka.AppendResult)) {
+func (o openingPartition) Append(w kafka.Write, done func(kafka.AppendResult)) kafka.Flusher {
 	o.b.redirects.answer(o.id, func(here bool) {
 		if p, ok := o.b.Replicas.Get(o.id); here && ok {
-			o.b.local(p, o.id).take(writeOf(batch, acks, number), done)
+			o.b.local(p, o.id).resume(w, done)
 			return
 		}
 		done(kafka.AppendResult{BaseOffset: -1, LogStart: -1, AppendTime: -1, Err: kerr.NotLeaderForPartition})
 	})
+	return nil
 }
+
+// Copies implements kafka.Partition.
+func (openingPartition) Copies(int) bool { return false }
 
 // Offsets implements kafka.Partition.
 func (o openingPartition) Offsets() (kafka.Offsets, bool) {

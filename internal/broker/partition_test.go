@@ -120,7 +120,7 @@ func TestUnsureBatchIsStoredOnce(t *testing.T) {
 	}
 	again := func(peers.PartitionID) (here, elsewhere bool) { <-elected; return true, false }
 	answer := make(chan error, 1)
-	localPartition{p: p, disk: &nodehealth.Monitor{}, redirects: &redirects{known: again}}.Append(fuzzBatch(1, 10), kafka.AcksAll, func(r kafka.AppendResult) { answer <- r.Err })
+	localPartition{p: p, disk: &nodehealth.Monitor{}, redirects: &redirects{known: again}}.Append(kafka.Write{Batch: fuzzBatch(1, 10), Acks: kafka.AcksAll}, func(r kafka.AppendResult) { answer <- r.Err })
 	if err := <-answer; !errors.Is(err, kerr.NotLeaderForPartition) {
 		t.Errorf("the producer is told: %v", err)
 	}
@@ -141,8 +141,8 @@ func TestBatchesKeepTheirOrder(t *testing.T) {
 	n.Replicas = r
 	n.redirects.known, n.redirects.changed = who.known, who.Wait
 	first, second := make(chan int64, 1), make(chan int64, 1)
-	openingPartition{b: n, id: id}.Append(fuzzBatch(1, 10), kafka.AcksAll, func(r kafka.AppendResult) { first <- r.BaseOffset })
-	n.local(p, id).Append(fuzzBatch(1, 10), kafka.AcksAll, func(r kafka.AppendResult) { second <- r.BaseOffset })
+	openingPartition{b: n, id: id}.Append(kafka.Write{Batch: fuzzBatch(1, 10), Acks: kafka.AcksAll}, func(r kafka.AppendResult) { first <- r.BaseOffset })
+	n.local(p, id).Append(kafka.Write{Batch: fuzzBatch(1, 10), Acks: kafka.AcksAll}, func(r kafka.AppendResult) { second <- r.BaseOffset })
 	who.set(true, false)
 	if a, b := <-first, <-second; a != 0 || b != 1 {
 		t.Errorf("the first batch is at offset %d, the second at %d", a, b)

@@ -9,8 +9,6 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka"
 )
 
-var _ kafka.SummarizingBackend = (*Broker)(nil)
-
 // summaries holds the topics of one view that were asked for, without their partitions.
 type summaries struct {
 	mu     sync.Mutex
@@ -18,12 +16,12 @@ type summaries struct {
 	byName map[string]kafka.TopicInfo
 }
 
-// TopicSummary implements kafka.SummarizingBackend.
+// TopicSummary implements kafka.Backend.
 func (b *Broker) TopicSummary(name string) (kafka.TopicInfo, bool) {
 	return b.summary(b.Store.View(), name)
 }
 
-// TopicSummaryByID implements kafka.SummarizingBackend.
+// TopicSummaryByID implements kafka.Backend.
 func (b *Broker) TopicSummaryByID(id [16]byte) (kafka.TopicInfo, bool) {
 	v := b.Store.View()
 	name, ok := b.topics.nameOf(id, v)

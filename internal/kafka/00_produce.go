@@ -157,13 +157,13 @@ func (op *produceOp) refusal() error {
 
 func (s *Server) produceTopic(version int16, t *kmsg.ProduceRequestTopic) (TopicInfo, error) {
 	if version >= 13 {
-		info, ok := s.summaryByID(t.TopicID)
+		info, ok := s.backend.TopicSummaryByID(t.TopicID)
 		if !ok {
 			return TopicInfo{}, kerr.UnknownTopicID
 		}
 		return writable(info)
 	}
-	info, ok := s.summary(t.Topic)
+	info, ok := s.backend.TopicSummary(t.Topic)
 	if !ok {
 		return TopicInfo{Name: t.Topic}, kerr.UnknownTopicOrPartition
 	}
@@ -199,7 +199,7 @@ func (op *produceOp) check(i int, info *TopicInfo, err error, p *kmsg.ProduceReq
 		return nil
 	}
 	op.trace.begin(i, info.Name, p)
-	if len(p.Records) < op.x.size/keptWhole && !copies(part, p.Records) {
+	if len(p.Records) < op.x.size/keptWhole && !part.Copies(len(p.Records)) {
 		p.Records = bytes.Clone(p.Records)
 	}
 	return part
@@ -210,17 +210,10 @@ func (op *produceOp) append(i int, part Partition, batch []byte, number int64, q
 	// the client no longer waits.
 	l := op.x.lease
 	l.hold()
-	done := func(res AppendResult) {
+	queues.add(part.Append(Write{Batch: batch, Acks: op.req.Acks, Number: number}, func(res AppendResult) {
 		op.settle(i, res)
 		l.drop()
-	}
-	if sharing, ok := part.(SharingPartition); ok {
-		queues.add(sharing.Enqueue(batch, op.req.Acks, number, done))
-	} else if number == 0 {
-		part.Append(batch, op.req.Acks, done)
-	} else {
-		part.AppendInTransaction(batch, op.req.Acks, number, done)
-	}
+	}))
 }
 
 // checkBatch sees to what the protocol asks of a partition's records; what is

@@ -47,7 +47,7 @@ func (t *fetchTopic) resolve(s *Server, round uint32) error {
 		return t.err
 	}
 	t.round, t.err = round, nil
-	info, ok := s.summaryByID(t.id)
+	info, ok := s.backend.TopicSummaryByID(t.id)
 	if ok {
 		t.name = info.Name
 	} else if t.err = kerr.UnknownTopicID; t.name != "" {

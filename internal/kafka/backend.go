@@ -24,6 +24,10 @@ type Backend interface {
 
 	Topic(name string) (TopicInfo, bool)
 	TopicByID(id [16]byte) (TopicInfo, bool)
+	// TopicSummary and TopicSummaryByID leave out the Partitions. Produce and Fetch do not need
+	// them, and listing thousands after each metadata change would delay those requests.
+	TopicSummary(name string) (TopicInfo, bool)
+	TopicSummaryByID(id [16]byte) (TopicInfo, bool)
 	// WasDeleted says whether a topic of this name was deleted in the last days.
 	WasDeleted(name string) bool
 	// Topics lists all topics, ordered by name.
@@ -89,8 +93,12 @@ type Partition interface {
 	// it is committed or refused, holding no lock that a Backend method takes.
 	// done is quick and does not block. The batch belongs to the partition for
 	// good: it aliases the request's buffer, which nobody else writes to.
-	// With AcksAll the topic's min.insync.replicas applies.
-	Append(batch []byte, acks int16, done func(AppendResult))
+	// If it returns a Flusher, the batch may wait until the caller flushes that, so
+	// that the batches of one request are replicated together.
+	Append(w Write, done func(AppendResult)) Flusher
+	// Copies reports whether Append copies a batch of that size, and so keeps no
+	// reference to the request's buffer after done.
+	Copies(bytes int) bool
 	TransactionalPartition
 
 	FetchPartition
@@ -129,6 +137,16 @@ type Partition interface {
 
 	PartitionAdmin
 }
+
+// A Write is one record batch of a Produce request.
+type Write struct {
+	Batch  []byte
+	Acks   int16 // with AcksAll the topic's min.insync.replicas applies
+	Number int64 // of the batch's transaction, or 0
+}
+
+// A Flusher is a queue that partitions share. It is comparable, and Flush does not block.
+type Flusher interface{ Flush() }
 
 // AppendResult is the outcome of Append.
 type AppendResult struct {

@@ -55,8 +55,6 @@ var ErrSuperseded = errors.New("EndTxn on a connection that its producer has rep
 
 // TransactionalPartition is what transactions ask of a [Partition].
 type TransactionalPartition interface {
-	// AppendInTransaction is Append for a batch of the transaction with a number.
-	AppendInTransaction(batch []byte, acks int16, number int64, done func(AppendResult))
 	// Identity names the partition that this handle writes to, even if its topic's name is
 	// another topic's by now.
 	Identity() txn.Partition

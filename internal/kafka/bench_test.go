@@ -35,8 +35,9 @@ func (d *freeData) Next() int64               { return 1 << 40 }
 func (d *freeData) Aborted() []record.Aborted { return nil }
 func (d *freeData) Release()                  {}
 
-func (p *freePartition) Append(_ []byte, _ int16, done func(AppendResult)) {
+func (p *freePartition) Append(_ Write, done func(AppendResult)) Flusher {
 	done(AppendResult{AppendTime: -1})
+	return nil
 }
 func (p *freePartition) Read(Reading) (Data, Offsets, error) {
 	return &p.data, Offsets{HighWatermark: 1 << 40}, nil
@@ -48,9 +49,9 @@ type freeBackend struct {
 	info TopicInfo
 }
 
-func (b *freeBackend) Topic(string) (TopicInfo, bool)             { return b.info, true }
-func (b *freeBackend) TopicByID([16]byte) (TopicInfo, bool)       { return b.info, true }
-func (b *freeBackend) Partition(string, int32) (Partition, error) { return &b.part, nil }
+func (b *freeBackend) TopicSummary(string) (TopicInfo, bool)       { return b.info, true }
+func (b *freeBackend) TopicSummaryByID([16]byte) (TopicInfo, bool) { return b.info, true }
+func (b *freeBackend) Partition(string, int32) (Partition, error)  { return &b.part, nil }
 
 // benchmarkHandler measures decode, handler and encode, without the socket.
 func benchmarkHandler(b *testing.B, req kmsg.Request, version int16, payload int) {

@@ -173,11 +173,12 @@ type keepingBackend struct {
 
 func (b *keepingBackend) Partition(string, int32) (Partition, error) { return b, nil }
 
-func (b *keepingBackend) Append(batch []byte, _ int16, done func(AppendResult)) {
+func (b *keepingBackend) Append(w Write, done func(AppendResult)) Flusher {
 	b.memPartition.mu.Lock()
-	b.kept = append(b.kept, batch)
+	b.kept = append(b.kept, w.Batch)
 	b.memPartition.mu.Unlock()
 	done(AppendResult{AppendTime: -1})
+	return nil
 }
 
 // TestRefusedBatchesAreNotKept: a small batch does not keep the large one in memory that
@@ -242,7 +243,7 @@ func TestSlowFetchers(t *testing.T) {
 	r.back.mustCreate("t", 1)
 	p := r.back.part("t", 0)
 	for range 60 << 20 / batch {
-		p.Append(testBatch(batch-100), 1, func(AppendResult) {})
+		p.add(testBatch(batch - 100))
 	}
 	before := heap()
 	for i := range conns {
@@ -299,7 +300,7 @@ func TestStalledFetchers(t *testing.T) {
 			r.back.mustCreate("t", 1)
 			p := r.back.part("t", 0)
 			for range 60 << 20 / batch {
-				p.Append(testBatch(batch-100), 1, func(AppendResult) {})
+				p.add(testBatch(batch - 100))
 			}
 			req := fetchReq("t", [16]byte{}, 0, 0)
 			req.MaxBytes, req.Topics[0].Partitions[0].PartitionMaxBytes = 50<<20, 50<<20

@@ -160,7 +160,7 @@ func TestSlowReader(t *testing.T) {
 	r.back.mustCreate("t", 1)
 	p := r.back.part("t", 0)
 	for range 8 {
-		p.Append(testBatch(batch), 1, func(AppendResult) {})
+		p.add(testBatch(batch))
 	}
 	c := r.dial()
 	c.nc.(*net.TCPConn).SetReadBuffer(4096)

@@ -70,6 +70,19 @@ func (b *memBackend) TopicByID(id [16]byte) (TopicInfo, bool) {
 	return TopicInfo{}, false
 }
 
+func (b *memBackend) TopicSummary(name string) (TopicInfo, bool) {
+	return withoutPartitions(b.Topic(name))
+}
+
+func (b *memBackend) TopicSummaryByID(id [16]byte) (TopicInfo, bool) {
+	return withoutPartitions(b.TopicByID(id))
+}
+
+func withoutPartitions(info TopicInfo, ok bool) (TopicInfo, bool) {
+	info.Partitions = nil
+	return info, ok
+}
+
 func (b *memBackend) Topics() (list []TopicInfo) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -147,6 +160,9 @@ func (b *memBackend) part(topic string, index int) *memPartition {
 type memPartition struct {
 	TransactionalPartition // transactions are tested on real partitions
 
+	queueMu sync.Mutex
+	queue   []func() // appends that wait for Flush
+
 	rungAtOnce atomic.Int32 // watches that found a change
 
 	mu       sync.Mutex
@@ -178,7 +194,29 @@ type memBatch struct {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func (p *memPartition) Append(batch []byte, _ int16, done func(AppendResult)) {
+// Append stores nothing before Flush, as a partition of a shard may.
+func (p *memPartition) Append(w Write, done func(AppendResult)) Flusher {
+	p.queueMu.Lock()
+	defer p.queueMu.Unlock()
+	p.queue = append(p.queue, func() { p.store(w.Batch, done) })
+	return p
+}
+
+func (p *memPartition) Flush() {
+	p.queueMu.Lock()
+	defer p.queueMu.Unlock()
+	for _, store := range p.queue {
+		store()
+	}
+	p.queue = nil
+}
+
+func (*memPartition) Copies(int) bool { return false }
+
+// add stores a batch without a request.
+func (p *memPartition) add(batch []byte) { p.store(batch, func(AppendResult) {}) }
+
+func (p *memPartition) store(batch []byte, done func(AppendResult)) {
 	p.mu.Lock()
 	commit := func() { p.commitLocked(batch, done) }
 	if p.refuse != nil {

@@ -125,7 +125,7 @@ func TestFetchWakes(t *testing.T) {
 		code *kerr.Error
 		size int
 	}{
-		{"on an append", func(r *rig) { r.back.part("t", 0).Append(testBatch(10), 1, func(AppendResult) {}) }, nil, len(testBatch(10))},
+		{"on an append", func(r *rig) { r.back.part("t", 0).add(testBatch(10)) }, nil, len(testBatch(10))},
 		{"on a move of the leader", func(r *rig) { r.back.setLeader("t", 0, 2, 4) }, kerr.NotLeaderForPartition, 0},
 	} {
 		for _, parts := range [][]int32{{0}, {0, 1, 2}} {
@@ -155,7 +155,7 @@ func TestFetchMinBytes(t *testing.T) {
 	req.MaxWaitMillis, req.MinBytes = 60_000, int32(3*one)
 	c := parkedFetch(t, r, req)
 	for range 3 {
-		r.back.part("t", 0).Append(testBatch(10), 1, func(AppendResult) {})
+		r.back.part("t", 0).add(testBatch(10))
 	}
 	resp, _ := c.receive(req, 1)
 	if got := len(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches); got != 3*one {
@@ -180,7 +180,7 @@ func TestFetchBacklog(t *testing.T) {
 	one := int32(len(testBatch(10)))
 	for i := range 2 {
 		for range 3 {
-			r.back.part("t", i).Append(testBatch(10), 1, func(AppendResult) {})
+			r.back.part("t", i).add(testBatch(10))
 		}
 	}
 	for _, c := range []struct {
@@ -211,14 +211,14 @@ func TestFetchBacklogWithoutMemory(t *testing.T) {
 	r.back.mustCreate("t", 1)
 	part := r.back.part("t", 0)
 	for range 2 {
-		part.Append(testBatch(limit*2/3), 1, func(AppendResult) {})
+		part.add(testBatch(limit * 2 / 3))
 	}
 	r.srv.outgoing.add(limit / 2)
 	req := fetchReq("t", [16]byte{}, 0, 0)
 	req.MaxWaitMillis = 60_000
 	c := parkedFetch(t, r, req)
 	r.srv.outgoing.add(-limit / 2)
-	part.Append(testBatch(10), 1, func(AppendResult) {})
+	part.add(testBatch(10))
 	if resp, _ := c.receive(req, 1); len(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches) == 0 {
 		t.Error("answered without records")
 	}
@@ -248,7 +248,7 @@ func TestFetchByteLimits(t *testing.T) {
 	r.back.mustCreate("t", 4) // partition 0 stays empty
 	for i := 1; i < 4; i++ {
 		for range 5 {
-			r.back.part("t", i).Append(testBatch(1000), 1, func(AppendResult) {})
+			r.back.part("t", i).add(testBatch(1000))
 		}
 	}
 	for _, c := range []struct {
@@ -290,7 +290,7 @@ func TestFetchErrors(t *testing.T) {
 	r := newRig(t, nil)
 	r.back.mustCreate("t", 2)
 	r.back.setLeader("t", 1, 2, 4)
-	r.back.part("t", 0).Append(testBatch(10), 1, func(AppendResult) {})
+	r.back.part("t", 0).add(testBatch(10))
 	type part = kmsg.FetchRequestTopicPartition
 	for _, c := range []struct {
 		name    string
@@ -329,7 +329,7 @@ func TestFetchErrors(t *testing.T) {
 func TestFetchDivergence(t *testing.T) {
 	r := newRig(t, nil)
 	r.back.mustCreate("t", 1)
-	r.back.part("t", 0).Append(testBatch(10), 1, func(AppendResult) {})
+	r.back.part("t", 0).add(testBatch(10))
 	req := fetchReq("t", [16]byte{}, 1, 0)
 	req.MaxWaitMillis = 60_000
 	req.Topics[0].Partitions[0].LastFetchedEpoch = 5
@@ -360,7 +360,7 @@ func TestFetchUnknownTopicWaits(t *testing.T) {
 	req.Topics = append(req.Topics, fetchReq("none", [16]byte{}, 0, 0).Topics...)
 	req.MaxWaitMillis = 60_000
 	c := parkedFetch(t, r, req)
-	r.back.part("t", 0).Append(testBatch(10), 1, func(AppendResult) {})
+	r.back.part("t", 0).add(testBatch(10))
 	resp, _ := c.receive(req, 1)
 	topics := resp.(*kmsg.FetchResponse).Topics
 	wantCode(t, "none", topics[1].Partitions[0].ErrorCode, kerr.UnknownTopicOrPartition)
@@ -386,7 +386,7 @@ func TestListOffsets(t *testing.T) {
 	r.back.mustCreate("t", 2)
 	r.back.setLeader("t", 1, 2, 4)
 	for range 3 {
-		r.back.part("t", 0).Append(testBatch(10), 1, func(AppendResult) {})
+		r.back.part("t", 0).add(testBatch(10))
 	}
 	const at = 1_700_000_000_000
 	for _, c := range []struct {
@@ -468,7 +468,7 @@ func TestFetchZstd(t *testing.T) {
 	batch := testBatch(10)
 	batch[22] |= codecZstd
 	seal(batch)
-	r.back.part("t", 0).Append(batch, 1, func(AppendResult) {})
+	r.back.part("t", 0).add(batch)
 	for _, version := range []int16{4, 9, 10} {
 		got := ask[*kmsg.FetchResponse](r.dial(), fetchReq("t", [16]byte{}, 0, 0), version).Topics[0].Partitions[0]
 		wantCode(t, fmt.Sprint("version ", version), got.ErrorCode, nil)

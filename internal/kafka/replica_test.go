@@ -31,7 +31,7 @@ func (p *memPartition) setFollows(follows bool) {
 func TestPreferredReadReplica(t *testing.T) {
 	r := newRig(t, func(o *Options) { o.RackAware = true })
 	r.back.mustCreate("t", 4)
-	r.back.part("t", 0).Append(testBatch(10), 1, func(AppendResult) {})
+	r.back.part("t", 0).add(testBatch(10))
 	r.back.mu.Lock()
 	r.back.brokers = append(r.back.brokers, Broker{ID: 2, Host: "h", Port: 1, Rack: "b"}, Broker{ID: 3, Host: "h", Port: 1, Rack: "b"},
 		Broker{ID: 4, Host: "h", Port: 1, Rack: "c"})
@@ -89,7 +89,7 @@ func TestPreferredReadReplica(t *testing.T) {
 func TestLeaderReads(t *testing.T) {
 	r := newRig(t, nil)
 	r.back.mustCreate("t", 1)
-	r.back.part("t", 0).Append(testBatch(10), 1, func(AppendResult) {})
+	r.back.part("t", 0).add(testBatch(10))
 	r.back.setInSync("t", 0, 1, 2)
 	r.back.mu.Lock()
 	r.back.brokers = append(r.back.brokers, Broker{ID: 2, Host: "h", Port: 1, Rack: "b"})
@@ -108,7 +108,7 @@ func TestFollowerFetch(t *testing.T) {
 	r := newRig(t, func(o *Options) { o.RackAware = true })
 	r.back.mustCreate("t", 1)
 	for range 3 {
-		r.back.part("t", 0).Append(testBatch(10), 1, func(AppendResult) {})
+		r.back.part("t", 0).add(testBatch(10))
 	}
 	r.back.part("t", 0).setStart(1, 0)
 	r.back.part("t", 0).setFollows(true)

@@ -71,7 +71,7 @@ func TestFetchSessionLife(t *testing.T) {
 	for _, version := range []int16{7, 12, 13, 18} {
 		r := newRig(t, nil)
 		info := r.back.mustCreate("t", 3)
-		r.back.part("t", 1).Append(testBatch(10), 1, func(AppendResult) {})
+		r.back.part("t", 1).add(testBatch(10))
 		one := fmt.Sprint(len(testBatch(10)))
 		s := &sessionClient{c: r.dial(), version: version}
 		name := "t"
@@ -97,7 +97,7 @@ func TestFetchSessionLife(t *testing.T) {
 		}
 		want("what was read is read again until the client says that it has it", s.fetch(nil, nil, nil), nil, "1 "+one)
 		want("it has it: nothing", s.fetch(readTopic("t", info.ID, 1, 1), nil, nil), nil)
-		r.back.part("t", 2).Append(testBatch(10), 1, func(AppendResult) {})
+		r.back.part("t", 2).add(testBatch(10))
 		want("news of one", s.fetch(nil, nil, nil), nil, "2 "+one)
 		want("it has it", s.fetch(readTopic("t", info.ID, 1, 2), nil, nil), nil)
 		r.back.part("t", 0).setStart(0, 5)
@@ -107,8 +107,8 @@ func TestFetchSessionLife(t *testing.T) {
 		want("again", s.fetch(nil, nil, nil), nil, "0 OFFSET_OUT_OF_RANGE")
 		want("told anew when the error has gone", s.fetch(readTopic("t", info.ID, 5, 0), nil, nil), nil, "0 0")
 		want("forgets one", s.fetch(nil, forgetTopic("t", info.ID, 0, 1, 7), nil), nil)
-		r.back.part("t", 0).Append(testBatch(10), 1, func(AppendResult) {})
-		r.back.part("t", 2).Append(testBatch(10), 1, func(AppendResult) {})
+		r.back.part("t", 0).add(testBatch(10))
+		r.back.part("t", 2).add(testBatch(10))
 		want("news of what is left", s.fetch(nil, nil, nil), nil, "2 "+one)
 
 		epoch := s.epoch
@@ -193,7 +193,7 @@ func TestFetchSessionTopicsChange(t *testing.T) {
 	}
 	want("deleted", "[t/0 UNKNOWN_TOPIC_OR_PARTITION]", "[id1/0 UNKNOWN_TOPIC_OR_PARTITION "+unknown+"]")
 	r.back.mustCreate("t", 1)
-	r.back.part("t", 0).Append(testBatch(10), 1, func(AppendResult) {})
+	r.back.part("t", 0).add(testBatch(10))
 	want("created anew", fmt.Sprintf("[t/0 %d]", len(testBatch(10))), "[id1/0 INCONSISTENT_TOPIC_ID "+unknown+"]")
 }
 
@@ -201,7 +201,7 @@ func TestFetchSessionTopicsChange(t *testing.T) {
 func TestFetchSessionFollowsTheEpoch(t *testing.T) {
 	r := newRig(t, nil)
 	info := r.back.mustCreate("t", 1)
-	r.back.part("t", 0).Append(testBatch(10), 1, func(AppendResult) {})
+	r.back.part("t", 0).add(testBatch(10))
 	s := &sessionClient{c: r.dial(), version: 12}
 	for epoch := range int32(3) {
 		r.back.setLeader("t", 0, 1, epoch)
@@ -220,7 +220,7 @@ func TestFetchSessionRotates(t *testing.T) {
 	info := r.back.mustCreate("t", 4)
 	for i := range 4 {
 		for range 3 {
-			r.back.part("t", i).Append(testBatch(1000), 1, func(AppendResult) {})
+			r.back.part("t", i).add(testBatch(1000))
 		}
 	}
 	s := &sessionClient{c: r.dial(), version: 12}
@@ -260,7 +260,7 @@ func TestFetchSessionParks(t *testing.T) {
 			done <- summary(r, s.fetch(nil, nil, func(q *kmsg.FetchRequest) { q.MaxWaitMillis = 60_000 }))
 		}()
 		eventually(t, "the fetch waits", func() bool { return r.back.part("t", i).watched() == 1 })
-		r.back.part("t", i).Append(testBatch(10), 1, func(AppendResult) {})
+		r.back.part("t", i).add(testBatch(10))
 		if got := <-done; len(got) != 1 || got[0] != fmt.Sprintf("t/%d %d", i, len(testBatch(10))) {
 			t.Fatalf("round %d: %q", round, got)
 		}
@@ -286,7 +286,7 @@ func TestFetchSessionPipelined(t *testing.T) {
 		s.c.send(reqs[i], 12)
 	}
 	eventually(t, "the first one waits", func() bool { return r.back.part("t", 0).watched() == 1 })
-	r.back.part("t", 0).Append(testBatch(10), 1, func(AppendResult) {})
+	r.back.part("t", 0).add(testBatch(10))
 	for i := range reqs {
 		resp, _ := s.c.receive(reqs[i], int32(2+i))
 		got := resp.(*kmsg.FetchResponse)
@@ -464,7 +464,7 @@ func TestFetchSessionModel(t *testing.T) {
 				}
 			case 5, 6, 7:
 				if _, _, code := look(key); code == nil {
-					r.back.part(topic, int(index)).Append(testBatch(10), 1, func(AppendResult) {})
+					r.back.part(topic, int(index)).add(testBatch(10))
 				}
 			case 8:
 				if hw, start, code := look(key); code == nil && start < hw {

@@ -14,7 +14,7 @@ func startElecting(t *testing.T, elected bool, wait time.Duration) *rig {
 	r := newRig(t, func(o *Options) { o.Limits.ElectionWait = wait })
 	r.back.mustCreate("t", 2)
 	for i := range 2 {
-		r.back.part("t", i).Append(testBatch(10), 1, func(AppendResult) {})
+		r.back.part("t", i).add(testBatch(10))
 	}
 	r.back.part("t", 0).setElecting(elected)
 	return r

@@ -352,7 +352,7 @@ func TestEveryVersion(t *testing.T) {
 				r.back.mustCreate("s", 1)
 				r.back.setLeader("t", 1, 2, 8)
 				r.back.setLeader("t", 2, 7, 8) // not live
-				r.back.part("t", 0).Append(testBatch(100), 1, func(AppendResult) {})
+				r.back.part("t", 0).add(testBatch(100))
 				client := r.dial()
 				req := c.request(r, v)
 				resp, body := client.receive(req, client.send(req, v))

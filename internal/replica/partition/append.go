@@ -3,10 +3,28 @@ package partition
 import (
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition/producers"
 )
+
+// A Write is a record batch or a transaction marker, with the conditions for storing it.
+type Write struct {
+	Batch []byte
+	// Number is that of the batch's transaction, or 0. The transaction's coordinator must have
+	// durably added this partition, which it does only at featurelevel.Transactions.
+	Number int64
+	Marker *Marker // instead of a batch
+	// Term, unless 0, is the only raft term in which the write may be stored, so that a decision
+	// of one leadership cannot get into the log of a later one.
+	Term uint64
+	// All is acks=all: the write also waits for min.insync.replicas replicas, or for all if there
+	// are fewer. It may fail with ErrTooFewInSync or ErrTooFewCopies.
+	All bool
+	// More allows the write to wait for the caller's writes to other partitions, to share an entry.
+	More bool
+}
 
 // AppendResult answers an Append.
 type AppendResult struct {
@@ -18,82 +36,105 @@ type AppendResult struct {
 	Err        error
 }
 
-// pending is a batch that waits for its place in an entry, and then for its commit.
-type pending struct {
-	batch   []byte
-	number  int64   // of the batch's transaction, or 0
-	marker  *Marker // instead of a batch
-	term    uint64  // in which it counts; 0 is any
-	done    func(AppendResult)
-	all     bool // see AppendAll
-	more    bool // see Write.More
-	copies  int  // replicas that must have it; 0 is a majority
-	resumed bool // its producer may begin with it (resume.go)
-	// appendTime is the batch's, once it is in an entry; 0 with CreateTime.
-	appendTime int64
-}
-
-func (p *Partition) append(it pending) {
-	if err := p.enqueue(it); err != nil {
+// Append stores a write, and never blocks. It calls done exactly once, on any goroutine, when the
+// write is applied here or has failed. After ErrNotLeader the write may or may not be stored. The
+// batch belongs to the partition from now on.
+//
+// With w.More it may return a queue, which the caller must Flush after its last write.
+func (p *Partition) Append(w Write, done func(AppendResult)) (unflushed *Queue) {
+	if w.More = w.More && p.group.queue.combines; w.More {
+		unflushed = p.group.queue
+	}
+	it := pending{Write: w, done: done}
+	if err := p.appender.enqueue(it); err != nil {
 		refuse([]pending{it}, err)
 	}
+	return unflushed
 }
 
-func (p *Partition) enqueue(it pending) error {
-	s, g := p.currentSettings(), p.group
-	var b record.Batch
-	var err error
-	if it.marker == nil {
-		b, err = p.check(&it, &s)
+// Takes says whether Append takes batches: raft leads here.
+func (p *Partition) Takes() bool {
+	p.group.queue.mu.Lock()
+	defer p.group.queue.mu.Unlock()
+	return p.group.queue.accepting && !p.left()
+}
+
+// Copies says whether a batch of that size is copied into its entry even if it is alone there.
+// In a shard it seldom is, and its caller need not copy it out of a larger buffer.
+func (p *Partition) Copies(bytes int) bool { return p.group.queue.copies(bytes) }
+
+// commit proposes one command beside the queue, and waits until it was applied.
+func (p *Partition) commit(data []byte, k kind, arg ...int64) error {
+	f := p.Group().Propose(data, p.group.machine.encode([]item{{p: p, command: p.command(k, arg...), bytes: len(data)}}))
+	if err := f.Error(); err != nil {
+		return proposeError(err)
 	}
-	if err != nil {
-		return err
+	return outcomeOf(f.Response(), 0).err
+}
+
+// An appender is the leader's side of one partition's writes. It validates and queues them,
+// chooses their command, and responds once they are applied. Nothing in it is replicated.
+type appender struct {
+	p            *Partition
+	proposedSize atomic.Int64 // the segment size that was last proposed or applied
+
+	// Queue.mu guards these.
+	queue   []pending
+	queued  int // bytes
+	refused producers.Refused
+}
+
+// pending is a write that waits to be proposed, and then to be committed.
+type pending struct {
+	Write
+	done       func(AppendResult)
+	copies     int   // replicas that must have it; 0 is a majority
+	resumed    bool  // its unknown producer may begin with it
+	appendTime int64 // set by stamp; 0 with CreateTime
+}
+
+func (a *appender) enqueue(it pending) (err error) {
+	s, g, q := a.p.currentSettings(), a.p.group, a.p.group.queue
+	var b record.Batch
+	if it.Marker == nil {
+		if b, err = a.check(&it.Write, &s); err != nil {
+			return err
+		}
 	}
 	if raft := g.opened(); raft != nil && raft.Stopped() != nil {
 		return raft.Stopped()
 	}
-	if it.all {
+	if it.All {
 		it.copies = g.copiesWanted(s.MinInSync)
 	}
 	if it.copies > 0 {
 		err = g.checkInSync(it.copies)
 	}
-	g.queueMu.Lock()
-	defer g.queueMu.Unlock()
-	// Before any refusal that clients retry, so that a later batch does not overtake this one.
-	it.resumed = len(p.refused) > 0 && b != nil && p.refused.Resumes(b, p.cfg.Now())
-	if err != nil {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	// This precedes every refusal that clients retry, so that no later batch overtakes this one.
+	it.resumed = len(a.refused) > 0 && b != nil && a.refused.Resumes(b, a.p.cfg.Now())
+	switch {
+	case err != nil:
 		return err
-	}
-	if !g.accepting || p.left() {
+	case !q.accepting || a.p.left():
 		return ErrNotTaken
-	}
-	if p.queued > maxQueued || g.queued > maxQueuedInAll {
+	case a.queued > maxQueued || q.queued > maxQueuedInAll:
 		return ErrBusy
 	}
-	g.pushLocked(p, it)
-	if (!it.more || g.queued >= maxEntryBytes) && !g.gathersLocked() {
-		g.poke()
+	q.pushLocked(a.p, it)
+	if (!it.More || q.queued >= maxEntryBytes) && !q.gathersLocked() {
+		q.notify()
 	}
 	return nil
 }
 
-// ErrBusy: more is waiting to be committed than the leader keeps in memory.
-var ErrBusy = errors.New("too much is waiting to be committed, try again")
-
-// Takes says whether Append takes batches: raft leads here.
-func (p *Partition) Takes() bool {
-	p.group.queueMu.Lock()
-	defer p.group.queueMu.Unlock()
-	return p.group.accepting && !p.left()
-}
-
 // head returns the command of an entry with batches.
-func (p *Partition) head(items []pending) []byte {
-	idempotent := func(it pending) bool { return record.Batch(it.batch).ProducerID() >= 0 }
+func (a *appender) commandFor(items []pending) []byte {
+	idempotent := func(it pending) bool { return record.Batch(it.Batch).ProducerID() >= 0 }
 	switch first := items[0]; {
 	case slices.ContainsFunc(items, func(it pending) bool { return it.transactional() }):
-		c := command{kind: kindTransactions, time: p.cfg.Now().UnixMilli(), arg: [2]int64{int64(first.term), int64(producers.AtZero)}}
+		c := command{kind: kindTransactions, time: a.p.cfg.Now().UnixMilli(), arg: [2]int64{int64(first.Term), int64(producers.AtZero)}}
 		if first.resumed {
 			c.arg[1] = int64(producers.Anywhere)
 		}
@@ -101,26 +142,26 @@ func (p *Partition) head(items []pending) []byte {
 			c.steps = append(c.steps, items[i].step())
 		}
 		return c.encode()
-	case first.term != 0:
-		return p.command(kindTermBatches, int64(first.term))
+	case first.Term != 0:
+		return a.p.command(kindTermBatches, int64(first.Term))
 	case first.resumed:
-		return p.command(kindResumedBatches)
-	case slices.ContainsFunc(items, idempotent) && p.cfg.allows(kindOrderedBatches):
-		return p.command(kindOrderedBatches)
+		return a.p.command(kindResumedBatches)
+	case slices.ContainsFunc(items, idempotent) && a.p.cfg.allows(kindOrderedBatches):
+		return a.p.command(kindOrderedBatches)
 	}
-	return p.command(kindBatches)
+	return a.p.command(kindBatches)
 }
 
 // answer answers the batches of a committed item. It adds those to later that have to wait for
 // more replicas.
-func (p *Partition) answer(batches []pending, out *outcome, later []heldAnswer) []heldAnswer {
+func (a *appender) answer(batches []pending, out *outcome, later []heldAnswer) []heldAnswer {
 	for i, it := range batches {
 		b := out.batches[i]
-		r := AppendResult{BaseOffset: b.base, LogStart: out.logStart, AppendTime: p.appendTime(it, b), Logged: out.logged, Ended: b.ended, Err: b.err}
+		r := AppendResult{BaseOffset: b.base, LogStart: out.logStart, AppendTime: a.appendTimeOf(it, b), Logged: out.logged, Ended: b.ended, Err: b.err}
 		if errors.Is(b.err, ErrUnknownProducer) {
-			p.group.queueMu.Lock()
-			p.refused.Add(it.batch, p.cfg.Now())
-			p.group.queueMu.Unlock()
+			a.p.group.queue.mu.Lock()
+			a.refused.Add(it.Batch, a.p.cfg.Now())
+			a.p.group.queue.mu.Unlock()
 		}
 		if it.copies > 0 && b.err == nil {
 			later = append(later, heldAnswer{it, r})
@@ -129,15 +170,6 @@ func (p *Partition) answer(batches []pending, out *outcome, later []heldAnswer) 
 		}
 	}
 	return later
-}
-
-// commit proposes one command beside the queue, and waits until it was applied.
-func (p *Partition) commit(data []byte, k kind, arg ...int64) error {
-	f := p.Group().Propose(data, p.group.machine.encode([]item{{p: p, head: p.command(k, arg...), bytes: len(data)}}))
-	if err := f.Error(); err != nil {
-		return proposeError(err)
-	}
-	return outcomeOf(f.Response(), 0).err
 }
 
 func refuse(items []pending, err error) {

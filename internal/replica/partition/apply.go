@@ -2,8 +2,6 @@ package partition
 
 import (
 	"github.com/hashicorp/raft"
-
-	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 // outcome is what became of the batches of one entry.
@@ -55,7 +53,7 @@ func (p *Partition) applyEpochStart(e entry) (*outcome, error) {
 
 func (p *Partition) applySegmentBytes(e entry) (*outcome, error) {
 	p.state.segmentBytes = usableSegmentBytes(e.arg[0])
-	p.proposedSize.Store(p.state.segmentBytes)
+	p.appender.proposedSize.Store(p.state.segmentBytes)
 	return &outcome{}, p.log.SetSegmentBytes(p.state.segmentBytes)
 }
 
@@ -99,7 +97,7 @@ func (p *Partition) applyCompact(e entry) (*outcome, error) {
 	if n := len(all.list); n > maxCompactions {
 		all.list = all.list[n-maxCompactions:]
 	}
-	p.tellCompactions()
+	p.notifyCompactor()
 	return &outcome{}, nil
 }
 
@@ -120,42 +118,4 @@ func laterOf(a, b [2]int64) [2]int64 {
 		return b
 	}
 	return a
-}
-
-const defaultSegment = 256 << 20
-
-// usableSegmentBytes returns the size that an entry gives new segments. Leaders of earlier
-// versions have proposed 0 when they could not read their configuration: the default
-// counts then, which is the same on all replicas.
-func usableSegmentBytes(n int64) int64 {
-	if n <= 0 || n > seglog.MaxSegmentBytes {
-		return defaultSegment
-	}
-	return n
-}
-
-// ensureLog opens the segments empty, when raft had no manifest to restore.
-func (p *Partition) ensureLog() error {
-	if p.log != nil {
-		return nil
-	}
-	return p.openLog(seglog.State{})
-}
-
-func (p *Partition) openLog(st seglog.State) error {
-	opts := p.cfg.Segments
-	opts.Dir = logDir(p.cfg.Dir)
-	opts.SegmentBytes, opts.OnDamage, opts.StandIn = p.state.segmentBytes, p.cfg.OnCorruptSegment, p.cfg.Placeholder
-	opts.Late = p.Shared()
-	log, err := seglog.Open(opts, st)
-	if err != nil {
-		p.damaged = damagedBy(err, p.cfg.Dir, st)
-		return err
-	}
-	p.proposedSize.Store(p.state.segmentBytes)
-	p.cfg.Placeholder = nil // what is restored later has its segments from others
-	p.mu.Lock()
-	p.log, p.next = log, st.Next
-	p.mu.Unlock()
-	return nil
 }

@@ -33,8 +33,8 @@ var (
 
 // check accepts exactly one well-formed batch as a client may produce it, and puts it into
 // the topic's compression.
-func (p *Partition) check(it *pending, s *Settings) (record.Batch, error) {
-	batch, rest, err := record.NextBatch(it.batch)
+func (a *appender) check(w *Write, s *Settings) (record.Batch, error) {
+	batch, rest, err := record.NextBatch(w.Batch)
 	if err != nil {
 		return nil, err
 	}
@@ -44,20 +44,20 @@ func (p *Partition) check(it *pending, s *Settings) (record.Batch, error) {
 	if s.MaxMessageBytes > 0 && len(batch) > int(s.MaxMessageBytes) {
 		return nil, fmt.Errorf("%w: %d bytes, limit %d", ErrTooLarge, len(batch), s.MaxMessageBytes)
 	}
-	rules := s.rules(p.cfg.Now)
+	rules := s.rules(a.p.cfg.Now)
 	violations, err := batch.Admit(rules)
 	if err == nil {
-		err = checkHeader(batch, it)
+		err = checkHeader(batch, w)
 	}
 	if err == nil && len(violations) > 0 {
-		err = p.rejected(violations, rules)
+		err = a.rejected(violations, rules)
 	}
 	if err == nil {
-		err = p.cfg.checkLevel(batch)
+		err = a.p.cfg.checkLevel(batch)
 	}
-	if err == nil && it.term == 0 { // not a coordinator's
+	if err == nil && w.Term == 0 { // not a coordinator's
 		batch, err = s.recompress(batch)
-		it.batch = batch
+		w.Batch = batch
 	}
 	return batch, err
 }
@@ -71,15 +71,15 @@ func (s *Settings) recompress(b record.Batch) (record.Batch, error) {
 	return b, err
 }
 
-func checkHeader(b record.Batch, it *pending) error {
-	fromCoordinator := it.term != 0 && it.number != 0
+func checkHeader(b record.Batch, w *Write) error {
+	fromCoordinator := w.Term != 0 && w.Number != 0
 	_, horizon := b.DeleteHorizon()
 	switch {
 	case b.Control():
 		return fmt.Errorf("%w: clients can't write control batches", ErrInvalidRecord)
 	case horizon:
 		return fmt.Errorf("%w: clients can't set a delete horizon", ErrInvalidRecord)
-	case b.Transactional() != (it.number > 0) || b.Transactional() && b.ProducerID() < 0:
+	case b.Transactional() != (w.Number > 0) || b.Transactional() && b.ProducerID() < 0:
 		return fmt.Errorf("%w: a transactional batch needs a producer and its transaction", ErrInvalidRecord)
 	case b.ProducerID() >= 0 && (b.BaseSequence() < 0 && !fromCoordinator || b.ProducerEpoch() < 0):
 		return fmt.Errorf("%w: producer %d without a sequence", ErrInvalidRecord, b.ProducerID())
@@ -114,13 +114,13 @@ func (s *Settings) rules(now func() time.Time) record.Rules {
 	return r
 }
 
-func (p *Partition) rejected(violations []record.Violation, rules record.Rules) error {
+func (a *appender) rejected(violations []record.Violation, rules record.Rules) error {
 	e := &RecordsError{Err: errRecords}
 	for _, v := range violations {
 		var message string
 		switch v.Rule {
 		case record.RuleKey:
-			message = fmt.Sprintf("Compacted topic cannot accept message without key in topic partition %s-%d.", p.cfg.Topic, p.cfg.Index)
+			message = fmt.Sprintf("Compacted topic cannot accept message without key in topic partition %s-%d.", a.p.cfg.Topic, a.p.cfg.Index)
 		case record.RuleTime:
 			e.Err = errTimestamps
 			message = fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",

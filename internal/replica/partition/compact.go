@@ -41,7 +41,7 @@ func (c *compactions) pending(done int64) []Compaction {
 	return append([]Compaction(nil), c.list...)
 }
 
-func (p *Partition) tellCompactions() {
+func (p *Partition) notifyCompactor() {
 	if p.cfg.OnCompaction != nil && len(p.state.compactions.list) > 0 {
 		p.cfg.OnCompaction()
 	}
@@ -65,7 +65,7 @@ type CompactLimits struct {
 // yet; ok is false if there is none. It may be called again after an error, and
 // goes on where it was. One call at a time.
 func (c *Compactor) Compact(ctx context.Context, limits CompactLimits) (stats seglog.CompactStats, ok bool, err error) {
-	log, _, pending, err := c.undone()
+	log, _, pending, err := c.backlog()
 	if errors.Is(err, ErrClosed) {
 		return stats, false, nil
 	}
@@ -105,7 +105,7 @@ func (c *Compactor) Compact(ctx context.Context, limits CompactLimits) (stats se
 
 // undone is the log, with the compactions that were decided and not carried out in it
 // yet. Restore may put another log in its place at any time, which has carried out fewer.
-func (c *Compactor) undone() (log *seglog.Log, st seglog.State, pending []Compaction, err error) {
+func (c *Compactor) backlog() (log *seglog.Log, st seglog.State, pending []Compaction, err error) {
 	c.p.applyMu.Lock()
 	defer c.p.applyMu.Unlock()
 	if log, err = c.p.storedLocked(); err != nil {
@@ -140,10 +140,4 @@ func (c *Compactor) DirtyBytes() (bytes int64) {
 		}
 	}
 	return bytes
-}
-
-// Compacting is how many compactions were decided and not carried out here yet.
-func (c *Compactor) Compacting() int {
-	_, _, pending, _ := c.undone()
-	return len(pending)
 }

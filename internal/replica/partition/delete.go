@@ -3,8 +3,6 @@ package partition
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 )
 
 // ErrPolicy: the topic is compacted only, and keeps the last record of each key.
@@ -36,57 +34,4 @@ func (p *Partition) DeleteRecords(offset int64) (logStart int64, err error) {
 	}
 	o, _ = p.Offsets()
 	return o.Start, nil
-}
-
-// Producer is what the partition remembers of an idempotent producer.
-type Producer struct {
-	ID           int64
-	Epoch        int16
-	LastSequence int32
-	LastTime     int64 // ms, of its last batch by the leader's clock
-	// CoordinatorEpoch is that of its last marker, and OpenAt the first offset of its open
-	// transaction. Either may be -1.
-	CoordinatorEpoch int32
-	OpenAt           int64
-}
-
-// Producers lists the idempotent producers by id. Errors: ErrNotLeader, ErrRefilling: that
-// is how a backup learns of it.
-func (p *Partition) Producers() ([]Producer, error) {
-	if _, leading := p.Offsets(); !leading {
-		return nil, ErrNotLeader
-	}
-	p.applyMu.Lock()
-	defer p.applyMu.Unlock()
-	if p.state.refill != 0 {
-		return nil, ErrRefilling
-	}
-	all := make(map[int64]*Producer)
-	of := func(id int64, epoch int16, time int64) *Producer {
-		if all[id] == nil {
-			all[id] = &Producer{ID: id, LastSequence: -1, CoordinatorEpoch: -1, OpenAt: -1}
-		}
-		one := all[id]
-		if epoch > one.Epoch {
-			one.Epoch, one.LastSequence = epoch, -1
-		}
-		one.LastTime = max(one.LastTime, time)
-		return one
-	}
-	for b, time := range p.state.producers.Newest {
-		of(b.ID, b.Epoch, time).LastSequence = b.Last
-	}
-	if transactions := p.state.transactions.Snapshot(); transactions != nil {
-		for _, t := range transactions.Open {
-			of(t.ProducerID, t.Epoch, t.Since).OpenAt = t.First
-		}
-		for _, t := range transactions.Finished {
-			of(t.ProducerID, t.Epoch, t.Time).CoordinatorEpoch = t.CoordinatorEpoch
-		}
-	}
-	list := make([]Producer, 0, len(all))
-	for _, id := range slices.Sorted(maps.Keys(all)) {
-		list = append(list, *all[id])
-	}
-	return list, nil
 }

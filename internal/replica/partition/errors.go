@@ -25,6 +25,8 @@ var (
 	ErrTooFewInSync = errors.New("too few replicas are in sync")
 	// ErrTooFewCopies: the batch is committed, on fewer replicas than min.insync.replicas.
 	ErrTooFewCopies = errors.New("the batch is stored on a majority, but on fewer replicas than min.insync.replicas")
+	// ErrBusy: more is waiting to be committed than the leader keeps in memory.
+	ErrBusy = errors.New("too much is waiting to be committed, try again")
 	// ErrTooLarge: the batch exceeds max.message.bytes.
 	ErrTooLarge = errors.New("batch is larger than max.message.bytes")
 	// ErrInvalidRecord: the batch is well formed but not acceptable.

@@ -105,7 +105,7 @@ func FuzzCheck(f *testing.F) {
 		}
 		be.PutUint32(b[8:], uint32(n-12))
 		be.PutUint32(b[17:], crc32.Checksum(b[21:n], crc32.MakeTable(crc32.Castagnoli)))
-		batch, err := checker(time.Now()).check(&pending{batch: b}, &Settings{MaxMessageBytes: 1 << 15})
+		batch, err := checker(time.Now()).appender.check(&Write{Batch: b}, &Settings{MaxMessageBytes: 1 << 15})
 		if err != nil {
 			return
 		}

@@ -23,28 +23,28 @@ func TestGather(t *testing.T) {
 		{name: "two in flight, worth an entry", flying: []int{1, 1}, size: worthBytes / 4, goesAt: 4},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			p, g := queueOnly()
+			p, q := queueOnly()
 			come := func(n, size int) {
 				for range n {
-					g.pushLocked(p, pending{batch: make([]byte, size)})
+					q.pushLocked(p, pending{Write: Write{Batch: make([]byte, size)}})
 				}
 			}
 			for _, n := range c.flying {
 				come(n, 1)
-				takeBatches(g)
+				takeBatches(q)
 			}
 			went := 0
 			for i := 0; i < 100 && went == 0; i++ {
 				come(1, c.size)
-				went = len(takeBatches(g))
+				went = len(takeBatches(q))
 			}
 			if went != c.goesAt {
 				t.Fatalf("%d batches went, want %d", went, c.goesAt)
 			}
 			for range c.landing {
-				g.landed()
+				q.entryDone()
 			}
-			if c.landing > 0 && (len(g.ready) == 0 || len(takeBatches(g)) != 100) {
+			if c.landing > 0 && (len(q.ready) == 0 || len(takeBatches(q)) != 100) {
 				t.Error("what has gathered does not go when an entry has landed")
 			}
 		})
@@ -54,21 +54,21 @@ func TestGather(t *testing.T) {
 func TestLinger(t *testing.T) {
 	f := func(partitions, waiting int, took, want time.Duration) {
 		t.Helper()
-		p, g := queueOnly()
+		p, q := queueOnly()
 		for range partitions {
-			g.pushLocked(new(Partition), pending{batch: make([]byte, 100)})
+			q.pushLocked(new(Partition), pending{Write: Write{Batch: make([]byte, 100)}})
 		}
-		g.take()
+		q.take()
 		for range waiting {
-			g.pushLocked(p, pending{batch: make([]byte, 100)})
+			q.pushLocked(p, pending{Write: Write{Batch: make([]byte, 100)}})
 		}
-		if got := g.linger(took); got != want {
+		if got := q.linger(took); got != want {
 			t.Errorf("it lingers for %v", got)
 		}
-		if want > 0 && g.take() != nil {
+		if want > 0 && q.take() != nil {
 			t.Error("small batches do not wait for the entry to land")
 		}
-		if g.pushLocked(p, pending{batch: make([]byte, worthBytes)}); g.take() == nil {
+		if q.pushLocked(p, pending{Write: Write{Batch: make([]byte, worthBytes)}}); q.take() == nil {
 			t.Error("a large batch waits")
 		}
 	}
@@ -79,14 +79,14 @@ func TestLinger(t *testing.T) {
 }
 
 // queueOnly is a partition whose group has no raft.
-func queueOnly() (*Partition, *group) {
+func queueOnly() (*Partition, *Queue) {
 	p := machine(nil, nil)
-	p.proposedSize.Store(defaultSegment)
-	return p, p.group
+	p.appender.proposedSize.Store(defaultSegment)
+	return p, p.group.queue
 }
 
-func takeBatches(g *group) (all []pending) {
-	for _, it := range g.take() {
+func takeBatches(q *Queue) (all []pending) {
+	for _, it := range q.take() {
 		all = append(all, it.batches...)
 	}
 	return all
@@ -94,31 +94,31 @@ func takeBatches(g *group) (all []pending) {
 
 // TestPartitionsTakeTurns: one entry carries all quiet partitions, and a busy one does not keep them waiting.
 func TestPartitionsTakeTurns(t *testing.T) {
-	busy, g := queueOnly()
+	busy, q := queueOnly()
 	for range 3 * maxEntryBytes / worthBytes {
-		g.pushLocked(busy, pending{batch: make([]byte, worthBytes)})
+		q.pushLocked(busy, pending{Write: Write{Batch: make([]byte, worthBytes)}})
 	}
 	const quiet = 5000
 	for slot := range uint32(quiet) {
-		g.pushLocked(&Partition{slot: 1<<30 + slot}, pending{batch: make([]byte, 100), number: 1})
+		q.pushLocked(&Partition{slot: 1<<30 + slot}, pending{Write: Write{Batch: make([]byte, 100), Number: 1}})
 	}
 	served, entries := 0, 0
 	for ; served < quiet; entries++ {
-		items := g.take()
-		g.landed()
+		items := q.take()
+		q.entryDone()
 		for i, it := range items {
 			if it.p != busy {
 				served++
-				items[i].head = command{kind: kindTransactions, steps: []step{it.batches[0].step()}}.encode()
+				items[i].command = command{kind: kindTransactions, steps: []step{it.batches[0].step()}}.encode()
 			} else {
-				items[i].head = command{kind: kindBatches}.encode()
+				items[i].command = command{kind: kindBatches}.encode()
 			}
 		}
-		if size := len(gather(items)) + len(encodeItems(0, items)); size > 1<<20-9<<10 {
+		if size := len(q.gather(items)) + len(encodeItems(0, items)); size > 1<<20-9<<10 {
 			t.Fatalf("an entry of %d bytes", size)
 		}
 	}
-	if entries > 2 || len(busy.queue) == 0 {
-		t.Errorf("the quiet partitions took %d entries, and the busy one has %d batches left", entries, len(busy.queue))
+	if entries > 2 || len(busy.appender.queue) == 0 {
+		t.Errorf("the quiet partitions took %d entries, and the busy one has %d batches left", entries, len(busy.appender.queue))
 	}
 }

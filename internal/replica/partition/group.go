@@ -25,34 +25,27 @@ type group struct {
 	raft          atomic.Pointer[replication.Group] // once open has it
 	commitsSlowly atomic.Bool                       // see answerRepeats
 
-	// queueMu also guards the partitions' queues.
-	queueMu   sync.Mutex
-	waiting   []*Partition  // with something in their queues, in the order of their turns
-	queued    int           // bytes
-	batches   int           // in all queues
-	accepting bool          // raft leads here: what is queued will be proposed or refused
-	holds     int           // callers of hold: nothing is proposed
-	flying    int           // entries that were proposed and not answered
-	taken     int           // batches of the newest entry
-	spread    bool          // the newest entry has manyPartitions
-	calm      chan struct{} // closed when flying is 0; nil when nobody waits
-	ready     chan struct{}
+	queue      *Queue
+	maintainer maintainer
 
 	statuses chan replication.Status
-	changed  chan struct{} // owner.changes may have something
 	cancel   context.CancelFunc
 	done     chan struct{}
 }
 
-func newGroup(m stateMachine, cfg *Config, logger *slog.Logger) *group {
-	return &group{machine: m, cfg: cfg, logger: logger, statuses: make(chan replication.Status, 1),
-		ready: make(chan struct{}, 1), changed: make(chan struct{}, 1), done: make(chan struct{})}
+// newGroup returns a group that has not joined raft yet. maxItems is how many items the state
+// machine can encode in one entry.
+func newGroup(m stateMachine, maxItems int, cfg *Config, logger *slog.Logger) *group {
+	g := &group{machine: m, cfg: cfg, logger: logger, statuses: make(chan replication.Status, 1), done: make(chan struct{})}
+	g.queue = &Queue{combines: maxItems > 1, ready: make(chan struct{}, 1)}
+	g.maintainer = maintainer{group: g, maxItems: maxItems, changed: make(chan struct{}, 1)}
+	return g
 }
 
 // open joins the raft group. cfg.OnStatus is called after the partitions and the proposer know.
 func (g *group) open(cfg replication.GroupConfig) error {
 	cfg.Replica, cfg.Initial, cfg.Term, cfg.OnHalt = g.cfg.Replica, g.cfg.Initial, g.cfg.Term, g.cfg.OnHalt
-	cfg.StateMachine, cfg.Membership, cfg.Hold = g.machine, g.machine, g.hold
+	cfg.StateMachine, cfg.Membership, cfg.Hold = g.machine, g.machine, g.queue.hold
 	raft, err := g.cfg.Host.OpenGroup(cfg)
 	if err != nil {
 		return err
@@ -69,7 +62,7 @@ func (g *group) opened() *replication.Group { return g.raft.Load() }
 
 // follow starts or stops the proposer. It has one caller at a time.
 func (g *group) follow(s replication.Status, closed bool) {
-	g.accept(s.Leading && !closed)
+	g.queue.accept(s.Leading && !closed)
 	select { // only the newest counts
 	case <-g.statuses:
 	default:
@@ -130,16 +123,16 @@ func (g *group) lead(ctx context.Context, term uint64) {
 				wg.Go(func() { g.answerLater(ctx, f.future.Index(), answers) })
 			}
 			if linger == 0 {
-				g.landed()
+				g.queue.entryDone()
 				continue
 			}
 			wg.Go(func() {
 				_ = pace.Sleep(ctx, linger) // the entry lands either way
-				g.landed()
+				g.queue.entryDone()
 			})
 		}
 	})
-	wg.Go(func() { g.keep(ctx) })
+	wg.Go(func() { g.maintainer.run(ctx) })
 	g.propose(ctx, flights)
 	close(flights)
 	wg.Wait()
@@ -184,7 +177,7 @@ func (g *group) fail(l *raft.Log, cause error) error {
 }
 
 // closePatience is how long close waits for entries in flight.
-const closePatience = 10 * time.Second
+const closeTimeout = 10 * time.Second
 
 func (g *group) ended(limit time.Duration) bool {
 	t := time.NewTimer(limit)
@@ -203,19 +196,19 @@ func (g *group) close() error {
 	// The proposer first: raft does not answer every entry that is in flight
 	// when it shuts down. While it runs each one ends, at the latest when a leader
 	// without a majority steps down.
-	g.accept(false)
+	g.queue.accept(false)
 	g.cancel()
 	// On a full disk an entry that is being applied waits for memory that nothing
 	// frees. What is not applied is in the log, and is replayed.
-	late := time.AfterFunc(closePatience, func() {
+	late := time.AfterFunc(closeTimeout, func() {
 		for _, p := range g.machine.Partitions() {
 			p.interrupt()
 		}
 	})
 	defer late.Stop()
-	ended := g.ended(closePatience)
+	ended := g.ended(closeTimeout)
 	err := g.opened().Close()
-	g.accept(false)
+	g.queue.accept(false)
 	if !ended && !g.ended(time.Second) {
 		g.logger.Error("an entry in flight was never resolved; its producer gets no response")
 	}

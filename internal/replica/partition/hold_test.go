@@ -8,44 +8,44 @@ import (
 // TestHold: nothing is taken from the queue while it is held, hold waits for what
 // is in flight, and release lets the queue go on.
 func TestHold(t *testing.T) {
-	p, g := queueOnly()
-	g.pushLocked(p, pending{batch: []byte("a")})
-	g.pushLocked(p, pending{batch: make([]byte, maxEntryBytes)})
-	if n := len(takeBatches(g)); n != 1 {
+	p, q := queueOnly()
+	q.pushLocked(p, pending{Write: Write{Batch: []byte("a")}})
+	q.pushLocked(p, pending{Write: Write{Batch: make([]byte, maxEntryBytes)}})
+	if n := len(takeBatches(q)); n != 1 {
 		t.Fatalf("took %d batches, want the first", n)
 	}
 	held := make(chan func())
-	go func() { held <- g.hold(t.Context()) }()
+	go func() { held <- q.hold(t.Context()) }()
 	select {
 	case <-held:
 		t.Fatal("hold did not wait for the entry in flight")
-	case <-g.ready:
+	case <-q.ready:
 		t.Fatal("the proposer was woken while an entry is in flight")
 	default:
 	}
-	g.landed()
+	q.entryDone()
 	release := <-held
-	if n := len(takeBatches(g)); n > 0 {
+	if n := len(takeBatches(q)); n > 0 {
 		t.Fatalf("took %d batches while the queue is held", n)
 	}
 	release()
-	<-g.ready
-	if n := len(takeBatches(g)); n != 1 {
+	<-q.ready
+	if n := len(takeBatches(q)); n != 1 {
 		t.Fatalf("took %d batches after the release, want the second", n)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	g.hold(ended)() // returns although an entry is in flight
+	q.hold(ended)() // returns although an entry is in flight
 }
 
 // TestRefusedLeavesRoom: what was refused at the end of a term does not count as waiting
 // in the next, or the leader would be too busy for any batch some day.
 func TestRefusedLeavesRoom(t *testing.T) {
-	p, g := queueOnly()
-	g.accept(true)
+	p, q := queueOnly()
+	q.accept(true)
 	p.Append(Write{Batch: batchOf(t, 1)}, func(AppendResult) {})
-	g.accept(false)
-	if p.queued != 0 || g.queued != 0 {
-		t.Errorf("%d bytes wait in an empty queue", p.queued)
+	q.accept(false)
+	if p.appender.queued != 0 || q.queued != 0 {
+		t.Errorf("%d bytes wait in an empty queue", p.appender.queued)
 	}
 }

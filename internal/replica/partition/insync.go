@@ -64,3 +64,9 @@ func (g *group) awaitCopies(ctx context.Context, index uint64, copies int) error
 		}
 	}
 }
+
+// TooFewInSync reports whether this leader refuses acks=all because of min.insync.replicas.
+func (p *Partition) TooFewInSync() bool {
+	copies := p.group.copiesWanted(p.currentSettings().MinInSync)
+	return copies > 0 && p.group.checkInSync(copies) != nil
+}

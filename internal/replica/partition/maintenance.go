@@ -1,32 +1,97 @@
 package partition
 
 import (
+	"cmp"
+	"context"
+	"slices"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 const (
+	maintenanceInterval = 5 * time.Second
+	// maintenancePhases spreads raft groups over the interval. Those of one phase run together, so
+	// a thousand idle ones wake the process only three times a second.
+	maintenancePhases = 16
 	// producerExpiry is Kafka's producer.id.expiration.ms.
 	producerExpiry = 24 * time.Hour
-	// maxProducers of a partition are remembered after its leader's upkeep. They are in
-	// its manifest, with up to 300 bytes each.
+	// maxProducers bounds the producers that a partition remembers. Each takes up to 300 bytes of its manifest.
 	maxProducers = 100_000
-	// activeStay is Kafka's log.retention.check.interval.ms: for so long records that
-	// come with timestamps beyond retention.ms can be read at least. Kafka looks
-	// every five minutes only; the upkeep would have them gone at once.
+	// activeStay is how long records stay readable that arrive already older than retention.ms.
+	// Kafka keeps them until its next check, after log.retention.check.interval.ms.
 	activeStay = 5 * time.Minute
-	// compactionFirst is how long retention waits for a compaction. A node carries out
-	// one at a time, and each may take hours.
+	// compactionFirst bounds how long retention waits for a pending compaction, which may take hours.
 	compactionFirst = 5 * time.Minute
 )
 
+// A maintainer decides, on the leader, about retention, compaction, segment rolls, producer expiry
+// and a shard's partitions. Its decisions go through the raft log, so all replicas do the same.
+type maintainer struct {
+	group    *group
+	maxItems int           // in one entry
+	changed  chan struct{} // signals that stateMachine.changes may have entries
+}
+
+// keep runs the leader's upkeep until ctx ends: new partitions, retention, compaction, the
+// expiry of idle producers, and segments that are old or of a changed size. What it
+// decides goes through the log, so that all replicas do the same.
+func (m *maintainer) run(ctx context.Context) {
+	every := cmp.Or(m.group.cfg.MaintenanceInterval, maintenanceInterval)
+	next := time.NewTimer(0)
+	defer next.Stop()
+	for {
+		var due [][]byte
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.changed:
+		case <-next.C:
+			next.Reset(untilPhase(time.Now(), m.group.cfg.Replica, every))
+			due = m.due(ctx)
+		}
+		for _, ext := range append(due, m.group.machine.changes()...) {
+			if err := m.group.opened().Propose(nil, ext).Error(); err != nil {
+				break // leadership is lost; the next leader plans again
+			}
+		}
+	}
+}
+
+// due returns the entries that the partitions' upkeep asks for.
+func (m *maintainer) due(ctx context.Context) (entries [][]byte) {
+	ctx, cancel := context.WithTimeout(ctx, askCompactedTimeout)
+	defer cancel()
+	var items []item
+	for _, p := range m.group.machine.Partitions() {
+		if p.left() {
+			continue
+		}
+		for _, command := range m.plan(p) {
+			items = append(items, item{p: p, command: command})
+		}
+		if command := p.compactor.confirmation(ctx); command != nil {
+			items = append(items, item{p: p, command: command})
+		}
+	}
+	for some := range slices.Chunk(items, m.maxItems) {
+		entries = append(entries, m.group.machine.encode(some))
+	}
+	return entries
+}
+
+// untilTurn is how long it is until a replica's next phase.
+func untilPhase(now time.Time, replica uint64, every time.Duration) time.Duration {
+	phase := every / maintenancePhases * time.Duration(replica%maintenancePhases)
+	return every - (time.Duration(now.UnixNano())-phase)%every
+}
+
 // upkeep returns the entries that are due.
-func (p *Partition) upkeep() (due [][]byte) {
-	s, now, size := p.currentSettings(), p.cfg.Now(), p.segmentBytes()
-	p.group.queueMu.Lock()
-	p.refused.Expire(now)
-	p.group.queueMu.Unlock()
+func (m *maintainer) plan(p *Partition) (due [][]byte) {
+	s, now, size := p.currentSettings(), p.cfg.Now(), p.appender.segmentBytes()
+	m.group.queue.mu.Lock()
+	p.appender.refused.Expire(now)
+	m.group.queue.mu.Unlock()
 	p.applyMu.Lock()
 	if p.log == nil || p.broken != nil || p.state.refill != 0 {
 		p.applyMu.Unlock()
@@ -51,15 +116,14 @@ func (p *Partition) upkeep() (due [][]byte) {
 	stays := p.state.active.stays(s, now)
 	cutoff := p.state.graces.cutoff(now.UnixMilli())
 	p.applyMu.Unlock()
-	date(st.Segments, log, now)
+	fillTimestamps(st.Segments, log, now)
 	for i, seg := range st.Segments {
 		if seg.DeleteHorizon > cutoff { // a compaction would not remove these tombstones yet
 			st.Segments[i].DeleteHorizon = 0
 		}
 	}
-	// Replicas compact at different times. If the log start rose between, they
-	// would make different segments of the same records; a compaction that does
-	// not get on must not keep a full disk from getting space, though.
+	// Replicas compact at different times, and would build different segments if the log start rose
+	// in between. The wait is bounded, so that a stuck compaction cannot keep a disk full.
 	if start := retain(st, s, now, stays); start > st.Start && !waits {
 		due = append(due, p.command(kindLogStart, start))
 	}
@@ -75,7 +139,7 @@ func (p *Partition) upkeep() (due [][]byte) {
 
 // date gives segments whose records came without timestamps the time at which they were
 // last written, as Kafka does. Replicas differ in it: it is for what the leader decides.
-func date(segs []seglog.SegmentInfo, log *seglog.Log, now time.Time) {
+func fillTimestamps(segs []seglog.SegmentInfo, log *seglog.Log, now time.Time) {
 	for i := range segs {
 		if segs[i].MaxTimestamp >= 0 {
 			continue

@@ -38,21 +38,21 @@ func NewMetrics(r prometheus.Registerer, places int) (*Metrics, error) {
 const recordsAt = 57
 
 // committed counts an item's batches that were stored.
-func (p *Partition) committed(batches []pending, out *outcome) {
-	m := p.cfg.Metrics
+func (a *appender) countCommitted(batches []pending, out *outcome) {
+	m := a.p.cfg.Metrics
 	if m == nil {
 		return
 	}
 	records, bytes := 0, 0
 	for i, it := range batches {
-		if b := out.batches[i]; b.err == nil && !b.duplicate && len(it.batch) >= recordsAt+4 {
-			records += int(binary.BigEndian.Uint32(it.batch[recordsAt:]))
-			bytes += len(it.batch)
+		if b := out.batches[i]; b.err == nil && !b.duplicate && len(it.Batch) >= recordsAt+4 {
+			records += int(binary.BigEndian.Uint32(it.Batch[recordsAt:]))
+			bytes += len(it.Batch)
 		}
 	}
 	m.records.Add(float64(records))
 	m.bytes.Add(float64(bytes))
-	if t := p.topic; t != nil {
+	if t := a.p.topic; t != nil {
 		t.records.Add(float64(records))
 		t.bytes.Add(float64(bytes))
 	}

@@ -1,94 +1,16 @@
 package partition
 
 import (
-	"context"
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
 
-	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition/producers"
 	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
-
-// Config of one replica of a partition.
-type Config struct {
-	Topic   string
-	TopicID string
-	Index   int32
-	// Replica is this replica's id, Initial those of the partition's first
-	// assignment.
-	Replica uint64
-	Initial []uint64
-	// Term is below all terms of a partition that begins with Initial.
-	Term uint64
-	// Dir belongs to this replica alone.
-	Dir  string
-	Host *replication.Host
-	// Segments are the options of the segments but for Dir and SegmentBytes.
-	Segments seglog.Options
-	// StandIn is the newest segment's base offset if partition.StandIn has made it.
-	Placeholder *int64
-	// Settings are the topic's, as far as the replica needs them.
-	Settings Settings
-	// OnDamage is told of a segment that can't be read while the replica is open.
-	// It must not block.
-	OnCorruptSegment func(segment int64, err *seglog.DamageError)
-	// OnCompaction is told that there is something for Compact to do. It must not
-	// block; nil if nobody compacts.
-	OnCompaction func()
-	// AskCompacted returns Partition.Compacted of another replica. Nil: nobody is asked.
-	AskCompacted func(ctx context.Context, replica uint64) (int64, error)
-	// OnStatus is told each change of leadership. It must not block.
-	OnStatus func(replication.Status)
-	// OnHalt is replication.GroupConfig.OnHalt.
-	OnHalt func()
-	// Metrics of the node; may be nil.
-	Metrics *Metrics
-	Logger  *slog.Logger
-	// Now is the wall clock, for append times and retention.
-	Now func() time.Time
-	// Level is the cluster's: entries of a later level are not proposed. Nil is 0.
-	Level func() int
-	// MaintenanceInterval is how often the leader looks whether something is due:
-	// retention, a compaction, a new segment. Default 5 s.
-	MaintenanceInterval time.Duration
-}
-
-// Settings are a topic's configuration. They may change at any time and matter
-// on the leader only, which puts what must be the same on all replicas into
-// entries.
-type Settings struct {
-	SegmentBytes    int64         // segment.bytes
-	SegmentTime     time.Duration // segment.ms: the active segment's age at which a new one begins; 0 is none
-	RetentionTime   time.Duration // retention.ms; < 0 is for ever
-	RetentionBytes  int64         // retention.bytes; < 0 is no limit
-	MaxMessageBytes int32         // max.message.bytes
-	MaxRecordBytes  int32         // max.decompressed.message.bytes; 0 is no limit
-	MinInSync       int           // min.insync.replicas
-
-	Compression record.Compression // compression.type
-
-	// CleanupDelete and CleanupCompact are cleanup.policy. With neither nothing is
-	// removed.
-	CleanupDelete, CleanupCompact bool
-	MinCompactionLag              time.Duration // min.compaction.lag.ms: younger records are not compacted
-	MaxCompactionLag              time.Duration // max.compaction.lag.ms: older ones are, however few; 0 is no limit
-	DeleteRetention               time.Duration // delete.retention.ms: how long tombstones stay after compaction has met them
-	MinCleanableRatio             float64       // min.cleanable.dirty.ratio, 0 to 1
-
-	// LogAppendTime is message.timestamp.type=LogAppendTime: the leader's clock is
-	// the time of every record, and the bounds below don't apply.
-	LogAppendTime bool
-	// TimestampBeforeMax and TimestampAfterMax bound how far a record's CreateTime
-	// may be behind and ahead of the leader's clock
-	// (message.timestamp.before.max.ms and .after.max.ms); 0 is no limit.
-	TimestampBeforeMax, TimestampAfterMax time.Duration
-}
 
 // Offsets of a partition.
 type Offsets struct {
@@ -98,34 +20,33 @@ type Offsets struct {
 	Epoch         int32 // leader epoch: the leader's raft term
 }
 
-// Partition is one replica of one partition.
+// A Partition is one node's copy of a partition. Its Machine applies committed commands to it,
+// and it serves reads of the result. Its exported methods are safe for concurrent use.
 type Partition struct {
 	cfg    Config
 	topic  *topicCounters // may be nil
 	logger *slog.Logger
 	group  *group
-	slot   uint32 // in its shard; 0 if the group is its own
-	// touched belongs to its shard's ApplyBatch.
-	touched bool
-	heat    heat
-	// removed is set when it has left its shard, which goes on.
-	removed atomic.Bool
-	// sealedFor is the new shard that it has left for, or 0.
-	sealedFor atomic.Int32
 
-	// applyMu is held by raft's apply goroutine and by what must not run beside it.
+	// A Shard maintains these. In a Solo they stay zero.
+	slot      uint32
+	touched   bool // the running ApplyBatch holds applyMu
+	heat      heat
+	removed   atomic.Bool  // the shard goes on without it
+	sealedFor atomic.Int32 // the new shard that it has left for, or 0
+
+	appender    appender
+	compactor   Compactor
+	abortReader abortReader
+
+	// applyMu is held while commands are applied, and guards what they change.
 	applyMu sync.Mutex
 	state   state
-	next    int64
-	broken  error
-	damaged *CorruptError // why the segments can't be opened
+	next    int64         // offset of the next record
+	broken  error         // why nothing more is applied
+	corrupt *CorruptError // why the segments cannot be opened
 
-	abortReader abortReader
-	compactor   Compactor
-
-	proposedSize atomic.Int64 // of new segments, by the last entry that says so
-
-	// mu guards what readers see.
+	// mu guards what readers see. publish copies it from the state.
 	mu        sync.Mutex
 	log       *seglog.Log // written under applyMu and mu
 	offsets   Offsets
@@ -133,17 +54,12 @@ type Partition struct {
 	history   epochs
 	openNow   map[int64]OpenTransaction // by producer
 	aborted   txnstate.AbortIndex
-	leading   bool // may serve: leads, and the epoch start of the term was applied
+	restoring bool
+	leading   bool // raft leads here, and the epoch start of its term is applied
 	status    replication.Status
 	watchers  map[Watcher]struct{}
 	settings  Settings
 	closed    bool
-	restoring bool
-
-	// group.queueMu guards these.
-	queue   []pending
-	queued  int // bytes
-	refused producers.Refused
 }
 
 func newPartition(cfg Config) *Partition {
@@ -152,7 +68,7 @@ func newPartition(cfg Config) *Partition {
 		logger: cfg.Logger.With("topic", cfg.Topic, "partition", cfg.Index, "replica", cfg.Replica),
 		state:  state{producers: producers.New(), segmentBytes: cfg.Settings.SegmentBytes, epoch: -1},
 	}
-	p.compactor.p = p
+	p.appender.p, p.compactor.p = p, p
 	if cfg.Metrics != nil {
 		p.topic = cfg.Metrics.topics.of(cfg.Topic)
 	}
@@ -161,6 +77,11 @@ func newPartition(cfg Config) *Partition {
 
 func logDir(dir string) string    { return vfs.Join(dir, "log") }
 func stagedDir(dir string) string { return vfs.Join(dir, "staged") }
+
+// Member says which partition this is. Its slot is 0 if it is in no shard.
+func (p *Partition) Identity() Identity {
+	return Identity{Slot: p.slot, TopicID: p.cfg.TopicID, Topic: p.cfg.Topic, Index: p.cfg.Index}
+}
 
 // Topic is the partition's topic, by name.
 func (p *Partition) Topic() string { return p.cfg.Topic }
@@ -240,13 +161,6 @@ func (p *Partition) leadingLocked() {
 	}
 }
 
-func (p *Partition) wakeLocked() {
-	for w := range p.watchers {
-		w.Ring()
-	}
-	clear(p.watchers)
-}
-
 // Size is how many bytes the segments hold.
 func (p *Partition) Size() int64 {
 	p.mu.Lock()
@@ -282,6 +196,48 @@ func (p *Partition) stopServing() bool {
 	p.leadingLocked()
 	p.wakeLocked()
 	return open
+}
+
+// ensureLog opens the segments empty, when raft had no manifest to restore.
+func (p *Partition) ensureLog() error {
+	if p.log != nil {
+		return nil
+	}
+	return p.openLog(seglog.State{})
+}
+
+func (p *Partition) openLog(st seglog.State) error {
+	opts := p.cfg.Segments
+	opts.Dir = logDir(p.cfg.Dir)
+	opts.SegmentBytes, opts.OnDamage, opts.StandIn = p.state.segmentBytes, p.cfg.OnCorruptSegment, p.cfg.Placeholder
+	log, err := seglog.Open(opts, st)
+	if err != nil {
+		p.corrupt = corruptSegment(err, p.cfg.Dir, st)
+		return err
+	}
+	p.appender.proposedSize.Store(p.state.segmentBytes)
+	p.cfg.Placeholder = nil // what is restored later has its segments from others
+	p.mu.Lock()
+	p.log, p.next = log, st.Next
+	p.mu.Unlock()
+	return nil
+}
+
+// stored is the log, whoever leads.
+func (p *Partition) stored() (*seglog.Log, error) {
+	p.applyMu.Lock()
+	defer p.applyMu.Unlock()
+	return p.storedLocked()
+}
+
+func (p *Partition) storedLocked() (*seglog.Log, error) {
+	if p.broken != nil {
+		return nil, p.broken
+	}
+	if p.log == nil || p.removed.Load() {
+		return nil, ErrClosed
+	}
+	return p.log, nil
 }
 
 // closeLog closes the segments, when nothing is applied any more.

@@ -19,19 +19,19 @@ type flight struct {
 func (g *group) propose(ctx context.Context, flights chan<- flight) {
 	for {
 		for ctx.Err() == nil {
-			items := g.take()
+			items := g.queue.take()
 			if len(items) == 0 {
 				break
 			}
 			if items = g.prepare(items); len(items) == 0 {
-				g.landed()
+				g.queue.entryDone()
 				continue
 			}
 			began := time.Now()
-			data := gather(items)
+			data := g.queue.gather(items)
 			f := flight{g.opened().Propose(data, g.machine.encode(items)), items, began}
-			// Blocks while enough is in flight; what comes meanwhile shares the
-			// next entry. The completer always ends: raft answers every future.
+			// This blocks at maxInFlight, and writes that arrive meanwhile share the next entry.
+			// It always ends, because raft resolves every future.
 			flights <- f
 			if wait := g.opened().Pace(len(data)); wait > 0 {
 				select {
@@ -43,7 +43,7 @@ func (g *group) propose(ctx context.Context, flights chan<- flight) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-g.ready:
+		case <-g.queue.ready:
 		}
 	}
 }
@@ -55,24 +55,24 @@ func (g *group) prepare(items []item) []item {
 	fresh := items[:0]
 	for _, it := range items {
 		p := it.p
-		if left := p.answerRepeats(it.batches); len(left) < len(it.batches) {
+		if left := p.appender.answerRepeats(it.batches); len(left) < len(it.batches) {
 			it.batches, it.bytes = left, 0
 			for i := range left {
-				it.bytes += len(left[i].batch)
+				it.bytes += len(left[i].Batch)
 			}
 		}
 		if len(it.batches) == 0 {
 			continue
 		}
-		if size := usableSegmentBytes(p.segmentBytes()); p.proposedSize.Swap(size) != size {
-			resized = append(resized, item{p: p, head: p.command(kindSegmentBytes, size)})
+		if size := usableSegmentBytes(p.appender.segmentBytes()); p.appender.proposedSize.Swap(size) != size {
+			resized = append(resized, item{p: p, command: p.command(kindSegmentBytes, size)})
 		}
-		p.stamp(it.batches)
-		it.head = p.head(it.batches)
+		p.appender.stamp(it.batches)
+		it.command = p.appender.commandFor(it.batches)
 		fresh = append(fresh, it)
 	}
 	if len(resized) > 0 {
-		g.opened().Propose(nil, g.machine.encode(resized)) // if it is lost the keeper sees to it
+		g.opened().Propose(nil, g.machine.encode(resized)) // if it is lost, the maintainer proposes it again
 	}
 	return fresh
 }
@@ -87,7 +87,7 @@ func (g *group) complete(f flight) (later []heldAnswer, linger time.Duration) {
 		return nil, 0
 	}
 	took := time.Since(f.began)
-	linger = g.linger(took)
+	linger = g.queue.linger(took)
 	g.commitsSlowly.Store(took > slowCommit)
 	if g.cfg.Metrics != nil {
 		g.cfg.Metrics.seconds.Observe(took.Seconds())
@@ -99,8 +99,8 @@ func (g *group) complete(f flight) (later []heldAnswer, linger time.Duration) {
 		case len(out.batches) != len(it.batches):
 			refuse(it.batches, ErrStorage)
 		default:
-			it.p.committed(it.batches, out)
-			later = it.p.answer(it.batches, out, later)
+			it.p.appender.countCommitted(it.batches, out)
+			later = it.p.appender.answer(it.batches, out, later)
 		}
 	}
 	return later, linger

@@ -1,86 +1,97 @@
 package partition
 
 import (
+	"context"
 	"math"
 	"slices"
+	"sync"
 	"time"
 )
 
 const (
-	// maxEntryBytes is what several batches in an entry take at most: the smallest log
-	// file, of 1 MiB, holds it with its headers.
+	// maxEntryBytes bounds an entry of several batches, so that it fits the smallest
+	// write-ahead log file, of 1 MiB, with its headers.
 	maxEntryBytes = 1<<20 - 16<<10
 	maxInFlight   = 4 // entries
-	// With fewInFlight entries on their way, what comes meanwhile gathers until one of
-	// them is committed, or until it is worth an entry. Many producers with a batch of a
-	// record each would make as many entries otherwise, and each costs three nodes' raft.
+	// With fewInFlight entries in flight, new writes wait until one commits or they reach
+	// worthBytes. Otherwise each small batch would cost every replica an entry.
 	fewInFlight = 2
 	worthBytes  = 64 << 10
-	// Behind one entry of manyBatches it gathers too, until there are as many again: the
-	// producers that the entry before has answered are about to send.
+	// After an entry of manyBatches, new writes also wait until there are as many again: the
+	// producers that the previous entry acknowledged are about to send.
 	manyBatches = 8
-	// An entry of manyPartitions comes of small batches from all sides. The next one gathers until
-	// it is committed, and up to maxLinger beyond that (docs/adr/0041).
+	// After an entry of manyPartitions, new writes wait until it commits, and up to maxLinger
+	// longer (docs/adr/0041).
 	manyPartitions = 4
 	maxLinger      = 8 * time.Millisecond
-	// maxQueued bounds what waits for a slow commit, in bytes; clients are
-	// asked to retry beyond it.
-	maxQueued = 64 << 20
-	// maxQueuedInAll is the same for all partitions of a shard.
+	// maxQueued bounds a partition's queued bytes, and maxQueuedInAll a raft group's. Further
+	// writes fail with ErrBusy.
+	maxQueued      = 64 << 20
 	maxQueuedInAll = 2 * maxQueued
-	// itemOverhead is more than an item takes in a shard's entry, but for data and steps.
+	// itemOverhead bounds an item's size in a shard's entry, without data and steps.
 	itemOverhead = 40
 )
 
 // An item is what an entry has for one partition.
 type item struct {
 	p       *Partition
-	head    []byte // an encoded command
+	command []byte // an encoded command
 	batches []pending
 	bytes   int // of its data
 }
 
-// A Queue is where the batches of a raft group's partitions wait to be proposed. Those of one
-// group are equal.
-type Queue struct{ g *group }
+// A Queue holds the writes of a raft group's partitions until the leader proposes them, and decides
+// which of them share an entry.
+type Queue struct {
+	combines bool          // an entry can carry the writes of several partitions
+	ready    chan struct{} // wakes the proposer
 
-// Queue returns the queue of the partition's raft group.
-func (p *Partition) Queue() Queue { return Queue{p.group} }
+	mu        sync.Mutex    // also guards the partitions' appenders
+	waiting   []*Partition  // those with queued writes, in the order in which they are served
+	queued    int           // bytes
+	batches   int           // queued writes
+	accepting bool          // raft leads here, so every queued write will be proposed or refused
+	holds     int           // callers of hold; nothing is proposed while there are any
+	inFlight  int           // entries that were taken and are not done
+	taken     int           // writes in the newest entry
+	spread    bool          // the newest entry has at least manyPartitions
+	drained   chan struct{} // closed when inFlight falls to 0; nil unless hold waits for that
+}
 
 // Flush lets go the batches that were stored with Write.More. It does not block.
-func (q Queue) Flush() {
-	q.g.queueMu.Lock()
-	defer q.g.queueMu.Unlock()
-	if q.g.batches > 0 && !q.g.gathersLocked() {
-		q.g.poke()
+func (q *Queue) Flush() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.batches > 0 && !q.gathersLocked() {
+		q.notify()
 	}
 }
 
-func (g *group) pushLocked(p *Partition, it pending) {
-	if len(p.queue) == 0 {
-		g.waiting = append(g.waiting, p)
+func (q *Queue) pushLocked(p *Partition, it pending) {
+	if len(p.appender.queue) == 0 {
+		q.waiting = append(q.waiting, p)
 	}
-	p.queue = append(p.queue, it)
-	p.queued += len(it.batch)
-	g.queued += len(it.batch)
-	g.batches++
+	p.appender.queue = append(p.appender.queue, it)
+	p.appender.queued += len(it.Batch)
+	q.queued += len(it.Batch)
+	q.batches++
 }
 
 // gathersLocked says that what is queued waits for more, or for an entry to land.
-func (g *group) gathersLocked() bool {
-	if g.flying == 0 || g.queued >= worthBytes {
+func (q *Queue) gathersLocked() bool {
+	if q.inFlight == 0 || q.queued >= worthBytes {
 		return false
 	}
-	return g.spread || g.flying >= fewInFlight || g.taken >= manyBatches && g.batches < g.taken
+	return q.spread || q.inFlight >= fewInFlight || q.taken >= manyBatches && q.batches < q.taken
 }
 
 // linger is for how long a committed entry still counts as in flight, so that the next one gathers
 // more. A producer that is alone and waits for its responses is never delayed: nothing of it is
 // queued before they are sent, which is when linger must be called.
-func (g *group) linger(took time.Duration) time.Duration {
-	g.queueMu.Lock()
-	defer g.queueMu.Unlock()
-	if !g.spread || g.batches == 0 || g.holds > 0 {
+func (q *Queue) linger(took time.Duration) time.Duration {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.spread || q.batches == 0 || q.holds > 0 {
 		return 0
 	}
 	return min(took/2, maxLinger)
@@ -89,88 +100,88 @@ func (g *group) linger(took time.Duration) time.Duration {
 // accept opens the queues when raft leads here, before the term's first entry
 // was applied even: a client that was told of the new leader need not come
 // twice. It refuses what is left when raft does not.
-func (g *group) accept(leading bool) {
-	g.queueMu.Lock()
-	g.accepting = leading
+func (q *Queue) accept(leading bool) {
+	q.mu.Lock()
+	q.accepting = leading
 	var left []pending
 	if !leading {
-		for _, p := range g.waiting {
-			left = append(left, g.popLocked(p, len(p.queue), p.queued)...)
+		for _, p := range q.waiting {
+			left = append(left, q.popLocked(p, len(p.appender.queue), p.appender.queued)...)
 		}
-		g.waiting = nil
+		q.waiting = nil
 	}
-	g.queueMu.Unlock()
+	q.mu.Unlock()
 	refuse(left, ErrNotLeader)
 }
 
 // dismiss refuses what a partition that has left has queued.
-func (g *group) dismiss(p *Partition) {
-	g.queueMu.Lock()
-	left := g.popLocked(p, len(p.queue), p.queued)
+func (q *Queue) dismiss(p *Partition) {
+	q.mu.Lock()
+	left := q.popLocked(p, len(p.appender.queue), p.appender.queued)
 	if len(left) > 0 {
-		g.waiting = slices.DeleteFunc(g.waiting, func(other *Partition) bool { return other == p })
+		q.waiting = slices.DeleteFunc(q.waiting, func(other *Partition) bool { return other == p })
 	}
-	g.queueMu.Unlock()
+	q.mu.Unlock()
 	refuse(left, ErrNotLeader)
 }
 
 // popLocked removes the first n batches of a queue, which have so many bytes.
-func (g *group) popLocked(p *Partition, n, bytes int) []pending {
-	batches := p.queue[:n:n]
-	if p.queue = p.queue[n:]; len(p.queue) == 0 {
-		p.queue = nil
+func (q *Queue) popLocked(p *Partition, n, bytes int) []pending {
+	batches := p.appender.queue[:n:n]
+	if p.appender.queue = p.appender.queue[n:]; len(p.appender.queue) == 0 {
+		p.appender.queue = nil
 	}
-	p.queued -= bytes
-	g.queued -= bytes
-	g.batches -= n
+	p.appender.queued -= bytes
+	q.queued -= bytes
+	q.batches -= n
 	return batches
 }
 
 // take removes the items of one entry from the queues; none while proposals are held back or
 // gather. A partition that has more goes behind the others.
-func (g *group) take() []item {
-	g.queueMu.Lock()
-	defer g.queueMu.Unlock()
-	if g.holds > 0 || g.batches == 0 || g.gathersLocked() {
+func (q *Queue) take() []item {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.holds > 0 || q.batches == 0 || q.gathersLocked() {
 		return nil
 	}
-	g.flying++
-	g.taken = 0
-	items, room := make([]item, 0, len(g.waiting)), maxEntryBytes
-	for _, p := range g.waiting {
-		if len(items) > 0 && len(p.queue[0].batch) > room {
+	q.inFlight++
+	q.taken = 0
+	items, room := make([]item, 0, len(q.waiting)), maxEntryBytes
+	for _, p := range q.waiting {
+		if len(items) > 0 && len(p.appender.queue[0].Batch) > room {
 			break
 		}
-		n, bytes, steps := p.nextItemLocked(room)
-		items = append(items, item{p: p, batches: g.popLocked(p, n, bytes), bytes: bytes})
-		g.taken += n
+		n, bytes, steps := p.appender.nextItemLocked(room)
+		items = append(items, item{p: p, batches: q.popLocked(p, n, bytes), bytes: bytes})
+		q.taken += n
 		room -= bytes + itemOverhead + steps*markerStepLen
 	}
-	g.spread = len(items) >= manyPartitions
-	g.waiting = slices.Delete(g.waiting, 0, len(items))
+	q.spread = len(items) >= manyPartitions
+	q.waiting = slices.Delete(q.waiting, 0, len(items))
 	for _, it := range items {
-		if len(it.p.queue) > 0 {
-			g.waiting = append(g.waiting, it.p)
+		if len(it.p.appender.queue) > 0 {
+			q.waiting = append(q.waiting, it.p)
 		}
 	}
 	return items
 }
 
 // nextItemLocked measures the batches that can share a command and fit into room; at least one.
-func (p *Partition) nextItemLocked(room int) (n, bytes, steps int) {
+func (a *appender) nextItemLocked(room int) (n, bytes, steps int) {
 	most := math.MaxInt
-	if p.proposedSize.Load() < smallSegment {
+	if a.proposedSize.Load() < smallSegment {
 		most = smallEntry
 	}
-	first, transactional := &p.queue[0], false
-	for n < min(len(p.queue), most) && (n == 0 || bytes+len(p.queue[n].batch) <= room && p.queue[n].term == first.term && p.queue[n].resumed == first.resumed) {
-		if p.queue[n].transactional() {
+	first, transactional := &a.queue[0], false
+	for n < min(len(a.queue), most) && (n == 0 || bytes+len(a.queue[n].Batch) <= room && a.queue[n].Term == first.Term && a.queue[n].resumed == first.resumed) {
+		if a.queue[n].transactional() {
 			if most = min(most, maxSteps); n >= most {
 				break
 			}
 			transactional = true
 		}
-		bytes += len(p.queue[n].batch)
+		bytes += len(a.queue[n].Batch)
 		n++
 	}
 	if transactional {
@@ -179,14 +190,12 @@ func (p *Partition) nextItemLocked(room int) (n, bytes, steps int) {
 	return n, bytes, steps
 }
 
-// Copies says whether a batch of that size is copied into its entry even if it is alone there.
-// In a shard it seldom is, and its caller need not copy it out of a larger buffer.
-func (p *Partition) Copies(bytes int) bool { return p.Shared() && bytes < worthBytes }
+func (q *Queue) copies(bytes int) bool { return q.combines && bytes < worthBytes }
 
 // gather makes the entry's data: a single batch as it is, several copied together.
-func gather(items []item) []byte {
-	if len(items) == 1 && len(items[0].batches) == 1 && !items[0].p.Copies(items[0].bytes) {
-		return items[0].batches[0].batch
+func (q *Queue) gather(items []item) []byte {
+	if len(items) == 1 && len(items[0].batches) == 1 && !q.copies(items[0].bytes) {
+		return items[0].batches[0].Batch
 	}
 	size := 0
 	for _, it := range items {
@@ -195,8 +204,51 @@ func gather(items []item) []byte {
 	data := make([]byte, 0, size)
 	for _, it := range items {
 		for i := range it.batches {
-			data = append(data, it.batches[i].batch...)
+			data = append(data, it.batches[i].Batch...)
 		}
 	}
 	return data
 }
+
+// hold keeps what is queued back while the leadership is handed over, and waits
+// for the entries in flight. If another replica leads then, the queue is refused;
+// if it does not, release lets it go on, in the same order.
+func (q *Queue) hold(ctx context.Context) (release func()) {
+	q.mu.Lock()
+	q.holds++
+	for q.inFlight > 0 && ctx.Err() == nil {
+		if q.drained == nil {
+			q.drained = make(chan struct{})
+		}
+		calm := q.drained
+		q.mu.Unlock()
+		select {
+		case <-calm:
+		case <-ctx.Done():
+		}
+		q.mu.Lock()
+	}
+	q.mu.Unlock()
+	return func() {
+		q.mu.Lock()
+		q.holds--
+		q.mu.Unlock()
+		q.notify()
+	}
+}
+
+// landed counts an entry out of flight. What has gathered meanwhile may go.
+func (q *Queue) entryDone() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.inFlight--; q.inFlight == 0 && q.drained != nil {
+		close(q.drained)
+		q.drained = nil
+	}
+	if q.batches > 0 {
+		q.notify()
+	}
+}
+
+// poke has the proposer look at the queues.
+func (q *Queue) notify() { signal(q.ready) }

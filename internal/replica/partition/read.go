@@ -108,32 +108,6 @@ func (p *Partition) Closed() bool {
 	return p.closed
 }
 
-// Watcher is told that something has changed. Ring is called with locks held: it
-// neither blocks nor calls back.
-type Watcher interface{ Ring() }
-
-// Watch has w rung, once, when the offsets or the leadership are others than were
-// seen, at once if they are already, or when the replica closes.
-func (p *Partition) Watch(w Watcher, seen Offsets, leading bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.closed || p.offsets != seen || p.leading != leading {
-		w.Ring()
-		return
-	}
-	if p.watchers == nil {
-		p.watchers = make(map[Watcher]struct{})
-	}
-	p.watchers[w] = struct{}{}
-}
-
-// Unwatch ends a Watch.
-func (p *Partition) Unwatch(w Watcher) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	delete(p.watchers, w)
-}
-
 // OffsetForTimestamp returns the first record whose timestamp is at least ts
 // (ms), and its leader epoch; ok is false if there is none.
 func (p *Partition) OffsetForTimestamp(ts int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
@@ -192,3 +166,15 @@ func (p *Partition) EpochEnd(epoch int32) (found int32, end int64, err error) {
 	found, end = p.history.end(epoch, p.offsets.Epoch, p.offsets.HighWatermark)
 	return found, end, nil
 }
+
+// Restoring reports whether the partition takes no records because it is being filled from a backup.
+func (p *Partition) Restoring() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.restoring
+}
+
+// VerifyTerm returns nil if this replica led in the given term from before the
+// call until a majority has confirmed it: what its state said when it was called
+// was then no older than any other's.
+func (p *Partition) VerifyTerm(term uint64) error { return p.Group().VerifyTerm(term) }

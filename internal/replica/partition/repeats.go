@@ -13,34 +13,34 @@ const slowCommit = time.Second
 
 // answerRepeats acknowledges the batches that are already stored, and returns the others.
 // On an overloaded disk, writing them again would leave no time for new ones.
-func (p *Partition) answerRepeats(items []pending) []pending {
-	if !p.group.commitsSlowly.Load() || !p.applyMu.TryLock() {
+func (a *appender) answerRepeats(items []pending) []pending {
+	if !a.p.group.commitsSlowly.Load() || !a.p.applyMu.TryLock() {
 		return items
 	}
 	var fresh []pending
 	var repeats []heldAnswer
 	for _, it := range items {
-		if base, ok := p.storedAt(it.batch); ok && it.copies == 0 && it.term == 0 {
-			repeats = append(repeats, heldAnswer{it, AppendResult{BaseOffset: base, LogStart: p.log.Start()}})
+		if base, ok := a.storedAt(it.Batch); ok && it.copies == 0 && it.Term == 0 {
+			repeats = append(repeats, heldAnswer{it, AppendResult{BaseOffset: base, LogStart: a.p.log.Start()}})
 		} else {
 			fresh = append(fresh, it)
 		}
 	}
-	p.applyMu.Unlock()
+	a.p.applyMu.Unlock()
 	for _, r := range repeats {
 		one := []pending{r.to}
-		p.stamp(one)
-		r.result.AppendTime = p.appendTime(one[0], batchOutcome{base: r.result.BaseOffset, duplicate: true})
+		a.stamp(one)
+		r.result.AppendTime = a.appendTimeOf(one[0], batchOutcome{base: r.result.BaseOffset, duplicate: true})
 		r.to.done(r.result)
 	}
 	return fresh
 }
 
 // storedAt returns the offset of an idempotent producer's batch that has been applied. applyMu is held.
-func (p *Partition) storedAt(b record.Batch) (base int64, ok bool) {
-	if len(b) == 0 || b.ProducerID() < 0 || p.broken != nil || p.log == nil {
+func (a *appender) storedAt(b record.Batch) (base int64, ok bool) {
+	if len(b) == 0 || b.ProducerID() < 0 || a.p.broken != nil || a.p.log == nil {
 		return 0, false
 	}
-	base, ok, _ = p.state.producers.Check(producers.BatchOf(b), producers.Anywhere)
+	base, ok, _ = a.p.state.producers.Check(producers.BatchOf(b), producers.Anywhere)
 	return base, ok
 }

@@ -1,5 +1,9 @@
 package partition
 
+import (
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+)
+
 const (
 	// smallSegment is the least segment.bytes of Kafka 4. Before that it was 14, and
 	// clients' tests set some hundred bytes to have segments sealed and compacted.
@@ -29,12 +33,24 @@ func segmentBytes(want int64, segments int) int64 {
 }
 
 // segmentBytes is what this leader's entries are to say.
-func (p *Partition) segmentBytes() int64 {
-	p.mu.Lock()
-	log, want := p.log, p.settings.SegmentBytes
-	p.mu.Unlock()
+func (a *appender) segmentBytes() int64 {
+	a.p.mu.Lock()
+	log, want := a.p.log, a.p.settings.SegmentBytes
+	a.p.mu.Unlock()
 	if log == nil || want >= smallSegment {
 		return want
 	}
 	return segmentBytes(want, log.Segments())
+}
+
+const defaultSegment = 256 << 20
+
+// usableSegmentBytes returns the size that an entry gives new segments. Leaders of earlier
+// versions have proposed 0 when they could not read their configuration: the default
+// counts then, which is the same on all replicas.
+func usableSegmentBytes(n int64) int64 {
+	if n <= 0 || n > seglog.MaxSegmentBytes {
+		return defaultSegment
+	}
+	return n
 }

@@ -36,27 +36,27 @@ type ShardConfig struct {
 
 // A Shard is one replica of a raft group that partitions share.
 type Shard struct {
-	cfg     ShardConfig
-	logger  *slog.Logger
-	group   *group
-	members atomic.Pointer[members] // replaced under mu
+	cfg        ShardConfig
+	logger     *slog.Logger
+	group      *group
+	partitions atomic.Pointer[partitionSet] // replaced under mu
 
 	// stageMu allows one staging, Restore or removal of members at a time. It is taken first.
 	stageMu     sync.Mutex
 	stager      stager
 	stagedIndex uint64      // ShardManifest.Applied of the manifest that is ready to be installed, or 0
 	restores    uint64      // calls of Restore; changed under applyMu too
-	toBury      []uint32    // slots whose removal has failed
-	unburied    atomic.Bool // there are some
+	toErase     []uint32    // slots whose removal has failed
+	eraseFailed atomic.Bool // there are some
 
 	// applyMu is held by raft's apply goroutine. It is taken before those of the members.
-	applyMu sync.Mutex
-	epoch   int32
-	broken  error
-	touched []*Partition  // whose applyMu this ApplyBatch holds
-	items   []decodedItem // for reuse
-	applied atomic.Uint64 // index of the last entry
-	retell  bool          // this ApplyBatch may have changed which members are served
+	applyMu    sync.Mutex
+	epoch      int32
+	broken     error
+	touched    []*Partition  // whose applyMu this ApplyBatch holds
+	items      []decodedItem // for reuse
+	applied    atomic.Uint64 // index of the last entry
+	reannounce bool          // this ApplyBatch may have changed which members are served
 
 	durable       atomic.Uint64 // applied of the newest durable manifest
 	manifestBytes atomic.Int64  // its size
@@ -79,7 +79,7 @@ type Shard struct {
 }
 
 // members is immutable.
-type members struct {
+type partitionSet struct {
 	bySlot map[uint32]*Partition
 	list   []*Partition // by slot
 }
@@ -91,8 +91,8 @@ func SlotDir(shard string, slot uint32) string {
 
 func newShard(cfg ShardConfig) (*Shard, error) {
 	s := &Shard{cfg: cfg, logger: cfg.Logger.With("shard", cfg.Index, "replica", cfg.Replica), epoch: -1}
-	s.members.Store(new(members))
-	s.group = newGroup(s, &s.cfg.Config, s.logger)
+	s.partitions.Store(new(partitionSet))
+	s.group = newGroup(s, maxEntryBytes/itemOverhead, &s.cfg.Config, s.logger)
 	s.stager = stager{cfg: &s.cfg.Config, logger: s.logger}
 	s.entriesAfter = func(index uint64, limit int) ([]*raft.Log, bool) {
 		if g := s.Group(); g != nil {
@@ -153,12 +153,7 @@ func (s *Shard) Close() error {
 func (s *Shard) Group() *replication.Group { return s.group.opened() }
 
 // Members returns the partitions, by slot. The slice must not be changed.
-func (s *Shard) Partitions() []*Partition { return s.members.Load().list }
-
-// Member says which partition this is. Its slot is 0 if it is in no shard.
-func (p *Partition) Identity() Identity {
-	return Identity{Slot: p.slot, TopicID: p.cfg.TopicID, Topic: p.cfg.Topic, Index: p.cfg.Index}
-}
+func (s *Shard) Partitions() []*Partition { return s.partitions.Load().list }
 
 // Size is how many bytes the members' segments hold.
 func (s *Shard) Size() (bytes int64) {
@@ -189,7 +184,7 @@ func (s *Shard) Want(all []Addition, splits []Split) {
 	s.wanted = slices.DeleteFunc(slices.Clone(all), func(a Addition) bool { return s.used.has(a.Slot) })
 	slices.SortFunc(s.wanted, func(a, b Addition) int { return cmp.Compare(a.Slot, b.Slot) })
 	if s.splits = splits; len(s.wanted) > 0 || slices.ContainsFunc(splits, s.unsealedLocked) {
-		signal(s.group.changed)
+		signal(s.group.maintainer.changed)
 	}
 }
 
@@ -213,10 +208,11 @@ func (s *Shard) changes() (entries [][]byte) {
 }
 
 // newMember returns a partition without a log.
-func (s *Shard) newMember(m Identity, segmentBytes int64) *Partition {
+func (s *Shard) newPartition(m Identity, segmentBytes int64) *Partition {
 	cfg := s.cfg.Config
 	cfg.Topic, cfg.TopicID, cfg.Index, cfg.Dir = m.Topic, m.TopicID, m.Index, SlotDir(s.cfg.Dir, m.Slot)
 	cfg.Settings, cfg.OnStatus = Settings{}, nil
+	cfg.Segments.Late = true // adding partitions must not hold up the shard with directory syncs
 	s.cfg.Configure(m, &cfg)
 	p := newPartition(cfg)
 	p.group, p.slot, p.state.segmentBytes = s.group, m.Slot, segmentBytes
@@ -232,7 +228,7 @@ func (s *Shard) change(add, remove []*Partition) {
 	defer s.statusMu.Unlock()
 	s.mu.Lock()
 	next := make(map[uint32]*Partition, len(s.Partitions())+len(add))
-	maps.Copy(next, s.members.Load().bySlot)
+	maps.Copy(next, s.partitions.Load().bySlot)
 	for _, p := range add {
 		next[p.slot] = p
 		if s.closed {
@@ -242,14 +238,14 @@ func (s *Shard) change(add, remove []*Partition) {
 	for _, p := range remove {
 		delete(next, p.slot)
 	}
-	s.members.Store(&members{next, slices.SortedFunc(maps.Values(next), compareSlots)})
+	s.partitions.Store(&partitionSet{next, slices.SortedFunc(maps.Values(next), compareSlots)})
 	s.mu.Unlock()
 	for _, p := range add {
 		p.setStatus(s.status)
-		s.tell(p)
+		s.announce(p)
 	}
 	for _, p := range remove {
-		s.tell(p)
+		s.announce(p)
 	}
 	s.cfg.OnChange()
 }
@@ -259,7 +255,7 @@ func compareSlots(a, b *Partition) int { return cmp.Compare(a.slot, b.slot) }
 // tell names this replica as a member's leader only if that can't have left by a seal that is not
 // applied yet. It would announce a term that the member's new shard is still below, and clients
 // would ignore that shard's leader. statusMu is held.
-func (s *Shard) tell(p *Partition) {
+func (s *Shard) announce(p *Partition) {
 	if status := s.status; p.cfg.OnStatus != nil {
 		_, serves := p.Offsets()
 		status.Leading = status.Leading && !p.left() && (serves || s.sealsKnown)
@@ -278,11 +274,11 @@ func (s *Shard) knowsSeals() bool {
 	})
 }
 
-func (s *Shard) tellMembers() {
+func (s *Shard) announceAll() {
 	s.statusMu.Lock()
 	defer s.statusMu.Unlock()
 	for _, p := range s.Partitions() {
-		s.tell(p)
+		s.announce(p)
 	}
 }
 
@@ -302,7 +298,7 @@ func (s *Shard) onStatus(status replication.Status) {
 		s.cfg.OnStatus(status)
 	}
 	for _, p := range s.Partitions() {
-		s.tell(p)
+		s.announce(p)
 	}
 }
 

@@ -40,9 +40,9 @@ func (s *Shard) ApplyBatch(entries []*raft.Log) []any {
 	}
 	clear(s.touched)
 	s.touched = s.touched[:0]
-	if s.retell {
-		s.retell = false
-		s.tellMembers()
+	if s.reannounce {
+		s.reannounce = false
+		s.announceAll()
 	}
 	return responses
 }
@@ -66,7 +66,7 @@ func (s *Shard) apply(l *raft.Log) ([]*outcome, error) {
 	case shardItems:
 		return s.applyItems(l, e.items)
 	case shardEpochStart:
-		s.epoch, s.retell = int32(l.Term), true
+		s.epoch, s.reannounce = int32(l.Term), true
 		for _, p := range s.Partitions() {
 			if !p.Sealed() {
 				s.touch(p)
@@ -80,14 +80,14 @@ func (s *Shard) apply(l *raft.Log) ([]*outcome, error) {
 	case shardAdd:
 		return nil, s.add(e.additions, e.time)
 	case shardSeal:
-		s.retell = true
+		s.reannounce = true
 		return nil, s.seal(Seal{e.split, l.Index, l.Term}, e.time)
 	}
 	return nil, nil
 }
 
 func (s *Shard) applyItems(l *raft.Log, items []decodedItem) ([]*outcome, error) {
-	outcomes, bySlot := make([]*outcome, len(items)), s.members.Load().bySlot
+	outcomes, bySlot := make([]*outcome, len(items)), s.partitions.Load().bySlot
 	rest := l.Data
 	for i, it := range items {
 		if it.bytes > len(rest) {
@@ -127,7 +127,7 @@ func (s *Shard) add(additions []Addition, time int64) error {
 		if !fresh || s.isMarked(a.Slot) {
 			continue
 		}
-		p := s.newMember(a.Identity, usableSegmentBytes(a.SegmentBytes))
+		p := s.newPartition(a.Identity, usableSegmentBytes(a.SegmentBytes))
 		if err := p.ensureLog(); err != nil {
 			return fmt.Errorf("partition %s/%d: %w", a.Topic, a.Index, err)
 		}

@@ -46,15 +46,15 @@ func (s *Shard) readMarkers() error {
 	if err != nil {
 		return err
 	}
-	return s.bury(marked)
+	return s.erase(marked)
 }
 
 // HasDeleted says whether RemoveDeleted has something to do.
 func (s *Shard) HasDeleted() bool {
-	return s.unburied.Load() || slices.ContainsFunc(s.Partitions(), s.needless)
+	return s.eraseFailed.Load() || slices.ContainsFunc(s.Partitions(), s.removable)
 }
 
-func (s *Shard) needless(p *Partition) bool {
+func (s *Shard) removable(p *Partition) bool {
 	return s.cfg.Deleted(p.cfg.TopicID) || p.Sealed() && s.cfg.Released(p.Identity())
 }
 
@@ -64,7 +64,7 @@ func (s *Shard) RemoveDeleted() (removed []Identity, err error) {
 		return nil, ErrStaging
 	}
 	defer s.stageMu.Unlock()
-	gone := slices.DeleteFunc(slices.Clone(s.Partitions()), func(p *Partition) bool { return !s.needless(p) })
+	gone := slices.DeleteFunc(slices.Clone(s.Partitions()), func(p *Partition) bool { return !s.removable(p) })
 	for _, p := range gone {
 		removed = append(removed, p.Identity())
 	}
@@ -91,25 +91,25 @@ func (s *Shard) remove(gone []*Partition, more []uint32) (err error) {
 	s.change(nil, gone)
 	for _, p := range gone {
 		p.stopServing()
-		s.group.dismiss(p)
+		s.group.queue.dismiss(p)
 		err = errors.Join(err, p.log.Close())
 		more = append(more, p.slot)
 	}
 	if g := s.Group(); g != nil && len(gone) > 0 {
 		g.WantSnapshot() // a follower can't be sent the old one any more
 	}
-	more = append(more, s.toBury...)
+	more = append(more, s.toErase...)
 	slices.Sort(more)
-	s.toBury = slices.Compact(more)
-	if err = errors.Join(err, s.bury(s.toBury)); err == nil {
-		s.toBury = nil
+	s.toErase = slices.Compact(more)
+	if err = errors.Join(err, s.erase(s.toErase)); err == nil {
+		s.toErase = nil
 	}
-	s.unburied.Store(err != nil)
+	s.eraseFailed.Store(err != nil)
 	return err
 }
 
 // bury makes markers durable, and then removes what is in them.
-func (s *Shard) bury(all []uint32) error {
+func (s *Shard) erase(all []uint32) error {
 	if len(all) == 0 {
 		return nil
 	}

@@ -59,8 +59,8 @@ func shardHead(k shardKind, time int64, room int) []byte {
 func encodeItems(time int64, items []item) []byte {
 	b := shardHead(shardItems, time, 8*len(items))
 	for _, it := range items {
-		b = append(binary.AppendUvarint(b, uint64(it.p.slot)), it.head[1])
-		b = binary.AppendUvarint(appendSized(b, it.head[commandHead:]), uint64(it.bytes))
+		b = append(binary.AppendUvarint(b, uint64(it.p.slot)), it.command[1])
+		b = binary.AppendUvarint(appendSized(b, it.command[commandHead:]), uint64(it.bytes))
 	}
 	return b
 }
@@ -73,7 +73,7 @@ func encodeReached(time, epoch, generation int64) []byte {
 func encodeAdditions(time int64, additions []Addition) []byte {
 	b := shardHead(shardAdd, time, 0)
 	for _, a := range additions {
-		b = binary.AppendUvarint(appendMember(b, a.Identity), uint64(usableSegmentBytes(a.SegmentBytes)))
+		b = binary.AppendUvarint(appendIdentity(b, a.Identity), uint64(usableSegmentBytes(a.SegmentBytes)))
 	}
 	return b
 }
@@ -81,12 +81,12 @@ func encodeAdditions(time int64, additions []Addition) []byte {
 func encodeSeal(time int64, split Split) []byte {
 	b := appendSized(binary.AppendUvarint(shardHead(shardSeal, time, 0), uint64(split.Into)), split.Plan)
 	for _, m := range split.Partitions {
-		b = appendMember(b, m)
+		b = appendIdentity(b, m)
 	}
 	return b
 }
 
-func appendMember(b []byte, m Identity) []byte {
+func appendIdentity(b []byte, m Identity) []byte {
 	b = appendSized(appendSized(binary.AppendUvarint(b, uint64(m.Slot)), []byte(m.TopicID)), []byte(m.Topic))
 	return binary.AppendUvarint(b, uint64(m.Index))
 }
@@ -150,12 +150,12 @@ func decodeShardEntry(ext []byte, items []decodedItem) (e shardEntry, err error)
 		e.reached, f.rest = [2]int64{int64(be.Uint64(f.rest)), int64(be.Uint64(f.rest[8:]))}, f.rest[16:]
 	case shardAdd:
 		for len(f.rest) > 0 {
-			e.additions = append(e.additions, Addition{f.member(0), int64(f.number(1, math.MaxInt64))})
+			e.additions = append(e.additions, Addition{f.identity(0), int64(f.number(1, math.MaxInt64))})
 		}
 	case shardSeal:
 		e.split = Split{Into: int32(f.number(1, math.MaxInt32)), Plan: bytes.Clone(f.sized())}
 		for last := uint32(0); len(f.rest) > 0; {
-			m := f.member(last)
+			m := f.identity(last)
 			e.split.Partitions, last = append(e.split.Partitions, m), m.Slot
 		}
 	default:
@@ -168,7 +168,7 @@ func decodeShardEntry(ext []byte, items []decodedItem) (e shardEntry, err error)
 }
 
 // member reads one whose slot is above another.
-func (f *fields) member(above uint32) Identity {
+func (f *fields) identity(above uint32) Identity {
 	return Identity{uint32(f.number(uint64(above)+1, math.MaxUint32)), string(f.sized()), string(f.sized()), int32(f.number(0, math.MaxInt32))}
 }
 

@@ -86,7 +86,7 @@ func (s *Shard) Snapshot() (raft.FSMSnapshot, error) {
 		Version: shardManifestVersion, Shard: s.cfg.Index, Applied: s.applied.Load(), Epoch: s.epoch, Reached: s.reached, Used: slices.Clone(s.used),
 	}
 	s.mu.Unlock()
-	live, restores := s.members.Load(), s.restores
+	live, restores := s.partitions.Load(), s.restores
 	m.Seals = s.sealsOf(live)
 	snap := &snapshot{manifest: m, persisted: func(size int) error {
 		s.durable.Store(m.Applied)
@@ -139,14 +139,14 @@ func (s *Shard) restore(m ShardManifest) error {
 
 	var added []*Partition
 	var errs []error
-	live, named := s.members.Load().bySlot, make(map[uint32]bool, len(m.Partitions))
+	live, named := s.partitions.Load().bySlot, make(map[uint32]bool, len(m.Partitions))
 	for _, member := range m.Partitions {
 		if s.isMarked(member.Slot) {
 			continue
 		}
 		p := live[member.Slot]
 		if p == nil {
-			p = s.newMember(member.Identity, member.Manifest.SegmentBytes)
+			p = s.newPartition(member.Identity, member.Manifest.SegmentBytes)
 		}
 		err := p.install(member.Manifest)
 		if err == nil && live[member.Slot] == nil {
@@ -157,8 +157,8 @@ func (s *Shard) restore(m ShardManifest) error {
 		}
 		if named[member.Slot] = true; err != nil {
 			errs = append(errs, fmt.Errorf("partition %s/%d: %w", member.Topic, member.Index, err))
-			if p.damaged != nil {
-				s.cfg.OnCorrupt(member.Identity, p.damaged)
+			if p.corrupt != nil {
+				s.cfg.OnCorrupt(member.Identity, p.corrupt)
 			}
 		}
 	}

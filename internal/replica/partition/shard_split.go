@@ -44,9 +44,6 @@ var (
 	ErrNoSnapshot = errors.New("the seal is in no snapshot yet")
 )
 
-// Shared says whether the partition is a member of a shard.
-func (p *Partition) Shared() bool { return p.slot != 0 }
-
 // Sealed says whether the partition has left for a new shard.
 func (p *Partition) Sealed() bool { return p.sealedFor.Load() != 0 }
 
@@ -54,9 +51,9 @@ func (p *Partition) Sealed() bool { return p.sealedFor.Load() != 0 }
 func (p *Partition) left() bool { return p.removed.Load() || p.Sealed() }
 
 // Seals returns the seals of which this replica still has members.
-func (s *Shard) Seals() []Seal { return s.sealsOf(s.members.Load()) }
+func (s *Shard) Seals() []Seal { return s.sealsOf(s.partitions.Load()) }
 
-func (s *Shard) sealsOf(all *members) []Seal {
+func (s *Shard) sealsOf(all *partitionSet) []Seal {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(s.seals), func(seal Seal) bool {
@@ -66,7 +63,7 @@ func (s *Shard) sealsOf(all *members) []Seal {
 
 // unsealedLocked says whether sealing would change anything.
 func (s *Shard) unsealedLocked(split Split) bool {
-	bySlot := s.members.Load().bySlot
+	bySlot := s.partitions.Load().bySlot
 	return slices.ContainsFunc(split.Partitions, func(m Identity) bool {
 		p := bySlot[m.Slot]
 		return !s.used.has(m.Slot) || p != nil && p.Identity() == m && !p.Sealed()
@@ -88,7 +85,7 @@ func (s *Shard) seal(seal Seal, time int64) error {
 		if base, ok := p.log.Active(); ok {
 			p.log.Roll(base)
 		}
-		s.group.dismiss(p)
+		s.group.queue.dismiss(p)
 	}
 	if len(sealed) > 0 {
 		seals := append(s.Seals(), seal)
@@ -102,7 +99,7 @@ func (s *Shard) seal(seal Seal, time int64) error {
 
 // markSealed returns the members that were not sealed before. A seal is final.
 func (s *Shard) markSealed(seal Seal) (sealed []*Partition) {
-	bySlot := s.members.Load().bySlot
+	bySlot := s.partitions.Load().bySlot
 	for _, m := range seal.Partitions {
 		if p := bySlot[m.Slot]; p != nil && p.Identity() == m && p.sealedFor.CompareAndSwap(0, seal.Into) {
 			sealed = append(sealed, p)
@@ -153,7 +150,7 @@ func (s *Shard) pinSealed(seal Seal) (m ShardManifest, pins map[*Partition]*segl
 		if s.cfg.Deleted(member.TopicID) {
 			continue
 		}
-		p := s.members.Load().bySlot[member.Slot]
+		p := s.partitions.Load().bySlot[member.Slot]
 		if p == nil || p.sealedFor.Load() != seal.Into {
 			return m, pins, ErrNotSealed
 		}

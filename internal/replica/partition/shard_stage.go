@@ -100,7 +100,7 @@ func (s *Shard) Source(manifest []byte) (replication.Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	src, live := new(source), s.members.Load().bySlot
+	src, live := new(source), s.partitions.Load().bySlot
 	for _, member := range m.Partitions {
 		var pin *seglog.Pin
 		if p := live[member.Slot]; p != nil {

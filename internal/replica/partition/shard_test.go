@@ -145,12 +145,12 @@ func (h *shardHistory) grow(entries int) {
 				}
 				if h.alone[slot] == nil { // it was sealed
 					batch := batchOf(h.t, 1)
-					items, data = append(items, item{p: &Partition{slot: slot}, head: command{kind: kindBatches}.encode(), bytes: len(batch)}), append(data, batch...)
+					items, data = append(items, item{p: &Partition{slot: slot}, command: command{kind: kindBatches}.encode(), bytes: len(batch)}), append(data, batch...)
 					outcomes = append(outcomes, void)
 					continue
 				}
 				c, batches := h.command(slot)
-				items, data = append(items, item{p: &Partition{slot: slot}, head: c.encode(), bytes: len(batches)}), append(data, batches...)
+				items, data = append(items, item{p: &Partition{slot: slot}, command: c.encode(), bytes: len(batches)}), append(data, batches...)
 				outcomes = append(outcomes, h.applyAlone(h.alone[slot], c, batches))
 			}
 			h.commit(encodeItems(10, items), data, outcomes)
@@ -301,7 +301,7 @@ func (r *shardReplica) applyUpTo(index int) {
 		for j, want := range r.outcomes[from+i] {
 			got := outcomeOf(response, j)
 			slot := e.items[j].slot
-			gone := r.deleted[topicOf(slot)] || r.alone[slot] == nil && r.shard.members.Load().bySlot[slot] == nil // or released
+			gone := r.deleted[topicOf(slot)] || r.alone[slot] == nil && r.shard.partitions.Load().bySlot[slot] == nil // or released
 			if !reflect.DeepEqual(got, want) && (got != void || !gone) && !r.mem.Crashed() {
 				r.fatalf("entry %d, item %d: %+v, alone %+v", from+i+1, j, got, want)
 			}
@@ -314,7 +314,7 @@ func (r *shardReplica) check() {
 	r.t.Helper()
 	r.applyUpTo(len(r.log))
 	for _, slot := range slices.Sorted(maps.Keys(r.alone)) {
-		p, alone := r.shard.members.Load().bySlot[slot], r.alone[slot]
+		p, alone := r.shard.partitions.Load().bySlot[slot], r.alone[slot]
 		if p == nil {
 			if !r.deleted[topicOf(slot)] {
 				r.fatalf("slot %d has no member", slot)
@@ -449,7 +449,7 @@ func TestShardFetchesWhatIsMissing(t *testing.T) {
 	h.grow(500)
 	follower.check()
 	c, data := command{kind: kindBatches}, batchOf(t, 3)
-	h.commit(encodeItems(10, []item{{p: &Partition{slot: 1}, head: c.encode(), bytes: len(data)}}), data, []*outcome{h.applyAlone(h.alone[1], c, data)})
+	h.commit(encodeItems(10, []item{{p: &Partition{slot: 1}, command: c.encode(), bytes: len(data)}}), data, []*outcome{h.applyAlone(h.alone[1], c, data)})
 	leader.check()
 	manifest, _ := leader.snapshot(func() {})
 	if err := follower.shard.Staged(manifest); !errors.Is(err, seglog.ErrNotStaged) {
@@ -476,7 +476,7 @@ func TestShardStagesEndsOnly(t *testing.T) {
 	}
 	each := func(c command, data []byte) {
 		for slot := uint32(1); slot <= h.slots; slot++ {
-			h.commit(encodeItems(10, []item{{p: &Partition{slot: slot}, head: c.encode(), bytes: len(data)}}), data, []*outcome{h.applyAlone(h.alone[slot], c, data)})
+			h.commit(encodeItems(10, []item{{p: &Partition{slot: slot}, command: c.encode(), bytes: len(data)}}), data, []*outcome{h.applyAlone(h.alone[slot], c, data)})
 		}
 	}
 	each(command{kind: kindSegmentBytes, arg: [2]int64{1 << 20}}, nil)
@@ -516,7 +516,7 @@ func TestShardStopsAsAWhole(t *testing.T) {
 	r.check()
 	entry := func(slot uint32, data []byte) *raft.Log {
 		return &raft.Log{Type: raft.LogCommand, Term: r.term, Data: data,
-			Extensions: encodeItems(10, []item{{p: &Partition{slot: slot}, head: command{kind: kindBatches}.encode(), bytes: len(data)}})}
+			Extensions: encodeItems(10, []item{{p: &Partition{slot: slot}, command: command{kind: kindBatches}.encode(), bytes: len(data)}})}
 	}
 	for i, response := range r.shard.ApplyBatch([]*raft.Log{entry(1, []byte("no batch")), entry(2, batchOf(t, 1))}) {
 		if err := outcomeOf(response, 0).err; !errors.Is(err, ErrStorage) {
@@ -533,7 +533,7 @@ func FuzzDecodeShardEntry(f *testing.F) {
 	f.Add(encodeSeal(1, Split{7, []Identity{{1, "id", "t", 2}, {4, "id", "t", 3}}, []byte("plan")}))
 	f.Add(encodeAdditions(1, []Addition{{Identity{1, "id", "t", 2}, 400}}))
 	for k := kindBatches; int(k) < len(kinds); k++ {
-		f.Add(encodeItems(1, []item{{p: &Partition{slot: 300}, head: command{kind: k}.encode(), bytes: 9}}))
+		f.Add(encodeItems(1, []item{{p: &Partition{slot: 300}, command: command{kind: k}.encode(), bytes: 9}}))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e, err := decodeShardEntry(b, nil)
@@ -547,7 +547,7 @@ func FuzzDecodeShardEntry(f *testing.F) {
 		}
 		var items []item
 		for _, it := range e.items {
-			items = append(items, item{p: &Partition{slot: it.slot}, head: it.command.encode(), bytes: it.bytes})
+			items = append(items, item{p: &Partition{slot: it.slot}, command: it.command.encode(), bytes: it.bytes})
 		}
 		if again, err := decodeShardEntry(encodeItems(e.time, items), nil); err != nil || !reflect.DeepEqual(again, e) {
 			t.Fatalf("%+v became %+v: %v", e, again, err)

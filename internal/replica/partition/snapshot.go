@@ -111,6 +111,6 @@ func (p *Partition) restore(m Manifest) error {
 		return err
 	}
 	p.state.active.begin(p.log, m.ActiveSince)
-	p.tellCompactions()
+	p.notifyCompactor()
 	return nil
 }

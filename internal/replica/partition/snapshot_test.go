@@ -339,7 +339,7 @@ func TestCompactionsOutliveTheLog(t *testing.T) {
 	for range 4 {
 		looking.Go(func() {
 			for ctx.Err() == nil {
-				p.compactor.Compacting()
+				_, _, _, _ = p.compactor.backlog()
 			}
 		})
 	}
@@ -349,8 +349,8 @@ func TestCompactionsOutliveTheLog(t *testing.T) {
 			if err := solo(p).Restore(io.NopCloser(bytes.NewReader(manifest))); err != nil {
 				t.Fatal(err)
 			}
-			if n := p.compactor.Compacting(); n != want || told != want {
-				t.Fatalf("%d compactions are pending, and %d are to be begun, want %d", n, told, want)
+			if _, _, left, _ := p.compactor.backlog(); len(left) != want || told != want {
+				t.Fatalf("%d compactions are pending, and %d are to be begun, want %d", len(left), told, want)
 			}
 		}
 	}

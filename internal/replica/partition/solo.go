@@ -24,7 +24,7 @@ type Solo struct {
 func newSolo(cfg Config) *Solo {
 	p := newPartition(cfg)
 	s := &Solo{p: p, stager: stager{cfg: &p.cfg, logger: p.logger}}
-	p.group = newGroup(s, &p.cfg, p.logger)
+	p.group = newGroup(s, 1, &p.cfg, p.logger)
 	return s
 }
 
@@ -38,8 +38,8 @@ func OpenSolo(cfg Config) (*Solo, error) {
 	err := p.group.open(replication.GroupConfig{Name: fmt.Sprintf("%s/%d", cfg.Topic, cfg.Index), OnStatus: s.onStatus})
 	if err != nil {
 		err = errors.Join(err, p.closeLog())
-		if p.damaged != nil { // raft does not pass on why
-			err = errors.Join(err, p.damaged)
+		if p.corrupt != nil { // raft does not pass on why
+			err = errors.Join(err, p.corrupt)
 		}
 		return nil, err
 	}
@@ -129,9 +129,9 @@ func (s *Solo) EncodeReached(epoch, generation int64) (data, ext []byte) {
 	return nil, s.p.command(kindReached, epoch, generation)
 }
 
-func (s *Solo) epochStart() []byte         { return s.p.command(kindEpochStart, s.p.segmentBytes()) }
+func (s *Solo) epochStart() []byte         { return s.p.command(kindEpochStart, s.p.appender.segmentBytes()) }
 func (s *Solo) changes() [][]byte          { return nil }
-func (s *Solo) encode(items []item) []byte { return items[0].head }
+func (s *Solo) encode(items []item) []byte { return items[0].command }
 
 func (s *Solo) began() {
 	s.note()

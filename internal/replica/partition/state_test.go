@@ -150,7 +150,7 @@ func TestRetainWithoutTimestamps(t *testing.T) {
 			persist(t, p)
 		}
 		p.cfg.Now = func() time.Time { return written.AddDate(0, 0, c.days) }
-		if due := p.upkeep(); len(due) != c.due {
+		if due := p.group.maintainer.plan(p); len(due) != c.due {
 			t.Errorf("after %d days, durable %t: %d entries are due, want %d", c.days, c.durable, len(due), c.due)
 		}
 	}
@@ -176,7 +176,7 @@ func TestRetentionAndCompaction(t *testing.T) {
 	}{{0, false, 0}, {0, true, 1}, {4 * time.Minute, false, 0}, {5 * time.Minute, false, 1}} {
 		p.compactor.stuck.Store(c.stuck)
 		p.cfg.Now = func() time.Time { return time.UnixMilli(1000).Add(c.after) }
-		if due := p.upkeep(); len(due) != c.want {
+		if due := p.group.maintainer.plan(p); len(due) != c.want {
 			t.Errorf("%v after the compaction was decided, it fails %t: %d entries are due, want %d", c.after, c.stuck, len(due), c.want)
 		}
 	}
@@ -197,7 +197,7 @@ func TestManyProducers(t *testing.T) {
 		left  int
 	}{{5 * time.Minute, maxProducers}, {12 * time.Hour, maxProducers}, {30 * 24 * time.Hour, 0}} {
 		p.cfg.Now = func() time.Time { return time.UnixMilli(0).Add(c.after) }
-		for _, entry := range p.upkeep() {
+		for _, entry := range p.group.maintainer.plan(p) {
 			solo(p).ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 1, Extensions: entry}})
 		}
 		have, expired := p.state.producers.Snapshot(), p.state.producers.Expired()

@@ -28,18 +28,18 @@ const (
 
 var errSteps = errors.New("entry has a truncated step")
 
-func (it *pending) step() step {
+func (w *Write) step() step {
 	switch {
-	case it.marker == nil:
-		return step{stepBatch, Marker{Transaction: Transaction{Number: it.number}}}
-	case it.marker.Commit:
-		return step{stepCommit, *it.marker}
+	case w.Marker == nil:
+		return step{stepBatch, Marker{Transaction: Transaction{Number: w.Number}}}
+	case w.Marker.Commit:
+		return step{stepCommit, *w.Marker}
 	}
-	return step{stepAbort, *it.marker}
+	return step{stepAbort, *w.Marker}
 }
 
 // transactional reports whether the item needs a kindTransactions entry.
-func (it *pending) transactional() bool { return it.marker != nil || it.number != 0 }
+func (w *Write) transactional() bool { return w.Marker != nil || w.Number != 0 }
 
 func (s step) appendTo(b []byte) []byte {
 	be := binary.BigEndian

@@ -114,33 +114,33 @@ func TestServesInItsTermOnly(t *testing.T) {
 // TestTermsDoNotMix: an entry has batches of one term only, in the order in which
 // they came.
 func TestTermsDoNotMix(t *testing.T) {
-	p, g := queueOnly()
+	p, q := queueOnly()
 	for _, term := range []uint64{0, 0, 5, 5, 5, 6, 0} {
-		g.pushLocked(p, pending{batch: []byte("b"), term: term})
+		q.pushLocked(p, pending{Write: Write{Batch: []byte("b"), Term: term}})
 	}
 	for _, want := range []struct {
 		n    int
 		term uint64
 	}{{2, 0}, {3, 5}, {1, 6}, {1, 0}, {0, 0}} {
-		items := takeBatches(g)
-		if len(items) != want.n || want.n > 0 && items[0].term != want.term {
+		items := takeBatches(q)
+		if len(items) != want.n || want.n > 0 && items[0].Term != want.term {
 			t.Fatalf("took %d batches %+v, want %+v", len(items), items, want)
 		}
 		if want.n > 0 {
-			g.landed()
+			q.entryDone()
 		}
 	}
-	g.hold(context.Background())()
+	q.hold(context.Background())()
 }
 
 // TestEntriesFitTheLog: what is gathered fits the smallest log file, of 1 MiB, which
 // begins with 8 KiB of its own.
 func TestEntriesFitTheLog(t *testing.T) {
-	p, g := queueOnly()
+	p, q := queueOnly()
 	for range 64 {
-		g.pushLocked(p, pending{batch: make([]byte, 16<<10)})
+		q.pushLocked(p, pending{Write: Write{Batch: make([]byte, 16<<10)}})
 	}
-	if data := gather(g.take()); len(data) > 1<<20-9<<10 {
+	if data := q.gather(q.take()); len(data) > 1<<20-9<<10 {
 		t.Errorf("an entry of %d bytes", len(data))
 	}
 }
@@ -161,7 +161,7 @@ func batchOf(t *testing.T, records int) []byte {
 	}
 	be.PutUint32(b[8:], uint32(len(b)-12))
 	be.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))
-	if _, err := checker(time.Now()).check(&pending{batch: b}, &Settings{}); err != nil {
+	if _, err := checker(time.Now()).appender.check(&Write{Batch: b}, &Settings{}); err != nil {
 		t.Fatal(err)
 	}
 	return b

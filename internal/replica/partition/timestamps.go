@@ -8,32 +8,32 @@ import (
 
 // stamp gives the batches of an entry the leader's time, if the topic wants that.
 // The batches are the partition's, and nobody else has seen them yet.
-func (p *Partition) stamp(items []pending) {
-	if !p.currentSettings().LogAppendTime {
+func (a *appender) stamp(items []pending) {
+	if !a.p.currentSettings().LogAppendTime {
 		return
 	}
-	now := p.cfg.Now().UnixMilli()
+	now := a.p.cfg.Now().UnixMilli()
 	for i := range items {
-		if items[i].marker != nil {
+		if items[i].Marker != nil {
 			continue
 		}
-		record.Batch(items[i].batch).SetMaxTimestamp(now, true)
+		record.Batch(items[i].Batch).SetMaxTimestamp(now, true)
 		items[i].appendTime = now
 	}
 }
 
 // appendTime is what a producer is told: -1 for CreateTime, else the time of its
 // batch, which for a duplicate is that of the first copy.
-func (p *Partition) appendTime(it pending, b batchOutcome) int64 {
+func (a *appender) appendTimeOf(it pending, b batchOutcome) int64 {
 	switch {
 	case it.appendTime == 0 || b.err != nil:
 		return -1
 	case !b.duplicate:
 		return it.appendTime
 	}
-	p.mu.Lock()
-	log := p.log
-	p.mu.Unlock()
+	a.p.mu.Lock()
+	log := a.p.log
+	a.p.mu.Unlock()
 	data, err := log.Read(b.base, 0, true, math.MaxInt64)
 	if err != nil {
 		return -1 // it has gone, or can't be read now

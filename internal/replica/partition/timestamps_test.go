@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"log/slog"
 	"math"
 	"testing"
 	"time"
@@ -36,7 +37,7 @@ func timed(base, top int64, times ...int64) record.Batch {
 
 // checker is a partition that can only check batches.
 func checker(now time.Time) *Partition {
-	return &Partition{cfg: Config{Now: func() time.Time { return now }, Level: func() int { return featurelevel.Known }}}
+	return newPartition(Config{Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }, Level: func() int { return featurelevel.Known }})
 }
 
 // Which records are refused for their time, with a clock at 1,000,000.
@@ -62,7 +63,7 @@ func TestTimestampBounds(t *testing.T) {
 		{"the leader's time is taken anyway", 10 * s, 10 * s, true, timed(5, 5, 5), nil},
 	} {
 		settings := Settings{TimestampBeforeMax: c.before, TimestampAfterMax: c.after, LogAppendTime: c.appendTime}
-		_, err := p.check(&pending{batch: c.batch}, &settings)
+		_, err := p.appender.check(&Write{Batch: c.batch}, &settings)
 		var e *RecordsError
 		if (err != nil) != (c.bad != nil) || err != nil && (!errors.As(err, &e) || !errors.Is(err, record.ErrInvalidTimestamp)) {
 			t.Errorf("%s: %v", c.name, err)
@@ -86,7 +87,7 @@ func TestProducerSetsNoAppendTime(t *testing.T) {
 		b := timed(5, 5, 5)
 		b.SetMaxTimestamp(5, true)
 		settings := Settings{LogAppendTime: appendTime}
-		if _, err := checker(time.Now()).check(&pending{batch: b}, &settings); !errors.Is(err, record.ErrInvalidTimestamp) {
+		if _, err := checker(time.Now()).appender.check(&Write{Batch: b}, &settings); !errors.Is(err, record.ErrInvalidTimestamp) {
 			t.Errorf("LogAppendTime %v: %v", appendTime, err)
 		}
 	}
@@ -97,7 +98,7 @@ func TestRecordErrorsAreBounded(t *testing.T) {
 	times := make([]int64, 3000)
 	settings := Settings{TimestampBeforeMax: time.Second}
 	var e *RecordsError
-	if _, err := checker(time.Now()).check(&pending{batch: timed(0, 0, times...)}, &settings); !errors.As(err, &e) || len(e.Records) != 1000 {
+	if _, err := checker(time.Now()).appender.check(&Write{Batch: timed(0, 0, times...)}, &settings); !errors.As(err, &e) || len(e.Records) != 1000 {
 		t.Errorf("%v", err)
 	}
 }
@@ -107,7 +108,7 @@ func TestEarlyTimestampsNeedTheLevel(t *testing.T) {
 	p := checker(time.Now())
 	p.cfg.Level = func() int { return featurelevel.Refill }
 	for _, b := range []record.Batch{timed(-5000, -1, -5000), timed(100, 100, 50)} {
-		if _, err := p.check(&pending{batch: b}, &Settings{}); !errors.Is(err, record.ErrInvalidTimestamp) {
+		if _, err := p.appender.check(&Write{Batch: b}, &Settings{}); !errors.Is(err, record.ErrInvalidTimestamp) {
 			t.Errorf("base timestamp %d: %v", b.BaseTimestamp(), err)
 		}
 	}

@@ -2,6 +2,8 @@ package partition
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
@@ -24,26 +26,6 @@ const (
 	Committed
 	Aborted
 )
-
-// Write is a batch or a marker, with the conditions under which it is stored.
-type Write struct {
-	Batch []byte
-	// Number is that of the batch's transaction, which its coordinator has durably extended to
-	// this partition; 0 for a batch outside of any.
-	Number int64
-	Marker *Marker // instead of a batch
-	Term   uint64  // see AppendIn; 0 is any
-	All    bool    // see AppendAll
-	// More says that the caller has further batches, and calls Flush of the partition's Queue after
-	// the last. They can then share an entry.
-	More bool
-}
-
-// Append stores a batch or a marker. Transactions need featurelevel.Transactions, which their
-// coordinator has seen. Further errors: ErrTransactionOver, ErrEarlierTransaction.
-func (p *Partition) Append(w Write, done func(AppendResult)) {
-	p.append(pending{batch: w.Batch, number: w.Number, marker: w.Marker, term: w.Term, all: w.All, more: w.More, done: done})
-}
 
 // OpenNumber returns the number of a producer's open transaction, or 0 if none is open in that
 // epoch, or this replica does not serve.
@@ -91,4 +73,57 @@ func (p *Partition) abortedBetween(log *seglog.Log, from, to int64) ([]record.Ab
 		return nil, fmt.Errorf("list the aborted transactions: %w", err)
 	}
 	return aborted, nil
+}
+
+// Producer is what the partition remembers of an idempotent producer.
+type Producer struct {
+	ID           int64
+	Epoch        int16
+	LastSequence int32
+	LastTime     int64 // ms, of its last batch by the leader's clock
+	// CoordinatorEpoch is that of its last marker, and OpenAt the first offset of its open
+	// transaction. Either may be -1.
+	CoordinatorEpoch int32
+	OpenAt           int64
+}
+
+// Producers lists the idempotent producers by id. Errors: ErrNotLeader, ErrRefilling: that
+// is how a backup learns of it.
+func (p *Partition) Producers() ([]Producer, error) {
+	if _, leading := p.Offsets(); !leading {
+		return nil, ErrNotLeader
+	}
+	p.applyMu.Lock()
+	defer p.applyMu.Unlock()
+	if p.state.refill != 0 {
+		return nil, ErrRefilling
+	}
+	all := make(map[int64]*Producer)
+	of := func(id int64, epoch int16, time int64) *Producer {
+		if all[id] == nil {
+			all[id] = &Producer{ID: id, LastSequence: -1, CoordinatorEpoch: -1, OpenAt: -1}
+		}
+		one := all[id]
+		if epoch > one.Epoch {
+			one.Epoch, one.LastSequence = epoch, -1
+		}
+		one.LastTime = max(one.LastTime, time)
+		return one
+	}
+	for b, time := range p.state.producers.Newest {
+		of(b.ID, b.Epoch, time).LastSequence = b.Last
+	}
+	if transactions := p.state.transactions.Snapshot(); transactions != nil {
+		for _, t := range transactions.Open {
+			of(t.ProducerID, t.Epoch, t.Since).OpenAt = t.First
+		}
+		for _, t := range transactions.Finished {
+			of(t.ProducerID, t.Epoch, t.Time).CoordinatorEpoch = t.CoordinatorEpoch
+		}
+	}
+	list := make([]Producer, 0, len(all))
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		list = append(list, *all[id])
+	}
+	return list, nil
 }

@@ -52,9 +52,9 @@ func (r *transactor) apply(c command, data []byte) *outcome {
 	return out
 }
 
-func (r *transactor) step(it pending) batchOutcome {
+func (r *transactor) step(w Write) batchOutcome {
 	r.Helper()
-	return r.apply(command{kind: kindTransactions, arg: [2]int64{0, int64(producers.AtZero)}, steps: []step{it.step()}}, it.batch).batches[0]
+	return r.apply(command{kind: kindTransactions, arg: [2]int64{0, int64(producers.AtZero)}, steps: []step{w.step()}}, w.Batch).batches[0]
 }
 
 // write sends one record in a transaction, or with number 0 outside of any.
@@ -67,7 +67,7 @@ func (r *transactor) write(t Transaction, key, value string) error {
 	if t.Number != 0 {
 		batch.SetTransactional()
 	}
-	err := r.step(pending{batch: batch, number: t.Number}).err
+	err := r.step(Write{Batch: batch, Number: t.Number}).err
 	if err == nil {
 		r.sequences[at]++
 	}
@@ -76,7 +76,7 @@ func (r *transactor) write(t Transaction, key, value string) error {
 
 func (r *transactor) end(t Transaction, commit bool) batchOutcome {
 	r.Helper()
-	return r.step(pending{marker: &Marker{Transaction: t, Commit: commit}})
+	return r.step(Write{Marker: &Marker{Transaction: t, Commit: commit}})
 }
 
 func (r *transactor) restart() {

@@ -1,0 +1,140 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+)
+
+// Storage verifies and repairs a partition's segments on this node, whether it leads or not.
+type Storage struct{ p *Partition }
+
+// Replica is how far a replica is, whoever leads.
+type Progress struct {
+	Applied       uint64 // index of the last applied entry
+	Start         int64  // first readable offset
+	HighWatermark int64  // one after the last record that was applied
+}
+
+// Replica returns how far this replica is.
+func (s Storage) Progress() (Progress, error) {
+	if _, err := s.p.stored(); err != nil {
+		return Progress{}, err
+	}
+	applied := s.p.Group().AppliedIndex()
+	s.p.mu.Lock()
+	defer s.p.mu.Unlock()
+	return Progress{Applied: applied, Start: s.p.offsets.Start, HighWatermark: s.p.offsets.HighWatermark}, nil
+}
+
+// Digest sums up what this replica stores of a range below its high watermark.
+// If the range begins below the log start, which is returned in any case, the
+// Digest is empty.
+func (s Storage) Digest(r seglog.DigestRequest) (d seglog.Digest, start int64, err error) {
+	log, err := s.p.stored()
+	if err != nil {
+		return d, 0, err
+	}
+	pin := log.Pin()
+	defer func() { err = errors.Join(err, pin.Close()) }()
+	st := pin.State()
+	if r.From < st.Start {
+		return d, st.Start, nil
+	}
+	if r.To > st.Next {
+		return d, st.Start, fmt.Errorf("digest up to offset %d: this replica has applied all before %d only", r.To, st.Next)
+	}
+	d, err = pin.Digest(r)
+	return d, st.Start, err
+}
+
+// Prove compares a segment with the checksum that this replica has kept of it;
+// damage is empty if it matches, or if the segment is gone.
+func (s Storage) Verify(segment int64) (corruption string, err error) {
+	log, err := s.p.stored()
+	if err != nil {
+		return "", err
+	}
+	pin := log.Pin()
+	defer func() { err = errors.Join(err, pin.Close()) }()
+	err = pin.Prove(segment)
+	var found *seglog.DamageError
+	if errors.As(err, &found) {
+		return found.Error(), nil
+	}
+	if errors.Is(err, seglog.ErrOutOfRange) {
+		err = nil
+	}
+	return "", err
+}
+
+// Segment describes the segment that begins at base; nothing if there is none.
+func (s Storage) Segment(base int64) (info seglog.SegmentInfo) {
+	log, err := s.p.stored()
+	if err != nil {
+		return info
+	}
+	for _, seg := range log.OldestSegments() {
+		if seg.Base == base {
+			info = seg
+		}
+	}
+	return info
+}
+
+// Layout is what a replica's segments are.
+type Layout struct {
+	// CompactedUpTo is where the part ends that was compacted, or may be at any
+	// time. After it the batches are as they were appended.
+	CompactedUpTo int64        `json:"compacted_up_to"`
+	Log           seglog.State `json:"log"`
+	// Settled is the offset after the last marker that has aborted batches below CompactedUpTo, or 0.
+	Settled int64 `json:"settled,omitempty"`
+}
+
+// Layout returns what this replica's segments are.
+func (s Storage) Layout() (l Layout, err error) {
+	log, st, pending, err := s.p.compactor.backlog()
+	if err != nil {
+		return l, err
+	}
+	l.CompactedUpTo, l.Log = st.Compacted.UpTo, st
+	for _, c := range pending {
+		l.CompactedUpTo = max(l.CompactedUpTo, c.UpTo)
+	}
+	for _, seg := range st.Segments {
+		if seg.Generation > 0 {
+			l.CompactedUpTo = max(l.CompactedUpTo, seg.LastOffset+1)
+		}
+	}
+	aborted, err := s.p.abortedBetween(log, l.CompactedUpTo, l.CompactedUpTo)
+	if n := len(aborted); n > 0 {
+		l.Settled = aborted[n-1].Marker + 1
+	}
+	return l, err
+}
+
+// Values sums up the last value of each key in a range below this replica's high
+// watermark. It takes up to memory bytes for the keys.
+func (s Storage) Values(ctx context.Context, r seglog.ValuesRequest, memory int64) (v seglog.Values, err error) {
+	log, err := s.p.stored()
+	if err != nil {
+		return v, err
+	}
+	if next := log.State().Next; r.To > next {
+		return v, fmt.Errorf("values up to offset %d: this replica has applied all before %d only", r.To, next)
+	}
+	aborted, err := s.p.abortedBetween(log, r.From, r.To)
+	if err != nil {
+		return v, err
+	}
+	// Other replicas may not have the later markers yet.
+	r.Aborted = record.NewAbortedSet(aborted[:len(aborted)-len(txnstate.MarkersFrom(aborted, r.To))])
+	pin := log.Pin()
+	defer func() { err = errors.Join(err, pin.Close()) }()
+	return pin.Values(ctx, r, memory)
+}

@@ -1,0 +1,54 @@
+package partition
+
+// Watcher is told that something has changed. Ring is called with locks held: it
+// neither blocks nor calls back.
+type Watcher interface{ Ring() }
+
+// Watch has w rung, once, when the offsets or the leadership are others than were
+// seen, at once if they are already, or when the replica closes.
+func (p *Partition) Watch(w Watcher, seen Offsets, leading bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed || p.offsets != seen || p.leading != leading {
+		w.Ring()
+		return
+	}
+	if p.watchers == nil {
+		p.watchers = make(map[Watcher]struct{})
+	}
+	p.watchers[w] = struct{}{}
+}
+
+// Unwatch ends a Watch.
+func (p *Partition) Unwatch(w Watcher) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.watchers, w)
+}
+
+func (p *Partition) wakeLocked() {
+	for w := range p.watchers {
+		w.Ring()
+	}
+	clear(p.watchers)
+}
+
+// Changed returns a channel that is closed at the next change of the high
+// watermark, or of whether this replica may serve. Take it before looking. It is
+// nil, and so never closed, once the replica is closed: nothing changes any more.
+func (p *Partition) Changed() <-chan struct{} {
+	p.mu.Lock()
+	offsets, leading, closed := p.offsets, p.leading, p.closed
+	p.mu.Unlock()
+	if closed {
+		return nil
+	}
+	b := make(closer)
+	p.Watch(b, offsets, leading)
+	return b
+}
+
+// bell is a Watcher to wait for: it is closed when it is rung.
+type closer chan struct{}
+
+func (b closer) Ring() { close(b) }
