@@ -13,7 +13,7 @@ import (
 // cachedRuns is how many runs stay in memory for readers that catch up.
 const cachedRuns = 4
 
-// abortReader answers from an abortIndex and its log.
+// abortReader lists aborted transactions from a txnstate.AbortIndex and the markers in the log.
 type abortReader struct {
 	mu    sync.Mutex
 	cache []readRun // the most recently read is last

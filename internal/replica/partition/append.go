@@ -26,7 +26,7 @@ type Write struct {
 	More bool
 }
 
-// AppendResult answers an Append.
+// AppendResult is the result of an Append.
 type AppendResult struct {
 	BaseOffset int64 // of the batch's first record; -1 with an error
 	LogStart   int64
@@ -52,18 +52,18 @@ func (p *Partition) Append(w Write, done func(AppendResult)) (unflushed *Queue) 
 	return unflushed
 }
 
-// Takes says whether Append takes batches: raft leads here.
+// Takes reports whether Append accepts writes, which it does as soon as raft leads here.
 func (p *Partition) Takes() bool {
 	p.group.queue.mu.Lock()
 	defer p.group.queue.mu.Unlock()
 	return p.group.queue.accepting && !p.left()
 }
 
-// Copies says whether a batch of that size is copied into its entry even if it is alone there.
-// In a shard it seldom is, and its caller need not copy it out of a larger buffer.
+// Copies reports whether Append always copies a batch of that size into its entry. The caller then
+// need not copy it out of a larger buffer.
 func (p *Partition) Copies(bytes int) bool { return p.group.queue.copies(bytes) }
 
-// commit proposes one command beside the queue, and waits until it was applied.
+// commit proposes one command, bypassing the queue, and waits until it is applied.
 func (p *Partition) commit(data []byte, k kind, arg ...int64) error {
 	f := p.Group().Propose(data, p.group.machine.encode([]item{{p: p, command: p.command(k, arg...), bytes: len(data)}}))
 	if err := f.Error(); err != nil {
@@ -129,7 +129,7 @@ func (a *appender) enqueue(it pending) (err error) {
 	return nil
 }
 
-// head returns the command of an entry with batches.
+// commandFor returns the encoded command for writes that share an item.
 func (a *appender) commandFor(items []pending) []byte {
 	idempotent := func(it pending) bool { return record.Batch(it.Batch).ProducerID() >= 0 }
 	switch first := items[0]; {
@@ -152,8 +152,8 @@ func (a *appender) commandFor(items []pending) []byte {
 	return a.p.command(kindBatches)
 }
 
-// answer answers the batches of a committed item. It adds those to later that have to wait for
-// more replicas.
+// answer responds to the writes of an applied item. It appends to later those that must wait for more
+// replicas.
 func (a *appender) answer(batches []pending, out *outcome, later []heldAnswer) []heldAnswer {
 	for i, it := range batches {
 		b := out.batches[i]

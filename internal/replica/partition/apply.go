@@ -4,7 +4,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// outcome is what became of the batches of one entry.
+// outcome is the result of applying one command.
 type outcome struct {
 	batches  []batchOutcome
 	logStart int64
@@ -112,7 +112,7 @@ func (p *Partition) beginEpoch(epoch int32, time int64) {
 	p.state.active.begin(p.log, time)
 }
 
-// laterOf compares assignments by epoch and generation.
+// laterOf returns the later of two assignments, each given as epoch and generation.
 func laterOf(a, b [2]int64) [2]int64 {
 	if b[0] > a[0] || b[0] == a[0] && b[1] > a[1] {
 		return b

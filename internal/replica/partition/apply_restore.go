@@ -23,8 +23,8 @@ func (p *Partition) applyRefillBegin(e entry) (*outcome, error) {
 	return &outcome{}, nil
 }
 
-// applyRefill stores batches at their own offsets. Of their producers nothing is
-// remembered: ids of another cluster say nothing in this one.
+// applyRefill stores batches at their own offsets. It does not record their producers, whose ids
+// belong to another cluster.
 func (p *Partition) applyRefill(e entry) (*outcome, error) {
 	if p.state.refill == 0 || p.state.refill != e.arg[0] {
 		return &outcome{err: ErrNoRefill}, nil
@@ -66,7 +66,7 @@ func (p *Partition) fillOne(b record.Batch, e entry) error {
 	return nil
 }
 
-// applyRefill applies an entry of a refill.
+// applyRefillEnd ends a restore, and aborts the transactions that were open when the backup was made.
 func (p *Partition) applyRefillEnd(e entry) (*outcome, error) {
 	start, next := e.arg[0], e.arg[1]
 	switch {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 )
 
-// DescribeEntry names what the Extensions of an entry say; "" if they are none of a
-// partition's.
+// DescribeEntry names the kind of an entry by its Extensions. It returns "" if neither a Solo nor a
+// Shard wrote them.
 func DescribeEntry(ext []byte) string {
 	if len(ext) >= commandHead && ext[0] == shardVersion {
 		return describeShardEntry(ext)
@@ -26,7 +26,7 @@ const (
 	commandHead    = 1 + 1 + 8
 )
 
-// command is the decoded Extensions of an entry.
+// command is one change to a partition, as a raft entry carries it.
 type command struct {
 	kind  kind
 	time  int64    // ms since 1970, from the clock of the leader that proposed it

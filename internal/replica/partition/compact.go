@@ -11,8 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
-// Compaction is one that the leader has decided. It may have been carried out
-// here already.
+// Compaction is a compaction that the leader has decided.
 type Compaction struct {
 	Seq          int64 `json:"seq"`
 	UpTo         int64 `json:"up_to"`
@@ -23,8 +22,8 @@ type Compaction struct {
 	Cutoff int64 `json:"cutoff,omitempty"`
 }
 
-// maxCompactions bounds what a replica that does not get on has to carry out. The
-// oldest are left out then: the next does as much, in other steps.
+// maxCompactions bounds the backlog of a replica that falls behind. The oldest are dropped, since a
+// later compaction covers them.
 const maxCompactions = 100
 
 // compactions are part of the replicated state.
@@ -33,7 +32,7 @@ type compactions struct {
 	list []Compaction
 }
 
-// pending returns what a log does not know of yet that has carried out all up to done.
+// pending drops the compactions up to done, and returns a copy of the rest.
 func (c *compactions) pending(done int64) []Compaction {
 	for len(c.list) > 0 && c.list[0].Seq <= done {
 		c.list = c.list[1:]
@@ -55,15 +54,14 @@ type Compactor struct {
 	holds   map[string]time.Time // expiry by token; guarded by p.applyMu
 }
 
-// CompactLimits are what a compaction may take.
+// CompactLimits bounds the resources of a compaction.
 type CompactLimits struct {
 	Memory int64                                      // bytes, for keys
-	Wait   func(ctx context.Context, bytes int) error // before that is read or written; nil: nobody is
+	Wait   func(ctx context.Context, bytes int) error // throttles each read and write; may be nil
 }
 
-// Compact carries out the oldest compaction that was decided and not carried out
-// yet; ok is false if there is none. It may be called again after an error, and
-// goes on where it was. One call at a time.
+// Compact carries out the oldest pending compaction; ok is false if there is none. After an error the
+// next call resumes it. Calls must not overlap.
 func (c *Compactor) Compact(ctx context.Context, limits CompactLimits) (stats seglog.CompactStats, ok bool, err error) {
 	log, _, pending, err := c.backlog()
 	if errors.Is(err, ErrClosed) {
@@ -77,7 +75,7 @@ func (c *Compactor) Compact(ctx context.Context, limits CompactLimits) (stats se
 	}
 	next := pending[0]
 	wait := func(ctx context.Context, bytes int) error {
-		c.p.freeSoon(log) // what was replaced by now
+		c.p.freeSoon(log) // the segments replaced so far
 		if limits.Wait == nil {
 			return context.Cause(ctx)
 		}
@@ -96,15 +94,15 @@ func (c *Compactor) Compact(ctx context.Context, limits CompactLimits) (stats se
 		Memory: limits.Memory, Wait: wait,
 	})
 	if errors.Is(err, seglog.ErrClosed) {
-		return stats, false, nil // it goes on when the replica is open again
+		return stats, false, nil // it resumes when the replica is open again
 	}
 	c.stuck.Store(err != nil && ctx.Err() == nil)
 	c.p.freeSoon(log)
 	return stats, true, err
 }
 
-// undone is the log, with the compactions that were decided and not carried out in it
-// yet. Restore may put another log in its place at any time, which has carried out fewer.
+// backlog returns the log, its state and its pending compactions. They must be read together, because
+// a snapshot can replace the log by one that has carried out fewer.
 func (c *Compactor) backlog() (log *seglog.Log, st seglog.State, pending []Compaction, err error) {
 	c.p.applyMu.Lock()
 	defer c.p.applyMu.Unlock()
@@ -115,16 +113,16 @@ func (c *Compactor) backlog() (log *seglog.Log, st seglog.State, pending []Compa
 	return log, st, c.p.state.compactions.pending(st.Compacted.Seq), nil
 }
 
-// freeSoon has a manifest written soon if there are files that only the last one
-// still names: they go with the next.
+// freeSoon requests a snapshot if the log has obsolete files, which can be removed only once no
+// manifest names them.
 func (p *Partition) freeSoon(log *seglog.Log) {
 	if g := p.group.opened(); g != nil && log.Obsolete() > 0 {
 		g.WantSnapshot()
 	}
 }
 
-// DirtyBytes is how much there is in sealed segments that was never compacted; 0 if
-// the topic is not compacted.
+// DirtyBytes returns the size of the sealed segments that were never compacted, or 0 if the topic is
+// not compacted.
 func (c *Compactor) DirtyBytes() (bytes int64) {
 	if !c.p.currentSettings().CleanupCompact {
 		return 0

@@ -12,7 +12,7 @@ const (
 	maxCompactionHolds = 64
 )
 
-// Hold keeps this replica from deciding a compaction, should it lead, for a lease. A
+// Hold keeps this node from deciding a compaction, should it lead, for the duration of a lease. A
 // lease of 0 releases the token's hold. Holds are in memory only, so the caller must compare the
 // result, the number of compactions decided so far, with an earlier one.
 func (c *Compactor) Hold(token string, lease time.Duration) (decided int64) {
@@ -32,7 +32,7 @@ func (c *Compactor) Hold(token string, lease time.Duration) (decided int64) {
 	return c.p.state.compactions.seq
 }
 
-// heldLocked also forgets the holds that have expired. It needs applyMu.
+// heldLocked drops the expired holds, and reports whether any is left. It needs applyMu.
 func (c *Compactor) heldLocked(now time.Time) bool {
 	maps.DeleteFunc(c.holds, func(_ string, until time.Time) bool { return !now.Before(until) })
 	return len(c.holds) > 0

@@ -10,47 +10,41 @@ import (
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
-// Config of one replica of a partition.
+// Config describes one node's copy of a partition. Its On functions must not block.
 type Config struct {
 	Topic   string
 	TopicID string
 	Index   int32
-	// Replica is this replica's id, Initial those of the partition's first
-	// assignment.
+	// Replica is this replica's id, and Initial those of the raft group's first assignment.
 	Replica uint64
 	Initial []uint64
-	// Term is below all terms of a partition that begins with Initial.
+	// Term is below all terms of a raft group that begins with Initial.
 	Term uint64
 	// Dir belongs to this replica alone.
 	Dir  string
 	Host *replication.Host
-	// Segments are the options of the segments but for Dir and SegmentBytes.
+	// Segments are the log's options. The partition sets Dir and SegmentBytes.
 	Segments seglog.Options
-	// StandIn is the newest segment's base offset if partition.StandIn has made it.
+	// Placeholder is the newest segment's base offset if MakePlaceholder has made it.
 	Placeholder *int64
-	// Settings are the topic's, as far as the replica needs them.
-	Settings Settings
-	// OnDamage is told of a segment that can't be read while the replica is open.
-	// It must not block.
+	Settings    Settings
+	// OnCorruptSegment is called when a segment of the open partition cannot be read.
 	OnCorruptSegment func(segment int64, err *seglog.DamageError)
-	// OnCompaction is told that there is something for Compact to do. It must not
-	// block; nil if nobody compacts.
+	// OnCompaction, if not nil, is called when Compactor.Compact has work.
 	OnCompaction func()
-	// AskCompacted returns Partition.Compacted of another replica. Nil: nobody is asked.
+	// AskCompacted, if not nil, returns Compactor.Compacted of another replica.
 	AskCompacted func(ctx context.Context, replica uint64) (int64, error)
-	// OnStatus is told each change of leadership. It must not block.
+	// OnStatus, if not nil, is called at each change of leadership.
 	OnStatus func(replication.Status)
 	// OnHalt is replication.GroupConfig.OnHalt.
-	OnHalt func()
-	// Metrics of the node; may be nil.
-	Metrics *Metrics
+	OnHalt  func()
+	Metrics *Metrics // may be nil
 	Logger  *slog.Logger
 	// Now is the wall clock, for append times and retention.
 	Now func() time.Time
-	// Level is the cluster's: entries of a later level are not proposed. Nil is 0.
+	// Level returns the cluster's feature level. Nil stands for 0.
 	Level func() int
-	// MaintenanceInterval is how often the leader looks whether something is due:
-	// retention, a compaction, a new segment. Default 5 s.
+	// MaintenanceInterval is how often the leader checks for due maintenance. The default is 5 s.
 	MaintenanceInterval time.Duration
 }
 

@@ -72,8 +72,7 @@ func after(ms, duration int64) int64 {
 	return math.MaxInt64
 }
 
-// Compacted returns the last compaction that this replica has carried out so that no crash
-// undoes it.
+// Compacted returns the last compaction that this node has durably carried out.
 func (c *Compactor) Compacted() (seq int64, err error) {
 	log, err := c.p.stored()
 	if err != nil {
@@ -85,11 +84,11 @@ func (c *Compactor) Compacted() (seq int64, err error) {
 	return c.durable.Load(), nil
 }
 
-// askCompactedTimeout bounds the leader's questions in one upkeep.
+// askCompactedTimeout bounds all calls of Config.AskCompacted in one round of maintenance.
 const askCompactedTimeout = 2 * time.Second
 
-// confirmation returns the entry that begins the grace periods that can begin, or nil. A
-// replica that is away holds them back until it returns or is replaced.
+// confirmation returns a kindCompacted command for what all replicas have newly carried out, or nil.
+// An unreachable replica delays it until it returns or is replaced.
 func (c *Compactor) confirmation(ctx context.Context) []byte {
 	c.p.applyMu.Lock()
 	wanted, ok := c.p.state.graces.unconfirmed()

@@ -16,7 +16,8 @@ import (
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
-// A group is one replica of a raft group, and what its leader does for the partitions in it.
+// group connects a state machine to raft, and runs the proposer and the maintainer while the replica
+// leads.
 type group struct {
 	machine stateMachine
 	logger  *slog.Logger
@@ -42,7 +43,7 @@ func newGroup(m stateMachine, maxItems int, cfg *Config, logger *slog.Logger) *g
 	return g
 }
 
-// open joins the raft group. cfg.OnStatus is called after the partitions and the proposer know.
+// open joins the raft group. The caller sets Name, OnStatus and Weight in cfg.
 func (g *group) open(cfg replication.GroupConfig) error {
 	cfg.Replica, cfg.Initial, cfg.Term, cfg.OnHalt = g.cfg.Replica, g.cfg.Initial, g.cfg.Term, g.cfg.OnHalt
 	cfg.StateMachine, cfg.Membership, cfg.Hold = g.machine, g.machine, g.queue.hold
@@ -70,7 +71,7 @@ func (g *group) follow(s replication.Status, closed bool) {
 	g.statuses <- s
 }
 
-// run has one term of leadership after another until ctx ends.
+// run runs lead for each term in which the replica leads, until ctx ends.
 func (g *group) run(ctx context.Context) {
 	defer close(g.done)
 	stop := func() {}
@@ -176,7 +177,7 @@ func (g *group) fail(l *raft.Log, cause error) error {
 	return broken
 }
 
-// closePatience is how long close waits for entries in flight.
+// closeTimeout is how long close waits for entries in flight.
 const closeTimeout = 10 * time.Second
 
 func (g *group) ended(limit time.Duration) bool {

@@ -33,9 +33,7 @@ type maintainer struct {
 	changed  chan struct{} // signals that stateMachine.changes may have entries
 }
 
-// keep runs the leader's upkeep until ctx ends: new partitions, retention, compaction, the
-// expiry of idle producers, and segments that are old or of a changed size. What it
-// decides goes through the log, so that all replicas do the same.
+// run proposes what is due, once an interval, until ctx ends.
 func (m *maintainer) run(ctx context.Context) {
 	every := cmp.Or(m.group.cfg.MaintenanceInterval, maintenanceInterval)
 	next := time.NewTimer(0)
@@ -58,7 +56,7 @@ func (m *maintainer) run(ctx context.Context) {
 	}
 }
 
-// due returns the entries that the partitions' upkeep asks for.
+// due returns the entries that are due for all partitions.
 func (m *maintainer) due(ctx context.Context) (entries [][]byte) {
 	ctx, cancel := context.WithTimeout(ctx, askCompactedTimeout)
 	defer cancel()
@@ -80,13 +78,13 @@ func (m *maintainer) due(ctx context.Context) (entries [][]byte) {
 	return entries
 }
 
-// untilTurn is how long it is until a replica's next phase.
+// untilPhase returns the time until a replica's next round of maintenance.
 func untilPhase(now time.Time, replica uint64, every time.Duration) time.Duration {
 	phase := every / maintenancePhases * time.Duration(replica%maintenancePhases)
 	return every - (time.Duration(now.UnixNano())-phase)%every
 }
 
-// upkeep returns the entries that are due.
+// plan returns the encoded commands that are due for one partition.
 func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	s, now, size := p.currentSettings(), p.cfg.Now(), p.appender.segmentBytes()
 	m.group.queue.mu.Lock()
@@ -137,8 +135,8 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	return due
 }
 
-// date gives segments whose records came without timestamps the time at which they were
-// last written, as Kafka does. Replicas differ in it: it is for what the leader decides.
+// fillTimestamps gives segments without record timestamps the time of their last write, as Kafka does.
+// That time differs between replicas, so only the leader's decisions may use it.
 func fillTimestamps(segs []seglog.SegmentInfo, log *seglog.Log, now time.Time) {
 	for i := range segs {
 		if segs[i].MaxTimestamp >= 0 {

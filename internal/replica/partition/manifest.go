@@ -41,7 +41,7 @@ const (
 	maxManifest     = 64 << 20 // bytes
 )
 
-// versioned gives a manifest the lowest version that tells all that is in it.
+// versioned sets the lowest version that can express the manifest.
 func (m Manifest) versioned() Manifest {
 	switch {
 	case m.Transactions != nil:
@@ -86,7 +86,7 @@ func (m Manifest) checked() (Manifest, error) {
 	return m, nil
 }
 
-// state is what manifests carry beside the log.
+// state is a partition's replicated state, apart from its log.
 type state struct {
 	epoch        int32 // of the last leader that began
 	epochs       epochs
@@ -101,8 +101,8 @@ type state struct {
 	refilled     int64 // the token of a refill that has ended, or 0
 }
 
-// manifestAt takes one State: a compaction may end at any time, and what is pending has to fit.
-// applyMu is held.
+// manifest returns the manifest for this state and a state of the log. The pending compactions are
+// derived from st, because a compaction may end at any time.
 func (s *state) manifest(st seglog.State) Manifest {
 	return Manifest{
 		Log:          st,

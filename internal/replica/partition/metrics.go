@@ -37,7 +37,7 @@ func NewMetrics(r prometheus.Registerer, places int) (*Metrics, error) {
 // recordsAt is where a batch of magic 2 has the number of its records.
 const recordsAt = 57
 
-// committed counts an item's batches that were stored.
+// countCommitted adds an item's stored batches to the metrics.
 func (a *appender) countCommitted(batches []pending, out *outcome) {
 	m := a.p.cfg.Metrics
 	if m == nil {

@@ -92,9 +92,9 @@ func leads(t *testing.T, p *Partition) (term uint64) {
 	}
 }
 
-// TestAppendIn: what was decided in another term is not stored. The coordinator of that term
+// TestAppendInTerm: what was decided in another term is not stored. The coordinator of that term
 // may have been followed by another one.
-func TestAppendIn(t *testing.T) {
+func TestAppendInTerm(t *testing.T) {
 	opened, err := OpenSolo(aloneOn(t, vfs.NewMem()))
 	if err != nil {
 		t.Fatal(err)

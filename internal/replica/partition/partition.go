@@ -78,7 +78,7 @@ func newPartition(cfg Config) *Partition {
 func logDir(dir string) string    { return vfs.Join(dir, "log") }
 func stagedDir(dir string) string { return vfs.Join(dir, "staged") }
 
-// Member says which partition this is. Its slot is 0 if it is in no shard.
+// Identity returns the partition's names. The slot is 0 in a Solo.
 func (p *Partition) Identity() Identity {
 	return Identity{Slot: p.slot, TopicID: p.cfg.TopicID, Topic: p.cfg.Topic, Index: p.cfg.Index}
 }
@@ -86,10 +86,10 @@ func (p *Partition) Identity() Identity {
 // Topic is the partition's topic, by name.
 func (p *Partition) Topic() string { return p.cfg.Topic }
 
-// Dir is the replica's directory.
+// Dir returns the partition's directory.
 func (p *Partition) Dir() string { return p.cfg.Dir }
 
-// Group is the replica's raft group, which may be its shard's.
+// Group returns the raft group that holds the partition.
 func (p *Partition) Group() *replication.Group { return p.group.opened() }
 
 // Machine returns the replica that holds the partition.
@@ -111,7 +111,7 @@ func (p *Partition) SetSettings(s Settings) {
 	p.mu.Unlock()
 }
 
-// MaxBatch is the size of the largest batch that is taken for now.
+// MaxBatch returns the topic's current max.message.bytes.
 func (p *Partition) MaxBatch() int { return int(p.currentSettings().MaxMessageBytes) }
 
 func (p *Partition) currentSettings() Settings {
@@ -120,7 +120,7 @@ func (p *Partition) currentSettings() Settings {
 	return p.settings
 }
 
-// setStatus takes in who leads the group.
+// setStatus records who leads the raft group.
 func (p *Partition) setStatus(s replication.Status) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -178,6 +178,7 @@ func (p *Partition) command(k kind, arg ...int64) []byte {
 	return c.encode()
 }
 
+// interrupt ends an apply that is waiting for the disk.
 func (p *Partition) interrupt() {
 	p.mu.Lock()
 	log := p.log
@@ -187,7 +188,8 @@ func (p *Partition) interrupt() {
 	}
 }
 
-// stopServing tells readers that the partition is being closed, and reports whether that is news.
+// stopServing marks the partition as closed and wakes its readers. It returns false if it was closed
+// already.
 func (p *Partition) stopServing() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -216,14 +218,14 @@ func (p *Partition) openLog(st seglog.State) error {
 		return err
 	}
 	p.appender.proposedSize.Store(p.state.segmentBytes)
-	p.cfg.Placeholder = nil // what is restored later has its segments from others
+	p.cfg.Placeholder = nil // a later manifest comes with a leader's segments
 	p.mu.Lock()
 	p.log, p.next = log, st.Next
 	p.mu.Unlock()
 	return nil
 }
 
-// stored is the log, whoever leads.
+// stored returns the log, on a leader or a follower, unless the partition is broken or closed.
 func (p *Partition) stored() (*seglog.Log, error) {
 	p.applyMu.Lock()
 	defer p.applyMu.Unlock()

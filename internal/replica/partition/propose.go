@@ -117,5 +117,6 @@ func outcomeOf(response any, i int) *outcome {
 	return &outcome{err: ErrStorage}
 }
 
-// proposeError: whatever raft says, the client asks for the leader and tries again.
+// proposeError turns any error of raft into ErrNotLeader, so that the client looks up the leader and
+// retries.
 func proposeError(err error) error { return errors.Join(ErrNotLeader, err) }

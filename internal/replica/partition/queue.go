@@ -32,7 +32,7 @@ const (
 	itemOverhead = 40
 )
 
-// An item is what an entry has for one partition.
+// item is one partition's share of an entry.
 type item struct {
 	p       *Partition
 	command []byte // an encoded command
@@ -58,7 +58,7 @@ type Queue struct {
 	drained   chan struct{} // closed when inFlight falls to 0; nil unless hold waits for that
 }
 
-// Flush lets go the batches that were stored with Write.More. It does not block.
+// Flush lets the proposer take the writes that were appended with Write.More. It does not block.
 func (q *Queue) Flush() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -77,7 +77,7 @@ func (q *Queue) pushLocked(p *Partition, it pending) {
 	q.batches++
 }
 
-// gathersLocked says that what is queued waits for more, or for an entry to land.
+// gathersLocked reports whether the queued writes should wait for more, or for an entry to commit.
 func (q *Queue) gathersLocked() bool {
 	if q.inFlight == 0 || q.queued >= worthBytes {
 		return false
@@ -85,9 +85,8 @@ func (q *Queue) gathersLocked() bool {
 	return q.spread || q.inFlight >= fewInFlight || q.taken >= manyBatches && q.batches < q.taken
 }
 
-// linger is for how long a committed entry still counts as in flight, so that the next one gathers
-// more. A producer that is alone and waits for its responses is never delayed: nothing of it is
-// queued before they are sent, which is when linger must be called.
+// linger returns how long a committed entry still counts as in flight, so that the next one gathers
+// more. Call it before responding: a lone producer then has nothing queued, and is never delayed.
 func (q *Queue) linger(took time.Duration) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -97,9 +96,8 @@ func (q *Queue) linger(took time.Duration) time.Duration {
 	return min(took/2, maxLinger)
 }
 
-// accept opens the queues when raft leads here, before the term's first entry
-// was applied even: a client that was told of the new leader need not come
-// twice. It refuses what is left when raft does not.
+// accept opens the queue, or closes it and refuses its writes. It opens before the term's first entry
+// is applied, so that a client that has heard of the new leader need not retry.
 func (q *Queue) accept(leading bool) {
 	q.mu.Lock()
 	q.accepting = leading
@@ -114,7 +112,7 @@ func (q *Queue) accept(leading bool) {
 	refuse(left, ErrNotLeader)
 }
 
-// dismiss refuses what a partition that has left has queued.
+// dismiss refuses the queued writes of a partition that has left the raft group.
 func (q *Queue) dismiss(p *Partition) {
 	q.mu.Lock()
 	left := q.popLocked(p, len(p.appender.queue), p.appender.queued)
@@ -125,7 +123,7 @@ func (q *Queue) dismiss(p *Partition) {
 	refuse(left, ErrNotLeader)
 }
 
-// popLocked removes the first n batches of a queue, which have so many bytes.
+// popLocked removes a partition's first n writes, which add up to the given bytes.
 func (q *Queue) popLocked(p *Partition, n, bytes int) []pending {
 	batches := p.appender.queue[:n:n]
 	if p.appender.queue = p.appender.queue[n:]; len(p.appender.queue) == 0 {
@@ -137,8 +135,8 @@ func (q *Queue) popLocked(p *Partition, n, bytes int) []pending {
 	return batches
 }
 
-// take removes the items of one entry from the queues; none while proposals are held back or
-// gather. A partition that has more goes behind the others.
+// take removes the items of one entry, or none while the queue is held or gathers. If there are any,
+// the caller must call entryDone. A partition with further writes moves to the end of the line.
 func (q *Queue) take() []item {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -210,9 +208,8 @@ func (q *Queue) gather(items []item) []byte {
 	return data
 }
 
-// hold keeps what is queued back while the leadership is handed over, and waits
-// for the entries in flight. If another replica leads then, the queue is refused;
-// if it does not, release lets it go on, in the same order.
+// hold stops new entries for a leadership transfer, and waits for those in flight. If the transfer
+// fails, release lets the queued writes continue in order.
 func (q *Queue) hold(ctx context.Context) (release func()) {
 	q.mu.Lock()
 	q.holds++
@@ -237,7 +234,7 @@ func (q *Queue) hold(ctx context.Context) (release func()) {
 	}
 }
 
-// landed counts an entry out of flight. What has gathered meanwhile may go.
+// entryDone records that an entry is no longer in flight.
 func (q *Queue) entryDone() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -250,5 +247,5 @@ func (q *Queue) entryDone() {
 	}
 }
 
-// poke has the proposer look at the queues.
+// notify wakes the proposer.
 func (q *Queue) notify() { signal(q.ready) }

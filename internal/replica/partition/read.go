@@ -101,7 +101,7 @@ func (p *Partition) Offsets() (o Offsets, leading bool) {
 	return p.offsets, p.leading
 }
 
-// Closed says that Close was called: the replica will not serve any more.
+// Closed reports whether the partition has stopped serving for good.
 func (p *Partition) Closed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

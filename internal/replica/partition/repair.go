@@ -9,12 +9,11 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
-// damagedDir holds what was set aside of a replica's segments, and what was
-// fetched in its place.
+// damagedDir holds a partition's quarantined segments, and their replacements while they are fetched.
 const damagedDir = "damaged"
 
-// CorruptError says that a replica can't be opened because of one segment, and
-// what that segment must be.
+// CorruptError reports the segment that keeps a partition from being opened, as its manifest describes
+// it.
 type CorruptError struct {
 	Dir     string // the partition's
 	Segment seglog.SegmentInfo
@@ -25,7 +24,7 @@ type CorruptError struct {
 func (e *CorruptError) Error() string { return e.Damage.Error() }
 func (e *CorruptError) Unwrap() error { return e.Damage }
 
-// damagedBy tells which segment of a State an error of seglog.Open is about.
+// corruptSegment returns the segment of st that an error of seglog.Open is about, or nil.
 func corruptSegment(err error, dir string, st seglog.State) *CorruptError {
 	var damage *seglog.DamageError
 	if !errors.As(err, &damage) {
@@ -39,22 +38,21 @@ func corruptSegment(err error, dir string, st seglog.State) *CorruptError {
 	return nil
 }
 
-// RepairClosed replaces a damaged segment of a replica that could not be opened by
-// what fetch returns, if its checksum is that of the replica's own manifest. The
-// damaged file is set aside in the replica's directory.
+// RepairClosed replaces a corrupt segment of a partition that could not be opened. It accepts the
+// fetched bytes only if they match the checksum in the partition's own manifest, and quarantines the
+// old file.
 func RepairClosed(fsys vfs.FS, dir string, segment seglog.SegmentInfo, fetch seglog.Fetch) error {
 	return seglog.MendClosed(fsys, logDir(dir), vfs.Join(dir, damagedDir), segment, fetch)
 }
 
-// StandIn makes a replica openable whose damaged segment lies below the group's log
-// start by now, so that nobody has it any more. If it is the newest one, Config.StandIn
-// must name it.
+// MakePlaceholder replaces a corrupt segment that no replica has any more, because it lies below the
+// log start by now. If it is the newest segment, Config.Placeholder must name it.
 func MakePlaceholder(fsys vfs.FS, dir string, segment seglog.SegmentInfo) error {
 	return seglog.StandIn(fsys, logDir(dir), vfs.Join(dir, damagedDir), segment)
 }
 
-// Repair is RepairClosed for an open replica; repaired is false if the segment is what
-// it must be, or not needed any more. One Mend runs at a time.
+// Repair is RepairClosed for an open partition; repaired is false if the segment is intact or no
+// longer needed. Calls must not overlap.
 func (s Storage) Repair(segment int64, fetch seglog.Fetch) (repaired bool, err error) {
 	log, err := s.p.stored()
 	if err != nil {
@@ -68,8 +66,8 @@ func SegmentFile(dir string, segment, generation int64) string {
 	return vfs.Join(logDir(dir), seglog.FileName(segment, generation))
 }
 
-// Graft replaces the beginning of the log, with a damaged segment in it, by another
-// replica's segments (seglog.Log.Graft).
+// ReplacePrefix replaces the beginning of the log, which holds a corrupt segment, by another replica's
+// segments (seglog.Log.Graft).
 func (s Storage) ReplacePrefix(ctx context.Context, corrupt int64, from seglog.State, fetch seglog.Fetch) error {
 	log, err := s.p.stored()
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/raftsman/raftsman/internal/record"
 )
 
-// Errors of a refill.
+// Errors of a restore from a backup, which routes and stored formats call a refill.
 var (
 	// ErrRefilling: the partition is being filled from a backup and takes nothing else.
 	ErrRefilling = errors.New("the partition is being restored from a backup")
@@ -16,16 +16,16 @@ var (
 	ErrNotEmpty = errors.New("the partition is not empty")
 	// ErrNoRefill: the partition is not being filled, or from something else.
 	ErrNoRefill = errors.New("the partition is not being restored from this backup")
-	// ErrRefillData: the batches do not fit behind what was filled in.
+	// ErrRefillData: the batches do not fit after what was filled in.
 	ErrRefillData = errors.New("the batches do not fit")
 )
 
 // Refill is how far a partition is filled from a backup.
 type Refill struct {
-	// Token says from what; 0 is none, the partition is as any other.
+	// Token identifies the backup. It is 0 unless a restore is in progress.
 	Token int64 `json:"token"`
 	Start int64 `json:"start"` // log start
-	Next  int64 `json:"next"`  // offset behind the last batch
+	Next  int64 `json:"next"`  // offset after the last batch
 	// Ended is the token of the refill that the partition has completed, or 0.
 	Ended int64 `json:"ended,omitempty"`
 }
@@ -44,10 +44,9 @@ func (r Restorer) Progress() (Refill, error) {
 	return Refill{r.p.state.refill, o.Start, r.p.next, r.p.state.refilled}, nil
 }
 
-// Begin makes an empty partition begin at offset and take batches with their
-// offsets, from Fill alone, until End. token, above 0, says what it is filled
-// from; to begin again with the same one changes nothing. Errors: ErrNotLeader,
-// ErrNotEmpty, ErrRefilling (with another token), ErrStorage.
+// Begin makes an empty partition start at offset, and accept batches only from Fill until End. The
+// token, above 0, identifies the backup; repeating the call with the same one changes nothing. Errors:
+// ErrNotLeader, ErrNotEmpty, ErrRefilling (for another token), ErrStorage.
 func (r Restorer) Begin(token, offset int64) error {
 	if token <= 0 || offset < 0 {
 		return fmt.Errorf("%w: token %d, offset %d", ErrRefillData, token, offset)
@@ -58,12 +57,11 @@ func (r Restorer) Begin(token, offset int64) error {
 	return r.propose(nil, kindRefillBegin, token, offset)
 }
 
-// Fill stores batches as they are, but for the leader epoch, at the offsets that
-// they carry. Those below the next offset are there already and are left out. It
-// returns when they are committed and applied here; after an error some may be. most
-// is the size of the largest batch that all replicas' logs take. data is the
-// partition's from now on. Errors: ErrNotLeader, ErrNoRefill, ErrRefillData,
-// ErrInvalidRecord, ErrStorage, and those of record.Batch.ValidateStored.
+// Fill stores batches at their own offsets, changing only their leader epoch, and skips those that are
+// already stored. It returns when they are applied here; after an error some may be. most is the
+// largest batch that every replica's write-ahead log can hold. data belongs to the partition from now
+// on. Errors: ErrNotLeader, ErrNoRefill, ErrRefillData, ErrInvalidRecord, ErrStorage, and those of
+// record.Batch.ValidateStored.
 func (r Restorer) Fill(token int64, data []byte, most int32) error {
 	if len(data) == 0 {
 		return fmt.Errorf("%w: there are none", ErrRefillData)
@@ -112,9 +110,8 @@ func (r Restorer) Fill(token int64, data []byte, most int32) error {
 	return nil
 }
 
-// End opens the partition: its log starts at start and goes on at next, behind
-// markers that abort the transactions still open, and it takes records as any other. Errors: ErrNotLeader, ErrNoRefill, ErrRefillData,
-// ErrStorage.
+// End sets the log start and the next offset, aborts the open transactions, and lets producers write
+// again. Errors: ErrNotLeader, ErrNoRefill, ErrRefillData, ErrStorage.
 func (r Restorer) End(token, start, next int64) error {
 	now, err := r.Progress()
 	if err != nil {

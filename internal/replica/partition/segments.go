@@ -21,9 +21,8 @@ const (
 	smallEntry = 256
 )
 
-// segmentBytes is the size at which new segments begin, where there are so many
-// already and the topic wants another size. Some hundred small ones are all there
-// ever are.
+// segmentBytes returns the size of new segments in a log that already has so many. It raises a tiny
+// segment.bytes as the log grows, which limits small segments to a few hundred.
 func segmentBytes(want int64, segments int) int64 {
 	if want >= smallSegment || segments < fewSegments {
 		return want
@@ -32,7 +31,7 @@ func segmentBytes(want int64, segments int) int64 {
 	return max(want, leastSegment<<steps)
 }
 
-// segmentBytes is what this leader's entries are to say.
+// segmentBytes returns the segment size that this leader should propose.
 func (a *appender) segmentBytes() int64 {
 	a.p.mu.Lock()
 	log, want := a.p.log, a.p.settings.SegmentBytes
@@ -45,9 +44,8 @@ func (a *appender) segmentBytes() int64 {
 
 const defaultSegment = 256 << 20
 
-// usableSegmentBytes returns the size that an entry gives new segments. Leaders of earlier
-// versions have proposed 0 when they could not read their configuration: the default
-// counts then, which is the same on all replicas.
+// usableSegmentBytes replaces an invalid segment size by a default that is the same on all replicas.
+// Released versions have proposed 0 when they could not read their configuration.
 func usableSegmentBytes(n int64) int64 {
 	if n <= 0 || n > seglog.MaxSegmentBytes {
 		return defaultSegment

@@ -19,18 +19,18 @@ import (
 
 // ShardConfig describes one replica of a shard. Its functions must not block.
 type ShardConfig struct {
-	// Config is the group's, and what its members have in common. Index is the shard's number.
+	// Config is the raft group's, and what its partitions have in common. Index is the shard's number.
 	Config
-	// Member completes the configuration of a partition that is being opened. It has no Settings
+	// Configure completes the configuration of a partition that is being opened. It has no Settings
 	// until SetSettings, and so loses nothing to retention.
 	Configure func(Identity, *Config)
-	// Deleted says whether a topic has a tombstone.
+	// Deleted reports whether a topic has a tombstone.
 	Deleted func(topicID string) bool
-	// Released says whether the new shard of a sealed member has committed an entry.
+	// Released reports whether the new shard of a sealed partition has committed an entry.
 	Released func(Identity) bool
-	// OnChange is told that Members or Seals has changed.
+	// OnChange is called when Partitions or Seals has changed.
 	OnChange func()
-	// OnCorrupt is told of each member that keeps the shard from being opened.
+	// OnCorrupt is called for each partition that keeps the shard from being opened.
 	OnCorrupt func(Identity, *CorruptError)
 }
 
@@ -41,27 +41,27 @@ type Shard struct {
 	group      *group
 	partitions atomic.Pointer[partitionSet] // replaced under mu
 
-	// stageMu allows one staging, Restore or removal of members at a time. It is taken first.
+	// stageMu allows one snapshot transfer, Restore or removal of partitions at a time. It is taken first.
 	stageMu     sync.Mutex
 	stager      stager
 	stagedIndex uint64      // ShardManifest.Applied of the manifest that is ready to be installed, or 0
 	restores    uint64      // calls of Restore; changed under applyMu too
 	toErase     []uint32    // slots whose removal has failed
-	eraseFailed atomic.Bool // there are some
+	eraseFailed atomic.Bool // toErase is not empty
 
-	// applyMu is held by raft's apply goroutine. It is taken before those of the members.
+	// applyMu is held by raft's apply goroutine. It is taken before those of the partitions.
 	applyMu    sync.Mutex
 	epoch      int32
 	broken     error
 	touched    []*Partition  // whose applyMu this ApplyBatch holds
 	items      []decodedItem // for reuse
 	applied    atomic.Uint64 // index of the last entry
-	reannounce bool          // this ApplyBatch may have changed which members are served
+	reannounce bool          // this ApplyBatch may have changed which partitions are served
 
 	durable       atomic.Uint64 // applied of the newest durable manifest
 	manifestBytes atomic.Int64  // its size
 
-	// statusMu orders what members are told of the leadership.
+	// statusMu orders the changes of leadership that the partitions see.
 	statusMu   sync.Mutex
 	status     replication.Status
 	sealsKnown bool // when it was elected, its log had no seal to apply
@@ -78,13 +78,13 @@ type Shard struct {
 	closed  bool
 }
 
-// members is immutable.
+// partitionSet is an immutable set of a shard's partitions.
 type partitionSet struct {
 	bySlot map[uint32]*Partition
 	list   []*Partition // by slot
 }
 
-// SlotDir is the directory of a member in that of its shard.
+// SlotDir is the directory of a partition in that of its shard.
 func SlotDir(shard string, slot uint32) string {
 	return vfs.Join(shard, strconv.FormatUint(uint64(slot), 10))
 }
@@ -125,7 +125,7 @@ func OpenShard(cfg ShardConfig) (*Shard, error) {
 	return s, nil
 }
 
-// SettleShard is Settle for a shard.
+// SettleShard is SettleSolo for a shard.
 func SettleShard(cfg ShardConfig, into uint64) error {
 	s, err := newShard(cfg)
 	if err != nil {
@@ -134,7 +134,7 @@ func SettleShard(cfg ShardConfig, into uint64) error {
 	return errors.Join(cfg.Host.Settle(cfg.Replica, into, s), s.group.closeLogs())
 }
 
-// Close closes the shard with its members. Pending appends are answered with ErrNotLeader.
+// Close implements Machine.
 func (s *Shard) Close() error {
 	s.mu.Lock()
 	was := s.closed
@@ -149,13 +149,13 @@ func (s *Shard) Close() error {
 	return s.group.close()
 }
 
-// Group is the replica's raft group.
+// Group implements Machine.
 func (s *Shard) Group() *replication.Group { return s.group.opened() }
 
-// Members returns the partitions, by slot. The slice must not be changed.
+// Partitions implements Machine.
 func (s *Shard) Partitions() []*Partition { return s.partitions.Load().list }
 
-// Size is how many bytes the members' segments hold.
+// Size implements Machine.
 func (s *Shard) Size() (bytes int64) {
 	for _, p := range s.Partitions() {
 		bytes += p.Size()
@@ -207,7 +207,7 @@ func (s *Shard) changes() (entries [][]byte) {
 	return entries
 }
 
-// newMember returns a partition without a log.
+// newPartition returns a partition whose log is not open yet.
 func (s *Shard) newPartition(m Identity, segmentBytes int64) *Partition {
 	cfg := s.cfg.Config
 	cfg.Topic, cfg.TopicID, cfg.Index, cfg.Dir = m.Topic, m.TopicID, m.Index, SlotDir(s.cfg.Dir, m.Slot)
@@ -219,7 +219,7 @@ func (s *Shard) newPartition(m Identity, segmentBytes int64) *Partition {
 	return p
 }
 
-// change adds and removes members, and tells them who leads.
+// change adds and removes partitions, and tells them who leads.
 func (s *Shard) change(add, remove []*Partition) {
 	if len(add)+len(remove) == 0 {
 		return
@@ -252,9 +252,9 @@ func (s *Shard) change(add, remove []*Partition) {
 
 func compareSlots(a, b *Partition) int { return cmp.Compare(a.slot, b.slot) }
 
-// tell names this replica as a member's leader only if that can't have left by a seal that is not
-// applied yet. It would announce a term that the member's new shard is still below, and clients
-// would ignore that shard's leader. statusMu is held.
+// announce passes the leadership to a partition's OnStatus. It claims to lead only if no unapplied
+// seal can have moved the partition: otherwise it would announce a term above the new shard's, and
+// clients would ignore that shard's leader. statusMu is held.
 func (s *Shard) announce(p *Partition) {
 	if status := s.status; p.cfg.OnStatus != nil {
 		_, serves := p.Offsets()
@@ -263,10 +263,10 @@ func (s *Shard) announce(p *Partition) {
 	}
 }
 
-// mostUnapplied entries are searched for a seal. With more, members are announced when they are served.
+// mostUnapplied entries are searched for a seal. With more, partitions are announced when they are served.
 const mostUnapplied = 32
 
-// knowsSeals says whether all seals in the log are applied.
+// knowsSeals reports whether all seals in the log are applied.
 func (s *Shard) knowsSeals() bool {
 	entries, ok := s.entriesAfter(s.applied.Load(), mostUnapplied)
 	return ok && !slices.ContainsFunc(entries, func(l *raft.Log) bool {
@@ -302,14 +302,14 @@ func (s *Shard) onStatus(status replication.Status) {
 	}
 }
 
-// Reached implements replication.Membership.
+// Reached implements replication.Partitionship.
 func (s *Shard) Reached() (epoch, generation int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.reached[0], s.reached[1]
 }
 
-// EncodeReached implements replication.Membership.
+// EncodeReached implements replication.Partitionship.
 func (s *Shard) EncodeReached(epoch, generation int64) (data, ext []byte) {
 	return nil, encodeReached(s.now(), epoch, generation)
 }

@@ -6,10 +6,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// void is the outcome of an item whose slot has no member, or a sealed one.
+// void is the outcome of an item whose slot has no partition, or a sealed one.
 var void = &outcome{err: ErrNotLeader}
 
-// ApplyBatch implements replication.StateMachine. Each member is published once, at the end.
+// ApplyBatch implements replication.StateMachine. Each partition is published once, at the end.
 func (s *Shard) ApplyBatch(entries []*raft.Log) []any {
 	s.applyMu.Lock()
 	defer s.applyMu.Unlock()
@@ -47,7 +47,7 @@ func (s *Shard) ApplyBatch(entries []*raft.Log) []any {
 	return responses
 }
 
-// touch locks a member until the end of ApplyBatch.
+// touch locks a partition until the end of ApplyBatch.
 func (s *Shard) touch(p *Partition) {
 	if !p.touched {
 		p.applyMu.Lock()
@@ -113,7 +113,7 @@ func (s *Shard) applyItems(l *raft.Log, items []decodedItem) ([]*outcome, error)
 	return outcomes, nil
 }
 
-// add makes empty members in the present epoch. A slot that was used is passed over.
+// add makes empty partitions in the present epoch. A slot that was used is passed over.
 func (s *Shard) add(additions []Addition, time int64) error {
 	var added []*Partition
 	defer func() { s.change(added, nil) }()

@@ -10,13 +10,13 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
-// A member of a deleted topic, or a released one, is removed on each node by itself, without a majority. Its directory
+// A partition of a deleted topic, or a released one, is removed on each node by itself, without a majority. Its directory
 // is renamed to a marker, which needs no space, and then emptied. While a manifest may name the
-// member, the marker has Restore pass over it.
+// partition, the marker has Restore pass over it.
 
 const deletedSuffix = ".deleted"
 
-// ErrStaging says that members can't be removed now, because the shard is catching up.
+// ErrStaging says that partitions can't be removed now, because the shard is catching up.
 var ErrStaging = errors.New("the shard is fetching segments")
 
 func (s *Shard) marker(slot uint32) string { return SlotDir(s.cfg.Dir, slot) + deletedSuffix }
@@ -49,7 +49,7 @@ func (s *Shard) readMarkers() error {
 	return s.erase(marked)
 }
 
-// HasDeleted says whether RemoveDeleted has something to do.
+// HasDeleted reports whether RemoveDeleted has something to do.
 func (s *Shard) HasDeleted() bool {
 	return s.eraseFailed.Load() || slices.ContainsFunc(s.Partitions(), s.removable)
 }
@@ -58,7 +58,7 @@ func (s *Shard) removable(p *Partition) bool {
 	return s.cfg.Deleted(p.cfg.TopicID) || p.Sealed() && s.cfg.Released(p.Identity())
 }
 
-// RemoveDeleted removes the members whose topics have tombstones or that were released, and their files.
+// RemoveDeleted removes the partitions whose topics have tombstones or that were released, and their files.
 func (s *Shard) RemoveDeleted() (removed []Identity, err error) {
 	if !s.stageMu.TryLock() {
 		return nil, ErrStaging
@@ -82,8 +82,8 @@ func (s *Shard) removeUnnamed(used slots, named map[uint32]bool) error {
 	return s.remove(gone, slices.DeleteFunc(stored, stays))
 }
 
-// remove closes members, and buries them and some more slots. It does not wait for an apply, which
-// may be waiting for the space that this frees. stageMu is held.
+// remove closes partitions, and erases their files and those of more slots. It does not wait for an
+// apply, which may be waiting for the space that this frees. stageMu is held.
 func (s *Shard) remove(gone []*Partition, more []uint32) (err error) {
 	for _, p := range gone {
 		p.removed.Store(true)
@@ -108,7 +108,7 @@ func (s *Shard) remove(gone []*Partition, more []uint32) (err error) {
 	return err
 }
 
-// bury makes markers durable, and then removes what is in them.
+// erase durably renames the slots' directories to markers, and then empties them.
 func (s *Shard) erase(all []uint32) error {
 	if len(all) == 0 {
 		return nil
@@ -137,7 +137,7 @@ func (s *Shard) erase(all []uint32) error {
 	return nil
 }
 
-// mark makes no marker for a member without a directory: no manifest of this replica names a file of it.
+// mark makes no marker for a partition without a directory: no manifest of this replica names a file of it.
 func (s *Shard) mark(slot uint32) error {
 	fsys := s.cfg.Segments.FS
 	_, err := fsys.Stat(s.marker(slot))
@@ -156,7 +156,7 @@ func (s *Shard) mark(slot uint32) error {
 }
 
 // pruneMarkers removes the markers that a durable snapshot makes needless, unless a leader's
-// manifest has come since or may be about to: that may still name their members.
+// manifest has come since or may be about to: that may still name their partitions.
 func (s *Shard) pruneMarkers(durable *ShardManifest, restores uint64) error {
 	if !s.stageMu.TryLock() {
 		return nil

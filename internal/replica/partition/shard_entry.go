@@ -22,7 +22,7 @@ const (
 	shardSeal       shardKind = 5
 )
 
-// Member names a partition in a shard. A slot is used once, and 0 never.
+// Identity names a partition and its slot. A shard uses each slot once, and never 0.
 type Identity struct {
 	Slot    uint32 `json:"slot"`
 	TopicID string `json:"topic_id"`
@@ -167,7 +167,7 @@ func decodeShardEntry(ext []byte, items []decodedItem) (e shardEntry, err error)
 	return e, err
 }
 
-// member reads one whose slot is above another.
+// identity reads an Identity whose slot must be greater than above.
 func (f *fields) identity(above uint32) Identity {
 	return Identity{uint32(f.number(uint64(above)+1, math.MaxUint32)), string(f.sized()), string(f.sized()), int32(f.number(0, math.MaxInt32))}
 }
@@ -199,23 +199,23 @@ func describeShardEntry(ext []byte) string {
 	return kinds[kindEpochStart].name
 }
 
-// EntrySlots returns the slots that an entry of a shard concerns, and the members that it adds or
+// EntrySlots returns the slots that an entry of a shard concerns, and the partitions that it adds or
 // seals. Both are empty for an entry about the whole raft group, or one that is malformed.
-func EntrySlots(ext []byte) (slots []uint32, members []Identity) {
+func EntrySlots(ext []byte) (slots []uint32, named []Identity) {
 	e, err := decodeShardEntry(ext, nil)
 	if err != nil {
 		return nil, nil
 	}
-	members = e.split.Partitions
+	named = e.split.Partitions
 	for _, a := range e.additions {
-		members = append(members, a.Identity)
+		named = append(named, a.Identity)
 	}
-	for _, m := range members {
+	for _, m := range named {
 		slots = append(slots, m.Slot)
 	}
 	for _, it := range e.items {
 		slots = append(slots, it.slot)
 	}
 	slices.Sort(slots)
-	return slices.Compact(slots), members
+	return slices.Compact(slots), named
 }

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// A member that takes hotRate bytes a second over hotWindow fills entries by itself, and would
+// A partition that takes hotRate bytes a second over hotWindow fills entries by itself, and would
 // rather not share the goroutine that applies them.
 const (
 	hotRate   = 16 << 20
 	hotWindow = time.Minute
 )
 
-// heat tells from the times of entries whether a member is hot. Only add needs applyMu.
+// heat tells from the times of entries whether a partition is hot. Only add needs applyMu.
 type heat struct {
 	since, bytes int64        // of the present window; ms
 	until        atomic.Int64 // it is hot; ms
@@ -28,7 +28,7 @@ func (h *heat) add(now int64, bytes int) {
 	h.bytes += int64(bytes)
 }
 
-// Hot returns the slots of the members that were hot of late.
+// Hot returns the slots of the partitions that were hot of late.
 func (s *Shard) Hot() (slots []uint32) {
 	now := s.now()
 	for _, p := range s.Partitions() {

@@ -21,7 +21,7 @@ type ShardManifest struct {
 	Applied uint64   `json:"applied"` // index of the last entry in it
 	Epoch   int32    `json:"epoch"`
 	Reached [2]int64 `json:"reached"`
-	// Used are all slots that ever had a member. Deleted and released ones are not among Members.
+	// Used are all slots that ever had a partition. Deleted and released ones are not among Partitions.
 	Used       slots          `json:"used"`
 	Partitions []SlotManifest `json:"members"` // by slot
 	Seals      []Seal         `json:"seals,omitempty"`
@@ -45,22 +45,22 @@ func DecodeShardManifest(b []byte) (m ShardManifest, err error) {
 		return m, errors.New("manifest: the used slots are out of order")
 	}
 	last := uint32(0)
-	for _, member := range m.Partitions {
-		if member.Slot <= last || !m.Used.has(member.Slot) {
-			return m, fmt.Errorf("manifest: slot %d does not fit", member.Slot)
+	for _, one := range m.Partitions {
+		if one.Slot <= last || !m.Used.has(one.Slot) {
+			return m, fmt.Errorf("manifest: slot %d does not fit", one.Slot)
 		}
-		if _, err := member.Manifest.checked(); err != nil {
-			return m, fmt.Errorf("slot %d: %w", member.Slot, err)
+		if _, err := one.Manifest.checked(); err != nil {
+			return m, fmt.Errorf("slot %d: %w", one.Slot, err)
 		}
-		last = member.Slot
+		last = one.Slot
 	}
 	for _, seal := range m.Seals {
 		last = 0
-		for _, member := range seal.Partitions {
-			if seal.Into < 1 || member.Slot <= last {
+		for _, one := range seal.Partitions {
+			if seal.Into < 1 || one.Slot <= last {
 				return m, fmt.Errorf("manifest: the seal for shard %d does not fit", seal.Into)
 			}
-			last = member.Slot
+			last = one.Slot
 		}
 	}
 	return m, nil
@@ -104,7 +104,7 @@ func (s *Shard) Snapshot() (raft.FSMSnapshot, error) {
 	return snap, nil
 }
 
-// Restore implements replication.StateMachine. It looks at all members before it fails, so that
+// Restore implements replication.StateMachine. It looks at all partitions before it fails, so that
 // all corruption is known after one attempt.
 func (s *Shard) Restore(r io.ReadCloser) error {
 	defer r.Close()
@@ -140,25 +140,25 @@ func (s *Shard) restore(m ShardManifest) error {
 	var added []*Partition
 	var errs []error
 	live, named := s.partitions.Load().bySlot, make(map[uint32]bool, len(m.Partitions))
-	for _, member := range m.Partitions {
-		if s.isMarked(member.Slot) {
+	for _, one := range m.Partitions {
+		if s.isMarked(one.Slot) {
 			continue
 		}
-		p := live[member.Slot]
+		p := live[one.Slot]
 		if p == nil {
-			p = s.newPartition(member.Identity, member.Manifest.SegmentBytes)
+			p = s.newPartition(one.Identity, one.Manifest.SegmentBytes)
 		}
-		err := p.install(member.Manifest)
-		if err == nil && live[member.Slot] == nil {
+		err := p.install(one.Manifest)
+		if err == nil && live[one.Slot] == nil {
 			added = append(added, p)
 		}
-		if err != nil && s.cfg.Deleted(member.TopicID) {
+		if err != nil && s.cfg.Deleted(one.TopicID) {
 			continue // nobody could repair it, and nobody needs it
 		}
-		if named[member.Slot] = true; err != nil {
-			errs = append(errs, fmt.Errorf("partition %s/%d: %w", member.Topic, member.Index, err))
+		if named[one.Slot] = true; err != nil {
+			errs = append(errs, fmt.Errorf("partition %s/%d: %w", one.Topic, one.Index, err))
 			if p.corrupt != nil {
-				s.cfg.OnCorrupt(member.Identity, p.corrupt)
+				s.cfg.OnCorrupt(one.Identity, p.corrupt)
 			}
 		}
 	}

@@ -13,15 +13,15 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
-// Members leave a shard only for a new one on the same nodes (docs/adr/0040):
+// Partitions leave a shard only for a new one on the same nodes (docs/adr/0040):
 //
-//  1. The leader commits a seal. The members take nothing more, and stay in the shard's manifests.
-//  2. Each node that has a durable manifest behind the seal links their segments into its replica
+//  1. The leader commits a seal. The partitions take nothing more, and stay in the shard's manifests.
+//  2. Each node that has a durable manifest with the seal links their segments into its replica
 //     of the new shard, which begins with their state (HandOff).
-//  3. When the new shard has committed an entry, the members are released, and removed as deleted
+//  3. When the new shard has committed an entry, the partitions are released, and removed as deleted
 //     ones are.
 
-// Split names the members that leave for a new shard. They keep their slots.
+// Split names the partitions that leave for a new shard. They keep their slots.
 type Split struct {
 	Into       int32      `json:"into"`
 	Partitions []Identity `json:"members"` // by slot
@@ -38,19 +38,19 @@ type Seal struct {
 
 // Errors of HandOff.
 var (
-	// ErrNotSealed says that this replica has not sealed the members yet, or has released some.
+	// ErrNotSealed says that this replica has not sealed the partitions yet, or has released some.
 	ErrNotSealed = errors.New("the replica does not have all sealed partitions")
 	// ErrNoSnapshot says that the shard must take a snapshot first.
 	ErrNoSnapshot = errors.New("the seal is in no snapshot yet")
 )
 
-// Sealed says whether the partition has left for a new shard.
+// Sealed reports whether the partition has left for a new shard.
 func (p *Partition) Sealed() bool { return p.sealedFor.Load() != 0 }
 
 // left says that its shard applies nothing more to the partition.
 func (p *Partition) left() bool { return p.removed.Load() || p.Sealed() }
 
-// Seals returns the seals of which this replica still has members.
+// Seals returns the seals of which this replica still has partitions.
 func (s *Shard) Seals() []Seal { return s.sealsOf(s.partitions.Load()) }
 
 func (s *Shard) sealsOf(all *partitionSet) []Seal {
@@ -61,7 +61,7 @@ func (s *Shard) sealsOf(all *partitionSet) []Seal {
 	})
 }
 
-// unsealedLocked says whether sealing would change anything.
+// unsealedLocked reports whether sealing would change anything.
 func (s *Shard) unsealedLocked(split Split) bool {
 	bySlot := s.partitions.Load().bySlot
 	return slices.ContainsFunc(split.Partitions, func(m Identity) bool {
@@ -70,7 +70,7 @@ func (s *Shard) unsealedLocked(split Split) bool {
 	})
 }
 
-// seal applies a seal. A member that was never added is added first, so that all leave the same way.
+// seal applies a seal. A partition that was never added is added first, so that all leave the same way.
 func (s *Shard) seal(seal Seal, time int64) error {
 	additions := make([]Addition, len(seal.Partitions))
 	for i, m := range seal.Partitions {
@@ -97,7 +97,7 @@ func (s *Shard) seal(seal Seal, time int64) error {
 	return nil
 }
 
-// markSealed returns the members that were not sealed before. A seal is final.
+// markSealed returns the partitions that were not sealed before. A seal is final.
 func (s *Shard) markSealed(seal Seal) (sealed []*Partition) {
 	bySlot := s.partitions.Load().bySlot
 	for _, m := range seal.Partitions {
@@ -108,8 +108,8 @@ func (s *Shard) markSealed(seal Seal) (sealed []*Partition) {
 	return sealed
 }
 
-// HandOff makes dir, durably, hold the members that were sealed for a new shard. It returns that
-// shard's first manifest, and the term that its terms must lie above. It may be repeated until the
+// HandOff durably links into dir the partitions that were sealed for a new shard. It returns that
+// shard's first manifest, and the term that its terms must exceed. It may be repeated until the
 // manifest is stored.
 func (s *Shard) HandOff(into int32, dir string) (manifest []byte, term uint64, err error) {
 	if !s.stageMu.TryLock() {
@@ -141,16 +141,16 @@ func (s *Shard) HandOff(into int32, dir string) (manifest []byte, term uint64, e
 	return manifest, seals[at].Term, err
 }
 
-// pinSealed returns the new shard's manifest, and pins for its members. stageMu is held.
+// pinSealed returns the new shard's manifest, and pins for its partitions. stageMu is held.
 func (s *Shard) pinSealed(seal Seal) (m ShardManifest, pins map[*Partition]*seglog.Pin, err error) {
 	m = ShardManifest{Version: shardManifestVersion, Shard: seal.Into, Applied: 1, Epoch: int32(seal.Term)}
 	pins = make(map[*Partition]*seglog.Pin)
-	for _, member := range seal.Partitions {
-		m.Used = m.Used.with(member.Slot)
-		if s.cfg.Deleted(member.TopicID) {
+	for _, one := range seal.Partitions {
+		m.Used = m.Used.with(one.Slot)
+		if s.cfg.Deleted(one.TopicID) {
 			continue
 		}
-		p := s.partitions.Load().bySlot[member.Slot]
+		p := s.partitions.Load().bySlot[one.Slot]
 		if p == nil || p.sealedFor.Load() != seal.Into {
 			return m, pins, ErrNotSealed
 		}
@@ -158,7 +158,7 @@ func (s *Shard) pinSealed(seal Seal) (m ShardManifest, pins map[*Partition]*segl
 		log, err := p.storedLocked()
 		if err == nil {
 			pins[p] = log.Pin()
-			m.Partitions = append(m.Partitions, SlotManifest{member, p.state.manifest(pins[p].State())})
+			m.Partitions = append(m.Partitions, SlotManifest{one, p.state.manifest(pins[p].State())})
 		}
 		p.applyMu.Unlock()
 		if err != nil {
@@ -173,16 +173,16 @@ const dirsAtOnce = 8
 
 func (s *Shard) clone(pins map[*Partition]*seglog.Pin, dir string) error {
 	fsys := s.cfg.Segments.FS
-	members := slices.SortedFunc(maps.Keys(pins), compareSlots)
+	sealed := slices.SortedFunc(maps.Keys(pins), compareSlots)
 	var goals []seglog.Goal
-	for _, p := range members {
+	for _, p := range sealed {
 		goals = append(goals, seglog.Goal{Log: p.log, State: pins[p].State()})
 	}
 	if err := errors.Join(seglog.SyncAll(goals), fsys.MkdirAll(dir)); err != nil {
 		return err
 	}
 	dirs := []string{filepath.Dir(dir), dir}
-	for _, p := range members {
+	for _, p := range sealed {
 		own := SlotDir(dir, p.slot)
 		if err := fsys.RemoveAll(own); err != nil {
 			return err

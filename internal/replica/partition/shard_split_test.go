@@ -91,7 +91,7 @@ func (m *splitModel) lead(r *shardReplica) {
 	r.grow(r.rnd.IntN(5))
 }
 
-// seal also takes a member along that was never added.
+// seal also takes a partition along that was never added.
 func (m *splitModel) seal() {
 	m.slots++
 	m.alone[m.slots] = machine(vfs.NewMem(), m.writer)
@@ -115,7 +115,7 @@ func (m *splitModel) seal() {
 	m.commit(encodeSeal(10, Split{Into: 10, Partitions: m.leavers}), nil, nil)
 }
 
-// begin opens a node's replica of the new shard: with the sealed members, or empty if the split has ended.
+// begin opens a node's replica of the new shard: with the sealed partitions, or empty if the split has ended.
 func (m *splitModel) begin(n *splitNode) {
 	if m.next == nil || n.next.shard != nil {
 		return
@@ -138,7 +138,7 @@ func (m *splitModel) begin(n *splitNode) {
 	}
 }
 
-// begun says whether a replica of the new shard has a state.
+// begun reports whether a replica of the new shard has a state.
 func (r *shardReplica) begun() bool { return r.shard != nil && r.shard.applied.Load() > 0 }
 
 // catchUp sends a follower the leader's snapshot, unless it is ahead.
@@ -228,7 +228,7 @@ func (m *splitModel) run() (found violation) {
 	return ""
 }
 
-// settle has the nodes that are left go on without faults. They must end with all members in one shard each.
+// settle has the nodes that are left go on without faults. They must end with all partitions in one shard each.
 func (m *splitModel) settle() {
 	for range 3 {
 		for _, n := range m.nodes {

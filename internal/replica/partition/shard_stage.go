@@ -80,7 +80,7 @@ func (s *Shard) sweep() {
 	}
 }
 
-// source serves the segments of a manifest by their places.
+// source serves the segments of a shard's manifest by their positions in it.
 type source struct {
 	pins  []*seglog.Pin
 	files []sourceFile
@@ -101,15 +101,15 @@ func (s *Shard) Source(manifest []byte) (replication.Source, error) {
 		return nil, err
 	}
 	src, live := new(source), s.partitions.Load().bySlot
-	for _, member := range m.Partitions {
+	for _, one := range m.Partitions {
 		var pin *seglog.Pin
-		if p := live[member.Slot]; p != nil {
-			if pin, err = p.pinFor(member.Manifest.Log); err != nil {
+		if p := live[one.Slot]; p != nil {
+			if pin, err = p.pinFor(one.Manifest.Log); err != nil {
 				return nil, errors.Join(err, src.Close())
 			}
 			src.pins = append(src.pins, pin)
 		}
-		for _, info := range member.Manifest.Log.Segments {
+		for _, info := range one.Manifest.Log.Segments {
 			src.files = append(src.files, sourceFile{pin, info.Base})
 		}
 	}
@@ -123,7 +123,7 @@ func (s *source) ReadAt(file int64, p []byte, off int64) (int, error) {
 	return s.files[file].pin.ReadAt(s.files[file].base, p, off)
 }
 
-// recountHeld bounds how often Held visits every member: it is called before each read.
+// recountHeld bounds how often Held visits every partition: it is called before each read.
 const recountHeld = 100 * time.Millisecond
 
 func (s *source) Held() int64 {

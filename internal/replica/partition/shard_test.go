@@ -24,7 +24,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
-// shardHistory is a shard's committed log, and for each member a partition with a group of its
+// shardHistory is a shard's committed log, and for each partition a partition with a group of its
 // own that has applied the same commands.
 type shardHistory struct {
 	t         *testing.T
@@ -335,7 +335,7 @@ func (r *shardReplica) snapshot(meanwhile func()) (manifest []byte, ok bool) {
 	meanwhile()
 	sink := &shardSink{r: r}
 	err = snap.Persist(sink)
-	return sink.Bytes(), !errors.Is(err, seglog.ErrClosed) && r.must(err) // closed: a member was removed meanwhile
+	return sink.Bytes(), !errors.Is(err, seglog.ErrClosed) && r.must(err) // closed: a partition was removed meanwhile
 }
 
 func (r *shardReplica) removeDeleted() {
@@ -344,7 +344,7 @@ func (r *shardReplica) removeDeleted() {
 	r.must(err)
 }
 
-// TestShardModel: members answer and store what partitions with groups of their own do, whenever
+// TestShardModel: partitions answer and store what partitions with groups of their own do, whenever
 // the power is cut in an addition, a deletion or a snapshot, and even if tombstones are forgotten.
 func TestShardModel(t *testing.T) {
 	t.Parallel()
@@ -441,7 +441,7 @@ func TestShardCatchUpModel(t *testing.T) {
 	}
 }
 
-// TestShardFetchesWhatIsMissing: a follower that lacks one batch fetches that, whatever its members hold.
+// TestShardFetchesWhatIsMissing: a follower that lacks one batch fetches that, whatever its partitions hold.
 func TestShardFetchesWhatIsMissing(t *testing.T) {
 	t.Parallel()
 	h := newShardHistory(t, 1)
@@ -465,7 +465,7 @@ func TestShardFetchesWhatIsMissing(t *testing.T) {
 	}
 }
 
-// TestShardStagesEndsOnly: a follower that is one batch behind in each of 500 members writes those
+// TestShardStagesEndsOnly: a follower that is one batch behind in each of 500 partitions writes those
 // batches and nothing else, in each round.
 func TestShardStagesEndsOnly(t *testing.T) {
 	t.Parallel()
@@ -508,7 +508,7 @@ func TestShardStagesEndsOnly(t *testing.T) {
 	follower.check()
 }
 
-// TestShardStopsAsAWhole: after an entry that can't be applied no member goes on.
+// TestShardStopsAsAWhole: after an entry that can't be applied no partition goes on.
 func TestShardStopsAsAWhole(t *testing.T) {
 	t.Parallel()
 	r := newShardHistory(t, 1).replica()

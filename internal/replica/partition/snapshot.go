@@ -67,7 +67,7 @@ func (p *Partition) capture(into *snapshot) (Manifest, error) {
 	return p.state.manifest(st), nil
 }
 
-// pinFor pins the segments of a manifest.
+// pinFor pins the segments of a manifest, for a follower to fetch.
 func (p *Partition) pinFor(st seglog.State) (*seglog.Pin, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,6 +81,9 @@ func (p *Partition) pinFor(st seglog.State) (*seglog.Pin, error) {
 	return pin, nil
 }
 
+// install replaces the partition's state by a manifest's. It adopts the staged segments, if any, and
+// truncates the log to the manifest. A failure leaves the partition broken. The caller holds the state
+// machine's stageMu.
 func (p *Partition) install(m Manifest) error {
 	p.applyMu.Lock()
 	defer p.applyMu.Unlock()

@@ -28,7 +28,7 @@ func newSolo(cfg Config) *Solo {
 	return s
 }
 
-// OpenSolo opens a replica of a partition that has a raft group to itself, and joins that.
+// OpenSolo opens a replica and joins its raft group.
 func OpenSolo(cfg Config) (*Solo, error) {
 	s := newSolo(cfg)
 	p := s.p
@@ -68,8 +68,7 @@ func SettleSolo(cfg Config, into uint64) error {
 	return errors.Join(cfg.Host.Settle(cfg.Replica, into, s), s.p.closeLog())
 }
 
-// Close ends what Open has returned: it leaves the group, waits for everything that runs for this
-// replica and closes its segments. Pending appends are answered with ErrNotLeader.
+// Close implements Machine.
 func (s *Solo) Close() error {
 	if !s.p.stopServing() {
 		return nil

@@ -21,8 +21,7 @@ func (s *Solo) Snapshot() (raft.FSMSnapshot, error) {
 	return snap, nil
 }
 
-// Restore implements replication.StateMachine: at start it cuts the segments to
-// the manifest; on a running follower it adopts the staged ones.
+// Restore implements replication.StateMachine.
 func (s *Solo) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	b, err := io.ReadAll(io.LimitReader(r, maxManifest))

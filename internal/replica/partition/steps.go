@@ -38,7 +38,7 @@ func (w *Write) step() step {
 	return step{stepAbort, *w.Marker}
 }
 
-// transactional reports whether the item needs a kindTransactions entry.
+// transactional reports whether the write needs a kindTransactions command.
 func (w *Write) transactional() bool { return w.Marker != nil || w.Number != 0 }
 
 func (s step) appendTo(b []byte) []byte {

@@ -13,14 +13,14 @@ import (
 // Storage verifies and repairs a partition's segments on this node, whether it leads or not.
 type Storage struct{ p *Partition }
 
-// Replica is how far a replica is, whoever leads.
+// Progress is how much of a partition a node has applied.
 type Progress struct {
 	Applied       uint64 // index of the last applied entry
 	Start         int64  // first readable offset
 	HighWatermark int64  // one after the last record that was applied
 }
 
-// Replica returns how far this replica is.
+// Progress returns how much of the partition this node has applied.
 func (s Storage) Progress() (Progress, error) {
 	if _, err := s.p.stored(); err != nil {
 		return Progress{}, err
@@ -31,9 +31,8 @@ func (s Storage) Progress() (Progress, error) {
 	return Progress{Applied: applied, Start: s.p.offsets.Start, HighWatermark: s.p.offsets.HighWatermark}, nil
 }
 
-// Digest sums up what this replica stores of a range below its high watermark.
-// If the range begins below the log start, which is returned in any case, the
-// Digest is empty.
+// Digest hashes a range below the high watermark, and returns the log start. The digest is empty if
+// the range begins below that.
 func (s Storage) Digest(r seglog.DigestRequest) (d seglog.Digest, start int64, err error) {
 	log, err := s.p.stored()
 	if err != nil {
@@ -52,8 +51,8 @@ func (s Storage) Digest(r seglog.DigestRequest) (d seglog.Digest, start int64, e
 	return d, st.Start, err
 }
 
-// Prove compares a segment with the checksum that this replica has kept of it;
-// damage is empty if it matches, or if the segment is gone.
+// Verify compares a segment with its stored checksum, and describes a mismatch. The description is
+// empty if the segment is intact or gone.
 func (s Storage) Verify(segment int64) (corruption string, err error) {
 	log, err := s.p.stored()
 	if err != nil {
@@ -72,7 +71,7 @@ func (s Storage) Verify(segment int64) (corruption string, err error) {
 	return "", err
 }
 
-// Segment describes the segment that begins at base; nothing if there is none.
+// Segment describes the segment that begins at base, or returns the zero value.
 func (s Storage) Segment(base int64) (info seglog.SegmentInfo) {
 	log, err := s.p.stored()
 	if err != nil {
@@ -86,7 +85,7 @@ func (s Storage) Segment(base int64) (info seglog.SegmentInfo) {
 	return info
 }
 
-// Layout is what a replica's segments are.
+// Layout describes a partition's segments on one node.
 type Layout struct {
 	// CompactedUpTo is where the part ends that was compacted, or may be at any
 	// time. After it the batches are as they were appended.
@@ -96,7 +95,7 @@ type Layout struct {
 	Settled int64 `json:"settled,omitempty"`
 }
 
-// Layout returns what this replica's segments are.
+// Layout describes the segments, and how far compaction may have changed them.
 func (s Storage) Layout() (l Layout, err error) {
 	log, st, pending, err := s.p.compactor.backlog()
 	if err != nil {
@@ -118,8 +117,8 @@ func (s Storage) Layout() (l Layout, err error) {
 	return l, err
 }
 
-// Values sums up the last value of each key in a range below this replica's high
-// watermark. It takes up to memory bytes for the keys.
+// Values hashes the last value of each key in a range below the high watermark. It uses up to memory
+// bytes for the keys.
 func (s Storage) Values(ctx context.Context, r seglog.ValuesRequest, memory int64) (v seglog.Values, err error) {
 	log, err := s.p.stored()
 	if err != nil {

@@ -6,8 +6,8 @@ import (
 	"github.com/raftsman/raftsman/internal/record"
 )
 
-// stamp gives the batches of an entry the leader's time, if the topic wants that.
-// The batches are the partition's, and nobody else has seen them yet.
+// stamp sets the batches' timestamps to the leader's time, if the topic uses LogAppendTime. It changes
+// them in place.
 func (a *appender) stamp(items []pending) {
 	if !a.p.currentSettings().LogAppendTime {
 		return
@@ -22,8 +22,8 @@ func (a *appender) stamp(items []pending) {
 	}
 }
 
-// appendTime is what a producer is told: -1 for CreateTime, else the time of its
-// batch, which for a duplicate is that of the first copy.
+// appendTimeOf returns the append time for a response: -1 with CreateTime, and for a duplicate that of
+// the first copy.
 func (a *appender) appendTimeOf(it pending, b batchOutcome) int64 {
 	switch {
 	case it.appendTime == 0 || b.err != nil:

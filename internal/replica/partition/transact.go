@@ -87,8 +87,8 @@ type Producer struct {
 	OpenAt           int64
 }
 
-// Producers lists the idempotent producers by id. Errors: ErrNotLeader, ErrRefilling: that
-// is how a backup learns of it.
+// Producers lists the idempotent producers by id. It fails with ErrNotLeader or ErrRefilling; the
+// latter is how a backup notices a restore in progress.
 func (p *Partition) Producers() ([]Producer, error) {
 	if _, leading := p.Offsets(); !leading {
 		return nil, ErrNotLeader

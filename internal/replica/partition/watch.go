@@ -1,11 +1,11 @@
 package partition
 
-// Watcher is told that something has changed. Ring is called with locks held: it
-// neither blocks nor calls back.
+// Watcher is notified of a change in a partition. Ring is called with locks held, and must neither
+// block nor call the partition.
 type Watcher interface{ Ring() }
 
-// Watch has w rung, once, when the offsets or the leadership are others than were
-// seen, at once if they are already, or when the replica closes.
+// Watch calls w.Ring once: as soon as the offsets or the leadership differ from those given, or the
+// partition is closed.
 func (p *Partition) Watch(w Watcher, seen Offsets, leading bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -48,7 +48,7 @@ func (p *Partition) Changed() <-chan struct{} {
 	return b
 }
 
-// bell is a Watcher to wait for: it is closed when it is rung.
+// closer is a Watcher that closes a channel.
 type closer chan struct{}
 
 func (b closer) Ring() { close(b) }
