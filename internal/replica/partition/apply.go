@@ -1,8 +1,6 @@
 package partition
 
-import (
-	"github.com/hashicorp/raft"
-)
+import "github.com/hashicorp/raft"
 
 // outcome is the result of applying one command.
 type outcome struct {

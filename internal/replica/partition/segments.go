@@ -1,8 +1,6 @@
 package partition
 
-import (
-	"github.com/raftsman/raftsman/internal/storage/seglog"
-)
+import "github.com/raftsman/raftsman/internal/storage/seglog"
 
 const (
 	// smallSegment is the least segment.bytes of Kafka 4. Before that it was 14, and
