@@ -182,12 +182,11 @@ bench: ## Go benchmarks of each hop against another commit; ARGS='-base COMMIT -
 	cd test/bench && go run . hops $(ARGS)
 
 .PHONY: build-bench
-build-bench: build build-etcd ## build bin/bench and bin/nats-server, which it measures raftsman beside
-	cd test/bench && CGO_ENABLED=0 go build -trimpath -o ../../bin/nats-server github.com/nats-io/nats-server/v2
+build-bench: build build-etcd ## build bin/bench
 	cd test/bench && go build -o ../../bin/bench .
 
 .PHONY: bench-peers
-bench-peers: build-bench ## raftsman beside JetStream and a Kafka server in memory, for hours; ARGS='-round 10s', as bench run -help
+bench-peers: build-bench ## raftsman beside a Kafka server in memory, for hours; ARGS='-round 10s', as bench run -help
 	bin/bench run $(ARGS)
 
 .PHONY: test-bench

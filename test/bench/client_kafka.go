@@ -21,6 +21,7 @@ var codecs = map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip"
 	"snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression()}
 
 // kafkaClient is franz-go: acks=all, idempotent as by default, without linger unless a workload has one.
+// Its methods may be called concurrently.
 type kafkaClient struct {
 	addrs    []string
 	tls      *tls.Config // nil for plaintext
@@ -30,6 +31,9 @@ type kafkaClient struct {
 	codec    kgo.CompressionCodec
 	cl       *kgo.Client
 	adm      *kadm.Client
+
+	maxRetain     int64                             // limits the bytes that create retains; 0 is no limit
+	otherProducer func(producing) (producer, error) // replaces franz-go's producer, if set
 }
 
 func newKafkaClient(addrs []string, first int32, secure *tls.Config) (k *kafkaClient, err error) {
@@ -80,20 +84,16 @@ func connect(ctx context.Context, cfg *config, ps *processes, addrs []string, ce
 	return k, nil
 }
 
-// asClient keeps a nil pointer out of the interface.
-func asClient(k *kafkaClient, err error) (client, error) {
-	if err != nil {
-		return nil, err
-	}
-	return k, nil
-}
-
 func (k *kafkaClient) close() { k.cl.Close() }
 
 // createAtOnce is below the 10,000 metadata records that Kafka's controller allows one request.
 const createAtOnce = 5000
 
+// create creates the topic with a replica on every node. A node keeps about retain bytes of it.
 func (k *kafkaClient) create(ctx context.Context, partitions int, retain int64) error {
+	if k.maxRetain > 0 {
+		retain = min(retain, k.maxRetain)
+	}
 	share := retain / int64(partitions)
 	segment := min(256<<20, max(1<<20, share/4)) // whole segments are removed, and one is being written
 	settings := map[string]*string{
@@ -115,9 +115,6 @@ func (k *kafkaClient) create(ctx context.Context, partitions int, retain int64) 
 	return nil
 }
 
-// kafka is for workloads that need Kafka's protocol.
-func (k *kafkaClient) kafka() *kafkaClient { return k }
-
 // metadata asks anew: kadm would answer with what it has heard within the last seconds.
 func (k *kafkaClient) metadata(ctx context.Context) ([]kmsg.MetadataResponseTopicPartition, error) {
 	req := kmsg.NewPtrMetadataRequest()
@@ -134,6 +131,8 @@ func (k *kafkaClient) metadata(ctx context.Context) ([]kmsg.MetadataResponseTopi
 	return resp.Topics[0].Partitions, kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 }
 
+// leaders returns each partition's leader as an index into nodes(). It fails while a partition
+// has no leader or a replica lags.
 func (k *kafkaClient) leaders(ctx context.Context) ([]int, error) {
 	partitions, err := k.metadata(ctx)
 	if err != nil {
@@ -160,6 +159,7 @@ func (k *kafkaClient) leaders(ctx context.Context) ([]int, error) {
 	return leaders, ends.Error()
 }
 
+// offsets returns a partition's first retained offset and the next one to be written.
 func (k *kafkaClient) offsets(ctx context.Context, partition int) (start, end int64, err error) {
 	first, last, err := k.listOffsets(ctx)
 	if err != nil {
@@ -177,6 +177,7 @@ func (k *kafkaClient) listOffsets(ctx context.Context) (first, last kadm.ListedO
 	return first, last, err
 }
 
+// bounds is offsets for all partitions.
 func (k *kafkaClient) bounds(ctx context.Context, partitions int) (start, end []int64, err error) {
 	first, last, err := k.listOffsets(ctx)
 	if err != nil {
@@ -199,7 +200,11 @@ type kafkaProducer struct {
 	keyed bool
 }
 
+// producer returns a producer with its own connections.
 func (k *kafkaClient) producer(ctx context.Context, how producing) (producer, error) {
+	if k.otherProducer != nil {
+		return k.otherProducer(how)
+	}
 	opts := []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(k.codec), kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.ProducerLinger(how.linger), kgo.MaxBufferedRecords(1 << 20), kgo.WithContext(ctx)}
@@ -230,14 +235,13 @@ func (p *kafkaProducer) send(m *message) {
 
 func (p *kafkaProducer) close() { p.cl.Close() }
 
-func (k *kafkaClient) consume(ctx context.Context, partition int, how consuming, f func(offset int64, value []byte) bool) error {
-	from := kgo.NewOffset().AtStart()
-	if how.tail {
-		from = kgo.NewOffset().AtEnd()
-	}
+// consume calls f for each message of a partition until f returns false or ctx ends. It opens
+// its own connections. f must not keep the value.
+func (k *kafkaClient) consume(ctx context.Context, partition int, from kgo.Offset, f func(offset int64, value []byte) bool) error {
 	return k.consumeFrom(ctx, map[int32]kgo.Offset{int32(partition): from}, func(r *kgo.Record) bool { return f(r.Offset, r.Value) })
 }
 
+// consumeAll is consume for all partitions, from their start.
 func (k *kafkaClient) consumeAll(ctx context.Context, partitions int, f func(partition int, offset int64, value []byte) bool) error {
 	from := make(map[int32]kgo.Offset, partitions)
 	for p := range int32(partitions) {

@@ -12,12 +12,13 @@ import (
 // withC are the systems that need a C compiler to be built.
 var withC = []system{{name: byLibrdkafka, start: startForLibrdkafka, version: librdkafkaVersion}}
 
-func startForLibrdkafka(ctx context.Context, cfg *config, ps *processes) (client, error) {
+func startForLibrdkafka(ctx context.Context, cfg *config, ps *processes) (*kafkaClient, error) {
 	k, err := startNodes(ctx, cfg, ps, cfg.binary("raftsman"), 0, cfg.raftsmanFlags)
 	if err != nil {
 		return nil, err
 	}
-	return librdkafkaClient{k}, nil
+	k.otherProducer = k.librdkafkaProducer
+	return k, nil
 }
 
 func librdkafkaVersion(context.Context, *config) (string, error) {
@@ -25,17 +26,14 @@ func librdkafkaVersion(context.Context, *config) (string, error) {
 	return "librdkafka " + version, nil
 }
 
-// librdkafkaClient produces with librdkafka: acks=all, idempotent, without compression and
-// linger, all else as it comes. The rest is franz-go's.
-type librdkafkaClient struct{ *kafkaClient }
-
 type librdkafkaProducer struct {
 	p        *kafka.Producer
 	done     func(*message)
 	reported chan struct{} // closed when there are no more reports
 }
 
-func (k librdkafkaClient) producer(_ context.Context, how producing) (producer, error) {
+// librdkafkaProducer returns an idempotent producer with acks=all and without compression or linger.
+func (k *kafkaClient) librdkafkaProducer(how producing) (producer, error) {
 	p, err := kafka.NewProducer(&kafka.ConfigMap{
 		"bootstrap.servers": strings.Join(k.addrs, ","), "enable.idempotence": true, "acks": "all", "linger.ms": 0,
 		"log_level": 0, "go.delivery.report.fields": "none", "go.events.channel.size": 1 << 14, "go.produce.channel.size": 0,

@@ -36,7 +36,7 @@ func TestLimits(t *testing.T) {
 		}
 		return summarise(rounds)
 	}
-	ratio := limit{workload: "pipelined:1", figure: "rate", than: jetStream, bound: 3}
+	ratio := limit{workload: "pipelined:1", figure: "rate", than: released, bound: 3}
 	own := limit{workload: "pipelined:100", figure: "rate", than: "pipelined:16", bound: 0.8}
 	worst := limit{workload: "failover:1", figure: "gap_max_ms", most: true, bound: 1000, worst: true}
 	for _, c := range []struct {
@@ -46,11 +46,11 @@ func TestLimits(t *testing.T) {
 		reached float64
 		met     bool
 	}{
-		{"a ratio that is met", ratio, all(counting("pipelined:1", "raftsman", 300), counting("pipelined:1", jetStream, 100)), 3, true},
-		{"a ratio that is missed", ratio, all(counting("pipelined:1", "raftsman", 299), counting("pipelined:1", jetStream, 100)), 2.99, false},
+		{"a ratio that is met", ratio, all(counting("pipelined:1", "raftsman", 300), counting("pipelined:1", released, 100)), 3, true},
+		{"a ratio that is missed", ratio, all(counting("pipelined:1", "raftsman", 299), counting("pipelined:1", released, 100)), 2.99, false},
 		{"no peer", ratio, all(counting("pipelined:1", "raftsman", 300)), math.NaN(), false},
-		{"no raftsman", ratio, all(counting("pipelined:1", jetStream, 300)), math.NaN(), false},
-		{"a peer that did nothing", ratio, all(counting("pipelined:1", "raftsman", 300), counting("pipelined:1", jetStream, 0)), math.NaN(), false},
+		{"no raftsman", ratio, all(counting("pipelined:1", released, 300)), math.NaN(), false},
+		{"a peer that did nothing", ratio, all(counting("pipelined:1", "raftsman", 300), counting("pipelined:1", released, 0)), math.NaN(), false},
 		{"an own workload", own, all(counting("pipelined:100", "raftsman", 79), counting("pipelined:16", "raftsman", 100)), 0.79, false},
 		{"the worst, not the median", worst, all(counting("failover:1", "raftsman", 100, 100, 1500)), 1500, false},
 	} {
@@ -80,8 +80,8 @@ func TestLimitsNameWhatThereIs(t *testing.T) {
 
 func TestComparisonIsPrinted(t *testing.T) {
 	var b strings.Builder
-	printComparison(&b, summarise(append(counting("pipelined:1", "raftsman", 400), counting("pipelined:1", jetStream, 100)...)))
-	for _, want := range []string{"raftsman / jetstream", "pipelined:1 rate ≥ 3 × jetstream ", "4  met (rounds: 1, too few to count)", "–  not measured"} {
+	printComparison(&b, summarise(append(counting("keyed:1000", "raftsman", 400), counting("keyed:1000", released, 100)...)))
+	for _, want := range []string{"raftsman / released", "keyed:1000 rate ≥ 3 × released ", "4  met (rounds: 1, too few to count)", "–  not measured"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("no %q in\n%s", want, &b)
 		}

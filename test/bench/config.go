@@ -50,7 +50,7 @@ func (cfg *config) bind(f *flag.FlagSet) {
 	f.StringVar(&cfg.base, "base", "", "another raftsman program, such as the one before a change, to measure as the system "+baseSystem)
 	f.StringVar(&cfg.released, "released", "", "the released raftsman program, to measure as the system "+released+"; make build-releases builds it")
 	f.StringVar(&cfg.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd, for the systems raftsman and "+baseSystem+"; consecutive messages overlap, so batches compress well")
-	f.StringVar(&cfg.bin, "bin", "bin", "directory with the programs raftsman, etcd and nats-server")
+	f.StringVar(&cfg.bin, "bin", "bin", "directory with the programs raftsman and etcd")
 	f.StringVar(&cfg.dir, "dir", "", "directory on a real disk for the systems' data, which is removed again (default: a new one in the directory for temporary files)")
 	f.StringVar(&cfg.out, "out", "bench.jsonl", "results file, appended to")
 	f.Func("raftsman-flag", "a flag for raftsman serve, not for base and released, such as --wal-file-size=33554432; may be repeated", func(s string) error {

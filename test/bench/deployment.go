@@ -13,7 +13,7 @@ import (
 type deployment struct {
 	ps      *processes
 	disk    *disk // nil unless the workload wants one of its own
-	client  client
+	client  *kafkaClient
 	warmth  warmth
 	flushes bool // see setFlushing
 }
@@ -51,7 +51,7 @@ func (d *deployment) remove() {
 
 // empty deletes the topic of Kafka's brokers, and waits until its files are gone.
 func (d *deployment) empty(ctx context.Context) error {
-	if _, err := d.client.(kafkaSpeaker).kafka().adm.DeleteTopic(ctx, topic); err != nil {
+	if _, err := d.client.adm.DeleteTopic(ctx, topic); err != nil {
 		return err
 	}
 	return d.ps.until(ctx, "the topic's deletion", 5*time.Minute, func(context.Context) error {

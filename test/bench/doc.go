@@ -1,6 +1,6 @@
 // Command bench measures raftsman beside others, in turn and under the same load.
 //
-//	bench run       workloads against raftsman, Kafka, JetStream and kfake; appends to a results file
+//	bench run       workloads against raftsman, Kafka and kfake; appends to a results file
 //	bench compare   medians and ratios of results files, and which limits they meet
 //	bench chart     their rates beside Kafka's, as SVG
 //	bench hops      Go benchmarks of this commit and another one, alternately, by benchstat

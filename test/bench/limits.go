@@ -18,8 +18,6 @@ type limit struct {
 }
 
 const (
-	jetStream    = "jetstream"
-	always       = "jetstream-always"
 	inMemory     = "kfake"
 	kafkaDefault = "kafka"
 	kafkaFlush   = "kafka-flush"
@@ -32,12 +30,6 @@ const (
 // limits is what raftsman has to show, on the built binary with real fsync, in one run with the
 // others.
 var limits = []limit{
-	{workload: "pipelined:1", figure: "rate", than: jetStream, bound: 3},
-	{workload: "pipelined:1", figure: "rate", than: always, bound: 5},
-	{workload: "pipelined:1", figure: "servers_us", than: jetStream, most: true, bound: 0.35},
-	{workload: "pipelined:16", figure: "rate", than: jetStream, bound: 3.5},
-	{workload: "pipelined:16", figure: "rate", than: always, bound: 6},
-	{workload: "pipelined:16", figure: "servers_us", than: jetStream, most: true, bound: 0.35},
 	{workload: "pipelined:16", of: secured, figure: "rate", than: "raftsman", bound: 0.7},
 	{workload: "pipelined:16", of: manyACLs, figure: "rate", than: secured, bound: 0.95},
 
@@ -58,17 +50,10 @@ var limits = []limit{
 	{workload: "failover:1", figure: "gap_ms", than: baseSystem, most: true, bound: 1.05},
 	{workload: "election:1", figure: "gap_ms", than: baseSystem, most: true, bound: 1.05},
 
-	{workload: "single:1", figure: "p50_ms", than: always, most: true, bound: 0.55},
-	{workload: "single:1", figure: "p99_ms", than: always, most: true, bound: 1},
-
 	{workload: "transaction:4", figure: "rate", than: kafkaFlush, bound: 1.5},
 	{workload: "transactions:4", figure: "rate", than: kafkaFlush, bound: 1.5},
 
-	{workload: "read-warm:1", figure: "rate", than: jetStream, bound: 2.5},
 	{workload: "read-warm:1", figure: "rate", than: inMemory, bound: 1},
-	{workload: "read-cold:1", figure: "rate", than: jetStream, bound: 1.5},
-
-	{workload: "connections:1", figure: "rate", than: jetStream, bound: 1},
 
 	{workload: "failover:1", figure: "gap_ms", most: true, bound: 250},
 	{workload: "failover:1", figure: "gap_max_ms", most: true, bound: 1000, worst: true},

@@ -31,8 +31,7 @@ type loading struct {
 	window  int    // messages outstanding on all lanes together; each has at least one
 	clients int    // with connections of their own; lanes are dealt out to them
 	limit   uint64 // messages of each lane; 0: as many as can be
-	lossy   bool
-	keyed   bool // each message has a key, whose hash chooses its partition
+	keyed   bool   // each message has a key, whose hash chooses its partition
 	linger  time.Duration
 	eager   bool // see producing
 }
@@ -74,11 +73,7 @@ func makeLoad(ctx context.Context, e *env, how loading) (*load, context.Context,
 		l.lanes = append(l.lanes, newLane(l, e, i, windowOf(i, how.window, lanes)))
 	}
 	for _, numbers := range deal(lanes, how.clients) {
-		var parts []int
-		for _, i := range numbers {
-			parts = append(parts, l.lanes[i].partition)
-		}
-		p, err := e.client.producer(ctx, producing{partitions: parts, done: done, lossy: how.lossy, keyed: how.keyed, linger: how.linger, eager: how.eager})
+		p, err := e.client.producer(ctx, producing{done: done, keyed: how.keyed, linger: how.linger, eager: how.eager})
 		if err != nil {
 			l.close()
 			return nil, nil, fmt.Errorf("make a producer: %w", err)

@@ -68,7 +68,7 @@ func turns(cfg *config) []turn {
 	for _, w := range cfg.chosen {
 		for n := range cfg.roundsOf(w) {
 			for _, s := range cfg.systems {
-				if w.why(s) == "" && (w.only == nil || slices.Contains(w.only, s.name)) {
+				if !(w.onDisk && s.inMemory) && (w.only == nil || slices.Contains(w.only, s.name)) {
 					all = append(all, turn{n + 1, w, s})
 				}
 			}

@@ -22,8 +22,8 @@ var jvmFlags = []string{"-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMilli
 // every link has mutual TLS, and that many ACLs are enforced.
 func apacheKafka(name string, acls int, flushes bool) system {
 	return system{name: name, version: kafkaVersion, brokers: fmt.Sprint(acls, " ACLs"), flushes: flushes,
-		start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
-			return asClient(startKafka(ctx, cfg, ps, acls))
+		start: func(ctx context.Context, cfg *config, ps *processes) (*kafkaClient, error) {
+			return startKafka(ctx, cfg, ps, acls)
 		}}
 }
 
@@ -36,7 +36,7 @@ func setFlushing(ctx context.Context, d *deployment, on bool) error {
 	if on {
 		change.Op, change.Value = kadm.SetConfig, kadm.StringPtr("1")
 	}
-	responses, err := d.client.(kafkaSpeaker).kafka().adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{change})
+	responses, err := d.client.adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{change})
 	for _, r := range responses {
 		err = errors.Join(err, r.Err)
 	}

@@ -11,14 +11,14 @@ import (
 // These are other builds of raftsman, named by -base and -released.
 const baseSystem, released = "base", "released"
 
-func startRaftsman(ctx context.Context, cfg *config, ps *processes) (client, error) {
-	return asClient(startNodes(ctx, cfg, ps, cfg.binary("raftsman"), 0, cfg.raftsmanFlags))
+func startRaftsman(ctx context.Context, cfg *config, ps *processes) (*kafkaClient, error) {
+	return startNodes(ctx, cfg, ps, cfg.binary("raftsman"), 0, cfg.raftsmanFlags)
 }
 
 func otherBuild(name string, program func(*config) string) system {
 	return system{name: name, program: program,
-		start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
-			return asClient(startNodes(ctx, cfg, ps, program(cfg), 0, nil))
+		start: func(ctx context.Context, cfg *config, ps *processes) (*kafkaClient, error) {
+			return startNodes(ctx, cfg, ps, program(cfg), 0, nil)
 		},
 		version: func(ctx context.Context, cfg *config) (string, error) { return output(ctx, program(cfg), "version") },
 	}
@@ -26,8 +26,8 @@ func otherBuild(name string, program func(*config) string) system {
 
 // securedRaftsman has mutual TLS on client and peer links, and enforces that many ACLs.
 func securedRaftsman(name string, acls int) system {
-	return system{name: name, version: raftsmanVersion, start: func(ctx context.Context, cfg *config, ps *processes) (client, error) {
-		return asClient(startNodes(ctx, cfg, ps, cfg.binary("raftsman"), acls, cfg.raftsmanFlags))
+	return system{name: name, version: raftsmanVersion, start: func(ctx context.Context, cfg *config, ps *processes) (*kafkaClient, error) {
+		return startNodes(ctx, cfg, ps, cfg.binary("raftsman"), acls, cfg.raftsmanFlags)
 	}}
 }
 

@@ -26,7 +26,7 @@ func short(t *testing.T, system, workload string) *config {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"raftsman", "etcd", "nats-server"} {
+	for _, name := range []string{"raftsman", "etcd"} {
 		if _, err := os.Stat(filepath.Join(bin, name)); err != nil {
 			t.Fatalf("%v: run these tests with `make test-bench`", err)
 		}

@@ -12,23 +12,18 @@ import (
 
 // A tally is what the servers have counted by some time.
 type tally struct {
-	epochs                     map[int32]int32 // by partition; nil without Kafka's protocol
+	epochs                     map[int32]int32 // by partition
 	records, entries, requests float64         // 0 without raftsman's metrics
 }
 
-// kafkaSpeaker is a client of Kafka's protocol.
-type kafkaSpeaker interface{ kafka() *kafkaClient }
-
 func (e *env) tally(ctx context.Context) (t tally, err error) {
-	if c, ok := e.client.(kafkaSpeaker); ok {
-		partitions, err := c.kafka().metadata(ctx)
-		if err != nil {
-			return t, fmt.Errorf("ask for leader epochs: %w", err)
-		}
-		t.epochs = make(map[int32]int32, len(partitions))
-		for _, p := range partitions {
-			t.epochs[p.Partition] = p.LeaderEpoch
-		}
+	partitions, err := e.client.metadata(ctx)
+	if err != nil {
+		return t, fmt.Errorf("ask for leader epochs: %w", err)
+	}
+	t.epochs = make(map[int32]int32, len(partitions))
+	for _, p := range partitions {
+		t.epochs[p.Partition] = p.LeaderEpoch
 	}
 	for _, p := range e.ps.nodes() {
 		if p.metrics == "" {
@@ -47,9 +42,7 @@ func (e *env) tally(ctx context.Context) (t tally, err error) {
 
 // since adds to f what has happened after an earlier tally.
 func (t tally) since(before tally, f figures) {
-	if t.epochs != nil {
-		f["leader_changes"] = 0
-	}
+	f["leader_changes"] = 0
 	for partition, epoch := range t.epochs {
 		if epoch != before.epochs[partition] {
 			f["leader_changes"]++

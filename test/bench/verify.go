@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // readers read back at once.
@@ -19,8 +21,8 @@ func verify(ctx context.Context, e *env) (total verdict, err error) {
 	if e.committed > 0 {
 		return verifyCommitted(ctx, e)
 	}
-	if c, ok := e.client.(wholeReader); ok && e.partitions > manyPartitions {
-		return verifyWhole(ctx, e, c)
+	if e.partitions > manyPartitions {
+		return verifyWhole(ctx, e)
 	}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -49,16 +51,8 @@ func verify(ctx context.Context, e *env) (total verdict, err error) {
 // manyPartitions are read by one client rather than by one each.
 const manyPartitions = 100
 
-// wholeReader is a client that can read all partitions at once.
-type wholeReader interface {
-	// bounds are those of offsets, of all partitions.
-	bounds(ctx context.Context, partitions int) (start, end []int64, err error)
-	// consumeAll is consume from the start of all partitions, with offsets.
-	consumeAll(ctx context.Context, partitions int, f func(partition int, offset int64, value []byte) bool) error
-}
-
-func verifyWhole(ctx context.Context, e *env, c wholeReader) (total verdict, err error) {
-	start, end, err := c.bounds(ctx, e.partitions)
+func verifyWhole(ctx context.Context, e *env) (total verdict, err error) {
+	start, end, err := e.client.bounds(ctx, e.partitions)
 	if err != nil {
 		return total, err
 	}
@@ -75,7 +69,7 @@ func verifyWhole(ctx context.Context, e *env, c wholeReader) (total verdict, err
 		defer cancel(nil)
 		idle := time.AfterFunc(readIdle, func() { cancel(fmt.Errorf("nothing came for %v, and partitions are not read to their end", readIdle)) })
 		defer idle.Stop()
-		err = c.consumeAll(ctx, e.partitions, func(p int, offset int64, value []byte) bool {
+		err = e.client.consumeAll(ctx, e.partitions, func(p int, offset int64, value []byte) bool {
 			idle.Reset(readIdle)
 			if offset >= end[p] {
 				return true
@@ -93,7 +87,7 @@ func verifyWhole(ctx context.Context, e *env, c wholeReader) (total verdict, err
 			return total, err
 		}
 	}
-	if start, _, err = c.bounds(ctx, e.partitions); err != nil {
+	if start, _, err = e.client.bounds(ctx, e.partitions); err != nil {
 		return total, err
 	}
 	for p := range all {
@@ -120,7 +114,7 @@ func verifyPartition(ctx context.Context, e *env, p int) (verdict, error) {
 }
 
 // readTo reads a partition from its start up to offset end.
-func readTo(ctx context.Context, c client, p int, end int64, f func(offset int64, value []byte)) error {
+func readTo(ctx context.Context, c *kafkaClient, p int, end int64, f func(offset int64, value []byte)) error {
 	start, _, err := c.offsets(ctx, p)
 	if err != nil || start >= end {
 		return err
@@ -132,7 +126,7 @@ func readTo(ctx context.Context, c client, p int, end int64, f func(offset int64
 		cancel(fmt.Errorf("partition %d ends at %d, and for %v nothing came after %d", p, end, readIdle, next.Load()))
 	})
 	defer idle.Stop()
-	err = c.consume(ctx, p, consuming{offsets: true}, func(offset int64, value []byte) bool {
+	err = c.consume(ctx, p, kgo.NewOffset().AtStart(), func(offset int64, value []byte) bool {
 		if offset&0xfff == 0 {
 			idle.Reset(readIdle)
 		}

@@ -7,12 +7,14 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // beside counts a pipelined load by itself, and then while harm goes on, until its context
 // ends. The figures are those of the second span; "kept" is its part of the first one's rate.
 func beside(ctx context.Context, e *env, harm func(context.Context) error) (figures, error) {
-	l, err := startLoad(ctx, e, loading{window: e.cfg.window, clients: e.cfg.clients, lossy: true})
+	l, err := startLoad(ctx, e, loading{window: e.cfg.window, clients: e.cfg.clients})
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +49,7 @@ func farBehind(ctx context.Context, e *env) (figures, error) {
 			}
 			if err == nil {
 				left := (end - start) / 2 // the older half: the newest is in the servers' memory
-				err = e.client.consume(ctx, 0, consuming{}, func(int64, []byte) bool {
+				err = e.client.consume(ctx, 0, kgo.NewOffset().AtStart(), func(int64, []byte) bool {
 					read.Add(1)
 					left--
 					return left > 0

@@ -33,7 +33,7 @@ func election(ctx context.Context, e *env) (figures, error) {
 
 // run kills the leader of partition 0, again and again.
 func (k killing) run(ctx context.Context, e *env) (figures, error) {
-	l, err := startLoad(ctx, e, loading{window: e.cfg.window, clients: e.cfg.clients, lossy: true, eager: k.eager})
+	l, err := startLoad(ctx, e, loading{window: e.cfg.window, clients: e.cfg.clients, eager: k.eager})
 	if err != nil {
 		return nil, err
 	}

@@ -32,7 +32,7 @@ func besideCreation(ctx context.Context, e *env) (figures, error) {
 	if err := pass(ctx, e.cfg.warm); err != nil {
 		return nil, err
 	}
-	k := e.client.(kafkaSpeaker).kafka()
+	k := e.client
 	return quietDuring(ctx, e, func() error {
 		_, err := k.adm.CreateTopic(ctx, 1000, k.replicas, nil, "other")
 		return errors.Join(err, pass(ctx, time.Second)) // followers open their replicas after the response
@@ -71,7 +71,7 @@ func quietDuring(ctx context.Context, e *env, disturb func() error) (figures, er
 
 // writeQuietly sends one message at a time until until ends. The first opens the connection, and does not count.
 func writeQuietly(ctx, until context.Context, e *env, partition int, latency *histogram) error {
-	k := e.client.(kafkaSpeaker).kafka()
+	k := e.client
 	cl, err := k.dial(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(k.codec), kgo.ProducerLinger(0))
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ import (
 // and starts them again on what is left of it. Whether all that was acknowledged is there, the
 // end of each round shows. The figures are of the time before the cut.
 func powerCut(ctx context.Context, e *env) (figures, error) {
-	l, err := startLoad(ctx, e, loading{window: e.cfg.window, clients: e.cfg.clients, lossy: true})
+	l, err := startLoad(ctx, e, loading{window: e.cfg.window, clients: e.cfg.clients})
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 )
 
@@ -78,7 +79,7 @@ func readAll(ctx context.Context, e *env, each uint64) (uint64, error) {
 	for p := range e.partitions {
 		wg.Go(func() {
 			next := uint64(0)
-			err := e.client.consume(ctx, p, consuming{}, func(_ int64, value []byte) bool {
+			err := e.client.consume(ctx, p, kgo.NewOffset().AtStart(), func(_ int64, value []byte) bool {
 				id, _, err := parse(value)
 				if want := identity(p, next); err != nil || id != want {
 					cancel(fmt.Errorf("partition %d: read message %x instead of %x", p, id, want))

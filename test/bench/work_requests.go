@@ -19,7 +19,7 @@ const (
 
 // largeRequests measures what a batch costs the servers when requests cost next to nothing.
 func largeRequests(ctx context.Context, e *env) (figures, error) {
-	k := e.client.(kafkaSpeaker).kafka()
+	k := e.client
 	sending, cancel := context.WithCancel(ctx)
 	l := &load{ledgers: e.ledgers, cancel: cancel}
 	l.latency.Store(new(histogram))

@@ -34,7 +34,7 @@ func (t *tailer) take(_ int64, value []byte) bool {
 func tailing(ctx context.Context, e *env) (figures, error) {
 	tailers := make([]tailer, e.cfg.consumers)
 	return delivery(ctx, e, tailers, len(tailers), loading{clients: e.cfg.clients}, func(ctx context.Context, i int) error {
-		return e.client.consume(ctx, i%e.partitions, consuming{tail: true}, tailers[i].take)
+		return e.client.consume(ctx, i%e.partitions, kgo.NewOffset().AtEnd(), tailers[i].take)
 	})
 }
 
@@ -46,7 +46,7 @@ func fewConsumers(ctx context.Context, e *env) (figures, error) {
 		for _, partition := range shares[i] {
 			from[int32(partition)] = kgo.NewOffset().AtEnd()
 		}
-		return e.client.(kafkaSpeaker).kafka().consumeFrom(ctx, from, func(r *kgo.Record) bool { return tailers[r.Partition].take(r.Offset, r.Value) })
+		return e.client.consumeFrom(ctx, from, func(r *kgo.Record) bool { return tailers[r.Partition].take(r.Offset, r.Value) })
 	})
 }
 

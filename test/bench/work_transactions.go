@@ -22,8 +22,7 @@ const (
 // rate is that of commits.
 func transacting(producers int) func(context.Context, *env) (figures, error) {
 	return func(ctx context.Context, e *env) (figures, error) {
-		k, ok := e.client.(*kafkaClient)
-		if !ok {
+		if e.system.inMemory || e.system.name == byLibrdkafka {
 			return nil, fmt.Errorf("%s is not measured with transactions", e.system.name)
 		}
 		l := new(load)
@@ -32,7 +31,7 @@ func transacting(producers int) func(context.Context, *env) (figures, error) {
 		var wg sync.WaitGroup
 		errs := make([]error, producers+1)
 		for i := range producers {
-			wg.Go(func() { errs[i] = k.transact(ctx, e, fmt.Sprint("bench-", i), l, &stop) })
+			wg.Go(func() { errs[i] = e.client.transact(ctx, e, fmt.Sprint("bench-", i), l, &stop) })
 		}
 		f, err := e.steady(ctx, l)
 		errs[producers] = err
@@ -74,7 +73,7 @@ func (k *kafkaClient) transact(ctx context.Context, e *env, id string, l *load, 
 // keeps all of them.
 func verifyCommitted(ctx context.Context, e *env) (verdict, error) {
 	v := verdict{Acked: e.committed}
-	cl, err := e.client.(*kafkaClient).dial(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	cl, err := e.client.dial(kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	if err != nil {
 		return v, err
 	}

@@ -16,7 +16,6 @@ type workload struct {
 	partitions int // unless told otherwise
 	run        func(ctx context.Context, e *env) (figures, error)
 	onDisk     bool // says nothing of a system in memory
-	kafka      bool // needs Kafka's protocol
 	once       bool // one long round
 	root       bool
 	ownDisk    bool // env.disk
@@ -25,22 +24,22 @@ type workload struct {
 
 var workloads = []workload{
 	{name: "pipelined", partitions: 1, run: pipelined, help: "-window messages outstanding, as many as go through"},
-	{name: "keyed", partitions: 1000, run: keyed, kafka: true, help: "four producers with 5 ms of linger and 4,096 keyed messages outstanding"},
-	{name: "requests", partitions: 1000, run: largeRequests, kafka: true, help: "requests of 333 batches with one message each, from a client that takes little CPU"},
+	{name: "keyed", partitions: 1000, run: keyed, help: "four producers with 5 ms of linger and 4,096 keyed messages outstanding"},
+	{name: "requests", partitions: 1000, run: largeRequests, help: "requests of 333 batches with one message each, from a client that takes little CPU"},
 	{name: "single", partitions: 1, run: single, help: "one message at a time"},
 	{name: "connections", partitions: 1, run: connections, help: "-connections producers, each with one message at a time"},
-	{name: "transaction", partitions: 4, run: transacting(1), kafka: true, help: "commits of one producer, each with ten records; for raftsman and Kafka"},
-	{name: "transactions", partitions: 4, run: transacting(32), kafka: true, help: "the same with 32 producers"},
+	{name: "transaction", partitions: 4, run: transacting(1), help: "commits of one producer, each with ten records; for raftsman and Kafka"},
+	{name: "transactions", partitions: 4, run: transacting(32), help: "the same with 32 producers"},
 	{name: "read-warm", partitions: 1, run: readWarm, help: "catch-up reads of -read-bytes from the page cache"},
 	{name: "read-cold", partitions: 1, run: readCold, onDisk: true, root: true, help: "the same, with the page cache dropped before each; needs root"},
 	{name: "tail", partitions: 1000, run: tailing, help: "-consumers at the end of the partitions, -rate messages a second"},
-	{name: "consumers", partitions: 1000, run: fewConsumers, kafka: true, help: "ten consumers share the partitions; -rate messages a second, with 5 ms of linger"},
+	{name: "consumers", partitions: 1000, run: fewConsumers, help: "ten consumers share the partitions; -rate messages a second, with 5 ms of linger"},
 	{name: "failover", partitions: 1, run: failover, fresh: true, onDisk: true, help: "the leader of partition 0 killed under load, -kills times"},
-	{name: "election", partitions: 1, run: election, kafka: true, fresh: true, onDisk: true, help: "failover with a client that does not back off: the servers' part of the gap"},
+	{name: "election", partitions: 1, run: election, fresh: true, onDisk: true, help: "failover with a client that does not back off: the servers' part of the gap"},
 	{name: "far-behind", partitions: 1, run: farBehind, onDisk: true, root: true, help: "pipelined, then beside a consumer that reads from the disk; needs root"},
 	{name: "slow-follower", partitions: 1, run: slowFollower, onDisk: true, help: "pipelined, then with a follower that runs a fifth of the time"},
-	{name: "beside-busy", partitions: 24, run: besideBusy, kafka: true, help: "latency of quiet partitions while a neighbour is written at full speed"},
-	{name: "beside-create", partitions: 24, run: besideCreation, fresh: true, kafka: true, help: "the same while 1,000 partitions are created"},
+	{name: "beside-busy", partitions: 24, run: besideBusy, help: "latency of quiet partitions while a neighbour is written at full speed"},
+	{name: "beside-create", partitions: 24, run: besideCreation, fresh: true, help: "the same while 1,000 partitions are created"},
 	{name: "power", partitions: 1, run: powerCut, fresh: true, onDisk: true, root: true, ownDisk: true, help: "pipelined on a disk that then loses its power; fails if anything is lost; needs root"},
 	{name: "idle", partitions: 1000, run: idle, fresh: true, onDisk: true, help: "what partitions cost that nobody uses"},
 	{name: "soak", partitions: 16, run: soak, onDisk: true, once: true, help: "pipelined for -soak, with memory and goroutines watched"},
@@ -94,17 +93,6 @@ func choose(text string) (*choice, error) {
 		return c, nil
 	}
 	return nil, fmt.Errorf("there is no %q; there are\n%s", name, workloadHelp())
-}
-
-// why says why a workload is not for a system, "" if it is.
-func (w *workload) why(s *system) string {
-	if w.onDisk && s.inMemory {
-		return "it keeps nothing on disk"
-	}
-	if w.kafka && s.nats {
-		return "it does not speak Kafka's protocol"
-	}
-	return ""
 }
 
 // perMessage are the figures of a span in which n messages went through.
