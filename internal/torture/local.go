@@ -152,7 +152,7 @@ func (l *local) startProcess(m *member) (engine, error) {
 	}
 	runs, err := startProcess(m, flags...)
 	if err == nil {
-		l.net.runsAs(m.id, runs.(*process).cmd.Process.Pid)
+		l.net.runsAs(m.id, runs.(*process).PID())
 	}
 	return runs, err
 }

@@ -64,7 +64,7 @@ func (p *process) freeze() error {
 	if err := p.pause(); err != nil {
 		return err
 	}
-	tasks := fmt.Sprintf("/proc/%d/task/", p.cmd.Process.Pid)
+	tasks := fmt.Sprintf("/proc/%d/task/", p.PID())
 	for until := time.Now().Add(stopTimeout); time.Now().Before(until); time.Sleep(time.Millisecond) {
 		threads, err := os.ReadDir(tasks)
 		if err != nil {
@@ -79,7 +79,7 @@ func (p *process) freeze() error {
 			return nil
 		}
 	}
-	return fmt.Errorf("process %d has not stopped %s after SIGSTOP", p.cmd.Process.Pid, stopTimeout)
+	return fmt.Errorf("process %d has not stopped %s after SIGSTOP", p.PID(), stopTimeout)
 }
 
 type dirSnapshot struct{ of, copy string }

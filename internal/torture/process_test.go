@@ -65,7 +65,7 @@ func TestNodeThatGaveUpIsStartedAgain(t *testing.T) {
 		if m.runs, err = m.start(); err != nil {
 			t.Fatal(err)
 		}
-		<-m.runs.(*process).done
+		<-m.runs.(*process).Done()
 		l := &local{nodes: []*member{m}}
 		if first, second := l.died(), l.died(); first == nil || (second == nil) != again {
 			t.Errorf("%s: died with %v, and then with %v", said, first, second)

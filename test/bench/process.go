@@ -6,111 +6,31 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
-	"sync"
-	"syscall"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/child"
 )
 
 // A process is a server of a system. What it prints goes to a file beside its data.
 type process struct {
+	child.Process
 	role string // "node", or what nodes need beside them
-	name string
-	args []string
-	log  string
 	// metrics is where it serves them, for memory and goroutines; "" if it does not.
 	metrics string
-	cmd     *exec.Cmd
-	done    chan struct{}
-}
-
-// start starts the process, again too when it has ended.
-func (p *process) start() error {
-	f, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	cmd := exec.Command(p.args[0], p.args[1:]...)
-	cmd.Stdout, cmd.Stderr = f, f
-	// Settings of raftsman and limits of Go's runtime in our environment are not the servers'.
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
-		return strings.HasPrefix(v, "RAFTSMAN_") || strings.HasPrefix(v, "GOMEMLIMIT=") || strings.HasPrefix(v, "GOGC=")
-	})
-	if err := startWithThread(cmd); err != nil {
-		return fmt.Errorf("start %s: %w", p.name, err)
-	}
-	done := make(chan struct{})
-	go func() {
-		_ = cmd.Wait() // how it ended is in its log
-		close(done)
-	}()
-	p.cmd, p.done = cmd, done
-	return nil
-}
-
-// spawner starts processes, for ever on one thread: the kernel kills a child when the thread
-// ends that started it.
-var spawner = sync.OnceValue(func() chan<- func() {
-	jobs := make(chan func())
-	go func() {
-		runtime.LockOSThread()
-		for job := range jobs {
-			job()
-		}
-	}()
-	return jobs
-})
-
-func startWithThread(cmd *exec.Cmd) error {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	result := make(chan error)
-	spawner() <- func() { result <- cmd.Start() }
-	return <-result
-}
-
-// kill kills the process and waits until it is gone.
-func (p *process) kill() {
-	if p.cmd != nil {
-		_ = p.cmd.Process.Kill() // it may have ended
-		<-p.done
-	}
-}
-
-func (p *process) pid() int { return p.cmd.Process.Pid }
-
-// ended is nil while the process runs, and else says what it said last.
-func (p *process) ended() error {
-	select {
-	case <-p.done:
-		return fmt.Errorf("%s ended: %v; it said last:\n%s", p.name, p.cmd.ProcessState, tail(p.log))
-	default:
-		return nil
-	}
-}
-
-// tail returns the last lines of a log.
-func tail(path string) string {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return err.Error()
-	}
-	return string(text[max(0, len(text)-2000):])
 }
 
 // resident returns the bytes of memory that the process holds.
 func (p *process) resident() (float64, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", p.pid()))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", p.PID()))
 	if err != nil {
 		return 0, err
 	}
 	var size, pages float64
 	if _, err := fmt.Sscan(string(text), &size, &pages); err != nil {
-		return 0, fmt.Errorf("/proc/%d/statm: %w", p.pid(), err)
+		return 0, fmt.Errorf("/proc/%d/statm: %w", p.PID(), err)
 	}
 	return pages * float64(os.Getpagesize()), nil
 }
@@ -123,8 +43,12 @@ type processes struct {
 
 // spawn starts a process that is stopped with the others.
 func (ps *processes) spawn(role, name string, args ...string) error {
-	p := &process{role: role, name: name, args: args, log: filepath.Join(ps.dir, name+".log")}
-	if err := p.start(); err != nil {
+	// The load generator's limits for Go's runtime must not apply to the servers.
+	env := slices.DeleteFunc(child.Environ(), func(v string) bool {
+		return strings.HasPrefix(v, "GOMEMLIMIT=") || strings.HasPrefix(v, "GOGC=")
+	})
+	p := &process{role: role, Process: child.Process{Name: name, Args: args, Log: filepath.Join(ps.dir, name+".log"), Env: env}}
+	if err := p.Start(); err != nil {
 		return err
 	}
 	ps.all = append(ps.all, p)
@@ -134,7 +58,7 @@ func (ps *processes) spawn(role, name string, args ...string) error {
 // stop kills all processes: what they hold is thrown away.
 func (ps *processes) stop() {
 	for _, p := range ps.all {
-		p.kill()
+		p.Kill()
 	}
 }
 
@@ -151,7 +75,7 @@ func (ps *processes) nodes() (nodes []*process) {
 func (ps *processes) roles() map[int]string {
 	roles := make(map[int]string)
 	for _, p := range ps.all {
-		roles[p.pid()] = p.role
+		roles[p.PID()] = p.role
 	}
 	return roles
 }
@@ -169,7 +93,7 @@ func (ps *processes) until(ctx context.Context, what string, limit time.Duration
 			return nil
 		}
 		for _, p := range ps.all {
-			if gone := p.ended(); gone != nil {
+			if gone := p.Err(); gone != nil {
 				return fmt.Errorf("waiting for %s: %w", what, gone)
 			}
 		}

@@ -131,7 +131,7 @@ func oneRound(ctx context.Context, cfg *config, kept standby, w *choice, s *syst
 	r.Usage = e.used
 	if err != nil {
 		for _, p := range d.ps.all {
-			err = errors.Join(err, p.ended())
+			err = errors.Join(err, p.Err())
 		}
 		return failed(err)
 	}

@@ -141,9 +141,9 @@ func TestCrashedServerIsNamed(t *testing.T) {
 	if err := ps.spawn("node", "node-1", "sh", "-c", "echo no such luck; exit 3"); err != nil {
 		t.Fatal(err)
 	}
-	<-ps.all[0].done
+	<-ps.all[0].Done()
 	err := ps.until(t.Context(), "luck", time.Hour, func(context.Context) error { return os.ErrNotExist })
-	if err == nil || !strings.Contains(err.Error(), "node-1 ended: exit status 3; it said last:\nno such luck") {
+	if err == nil || !strings.Contains(err.Error(), "node-1 ended: exit status 3; its last output:\nno such luck") {
 		t.Error(err)
 	}
 }

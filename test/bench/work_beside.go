@@ -82,10 +82,10 @@ func slowFollower(ctx context.Context, e *env) (figures, error) {
 	slow := nodes[(leaders[0]+1)%len(nodes)]
 	return beside(ctx, e, func(ctx context.Context) error {
 		for pass(ctx, slowRuns) == nil {
-			stopped := slow.cmd.Process.Signal(syscall.SIGSTOP)
+			stopped := slow.Signal(syscall.SIGSTOP)
 			_ = pass(ctx, slowStands) // it goes on either way
-			if err := errors.Join(stopped, slow.cmd.Process.Signal(syscall.SIGCONT)); err != nil {
-				return fmt.Errorf("slow %s down: %w", slow.name, err)
+			if err := errors.Join(stopped, slow.Signal(syscall.SIGCONT)); err != nil {
+				return fmt.Errorf("slow %s down: %w", slow.Name, err)
 			}
 		}
 		return nil

@@ -101,8 +101,8 @@ func (k killing) kill(ctx context.Context, e *env, l *load) (gap time.Duration, 
 	}
 	victim := e.ps.nodes()[leaders[0]]
 	l.forget()
-	if err := victim.cmd.Process.Signal(syscall.SIGKILL); err != nil {
-		return 0, fmt.Errorf("kill %s: %w", victim.name, err)
+	if err := victim.Signal(syscall.SIGKILL); err != nil {
+		return 0, fmt.Errorf("kill %s: %w", victim.Name, err)
 	}
 	if err := pass(ctx, k.after); err != nil {
 		return 0, err
@@ -111,7 +111,7 @@ func (k killing) kill(ctx context.Context, e *env, l *load) (gap time.Duration, 
 	err = eventually(ctx, 2*time.Minute, func() error {
 		longest, silent := l.gap(end)
 		if silent > 0 {
-			return fmt.Errorf("%d partitions take nothing since %s was killed%s", silent, victim.name, l.said())
+			return fmt.Errorf("%d partitions take nothing since %s was killed%s", silent, victim.Name, l.said())
 		}
 		gap = longest
 		return nil
@@ -119,6 +119,6 @@ func (k killing) kill(ctx context.Context, e *env, l *load) (gap time.Duration, 
 	if err != nil {
 		return 0, err
 	}
-	<-victim.done
-	return gap, victim.start()
+	<-victim.Done()
+	return gap, victim.Start()
 }

@@ -39,11 +39,11 @@ func idle(ctx context.Context, e *env) (figures, error) {
 // restart returns how many seconds killed nodes take until all partitions can be written.
 func restart(ctx context.Context, e *env) (float64, error) {
 	for _, p := range e.ps.nodes() {
-		p.kill()
+		p.Kill()
 	}
 	began := time.Now()
 	for _, p := range e.ps.nodes() {
-		if err := p.start(); err != nil {
+		if err := p.Start(); err != nil {
 			return 0, err
 		}
 	}

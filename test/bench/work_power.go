@@ -34,7 +34,7 @@ func powerCut(ctx context.Context, e *env) (figures, error) {
 	}
 	began := time.Now()
 	for _, p := range e.ps.all {
-		if err := p.start(); err != nil {
+		if err := p.Start(); err != nil {
 			return nil, err
 		}
 	}

@@ -195,7 +195,7 @@ func (ch *churn) killCoordinator() {
 		ch.t.Fatal(err)
 	}
 	id := g.coordinator
-	ch.nodes[id-1].kill()
+	ch.nodes[id-1].Kill()
 	ch.settle(fmt.Sprintf("killed node %d, the coordinator", id), rebalanceLimit)
 	ch.nodes[id-1].start()
 	ch.waitReady(id)

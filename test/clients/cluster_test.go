@@ -4,98 +4,40 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"runtime"
-	"slices"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/freeport"
 	"github.com/raftsman/raftsman/test/clients/agent"
 )
 
-// process is a real process whose output goes to a file.
+// process is a child process of a test.
 type process struct {
-	t    testing.TB
-	args []string
-	log  string
-	cmd  *exec.Cmd
-	done chan struct{}
+	child.Process
+	t testing.TB
 }
 
 func (p *process) start() {
 	p.t.Helper()
-	f, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
+	if err := p.Start(); err != nil {
 		p.t.Fatal(err)
 	}
-	defer f.Close()
-	p.cmd = exec.Command(p.args[0], p.args[1:]...)
-	p.cmd.Stdout, p.cmd.Stderr, p.cmd.Env = f, f, plainEnv()
-	if _, measured := p.t.(*testing.B); !measured {
-		p.cmd.Env = append(p.cmd.Env, "GOMAXPROCS=1") // several clusters share the cores
-	}
-	if err := startWithThread(p.cmd); err != nil {
-		p.t.Fatal(err)
-	}
-	p.done = make(chan struct{})
-	go func(cmd *exec.Cmd, done chan struct{}) {
-		_ = cmd.Wait() // how it ended is in the log
-		close(done)
-	}(p.cmd, p.done)
 }
-
-// kill kills the process and waits until it is gone.
-func (p *process) kill() {
-	_ = p.cmd.Process.Kill()
-	<-p.done
-}
-
-func (p *process) name() string { return strings.TrimSuffix(filepath.Base(p.log), ".log") }
 
 // mustRun fails the test if the process has ended.
 func (p *process) mustRun() {
 	p.t.Helper()
-	select {
-	case <-p.done:
-		p.t.Fatalf("%s has ended", p.name())
-	default:
+	if p.Exited() {
+		p.t.Fatalf("%s has ended", p.Name)
 	}
-}
-
-// spawner starts processes, for ever on one thread: the kernel sends Pdeathsig
-// when the thread ends that started the process, not when the test does.
-var spawner = sync.OnceValue(func() chan<- func() {
-	jobs := make(chan func())
-	go func() {
-		runtime.LockOSThread()
-		for job := range jobs {
-			job()
-		}
-	}()
-	return jobs
-})
-
-func startWithThread(cmd *exec.Cmd) error {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	result := make(chan error)
-	spawner() <- func() { result <- cmd.Start() }
-	return <-result
-}
-
-// plainEnv is the environment without RAFTSMAN_…: those variables are the tests'.
-func plainEnv() []string {
-	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RAFTSMAN_") })
 }
 
 func binary(t testing.TB, name string) string {
@@ -201,16 +143,18 @@ func (c *cluster) writeFile(name, text string) string {
 
 func (c *cluster) spawn(name string, args ...string) *process {
 	c.t.Helper()
-	p := &process{t: c.t, args: args, log: filepath.Join(c.dir, name+".log")}
+	p := &process{child.Process{Name: name, Args: args, Log: filepath.Join(c.dir, name+".log"), Env: child.Environ()}, c.t}
+	if _, measured := c.t.(*testing.B); !measured {
+		p.Env = append(p.Env, "GOMAXPROCS=1") // several clusters share the cores
+	}
 	p.start()
 	c.t.Cleanup(func() {
-		p.kill()
-		out, _ := os.ReadFile(p.log)
-		if _, after, found := strings.Cut(string(out), "panic"); found && name != "etcd" {
+		p.Kill()
+		if _, after, found := strings.Cut(p.Output(), "panic"); found && name != "etcd" {
 			c.t.Errorf("%s logged a panic%.2000s", name, after)
 		}
 		if c.t.Failed() && name != "etcd" {
-			c.t.Logf("%s wrote at last:\n%s", name, out[max(0, len(out)-4000):])
+			c.t.Logf("%s wrote at last:\n%s", name, p.Tail(4000))
 		}
 	})
 	return p
@@ -251,26 +195,11 @@ func (c *cluster) create(ctx context.Context, topic string, partitions int) erro
 	})
 }
 
-// givenPorts keeps tests that run in parallel from choosing the same port.
-var givenPorts sync.Map
-
-// ports returns free ones beneath those that the system gives to connections going
-// out: a node that is started again finds its own free.
-func ports(t testing.TB, n int) (out []int) {
+func ports(t testing.TB, n int) []int {
 	t.Helper()
-	for tries := 0; len(out) < n; tries++ {
-		port := 10_000 + rand.IntN(20_000)
-		ln, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-		if err != nil {
-			if tries > 1000 {
-				t.Fatal(err)
-			}
-			continue
-		}
-		ln.Close()
-		if _, taken := givenPorts.LoadOrStore(port, true); !taken {
-			out = append(out, port)
-		}
+	out, err := freeport.Find(n)
+	if err != nil {
+		t.Fatal(err)
 	}
 	return out
 }

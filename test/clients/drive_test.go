@@ -10,6 +10,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/raftsman/raftsman/internal/testkit/child"
 	"github.com/raftsman/raftsman/test/clients/agent"
 )
 
@@ -73,7 +74,7 @@ func start(client string, j agent.Job, on func(agent.Event)) (*run, error) {
 	if through != nil {
 		j.Brokers = through[client]
 	}
-	if err := startWithThread(r.cmd); err != nil {
+	if err := child.Start(r.cmd); err != nil {
 		return nil, err
 	}
 	go r.listen(stdout)

@@ -62,7 +62,7 @@ func failover(t *testing.T, c *cluster) map[string]*outcome {
 		})
 	}
 	for id := range c.nodes {
-		c.nodes[id].kill()
+		c.nodes[id].Kill()
 		pass(t, 4*time.Second) // an outage to live with: others lead and coordinate
 		c.nodes[id].start()
 		c.waitReady(id + 1)

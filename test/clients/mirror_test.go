@@ -130,7 +130,7 @@ func TestMigration(t *testing.T) {
 		}
 		return to.unread(copies, "lagging", lag, kept-1) // MirrorMaker rounds its offsets down
 	})
-	mirror.kill()
+	mirror.Kill()
 	config, err := agent.Clients["franz-go"]["describe_config"](ctx, to.job(""), nil)
 	if err != nil || config.Config["retention.ms"] != "86400000" {
 		t.Errorf("the copy has retention.ms=%s: %v", config.Config["retention.ms"], err)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/child"
 )
 
 // classes is the directory for compiled Java code. TestMain makes and removes it.
@@ -98,7 +100,7 @@ func prepare(t testing.TB, client string) {
 func agentCommand(client string) (*exec.Cmd, error) {
 	command := func(env string, args ...string) *exec.Cmd {
 		cmd := exec.Command(args[0], args[1:]...)
-		if cmd.Env = plainEnv(); env != "" {
+		if cmd.Env = child.Environ(); env != "" {
 			cmd.Env = append(cmd.Env, env)
 		}
 		return cmd

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/testkit/child"
 	"github.com/raftsman/raftsman/test/clients/agent"
 )
 
@@ -45,7 +46,7 @@ func startSecured(t testing.TB) secured {
 		s.kafka = append(s.kafka, fmt.Sprint("127.0.0.1:", port+i))
 	}
 	waitFor(t, "raftsman dev", 90*time.Second, func() error {
-		if out, _ := os.ReadFile(dev.log); !strings.Contains("\n"+string(out), "\nready") {
+		if out, _ := os.ReadFile(dev.Log); !strings.Contains("\n"+string(out), "\nready") {
 			return fmt.Errorf("it wrote %q", tail(string(out)))
 		}
 		return nil
@@ -80,7 +81,7 @@ func (s secured) allow(user, operation, resourceFlag string) {
 func (s secured) command(stdin string, args ...string) {
 	s.t.Helper()
 	cmd := exec.CommandContext(s.t.Context(), binary(s.t, "raftsman"), args...)
-	cmd.Env = append(plainEnv(), "RAFTSMAN_PROFILE_FILE="+filepath.Join(s.dir, "client", "profile.yaml"))
+	cmd.Env = child.Environ("RAFTSMAN_PROFILE_FILE=" + filepath.Join(s.dir, "client", "profile.yaml"))
 	cmd.Stdin = strings.NewReader(stdin)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		s.t.Fatalf("raftsman %s: %v: %s", strings.Join(args, " "), err, out)

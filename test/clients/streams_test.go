@@ -143,8 +143,8 @@ func TestStreamsThroughKills(t *testing.T) {
 			victims = slices.Concat(w.nodes, w.instances)
 		}
 		for _, v := range victims {
-			v.kill()
-			t.Logf("%4.0f s: killed %s at %d of %d counts", time.Since(began).Seconds(), v.name(), w.counts.seen(), w.written)
+			v.Kill()
+			t.Logf("%4.0f s: killed %s at %d of %d counts", time.Since(began).Seconds(), v.Name, w.counts.seen(), w.written)
 		}
 		if len(victims) == 1 {
 			w.write(half)

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/child"
 )
 
 // toolClasses are the main classes of Kafka's scripts, below org.apache.kafka.tools.
@@ -53,7 +55,7 @@ func startTools(t *testing.T, brokers []string) *tools {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := startWithThread(cmd); err != nil {
+	if err := child.Start(cmd); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Wait() }) // the end of the test's context has killed it

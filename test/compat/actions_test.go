@@ -197,9 +197,11 @@ func (c *cluster) addValue(seen object, key, value []byte) {
 
 func (c *cluster) stopNode(ctx context.Context, seen object) error {
 	node := c.servers["node3"]
-	defer context.AfterFunc(ctx, func() { node.stop(syscall.SIGKILL) })()
-	node.stop(syscall.SIGTERM)
-	seen["exit"] = float64(node.exitCode)
+	defer context.AfterFunc(ctx, node.Kill)()
+	if err := node.Signal(syscall.SIGTERM); err != nil {
+		return errors.Join(err, node.Err())
+	}
+	seen["exit"] = float64(node.State().ExitCode())
 	c.nodes = 2
 	return c.awaitStatus(ctx)
 }

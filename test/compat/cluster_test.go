@@ -19,6 +19,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/raftsman/raftsman/internal/testkit/child"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
 )
 
@@ -32,7 +33,7 @@ type cluster struct {
 
 	began   time.Time
 	addrs   map[string]string // by placeholder, such as "http1"
-	servers map[string]*server
+	servers map[string]*child.Process
 	nodes   int // nodes 1 to this are running
 	etcd    *clientv3.Client
 
@@ -49,44 +50,51 @@ const nodeFlags = "--session-ttl 10m --leader-lease 30s --log-level debug --ppro
 // start returns when all servers are ready. Call close even if it fails.
 func (c *cluster) start(ctx context.Context) (err error) {
 	c.began, c.nodes = time.Now(), 3
-	c.servers, c.ends, c.fresh = map[string]*server{}, map[string]int64{}, map[string]int64{}
+	c.servers, c.ends, c.fresh = map[string]*child.Process{}, map[string]int64{}, map[string]int64{}
 	if err := errors.Join(c.chooseAddresses(), c.prepareShell()); err != nil {
 		return err
 	}
-	launch := func(name, binary, args string) {
-		c.servers[name] = startServer(ctx, c.dir, name, binary, strings.Fields(c.expand(args))...)
-	}
-	launch("etcd", filepath.Join(c.dir, "bin", "etcd"), "--data-dir etcd --unsafe-no-fsync --log-level error "+
+	if err := c.startServer("etcd", filepath.Join(c.dir, "bin", "etcd"), "--data-dir etcd --unsafe-no-fsync --log-level error "+
 		"--listen-client-urls http://{etcd} --advertise-client-urls http://{etcd} --listen-peer-urls http://{etcd-peer} "+
-		"--initial-advertise-peer-urls http://{etcd-peer} --initial-cluster default=http://{etcd-peer}")
+		"--initial-advertise-peer-urls http://{etcd-peer} --initial-cluster default=http://{etcd-peer}"); err != nil {
+		return err
+	}
 	if err := c.awaitOK(ctx, "etcd", "http://{etcd}/health"); err != nil {
 		return err
 	}
 	if c.etcd, err = clientv3.New(clientv3.Config{Endpoints: []string{c.addrs["etcd"]}, Logger: zap.NewNop()}); err != nil {
 		return err
 	}
-	serve := func(id int, flags string) {
-		launch(fmt.Sprint("node", id), c.version.binary, fmt.Sprintf("serve --config raftsman.yaml --etcd-endpoints http://{etcd} "+
+	serve := func(id int, flags string) error {
+		return c.startServer(fmt.Sprint("node", id), c.version.binary, fmt.Sprintf("serve --config raftsman.yaml --etcd-endpoints http://{etcd} "+
 			"--node-id %[1]d --data-dir node%[1]d --kafka-addr {kafka%[1]d} --http-addr {http%[1]d} --peer-addr {peer%[1]d} %s", id, flags))
 	}
 	if c.secured {
 		c.nodes = 1
-		serve(1, nodeFlags+" --secure --bootstrap --client-dir client")
+		if err := serve(1, nodeFlags+" --secure --bootstrap --client-dir client"); err != nil {
+			return err
+		}
 		return c.awaitSecured(ctx)
 	}
-	serve(1, nodeFlags) // alone at first, so that it becomes the controller
+	if err := serve(1, nodeFlags); err != nil { // alone at first, so that it becomes the controller
+		return err
+	}
 	if err := c.awaitOK(ctx, "node1", "http://{http1}/leader"); err != nil {
 		return err
 	}
 	for id := 2; id <= c.nodes; id++ {
-		serve(id, nodeFlags)
+		if err := serve(id, nodeFlags); err != nil {
+			return err
+		}
 	}
 	for id := 1; id <= c.nodes; id++ {
 		if err := c.awaitOK(ctx, fmt.Sprint("node", id), fmt.Sprintf("http://{http%d}/readyz", id)); err != nil {
 			return err
 		}
 	}
-	launch("gateway", c.version.binary, "gateway --pprof --log-level debug --etcd-endpoints http://{etcd} --addr {gateway-kafka} --http-addr {gateway-http}")
+	if err := c.startServer("gateway", c.version.binary, "gateway --pprof --log-level debug --etcd-endpoints http://{etcd} --addr {gateway-kafka} --http-addr {gateway-http}"); err != nil {
+		return err
+	}
 	return errors.Join(c.awaitOK(ctx, "gateway", "http://{gateway-http}/readyz"), c.awaitOK(ctx, "gateway", "http://{gateway-http}/nodes"),
 		c.awaitStatus(ctx), c.awaitCoordinator(ctx))
 }
@@ -96,7 +104,7 @@ func (c *cluster) close() {
 		c.etcd.Close()
 	}
 	for _, s := range c.servers {
-		s.stop(os.Kill)
+		s.Kill()
 	}
 }
 
@@ -142,7 +150,7 @@ func (c *cluster) prepareShell() error {
 // awaitOK waits for a server to stop reporting that it is unavailable. It accepts 404, so
 // that a lost route is reported as a difference and not as a timeout.
 func (c *cluster) awaitOK(ctx context.Context, name, url string) error {
-	return await(c.servers[name].running, url, func() error {
+	return c.awaitServer(ctx, name, url, func() error {
 		r, err := c.request(ctx, http.MethodGet, url, "")
 		if err == nil && r.status >= 500 {
 			err = fmt.Errorf("status %d: %s", r.status, r.body)
@@ -152,7 +160,7 @@ func (c *cluster) awaitOK(ctx context.Context, name, url string) error {
 }
 
 func (c *cluster) awaitSecured(ctx context.Context) error {
-	err := await(c.servers["node1"].running, "the administrator's login", func() error {
+	err := c.awaitServer(ctx, "node1", "the administrator's login", func() error {
 		_, err := c.version.run(ctx, nil, "user", "list", "--brokers", c.addrs["kafka1"], "--profile-file", filepath.Join(c.dir, "client", "profile.yaml"))
 		return err
 	})
@@ -179,7 +187,7 @@ func (c *cluster) logIn(req *http.Request, transport *http.Transport) error {
 // checkIdentity fails unless commands that name no address reach this cluster.
 func (c *cluster) checkIdentity(ctx context.Context) error {
 	r, err := c.shell(ctx, fmt.Sprintf(`{ raftsman cluster status -o json && etcdctl get --prefix / --print-value-only; } |
-		jq -es '(.[0].cluster_id // "none") as $id | .[1:] | map(objects) | any(.pid == %d) and any(.cluster_id == $id)'`, c.servers["node1"].process.Pid))
+		jq -es '(.[0].cluster_id // "none") as $id | .[1:] | map(objects) | any(.pid == %d) and any(.cluster_id == $id)'`, c.servers["node1"].PID()))
 	if err == nil && r.failed {
 		err = fmt.Errorf("commands do not reach the test's own cluster: %s", r.stderr)
 	}
@@ -191,7 +199,7 @@ var panicText = regexp.MustCompile(`(panic|fatal error:|BUG:).*`)
 // panics returns the panics in the servers' logs, recovered or not.
 func (c *cluster) panics() (err error) {
 	for name, s := range c.servers {
-		log, readErr := os.ReadFile(s.log)
+		log, readErr := os.ReadFile(s.Log)
 		err = errors.Join(err, readErr)
 		if text := panicText.Find(log); text != nil {
 			err = errors.Join(err, fmt.Errorf("%s logged a panic: %.2000s", name, text))

@@ -7,13 +7,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/child"
 )
 
 // timeout bounds each command, request and wait. Only a failure reaches it.
@@ -53,45 +54,26 @@ func (v *version) runOnce(args ...string) ([]byte, error) {
 	return once.(func() ([]byte, error))()
 }
 
-// server is a process that runs until it is stopped.
-type server struct {
-	log      string
-	process  *os.Process     // nil if it did not start
-	running  context.Context // ends with the process, with the end of its log as the cause
-	exitCode int             // valid once running has ended
+// startServer runs a program in the cluster's directory, with none of the caller's environment and
+// its output in NAME.log. Placeholders in args are expanded.
+func (c *cluster) startServer(name, binary, args string) error {
+	c.servers[name] = &child.Process{
+		Name: name, Args: append([]string{binary}, strings.Fields(c.expand(args))...),
+		Dir: c.dir, Log: filepath.Join(c.dir, name+".log"), Env: []string{"NO_COLOR=1", "GOMAXPROCS=1"},
+	}
+	return c.servers[name].Start()
 }
 
-// startServer runs a program in dir, with its output in NAME.log.
-func startServer(ctx context.Context, dir, name, binary string, args ...string) *server {
-	running, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
-	s := &server{log: filepath.Join(dir, name+".log"), running: running}
-	cmd := newProcess(ctx, binary, []string{"GOMAXPROCS=1"}, args...)
-	file, err := os.Create(s.log)
-	if err == nil {
-		defer file.Close()
-		cmd.Dir, cmd.Stdout, cmd.Stderr = dir, file, file
-		err = cmd.Start()
-	}
-	if err != nil {
-		cancel(err)
-		return s
-	}
-	s.process = cmd.Process
-	go func() {
-		err := cmd.Wait()
-		s.exitCode = cmd.ProcessState.ExitCode()
-		out, readErr := os.ReadFile(s.log)
-		cancel(fmt.Errorf("%s ended (%v): %s", name, errors.Join(err, readErr), out[max(0, len(out)-2000):]))
-	}()
-	return s
-}
-
-// stop sends a signal and waits for the process to end.
-func (s *server) stop(signal os.Signal) {
-	if s.process != nil {
-		_ = s.process.Signal(signal) // fails only if it has ended
-	}
-	<-s.running.Done()
+// awaitServer is await that fails at once if the named server has exited.
+func (c *cluster) awaitServer(ctx context.Context, name, what string, condition func() error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	return await(ctx, what, func() error {
+		if err := c.servers[name].Err(); err != nil {
+			cancel(err)
+		}
+		return condition()
+	})
 }
 
 // await polls until condition returns nil.

@@ -63,7 +63,7 @@ func TestBadInput(t *testing.T) {
 	c := startCluster(t, 1, 10*time.Second, "--default-replication-factor=1",
 		fmt.Sprint("--kafka-max-request-memory=", memory), fmt.Sprint("--kafka-max-response-memory=", memory))
 	c.create("t", 1)
-	pid := c.nodes[0].cmd.Process.Pid
+	pid := c.nodes[0].PID()
 
 	for i, b := range bad {
 		nc := stranger(t, i+1, c.kafka[0])
@@ -76,13 +76,13 @@ func TestBadInput(t *testing.T) {
 			t.Errorf("%s was answered with %x", b.name, got)
 		}
 		from := fmt.Sprintf("remote=127.1.0.%d:", i+1)
-		waitFor(t, "the line about "+b.name, 10*time.Second, func() bool { return strings.Contains(c.nodes[0].logs(), from) })
-		for _, line := range linesWith(c.nodes[0].logs(), from) {
+		waitFor(t, "the line about "+b.name, 10*time.Second, func() bool { return strings.Contains(c.nodes[0].Output(), from) })
+		for _, line := range linesWith(c.nodes[0].Output(), from) {
 			if !strings.Contains(line, b.says) {
 				t.Errorf("%s: no %q in %s", b.name, b.says, line)
 			}
 		}
-		if n := len(linesWith(c.nodes[0].logs(), from)); n != 1 {
+		if n := len(linesWith(c.nodes[0].Output(), from)); n != 1 {
 			t.Errorf("%s: %d lines, want 1", b.name, n)
 		}
 	}
@@ -93,7 +93,7 @@ func TestBadInput(t *testing.T) {
 		_ = nc.SetReadDeadline(time.Now().Add(20 * time.Second))
 		_, _ = io.ReadAll(nc)
 	}
-	if n := len(linesWith(c.nodes[0].logs(), "remote=127.1.1.244:")); n != 1 {
+	if n := len(linesWith(c.nodes[0].Output(), "remote=127.1.1.244:")); n != 1 {
 		t.Errorf("a scanner made %d lines", n)
 	}
 
@@ -148,7 +148,7 @@ func TestBadInput(t *testing.T) {
 		return gauge(t, c, "raftsman_kafka_request_memory_bytes") == 0 && gauge(t, c, "raftsman_kafka_response_memory_bytes") == 0
 	})
 	realClients(t, c, "at the end")
-	if strings.Contains(c.nodes[0].logs(), "panic") {
+	if strings.Contains(c.nodes[0].Output(), "panic") {
 		t.Error("the node panicked")
 	}
 }

@@ -104,7 +104,7 @@ func (test catchUp) run(t *testing.T) {
 		c.node(id).signal(syscall.SIGKILL)
 	}
 	for _, id := range append(slices.Clone(u.away), u.dead...) {
-		<-c.node(id).done
+		<-c.node(id).Done()
 	}
 	// What was produced to a partition without a quorum stays uncommitted.
 	b := startBulk(t, c.kafka, "big", 0)

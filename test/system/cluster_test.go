@@ -12,14 +12,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/testkit/child"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
 )
 
@@ -36,71 +35,36 @@ func binary(t *testing.T, name string) string {
 	return path
 }
 
-// process is a real process whose output goes to a file.
+// process is a child process whose start, signal and kill fail the test on an error.
 type process struct {
-	t    *testing.T
-	name string
-	args []string
-	log  string
-	dir  string // to run in; "" is the test's
-	env  []string
-	cmd  *exec.Cmd
-	done chan struct{}
+	child.Process
+	t *testing.T
+}
+
+// newProcess prepares a process that logs to NAME.log in dir.
+func newProcess(t *testing.T, dir, name string, args ...string) *process {
+	return &process{child.Process{Name: name, Args: args, Log: filepath.Join(dir, name+".log"), Env: child.Environ()}, t}
 }
 
 func (p *process) start() {
 	p.t.Helper()
-	f, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
+	if err := p.Start(); err != nil {
 		p.t.Fatal(err)
 	}
-	defer f.Close()
-	p.cmd = exec.Command(p.args[0], p.args[1:]...)
-	p.cmd.Stdout, p.cmd.Stderr = f, f
-	p.cmd.Env, p.cmd.Dir = append(plainEnv(), p.env...), p.dir
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := startWithThread(p.cmd); err != nil {
-		p.t.Fatal(err)
-	}
-	done := make(chan struct{})
-	p.done = done
-	go func(cmd *exec.Cmd) {
-		_ = cmd.Wait() // how it ended is in the log
-		close(done)
-	}(p.cmd)
-}
-
-// spawner starts processes, for ever on one thread: the kernel sends Pdeathsig
-// when the thread ends that started the process, not when the test does.
-var spawner = sync.OnceValue(func() chan<- func() {
-	jobs := make(chan func())
-	go func() {
-		runtime.LockOSThread()
-		for job := range jobs {
-			job()
-		}
-	}()
-	return jobs
-})
-
-func startWithThread(cmd *exec.Cmd) error {
-	result := make(chan error)
-	spawner() <- func() { result <- cmd.Start() }
-	return <-result
 }
 
 func (p *process) signal(sig syscall.Signal) {
 	p.t.Helper()
-	if err := p.cmd.Process.Signal(sig); err != nil {
-		p.t.Fatalf("send %v to %s: %v", sig, p.name, err)
+	if err := p.Signal(sig); err != nil {
+		p.t.Fatalf("send %v to %s: %v", sig, p.Name, err)
 	}
 }
 
-// kill kills the process and waits until it is gone.
+// kill is Kill for a process that must still be running.
 func (p *process) kill() {
 	p.t.Helper()
 	p.signal(syscall.SIGKILL)
-	<-p.done
+	<-p.Done()
 }
 
 // panicLine matches a log message about a recovered panic, in text or JSON, and a crash.
@@ -109,33 +73,18 @@ var panicLine = regexp.MustCompile(`(?m)^(panic: |.*\bmsg(=|":)("[^"]*|\w*)panic
 // cleanUp ends the process, and fails the test if it has panicked.
 // With RAFTSMAN_LOGS=directory its log is kept there.
 func (p *process) cleanUp() {
-	select {
-	case <-p.done:
-	default:
-		_ = p.cmd.Process.Kill()
-		<-p.done
-	}
-	if logs := p.logs(); strings.Contains(logs, "panic") && !strings.HasPrefix(p.name, "etcd") {
+	p.Kill()
+	if logs := p.Output(); strings.Contains(logs, "panic") && !strings.HasPrefix(p.Name, "etcd") {
 		if line := panicLine.FindString(logs); line != "" {
-			p.t.Errorf("%s panicked: %s", p.name, line)
+			p.t.Errorf("%s panicked: %s", p.Name, line)
 		}
 	}
 	if dir := os.Getenv("RAFTSMAN_LOGS"); dir != "" {
-		name := filepath.Join(dir, strings.ReplaceAll(p.t.Name(), "/", "-")+"-"+p.name+".log")
-		if err := os.WriteFile(name, []byte(p.logs()), 0o644); err != nil {
+		name := filepath.Join(dir, strings.ReplaceAll(p.t.Name(), "/", "-")+"-"+p.Name+".log")
+		if err := os.WriteFile(name, []byte(p.Output()), 0o644); err != nil {
 			p.t.Error(err)
 		}
 	}
-}
-
-func (p *process) logs() string {
-	b, _ := os.ReadFile(p.log)
-	return string(b)
-}
-
-// plainEnv is the environment without RAFTSMAN_…: those variables are the tests'.
-func plainEnv() []string {
-	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RAFTSMAN_") })
 }
 
 // cluster is etcd members and nodes, each a process.
@@ -230,8 +179,7 @@ func (spec clusterSpec) start(t *testing.T) *cluster {
 		}
 		if t.Failed() {
 			for _, p := range c.nodes {
-				out := p.logs()
-				t.Logf("%s wrote at last:\n%s", p.name, out[max(0, len(out)-6000):])
+				t.Logf("%s wrote at last:\n%s", p.Name, p.Tail(6000))
 			}
 		}
 	})
@@ -292,9 +240,9 @@ func (c *cluster) spawnNode(spec clusterSpec, id int) {
 
 func (c *cluster) spawn(name string, args ...string) *process {
 	c.t.Helper()
-	p := &process{t: c.t, name: name, args: args, log: filepath.Join(c.dir, name+".log")}
+	p := newProcess(c.t, c.dir, name, args...)
 	if !c.measured {
-		p.env = []string{"GOMAXPROCS=1"} // several clusters share the cores
+		p.Env = child.Environ("GOMAXPROCS=1") // several clusters share the cores
 	}
 	p.start()
 	return p
@@ -347,7 +295,7 @@ func (c *cluster) raftsman(args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.t.Context()), 60*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary(c.t, "raftsman"), args...)
-	cmd.Env = append(plainEnv(), "RAFTSMAN_BROKERS="+strings.Join(c.kafka, ","))
+	cmd.Env = child.Environ("RAFTSMAN_BROKERS=" + strings.Join(c.kafka, ","))
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }

@@ -186,7 +186,7 @@ func loaded(t *testing.T) (*cluster, *spread) {
 		p.signal(syscall.SIGTERM)
 	}
 	for _, p := range c.nodes {
-		<-p.done
+		<-p.Done()
 	}
 	return c, load
 }
@@ -218,7 +218,7 @@ func TestDamagedFiles(t *testing.T) {
 	c, load := loaded(t)
 	dir, whole := c.dataDir(2), c.dataDir(2)+".whole"
 	command(t, "", "cp", "-a", dir, whole)
-	c.node(2).args = append(c.node(2).args, "--rebuild-damaged=false")
+	c.node(2).Args = append(c.node(2).Args, "--rebuild-damaged=false")
 	for _, d := range damages {
 		t.Run(d.name, func(t *testing.T) {
 			if err := os.RemoveAll(dir); err != nil {
@@ -227,21 +227,21 @@ func TestDamagedFiles(t *testing.T) {
 			command(t, "", "cp", "-a", whole, dir)
 			says := d.do(t, dir, c.dataDir(3))
 			n := c.node(2)
-			before := len(n.logs())
+			before := len(n.Output())
 			n.start()
 			defer n.cleanUp()
-			said := func() string { return n.logs()[before:] }
+			said := func() string { return n.Output()[before:] }
 			if d.runs {
 				waitFor(t, "the node to say it", 30*time.Second, func() bool { return missing(said(), says) == "" })
 				return
 			}
 			select {
-			case <-n.done:
+			case <-n.Done():
 			case <-time.After(30 * time.Second):
 				t.Fatalf("the node runs on; it said\n%s", said())
 			}
 			last := lastLine(said())
-			if code := n.cmd.ProcessState.ExitCode(); code != 1 {
+			if code := n.State().ExitCode(); code != 1 {
 				t.Errorf("exit code %d, want 1", code)
 			}
 			if m := missing(last, says); m != "" {
@@ -317,7 +317,7 @@ func TestDamagedSegmentRead(t *testing.T) {
 	}
 	leader := c.node(c.leader("numbers", 0))
 	var told []string
-	for line := range strings.Lines(leader.logs()) {
+	for line := range strings.Lines(leader.Output()) {
 		if strings.Contains(line, "a segment is corrupt") {
 			told = append(told, line)
 		}

@@ -21,14 +21,14 @@ func TestDev(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	base := consecutivePorts(t, 7)
-	p1 := &process{t: t, name: "dev", log: filepath.Join(dir, "dev.log"), args: []string{
-		binary(t, "raftsman"), "dev", "--kafka-port", fmt.Sprint(base), "--http-port", fmt.Sprint(base + 3), "--etcd-port", fmt.Sprint(base + 6),
-	}}
+	p1 := newProcess(t, dir, "dev",
+		binary(t, "raftsman"), "dev", "--kafka-port", fmt.Sprint(base), "--http-port", fmt.Sprint(base+3), "--etcd-port", fmt.Sprint(base+6),
+	)
 	began := time.Now()
 	p1.start()
 	t.Cleanup(p1.cleanUp)
-	waitFor(t, "the ready line", 15*time.Second, func() bool { return strings.Contains(p1.logs(), "ready in") })
-	t.Logf("ready after %v: %s", time.Since(began).Round(time.Millisecond), strings.TrimSpace(p1.logs()))
+	waitFor(t, "the ready line", 15*time.Second, func() bool { return strings.Contains(p1.Output(), "ready in") })
+	t.Logf("ready after %v: %s", time.Since(began).Round(time.Millisecond), strings.TrimSpace(p1.Output()))
 
 	lines := filepath.Join(dir, "lines")
 	want := writeLines(t, lines, 100_000)
@@ -59,9 +59,9 @@ func TestDev(t *testing.T) {
 
 	p1.signal(syscall.SIGINT)
 	select {
-	case <-p1.done:
-		if code := p1.cmd.ProcessState.ExitCode(); code != 0 {
-			t.Errorf("dev ended with code %d: %s", code, p1.logs())
+	case <-p1.Done():
+		if code := p1.State().ExitCode(); code != 0 {
+			t.Errorf("dev ended with code %d: %s", code, p1.Output())
 		}
 	case <-time.After(20 * time.Second):
 		t.Error("dev does not end on SIGINT")

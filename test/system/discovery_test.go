@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/testkit/child"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
@@ -36,15 +37,14 @@ func newLAN(t *testing.T, n int) *lan {
 	l := &lan{cluster: c}
 	l.lab = newLab(t, n, func() {
 		for _, p := range c.nodes {
-			if p.cmd != nil {
-				_ = p.cmd.Process.Signal(syscall.SIGCONT)
+			if p.Started() {
+				_ = p.Signal(syscall.SIGCONT)
 				p.cleanUp()
 			}
 		}
 		if t.Failed() {
 			for _, p := range c.nodes {
-				out := p.logs()
-				t.Logf("%s wrote at last:\n%s", p.name, out[max(0, len(out)-6000):])
+				t.Logf("%s wrote at last:\n%s", p.Name, p.Tail(6000))
 			}
 		}
 	})
@@ -56,7 +56,8 @@ func newLAN(t *testing.T, n int) *lan {
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		c.nodes = append(c.nodes, &process{t: t, name: fmt.Sprintf("machine-%d", id), dir: dir, log: filepath.Join(c.dir, fmt.Sprintf("machine-%d.log", id))})
+		c.nodes = append(c.nodes, newProcess(t, c.dir, fmt.Sprintf("machine-%d", id)))
+		c.node(id).Dir = dir
 	}
 	return l
 }
@@ -65,7 +66,7 @@ func newLAN(t *testing.T, n int) *lan {
 func (l *lan) run(id int, args ...string) {
 	l.t.Helper()
 	p := l.node(id)
-	p.args = append([]string{"ip", "netns", "exec", l.lab.ns(id), binary(l.t, "raftsman"), "serve", "--data-dir", "data"}, args...)
+	p.Args = append([]string{"ip", "netns", "exec", l.lab.ns(id), binary(l.t, "raftsman"), "serve", "--data-dir", "data"}, args...)
 	p.start()
 }
 
@@ -183,9 +184,9 @@ func (l *lan) disturb(n int, longest time.Duration) (calm func()) {
 				if !wait(time.Duration(rnd.IntN(4000)) * time.Millisecond) {
 					return
 				}
-				_ = p.cmd.Process.Signal(syscall.SIGSTOP) // "ip netns exec" has become the node
+				_ = p.Signal(syscall.SIGSTOP) // "ip netns exec" has become the node
 				wait(time.Duration(rnd.Int64N(int64(longest))))
-				_ = p.cmd.Process.Signal(syscall.SIGCONT)
+				_ = p.Signal(syscall.SIGCONT)
 			}
 		})
 	}
@@ -253,7 +254,7 @@ func TestLANClusterLosesAnyOne(t *testing.T) {
 	if id := l.awaitOne(4); id != clusterID {
 		t.Fatalf("the fourth made it cluster %s, it was %s", id, clusterID)
 	}
-	if _, err := os.Stat(filepath.Join(l.node(4).dir, "data", "etcd")); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(l.node(4).Dir, "data", "etcd")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the fourth has a member of etcd: %v", err)
 	}
 	l.create("before", 3)
@@ -309,7 +310,7 @@ func (l *lan) retires(id int) {
 		l.t.Fatalf("%v\n%s", err, out)
 	}
 	has := func(id int) bool {
-		_, err := os.Stat(filepath.Join(l.node(id).dir, "data", "etcd"))
+		_, err := os.Stat(filepath.Join(l.node(id).Dir, "data", "etcd"))
 		return err == nil
 	}
 	waitFor(l.t, "machine 4 to take a place in etcd", time.Minute, func() bool {
@@ -332,19 +333,19 @@ func TestNewDiskAndCopy(t *testing.T) {
 	}
 	clusterID := l.awaitOne(3)
 	l.node(3).kill()
-	if err := os.RemoveAll(filepath.Join(l.node(3).dir, "data")); err != nil {
+	if err := os.RemoveAll(filepath.Join(l.node(3).Dir, "data")); err != nil {
 		t.Fatal(err)
 	}
 	run(3, 3)
 	if id := l.awaitOne(3); id != clusterID {
 		t.Fatalf("it is cluster %s, it was %s", id, clusterID)
 	}
-	if out, err := exec.Command("cp", "-r", filepath.Join(l.node(2).dir, "data"), l.node(4).dir).CombinedOutput(); err != nil {
+	if out, err := exec.Command("cp", "-r", filepath.Join(l.node(2).Dir, "data"), l.node(4).Dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	run(4, 2)
-	<-l.node(4).done
-	if out := l.node(4).logs(); !strings.Contains(out, "is a copy: its etcd member") {
+	<-l.node(4).Done()
+	if out := l.node(4).Output(); !strings.Contains(out, "is a copy: its etcd member") {
 		t.Error(out)
 	}
 }
@@ -379,7 +380,7 @@ func TestFoundBesideAnEtcd(t *testing.T) {
 		l.node(id).kill()
 		l.run(id)
 		waitFor(t, "the restarted node to serve", time.Minute, func() bool { return l.serves(id) })
-		if _, err := os.Stat(filepath.Join(l.node(id).dir, "data", "etcd")); !errors.Is(err, os.ErrNotExist) {
+		if _, err := os.Stat(filepath.Join(l.node(id).Dir, "data", "etcd")); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("machine %d runs an etcd: %v", id, err)
 		}
 	}
@@ -392,7 +393,7 @@ func (l *lan) produceOne(topic, record string) error {
 	ctx, cancel := context.WithTimeout(l.t.Context(), 30*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary(l.t, "raftsman"), "produce", topic)
-	cmd.Env = append(plainEnv(), "RAFTSMAN_BROKERS="+strings.Join(l.kafka, ","))
+	cmd.Env = child.Environ("RAFTSMAN_BROKERS=" + strings.Join(l.kafka, ","))
 	cmd.Stdin = strings.NewReader(record + "\n")
 	return cmd.Run()
 }
@@ -402,15 +403,15 @@ func TestNobodyOnTheLAN(t *testing.T) {
 	t.Parallel()
 	l := newLAN(t, 2)
 	l.run(1, "--discover", "--discover-timeout", "2s")
-	<-l.node(1).done
-	out := l.node(1).logs()
-	if code := l.node(1).cmd.ProcessState.ExitCode(); code != 1 || !strings.Contains(out, "no node responded on 239.255.77.77:7077 (interface eth0)") || !strings.Contains(out, "--bootstrap") {
+	<-l.node(1).Done()
+	out := l.node(1).Output()
+	if code := l.node(1).State().ExitCode(); code != 1 || !strings.Contains(out, "no node responded on 239.255.77.77:7077 (interface eth0)") || !strings.Contains(out, "--bootstrap") {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
 	l.run(2, "--join", l.http[0], "--discover-timeout", "2s")
-	<-l.node(2).done
-	out = l.node(2).logs()
-	if code := l.node(2).cmd.ProcessState.ExitCode(); code != 1 || !strings.Contains(out, "did not respond for") {
+	<-l.node(2).Done()
+	out = l.node(2).Output()
+	if code := l.node(2).State().ExitCode(); code != 1 || !strings.Contains(out, "did not respond for") {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
 }
@@ -452,13 +453,13 @@ func TestTwoClustersMeet(t *testing.T) {
 		return true
 	})
 	for id := 1; id <= 2; id++ {
-		if !strings.Contains(l.node(id).logs(), "another cluster of the same name is on this network") {
+		if !strings.Contains(l.node(id).Output(), "another cluster of the same name is on this network") {
 			t.Errorf("machine %d does not say that there are two", id)
 		}
 	}
 	l.run(3, "--discover", "--bootstrap", "--discover-timeout", "2s")
-	<-l.node(3).done
-	if out := l.node(3).logs(); !strings.Contains(out, "there are several clusters named \"default\"") || !strings.Contains(out, "--join") {
+	<-l.node(3).Done()
+	if out := l.node(3).Output(); !strings.Contains(out, "there are several clusters named \"default\"") || !strings.Contains(out, "--join") {
 		t.Error(out)
 	}
 }
@@ -485,7 +486,7 @@ func TestNetworkComesLate(t *testing.T) {
 	l.ip(1, "addr", "add", "172.17.0.1/16", "dev", "docker0")
 	waits := func(times int) {
 		t.Helper()
-		waitFor(t, "the node to wait", time.Minute, func() bool { return strings.Count(l.node(1).logs(), "waiting for the network") == times })
+		waitFor(t, "the node to wait", time.Minute, func() bool { return strings.Count(l.node(1).Output(), "waiting for the network") == times })
 		l.ip(1, "addr", "add", own, "dev", "eth0")
 		waitFor(t, "the node to serve where the others are", time.Minute, func() bool { return l.serves(1) })
 	}
@@ -526,7 +527,7 @@ func TestOnlyNodeMoves(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.node(1).signal(syscall.SIGTERM)
-	<-l.node(1).done
+	<-l.node(1).Done()
 	l.ip(1, "addr", "del", l.lab.ip(1)+"/24", "dev", "eth0")
 	l.ip(1, "addr", "add", l.lab.ip(9)+"/24", "dev", "eth0")
 	l.ip(1, "route", "add", "default", "dev", "eth0")

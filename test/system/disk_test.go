@@ -65,7 +65,7 @@ func (c *cluster) nearlyFull(id int) {
 	waitFor(c.t, "a node to say that its disk is nearly full", 20*time.Second, func() bool {
 		return strings.Contains(c.page(id, "/readyz"), "nearly full") && strings.Contains(c.page(id, "/metrics"), "\nraftsman_disk_full 1")
 	})
-	if n := strings.Count(c.node(id).logs(), "the disk is nearly full"); n != 1 {
+	if n := strings.Count(c.node(id).Output(), "the disk is nearly full"); n != 1 {
 		c.t.Errorf("node %d logged %d times that its disk is nearly full", id, n)
 	}
 }
@@ -73,10 +73,8 @@ func (c *cluster) nearlyFull(id int) {
 func (c *cluster) running() {
 	c.t.Helper()
 	for _, p := range c.nodes {
-		select {
-		case <-p.done:
-			c.t.Fatalf("%s ended: %v", p.name, p.cmd.ProcessState)
-		default:
+		if p.Exited() {
+			c.t.Fatalf("%s ended: %v", p.Name, p.State())
 		}
 	}
 }

@@ -29,7 +29,7 @@ func (c *cluster) backUpEtcd() (dir string) {
 		p.signal(syscall.SIGTERM)
 	}
 	for i, p := range c.etcds {
-		<-p.done
+		<-p.Done()
 		if err := os.CopyFS(filepath.Join(dir, fmt.Sprint(i)), os.DirFS(c.etcdDir(i))); err != nil {
 			c.t.Fatal(err)
 		}
@@ -112,7 +112,7 @@ func (c *cluster) addNode(flags ...string) (id int) {
 	c.t.Helper()
 	p := ports(c.t, 3)
 	id = len(c.nodes) + 1
-	args := slices.Clone(c.nodes[0].args)
+	args := slices.Clone(c.nodes[0].Args)
 	set := func(flag, value string) { args[slices.Index(args, flag)+1] = value }
 	c.kafka, c.http = append(c.kafka, fmt.Sprintf("127.0.0.1:%d", p[0])), append(c.http, fmt.Sprintf("127.0.0.1:%d", p[1]))
 	set("--kafka-addr", c.kafka[id-1])
@@ -237,7 +237,7 @@ func (c *cluster) each(cond func(clusterInfo) bool) bool {
 // marks is how much each node has logged.
 func (c *cluster) marks() (at []int) {
 	for _, p := range c.nodes {
-		at = append(at, len(p.logs()))
+		at = append(at, len(p.Output()))
 	}
 	return at
 }
@@ -247,13 +247,13 @@ func (c *cluster) toldOnce(marks []int) {
 	c.t.Helper()
 	for i, p := range c.nodes {
 		var said []string
-		for line := range strings.SplitSeq(p.logs()[marks[i]:], "\n") {
+		for line := range strings.SplitSeq(p.Output()[marks[i]:], "\n") {
 			if strings.Contains(line, "restore-metadata") {
 				said = append(said, line)
 			}
 		}
 		if len(said) != 1 || !strings.Contains(said[0], "level=ERROR") {
-			c.t.Errorf("%s said %d times what to do:\n%s", p.name, len(said), strings.Join(said, "\n"))
+			c.t.Errorf("%s said %d times what to do:\n%s", p.Name, len(said), strings.Join(said, "\n"))
 		}
 		if i == 0 && len(said) > 0 {
 			c.t.Log(said[0])
@@ -306,7 +306,7 @@ func (c *cluster) restore(oneStopped bool) {
 	}
 	if oneStopped {
 		c.node(3).signal(syscall.SIGTERM)
-		<-c.node(3).done
+		<-c.node(3).Done()
 		if out, err := c.raftsman(append(args, "--yes")...); err == nil || !strings.Contains(out, "the views of nodes 3 are missing") {
 			c.t.Errorf("it went on without node 3: %v\n%s", err, out)
 		}

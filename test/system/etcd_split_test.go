@@ -22,14 +22,14 @@ func TestEtcdSplit(t *testing.T) {
 	x.begin()
 
 	torn.kill()
-	peers := torn.args[slices.Index(torn.args, "--listen-peer-urls")+1]
+	peers := torn.Args[slices.Index(torn.Args, "--listen-peer-urls")+1]
 	elsewhere := fmt.Sprintf("http://127.0.0.1:%d", ports(t, 1)[0])
-	for i, arg := range torn.args {
+	for i, arg := range torn.Args {
 		if arg == peers { // the others must not reach it: they would be told that they are no members
-			torn.args[i] = elsewhere
+			torn.Args[i] = elsewhere
 		}
 	}
-	torn.args = append(torn.args, "--force-new-cluster")
+	torn.Args = append(torn.Args, "--force-new-cluster")
 	torn.start()
 	halves := [][]string{etcdURL[:2], etcdURL[2:]}
 	for _, half := range halves {

@@ -171,7 +171,7 @@ func (c *cluster) restartAll(sig syscall.Signal) {
 		p.signal(sig)
 	}
 	for _, p := range c.nodes {
-		<-p.done
+		<-p.Done()
 	}
 	for _, p := range c.nodes {
 		p.start()
@@ -243,7 +243,7 @@ func TestStoppedInOrder(t *testing.T) {
 	l.goesOn(t)
 	for i, p := range c.nodes {
 		p.signal(syscall.SIGTERM)
-		<-p.done
+		<-p.Done()
 		if i < 2 {
 			waitFor(t, "the next node to see it go", 20*time.Second, func() bool {
 				b, err := os.ReadFile(c.viewFile(3))

@@ -55,7 +55,7 @@ func TestEtcdWithoutLeader(t *testing.T) {
 			if how == syscall.SIGSTOP {
 				p.signal(syscall.SIGCONT)
 			} else {
-				<-p.done
+				<-p.Done()
 				p.start()
 			}
 		}

@@ -50,13 +50,13 @@ func TestEtcdSnapshot(t *testing.T) {
 	x.begin()
 	etcd := x.etcds[0]
 	etcd.signal(syscall.SIGKILL)
-	<-etcd.done
+	<-etcd.Done()
 	if err := os.RemoveAll(x.etcdDir(0)); err != nil {
 		t.Fatal(err)
 	}
 	flags := map[string]string{}
-	for i, arg := range etcd.args[:len(etcd.args)-1] {
-		flags[arg] = etcd.args[i+1]
+	for i, arg := range etcd.Args[:len(etcd.Args)-1] {
+		flags[arg] = etcd.Args[i+1]
 	}
 	cmd := exec.Command(tool, "snapshot", "restore", file, "--data-dir", x.etcdDir(0), "--name", "e0",
 		"--initial-cluster", flags["--initial-cluster"], "--initial-advertise-peer-urls", flags["--initial-advertise-peer-urls"])
@@ -67,7 +67,7 @@ func TestEtcdSnapshot(t *testing.T) {
 	etcd.start()
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("etcd wrote: %s", etcd.logs())
+			t.Logf("etcd wrote: %s", etcd.Output())
 		}
 	})
 	waitFor(t, "all nodes to be frozen", 60*time.Second, func() bool {

@@ -100,7 +100,7 @@ var logMessage = regexp.MustCompile(`level=(WARN|ERROR) msg=("(?:[^"\\]|\\.)*"|\
 func (x *trouble) quiet(most int) (said []string) {
 	x.t.Helper()
 	for i, p := range x.nodes[:len(x.marks)] {
-		out := p.logs()[x.marks[i]:]
+		out := p.Output()[x.marks[i]:]
 		said = append(said, out)
 		times := map[string]int{}
 		for _, m := range logMessage.FindAllStringSubmatch(out, -1) {
@@ -108,10 +108,10 @@ func (x *trouble) quiet(most int) (said []string) {
 		}
 		for message, n := range times {
 			if n > most/2 {
-				x.t.Logf("%s said %d times %s", p.name, n, message)
+				x.t.Logf("%s said %d times %s", p.Name, n, message)
 			}
 			if n > most {
-				x.t.Errorf("%s said %d times %s", p.name, n, message)
+				x.t.Errorf("%s said %d times %s", p.Name, n, message)
 			}
 		}
 	}
@@ -123,13 +123,13 @@ func (x *trouble) once(what ...string) {
 	x.t.Helper()
 	for i, p := range x.nodes {
 		n := 0
-		for line := range strings.SplitSeq(p.logs()[x.marks[i]:], "\n") {
+		for line := range strings.SplitSeq(p.Output()[x.marks[i]:], "\n") {
 			if !slices.ContainsFunc(what, func(s string) bool { return !strings.Contains(line, s) }) {
 				n++
 			}
 		}
 		if n != 1 {
-			x.t.Errorf("%s said %d times %q", p.name, n, what)
+			x.t.Errorf("%s said %d times %q", p.Name, n, what)
 		}
 	}
 }
@@ -172,8 +172,8 @@ func (x *trouble) value(key string) string {
 func (x *trouble) hasLogged(what string) {
 	x.t.Helper()
 	for i, p := range x.nodes {
-		waitFor(x.t, fmt.Sprintf("%s to say %q", p.name, what), 30*time.Second, func() bool {
-			return strings.Contains(p.logs()[x.marks[i]:], what)
+		waitFor(x.t, fmt.Sprintf("%s to say %q", p.Name, what), 30*time.Second, func() bool {
+			return strings.Contains(p.Output()[x.marks[i]:], what)
 		})
 	}
 }

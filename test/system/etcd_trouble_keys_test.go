@@ -151,7 +151,7 @@ func TestKeysDeletedByHand(t *testing.T) {
 		waitFor(t, "another winner", 30*time.Second, func() bool { n := x.winnerOrNone(); return n > 0 && n != w })
 	}
 	waitFor(t, "the new winner to say what it does not place", 30*time.Second, func() bool {
-		return strings.Contains(x.node(joined).logs(), "a partition is never re-created")
+		return strings.Contains(x.node(joined).Output(), "a partition is never re-created")
 	})
 	for _, key := range lost {
 		if now := x.value(key); now != "" {

@@ -87,9 +87,9 @@ func (x *trouble) addWrong(want []string, flags ...string) {
 	id := x.addNode(flags...)
 	p := x.node(id)
 	waitFor(x.t, fmt.Sprintf("node %d to say %q", id, want), 30*time.Second, func() bool {
-		return !slices.ContainsFunc(want, func(s string) bool { return !strings.Contains(p.logs(), s) })
+		return !slices.ContainsFunc(want, func(s string) bool { return !strings.Contains(p.Output(), s) })
 	})
-	for line := range strings.SplitSeq(p.logs(), "\n") {
+	for line := range strings.SplitSeq(p.Output(), "\n") {
 		if strings.Contains(line, want[0]) {
 			x.t.Log(line)
 		}
@@ -125,15 +125,15 @@ func TestEtcdTLS(t *testing.T) {
 	etcd := x.etcds[0]
 	etcd.kill()
 	oldCert, oldKey := ca.issue("old-server", -time.Minute)
-	good := etcd.args
-	etcd.args = slices.Clone(good)
-	etcd.args[slices.Index(etcd.args, serverCert)], etcd.args[slices.Index(etcd.args, serverKey)] = oldCert, oldKey
+	good := etcd.Args
+	etcd.Args = slices.Clone(good)
+	etcd.Args[slices.Index(etcd.Args, serverCert)], etcd.Args[slices.Index(etcd.Args, serverKey)] = oldCert, oldKey
 	etcd.start()
 	x.hasLogged("TLS with etcd failed")
 	x.endures(3 * x.ttl)
 	x.changes(1, "meanwhile")
 	etcd.kill()
-	etcd.args = good
+	etcd.Args = good
 	etcd.start()
 	x.mended("after")
 	x.once("TLS with etcd failed", "has expired")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/testkit/child"
 )
 
 // TestEtcdctlManual runs each command of the manual's page, and waits for its effect.
@@ -53,7 +54,7 @@ func TestEtcdctlManual(t *testing.T) {
 				}
 			}
 			sh := exec.CommandContext(t.Context(), "sh", "-ec", strings.Join(append(prelude, command), "\n"))
-			sh.Env = append(plainEnv(), "ETCDCTL_ENDPOINTS="+c.etcdURL[0], "PATH="+filepath.Dir(binary(t, "etcdctl"))+":"+os.Getenv("PATH"))
+			sh.Env = child.Environ("ETCDCTL_ENDPOINTS="+c.etcdURL[0], "PATH="+filepath.Dir(binary(t, "etcdctl"))+":"+os.Getenv("PATH"))
 			if out, err := sh.CombinedOutput(); err != nil {
 				t.Fatalf("%s: %v\n%s", command, err, out)
 			}

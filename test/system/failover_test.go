@@ -80,9 +80,9 @@ func (c *cluster) logSince(at time.Time) {
 	c.t.Helper()
 	from := "time=" + at.UTC().Format("2006-01-02T15:04:05.000")
 	for _, p := range c.nodes {
-		for _, line := range strings.Split(p.logs(), "\n") {
+		for _, line := range strings.Split(p.Output(), "\n") {
 			if line > from {
-				c.t.Log(p.name, line)
+				c.t.Log(p.Name, line)
 			}
 		}
 	}
@@ -121,7 +121,7 @@ func TestWinnerPaused(t *testing.T) {
 	c := startCluster(t, 3, ttl)
 	old := c.winner()
 	waitFor(t, "the controller to know it", 20*time.Second, func() bool {
-		return strings.Contains(c.node(old).logs(), "this node is the controller")
+		return strings.Contains(c.node(old).Output(), "this node is the controller")
 	})
 	c.node(old).signal(syscall.SIGSTOP)
 	at := time.Now()
@@ -137,12 +137,12 @@ func TestWinnerPaused(t *testing.T) {
 	})
 	c.waitReady(old)
 	waitFor(t, "the refused transaction", 20*time.Second, func() bool {
-		return strings.Contains(c.node(old).logs(), "transaction refused")
+		return strings.Contains(c.node(old).Output(), "transaction refused")
 	})
 	if after := c.etcdctl("get", "--prefix", "/raftsman/default/assignments/"); after != before {
 		t.Errorf("assignments changed:\n%s\nwas\n%s", after, before)
 	}
-	for _, line := range strings.Split(c.node(old).logs(), "\n") {
+	for _, line := range strings.Split(c.node(old).Output(), "\n") {
 		if strings.Contains(line, "controller") {
 			t.Log(line)
 		}

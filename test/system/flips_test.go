@@ -24,6 +24,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/child"
 )
 
 // fileKind is a kind of files in a data directory.
@@ -148,7 +149,7 @@ func (f *flips) choose(dir string) flip {
 func reads(t *testing.T, args ...string) (out string, sound bool) {
 	t.Helper()
 	cmd := exec.Command(binary(t, "raftsman"), append([]string{"debug"}, append(args, "-o", "json")...)...)
-	cmd.Env = plainEnv()
+	cmd.Env = child.Environ()
 	b, err := cmd.Output()
 	return string(b), err == nil
 }
@@ -354,14 +355,14 @@ func (f *flips) round(most int) int {
 	id := 1 + f.rnd.IntN(3)
 	f.free(id)
 	n, dir := f.c.node(id), f.c.dataDir(id)
-	before, began := len(n.logs()), time.Now()
+	before, began := len(n.Output()), time.Now()
 	var all []flip
 	running := f.rnd.IntN(3) == 0
 	if running {
 		all = f.flipRunning(dir)
 	}
 	n.signal([]syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}[f.rnd.IntN(2)])
-	<-n.done
+	<-n.Done()
 	if running {
 		for i := range all {
 			all[i].means = f.left(dir, all[i])
@@ -380,10 +381,10 @@ func (f *flips) round(most int) int {
 		f.t.Logf("node %d, running %t: %v, means something: %t", id, running, x, x.means)
 	}
 	waitFor(f.t, fmt.Sprintf("node %d to say that it is ready", id), 2*time.Minute, func() bool {
-		return strings.Contains(n.logs()[before:], "msg=ready") || n.ended()
+		return strings.Contains(n.Output()[before:], "msg=ready") || n.Exited()
 	})
-	if n.ended() {
-		f.t.Fatalf("node %d did not start again: %s", id, lastLine(n.logs()))
+	if n.Exited() {
+		f.t.Fatalf("node %d did not start again: %s", id, lastLine(n.Output()))
 	}
 	f.c.waitReady(id)
 	var found strings.Builder
@@ -404,13 +405,13 @@ func (f *flips) round(most int) int {
 		return code == 0 && len(v.Differences) == 0 && f.c.threeInSync("flips", 2) && f.c.threeInSync("moved", 1)
 	})
 	for _, file := range said {
-		if !strings.Contains(n.logs()[before:]+found.String(), file) {
+		if !strings.Contains(n.Output()[before:]+found.String(), file) {
 			f.t.Errorf("nobody has said that %s was damaged; verify: %s", file, last)
 		}
 	}
 	for _, p := range append(f.c.nodes, f.c.etcds...) {
-		if p.ended() {
-			f.t.Fatalf("%s has ended: %s", p.name, lastLine(p.logs()))
+		if p.Exited() {
+			f.t.Fatalf("%s has ended: %s", p.Name, lastLine(p.Output()))
 		}
 	}
 	f.t.Logf("whole after %v", time.Since(began).Round(100*time.Millisecond))

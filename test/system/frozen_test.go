@@ -90,7 +90,7 @@ func TestFrozenLeader(t *testing.T) {
 	l.finish(t)
 	l.verify(t, c.kafka)
 	for id := 1; id <= 3; id++ {
-		if n := strings.Count(c.node(id).logs(), "corrupt"); n > 0 {
+		if n := strings.Count(c.node(id).Output(), "corrupt"); n > 0 {
 			t.Errorf("node %d speaks of damage %d times", id, n)
 		}
 	}

@@ -35,7 +35,7 @@ type strace struct {
 func (c *cluster) trace(t *testing.T, id int, args ...string) *strace {
 	t.Helper()
 	s := &strace{out: fmt.Sprintf("%s/strace-%d-%d", c.dir, id, time.Now().UnixNano()), done: make(chan error, 1)}
-	args = append([]string{"-f", "-o", s.out, "-p", fmt.Sprint(c.node(id).cmd.Process.Pid)}, args...)
+	args = append([]string{"-f", "-o", s.out, "-p", fmt.Sprint(c.node(id).PID())}, args...)
 	s.cmd = exec.Command("strace", args...)
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	stderr, err := s.cmd.StderrPipe()

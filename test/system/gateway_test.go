@@ -26,8 +26,7 @@ func (c *cluster) startGateway(args ...string) (kafka string) {
 	c.t.Cleanup(func() {
 		g.cleanUp()
 		if c.t.Failed() {
-			out := g.logs()
-			c.t.Logf("the gateway wrote at last:\n%s", out[max(0, len(out)-6000):])
+			c.t.Logf("the gateway wrote at last:\n%s", g.Tail(6000))
 		}
 	})
 	waitFor(c.t, "the gateway to be ready", 30*time.Second, func() bool {

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/testkit/child"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
@@ -106,8 +107,8 @@ func TestLostMajority(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		cmd := exec.CommandContext(ctx, binary(t, "raftsman"), "partition", "recover", "numbers", "0", "--http", c.http[survivor-1],
 			"--destroyed", names, "--yes-i-know-data-may-be-lost")
-		cmd.Env = plainEnv()
-		if err := startWithThread(cmd); err != nil {
+		cmd.Env = child.Environ()
+		if err := child.Start(cmd); err != nil {
 			t.Fatal(err)
 		}
 		kill := time.NewTimer(time.Duration(5+rnd.IntN(95)) * time.Millisecond)

@@ -101,7 +101,7 @@ scrape_configs:
 	c.t.Cleanup(func() {
 		p.cleanUp()
 		if c.t.Failed() {
-			c.t.Logf("prometheus wrote:\n%s", p.logs())
+			c.t.Logf("prometheus wrote:\n%s", p.Output())
 		}
 	})
 	return &prometheus{c.t, "http://" + addr}
@@ -260,7 +260,7 @@ func TestRequestLog(t *testing.T) {
 	c.create("logs", 1)
 	command(t, "hello\n", "kcat", "-b", c.kafka[0], "-P", "-t", "logs")
 	waitFor(t, "a logged Produce", 10*time.Second, func() bool {
-		return strings.Contains(c.node(1).logs(), `"msg":"request","api":"Produce"`)
+		return strings.Contains(c.node(1).Output(), `"msg":"request","api":"Produce"`)
 	})
 	change := func(level string) {
 		t.Helper()
@@ -279,15 +279,15 @@ func TestRequestLog(t *testing.T) {
 		}
 	}
 	change("error")
-	before := c.node(1).logs()
+	before := c.node(1).Output()
 	command(t, "hello\n", "kcat", "-b", c.kafka[0], "-P", "-t", "logs")
-	if more := strings.TrimPrefix(c.node(1).logs(), before); strings.Contains(more, `"level":"INFO"`) && strings.Contains(more, `"api":"Produce"`) {
+	if more := strings.TrimPrefix(c.node(1).Output(), before); strings.Contains(more, `"level":"INFO"`) && strings.Contains(more, `"api":"Produce"`) {
 		t.Errorf("at level error it logged %s", more)
 	}
 	change("debug")
 	c.raftsman("topic", "create", "more")
-	waitFor(t, "messages at debug level", 10*time.Second, func() bool { return strings.Contains(c.node(1).logs(), `"level":"DEBUG"`) })
-	for line := range bytes.Lines([]byte(c.node(1).logs())) {
+	waitFor(t, "messages at debug level", 10*time.Second, func() bool { return strings.Contains(c.node(1).Output(), `"level":"DEBUG"`) })
+	for line := range bytes.Lines([]byte(c.node(1).Output())) {
 		if !json.Valid(line) {
 			t.Errorf("not JSON: %s", line)
 		}

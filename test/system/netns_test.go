@@ -90,9 +90,9 @@ func (l *lab) move(c *cluster) {
 	l.t.Helper()
 	for i, p := range c.etcds {
 		p.kill()
-		for j, a := range p.args {
+		for j, a := range p.Args {
 			if a == "--listen-client-urls" || a == "--advertise-client-urls" {
-				p.args[j+1] = strings.ReplaceAll(p.args[j+1], "127.0.0.1", l.ip(254))
+				p.Args[j+1] = strings.ReplaceAll(p.Args[j+1], "127.0.0.1", l.ip(254))
 			}
 		}
 		c.etcdURL[i] = strings.ReplaceAll(c.etcdURL[i], "127.0.0.1", l.ip(254))
@@ -100,15 +100,15 @@ func (l *lab) move(c *cluster) {
 	}
 	for i, p := range c.nodes {
 		p.kill()
-		for j, a := range p.args {
+		for j, a := range p.Args {
 			switch a {
 			case "--etcd-endpoints":
-				p.args[j+1] = strings.Join(c.etcdURL, ",")
+				p.Args[j+1] = strings.Join(c.etcdURL, ",")
 			case "--kafka-addr", "--http-addr", "--peer-addr":
-				p.args[j+1] = strings.ReplaceAll(p.args[j+1], "127.0.0.1", l.ip(i+1))
+				p.Args[j+1] = strings.ReplaceAll(p.Args[j+1], "127.0.0.1", l.ip(i+1))
 			}
 		}
-		p.args = append([]string{"ip", "netns", "exec", l.ns(i + 1)}, p.args...)
+		p.Args = append([]string{"ip", "netns", "exec", l.ns(i + 1)}, p.Args...)
 		c.kafka[i] = strings.ReplaceAll(c.kafka[i], "127.0.0.1", l.ip(i+1))
 		c.http[i] = strings.ReplaceAll(c.http[i], "127.0.0.1", l.ip(i+1))
 		p.start()

@@ -64,7 +64,7 @@ func TestPaused(t *testing.T) {
 	}
 	refused, empty := 0, 0
 	for _, p := range x.nodes {
-		for line := range strings.SplitSeq(p.logs(), "\n") {
+		for line := range strings.SplitSeq(p.Output(), "\n") {
 			if strings.Contains(line, "transaction refused: this node is no longer the controller") {
 				refused++
 				if strings.Contains(line, " changes=0 ") { // it asks who has won

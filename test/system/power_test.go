@@ -197,7 +197,7 @@ func (p *power) off(kill bool, ids ...int) {
 		if kill {
 			wg.Go(func() {
 				<-begin
-				_ = p.c.node(id).cmd.Process.Signal(syscall.SIGKILL) // it may have ended by itself
+				_ = p.c.node(id).Signal(syscall.SIGKILL) // it may have ended by itself
 			})
 		}
 	}
@@ -218,7 +218,7 @@ func (p *power) ends(killed bool, ids ...int) string {
 	for _, id := range ids {
 		n := p.c.node(id)
 		select {
-		case <-n.done:
+		case <-n.Done():
 		case <-time.After(time.Minute):
 			p.Fatalf("node %d goes on for a minute without its disk", id)
 		}
@@ -226,10 +226,10 @@ func (p *power) ends(killed bool, ids ...int) string {
 		if killed {
 			continue
 		}
-		if n.cmd.ProcessState.ExitCode() <= 0 {
-			p.Errorf("node %d ended with %v; it must fail", id, n.cmd.ProcessState)
+		if n.State().ExitCode() <= 0 {
+			p.Errorf("node %d ended with %v; it must fail", id, n.State())
 		}
-		last := lastLine(n.logs())
+		last := lastLine(n.Output())
 		broken := strings.Contains(last, "input/output error") || strings.Contains(last, "read-only file system")
 		if !broken || !strings.Contains(last, p.disks[id-1].dir) {
 			p.Errorf("node %d said at last %q; it must name the file and the error", id, last)
@@ -241,16 +241,6 @@ func (p *power) ends(killed bool, ids ...int) string {
 func lastLine(s string) string {
 	lines := strings.Split(strings.TrimSpace(s), "\n")
 	return lines[len(lines)-1]
-}
-
-// ended says whether the process is gone.
-func (p *process) ended() bool {
-	select {
-	case <-p.done:
-		return true
-	default:
-		return false
-	}
 }
 
 func (p *power) on(ids ...int) {
@@ -322,8 +312,8 @@ func (p *power) verifyWithout() {
 		p.c.node(id).kill()
 		p.load.verify(p.T, p.c.kafka)
 		for other := 1; other <= 3; other++ {
-			if n := p.c.node(other); other != id && n.ended() {
-				p.Fatalf("%s ended by itself: %v", n.name, n.cmd.ProcessState)
+			if n := p.c.node(other); other != id && n.Exited() {
+				p.Fatalf("%s ended by itself: %v", n.Name, n.State())
 			}
 		}
 		p.c.node(id).start()

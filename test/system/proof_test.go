@@ -229,7 +229,7 @@ func (c *cluster) relayed(t *testing.T) (relays []*testcluster.Relay, addrs []st
 		t.Cleanup(r.Close)
 		relays, addrs = append(relays, r), append(addrs, r.Addr())
 		p.kill()
-		p.args = append(p.args, "--kafka-advertise", r.Addr())
+		p.Args = append(p.Args, "--kafka-advertise", r.Addr())
 		p.start()
 	}
 	for i := range c.nodes {

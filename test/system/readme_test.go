@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/child"
 )
 
 // TestREADME runs the README's commands in a copy of the repository, and compares their output
@@ -28,7 +30,8 @@ func TestREADME(t *testing.T) {
 	}
 
 	steps := consoleSteps(t, filepath.Join(dir, "README.md"))
-	server := &process{t: t, name: "dev", dir: dir, log: filepath.Join(dir, "dev.log"), env: []string{"TMPDIR=" + t.TempDir()}, args: shell(steps[0].command)}
+	server := newProcess(t, dir, "dev", shell(steps[0].command)...)
+	server.Dir, server.Env = dir, child.Environ("TMPDIR="+t.TempDir())
 	server.start()
 	t.Cleanup(func() {
 		server.cleanUp()
@@ -38,19 +41,17 @@ func TestREADME(t *testing.T) {
 		})
 	})
 	waitFor(t, "the output of "+steps[0].command, 10*time.Minute, func() bool {
-		select {
-		case <-server.done:
-			t.Fatalf("%s has exited:\n%s", steps[0].command, server.logs())
-		default:
+		if server.Exited() {
+			t.Fatalf("%s has exited:\n%s", steps[0].command, server.Output())
 		}
-		return steps[0].output.MatchString(server.logs())
+		return steps[0].output.MatchString(server.Output())
 	})
 
 	for _, s := range steps[1:] {
 		run := func() ([]byte, error) {
 			args := shell(s.command)
 			cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
-			cmd.Dir, cmd.Env = dir, plainEnv()
+			cmd.Dir, cmd.Env = dir, child.Environ()
 			return cmd.CombinedOutput()
 		}
 		if strings.Contains(s.command, "cluster health") { // a new partition's followers take a moment to be in sync

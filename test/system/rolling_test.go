@@ -50,7 +50,7 @@ func TestRollingRestart(t *testing.T) {
 			at := time.Now()
 			p := c.node(id)
 			p.signal(syscall.SIGTERM)
-			waitFor(t, "the node to stop", 60*time.Second, func() bool { return closed(p.done) })
+			waitFor(t, "the node to stop", 60*time.Second, p.Exited)
 			ended := time.Now()
 			p.start()
 			c.waitReady(id)
@@ -75,7 +75,7 @@ func TestRollingRestart(t *testing.T) {
 					t.Fatalf("partition %d: a client saw an error: %v", l.partition, err)
 				}
 			}
-			if !strings.Contains(p.logs(), "leaderships transferred") {
+			if !strings.Contains(p.Output(), "leaderships transferred") {
 				t.Errorf("node %d did not say that it handed its leaderships over", id)
 			}
 		}

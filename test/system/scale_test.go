@@ -139,7 +139,7 @@ func (c *cluster) settle(t *testing.T) string {
 // cpu is the time that a process has used, by all its threads.
 func (p *process) cpu(t *testing.T) time.Duration {
 	t.Helper()
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -148,7 +148,7 @@ func (p *process) cpu(t *testing.T) time.Duration {
 	user, err1 := strconv.ParseInt(fields[11], 10, 64)
 	system, err2 := strconv.ParseInt(fields[12], 10, 64)
 	if err := errors.Join(err1, err2); err != nil {
-		t.Fatalf("/proc/stat of %s: %v", p.name, err)
+		t.Fatalf("/proc/stat of %s: %v", p.Name, err)
 	}
 	return time.Duration(user+system) * 10 * time.Millisecond // USER_HZ is 100 everywhere
 }

@@ -151,7 +151,7 @@ func showsNoSecret(t *testing.T, ownEtcd bool) {
 		}
 	}
 	// Under systemd, standard output is a log too.
-	s.node(1).env = append(s.node(1).env, "JOURNAL_STREAM=1:1")
+	s.node(1).Env = append(s.node(1).Env, "JOURNAL_STREAM=1:1")
 	s.up(1, append(talkative, "--bootstrap", "--config", writeText(t, in("first.yaml"), settings))...)
 	hidden.add("the administrator's password", s.adminProfile().Password)
 	addToken := func(token string) string { // its beginning is the CA's fingerprint
@@ -238,16 +238,16 @@ func showsNoSecret(t *testing.T, ownEtcd bool) {
 		hidden.absentFrom("config print", s.admin("config", "print", "--config", config, "-o", format), "join-token", "etcd-user")
 	}
 	command(t, "", "env", "RAFTSMAN_JOIN_TOKEN="+token, "RAFTSMAN_PROFILE_FILE="+s.data(1, "client", profile.FileName), binary(t, "raftsman"),
-		"debug", "bundle", "--file", in("bundle.tar.gz"), "--config", config, "--log", s.node(1).log, "--log", s.data(1, "audit.log"),
+		"debug", "bundle", "--file", in("bundle.tar.gz"), "--config", config, "--log", s.node(1).Log, "--log", s.data(1, "audit.log"),
 		// An operator's slip must not leak either.
 		"--log", s.data(1, "security", "authority.json"), "--log", s.data(1, "client", profile.FileName), "--log", writeText(t, in("users.json"), users))
 	hidden.absentFrom("the debug bundle", string(command(t, "", "tar", "-xzOf", in("bundle.tar.gz"))), "RAFTSMAN_JOIN_TOKEN", "join-token:", "goroutine ", "raftsman_logins_total")
 
 	for id := 3; id >= 1; id-- { // they flush their traces and audit logs
 		s.stop(id)
-		hidden.absentFrom(s.node(id).name+"'s log", s.node(id).logs(), "level=INFO")
+		hidden.absentFrom(s.node(id).Name+"'s log", s.node(id).Output(), "level=INFO")
 	}
-	hidden.absentFrom("the first log", s.node(1).logs(), "level=DEBUG", "--join-token-file")
+	hidden.absentFrom("the first log", s.node(1).Output(), "level=DEBUG", "--join-token-file")
 	hidden.absentFrom("the audit log", readText(t, s.data(1, "audit.log"))+readText(t, s.data(2, "audit.log")),
 		`"result":"failed"`, `"result":"ok"`, auth.Plain, auth.ScramSHA256, auth.ScramSHA512, "OAUTHBEARER")
 	hidden.absentFrom("the traces", traces.String(), "traced")

@@ -25,6 +25,7 @@ import (
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/testkit/child"
 )
 
 // site is machines whose nodes are started one by one, each time with other flags. Machine 1
@@ -43,12 +44,12 @@ func newSite(t *testing.T, n int) *site {
 	s := &site{cluster: &cluster{t: t, dir: t.TempDir()}}
 	t.Cleanup(func() {
 		for _, p := range slices.Concat(s.nodes, s.etcds) {
-			if p.cmd == nil {
+			if !p.Started() {
 				continue
 			}
 			p.cleanUp()
-			if out := p.logs(); t.Failed() {
-				t.Logf("%s wrote at last:\n%s", p.name, out[max(0, len(out)-6000):])
+			if t.Failed() {
+				t.Logf("%s wrote at last:\n%s", p.Name, p.Tail(6000))
 			}
 		}
 	})
@@ -57,7 +58,8 @@ func newSite(t *testing.T, n int) *site {
 		at := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", p[i]) }
 		s.kafka, s.http, s.peer, s.etcdPeer = append(s.kafka, at(0)), append(s.http, at(1)), append(s.peer, at(2)), append(s.etcdPeer, at(4))
 		s.etcdClient = append(s.etcdClient, at(3))
-		s.nodes = append(s.nodes, &process{t: t, name: name, log: filepath.Join(s.dir, name+".log"), env: []string{"GOMAXPROCS=1"}})
+		s.nodes = append(s.nodes, newProcess(t, s.dir, name))
+		s.node(id).Env = child.Environ("GOMAXPROCS=1")
 		s.serve = append(s.serve, []string{
 			binary(t, "raftsman"), "serve", "--data-dir", s.data(id), "--wal-file-size", walFileSize,
 			"--kafka-addr", at(0), "--http-addr", at(1), "--peer-addr", at(2), "--etcd-client-port", fmt.Sprint(p[3]), "--etcd-peer-port", fmt.Sprint(p[4]),
@@ -72,7 +74,7 @@ func newLANSite(t *testing.T, n int) *site {
 	l := newLAN(t, n)
 	s := &site{cluster: l.cluster}
 	for id := 1; id <= n; id++ {
-		s.node(id).env = []string{"GOMAXPROCS=1"}
+		s.node(id).Env = child.Environ("GOMAXPROCS=1")
 		s.peer, s.etcdPeer = append(s.peer, l.lab.ip(id)+":7070"), append(s.etcdPeer, l.lab.ip(id)+":2380")
 		s.etcdClient = append(s.etcdClient, l.lab.ip(id)+":2379")
 		s.serve = append(s.serve, []string{
@@ -89,7 +91,7 @@ func (s *site) data(id int, file ...string) string {
 
 func (s *site) launch(id int, flags ...string) {
 	s.t.Helper()
-	s.node(id).args = slices.Concat(s.serve[id-1], flags)
+	s.node(id).Args = slices.Concat(s.serve[id-1], flags)
 	s.node(id).start()
 }
 
@@ -104,10 +106,8 @@ func (s *site) up(id int, flags ...string) {
 func (s *site) waitReady(id int) {
 	s.t.Helper()
 	s.until(fmt.Sprintf("machine %d to be ready", id), func() error {
-		select {
-		case <-s.node(id).done:
+		if s.node(id).Exited() {
 			s.t.Fatalf("the node on machine %d has ended", id)
-		default:
 		}
 		_, err := tryRun(20*time.Second, binary(s.t, "raftsman"), "healthcheck", "--http", s.http[id-1])
 		return err
@@ -117,28 +117,28 @@ func (s *site) waitReady(id int) {
 func (s *site) stop(id int) {
 	s.t.Helper()
 	s.node(id).signal(syscall.SIGTERM)
-	<-s.node(id).done
+	<-s.node(id).Done()
 }
 
 // refuses starts a node that must end, and say why.
 func (s *site) refuses(id int, says string, flags ...string) {
 	s.t.Helper()
 	p := s.node(id)
-	before := len(p.logs())
+	before := len(p.Output())
 	s.launch(id, flags...)
 	select {
-	case <-p.done:
+	case <-p.Done():
 	case <-time.After(time.Minute):
 		s.t.Fatalf("the node runs, and should say %q", says)
 	}
-	if out := p.logs()[before:]; p.cmd.ProcessState.Success() || !strings.Contains(out, says) {
-		s.t.Errorf("the node should fail and say %q: %v\n%s", says, p.cmd.ProcessState, out)
+	if out := p.Output()[before:]; p.State().Success() || !strings.Contains(out, says) {
+		s.t.Errorf("the node should fail and say %q: %v\n%s", says, p.State(), out)
 	}
 }
 
 func (s *site) awaitLog(id int, text string) {
 	s.t.Helper()
-	waitFor(s.t, fmt.Sprintf("machine %d to log %q", id, text), time.Minute, func() bool { return strings.Contains(s.node(id).logs(), text) })
+	waitFor(s.t, fmt.Sprintf("machine %d to log %q", id, text), time.Minute, func() bool { return strings.Contains(s.node(id).Output(), text) })
 }
 
 // joining are the flags with which a node gets its certificate through another.
@@ -152,7 +152,7 @@ func (s *site) try(stdin string, args ...string) (string, error) {
 	ctx, cancel := contextOf(s.t, 3*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, cmp.Or(s.program, binary(s.t, "raftsman")), args...)
-	cmd.Env = append(plainEnv(), "RAFTSMAN_BROKERS="+strings.Join(s.kafka, ","), "RAFTSMAN_HTTP="+strings.Join(s.http, ","))
+	cmd.Env = child.Environ("RAFTSMAN_BROKERS="+strings.Join(s.kafka, ","), "RAFTSMAN_HTTP="+strings.Join(s.http, ","))
 	if name := s.data(1, "client", profile.FileName); fileExists(name) {
 		cmd.Env = append(cmd.Env, "RAFTSMAN_PROFILE_FILE="+name)
 	}

@@ -37,7 +37,7 @@ func TestSecureARunningCluster(t *testing.T) {
 	s.works("after the first rolling restart")
 	s.awaitLog(2, "declined TLS on the peer port")
 	for _, noise := range []string{"does not speak raftsman's node protocol", "Server closed"} {
-		if strings.Contains(s.node(2).logs(), noise) {
+		if strings.Contains(s.node(2).Output(), noise) {
 			t.Errorf("a node warns of %q, although nothing is wrong", noise)
 		}
 	}

@@ -22,7 +22,7 @@ func TestSecuredFromTheStart(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 4)
 	s.up(1, "--bootstrap", "--secure")
-	printed := regexp.MustCompile(`raftsman serve --data-dir DIR (--join \S+ --join-token \S+)`).FindStringSubmatch(s.node(1).logs())
+	printed := regexp.MustCompile(`raftsman serve --data-dir DIR (--join \S+ --join-token \S+)`).FindStringSubmatch(s.node(1).Output())
 	if printed == nil {
 		t.Fatal("the first node does not print how to add another")
 	}
@@ -53,7 +53,7 @@ func TestSecuredFromTheStart(t *testing.T) {
 	for id := 1; id <= 4; id++ {
 		s.refusesPlaintext(id)
 	}
-	if n := strings.Count(s.node(1).logs(), "--join-token"); n != 1 {
+	if n := strings.Count(s.node(1).Output(), "--join-token"); n != 1 {
 		t.Errorf("the first node printed %d tokens in two starts", n)
 	}
 
@@ -184,7 +184,7 @@ func TestSecuredByDiscovery(t *testing.T) {
 	if _, err := os.Stat(s.data(2, "client")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the second node has an administrator's settings: %v", err)
 	}
-	if strings.Contains(s.node(1).logs(), exposedWarning) {
+	if strings.Contains(s.node(1).Output(), exposedWarning) {
 		t.Error("a secured node warns that it is not")
 	}
 }

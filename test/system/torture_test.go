@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/testkit/child"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
@@ -39,7 +40,7 @@ func torture(t *testing.T, args ...string) (tortured, int) {
 func startTorture(t *testing.T, args ...string) func() (tortured, int) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), binary(t, "raftsman"), append([]string{"torture"}, args...)...)
-	cmd.Env = append(plainEnv(), "TMPDIR="+diskTemp)
+	cmd.Env = child.Environ("TMPDIR=" + diskTemp)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = 20 * time.Second
 	var out, errs bytes.Buffer

@@ -46,7 +46,7 @@ func TestUpgradeWithBadBatches(t *testing.T) {
 
 	u.stopAll(syscall.SIGKILL)
 	for _, p := range u.nodes {
-		p.args[0] = u.current
+		p.Args[0] = u.current
 	}
 	u.startAll()
 	u.retryCLI(u.current, "cluster", "level", "--raise")

@@ -156,7 +156,7 @@ func (u *upgrade) noteReleasedState() {
 				u.want.replicaDirs = append(u.want.replicaDirs, filepath.Join(u.dataDir(id), "partitions", fmt.Sprint(item.Group)))
 			}
 		}
-		u.logStart = append(u.logStart, len(u.node(id).logs()))
+		u.logStart = append(u.logStart, len(u.node(id).Output()))
 	}
 }
 

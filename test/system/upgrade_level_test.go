@@ -66,13 +66,13 @@ func (u *upgrade) raise(from, to int, older, newer string) {
 	}
 	p := u.node(1)
 	u.stop(1)
-	before := len(p.logs())
-	p.args[0] = older
+	before := len(p.Output())
+	p.Args[0] = older
 	p.start()
-	waitFor(u.t, "the older version to exit", upgradeTimeout, func() bool { return closed(p.done) })
-	out := p.logs()[before:]
-	if p.cmd.ProcessState.ExitCode() == 0 || !strings.Contains(out, "run that version or a newer one on this node") {
-		u.t.Errorf("the older version ended with %v and wrote:\n%s", p.cmd.ProcessState, out)
+	waitFor(u.t, "the older version to exit", upgradeTimeout, p.Exited)
+	out := p.Output()[before:]
+	if p.State().ExitCode() == 0 || !strings.Contains(out, "run that version or a newer one on this node") {
+		u.t.Errorf("the older version ended with %v and wrote:\n%s", p.State(), out)
 	}
 	u.restart(1, newer)
 }
@@ -82,7 +82,7 @@ func (u *upgrade) raise(from, to int, older, newer string) {
 func (u *upgrade) checkNextFeatures(want bool) {
 	u.t.Helper()
 	check := func() error {
-		handshake := slices.ContainsFunc(u.nodes, func(p *process) bool { return strings.Contains(p.logs(), "a peer tells the cluster's level") })
+		handshake := slices.ContainsFunc(u.nodes, func(p *process) bool { return strings.Contains(p.Output(), "a peer tells the cluster's level") })
 		if handshake != want {
 			return fmt.Errorf("new handshake field in use: %v, want %v", handshake, want)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/testkit/child"
 )
 
 // upgradeTimeout bounds each wait. Only a failing test waits that long.
@@ -84,8 +85,8 @@ func (u *upgrade) eventually(what string, try func() error) {
 	defer poll.Stop()
 	for err := try(); err != nil; err = try() {
 		for _, id := range u.liveNodes() {
-			if p := u.node(id); closed(p.done) {
-				u.t.Fatalf("%s: %s (%s) ended with %v: %s", what, p.name, u.version(p), p.cmd.ProcessState, lastLine(p.logs()))
+			if p := u.node(id); p.Exited() {
+				u.t.Fatalf("%s: %s (%s) ended with %v: %s", what, p.Name, u.version(p), p.State(), lastLine(p.Output()))
 			}
 		}
 		u.checkLogsForRepairs()
@@ -97,7 +98,7 @@ func (u *upgrade) eventually(what string, try func() error) {
 }
 
 func (u *upgrade) version(p *process) string {
-	return map[string]string{u.released: "the release", u.current: "bin/raftsman", u.next: "bin/raftsman-next"}[p.args[0]]
+	return map[string]string{u.released: "the release", u.current: "bin/raftsman", u.next: "bin/raftsman-next"}[p.Args[0]]
 }
 
 // cli runs a command of a program against the cluster. It returns standard output,
@@ -106,7 +107,7 @@ func (u *upgrade) cli(program string, args ...string) (string, error) {
 	ctx, cancel := contextOf(u.t, upgradeTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Env = append(plainEnv(), "RAFTSMAN_BROKERS="+strings.Join(u.kafka, ","), "RAFTSMAN_HTTP="+strings.Join(u.http, ","))
+	cmd.Env = child.Environ("RAFTSMAN_BROKERS="+strings.Join(u.kafka, ","), "RAFTSMAN_HTTP="+strings.Join(u.http, ","))
 	out, err := cmd.Output()
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
 		out = append(out, exit.Stderr...)
@@ -159,7 +160,7 @@ func (u *upgrade) restart(id int, program string) {
 	u.t.Helper()
 	p := u.node(id)
 	u.stop(id)
-	p.args[0] = program
+	p.Args[0] = program
 	p.start()
 	u.awaitInSync()
 	if u.loads != nil {
@@ -171,12 +172,12 @@ func (u *upgrade) restart(id int, program string) {
 func (u *upgrade) stop(id int) {
 	u.t.Helper()
 	p := u.node(id)
-	if closed(p.done) {
+	if p.Exited() {
 		return
 	}
 	u.checkNoRepairs(id)
 	p.signal(syscall.SIGTERM)
-	waitFor(u.t, p.name+" to stop", upgradeTimeout, func() bool { return closed(p.done) })
+	waitFor(u.t, p.Name+" to stop", upgradeTimeout, p.Exited)
 }
 
 func (u *upgrade) stopAll(sig syscall.Signal) {
@@ -188,7 +189,7 @@ func (u *upgrade) stopAll(sig syscall.Signal) {
 		p.signal(sig)
 	}
 	for _, p := range u.nodes {
-		waitFor(u.t, p.name+" to stop", upgradeTimeout, func() bool { return closed(p.done) })
+		waitFor(u.t, p.Name+" to stop", upgradeTimeout, p.Exited)
 	}
 }
 

@@ -35,18 +35,18 @@ func (u *upgrade) checkCopyWithoutEtcd() {
 	}
 	var original [][]string
 	for i, p := range u.nodes {
-		dir := filepath.Join(u.dir, "copy-of-"+p.name)
+		dir := filepath.Join(u.dir, "copy-of-"+p.Name)
 		if err := os.CopyFS(dir, os.DirFS(u.dataDir(i+1))); err != nil {
 			u.t.Fatal(err)
 		}
-		original = append(original, p.args)
-		p.args = slices.Concat([]string{u.current}, p.args[1:], []string{"--data-dir", dir})
+		original = append(original, p.Args)
+		p.Args = slices.Concat([]string{u.current}, p.Args[1:], []string{"--data-dir", dir})
 	}
 	u.startAll()
 	u.checkIntact("in a copy of the release's files, without etcd")
 	u.stopAll(syscall.SIGKILL)
 	for i, p := range u.nodes {
-		p.args = original[i]
+		p.Args = original[i]
 	}
 }
 
@@ -56,11 +56,11 @@ func (u *upgrade) checkLogsForRepairs() {
 	u.t.Helper()
 	for i, start := range u.logStart {
 		p := u.nodes[i]
-		text := p.logs()[start:]
+		text := p.Output()[start:]
 		text = text[:strings.LastIndexByte(text, '\n')+1]
 		for line := range strings.Lines(text) {
 			if repairMessage.MatchString(line) || !u.mayFetch && strings.Contains(line, fetchMessage) {
-				u.t.Fatalf("%s (%s) could not use what it had stored:\n%s", p.name, u.version(p), line)
+				u.t.Fatalf("%s (%s) could not use what it had stored:\n%s", p.Name, u.version(p), line)
 			}
 		}
 		u.logStart[i] += len(text)

@@ -77,7 +77,7 @@ func (u *upgrade) writeLogTail() {
 	// the WAL, and a restarted follower never has a reason to fetch segments.
 	u.stopAll(syscall.SIGKILL)
 	for _, p := range u.nodes {
-		p.args = append(p.args, "--wal-size-limit", fmt.Sprint(1<<30))
+		p.Args = append(p.Args, "--wal-size-limit", fmt.Sprint(1<<30))
 	}
 	u.startAll()
 	u.writePlain(1)

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/child"
 )
 
 // verified is the JSON of cluster verify.
@@ -45,7 +47,7 @@ type verified struct {
 func (c *cluster) verify(id int, args ...string) (v verified, code int, stderr string) {
 	c.t.Helper()
 	cmd := exec.Command(binary(c.t, "raftsman"), append([]string{"cluster", "verify", "--http", c.http[id-1], "-o", "json"}, args...)...)
-	cmd.Env = plainEnv()
+	cmd.Env = child.Environ()
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	err := cmd.Run()
@@ -72,7 +74,7 @@ func TestClusterVerify(t *testing.T) {
 	t.Parallel()
 	c, load := loaded(t)
 	for id := 1; id <= 3; id++ {
-		c.node(id).args = append(c.node(id).args, "--scrub-rate", "0") // nobody else finds it
+		c.node(id).Args = append(c.node(id).Args, "--scrub-rate", "0") // nobody else finds it
 		c.node(id).start()
 	}
 	for id := 1; id <= 3; id++ {
@@ -123,7 +125,7 @@ func TestClusterVerify(t *testing.T) {
 	}
 	busy.finish(t)
 	c.node(3).signal(syscall.SIGTERM)
-	<-c.node(3).done
+	<-c.node(3).Done()
 	v, code, stderr := c.verify(1, "--quiet")
 	if code != 4 || len(v.Incomplete) == 0 || v.Incomplete[0].Node != 3 || v.Complete || len(v.Differences) > 0 {
 		t.Errorf("with a node away: exit code %d, %+v, %s", code, v, stderr)
@@ -174,7 +176,7 @@ func TestDamagedReplicaIsMended(t *testing.T) {
 			t.Errorf("%s is not what it was", name)
 		}
 	}
-	said := c.node(2).logs()
+	said := c.node(2).Output()
 	for _, name := range removed {
 		if m := missing(said, []string{"replica can't be opened", "repaired a corrupt segment", name, "the file is missing"}); m != "" {
 			t.Errorf("the node did not say %q", m)

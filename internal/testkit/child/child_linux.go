@@ -1,0 +1,5 @@
+package child
+
+import "syscall"
+
+func killWithParent(attr *syscall.SysProcAttr) { attr.Pdeathsig = syscall.SIGKILL }
