@@ -10,7 +10,7 @@ import (
 // MaxUnpackedBytes bounds the records of a produced batch after decompression.
 const MaxUnpackedBytes = 64 << 20
 
-// Rules are what a topic asks of each record.
+// Rules are a topic's requirements for each record.
 type Rules struct {
 	NeedKey          bool
 	MinTime, MaxTime int64 // ms; a record without a timestamp is exempt
@@ -35,13 +35,12 @@ type Violation struct {
 	Bytes     int
 }
 
-// maxViolations bounds what is reported of one batch.
+// maxViolations bounds the violations that Admit reports for one batch.
 const maxViolations = 1000
 
-// Admit checks a batch as a producer sends it, header and records, and corrects
-// MaxTimestamp to that of the records. It allocates nothing per record. A batch that some
-// Kafka client could not read is an ErrInconsistent; other errors are those of Validate,
-// and ErrTooLarge.
+// Admit checks the header and the records of a produced batch, and corrects MaxTimestamp in place to
+// match the records. It allocates nothing per record. It returns ErrInconsistent for a batch that some
+// Kafka client could not read, ErrTooLarge above MaxUnpackedBytes, and the errors of Validate.
 func (b Batch) Admit(rules Rules) ([]Violation, error) {
 	if err := b.Validate(); err != nil {
 		return nil, err
@@ -49,46 +48,46 @@ func (b Batch) Admit(rules Rules) ([]Violation, error) {
 	if b.Codec() == codecNone {
 		rules.MaxRecordBytes = 0
 	}
-	w := recordWalk{rules: rules}
-	if err := w.batch(b, MaxUnpackedBytes); err != nil {
+	c := checker{rules: rules}
+	if err := c.batch(b, MaxUnpackedBytes); err != nil {
 		return nil, err
 	}
-	if w.top != b.MaxTimestamp() && !b.LogAppendTime() {
-		b.SetMaxTimestamp(w.top, false)
+	if c.maxTime != b.MaxTimestamp() && !b.LogAppendTime() {
+		b.SetMaxTimestamp(c.maxTime, false)
 	}
-	return w.violations, nil
+	return c.violations, nil
 }
 
-// CheckRecords checks the records of a stored batch, which may have been compacted. One that
-// is too large to check passes.
+// CheckRecords checks that every Kafka client can read the records of a stored batch, which may have
+// been compacted. A batch that decompresses to more than MaxRecordsBytes passes unchecked.
 func (b Batch) CheckRecords() error {
-	w := recordWalk{rules: Rules{MinTime: math.MinInt64, MaxTime: math.MaxInt64}}
-	if err := w.batch(b, MaxRecordsBytes); !errors.Is(err, ErrTooLarge) {
+	c := checker{rules: Rules{MinTime: math.MinInt64, MaxTime: math.MaxInt64}}
+	if err := c.batch(b, MaxRecordsBytes); !errors.Is(err, ErrTooLarge) {
 		return err
 	}
 	return nil
 }
 
-// HasEarlyTimestamp reports whether the header has timestamps that programs before
-// feature level 2 take for corruption.
+// HasEarlyTimestamp reports whether the header has timestamps that nodes below feature level 2 treat
+// as corruption.
 func (b Batch) HasEarlyTimestamp() bool {
-	base, top := b.BaseTimestamp(), b.MaxTimestamp()
-	return base < -1 || top != -1 && top < base && b.Attributes()&(attrAppendTime|attrHorizon) == 0
+	base, maxTime := b.BaseTimestamp(), b.MaxTimestamp()
+	return base < -1 || maxTime != -1 && maxTime < base && b.Attributes()&(attrAppendTime|attrHorizon) == 0
 }
 
-// recordWalk is one pass over the records of a batch. Unlike Batch.each, which has to read
-// whatever earlier versions stored, it accepts only what every client reads alike.
-type recordWalk struct {
+// checker validates the records of a batch in one pass. It accepts only what all clients decode in the
+// same way, whereas Batch.eachRecord must read whatever earlier versions stored.
+type checker struct {
 	rules      Rules
-	top        int64 // the greatest timestamp, at least -1
+	maxTime    int64 // the greatest timestamp, at least -1
 	violations []Violation
 }
 
-func (w *recordWalk) batch(b Batch, limit int) error {
+func (c *checker) batch(b Batch, limit int) error {
 	if b.Codec() == codecNone {
-		return w.records(b, b[BatchHeaderLen:])
+		return c.records(b, b[BatchHeaderLen:])
 	}
-	u, err := unpack(packed{codec: b.Codec(), data: b[BatchHeaderLen:], strict: true}, limit)
+	u, err := unpack(compressed{codec: b.Codec(), data: b[BatchHeaderLen:], strict: true}, limit)
 	var bad *codecError
 	if errors.As(err, &bad) {
 		return fmt.Errorf("%w: %s", ErrInconsistent, bad.reason())
@@ -97,15 +96,15 @@ func (w *recordWalk) batch(b Batch, limit int) error {
 		return err
 	}
 	defer u.release()
-	return w.records(b, u.bytes())
+	return c.records(b, u.bytes())
 }
 
-func (w *recordWalk) records(b Batch, p []byte) error {
+func (c *checker) records(b Batch, p []byte) error {
 	count, lastDelta, baseTime := b.NumRecords(), int64(b.LastOffsetDelta()), b.BaseTimestamp()
 	malformed := func(i int32, what string) error {
 		return fmt.Errorf("%w: record %d of %d: %s", ErrInconsistent, i, count, what)
 	}
-	w.top = -1
+	c.maxTime = -1
 	previous := int64(-1)
 	for i := range count {
 		size, at := varint32(p, 0)
@@ -115,7 +114,7 @@ func (w *recordWalk) records(b Batch, p []byte) error {
 		rec := p[at : at+int(size)]
 		p = p[at+int(size):]
 
-		timeDelta, n := binary.Varint(rec[1:]) // behind the attributes
+		timeDelta, n := binary.Varint(rec[1:]) // after the attributes
 		if n <= 0 {
 			return malformed(i, "invalid timestamp")
 		}
@@ -133,9 +132,9 @@ func (w *recordWalk) records(b Batch, p []byte) error {
 			return malformed(i, "its headers do not end with the record")
 		}
 		ts := baseTime + timeDelta
-		w.top = max(w.top, ts)
-		if rule := w.rules.broken(keyed, ts, len(rec)); rule != 0 && len(w.violations) < maxViolations {
-			w.violations = append(w.violations, Violation{Rule: rule, Index: i, Timestamp: ts, Bytes: len(rec)})
+		c.maxTime = max(c.maxTime, ts)
+		if rule := c.rules.violated(keyed, ts, len(rec)); rule != 0 && len(c.violations) < maxViolations {
+			c.violations = append(c.violations, Violation{Rule: rule, Index: i, Timestamp: ts, Bytes: len(rec)})
 		}
 	}
 	if len(p) != 0 {
@@ -144,7 +143,8 @@ func (w *recordWalk) records(b Batch, p []byte) error {
 	return nil
 }
 
-func (r *Rules) broken(keyed bool, ts int64, size int) Rule {
+// violated returns the first rule that a record breaks, or 0.
+func (r *Rules) violated(keyed bool, ts int64, size int) Rule {
 	switch {
 	case r.NeedKey && !keyed:
 		return RuleKey
@@ -156,8 +156,9 @@ func (r *Rules) broken(keyed bool, ts int64, size int) Rule {
 	return 0
 }
 
-// varint32 reads the zigzag varint of at most five bytes at p[at]. next is the position
-// behind it; it is negative after an error, and so is accepted as at.
+// varint32 reads a zigzag varint of at most five bytes at p[at] and returns the position after it. An
+// error yields a negative position, and so does a negative at. A caller can therefore chain calls and
+// check only the last.
 func varint32(p []byte, at int) (v int64, next int) {
 	var u uint64
 	for shift := uint(0); shift < 35 && uint(at) < uint(len(p)); shift += 7 {
@@ -171,7 +172,8 @@ func varint32(p []byte, at int) (v int64, next int) {
 	return 0, -1
 }
 
-// skipField moves behind a length and as many bytes, as varint32 does. present is false for a null.
+// skipField returns the position after a length-prefixed field, with errors as in varint32. present is
+// false for a null field.
 func skipField(p []byte, at int) (next int, present bool) {
 	n, at := varint32(p, at)
 	if at < 0 || n < -1 || n > int64(len(p)-at) {
@@ -180,7 +182,7 @@ func skipField(p []byte, at int) (next int, present bool) {
 	return at + int(max(n, 0)), n >= 0
 }
 
-// skipHeaders moves behind a count and as many headers, as varint32 does.
+// skipHeaders returns the position after a record's headers, with errors as in varint32.
 func skipHeaders(p []byte, at int) int {
 	count, at := varint32(p, at)
 	if count < 0 {

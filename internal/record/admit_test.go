@@ -76,7 +76,7 @@ func TestAdmitRefusesBadCompression(t *testing.T) {
 		return slices.Concat(recordtest.Compress(t, codec, body[:9]), recordtest.Compress(t, codec, body[9:]))
 	}
 	unversioned := recordtest.Compress(t, recordtest.XerialSnappy, body)
-	clear(unversioned[len(xerial):xerialHeader])
+	clear(unversioned[len(xerialMagic):xerialHeaderLen])
 	all = append(all, packing{"two members", codecGzip, halves(codecGzip)}, packing{"two frames", codecLZ4, halves(codecLZ4)},
 		packing{"version 0", codecSnappy, unversioned})
 	repeated := slices.Clone(body)
@@ -168,21 +168,21 @@ func FuzzAdmit(f *testing.F) {
 		}
 		b := Batch(bytes.Clone(p))
 		b.SetBaseOffset(0)
-		binary.BigEndian.PutUint32(b[posLength:], uint32(len(b)-batchPrefix))
-		binary.BigEndian.PutUint32(b[posCRC:], b.ComputeCRC())
+		b.updateLength()
+		b.updateCRC()
 		if _, err := b.Admit(anyRecord); err != nil || b.LogAppendTime() {
 			return
 		}
-		next, top := int64(0), int64(-1)
+		next, maxTime := int64(0), int64(-1)
 		err := Records(b, func(offset, ts int64, _, _ []byte) bool {
 			if offset != next {
 				t.Fatalf("offset %d, want %d", offset, next)
 			}
-			next, top = next+1, max(top, ts)
+			next, maxTime = next+1, max(maxTime, ts)
 			return true
 		})
-		if err != nil || next != b.LastOffset()+1 || top != b.MaxTimestamp() || b.ValidateStored() != nil || b.CheckRecords() != nil {
-			t.Fatalf("%d records up to time %d, %v; the header has %d and %d", next, top, err, b.LastOffset()+1, b.MaxTimestamp())
+		if err != nil || next != b.LastOffset()+1 || maxTime != b.MaxTimestamp() || b.ValidateStored() != nil || b.CheckRecords() != nil {
+			t.Fatalf("%d records up to time %d, %v; the header has %d and %d", next, maxTime, err, b.LastOffset()+1, b.MaxTimestamp())
 		}
 	})
 }

@@ -9,25 +9,24 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Errors of bytes that came from outside. Compare with errors.Is.
+// Errors for invalid batches. Compare with errors.Is.
 var (
-	// ErrCorrupt says that bytes are no record batch: wrong lengths, CRC,
-	// counts, or records that do not decode.
+	// ErrCorrupt means that a batch has a wrong length, CRC or count, or records that do not decode.
 	ErrCorrupt = errors.New("corrupt record batch")
-	// ErrInconsistent says that a batch that arrived as it was sent contradicts
-	// itself, or can't be read. It is an ErrCorrupt.
+	// ErrInconsistent means that a batch has a correct CRC but invalid content, so sending it again cannot
+	// help. It wraps ErrCorrupt.
 	ErrInconsistent = fmt.Errorf("%w as its producer sent it", ErrCorrupt)
-	// ErrUnsupportedMagic says that a batch has a format other than magic 2.
+	// ErrUnsupportedMagic means that a batch has a format other than magic 2.
 	ErrUnsupportedMagic = errors.New("unsupported record batch magic")
-	// ErrUnknownCodec says that a batch is compressed by something unknown.
+	// ErrUnknownCodec means that a batch names a codec that Kafka does not define.
 	ErrUnknownCodec = errors.New("unknown compression codec")
-	// ErrInvalidTimestamp says that the timestamps of a batch make no sense.
+	// ErrInvalidTimestamp means that a batch has a timestamp that cannot be accepted.
 	ErrInvalidTimestamp = errors.New("invalid timestamp")
-	// ErrTooLarge says that a batch decompresses to more than the limit.
+	// ErrTooLarge means that a batch decompresses to more than the limit.
 	ErrTooLarge = errors.New("decompressed batch too large")
 )
 
-// Where the fields of a batch header are.
+// The layout of a batch header.
 const (
 	// BatchHeaderLen is the length of the header of a batch; records follow.
 	BatchHeaderLen = 61
@@ -36,31 +35,30 @@ const (
 	// CRCStart is the position of the first byte that the CRC covers.
 	CRCStart = posAttributes
 
-	batchPrefix = 12 // base offset and length; the length counts what follows
+	lengthEnd = 12 // the length field counts the bytes from here on
 
-	posLength      = 8
-	posEpoch       = 12
-	posMagic       = 16
-	posCRC         = 17
-	posAttributes  = 21 // and the first byte that the CRC covers
-	posLastDelta   = 23
-	posBaseTime    = 27
-	posMaxTime     = 35
-	posProducerID  = 43
-	posProducerEp  = 51
-	posBaseSeq     = 53
-	posNumRecords  = 57
-	attrCodec      = 0x07
-	attrAppendTime = 0x08
-	attrTxn        = 0x10
-	attrControl    = 0x20
-	attrHorizon    = 0x40
+	posLength        = 8
+	posEpoch         = 12
+	posMagic         = 16
+	posCRC           = 17
+	posAttributes    = 21
+	posLastDelta     = 23
+	posBaseTime      = 27
+	posMaxTime       = 35
+	posProducerID    = 43
+	posProducerEpoch = 51
+	posBaseSeq       = 53
+	posNumRecords    = 57
+	attrCodec        = 0x07
+	attrAppendTime   = 0x08
+	attrTxn          = 0x10
+	attrControl      = 0x20
+	attrHorizon      = 0x40
 )
 
-// Batch is one record batch (magic 2). The accessors need BatchHeaderLen
-// bytes: take a Batch from NextBatch, or call Validate, before using them on
-// bytes from outside. A slice that holds a header only is good for all
-// accessors, but not for Validate and Records.
+// Batch is one encoded record batch. Its header accessors panic on fewer than BatchHeaderLen bytes, so
+// pass untrusted bytes through NextBatch or Validate first. They also work on a header alone. Anything
+// that reads records or computes the CRC needs the whole batch.
 type Batch []byte
 
 // BaseOffset is the offset of the first record.
@@ -70,7 +68,7 @@ func (b Batch) BaseOffset() int64 { return int64(binary.BigEndian.Uint64(b)) }
 func (b Batch) Length() int32 { return int32(binary.BigEndian.Uint32(b[posLength:])) }
 
 // Size is the number of bytes of the whole batch, by its length field.
-func (b Batch) Size() int64 { return batchPrefix + int64(b.Length()) }
+func (b Batch) Size() int64 { return lengthEnd + int64(b.Length()) }
 
 // LeaderEpoch is the epoch of the leader that appended the batch.
 func (b Batch) LeaderEpoch() int32 { return int32(binary.BigEndian.Uint32(b[posEpoch:])) }
@@ -93,19 +91,19 @@ func (b Batch) LastOffsetDelta() int32 { return int32(binary.BigEndian.Uint32(b[
 // LastOffset is the offset of the last record.
 func (b Batch) LastOffset() int64 { return b.BaseOffset() + int64(b.LastOffsetDelta()) }
 
-// BaseTimestamp is what the records' timestamps are relative to, in ms. It is the
+// BaseTimestamp is the time in ms that the records' timestamps are relative to. It doubles as the
 // delete horizon of a batch that has one.
 func (b Batch) BaseTimestamp() int64 { return int64(binary.BigEndian.Uint64(b[posBaseTime:])) }
 
-// MaxTimestamp is the greatest timestamp of the batch in ms, -1 if there is none
-// since 1970, or the append time of all records if LogAppendTime is set.
+// MaxTimestamp is the greatest record timestamp in ms, or -1 if all are negative. With LogAppendTime
+// it is the time of the append.
 func (b Batch) MaxTimestamp() int64 { return int64(binary.BigEndian.Uint64(b[posMaxTime:])) }
 
-// ProducerID is that of an idempotent producer, or -1.
+// ProducerID is the ID of an idempotent producer, or -1.
 func (b Batch) ProducerID() int64 { return int64(binary.BigEndian.Uint64(b[posProducerID:])) }
 
-// ProducerEpoch is that of an idempotent producer, or -1.
-func (b Batch) ProducerEpoch() int16 { return int16(binary.BigEndian.Uint16(b[posProducerEp:])) }
+// ProducerEpoch is the epoch of an idempotent producer, or -1.
+func (b Batch) ProducerEpoch() int16 { return int16(binary.BigEndian.Uint16(b[posProducerEpoch:])) }
 
 // BaseSequence is the first sequence number of an idempotent producer, or -1.
 func (b Batch) BaseSequence() int32 { return int32(binary.BigEndian.Uint32(b[posBaseSeq:])) }
@@ -116,17 +114,17 @@ func (b Batch) NumRecords() int32 { return int32(binary.BigEndian.Uint32(b[posNu
 // Codec is the compression: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd.
 func (b Batch) Codec() int { return int(b.Attributes() & attrCodec) }
 
-// LogAppendTime says that MaxTimestamp is the timestamp of every record.
+// LogAppendTime reports whether MaxTimestamp is the timestamp of every record.
 func (b Batch) LogAppendTime() bool { return b.Attributes()&attrAppendTime != 0 }
 
-// Transactional says that the batch belongs to a transaction.
+// Transactional reports whether the batch belongs to a transaction.
 func (b Batch) Transactional() bool { return b.Attributes()&attrTxn != 0 }
 
-// Control says that the batch holds a transaction marker, not records.
+// Control reports whether the batch holds a transaction marker, not records.
 func (b Batch) Control() bool { return b.Attributes()&attrControl != 0 }
 
-// DeleteHorizon is the time in ms at which the tombstones of the batch may go
-// (KIP-534); ok is false for a batch that was never compacted, or has none.
+// DeleteHorizon returns the time from which compaction may remove the batch's tombstones or its marker
+// (KIP-534). ok is false if compaction has not set one.
 func (b Batch) DeleteHorizon() (ms int64, ok bool) {
 	if b.Attributes()&attrHorizon == 0 {
 		return 0, false
@@ -141,7 +139,7 @@ func (b Batch) SetBaseOffset(offset int64) { binary.BigEndian.PutUint64(b, uint6
 func (b Batch) SetLeaderEpoch(epoch int32) { binary.BigEndian.PutUint32(b[posEpoch:], uint32(epoch)) }
 
 // SetMaxTimestamp changes the greatest timestamp and, if appendTime, makes it
-// the timestamp of every record. It computes the CRC anew.
+// the timestamp of every record. It updates the CRC.
 func (b Batch) SetMaxTimestamp(ts int64, appendTime bool) {
 	attrs := uint16(b.Attributes()) &^ attrAppendTime
 	if appendTime {
@@ -149,11 +147,21 @@ func (b Batch) SetMaxTimestamp(ts int64, appendTime bool) {
 	}
 	binary.BigEndian.PutUint16(b[posAttributes:], attrs)
 	binary.BigEndian.PutUint64(b[posMaxTime:], uint64(ts))
-	binary.BigEndian.PutUint32(b[posCRC:], b.ComputeCRC())
+	b.updateCRC()
 }
 
-// IndexTimestamp is what indexes and State use: MaxTimestamp, or the base timestamp
-// when the producer did not set it; -1 for a batch whose records are all gone.
+// setAttributes replaces the attributes and updates the CRC.
+func (b Batch) setAttributes(attributes int16) {
+	binary.BigEndian.PutUint16(b[posAttributes:], uint16(attributes))
+	b.updateCRC()
+}
+
+func (b Batch) updateCRC() { binary.BigEndian.PutUint32(b[posCRC:], b.ComputeCRC()) }
+
+func (b Batch) updateLength() { binary.BigEndian.PutUint32(b[posLength:], uint32(len(b)-lengthEnd)) }
+
+// IndexTimestamp is the batch's timestamp for time indexes and retention: MaxTimestamp, or the base
+// timestamp if the producer left that unset. It is -1 for a batch without records.
 func (b Batch) IndexTimestamp() int64 {
 	if b.NumRecords() == 0 {
 		return -1

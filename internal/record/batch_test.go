@@ -12,13 +12,13 @@ import (
 
 func TestValidate(t *testing.T) {
 	set16 := func(at int, v uint16) func(Batch) {
-		return func(b Batch) { binary.BigEndian.PutUint16(b[at:], v); recrc(b) }
+		return func(b Batch) { binary.BigEndian.PutUint16(b[at:], v); b.updateCRC() }
 	}
 	set32 := func(at int, v uint32) func(Batch) {
-		return func(b Batch) { binary.BigEndian.PutUint32(b[at:], v); recrc(b) }
+		return func(b Batch) { binary.BigEndian.PutUint32(b[at:], v); b.updateCRC() }
 	}
 	set64 := func(at int, v int64) func(Batch) {
-		return func(b Batch) { binary.BigEndian.PutUint64(b[at:], uint64(v)); recrc(b) }
+		return func(b Batch) { binary.BigEndian.PutUint64(b[at:], uint64(v)); b.updateCRC() }
 	}
 	for _, c := range []struct {
 		name   string
@@ -114,10 +114,10 @@ func TestBombs(t *testing.T) {
 	for _, codec := range []int{1, 2, 3, 4, recordtest.XerialSnappy} {
 		p := recordtest.Compress(t, codec, zeros)
 		codec %= recordtest.XerialSnappy - codecSnappy
-		if _, err := unpack(packed{codec: codec, data: p}, len(zeros)-1); !errors.Is(err, ErrTooLarge) {
+		if _, err := unpack(compressed{codec: codec, data: p}, len(zeros)-1); !errors.Is(err, ErrTooLarge) {
 			t.Errorf("codec %d: %v, want ErrTooLarge", codec, err)
 		}
-		out, err := unpack(packed{codec: codec, data: p}, len(zeros))
+		out, err := unpack(compressed{codec: codec, data: p}, len(zeros))
 		if err != nil || !bytes.Equal(out.bytes(), zeros) {
 			t.Fatalf("codec %d: %v", codec, err)
 		}

@@ -2,22 +2,22 @@ package record
 
 import (
 	"encoding/binary"
-	"hash/crc32"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Builder makes one record batch. The zero value is empty, and has no producer.
 type Builder struct {
-	// Producer makes the batch an idempotent producer's; nil: it has none.
+	// Producer is the idempotent producer of the batch, or nil.
 	Producer *Sequence
 
-	records, one []byte
-	count        int32
-	first, last  int64 // timestamps
+	records           []byte // encoded
+	scratch           []byte
+	count             int32
+	baseTime, maxTime int64
 }
 
-// Sequence places a batch among those of an idempotent producer.
+// Sequence is an idempotent producer's identity and the sequence number of a batch's first record.
 type Sequence struct {
 	ID    int64
 	Epoch int16
@@ -27,33 +27,33 @@ type Sequence struct {
 // Add appends a record with a timestamp in milliseconds. A nil key or value is null.
 func (b *Builder) Add(timestamp int64, key, value []byte, headers ...kmsg.Header) {
 	if b.count == 0 {
-		b.first, b.last = timestamp, timestamp
+		b.baseTime, b.maxTime = timestamp, timestamp
 	}
-	b.last = max(b.last, timestamp)
-	r := kmsg.Record{TimestampDelta64: timestamp - b.first, OffsetDelta: b.count, Key: key, Value: value, Headers: headers}
-	b.one = r.AppendTo(b.one[:0]) // its length, 0, takes one byte
-	b.records = append(binary.AppendVarint(b.records, int64(len(b.one)-1)), b.one[1:]...)
+	b.maxTime = max(b.maxTime, timestamp)
+	r := kmsg.Record{TimestampDelta64: timestamp - b.baseTime, OffsetDelta: b.count, Key: key, Value: value, Headers: headers}
+	b.scratch = r.AppendTo(b.scratch[:0]) // begins with a one-byte length of 0, which the next line replaces
+	b.records = append(binary.AppendVarint(b.records, int64(len(b.scratch)-1)), b.scratch[1:]...)
 	b.count++
 }
 
-// Batch returns the records without compression. Offset and leader epoch are the partition's to set.
+// Batch returns an uncompressed batch of the records. The partition sets its offset and leader epoch.
 func (b *Builder) Batch() Batch { return b.frame(b.records, codecNone) }
 
-// Compressed returns the records as compress makes them, with the codec that it names.
-func (b *Builder) Compressed(compress func(records []byte) (packed []byte, codec int)) Batch {
+// Compressed is like Batch, but passes the encoded records through compress.
+func (b *Builder) Compressed(compress func(records []byte) (compressed []byte, codec int)) Batch {
 	return b.frame(compress(b.records))
 }
 
 func (b *Builder) frame(body []byte, codec int) Batch {
 	batch := kmsg.RecordBatch{
-		Length: int32(BatchHeaderLen - posLength - 4 + len(body)), PartitionLeaderEpoch: -1, Magic: 2, Attributes: int16(codec),
-		LastOffsetDelta: b.count - 1, FirstTimestamp: b.first, MaxTimestamp: b.last,
+		Length: int32(BatchHeaderLen - lengthEnd + len(body)), PartitionLeaderEpoch: -1, Magic: 2, Attributes: int16(codec),
+		LastOffsetDelta: b.count - 1, FirstTimestamp: b.baseTime, MaxTimestamp: b.maxTime,
 		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: b.count, Records: body,
 	}
 	if p := b.Producer; p != nil {
 		batch.ProducerID, batch.ProducerEpoch, batch.FirstSequence = p.ID, p.Epoch, p.First
 	}
-	out := batch.AppendTo(make([]byte, 0, BatchHeaderLen+len(body)))
-	binary.BigEndian.PutUint32(out[posCRC:], crc32.Checksum(out[posAttributes:], castagnoli))
+	out := Batch(batch.AppendTo(make([]byte, 0, BatchHeaderLen+len(body))))
+	out.updateCRC()
 	return out
 }

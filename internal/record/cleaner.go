@@ -1,53 +1,52 @@
 package record
 
-import (
-	"encoding/binary"
-	"hash/crc32"
-)
+import "encoding/binary"
 
-// Cleaner makes what is left of batches. It is one goroutine's.
+// Cleaner rewrites batches for log compaction. It is not safe for concurrent use.
 type Cleaner struct {
-	Now     int64 // tombstones whose horizon is not behind it go
-	Horizon int64 // of tombstones that no compaction has met before
-	Aborted AbortedSet
-	Settled int64 // offset below which earlier compactions have settled the transactions
+	Now     int64      // ms; a delete horizon at or before it has expired
+	Horizon int64      // ms; the delete horizon for tombstones and markers that have none yet
+	Aborted AbortedSet // transactions whose records are removed
+	Settled int64      // offset below which earlier compactions have resolved all transactions
 
-	kept  []record
-	body  []byte // records of the result, before compression
-	out   []byte
-	plain []byte // a committed batch without its transaction
+	// Reused from one batch to the next.
+	kept      []storedRecord
+	body      []byte // the kept records, encoded but not compressed
+	out       []byte // the result
+	committed []byte // a copy of a committed batch with the transactional flag cleared
 }
 
-// Clean returns what is left of a batch: the batch itself if that is all of it,
-// nothing if no record is left, unless hold wants the offsets kept. The result is
-// valid until the next call. dead says which records have a later one with
-// their key; it is asked once for each, in order.
+// Clean removes superseded, keyless and aborted records, and expired tombstones and markers. A
+// transactional batch that is not aborted counts as committed and becomes an ordinary batch.
 //
-// Records without a key go too, as in Kafka. A batch
-// that does not decode, though its CRC is right, stays as it is.
-func (c *Cleaner) Clean(b Batch, hold bool, dead func(offset int64, key []byte) bool) (Batch, error) {
+// It returns b itself if nothing changes. If no record remains it returns nil, or with keepOffsets an
+// empty batch that spans b's offsets. The result is valid until the next call.
+//
+// superseded reports whether a later record has the same key. Clean calls it once for each record, in
+// order, except in control batches and aborted batches.
+func (c *Cleaner) Clean(b Batch, keepOffsets bool, superseded func(offset int64, key []byte) bool) (Batch, error) {
 	switch {
 	case b.Control():
-		return c.cleanMarker(b, hold)
+		return c.cleanMarker(b, keepOffsets)
 	case c.Aborted.Has(b):
-		return c.drop(b, hold)
+		return c.drop(b, keepOffsets)
 	case b.Transactional():
-		c.plain = append(c.plain[:0], b...)
-		b = c.plain
+		c.committed = append(c.committed[:0], b...)
+		b = c.committed
 		b.setAttributes(b.Attributes() &^ attrTxn)
 	}
 	var result Batch
-	err := b.decoded(func(p []byte) error {
-		horizon, seen := b.DeleteHorizon()
+	err := b.withBody(func(p []byte) error {
+		horizon, hasHorizon := b.DeleteHorizon()
 		c.kept = c.kept[:0]
 		tombstones, base := false, b.BaseOffset()
-		err := b.each(p, func(r record) bool {
-			gone := dead(base+r.offsetDelta, r.key) || r.key == nil
-			if r.value == nil && !gone {
-				gone = seen && horizon <= c.Now
-				tombstones = tombstones || !gone
+		err := b.eachRecord(p, func(r storedRecord) bool {
+			remove := superseded(base+r.offsetDelta, r.key) || r.key == nil
+			if r.value == nil && !remove {
+				remove = hasHorizon && horizon <= c.Now
+				tombstones = tombstones || !remove
 			}
-			if !gone {
+			if !remove {
 				c.kept = append(c.kept, r)
 			}
 			return true
@@ -56,12 +55,12 @@ func (c *Cleaner) Clean(b Batch, hold bool, dead func(offset int64, key []byte) 
 			return err
 		}
 		switch all := len(c.kept) == int(b.NumRecords()); {
-		case all && (len(c.kept) > 0 || hold) && (!tombstones || seen):
+		case all && (len(c.kept) > 0 || keepOffsets) && (!tombstones || hasHorizon):
 			result = b
-		case len(c.kept) == 0 && !hold:
+		case len(c.kept) == 0 && !keepOffsets:
 			result = nil
 		default:
-			if !seen {
+			if !hasHorizon {
 				horizon = c.Horizon
 			}
 			result, err = c.rebuild(b, tombstones, horizon)
@@ -72,17 +71,17 @@ func (c *Cleaner) Clean(b Batch, hold bool, dead func(offset int64, key []byte) 
 	return result, err
 }
 
-// cleanMarker keeps a control batch until its horizon, for readers that have seen its transaction
-// unsettled.
-func (c *Cleaner) cleanMarker(b Batch, hold bool) (result Batch, err error) {
-	if horizon, seen := b.DeleteHorizon(); seen && horizon <= c.Now && b.BaseOffset() < c.Settled || b.NumRecords() == 0 {
-		return c.drop(b, hold)
-	} else if seen {
+// cleanMarker removes a control batch once it lies below Settled and its delete horizon has expired.
+// Consumers that read the transaction before compaction need the marker until then.
+func (c *Cleaner) cleanMarker(b Batch, keepOffsets bool) (result Batch, err error) {
+	if horizon, hasHorizon := b.DeleteHorizon(); hasHorizon && horizon <= c.Now && b.BaseOffset() < c.Settled || b.NumRecords() == 0 {
+		return c.drop(b, keepOffsets)
+	} else if hasHorizon {
 		return b, nil
 	}
-	err = b.decoded(func(p []byte) error {
+	err = b.withBody(func(p []byte) error {
 		c.kept = c.kept[:0]
-		if err := b.each(p, func(r record) bool { c.kept = append(c.kept, r); return true }); err != nil {
+		if err := b.eachRecord(p, func(r storedRecord) bool { c.kept = append(c.kept, r); return true }); err != nil {
 			return err
 		}
 		result, err = c.rebuild(b, true, c.Horizon)
@@ -92,9 +91,9 @@ func (c *Cleaner) cleanMarker(b Batch, hold bool) (result Batch, err error) {
 	return result, err
 }
 
-// drop returns nothing, or with hold an ordinary batch without records.
-func (c *Cleaner) drop(b Batch, hold bool) (Batch, error) {
-	if !hold {
+// drop removes all records of b. It returns nil, or with keepOffsets an empty ordinary batch.
+func (c *Cleaner) drop(b Batch, keepOffsets bool) (Batch, error) {
+	if !keepOffsets {
 		return nil, nil
 	}
 	c.kept = c.kept[:0]
@@ -105,11 +104,11 @@ func (c *Cleaner) drop(b Batch, hold bool) (Batch, error) {
 	return empty, err
 }
 
-// rebuild makes a batch of the records that are kept. Everything but what tells
-// of the records stays: offsets, epoch, producer and sequence.
+// rebuild encodes c.kept as a batch with the offsets, leader epoch, producer and sequence of b. With
+// tombstones set, the batch gets the given delete horizon.
 func (c *Cleaner) rebuild(b Batch, tombstones bool, horizon int64) (Batch, error) {
 	attributes := uint16(b.Attributes()) &^ attrHorizon
-	oldBase, base, top := b.BaseTimestamp(), b.BaseTimestamp(), b.MaxTimestamp()
+	oldBase, base, maxTime := b.BaseTimestamp(), b.BaseTimestamp(), b.MaxTimestamp()
 	if len(c.kept) > 0 && oldBase+c.kept[0].timeDelta >= -1 {
 		base = oldBase + c.kept[0].timeDelta
 	}
@@ -119,21 +118,21 @@ func (c *Cleaner) rebuild(b Batch, tombstones bool, horizon int64) (Batch, error
 	}
 	c.body = c.body[:0]
 	if !b.LogAppendTime() {
-		top = -1
+		maxTime = -1
 	}
 	for _, r := range c.kept {
 		ts := oldBase + r.timeDelta
 		if !b.LogAppendTime() {
-			top = max(top, ts)
+			maxTime = max(maxTime, ts)
 		}
 		c.body = appendRecord(c.body, r, ts-base)
 	}
 	if attributes&(attrAppendTime|attrHorizon) == 0 {
-		top = max(top, base)
+		maxTime = max(maxTime, base)
 	}
 	if len(c.kept) == 0 { // its offsets are all that is left
 		attributes &^= attrCodec
-		base, top = max(b.MaxTimestamp(), -1), max(b.MaxTimestamp(), -1)
+		base, maxTime = max(b.MaxTimestamp(), -1), max(b.MaxTimestamp(), -1)
 	}
 	c.out = append(c.out[:0], b[:BatchHeaderLen]...)
 	var err error
@@ -142,17 +141,17 @@ func (c *Cleaner) rebuild(b Batch, tombstones bool, horizon int64) (Batch, error
 	}
 	out := Batch(c.out)
 	be := binary.BigEndian
-	be.PutUint32(out[posLength:], uint32(len(out)-batchPrefix))
+	out.updateLength()
 	be.PutUint16(out[posAttributes:], attributes)
 	be.PutUint64(out[posBaseTime:], uint64(base))
-	be.PutUint64(out[posMaxTime:], uint64(top))
+	be.PutUint64(out[posMaxTime:], uint64(maxTime))
 	be.PutUint32(out[posNumRecords:], uint32(len(c.kept)))
-	be.PutUint32(out[posCRC:], crc32.Checksum(out[posAttributes:], castagnoli))
+	out.updateCRC()
 	return out, nil
 }
 
-// appendRecord encodes a record, as far as its timestamp goes anew.
-func appendRecord(p []byte, r record, timeDelta int64) []byte {
+// appendRecord appends the encoding of r with a new timestamp delta.
+func appendRecord(p []byte, r storedRecord, timeDelta int64) []byte {
 	var head [1 + 2*binary.MaxVarintLen64]byte
 	head[0] = r.attributes
 	n := 1 + binary.PutVarint(head[1:], timeDelta)

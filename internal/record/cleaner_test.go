@@ -20,10 +20,10 @@ func FuzzClean(f *testing.F) {
 			})), which, true)
 		}
 	}
-	f.Fuzz(func(t *testing.T, p []byte, which byte, hold bool) {
+	f.Fuzz(func(t *testing.T, p []byte, which byte, keepOffsets bool) {
 		b := Batch(bytes.Clone(p))
 		if len(b) >= BatchHeaderLen {
-			recrc(b)
+			b.updateCRC()
 		}
 		if b.ValidateStored() != nil {
 			return
@@ -33,13 +33,13 @@ func FuzzClean(f *testing.F) {
 			return
 		}
 		c := Cleaner{Now: 100, Horizon: 200}
-		dead := func(offset int64, key []byte) bool { return which>>(offset&7)&1 != 0 && key != nil }
-		out, err := c.Clean(b, hold, dead)
+		superseded := func(offset int64, key []byte) bool { return which>>(offset&7)&1 != 0 && key != nil }
+		out, err := c.Clean(b, keepOffsets, superseded)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if out == nil {
-			if hold || b.Control() {
+			if keepOffsets || b.Control() {
 				t.Fatal("nothing is left")
 			}
 			return
@@ -65,7 +65,7 @@ func FuzzClean(f *testing.F) {
 				t.Fatalf("record at %d was not there so", r.Offset)
 			}
 		}
-		again, err := c.Clean(out, hold, dead)
+		again, err := c.Clean(out, keepOffsets, superseded)
 		if err != nil || !bytes.Equal(again, out) {
 			t.Fatalf("compacting again changes %d bytes to %d: %v", len(out), len(again), err)
 		}

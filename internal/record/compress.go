@@ -13,8 +13,8 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// xerialBlock is how much the Java clients put into one block.
-const xerialBlock = 32 << 10
+// xerialBlockLen is the number of uncompressed bytes in each of the Java client's snappy blocks.
+const xerialBlockLen = 32 << 10
 
 var (
 	gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(io.Discard) }}
@@ -34,9 +34,9 @@ var (
 	}}
 )
 
-// appendCompressed appends src to dst, compressed as before was: the same codec,
-// and of snappy's two framings the same. The result depends on nothing else.
-func appendCompressed(dst []byte, codec int, src, before []byte) ([]byte, error) {
+// appendCompressed compresses src and appends it to dst. For snappy it uses the same framing as
+// template. The output is deterministic, so that replicas compact to identical bytes.
+func appendCompressed(dst []byte, codec int, src, template []byte) ([]byte, error) {
 	switch codec {
 	case codecNone:
 		return append(dst, src...), nil
@@ -45,8 +45,8 @@ func appendCompressed(dst []byte, codec int, src, before []byte) ([]byte, error)
 		defer gzipWriters.Put(w)
 		return compressWith(w, dst, src)
 	case codecSnappy:
-		if bytes.HasPrefix(before, xerial) && len(before) >= xerialHeader {
-			return appendXerial(append(dst, before[:xerialHeader]...), src), nil
+		if bytes.HasPrefix(template, xerialMagic) && len(template) >= xerialHeaderLen {
+			return appendXerial(append(dst, template[:xerialHeaderLen]...), src), nil
 		}
 		return append(dst, snappy.Encode(nil, src)...), nil
 	case codecLZ4:
@@ -80,7 +80,7 @@ func compressWith(w resetWriter, dst, src []byte) ([]byte, error) {
 
 func appendXerial(dst, src []byte) []byte {
 	for len(src) > 0 {
-		n := min(len(src), xerialBlock)
+		n := min(len(src), xerialBlockLen)
 		block := snappy.Encode(nil, src[:n])
 		dst = append(binary.BigEndian.AppendUint32(dst, uint32(len(block))), block...)
 		src = src[n:]

@@ -36,7 +36,7 @@ func FuzzValidate(f *testing.F) {
 	f.Fuzz(func(t *testing.T, p []byte) {
 		b := Batch(bytes.Clone(p))
 		if len(b) >= BatchHeaderLen {
-			recrc(b) // or nearly nothing would get past it
+			b.updateCRC() // or nearly nothing would get past it
 		}
 		if b.Validate() != nil {
 			return

@@ -1,7 +1,6 @@
 package record
 
 import (
-	"encoding/binary"
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/record/recordtest"
@@ -13,8 +12,4 @@ func encode(t testing.TB, codec int, recs []rec) Batch { return recordtest.Encod
 
 func frame(codec int, body []byte, count int, baseTime, maxTime int64) Batch {
 	return recordtest.Frame(codec, body, count, baseTime, maxTime)
-}
-
-func recrc(b Batch) {
-	binary.BigEndian.PutUint32(b[posCRC:], b.ComputeCRC())
 }

@@ -16,7 +16,7 @@ func TestRecompress(t *testing.T) {
 		r := kmsg.Record{Value: bytes.Repeat([]byte("v"), size)}
 		r.Length = int32(len(r.AppendTo(nil)) - 1)
 		header := kmsg.RecordBatch{Magic: 2, NumRecords: 1, ProducerID: 7, FirstSequence: 3, Attributes: attrTxn, Records: r.AppendTo(nil)}
-		header.Length = int32(BatchHeaderLen - batchPrefix + len(header.Records))
+		header.Length = int32(BatchHeaderLen - lengthEnd + len(header.Records))
 		plain := Batch(header.AppendTo(nil))
 		plain.SetMaxTimestamp(0, false)
 

@@ -5,19 +5,19 @@ import (
 	"fmt"
 )
 
-// minRecordLen is the shortest record: its length, attributes, two deltas,
-// null key, null value, no headers.
+// minRecordLen is the length of the shortest record: one byte each for its length, attributes, two
+// deltas, null key, null value and header count.
 const minRecordLen = 7
 
-// Records decodes the records of a batch in order until fn returns false. Key
-// and value are valid during the call only; nil is a null. The records of a
-// batch with LogAppendTime all have the batch's MaxTimestamp. It needs no
-// Validate first; memory is bounded by MaxRecordsBytes. fn must not call Records.
+// Records calls fn for each record in order until fn returns false. Key and value are valid only
+// during the call, and nil means null. With LogAppendTime every record has the batch's MaxTimestamp.
+// Records is safe on unvalidated bytes and does not check the CRC. fn must not decompress another
+// batch.
 func Records(b Batch, fn func(offset, timestamp int64, key, value []byte) bool) error {
-	return b.plain(func(p []byte) error { return b.records(p, fn) })
+	return b.withCheckedBody(func(p []byte) error { return b.records(p, fn) })
 }
 
-// Record is a record as its producer wrote it.
+// Record is a decoded record. Its slices are valid only during the callback that receives it.
 type Record struct {
 	Offset, Timestamp int64
 	Key, Value        []byte // nil is a null
@@ -28,8 +28,8 @@ type Record struct {
 func (r Record) Headers(fn func(key string, value []byte)) {
 	count, k := binary.Varint(r.headers)
 	for p := r.headers[k:]; count > 0; count-- {
-		key, rest, _ := field(p)
-		value, rest, _ := field(rest)
+		key, rest, _ := cutField(p)
+		value, rest, _ := cutField(rest)
 		p = rest
 		fn(string(key), value)
 	}
@@ -37,9 +37,9 @@ func (r Record) Headers(fn func(key string, value []byte)) {
 
 // WholeRecords is Records with the headers.
 func WholeRecords(b Batch, fn func(Record) bool) error {
-	return b.plain(func(p []byte) error {
+	return b.withCheckedBody(func(p []byte) error {
 		base, baseTime := b.BaseOffset(), b.BaseTimestamp()
-		return b.each(p, func(r record) bool {
+		return b.eachRecord(p, func(r storedRecord) bool {
 			whole := Record{Offset: base + r.offsetDelta, Timestamp: baseTime + r.timeDelta, Key: r.key, Value: r.value, headers: r.headers}
 			if b.LogAppendTime() {
 				whole.Timestamp = b.MaxTimestamp()
@@ -49,37 +49,37 @@ func WholeRecords(b Batch, fn func(Record) bool) error {
 	})
 }
 
-// plain calls fn with the batch's records without compression.
-func (b Batch) plain(fn func(p []byte) error) error {
+// withCheckedBody is withBody after CheckFrame.
+func (b Batch) withCheckedBody(fn func(p []byte) error) error {
 	if err := b.CheckFrame(); err != nil {
 		return err
 	}
-	return b.decoded(fn)
+	return b.withBody(fn)
 }
 
 func (b Batch) records(p []byte, fn func(offset, timestamp int64, key, value []byte) bool) error {
 	base, baseTime := b.BaseOffset(), b.BaseTimestamp()
-	appendTime, top := b.LogAppendTime(), b.MaxTimestamp()
-	return b.each(p, func(r record) bool {
+	appendTime, maxTime := b.LogAppendTime(), b.MaxTimestamp()
+	return b.eachRecord(p, func(r storedRecord) bool {
 		ts := baseTime + r.timeDelta
 		if appendTime {
-			ts = top
+			ts = maxTime
 		}
 		return fn(base+r.offsetDelta, ts, r.key, r.value)
 	})
 }
 
-// record is one of a batch, as it is stored.
-type record struct {
+// storedRecord is a record with its offset and timestamp still relative to the batch's header.
+type storedRecord struct {
 	attributes             byte // unused in magic 2
 	timeDelta, offsetDelta int64
 	key, value             []byte // nil is a null
-	headers                []byte // their count and they, well formed
+	headers                []byte // encoded with their count, and validated
 	tail                   []byte // from the key's length to the record's end
 }
 
-// each decodes the records in p, which are those of b without compression.
-func (b Batch) each(p []byte, fn func(r record) bool) error {
+// eachRecord calls fn for each record in p, the decompressed body of b, until fn returns false.
+func (b Batch) eachRecord(p []byte, fn func(r storedRecord) bool) error {
 	lastDelta := int64(b.LastOffsetDelta())
 	count := b.NumRecords()
 	if count < 0 || int64(count)*minRecordLen > int64(len(p)) {
@@ -87,12 +87,12 @@ func (b Batch) each(p []byte, fn func(r record) bool) error {
 	}
 	prev := int64(-1)
 	for i := int32(0); i < count; i++ {
-		rec, rest, ok := field(p)
+		rec, rest, ok := cutField(p)
 		if !ok || rec == nil || len(rec) == 0 {
 			return fmt.Errorf("%w: record %d of %d is cut short", ErrCorrupt, i, count)
 		}
 		p = rest
-		r := record{attributes: rec[0]}
+		r := storedRecord{attributes: rec[0]}
 		rec = rec[1:]
 		var n int
 		if r.timeDelta, n = binary.Varint(rec); n <= 0 {
@@ -104,13 +104,13 @@ func (b Batch) each(p []byte, fn func(r record) bool) error {
 		}
 		prev = r.offsetDelta
 		r.tail = rec[n:]
-		if r.key, rec, ok = field(r.tail); !ok {
+		if r.key, rec, ok = cutField(r.tail); !ok {
 			return fmt.Errorf("%w: record %d: key", ErrCorrupt, i)
 		}
-		if r.value, rec, ok = field(rec); !ok {
+		if r.value, rec, ok = cutField(rec); !ok {
 			return fmt.Errorf("%w: record %d: value", ErrCorrupt, i)
 		}
-		if !headersFit(rec) {
+		if !validHeaders(rec) {
 			return fmt.Errorf("%w: record %d: headers", ErrCorrupt, i)
 		}
 		r.headers = rec
@@ -124,8 +124,8 @@ func (b Batch) each(p []byte, fn func(r record) bool) error {
 	return nil
 }
 
-// field splits off a varint length and that many bytes; -1 is a null.
-func field(p []byte) (value, rest []byte, ok bool) {
+// cutField splits a field with a varint length off p. A length of -1 yields a nil value.
+func cutField(p []byte) (value, rest []byte, ok bool) {
 	n, k := binary.Varint(p)
 	if k <= 0 || n < -1 || n > int64(len(p)-k) {
 		return nil, nil, false
@@ -137,31 +137,31 @@ func field(p []byte) (value, rest []byte, ok bool) {
 	return p[k:end:end], p[end:], true
 }
 
-// headersFit says whether p is a count and that many headers, nothing more.
-func headersFit(p []byte) bool {
+// validHeaders reports whether p is exactly a count followed by that many headers.
+func validHeaders(p []byte) bool {
 	count, k := binary.Varint(p)
 	if k <= 0 || count < 0 || count > int64(len(p)) {
 		return false
 	}
 	p = p[k:]
 	for ; count > 0; count-- {
-		key, rest, ok := field(p)
+		key, rest, ok := cutField(p)
 		if !ok || key == nil {
 			return false
 		}
-		if _, p, ok = field(rest); !ok {
+		if _, p, ok = cutField(rest); !ok {
 			return false
 		}
 	}
 	return len(p) == 0
 }
 
-// decoded calls fn with the records' bytes, without compression.
-func (b Batch) decoded(fn func(p []byte) error) error {
+// withBody calls fn with the decompressed body of b, which is valid only during the call.
+func (b Batch) withBody(fn func(p []byte) error) error {
 	if b.Codec() == codecNone {
 		return fn(b[BatchHeaderLen:])
 	}
-	u, err := unpack(packed{codec: b.Codec(), data: b[BatchHeaderLen:]}, MaxRecordsBytes)
+	u, err := unpack(compressed{codec: b.Codec(), data: b[BatchHeaderLen:]}, MaxRecordsBytes)
 	if err != nil {
 		return err
 	}

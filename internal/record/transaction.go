@@ -74,12 +74,8 @@ func (b Batch) Marker() (m Marker, ok bool) {
 // SetTransactional marks a batch as part of its producer's transaction.
 func (b Batch) SetTransactional() { b.setAttributes(b.Attributes() | attrTxn) }
 
-func (b Batch) setAttributes(attributes int16) {
-	binary.BigEndian.PutUint16(b[posAttributes:], uint16(attributes))
-	binary.BigEndian.PutUint32(b[posCRC:], b.ComputeCRC())
-}
-
-// Aborted is a transaction whose batches do not count: those of its producer from First to Marker.
+// Aborted is an aborted transaction. It covers its producer's batches from offset First to offset
+// Marker.
 type Aborted struct {
 	ProducerID int64 `json:"producer"`
 	First      int64 `json:"first"`
@@ -89,7 +85,7 @@ type Aborted struct {
 // AbortedSet finds the batches of aborted transactions. The nil set has none.
 type AbortedSet map[int64][]Aborted
 
-// NewAbortedSet takes transactions in the order of their markers.
+// NewAbortedSet indexes transactions by producer. They must be sorted by Marker.
 func NewAbortedSet(all []Aborted) AbortedSet {
 	set := make(AbortedSet)
 	for _, a := range all {

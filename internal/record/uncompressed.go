@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// Shape is what a reader needs to know of a batch before it copies records out of it.
+// Shape estimates the memory that a reader needs to copy the records out of a batch.
 type Shape struct {
-	Unpacked int // bytes of the records of a compressed batch; 0 for an uncompressed one
-	Weight   int // of all records; see Record.Weight
-	Heaviest int // of one
+	Unpacked int // length of the decompressed body; 0 for an uncompressed one
+	Weight   int // sum of Record.Weight
+	Heaviest int // greatest Record.Weight
 }
 
-// objectBytes is about what a record or a header takes in memory, besides its bytes.
+// objectBytes approximates the memory overhead of one decoded record or header.
 const objectBytes = 64
 
 // Weight estimates the memory that a copy of the record takes.
@@ -26,13 +26,13 @@ func (r Record) HeaderCount() int {
 	return int(count)
 }
 
-// Uncompressed returns a batch that has b's records without compression, if admit agrees, and
-// else nil. Reading its records takes no part of the budget for decompression. Its CRC is not
-// valid. admit must not block.
+// Uncompressed passes b's Shape to admit, which must not block, and returns nil if admit refuses.
+// Otherwise it returns b if that is uncompressed, or a decompressed copy whose CRC is invalid. Reading
+// the result uses none of the decompression budget.
 func Uncompressed(b Batch, admit func(Shape) bool) (plain Batch, err error) {
-	err = b.plain(func(p []byte) error {
+	err = b.withCheckedBody(func(p []byte) error {
 		var s Shape
-		_ = b.each(p, func(r record) bool { // whoever reads the records is told of an error
+		_ = b.eachRecord(p, func(r storedRecord) bool { // the caller gets any error when it reads the records
 			weight := Record{Key: r.key, Value: r.value, headers: r.headers}.Weight()
 			s.Weight, s.Heaviest = s.Weight+weight, max(s.Heaviest, weight)
 			return true
@@ -46,21 +46,10 @@ func Uncompressed(b Batch, admit func(Shape) bool) (plain Batch, err error) {
 			plain = b
 		default:
 			plain = slices.Concat(b[:BatchHeaderLen], p)
-			binary.BigEndian.PutUint32(plain[posLength:], uint32(len(plain)-posLength-4))
+			plain.updateLength()
 			binary.BigEndian.PutUint16(plain[posAttributes:], uint16(b.Attributes())&^attrCodec)
 		}
 		return nil
 	})
 	return plain, err
-}
-
-// Unpack decompresses the records of a batch with one of Kafka's codecs, within the process's
-// budget. More than limit bytes are an ErrTooLarge.
-func Unpack(codec int, data []byte, limit int) ([]byte, error) {
-	u, err := unpack(packed{codec: codec, data: data}, limit)
-	if err != nil {
-		return nil, err
-	}
-	defer u.release()
-	return slices.Clone(u.bytes()), nil
 }

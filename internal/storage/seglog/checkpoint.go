@@ -114,16 +114,16 @@ func (l *Log) saveCheckpoint(st State) {
 	if len(entries) == 0 || len(entries) < c.entries {
 		return
 	}
-	record := appendCheckpoint(nil, info, entries[c.entries:])
-	if err := l.writeCheckpoint(record, c.size); err != nil {
+	encoded := appendCheckpoint(nil, info, entries[c.entries:])
+	if err := l.writeCheckpoint(encoded, c.size); err != nil {
 		l.logger.Debug("the checkpoint of the active segment is not written; the next start reads more", "dir", l.dir, "err", err)
 		l.checkpoint = checkpoint{}
 		return
 	}
-	l.checkpoint = checkpoint{c.of, info.Bytes, len(entries), c.size + int64(len(record))}
+	l.checkpoint = checkpoint{c.of, info.Bytes, len(entries), c.size + int64(len(encoded))}
 }
 
-func (l *Log) writeCheckpoint(record []byte, at int64) error {
+func (l *Log) writeCheckpoint(encoded []byte, at int64) error {
 	f, err := l.fs.OpenWrite(l.checkpointPath())
 	if errors.Is(err, fs.ErrNotExist) && at == 0 {
 		f, err = l.fs.Create(l.checkpointPath())
@@ -132,7 +132,7 @@ func (l *Log) writeCheckpoint(record []byte, at int64) error {
 		return err
 	}
 	if err = f.Truncate(at); err == nil {
-		_, err = f.WriteAt(record, at)
+		_, err = f.WriteAt(encoded, at)
 	}
 	return errors.Join(err, f.Close())
 }

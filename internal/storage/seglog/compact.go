@@ -238,8 +238,8 @@ func (c *compaction) mark() error {
 	return nil
 }
 
-// decode calls fn with the records of a batch. One that does not decode ends
-// early, each time at the same record: replace keeps it as it is.
+// decode calls fn for the records of a batch up to the first malformed one. It ignores that error:
+// every pass stops at the same record, and replace keeps such a batch unchanged.
 func decode(b record.Batch, fn func(r record.Record) bool) {
 	_ = record.WholeRecords(b, fn)
 }

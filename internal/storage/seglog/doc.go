@@ -138,6 +138,6 @@
 //     fsynced, since an error of the write-back is reported to it.
 //   - Truncations and removals by Open are not fsynced: they are done again
 //     after a crash, and replay writes the same bytes.
-//   - Retention and time lookups trust MaxTimestamp, so Admit computes it from the
-//     records. Where a stored batch has none (-1), its base timestamp stands in.
+//   - Retention and time lookups trust MaxTimestamp, so record.Batch.Admit computes it
+//     from the records. Where a stored batch has none (-1), its base timestamp stands in.
 package seglog

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -68,6 +69,17 @@ func TestImportsPointDown(t *testing.T) {
 			if to, ours := level[imp]; ours && to <= from {
 				t.Errorf("%s imports %s, which is not below it", path, imp)
 			}
+		}
+	}
+}
+
+// TestSegmentImporters limits the storage engine to the packages that work with segments.
+func TestSegmentImporters(t *testing.T) {
+	allowed := []string{"pkg/node", "internal/broker", "internal/replica", "internal/storage", "internal/cli/debugcmd"}
+	for path, imports := range packages(t) {
+		within := func(dir string) bool { return strings.HasPrefix(path+"/", module+dir+"/") }
+		if slices.Contains(imports, module+"internal/storage/seglog") && !slices.ContainsFunc(allowed, within) {
+			t.Errorf("%s imports storage/seglog; the batch format is in internal/record", path)
 		}
 	}
 }

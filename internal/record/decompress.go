@@ -27,9 +27,9 @@ var CodecNames = [...]string{"none", "gzip", "snappy", "lz4", "zstd"}
 
 // Decoders are pooled for the process: they carry no state from one use to the next.
 var (
-	gzipPool = sync.Pool{New: func() any { return new(gzip.Reader) }}
-	lz4Pool  = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
-	zstdPool = sync.Pool{New: func() any {
+	gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
+	lz4Readers  = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
+	zstdReaders = sync.Pool{New: func() any {
 		d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(MaxRecordsBytes), zstd.WithDecodeAllCapLimit(true))
 		if err != nil {
 			panic("BUG: zstd options: " + err.Error())
@@ -38,15 +38,15 @@ var (
 	}}
 )
 
-// packed is the compressed records of a batch.
-type packed struct {
+// compressed is the body of a compressed batch.
+type compressed struct {
 	codec int
 	data  []byte
-	// strict refuses what our decoders read and those of some Kafka client do not.
+	// strict rejects data that some Kafka client cannot decompress, even if this package can.
 	strict bool
 }
 
-// codecError is compressed data that can't be read. It is an ErrCorrupt.
+// codecError reports a body that cannot be decompressed. It wraps ErrCorrupt.
 type codecError struct {
 	codec int
 	err   error
@@ -61,7 +61,7 @@ func (e *codecError) Unwrap() error { return ErrCorrupt }
 var errTrailing = errors.New("bytes follow the end of the stream")
 
 // decompress fills the empty dst, and returns ErrTooLarge if its capacity is too small.
-func (p packed) decompress(dst []byte) (out []byte, err error) {
+func (p compressed) decompress(dst []byte) (out []byte, err error) {
 	switch p.codec {
 	case codecGzip:
 		out, err = p.gunzip(dst)
@@ -80,9 +80,9 @@ func (p packed) decompress(dst []byte) (out []byte, err error) {
 	return out, err
 }
 
-func (p packed) gunzip(dst []byte) ([]byte, error) {
-	r := gzipPool.Get().(*gzip.Reader)
-	defer gzipPool.Put(r)
+func (p compressed) gunzip(dst []byte) ([]byte, error) {
+	r := gzipReaders.Get().(*gzip.Reader)
+	defer gzipReaders.Put(r)
 	src := bytes.NewReader(p.data)
 	defer src.Reset(nil) // the pool must not keep the batch
 	if err := r.Reset(src); err != nil {
@@ -96,9 +96,9 @@ func (p packed) gunzip(dst []byte) ([]byte, error) {
 	return out, err
 }
 
-func (p packed) unlz4(dst []byte) ([]byte, error) {
-	r := lz4Pool.Get().(*lz4.Reader)
-	defer lz4Pool.Put(r)
+func (p compressed) unlz4(dst []byte) ([]byte, error) {
+	r := lz4Readers.Get().(*lz4.Reader)
+	defer lz4Readers.Put(r)
 	defer r.Reset(nil)
 	r.Reset(bytes.NewReader(p.data))
 	out, err := readAll(dst, r)
@@ -109,7 +109,7 @@ func (p packed) unlz4(dst []byte) ([]byte, error) {
 }
 
 // checkLZ4Frame accepts one complete frame as Kafka's Java client reads it: independent
-// blocks and no dictionary. size is that of its content.
+// blocks and no dictionary. size is the decompressed length.
 func checkLZ4Frame(src []byte, size int) error {
 	const (
 		magic                                       = 0x184D2204
@@ -154,19 +154,20 @@ func checkLZ4Frame(src []byte, size int) error {
 	return nil
 }
 
-func (p packed) unzstd(dst []byte) ([]byte, error) {
-	d := zstdPool.Get().(*zstd.Decoder)
-	defer zstdPool.Put(d)
+func (p compressed) unzstd(dst []byte) ([]byte, error) {
+	d := zstdReaders.Get().(*zstd.Decoder)
+	defer zstdReaders.Put(d)
 	out, err := d.DecodeAll(p.data, dst)
 	if errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded) || len(out) > cap(dst) {
 		return nil, ErrTooLarge
 	}
-	if len(out) > 0 && &out[0] != &dst[:1][0] { // it wants some room to spare
+	if len(out) > 0 && &out[0] != &dst[:1][0] { // the decoder reallocates when dst has little spare capacity
 		out = append(dst, out...)
 	}
 	return out, err
 }
 
+// readAll appends all of r to dst. It returns ErrTooLarge instead of growing dst.
 func readAll(dst []byte, r io.Reader) ([]byte, error) {
 	for {
 		room := dst[len(dst):cap(dst)]
@@ -188,24 +189,24 @@ func readAll(dst []byte, r io.Reader) ([]byte, error) {
 	}
 }
 
-// xerial is how the Java clients begin their snappy data: blocks follow, each
-// after its length. Other clients send one bare block.
-var xerial = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0}
+// xerialMagic begins snappy data in the Java client's framing, where length-prefixed blocks follow a
+// header. Other clients send one bare block.
+var xerialMagic = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0}
 
-const xerialHeader = 16 // magic, version, compatible version
+const xerialHeaderLen = 16 // magic, version, compatible version
 
-func (p packed) unsnappy(dst []byte) (_ []byte, err error) {
+func (p compressed) unsnappy(dst []byte) (_ []byte, err error) {
 	src := p.data
-	if !bytes.HasPrefix(src, xerial) {
+	if !bytes.HasPrefix(src, xerialMagic) {
 		return p.unsnappyBlock(dst, src)
 	}
-	if len(src) < xerialHeader {
+	if len(src) < xerialHeaderLen {
 		return nil, io.ErrUnexpectedEOF
 	}
-	if version := int32(binary.BigEndian.Uint32(src[len(xerial):])); p.strict && version < 1 {
+	if version := int32(binary.BigEndian.Uint32(src[len(xerialMagic):])); p.strict && version < 1 {
 		return nil, fmt.Errorf("stream version %d", version)
 	}
-	for src = src[xerialHeader:]; len(src) > 0; {
+	for src = src[xerialHeaderLen:]; len(src) > 0; {
 		if len(src) < 4 {
 			return nil, io.ErrUnexpectedEOF
 		}
@@ -222,7 +223,7 @@ func (p packed) unsnappy(dst []byte) (_ []byte, err error) {
 }
 
 // unsnappyBlock appends one decoded block to dst.
-func (p packed) unsnappyBlock(dst, block []byte) ([]byte, error) {
+func (p compressed) unsnappyBlock(dst, block []byte) ([]byte, error) {
 	n, err := snappy.DecodedLen(block)
 	switch {
 	case err != nil:
