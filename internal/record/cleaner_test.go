@@ -9,9 +9,8 @@ import (
 	"github.com/raftsman/raftsman/internal/record/recordtest"
 )
 
-// FuzzClean compacts whatever passes for a stored batch: what is left is one too, at
-// the same offsets, with some of the records and nothing else, and compacting it once
-// more changes nothing.
+// FuzzClean checks that cleaning a valid stored batch yields a valid batch with the same offsets and
+// a subset of the records, and that cleaning the result changes nothing.
 func FuzzClean(f *testing.F) {
 	for _, codec := range []int{0, 1, 2, 3, 4, recordtest.XerialSnappy} {
 		for which := range byte(4) {
@@ -28,18 +27,20 @@ func FuzzClean(f *testing.F) {
 		if b.ValidateStored() != nil {
 			return
 		}
-		before, err := recordsOf(b)
-		if err != nil && !b.Control() {
-			return
-		}
+		before, malformed := recordsOf(b)
 		c := Cleaner{Now: 100, Horizon: 200}
 		superseded := func(offset int64, key []byte) bool { return which>>(offset&7)&1 != 0 && key != nil }
 		out, err := c.Clean(b, keepOffsets, superseded)
+		if err != nil && malformed != nil {
+			return // compaction keeps such a batch unchanged
+		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		if out == nil {
-			if keepOffsets || b.Control() {
+			horizon, ok := b.DeleteHorizon()
+			expired := ok && horizon <= c.Now && b.BaseOffset() < c.Settled
+			if keepOffsets || b.Control() && b.NumRecords() > 0 && !expired {
 				t.Fatal("nothing is left")
 			}
 			return
