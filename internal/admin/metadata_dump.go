@@ -29,16 +29,7 @@ func (o *Service) MetadataDump(verifiers bool) (any, error) {
 		Format: cluster.EvidenceFormat, Cluster: o.Cluster, ClusterID: o.ID.ClusterID,
 		Node: o.Self, Incarnation: o.ID.Incarnation, Live: true, View: view, ProducerIDs: o.ProducerIDs.End(),
 	}
-	opened := make(map[uint64]bool)
 	e.Replicas = o.Replicas.Evidence()
-	for _, r := range e.Replicas {
-		opened[r.Replica] = true
-	}
-	for replica, f := range o.Replicas.Stored() {
-		if !opened[replica] {
-			e.Replicas = append(e.Replicas, f)
-		}
-	}
 	return e, nil
 }
 

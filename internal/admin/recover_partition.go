@@ -43,19 +43,9 @@ type SurvivorState struct {
 	Neighbours []string `json:"neighbours,omitempty"`
 }
 
-// group is the raft group that would be recovered.
-func (s SurvivorState) group() peers.PartitionID {
-	if s.Shard != 0 {
-		return peers.PartitionID{TopicID: cluster.ShardTopicID(s.Shard), Index: s.Shard}
-	}
-	return peers.PartitionID{TopicID: s.TopicID, Index: s.Partition}
-}
-
-func (s SurvivorState) tp() cluster.TopicPartition {
-	if s.Shard != 0 {
-		return cluster.ShardTP(s.Shard)
-	}
-	return cluster.TopicPartition{Topic: s.Topic, Partition: s.Partition}
+// group returns the raft group that would be recovered.
+func (s SurvivorState) group() cluster.RaftGroupID {
+	return cluster.Assignment{TopicID: s.TopicID, Shard: s.Shard}.RaftGroupID(cluster.TopicPartition{Topic: s.Topic, Partition: s.Partition})
 }
 
 // shardOf returns the shard to recover a partition with. In a split that is the new one if it has
@@ -66,7 +56,7 @@ func (o *Service) shardOf(v *cluster.View, tp cluster.TopicPartition) int32 {
 		return source
 	}
 	a, from := v.Shards[into], v.Shards[source]
-	if len(o.Replicas.Held(SurvivorState{Shard: into}.group())) > 0 || a.Recovered != nil || from.Recovered != nil && from.Generation >= a.Generation {
+	if len(o.Replicas.Held(a.ID.Ref())) > 0 || a.Recovered != nil || from.Recovered != nil && from.Generation >= a.Generation {
 		return into
 	}
 	return source
@@ -111,16 +101,15 @@ func (o *Service) survivor(topic string, index int32) (SurvivorState, error) {
 	v := o.Store.View()
 	t, known := v.Topics[topic]
 	tp := cluster.TopicPartition{Topic: topic, Partition: index}
-	a, placed := v.Assignments[tp]
-	if !known || !placed || a.TopicID != t.ID {
+	if !known || v.Assignments[tp].TopicID != t.ID {
 		return SurvivorState{}, httpapi.Refuse(httpapi.NotFound, fmt.Errorf("there is no partition %s/%d", topic, index))
 	}
 	id := peers.PartitionID{TopicID: t.ID, Index: index}
 	s := SurvivorState{Topic: topic, TopicID: t.ID, Partition: index, Node: o.Self, Shard: o.shardOf(v, tp)}
-	s.Neighbours = slices.DeleteFunc(v.PartitionsOf(s.Shard), func(name string) bool { return name == tp.String() })
-	tp = s.tp()
-	if a, placed = v.Assigned(tp); !placed {
-		return s, httpapi.Refuse(httpapi.Conflict, fmt.Errorf("the key of %s is missing: raftsman cluster restore-metadata", tp))
+	s.Neighbours = slices.DeleteFunc(v.PartitionsOf(s.group()), func(name string) bool { return name == tp.String() })
+	a, placed := v.RaftGroup(s.group())
+	if !placed {
+		return s, httpapi.Refuse(httpapi.Conflict, fmt.Errorf("the key of %s is missing: raftsman cluster restore-metadata", s.group()))
 	}
 	s.Revision, s.Recovered = a.ModRevision, a.Recovered
 	l, ok := o.Broker.Leader(v, topic, id)
@@ -149,7 +138,9 @@ func (o *Service) survivor(topic string, index int32) (SurvivorState, error) {
 	voters, _ := g.Members()
 	if assigned := replica.ReplicaIDs(a.Replicas); !slices.Contains(assigned, s.Replica) {
 		// A former replica may have missed any number of changes.
-		gone := func(id uint64) bool { return !v.Moving(tp) || !slices.Contains(replica.ReplicaIDs(a.Former), id) }
+		gone := func(id uint64) bool {
+			return !v.RaftGroupMoving(a.ID) || !slices.Contains(replica.ReplicaIDs(a.Former), id)
+		}
 		voters = slices.Concat(slices.DeleteFunc(slices.Clone(voters), gone), assigned, []uint64{s.Replica})
 		slices.Sort(voters)
 		voters = slices.Compact(voters)
@@ -158,7 +149,7 @@ func (o *Service) survivor(topic string, index int32) (SurvivorState, error) {
 	return s, nil
 }
 
-func (o *Service) members(v *cluster.View, a cluster.Assignment, replicas []uint64) (all []Member) {
+func (o *Service) members(v *cluster.View, a cluster.RaftGroup, replicas []uint64) (all []Member) {
 	for _, replica := range replicas {
 		m := Member{Replica: replica}
 		m.Node, _ = o.Peers.NodeOf(replica)
@@ -175,7 +166,7 @@ func (o *Service) members(v *cluster.View, a cluster.Assignment, replicas []uint
 
 // elsewhere says whether a node's registration is that of another data directory
 // than the one in which the replica lay.
-func (o *Service) elsewhere(a cluster.Assignment, replica uint64, reg cluster.Node) bool {
+func (o *Service) elsewhere(a cluster.RaftGroup, replica uint64, reg cluster.Node) bool {
 	for _, rs := range [][]cluster.Replica{a.Replicas, a.Former, a.Initial} {
 		for _, r := range rs {
 			if r.ID == replica {
@@ -187,7 +178,7 @@ func (o *Service) elsewhere(a cluster.Assignment, replica uint64, reg cluster.No
 }
 
 // wiped says whether the member's node came back with an empty data directory.
-func (o *Service) wiped(v *cluster.View, a cluster.Assignment, m Member) bool {
+func (o *Service) wiped(v *cluster.View, a cluster.RaftGroup, m Member) bool {
 	reg, ok := v.Nodes[m.Node]
 	return ok && o.elsewhere(a, m.Replica, reg)
 }
@@ -249,7 +240,7 @@ func recoverable(s SurvivorState, req RecoverRequest) error {
 
 // recoverPartition writes an operator's decision down: the partition begins
 // anew from this node's replica. All nodes act on what is written, this one by
-// replicas.inherit.
+// replica.Manager.
 func (o *Service) recoverPartition(ctx context.Context, req RecoverRequest) (SurvivorState, error) {
 	s, err := o.survivor(req.Topic, req.Partition)
 	if err != nil {
@@ -279,7 +270,7 @@ func (o *Service) recoverPartition(ctx context.Context, req RecoverRequest) (Sur
 	for _, m := range s.Members {
 		note.GivenUp = append(note.GivenUp, m.Replica)
 	}
-	change, err := controller.Recover(v, s.tp(), note, cluster.Node{Node: o.Self, Incarnation: o.ID.Incarnation})
+	change, err := controller.Recover(v, s.group(), note, cluster.Node{Node: o.Self, Incarnation: o.ID.Incarnation})
 	if err != nil {
 		return s, httpapi.Refuse(httpapi.Conflict, err)
 	}
@@ -297,25 +288,25 @@ func (o *Service) recoverPartition(ctx context.Context, req RecoverRequest) (Sur
 		return s, httpapi.Refuse(httpapi.Unavailable, err)
 	}
 	o.Logger.Warn("an operator abandoned the lost replicas of a partition", "empty", req.Empty, "topic", req.Topic, "partition", req.Partition,
-		"survivor", s.Replica, "recovered_into", change.Assignment.Recovered.Into, "destroyed", req.Destroyed,
-		"replicas", cluster.FormatReplicas(change.Assignment.Replicas), "last_index", note.LastIndex, "high_watermark", note.HighWatermark)
-	s.Recovered = change.Assignment.Recovered
+		"survivor", s.Replica, "recovered_into", change.RaftGroup.Recovered.Into, "destroyed", req.Destroyed,
+		"replicas", cluster.FormatReplicas(change.RaftGroup.Replicas), "last_index", note.LastIndex, "high_watermark", note.HighWatermark)
+	s.Recovered = change.RaftGroup.Recovered
 	return s, nil
 }
 
 // unheld asks all nodes that are there whether they have data of a partition, open or
 // not. It can't begin anew without its records while one has, or can't say.
-func (o *Service) unheld(ctx context.Context, v *cluster.View, id peers.PartitionID) error {
+func (o *Service) unheld(ctx context.Context, v *cluster.View, id cluster.RaftGroupID) error {
 	has := func(node int32, held []uint64) error {
 		if len(held) == 0 {
 			return nil
 		}
 		return fmt.Errorf("node %d has data of the partition (replica %d): see its log for why the replica is not open", node, held[0])
 	}
-	if err := has(o.Self, o.Replicas.Held(id)); err != nil {
+	if err := has(o.Self, o.Replicas.Held(id.Ref())); err != nil {
 		return err
 	}
-	msg, err := json.Marshal(peers.PartitionRef(id))
+	msg, err := json.Marshal(id.Ref())
 	if err != nil {
 		return err
 	}

@@ -84,8 +84,7 @@ func TestReturnedNodeIsNotGivenUp(t *testing.T) {
 	register(1)
 	put(store.Keys().Topic("t"), cluster.Topic{ID: "T", Partitions: 4, ReplicationFactor: 1})
 	for _, id := range []int32{returns, lost} {
-		put(store.Keys().Assignment(cluster.TopicPartition{Topic: "t", Partition: id}), cluster.Assignment{
-			TopicID: "T", Epoch: 1, Generation: 1, Replicas: []cluster.Replica{{Node: id, ID: uint64(id), Incarnation: "i"}}})
+		put(store.Keys().Assignment(cluster.TopicPartition{Topic: "t", Partition: id}), cluster.Assignment{TopicID: "T", Placement: cluster.Placement{Epoch: 1, Generation: 1, Replicas: []cluster.Replica{{Node: id, ID: uint64(id), Incarnation: "i"}}}})
 	}
 	testetcd.Eventually(t, "the assignments", func() bool { return store.Connected() && len(store.View().Assignments) == 2 })
 	directory, none := peers.NewDirectory(peers.Options{Self: 1}), new(replica.Manager)

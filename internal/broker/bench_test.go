@@ -26,7 +26,7 @@ func wideView(topics int32) *cluster.View {
 		v.Topics[name] = cluster.Topic{ID: id, Partitions: partitions / topics, ReplicationFactor: 3}
 		for p := range partitions / topics {
 			at := i*(partitions/topics) + p
-			a := cluster.Assignment{TopicID: id, Epoch: 1, Generation: 1}
+			a := cluster.Assignment{TopicID: id, Placement: cluster.Placement{Epoch: 1, Generation: 1}}
 			for r := range int32(3) {
 				a.Replicas = append(a.Replicas, cluster.Replica{Node: (at+r)%nodes + 1, ID: uint64(3*at + r + 1), Incarnation: "i"})
 			}

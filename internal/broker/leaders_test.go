@@ -33,7 +33,7 @@ func TestLostLeadersAreKnown(t *testing.T) {
 	b := bareBroker(new(cluster.Store))
 	v := &cluster.View{Assignments: make(map[cluster.TopicPartition]cluster.Assignment)}
 	for i := range int32(3) {
-		v.Assignments[cluster.TopicPartition{Topic: "t", Partition: i}] = cluster.Assignment{TopicID: "id", Replicas: []cluster.Replica{{Node: 2, ID: 1}}}
+		v.Assignments[cluster.TopicPartition{Topic: "t", Partition: i}] = cluster.Assignment{TopicID: "id", Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 2, ID: 1}}}}
 	}
 	hearLeader(t, b, 2, peers.PartitionID{TopicID: "id", Index: 0}, 3, true) // dead
 	hearLeader(t, b, 2, peers.PartitionID{TopicID: "id", Index: 1}, 3, true)

@@ -23,8 +23,8 @@ func (b *Broker) LogDirs() []kafka.LogDir {
 			d.Total = int64(min(total, 1<<62))
 		}
 	}
-	newest := make(map[peers.PartitionID]*replica.Replica) // another one may be on its way out
-	for _, o := range b.Replicas.All() {
+	newest := make(map[peers.PartitionID]*replica.LocalPartition) // another one may be on its way out
+	for _, o := range b.Replicas.Partitions() {
 		if was := newest[o.ID]; was == nil || o.ReplicaID > was.ReplicaID {
 			newest[o.ID] = o
 		}

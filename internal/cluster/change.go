@@ -11,10 +11,16 @@ type ChangeKind int
 const (
 	// Place writes a partition's first assignment.
 	Place ChangeKind = iota + 1
-	// Replace writes another assignment of a partition that has one.
+	// PlaceShard creates a shard.
+	PlaceShard
+	// Replace rewrites a raft group, usually with another placement.
 	Replace
-	// Remove deletes the assignment of a deleted topic.
+	// Follow updates the assignment of a partition whose shard has changed.
+	Follow
+	// Remove deletes an assignment of a deleted topic.
 	Remove
+	// RemoveShard deletes the key of a retired shard.
+	RemoveShard
 	// Forget deletes an old tombstone.
 	Forget
 	// WriteOp writes the progress of an operation back.
@@ -36,15 +42,16 @@ const (
 )
 
 func (k ChangeKind) String() string {
-	return [...]string{"?", "place", "replace", "remove", "forget", "op", "forget op", "wish", "drop wish", "enlarge", "raise", "retire", "blocked"}[k]
+	return [...]string{"?", "place", "place", "replace", "replace", "remove", "remove", "forget", "op", "forget op", "wish", "drop wish", "enlarge", "raise", "retire", "blocked"}[k]
 }
 
 // Change is one decision of the winner, with what it was based on: a
 // transaction is refused when that is no longer so.
 type Change struct {
 	Kind       ChangeKind
-	TP         TopicPartition // Partition -1: the topic as a whole (Blocked)
-	Assignment Assignment     // Place, Replace; Fence is filled in when it is written
+	TP         TopicPartition // Place, Follow, Remove, Enlarge, Blocked; Partition -1 means the whole topic
+	Assignment Assignment     // Place, Follow
+	RaftGroup  RaftGroup      // PlaceShard, Replace, RemoveShard, Retire, Blocked
 	TopicID    string         // Forget
 	OpID       string         // WriteOp, ForgetOp
 	Op         Op             // WriteOp
@@ -57,8 +64,19 @@ type Change struct {
 	Topic           Topic // Place: the topic, in whose key Placed is raised; Enlarge: with its new factor
 	CounterRevision int64 // mod revision of replica-ids; used when NewIDs > 0
 	NodesRevision   int64 // Raise: no node may have registered after this revision
-	SourceRevision  int64 // Place of a shard with a Split: mod revision of its source
+	SourceRevision  int64 // PlaceShard with a Split: mod revision of its source
 	NewIDs          int   // how many new replica ids the assignment takes
+}
+
+// Placement returns the placement that the change writes, or nil.
+func (c *Change) Placement() *Placement {
+	switch c.Kind {
+	case Place, Follow:
+		return &c.Assignment.Placement
+	case PlaceShard, Replace:
+		return &c.RaftGroup.Placement
+	}
+	return nil
 }
 
 // String is the line that tests and people read.
@@ -86,6 +104,8 @@ func (c Change) String() string {
 		fmt.Fprintf(&b, "drop wish node %d", c.Node)
 	case c.Kind == Raise:
 		fmt.Fprintf(&b, "raise to level %d", c.Level.Level)
+	case c.RaftGroup.ID != RaftGroupID{}:
+		fmt.Fprintf(&b, "%s %s", c.Kind, c.RaftGroup.ID)
 	case c.TP.Topic == "":
 		b.WriteString(c.Kind.String())
 	case c.TP.Partition < 0:
@@ -93,8 +113,7 @@ func (c Change) String() string {
 	default:
 		fmt.Fprintf(&b, "%s %s", c.Kind, c.TP)
 	}
-	if c.Kind == Place || c.Kind == Replace {
-		a := c.Assignment
+	if a := c.Placement(); a != nil {
 		fmt.Fprintf(&b, " %d.%d %s", a.Epoch, a.Generation, FormatReplicas(a.Replicas))
 		if len(a.Initial) > 0 {
 			fmt.Fprintf(&b, " initial %s", FormatReplicas(a.Initial))
@@ -116,13 +135,4 @@ func FormatReplicas(rs []Replica) string {
 		parts[i] = fmt.Sprintf("%d:%d", r.Node, r.ID)
 	}
 	return strings.Join(parts, " ")
-}
-
-// maxID is the highest replica id of the assignment.
-func (a Assignment) maxID() uint64 {
-	var m uint64
-	for _, r := range a.Replicas {
-		m = max(m, r.ID)
-	}
-	return m
 }

@@ -18,9 +18,9 @@ func TestSecurityEnforcement(t *testing.T) {
 	c := testetcd.Start(t).Client(t)
 	s := made(t, c, "")
 	put(t, c, "topics/t", cluster.Topic{ID: "id", Partitions: 1, ReplicationFactor: 3})
-	put(t, c, "assignments/t/0", cluster.Assignment{TopicID: "id", Epoch: 1, Generation: 1, Replicas: []cluster.Replica{
+	put(t, c, "assignments/t/0", cluster.Assignment{TopicID: "id", Placement: cluster.Placement{Epoch: 1, Generation: 1, Replicas: []cluster.Replica{
 		{Node: 1, ID: 1, Incarnation: "a"}, {Node: 2, ID: 2, Incarnation: "a"}, {Node: 3, ID: 3, Incarnation: "a"},
-	}})
+	}}})
 	expires := time.Now().Add(time.Hour)
 	modes := map[string]cluster.NodeSecurity{
 		"none":   {},

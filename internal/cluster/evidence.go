@@ -40,7 +40,8 @@ type ReplicaEvidence struct {
 	Voters     []uint64 `json:"voters,omitempty"`
 	Epoch      int64    `json:"epoch,omitempty"` // with Generation: the pair that the group has reached
 	Generation int64    `json:"generation,omitempty"`
-	// These are as in Assignment. A shard is listed beside its partitions, under ShardTopic.
+	// These are as in Assignment and RaftGroup. A shard is listed beside its partitions, named as
+	// RaftGroupID.Encode names it.
 	Shard    int32  `json:"shard,omitempty"`
 	Slot     uint32 `json:"slot,omitempty"`
 	NextSlot uint32 `json:"next_slot,omitempty"`

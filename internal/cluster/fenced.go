@@ -98,24 +98,32 @@ func (f *Fenced) add(b *batch, c Change) (full bool, err error) {
 	if more := len(b.topics) + 5; len(b.cmps)+more > maxTxnOps || len(b.ops)+more > maxTxnOps || b.bytes > maxTxnBytes {
 		return true, nil
 	}
+	if p := c.Placement(); p != nil {
+		if err := p.check(); err != nil {
+			return false, fmt.Errorf("BUG: %s: %w", c, err)
+		}
+		if p.Fence = f.token.CreateRevision; c.NewIDs > 0 {
+			b.maxID = max(b.maxID, p.maxID())
+		}
+	}
 	keys := f.s.keys
 	switch c.Kind {
 	case Blocked:
 		return false, nil
 	case Forget:
-		b.expect(keys.Deleted(c.TopicID), c.Revision)
-		b.ops = append(b.ops, clientv3.OpDelete(keys.Deleted(c.TopicID)))
+		b.delete(keys.Deleted(c.TopicID), c.Revision)
 	case Retire:
-		b.expect(keys.Assignment(c.TP), c.Revision)
-		return false, b.put(keys.Deleted(ShardTopicID(c.TP.Partition)), 0, Tombstone{Topic: ShardTopic, Deleted: f.s.now()})
+		topic, tombstoneID, _ := c.RaftGroup.ID.Encode()
+		b.expect(keys.RaftGroup(c.RaftGroup.ID), c.Revision)
+		return false, b.put(keys.Deleted(tombstoneID), 0, Tombstone{Topic: topic, Deleted: f.s.now()})
+	case RemoveShard:
+		b.delete(keys.RaftGroup(c.RaftGroup.ID), c.Revision)
 	case Remove:
-		b.expect(keys.Assignment(c.TP), c.Revision)
-		b.ops = append(b.ops, clientv3.OpDelete(keys.Assignment(c.TP)))
+		b.delete(keys.Assignment(c.TP), c.Revision)
 	case WriteOp:
 		return false, b.put(keys.Op(c.OpID), c.Revision, c.Op)
 	case ForgetOp:
-		b.expect(keys.Op(c.OpID), c.Revision)
-		b.ops = append(b.ops, clientv3.OpDelete(keys.Op(c.OpID)))
+		b.delete(keys.Op(c.OpID), c.Revision)
 	case WriteWish:
 		return false, b.put(keys.Wish(c.Node), c.Revision, c.Wish)
 	case Raise:
@@ -125,31 +133,19 @@ func (f *Fenced) add(b *batch, c Change) (full bool, err error) {
 		}
 		return false, b.put(keys.Level(), c.Revision, c.Level)
 	case DropWish:
-		b.expect(keys.Wish(c.Node), c.Revision)
-		b.ops = append(b.ops, clientv3.OpDelete(keys.Wish(c.Node)))
+		b.delete(keys.Wish(c.Node), c.Revision)
 	case Enlarge:
 		b.topic(c).ReplicationFactor = c.Topic.ReplicationFactor
-	case Place, Replace:
-		a := c.Assignment
-		a.Fence = f.token.CreateRevision
-		if err := a.check(); err != nil {
-			return false, fmt.Errorf("BUG: assignment of %s: %w", c.TP, err)
-		}
-		value, err := Encode(a)
-		if err != nil {
-			return false, err
-		}
-		b.expect(keys.Assignment(c.TP), c.Revision)
-		if c.Kind == Place && !c.TP.IsShard() {
+	case Place, Follow:
+		if c.Kind == Place {
 			b.place(c)
-		} else if c.Kind == Place && a.Split != nil {
-			b.expect(keys.Assignment(ShardTP(a.Split.From)), c.SourceRevision)
 		}
-		b.ops = append(b.ops, clientv3.OpPut(keys.Assignment(c.TP), string(value)))
-		b.bytes += len(value)
-		if c.NewIDs > 0 {
-			b.maxID = max(b.maxID, a.maxID())
+		return false, b.put(keys.Assignment(c.TP), c.Revision, c.Assignment)
+	case PlaceShard, Replace:
+		if split := c.RaftGroup.Split; c.Kind == PlaceShard && split != nil {
+			b.expect(keys.RaftGroup(ShardID(split.From)), c.SourceRevision)
 		}
+		return false, b.put(keys.RaftGroup(c.RaftGroup.ID), c.Revision, c.RaftGroup)
 	default:
 		return false, fmt.Errorf("BUG: change of kind %d", c.Kind)
 	}
@@ -166,6 +162,12 @@ func (b *batch) put(key string, rev int64, v any) error {
 	b.ops = append(b.ops, clientv3.OpPut(key, string(value)))
 	b.bytes += len(value)
 	return nil
+}
+
+// delete deletes a key, provided that it is still at a revision.
+func (b *batch) delete(key string, rev int64) {
+	b.expect(key, rev)
+	b.ops = append(b.ops, clientv3.OpDelete(key))
 }
 
 func (b *batch) expect(key string, rev int64) {

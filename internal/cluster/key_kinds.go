@@ -54,7 +54,7 @@ var keyKinds = []keySpec{
 	{"node-ids", nil, restoreMerged, counterField(func(v *View) *Counter { return &v.NodeIDs })},
 	{kindDeleted, parseName, restoreMerged, mapField(func(v *View, k parsedKey) (*map[string]Tombstone, string) { return &v.Deleted, k.name }, loadTombstone)},
 	{kindTopic, parseValid(ValidateTopicName), restoreMerged, topicsField()},
-	{kindShard, parseID, restoreMerged, mapField(func(v *View, k parsedKey) (*map[int32]Assignment, int32) { return &v.Shards, k.id }, loadShard)},
+	{kindShard, parseID, restoreMerged, mapField(func(v *View, k parsedKey) (*map[int32]RaftGroup, int32) { return &v.Shards, k.id }, loadShard)},
 	{kindAssignment, parsePartition, restoreMerged, mapField(func(v *View, k parsedKey) (*map[TopicPartition]Assignment, TopicPartition) {
 		return &v.Assignments, k.tp
 	}, loadAssignment)},

@@ -20,13 +20,13 @@ func TestEveryKindOfKeyIsPutAndDeleted(t *testing.T) {
 	}
 	var k Keys
 	examples := map[string]string{
-		k.Level():       `{"level":2}`,
-		k.ProducerIDs(): `{"next":2}`,
-		k.ReplicaIDs():  `{"next":2}`,
-		k.NodeIDs():     `{"next":2}`,
-		k.Deleted("T"):  `{"topic":"t","deleted":"2026-01-01T00:00:00Z"}`,
-		k.Topic("t"):    `{"topic_id":"T","partitions":1,"replication_factor":1}`,
-		"shards/7":      `{"topic_id":"shard-7","next_slot":1,` + placement + `}`,
+		k.Level():               `{"level":2}`,
+		k.ProducerIDs():         `{"next":2}`,
+		k.ReplicaIDs():          `{"next":2}`,
+		k.NodeIDs():             `{"next":2}`,
+		k.Deleted("T"):          `{"topic":"t","deleted":"2026-01-01T00:00:00Z"}`,
+		k.Topic("t"):            `{"topic_id":"T","partitions":1,"replication_factor":1}`,
+		k.RaftGroup(ShardID(7)): `{"topic_id":"shard-7","next_slot":1,` + placement + `}`,
 
 		k.Assignment(TopicPartition{"t", 0}): `{"topic_id":"T",` + placement + `}`,
 

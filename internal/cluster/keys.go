@@ -40,12 +40,17 @@ func (k Keys) Election() string { return k.base + "leader" }
 // Topic is the key of a topic.
 func (k Keys) Topic(name string) string { return k.base + "topics/" + name }
 
-// Assignment is the key of a partition's or a shard's assignment.
+// Assignment is the key of a partition's assignment.
 func (k Keys) Assignment(tp TopicPartition) string {
-	if tp.IsShard() {
-		return fmt.Sprintf("%sshards/%d", k.base, tp.Partition)
-	}
 	return fmt.Sprintf("%sassignments/%s/%d", k.base, tp.Topic, tp.Partition)
+}
+
+// RaftGroup is the key that has a raft group's placement.
+func (k Keys) RaftGroup(id RaftGroupID) string {
+	if id.IsShard() {
+		return fmt.Sprintf("%sshards/%d", k.base, id.shard)
+	}
+	return k.Assignment(id.tp)
 }
 
 // Status is the key of a node's status.
@@ -101,12 +106,10 @@ type TopicPartition struct {
 	Partition int32
 }
 
-func (tp TopicPartition) String() string {
-	if tp.IsShard() {
-		return fmt.Sprint("shard ", tp.Partition)
-	}
-	return fmt.Sprintf("%s/%d", tp.Topic, tp.Partition)
-}
+func (tp TopicPartition) String() string { return fmt.Sprintf("%s/%d", tp.Topic, tp.Partition) }
+
+// key returns the key of the partition's assignment, below the cluster's prefix.
+func (tp TopicPartition) key() string { return Keys{}.Assignment(tp) }
 
 const legalNameBytes = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 

@@ -29,7 +29,7 @@ func (l *Level) after(was Level) error {
 // they are away, unless force is set.
 func (v *View) Levels(force bool) featurelevel.Report {
 	nodes := map[int32]featurelevel.Node{}
-	for _, a := range v.AllAssigned() {
+	for a := range v.Placements() {
 		for _, r := range a.Replicas {
 			nodes[r.Node] = featurelevel.Node{Node: r.Node, Away: true}
 		}

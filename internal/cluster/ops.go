@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,13 +106,14 @@ func (p *Progress) Fraction() float64 {
 	return 1
 }
 
-// TP is the partition or shard that a move or transfer is about.
-func (o *Op) TP() TopicPartition {
-	if o.Shard != 0 {
-		return ShardTP(o.Shard)
-	}
-	return TopicPartition{o.Topic, o.Partition}
-}
+// TP returns the partition that a move or transfer names. It is zero if that names a shard.
+func (o *Op) TP() TopicPartition { return TopicPartition{o.Topic, o.Partition} }
+
+// Subject returns what a move or transfer names: "shard 7" or "orders/3".
+func (o *Op) Subject() string { return cmp.Or(ShardID(o.Shard), SoloID(o.TP(), "")).String() }
+
+// RaftGroup returns the raft group that a move or transfer acts on.
+func (o *Op) RaftGroup(v *View) RaftGroupID { return cmp.Or(ShardID(o.Shard), v.RaftGroupOf(o.TP())) }
 
 func (o *Op) check() error { return nil } // the winner says what is wrong with it, in the key itself
 

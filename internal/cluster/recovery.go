@@ -28,11 +28,10 @@ type Recovery struct {
 	At            time.Time `json:"at"`
 }
 
-// IsGivenUp says whether a replica of the partition belongs to a group that was given up:
-// all that are older than the new one do. The note may not know of one that had been
-// replaced by then.
-func (a Assignment) IsGivenUp(replica uint64) bool {
-	return a.Recovered != nil && (replica < a.Recovered.Into || slices.Contains(a.Recovered.GivenUp, replica))
+// IsGivenUp reports whether a recovery has abandoned a replica. That holds for every replica older
+// than the recovered one, because GivenUp may lack those that had been replaced earlier.
+func (p Placement) IsGivenUp(replica uint64) bool {
+	return p.Recovered != nil && (replica < p.Recovered.Into || slices.Contains(p.Recovered.GivenUp, replica))
 }
 
 // maxGivenUp bounds what a note keeps of earlier recoveries.
@@ -63,19 +62,19 @@ func (r *Recovery) check(replicas []Replica) error {
 // names what it saw. Errors: ErrConflict when anything is not as it was seen,
 // ErrFrozen, ErrUnavailable.
 func (s *Store) Recover(ctx context.Context, c Change, registered map[int32]int64) error {
-	fail := func(err error) error { return fmt.Errorf("write the recovery of %s: %w", c.TP, err) }
-	if err := c.Assignment.check(); err != nil {
+	fail := func(err error) error { return fmt.Errorf("write the recovery of %s: %w", c.RaftGroup.ID, err) }
+	if err := c.RaftGroup.check(); err != nil {
 		return fail(fmt.Errorf("BUG: %w", err))
 	}
-	value, err := Encode(c.Assignment)
+	value, err := Encode(c.RaftGroup)
 	if err != nil {
 		return fail(err)
 	}
-	counter, err := Encode(Counter{Next: int64(c.Assignment.maxID()) + 1})
+	counter, err := Encode(Counter{Next: int64(c.RaftGroup.maxID()) + 1})
 	if err != nil {
 		return fail(err)
 	}
-	key := s.keys.Assignment(c.TP)
+	key := s.keys.RaftGroup(c.RaftGroup.ID)
 	cmps := []clientv3.Cmp{
 		clientv3.Compare(clientv3.ModRevision(key), "=", c.Revision),
 		clientv3.Compare(clientv3.ModRevision(s.keys.ReplicaIDs()), "=", c.CounterRevision),

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 )
@@ -23,7 +22,8 @@ func (r *restorer) wanted() (map[string][]byte, error) {
 	}
 	r.buried()
 	topics := r.topics()
-	assignments := r.assignments(topics)
+	partitionReports, shardReports := r.reports(topics)
+	assignments, shards := r.assignments(topics, partitionReports), r.shards(shardReports)
 	p, known := r.plan, map[string]bool{}
 	for name, t := range topics {
 		known[t.ID] = true
@@ -35,10 +35,13 @@ func (r *restorer) wanted() (map[string][]byte, error) {
 		if err := a.check(); err != nil {
 			return nil, fmt.Errorf("BUG: assignment of %s: %w", tp, err)
 		}
-		if tp.IsShard() {
-			known[a.TopicID] = true
-		}
 		if err := put(tp.key(), a); err != nil {
+			return nil, err
+		}
+	}
+	for _, g := range shards {
+		known[g.ID.Ref().TombstoneID] = true
+		if err := put(Keys{}.RaftGroup(g.ID), g); err != nil {
 			return nil, err
 		}
 	}
@@ -47,7 +50,7 @@ func (r *restorer) wanted() (map[string][]byte, error) {
 			return nil, err
 		}
 	}
-	r.counters(assignments)
+	r.counters()
 	for rel, next := range map[string]int64{"producer-ids": p.ProducerIDs, "replica-ids": p.ReplicaIDs, "node-ids": p.NodeIDs} {
 		if err := put(rel, Counter{Next: next}); err != nil {
 			return nil, err
@@ -71,7 +74,7 @@ func (r *restorer) wanted() (map[string][]byte, error) {
 		return nil, err
 	}
 	r.orphans(known)
-	p.Topics, p.Assignments, p.Tombstones = len(topics), len(assignments), len(r.dead)
+	p.Topics, p.Assignments, p.Tombstones = len(topics), len(assignments)+len(shards), len(r.dead)
 	return out, nil
 }
 
@@ -178,143 +181,9 @@ func (w *witness) who() string {
 	return fmt.Sprintf("node %d", w.Node)
 }
 
-// assignments takes the newest of each partition by (epoch, generation), and
-// what the group itself has agreed upon if that is newer still.
-func (r *restorer) assignments(topics map[string]Topic) map[TopicPartition]Assignment {
-	best := map[TopicPartition]Assignment{}
-	from := map[TopicPartition]*witness{}
-	for _, w := range r.views {
-		for tp, a := range w.v.AllAssigned() {
-			if !r.lives(topics, tp, a.TopicID) {
-				continue
-			}
-			have, known := best[tp]
-			// A partition only ever leaves a shard for one with a higher number.
-			newer := cmp.Or(cmp.Compare(a.Shard, have.Shard), cmp.Compare(a.Epoch, have.Epoch), cmp.Compare(a.Generation, have.Generation)) > 0
-			if known && (a.Epoch != have.Epoch || a.Generation != have.Generation || !sameReplicas(a, have)) {
-				taken := have
-				if newer {
-					taken = a
-				}
-				r.differ("%s is %d.%d (%s) to %s and %d.%d (%s) to %s; %d.%d (%s) is taken", tp,
-					have.Epoch, have.Generation, FormatReplicas(have.Replicas), from[tp].who(),
-					a.Epoch, a.Generation, FormatReplicas(a.Replicas), w.who(), taken.Epoch, taken.Generation, FormatReplicas(taken.Replicas))
-			}
-			if !known || newer {
-				best[tp], from[tp] = a, w
-				r.raw[tp.key()] = w.pic.items[tp.key()].sensible()
-			}
-		}
-	}
-	for tp, g := range r.groups(topics) {
-		have := best[tp]
-		if g.Shard != 0 && g.Shard <= have.Shard {
-			continue // the controller renews its copy of the shard's assignment
-		}
-		if g.Epoch > have.Epoch || g.Epoch == have.Epoch && g.Generation > have.Generation {
-			if a, ok := r.agreed(tp, g, have); ok {
-				best[tp] = a
-				delete(r.raw, tp.key())
-			}
-		}
-	}
-	r.raiseSlots(best)
-	return best
-}
-
-// lives says whether a partition's topic, or a shard, is restored.
-func (r *restorer) lives(topics map[string]Topic, tp TopicPartition, topicID string) bool {
-	if _, dead := r.dead[topicID]; tp.IsShard() {
-		return !dead && topicID == ShardTopicID(tp.Partition)
-	}
-	t, ok := topics[tp.Topic]
-	return ok && t.ID == topicID
-}
-
-// raiseSlots keeps shards from giving out a slot that anybody knows to be used.
-func (r *restorer) raiseSlots(best map[TopicPartition]Assignment) {
-	raise := func(shard int32, next uint32) {
-		if a, ok := best[ShardTP(shard)]; ok && a.NextSlot < next {
-			a.NextSlot = next
-			best[ShardTP(shard)] = a
-			delete(r.raw, ShardTP(shard).key())
-		}
-	}
-	for _, w := range r.views {
-		for shard, a := range w.v.Shards {
-			raise(shard, a.NextSlot)
-		}
-	}
-	for _, t := range r.all {
-		for _, rep := range t.Replicas {
-			if rep.Topic == ShardTopic {
-				raise(rep.Partition, max(rep.NextSlot, 1))
-			}
-		}
-	}
-}
-
-func sameReplicas(a, b Assignment) bool { return slices.Equal(a.Replicas, b.Replicas) }
-
-// groups is the best evidence of each partition's own group: its leader's, else
-// that of the replica with the highest term.
-func (r *restorer) groups(topics map[string]Topic) map[TopicPartition]ReplicaEvidence {
-	best := map[TopicPartition]ReplicaEvidence{}
-	for _, t := range r.all {
-		for _, rep := range t.Replicas {
-			tp := TopicPartition{rep.Topic, rep.Partition}
-			if !r.lives(topics, tp, rep.TopicID) || len(rep.Voters) == 0 || rep.Partition < 0 || !tp.IsShard() && rep.Partition >= topics[tp.Topic].Partitions {
-				continue
-			}
-			have, known := best[tp]
-			switch {
-			case known && rep.Shard < have.Shard: // it has left that shard since
-			case !known, rep.Shard > have.Shard, rep.Leading && !have.Leading, rep.Leading == have.Leading && rep.Term > have.Term:
-				best[tp] = rep
-			}
-		}
-	}
-	return best
-}
-
-// agreed makes an assignment of a group's own configuration.
-func (r *restorer) agreed(tp TopicPartition, g ReplicaEvidence, have Assignment) (Assignment, bool) {
-	a := Assignment{TopicID: g.TopicID, Initial: have.Bootstrap(), Epoch: r.plan.meta.Epoch, Generation: g.Generation + 1, Recovered: have.Recovered,
-		Shard: g.Shard, Slot: g.Slot, Split: have.Split}
-	for _, id := range g.Voters {
-		rep, ok := r.nodes[id]
-		if !ok {
-			r.differ("%s: its group has reached %d.%d with replica %d, and nobody knows on which node that is; %d.%d is kept",
-				tp, g.Epoch, g.Generation, id, have.Epoch, have.Generation)
-			return a, false
-		}
-		a.Replicas = append(a.Replicas, rep)
-	}
-	// The order of preference is the view's, as far as it goes.
-	slices.SortStableFunc(a.Replicas, func(x, y Replica) int { return rank(have, x.ID) - rank(have, y.ID) })
-	if len(a.Initial) == 0 {
-		a.Initial = slices.Clone(a.Replicas)
-	}
-	if a.check() != nil {
-		r.differ("%s: its group's configuration (%s) can't be an assignment; %d.%d is kept", tp, FormatReplicas(a.Replicas), have.Epoch, have.Generation)
-		return a, false
-	}
-	r.differ("%s: its group has reached %d.%d (%s), the views know of %d.%d; the group's is taken",
-		tp, g.Epoch, g.Generation, FormatReplicas(a.Replicas), have.Epoch, have.Generation)
-	return a, true
-}
-
-func rank(a Assignment, id uint64) int {
-	i := slices.IndexFunc(a.Replicas, func(r Replica) bool { return r.ID == id })
-	if i < 0 {
-		return len(a.Replicas)
-	}
-	return i
-}
-
 // counters raises the numbers above all that were given out. What an
 // interrupted restore has raised already stays.
-func (r *restorer) counters(assignments map[TopicPartition]Assignment) {
+func (r *restorer) counters() {
 	var producer, replica, node int64 = 1, 1, 1
 	for _, w := range r.views {
 		producer, replica, node = max(producer, w.v.ProducerIDs.Next), max(replica, w.v.ReplicaIDs.Next), max(node, w.v.NodeIDs.Next)
@@ -354,7 +223,7 @@ func (r *restorer) orphans(known map[string]bool) {
 				continue
 			}
 			told[rep.TopicID] = true
-			r.differ("node %d has data of topic %s (%s), which no view knows any more; it is left where it is", t.Node, rep.Topic, rep.TopicID)
+			r.differ("node %d has data of %s (%s), which no view knows any more; it is left where it is", t.Node, Tombstone{Topic: rep.Topic}.Subject(rep.TopicID), rep.TopicID)
 		}
 	}
 	for _, w := range r.views {

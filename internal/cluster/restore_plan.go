@@ -247,7 +247,7 @@ func (r *restorer) countMissing() {
 		for id := range w.v.Nodes {
 			missing[id] = !spoke[id]
 		}
-		for _, a := range w.v.AllAssigned() {
+		for a := range w.v.Placements() {
 			for _, rep := range a.Replicas {
 				missing[rep.Node] = !spoke[rep.Node]
 			}
@@ -264,7 +264,7 @@ func (r *restorer) countMissing() {
 // knowReplicas gathers where every replica is.
 func (r *restorer) knowReplicas() {
 	for _, w := range r.views {
-		for _, a := range w.v.AllAssigned() {
+		for a := range w.v.Placements() {
 			for _, rep := range slices.Concat(a.Former, a.Initial, a.Replicas) {
 				r.nodes[rep.ID] = rep
 			}

@@ -16,25 +16,23 @@ func TestRestoreInASplit(t *testing.T) {
 	populate(t, c, s, 1)
 	tp := cluster.TopicPartition{Topic: "t0"}
 	member := s.View().Assignments[tp]
-	source := cluster.Assignment{TopicID: cluster.ShardTopicID(1), Epoch: 1, Generation: 3, NextSlot: 2, Replicas: member.Replicas}
-	into := cluster.Assignment{TopicID: cluster.ShardTopicID(5), Epoch: 1, Generation: 4, NextSlot: 2,
-		Replicas: []cluster.Replica{{Node: 1, ID: 5, Incarnation: "i1"}, {Node: 2, ID: 6, Incarnation: "i2"}},
-		Initial:  []cluster.Replica{{Node: 1, ID: 4, Incarnation: "i1"}},
-		Split:    &cluster.Split{From: 1, Partitions: []cluster.ShardMember{{Slot: 1, TopicID: member.TopicID, Topic: "t0"}}}}
+	source := cluster.RaftGroup{ID: cluster.ShardID(1), NextSlot: 2, Placement: cluster.Placement{Epoch: 1, Generation: 3, Replicas: member.Replicas}}
+	into := cluster.RaftGroup{ID: cluster.ShardID(5), NextSlot: 2, Split: &cluster.Split{From: 1, Partitions: []cluster.SplitPartition{{Slot: 1, TopicID: member.TopicID, Topic: "t0"}}},
+		Placement: cluster.Placement{Epoch: 1, Generation: 4,
+			Replicas: []cluster.Replica{{Node: 1, ID: 5, Incarnation: "i1"}, {Node: 2, ID: 6, Incarnation: "i2"}},
+			Initial:  []cluster.Replica{{Node: 1, ID: 4, Incarnation: "i1"}}}}
 	ended := into
 	ended.Split = nil
 	member.Shard, member.Slot = 1, 1
-	moved := member
-	moved.Shard = 5
 	put(t, c, "shards/1", source)
 	var seen []cluster.Evidence
 	steps := []struct {
 		key   string
-		value cluster.Assignment
+		value any
 		shard int32 // that the partition is restored in
 		open  bool  // the split is restored
 	}{
-		{"assignments/t0/0", member, 1, false}, {"shards/5", into, 1, true}, {"assignments/t0/0", moved.Following(into), 5, true}, {"shards/5", ended, 5, false},
+		{"assignments/t0/0", member, 1, false}, {"shards/5", into, 1, true}, {"assignments/t0/0", member.In(into), 5, true}, {"shards/5", ended, 5, false},
 	}
 	for i, step := range steps {
 		before := s.View().Revision
@@ -51,9 +49,13 @@ func TestRestoreInASplit(t *testing.T) {
 	for i := 1; i < len(steps); i++ {
 		behind := seen[i-1] // its replica of the source has not applied the seal, and is in a high term
 		behind.Replicas = []cluster.ReplicaEvidence{{Topic: "t0", TopicID: member.TopicID, Shard: 1, Slot: 1, Replica: 1, Term: 99, Voters: []uint64{1, 2}, Epoch: 1, Generation: 9}}
-		got := map[string]cluster.Assignment{}
+		type value struct {
+			cluster.RaftGroup
+			Shard int32
+		}
+		got := map[string]value{}
 		for _, w := range planOf(t, c, s, behind, seen[i]).Writes {
-			var a cluster.Assignment
+			var a value
 			if json.Unmarshal([]byte(w.Value), &a) == nil {
 				got[w.Key] = a
 			}

@@ -57,8 +57,8 @@ func populate(t *testing.T, c *clientv3.Client, s running, n int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		put(t, c, fmt.Sprintf("assignments/t%d/0", i), cluster.Assignment{TopicID: topic.ID, Epoch: 1, Generation: 3, Replicas: []cluster.Replica{
-			{Node: 1, ID: uint64(2*i + 1), Incarnation: "i1"}, {Node: 2, ID: uint64(2*i + 2), Incarnation: "i2"}}})
+		put(t, c, fmt.Sprintf("assignments/t%d/0", i), cluster.Assignment{TopicID: topic.ID, Placement: cluster.Placement{Epoch: 1, Generation: 3, Replicas: []cluster.Replica{
+			{Node: 1, ID: uint64(2*i + 1), Incarnation: "i1"}, {Node: 2, ID: uint64(2*i + 2), Incarnation: "i2"}}}})
 	}
 	put(t, c, "replica-ids", cluster.Counter{Next: int64(2*n + 1)})
 	s.sees(t, "all of it", func(v *cluster.View) bool {
@@ -230,9 +230,9 @@ func TestRestoreMergesViews(t *testing.T) {
 	})
 	old := s.evidence(t, 1) // before what follows
 	id := s.View().Topics["t0"].ID
-	put(t, c, "assignments/t0/0", cluster.Assignment{TopicID: id, Epoch: 1, Generation: 4, Replicas: []cluster.Replica{
+	put(t, c, "assignments/t0/0", cluster.Assignment{TopicID: id, Placement: cluster.Placement{Epoch: 1, Generation: 4, Replicas: []cluster.Replica{
 		{Node: 2, ID: 2, Incarnation: "i2"}, {Node: 3, ID: 7, Incarnation: "i3"}}, Initial: []cluster.Replica{
-		{Node: 1, ID: 1, Incarnation: "i1"}, {Node: 2, ID: 2, Incarnation: "i2"}}})
+		{Node: 1, ID: 1, Incarnation: "i1"}, {Node: 2, ID: 2, Incarnation: "i2"}}}})
 	if err := s.DeleteTopic(t.Context(), "t2"); err != nil {
 		t.Fatal(err)
 	}
@@ -341,8 +341,8 @@ func TestRestoreOfANamesake(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	put(t, c, "assignments/t0/0", cluster.Assignment{TopicID: topic.ID, Epoch: 1, Generation: 1, Replicas: []cluster.Replica{
-		{Node: 1, ID: 7, Incarnation: "i1"}, {Node: 2, ID: 8, Incarnation: "i2"}}})
+	put(t, c, "assignments/t0/0", cluster.Assignment{TopicID: topic.ID, Placement: cluster.Placement{Epoch: 1, Generation: 1, Replicas: []cluster.Replica{
+		{Node: 1, ID: 7, Incarnation: "i1"}, {Node: 2, ID: 8, Incarnation: "i2"}}}})
 	tp := cluster.TopicPartition{Topic: "t0"}
 	s.sees(t, "the new topic", func(v *cluster.View) bool { return v.Assignments[tp].TopicID == topic.ID })
 	newer := s.evidence(t, 2)
@@ -409,7 +409,7 @@ func TestRestoreIntoAnotherEtcd(t *testing.T) {
 	if _, err := s.CreateTopic(t.Context(), "new", 1, 1, nil); err != nil {
 		t.Fatal(err)
 	}
-	put(t, c, "assignments/t0/0", cluster.Assignment{TopicID: v.Topics["t0"].ID, Epoch: 2, Generation: 2, Replicas: []cluster.Replica{{Node: 2, ID: 2, Incarnation: "i2"}}})
+	put(t, c, "assignments/t0/0", cluster.Assignment{TopicID: v.Topics["t0"].ID, Placement: cluster.Placement{Epoch: 2, Generation: 2, Replicas: []cluster.Replica{{Node: 2, ID: 2, Incarnation: "i2"}}}})
 	// The next process knows the new etcd, and the old one is a wrong one now.
 	if err := s.Close(); err != nil {
 		t.Fatal(err)

@@ -80,11 +80,9 @@ func (d *draft) keepGone(candidates map[string]item, epoch int64) map[string]ite
 	}
 	for _, rel := range order { // of topics that are there, or were kept
 		k := parseKey(rel)
-		if a, known := o.Shards[k.id]; k.kind == kindShard && known {
-			if _, dead := n.Deleted[a.TopicID]; !dead {
-				writable(d, &n.Shards)[k.id] = a
-				keep(rel, candidates[rel])
-			}
+		if g, known := o.Shards[k.id]; k.kind == kindShard && known && !n.IsDeleted(g.ID) {
+			writable(d, &n.Shards)[k.id] = g
+			keep(rel, candidates[rel])
 		}
 		if k.kind != kindAssignment {
 			continue

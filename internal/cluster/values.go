@@ -108,49 +108,6 @@ type Topic struct {
 	ModRevision    int64 `json:"-"`
 }
 
-// Replica is one copy of a partition: a number that is never used again, on
-// one incarnation of one node.
-type Replica struct {
-	Node        int32  `json:"node"`
-	ID          uint64 `json:"id"`
-	Incarnation string `json:"incarnation"`
-}
-
-// Assignment is where a partition shall live. Assignments of a partition are
-// ordered by (Epoch, Generation).
-type Assignment struct {
-	TopicID  string    `json:"topic_id"`
-	Replicas []Replica `json:"replicas"`          // preferred leader first
-	Initial  []Replica `json:"initial,omitempty"` // those that bootstrap; omitted while it equals replicas
-	// Former are the group's members from before the latest change: until it is
-	// settled they are still needed, and after that they mean nothing.
-	Former     []Replica `json:"former,omitempty"`
-	Epoch      int64     `json:"epoch"`
-	Generation int64     `json:"generation"`
-	Fence      int64     `json:"fence"` // the winner's revision, for information
-	// Recovered is set for good once a majority was lost and an operator let the
-	// partition begin anew.
-	Recovered *Recovery `json:"recovered,omitempty"`
-	// Shard and Slot are set for a partition in a shard. All but TopicID is then a copy of the
-	// shard's assignment, which the controller renews after that has changed.
-	Shard int32  `json:"shard,omitempty"`
-	Slot  uint32 `json:"slot,omitempty"`
-	// NextSlot, in a shard's own assignment, is above all slots that were given out.
-	NextSlot uint32 `json:"next_slot,omitempty"`
-	// Split is set in a new shard's assignment until its partitions' assignments name it.
-	Split *Split `json:"split,omitempty"`
-
-	ModRevision int64 `json:"-"`
-}
-
-// Bootstrap returns the replicas of the initial assignment.
-func (a Assignment) Bootstrap() []Replica {
-	if len(a.Initial) > 0 {
-		return a.Initial
-	}
-	return a.Replicas
-}
-
 // NodeStatus is what a node knows of the partitions it leads. Topics map to
 // partitions.
 type NodeStatus struct {
@@ -285,55 +242,6 @@ type BrokerConfig struct {
 	Config map[string]string `json:"config"`
 
 	ModRevision int64 `json:"-"`
-}
-
-func (a *Assignment) check() error {
-	if a.TopicID == "" {
-		return errors.New("no topic_id")
-	}
-	if a.Epoch < 1 || a.Generation < 1 {
-		return fmt.Errorf("epoch %d, generation %d", a.Epoch, a.Generation)
-	}
-	if len(a.Replicas) == 0 {
-		return errors.New("no replicas")
-	}
-	if a.Shard < 0 || (a.Shard == 0) != (a.Slot == 0) {
-		return fmt.Errorf("shard %d, slot %d", a.Shard, a.Slot)
-	}
-	if err := checkReplicas(a.Replicas); err != nil {
-		return fmt.Errorf("replicas: %w", err)
-	}
-	if err := checkReplicas(a.Initial); err != nil {
-		return fmt.Errorf("initial: %w", err)
-	}
-	if err := checkReplicas(a.Former); err != nil {
-		return fmt.Errorf("former: %w", err)
-	}
-	if a.Recovered != nil {
-		if err := a.Recovered.check(a.Replicas); err != nil {
-			return fmt.Errorf("recovered: %w", err)
-		}
-	}
-	return nil
-}
-
-func checkReplicas(rs []Replica) error {
-	if len(rs) > MaxReplicas {
-		return fmt.Errorf("%d are too many", len(rs))
-	}
-	nodes, ids := make(map[int32]bool, len(rs)), make(map[uint64]bool, len(rs))
-	for _, r := range rs {
-		switch {
-		case r.Node < 1 || r.ID < 1 || r.Incarnation == "":
-			return fmt.Errorf("incomplete replica %+v", r)
-		case nodes[r.Node]:
-			return fmt.Errorf("node %d twice", r.Node)
-		case ids[r.ID]:
-			return fmt.Errorf("id %d twice", r.ID)
-		}
-		nodes[r.Node], ids[r.ID] = true, true
-	}
-	return nil
 }
 
 func (t *Tombstone) check() error {

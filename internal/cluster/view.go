@@ -30,7 +30,7 @@ type View struct {
 	Winner       *Candidate
 	Topics       map[string]Topic
 	Assignments  map[TopicPartition]Assignment
-	Shards       map[int32]Assignment
+	Shards       map[int32]RaftGroup
 	Status       map[int32]NodeStatus
 	Deleted      map[string]Tombstone // by topic id
 	ProducerIDs  Counter
@@ -67,41 +67,6 @@ func (v *View) TopicByID(id string) (name string, t Topic, ok bool) {
 		}
 	}
 	return "", Topic{}, false
-}
-
-// Moving says whether a partition's members are not those of its assignment yet, by
-// what its leader has told last.
-func (v *View) Moving(tp TopicPartition) bool {
-	var leader *NodeStatus
-	var term uint64
-	for _, s := range v.Status {
-		t := s.Leads[tp.Topic][tp.Partition]
-		if tp.IsShard() {
-			t = s.Shards[tp.Partition].Term
-		}
-		if t > term {
-			leader, term = &s, t
-		}
-	}
-	a, _ := v.Assigned(tp)
-	return leader != nil && (leader.Assignments < a.ModRevision || slices.Contains(leader.Moving[tp.Topic], tp.Partition) ||
-		tp.IsShard() && leader.Shards[tp.Partition].Moving)
-}
-
-// Holders returns the nodes that hold replicas, or may still be needed to hand them over.
-func (v *View) Holders() map[int32]bool {
-	nodes := make(map[int32]bool)
-	for tp, a := range v.AllAssigned() {
-		for _, r := range a.Replicas {
-			nodes[r.Node] = true
-		}
-		for _, r := range a.Former {
-			if !nodes[r.Node] && v.Moving(tp) {
-				nodes[r.Node] = true
-			}
-		}
-	}
-	return nodes
 }
 
 // Retired returns the nodes that were decommissioned, hold nothing and have been stopped.

@@ -113,11 +113,6 @@ func loadAssignment(a *Assignment, _ parsedKey, it item) error {
 	return a.check()
 }
 
-func loadShard(a *Assignment, k parsedKey, it item) error {
-	a.ModRevision = it.modRevision
-	return a.checkShard(k.id)
-}
-
 func loadTombstone(t *Tombstone, _ parsedKey, it item) error {
 	t.ModRevision = it.modRevision
 	return t.check()

@@ -228,8 +228,8 @@ func TestStatusDiesWithItsLease(t *testing.T) {
 
 func placement(topic cluster.Topic, name string, p int32, id uint64, counter int64) cluster.Change {
 	return cluster.Change{Kind: cluster.Place, TP: cluster.TopicPartition{Topic: name, Partition: p},
-		Assignment: cluster.Assignment{TopicID: topic.ID, Epoch: 1, Generation: 1,
-			Replicas: []cluster.Replica{{Node: 1, ID: id, Incarnation: "i"}}},
+		Assignment: cluster.Assignment{TopicID: topic.ID, Placement: cluster.Placement{Epoch: 1, Generation: 1,
+			Replicas: []cluster.Replica{{Node: 1, ID: id, Incarnation: "i"}}}},
 		Topic: topic, CounterRevision: counter, NewIDs: 1}
 }
 
@@ -314,6 +314,7 @@ func TestFencedWrites(t *testing.T) {
 	put(t, c, "nodes/2", cluster.Node{Node: 2, Incarnation: "i"})
 	recovery := placement(topic, "t", 0, 900, v.ReplicaIDs.ModRevision)
 	recovery.Revision = v.Assignments[recovery.TP].ModRevision
+	recovery.RaftGroup = cluster.RaftGroup{ID: v.RaftGroupOf(recovery.TP), Placement: recovery.Assignment.Placement}
 	late := recovery
 	late.CounterRevision--
 	if err := s.Recover(t.Context(), late, nil); !errors.Is(err, cluster.ErrConflict) {
@@ -348,9 +349,8 @@ func TestKeysAreWhatTheDesignSays(t *testing.T) {
 	}
 	for v, want := range map[string]any{
 		`{"node":1,"addr":"a:1"}`: cluster.Candidate{Node: 1, Addr: "a:1"},
-		`{"topic_id":"T","replicas":[{"node":2,"id":71,"incarnation":"i"}],"epoch":1,"generation":4,"fence":9}`: cluster.Assignment{
-			TopicID: "T", Replicas: []cluster.Replica{{Node: 2, ID: 71, Incarnation: "i"}}, Epoch: 1, Generation: 4, Fence: 9},
-		`{"topic_id":"T","partitions":3,"replication_factor":2}`: cluster.Topic{ID: "T", Partitions: 3, ReplicationFactor: 2},
+		`{"topic_id":"T","replicas":[{"node":2,"id":71,"incarnation":"i"}],"epoch":1,"generation":4,"fence":9}`: cluster.Assignment{TopicID: "T", Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 2, ID: 71, Incarnation: "i"}}, Epoch: 1, Generation: 4, Fence: 9}},
+		`{"topic_id":"T","partitions":3,"replication_factor":2}`:                                                cluster.Topic{ID: "T", Partitions: 3, ReplicationFactor: 2},
 		`{"next":7}`: cluster.Counter{Next: 7},
 		`{"node":1,"leads":{"t":{"0":4}},"lagging":{"t":{"0":[2]}}}`: cluster.NodeStatus{Node: 1,
 			Leads: map[string]map[int32]uint64{"t": {0: 4}}, Lagging: map[string]map[int32][]int32{"t": {0: {2}}}},

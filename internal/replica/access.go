@@ -3,6 +3,10 @@ package replica
 import (
 	"encoding/json"
 	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
@@ -23,47 +27,45 @@ func (r *Manager) ReadClosed(id peers.PartitionID, replica uint64, segment, gene
 	return file.ReadAt(buf, pos)
 }
 
-// Evidence returns what the open replicas have agreed upon: each group, and each member of a shard.
+// Evidence reports, for a restore of the metadata, every replica on disk and each partition of the
+// open shards. Only open replicas report their raft state.
 func (r *Manager) Evidence() (all []cluster.ReplicaEvidence) {
-	for _, o := range r.Groups() {
-		s := o.Group().Status()
-		e := cluster.ReplicaEvidence{Topic: o.Topic, TopicID: o.ID.TopicID, Partition: o.ID.Index, Replica: o.ReplicaID, Leading: s.Leading, Term: s.Term}
-		e.Voters, _ = o.Group().Members()
-		e.Epoch, e.Generation = o.Reached()
-		if o.Shard != nil {
-			for _, p := range o.Shard.Partitions() {
-				if p.Sealed() {
-					continue
-				}
-				m, member := p.Identity(), e
-				member.Topic, member.TopicID, member.Partition, member.Shard, member.Slot = m.Topic, m.TopicID, m.Index, o.ID.Index, m.Slot
-				all = append(all, member)
+	replicas := make(map[uint64]cluster.ReplicaEvidence)
+	for _, f := range r.storedWhere(func(replicaFile) bool { return true }) {
+		replicas[f.Replica] = f.evidence()
+	}
+	for _, o := range r.Replicas() {
+		replicas[o.ID] = o.evidence()
+	}
+	for _, s := range r.openShards() {
+		e := s.evidence()
+		for _, p := range s.Partitions() {
+			if id, in := p.Identity(), e; !p.Sealed() {
+				in.Topic, in.TopicID, in.Partition, in.Shard, in.Slot = id.Topic, id.TopicID, id.Index, s.RaftGroup.Shard(), id.Slot
+				all = append(all, in)
 			}
-			e.NextSlot = o.Shard.NextSlot()
 		}
-		all = append(all, e)
+		e.NextSlot = s.shard.NextSlot()
+		replicas[s.ID] = e
 	}
-	return all
+	return slices.AppendSeq(all, maps.Values(replicas))
 }
 
-// Stored returns the replicas that have a directory.
-func (r *Manager) Stored() map[uint64]cluster.ReplicaEvidence {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	all := make(map[uint64]cluster.ReplicaEvidence, len(r.onDisk))
-	for replica, f := range r.onDisk {
-		all[replica] = cluster.ReplicaEvidence{Topic: f.Topic, TopicID: f.TopicID, Partition: f.Index, Replica: replica}
-	}
-	return all
+func (o *Replica) evidence() cluster.ReplicaEvidence {
+	e, s := fileOf(o.RaftGroup, o.ID).evidence(), o.Group().Status()
+	e.Leading, e.Term = s.Leading, s.Term
+	e.Voters, _ = o.Group().Members()
+	e.Epoch, e.Generation = o.Reached()
+	return e
 }
 
-// Holds says whether a replica of that partition is on this node's disk.
+// Holds reports whether a replica on this node's disk has a partition.
 func (r *Manager) Holds(replica uint64, id peers.PartitionID) bool {
 	_, err := r.partitionDir(id, replica)
 	return err == nil
 }
 
-// MakePlaceholder has a replica opened without a segment that nobody has any more.
+// MakePlaceholder lets a replica open without a corrupt segment that no other replica has any more.
 func (r *Manager) MakePlaceholder(closed *partition.CorruptError) error {
 	if err := partition.MakePlaceholder(r.Fs, closed.Dir, closed.Segment); err != nil || !closed.Active {
 		return err
@@ -74,30 +76,41 @@ func (r *Manager) MakePlaceholder(closed *partition.CorruptError) error {
 	return nil
 }
 
-// Retry has a replica that could not be opened opened soon.
+// Retry lets the next Reconcile open a replica that has just failed to open.
 func (r *Manager) Retry(replica uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.fail, r.onDisk[replica].id())
+	f, _ := r.stored(replica)
+	r.update(f.raftGroup(), func(g *groupState) { g.failedAt = time.Time{} })
 }
 
-// answerHeld says which replicas of a partition are on this node's disk.
-func (r *Manager) answerHeld(from int32, msg []byte) ([]byte, error) {
-	var asked peers.PartitionRef
+// handleHeld serves Held to a peer.
+func (r *Manager) handleHeld(from int32, msg []byte) ([]byte, error) {
+	var asked cluster.RaftGroupRef
 	if err := json.Unmarshal(msg, &asked); err != nil {
-		return nil, fmt.Errorf("the partition that node %d asks for: %w", from, err)
+		return nil, fmt.Errorf("the raft group that node %d asks for: %w", from, err)
 	}
-	return json.Marshal(r.Held(peers.PartitionID(asked)))
+	return json.Marshal(r.Held(asked))
 }
 
-// Held are the replicas of a partition on this disk, but for those that are set aside.
-func (r *Manager) Held(id peers.PartitionID) (all []uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for replica, f := range r.onDisk {
-		if f.id() == id && !r.aside[replica] {
-			all = append(all, replica)
-		}
+// Held returns the replicas of a raft group on this node's disk, except quarantined ones.
+func (r *Manager) Held(ref cluster.RaftGroupRef) (all []uint64) {
+	for _, f := range r.storedWhere(func(f replicaFile) bool { return f.ref() == ref && !r.quarantined[f.Replica] }) {
+		all = append(all, f.Replica)
 	}
 	return all
+}
+
+// partitionDir returns a partition's directory in a replica on disk, which need not be open.
+func (r *Manager) partitionDir(id peers.PartitionID, replica uint64) (string, error) {
+	f, ok := r.stored(replica)
+	if group := f.raftGroup(); group.IsShard() {
+		v := r.view()
+		topic, _, _ := v.TopicByID(id.TopicID)
+		tp := cluster.TopicPartition{Topic: topic, Partition: id.Index}
+		if a := v.Assignments[tp]; a.TopicID == id.TopicID && (a.Shard == group.Shard() || v.SplitInto(tp) == group.Shard()) {
+			return partition.SlotDir(r.ReplicaDir(replica), a.Slot), nil
+		}
+	} else if ok && f.TopicID == id.TopicID && f.Index == id.Index {
+		return r.ReplicaDir(replica), nil
+	}
+	return "", fmt.Errorf("replica %d: %w", replica, fs.ErrNotExist)
 }

@@ -2,20 +2,24 @@ package replica
 
 import (
 	"errors"
+	"log/slog"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // A replica that would bootstrap beside data of its partition is refused; one
 // that was begun before, one that joins, and one of another partition are not.
 func TestNothingIsBegunBesideData(t *testing.T) {
-	id := peers.PartitionID{TopicID: "T", Index: 0}
-	r := &Manager{onDisk: map[uint64]replicaFile{7: {TopicID: "T"}, 8: {TopicID: "T", Index: 1}}}
+	id := solo("T", 0)
+	r := &Manager{onDisk: map[uint64]replicaFile{7: {Replica: 7, TopicID: "T"}, 8: {Replica: 8, TopicID: "T", Index: 1}}}
 	for _, tt := range []struct {
 		name    string
-		id      peers.PartitionID
+		id      cluster.RaftGroupID
 		replica uint64
 		initial []uint64
 		givenUp []uint64
@@ -25,14 +29,14 @@ func TestNothingIsBegunBesideData(t *testing.T) {
 		{"beside data that is given up", id, 90, []uint64{90, 91}, []uint64{7}, false},
 		{"begun before", id, 7, []uint64{7, 9}, nil, false},
 		{"moved away and back", id, 90, []uint64{7, 9}, nil, false},
-		{"another partition", peers.PartitionID{TopicID: "T", Index: 2}, 90, []uint64{90}, nil, false},
-		{"a topic of the same name", peers.PartitionID{TopicID: "U", Index: 0}, 90, []uint64{90}, nil, false},
+		{"another partition", solo("T", 2), 90, []uint64{90}, nil, false},
+		{"a topic of the same name", solo("U", 0), 90, []uint64{90}, nil, false},
 	} {
-		a := cluster.Assignment{Recovered: &cluster.Recovery{GivenUp: tt.givenUp}}
+		a := cluster.RaftGroup{ID: tt.id, Placement: cluster.Placement{Recovered: &cluster.Recovery{GivenUp: tt.givenUp}}}
 		for i, replica := range tt.initial {
 			a.Initial = append(a.Initial, cluster.Replica{Node: int32(i + 1), ID: replica})
 		}
-		if err := r.begunAnew(tt.id, tt.replica, a); (err != nil) != tt.refused {
+		if err := r.refuseRecreation(a, tt.replica); (err != nil) != tt.refused {
 			t.Errorf("%s: %v", tt.name, err)
 		}
 	}
@@ -53,13 +57,39 @@ func TestNothingIsWrittenBesideData(t *testing.T) {
 }
 
 func TestFailureIsSaidOnce(t *testing.T) {
-	r, id := &Manager{}, peers.PartitionID{TopicID: "T", Index: 0}
+	var logged strings.Builder
+	r := diskReplicas(t, vfs.NewMem())
+	r.log = slog.New(slog.NewTextHandler(&logged, nil))
 	for i, tt := range []struct {
 		err  error
 		want bool
 	}{{errors.New("a"), true}, {errors.New("a"), false}, {errors.New("b"), true}, {nil, false}, {errors.New("b"), true}} {
-		if got := r.sayOnce(id, tt.err); got != tt.want {
+		logged.Reset()
+		r.end(cluster.ShardID(7), tt.err)
+		if got := strings.Contains(logged.String(), " shard=7 "); got != tt.want {
 			t.Errorf("%d: %v is said: %v", i, tt.err, got)
 		}
 	}
+}
+
+// A raft group runs one step at a time, pauses after a failure, and leaves no state behind.
+func TestStepsOfARaftGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, id := diskReplicas(t, vfs.NewMem()), solo("T", 0)
+		if !r.begin(id) {
+			t.Fatal("the first step is refused")
+		}
+		if r.begin(id) {
+			t.Error("two steps run at once")
+		}
+		if r.end(id, errors.New("failed")); r.begin(id) {
+			t.Error("a failed step is repeated at once")
+		}
+		if time.Sleep(stepRetry); !r.begin(id) {
+			t.Error("a failed step is not repeated")
+		}
+		if r.end(id, nil); len(r.groups) > 0 {
+			t.Errorf("state is left: %v", r.groups)
+		}
+	})
 }

@@ -203,7 +203,9 @@ func (m *compactionMetrics) register(c *Compactor) error {
 	dirty := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "raftsman_compaction_dirty_bytes", Help: "Bytes of sealed segments of compacted topics on this node that were never compacted."},
 		func() (bytes float64) {
-			c.Replicas.Each(func(_ peers.PartitionID, p *partition.Partition) { bytes += float64(p.Compactor().DirtyBytes()) })
+			for _, p := range c.Replicas.Partitions() {
+				bytes += float64(p.Partition.Compactor().DirtyBytes())
+			}
 			return bytes
 		})
 	return metricset.Register(c.Registerer, m.done, m.failed, m.read, m.written, m.reclaimed, m.seconds, pending, dirty)

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -18,95 +19,113 @@ import (
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
+// ReplicaDir returns a replica's directory.
 func (r *Manager) ReplicaDir(replica uint64) string {
 	return vfs.Join(r.dir, strconv.FormatUint(replica, 10))
 }
 
-func (r *Manager) openOne(id peers.PartitionID, topic string, replica uint64, a cluster.Assignment, settings partition.Settings) error {
-	if a.Recovered != nil && a.Recovered.Into == replica {
-		if err := r.inherit(id, topic, a.Recovered, settings); err != nil {
-			return fmt.Errorf("recover %s/%d from replica %d: %w", topic, id.Index, a.Recovered.From, err)
+// openAssigned opens a replica that a placement names, and creates it if it is new. It does nothing
+// while the replica waits for the source of its split.
+func (r *Manager) openAssigned(g cluster.RaftGroup, replica uint64, settings partition.Settings) error {
+	if g.Recovered != nil && g.Recovered.Into == replica {
+		if err := r.recoverFromSurvivor(g.ID, g.Recovered, settings); err != nil {
+			return fmt.Errorf("recover %s from replica %d: %w", g.ID, g.Recovered.From, err)
 		}
 	}
-	if r.unborn(replica, a) {
-		if ok, err := r.takeOver(id.Index, replica, a); !ok {
+	if g.Split != nil && g.Recovered == nil && !r.host.Holds(replica) {
+		if ok, err := r.takeOver(g, replica); !ok {
 			return err
 		}
 	}
-	if err := r.begunAnew(id, replica, a); err != nil {
-		return fmt.Errorf("open %s/%d: %w", topic, id.Index, err)
+	if err := r.refuseRecreation(g, replica); err != nil {
+		return fmt.Errorf("open %s: %w", g.ID, err)
 	}
-	f := replicaFile{Topic: topic, TopicID: id.TopicID, Index: id.Index, Replica: replica}
+	f := fileOf(g.ID, replica)
 	if err := r.writeReplicaFile(f); err != nil {
-		return fmt.Errorf("open %s/%d: %w", topic, id.Index, err)
+		return fmt.Errorf("open %s: %w", g.ID, err)
 	}
 	r.mu.Lock()
 	r.onDisk[replica] = f
 	r.mu.Unlock()
-	return r.openPartition(f, ReplicaIDs(a.Bootstrap()), a, settings)
+	return r.openReplica(&Replica{RaftGroup: g.ID, ID: replica}, g.Placement, settings)
 }
 
-// openFormer opens a replica that its partition's assignment does not name any
-// more, or whose assignment is missing. It has bootstrapped already if it had to.
-func (r *Manager) openFormer(f replicaFile, replica uint64, a cluster.Assignment, settings partition.Settings) error {
-	r.log.Info("opening an unassigned replica until its leader confirms its removal",
-		"topic", f.Topic, "partition", f.Index, "replica", replica)
-	return r.openPartition(f, nil, a, settings)
+// refuseRecreation refuses to bootstrap a raft group of which this node already has another replica.
+// That happens if a key was lost and created again, or edited by hand. A replica that moves back
+// does not bootstrap, and replicas that a recovery has abandoned do not count.
+func (r *Manager) refuseRecreation(g cluster.RaftGroup, replica uint64) error {
+	if _, exists := r.stored(replica); exists || !slices.Contains(ReplicaIDs(g.Bootstrap()), replica) {
+		return nil
+	}
+	ref := g.ID.Ref()
+	if others := r.storedWhere(func(f replicaFile) bool { return f.ref() == ref && !g.IsGivenUp(f.Replica) }); len(others) > 0 {
+		return fmt.Errorf("replica %d would re-create %s, and this node has replica %d of it, with data: nothing was changed; restore the assignment: raftsman cluster restore-metadata",
+			replica, g.ID, others[0].Replica)
+	}
+	return nil
 }
 
-func (r *Manager) openPartition(f replicaFile, initial []uint64, a cluster.Assignment, settings partition.Settings) error {
-	if err := r.refuseLostLog(f.Replica); err != nil {
-		return fmt.Errorf("open %s: %w", f.tp(), err)
+// openUnassigned opens a replica on disk that no placement names. It never bootstraps.
+func (r *Manager) openUnassigned(v *cluster.View, id cluster.RaftGroupID, replica uint64) error {
+	r.log.Info("opening an unassigned replica until its leader confirms its removal", id.LogAttrs("replica", replica)...)
+	g, _ := v.RaftGroup(id)
+	return r.openReplica(&Replica{RaftGroup: id, ID: replica, unassigned: true}, g.Placement, r.Settings(v, id.Topic()))
+}
+
+// openReplica opens o's state machine and registers o. p is zero if the raft group's key is missing.
+func (r *Manager) openReplica(o *Replica, p cluster.Placement, settings partition.Settings) (err error) {
+	id := o.RaftGroup
+	if err := r.refuseLostLog(o.ID); err != nil {
+		return fmt.Errorf("open %s: %w", id, err)
 	}
-	id := f.id()
-	cfg := r.partitionConfig(f, settings)
-	cfg.Initial = initial
-	if a.Recovered != nil {
-		cfg.Term = a.Recovered.Term
+	cfg := r.replicaConfig(o.ID)
+	if !o.unassigned {
+		cfg.Initial = ReplicaIDs(p.Bootstrap())
 	}
-	r.setOpening(id, true)
-	defer r.setOpening(id, false)
-	o := &Replica{ID: id, Topic: f.Topic, ReplicaID: f.Replica, former: initial == nil}
-	var err error
-	if f.tp().IsShard() {
-		o.Shard, err = partition.OpenShard(r.shardConfig(cfg))
-	} else {
-		var solo *partition.Solo
-		if solo, err = partition.OpenSolo(cfg); err == nil {
-			o.Partition = solo.Partition()
-		}
+	if p.Recovered != nil {
+		cfg.Term = p.Recovered.Term
 	}
-	if bad, ok := errors.AsType[*partition.CorruptError](err); ok {
-		r.corrupt(id, f.Replica, bad.Segment.Base, bad.Damage, bad)
-	}
+	r.update(id, func(g *groupState) { g.opening = true })
+	defer r.update(id, func(g *groupState) { g.opening = false })
+	o.Machine, err = r.openMachine(id, cfg, settings)
 	r.mu.Lock()
-	// What could not be opened with them is damaged elsewhere too, or again.
+	// A placeholder gets one attempt. If that failed, something else is corrupt.
 	maps.DeleteFunc(r.placeholders, func(dir string, _ int64) bool { return dir == cfg.Dir || filepath.Dir(dir) == cfg.Dir })
 	r.mu.Unlock()
 	if err != nil {
-		return datadir.WithRemedy(fmt.Errorf("open %s: %w", f.tp(), err))
+		return datadir.WithRemedy(fmt.Errorf("open %s: %w", id, err))
 	}
-	if err := r.markLog(f.Replica); err != nil {
-		return errors.Join(fmt.Errorf("open %s: %w", f.tp(), err), o.machine().Close())
+	if err := r.markLog(o.ID); err != nil {
+		return errors.Join(fmt.Errorf("open %s: %w", id, err), o.Close())
 	}
-	if a.TopicID == f.TopicID {
-		o.Group().SetTarget(target(a))
+	if len(p.Replicas) > 0 {
+		o.Group().SetTarget(target(p))
 	}
-	if r.add(o); o.Shard != nil {
-		r.followShards()
+	if r.register(o); o.Group().Status().Leading {
+		r.onOpened()
 	}
-	if o.Group().Status().Leading {
-		r.found()
-	}
-	r.log.Debug("opened a replica", "topic", f.Topic, "partition", f.Index, "replica", f.Replica)
+	r.log.Debug("opened a replica", id.LogAttrs("replica", o.ID)...)
 	return nil
+}
+
+func (r *Manager) openMachine(id cluster.RaftGroupID, cfg partition.Config, settings partition.Settings) (partition.Machine, error) {
+	if id.IsShard() {
+		return partition.OpenShard(r.shardConfig(id, cfg))
+	}
+	cfg = r.soloConfig(id, cfg, settings)
+	solo, err := partition.OpenSolo(cfg)
+	if bad, ok := errors.AsType[*partition.CorruptError](err); ok {
+		r.corrupt(peers.PartitionID{TopicID: cfg.TopicID, Index: cfg.Index}, cfg.Replica, bad.Segment.Base, bad.Damage, bad)
+	}
+	return solo, err
 }
 
 // hasLogMark in a replica's directory says that its raft-boltdb file was made.
 const hasLogMark = "has-log"
 
-// refuseLostLog refuses a replica whose raft-boltdb file is gone: it would begin anew without
-// its votes, and remove its segments as what a crash has left. Older programs wrote no mark.
+// refuseLostLog refuses a replica whose raft-boltdb file is gone. It would start without its votes,
+// and delete its segments as leftovers of a crash. A replica from before hasLogMark is recognized by
+// its segments.
 func (r *Manager) refuseLostLog(replica uint64) error {
 	file, dir := r.host.LogFile(replica), r.ReplicaDir(replica)
 	if file == "" {
@@ -125,7 +144,7 @@ func (r *Manager) refuseLostLog(replica uint64) error {
 	return fmt.Errorf("the log of replica %d, %s, is gone: put it back, or start this node with an empty data directory to have it rebuilt from the others", replica, file)
 }
 
-// markLog notes that an open replica has a raft-boltdb file, if it has.
+// markLog writes hasLogMark if the replica uses raft-boltdb.
 func (r *Manager) markLog(replica uint64) error {
 	if r.host.LogFile(replica) == "" {
 		return nil
@@ -133,17 +152,22 @@ func (r *Manager) markLog(replica uint64) error {
 	return datadir.WriteMark(r.Fs, vfs.Join(r.ReplicaDir(replica), hasLogMark), "this replica has a raft-boltdb file; without it it is not opened\n")
 }
 
-func (r *Manager) partitionConfig(f replicaFile, settings partition.Settings) partition.Config {
-	cfg := partition.Config{
-		Topic: f.Topic, TopicID: f.TopicID, Index: f.Index, Replica: f.Replica, Dir: r.ReplicaDir(f.Replica),
-		Host: r.host, Segments: r.segments, Settings: settings, Metrics: r.metrics, MaintenanceInterval: r.maintenance,
-		OnHalt: r.rescan, Logger: r.log, Now: r.now, Level: r.level,
+// replicaConfig returns the configuration that both kinds of raft group have in common.
+func (r *Manager) replicaConfig(replica uint64) partition.Config {
+	return partition.Config{
+		Replica: replica, Dir: r.ReplicaDir(replica), Host: r.host, Segments: r.segments, Metrics: r.metrics,
+		MaintenanceInterval: r.maintenance, OnHalt: r.rescan, Logger: r.log, Now: r.now, Level: r.level,
 	}
-	r.connect(f.id(), &cfg)
+}
+
+func (r *Manager) soloConfig(id cluster.RaftGroupID, cfg partition.Config, settings partition.Settings) partition.Config {
+	cfg.Topic, cfg.TopicID, cfg.Index = id.Encode()
+	cfg.Settings = settings
+	r.connect(peers.PartitionID{TopicID: cfg.TopicID, Index: cfg.Index}, &cfg)
 	return cfg
 }
 
-// connect sets what in a configuration is about one partition.
+// connect sets a partition's callbacks and its placeholder segment.
 func (r *Manager) connect(id peers.PartitionID, cfg *partition.Config) {
 	own := cfg.Replica
 	r.mu.Lock()

@@ -49,17 +49,22 @@ func openLone(mem *vfs.Mem) (_ *lone, err error) {
 		return l, err
 	}
 	l.writer = seglog.NewWriter(seglog.WriterOptions{FS: mem, Dir: "/data", Logger: log})
-	l.r = &Manager{
-		Fs: mem, dir: "/data/partitions", self: 1, incarnation: "i1", host: l.host, now: time.Now, log: log,
-		segments: seglog.Options{FS: mem, Logger: log, Writer: l.writer},
-		static:   map[string]string{"log.segment.bytes": "4096", "log.retention.ms": "-1", "message.max.bytes": "1048576"},
-		onStatus: func(peers.PartitionID, uint64, replication.Status) {},
-		found:    func() {}, stepped: func() {}, opens: make(map[peers.PartitionID]bool),
-		open: make(map[uint64]*Replica), of: make(map[peers.PartitionID][]*Replica), busy: make(map[peers.PartitionID]bool), fail: make(map[peers.PartitionID]time.Time),
-		onDisk: make(map[uint64]replicaFile), aside: make(map[uint64]bool), freed: make(map[peers.PartitionID]map[uint64]bool), retired: make(map[uint64]uint64),
-	}
-	return l, l.r.scan()
+	l.r, err = NewManager(Options{
+		FS: mem, Dir: "/data/partitions", Self: 1, Incarnation: "i1", Now: time.Now, Logger: log,
+		Static:   map[string]string{"log.segment.bytes": "4096", "log.retention.ms": "-1", "message.max.bytes": "1048576"},
+		View:     func() *cluster.View { return &cluster.View{} },
+		OnStatus: func(peers.PartitionID, uint64, replication.Status) {}, OnOpened: func() {}, OnStep: func() {},
+	})
+	l.r.Attach(Services{Host: l.host, Segments: seglog.Options{FS: mem, Logger: log, Writer: l.writer}})
+	return l, err
 }
+
+// solo returns the own raft group of a partition of the topic t.
+func solo(topicID string, index int32) cluster.RaftGroupID {
+	return cluster.SoloID(cluster.TopicPartition{Topic: "t", Partition: index}, topicID)
+}
+
+var loneGroup = solo("T", 0)
 
 // newLone is openLone on an empty disk.
 func newLone(t *testing.T) (*lone, *vfs.Mem) {
@@ -92,12 +97,10 @@ func (l *lone) close() error {
 // before is the assignment of the partition while it was well, with the one
 // replica that counts here; recovered is what an operator made of it.
 var (
-	before = cluster.Assignment{TopicID: "T", Epoch: 1, Generation: 1, Replicas: []cluster.Replica{{Node: 1, ID: 71, Incarnation: "i1"}}}
+	before = cluster.Assignment{TopicID: "T", Placement: cluster.Placement{Epoch: 1, Generation: 1, Replicas: []cluster.Replica{{Node: 1, ID: 71, Incarnation: "i1"}}}}
 
-	recovered = cluster.Assignment{
-		TopicID: "T", Epoch: 1, Generation: 2, Initial: before.Replicas, Replicas: []cluster.Replica{{Node: 1, ID: 105, Incarnation: "i1"}},
-		Recovered: &cluster.Recovery{From: 71, Into: 105, GivenUp: []uint64{71, 72, 73}, Term: 5000},
-	}
+	recovered = cluster.Assignment{TopicID: "T", Placement: cluster.Placement{Epoch: 1, Generation: 2, Initial: before.Replicas, Replicas: []cluster.Replica{{Node: 1, ID: 105, Incarnation: "i1"}},
+		Recovered: &cluster.Recovery{From: 71, Into: 105, GivenUp: []uint64{71, 72, 73}, Term: 5000}}}
 	lonePartition = peers.PartitionID{TopicID: "T", Index: 0}
 )
 
@@ -180,7 +183,7 @@ func TestInheritAfterAnError(t *testing.T) {
 	l, mem := newLone(t)
 	l.r.Reconcile(t.Context(), viewOf(before))
 	appendBatches(t, l.lead(t), loneBatches)
-	if err := l.r.setAside(lonePartition, "t", l.r.givenUp(viewOf(recovered))[lonePartition]); err != nil {
+	if err := l.r.quarantine(loneGroup, l.r.toQuarantine(viewOf(recovered))[loneGroup.Ref()]); err != nil {
 		t.Fatal(err)
 	}
 	full := true
@@ -191,7 +194,7 @@ func TestInheritAfterAnError(t *testing.T) {
 		return nil
 	})
 	for _, want := range []error{syscall.ENOSPC, nil} {
-		if err := l.r.inherit(lonePartition, "t", recovered.Recovered, l.r.base(&cluster.View{})); !errors.Is(err, want) {
+		if err := l.r.recoverFromSurvivor(loneGroup, recovered.Recovered, l.r.base(&cluster.View{})); !errors.Is(err, want) {
 			t.Fatalf("%v, want %v", err, want)
 		}
 		full = false
@@ -216,10 +219,10 @@ func TestInheritAfterAnError(t *testing.T) {
 // before the majority was lost, and that no note names. It may be the last copy, and is kept.
 func TestReplacedReplicasAreGivenUpToo(t *testing.T) {
 	r := &Manager{onDisk: map[uint64]replicaFile{80: {Topic: "t", TopicID: "T"}, 81: {Topic: "t", TopicID: "other"}, 106: {Topic: "t", TopicID: "T"}}}
-	if up := r.givenUp(viewOf(recovered)); len(up) != 1 || len(up[lonePartition]) != 1 || up[lonePartition][80] != 105 {
+	if up := r.toQuarantine(viewOf(recovered)); len(up) != 1 || len(up[loneGroup.Ref()]) != 1 || up[loneGroup.Ref()][80] != 105 {
 		t.Errorf("given up are %v", up)
 	}
-	o := &Replica{ID: lonePartition, Topic: "t", ReplicaID: 80}
+	o := &Replica{RaftGroup: loneGroup, ID: 80}
 	if all := replacedOf(viewOf(recovered), []*Replica{o}); len(all) > 0 {
 		t.Error("it would be deleted")
 	}
@@ -236,12 +239,12 @@ func TestRecoveryOfBeforeARestore(t *testing.T) {
 	testetcd.Eventually(t, "the assignment", func() bool { return len(store.View().Topics)+len(store.View().Assignments) == 2 })
 	for told, want := range map[[2]int64]bool{{1, 9}: false, {2, 3}: false, {2, 4}: true, {3, 1}: true} {
 		n := &Reporter{ReporterOptions{Store: store, Rescan: func() {}, Replicas: &Manager{
-			onDisk: map[uint64]replicaFile{71: {Topic: "t", TopicID: "T", Replica: 71}}, retired: make(map[uint64]uint64)}}}
-		msg, err := json.Marshal(recoveredMessage{[]recoveredRecord{{TopicID: "T", Epoch: told[0], Generation: told[1], GivenUp: []uint64{71}, Into: 105}}})
+			onDisk: map[uint64]replicaFile{71: {Topic: "t", TopicID: "T", Replica: 71}}, abandoned: make(map[uint64]uint64)}}}
+		msg, err := json.Marshal(recoveredMessage{[]recoveredRecord{{RaftGroupRef: loneGroup.Ref(), Epoch: told[0], Generation: told[1], GivenUp: []uint64{71}, Into: 105}}})
 		if err == nil {
 			_, err = n.handleRecovered(2, msg)
 		}
-		if retired := n.Replicas.retired[71] == 105; err != nil || retired != want {
+		if retired := n.Replicas.abandoned[71] == 105; err != nil || retired != want {
 			t.Errorf("told of a recovery at %v: given up %t, %v", told, retired, err)
 		}
 	}
@@ -297,9 +300,9 @@ func recoveryCrash(t *testing.T, n int64, rnd *rand.Rand) (crashed bool) {
 
 	mem.ArmCrash(n)
 	// As openOne does, but for opening the replica: raft panics without a disk.
-	err = l.r.setAside(lonePartition, "t", l.r.givenUp(viewOf(recovered))[lonePartition])
+	err = l.r.quarantine(loneGroup, l.r.toQuarantine(viewOf(recovered))[loneGroup.Ref()])
 	if err == nil {
-		err = l.r.inherit(lonePartition, "t", recovered.Recovered, l.r.base(&cluster.View{}))
+		err = l.r.recoverFromSurvivor(loneGroup, recovered.Recovered, l.r.base(&cluster.View{}))
 	}
 	crashed = mem.Crashed()
 	if !crashed {

@@ -3,179 +3,197 @@ package replica
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/pkg/replication"
 )
 
-// Replica is an open replica of a partition or of a shard. A partition in a shard has the
-// shard's ReplicaID.
+// Replica is this node's open copy of a raft group.
 type Replica struct {
+	partition.Machine
+	RaftGroup cluster.RaftGroupID
+	ID        uint64
+
+	unassigned bool              // no placement named it when it was opened
+	indexed    []*LocalPartition // its entries in Manager.partitions; guarded by Manager.mu
+}
+
+// LocalPartition is a partition in one of this node's open replicas.
+type LocalPartition struct {
 	ID        peers.PartitionID
 	Topic     string
 	ReplicaID uint64
-	Partition *partition.Partition // nil for a shard
-	Shard     *partition.Shard     // nil for a partition
-	former    bool                 // no assignment named it when it was opened
-
-	// Of a shard, under Manager.mu: the members that can be found, and the assigned ones that it lacks.
-	members []*Replica
-	missing map[peers.PartitionID]bool
+	Partition *partition.Partition
 }
 
-// TP names its partition or shard.
-func (o *Replica) TP() cluster.TopicPartition {
-	return cluster.TopicPartition{Topic: o.Topic, Partition: o.ID.Index}
+// groupState is what a Manager knows about one raft group.
+type groupState struct {
+	id cluster.RaftGroupID
+	// open has two replicas while one is being removed and the raft group has already moved back.
+	open       []*Replica
+	tombstones []uint64  // replicas that were removed from this node
+	busy       bool      // a step is running
+	opening    bool      // that step is opening a replica
+	failedAt   time.Time // when the last step failed; zero if it succeeded
+	logged     string    // the last problem that was logged
 }
 
-func (o *Replica) machine() partition.Machine {
-	if o.Shard != nil {
-		return o.Shard
-	}
-	return o.Partition.Machine()
-}
-
-// Group is its raft group.
-func (o *Replica) Group() *replication.Group { return o.machine().Group() }
-
-// Reached is the assignment that its group has reached.
-func (o *Replica) Reached() (epoch, generation int64) { return o.machine().Reached() }
-
-func (o *Replica) leads() bool {
-	return o.Group().Status().Leading && (o.Partition == nil || !o.Partition.Sealed())
-}
-
-// hasGroup says whether the replica knows who else is in its group.
-func (o *Replica) hasGroup() bool {
-	voters, _ := o.Group().Members()
-	return len(voters) > 0
-}
-
-// Find returns the open replica of a partition or a shard; of two the one that leads, or else
-// the newer.
-func (r *Manager) Find(id peers.PartitionID) (best *Replica, ok bool) {
+// update changes a raft group's state under mu. It keeps only states that say something.
+func (r *Manager) update(id cluster.RaftGroupID, change func(*groupState)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, o := range r.of[id] {
-		if best == nil || o.leads() || o.ReplicaID > best.ReplicaID && !best.leads() {
-			best = o
+	ref := id.Ref()
+	g := r.groups[ref]
+	g.id = id
+	change(&g)
+	if r.groups[ref] = g; len(g.open)+len(g.tombstones) == 0 && !g.busy && !g.opening && g.logged == "" {
+		delete(r.groups, ref)
+	}
+}
+
+// Find returns the open replica of a raft group. Of two, it returns the leader or else the newer.
+func (r *Manager) Find(id cluster.RaftGroupID) (*Replica, bool) {
+	return preferred(r.openOf(id), func(o *Replica) (uint64, bool) { return o.ID, o.Group().Status().Leading })
+}
+
+// Get returns a partition from the open replicas, and chooses between two as Find does.
+func (r *Manager) Get(id peers.PartitionID) (*partition.Partition, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	p, ok := preferred(r.partitions[id], func(p *LocalPartition) (uint64, bool) {
+		return p.ReplicaID, p.Partition.Group().Status().Leading && !p.Partition.Sealed()
+	})
+	if !ok {
+		return nil, false
+	}
+	return p.Partition, true
+}
+
+func preferred[T any](copies []*T, state func(*T) (replica uint64, leads bool)) (*T, bool) {
+	if len(copies) == 0 {
+		return nil, false
+	}
+	best := copies[0]
+	for _, c := range copies[1:] {
+		bestID, bestLeads := state(best)
+		if id, leads := state(c); leads || id > bestID && !bestLeads {
+			best = c
 		}
 	}
-	return best, best != nil
+	return best, true
 }
 
-// Get is Find for a partition.
-func (r *Manager) Get(id peers.PartitionID) (*partition.Partition, bool) {
-	if o, ok := r.Find(id); ok && o.Partition != nil {
-		return o.Partition, true
-	}
-	return nil, false
-}
-
-// Opening says whether a replica of a partition is being opened. It may lead
-// before it can be found.
+// Opening reports whether a partition may be led here although Get does not return it yet: its own
+// raft group is being opened, or a shard that leads here is about to add it.
 func (r *Manager) Opening(id peers.PartitionID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.opens[id] || r.joiningLocked(id)
+	return r.groups[cluster.SoloID(cluster.TopicPartition{Partition: id.Index}, id.TopicID).Ref()].opening ||
+		slices.ContainsFunc(r.shards, func(s *shardReplica) bool { return s.missing[id] && s.Group().Status().Leading })
 }
 
-func (r *Manager) setOpening(id peers.PartitionID, is bool) {
+// Count returns the number of partitions in open replicas.
+func (r *Manager) Count() int { return len(r.Partitions()) }
+
+// Partitions returns the partitions in open replicas. The caller must not change the slice, which is
+// shared until the set of partitions changes.
+func (r *Manager) Partitions() []*LocalPartition {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if is {
-		r.opens[id] = true
-	} else {
-		delete(r.opens, id)
-	}
-}
-
-// Count is the number of open replicas of partitions.
-func (r *Manager) Count() int { return len(r.All()) }
-
-// All returns the open replicas of partitions. The slice is shared: it is the same one until a
-// replica was opened or closed, and must not be changed.
-func (r *Manager) All() []*Replica {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.list == nil {
-		r.list = make([]*Replica, 0, len(r.of))
+	if r.partitionList == nil {
+		r.partitionList = make([]*LocalPartition, 0, len(r.partitions))
 		for _, o := range r.open {
-			if r.list = append(r.list, o.members...); o.Shard == nil {
-				r.list = append(r.list, o)
-			}
+			r.partitionList = append(r.partitionList, o.indexed...)
 		}
 	}
-	return r.list
+	return r.partitionList
 }
 
-// Groups is All for raft groups: shards, and partitions that are in none.
-func (r *Manager) Groups() []*Replica {
+// Replicas returns the open replicas. The slice is shared like that of Partitions.
+func (r *Manager) Replicas() []*Replica {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.groups == nil {
-		r.groups = slices.AppendSeq(make([]*Replica, 0, len(r.open)), maps.Values(r.open))
+	if r.replicaList == nil {
+		r.replicaList = slices.AppendSeq(make([]*Replica, 0, len(r.open)), maps.Values(r.open))
 	}
-	return r.groups
+	return r.replicaList
 }
 
-// Each calls fn for all open replicas of partitions.
-func (r *Manager) Each(fn func(peers.PartitionID, *partition.Partition)) {
-	for _, o := range r.All() {
-		fn(o.ID, o.Partition)
-	}
-}
-
-// byReplica returns a partition's open replica by its id.
+// byReplica returns a partition from one open replica.
 func (r *Manager) byReplica(id peers.PartitionID, replica uint64) (*partition.Partition, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, o := range r.of[id] {
-		if o.ReplicaID == replica {
-			return o.Partition, true
+	for _, p := range r.partitions[id] {
+		if p.ReplicaID == replica {
+			return p.Partition, true
 		}
 	}
 	return nil, false
 }
 
 // openOf returns the open replicas of a raft group.
-func (r *Manager) openOf(id peers.PartitionID) []*Replica {
+func (r *Manager) openOf(id cluster.RaftGroupID) []*Replica {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(r.of[id]), func(o *Replica) bool { return r.open[o.ReplicaID] != o })
+	return slices.Clone(r.groups[id.Ref()].open)
 }
 
-func (r *Manager) add(o *Replica) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.open[o.ReplicaID], r.list, r.groups = o, nil, nil
-	r.of[o.ID] = append(r.of[o.ID], o)
-	if o.Shard != nil {
-		r.shards = append(r.shards, o)
+// register adds an opened replica. The partitions of a shard are indexed later, by followShards,
+// because they have no settings yet.
+func (r *Manager) register(o *Replica) {
+	shard, isShard := o.Machine.(*partition.Shard)
+	r.update(o.RaftGroup, func(g *groupState) {
+		g.open, g.opening = append(g.open, o), false
+		if r.open[o.ID], r.replicaList = o, nil; isShard {
+			r.shards = append(r.shards, &shardReplica{Replica: o, shard: shard})
+		} else {
+			r.indexLocked(o, o.Partitions())
+		}
+	})
+	if isShard {
+		r.followShards()
 	}
-	delete(r.opens, o.ID)
 }
 
-// drop takes an open replica out, for the caller to close.
-func (r *Manager) drop(replica uint64) *Replica {
+// closeReplica closes a replica if it is open. The caller runs a step of its raft group.
+func (r *Manager) closeReplica(replica uint64) error {
 	r.mu.Lock()
-	defer r.mu.Unlock()
 	o := r.open[replica]
+	r.mu.Unlock()
 	if o == nil {
 		return nil
 	}
-	delete(r.open, replica)
-	r.groups, r.shards = nil, slices.DeleteFunc(r.shards, func(other *Replica) bool { return other == o })
-	r.unlistLocked(o)
-	r.unlistMembersLocked(o)
-	return o
+	r.update(o.RaftGroup, func(g *groupState) {
+		g.open = slices.DeleteFunc(g.open, func(other *Replica) bool { return other == o })
+		r.shards = slices.DeleteFunc(r.shards, func(s *shardReplica) bool { return s.Replica == o })
+		delete(r.open, replica)
+		r.replicaList = nil
+		r.indexLocked(o, nil)
+	})
+	return o.Close()
 }
 
-func (r *Manager) unlistLocked(o *Replica) {
-	r.of[o.ID] = slices.DeleteFunc(r.of[o.ID], func(other *Replica) bool { return other == o })
-	if len(r.of[o.ID]) == 0 {
-		delete(r.of, o.ID)
+// indexLocked sets which partitions of a replica can be looked up, and reports whether that changed.
+func (r *Manager) indexLocked(o *Replica, partitions []*partition.Partition) bool {
+	if slices.EqualFunc(o.indexed, partitions, func(l *LocalPartition, p *partition.Partition) bool { return l.Partition == p }) {
+		return false
 	}
+	for _, l := range o.indexed {
+		r.partitions[l.ID] = slices.DeleteFunc(r.partitions[l.ID], func(other *LocalPartition) bool { return other == l })
+		if len(r.partitions[l.ID]) == 0 {
+			delete(r.partitions, l.ID)
+		}
+	}
+	o.indexed, r.partitionList = nil, nil
+	for _, p := range partitions {
+		l := &LocalPartition{ID: idOf(p.Identity()), Topic: p.Identity().Topic, ReplicaID: o.ID, Partition: p}
+		o.indexed, r.partitions[l.ID] = append(o.indexed, l), append(r.partitions[l.ID], l)
+	}
+	return true
+}
+
+func idOf(p partition.Identity) peers.PartitionID {
+	return peers.PartitionID{TopicID: p.TopicID, Index: p.Index}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -15,11 +14,9 @@ import (
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
-// A replica that its partition's assignment no longer names is still a member of
-// its group until the group's leader has removed it, and may be needed until
-// then. Its data goes only when the group's present leader confirms, beside the
-// assignment, that the committed members do not include it. A key that is
-// missing, or a node that can't be asked, removes nothing.
+// A replica that its placement no longer names remains in its raft group, and may be needed, until the
+// leader removes it. Its data is deleted only when the current leader confirms that the committed
+// configuration does not include it. A missing key or an unreachable leader deletes nothing.
 
 const (
 	freeCheck = 250 * time.Millisecond
@@ -86,10 +83,10 @@ func (f *Remover) Run(ctx context.Context) {
 	}
 }
 
-// replaced is a replica that its partition's assignment does not name.
+// replaced is an open replica that its raft group's placement does not name.
 type replaced struct {
 	*Replica
-	by cluster.Assignment
+	by cluster.Placement
 }
 
 // replacedOf returns the open replicas that were replaced, by what a view says.
@@ -98,21 +95,20 @@ func replacedOf(v *cluster.View, open []*Replica) (all []replaced) {
 		return nil
 	}
 	for _, o := range open {
-		tp := o.TP()
-		a, ok := v.Assigned(tp)
-		if !ok || a.TopicID != o.ID.TopicID || v.IsBroken(tp) || slices.ContainsFunc(a.Replicas, func(r cluster.Replica) bool { return r.ID == o.ReplicaID }) {
+		g, ok := v.RaftGroup(o.RaftGroup)
+		if !ok || v.IsInvalid(g.ID) || g.Has(o.ID) {
 			continue
 		}
-		if a.IsGivenUp(o.ReplicaID) {
-			continue // it is set aside, and kept
+		if g.IsGivenUp(o.ID) {
+			continue // it is quarantined instead
 		}
-		all = append(all, replaced{o, a})
+		all = append(all, replaced{o, g.Placement})
 	}
 	return all
 }
 
 func (f *Remover) round(ctx context.Context, v *cluster.View, now time.Time) {
-	open := f.Replicas.Groups()
+	open := f.Replicas.Replicas()
 	if v == f.idle.view && same(open, f.idle.open) {
 		return
 	}
@@ -127,13 +123,13 @@ func (f *Remover) round(ctx context.Context, v *cluster.View, now time.Time) {
 		slots = make(chan struct{}, asksAtOnce)
 	)
 	for _, r := range all {
-		a := f.asked[r.ReplicaID]
+		a := f.asked[r.ID]
 		if now.Before(a.again) {
 			continue
 		}
 		a.pause = min(max(2*a.pause, askFirst), askMost)
 		a.again = now.Add(a.pause)
-		f.asked[r.ReplicaID] = a
+		f.asked[r.ID] = a
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
@@ -143,7 +139,7 @@ func (f *Remover) round(ctx context.Context, v *cluster.View, now time.Time) {
 	wg.Wait()
 }
 
-// same says whether two results of replicas.all are one.
+// same reports whether two results of Manager.Replicas are the same slice.
 func same(a, b []*Replica) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 }
@@ -151,25 +147,24 @@ func same(a, b []*Replica) bool {
 // try asks the leader and removes the replica if it may.
 func (f *Remover) try(ctx context.Context, r replaced) {
 	node, leader := f.leaderOf(r)
-	if leader == 0 || leader == r.ReplicaID {
+	if leader == 0 || leader == r.ID {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	c, err := f.Host.AskMembers(ctx, node, leader, r.ReplicaID)
+	c, err := f.Host.AskMembers(ctx, node, leader, r.ID)
 	if err != nil {
-		f.Logger.Debug("a replica that no assignment names: its leader could not be asked", "topic", r.Topic, "partition", r.ID.Index, "replica", r.ReplicaID, "node", node, "err", err)
+		f.Logger.Debug("a replica that no assignment names: its leader could not be asked", r.RaftGroup.LogAttrs("replica", r.ID, "node", node, "err", err)...)
 		return
 	}
-	if !gone(c, r) {
+	if !confirmsRemoval(c, r) {
 		return
 	}
-	ok, _ := f.Replicas.begin(r.ID)
-	if !ok {
+	if !f.Replicas.begin(r.RaftGroup) {
 		return
 	}
-	done, err := f.free(ctx, r, node, leader)
-	f.Replicas.end(r.ID, err)
+	done, err := f.remove(ctx, r, node, leader)
+	f.Replicas.end(r.RaftGroup, err)
 	if done {
 		f.freed.Inc()
 		f.Wake()
@@ -178,37 +173,36 @@ func (f *Remover) try(ctx context.Context, r replaced) {
 	}
 }
 
-// free closes a replica and asks again: it may have become a member again since
-// the first answer, by a later assignment, but a closed one acknowledges nothing
-// and votes for nobody. If it is still none it is removed.
-func (f *Remover) free(ctx context.Context, r replaced, node int32, leader uint64) (done bool, err error) {
-	if err := f.Replicas.closeOne(r.ReplicaID); err != nil {
-		return false, fmt.Errorf("close replica %d: %w", r.ReplicaID, err)
+// remove closes a replica, asks the leader a second time, and then deletes the replica. A later
+// placement may have added it back since the first response; once closed, it can no longer vote or
+// acknowledge.
+func (f *Remover) remove(ctx context.Context, r replaced, node int32, leader uint64) (done bool, err error) {
+	if err := f.Replicas.closeReplica(r.ID); err != nil {
+		return false, fmt.Errorf("close replica %d: %w", r.ID, err)
 	}
-	c, err := f.Host.AskMembers(ctx, node, leader, r.ReplicaID)
-	if err != nil || !gone(c, r) {
-		f.Logger.Debug("a replica that no assignment names: its leader did not confirm a second time", "topic", r.Topic, "partition", r.ID.Index, "replica", r.ReplicaID, "node", node, "err", err)
+	c, err := f.Host.AskMembers(ctx, node, leader, r.ID)
+	if err != nil || !confirmsRemoval(c, r) {
+		f.Logger.Debug("a replica that no assignment names: its leader did not confirm a second time", r.RaftGroup.LogAttrs("replica", r.ID, "node", node, "err", err)...)
 		return false, nil
 	}
-	err = f.Replicas.freeOne(r.ID, r.Topic, r.ReplicaID, "its group's leader has confirmed that it was replaced",
-		"topic", r.Topic, "leader", leader, "node", node, "term", c.Term, "committed_index", c.Index)
+	err = f.Replicas.removeReplaced(r.RaftGroup, r.ID, "its group's leader has confirmed that it was replaced",
+		"leader", leader, "node", node, "term", c.Term, "committed_index", c.Index)
 	if err != nil {
 		return false, err
 	}
-	return true, f.Replicas.pruneFreed(r.ID)
+	return true, f.Replicas.pruneTombstones(r.RaftGroup)
 }
 
-// gone says whether a confirmation frees a replica: the group has reached the
-// assignment that does not name it, or a later one, and it is no member.
-func gone(c replication.Confirmation, r replaced) bool {
-	reached := c.Epoch > r.by.Epoch || c.Epoch == r.by.Epoch && c.Generation >= r.by.Generation
-	return reached && !c.Has(r.ReplicaID)
+// confirmsRemoval reports whether the raft group has reached the placement without the replica, or a
+// later one, and does not include the replica.
+func confirmsRemoval(c replication.Confirmation, r replaced) bool {
+	reached := r.by.Compare(c.Epoch, c.Generation) <= 0
+	return reached && !c.Has(r.ID)
 }
 
-// leaderOf returns the node and replica that lead the partition, as far as is
-// known: 0 when nobody does, or none that the assignment names.
+// leaderOf returns the raft group's last known leader, or zeros if there is none in the placement.
 func (f *Remover) leaderOf(r replaced) (node int32, leader uint64) {
-	l, ok := f.Leaders.Of(r.ID)
+	l, ok := f.Leaders.OfRaftGroup(r.RaftGroup)
 	if !ok {
 		return 0, 0
 	}

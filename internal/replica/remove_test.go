@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -17,13 +16,13 @@ import (
 func TestReplacedOf(t *testing.T) {
 	tp := cluster.TopicPartition{Topic: "t"}
 	assigned := func(id string, replicas ...uint64) map[cluster.TopicPartition]cluster.Assignment {
-		a := cluster.Assignment{TopicID: id, Epoch: 1, Generation: 2}
+		a := cluster.Assignment{TopicID: id, Placement: cluster.Placement{Epoch: 1, Generation: 2}}
 		for i, r := range replicas {
 			a.Replicas = append(a.Replicas, cluster.Replica{Node: int32(i + 1), ID: r})
 		}
 		return map[cluster.TopicPartition]cluster.Assignment{tp: a}
 	}
-	open := []*Replica{{ID: peers.PartitionID{TopicID: "x", Index: 0}, Topic: "t", ReplicaID: 7}}
+	open := []*Replica{{RaftGroup: solo("x", 0), ID: 7}}
 	for _, c := range []struct {
 		name string
 		view cluster.View
@@ -44,7 +43,7 @@ func TestReplacedOf(t *testing.T) {
 
 // TestGone: which answer of a leader frees a replica.
 func TestGone(t *testing.T) {
-	r := replaced{&Replica{ReplicaID: 7}, cluster.Assignment{Epoch: 2, Generation: 5}}
+	r := replaced{&Replica{ID: 7}, cluster.Placement{Epoch: 2, Generation: 5}}
 	for _, c := range []struct {
 		epoch, generation int64
 		members           []uint64
@@ -57,7 +56,7 @@ func TestGone(t *testing.T) {
 		{2, 4, []uint64{8, 9}, false}, // it may add it yet
 		{1, 9, []uint64{8, 9}, false},
 	} {
-		got := gone(replication.Confirmation{Epoch: c.epoch, Generation: c.generation, Members: c.members}, r)
+		got := confirmsRemoval(replication.Confirmation{Epoch: c.epoch, Generation: c.generation, Members: c.members}, r)
 		if got != c.want {
 			t.Errorf("%s: got %v, want %v", fmt.Sprint(c.epoch, c.generation, c.members), got, c.want)
 		}
@@ -71,11 +70,11 @@ func TestMemberAgainIsNotFreed(t *testing.T) {
 	group.SetTarget(replication.Target{Epoch: 1, Generation: 2, Replicas: []uint64{71, 72}})
 	testetcd.Eventually(t, "replica 72 to be a member", func() bool { _, learners := group.Members(); return len(learners) == 1 })
 	again := replicaFile{Topic: "t", TopicID: "T", Replica: 72}
-	if err := errors.Join(l.r.writeReplicaFile(again), l.r.openFormer(again, 72, before, l.r.base(&cluster.View{}))); err != nil {
+	if err := errors.Join(l.r.writeReplicaFile(again), l.r.openUnassigned(viewOf(before), loneGroup, 72)); err != nil {
 		t.Fatal(err)
 	}
 	f := &Remover{RemoverOptions: RemoverOptions{Host: l.host, Replicas: l.r, Logger: slog.New(slog.DiscardHandler)}}
-	done, err := f.free(t.Context(), replaced{&Replica{ID: lonePartition, Topic: "t", ReplicaID: 72}, before}, 1, 71)
+	done, err := f.remove(t.Context(), replaced{&Replica{RaftGroup: loneGroup, ID: 72}, before.Placement}, 1, 71)
 	names, lerr := mem.List("/data/partitions")
 	if done || err != nil || lerr != nil || strings.Join(names, " ") != "71 72" {
 		t.Errorf("freed %t, %v; partitions %v, %v", done, err, names, lerr)

@@ -38,7 +38,7 @@ func NewReporter(opts ReporterOptions) *Reporter {
 	net := opts.Host.Net()
 	net.Handle(peers.KindHolds, rep.handleHolds)
 	net.Handle(peers.KindRecovered, rep.handleRecovered)
-	net.Handle(peers.KindHeld, opts.Replicas.answerHeld)
+	net.Handle(peers.KindHeld, opts.Replicas.handleHeld)
 	return rep
 }
 
@@ -75,15 +75,14 @@ func (rep *Reporter) Run(ctx context.Context) {
 	}
 }
 
-// sendHolds tells a peer of replicas here that no assignment names: it may lead
-// their group, and have been restarted since it last saw where they are.
+// sendHolds sends a peer this node's replicas that no placement names. A restarted leader has no other
+// way to locate them.
 func (rep *Reporter) sendHolds(peer int32) {
 	v := rep.Store.View()
 	var ids []uint64
-	for replica, f := range rep.Replicas.Stored() {
-		a, ok := v.Assigned(cluster.TopicPartition{Topic: f.Topic, Partition: f.Partition})
-		if !ok || !slices.Contains(ReplicaIDs(a.Replicas), replica) {
-			ids = append(ids, replica)
+	for _, f := range rep.Replicas.storedWhere(func(replicaFile) bool { return true }) {
+		if g, _ := v.RaftGroup(f.raftGroup()); !g.Has(f.Replica) {
+			ids = append(ids, f.Replica)
 		}
 	}
 	if len(ids) == 0 {
@@ -105,12 +104,12 @@ func (rep *Reporter) handleHolds(from int32, msg []byte) ([]byte, error) {
 	return nil, nil
 }
 
-// sendRecovered tells a peer that came up which groups were given up.
+// sendRecovered sends a peer the replicas that unclean recoveries have abandoned.
 func (rep *Reporter) sendRecovered(peer int32) {
 	var records []recoveredRecord
-	for tp, a := range rep.Store.View().Groups() {
-		if a.Recovered != nil {
-			records = append(records, recoveredRecord{a.TopicID, tp.Partition, a.Epoch, a.Generation, a.Recovered.GivenUp, a.Recovered.Into})
+	for g := range rep.Store.View().RaftGroups() {
+		if g.Recovered != nil {
+			records = append(records, recoveredRecord{g.ID.Ref(), g.Epoch, g.Generation, g.Recovered.GivenUp, g.Recovered.Into})
 		}
 	}
 	for part := range slices.Chunk(records, maxRecovered) {
@@ -122,65 +121,45 @@ func (rep *Reporter) sendRecovered(peer int32) {
 	}
 }
 
-// handleRecovered sets aside what a peer knows to be given up, unless this node
-// knows a later assignment.
+// handleRecovered quarantines the replicas that a peer reports as abandoned.
 func (rep *Reporter) handleRecovered(from int32, msg []byte) ([]byte, error) {
 	var m recoveredMessage
 	if err := json.Unmarshal(msg, &m); err != nil {
 		return nil, fmt.Errorf("recovered partitions from node %d: %w", from, err)
 	}
-	v, news := rep.Store.View(), false
-	names := namesByID(v)
 	for _, rec := range m.Partitions {
-		own, _ := v.Assigned(cluster.TopicPartition{Topic: names[rec.TopicID], Partition: rec.Index})
-		if own.Epoch > rec.Epoch || own.Epoch == rec.Epoch && own.Generation >= rec.Generation {
-			continue
+		if rep.Replicas.noteAbandoned(rep.Store.View(), rec) {
+			rep.Rescan()
 		}
-		news = rep.Replicas.retire(peers.PartitionID{TopicID: rec.TopicID, Index: rec.Index}, rec.GivenUp, rec.Into) || news
-	}
-	if news {
-		rep.Rescan()
 	}
 	return nil, nil
 }
 
 // refreshInSync tells the peers which replicas are in sync, where it changed.
 func (rep *Reporter) refreshInSync() {
-	for _, o := range rep.Replicas.Groups() {
+	for _, o := range rep.Replicas.Replicas() {
 		s := o.Group().Status()
 		if !s.Leading {
 			continue
 		}
-		before, _ := rep.Leaders.Of(o.ID)
-		heirs := func(replica uint64) bool {
+		before, _ := rep.Leaders.OfRaftGroup(o.RaftGroup)
+		wasInSync := func(replica uint64) bool {
 			node, ok := rep.Peers.NodeOf(replica)
 			return ok && slices.Contains(before.InSync, node)
 		}
 		nodes := make([]int32, 0, 3)
-		for _, replica := range o.Group().InSync(partition.InSyncLag, heirs) {
+		for _, replica := range o.Group().InSync(partition.InSyncLag, wasInSync) {
 			if node, ok := rep.Peers.NodeOf(replica); ok && rep.Peers.Alive(node) && !rep.IsCorrupt(replica) {
 				nodes = append(nodes, node)
 			}
 		}
 		slices.Sort(nodes)
-		rep.Leaders.SetInSync(o.ID, o.ReplicaID, s.Term, nodes)
+		rep.Leaders.SetInSync(o.RaftGroup, o.ID, s.Term, nodes)
 	}
 }
 
-// namesByID returns the names of topics, and cluster.ShardTopic for shards.
-func namesByID(v *cluster.View) map[string]string {
-	names := make(map[string]string, len(v.Topics)+len(v.Shards))
-	for name, t := range v.Topics {
-		names[t.ID] = name
-	}
-	for _, a := range v.Shards {
-		names[a.TopicID] = cluster.ShardTopic
-	}
-	return names
-}
-
-func lagging(a cluster.Assignment, l peers.Leader) (nodes []int32) {
-	for _, r := range a.Replicas {
+func lagging(p cluster.Placement, l peers.Leader) (nodes []int32) {
+	for _, r := range p.Replicas {
 		if !slices.Contains(l.InSync, r.Node) {
 			nodes = append(nodes, r.Node)
 		}
@@ -188,30 +167,40 @@ func lagging(a cluster.Assignment, l peers.Leader) (nodes []int32) {
 	return nodes
 }
 
-func (rep *Reporter) shardStatus(id peers.PartitionID, a cluster.Assignment, l peers.Leader) cluster.ShardStatus {
-	s := cluster.ShardStatus{Term: l.Term, Moving: true, Lagging: lagging(a, l)}
-	if o, here := rep.Replicas.Find(id); here {
-		s.Partitions, s.Moving = len(o.Shard.Partitions()), !hasReached(o, a)
-		s.ManifestBytes, s.Hot = o.Shard.ManifestBytes()>>20<<20, o.Shard.Hot()
-	}
-	return s
-}
-
-// Status is what the node knows of what it leads, by the assignments of a view.
-func (rep *Reporter) Status(v *cluster.View) (s cluster.NodeStatus, newest int64) {
-	s = cluster.NodeStatus{Node: rep.Self, Assignments: v.Revision}
-	names := namesByID(v)
-	for id, l := range rep.Leaders.Led() {
-		topic, ok := names[id.TopicID]
+// shardStatuses returns the status of the shards that this node leads, and the newest revision of
+// their keys.
+func (rep *Reporter) shardStatuses(v *cluster.View) (all map[int32]cluster.ShardStatus, newest int64) {
+	for number, l := range rep.Leaders.LedShards() {
+		g, ok := v.Shards[number]
 		if !ok {
 			continue
 		}
-		if topic == cluster.ShardTopic {
-			if s.Shards == nil {
-				s.Shards = make(map[int32]cluster.ShardStatus)
-			}
-			a := v.Shards[id.Index]
-			s.Shards[id.Index], newest = rep.shardStatus(id, a, l), max(newest, a.ModRevision)
+		s := cluster.ShardStatus{Term: l.Term, Moving: true, Lagging: lagging(g.Placement, l)}
+		if o, here := rep.Replicas.Find(g.ID); here {
+			shard := o.Machine.(*partition.Shard)
+			s.Partitions, s.Moving = len(shard.Partitions()), g.Compare(o.Reached()) > 0
+			s.ManifestBytes, s.Hot = shard.ManifestBytes()>>20<<20, shard.Hot()
+		}
+		if all == nil {
+			all = make(map[int32]cluster.ShardStatus)
+		}
+		all[number], newest = s, max(newest, g.ModRevision)
+	}
+	return all, newest
+}
+
+// Status returns the node's status for etcd, compared with the placements in a view. newest is the
+// highest revision among the keys of what the node leads.
+func (rep *Reporter) Status(v *cluster.View) (s cluster.NodeStatus, newest int64) {
+	s = cluster.NodeStatus{Node: rep.Self, Assignments: v.Revision}
+	s.Shards, newest = rep.shardStatuses(v)
+	names := make(map[string]string, len(v.Topics))
+	for name, t := range v.Topics {
+		names[t.ID] = name
+	}
+	for id, l := range rep.Leaders.Led() {
+		topic, ok := names[id.TopicID]
+		if !ok {
 			continue
 		}
 		put(&s.Leads, topic, id.Index, l.Term)
@@ -224,18 +213,18 @@ func (rep *Reporter) Status(v *cluster.View) (s cluster.NodeStatus, newest int64
 			continue
 		}
 		newest = max(newest, a.ModRevision)
-		// One that is still being opened may lead already: how far it is will be known soon.
-		if !here || !hasReached(p.Machine(), a) {
+		// A replica can lead before it is registered. It counts as moving until then.
+		if !here || a.Compare(p.Machine().Reached()) > 0 {
 			if s.Moving == nil {
 				s.Moving = make(map[string][]int32)
 			}
 			s.Moving[topic] = append(s.Moving[topic], id.Index)
 		}
-		if nodes := lagging(a, l); len(nodes) > 0 {
+		if nodes := lagging(a.Placement, l); len(nodes) > 0 {
 			put(&s.Lagging, topic, id.Index, nodes)
 		}
 	}
-	s.Freed = rep.Replicas.refused(v, names)
+	s.Freed = rep.Replicas.removedButAssigned(v)
 	for _, partitions := range s.Moving {
 		slices.Sort(partitions)
 	}
@@ -250,13 +239,4 @@ func put[V any](m *map[string]map[int32]V, topic string, partition int32, v V) {
 		(*m)[topic] = make(map[int32]V)
 	}
 	(*m)[topic][partition] = v
-}
-
-// hasReached says whether a group's members are those of an assignment, or of a
-// later one.
-func hasReached(p interface {
-	Reached() (epoch, generation int64)
-}, a cluster.Assignment) bool {
-	epoch, generation := p.Reached()
-	return epoch > a.Epoch || epoch == a.Epoch && generation >= a.Generation
 }

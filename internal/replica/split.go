@@ -7,28 +7,23 @@ import (
 	"iter"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
-// While a new shard's assignment has a Split, its replica here begins with the members that this
-// node's replica of the source has sealed, and waits for them. Afterwards it is opened empty, and
-// catches up as any follower does.
-
-func shardID(shard int32) peers.PartitionID {
-	return peers.PartitionID{TopicID: cluster.ShardTopicID(shard), Index: shard}
-}
+// While a new shard has a Split, its replica here waits until this node's replica of the source has
+// sealed the partitions, and starts with their data. A replica that is opened after the split starts
+// empty, and catches up like any follower.
 
 // splitsOf returns what each shard is to seal.
 func splitsOf(v *cluster.View) map[int32][]partition.Split {
 	bySource := make(map[int32][]partition.Split)
 	for into, a := range v.Shards {
-		if _, deleted := v.Deleted[a.TopicID]; a.Split == nil || deleted {
+		if a.Split == nil || v.IsDeleted(a.ID) {
 			continue
 		}
 		split, from := partition.Split{Into: into}, a.Split.From
-		for _, m := range a.Split.Partitions {
-			split.Partitions = append(split.Partitions, partition.Identity{Slot: m.Slot, TopicID: m.TopicID, Topic: m.Topic, Index: m.Partition})
+		for _, p := range a.Split.Partitions {
+			split.Partitions = append(split.Partitions, partition.Identity{Slot: p.Slot, TopicID: p.TopicID, Topic: p.Topic, Index: p.Partition})
 		}
 		a.Split = &cluster.Split{From: from}
 		var err error
@@ -40,26 +35,22 @@ func splitsOf(v *cluster.View) map[int32][]partition.Split {
 	return bySource
 }
 
-// assigned yields the groups of a view, and the new shards that only seals tell of: a split that
-// has begun goes on without etcd.
-func (r *Manager) assigned(v *cluster.View) iter.Seq2[cluster.TopicPartition, cluster.Assignment] {
-	return func(yield func(cluster.TopicPartition, cluster.Assignment) bool) {
-		for tp, a := range v.Groups() {
-			if !yield(tp, a) {
+// raftGroups yields the raft groups of a view, and the new shards that are known only from a seal in
+// their source's log. A split that has started thus continues without etcd.
+func (r *Manager) raftGroups(v *cluster.View) iter.Seq[cluster.RaftGroup] {
+	return func(yield func(cluster.RaftGroup) bool) {
+		for g := range v.RaftGroups() {
+			if !yield(g) {
 				return
 			}
 		}
-		for _, o := range r.Groups() {
-			if o.Shard == nil {
-				continue
-			}
-			for _, seal := range o.Shard.Seals() {
-				var a cluster.Assignment
-				if _, known := v.Shards[seal.Into]; known || json.Unmarshal(seal.Plan, &a) != nil {
+		for _, s := range r.openShards() {
+			for _, seal := range s.shard.Seals() {
+				g := cluster.RaftGroup{ID: cluster.ShardID(seal.Into)}
+				if v.HasOwner(g.ID) || json.Unmarshal(seal.Plan, &g) != nil {
 					continue // without a readable plan, the new shard waits for its key in etcd
 				}
-				r.locate(a.Replicas)
-				if !yield(cluster.ShardTP(seal.Into), a) {
+				if r.locate(g.Replicas); !yield(g) {
 					return
 				}
 			}
@@ -67,46 +58,43 @@ func (r *Manager) assigned(v *cluster.View) iter.Seq2[cluster.TopicPartition, cl
 	}
 }
 
-// unborn says whether a replica still has to take its members over from the source of a split.
-func (r *Manager) unborn(replica uint64, a cluster.Assignment) bool {
-	return a.Split != nil && a.Recovered == nil && !r.host.Holds(replica)
-}
-
 // takeOver gives a new shard's replica its first state, and reports whether the source was ready.
-func (r *Manager) takeOver(shard int32, replica uint64, a cluster.Assignment) (bool, error) {
-	for _, source := range r.openOf(shardID(a.Split.From)) {
-		manifest, term, err := source.Shard.HandOff(shard, r.ReplicaDir(replica))
+func (r *Manager) takeOver(g cluster.RaftGroup, replica uint64) (bool, error) {
+	shard := g.ID.Shard()
+	for _, source := range r.openShards() {
+		if source.RaftGroup.Shard() != g.Split.From {
+			continue
+		}
+		manifest, term, err := source.shard.HandOff(shard, r.ReplicaDir(replica))
 		if errors.Is(err, partition.ErrNoSnapshot) {
 			if err = source.Group().Snapshot(); err == nil {
-				manifest, term, err = source.Shard.HandOff(shard, r.ReplicaDir(replica))
+				manifest, term, err = source.shard.HandOff(shard, r.ReplicaDir(replica))
 			}
 		}
 		if errors.Is(err, partition.ErrNotSealed) || errors.Is(err, partition.ErrStaging) || errors.Is(err, partition.ErrNoSnapshot) {
 			continue
 		}
 		if err == nil {
-			err = r.host.Begin(replica, ReplicaIDs(a.Replicas), term, manifest)
+			err = r.host.Begin(replica, ReplicaIDs(g.Replicas), term, manifest)
 		}
 		if err != nil {
-			return false, fmt.Errorf("split shard %d off shard %d: %w", shard, a.Split.From, err)
+			return false, fmt.Errorf("split shard %d off shard %d: %w", shard, g.Split.From, err)
 		}
-		r.log.Info("a new shard has taken partitions over", "shard", shard, "replica", replica, "from", a.Split.From)
+		r.log.Info("a new shard has taken partitions over", "shard", shard, "replica", replica, "from", g.Split.From)
 		return true, nil
 	}
 	return false, nil
 }
 
-// takenOver says whether a member's assignment still names an earlier shard.
-func takenOver(v *cluster.View, shard int32, m partition.Identity) bool {
-	tp := cluster.TopicPartition{Topic: m.Topic, Partition: m.Index}
-	a := v.Assignments[tp]
-	_, deleted := v.Deleted[m.TopicID]
-	return a.TopicID == m.TopicID && a.Slot == m.Slot && a.Shard < shard && !deleted && v.Knows(tp, m.TopicID)
+// takenOver reports whether a shard has a partition whose assignment still names an earlier shard.
+func takenOver(v *cluster.View, shard int32, p partition.Identity) bool {
+	a := v.Assignments[cluster.TopicPartition{Topic: p.Topic, Partition: p.Index}]
+	return a.TopicID == p.TopicID && a.Slot == p.Slot && a.Shard < shard && topicExists(v, p)
 }
 
-// released says whether a member's assignment names a later shard. The controller writes that
+// released reports whether a partition's assignment names a later shard. The controller writes that
 // only after the new shard has committed an entry.
-func released(v *cluster.View, shard int32, m partition.Identity) bool {
-	a := v.Assignments[cluster.TopicPartition{Topic: m.Topic, Partition: m.Index}]
-	return a.TopicID == m.TopicID && a.Slot == m.Slot && a.Shard > shard
+func released(v *cluster.View, shard int32, p partition.Identity) bool {
+	a := v.Assignments[cluster.TopicPartition{Topic: p.Topic, Partition: p.Index}]
+	return a.TopicID == p.TopicID && a.Slot == p.Slot && a.Shard > shard
 }

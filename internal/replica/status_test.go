@@ -4,7 +4,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
@@ -37,20 +36,4 @@ func TestStatusWhileOpened(t *testing.T) {
 	}
 	l.r.Reconcile(t.Context(), viewOf(before))
 	testetcd.Eventually(t, "the group to have its members", func() bool { return !moving() })
-}
-
-// reached is what a group has reached.
-type reached struct{ epoch, generation int64 }
-
-func (r reached) Reached() (epoch, generation int64) { return r.epoch, r.generation }
-
-// TestReachedBeforeARestore: generations may begin lower when the metadata was restored. The
-// members of a group count as those of its assignment only when it has reached that.
-func TestReachedBeforeARestore(t *testing.T) {
-	a := cluster.Assignment{Epoch: 2, Generation: 5}
-	for r, want := range map[reached]bool{{2, 5}: true, {2, 6}: true, {3, 1}: true, {2, 4}: false, {1, 9}: false} {
-		if got := hasReached(r, a); got != want {
-			t.Errorf("a group that has reached %+v is where the assignment %d.%d wants it: %t", r, a.Epoch, a.Generation, got)
-		}
-	}
 }

@@ -10,27 +10,35 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
-// replicaFile says in a replica's directory whose data it is, so that a node
-// that was away while a topic was deleted can still tell.
+// replicaFile is the replica.json in a replica's directory. It names the raft group, so that a node
+// can recognize data of a topic that was deleted while the node was down.
 type replicaFile struct {
 	Topic   string `json:"topic"`
 	TopicID string `json:"topic_id"`
 	Index   int32  `json:"partition"`
 	Replica uint64 `json:"replica"`
-	// Heir is the id that this data is being given to (inherit), 0 for none.
+	// Heir is the new id that recoverFromSurvivor is giving to this data, or 0.
 	Heir uint64 `json:"heir,omitempty"`
 }
 
-func (f replicaFile) id() peers.PartitionID {
-	return peers.PartitionID{TopicID: f.TopicID, Index: f.Index}
+func fileOf(id cluster.RaftGroupID, replica uint64) replicaFile {
+	topic, topicID, index := id.Encode()
+	return replicaFile{Topic: topic, TopicID: topicID, Index: index, Replica: replica}
 }
 
-func (f replicaFile) tp() cluster.TopicPartition {
-	return cluster.TopicPartition{Topic: f.Topic, Partition: f.Index}
+func (f replicaFile) raftGroup() cluster.RaftGroupID {
+	return cluster.DecodeRaftGroupID(f.Topic, f.TopicID, f.Index)
+}
+
+func (f replicaFile) ref() cluster.RaftGroupRef {
+	return cluster.RaftGroupRef{TombstoneID: f.TopicID, Number: f.Index}
+}
+
+func (f replicaFile) evidence() cluster.ReplicaEvidence {
+	return cluster.ReplicaEvidence{Topic: f.Topic, TopicID: f.TopicID, Partition: f.Index, Replica: f.Replica}
 }
 
 const (
@@ -39,6 +47,7 @@ const (
 	removedSuffix = ".removed"
 )
 
+// writeReplicaFile creates a replica's directory and its replica.json, unless they exist.
 func (r *Manager) writeReplicaFile(f replicaFile) error {
 	dir := r.ReplicaDir(f.Replica)
 	if err := r.Fs.MkdirAll(dir); err != nil {
@@ -50,7 +59,7 @@ func (r *Manager) writeReplicaFile(f replicaFile) error {
 	return r.putReplicaFile(f)
 }
 
-// putReplicaFile writes it over one that may be there.
+// putReplicaFile durably creates or replaces a replica.json.
 func (r *Manager) putReplicaFile(f replicaFile) error {
 	name := vfs.Join(r.ReplicaDir(f.Replica), replicaFileName)
 	buf, err := json.Marshal(f)
@@ -77,10 +86,10 @@ func (r *Manager) scan() error {
 		return fmt.Errorf("list replicas: %w", err)
 	}
 	for _, name := range names {
-		if r.isAside(name) {
+		if r.readQuarantineMarker(name) {
 			continue
 		}
-		if is, err := r.isFreed(name); err != nil {
+		if is, err := r.readTombstone(name); err != nil {
 			return err
 		} else if is {
 			continue
@@ -101,7 +110,7 @@ func (r *Manager) scan() error {
 			continue // it was made, and nothing was stored in it yet
 		}
 		if damage := (*vfs.DamageError)(nil); errors.As(err, &damage) {
-			f, err = r.recall(replica, damage)
+			f, err = r.rewriteReplicaFile(replica, damage)
 		}
 		if err != nil {
 			return err
@@ -113,13 +122,13 @@ func (r *Manager) scan() error {
 	return nil
 }
 
-// recall writes a damaged replica.json anew, if an assignment names the replica.
-func (r *Manager) recall(replica uint64, damage error) (replicaFile, error) {
-	for tp, a := range r.view().Groups() {
-		for _, rep := range slices.Concat(a.Replicas, a.Former) {
+// rewriteReplicaFile replaces a corrupt replica.json, if a placement names the replica.
+func (r *Manager) rewriteReplicaFile(replica uint64, damage error) (replicaFile, error) {
+	for g := range r.view().RaftGroups() {
+		for _, rep := range slices.Concat(g.Replicas, g.Former) {
 			if rep.ID == replica {
-				f := replicaFile{Topic: tp.Topic, TopicID: a.TopicID, Index: tp.Partition, Replica: replica}
-				r.log.Warn("a replica.json was corrupt and is rewritten from the assignment", "err", damage, "topic", tp.Topic, "partition", tp.Partition, "replica", replica)
+				f := fileOf(g.ID, replica)
+				r.log.Warn("a replica.json was corrupt and is rewritten from the assignment", g.ID.LogAttrs("replica", replica, "err", damage)...)
 				return f, r.putReplicaFile(f)
 			}
 		}
@@ -138,87 +147,83 @@ func (r *Manager) readReplicaFile(name string) (rf replicaFile, err error) {
 	return rf, nil
 }
 
-// doomed returns the replicas on disk whose topic has a tombstone.
-func (r *Manager) doomed(v *cluster.View) map[uint64]peers.PartitionID {
-	if len(v.Deleted) == 0 {
-		return nil
-	}
+func (r *Manager) stored(replica uint64) (replicaFile, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	doomed := make(map[uint64]peers.PartitionID)
-	for replica, f := range r.onDisk {
-		if _, deleted := v.Deleted[f.TopicID]; deleted {
-			doomed[replica] = f.id()
-		}
-	}
-	return doomed
+	f, ok := r.onDisk[replica]
+	return f, ok
 }
 
-// closedFormer returns the replicas on disk that are not open and that no
-// assignment names, of topics that exist. One that has not inherited everything yet is
-// none: opened without its state it would begin empty.
-func (r *Manager) closedFormer(v *cluster.View, named map[uint64]bool) map[uint64]replicaFile {
+// storedWhere returns the replicas on disk that match. It calls match with mu held.
+func (r *Manager) storedWhere(match func(replicaFile) bool) (all []replicaFile) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, f := range r.onDisk {
+		if match(f) {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+// deleted returns the replicas on disk whose topic or shard has a tombstone.
+func (r *Manager) deleted(v *cluster.View) []replicaFile {
+	return r.storedWhere(func(f replicaFile) bool { return v.IsDeleted(f.raftGroup()) })
+}
+
+// closedUnassigned returns the replicas that openUnassigned should open. A replica in the middle of a
+// recovery is left out, because it would open empty.
+func (r *Manager) closedUnassigned(v *cluster.View, assigned map[uint64]bool) []replicaFile {
 	if v.Source == cluster.SourceNone {
 		return nil
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	former := make(map[uint64]replicaFile)
-	for replica, f := range r.onDisk {
-		_, deleted := v.Deleted[f.TopicID]
-		if f.Heir != replica && r.open[replica] == nil && !r.aside[replica] && !r.freed[f.id()][replica] && !named[replica] && !deleted && v.Knows(f.tp(), f.TopicID) {
-			former[replica] = f
-		}
-	}
-	return former
+	return r.storedWhere(func(f replicaFile) bool {
+		id := f.raftGroup()
+		return r.open[f.Replica] == nil && !assigned[f.Replica] && f.Heir != f.Replica && !r.quarantined[f.Replica] &&
+			!r.wasRemovedLocked(id, f.Replica) && !v.IsDeleted(id) && v.HasOwner(id)
+	})
 }
 
-// tellForgotten says once of each replica on disk that etcd knows neither its topic nor a
-// tombstone: the topic may have been deleted while this node was away for longer than
-// tombstones stay.
-func (r *Manager) tellForgotten(v *cluster.View) {
+// warnOfUnknown logs once each replica on disk for which etcd has neither a key nor a tombstone. Its
+// tombstone may have expired while this node was down.
+func (r *Manager) warnOfUnknown(v *cluster.View) {
 	if v.Source != cluster.SourceEtcd || v.Frozen != "" {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for replica, f := range r.onDisk {
-		if _, deleted := v.Deleted[f.TopicID]; deleted || v.Knows(f.tp(), f.TopicID) || r.forgotten[replica] {
-			continue
+		if id := f.raftGroup(); !v.HasOwner(id) && !v.IsDeleted(id) && !r.forgotten[replica] {
+			r.forgotten[replica] = true
+			r.log.Warn("keeping a replica whose topic is not in etcd", id.LogAttrs("replica", replica, "dir", r.ReplicaDir(replica),
+				"do", "if the topic was deleted, stop this node and remove the directory; otherwise restore it from the nodes: raftsman cluster restore-metadata")...)
 		}
-		if r.forgotten == nil {
-			r.forgotten = make(map[uint64]bool)
-		}
-		r.forgotten[replica] = true
-		r.log.Warn("keeping a replica whose topic is not in etcd",
-			"topic", f.Topic, "topic_id", f.TopicID, "partition", f.Index, "replica", replica, "dir", r.ReplicaDir(replica),
-			"do", "if the topic was deleted, stop this node and remove the directory; otherwise restore it from the nodes: raftsman cluster restore-metadata")
 	}
 }
 
-// deleteOne removes a replica for a reason that is certain.
-func (r *Manager) deleteOne(id peers.PartitionID, replica uint64, reason string, facts ...any) error {
-	if err := r.closeOne(replica); err != nil {
+// deleteReplica closes a replica and deletes its raft log and its directory.
+func (r *Manager) deleteReplica(id cluster.RaftGroupID, replica uint64, reason string, facts ...any) error {
+	if err := r.closeReplica(replica); err != nil {
 		return fmt.Errorf("close replica %d: %w", replica, err)
 	}
 	if err := r.host.Drop(replica); err != nil {
 		return err
 	}
-	// Renamed first: what a crash leaves of it is known to be rubbish.
+	// The rename lets scan recognize a directory that a crash left half deleted.
 	dir := r.ReplicaDir(replica)
 	if err := r.Fs.Rename(dir, dir+removedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove replica %d: %w", replica, err)
 	}
-	for _, name := range []string{dir + removedSuffix, r.asideName(replica)} {
+	for _, name := range []string{dir + removedSuffix, r.quarantineMarker(replica)} {
 		if err := r.Fs.RemoveAll(name); err != nil {
 			return fmt.Errorf("remove replica %d: %w", replica, err)
 		}
 	}
 	r.mu.Lock()
 	delete(r.onDisk, replica)
-	delete(r.aside, replica)
+	delete(r.quarantined, replica)
 	r.mu.Unlock()
-	r.log.Info("removed a replica", append([]any{"reason", reason, "topic_id", id.TopicID, "partition", id.Index, "replica", replica}, facts...)...)
+	r.log.Info("removed a replica", append(id.LogAttrs("replica", replica, "reason", reason), facts...)...)
 	return nil
 }
 
@@ -240,7 +245,7 @@ func ReadStored(fsys vfs.FS, dir string) (all []cluster.ReplicaEvidence, err err
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, cluster.ReplicaEvidence{Topic: f.Topic, TopicID: f.TopicID, Partition: f.Index, Replica: f.Replica})
+		all = append(all, f.evidence())
 	}
 	return all, nil
 }

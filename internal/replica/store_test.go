@@ -10,15 +10,13 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 func diskReplicas(t *testing.T, fsys vfs.FS) *Manager {
 	t.Helper()
-	r := &Manager{Fs: fsys, dir: "/data/partitions", open: make(map[uint64]*Replica), onDisk: make(map[uint64]replicaFile),
-		freed: make(map[peers.PartitionID]map[uint64]bool), self: 1, incarnation: "i1", now: time.Now, log: slog.New(slog.DiscardHandler)}
-	if err := r.scan(); err != nil {
+	r, err := NewManager(Options{FS: fsys, Dir: "/data/partitions", Self: 1, Incarnation: "i1", Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
 		t.Fatal(err)
 	}
 	return r
@@ -65,7 +63,7 @@ func TestUnreadableReplicaFile(t *testing.T) {
 	r.onDisk = make(map[uint64]replicaFile)
 	r.view = func() *cluster.View {
 		return &cluster.View{Assignments: map[cluster.TopicPartition]cluster.Assignment{
-			{Topic: "t", Partition: 3}: {TopicID: "x", Replicas: []cluster.Replica{{ID: 7, Node: 1}}},
+			{Topic: "t", Partition: 3}: {TopicID: "x", Placement: cluster.Placement{Replicas: []cluster.Replica{{ID: 7, Node: 1}}}},
 		}}
 	}
 	if err := r.scan(); err != nil || r.onDisk[7] != want {
@@ -116,7 +114,7 @@ func TestClosedFormer(t *testing.T) {
 		{"the topic is another one", cluster.View{Source: cluster.SourceEtcd, Topics: map[string]cluster.Topic{"t": {ID: "y"}}}, false, 0},
 		{"the topic was deleted", cluster.View{Source: cluster.SourceEtcd, Topics: topics, Deleted: map[string]cluster.Tombstone{"x": {}}}, false, 0},
 	} {
-		if got := len(r.closedFormer(&c.view, map[uint64]bool{7: c.named})); got != c.want {
+		if got := len(r.closedUnassigned(&c.view, map[uint64]bool{7: c.named})); got != c.want {
 			t.Errorf("%s: %d are opened, want %d", c.name, got, c.want)
 		}
 	}

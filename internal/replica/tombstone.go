@@ -10,184 +10,137 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
-// A replica whose data was removed must never be opened again under its id: it
-// would have forgotten its votes and what it acknowledged, and a replica that
-// still knows it as a member could win an election with its vote. An assignment
-// names it again all the same when a move was cancelled a moment too late, or a
-// key was put back by hand. So a node writes down what it frees, before it begins
-// to, and tells the winner when an assignment names it, which takes a new id.
+// A removed replica must never be opened again under its id. It would have forgotten its votes and
+// acknowledgements, and a peer that still counts it as a voter could win an election with its vote.
+// A placement can name it again, if a move was cancelled too late or a key was restored by hand. So
+// a node writes a tombstone before it removes a replica, and reports such a placement to the
+// controller, which assigns a new id.
 
-// freedSuffix ends the name of the file, beside a replica's directory, that says
-// that its data was removed, or is about to be.
-const freedSuffix = ".freed"
+// tombstoneSuffix ends the name of a replica's tombstone, which is beside its directory.
+const tombstoneSuffix = ".freed"
 
-// freedFile says whose replica it was.
-type freedFile struct {
+type tombstoneFile struct {
 	replicaFile
 	At time.Time `json:"at"`
 }
 
-func (r *Manager) freedName(replica uint64) string { return r.ReplicaDir(replica) + freedSuffix }
+func (r *Manager) tombstoneName(replica uint64) string {
+	return r.ReplicaDir(replica) + tombstoneSuffix
+}
 
-// isFreed takes the names of the replicas' directory that say what was freed.
-func (r *Manager) isFreed(name string) (bool, error) {
-	number, ok := strings.CutSuffix(name, freedSuffix)
+// readTombstone loads a directory entry if it is a tombstone, and reports whether it is one.
+func (r *Manager) readTombstone(name string) (bool, error) {
+	number, ok := strings.CutSuffix(name, tombstoneSuffix)
 	replica, err := strconv.ParseUint(number, 10, 64)
 	if !ok || err != nil {
 		return false, nil
 	}
 	f, err := r.readReplicaFile(vfs.Join(r.dir, name))
-	if err != nil {
-		return true, err
+	if err == nil {
+		r.noteTombstone(f.raftGroup(), replica)
 	}
-	r.noteFreed(f.id(), replica)
-	return true, nil
+	return true, err
 }
 
-func (r *Manager) noteFreed(id peers.PartitionID, replica uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.freed[id] == nil {
-		r.freed[id] = make(map[uint64]bool)
-	}
-	r.freed[id][replica] = true
+func (r *Manager) noteTombstone(id cluster.RaftGroupID, replica uint64) {
+	r.update(id, func(g *groupState) { g.tombstones = append(g.tombstones, replica) })
 }
 
-// freeOne removes a replica that is never to be opened again. That is noted first: after a
-// crash it would begin anew otherwise, without its votes.
-func (r *Manager) freeOne(id peers.PartitionID, topic string, replica uint64, reason string, facts ...any) error {
-	if err := r.writeFreed(id, topic, replica); err != nil {
-		return fmt.Errorf("note that replica %d is freed: %w", replica, err)
+// removeReplaced deletes a replica. Its tombstone comes first: otherwise a crash could leave a
+// replica that opens without its votes.
+func (r *Manager) removeReplaced(id cluster.RaftGroupID, replica uint64, reason string, facts ...any) error {
+	if err := r.writeTombstone(id, replica); err != nil {
+		return fmt.Errorf("write the tombstone of replica %d: %w", replica, err)
 	}
-	return r.deleteOne(id, replica, reason, facts...)
+	return r.deleteReplica(id, replica, reason, facts...)
 }
 
-// writeFreed notes durably that a replica is never opened again.
-func (r *Manager) writeFreed(id peers.PartitionID, topic string, replica uint64) error {
-	f := freedFile{replicaFile{Topic: topic, TopicID: id.TopicID, Index: id.Index, Replica: replica}, r.now().UTC()}
-	buf, err := json.Marshal(f)
+// writeTombstone returns once the tombstone is durable.
+func (r *Manager) writeTombstone(id cluster.RaftGroupID, replica uint64) error {
+	buf, err := json.Marshal(tombstoneFile{fileOf(id, replica), r.now().UTC()})
 	if err != nil {
 		return err
 	}
-	if err := vfs.WriteSealed(r.Fs, r.freedName(replica), buf); err != nil {
+	if err := vfs.WriteSealed(r.Fs, r.tombstoneName(replica), buf); err != nil {
 		return err
 	}
-	r.noteFreed(id, replica)
+	r.noteTombstone(id, replica)
 	return nil
 }
 
-// wasFreedLocked says that a replica must not be opened. The ids of a partition's
-// replicas grow: one below a freed id that is not here was freed before, or was
-// never begun.
-func (r *Manager) wasFreedLocked(id peers.PartitionID, replica uint64) bool {
+// wasRemovedLocked reports whether a tombstone forbids opening a replica. Replica ids only grow, so
+// a tombstone also covers the lower ids of its raft group that are not on disk.
+func (r *Manager) wasRemovedLocked(id cluster.RaftGroupID, replica uint64) bool {
 	_, here := r.onDisk[replica]
-	for freed := range r.freed[id] {
-		if freed == replica || freed > replica && !here {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.groups[id.Ref()].tombstones, func(removed uint64) bool { return removed == replica || removed > replica && !here })
 }
 
-// pruneFreed keeps of a partition's notes the newest, which covers the older
-// ones, and those of replicas that are still being removed.
-func (r *Manager) pruneFreed(id peers.PartitionID) error {
+// pruneTombstones deletes the tombstones that a raft group's newest one covers.
+func (r *Manager) pruneTombstones(id cluster.RaftGroupID) error {
 	r.mu.Lock()
-	var old []uint64
-	var newest uint64
-	for replica := range r.freed[id] {
-		newest = max(newest, replica)
-	}
-	for replica := range r.freed[id] {
-		if _, here := r.onDisk[replica]; !here && replica != newest {
-			old = append(old, replica)
+	all := slices.Compact(slices.Sorted(slices.Values(r.groups[id.Ref()].tombstones)))
+	r.mu.Unlock()
+	return r.dropTombstones(id, all[:max(len(all)-1, 0)])
+}
+
+// dropDeletedTombstones deletes the tombstones of deleted raft groups, which no placement can name.
+func (r *Manager) dropDeletedTombstones(v *cluster.View) (err error) {
+	obsolete := make(map[cluster.RaftGroupID][]uint64)
+	r.mu.Lock()
+	for _, g := range r.groups {
+		if len(g.tombstones) > 0 && v.IsDeleted(g.id) {
+			obsolete[g.id] = slices.Clone(g.tombstones)
 		}
 	}
 	r.mu.Unlock()
-	return r.dropFreed(id, old)
+	for id, replicas := range obsolete {
+		err = errors.Join(err, r.dropTombstones(id, replicas))
+	}
+	return err
 }
 
-// forgetFreed removes the notes of partitions whose topic has a tombstone:
-// nothing can name their replicas any more.
-func (r *Manager) forgetFreed(v *cluster.View) error {
-	if len(v.Deleted) == 0 {
-		return nil
-	}
-	notes := make(map[peers.PartitionID][]uint64)
-	r.mu.Lock()
-	for id, replicas := range r.freed {
-		if _, deleted := v.Deleted[id.TopicID]; !deleted {
+// dropTombstones deletes tombstones, except those of replicas that are still on disk.
+func (r *Manager) dropTombstones(id cluster.RaftGroupID, replicas []uint64) error {
+	for _, replica := range replicas {
+		if _, here := r.stored(replica); here {
 			continue
 		}
-		for replica := range replicas {
-			if _, here := r.onDisk[replica]; !here {
-				notes[id] = append(notes[id], replica)
-			}
+		if err := r.Fs.RemoveAll(r.tombstoneName(replica)); err != nil {
+			return fmt.Errorf("remove the tombstone of replica %d: %w", replica, err)
 		}
-	}
-	r.mu.Unlock()
-	var errs []error
-	for id, replicas := range notes {
-		errs = append(errs, r.dropFreed(id, replicas))
-	}
-	return errors.Join(errs...)
-}
-
-func (r *Manager) dropFreed(id peers.PartitionID, notes []uint64) error {
-	for _, replica := range notes {
-		if err := r.Fs.RemoveAll(r.freedName(replica)); err != nil {
-			return fmt.Errorf("remove the note that replica %d was freed: %w", replica, err)
-		}
-		r.mu.Lock()
-		delete(r.freed[id], replica)
-		if len(r.freed[id]) == 0 {
-			delete(r.freed, id)
-		}
-		r.mu.Unlock()
+		r.update(id, func(g *groupState) {
+			g.tombstones = slices.DeleteFunc(g.tombstones, func(other uint64) bool { return other == replica })
+		})
 	}
 	return nil
 }
 
-// halfFreed are the replicas on disk whose removal a crash or an error has
-// interrupted.
-func (r *Manager) halfFreed() map[uint64]peers.PartitionID {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	half := make(map[uint64]peers.PartitionID)
-	for id, replicas := range r.freed {
-		for replica := range replicas {
-			if _, here := r.onDisk[replica]; here {
-				half[replica] = id
-			}
-		}
-	}
-	return half
+// halfRemoved returns the replicas whose removal was interrupted by a crash or an error.
+func (r *Manager) halfRemoved() []replicaFile {
+	return r.storedWhere(func(f replicaFile) bool { return r.wasRemovedLocked(f.raftGroup(), f.Replica) })
 }
 
-// finishFreed removes what an interrupted removal has left.
-func (r *Manager) finishFreed(id peers.PartitionID, replica uint64) error {
-	if err := r.deleteOne(id, replica, "which had begun before"); err != nil {
+func (r *Manager) finishRemoval(id cluster.RaftGroupID, replica uint64) error {
+	if err := r.deleteReplica(id, replica, "its removal had been interrupted"); err != nil {
 		return err
 	}
-	return r.pruneFreed(id)
+	return r.pruneTombstones(id)
 }
 
-// refused are the replicas that assignments place here and that were freed.
-// names are the topics by id.
-func (r *Manager) refused(v *cluster.View, names map[string]string) (all []uint64) {
+// removedButAssigned returns the sorted replicas that are placed on this node and were removed from it.
+func (r *Manager) removedButAssigned(v *cluster.View) (all []uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for id := range r.freed {
-		a, _ := v.Assigned(cluster.TopicPartition{Topic: names[id.TopicID], Partition: id.Index})
-		if a.TopicID != id.TopicID {
+	for _, state := range r.groups {
+		if len(state.tombstones) == 0 {
 			continue
 		}
-		for _, rep := range a.Replicas {
-			if rep.Node == r.self && rep.Incarnation == r.incarnation && r.wasFreedLocked(id, rep.ID) {
+		g, _ := v.RaftGroup(state.id)
+		for _, rep := range g.Replicas {
+			if rep.Node == r.self && rep.Incarnation == r.incarnation && r.wasRemovedLocked(g.ID, rep.ID) {
 				all = append(all, rep.ID)
 			}
 		}
@@ -196,11 +149,11 @@ func (r *Manager) refused(v *cluster.View, names map[string]string) (all []uint6
 	return all
 }
 
-// refuse says once that a replica is not opened again.
-func (r *Manager) refuse(id peers.PartitionID, topic string, replica uint64) {
-	err := fmt.Errorf("replica %d was freed here", replica)
-	if r.sayOnce(id, err) {
-		r.log.Error("an assignment names a replica that was removed from this node; the controller will replace it",
-			"topic", topic, "partition", id.Index, "replica", replica)
+// warnOfRemoved logs once that a placement names a removed replica.
+func (r *Manager) warnOfRemoved(id cluster.RaftGroupID, replica uint64) {
+	problem, isNew := fmt.Sprint("removed ", replica), false
+	r.update(id, func(g *groupState) { g.logged, isNew = problem, g.logged != problem })
+	if isNew {
+		r.log.Error("an assignment names a replica that was removed from this node; the controller will replace it", id.LogAttrs("replica", replica)...)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
@@ -54,13 +53,13 @@ func freedCrash(t *testing.T, n int64, rnd *rand.Rand) (crashed, open bool) {
 	}
 	l.r.Reconcile(t.Context(), viewOf(before))
 	appendBatches(t, l.lead(t), loneBatches)
-	if err := l.r.closeOne(71); err != nil {
+	if err := l.r.closeReplica(71); err != nil {
 		t.Fatal(err)
 	}
 	mem.ArmCrash(n)
-	err = l.r.freeOne(lonePartition, "t", 71, "as a test wants it")
+	err = l.r.removeReplaced(loneGroup, 71, "as a test wants it")
 	if err == nil {
-		err = l.r.pruneFreed(lonePartition)
+		err = l.r.pruneTombstones(loneGroup)
 	}
 	if crashed = mem.Crashed(); !crashed {
 		if err != nil {
@@ -83,7 +82,7 @@ func freedCrash(t *testing.T, n int64, rnd *rand.Rand) (crashed, open bool) {
 	var refused []uint64
 	for range 2 {
 		l.r.Reconcile(t.Context(), viewOf(before))
-		refused = l.r.refused(viewOf(before), map[string]string{"T": "t"})
+		refused = l.r.removedButAssigned(viewOf(before))
 		if _, open = l.r.Get(lonePartition); open && len(refused) > 0 {
 			t.Fatalf("%s: opened again, refused %v", what, refused)
 		}
@@ -106,18 +105,18 @@ func freedCrash(t *testing.T, n int64, rnd *rand.Rand) (crashed, open bool) {
 func TestFreedIds(t *testing.T) {
 	fsys := vfs.NewMem()
 	r := diskReplicas(t, fsys)
-	x, y := peers.PartitionID{TopicID: "x", Index: 0}, peers.PartitionID{TopicID: "y", Index: 0}
+	x, y := solo("x", 0), solo("y", 0)
 	if err := r.writeReplicaFile(replicaFile{Topic: "t", TopicID: "x", Replica: 5}); err != nil {
 		t.Fatal(err)
 	}
-	for replica, id := range map[uint64]peers.PartitionID{4: x, 7: x, 9: x, 20: y} {
-		if err := errors.Join(r.writeFreed(id, "t", replica), r.pruneFreed(id)); err != nil {
+	for replica, id := range map[uint64]cluster.RaftGroupID{4: x, 7: x, 9: x, 20: y} {
+		if err := errors.Join(r.writeTombstone(id, replica), r.pruneTombstones(id)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	r = diskReplicas(t, fsys)
 	for _, c := range []struct {
-		id      peers.PartitionID
+		id      cluster.RaftGroupID
 		replica uint64
 		freed   bool
 	}{
@@ -125,15 +124,15 @@ func TestFreedIds(t *testing.T) {
 		{x, 5, false}, // it is here still
 		{x, 10, false}, {x, 20, false},
 		{y, 20, true}, {y, 9, true}, {y, 21, false},
-		{peers.PartitionID{TopicID: "x", Index: 1}, 9, false}, {peers.PartitionID{TopicID: "z", Index: 0}, 1, false},
+		{solo("x", 1), 9, false}, {solo("z", 0), 1, false},
 	} {
-		a := cluster.Assignment{TopicID: c.id.TopicID, Replicas: []cluster.Replica{{Node: 2, ID: 1, Incarnation: "i2"}, {Node: 1, ID: c.replica, Incarnation: "i1"}}}
-		replica, mine, freed := r.mine(c.id, a)
+		a := cluster.RaftGroup{ID: c.id, Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 2, ID: 1, Incarnation: "i2"}, {Node: 1, ID: c.replica, Incarnation: "i1"}}}}
+		replica, mine, freed := r.assignedHere(a)
 		if replica != c.replica || mine == freed || freed != c.freed {
 			t.Errorf("%v, replica %d: it is %d, mine %t, freed %t", c.id, c.replica, replica, mine, freed)
 		}
 	}
-	if err := r.forgetFreed(&cluster.View{Deleted: map[string]cluster.Tombstone{"x": {}}}); err != nil {
+	if err := r.dropDeletedTombstones(&cluster.View{Deleted: map[string]cluster.Tombstone{"x": {}}}); err != nil {
 		t.Fatal(err)
 	}
 	names, err := fsys.List("/data/partitions")

@@ -176,7 +176,7 @@ func (m *nodeMetrics) collectPartitions(v *cluster.View, gauge func(*prometheus.
 	}
 	var bytes int64
 	topics := make(map[string]int64)
-	for _, o := range n.replicas.All() {
+	for _, o := range n.replicas.Partitions() {
 		size := o.Partition.Size()
 		bytes += size
 		topics[n.partitionMetrics.TopicLabel(o.Topic)] += size

@@ -63,6 +63,12 @@ func (n *Node) onStatus(id peers.PartitionID, replica uint64, s replication.Stat
 	n.changes.NotifyOf(id) // a follower that hears of its leader from raft tells its clients
 }
 
+// onShardStatus is onStatus for a shard.
+func (n *Node) onShardStatus(id cluster.RaftGroupID, replica uint64, s replication.Status) {
+	n.leaders.SetShard(id, replica, s.Term, s.Leading)
+	n.changes.NotifyOf() // requests may be waiting for a partition that the shard has not added yet
+}
+
 // wake makes everybody look again.
 func (n *Node) wake() {
 	n.changes.Notify()

@@ -69,7 +69,7 @@ func (f *groupFilter) choose(group uint64, slots ...uint32) (l label, wanted boo
 	}
 	var chosen []string
 	for _, slot := range slots {
-		if tp, ok := names[slot]; ok && !tp.IsShard() && (whole || f.matches(tp)) {
+		if tp, ok := names[slot]; ok && !raftGroupOf(tp).IsShard() && (whole || f.matches(tp)) {
 			chosen = append(chosen, nameOf(tp))
 		}
 	}

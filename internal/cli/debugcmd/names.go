@@ -20,6 +20,11 @@ import (
 // partition with its own raft group, or a shard.
 type replicaNames map[uint64]map[uint32]cluster.TopicPartition
 
+// raftGroupOf decodes the name in slot 0, which is kept as replica.json has it.
+func raftGroupOf(stored cluster.TopicPartition) cluster.RaftGroupID {
+	return cluster.DecodeRaftGroupID(stored.Topic, "", stored.Partition)
+}
+
 // read adds the names of the data directory that a path is in, if it is in one. The files may be
 // corrupt, so it takes what it can read, and leaves errors to the command that shows each file.
 func (n replicaNames) read(path string, done map[string]bool) {
@@ -61,7 +66,7 @@ func (n replicaNames) readSlots(dir string) {
 	assignments, _ := cluster.SavedAssignments(offline, dir)
 	for tp, a := range assignments {
 		for _, r := range slices.Concat(a.Replicas, a.Former) {
-			if n[r.ID][0] == cluster.ShardTP(a.Shard) {
+			if raftGroupOf(n[r.ID][0]) == cluster.ShardID(a.Shard) && a.Slot > 0 {
 				n.add(r.ID, partition.Identity{Slot: a.Slot, Topic: tp.Topic, Index: tp.Partition})
 			}
 		}

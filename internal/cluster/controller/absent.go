@@ -21,11 +21,11 @@ func (w *world) standIns(factor int) (chosen []standIn, ok bool) {
 		return nil, true
 	}
 	incarnations := make(map[int32]string)
-	for i := range w.parts {
-		for _, r := range w.parts[i].a.Replicas {
+	w.eachPlacement(func(p *cluster.Placement) {
+		for _, r := range p.Replicas {
 			incarnations[r.Node] = r.Incarnation
 		}
-	}
+	})
 	if w.facts.Met != nil {
 		for _, n := range w.facts.Met() {
 			incarnations[n.Node] = n.Incarnation

@@ -15,8 +15,7 @@ const (
 	minBytesApart = 64 << 20
 )
 
-// calm says that the balancer may work: nobody is away or about to go, and
-// nothing has to be moved for other reasons.
+// calm reports whether the balancer may run: no node is down or draining, and no other move is due.
 func (w *world) calm() bool {
 	if w.view.Rebalance.Paused || w.facts.Unsettled || w.pending || w.facts.Moves <= 0 {
 		return false
@@ -27,9 +26,8 @@ func (w *world) calm() bool {
 	})
 }
 
-// balance moves replicas from full nodes to empty ones: first where a
-// partition has two replicas in a rack while another rack has none, then by
-// the number of replicas, then by bytes. A difference of one replica stays.
+// balance moves replicas from full nodes to empty ones. It spreads each raft group over the racks,
+// then evens out partitions per node, then bytes. It tolerates a difference of one partition.
 func balance(w *world) {
 	if !w.calm() || w.budget <= 0 || len(w.takers) < 2 {
 		return
@@ -50,61 +48,60 @@ func balance(w *world) {
 	}
 }
 
-// ofSystem says that a partition has group coordinators. Those move last: every member of
-// their groups has to find the new one.
-func (w *world) ofSystem(p *part) bool {
-	_, is := w.facts.Replicas[p.tp.Topic]
+// ofSystem reports whether a raft group belongs to an internal topic. Those move last, because their
+// clients have to find a new coordinator.
+func (w *world) ofSystem(g *raftGroup) bool {
+	_, is := w.facts.Replicas[g.ID.Topic()]
 	return is
 }
 
-// movable says that the balancer may touch a partition.
-func (w *world) movable(p *part) bool { return !p.touched && !p.pinned && w.whole(p) }
+// movable reports whether the balancer may change a raft group.
+func (w *world) movable(g *raftGroup) bool { return !g.touched && !g.pinned && w.whole(g) }
 
-// spreadRacks moves a replica out of a rack that has two more of a partition
-// than another one which has room.
+// spreadRacks moves a replica if its rack has two more replicas of the raft group than another rack
+// with room.
 func (w *world) spreadRacks() {
 	if w.racks < 2 {
 		return
 	}
 	here := make([]int, w.racks)
-	for i := range w.parts {
-		p := &w.parts[i]
+	for _, g := range w.groups {
 		if w.budget <= 0 {
 			return
 		}
 		clear(here)
 		most := 0
-		for _, n := range p.nodes {
+		for _, n := range g.nodes {
 			here[n.rack.index]++
 			most = max(most, here[n.rack.index])
 		}
-		if most < 2 || !w.movable(p) {
+		if most < 2 || !w.movable(g) {
 			continue
 		}
-		to := w.best(p.nodes, here, p.bytes)
+		to := w.best(g.nodes, here, g.bytes)
 		if to == nil || here[to.rack.index]+2 > most {
 			continue
 		}
 		from := -1
-		for i, n := range p.nodes {
-			if here[n.rack.index] == most && (from < 0 || n.replicas > p.nodes[from].replicas) {
+		for i, n := range g.nodes {
+			if here[n.rack.index] == most && (from < 0 || n.replicas > g.nodes[from].replicas) {
 				from = i
 			}
 		}
-		w.move(p, from, to, "balancing racks")
+		w.move(g, from, to, "balancing racks")
 	}
 }
 
 // move gives the place of one replica to another node.
-func (w *world) move(p *part, index int, to *node, why string) {
-	from := p.nodes[index]
-	replicas := slices.Clone(p.a.Replicas)
+func (w *world) move(g *raftGroup, index int, to *node, why string) {
+	from := g.nodes[index]
+	replicas := slices.Clone(g.Replicas)
 	replicas[index] = cluster.Replica{Node: to.id, Incarnation: to.incarnation}
-	w.replace(p, replicas, why)
-	w.shift(p, from, to)
+	w.replace(g, replicas, why)
+	w.shift(g, from, to)
 	if index == 0 {
-		from.leads -= p.weight()
-		to.leads += p.weight()
+		from.leads -= g.weight()
+		to.leads += g.weight()
 	}
 	w.budget--
 }
@@ -112,19 +109,19 @@ func (w *world) move(p *part, index int, to *node, why string) {
 // balancer finds what to move from one node to another.
 type balancer struct {
 	*world
-	system bool            // partitions of the system may move too
-	on     map[*node][]int // movable partitions by their nodes; made when it is needed
+	system bool                   // partitions of the system may move too
+	on     map[*node][]*raftGroup // movable raft groups by their nodes; made when it is needed
 }
 
 func (b *balancer) index() {
 	if b.on != nil {
 		return
 	}
-	b.on = make(map[*node][]int, len(b.order))
-	for i := range b.parts {
-		if p := &b.parts[i]; b.movable(p) && (b.system || !b.ofSystem(p)) {
-			for _, n := range p.nodes {
-				b.on[n] = append(b.on[n], i)
+	b.on = make(map[*node][]*raftGroup, len(b.order))
+	for _, g := range b.groups {
+		if b.movable(g) && (b.system || !b.ofSystem(g)) {
+			for _, n := range g.nodes {
+				b.on[n] = append(b.on[n], g)
 			}
 		}
 	}
@@ -210,28 +207,26 @@ func (b *balancer) levelBytes() bool {
 // wanted says whether a node should get a replica of so many bytes and partitions.
 type wanted func(to *node, size int64, weight int) bool
 
-// give moves one replica away from a node: to the first taker that is wanted
-// and can have one of its partitions, the one whose size is nearest to what
-// fits. No partition gets more replicas into one rack than it has in another.
+// give moves one replica off a node, to the first wanted taker that can accept one. It picks the
+// replica whose size is closest to fit, and never worsens a raft group's spread over racks.
 func (b *balancer) give(from *node, takers []*node, why string, want wanted, fit func(*node) int64) bool {
 	racks := b.byRack(from, takers, want)
 	if len(racks) == 0 {
 		return false
 	}
-	var best *part
+	var best *raftGroup
 	rank, off := len(takers), int64(0)
-	for _, i := range b.on[from] {
-		p := &b.parts[i]
-		if p.touched {
+	for _, g := range b.on[from] {
+		if g.touched {
 			continue
 		}
-		r := b.reach(p, from, racks, takers, want)
+		r := b.reach(g, from, racks, takers, want)
 		if r > rank || r == len(takers) {
 			continue
 		}
 		size := fit(takers[r])
-		if d := max(p.bytes-size, size-p.bytes); r < rank || d < off {
-			best, rank, off = p, r, d
+		if d := max(g.bytes-size, size-g.bytes); r < rank || d < off {
+			best, rank, off = g, r, d
 		}
 		if rank == racks[0].ranks[0] && off == 0 {
 			break // there is no better one
@@ -266,14 +261,13 @@ func (b *balancer) byRack(from *node, takers []*node, want wanted) (racks []choi
 	return racks
 }
 
-// reach is the rank of the best taker that can have a partition of from;
-// len(takers) if there is none.
-func (b *balancer) reach(p *part, from *node, racks []choice, takers []*node, want wanted) int {
+// reach returns the rank of the best taker for from's replica of a raft group, or len(takers).
+func (b *balancer) reach(g *raftGroup, from *node, racks []choice, takers []*node, want wanted) int {
 	best := len(takers)
 	for _, c := range racks {
 		if c.rack != from.rack {
 			there, here := 0, 0
-			for _, n := range p.nodes {
+			for _, n := range g.nodes {
 				switch n.rack {
 				case c.rack:
 					there++
@@ -289,7 +283,7 @@ func (b *balancer) reach(p *part, from *node, racks []choice, takers []*node, wa
 			if rank >= best {
 				break
 			}
-			if to := takers[rank]; want(to, p.bytes, p.weight()) && to.holds(p.bytes) && !slices.Contains(p.nodes, to) {
+			if to := takers[rank]; want(to, g.bytes, g.weight()) && to.holds(g.bytes) && !slices.Contains(g.nodes, to) {
 				best = rank
 				break
 			}

@@ -32,7 +32,8 @@ func (w *world) spare(from, to *node) int {
 	return min(from.replicas-sum/n, (sum+n-1)/n-to.replicas, (from.replicas-to.replicas)-1)
 }
 
-// splitToLevel splits off a shard what level can move, when no whole shard is small enough.
+// splitToLevel splits off as many partitions as level needs to move, if no whole shard is small
+// enough.
 func (b *balancer) splitToLevel() {
 	off := b.outliers(func(n *node) int { return n.replicas })
 	takers := slices.Clone(b.takers)
@@ -44,11 +45,10 @@ func (b *balancer) splitToLevel() {
 			continue
 		}
 		b.index()
-		for _, i := range b.on[from] {
-			p := &b.parts[i]
-			if rank := b.reach(p, from, racks, takers, want); rank < len(takers) && len(p.members) > 1 {
-				n := min(max(b.spare(from, takers[rank]), 1), len(p.members)-1)
-				b.split(p, p.members[:n], "no whole shard can balance the nodes")
+		for _, g := range b.on[from] {
+			if rank := b.reach(g, from, racks, takers, want); rank < len(takers) && len(g.partitions) > 1 {
+				n := min(max(b.spare(from, takers[rank]), 1), len(g.partitions)-1)
+				b.split(g, g.partitions[:n], "no whole shard can balance the nodes")
 				return
 			}
 		}
@@ -58,44 +58,43 @@ func (b *balancer) splitToLevel() {
 // reorderShards gives up to room shards of several partitions another preferred leader, where
 // that brings two nodes closer together.
 func (w *world) reorderShards(room int) {
-	for i := range w.shards() {
-		p := &w.shards()[i]
-		if room <= 0 || p.weight() < 2 || !w.movable(p) {
+	for _, g := range w.shards {
+		if room <= 0 || g.weight() < 2 || !w.movable(g) {
 			continue
 		}
-		best := p.leastPreferred()
-		if from, to := p.nodes[0], p.nodes[best]; from.leads-to.leads > p.weight() {
-			from.leads, to.leads, room = from.leads-p.weight(), to.leads+p.weight(), room-1
-			replicas := slices.Concat([]cluster.Replica{p.a.Replicas[best]}, p.a.Replicas[:best], p.a.Replicas[best+1:])
-			w.replace(p, replicas, "balancing leaderships")
+		best := g.leastPreferred()
+		if from, to := g.nodes[0], g.nodes[best]; from.leads-to.leads > g.weight() {
+			from.leads, to.leads, room = from.leads-g.weight(), to.leads+g.weight(), room-1
+			replicas := slices.Concat([]cluster.Replica{g.Replicas[best]}, g.Replicas[:best], g.Replicas[best+1:])
+			w.replace(g, replicas, "balancing leaderships")
 		}
 	}
 }
 
 // leastPreferred returns the index of the replica whose node could lead, and leads the least.
-func (p *part) leastPreferred() (best int) {
-	for i, n := range p.nodes {
-		if n.takes() && n.leads < p.nodes[best].leads {
+func (g *raftGroup) leastPreferred() (best int) {
+	for i, n := range g.nodes {
+		if n.takes() && n.leads < g.nodes[best].leads {
 			best = i
 		}
 	}
 	return best
 }
 
-// splitToLead splits off a shard what can get another preferred leader, when no whole shard is small enough.
+// splitToLead splits off partitions that can then get another preferred leader, if no whole shard is
+// small enough.
 func (w *world) splitToLead() {
 	if !slices.ContainsFunc(w.takers, w.outliers(func(n *node) int { return n.leads })) {
 		return
 	}
-	var best *part
+	var best *raftGroup
 	most := 1
-	for i := range w.shards() {
-		p := &w.shards()[i]
-		if gap := p.nodes[0].leads - p.nodes[p.leastPreferred()].leads; gap > most && len(p.members) > 1 && w.movable(p) {
-			best, most = p, gap
+	for _, g := range w.shards {
+		if gap := g.nodes[0].leads - g.nodes[g.leastPreferred()].leads; gap > most && len(g.partitions) > 1 && w.movable(g) {
+			best, most = g, gap
 		}
 	}
 	if best != nil {
-		w.split(best, best.members[:min(most/2, len(best.members)-1)], "no whole shard can balance the leaderships")
+		w.split(best, best.partitions[:min(most/2, len(best.partitions)-1)], "no whole shard can balance the leaderships")
 	}
 }

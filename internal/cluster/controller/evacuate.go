@@ -8,57 +8,51 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
-// evacuate replaces the replicas of nodes that are away for too long, and those
-// of decommissioned nodes: first those that are lost, and of them first the
-// partitions that have the fewest replicas left.
+// evacuate replaces the replicas on nodes that are decommissioned or have been down for too long. Lost
+// replicas come first, starting with the raft groups that have the fewest left.
 func evacuate(w *world) {
 	if !w.findLeaving() {
 		return
 	}
 	type task struct {
-		p     *part
+		g     *raftGroup
 		index int
 		live  int
 	}
 	var tasks []task
-	for i := range w.parts {
-		p := &w.parts[i]
-		if p.member() {
-			continue
-		}
+	for _, g := range w.groups {
 		// One that a change waits for goes first: the others wait for the change.
-		index := slices.IndexFunc(p.a.Replicas, func(r cluster.Replica) bool {
+		index := slices.IndexFunc(g.Replicas, func(r cluster.Replica) bool {
 			n := w.nodes[r.Node]
-			return n.leaving != "" && n.away && !hasID(p.voters(), r.ID)
+			return n.leaving != "" && n.away && !hasID(g.voters(), r.ID)
 		})
 		if index < 0 {
-			index = slices.IndexFunc(p.nodes, func(n *node) bool { return n.leaving != "" && n.away })
+			index = slices.IndexFunc(g.nodes, func(n *node) bool { return n.leaving != "" && n.away })
 		}
 		if index < 0 {
-			index = slices.IndexFunc(p.nodes, func(n *node) bool { return n.leaving != "" })
+			index = slices.IndexFunc(g.nodes, func(n *node) bool { return n.leaving != "" })
 		}
 		if index < 0 {
 			continue
 		}
 		w.pending = true
-		if p.touched {
+		if g.touched {
 			continue
 		}
-		live := len(p.nodes) + 1
-		if p.nodes[index].away {
-			live = w.fits(p, p.a.Replicas)
+		live := len(g.nodes) + 1
+		if g.nodes[index].away {
+			live = w.fits(g, g.Replicas)
 		}
-		tasks = append(tasks, task{p, index, live})
+		tasks = append(tasks, task{g, index, live})
 	}
 	slices.SortStableFunc(tasks, func(a, b task) int { return cmp.Compare(a.live, b.live) })
 	for _, t := range tasks {
-		w.rehome(t.p, t.index)
+		w.rehome(t.g, t.index)
 	}
 }
 
-// findLeaving notes which nodes can't keep their replicas, and why; false if
-// there are none. When most nodes are away at once, it is etcd or the network
-// that fails, not the nodes.
+// findLeaving marks the nodes whose replicas must move, and reports whether there are any. If most
+// nodes are down at once it reports none, because etcd or the network is the likelier cause.
 func (w *world) findLeaving() (some bool) {
 	holders, away := 0, 0
 	for _, n := range w.order {
@@ -89,47 +83,46 @@ func (w *world) findLeaving() (some bool) {
 	return some
 }
 
-// rehome gives the replica of a node that leaves to another one. A partition
-// that is changing is left to end that, unless the replica that it waits for is
-// the one that is lost.
-func (w *world) rehome(p *part, index int) {
-	from, lost := p.nodes[index], p.a.Replicas[index]
-	late := !p.settled()
-	if why := w.unsafe(p, p.a.Replicas); p.leader == nil && why != "" {
-		w.blocked(p.tp, from.leaving+", and "+why)
+// rehome moves one replica off a leaving node. A raft group first completes its current change, unless
+// that change waits for this very replica.
+func (w *world) rehome(g *raftGroup, index int) {
+	from, lost := g.nodes[index], g.Replicas[index]
+	late := !g.settled()
+	if why := w.unsafe(g, g.Replicas); g.leader == nil && why != "" {
+		w.blockedGroup(g, from.leaving+", and "+why)
 		return
 	}
-	if late && (p.leader == nil || !p.seen || len(p.a.Former) == 0 || hasID(p.a.Former, lost.ID)) {
+	if late && (g.leader == nil || !g.seen || len(g.Former) == 0 || hasID(g.Former, lost.ID)) {
 		return
 	}
 	w.here = append(w.here[:0], make([]int, w.racks)...)
-	for i, n := range p.nodes {
+	for i, n := range g.nodes {
 		if i != index {
 			w.here[n.rack.index]++
 		}
 	}
-	taken := p.nodes
+	taken := g.nodes
 	if late {
-		for _, r := range p.a.Former { // they go only when the change is done
+		for _, r := range g.Former { // they go only when the change is done
 			taken = append(taken, w.nodes[r.Node])
 		}
 	}
-	next, to := w.stays(p, lost)
+	next, to := w.stays(g, lost)
 	if to == nil {
-		if to = w.best(taken, w.here, p.bytes); to == nil {
-			why := fmt.Sprintf("%d replicas need as many ready nodes, there are %d", len(p.nodes), len(w.takers))
-			if len(w.takers) >= len(p.nodes) {
+		if to = w.best(taken, w.here, g.bytes); to == nil {
+			why := fmt.Sprintf("%d replicas need as many ready nodes, there are %d", len(g.nodes), len(w.takers))
+			if len(w.takers) >= len(g.nodes) {
 				why = "every ready node already has a replica of the partition, is still removing one, or has no room for one"
 			}
-			w.blocked(p.tp, fmt.Sprintf("%s, and its replicas have nowhere to go: %s", from.leaving, why))
+			w.blockedGroup(g, fmt.Sprintf("%s, and its replicas have nowhere to go: %s", from.leaving, why))
 			return
 		}
 		next = cluster.Replica{Node: to.id, Incarnation: to.incarnation}
 	}
-	replicas := slices.Clone(p.a.Replicas)
+	replicas := slices.Clone(g.Replicas)
 	replicas[index] = next
-	if why := w.unsafe(p, replicas); why != "" {
-		w.blocked(p.tp, from.leaving+", and "+why)
+	if why := w.unsafe(g, replicas); why != "" {
+		w.blockedGroup(g, from.leaving+", and "+why)
 		return
 	}
 	if !late {
@@ -142,17 +135,17 @@ func (w *world) rehome(p *part, index int) {
 		}
 		*places--
 	}
-	w.lead(p, replicas, index)
-	w.replace(p, replicas, from.leaving)
-	w.shift(p, from, to)
+	w.lead(g, replicas, index)
+	w.replace(g, replicas, from.leaving)
+	w.shift(g, from, to)
 }
 
-// stays finds a former replica, and its node, that can stay instead of one that has
-// not arrived: it has the data, and is removed only once the new ones are there.
-func (w *world) stays(p *part, lost cluster.Replica) (cluster.Replica, *node) {
-	if !p.settled() && !w.fit(p, lost) {
-		for _, r := range p.a.Former {
-			if n := w.nodes[r.Node]; !hasNode(p.a.Replicas, r.Node) && w.live(r) && n.wish == "" {
+// stays returns a former replica, and its node, that can remain in place of a new one that was lost
+// before it caught up. The former replica still has the data.
+func (w *world) stays(g *raftGroup, lost cluster.Replica) (cluster.Replica, *node) {
+	if !g.settled() && !w.fit(g, lost) {
+		for _, r := range g.Former {
+			if n := w.nodes[r.Node]; !hasNode(g.Replicas, r.Node) && w.live(r) && n.wish == "" {
 				return r, n
 			}
 		}
@@ -160,19 +153,19 @@ func (w *world) stays(p *part, lost cluster.Replica) (cluster.Replica, *node) {
 	return cluster.Replica{}, nil
 }
 
-// lead puts the member that is preferred least often first, if the one that
-// was first is replaced: the new one has to catch up before it can lead.
-func (w *world) lead(p *part, replicas []cluster.Replica, index int) {
+// lead picks another preferred leader if the first replica is being replaced, because its replacement
+// cannot lead until it has caught up.
+func (w *world) lead(g *raftGroup, replicas []cluster.Replica, index int) {
 	if index > 0 {
 		return
 	}
-	p.nodes[0].leads -= p.weight()
+	g.nodes[0].leads -= g.weight()
 	best := 0
 	for i := 1; i < len(replicas); i++ {
-		if n := p.nodes[i]; n.takes() && (best == 0 || n.leads < p.nodes[best].leads) {
+		if n := g.nodes[i]; n.takes() && (best == 0 || n.leads < g.nodes[best].leads) {
 			best = i
 		}
 	}
 	replicas[0], replicas[best] = replicas[best], replicas[0]
-	w.nodes[replicas[0].Node].leads += p.weight()
+	w.nodes[replicas[0].Node].leads += g.weight()
 }

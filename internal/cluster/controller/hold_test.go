@@ -82,7 +82,7 @@ func TestFormerNumbersStayTaken(t *testing.T) {
 // TestAwayTwice: a node that was back is not replaced for having been away before.
 func TestAwayTwice(t *testing.T) {
 	w := term{logger: slog.New(slog.DiscardHandler), away: map[int32]time.Time{}}
-	gone := cluster.View{Assignments: map[cluster.TopicPartition]cluster.Assignment{{Topic: "t"}: {Replicas: []cluster.Replica{{Node: 1}}}}}
+	gone := cluster.View{Assignments: map[cluster.TopicPartition]cluster.Assignment{{Topic: "t"}: {Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 1}}}}}}
 	back := gone
 	back.Nodes = map[int32]cluster.Node{1: {}}
 	for i, v := range []*cluster.View{&gone, &back, &gone, &gone} {

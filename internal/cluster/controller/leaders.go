@@ -31,36 +31,37 @@ func balanceLeaders(w *world) {
 	}
 }
 
-// reorder changes the preferred leaders of up to room partitions, with or without the system's.
+// reorder changes the preferred leaders of up to room raft groups with one partition each. system
+// includes internal topics.
 func (w *world) reorder(room int, system bool) {
-	var parts []*part
+	var groups []*raftGroup
 	var members [][]*node
 	total := 0
-	for i := range w.parts {
-		if p := &w.parts[i]; !p.touched && !p.pinned && len(p.nodes) > 1 && p.weight() == 1 && w.whole(p) && (system || !w.ofSystem(p)) {
-			parts = append(parts, p)
-			total += len(p.nodes)
+	for _, g := range w.groups {
+		if !g.touched && !g.pinned && len(g.nodes) > 1 && g.weight() == 1 && w.whole(g) && (system || !w.ofSystem(g)) {
+			groups = append(groups, g)
+			total += len(g.nodes)
 		}
 	}
 	all := make([]*node, 0, total)
-	for _, p := range parts {
+	for _, g := range groups {
 		from := len(all)
-		all = append(all, p.nodes...)
+		all = append(all, g.nodes...)
 		members = append(members, all[from:len(all):len(all)])
 	}
 	levelLeaders(w.takers, members, room)
-	for i, p := range parts {
-		if members[i][0] == p.nodes[0] {
+	for i, g := range groups {
+		if members[i][0] == g.nodes[0] {
 			continue
 		}
 		if room--; room < 0 {
 			return // one step may have changed several
 		}
-		replicas := make([]cluster.Replica, 0, len(p.nodes))
+		replicas := make([]cluster.Replica, 0, len(g.nodes))
 		for _, n := range members[i] {
-			replicas = append(replicas, p.a.Replicas[slices.Index(p.nodes, n)])
+			replicas = append(replicas, g.Replicas[slices.Index(g.nodes, n)])
 		}
-		w.replace(p, replicas, "balancing leaderships")
+		w.replace(g, replicas, "balancing leaderships")
 	}
 }
 

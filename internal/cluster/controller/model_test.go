@@ -30,13 +30,22 @@ func newModel() *model {
 	}}
 }
 
+// asAssignment fills in the assignment that a change of a partition's own raft group writes.
+func asAssignment(c Change) Change {
+	if c.Kind == cluster.Replace {
+		c.TP.Topic, c.Assignment.TopicID, c.TP.Partition = c.RaftGroup.ID.Encode()
+		c.Assignment.Placement = c.RaftGroup.Placement
+	}
+	return c
+}
+
 // apply does what etcd would do, conditions included.
 func (m *model) apply(changes []Change) error {
 	counter := m.ReplicaIDs.ModRevision
 	m.Revision++
 	for _, c := range changes {
-		switch c.Kind {
-		case cluster.Place, cluster.Replace:
+		switch c = asAssignment(c); c.Kind {
+		case cluster.Place, cluster.Replace, cluster.Follow:
 			if have := m.Assignments[c.TP].ModRevision; have != c.Revision {
 				return fmt.Errorf("%s: based on revision %d, it is %d", c, c.Revision, have)
 			}
@@ -167,7 +176,7 @@ func (m *model) do(t testing.TB, line string) string {
 		delete(m.Topics, args[0])
 	case "assign": // assign orders/0 id=… 1:7 2:8@oldincarnation
 		topic, part, _ := strings.Cut(args[0], "/")
-		a := cluster.Assignment{TopicID: opts["id"], Epoch: m.Meta.Epoch, Generation: num(opts["gen"], 1), ModRevision: m.Revision}
+		a := cluster.Assignment{TopicID: opts["id"], Placement: cluster.Placement{Epoch: m.Meta.Epoch, Generation: num(opts["gen"], 1), ModRevision: m.Revision}}
 		for _, r := range args[1:] {
 			r, inc, _ := strings.Cut(r, "@")
 			node, id, _ := strings.Cut(r, ":")

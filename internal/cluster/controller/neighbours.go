@@ -25,9 +25,9 @@ func (w *world) neighbours() *neighbours {
 	s := &neighbours{nodes: len(w.order)}
 	all := make([]int32, 3*s.nodes*s.nodes)
 	s.shared, s.led, s.second = all[:len(all)/3], all[len(all)/3:2*len(all)/3], all[2*len(all)/3:]
-	for i := range w.parts {
-		s.add(w.parts[i].nodes)
-		s.addSecond(w.parts[i].nodes)
+	for _, g := range w.groups {
+		s.add(g.nodes)
+		s.addSecond(g.nodes)
 	}
 	w.shares = s
 	return s

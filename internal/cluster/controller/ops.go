@@ -26,11 +26,11 @@ const (
 // operator works on the operations of one plan.
 type operator struct {
 	*world
-	ids     []string              // in the order in which they were asked for
-	ops     map[string]cluster.Op // as they shall be
-	wishes  map[*node]bool        // nodes whose wish has changed
-	changed []Change              // assignments, each after its operation
-	errands map[errandKey]*errand
+	ids      []string              // in the order in which they were asked for
+	ops      map[string]cluster.Op // as they shall be
+	wishes   map[*node]bool        // nodes whose wish has changed
+	changed  []Change              // assignments, each after its operation
+	requests map[shardRequestKey]*shardRequest
 }
 
 // operate reads what operators ask for: it begins operations, follows them, and
@@ -49,7 +49,7 @@ func operate(w *world) {
 		return cmp.Compare(o.ops[a].CreateRevision, o.ops[b].CreateRevision)
 	})
 	o.pin()
-	o.findErrands()
+	o.findRequests()
 	for _, id := range o.ids {
 		if op := o.ops[id]; !op.State.Final() {
 			o.step(id, &op)
@@ -57,19 +57,19 @@ func operate(w *world) {
 		}
 	}
 	o.write()
-	w.recruit()
+	w.findTakers()
 }
 
-// pin keeps the balancer from partitions that an operator has placed, as long
-// as the operation can be read.
+// pin keeps the balancer away from raft groups that an operator has placed, while the operation's key
+// exists.
 func (o *operator) pin() {
 	for _, id := range o.ids {
 		op := o.ops[id]
 		if op.Kind != cluster.OpMove && op.Kind != cluster.OpTransfer || op.State == cluster.OpRefused {
 			continue
 		}
-		if p := o.groupOf(o.find(op.TP())); p != nil {
-			p.pinned = true
+		if g := o.groupOf(&op); g != nil {
+			g.pinned = true
 		}
 	}
 }
@@ -133,7 +133,7 @@ func (o *operator) end(op *cluster.Op, state cluster.OpState, reason string) {
 func (o *operator) wish(n *node, state string) {
 	if n.wish != state {
 		n.wish, o.wishes[n] = state, true
-		o.recruit()
+		o.findTakers()
 	}
 }
 

@@ -37,17 +37,17 @@ func (o *operator) stepFactor(id string, op *cluster.Op, begun bool) {
 	}
 	progress := cluster.Progress{Total: int(topic.Partitions)}
 	groups, partitions := o.groupsOf(op.Topic)
-	for _, p := range groups {
-		p.pinned = p.pinned || len(p.members) > 0 && len(p.nodes) != want // it gets no new partitions
+	for _, g := range groups {
+		g.pinned = g.pinned || g.ID.IsShard() && len(g.nodes) != want // it gets no new partitions
 		switch {
-		case len(p.nodes) != want && len(partitions[p]) < len(p.members):
-			o.split(p, partitions[p], "their topic gets another replication factor")
-		case len(p.nodes) < want:
-			o.addReplicas(p, want)
-		case len(p.nodes) > want:
-			o.dropReplica(p)
-		case p.settled() && p.copied():
-			progress.Done += len(partitions[p])
+		case len(g.nodes) != want && len(partitions[g]) < len(g.partitions):
+			o.split(g, partitions[g], "their topic gets another replication factor")
+		case len(g.nodes) < want:
+			o.addReplicas(g, want)
+		case len(g.nodes) > want:
+			o.dropReplica(g)
+		case g.settled() && g.partitionsUpToDate():
+			progress.Done += len(partitions[g])
 		}
 	}
 	if op.Progress = &progress; known && progress.Done == progress.Total {
@@ -82,18 +82,18 @@ func (o *operator) factorAskedAgain(id string, op *cluster.Op) bool {
 	})
 }
 
-// dropReplica takes one replica from a partition: one that is not in sync, or else the one on
-// the fullest node in the most crowded rack.
-func (o *operator) dropReplica(p *part) {
-	if p.touched || !p.settled() {
+// dropReplica removes one replica of a raft group: one that is not in sync, or else the one on the
+// fullest node in the most crowded rack.
+func (o *operator) dropReplica(g *raftGroup) {
+	if g.touched || !g.settled() {
 		return
 	}
 	rank := func(i int) []int {
-		n, unfit, crowd, follows := p.nodes[i], 0, 0, 0
-		if !o.fit(p, p.a.Replicas[i]) {
+		n, unfit, crowd, follows := g.nodes[i], 0, 0, 0
+		if !o.fit(g, g.Replicas[i]) {
 			unfit = 1
 		}
-		for _, other := range p.nodes {
+		for _, other := range g.nodes {
 			if other.rack == n.rack {
 				crowd++
 			}
@@ -104,14 +104,14 @@ func (o *operator) dropReplica(p *part) {
 		return []int{unfit, crowd, follows, n.replicas}
 	}
 	drop := 0
-	for i := range p.nodes {
+	for i := range g.nodes {
 		if slices.Compare(rank(i), rank(drop)) > 0 {
 			drop = i
 		}
 	}
-	replicas := slices.Delete(slices.Clone(p.a.Replicas), drop, drop+1)
-	if o.unsafe(p, replicas) == "" {
-		p.nodes[drop].replicas -= p.weight()
-		o.replace(p, replicas, "an operator asked for fewer replicas")
+	replicas := slices.Delete(slices.Clone(g.Replicas), drop, drop+1)
+	if o.unsafe(g, replicas) == "" {
+		g.nodes[drop].replicas -= g.weight()
+		o.replace(g, replicas, "an operator asked for fewer replicas")
 	}
 }

@@ -80,14 +80,15 @@ func (o *operator) undrain(id string, op *cluster.Op, n *node) {
 	o.end(op, cluster.OpDone, reason)
 }
 
-// heirs counts who could lead a partition instead of a node: at all, and now.
-func (o *operator) heirs(p *part, than *node) (ever, now int) {
-	for i, n := range p.nodes {
+// heirs counts the replicas that could take a raft group's leadership from a node, eventually and
+// right now.
+func (o *operator) heirs(g *raftGroup, than *node) (ever, now int) {
+	for i, n := range g.nodes {
 		if n == than || n.wish != "" {
 			continue
 		}
 		ever++
-		if n.state == cluster.StateReady && o.fit(p, p.a.Replicas[i]) {
+		if n.state == cluster.StateReady && o.fit(g, g.Replicas[i]) {
 			now++
 		}
 	}
@@ -96,16 +97,15 @@ func (o *operator) heirs(p *part, than *node) (ever, now int) {
 
 // drainRefusal says which partition nobody else could lead.
 func (o *operator) drainRefusal(n *node) string {
-	for i := range o.parts {
-		p := &o.parts[i]
-		if p.touched || !slices.Contains(p.nodes, n) {
+	for _, g := range o.groups {
+		if g.touched || !slices.Contains(g.nodes, n) {
 			continue
 		}
-		if ever, _ := o.heirs(p, n); ever == 0 {
-			if len(p.nodes) == 1 {
-				return fmt.Sprintf("node %d holds the only replica of %s: move it first, or give the topic more replicas", n.id, p.partition())
+		if ever, _ := o.heirs(g, n); ever == 0 {
+			if len(g.nodes) == 1 {
+				return fmt.Sprintf("node %d holds the only replica of %s: move it first, or give the topic more replicas", n.id, g.example())
 			}
-			return fmt.Sprintf("every other replica of %s is on a node that is drained or decommissioned too", p.partition())
+			return fmt.Sprintf("every other replica of %s is on a node that is drained or decommissioned too", g.example())
 		}
 	}
 	return ""
@@ -117,30 +117,29 @@ func (o *operator) drainTotal(n *node) (int, int64) { return n.leading, 0 }
 // can have, if it was forced, stay.
 func (o *operator) drainProgress(_ string, op *cluster.Op, n *node) {
 	left, stay, waits := 0, 0, ""
-	for i := range o.parts {
-		p := &o.parts[i]
-		if p.leader != n {
+	for _, g := range o.groups {
+		if g.leader != n {
 			continue
 		}
-		ever, now := o.heirs(p, n)
+		ever, now := o.heirs(g, n)
 		if ever == 0 {
-			stay += p.weight()
+			stay += g.weight()
 			continue
 		}
-		if left += p.weight(); now == 0 && waits == "" {
-			waits = fmt.Sprintf("waits: no other replica of %s is live and in sync", p.partition())
+		if left += g.weight(); now == 0 && waits == "" {
+			waits = fmt.Sprintf("waits: no other replica of %s is live and in sync", g.example())
 		}
 	}
-	p := op.Progress
-	p.Total = max(p.Total, left+stay)
-	p.Done = p.Total - left - stay
+	progress := op.Progress
+	progress.Total = max(progress.Total, left+stay)
+	progress.Done = progress.Total - left - stay
 	op.Reason = waits
 	if left > 0 || o.wishes[n] { // it has not heard of it yet
 		return
 	}
 	reason := fmt.Sprintf("node %d leads nothing and may be restarted", n.id)
-	if p := o.needing(n); p != nil {
-		reason = fmt.Sprintf("node %d leads nothing, but %s has no majority without it, and takes no records while it is stopped", n.id, p.partition())
+	if g := o.needing(n); g != nil {
+		reason = fmt.Sprintf("node %d leads nothing, but %s has no majority without it, and takes no records while it is stopped", n.id, g.example())
 	}
 	if stay > 0 {
 		reason = fmt.Sprintf("node %d still leads %d partitions that no other node can lead", n.id, stay)
@@ -151,11 +150,11 @@ func (o *operator) drainProgress(_ string, op *cluster.Op, n *node) {
 	o.end(op, cluster.OpDone, reason)
 }
 
-// needing returns a partition whose other live replicas are no majority, or nil.
-func (o *operator) needing(n *node) *part {
-	for i := range o.parts {
-		if p := &o.parts[i]; slices.Contains(p.nodes, n) && o.lives(p.a.Replicas)-1 <= len(p.nodes)/2 {
-			return p
+// needing returns a raft group that has no live majority without a node, or nil.
+func (o *operator) needing(n *node) *raftGroup {
+	for _, g := range o.groups {
+		if slices.Contains(g.nodes, n) && o.lives(g.Replicas)-1 <= len(g.nodes)/2 {
+			return g
 		}
 	}
 	return nil
@@ -169,32 +168,27 @@ func (o *operator) decommissionRefusal(n *node) string {
 			left++
 		}
 	}
-	for i := range o.parts {
-		p := &o.parts[i]
-		if p.touched || !slices.Contains(p.nodes, n) {
+	for _, g := range o.groups {
+		if g.touched || !slices.Contains(g.nodes, n) {
 			continue
 		}
-		if left < len(p.nodes) {
-			return fmt.Sprintf("topic %s has %d replicas, and without node %d there are %d nodes for them", p.partition().Topic, len(p.nodes), n.id, left)
+		if left < len(g.nodes) {
+			return fmt.Sprintf("%s has %d replicas, and without node %d there are %d nodes for them", g.exampleTopic(), len(g.nodes), n.id, left)
 		}
-		if live := o.lives(p.voters()); 2*live <= len(p.voters()) {
-			return fmt.Sprintf("only %d of %d replicas of %s are live: its members can't be changed", live, len(p.voters()), p.partition())
+		if live := o.lives(g.voters()); 2*live <= len(g.voters()) {
+			return fmt.Sprintf("only %d of %d replicas of %s are live: its members can't be changed", live, len(g.voters()), g.example())
 		}
 	}
 	return ""
 }
 
-// burden is what has to leave a node still: replicas that are assigned to it,
-// and those that it has until others have caught up.
+// burden returns the partitions and bytes that still have to leave a node, including those whose
+// replacements are catching up.
 func (o *operator) burden(n *node) (replicas int, bytes int64) {
-	for i := range o.parts {
-		p := &o.parts[i]
-		if len(p.a.Replicas) == 0 || p.member() {
-			continue
-		}
-		if slices.Contains(p.nodes, n) || !p.settled() && hasNode(p.a.Former, n.id) {
-			replicas += p.weight()
-			bytes += p.bytes
+	for _, g := range o.groups {
+		if slices.Contains(g.nodes, n) || !g.settled() && hasNode(g.Former, n.id) {
+			replicas += g.weight()
+			bytes += g.bytes
 		}
 	}
 	return replicas, bytes

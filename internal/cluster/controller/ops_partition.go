@@ -10,25 +10,25 @@ import (
 
 // stepPartition takes a move or transfer as far as it goes.
 func (o *operator) stepPartition(op *cluster.Op, begun bool) {
-	p := o.groupOf(o.find(op.TP()))
-	if p == nil || len(p.a.Replicas) == 0 {
+	g := o.groupOf(op)
+	if g == nil || len(g.Replicas) == 0 {
 		switch {
 		case begun:
 			o.end(op, cluster.OpFailed, "the partition is gone")
 		case o.expected(op.TP()):
 			o.wait(op, "the partition is not placed yet")
 		case op.Shard != 0:
-			o.end(op, cluster.OpRefused, fmt.Sprintf("there is no %s", op.TP()))
+			o.end(op, cluster.OpRefused, fmt.Sprintf("there is no %s", op.Subject()))
 		default:
 			o.end(op, cluster.OpRefused, fmt.Sprintf("there is no partition %s", op.TP()))
 		}
 		return
 	}
-	if p.touched {
+	if g.touched {
 		if begun {
 			return
 		}
-		if p.inSplit {
+		if g.inSplit {
 			o.wait(op, splitting)
 		} else {
 			o.wait(op, "the partition is being changed for another reason")
@@ -37,11 +37,11 @@ func (o *operator) stepPartition(op *cluster.Op, begun bool) {
 	}
 	switch {
 	case !begun && op.Kind == cluster.OpMove:
-		o.beginMove(op, p)
+		o.beginMove(op, g)
 	case !begun:
-		o.beginTransfer(op, p)
+		o.beginTransfer(op, g)
 	default:
-		o.follow(op, p)
+		o.follow(op, g)
 	}
 }
 
@@ -51,12 +51,12 @@ func (o *operator) expected(tp cluster.TopicPartition) bool {
 }
 
 // beginMove writes the assignment that a move asks for.
-func (o *operator) beginMove(op *cluster.Op, p *part) {
+func (o *operator) beginMove(op *cluster.Op, g *raftGroup) {
 	var want []cluster.Replica
 	fresh := 0
 	for _, id := range op.Replicas {
-		if i := slices.IndexFunc(p.a.Replicas, func(r cluster.Replica) bool { return r.Node == id }); i >= 0 {
-			want = append(want, p.a.Replicas[i])
+		if i := slices.IndexFunc(g.Replicas, func(r cluster.Replica) bool { return r.Node == id }); i >= 0 {
+			want = append(want, g.Replicas[i])
 			continue
 		}
 		n := o.nodes[id]
@@ -67,34 +67,34 @@ func (o *operator) beginMove(op *cluster.Op, p *part) {
 		want = append(want, cluster.Replica{Node: id, Incarnation: n.incarnation})
 		fresh++
 	}
-	if op.Shard != 0 && len(want) != len(p.nodes) {
-		o.end(op, cluster.OpRefused, fmt.Sprintf("%s has %d replicas, not %d: change the replication factor of its topics instead", p.tp, len(p.nodes), len(want)))
+	if op.Shard != 0 && len(want) != len(g.nodes) {
+		o.end(op, cluster.OpRefused, fmt.Sprintf("%s has %d replicas, not %d: change the replication factor of its topics instead", g.ID, len(g.nodes), len(want)))
 		return
 	}
 	if rf := int(o.view.Topics[op.Topic].ReplicationFactor); op.Shard == 0 && len(want) != rf && !op.Resize && !op.Force {
 		o.end(op, cluster.OpRefused, fmt.Sprintf(`the topic has %d replicas, not %d (--force or "force":true overrides this)`, rf, len(want)))
 		return
 	}
-	if slices.Equal(want, p.a.Replicas) && p.settled() {
+	if slices.Equal(want, g.Replicas) && g.settled() {
 		op.Started = o.time()
 		o.end(op, cluster.OpDone, "the replicas are already there")
 		return
 	}
-	if why := o.unsettled(p); why != "" {
+	if why := o.unsettled(g); why != "" {
 		o.wait(op, why)
 		return
 	}
-	if why := o.unsafe(p, want); why != "" && !op.Force {
+	if why := o.unsafe(g, want); why != "" && !op.Force {
 		// A new leader takes some seconds to find out who is in sync.
-		soon := o.lives(p.voters()) == len(p.voters()) && o.facts.Now.Sub(*op.Created) < syncPatience
+		soon := o.lives(g.voters()) == len(g.voters()) && o.facts.Now.Sub(*op.Created) < syncPatience
 		if op.Patient || soon {
 			o.wait(op, why)
 			return
 		}
-		o.end(op, cluster.OpRefused, fmt.Sprintf("%s: %s", p.tp, why))
+		o.end(op, cluster.OpRefused, fmt.Sprintf("%s: %s", g.ID, why))
 		return
 	}
-	if !o.alone(op, p) {
+	if !o.isolate(op, g) {
 		return
 	}
 	if fresh > 0 && o.budget < min(fresh, o.facts.Moves) {
@@ -105,11 +105,11 @@ func (o *operator) beginMove(op *cluster.Op, p *part) {
 		return
 	}
 	o.budget -= fresh
-	o.begin(op, fresh, int64(fresh)*p.bytes)
+	o.begin(op, fresh, int64(fresh)*g.bytes)
 	if fresh > 0 {
 		op.Progress.EstimateSeconds = o.forecast(fresh, op.Progress.BytesTotal, nil)
 	}
-	o.assign(op, p, want)
+	o.assign(op, g, want)
 }
 
 // moveRefusal says why a node can't get a replica.
@@ -129,37 +129,37 @@ func (o *operator) moveRefusal(n *node, id int32, force bool) string {
 	return ""
 }
 
-// unsettled says why a partition can't be changed now, or nothing.
-func (o *operator) unsettled(p *part) string {
+// unsettled returns why a raft group cannot be changed now, or "".
+func (o *operator) unsettled(g *raftGroup) string {
 	switch {
-	case p.leader == nil:
-		return fmt.Sprintf("%s has no leader", p.tp)
-	case !p.settled():
-		return fmt.Sprintf("the members of %s are changing", p.tp)
+	case g.leader == nil:
+		return fmt.Sprintf("%s has no leader", g.ID)
+	case !g.settled():
+		return fmt.Sprintf("the members of %s are changing", g.ID)
 	}
 	return ""
 }
 
 // assign writes replicas for an operation, and counts them.
-func (o *operator) assign(op *cluster.Op, p *part, want []cluster.Replica) {
+func (o *operator) assign(op *cluster.Op, g *raftGroup, want []cluster.Replica) {
 	reason := fmt.Sprintf("an operator asked for a %s", op.Kind)
 	if op.Cancel {
 		reason = fmt.Sprintf("an operator cancelled a %s", op.Kind)
 	}
-	for _, n := range p.nodes {
-		n.replicas -= p.weight()
-		n.bytes -= p.bytes
+	for _, n := range g.nodes {
+		n.replicas -= g.weight()
+		n.bytes -= g.bytes
 	}
-	p.nodes[0].leads -= p.weight()
+	g.nodes[0].leads -= g.weight()
 	mark := len(o.changes)
-	op.Generation = o.replace(p, want, reason).Generation
+	op.Generation = o.replace(g, want, reason).Generation
 	o.changed = append(o.changed, o.changes[mark:]...)
 	o.changes = o.changes[:mark]
 	for _, r := range want {
-		o.nodes[r.Node].replicas += p.weight()
-		o.nodes[r.Node].bytes += p.bytes
+		o.nodes[r.Node].replicas += g.weight()
+		o.nodes[r.Node].bytes += g.bytes
 	}
-	o.nodes[want[0].Node].leads += p.weight()
+	o.nodes[want[0].Node].leads += g.weight()
 }
 
 // syncPatience is how long a transfer or a move waits for live replicas to be in
@@ -167,18 +167,18 @@ func (o *operator) assign(op *cluster.Op, p *part, want []cluster.Replica) {
 const syncPatience = 10 * time.Second
 
 // beginTransfer puts a node's replica first: it is preferred from then on.
-func (o *operator) beginTransfer(op *cluster.Op, p *part) {
-	i := slices.IndexFunc(p.nodes, func(n *node) bool { return n.id == op.Node })
+func (o *operator) beginTransfer(op *cluster.Op, g *raftGroup) {
+	i := slices.IndexFunc(g.nodes, func(n *node) bool { return n.id == op.Node })
 	if i < 0 {
-		why := fmt.Sprintf("node %d holds no replica of %s: %s", op.Node, p.tp, cluster.FormatReplicas(p.a.Replicas))
+		why := fmt.Sprintf("node %d holds no replica of %s: %s", op.Node, g.ID, cluster.FormatReplicas(g.Replicas))
 		if o.nodes[op.Node] == nil {
 			why = fmt.Sprintf("node %d is unknown: %s", op.Node, o.known())
 		}
 		o.end(op, cluster.OpRefused, why)
 		return
 	}
-	switch n := p.nodes[i]; {
-	case !o.live(p.a.Replicas[i]):
+	switch n := g.nodes[i]; {
+	case !o.live(g.Replicas[i]):
 		o.end(op, cluster.OpRefused, fmt.Sprintf("node %d is down", n.id))
 		return
 	case n.wish != "" || n.state != cluster.StateReady:
@@ -188,7 +188,7 @@ func (o *operator) beginTransfer(op *cluster.Op, p *part) {
 		}
 		o.end(op, cluster.OpRefused, fmt.Sprintf("node %d is %s: it takes no leaderships", n.id, state))
 		return
-	case slices.Contains(p.lagging, n.id):
+	case slices.Contains(g.status.Lagging, n.id):
 		why := fmt.Sprintf("the replica on node %d is not in sync", n.id)
 		if o.facts.Now.Sub(*op.Created) < syncPatience {
 			o.wait(op, why)
@@ -197,33 +197,33 @@ func (o *operator) beginTransfer(op *cluster.Op, p *part) {
 		}
 		return
 	}
-	if why := o.unsettled(p); why != "" {
+	if why := o.unsettled(g); why != "" {
 		o.wait(op, why)
 		return
 	}
-	if i > 0 && !o.alone(op, p) {
+	if i > 0 && !o.isolate(op, g) {
 		return
 	}
 	o.begin(op, 1, 0)
 	if i > 0 {
-		o.assign(op, p, slices.Concat(p.a.Replicas[i:i+1], p.a.Replicas[:i], p.a.Replicas[i+1:]))
-	} else if p.leader.id == op.Node {
+		o.assign(op, g, slices.Concat(g.Replicas[i:i+1], g.Replicas[:i], g.Replicas[i+1:]))
+	} else if g.leader.id == op.Node {
 		o.end(op, cluster.OpDone, fmt.Sprintf("node %d already leads", op.Node))
 	}
 }
 
 // follow looks how far a move or transfer is.
-func (o *operator) follow(op *cluster.Op, p *part) {
-	if p.a.Generation < op.Generation { // its assignment was never written
+func (o *operator) follow(op *cluster.Op, g *raftGroup) {
+	if g.Generation < op.Generation { // its assignment was never written
 		op.State, op.Generation = cluster.OpPending, 0
 		if op.Cancel {
 			o.end(op, cluster.OpCancelled, "it had not started")
 			return
 		}
 		if op.Kind == cluster.OpMove {
-			o.beginMove(op, p)
+			o.beginMove(op, g)
 		} else {
-			o.beginTransfer(op, p)
+			o.beginTransfer(op, g)
 		}
 		return
 	}
@@ -231,19 +231,19 @@ func (o *operator) follow(op *cluster.Op, p *part) {
 		o.end(op, cluster.OpCancelled, "nothing was changed")
 		return
 	}
-	if op.Cancel && o.goBack(op, p) {
+	if op.Cancel && o.goBack(op, g) {
 		return
 	}
 	if op.Kind == cluster.OpTransfer {
-		o.followTransfer(op, p)
+		o.followTransfer(op, g)
 	} else {
-		o.followMove(op, p)
+		o.followMove(op, g)
 	}
 }
 
-func (o *operator) followTransfer(op *cluster.Op, p *part) {
-	switch n := p.nodes[0]; {
-	case p.leader != nil && p.leader.id == op.Node && p.copied():
+func (o *operator) followTransfer(op *cluster.Op, g *raftGroup) {
+	switch n := g.nodes[0]; {
+	case g.leader != nil && g.leader.id == op.Node && g.partitionsUpToDate():
 		o.end(op, cluster.OpDone, fmt.Sprintf("node %d leads", op.Node))
 	case n.id != op.Node:
 		o.end(op, cluster.OpFailed, fmt.Sprintf("node %d is now preferred because of a later change", n.id))
@@ -252,25 +252,25 @@ func (o *operator) followTransfer(op *cluster.Op, p *part) {
 	}
 }
 
-func (o *operator) followMove(op *cluster.Op, p *part) {
-	same := len(op.Replicas) == len(p.nodes)
-	for _, n := range p.nodes {
+func (o *operator) followMove(op *cluster.Op, g *raftGroup) {
+	same := len(op.Replicas) == len(g.nodes)
+	for _, n := range g.nodes {
 		same = same && slices.Contains(op.Replicas, n.id)
 	}
 	switch {
 	case !same:
-		o.end(op, cluster.OpFailed, "a later change has moved its replicas elsewhere: "+cluster.FormatReplicas(p.a.Replicas))
+		o.end(op, cluster.OpFailed, "a later change has moved its replicas elsewhere: "+cluster.FormatReplicas(g.Replicas))
 		return
-	case p.settled() && p.copied():
+	case g.settled() && g.partitionsUpToDate():
 		o.end(op, cluster.OpDone, "")
 		return
-	case p.leader == nil || !p.seen || op.Progress == nil:
+	case g.leader == nil || !g.seen || op.Progress == nil:
 		return
 	}
 	progress := *op.Progress
 	arrived := 0
-	for _, r := range p.a.Replicas {
-		if !hasID(p.a.Former, r.ID) && o.fit(p, r) {
+	for _, r := range g.Replicas {
+		if !hasID(g.Former, r.ID) && o.fit(g, r) {
 			arrived++
 		}
 	}
@@ -284,37 +284,36 @@ func (o *operator) followMove(op *cluster.Op, p *part) {
 	op.Progress = &progress
 }
 
-// goBack cancels a move or transfer, where the replicas that were are surely
-// still members. They are while a new one is missing: none of them is removed
-// before.
-func (o *operator) goBack(op *cluster.Op, p *part) bool {
+// goBack cancels a move or transfer by restoring the former replicas, and reports whether it did. That
+// is safe while a new replica is catching up, because no former one is removed before.
+func (o *operator) goBack(op *cluster.Op, g *raftGroup) bool {
 	const late = "it is too late to cancel: it is being finished"
-	if p.a.Generation != op.Generation || p.settled() && op.Kind == cluster.OpMove || len(p.a.Former) == 0 {
+	if g.Generation != op.Generation || g.settled() && op.Kind == cluster.OpMove || len(g.Former) == 0 {
 		return false
 	}
-	if op.Kind == cluster.OpTransfer && p.leader != nil && p.leader.id == op.Node {
+	if op.Kind == cluster.OpTransfer && g.leader != nil && g.leader.id == op.Node {
 		return false
 	}
-	if o.sharesErrand(op) {
+	if o.sharesRequest(op) {
 		op.Reason = "it can be cancelled only together with those of the other partitions in its shard"
 		return false
 	}
-	waiting := slices.ContainsFunc(p.a.Replicas, func(r cluster.Replica) bool {
-		return !hasID(p.a.Former, r.ID) && slices.Contains(p.lagging, r.Node)
+	waiting := slices.ContainsFunc(g.Replicas, func(r cluster.Replica) bool {
+		return !hasID(g.Former, r.ID) && slices.Contains(g.status.Lagging, r.Node)
 	})
-	same := len(p.a.Former) == len(p.a.Replicas) && !slices.ContainsFunc(p.a.Replicas, func(r cluster.Replica) bool {
-		return !hasID(p.a.Former, r.ID)
+	same := len(g.Former) == len(g.Replicas) && !slices.ContainsFunc(g.Replicas, func(r cluster.Replica) bool {
+		return !hasID(g.Former, r.ID)
 	})
 	arrived := op.Progress == nil || op.Progress.Done >= op.Progress.Total // once, even if one has failed since
-	if !same && (p.leader == nil || !p.seen || !waiting || arrived) {
+	if !same && (g.leader == nil || !g.seen || !waiting || arrived) {
 		op.Reason = late
 		return false
 	}
-	if n := o.fits(p, p.a.Former); n < len(p.a.Former) && !same {
-		op.Reason = fmt.Sprintf("it can't be cancelled: only %d of the %d former replicas are live", n, len(p.a.Former))
+	if n := o.fits(g, g.Former); n < len(g.Former) && !same {
+		op.Reason = fmt.Sprintf("it can't be cancelled: only %d of the %d former replicas are live", n, len(g.Former))
 		return false
 	}
-	o.assign(op, p, slices.Clone(p.a.Former))
+	o.assign(op, g, slices.Clone(g.Former))
 	o.end(op, cluster.OpCancelled, "the former replicas are members again")
 	return true
 }

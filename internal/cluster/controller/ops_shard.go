@@ -7,51 +7,52 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
-// A move or transfer of a partition in a shard acts on the shard, once that has no other partitions
-// than those for which the same is asked. Until then they are split off, together.
+// A move or transfer of a partition in a shard acts on the whole shard. If the shard also has
+// partitions for which the same was not requested, the requested ones are first split off together.
 
-// errand is what operations with the same target ask of a shard.
-type errand struct {
-	members []*part     // whose operations are not cancelled
-	begun   *cluster.Op // the one that has changed the shard
-	undone  bool        // it was cancelled in this plan
+// shardRequest joins the operations that have the same target for partitions of one shard.
+type shardRequest struct {
+	partitions []*partition // whose operations are not cancelled
+	begun      *cluster.Op  // the one that has changed the shard
+	undone     bool         // it was cancelled in this plan
 }
 
-type errandKey struct {
-	shard  *part
+type shardRequestKey struct {
+	shard  *raftGroup
 	target string
 }
 
-// errandOf returns nil unless the operation is about a partition in a shard.
-func (o *operator) errandOf(op *cluster.Op) *errand {
+// requestOf returns nil unless the operation moves or transfers a partition in a shard.
+func (o *operator) requestOf(op *cluster.Op) *shardRequest {
 	p := o.find(op.TP())
-	if op.Kind != cluster.OpMove && op.Kind != cluster.OpTransfer || p == nil || !p.member() {
+	if op.Kind != cluster.OpMove && op.Kind != cluster.OpTransfer || p == nil || !p.inShard() {
 		return nil
 	}
-	key := errandKey{o.shardOf(p), fmt.Sprint(op.Kind, op.Node, op.Replicas, op.Resize, op.Force)}
-	if o.errands[key] == nil {
-		o.errands[key] = new(errand)
+	key := shardRequestKey{p.group, fmt.Sprint(op.Kind, op.Node, op.Replicas, op.Resize, op.Force)}
+	if o.requests[key] == nil {
+		o.requests[key] = new(shardRequest)
 	}
-	return o.errands[key]
+	return o.requests[key]
 }
 
-// findErrands groups the operations that have not ended.
-func (o *operator) findErrands() {
-	o.errands = map[errandKey]*errand{}
+// findRequests joins the unfinished operations into requests.
+func (o *operator) findRequests() {
+	o.requests = map[shardRequestKey]*shardRequest{}
 	for _, id := range o.ids {
 		op := o.ops[id]
 		if op.State.Final() || op.Cancel || op.Sensible() != nil {
 			continue
 		}
-		if e := o.errandOf(&op); e != nil && !slices.Contains(e.members, o.find(op.TP())) {
-			e.members = append(e.members, o.find(op.TP()))
+		if e := o.requestOf(&op); e != nil && !slices.Contains(e.partitions, o.find(op.TP())) {
+			e.partitions = append(e.partitions, o.find(op.TP()))
 		}
 	}
 }
 
-// stepShared is stepPartition, where an operation may go along with an earlier one of its errand.
+// stepShared is stepPartition, except that only the first operation of a request changes the shard.
+// The others take over its state.
 func (o *operator) stepShared(op *cluster.Op, begun bool) {
-	switch e := o.errandOf(op); {
+	switch e := o.requestOf(op); {
 	case e == nil:
 		o.stepPartition(op, begun)
 	case e.undone:
@@ -66,20 +67,21 @@ func (o *operator) stepShared(op *cluster.Op, begun bool) {
 	}
 }
 
-// sharesErrand says whether going back would undo what is asked for other partitions.
-func (o *operator) sharesErrand(op *cluster.Op) bool {
-	e := o.errandOf(op)
-	return e != nil && len(e.members) > 0
+// sharesRequest reports whether cancelling an operation would undo those of other partitions.
+func (o *operator) sharesRequest(op *cluster.Op) bool {
+	e := o.requestOf(op)
+	return e != nil && len(e.partitions) > 0
 }
 
-// alone says whether an operation may change a group. If not, it waits for a split.
-func (o *operator) alone(op *cluster.Op, p *part) bool {
-	e := o.errandOf(op)
-	if e == nil || len(e.members) == len(p.members) {
+// isolate reports whether an operation may change the whole raft group. Otherwise it plans a split,
+// and makes the operation wait.
+func (o *operator) isolate(op *cluster.Op, g *raftGroup) bool {
+	e := o.requestOf(op)
+	if e == nil || len(e.partitions) == len(g.partitions) {
 		return true
 	}
 	mark := len(o.changes)
-	why := o.split(p, e.members, fmt.Sprintf("an operator asked for a %s", op.Kind))
+	why := o.split(g, e.partitions, fmt.Sprintf("an operator asked for a %s", op.Kind))
 	o.changed, o.changes = append(o.changed, o.changes[mark:]...), o.changes[:mark] // in the order of their replica ids
 	if why == "" {
 		why = splitting
@@ -89,22 +91,3 @@ func (o *operator) alone(op *cluster.Op, p *part) bool {
 }
 
 const splitting = "its shard is being split"
-
-// groupsOf returns a topic's raft groups in order, and its partitions in each.
-func (w *world) groupsOf(topic string) (groups []*part, partitions map[*part][]*part) {
-	partitions = map[*part][]*part{}
-	for i := w.topics[topic].from; i < w.topics[topic].to; i++ {
-		if g := w.groupOf(&w.parts[i]); g != nil {
-			if partitions[g] == nil {
-				groups = append(groups, g)
-			}
-			partitions[g] = append(partitions[g], &w.parts[i])
-		}
-	}
-	return groups, partitions
-}
-
-// copied says whether the assignments of a group's partitions are up to date.
-func (p *part) copied() bool {
-	return !slices.ContainsFunc(p.members, func(m *part) bool { return m.a.Generation != p.a.Generation })
-}

@@ -31,7 +31,7 @@ func place(w *world) {
 		standIns := sync.OnceValues(func() ([]standIn, bool) { return w.standIns(factor) })
 		for index := range topic.Partitions {
 			tp := cluster.TopicPartition{Topic: name, Partition: index}
-			if a := &w.find(tp).a; len(a.Replicas) > 0 {
+			if a := w.find(tp); len(a.Replicas) > 0 {
 				if a.TopicID == topic.ID {
 					continue
 				}
@@ -75,7 +75,7 @@ func place(w *world) {
 			placed, absent = append(placed, chosen), append(absent, others)
 			w.changes = append(w.changes, Change{
 				Kind: cluster.Place, TP: tp, Topic: topic, CounterRevision: w.ids.revision,
-				Assignment: cluster.Assignment{TopicID: topic.ID, Epoch: w.view.Meta.Epoch, Generation: 1},
+				Assignment: cluster.Assignment{TopicID: topic.ID, Placement: cluster.Placement{Epoch: w.view.Meta.Epoch, Generation: 1}},
 			})
 		}
 	}
@@ -113,7 +113,7 @@ func (w *world) placeWanted(tp cluster.TopicPartition, topic cluster.Topic) bool
 			return false
 		}
 	}
-	a := cluster.Assignment{TopicID: topic.ID, Epoch: w.view.Meta.Epoch, Generation: 1}
+	a := cluster.Assignment{TopicID: topic.ID, Placement: cluster.Placement{Epoch: w.view.Meta.Epoch, Generation: 1}}
 	for i, id := range want {
 		n := w.nodes[id]
 		a.Replicas = append(a.Replicas, cluster.Replica{Node: id, Incarnation: n.incarnation})

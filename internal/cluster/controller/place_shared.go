@@ -12,8 +12,8 @@ import (
 
 // A shard with so many partitions or bytes gets no more.
 const (
-	maxMembers    = 1024
-	maxShardBytes = 32 << 30
+	maxShardPartitions = 1024
+	maxShardBytes      = 32 << 30
 )
 
 // sharing places new partitions in shards.
@@ -26,13 +26,14 @@ type sharing struct {
 	joins   []join
 }
 
-// openShard is one that may get partitions. A new one has no number yet.
+// openShard is a shard that may get more partitions.
 type openShard struct {
-	*part
-	joined uint32
+	*raftGroup
+	isNew  bool   // it gets its number in write
+	joined uint32 // partitions that this plan adds
 }
 
-func (o *openShard) size() int { return len(o.members) + int(o.joined) }
+func (o *openShard) size() int { return len(o.partitions) + int(o.joined) }
 
 // join is a partition that goes into a shard.
 type join struct {
@@ -51,11 +52,9 @@ func (w *world) sharesGroups(name string, t cluster.Topic) bool {
 
 func newSharing(w *world) *sharing {
 	s := &sharing{world: w, open: map[*node][]*openShard{}}
-	for i := range w.shards() {
-		p := &w.shards()[i]
-		_, dead := w.view.Deleted[p.a.TopicID]
-		if !dead && !p.pinned && !p.inSplit && len(p.hot) == 0 && p.manifestBytes < maxManifestBytes && !w.view.IsBroken(p.tp) && p.bytes < maxShardBytes && p.a.NextSlot < math.MaxInt32 {
-			s.open[p.nodes[0]] = append(s.open[p.nodes[0]], &openShard{part: p})
+	for _, g := range w.shards {
+		if !w.view.IsDeleted(g.ID) && !g.pinned && !g.inSplit && len(g.status.Hot) == 0 && g.status.ManifestBytes < maxManifestBytes && !w.view.IsInvalid(g.ID) && g.bytes < maxShardBytes && g.NextSlot < math.MaxInt32 {
+			s.open[g.nodes[0]] = append(s.open[g.nodes[0]], &openShard{raftGroup: g})
 		}
 	}
 	return s
@@ -90,7 +89,7 @@ func (s *sharing) place(tp cluster.TopicPartition, topic cluster.Topic, others [
 	if best.joined == 0 {
 		s.changed = append(s.changed, best)
 	}
-	s.joins = append(s.joins, join{tp, topic, best, best.a.NextSlot + best.joined})
+	s.joins = append(s.joins, join{tp, topic, best, best.NextSlot + best.joined})
 	if best.size() > 0 { // an empty shard counts as one
 		for _, n := range best.nodes {
 			n.replicas++
@@ -111,21 +110,20 @@ func (s *sharing) count(topic string) {
 		return
 	}
 	s.topic, s.ofTopic = topic, map[*node]int{}
-	span := s.topics[topic]
-	for _, p := range s.parts[span.from:span.to] {
-		if len(p.a.Replicas) > 0 {
-			s.ofTopic[s.nodes[p.a.Replicas[0].Node]]++
+	for _, p := range s.topics[topic] {
+		if len(p.Replicas) > 0 {
+			s.ofTopic[s.nodes[p.Replicas[0].Node]]++
 		}
 	}
 }
 
 // usable says whether a shard is on nodes that a new partition could be placed on.
 func (s *sharing) usable(o *openShard, factor int, others []standIn) bool {
-	if len(o.nodes) != factor || o.size() >= maxMembers {
+	if len(o.nodes) != factor || o.size() >= maxShardPartitions {
 		return false
 	}
 	for i, n := range o.nodes {
-		r := o.a.Replicas[i]
+		r := o.Replicas[i]
 		standsIn := slices.ContainsFunc(others, func(other standIn) bool { return other.id == n.id && other.incarnation == r.Incarnation })
 		if !standsIn && !(n.takes() && s.live(r) && (n.holds(0) || o.size() == 0)) {
 			return false
@@ -149,7 +147,7 @@ func (s *sharing) create(leader *node, factor int, others []standIn) *openShard 
 		nodes = append(nodes, n)
 		here[n.rack.index]++
 	}
-	a := cluster.Assignment{Epoch: s.view.Meta.Epoch, Generation: 1, NextSlot: 1}
+	a := cluster.Placement{Epoch: s.view.Meta.Epoch, Generation: 1}
 	for _, n := range nodes {
 		a.Replicas = append(a.Replicas, cluster.Replica{Node: n.id, Incarnation: n.incarnation})
 		n.replicas++
@@ -159,29 +157,27 @@ func (s *sharing) create(leader *node, factor int, others []standIn) *openShard 
 		nodes, a.Replicas = append(nodes, other.node), append(a.Replicas, cluster.Replica{Node: other.id, Incarnation: other.incarnation})
 	}
 	leader.leads++
-	o := &openShard{part: &part{a: a, nodes: nodes}}
+	o := &openShard{raftGroup: &raftGroup{RaftGroup: cluster.RaftGroup{Placement: a, NextSlot: 1}, nodes: nodes}, isNew: true}
 	s.open[leader] = append(s.open[leader], o)
 	return o
 }
 
-// write makes the changes: the shards' keys first, which give out the slots.
+// write plans the changes. The shards' keys come first, because they reserve the slots.
 func (s *sharing) write() {
 	for _, o := range s.changed {
-		c := Change{Kind: cluster.Replace, Revision: o.a.ModRevision, Reason: "it gets partitions"}
-		if !o.tp.IsShard() {
-			for i := range o.a.Replicas {
-				o.a.Replicas[i].ID = s.ids.take()
+		c := o.change(cluster.Replace, "it gets partitions")
+		if o.isNew {
+			for i := range o.Replicas {
+				o.Replicas[i].ID = s.ids.take()
 			}
-			o.tp = cluster.ShardTP(int32(o.a.Replicas[0].ID))
-			o.a.TopicID = cluster.ShardTopicID(o.tp.Partition)
-			c = Change{Kind: cluster.Place, CounterRevision: s.ids.revision, NewIDs: len(o.a.Replicas)}
+			o.ID = cluster.ShardID(int32(o.Replicas[0].ID))
+			c = Change{Kind: cluster.PlaceShard, RaftGroup: o.RaftGroup, CounterRevision: s.ids.revision, NewIDs: len(o.Replicas)}
 		}
-		c.TP, c.Assignment = o.tp, o.a
-		c.Assignment.NextSlot += o.joined
+		c.RaftGroup.NextSlot += o.joined
 		s.changes, o.touched = append(s.changes, c), true
 	}
 	for _, j := range s.joins {
-		a := cluster.Assignment{TopicID: j.topic.ID, Shard: j.shard.tp.Partition, Slot: j.slot}
-		s.changes = append(s.changes, Change{Kind: cluster.Place, TP: j.tp, Topic: j.topic, Assignment: a.Following(j.shard.a)})
+		a := cluster.Assignment{TopicID: j.topic.ID, Slot: j.slot}
+		s.changes = append(s.changes, Change{Kind: cluster.Place, TP: j.tp, Topic: j.topic, Assignment: a.In(j.shard.RaftGroup)})
 	}
 }

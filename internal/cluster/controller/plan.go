@@ -70,14 +70,13 @@ type idSource struct {
 
 func newIDs(w *world) *idSource {
 	next := uint64(max(w.view.ReplicaIDs.Next, 1))
-	for i := range w.parts {
-		a := &w.parts[i].a
+	w.eachPlacement(func(a *cluster.Placement) {
 		for _, rs := range [...][]cluster.Replica{a.Replicas, a.Initial, a.Former} {
 			for _, r := range rs {
 				next = max(next, r.ID+1)
 			}
 		}
-	}
+	})
 	return &idSource{next: next, revision: w.view.ReplicaIDs.ModRevision}
 }
 
@@ -86,31 +85,31 @@ func (i *idSource) take() uint64 {
 	return i.next - 1
 }
 
-// remove deletes the assignments of topics that have a tombstone.
+// remove deletes the assignments and shards that a tombstone names.
 func remove(w *world) {
-	if len(w.view.Deleted) == 0 {
-		return
+	for _, p := range w.partitions {
+		if w.isDeleted(p) && !w.view.IsBroken(p.tp) {
+			w.changes = append(w.changes, Change{Kind: cluster.Remove, TP: p.tp, Revision: p.ModRevision, Reason: "topic deleted"})
+		}
 	}
-	for i := range w.parts {
-		p := &w.parts[i]
-		if _, dead := w.view.Deleted[p.a.TopicID]; dead && !w.view.IsBroken(p.tp) {
-			w.changes = append(w.changes, Change{Kind: cluster.Remove, TP: p.tp, Revision: p.a.ModRevision, Reason: "topic deleted"})
+	for _, g := range w.shards {
+		if w.view.IsDeleted(g.ID) && !w.view.IsInvalid(g.ID) {
+			w.changes = append(w.changes, g.change(cluster.RemoveShard, "it was retired"))
 		}
 	}
 }
 
-// reincarnate replaces one replica of a partition whose node came back empty, or
-// has freed it before.
+// reincarnate replaces one replica of each raft group if its node came back with an empty disk, or has
+// already removed it.
 func reincarnate(w *world) {
-	for i := range w.parts {
-		p := &w.parts[i]
-		if p.touched {
+	for _, g := range w.groups {
+		if g.touched {
 			continue
 		}
 		wiped, healthy := -1, 0
-		for i, n := range p.nodes {
+		for i, n := range g.nodes {
 			switch {
-			case w.live(p.a.Replicas[i]):
+			case w.live(g.Replicas[i]):
 				healthy++
 			case n.up && wiped < 0:
 				wiped = i
@@ -119,32 +118,32 @@ func reincarnate(w *world) {
 		if wiped < 0 {
 			continue
 		}
-		n, of := p.nodes[wiped], len(p.a.Replicas)
+		n, of := g.nodes[wiped], len(g.Replicas)
 		why := fmt.Sprintf("the disk of node %d was wiped", n.id)
-		freed := slices.Contains(n.freed, p.a.Replicas[wiped].ID)
+		freed := slices.Contains(n.freed, g.Replicas[wiped].ID)
 		if freed {
-			why = fmt.Sprintf("node %d has removed replica %d", n.id, p.a.Replicas[wiped].ID)
+			why = fmt.Sprintf("node %d has removed replica %d", n.id, g.Replicas[wiped].ID)
 		}
 		// With a leader the members are between the former ones and these: most of
 		// either will do.
-		if p.leader != nil && 2*healthy <= of {
-			of, healthy = len(p.voters()), w.lives(p.voters())
+		if g.leader != nil && 2*healthy <= of {
+			of, healthy = len(g.voters()), w.lives(g.voters())
 		}
 		// A freed replica is no member: with a leader there is a majority without it.
-		if majority := of/2 + 1; healthy < majority && !(freed && p.leader != nil) {
-			w.blocked(p.tp, fmt.Sprintf(
+		if majority := of/2 + 1; healthy < majority && !(freed && g.leader != nil) {
+			w.blockedGroup(g, fmt.Sprintf(
 				"%s and only %d of %d replicas are left on live nodes, %d are needed to replace it; bring the others back",
 				why, healthy, of, majority))
-			p.touched = true
+			g.touched = true
 			continue
 		}
-		late := !p.settled() // a change waits for it
+		late := !g.settled() // a change waits for it
 		if !late && w.facts.Moves > 0 && w.budget <= 0 {
 			continue
 		}
-		replicas := slices.Clone(p.a.Replicas)
+		replicas := slices.Clone(g.Replicas)
 		replicas[wiped] = cluster.Replica{Node: n.id, Incarnation: n.incarnation}
-		w.replace(p, replicas, why)
+		w.replace(g, replicas, why)
 		if !late {
 			w.budget--
 		}
@@ -163,14 +162,17 @@ func Forget(view *cluster.View, now time.Time) (changes []Change) {
 		return nil
 	}
 	used := map[string]bool{}
-	for _, a := range view.AllAssigned() {
+	for _, a := range view.Assignments {
 		used[a.TopicID] = true
+	}
+	for _, g := range view.Shards {
+		used[g.ID.Ref().TombstoneID] = true
 	}
 	for _, id := range slices.Sorted(maps.Keys(view.Deleted)) {
 		t := view.Deleted[id]
 		if !used[id] && now.Sub(t.Deleted) > TombstoneLife {
 			changes = append(changes, Change{Kind: cluster.Forget, TopicID: id, Revision: t.ModRevision,
-				Reason: fmt.Sprintf("topic %s was deleted long ago", t.Topic)})
+				Reason: t.Subject(id) + " was deleted long ago"})
 		}
 	}
 	return changes

@@ -63,7 +63,7 @@ func TestHigherTermLeads(t *testing.T) {
 		Topics: map[string]cluster.Topic{"t": {Partitions: 1}}, Nodes: map[int32]cluster.Node{1: {}, 2: {}},
 		Status: map[int32]cluster.NodeStatus{1: leads(4), 2: leads(5)},
 	}, Facts{})
-	if id := w.parts[0].leader.id; id != 2 {
+	if id := w.groups[0].leader.id; id != 2 {
 		t.Errorf("node %d leads, want 2", id)
 	}
 }

@@ -141,7 +141,7 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 		return 0, nil
 	}
 	for _, c := range changes {
-		if c.Kind == cluster.WriteOp && c.Op.State == view.Ops[c.OpID].State || c.Reason == shardChanged {
+		if c.Kind == cluster.WriteOp && c.Op.State == view.Ops[c.OpID].State || c.Kind == cluster.Follow {
 			t.logger.Debug("progress", factsOf(c)...)
 			continue
 		}
@@ -166,7 +166,7 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 // watchAway notes which nodes that hold replicas are not registered.
 func (t *term) watchAway(view *cluster.View, now time.Time) {
 	missing := map[int32]bool{}
-	for _, a := range view.Groups() {
+	for a := range view.RaftGroups() {
 		for _, r := range a.Replicas {
 			if _, up := view.Nodes[r.Node]; !up {
 				missing[r.Node] = true
@@ -254,6 +254,8 @@ func factsOf(c Change) []any {
 		return []any{"node", c.Node, "state", c.Wish.State}
 	case c.Kind == cluster.Raise:
 		return []any{"level", c.Level.Level, "reason", c.Reason}
+	case c.RaftGroup.ID != cluster.RaftGroupID{}:
+		return c.RaftGroup.ID.LogAttrs(placementFacts(c)...)
 	case c.TP.Topic == "":
 		return []any{"reason", c.Reason}
 	case c.Kind == cluster.Enlarge:
@@ -262,13 +264,15 @@ func factsOf(c Change) []any {
 		return []any{"topic", c.TP.Topic, "reason", c.Reason}
 	}
 	kv := []any{"topic", c.TP.Topic, "partition", c.TP.Partition}
-	if c.TP.IsShard() {
-		kv = []any{"shard", c.TP.Partition}
-	} else if c.Assignment.Shard != 0 {
+	if c.Assignment.Shard != 0 {
 		kv = append(kv, "shard", c.Assignment.Shard)
 	}
-	if c.Kind == cluster.Place || c.Kind == cluster.Replace {
-		kv = append(kv, "replicas", cluster.FormatReplicas(c.Assignment.Replicas), "generation", c.Assignment.Generation)
+	return append(kv, placementFacts(c)...)
+}
+
+func placementFacts(c Change) (kv []any) {
+	if p := c.Placement(); p != nil {
+		kv = append(kv, "replicas", cluster.FormatReplicas(p.Replicas), "generation", p.Generation)
 	}
 	if c.Reason != "" {
 		kv = append(kv, "reason", c.Reason)

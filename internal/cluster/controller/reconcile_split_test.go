@@ -66,7 +66,7 @@ func TestPausedControllerInASplit(t *testing.T) {
 		must(rev, err)
 		view = n.sees(t, step, func(v *cluster.View) bool { return v.Revision >= rev })
 	}
-	if into := view.Assignments[hot].Shard; len(view.Shards) != 4 || view.Shards[into].Split != nil || len(view.PartitionsOf(into)) != 1 {
+	if into := view.Assignments[hot].Shard; len(view.Shards) != 4 || view.Shards[into].Split != nil || len(view.PartitionsOf(cluster.ShardID(into))) != 1 {
 		t.Errorf("t/0 is in shard %d of %+v", into, view.Shards)
 	}
 }

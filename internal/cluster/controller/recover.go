@@ -8,24 +8,21 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
-// Recover is the change by which a partition begins anew from one replica, on
-// an operator's word that a majority of the others is destroyed. The note says
-// which replica survived, and all that is known of the former group; Into and
-// the rest of Former are filled in here. The replicas beside the survivor are
-// new ones, as many as it had or its topic has, if ready nodes allow.
-// Initial stays what it was, so that nothing bootstraps an empty group, unless
-// From is 0: no replica has survived, and an empty group is what is wanted.
-// The survivor may be a former replica; then it lies on survivorNode.
-func Recover(view *cluster.View, tp cluster.TopicPartition, note cluster.Recovery, survivorNode cluster.Node) (Change, error) {
-	a, ok := view.Assigned(tp)
+// Recover plans the unclean recovery of a raft group that has lost its majority. note.From is the
+// surviving replica; if the placement no longer names it, it is on survivorNode. Recover completes the
+// note, and adds new replicas on ready nodes up to the replication factor. Initial is unchanged, so
+// that no replica bootstraps an empty raft group. If note.From is 0, nothing survived and the raft
+// group does start empty.
+func Recover(view *cluster.View, id cluster.RaftGroupID, note cluster.Recovery, survivorNode cluster.Node) (Change, error) {
+	a, ok := view.RaftGroup(id)
 	switch {
 	case view.Meta == nil || !ok:
-		return Change{}, fmt.Errorf("partition %s has no assignment", tp)
-	case view.IsBroken(tp):
-		return Change{}, fmt.Errorf("the assignment or the topic of %s is invalid in etcd: fix the key first", tp)
+		return Change{}, fmt.Errorf("%s has no assignment", id)
+	case view.IsInvalid(id):
+		return Change{}, fmt.Errorf("the assignment or the topic of %s is invalid in etcd: fix the key first", id)
 	}
-	if _, dead := view.Deleted[a.TopicID]; dead {
-		return Change{}, fmt.Errorf("the topic of %s is being deleted", tp)
+	if view.IsDeleted(id) {
+		return Change{}, fmt.Errorf("the topic of %s is being deleted", id)
 	}
 	survivor := cluster.Replica{Node: survivorNode.Node, Incarnation: survivorNode.Incarnation}
 	if i := slices.IndexFunc(a.Replicas, func(r cluster.Replica) bool { return r.ID == note.From }); i >= 0 {
@@ -33,7 +30,7 @@ func Recover(view *cluster.View, tp cluster.TopicPartition, note cluster.Recover
 	}
 	empty := note.From == 0
 	if !empty && (survivor.Node == 0 || a.IsGivenUp(note.From)) {
-		return Change{}, fmt.Errorf("replica %d does not belong to partition %s, whose replicas are %s", note.From, tp, cluster.FormatReplicas(a.Replicas))
+		return Change{}, fmt.Errorf("replica %d does not belong to %s, whose replicas are %s", note.From, id, cluster.FormatReplicas(a.Replicas))
 	}
 	w := newWorld(view, Facts{})
 	ids := newIDs(w)
@@ -63,17 +60,17 @@ func Recover(view *cluster.View, tp cluster.TopicPartition, note cluster.Recover
 		next.Former = []cluster.Replica{survivor}
 		next.Replicas = slices.Clone(next.Former)
 	}
-	want := max(int(view.Topics[tp.Topic].ReplicationFactor), len(a.Replicas))
+	want := max(int(view.Topics[id.Topic()].ReplicationFactor), len(a.Replicas))
 	for _, n := range companions(view, home, want-len(next.Replicas)) {
 		next.Replicas = append(next.Replicas, cluster.Replica{Node: n.Node, ID: ids.take(), Incarnation: n.Incarnation})
 	}
 	if len(next.Replicas) == 0 {
-		return Change{}, fmt.Errorf("no node is ready to take %s", tp)
+		return Change{}, fmt.Errorf("no node is ready to take %s", id)
 	}
 	next.Epoch, next.Generation = max(view.Meta.Epoch, a.Epoch), a.Generation+1
 	next.Recovered = &note
 	return Change{
-		Kind: cluster.Replace, TP: tp, Assignment: next, Revision: a.ModRevision,
+		Kind: cluster.Replace, RaftGroup: next, Revision: a.ModRevision,
 		CounterRevision: ids.revision, NewIDs: len(next.Replicas), Reason: reason,
 	}, nil
 }
@@ -82,7 +79,7 @@ func Recover(view *cluster.View, tp cluster.TopicPartition, note cluster.Recover
 // those in other racks first, then those that hold the fewest replicas.
 func companions(view *cluster.View, home int32, n int) []cluster.Node {
 	holds := map[int32]int{}
-	for _, a := range view.Groups() {
+	for a := range view.RaftGroups() {
 		for _, r := range a.Replicas {
 			holds[r.Node]++
 		}

@@ -14,8 +14,8 @@ func TestRecover(t *testing.T) {
 	node := func(id int32, rack, state string) cluster.Node {
 		return cluster.Node{Node: id, Incarnation: "new", Rack: rack, State: state}
 	}
-	a := cluster.Assignment{TopicID: "T", Epoch: 2, Generation: 4, ModRevision: 9, Replicas: []cluster.Replica{
-		{Node: 1, ID: 71, Incarnation: "new"}, {Node: 2, ID: 72, Incarnation: "old"}, {Node: 3, ID: 73, Incarnation: "old"}}}
+	a := cluster.Assignment{TopicID: "T", Placement: cluster.Placement{Epoch: 2, Generation: 4, ModRevision: 9, Replicas: []cluster.Replica{
+		{Node: 1, ID: 71, Incarnation: "new"}, {Node: 2, ID: 72, Incarnation: "old"}, {Node: 3, ID: 73, Incarnation: "old"}}}}
 	view := &cluster.View{
 		Meta: &cluster.Meta{Epoch: 3},
 		Nodes: map[int32]cluster.Node{
@@ -27,7 +27,7 @@ func TestRecover(t *testing.T) {
 		Assignments: map[cluster.TopicPartition]cluster.Assignment{tp: a},
 		ReplicaIDs:  cluster.Counter{Next: 100, ModRevision: 8},
 	}
-	c, err := Recover(view, tp, cluster.Recovery{From: 71, GivenUp: []uint64{73, 75}, Term: 1000}, cluster.Node{})
+	c, err := Recover(view, view.RaftGroupOf(tp), cluster.Recovery{From: 71, GivenUp: []uint64{73, 75}, Term: 1000}, cluster.Node{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,31 +35,31 @@ func TestRecover(t *testing.T) {
 	if c.String() != want || c.Revision != 9 || c.CounterRevision != 8 || c.NewIDs != 3 {
 		t.Errorf("%s\nwant %s; revisions %d %d, %d ids", c, want, c.Revision, c.CounterRevision, c.NewIDs)
 	}
-	note := c.Assignment.Recovered
+	note := c.RaftGroup.Recovered
 	if note.Into != 100 || !slices.Equal(note.GivenUp, []uint64{71, 72, 73, 75}) {
 		t.Errorf("note %+v", note)
 	}
-	empty, err := Recover(view, tp, cluster.Recovery{Term: 1000}, cluster.Node{})
+	empty, err := Recover(view, view.RaftGroupOf(tp), cluster.Recovery{Term: 1000}, cluster.Node{})
 	const anew = "replace t/0 3.5 4:101 5:102 1:103: re-created without its records, all replicas were lost"
 	if err != nil || empty.String() != anew {
 		t.Errorf("%s, %v\nwant %s", empty, err, anew)
 	}
-	if note := empty.Assignment.Recovered; note.Into != 100 || !slices.Equal(note.GivenUp, []uint64{71, 72, 73}) {
+	if note := empty.RaftGroup.Recovered; note.Into != 100 || !slices.Equal(note.GivenUp, []uint64{71, 72, 73}) {
 		t.Errorf("note %+v", note)
 	}
-	if _, err := Recover(view, tp, cluster.Recovery{From: 80}, cluster.Node{}); err == nil {
+	if _, err := Recover(view, view.RaftGroupOf(tp), cluster.Recovery{From: 80}, cluster.Node{}); err == nil {
 		t.Error("a replica that the partition does not have was taken")
 	}
 
 	// A second loss: the former ones of the first stay given up. A plan of the
 	// winner keeps the note.
-	view.Assignments[tp] = c.Assignment
-	again, err := Recover(view, tp, cluster.Recovery{From: 101}, cluster.Node{})
+	view.Assignments[tp] = asAssignment(c).Assignment
+	again, err := Recover(view, view.RaftGroupOf(tp), cluster.Recovery{From: 101}, cluster.Node{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, id := range []uint64{71, 72, 73, 75, 100, 101, 102} {
-		if !again.Assignment.IsGivenUp(id) {
+		if !again.RaftGroup.IsGivenUp(id) {
 			t.Errorf("replica %d is not given up", id)
 		}
 	}
@@ -67,7 +67,7 @@ func TestRecover(t *testing.T) {
 	node4.Incarnation = "wiped"
 	view.Nodes[4] = node4
 	changes := Plan(view, Facts{})
-	if len(changes) != 1 || changes[0].Kind != cluster.Replace || changes[0].Assignment.Recovered == nil {
+	if len(changes) != 1 || changes[0].Kind != cluster.Replace || changes[0].RaftGroup.Recovered == nil {
 		t.Errorf("after another wiped disk: %v", changes)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
-// live says that a replica's node is registered with the disk that holds it, and
-// has not freed it.
+// live reports whether a replica's node is registered with the disk that holds it, and has not removed
+// it.
 func (w *world) live(r cluster.Replica) bool {
 	n := w.nodes[r.Node]
 	return n != nil && n.up && n.incarnation == r.Incarnation && !slices.Contains(n.freed, r.ID)
@@ -24,39 +24,38 @@ func (w *world) lives(rs []cluster.Replica) (n int) {
 }
 
 // fit says that a replica is live and in sync.
-func (w *world) fit(p *part, r cluster.Replica) bool {
-	return w.live(r) && !slices.Contains(p.lagging, r.Node)
+func (w *world) fit(g *raftGroup, r cluster.Replica) bool {
+	return w.live(r) && !slices.Contains(g.status.Lagging, r.Node)
 }
 
-func (w *world) fits(p *part, rs []cluster.Replica) (n int) {
+func (w *world) fits(g *raftGroup, rs []cluster.Replica) (n int) {
 	for _, r := range rs {
-		if w.fit(p, r) {
+		if w.fit(g, r) {
 			n++
 		}
 	}
 	return n
 }
 
-// whole says that nothing is wrong with a partition.
-func (w *world) whole(p *part) bool {
-	return p.settled() && w.fits(p, p.a.Replicas) == len(p.a.Replicas)
+// whole reports whether a raft group is settled, with all replicas live and in sync.
+func (w *world) whole(g *raftGroup) bool {
+	return g.settled() && w.fits(g, g.Replicas) == len(g.Replicas)
 }
 
-// unsafe says why a partition's members can't become others, or nothing. The
-// group's leader adds the new ones, waits until they have everything, and only
-// then removes the others, in any order. So a majority has to be fit of the
-// members that are, and of those that shall be together with the dead that
-// wait to be removed. A new one counts when its node is live: it does not vote
+// unsafe returns why a raft group cannot change its replicas to want, or "". The leader adds the new
+// replicas, waits until they have caught up, and then removes the others in any order. So a majority
+// must be live and in sync among the current voters, and also among want together with the dead
+// replicas that wait for removal. A new replica counts if its node is live, because it does not vote
 // before it is in sync.
-func (w *world) unsafe(p *part, want []cluster.Replica) string {
-	old := p.voters()
-	if n := w.fits(p, old); 2*n <= len(old) {
+func (w *world) unsafe(g *raftGroup, want []cluster.Replica) string {
+	old := g.voters()
+	if n := w.fits(g, old); 2*n <= len(old) {
 		return fmt.Sprintf("only %d of its %d replicas are live and in sync, %d are needed to change them; bring the others back",
 			n, len(old), len(old)/2+1)
 	}
 	fit, of := 0, len(want)
 	for _, r := range want {
-		if hasID(old, r.ID) && w.fit(p, r) || !hasID(old, r.ID) && w.live(r) {
+		if hasID(old, r.ID) && w.fit(g, r) || !hasID(old, r.ID) && w.live(r) {
 			fit++
 		}
 	}

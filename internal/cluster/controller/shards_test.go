@@ -26,7 +26,7 @@ type shardModel struct {
 
 func newShardModel(t *testing.T, nodes int) *shardModel {
 	m := &shardModel{model: newModel(), t: t, headless: map[int32]bool{}}
-	m.Shards, m.Level.Level = map[int32]cluster.Assignment{}, featurelevel.Shards
+	m.Shards, m.Level.Level = map[int32]cluster.RaftGroup{}, featurelevel.Shards
 	m.facts.ShardsPerNode, m.facts.Moves = 4, 8
 	for id := range nodes {
 		m.say("node %d", id+1)
@@ -43,7 +43,7 @@ func (m *shardModel) tell() {
 		m.Status[id] = s
 	}
 	for shard, a := range m.Shards {
-		if n := len(m.PartitionsOf(shard)); !m.headless[shard] {
+		if n := len(m.PartitionsOf(cluster.ShardID(shard))); !m.headless[shard] {
 			m.Status[a.Replicas[0].Node].Shards[shard] = cluster.ShardStatus{Term: 2, Partitions: n, Hot: m.hot, ManifestBytes: int64(n) * m.manifest, Moving: m.moving && len(a.Former) > 0}
 		}
 	}
@@ -57,29 +57,30 @@ func (m *shardModel) step() bool {
 	m.t.Helper()
 	m.tell()
 	changes := slices.DeleteFunc(Plan(&m.View, m.facts), func(c Change) bool { return c.Kind == cluster.Blocked })
-	written, counter := map[cluster.TopicPartition]bool{}, m.ReplicaIDs.ModRevision
+	written, counter := map[string]bool{}, m.ReplicaIDs.ModRevision
 	var others []Change
 	for _, c := range changes {
-		if (c.Kind == cluster.Place || c.Kind == cluster.Replace) && written[c.TP] {
-			m.t.Fatalf("%s is written twice", c.TP)
+		id, key := c.RaftGroup.ID, fmt.Sprint(c.TP, c.RaftGroup.ID)
+		if c.Placement() != nil && written[key] {
+			m.t.Fatalf("%s: the key is written twice", c)
 		}
-		if written[c.TP] = true; !c.TP.IsShard() {
+		if written[key] = true; !id.IsShard() {
 			c.CounterRevision = counter
 			others = append(others, c)
 			continue
 		}
-		if was := m.Shards[c.TP.Partition]; was.ModRevision != c.Revision {
+		if was := m.Shards[id.Shard()]; was.ModRevision != c.Revision {
 			m.t.Fatalf("%s: based on revision %d, it is %d", c, c.Revision, was.ModRevision)
 		}
-		if c.Kind == cluster.Place && c.Assignment.Split != nil {
+		if c.Kind == cluster.PlaceShard && c.RaftGroup.Split != nil {
 			m.splits++
 		} else if c.Kind == cluster.Replace {
-			m.copied += c.NewIDs * len(m.PartitionsOf(c.TP.Partition))
+			m.copied += c.NewIDs * len(m.PartitionsOf(id))
 		}
-		if c.Assignment.ModRevision = m.Revision + 1; c.Kind == cluster.Place || c.Kind == cluster.Replace {
-			m.Shards[c.TP.Partition] = c.Assignment
+		if c.RaftGroup.ModRevision = m.Revision + 1; c.Placement() != nil {
+			m.Shards[id.Shard()] = c.RaftGroup
 		} else {
-			delete(m.Shards, c.TP.Partition)
+			delete(m.Shards, id.Shard())
 		}
 	}
 	if err := m.apply(others); err != nil {
@@ -155,19 +156,19 @@ func TestLargeShardsAreSplit(t *testing.T) {
 	m.say("topic a id=a partitions=48 rf=3")
 	m.settle()
 	m.bytes = map[cluster.TopicPartition]int64{{Topic: "a"}: 2 * maxShardBytes}
-	if m.settle(); m.splits != 1 || len(m.PartitionsOf(m.shardOf("a", 0))) != 1 {
-		t.Errorf("after %d splits the large partition is with %v", m.splits, m.PartitionsOf(m.shardOf("a", 0)))
+	if m.settle(); m.splits != 1 || len(m.PartitionsOf(cluster.ShardID(m.shardOf("a", 0)))) != 1 {
+		t.Errorf("after %d splits the large partition is with %v", m.splits, m.PartitionsOf(cluster.ShardID(m.shardOf("a", 0))))
 	}
 	m.manifest = maxManifestBytes / 8
 	m.settle()
 	for shard := range m.Shards {
-		if n := len(m.PartitionsOf(shard)); n > 8 {
+		if n := len(m.PartitionsOf(cluster.ShardID(shard))); n > 8 {
 			t.Errorf("shard %d has the manifests of %d partitions", shard, n)
 		}
 	}
 	m.hot = []uint32{m.Assignments[cluster.TopicPartition{Topic: "a", Partition: 47}].Slot}
-	if m.settle(); len(m.PartitionsOf(m.shardOf("a", 47))) != 1 {
-		t.Errorf("the hot partition is with %v", m.PartitionsOf(m.shardOf("a", 47)))
+	if m.settle(); len(m.PartitionsOf(cluster.ShardID(m.shardOf("a", 47)))) != 1 {
+		t.Errorf("the hot partition is with %v", m.PartitionsOf(cluster.ShardID(m.shardOf("a", 47))))
 	}
 }
 
@@ -205,7 +206,7 @@ func TestMovesOfOneShardGoTogether(t *testing.T) {
 	m.settle()
 	m.say("node 4")
 	before := m.Shards[m.shardOf("a", 0)]
-	names := m.PartitionsOf(m.shardOf("a", 0))[:2]
+	names := m.PartitionsOf(cluster.ShardID(m.shardOf("a", 0)))[:2]
 	for _, name := range names {
 		m.say(`ask %[1]s {"kind":"move","topic":"a","partition":%[1]s,"replicas":[4,%d,%d]}`, name[2:], before.Replicas[1].Node, before.Replicas[2].Node)
 	}

@@ -263,6 +263,7 @@ func (s *sim) check(changes []Change) {
 	}
 	began := 0
 	for _, c := range changes {
+		c = asAssignment(c)
 		switch key := c.TP.String(); c.Kind {
 		case cluster.Blocked:
 			if seen[c.Reason] {

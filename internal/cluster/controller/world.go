@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -10,9 +9,8 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
-// node is a node that is registered, holds replicas, has a wish, or is to be
-// decommissioned, with what it holds by the assignments. Planners count their own
-// changes in.
+// node is a node that is registered, holds replicas, has a desired state or is about to be
+// decommissioned. Its totals count partitions, and planners update them with their own changes.
 type node struct {
 	id          int32
 	up          bool // registered
@@ -50,29 +48,29 @@ type rack struct {
 	replicas int
 }
 
-// span is where a topic's partitions are in world.parts.
-type span struct{ from, to int }
-
-// world is a view made ready for planning. Plan makes one, and its planners
-// work on it one after the other.
+// world is a view indexed for planning. Plan builds one, and the planners update it in turn.
 type world struct {
-	view     *cluster.View
-	facts    Facts
-	ids      *idSource
-	nodes    map[int32]*node
-	order    []*node // by id
-	takers   []*node // those of order that take replicas
-	racks    int
-	parts    []part // in order; those without an assignment have no replicas
-	topics   map[string]span
-	strays   map[cluster.TopicPartition]int // assignments that no topic has
-	budget   int                            // replicas that may begin to move
-	kept     int                            // the same, for operations that wait for more of them
-	moving   int                            // partitions that are not settled
-	pending  bool                           // replicas have to leave where they are
-	here     []int                          // how many replicas of a partition each rack has, for the moment
-	said     map[string]bool                // reasons of Blocked changes
-	resizing map[string]bool                // topics whose replication factor an operator is changing
+	view   *cluster.View
+	facts  Facts
+	ids    *idSource
+	nodes  map[int32]*node
+	order  []*node // sorted by id
+	takers []*node // those that accept new replicas
+	racks  int
+
+	groups     []*raftGroup            // partitions' own raft groups in the order of partitions, then the shards
+	shards     []*raftGroup            // sorted by number
+	partitions []*partition            // sorted by topic and index
+	topics     map[string][]*partition // by topic, sorted by index
+	inShards   []*partition            // those that are assigned to a shard
+
+	budget   int             // how many replicas may start to move
+	kept     int             // the part of the budget that is reserved for a waiting operation
+	moving   int             // raft groups that are not settled
+	pending  bool            // a split or an evacuation keeps the balancer waiting
+	here     []int           // scratch space: replicas of one raft group in each rack
+	said     map[string]bool // reasons of Blocked changes
+	resizing map[string]bool // topics whose replication factor an operator is changing
 	shares   *neighbours
 	changes  []Change
 }
@@ -80,83 +78,17 @@ type world struct {
 func newWorld(view *cluster.View, facts Facts) *world {
 	w := &world{
 		view: view, facts: facts, nodes: map[int32]*node{}, said: map[string]bool{}, resizing: map[string]bool{},
-		topics: map[string]span{}, strays: map[cluster.TopicPartition]int{}, budget: facts.Moves,
+		topics: map[string][]*partition{}, budget: facts.Moves,
 	}
-	w.findParts()
+	w.findPartitions()
+	w.findGroups()
 	w.findNodes()
-	w.hear()
+	w.readStatus()
 	w.count()
 	return w
 }
 
-// findParts lists the partitions in order, without sorting them all.
-func (w *world) findParts() {
-	total := len(w.view.Assignments)
-	w.parts = make([]part, 0, total+total/8)
-	found := 0
-	for _, name := range w.view.TopicNames() {
-		from, topic := len(w.parts), w.view.Topics[name]
-		for i := range topic.Partitions {
-			tp := cluster.TopicPartition{Topic: name, Partition: i}
-			a, ok := w.view.Assignments[tp]
-			if ok {
-				found++
-			}
-			w.parts = append(w.parts, part{tp: tp, a: a, pinned: asWanted(topic.Replicas[i], a.Replicas)})
-		}
-		w.topics[name] = span{from, len(w.parts)}
-	}
-	if found < total {
-		w.findStrays()
-	}
-	w.findShards()
-	for i := range w.parts {
-		p := &w.parts[i]
-		_, dead := w.view.Deleted[p.a.TopicID]
-		p.touched = p.touched || dead || p.member() || len(p.a.Replicas) == 0 || w.view.IsBroken(p.tp)
-	}
-}
-
-// findStrays adds the assignments of topics that are gone. A node that does not know the topic
-// could not serve it: without a tombstone they are left as they are.
-func (w *world) findStrays() {
-	var strays []cluster.TopicPartition
-	for tp := range w.view.Assignments {
-		if s, ok := w.topics[tp.Topic]; !ok || int(tp.Partition) >= s.to-s.from {
-			strays = append(strays, tp)
-		}
-	}
-	for _, tp := range strays {
-		w.parts = append(w.parts, part{tp: tp, a: w.view.Assignments[tp], touched: true})
-	}
-	slices.SortFunc(w.parts, func(a, b part) int {
-		return cmp.Or(cmp.Compare(a.tp.Topic, b.tp.Topic), cmp.Compare(a.tp.Partition, b.tp.Partition))
-	})
-	clear(w.topics)
-	for i := range w.parts {
-		tp := w.parts[i].tp
-		if s, ok := w.topics[tp.Topic]; ok && int(tp.Partition) == i-s.from {
-			w.topics[tp.Topic] = span{s.from, i + 1}
-		} else if tp.Partition == 0 {
-			w.topics[tp.Topic] = span{i, i + 1}
-		} else {
-			w.strays[tp] = i
-		}
-	}
-}
-
-// find returns a partition, nil if there is none.
-func (w *world) find(tp cluster.TopicPartition) *part {
-	if s, ok := w.topics[tp.Topic]; ok && int(tp.Partition) < s.to-s.from && tp.Partition >= 0 {
-		return &w.parts[s.from+int(tp.Partition)]
-	}
-	if i, ok := w.strays[tp]; ok {
-		return &w.parts[i]
-	}
-	return nil
-}
-
-// findNodes gathers the nodes, and which of them each partition is on.
+// findNodes lists the nodes and racks, and sets the nodes of each raft group.
 func (w *world) findNodes() {
 	at := func(id int32) *node {
 		n := w.nodes[id]
@@ -182,20 +114,11 @@ func (w *world) findNodes() {
 			at(op.Node) // it may be gone and hold nothing: the others expect it back until then
 		}
 	}
-	total := 0
-	for i := range w.parts {
-		total += len(w.parts[i].a.Replicas)
-	}
-	all := make([]*node, 0, total)
-	for i := range w.parts {
-		p, from := &w.parts[i], len(all)
-		if p.member() {
-			continue
+	for _, g := range w.groups {
+		g.nodes = make([]*node, len(g.Replicas))
+		for i, r := range g.Replicas {
+			g.nodes[i] = at(r.Node)
 		}
-		for _, r := range p.a.Replicas {
-			all = append(all, at(r.Node))
-		}
-		p.nodes = all[from:len(all):len(all)]
 	}
 	racks := map[string]*rack{}
 	for _, id := range slices.Sorted(maps.Keys(w.nodes)) {
@@ -216,28 +139,28 @@ func (w *world) findNodes() {
 
 // count adds up what nodes and racks hold.
 func (w *world) count() {
-	for i := range w.parts {
-		p := &w.parts[i]
-		for i, n := range p.nodes {
-			n.replicas += p.weight()
-			n.bytes += p.bytes
+	for _, g := range w.groups {
+		for i, n := range g.nodes {
+			n.replicas += g.weight()
+			n.bytes += g.bytes
 			if i == 0 {
-				n.leads += p.weight()
+				n.leads += g.weight()
 			}
-			if !p.settled() && len(p.a.Former) > 0 && !hasID(p.a.Former, p.a.Replicas[i].ID) {
-				n.room -= p.bytes
+			if !g.settled() && len(g.Former) > 0 && !hasID(g.Former, g.Replicas[i].ID) {
+				n.room -= g.bytes
 			}
 		}
-		if p.leader != nil && !p.settled() {
+		if g.leader != nil && !g.settled() {
 			w.moving++
-			w.budget -= p.arriving()
+			w.budget -= g.arriving()
 		}
 	}
-	w.recruit()
+	w.findTakers()
 }
 
-// recruit finds who takes replicas; again when a wish has changed.
-func (w *world) recruit() {
+// findTakers lists the nodes that accept new replicas. It runs again when a node's desired state
+// changes.
+func (w *world) findTakers() {
 	w.takers = w.takers[:0]
 	for _, n := range w.order {
 		n.rack.nodes, n.rack.replicas = 0, 0
@@ -251,49 +174,53 @@ func (w *world) recruit() {
 	}
 }
 
-// shift counts a replica that moves.
-func (w *world) shift(p *part, from, to *node) {
-	from.replicas -= p.weight()
-	from.bytes -= p.bytes
+// shift moves a replica's load from one node's totals to another's.
+func (w *world) shift(g *raftGroup, from, to *node) {
+	from.replicas -= g.weight()
+	from.bytes -= g.bytes
 	if from.takes() {
-		from.rack.replicas -= p.weight()
+		from.rack.replicas -= g.weight()
 	}
-	to.replicas += p.weight()
-	to.bytes += p.bytes
-	to.room -= p.bytes
+	to.replicas += g.weight()
+	to.bytes += g.bytes
+	to.room -= g.bytes
 	if to.takes() {
-		to.rack.replicas += p.weight()
+		to.rack.replicas += g.weight()
 	}
 }
 
-// blocked says why something can't be done, each reason once.
+// blocked reports why a topic or partition cannot be placed.
 func (w *world) blocked(tp cluster.TopicPartition, reason string) {
-	if !w.said[reason] {
-		w.said[reason] = true
-		w.changes = append(w.changes, Change{Kind: cluster.Blocked, TP: tp, Reason: reason})
+	w.reportOnce(Change{Kind: cluster.Blocked, TP: tp, Reason: reason})
+}
+
+// blockedGroup reports why a raft group cannot be changed.
+func (w *world) blockedGroup(g *raftGroup, reason string) {
+	w.reportOnce(g.change(cluster.Blocked, reason))
+}
+
+func (w *world) reportOnce(c Change) {
+	if !w.said[c.Reason] {
+		w.said[c.Reason] = true
+		w.changes = append(w.changes, c)
 	}
 }
 
-// replace decides on other replicas of a partition, or another order of them.
-// Those with id 0 get one.
-func (w *world) replace(p *part, replicas []cluster.Replica, reason string) cluster.Assignment {
-	next, taken := p.a, 0
-	next.Initial = slices.Clone(p.a.Bootstrap())
-	next.Former = p.former()
-	next.Replicas = replicas
-	for i := range next.Replicas {
-		if next.Replicas[i].ID == 0 {
-			next.Replicas[i].ID = w.ids.take()
-			taken++
+// replace plans a new placement for a raft group, and returns it. Replicas with id 0 get a new id.
+func (w *world) replace(g *raftGroup, replicas []cluster.Replica, reason string) cluster.Placement {
+	c := g.change(cluster.Replace, reason)
+	c.CounterRevision = w.ids.revision
+	for i := range replicas {
+		if replicas[i].ID == 0 {
+			replicas[i].ID = w.ids.take()
+			c.NewIDs++
 		}
 	}
-	next.Epoch, next.Generation = max(w.view.Meta.Epoch, p.a.Epoch), p.a.Generation+1
-	w.changes = append(w.changes, Change{
-		Kind: cluster.Replace, TP: p.tp, Assignment: next, Revision: p.a.ModRevision,
-		CounterRevision: w.ids.revision, NewIDs: taken, Reason: reason,
-	})
-	p.touched = true
-	return next
+	next := c.Placement()
+	next.Replicas, next.Initial, next.Former = replicas, slices.Clone(g.Bootstrap()), g.former()
+	next.Epoch, next.Generation = max(w.view.Meta.Epoch, g.Epoch), g.Generation+1
+	w.changes, g.touched = append(w.changes, c), true
+	return *next
 }
 
 // awaySince is since when a node has been away; ok is false if it is not, or

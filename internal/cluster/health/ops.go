@@ -60,7 +60,7 @@ func operations(in *Input) (found []Finding) {
 // repeated says that the same was asked for again after it had not succeeded.
 func repeated(ops map[string]cluster.Op, o cluster.Op) bool {
 	for _, other := range ops {
-		if other.Kind == o.Kind && other.Node == o.Node && other.TP() == o.TP() && other.CreateRevision > o.CreateRevision {
+		if other.Kind == o.Kind && other.Node == o.Node && other.Subject() == o.Subject() && other.CreateRevision > o.CreateRevision {
 			return true
 		}
 	}
@@ -80,7 +80,7 @@ func Title(o cluster.Op) string {
 	case cluster.OpDrain, cluster.OpUndrain, cluster.OpDecommission:
 		return fmt.Sprintf("%s of node %d", o.Kind, o.Node)
 	case cluster.OpMove:
-		return fmt.Sprintf("move of %s to %s", o.TP(), named(o.Replicas))
+		return fmt.Sprintf("move of %s to %s", o.Subject(), named(o.Replicas))
 	case cluster.OpRaise:
 		return "raising of the cluster's level"
 	case cluster.OpAcceptRollback:
@@ -88,7 +88,7 @@ func Title(o cluster.Op) string {
 	case cluster.OpReplicationFactor:
 		return fmt.Sprintf("change of %s to %s", o.Topic, plural(int(o.ReplicationFactor), "replica"))
 	case cluster.OpTransfer:
-		return fmt.Sprintf("transfer of %s to node %d", o.TP(), o.Node)
+		return fmt.Sprintf("transfer of %s to node %d", o.Subject(), o.Node)
 	}
 	return fmt.Sprintf("operation of unknown kind %q", o.Kind)
 }

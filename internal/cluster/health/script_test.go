@@ -95,7 +95,7 @@ func (w *world) do(t *testing.T, line string) string {
 		v.Topics[args[0]] = t2
 		ids := v.NodeIDList()
 		for i := range t2.Partitions {
-			a := cluster.Assignment{TopicID: t2.ID, Epoch: 1, Generation: 1, ModRevision: 5}
+			a := cluster.Assignment{TopicID: t2.ID, Placement: cluster.Placement{Epoch: 1, Generation: 1, ModRevision: 5}}
 			for k := range int(t2.ReplicationFactor) {
 				a.Replicas = append(a.Replicas, cluster.Replica{Node: ids[(int(i)+k)%len(ids)], ID: uint64(len(v.Assignments)*10 + k + 1), Incarnation: "i"})
 			}
@@ -139,7 +139,7 @@ func (w *world) do(t *testing.T, line string) string {
 		v.Topics[args[0]] = topic
 	case "split":
 		topic, i, _ := strings.Cut(args[0], "/")
-		v.Shards = map[int32]cluster.Assignment{9: {Split: &cluster.Split{From: 4, At: now.Add(-span(t, args[1])), Partitions: []cluster.ShardMember{{Topic: topic, Partition: number(t, i)}}}}}
+		v.Shards = map[int32]cluster.RaftGroup{9: {Split: &cluster.Split{From: 4, At: now.Add(-span(t, args[1])), Partitions: []cluster.SplitPartition{{Topic: topic, Partition: number(t, i)}}}}}
 	case "leaderless":
 		w.none[args[0]] = true
 	case "wish":

@@ -89,7 +89,7 @@ func (p *Directory) Update(v *cluster.View) {
 			p.nodes[id] = n
 		}
 	}
-	for _, a := range v.Groups() {
+	for a := range v.RaftGroups() {
 		for _, r := range a.Replicas {
 			p.replicas[r.ID] = r.Node
 		}

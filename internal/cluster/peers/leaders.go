@@ -12,40 +12,50 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
-// Leaders is who leads what, as the nodes tell each other: with each change of
-// a leadership, and whole when a connection comes up. The highest term wins.
-// No etcd is needed for it, so a node without a replica answers Metadata truly
-// while etcd is away.
+// Leaders tracks the leaders of partitions and shards. Nodes send each other every change of their own
+// leaderships, and all of them when a connection opens. The highest term wins. This needs no etcd, so
+// any node can serve Metadata requests while etcd is down.
 type Leaders struct {
 	self   int32
 	peers  func() []int32
 	send   func(node int32, msg []byte)
 	log    *slog.Logger
-	notify func([]PartitionID) // something changed
+	notify func([]PartitionID) // called after any change, with the partitions concerned
 
-	mu      sync.Mutex
-	known   map[PartitionID]Leader
-	own     map[PartitionID]Leader // what this node leads
-	shards  map[uint64]PartitionID // the shards among them, by replica
-	news    []leaderRecord         // for all peers
-	behind  []int32                // peers that are to be told everything
-	telling bool                   // tell runs
-	closed  bool
-	wg      sync.WaitGroup
+	mu                 sync.Mutex
+	known              map[subject]Leader
+	partitions, shards map[subject]Leader // led by this node
+	news               []leaderRecord     // for all peers
+	behind             []int32            // peers that are to be told everything
+	telling            bool               // tell runs
+	closed             bool
+	wg                 sync.WaitGroup
 }
 
-// PartitionID is a partition of one life of a topic, or a shard (cluster.ShardTopicID).
+// PartitionID identifies a partition. A topic that is deleted and created again has another id.
 type PartitionID struct {
 	TopicID string
 	Index   int32
 }
 
-// Leader of a partition. Node is 0 when the last known one stepped down.
+// subject names a partition or a raft group in a message. A partition's own raft group has the same
+// subject as the partition, so one record serves both.
+type subject struct {
+	TopicID string `json:"topic_id"`
+	Index   int32  `json:"partition"`
+}
+
+func subjectOf(id cluster.RaftGroupID) subject {
+	_, topicID, index := id.Encode()
+	return subject{topicID, index}
+}
+
+// Leader of a partition or a raft group. Node is 0 when the last known one stepped down.
 type Leader struct {
 	Node   int32
 	Term   uint64
 	InSync []int32 // nodes
-	// replica is the own one that leads; known in own only.
+	// replica is set only for what this node leads.
 	replica uint64
 }
 
@@ -56,8 +66,7 @@ type leaderMessage struct {
 }
 
 type leaderRecord struct {
-	TopicID string  `json:"topic_id"`
-	Index   int32   `json:"partition"`
+	subject
 	Term    uint64  `json:"term"`
 	Leading bool    `json:"leading"` // false: the sender stepped down
 	InSync  []int32 `json:"in_sync,omitempty"`
@@ -70,109 +79,140 @@ const (
 
 func NewLeaders(self int32, peers func() []int32, send func(int32, []byte), notify func([]PartitionID), log *slog.Logger) *Leaders {
 	return &Leaders{self: self, peers: peers, send: send, notify: notify, log: log,
-		known: make(map[PartitionID]Leader), own: make(map[PartitionID]Leader), shards: make(map[uint64]PartitionID)}
+		known: make(map[subject]Leader), partitions: make(map[subject]Leader), shards: make(map[subject]Leader)}
 }
 
 // Of returns the last known leader of a partition.
-func (l *Leaders) Of(id PartitionID) (Leader, bool) {
+func (l *Leaders) Of(id PartitionID) (Leader, bool) { return l.of(subject(id)) }
+
+// OfRaftGroup returns the last known leader of a raft group.
+func (l *Leaders) OfRaftGroup(id cluster.RaftGroupID) (Leader, bool) { return l.of(subjectOf(id)) }
+
+func (l *Leaders) of(s subject) (Leader, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	k, ok := l.known[id]
-	return k, ok && k.Node != 0
+	return l.known[s], l.known[s].Node != 0
 }
 
-// Count is the number of partitions that this node leads.
-func (l *Leaders) Count() (n int) {
+// Count returns the number of partitions that this node leads.
+func (l *Leaders) Count() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for id := range l.own {
-		if !cluster.IsShardID(id.TopicID) {
-			n++
-		}
-	}
-	return n
+	return len(l.partitions)
 }
 
-// Led returns what this node leads.
+// Led returns the partitions that this node leads.
 func (l *Leaders) Led() map[PartitionID]Leader {
+	return copyLed(l, l.partitions, func(s subject) PartitionID { return PartitionID(s) })
+}
+
+// LedShards returns the shards that this node leads, by number.
+func (l *Leaders) LedShards() map[int32]Leader {
+	return copyLed(l, l.shards, func(s subject) int32 { return s.Index })
+}
+
+func copyLed[K comparable](l *Leaders, led map[subject]Leader, key func(subject) K) map[K]Leader {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return maps.Clone(l.own)
+	all := make(map[K]Leader, len(led))
+	for s, leader := range led {
+		all[key(s)] = leader
+	}
+	return all
 }
 
-// Set notes whether a replica here leads, and has the peers told. Those are in sync with
-// a new leader that were with the one before: a change of the leader leaves nobody behind.
-// A partition in a shard has the shard's replica, and its in-sync set.
+// Set records whether a local replica leads a partition, and notifies the peers. A new leader starts
+// with the in-sync set of its shard, or else with that of the previous leader.
 func (l *Leaders) Set(id PartitionID, replica, term uint64, leading bool) {
-	l.mu.Lock()
-	before, led := l.own[id]
-	if !leading && (!led || before.replica != replica) {
-		l.mu.Unlock()
-		return
-	}
-	rec := leaderRecord{TopicID: id.TopicID, Index: id.Index, Term: term, Leading: leading}
-	if leading {
-		rec.InSync = slices.Clone(l.known[id].InSync)
-		if cluster.IsShardID(id.TopicID) {
-			l.shards[replica] = id
-		} else if shard, in := l.shards[replica]; in {
-			rec.InSync = slices.Clone(l.own[shard].InSync)
-		}
-		if !slices.Contains(rec.InSync, l.self) {
-			rec.InSync = append(rec.InSync, l.self)
-			slices.Sort(rec.InSync)
-		}
-		l.own[id] = Leader{l.self, term, rec.InSync, replica}
-	} else {
-		if delete(l.own, id); l.shards[replica] == id {
-			delete(l.shards, replica)
-		}
-		rec.Term = before.Term
-	}
-	l.announce(rec)
+	l.set(l.partitions, subject(id), replica, term, leading)
 }
 
-// SetInSync notes who is in sync with a replica that leads here, and with its partitions if it is
-// a shard's, and has the peers told. If it does not lead any more in that term, nothing changes.
-func (l *Leaders) SetInSync(id PartitionID, replica, term uint64, inSync []int32) {
+// SetShard is Set for a shard.
+func (l *Leaders) SetShard(id cluster.RaftGroupID, replica, term uint64, leading bool) {
+	l.set(l.shards, subjectOf(id), replica, term, leading)
+}
+
+func (l *Leaders) set(led map[subject]Leader, s subject, replica, term uint64, leading bool) {
 	l.mu.Lock()
-	k := l.own[id]
-	if k.replica != replica || k.Term != term {
-		l.mu.Unlock()
-		return
-	}
-	ids := []PartitionID{id}
-	if l.shards[replica] == id && !slices.Equal(k.InSync, inSync) {
-		for member, k := range l.own {
-			if member != id && k.replica == replica && k.Term == term {
-				ids = append(ids, member)
+	before, was := led[s]
+	switch {
+	case leading:
+		inSync := l.known[s].InSync
+		for other, shard := range l.shards {
+			if shard.replica == replica && other != s {
+				inSync = shard.InSync
 			}
 		}
+		if inSync = slices.Clone(inSync); !slices.Contains(inSync, l.self) {
+			inSync = append(inSync, l.self)
+			slices.Sort(inSync)
+		}
+		led[s] = Leader{l.self, term, inSync, replica}
+		l.mergeAndUnlock(l.self, led[s].record(s))
+	case was && before.replica == replica:
+		delete(led, s)
+		l.mergeAndUnlock(l.self, leaderRecord{subject: s, Term: before.Term})
+	default:
+		l.mu.Unlock()
 	}
-	records := make([]leaderRecord, len(ids))
-	for i, id := range ids {
-		l.own[id] = Leader{l.self, term, inSync, replica}
-		records[i] = leaderRecord{TopicID: id.TopicID, Index: id.Index, Term: term, Leading: true, InSync: inSync}
-	}
-	l.announce(records...)
 }
 
-// announce tells of those records that are changes. It unlocks mu.
-func (l *Leaders) announce(records ...leaderRecord) {
-	var changed []PartitionID
-	for _, rec := range records {
-		if l.mergeLocked(l.self, rec) {
-			l.news, changed = append(l.news, rec), append(changed, PartitionID{rec.TopicID, rec.Index})
-			l.tellLocked()
+// SetInSync records the in-sync nodes of a raft group and of its partitions, and notifies the peers.
+// It does nothing unless the replica still leads in that term.
+func (l *Leaders) SetInSync(id cluster.RaftGroupID, replica, term uint64, inSync []int32) {
+	var records []leaderRecord
+	update := func(led map[subject]Leader, s subject) (changed bool) {
+		before := led[s]
+		if before.replica != replica || before.Term != term {
+			return false
+		}
+		led[s] = Leader{l.self, term, inSync, replica}
+		records = append(records, led[s].record(s))
+		return !slices.Equal(before.InSync, inSync)
+	}
+	l.mu.Lock()
+	if !id.IsShard() {
+		update(l.partitions, subjectOf(id))
+	} else if update(l.shards, subjectOf(id)) {
+		for s := range l.partitions {
+			update(l.partitions, s)
 		}
 	}
+	l.mergeAndUnlock(l.self, records...)
+}
+
+func (k Leader) record(s subject) leaderRecord {
+	return leaderRecord{subject: s, Term: k.Term, Leading: true, InSync: k.InSync}
+}
+
+// ledLocked returns everything that this node leads.
+func (l *Leaders) ledLocked() map[subject]Leader {
+	all := maps.Clone(l.partitions)
+	maps.Copy(all, l.shards)
+	return all
+}
+
+// mergeAndUnlock merges a node's records, unlocks mu, and calls notify if anything has changed. This
+// node's own changes are also queued for the peers.
+func (l *Leaders) mergeAndUnlock(from int32, records ...leaderRecord) {
+	records = slices.DeleteFunc(records, func(rec leaderRecord) bool { return !l.mergeLocked(from, rec) })
+	if len(records) > 0 && from == l.self {
+		l.news = append(l.news, records...)
+		l.tellLocked()
+	}
 	l.mu.Unlock()
-	if len(changed) > 0 {
-		l.notify(changed)
+	var partitions []PartitionID
+	for _, rec := range records {
+		if rec.subject != subjectOf(cluster.ShardID(rec.Index)) {
+			partitions = append(partitions, PartitionID(rec.subject))
+		}
+	}
+	if len(records) > 0 {
+		l.notify(partitions)
 	}
 }
 
-// SendAll has a peer that came up told of everything that this node leads.
+// SendAll queues everything that this node leads for a peer.
 func (l *Leaders) SendAll(peer int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -189,9 +229,9 @@ func (l *Leaders) tellLocked() {
 	}
 }
 
-// tell sends what there is to tell, and ends. Nobody else sends, so that what is older
-// never comes last. When a node has died, hundreds of partitions get leaders at the same
-// moment: what else is about to run goes first, so that one message has many of them.
+// tell sends the queued records, and returns when none is left. It is the only sender, which keeps
+// them in order. It yields before each message, so that the many elections after a node's failure
+// share one.
 func (l *Leaders) tell() {
 	for {
 		runtime.Gosched()
@@ -208,7 +248,8 @@ func (l *Leaders) tell() {
 	}
 }
 
-// next returns what is to be told next, and whom. Nobody: there is nothing, and tell ends.
+// next takes the next records and their recipients from the queue. Without recipients, tell must
+// return.
 func (l *Leaders) next() (records []leaderRecord, to []int32) {
 	peers := l.peers()
 	l.mu.Lock()
@@ -216,8 +257,8 @@ func (l *Leaders) next() (records []leaderRecord, to []int32) {
 	switch {
 	case len(l.behind) > 0:
 		to, l.behind = l.behind, nil
-		for id, k := range l.own {
-			records = append(records, leaderRecord{TopicID: id.TopicID, Index: id.Index, Term: k.Term, Leading: true, InSync: k.InSync})
+		for id, k := range l.ledLocked() {
+			records = append(records, k.record(id))
 		}
 	case len(l.news) > 0 && len(peers) > 0:
 		records, to, l.news = l.news, peers, nil
@@ -227,7 +268,7 @@ func (l *Leaders) next() (records []leaderRecord, to []int32) {
 	return records, to
 }
 
-// Close returns when all was sent, and has nothing more sent.
+// Close waits until the queued records are sent. Later changes are not sent.
 func (l *Leaders) Close() error {
 	l.mu.Lock()
 	l.closed = true
@@ -244,28 +285,19 @@ func (l *Leaders) encode(records []leaderRecord) []byte {
 	return msg
 }
 
-// Receive merges what a peer tells.
+// Receive merges a peer's message.
 func (l *Leaders) Receive(from int32, msg []byte) ([]byte, error) {
 	var m leaderMessage
 	if err := json.Unmarshal(msg, &m); err != nil {
 		return nil, fmt.Errorf("leaders from node %d: %w", from, err)
 	}
-	var changed []PartitionID
 	l.mu.Lock()
-	for _, rec := range m.Leads {
-		if l.mergeLocked(from, rec) {
-			changed = append(changed, PartitionID{rec.TopicID, rec.Index})
-		}
-	}
-	l.mu.Unlock()
-	if len(changed) > 0 {
-		l.notify(changed)
-	}
+	l.mergeAndUnlock(from, m.Leads...)
 	return nil, nil
 }
 
 func (l *Leaders) mergeLocked(from int32, rec leaderRecord) (changed bool) {
-	id := PartitionID{rec.TopicID, rec.Index}
+	id := rec.subject
 	old := l.known[id]
 	if rec.Term < old.Term {
 		return false
@@ -284,19 +316,12 @@ func (l *Leaders) mergeLocked(from int32, rec leaderRecord) (changed bool) {
 	return true
 }
 
-// Forget drops partitions that no longer exist.
+// Forget drops the leaders of deleted topics and shards. exists is a result of Survivors.
 func (l *Leaders) Forget(exists func(PartitionID) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for id := range l.known {
-		if !exists(id) {
-			delete(l.known, id)
-		}
-	}
-	for id := range l.own {
-		if !exists(id) {
-			delete(l.own, id)
-		}
+	for _, m := range []map[subject]Leader{l.known, l.partitions, l.shards} {
+		maps.DeleteFunc(m, func(s subject, _ Leader) bool { return !exists(PartitionID(s)) })
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -16,10 +17,9 @@ const maxAsked = 2000
 
 // Query asks the peers who leads what this node thinks to lead.
 func (l *Leaders) Query(ctx context.Context, net Transport) {
-	var asked []PartitionRef
-	for id := range l.Led() {
-		asked = append(asked, PartitionRef(id))
-	}
+	l.mu.Lock()
+	asked := slices.Collect(maps.Keys(l.ledLocked()))
+	l.mu.Unlock()
 	var wg sync.WaitGroup
 	for part := range slices.Chunk(asked, maxAsked) {
 		msg, err := cluster.Encode(query{part})
@@ -45,10 +45,11 @@ func (l *Leaders) handleQuery(from int32, msg []byte) ([]byte, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	led := l.ledLocked()
 	var records []leaderRecord
 	for _, a := range m.Partitions[:min(len(m.Partitions), maxAsked)] {
-		if k, ok := l.own[PartitionID(a)]; ok {
-			records = append(records, leaderRecord{TopicID: a.TopicID, Index: a.Index, Term: k.Term, Leading: true, InSync: k.InSync})
+		if k, ok := led[a]; ok {
+			records = append(records, k.record(a))
 		}
 	}
 	return l.encode(records), nil
@@ -63,10 +64,5 @@ func (l *Leaders) Listen(net Transport) {
 // query asks a peer which of some partitions it leads: one whose disk
 // hangs is not told any more.
 type query struct {
-	Partitions []PartitionRef `json:"partitions"`
-}
-
-type PartitionRef struct {
-	TopicID string `json:"topic_id"`
-	Index   int32  `json:"partition"`
+	Partitions []subject `json:"partitions"`
 }

@@ -40,7 +40,7 @@ func TestLeadersAreTold(t *testing.T) {
 				for term := range uint64(rounds) {
 					leads := term%3 != 0 || term == 0
 					here.Set(id, 7, term+1, leads)
-					here.SetInSync(id, 7, term+1, []int32{1, int32(term)})
+					here.SetInSync(solo(id), 7, term+1, []int32{1, int32(term)})
 					if rand.IntN(100) == 0 {
 						here.SendAll(2)
 					}
@@ -72,7 +72,7 @@ func TestInSyncIsInherited(t *testing.T) {
 	l := NewLeaders(1, func() []int32 { return nil }, nil, func([]PartitionID) {}, slog.New(slog.DiscardHandler))
 	told, fresh := PartitionID{"t", 0}, PartitionID{"t", 1}
 	for _, leading := range []bool{true, false} { // it led, and stepped down
-		msg := l.encode([]leaderRecord{{TopicID: "t", Term: 4, Leading: leading, InSync: []int32{2, 3}}})
+		msg := l.encode([]leaderRecord{{subject: subject{TopicID: "t"}, Term: 4, Leading: leading, InSync: []int32{2, 3}}})
 		if _, err := l.Receive(2, msg); err != nil {
 			t.Fatal(err)
 		}
@@ -83,12 +83,12 @@ func TestInSyncIsInherited(t *testing.T) {
 			t.Errorf("%v: %+v, want %v in sync", id, got, want)
 		}
 	}
-	l.SetInSync(told, 7, 5, []int32{1})
+	l.SetInSync(solo(told), 7, 5, []int32{1})
 	if got, _ := l.Of(told); !slices.Equal(got.InSync, []int32{1}) {
 		t.Errorf("%v in sync, though the leader knows better", got.InSync)
 	}
 	l.Set(told, 7, 5, false)
-	l.SetInSync(told, 7, 5, []int32{1, 2}) // it was looked at before
+	l.SetInSync(solo(told), 7, 5, []int32{1, 2}) // it was looked at before
 	if _, leads := l.Of(told); leads || l.Count() != 1 {
 		t.Error("a leader that has stepped down leads again, since its followers were looked at")
 	}
@@ -110,7 +110,7 @@ func TestFormerReplicaIsLate(t *testing.T) {
 func TestFormerLeaderIsLate(t *testing.T) {
 	l := NewLeaders(1, nil, nil, func([]PartitionID) {}, slog.New(slog.DiscardHandler))
 	for i, term := range []uint64{5, 4} {
-		if _, err := l.Receive(int32(2+i), l.encode([]leaderRecord{{TopicID: "t", Term: term, Leading: true}})); err != nil {
+		if _, err := l.Receive(int32(2+i), l.encode([]leaderRecord{{subject: subject{TopicID: "t"}, Term: term, Leading: true}})); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -130,5 +130,42 @@ func TestLeadersOfNewTopicsAreKept(t *testing.T) {
 		if known := exists(PartitionID{id, 0}); known != want {
 			t.Errorf("the leader of the topic %s is known: %v", id, known)
 		}
+	}
+}
+
+func solo(id PartitionID) cluster.RaftGroupID {
+	return cluster.SoloID(cluster.TopicPartition{Topic: "t", Partition: id.Index}, id.TopicID)
+}
+
+// A shard's partitions share its in-sync set, and the shard never counts as a partition.
+func TestShardLeaders(t *testing.T) {
+	notified := map[PartitionID]bool{}
+	l := NewLeaders(1, func() []int32 { return nil }, nil, func(ids []PartitionID) {
+		for _, id := range ids {
+			notified[id] = true
+		}
+	}, nil)
+	defer l.Close()
+	shard, early, late, outside := cluster.ShardID(7), PartitionID{"T", 0}, PartitionID{"T", 1}, PartitionID{"T", 7}
+	l.SetShard(shard, 70, 3, true)
+	l.Set(early, 70, 3, true)
+	l.Set(outside, 80, 3, true)
+	l.SetInSync(shard, 70, 3, []int32{1, 2})
+	l.Set(late, 70, 3, true)
+	for id, want := range map[PartitionID][]int32{early: {1, 2}, late: {1, 2}, outside: {1}} {
+		if got, _ := l.Of(id); !slices.Equal(got.InSync, want) {
+			t.Errorf("%v: in sync %v, want %v", id, got.InSync, want)
+		}
+	}
+	if l.Count() != 3 || len(notified) != 3 || l.LedShards()[7].Term != 3 {
+		t.Errorf("leads %v and %v, notified %v", l.Led(), l.LedShards(), notified)
+	}
+	reply, err := l.handleQuery(2, []byte(`{"partitions":[{"topic_id":"shard-7","partition":7}]}`))
+	if want := `{"from":1,"leads":[{"topic_id":"shard-7","partition":7,"term":3,"leading":true,"in_sync":[1,2]}]}`; err != nil || string(reply) != want {
+		t.Errorf("reply %s, %v", reply, err)
+	}
+	l.Forget(Survivors(nil, &cluster.View{Deleted: map[string]cluster.Tombstone{"shard-7": {}}}))
+	if _, known := l.OfRaftGroup(shard); known || len(l.LedShards()) > 0 {
+		t.Error("a deleted shard still has a leader")
 	}
 }

@@ -13,7 +13,7 @@ func TestRetiredMembers(t *testing.T) {
 			2: {State: cluster.WishDecommissioned}, 3: {State: cluster.WishDecommissioned}, 4: {State: cluster.WishDrained}, 6: {State: cluster.WishDecommissioned},
 		},
 		Assignments: map[cluster.TopicPartition]cluster.Assignment{
-			{Topic: "t"}: {Replicas: []cluster.Replica{{Node: 1}, {Node: 3}}},
+			{Topic: "t"}: {Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 1}, {Node: 3}}}},
 		},
 	}
 	met := []cluster.Node{
@@ -44,7 +44,7 @@ func TestRetiredNodes(t *testing.T) {
 	v := &cluster.View{
 		Wishes:      map[int32]cluster.NodeWish{2: wish, 3: wish, 4: wish, 5: {State: cluster.WishDrained}},
 		Nodes:       map[int32]cluster.Node{1: {Node: 1}, 2: {Node: 2}},
-		Assignments: map[cluster.TopicPartition]cluster.Assignment{{Topic: "t"}: {Replicas: []cluster.Replica{{Node: 3}}}},
+		Assignments: map[cluster.TopicPartition]cluster.Assignment{{Topic: "t"}: {Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 3}}}}},
 	}
 	if got := RetiredNodes(v); len(got) != 1 || !got[4] {
 		t.Errorf("%v", got)

@@ -65,9 +65,7 @@ func (w *world) look() Look {
 		v.Nodes[id] = cluster.Node{Node: id, Incarnation: "i", HTTP: w.http[id], State: cluster.StateReady}
 	}
 	for i := range w.count {
-		v.Assignments[cluster.TopicPartition{Topic: "t", Partition: i}] = cluster.Assignment{
-			TopicID: "id", Replicas: []cluster.Replica{{Node: 1, ID: 1, Incarnation: "i"}, {Node: 2, ID: 2, Incarnation: "i"}, {Node: 3, ID: 3, Incarnation: "i"}},
-		}
+		v.Assignments[cluster.TopicPartition{Topic: "t", Partition: i}] = cluster.Assignment{TopicID: "id", Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 1, ID: 1, Incarnation: "i"}, {Node: 2, ID: 2, Incarnation: "i"}, {Node: 3, ID: 3, Incarnation: "i"}}}}
 	}
 	alive := func(id int32) bool { return w.alive[id] }
 	partitions := health.Partitions(v, func(_, _ string, i int32) health.Leader {

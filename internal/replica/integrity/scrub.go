@@ -56,7 +56,7 @@ func (s *scrubber) run(ctx context.Context) {
 		return
 	}
 	for pace.Sleep(ctx, s.in.ScrubPause) == nil {
-		open := s.in.Replicas.All()
+		open := s.in.Replicas.Partitions()
 		for _, i := range rand.Perm(len(open)) {
 			o := open[i]
 			if err := s.replica(ctx, o); ctx.Err() != nil {
@@ -72,7 +72,7 @@ func (s *scrubber) run(ctx context.Context) {
 }
 
 // replica reads what one replica has stored of all that was committed until now.
-func (s *scrubber) replica(ctx context.Context, o *replica.Replica) error {
+func (s *scrubber) replica(ctx context.Context, o *replica.LocalPartition) error {
 	at, err := o.Partition.Storage().Progress()
 	if err != nil {
 		return err
@@ -114,7 +114,7 @@ func (s *scrubber) wait(ctx context.Context, bytes int64) error {
 }
 
 // found reports damage that was not known, and has it mended.
-func (s *scrubber) found(o *replica.Replica, d seglog.Damage) {
+func (s *scrubber) found(o *replica.LocalPartition, d seglog.Damage) {
 	err := &seglog.DamageError{File: d.File, Offset: d.Pos, Reason: d.Reason}
 	if s.in.repairer.add(o.ID, o.ReplicaID, d.Segment, err, nil) {
 		s.log.Error("scrubbing found a corrupt segment; repairing it from another replica", "do", "check the disk",

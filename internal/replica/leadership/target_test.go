@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/cluster"
 )
 
 // TestSuccessor: who takes over from replica 1. Those in lately have been fit for a
@@ -72,7 +72,7 @@ func TestSuccessor(t *testing.T) {
 // is tried later and later; what is shed is tried again soon.
 func TestHandoverBacksOff(t *testing.T) {
 	h := New(Options{})
-	id := peers.PartitionID{TopicID: "t", Index: 0}
+	id := cluster.ShardID(1)
 	now := time.Unix(1000, 0)
 	var last time.Duration
 	for range 10 {

@@ -40,7 +40,7 @@ type Balancer struct {
 
 	mu    sync.Mutex           // one round at a time
 	since map[uint64]time.Time // since when replicas are fit to lead
-	retry map[peers.PartitionID]attempts
+	retry map[cluster.RaftGroupID]attempts
 }
 
 // Options configure a Balancer.
@@ -60,7 +60,7 @@ type Options struct {
 	Changed func()
 }
 
-// attempts are the transfers of one partition.
+// attempts are the transfers of one raft group.
 type attempts struct {
 	count int
 	at    time.Time // the last
@@ -77,7 +77,7 @@ type tally struct {
 
 // New does nothing yet.
 func New(opts Options) *Balancer {
-	return &Balancer{Options: opts, wake: make(chan struct{}, 1), since: make(map[uint64]time.Time), retry: make(map[peers.PartitionID]attempts)}
+	return &Balancer{Options: opts, wake: make(chan struct{}, 1), since: make(map[uint64]time.Time), retry: make(map[cluster.RaftGroupID]attempts)}
 }
 
 // signal asks for a round now.
@@ -152,7 +152,7 @@ func (h *Balancer) round(ctx context.Context) (t tally) {
 			ok := h.transfer(d, shedding)
 			mu.Lock()
 			defer mu.Unlock()
-			h.noteLocked(d.ID, ok, d.urgent, time.Now())
+			h.noteLocked(d.RaftGroup, ok, d.urgent, time.Now())
 			if ok {
 				t.moved++
 			} else {
@@ -173,7 +173,7 @@ func (h *Balancer) transfer(d transfer, shedding bool) (ok bool) {
 	h.Liveness.NoteLoss() // clients that ask for the leader meanwhile wait for the next one
 	err := d.Group().Transfer(d.to)
 	node, _ := h.Peers.NodeOf(d.to)
-	facts := []any{"topic", d.Topic, "partition", d.ID.Index, "to", node, "for", time.Since(began).Round(time.Millisecond)}
+	facts := d.RaftGroup.LogAttrs("to", node, "for", time.Since(began).Round(time.Millisecond))
 	if err != nil {
 		h.Logger.Info("leadership transfer failed, retrying", append(facts, "err", err)...)
 		return false
@@ -188,7 +188,7 @@ func (h *Balancer) transfer(d transfer, shedding bool) (ok bool) {
 
 // noteLocked decides when the partition may be tried again. A leadership that
 // was handed over and came back is one that was not: it must not swing.
-func (h *Balancer) noteLocked(id peers.PartitionID, ok, urgent bool, now time.Time) {
+func (h *Balancer) noteLocked(id cluster.RaftGroupID, ok, urgent bool, now time.Time) {
 	a := h.retry[id]
 	if now.Sub(a.at) > 2*maxRetry {
 		a.count = 0
@@ -215,20 +215,20 @@ func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tal
 		takes[node] = h.takesLeaderships(v, node)
 	}
 	since := make(map[uint64]time.Time)
-	for _, o := range h.Replicas.Groups() {
-		g, tp := o.Group(), o.TP()
+	for _, o := range h.Replicas.Replicas() {
+		g, id := o.Group(), o.RaftGroup
 		if !g.Status().Leading {
 			continue
 		}
-		a, _ := v.Assigned(tp)
-		assigned := a.Replicas
+		placed, _ := v.RaftGroup(id)
+		assigned := placed.Replicas
 		if !shedding && (len(assigned) == 0 || assigned[0].ID == g.Replica()) {
 			continue
 		}
 		order := replica.ReplicaIDs(assigned)
 		inSync := g.InSync(inSyncNow, nil)
 		c := candidacy{self: g.Replica(), order: order, shedding: shedding, now: now}
-		c.settled = v.Frozen != "" || v.Rebalance.Paused && !asked[tp]
+		c.settled = v.Frozen != "" || v.Rebalance.Paused && !asked[id]
 		c.voters, _ = g.Members()
 		c.fit = func(replica uint64) bool {
 			node, ok := h.Peers.NodeOf(replica)
@@ -243,22 +243,22 @@ func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tal
 			}
 		}
 		c.since = func(replica uint64) time.Time {
-			if asked[tp] {
+			if asked[id] {
 				return time.Time{} // whoever asks does not mean later
 			}
 			return since[replica]
 		}
 		c.fresh = func(replica uint64) bool {
 			node, _ := h.Peers.NodeOf(replica)
-			return !asked[tp] && now.Sub(h.Host.Net().Restarted(node)) < h.LeaderReturnDelay
+			return !asked[id] && now.Sub(h.Host.Net().Restarted(node)) < h.LeaderReturnDelay
 		}
 		c.defeated = func(replica uint64) (lately, early bool) {
 			node, _ := h.Peers.NodeOf(replica)
 			return h.Host.Defeated(node)
 		}
-		to, urgent := c.target(), shedding || asked[tp]
+		to, urgent := c.target(), shedding || asked[id]
 		_, early := c.defeated(to)
-		wait := h.retry[o.ID].again.Sub(now)
+		wait := h.retry[o.RaftGroup].again.Sub(now)
 		switch {
 		case to == 0:
 			t.alone++
@@ -278,12 +278,12 @@ func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tal
 	return due, t
 }
 
-// transfersAsked are the partitions whose leadership an operator has move.
-func transfersAsked(v *cluster.View) map[cluster.TopicPartition]bool {
-	asked := make(map[cluster.TopicPartition]bool)
+// transfersAsked returns the raft groups that have a running transfer operation.
+func transfersAsked(v *cluster.View) map[cluster.RaftGroupID]bool {
+	asked := make(map[cluster.RaftGroupID]bool)
 	for _, op := range v.Ops {
 		if op.Kind == cluster.OpTransfer && op.State == cluster.OpRunning {
-			asked[v.GroupOf(op.TP())] = true
+			asked[op.RaftGroup(v)] = true
 		}
 	}
 	return asked

@@ -171,7 +171,7 @@ func (m *Monitor) blocked() (all []health.Blocked) {
 	for _, topic := range m.Replicas.UnopenedTopics() {
 		all = append(all, health.Blocked{Topic: topic, Partition: -1, Why: health.BlockedUnopened})
 	}
-	for _, o := range m.Replicas.All() {
+	for _, o := range m.Replicas.Partitions() {
 		b, g := health.Blocked{Topic: o.Topic, Partition: o.ID.Index}, o.Partition.Group()
 		switch err := g.Stopped(); {
 		case err != nil:

@@ -31,7 +31,7 @@ func (m *Monitor) measureLags(now time.Time) {
 	l.mu.Lock()
 	before := l.unknown
 	l.mu.Unlock()
-	for _, o := range m.Replicas.Groups() {
+	for _, o := range m.Replicas.Replicas() {
 		for _, f := range o.Group().Lags() {
 			node, ok := m.Peers.NodeOf(f.Replica)
 			if !ok {
@@ -69,7 +69,7 @@ const leastLag = time.Second
 func (m *Monitor) ReplicaHealth(most time.Duration) (replicas int, behind time.Duration, err error) {
 	leaders := make(map[int32]int)
 	unled := 0
-	for _, o := range m.Replicas.All() {
+	for _, o := range m.Replicas.Partitions() {
 		replicas++
 		s := o.Partition.Group().Status()
 		node, ok := m.Peers.NodeOf(s.Leader)

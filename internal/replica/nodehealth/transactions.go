@@ -10,7 +10,7 @@ import (
 
 // oldestTransaction returns nil if none is open in the partitions that this node leads.
 func (m *Monitor) oldestTransaction(now time.Time) (oldest *health.OpenTransaction) {
-	for _, o := range m.Replicas.All() {
+	for _, o := range m.Replicas.Partitions() {
 		t, ok := o.Partition.OldestOpen()
 		if seconds := max(now.UnixMilli()-t.Since, 0) / 1000; ok && (oldest == nil || seconds > oldest.Seconds) {
 			oldest = &health.OpenTransaction{Topic: o.Topic, Partition: o.ID.Index, Producer: t.ProducerID, Seconds: seconds}

@@ -13,7 +13,7 @@ type scope struct {
 	first *cluster.View
 	// shards has the first assignment that was seen of each shard's current generation. Later
 	// ones add partitions, and do not change its replicas.
-	shards map[int32]cluster.Assignment
+	shards map[int32]cluster.RaftGroup
 }
 
 // narrow returns v without those changes.
@@ -35,7 +35,7 @@ func (s *scope) narrow(v *cluster.View) *cluster.View {
 			delete(narrowed.Assignments, tp)
 		}
 	}
-	narrowed.Shards = make(map[int32]cluster.Assignment)
+	narrowed.Shards = make(map[int32]cluster.RaftGroup)
 	for shard, a := range v.Shards {
 		if _, old := s.first.Shards[shard]; !old && !withOld[shard] && a.Split == nil {
 			continue

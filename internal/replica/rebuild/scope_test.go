@@ -15,7 +15,7 @@ func TestScopeKeepsWhatTheDiskMayHold(t *testing.T) {
 	s.narrow(&cluster.View{
 		Source:      cluster.SourceEtcd,
 		Assignments: assignments{{Topic: "alone"}: {TopicID: "a"}, {Topic: "split"}: {TopicID: "b", Shard: 1}, {Topic: "again"}: {TopicID: "c"}},
-		Shards:      map[int32]cluster.Assignment{1: {Generation: 1, ModRevision: 10}, 2: {Generation: 1, ModRevision: 10}},
+		Shards:      map[int32]cluster.RaftGroup{1: {Placement: cluster.Placement{Generation: 1, ModRevision: 10}}, 2: {Placement: cluster.Placement{Generation: 1, ModRevision: 10}}},
 	})
 	later := &cluster.View{
 		Source: cluster.SourceEtcd,
@@ -23,12 +23,12 @@ func TestScopeKeepsWhatTheDiskMayHold(t *testing.T) {
 			{Topic: "alone"}: {TopicID: "a"}, {Topic: "split"}: {TopicID: "b", Shard: 3},
 			{Topic: "again"}: {TopicID: "d", Shard: 1}, {Topic: "new"}: {TopicID: "e", Shard: 5},
 		},
-		Shards: map[int32]cluster.Assignment{
-			1: {Generation: 1, ModRevision: 20}, // got a partition
-			2: {Generation: 2, ModRevision: 20}, // got other replicas
-			3: {ModRevision: 20},
-			4: {ModRevision: 20, Split: &cluster.Split{From: 2}},
-			5: {ModRevision: 20},
+		Shards: map[int32]cluster.RaftGroup{
+			1: {Placement: cluster.Placement{Generation: 1, ModRevision: 20}}, // got a partition
+			2: {Placement: cluster.Placement{Generation: 2, ModRevision: 20}}, // got other replicas
+			3: {Placement: cluster.Placement{ModRevision: 20}},
+			4: {Split: &cluster.Split{From: 2}, Placement: cluster.Placement{ModRevision: 20}},
+			5: {Placement: cluster.Placement{ModRevision: 20}},
 		},
 	}
 	got := s.narrow(later)

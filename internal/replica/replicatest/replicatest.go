@@ -31,7 +31,7 @@ func LeadingManager(t *testing.T) (*replica.Manager, *partition.Partition) {
 	v := &cluster.View{
 		Source: cluster.SourceDisk, Topics: map[string]cluster.Topic{"t": {ID: "T", Partitions: 1, ReplicationFactor: 1}},
 		Assignments: map[cluster.TopicPartition]cluster.Assignment{
-			{Topic: "t"}: {TopicID: "T", Epoch: 1, Generation: 1, Replicas: []cluster.Replica{{Node: 1, ID: 71, Incarnation: "i1"}}},
+			{Topic: "t"}: {TopicID: "T", Placement: cluster.Placement{Epoch: 1, Generation: 1, Replicas: []cluster.Replica{{Node: 1, ID: 71, Incarnation: "i1"}}}},
 		},
 	}
 	r, err := replica.NewManager(replica.Options{

@@ -185,14 +185,13 @@ func (r *Watcher) Recovering() (replicas []uint64) {
 		return nil
 	}
 	v := r.Store.View()
-	for _, o := range r.Replicas.Groups() {
+	for _, o := range r.Replicas.Replicas() {
 		g := o.Group()
 		if !g.RolledBack() && !errors.Is(g.Halted(), replication.ErrRolledBack) {
 			continue
 		}
-		a, _ := v.Assigned(o.TP())
-		if slices.Contains(replica.ReplicaIDs(a.Replicas), o.ReplicaID) {
-			replicas = append(replicas, o.ReplicaID)
+		if placed, _ := v.RaftGroup(o.RaftGroup); placed.Has(o.ID) {
+			replicas = append(replicas, o.ID)
 		}
 	}
 	slices.Sort(replicas)

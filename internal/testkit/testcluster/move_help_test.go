@@ -79,8 +79,9 @@ func (m metadata) write(tp cluster.TopicPartition, change func(v *cluster.View, 
 	m.t.Helper()
 	for {
 		v := m.await("the assignment", func(v *cluster.View) bool { return len(v.Assignments[tp].Replicas) > 0 && v.Winner != nil })
-		group := v.GroupOf(tp)
-		old, _ := v.Assigned(group)
+		group, _ := v.RaftGroup(v.RaftGroupOf(tp))
+		old := v.Assignments[tp]
+		old.Placement = group.Placement
 		next := old
 		next.Initial = slices.Clone(old.Bootstrap())
 		// While it is not known how far the last change has come all of them are.
@@ -94,8 +95,9 @@ func (m metadata) write(tp cluster.TopicPartition, change func(v *cluster.View, 
 		}
 		next.Generation++
 		newIDs := change(v, &next)
+		group.Placement = next.Placement
 		token := election.Token{Key: v.Winner.Key, CreateRevision: v.Winner.CreateRevision}
-		_, err := m.store.Fenced(token).Apply(m.t.Context(), []cluster.Change{{Kind: cluster.Replace, TP: group, Assignment: next,
+		_, err := m.store.Fenced(token).Apply(m.t.Context(), []cluster.Change{{Kind: cluster.Replace, RaftGroup: group,
 			Revision: old.ModRevision, CounterRevision: v.ReplicaIDs.ModRevision, NewIDs: newIDs}})
 		if err != nil {
 			m.t.Logf("assign again: %v", err) // the view was old

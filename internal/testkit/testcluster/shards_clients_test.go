@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
@@ -66,7 +67,9 @@ func TestClientStateSurvivesASplit(t *testing.T) {
 	fetch()
 
 	s.planSplit(source)
-	testetcd.Eventually(t, "the split to end", func() bool { return s.assignment("a", 0).Shard == 1000 && s.keys("shards/1000")[0].Split == nil })
+	testetcd.Eventually(t, "the split to end", func() bool {
+		return s.assignment("a", 0).Shard == 1000 && valuesOf[cluster.RaftGroup](s, "shards/1000")[0].Split == nil
+	})
 	lead("after")
 	producer.want("the first batch again", first, nil, 1)
 	producer.want("the next batch", sequenced(900, 2, "after it"), nil, 3)

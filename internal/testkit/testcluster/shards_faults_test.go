@@ -191,7 +191,7 @@ func loseEtcdInASplit(t *testing.T, step string, rollBack bool) {
 	m := s.metadata(t)
 	links := func(change func(a, b int32)) { change(1, 2); change(1, 3); change(2, 3) }
 	ended := func() bool {
-		shard := s.keys("shards/1000")
+		shard := valuesOf[cluster.RaftGroup](s, "shards/1000")
 		return len(shard) == 1 && shard[0].Split == nil && s.assignment("a", 0).Shard == 1000
 	}
 	switch step {

@@ -211,10 +211,10 @@ func (s *sharded) put(key string, v any) {
 }
 
 // planSplit writes the key of shard 1000, which takes a/0 over, as the controller would.
-func (s *sharded) planSplit(member cluster.Assignment) cluster.Assignment {
+func (s *sharded) planSplit(member cluster.Assignment) cluster.RaftGroup {
 	s.t.Helper()
-	a := cluster.Assignment{TopicID: cluster.ShardTopicID(1000), Initial: []cluster.Replica{{Node: 1, ID: 999, Incarnation: "none"}}, Epoch: member.Epoch, Generation: member.Generation + 1, NextSlot: 100,
-		Split: &cluster.Split{From: member.Shard, At: time.Now(), Partitions: []cluster.ShardMember{{Slot: member.Slot, TopicID: member.TopicID, Topic: "a"}}}}
+	a := cluster.RaftGroup{ID: cluster.ShardID(1000), NextSlot: 100, Split: &cluster.Split{From: member.Shard, At: time.Now(), Partitions: []cluster.SplitPartition{{Slot: member.Slot, TopicID: member.TopicID, Topic: "a"}}},
+		Placement: cluster.Placement{Initial: []cluster.Replica{{Node: 1, ID: 999, Incarnation: "none"}}, Epoch: member.Epoch, Generation: member.Generation + 1}}
 	for i, r := range member.Replicas {
 		r.ID = uint64(1000 + i)
 		a.Replicas = append(a.Replicas, r)
@@ -250,7 +250,7 @@ func TestSplitGoesOnWithoutEtcd(t *testing.T) {
 	s.write("a", 5)
 	s.Etcd.Mend(t)
 	release()
-	testetcd.Eventually(t, "the split to end", func() bool { return s.keys("shards/1000")[0].Split == nil })
+	testetcd.Eventually(t, "the split to end", func() bool { return valuesOf[cluster.RaftGroup](s, "shards/1000")[0].Split == nil })
 	s.read("a")
 }
 
@@ -290,7 +290,7 @@ func TestRecoverInASplit(t *testing.T) {
 			release()
 			testetcd.Eventually(t, "a/0 to be recovered in its new shard", func() bool {
 				s.recover(t, 1, "a", 2, 3) // refused until the nodes are known to be gone, and once for each shard
-				return s.keys("shards/1000")[0].Split == nil && s.survivor(t, 1, "a").Leader == 1
+				return valuesOf[cluster.RaftGroup](s, "shards/1000")[0].Split == nil && s.survivor(t, 1, "a").Leader == 1
 			})
 			if got := s.survivor(t, 1, "a").HighWatermark; got != int64(s.written["a"][0]) {
 				t.Errorf("a/0 ends at %d, want %d", got, s.written["a"][0])

@@ -92,11 +92,16 @@ func (s *sharded) read(topic string) {
 }
 
 // keys returns the assignments below a prefix.
-func (s *sharded) keys(prefix string) (all []cluster.Assignment) {
+func (s *sharded) keys(prefix string) []cluster.Assignment {
+	s.t.Helper()
+	return valuesOf[cluster.Assignment](s, prefix)
+}
+
+func valuesOf[T any](s *sharded, prefix string) (all []T) {
 	s.t.Helper()
 	resp, err := s.etcd.Get(s.t.Context(), "/raftsman/test/"+prefix, clientv3.WithPrefix())
 	mustSucceed(s.t, err)
-	all = make([]cluster.Assignment, len(resp.Kvs))
+	all = make([]T, len(resp.Kvs))
 	for i, kv := range resp.Kvs {
 		mustSucceed(s.t, textio.Unmarshal(kv.Value, &all[i]))
 	}

@@ -1,0 +1,139 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+)
+
+// raftGroup is a raft group with what its leader reports. Planners that move replicas or
+// leaderships see only raft groups.
+type raftGroup struct {
+	cluster.RaftGroup              // without replicas for a partition that is not placed yet
+	partitions        []*partition // according to the assignments
+	nodes             []*node      // of Replicas
+	pinned            bool         // an operator or the topic's creator chose its nodes
+	touched           bool         // no further planner may change it in this plan
+	inSplit           bool         // it is the source or the new shard of a split
+
+	leader *node               // nil if none is known
+	status cluster.ShardStatus // a partition's own raft group has only Term, Moving and Lagging
+	seen   bool                // the leader has seen the current placement
+	bytes  int64
+}
+
+// weight is how many partitions the raft group counts for in a node's load.
+func (g *raftGroup) weight() int { return max(len(g.partitions), 1) }
+
+// example names one of the raft group's partitions for a message, or else the raft group.
+func (g *raftGroup) example() fmt.Stringer {
+	if len(g.partitions) == 0 {
+		return g.ID
+	}
+	return g.partitions[0].tp
+}
+
+// exampleTopic is example for a message about a topic.
+func (g *raftGroup) exampleTopic() string {
+	if len(g.partitions) == 0 {
+		return g.ID.String()
+	}
+	return "topic " + g.partitions[0].tp.Topic
+}
+
+// change returns a change of the raft group that is conditional on its current revision.
+func (g *raftGroup) change(kind cluster.ChangeKind, reason string) Change {
+	return Change{Kind: kind, RaftGroup: g.RaftGroup, Revision: g.ModRevision, Reason: reason}
+}
+
+// settled reports whether the raft group's actual replicas are those of its placement.
+func (g *raftGroup) settled() bool { return g.leader != nil && g.seen && !g.status.Moving }
+
+// voters returns the replicas that vote now, as far as the controller knows.
+func (g *raftGroup) voters() []cluster.Replica {
+	if g.settled() || len(g.Former) == 0 {
+		return g.Replicas
+	}
+	return g.Former
+}
+
+// former returns Placement.Former for the next change. If no leader has seen the last change, its
+// progress is unknown, so the result has both its old and its new replicas.
+func (g *raftGroup) former() []cluster.Replica {
+	if g.leader != nil && g.seen || len(g.Former) == 0 {
+		return slices.Clone(g.voters())
+	}
+	all := slices.Clone(g.Replicas)
+	for _, r := range g.Former {
+		if !hasNode(all, r.Node) {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// arriving returns how many new replicas are catching up. Without a leader none is.
+func (g *raftGroup) arriving() (n int) {
+	if g.leader == nil || g.settled() || len(g.Former) == 0 {
+		return 0
+	}
+	for _, r := range g.Replicas {
+		if !hasID(g.Former, r.ID) {
+			n++
+		}
+	}
+	return n
+}
+
+func hasID(rs []cluster.Replica, id uint64) bool {
+	return slices.ContainsFunc(rs, func(r cluster.Replica) bool { return r.ID == id })
+}
+
+func hasNode(rs []cluster.Replica, id int32) bool {
+	return slices.ContainsFunc(rs, func(r cluster.Replica) bool { return r.Node == id })
+}
+
+// readStatus finds each raft group's leader and takes over what that node reports. Of several
+// claims the highest term wins, and then the lowest node id.
+func (w *world) readStatus() {
+	for _, n := range w.order {
+		if !n.up {
+			continue
+		}
+		s := w.view.Status[n.id]
+		n.freed = s.Freed
+		for shard, status := range s.Shards {
+			if g := w.shard(shard); g != nil {
+				g.claim(n, status)
+			}
+		}
+		for topic, terms := range s.Leads {
+			moving := slices.Sorted(slices.Values(s.Moving[topic]))
+			for index, term := range terms {
+				if p := w.find(cluster.TopicPartition{Topic: topic, Partition: index}); p != nil && !p.inShard() {
+					_, moves := slices.BinarySearch(moving, index)
+					p.group.claim(n, cluster.ShardStatus{Term: term, Moving: moves, Lagging: s.Lagging[topic][index]})
+				}
+			}
+		}
+	}
+	for _, g := range w.groups {
+		if g.leader == nil {
+			continue
+		}
+		s := w.view.Status[g.leader.id]
+		g.leader.leading += g.weight()
+		g.seen = s.Assignments >= g.ModRevision
+		for _, p := range g.partitions {
+			p.bytes = max(s.Bytes[p.tp.Topic][p.tp.Partition], 0)
+			g.bytes += p.bytes
+		}
+	}
+}
+
+func (g *raftGroup) claim(n *node, status cluster.ShardStatus) {
+	if g.leader == nil || status.Term > g.status.Term {
+		g.leader, g.status = n, status
+	}
+}
