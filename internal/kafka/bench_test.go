@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/record"
 )
 
@@ -63,6 +64,7 @@ func benchmarkHandler(b *testing.B, req kmsg.Request, version int16, payload int
 	frame := frameOf(req, version, 1)[4:]
 	a := s.apis.find(req.Key())
 	c := newConn(s, Listener{Name: "default"}, sinkConn{}, func() {})
+	caller := new(auth.Caller)
 	var xs []*exchange
 	var bufs [][]byte
 	ctx := context.Background()
@@ -70,7 +72,7 @@ func benchmarkHandler(b *testing.B, req kmsg.Request, version int16, payload int
 	b.ReportAllocs()
 	for b.Loop() {
 		c.queue.reserve(ctx, len(frame))
-		x := &exchange{conn: c, api: a, version: version, flexible: a.flexible(version), size: len(frame), started: s.now()}
+		x := &exchange{conn: c, api: a, version: version, flexible: a.flexible(version), size: len(frame), started: s.now(), caller: caller}
 		_, _, _, body, err := parseHeader(frame, x.flexible)
 		if err != nil {
 			b.Fatal(err)
