@@ -21,8 +21,8 @@ func (s *Shard) targets(m ShardManifest) (all []stageTarget) {
 		file := func(base int64) int64 {
 			return int64(first + slices.IndexFunc(log.Segments, func(info seglog.SegmentInfo) bool { return info.Base == base }))
 		}
-		deleted := func() bool { return s.isMarked(one.Slot) || s.cfg.Deleted(one.TopicID) }
-		all = append(all, stageTarget{SlotDir(s.cfg.Dir, one.Slot), log, file, deleted})
+		needed := func() bool { return len(log.Segments) > 0 && !s.isMarked(one.Slot) && !s.cfg.Deleted(one.TopicID) }
+		all = append(all, stageTarget{dir: SlotDir(s.cfg.Dir, one.Slot), log: log, file: file, needed: needed, inPlace: true})
 	}
 	return all
 }

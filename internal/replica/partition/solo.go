@@ -17,7 +17,6 @@ type Solo struct {
 	// stageMu allows one snapshot transfer, sweep or Restore at a time.
 	stageMu    sync.Mutex
 	stager     stager
-	stagedNext int64    // the next offset of the manifest that was last given to Stage
 	installing *Offsets // the end of the manifest that Staged has accepted, until Restore
 }
 

@@ -43,7 +43,7 @@ func (s *Solo) Restore(r io.ReadCloser) error {
 
 // targets numbers each file by its segment's base offset.
 func (s *Solo) targets(m Manifest) []stageTarget {
-	return []stageTarget{{dir: s.p.cfg.Dir, log: m.Log, file: func(base int64) int64 { return base }}}
+	return []stageTarget{{dir: s.p.cfg.Dir, log: m.Log, file: func(base int64) int64 { return base }, needed: func() bool { return true }}}
 }
 
 // Stage implements replication.Stager.
@@ -54,7 +54,7 @@ func (s *Solo) Stage(ctx context.Context, manifest []byte, fetch replication.Fet
 	}
 	s.stageMu.Lock()
 	defer s.stageMu.Unlock()
-	s.installing, s.stagedNext = nil, m.Log.Next
+	s.installing = nil
 	return s.stager.stage(ctx, s.Partitions(), s.targets(m), fetch, progress)
 }
 
@@ -87,7 +87,7 @@ func (s *Solo) sweep() {
 	if end := s.installing; end != nil && applied.HighWatermark <= end.HighWatermark && applied.Epoch <= end.Epoch {
 		return
 	}
-	if s.stager.sweep(s.p) || applied.HighWatermark >= s.stagedNext {
+	if s.stager.sweep(s.p) {
 		s.stager.release()
 	}
 }

@@ -32,8 +32,8 @@ type stager struct {
 	logger *slog.Logger
 	// pins keep retention and compaction from removing live segments that the manifest names.
 	pins []*seglog.Pin
-	// inPlace has the manifest's segments, by partition directory, where the live log holds them all durably.
-	inPlace map[string][]seglog.SegmentInfo
+	// complete has the manifest's segments, by partition directory, where the live log holds them all durably.
+	complete map[string][]seglog.SegmentInfo
 }
 
 // A stageTarget is one partition's share of a leader's manifest.
@@ -42,18 +42,17 @@ type stageTarget struct {
 	log seglog.State
 	// file returns the number under which the leader serves the segment with a base offset.
 	file func(base int64) int64
-	// deleted, if not nil, reports whether the partition has been deleted by now.
-	deleted func() bool
-}
-
-func (t stageTarget) needsFiles() bool {
-	return len(t.log.Segments) > 0 && (t.deleted == nil || !t.deleted())
+	// needed reports whether installing the partition takes files. A deletion can end that at any time.
+	needed func() bool
+	// inPlace extends the active segment in the live log instead of staging a copy. That saves a
+	// shard hundreds of copies in each round, but it neither resumes nor reports progress.
+	inPlace bool
 }
 
 // stage durably stores what the live partitions lack of the targets. After an error, the next
 // call resumes where this one stopped.
 func (s *stager) stage(ctx context.Context, live []*Partition, targets []stageTarget, fetch replication.Fetch, progress func(done, total int64)) error {
-	s.inPlace = nil
+	s.complete = nil
 	pins, byDir, err := pinLive(live)
 	if err == nil {
 		err = s.fetchAll(ctx, byDir, targets, fetch, progress)
@@ -96,16 +95,16 @@ func pinLive(live []*Partition) (pins []*seglog.Pin, byDir map[string]*seglog.Pi
 }
 
 func (s *stager) fetchAll(ctx context.Context, pins map[string]*seglog.Pin, targets []stageTarget, fetch replication.Fetch, progress func(done, total int64)) error {
-	var mu sync.Mutex // guards done and inPlace
+	var mu sync.Mutex // guards done and complete
 	var done, total int64
-	inPlace := make(map[string][]seglog.SegmentInfo)
+	complete := make(map[string][]seglog.SegmentInfo)
 	for _, t := range targets {
 		total += bytesOf(t.log)
 	}
 	work, failed := errgroup.WithContext(context.Background())
 	work.SetLimit(stagedAtOnce)
 	for _, t := range targets {
-		if !t.needsFiles() || failed.Err() != nil {
+		if !t.needed() || failed.Err() != nil {
 			continue
 		}
 		read := func(base int64, b []byte, off int64) (int, error) {
@@ -122,12 +121,12 @@ func (s *stager) fetchAll(ctx context.Context, pins map[string]*seglog.Pin, targ
 			progress(done, total)
 		}
 		work.Go(func() error {
-			complete, err := s.fetchOne(t, pins[t.dir], read, report)
-			if complete {
+			live, err := s.fetchOne(t, pins[t.dir], read, report)
+			if live {
 				report(bytesOf(t.log), 0)
 				mu.Lock()
 				defer mu.Unlock()
-				inPlace[t.dir] = t.log.Segments
+				complete[t.dir] = t.log.Segments
 			}
 			return err
 		})
@@ -139,14 +138,14 @@ func (s *stager) fetchAll(ctx context.Context, pins map[string]*seglog.Pin, targ
 	if err := s.cfg.Segments.FS.SyncDir(s.cfg.Dir); err != nil {
 		return err
 	}
-	s.inPlace = inPlace
+	s.complete = complete
 	return nil
 }
 
-// fetchOne completes a partition's active segment in place, and fetches the rest into its staging
-// directory. inPlace is true if there was no rest. pin is nil for a new partition.
-func (s *stager) fetchOne(t stageTarget, pin *seglog.Pin, fetch seglog.Fetch, progress func(done, total int64)) (inPlace bool, err error) {
-	if pin != nil {
+// fetchOne fetches one partition's segments. live is true if its log now holds them all, and no
+// staging directory is needed. pin is nil for a new partition.
+func (s *stager) fetchOne(t stageTarget, pin *seglog.Pin, fetch seglog.Fetch, progress func(done, total int64)) (live bool, err error) {
+	if t.inPlace && pin != nil {
 		if slices.Equal(pin.State().Segments, t.log.Segments) {
 			return true, nil
 		}
@@ -171,7 +170,7 @@ func bytesOf(st seglog.State) (bytes int64) {
 // check returns nil if installing the targets would find all their segments.
 func (s *stager) check(targets []stageTarget) error {
 	for _, t := range targets {
-		if !t.needsFiles() || slices.Equal(s.inPlace[t.dir], t.log.Segments) {
+		if !t.needed() || t.inPlace && slices.Equal(s.complete[t.dir], t.log.Segments) {
 			continue
 		}
 		if err := seglog.Staged(s.cfg.Segments.FS, logDir(t.dir), stagedDir(t.dir), t.log); err != nil {
@@ -188,7 +187,7 @@ func (s *stager) release() {
 }
 
 // forget ends a transfer whose manifest is installed. The pins are void, since their logs are closed.
-func (s *stager) forget() { s.pins, s.inPlace = nil, nil }
+func (s *stager) forget() { s.pins, s.complete = nil, nil }
 
 func (s *stager) unpin(pins []*seglog.Pin) {
 	if err := closePins(pins); err != nil {

@@ -322,24 +322,22 @@ func TestStagingWaitsForAnother(t *testing.T) {
 	}
 }
 
-// TestActiveSegmentCompletedInPlace: a follower that lacks one batch stores only that, and a
-// snapshot of its own in the meantime does not undo the transfer.
-func TestActiveSegmentCompletedInPlace(t *testing.T) {
+// TestActiveSegmentResumes: an interrupted transfer of the active segment, which may have
+// gigabytes, does not start again.
+func TestActiveSegmentResumes(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()
 	leader, follower := openMachine(t, w), openMachine(t, w)
 	applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, 0), leader, follower)
-	missing := fromProducer(t, 1, 1)
-	applyTo(t, command{kind: kindBatches}, missing, leader)
-	manifest, fetched := stageFrom(t, leader, follower)
-	if _, err := follower.cfg.Segments.FS.Stat(stagedDir(follower.cfg.Dir)); fetched != len(missing) || !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("fetched %d bytes for a batch of %d; staging directory: %v", fetched, len(missing), err)
+	applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, 1), leader)
+	allButOneByte := func(file int64, b []byte, off int64) (int, error) {
+		n, err := leader.Storage().ReadSegment(file, b[:len(b)-1], off)
+		return n, errors.Join(err, io.ErrClosedPipe)
 	}
-	persist(t, follower)
-	if err := errors.Join(solo(follower).Staged(manifest), solo(follower).Restore(io.NopCloser(bytes.NewReader(manifest)))); err != nil {
+	if err := solo(follower).Stage(t.Context(), persist(t, leader), allButOneByte, noProgress); !errors.Is(err, io.ErrClosedPipe) {
 		t.Fatal(err)
 	}
-	if err := (&replica{p: follower, whole: leader}).check(); err != nil {
-		t.Error(err)
+	if _, fetched := stageFrom(t, leader, follower); fetched != 1 {
+		t.Errorf("fetched %d bytes, where one was missing", fetched)
 	}
 }
