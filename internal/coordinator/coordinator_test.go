@@ -386,7 +386,7 @@ type deafLog struct {
 	refused atomic.Int64
 }
 
-func (l *deafLog) Store(_ partition.Write, done func(partition.AppendResult)) {
+func (l *deafLog) Append(_ partition.Write, done func(partition.AppendResult)) {
 	if l.refused.Add(1) < 100 { // or time would not go on
 		go done(partition.AppendResult{Err: partition.ErrNotLeader})
 	}
@@ -525,7 +525,7 @@ type bytesLog []byte
 
 func (l bytesLog) Serves(uint64) (start, end int64, ok bool) { return 0, 1 << 40, true }
 func (l bytesLog) Changed() <-chan struct{}                  { return nil }
-func (l bytesLog) Store(_ partition.Write, done func(partition.AppendResult)) {
+func (l bytesLog) Append(_ partition.Write, done func(partition.AppendResult)) {
 	done(partition.AppendResult{})
 }
 func (l bytesLog) Outcomes() ([]partition.OpenTransaction, []record.Aborted, error) {

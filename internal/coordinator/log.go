@@ -18,11 +18,11 @@ type Log interface {
 	// Read returns whole batches, back to back, from the one that holds offset on,
 	// about maxBytes of them and at least one. The caller owns the bytes.
 	Read(offset int64, maxBytes int) ([]byte, error)
-	// Store is partition.Partition.Append. A coordinator gives it its term.
-	Store(w partition.Write, done func(partition.AppendResult))
+	// Append is partition.Partition.Append. A coordinator gives it its term.
+	Append(w partition.Write, done func(partition.AppendResult))
 	// Outcomes is partition.Partition.Outcomes.
 	Outcomes() (open []partition.OpenTransaction, aborted []record.Aborted, err error)
-	// MaxBatch is the size of the largest batch that Store takes for now.
+	// MaxBatch is the size of the largest batch that Append takes for now.
 	MaxBatch() int
 	// Verify returns nil once a majority has confirmed that the replica has led in
 	// a term from before the call on.
@@ -50,7 +50,7 @@ func (r partitionLog) Read(offset int64, maxBytes int) ([]byte, error) {
 	return slices.Concat(data.Bytes()...), nil
 }
 
-func (r partitionLog) Store(w partition.Write, done func(partition.AppendResult)) {
+func (r partitionLog) Append(w partition.Write, done func(partition.AppendResult)) {
 	r.p.Append(w, done)
 }
 

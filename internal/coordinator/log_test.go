@@ -68,7 +68,7 @@ func TestAppendsCountInTheirTerm(t *testing.T) {
 	}{{uint64(o.Epoch) - 1, partition.ErrNotLeader, 0}, {uint64(o.Epoch), nil, 1}, {uint64(o.Epoch) + 1, partition.ErrNotLeader, 1}} {
 		answer := make(chan error, 1)
 		batch := encodeBatch([]group.Record{{Key: []byte("k"), Value: []byte("v")}}, 1, nil)
-		log.Store(partition.Write{Batch: batch, Term: c.term}, func(r partition.AppendResult) { answer <- r.Err })
+		log.Append(partition.Write{Batch: batch, Term: c.term}, func(r partition.AppendResult) { answer <- r.Err })
 		if err := <-answer; !errors.Is(err, c.want) {
 			t.Errorf("decided in term %d, written in %d: %v", c.term, o.Epoch, err)
 		}

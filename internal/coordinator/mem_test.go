@@ -89,7 +89,7 @@ func (l *memLog) Outcomes() ([]partition.OpenTransaction, []record.Aborted, erro
 	return nil, nil, nil
 }
 
-func (l *memLog) Store(w partition.Write, answer func(partition.AppendResult)) {
+func (l *memLog) Append(w partition.Write, answer func(partition.AppendResult)) {
 	term, batch, done := w.Term, w.Batch, func(err error) { answer(partition.AppendResult{Err: err}) }
 	most := l.MaxBatch()
 	l.mu.Lock()

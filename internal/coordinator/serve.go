@@ -228,7 +228,7 @@ func (t *term) send(f *flight, w partition.Write) {
 	c.flights = append(c.flights, f)
 	c.mu.Unlock()
 	w.Term = c.opts.Term
-	c.opts.Log.Store(w, func(r partition.AppendResult) {
+	c.opts.Log.Append(w, func(r partition.AppendResult) {
 		c.mu.Lock()
 		f.landed, f.err, f.ended = true, r.Err, r.Ended
 		head := len(c.flights) > 0 && c.flights[0] == f

@@ -94,7 +94,7 @@ func (w *world) mark(ctx context.Context, m partition.Marker, partitions []txn.P
 	return ctx.Err()
 }
 
-func (w *world) Store(write partition.Write, done func(partition.AppendResult)) {
+func (w *world) Append(write partition.Write, done func(partition.AppendResult)) {
 	var r partition.AppendResult
 	if !w.effect(write.Term, func() {
 		record.Batch(write.Batch).SetBaseOffset(w.end())

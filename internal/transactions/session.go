@@ -92,7 +92,7 @@ func (s *session) store(id string, e *entry, next txn.State) {
 
 func (s *session) append(batch []byte) *write {
 	w := &write{done: make(chan struct{})}
-	s.Log.Store(partition.Write{Batch: batch, Term: s.Term}, func(r partition.AppendResult) {
+	s.Log.Append(partition.Write{Batch: batch, Term: s.Term}, func(r partition.AppendResult) {
 		if w.err = r.Err; w.err != nil {
 			s.end()
 		}
