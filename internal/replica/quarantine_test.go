@@ -299,7 +299,7 @@ func recoveryCrash(t *testing.T, n int64, rnd *rand.Rand) (crashed bool) {
 	appendBatches(t, p, loneBatches/2)
 
 	mem.ArmCrash(n)
-	// As openOne does, but for opening the replica: raft panics without a disk.
+	// As openAssigned does, but for opening the replica: raft panics without a disk.
 	err = l.r.quarantine(loneGroup, l.r.toQuarantine(viewOf(recovered))[loneGroup.Ref()])
 	if err == nil {
 		err = l.r.recoverFromSurvivor(loneGroup, recovered.Recovered, l.r.base(&cluster.View{}))

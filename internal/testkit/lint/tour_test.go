@@ -1,0 +1,33 @@
+package lint
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// The architecture page links a file and then names functions in it.
+func TestArchitectureNamesExistingFunctions(t *testing.T) {
+	const dir = "../../../docs/internals"
+	page, err := os.ReadFile(filepath.Join(dir, "architecture.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	stops := regexp.MustCompile("\\(([^()]+\\.go)\\): `(\\w+(?:`, `\\w+)*)`").FindAllStringSubmatch(string(page), -1)
+	if len(stops) == 0 {
+		t.Fatal("the page names no function")
+	}
+	for _, stop := range stops {
+		source, err := os.ReadFile(filepath.Join(dir, stop[1]))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for name := range strings.SplitSeq(stop[2], "`, `") {
+			if !regexp.MustCompile(`(?m)^func (\(.*?\) )?` + name + `\(`).Match(source) {
+				t.Errorf("%s has no function %s", stop[1], name)
+			}
+		}
+	}
+}
