@@ -136,11 +136,12 @@ func (o *Op) Sensible() error {
 			return fmt.Errorf("%s needs \"replication_factor\": 1 to %d", o.Kind, MaxReplicas)
 		}
 	case OpMove, OpTransfer:
-		if o.Shard < 0 || o.Shard > 0 && (o.Topic != "" || o.Partition != 0) {
+		if o.Shard == 0 {
+			if err := ValidateTopicName(o.Topic); err != nil {
+				return fmt.Errorf("%s needs \"topic\": %w", o.Kind, err)
+			}
+		} else if o.Shard < 0 || o.TP() != (TopicPartition{}) {
 			return fmt.Errorf(`%s needs either "shard", the number of a shard, or "topic" and "partition"`, o.Kind)
-		}
-		if err := ValidateTopicName(o.Topic); err != nil && o.Shard == 0 {
-			return fmt.Errorf("%s needs \"topic\": %w", o.Kind, err)
 		}
 		if o.Partition < 0 {
 			return fmt.Errorf("partition %d", o.Partition)

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/google/uuid"
 
@@ -66,10 +67,8 @@ func NewOpID(op cluster.Op) string {
 		about = fmt.Sprintf("%.60s", op.Topic)
 	}
 	if op.Kind == cluster.OpMove || op.Kind == cluster.OpTransfer {
-		about = fmt.Sprintf("%.60s-%d", op.Topic, op.Partition)
-	}
-	if op.Shard != 0 {
-		about = fmt.Sprint("shard-", op.Shard)
+		op.Topic = fmt.Sprintf("%.60s", op.Topic)
+		about = strings.NewReplacer(" ", "-", "/", "-").Replace(op.Subject())
 	}
 	return fmt.Sprintf("%.20s-%s-%.8s", op.Kind, about, uuid.NewString())
 }

@@ -101,16 +101,10 @@ func (r *Manager) Held(ref cluster.RaftGroupRef) (all []uint64) {
 
 // partitionDir returns a partition's directory in a replica on disk, which need not be open.
 func (r *Manager) partitionDir(id peers.PartitionID, replica uint64) (string, error) {
-	f, ok := r.stored(replica)
-	if group := f.raftGroup(); group.IsShard() {
-		v := r.view()
-		topic, _, _ := v.TopicByID(id.TopicID)
-		tp := cluster.TopicPartition{Topic: topic, Partition: id.Index}
-		if a := v.Assignments[tp]; a.TopicID == id.TopicID && (a.Shard == group.Shard() || v.SplitInto(tp) == group.Shard()) {
-			return partition.SlotDir(r.ReplicaDir(replica), a.Slot), nil
+	if f, ok := r.stored(replica); ok {
+		if dir, ok := r.kindOf(f.raftGroup()).partitionDir(r.ReplicaDir(replica), id); ok {
+			return dir, nil
 		}
-	} else if ok && f.TopicID == id.TopicID && f.Index == id.Index {
-		return r.ReplicaDir(replica), nil
 	}
 	return "", fmt.Errorf("replica %d: %w", replica, fs.ErrNotExist)
 }

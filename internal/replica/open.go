@@ -87,7 +87,8 @@ func (r *Manager) openReplica(o *Replica, p cluster.Placement, settings partitio
 	}
 	r.update(id, func(g *groupState) { g.opening = true })
 	defer r.update(id, func(g *groupState) { g.opening = false })
-	o.Machine, err = r.openMachine(id, cfg, settings)
+	kind := r.kindOf(id)
+	o.Machine, err = kind.open(cfg, settings)
 	r.mu.Lock()
 	// A placeholder gets one attempt. If that failed, something else is corrupt.
 	maps.DeleteFunc(r.placeholders, func(dir string, _ int64) bool { return dir == cfg.Dir || filepath.Dir(dir) == cfg.Dir })
@@ -101,23 +102,11 @@ func (r *Manager) openReplica(o *Replica, p cluster.Placement, settings partitio
 	if len(p.Replicas) > 0 {
 		o.Group().SetTarget(target(p))
 	}
-	if r.register(o); o.Group().Status().Leading {
+	if kind.register(o); o.Group().Status().Leading {
 		r.onOpened()
 	}
 	r.log.Debug("opened a replica", id.LogAttrs("replica", o.ID)...)
 	return nil
-}
-
-func (r *Manager) openMachine(id cluster.RaftGroupID, cfg partition.Config, settings partition.Settings) (partition.Machine, error) {
-	if id.IsShard() {
-		return partition.OpenShard(r.shardConfig(id, cfg))
-	}
-	cfg = r.soloConfig(id, cfg, settings)
-	solo, err := partition.OpenSolo(cfg)
-	if bad, ok := errors.AsType[*partition.CorruptError](err); ok {
-		r.corrupt(peers.PartitionID{TopicID: cfg.TopicID, Index: cfg.Index}, cfg.Replica, bad.Segment.Base, bad.Damage, bad)
-	}
-	return solo, err
 }
 
 // hasLogMark in a replica's directory says that its raft-boltdb file was made.
@@ -158,13 +147,6 @@ func (r *Manager) replicaConfig(replica uint64) partition.Config {
 		Replica: replica, Dir: r.ReplicaDir(replica), Host: r.host, Segments: r.segments, Metrics: r.metrics,
 		MaintenanceInterval: r.maintenance, OnHalt: r.rescan, Logger: r.log, Now: r.now, Level: r.level,
 	}
-}
-
-func (r *Manager) soloConfig(id cluster.RaftGroupID, cfg partition.Config, settings partition.Settings) partition.Config {
-	cfg.Topic, cfg.TopicID, cfg.Index = id.Encode()
-	cfg.Settings = settings
-	r.connect(peers.PartitionID{TopicID: cfg.TopicID, Index: cfg.Index}, &cfg)
-	return cfg
 }
 
 // connect sets a partition's callbacks and its placeholder segment.

@@ -163,7 +163,7 @@ func (r *Manager) moveSurvivor(id cluster.RaftGroupID, note *cluster.Recovery, s
 	case there == moved:
 		return fmt.Errorf("%s: exists %t, %s: exists %t; one of them must hold the data of the replica that survived", from, there, into, moved)
 	case there:
-		if err := r.settle(id, note, settings); err != nil {
+		if err := r.kindOf(id).settle(r.replicaConfig(note.From), settings, note.Into); err != nil {
 			return datadir.WithRemedy(err)
 		}
 		// Heir keeps the directory from being opened as an unassigned replica until it has its raft state.
@@ -183,15 +183,6 @@ func (r *Manager) moveSurvivor(id cluster.RaftGroupID, note *cluster.Recovery, s
 	delete(r.onDisk, note.From)
 	r.mu.Unlock()
 	return nil
-}
-
-// settle applies the survivor's whole raft log to its segments.
-func (r *Manager) settle(id cluster.RaftGroupID, note *cluster.Recovery, settings partition.Settings) error {
-	cfg := r.replicaConfig(note.From)
-	if id.IsShard() {
-		return partition.SettleShard(r.shardConfig(id, cfg), note.Into)
-	}
-	return partition.SettleSolo(r.soloConfig(id, cfg, settings), note.Into)
 }
 
 func (r *Manager) exists(name string) (bool, error) {

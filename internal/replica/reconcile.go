@@ -88,9 +88,7 @@ func (r *Manager) followPlacements(v *cluster.View, add addStep) (assigned map[u
 			continue
 		}
 		for _, o := range r.openOf(g.ID) {
-			if solo, ok := o.Machine.(*partition.Solo); ok {
-				solo.Partition().SetSettings(settings)
-			}
+			r.kindOf(g.ID).setSettings(o, settings)
 			o.Group().SetTarget(target(g.Placement))
 			// A replica that an outdated view kept from bootstrapping is opened again.
 			needed = needed && (o.ID != replica || o.unassigned && !o.hasVoters())

@@ -140,21 +140,13 @@ func (r *Manager) openOf(id cluster.RaftGroupID) []*Replica {
 	return slices.Clone(r.groups[id.Ref()].open)
 }
 
-// register adds an opened replica. The partitions of a shard are indexed later, by followShards,
-// because they have no settings yet.
-func (r *Manager) register(o *Replica) {
-	shard, isShard := o.Machine.(*partition.Shard)
+// add registers an opened replica, and makes some of its partitions available to Get.
+func (r *Manager) add(o *Replica, partitions []*partition.Partition) {
 	r.update(o.RaftGroup, func(g *groupState) {
 		g.open, g.opening = append(g.open, o), false
-		if r.open[o.ID], r.replicaList = o, nil; isShard {
-			r.shards = append(r.shards, &shardReplica{Replica: o, shard: shard})
-		} else {
-			r.indexLocked(o, o.Partitions())
-		}
+		r.open[o.ID], r.replicaList = o, nil
+		r.indexLocked(o, partitions)
 	})
-	if isShard {
-		r.followShards()
-	}
 }
 
 // closeReplica closes a replica if it is open. The caller runs a step of its raft group.

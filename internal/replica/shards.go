@@ -7,7 +7,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 // shardReplica is an open replica of a shard. The shard's log adds and removes its partitions. A
@@ -22,23 +21,6 @@ func (r *Manager) openShards() []*shardReplica {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.shards)
-}
-
-func (r *Manager) shardConfig(id cluster.RaftGroupID, cfg partition.Config) partition.ShardConfig {
-	cfg.Index = id.Shard()
-	cfg.OnStatus = func(s replication.Status) { r.onShardStatus(id, cfg.Replica, s) }
-	return partition.ShardConfig{
-		Config: cfg, OnChange: r.rescan,
-		Configure: func(p partition.Identity, cfg *partition.Config) { r.connect(idOf(p), cfg) },
-		Deleted: func(topicID string) bool {
-			_, deleted := r.view().Deleted[topicID]
-			return deleted
-		},
-		Released: func(p partition.Identity) bool { return released(r.view(), id.Shard(), p) },
-		OnCorrupt: func(p partition.Identity, bad *partition.CorruptError) {
-			r.corrupt(idOf(p), cfg.Replica, bad.Segment.Base, bad.Damage, bad)
-		},
-	}
 }
 
 // removeDeleted adds a step for each shard with deleted or released partitions, and reports whether

@@ -67,12 +67,8 @@ func (o *operator) beginMove(op *cluster.Op, g *raftGroup) {
 		want = append(want, cluster.Replica{Node: id, Incarnation: n.incarnation})
 		fresh++
 	}
-	if op.Shard != 0 && len(want) != len(g.nodes) {
-		o.end(op, cluster.OpRefused, fmt.Sprintf("%s has %d replicas, not %d: change the replication factor of its topics instead", g.ID, len(g.nodes), len(want)))
-		return
-	}
-	if rf := int(o.view.Topics[op.Topic].ReplicationFactor); op.Shard == 0 && len(want) != rf && !op.Resize && !op.Force {
-		o.end(op, cluster.OpRefused, fmt.Sprintf(`the topic has %d replicas, not %d (--force or "force":true overrides this)`, rf, len(want)))
+	if why := o.sizeRefusal(op, g); why != "" {
+		o.end(op, cluster.OpRefused, why)
 		return
 	}
 	if slices.Equal(want, g.Replicas) && g.settled() {
@@ -110,6 +106,19 @@ func (o *operator) beginMove(op *cluster.Op, g *raftGroup) {
 		op.Progress.EstimateSeconds = o.forecast(fresh, op.Progress.BytesTotal, nil)
 	}
 	o.assign(op, g, want)
+}
+
+// sizeRefusal returns why a move may not have its number of replicas, or "".
+func (o *operator) sizeRefusal(op *cluster.Op, g *raftGroup) string {
+	switch want, rf := len(op.Replicas), int(o.view.Topics[op.Topic].ReplicationFactor); {
+	case op.Shard != 0:
+		if want != len(g.nodes) {
+			return fmt.Sprintf("%s has %d replicas, not %d: change the replication factor of its topics instead", g.ID, len(g.nodes), want)
+		}
+	case want != rf && !op.Resize && !op.Force:
+		return fmt.Sprintf(`the topic has %d replicas, not %d (--force or "force":true overrides this)`, rf, want)
+	}
+	return ""
 }
 
 // moveRefusal says why a node can't get a replica.

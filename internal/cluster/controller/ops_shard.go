@@ -25,7 +25,7 @@ type shardRequestKey struct {
 // requestOf returns nil unless the operation moves or transfers a partition in a shard.
 func (o *operator) requestOf(op *cluster.Op) *shardRequest {
 	p := o.find(op.TP())
-	if op.Kind != cluster.OpMove && op.Kind != cluster.OpTransfer || p == nil || !p.inShard() {
+	if op.Kind != cluster.OpMove && op.Kind != cluster.OpTransfer || p == nil || p.Shard == 0 {
 		return nil
 	}
 	key := shardRequestKey{p.group, fmt.Sprint(op.Kind, op.Node, op.Replicas, op.Resize, op.Force)}

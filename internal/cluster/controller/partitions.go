@@ -17,8 +17,6 @@ type partition struct {
 	bytes              int64
 }
 
-func (p *partition) inShard() bool { return p.Shard != 0 }
-
 func (w *world) isDeleted(p *partition) bool {
 	_, deleted := w.view.Deleted[p.TopicID]
 	return deleted
@@ -58,7 +56,7 @@ func (w *world) findGroups() {
 		w.shards = append(w.shards, &raftGroup{RaftGroup: w.view.Shards[shard]})
 	}
 	for _, p := range w.partitions {
-		if p.inShard() {
+		if p.Shard != 0 {
 			p.group, w.inShards = w.shard(p.Shard), append(w.inShards, p)
 		} else {
 			p.group = &raftGroup{
@@ -67,7 +65,7 @@ func (w *world) findGroups() {
 				// A node that does not know the topic could not serve a stray, so it stays where it is.
 				touched: p.stray || len(p.Replicas) == 0,
 			}
-			w.groups = append(w.groups, p.group)
+			w.groups, w.solos[p.tp.Topic] = append(w.groups, p.group), append(w.solos[p.tp.Topic], p.group)
 		}
 		if p.group != nil {
 			p.group.partitions = append(p.group.partitions, p)
@@ -83,6 +81,11 @@ func (w *world) findGroups() {
 // find returns a partition, or nil.
 func (w *world) find(tp cluster.TopicPartition) *partition {
 	return search(w.topics[tp.Topic], tp.Partition, func(p *partition) int32 { return p.tp.Partition })
+}
+
+// solo returns a partition's own raft group, or nil.
+func (w *world) solo(topic string, index int32) *raftGroup {
+	return search(w.solos[topic], index, func(g *raftGroup) int32 { return g.partitions[0].tp.Partition })
 }
 
 // shard returns a shard, or nil.

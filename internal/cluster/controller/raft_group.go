@@ -111,9 +111,9 @@ func (w *world) readStatus() {
 		for topic, terms := range s.Leads {
 			moving := slices.Sorted(slices.Values(s.Moving[topic]))
 			for index, term := range terms {
-				if p := w.find(cluster.TopicPartition{Topic: topic, Partition: index}); p != nil && !p.inShard() {
+				if g := w.solo(topic, index); g != nil {
 					_, moves := slices.BinarySearch(moving, index)
-					p.group.claim(n, cluster.ShardStatus{Term: term, Moving: moves, Lagging: s.Lagging[topic][index]})
+					g.claim(n, cluster.ShardStatus{Term: term, Moving: moves, Lagging: s.Lagging[topic][index]})
 				}
 			}
 		}

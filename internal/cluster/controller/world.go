@@ -59,6 +59,7 @@ type world struct {
 	racks  int
 
 	groups     []*raftGroup            // partitions' own raft groups in the order of partitions, then the shards
+	solos      map[string][]*raftGroup // partitions' own raft groups by topic, sorted by index
 	shards     []*raftGroup            // sorted by number
 	partitions []*partition            // sorted by topic and index
 	topics     map[string][]*partition // by topic, sorted by index
@@ -78,7 +79,7 @@ type world struct {
 func newWorld(view *cluster.View, facts Facts) *world {
 	w := &world{
 		view: view, facts: facts, nodes: map[int32]*node{}, said: map[string]bool{}, resizing: map[string]bool{},
-		topics: map[string][]*partition{}, budget: facts.Moves,
+		topics: map[string][]*partition{}, solos: map[string][]*raftGroup{}, budget: facts.Moves,
 	}
 	w.findPartitions()
 	w.findGroups()

@@ -171,9 +171,8 @@ func (l *Leaders) SetInSync(id cluster.RaftGroupID, replica, term uint64, inSync
 		return !slices.Equal(before.InSync, inSync)
 	}
 	l.mu.Lock()
-	if !id.IsShard() {
-		update(l.partitions, subjectOf(id))
-	} else if update(l.shards, subjectOf(id)) {
+	update(l.partitions, subjectOf(id))
+	if update(l.shards, subjectOf(id)) {
 		for s := range l.partitions {
 			update(l.partitions, s)
 		}
