@@ -26,7 +26,7 @@ func (s *Server) offsetFetch(_ context.Context, x *exchange, req *kmsg.OffsetFet
 	if x.version < 8 {
 		s.coordinateWith(x, req.Group, req, func(resp kmsg.Response, err error) {
 			if err != nil {
-				resp = refuseFetch(req, codeOf(err))
+				resp = groupRefusal(req, err)
 			}
 			fetched := resp.(*kmsg.OffsetFetchResponse)
 			if err == nil {
@@ -181,24 +181,4 @@ func noOffsets(t kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetch
 		rt.Partitions = append(rt.Partitions, rp)
 	}
 	return rt
-}
-
-// refuseFetch answers a request below version 8.
-func refuseFetch(req *kmsg.OffsetFetchRequest, code int16) *kmsg.OffsetFetchResponse {
-	resp := kmsg.NewPtrOffsetFetchResponse()
-	resp.ErrorCode = code
-	if req.Version >= 2 {
-		return resp
-	}
-	for _, t := range req.Topics {
-		rt := kmsg.NewOffsetFetchResponseTopic()
-		rt.Topic = t.Topic
-		for _, index := range t.Partitions {
-			rp := kmsg.NewOffsetFetchResponseTopicPartition()
-			rp.Partition, rp.Offset, rp.ErrorCode, rp.Metadata = index, -1, code, new(string)
-			rt.Partitions = append(rt.Partitions, rp)
-		}
-		resp.Topics = append(resp.Topics, rt)
-	}
-	return resp
 }

@@ -19,12 +19,5 @@ import (
 // Answered when the rebalance has all its members, or its time is over.
 
 func (s *Server) joinGroup(_ context.Context, x *exchange, req *kmsg.JoinGroupRequest) {
-	coordinate(s, x, req.Group, req, func(req *kmsg.JoinGroupRequest, code int16) *kmsg.JoinGroupResponse {
-		resp := kmsg.NewPtrJoinGroupResponse()
-		resp.ErrorCode, resp.MemberID = code, req.MemberID
-		if x.version < 7 {
-			resp.Protocol = new(string)
-		}
-		return resp
-	})
+	s.coordinate(x, req.Group, req)
 }

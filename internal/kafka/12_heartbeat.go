@@ -12,9 +12,5 @@ import (
 //	4    flexible
 
 func (s *Server) heartbeat(_ context.Context, x *exchange, req *kmsg.HeartbeatRequest) {
-	coordinate(s, x, req.Group, req, func(_ *kmsg.HeartbeatRequest, code int16) *kmsg.HeartbeatResponse {
-		resp := kmsg.NewPtrHeartbeatResponse()
-		resp.ErrorCode = code
-		return resp
-	})
+	s.coordinate(x, req.Group, req)
 }

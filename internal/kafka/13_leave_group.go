@@ -13,9 +13,5 @@ import (
 //	5    the reason to leave
 
 func (s *Server) leaveGroup(_ context.Context, x *exchange, req *kmsg.LeaveGroupRequest) {
-	coordinate(s, x, req.Group, req, func(_ *kmsg.LeaveGroupRequest, code int16) *kmsg.LeaveGroupResponse {
-		resp := kmsg.NewPtrLeaveGroupResponse()
-		resp.ErrorCode = code
-		return resp
-	})
+	s.coordinate(x, req.Group, req)
 }

@@ -15,9 +15,5 @@ import (
 // Answered when the leader's assignment is committed.
 
 func (s *Server) syncGroup(_ context.Context, x *exchange, req *kmsg.SyncGroupRequest) {
-	coordinate(s, x, req.Group, req, func(_ *kmsg.SyncGroupRequest, code int16) *kmsg.SyncGroupResponse {
-		resp := kmsg.NewPtrSyncGroupResponse()
-		resp.ErrorCode = code
-		return resp
-	})
+	s.coordinate(x, req.Group, req)
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/coordinator/group"
 )
 
 // Groups is the part of a Backend that coordinates consumer groups.
@@ -52,16 +54,18 @@ func (x *exchange) groupClient() GroupClient {
 	return GroupClient{ID: x.clientID, Host: "/" + host}
 }
 
-// coordinate answers a request about one group with what its coordinator says,
-// or with what refuse makes of an error.
-func coordinate[Q kmsg.Request, P kmsg.Response](s *Server, x *exchange, group string, req Q, refuse func(req Q, code int16) P) {
-	s.coordinateWith(x, group, req, func(resp kmsg.Response, err error) {
+// coordinate replies to a request about one consumer group with its coordinator's response.
+func (s *Server) coordinate(x *exchange, name string, req kmsg.Request) {
+	s.coordinateWith(x, name, req, func(resp kmsg.Response, err error) {
 		if err != nil {
-			x.reply(refuse(req, codeOf(err)))
-			return
+			resp = groupRefusal(req, err)
 		}
 		x.reply(resp)
 	})
+}
+
+func groupRefusal(req kmsg.Request, err error) kmsg.Response {
+	return group.Refuse(req, &kerr.Error{Code: codeOf(err)})
 }
 
 // coordinateWith authorizes a request for a group, hands it to the coordinator, and counts its errors.
