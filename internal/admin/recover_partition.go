@@ -331,7 +331,7 @@ func (o *Service) unheld(ctx context.Context, v *cluster.View, id cluster.RaftGr
 	return nil
 }
 
-// Recovery serves it over HTTP.
+// Recovery returns the HTTP handlers' functions for unclean recovery.
 func (o *Service) Recovery() *httpapi.Recovery {
 	return &httpapi.Recovery{
 		State: func(topic string, index int32) (any, error) { return o.survivor(topic, index) },

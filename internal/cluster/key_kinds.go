@@ -92,6 +92,9 @@ type parsedKey struct {
 
 // parseKey parses a key below the cluster's prefix. A malformed key is of kindUnknown.
 func parseKey(rel string) parsedKey {
+	if rel == "acls" {
+		rel = "acls/" // an ACL without an id still counts, because it may be a deny
+	}
 	for i, spec := range keyKinds {
 		if rest, ok := strings.CutPrefix(rel, string(spec.kind)); ok {
 			if k := (parsedKey{keySpec: spec, order: i}); spec.parse == nil && rest == "" || spec.parse != nil && spec.parse(&k, rest) {

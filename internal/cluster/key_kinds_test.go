@@ -40,6 +40,7 @@ func TestEveryKindOfKeyIsPutAndDeleted(t *testing.T) {
 		k.User("a b"):         string(user),
 		k.ACL("a"):            `{"permission":"allow","principal":"User:a","operation":"all","resource_type":"cluster"}`,
 		"quotas/users/a":      `{"producer_byte_rate":1024}`,
+		"acls":                `{"permission":"deny","principal":"User:a","operation":"all","resource_type":"cluster"}`,
 		k.Meta():              `{"cluster_id":"c","epoch":1}`,
 		k.Frozen():            `{}`,
 		k.Node(1):             `{"node":1,"incarnation":"i"}`,

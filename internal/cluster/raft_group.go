@@ -3,6 +3,7 @@ package cluster
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 )
 
@@ -65,7 +66,7 @@ type RaftGroupRef struct {
 // Encode returns the fields by which files name the raft group.
 func (id RaftGroupID) Encode() (topic, topicID string, partition int32) {
 	if id.IsShard() {
-		return encodedShardTopic, fmt.Sprint(encodedShardID, id.shard), id.shard
+		return encodedShardTopic, encodedShardID + strconv.Itoa(int(id.shard)), id.shard
 	}
 	return id.tp.Topic, id.topicID, id.tp.Partition
 }
@@ -103,11 +104,12 @@ type RaftGroup struct {
 	Split *Split `json:"split,omitempty"`
 }
 
-// MarshalJSON adds the field topic_id. Decoders take the id from the key instead.
+// MarshalJSON writes the format that the keys of partitions and shards share. Decoders take the id
+// from the key.
 func (g RaftGroup) MarshalJSON() ([]byte, error) {
-	type fields RaftGroup
 	return json.Marshal(struct {
-		TopicID string `json:"topic_id"`
-		fields
-	}{g.ID.Ref().TombstoneID, fields(g)})
+		Assignment
+		NextSlot uint32 `json:"next_slot,omitempty"`
+		Split    *Split `json:"split,omitempty"`
+	}{Assignment{TopicID: g.ID.Ref().TombstoneID, Placement: g.Placement}, g.NextSlot, g.Split})
 }

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"encoding/json"
 	"testing"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
@@ -63,5 +64,31 @@ func TestRestoreInASplit(t *testing.T) {
 		if got["assignments/t0/0"].Shard != steps[i].shard || (got["shards/5"].Split != nil) != steps[i].open || got["shards/5"].NextSlot != 2 || got["shards/1"].NextSlot != 2 {
 			t.Errorf("after step %d: %+v", i, got)
 		}
+	}
+}
+
+// A restore gives out no slot that a replica has used, and does not bring a retired shard back.
+func TestRestoreOfShards(t *testing.T) {
+	t.Parallel()
+	c := testetcd.Start(t).Client(t)
+	s := made(t, c, "")
+	populate(t, c, s, 1)
+	placement := s.View().Assignments[cluster.TopicPartition{Topic: "t0"}].Placement
+	put(t, c, "shards/1", cluster.RaftGroup{ID: cluster.ShardID(1), Placement: placement, NextSlot: 2})
+	put(t, c, "shards/5", cluster.RaftGroup{ID: cluster.ShardID(5), Placement: placement, NextSlot: 2})
+	put(t, c, "deleted/shard-5", cluster.Tombstone{Topic: "#shard", Deleted: time.Now()})
+	s.sees(t, "the tombstone", func(v *cluster.View) bool { return v.IsDeleted(cluster.ShardID(5)) })
+	seen := s.evidence(t, 1)
+	seen.Replicas = []cluster.ReplicaEvidence{{Topic: "#shard", TopicID: "shard-1", Partition: 1, Replica: 1, NextSlot: 40}}
+	if _, err := c.Delete(t.Context(), base, withPrefix); err != nil {
+		t.Fatal(err)
+	}
+	written := map[string]string{}
+	for _, w := range planOf(t, c, s, seen).Writes {
+		written[w.Key] = w.Value
+	}
+	var g cluster.RaftGroup
+	if err := json.Unmarshal([]byte(written["shards/1"]), &g); err != nil || g.NextSlot < 40 || written["shards/5"] != "" {
+		t.Errorf("%v: %v", err, written)
 	}
 }

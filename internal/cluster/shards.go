@@ -22,7 +22,7 @@ type ShardStatus struct {
 // Split says which partitions a new shard takes over from another one on the same nodes.
 type Split struct {
 	From       int32            `json:"from"`
-	Partitions []SplitPartition `json:"partitions"` // by slot
+	Partitions []SplitPartition `json:"partitions"` // sorted by slot
 	At         time.Time        `json:"at"`
 }
 

@@ -47,8 +47,9 @@ func mapField[K comparable, V any](at func(*View, parsedKey) (*map[K]V, K), load
 	}}
 }
 
-// strictField is mapField for keys that operators write, and also applies checkFields. If only that
-// check fails and no valid value is known, the view gets the value anyway, as release 0.1.0 did.
+// strictField holds a directory of keys that operators write, and also reports misspelt and missing
+// fields. The view then keeps the last valid value. If there is none it uses the flawed one, which
+// release 0.1.0 accepted.
 func strictField[K comparable, V any](at func(*View, parsedKey) (*map[K]V, K), load func(*V, parsedKey, item) error, required ...string) viewField {
 	lenient := mapField(at, load)
 	return viewField{func(d *draft, k parsedKey, it item) error {

@@ -130,7 +130,7 @@ func (r *Manager) recoverFromSurvivor(id cluster.RaftGroupID, note *cluster.Reco
 		if err := r.host.Inherit(note.From, note.Into, note.Term); err != nil {
 			return err
 		}
-		r.log.Warn("recovering the partition from this replica; acknowledged records that it lacks are lost",
+		r.log.Warn("recovering from this replica; acknowledged records that it lacks are lost",
 			id.LogAttrs("survivor", note.From, "replica", note.Into, "last_index", note.LastIndex)...)
 	}
 	f, err := r.readReplicaFile(vfs.Join(r.ReplicaDir(note.Into), replicaFileName))
@@ -149,7 +149,7 @@ func (r *Manager) recoverFromSurvivor(id cluster.RaftGroupID, note *cluster.Reco
 	return nil
 }
 
-// moveSurvivor settles the survivor and renames its directory to the new id.
+// moveSurvivor applies the survivor's whole raft log, and renames its directory to the new id.
 func (r *Manager) moveSurvivor(id cluster.RaftGroupID, note *cluster.Recovery, settings partition.Settings) error {
 	from, into := r.ReplicaDir(note.From), r.ReplicaDir(note.Into)
 	there, err := r.exists(from)

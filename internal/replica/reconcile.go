@@ -45,7 +45,7 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 		add(f.raftGroup(), func() error { return r.openUnassigned(v, f.raftGroup(), f.Replica) })
 	}
 	for _, f := range r.deleted(v) {
-		add(f.raftGroup(), func() error { return r.deleteReplica(f.raftGroup(), f.Replica, "its topic was deleted") })
+		add(f.raftGroup(), func() error { return r.deleteReplica(f.raftGroup(), f.Replica, "its topic or shard was deleted") })
 	}
 	removing := r.removeDeleted(add)
 	r.warnOfUnknown(v)

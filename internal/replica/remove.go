@@ -20,7 +20,7 @@ import (
 
 const (
 	freeCheck = 250 * time.Millisecond
-	// A leader that still has the replica as a member is asked less and less often.
+	// The pause between requests for a leader's confirmation doubles from askFirst to askMost.
 	askFirst, askMost = 250 * time.Millisecond, 10 * time.Second
 	askTimeout        = 10 * time.Second
 	asksAtOnce        = 8

@@ -195,8 +195,8 @@ func (r *Manager) warnOfUnknown(v *cluster.View) {
 	for replica, f := range r.onDisk {
 		if id := f.raftGroup(); !v.HasOwner(id) && !v.IsDeleted(id) && !r.forgotten[replica] {
 			r.forgotten[replica] = true
-			r.log.Warn("keeping a replica whose topic is not in etcd", id.LogAttrs("replica", replica, "dir", r.ReplicaDir(replica),
-				"do", "if the topic was deleted, stop this node and remove the directory; otherwise restore it from the nodes: raftsman cluster restore-metadata")...)
+			r.log.Warn("keeping a replica whose topic or shard is not in etcd", id.LogAttrs("replica", replica, "dir", r.ReplicaDir(replica),
+				"do", "if all its topics were deleted, stop this node and remove the directory; otherwise restore it from the nodes: raftsman cluster restore-metadata")...)
 		}
 	}
 }

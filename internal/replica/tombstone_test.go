@@ -140,3 +140,18 @@ func TestFreedIds(t *testing.T) {
 		t.Errorf("partitions %v, %v", names, err)
 	}
 }
+
+// Without its tombstone, a half removed replica would be opened again.
+func TestTombstoneOutlivesItsReplica(t *testing.T) {
+	fsys, id := vfs.NewMem(), solo("x", 0)
+	if err := diskReplicas(t, fsys).writeReplicaFile(fileOf(id, 5)); err != nil {
+		t.Fatal(err)
+	}
+	r := diskReplicas(t, fsys)
+	if err := errors.Join(r.writeTombstone(id, 5), r.writeTombstone(id, 9), r.pruneTombstones(id)); err != nil {
+		t.Fatal(err)
+	}
+	if half := diskReplicas(t, fsys).halfRemoved(); len(half) != 1 || half[0].Replica != 5 {
+		t.Errorf("half removed: %v", half)
+	}
+}

@@ -161,7 +161,7 @@ func (b *balancer) level() bool {
 			func(to *node, _ int64, weight int) bool {
 				return from.replicas-to.replicas >= 2 && (weight == 1 || weight <= b.spare(from, to))
 			},
-			func(to *node) int64 { // the size that evens out the bytes along with the replicas
+			func(to *node) int64 { // moving replicas of this size also evens out the bytes
 				return (from.bytes - to.bytes) / int64(from.replicas-to.replicas)
 			}) {
 			return true

@@ -79,6 +79,9 @@ func followSize(w *world) {
 			} else {
 				fewest = min(fewest, len(g.Replicas))
 			}
+			if fewest <= int(topic.ReplicationFactor) {
+				break
+			}
 		}
 		if fewest > int(topic.ReplicationFactor) && !w.resizing[name] {
 			topic.ReplicationFactor = int16(fewest)

@@ -26,10 +26,11 @@ func (w *world) isDeleted(p *partition) bool {
 func (w *world) findPartitions() {
 	placed := 0
 	for name, topic := range w.view.Topics {
-		all := make([]*partition, topic.Partitions)
+		values, all := make([]partition, topic.Partitions), make([]*partition, topic.Partitions)
 		for i := range topic.Partitions {
 			tp := cluster.TopicPartition{Topic: name, Partition: i}
-			if all[i] = (&partition{tp: tp, Assignment: w.view.Assignments[tp]}); len(all[i].Replicas) > 0 {
+			values[i] = partition{tp: tp, Assignment: w.view.Assignments[tp]}
+			if all[i] = &values[i]; len(all[i].Replicas) > 0 {
 				placed++
 			}
 		}
@@ -45,6 +46,7 @@ func (w *world) findPartitions() {
 			slices.SortFunc(all, func(a, b *partition) int { return cmp.Compare(a.tp.Partition, b.tp.Partition) })
 		}
 	}
+	w.partitions = make([]*partition, 0, placed)
 	for _, name := range slices.Sorted(maps.Keys(w.topics)) {
 		w.partitions = append(w.partitions, w.topics[name]...)
 	}
@@ -55,27 +57,36 @@ func (w *world) findGroups() {
 	for _, shard := range slices.Sorted(maps.Keys(w.view.Shards)) {
 		w.shards = append(w.shards, &raftGroup{RaftGroup: w.view.Shards[shard]})
 	}
+	var alone []*partition
 	for _, p := range w.partitions {
-		if p.Shard != 0 {
-			p.group, w.inShards = w.shard(p.Shard), append(w.inShards, p)
-		} else {
-			p.group = &raftGroup{
-				RaftGroup: cluster.RaftGroup{ID: p.RaftGroupID(p.tp), Placement: p.Placement},
-				pinned:    asWanted(w.view.Topics[p.tp.Topic].Replicas[p.tp.Partition], p.Replicas),
-				// A node that does not know the topic could not serve a stray, so it stays where it is.
-				touched: p.stray || len(p.Replicas) == 0,
-			}
-			w.groups, w.solos[p.tp.Topic] = append(w.groups, p.group), append(w.solos[p.tp.Topic], p.group)
-		}
-		if p.group != nil {
+		if p.Shard == 0 {
+			alone = append(alone, p)
+		} else if p.group, w.inShards = w.shard(p.Shard), append(w.inShards, p); p.group != nil {
 			p.group.partitions = append(p.group.partitions, p)
 		}
 	}
+	w.addSolos(alone)
 	w.groups = append(w.groups, w.shards...)
 	for _, g := range w.groups {
 		g.touched = g.touched || w.view.IsDeleted(g.ID) || w.view.IsInvalid(g.ID)
 	}
 	w.holdSplits()
+}
+
+// addSolos gives each partition its own raft group, with a few allocations for all of them.
+func (w *world) addSolos(partitions []*partition) {
+	values, first := make([]raftGroup, len(partitions)), 0
+	w.groups = make([]*raftGroup, len(partitions), len(partitions)+len(w.shards))
+	for i, p := range partitions {
+		g := &values[i]
+		g.ID, g.Placement, g.partitions = cluster.SoloID(p.tp, p.TopicID), p.Placement, partitions[i:i+1:i+1]
+		g.pinned = asWanted(w.view.Topics[p.tp.Topic].Replicas[p.tp.Partition], p.Replicas)
+		// A node that does not know the topic could not serve a stray, so it stays where it is.
+		g.touched = p.stray || len(p.Replicas) == 0
+		if p.group, w.groups[i] = g, g; i+1 == len(partitions) || partitions[i+1].tp.Topic != p.tp.Topic {
+			w.solos[p.tp.Topic], first = w.groups[first:i+1], i+1
+		}
+	}
 }
 
 // find returns a partition, or nil.
@@ -94,6 +105,9 @@ func (w *world) shard(number int32) *raftGroup {
 }
 
 func search[T any](sorted []*T, want int32, key func(*T) int32) *T {
+	if want >= 0 && int(want) < len(sorted) && key(sorted[want]) == want {
+		return sorted[want] // the usual case: no number is missing
+	}
 	if i, ok := slices.BinarySearchFunc(sorted, want, func(t *T, want int32) int { return cmp.Compare(key(t), want) }); ok {
 		return sorted[i]
 	}

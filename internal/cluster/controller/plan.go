@@ -124,8 +124,8 @@ func reincarnate(w *world) {
 		if freed {
 			why = fmt.Sprintf("node %d has removed replica %d", n.id, g.Replicas[wiped].ID)
 		}
-		// With a leader the members are between the former ones and these: most of
-		// either will do.
+		// A raft group with a leader is somewhere between its former and its new replicas, so a
+		// majority of either set is enough.
 		if g.leader != nil && 2*healthy <= of {
 			of, healthy = len(g.voters()), w.lives(g.voters())
 		}

@@ -109,7 +109,8 @@ func (w *world) readStatus() {
 			}
 		}
 		for topic, terms := range s.Leads {
-			moving := slices.Sorted(slices.Values(s.Moving[topic]))
+			moving := slices.Clone(s.Moving[topic])
+			slices.Sort(moving)
 			for index, term := range terms {
 				if g := w.solo(topic, index); g != nil {
 					_, moves := slices.BinarySearch(moving, index)

@@ -19,10 +19,10 @@ func Recover(view *cluster.View, id cluster.RaftGroupID, note cluster.Recovery, 
 	case view.Meta == nil || !ok:
 		return Change{}, fmt.Errorf("%s has no assignment", id)
 	case view.IsInvalid(id):
-		return Change{}, fmt.Errorf("the assignment or the topic of %s is invalid in etcd: fix the key first", id)
+		return Change{}, fmt.Errorf("a key of %s is invalid in etcd: fix the key first", id)
 	}
 	if view.IsDeleted(id) {
-		return Change{}, fmt.Errorf("the topic of %s is being deleted", id)
+		return Change{}, fmt.Errorf("%s is being deleted", id)
 	}
 	survivor := cluster.Replica{Node: survivorNode.Node, Incarnation: survivorNode.Incarnation}
 	if i := slices.IndexFunc(a.Replicas, func(r cluster.Replica) bool { return r.ID == note.From }); i >= 0 {

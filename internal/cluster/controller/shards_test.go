@@ -245,3 +245,24 @@ func TestMissingKeysDeleteNoShard(t *testing.T) {
 		t.Error("the shard stays although its leader reports no partition")
 	}
 }
+
+// A node's disk may be the last copy of a shard whose key is invalid or missing.
+func TestDiskIsNeededForAnUnknownShard(t *testing.T) {
+	m := newShardModel(t, 3)
+	m.say("topic a id=a partitions=1 rf=3")
+	m.settle()
+	shard := m.shardOf("a", 0)
+	follower := m.Shards[shard].Replicas[1].Node
+	if _, err := Without(&m.View, follower); err != nil {
+		t.Fatal(err)
+	}
+	m.say("broken shards/%d", shard)
+	if _, err := Without(&m.View, follower); err == nil {
+		t.Error("the disk may be emptied although the shard's key is invalid")
+	}
+	clear(m.Broken)
+	delete(m.Shards, shard)
+	if _, err := Without(&m.View, follower); err == nil {
+		t.Error("the disk may be emptied although the shard's key is missing")
+	}
+}

@@ -115,11 +115,13 @@ func (w *world) findNodes() {
 			at(op.Node) // it may be gone and hold nothing: the others expect it back until then
 		}
 	}
+	all := make([]*node, 0, 3*len(w.groups))
 	for _, g := range w.groups {
-		g.nodes = make([]*node, len(g.Replicas))
-		for i, r := range g.Replicas {
-			g.nodes[i] = at(r.Node)
+		from := len(all)
+		for _, r := range g.Replicas {
+			all = append(all, at(r.Node))
 		}
+		g.nodes = slices.Clip(all[from:])
 	}
 	racks := map[string]*rack{}
 	for _, id := range slices.Sorted(maps.Keys(w.nodes)) {

@@ -259,7 +259,7 @@ func sizeOf(info fs.FileInfo) int64 {
 }
 
 // holdsAside says whether replicas are in a directory of kept data that had been set
-// aside before (setaside.go).
+// aside before (replica/quarantine.go).
 func (b *Rebuilder) holdsAside(name string) (bool, error) {
 	names, err := b.FS.List(b.Dir.Path(name, "partitions"))
 	if errors.Is(err, fs.ErrNotExist) {

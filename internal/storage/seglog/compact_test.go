@@ -98,7 +98,7 @@ func readAllRecords(t testing.TB, l *Log, all []rec) (recs []rec) {
 			}
 			err := record.Records(b, func(o, ts int64, key, value []byte) bool {
 				if o >= offset {
-					recs = append(recs, rec{o, ts, bytes.Clone(key), slices.Clone(value)})
+					recs = append(recs, rec{Offset: o, Timestamp: ts, Key: bytes.Clone(key), Value: slices.Clone(value)})
 				}
 				return true
 			})
