@@ -53,8 +53,12 @@ type stageTarget struct {
 // call resumes where this one stopped.
 func (s *stager) stage(ctx context.Context, live []*Partition, targets []stageTarget, fetch replication.Fetch, progress func(done, total int64)) error {
 	s.complete = nil
-	pins, byDir, err := pinLive(live)
-	if err == nil {
+	pins, byDir, goals, err := pinLive(live)
+	if err != nil { // keep the staged files: after a failed install, a durable manifest needs them
+		s.unpin(pins)
+		return err
+	}
+	if err = seglog.SyncAll(goals); err == nil {
 		err = s.fetchAll(ctx, byDir, targets, fetch, progress)
 	}
 	if err == nil {
@@ -74,11 +78,10 @@ func (s *stager) stage(ctx context.Context, live []*Partition, targets []stageTa
 	return fmt.Errorf("stage segments: %w", err)
 }
 
-// pinLive pins the partitions' segments and makes them durable. The caller closes the pins, also
-// after an error.
-func pinLive(live []*Partition) (pins []*seglog.Pin, byDir map[string]*seglog.Pin, err error) {
+// pinLive pins the partitions' segments, and returns the goals that make them durable. It fails if a
+// partition is broken. The caller closes the pins, also after an error.
+func pinLive(live []*Partition) (pins []*seglog.Pin, byDir map[string]*seglog.Pin, goals []seglog.Goal, err error) {
 	byDir = make(map[string]*seglog.Pin)
-	var goals []seglog.Goal
 	for _, p := range live {
 		p.applyMu.Lock()
 		if err = p.broken; err == nil && p.log != nil {
@@ -88,10 +91,10 @@ func pinLive(live []*Partition) (pins []*seglog.Pin, byDir map[string]*seglog.Pi
 		}
 		p.applyMu.Unlock()
 		if err != nil {
-			return pins, nil, err
+			break
 		}
 	}
-	return pins, byDir, seglog.SyncAll(goals)
+	return pins, byDir, goals, err
 }
 
 func (s *stager) fetchAll(ctx context.Context, pins map[string]*seglog.Pin, targets []stageTarget, fetch replication.Fetch, progress func(done, total int64)) error {

@@ -341,3 +341,35 @@ func TestActiveSegmentResumes(t *testing.T) {
 		t.Errorf("fetched %d bytes, where one was missing", fetched)
 	}
 }
+
+// The manifest is durable before it is installed, so the next start needs its staged files.
+func TestFailedInstallKeepsStagedFiles(t *testing.T) {
+	w := seglog.NewWriter(seglog.WriterOptions{})
+	defer w.Close()
+	leader, follower := openMachine(t, w), openMachine(t, w)
+	for i := range int32(20) {
+		applyTo(t, command{kind: kindBatches}, fromProducer(t, 1, i), leader)
+	}
+	manifest, _ := stageFrom(t, leader, follower)
+	if err := solo(follower).Staged(manifest); err != nil {
+		t.Fatal(err)
+	}
+	disk := follower.cfg.Segments.FS
+	follower.cfg.Segments.FS = vfs.NewFail(disk, func(op vfs.Op, _ string) error {
+		if op == vfs.OpRename {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	if err := solo(follower).Restore(io.NopCloser(bytes.NewReader(manifest))); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatal(err)
+	}
+	if solo(follower).Stage(t.Context(), manifest, nil, noProgress) == nil {
+		t.Error("a broken replica accepts a snapshot transfer")
+	}
+	again := machine(disk.(*vfs.Mem), w)
+	if err := solo(again).Restore(io.NopCloser(bytes.NewReader(manifest))); err != nil {
+		t.Fatal("reopen: ", err)
+	}
+	_ = again.log.Close()
+}
