@@ -2,11 +2,13 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
@@ -54,4 +56,38 @@ func TestConsumeWithoutLastRecord(t *testing.T) {
 	if out, errs, code := typed(ctx, "bench consume table --duration 1h --brokers "+c.Brokers()[0]); code != 0 || ctx.Err() != nil {
 		t.Errorf("bench: exit code %d, %v, got %s; %s", code, ctx.Err(), out, errs)
 	}
+}
+
+func TestConsumeFollowsUntilTime(t *testing.T) {
+	clitest.ClearEnv(t)
+	c := testcluster.Start(t, 1, nil)
+	client := c.Client(kgo.DefaultProduceTopic("t"))
+	if _, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
+		t.Fatal(err)
+	}
+	if err := client.ProduceSync(t.Context(), kgo.StringRecord("early")).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	consume := func(until time.Time) {
+		t.Helper()
+		out, errs, code := typed(ctx, fmt.Sprintf("consume t --follow --until @%d --brokers %s", until.UnixMilli(), c.Brokers()[0]))
+		if code != 0 || out != "early\n" || ctx.Err() != nil {
+			t.Fatalf("exit code %d, %v, got %q; %s", code, ctx.Err(), out, errs)
+		}
+	}
+	soon := time.Now().Add(2 * time.Second).Truncate(time.Millisecond)
+	if consume(soon); time.Now().Before(soon) {
+		t.Error("consume ended before --until")
+	}
+
+	// A record that is late enough ends the wait, whether it comes before or after the start.
+	late := time.Now().Add(30 * time.Minute)
+	produce := time.AfterFunc(300*time.Millisecond, func() {
+		client.Produce(ctx, &kgo.Record{Value: []byte("late"), Timestamp: late}, nil)
+	})
+	defer produce.Stop()
+	consume(late)
+	consume(late)
 }

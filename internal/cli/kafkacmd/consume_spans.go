@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -84,8 +85,8 @@ func (c *ConsumeFlags) span(from, to clientutil.Limits, topic string, partition 
 		s.End, err = from.Place(clientutil.Where{Kind: clientutil.ToLatest}, topic, partition)
 	case c.follow && c.to.Kind == clientutil.ToOffset:
 		s.End = c.to.Offset
-	case c.follow && c.to.Kind == clientutil.ToTime && to.Beyond(topic, partition):
-		s.End = math.MaxInt64 // until a record is late enough
+	case c.follow && c.to.Kind == clientutil.ToTime && c.to.Millis > time.Now().UnixMilli() && to.Beyond(topic, partition):
+		s.End = math.MaxInt64 // until that time has passed, or a record is late enough
 	default:
 		s.End, err = to.Place(*c.to, topic, partition)
 	}

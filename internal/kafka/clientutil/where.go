@@ -100,7 +100,7 @@ func (b Limits) Place(to Where, topic string, partition int32) (int64, error) {
 // Beyond says that no record of a partition is as late as the time yet.
 func (b Limits) Beyond(topic string, partition int32) bool {
 	o, ok := b.Times.Lookup(topic, partition)
-	return ok && o.Err == nil && o.Offset < 0
+	return ok && o.Err == nil && o.Timestamp < 0 // kadm substitutes the end offset, which has no timestamp
 }
 
 // listError says why there is no offset.
