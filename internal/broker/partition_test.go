@@ -20,6 +20,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/fixture"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -146,5 +147,46 @@ func TestBatchesKeepTheirOrder(t *testing.T) {
 	who.set(true, false)
 	if a, b := <-first, <-second; a != 0 || b != 1 {
 		t.Errorf("the first batch is at offset %d, the second at %d", a, b)
+	}
+}
+
+// A write that has waited for the leader comes after its request has flushed the shard's queue.
+func TestResumedWriteNeedsNoFlush(t *testing.T) {
+	t.Parallel()
+	mem, quiet := vfs.NewMem(), slog.New(slog.DiscardHandler)
+	host, err := replication.Open(replication.Config{
+		Dir: "/data", FS: mem, ClusterID: "c", NodeID: 1, Incarnation: "i", Store: replication.StoreWAL, WALFileSize: 1 << 20,
+		Resolver: fixture.SingleNode{}, Listener: fixture.IdleListener(), Logger: quiet,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer host.Close()
+	if err := host.Start(); err != nil {
+		t.Fatal(err)
+	}
+	writer := seglog.NewWriter(seglog.WriterOptions{})
+	defer writer.Close()
+	shard, err := partition.OpenShard(partition.ShardConfig{
+		Config: partition.Config{
+			Index: 1, Replica: 1, Initial: []uint64{1}, Dir: "/data/s", Host: host, Logger: quiet, Now: time.Now,
+			Segments: seglog.Options{FS: mem, Writer: writer, Logger: quiet},
+		},
+		Configure: func(partition.Identity, *partition.Config) {}, Deleted: func(string) bool { return false }, OnChange: func() {},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer shard.Close()
+	shard.Want([]partition.Addition{{Identity: partition.Identity{Slot: 1, TopicID: "T", Topic: "t"}, SegmentBytes: 1 << 20}}, nil)
+	testetcd.Eventually(t, "the partition to be added", func() bool { return len(shard.Partitions()) == 1 })
+	p := shard.Partitions()[0]
+	p.SetSettings(partition.Settings{SegmentBytes: 1 << 20, MaxMessageBytes: 1 << 16})
+
+	result := make(chan error, 1)
+	localPartition{p: p}.resume(kafka.Write{Batch: fuzzBatch(1, 10)}, func(r kafka.AppendResult) { result <- r.Err })
+	testetcd.Eventually(t, "the write's result", func() bool { return len(result) == 1 })
+	if err := <-result; err != nil {
+		t.Error(err)
 	}
 }

@@ -3,14 +3,21 @@ package coordinator
 import (
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/replica/replicatest"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/fixture"
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 // What one coordinator tells reaches the next, less the time that has passed, in
@@ -104,4 +111,46 @@ func FuzzSessionsMessage(f *testing.F) {
 		machine.Loaded(time.Unix(1, 0))
 		machine.Inherit(time.Unix(2, 0), all)
 	})
+}
+
+// A coordinator whose term is over hands its sessions to the next leader, here the same node.
+func TestManagerHandsOffSessions(t *testing.T) {
+	t.Parallel()
+	quiet := slog.New(slog.DiscardHandler)
+	host, err := replication.Open(replication.Config{
+		Dir: "/data", FS: vfs.NewMem(), ClusterID: "c", NodeID: 1, Incarnation: "i", Store: replication.StoreWAL, WALFileSize: 1 << 20,
+		Resolver: fixture.SingleNode{}, Listener: fixture.IdleListener(), Logger: quiet,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer host.Close()
+	replicas, p := replicatest.LeadingManager(t)
+	store, put := fixture.OwnStore(t)
+	put(store.Keys().Topic(OffsetsTopic), cluster.Topic{ID: "T", Partitions: 1, ReplicationFactor: 1})
+	eventually(t, "the offsets topic", func() bool { return store.View().Topics[OffsetsTopic].ID == "T" })
+	g, err := NewManager(ManagerOptions{
+		Self: 1, Registerer: prometheus.NewRegistry(), Store: store, Host: host, Replicas: replicas, Changes: new(peers.Notifier), Logger: quiet, Now: time.Now,
+		Leaders: peers.NewLeaders(1, fixture.SingleNode{}.Peers, nil, func([]peers.PartitionID) {}, quiet),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer g.Leaders.Close()
+	t.Cleanup(g.Close)
+	g.config = options(nil).Groups
+	g.shareTopics(nil, store.View())
+	g.follow(t.Context(), store.View())
+	serves(t, g.Of(0))
+	member, err := synced(t, g.Of(0), "g", "", 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	g.Leaders.Set(peers.PartitionID{TopicID: "T"}, 71, p.Group().Status().Term+1, true)
+	g.running.Of(0).stop()
+	g.running.Wait()
+	if got := g.handoffs[0]; len(got) != 1 || got[0].Groups[0].LeftMS[member] <= 0 {
+		t.Errorf("the next coordinator gets %+v, want the session of %s", got, member)
+	}
 }

@@ -122,3 +122,16 @@ func TestPartitionsTakeTurns(t *testing.T) {
 		t.Errorf("the quiet partitions took %d entries, and the busy one has %d batches left", entries, len(busy.appender.queue))
 	}
 }
+
+// An entry that referred to a small batch would keep the whole request's buffer in memory.
+func TestEntryCopiesSmallBatch(t *testing.T) {
+	p, q := queueOnly()
+	q.combines = true
+	batch := []byte("batch")
+	q.pushLocked(p, pending{Write: Write{Batch: batch}})
+	data := q.gather(q.take())
+	clear(batch)
+	if copies := p.Copies(len(batch)); !copies || string(data) != "batch" {
+		t.Errorf("Copies is %t, and the entry has %q", copies, data)
+	}
+}

@@ -373,3 +373,43 @@ func TestFailedInstallKeepsStagedFiles(t *testing.T) {
 	}
 	_ = again.log.Close()
 }
+
+// A shard's snapshot transfer keeps the live segments until the replica has overtaken its manifest,
+// however many rounds it took.
+func TestShardTransferPinsUntilOvertaken(t *testing.T) {
+	h := newShardHistory(t, 1)
+	h.add()
+	leader, follower := h.replica(), h.replica()
+	commit := func(c command, data []byte) {
+		h.commit(encodeItems(10, []item{{p: &Partition{slot: 1}, command: c.encode(), bytes: len(data)}}), data, nil)
+	}
+	catchUp := func(r *shardReplica) []byte {
+		r.applyUpTo(len(h.log))
+		manifest, _ := r.snapshot(func() {})
+		return manifest
+	}
+	for i := range int32(20) {
+		commit(command{kind: kindBatches}, fromProducer(t, 1, i))
+	}
+	catchUp(follower)
+	commit(command{kind: kindLogStart, arg: [2]int64{15}}, nil)
+	manifest := catchUp(leader)
+	source, err := leader.shard.Source(manifest)
+	leader.must(err)
+	defer source.Close()
+	for range 2 {
+		follower.must(follower.shard.Stage(t.Context(), manifest, source.ReadAt, noProgress))
+	}
+	first := SegmentFile(SlotDir(follower.dir, 1), 0, 0)
+	catchUp(follower)
+	if _, err := follower.mem.Stat(first); err != nil {
+		t.Errorf("a segment was removed during the transfer: %v", err)
+	}
+	follower.must(follower.shard.Staged(manifest))
+
+	commit(command{kind: kindBatches}, fromProducer(t, 1, 20))
+	catchUp(follower)
+	if _, err := follower.mem.Stat(first); err == nil {
+		t.Error("an obsolete segment outlives the transfer")
+	}
+}

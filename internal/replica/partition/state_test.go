@@ -2,6 +2,7 @@ package partition
 
 import (
 	"encoding/json"
+	"errors"
 	"math"
 	"reflect"
 	"slices"
@@ -209,5 +210,34 @@ func TestManyProducers(t *testing.T) {
 	large := producers.Producer{ID: most, Epoch: math.MaxInt16, Time: most, Batches: slices.Repeat([][3]int64{{math.MaxInt32, math.MaxInt32, most}}, producers.KeptBatches)}
 	if b, err := json.Marshal(large); err != nil || len(b)*maxProducers > maxManifest/2 {
 		t.Errorf("a producer may have %d bytes, %v", len(b), err)
+	}
+}
+
+func TestRestoreRefusesOtherWrites(t *testing.T) {
+	w := seglog.NewWriter(seglog.WriterOptions{})
+	defer w.Close()
+	p := openMachine(t, w)
+	applyTo(t, command{kind: kindRefillBegin, arg: [2]int64{7}}, nil, p)
+	for _, k := range []kind{kindBatches, kindTermBatches, kindOrderedBatches, kindResumedBatches, kindLogStart, kindCompact, kindGracedCompact} {
+		out := solo(p).apply(&raft.Log{Term: 1, Data: fromProducer(t, 1, 0), Extensions: command{kind: k, arg: [2]int64{1}}.encode()})
+		if !errors.Is(out.err, ErrRefilling) || p.next != 0 {
+			t.Fatalf("%s: error %v, next offset %d", kinds[k].name, out.err, p.next)
+		}
+	}
+}
+
+// An older node stops at a kind that it does not know.
+func TestCompactionKindFollowsFeatureLevel(t *testing.T) {
+	w := seglog.NewWriter(seglog.WriterOptions{})
+	defer w.Close()
+	p := openMachine(t, w)
+	p.settings, p.cfg.Now = Settings{CleanupCompact: true}, time.Now
+	applyTo(t, command{kind: kindBatches}, timed(0, 0, 0), p)
+	applyTo(t, command{kind: kindRoll}, nil, p)
+	for level, want := range []string{"compact", "compact", "compact with grace"} {
+		p.cfg.Level = func() int { return level }
+		if due := p.group.maintainer.plan(p); len(due) != 1 || DescribeEntry(due[0]) != want {
+			t.Errorf("level %d: planned %v, want %q", level, due, want)
+		}
 	}
 }
