@@ -34,6 +34,9 @@ type Running[C any] struct {
 
 // Follow stops the coordinators whose term is over, and starts one for each partition of t that
 // this node leads and that has none. All stop when ctx ends. create must not call the set.
+//
+// Run may return within its term, if the partition is closed or sealed. Such a partition never
+// serves again, so a coordinator that Follow starts for it only waits in Scan until it is stopped.
 func (s *Set[C]) Follow(ctx context.Context, t cluster.Topic, replicas *replica.Manager, create func(index int32, log Log, term uint64) C) {
 	led := Led(t, replicas)
 	s.mu.Lock()

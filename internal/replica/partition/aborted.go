@@ -10,13 +10,13 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
-// cachedRuns is how many runs stay in memory for readers that catch up.
+// cachedRuns is how many runs of aborted transactions stay in memory for lagging readers.
 const cachedRuns = 4
 
 // abortReader lists aborted transactions from a txnstate.AbortIndex and the markers in the log.
 type abortReader struct {
 	mu    sync.Mutex
-	cache []readRun // the most recently read is last
+	cache []readRun // the most recently read run is last
 }
 
 // readRun has the transactions of a run whose markers are at floor or above.

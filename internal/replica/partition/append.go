@@ -12,10 +12,10 @@ import (
 // A Write is a record batch or a transaction marker, with the conditions for storing it.
 type Write struct {
 	Batch []byte
-	// Number is that of the batch's transaction, or 0. The transaction's coordinator must have
-	// durably added this partition, which it does only at featurelevel.Transactions.
+	// Number identifies the batch's transaction, or is 0. The transaction's coordinator must have durably
+	// added this partition, which it does only at featurelevel.Transactions.
 	Number int64
-	Marker *Marker // instead of a batch
+	Marker *Marker // a marker to store instead of a batch, or nil
 	// Term, unless 0, is the only raft term in which the write may be stored, so that a decision
 	// of one leadership cannot get into the log of a later one.
 	Term uint64
@@ -28,11 +28,11 @@ type Write struct {
 
 // AppendResult is the result of an Append.
 type AppendResult struct {
-	BaseOffset int64 // of the batch's first record; -1 with an error
+	BaseOffset int64 // offset of the batch's first record; -1 with an error
 	LogStart   int64
-	AppendTime int64  // ms, with LogAppendTime; else -1
+	AppendTime int64  // Unix ms with LogAppendTime, otherwise -1
 	Logged     int64  // Unix nanoseconds: when raft handed its entry to the log; 0 with an error
-	Ended      Ending // of a marker
+	Ended      Ending // the effect of a marker
 	Err        error
 }
 
@@ -78,9 +78,9 @@ type appender struct {
 	p            *Partition
 	proposedSize atomic.Int64 // the segment size that was last proposed or applied
 
-	// Queue.mu guards these.
+	// Queue.mu guards the fields below.
 	queue   []pending
-	queued  int // bytes
+	queued  int // bytes in queue
 	refused producers.Refused
 }
 
@@ -88,9 +88,9 @@ type appender struct {
 type pending struct {
 	Write
 	done       func(AppendResult)
-	copies     int   // replicas that must have it; 0 is a majority
-	resumed    bool  // its unknown producer may begin with it
-	appendTime int64 // set by stamp; 0 with CreateTime
+	copies     int   // replicas that must store the write; 0 means a majority
+	resumed    bool  // an unknown producer may begin with this batch
+	appendTime int64 // Unix ms, set by stamp; 0 with CreateTime
 }
 
 func (a *appender) enqueue(it pending) (err error) {

@@ -6,24 +6,24 @@ import "github.com/hashicorp/raft"
 type outcome struct {
 	batches  []batchOutcome
 	logStart int64
-	logged   int64           // see AppendResult
-	err      error           // of the entry as a whole
-	room     [1]batchOutcome // for batches, which is usually one
+	logged   int64           // see AppendResult.Logged
+	err      error           // refuses the whole command
+	room     [1]batchOutcome // backs batches, to save an allocation for a single batch
 }
 
 type batchOutcome struct {
 	base      int64
-	duplicate bool   // of a batch that was stored before, at base
-	ended     Ending // of a marker
+	duplicate bool   // the batch was already stored, at base
+	ended     Ending // the effect of a marker
 	err       error
 }
 
-// An entry is a committed command with what its raft entry adds.
+// An entry is a committed command with the data and metadata of its raft entry.
 type entry struct {
 	command
 	data   []byte // the command's record batches
 	term   uint64
-	logged int64 // see AppendResult
+	logged int64 // see AppendResult.Logged
 }
 
 // apply applies one command of the raft entry l. A refusal is in the outcome. An error means that

@@ -38,7 +38,7 @@ func (p *Partition) applyRefill(e entry) (*outcome, error) {
 		base := b.BaseOffset()
 		switch {
 		case b.LastOffset() < p.next:
-			continue // sent twice
+			continue // the batch is already stored
 		case base < p.next:
 			return &outcome{err: fmt.Errorf("%w: a batch from %d to %d, where the next offset is %d", ErrRefillData, base, b.LastOffset(), p.next)}, nil
 		}

@@ -10,22 +10,22 @@ import (
 	"github.com/raftsman/raftsman/internal/record"
 )
 
-// RecordsError says which records a batch was refused for (KIP-467).
+// RecordsError lists the records for which a batch was refused (KIP-467).
 type RecordsError struct {
-	Err     error // of the batch
+	Err     error // the error for the whole batch
 	Records []RecordError
 }
 
-// RecordError is one record's fault.
+// RecordError describes one invalid record.
 type RecordError struct {
-	Index   int32 // of the record in its batch
+	Index   int32 // position of the record in its batch
 	Message string
 }
 
 func (e *RecordsError) Error() string { return e.Err.Error() }
 func (e *RecordsError) Unwrap() error { return e.Err }
 
-// These have Kafka's sentences, and so have the errors of single records.
+// These errors, and those of single records, use Kafka's messages.
 var (
 	errRecords    = fmt.Errorf("%w: One or more records have been rejected", ErrInvalidRecord)
 	errTimestamps = fmt.Errorf("%w: One or more records have been rejected due to invalid timestamp", record.ErrInvalidTimestamp)
@@ -55,7 +55,7 @@ func (a *appender) check(w *Write, s *Settings) (record.Batch, error) {
 	if err == nil {
 		err = a.p.cfg.checkLevel(batch)
 	}
-	if err == nil && w.Term == 0 { // not a coordinator's
+	if err == nil && w.Term == 0 { // only coordinators set Term
 		batch, err = s.recompress(batch)
 		w.Batch = batch
 	}
@@ -98,7 +98,7 @@ func (c *Config) checkLevel(b record.Batch) error {
 	return nil
 }
 
-// rules are what the topic's configuration asks of each record.
+// rules returns the topic's requirements for each record.
 func (s *Settings) rules(now func() time.Time) record.Rules {
 	r := record.Rules{NeedKey: s.CleanupCompact, MaxRecordBytes: s.MaxRecordBytes, MinTime: math.MinInt64, MaxTime: math.MaxInt64}
 	if s.LogAppendTime || s.TimestampBeforeMax <= 0 && s.TimestampAfterMax <= 0 {
@@ -133,5 +133,5 @@ func (a *appender) rejected(violations []record.Violation, rules record.Rules) e
 	return e
 }
 
-// IsCorrupt tells a batch whose bytes were damaged on the way.
+// IsCorrupt reports whether a batch was refused because it arrived corrupt.
 func IsCorrupt(err error) bool { return errors.Is(err, record.ErrCorrupt) }

@@ -30,8 +30,8 @@ const (
 type command struct {
 	kind  kind
 	time  int64    // ms since 1970, from the clock of the leader that proposed it
-	arg   [2]int64 // by kind
-	steps []step   // of kindTransactions
+	arg   [2]int64 // the arguments, which kinds.go lists for each kind
+	steps []step   // one step per write; kindTransactions only
 }
 
 func (c command) encode() []byte {

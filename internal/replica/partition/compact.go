@@ -15,10 +15,10 @@ import (
 type Compaction struct {
 	Seq          int64 `json:"seq"`
 	UpTo         int64 `json:"up_to"`
-	Time         int64 `json:"time"`           // ms, of the entry
-	Horizon      int64 `json:"delete_horizon"` // ms: when the tombstones that it meets first may go
+	Time         int64 `json:"time"`           // when the leader decided it, in Unix ms
+	Horizon      int64 `json:"delete_horizon"` // Unix ms from which tombstones that it is the first to see may be removed
 	SegmentBytes int64 `json:"segment_bytes"`
-	// Cutoff is the latest delete horizon of the tombstones that go, in ms; 0 means Time.
+	// Cutoff is the latest delete horizon of the tombstones to remove, in Unix ms; 0 means Time.
 	Cutoff int64 `json:"cutoff,omitempty"`
 }
 
@@ -26,7 +26,7 @@ type Compaction struct {
 // later compaction covers them.
 const maxCompactions = 100
 
-// compactions are part of the replicated state.
+// compactions is the replicated list of decided compactions.
 type compactions struct {
 	seq  int64
 	list []Compaction
@@ -56,7 +56,7 @@ type Compactor struct {
 
 // CompactLimits bounds the resources of a compaction.
 type CompactLimits struct {
-	Memory int64                                      // bytes, for keys
+	Memory int64                                      // bytes of memory for keys
 	Wait   func(ctx context.Context, bytes int) error // throttles each read and write; may be nil
 }
 
@@ -75,7 +75,7 @@ func (c *Compactor) Compact(ctx context.Context, limits CompactLimits) (stats se
 	}
 	next := pending[0]
 	wait := func(ctx context.Context, bytes int) error {
-		c.p.freeSoon(log) // the segments replaced so far
+		c.p.freeSoon(log) // free the segments replaced so far
 		if limits.Wait == nil {
 			return context.Cause(ctx)
 		}
@@ -94,7 +94,7 @@ func (c *Compactor) Compact(ctx context.Context, limits CompactLimits) (stats se
 		Memory: limits.Memory, Wait: wait,
 	})
 	if errors.Is(err, seglog.ErrClosed) {
-		return stats, false, nil // it resumes when the replica is open again
+		return stats, false, nil // the compaction resumes when the replica is reopened
 	}
 	c.stuck.Store(err != nil && ctx.Err() == nil)
 	c.p.freeSoon(log)

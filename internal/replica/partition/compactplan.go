@@ -7,13 +7,12 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
-// planCompaction says whether a log is to be compacted now, and up to which
-// offset. first tells the time in ms of a segment's first batch.
+// planCompaction reports whether a log is due for compaction, and up to which offset. first returns the
+// time of a segment's first batch, in Unix ms.
 //
-// Only sealed segments are compacted, up to the first that is not stable or has a record younger
-// than min.compaction.lag.ms. There has to be enough in them that was never
-// compacted (min.cleanable.dirty.ratio), or something too old
-// (max.compaction.lag.ms, KIP-354), or tombstones whose time has come.
+// Only sealed segments are compacted, up to the first that is not stable or has a record younger than
+// min.compaction.lag.ms. They must have enough uncompacted bytes (min.cleanable.dirty.ratio), an overdue
+// record (max.compaction.lag.ms, KIP-354), or expired tombstones.
 func planCompaction(st seglog.State, lastStable int64, s Settings, now time.Time, first func(base int64) (int64, bool)) (upTo int64, due bool) {
 	if !s.CleanupCompact {
 		return 0, false
@@ -50,13 +49,13 @@ func planCompaction(st seglog.State, lastStable int64, s Settings, now time.Time
 	return upTo, expired || float64(dirty) > s.MinCleanableRatio*float64(clean+dirty)
 }
 
-// active is when the active segment was begun.
+// active records when the active segment got its first batch.
 type active struct {
 	base  int64
-	since int64 // ms, of the entry with its first batch; 0 if that is not known
+	since int64 // Unix ms of that batch's entry; 0 if unknown
 }
 
-// begin notes that a segment may have become the active one.
+// begin records the time if the log has a new active segment.
 func (a *active) begin(log *seglog.Log, time int64) {
 	if base, ok := log.Active(); !ok {
 		*a = active{}
@@ -65,8 +64,8 @@ func (a *active) begin(log *seglog.Log, time int64) {
 	}
 }
 
-// old says whether the active segment has to be sealed: it is as old as segment.ms
-// or, where records have to be compacted in time, as max.compaction.lag.ms.
+// old reports whether the active segment must be sealed, because its age has reached segment.ms or, in a
+// compacted topic, max.compaction.lag.ms.
 func (a *active) old(s Settings, now time.Time) bool {
 	limit := s.SegmentTime
 	if s.CleanupCompact && s.MaxCompactionLag > 0 && (limit <= 0 || s.MaxCompactionLag < limit) {
@@ -75,8 +74,8 @@ func (a *active) old(s Settings, now time.Time) bool {
 	return limit > 0 && a.since > 0 && now.UnixMilli()-a.since >= limit.Milliseconds()
 }
 
-// stays says whether the active segment is too new to be removed, whatever
-// timestamps its records came with: it is younger than activeStay and retention.ms.
+// stays reports whether the active segment is too new to be removed, whatever its records' timestamps:
+// it is younger than activeStay and retention.ms.
 func (a *active) stays(s Settings, now time.Time) bool {
 	limit := min(activeStay, s.RetentionTime)
 	return a.since > 0 && now.UnixMilli()-a.since < limit.Milliseconds()

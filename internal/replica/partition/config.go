@@ -15,7 +15,7 @@ type Config struct {
 	Topic   string
 	TopicID string
 	Index   int32
-	// Replica is this replica's id, and Initial those of the raft group's first assignment.
+	// Replica is this replica's id. Initial lists the replicas of the raft group's first assignment.
 	Replica uint64
 	Initial []uint64
 	// Term is below all terms of a raft group that begins with Initial.
@@ -53,8 +53,8 @@ type Config struct {
 // entries.
 type Settings struct {
 	SegmentBytes    int64         // segment.bytes
-	SegmentTime     time.Duration // segment.ms: the active segment's age at which a new one begins; 0 is none
-	RetentionTime   time.Duration // retention.ms; < 0 is for ever
+	SegmentTime     time.Duration // segment.ms: the age at which the active segment is sealed; 0 is no limit
+	RetentionTime   time.Duration // retention.ms; < 0 is no limit
 	RetentionBytes  int64         // retention.bytes; < 0 is no limit
 	MaxMessageBytes int32         // max.message.bytes
 	MaxRecordBytes  int32         // max.decompressed.message.bytes; 0 is no limit
@@ -66,8 +66,8 @@ type Settings struct {
 	// removed.
 	CleanupDelete, CleanupCompact bool
 	MinCompactionLag              time.Duration // min.compaction.lag.ms: younger records are not compacted
-	MaxCompactionLag              time.Duration // max.compaction.lag.ms: older ones are, however few; 0 is no limit
-	DeleteRetention               time.Duration // delete.retention.ms: how long tombstones stay after compaction has met them
+	MaxCompactionLag              time.Duration // max.compaction.lag.ms: an older record forces a compaction; 0 is no limit
+	DeleteRetention               time.Duration // delete.retention.ms: how long tombstones stay after their first compaction
 	MinCleanableRatio             float64       // min.cleanable.dirty.ratio, 0 to 1
 
 	// LogAppendTime is message.timestamp.type=LogAppendTime: the leader's clock is

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// ErrPolicy: the topic is compacted only, and keeps the last record of each key.
+// ErrPolicy refuses DeleteRecords for a topic that is only compacted.
 var ErrPolicy = errors.New("can not be deleted due to the configured policy")
 
 // DeleteRecords raises the log start to offset, or to the high watermark for -1,

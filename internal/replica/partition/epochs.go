@@ -8,8 +8,7 @@ type epochStart struct {
 	Start int64 `json:"start"`
 }
 
-// epochs is the history of a partition's leaders, ascending. An epoch that
-// wrote nothing gives way to the next one at the same offset.
+// epochs is a partition's leader epochs, ascending. An epoch without records is replaced by the next.
 type epochs []epochStart
 
 func (e epochs) begin(epoch int32, start int64) epochs {
@@ -24,9 +23,9 @@ func (e epochs) begin(epoch int32, start int64) epochs {
 	return append(e[:len(e):len(e)], epochStart{epoch, start})
 }
 
-// end answers OffsetForLeaderEpoch (KIP-101, KIP-320): the largest epoch that is
-// at most the one asked for, and the offset after its last record. Both are -1
-// when nothing is known of it.
+// end implements OffsetForLeaderEpoch (KIP-101, KIP-320). It returns the largest epoch up to the
+// requested one and the offset after its last record, or -1 for both if unknown. No leader has epoch 0,
+// but clients assume it for new topics, so it stands for the first epoch.
 //
 // Epoch 0, which Kafka begins with and nobody leads in here, stands for the first
 // one: clients have it made up for new topics.
@@ -60,7 +59,7 @@ func (e epochs) at(offset int64) int32 {
 	return e[i-1].Epoch
 }
 
-// trim forgets what lies wholly below the log start.
+// trim drops the epochs that lie wholly below the log start.
 func (e epochs) trim(start int64) epochs {
 	for len(e) > 1 && e[1].Start <= start {
 		e = e[1:]

@@ -8,9 +8,9 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 )
 
-// Errors of Append and Read. internal/broker gives each its code.
+// Errors of Append and Read. Package broker maps them to Kafka's error codes.
 var (
-	// ErrNotLeader: this replica does not lead, or not yet; ask for the leader again.
+	// ErrNotLeader: this replica does not lead, or not yet; the caller must look up the leader again.
 	ErrNotLeader = errors.New("this replica does not lead the partition")
 	// ErrNotTaken is ErrNotLeader for a batch that was not even queued.
 	ErrNotTaken = fmt.Errorf("%w: nothing was taken", ErrNotLeader)
@@ -25,7 +25,7 @@ var (
 	ErrTooFewInSync = errors.New("too few replicas are in sync")
 	// ErrTooFewCopies: the batch is committed, on fewer replicas than min.insync.replicas.
 	ErrTooFewCopies = errors.New("the batch is stored on a majority, but on fewer replicas than min.insync.replicas")
-	// ErrBusy: more is waiting to be committed than the leader keeps in memory.
+	// ErrBusy: the leader's queue of writes is full.
 	ErrBusy = errors.New("too much is waiting to be committed, try again")
 	// ErrTooLarge: the batch exceeds max.message.bytes.
 	ErrTooLarge = errors.New("batch is larger than max.message.bytes")

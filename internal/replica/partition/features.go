@@ -2,8 +2,8 @@
 
 package partition
 
-// nextKinds are the kinds that only a build of the next version knows.
+// nextKinds is empty except with the build tag next, which simulates a later version for upgrade tests.
 var nextKinds []kindSpec
 
-// note is where the next version adds an entry at the start of a leader's term.
+// note does nothing. With the build tag next, it proposes a kindNote when a leader's term begins.
 func (*Solo) note() {}

@@ -9,8 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// An entry of a later version stops the replica: nothing after it is applied, since
-// that would be another state than the others have.
+// An entry of an unknown kind stops the replica: skipping it would make the replicas diverge.
 func TestEntryOfLaterVersion(t *testing.T) {
 	t.Parallel()
 	var said strings.Builder

@@ -26,9 +26,7 @@ func FuzzDecodeCommand(f *testing.F) {
 	})
 }
 
-// FuzzDecodeManifest restores from whatever passes for a manifest: its numbers
-// fit, it comes out the same after another trip, and the state that is made of
-// it works.
+// FuzzDecodeManifest: every accepted manifest is consistent, survives a round trip and yields a usable state.
 func FuzzDecodeManifest(f *testing.F) {
 	f.Add([]byte(`{"version":1,"log":{"start":0,"next":5},"segment_bytes":100}`))
 	f.Add([]byte(`{"version":1,"log":{"start":3,"next":9,"segments":[{"base":0,"bytes":99,"crc":7,"max_ts":-1,"last_offset":8}]},` +
@@ -79,8 +77,7 @@ func FuzzDecodeManifest(f *testing.F) {
 	})
 }
 
-// FuzzCheck: a batch with right length and checksum that passes is exactly one,
-// of a kind that clients may write, and its records can be applied.
+// FuzzCheck: accepted input is exactly one batch that clients may write, and can be applied.
 func FuzzCheck(f *testing.F) {
 	b := make([]byte, 61, 80)
 	be := binary.BigEndian
@@ -100,7 +97,7 @@ func FuzzCheck(f *testing.F) {
 		}
 		b = slices.Clone(b)
 		n := len(b)
-		if ownLength { // what it says, if that can be
+		if ownLength { // use the length in the header, if possible
 			n = 61 + int(be.Uint32(b[8:]))%(len(b)-60)
 		}
 		be.PutUint32(b[8:], uint32(n-12))

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// TestGather has batches come while entries are in flight, and sees when they may go.
+// TestGather checks when batches are proposed that arrive while entries are in flight.
 func TestGather(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		flying  []int // batches of each entry in flight
 		size    int
-		goesAt  int // batches that wait; 0: none of 100
-		landing int // entries that land, after which the 100 go
+		goesAt  int // queued batches that trigger an entry; 0 if 100 do not
+		landing int // entries that must commit before those 100 are proposed
 	}{
 		{name: "nothing in flight", size: 100, goesAt: 1},
 		{name: "few producers", flying: []int{manyBatches - 1}, size: 100, goesAt: 1},

@@ -7,24 +7,24 @@ import (
 	"time"
 )
 
-// A consumer that has read an old value of a key must get delete.retention.ms to reach
-// the key's tombstone. Replicas compact at different times, so that period begins when the
-// last of them has removed the old values. The leader finds out, and says so in an entry.
+// A consumer that has read an old value of a key must get delete.retention.ms to reach the key's
+// tombstone. Replicas compact at different times, so that grace period begins when the last of them has
+// removed the old values. The leader polls them, and records that moment with kindCompacted.
 
-// Grace protects the tombstones that a compaction has met first.
+// Grace is the grace period of the tombstones that one compaction was the first to see.
 type Grace struct {
-	Seq     int64 `json:"seq"`             // of the compaction
-	Horizon int64 `json:"delete_horizon"`  // ms, as it is in their batches
-	Until   int64 `json:"until,omitempty"` // ms; 0 while a replica has not carried it out
+	Seq     int64 `json:"seq"`             // the compaction's number
+	Horizon int64 `json:"delete_horizon"`  // the delete horizon in the tombstones' batches, in Unix ms
+	Until   int64 `json:"until,omitempty"` // the period's end in Unix ms; 0 until all replicas have compacted
 }
 
-// graces are part of the replicated state, oldest first.
+// graces is the replicated list of grace periods, oldest first.
 type graces []Grace
 
-// maxGraces bounds them. Beyond it the newest one grows, and its tombstones stay longer.
+// maxGraces bounds that list. When it is full, the newest period is extended instead.
 const maxGraces = 64
 
-// cutoff returns the latest delete horizon of the tombstones that may go at a time, in ms.
+// cutoff returns the delete horizon up to which tombstones may be removed at now. Both are Unix ms.
 func (gs graces) cutoff(now int64) int64 {
 	latest := now
 	for _, g := range gs {

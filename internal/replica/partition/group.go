@@ -23,7 +23,7 @@ type group struct {
 	logger  *slog.Logger
 	cfg     *Config
 
-	raft          atomic.Pointer[replication.Group] // once open has it
+	raft          atomic.Pointer[replication.Group] // nil until open has joined the raft group
 	commitsSlowly atomic.Bool                       // see answerRepeats
 
 	queue      *Queue
@@ -64,7 +64,7 @@ func (g *group) opened() *replication.Group { return g.raft.Load() }
 // follow starts or stops the proposer. It has one caller at a time.
 func (g *group) follow(s replication.Status, closed bool) {
 	g.queue.accept(s.Leading && !closed)
-	select { // only the newest counts
+	select { // drop an unread status: only the newest counts
 	case <-g.statuses:
 	default:
 	}
@@ -128,7 +128,7 @@ func (g *group) lead(ctx context.Context, term uint64) {
 				continue
 			}
 			wg.Go(func() {
-				_ = pace.Sleep(ctx, linger) // the entry lands either way
+				_ = pace.Sleep(ctx, linger) // entryDone must follow even if ctx has ended
 				g.queue.entryDone()
 			})
 		}
@@ -194,13 +194,12 @@ func (g *group) ended(limit time.Duration) bool {
 // close leaves the raft group, and waits for everything that runs for it. Then it closes the
 // partitions' segments.
 func (g *group) close() error {
-	// The proposer first: raft does not answer every entry that is in flight
-	// when it shuts down. While it runs each one ends, at the latest when a leader
-	// without a majority steps down.
+	// Stop the proposer first: a raft that shuts down may leave entries in flight unresolved. A running raft
+	// resolves them all, at the latest when a leader without a majority steps down.
 	g.queue.accept(false)
 	g.cancel()
-	// On a full disk an entry that is being applied waits for memory that nothing
-	// frees. What is not applied is in the log, and is replayed.
+	// On a full disk, apply may wait forever for buffer memory. Interrupting it is safe, because raft
+	// replays the unapplied entries.
 	late := time.AfterFunc(closeTimeout, func() {
 		for _, p := range g.machine.Partitions() {
 			p.interrupt()

@@ -38,8 +38,7 @@ func TestHold(t *testing.T) {
 	q.hold(ended)() // returns although an entry is in flight
 }
 
-// TestRefusedLeavesRoom: what was refused at the end of a term does not count as waiting
-// in the next, or the leader would be too busy for any batch some day.
+// TestRefusedLeavesRoom: writes refused at the end of a term no longer count towards ErrBusy.
 func TestRefusedLeavesRoom(t *testing.T) {
 	p, q := queueOnly()
 	q.accept(true)

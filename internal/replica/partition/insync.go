@@ -6,13 +6,12 @@ import (
 	"time"
 )
 
-// InSyncLag is how long ago a replica may have had all that the leader has, to count as in
-// sync. It is Kafka's replica.lag.time.max.ms.
+// InSyncLag is how long a replica may lag and still be in sync, like Kafka's replica.lag.time.max.ms.
 const InSyncLag = 10 * time.Second
 
 // copiesWanted returns how many replicas must have a batch, or 0 if a majority is enough.
 func (g *group) copiesWanted(minInSync int) int {
-	if minInSync < 3 { // two are a majority of three, or all
+	if minInSync < 3 { // a majority always satisfies 1 or 2
 		return 0
 	}
 	voters, _ := g.opened().Members()
@@ -23,7 +22,7 @@ func (g *group) copiesWanted(minInSync int) int {
 }
 
 func (g *group) checkInSync(copies int) error {
-	// A new leader presumes that its followers are in sync until it knows.
+	// A new leader presumes that its followers are in sync until it knows their progress.
 	if n := len(g.opened().InSync(InSyncLag, func(uint64) bool { return true })); n > 0 && n < copies {
 		return fmt.Errorf("%w: %d of the %d that min.insync.replicas asks for", ErrTooFewInSync, n, copies)
 	}
@@ -36,7 +35,8 @@ type heldAnswer struct {
 	result AppendResult
 }
 
-// answerLater answers the batches of the entry at index. ctx ends with the leader's term.
+// answerLater responds to each write once min.insync.replicas replicas have the entry at index. The
+// writes fail if too few replicas are in sync, or if ctx ends with the leader's term.
 func (g *group) answerLater(ctx context.Context, index uint64, answers []heldAnswer) {
 	for _, a := range answers {
 		if err := g.awaitCopies(ctx, index, a.to.copies); err != nil {
@@ -47,10 +47,10 @@ func (g *group) answerLater(ctx context.Context, index uint64, answers []heldAns
 	}
 }
 
-// recheckInSync is how often a wait for copies looks whether they can still come.
+// recheckInSync is how often awaitCopies checks that enough replicas are still in sync.
 const recheckInSync = 250 * time.Millisecond
 
-// awaitCopies returns when so many replicas have the committed entry at index.
+// awaitCopies waits until the given number of replicas have the committed entry at index.
 func (g *group) awaitCopies(ctx context.Context, index uint64, copies int) error {
 	for {
 		wait, cancel := context.WithTimeout(ctx, recheckInSync)

@@ -27,8 +27,8 @@ const (
 )
 
 type kindSpec struct {
-	name  string // as raftsman debug prints it
-	level int    // the feature level from which it may be proposed
+	name  string // the name that raftsman debug prints
+	level int    // the lowest feature level at which every node knows the kind
 	args  int
 	flags uint8
 	apply func(*Partition, entry) (*outcome, error) // see Partition.apply
@@ -41,7 +41,9 @@ const (
 	hasSteps                      // steps follow the arguments
 )
 
-// kinds declares every kind that this program knows.
+// kinds declares every kind that this program knows. Proposing does not check a kind's level: the
+// code that chooses the kind calls allows. Package admin checks the level for restores, and package
+// kafka for transactions. kindResumedBatches only follows a kind of its level or above.
 var kinds = append([]kindSpec{
 	kindBatches:        {"batches", 0, 0, notWhileRestoring, (*Partition).applyBatches},
 	kindEpochStart:     {"epoch start", 0, 1, soloOnly, (*Partition).applyEpochStart},

@@ -29,7 +29,7 @@ type stateMachine interface {
 	replication.Stager
 	// epochStart returns the first entry of a leader's term.
 	epochStart() []byte
-	// began is called on the leader once that entry is applied.
+	// began is called on the leader once the epochStart entry is applied.
 	began()
 	// changes returns the entries that are due to add and seal partitions.
 	changes() [][]byte

@@ -29,11 +29,11 @@ const (
 // and a shard's partitions. Its decisions go through the raft log, so all replicas do the same.
 type maintainer struct {
 	group    *group
-	maxItems int           // in one entry
+	maxItems int           // the most items that fit in one entry
 	changed  chan struct{} // signals that stateMachine.changes may have entries
 }
 
-// run proposes what is due, once an interval, until ctx ends.
+// run proposes the due maintenance entries once per interval, until ctx ends.
 func (m *maintainer) run(ctx context.Context) {
 	every := cmp.Or(m.group.cfg.MaintenanceInterval, maintenanceInterval)
 	next := time.NewTimer(0)
@@ -150,9 +150,8 @@ func fillTimestamps(segs []seglog.SegmentInfo, log *seglog.Log, now time.Time) {
 	}
 }
 
-// retain applies retention.ms and retention.bytes to whole segments, oldest
-// first, and returns the log start. The active segment goes only when all of it
-// has expired, and not while it stays for being new.
+// retain applies retention.ms and retention.bytes to whole segments, oldest first, and returns the new
+// log start. It drops the active segment only if all of it has expired and stays is false.
 func retain(st seglog.State, s Settings, now time.Time, stays bool) (start int64) {
 	start = st.Start
 	if !s.CleanupDelete {

@@ -13,30 +13,29 @@ import (
 type Manifest struct {
 	Version      int                  `json:"version"`
 	Log          seglog.State         `json:"log"`
-	Epoch        int32                `json:"epoch"` // of the last leader that began
+	Epoch        int32                `json:"epoch"` // the latest leader epoch
 	Epochs       epochs               `json:"epochs"`
 	Producers    []producers.Producer `json:"producers,omitempty"`
-	ExpiredID    int64                `json:"expired_producer_id"` // the highest; -1 is none
+	ExpiredID    int64                `json:"expired_producer_id"` // the highest expired producer id, or -1
 	Reached      [2]int64             `json:"reached"`             // epoch and generation of the assignment
 	SegmentBytes int64                `json:"segment_bytes"`
-	ActiveSince  int64                `json:"active_since,omitempty"` // ms: when the active segment was begun
-	// Compactions were decided and not carried out yet, oldest first. CompactSeq is
-	// the number of the last that was decided.
+	ActiveSince  int64                `json:"active_since,omitempty"` // when the active segment got its first batch, in Unix ms
+	// Compactions are the pending compactions, oldest first. CompactSeq numbers the last one decided.
 	Compactions []Compaction `json:"compactions,omitempty"`
 	CompactSeq  int64        `json:"compact_seq,omitempty"`
-	// Refill is set while the partition is filled from a backup, and says from which.
+	// Refill is the token of the backup that is being restored, or 0.
 	Refill int64 `json:"refill,omitempty"`
-	// Refilled is the Refill that has ended. A program that does not know it may drop it.
+	// Refilled is the token of the completed restore, or 0. Older programs may drop it.
 	Refilled int64 `json:"refilled,omitempty"`
 	// Graces keep tombstones beyond their delete horizons.
 	Graces []Grace `json:"graces,omitempty"`
-	// Transactions is nil in a partition that knows of none.
+	// Transactions is nil if the partition has no transaction state.
 	Transactions *txnstate.Snapshot `json:"transactions,omitempty"`
 }
 
 const (
-	// manifestVersion 2 has generations of segments and compactions, 3 a refill, 4 graces, 5 transactions. A
-	// manifest without any is written as version 1, which older programs read.
+	// manifestVersion is the newest format. Version 2 added segment generations and compactions, 3 restores,
+	// 4 grace periods and 5 transactions. Manifest.versioned chooses the version to write.
 	manifestVersion = 5
 	maxManifest     = 64 << 20 // bytes
 )
@@ -88,7 +87,7 @@ func (m Manifest) checked() (Manifest, error) {
 
 // state is a partition's replicated state, apart from its log.
 type state struct {
-	epoch        int32 // of the last leader that began
+	epoch        int32 // the latest leader epoch
 	epochs       epochs
 	producers    *producers.State
 	transactions txnstate.State
@@ -98,7 +97,7 @@ type state struct {
 	compactions  compactions
 	graces       graces
 	refill       int64 // token of the backup that the partition is being filled from, or 0
-	refilled     int64 // the token of a refill that has ended, or 0
+	refilled     int64 // token of the completed restore, or 0
 }
 
 // manifest returns the manifest for this state and a state of the log. The pending compactions are

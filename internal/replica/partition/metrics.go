@@ -8,8 +8,7 @@ import (
 	"github.com/raftsman/raftsman/internal/metricset"
 )
 
-// Metrics count what the leaders among a node's partitions commit. They are
-// touched once for each partition in a raft entry, not for each record.
+// Metrics count the writes that a node commits as a leader. They are updated per item, not per record.
 type Metrics struct {
 	seconds prometheus.Histogram
 	records prometheus.Counter
@@ -17,8 +16,7 @@ type Metrics struct {
 	topics  *topicMetrics
 }
 
-// NewMetrics makes and registers them. As many topics have counters of their own as
-// there are places; without any there are none.
+// NewMetrics registers the metrics. Up to places topics get their own counters; 0 disables those.
 func NewMetrics(r prometheus.Registerer, places int) (*Metrics, error) {
 	m := &Metrics{
 		topics: newTopicMetrics(places),
@@ -34,7 +32,7 @@ func NewMetrics(r prometheus.Registerer, places int) (*Metrics, error) {
 	return m, metricset.Register(r, append(m.topics.collectors(), m.seconds, m.records, m.bytes)...)
 }
 
-// recordsAt is where a batch of magic 2 has the number of its records.
+// recordsAt is the byte position of the record count in a batch of magic 2.
 const recordsAt = 57
 
 // countCommitted adds an item's stored batches to the metrics.

@@ -92,8 +92,7 @@ func leads(t *testing.T, p *Partition) (term uint64) {
 	}
 }
 
-// TestAppendInTerm: what was decided in another term is not stored. The coordinator of that term
-// may have been followed by another one.
+// TestAppendInTerm: a write for another term is refused, since its coordinator may have been replaced.
 func TestAppendInTerm(t *testing.T) {
 	opened, err := OpenSolo(aloneOn(t, vfs.NewMem()))
 	if err != nil {
@@ -117,8 +116,7 @@ func TestAppendInTerm(t *testing.T) {
 	}
 }
 
-// TestCompactionFreesSpaceMeanwhile: a compaction may take hours. What it has replaced does
-// not stay on the disk until its end.
+// TestCompactionFreesSpaceMeanwhile: replaced segments are removed before a long compaction ends.
 func TestCompactionFreesSpaceMeanwhile(t *testing.T) {
 	cfg := aloneOn(t, vfs.NewMem())
 	cfg.Settings.SegmentBytes = 1 << 10
@@ -159,7 +157,7 @@ func TestCompactionFreesSpaceMeanwhile(t *testing.T) {
 	_, ok, err := p.compactor.Compact(ctx, CompactLimits{Memory: 1 << 20, Wait: func(context.Context, int) error {
 		if !freed && p.log.Obsolete() > 0 {
 			until("the files of replaced segments go", func() bool {
-				write() // hosts that rest look for snapshots seldom
+				write() // an idle host rarely checks for due snapshots
 				freed = p.log.Obsolete() == 0
 				return freed
 			})

@@ -12,11 +12,11 @@ import (
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
-// Offsets of a partition.
+// Offsets are the bounds of a partition's readable records, with its leader epoch.
 type Offsets struct {
 	Start         int64 // first readable offset
 	HighWatermark int64 // one after the last committed record
-	LastStable    int64 // below it no transaction is open
+	LastStable    int64 // no transaction is open below this offset
 	Epoch         int32 // leader epoch: the leader's raft term
 }
 
@@ -28,12 +28,12 @@ type Partition struct {
 	logger *slog.Logger
 	group  *group
 
-	// A Shard maintains these. In a Solo they stay zero.
+	// A Shard maintains the fields below. In a Solo they stay zero.
 	slot      uint32
 	touched   bool // the running ApplyBatch holds applyMu
 	heat      heat
-	removed   atomic.Bool  // the shard goes on without it
-	sealedFor atomic.Int32 // the new shard that it has left for, or 0
+	removed   atomic.Bool  // the partition was deleted or released, and the shard skips its commands
+	sealedFor atomic.Int32 // the shard that a split moves the partition to, or 0
 
 	appender    appender
 	compactor   Compactor
@@ -43,7 +43,7 @@ type Partition struct {
 	applyMu sync.Mutex
 	state   state
 	next    int64         // offset of the next record
-	broken  error         // why nothing more is applied
+	broken  error         // the failure after which no command is applied, or nil
 	corrupt *CorruptError // why the segments cannot be opened
 
 	// mu guards what readers see. publish copies it from the state.
@@ -52,7 +52,7 @@ type Partition struct {
 	offsets   Offsets
 	reached   [2]int64
 	history   epochs
-	openNow   map[int64]OpenTransaction // by producer
+	openNow   map[int64]OpenTransaction // open transactions by producer id
 	aborted   txnstate.AbortIndex
 	restoring bool
 	leading   bool // raft leads here, and the epoch start of its term is applied
@@ -83,7 +83,7 @@ func (p *Partition) Identity() Identity {
 	return Identity{Slot: p.slot, TopicID: p.cfg.TopicID, Topic: p.cfg.Topic, Index: p.cfg.Index}
 }
 
-// Topic is the partition's topic, by name.
+// Topic returns the name of the partition's topic.
 func (p *Partition) Topic() string { return p.cfg.Topic }
 
 // Dir returns the partition's directory.
@@ -128,7 +128,7 @@ func (p *Partition) setStatus(s replication.Status) {
 	p.leadingLocked()
 }
 
-// publish shows readers what was applied. applyMu is held.
+// publish makes the applied state visible to readers. The caller holds applyMu.
 func (p *Partition) publish() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -161,7 +161,7 @@ func (p *Partition) leadingLocked() {
 	}
 }
 
-// Size is how many bytes the segments hold.
+// Size returns how many bytes the segments hold.
 func (p *Partition) Size() int64 {
 	p.mu.Lock()
 	log := p.log
@@ -242,7 +242,7 @@ func (p *Partition) storedLocked() (*seglog.Log, error) {
 	return p.log, nil
 }
 
-// closeLog closes the segments, when nothing is applied any more.
+// closeLog closes the segments. Call it after the last command was applied.
 func (p *Partition) closeLog() error {
 	p.applyMu.Lock()
 	defer p.applyMu.Unlock()

@@ -8,14 +8,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// flight is an entry on its way through raft.
+// A flight is a proposed entry whose result is pending.
 type flight struct {
 	future raft.ApplyFuture
 	items  []item
 	began  time.Time
 }
 
-// propose turns what is queued into entries until ctx ends.
+// propose turns queued writes into entries until ctx ends.
 func (g *group) propose(ctx context.Context, flights chan<- flight) {
 	for {
 		for ctx.Err() == nil {
@@ -48,8 +48,8 @@ func (g *group) propose(ctx context.Context, flights chan<- flight) {
 	}
 }
 
-// prepare gives items their commands, and leaves out what is stored already. Changed sizes of
-// segments are proposed ahead of them.
+// prepare sets the items' commands, and drops batches that are already stored. It first proposes any
+// change of segment size.
 func (g *group) prepare(items []item) []item {
 	var resized []item
 	fresh := items[:0]
@@ -77,8 +77,8 @@ func (g *group) prepare(items []item) []item {
 	return fresh
 }
 
-// complete waits for an entry and answers its producers. It returns the answers that have to
-// wait for more replicas, and how long the entry lingers.
+// complete waits for an entry and responds to its writes. It returns the responses that must wait for
+// more replicas, and the result of Queue.linger.
 func (g *group) complete(f flight) (later []heldAnswer, linger time.Duration) {
 	if err := f.future.Error(); err != nil {
 		for _, it := range f.items {
@@ -106,10 +106,10 @@ func (g *group) complete(f flight) (later []heldAnswer, linger time.Duration) {
 	return later, linger
 }
 
-// outcomeOf returns what became of an item, by the response to its entry.
+// outcomeOf extracts the outcome of item i from the state machine's response to an entry.
 func outcomeOf(response any, i int) *outcome {
 	switch r := response.(type) {
-	case *outcome: // of the whole entry
+	case *outcome: // one outcome for the whole entry
 		return r
 	case []*outcome:
 		return r[i]

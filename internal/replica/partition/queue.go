@@ -12,7 +12,7 @@ const (
 	// maxEntryBytes bounds an entry of several batches, so that it fits the smallest
 	// write-ahead log file, of 1 MiB, with its headers.
 	maxEntryBytes = 1<<20 - 16<<10
-	maxInFlight   = 4 // entries
+	maxInFlight   = 4 // entries that are proposed and not yet applied
 	// With fewInFlight entries in flight, new writes wait until one commits or they reach
 	// worthBytes. Otherwise each small batch would cost every replica an entry.
 	fewInFlight = 2
@@ -37,7 +37,7 @@ type item struct {
 	p       *Partition
 	command []byte // an encoded command
 	batches []pending
-	bytes   int // of its data
+	bytes   int // size of the item's data
 }
 
 // A Queue holds the writes of a raft group's partitions until the leader proposes them, and decides
@@ -47,9 +47,9 @@ type Queue struct {
 	ready    chan struct{} // wakes the proposer
 
 	mu        sync.Mutex    // also guards the partitions' appenders
-	waiting   []*Partition  // those with queued writes, in the order in which they are served
-	queued    int           // bytes
-	batches   int           // queued writes
+	waiting   []*Partition  // partitions with queued writes, in the order in which they are served
+	queued    int           // bytes of all queued writes
+	batches   int           // number of queued writes
 	accepting bool          // raft leads here, so every queued write will be proposed or refused
 	holds     int           // callers of hold; nothing is proposed while there are any
 	inFlight  int           // entries that were taken and are not done

@@ -8,10 +8,9 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
-// Read returns whole batches from the one that holds offset on, all below the
-// high watermark: up to maxBytes, and at least one batch if minOne. An offset
-// at the high watermark yields no data, and so does no room. Release the data when it
-// was sent.
+// Read returns whole batches below the high watermark, starting with the one that holds offset: up to
+// maxBytes, and at least one if minOne. The data is empty if offset is the high watermark or no batch
+// fits. The caller must release it.
 func (p *Partition) Read(offset int64, maxBytes int, minOne bool) (seglog.Data, Offsets, error) {
 	got, err := p.Fetch(Fetch{Offset: offset, MaxBytes: maxBytes, MinOne: minOne})
 	return got.Data, got.Offsets, err
@@ -24,9 +23,8 @@ type Fetch struct {
 	MinOne   bool
 	// Committed stops at the last stable offset, and lists the aborted transactions.
 	Committed bool
-	// Follower reads from a replica that follows a leader. What is above the high watermark
-	// known here may exist: ErrNotAvailable. While somebody waits for it, the leader is asked to
-	// tell soon what is committed.
+	// Follower allows a read from a follower. An offset above its high watermark yields ErrNotAvailable.
+	// While a reader waits, the follower requests prompt commit notifications from the leader.
 	Follower bool
 }
 
@@ -34,7 +32,7 @@ type Fetch struct {
 type Fetched struct {
 	Data    seglog.Data
 	Offsets Offsets
-	Aborted []record.Aborted // that overlap Data, in the order of their markers
+	Aborted []record.Aborted // the aborted transactions that overlap Data, in the order of their markers
 }
 
 // Fetch reads batches.
@@ -73,8 +71,8 @@ func (p *Partition) Fetch(f Fetch) (got Fetched, err error) {
 	return got, err
 }
 
-// readWithAborted starts again if a compaction ends meanwhile: the list leaves out what was
-// compacted, so it must fit the batches.
+// readWithAborted reads batches with their aborted transactions. It retries if a compaction ends
+// meanwhile, because the list omits compacted transactions and must match the batches.
 func (p *Partition) readWithAborted(log *seglog.Log, index txnstate.AbortIndex, f Fetch, limit int64) (seglog.Data, []record.Aborted, error) {
 	for {
 		before := log.Compacted().Seq
@@ -93,8 +91,7 @@ func (p *Partition) readWithAborted(log *seglog.Log, index txnstate.AbortIndex, 
 	}
 }
 
-// Offsets returns the partition's offsets; leading says whether they are the
-// leader's, and so may be shown to clients.
+// Offsets returns the partition's offsets. Clients may see them only if leading is true.
 func (p *Partition) Offsets() (o Offsets, leading bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,7 +126,7 @@ func (p *Partition) MaxTimestamp() (offset, timestamp int64, epoch int32, ok boo
 		return 0, 0, 0, false, err
 	}
 	offset, timestamp, ok, err = log.MaxTimestamp()
-	if err == nil && ok && offset >= hw { // an ApplyBatch has added it, and tells of it when it ends
+	if err == nil && ok && offset >= hw { // a running ApplyBatch has appended the record, but not published it
 		p.applyMu.Lock()
 		_, hw, history, err = p.reading()
 		p.applyMu.Unlock()
@@ -149,14 +146,14 @@ func (p *Partition) reading() (*seglog.Log, int64, epochs, error) {
 	return p.log, p.offsets.HighWatermark, p.history, nil
 }
 
-// EpochAt is the leader epoch of an offset; -1 if it is not known.
+// EpochAt returns the leader epoch of an offset, or -1 if it is unknown.
 func (p *Partition) EpochAt(offset int64) int32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.history.at(offset)
 }
 
-// EpochEnd answers OffsetForLeaderEpoch; see epochs.end.
+// EpochEnd implements OffsetForLeaderEpoch; see epochs.end.
 func (p *Partition) EpochEnd(epoch int32) (found int32, end int64, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -174,7 +171,6 @@ func (p *Partition) Restoring() bool {
 	return p.restoring
 }
 
-// VerifyTerm returns nil if this replica led in the given term from before the
-// call until a majority has confirmed it: what its state said when it was called
-// was then no older than any other's.
+// VerifyTerm returns nil once a majority confirms that this replica has led in term since before the
+// call. State that was read before the call was then up to date.
 func (p *Partition) VerifyTerm(term uint64) error { return p.Group().VerifyTerm(term) }

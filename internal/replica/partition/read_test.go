@@ -22,8 +22,8 @@ func (w *whenOpened) Open(name string) (vfs.File, error) {
 	return w.FS.Open(name)
 }
 
-// TestFollowerBehind: what a follower does not know to be committed may be there all the same.
-// A consumer that is told that its offset is out of range begins anew.
+// TestFollowerBehind: an offset above a follower's high watermark may exist. Reporting it as out of
+// range would make the consumer reset its position.
 func TestFollowerBehind(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()
@@ -60,13 +60,13 @@ func TestMaxTimestampWhileWritten(t *testing.T) {
 	p.status = replication.Status{Leading: true, Term: 1}
 	applyTo(t, command{kind: kindEpochStart, arg: [2]int64{1 << 20}}, nil, p)
 	applyTo(t, command{kind: kindBatches}, timed(1000, 1000, 1000), p)
-	if err := solo(p).Restore(io.NopCloser(bytes.NewReader(persist(t, p)))); err != nil { // what is in memory needs no file
+	if err := solo(p).Restore(io.NopCloser(bytes.NewReader(persist(t, p)))); err != nil { // drop the buffers, so that reads open files
 		t.Fatal(err)
 	}
 	if err := p.log.Append(timed(2000, 2000, 2000), p.next, 1); err != nil { // an ApplyBatch is under way
 		t.Fatal(err)
 	}
-	fsys.call = func() { // it ends
+	fsys.call = func() { // the ApplyBatch ends
 		fsys.call = func() {}
 		p.next++
 		p.publish()

@@ -15,9 +15,9 @@ const damagedDir = "damaged"
 // CorruptError reports the segment that keeps a partition from being opened, as its manifest describes
 // it.
 type CorruptError struct {
-	Dir     string // the partition's
+	Dir     string // the partition's directory
 	Segment seglog.SegmentInfo
-	Active  bool // it is the newest segment of the manifest
+	Active  bool // the segment is the manifest's newest
 	Damage  *seglog.DamageError
 }
 
@@ -45,8 +45,8 @@ func RepairClosed(fsys vfs.FS, dir string, segment seglog.SegmentInfo, fetch seg
 	return seglog.MendClosed(fsys, logDir(dir), vfs.Join(dir, damagedDir), segment, fetch)
 }
 
-// MakePlaceholder replaces a corrupt segment that no replica has any more, because it lies below the
-// log start by now. If it is the newest segment, Config.Placeholder must name it.
+// MakePlaceholder replaces a corrupt segment by a placeholder, so that the partition opens. Use it when
+// the log start has passed the segment and no replica has a copy. See Config.Placeholder.
 func MakePlaceholder(fsys vfs.FS, dir string, segment seglog.SegmentInfo) error {
 	return seglog.StandIn(fsys, logDir(dir), vfs.Join(dir, damagedDir), segment)
 }
@@ -61,7 +61,7 @@ func (s Storage) Repair(segment int64, fetch seglog.Fetch) (repaired bool, err e
 	return log.Mend(segment, vfs.Join(s.p.cfg.Dir, damagedDir), fetch)
 }
 
-// SegmentFile is the name of a segment's file in a replica's directory.
+// SegmentFile returns the path of a segment's file, given its partition's directory.
 func SegmentFile(dir string, segment, generation int64) string {
 	return vfs.Join(logDir(dir), seglog.FileName(segment, generation))
 }

@@ -10,30 +10,30 @@ import (
 
 // Errors of a restore from a backup, which routes and stored formats call a refill.
 var (
-	// ErrRefilling: the partition is being filled from a backup and takes nothing else.
+	// ErrRefilling: the partition is being restored, and refuses other writes.
 	ErrRefilling = errors.New("the partition is being restored from a backup")
-	// ErrNotEmpty: offsets were given out already; only an empty partition is filled.
+	// ErrNotEmpty: the partition has already assigned offsets, so it cannot be restored.
 	ErrNotEmpty = errors.New("the partition is not empty")
-	// ErrNoRefill: the partition is not being filled, or from something else.
+	// ErrNoRefill: no restore with this token is in progress.
 	ErrNoRefill = errors.New("the partition is not being restored from this backup")
-	// ErrRefillData: the batches do not fit after what was filled in.
+	// ErrRefillData: the batches do not follow those already restored.
 	ErrRefillData = errors.New("the batches do not fit")
 )
 
-// Refill is how far a partition is filled from a backup.
+// Refill is the progress of a partition's restore from a backup.
 type Refill struct {
 	// Token identifies the backup. It is 0 unless a restore is in progress.
 	Token int64 `json:"token"`
 	Start int64 `json:"start"` // log start
 	Next  int64 `json:"next"`  // offset after the last batch
-	// Ended is the token of the refill that the partition has completed, or 0.
+	// Ended is the token of the completed restore, or 0.
 	Ended int64 `json:"ended,omitempty"`
 }
 
 // A Restorer fills an empty partition from a backup, through its leader.
 type Restorer struct{ p *Partition }
 
-// Progress returns how far the partition is filled. The error is ErrNotLeader.
+// Progress returns the progress of the restore, or ErrNotLeader.
 func (r Restorer) Progress() (Refill, error) {
 	o, leading := r.p.Offsets()
 	if !leading {
@@ -67,7 +67,7 @@ func (r Restorer) Fill(token int64, data []byte, most int32) error {
 		return fmt.Errorf("%w: there are none", ErrRefillData)
 	}
 	var entries [][]byte
-	begin, end := 0, 0 // of the last one in data
+	begin, end := 0, 0 // bounds of the last entry in data
 	next := int64(0)
 	for rest := data; len(rest) > 0; {
 		var b record.Batch
@@ -126,7 +126,7 @@ func (r Restorer) End(token, start, next int64) error {
 	return r.propose(nil, kindRefillEnd, start, next)
 }
 
-// maxRefillOffset leaves room for more records than any partition is ever sent.
+// maxRefillOffset bounds restored offsets, so that later appends cannot overflow.
 const maxRefillOffset = 1 << 62
 
 func checkOffset(offset int64) error {

@@ -3,23 +3,20 @@ package partition
 import "github.com/raftsman/raftsman/internal/storage/seglog"
 
 const (
-	// smallSegment is the least segment.bytes of Kafka 4. Before that it was 14, and
-	// clients' tests set some hundred bytes to have segments sealed and compacted.
+	// smallSegment is Kafka 4's minimum segment.bytes. Earlier versions allowed 14, and clients' tests set a
+	// few hundred bytes to force compaction.
 	smallSegment = 1 << 20
-	// fewSegments may be as small as the topic wants. Each costs a file, and a line
-	// in each manifest.
+	// fewSegments is how many segments may be arbitrarily small. Each costs a file and manifest space.
 	fewSegments = 256
-	// segmentStep is how many more there may be before the next ones are twice as
-	// large, from leastSegment on.
+	// Beyond fewSegments, the minimum size starts at leastSegment and doubles every segmentStep segments.
 	segmentStep  = 32
 	leastSegment = 1 << 10
-	// smallEntry is how many batches an entry has at most where segments are small:
-	// each may begin a segment, and only the next entry can say that they are to be
-	// larger.
+	// smallEntry bounds an entry's batches while segments are small: each batch may begin a segment, and
+	// only the next entry can raise the segment size.
 	smallEntry = 256
 )
 
-// segmentBytes returns the size of new segments in a log that already has so many. It raises a tiny
+// segmentBytes returns the size of new segments, given how many the log has. It raises a tiny
 // segment.bytes as the log grows, which limits small segments to a few hundred.
 func segmentBytes(want int64, segments int) int64 {
 	if want >= smallSegment || segments < fewSegments {

@@ -19,7 +19,7 @@ import (
 
 // ShardConfig describes one replica of a shard. Its functions must not block.
 type ShardConfig struct {
-	// Config is the raft group's, and what its partitions have in common. Index is the shard's number.
+	// Config configures the raft group, and is the template for its partitions. Index is the shard's number.
 	Config
 	// Configure completes the configuration of a partition that is being opened. It has no Settings
 	// until SetSettings, and so loses nothing to retention.
@@ -53,18 +53,18 @@ type Shard struct {
 	applyMu    sync.Mutex
 	epoch      int32
 	broken     error
-	touched    []*Partition  // whose applyMu this ApplyBatch holds
-	items      []decodedItem // for reuse
-	applied    atomic.Uint64 // index of the last entry
+	touched    []*Partition  // partitions whose applyMu the running ApplyBatch holds
+	items      []decodedItem // decoding buffer, reused between entries
+	applied    atomic.Uint64 // index of the last applied entry
 	reannounce bool          // this ApplyBatch may have changed which partitions are served
 
-	durable       atomic.Uint64 // applied of the newest durable manifest
-	manifestBytes atomic.Int64  // its size
+	durable       atomic.Uint64 // ShardManifest.Applied of the newest durable manifest
+	manifestBytes atomic.Int64  // size of that manifest
 
 	// statusMu orders the changes of leadership that the partitions see.
 	statusMu   sync.Mutex
 	status     replication.Status
-	sealsKnown bool // when it was elected, its log had no seal to apply
+	sealsKnown bool // this leader's log had no unapplied seal when it was elected
 	// entriesAfter is replication.Group.EntriesAfter.
 	entriesAfter func(index uint64, limit int) ([]*raft.Log, bool)
 
@@ -72,19 +72,19 @@ type Shard struct {
 	used    slots
 	reached [2]int64
 	wanted  []Addition
-	splits  []Split // wanted
+	splits  []Split // the splits that Want has requested
 	seals   []Seal
-	deleted map[uint32]bool // slots with a marker, see shard_delete.go
+	deleted map[uint32]bool // slots with a deletion marker; see shard_delete.go
 	closed  bool
 }
 
 // partitionSet is an immutable set of a shard's partitions.
 type partitionSet struct {
 	bySlot map[uint32]*Partition
-	list   []*Partition // by slot
+	list   []*Partition // ordered by slot
 }
 
-// SlotDir is the directory of a partition in that of its shard.
+// SlotDir returns a partition's directory, given its shard's directory.
 func SlotDir(shard string, slot uint32) string {
 	return vfs.Join(shard, strconv.FormatUint(uint64(slot), 10))
 }
@@ -106,7 +106,7 @@ func newShard(cfg ShardConfig) (*Shard, error) {
 	return s, s.readMarkers()
 }
 
-// OpenShard opens a replica of a shard and joins its group.
+// OpenShard opens a replica of a shard and joins its raft group.
 func OpenShard(cfg ShardConfig) (*Shard, error) {
 	s, err := newShard(cfg)
 	if err != nil {
@@ -114,7 +114,7 @@ func OpenShard(cfg ShardConfig) (*Shard, error) {
 	}
 	err = s.group.open(replication.GroupConfig{Name: fmt.Sprint("shard ", cfg.Index), OnStatus: s.onStatus, Weight: func() int { return len(s.Partitions()) }})
 	if err != nil {
-		return nil, errors.Join(err, s.broken, s.group.closeLogs()) // raft does not pass on why
+		return nil, errors.Join(err, s.broken, s.group.closeLogs()) // raft drops the error of Restore
 	}
 	s.applyMu.Lock()
 	if s.broken != nil {
@@ -163,7 +163,7 @@ func (s *Shard) Size() (bytes int64) {
 	return bytes
 }
 
-// NextSlot is above all slots that were used.
+// NextSlot returns a slot above all that the shard has ever used.
 func (s *Shard) NextSlot() uint32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -173,11 +173,10 @@ func (s *Shard) NextSlot() uint32 {
 	return s.used[len(s.used)-1][1] + 1
 }
 
-// ManifestBytes is the size of the newest manifest.
+// ManifestBytes returns the size of the newest manifest.
 func (s *Shard) ManifestBytes() int64 { return s.manifestBytes.Load() }
 
-// Want has the leader add those of the partitions whose slots were never used, and seal those that
-// are to leave.
+// Want sets the additions and splits for the leader to propose. Additions to used slots are ignored.
 func (s *Shard) Want(all []Addition, splits []Split) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -188,7 +187,7 @@ func (s *Shard) Want(all []Addition, splits []Split) {
 	}
 }
 
-// additionsPerEntry keeps an entry small, and what its neighbours wait for it short.
+// additionsPerEntry bounds an entry's additions, so that they delay other partitions only briefly.
 const additionsPerEntry = 64
 
 func (s *Shard) changes() (entries [][]byte) {
@@ -219,7 +218,7 @@ func (s *Shard) newPartition(m Identity, segmentBytes int64) *Partition {
 	return p
 }
 
-// change adds and removes partitions, and tells them who leads.
+// change adds and removes partitions, and updates their leadership status.
 func (s *Shard) change(add, remove []*Partition) {
 	if len(add)+len(remove) == 0 {
 		return
@@ -263,7 +262,7 @@ func (s *Shard) announce(p *Partition) {
 	}
 }
 
-// mostUnapplied entries are searched for a seal. With more, partitions are announced when they are served.
+// mostUnapplied bounds the entries that knowsSeals searches. With more, it returns false.
 const mostUnapplied = 32
 
 // knowsSeals reports whether all seals in the log are applied.
@@ -282,7 +281,7 @@ func (s *Shard) announceAll() {
 	}
 }
 
-// onStatus comes from the raft group's goroutine.
+// onStatus handles a change of leadership, on the raft group's goroutine.
 func (s *Shard) onStatus(status replication.Status) {
 	s.statusMu.Lock()
 	defer s.statusMu.Unlock()
@@ -302,14 +301,14 @@ func (s *Shard) onStatus(status replication.Status) {
 	}
 }
 
-// Reached implements replication.Partitionship.
+// Reached implements replication.Membership.
 func (s *Shard) Reached() (epoch, generation int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.reached[0], s.reached[1]
 }
 
-// EncodeReached implements replication.Partitionship.
+// EncodeReached implements replication.Membership.
 func (s *Shard) EncodeReached(epoch, generation int64) (data, ext []byte) {
 	return nil, encodeReached(s.now(), epoch, generation)
 }

@@ -32,7 +32,7 @@ func (s *Shard) ApplyBatch(entries []*raft.Log) []any {
 	}
 	for _, p := range s.touched {
 		if p.broken == nil {
-			p.broken = s.broken // it may have a part of an entry
+			p.broken = s.broken // the partition may hold a part of the failed entry
 		}
 		p.publish()
 		p.touched = false
@@ -55,7 +55,7 @@ func (s *Shard) touch(p *Partition) {
 	}
 }
 
-// apply returns an outcome for each item.
+// apply applies one entry, and returns an outcome for each of its items.
 func (s *Shard) apply(l *raft.Log) ([]*outcome, error) {
 	e, err := decodeShardEntry(l.Extensions, s.items[:0])
 	if err != nil {
@@ -113,7 +113,7 @@ func (s *Shard) applyItems(l *raft.Log, items []decodedItem) ([]*outcome, error)
 	return outcomes, nil
 }
 
-// add makes empty partitions in the present epoch. A slot that was used is passed over.
+// add creates empty partitions in the current epoch. It skips slots that were ever used.
 func (s *Shard) add(additions []Addition, time int64) error {
 	var added []*Partition
 	defer func() { s.change(added, nil) }()

@@ -10,13 +10,13 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
-// A partition of a deleted topic, or a released one, is removed on each node by itself, without a majority. Its directory
-// is renamed to a marker, which needs no space, and then emptied. While a manifest may name the
-// partition, the marker has Restore pass over it.
+// Each node removes deleted and released partitions independently, without a majority. It renames the
+// partition's directory to a deletion marker, which needs no space, and then empties it. While a
+// manifest may still name the partition, the marker makes Restore skip it.
 
 const deletedSuffix = ".deleted"
 
-// ErrStaging says that partitions can't be removed now, because the shard is catching up.
+// ErrStaging refuses the removal of partitions during a snapshot transfer.
 var ErrStaging = errors.New("the shard is fetching segments")
 
 func (s *Shard) marker(slot uint32) string { return SlotDir(s.cfg.Dir, slot) + deletedSuffix }
@@ -27,7 +27,7 @@ func (s *Shard) isMarked(slot uint32) bool {
 	return s.deleted[slot]
 }
 
-// listSlots returns the slots in the names of the shard's directory that have a suffix.
+// listSlots returns the slots whose names in the shard's directory have the given suffix.
 func (s *Shard) listSlots(suffix string) (all []uint32, err error) {
 	names, err := s.cfg.Segments.FS.List(s.cfg.Dir)
 	for _, name := range names {
@@ -39,7 +39,7 @@ func (s *Shard) listSlots(suffix string) (all []uint32, err error) {
 	return all, err
 }
 
-// readMarkers also finishes the removals that a crash has interrupted.
+// readMarkers loads the deletion markers, and finishes removals that a crash has interrupted.
 func (s *Shard) readMarkers() error {
 	s.deleted = make(map[uint32]bool)
 	marked, err := s.listSlots(deletedSuffix)
@@ -71,7 +71,7 @@ func (s *Shard) RemoveDeleted() (removed []Identity, err error) {
 	return removed, s.remove(gone, nil)
 }
 
-// removeUnnamed removes what belongs to the used slots that are not named. stageMu is held.
+// removeUnnamed removes the partitions and files of used slots that are not in named. It needs stageMu.
 func (s *Shard) removeUnnamed(used slots, named map[uint32]bool) error {
 	stored, err := s.listSlots("")
 	if err != nil {
@@ -96,7 +96,7 @@ func (s *Shard) remove(gone []*Partition, more []uint32) (err error) {
 		more = append(more, p.slot)
 	}
 	if g := s.Group(); g != nil && len(gone) > 0 {
-		g.WantSnapshot() // a follower can't be sent the old one any more
+		g.WantSnapshot() // the old snapshot names removed files, so followers cannot fetch it
 	}
 	more = append(more, s.toErase...)
 	slices.Sort(more)
@@ -137,7 +137,8 @@ func (s *Shard) erase(all []uint32) error {
 	return nil
 }
 
-// mark makes no marker for a partition without a directory: no manifest of this replica names a file of it.
+// mark renames a slot's directory to a deletion marker. A slot without a directory needs no marker,
+// because no manifest of this replica names a file of it.
 func (s *Shard) mark(slot uint32) error {
 	fsys := s.cfg.Segments.FS
 	_, err := fsys.Stat(s.marker(slot))
@@ -155,8 +156,8 @@ func (s *Shard) mark(slot uint32) error {
 	return err
 }
 
-// pruneMarkers removes the markers that a durable snapshot makes needless, unless a leader's
-// manifest has come since or may be about to: that may still name their partitions.
+// pruneMarkers removes the deletion markers that a durable snapshot makes obsolete. It keeps them if a
+// leader's manifest, which may name their partitions, was installed since or is pending.
 func (s *Shard) pruneMarkers(durable *ShardManifest, restores uint64) error {
 	if !s.stageMu.TryLock() {
 		return nil

@@ -30,7 +30,7 @@ type Identity struct {
 	Index   int32  `json:"partition"`
 }
 
-// Addition is a partition that is to be in a shard.
+// Addition describes a partition to add to a shard.
 type Addition struct {
 	Identity
 	SegmentBytes int64
@@ -49,7 +49,7 @@ type shardEntry struct {
 type decodedItem struct {
 	slot    uint32
 	command command
-	bytes   int // of the entry's data
+	bytes   int // size of the item's share of the entry's data
 }
 
 func shardHead(k shardKind, time int64, room int) []byte {
@@ -97,7 +97,7 @@ func appendSized(b, field []byte) []byte {
 
 var errShardEntry = errors.New("entry of a shard is malformed")
 
-// fields reads an entry. After the first fault everything is zero.
+// fields decodes an entry's fields in order. After the first error, every read returns zero.
 type fields struct {
 	rest []byte
 	err  error
@@ -124,7 +124,7 @@ func (f *fields) sized() []byte {
 	return field
 }
 
-// decodeShardEntry appends the items to the given slice.
+// decodeShardEntry decodes an entry's Extensions. It appends the entry's items to the given slice.
 func decodeShardEntry(ext []byte, items []decodedItem) (e shardEntry, err error) {
 	if len(ext) < commandHead {
 		return e, errShardEntry

@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// A partition that takes hotRate bytes a second over hotWindow fills entries by itself, and would
-// rather not share the goroutine that applies them.
+// A partition is hot if it receives hotRate bytes a second over hotWindow. It then fills entries by
+// itself, and gains from a shard of its own.
 const (
 	hotRate   = 16 << 20
 	hotWindow = time.Minute
 )
 
-// heat tells from the times of entries whether a partition is hot. Only add needs applyMu.
+// heat measures a partition's write rate by its entries' times. Only add needs applyMu.
 type heat struct {
-	since, bytes int64        // of the present window; ms
-	until        atomic.Int64 // it is hot; ms
+	since, bytes int64        // the current window's start in Unix ms, and the bytes written in it
+	until        atomic.Int64 // Unix ms until which the partition counts as hot
 }
 
 func (h *heat) add(now int64, bytes int) {
@@ -28,7 +28,7 @@ func (h *heat) add(now int64, bytes int) {
 	h.bytes += int64(bytes)
 }
 
-// Hot returns the slots of the partitions that were hot of late.
+// Hot returns the slots of the partitions that were hot recently.
 func (s *Shard) Hot() (slots []uint32) {
 	now := s.now()
 	for _, p := range s.Partitions() {

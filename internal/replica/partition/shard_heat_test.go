@@ -4,7 +4,7 @@ import "testing"
 
 func TestHeat(t *testing.T) {
 	for name, c := range map[string]struct {
-		bytes   int // a second
+		bytes   int // bytes per second
 		seconds int64
 		hot     bool
 	}{

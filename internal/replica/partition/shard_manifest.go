@@ -10,20 +10,19 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// shardManifestVersion is apart from the versions of a partition's manifest, so that neither is
-// taken for the other.
+// shardManifestVersion is far above manifestVersion, so that the two formats cannot be confused.
 const shardManifestVersion = 101
 
 // ShardManifest is a shard's raft snapshot, as JSON.
 type ShardManifest struct {
 	Version int      `json:"version"`
 	Shard   int32    `json:"shard"`
-	Applied uint64   `json:"applied"` // index of the last entry in it
+	Applied uint64   `json:"applied"` // index of the last entry that the snapshot includes
 	Epoch   int32    `json:"epoch"`
 	Reached [2]int64 `json:"reached"`
 	// Used are all slots that ever had a partition. Deleted and released ones are not among Partitions.
 	Used       slots          `json:"used"`
-	Partitions []SlotManifest `json:"members"` // by slot
+	Partitions []SlotManifest `json:"members"` // ordered by slot
 	Seals      []Seal         `json:"seals,omitempty"`
 }
 
@@ -153,7 +152,7 @@ func (s *Shard) restore(m ShardManifest) error {
 			added = append(added, p)
 		}
 		if err != nil && s.cfg.Deleted(one.TopicID) {
-			continue // nobody could repair it, and nobody needs it
+			continue // the partition is being removed, so it needs no repair
 		}
 		if named[one.Slot] = true; err != nil {
 			errs = append(errs, fmt.Errorf("partition %s/%d: %w", one.Topic, one.Index, err))

@@ -8,7 +8,7 @@ import (
 // slots is a set of slots, as ascending ranges with both ends included.
 type slots [][2]uint32
 
-// find returns the first range that does not end below slot.
+// find returns the index of the first range that does not end below slot.
 func (s slots) find(slot uint32) int {
 	return sort.Search(len(s), func(i int) bool { return s[i][1] >= slot })
 }
@@ -18,7 +18,7 @@ func (s slots) has(slot uint32) bool {
 	return i < len(s) && s[i][0] <= slot
 }
 
-// with adds a slot that is missing. It changes s.
+// with returns the set with a slot added, which must be new. It may modify s.
 func (s slots) with(slot uint32) slots {
 	i := s.find(slot)
 	below, above := i > 0 && s[i-1][1] == slot-1, i < len(s) && s[i][0] == slot+1

@@ -24,8 +24,8 @@ import (
 // Split names the partitions that leave for a new shard. They keep their slots.
 type Split struct {
 	Into       int32      `json:"into"`
-	Partitions []Identity `json:"members"` // by slot
-	// Plan tells a node that can't reach etcd who is in the new shard. It is opaque here.
+	Partitions []Identity `json:"members"` // ordered by slot
+	// Plan encodes the new shard's replicas, for nodes that cannot reach etcd. This package only stores it.
 	Plan []byte `json:"plan"`
 }
 
@@ -38,16 +38,16 @@ type Seal struct {
 
 // Errors of HandOff.
 var (
-	// ErrNotSealed says that this replica has not sealed the partitions yet, or has released some.
+	// ErrNotSealed: this replica has not sealed the partitions yet, or has released some.
 	ErrNotSealed = errors.New("the replica does not have all sealed partitions")
-	// ErrNoSnapshot says that the shard must take a snapshot first.
+	// ErrNoSnapshot: the shard must take a snapshot first.
 	ErrNoSnapshot = errors.New("the seal is in no snapshot yet")
 )
 
 // Sealed reports whether the partition has left for a new shard.
 func (p *Partition) Sealed() bool { return p.sealedFor.Load() != 0 }
 
-// left says that its shard applies nothing more to the partition.
+// left reports whether the partition is removed or sealed, so that its shard skips its commands.
 func (p *Partition) left() bool { return p.removed.Load() || p.Sealed() }
 
 // Seals returns the seals of which this replica still has partitions.
@@ -97,7 +97,7 @@ func (s *Shard) seal(seal Seal, time int64) error {
 	return nil
 }
 
-// markSealed returns the partitions that were not sealed before. A seal is final.
+// markSealed seals a Seal's partitions for good, and returns those that were not sealed before.
 func (s *Shard) markSealed(seal Seal) (sealed []*Partition) {
 	bySlot := s.partitions.Load().bySlot
 	for _, m := range seal.Partitions {
@@ -130,7 +130,7 @@ func (s *Shard) HandOff(into int32, dir string) (manifest []byte, term uint64, e
 	if err != nil {
 		return nil, 0, err
 	}
-	// A start cuts segments to the manifest. An older one would cut those of the new shard.
+	// A restart truncates segments to the manifest. One from before the seal would truncate the linked files.
 	if s.durable.Load() < seals[at].Index {
 		return nil, 0, ErrNoSnapshot
 	}
@@ -168,7 +168,7 @@ func (s *Shard) pinSealed(seal Seal) (m ShardManifest, pins map[*Partition]*segl
 	return m, pins, nil
 }
 
-// dirsAtOnce are synced together: a journal commits them all in one go.
+// dirsAtOnce is how many directories are synced concurrently, to share a file system commit.
 const dirsAtOnce = 8
 
 func (s *Shard) clone(pins map[*Partition]*seglog.Pin, dir string) error {

@@ -15,7 +15,7 @@ import (
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
-// rule is one that a split needs, and that the model can leave out.
+// A rule is a safety condition of splits that the model can omit.
 type rule string
 
 const (
@@ -27,18 +27,18 @@ const (
 // splitModel is three nodes with real shards on disks that lose power. The model stands in for raft
 // and the controller: committed entries are applied, or replaced by snapshots, in any order of nodes.
 type splitModel struct {
-	*shardHistory               // of the source
-	next          *shardHistory // of the new shard, once the seal is committed
+	*shardHistory               // the source shard's history
+	next          *shardHistory // the new shard's history, once the seal is committed
 	without       rule
 	nodes         []*splitNode
 	leavers       []Identity
 	committed     bool              // the new shard has committed an entry
-	epochs        map[uint32]uint64 // the highest that was announced, by slot
+	epochs        map[uint32]uint64 // the highest announced epoch, by slot
 }
 
 type splitNode struct {
 	source, next *shardReplica // next.shard is nil until it is opened
-	closed       bool          // its view says that the split has ended
+	closed       bool          // the node's view shows the split as finished
 }
 
 type violation string

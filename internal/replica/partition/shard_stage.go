@@ -12,7 +12,7 @@ import (
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
-// targets numbers each file by its position among all segments of the manifest.
+// targets returns a manifest's stageTargets. A file's number is its position among all the segments.
 func (s *Shard) targets(m ShardManifest) (all []stageTarget) {
 	next := 0
 	for _, one := range m.Partitions {
@@ -90,7 +90,7 @@ type source struct {
 }
 
 type sourceFile struct {
-	pin  *seglog.Pin // nil if its topic was deleted
+	pin  *seglog.Pin // nil if the segment's topic was deleted
 	base int64
 }
 

@@ -24,8 +24,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
-// shardHistory is a shard's committed log, and for each partition a partition with a group of its
-// own that has applied the same commands.
+// shardHistory is a shard's committed log, with a Solo per partition that applies the same commands.
 type shardHistory struct {
 	t         *testing.T
 	rnd       *rand.Rand
@@ -75,7 +74,7 @@ func (h *shardHistory) elect() {
 	h.commit(shardHead(shardEpochStart, 10, 0), nil, nil)
 }
 
-// add also names a slot that was used, as a leader with an old view does.
+// add commits a new partition. It also names a used slot, as a leader with a stale view does.
 func (h *shardHistory) add() {
 	h.slots++
 	p := machine(vfs.NewMem(), h.writer)
@@ -104,7 +103,7 @@ func (h *shardHistory) command(slot uint32) (c command, data []byte) {
 		c.kind, c.arg[0], data = kindTermBatches, int64(h.term)-rnd.Int64N(2), batchOf(h.t, 2)
 	case 5:
 		c.kind, data = kindBatches, slices.Concat(batchOf(h.t, 1+rnd.IntN(50)), batchOf(h.t, 1))
-	case 6: // of a transaction that may have ended
+	case 6: // a batch of a transaction that may have ended
 		c.kind, c.arg[1], data = kindTransactions, int64(producers.Anywhere), fromProducer(h.t, 7, h.sequence(slot, 7))
 		c.steps = []step{{op: stepBatch, marker: Marker{Transaction: Transaction{Number: 1 + h.txn - rnd.Int64N(min(h.txn, 1)+1)}}}}
 	case 7:
@@ -117,7 +116,7 @@ func (h *shardHistory) command(slot uint32) (c command, data []byte) {
 	return c, data
 }
 
-// sequence is mostly the next one, and sometimes a repeat or a gap.
+// sequence usually returns a producer's next sequence number, and sometimes a repeat or a gap.
 func (h *shardHistory) sequence(slot uint32, producer int64) int32 {
 	key := [2]int64{int64(slot), producer}
 	if h.rnd.IntN(4) == 0 {
@@ -158,14 +157,14 @@ func (h *shardHistory) grow(entries int) {
 	}
 }
 
-// deleteTopic deletes one that will get no more partitions.
+// deleteTopic deletes a topic that will get no more partitions.
 func (h *shardHistory) deleteTopic() {
 	if h.slots > 2 {
 		h.deleted[topicOf(1+h.rnd.Uint32N(h.slots-2))] = true
 	}
 }
 
-// disk can lose its power.
+// disk is an in-memory disk that simulates power failures.
 type disk struct {
 	mem     *vfs.Mem
 	journal *journal
@@ -201,7 +200,7 @@ type shardReplica struct {
 	number int32
 	dir    string // its manifest lies beside it
 	shard  *Shard
-	blind  bool // it sees no tombstone
+	blind  bool // the replica sees no tombstones
 	adjust func(*ShardConfig)
 }
 
@@ -272,7 +271,7 @@ func (r *shardReplica) powerOff() { r.cut(r.rnd, r) }
 // a journaling file system can't.
 type journal struct {
 	vfs.FS
-	moved atomic.Pointer[string] // into that directory
+	moved atomic.Pointer[string] // the target directory of the pending rename
 }
 
 func (j *journal) Rename(from, to string) error {
@@ -292,7 +291,7 @@ func (j *journal) SyncDir(dir string) error {
 	return err
 }
 
-// applyUpTo compares each verdict with that of the partition that is alone.
+// applyUpTo applies entries, and compares each outcome with the Solo's.
 func (r *shardReplica) applyUpTo(index int) {
 	r.t.Helper()
 	from := int(r.shard.applied.Load())

@@ -15,7 +15,7 @@ import (
 type snapshot struct {
 	manifest   any // *Manifest or *ShardManifest
 	partitions []*Partition
-	goals      []seglog.Goal // one for each partition
+	goals      []seglog.Goal // the log state to sync for each partition
 	// persisted is called once the manifest, of that size in bytes, is durable.
 	persisted func(size int) error
 }

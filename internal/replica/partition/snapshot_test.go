@@ -24,7 +24,7 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
-// manifestLog is a snapshot of raft's in a file.
+// manifestLog is a raft snapshot sink that writes to a file.
 type manifestLog struct {
 	bytes.Buffer
 	fs vfs.FS
@@ -36,7 +36,7 @@ func (m *manifestLog) ID() string    { return "" }
 func (m *manifestLog) Cancel() error { return nil }
 func (m *manifestLog) Close() error  { return vfs.WriteFileAtomic(m.fs, manifestFile, m.Bytes()) }
 
-// readManifest returns nil when there is none.
+// readManifest returns the stored manifest, or nil.
 func readManifest(t *testing.T, fsys vfs.FS) []byte {
 	t.Helper()
 	f, err := fsys.Open(manifestFile)
@@ -55,7 +55,7 @@ func readManifest(t *testing.T, fsys vfs.FS) []byte {
 	return b
 }
 
-// fromProducer makes a batchOf one with a place in a producer's sequence.
+// fromProducer returns a batch of one record with a producer id and a sequence number.
 func fromProducer(t *testing.T, id int64, sequence int32) []byte {
 	t.Helper()
 	b := append([]byte(nil), batchOf(t, 1)...)
@@ -67,8 +67,7 @@ func fromProducer(t *testing.T, id int64, sequence int32) []byte {
 	return b
 }
 
-// replica is a partition's state machine with the log and the snapshots that raft
-// would keep for it, and one that has applied the same and was never restarted.
+// replica is a state machine with its raft log and snapshots, and a reference that never restarts.
 type replica struct {
 	t       *testing.T
 	mem     *vfs.Mem
@@ -108,7 +107,7 @@ func (r *replica) open() error {
 	return r.p.ensureLog()
 }
 
-// apply has both apply a command.
+// apply applies a command to the replica and its reference.
 func (r *replica) apply(c command, data []byte) *outcome {
 	r.t.Helper()
 	l := &raft.Log{Type: raft.LogCommand, Index: uint64(len(r.log) + 1), Term: r.term, Data: data, Extensions: c.encode()}
@@ -130,14 +129,13 @@ func (r *replica) crash(rnd *rand.Rand) {
 	r.mem.Crash(rnd)
 }
 
-// check compares the state with that of the one that was never restarted, and reads
-// all there is to read.
+// check compares the replica's state with the reference's, and reads all records.
 func (r *replica) check() error {
 	var states [2]string
 	for i, p := range []*Partition{r.p, r.whole} {
 		s, since := &p.state, p.state.active.since
 		if _, ok := p.log.Active(); !ok {
-			since = 0 // of a segment that is gone
+			since = 0 // the active segment is gone
 		}
 		if next := p.log.State().Next; next != p.next {
 			return fmt.Errorf("its log ends at %d, and it goes on at %d", next, p.next)
@@ -159,7 +157,7 @@ func (r *replica) check() error {
 	return nil
 }
 
-// something is a random entry that is no batch of a producer that goes on.
+// something applies a random entry, other than a batch of a long-lived producer.
 func (r *replica) something(rnd *rand.Rand) {
 	c := command{time: 10}
 	var data []byte
@@ -179,7 +177,7 @@ func (r *replica) something(rnd *rand.Rand) {
 		c.kind, c.arg[0] = kindSegmentBytes, 200+rnd.Int64N(600)
 	case 6:
 		c.kind, data = kindBatches, batchOf(r.t, 1+rnd.IntN(50))
-	default: // of a producer that will expire
+	default: // a batch of a producer that will expire
 		c.kind, data = kindBatches, fromProducer(r.t, 10+rnd.Int64N(3), rnd.Int32N(3))
 	}
 	r.apply(c, data)
@@ -188,10 +186,8 @@ func (r *replica) something(rnd *rand.Rand) {
 	}
 }
 
-// TestSnapshotCrashes cuts the power at the writes and syncs of snapshots. A manifest
-// that is durable has its segments, and the one before has them as long as it is the
-// newest. With the entries behind it a replica is as one that was never restarted, and
-// knows what producers send again.
+// TestSnapshotCrashes cuts the power at each write and sync of a snapshot. The newest durable manifest
+// always has its segments. After replay, the replica equals its reference and detects duplicates.
 func TestSnapshotCrashes(t *testing.T) {
 	seed := testseed.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 1))
@@ -241,7 +237,7 @@ func TestSnapshotCrashes(t *testing.T) {
 			t.Fatal(err)
 		}
 		covered := len(r.log)
-		for range rnd.IntN(4) { // others go on while it is written
+		for range rnd.IntN(4) { // entries are applied while the snapshot is written
 			write()
 		}
 		sink := &manifestLog{fs: r.mem}
@@ -263,10 +259,8 @@ func TestSnapshotCrashes(t *testing.T) {
 	}
 }
 
-// TestSnapshotWhileCompacting takes snapshots while compactions end. What was decided
-// is either carried out in the log that a manifest describes, or pending in it: what is
-// neither would never be carried out after a restart, and the replica's files would be
-// others than its peers'.
+// TestSnapshotWhileCompacting: in every manifest, each decided compaction is either complete or pending.
+// Otherwise a restart would lose it, and the replicas' files would diverge.
 func TestSnapshotWhileCompacting(t *testing.T) {
 	writer := seglog.NewWriter(seglog.WriterOptions{})
 	defer writer.Close()
@@ -276,7 +270,7 @@ func TestSnapshotWhileCompacting(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = p.log.Close() }()
-	for id := range int64(1000) { // they make a snapshot take a while
+	for id := range int64(1000) { // many producers slow the snapshot down
 		p.state.producers.Store(producers.Batch{ID: id}, 0, 0)
 	}
 	index := uint64(0)
@@ -317,9 +311,8 @@ func TestSnapshotWhileCompacting(t *testing.T) {
 	}
 }
 
-// TestCompactionsOutliveTheLog: a manifest may have a compaction before it that the log
-// before had carried out. It is begun again, and whoever looks at that log meanwhile does
-// not take it for done.
+// TestCompactionsOutliveTheLog: a compaction that is pending in an installed manifest runs again, even
+// if the replaced log had completed it.
 func TestCompactionsOutliveTheLog(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()

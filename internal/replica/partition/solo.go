@@ -37,7 +37,7 @@ func OpenSolo(cfg Config) (*Solo, error) {
 	err := p.group.open(replication.GroupConfig{Name: fmt.Sprintf("%s/%d", cfg.Topic, cfg.Index), OnStatus: s.onStatus})
 	if err != nil {
 		err = errors.Join(err, p.closeLog())
-		if p.corrupt != nil { // raft does not pass on why
+		if p.corrupt != nil { // raft drops the error of Restore
 			err = errors.Join(err, p.corrupt)
 		}
 		return nil, err
@@ -49,7 +49,7 @@ func OpenSolo(cfg Config) (*Solo, error) {
 	err = p.ensureLog()
 	p.publish()
 	p.applyMu.Unlock()
-	if err != nil { // its owner may open it again
+	if err != nil { // close the replica, so that the caller can open it again
 		return nil, errors.Join(fmt.Errorf("open partition: %w", err), s.Close())
 	}
 	s.sweep()
@@ -75,7 +75,7 @@ func (s *Solo) Close() error {
 	return s.p.group.close()
 }
 
-// onStatus comes from the raft group's goroutine.
+// onStatus handles a change of leadership, on the raft group's goroutine.
 func (s *Solo) onStatus(status replication.Status) {
 	s.p.setStatus(status)
 	s.p.group.follow(status, s.p.Closed())

@@ -41,7 +41,7 @@ func (s *Solo) Restore(r io.ReadCloser) error {
 	return err
 }
 
-// targets numbers each file by its segment's base offset.
+// targets returns a manifest's only stageTarget. A file's number is its segment's base offset.
 func (s *Solo) targets(m Manifest) []stageTarget {
 	return []stageTarget{{dir: s.p.cfg.Dir, log: m.Log, file: func(base int64) int64 { return base }, needed: func() bool { return true }}}
 }

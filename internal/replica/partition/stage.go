@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// stagedAtOnce partitions share their round trips and their file system's commits.
+	// stagedAtOnce is how many partitions are fetched concurrently, to overlap round trips and syncs.
 	stagedAtOnce = 8
 	// maxStagedAge is how long the files of an unfinished snapshot transfer are kept.
 	maxStagedAge = 24 * time.Hour
@@ -28,7 +28,7 @@ const (
 // segments that a leader's manifest names, and keeps them until Partition.install adopts them.
 // All its methods need the state machine's stageMu.
 type stager struct {
-	cfg    *Config // of the replica
+	cfg    *Config // the replica's configuration
 	logger *slog.Logger
 	// pins keep retention and compaction from removing live segments that the manifest names.
 	pins []*seglog.Pin

@@ -113,8 +113,8 @@ func TestStagedSegmentsStay(t *testing.T) {
 	}
 }
 
-// TestStagingOnAFullDisk: a follower that runs out of space while it fetches gives up
-// what it has, and fetches nothing again before all of it fits.
+// TestStagingOnAFullDisk: a follower that runs out of space removes its staged files, and fetches
+// nothing until all of them fit.
 func TestStagingOnAFullDisk(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()
@@ -130,7 +130,7 @@ func TestStagingOnAFullDisk(t *testing.T) {
 	defer source.Close()
 	disk, fetched := follower.cfg.Segments.FS.(*vfs.Mem), 0
 	fetch := func(file int64, b []byte, off int64) (int, error) {
-		if fetched++; fetched == 3 { // others have taken the rest
+		if fetched++; fetched == 3 { // other replicas have filled the disk
 			disk.SetCapacity(disk.Used())
 		}
 		return source.ReadAt(file, b, off)
@@ -149,9 +149,8 @@ func TestStagingOnAFullDisk(t *testing.T) {
 	}
 }
 
-// TestUnusedStagingLetsGo: a follower that has got there by its log, as another leader
-// had the entries, holds no segments any more for what it fetched. Nor if it had agreed
-// to the manifest, which then found no space on the disk.
+// TestUnusedStagingLetsGo: a follower that catches up through the raft log releases its transfer's pins,
+// even if it had accepted the manifest and then failed to store it.
 func TestUnusedStagingLetsGo(t *testing.T) {
 	for _, agreed := range []bool{false, true} {
 		w := seglog.NewWriter(seglog.WriterOptions{})
@@ -168,7 +167,7 @@ func TestUnusedStagingLetsGo(t *testing.T) {
 		}
 		applyTo(t, command{kind: kindBatches}, last, follower)
 		if agreed {
-			applyTo(t, command{kind: kindEpochStart, arg: [2]int64{400}}, nil, follower) // of another leader
+			applyTo(t, command{kind: kindEpochStart, arg: [2]int64{400}}, nil, follower) // a new leader's term begins
 		}
 		applyTo(t, command{kind: kindLogStart, arg: [2]int64{2}}, nil, follower)
 		persist(t, follower)
@@ -178,8 +177,7 @@ func TestUnusedStagingLetsGo(t *testing.T) {
 	}
 }
 
-// TestUnreadableStaging: the lists of a staging that was left over lie on sectors that
-// can't be read, or it can't be removed. Snapshots count all the same.
+// TestUnreadableStaging: snapshots succeed even if an old staging directory cannot be read or removed.
 func TestUnreadableStaging(t *testing.T) {
 	for _, bad := range []vfs.Op{vfs.OpRead, vfs.OpRemoveAll} {
 		w := seglog.NewWriter(seglog.WriterOptions{})
@@ -202,8 +200,7 @@ func TestUnreadableStaging(t *testing.T) {
 	}
 }
 
-// TestInstalledStagingStays: once a follower has agreed to a leader's manifest, which then
-// becomes durable, the end of a snapshot of its own leaves what was fetched for it.
+// TestInstalledStagingStays: a follower's own snapshot keeps the staged files of an accepted manifest.
 func TestInstalledStagingStays(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()
@@ -224,8 +221,8 @@ func TestInstalledStagingStays(t *testing.T) {
 	}
 }
 
-// TestFailureTellsTheRemedy: a replica whose segments could not be put into place is
-// opened again by its node, and asks for no restart as one does that can't apply an entry.
+// TestFailureTellsTheRemedy: only a failed apply advises a restart. After a failed install, the node
+// reopens the replica itself.
 func TestFailureTellsTheRemedy(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()
@@ -251,8 +248,7 @@ func TestFailureTellsTheRemedy(t *testing.T) {
 	}
 }
 
-// TestBrokenReplicaStops: once a replica could not apply an entry, those that follow would
-// get its offsets, and a snapshot would say that it is there.
+// TestBrokenReplicaStops: after a failed entry, a replica applies nothing and takes no snapshot.
 func TestBrokenReplicaStops(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()
@@ -270,8 +266,8 @@ func TestBrokenReplicaStops(t *testing.T) {
 	}
 }
 
-// TestStagingWaitsForAnother: a follower keeps what it has fetched while the space for
-// the rest is only promised to another one.
+// TestStagingWaitsForAnother: a follower keeps its staged files while the space that it needs is only
+// reserved by another transfer.
 func TestStagingWaitsForAnother(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()

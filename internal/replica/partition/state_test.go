@@ -42,7 +42,7 @@ func TestEpochs(t *testing.T) {
 			t.Errorf("end of %d: got %d, %d, want %d, %d", c.ask, epoch, end, c.epoch, c.end)
 		}
 	}
-	if epoch, end := (epochs{{0, 0}, {2, 5}}).end(0, 2, 9); epoch != 0 || end != 5 { // as a damaged manifest may have it
+	if epoch, end := (epochs{{0, 0}, {2, 5}}).end(0, 2, 9); epoch != 0 || end != 5 { // a corrupt manifest may have epoch 0
 		t.Errorf("end of a real 0: %d, %d", epoch, end)
 	}
 	for offset, want := range map[int64]int32{0: 1, 9: 1, 10: 4, 24: 4, 25: 7, 99: 7} {
@@ -57,8 +57,7 @@ func TestEpochs(t *testing.T) {
 	}
 }
 
-// TestEpochBeginsBehindTheLast: clients ask for the end of an epoch to cut off what a lost
-// leader alone had.
+// TestEpochBeginsBehindTheLast: clients use an epoch's end offset to detect truncation.
 func TestEpochBeginsBehindTheLast(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()
@@ -86,15 +85,15 @@ func TestSegmentBytes(t *testing.T) {
 	}
 }
 
-// TestImpossibleSegmentBytes: leaders have proposed what they could not read. Replicas
-// go on, and roll at the same batches whatever their nodes are configured to.
+// TestImpossibleSegmentBytes: after an invalid segment size, all replicas roll at the same batches,
+// whatever their nodes' configuration.
 func TestImpossibleSegmentBytes(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{IdleAfter: time.Hour})
 	defer w.Close()
 	for _, k := range []kind{kindEpochStart, kindSegmentBytes} {
 		for _, size := range []int64{0, -1, 2<<30 + 1} {
 			p := openMachine(t, w)
-			p.state.segmentBytes = 100 // its node's own
+			p.state.segmentBytes = 100 // this node's configuration
 			applyTo(t, command{kind: k, arg: [2]int64{size}}, nil, p)
 			if p.state.segmentBytes != defaultSegment {
 				t.Errorf("kind %d, %d: %d", k, size, p.state.segmentBytes)
@@ -144,7 +143,7 @@ func TestRetainWithoutTimestamps(t *testing.T) {
 	applyTo(t, command{kind: kindBatches, time: written.UnixMilli()}, timed(-1, -1, -1), p)
 	for _, c := range []struct {
 		days    int
-		durable bool // or in memory still, and so of now
+		durable bool // if false, the records are still in memory and count as new
 		due     int
 	}{{6, false, 0}, {8, false, 0}, {6, true, 0}, {8, true, 1}} {
 		if c.durable {
@@ -157,9 +156,8 @@ func TestRetainWithoutTimestamps(t *testing.T) {
 	}
 }
 
-// TestRetentionAndCompaction: replicas compact at different times, and would make different
-// segments if the log start rose between. A compaction that fails holds up nothing, nor
-// does one whose turn does not come.
+// TestRetentionAndCompaction: retention waits for a pending compaction, so that replicas build the same
+// segments, unless the compaction fails or is overdue.
 func TestRetentionAndCompaction(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()
@@ -183,9 +181,7 @@ func TestRetentionAndCompaction(t *testing.T) {
 	}
 }
 
-// TestManyProducers: however many producers write, a manifest can hold those that are
-// remembered, and they are the last that wrote. Those may send again the next morning what
-// they sent last, and are forgotten some day.
+// TestManyProducers: a partition remembers the latest maxProducers producers, until they expire.
 func TestManyProducers(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()

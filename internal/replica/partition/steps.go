@@ -6,11 +6,11 @@ import (
 	"fmt"
 )
 
-// A step says what one item of a kindTransactions entry is. Batches are in the entry's data, in
-// the order of their steps.
+// A step describes one write of a kindTransactions command. Batches are in the entry's data, in the
+// order of their steps.
 type step struct {
 	op     stepOp
-	marker Marker // of a batch, only Number
+	marker Marker // a batch's step uses only marker.Number
 }
 
 type stepOp uint8

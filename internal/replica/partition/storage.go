@@ -87,8 +87,8 @@ func (s Storage) Segment(base int64) (info seglog.SegmentInfo) {
 
 // Layout describes a partition's segments on one node.
 type Layout struct {
-	// CompactedUpTo is where the part ends that was compacted, or may be at any
-	// time. After it the batches are as they were appended.
+	// CompactedUpTo is the offset below which compaction has run, or may run at any time. Later batches are
+	// unchanged.
 	CompactedUpTo int64        `json:"compacted_up_to"`
 	Log           seglog.State `json:"log"`
 	// Settled is the offset after the last marker that has aborted batches below CompactedUpTo, or 0.

@@ -55,7 +55,7 @@ func TestTermBatches(t *testing.T) {
 	}
 }
 
-// TestReachedDoesNotFall: what an earlier leader has proposed may be committed late.
+// TestReachedDoesNotFall: an earlier leader's kindReached entry may be committed late.
 func TestReachedDoesNotFall(t *testing.T) {
 	writer := seglog.NewWriter(seglog.WriterOptions{})
 	defer writer.Close()
@@ -74,9 +74,8 @@ func TestReachedDoesNotFall(t *testing.T) {
 	}
 }
 
-// TestServesInItsTermOnly: a new leader's high watermark may be behind what clients have
-// seen of the one before, until the first entry of its term was applied. That of an
-// earlier term of its own does not count.
+// TestServesInItsTermOnly: a leader serves only after its current term's first entry is applied. Until
+// then, its high watermark may be lower than clients have seen.
 func TestServesInItsTermOnly(t *testing.T) {
 	writer := seglog.NewWriter(seglog.WriterOptions{})
 	defer writer.Close()
@@ -133,8 +132,7 @@ func TestTermsDoNotMix(t *testing.T) {
 	q.hold(context.Background())()
 }
 
-// TestEntriesFitTheLog: what is gathered fits the smallest log file, of 1 MiB, which
-// begins with 8 KiB of its own.
+// TestEntriesFitTheLog: an entry fits the smallest write-ahead log file: 1 MiB, less 8 KiB of header.
 func TestEntriesFitTheLog(t *testing.T) {
 	p, q := queueOnly()
 	for range 64 {
@@ -145,7 +143,7 @@ func TestEntriesFitTheLog(t *testing.T) {
 	}
 }
 
-// batchOf is a batch of so many records, of no producer.
+// batchOf returns a batch with the given number of records and no producer id.
 func batchOf(t *testing.T, records int) []byte {
 	t.Helper()
 	b := make([]byte, 61, 80)

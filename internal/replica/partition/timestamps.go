@@ -36,7 +36,7 @@ func (a *appender) appendTimeOf(it pending, b batchOutcome) int64 {
 	a.p.mu.Unlock()
 	data, err := log.Read(b.base, 0, true, math.MaxInt64)
 	if err != nil {
-		return -1 // it has gone, or can't be read now
+		return -1 // the first copy was removed, or cannot be read now
 	}
 	defer data.Release()
 	var head [record.BatchHeaderLen]byte

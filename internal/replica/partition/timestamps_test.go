@@ -40,7 +40,7 @@ func checker(now time.Time) *Partition {
 	return newPartition(Config{Logger: slog.New(slog.DiscardHandler), Now: func() time.Time { return now }, Level: func() int { return featurelevel.Known }})
 }
 
-// Which records are refused for their time, with a clock at 1,000,000.
+// Records outside the timestamp bounds are refused. The clock is at 1,000,000.
 func TestTimestampBounds(t *testing.T) {
 	p := checker(time.UnixMilli(1_000_000))
 	const s = time.Second
@@ -81,7 +81,7 @@ func TestTimestampBounds(t *testing.T) {
 	}
 }
 
-// Only the broker may say LogAppendTime, whatever the topic is.
+// A client may not set LogAppendTime, whatever the topic's configuration.
 func TestProducerSetsNoAppendTime(t *testing.T) {
 	for _, appendTime := range []bool{false, true} {
 		b := timed(5, 5, 5)
@@ -93,7 +93,7 @@ func TestProducerSetsNoAppendTime(t *testing.T) {
 	}
 }
 
-// What is told of one batch is bounded.
+// The number of record errors for one batch is bounded.
 func TestRecordErrorsAreBounded(t *testing.T) {
 	times := make([]int64, 3000)
 	settings := Settings{TimestampBeforeMax: time.Second}

@@ -6,22 +6,21 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// OtherTopics is the label of the topics that have none of their own. No topic can be
-// called so.
+// OtherTopics is the label for topics without counters of their own. It is not a valid topic name.
 const OtherTopics = "(others)"
 
-// topicMetrics count by topic, for as many topics as there are places. The first to
-// come get them, and keep them until they are forgotten: counters must not go back.
+// topicMetrics holds counters for a limited number of topics, first come, first served. A topic keeps
+// its counters until ForgetTopics drops it, because counters must not decrease.
 type topicMetrics struct {
 	records, bytes, read *prometheus.CounterVec
 	places               int
 
 	mu     sync.Mutex
-	topics map[string]*topicCounters // all that were asked for
-	taken  int                       // places
+	topics map[string]*topicCounters // counters of every topic seen, by name
+	taken  int                       // number of topics with their own counters
 }
 
-// topicCounters are those of one topic, or of the others together.
+// topicCounters are the counters of one topic, or of OtherTopics.
 type topicCounters struct {
 	label                string
 	records, bytes, read prometheus.Counter
@@ -43,7 +42,7 @@ func (m *topicMetrics) collectors() []prometheus.Collector {
 	return []prometheus.Collector{m.records, m.bytes, m.read}
 }
 
-// of returns a topic's counters; nil when none are kept.
+// of returns a topic's counters, or nil if topic metrics are disabled.
 func (m *topicMetrics) of(topic string) *topicCounters {
 	if m.places <= 0 {
 		return nil
@@ -63,7 +62,7 @@ func (m *topicMetrics) of(topic string) *topicCounters {
 	return c
 }
 
-// ForgetTopics takes the places of topics that do not exist any more.
+// ForgetTopics drops the counters of deleted topics, which makes room for other topics.
 func (m *Metrics) ForgetTopics(exists func(topic string) bool) {
 	t := m.topics
 	t.mu.Lock()
@@ -82,7 +81,7 @@ func (m *Metrics) ForgetTopics(exists func(topic string) bool) {
 	}
 }
 
-// TopicLabel is under which a topic is counted; "" when none are.
+// TopicLabel returns the label under which a topic is counted, or "" if topic metrics are disabled.
 func (m *Metrics) TopicLabel(topic string) string {
 	if c := m.topics.of(topic); c != nil {
 		return c.label

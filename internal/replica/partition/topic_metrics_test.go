@@ -8,8 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// As many topics have series as there are places, for as long as they exist; what is
-// counted for the others does not go back.
+// A limited number of topics have their own series, and the series of the others never decreases.
 func TestTopicsHavePlaces(t *testing.T) {
 	r := prometheus.NewRegistry()
 	m, err := NewMetrics(r, 2)

@@ -17,10 +17,10 @@ type (
 	Marker          = txnstate.Marker
 )
 
-// Ending is what a marker has done to its producer's open batches.
+// Ending is a marker's effect on its producer's open transaction.
 type Ending uint8
 
-// The endings.
+// The values of Ending.
 const (
 	Unchanged Ending = iota // the partition had the marker already
 	Committed
@@ -80,8 +80,8 @@ type Producer struct {
 	ID           int64
 	Epoch        int16
 	LastSequence int32
-	LastTime     int64 // ms, of its last batch by the leader's clock
-	// CoordinatorEpoch is that of its last marker, and OpenAt the first offset of its open
+	LastTime     int64 // Unix ms of the producer's last batch, by the leader's clock
+	// CoordinatorEpoch comes from the producer's last marker. OpenAt is the first offset of its open
 	// transaction. Either may be -1.
 	CoordinatorEpoch int32
 	OpenAt           int64

@@ -106,8 +106,8 @@ type txnRecord struct {
 	key, value string
 }
 
-// committed reads as a Kafka client does: it knows only producers and first offsets of the aborted
-// transactions, each response by itself, and ends one at its marker.
+// committed reads as a Kafka client does: it uses only the producers and first offsets of each
+// response's aborted transactions, and ends a transaction at its marker.
 func (r *transactor) committed(from int64, maxBytes int) (all []txnRecord) {
 	r.Helper()
 	for {

@@ -33,9 +33,8 @@ func (p *Partition) wakeLocked() {
 	clear(p.watchers)
 }
 
-// Changed returns a channel that is closed at the next change of the high
-// watermark, or of whether this replica may serve. Take it before looking. It is
-// nil, and so never closed, once the replica is closed: nothing changes any more.
+// Changed returns a channel that is closed when the high watermark or the leadership next changes. Call
+// it before reading the state. It returns nil once the partition is closed.
 func (p *Partition) Changed() <-chan struct{} {
 	p.mu.Lock()
 	offsets, leading, closed := p.offsets, p.leading, p.closed

@@ -57,9 +57,9 @@ type State struct {
 
 type producer struct {
 	epoch int16
-	time  int64 // of the entry with its last batch
+	time  int64 // time of the entry with the producer's last batch
 	n     int
-	last  [KeptBatches]stored // the newest n, oldest first
+	last  [KeptBatches]stored // the newest n batches, oldest first
 }
 
 type stored struct {

@@ -11,7 +11,7 @@ func TestSequences(t *testing.T) {
 	type batch struct {
 		epoch       int16
 		first, last int32
-		base        int64 // wanted: of a duplicate, or where it is stored
+		base        int64 // the expected offset of the batch, or of its first copy
 		duplicate   bool
 		err         error
 	}

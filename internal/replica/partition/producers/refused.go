@@ -29,7 +29,7 @@ type Refused map[int64]refusal
 
 type refusal struct {
 	epoch  int16
-	lowest int32 // sequence number
+	lowest int32 // the lowest sequence number seen
 	since  time.Time
 }
 

@@ -11,7 +11,7 @@ import (
 const (
 	// RunLength is how many aborted transactions are summarized at once.
 	RunLength = 256
-	// maxRuns bounds a manifest. Beyond it, neighbouring runs are merged.
+	// maxRuns bounds the runs in a manifest. Beyond it, neighbouring runs are merged.
 	maxRuns = 1024
 )
 
@@ -25,9 +25,9 @@ type AbortIndex struct {
 
 // AbortRun summarizes consecutive aborted transactions.
 type AbortRun struct {
-	First  int64 `json:"first"`  // the lowest offset of any
-	Oldest int64 `json:"oldest"` // offset of a marker
-	Newest int64 `json:"newest"` // offset of a marker
+	First  int64 `json:"first"`  // lowest offset of any batch in these transactions
+	Oldest int64 `json:"oldest"` // offset of the run's first marker
+	Newest int64 `json:"newest"` // offset of the run's last marker
 	Count  int64 `json:"count"`
 }
 
@@ -72,7 +72,7 @@ func mergeShortest(runs []AbortRun) []AbortRun {
 	return slices.Concat(runs[:at], []AbortRun{runs[at].join(runs[at+1])}, runs[at+2:])
 }
 
-// From returns the index without what lies wholly below an offset.
+// From returns the index without the runs and transactions that lie wholly below an offset.
 func (x AbortIndex) From(offset int64) AbortIndex {
 	return AbortIndex{
 		Runs:   x.Runs[sort.Search(len(x.Runs), func(i int) bool { return x.Runs[i].Newest >= offset }):],

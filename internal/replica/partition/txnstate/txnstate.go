@@ -45,15 +45,15 @@ type Marker struct {
 // Open is a transaction that has batches in the partition, and no marker yet.
 type Open struct {
 	Transaction
-	First int64 `json:"first"` // offset
-	Since int64 `json:"since"` // ms, by the leader's clock
+	First int64 `json:"first"` // offset of the transaction's first batch
+	Since int64 `json:"since"` // time of that batch, by the leader's clock
 }
 
 // Finished is a producer's last transaction that has a marker in the partition.
 type Finished struct {
 	Transaction
 	CoordinatorEpoch int32 `json:"coordinator_epoch"`
-	Time             int64 `json:"time"` // ms
+	Time             int64 `json:"time"` // time of the marker
 }
 
 // FinishedLife is how long a finished transaction is remembered at least: longer than a batch can take
@@ -65,7 +65,7 @@ const FinishedLife = 10 * time.Minute
 type State struct {
 	open     map[int64]Open
 	finished map[int64]Finished
-	earliest int64 // first offset of the open ones, if there are any
+	earliest int64 // lowest first offset of the open transactions, if there are any
 	changed  bool  // open has changed since the last call of ChangedOpen
 	aborted  AbortIndex
 }
@@ -106,7 +106,7 @@ func (s *State) Extend(t Transaction, offset, now int64) {
 // end the producer's next transaction.
 func (s *State) Finish(m Marker, now int64) (marker record.Marker, store bool, err error) {
 	open, isOpen := s.open[m.ProducerID]
-	if m.Number == 0 { // from an operator
+	if m.Number == 0 { // an operator aborts the open transaction
 		switch {
 		case !isOpen:
 			return marker, false, nil
