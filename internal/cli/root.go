@@ -5,6 +5,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"strings"
@@ -24,6 +25,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/securitycmd"
 	"github.com/raftsman/raftsman/internal/cli/servecmd"
 	"github.com/raftsman/raftsman/internal/cli/txncmd"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/textio"
 )
 
@@ -46,6 +48,17 @@ func run(ctx context.Context, args []string) int {
 		cmdutil.FlushLog(cmdutil.ExitFlushTimeout)
 	}
 	return exitcode.Of(err)
+}
+
+// Execute runs a command in this process, without input. open makes its connections to nodes and
+// etcd, which lets a simulation use the real command line.
+func Execute(ctx context.Context, args []string, stdout, stderr io.Writer, open dial.Func) error {
+	root := newRoot()
+	root.SetArgs(args)
+	root.SetIn(strings.NewReader(""))
+	root.SetOut(stdout)
+	root.SetErr(stderr)
+	return root.ExecuteContext(cmdutil.WithDialer(ctx, open))
 }
 
 func newRoot() *cobra.Command {

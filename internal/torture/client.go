@@ -53,7 +53,7 @@ type client struct {
 // options of all Kafka clients. 3.0 is the last version that names topics in Fetch.
 func (r *run) options(name string) []kgo.Opt {
 	return []kgo.Opt{
-		kgo.SeedBrokers(r.target.brokers()...), kgo.ClientID("raftsman-torture-" + name), kgo.MaxVersions(kversion.V3_0_0()),
+		kgo.SeedBrokers(r.seeds()...), kgo.ClientID("raftsman-torture-" + name), kgo.MaxVersions(kversion.V3_0_0()),
 		kgo.RequestTimeoutOverhead(requestTimeout), kgo.RetryTimeout(requestTimeout),
 		kgo.MetadataMinAge(100 * time.Millisecond), kgo.MetadataMaxAge(r.stretch(5 * time.Second)),
 		kgo.RetryBackoffFn(func(int) time.Duration { return pause }), kgo.DisableClientMetrics(),

@@ -8,10 +8,13 @@ import (
 
 // Given is a cluster that the caller runs, and does harm to.
 type Given struct {
-	Brokers []string
+	Brokers func() []string // safe for concurrent use
 	HTTP    func() []string // of the nodes that run
 	Dial    func(ctx context.Context, network, addr string) (net.Conn, error)
+	Size    int // nodes at the start
 	Faults  []Fault
+	// Site is needed for an operator.
+	Site Site
 	// Shut ends a node in order, so that its disk can be harmed; up starts it again.
 	Shut func(rnd *rand.Rand) (d Disk, what string, up func() error, err error)
 	// Machines returns the nodes that run, so that their disks can be reverted.
@@ -25,14 +28,16 @@ type Given struct {
 // Fault is something that can be done to a Given.
 type Fault struct {
 	Name string
+	// Alone keeps other faults from running at the same time.
+	Alone bool
 	// Begin does it, to somebody that rnd chooses. end undoes it; nil: nothing is to
 	// be undone. A fault that makes no sense now returns ErrNotNow.
 	Begin func(ctx context.Context, rnd *rand.Rand) (what string, end func() error, err error)
 }
 
-func (g *Given) brokers() []string { return g.Brokers }
+func (g *Given) brokers() []string { return g.Brokers() }
 func (g *Given) http() []string    { return g.HTTP() }
-func (g *Given) size() int         { return len(g.Brokers) }
+func (g *Given) size() int         { return g.Size }
 func (g *Given) died() error       { return g.Died() }
 
 func (g *Given) hardware() Hardware  { return g.Hardware }
@@ -44,9 +49,12 @@ func (g *Given) dial(ctx context.Context, network, addr string) (net.Conn, error
 	return g.Dial(ctx, network, addr)
 }
 
-func (g *Given) faults() (all []fault) {
-	for _, f := range g.Faults {
-		all = append(all, fault{name: f.Name, begin: f.Begin})
+func (g *Given) faults() []fault { return asFaults(g.Faults) }
+func (g *Given) site() Site      { return g.Site }
+
+func asFaults(given []Fault) (all []fault) {
+	for _, f := range given {
+		all = append(all, fault{name: f.Name, alone: f.Alone, begin: f.Begin})
 	}
 	return all
 }

@@ -25,7 +25,7 @@ type inside struct {
 
 func startInside(m *member, version string) (engine, error) {
 	cfg := node.Config{
-		NodeID: m.id, DataDir: m.dir, Cluster: clusterName, Rack: m.nodeRack, Version: version,
+		NodeID: m.id, DataDir: m.dir, Cluster: clusterName, Rack: m.nodeRack, Version: version, MaxReplicas: m.maxReplicas,
 		Listeners: []node.KafkaListener{{Name: node.DefaultListener, Addr: m.kafka}}, HTTPAddr: m.web,
 		PeerAddr: m.peer, PeerAdvertise: m.advertise, SessionTTL: sessionTTL, LeaderReturnDelay: -1,
 		ReplicaSelector: node.ReadRack, SegmentBytes: segmentBytes, WAL: node.WAL{FileSize: walFileSize, SizeLimit: walSizeLimit},

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -27,6 +28,7 @@ type LocalConfig struct {
 	Nodes   int
 	Dir     string // for all data; it exists
 	Program string // a raftsman that each node is a process of; empty: nodes in this process
+	CLI     string // the raftsman that runs an operator's commands
 	Secure  bool   // from the start; it needs Program, and Linux
 	Version string
 	Logger  *slog.Logger // of nodes in this process
@@ -42,11 +44,16 @@ const sessionTTL = 2 * time.Second
 // network that fails as it is told.
 type local struct {
 	tcp
-	cfg   LocalConfig
-	net   *network
-	etcd  *embed.Etcd
-	keys  *clientv3.Client
-	nodes []*member
+	cfg     LocalConfig
+	net     *network
+	etcd    *embed.Etcd
+	keys    *clientv3.Client
+	etcdURL string // as the nodes reach it
+	lastID  int32
+
+	// nodesMu lets clients read nodes while the nemesis changes it.
+	nodesMu sync.Mutex
+	nodes   []*member
 }
 
 // member is a node, running or not.
@@ -58,6 +65,7 @@ type member struct {
 	advertise         string // where other nodes find it
 	runs              engine // nil: it does not
 	start             func() (engine, error)
+	maxReplicas       int
 	paused            bool
 	stage             stage // of its next start
 	drive             Drive // of a node in this process
@@ -104,28 +112,11 @@ func Local(ctx context.Context, cfg LocalConfig) (t Target, err error) {
 	if err != nil {
 		return nil, err
 	}
+	l.etcdURL = "http://" + etcd.addr()
 	for i := range cfg.Nodes {
-		id := int32(i + 1)
-		p := ports[1+3*i:]
-		peer, err := l.net.wire(id, p[2], true)
+		m, err := l.add(ports[1+3*i:], fmt.Sprint("r", i+1), 0)
 		if err != nil {
 			return nil, err
-		}
-		m := &member{
-			id: id, dir: filepath.Join(cfg.Dir, fmt.Sprint("node-", id)), etcd: "http://" + etcd.addr(), nodeRack: fmt.Sprint("r", id),
-			kafka: p[0], web: p[1], peer: p[2], advertise: peer.addr(), logger: cfg.Logger.With("node", id), program: cfg.Program,
-			processLog: filepath.Join(cfg.Dir, fmt.Sprintf("node-%d.log", id)),
-		}
-		m.start = func() (engine, error) { return startInside(m, cfg.Version) }
-		if cfg.Program != "" {
-			m.start = func() (engine, error) { return l.startProcess(m) }
-		}
-		if cfg.Secure {
-			m.stage = enforcing
-		}
-		l.nodes = append(l.nodes, m)
-		if m.runs, err = m.start(); err != nil {
-			return nil, fmt.Errorf("start node %d: %w", id, err)
 		}
 		if cfg.Secure {
 			if err := l.awaitBootstrap(ctx, m); err != nil {
@@ -196,6 +187,8 @@ func (m *member) waitReady(ctx context.Context, client *adminclient.Client) erro
 }
 
 func (l *local) brokers() (addrs []string) {
+	l.nodesMu.Lock()
+	defer l.nodesMu.Unlock()
 	for _, m := range l.nodes {
 		addrs = append(addrs, m.kafka)
 	}

@@ -228,8 +228,9 @@ const refusalPause = 20 * time.Millisecond
 type dialer struct {
 	dial func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	mu    sync.Mutex
-	conns map[net.Conn]bool
+	mu     sync.Mutex
+	conns  map[net.Conn]bool
+	paused bool
 }
 
 type clientConn struct {
@@ -253,9 +254,25 @@ func (d *dialer) connect(ctx context.Context, network, addr string) (net.Conn, e
 		return nil, err
 	}
 	d.mu.Lock()
+	if !d.paused {
+		defer d.mu.Unlock()
+		d.conns[c] = true
+		return clientConn{c, d}, nil
+	}
+	d.mu.Unlock()
+	c.Close()
+	<-ctx.Done()
+	return nil, &net.OpError{Op: "dial", Net: network, Err: ctx.Err()}
+}
+
+// setPaused closes all connections. While the dialer is paused, new ones time out.
+func (d *dialer) setPaused(paused bool) {
+	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.conns[c] = true
-	return clientConn{c, d}, nil
+	d.paused = paused
+	for c := range d.conns {
+		c.Close()
+	}
 }
 
 // disconnect breaks the clients' connections, about half of them.

@@ -22,6 +22,9 @@ func startProcess(m *member, flags ...string) (engine, error) {
 		"--replica-selector", node.ReadRack, "--segment-bytes", fmt.Sprint(segmentBytes), "--wal-file-size", fmt.Sprint(walFileSize),
 		"--wal-size-limit", fmt.Sprint(walSizeLimit), "--drain-timeout", "5s", "--min-free-disk", "-1",
 		"--offsets-topic-partitions", fmt.Sprint(offsetsTopics), "--group-initial-rebalance-delay", "0"}
+	if m.maxReplicas > 0 {
+		args = append(args, "--max-replicas", fmt.Sprint(m.maxReplicas))
+	}
 	p := &process{child.Process{Name: "raftsman serve", Args: append(args, flags...), Log: m.processLog, OwnGroup: true}}
 	if err := p.Start(); err != nil {
 		return nil, err

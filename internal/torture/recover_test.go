@@ -239,7 +239,7 @@ func TestDivergenceAfterHarm(t *testing.T) {
 				fmt.Fprintf(w, `{"difference":{"topic":"t","kind":%q}}{"done":{}}`, c.kind)
 			}))
 			defer web.Close()
-			r := newRun(t, &Given{Brokers: make([]string, 3), HTTP: func() []string { return []string{web.URL} },
+			r := newRun(t, &Given{Size: 3, HTTP: func() []string { return []string{web.URL} },
 				Shut: func(*rand.Rand) (Disk, string, func() error, error) {
 					return Disk{}, "", func() error { return nil }, nil
 				}})

@@ -44,6 +44,8 @@ type Config struct {
 	Profile profile.Profile
 	// SecureWhileRunning secures a Local cluster of processes under the load, and rotates its CA.
 	SecureWhileRunning bool
+	// NewOperator makes the operator whose actions join the faults. It may be nil.
+	NewOperator func(Access) Operator
 	// FailFast ends the run at the first violation.
 	FailFast bool
 	// Progress is told how it goes once a second. It may be nil.
@@ -64,11 +66,12 @@ type Progress struct {
 // run is one run.
 type run struct {
 	Config
-	target Target
-	hist   *history.Writer
-	dialer *dialer
-	web    *adminclient.Client
-	login  atomic.Pointer[login]
+	target   Target
+	operator Operator // may be nil
+	hist     *history.Writer
+	dialer   *dialer
+	web      *adminclient.Client
+	login    atomic.Pointer[login]
 	// applications adds the clients whose failed requests are counted.
 	applications bool
 	topic        string
@@ -100,7 +103,11 @@ func Run(ctx context.Context, cfg Config, t Target) (*check.Report, error) {
 	defer func() { r.web.Close() }()
 	// A topic of its own: nothing else writes to it.
 	r.topic = fmt.Sprintf("%s%x-%x", loadPrefix, cfg.Seed, r.began.Unix())
-	faults, err := choose(r.faults(), cfg.Nemesis)
+	actions, err := r.startOperator(ctx)
+	if err != nil {
+		return nil, err
+	}
+	faults, err := choose(append(r.faults(), actions...), cfg.Nemesis)
 	if err != nil {
 		return nil, err
 	}
@@ -198,6 +205,9 @@ func (r *run) all(ctx context.Context, faults []fault) error {
 	}
 	if err != nil {
 		return err
+	}
+	if r.operator != nil && !r.failed() {
+		r.operator.Finish(ctx)
 	}
 	if r.failed() {
 		return nil

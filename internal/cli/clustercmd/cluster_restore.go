@@ -104,6 +104,7 @@ func (f *restoreFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	f.etcd.Dial = cmdutil.Dialer(cmd.Context())
 	client, err := f.dial(p, from, found.etcd)
 	if err != nil {
 		return err

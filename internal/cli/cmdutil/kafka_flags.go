@@ -15,7 +15,6 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
-	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/suggest"
 )
@@ -64,11 +63,11 @@ func newKafkaClient(cmd *cobra.Command, brokers []string, opts ...kgo.Opt) (*kgo
 		kgo.RequestTimeoutOverhead(2 * time.Second), kgo.RetryTimeout(AdminTimeout),
 		kgo.MetadataMinAge(250 * time.Millisecond),
 	}, opts...)
-	p, err := Profile(cmd.Context())
+	c, err := connectionOf(cmd.Context())
 	if err != nil {
 		return nil, err
 	}
-	client, err := p.Kafka(dial.TCP(dialTimeout), opts...)
+	client, err := c.profile.Kafka(c.open, opts...)
 	if err != nil {
 		return nil, exitcode.Invalid(fmt.Errorf("--brokers %s: %w", strings.Join(brokers, ","), err))
 	}

@@ -36,10 +36,25 @@ func IsProfileFlag(name string) bool { return name == ProfileFlag || name == Pro
 // connection is how commands reach the cluster.
 type connection struct {
 	profile profile.Profile
+	open    dial.Func
 	nodes   *adminclient.Client
 }
 
-type connectionKey struct{}
+type (
+	connectionKey struct{}
+	dialerKey     struct{}
+)
+
+// WithDialer makes commands connect through open instead of TCP.
+func WithDialer(ctx context.Context, open dial.Func) context.Context {
+	return context.WithValue(ctx, dialerKey{}, open)
+}
+
+// Dialer returns the function given to WithDialer, or nil.
+func Dialer(ctx context.Context) dial.Func {
+	open, _ := ctx.Value(dialerKey{}).(dial.Func)
+	return open
+}
 
 // BindProfile adds the flags that choose a profile to the root command. The profile is read when a
 // command first needs it: raftsman dev may be about to write it.
@@ -56,7 +71,7 @@ func withConnection(ctx context.Context, cmd *cobra.Command) context.Context {
 		if err != nil {
 			return nil, exitcode.Invalid(fmt.Errorf("%s: %w", source, err))
 		}
-		c, err := connect(file)
+		c, err := connect(ctx, file)
 		if err != nil {
 			return nil, exitcode.Invalid(fmt.Errorf("%s: %w", source, err))
 		}
@@ -106,8 +121,12 @@ func chooseProfile(cmd *cobra.Command) (file, source string, err error) {
 	return file, "the current profile", err
 }
 
-func connect(name string) (c *connection, err error) {
-	c = &connection{nodes: adminclient.Proxied(dial.TCP(dialTimeout))}
+func connect(ctx context.Context, name string) (c *connection, err error) {
+	c = &connection{open: dial.TCP(dialTimeout)}
+	c.nodes = adminclient.Proxied(c.open)
+	if open := Dialer(ctx); open != nil {
+		c.open, c.nodes = open, adminclient.Once(open)
+	}
 	p := &c.profile
 	if name != "" {
 		if *p, err = profile.Read(name); err != nil {
@@ -125,7 +144,7 @@ func connect(name string) (c *connection, err error) {
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", name, err)
 	case cfg != nil:
-		c.nodes = adminclient.Secured(dial.TCP(dialTimeout), cfg, p.Authorization)
+		c.nodes = adminclient.Secured(c.open, cfg, p.Authorization)
 	case p.TokenFile != "" || p.Mechanism == auth.Plain:
 		return nil, errors.New("tokens and PLAIN need TLS: give ca, or tls: true")
 	}
@@ -138,7 +157,7 @@ func connectionOf(ctx context.Context) (*connection, error) {
 			return load()
 		}
 	}
-	return connect("")
+	return connect(context.Background(), "")
 }
 
 // Profile returns the command line's profile, which may be empty.

@@ -23,6 +23,7 @@ import (
 	"github.com/raftsman/raftsman/internal/torture"
 	"github.com/raftsman/raftsman/internal/torture/check"
 	"github.com/raftsman/raftsman/internal/torture/history"
+	"github.com/raftsman/raftsman/internal/torture/operator"
 	"github.com/raftsman/raftsman/internal/torture/picture"
 )
 
@@ -45,6 +46,7 @@ type tortureFlags struct {
 	format    output.Format
 	nodes     int
 	processes bool
+	operator  bool
 	secure    bool
 	dir       string
 	program   string
@@ -95,6 +97,7 @@ directory is removed after a valid run.` + tortureCodes,
 	flags.StringVar(&f.NemesisCommand, "nemesis-command", "", "a fault of your own, run by sh with RAFTSMAN_FAULT=begin, later =end, and a number in RAFTSMAN_RANDOM")
 	flags.DurationVar(&f.Recovery, "recovery", 2*time.Minute, "how long the cluster may take to recover after the last fault")
 	flags.BoolVar(&f.FailFast, "fail-fast", false, "stop at the first violation")
+	flags.BoolVar(&f.operator, "operator", false, "also change topics and nodes, cause disasters and follow the manual; --nemesis can name these actions")
 	flags.BoolVar(&f.processes, "processes", false, "run each node as a process of this binary")
 	flags.BoolVar(&f.secure, "secure", false, "with --processes: run the cluster with TLS, logins and ACLs")
 	flags.BoolVar(&f.SecureWhileRunning, "secure-while-running", false, "with --processes: secure the cluster and rotate its CA under the load")
@@ -138,6 +141,9 @@ func (f *tortureFlags) run(cmd *cobra.Command) error {
 	}
 	if f.SecureWhileRunning && len(f.Nemesis) == 0 {
 		f.Nemesis = []string{"none"}
+	}
+	if f.operator {
+		f.NewOperator = operator.New
 	}
 	if !cmd.Flags().Changed("seed") {
 		f.Seed = rand.Uint64() >> 16
@@ -201,12 +207,13 @@ func (f *tortureFlags) against(cmd *cobra.Command, given bool, dir string) (repo
 		defer log.Close()
 		cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
 	}
-	if f.processes {
-		if cfg.Program = f.program; cfg.Program == "" {
-			if cfg.Program, err = os.Executable(); err != nil {
-				return nil, fmt.Errorf("find this program: %w", err)
-			}
+	if cfg.CLI = f.program; cfg.CLI == "" && (f.processes || f.operator) {
+		if cfg.CLI, err = os.Executable(); err != nil {
+			return nil, fmt.Errorf("find this program: %w", err)
 		}
+	}
+	if f.processes {
+		cfg.Program = cfg.CLI
 	}
 	cluster, err := torture.Local(ctx, cfg)
 	if err != nil {
@@ -237,7 +244,7 @@ func (f *tortureFlags) directory() (dir string, cleanUp func(), err error) {
 // again is the command line that makes the same choices.
 func (f *tortureFlags) again(cmd *cobra.Command) string {
 	line := []string{"raftsman torture", fmt.Sprint("--seed ", f.Seed)}
-	for _, name := range []string{"brokers", "http", "duration", "nodes", "partitions", "rate", "nemesis", "nemesis-command", "processes", "secure", "secure-while-running", "program", "recovery", "fail-fast"} {
+	for _, name := range []string{"brokers", "http", "duration", "nodes", "partitions", "rate", "nemesis", "nemesis-command", "operator", "processes", "secure", "secure-while-running", "program", "recovery", "fail-fast"} {
 		if flag := cmd.Flags().Lookup(name); flag.Changed {
 			value := strings.Trim(flag.Value.String(), "[]")
 			if strings.ContainsAny(value, " '\"$;&|()<>") {

@@ -15,13 +15,13 @@ const module = "github.com/raftsman/raftsman/"
 
 // layers, from the top: a package may import only those in the layers below its own.
 var layers = [][]string{
-	{"cmd/raftsman"},
-	{"internal/cli", "internal/torture/simulation"},
+	{"cmd/raftsman", "internal/torture/simulation"},
+	{"internal/cli"},
 	{"internal/cli/debugcmd", "internal/cli/benchcmd"},
 	{"internal/cli/servecmd", "internal/cli/clustercmd", "internal/cli/backupcmd", "internal/cli/securitycmd", "internal/cli/txncmd", "internal/cli/profilecmd"},
 	{"internal/cli/kafkacmd"},
 	{"internal/cli/cmdutil", "internal/testkit/clitest"},
-	{"internal/cli/output"},
+	{"internal/cli/output", "internal/torture/operator"},
 	{"internal/testkit/testcluster", "internal/torture"},
 	{"internal/torture/picture"},
 	{"internal/torture/check", "internal/cluster/localetcd"},

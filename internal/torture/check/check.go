@@ -31,6 +31,7 @@ type Report struct {
 	Partitions int            `json:"partitions"`
 	Unread     []string       `json:"unread,omitempty"` // partitions that no final read has covered
 	Faults     int            `json:"faults"`
+	Steps      map[string]int `json:"steps,omitempty"`        // of an operator, by name
 	Former     int            `json:"former_leaders_answers"` // that did not show what was known by then
 	Seconds    float64        `json:"seconds"`                // of the history
 	Requests   *Requests      `json:"requests,omitempty"`     // nil: the history has no history.Request
@@ -175,8 +176,12 @@ func (c *Checker) end(op *pending, e history.Event) {
 	case history.Own:
 		c.endOwn(op)
 	case history.Step:
+		if c.report.Steps == nil {
+			c.report.Steps = make(map[string]int)
+		}
+		c.report.Steps[op.Text]++
 		if e.Is != history.OK {
-			c.violate("failed-step", op, e.T, -1, "%s: %s", op.Text, e.Text)
+			c.violate(cmp.Or(e.Rule, "failed-step"), op, e.T, -1, "%s: %s", op.Text, e.Text)
 		}
 	case history.Recover:
 		if e.Is != history.OK {

@@ -127,6 +127,7 @@ type Event struct {
 	Node        int32   `json:"node,omitempty"`
 	Term        int64   `json:"term,omitempty"`
 	Differences int     `json:"differences,omitempty"`
+	Rule        string  `json:"rule,omitempty"` // that a failed Step has violated
 	Text        string  `json:"text,omitempty"` // for people: an error, a fault
 }
 

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -36,10 +37,14 @@ const (
 
 // cluster is an etcd and its nodes, in one bubble.
 type cluster struct {
-	net   *network
-	etcd  *etcd
-	nodes []*member
-	tune  func(*node.Config) // may be nil
+	net  *network
+	etcd *etcd
+	tune func(*node.Config) // may be nil
+	last place              // of the newest node
+
+	// nodesMu lets clients read nodes while the nemesis changes it.
+	nodesMu sync.Mutex
+	nodes   []*member
 }
 
 // member is a node, running or not.
@@ -52,6 +57,9 @@ type member struct {
 	clock atomic.Int64           // how far the node's clock is off
 	last  atomic.Pointer[func()] // is called at the next sync
 	runs  *running               // nil: it does not
+
+	rack        string
+	maxReplicas int
 }
 
 type running struct {
@@ -68,9 +76,7 @@ func start(nodes int, seed uint64, dir string, tune func(*node.Config)) (*cluste
 		return nil, err
 	}
 	for i := range nodes {
-		m := &member{c: c, at: place(i + 1), disk: vfs.NewMem()}
-		c.nodes = append(c.nodes, m)
-		if err := m.start(); err != nil {
+		if _, err := c.Add(fmt.Sprint("r", i+1), 0); err != nil {
 			return nil, errors.Join(err, c.close())
 		}
 	}
@@ -90,7 +96,7 @@ func (m *member) onDisk(op vfs.Op, _ string) error {
 func (m *member) start() error {
 	host := m.at.addr(0).IP.String()
 	cfg := node.Config{
-		NodeID: int32(m.at), DataDir: dataDir, Cluster: clusterName, Rack: fmt.Sprint("r", m.at),
+		NodeID: int32(m.at), DataDir: dataDir, Cluster: clusterName, Rack: m.rack, MaxReplicas: m.maxReplicas,
 		Listeners: []node.KafkaListener{{Name: node.DefaultListener, Addr: host + ":9092"}}, HTTPAddr: host + ":8080", PeerAddr: host + ":7070",
 		SessionTTL: sessionTTL, ReplicaRebuildDelay: rebuildDelay, LeaderReturnDelay: -1, ReplicaSelector: node.ReadRack,
 		SegmentBytes: segmentBytes, WAL: node.WAL{FileSize: walFileSize, SizeLimit: walSizeLimit}, MinFreeDisk: walSizeLimit,

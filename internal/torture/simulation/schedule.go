@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/torture"
 	"github.com/raftsman/raftsman/internal/torture/check"
 	"github.com/raftsman/raftsman/internal/torture/history"
+	"github.com/raftsman/raftsman/internal/torture/operator"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -66,17 +67,21 @@ func schedule(ctx context.Context, seed uint64, length time.Duration, dir, histo
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, c.close()) }()
+	var newOperator func(torture.Access) torture.Operator
+	if os.Getenv("RAFTSMAN_OPERATOR") != "" {
+		newOperator = operator.New
+	}
 	return torture.Run(ctx, torture.Config{
 		Duration: length, Seed: seed, Partitions: partitions, Rate: rate, Stretch: stretch, NoZstd: true, Recovery: recovery,
 		History: historyFile, Header: history.Header{Seed: seed, Command: command(seed, length), Program: "simulation"},
-		Nemesis: wanted(), Logger: slog.New(slog.DiscardHandler), FailFast: true,
+		Nemesis: wanted(), Logger: slog.New(slog.DiscardHandler), FailFast: true, NewOperator: newOperator,
 	}, c.target())
 }
 
 // command runs a schedule again.
 func command(seed uint64, length time.Duration) string {
 	var settings string
-	for _, name := range []string{"RAFTSMAN_NODES", "RAFTSMAN_STRETCH", "RAFTSMAN_FAULTS"} {
+	for _, name := range []string{"RAFTSMAN_NODES", "RAFTSMAN_STRETCH", "RAFTSMAN_FAULTS", "RAFTSMAN_OPERATOR"} {
 		if v := os.Getenv(name); v != "" {
 			settings += name + "=" + v + " "
 		}
@@ -86,16 +91,13 @@ func command(seed uint64, length time.Duration) string {
 
 // target is the cluster as torture sees it.
 func (c *cluster) target() torture.Target {
-	t := &torture.Given{
+	return &torture.Given{
+		Brokers: c.brokers, Size: len(c.nodes), Site: c,
 		HTTP: c.http, Faults: c.faults(), Shut: c.shut, Machines: c.machines, Hardware: c, Died: c.died,
 		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			return c.net.dial(ctx, clientsPlace, addr)
 		},
 	}
-	for _, m := range c.nodes {
-		t.Brokers = append(t.Brokers, m.runs.node.KafkaAddr())
-	}
-	return t
 }
 
 func (c *cluster) http() (addrs []string) {

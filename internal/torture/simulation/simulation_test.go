@@ -32,6 +32,7 @@ func TestSimulation(t *testing.T) {
 	began := time.Now()
 	var records, observed int64
 	var faults int
+	actions := map[string]int{}
 	var simulated time.Duration
 	for left := time.Duration(hours * float64(time.Hour)); left > 0 && !t.Failed(); left -= time.Hour {
 		length := min(left, time.Hour)
@@ -44,6 +45,12 @@ func TestSimulation(t *testing.T) {
 		records, observed, faults = records+report.Records, observed+report.Observed, faults+report.Faults
 		fmt.Fprintf(os.Stderr, "%.2f simulated hours, %d records acknowledged, %d read, %d faults, %.0f s; next seed %d\n",
 			simulated.Hours(), records, observed, faults, time.Since(began).Seconds(), seed)
+		for name, n := range report.Steps {
+			actions[name] += n
+		}
+	}
+	if len(actions) > 0 {
+		fmt.Fprintln(os.Stderr, "actions of the operator:", actions)
 	}
 }
 

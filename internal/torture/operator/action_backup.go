@@ -1,0 +1,31 @@
+package operator
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"os"
+)
+
+// backUp backs a topic up while its partitions move, restores it under another name and compares it
+// with the ledger.
+func (o *operator) backUp(ctx context.Context) (err error) {
+	t, _, _, err := o.submit(ctx)
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "raftsman-operator-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	if err := o.run(ctx, "backup", "create", dir, t.name, "--no-groups"); err != nil {
+		return err
+	}
+	restored := o.newTopic(t.name + "-restored")
+	restored.partitions, restored.records, restored.deleting = t.partitions, maps.Clone(t.records), true
+	if err := o.run(ctx, "backup", "restore", dir, "--no-groups", "--replication-factor", "3", "--rename", t.name+"="+restored.name); err != nil {
+		return err
+	}
+	return o.exercise(ctx, restored) // the inspection deletes it
+}

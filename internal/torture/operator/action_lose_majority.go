@@ -1,0 +1,97 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/torture"
+	"github.com/raftsman/raftsman/pkg/node"
+)
+
+// loseMajority destroys two nodes, possibly after a third has missed some steps. The inspection
+// recovers the partitions, as health suggests.
+func (o *operator) loseMajority(ctx context.Context) error {
+	defer o.PauseLoad()()
+	if err := o.await(ctx, o.findUnequalReplicas); err != nil {
+		return err
+	}
+	nodes := shuffled(o.rnd, o.Nodes())
+	if err := nodes[0].Halt(false, o.rnd); err != nil {
+		return err
+	}
+	if o.rnd.IntN(3) > 0 {
+		o.someSteps(ctx)
+	}
+	if err := errors.Join(o.destroy(nodes[1]), o.destroy(nodes[2]), nodes[0].Start(), o.startReplacements(ctx, 0)); err != nil {
+		return err
+	}
+	if o.rnd.IntN(3) == 0 {
+		_ = o.deleteTopic(ctx) // instead of recovering it; the inspection repeats the request
+	}
+	return o.inspect(ctx)
+}
+
+// findUnequalReplicas returns nil once no transaction can time out any more, and all replicas of each
+// partition have the same records.
+func (o *operator) findUnequalReplicas(ctx context.Context) error {
+	client, err := o.Kafka()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	open, err := kadm.NewClient(client).ListTransactions(ctx, nil, []string{"Ongoing", "PrepareCommit", "PrepareAbort"})
+	if err != nil || len(open) > 0 {
+		return errors.Join(fmt.Errorf("open transactions: %v", open.TransactionalIDs()), err)
+	}
+	partitions, err := o.partitions(ctx, "")
+	for _, p := range partitions {
+		ends := map[int64]bool{}
+		for _, n := range o.Nodes() {
+			if slices.Contains(p.Replicas, n.ID()) {
+				s, failed := o.replicaState(ctx, n, p)
+				ends[s.HighWatermark], err = true, cmp.Or(err, failed)
+			}
+		}
+		if len(ends) > 1 {
+			return fmt.Errorf("the replicas of %s end at %v", p.TP(), slices.Sorted(maps.Keys(ends)))
+		}
+	}
+	return err
+}
+
+func (o *operator) replicaState(ctx context.Context, n torture.Node, p health.Partition) (s node.SurvivorState, err error) {
+	err = o.Get(ctx, n, fmt.Sprintf("/partition/recover?topic=%s&partition=%d", p.Topic, p.Partition), &s)
+	return s, err
+}
+
+// recoverPartitions is the loop of docs/operations/recovery.md, for each combination of lost nodes.
+// It accepts an empty result only for a partition without records.
+func (o *operator) recoverPartitions(ctx context.Context) error {
+	partitions, err := o.partitions(ctx, "")
+	a, b := o.losses.nodes[0], o.losses.nodes[1]
+	for _, p := range partitions {
+		if s, failed := o.replicaState(ctx, o.Nodes()[0], p); p.Leader > 0 || failed != nil || s.Leader > 0 {
+			continue
+		}
+		attempts := []string{fmt.Sprint(a, ",", b), fmt.Sprint(a), fmt.Sprint(b)}
+		if !o.ledger.hasRecords(p) {
+			attempts = append(attempts, attempts[0]+" --survivor 0")
+		}
+		var first error
+		if !slices.ContainsFunc(attempts, func(destroyed string) bool {
+			failed := o.command(ctx, "partition recover %s --yes-i-know-data-may-be-lost --destroyed %s", p.TP(), destroyed)
+			first = cmp.Or(first, failed)
+			return failed == nil
+		}) {
+			err = cmp.Or(err, first)
+		}
+	}
+	return err
+}

@@ -1,0 +1,100 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/cluster/health"
+)
+
+// ledger has the operator's topics. Names are reused once a deletion is confirmed.
+type ledger struct {
+	topics  map[string]*topic
+	created int
+	deleted []string // marks of topics that should be gone from all disks
+}
+
+// topic is one life of a topic.
+type topic struct {
+	name       string
+	mark       string // starts each record's value; no other life has it
+	partitions int    // at its creation
+	records    map[position]string
+	exists     bool // its creation was confirmed
+	deleting   bool // its deletion was requested, and is not confirmed
+}
+
+type position struct {
+	partition int32
+	offset    int64
+}
+
+func (l *ledger) sorted() []*topic {
+	return slices.SortedFunc(maps.Values(l.topics), func(a, b *topic) int { return cmp.Compare(a.name, b.name) })
+}
+
+func (l *ledger) live() []*topic {
+	return slices.DeleteFunc(l.sorted(), func(t *topic) bool { return !t.exists || t.deleting })
+}
+
+// hasRecords reports whether a partition may have acknowledged records.
+func (l *ledger) hasRecords(p health.Partition) bool {
+	t := l.topics[p.Topic]
+	if t == nil {
+		return true // it belongs to the load
+	}
+	_, has := t.records[position{p.Partition, 0}]
+	return has && !t.deleting
+}
+
+// exercise writes a record to each partition of a topic, and then reads all its records back.
+func (o *operator) exercise(ctx context.Context, t *topic) error {
+	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
+	partitions, err := o.partitions(ctx, t.name)
+	if err != nil || len(partitions) < t.partitions {
+		return violates(partitionsWork, errors.Join(fmt.Errorf("topic %s has %d partitions, and was created with %d", t.name, len(partitions), t.partitions), err))
+	}
+	client, err := o.Kafka(kgo.ConsumeTopics(t.name), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err != nil {
+		return err
+	}
+	context.AfterFunc(ctx, client.Close) // a context does not end an idempotent produce
+	var records []*kgo.Record
+	for _, p := range partitions {
+		records = append(records, &kgo.Record{Topic: t.name, Partition: p.Partition, Value: fmt.Append(nil, t.mark, len(t.records)+len(records))})
+	}
+	for _, r := range client.ProduceSync(ctx, records...) {
+		at := position{r.Record.Partition, r.Record.Offset}
+		if r.Err != nil {
+			return violates(partitionsWork, fmt.Errorf("write to %s/%d: %w", t.name, at.partition, r.Err))
+		}
+		if old, taken := t.records[at]; taken {
+			return violates(recordsStay, fmt.Errorf("%s/%d gives out offset %d again, which had %q", t.name, at.partition, at.offset, old))
+		}
+		t.records[at] = string(r.Record.Value)
+	}
+	return t.readBack(ctx, client)
+}
+
+func (t *topic) readBack(ctx context.Context, client *kgo.Client) error {
+	for unread := maps.Clone(t.records); len(unread) > 0; {
+		if ctx.Err() != nil {
+			return violates(recordsStay, fmt.Errorf("%d records of %s cannot be read: %.300s", len(unread), t.name, fmt.Sprint(unread)))
+		}
+		for r := range client.PollFetches(ctx).RecordsAll() {
+			at := position{r.Partition, r.Offset}
+			if string(r.Value) != t.records[at] {
+				return violates(recordsStay, fmt.Errorf("%s/%d has %q at offset %d, want %q", t.name, at.partition, r.Value, at.offset, t.records[at]))
+			}
+			delete(unread, at)
+		}
+	}
+	return nil
+}

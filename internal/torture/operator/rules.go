@@ -1,0 +1,81 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/httpapi"
+)
+
+// A rule is named after its violation.
+type rule string
+
+const (
+	// Every acknowledged record stays readable, also through a recovery from a replica that had it.
+	recordsStay rule = "ledger-record-lost"
+	// After any operation every partition takes and serves records, not only those that it named.
+	partitionsWork rule = "partition-harmed"
+	// An operation ends, or says what it waits for.
+	operationsEnd rule = "operation-stuck"
+	// An operation that was accepted has the result that was requested.
+	requestsHold rule = "request-ignored"
+	// Following the remedies that health prints leads to a healthy cluster.
+	remediesWork rule = "remedy-failed"
+	// No file, etcd key or raft group belongs to something that was deleted.
+	noLeftovers rule = "leftover"
+)
+
+type violation struct {
+	rule rule
+	error
+}
+
+// violates attributes an error to a rule, unless it is nil or already has one.
+func violates(r rule, err error) error {
+	if _, has := errors.AsType[violation](err); err == nil || has {
+		return err
+	}
+	return violation{r, err}
+}
+
+// inspect brings the cluster to rest and checks the rules. No fault may be active.
+func (o *operator) inspect(ctx context.Context) error {
+	began := time.Now()
+	err := o.await(ctx, func(ctx context.Context) error {
+		pending := o.repeatTopicRequests(ctx)
+		return cmp.Or(violates(remediesWork, o.followRemedies(ctx)), violates(operationsEnd, o.findRunning(ctx, began)), pending)
+	})
+	if err != nil {
+		return err
+	}
+	o.losses = losses{}
+	for _, t := range o.ledger.live() {
+		if err := o.exercise(ctx, t); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// findRunning returns an error for each unfinished operation. After half the timeout it cancels
+// those that say what they wait for.
+func (o *operator) findRunning(ctx context.Context, since time.Time) (err error) {
+	var ops []httpapi.Operation
+	if err := o.Get(ctx, o.Nodes()[0], "/ops", &ops); err != nil {
+		return err
+	}
+	for _, op := range ops {
+		if op.State.Final() {
+			continue
+		}
+		err = errors.Join(err, fmt.Errorf("%s is %s, with the reason %q", health.Title(op.Op), op.State, op.Reason))
+		if op.Reason != "" && !op.Cancel && time.Since(since) > o.Timeout/2 {
+			err = errors.Join(err, o.command(ctx, "ops cancel %s", op.ID))
+		}
+	}
+	return err
+}
