@@ -3,6 +3,7 @@ package cluster
 import (
 	"maps"
 	"slices"
+	"sync"
 	"time"
 )
 
@@ -107,22 +108,35 @@ func (s *Store) goneLocked() map[string]item {
 	return gone
 }
 
-// missingLocked are the keys that were there and that a picture of all keys
-// lacks. A topic that went while nobody looked is the business of judge, and
-// after a long time only its tombstone may be gone.
+// missingLocked returns the keys that this node knew and that a full read of etcd lacks. A topic that
+// vanished while the node was not watching is left to judge. After a long absence the tombstones may
+// have expired, so a missing topic, or a missing shard that no assignment names, counts as deleted.
 func (s *Store) missingLocked(now map[string]item, at time.Time) map[string]item {
 	long := longAway(s.memory.at, at)
 	missing := map[string]item{}
+	inUse := sync.OnceValue(func() map[int32]bool { return shardsInUse(now) })
 	for rel, it := range s.items {
 		if _, is := now[rel]; is || !retainable(rel) {
 			continue
 		}
-		if parseKey(rel).kind == kindTopic && (long || !it.gone) {
+		if k := parseKey(rel); k.kind == kindTopic && (long || !it.gone) || k.kind == kindShard && long && !inUse()[k.id] {
 			continue
 		}
 		missing[rel] = it
 	}
 	return missing
+}
+
+// shardsInUse returns the shards that the assignments among items name.
+func shardsInUse(items map[string]item) map[int32]bool {
+	shards := map[int32]bool{}
+	for rel, it := range items {
+		if parseKey(rel).kind == kindAssignment {
+			a, _ := decode(it.value, (*Assignment).check) // an invalid one may still name its shard
+			shards[a.Shard] = true
+		}
+	}
+	return shards
 }
 
 // reportGone logs, once, each key that was deleted by hand.
