@@ -38,7 +38,8 @@ func (r *restorer) assignments(topics map[string]Topic, reports map[TopicPartiti
 	return best
 }
 
-// shards returns the shards to restore. None will give out a slot that any node knows to be used.
+// shards returns the shards to restore. Their slots continue a margin above all that are known to be
+// used, because a missing node or a closed replica may know of more.
 func (r *restorer) shards(reports map[RaftGroupID]ReplicaEvidence) map[RaftGroupID]RaftGroup {
 	best, from, nextSlot := map[RaftGroupID]RaftGroup{}, map[RaftGroupID]*witness{}, map[RaftGroupID]uint32{}
 	for _, w := range r.views {
@@ -46,10 +47,10 @@ func (r *restorer) shards(reports map[RaftGroupID]ReplicaEvidence) map[RaftGroup
 			if _, dead := r.dead[g.ID.Ref().TombstoneID]; dead {
 				continue
 			}
-			have, key := best[g.ID], Keys{}.RaftGroup(g.ID)
+			have := best[g.ID]
 			newer := g.Compare(have.Epoch, have.Generation) > 0
 			if r.noteConflict(g.ID, have.Placement, from[g.ID], g.Placement, w, newer); newer {
-				best[g.ID], from[g.ID], r.raw[key] = g, w, w.pic.items[key].sensible()
+				best[g.ID], from[g.ID] = g, w
 			}
 			nextSlot[g.ID] = max(nextSlot[g.ID], g.NextSlot)
 		}
@@ -60,20 +61,14 @@ func (r *restorer) shards(reports map[RaftGroupID]ReplicaEvidence) map[RaftGroup
 			nextSlot[id] = max(nextSlot[id], rep.NextSlot, 1)
 		}
 	}
-	rewrite := func(g RaftGroup) {
-		g.NextSlot = nextSlot[g.ID]
-		best[g.ID] = g
-		delete(r.raw, Keys{}.RaftGroup(g.ID))
-	}
 	for id, report := range reports {
 		if p, ok := r.reached(id, report, best[id].Placement); ok {
-			rewrite(RaftGroup{ID: id, Placement: p, Split: best[id].Split})
+			best[id] = RaftGroup{ID: id, Placement: p, Split: best[id].Split}
 		}
 	}
 	for id, g := range best {
-		if g.NextSlot < nextSlot[id] {
-			rewrite(g)
-		}
+		g.NextSlot = nextSlot[id] + slotMargin
+		best[id] = g
 	}
 	return best
 }

@@ -15,6 +15,7 @@ import (
 const (
 	producerIDMargin = 1_000_000
 	replicaIDMargin  = 10_000
+	slotMargin       = 10_000 // in each shard
 )
 
 // Snapshot is what etcd holds below the cluster's prefix at one revision.

@@ -61,13 +61,13 @@ func TestRestoreInASplit(t *testing.T) {
 				got[w.Key] = a
 			}
 		}
-		if got["assignments/t0/0"].Shard != steps[i].shard || (got["shards/5"].Split != nil) != steps[i].open || got["shards/5"].NextSlot != 2 || got["shards/1"].NextSlot != 2 {
+		if got["assignments/t0/0"].Shard != steps[i].shard || (got["shards/5"].Split != nil) != steps[i].open || got["shards/5"].NextSlot != 10_002 || got["shards/1"].NextSlot != 10_002 {
 			t.Errorf("after step %d: %+v", i, got)
 		}
 	}
 }
 
-// A restore gives out no slot that a replica has used, and does not bring a retired shard back.
+// A restore leaves a margin above the slots that replicas have used, and does not bring a retired shard back.
 func TestRestoreOfShards(t *testing.T) {
 	t.Parallel()
 	c := testetcd.Start(t).Client(t)
@@ -88,7 +88,7 @@ func TestRestoreOfShards(t *testing.T) {
 		written[w.Key] = w.Value
 	}
 	var g cluster.RaftGroup
-	if err := json.Unmarshal([]byte(written["shards/1"]), &g); err != nil || g.NextSlot < 40 || written["shards/5"] != "" {
+	if err := json.Unmarshal([]byte(written["shards/1"]), &g); err != nil || g.NextSlot != 10_040 || written["shards/5"] != "" {
 		t.Errorf("%v: %v", err, written)
 	}
 }
