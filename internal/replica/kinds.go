@@ -73,7 +73,7 @@ func (k shardKind) config(cfg partition.Config) partition.ShardConfig {
 	cfg.OnStatus = func(s replication.Status) { k.r.onShardStatus(k.id, cfg.Replica, s) }
 	return partition.ShardConfig{
 		Config: cfg, OnChange: k.r.rescan,
-		Configure: func(p partition.Identity, cfg *partition.Config) { k.r.connect(idOf(p), cfg) },
+		Configure: k.configure,
 		Deleted: func(topicID string) bool {
 			_, deleted := k.r.view().Deleted[topicID]
 			return deleted
@@ -82,6 +82,18 @@ func (k shardKind) config(cfg partition.Config) partition.ShardConfig {
 		OnCorrupt: func(p partition.Identity, bad *partition.CorruptError) {
 			k.r.corrupt(idOf(p), cfg.Replica, bad.Segment.Base, bad.Damage, bad)
 		},
+	}
+}
+
+// configure connects a partition, and keeps the shard from announcing one that is assigned to a later
+// shard. A shard that was recovered from a replica without the seal still has that partition, and its
+// term is higher than that of the real leader.
+func (k shardKind) configure(p partition.Identity, cfg *partition.Config) {
+	k.r.connect(idOf(p), cfg)
+	announce := cfg.OnStatus
+	cfg.OnStatus = func(s replication.Status) {
+		s.Leading = s.Leading && !released(k.r.view(), k.id.Shard(), p)
+		announce(s)
 	}
 }
 

@@ -4,9 +4,12 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 // TestStatusWhileOpened: a replica may lead before it can be found. Until then nobody
@@ -36,4 +39,19 @@ func TestStatusWhileOpened(t *testing.T) {
 	}
 	l.r.Reconcile(t.Context(), viewOf(before))
 	testetcd.Eventually(t, "the group to have its members", func() bool { return !moving() })
+}
+
+func TestShardDoesNotAnnounceAPartitionThatLeft(t *testing.T) {
+	for assigned, want := range map[int32]bool{4: true, 7: true, 9: false} {
+		var announced bool
+		r := &Manager{
+			view:     func() *cluster.View { return viewOf(cluster.Assignment{TopicID: "T", Shard: assigned, Slot: 1}) },
+			onStatus: func(_ peers.PartitionID, _ uint64, s replication.Status) { announced = s.Leading },
+		}
+		var cfg partition.Config
+		shardKind{r, cluster.ShardID(7)}.config(cfg).Configure(partition.Identity{Slot: 1, TopicID: "T", Topic: "t"}, &cfg)
+		if cfg.OnStatus(replication.Status{Leading: true, Term: 1000}); announced != want {
+			t.Errorf("shard 7 announces a partition of shard %d: %t", assigned, announced)
+		}
+	}
 }
