@@ -116,7 +116,8 @@ func (p *Partition) fill(v *cluster.View, a cluster.Assignment, l Leader, alive 
 			p.Lagging = append(p.Lagging, r.Node)
 		}
 	}
-	if l.Node > 0 {
+	// A leader can outlast the rollback of a majority, whose replicas then wait for an operator.
+	if l.Node > 0 && 2*len(p.RolledBack) < len(a.Replicas) {
 		there += len(p.RolledBack) // they are catching up
 	}
 	p.minority = there < len(a.Replicas)/2+1
