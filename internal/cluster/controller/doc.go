@@ -9,6 +9,7 @@
 //
 //   - remove deletes the keys that a tombstone names. An assignment whose topic is merely missing stays.
 //   - followSplits assigns partitions to their new shard, and then ends the split.
+//   - retireAbandoned writes a tombstone for each empty shard that has lost its majority for good.
 //   - reincarnate replaces the replicas of a node that returned with an empty disk by new ones on that
 //     node, if the others are a majority. The new id keeps old votes from counting. It also replaces
 //     replicas that their node has removed: a raft group with a leader has a majority without those.

@@ -169,11 +169,11 @@ func (o *operator) decommissionRefusal(n *node) string {
 		}
 	}
 	for _, g := range o.groups {
-		if g.touched || !slices.Contains(g.nodes, n) {
+		if g.touched || len(g.partitions) == 0 || !slices.Contains(g.nodes, n) {
 			continue
 		}
 		if left < len(g.nodes) {
-			return fmt.Sprintf("%s has %d replicas, and without node %d there are %d nodes for them", g.exampleTopic(), len(g.nodes), n.id, left)
+			return fmt.Sprintf("topic %s has %d replicas, and without node %d there are %d nodes for them", g.partitions[0].tp.Topic, len(g.nodes), n.id, left)
 		}
 		if live := o.lives(g.voters()); 2*live <= len(g.voters()) {
 			return fmt.Sprintf("only %d of %d replicas of %s are live: its members can't be changed", live, len(g.voters()), g.example())

@@ -60,24 +60,18 @@ func newSharing(w *world) *sharing {
 	return s
 }
 
-// place puts a partition into the emptiest shard of the node that leads the fewest of its topic.
-// It returns false if that has to wait.
+// place puts a partition into a shard of the node that leads the fewest of its topic and has room. It
+// returns false if that has to wait.
 func (s *sharing) place(tp cluster.TopicPartition, topic cluster.Topic, others []standIn) bool {
 	s.count(tp.Topic)
-	leader := slices.MinFunc(s.takers, func(a, b *node) int {
-		return cmp.Or(cmp.Compare(s.ofTopic[a], s.ofTopic[b]), cmp.Compare(a.leads, b.leads))
-	})
+	var leader *node
 	var best *openShard
-	usable := 0
-	for _, o := range s.open[leader] {
-		if s.usable(o, int(topic.ReplicationFactor), others) {
-			if usable++; best == nil || o.size() < best.size() {
-				best = o
-			}
-		}
-	}
-	if best == nil || best.size() > 0 && usable < s.facts.ShardsPerNode {
-		best = cmp.Or(s.create(leader, int(topic.ReplicationFactor), others), best)
+	for rest := slices.Clone(s.takers); best == nil && len(rest) > 0; {
+		leader = slices.MinFunc(rest, func(a, b *node) int {
+			return cmp.Or(cmp.Compare(s.ofTopic[a], s.ofTopic[b]), cmp.Compare(a.leads, b.leads))
+		})
+		best = s.shardOf(leader, int(topic.ReplicationFactor), others)
+		rest = slices.DeleteFunc(rest, func(n *node) bool { return n == leader })
 	}
 	if best == nil {
 		s.blocked(cluster.TopicPartition{Topic: tp.Topic, Partition: -1}, "too many ready nodes have as many replicas as their --max-replicas allows")
@@ -102,6 +96,34 @@ func (s *sharing) place(tp cluster.TopicPartition, topic cluster.Topic, others [
 	best.joined++
 	s.ofTopic[leader]++
 	return true
+}
+
+// shardOf returns the emptiest usable shard that a node leads, or a new one, or nil if there is no room.
+func (s *sharing) shardOf(leader *node, factor int, others []standIn) (best *openShard) {
+	// A shard must span as many racks as a new one would.
+	usable, racks := 0, min(factor, s.countRacks(s.takers, func(n *node) bool { return n.holds(0) }))
+	for _, o := range s.open[leader] {
+		if s.usable(o, factor, others) && s.countRacks(o.nodes, (*node).takes) >= racks {
+			if usable++; best == nil || o.size() < best.size() {
+				best = o
+			}
+		}
+	}
+	if best == nil || best.size() > 0 && usable < s.facts.ShardsPerNode {
+		return cmp.Or(s.create(leader, factor, others), best)
+	}
+	return best
+}
+
+// countRacks returns in how many racks the matching nodes are.
+func (w *world) countRacks(nodes []*node, match func(*node) bool) (racks int) {
+	w.here = append(w.here[:0], make([]int, w.racks)...)
+	for _, n := range nodes {
+		if match(n) && w.here[n.rack.index] == 0 {
+			w.here[n.rack.index], racks = 1, racks+1
+		}
+	}
+	return racks
 }
 
 // count finds which nodes lead a topic's partitions.

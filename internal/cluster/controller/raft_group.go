@@ -34,14 +34,6 @@ func (g *raftGroup) example() fmt.Stringer {
 	return g.partitions[0].tp
 }
 
-// exampleTopic is example for a message about a topic.
-func (g *raftGroup) exampleTopic() string {
-	if len(g.partitions) == 0 {
-		return g.ID.String()
-	}
-	return "topic " + g.partitions[0].tp.Topic
-}
-
 // change returns a change of the raft group that is conditional on its current revision.
 func (g *raftGroup) change(kind cluster.ChangeKind, reason string) Change {
 	return Change{Kind: kind, RaftGroup: g.RaftGroup, Revision: g.ModRevision, Reason: reason}

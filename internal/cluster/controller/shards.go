@@ -33,10 +33,33 @@ func (g *raftGroup) partitionsUpToDate() bool {
 
 // retireShards deletes each shard that is empty according to both the assignments and its leader.
 func retireShards(w *world) {
+	w.retire(func(g *raftGroup) bool { return g.status.Partitions == 0 && g.settled() })
+}
+
+// retireAbandoned deletes the empty shards that will never have a leader to confirm that.
+func retireAbandoned(w *world) { w.retire(w.abandoned) }
+
+// retire deletes the shards that no assignment names. That alone is not enough, because a missing key
+// must delete nothing.
+func (w *world) retire(confirmed func(*raftGroup) bool) {
 	for _, g := range w.shards {
-		if !g.touched && len(g.partitions) == 0 && g.status.Partitions == 0 && g.settled() && len(w.view.Broken) == 0 {
+		if !g.touched && len(g.partitions) == 0 && len(w.view.Broken) == 0 && confirmed(g) {
 			w.changes = append(w.changes, g.change(cluster.Retire, "it has no partitions"))
 			g.touched = true
 		}
 	}
+}
+
+// abandoned reports whether a shard has no majority, and one of its missing replicas is known to be
+// lost: its node was decommissioned, or returned with an empty disk. It is false while any topic has
+// lost an assignment, which might have named the shard.
+func (w *world) abandoned(g *raftGroup) bool {
+	lost := slices.ContainsFunc(slices.Concat(g.Replicas, g.Former), func(r cluster.Replica) bool {
+		n := w.nodes[r.Node]
+		return n != nil && !w.live(r) && (n.up || n.wish == cluster.WishDecommissioned)
+	})
+	minority := func(rs []cluster.Replica) bool { return 2*w.lives(rs) <= len(rs) }
+	return lost && g.leader == nil && (minority(g.Replicas) || minority(g.voters())) && !slices.ContainsFunc(w.partitions, func(p *partition) bool {
+		return len(p.Replicas) == 0 && p.tp.Partition < w.view.Topics[p.tp.Topic].Placed
+	})
 }

@@ -37,11 +37,15 @@ func (w *world) holdSplits() {
 
 // split plans a new shard for some partitions of source. If that has to wait, it returns the reason.
 func (w *world) split(source *raftGroup, partitions []*partition, reason string) string {
+	// A seal cannot be undone, so a majority must be able to write the new shard.
+	withRoom := slices.DeleteFunc(slices.Clone(source.Replicas), func(r cluster.Replica) bool { return w.nodes[r.Node].state == cluster.StateFull })
 	switch {
 	case source.touched || !source.settled():
 		return fmt.Sprintf("%s is being changed, or has no leader", source.ID)
 	case 2*w.fits(source, source.Replicas) <= len(source.nodes):
 		return fmt.Sprintf("most replicas of %s are down or not in sync", source.ID)
+	case 2*w.fits(source, withRoom) <= len(source.nodes):
+		return fmt.Sprintf("%s cannot be split because too many of its disks are full; free space there first", source.ID)
 	case w.ids.next > math.MaxInt32-cluster.MaxReplicas:
 		return "the numbers of shards are used up"
 	}

@@ -1,0 +1,88 @@
+package controller
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+)
+
+func TestShardsAvoidNodesAtTheirLimit(t *testing.T) {
+	m := newShardModel(t, 4)
+	small := m.Nodes[4]
+	small.MaxReplicas = 10
+	m.Nodes[4] = small
+	m.say("topic a id=a partitions=40 rf=3")
+	m.say("topic b id=b partitions=1 rf=3")
+	m.settle()
+	if replicas, _ := m.counts(); len(m.Assignments) != 41 || replicas[4] > 10 {
+		t.Errorf("%d of 41 partitions are placed: %v", len(m.Assignments), replicas)
+	}
+}
+
+func TestNewPartitionsUseANewRack(t *testing.T) {
+	m := newShardModel(t, 0)
+	for i, rack := range "aabb" {
+		m.say("node %d rack=%c", i+1, rack)
+	}
+	m.say("topic old id=old partitions=48 rf=3")
+	m.settle()
+	m.say("paused")
+	m.say("node 5 rack=c")
+	m.say("topic new id=new partitions=200 rf=3")
+	m.settle()
+	for i := range int32(200) {
+		if a := m.Assignments[cluster.TopicPartition{Topic: "new", Partition: i}]; !hasNode(a.Replicas, 5) {
+			t.Fatalf("new/%d is on %v", i, a.Replicas)
+		}
+	}
+	if len(m.Shards) > 16+20 {
+		t.Errorf("%d shards, want at most four more for each node", len(m.Shards))
+	}
+}
+
+func TestNoSplitOnFullDisks(t *testing.T) {
+	m := newShardModel(t, 3)
+	m.say("topic a id=a partitions=24 rf=3")
+	m.settle()
+	m.say("paused")
+	m.say("node 1 state=full")
+	m.say("node 2 state=full")
+	m.say("node 4")
+	m.say(`ask o {"kind":"move","topic":"a","partition":0,"replicas":[1,2,4]}`)
+	if m.settle(); m.splits > 0 || !strings.Contains(m.Ops["o"].Reason, "disks are full") {
+		t.Fatalf("%d splits: %+v", m.splits, m.Ops["o"])
+	}
+	m.say("node 2")
+	if m.settle(); m.Ops["o"].State != cluster.OpDone {
+		t.Errorf("with room: %+v", m.Ops["o"])
+	}
+}
+
+func TestShardWithoutMajorityIsRetired(t *testing.T) {
+	const decommission = `ask o {"kind":"decommission","node":1}`
+	for name, c := range map[string]struct {
+		script  []string
+		retired bool
+	}{
+		"its nodes may return":    {[]string{"delete a"}, false},
+		"one is decommissioned":   {[]string{"delete a", decommission}, true},
+		"one returns empty":       {[]string{"delete a", "node 1 inc=new"}, true},
+		"the assignment was lost": {[]string{decommission}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newShardModel(t, 3)
+			m.say("topic a id=a partitions=1 rf=3")
+			m.settle()
+			m.headless[m.shardOf("a", 0)] = true
+			clear(m.Assignments)
+			for _, line := range append([]string{"lost 1", "lost 2", "node 4", "node 5"}, c.script...) {
+				m.do(t, line)
+			}
+			m.settle()
+			if op, asked := m.Ops["o"]; (len(m.Shards) == 0) != c.retired || asked && (op.State == cluster.OpDone) != c.retired {
+				t.Errorf("shards %v, operation %+v", m.Shards, op)
+			}
+		})
+	}
+}
