@@ -35,7 +35,10 @@ func (o *operator) loseMajority(ctx context.Context) error {
 	if o.rnd.IntN(3) == 0 {
 		_ = o.deleteTopic(ctx) // instead of recovering it; the inspection repeats the request
 	}
-	return o.inspect(ctx)
+	if err := o.inspect(ctx); err != nil {
+		return err
+	}
+	return violates(operationsEnd, errors.Join(o.command(ctx, "node decommission %d", nodes[1].ID()), o.command(ctx, "node decommission %d", nodes[2].ID())))
 }
 
 // findUnequalReplicas returns nil once no transaction can time out any more, and all replicas of each
