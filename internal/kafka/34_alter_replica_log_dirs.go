@@ -3,6 +3,7 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,7 +15,7 @@ import (
 //
 // A node has one directory, in which its replicas are already: a move there is
 // done, and one to elsewhere is LOG_DIR_NOT_FOUND. A replica that another node
-// has is REPLICA_NOT_AVAILABLE.
+// has is REPLICA_NOT_AVAILABLE, unless it is being reassigned to this node.
 
 func (s *Server) alterReplicaLogDirs(_ context.Context, x *exchange, req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
 	in := make(map[string]map[TopicPartition]bool) // the replicas of each directory
@@ -22,6 +23,13 @@ func (s *Server) alterReplicaLogDirs(_ context.Context, x *exchange, req *kmsg.A
 		in[d.Path] = make(map[TopicPartition]bool, len(d.Replicas))
 		for _, r := range d.Replicas {
 			in[d.Path][r.TopicPartition] = true
+		}
+	}
+	for _, m := range s.backend.Reassignments() {
+		if slices.Contains(m.Replicas, s.backend.NodeID()) {
+			for _, replicas := range in {
+				replicas[m.TopicPartition] = true
+			}
 		}
 	}
 	denied := x.cluster()
