@@ -68,27 +68,46 @@ func (w *world) addReplicas(g *raftGroup, want int) {
 	w.replace(g, replicas, fmt.Sprintf("it has %d of %d replicas", len(g.nodes), want))
 }
 
-// followSize raises a topic's replication factor once operators have given all of its
-// partitions more replicas, so that new partitions get as many.
+// followSize changes a topic's replication factor once operators have given all of its partitions
+// more replicas, or all of them fewer, so that new partitions get as many. Only a reassignment lowers
+// it: a recovery can leave fewer replicas too.
 func followSize(w *world) {
-	for _, name := range w.view.TopicNames() {
-		topic, fewest := w.view.Topics[name], cluster.MaxReplicas
-		for _, p := range w.topics[name] {
-			if g := p.group; g == nil || g.touched || !g.settled() {
-				fewest = 0
-			} else {
-				fewest = min(fewest, len(g.Replicas))
-			}
-			if fewest <= int(topic.ReplicationFactor) {
-				break
-			}
-		}
-		if fewest > int(topic.ReplicationFactor) && !w.resizing[name] {
-			topic.ReplicationFactor = int16(fewest)
-			w.changes = append(w.changes, Change{
-				Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: name, Partition: -1}, Topic: topic,
-				Reason: "all its partitions have that many",
-			})
+	shrunk := map[string]bool{}
+	for _, op := range w.view.Ops {
+		begun := op.State == cluster.OpRunning || op.State == cluster.OpDone
+		if op.Kind == cluster.OpMove && op.Resize && begun && len(op.Replicas) < int(w.view.Topics[op.Topic].ReplicationFactor) {
+			shrunk[op.Topic] = true
 		}
 	}
+	for _, name := range w.view.TopicNames() {
+		topic := w.view.Topics[name]
+		switch fewest, most := w.replicaRange(name); {
+		case fewest == 0 || w.resizing[name]:
+			continue
+		case fewest > int(topic.ReplicationFactor):
+			topic.ReplicationFactor = int16(fewest)
+		case most < int(topic.ReplicationFactor) && most >= w.facts.Replicas[name] && shrunk[name]:
+			topic.ReplicationFactor = int16(most)
+		default:
+			continue
+		}
+		w.changes = append(w.changes, Change{
+			Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: name, Partition: -1}, Topic: topic,
+			Reason: "all its partitions have that many",
+		})
+	}
+}
+
+// replicaRange returns the lowest and highest replica count of a topic's partitions, or zeros while
+// one of them is changing.
+func (w *world) replicaRange(topic string) (fewest, most int) {
+	fewest = cluster.MaxReplicas
+	for _, p := range w.topics[topic] {
+		g := p.group
+		if g == nil || g.touched || !g.settled() {
+			return 0, 0
+		}
+		fewest, most = min(fewest, len(g.Replicas)), max(most, len(g.Replicas))
+	}
+	return fewest, most
 }
