@@ -14,49 +14,69 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka"
 )
 
-// moves are the moves in a view that are not done, by partition; of several the
-// latest, which is what is wanted.
-func moves(v *cluster.View) map[cluster.TopicPartition]cluster.NewOp {
-	latest := make(map[cluster.TopicPartition]cluster.NewOp)
+// cancelWait is how long a response waits for the controller to cancel a move.
+const cancelWait = 8 * time.Second
+
+// moveQueue holds the unfinished moves of a partition, the oldest first.
+type moveQueue []cluster.NewOp
+
+// moves returns the unfinished moves, including those whose cancellation has not taken effect.
+func moves(v *cluster.View) map[cluster.TopicPartition]moveQueue {
+	all := make(map[cluster.TopicPartition]moveQueue)
 	for id, op := range v.Ops {
-		if op.Kind != cluster.OpMove || op.State.Final() || op.Cancel {
-			continue
-		}
-		if was, ok := latest[op.TP()]; !ok || op.CreateRevision > was.Op.CreateRevision {
-			latest[op.TP()] = cluster.NewOp{ID: id, Op: op}
+		if op.Kind == cluster.OpMove && !op.State.Final() {
+			all[op.TP()] = append(all[op.TP()], cluster.NewOp{ID: id, Op: op})
 		}
 	}
-	return latest
+	for _, q := range all {
+		slices.SortFunc(q, func(x, y cluster.NewOp) int {
+			return cmp.Or(cmp.Compare(x.Op.CreateRevision, y.Op.CreateRevision), cmp.Compare(x.ID, y.ID))
+		})
+	}
+	return all
 }
 
-// Reassign implements kafka.Administration. What was asked for before is
-// cancelled first: the winner goes back where that is safe, or finishes it, and
-// then does what is wanted now.
+// leadsTo reports whether the latest move has this target and is still wanted.
+func (q moveQueue) leadsTo(nodes []int32) bool {
+	return len(q) > 0 && !q[len(q)-1].Op.Cancel && slices.Equal(q[len(q)-1].Op.Replicas, nodes)
+}
+
+// changes reports whether any move does more than confirm the current assignment.
+func (q moveQueue) changes(a cluster.Assignment) bool {
+	return slices.ContainsFunc(q, func(o cluster.NewOp) bool {
+		return o.Op.State == cluster.OpRunning || !hasReplicas(a, o.Op.Replicas)
+	})
+}
+
+// Reassign implements kafka.Administration. A repeated target keeps its move. Another target cancels
+// the earlier moves, which the controller undoes or finishes first. A partition that is already in
+// place gets a move too, because that keeps the balancer away from it.
 func (b *Broker) Reassign(ctx context.Context, wanted []kafka.Reassignment) []error {
 	v, errs := b.Store.View(), make([]error, len(wanted))
-	var begin []cluster.NewOp
-	var at []int
+	var begin, cancelled []cluster.NewOp
+	var at, stopAt, cancelledAt []int
 	var stop []string
-	var stopAt []int
 	now := moves(v)
 	for i, w := range wanted {
 		tp := cluster.TopicPartition{Topic: w.Topic, Partition: w.Index}
-		running, is := now[tp]
 		switch {
-		case w.Replicas == nil && !is:
+		case w.Replicas == nil && !now[tp].changes(v.Assignments[tp]):
 			errs[i] = kerr.NoReassignmentInProgress
 			continue
-		case w.Replicas != nil && !is && hasReplicas(v.Assignments[tp], w.Replicas):
+		case w.Replicas == nil:
+		case now[tp].leadsTo(w.Replicas):
 			continue
-		case w.Replicas != nil:
-			if errs[i] = b.checkNodes(v, w.Replicas); errs[i] != nil {
-				continue
+		default:
+			if !hasReplicas(v.Assignments[tp], w.Replicas) {
+				if errs[i] = b.checkNodes(v, w.Replicas); errs[i] != nil {
+					continue
+				}
 			}
 			op := cluster.Op{Kind: cluster.OpMove, Topic: w.Topic, Partition: w.Index, Replicas: w.Replicas, Resize: true, Patient: true}
 			begin, at = append(begin, cluster.NewOp{ID: "reassign-" + uuid.NewString(), Op: op}), append(at, i)
 		}
-		if is {
-			stop, stopAt = append(stop, running.ID), append(stopAt, i)
+		for _, o := range now[tp] {
+			stop, stopAt = append(stop, o.ID), append(stopAt, i)
 		}
 	}
 	var rev int64
@@ -64,8 +84,10 @@ func (b *Broker) Reassign(ctx context.Context, wanted []kafka.Reassignment) []er
 		stopped, done := b.Store.CancelOps(ctx, stop)
 		rev = done
 		for j, err := range stopped {
-			// One that has ended meanwhile need not be stopped, but is not stopped.
-			if i := stopAt[j]; err != nil && (wanted[i].Replicas == nil || errors.Is(err, cluster.ErrUnavailable)) {
+			switch i := stopAt[j]; {
+			case wanted[i].Replicas == nil && (err == nil || errors.Is(err, cluster.ErrOpEnded)):
+				cancelled, cancelledAt = append(cancelled, cluster.NewOp{ID: stop[j]}), append(cancelledAt, i)
+			case wanted[i].Replicas == nil || errors.Is(err, cluster.ErrUnavailable):
 				errs[i] = b.opError(err)
 			}
 		}
@@ -87,7 +109,26 @@ func (b *Broker) Reassign(ctx context.Context, wanted []kafka.Reassignment) []er
 			}
 		})
 	}
+	ctx, cancel := context.WithTimeout(ctx, cancelWait)
+	defer cancel()
+	b.ended(ctx, cancelled)
+	for j, i := range cancelledAt {
+		errs[i] = cmp.Or(errs[i], cancelError(b.Store.View(), cancelled[j].ID))
+	}
 	return errs
+}
+
+// cancelError returns nil if a move was cancelled, or else why it was not.
+func cancelError(v *cluster.View, id string) error {
+	switch op, ok := v.Ops[id]; {
+	case op.State == cluster.OpCancelled:
+		return nil
+	case !ok || op.State.Final():
+		return kafka.Errorf(kerr.NoReassignmentInProgress, "The reassignment ended before it could be cancelled.")
+	default:
+		return kafka.Errorf(kerr.ReassignmentInProgress, "The reassignment is not cancelled yet: %s; see raftsman ops describe %s",
+			cmp.Or(op.Reason, "the controller has not responded"), id)
+	}
 }
 
 // hasReplicas reports whether a partition is assigned to these nodes, in this order.
@@ -126,11 +167,12 @@ func (b *Broker) opError(err error) error {
 func (b *Broker) Reassignments() []kafka.Moving {
 	v := b.Store.View()
 	var list []kafka.Moving
-	for tp, o := range moves(v) {
+	for tp, q := range moves(v) {
 		a, ok := v.Assignments[tp]
-		if !ok {
+		if !ok || !q.changes(a) {
 			continue
 		}
+		o := q[len(q)-1]
 		// The members until it is settled; the assignment names only the new ones.
 		from := a.Replicas
 		if o.Op.State == cluster.OpRunning && len(a.Former) > 0 {

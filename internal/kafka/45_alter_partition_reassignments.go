@@ -15,7 +15,7 @@ import (
 // Each partition becomes a move of the winner's (docs/operations/nodes.md).
 // The answer comes when it is under way or waits for its turn. Another target
 // for a partition that is moving takes the place of the first; null stops it,
-// as far as that is possible. Any node takes it, and it does not wait in the
+// or gets an error. Any node takes it, and it does not wait in the
 // reader.
 
 func (s *Server) alterReassignments(ctx context.Context, x *exchange, req *kmsg.AlterPartitionAssignmentsRequest) {

@@ -1,0 +1,135 @@
+package testcluster
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+)
+
+// reassign sends node 1 one target for partitions of topic "a", and returns their errors.
+func (s *sharded) reassign(replicas []int32, partitions ...int32) (err error) {
+	s.t.Helper()
+	topic := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: "a"}
+	for _, p := range partitions {
+		topic.Partitions = append(topic.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: p, Replicas: replicas})
+	}
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.Topics = append(req.Topics, topic)
+	resp, err := req.RequestWith(s.t.Context(), s.client.Broker(1))
+	mustSucceed(s.t, err)
+	for _, p := range resp.Topics[0].Partitions {
+		err = errors.Join(err, kerr.ErrorForCode(p.ErrorCode))
+	}
+	return err
+}
+
+// reassigning returns how many partitions node 1 lists as moving.
+func (s *sharded) reassigning() (n int) {
+	s.t.Helper()
+	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(s.t.Context(), s.client.Broker(1))
+	mustSucceed(s.t, err)
+	for _, topic := range resp.Topics {
+		n += len(topic.Partitions)
+	}
+	return n
+}
+
+// startStalledMove moves the two partitions of a shard to node 4, which cannot fetch them.
+func startStalledMove(t *testing.T) (s *sharded, partitions []int32) {
+	s = startSharded(t, 4)
+	mustSucceed(t, s.metadata(t).store.SetRebalance(t.Context(), true))
+	s.mustOperate("drain", `{"kind":"drain","node":4}`)
+	s.create("a", 6)
+	s.write("a", 1)
+	s.mustOperate("undrain", `{"kind":"undrain","node":4}`)
+	all := s.keys("assignments/a/")
+	for p, a := range all {
+		if a.Shard == all[0].Shard {
+			partitions = append(partitions, int32(p))
+		}
+	}
+	for _, other := range []int32{1, 2, 3} {
+		s.Network.Cut(4, other)
+	}
+	mustSucceed(t, s.reassign([]int32{1, 2, 4}, partitions...))
+	testetcd.Eventually(t, "the move to begin", func() bool { return len(s.keys("assignments/a/0")[0].Former) > 0 })
+	return s, partitions
+}
+
+func TestRepeatedPlanKeepsItsMoves(t *testing.T) {
+	t.Parallel()
+	s, partitions := startStalledMove(t)
+	mustSucceed(t, s.reassign([]int32{1, 2, 4}, partitions...))
+	ops := valuesOf[cluster.Op](s, "ops/reassign-")
+	if len(ops) != len(partitions) || slices.ContainsFunc(ops, func(op cluster.Op) bool { return op.Cancel }) {
+		t.Errorf("operations for partitions %v: %+v", partitions, ops)
+	}
+}
+
+func TestCancellationTakesEffectOrFails(t *testing.T) {
+	t.Parallel()
+	s, partitions := startStalledMove(t)
+	if err := s.reassign(nil, 0); !errors.Is(err, kerr.ReassignmentInProgress) || s.reassigning() != len(partitions) {
+		t.Fatalf("cancelling one of %v: %v, and %d are listed", partitions, err, s.reassigning())
+	}
+	mustSucceed(t, s.reassign(nil, partitions...))
+	if n := s.reassigning(); n != 0 {
+		t.Errorf("%d cancelled moves are listed", n)
+	}
+	testetcd.Eventually(t, "the former replicas", func() bool {
+		return !slices.ContainsFunc(s.keys("assignments/a/0")[0].Replicas, func(r cluster.Replica) bool { return r.Node == 4 })
+	})
+}
+
+func TestLogDirOfWaitingReplica(t *testing.T) {
+	t.Parallel()
+	s := startSharded(t, 2)
+	_, err := assigned("a", []int32{2}, []int32{2}).RequestWith(t.Context(), s.client.Broker(1))
+	mustSucceed(t, err)
+	testetcd.Eventually(t, "the placement", func() bool { return len(s.keys("assignments/a/")) == 2 })
+	s.Stop(2) // without a leader, the move cannot begin
+	mustSucceed(t, s.reassign([]int32{1}, 0))
+	dirs, err := s.admin.DescribeBrokerLogDirs(t.Context(), 1, nil)
+	mustSucceed(t, err)
+	got, err := s.admin.AlterBrokerReplicaLogDirs(t.Context(), 1, kadm.AlterReplicaLogDirsReq{dirs.Sorted()[0].Dir: {"a": {0: {}, 1: {}}}})
+	if err != nil || got["a"][0].Err != nil || !errors.Is(got["a"][1].Err, kerr.ReplicaNotAvailable) {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+// A finished move is what keeps the balancer away from a partition.
+func TestPlanPinsPartitionInPlace(t *testing.T) {
+	t.Parallel()
+	s := startSharded(t, 3)
+	s.create("a", 6)
+	s.write("a", 1)
+	before := s.keys("assignments/a/0")[0]
+	mustSucceed(t, s.reassign(detail(t, s.admin, "a").Replicas, 0))
+	if n := s.reassigning(); n != 0 {
+		t.Errorf("%d moves are listed", n)
+	}
+	testetcd.Eventually(t, "a finished move", func() bool {
+		ops := valuesOf[cluster.Op](s, "ops/reassign-")
+		return len(ops) == 1 && ops[0].State == cluster.OpDone
+	})
+	if after := s.keys("assignments/a/0")[0]; after.Generation != before.Generation {
+		t.Errorf("the assignment changed from %+v to %+v", before, after)
+	}
+}
+
+func TestGrowthNeedsEnoughNodes(t *testing.T) {
+	t.Parallel()
+	s := startSharded(t, 1)
+	s.put("topics/a", cluster.Topic{ID: "6f1c1b0e-3c1d-4a57-9a53-0d6f3f1c2b7a", Partitions: 1, ReplicationFactor: 3})
+	testetcd.Eventually(t, "a refusal", func() bool {
+		got, err := s.admin.ValidateUpdatePartitions(t.Context(), 2, "a")
+		return err == nil && errors.Is(got["a"].Err, kerr.InvalidReplicationFactor)
+	})
+}
