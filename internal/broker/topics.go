@@ -252,14 +252,7 @@ func (b *Broker) checkGrowth(v *cluster.View, spec kafka.CreatePartitionsSpec) e
 			return err
 		}
 	}
-	if err := t.Grow(spec.Count, spec.Assignments); err != nil {
-		return b.clusterError(err)
-	}
-	if rf := int(t.ReplicationFactor); rf > len(v.Nodes) && rf > b.known(v) {
-		return kafka.Errorf(kerr.InvalidReplicationFactor,
-			"Replication factor: %d larger than available brokers: %d. Lower it with raftsman topic alter --replication-factor.", rf, len(v.Nodes))
-	}
-	return nil
+	return b.clusterError(t.Grow(spec.Count, spec.Assignments))
 }
 
 func (b *Broker) InitProducerID(ctx context.Context) (int64, error) {

@@ -114,7 +114,7 @@ func (s *Store) goneLocked() map[string]item {
 func (s *Store) missingLocked(now map[string]item, at time.Time) map[string]item {
 	long := longAway(s.memory.at, at)
 	missing := map[string]item{}
-	inUse := sync.OnceValue(func() map[int32]bool { return shardsInUse(now) })
+	inUse := sync.OnceValue(func() map[int32]bool { return shardsInUse(s.items, now) })
 	for rel, it := range s.items {
 		if _, is := now[rel]; is || !retainable(rel) {
 			continue
@@ -127,13 +127,18 @@ func (s *Store) missingLocked(now map[string]item, at time.Time) map[string]item
 	return missing
 }
 
-// shardsInUse returns the shards that the assignments among items name.
-func shardsInUse(items map[string]item) map[int32]bool {
-	shards := map[int32]bool{}
-	for rel, it := range items {
-		if parseKey(rel).kind == kindAssignment {
-			a, _ := decode(it.value, (*Assignment).check) // an invalid one may still name its shard
-			shards[a.Shard] = true
+// shardsInUse returns the shards that the assignments of existing topics name. For an assignment
+// that is missing now, its earlier value counts.
+func shardsInUse(before, now map[string]item) map[int32]bool {
+	shards, all := map[int32]bool{}, maps.Clone(before)
+	maps.Copy(all, now)
+	for rel, it := range all {
+		if k := parseKey(rel); k.kind == kindAssignment {
+			// Invalid values may still have the fields that matter here.
+			a, _ := decode(it.value, (*Assignment).check)
+			if t, _ := decode(now[Keys{}.Topic(k.tp.Topic)].value, (*Topic).check); t.ID == a.TopicID || now[rel].value != nil {
+				shards[a.Shard] = true
+			}
 		}
 	}
 	return shards

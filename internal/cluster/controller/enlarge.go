@@ -72,11 +72,11 @@ func (w *world) addReplicas(g *raftGroup, want int) {
 // more replicas, or all of them fewer, so that new partitions get as many. Only a reassignment lowers
 // it: a recovery can leave fewer replicas too.
 func followSize(w *world) {
-	shrunk := map[string]bool{}
+	requested := map[string][]int{} // replica counts of reassignments, by topic
 	for _, op := range w.view.Ops {
 		begun := op.State == cluster.OpRunning || op.State == cluster.OpDone
-		if op.Kind == cluster.OpMove && op.Resize && begun && len(op.Replicas) < int(w.view.Topics[op.Topic].ReplicationFactor) {
-			shrunk[op.Topic] = true
+		if op.Kind == cluster.OpMove && op.Resize && begun && op.CreateRevision > w.view.Topics[op.Topic].CreateRevision {
+			requested[op.Topic] = append(requested[op.Topic], len(op.Replicas))
 		}
 	}
 	for _, name := range w.view.TopicNames() {
@@ -86,7 +86,7 @@ func followSize(w *world) {
 			continue
 		case fewest > int(topic.ReplicationFactor):
 			topic.ReplicationFactor = int16(fewest)
-		case most < int(topic.ReplicationFactor) && most >= w.facts.Replicas[name] && shrunk[name]:
+		case most < int(topic.ReplicationFactor) && most >= w.facts.Replicas[name] && slices.Contains(requested[name], most):
 			topic.ReplicationFactor = int16(most)
 		default:
 			continue

@@ -69,7 +69,8 @@ func (o *operator) pin() {
 			continue
 		}
 		if g := o.groupOf(&op); g != nil {
-			g.pinned = true
+			// A move that only confirmed the placement is no reason for more shards.
+			g.pinned, g.closed = true, g.closed || op.State != cluster.OpDone || op.Generation > 0
 		}
 	}
 }

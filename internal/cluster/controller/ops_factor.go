@@ -35,13 +35,18 @@ func (o *operator) stepFactor(id string, op *cluster.Op, begun bool) {
 			Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: op.Topic, Partition: -1}, Topic: topic, Reason: "an operator requested it",
 		})
 	}
+	op.Reason = ""
 	progress := cluster.Progress{Total: int(topic.Partitions)}
 	groups, partitions := o.groupsOf(op.Topic)
 	for _, g := range groups {
-		g.pinned = g.pinned || g.ID.IsShard() && len(g.nodes) != want // it gets no new partitions
+		if g.ID.IsShard() && len(g.nodes) != want {
+			g.pinned, g.closed = true, true
+		}
 		switch {
 		case len(g.nodes) != want && len(partitions[g]) < len(g.partitions):
-			o.split(g, partitions[g], "their topic gets another replication factor")
+			if why := o.split(g, partitions[g], "their topic gets another replication factor"); why != "" {
+				op.Reason = "waits: " + why
+			}
 		case len(g.nodes) < want:
 			o.addReplicas(g, want)
 		case len(g.nodes) > want:

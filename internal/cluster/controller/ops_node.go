@@ -169,10 +169,10 @@ func (o *operator) decommissionRefusal(n *node) string {
 		}
 	}
 	for _, g := range o.groups {
-		if g.touched || len(g.partitions) == 0 || !slices.Contains(g.nodes, n) {
+		if g.touched || !slices.Contains(g.nodes, n) || o.defunct(g) {
 			continue
 		}
-		if left < len(g.nodes) {
+		if left < len(g.nodes) && len(g.partitions) > 0 {
 			return fmt.Sprintf("topic %s has %d replicas, and without node %d there are %d nodes for them", g.partitions[0].tp.Topic, len(g.nodes), n.id, left)
 		}
 		if live := o.lives(g.voters()); 2*live <= len(g.voters()) {
@@ -186,6 +186,9 @@ func (o *operator) decommissionRefusal(n *node) string {
 // replacements are catching up.
 func (o *operator) burden(n *node) (replicas int, bytes int64) {
 	for _, g := range o.groups {
+		if o.defunct(g) {
+			continue
+		}
 		if slices.Contains(g.nodes, n) || !g.settled() && hasNode(g.Former, n.id) {
 			replicas += g.weight()
 			bytes += g.bytes

@@ -50,16 +50,26 @@ func (w *world) retire(confirmed func(*raftGroup) bool) {
 	}
 }
 
-// abandoned reports whether a shard has no majority, and one of its missing replicas is known to be
-// lost: its node was decommissioned, or returned with an empty disk. It is false while any topic has
-// lost an assignment, which might have named the shard.
+// abandoned reports whether a shard is defunct and can never regain a majority, because too many of
+// its nodes were decommissioned or have returned with an empty disk.
 func (w *world) abandoned(g *raftGroup) bool {
-	lost := slices.ContainsFunc(slices.Concat(g.Replicas, g.Former), func(r cluster.Replica) bool {
-		n := w.nodes[r.Node]
-		return n != nil && !w.live(r) && (n.up || n.wish == cluster.WishDecommissioned)
-	})
-	minority := func(rs []cluster.Replica) bool { return 2*w.lives(rs) <= len(rs) }
-	return lost && g.leader == nil && (minority(g.Replicas) || minority(g.voters())) && !slices.ContainsFunc(w.partitions, func(p *partition) bool {
+	lost := 0
+	for i, n := range g.nodes {
+		if !w.live(g.Replicas[i]) && (n.up || n.wish == cluster.WishDecommissioned) {
+			lost++
+		}
+	}
+	return 2*lost >= len(g.nodes) && w.defunct(g)
+}
+
+// defunct reports whether a shard has neither partitions nor a majority, so that a decommission need
+// not wait for it. It is false while a key is invalid or an assignment is lost, since that might name
+// the shard.
+func (w *world) defunct(g *raftGroup) bool {
+	if len(g.partitions) > 0 || g.inSplit || g.leader != nil || 2*w.lives(g.Replicas) > len(g.Replicas) || len(w.view.Broken) > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(w.partitions, func(p *partition) bool {
 		return len(p.Replicas) == 0 && p.tp.Partition < w.view.Topics[p.tp.Topic].Placed
 	})
 }

@@ -59,16 +59,21 @@ func TestNoSplitOnFullDisks(t *testing.T) {
 	}
 }
 
+// Nodes 1 and 2 of a shard are down, and no assignment names it.
 func TestShardWithoutMajorityIsRetired(t *testing.T) {
-	const decommission = `ask o {"kind":"decommission","node":1}`
+	const first, second = `ask o {"kind":"decommission","node":1}`, `ask p {"kind":"decommission","node":2}`
 	for name, c := range map[string]struct {
 		script  []string
+		state   cluster.OpState // of the first decommission
 		retired bool
 	}{
-		"its nodes may return":    {[]string{"delete a"}, false},
-		"one is decommissioned":   {[]string{"delete a", decommission}, true},
-		"one returns empty":       {[]string{"delete a", "node 1 inc=new"}, true},
-		"the assignment was lost": {[]string{decommission}, false},
+		"both may return":         {[]string{"delete a"}, "", false},
+		"one may return":          {[]string{"delete a", first}, cluster.OpDone, false},
+		"both are decommissioned": {[]string{"delete a", first, second}, cluster.OpDone, true},
+		"both return empty":       {[]string{"delete a", "node 1 inc=new", "node 2 inc=new"}, "", true},
+		"both return and elect":   {[]string{"vanish a", "node 1", "node 2", first}, cluster.OpRunning, false},
+		"the assignment was lost": {[]string{first, second}, cluster.OpRefused, false},
+		"a key is invalid":        {[]string{"vanish a", "broken topics/a", first, second}, cluster.OpRefused, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newShardModel(t, 3)
@@ -79,10 +84,23 @@ func TestShardWithoutMajorityIsRetired(t *testing.T) {
 			for _, line := range append([]string{"lost 1", "lost 2", "node 4", "node 5"}, c.script...) {
 				m.do(t, line)
 			}
-			m.settle()
-			if op, asked := m.Ops["o"]; (len(m.Shards) == 0) != c.retired || asked && (op.State == cluster.OpDone) != c.retired {
-				t.Errorf("shards %v, operation %+v", m.Shards, op)
+			if m.settle(); (len(m.Shards) == 0) != c.retired || m.Ops["o"].State != c.state {
+				t.Errorf("shards %v, operation %+v", m.Shards, m.Ops["o"])
 			}
 		})
+	}
+}
+
+func TestConfirmedShardsGetNewPartitions(t *testing.T) {
+	m := newShardModel(t, 3)
+	m.say("topic a id=a partitions=12 rf=3")
+	m.settle()
+	for tp, a := range m.Assignments {
+		m.say(`ask o%[1]d {"kind":"move","topic":"a","partition":%[1]d,"replicas":[%d,%d,%d]}`, tp.Partition, a.Replicas[0].Node, a.Replicas[1].Node, a.Replicas[2].Node)
+	}
+	m.settle()
+	m.say("topic b id=b partitions=12 rf=3")
+	if m.settle(); len(m.Shards) != 12 {
+		t.Errorf("%d shards, want 12", len(m.Shards))
 	}
 }

@@ -117,7 +117,7 @@ func (p *Partition) fill(v *cluster.View, a cluster.Assignment, l Leader, alive 
 		}
 	}
 	// A leader can outlast the rollback of a majority, whose replicas then wait for an operator.
-	if l.Node > 0 && 2*len(p.RolledBack) < len(a.Replicas) {
+	if l.Node > 0 && 2*len(p.RolledBack) <= len(a.Replicas) {
 		there += len(p.RolledBack) // they are catching up
 	}
 	p.minority = there < len(a.Replicas)/2+1

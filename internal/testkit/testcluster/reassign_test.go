@@ -123,13 +123,3 @@ func TestPlanPinsPartitionInPlace(t *testing.T) {
 		t.Errorf("the assignment changed from %+v to %+v", before, after)
 	}
 }
-
-func TestGrowthNeedsEnoughNodes(t *testing.T) {
-	t.Parallel()
-	s := startSharded(t, 1)
-	s.put("topics/a", cluster.Topic{ID: "6f1c1b0e-3c1d-4a57-9a53-0d6f3f1c2b7a", Partitions: 1, ReplicationFactor: 3})
-	testetcd.Eventually(t, "a refusal", func() bool {
-		got, err := s.admin.ValidateUpdatePartitions(t.Context(), 2, "a")
-		return err == nil && errors.Is(got["a"].Err, kerr.InvalidReplicationFactor)
-	})
-}
