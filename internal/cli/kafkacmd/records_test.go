@@ -66,6 +66,9 @@ func TestSplitKey(t *testing.T) {
 
 func TestConsumeSpans(t *testing.T) {
 	listed := func(offset int64) kadm.ListedOffsets {
+		if offset < 0 { // no record is late enough, so kadm returns the end
+			return kadm.ListedOffsets{"t": {0: {Topic: "t", Offset: 20, Timestamp: -1}}}
+		}
 		return kadm.ListedOffsets{"t": {0: {Topic: "t", Offset: offset}}}
 	}
 	const forever = math.MaxInt64
@@ -88,7 +91,8 @@ func TestConsumeSpans(t *testing.T) {
 		{"@5000", "", false, 12, 12, 20},
 		{"@5000", "", false, -1, 20, 20},
 		{"start", "@5000", false, 12, 10, 12},
-		{"start", "@5000", true, -1, 10, forever},
+		{"start", "@5000", true, -1, 10, 20},
+		{"start", "@2200-01-01T00:00:00Z", true, -1, 10, forever},
 		{"start", "@5000", true, 12, 10, 12},
 		{"start", "-5", false, 0, 10, 15},
 		{"start", "30", false, 0, 10, 20},
