@@ -142,6 +142,13 @@ func (c *cluster) probeRoute(ctx context.Context, base string, route Route) (res
 // scrape records the metrics of the gateway and of all nodes together.
 func (c *cluster) scrape(ctx context.Context, seen object) error {
 	err := errors.Join(provokeErrors(ctx, c.addrs["kafka1"]), provokeErrors(ctx, c.addrs["gateway-kafka"]))
+	// A server closes a connection before it counts it as rejected.
+	for _, addr := range []string{"{http1}", "{gateway-http}"} {
+		err = errors.Join(err, await(ctx, "the rejected connection to be counted", func() error {
+			r, err := c.request(ctx, http.MethodGet, "http://"+addr+"/metrics", "")
+			return errors.Join(err, atLeast(1, strings.Count(string(r.body), "_rejected_connections_total{"), "counters of rejected connections"))
+		}))
+	}
 	facts := Facts{}
 	for addr, where := range map[string]string{"{gateway-http}": "gateway", "{http1}": "node", "{http2}": "node", "{http3}": "node"} {
 		r, requestErr := c.request(ctx, http.MethodGet, "http://"+addr+"/metrics", "")
