@@ -83,7 +83,8 @@ test-simulation: ## one simulated hour of faults, from a fixed seed
 
 .PHONY: test-race
 test-race: precompile ## the quick tests with the race detector
-	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 4 -parallel 3 -timeout 15m $(QUICK)
+	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 4 -parallel 3 -timeout 15m $(filter-out %/torture,$(QUICK))
+	@$(RACE) $(IN_MEMORY) -short -parallel 1 ./internal/torture # alone, because its nodes have leases of 2 s
 
 .PHONY: precompile
 precompile: ## fill the build cache for test-race

@@ -256,6 +256,7 @@ func (r *run) compare(ctx context.Context, repair bool) (found []node.Difference
 		case e.Difference != nil:
 			found = append(found, *e.Difference)
 		case e.Incomplete != nil:
+			_, _ = io.Copy(io.Discard, resp.Body) // until it has ended, the node would refuse the next attempt
 			return nil, fmt.Errorf("%w: %s/%d: %s", errIncomplete, e.Incomplete.Topic, e.Incomplete.Partition, e.Incomplete.Reason)
 		case e.Done != nil:
 			return found, nil

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"reflect"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -35,7 +36,7 @@ func TestTortureInProcess(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "history.jsonl")
 	var shown bytes.Buffer
 	report, err := Run(t.Context(), Config{
-		Duration: 8 * time.Second, Seed: testseed.For(t), Partitions: 3, Rate: 100, Recovery: 90 * time.Second, History: path, Logger: slog.New(slog.DiscardHandler),
+		Duration: 8 * time.Second, Seed: testseed.For(t), Partitions: 3, Rate: loadRate(), Recovery: 90 * time.Second, History: path, Logger: slog.New(slog.DiscardHandler),
 		Progress: func(p Progress) { shown.Reset(); shown.WriteString(p.String()) },
 	}, cluster)
 	if err != nil {
@@ -71,6 +72,15 @@ func TestTortureInProcess(t *testing.T) {
 		t.Errorf("checked again: %+v, at first: %+v", again, report)
 	}
 	t.Logf("%d records, %d observed, %d faults", report.Records, report.Observed, report.Faults)
+}
+
+// loadRate is lower under the race detector, where the full load takes two cores and keeps the nodes
+// from renewing their short leases.
+func loadRate() int {
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		return 40
+	}
+	return 100
 }
 
 func TestChooseFaults(t *testing.T) {
