@@ -31,6 +31,8 @@ const (
 	Transactions = 4
 	// Shards has raft groups that several partitions share, and their keys in etcd.
 	Shards = 5
+	// Merges has shards that take partitions over from several raft groups.
+	Merges = 6
 )
 
 // Node is a node as its level is judged.
