@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/pace"
@@ -110,11 +111,7 @@ func (c *Compactor) due(now time.Time) (key compactionKey, job compactionJob, ok
 func (c *Compactor) try(ctx context.Context, key compactionKey, job compactionJob) {
 	p, open := c.Replicas.byReplica(key.id, key.replica)
 	if !open {
-		if !c.Replicas.Holds(key.replica, key.id) {
-			c.settle(key, nil, false)
-			return
-		}
-		c.settle(key, nil, true) // it is being opened
+		c.settle(key, nil, !c.obsolete(key))
 		return
 	}
 	c.mu.Lock()
@@ -143,6 +140,21 @@ func (c *Compactor) try(ctx context.Context, key compactionKey, job compactionJo
 	}
 	c.mu.Unlock()
 	c.settle(key, err, true)
+}
+
+// obsolete reports whether a partition has left a replica for good. That the view does not name it
+// there proves nothing: a shard's log can be ahead of the view.
+func (c *Compactor) obsolete(key compactionKey) bool {
+	r, v := c.Replicas, c.Replicas.view()
+	f, stored := r.stored(key.replica)
+	if !stored || r.topicDeleted(v, key.replica, key.id.TopicID) {
+		return true
+	}
+	topic, _, _ := v.TopicByID(key.id.TopicID)
+	a := v.Assignments[cluster.TopicPartition{Topic: topic, Partition: key.id.Index}]
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.quarantined[key.replica] || a.TopicID == key.id.TopicID && a.Shard > f.raftGroup().Shard()
 }
 
 // settle says when a replica is tried again.

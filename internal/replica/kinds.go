@@ -75,8 +75,7 @@ func (k shardKind) config(cfg partition.Config) partition.ShardConfig {
 		Config: cfg, OnChange: k.r.rescan,
 		Configure: k.configure,
 		Deleted: func(topicID string) bool {
-			_, deleted := k.r.view().Deleted[topicID]
-			return deleted
+			return k.r.topicDeleted(k.r.view(), cfg.Replica, topicID)
 		},
 		Released: func(p partition.Identity) bool { return released(k.r.view(), k.id.Shard(), p) },
 		OnCorrupt: func(p partition.Identity, bad *partition.CorruptError) {

@@ -66,7 +66,10 @@ type Manager struct {
 	abandoned    map[uint64]uint64 // to quarantine according to a peer, each with the recovered replica's id
 	forgotten    map[uint64]bool   // logged by warnOfUnknown
 	placeholders map[string]int64  // base offsets of active placeholder segments, by partition directory
-	unopened     map[string]bool   // topics, see tooLarge
+	unopened     Unopened
+
+	closedShards    map[uint64]closedShard // by replica id; purgeClosed replaces the map
+	missedDeletions map[replicaTopic]bool  // confirmed by a peer
 }
 
 // Close closes all replicas concurrently. No step may be running.
@@ -117,7 +120,7 @@ func NewManager(o Options) (*Manager, error) {
 		onStatus: o.OnStatus, onShardStatus: o.OnShardStatus, onOpened: o.OnOpened, onStep: o.OnStep, rescan: o.Rescan, locate: o.Locate,
 		groups: make(map[cluster.RaftGroupRef]groupState), open: make(map[uint64]*Replica), partitions: make(map[peers.PartitionID][]*LocalPartition),
 		onDisk: make(map[uint64]replicaFile), quarantined: make(map[uint64]bool), abandoned: make(map[uint64]uint64),
-		forgotten: make(map[uint64]bool), placeholders: make(map[string]int64),
+		forgotten: make(map[uint64]bool), placeholders: make(map[string]int64), missedDeletions: make(map[replicaTopic]bool),
 	}
 	return r, r.scan()
 }

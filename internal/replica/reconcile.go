@@ -54,6 +54,7 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 	}
 	r.followShards()
 	failed := r.runSteps(ctx, steps)
+	pending = ctx.Err() == nil && r.purgeClosed(v) || pending
 	if err := r.dropDeletedTombstones(v); err != nil {
 		r.log.Warn("cannot remove a marker file of a deleted topic", "err", err)
 	}
@@ -93,7 +94,7 @@ func (r *Manager) followPlacements(v *cluster.View, add addStep) (assigned map[u
 			// A replica that an outdated view kept from bootstrapping is opened again.
 			needed = needed && (o.ID != replica || o.unassigned && !o.hasVoters())
 		}
-		if needed && !tooLarge[g.ID.Topic()] {
+		if needed && !tooLarge[g.ID] {
 			splitting = splitting || g.Split != nil
 			add(g.ID, func() error {
 				if err := r.closeReplica(replica); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -69,18 +70,30 @@ func NewRemover(opts RemoverOptions) (*Remover, error) {
 	return f, nil
 }
 
-// Run looks for replaced replicas until ctx ends.
+// Run looks for replaced replicas and missed deletions until ctx ends.
 func (f *Remover) Run(ctx context.Context) {
 	tick := time.NewTicker(freeCheck)
 	defer tick.Stop()
+	deletions := time.NewTicker(missedDeletionCheck)
+	defer deletions.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+			f.round(ctx, f.Store.View(), time.Now())
+		case <-deletions.C:
+			f.confirmDeletions(ctx)
 		}
-		f.round(ctx, f.Store.View(), time.Now())
 	}
+}
+
+func (f *Remover) confirmDeletions(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	f.Replicas.confirmDeletions(f.Store.View(), func(node int32, msg []byte) ([]byte, error) {
+		return f.Host.Net().Call(ctx, node, raftnet.Control, peers.KindDeletion, msg)
+	})
 }
 
 // replaced is an open replica that its raft group's placement does not name.

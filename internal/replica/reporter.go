@@ -39,6 +39,7 @@ func NewReporter(opts ReporterOptions) *Reporter {
 	net.Handle(peers.KindHolds, rep.handleHolds)
 	net.Handle(peers.KindRecovered, rep.handleRecovered)
 	net.Handle(peers.KindHeld, opts.Replicas.handleHeld)
+	net.Handle(peers.KindDeletion, opts.Replicas.handleDeletion)
 	return rep
 }
 

@@ -39,11 +39,12 @@ type Blocked struct {
 
 // Values of Blocked.Why. Only a leader reports the last three.
 const (
-	BlockedStopped   = "stopped"
-	BlockedUnopened  = "unopened"
-	BlockedStalled   = "stalled"
-	BlockedInSync    = "in-sync"
-	BlockedRestoring = "restoring"
+	BlockedStopped       = "stopped"
+	BlockedUnopened      = "unopened"
+	BlockedShardUnopened = "shard-unopened"
+	BlockedStalled       = "stalled"
+	BlockedInSync        = "in-sync"
+	BlockedRestoring     = "restoring"
 )
 
 // link is a pair of nodes, the lower id first.

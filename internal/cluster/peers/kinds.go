@@ -19,6 +19,7 @@ const (
 	kindWhoLeads  = byte(replication.KindUser + 17) // who leads these partitions
 	KindDisk      = byte(replication.KindUser + 18) // one way: a node's disk and condition
 	KindHeld      = byte(replication.KindUser + 19) // which replicas of a partition are on the disk
+	KindDeletion  = byte(replication.KindUser + 23) // has a shard removed these partitions of a deleted topic
 	KindSessions  = byte(replication.KindUser + 24) // one way: the sessions of consumer groups
 
 	KindTransactionQuestion = byte(replication.KindUser + 25) // one way: an enlistment or a marker

@@ -168,7 +168,11 @@ func detail(err error) string {
 
 // blocked lists the replicas here that take no records, the gravest first.
 func (m *Monitor) blocked() (all []health.Blocked) {
-	for _, topic := range m.Replicas.UnopenedTopics() {
+	unopened := m.Replicas.UnopenedTopics()
+	for _, topic := range unopened.Sharing {
+		all = append(all, health.Blocked{Topic: topic, Partition: -1, Why: health.BlockedShardUnopened})
+	}
+	for _, topic := range unopened.TooLarge {
 		all = append(all, health.Blocked{Topic: topic, Partition: -1, Why: health.BlockedUnopened})
 	}
 	for _, o := range m.Replicas.Partitions() {
@@ -189,7 +193,7 @@ func (m *Monitor) blocked() (all []health.Blocked) {
 		}
 		all = append(all, b)
 	}
-	order := []string{health.BlockedUnopened, health.BlockedStopped, health.BlockedStalled, health.BlockedInSync, health.BlockedRestoring}
+	order := []string{health.BlockedUnopened, health.BlockedStopped, health.BlockedStalled, health.BlockedInSync, health.BlockedShardUnopened, health.BlockedRestoring}
 	slices.SortFunc(all, func(a, b health.Blocked) int {
 		return cmp.Or(cmp.Compare(slices.Index(order, a.Why), slices.Index(order, b.Why)), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})

@@ -122,6 +122,9 @@ func OpenShard(cfg ShardConfig) (*Shard, error) {
 	}
 	s.applyMu.Unlock()
 	s.sweep()
+	if s.hasMarkers() {
+		s.Group().WantSnapshot() // the manifest may name removed files, which followers cannot fetch
+	}
 	return s, nil
 }
 

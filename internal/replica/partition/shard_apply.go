@@ -113,9 +113,10 @@ func (s *Shard) applyItems(l *raft.Log, items []decodedItem) ([]*outcome, error)
 	return outcomes, nil
 }
 
-// add creates empty partitions in the current epoch. It skips slots that were ever used.
+// add creates empty partitions in the current epoch. It skips deleted topics, and slots that were ever used.
 func (s *Shard) add(additions []Addition, time int64) error {
 	var added []*Partition
+	var deleted []uint32 // these may have files if the entry is replayed
 	defer func() { s.change(added, nil) }()
 	for _, a := range additions {
 		s.mu.Lock()
@@ -127,6 +128,10 @@ func (s *Shard) add(additions []Addition, time int64) error {
 		if !fresh || s.isMarked(a.Slot) {
 			continue
 		}
+		if s.cfg.Deleted(a.TopicID) {
+			deleted = append(deleted, a.Slot)
+			continue
+		}
 		p := s.newPartition(a.Identity, usableSegmentBytes(a.SegmentBytes))
 		if err := p.ensureLog(); err != nil {
 			return fmt.Errorf("partition %s/%d: %w", a.Topic, a.Index, err)
@@ -136,5 +141,5 @@ func (s *Shard) add(additions []Addition, time int64) error {
 		p.publish()
 		added = append(added, p)
 	}
-	return nil
+	return s.erase(deleted)
 }

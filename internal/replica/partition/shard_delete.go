@@ -27,6 +27,12 @@ func (s *Shard) isMarked(slot uint32) bool {
 	return s.deleted[slot]
 }
 
+func (s *Shard) hasMarkers() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.deleted) > 0
+}
+
 // listSlots returns the slots whose names in the shard's directory have the given suffix.
 func (s *Shard) listSlots(suffix string) (all []uint32, err error) {
 	names, err := s.cfg.Segments.FS.List(s.cfg.Dir)
@@ -69,6 +75,19 @@ func (s *Shard) RemoveDeleted() (removed []Identity, err error) {
 		removed = append(removed, p.Identity())
 	}
 	return removed, s.remove(gone, nil)
+}
+
+// HasRemoved reports whether all the slots once had a partition here, and have none now. It returns
+// false while entries are being applied, because a slot counts as used before its partition is added.
+func (s *Shard) HasRemoved(slots []uint32) bool {
+	if !s.applyMu.TryLock() {
+		return false
+	}
+	defer s.applyMu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	live := s.partitions.Load().bySlot
+	return s.broken == nil && !slices.ContainsFunc(slots, func(slot uint32) bool { return live[slot] != nil || !s.used.has(slot) })
 }
 
 // removeUnnamed removes the partitions and files of used slots that are not in named. It needs stageMu.

@@ -140,7 +140,7 @@ func (s *Shard) restore(m ShardManifest) error {
 	var errs []error
 	live, named := s.partitions.Load().bySlot, make(map[uint32]bool, len(m.Partitions))
 	for _, one := range m.Partitions {
-		if s.isMarked(one.Slot) {
+		if s.isMarked(one.Slot) || live[one.Slot] == nil && s.cfg.Deleted(one.TopicID) {
 			continue
 		}
 		p := live[one.Slot]

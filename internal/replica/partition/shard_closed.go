@@ -1,0 +1,54 @@
+package partition
+
+import (
+	"github.com/hashicorp/raft"
+)
+
+// ListClosed returns the partitions that have files in a closed replica of a shard. If the log is
+// unreadable, it returns the partitions that it has identified together with the error.
+func ListClosed(cfg Config) (stored []Identity, err error) {
+	s := &Shard{cfg: ShardConfig{Config: cfg}}
+	if err := s.readMarkers(); err != nil {
+		return nil, err
+	}
+	slots, err := s.listSlots("")
+	if err != nil {
+		return nil, err
+	}
+	unidentified := make(map[uint32]bool, len(slots))
+	for _, slot := range slots {
+		unidentified[slot] = true
+	}
+	identify := func(p Identity) {
+		if unidentified[p.Slot] {
+			delete(unidentified, p.Slot)
+			stored = append(stored, p)
+		}
+	}
+	var m ShardManifest
+	manifest, err := cfg.Host.ClosedManifest(cfg.Replica)
+	if err == nil && manifest != nil {
+		m, err = DecodeShardManifest(manifest)
+	}
+	if err != nil {
+		return nil, err // the log alone does not show which of its additions took effect
+	}
+	for _, one := range m.Partitions {
+		identify(one.Identity)
+	}
+	if len(unidentified) > 0 {
+		err = cfg.Host.ScanClosed(cfg.Replica, func(l *raft.Log) {
+			_, added := EntrySlots(l.Extensions)
+			for _, p := range added {
+				identify(p)
+			}
+		})
+	}
+	return stored, err
+}
+
+// EraseClosed removes partitions from a closed replica of a shard, which can still be opened afterwards.
+func EraseClosed(cfg Config, slots []uint32) error {
+	s := &Shard{cfg: ShardConfig{Config: cfg}, deleted: make(map[uint32]bool)}
+	return s.erase(slots)
+}
