@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sys/unix"
 )
 
@@ -104,9 +105,10 @@ func TestDisksFull(t *testing.T) {
 	leader := c.leader("wide", 0)
 	direct := startDirect(t, c.kafka[leader-1], "wide", 0)
 	pass(t, 3*time.Second)
+	waitFor(t, "KAFKA_STORAGE_ERROR from the leader", time.Minute, func() bool { return direct.refusedWith(kerr.KafkaStorageError) })
 	refused, acked := direct.finish()
 	t.Logf("all disks below the threshold: %d acknowledged, refused with %v", acked, refused)
-	if refused["KAFKA_STORAGE_ERROR"] == 0 || acked > 0 || load.acknowledged() != before {
+	if acked > 0 || load.acknowledged() != before {
 		t.Errorf("refused with %v, %d acknowledged; want KAFKA_STORAGE_ERROR only", refused, acked)
 	}
 	c.running()

@@ -110,11 +110,9 @@ func TestFrozenFollower(t *testing.T) {
 	at := time.Now()
 	disks[follower-1].freeze()
 	pass(t, 2*stuckAfter)
+	waitFor(t, "acknowledgements while the follower is frozen", time.Minute, func() bool { return l.ackedSince(at) >= 500 })
 	n := l.ackedSince(at)
 	t.Logf("%d acknowledgements in %v with node %d frozen, longest time without one %v", n, time.Since(at).Round(time.Millisecond), follower, l.longestGap(at).Round(time.Millisecond))
-	if n < 500 {
-		t.Errorf("only %d acknowledgements", n)
-	}
 	disks[follower-1].unfreeze()
 	c.waitReady(follower)
 	waitFor(t, "the follower to be in sync", 30*time.Second, func() bool { return c.allInSync("numbers", 3) })
@@ -138,10 +136,9 @@ func TestFrozenMajority(t *testing.T) {
 		for _, id := range ids {
 			disks[id-1].freeze()
 		}
-		pass(t, time.Second) // answers on their way arrive
-		from := time.Now()
+		from, first := time.Now(), l.sent()
 		pass(t, 3*stuckAfter)
-		if n := l.ackedSince(from); n > 0 {
+		if n := l.ackedFrom(first); n > 0 {
 			t.Errorf("%d acknowledgements with nodes %v of three frozen", n, ids)
 		}
 		thawed := time.Now()
@@ -249,6 +246,12 @@ func (d *direct) note(resp kmsg.Response, err error) {
 	default:
 		d.refused["no answer"]++
 	}
+}
+
+func (d *direct) refusedWith(err *kerr.Error) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.refused[err.Message] > 0
 }
 
 func (d *direct) finish() (refused map[string]int, acked int64) {

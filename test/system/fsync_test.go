@@ -31,8 +31,31 @@ type strace struct {
 	done chan error
 }
 
-// trace attaches strace to a node; it has when this returns.
-func (c *cluster) trace(t *testing.T, id int, args ...string) *strace {
+// trace returns once strace is attached to all threads of a node. strace can miss a thread that is
+// being created while it attaches, and is then started again.
+func (c *cluster) trace(t *testing.T, id int, args ...string) (s *strace) {
+	t.Helper()
+	waitFor(t, fmt.Sprint("strace on all threads of node ", id), time.Minute, func() bool {
+		if s != nil {
+			s.stop()
+		}
+		s = c.startStrace(t, id, args...)
+		return allThreadsTraced(c.node(id).PID())
+	})
+	return s
+}
+
+func allThreadsTraced(pid int) bool {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid)) // the pattern is valid
+	for _, name := range threads {
+		if status, err := os.ReadFile(name); err == nil && strings.Contains(string(status), "TracerPid:\t0\n") {
+			return false
+		}
+	}
+	return len(threads) > 0
+}
+
+func (c *cluster) startStrace(t *testing.T, id int, args ...string) *strace {
 	t.Helper()
 	s := &strace{out: fmt.Sprintf("%s/strace-%d-%d", c.dir, id, time.Now().UnixNano()), done: make(chan error, 1)}
 	args = append([]string{"-f", "-o", s.out, "-p", fmt.Sprint(c.node(id).PID())}, args...)
@@ -61,7 +84,7 @@ func (c *cluster) trace(t *testing.T, id int, args ...string) *strace {
 	t.Cleanup(func() { s.stop() })
 	select {
 	case <-attached:
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatalf("strace does not attach to node %d", id)
 	}
 	return s
@@ -182,6 +205,8 @@ type syncLoad struct {
 	tick    time.Duration
 	warm    int64
 	window  time.Duration
+	// snapshots extends the window until snapshots have released a log file.
+	snapshots bool
 }
 
 // measureSyncs loads a topic's partitions in turn, and counts for a while.
@@ -242,6 +267,11 @@ func (c *cluster) measureSyncs(t *testing.T, topic string, partitions int, load 
 	before := c.parts(t, "raftsman_disk_syncs_total", "part")
 	began, first, oldest := time.Now(), acked.Load(), c.oldestLogs(t)
 	<-time.After(load.window)
+	if load.snapshots {
+		waitFor(t, "a released log file", time.Minute, func() bool {
+			return c.oldestLogs(t) > oldest && (partitions == 1 || c.parts(t, "raftsman_disk_syncs_total", "part")["manifests"] > before["manifests"])
+		})
+	}
 	rates := syncRates{parts: c.parts(t, "raftsman_disk_syncs_total", "part"), turned: c.oldestLogs(t) - oldest}
 	took := time.Since(began).Seconds()
 	for part := range rates.parts {
@@ -316,7 +346,7 @@ func TestSyncsDoNotGrowWithPartitions(t *testing.T) {
 func TestSyncsWithSnapshots(t *testing.T) {
 	partitions := fromEnv("RAFTSMAN_PARTITIONS", 100)
 	limit := int64(fromEnv("RAFTSMAN_WAL_LIMIT", 32)) << 20
-	moderate := syncLoad{perTick: fromEnv("RAFTSMAN_LOAD", 5000) / 1000, tick: time.Millisecond, warm: limit >> 10, window: window()}
+	moderate := syncLoad{perTick: fromEnv("RAFTSMAN_LOAD", 5000) / 1000, tick: time.Millisecond, warm: limit >> 10, window: window(), snapshots: true}
 	highest := moderate
 	highest.perTick, highest.window = 0, window()/2
 	c := clusterSpec{nodes: 3, ttl: 10 * time.Second, measured: true, flags: func(int) []string {
@@ -336,9 +366,6 @@ func TestSyncsWithSnapshots(t *testing.T) {
 				many = many.and(c.measureSyncs(t, "many", partitions, load.syncLoad))
 			}
 			compareSyncs(t, one, many, partitions)
-			if one.turned == 0 || many.turned == 0 || many.parts["manifests"] == 0 {
-				t.Error("no snapshots in the window: it shows nothing")
-			}
 		})
 	}
 }

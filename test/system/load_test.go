@@ -122,6 +122,25 @@ func finishAll(t *testing.T, loads ...*load) {
 	}
 }
 
+// sent returns the number of the next record.
+func (l *load) sent() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.next
+}
+
+// ackedFrom counts the acknowledged records from a number on.
+func (l *load) ackedFrom(first int) (count int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for n := first; n < l.next; n++ {
+		if l.acked[n] {
+			count++
+		}
+	}
+	return count
+}
+
 // ackedSince counts acknowledgements after a moment.
 func (l *load) ackedSince(at time.Time) int {
 	l.mu.Lock()

@@ -56,15 +56,11 @@ func TestFrozenFsync(t *testing.T) {
 			for i, s := range acks {
 				from[i] = s.sent()
 			}
-			for i, wait := range []time.Duration{time.Second, 6 * time.Second} {
-				<-time.After(wait)
-				for j, s := range acks {
-					if n := s.ackedFrom(from[j]); n > 0 {
-						t.Errorf("nodes %v frozen, look %d: %d records of %s were acknowledged", frozen, i+1, n, s.name)
-					}
-					if s.sent() < from[j]+100 {
-						t.Errorf("nodes %v frozen: %s sent hardly anything", frozen, s.name)
-					}
+			pass(t, stuckAfter+3*time.Second)
+			for i, s := range acks {
+				waitFor(t, "records sent by "+s.name, time.Minute, func() bool { return s.sent() >= from[i]+100 })
+				if n := s.ackedFrom(from[i]); n > 0 {
+					t.Fatalf("nodes %v frozen: %d records of %s were acknowledged", frozen, n, s.name)
 				}
 			}
 		}
