@@ -8,12 +8,6 @@ trap 'rm -f "$log"' EXIT
 code=${PIPESTATUS[0]}
 if [ "$code" != 0 ]; then
 	printf '\n=== failed: %s\n' "$*"
-	awk '
-		/^=== (RUN|CONT|NAME) +/ {name = $3; sub("/.*", "", name)}
-		/_test\.go:[0-9]+: / && name != "" {said[name, n[name]++] = substr($0, 1, 400)}
-		/^(--- FAIL|FAIL|panic:|WARNING: DATA RACE)/ {
-			print substr($0, 1, 400)
-			if ($2 == "FAIL:") {for (i = (n[$3] > 30 ? n[$3] - 30 : 0); i < n[$3]; i++) print said[$3, i]}
-		}' "$log"
+	awk -f "$(dirname "$0")/failures.awk" "$log"
 fi
 exit "$code"

@@ -1,0 +1,13 @@
+# Prints the failed tests in the output of `go test`, with or without -v, each with the first lines
+# of its last 30 messages.
+function show(line) { if (!shown[line]++) print substr(line, 1, 400) }
+function flush(i) {
+	if (failed != "") for (i = (n[failed] > 30 ? n[failed] - 30 : 0); i < n[failed]; i++) show(said[failed, i])
+	failed = ""
+}
+/^[^ \t]/ { flush() }
+/^=== (RUN|CONT|NAME) +/ { name = $3; sub("/.*", "", name) }
+/^(--- FAIL|FAIL|panic:|WARNING: DATA RACE)/ { show($0) }
+/^--- FAIL/ { failed = name = $3 }
+/^ +[a-z0-9_]+\.go:[0-9]+: / { said[name, n[name]++] = $0 }
+END { flush() }
