@@ -121,7 +121,7 @@ type NodeStatus struct {
 	// Freed are replicas that assignments place on this node, which has removed
 	// their data and never opens them again: they are to be replaced.
 	Freed []uint64 `json:"freed,omitempty"`
-	// RolledBack are assigned replicas that are recovering from a rollback of the node's disk.
+	// RolledBack are assigned or former replicas that are recovering from a rollback of the node's disk.
 	RolledBack []uint64 `json:"rolled_back,omitempty"`
 	// Bytes is how large the led partitions are, rounded to two digits or so.
 	Bytes map[string]map[int32]int64 `json:"bytes,omitempty"`

@@ -153,14 +153,18 @@ func rolledBack(in *Input) (found []Finding) {
 	var old groups
 	for i := range in.Partitions {
 		if p := &in.Partitions[i]; len(p.RolledBack) > 0 && !p.minority {
-			old.add(p, "", "", p.RolledBack...)
+			do := "wait: they recover once all their other replicas respond; do not roll back another node until then"
+			if len(p.RolledBack) > 1 { // they may be half of the voters, which differ from the replicas during a move
+				_, do = rollbackAdvice(p)
+			}
+			old.add(p, "", do, p.RolledBack...)
 		}
 	}
 	for _, g := range old {
 		found = append(found, Finding{
 			Kind: "replicas-rolled-back", Severity: Degraded, Partitions: g.names(), Nodes: g.nodes,
 			What: fmt.Sprintf("%s missing a replica (%s): the data directory of %s was rolled back to an older copy", g.count(), some(g.names()), named(g.nodes)),
-			Do:   "wait: they recover once all their other replicas respond; do not roll back another node until then",
+			Do:   g.do,
 		})
 	}
 	return found

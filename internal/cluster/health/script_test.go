@@ -122,10 +122,16 @@ func (w *world) do(t *testing.T, line string) string {
 	case "moving":
 		topic, i, _ := strings.Cut(args[0], "/")
 		v.Status[1] = cluster.NodeStatus{Node: 1, Moving: map[string][]int32{topic: {number(t, i)}}}
+	case "move": // the last replica of a topic's partition 0 goes to a node
+		tp := cluster.TopicPartition{Topic: args[0]}
+		a := v.Assignments[tp]
+		a.Former = slices.Clone(a.Replicas)
+		a.Replicas[len(a.Replicas)-1] = cluster.Replica{Node: number(t, args[1]), ID: 999, Incarnation: "i"}
+		v.Assignments[tp] = a
 	case "rollback":
 		s := cluster.NodeStatus{Node: number(t, args[0])}
 		for _, a := range v.Assignments {
-			for _, r := range a.Replicas {
+			for _, r := range slices.Concat(a.Replicas, a.Former) {
 				if r.Node == s.Node {
 					s.RolledBack = append(s.RolledBack, r.ID)
 				}

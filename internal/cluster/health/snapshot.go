@@ -121,6 +121,11 @@ func (p *Partition) fill(v *cluster.View, a cluster.Assignment, l Leader, alive 
 		there += len(p.RolledBack) // they are catching up
 	}
 	p.minority = there < len(a.Replicas)/2+1
+	for _, r := range a.Former { // they vote until the move ends
+		if _, is := slices.BinarySearch(v.Status[r.Node].RolledBack, r.ID); is && !a.Has(r.ID) && alive(r.Node) {
+			p.RolledBack = append(p.RolledBack, r.Node)
+		}
+	}
 }
 
 // Node is a node as the asked one sees it. Leads and Replicas are counted here,

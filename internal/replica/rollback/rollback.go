@@ -179,7 +179,8 @@ func (r *Watcher) guide(ctx context.Context) {
 	}
 }
 
-// Recovering returns the assigned replicas that have not recovered from a rollback, sorted.
+// Recovering returns the replicas that have not recovered from a rollback, sorted. It includes those
+// that a move is taking away, because they vote until the move ends.
 func (r *Watcher) Recovering() (replicas []uint64) {
 	if id, _ := r.Host.Rollback(); id == 0 {
 		return nil
@@ -190,7 +191,7 @@ func (r *Watcher) Recovering() (replicas []uint64) {
 		if !g.RolledBack() && !errors.Is(g.Halted(), replication.ErrRolledBack) {
 			continue
 		}
-		if placed, _ := v.RaftGroup(o.RaftGroup); placed.Has(o.ID) {
+		if placed, _ := v.RaftGroup(o.RaftGroup); placed.Has(o.ID) || slices.Contains(replica.ReplicaIDs(placed.Former), o.ID) {
 			replicas = append(replicas, o.ID)
 		}
 	}
