@@ -109,13 +109,34 @@ func (b *Broker) Reassign(ctx context.Context, wanted []kafka.Reassignment) []er
 			}
 		})
 	}
-	ctx, cancel := context.WithTimeout(ctx, cancelWait)
-	defer cancel()
-	b.ended(ctx, cancelled)
+	b.settleCancellations(ctx, cancelled)
 	for j, i := range cancelledAt {
 		errs[i] = cmp.Or(errs[i], cancelError(b.Store.View(), cancelled[j].ID))
 	}
 	return errs
+}
+
+// settleCancellations waits for the controller to cancel moves. It then withdraws the cancellations
+// that have not taken effect, so that none does after the client got an error.
+func (b *Broker) settleCancellations(ctx context.Context, ops []cluster.NewOp) {
+	wait, cancel := context.WithTimeout(ctx, cancelWait)
+	defer cancel()
+	b.ended(wait, ops)
+	var late []string
+	for _, o := range ops {
+		if op, ok := b.Store.View().Ops[o.ID]; ok && !op.State.Final() {
+			late = append(late, o.ID)
+		}
+	}
+	if len(late) == 0 {
+		return
+	}
+	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), SeeWait)
+	defer cancel()
+	_, _ = b.Store.WithdrawCancellations(ctx, late) // cancelError reads the outcome from the view
+	_, _ = b.Store.WaitFor(ctx, func(v *cluster.View) bool {
+		return !slices.ContainsFunc(late, func(id string) bool { return v.Ops[id].Cancel && !v.Ops[id].State.Final() })
+	})
 }
 
 // cancelError returns nil if a move was cancelled, or else why it was not.
@@ -125,8 +146,10 @@ func cancelError(v *cluster.View, id string) error {
 		return nil
 	case !ok || op.State.Final():
 		return kafka.Errorf(kerr.NoReassignmentInProgress, "The reassignment ended before it could be cancelled.")
+	case op.Cancel:
+		return kafka.Errorf(kerr.RequestTimedOut, "The cancellation may still take effect; see raftsman ops describe %s", id)
 	default:
-		return kafka.Errorf(kerr.ReassignmentInProgress, "The reassignment is not cancelled yet: %s; see raftsman ops describe %s",
+		return kafka.Errorf(kerr.ReassignmentInProgress, "The reassignment was not cancelled and continues: %s; see raftsman ops describe %s",
 			cmp.Or(op.Reason, "the controller has not responded"), id)
 	}
 }

@@ -73,6 +73,8 @@ type Op struct {
 	Progress *Progress  `json:"progress,omitempty"`
 	// Generation is that of the assignment which a move or transfer wrote.
 	Generation int64 `json:"generation,omitempty"`
+	// PreviousNodes had the replicas before a move or transfer changed them, the preferred leader first.
+	PreviousNodes []int32 `json:"previous_nodes,omitempty"`
 
 	// Flaw is what is wrong with the fields in the key: see checkOp.
 	Flaw string `json:"-"`
@@ -263,6 +265,16 @@ func (s *Store) CancelOp(ctx context.Context, id string) error {
 // order and the revision from which on a view contains that. Errors:
 // ErrOpUnknown, ErrOpEnded, ErrFrozen, ErrUnavailable.
 func (s *Store) CancelOps(ctx context.Context, ids []string) ([]error, int64) {
+	return s.setCancel(ctx, ids, true)
+}
+
+// WithdrawCancellations lets operations continue whose cancellation has not taken effect. Its results
+// are those of CancelOps.
+func (s *Store) WithdrawCancellations(ctx context.Context, ids []string) ([]error, int64) {
+	return s.setCancel(ctx, ids, false)
+}
+
+func (s *Store) setCancel(ctx context.Context, ids []string, cancel bool) ([]error, int64) {
 	edits := make([]edit, len(ids))
 	for i, id := range ids {
 		e := &edits[i]
@@ -278,10 +290,10 @@ func (s *Store) CancelOps(ctx context.Context, ids []string) ([]error, int64) {
 			if op.State.Final() {
 				return nil, fmt.Errorf("%w: %s", ErrOpEnded, op.State)
 			}
-			if op.Cancel {
+			if op.Cancel == cancel {
 				return nil, nil
 			}
-			op.Cancel = true
+			op.Cancel = cancel
 			value, err := Encode(op)
 			return []clientv3.Op{clientv3.OpPut(e.key, string(value))}, err
 		}

@@ -50,9 +50,9 @@ func (p Placement) Compare(epoch, generation int64) int {
 	return cmp.Or(cmp.Compare(p.Epoch, epoch), cmp.Compare(p.Generation, generation))
 }
 
-// SameAs reports whether two placements have the same epoch, generation and replicas.
+// SameAs reports whether two placements have the same epoch, generation, replicas and preferred leader.
 func (p Placement) SameAs(other Placement) bool {
-	return p.Compare(other.Epoch, other.Generation) == 0 && slices.Equal(p.Replicas, other.Replicas)
+	return p.Compare(other.Epoch, other.Generation) == 0 && sameButForOrder(p.Replicas, other.Replicas)
 }
 
 func (p Placement) maxID() (id uint64) {
@@ -109,7 +109,8 @@ func checkReplicas(rs []Replica) error {
 type Assignment struct {
 	TopicID string `json:"topic_id"`
 	// Placement is for clients and people. In a shard it is a copy, which the controller updates after
-	// the shard has changed. Code that moves, opens or removes replicas uses View.RaftGroup.
+	// the shard has changed, with the followers in the partition's own order. Code that moves, opens or
+	// removes replicas uses View.RaftGroup.
 	Placement
 	// Shard and Slot are 0 if the partition has its own raft group.
 	Shard int32  `json:"shard,omitempty"`
@@ -124,8 +125,12 @@ func (a Assignment) RaftGroupID(tp TopicPartition) RaftGroupID {
 	return SoloID(tp, a.TopicID)
 }
 
-// In returns the assignment with a shard's number and a copy of its placement.
+// In returns the assignment with a shard's number and a copy of its placement. The partition keeps its
+// order of followers while its nodes and preferred leader stay, and regains it if a move is undone.
 func (a Assignment) In(shard RaftGroup) Assignment {
+	for _, own := range [][]int32{NodesOf(a.Former), NodesOf(a.Replicas)} {
+		shard.Replicas, shard.Former = OrderFollowers(shard.Replicas, own), OrderFollowers(shard.Former, own)
+	}
 	shard.ModRevision = a.ModRevision
 	a.Shard, a.Placement = shard.ID.shard, shard.Placement
 	return a

@@ -81,7 +81,7 @@ func requireFields(data []byte, names ...string) error {
 
 // statusFields are written by the controller, so nothing is lost if one is misspelt. The state of a
 // NodeWish has its own check.
-var statusFields = []string{"state", "reason", "created", "started", "finished", "progress", "generation"}
+var statusFields = []string{"state", "reason", "created", "started", "finished", "progress", "generation", "previous_nodes"}
 
 // nearMiss returns the field that an unknown one probably stands for, or "". The value counts too:
 // "mode":"slow" is no misspelling of "node".

@@ -71,9 +71,12 @@ func (o *operator) beginMove(op *cluster.Op, g *raftGroup) {
 		o.end(op, cluster.OpRefused, why)
 		return
 	}
-	if slices.Equal(want, g.Replicas) && g.settled() {
-		op.Started = o.time()
-		o.end(op, cluster.OpDone, "the replicas are already there")
+	inPlace := slices.Equal(want, g.Replicas) || o.requestOf(op) != nil && cluster.PlacedOn(g.Replicas, op.Replicas)
+	if inPlace && g.settled() {
+		if o.orderFollowers(op, g) {
+			op.Started = o.time()
+			o.end(op, cluster.OpDone, "the replicas are already there")
+		}
 		return
 	}
 	if why := o.unsettled(g); why != "" {
@@ -154,6 +157,8 @@ func (o *operator) assign(op *cluster.Op, g *raftGroup, want []cluster.Replica) 
 	reason := fmt.Sprintf("an operator asked for a %s", op.Kind)
 	if op.Cancel {
 		reason = fmt.Sprintf("an operator cancelled a %s", op.Kind)
+	} else {
+		op.PreviousNodes = cluster.NodesOf(g.Replicas)
 	}
 	for _, n := range g.nodes {
 		n.replicas -= g.weight()
@@ -162,8 +167,11 @@ func (o *operator) assign(op *cluster.Op, g *raftGroup, want []cluster.Replica) 
 	g.nodes[0].leads -= g.weight()
 	mark := len(o.changes)
 	op.Generation = o.replace(g, want, reason).Generation
-	o.changed = append(o.changed, o.changes[mark:]...)
-	o.changes = o.changes[:mark]
+	// A shard's operations may need several transactions. None may say "cancelled" before that is true.
+	if !op.Cancel || o.requestOf(op) == nil {
+		o.changed = append(o.changed, o.changes[mark:]...)
+		o.changes = o.changes[:mark]
+	}
 	for _, r := range want {
 		o.nodes[r.Node].replicas += g.weight()
 		o.nodes[r.Node].bytes += g.bytes
@@ -236,6 +244,15 @@ func (o *operator) follow(op *cluster.Op, g *raftGroup) {
 		}
 		return
 	}
+	if o.undone(op, g) {
+		if op.Cancel {
+			o.end(op, cluster.OpCancelled, wentBack)
+		} else {
+			op.Generation, op.Progress, op.PreviousNodes = 0, nil, nil
+			o.wait(op, "it starts again without the partitions of its shard that were cancelled")
+		}
+		return
+	}
 	if op.Cancel && op.Generation == 0 {
 		o.end(op, cluster.OpCancelled, "nothing was changed")
 		return
@@ -271,7 +288,9 @@ func (o *operator) followMove(op *cluster.Op, g *raftGroup) {
 		o.end(op, cluster.OpFailed, "a later change has moved its replicas elsewhere: "+cluster.FormatReplicas(g.Replicas))
 		return
 	case g.settled() && g.partitionsUpToDate():
-		o.end(op, cluster.OpDone, "")
+		if o.orderFollowers(op, g) {
+			o.end(op, cluster.OpDone, "")
+		}
 		return
 	case g.leader == nil || !g.seen || op.Progress == nil:
 		return
@@ -303,10 +322,6 @@ func (o *operator) goBack(op *cluster.Op, g *raftGroup) bool {
 	if op.Kind == cluster.OpTransfer && g.leader != nil && g.leader.id == op.Node {
 		return false
 	}
-	if o.sharesRequest(op) {
-		op.Reason = "it can be cancelled only together with those of the other partitions in its shard"
-		return false
-	}
 	waiting := slices.ContainsFunc(g.Replicas, func(r cluster.Replica) bool {
 		return !hasID(g.Former, r.ID) && slices.Contains(g.status.Lagging, r.Node)
 	})
@@ -323,6 +338,8 @@ func (o *operator) goBack(op *cluster.Op, g *raftGroup) bool {
 		return false
 	}
 	o.assign(op, g, slices.Clone(g.Former))
-	o.end(op, cluster.OpCancelled, "the former replicas are members again")
+	o.end(op, cluster.OpCancelled, wentBack)
 	return true
 }
+
+const wentBack = "the former replicas are members again"

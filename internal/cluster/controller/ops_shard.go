@@ -9,12 +9,12 @@ import (
 
 // A move or transfer of a partition in a shard acts on the whole shard. If the shard also has
 // partitions for which the same was not requested, the requested ones are first split off together.
+// Cancelling one of them undoes the change of the shard, and the others start again.
 
 // shardRequest joins the operations that have the same target for partitions of one shard.
 type shardRequest struct {
 	partitions []*partition // whose operations are not cancelled
 	begun      *cluster.Op  // the one that has changed the shard
-	undone     bool         // it was cancelled in this plan
 }
 
 type shardRequestKey struct {
@@ -28,7 +28,11 @@ func (o *operator) requestOf(op *cluster.Op) *shardRequest {
 	if op.Kind != cluster.OpMove && op.Kind != cluster.OpTransfer || p == nil || p.Shard == 0 {
 		return nil
 	}
-	key := shardRequestKey{p.group, fmt.Sprint(op.Kind, op.Node, op.Replicas, op.Resize, op.Force)}
+	nodes := slices.Clone(op.Replicas)
+	if len(nodes) > 0 {
+		slices.Sort(nodes[1:]) // the order of followers is no reason to split
+	}
+	key := shardRequestKey{p.group, fmt.Sprint(op.Kind, op.Node, nodes, op.Resize, op.Force)}
 	if o.requests[key] == nil {
 		o.requests[key] = new(shardRequest)
 	}
@@ -55,22 +59,50 @@ func (o *operator) stepShared(op *cluster.Op, begun bool) {
 	switch e := o.requestOf(op); {
 	case e == nil:
 		o.stepPartition(op, begun)
-	case e.undone:
-		o.end(op, cluster.OpCancelled, "the former replicas are members again")
 	case e.begun != nil && !begun:
 		op.State, op.Reason, op.Started, op.Progress, op.Generation = cluster.OpRunning, "", o.time(), e.begun.Progress, e.begun.Generation
+		op.PreviousNodes = e.begun.PreviousNodes
 	default:
 		o.stepPartition(op, begun)
-		if e.undone = op.State == cluster.OpCancelled && op.Generation > 0; op.State == cluster.OpRunning && op.Generation > 0 && !op.Cancel {
+		if op.State == cluster.OpRunning && op.Generation > 0 && !op.Cancel {
 			e.begun = op
 		}
 	}
 }
 
-// sharesRequest reports whether cancelling an operation would undo those of other partitions.
-func (o *operator) sharesRequest(op *cluster.Op) bool {
-	e := o.requestOf(op)
-	return e != nil && len(e.partitions) > 0
+// undone reports whether the shard of a running operation's partition has returned to where it was.
+func (o *operator) undone(op *cluster.Op, g *raftGroup) bool {
+	if op.Generation == 0 || g.Generation == op.Generation || o.requestOf(op) == nil {
+		return false
+	}
+	if op.PreviousNodes == nil { // release 0.2.0 does not record them
+		return slices.Equal(g.Replicas, g.Former)
+	}
+	return cluster.PlacedOn(g.Replicas, op.PreviousNodes)
+}
+
+// orderFollowers writes a move's order of followers into the assignments of its partitions in a shard.
+// It returns false if that has to wait for the next plan.
+func (o *operator) orderFollowers(op *cluster.Op, g *raftGroup) bool {
+	if !g.ID.IsShard() {
+		return true
+	}
+	partitions := g.partitions
+	if op.Shard == 0 {
+		partitions = []*partition{o.find(op.TP())}
+	}
+	want := cluster.OrderFollowers(g.Replicas, op.Replicas)
+	for _, p := range partitions {
+		switch {
+		case slices.Equal(p.Replicas, want) || o.isDeleted(p) || o.view.IsBroken(p.tp):
+		case p.reordered: // a transaction can write a key only once
+			return false
+		default:
+			p.Replicas, p.reordered = want, true
+			o.assignTo(p, g)
+		}
+	}
+	return true
 }
 
 // isolate reports whether an operation may change the whole raft group. Otherwise it plans a split,

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -20,6 +19,7 @@ type shardModel struct {
 	hot      []uint32       // slots of each shard
 	headless map[int32]bool // shards without a leader
 	moving   bool           // no shard reaches a changed assignment
+	lagging  []int32        // nodes, in each shard
 	splits   int
 	copied   int // replicas of partitions that were moved
 }
@@ -44,7 +44,7 @@ func (m *shardModel) tell() {
 	}
 	for shard, a := range m.Shards {
 		if n := len(m.PartitionsOf(cluster.ShardID(shard))); !m.headless[shard] {
-			m.Status[a.Replicas[0].Node].Shards[shard] = cluster.ShardStatus{Term: 2, Partitions: n, Hot: m.hot, ManifestBytes: int64(n) * m.manifest, Moving: m.moving && len(a.Former) > 0}
+			m.Status[a.Replicas[0].Node].Shards[shard] = cluster.ShardStatus{Term: 2, Partitions: n, Hot: m.hot, Lagging: m.lagging, ManifestBytes: int64(n) * m.manifest, Moving: m.moving && len(a.Former) > 0}
 		}
 	}
 	for tp, bytes := range m.bytes {
@@ -197,7 +197,7 @@ func TestSourceKeepsWhatIsNotTakenOver(t *testing.T) {
 	}
 }
 
-// TestMovesOfOneShardGoTogether: they share a split, and can only be cancelled together.
+// TestMovesOfOneShardGoTogether: they share a split, and one can be cancelled alone.
 func TestMovesOfOneShardGoTogether(t *testing.T) {
 	m := newShardModel(t, 3)
 	m.facts.ShardsPerNode = 1
@@ -211,19 +211,19 @@ func TestMovesOfOneShardGoTogether(t *testing.T) {
 		m.say(`ask %[1]s {"kind":"move","topic":"a","partition":%[1]s,"replicas":[4,%d,%d]}`, name[2:], before.Replicas[1].Node, before.Replicas[2].Node)
 	}
 	m.say(`ask bad {"kind":"move","topic":"a","partition":8,"replicas":[1,2,9]}`)
-	m.moving = true
+	m.moving, m.lagging = true, []int32{4}
 	m.settle()
 	first, second := m.Ops[names[0][2:]], m.Ops[names[1][2:]]
 	if m.splits != 1 || first.State != cluster.OpRunning || second.State != cluster.OpRunning || m.Ops["bad"].State != cluster.OpRefused {
 		t.Fatalf("after %d splits: %+v", m.splits, m.Ops)
 	}
 	m.say("cancel %s", names[0][2:])
-	if m.settle(); !strings.Contains(m.Ops[names[0][2:]].Reason, "only together") {
+	if m.settle(); m.Ops[names[0][2:]].State != cluster.OpCancelled {
 		t.Errorf("cancelled alone: %+v", m.Ops[names[0][2:]])
 	}
-	m.moving = false
+	m.moving, m.lagging = false, nil
 	m.settle()
-	if replicas, _ := m.counts(); replicas[4] != 2 || m.Ops[names[1][2:]].State != cluster.OpDone {
+	if replicas, _ := m.counts(); replicas[4] != 1 || m.Ops[names[1][2:]].State != cluster.OpDone {
 		t.Errorf("replicas %v, operations %+v", replicas, m.Ops)
 	}
 }

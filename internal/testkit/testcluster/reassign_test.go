@@ -73,19 +73,33 @@ func TestRepeatedPlanKeepsItsMoves(t *testing.T) {
 	}
 }
 
-func TestCancellationTakesEffectOrFails(t *testing.T) {
+func TestCancellationTakesEffect(t *testing.T) {
 	t.Parallel()
 	s, partitions := startStalledMove(t)
-	if err := s.reassign(nil, 0); !errors.Is(err, kerr.ReassignmentInProgress) || s.reassigning() != len(partitions) {
+	if err := s.reassign(nil, 0); err != nil || s.reassigning() != len(partitions)-1 {
 		t.Fatalf("cancelling one of %v: %v, and %d are listed", partitions, err, s.reassigning())
 	}
-	mustSucceed(t, s.reassign(nil, partitions...))
+	mustSucceed(t, s.reassign(nil, partitions[1:]...))
 	if n := s.reassigning(); n != 0 {
 		t.Errorf("%d cancelled moves are listed", n)
 	}
 	testetcd.Eventually(t, "the former replicas", func() bool {
 		return !slices.ContainsFunc(s.keys("assignments/a/0")[0].Replicas, func(r cluster.Replica) bool { return r.Node == 4 })
 	})
+}
+
+// A move cannot be undone while one of its former replicas is down.
+func TestFailedCancellationIsWithdrawn(t *testing.T) {
+	t.Parallel()
+	s, partitions := startStalledMove(t)
+	s.Stop(3)
+	testetcd.Eventually(t, "node 3 to be down", func() bool { return len(valuesOf[cluster.Node](s, "nodes/3")) == 0 })
+	if err := s.reassign(nil, 0); !errors.Is(err, kerr.ReassignmentInProgress) || s.reassigning() != len(partitions) {
+		t.Fatalf("%v, and %d of %v are listed", err, s.reassigning(), partitions)
+	}
+	if ops := valuesOf[cluster.Op](s, "ops/reassign-"); slices.ContainsFunc(ops, func(op cluster.Op) bool { return op.Cancel }) {
+		t.Errorf("the cancellation may still take effect: %+v", ops)
+	}
 }
 
 func TestLogDirOfWaitingReplica(t *testing.T) {
