@@ -36,11 +36,11 @@ func enlarge(w *world) {
 }
 
 // addReplicas gives a raft group all its missing replicas at once. With an intermediate two, the loss
-// of either node would stop it.
-func (w *world) addReplicas(g *raftGroup, want int) {
+// of either node would stop it. It returns an obstacle that other moves will not remove, or "".
+func (w *world) addReplicas(g *raftGroup, want int) (obstacle string) {
 	missing := want - len(g.nodes)
 	if missing <= 0 || g.touched || !w.whole(g) || w.budget < min(missing, w.facts.Moves) || w.budget <= 0 {
-		return
+		return ""
 	}
 	w.here = append(w.here[:0], make([]int, w.racks)...)
 	for _, n := range g.nodes {
@@ -50,13 +50,13 @@ func (w *world) addReplicas(g *raftGroup, want int) {
 	for range missing {
 		to := w.best(nodes, w.here, g.bytes)
 		if to == nil {
-			return
+			return fmt.Sprintf("no further ready node has room for %s: add or undrain one, or check --max-replicas and the disks", g.ID)
 		}
 		w.here[to.rack.index]++
 		nodes, replicas = append(nodes, to), append(replicas, cluster.Replica{Node: to.id, Incarnation: to.incarnation})
 	}
-	if w.unsafe(g, replicas) != "" {
-		return
+	if why := w.unsafe(g, replicas); why != "" {
+		return why
 	}
 	for _, n := range nodes[len(g.nodes):] {
 		n.replicas += g.weight()
@@ -66,6 +66,7 @@ func (w *world) addReplicas(g *raftGroup, want int) {
 	}
 	w.budget -= missing
 	w.replace(g, replicas, fmt.Sprintf("it has %d of %d replicas", len(g.nodes), want))
+	return ""
 }
 
 // followSize changes a topic's replication factor once operators have given all of its partitions

@@ -48,7 +48,9 @@ func (o *operator) stepFactor(id string, op *cluster.Op, begun bool) {
 				op.Reason = "waits: " + why
 			}
 		case len(g.nodes) < want:
-			o.addReplicas(g, want)
+			if why := o.addReplicas(g, want); why != "" {
+				op.Reason = "waits: " + why
+			}
 		case len(g.nodes) > want:
 			o.dropReplica(g)
 		case g.settled() && g.partitionsUpToDate():
