@@ -78,8 +78,8 @@ build-macos: ## cross-compile bin/raftsman-darwin-arm64 and -amd64
 	for arch in arm64 amd64; do GOOS=darwin GOARCH=$$arch $(STATIC) -o bin/raftsman-darwin-$$arch ./cmd/raftsman || exit; done
 
 .PHONY: test-simulation
-test-simulation: ## one simulated hour of faults, from a fixed seed
-	RAFTSMAN_HOURS=1 $(MAKE) --no-print-directory simulate
+test-simulation: ## one simulated hour of faults from a fixed seed, without the operator
+	RAFTSMAN_HOURS=1 RAFTSMAN_OPERATOR=0 $(MAKE) --no-print-directory simulate
 
 .PHONY: test-race
 test-race: precompile ## the quick tests with the race detector
@@ -135,7 +135,7 @@ record-requests: prepare build build-etcd ## record what real clients send, for 
 	cd test/clients && go test -count=1 -parallel 8 -timeout 20m -v -run '^TestRecord$$' . -record
 
 .PHONY: simulate
-simulate: ## clusters in simulated time; RAFTSMAN_HOURS=20 of them, from RAFTSMAN_SEED=1 on
+simulate: ## clusters and their operator in simulated time; RAFTSMAN_HOURS=20 of them, from RAFTSMAN_SEED=1 on
 	$(TEST) -tags simulation -ldflags=-checklinkname=0 -v -timeout 0 ./internal/torture/simulation
 
 SOAK ?= test test-long simulate torture
@@ -161,7 +161,7 @@ fuzz-planted: ## plant known bugs in copies of the code; the fuzz targets must f
 mutations: ## plant bugs in copies of the code; the tests of its packages must find each
 	@./test/mutations/run.sh
 
-TORTURE ?= --processes --duration 10m $(if $(RAFTSMAN_SEED),--seed $(RAFTSMAN_SEED))
+TORTURE ?= --processes --operator --duration 10m $(if $(RAFTSMAN_SEED),--seed $(RAFTSMAN_SEED))
 
 .PHONY: torture
 torture: build ## torture a cluster of processes for ten minutes; TORTURE='--nodes 5 --seed 7 --duration 6h' for more

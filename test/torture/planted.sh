@@ -26,7 +26,7 @@ fi
 simulate() {
 	(cd "$work/tree" && go test -tags simulation -ldflags=-checklinkname=0 -c -o "$work/simulation.test" ./internal/torture/simulation)
 	mkdir -p "$work/tmp"
-	(cd "$work/tree/internal/torture/simulation" && TMPDIR=$work/tmp RAFTSMAN_SEED=1 RAFTSMAN_HOURS=10000 timeout "$limit" \
+	(cd "$work/tree/internal/torture/simulation" && TMPDIR=$work/tmp RAFTSMAN_SEED=1 RAFTSMAN_HOURS=10000 RAFTSMAN_OPERATOR=0 timeout "$limit" \
 		"$work/simulation.test" -test.v -test.timeout 0 -test.run 'TestSimulation$') >"$work/out" 2>&1 || true
 	sed -nE 's/^ +simulation_test\.go:[0-9]+: ([a-z-]+) at .*/\1/p' "$work/out" | sort | uniq -c | awk '{printf "%s %s, ", $1, $2}'
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
-// loseMajority destroys two nodes, possibly after a third has missed some steps. The inspection
+// loseMajority destroys two nodes, after a third has missed records and steps. The inspection
 // recovers the partitions, as health suggests.
 func (o *operator) loseMajority(ctx context.Context) error {
 	defer o.PauseLoad()()
@@ -23,11 +23,16 @@ func (o *operator) loseMajority(ctx context.Context) error {
 		return err
 	}
 	nodes := shuffled(o.rnd, o.Nodes())
-	if err := nodes[0].Halt(false, o.rnd); err != nil {
-		return err
+	survived := map[*topic]map[int32]int64{}
+	for _, t := range o.ledger.live() {
+		survived[t] = t.ends()
 	}
-	if o.rnd.IntN(3) > 0 {
-		o.someSteps(ctx)
+	if err := o.workWithout(ctx, nodes[0], false); err != nil {
+		return errors.Join(err, nodes[0].Start())
+	}
+	for t, ends := range survived {
+		t.survived = ends
+		o.noteSurvivors(ctx, t, nodes[3:])
 	}
 	if err := errors.Join(o.destroy(nodes[1]), o.destroy(nodes[2]), nodes[0].Start(), o.startReplacements(ctx, 0)); err != nil {
 		return err
@@ -39,6 +44,18 @@ func (o *operator) loseMajority(ctx context.Context) error {
 		return err
 	}
 	return violates(operationsEnd, errors.Join(o.command(ctx, "node decommission %d", nodes[1].ID()), o.command(ctx, "node decommission %d", nodes[2].ID())))
+}
+
+// noteSurvivors raises t.survived to what the voters on some running nodes report as committed.
+func (o *operator) noteSurvivors(ctx context.Context, t *topic, nodes []torture.Node) {
+	partitions, _ := o.partitions(ctx, t.name) // without a report, the lower bound stands
+	for _, p := range partitions {
+		for _, n := range nodes {
+			if s, err := o.replicaState(ctx, n, p); err == nil && !p.Moving && slices.Contains(p.InSync, n.ID()) {
+				t.survived[p.Partition] = max(t.survived[p.Partition], s.HighWatermark)
+			}
+		}
+	}
 }
 
 // findUnequalReplicas returns nil once no transaction can time out any more, and all replicas of each

@@ -11,5 +11,6 @@
 //
 // The operator keeps a ledger of the records in its own topics, and reports violations of the rules in
 // rules.go to the history. Procedures that lose a majority first pause the load and wait until all
-// replicas are equal. No acknowledged record may then be lost, so the history's checker stays strict.
+// replicas are equal. None of the load's records may then be lost, so the history's checker stays strict.
+// Only the ledger has records that a survivor has missed.
 package operator

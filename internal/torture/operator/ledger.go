@@ -17,6 +17,7 @@ import (
 type ledger struct {
 	topics  map[string]*topic
 	created int
+	written int      // numbers the records
 	deleted []string // marks of topics that should be gone from all disks
 }
 
@@ -26,8 +27,11 @@ type topic struct {
 	mark       string // starts each record's value; no other life has it
 	partitions int    // at its creation
 	records    map[position]string
-	exists     bool // its creation was confirmed
-	deleting   bool // its deletion was requested, and is not confirmed
+	// survived has, from the loss of a majority until the next write, the offset below which a survivor
+	// had a partition's records. Later records may be lost.
+	survived map[int32]int64
+	exists   bool // its creation was confirmed
+	deleting bool // its deletion was requested, and is not confirmed
 }
 
 type position struct {
@@ -55,30 +59,67 @@ func (l *ledger) hasRecords(p health.Partition) bool {
 
 // exercise writes a record to each partition of a topic, and then reads all its records back.
 func (o *operator) exercise(ctx context.Context, t *topic) error {
-	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
-	defer cancel()
 	partitions, err := o.partitions(ctx, t.name)
 	if err != nil || len(partitions) < t.partitions {
 		return violates(partitionsWork, errors.Join(fmt.Errorf("topic %s has %d partitions, and was created with %d", t.name, len(partitions), t.partitions), err))
 	}
+	return o.writeAndRead(ctx, t, len(partitions))
+}
+
+// exerciseOldPartitions exercises the partitions that have records. Unlike new ones, they must work
+// while a node is away.
+func (o *operator) exerciseOldPartitions(ctx context.Context) error {
+	for _, t := range o.ledger.live() {
+		if err := o.writeAndRead(ctx, t, len(t.ends())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ends returns the next offset of each partition that has records.
+func (t *topic) ends() map[int32]int64 {
+	ends := map[int32]int64{}
+	for at := range t.records {
+		ends[at.partition] = max(ends[at.partition], at.offset+1)
+	}
+	return ends
+}
+
+// acknowledge notes a record. After a recovery, its offset shows which records were lost.
+func (t *topic) acknowledge(at position, value string) error {
+	if end, recovered := t.survived[at.partition]; recovered && at.offset >= end {
+		maps.DeleteFunc(t.records, func(p position, _ string) bool { return p.partition == at.partition && p.offset >= at.offset })
+	}
+	delete(t.survived, at.partition)
+	if old, taken := t.records[at]; taken {
+		return violates(recordsStay, fmt.Errorf("%s/%d gives out offset %d again, which had %q", t.name, at.partition, at.offset, old))
+	}
+	t.records[at] = value
+	return nil
+}
+
+func (o *operator) writeAndRead(ctx context.Context, t *topic, partitions int) error {
+	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
 	client, err := o.Kafka(kgo.ConsumeTopics(t.name), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		return err
 	}
 	context.AfterFunc(ctx, client.Close) // a context does not end an idempotent produce
 	var records []*kgo.Record
-	for _, p := range partitions {
-		records = append(records, &kgo.Record{Topic: t.name, Partition: p.Partition, Value: fmt.Append(nil, t.mark, len(t.records)+len(records))})
+	for p := range int32(partitions) {
+		o.ledger.written++
+		records = append(records, &kgo.Record{Topic: t.name, Partition: p, Value: fmt.Append(nil, t.mark, o.ledger.written)})
 	}
 	for _, r := range client.ProduceSync(ctx, records...) {
 		at := position{r.Record.Partition, r.Record.Offset}
 		if r.Err != nil {
 			return violates(partitionsWork, fmt.Errorf("write to %s/%d: %w", t.name, at.partition, r.Err))
 		}
-		if old, taken := t.records[at]; taken {
-			return violates(recordsStay, fmt.Errorf("%s/%d gives out offset %d again, which had %q", t.name, at.partition, at.offset, old))
+		if err := t.acknowledge(at, string(r.Record.Value)); err != nil {
+			return err
 		}
-		t.records[at] = string(r.Record.Value)
 	}
 	return t.readBack(ctx, client)
 }

@@ -7,35 +7,53 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"path/filepath"
 	"strings"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/torture"
 )
 
-// findLeftovers returns an error for an etcd key, an open raft group or a segment of something deleted.
+// findLeftovers returns an error for an etcd key, a replica, a file or a goroutine of something deleted.
 func (o *operator) findLeftovers(ctx context.Context) error {
 	groups, err := o.liveRaftGroups(ctx)
 	if err != nil {
 		return err
 	}
+	open := 0
 	for _, n := range o.Nodes() {
-		var dump cluster.Evidence
-		if err := o.Get(ctx, n, "/cluster/view", &dump); err != nil {
+		replicas, err := o.replicas(ctx, n)
+		if err != nil {
 			return err
 		}
-		for _, r := range dump.Replicas {
-			if id := cluster.DecodeRaftGroupID(r.Topic, r.TopicID, r.Partition); r.Slot == 0 && r.Term > 0 && !groups[id] {
-				return fmt.Errorf("%s runs replica %d of %s, which was deleted", n, r.Replica, id)
+		// The manual allows a node to keep the files of topics whose tombstones it has missed.
+		keepsFiles := o.missedAWeek[n.ID()]
+		for _, r := range replicas {
+			if r.Slot != 0 {
+				continue // a partition in a shard
+			}
+			if r.Term > 0 {
+				open++
+			}
+			if id := cluster.DecodeRaftGroupID(r.Topic, r.TopicID, r.Partition); !groups[id] && (r.Term > 0 || !keepsFiles) {
+				return fmt.Errorf("%s has replica %d of %s, which was deleted (open: %t)", n, r.Replica, id, r.Term > 0)
 			}
 		}
-		if err := o.findDeletedRecords(n.Disk().FS, vfs.Join(n.Disk().Dir, "partitions")); err != nil {
+		if err := o.findDeletedRecords(n.Disk().FS, n.Disk().Dir); err != nil && !keepsFiles {
 			return fmt.Errorf("%s: %w", n, err)
 		}
 	}
-	return nil
+	return o.findLeftoverGoroutines(open)
+}
+
+// replicas returns a node's replicas, open or not, and the partitions in its shards.
+func (o *operator) replicas(ctx context.Context, n torture.Node) ([]cluster.ReplicaEvidence, error) {
+	var dump cluster.Evidence
+	err := o.Get(ctx, n, "/cluster/view", &dump)
+	return dump.Replicas, err
 }
 
 // liveRaftGroups returns the raft groups of existing topics, or an error for a key of any other.
@@ -73,6 +91,9 @@ func (o *operator) liveRaftGroups(ctx context.Context) (map[cluster.RaftGroupID]
 
 // findDeletedRecords searches a file or a directory for the records of deleted topics.
 func (o *operator) findDeletedRecords(fsys vfs.FS, path string) error {
+	if filepath.Base(path) == "wal" {
+		return nil // all replicas share its files, which are recycled
+	}
 	info, err := fsys.Stat(path)
 	if err != nil {
 		return nil // the node has just removed it

@@ -46,17 +46,18 @@ var procedures = []action{
 
 type operator struct {
 	torture.Access
-	rnd     *rand.Rand
-	ledger  ledger
-	limited map[int32]bool // nodes with a low --max-replicas
-	factor  int            // the highest replication factor that was requested
-	losses  losses
-	failed  bool // after a violation the cluster's state is unknown
+	rnd         *rand.Rand
+	ledger      ledger
+	limited     map[int32]bool // nodes with a low --max-replicas
+	missedAWeek map[int32]bool // nodes that were away while tombstones expired
+	factor      int            // the highest replication factor that was requested
+	losses      losses
+	failed      bool // after a violation the cluster's state is unknown
 }
 
 // New is a torture.Config.NewOperator.
 func New(a torture.Access) torture.Operator {
-	return &operator{Access: a, ledger: ledger{topics: map[string]*topic{}}, limited: map[int32]bool{}, factor: 3}
+	return &operator{Access: a, ledger: ledger{topics: map[string]*topic{}}, limited: map[int32]bool{}, missedAWeek: map[int32]bool{}, factor: 3}
 }
 
 // Actions implements torture.Operator.

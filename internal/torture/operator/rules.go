@@ -25,7 +25,7 @@ const (
 	requestsHold rule = "request-ignored"
 	// Following the remedies that health prints leads to a healthy cluster.
 	remediesWork rule = "remedy-failed"
-	// No file, etcd key or raft group belongs to something that was deleted.
+	// No file, etcd key, raft group or goroutine belongs to something that was deleted.
 	noLeftovers rule = "leftover"
 )
 

@@ -67,8 +67,14 @@ func schedule(ctx context.Context, seed uint64, length time.Duration, dir, histo
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, c.close()) }()
+	stopCounting := c.etcd.countSplits(ctx)
+	defer func() {
+		if splits, merges := stopCounting(); report != nil && report.Steps != nil {
+			report.Steps["finished splits"], report.Steps["finished merges"] = splits, merges
+		}
+	}()
 	var newOperator func(torture.Access) torture.Operator
-	if os.Getenv("RAFTSMAN_OPERATOR") != "" {
+	if os.Getenv("RAFTSMAN_OPERATOR") != "0" {
 		newOperator = operator.New
 	}
 	return torture.Run(ctx, torture.Config{

@@ -5,10 +5,12 @@ package simulation
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -38,7 +40,7 @@ func TestSimulation(t *testing.T) {
 		length := min(left, time.Hour)
 		report := one(t, seed, length)
 		if report == nil {
-			return
+			break
 		}
 		seed++
 		simulated += length
@@ -49,8 +51,8 @@ func TestSimulation(t *testing.T) {
 			actions[name] += n
 		}
 	}
-	if len(actions) > 0 {
-		fmt.Fprintln(os.Stderr, "actions of the operator:", actions)
+	for _, name := range slices.Sorted(maps.Keys(actions)) {
+		fmt.Fprintf(os.Stderr, "%6d %s\n", actions[name], name)
 	}
 }
 

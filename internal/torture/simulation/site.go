@@ -7,7 +7,9 @@ import (
 	"context"
 	"io"
 	"net"
+	"runtime/pprof"
 	"slices"
+	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -70,6 +72,13 @@ func (c *cluster) Command(ctx context.Context, args ...string) ([]byte, error) {
 		return conn, err
 	})
 	return out.Bytes(), err
+}
+
+// Goroutines returns the stacks of all nodes' goroutines.
+func (c *cluster) Goroutines() (string, error) {
+	var stacks strings.Builder
+	err := pprof.Lookup("goroutine").WriteTo(&stacks, 2)
+	return stacks.String(), err
 }
 
 func (m *member) ID() int32          { return int32(m.at) }

@@ -1,0 +1,35 @@
+package operator
+
+import (
+	"fmt"
+	"strings"
+)
+
+// replicaLoops are the functions that run once for each open replica. They own its other
+// goroutines.
+var replicaLoops = []string{
+	"raft.(*Raft).run",
+	"raft.(*Raft).runFSM",
+	"raftnet.(*Transport).answers",
+	"replication.(*Group).run",
+	"partition.(*group).run",
+}
+
+// findLeftoverGoroutines compares the goroutines with the number of open replicas, on a site that can
+// list its goroutines.
+func (o *operator) findLeftoverGoroutines(replicas int) error {
+	site, ok := o.Site.(interface{ Goroutines() (string, error) })
+	if !ok {
+		return nil
+	}
+	stacks, err := site.Goroutines()
+	if err != nil {
+		return err
+	}
+	for _, loop := range replicaLoops {
+		if n := strings.Count(stacks, loop+"("); n != replicas {
+			return fmt.Errorf("%d goroutines run %s for %d open replicas", n, loop, replicas)
+		}
+	}
+	return nil
+}
