@@ -45,6 +45,9 @@ type Net struct {
 // SetLevel says what level the cluster is at: see package level.
 func (n *Net) SetLevel(level int) { n.level.Store(int32(level)) }
 
+// Level returns what SetLevel has set.
+func (n *Net) Level() int { return int(n.level.Load()) }
+
 // Life tells this process from one before it.
 func (n *Net) Life() uint64 { return n.life }
 

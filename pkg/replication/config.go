@@ -93,8 +93,8 @@ type Config struct {
 	CatchUpRate int64
 	// MoveRate is how many bytes this node sends in a second, and how many it
 	// receives, to bring new replicas up, all of them together: learners that a
-	// Target asks for (default 50 MiB; negative: unlimited). What is written while
-	// they are nearly there is not counted.
+	// Target asks for (default 50 MiB; negative: unlimited). The sender does not count
+	// what their groups commit meanwhile, and from feature level 6 on neither does the receiver.
 	MoveRate int64
 	// CatchUps is how many followers are sent segments at once (default 2).
 	CatchUps int

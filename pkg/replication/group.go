@@ -100,6 +100,7 @@ type Group struct {
 	lingers   atomic.Pointer[time.Time]     // nil: nothing was sent yet
 	pace      atomic.Pointer[proposalLimit] // nil: proposals are not slowed down
 	pursuits  pursuits
+	credits   moveCredits
 	receiving receiving
 	wanted    wanted
 

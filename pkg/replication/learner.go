@@ -13,8 +13,7 @@ import (
 // A new replica is a learner until it has caught up. What it needs of the past is
 // paced, apart from what followers need that lag, so that a move disturbs no
 // client: segments at both ends, by Config.MoveRate each, entries of the log where
-// they are sent. There is no exception for a partition that is written faster than
-// that: its move ends when it is written less, or the rate is raised.
+// they are sent. What the group commits meanwhile is exempt (moveCredits).
 
 // moveThrottles are a node's, of all its groups.
 type moveThrottles struct{ out, in *pace.Limiter }
@@ -71,7 +70,7 @@ func (g *Group) paceHistory(ctx context.Context, follower, last uint64, bytes in
 	if last >= g.raft.LastIndex() || !g.isLearner(follower) || g.lacksLittle(last) {
 		return nil
 	}
-	return g.host.moves.out.Wait(ctx, int64(bytes))
+	return awaitCharge(ctx, g.host.moves.out, g.credits.charge(follower, int64(bytes)))
 }
 
 // shorten takes a snapshot, and keeps no more of the log than the voters that are

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/raftnet"
 )
@@ -226,24 +227,11 @@ func (h *Host) throttleIn(g *Group) *pace.Limiter {
 // partition meanwhile, and never catch up.
 func (h *Host) fetchFrom(ctx context.Context, node int32, token uint64, watch *receiveWatch, throttle *pace.Limiter) Fetch {
 	part := func(file int64, p []byte, off int64) error {
-		if throttle != nil {
-			if err := throttle.Wait(ctx, int64(len(p))); err != nil {
-				return err
-			}
-		}
 		msg := binary.BigEndian.AppendUint64(nil, token)
 		msg = binary.BigEndian.AppendUint64(msg, uint64(file))
 		msg = binary.BigEndian.AppendUint64(msg, uint64(off))
 		msg = binary.BigEndian.AppendUint32(msg, uint32(len(p)))
-		got, err := h.net.Call(ctx, node, raftnet.Bulk, byte(kindFetch), msg)
-		if err != nil {
-			return err
-		}
-		if len(got) != len(p) {
-			return io.ErrUnexpectedEOF
-		}
-		copy(p, got)
-		return nil
+		return h.fetchPart(ctx, node, msg, p, throttle)
 	}
 	return func(file int64, p []byte, off int64) (int, error) {
 		errs := make([]error, (len(p)+fetchBytes-1)/fetchBytes)
@@ -264,4 +252,28 @@ func (h *Host) fetchFrom(ctx context.Context, node int32, token uint64, watch *r
 		}
 		return done, nil
 	}
+}
+
+// fetchPart fills p with the response to a fetch request. If there is a throttle, it then waits for the
+// bytes that the leader has charged, or for all of them while the leader may be too old to say.
+func (h *Host) fetchPart(ctx context.Context, node int32, request, p []byte, throttle *pace.Limiter) error {
+	kind, size := kindFetch, len(p)
+	if throttle != nil && h.net.Level() >= featurelevel.Merges {
+		kind, size = kindMoveFetch, len(p)+chargeLen
+	}
+	got, err := h.net.Call(ctx, node, raftnet.Bulk, byte(kind), request)
+	if err != nil {
+		return err
+	}
+	if len(got) != size {
+		return io.ErrUnexpectedEOF
+	}
+	charged := int64(copy(p, got))
+	if throttle == nil {
+		return nil
+	}
+	if kind == kindMoveFetch {
+		charged = min(charged, int64(binary.BigEndian.Uint32(got[len(p):])))
+	}
+	return awaitCharge(ctx, throttle, charged)
 }

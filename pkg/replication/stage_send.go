@@ -165,15 +165,8 @@ func (s *stageSender) isMove() bool { return s.throttle == s.g.host.moves.out }
 // that is more than their share of the node's: a follower that is in sync is sent
 // all of it too. grown is what was written in a time, and sent in the round after.
 func (s *stageSender) keepUp(grown int64, in time.Duration) {
-	rate := s.throttle.Rate
-	if s.isMove() {
-		if rate > 0 && in > 0 && float64(grown)/in.Seconds() > float64(rate)/2 {
-			s.g.log.Warn("a partition is written almost as fast as its new replica is filled", "do", "raise --rebalance-rate, or the move will not finish",
-				"peer", s.peer, "bytes_per_second", int64(float64(grown)/in.Seconds()), "rebalance_rate", rate)
-		}
-		return
-	}
-	if rate = s.g.host.throttle.Rate; rate <= 0 || in <= 0 {
+	rate := s.g.host.throttle.Rate
+	if s.isMove() || rate <= 0 || in <= 0 {
 		return
 	}
 	want := int64(2 * float64(grown) / in.Seconds())
@@ -229,11 +222,19 @@ type round struct {
 	told time.Time
 }
 
-// read answers one fetch, when the throttle lets it pass.
-func (r *round) read(file, off int64, n int) ([]byte, error) {
+// charge returns how many bytes of a fetch count against the throttle.
+func (r *round) charge(n int64) int64 {
+	if s := r.sender; r.throttle == s.g.host.moves.out {
+		return s.g.credits.charge(s.peer, n)
+	}
+	return n
+}
+
+// read answers one fetch, when the throttle lets its charged bytes pass.
+func (r *round) read(file, off int64, n int, charged int64) ([]byte, error) {
 	s := r.sender
 	r.idle.Reset(stageIdle)
-	if err := r.throttle.Wait(r.ctx, int64(n)); err != nil {
+	if err := awaitCharge(r.ctx, r.throttle, charged); err != nil {
 		return nil, err
 	}
 	r.mu.Lock()
@@ -245,7 +246,7 @@ func (r *round) read(file, off int64, n int) ([]byte, error) {
 		r.cancel(why)
 		return nil, why
 	}
-	buf := make([]byte, n)
+	buf := make([]byte, n, n+chargeLen)
 	if got, err := r.src.ReadAt(file, buf, off); got < n {
 		if err == nil {
 			err = io.ErrUnexpectedEOF

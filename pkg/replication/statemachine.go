@@ -75,6 +75,9 @@ func (f fsm) ApplyBatch(entries []*raft.Log) []any {
 	f.group.applying.Store(int64(f.group.host.uptime()))
 	responses := f.StateMachine.ApplyBatch(entries)
 	f.group.applying.Store(0)
+	for _, l := range entries {
+		f.group.credits.written.Add(int64(len(l.Data)))
+	}
 	if shared, ok := f.group.store.(sharedStore); ok && len(entries) > 0 {
 		shared.Applied(entries[len(entries)-1].Index)
 	}
