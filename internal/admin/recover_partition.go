@@ -15,6 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica"
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 // SurvivorState is what a node knows of its replica of a partition, for whoever
@@ -94,7 +95,7 @@ type RecoverRequest struct {
 // termGap is how far the terms of the new group are above those that anybody
 // left has heard of: the lost ones may have had elections of their own, one term
 // each, and a client that saw such a term takes no lower one for news.
-const termGap = 1000
+const termGap = replication.TermGap
 
 // survivor describes the own replica of a partition.
 func (o *Service) survivor(topic string, index int32) (SurvivorState, error) {

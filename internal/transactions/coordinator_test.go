@@ -19,6 +19,7 @@ import (
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 // world is a log and partitions, with a coordinator that can fail over at any step.
@@ -322,4 +323,35 @@ func TestLimits(t *testing.T) {
 			w.Errorf("more partitions than a record holds: %v", err)
 		}
 	})
+}
+
+func TestNewProducerIDAfterLostRecords(t *testing.T) {
+	for _, ongoing := range []bool{false, true} {
+		inWorld(t, func(w *world) {
+			old := must(w.initAs("id", txn.Nobody))
+			if ongoing {
+				must(w.enlist(old, left))
+			}
+			kept := len(w.batches)
+			for range 5 {
+				must(w.initAs("id", txn.Nobody))
+			}
+			synctest.Wait()
+			w.batches, w.term = w.batches[:kept], w.term+replication.TermGap
+			w.elect()
+			time.Sleep(2 * time.Minute) // a timeout stores the id again, in the new term
+			w.elect()
+			fresh := must(w.initAs("id", txn.Nobody))
+			if fresh.ID == old.ID {
+				w.Errorf("ongoing=%t: producer %+v was given out before", ongoing, fresh)
+			}
+			if _, err := w.initAs("id", old); !errors.Is(err, kerr.ProducerFenced) {
+				w.Errorf("the old producer: %v", err)
+			}
+			w.elect()
+			if next := must(w.initAs("id", txn.Nobody)); next.ID != fresh.ID {
+				w.Errorf("an ordinary election has replaced producer %+v by %+v", fresh, next)
+			}
+		})
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 // session is the state from one load of the log until the term ends or a write fails.
@@ -75,7 +76,8 @@ func (s *session) serve(ctx context.Context) {
 }
 
 func (s *session) env(spare int64) txn.Env {
-	return txn.Env{Now: s.Now(), Term: s.Term, SpareID: spare}
+	// A recovery and an accepted rollback both raise the term by more than TermGap.
+	return txn.Env{Now: s.Now(), Term: s.Term, SpareID: spare, IntactSince: s.Term - min(s.Term, replication.TermGap)}
 }
 
 // store makes a state the id's and appends it. mu is held, and the session is not over.

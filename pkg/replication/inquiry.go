@@ -22,10 +22,12 @@ const (
 	inquiryBatch    = 4096 // replicas in one message
 	// inquiryWorkers finish at once, so that their writes share fsyncs.
 	inquiryWorkers = 64
-	// termGap lifts a group above the terms that all its voters may have forgotten. Clients
-	// ignore a leader whose term is below one that they have seen.
-	termGap = 1000
 )
+
+// TermGap is the least by which a group's term rises when the group may have lost committed entries.
+// That lifts it above the terms that all its voters may have forgotten: clients ignore a leader whose
+// term is below one that they have seen.
+const TermGap = 1000
 
 // testimony is what a replica tells one that was rolled back.
 type testimony struct {
@@ -100,7 +102,7 @@ func (q inquiry) conclude() (f floor, term uint64, ok bool) {
 	if slices.Equal(f.voters, []uint64{q.self}) {
 		// Nobody else can have what a sole voter lost, unless the group has grown since.
 		ok = q.bounded && f.end == q.own.end() && slices.Contains(q.target, q.self) && q.answered(q.target)
-		return f, term + termGap, ok
+		return f, term + TermGap, ok
 	}
 	isolated := 0
 	for _, id := range f.voters {
@@ -117,7 +119,7 @@ func (q inquiry) conclude() (f floor, term uint64, ok bool) {
 		}
 	}
 	if isolated > tolerated && q.lossy {
-		return f, term + termGap, q.answered(f.voters)
+		return f, term + TermGap, q.answered(f.voters)
 	}
 	return f, term, len(f.voters) > 0 && isolated <= tolerated && q.answered(f.voters)
 }

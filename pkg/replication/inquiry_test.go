@@ -17,11 +17,11 @@ func TestInquiryConcludes(t *testing.T) {
 		"all answer":                     {inquiry{answers: answers{2: at(5, 20, three...), 3: at(4, 90, three...)}}, 20, 5},
 		"one is silent":                  {inquiry{answers: answers{2: at(5, 20, three...)}}, 0, 0},
 		"another one was rolled back":    {inquiry{answers: answers{2: at(5, 20, three...), 3: isolated}}, 0, 0},
-		"and the loss is accepted":       {inquiry{answers: answers{2: at(5, 20, three...), 3: isolated}, lossy: true}, 20, 5 + termGap},
+		"and the loss is accepted":       {inquiry{answers: answers{2: at(5, 20, three...), 3: isolated}, lossy: true}, 20, 5 + TermGap},
 		"accepted, and one is silent":    {inquiry{answers: answers{3: isolated}, lossy: true}, 0, 0},
 		"a voter was added since":        {inquiry{answers: answers{2: at(5, 20, 1, 2, 4), 3: at(4, 15, three...)}}, 0, 0},
 		"and it answers":                 {inquiry{answers: answers{2: at(5, 20, 1, 2, 4), 4: at(6, 21, 1, 2, 4)}}, 21, 6},
-		"the only voter":                 {inquiry{own: at(2, 10, 1), target: []uint64{1}, bounded: true}, 10, 2 + termGap},
+		"the only voter":                 {inquiry{own: at(2, 10, 1), target: []uint64{1}, bounded: true}, 10, 2 + TermGap},
 		"which may have got company":     {inquiry{own: at(2, 10, 1), target: []uint64{1}}, 0, 0},
 		"which has, and that one silent": {inquiry{own: at(2, 10, 1), target: []uint64{1, 2}, bounded: true}, 0, 0},
 	} {

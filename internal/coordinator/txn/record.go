@@ -15,9 +15,10 @@ import (
 const (
 	valueVersion = 1
 
-	tagNumber  = 10000 // of the value: i64
-	tagLast    = 10001 // of the value: i64 producer id, i16 epoch
-	tagTopicID = 10000 // of a topic: text
+	tagNumber   = 10000 // of the value: i64
+	tagLast     = 10001 // of the value: i64 producer id, i16 epoch
+	tagInitTerm = 10002 // of the value, optional: u64
+	tagTopicID  = 10000 // of a topic: text
 )
 
 // MaxID bounds the bytes of a transactional id, whose length has 16 bits in a key.
@@ -46,6 +47,7 @@ func (s State) Value() []byte {
 	}
 	v.UnknownTags.Set(tagNumber, be.AppendUint64(nil, uint64(s.Number)))
 	v.UnknownTags.Set(tagLast, be.AppendUint16(be.AppendUint64(nil, uint64(s.Last.ID)), uint16(s.Last.Epoch)))
+	v.UnknownTags.Set(tagInitTerm, be.AppendUint64(nil, s.InitTerm))
 	return v.AppendTo(nil)
 }
 
@@ -81,6 +83,9 @@ func decodeValue(value []byte) (s State, err error) {
 		Producer: Producer{v.ProducerID, v.ProducerEpoch}, Last: Producer{int64(be.Uint64(last)), int16(be.Uint16(last[8:]))},
 		Timeout: time.Duration(v.TimeoutMillis) * time.Millisecond, Phase: v.State, Number: int64(be.Uint64(number)),
 		Started: v.StartTimestamp, Updated: v.LastUpdateTimestamp,
+	}
+	if term := tag(&v.UnknownTags, tagInitTerm); len(term) == 8 {
+		s.InitTerm = be.Uint64(term)
 	}
 	if !s.Known() || s.Producer.Epoch < 0 || s.Phase < Empty || s.Phase > CompleteAbort || s.Phase == Ongoing && s.Exhausted() {
 		return s, fmt.Errorf("producer %d with epoch %d cannot be in state %d", v.ProducerID, v.ProducerEpoch, v.State)

@@ -70,6 +70,7 @@ type State struct {
 	Partitions []Partition // ordered
 	Started    int64       // ms; -1 before the first transaction
 	Updated    int64       // ms
+	InitTerm   uint64      // the coordinator's term at the last Init; 0 if the record does not say
 }
 
 // Unknown is the state of an id that is not stored.

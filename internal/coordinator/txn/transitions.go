@@ -21,6 +21,8 @@ type Env struct {
 	Now     time.Time
 	Term    uint64 // of the coordinator
 	SpareID int64  // a producer id that was never used, or -1
+	// IntactSince is a term since which the log has certainly lost no committed record.
+	IntactSince uint64
 }
 
 // Step is the result of a transition.
@@ -38,7 +40,8 @@ func (s State) changed(env Env) Step {
 }
 
 // Init gives the id to a new producer or, if the caller names itself, a new epoch to its holder
-// (KIP-360). It first aborts an ongoing transaction.
+// (KIP-360). It first aborts an ongoing transaction. If the log may have lost records since the last
+// Init, partitions may have fenced any epoch of the producer id, so the id gets a new one.
 func (s State) Init(env Env, caller Producer, timeout time.Duration) (Step, error) {
 	switch {
 	case s.Known() && caller != Nobody && caller != s.Producer && caller != s.Last:
@@ -52,7 +55,7 @@ func (s State) Init(env Env, caller Producer, timeout time.Duration) (Step, erro
 	}
 	retry := caller != Nobody && caller == s.Last
 	switch {
-	case !s.Known() || s.Exhausted() || !retry && s.Producer.Epoch == maxEpoch:
+	case !s.Known() || s.Exhausted() || s.InitTerm < env.IntactSince || !retry && s.Producer.Epoch == maxEpoch:
 		if env.SpareID < 0 {
 			return Step{}, ErrNeedsID
 		}
@@ -60,7 +63,7 @@ func (s State) Init(env Env, caller Producer, timeout time.Duration) (Step, erro
 	case !retry:
 		s.Producer.Epoch++
 	}
-	s.Last, s.Timeout, s.Phase, s.Started = caller, timeout, Empty, -1
+	s.Last, s.Timeout, s.Phase, s.Started, s.InitTerm = caller, timeout, Empty, -1, env.Term
 	return s.changed(env), nil
 }
 
