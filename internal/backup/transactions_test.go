@@ -269,6 +269,13 @@ func TestTransactionAcrossBackups(t *testing.T) {
 		t.Errorf("a disturbed cut: %v", err)
 	}
 
+	// Nor does it count if the offsets came from a leader that has been deposed.
+	src.broker = func(node int32) kmsg.Requestor { return laterEpochs{client.Broker(int(node))} }
+	cutter := creator{src: src, opts: CreateOptions{Topics: []string{"t"}, NoGroups: true}}
+	if _, err := cutter.tryCut(ctx, &Manifest{ID: "deposed"}, time.Minute); err == nil || !strings.Contains(err.Error(), "t/0 had no stable leader") {
+		t.Errorf("a cut with a deposed leader: %v", err)
+	}
+
 	src.broker = func(node int32) kmsg.Requestor { return withoutHolds{client.Broker(int(node))} }
 	for topic, want := range map[string]string{"t": errNoHolds.Error(), "table": errNoHolds.Error(), "plain": ""} {
 		maker := creator{place: tempPlace(t), src: src, opts: CreateOptions{Topics: []string{topic}, ObjectBytes: MinObjectBytes, LeaderWait: patience, Now: time.Now}}
@@ -291,4 +298,21 @@ func (s holdSpy) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 		*s.token = h.Token
 	}
 	return s.Requestor.Request(ctx, req)
+}
+
+// laterEpochs confirms each leadership with the next epoch, as a newly elected leader would.
+type laterEpochs struct{ kmsg.Requestor }
+
+func (s laterEpochs) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := s.Requestor.Request(ctx, req)
+	if list, ok := resp.(*kmsg.ListTransactionsResponse); ok && err == nil {
+		if all, ok := txn.LeadershipsOf(list); ok {
+			for i := range all {
+				all[i].Epoch++
+			}
+			list.UnknownTags = kmsg.Tags{}
+			txn.AddLeaderships(list, all)
+		}
+	}
+	return resp, err
 }

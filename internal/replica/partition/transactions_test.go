@@ -374,3 +374,15 @@ func FuzzSteps(f *testing.F) {
 		}
 	})
 }
+
+func TestRepeatedMarkerTakesNoOffset(t *testing.T) {
+	r := newTransactor(t)
+	if err := r.write(txn(1, 0, 1), "k", "v"); err != nil {
+		t.Fatal(err)
+	}
+	first := r.end(txn(1, 0, 1), true)
+	r.restart()
+	if again := r.end(txn(1, 0, 1), true); first.base < 0 || again.base >= 0 || again.err != nil {
+		t.Errorf("the marker: %+v; its repetition: %+v", first, again)
+	}
+}
