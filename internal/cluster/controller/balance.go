@@ -32,6 +32,10 @@ func balance(w *world) {
 	if !w.calm() || w.budget <= 0 || len(w.takers) < 2 {
 		return
 	}
+	defer w.narrowTakers((*node).wantsReplicas)()
+	if len(w.takers) == 0 {
+		return
+	}
 	w.spreadRacks()
 	for _, system := range []bool{false, true} {
 		b, before := balancer{world: w, system: system}, len(w.changes)
@@ -40,7 +44,7 @@ func balance(w *world) {
 		for w.budget > 0 && b.levelBytes() {
 		}
 		if len(w.changes) == before && !system && w.moving == 0 {
-			b.splitToLevel()
+			b.levelShards()
 		}
 		if len(w.changes) > before || len(w.facts.Replicas) == 0 {
 			return
@@ -78,7 +82,7 @@ func (w *world) spreadRacks() {
 		if most < 2 || !w.movable(g) {
 			continue
 		}
-		to := w.best(g.nodes, here, g.bytes)
+		to := w.best(g.nodes, here, g.weight(), g.bytes)
 		if to == nil || here[to.rack.index]+2 > most {
 			continue
 		}
@@ -109,8 +113,9 @@ func (w *world) move(g *raftGroup, index int, to *node, why string) {
 // balancer finds what to move from one node to another.
 type balancer struct {
 	*world
-	system bool                   // partitions of the system may move too
-	on     map[*node][]*raftGroup // movable raft groups by their nodes; made when it is needed
+	system   bool                   // partitions of the system may move too
+	pairwise bool                   // even out pairs of nodes, because the average is out of reach
+	on       map[*node][]*raftGroup // movable raft groups by their nodes; made when it is needed
 }
 
 func (b *balancer) index() {
@@ -220,7 +225,7 @@ func (b *balancer) give(from *node, takers []*node, why string, want wanted, fit
 		if g.touched {
 			continue
 		}
-		r := b.reach(g, from, racks, takers, want)
+		r := b.reach(g, g.weight(), from, racks, takers, want)
 		if r > rank || r == len(takers) {
 			continue
 		}
@@ -261,8 +266,9 @@ func (b *balancer) byRack(from *node, takers []*node, want wanted) (racks []choi
 	return racks
 }
 
-// reach returns the rank of the best taker for from's replica of a raft group, or len(takers).
-func (b *balancer) reach(g *raftGroup, from *node, racks []choice, takers []*node, want wanted) int {
+// reach returns the rank of the best taker for from's replica of a raft group, or len(takers). weight
+// is how many of its partitions would move.
+func (b *balancer) reach(g *raftGroup, weight int, from *node, racks []choice, takers []*node, want wanted) int {
 	best := len(takers)
 	for _, c := range racks {
 		if c.rack != from.rack {
@@ -283,7 +289,11 @@ func (b *balancer) reach(g *raftGroup, from *node, racks []choice, takers []*nod
 			if rank >= best {
 				break
 			}
-			if to := takers[rank]; want(to, g.bytes, g.weight()) && to.holds(g.bytes) && !slices.Contains(g.nodes, to) {
+			to := takers[rank]
+			if from == g.nodes[0] && !to.wantsLeads() {
+				continue
+			}
+			if want(to, g.bytes, weight) && to.holds(weight, g.bytes) && !slices.Contains(g.nodes, to) {
 				best = rank
 				break
 			}

@@ -6,8 +6,8 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
-// splitSlack is how far a node's replicas or leaderships may be from the average, in percent, before
-// a shard is split for that.
+// splitSlack is how far a node's replicas or leaderships may be from the average, and from
+// another node's, in percent, before a shard is split for that.
 const splitSlack = 10
 
 // outliers returns a test for the nodes that are too far from the average of those that take replicas.
@@ -22,37 +22,58 @@ func (w *world) outliers(of func(*node) int) func(*node) bool {
 	}
 }
 
+// farApart reports whether evening out two nodes' loads is worth a split. Their distance from the
+// average does not tell, because racks, limits and operators can keep other nodes far from it.
+func farApart(high, low int) bool { return high-low >= 2 && 100*(high-low) > splitSlack*high }
+
 // spare is how many replicas can go from one node to another without either passing the average,
 // after which some would have to be moved a second time.
-func (w *world) spare(from, to *node) int {
-	sum, n := 0, len(w.takers)
-	for _, taker := range w.takers {
+func (b *balancer) spare(from, to *node) int {
+	gap := from.replicas - to.replicas
+	if b.pairwise && farApart(from.replicas, to.replicas) {
+		return gap / 2
+	}
+	sum, n := 0, len(b.takers)
+	for _, taker := range b.takers {
 		sum += taker.replicas
 	}
-	return min(from.replicas-sum/n, (sum+n-1)/n-to.replicas, (from.replicas-to.replicas)-1)
+	return min(from.replicas-sum/n, (sum+n-1)/n-to.replicas, gap-1)
+}
+
+// levelShards plans one split or move when no whole shard brings two nodes closer to the average.
+func (b *balancer) levelShards() {
+	if len(b.shards) == 0 || b.splitToLevel() {
+		return
+	}
+	if b.pairwise = true; !b.level() {
+		b.splitToLevel()
+	}
 }
 
 // splitToLevel splits off as many partitions as level needs to move, if no whole shard is small
-// enough.
-func (b *balancer) splitToLevel() {
+// enough. It reports whether it found any.
+func (b *balancer) splitToLevel() bool {
 	off := b.outliers(func(n *node) int { return n.replicas })
 	takers := slices.Clone(b.takers)
 	slices.SortStableFunc(takers, byReplicas)
 	for _, from := range b.givers(byReplicas) {
-		want := func(to *node, _ int64, _ int) bool { return from.replicas-to.replicas >= 2 && (off(from) || off(to)) }
+		want := func(to *node, _ int64, _ int) bool {
+			return farApart(from.replicas, to.replicas) && (off(from) || off(to)) && b.spare(from, to) > 0
+		}
 		racks := b.byRack(from, takers, want)
 		if len(racks) == 0 {
 			continue
 		}
 		b.index()
 		for _, g := range b.on[from] {
-			if rank := b.reach(g, from, racks, takers, want); rank < len(takers) && len(g.partitions) > 1 {
-				n := min(max(b.spare(from, takers[rank]), 1), len(g.partitions)-1)
+			if rank := b.reach(g, 1, from, racks, takers, want); rank < len(takers) && len(g.partitions) > 1 {
+				n := min(b.spare(from, takers[rank]), takers[rank].vacancies(), len(g.partitions)-1)
 				b.split(g, g.partitions[:n], "no whole shard can balance the nodes")
-				return
+				return true
 			}
 		}
 	}
+	return false
 }
 
 // reorderShards gives up to room shards of several partitions another preferred leader, where
@@ -74,7 +95,7 @@ func (w *world) reorderShards(room int) {
 // leastPreferred returns the index of the replica whose node could lead, and leads the least.
 func (g *raftGroup) leastPreferred() (best int) {
 	for i, n := range g.nodes {
-		if n.takes() && n.leads < g.nodes[best].leads {
+		if n.wantsLeads() && n.leads < g.nodes[best].leads {
 			best = i
 		}
 	}
@@ -90,7 +111,8 @@ func (w *world) splitToLead() {
 	var best *raftGroup
 	most := 1
 	for _, g := range w.shards {
-		if gap := g.nodes[0].leads - g.nodes[g.leastPreferred()].leads; gap > most && len(g.partitions) > 1 && w.movable(g) {
+		high, low := g.nodes[0].leads, g.nodes[g.leastPreferred()].leads
+		if gap := high - low; gap > most && farApart(high, low) && len(g.partitions) > 1 && w.movable(g) {
 			best, most = g, gap
 		}
 	}

@@ -48,7 +48,7 @@ func (w *world) addReplicas(g *raftGroup, want int) (obstacle string) {
 	}
 	nodes, replicas := slices.Clone(g.nodes), slices.Clone(g.Replicas)
 	for range missing {
-		to := w.best(nodes, w.here, g.bytes)
+		to := w.destination(g, nodes, w.here)
 		if to == nil {
 			return fmt.Sprintf("no further ready node has room for %s: add or undrain one, or check --max-replicas and the disks", g.ID)
 		}

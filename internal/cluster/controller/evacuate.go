@@ -11,6 +11,7 @@ import (
 // evacuate replaces the replicas on nodes that are decommissioned or have been down for too long. Lost
 // replicas come first, starting with the raft groups that have the fewest left.
 func evacuate(w *world) {
+	defer w.splitToFit()
 	if !w.findLeaving() {
 		return
 	}
@@ -109,7 +110,7 @@ func (w *world) rehome(g *raftGroup, index int) {
 	}
 	next, to := w.stays(g, lost)
 	if to == nil {
-		if to = w.best(taken, w.here, g.bytes); to == nil {
+		if to = w.destination(g, taken, w.here); to == nil {
 			why := fmt.Sprintf("%d replicas need as many ready nodes, there are %d", len(g.nodes), len(w.takers))
 			if len(w.takers) >= len(g.nodes) {
 				why = "every ready node already has a replica of the partition, is still removing one, or has no room for one"

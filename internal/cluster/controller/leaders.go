@@ -120,7 +120,7 @@ search:
 	for queue := []*node{from}; len(queue) > 0; queue = queue[1:] {
 		for _, p := range leaders[queue[0]] {
 			for _, member := range placed[p][1:] {
-				if _, seen := came[member]; seen || !member.takes() {
+				if _, seen := came[member]; seen || !member.wantsLeads() {
 					continue
 				}
 				came[member] = step{queue[0], p}

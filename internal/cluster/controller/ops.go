@@ -56,6 +56,7 @@ func operate(w *world) {
 			o.ops[id] = op
 		}
 	}
+	o.findRelief()
 	o.write()
 	w.findTakers()
 }

@@ -150,7 +150,7 @@ func asWanted(want []int32, replicas []cluster.Replica) bool {
 func (w *world) choose(n int) []*node {
 	roomy := 0
 	for _, taker := range w.takers {
-		if taker.holds(0) {
+		if taker.holds(1, 0) {
 			roomy++
 		}
 	}
@@ -164,7 +164,7 @@ func (w *world) choose(n int) []*node {
 		for _, n := range w.takers {
 			n.beside = near.sum(near.shared, n, chosen)
 		}
-		best := w.best(chosen, here, 0)
+		best := w.best(chosen, here, 1, 0)
 		chosen = append(chosen, best)
 		here[best.rack.index]++
 		best.replicas++
@@ -183,11 +183,11 @@ func (w *world) choose(n int) []*node {
 	return chosen
 }
 
-// best is the best place for one more replica of so many bytes, besides the nodes
+// best is the best place for one more replica of this size, besides the nodes
 // that are taken; nil if there is none.
-func (w *world) best(taken []*node, here []int, bytes int64) (best *node) {
+func (w *world) best(taken []*node, here []int, partitions int, bytes int64) (best *node) {
 	for _, n := range w.takers {
-		if n.holds(bytes) && !slices.Contains(taken, n) && (best == nil || before(n, best, here)) {
+		if n.holds(partitions, bytes) && !slices.Contains(taken, n) && (best == nil || before(n, best, here)) {
 			best = n
 		}
 	}

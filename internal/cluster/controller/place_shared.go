@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/featurelevel"
@@ -101,10 +102,10 @@ func (s *sharing) place(tp cluster.TopicPartition, topic cluster.Topic, others [
 // shardOf returns the emptiest usable shard that a node leads, or a new one, or nil if there is no room.
 func (s *sharing) shardOf(leader *node, factor int, others []standIn) (best *openShard) {
 	// A shard must span as many racks as a new one would.
-	usable, racks := 0, min(factor, s.countRacks(s.takers, func(n *node) bool { return n.holds(0) }))
+	usable, racks := 0, min(factor, s.countRacks(s.takers, func(n *node) bool { return n.holds(1, 0) }))
 	for _, o := range s.open[leader] {
 		if s.usable(o, factor, others) && s.countRacks(o.nodes, (*node).takes) >= racks {
-			if usable++; best == nil || o.size() < best.size() {
+			if usable++; s.available(o) && (best == nil || o.size() < best.size()) {
 				best = o
 			}
 		}
@@ -113,6 +114,14 @@ func (s *sharing) shardOf(leader *node, factor int, others []standIn) (best *ope
 		return cmp.Or(s.create(leader, factor, others), best)
 	}
 	return best
+}
+
+// firstElectionTimeout is how long a new shard gets partitions before it has reported a leader.
+const firstElectionTimeout = 15 * time.Second
+
+// available reports whether a shard has a leader, or is too new to have one.
+func (s *sharing) available(o *openShard) bool {
+	return o.leader != nil || o.isNew || s.facts.Now.Sub(s.facts.Created[o.ID]) < firstElectionTimeout
 }
 
 // countRacks returns in how many racks the matching nodes are.
@@ -147,7 +156,7 @@ func (s *sharing) usable(o *openShard, factor int, others []standIn) bool {
 	for i, n := range o.nodes {
 		r := o.Replicas[i]
 		standsIn := slices.ContainsFunc(others, func(other standIn) bool { return other.id == n.id && other.incarnation == r.Incarnation })
-		if !standsIn && !(n.takes() && s.live(r) && (n.holds(0) || o.size() == 0)) {
+		if !standsIn && !(n.takes() && s.live(r) && (n.holds(1, 0) || o.size() == 0)) {
 			return false
 		}
 	}
@@ -156,13 +165,13 @@ func (s *sharing) usable(o *openShard, factor int, others []standIn) bool {
 
 // create chooses the nodes of a new shard. It returns nil if too few have room.
 func (s *sharing) create(leader *node, factor int, others []standIn) *openShard {
-	if !leader.holds(0) {
+	if !leader.holds(1, 0) {
 		return nil
 	}
 	nodes, here := []*node{leader}, make([]int, s.racks)
 	here[leader.rack.index]++
 	for len(nodes) < factor-len(others) {
-		n := s.best(nodes, here, 0)
+		n := s.best(nodes, here, 1, 0)
 		if n == nil {
 			return nil
 		}

@@ -34,6 +34,8 @@ type Facts struct {
 	Away map[int32]time.Time
 	// Written is when this winner last wrote an operation, by its id.
 	Written map[string]time.Time
+	// Created is when this controller created its most recent shards.
+	Created map[cluster.RaftGroupID]time.Time
 	// Replicas is what Options.SystemTopics tells for the view.
 	Replicas map[string]int
 	// Unsettled keeps the balancer waiting (patience.go).

@@ -119,3 +119,44 @@ func TestCancelledPartitionsReturnAndOthersMove(t *testing.T) {
 	m.moving, m.lagging = false, nil
 	m.verify(plan)
 }
+
+func TestEmptiedNodeStaysEmpty(t *testing.T) {
+	for _, end := range []string{"wait 90000", `ask u {"kind":"undrain","node":4}`} {
+		m := newShardModel(t, 4)
+		m.say("topic a id=a partitions=48 rf=3")
+		m.settle()
+		plan := layout{}
+		for p, nodes := range m.layout() {
+			if slices.Contains(nodes, 4) {
+				plan[p] = []int32{1, 2, 3}
+			}
+		}
+		m.submit("empty", plan)
+		m.verify(plan)
+		if replicas, _ := m.counts(); replicas[4] > 0 {
+			t.Errorf("after the plan: %v", replicas)
+		}
+		m.do(t, end)
+		m.settle()
+		if replicas, _ := m.counts(); replicas[4] == 0 {
+			t.Errorf("after %s: %v", end, replicas)
+		}
+	}
+}
+
+func TestDemotedNodeGetsNoLeaderships(t *testing.T) {
+	m := newShardModel(t, 3)
+	m.say("topic a id=a partitions=48 rf=3")
+	m.settle()
+	plan := layout{}
+	for p, nodes := range m.layout() {
+		if nodes[0] == 3 {
+			plan[p] = []int32{1, 2, 3}
+		}
+	}
+	m.submit("demote", plan)
+	m.verify(plan)
+	if _, leads := m.counts(); leads[3] > 0 {
+		t.Errorf("preferred leaderships: %v", leads)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -35,7 +36,7 @@ func Run(ctx context.Context, l *election.Leadership, store *cluster.Store, opts
 	t := &term{
 		token: l.Token, store: store, logger: logger, valid: l.Valid,
 		fenced: store.Fenced(l.Token), blocked: map[string]bool{}, opts: opts,
-		away: map[int32]time.Time{}, written: map[string]time.Time{},
+		away: map[int32]time.Time{}, written: map[string]time.Time{}, created: map[cluster.RaftGroupID]time.Time{},
 	}
 	logger.Info("this node is the controller", "key", l.Token.Key, "revision", l.Token.CreateRevision)
 	err := t.run(ctx)
@@ -57,7 +58,8 @@ type term struct {
 	// away is since when nodes that hold replicas are not registered, as far as
 	// this term has seen.
 	away    map[int32]time.Time
-	written map[string]time.Time // when operations were written
+	written map[string]time.Time              // when operations were written
+	created map[cluster.RaftGroupID]time.Time // see Facts.Created
 
 	patience patience
 	settles  time.Duration // until the balancer may run; 0: it may
@@ -115,7 +117,8 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 	blocked := map[string]bool{}
 	now := time.Now()
 	t.watchAway(view, now)
-	facts := Facts{Options: t.opts, Now: now, Away: t.away, Written: t.written}
+	maps.DeleteFunc(t.created, func(_ cluster.RaftGroupID, at time.Time) bool { return now.Sub(at) >= firstElectionTimeout })
+	facts := Facts{Options: t.opts, Now: now, Away: t.away, Written: t.written, Created: t.created}
 	if t.opts.SystemTopics != nil {
 		facts.Replicas = t.opts.SystemTopics(view)
 	}
@@ -141,6 +144,9 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 		return 0, nil
 	}
 	for _, c := range changes {
+		if c.Kind == cluster.PlaceShard {
+			t.created[c.RaftGroup.ID] = now // Apply may write it and still fail
+		}
 		if c.Kind == cluster.WriteOp && c.Op.State == view.Ops[c.OpID].State || c.Kind == cluster.Follow {
 			t.logger.Debug("progress", factsOf(c)...)
 			continue

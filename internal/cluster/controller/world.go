@@ -25,6 +25,7 @@ type node struct {
 	freed       []uint64 // replicas placed on it that it never opens again
 	bytes       int64    // of its replicas, as far as their leaders have told
 	room        int64    // bytes that its disk has for more, without those that are on their way
+	relief      relief
 	leaving     string
 	away        bool  // what leaves, leaves because the node is away
 	index       int   // in world.order, for neighbours
@@ -34,10 +35,18 @@ type node struct {
 // takes says that the node may get new replicas.
 func (n *node) takes() bool { return n.up && n.state == cluster.StateReady && n.wish == "" }
 
-// holds says whether a replica of so many bytes fits on the node's disk, with an
-// eighth to spare: it grows, and what nodes tell is rounded and some seconds old.
-func (n *node) holds(bytes int64) bool {
-	return (bytes == 0 || bytes+bytes/8 <= n.room) && (n.maxReplicas == 0 || n.replicas < n.maxReplicas)
+// holds reports whether the node has room for so many more partitions and bytes. An eighth of the
+// bytes is added, because they grow and the reported sizes are rounded and some seconds old.
+func (n *node) holds(partitions int, bytes int64) bool {
+	return (bytes == 0 || bytes+bytes/8 <= n.room) && partitions <= n.vacancies()
+}
+
+// vacancies returns how many more partitions the node's --max-replicas allows.
+func (n *node) vacancies() int {
+	if n.maxReplicas == 0 {
+		return math.MaxInt
+	}
+	return n.maxReplicas - n.replicas
 }
 
 // rack counts what its nodes that take replicas hold together. A node that is
@@ -72,6 +81,7 @@ type world struct {
 	here     []int           // scratch space: replicas of one raft group in each rack
 	said     map[string]bool // reasons of Blocked changes
 	resizing map[string]bool // topics whose replication factor an operator is changing
+	misfit   misfit
 	shares   *neighbours
 	changes  []Change
 }

@@ -1,0 +1,92 @@
+package controller
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+)
+
+// addNodes adds a node for each RACK/MAX-REPLICAS.
+func (m *shardModel) addNodes(nodes string) {
+	for spec := range strings.FieldsSeq(nodes) {
+		id := int32(len(m.Nodes) + 1)
+		m.say("node %d rack=%c", id, spec[0])
+		n := m.Nodes[id]
+		if _, err := fmt.Sscan(spec[2:], &n.MaxReplicas); err != nil {
+			m.t.Fatal(err)
+		}
+		m.Nodes[id] = n
+	}
+}
+
+func TestUnequalNodesNeedFewSplits(t *testing.T) {
+	for _, nodes := range []string{"c/0 c/0 a/0 b/33 a/0 d/57 c/0", "c/0 d/0 a/0 b/0 b/28", "a/0 a/0 a/0 a/10", "c/0 d/0 a/0 b/0 b/0", "a/0 a/0 b/0 b/0 c/0"} {
+		m := newShardModel(t, 0)
+		m.addNodes(nodes)
+		for i := range 20 {
+			m.say("topic t%[1]d id=t%[1]d partitions=30 rf=3", i)
+			m.settle()
+		}
+		if m.splits > 2*len(m.Nodes) {
+			t.Errorf("%s: %d splits", nodes, m.splits)
+		}
+	}
+}
+
+// Nodes 1 and 2 are alone in their racks, so the others stay below the average.
+func TestNodesOfOneRackAreBalanced(t *testing.T) {
+	m := newShardModel(t, 0)
+	m.addNodes("a/0 b/0 c/0")
+	m.say("topic a id=a partitions=600 rf=3")
+	m.settle()
+	m.addNodes("c/0 c/0")
+	m.settle()
+	if n, _ := m.counts(); min(n[3], n[4], n[5]) < 180 || m.splits > 10 {
+		t.Errorf("after %d splits: %v", m.splits, n)
+	}
+}
+
+func TestBalancerObeysReplicaLimit(t *testing.T) {
+	for _, small := range []string{"a/10", "b/10"} {
+		m := newShardModel(t, 0)
+		m.addNodes("a/0 a/0 a/0")
+		m.say("topic a id=a partitions=600 rf=3")
+		m.settle()
+		m.addNodes(small)
+		m.settle()
+		if replicas, _ := m.counts(); replicas[4] != 10 {
+			t.Errorf("%s: %v", small, replicas)
+		}
+	}
+}
+
+func TestDecommissionSplitsShardsToFit(t *testing.T) {
+	m := newShardModel(t, 3)
+	m.say("paused")
+	m.say("topic a id=a partitions=120 rf=3")
+	m.settle()
+	m.addNodes("a/65 a/55")
+	m.say(`ask o {"kind":"decommission","node":3}`)
+	m.settle()
+	if replicas, _ := m.counts(); replicas[4] != 65 || replicas[5] != 55 || m.splits != 1 {
+		t.Errorf("after %d splits: %v", m.splits, replicas)
+	}
+}
+
+func TestOnlyNewShardsGetPartitionsWithoutLeader(t *testing.T) {
+	for age, want := range map[time.Duration]int{time.Second: 2, time.Minute: 1} {
+		m := newShardModel(t, 3)
+		m.facts.ShardsPerNode = 1
+		m.say("topic a id=a partitions=3 rf=3")
+		m.settle()
+		id := cluster.ShardID(m.shardOf("a", 0))
+		m.headless[id.Shard()], m.facts.Created = true, map[cluster.RaftGroupID]time.Time{id: now.Add(-age)}
+		m.say("topic b id=b partitions=3 rf=3")
+		if m.settle(); len(m.PartitionsOf(id)) != want || len(m.Assignments) != 6 {
+			t.Errorf("after %s the shard has %v, and %d partitions are placed", age, m.PartitionsOf(id), len(m.Assignments))
+		}
+	}
+}
