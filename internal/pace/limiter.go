@@ -1,8 +1,10 @@
 package pace
 
 import (
+	"cmp"
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -11,6 +13,8 @@ import (
 type Limiter struct {
 	Rate  int64 // bytes per second; 0 or less is no limit
 	Clock Clock // nil is real time
+
+	override atomic.Int64
 
 	mu   sync.Mutex
 	free time.Time // when the bytes reserved so far have passed
@@ -22,8 +26,17 @@ type Clock interface {
 	Sleep(ctx context.Context, d time.Duration) error
 }
 
-// Reserve counts n bytes against the rate, which must be positive, and returns how long they have to wait.
+// Override replaces Rate for the bytes that are reserved from now on. 0 returns to Rate.
+func (l *Limiter) Override(rate int64) { l.override.Store(rate) }
+
+func (l *Limiter) rate() int64 { return cmp.Or(l.override.Load(), l.Rate) }
+
+// Reserve counts n bytes against the rate, and returns how long they have to wait.
 func (l *Limiter) Reserve(n int64) time.Duration {
+	rate := l.rate()
+	if rate <= 0 {
+		return 0
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
@@ -33,14 +46,14 @@ func (l *Limiter) Reserve(n int64) time.Duration {
 	if l.free.Before(now) {
 		l.free = now
 	}
-	l.free = l.free.Add(time.Duration(float64(n) / float64(l.Rate) * float64(time.Second)))
+	l.free = l.free.Add(time.Duration(float64(n) / float64(rate) * float64(time.Second)))
 	return l.free.Sub(now)
 }
 
 // Wait returns when n bytes may pass, or ctx has ended.
 func (l *Limiter) Wait(ctx context.Context, n int64) error {
 	switch {
-	case l.Rate <= 0:
+	case l.rate() <= 0:
 		return context.Cause(ctx)
 	case l.Clock != nil:
 		return l.Clock.Sleep(ctx, l.Reserve(n))

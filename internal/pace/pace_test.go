@@ -51,3 +51,21 @@ func TestLimiterWaitEnds(t *testing.T) {
 		t.Errorf("without a limit: %v", err)
 	}
 }
+
+func TestOverrideReplacesTheRate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		check := func(l *Limiter, override int64, want time.Duration) {
+			t.Helper()
+			l.Override(override)
+			began := time.Now()
+			if err := l.Wait(t.Context(), 100); err != nil || time.Since(began) != want {
+				t.Errorf("waited %s, want %s: %v", time.Since(began), want, err)
+			}
+		}
+		limited, unlimited := &Limiter{Rate: 50}, &Limiter{Rate: -1}
+		check(limited, 100, time.Second)
+		check(limited, 0, 2*time.Second)
+		check(unlimited, 10, 10*time.Second)
+		check(unlimited, 0, 0)
+	})
+}

@@ -33,6 +33,7 @@ func (n *Node) reconcile(ctx context.Context) {
 			n.rollbacks.NoteApplied(v)
 			if v != last {
 				n.admin.NoteView(v)
+				n.applyThrottles(v)
 				n.forgetLeaders(last, v)
 			}
 			if len(v.Broken) > 0 {

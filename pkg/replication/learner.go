@@ -18,6 +18,13 @@ import (
 // moveThrottles are a node's, of all its groups.
 type moveThrottles struct{ out, in *pace.Limiter }
 
+// SetMoveRates replaces Config.MoveRate for sending and for receiving, also in the moves that are
+// running. A rate of 0 returns to Config.MoveRate.
+func (h *Host) SetMoveRates(send, receive int64) {
+	h.moves.out.Override(send)
+	h.moves.in.Override(receive)
+}
+
 const (
 	// history is how many bytes of the log a new replica may be sent as entries;
 	// with more, its past comes as segments.

@@ -2,13 +2,12 @@ package config
 
 // Reasons why a configuration has no effect.
 const (
-	inertFlush    = "every record is fsynced on a majority before it is acknowledged"
-	inertIndex    = "indexes are sized by the server"
-	inertRemote   = "there is no tiered storage"
-	inertLevel    = "the server compresses at each codec's default level"
-	inertThrottle = "moves are throttled by --rebalance-rate"
-	inertFormat   = "all batches have the format of Kafka 0.11 and later"
-	inertFiles    = "files go when a snapshot no longer needs them"
+	inertFlush  = "every record is fsynced on a majority before it is acknowledged"
+	inertIndex  = "indexes are sized by the server"
+	inertRemote = "there is no tiered storage"
+	inertLevel  = "the server compresses at each codec's default level"
+	inertFormat = "all batches have the format of Kafka 0.11 and later"
+	inertFiles  = "files go when a snapshot no longer needs them"
 )
 
 // RemoteStorage can't be enabled. Topics and backups of earlier versions may have it, without effect.
@@ -46,13 +45,13 @@ var topicTable = []Def{
 		Doc: "After how many records the log is fsynced."},
 	{Name: "flush.ms", Type: Long, Default: "9223372036854775807", valid: atLeast(0), Inert: inertFlush,
 		Doc: "After how long the log is fsynced."},
-	{Name: "follower.replication.throttled.replicas", Type: List, valid: throttled, Inert: inertThrottle,
+	{Name: "follower.replication.throttled.replicas", Type: List, valid: throttled,
 		Doc: "Replicas whose replication is throttled on the follower."},
 	{Name: "index.interval.bytes", Type: Int, Default: "4096", valid: atLeast(0), Inert: inertIndex,
 		Doc: "How many bytes of records lie between two entries of the index."},
 	{Name: "internal.segment.bytes", Type: Int, Default: "268435456", valid: atLeast(minSegment), Hidden: true,
 		Doc: "Overrides segment.bytes."},
-	{Name: "leader.replication.throttled.replicas", Type: List, valid: throttled, Inert: inertThrottle,
+	{Name: "leader.replication.throttled.replicas", Type: List, valid: throttled,
 		Doc: "Replicas whose replication is throttled on the leader."},
 	{Name: "local.retention.bytes", Type: Long, Default: "-2", valid: atLeast(-2), Inert: inertRemote,
 		Doc: "Bytes of a partition kept locally beside tiered storage."},

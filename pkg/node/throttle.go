@@ -1,0 +1,31 @@
+package node
+
+import (
+	"math"
+	"strings"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+)
+
+// applyThrottles lets Kafka's replication throttles replace --rebalance-rate.
+func (n *Node) applyThrottles(v *cluster.View) {
+	brokers := n.replicas.Configs(v)
+	n.host.SetMoveRates(throttledRate(brokers, v.Topics, "leader"), throttledRate(brokers, v.Topics, "follower"))
+}
+
+// throttledRate returns the bytes per second for the side "leader" or "follower", or 0 if it is not
+// throttled. As in Kafka, a rate has no effect unless a topic lists throttled replicas.
+func throttledRate(brokers config.Brokers, topics map[string]cluster.Topic, side string) int64 {
+	entry, _ := brokers.Broker(side + ".replication.throttled.rate")
+	rate, list := config.Number(entry.Value), side+".replication.throttled.replicas"
+	if rate == math.MaxInt64 { // the default
+		return 0
+	}
+	for _, t := range topics {
+		if strings.TrimSpace(t.Config[list]) != "" {
+			return max(rate, minCatchUpRate) // slower transfers would time out
+		}
+	}
+	return 0
+}

@@ -1,0 +1,23 @@
+package node
+
+import (
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+)
+
+func TestThrottledRate(t *testing.T) {
+	check := func(side, rate, replicas string, want int64) {
+		t.Helper()
+		brokers := config.Brokers{{Values: map[string]string{side + ".replication.throttled.rate": rate}}}
+		topics := map[string]cluster.Topic{"a": {}, "b": {Config: map[string]string{"leader.replication.throttled.replicas": replicas}}}
+		if got := throttledRate(brokers, topics, "leader"); got != want {
+			t.Errorf("got %d, want %d", got, want)
+		}
+	}
+	check("leader", "5000000", "0:1,0:2", 5000000)
+	check("leader", "0", "*", minCatchUpRate)
+	check("leader", "5000000", "", 0)
+	check("follower", "5000000", "*", 0)
+}
