@@ -49,18 +49,18 @@ func (s SurvivorState) group() cluster.RaftGroupID {
 	return cluster.Assignment{TopicID: s.TopicID, Shard: s.Shard}.RaftGroupID(cluster.TopicPartition{Topic: s.Topic, Partition: s.Partition})
 }
 
-// shardOf returns the shard to recover a partition with. In a split that is the new one if it has
-// begun here, because it may have later records, or if the source was recovered already.
+// shardOf returns the shard to recover a partition with. A new shard is recovered before its sources, which
+// could otherwise seal other records than its lost replicas began with.
 func (o *Service) shardOf(v *cluster.View, tp cluster.TopicPartition) int32 {
-	source, into := v.Assignments[tp].Shard, v.SplitInto(tp)
-	if into == 0 {
-		return source
-	}
-	a, from := v.Shards[into], v.Shards[source]
-	if len(o.Replicas.Held(a.ID.Ref())) > 0 || a.Recovered != nil || from.Recovered != nil && from.Generation >= a.Generation {
+	if into, _ := v.SplitInto(tp); into != 0 {
 		return into
 	}
-	return source
+	for shard, g := range v.Shards {
+		if l, led := o.Broker.Leaders.OfRaftGroup(g.ID); g.Split != nil && g.Recovered == nil && !(led && o.Peers.Alive(l.Node)) && g.Split.Sources()[v.RaftGroupOf(tp)] != nil {
+			return shard
+		}
+	}
+	return v.Assignments[tp].Shard
 }
 
 // Member is a replica as another one's node sees it.
@@ -73,6 +73,8 @@ type Member struct {
 	Registered bool `json:"registered"`
 	// RolledBack says that the replica is recovering from a rollback, and can't vote.
 	RolledBack bool `json:"rolled_back,omitempty"`
+	// Stateless says that the replica has missed the split or merge that created its shard.
+	Stateless bool `json:"stateless,omitempty"`
 }
 
 // RecoverRequest is an operator's decision.
@@ -91,11 +93,6 @@ type RecoverRequest struct {
 	// DataMayBeLost must be true.
 	DataMayBeLost bool `json:"data_may_be_lost"`
 }
-
-// termGap is how far the terms of the new group are above those that anybody
-// left has heard of: the lost ones may have had elections of their own, one term
-// each, and a client that saw such a term takes no lower one for news.
-const termGap = replication.TermGap
 
 // survivor describes the own replica of a partition.
 func (o *Service) survivor(topic string, index int32) (SurvivorState, error) {
@@ -119,11 +116,16 @@ func (o *Service) survivor(topic string, index int32) (SurvivorState, error) {
 		s.Leader = l.Node
 	}
 	own, open := o.Replicas.Find(s.group())
-	if !open {
+	if !open || o.Replicas.Stateless(a, own.ID) {
 		s.Members = o.members(v, a, replica.ReplicaIDs(a.Replicas))
 		for _, m := range o.members(v, a, replica.ReplicaIDs(a.Former)) {
 			if !m.Answers && !slices.Contains(s.Members, m) {
 				s.Members = append(s.Members, m)
+			}
+		}
+		if seed, ok := o.Replicas.SeedReplica(v, a); ok && o.Replicas.Stateless(a, seed) {
+			if s.Replica, s.HighWatermark = seed, o.Replicas.Seeds(v, a)[id]; !a.Has(seed) {
+				s.Members = append(s.Members, Member{Node: o.Self, Replica: seed, Answers: true, Registered: true, Stateless: true})
 			}
 		}
 		return s, nil
@@ -160,6 +162,7 @@ func (o *Service) members(v *cluster.View, a cluster.RaftGroup, replicas []uint6
 		}
 		m.Answers = m.Answers && !o.wiped(v, a, m)
 		m.RolledBack = slices.Contains(v.Status[m.Node].RolledBack, replica)
+		_, m.Stateless = v.Status[m.Node].Stateless[replica]
 		all = append(all, m)
 	}
 	return all
@@ -216,7 +219,7 @@ func recoverable(s SurvivorState, req RecoverRequest) error {
 		switch {
 		case m.Replica == s.Replica && named:
 			return fmt.Errorf("node %d was named as destroyed, but is the node that received this request", m.Node)
-		case m.RolledBack && m.Answers && !named: // it makes no majority
+		case (m.RolledBack || m.Stateless) && m.Answers && !named: // it makes no majority
 		case m.Replica == s.Replica || m.Answers && !named:
 			left++
 		case named && (m.Answers || m.Registered):
@@ -265,7 +268,7 @@ func (o *Service) recoverPartition(ctx context.Context, req RecoverRequest) (Sur
 		s.Term = max(s.Term, s.Recovered.Term)
 	}
 	note := cluster.Recovery{
-		From: s.Replica, Destroyed: req.Destroyed, Term: max(s.Term, s.LastTerm, req.Term) + termGap,
+		From: s.Replica, Destroyed: req.Destroyed, Term: max(s.Term, s.LastTerm, req.Term) + replication.TermGap,
 		LastIndex: s.LastIndex, HighWatermark: s.HighWatermark, At: o.Now().UTC(),
 	}
 	for _, m := range s.Members {

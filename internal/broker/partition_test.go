@@ -169,16 +169,16 @@ func TestResumedWriteNeedsNoFlush(t *testing.T) {
 	defer writer.Close()
 	shard, err := partition.OpenShard(partition.ShardConfig{
 		Config: partition.Config{
-			Index: 1, Replica: 1, Initial: []uint64{1}, Dir: "/data/s", Host: host, Logger: quiet, Now: time.Now,
+			Index: 1, Replica: 1, Initial: []uint64{1}, Dir: "/data/s", OnChange: func() {}, Host: host, Logger: quiet, Now: time.Now,
 			Segments: seglog.Options{FS: mem, Writer: writer, Logger: quiet},
 		},
-		Configure: func(partition.Identity, *partition.Config) {}, Deleted: func(string) bool { return false }, OnChange: func() {},
+		Configure: func(partition.Identity, *partition.Config) {}, Deleted: func(string) bool { return false }, Released: func(partition.Identity) bool { return false },
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer shard.Close()
-	shard.Want([]partition.Addition{{Identity: partition.Identity{Slot: 1, TopicID: "T", Topic: "t"}, SegmentBytes: 1 << 20}}, nil)
+	shard.Want([]partition.Addition{{Identity: partition.Identity{Slot: 1, TopicID: "T", Topic: "t"}, SegmentBytes: 1 << 20}})
 	testetcd.Eventually(t, "the partition to be added", func() bool { return len(shard.Partitions()) == 1 })
 	p := shard.Partitions()[0]
 	p.SetSettings(partition.Settings{SegmentBytes: 1 << 20, MaxMessageBytes: 1 << 16})

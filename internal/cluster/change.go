@@ -60,12 +60,12 @@ type Change struct {
 	Level      Level          // Raise
 	Reason     string         // why: for people
 
-	Revision        int64 // the key's mod revision; 0: there is none
-	Topic           Topic // Place: the topic, in whose key Placed is raised; Enlarge: with its new factor
-	CounterRevision int64 // mod revision of replica-ids; used when NewIDs > 0
-	NodesRevision   int64 // Raise: no node may have registered after this revision
-	SourceRevision  int64 // PlaceShard with a Split: mod revision of its source
-	NewIDs          int   // how many new replica ids the assignment takes
+	Revision        int64       // the key's mod revision; 0: there is none
+	Topic           Topic       // Place: the topic, in whose key Placed is raised; Enlarge: with its new factor
+	CounterRevision int64       // mod revision of replica-ids; used when NewIDs > 0
+	NodesRevision   int64       // Raise: no node may have registered after this revision
+	Sources         []RaftGroup // PlaceShard with a Split: they must be unchanged
+	NewIDs          int         // how many new replica ids the assignment takes
 }
 
 // Placement returns the placement that the change writes, or nil.

@@ -95,7 +95,7 @@ func (f *Fenced) Probe(ctx context.Context) error {
 func (f *Fenced) add(b *batch, c Change) (full bool, err error) {
 	// Beside the batch's own, and its topics: meta, the token and the counter; and
 	// this change's key and topic.
-	if more := len(b.topics) + 5; len(b.cmps)+more > maxTxnOps || len(b.ops)+more > maxTxnOps || b.bytes > maxTxnBytes {
+	if more := len(b.topics) + 5 + len(c.Sources); len(b.cmps)+more > maxTxnOps || len(b.ops)+more > maxTxnOps || b.bytes > maxTxnBytes {
 		return true, nil
 	}
 	if p := c.Placement(); p != nil {
@@ -142,8 +142,8 @@ func (f *Fenced) add(b *batch, c Change) (full bool, err error) {
 		}
 		return false, b.put(keys.Assignment(c.TP), c.Revision, c.Assignment)
 	case PlaceShard, Replace:
-		if split := c.RaftGroup.Split; c.Kind == PlaceShard && split != nil {
-			b.expect(keys.RaftGroup(ShardID(split.From)), c.SourceRevision)
+		for _, source := range c.Sources {
+			b.expect(keys.RaftGroup(source.ID), source.ModRevision)
 		}
 		return false, b.put(keys.RaftGroup(c.RaftGroup.ID), c.Revision, c.RaftGroup)
 	default:

@@ -28,6 +28,8 @@ const (
 	OpAcceptRollback OpKind = "accept-rollback"
 	// OpReplicationFactor gives a topic and all its partitions another number of replicas.
 	OpReplicationFactor OpKind = "replication-factor"
+	// OpMerge merges Shards. Without them it merges surplus shards, and the raft groups of Topic or AllTopics.
+	OpMerge OpKind = "merge"
 )
 
 // OpState is how far an operation is. An operator's own key has none yet.
@@ -63,7 +65,9 @@ type Op struct {
 	// Shard, in place of Topic and Partition, has a move or transfer act on a whole shard.
 	Shard int32 `json:"shard,omitempty"`
 	// ReplicationFactor is the new one of Topic.
-	ReplicationFactor int16 `json:"replication_factor,omitempty"`
+	ReplicationFactor int16   `json:"replication_factor,omitempty"`
+	Shards            []int32 `json:"shards,omitempty"`     // merge
+	AllTopics         bool    `json:"all_topics,omitempty"` // merge
 
 	State    OpState    `json:"state,omitempty"`
 	Reason   string     `json:"reason,omitempty"` // of a refusal or failure, or what is waited for; for people
@@ -130,6 +134,8 @@ func (o *Op) Sensible() error {
 			return fmt.Errorf("%s needs \"node\": the number of a node", o.Kind)
 		}
 	case OpRaise, OpAcceptRollback:
+	case OpMerge:
+		return o.checkMerge()
 	case OpReplicationFactor:
 		if err := ValidateTopicName(o.Topic); err != nil {
 			return fmt.Errorf("%s needs \"topic\": %w", o.Kind, err)
@@ -163,9 +169,9 @@ func (o *Op) Sensible() error {
 			}
 		}
 	case "":
-		return errors.New(`no "kind": drain, undrain, decommission, move, transfer, replication-factor, raise-level or accept-rollback`)
+		return errors.New(`no "kind": drain, undrain, decommission, move, transfer, merge, replication-factor, raise-level or accept-rollback`)
 	default:
-		return fmt.Errorf("unknown kind %q: drain, undrain, decommission, move, transfer, replication-factor, raise-level and accept-rollback are known", o.Kind)
+		return fmt.Errorf("unknown kind %q: drain, undrain, decommission, move, transfer, merge, replication-factor, raise-level and accept-rollback are known", o.Kind)
 	}
 	return nil
 }

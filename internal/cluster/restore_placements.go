@@ -26,7 +26,7 @@ func (r *restorer) assignments(topics map[string]Topic, reports map[TopicPartiti
 		}
 	}
 	for tp, report := range reports {
-		if report.Shard != 0 && report.Shard <= best[tp].Shard {
+		if best[tp].Shard != 0 && report.Shard <= best[tp].Shard {
 			continue // the controller updates the copy of the shard's placement
 		}
 		a, ok := Assignment{TopicID: report.TopicID, Shard: report.Shard, Slot: report.Slot}, false

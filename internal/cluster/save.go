@@ -22,7 +22,7 @@ func (s *Store) keepSaved(ctx context.Context) {
 			}
 		}
 		began := s.opts.Clock.Now()
-		err := s.save()
+		err := s.Save()
 		if err != nil && !failed {
 			s.opts.Logger.Error("cannot write the local copy of the metadata", "do", "check the disk; this node cannot restart without etcd", "err", err)
 		}
@@ -47,8 +47,10 @@ func (s *Store) restAfterSave(ctx context.Context, most, least time.Duration) {
 	}
 }
 
-// save writes view.json if it is behind. One call at a time.
-func (s *Store) save() error {
+// Save writes view.json if it is behind.
+func (s *Store) Save() error {
+	s.saving.Lock()
+	defer s.saving.Unlock()
 	if s.opts.Dir == "" {
 		return nil
 	}
@@ -79,7 +81,7 @@ func (s *Store) Close() error {
 		stop()
 		<-stopped
 	}
-	return s.save()
+	return s.Save()
 }
 
 // now is the time for values, in seconds: people read them.

@@ -2,9 +2,7 @@ package cluster
 
 import (
 	"errors"
-	"fmt"
 	"slices"
-	"time"
 )
 
 // ShardStatus is what a shard's leader reports about it.
@@ -17,49 +15,8 @@ type ShardStatus struct {
 	ManifestBytes int64 `json:"manifest_bytes,omitempty"`
 	// Hot are the slots of partitions that are busy enough for a shard of their own.
 	Hot []uint32 `json:"hot,omitempty"`
-}
-
-// Split says which partitions a new shard takes over from another one on the same nodes.
-type Split struct {
-	From       int32            `json:"from"`
-	Partitions []SplitPartition `json:"partitions"` // sorted by slot
-	At         time.Time        `json:"at"`
-}
-
-// SplitPartition is a partition that moves to the new shard, where it keeps its slot.
-type SplitPartition struct {
-	Slot      uint32 `json:"slot"`
-	TopicID   string `json:"topic_id"`
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-}
-
-// TP names the partition.
-func (m SplitPartition) TP() TopicPartition { return TopicPartition{m.Topic, m.Partition} }
-
-func (s *Split) check(into int32) error {
-	last := uint32(0)
-	for _, m := range s.Partitions {
-		if m.Slot <= last || m.Partition < 0 {
-			return fmt.Errorf("split: slot %d does not fit", m.Slot)
-		}
-		last = m.Slot
-	}
-	if s.From < 1 || s.From >= into || last == 0 {
-		return errors.New("split: it needs partitions, and an older shard to take them from")
-	}
-	return nil
-}
-
-// SplitInto returns the new shard that a partition is leaving for, or 0.
-func (v *View) SplitInto(tp TopicPartition) int32 {
-	a := v.Assignments[tp]
-	for shard, into := range v.Shards {
-		if s := into.Split; s != nil && s.From == a.Shard && slices.Contains(s.Partitions, SplitPartition{a.Slot, a.TopicID, tp.Topic, tp.Partition}) {
-			return shard
-		}
-	}
-	return 0
+	// Busy says that the shard takes too many bytes to be merged.
+	Busy bool `json:"busy,omitempty"`
 }
 
 func loadShard(g *RaftGroup, k parsedKey, it item) error {
@@ -85,19 +42,35 @@ func (s NodeStatus) MovesShard() bool {
 	return false
 }
 
-// PartitionsOf returns the sorted names of a raft group's partitions, including those that it is
-// taking over in a split.
-func (v *View) PartitionsOf(id RaftGroupID) (names []string) {
+// Members returns a raft group's partitions in no order, including those that it is taking over.
+func (v *View) Members(id RaftGroupID) (all []SplitPartition) {
 	for tp, a := range v.Assignments {
 		if a.RaftGroupID(tp) == id {
-			names = append(names, tp.String())
+			all = append(all, SplitPartition{Slot: a.Slot, TopicID: a.TopicID, Topic: tp.Topic, Partition: tp.Partition})
 		}
 	}
 	if g, _ := v.RaftGroup(id); g.Split != nil {
 		for _, p := range g.Split.Partitions {
-			names = append(names, p.TP().String())
+			if v.RaftGroupOf(p.TP()) != id {
+				all = append(all, p)
+			}
 		}
 	}
+	return all
+}
+
+// PartitionsOf returns the sorted names of Members.
+func (v *View) PartitionsOf(id RaftGroupID) (names []string) {
+	for _, p := range v.Members(id) {
+		names = append(names, p.TP().String())
+	}
 	slices.Sort(names)
-	return slices.Compact(names)
+	return names
+}
+
+// ShardSettled reports whether a registered node leads a shard, with the replicas of its placement.
+func (v *View) ShardSettled(shard int32) bool {
+	s, led := v.leaderStatus(func(s NodeStatus) uint64 { return s.Shards[shard].Term })
+	_, registered := v.Nodes[s.Node]
+	return led && registered && !v.RaftGroupMoving(ShardID(shard))
 }

@@ -32,7 +32,7 @@ type pageKey struct{ node, page int32 }
 
 // pages splits a status. Empty pages are left out.
 func (s NodeStatus) pages() map[int32]*NodeStatus {
-	all := map[int32]*NodeStatus{0: {Node: s.Node, Shards: s.Shards, Assignments: s.Assignments}}
+	all := map[int32]*NodeStatus{0: {Node: s.Node, Shards: s.Shards, Stateless: s.Stateless, Assignments: s.Assignments}}
 	page := func(hash uint64) *NodeStatus {
 		i := 1 + int32(hash%statusPages)
 		if all[i] == nil {
@@ -97,7 +97,7 @@ func (d *draft) joinPages() {
 		if !ok {
 			continue
 		}
-		s := NodeStatus{Node: node, Shards: head.Shards, Assignments: head.Assignments}
+		s := NodeStatus{Node: node, Shards: head.Shards, Stateless: head.Stateless, Assignments: head.Assignments}
 		whole := func(string) func(int32) *NodeStatus { return func(int32) *NodeStatus { return &s } }
 		for i := range int32(statusPages) {
 			p := d.next.pages[pageKey{node, 1 + i}]

@@ -84,6 +84,7 @@ type Store struct {
 	connected atomic.Bool
 	retry     chan struct{} // try etcd again now
 	saveNow   chan struct{} // users, ACLs or quotas have changed
+	saving    sync.Mutex    // serializes Save; taken before mu
 	awaySince time.Time     // when it was logged that etcd is away; zero: it is not. Only the follower looks.
 
 	mu                     sync.Mutex

@@ -123,6 +123,9 @@ type NodeStatus struct {
 	Freed []uint64 `json:"freed,omitempty"`
 	// RolledBack are assigned or former replicas that are recovering from a rollback of the node's disk.
 	RolledBack []uint64 `json:"rolled_back,omitempty"`
+	// Stateless are assigned replicas of shards without a leader that have missed the shard's split or merge.
+	// Each has the sum of the next offsets in the node's earlier copies of its partitions.
+	Stateless map[uint64]int64 `json:"stateless,omitempty"`
 	// Bytes is how large the led partitions are, rounded to two digits or so.
 	Bytes map[string]map[int32]int64 `json:"bytes,omitempty"`
 	// Shards are those that it leads. The other fields tell of their partitions as of any.

@@ -60,7 +60,7 @@ type Switch struct {
 // NewOpID makes up an id that says what the operation is about.
 func NewOpID(op cluster.Op) string {
 	about := strconv.Itoa(int(op.Node))
-	if op.Kind == cluster.OpRaise || op.Kind == cluster.OpAcceptRollback {
+	if op.Kind == cluster.OpRaise || op.Kind == cluster.OpAcceptRollback || op.Kind == cluster.OpMerge {
 		return fmt.Sprintf("%s-%.8s", op.Kind, uuid.NewString())
 	}
 	if op.Kind == cluster.OpReplicationFactor {

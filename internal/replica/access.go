@@ -91,10 +91,21 @@ func (r *Manager) handleHeld(from int32, msg []byte) ([]byte, error) {
 	return json.Marshal(r.Held(asked))
 }
 
-// Held returns the replicas of a raft group on this node's disk, except quarantined ones.
+// Held returns the replicas of a raft group on this node's disk, except quarantined and stateless ones.
+// It includes SeedReplica.
 func (r *Manager) Held(ref cluster.RaftGroupRef) (all []uint64) {
+	v := r.view()
+	g := v.Shards[ref.Number]
+	isShard := g.ID.Ref() == ref
 	for _, f := range r.storedWhere(func(f replicaFile) bool { return f.ref() == ref && !r.quarantined[f.Replica] }) {
-		all = append(all, f.Replica)
+		if !isShard || !r.Stateless(g, f.Replica) {
+			all = append(all, f.Replica)
+		}
+	}
+	if isShard {
+		if seed, ok := r.SeedReplica(v, g); ok {
+			all = append(all, seed)
+		}
 	}
 	return all
 }

@@ -19,6 +19,8 @@ type groupKind interface {
 	setSettings(o *Replica, settings partition.Settings)
 	// settle applies a closed replica's whole raft log, in preparation for its new id.
 	settle(cfg partition.Config, settings partition.Settings, into uint64) error
+	// keep turns the chosen partitions of a closed replica into earlier copies.
+	keep(cfg partition.Config, replay partition.Replay, chosen func(partition.Identity) bool) error
 	// partitionDir returns a partition's directory within a replica's, if the raft group holds it.
 	partitionDir(replicaDir string, id peers.PartitionID) (string, bool)
 }
@@ -59,6 +61,14 @@ func (k soloKind) settle(cfg partition.Config, settings partition.Settings, into
 	return partition.SettleSolo(k.config(cfg, settings), into)
 }
 
+func (k soloKind) keep(cfg partition.Config, replay partition.Replay, chosen func(partition.Identity) bool) error {
+	if !chosen(partition.Identity{Topic: k.topic, TopicID: k.id.TopicID, Index: k.id.Index}) {
+		return nil
+	}
+	cfg.Topic, cfg.TopicID, cfg.Index, cfg.Settings = k.topic, k.id.TopicID, k.id.Index, k.r.Settings(k.r.view(), k.topic)
+	return partition.KeepFromSolo(cfg, replay)
+}
+
 func (k soloKind) partitionDir(replicaDir string, id peers.PartitionID) (string, bool) {
 	return replicaDir, id == k.id
 }
@@ -72,12 +82,12 @@ func (k shardKind) config(cfg partition.Config) partition.ShardConfig {
 	cfg.Index = k.id.Shard()
 	cfg.OnStatus = func(s replication.Status) { k.r.onShardStatus(k.id, cfg.Replica, s) }
 	return partition.ShardConfig{
-		Config: cfg, OnChange: k.r.rescan,
+		Config: cfg, Earlier: k.r.earlier,
 		Configure: k.configure,
 		Deleted: func(topicID string) bool {
 			return k.r.topicDeleted(k.r.view(), cfg.Replica, topicID)
 		},
-		Released: func(p partition.Identity) bool { return released(k.r.view(), k.id.Shard(), p) },
+		Released: func(p partition.Identity) bool { return k.r.superseded(successors{v: k.r.view()}, k.id.Shard(), p) },
 		OnCorrupt: func(p partition.Identity, bad *partition.CorruptError) {
 			k.r.corrupt(idOf(p), cfg.Replica, bad.Segment.Base, bad.Damage, bad)
 		},
@@ -115,10 +125,17 @@ func (k shardKind) settle(cfg partition.Config, _ partition.Settings, into uint6
 	return partition.SettleShard(k.config(cfg), into)
 }
 
+func (k shardKind) keep(cfg partition.Config, replay partition.Replay, chosen func(partition.Identity) bool) error {
+	return partition.KeepFromShard(k.config(cfg), replay, chosen)
+}
+
 func (k shardKind) partitionDir(replicaDir string, id peers.PartitionID) (string, bool) {
 	v := k.r.view()
 	topic, _, _ := v.TopicByID(id.TopicID)
 	tp := cluster.TopicPartition{Topic: topic, Partition: id.Index}
 	a := v.Assignments[tp]
-	return partition.SlotDir(replicaDir, a.Slot), a.TopicID == id.TopicID && (a.Shard == k.id.Shard() || v.SplitInto(tp) == k.id.Shard())
+	if into, slot := v.SplitInto(tp); into == k.id.Shard() {
+		a.Shard, a.Slot = into, slot
+	}
+	return partition.SlotDir(replicaDir, a.Slot), a.TopicID == id.TopicID && a.Shard == k.id.Shard()
 }

@@ -36,6 +36,7 @@ type Manager struct {
 	log                      *slog.Logger
 	now                      func() time.Time
 	view                     func() *cluster.View
+	saveView                 func() error
 	met                      func() []cluster.Node
 	onStatus                 func(id peers.PartitionID, replica uint64, s replication.Status)
 	onShardStatus            func(id cluster.RaftGroupID, replica uint64, s replication.Status)
@@ -61,6 +62,7 @@ type Manager struct {
 	replicaList   []*Replica                              // cache of Replicas; nil if outdated
 	partitionList []*LocalPartition                       // cache of Partitions; nil if outdated
 
+	copies       copyIndex
 	onDisk       map[uint64]replicaFile // replicas that have a directory
 	quarantined  map[uint64]bool
 	abandoned    map[uint64]uint64 // to quarantine according to a peer, each with the recovered replica's id
@@ -98,6 +100,8 @@ type Options struct {
 	Now         func() time.Time
 
 	View func() *cluster.View
+	// SaveView makes the current view, or a later one, durable.
+	SaveView func() error
 	// Met returns the last registration of each node, also of those that are down.
 	Met func() []cluster.Node
 	// OnStatus is called when a partition's leadership has changed.
@@ -121,6 +125,7 @@ func NewManager(o Options) (*Manager, error) {
 		groups: make(map[cluster.RaftGroupRef]groupState), open: make(map[uint64]*Replica), partitions: make(map[peers.PartitionID][]*LocalPartition),
 		onDisk: make(map[uint64]replicaFile), quarantined: make(map[uint64]bool), abandoned: make(map[uint64]uint64),
 		forgotten: make(map[uint64]bool), placeholders: make(map[string]int64), missedDeletions: make(map[replicaTopic]bool),
+		saveView: o.SaveView, copies: copyIndex{searched: make(map[uint64]bool)},
 	}
 	return r, r.scan()
 }

@@ -28,7 +28,7 @@ func (r *Manager) ReplicaDir(replica uint64) string {
 // while the replica waits for the source of its split.
 func (r *Manager) openAssigned(g cluster.RaftGroup, replica uint64, settings partition.Settings) error {
 	if g.Recovered != nil && g.Recovered.Into == replica {
-		if err := r.recoverFromSurvivor(g.ID, g.Recovered, settings); err != nil {
+		if err := r.recover(g, settings); err != nil {
 			return fmt.Errorf("recover %s from replica %d: %w", g.ID, g.Recovered.From, err)
 		}
 	}
@@ -40,13 +40,9 @@ func (r *Manager) openAssigned(g cluster.RaftGroup, replica uint64, settings par
 	if err := r.refuseRecreation(g, replica); err != nil {
 		return fmt.Errorf("open %s: %w", g.ID, err)
 	}
-	f := fileOf(g.ID, replica)
-	if err := r.writeReplicaFile(f); err != nil {
+	if err := r.store(fileOf(g.ID, replica)); err != nil {
 		return fmt.Errorf("open %s: %w", g.ID, err)
 	}
-	r.mu.Lock()
-	r.onDisk[replica] = f
-	r.mu.Unlock()
 	return r.openReplica(&Replica{RaftGroup: g.ID, ID: replica}, g.Placement, settings)
 }
 
@@ -145,7 +141,7 @@ func (r *Manager) markLog(replica uint64) error {
 func (r *Manager) replicaConfig(replica uint64) partition.Config {
 	return partition.Config{
 		Replica: replica, Dir: r.ReplicaDir(replica), Host: r.host, Segments: r.segments, Metrics: r.metrics,
-		MaintenanceInterval: r.maintenance, OnHalt: r.rescan, Logger: r.log, Now: r.now, Level: r.level,
+		MaintenanceInterval: r.maintenance, OnHalt: r.rescan, OnChange: r.rescan, Logger: r.log, Now: r.now, Level: r.level,
 	}
 }
 

@@ -27,23 +27,13 @@ func (r *Manager) purgeClosed(v *cluster.View) (pending bool) {
 	}
 	next := make(map[uint64]closedShard)
 	for _, f := range r.storedWhere(func(f replicaFile) bool { return f.raftGroup().IsShard() && r.open[f.Replica] == nil }) {
-		// Unlike begin and end, this ignores and preserves the failure of the raft group's last step.
-		var c closedShard
-		var reserved bool
-		r.update(f.raftGroup(), func(g *groupState) {
-			_, stored := r.onDisk[f.Replica]
-			c = r.closedShards[f.Replica]
-			reserved = stored && !g.busy && time.Since(c.failedAt) >= purgeRetry
-			g.busy = g.busy || reserved
-		})
-		if reserved {
+		c := r.closedShards[f.Replica]
+		reserved := time.Since(c.failedAt) >= purgeRetry && r.exclusively(f, func() {
 			if err := r.purge(v, f, &c); err != nil {
 				r.log.Warn("cannot remove deleted topics from a closed shard, retrying", f.raftGroup().LogAttrs("replica", f.Replica, "err", err)...)
 				c.failedAt, pending = time.Now(), true
 			}
-			r.update(f.raftGroup(), func(g *groupState) { g.busy = false })
-			r.onStep()
-		}
+		})
 		next[f.Replica], pending = c, pending || !reserved
 	}
 	r.mu.Lock()

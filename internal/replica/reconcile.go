@@ -40,20 +40,36 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 		}
 	}
 	r.closeHalted(add)
-	assigned, splitting := r.followPlacements(v, add)
+	next := successorsOf(v)
+	assigned, late, splitting := r.followPlacements(next, add)
+	removing := r.removeDeleted(add) // first, because deleting a whole shard may need the space
 	for _, f := range r.closedUnassigned(v, assigned) {
 		add(f.raftGroup(), func() error { return r.openUnassigned(v, f.raftGroup(), f.Replica) })
 	}
-	for _, f := range r.deleted(v) {
-		add(f.raftGroup(), func() error { return r.deleteReplica(f.raftGroup(), f.Replica, "its topic or shard was deleted") })
+	for _, f := range r.deleted(next) {
+		add(f.raftGroup(), func() error {
+			return r.deleteReplica(f.raftGroup(), f.Replica, "its topic or shard was deleted or merged")
+		})
 	}
-	removing := r.removeDeleted(add)
 	r.warnOfUnknown(v)
 	for _, f := range r.halfRemoved() {
 		add(f.raftGroup(), func() error { return r.finishRemoval(f.raftGroup(), f.Replica) })
 	}
 	r.followShards()
+	r.followSplits(v)
 	failed := r.runSteps(ctx, steps)
+	if len(steps) > 0 {
+		r.followSplits(v) // for the replicas that were opened
+	}
+	// Late replicas are opened last, so that they find the earlier copies of their partitions.
+	kept := ctx.Err() == nil && r.followCopies(next, len(late) > 0)
+	steps = nil
+	for _, g := range late {
+		if replica, needed, _ := r.assignedHere(g); needed && (kept || !r.needsSeed(g, replica)) {
+			add(g.ID, func() error { return r.reopen(g, replica, partition.Settings{}) })
+		}
+	}
+	failed = r.runSteps(ctx, steps) || failed || !kept
 	pending = ctx.Err() == nil && r.purgeClosed(v) || pending
 	if err := r.dropDeletedTombstones(v); err != nil {
 		r.log.Warn("cannot remove a marker file of a deleted topic", "err", err)
@@ -63,12 +79,13 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 
 // followPlacements passes placements and settings to the open replicas, and adds the steps that
 // quarantine abandoned replicas and open missing ones. It returns the replicas that belong on this
-// node, and whether one of them may have to wait for the source of its split.
-func (r *Manager) followPlacements(v *cluster.View, add addStep) (assigned map[uint64]bool, splitting bool) {
-	assigned = make(map[uint64]bool)
+// node, the shards whose replicas it has left closed because of isLate, and whether a replica
+// may have to wait for the source of its split.
+func (r *Manager) followPlacements(next successors, add addStep) (assigned map[uint64]bool, late []cluster.RaftGroup, splitting bool) {
+	v, assigned := next.v, make(map[uint64]bool)
 	abandoned, tooLarge, settingsOf := r.toQuarantine(v), r.tooLarge(v), r.cachedSettings(v)
 	for g := range r.raftGroups(v) {
-		if v.IsDeleted(g.ID) {
+		if next.ended(g.ID) {
 			continue
 		}
 		settings := settingsOf(g.ID.Topic())
@@ -81,9 +98,10 @@ func (r *Manager) followPlacements(v *cluster.View, add addStep) (assigned map[u
 				if err := r.quarantine(g.ID, replicas); err != nil {
 					return err
 				}
-				if replica, needed, _ := r.assignedHere(g); needed { // unless it was just quarantined
+				if replica, needed, _ := r.assignedHere(g); needed && !r.isLate(g, replica) { // unless it was just quarantined
 					return r.openAssigned(g, replica, settings)
 				}
+				r.rescan()
 				return nil
 			})
 			continue
@@ -95,16 +113,22 @@ func (r *Manager) followPlacements(v *cluster.View, add addStep) (assigned map[u
 			needed = needed && (o.ID != replica || o.unassigned && !o.hasVoters())
 		}
 		if needed && !tooLarge[g.ID] {
-			splitting = splitting || g.Split != nil
-			add(g.ID, func() error {
-				if err := r.closeReplica(replica); err != nil {
-					return err
-				}
-				return r.openAssigned(g, replica, settings)
-			})
+			if splitting = splitting || g.Split != nil; r.isLate(g, replica) {
+				late = append(late, g)
+			} else {
+				add(g.ID, func() error { return r.reopen(g, replica, settings) })
+			}
 		}
 	}
-	return assigned, splitting
+	return assigned, late, splitting
+}
+
+// reopen is openAssigned for a replica that may be open.
+func (r *Manager) reopen(g cluster.RaftGroup, replica uint64, settings partition.Settings) error {
+	if err := r.closeReplica(replica); err != nil {
+		return err
+	}
+	return r.openAssigned(g, replica, settings)
 }
 
 func (o *Replica) hasVoters() bool {
@@ -129,7 +153,7 @@ func (r *Manager) assignedHere(g cluster.RaftGroup) (replica uint64, needed, rem
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, rep := range g.Replicas {
-		if rep.Node == r.self && rep.Incarnation == r.incarnation && !r.quarantined[rep.ID] {
+		if r.isHere(rep) && !r.quarantined[rep.ID] {
 			removed = r.wasRemovedLocked(g.ID, rep.ID)
 			return rep.ID, !removed, removed
 		}
@@ -160,6 +184,22 @@ func (r *Manager) begin(id cluster.RaftGroupID) (ok bool) {
 		g.busy = g.busy || ok
 	})
 	return ok
+}
+
+// exclusively runs work on a replica on disk, unless a step of its raft group is running. Unlike begin
+// and end, it ignores and preserves the failure of the last step.
+func (r *Manager) exclusively(f replicaFile, work func()) (ran bool) {
+	r.update(f.raftGroup(), func(g *groupState) {
+		_, stored := r.onDisk[f.Replica]
+		ran = stored && !g.busy
+		g.busy = g.busy || ran
+	})
+	if ran {
+		work()
+		r.update(f.raftGroup(), func(g *groupState) { g.busy = false })
+		r.onStep()
+	}
+	return ran
 }
 
 // end records a step's result, and logs an error unless it repeats the last one.

@@ -2,12 +2,15 @@ package replica
 
 import (
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/cluster"
 )
 
 // TestClosedReplicaHoldsData: a partition does not begin anew without its records while a
 // replica has them that could not be opened. What was given up before does not count.
 func TestClosedReplicaHoldsData(t *testing.T) {
 	r := &Manager{
+		view:   func() *cluster.View { return new(cluster.View) },
 		onDisk: map[uint64]replicaFile{7: {Replica: 7, TopicID: "closed"}, 8: {Replica: 8, TopicID: "given up"}}, quarantined: map[uint64]bool{8: true},
 	}
 	for topic, refused := range map[string]bool{"closed": true, "given up": false, "other": false} {

@@ -180,7 +180,7 @@ func (rep *Reporter) shardStatuses(v *cluster.View) (all map[int32]cluster.Shard
 		if o, here := rep.Replicas.Find(g.ID); here {
 			shard := o.Machine.(*partition.Shard)
 			s.Partitions, s.Moving = len(shard.Partitions()), g.Compare(o.Reached()) > 0
-			s.ManifestBytes, s.Hot = shard.ManifestBytes()>>20<<20, shard.Hot()
+			s.ManifestBytes, s.Hot, s.Busy = shard.ManifestBytes()>>20<<20, shard.Hot(), shard.Busy()
 		}
 		if all == nil {
 			all = make(map[int32]cluster.ShardStatus)
@@ -225,7 +225,7 @@ func (rep *Reporter) Status(v *cluster.View) (s cluster.NodeStatus, newest int64
 			put(&s.Lagging, topic, id.Index, nodes)
 		}
 	}
-	s.Freed = rep.Replicas.removedButAssigned(v)
+	s.Freed, s.Stateless = rep.Replicas.removedButAssigned(v), rep.stateless(v)
 	for _, partitions := range s.Moving {
 		slices.Sort(partitions)
 	}

@@ -45,7 +45,7 @@ func (r *Manager) removeDeleted(add addStep) (some bool) {
 	return some
 }
 
-// followShards passes each open shard the partitions and splits that the view has for it, and indexes
+// followShards passes each open shard the partitions that the view has for it, and indexes
 // the partitions that it has.
 func (r *Manager) followShards() {
 	shards := r.openShards()
@@ -61,7 +61,7 @@ func (r *Manager) followShards() {
 			wanted[a.Shard] = append(wanted[a.Shard], partition.Addition{Identity: p, SegmentBytes: settingsOf(tp.Topic).SegmentBytes})
 		}
 	}
-	changed, splits := false, splitsOf(v)
+	changed := false
 	for _, s := range shards {
 		number := s.RaftGroup.Shard()
 		missing := make(map[partition.Identity]bool, len(wanted[number]))
@@ -77,7 +77,7 @@ func (r *Manager) followShards() {
 			}
 		}
 		changed = r.indexShard(s, present, missing) || changed
-		s.shard.Want(wanted[number], splits[number])
+		s.shard.Want(wanted[number])
 	}
 	if changed {
 		r.onOpened()

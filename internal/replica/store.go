@@ -47,6 +47,17 @@ const (
 	removedSuffix = ".removed"
 )
 
+// store is writeReplicaFile, and notes that the replica is on disk.
+func (r *Manager) store(f replicaFile) error {
+	if err := r.writeReplicaFile(f); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.onDisk[f.Replica] = f
+	return nil
+}
+
 // writeReplicaFile creates a replica's directory and its replica.json, unless they exist.
 func (r *Manager) writeReplicaFile(f replicaFile) error {
 	dir := r.ReplicaDir(f.Replica)
@@ -166,9 +177,11 @@ func (r *Manager) storedWhere(match func(replicaFile) bool) (all []replicaFile) 
 	return all
 }
 
-// deleted returns the replicas on disk whose topic or shard has a tombstone.
-func (r *Manager) deleted(v *cluster.View) []replicaFile {
-	return r.storedWhere(func(f replicaFile) bool { return v.IsDeleted(f.raftGroup()) })
+// deleted returns the replicas on disk whose raft group has ended. Only a tombstone ends a quarantine.
+func (r *Manager) deleted(s successors) []replicaFile {
+	return r.storedWhere(func(f replicaFile) bool {
+		return s.v.IsDeleted(f.raftGroup()) || !r.quarantined[f.Replica] && s.ended(f.raftGroup())
+	})
 }
 
 // closedUnassigned returns the replicas that openUnassigned should open. A replica in the middle of a
@@ -177,10 +190,11 @@ func (r *Manager) closedUnassigned(v *cluster.View, assigned map[uint64]bool) []
 	if v.Source == cluster.SourceNone {
 		return nil
 	}
+	s := successorsOf(v)
 	return r.storedWhere(func(f replicaFile) bool {
 		id := f.raftGroup()
 		return r.open[f.Replica] == nil && !assigned[f.Replica] && f.Heir != f.Replica && !r.quarantined[f.Replica] &&
-			!r.wasRemovedLocked(id, f.Replica) && !v.IsDeleted(id) && v.HasOwner(id)
+			!r.wasRemovedLocked(id, f.Replica) && !s.ended(id) && v.HasOwner(id)
 	})
 }
 
@@ -203,6 +217,9 @@ func (r *Manager) warnOfUnknown(v *cluster.View) {
 
 // deleteReplica closes a replica and deletes its raft log and its directory.
 func (r *Manager) deleteReplica(id cluster.RaftGroupID, replica uint64, reason string, facts ...any) error {
+	if err := r.beforeDelete(id, replica); err != nil {
+		return err
+	}
 	if err := r.closeReplica(replica); err != nil {
 		return fmt.Errorf("close replica %d: %w", replica, err)
 	}

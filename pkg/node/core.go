@@ -85,7 +85,7 @@ func (n *Node) openReplication(strict bool) (err error) {
 	n.replicas, err = replica.NewManager(replica.Options{
 		FS: c.FS, Dir: n.dir.Path("partitions"), Self: id.NodeID, Incarnation: id.Incarnation, Static: staticConfig(c),
 		MaxBatch: c.maxBatch(), MaxReplicas: c.MaxReplicas, Upkeep: c.UpkeepInterval, Logger: n.log, Now: n.now,
-		View: n.store.View, Met: n.peers.All, OnStatus: n.onStatus, OnShardStatus: n.onShardStatus, OnOpened: n.changes.Notify, Rescan: n.rescan, Locate: n.peers.Locate,
+		View: n.store.View, SaveView: n.store.Save, Met: n.peers.All, OnStatus: n.onStatus, OnShardStatus: n.onShardStatus, OnOpened: n.changes.Notify, Rescan: n.rescan, Locate: n.peers.Locate,
 		OnStep: func() { n.turns.Beat("reconcile", watchdog.ReconcileTimeout) },
 	})
 	if err != nil {

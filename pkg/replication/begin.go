@@ -2,7 +2,6 @@ package replication
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/hashicorp/raft"
 )
@@ -12,36 +11,30 @@ import (
 // all terms of the group. One that does not is opened without Initial, and is sent a snapshot.
 //
 // The manifest's files must be durable. Holds reports whether Begin has taken effect.
-func (h *Host) Begin(replica uint64, voters []uint64, term uint64, manifest []byte) (err error) {
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("begin replica %d: %w", replica, err)
+func (h *Host) Begin(replica uint64, voters []uint64, term uint64, manifest []byte) error {
+	return h.BeginAbove(replica, voters, term, term, manifest)
+}
+
+// BeginAbove is Begin for a replica that campaigns only in terms above floor. Unlike the snapshot's term,
+// floor may differ between the voters.
+func (h *Host) BeginAbove(replica uint64, voters []uint64, term, floor uint64, manifest []byte) error {
+	return h.withStore("begin", replica, func(st store) error {
+		if h.Holds(replica) {
+			return errors.New("it has a snapshot already")
 		}
-	}()
-	if err := h.reserve(replica); err != nil {
-		return err
-	}
-	defer h.remove(replica)
-	if h.Holds(replica) {
-		return errors.New("it has a snapshot already")
-	}
-	st, err := h.openStore(replica)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, st.Close()) }()
-	reached, err := getUint64(st, keyCurrentTerm)
-	if err != nil {
-		return err
-	}
-	if err := st.SetUint64(keyCurrentTerm, max(term, reached)); err != nil {
-		return err
-	}
-	meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: 1, Term: term, ConfigurationIndex: 1}
-	for _, id := range voters {
-		meta.Configuration.Servers = append(meta.Configuration.Servers, alone(id).Servers...)
-	}
-	return h.recordedSnapshots(replica, st, new(snapshotEnd), nil).storeOwn(meta, manifest)
+		reached, err := getUint64(st, keyCurrentTerm)
+		if err != nil {
+			return err
+		}
+		if err := st.SetUint64(keyCurrentTerm, max(term, floor, reached)); err != nil {
+			return err
+		}
+		meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: 1, Term: term, ConfigurationIndex: 1}
+		for _, id := range voters {
+			meta.Configuration.Servers = append(meta.Configuration.Servers, alone(id).Servers...)
+		}
+		return h.recordedSnapshots(replica, st, new(snapshotEnd), nil).storeOwn(meta, manifest)
+	})
 }
 
 // storeOwn stores a snapshot whose files are in their place.

@@ -156,7 +156,7 @@ func (f *recoverFlags) look(cmd *cobra.Command, topic string, index int32) (*rec
 	newest := slices.MaxFunc(r.Survivors, func(a, b node.SurvivorState) int { return cmp.Compare(a.Shard, b.Shard) }).Shard
 	r.Survivors = slices.DeleteFunc(r.Survivors, func(s node.SurvivorState) bool { return s.Shard != newest })
 	slices.SortFunc(r.Survivors, func(a, b node.SurvivorState) int {
-		return cmp.Or(cmp.Compare(b.LastTerm, a.LastTerm), cmp.Compare(b.LastIndex, a.LastIndex), cmp.Compare(a.Node, b.Node))
+		return cmp.Or(cmp.Compare(b.LastTerm, a.LastTerm), cmp.Compare(b.LastIndex, a.LastIndex), cmp.Compare(b.HighWatermark, a.HighWatermark), cmp.Compare(a.Node, b.Node))
 	})
 	for _, m := range r.Survivors[0].Members {
 		if !slices.ContainsFunc(r.Survivors, func(s node.SurvivorState) bool { return s.Replica == m.Replica }) {
@@ -250,7 +250,7 @@ func (f *recoverFlags) carryOut(cmd *cobra.Command, r *recoverResult, chosen nod
 	for {
 		s, err := askSurvivor(ctx, addr, r.Topic, r.Partition)
 		if err == nil && s.Shard != written.Shard {
-			return fmt.Errorf("shard %d was recovered, but %s/%d was being split off into shard %d, which has lost the same nodes: run the command again", written.Shard, r.Topic, r.Partition, s.Shard)
+			return fmt.Errorf("shard %d was in a split and was recovered first; %s/%d is in shard %d, which has lost the same nodes: run the command again", written.Shard, r.Topic, r.Partition, s.Shard)
 		}
 		if err == nil && (req.Empty || s.Replica == written.Recovered.Into) && s.Leader != 0 {
 			r.Recovered, r.Leader, r.HighWatermark = true, s.Leader, s.HighWatermark
@@ -278,11 +278,16 @@ func (r *recoverResult) table(w io.Writer) {
 		if slices.ContainsFunc(s.Members, func(m node.Member) bool { return m.Replica == s.Replica && m.RolledBack }) {
 			state += ", rolled back"
 		}
+		if s.LastIndex == 0 && s.Shard != 0 {
+			state += ", as of before a split or merge"
+		}
 		output.Cells(w, s.Node, s.Replica, s.LastTerm, s.LastIndex, s.HighWatermark, state)
 	}
 	for _, m := range r.Missing {
 		state := "does not respond"
 		switch {
+		case m.Stateless && m.Answers:
+			state = "empty"
 		case m.Answers:
 			state = "its node is up, and did not report it"
 		case m.Registered:

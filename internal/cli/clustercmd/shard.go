@@ -18,7 +18,7 @@ import (
 
 // NewShard returns the commands about shards.
 func NewShard() *cobra.Command {
-	return cmdutil.Group("shard", "List and move the raft groups that partitions share", newShardList(), newShardDescribe(), newShardMove(), newShardTransfer())
+	return cmdutil.Group("shard", "List, move and merge the raft groups that partitions share", newShardList(), newShardDescribe(), newShardMove(), newShardTransfer(), newShardMerge())
 }
 
 // shard is what the partitions of a shard say of it.
@@ -169,4 +169,35 @@ func newShardTransfer() *cobra.Command {
 	cmd.Flags().Int32Var(&op.Node, "to", 0, "the new leader's node (required)")
 	cmdutil.CompleteFlag(cmd, "to", ask.To.CompleteNodes)
 	return shardOperation(cmd, ask, op)
+}
+
+func newShardMerge() *cobra.Command {
+	op, ask := cluster.Op{Kind: cluster.OpMerge}, new(OpFlags)
+	cmd := &cobra.Command{
+		Use:   "merge [SHARD SHARD...]",
+		Short: "Merge shards that have the same nodes and preferred leader",
+		Long: `Merges the given shards. Without arguments, it merges small, quiet shards until each node leads
+about --shards-per-node of them, as the balancer does by itself. With --topic or --all-topics,
+partitions that have their own raft groups join shards too, which cannot be undone.
+
+No record is copied. The partitions of each merge pause for a snapshot and an election.` + opHelp,
+		Example: `  raftsman shard merge
+  raftsman shard merge 4 19
+  raftsman shard merge --topic orders`,
+		ValidArgsFunction: ask.To.CompleteShards,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			for _, arg := range args {
+				shard, err := parseShard(arg)
+				if err != nil {
+					return err
+				}
+				op.Shards = append(op.Shards, shard)
+			}
+			return ask.run(cmd, op)
+		},
+	}
+	cmd.Flags().StringVar(&op.Topic, "topic", "", "let this topic's partitions join shards")
+	cmd.Flags().BoolVar(&op.AllTopics, "all-topics", false, "the same for every topic that can")
+	ask.bind(cmd)
+	return cmd
 }

@@ -94,6 +94,8 @@ func (o *operator) step(id string, op *cluster.Op) {
 		o.stepShared(op, begun)
 	case op.Kind == cluster.OpReplicationFactor:
 		o.stepFactor(id, op, begun)
+	case op.Kind == cluster.OpMerge:
+		o.stepMerge(op, begun)
 	case op.Kind == cluster.OpRaise:
 		o.raise(op)
 	case op.Kind == cluster.OpAcceptRollback:

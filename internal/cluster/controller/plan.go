@@ -40,6 +40,8 @@ type Facts struct {
 	Replicas map[string]int
 	// Unsettled keeps the balancer waiting (patience.go).
 	Unsettled bool
+	// Young are the shards that have had their placement for less than mergeDelay.
+	Young map[int32]bool
 }
 
 // Plan returns what is to be done in this view, in a fixed order.
@@ -61,7 +63,10 @@ func plan(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
 	before := len(w.changes)
 	balance(w)
 	balanceLeaders(w)
-	return w.changes, w.calm() && w.moving == 0 && len(w.changes) == before
+	if balanced = w.calm() && w.moving == 0 && len(w.changes) == before; balanced {
+		mergeSurplus(w)
+	}
+	return w.changes, balanced
 }
 
 // idSource gives out replica ids, to be reserved by the changes that use them.

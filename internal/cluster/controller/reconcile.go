@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,7 +37,7 @@ func Run(ctx context.Context, l *election.Leadership, store *cluster.Store, opts
 	t := &term{
 		token: l.Token, store: store, logger: logger, valid: l.Valid,
 		fenced: store.Fenced(l.Token), blocked: map[string]bool{}, opts: opts,
-		away: map[int32]time.Time{}, written: map[string]time.Time{}, created: map[cluster.RaftGroupID]time.Time{},
+		away: map[int32]time.Time{}, written: map[string]time.Time{}, created: map[cluster.RaftGroupID]time.Time{}, ages: ages{},
 	}
 	logger.Info("this node is the controller", "key", l.Token.Key, "revision", l.Token.CreateRevision)
 	err := t.run(ctx)
@@ -63,6 +64,8 @@ type term struct {
 
 	patience patience
 	settles  time.Duration // until the balancer may run; 0: it may
+	ages     ages
+	matures  time.Duration // until a shard is no longer young; 0: none is
 }
 
 func (t *term) run(ctx context.Context) error {
@@ -123,6 +126,7 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 		facts.Replicas = t.opts.SystemTopics(view)
 	}
 	t.settles = t.patience.waits(view, now)
+	facts.Young, t.matures = t.ages.young(view, now)
 	facts.Unsettled = t.settles > 0
 	planned, balanced := plan(view, facts)
 	if balanced {
@@ -210,9 +214,7 @@ func (t *term) nap(view *cluster.View, now time.Time) time.Duration {
 			nap = opWriteInterval
 		}
 	}
-	if t.settles > 0 {
-		nap = min(nap, t.settles)
-	}
+	nap = min(nap, cmp.Or(t.settles, nap), cmp.Or(t.matures, nap))
 	for _, since := range t.away {
 		if left := since.Add(t.opts.RebuildDelay).Sub(now); t.opts.RebuildDelay >= 0 && left > 0 {
 			nap = min(nap, left)
@@ -289,7 +291,7 @@ func placementFacts(c Change) (kv []any) {
 func opFacts(c Change) []any {
 	kv := []any{"op", c.OpID, "kind", c.Op.Kind, "state", c.Op.State}
 	switch c.Op.Kind {
-	case cluster.OpRaise, cluster.OpAcceptRollback:
+	case cluster.OpRaise, cluster.OpAcceptRollback, cluster.OpMerge:
 	case cluster.OpReplicationFactor:
 		kv = append(kv, "topic", c.Op.Topic, "replicas", c.Op.ReplicationFactor)
 	case cluster.OpMove, cluster.OpTransfer:

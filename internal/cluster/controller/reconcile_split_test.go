@@ -57,7 +57,8 @@ func TestPausedControllerInASplit(t *testing.T) {
 		}
 		if step == "new shard" {
 			outdated := slices.Clone(stale)
-			outdated[0].SourceRevision--
+			outdated[0].Sources = slices.Clone(outdated[0].Sources)
+			outdated[0].Sources[0].ModRevision--
 			if _, err := n.store.Fenced(leadership.Token).Apply(t.Context(), outdated); err == nil {
 				t.Fatal("a split was written although its source had changed")
 			}

@@ -14,6 +14,13 @@ import (
 // that no replica bootstraps an empty raft group. If note.From is 0, nothing survived and the raft
 // group does start empty.
 func Recover(view *cluster.View, id cluster.RaftGroupID, note cluster.Recovery, survivorNode cluster.Node) (Change, error) {
+	w := newWorld(view, Facts{})
+	w.ids = newIDs(w)
+	return w.recover(id, note, survivorNode)
+}
+
+func (w *world) recover(id cluster.RaftGroupID, note cluster.Recovery, survivorNode cluster.Node) (Change, error) {
+	view, ids := w.view, w.ids
 	a, ok := view.RaftGroup(id)
 	switch {
 	case view.Meta == nil || !ok:
@@ -32,8 +39,6 @@ func Recover(view *cluster.View, id cluster.RaftGroupID, note cluster.Recovery, 
 	if !empty && (survivor.Node == 0 || a.IsGivenUp(note.From)) {
 		return Change{}, fmt.Errorf("replica %d does not belong to %s, whose replicas are %s", note.From, id, cluster.FormatReplicas(a.Replicas))
 	}
-	w := newWorld(view, Facts{})
-	ids := newIDs(w)
 	note.Into = ids.take()
 	for _, rs := range [][]cluster.Replica{a.Replicas, a.Initial, a.Former} {
 		for _, r := range rs {

@@ -29,8 +29,10 @@ func (w *world) holdSplits() {
 			continue
 		}
 		g.touched, g.inSplit, w.pending = true, true, true
-		if source := w.shard(g.Split.From); source != nil {
-			source.touched, source.inSplit = true, true
+		for id, partitions := range g.Split.Sources() {
+			if source := cmp.Or(w.shard(id.Shard()), w.solo(id.Topic(), partitions[0].Partition)); source != nil && source.ID == id {
+				source.touched, source.inSplit = true, true
+			}
 		}
 	}
 }
@@ -49,29 +51,37 @@ func (w *world) split(source *raftGroup, partitions []*partition, reason string)
 	case w.ids.next > math.MaxInt32-cluster.MaxReplicas:
 		return "the numbers of shards are used up"
 	}
-	plan := &cluster.Split{From: source.ID.Shard(), At: w.facts.Now.UTC().Truncate(time.Millisecond)}
+	plan := &cluster.Split{From: source.ID.Shard()}
 	for _, p := range partitions {
-		plan.Partitions = append(plan.Partitions, cluster.SplitPartition{Slot: p.Slot, TopicID: p.TopicID, Topic: p.tp.Topic, Partition: p.tp.Partition})
+		plan.Partitions = append(plan.Partitions, p.leaver())
 	}
 	slices.SortFunc(plan.Partitions, func(a, b cluster.SplitPartition) int { return cmp.Compare(a.Slot, b.Slot) })
-	// Initial names a replica that never exists, so that none begins an empty group. The generation is
-	// above the source's, which tells a later recovery of the source from an earlier one.
-	nobody := source.Replicas[0]
+	w.takeOver([]*raftGroup{source}, plan, source.NextSlot,
+		fmt.Sprintf("it takes %d of the %d partitions of %s, because %s", len(partitions), len(source.partitions), source.ID, reason))
+	return ""
+}
+
+func (p *partition) leaver() cluster.SplitPartition {
+	return cluster.SplitPartition{Slot: p.Slot, TopicID: p.TopicID, Topic: p.tp.Topic, Partition: p.tp.Partition}
+}
+
+// takeOver plans the new shard of a split or merge, on the nodes of its sources.
+func (w *world) takeOver(sources []*raftGroup, plan *cluster.Split, nextSlot uint32, reason string) {
+	nobody := sources[0].Replicas[0] // see RaftGroup.Inherits
 	nobody.ID = w.ids.take()
-	a := cluster.Placement{
-		Replicas: slices.Clone(source.Replicas), Initial: []cluster.Replica{nobody},
-		Epoch: max(w.view.Meta.Epoch, source.Epoch), Generation: source.Generation + 1,
-	}
+	a := cluster.Placement{Replicas: slices.Clone(sources[0].Replicas), Initial: []cluster.Replica{nobody}, Epoch: w.view.Meta.Epoch}
 	for i := range a.Replicas {
 		a.Replicas[i].ID = w.ids.take()
 	}
-	into := cluster.RaftGroup{ID: cluster.ShardID(int32(a.Replicas[0].ID)), Placement: a, NextSlot: source.NextSlot, Split: plan}
-	w.changes = append(w.changes, Change{
-		Kind: cluster.PlaceShard, RaftGroup: into, CounterRevision: w.ids.revision, NewIDs: len(a.Replicas), SourceRevision: source.ModRevision,
-		Reason: fmt.Sprintf("it takes %d of the %d partitions of %s, because %s", len(partitions), len(source.partitions), source.ID, reason),
-	})
-	source.touched, source.inSplit, w.pending = true, true, true
-	return ""
+	c := Change{Kind: cluster.PlaceShard, CounterRevision: w.ids.revision, NewIDs: len(a.Replicas), Reason: reason}
+	for _, source := range sources {
+		// A partition's epoch and generation never fall.
+		a.Epoch, a.Generation = max(a.Epoch, source.Epoch), max(a.Generation, source.Generation+1)
+		source.touched, source.inSplit, c.Sources = true, true, append(c.Sources, source.RaftGroup)
+	}
+	plan.At = w.facts.Now.UTC().Truncate(time.Millisecond)
+	c.RaftGroup = cluster.RaftGroup{ID: cluster.ShardID(int32(a.Replicas[0].ID)), Placement: a, NextSlot: nextSlot, Split: plan}
+	w.changes, w.pending = append(w.changes, c), true
 }
 
 // followSplits hands partitions to their new shards, and ends the splits that have done so.
@@ -80,15 +90,18 @@ func followSplits(w *world) {
 		if into.Split == nil || w.view.IsDeleted(into.ID) || w.view.IsInvalid(into.ID) {
 			continue
 		}
-		switch left, known := w.leaving(into.Split); {
+		switch left, known := w.leaving(into); {
 		case len(left) > 0 && w.tookOver(into):
-			for _, p := range left {
+			for _, m := range left {
+				p := w.find(m.TP())
+				p.Slot = m.Slot
 				w.assignTo(p, into)
 			}
 		case len(left) > 0 || !known:
 		case len(into.partitions) == 0:
 			w.changes = append(w.changes, into.change(cluster.Retire, "its partitions were deleted"))
 		default:
+			w.retireMerged(into.Split)
 			c := into.change(cluster.Replace, "it has taken its partitions over")
 			c.RaftGroup.Split = nil
 			w.changes = append(w.changes, c)
@@ -98,16 +111,16 @@ func followSplits(w *world) {
 
 // leaving returns the partitions of a split that are still assigned to the source. known is false if
 // an assignment is missing or invalid.
-func (w *world) leaving(split *cluster.Split) (left []*partition, known bool) {
+func (w *world) leaving(into *raftGroup) (left []cluster.SplitPartition, known bool) {
 	known = true
-	for _, m := range split.Partitions {
+	for _, m := range into.Split.Partitions {
 		_, dead := w.view.Deleted[m.TopicID]
 		switch p := w.find(m.TP()); {
 		case dead:
 		case p == nil || p.TopicID != m.TopicID || w.view.IsBroken(p.tp):
 			known = false
-		case p.Shard == split.From:
-			left = append(left, p)
+		case p.Shard < into.ID.Shard():
+			left = append(left, m)
 		}
 	}
 	return left, known

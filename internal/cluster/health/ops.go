@@ -81,6 +81,8 @@ func Title(o cluster.Op) string {
 		return fmt.Sprintf("%s of node %d", o.Kind, o.Node)
 	case cluster.OpMove:
 		return fmt.Sprintf("move of %s to %s", o.Subject(), named(o.Replicas))
+	case cluster.OpMerge:
+		return "merge of shards"
 	case cluster.OpRaise:
 		return "raising of the cluster's level"
 	case cluster.OpAcceptRollback:

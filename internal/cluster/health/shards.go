@@ -10,7 +10,7 @@ import (
 // splitLate is when a split should long have ended.
 const splitLate = 2 * time.Minute
 
-// splits finds the splits that have not ended.
+// splits finds the splits and merges that have not ended.
 func splits(in *Input) (found []Finding) {
 	for _, shard := range slices.Sorted(maps.Keys(in.View.Shards)) {
 		split := in.View.Shards[shard].Split
@@ -21,10 +21,10 @@ func splits(in *Input) (found []Finding) {
 		for _, m := range split.Partitions {
 			f.Partitions = append(f.Partitions, m.TP().String())
 		}
-		f.What = fmt.Sprintf("shard %d is taking %s over from shard %d (%s)", shard, plural(len(f.Partitions), "partition"), split.From, some(f.Partitions))
+		f.What = fmt.Sprintf("shard %d is taking %s over from %s (%s)", shard, plural(len(f.Partitions), "partition"), split.Origin(), some(f.Partitions))
 		if in.Now.Sub(split.At) > splitLate {
 			f.Kind, f.Severity = "shard-split-stuck", Degraded
-			f.What += "; until that ends, neither shard is repaired or moved"
+			f.What += "; until that ends, none of them is repaired or moved"
 			f.Do = "resolve the other findings, and check the logs of its nodes; if most of them are permanently lost: raftsman partition recover " + f.Partitions[0]
 		}
 		found = append(found, f)

@@ -37,9 +37,11 @@ type Config struct {
 	// OnStatus, if not nil, is called at each change of leadership.
 	OnStatus func(replication.Status)
 	// OnHalt is replication.GroupConfig.OnHalt.
-	OnHalt  func()
-	Metrics *Metrics // may be nil
-	Logger  *slog.Logger
+	OnHalt func()
+	// OnChange is called when the partitions or seals have changed. It must not block.
+	OnChange func()
+	Metrics  *Metrics // may be nil
+	Logger   *slog.Logger
 	// Now is the wall clock, for append times and retention.
 	Now func() time.Time
 	// Level returns the cluster's feature level. Nil stands for 0.

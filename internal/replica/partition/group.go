@@ -26,6 +26,9 @@ type group struct {
 	raft          atomic.Pointer[replication.Group] // nil until open has joined the raft group
 	commitsSlowly atomic.Bool                       // see answerRepeats
 
+	// entriesAfter is replication.Group.EntriesAfter.
+	entriesAfter func(index uint64, limit int) ([]*raft.Log, bool)
+
 	queue      *Queue
 	maintainer maintainer
 
@@ -40,6 +43,12 @@ func newGroup(m stateMachine, maxItems int, cfg *Config, logger *slog.Logger) *g
 	g := &group{machine: m, cfg: cfg, logger: logger, statuses: make(chan replication.Status, 1), done: make(chan struct{})}
 	g.queue = &Queue{combines: maxItems > 1, ready: make(chan struct{}, 1)}
 	g.maintainer = maintainer{group: g, maxItems: maxItems, changed: make(chan struct{}, 1)}
+	g.entriesAfter = func(index uint64, limit int) ([]*raft.Log, bool) {
+		if opened := g.opened(); opened != nil {
+			return opened.EntriesAfter(index, limit)
+		}
+		return nil, false
+	}
 	return g
 }
 

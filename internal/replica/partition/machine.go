@@ -15,6 +15,13 @@ type Machine interface {
 	// CanSplit reports whether partitions can leave for another raft group. If so, this raft
 	// group's leader may no longer be theirs.
 	CanSplit() bool
+	// WantSealed sets the splits for the leader to seal.
+	WantSealed([]Split)
+	// Seals returns the seals of which this replica still has partitions.
+	Seals() []Seal
+	// HandOff adds sealed partitions to a new shard. slots maps their slots here to those there. If it
+	// returns ErrNotSealed, ErrNoSnapshot or ErrStaging, it has added none.
+	HandOff(f *Founding, slots map[uint32]uint32) error
 	// Close leaves the raft group, waits for the replica's goroutines and closes the partitions.
 	// Pending appends fail with ErrNotLeader. Further calls do nothing.
 	Close() error

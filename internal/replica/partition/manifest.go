@@ -31,20 +31,24 @@ type Manifest struct {
 	Graces []Grace `json:"graces,omitempty"`
 	// Transactions is nil if the partition has no transaction state.
 	Transactions *txnstate.Snapshot `json:"transactions,omitempty"`
+	// Seal is set if the partition has left its own raft group for a shard.
+	Seal *Seal `json:"seal,omitempty"`
 }
 
 const (
 	// manifestVersion is the newest format. Version 2 added segment generations and compactions, 3 restores,
-	// 4 grace periods and 5 transactions. Manifest.versioned chooses the version to write.
-	manifestVersion = 5
+	// 4 grace periods, 5 transactions and 6 seals. Manifest.versioned chooses the version to write.
+	manifestVersion = 6
 	maxManifest     = 64 << 20 // bytes
 )
 
 // versioned sets the lowest version that can express the manifest.
 func (m Manifest) versioned() Manifest {
 	switch {
-	case m.Transactions != nil:
+	case m.Seal != nil:
 		m.Version = manifestVersion
+	case m.Transactions != nil:
+		m.Version = 5
 	case len(m.Graces) > 0:
 		m.Version = 4
 	case m.Refill != 0:
@@ -71,6 +75,9 @@ func (m Manifest) checked() (Manifest, error) {
 	}
 	if m.SegmentBytes <= 0 || m.Log.Start < 0 || m.Log.Next < m.Log.Start {
 		return m, fmt.Errorf("manifest: log start %d, next offset %d and segment bytes %d do not fit", m.Log.Start, m.Log.Next, m.SegmentBytes)
+	}
+	if m.Seal != nil && m.Seal.Into < 1 {
+		return m, fmt.Errorf("manifest: the seal for shard %d does not fit", m.Seal.Into)
 	}
 	if m.Refill < 0 {
 		return m, fmt.Errorf("manifest: refill %d does not fit", m.Refill)

@@ -28,7 +28,7 @@ type Partition struct {
 	logger *slog.Logger
 	group  *group
 
-	// A Shard maintains the fields below. In a Solo they stay zero.
+	// A Shard maintains the fields below. A Solo uses only sealedFor.
 	slot      uint32
 	touched   bool // the running ApplyBatch holds applyMu
 	heat      heat

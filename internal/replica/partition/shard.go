@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"maps"
 	"slices"
@@ -26,10 +27,10 @@ type ShardConfig struct {
 	Configure func(Identity, *Config)
 	// Deleted reports whether a topic has a tombstone.
 	Deleted func(topicID string) bool
-	// Released reports whether the new shard of a sealed partition has committed an entry.
+	// Released reports whether a partition is in a later shard that does not need this replica's records.
 	Released func(Identity) bool
-	// OnChange is called when Partitions or Seals has changed.
-	OnChange func()
+	// Earlier returns this node's Copy of a partition, if it has one.
+	Earlier func(Identity) (Copy, bool)
 	// OnCorrupt is called for each partition that keeps the shard from being opened.
 	OnCorrupt func(Identity, *CorruptError)
 }
@@ -65,14 +66,17 @@ type Shard struct {
 	statusMu   sync.Mutex
 	status     replication.Status
 	sealsKnown bool // this leader's log had no unapplied seal when it was elected
-	// entriesAfter is replication.Group.EntriesAfter.
-	entriesAfter func(index uint64, limit int) ([]*raft.Log, bool)
+
+	logAfter func(index uint64) iter.Seq[*raft.Log] // replication.Group.LogAfter
+	only     func(Identity) bool                    // if set, other partitions are not opened
+	dropped  atomic.Pointer[[]Identity]             // see Dropped
+	heat     heat                                   // of all partitions together
 
 	mu      sync.Mutex
 	used    slots
 	reached [2]int64
 	wanted  []Addition
-	splits  []Split // the splits that Want has requested
+	splits  []Split // the splits that WantSealed has requested
 	seals   []Seal
 	deleted map[uint32]bool // slots with a deletion marker; see shard_delete.go
 	closed  bool
@@ -94,11 +98,11 @@ func newShard(cfg ShardConfig) (*Shard, error) {
 	s.partitions.Store(new(partitionSet))
 	s.group = newGroup(s, maxEntryBytes/itemOverhead, &s.cfg.Config, s.logger)
 	s.stager = stager{cfg: &s.cfg.Config, logger: s.logger}
-	s.entriesAfter = func(index uint64, limit int) ([]*raft.Log, bool) {
+	s.logAfter = func(index uint64) iter.Seq[*raft.Log] {
 		if g := s.Group(); g != nil {
-			return g.EntriesAfter(index, limit)
+			return g.LogAfter(index)
 		}
-		return nil, false
+		return func(func(*raft.Log) bool) {}
 	}
 	if err := cfg.Segments.FS.MkdirAll(cfg.Dir); err != nil {
 		return nil, err
@@ -179,13 +183,13 @@ func (s *Shard) NextSlot() uint32 {
 // ManifestBytes returns the size of the newest manifest.
 func (s *Shard) ManifestBytes() int64 { return s.manifestBytes.Load() }
 
-// Want sets the additions and splits for the leader to propose. Additions to used slots are ignored.
-func (s *Shard) Want(all []Addition, splits []Split) {
+// Want sets the additions for the leader to propose. Additions to used slots are ignored.
+func (s *Shard) Want(all []Addition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.wanted = slices.DeleteFunc(slices.Clone(all), func(a Addition) bool { return s.used.has(a.Slot) })
 	slices.SortFunc(s.wanted, func(a, b Addition) int { return cmp.Compare(a.Slot, b.Slot) })
-	if s.splits = splits; len(s.wanted) > 0 || slices.ContainsFunc(splits, s.unsealedLocked) {
+	if len(s.wanted) > 0 {
 		signal(s.group.maintainer.changed)
 	}
 }
@@ -265,17 +269,6 @@ func (s *Shard) announce(p *Partition) {
 	}
 }
 
-// mostUnapplied bounds the entries that knowsSeals searches. With more, it returns false.
-const mostUnapplied = 32
-
-// knowsSeals reports whether all seals in the log are applied.
-func (s *Shard) knowsSeals() bool {
-	entries, ok := s.entriesAfter(s.applied.Load(), mostUnapplied)
-	return ok && !slices.ContainsFunc(entries, func(l *raft.Log) bool {
-		return len(l.Extensions) > 1 && shardKind(l.Extensions[1]) == shardSeal
-	})
-}
-
 func (s *Shard) announceAll() {
 	s.statusMu.Lock()
 	defer s.statusMu.Unlock()
@@ -288,7 +281,7 @@ func (s *Shard) announceAll() {
 func (s *Shard) onStatus(status replication.Status) {
 	s.statusMu.Lock()
 	defer s.statusMu.Unlock()
-	s.status, s.sealsKnown = status, status.Leading && s.knowsSeals()
+	s.status, s.sealsKnown = status, status.Leading && s.group.knowsSeals(s.applied.Load())
 	for _, p := range s.Partitions() {
 		p.setStatus(status)
 	}

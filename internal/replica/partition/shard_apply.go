@@ -64,6 +64,7 @@ func (s *Shard) apply(l *raft.Log) ([]*outcome, error) {
 	s.items = e.items
 	switch e.kind {
 	case shardItems:
+		s.warm(e.time, len(l.Data))
 		return s.applyItems(l, e.items)
 	case shardEpochStart:
 		s.epoch, s.reannounce = int32(l.Term), true
@@ -125,7 +126,7 @@ func (s *Shard) add(additions []Addition, time int64) error {
 			s.used = s.used.with(a.Slot)
 		}
 		s.mu.Unlock()
-		if !fresh || s.isMarked(a.Slot) {
+		if !fresh || s.skips(a.Identity) {
 			continue
 		}
 		if s.cfg.Deleted(a.TopicID) {

@@ -25,25 +25,22 @@ func ListClosed(cfg Config) (stored []Identity, err error) {
 			stored = append(stored, p)
 		}
 	}
-	var m ShardManifest
-	manifest, err := cfg.Host.ClosedManifest(cfg.Replica)
-	if err == nil && manifest != nil {
-		m, err = DecodeShardManifest(manifest)
-	}
-	if err != nil {
-		return nil, err // the log alone does not show which of its additions took effect
-	}
-	for _, one := range m.Partitions {
-		identify(one.Identity)
-	}
-	if len(unidentified) > 0 {
-		err = cfg.Host.ScanClosed(cfg.Replica, func(l *raft.Log) {
-			_, added := EntrySlots(l.Extensions)
-			for _, p := range added {
-				identify(p)
-			}
-		})
-	}
+	err = cfg.Host.Replay(cfg.Replica, func(manifest []byte) error {
+		m, err := DecodeShardManifest(manifest)
+		if err != nil {
+			return err
+		}
+		for _, one := range m.Partitions {
+			identify(one.Identity)
+		}
+		return nil
+	}, func(l *raft.Log) error {
+		_, added := EntrySlots(l.Extensions)
+		for _, p := range added {
+			identify(p)
+		}
+		return nil
+	})
 	return stored, err
 }
 

@@ -61,7 +61,7 @@ func (s *Shard) HasDeleted() bool {
 }
 
 func (s *Shard) removable(p *Partition) bool {
-	return s.cfg.Deleted(p.cfg.TopicID) || p.Sealed() && s.cfg.Released(p.Identity())
+	return s.cfg.Deleted(p.cfg.TopicID) || s.cfg.Released(p.Identity())
 }
 
 // RemoveDeleted removes the partitions whose topics have tombstones or that were released, and their files.
@@ -142,6 +142,9 @@ func (s *Shard) erase(all []uint32) error {
 		return err
 	}
 	for _, slot := range all {
+		if err := moveCopy(&s.cfg.Config, s.marker(slot), slot); err != nil {
+			return err
+		}
 		names, err := fsys.List(s.marker(slot))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue

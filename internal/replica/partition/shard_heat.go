@@ -10,6 +10,8 @@ import (
 const (
 	hotRate   = 16 << 20
 	hotWindow = time.Minute
+	// busyRate keeps a shard from being merged.
+	busyRate = 1 << 20
 )
 
 // heat measures a partition's write rate by its entries' times. Only add needs applyMu.
@@ -27,6 +29,17 @@ func (h *heat) add(now int64, bytes int) {
 	}
 	h.bytes += int64(bytes)
 }
+
+// warm counts an entry for Busy. It does not wait for the end of the window, so that a hot partition
+// which was just split off is not merged again.
+func (s *Shard) warm(now int64, bytes int) {
+	if s.heat.add(now, bytes); s.heat.bytes >= busyRate*int64(hotWindow/time.Second) {
+		s.heat.until.Store(now + 2*hotWindow.Milliseconds())
+	}
+}
+
+// Busy reports whether the shard has recently received busyRate bytes a second.
+func (s *Shard) Busy() bool { return s.now() < s.heat.until.Load() }
 
 // Hot returns the slots of the partitions that were hot recently.
 func (s *Shard) Hot() (slots []uint32) {

@@ -151,7 +151,7 @@ func (s *Shard) restore(m ShardManifest) error {
 		if err == nil && live[one.Slot] == nil {
 			added = append(added, p)
 		}
-		if err != nil && s.cfg.Deleted(one.TopicID) {
+		if err != nil && (s.cfg.Deleted(one.TopicID) || s.cfg.Released(one.Identity)) {
 			continue // the partition is being removed, so it needs no repair
 		}
 		if named[one.Slot] = true; err != nil {

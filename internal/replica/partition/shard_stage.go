@@ -22,7 +22,8 @@ func (s *Shard) targets(m ShardManifest) (all []stageTarget) {
 			return int64(first + slices.IndexFunc(log.Segments, func(info seglog.SegmentInfo) bool { return info.Base == base }))
 		}
 		needed := func() bool { return len(log.Segments) > 0 && !s.isMarked(one.Slot) && !s.cfg.Deleted(one.TopicID) }
-		all = append(all, stageTarget{dir: SlotDir(s.cfg.Dir, one.Slot), log: log, file: file, needed: needed, inPlace: true})
+		earlier := func() (Copy, bool) { return s.cfg.Earlier(one.Identity) }
+		all = append(all, stageTarget{dir: SlotDir(s.cfg.Dir, one.Slot), log: log, file: file, needed: needed, earlier: earlier, inPlace: true})
 	}
 	return all
 }
@@ -39,6 +40,9 @@ func (s *Shard) Stage(ctx context.Context, manifest []byte, fetch replication.Fe
 	s.applyMu.Lock()
 	live, err := s.Partitions(), s.broken
 	s.applyMu.Unlock()
+	if err == nil {
+		err = s.refuseDrop(m)
+	}
 	if err != nil {
 		return err
 	}
@@ -58,6 +62,9 @@ func (s *Shard) Staged(manifest []byte) error {
 	defer s.stageMu.Unlock()
 	if applied := s.applied.Load(); m.Applied < applied {
 		return fmt.Errorf("the manifest ends at entry %d, this replica has applied %d", m.Applied, applied)
+	}
+	if err := s.refuseDrop(m); err != nil {
+		return err
 	}
 	if err = s.stager.check(s.targets(m)); err == nil {
 		s.stagedIndex = max(s.stagedIndex, m.Applied)

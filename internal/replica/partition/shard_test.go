@@ -26,19 +26,19 @@ import (
 
 // shardHistory is a shard's committed log, with a Solo per partition that applies the same commands.
 type shardHistory struct {
-	t         *testing.T
-	rnd       *rand.Rand
-	writer    *seglog.Writer
-	log       []*raft.Log
-	outcomes  [][]*outcome
-	term      uint64
-	alone     map[uint32]*Partition
-	sequences map[[2]int64]int32 // by slot and producer
-	slots     uint32
-	deleted   map[string]bool
-	txn       int64
-	only      []uint32 // if set, the slots that get commands, and none is added
-	fatalf    func(format string, args ...any)
+	t            *testing.T
+	rnd          *rand.Rand
+	writer       *seglog.Writer
+	log          []*raft.Log
+	outcomes     [][]*outcome
+	term         uint64
+	alone        map[uint32]*Partition
+	sequences    map[[2]int64]int32 // by slot and producer
+	first, slots uint32             // the slots above first are used, up to slots
+	deleted      map[string]bool
+	txn          int64
+	only         []uint32 // if set, the slots that get commands, and none is added
+	fatalf       func(format string, args ...any)
 }
 
 func newShardHistory(t *testing.T, seed uint64) *shardHistory {
@@ -81,7 +81,7 @@ func (h *shardHistory) add() {
 	h.alone[h.slots] = p
 	h.applyAlone(p, command{kind: kindEpochStart, arg: [2]int64{400}}, nil)
 	var additions []Addition
-	for _, slot := range []uint32{h.slots, 1 + h.rnd.Uint32N(h.slots)} {
+	for _, slot := range []uint32{h.slots, h.first + 1 + h.rnd.Uint32N(h.slots-h.first)} {
 		additions = append(additions, Addition{Identity{slot, topicOf(slot), topicOf(slot), int32(slot % 2)}, 400})
 	}
 	h.commit(encodeAdditions(10, additions), nil, nil)
@@ -138,7 +138,7 @@ func (h *shardHistory) grow(entries int) {
 			var data []byte
 			var outcomes []*outcome
 			for range 1 + h.rnd.IntN(5) {
-				slot := h.slots - h.rnd.Uint32N(min(h.slots, 8))
+				slot := h.slots - h.rnd.Uint32N(min(h.slots-h.first, 8))
 				if h.only != nil {
 					slot = h.only[h.rnd.IntN(len(h.only))]
 				}
@@ -252,9 +252,10 @@ func (r *shardReplica) restore() {
 	r.t.Helper()
 	quiet := slog.New(slog.DiscardHandler)
 	cfg := ShardConfig{
-		Config:    Config{Index: r.number, Dir: r.dir, Logger: quiet, Now: time.Now, Segments: seglog.Options{FS: r.journal, Writer: r.tails, Logger: quiet}},
-		Configure: func(Identity, *Config) {}, OnChange: func() {}, OnCorrupt: func(Identity, *CorruptError) {},
-		Deleted: func(id string) bool { return r.deleted[id] && !r.blind },
+		Config:    Config{Index: r.number, Dir: r.dir, Logger: quiet, Now: time.Now, OnChange: func() {}, Segments: seglog.Options{FS: r.journal, Writer: r.tails, Logger: quiet}},
+		Configure: func(Identity, *Config) {}, OnCorrupt: func(Identity, *CorruptError) {},
+		Deleted:  func(id string) bool { return r.deleted[id] && !r.blind },
+		Released: func(Identity) bool { return false }, Earlier: func(Identity) (Copy, bool) { return Copy{}, false },
 	}
 	r.adjust(&cfg)
 	var err error

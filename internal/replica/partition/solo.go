@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -18,6 +19,17 @@ type Solo struct {
 	stageMu    sync.Mutex
 	stager     stager
 	installing *Offsets // the end of the manifest that Staged has accepted, until Restore
+
+	wanted      atomic.Pointer[Split] // see WantSealed
+	seal        atomic.Pointer[Seal]
+	sealDurable atomic.Bool   // a durable manifest has the seal
+	applied     atomic.Uint64 // index of the last applied entry; 0 if none since the replica was opened
+	reannounce  atomic.Bool   // the running ApplyBatch may change whether the partition is served
+
+	// These are as in Shard.
+	statusMu   sync.Mutex
+	status     replication.Status
+	sealsKnown bool
 }
 
 func newSolo(cfg Config) *Solo {
@@ -77,15 +89,17 @@ func (s *Solo) Close() error {
 
 // onStatus handles a change of leadership, on the raft group's goroutine.
 func (s *Solo) onStatus(status replication.Status) {
+	s.statusMu.Lock()
+	defer s.statusMu.Unlock()
+	s.status, s.sealsKnown = status, status.Leading && s.p.group.knowsSeals(s.applied.Load())
 	s.p.setStatus(status)
 	s.p.group.follow(status, s.p.Closed())
-	if s.p.cfg.OnStatus != nil {
-		s.p.cfg.OnStatus(status)
-	}
+	s.announce()
 }
 
 // ApplyBatch implements replication.StateMachine.
 func (s *Solo) ApplyBatch(entries []*raft.Log) []any {
+	defer s.announceApplied()
 	s.p.applyMu.Lock()
 	defer s.p.applyMu.Unlock()
 	responses := make([]any, len(entries))
@@ -94,25 +108,37 @@ func (s *Solo) ApplyBatch(entries []*raft.Log) []any {
 			continue
 		}
 		responses[i] = s.apply(l)
+		s.applied.Store(l.Index)
 	}
 	s.p.publish()
 	return responses
 }
 
 // apply applies one entry, unless an earlier one has failed.
-func (s *Solo) apply(l *raft.Log) (out *outcome) {
+func (s *Solo) apply(l *raft.Log) *outcome {
 	if s.p.broken != nil {
 		return &outcome{err: s.p.broken}
 	}
-	c, err := decodeCommand(l.Extensions)
-	if err == nil {
-		out, err = s.p.apply(l, c, l.Data)
-	}
+	out, err := s.dispatch(l)
 	if err != nil {
 		s.p.broken = s.p.group.fail(l, err)
 		return &outcome{err: s.p.broken}
 	}
 	return out
+}
+
+func (s *Solo) dispatch(l *raft.Log) (*outcome, error) {
+	if isSeal(l) {
+		return &outcome{}, s.applySeal(l)
+	}
+	c, err := decodeCommand(l.Extensions)
+	if err != nil || s.p.Sealed() && c.kind != kindReached {
+		return void, err
+	}
+	if c.kind == kindEpochStart {
+		s.reannounce.Store(true)
+	}
+	return s.p.apply(l, c, l.Data)
 }
 
 // Reached implements replication.Membership.
@@ -128,7 +154,6 @@ func (s *Solo) EncodeReached(epoch, generation int64) (data, ext []byte) {
 }
 
 func (s *Solo) epochStart() []byte         { return s.p.command(kindEpochStart, s.p.appender.segmentBytes()) }
-func (s *Solo) changes() [][]byte          { return nil }
 func (s *Solo) encode(items []item) []byte { return items[0].command }
 
 func (s *Solo) began() {
@@ -148,6 +173,3 @@ func (s *Solo) Group() *replication.Group { return s.p.Group() }
 
 // Size implements Machine.
 func (s *Solo) Size() int64 { return s.p.Size() }
-
-// CanSplit implements Machine.
-func (*Solo) CanSplit() bool { return false }

@@ -12,11 +12,18 @@ import (
 
 // Snapshot implements replication.StateMachine.
 func (s *Solo) Snapshot() (raft.FSMSnapshot, error) {
-	snap := &snapshot{persisted: func(int) error { s.sweep(); return nil }}
+	seal := s.seal.Load()
+	snap := &snapshot{persisted: func(int) error {
+		s.sealDurable.CompareAndSwap(false, seal != nil)
+		s.sweep()
+		return nil
+	}}
 	m, err := s.p.capture(snap)
 	if err != nil {
 		return nil, err
 	}
+	m.Seal = seal
+	m = m.versioned()
 	snap.manifest = &m
 	return snap, nil
 }
@@ -32,13 +39,21 @@ func (s *Solo) Restore(r io.ReadCloser) error {
 	if err != nil {
 		return err
 	}
+	return s.install(m)
+}
+
+func (s *Solo) install(m Manifest) error {
 	s.stageMu.Lock()
 	defer s.stageMu.Unlock()
-	if err = s.p.install(m); err == nil {
-		s.stager.forget()
-		s.installing = nil
+	if err := s.p.install(m); err != nil {
+		return err
 	}
-	return err
+	s.stager.forget()
+	if s.installing = nil; m.Seal != nil {
+		s.sealDurable.Store(true)
+		s.markSealed(m.Seal)
+	}
+	return nil
 }
 
 // targets returns a manifest's only stageTarget. A file's number is its segment's base offset.

@@ -44,6 +44,8 @@ type stageTarget struct {
 	file func(base int64) int64
 	// needed reports whether installing the partition takes files. A deletion can end that at any time.
 	needed func() bool
+	// earlier returns the node's Copy of the partition, if it has one. It may be nil.
+	earlier func() (Copy, bool)
 	// inPlace extends the active segment in the live log instead of staging a copy. That saves a
 	// shard hundreds of copies in each round, but it neither resumes nor reports progress.
 	inPlace bool
@@ -159,6 +161,13 @@ func (s *stager) fetchOne(t stageTarget, pin *seglog.Pin, fetch seglog.Fetch, pr
 	fsys := s.cfg.Segments.FS
 	if err := fsys.MkdirAll(logDir(t.dir)); err != nil { // its name is synced with the staging directory's
 		return false, err
+	}
+	if pin == nil && t.earlier != nil {
+		if c, ok := t.earlier(); ok {
+			if err := seglog.Preload(fsys, c.Dir, stagedDir(t.dir), c.Manifest.Log, t.log); err != nil {
+				return false, err
+			}
+		}
 	}
 	return false, s.cfg.Segments.Writer.Stage(fsys, stagedDir(t.dir), t.log, pin, fetch, progress)
 }

@@ -213,7 +213,12 @@ func (s *sharded) put(key string, v any) {
 // planSplit writes the key of shard 1000, which takes a/0 over, as the controller would.
 func (s *sharded) planSplit(member cluster.Assignment) cluster.RaftGroup {
 	s.t.Helper()
-	a := cluster.RaftGroup{ID: cluster.ShardID(1000), NextSlot: 100, Split: &cluster.Split{From: member.Shard, At: time.Now(), Partitions: []cluster.SplitPartition{{Slot: member.Slot, TopicID: member.TopicID, Topic: "a"}}},
+	return s.planShard(member, &cluster.Split{From: member.Shard, At: time.Now(), Partitions: []cluster.SplitPartition{{Slot: member.Slot, TopicID: member.TopicID, Topic: "a"}}})
+}
+
+func (s *sharded) planShard(member cluster.Assignment, split *cluster.Split) cluster.RaftGroup {
+	s.t.Helper()
+	a := cluster.RaftGroup{ID: cluster.ShardID(1000), NextSlot: 100, Split: split,
 		Placement: cluster.Placement{Initial: []cluster.Replica{{Node: 1, ID: 999, Incarnation: "none"}}, Epoch: member.Epoch, Generation: member.Generation + 1}}
 	for i, r := range member.Replicas {
 		r.ID = uint64(1000 + i)
@@ -249,6 +254,7 @@ func TestSplitGoesOnWithoutEtcd(t *testing.T) {
 	s.Stop(2)
 	s.write("a", 5)
 	s.Etcd.Mend(t)
+	s.Restart(2)
 	release()
 	testetcd.Eventually(t, "the split to end", func() bool { return valuesOf[cluster.RaftGroup](s, "shards/1000")[0].Split == nil })
 	s.read("a")
@@ -289,7 +295,7 @@ func TestRecoverInASplit(t *testing.T) {
 			}
 			release()
 			testetcd.Eventually(t, "a/0 to be recovered in its new shard", func() bool {
-				s.recover(t, 1, "a", 2, 3) // refused until the nodes are known to be gone, and once for each shard
+				s.recover(t, 1, "a", 2, 3) // refused until the nodes are known to be gone
 				return valuesOf[cluster.RaftGroup](s, "shards/1000")[0].Split == nil && s.survivor(t, 1, "a").Leader == 1
 			})
 			if got := s.survivor(t, 1, "a").HighWatermark; got != int64(s.written["a"][0]) {

@@ -1,0 +1,124 @@
+package replica
+
+import (
+	"fmt"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/pkg/replication"
+)
+
+// A shard that has lost all replicas with a state is recovered from one node's earlier copies.
+
+// intactCopies returns the copies that a shard can be seeded with, by its slots.
+func (r *Manager) intactCopies(v *cluster.View, g cluster.RaftGroup) map[uint32]partition.Copy {
+	copies := make(map[uint32]partition.Copy)
+	for _, p := range v.Members(g.ID) {
+		if c, ok := r.earlier(partition.Identity{TopicID: p.TopicID, Index: p.Partition}); ok && !c.Corrupt {
+			copies[p.Slot] = c
+		}
+	}
+	return copies
+}
+
+// Seeds returns the next offsets of the partitions that this node could recover a shard with, without a
+// replica of that shard. During a split or merge these are still in their sources, whose raft logs may
+// have more.
+func (r *Manager) Seeds(v *cluster.View, g cluster.RaftGroup) map[peers.PartitionID]int64 {
+	next := make(map[peers.PartitionID]int64)
+	for _, c := range r.intactCopies(v, g) {
+		next[idOf(c.Identity)] = c.Manifest.Log.Next
+	}
+	if g.Split == nil || g.Recovered != nil {
+		return next
+	}
+	for source, partitions := range g.Split.Sources() {
+		for _, o := range r.openOf(source) {
+			for _, p := range partitions {
+				id, offsets := peers.PartitionID{TopicID: p.TopicID, Index: p.Partition}, partition.Offsets{}
+				if applied, ok := r.byReplica(id, o.ID); ok {
+					offsets, _ = applied.Offsets()
+				}
+				next[id] = max(next[id], offsets.HighWatermark)
+			}
+		}
+	}
+	return next
+}
+
+// SeedReplica returns the id under which this node's Seeds survive: that of its replica of the shard, or
+// else the unused one in Initial. ok is false if there are no Seeds, or a recovery has abandoned them.
+func (r *Manager) SeedReplica(v *cluster.View, g cluster.RaftGroup) (replica uint64, ok bool) {
+	if !g.Inherits() || len(r.Seeds(v, g)) == 0 {
+		return 0, false
+	}
+	if replica, needed, _ := r.assignedHere(g); needed {
+		return replica, true
+	}
+	return g.Initial[0].ID, g.Recovered == nil
+}
+
+// Stateless reports whether a replica has neither taken its shard's partitions over nor received them.
+func (r *Manager) Stateless(g cluster.RaftGroup, replica uint64) bool {
+	return g.Inherits() && !r.host.Holds(replica)
+}
+
+// stateless returns NodeStatus.Stateless.
+func (rep *Reporter) stateless(v *cluster.View) (all map[uint64]int64) {
+	for _, g := range v.Shards {
+		replica, needed, _ := rep.Replicas.assignedHere(g)
+		if l, led := rep.Leaders.OfRaftGroup(g.ID); !needed || led && rep.Peers.Alive(l.Node) || !rep.Replicas.Stateless(g, replica) {
+			continue
+		}
+		if all == nil {
+			all = make(map[uint64]int64)
+		}
+		all[replica] = 0
+		for _, c := range rep.Replicas.intactCopies(v, g) {
+			all[replica] += c.Manifest.Log.Next
+		}
+	}
+	return all
+}
+
+// recover gives the first replica of a recovered raft group its state, unless it has that already.
+func (r *Manager) recover(g cluster.RaftGroup, settings partition.Settings) error {
+	switch note := g.Recovered; {
+	case !r.Stateless(g, note.From):
+		return r.recoverFromSurvivor(g.ID, note, settings)
+	case r.Stateless(g, note.Into):
+		return r.seed(g)
+	}
+	return nil
+}
+
+// needsSeed reports whether opening a replica would seed it.
+func (r *Manager) needsSeed(g cluster.RaftGroup, replica uint64) bool {
+	return g.Recovered != nil && g.Recovered.Into == replica && r.Stateless(g, g.Recovered.From) && r.Stateless(g, replica)
+}
+
+// seed is recoverFromSurvivor for a survivor without a state. A partition without a copy restarts empty.
+func (r *Manager) seed(g cluster.RaftGroup) error {
+	note := g.Recovered
+	f, err := r.found(g, note.Into)
+	if err != nil {
+		return err
+	}
+	copies := r.intactCopies(r.view(), g)
+	for slot, c := range copies {
+		if err := f.Add(slot, c); err != nil {
+			return err
+		}
+	}
+	manifest, err := f.Finish(nil)
+	if err != nil {
+		return err
+	}
+	if err := r.host.Begin(note.Into, []uint64{note.Into}, max(note.Term, f.Term)+replication.TermGap, manifest); err != nil {
+		return fmt.Errorf("seed it with earlier copies: %w", err)
+	}
+	r.log.Warn("recovering from earlier copies of the partitions; acknowledged records that they lack are lost",
+		g.ID.LogAttrs("replica", note.Into, "partitions", len(copies))...)
+	return nil
+}
