@@ -24,8 +24,9 @@ func (o *operator) absence(ctx context.Context) error {
 	return errors.Join(err, n.Start())
 }
 
-// workWithout halts a node, and makes it miss records and some steps.
+// workWithout halts a node, and makes it miss records, some steps and possibly a merge.
 func (o *operator) workWithout(ctx context.Context, n torture.Node, hard bool) error {
+	o.beginMerge(ctx)
 	if err := n.Halt(hard, o.rnd); err != nil {
 		return err
 	}

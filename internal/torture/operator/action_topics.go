@@ -51,7 +51,7 @@ func (o *operator) request(ctx context.Context, t *topic) (err error) {
 			o.ledger.deleted = append(o.ledger.deleted, t.mark)
 		}
 	case !t.exists:
-		err = o.command(ctx, "topic create %s -p %d -r 3 -c retention.ms=-1 --if-not-exists", t.name, t.partitions)
+		err = o.command(ctx, "topic create %s -p %d -r 3 -c retention.ms=-1 -c raftsman.shared=%t --if-not-exists", t.name, t.partitions, o.rnd.IntN(3) > 0)
 		t.exists = err == nil
 	}
 	return err

@@ -21,7 +21,12 @@ type action struct {
 	do   func(*operator, context.Context) error
 }
 
-var steps = []action{
+var merges = []action{
+	{"merge-shards", (*operator).mergeShards},
+	{"join-shards", (*operator).joinShards},
+}
+
+var steps = append([]action{
 	{"create-topic", (*operator).createTopic},
 	{"grow-topic", (*operator).growTopic},
 	{"delete-topic", (*operator).deleteTopic},
@@ -30,7 +35,7 @@ var steps = []action{
 	{"submit-plan", (*operator).submitPlan},
 	{"cancel-plan", (*operator).cancelPlan},
 	{"drain-node", (*operator).drainNode},
-}
+}, merges...)
 
 var procedures = []action{
 	{"add-node", (*operator).addNode},

@@ -24,7 +24,7 @@ func (e *etcd) countSplits(ctx context.Context) (stop func() (splits, merges int
 				switch {
 				case event.PrevKv == nil || json.Unmarshal(event.PrevKv.Value, &before) != nil || json.Unmarshal(event.Kv.Value, &after) != nil:
 				case before.Split == nil || after.Split != nil:
-				case before.Split.From == 0:
+				case before.Split.IsMerge():
 					merges++
 				default:
 					splits++
