@@ -92,6 +92,7 @@ func operator(mux routes, opts Options) {
 	read("/health.json", func(*http.Request) (any, error) { return o.Health(), nil })
 	read("/nodes", func(*http.Request) (any, error) { return o.Snapshot().Nodes, nil })
 	read("/partitions", func(r *http.Request) (any, error) { return partitions(r, o.Snapshot(), opts.Access.Gate) })
+	read("/shards", func(*http.Request) (any, error) { return health.Shards(o.View()), nil })
 	read("/ops", func(*http.Request) (any, error) { return operations(o.View()), nil })
 	read("/ops/{id}", func(r *http.Request) (any, error) { return operation(o.View(), r.PathValue("id")) })
 	read("/level", func(*http.Request) (any, error) { return o.View().Levels(false), nil })

@@ -44,6 +44,7 @@ var rules = map[string]rule{
 	"GET /metrics":      describes, // or anybody, with Options.PublicMetrics
 	"GET /cluster.json": describes,
 	"GET /health.json":  describes,
+	"GET /shards":       describes,
 	"GET /nodes":        describes,
 	"GET /partitions":   describes, // and only the topics that the caller may describe
 	"GET /ops":          describes,

@@ -51,7 +51,7 @@ func newNodeMetrics(n *Node) *nodeMetrics {
 		topics:          desc("topics", "Topics of the cluster."),
 		partitions:      desc("partitions", "Partitions of the cluster."),
 		shards:          desc("shards", "Shards of the cluster: raft groups that partitions share."),
-		splits:          desc("shard_splits", "Splits of shards that have not ended, in the whole cluster."),
+		splits:          desc("shard_splits", "Splits and merges of shards that have not ended, in the whole cluster."),
 		offline:         desc("partitions_offline", "Partitions of the cluster without a responding leader, as this node sees it."),
 		replicas:        desc("replicas", "Replicas that are open on this node."),
 		led:             desc("partitions_led", "Partitions that this node leads."),

@@ -21,15 +21,11 @@ func NewShard() *cobra.Command {
 	return cmdutil.Group("shard", "List, move and merge the raft groups that partitions share", newShardList(), newShardDescribe(), newShardMove(), newShardTransfer(), newShardMerge())
 }
 
-// shard is what the partitions of a shard say of it.
+// shard is a shard with its partitions.
 type shard struct {
-	Shard      int32   `json:"shard"`
-	Leader     int32   `json:"leader"` // -1: none
-	Term       uint64  `json:"term"`
-	Replicas   []int32 `json:"replicas"`
-	InSync     []int32 `json:"in_sync"`
-	Partitions int     `json:"partitions"`
-	Bytes      int64   `json:"bytes"`
+	health.Shard
+	Partitions int   `json:"partitions"`
+	Bytes      int64 `json:"bytes"`
 
 	members []health.Partition
 }
@@ -46,11 +42,18 @@ func getShards(to *cmdutil.HTTPFlags, cmd *cobra.Command) ([]shard, error) {
 		if p.Shard == 0 {
 			continue
 		}
-		if len(all) == 0 || all[len(all)-1].Shard != p.Shard {
-			all = append(all, shard{Shard: p.Shard, Leader: p.Leader, Term: p.Term, Replicas: p.Replicas, InSync: p.InSync})
+		if len(all) == 0 || all[len(all)-1].Number != p.Shard {
+			all = append(all, shard{Shard: health.Shard{Number: p.Shard, Leader: p.Leader, Term: p.Term, Replicas: p.Replicas, InSync: p.InSync}})
 		}
 		s := &all[len(all)-1]
 		s.members, s.Partitions, s.Bytes = append(s.members, p), s.Partitions+1, s.Bytes+p.Bytes
+	}
+	var keys []health.Shard
+	_ = to.GetJSON(cmd, "/shards", &keys) // 0.2.0 lacks the route, which only adds the shards without partitions
+	for _, key := range keys {
+		if i, found := slices.BinarySearchFunc(all, key.Number, func(s shard, n int32) int { return cmp.Compare(s.Number, n) }); !found {
+			all = slices.Insert(all, i, shard{Shard: key, members: []health.Partition{}})
+		}
 	}
 	return all, nil
 }
@@ -58,8 +61,12 @@ func getShards(to *cmdutil.HTTPFlags, cmd *cobra.Command) ([]shard, error) {
 func shardTable(w io.Writer, list []shard) {
 	output.Heading(w, "SHARD", "LEADER", "TERM", "REPLICAS", "IN SYNC", "PARTITIONS", "SIZE", "NOTES")
 	for _, s := range list {
-		leader, size, note := cellsOf(&s.members[0], s.Bytes)
-		output.Cells(w, s.Shard, leader, s.Term, output.Numbers(s.Replicas), output.Numbers(s.InSync), s.Partitions, size, note)
+		example := health.Partition{Leader: s.Leader, Replicas: s.Replicas}
+		if len(s.members) > 0 {
+			example = s.members[0]
+		}
+		leader, size, note := cellsOf(&example, s.Bytes)
+		output.Cells(w, s.Number, leader, s.Term, output.Numbers(s.Replicas), output.Numbers(s.InSync), s.Partitions, size, note)
 	}
 }
 
@@ -110,7 +117,7 @@ func newShardDescribe() *cobra.Command {
 			}
 			return view.Run(cmd, func() (output.Frame, error) {
 				list, err := getShards(&to, cmd)
-				if list = slices.DeleteFunc(list, func(s shard) bool { return s.Shard != number }); err != nil || len(list) == 0 {
+				if list = slices.DeleteFunc(list, func(s shard) bool { return s.Number != number }); err != nil || len(list) == 0 {
 					return output.Frame{}, cmp.Or(err, fmt.Errorf("there is no shard %d: see raftsman shard list", number))
 				}
 				described := struct {

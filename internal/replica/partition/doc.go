@@ -49,8 +49,9 @@
 //	kind 4 add          n × { slot | length, topic id | length, topic | partition | segment bytes }
 //	kind 5 seal         new shard | length, plan | n × { slot | length, topic id | length, topic | partition }
 //
-// Numbers without a type are unsigned varints. An item for an empty or sealed slot (shard_split.go)
-// is refused, and the addition of a slot that was ever used is ignored.
+// Numbers without a type are unsigned varints. An item for an empty or sealed slot (handover.go)
+// is refused, and the addition of a slot that was ever used is ignored. A Solo that joins a shard
+// has one such entry too: a seal without partitions.
 //
 // # Snapshots
 //

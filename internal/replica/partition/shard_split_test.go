@@ -421,3 +421,21 @@ func TestSplitModelNeedsEachRule(t *testing.T) {
 		}
 	}
 }
+
+func FuzzDecodeCopy(f *testing.F) {
+	f.Add([]byte(`{"slot":2,"topic_id":"t","shard":4,"manifest":{"version":1,"log":{"start":5,"next":5},"segment_bytes":100}}`))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		c, err := decodeCopy(b)
+		founding := Founding{FS: vfs.NewMem(), Dir: "/t", Shard: 10}
+		if err != nil || founding.Add(1, c) != nil {
+			return
+		}
+		manifest, err := founding.Finish(nil)
+		if err == nil {
+			_, err = DecodeShardManifest(manifest)
+		}
+		if err != nil {
+			t.Fatalf("a shard cannot begin with %+v: %v", c, err)
+		}
+	})
+}

@@ -66,6 +66,7 @@ var routeCases = []webCase{
 	{route: "GET /metrics", needs: describeCluster},
 	{route: "GET /cluster.json", needs: describeCluster},
 	{route: "GET /health.json", needs: describeCluster},
+	{route: "GET /shards", needs: describeCluster},
 	{route: "GET /nodes", needs: describeCluster},
 	{route: "GET /partitions", needs: describeCluster},
 	{route: "GET /partitions", path: "/partitions?topic=$TOPIC", needs: allOf(onCluster(opDescribe), onTopic(opDescribe))},
