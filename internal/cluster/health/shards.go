@@ -24,7 +24,7 @@ func splits(in *Input) (found []Finding) {
 		f.What = fmt.Sprintf("shard %d is taking %s over from %s (%s)", shard, plural(len(f.Partitions), "partition"), split.Origin(), some(f.Partitions))
 		if in.Now.Sub(split.At) > splitLate {
 			f.Kind, f.Severity = "shard-split-stuck", Degraded
-			f.What += "; until that ends, none of them is repaired or moved"
+			f.What += "; until that ends, these raft groups are not repaired or moved"
 			f.Do = "resolve the other findings, and check the logs of its nodes; if most of them are permanently lost: raftsman partition recover " + f.Partitions[0]
 		}
 		found = append(found, f)
