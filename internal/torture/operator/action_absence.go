@@ -15,10 +15,14 @@ import (
 
 // absence keeps a node down during some steps. It may return after more than a week.
 func (o *operator) absence(ctx context.Context) error {
+	if err := o.await(ctx, o.findLeftovers); err != nil { // while none is excused
+		return violates(noLeftovers, err)
+	}
 	n := pick(o.rnd, o.Nodes())
 	err := o.workWithout(ctx, n, o.rnd.IntN(2) == 0)
 	if err == nil && o.rnd.IntN(2) == 0 {
-		o.missedAWeek[n.ID()] = true
+		// The node may keep the topics that were deleted meanwhile, and pass them on to new replicas of its shards.
+		o.missedAWeek[n.ID()], o.ledger.deleted = true, nil
 		err = o.passAWeek(ctx, n.Disk())
 	}
 	return errors.Join(err, n.Start())
