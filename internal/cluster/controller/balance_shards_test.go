@@ -2,11 +2,13 @@ package controller
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 // addNodes adds a node for each RACK/MAX-REPLICAS.
@@ -88,5 +90,26 @@ func TestOnlyNewShardsGetPartitionsWithoutLeader(t *testing.T) {
 		if m.settle(); len(m.PartitionsOf(id)) != want || len(m.Assignments) != 6 {
 			t.Errorf("after %s the shard has %v, and %d partitions are placed", age, m.PartitionsOf(id), len(m.Assignments))
 		}
+	}
+}
+
+// settle fails if splits and merges undo each other.
+func TestSplitsAndMergesReachAFixedPoint(t *testing.T) {
+	for seed := range uint64(10) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			m, rnd := newShardModel(t, 0), rand.New(rand.NewPCG(seed, 0))
+			m.Level.Level, m.facts.ShardsPerNode = featurelevel.Merges, 1+rnd.IntN(4)
+			for i := range 7 {
+				m.addNodes(fmt.Sprintf("%c/%d", 'a'+rnd.IntN(4), max(rnd.IntN(300)-200, 0)))
+				m.say("topic t%[1]d id=t%[1]d partitions=30 rf=3", i)
+				m.settle()
+			}
+			replicas, _ := m.counts()
+			for id, n := range m.Nodes {
+				if n.MaxReplicas > 0 && replicas[id] > n.MaxReplicas {
+					t.Errorf("node %d has %d replicas, and a limit of %d", id, replicas[id], n.MaxReplicas)
+				}
+			}
+		})
 	}
 }

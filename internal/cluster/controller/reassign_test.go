@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 // layout has the nodes of partitions of topic "a".
@@ -81,12 +82,17 @@ func TestFollowerOrderSplitsNothing(t *testing.T) {
 	}
 }
 
-func TestFollowerOrderSurvivesAnotherShard(t *testing.T) {
+func TestPlanSurvivesSplitsAndMerges(t *testing.T) {
 	m := reorderedModel(t)
 	before := m.layout()
 	m.manifest = maxManifestBytes / 4
 	if m.verify(before); m.splits == 0 {
 		t.Error("no shard was split")
+	}
+	shards := len(m.Shards)
+	m.manifest, m.Level.Level, m.Rebalance.Paused = 0, featurelevel.Merges, false
+	if m.verify(before); len(m.Shards) >= shards {
+		t.Error("no shards were merged")
 	}
 }
 
