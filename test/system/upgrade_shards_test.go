@@ -87,17 +87,28 @@ func (u *upgrade) sharingLog() place {
 	return place{}
 }
 
-// checkSideBySide checks that the release's partitions have kept their raft groups, and
-// that restored partitions are in shards.
+// checkSideBySide checks that the release's partitions have kept their kind of raft group, and that
+// restored partitions are in shards. The balancer may have merged shards.
 func (u *upgrade) checkSideBySide() {
 	u.t.Helper()
 	groups := u.raftGroups()
 	for at, want := range u.want.raftGroups {
-		if groups[at] != want {
+		if (groups[at] == at.String()) != (want == at.String()) {
 			u.t.Errorf("%v is in the raft group %q, and the release had it in %q", at, groups[at], want)
 		}
 	}
 	if at := (place{restoredPrefix + plainLog.topic, 0}); !strings.HasPrefix(groups[at], "shard ") {
 		u.t.Errorf("%v is in no shard: %v", at, groups)
 	}
+}
+
+// mergeAll lets the release's partitions join shards.
+func (u *upgrade) mergeAll() {
+	u.t.Helper()
+	u.retryCLI(u.current, "shard", "merge", "--all-topics")
+	if groups := u.raftGroups(); groups[plainLog] == plainLog.String() {
+		u.t.Errorf("%v is in no shard: %v", plainLog, groups)
+	}
+	u.awaitInSync()
+	u.step("the partitions are merged")
 }

@@ -61,6 +61,7 @@ func testRollingUpgrade(t *testing.T, r releasedBinary, newest bool) {
 	u.commitOpenTransactions()
 	u.restoreBackup(backup)
 	u.checkSideBySide()
+	u.mergeAll()
 	level := featurelevel.Known
 	if newest { // this step does not depend on the release
 		u.upgradeToNext()
