@@ -119,6 +119,7 @@ func (r *Manager) followPlacements(next successors, add addStep) (assigned map[u
 				add(g.ID, func() error { return r.reopen(g, replica, settings) })
 			}
 		}
+		r.recreateForgotten(v, g, add)
 	}
 	return assigned, late, splitting
 }
