@@ -21,8 +21,7 @@ func (o *operator) absence(ctx context.Context) error {
 	n := pick(o.rnd, o.Nodes())
 	err := o.workWithout(ctx, n, o.rnd.IntN(2) == 0)
 	if err == nil && o.rnd.IntN(2) == 0 {
-		// The node may keep the topics that were deleted meanwhile, and pass them on to new replicas of its shards.
-		o.missedAWeek[n.ID()], o.ledger.deleted = true, nil
+		o.missedAWeek[n.ID()] = true
 		err = o.passAWeek(ctx, n.Disk())
 	}
 	return errors.Join(err, n.Start())
@@ -70,6 +69,9 @@ func (o *operator) expireTombstones(ctx context.Context) error {
 	holders := map[string]torture.Node{}
 	for _, n := range o.Nodes() {
 		replicas, err := o.replicas(ctx, n)
+		if err == nil { // within a week, the kernel makes the removals durable
+			err = n.Disk().FS.SyncDir(vfs.Join(n.Disk().Dir, "partitions"))
+		}
 		if err != nil {
 			return err
 		}
