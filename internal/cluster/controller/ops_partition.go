@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 // stepPartition takes a move or transfer as far as it goes.
@@ -157,7 +158,7 @@ func (o *operator) assign(op *cluster.Op, g *raftGroup, want []cluster.Replica) 
 	reason := fmt.Sprintf("an operator asked for a %s", op.Kind)
 	if op.Cancel {
 		reason = fmt.Sprintf("an operator cancelled a %s", op.Kind)
-	} else {
+	} else if o.view.Level.Level >= featurelevel.Merges { // release 0.2.0 rejects unknown fields
 		op.PreviousNodes = cluster.NodesOf(g.Replicas)
 	}
 	for _, n := range g.nodes {

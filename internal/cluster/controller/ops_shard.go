@@ -75,7 +75,7 @@ func (o *operator) undone(op *cluster.Op, g *raftGroup) bool {
 	if op.Generation == 0 || g.Generation == op.Generation || o.requestOf(op) == nil {
 		return false
 	}
-	if op.PreviousNodes == nil { // release 0.2.0 does not record them
+	if op.PreviousNodes == nil { // it began below featurelevel.Merges
 		return slices.Equal(g.Replicas, g.Former)
 	}
 	return cluster.PlacedOn(g.Replicas, op.PreviousNodes)
