@@ -79,11 +79,17 @@ func (w *world) spreadRacks() {
 			here[n.rack.index]++
 			most = max(most, here[n.rack.index])
 		}
-		if most < 2 || !w.movable(g) {
+		if most < 2 || !w.movable(g) && len(w.detachable(g)) == 0 {
 			continue
 		}
 		to := w.best(g.nodes, here, g.weight(), g.bytes)
 		if to == nil || here[to.rack.index]+2 > most {
+			continue
+		}
+		if g.pinned {
+			if w.split(g, w.detachable(g), "only they may move to another rack") == "" {
+				w.budget--
+			}
 			continue
 		}
 		from := -1

@@ -40,6 +40,18 @@ func (b *balancer) spare(from, to *node) int {
 	return min(from.replicas-sum/n, (sum+n-1)/n-to.replicas, gap-1)
 }
 
+// detachable returns the partitions that the balancer may split off a shard, as long as one stays.
+// It never merges them with pinned ones again.
+func (w *world) detachable(g *raftGroup) []*partition {
+	switch {
+	case len(g.partitions) < 2 || g.touched || g.pinnedWhole || !w.whole(g):
+		return nil
+	case !g.pinned:
+		return g.partitions
+	}
+	return slices.DeleteFunc(slices.Clone(g.partitions), func(p *partition) bool { return p.pinned })
+}
+
 // levelShards plans one split or move when no whole shard brings two nodes closer to the average.
 func (b *balancer) levelShards() {
 	if len(b.shards) == 0 || b.splitToLevel() {
@@ -64,11 +76,13 @@ func (b *balancer) splitToLevel() bool {
 		if len(racks) == 0 {
 			continue
 		}
-		b.index()
-		for _, g := range b.on[from] {
-			if rank := b.reach(g, 1, from, racks, takers, want); rank < len(takers) && len(g.partitions) > 1 {
-				n := min(b.spare(from, takers[rank]), takers[rank].vacancies(), len(g.partitions)-1)
-				b.split(g, g.partitions[:n], "no whole shard can balance the nodes")
+		for _, g := range b.shards {
+			if !slices.Contains(g.nodes, from) {
+				continue
+			}
+			if rank, free := b.reach(g, 1, from, racks, takers, want), b.detachable(g); rank < len(takers) && len(free) > 0 {
+				n := min(b.spare(from, takers[rank]), takers[rank].vacancies(), len(free), len(g.partitions)-1)
+				b.split(g, free[:n], "no whole shard can balance the nodes")
 				return true
 			}
 		}
@@ -112,11 +126,13 @@ func (w *world) splitToLead() {
 	most := 1
 	for _, g := range w.shards {
 		high, low := g.nodes[0].leads, g.nodes[g.leastPreferred()].leads
-		if gap := high - low; gap > most && farApart(high, low) && len(g.partitions) > 1 && w.movable(g) {
+		// reorder takes nothing from a drained node, so a merge would undo that split.
+		if gap := high - low; g.nodes[0].takes() && gap > most && farApart(high, low) && len(w.detachable(g)) > 0 {
 			best, most = g, gap
 		}
 	}
 	if best != nil {
-		w.split(best, best.partitions[:min(most/2, len(best.partitions)-1)], "no whole shard can balance the leaderships")
+		free := w.detachable(best)
+		w.split(best, free[:min(most/2, len(free), len(best.partitions)-1)], "no whole shard can balance the leaderships")
 	}
 }

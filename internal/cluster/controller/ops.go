@@ -61,8 +61,8 @@ func operate(w *world) {
 	w.findTakers()
 }
 
-// pin keeps the balancer away from raft groups that an operator has placed, while the operation's key
-// exists.
+// pin keeps the balancer away from the partitions and shards that an operator has placed, while the
+// operation's key exists.
 func (o *operator) pin() {
 	for _, id := range o.ids {
 		op := o.ops[id]
@@ -72,6 +72,11 @@ func (o *operator) pin() {
 		if g := o.groupOf(&op); g != nil {
 			// A move that only confirmed the placement is no reason for more shards.
 			g.pinned, g.closed = true, g.closed || op.State != cluster.OpDone || op.Generation > 0
+			if p := o.find(op.TP()); p != nil && op.State.Final() {
+				p.pinned = true
+			} else {
+				g.pinnedWhole = true
+			}
 		}
 	}
 }

@@ -40,7 +40,7 @@ func (o *operator) stepFactor(id string, op *cluster.Op, begun bool) {
 	groups, partitions := o.groupsOf(op.Topic)
 	for _, g := range groups {
 		if g.ID.IsShard() && len(g.nodes) != want {
-			g.pinned, g.closed = true, true
+			g.pinned, g.pinnedWhole, g.closed = true, true, true
 		}
 		switch {
 		case len(g.nodes) != want && len(partitions[g]) < len(g.partitions):

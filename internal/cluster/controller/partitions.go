@@ -14,6 +14,7 @@ type partition struct {
 	cluster.Assignment            // zero if the partition is not placed
 	group              *raftGroup // nil if the key of its shard is missing
 	stray              bool       // its topic is gone, or has fewer partitions
+	pinned             bool       // an operator chose its nodes
 	reordered          bool       // this plan changes its order of followers
 	bytes              int64
 }

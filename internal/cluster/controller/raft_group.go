@@ -14,6 +14,7 @@ type raftGroup struct {
 	partitions        []*partition // according to the assignments
 	nodes             []*node      // of Replicas
 	pinned            bool         // an operator or the topic's creator chose its nodes
+	pinnedWhole       bool         // the balancer may not split partitions off either
 	closed            bool         // a shard gets no new partitions
 	touched           bool         // no further planner may change it in this plan
 	inSplit           bool         // it is the source or the new shard of a split
