@@ -2,6 +2,10 @@ package cluster
 
 import "fmt"
 
+// Overcommit times Node.MaxReplicas is the most that a node opens. It can be over its limit because of
+// an operator's moves or an earlier release, or because it has less memory than before.
+const Overcommit = 2
+
 // Capacity is how many more replicas the registered nodes may be given (Node.MaxReplicas).
 type Capacity struct {
 	free      []int // by node

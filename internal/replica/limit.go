@@ -8,10 +8,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
-// overcommit times Config.MaxReplicas are opened at most. The controller places no more than
-// the limit itself, but an earlier version has, or the node has less memory than it had.
-const overcommit = 2
-
 // Unopened lists, in order, the topics with replicas that stay closed because of the replica limit.
 type Unopened struct {
 	// TooLarge are the node's largest topics. Without them, all others fit.
@@ -33,7 +29,7 @@ type groupLoad struct {
 // every start. Their topics can be deleted like any other.
 func (r *Manager) tooLarge(v *cluster.View) (closed map[cluster.RaftGroupID]bool) {
 	var unopened Unopened
-	if limit := overcommit * r.maxReplicas; limit > 0 && len(v.Assignments) > limit {
+	if limit := cluster.Overcommit * r.maxReplicas; limit > 0 && len(v.Assignments) > limit {
 		closed, unopened = chooseClosed(r.loads(v), limit)
 	}
 	r.mu.Lock()

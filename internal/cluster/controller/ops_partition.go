@@ -94,6 +94,10 @@ func (o *operator) beginMove(op *cluster.Op, g *raftGroup) {
 		o.end(op, cluster.OpRefused, fmt.Sprintf("%s: %s", g.ID, why))
 		return
 	}
+	if why := o.overload(op, g); why != "" && !op.Force {
+		o.wait(op, why)
+		return
+	}
 	if !o.isolate(op, g) {
 		return
 	}
@@ -110,6 +114,21 @@ func (o *operator) beginMove(op *cluster.Op, g *raftGroup) {
 		op.Progress.EstimateSeconds = o.forecast(fresh, op.Progress.BytesTotal, nil)
 	}
 	o.assign(op, g, want)
+}
+
+// overload returns why a node would not open all its replicas at a restart after a move, or "".
+func (o *operator) overload(op *cluster.Op, g *raftGroup) string {
+	partitions := g.weight()
+	if e := o.requestOf(op); e != nil {
+		partitions = len(e.partitions)
+	}
+	for _, id := range op.Replicas {
+		n := o.nodes[id]
+		if most := cluster.Overcommit * n.maxReplicas; most > 0 && !hasNode(g.Replicas, id) && n.replicas+partitions > most {
+			return fmt.Sprintf(`node %d would have more than the %d replicas that it can open: raise its --max-replicas, or move others off it (--force or "force":true overrides this)`, id, most)
+		}
+	}
+	return ""
 }
 
 // sizeRefusal returns why a move may not have its number of replicas, or "".
