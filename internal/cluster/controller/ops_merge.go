@@ -68,17 +68,23 @@ func (o *operator) mergesOf(op *cluster.Op, begun bool) (merges [][]*raftGroup, 
 
 func (o *operator) mergeOfNamed(shards []int32, begun bool) (merges [][]*raftGroup, why string) {
 	var sources []*raftGroup
+	var gone int32
 	partitions, bytes := 0, int64(0)
 	for _, shard := range shards {
 		switch g := o.shard(shard); {
 		case g == nil && !begun:
 			return nil, fmt.Sprintf("there is no shard %d: see raftsman shard list", shard)
 		case g == nil || len(g.partitions) == 0:
+			gone = shard
 		case len(sources) > 0 && g.layout() != sources[0].layout():
 			return nil, fmt.Sprintf("%s and %s differ in their nodes or preferred leader: use raftsman shard move first", sources[0].ID, g.ID)
 		default:
 			sources, partitions, bytes = append(sources, g), partitions+len(g.partitions), bytes+g.bytes
 		}
+	}
+	// The operation's own merge holds all its sources until they are empty.
+	if i := slices.IndexFunc(sources, func(g *raftGroup) bool { return !g.inSplit }); gone != 0 && i >= 0 {
+		return nil, fmt.Sprintf("shard %d was emptied or merged without %s: see raftsman shard list, and name the shards again", gone, sources[i].ID)
 	}
 	if len(sources) < 2 {
 		return nil, ""
