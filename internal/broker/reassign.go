@@ -41,6 +41,15 @@ func (q moveQueue) leadsTo(nodes []int32) bool {
 	return len(q) > 0 && !q[len(q)-1].Op.Cancel && slices.Equal(q[len(q)-1].Op.Replicas, nodes)
 }
 
+// copiesTo is leadsTo without regard to the order of followers.
+func (q moveQueue) copiesTo(nodes []int32) bool {
+	if len(q) == 0 || len(nodes) == 0 {
+		return false
+	}
+	last := q[len(q)-1].Op
+	return !last.Cancel && slices.Equal(slices.Sorted(slices.Values(last.Replicas)), slices.Sorted(slices.Values(nodes))) && last.Replicas[0] == nodes[0]
+}
+
 // changes reports whether any move does more than confirm the current assignment.
 func (q moveQueue) changes(a cluster.Assignment) bool {
 	return slices.ContainsFunc(q, func(o cluster.NewOp) bool {
@@ -74,6 +83,9 @@ func (b *Broker) Reassign(ctx context.Context, wanted []kafka.Reassignment) []er
 			}
 			op := cluster.Op{Kind: cluster.OpMove, Topic: w.Topic, Partition: w.Index, Replicas: w.Replicas, Resize: true, Patient: true}
 			begin, at = append(begin, cluster.NewOp{ID: "reassign-" + uuid.NewString(), Op: op}), append(at, i)
+			if now[tp].copiesTo(w.Replicas) {
+				continue // the new move only reorders the followers afterwards
+			}
 		}
 		for _, o := range now[tp] {
 			stop, stopAt = append(stop, o.ID), append(stopAt, i)
@@ -86,7 +98,7 @@ func (b *Broker) Reassign(ctx context.Context, wanted []kafka.Reassignment) []er
 		for j, err := range stopped {
 			switch i := stopAt[j]; {
 			case wanted[i].Replicas == nil && (err == nil || errors.Is(err, cluster.ErrOpEnded)):
-				cancelled, cancelledAt = append(cancelled, cluster.NewOp{ID: stop[j]}), append(cancelledAt, i)
+				cancelled, cancelledAt = append(cancelled, cluster.NewOp{ID: stop[j], Op: v.Ops[stop[j]]}), append(cancelledAt, i)
 			case wanted[i].Replicas == nil || errors.Is(err, cluster.ErrUnavailable):
 				errs[i] = b.opError(err)
 			}
@@ -117,14 +129,15 @@ func (b *Broker) Reassign(ctx context.Context, wanted []kafka.Reassignment) []er
 }
 
 // settleCancellations waits for the controller to cancel moves. It then withdraws the cancellations
-// that have not taken effect, so that none does after the client got an error.
+// that have not taken effect, so that none does after the client got an error. ops are as they were
+// before the request: an earlier cancellation stays.
 func (b *Broker) settleCancellations(ctx context.Context, ops []cluster.NewOp) {
 	wait, cancel := context.WithTimeout(ctx, cancelWait)
 	defer cancel()
 	b.ended(wait, ops)
 	var late []string
 	for _, o := range ops {
-		if op, ok := b.Store.View().Ops[o.ID]; ok && !op.State.Final() {
+		if op, ok := b.Store.View().Ops[o.ID]; ok && !op.State.Final() && !o.Op.Cancel {
 			late = append(late, o.ID)
 		}
 	}
@@ -198,7 +211,7 @@ func (b *Broker) Reassignments() []kafka.Moving {
 		o := q[len(q)-1]
 		// The members until it is settled; the assignment names only the new ones.
 		from := a.Replicas
-		if o.Op.State == cluster.OpRunning && len(a.Former) > 0 {
+		if q[0].Op.State == cluster.OpRunning && len(a.Former) > 0 {
 			from = a.Former
 		}
 		m := kafka.Moving{TopicPartition: kafka.TopicPartition{Topic: tp.Topic, Index: tp.Partition}, Replicas: slices.Clone(o.Op.Replicas)}

@@ -94,9 +94,9 @@ func (o *operator) orderFollowers(op *cluster.Op, g *raftGroup) bool {
 	want := cluster.OrderFollowers(g.Replicas, op.Replicas)
 	for _, p := range partitions {
 		switch {
-		case slices.Equal(p.Replicas, want) || o.isDeleted(p) || o.view.IsBroken(p.tp):
-		case p.reordered: // a transaction can write a key only once
+		case p.reordered: // a transaction can write a key only once, and moves end in their order
 			return false
+		case slices.Equal(p.Replicas, want) || o.isDeleted(p) || o.view.IsBroken(p.tp):
 		default:
 			p.Replicas, p.reordered = want, true
 			o.assignTo(p, g)
