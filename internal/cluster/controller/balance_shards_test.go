@@ -113,3 +113,17 @@ func TestSplitsAndMergesReachAFixedPoint(t *testing.T) {
 		})
 	}
 }
+
+func TestSplitsAndMergesEndWhileANodeIsDrained(t *testing.T) {
+	for partitions := 12; partitions < 72; partitions += 4 {
+		m := newShardModel(t, 3)
+		m.Level.Level, m.facts.ShardsPerNode = featurelevel.Merges, 1
+		m.say("topic a id=a partitions=%d rf=3", partitions)
+		m.settle()
+		m.say(`ask d {"kind":"drain","node":3}`)
+		m.step()
+		m.say("node 4")
+		m.say("node 5")
+		m.settle()
+	}
+}

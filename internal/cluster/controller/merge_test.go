@@ -96,6 +96,20 @@ func TestBalancerMergesOnlySmallQuietShards(t *testing.T) {
 				m.Status[a.Replicas[0].Node].Bytes[tp.Topic][tp.Partition] = 3 << 30
 			}
 		},
+		"in use": func(m *shardModel) {
+			m.addNodes("a/1")
+			for p := range int32(48) { // these wait for room
+				m.askFor(cluster.Op{Kind: cluster.OpMove, Topic: "a", Partition: p, Replicas: []int32{1, 2, 4}})
+			}
+			m.Rebalance.Paused = true
+			m.settle()
+			m.Rebalance.Paused = false
+		},
+		"placed by number": func(m *shardModel) {
+			for shard, g := range m.Shards {
+				m.askFor(cluster.Op{Kind: cluster.OpMove, Shard: shard, Replicas: cluster.NodesOf(g.Replicas), State: cluster.OpDone})
+			}
+		},
 		"full": func(m *shardModel) {
 			n := m.Nodes[3]
 			n.State = cluster.StateFull
@@ -175,6 +189,47 @@ func TestMergeOperation(t *testing.T) {
 		run(c.op, cluster.OpDone, "", 6)
 		if alone := len(slices.Collect(m.RaftGroups())) - len(m.Shards); alone != c.alone {
 			t.Errorf("%+v: %d partitions have their own raft groups", c.op, alone)
+		}
+	}
+}
+
+func TestOverlappingMergeFails(t *testing.T) {
+	m := fragmented(t)
+	m.Rebalance.Paused = true
+	a, b, c := m.shardOf("a", 0), m.shardOf("a", 3), m.shardOf("a", 6)
+	first := m.askFor(cluster.Op{Kind: cluster.OpMerge, Shards: []int32{a, b}})
+	second := m.askFor(cluster.Op{Kind: cluster.OpMerge, Shards: []int32{b, c}})
+	m.settle()
+	if op := m.Ops[second]; m.Ops[first].State != cluster.OpDone || op.State != cluster.OpFailed || !strings.Contains(op.Reason, fmt.Sprint("without shard ", c)) {
+		t.Errorf("%+v", m.Ops)
+	}
+}
+
+func TestInvalidKeyKeepsMergedShards(t *testing.T) {
+	m := fragmented(t)
+	m.Rebalance.Paused = true
+	before := len(m.Shards)
+	m.askFor(cluster.Op{Kind: cluster.OpMerge, Shards: []int32{m.shardOf("a", 0), m.shardOf("a", 3)}})
+	m.step()
+	m.say("broken assignments/other/0")
+	if m.settle(); len(m.Shards) != before+1 {
+		t.Errorf("%d shards have become %d", before, len(m.Shards))
+	}
+	clear(m.Broken)
+	if m.settle(); len(m.Shards) != before-1 {
+		t.Errorf("after the repair, %d shards have become %d", before, len(m.Shards))
+	}
+}
+
+func TestBundles(t *testing.T) {
+	shard := func(partitions int, pinned bool) *raftGroup {
+		g := &raftGroup{partitions: make([]*partition, partitions), pinned: pinned}
+		g.Replicas = []cluster.Replica{{Node: 1}}
+		return g
+	}
+	for other, want := range map[*raftGroup]int{shard(128, false): 1, shard(129, false): 2, shard(1, true): 2} {
+		if got := len(bundles([]*raftGroup{shard(128, false), other})); got != want {
+			t.Errorf("%d partitions, pinned %t: %d bundles, want %d", other.weight(), other.pinned, got, want)
 		}
 	}
 }

@@ -1,9 +1,11 @@
 package controller
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -111,19 +113,22 @@ func TestShardMoveOrdersAllFollowers(t *testing.T) {
 }
 
 func TestCancelledPartitionsReturnAndOthersMove(t *testing.T) {
-	m := reorderedModel(t)
-	before := m.layout()
-	plan := before.shuffled(3, 3, 4)
-	m.submit("move", plan)
-	m.moving, m.lagging = true, []int32{4}
-	m.settle()
-	for p := int32(0); p < 96; p += 5 {
-		m.say("cancel move-%d", p)
-		plan[p] = before[p]
+	for _, level := range []int{featurelevel.Shards, featurelevel.Merges} {
+		m := reorderedModel(t)
+		m.Level.Level = level
+		before := m.layout()
+		plan := before.shuffled(3, 3, 4)
+		m.submit("move", plan)
+		m.moving, m.lagging = true, []int32{4}
+		m.settle()
+		for p := int32(0); p < 96; p += 5 {
+			m.say("cancel move-%d", p)
+			plan[p] = before[p]
+		}
+		m.settle()
+		m.moving, m.lagging = false, nil
+		m.verify(plan)
 	}
-	m.settle()
-	m.moving, m.lagging = false, nil
-	m.verify(plan)
 }
 
 func TestEmptiedNodeStaysEmpty(t *testing.T) {
@@ -164,5 +169,137 @@ func TestDemotedNodeGetsNoLeaderships(t *testing.T) {
 	m.verify(plan)
 	if _, leads := m.counts(); leads[3] > 0 {
 		t.Errorf("preferred leaderships: %v", leads)
+	}
+}
+
+// Release 0.2.0 rejects an unfinished operation that has any other field.
+func TestUnfinishedOperationsSuitOlderNodes(t *testing.T) {
+	known := strings.Fields(`kind node topic partition replicas resize patient force cancel shard replication_factor
+		state reason created started finished progress generation done total bytes_done bytes_total estimate_seconds`)
+	field := regexp.MustCompile(`"(\w+)":`)
+	m := reorderedModel(t)
+	clear(m.Ops)
+	m.submit("move", m.layout().shuffled(3, 3, 4))
+	m.askFor(cluster.Op{Kind: cluster.OpTransfer, Topic: "a", Node: 2})
+	m.askFor(cluster.Op{Kind: cluster.OpReplicationFactor, Topic: "a", ReplicationFactor: 4})
+	m.askFor(cluster.Op{Kind: cluster.OpMerge, AllTopics: true})
+	m.askFor(cluster.Op{Kind: cluster.OpDrain, Node: 3})
+	for range 10 {
+		m.step()
+		for _, op := range m.Ops {
+			data, _ := json.Marshal(op)
+			for _, name := range field.FindAllStringSubmatch(string(data), -1) {
+				if !op.State.Final() && !slices.Contains(known, name[1]) {
+					t.Fatalf("%s in %s", name[1], data)
+				}
+			}
+		}
+	}
+}
+
+func TestPlanPinsOnlyItsPartitions(t *testing.T) {
+	for added, want := range map[string]int{"a/0": 85, "b/0": 120} {
+		m := newShardModel(t, 0)
+		m.Level.Level = featurelevel.Merges
+		m.addNodes("a/0 a/0 a/0")
+		m.say("topic a id=a partitions=12 rf=3")
+		m.say("topic big id=big partitions=120 rf=3")
+		m.settle()
+		plan := m.layout()
+		m.submit("confirm", plan)
+		if m.verify(plan); m.splits > 0 {
+			t.Errorf("%d needless splits", m.splits)
+		}
+		m.addNodes(added)
+		m.verify(plan)
+		if replicas, leads := m.counts(); replicas[4] < want || leads[4] < 28 {
+			t.Errorf("%s: replicas %v, leaderships %v", added, replicas, leads)
+		}
+	}
+}
+
+func TestOnlyEmptiedNodesAreSpared(t *testing.T) {
+	for name, c := range map[string]struct {
+		had, moved                 int32
+		deleted, cancelled, spared bool
+	}{
+		"emptied":   {had: 8, moved: 8, spared: true},
+		"nearly":    {had: 8, moved: 7, spared: true},
+		"a few":     {had: 8, moved: 3},
+		"one":       {had: 1, moved: 1},
+		"deleted":   {had: 8, moved: 8, deleted: true},
+		"cancelled": {had: 2, moved: 2, cancelled: true},
+	} {
+		m := newShardModel(t, 0)
+		m.Level.Level, m.Rebalance.Paused = featurelevel.Merges, true
+		m.addNodes("a/0 a/0 b/0")
+		m.say("topic big id=big partitions=48 rf=3")
+		m.settle()
+		m.addNodes("c/0")
+		m.say("topic a id=a partitions=%d rf=3", c.had)
+		m.settle()
+		for p := range c.moved {
+			op := cluster.Op{Kind: cluster.OpMove, Topic: "a", Partition: p, Replicas: []int32{1, 2, 3}}
+			if c.cancelled {
+				op.State, op.PreviousNodes = cluster.OpCancelled, m.layout()[p]
+			}
+			for range 3 { // often enough to pass for an emptied node, if each counted
+				m.askFor(op)
+				m.settle()
+			}
+		}
+		if c.deleted {
+			m.say("delete a")
+		}
+		m.Rebalance.Paused = false
+		m.settle()
+		if replicas, _ := m.counts(); c.spared && replicas[4] > 1 || !c.spared && replicas[4] < 48 {
+			t.Errorf("%s: %v", name, replicas)
+		}
+	}
+}
+
+func TestMoveWaitsForRoom(t *testing.T) {
+	m := reorderedModel(t)
+	m.addNodes("a/10")
+	plan := m.layout().shuffled(3, 3, 5)
+	m.submit("move", plan)
+	m.settle()
+	if replicas, _ := m.counts(); replicas[5] != 16 || !strings.Contains(m.Ops["move-95"].Reason, "--max-replicas") {
+		t.Errorf("%v after %+v", replicas, m.Ops["move-95"])
+	}
+	for id, op := range m.Ops {
+		op.Force = true
+		m.Ops[id] = op
+	}
+	m.verify(plan)
+}
+
+func TestLastFollowerOrderWins(t *testing.T) {
+	m := reorderedModel(t)
+	plan := m.layout().shuffled(3, 3, 4)
+	m.moving = true
+	for i := range uint64(4) {
+		plan = plan.shuffled(i, 0, 0)
+		m.submit(fmt.Sprint("move", i), plan)
+		m.settle()
+	}
+	m.moving = false
+	if m.verify(plan); m.copied != len(plan) {
+		t.Errorf("%d replicas were copied", m.copied)
+	}
+}
+
+func TestShardReturnsBeforeMoveIsCancelled(t *testing.T) {
+	m := reorderedModel(t)
+	m.submit("move", m.layout().shuffled(3, 3, 4))
+	m.moving, m.lagging = true, []int32{4}
+	m.settle()
+	m.say("cancel move-0")
+	changes := Plan(&m.View, m.facts)
+	back := slices.IndexFunc(changes, func(c Change) bool { return c.RaftGroup.ID.Shard() == m.shardOf("a", 0) })
+	cancelled := slices.IndexFunc(changes, func(c Change) bool { return c.Op.State == cluster.OpCancelled })
+	if back < 0 || cancelled < back {
+		t.Errorf("changes: %v", changes)
 	}
 }
