@@ -42,6 +42,9 @@ type SurvivorState struct {
 	// the shard, and Neighbours are the others.
 	Shard      int32    `json:"shard,omitempty"`
 	Neighbours []string `json:"neighbours,omitempty"`
+	// Lacking are the shard's partitions that would restart empty, because this node has missed a split or
+	// merge and has no intact copy of them.
+	Lacking []string `json:"lacking,omitempty"`
 }
 
 // group returns the raft group that would be recovered.
@@ -124,7 +127,14 @@ func (o *Service) survivor(topic string, index int32) (SurvivorState, error) {
 			}
 		}
 		if seed, ok := o.Replicas.SeedReplica(v, a); ok && o.Replicas.Stateless(a, seed) {
-			if s.Replica, s.HighWatermark = seed, o.Replicas.Seeds(v, a)[id]; !a.Has(seed) {
+			seeds := o.Replicas.Seeds(v, a)
+			for _, p := range v.Members(a.ID) {
+				if _, has := seeds[peers.PartitionID{TopicID: p.TopicID, Index: p.Partition}]; !has {
+					s.Lacking = append(s.Lacking, p.TP().String())
+				}
+			}
+			slices.Sort(s.Lacking)
+			if s.Replica, s.HighWatermark = seed, seeds[id]; !a.Has(seed) {
 				s.Members = append(s.Members, Member{Node: o.Self, Replica: seed, Answers: true, Registered: true, Stateless: true})
 			}
 		}

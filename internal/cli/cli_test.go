@@ -56,7 +56,7 @@ var commandCases = []commandCase{
 	{path: "shard list", json: "-o json", fails: "--http {dead}"},
 	{path: "shard describe", json: "{shard} -o json", fails: "99999"},
 	{path: "shard transfer", json: "{shard} --to {next} -o json", fails: "orders/0 --to 1"},
-	{path: "shard merge", json: "-o json", fails: "4"},
+	{path: "shard merge", json: "99998 99999 -o json", code: exitcode.Refused, fails: "4"},
 	{path: "shard move", json: "{shard} --to 3,2,1 -o json", fails: "0 --to 1,2,3"},
 	{path: "partition move", json: "orders/0 --to 1,2,3 -o json", fails: "orders/0 --to 1,1"},
 	{path: "node list", json: "-o json", fails: "--http {dead}"},

@@ -50,6 +50,9 @@ type OpRequest struct {
 
 	ReplicationFactor int16 `json:"replication_factor,omitempty"`
 	Shard             int32 `json:"shard,omitempty"` // in place of Topic and Partition
+
+	Shards    []int32 `json:"shards,omitempty"`     // merge
+	AllTopics bool    `json:"all_topics,omitempty"` // merge
 }
 
 // Switch is the body of PUT /rebalance, and the answer.
@@ -162,7 +165,7 @@ func create(r *http.Request, o Operator) (any, error) {
 	}
 	op := cluster.Op{
 		Kind: req.Kind, Node: req.Node, Topic: req.Topic, Partition: req.Partition, Replicas: req.Replicas, Force: req.Force,
-		ReplicationFactor: req.ReplicationFactor, Shard: req.Shard,
+		ReplicationFactor: req.ReplicationFactor, Shard: req.Shard, Shards: req.Shards, AllTopics: req.AllTopics,
 	}
 	if err := op.Sensible(); err != nil {
 		return nil, refusal(http.StatusBadRequest, err.Error(), "see docs/reference/etcd-keys.md for the fields of each kind")

@@ -25,7 +25,12 @@ type copyIndex struct {
 	byDir    map[string]partition.Copy
 	best     map[peers.PartitionID]partition.Copy // guarded by Manager.mu
 	failedAt time.Time
-	searched map[uint64]bool // replicas without a key in etcd that keepCopies has read
+	searched map[uint64]bool             // replicas without a key in etcd that keepCopies has read
+	dropped  map[partition.Identity]bool // copies that were made because of Shard.Dropped
+	// searchedAll says that followCopies has searched with a view from etcd since the start.
+	searchedAll bool
+	// awaitsLeader says that a copy can go once its shard's leader is heard from, which changes no view.
+	awaitsLeader bool
 }
 
 // earlier returns the most complete copy of a partition.
@@ -43,7 +48,10 @@ func (r *Manager) followCopies(s successors, search bool) bool {
 	if time.Since(r.copies.failedAt) < stepRetry {
 		return false
 	}
+	fresh := s.v.Source == cluster.SourceEtcd
+	search = search || fresh && !r.copies.searchedAll && r.anyNeedsCopies(s.v, 0)
 	done, err := true, error(nil)
+	r.copies.awaitsLeader = false
 	for _, f := range r.withLeavers(s, search) {
 		ran := r.exclusively(f, func() { err = errors.Join(err, r.keepLeavers(s, f)) })
 		done = done && ran && f.Heir != f.Replica // in the middle of a recovery, its raft log has another id
@@ -52,7 +60,9 @@ func (r *Manager) followCopies(s successors, search bool) bool {
 		r.copies.failedAt = time.Now()
 		r.log.Error("cannot keep or remove earlier copies of partitions that were split off or merged, retrying", "do", "check the disk", "err", err)
 	}
-	return done && err == nil
+	done = done && err == nil
+	r.copies.searchedAll = r.copies.searchedAll || fresh && done
+	return done
 }
 
 // withLeavers returns the replicas that may have partitions for keepLeavers.
@@ -65,8 +75,14 @@ func (r *Manager) withLeavers(s successors, search bool) []replicaFile {
 			slices.ContainsFunc(o.Partitions(), func(p *partition.Partition) bool { return r.stranded(s, shard, p.Identity()) })
 	}
 	return r.storedWhere(func(f replicaFile) bool {
-		return found[f.Replica] || search && r.open[f.Replica] == nil || !r.copies.searched[f.Replica] && r.mayBeMerged(s, f)
+		return found[f.Replica] || search && r.open[f.Replica] == nil && !r.isAbandonedLocked(s.v, f) || !r.copies.searched[f.Replica] && r.mayBeMerged(s, f)
 	})
+}
+
+// isAbandonedLocked reports whether a recovery has given up a replica's records. The survivor's go on.
+func (r *Manager) isAbandonedLocked(v *cluster.View, f replicaFile) bool {
+	g, _ := v.RaftGroup(f.raftGroup())
+	return (r.quarantined[f.Replica] || g.IsGivenUp(f.Replica)) && (g.Recovered == nil || g.Recovered.From != f.Replica)
 }
 
 // mayBeMerged reports whether a replica's shard has neither a key nor a tombstone, and no partition in
@@ -74,7 +90,8 @@ func (r *Manager) withLeavers(s successors, search bool) []replicaFile {
 func (r *Manager) mayBeMerged(s successors, f replicaFile) bool {
 	id, o := f.raftGroup(), r.open[f.Replica]
 	return id.IsShard() && s.v.Source == cluster.SourceEtcd && s.v.Frozen == "" && int64(id.Shard()) < s.v.ReplicaIDs.Next &&
-		!s.v.HasOwner(id) && !s.v.IsDeleted(id) && !s.v.IsInvalid(id) && !r.quarantined[f.Replica] && (o == nil || len(o.indexed) == 0) && len(s.v.Members(id)) == 0
+		!s.v.HasOwner(id) && !s.v.IsDeleted(id) && !s.v.IsInvalid(id) && !r.quarantined[f.Replica] && !r.keyless.replicas[f.Replica] &&
+		(o == nil || len(o.indexed) == 0) && len(s.v.Members(id)) == 0
 }
 
 // keepLeavers closes a replica, and turns its stranded and dropped partitions into copies. It deletes
@@ -84,17 +101,19 @@ func (r *Manager) keepLeavers(s successors, f replicaFile) error {
 	r.mu.Lock()
 	o, forgotten := r.open[f.Replica], r.mayBeMerged(s, f)
 	r.mu.Unlock()
-	var dropped []partition.Identity
+	dropped := make(map[partition.Identity]bool)
 	if o != nil {
 		defer r.rescan() // to open it again
-		dropped = o.Machine.(*partition.Shard).Dropped()
+		for _, p := range o.Machine.(*partition.Shard).Dropped() {
+			r.copies.dropped[p], dropped[p] = true, true
+		}
 	}
 	left, stayed := false, false
 	err := r.keepCopies(id, f.Replica, func(p partition.Identity) bool {
 		_, moved := s.of(id.Shard(), p)
 		_, deleted := s.v.Deleted[p.TopicID]
 		left, stayed = left || moved, stayed || !moved && !deleted
-		return r.stranded(s, id.Shard(), p) || slices.Contains(dropped, p)
+		return r.stranded(s, id.Shard(), p) || dropped[p]
 	})
 	if err != nil || !forgotten {
 		return err
@@ -122,19 +141,17 @@ func (r *Manager) beforeDelete(id cluster.RaftGroupID, replica uint64) error {
 	if s.v.IsDeleted(id) && !id.IsShard() {
 		return nil
 	}
-	inherited, needed := false, false
-	for shard, g := range s.v.Shards {
-		if shard > id.Shard() && (g.Inherits() || g.Recovered != nil) {
-			inherited, needed = true, needed || r.needsCopies(s.v, g)
-		}
-	}
+	inherited := anyHeir(s.v, id.Shard(), func(cluster.RaftGroup) bool { return true })
 	// After a restart with an older view, the node would create the replica again, with empty partitions.
 	if _, placed := s.v.RaftGroup(id); inherited && (!placed || s.ended(id)) {
 		if err := r.saveView(); err != nil {
 			return err
 		}
 	}
-	if !needed {
+	r.mu.Lock()
+	abandoned := r.isAbandonedLocked(s.v, fileOf(id, replica))
+	r.mu.Unlock()
+	if abandoned || !r.anyNeedsCopies(s.v, id.Shard()) {
 		return nil
 	}
 	defer r.rescan() // to index the copies
@@ -162,12 +179,13 @@ func (r *Manager) indexCopies(s successors) error {
 			c = r.readCopy(dir)
 		}
 		if c.TopicID != "" && r.isObsolete(s, c) {
+			delete(r.copies.dropped, c.Identity)
 			r.log.Info("removing an earlier copy of a partition", "topic", c.Topic, "partition", c.Index, "dir", dir)
 			err = errors.Join(err, r.Fs.Rename(dir, dir+removedSuffix), r.Fs.RemoveAll(dir+removedSuffix))
 			continue
 		}
 		other, ok := best[idOf(c.Identity)]
-		if byDir[dir] = c; !ok || cmp.Or(cmp.Compare(c.Shard, other.Shard), cmp.Compare(c.Manifest.Log.Next, other.Manifest.Log.Next)) > 0 {
+		if byDir[dir] = c; !ok || isLater(c, other) {
 			best[idOf(c.Identity)] = c
 		}
 	}
@@ -175,6 +193,10 @@ func (r *Manager) indexCopies(s successors) error {
 	defer r.mu.Unlock()
 	r.copies.byDir, r.copies.best = byDir, best
 	return err
+}
+
+func isLater(a, b partition.Copy) bool {
+	return cmp.Or(cmp.Compare(a.Shard, b.Shard), cmp.Compare(a.Manifest.Epoch, b.Manifest.Epoch), cmp.Compare(a.Manifest.Log.Next, b.Manifest.Log.Next)) > 0
 }
 
 // readCopy returns the zero value for a copy that cannot be read.
@@ -189,11 +211,19 @@ func (r *Manager) readCopy(dir string) partition.Copy {
 	return c
 }
 
-// isObsolete reports whether a copy can be deleted. That includes one of a topic whose tombstone has
-// expired: its old raft group has removed the partition, and no other has it.
+// isObsolete reports whether a copy can be deleted. A topic's tombstone may have expired: then the leader
+// of the old raft group has dropped the partition, and etcd has no trace of it.
 func (r *Manager) isObsolete(s successors, c partition.Copy) bool {
 	_, deleted := s.v.Deleted[c.TopicID]
 	_, assigned := assignedShard(s.v, c.Identity)
-	forgotten := s.v.Source == cluster.SourceEtcd && s.v.Frozen == "" && len(s.v.Broken) == 0 && !assigned && !topicExists(s.v, c.Identity)
-	return deleted || forgotten || r.superseded(s, c.Shard, c.Identity)
+	if deleted || r.copies.dropped[c.Identity] && !assigned && topicAbsent(s.v, c.TopicID) {
+		return true
+	}
+	g, left := s.of(c.Shard, c.Identity)
+	if !left || c.Corrupt && g.Recovered != nil { // the recovery could not use it
+		return false
+	}
+	needed := r.needsCopies(s.v, g)
+	r.copies.awaitsLeader = r.copies.awaitsLeader || needed && g.Recovered == nil && !slices.ContainsFunc(g.Replicas, r.isHere)
+	return !needed
 }

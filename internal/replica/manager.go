@@ -36,6 +36,7 @@ type Manager struct {
 	log                      *slog.Logger
 	now                      func() time.Time
 	view                     func() *cluster.View
+	led                      func(cluster.RaftGroupID) bool
 	saveView                 func() error
 	met                      func() []cluster.Node
 	onStatus                 func(id peers.PartitionID, replica uint64, s replication.Status)
@@ -62,6 +63,7 @@ type Manager struct {
 	replicaList   []*Replica                              // cache of Replicas; nil if outdated
 	partitionList []*LocalPartition                       // cache of Partitions; nil if outdated
 
+	keyless      keyless
 	copies       copyIndex
 	onDisk       map[uint64]replicaFile // replicas that have a directory
 	quarantined  map[uint64]bool
@@ -102,6 +104,8 @@ type Options struct {
 	View func() *cluster.View
 	// SaveView makes the current view, or a later one, durable.
 	SaveView func() error
+	// Led reports whether a node that responds has announced that it leads a raft group.
+	Led func(cluster.RaftGroupID) bool
 	// Met returns the last registration of each node, also of those that are down.
 	Met func() []cluster.Node
 	// OnStatus is called when a partition's leadership has changed.
@@ -125,7 +129,7 @@ func NewManager(o Options) (*Manager, error) {
 		groups: make(map[cluster.RaftGroupRef]groupState), open: make(map[uint64]*Replica), partitions: make(map[peers.PartitionID][]*LocalPartition),
 		onDisk: make(map[uint64]replicaFile), quarantined: make(map[uint64]bool), abandoned: make(map[uint64]uint64),
 		forgotten: make(map[uint64]bool), placeholders: make(map[string]int64), missedDeletions: make(map[replicaTopic]bool),
-		saveView: o.SaveView, copies: copyIndex{searched: make(map[uint64]bool)},
+		saveView: o.SaveView, copies: copyIndex{searched: make(map[uint64]bool), dropped: make(map[partition.Identity]bool)}, led: o.Led,
 	}
 	return r, r.scan()
 }

@@ -50,8 +50,11 @@ func (r *Manager) openAssigned(g cluster.RaftGroup, replica uint64, settings par
 // That happens if a key was lost and created again, or edited by hand. A replica that moves back
 // does not bootstrap, and replicas that a recovery has abandoned do not count.
 func (r *Manager) refuseRecreation(g cluster.RaftGroup, replica uint64) error {
-	if _, exists := r.stored(replica); exists || !slices.Contains(ReplicaIDs(g.Bootstrap()), replica) {
+	if _, exists := r.stored(replica); exists {
 		return nil
+	}
+	if err := r.refuseReplaced(g.ID); err != nil || !slices.Contains(ReplicaIDs(g.Bootstrap()), replica) {
+		return err
 	}
 	ref := g.ID.Ref()
 	if others := r.storedWhere(func(f replicaFile) bool { return f.ref() == ref && !g.IsGivenUp(f.Replica) }); len(others) > 0 {

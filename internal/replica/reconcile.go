@@ -40,6 +40,7 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 		}
 	}
 	r.closeHalted(add)
+	r.findKeyless(v)
 	next := successorsOf(v)
 	assigned, late, splitting := r.followPlacements(next, add)
 	removing := r.removeDeleted(add) // first, because deleting a whole shard may need the space
@@ -69,7 +70,7 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 			add(g.ID, func() error { return r.reopen(g, replica, partition.Settings{}) })
 		}
 	}
-	failed = r.runSteps(ctx, steps) || failed || !kept
+	failed = r.runSteps(ctx, steps) || failed || !kept || r.copies.awaitsLeader
 	pending = ctx.Err() == nil && r.purgeClosed(v) || pending
 	if err := r.dropDeletedTombstones(v); err != nil {
 		r.log.Warn("cannot remove a marker file of a deleted topic", "err", err)

@@ -225,7 +225,7 @@ func (rep *Reporter) Status(v *cluster.View) (s cluster.NodeStatus, newest int64
 			put(&s.Lagging, topic, id.Index, nodes)
 		}
 	}
-	s.Freed, s.Stateless = rep.Replicas.removedButAssigned(v), rep.stateless(v)
+	s.Freed, s.Stateless = rep.Replicas.removedButAssigned(v), rep.Replicas.statelessStatus(v)
 	for _, partitions := range s.Moving {
 		slices.Sort(partitions)
 	}

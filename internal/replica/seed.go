@@ -64,18 +64,18 @@ func (r *Manager) Stateless(g cluster.RaftGroup, replica uint64) bool {
 	return g.Inherits() && !r.host.Holds(replica)
 }
 
-// stateless returns NodeStatus.Stateless.
-func (rep *Reporter) stateless(v *cluster.View) (all map[uint64]int64) {
+// statelessStatus returns NodeStatus.Stateless.
+func (r *Manager) statelessStatus(v *cluster.View) (all map[uint64]int64) {
 	for _, g := range v.Shards {
-		replica, needed, _ := rep.Replicas.assignedHere(g)
-		if l, led := rep.Leaders.OfRaftGroup(g.ID); !needed || led && rep.Peers.Alive(l.Node) || !rep.Replicas.Stateless(g, replica) {
+		replica, needed, _ := r.assignedHere(g)
+		if !needed || r.led(g.ID) || !r.Stateless(g, replica) {
 			continue
 		}
 		if all == nil {
 			all = make(map[uint64]int64)
 		}
 		all[replica] = 0
-		for _, c := range rep.Replicas.intactCopies(v, g) {
+		for _, c := range r.intactCopies(v, g) {
 			all[replica] += c.Manifest.Log.Next
 		}
 	}

@@ -194,7 +194,7 @@ func (r *Manager) closedUnassigned(v *cluster.View, assigned map[uint64]bool) []
 	return r.storedWhere(func(f replicaFile) bool {
 		id := f.raftGroup()
 		return r.open[f.Replica] == nil && !assigned[f.Replica] && f.Heir != f.Replica && !r.quarantined[f.Replica] &&
-			!r.wasRemovedLocked(id, f.Replica) && !s.ended(id) && v.HasOwner(id)
+			!r.wasRemovedLocked(id, f.Replica) && !s.ended(id) && (v.HasOwner(id) || r.keyless.replicas[f.Replica])
 	})
 }
 

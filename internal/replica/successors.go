@@ -54,15 +54,30 @@ func (s successors) ended(id cluster.RaftGroupID) bool {
 }
 
 // needsCopies reports whether a shard may still need what this node has of its partitions from earlier
-// raft groups. It does not if its replica here has a state, or if it is settled on other nodes.
+// raft groups. It does not if its replica here has a state, or if a live leader has it on other nodes.
 func (r *Manager) needsCopies(v *cluster.View, g cluster.RaftGroup) bool {
-	if g.Recovered != nil && slices.Contains(g.Recovered.Destroyed, r.self) {
-		return true // like a quarantined replica, they may have records that the recovery lost
+	if g.Recovered != nil { // like quarantined replicas, those of other nodes may have records that the recovery lost
+		return !r.host.Holds(g.Recovered.Into)
 	}
 	if slices.ContainsFunc(slices.Concat(g.Replicas, g.Former), func(rep cluster.Replica) bool { return r.isHere(rep) && r.host.Holds(rep.ID) }) {
 		return false
 	}
-	return slices.ContainsFunc(g.Replicas, r.isHere) || !v.ShardSettled(g.ID.Shard())
+	return slices.ContainsFunc(g.Replicas, r.isHere) || !v.ShardSettled(g.ID.Shard()) || !r.led(g.ID)
+}
+
+// anyNeedsCopies is needsCopies for all shards above a number.
+func (r *Manager) anyNeedsCopies(v *cluster.View, above int32) bool {
+	return anyHeir(v, above, func(g cluster.RaftGroup) bool { return r.needsCopies(v, g) })
+}
+
+// anyHeir reports whether a shard matches that may have taken partitions over from one with that number.
+func anyHeir(v *cluster.View, of int32, match func(cluster.RaftGroup) bool) bool {
+	for shard, g := range v.Shards {
+		if shard > of && (g.Inherits() || g.Recovered != nil) && match(g) {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *Manager) isHere(rep cluster.Replica) bool {

@@ -19,15 +19,16 @@ func TestWhenRecordsOfAnEarlierShardMayGo(t *testing.T) {
 		change               func(*cluster.RaftGroup, *cluster.View)
 		superseded, stranded bool
 	}{
-		"only sealed":       {assigned: source, node: 1, replica: begun},
-		"taken over here":   {assigned: into, node: 1, replica: begun, superseded: true},
-		"missed":            {assigned: into, node: 1, replica: empty, stranded: true},
-		"settled elsewhere": {assigned: into, node: 2, replica: empty, superseded: true},
-		"lost elsewhere":    {into, 2, empty, func(_ *cluster.RaftGroup, v *cluster.View) { v.Nodes = nil }, false, true},
-		"still moving away": {into, 2, empty, func(g *cluster.RaftGroup, _ *cluster.View) { g.ModRevision++ }, false, true},
-		"edited by hand":    {into, 1, begun, func(g *cluster.RaftGroup, _ *cluster.View) { g.Initial = nil }, false, false},
-		"named as destroyed": {into, 2, empty, func(g *cluster.RaftGroup, _ *cluster.View) {
-			g.Recovered = &cluster.Recovery{Destroyed: []int32{1}}
+		"only sealed":          {assigned: source, node: 1, replica: begun},
+		"taken over here":      {assigned: into, node: 1, replica: begun, superseded: true},
+		"missed":               {assigned: into, node: 1, replica: empty, stranded: true},
+		"settled elsewhere":    {assigned: into, node: 2, replica: empty, superseded: true},
+		"its leader is silent": {assigned: into, node: 2, replica: empty, stranded: true},
+		"lost elsewhere":       {into, 2, empty, func(_ *cluster.RaftGroup, v *cluster.View) { v.Nodes = nil }, false, true},
+		"still moving away":    {into, 2, empty, func(g *cluster.RaftGroup, _ *cluster.View) { g.ModRevision++ }, false, true},
+		"edited by hand":       {into, 1, begun, func(g *cluster.RaftGroup, _ *cluster.View) { g.Initial = nil }, false, false},
+		"recovered elsewhere": {into, 1, begun, func(g *cluster.RaftGroup, _ *cluster.View) {
+			g.Recovered = &cluster.Recovery{Into: 200}
 		}, false, true},
 	} {
 		v := &cluster.View{
@@ -37,6 +38,7 @@ func TestWhenRecordsOfAnEarlierShardMayGo(t *testing.T) {
 		}
 		g := cluster.RaftGroup{ID: cluster.ShardID(into)}
 		g.Initial, g.Replicas = []cluster.Replica{{ID: into - 1}}, []cluster.Replica{{Node: c.node, ID: c.replica, Incarnation: "i1"}}
+		l.r.led = func(cluster.RaftGroupID) bool { return name != "its leader is silent" }
 		if c.change != nil {
 			c.change(&g, v)
 		}

@@ -86,6 +86,10 @@ func (n *Node) openReplication(strict bool) (err error) {
 		FS: c.FS, Dir: n.dir.Path("partitions"), Self: id.NodeID, Incarnation: id.Incarnation, Static: staticConfig(c),
 		MaxBatch: c.maxBatch(), MaxReplicas: c.MaxReplicas, Upkeep: c.UpkeepInterval, Logger: n.log, Now: n.now,
 		View: n.store.View, SaveView: n.store.Save, Met: n.peers.All, OnStatus: n.onStatus, OnShardStatus: n.onShardStatus, OnOpened: n.changes.Notify, Rescan: n.rescan, Locate: n.peers.Locate,
+		Led: func(id cluster.RaftGroupID) bool {
+			l, ok := n.leaders.OfRaftGroup(id)
+			return ok && n.peers.Alive(l.Node)
+		},
 		OnStep: func() { n.turns.Beat("reconcile", watchdog.ReconcileTimeout) },
 	})
 	if err != nil {

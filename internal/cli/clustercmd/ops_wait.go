@@ -83,6 +83,7 @@ func (f *OpFlags) run(cmd *cobra.Command, op cluster.Op) error {
 func (f *OpFlags) Ask(cmd *cobra.Command, op cluster.Op) (made httpapi.Operation, err error) {
 	req := httpapi.OpRequest{
 		ID: f.id, Kind: op.Kind, Node: op.Node, Topic: op.Topic, Partition: op.Partition, Replicas: op.Replicas, Force: op.Force, Shard: op.Shard,
+		Shards: op.Shards, AllTopics: op.AllTopics,
 	}
 	if req.ID == "" {
 		req.ID = httpapi.NewOpID(op)

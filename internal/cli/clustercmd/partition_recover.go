@@ -156,7 +156,8 @@ func (f *recoverFlags) look(cmd *cobra.Command, topic string, index int32) (*rec
 	newest := slices.MaxFunc(r.Survivors, func(a, b node.SurvivorState) int { return cmp.Compare(a.Shard, b.Shard) }).Shard
 	r.Survivors = slices.DeleteFunc(r.Survivors, func(s node.SurvivorState) bool { return s.Shard != newest })
 	slices.SortFunc(r.Survivors, func(a, b node.SurvivorState) int {
-		return cmp.Or(cmp.Compare(b.LastTerm, a.LastTerm), cmp.Compare(b.LastIndex, a.LastIndex), cmp.Compare(b.HighWatermark, a.HighWatermark), cmp.Compare(a.Node, b.Node))
+		return cmp.Or(cmp.Compare(b.LastTerm, a.LastTerm), cmp.Compare(b.LastIndex, a.LastIndex),
+			len(a.Lacking)-len(b.Lacking), cmp.Compare(b.HighWatermark, a.HighWatermark), cmp.Compare(a.Node, b.Node))
 	})
 	for _, m := range r.Survivors[0].Members {
 		if !slices.ContainsFunc(r.Survivors, func(s node.SurvivorState) bool { return s.Replica == m.Replica }) {
@@ -297,6 +298,11 @@ func (r *recoverResult) table(w io.Writer) {
 	}
 	if s := append(slices.Clone(r.Survivors), r.other)[0]; len(s.Neighbours) > 0 {
 		fmt.Fprintf(w, "\n%s/%d is in shard %d, which is recovered as a whole. The same applies to: %s\n", r.Topic, r.Partition, s.Shard, strings.Join(s.Neighbours, ", "))
+	}
+	for _, s := range r.Survivors {
+		if len(s.Lacking) > 0 {
+			fmt.Fprintf(w, "\nNode %d has no intact copy of these partitions, so a recovery from it leaves them empty: %s\n", s.Node, strings.Join(s.Lacking, ", "))
+		}
 	}
 	if r.Recovered {
 		fmt.Fprintf(w, "\n%s/%d was recovered: node %d leads, its high watermark is %d\n", r.Topic, r.Partition, r.Leader, r.HighWatermark)

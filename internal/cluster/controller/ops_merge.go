@@ -61,7 +61,8 @@ func (o *operator) mergesOf(op *cluster.Op, begun bool) (merges [][]*raftGroup, 
 	}
 	solos := slices.DeleteFunc(slices.Clone(o.groups), func(g *raftGroup) bool {
 		topic := g.ID.Topic()
-		return g.ID.IsShard() || len(g.Replicas) == 0 || g.partitions[0].stray || !op.AllTopics && topic != op.Topic || !o.sharesGroups(topic, o.view.Topics[topic])
+		return g.ID.IsShard() || len(g.Replicas) == 0 || g.partitions[0].stray || g.Recovered != nil ||
+			!op.AllTopics && topic != op.Topic || !o.sharesGroups(topic, o.view.Topics[topic])
 	})
 	return append(bundles(solos), o.surplus(func(*raftGroup) bool { return true })...), ""
 }

@@ -120,6 +120,7 @@ func TestManifestVersions(t *testing.T) {
 		{Manifest{Log: seglog.State{Segments: []seglog.SegmentInfo{{Generation: 1}}}}, 2},
 		{Manifest{Log: seglog.State{Compacted: seglog.Compacted{Seq: 1}}}, 2},
 		{Manifest{Refill: 5}, 3},
+		{Manifest{Seal: new(Seal)}, 6},
 		{Manifest{Refill: 5, CompactSeq: 1}, 3},
 	} {
 		if got := c.m.versioned().Version; got != c.want {
@@ -128,7 +129,7 @@ func TestManifestVersions(t *testing.T) {
 	}
 	for name, text := range map[string]string{
 		"refilled by nobody":   `{"version":3,"log":{"start":0,"next":5},"segment_bytes":100,"refill":-1}`,
-		"version 6":            `{"version":6,"log":{"start":0,"next":5},"segment_bytes":100}`,
+		"version 7":            `{"version":7,"log":{"start":0,"next":5},"segment_bytes":100}`,
 		"carried out before":   `{"version":2,"log":{"start":0,"next":5,"compacted":{"seq":2}},"compactions":[{"seq":2,"segment_bytes":9}],"compact_seq":2,"segment_bytes":100}`,
 		"not decided yet":      `{"version":2,"log":{"start":0,"next":5},"compactions":[{"seq":2,"segment_bytes":9}],"compact_seq":1,"segment_bytes":100}`,
 		"in another order":     `{"version":2,"log":{"start":0,"next":5},"compactions":[{"seq":2,"segment_bytes":9},{"seq":1,"segment_bytes":9}],"compact_seq":2,"segment_bytes":100}`,

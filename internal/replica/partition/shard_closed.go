@@ -19,29 +19,33 @@ func ListClosed(cfg Config) (stored []Identity, err error) {
 	for _, slot := range slots {
 		unidentified[slot] = true
 	}
-	identify := func(p Identity) {
+	named, err := NamedInClosed(cfg)
+	for _, p := range named {
 		if unidentified[p.Slot] {
 			delete(unidentified, p.Slot)
 			stored = append(stored, p)
 		}
 	}
+	return stored, err
+}
+
+// NamedInClosed returns the partitions that a closed shard's manifest and raft log name, in that order.
+func NamedInClosed(cfg Config) (named []Identity, err error) {
 	err = cfg.Host.Replay(cfg.Replica, func(manifest []byte) error {
 		m, err := DecodeShardManifest(manifest)
 		if err != nil {
 			return err
 		}
 		for _, one := range m.Partitions {
-			identify(one.Identity)
+			named = append(named, one.Identity)
 		}
 		return nil
 	}, func(l *raft.Log) error {
 		_, added := EntrySlots(l.Extensions)
-		for _, p := range added {
-			identify(p)
-		}
+		named = append(named, added...)
 		return nil
 	})
-	return stored, err
+	return named, err
 }
 
 // EraseClosed removes partitions from a closed replica of a shard, which can still be opened afterwards.
