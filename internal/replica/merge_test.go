@@ -122,3 +122,17 @@ func TestLaterCopyWins(t *testing.T) {
 		last = c
 	}
 }
+
+func TestOldSealsCreateNoShard(t *testing.T) {
+	v := inShard(100, 1)
+	for _, c := range []struct {
+		source cluster.RaftGroupID
+		into   int32
+		over   bool
+	}{{cluster.ShardID(5), 50, true}, {cluster.ShardID(5), 1001, false}, {cluster.ShardID(100), 200, false}, {solo("T", 0), 200, false}} {
+		seal := partition.Seal{Split: partition.Split{Into: c.into, Partitions: []partition.Identity{{Topic: "t", TopicID: "T"}}}}
+		if isOver(v, c.source, seal) != c.over {
+			t.Errorf("%+v", c)
+		}
+	}
+}

@@ -63,7 +63,7 @@ func (r *Manager) knownFromSeals(v *cluster.View) (all []cluster.RaftGroup) {
 	for _, o := range r.Replicas() {
 		for _, seal := range o.Seals() {
 			g := cluster.RaftGroup{ID: cluster.ShardID(seal.Into)}
-			known := v.HasOwner(g.ID) || slices.ContainsFunc(all, func(other cluster.RaftGroup) bool { return other.ID == g.ID })
+			known := v.HasOwner(g.ID) || isOver(v, o.RaftGroup, seal) || slices.ContainsFunc(all, func(other cluster.RaftGroup) bool { return other.ID == g.ID })
 			if known || json.Unmarshal(seal.Plan, &g) != nil || g.Split == nil {
 				continue // without a readable plan, the new shard waits for its key in etcd
 			}
@@ -76,6 +76,15 @@ func (r *Manager) knownFromSeals(v *cluster.View) (all []cluster.RaftGroup) {
 		}
 	}
 	return all
+}
+
+// isOver reports whether the view is newer than a seal, and assigns none of its partitions to the source.
+// A new replica replays old seals, whose shards may have been retired and forgotten since.
+func isOver(v *cluster.View, source cluster.RaftGroupID, seal partition.Seal) bool {
+	return source.IsShard() && int64(seal.Into) < v.ReplicaIDs.Next && !slices.ContainsFunc(seal.Partitions, func(p partition.Identity) bool {
+		tp := cluster.TopicPartition{Topic: p.Topic, Partition: p.Index}
+		return v.Assignments[tp].TopicID == p.TopicID && v.RaftGroupOf(tp) == source
+	})
 }
 
 // sealedSources returns the replicas that have sealed partitions for a new shard, with the argument for

@@ -66,7 +66,7 @@ func (w *world) recover(id cluster.RaftGroupID, note cluster.Recovery, survivorN
 		next.Replicas = slices.Clone(next.Former)
 	}
 	want := max(int(view.Topics[id.Topic()].ReplicationFactor), len(a.Replicas))
-	for _, n := range companions(view, home, want-len(next.Replicas)) {
+	for _, n := range w.companions(len(view.PartitionsOf(id)), home, want-len(next.Replicas)) {
 		next.Replicas = append(next.Replicas, cluster.Replica{Node: n.Node, ID: ids.take(), Incarnation: n.Incarnation})
 	}
 	if len(next.Replicas) == 0 {
@@ -81,8 +81,10 @@ func (w *world) recover(id cluster.RaftGroupID, note cluster.Recovery, survivorN
 }
 
 // companions are up to n ready nodes for new replicas beside the one at home:
-// those in other racks first, then those that hold the fewest replicas.
-func companions(view *cluster.View, home int32, n int) []cluster.Node {
+// those with room for so many partitions first, then those in other racks, then those that hold the fewest replicas.
+func (w *world) companions(partitions int, home int32, n int) []cluster.Node {
+	view := w.view
+	excess := func(n cluster.Node) int { return max(partitions-w.nodes[n.Node].vacancies(), 0) }
 	holds := map[int32]int{}
 	for a := range view.RaftGroups() {
 		for _, r := range a.Replicas {
@@ -100,7 +102,7 @@ func companions(view *cluster.View, home int32, n int) []cluster.Node {
 	var chosen []cluster.Node
 	for len(chosen) < n && len(free) > 0 {
 		slices.SortStableFunc(free, func(a, b cluster.Node) int {
-			return cmp.Or(cmp.Compare(racks[a.Rack], racks[b.Rack]), cmp.Compare(holds[a.Node], holds[b.Node]), cmp.Compare(a.Node, b.Node))
+			return cmp.Or(excess(a)-excess(b), cmp.Compare(racks[a.Rack], racks[b.Rack]), cmp.Compare(holds[a.Node], holds[b.Node]), cmp.Compare(a.Node, b.Node))
 		})
 		racks[free[0].Rack]++
 		chosen, free = append(chosen, free[0]), free[1:]

@@ -71,3 +71,27 @@ func TestRecover(t *testing.T) {
 		t.Errorf("after another wiped disk: %v", changes)
 	}
 }
+
+func TestRecoverAvoidsFullNodes(t *testing.T) {
+	on := func(id string, replicas ...cluster.Replica) cluster.Assignment {
+		return cluster.Assignment{TopicID: id, Placement: cluster.Placement{Epoch: 1, Generation: 1, Replicas: replicas}}
+	}
+	tp := cluster.TopicPartition{Topic: "t"}
+	view := &cluster.View{
+		Meta: &cluster.Meta{Epoch: 1},
+		Nodes: map[int32]cluster.Node{
+			1: {Node: 1, Rack: "a", State: cluster.StateReady},
+			3: {Node: 3, Rack: "b", State: cluster.StateReady, MaxReplicas: 1},
+			4: {Node: 4, Rack: "a", State: cluster.StateReady},
+		},
+		Topics: map[string]cluster.Topic{"t": {ID: "T", Partitions: 1, ReplicationFactor: 2}, "u": {ID: "U", Partitions: 1, ReplicationFactor: 1}},
+		Assignments: map[cluster.TopicPartition]cluster.Assignment{
+			tp:           on("T", cluster.Replica{Node: 1, ID: 1}, cluster.Replica{Node: 2, ID: 2}),
+			{Topic: "u"}: on("U", cluster.Replica{Node: 3, ID: 3}),
+		},
+	}
+	c, err := Recover(view, view.RaftGroupOf(tp), cluster.Recovery{From: 1}, cluster.Node{})
+	if err != nil || c.RaftGroup.Replicas[1].Node != 4 {
+		t.Errorf("%s, %v; want the new replica on node 4", c, err)
+	}
+}

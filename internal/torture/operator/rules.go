@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
 )
@@ -62,7 +63,7 @@ func (o *operator) inspect(ctx context.Context) error {
 }
 
 // findRunning returns an error for each unfinished operation. After half the timeout it cancels
-// those that say what they wait for.
+// those that say what they wait for, and counts that. A merge has nothing to wait for in a healthy cluster.
 func (o *operator) findRunning(ctx context.Context, since time.Time) (err error) {
 	var ops []httpapi.Operation
 	if err := o.Get(ctx, o.Nodes()[0], "/ops", &ops); err != nil {
@@ -73,7 +74,8 @@ func (o *operator) findRunning(ctx context.Context, since time.Time) (err error)
 			continue
 		}
 		err = errors.Join(err, fmt.Errorf("%s is %s, with the reason %q", health.Title(op.Op), op.State, op.Reason))
-		if op.Reason != "" && !op.Cancel && time.Since(since) > o.Timeout/2 {
+		if op.Reason != "" && !op.Cancel && op.Kind != cluster.OpMerge && time.Since(since) > o.Timeout/2 {
+			o.Record("cancel-waiting-"+string(op.Kind), "", nil)
 			err = errors.Join(err, o.command(ctx, "ops cancel %s", op.ID))
 		}
 	}
