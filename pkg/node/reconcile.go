@@ -33,7 +33,7 @@ func (n *Node) reconcile(ctx context.Context) {
 			n.rollbacks.NoteApplied(v)
 			if v != last {
 				n.admin.NoteView(v)
-				n.applyThrottles(v)
+				applyThrottles(n.replicas.Configs(v), v.Topics, n.host.SetMoveRates)
 				n.forgetLeaders(last, v)
 			}
 			if len(v.Broken) > 0 {

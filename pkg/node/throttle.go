@@ -9,9 +9,8 @@ import (
 )
 
 // applyThrottles lets Kafka's replication throttles replace --rebalance-rate.
-func (n *Node) applyThrottles(v *cluster.View) {
-	brokers := n.replicas.Configs(v)
-	n.host.SetMoveRates(throttledRate(brokers, v.Topics, "leader"), throttledRate(brokers, v.Topics, "follower"))
+func applyThrottles(brokers config.Brokers, topics map[string]cluster.Topic, setRates func(send, receive int64)) {
+	setRates(throttledRate(brokers, topics, "leader"), throttledRate(brokers, topics, "follower"))
 }
 
 // throttledRate returns the bytes per second for the side "leader" or "follower", or 0 if it is not

@@ -21,3 +21,13 @@ func TestThrottledRate(t *testing.T) {
 	check("leader", "5000000", "", 0)
 	check("follower", "5000000", "*", 0)
 }
+
+func TestLeaderThrottleLimitsSending(t *testing.T) {
+	brokers := config.Brokers{{Values: map[string]string{"leader.replication.throttled.rate": "2000000", "follower.replication.throttled.rate": "3000000"}}}
+	topics := map[string]cluster.Topic{"a": {Config: map[string]string{"leader.replication.throttled.replicas": "*", "follower.replication.throttled.replicas": "*"}}}
+	var send, receive int64
+	applyThrottles(brokers, topics, func(s, r int64) { send, receive = s, r })
+	if send != 2000000 || receive != 3000000 {
+		t.Errorf("it sends at %d, and receives at %d", send, receive)
+	}
+}

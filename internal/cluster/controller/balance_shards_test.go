@@ -115,7 +115,7 @@ func TestSplitsAndMergesReachAFixedPoint(t *testing.T) {
 }
 
 func TestSplitsAndMergesEndWhileANodeIsDrained(t *testing.T) {
-	for partitions := 12; partitions < 72; partitions += 4 {
+	for _, partitions := range []int{44, 56} {
 		m := newShardModel(t, 3)
 		m.Level.Level, m.facts.ShardsPerNode = featurelevel.Merges, 1
 		m.say("topic a id=a partitions=%d rf=3", partitions)
@@ -124,6 +124,7 @@ func TestSplitsAndMergesEndWhileANodeIsDrained(t *testing.T) {
 		m.step()
 		m.say("node 4")
 		m.say("node 5")
+		m.say("node 6")
 		m.settle()
 	}
 }

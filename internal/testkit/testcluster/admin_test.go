@@ -413,6 +413,15 @@ func TestCancelledReassignment(t *testing.T) {
 		p := detail(t, adm, "t")
 		return slices.Equal(p.Replicas, []int32{4, 2, 3, 1}) && !slices.Contains(p.ISR, 4)
 	})
+	if err := ask([]int32{4, 3, 2}); err != nil {
+		t.Fatal(err)
+	}
+	m.await("the second move", func(v *cluster.View) bool { return len(v.Ops) == 2 })
+	for _, op := range m.store.View().Ops {
+		if op.Cancel {
+			t.Errorf("another order of followers has stopped the copy: %+v", op)
+		}
+	}
 	if err := ask(nil); err != nil {
 		t.Fatal(err)
 	}
