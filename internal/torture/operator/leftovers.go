@@ -94,6 +94,9 @@ func (o *operator) findDeletedRecords(fsys vfs.FS, path string) error {
 	if filepath.Base(path) == "wal" {
 		return nil // all replicas share its files, which are recycled
 	}
+	if strings.HasPrefix(filepath.Base(path), "damaged-") {
+		return nil // a corrupt data directory, which the manual leaves to the operator
+	}
 	info, err := fsys.Stat(path)
 	if err != nil {
 		return nil // the node has just removed it
