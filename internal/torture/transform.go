@@ -105,6 +105,11 @@ func (t *transformer) once(ctx context.Context, c claim) {
 		return
 	}
 	got, err := t.readCommitted(ctx, c.partition, history.Leader, 0, max(from, 0), 16<<10)
+	// A fetch ends with its segment, whose rest may have only markers and aborted records.
+	for at := max(from, 0); err == nil && len(got.runs) == 0 && got.next > at; {
+		at = got.next
+		got, err = t.readCommitted(ctx, c.partition, history.Leader, 0, at, 16<<10)
+	}
 	if err != nil || len(got.runs) == 0 {
 		return
 	}
