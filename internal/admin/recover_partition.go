@@ -317,7 +317,7 @@ func (o *Service) unheld(ctx context.Context, v *cluster.View, id cluster.RaftGr
 		}
 		return fmt.Errorf("node %d has data of the partition (replica %d): see its log for why the replica is not open", node, held[0])
 	}
-	if err := has(o.Self, o.Replicas.Held(id.Ref())); err != nil {
+	if err := has(o.Self, o.Replicas.Held(v, id.Ref())); err != nil {
 		return err
 	}
 	msg, err := json.Marshal(id.Ref())

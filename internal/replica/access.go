@@ -88,13 +88,12 @@ func (r *Manager) handleHeld(from int32, msg []byte) ([]byte, error) {
 	if err := json.Unmarshal(msg, &asked); err != nil {
 		return nil, fmt.Errorf("the raft group that node %d asks for: %w", from, err)
 	}
-	return json.Marshal(r.Held(asked))
+	return json.Marshal(r.Held(r.view(), asked))
 }
 
 // Held returns the replicas of a raft group on this node's disk, except quarantined and stateless ones.
 // It includes SeedReplica.
-func (r *Manager) Held(ref cluster.RaftGroupRef) (all []uint64) {
-	v := r.view()
+func (r *Manager) Held(v *cluster.View, ref cluster.RaftGroupRef) (all []uint64) {
 	g := v.Shards[ref.Number]
 	isShard := g.ID.Ref() == ref
 	for _, f := range r.storedWhere(func(f replicaFile) bool { return f.ref() == ref && !r.quarantined[f.Replica] }) {
