@@ -102,6 +102,16 @@ func (u *upgrade) checkSideBySide() {
 	}
 }
 
+// allowMerges ends the checks that contradict merges, which the balancer may start at the new level. A merge
+// replaces replicas, and a node that is stopped during one gets a snapshot.
+func (u *upgrade) allowMerges() {
+	u.t.Helper()
+	for id := 1; id <= 3; id++ {
+		u.checkNoRepairs(id)
+	}
+	u.want.replicaDirs, u.mayFetch = nil, true
+}
+
 // mergeAll lets the release's partitions join shards.
 func (u *upgrade) mergeAll() {
 	u.t.Helper()

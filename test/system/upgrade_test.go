@@ -35,7 +35,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 // testRollingUpgrade has the release write the data (upgrade_write_test.go). Under load
 // the nodes then move to bin/raftsman one by one, back to the release and forward again,
 // and the feature level is raised. Finally all nodes are killed and started again. No node
-// may repair or refetch data at any point: that would hide a format that the new binary
+// may repair data, or refetch it before the raise: that would hide a format that the new binary
 // cannot read (upgrade_repair_test.go).
 func testRollingUpgrade(t *testing.T, r releasedBinary, newest bool) {
 	t.Parallel()
@@ -57,6 +57,7 @@ func testRollingUpgrade(t *testing.T, r releasedBinary, newest bool) {
 	u.roll(u.released)
 	u.checkIntact("back on the release")
 	u.roll(u.current)
+	u.allowMerges()
 	u.raise(r.level, featurelevel.Known, u.released, u.current)
 	u.commitOpenTransactions()
 	u.restoreBackup(backup)
