@@ -92,7 +92,7 @@ func FuzzACL(f *testing.F) {
 		} else if a.Host != auth.Wildcard {
 			return
 		}
-		if got := policyOf(a).Allows(a.Principal, from, a.Operation, auth.Resource{Type: a.Type, Name: a.Name}); got != (a.Permission == auth.Allow) {
+		if got := policyOf(a).Allows(&auth.Caller{Principal: a.Principal, Host: from}, a.Operation, auth.Resource{Type: a.Type, Name: a.Name}); got != (a.Permission == auth.Allow) {
 			t.Fatalf("%v allows: %v", a, got)
 		}
 	})

@@ -40,6 +40,9 @@ type Caller struct {
 	Mechanism string     `json:"mechanism,omitempty"` // empty for Anonymous
 	Expires   time.Time  `json:"expires,omitzero"`    // of the login; zero: never
 	Role      Role       `json:"-"`
+	// Alias is Principal as release 0.2.0 spells it, for a certificate whose two spellings differ.
+	// ACLs, superusers, quotas and the deny file match either.
+	Alias string `json:"-"`
 }
 
 type callerKey struct{}

@@ -133,8 +133,13 @@ func (l Limits) Validate(of Entity) error {
 
 // Quota returns the most specific quota of a name that applies to a client, in Kafka's order, and
 // who shares it.
-func (p *Policy) Quota(name, user, clientID string) (rate float64, sharedBy Entity, ok bool) {
-	for _, u := range [...]Selector{Named(user), Default(), {}} {
+func (p *Policy) Quota(name string, caller *Caller, clientID string) (rate float64, sharedBy Entity, ok bool) {
+	user := strings.TrimPrefix(caller.Principal, UserPrefix)
+	users := []Selector{Named(user), Default(), {}}
+	if caller.Alias != "" {
+		users = []Selector{Named(user), Named(strings.TrimPrefix(caller.Alias, UserPrefix)), Default(), {}}
+	}
+	for _, u := range users {
 		for _, c := range [...]Selector{Named(clientID), Default(), {}} {
 			if rate, ok = p.Quotas[Entity{User: u, ClientID: c}][name]; !ok {
 				continue

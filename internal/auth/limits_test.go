@@ -28,10 +28,10 @@ func TestQuotaPrecedence(t *testing.T) {
 			}
 		}
 		p := auth.NewPolicy(nil, nil, quotas)
-		if rate, sharedBy, ok := p.Quota(auth.ProducerByteRate, "alice", "app"); !ok || rate != float64(first+1) || sharedBy != order[first].sharedBy {
+		if rate, sharedBy, ok := p.Quota(auth.ProducerByteRate, &auth.Caller{Principal: alice}, "app"); !ok || rate != float64(first+1) || sharedBy != order[first].sharedBy {
 			t.Errorf("%s should apply: rate %v, shared by %s", order[first].entity.Path(), rate, sharedBy.Path())
 		}
-		if _, _, ok := p.Quota(auth.RequestPercentage, "alice", "app"); ok {
+		if _, _, ok := p.Quota(auth.RequestPercentage, &auth.Caller{Principal: alice}, "app"); ok {
 			t.Error("a quota applies that nobody has")
 		}
 	}

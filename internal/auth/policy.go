@@ -89,10 +89,10 @@ func (p *Policy) ACLs(f Filter) (found []ACL) {
 	return found
 }
 
-// Allows reports whether the ACLs let a principal at an address do an operation on a resource.
-func (p *Policy) Allows(principal string, host netip.Addr, op Operation, r Resource) bool {
-	q := question{host: host, operation: op}
-	for _, g := range p.of(principal) {
+// Allows reports whether the ACLs let a caller do an operation on a resource.
+func (p *Policy) Allows(c *Caller, op Operation, r Resource) bool {
+	q := question{host: c.Host, operation: op}
+	for _, g := range p.of(c) {
 		q.consider(g.literal[r])
 		q.considerPatterns(g, r)
 	}
@@ -110,11 +110,11 @@ func (p *Policy) Names(r Resource) bool {
 }
 
 // AllowsSome reports whether the operation is allowed on some resource of a type.
-func (p *Policy) AllowsSome(principal string, host netip.Addr, op Operation, t ResourceType) bool {
-	all := p.of(principal)
+func (p *Policy) AllowsSome(c *Caller, op Operation, t ResourceType) bool {
+	all := p.of(c)
 	// A pattern covers endless names, so only the denies of other patterns can exhaust it.
 	somewhereBelow := func(prefix string) bool {
-		q := question{host: host, operation: op}
+		q := question{host: c.Host, operation: op}
 		for _, g := range all {
 			q.considerPatterns(g, Resource{t, prefix})
 		}
@@ -122,7 +122,7 @@ func (p *Policy) AllowsSome(principal string, host netip.Addr, op Operation, t R
 	}
 	for _, g := range all {
 		for r := range g.literal {
-			if r.Type == t && r.Name != Wildcard && p.Allows(principal, host, op, r) {
+			if r.Type == t && r.Name != Wildcard && p.Allows(c, op, r) {
 				return true
 			}
 		}
@@ -137,8 +137,11 @@ func (p *Policy) AllowsSome(principal string, host netip.Addr, op Operation, t R
 
 var noGrants grants
 
-func (p *Policy) of(principal string) [2]*grants {
-	all := [2]*grants{p.grants[principal], p.grants[UserPrefix+Wildcard]}
+func (p *Policy) of(c *Caller) [3]*grants {
+	all := [3]*grants{p.grants[c.Principal], p.grants[UserPrefix+Wildcard]}
+	if c.Alias != "" {
+		all[2] = p.grants[c.Alias]
+	}
 	for i := range all {
 		if all[i] == nil {
 			all[i] = &noGrants

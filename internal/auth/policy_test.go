@@ -73,12 +73,12 @@ func TestRandomACLsAgainstAModel(t *testing.T) {
 			who, host, some := pick(rng, alice, "User:carol"), pick(rng, covered["*"]...), false
 			for _, name := range asked {
 				want := modelAllows(acls, who, host, op, auth.Topic(name))
-				if p.Allows(who, netip.MustParseAddr(host), op, auth.Topic(name)) != want {
+				if p.Allows(&auth.Caller{Principal: who, Host: netip.MustParseAddr(host)}, op, auth.Topic(name)) != want {
 					t.Fatalf("seed %d: %s from %s may %s %q: want %v\n%v", seed, who, host, op, name, want, acls)
 				}
 				some = some || want
 			}
-			if verdicts[some]++; p.AllowsSome(who, netip.MustParseAddr(host), op, auth.TopicType) != some {
+			if verdicts[some]++; p.AllowsSome(&auth.Caller{Principal: who, Host: netip.MustParseAddr(host)}, op, auth.TopicType) != some {
 				t.Fatalf("seed %d: %s from %s may %s some topic: want %v\n%v", seed, who, host, op, some, acls)
 			}
 		}
@@ -93,10 +93,10 @@ func TestOnlyAnAllowImpliesOtherOperations(t *testing.T) {
 		allowed := policyOf(onTopic(auth.Allow, granted, auth.Literal, "t"))
 		denied := policyOf(onTopic(auth.Allow, auth.All, auth.Literal, "t"), onTopic(auth.Deny, granted, auth.Literal, "t"))
 		for op := auth.Read; op <= auth.TwoPhaseCommit; op++ {
-			if got := allowed.Allows(alice, somewhere, op, auth.Topic("t")); got != (op == granted || op == implied[granted]) {
+			if got := allowed.Allows(&auth.Caller{Principal: alice, Host: somewhere}, op, auth.Topic("t")); got != (op == granted || op == implied[granted]) {
 				t.Errorf("with %s allowed, %s: %v", granted, op, got)
 			}
-			if got := denied.Allows(alice, somewhere, op, auth.Topic("t")); got != (op != granted) {
+			if got := denied.Allows(&auth.Caller{Principal: alice, Host: somewhere}, op, auth.Topic("t")); got != (op != granted) {
 				t.Errorf("with all but %s allowed, %s: %v", granted, op, got)
 			}
 		}
@@ -109,7 +109,7 @@ func TestHosts(t *testing.T) {
 		a := onTopic(auth.Allow, auth.Read, auth.Literal, "t")
 		a.Host = host
 		addr, _ := netip.ParseAddr(from)
-		if got := policyOf(a).Allows(alice, addr, auth.Read, auth.Topic("t")); got != want {
+		if got := policyOf(a).Allows(&auth.Caller{Principal: alice, Host: addr}, auth.Read, auth.Topic("t")); got != want {
 			t.Errorf("%s covers %s: %v", host, from, got)
 		}
 	}
@@ -128,7 +128,7 @@ func TestHosts(t *testing.T) {
 
 func TestAnUnreadableACLDeniesEverything(t *testing.T) {
 	p := policyOf(onTopic(auth.Allow, auth.All, auth.Literal, "*"), auth.Unreadable())
-	if p.Allows(alice, somewhere, auth.Read, auth.Topic("t")) || p.AllowsSome(alice, somewhere, auth.Read, auth.TopicType) {
+	if p.Allows(&auth.Caller{Principal: alice, Host: somewhere}, auth.Read, auth.Topic("t")) || p.AllowsSome(&auth.Caller{Principal: alice, Host: somewhere}, auth.Read, auth.TopicType) {
 		t.Error("something is allowed")
 	}
 	if listed := p.ACLs(anyACL); len(listed) != 1 {
@@ -147,7 +147,7 @@ func BenchmarkAllows(b *testing.B) {
 			p, topic := policyOf(acls...), auth.Topic("team-7.orders")
 			b.ReportAllocs()
 			for b.Loop() {
-				if !p.Allows(alice, somewhere, auth.Write, topic) {
+				if !p.Allows(&auth.Caller{Principal: alice, Host: somewhere}, auth.Write, topic) {
 					b.Fatal("denied")
 				}
 			}

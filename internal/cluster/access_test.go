@@ -24,7 +24,7 @@ var (
 )
 
 func mayRead(v *cluster.View) bool {
-	return v.Policy().Allows("User:alice", netip.IPv6Loopback(), auth.Read, auth.Topic("t"))
+	return v.Policy().Allows(&auth.Caller{Principal: "User:alice", Host: netip.IPv6Loopback()}, auth.Read, auth.Topic("t"))
 }
 
 func userNames(v *cluster.View) string {

@@ -7,8 +7,6 @@ package pki
 
 import (
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/asn1"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -64,13 +62,4 @@ func IdentityOf(cert *x509.Certificate, cluster string) Identity {
 // check names but not URIs. It need not resolve.
 func EtcdName(cluster string) string {
 	return "etcd." + strings.ToLower(cluster) + ".raftsman.internal"
-}
-
-// DistinguishedName is a certificate's subject in the form of RFC 2253, as Kafka shows it.
-func DistinguishedName(cert *x509.Certificate) string {
-	var names pkix.RDNSequence // in the certificate's own order, which Subject has lost
-	if _, err := asn1.Unmarshal(cert.RawSubject, &names); err != nil {
-		return cert.Subject.String()
-	}
-	return names.String()
 }

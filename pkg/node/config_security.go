@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/oauth"
+	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 )
 
@@ -40,6 +41,9 @@ type Security struct {
 	Hosts []string
 	// Principal is PrincipalDN or PrincipalCN (--tls-principal). Default PrincipalDN, as in Kafka.
 	Principal string
+	// PrincipalMappingRules turn a distinguished name into a user name, in the syntax of Kafka's
+	// ssl.principal.mapping.rules (--tls-principal-mapping-rules). Default: the name stays as it is.
+	PrincipalMappingRules string
 	// EtcdUsesNodeCerts connects to Etcd.Endpoints as to the embedded etcd: with the node's
 	// certificate, expecting a node's.
 	EtcdUsesNodeCerts bool
@@ -72,12 +76,15 @@ type Security struct {
 type OAuth struct {
 	// JWKSURL has the issuer's keys (--oauth-jwks-url). Default: tokens are refused.
 	JWKSURL string
-	// Issuer and Audience must be in each token (--oauth-issuer, --oauth-audience).
+	// Issuer and Audience must be in each token (--oauth-issuer, --oauth-audience). Audience may
+	// list several, separated by commas, of which a token needs one.
 	Issuer, Audience string
 	// Claim names the user (--oauth-claim). Default "sub".
 	Claim string
 	// CA is a PEM file that verifies JWKSURL (--oauth-ca). Default: the system's CAs.
 	CA string
+	// AnyAudience replaces Audience, and accepts tokens for any audience or none (--oauth-any-audience).
+	AnyAudience bool
 }
 
 // What makes the principal of a client certificate, for Security.Principal.
@@ -107,6 +114,11 @@ func (s *Security) validate(p *problems) {
 	}
 	if s.Principal != PrincipalDN && s.Principal != PrincipalCN {
 		p.add("--tls-principal", s.Principal, "use %s or %s", PrincipalDN, PrincipalCN)
+	}
+	if rules, err := pki.ParseMappingRules(s.PrincipalMappingRules); err != nil {
+		p.add("--tls-principal-mapping-rules", s.PrincipalMappingRules, "%v", err)
+	} else if len(rules) > 0 && s.Principal == PrincipalCN {
+		p.add("--tls-principal-mapping-rules", s.PrincipalMappingRules, "give either this or --tls-principal %s", PrincipalCN)
 	}
 	for _, host := range s.Hosts {
 		if _, err := netip.ParseAddr(host); err != nil && (host == "" || strings.Trim(host, legalName+"*") != "" || strings.ContainsAny(host, ":/ ")) {
@@ -151,8 +163,11 @@ func (o *OAuth) validate(p *problems) {
 	if o.Issuer == "" {
 		p.add("--oauth-issuer", "", `give the "iss" claim of the tokens`)
 	}
-	if o.Audience == "" {
-		p.add("--oauth-audience", "", `give the "aud" claim of the tokens: without it, tokens for any other service would be accepted`)
+	if o.Audience != "" && o.AnyAudience {
+		p.add("--oauth-any-audience", true, "give either this or --oauth-audience")
+	}
+	if o.Audience == "" && !o.AnyAudience {
+		p.add("--oauth-audience", "", `give the "aud" claim of the tokens: without it, tokens for any other service would be accepted (--oauth-any-audience allows that)`)
 	}
 }
 

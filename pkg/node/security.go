@@ -142,8 +142,11 @@ func (n *Node) openGate(ctx context.Context) (err error) {
 		CommonName: s.Principal == PrincipalCN, MaxSession: s.MaxSession,
 		DenyFile: s.DenyFile, Audit: n.openAudit(), Registerer: n.metrics, Now: time.Now, Logger: n.log,
 	}
+	if opts.MappingRules, err = pki.ParseMappingRules(s.PrincipalMappingRules); err != nil {
+		return err
+	}
 	if o := s.OAuth; o.JWKSURL != "" {
-		cfg := oauth.Config{JWKSURL: o.JWKSURL, Issuer: o.Issuer, Audience: o.Audience, Claim: o.Claim, CA: o.CA}
+		cfg := oauth.Config{JWKSURL: o.JWKSURL, Issuer: o.Issuer, Audience: o.Audience, AnyAudience: o.AnyAudience, Claim: o.Claim, CA: o.CA}
 		// Keys of another endpoint must not count.
 		cache := n.cfg.credentials.Dir.Path(fmt.Sprintf("jwks-%.8x.json", sha256.Sum256([]byte(o.JWKSURL))))
 		if opts.Tokens, err = oauth.New(cfg, cache, n.log); err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/audit"
 	"github.com/raftsman/raftsman/internal/auth/oauth"
 	"github.com/raftsman/raftsman/internal/metricset"
+	"github.com/raftsman/raftsman/internal/pki"
 )
 
 // Options of a Gate. Policy, Now and Logger are required.
@@ -35,6 +36,8 @@ type Options struct {
 	AllowUnnamed bool
 	// CommonName makes a certificate's principal of its common name, not its distinguished name.
 	CommonName bool
+	// MappingRules make a certificate's principal of its distinguished name.
+	MappingRules pki.MappingRules
 	// MaxSession bounds the life of a SASL login; 0: only a token's expiry does.
 	MaxSession time.Duration
 	// DenyFile lists principals that are refused, whatever etcd says. It need not exist.
@@ -93,7 +96,7 @@ func (g *Gate) Check(c *auth.Caller) error {
 	switch {
 	case !c.Expires.IsZero() && !g.opts.Now().Before(c.Expires):
 		return &LoginError{"the login has expired"}
-	case g.Bans(c.Principal):
+	case g.Bans(c.Principal) || g.Bans(c.Alias):
 		return &LoginError{c.Principal + " is in this node's deny file"}
 	case c.Role != auth.Client:
 		return nil
@@ -112,7 +115,7 @@ func (g *Gate) Check(c *auth.Caller) error {
 
 // Super reports whether a caller is a superuser or a node. Report-only mode makes nobody one.
 func (g *Gate) Super(c *auth.Caller) bool {
-	return g == nil || c.Role == auth.Node || c.Role == auth.Client && slices.Contains(g.opts.SuperUsers, c.Principal)
+	return g == nil || c.Role == auth.Node || c.Role == auth.Client && slices.ContainsFunc(g.opts.SuperUsers, c.Is)
 }
 
 // Granted reports what the ACLs say, also in report-only mode. It records nothing.
@@ -124,7 +127,7 @@ func (g *Gate) Granted(c *auth.Caller, op auth.Operation, r auth.Resource) bool 
 		return op == auth.Describe || op == auth.DescribeConfigs && r.Type == auth.ClusterType
 	}
 	p := g.opts.Policy()
-	return p != nil && (p.Allows(c.Principal, c.Host, op, r) || g.opts.AllowUnnamed && !p.Names(r))
+	return p != nil && (p.Allows(c, op, r) || g.opts.AllowUnnamed && !p.Names(r))
 }
 
 // GrantedSome is Granted for any resource of a type.
@@ -134,7 +137,7 @@ func (g *Gate) GrantedSome(c *auth.Caller, op auth.Operation, t auth.ResourceTyp
 	}
 	p := g.opts.Policy()
 	return c.Role == auth.Client && p != nil &&
-		(p.AllowsSome(c.Principal, c.Host, op, t) || g.opts.AllowUnnamed && !p.Names(auth.Resource{Type: t}))
+		(p.AllowsSome(c, op, t) || g.opts.AllowUnnamed && !p.Names(auth.Resource{Type: t}))
 }
 
 // Permits is for listings, which leave out what a caller may not see. It records nothing.

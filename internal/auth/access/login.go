@@ -35,10 +35,13 @@ type Origin struct {
 	// Anonymous says that the port serves callers without credentials.
 	Anonymous bool `json:"anonymous,omitempty"`
 	// Of a verified certificate.
-	Subject    string       `json:"subject,omitempty"`
-	CommonName string       `json:"common_name,omitempty"`
-	NotAfter   time.Time    `json:"not_after,omitzero"`
-	Identity   pki.Identity `json:"-"`
+	Subject      string       `json:"subject,omitempty"`       // pki.LegacyName
+	KafkaSubject string       `json:"kafka_subject,omitempty"` // pki.DistinguishedName; gateways of 0.2.0 omit it
+	CommonName   string       `json:"common_name,omitempty"`
+	NotAfter     time.Time    `json:"not_after,omitzero"`
+	Identity     pki.Identity `json:"-"`
+	// BadCertificate says why the caller's certificate could not be verified.
+	BadCertificate string `json:"bad_certificate,omitempty"`
 }
 
 // NewOrigin describes the other end of a connection. remote is its HOST:PORT.
@@ -46,7 +49,11 @@ func NewOrigin(entry, remote string, peer tlsnet.Peer, anonymous bool) Origin {
 	addr, _ := netip.ParseAddrPort(remote) // without an address no ACL for some hosts applies
 	o := Origin{Entry: entry, Host: addr.Addr().Unmap().WithZone(""), Encrypted: peer.Encrypted, Anonymous: anonymous, Identity: peer.Identity}
 	if cert := peer.Certificate; cert != nil {
-		o.Subject, o.CommonName, o.NotAfter = pki.DistinguishedName(cert), cert.Subject.CommonName, cert.NotAfter
+		o.Subject, o.CommonName, o.NotAfter = pki.LegacyName(cert), cert.Subject.CommonName, cert.NotAfter
+		o.KafkaSubject = pki.DistinguishedName(cert)
+	}
+	if peer.BadCertificate != nil {
+		o.Anonymous, o.BadCertificate = false, peer.BadCertificate.Error()
 	}
 	return o
 }
@@ -115,14 +122,11 @@ func (g *Gate) Implicit(_ context.Context, from Origin) (auth.Caller, error) {
 		return c, nil // the cluster's own traffic is not recorded
 	}
 	c, err := from.Caller(auth.Anonymous, ""), error(nil)
-	name := from.Subject
-	if g.opts.CommonName {
-		name = from.CommonName
-	}
 	switch {
 	case !from.NotAfter.IsZero():
-		c = from.Caller(auth.UserPrefix+name, auth.Certificate)
-		c.Expires, err = from.NotAfter, auth.CheckUserName(name)
+		c, err = g.certificateCaller(from)
+	case from.BadCertificate != "":
+		c.Mechanism, err = auth.Certificate, errors.New(from.BadCertificate)
 	case !from.Anonymous:
 		err = errors.New("the client presented no credentials")
 	}

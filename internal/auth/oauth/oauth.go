@@ -15,6 +15,8 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -29,20 +31,25 @@ const (
 	// refreshPause is the least time between two fetches: anybody can send a token with an unknown key id.
 	refreshPause = 2 * time.Second
 	fetchTimeout = 5 * time.Second
+	maxRedirects = 10
 	maxKeySet    = 1 << 20
 	clockSkew    = 30 * time.Second // for "nbf" alone: expiry is exact
 )
 
-// ErrNoKeys means that no token can be judged yet.
+// ErrNoKeys means that a token cannot be judged until the issuer answers. The client should retry.
 var ErrNoKeys = errors.New("the keys of the token issuer could not be fetched yet")
 
-// Config says which tokens are valid. All but Claim and CA are required.
+// errCritical refuses every critical extension (RFC 7515, 4.1.11), because none is supported.
+var errCritical = errors.New(`token has an unsupported "crit" header`)
+
+// Config says which tokens are valid. It needs JWKSURL, Issuer, and Audience or AnyAudience.
 type Config struct {
-	JWKSURL  string
-	Issuer   string
-	Audience string
-	Claim    string // that names the user; default "sub"
-	CA       string // file of the CAs that verify JWKSURL; default: the system's
+	JWKSURL     string
+	Issuer      string
+	Audience    string // separated by commas; a token must be for one of them
+	AnyAudience bool   // the audience is not checked
+	Claim       string // that names the user; default "sub"
+	CA          string // file of the CAs that verify JWKSURL; default: the system's
 }
 
 // CheckURL refuses an endpoint whose keys could be forged on the way.
@@ -63,34 +70,46 @@ type Verifier struct {
 	cfg    Config
 	cache  string
 	log    *slog.Logger
-	client *http.Client
+	client *http.Client  // belongs to Run
 	pause  time.Duration // refreshPause, but in tests
 
 	keys   atomic.Pointer[keyfunc.Keyfunc]
+	outage atomic.Bool        // the last fetch brought no key set
 	wanted chan chan struct{} // requests for a fetch; Run closes each after the attempt
 }
 
 // New returns a verifier with the keys that the file cache has from an earlier run, so that a
 // node can start while the issuer is down. Run fetches new ones.
 func New(cfg Config, cache string, log *slog.Logger) (*Verifier, error) {
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
-	if cfg.CA != "" {
-		pool, err := pki.ReadPool(cfg.CA)
-		if err != nil {
-			return nil, fmt.Errorf("--oauth-ca: %w", err)
-		}
-		transport.TLSClientConfig = &tls.Config{RootCAs: pool}
-	}
 	v := &Verifier{cfg: cfg, cache: cache, log: log, pause: refreshPause, wanted: make(chan chan struct{}, 1024)}
-	v.client = &http.Client{Transport: transport, Timeout: fetchTimeout, CheckRedirect: func(r *http.Request, _ []*http.Request) error {
-		return CheckURL(r.URL.String())
-	}}
+	if err := v.loadClient(); err != nil {
+		return nil, err
+	}
 	if text, err := os.ReadFile(cache); err == nil {
 		if set, err := parseKeySet(text); err == nil && set.Source == v.source() {
 			_ = v.adopt(set) // it is fetched anyway
 		}
 	}
 	return v, nil
+}
+
+// loadClient reads Config.CA. After an error the previous client stays in use.
+func (v *Verifier) loadClient() error {
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+	if v.cfg.CA != "" {
+		pool, err := pki.ReadPool(v.cfg.CA)
+		if err != nil {
+			return fmt.Errorf("--oauth-ca: %w", err)
+		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: pool}
+	}
+	v.client = &http.Client{Transport: transport, Timeout: fetchTimeout, CheckRedirect: func(r *http.Request, via []*http.Request) error {
+		if len(via) > maxRedirects {
+			return fmt.Errorf("the JWKS endpoint redirects more than %d times", maxRedirects)
+		}
+		return CheckURL(r.URL.String())
+	}}
+	return nil
 }
 
 // Run keeps the keys current until ctx ends.
@@ -100,7 +119,7 @@ func (v *Verifier) Run(ctx context.Context) {
 		for len(v.wanted) > 0 {
 			waiting = append(waiting, <-v.wanted)
 		}
-		err := v.refresh(ctx)
+		err := errors.Join(v.loadClient(), v.refresh(ctx))
 		if err != nil && !failed && ctx.Err() == nil {
 			v.log.Warn("cannot fetch the token issuer's keys; keeping the known ones", "do", "check --oauth-jwks-url and --oauth-ca", "err", err)
 		}
@@ -125,15 +144,15 @@ func (v *Verifier) Run(ctx context.Context) {
 }
 
 func (v *Verifier) refresh(ctx context.Context) error {
+	var set keySet
 	text, err := v.fetch(ctx)
-	if err != nil {
-		return err
+	if err == nil {
+		set, err = parseKeySet(text)
 	}
-	set, err := parseKeySet(text)
-	if err != nil {
-		return err
+	if err == nil {
+		err = v.adopt(set)
 	}
-	if err := v.adopt(set); err != nil {
+	if v.outage.Store(err != nil); err != nil {
 		return err
 	}
 	set.Source = v.source()
@@ -180,14 +199,17 @@ func (v *Verifier) adopt(set keySet) error {
 var asymmetric = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"}
 
 // Verify checks a token's signature, issuer, audience and lifetime, and returns its user. A token
-// with an unknown key waits for the keys to be fetched again.
+// with an unknown key waits for the keys to be fetched again, and gets ErrNoKeys if that fails.
 func (v *Verifier) Verify(ctx context.Context, token string, now time.Time) (user string, expires time.Time, err error) {
 	claims, unknownKey, err := v.parse(token, now)
 	if unknownKey {
-		if !v.awaitFetch(ctx) {
-			return "", time.Time{}, ErrNoKeys
+		current := v.awaitFetch(ctx)
+		if claims, unknownKey, err = v.parse(token, now); unknownKey && !current {
+			err = ErrNoKeys
 		}
-		claims, _, err = v.parse(token, now)
+	}
+	if err == nil && !v.cfg.AnyAudience {
+		err = checkAudience(claims, v.cfg.Audience)
 	}
 	if err != nil {
 		return "", time.Time{}, reason(err)
@@ -209,6 +231,9 @@ func (v *Verifier) parse(token string, now time.Time) (claims jwt.MapClaims, unk
 	claims = jwt.MapClaims{}
 	unnamed := false
 	key := func(t *jwt.Token) (any, error) {
+		if _, critical := t.Header["crit"]; critical {
+			return nil, errCritical
+		}
 		keys := v.keys.Load()
 		if keys == nil {
 			unknownKey = true
@@ -219,23 +244,43 @@ func (v *Verifier) parse(token string, now time.Time) (claims jwt.MapClaims, unk
 		return key, err
 	}
 	_, err = jwt.ParseWithClaims(token, claims, key,
-		jwt.WithValidMethods(asymmetric), jwt.WithIssuer(v.cfg.Issuer), jwt.WithAudience(v.cfg.Audience),
+		jwt.WithValidMethods(asymmetric), jwt.WithIssuer(v.cfg.Issuer),
 		jwt.WithExpirationRequired(), jwt.WithLeeway(clockSkew), jwt.WithTimeFunc(func() time.Time { return now }))
 	unverified := errors.Is(err, jwt.ErrTokenSignatureInvalid) || errors.Is(err, jwt.ErrTokenUnverifiable)
 	return claims, unknownKey || unnamed && unverified, err
 }
 
-// awaitFetch returns false if ctx ends first. It does not wait while too many others do.
+// checkAudience requires a token for one of the audiences in a list.
+func checkAudience(claims jwt.MapClaims, list string) error {
+	named, err := claims.GetAudience()
+	if client, ok := claims["client_id"].(string); ok && claims["aud"] == nil && claims["token_use"] == "access" {
+		named = []string{client} // Amazon Cognito's access tokens have this in place of "aud"
+	}
+	if err != nil || len(named) == 0 {
+		return jwt.ErrTokenRequiredClaimMissing
+	}
+	if slices.Contains(named, list) { // a single audience may contain commas
+		return nil
+	}
+	for audience := range strings.SplitSeq(list, ",") {
+		if audience = strings.TrimSpace(audience); audience != "" && slices.Contains(named, audience) {
+			return nil
+		}
+	}
+	return jwt.ErrTokenInvalidAudience
+}
+
+// awaitFetch reports whether the keys were fetched again. It does not wait while too many others do.
 func (v *Verifier) awaitFetch(ctx context.Context) bool {
 	done := make(chan struct{})
 	select {
 	case v.wanted <- done:
 	default:
-		return true
+		return false
 	}
 	select {
 	case <-done:
-		return true
+		return !v.outage.Load()
 	case <-ctx.Done():
 		return false
 	}
@@ -244,7 +289,7 @@ func (v *Verifier) awaitFetch(ctx context.Context) bool {
 // reason returns an error that quotes nothing of the token.
 func reason(err error) error {
 	for _, known := range []error{
-		ErrNoKeys, jwt.ErrTokenExpired, jwt.ErrTokenNotValidYet, jwt.ErrTokenInvalidIssuer, jwt.ErrTokenInvalidAudience,
+		ErrNoKeys, errCritical, jwt.ErrTokenExpired, jwt.ErrTokenNotValidYet, jwt.ErrTokenInvalidIssuer, jwt.ErrTokenInvalidAudience,
 		jwt.ErrTokenRequiredClaimMissing, jwt.ErrTokenSignatureInvalid,
 	} {
 		if errors.Is(err, known) {

@@ -155,12 +155,45 @@ func TestTokens(t *testing.T) {
 	check(t, v, sign(t, jwt.SigningMethodNone, "a", jwt.UnsafeAllowNoneSignatureType, nil), invalid)
 	check(t, v, sign(t, jwt.SigningMethodHS256, "a", s.public(), nil), invalid)
 	check(t, v, "a password", "malformed")
+	_, rest, _ := strings.Cut(s.token(t, nil), ".")
+	check(t, v, encode([]byte(`{"alg":"EdDSA","kid":"a","crit":["x"],"x":1}`))+"."+rest, `"crit"`)
 	if n := i.fetches.Load() - fetched; n > 0 {
 		t.Errorf("tokens with a known key id caused %d fetches", n)
 	}
 
 	i.cfg.Claim = "azp"
 	check(t, i.verifier(t), s.token(t, jwt.MapClaims{"sub": "1234", "azp": "alice"}), "")
+}
+
+func TestAudiences(t *testing.T) {
+	s := newSigner("a", 1)
+	i := newIssuer(t, s.jwk(""))
+	i.cfg.Audience = "one, two,"
+	v := i.verifier(t)
+	for audience, refusal := range map[string]string{"one": "", "two": "", i.cfg.Audience: "", "three": "audience", "": "audience"} {
+		check(t, v, s.token(t, jwt.MapClaims{"aud": audience}), refusal)
+		check(t, v, s.token(t, jwt.MapClaims{"aud": nil, "client_id": audience, "token_use": "access"}), refusal)
+	}
+	check(t, v, s.token(t, jwt.MapClaims{"aud": "three", "client_id": "one", "token_use": "access"}), "audience")
+	check(t, v, s.token(t, jwt.MapClaims{"aud": nil, "client_id": "one"}), "missing")
+
+	i.cfg.Audience, i.cfg.AnyAudience = "", true
+	v = i.verifier(t)
+	check(t, v, s.token(t, nil), "")
+	check(t, v, s.token(t, jwt.MapClaims{"aud": nil}), "")
+}
+
+func TestRedirectsAreBounded(t *testing.T) {
+	server := httptest.NewServer(http.RedirectHandler("/", http.StatusFound))
+	defer server.Close()
+	v, err := New(Config{JWKSURL: server.URL}, "", quiet)
+	if err == nil {
+		v.client.Timeout = time.Minute
+		err = v.refresh(t.Context())
+	}
+	if err == nil || !strings.Contains(err.Error(), "redirects more than") {
+		t.Errorf("got %v", err)
+	}
 }
 
 func TestKeyRotation(t *testing.T) {
@@ -211,6 +244,8 @@ func TestKeysOutliveTheIssuer(t *testing.T) {
 		v.awaitFetch(t.Context())
 		check(t, v, s.token(t, nil), "")
 		check(t, i.verifier(t), s.token(t, nil), "") // after a restart
+		check(t, v, newSigner("new", 2).token(t, nil), ErrNoKeys.Error())
+		check(t, v, newSigner("a", 2).token(t, nil), invalid)
 	}
 	i.cfg.JWKSURL += "/another"
 	check(t, i.verifier(t), s.token(t, nil), ErrNoKeys.Error())

@@ -8,7 +8,6 @@ import (
 	"crypto/sha256"
 	"maps"
 	"net/netip"
-	"strings"
 	"sync"
 	"time"
 
@@ -65,7 +64,7 @@ func (l *Limiter) Account(quota string, c *auth.Caller, clientID string) Account
 	if p == nil || c.Role != auth.Client {
 		return Account{}
 	}
-	rate, sharedBy, _ := p.Quota(quota, strings.TrimPrefix(c.Principal, auth.UserPrefix), clientID)
+	rate, sharedBy, _ := p.Quota(quota, c, clientID)
 	if len(sharedBy.ClientID.Name) > maxClientID {
 		digest := sha256.Sum256([]byte(clientID))
 		sharedBy.ClientID.Name = string(digest[:])

@@ -16,8 +16,10 @@ import (
 // Peer is what is known of a connection's other end.
 type Peer struct {
 	Encrypted   bool
-	Certificate *x509.Certificate // verified; nil if none was presented
+	Certificate *x509.Certificate // nil unless one was presented and verified
 	Identity    pki.Identity
+	// BadCertificate says why a client's certificate is ignored. The client can still log in otherwise.
+	BadCertificate error
 
 	chain []*x509.Certificate
 }

@@ -77,7 +77,7 @@ func TestRetiringACAClosesItsConnections(t *testing.T) {
 	expect(dialled, false)
 	expect(ofNew, true)
 	expect(uncertified, true)
-	if _, a := s.visit(t, client(rotating, issue(old, alice))); a.err == nil {
+	if _, a := s.visit(t, client(rotating, issue(old, alice))); a.peer.Certificate != nil || a.peer.BadCertificate == nil {
 		t.Error("a certificate of the retired CA is admitted")
 	}
 }

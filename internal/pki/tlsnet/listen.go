@@ -103,6 +103,10 @@ func (l *listener) admit(c *Conn, chain []*x509.Certificate) error {
 		return nil
 	}
 	id, err := l.keyring.identify(chain, x509.ExtKeyUsageClientAuth)
+	if err != nil && l.port.Peers == nil && pki.IdentityOf(chain[0], l.keyring.opts.Cluster).Role == auth.Client {
+		c.peer.BadCertificate = fmt.Errorf("the client certificate of %.200q is not accepted: %.400s", pki.DistinguishedName(chain[0]), err.Error())
+		return nil
+	}
 	if err != nil {
 		return err
 	}

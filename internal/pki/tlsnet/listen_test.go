@@ -43,6 +43,7 @@ func TestWhomPortsAdmit(t *testing.T) {
 	f(upTo(tls.VersionTLS11), false, false)
 	f(client(ca, ""), true, false)
 	f(client(ca, issue(ca, alice)), true, false)
+	f(client(ca, issue(newCA(), alice)), true, false)
 	f(client(ca, issue(ca, edge)), true, false)
 	f(client(ca, issue(ca, pki.NodeIdentity(3))), true, false)
 	f(client(ca, issue(newCA(), pki.NodeIdentity(2))), false, false)
