@@ -1,3 +1,6 @@
+// Like Java and OpenSSL, accept the negative serial numbers that some old CAs have issued.
+//go:debug x509negativeserial=1
+
 // Command raftsman is a partitioned, replicated log that speaks the Kafka
 // protocol and keeps its cluster's metadata in etcd. The commands are in internal/cli.
 package main

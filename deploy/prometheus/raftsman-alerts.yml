@@ -261,22 +261,23 @@ groups:
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanclientmemoryfull
   - name: raftsman-security
     rules:
+      # The second half of both expressions is for release 0.2.0, which has no metrics for each file.
       - alert: RaftsmanCertificateExpiring
-        expr: 'raftsman_tls_certificate_expiry_seconds - time() < 30 * 86400 >= 3 * 86400'
+        expr: 'raftsman_tls_file_expiry_seconds - time() < clamp_max(raftsman_tls_file_lifetime_seconds / 6, 30 * 86400) >= clamp_max(raftsman_tls_file_lifetime_seconds / 20, 3 * 86400) or (raftsman_tls_certificate_expiry_seconds - time() < 30 * 86400 >= 3 * 86400 unless ignoring (file) raftsman_tls_file_expiry_seconds)'
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: 'The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
-          description: 'The certificate or its CA has less than 30 days left. Clients and nodes refuse it afterwards.'
+          summary: 'A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
+          description: 'A certificate or a CA is due for renewal. Clients and nodes refuse it afterwards.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmancertificateexpiring
       - alert: RaftsmanCertificateAboutToExpire
-        expr: 'raftsman_tls_certificate_expiry_seconds - time() < 3 * 86400'
+        expr: 'raftsman_tls_file_expiry_seconds - time() < clamp_max(raftsman_tls_file_lifetime_seconds / 20, 3 * 86400) or (raftsman_tls_certificate_expiry_seconds - time() < 3 * 86400 unless ignoring (file) raftsman_tls_file_expiry_seconds)'
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: 'The certificate of {{ $labels.instance }} expires within three days'
+          summary: 'A certificate of {{ $labels.instance }} is about to expire'
           description: 'Clients and nodes refuse it afterwards. Certificates that were issued together expire together.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmancertificateabouttoexpire
       - alert: RaftsmanLoginsFailing

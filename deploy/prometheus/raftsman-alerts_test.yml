@@ -484,6 +484,31 @@ tests:
         exp_samples:
           - labels: '{alertname="RaftsmanCertificateExpiring",instance="n1:8080"}'
             value: 1
+  # Certificates that last a day: n1's is new, n2's has three hours left, and n3's one.
+  - interval: 1m
+    input_series:
+      - series: 'raftsman_tls_certificate_expiry_seconds{job="raftsman",instance="n1:8080"}'
+        values: '86400x20'
+      - series: 'raftsman_tls_file_expiry_seconds{job="raftsman",instance="n1:8080",file="node.pem"}'
+        values: '86400x20'
+      - series: 'raftsman_tls_file_lifetime_seconds{job="raftsman",instance="n1:8080",file="node.pem"}'
+        values: '86400x20'
+      - series: 'raftsman_tls_file_expiry_seconds{job="raftsman",instance="n2:8080",file="node.pem"}'
+        values: '10800x20'
+      - series: 'raftsman_tls_file_lifetime_seconds{job="raftsman",instance="n2:8080",file="node.pem"}'
+        values: '86400x20'
+      - series: 'raftsman_tls_file_expiry_seconds{job="raftsman",instance="n3:8080",file="node.pem"}'
+        values: '3600x20'
+      - series: 'raftsman_tls_file_lifetime_seconds{job="raftsman",instance="n3:8080",file="node.pem"}'
+        values: '86400x20'
+    promql_expr_test:
+      - eval_time: 15m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanCertificateExpiring",instance="n2:8080"}'
+            value: 1
+          - labels: '{alertname="RaftsmanCertificateAboutToExpire",instance="n3:8080"}'
+            value: 1
   # A gateway's certificate has less than three days left.
   - interval: 1m
     input_series:

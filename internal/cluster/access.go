@@ -48,10 +48,20 @@ func (s *Security) check() error {
 
 // NodeSecurity is what a secured node registers about itself.
 type NodeSecurity struct {
-	Plaintext  bool      `json:"allows_plaintext,omitempty"`
-	ReportOnly bool      `json:"acl_report_only,omitempty"`
-	Expires    time.Time `json:"certificate_expires"`
-	Generation int64     `json:"ca_generation,omitempty"` // that all of its ports have taken up
+	Plaintext   bool      `json:"allows_plaintext,omitempty"`
+	ReportOnly  bool      `json:"acl_report_only,omitempty"`
+	Expires     time.Time `json:"certificate_expires"`
+	Generation  int64     `json:"ca_generation,omitempty"` // that all of its ports have taken up
+	Renewal     Renewal   `json:"next_renewal,omitzero"`
+	ReloadError string    `json:"reload_error,omitempty"` // of its TLS files
+}
+
+// Renewal is the certificate or CA that needs renewal first, among all that a node uses.
+type Renewal struct {
+	File    string    `json:"file"`
+	Subject string    `json:"subject"`
+	Due     time.Time `json:"due"`
+	Expires time.Time `json:"expires"`
 }
 
 // lazyPolicy is shared by the views between two changes of users, ACLs or quotas.

@@ -124,9 +124,9 @@ func TestIdentityOf(t *testing.T) {
 	}
 }
 
-func TestDistinguishedNameKeepsTheOrder(t *testing.T) {
+func TestLegacyNameKeepsTheOrder(t *testing.T) {
 	subject := pkix.RDNSequence{{{Type: asn1.ObjectIdentifier{2, 5, 4, 3}, Value: "a,O=b"}}, {{Type: asn1.ObjectIdentifier{2, 5, 4, 10}, Value: "shop"}}}
-	if got := pki.DistinguishedName(&x509.Certificate{RawSubject: must(asn1.Marshal(subject))}); got != `O=shop,CN=a\,O=b` {
+	if got := pki.LegacyName(&x509.Certificate{RawSubject: must(asn1.Marshal(subject))}); got != `O=shop,CN=a\,O=b` {
 		t.Errorf("got %s", got)
 	}
 }

@@ -7,35 +7,14 @@ import (
 	"encoding/hex"
 	"encoding/pem"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
-
-	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // Fingerprint is the SHA-256 hash of a certificate, in hex.
 func Fingerprint(cert *x509.Certificate) string {
 	sum := sha256.Sum256(cert.Raw)
 	return hex.EncodeToString(sum[:])
-}
-
-// ParseCertificates reads all certificates of a PEM text, which must have one.
-func ParseCertificates(text []byte) (certs []*x509.Certificate, err error) {
-	for block, rest := pem.Decode(textio.Lenient(text)); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type != "CERTIFICATE" {
-			continue
-		}
-		cert, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, err
-		}
-		certs = append(certs, cert)
-	}
-	if len(certs) == 0 {
-		return nil, errors.New("it has no certificate in PEM format")
-	}
-	return certs, nil
 }
 
 // Pool makes a pool of certificates.
@@ -45,19 +24,6 @@ func Pool(certs ...*x509.Certificate) *x509.CertPool {
 		pool.AddCert(cert)
 	}
 	return pool
-}
-
-// ReadPool reads a file of CA certificates.
-func ReadPool(name string) (*x509.CertPool, error) {
-	text, err := os.ReadFile(name)
-	if err != nil {
-		return nil, err
-	}
-	certs, err := ParseCertificates(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	return Pool(certs...), nil
 }
 
 func encodePEM(kind string, der []byte) string {

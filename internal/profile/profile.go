@@ -131,23 +131,11 @@ func (p *Profile) TLSConfig() (cfg *tls.Config, err error) {
 		}
 	}
 	if p.Cert != "" {
-		pair, err := p.keyPair()
+		pair, err := pki.ReadFile(p.Cert).KeyPair(pki.ReadFile(p.Key))
 		if err != nil {
 			return nil, fmt.Errorf("cert and key: %w", err)
 		}
 		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	return cfg, nil
-}
-
-func (p *Profile) keyPair() (tls.Certificate, error) {
-	cert, err := os.ReadFile(p.Cert)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	key, err := os.ReadFile(p.Key)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	return tls.X509KeyPair(textio.Lenient(cert), textio.Lenient(key))
 }

@@ -35,7 +35,10 @@ func (c *Config) enrollment(node int32, more ...string) enroll.Options {
 	s := &c.Security
 	return enroll.Options{
 		Dir: enroll.DirOf(c.DataDir), Cluster: c.Cluster, Node: cmp.Or(node, c.NodeID), Hosts: c.certificateHosts(more...), Bootstrap: s.Bootstrap,
-		Files:  tlsnet.Files{Cert: s.Cert, Key: s.Key, CA: s.CA, ClientCA: s.ClientCA, PublicCert: s.PublicCert, PublicKey: s.PublicKey},
+		Files: tlsnet.Files{
+			Cert: s.Cert, Key: s.Key, CA: s.CA, ClientCA: s.ClientCA, PublicCert: s.PublicCert, PublicKey: s.PublicKey,
+			EtcdCert: c.Etcd.Cert, EtcdCA: c.Etcd.CACert, OAuthCA: s.OAuth.CA,
+		},
 		Dial:   c.dialClientPort(),
 		Logger: c.Logger,
 	}
@@ -109,7 +112,7 @@ func (n *Node) openSecurity(stop, ctx context.Context) (err error) {
 	}
 	_, httpAddr := n.advertisedAddrs()
 	opts := enroll.ServiceOptions{
-		Self: n.ID(), Store: n.store, ClientDir: s.ClientDir, Plaintext: s.AllowPlaintext,
+		Self: n.ID(), Store: n.store, ClientDir: s.ClientDir, Plaintext: s.AllowPlaintext, RebuildDelay: n.cfg.ReplicaRebuildDelay,
 		Addresses: profile.Profile{Brokers: []string{n.kafkaLns[0].Advertised}, HTTP: []string{httpAddr}},
 	}
 	if s.EtcdUsesNodeCerts {
@@ -195,6 +198,11 @@ func (n *Node) registeredSecurity() cluster.NodeSecurity {
 	}
 	m := n.keyring.Material()
 	s := cluster.NodeSecurity{Plaintext: n.cfg.Security.AllowPlaintext, ReportOnly: n.gate.ReportOnly(), Expires: m.Expires.UTC()}
+	next := m.Expiries[0]
+	s.Renewal = cluster.Renewal{
+		File: next.File, Subject: fmt.Sprintf("%.200s", pki.DistinguishedName(next.Certificate)), Due: next.Due().UTC(), Expires: next.Certificate.NotAfter.UTC(),
+	}
+	s.ReloadError = fmt.Sprintf("%.1000s", n.keyring.Problem())
 	if n.cfg.credentials.BuiltIn() {
 		if s.Generation = pki.GenerationOf(m.Leaf); n.cfg.etcdIsCurrent != nil && !n.cfg.etcdIsCurrent() {
 			s.Generation--
@@ -224,7 +232,7 @@ func (n *Node) reportSecurity(ctx context.Context) {
 }
 
 // ReloadSecurity reads the certificates again at once, and switches Security.ACLReportOnly. If
-// the files are not valid, the previous certificates stay in use. It does nothing before the node
+// a file is not valid, its previous content stays in use. It does nothing before the node
 // is Ready, or without security.
 func (n *Node) ReloadSecurity(reportOnly bool) error {
 	select {

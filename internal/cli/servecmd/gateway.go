@@ -201,6 +201,7 @@ func (g *gatewayFlags) keyring(log *slog.Logger) (*tlsnet.Keyring, error) {
 	if s.Cert == "" || s.Key == "" || s.CA == "" || (s.PublicCert == "") != (s.PublicKey == "") {
 		return nil, exitcode.Invalid(errors.New("give --tls-cert, --tls-key and --tls-ca together (raftsman security certificate --gateway makes them), and --tls-public-cert with --tls-public-key"))
 	}
+	files.EtcdCert, files.EtcdCA = g.etcd.cfg.Etcd.Cert, g.etcd.cfg.Etcd.CACert
 	return tlsnet.Load(tlsnet.Options{Files: files, Cluster: g.etcd.cfg.Cluster, Role: auth.Gateway, Logger: log})
 }
 

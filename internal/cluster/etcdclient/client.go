@@ -1,6 +1,7 @@
 package etcdclient
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"go.etcd.io/etcd/client/pkg/v3/tlsutil"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
@@ -22,6 +24,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/raftsman/raftsman/internal/metricset"
+	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/textio"
 )
@@ -134,9 +137,8 @@ func newClient(e Target, ttl time.Duration, failed func(error), more ...grpc.Dia
 	}
 	var tlsConfig *tls.Config
 	if e.CACert != "" || e.Cert != "" {
-		info := transport.TLSInfo{CertFile: e.Cert, KeyFile: e.Key, TrustedCAFile: e.CACert, Logger: zap.NewNop()}
 		var err error
-		if tlsConfig, err = info.ClientConfig(); err != nil {
+		if tlsConfig, err = e.tlsConfig(); err != nil {
 			return nil, fmt.Errorf("TLS (--etcd-cacert, --etcd-cert, --etcd-key): %w", err)
 		}
 	}
@@ -172,6 +174,25 @@ func newClient(e Target, ttl time.Duration, failed func(error), more ...grpc.Dia
 		DialTimeout: 3 * time.Second, DialKeepAliveTime: alive, DialKeepAliveTimeout: alive,
 		Logger: zap.NewNop(), DialOptions: options,
 	})
+}
+
+// tlsConfig reads the CAs once, and the client certificate for each connection.
+func (e Target) tlsConfig() (*tls.Config, error) {
+	cfg, err := transport.TLSInfo{CertFile: e.Cert, KeyFile: e.Key, Logger: zap.NewNop()}.ClientConfig()
+	if err != nil && e.Cert != "" && e.Key != "" {
+		_, explained := pki.ReadFile(e.Cert).KeyPair(pki.ReadFile(e.Key))
+		return nil, cmp.Or(explained, err)
+	}
+	if err != nil || e.CACert == "" {
+		return cfg, err
+	}
+	if cfg.RootCAs, err = pki.ReadPool(e.CACert); err != nil {
+		// etcd's own reader accepts a file without certificates, which is enough for http endpoints.
+		if empty, refused := tlsutil.NewCertPool([]string{e.CACert}); refused == nil {
+			cfg.RootCAs, err = empty, nil
+		}
+	}
+	return cfg, err
 }
 
 // observeEtcd makes metrics of the requests to etcd.

@@ -112,7 +112,15 @@ func (w *world) do(t *testing.T, line string) string {
 	case "certificate": // a node is secured, with a certificate that is valid so long
 		n := v.Nodes[number(t, args[0])]
 		n.Security = cluster.NodeSecurity{Expires: now.Add(span(t, args[1])), Plaintext: opts["plaintext"] != "", ReportOnly: opts["report-only"] != ""}
+		if n.Security.ReloadError = opts["reload-error"]; opts["due"] != "" {
+			n.Security.Renewal = cluster.Renewal{File: "clients.pem", Subject: "CN=clients", Due: now.Add(span(t, opts["due"])), Expires: now.Add(2 * time.Hour)}
+		}
 		v.Nodes[n.Node] = n
+	case "ca-holders":
+		v.Security = new(cluster.Security)
+		for _, id := range args {
+			v.Security.Holders = append(v.Security.Holders, number(t, id))
+		}
 	case "rotating":
 		v.Security = &cluster.Security{Rotating: args[0] == "yes"}
 	case "unregistered":

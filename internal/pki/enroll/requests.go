@@ -2,7 +2,6 @@ package enroll
 
 import (
 	"context"
-	"encoding/pem"
 	"fmt"
 	"maps"
 	"net/http"
@@ -26,11 +25,7 @@ const (
 
 // Bundle returns the CAs that clients need to trust, in PEM.
 func (s *Service) Bundle() []byte {
-	var text []byte // the operator's file may hold more than certificates
-	for _, ca := range s.creds.Keyring.Material().CAs {
-		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ca.Raw})...)
-	}
-	return text
+	return pki.EncodeCertificates(s.creds.Keyring.Material().CAs...) // the operator's file may hold more than certificates
 }
 
 // StatusOf says how a cluster is secured. It lists the nodes that are registered or hold replicas.
@@ -186,6 +181,7 @@ func (s *Service) advance(ctx context.Context, path string, step Step, next func
 				return refuse(http.StatusConflict, "the CA was changed meanwhile: see raftsman security status")
 			}
 			s.describe(r, made)
+			r.Holders = withoutReplaced(s.Store.View(), r.Holders, s.Self)
 			record = *r
 			return nil
 		})

@@ -20,8 +20,7 @@ import (
 )
 
 const (
-	upkeepEvery   = time.Second
-	wantedHolders = 3
+	upkeepEvery = time.Second
 	// complainAfter is how long upkeep may fail before that is logged, and between two messages.
 	complainAfter = time.Minute
 )
@@ -32,6 +31,8 @@ type ServiceOptions struct {
 	Store *cluster.Store
 	// Plaintext is set if the node can talk to nodes that are not secured.
 	Plaintext bool
+	// RebuildDelay is how long a node may be down before its replicas are rebuilt; negative: for ever.
+	RebuildDelay time.Duration
 	// ClientDir gets the administrator's settings, with the addresses in Addresses.
 	ClientDir string
 	Addresses profile.Profile
@@ -49,6 +50,7 @@ type Service struct {
 	changing  sync.Mutex                    // held while the authority or the certificate changes
 	authority atomic.Pointer[pki.Authority] // nil: this node does not hold the CA's key
 	published *tlsnet.Material              // to ClientDir and the embedded etcd; belongs to Run
+	downSince map[int32]time.Time           // of the holders that are not registered; belongs to Run
 }
 
 // NewService does nothing before Establish.
@@ -162,7 +164,7 @@ func (s *Service) follow(ctx context.Context) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	v := s.Store.View()
-	record := recordOf(v)
+	record, lost := recordOf(v), s.lostHolders(v, time.Now())
 	if err := s.adoptNext(record); err != nil {
 		return err
 	}
@@ -176,14 +178,14 @@ func (s *Service) follow(ctx context.Context) error {
 	if own = s.authority.Load(); !s.holds(record) || v.Source != cluster.SourceEtcd || v.Frozen != "" {
 		return nil
 	}
-	if own.Generation == record.Generation && slices.Equal(record.Holders, chooseHolders(v, record.Holders, s.Self)) {
+	if own.Generation == record.Generation && slices.Equal(record.Holders, chooseHolders(v, record.Holders, lost, s.Self)) {
 		return nil
 	}
 	_, err := s.Store.EditSecurity(ctx, func(r *cluster.Security) error {
 		if r.Generation < own.Generation { // etcd has lost it
 			s.describe(r, own)
 		}
-		r.Holders = chooseHolders(v, r.Holders, s.Self)
+		r.Holders = chooseHolders(v, r.Holders, lost, s.Self)
 		return nil
 	})
 	return err
@@ -208,21 +210,6 @@ func (s *Service) describe(r *cluster.Security, a *pki.Authority) {
 		r.By, r.Since = s.Self, time.Now().UTC().Truncate(time.Second)
 	}
 	r.Generation, r.Fingerprint, r.Rotating = a.Generation, a.Fingerprint(), a.Previous != ""
-}
-
-// chooseHolders replaces decommissioned holders by the secured nodes with the lowest ids.
-func chooseHolders(v *cluster.View, holders []int32, self int32) []int32 {
-	leaves := func(id int32) bool { return v.Wishes[id].State == cluster.WishDecommissioned }
-	chosen := slices.DeleteFunc(slices.Clone(holders), leaves)
-	for _, id := range v.NodeIDList() {
-		if len(chosen) < wantedHolders && !slices.Contains(chosen, id) && !leaves(id) && v.Nodes[id].Security.Generation > 0 {
-			chosen = append(chosen, id)
-		}
-	}
-	if len(chosen) == 0 {
-		return []int32{self}
-	}
-	return chosen
 }
 
 // adoptNext finishes a step of a rotation that etcd has accepted from this node.
@@ -291,8 +278,10 @@ func (s *Service) askHolder(ctx context.Context, path string, in, out any) error
 	holders := recordOf(v).Holders
 	last := errors.New("none is registered")
 	ask := holders
-	if path == PathEnroll { // if all holders were decommissioned at once, only they have the key
-		ask = slices.Concat(holders, slices.DeleteFunc(v.NodeIDList(), func(id int32) bool { return v.Wishes[id].State != cluster.WishDecommissioned }))
+	if path == PathEnroll { // the key may be left only on a decommissioned node, or where an operator has put it
+		ask = slices.Concat(holders, slices.DeleteFunc(v.NodeIDList(), func(id int32) bool {
+			return slices.Contains(holders, id) || v.Nodes[id].Security.Generation == 0 && v.Wishes[id].State != cluster.WishDecommissioned
+		}))
 	}
 	for _, id := range ask {
 		if n, registered := v.Nodes[id]; registered && id != s.Self {

@@ -11,22 +11,19 @@ package tlsnet
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
-	"os"
+	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/pki"
-	"github.com/raftsman/raftsman/internal/textio"
 )
 
 const pollEvery = 2 * time.Second
@@ -38,6 +35,8 @@ type Files struct {
 	ClientCA  string // signs only clients; optional
 	// PublicCert and PublicKey are shown to clients that ask for one of their names; optional.
 	PublicCert, PublicKey string
+	// EtcdCert, EtcdCA and OAuthCA are only watched for their expiry; optional.
+	EtcdCert, EtcdCA, OAuthCA string
 }
 
 // Options of a Keyring.
@@ -51,32 +50,20 @@ type Options struct {
 // Keyring is safe for concurrent use.
 type Keyring struct {
 	opts    Options
+	started time.Time
 	current atomic.Pointer[Material]
 
 	reloading sync.Mutex // taken before mu
-	complaint string     // about the files, as last logged
 
 	mu        sync.Mutex
 	certified map[*Conn]struct{} // open connections whose other end has shown a certificate
-}
-
-// Material is the content of the Files at one time. It is immutable.
-type Material struct {
-	Leaf     *x509.Certificate
-	Identity pki.Identity
-	KeyPair  []byte // PEM of the chain and the key
-	Bundle   []byte // PEM of Files.CA
-	CAs      []*x509.Certificate
-	Expires  time.Time // of the certificate, its CA or the public certificate, whichever is first
-
-	digest        [sha256.Size]byte
-	own, public   *tls.Certificate
-	roots, anyone *x509.CertPool // of the cluster; and with those of clients
+	failed    bool               // the last Reload
+	problem   string
 }
 
 // Load reads the files.
 func Load(opts Options) (*Keyring, error) {
-	k := &Keyring{opts: opts, certified: make(map[*Conn]struct{})}
+	k := &Keyring{opts: opts, started: time.Now(), certified: make(map[*Conn]struct{})}
 	return k, k.Reload()
 }
 
@@ -87,35 +74,49 @@ func (k *Keyring) Material() *Material { return k.current.Load() }
 func (k *Keyring) Run(ctx context.Context) {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
-	for {
+	for logged := ""; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			k.complain(k.Reload())
 		}
+		_ = k.Reload() // Problem has the error, if it lasts
+		problem := k.Problem()
+		if problem != "" && problem != logged {
+			k.opts.Logger.Error("cannot reload the TLS certificates; keeping the previous ones", "do", "correct the files", "err", problem)
+		}
+		logged = problem
 	}
 }
 
-func (k *Keyring) complain(err error) {
-	k.reloading.Lock()
-	defer k.reloading.Unlock()
-	if err == nil {
-		k.complaint = ""
-	} else if k.complaint == "" {
-		k.complaint = err.Error()
-		k.opts.Logger.Error("cannot reload the TLS certificates; keeping the previous ones", "do", "correct the files", "err", err)
-	}
+// Problem says why files cannot be reloaded, or is empty. A single failure does not count,
+// because a certificate and its key are often replaced one after the other.
+func (k *Keyring) Problem() string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.problem
 }
 
-// Reload reads the files again. If they are not valid together, the previous ones stay in use.
+// clockReading is the part of an error of crypto/x509 that differs at each attempt.
+var clockReading = regexp.MustCompile(`current time \S+`)
+
+func (k *Keyring) noteReload(err error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.problem = ""; err != nil && k.failed {
+		k.problem = clockReading.ReplaceAllString(strings.ReplaceAll(err.Error(), "\n", "; "), "the current time")
+	}
+	k.failed = err != nil
+}
+
+// Reload reads the files again. An invalid one keeps its previous content, and blocks no other.
 // Connections whose certificates are no longer trusted are closed.
 func (k *Keyring) Reload() error {
 	k.reloading.Lock()
 	defer k.reloading.Unlock()
 	old := k.Material()
 	m, err := k.read(old)
-	if err != nil || m == old {
+	if k.noteReload(err); m == old {
 		return err
 	}
 	k.current.Store(m)
@@ -131,7 +132,7 @@ func (k *Keyring) Reload() error {
 			k.recheck(c)
 		}
 	}
-	return nil
+	return err
 }
 
 // recheck closes a connection whose certificate no longer means what it did.
@@ -141,94 +142,7 @@ func (k *Keyring) recheck(c *Conn) {
 	}
 }
 
-// read returns old if no file has changed.
-func (k *Keyring) read(old *Material) (*Material, error) {
-	f, text, digest := k.opts.Files, make(map[string][]byte), sha256.New()
-	for _, name := range []string{f.Cert, f.Key, f.CA, f.ClientCA, f.PublicCert, f.PublicKey} {
-		if name == "" || text[name] != nil {
-			continue
-		}
-		content, err := os.ReadFile(name)
-		if err != nil {
-			return nil, err
-		}
-		text[name] = textio.Lenient(content)
-		fmt.Fprintf(digest, "%d %s", len(content), content)
-	}
-	m := &Material{Bundle: text[f.CA], KeyPair: text[f.Cert], digest: [sha256.Size]byte(digest.Sum(nil))}
-	if old != nil && old.digest == m.digest {
-		return old, nil
-	}
-	if f.Key != f.Cert {
-		m.KeyPair = slices.Concat(text[f.Cert], []byte("\n"), text[f.Key])
-	}
-	if err := m.readTrust(f, text); err != nil {
-		return nil, err
-	}
-	if err := m.readOwn(k.opts, text); err != nil {
-		return nil, err
-	}
-	if old != nil && m.Identity != old.Identity && old.Identity != pki.NodeIdentity(0) {
-		return nil, fmt.Errorf("%s is for %s, and this is %s", f.Cert, m.Identity.Principal(), old.Identity.Principal())
-	}
-	if f.PublicCert != "" {
-		public, err := tls.X509KeyPair(text[f.PublicCert], text[f.PublicKey])
-		if err != nil {
-			return nil, fmt.Errorf("%s and %s: %w", f.PublicCert, f.PublicKey, err)
-		}
-		m.public = &public
-		m.expiresBy(public.Leaf)
-	}
-	return m, nil
-}
-
-func (m *Material) readTrust(f Files, text map[string][]byte) (err error) {
-	if m.CAs, err = pki.ParseCertificates(text[f.CA]); err != nil {
-		return fmt.Errorf("%s: %w", f.CA, err)
-	}
-	var more []*x509.Certificate
-	if f.ClientCA != "" {
-		if more, err = pki.ParseCertificates(text[f.ClientCA]); err != nil {
-			return fmt.Errorf("%s: %w", f.ClientCA, err)
-		}
-	}
-	m.roots, m.anyone = pki.Pool(m.CAs...), pki.Pool(slices.Concat(m.CAs, more)...)
-	return nil
-}
-
-func (m *Material) readOwn(o Options, text map[string][]byte) error {
-	own, err := tls.X509KeyPair(text[o.Cert], text[o.Key])
-	if err != nil {
-		return fmt.Errorf("%s and %s: %w", o.Cert, o.Key, err)
-	}
-	chain, err := pki.ParseCertificates(text[o.Cert])
-	if err != nil {
-		return fmt.Errorf("%s: %w", o.Cert, err)
-	}
-	m.own, m.Leaf, m.Identity = &own, chain[0], pki.IdentityOf(chain[0], o.Cluster)
-	if m.Identity.Role != o.Role {
-		want := pki.Identity{Role: o.Role, Name: "ID"}
-		return fmt.Errorf("%s is not a %s's certificate: it needs the subject alternative name URI:%s", o.Cert, o.Role, want.URI(o.Cluster))
-	}
-	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		verified, err := verify(chain, m.roots, usage)
-		if err != nil {
-			return fmt.Errorf("%s must be signed by a CA in %s, for serverAuth and clientAuth: %w", o.Cert, o.CA, err)
-		}
-		m.expiresBy(verified...)
-	}
-	return nil
-}
-
-func (m *Material) expiresBy(certs ...*x509.Certificate) {
-	for _, cert := range certs {
-		if m.Expires.IsZero() || cert.NotAfter.Before(m.Expires) {
-			m.Expires = cert.NotAfter
-		}
-	}
-}
-
-// verify returns the shortest path from a certificate to a root.
+// verify returns the longest-lived path from a certificate to a root.
 func verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) ([]*x509.Certificate, error) {
 	if len(chain) == 0 {
 		return nil, errors.New("no certificate was presented")
@@ -237,7 +151,7 @@ func verify(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUs
 	if err != nil {
 		return nil, err
 	}
-	return slices.MinFunc(paths, func(a, b []*x509.Certificate) int { return len(a) - len(b) }), nil
+	return slices.MaxFunc(paths, func(a, b []*x509.Certificate) int { return firstExpiry(a).Compare(firstExpiry(b)) }), nil
 }
 
 // identify verifies another's chain. Only the cluster's own CAs can confer an identity.
