@@ -201,7 +201,7 @@ func (b *bundleFlags) host(cmd *cobra.Command, w *bundle) {
 	var env []string
 	for _, v := range os.Environ() {
 		if strings.HasPrefix(v, "RAFTSMAN_") || strings.HasPrefix(v, "ETCDCTL_") {
-			env = append(env, v)
+			env = append(env, redactVariable(v))
 		}
 	}
 	w.addJSON("environment.json", output.ListOf(env))

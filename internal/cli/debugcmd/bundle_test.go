@@ -25,6 +25,15 @@ func TestRedact(t *testing.T) {
 		{"--join-token rmjoin1.a-b_c --rack a", "--join-token rmjoin1.*** --rack a"},
 		{`{"stored_key":"a+b/c=","decoy_key":"ABC"}`, `{"stored_key":"***","decoy_key":"***"}`},
 		{`value:"{\\\"server_key\\\":\\\"abc=\\\"}"`, `value:"{\\\"server_key\\\":\\\"***\\\"}"`},
+		{"password: correct horse, \"x\"\nrack: a", "password: ***\nrack: a"},
+		{"password: >-\n  correct\n  horse\nrack: a", "password: ***\nrack: a"},
+		{"password: 'it''s mine'", "password: '***'"},
+		{`etcd-user: "root:correct horse"`, `etcd-user: "root:***"`},
+		{"msg=login password=;a&b,c]d rack=a", "msg=login password=*** rack=a"},
+		{"http://root:a@b'c@10.0.0.1:2379", "http://root:***@10.0.0.1:2379"},
+		{redactVariable("RAFTSMAN_PASSWORD='a' b\nc"), "RAFTSMAN_PASSWORD=***"},
+		{redactVariable("ETCDCTL_USER=root:a\nb"), "ETCDCTL_USER=root:***"},
+		{redactVariable("RAFTSMAN_JOIN_TOKEN_FILE=/a b"), "RAFTSMAN_JOIN_TOKEN_FILE=/a b"},
 		{"nothing to hide: 10.0.0.1:8080", "nothing to hide: 10.0.0.1:8080"},
 	} {
 		if got := string(redact([]byte(tc.text))); got != tc.want {

@@ -4,15 +4,24 @@ import (
 	"regexp"
 )
 
+const secretWord = `(?:password|passwd|passphrase|secret|token|credential|api[-_]?key)s?`
+
 // What is a secret in configurations, logs and command lines.
 var (
 	// A name that says so, and its value, which may be quoted: password: x,
 	// "token":"x", --etcd-user root:x. A file's name is no secret.
-	secretNames = regexp.MustCompile(`(?i)((?:password|passwd|passphrase|secret|token|credential|api[-_]?key)s?(-file|_file)?["']?\s*[:=]\s*)("(?:[^"\\\n]|\\.)*"|'[^'\n]*'|[^\s,;&"'}\]]+)`)
+	secretNames = regexp.MustCompile(`(?i)(` + secretWord + `(-file|_file)?["']?\s*[:=]\s*)("(?:[^"\\\n]|\\.)*"|'(?:[^'\n]|'')*'|(?:\\.|[^\s"])+)`)
+	// A line of a configuration file, where a value without quotes takes the rest of the line, or the
+	// indented lines after | or >.
+	secretLines = regexp.MustCompile(`(?im)^([ \t#]*(?:export )?[\w.-]*` + secretWord + `[ \t]*[:=][ \t]*)(?:[|>].*(?:\n+[ \t].*)*|[^\s"'].*)`)
+	// NAME:PASSWORD of etcd's user, as such a line.
+	secretUserLines = regexp.MustCompile(`(?im)^([ \t#]*(?:export )?\w*etcd(?:ctl)?[-_]user[ \t]*[:=][ \t]*(["']?)[^\s:]+:).*`)
+	// A whole environment variable.
+	secretVariable = regexp.MustCompile(`(?is)^(\w*` + secretWord + `=|\w*_USER=[^:]*:).+`)
 	// NAME:PASSWORD of etcd's user.
 	secretUsers = regexp.MustCompile(`(?i)((?:etcd|etcdctl)[-_]user["']?\s*[:= ]\s*["']?[^\s:"']+:)[^\s"']+`)
 	// A URL's password.
-	secretURLs = regexp.MustCompile(`([A-Za-z][A-Za-z0-9+.-]*://[^\s/:@"']*:)[^\s/@"']+@`)
+	secretURLs = regexp.MustCompile(`([A-Za-z][A-Za-z0-9+.-]*://[^\s/:@"']*:)[^\s/"]+@`)
 	// A header.
 	secretHeaders = regexp.MustCompile(`(?i)(authorization["']?\s*[:=]\s*["']?(?:basic|bearer)\s+)[^\s"']+`)
 	// A join token, and the keys of a SCRAM verifier or the CA, also in JSON that a log has quoted.
@@ -23,6 +32,8 @@ var (
 
 // redact replaces secrets by ***.
 func redact(text []byte) []byte {
+	text = secretLines.ReplaceAll(text, []byte("${1}***"))
+	text = secretUserLines.ReplaceAll(text, []byte("${1}***${2}"))
 	text = secretNames.ReplaceAllFunc(text, func(m []byte) []byte {
 		parts := secretNames.FindSubmatch(m)
 		if len(parts[2]) > 0 {
@@ -40,3 +51,6 @@ func redact(text []byte) []byte {
 	text = secretHeaders.ReplaceAll(text, []byte("${1}***"))
 	return secretPEM.ReplaceAll(text, []byte("${1}\n***\n${2}"))
 }
+
+// redactVariable hides the secret in NAME=VALUE, whatever characters it has.
+func redactVariable(v string) string { return secretVariable.ReplaceAllString(v, "${1}***") }
