@@ -1,17 +1,13 @@
-// Package audit writes logins, denials and administrative changes as JSON lines. Recording an
-// event never blocks: when the destination is too slow, events are dropped and counted.
+// Package audit writes logins, denials and administrative changes as JSON lines. When the
+// destination is too slow, changes wait for it, and other events are dropped and counted.
 package audit
 
 import (
-	"context"
-	"encoding/json"
 	"io"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"gopkg.in/natefinch/lumberjack.v2"
 )
 
 // Kinds of events.
@@ -35,8 +31,6 @@ const (
 	repeatWindow = 10 * time.Second
 	maxRepeating = 10_000
 	maxField     = 512 // bytes of a name that a client chose
-	fileMiB      = 32
-	oldFiles     = 4
 )
 
 // Event is one line of the log.
@@ -52,6 +46,9 @@ type Event struct {
 	Resource  string `json:"resource,omitempty"`
 	Detail    string `json:"detail,omitempty"`
 	Error     string `json:"error,omitempty"`
+	// Routine marks a change that applications make all the time. Like a login it is counted when it
+	// repeats, may be dropped, and is not archived.
+	Routine bool `json:"routine,omitempty"`
 }
 
 type line struct {
@@ -69,14 +66,12 @@ type Log struct {
 	// Changes have a queue of their own, so that a flood of failed logins can't displace them.
 	changes, others chan line
 	dropped         atomic.Int64
+	unwritten       []byte // the rest of a line whose write has failed; belongs to Run
 
-	mu      sync.Mutex
-	repeats map[Event]int
-}
-
-// File returns a destination that is rotated by size. Only its owner can read it.
-func File(name string) io.WriteCloser {
-	return &lumberjack.Logger{Filename: name, MaxSize: fileMiB, MaxBackups: oldFiles}
+	mu                sync.Mutex
+	repeats           map[Event]int
+	busySince         time.Time // the start of the write that is under way
+	writeErr, fileErr error     // of the last write, and of the last file.maintain
 }
 
 // New returns a log that writes once Run is called.
@@ -84,21 +79,35 @@ func New(out io.Writer, now func() time.Time, log *slog.Logger) *Log {
 	return &Log{out: out, now: now, log: log, changes: make(chan line, queueSize), others: make(chan line, queueSize), repeats: make(map[Event]int)}
 }
 
-// Record queues an event.
+// Record queues an event. A change waits for room in its queue, unless the log is unwritable.
 func (l *Log) Record(e Event) {
 	if l == nil {
 		return
 	}
 	e.Principal, e.Resource, e.Error = cut(e.Principal, maxField), cut(e.Resource, maxField), cut(e.Error, maxField)
 	e.Detail = cut(e.Detail, 8*maxField)
-	queue := l.changes
-	if e.Kind != Change {
-		if queue = l.others; l.repeated(e) {
+	one := line{Time: l.now().UTC(), Event: e}
+	if e.Kind == Change && !e.Routine {
+		l.queueChange(one)
+	} else if !l.repeated(e) {
+		l.offer(l.others, one)
+	}
+}
+
+func (l *Log) queueChange(one line) {
+	if l.Err() == nil {
+		select {
+		case l.changes <- one:
 			return
+		case <-time.After(stallTimeout):
 		}
 	}
+	l.offer(l.changes, one)
+}
+
+func (l *Log) offer(queue chan<- line, one line) {
 	select {
-	case queue <- line{Time: l.now().UTC(), Event: e}:
+	case queue <- one:
 	default:
 		l.dropped.Add(1)
 	}
@@ -129,47 +138,4 @@ func (l *Log) Dropped() int64 {
 		return 0
 	}
 	return l.dropped.Load()
-}
-
-// Run writes events until ctx ends, and then those that are queued.
-func (l *Log) Run(ctx context.Context) {
-	window := time.NewTicker(repeatWindow)
-	defer window.Stop()
-	failed := false
-	write := func(one line) {
-		text, err := json.Marshal(one)
-		if err == nil {
-			_, err = l.out.Write(append(text, '\n'))
-		}
-		if err != nil {
-			if l.dropped.Add(1); !failed {
-				l.log.Error("cannot write the audit log; events are lost", "do", "check --audit-log and its disk", "err", err)
-			}
-		}
-		failed = err != nil
-	}
-	for ctx.Err() == nil || len(l.changes)+len(l.others) > 0 {
-		select {
-		case one := <-l.changes:
-			write(one)
-		case one := <-l.others:
-			write(one)
-		case <-window.C:
-			l.summarize(write)
-		case <-ctx.Done():
-		}
-	}
-	l.summarize(write)
-}
-
-func (l *Log) summarize(write func(line)) {
-	l.mu.Lock()
-	repeats := l.repeats
-	l.repeats = make(map[Event]int)
-	l.mu.Unlock()
-	for e, n := range repeats {
-		if n > 0 {
-			write(line{Time: l.now().UTC(), Event: e, Repeats: n})
-		}
-	}
 }
