@@ -289,3 +289,12 @@ groups:
           summary: '{{ $value | humanize }} logins per second fail in {{ $labels.job }}'
           description: 'A client has wrong credentials, or somebody guesses passwords. The audit log has the users and addresses.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanloginsfailing
+      - alert: RaftsmanAuditLogUnwritable
+        expr: 'raftsman_audit_log_unwritable == 1'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} cannot write its audit log'
+          description: 'The node keeps serving. It holds a limited number of events in memory, and drops the rest.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanauditlogunwritable

@@ -556,6 +556,19 @@ tests:
         exp_samples:
           - labels: '{alertname="RaftsmanTransactionOpen",job="raftsman"}'
             value: 1
+  # One node cannot write its audit log.
+  - interval: 1m
+    input_series:
+      - series: 'raftsman_audit_log_unwritable{job="raftsman",instance="n1:8080"}'
+        values: '1x5'
+      - series: 'raftsman_audit_log_unwritable{job="raftsman",instance="n2:8080"}'
+        values: '0x5'
+    promql_expr_test:
+      - eval_time: 3m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanAuditLogUnwritable",instance="n1:8080"}'
+            value: 1
   # What people read.
   - interval: 1m
     input_series:

@@ -43,6 +43,11 @@ type Caller struct {
 	// Alias is Principal as release 0.2.0 spells it, for a certificate whose two spellings differ.
 	// ACLs, superusers, quotas and the deny file match either.
 	Alias string `json:"-"`
+
+	// Incarnation is User.Incarnation at a login with a password, and Since is when a SASL login began,
+	// in Unix milliseconds. Both are 0 if the caller has passed a node or a gateway of 0.2.0.
+	Incarnation uint64 `json:"incarnation,omitempty"`
+	Since       int64  `json:"since,omitempty"`
 }
 
 type callerKey struct{}

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/sha512"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash"
@@ -92,6 +93,18 @@ func NewUser(password string) (User, error) {
 		u.SCRAM[mechanism] = h.Verifier(salted, salt, MinIterations)
 	}
 	return u, nil
+}
+
+// Incarnation tells a user from an earlier one of the same name. It is never 0. It derives from
+// DecoyKey, which a new password leaves as it is, or without one from the salt.
+func (u User) Incarnation() uint64 {
+	seed := []byte(u.DecoyKey)
+	if len(seed) == 0 {
+		v, _ := u.Strongest()
+		seed = v.Salt
+	}
+	digest := sha256.Sum256(seed)
+	return binary.BigEndian.Uint64(digest[:]) | 1
 }
 
 // Strongest returns the verifier that plain passwords are checked against, and its hash.

@@ -54,6 +54,7 @@ type NodeSecurity struct {
 	Generation  int64     `json:"ca_generation,omitempty"` // that all of its ports have taken up
 	Renewal     Renewal   `json:"next_renewal,omitzero"`
 	ReloadError string    `json:"reload_error,omitempty"` // of its TLS files
+	AuditError  string    `json:"audit_error,omitempty"`  // why it cannot write its audit log
 }
 
 // Renewal is the certificate or CA that needs renewal first, among all that a node uses.

@@ -40,9 +40,9 @@ func (s *Server) deleteTopics(ctx context.Context, x *exchange, req *kmsg.Delete
 		rt.Topic, rt.TopicID = t.Topic, t.TopicID
 		info, err := s.namedTopic(t.Topic, t.TopicID)
 		if t.Topic != nil {
-			err = cmp.Or(x.topicOrCluster(x.api.rule.topic, *t.Topic), err)
+			err = cmp.Or(s.opts.Gate.AuthorizeTopicDeletion(x.caller, x.api.name, *t.Topic), err)
 		} else if err == nil {
-			err = x.topicOrCluster(x.api.rule.topic, info.Name)
+			err = s.opts.Gate.AuthorizeTopicDeletion(x.caller, x.api.name, info.Name)
 		}
 		if err == nil && named[info.ID] > 1 {
 			if !refused.first(info.ID) {

@@ -3,10 +3,12 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -32,6 +34,9 @@ func (s *Server) incrementalAlterConfigs(ctx context.Context, x *exchange, req *
 		rr.ResourceType, rr.ResourceName = r.ResourceType, r.ResourceName
 		ops, err := configOps(r)
 		err = cmp.Or(x.authorize(configured(r.ResourceType, r.ResourceName)), rs.again(r.ResourceType, r.ResourceName), err)
+		if err == nil && r.ResourceType == kmsg.ConfigResourceTypeTopic && slices.ContainsFunc(ops, movesReplicas) {
+			err = s.opts.Gate.Authorize(x.caller, x.api.name, auth.Alter, auth.Cluster())
+		}
 		change := ConfigChange{Change: config.Change{Ops: ops}}
 		if err == nil {
 			change.Resource, err = s.configResource(r.ResourceType, r.ResourceName)
@@ -52,6 +57,9 @@ func (s *Server) incrementalAlterConfigs(ctx context.Context, x *exchange, req *
 	}
 	return resp
 }
+
+// movesReplicas reports whether a topic's setting starts a reassignment, and so needs the permission for one.
+func movesReplicas(op config.Op) bool { return op.Name == config.ReplicationFactor }
 
 // configOps reads the operations on one resource.
 func configOps(r *kmsg.IncrementalAlterConfigsRequestResource) ([]config.Op, error) {

@@ -24,7 +24,8 @@ func (x *exchange) audit(response kmsg.Response) {
 	note := func(r auth.Resource, code int16, format string, args ...any) {
 		x.changed(r, fmt.Sprintf(format, args...), kerr.ErrorForCode(code))
 	}
-	if !x.auditTopics(response, note) && !x.auditConfigs(response, note) && !x.auditOperations(response, note) && !x.auditAccess(response, note) {
+	if !x.auditTopics(response, note) && !x.auditConfigs(response, note) && !x.auditOperations(response, note) && !x.auditAccess(response, note) &&
+		!x.auditGroups(response, note) {
 		panic("BUG: no audit record is defined for " + x.api.name)
 	}
 }

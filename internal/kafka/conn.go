@@ -45,6 +45,7 @@ type conn struct {
 	wg        sync.WaitGroup
 
 	login    login
+	commits  commitSeries
 	clientID string // of the last request; belongs to the reader
 
 	advertised string
@@ -216,7 +217,7 @@ func (c *conn) request(ctx context.Context, r *frameReader, a *api, version int1
 		*pooled = frame
 		buffers.put(pooled)
 	}
-	if a.rule.changes {
+	if administrative(a, req) {
 		x.change = req
 	}
 	c.queue.push(x)

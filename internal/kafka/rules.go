@@ -37,7 +37,7 @@ var rules = map[kmsg.Key]rule{
 	kmsg.SASLHandshake:                {beforeLogin: true},
 	kmsg.ApiVersions:                  {beforeLogin: true},
 	kmsg.CreateTopics:                 {topic: auth.Create, changes: true}, // or on the cluster
-	kmsg.DeleteTopics:                 {topic: auth.Delete, changes: true}, // or on the cluster
+	kmsg.DeleteTopics:                 {topic: auth.Delete, changes: true}, // with Describe, or on the cluster
 	kmsg.DeleteRecords:                {topic: auth.Delete, changes: true},
 	kmsg.InitProducerID:               {transaction: auth.Write, topic: auth.Write, cluster: auth.IdempotentWrite}, // without an id, any topic or the cluster
 	kmsg.OffsetForLeaderEpoch:         {topic: auth.Describe},

@@ -15,7 +15,7 @@ import (
 // (KIP-219). If it does not wait, its next request waits in the connection's reader.
 
 func (x *exchange) account(name string) quota.Account {
-	if x.caller == nil {
+	if x.caller == nil || x.conn.session != nil { // a forwarded request is charged by the node that serves it
 		return quota.Account{}
 	}
 	return x.conn.srv.opts.Quotas.Account(name, x.caller, x.clientID)
@@ -63,12 +63,12 @@ func (c *conn) pause(ctx context.Context, d time.Duration) {
 
 // throttleConnection delays a new connection by up to a second, and refuses it beyond that, as Kafka does.
 func (c *conn) throttleConnection(ctx context.Context) error {
-	account := c.srv.opts.Quotas.Connections(c.login.from.Host)
-	if account.Charge(0) > time.Second {
+	delay, err := c.srv.opts.Quotas.AdmitConnection(c.login.from.Host)
+	if err != nil {
 		c.srv.metrics.rejected.WithLabelValues("quota").Inc()
 		return kerr.ThrottlingQuotaExceeded
 	}
-	c.pause(ctx, account.Charge(1))
+	c.pause(ctx, delay)
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/cluster/registration"
+	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/watchdog"
 )
@@ -91,14 +92,17 @@ func (n *Node) EtcdID() uint64 { return n.store.View().EtcdClusterID }
 
 // EtcdMembers says what decommissions mean for an etcd that the nodes run themselves:
 // whether this node is to have no member of it, and the names of the members of
-// decommissioned nodes that hold nothing any more, its own perhaps. It is called once
-// the node is ready.
+// decommissioned nodes that hold nothing any more, its own perhaps, and of other nodes in
+// the deny file. It is called once the node is ready.
 func (n *Node) EtcdMembers() (leave bool, retired []string) {
 	v := n.store.View()
 	if v.Source != cluster.SourceEtcd || v.Frozen != "" {
 		return false, nil
 	}
-	return registration.RetiredMembers(v, n.peers.All(), n.self())
+	met, self := n.peers.All(), n.self()
+	leave, retired = registration.RetiredMembers(v, met, self)
+	denied := func(node int32) bool { return n.gate.Bans(pki.NodeIdentity(node).Principal()) }
+	return leave, append(retired, registration.DeniedMembers(met, self, denied)...)
 }
 
 // Registered says whether the node has a session in etcd now.

@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/auth/audit"
 	"github.com/raftsman/raftsman/internal/auth/oauth"
+	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 	"github.com/raftsman/raftsman/internal/dial"
@@ -59,7 +60,11 @@ func (c *Config) etcdTLS() *etcdmember.TLS {
 		return nil
 	}
 	dir := c.credentials.Dir
-	return &etcdmember.TLS{Keyring: c.credentials.Keyring, KeyPair: dir.KeyPair(), CA: dir.Bundle(), Name: pki.EtcdName(c.Cluster), Plaintext: c.Security.AllowPlaintext}
+	rules, _ := pki.ParseMappingRules(c.Security.PrincipalMappingRules) // Validate has checked them
+	return &etcdmember.TLS{
+		Keyring: c.credentials.Keyring, KeyPair: dir.KeyPair(), CA: dir.Bundle(), Name: pki.EtcdName(c.Cluster), Plaintext: c.Security.AllowPlaintext,
+		Admit: access.NewEtcdGuard(c.Security.DenyFile, c.Cluster, rules).Admit,
+	}
 }
 
 // openCredentials loads the certificate, unless Serve has, and secures the dialer of peers.
@@ -104,6 +109,7 @@ func (n *Node) policy() *auth.Policy { return n.store.View().Policy() }
 // openSecurity makes the gate, and completes the node's first secured start.
 func (n *Node) openSecurity(stop, ctx context.Context) (err error) {
 	s := &n.cfg.Security
+	n.quotas = quota.New(n.policy, time.Now)
 	if !s.Enabled {
 		return n.openUnsecured(stop, ctx)
 	}
@@ -144,6 +150,7 @@ func (n *Node) openGate(ctx context.Context) (err error) {
 		Policy: n.policy, SuperUsers: s.SuperUsers, ReportOnly: s.ACLReportOnly, AllowUnnamed: s.ACLAllowUnnamed,
 		CommonName: s.Principal == PrincipalCN, MaxSession: s.MaxSession,
 		DenyFile: s.DenyFile, Audit: n.openAudit(), Registerer: n.metrics, Now: time.Now, Logger: n.log,
+		OnDeny: n.keyring.Disconnect, Quotas: n.quotas,
 	}
 	if opts.MappingRules, err = pki.ParseMappingRules(s.PrincipalMappingRules); err != nil {
 		return err
@@ -207,6 +214,9 @@ func (n *Node) registeredSecurity() cluster.NodeSecurity {
 		if s.Generation = pki.GenerationOf(m.Leaf); n.cfg.etcdIsCurrent != nil && !n.cfg.etcdIsCurrent() {
 			s.Generation--
 		}
+	}
+	if err := n.gate.AuditError(); err != nil {
+		s.AuditError = fmt.Sprintf("%.300s", err)
 	}
 	return s
 }

@@ -25,6 +25,7 @@ import (
 // servers are what clients connect to.
 type servers struct {
 	tracer    *tracing.Tracer // nil: no traces
+	quotas    *quota.Limiter  // shared by all entry points
 	kafka     *kafka.Server
 	forwarder *proxy.Gateway // nil: there is none
 	http      *rpc.Gateway
@@ -46,7 +47,7 @@ func (n *Node) openServers() error {
 	}
 	n.kafka, err = kafka.New(kafka.Options{
 		Listeners: n.kafkaLns, Backend: n.broker, Logger: n.log, Registerer: n.cfg.Registerer,
-		Authenticator: n.authenticator(), Gate: n.gate, Access: n.broker, Quotas: quota.New(n.policy, time.Now),
+		Authenticator: n.authenticator(), Gate: n.gate, Access: n.broker, Quotas: n.quotas,
 		HTTPAddr: n.httpAdvertised(), Transactions: n.broker, Level: func() int { return n.store.View().Level.Level },
 		RackAware: n.cfg.ReplicaSelector == ReadRack, LogRequests: n.cfg.LogRequests, Tracer: n.tracer, Synced: n.host.Synced,
 		Limits: kafka.Limits{
@@ -110,7 +111,7 @@ func (n *Node) openForwarder() (err error) {
 	}
 	n.forwarder, err = proxy.New(proxy.Options{
 		Listeners: []kafka.Listener{*n.forwardLn}, HTTPAddr: n.httpAdvertised(), Seeds: n.kafkaAddresses, Home: n.ID, Dial: n.dialNodes(nil), Authenticator: n.authenticator(),
-		Logger: n.log.With("door", "kafka gateway"), Registerer: n.cfg.Registerer, Tracer: n.tracer,
+		Logger: n.log.With("door", "kafka gateway"), Registerer: n.cfg.Registerer, Tracer: n.tracer, Quotas: n.quotas,
 		Limits: kafka.Limits{
 			MaxMessageBytes:  int(n.cfg.MessageMaxBytes),
 			MaxRequestMemory: n.cfg.KafkaMaxRequestMemory, MaxResponseMemory: n.cfg.KafkaMaxResponseMemory,
@@ -179,7 +180,7 @@ func (n *Node) openDashboard() (err error) {
 			id := httpapi.NewOpID(op)
 			return id, n.admin.CreateOp(ctx, id, op)
 		},
-		Gate: n.gate, Dial: n.dialNodes(nil), Known: n.hosts(), Gatherer: gatherer(n.cfg.Registerer), Now: n.now, Logger: n.log,
+		Gate: n.gate, Quotas: n.quotas, Dial: n.dialNodes(nil), Known: n.hosts(), Gatherer: gatherer(n.cfg.Registerer), Now: n.now, Logger: n.log,
 	})
 	return err
 }

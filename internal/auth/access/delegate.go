@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 // SASL mechanisms that only nodes and gateways may use. Their messages are JSON.
@@ -104,6 +105,8 @@ func (g *Gate) relay() Exchange {
 			if v.Reply, v.Caller, err = inner.Step(ctx, step.Message); err != nil || v.Caller != nil {
 				inner = nil
 			}
+		case !g.admitConnection(ctx, step.From):
+			err = ErrUnavailable // the gateway closes the connection, and the client retries
 		case step.Mechanism != "":
 			inner, err = g.Begin(ctx, *step.From, step.Mechanism)
 		default:
@@ -119,4 +122,13 @@ func (g *Gate) relay() Exchange {
 		}
 		return reply, nil, nil
 	})
+}
+
+// admitConnection applies the quota of connections to the client of a gateway, which knows no quotas.
+func (g *Gate) admitConnection(ctx context.Context, from *Origin) bool {
+	if from.Renewal {
+		return true
+	}
+	delay, err := g.opts.Quotas.AdmitConnection(from.Host)
+	return err == nil && (delay == 0 || pace.Sleep(ctx, delay) == nil)
 }

@@ -75,7 +75,9 @@ func TestRelay(t *testing.T) {
 		}
 		return send(Relayed{Message: final})
 	}
-	if v := logIn(password); v.Err() != nil || v.Caller == nil || *v.Caller != stranger.Caller("User:alice", auth.ScramSHA512) {
+	want := stranger.Caller("User:alice", auth.ScramSHA512)
+	want.Incarnation, want.Since = r.policy.Users["alice"].Incarnation(), r.clock.UnixMilli()
+	if v := logIn(password); v.Err() != nil || v.Caller == nil || *v.Caller != want {
 		t.Errorf("got %+v", v)
 	}
 	fails[*LoginError](t, new(logIn("wrong")).Err(), "invalid user name or password")

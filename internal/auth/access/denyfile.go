@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,6 +29,12 @@ func (g *Gate) Bans(principal string) bool {
 	return found
 }
 
+// bannedSinceLogin ends a login that made no request while its principal was in the deny file.
+func (g *Gate) bannedSinceLogin(c *auth.Caller) bool {
+	at, found := g.deniedAt.Load(c.Principal)
+	return found && c.Since != 0 && c.Since < at.(int64)
+}
+
 // Run follows the deny file until ctx ends.
 func (g *Gate) Run(ctx context.Context) {
 	tick := time.NewTicker(denyFilePoll)
@@ -47,15 +54,35 @@ func (g *Gate) Run(ctx context.Context) {
 }
 
 func (g *Gate) readDenyFile() error {
-	text, err := os.ReadFile(g.opts.DenyFile)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read the deny file: %w", err)
+	principals, err := loadDenyFile(g.opts.DenyFile)
+	if err != nil {
+		return err
 	}
-	principals := parseDenyFile(text)
-	if old := g.denied.Swap(&principals); old == nil && len(principals) > 0 || old != nil && !slices.Equal(*old, principals) {
-		g.opts.Logger.Warn("the deny file has changed", "file", g.opts.DenyFile, "principals", principals)
+	old := *cmp.Or(g.denied.Swap(&principals), new([]string))
+	if slices.Equal(old, principals) {
+		return nil
+	}
+	g.opts.Logger.Warn("the deny file has changed", "file", g.opts.DenyFile, "principals", principals)
+	var added []string
+	for _, principal := range principals {
+		if _, found := slices.BinarySearch(old, principal); !found {
+			added = append(added, principal)
+			g.deniedAt.Store(principal, g.opts.Now().UnixMilli())
+		}
+	}
+	if g.opts.OnDeny != nil {
+		g.opts.OnDeny(added)
 	}
 	return nil
+}
+
+// loadDenyFile returns the principals in order. The file need not exist.
+func loadDenyFile(name string) ([]string, error) {
+	text, err := os.ReadFile(name)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read the deny file: %w", err)
+	}
+	return parseDenyFile(text), nil
 }
 
 // parseDenyFile takes a name without a type for a user: in an emergency no line may be ignored.

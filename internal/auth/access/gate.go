@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +21,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/audit"
 	"github.com/raftsman/raftsman/internal/auth/oauth"
+	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/pki"
 )
@@ -42,6 +44,10 @@ type Options struct {
 	MaxSession time.Duration
 	// DenyFile lists principals that are refused, whatever etcd says. It need not exist.
 	DenyFile string
+	// OnDeny is called with the principals that were added to DenyFile. It may be nil.
+	OnDeny func(principals []string)
+	// Quotas limit the connections that clients make to gateways. It may be nil.
+	Quotas *quota.Limiter
 
 	Tokens     *oauth.Verifier       // nil: no OAUTHBEARER
 	Audit      *audit.Log            // may be nil
@@ -55,6 +61,7 @@ type Gate struct {
 	opts       Options
 	reportOnly atomic.Bool
 	denied     atomic.Pointer[[]string] // from DenyFile, sorted
+	deniedAt   sync.Map                 // when each principal was last added to DenyFile, in Unix milliseconds
 	passwords  passwords
 	logins     *prometheus.CounterVec
 	denials    *prometheus.CounterVec
@@ -75,7 +82,22 @@ func New(opts Options) (*Gate, error) {
 	}
 	dropped := prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "raftsman_audit_dropped_total", Help: "Audit events that were not written."},
 		func() float64 { return float64(opts.Audit.Dropped()) })
-	return g, metricset.Register(opts.Registerer, g.logins, g.denials, dropped)
+	unwritable := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "raftsman_audit_log_unwritable", Help: "1 while the node cannot write its audit log."},
+		func() float64 {
+			if g.AuditError() != nil {
+				return 1
+			}
+			return 0
+		})
+	return g, metricset.Register(opts.Registerer, g.logins, g.denials, dropped, unwritable)
+}
+
+// AuditError says why the audit log cannot be written now, or is nil.
+func (g *Gate) AuditError() error {
+	if g == nil {
+		return nil
+	}
+	return g.opts.Audit.Err()
 }
 
 // SetReportOnly switches Options.ReportOnly.
@@ -98,6 +120,8 @@ func (g *Gate) Check(c *auth.Caller) error {
 		return &LoginError{"the login has expired"}
 	case g.Bans(c.Principal) || g.Bans(c.Alias):
 		return &LoginError{c.Principal + " is in this node's deny file"}
+	case g.bannedSinceLogin(c):
+		return &LoginError{c.Principal + " was in this node's deny file after this login: log in again"}
 	case c.Role != auth.Client:
 		return nil
 	}
@@ -106,7 +130,8 @@ func (g *Gate) Check(c *auth.Caller) error {
 		return fmt.Errorf("%w: it has no metadata yet", ErrUnavailable)
 	}
 	if c.Mechanism == auth.Plain || auth.HashOf(c.Mechanism) != nil {
-		if _, exists := p.Users[strings.TrimPrefix(c.Principal, auth.UserPrefix)]; !exists {
+		user, exists := p.Users[strings.TrimPrefix(c.Principal, auth.UserPrefix)]
+		if !exists || c.Incarnation != 0 && c.Incarnation != user.Incarnation() {
 			return &LoginError{"the user was deleted"}
 		}
 	}
@@ -154,6 +179,17 @@ func (g *Gate) Authorize(c *auth.Caller, request string, op auth.Operation, r au
 	return g.deny(c, request, &DeniedError{c.Principal, op, r}, g.ReportOnly())
 }
 
+// AuthorizeTopicDeletion requires Delete on the cluster, or both Delete and Describe on the topic.
+func (g *Gate) AuthorizeTopicDeletion(c *auth.Caller, request, topic string) error {
+	if g.Granted(c, auth.Delete, auth.Cluster()) {
+		return nil
+	}
+	if !g.Granted(c, auth.Delete, auth.Topic(topic)) {
+		return g.Authorize(c, request, auth.Delete, auth.Topic(topic))
+	}
+	return g.Authorize(c, request, auth.Describe, auth.Topic(topic))
+}
+
 // Enforce is Authorize for what changes security itself: it denies in report-only mode too.
 func (g *Gate) Enforce(c *auth.Caller, request string, op auth.Operation, r auth.Resource) error {
 	if g.Granted(c, op, r) {
@@ -190,6 +226,17 @@ func (g *Gate) Changed(c *auth.Caller, request, resource, detail string, err err
 	if err != nil {
 		e.Result, e.Error = audit.Failed, err.Error()
 	}
+	g.opts.Audit.Record(e)
+}
+
+// ChangedRoutinely records a successful change that is more likely an application's than an
+// administrator's (see audit.Event.Routine).
+func (g *Gate) ChangedRoutinely(c *auth.Caller, request string, r auth.Resource) {
+	if g == nil || c.Role == auth.Node {
+		return
+	}
+	e := event(audit.Change, c)
+	e.Result, e.Request, e.Resource, e.Routine = audit.OK, request, r.String(), true
 	g.opts.Audit.Record(e)
 }
 

@@ -32,6 +32,8 @@ type Origin struct {
 	Entry     string     `json:"entry"`
 	Host      netip.Addr `json:"host"`
 	Encrypted bool       `json:"encrypted,omitempty"`
+	// Renewal says that the connection has logged in before.
+	Renewal bool `json:"renewal,omitempty"`
 	// Anonymous says that the port serves callers without credentials.
 	Anonymous bool `json:"anonymous,omitempty"`
 	// Of a verified certificate.
@@ -144,6 +146,8 @@ func (g *Gate) Begin(_ context.Context, from Origin, mechanism string) (Exchange
 		return nil, refused
 	}
 	var scram *sasl.Scram
+	var incarnation uint64 // of the user whose verifier scram has
+	began := g.opts.Now().UnixMilli()
 	return steps(func(ctx context.Context, message []byte) (reply []byte, _ *auth.Caller, err error) {
 		c, policy := from.Caller(auth.Anonymous, mechanism), g.opts.Policy()
 		switch {
@@ -161,12 +165,14 @@ func (g *Gate) Begin(_ context.Context, from Origin, mechanism string) (Exchange
 			}
 		case scram == nil:
 			if scram, reply, err = sasl.First(mechanism, message, policy.Verifier); err == nil {
+				incarnation = policy.Users[scram.User].Incarnation()
 				return reply, nil, nil
 			}
 		default:
-			c.Principal = claimed(policy, scram.User)
+			c.Principal, c.Incarnation = claimed(policy, scram.User), incarnation
 			reply, err = scram.Final(message)
 		}
+		c.Since = began
 		g.bound(&c)
 		if err := g.finish(&c, err); err != nil {
 			return nil, nil, err
@@ -195,7 +201,7 @@ func (g *Gate) password(ctx context.Context, c *auth.Caller, user, password stri
 	if policy == nil {
 		return fmt.Errorf("%w: it has no metadata yet", ErrUnavailable)
 	}
-	c.Principal = claimed(policy, user)
+	c.Principal, c.Incarnation = claimed(policy, user), policy.Users[user].Incarnation()
 	return g.passwords.check(ctx, policy, user, password)
 }
 

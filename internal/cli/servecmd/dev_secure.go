@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/pki"
@@ -45,7 +46,10 @@ func (d *devFlags) certify(ctx context.Context, dir string, log *slog.Logger) (*
 	for i := 1; i < d.nodes && err == nil; i++ {
 		err = enroll.DirOf(nodeDir(dir, i)).IssueLocally(authority, int32(i+1), hosts)
 	}
-	return &etcdmember.TLS{KeyPair: first.KeyPair(), CA: first.Bundle(), Name: pki.EtcdName(devCluster), Plaintext: d.security.AllowPlaintext}, err
+	return &etcdmember.TLS{
+		KeyPair: first.KeyPair(), CA: first.Bundle(), Name: pki.EtcdName(devCluster), Plaintext: d.security.AllowPlaintext,
+		Admit: access.NewEtcdGuard(first.Path("deny"), devCluster, nil).Admit,
+	}, err
 }
 
 // runEtcd starts etcd. Until stop it restarts it whenever the trusted CAs have changed, which etcd

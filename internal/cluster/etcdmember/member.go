@@ -45,7 +45,7 @@ type Config struct {
 	Prefix string
 	Logger *slog.Logger
 	// Retired says what operators want: whether this node is to have no member, and the
-	// names of members whose nodes were decommissioned and hold nothing any more. nil:
+	// names of members whose nodes are denied, or decommissioned and hold nothing any more. nil:
 	// nothing. It must not block.
 	Retired func() (leave bool, members []string)
 	// EtcdID is the cluster id of the etcd that the node's metadata is from; 0 when it has

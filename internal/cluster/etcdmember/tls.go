@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/url"
@@ -33,6 +34,9 @@ type TLS struct {
 	// Plaintext keeps HTTP on both ports while a cluster is being secured. The client port then
 	// takes TLS too, and the member can reach peers that have moved to it.
 	Plaintext bool
+	// Admit may refuse the verified certificate of a client, or of a member that the node connects to.
+	// It is optional. etcd has no such hook for its peer port.
+	Admit func(*x509.Certificate) error
 }
 
 func (t *TLS) strict() bool { return t != nil && !t.Plaintext }
@@ -57,6 +61,9 @@ func (t *TLS) Apply(cfg *embed.Config) {
 	cfg.PeerTLSInfo = cfg.ClientTLSInfo
 	cfg.PeerTLSInfo.ServerName, cfg.PeerTLSInfo.SkipClientSANVerify = t.Name, true
 	cfg.EnableGRPCGateway = false // it would lend its callers the member's own certificate
+	if t.Admit != nil {
+		cfg.GRPCAdditionalServerOptions = t.interceptors()
+	}
 	if client := cfg.ListenClientUrls[0]; client.Scheme == "http" {
 		client.Scheme = "https"
 		cfg.ListenClientUrls = append(cfg.ListenClientUrls, client)
@@ -78,7 +85,7 @@ func (t *TLS) dial(open dial.Func, protocols ...string) dial.Func {
 	if t == nil {
 		return open
 	}
-	return t.Keyring.Dial(open, tlsnet.Target{Plaintext: t.Plaintext, Protocols: protocols})
+	return t.admitMembers(t.Keyring.Dial(open, tlsnet.Target{Plaintext: t.Plaintext, Protocols: protocols}))
 }
 
 // Secure is called before anything is started, and after Discard. nil is no TLS.

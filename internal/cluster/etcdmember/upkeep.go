@@ -442,16 +442,16 @@ func (m *Membership) wishes() (leave bool, retired []string) {
 	return m.cfg.Retired()
 }
 
-// retire removes a decommissioned node's member. All nodes try, and one does it; etcd
+// retire removes a decommissioned or denied node's member. All nodes try, and one does it; etcd
 // refuses what would cost it its majority.
 func (m *Membership) retire(ctx context.Context, cli *clientv3.Client, gone *etcdserverpb.Member, voters int) error {
 	if voters <= 1 && !gone.IsLearner {
 		return fmt.Errorf("member %s of a decommissioned node is etcd's only one, and stays: start another node", gone.Name)
 	}
 	if _, err := cli.MemberRemove(ctx, gone.ID); err != nil && !errors.Is(err, rpctypes.ErrMemberNotFound) {
-		return fmt.Errorf("remove member %s of a decommissioned node from etcd: %w", gone.Name, err)
+		return fmt.Errorf("remove member %s of a decommissioned or denied node from etcd: %w", gone.Name, err)
 	}
-	m.log.Info("a decommissioned node's etcd member is removed", "member", gone.Name)
+	m.log.Info("a decommissioned or denied node's etcd member is removed", "member", gone.Name)
 	if r, _ := m.Record(); r.Member == gone.Name {
 		return m.leave()
 	}

@@ -88,7 +88,7 @@ func Assess(in Input) Report {
 	}
 	for _, check := range []func(*Input) []Finding{
 		frozen, unknown, unplaced, leaderless, blocked, nodesAway, links, nodesOdd, overloaded, wishes, lagging, wiped, rolledBack, splits,
-		etcdAway, noWinner, disk, unreported, transactions, brokenKeys, invalidConfigs, operations, paused, fragile, versions, security,
+		etcdAway, noWinner, disk, unreported, transactions, brokenKeys, invalidConfigs, operations, paused, fragile, versions, security, auditLogs,
 	} {
 		r.Findings = append(r.Findings, check(&in)...)
 	}

@@ -123,6 +123,10 @@ func (w *world) do(t *testing.T, line string) string {
 		}
 	case "rotating":
 		v.Security = &cluster.Security{Rotating: args[0] == "yes"}
+	case "audit-error":
+		n := v.Nodes[number(t, args[0])]
+		n.Security.AuditError = args[1]
+		v.Nodes[n.Node] = n
 	case "unregistered":
 		delete(v.Nodes, number(t, args[0]))
 	case "lag":

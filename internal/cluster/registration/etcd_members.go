@@ -24,6 +24,20 @@ func RetiredMembers(v *cluster.View, met []cluster.Node, self cluster.Node) (lea
 	return v.Wishes[self.Node].State == cluster.WishDecommissioned, retired
 }
 
+// DeniedMembers returns the etcd members of the other nodes that are denied. A denied node cannot
+// have another node's member removed by registering its name.
+func DeniedMembers(met []cluster.Node, self cluster.Node, denied func(node int32) bool) (members []string) {
+	kept := map[string]bool{"": true, self.EtcdMember: true}
+	for _, n := range met {
+		if n.Node != self.Node && denied(n.Node) {
+			members = append(members, n.EtcdMember)
+		} else {
+			kept[n.EtcdMember] = true
+		}
+	}
+	return slices.DeleteFunc(members, func(name string) bool { return kept[name] })
+}
+
 // emptiedNodes are the decommissioned ones that no assignment names any more.
 func emptiedNodes(v *cluster.View) map[int32]bool {
 	emptied := make(map[int32]bool)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/dial"
@@ -149,6 +150,8 @@ func respond(w http.ResponseWriter, value any, err error) {
 		reply(w, http.StatusOK, value)
 	case errors.As(err, new(*access.DeniedError)), coded && strings.HasSuffix(code.Message, "_AUTHORIZATION_FAILED"):
 		refuse(w, http.StatusForbidden, "Denied: "+err.Error(), "an administrator can grant the permission with an ACL")
+	case errors.Is(err, quota.ErrExceeded):
+		refuse(w, http.StatusTooManyRequests, err.Error(), "wait, or ask an administrator for a higher quota")
 	case errors.As(err, new(unknownError)), errors.Is(err, kerr.UnknownTopicOrPartition):
 		refuse(w, http.StatusNotFound, err.Error(), "")
 	case errors.As(err, new(badRequest)), errors.As(err, new(config.Invalid)), coded && !code.Retriable:

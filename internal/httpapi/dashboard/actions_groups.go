@@ -28,6 +28,9 @@ func resetGroup(ctx context.Context, c *call, in resetRequest) (any, error) {
 	if err := c.authorize(auth.Read, auth.Group(in.Group)); err != nil {
 		return nil, err
 	}
+	if err := c.authorize(auth.Describe, auth.Group(in.Group)); err != nil { // a preview shows its offsets
+		return nil, err
+	}
 	adm, err := c.d.kafka.admin()
 	if err != nil {
 		return nil, err

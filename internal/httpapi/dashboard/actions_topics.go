@@ -136,6 +136,9 @@ func produce(ctx context.Context, c *call, in produceRequest) (any, error) {
 		}
 		r.Partition, more = *in.Partition, append(more, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
+	if err := c.d.charge(ctx, auth.ProducerByteRate, recordSize(r)); err != nil {
+		return nil, err
+	}
 	client, err := c.d.kafka.open(more...)
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
@@ -40,6 +41,8 @@ type Options struct {
 	Known guard.Hosts
 	// Gate authorizes the caller in a request's context. Default: security is off.
 	Gate *access.Gate
+	// Quotas limit the records that viewers read and write. Default: none.
+	Quotas *quota.Limiter
 	// Dial connects to the Kafka and HTTP ports of nodes, as this node. Default: TCP.
 	Dial dial.Func
 	// Connect returns a connection to this node's Kafka server on which a caller is logged in.

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/quota"
 )
 
 const (
@@ -120,8 +123,13 @@ func (d *Dashboard) shared(parse func(r *http.Request) (key string, q question, 
 			return
 		}
 		value, err := d.kafka.ask(r.Context(), key, q)
+		if tail, ok := value.(*Tail); ok && err == nil {
+			err = d.charge(r.Context(), auth.ConsumerByteRate, tail.bytes)
+		}
 		var unknown unknownError
 		switch {
+		case errors.Is(err, quota.ErrExceeded):
+			respond(w, nil, err)
 		case errors.As(err, &unknown):
 			refuse(w, http.StatusNotFound, err.Error(), "")
 		case err != nil:

@@ -65,3 +65,11 @@ func (size shownSize) record(r *kgo.Record) Record {
 	}
 	return s
 }
+
+func recordSize(r *kgo.Record) int {
+	size := len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += len(h.Key) + len(h.Value)
+	}
+	return size
+}

@@ -34,6 +34,7 @@ type scan struct {
 	committed, follow bool
 	first, next, end  map[int32]int64
 	rounds            int
+	fetched           int // bytes in the last round
 }
 
 func (k *kafkaSide) openScan(ctx context.Context, in *searchRequest, from clientutil.Where) (*scan, error) {
@@ -97,6 +98,7 @@ func (s *scan) read(ctx context.Context, take func(*kgo.Record) bool) (err error
 	defer cancel()
 	asked, unread := make(map[int32][]kmsg.FetchRequestTopicPartition), s.unread()
 	s.rounds++
+	s.fetched = 0
 	for i := range unread { // another one is first each time, since a response holds only some
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.Partition = unread[(i+s.rounds)%len(unread)]
@@ -134,6 +136,7 @@ func (s *scan) fetch(ctx context.Context, leader int32, partitions []kmsg.FetchR
 	}
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
+			s.fetched += len(t.Partitions[i].RecordBatches)
 			if failed := s.unpack(ctx, &t.Partitions[i], take); failed != nil {
 				err = fmt.Errorf("partition %d at offset %d: %w", t.Partitions[i].Partition, s.next[t.Partitions[i].Partition], failed)
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/record"
 )
@@ -143,13 +144,14 @@ func (s *search) run(ctx context.Context, d *Dashboard) (string, error) {
 		}
 		before, _ := s.scan.position()
 		found, err := s.round(ctx, d)
+		throttled := errors.Is(err, quota.ErrExceeded)
 		for i := range found {
 			if err := s.send(SearchEvent{Record: &found[i]}); err != nil {
 				return "", err
 			}
 		}
 		after, _ := s.scan.position()
-		if after > before || s.Follow && err == nil {
+		if after > before || throttled || s.Follow && err == nil {
 			moved = time.Now()
 		} else if time.Since(moved) > stalledAfter || errors.Is(err, record.ErrTooLarge) || errors.As(err, new(unknownError)) {
 			return "", cmp.Or(err, errors.New("some partitions can't be read now"))
@@ -182,6 +184,10 @@ func (s *search) round(ctx context.Context, d *Dashboard) (found []Record, err e
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+	account := d.account(ctx, auth.ConsumerByteRate)
+	if account.Charge(0) > 0 {
+		return nil, quota.ErrExceeded
+	}
 	room := s.Limit
 	if !s.Follow {
 		room -= s.matches
@@ -203,6 +209,7 @@ func (s *search) round(ctx context.Context, d *Dashboard) (found []Record, err e
 		s.state.Bytes += int64(len(r.Key) + len(r.Value))
 		return true
 	})
+	account.Charge(float64(s.scan.fetched))
 	s.matches += len(found)
 	return found, err
 }

@@ -36,6 +36,8 @@ type Tail struct {
 	At      int64    `json:"at"`
 	Records []Record `json:"records"`
 	Cut     string   `json:"cut,omitempty"` // what is left out
+
+	bytes int // read to find them
 }
 
 // stretch is the part of a partition that is read next.
@@ -54,7 +56,6 @@ type tailing struct {
 	count    int
 	level    kgo.IsolationLevel
 	found    *Tail
-	bytes    int
 	unpacker boundedUnpacker
 }
 
@@ -146,13 +147,13 @@ func (t *tailing) read(ctx context.Context, stretches map[int32]*stretch) error 
 		return fmt.Errorf("make a Kafka client: %w", err)
 	}
 	defer client.Close()
-	for len(next) > 0 && t.bytes < maxTailBytes && ctx.Err() == nil && !t.unpacker.refused.Load() {
+	for len(next) > 0 && t.found.bytes < maxTailBytes && ctx.Err() == nil && !t.unpacker.refused.Load() {
 		short, cancel := context.WithTimeout(ctx, silence)
 		fetches := client.PollRecords(short, maxTail)
 		silent := short.Err() != nil && fetches.NumRecords() == 0
 		cancel()
 		fetches.EachRecord(func(r *kgo.Record) {
-			t.bytes += len(r.Key) + len(r.Value)
+			t.found.bytes += recordSize(r)
 			if _, wanted := next[r.Partition]; wanted {
 				next[r.Partition] = r.Offset + 1
 				t.add(stretches[r.Partition], r)

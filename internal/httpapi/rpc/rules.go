@@ -11,6 +11,7 @@ import (
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	procedure "github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 // Every procedure is authorized by its rule before its handler runs. The handler may then use
@@ -88,11 +89,22 @@ func (g *Gateway) authorize(ctx context.Context, name string, msg any) error {
 	}
 	caller := auth.CallerOf(ctx)
 	topic, group := named(msg)
-	if m, ok := msg.(*v1.ConsumeRequest); ok && m.GetPosition().GetGroup().GetAutoCommit() {
-		r.group = auth.Read
+	switch m := msg.(type) {
+	case *v1.ConsumeRequest:
+		if m.GetPosition().GetGroup().GetAutoCommit() {
+			r.group = auth.Read
+		}
+	case *v1.AlterTopicConfigRequest:
+		if _, movesReplicas := m.GetSet()[config.ReplicationFactor]; movesReplicas {
+			r.cluster = auth.Alter
+		}
+	case *v1.DeleteTopicRequest:
+		return g.gate.AuthorizeTopicDeletion(&caller, name, topic)
 	}
 	if r.cluster != 0 {
-		return g.gate.Authorize(&caller, name, r.cluster, auth.Cluster())
+		if err := g.gate.Authorize(&caller, name, r.cluster, auth.Cluster()); err != nil {
+			return err
+		}
 	}
 	if r.group != 0 && group != nil {
 		if err := g.gate.Authorize(&caller, name, r.group, auth.Group(*group)); err != nil {
@@ -120,6 +132,9 @@ func (g *Gateway) guarded(ctx context.Context, req connect.AnyRequest, next conn
 		return nil, err
 	}
 	resp, err := next(ctx, req)
+	if commit, ok := req.Any().(*v1.CommitOffsetsRequest); ok && err == nil {
+		g.gate.ChangedRoutinely(new(auth.CallerOf(ctx)), name, auth.Group(commit.Group))
+	}
 	if dry, ok := req.Any().(interface{ GetValidateOnly() bool }); rules[name].changes && !(ok && dry.GetValidateOnly()) {
 		resource, detail := auth.Cluster(), ""
 		if topic, group := named(req.Any()); group != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/tracing"
@@ -38,6 +39,8 @@ type Options struct {
 	// Authenticator logs clients in; nil: all are anonymous. Nodes are told who each client is
 	// wherever Dial connects with TLS.
 	Authenticator access.Authenticator
+	// Quotas limit new connections; nil: none. With Relay the nodes do that.
+	Quotas *quota.Limiter
 	// HTTPAddr is as in kafka.Options.
 	HTTPAddr string
 	// Relay has the nodes log clients in, for a gateway that has no Authenticator of its own.
@@ -92,7 +95,7 @@ func New(opts Options) (*Gateway, error) {
 		g.opts.Authenticator = relay{g}
 	}
 	g.server, err = kafka.New(kafka.Options{
-		Authenticator: g.opts.Authenticator, HTTPAddr: opts.HTTPAddr,
+		Authenticator: g.opts.Authenticator, Quotas: opts.Quotas, HTTPAddr: opts.HTTPAddr,
 		Listeners: opts.Listeners, Forward: g, Logger: opts.Logger, Limits: opts.Limits,
 		Registerer: opts.Registerer, MetricPrefix: "raftsman_kafka_gateway_",
 	})

@@ -46,7 +46,7 @@ func (l *auditLog) await(t *testing.T, user string, fields ...string) {
 			mustSucceed(t, json.Unmarshal([]byte(text), &line))
 			matches := line["host"] == "127.0.0.1" && line["time"] != nil
 			for i := 0; i < len(fields); i += 2 {
-				matches = matches && line[fields[i]] == fields[i+1]
+				matches = matches && fmt.Sprint(line[fields[i]]) == fields[i+1]
 			}
 			if matches {
 				return true

@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"crypto/tls"
 	"io"
 	"net/http"
 	"os"
@@ -12,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
@@ -156,6 +159,39 @@ func testDeletedUser(t *testing.T, s *secured) {
 	for i, addr := range s.streamAddrs() {
 		wantEnd(t, streams[i], secret, http.StatusUnauthorized)
 		s.wantStatus(t, "", addr, fetchOrders(basic(user, userPassword)), http.StatusUnauthorized)
+	}
+}
+
+func testRecreatedUser(t *testing.T, s *secured) {
+	user := s.userWith(t, onTopic(opRead))
+	s.setPassword(t, user, 1)
+	login := passwordMechanisms(user, userPassword)[0]
+	var quiet []*wire
+	for _, d := range s.kafkaDoors {
+		unused, used := s.loggedIn(t, d.addrs[0], login), s.loggedIn(t, d.addrs[0], login)
+		s.setPassword(t, user, 1) // a new password ends no login
+		used.wantRightsOfReader(t, d.name)
+		quiet = append(quiet, unused, used)
+	}
+	deletion := &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: user, Mechanism: 1}}}
+	s.change(t, deletion, new(kmsg.DescribeUserSCRAMCredentialsRequest))
+	s.setPassword(t, user, 1)
+	for _, w := range quiet {
+		w.wantClosed(t, metadataOf(ordersTopic))
+	}
+}
+
+// The node closes the connection without waiting for a request.
+func testDeniedGateway(t *testing.T, s *secured) {
+	pair, cfg := s.keyPair(t, pki.Identity{Role: auth.Gateway, Name: "stolen"}), s.tlsOf(t, "")
+	cert, err := tls.X509KeyPair(pair, pair)
+	mustSucceed(t, err)
+	cfg.Certificates = []tls.Certificate{cert}
+	w := dialWire(t, s.Brokers()[0], cfg, nil)
+	wantErrors(t, "before", w.ask(t, metadataOf(ordersTopic)))
+	mustSucceed(t, os.WriteFile(filepath.Join(s.Member(1).cfg.DataDir, "security", "deny"), []byte("Gateway:stolen"), 0o600))
+	if _, err := w.frame(); err == nil || os.IsTimeout(err) {
+		t.Errorf("the connection stays open: %v", err)
 	}
 }
 
