@@ -14,6 +14,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"go.etcd.io/etcd/server/v3/embed"
 )
 
@@ -482,6 +484,9 @@ func (m *Membership) whyStopped(ctx context.Context, cli *clientv3.Client) error
 			return m.leave()
 		}
 		return fmt.Errorf("this node's etcd member, %s, was removed: remove %s and start the node again, without it or as a new one", r.Member, m.dir.etcd())
+	}
+	if status.Code(err) == codes.PermissionDenied {
+		return fmt.Errorf("this node is in the other nodes' deny files, and its etcd member has stopped: to readmit it, remove those lines and %s", m.dir.etcd())
 	}
 	return fmt.Errorf("this node's etcd member, %s, has stopped: see the log before this", r.Member)
 }
