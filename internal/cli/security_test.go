@@ -29,6 +29,7 @@ var securedCases = []commandCase{
 	{path: "security status", json: "-o json", fails: "--profile-file {out}/none.yaml"},
 	{path: "security join-token", json: "-o json", fails: "--ttl 0s"},
 	{path: "security certificate", json: "bob --dir {out}/bob -o json", fails: "edge --gateway --dir {out}/edge"},
+	{path: "security client-settings", json: "--dir {out}/admin -o json", fails: "-o table"},
 	{path: "security ca", why: "it prints PEM", fails: "--http {dead}"},
 	{path: "security rotate-ca", json: "-o json", fails: "--timeout 1s"},
 	{path: "security retire-ca", json: "-o json", fails: "--timeout 1s"},
@@ -144,6 +145,15 @@ func TestAccessFromTheCommandLine(t *testing.T) {
 	expect(0, "", "quota set --default-user --client-id etl --producer-byte-rate none -o json", `"limits": { "consumer_byte_rate": 1000 }`)
 
 	// A profile that would lose the cluster can't retire the CA that it depends on.
+	moved := filepath.Join(places["{out}"], "moved")
+	if err := os.Rename(filepath.Join(places["{out}"], "saver"), moved); err != nil {
+		t.Fatal(err)
+	}
+	expect(0, "", "security client-settings --dir {out}/moved --profile-file {out}/moved/profile.yaml", "wrote")
+	if text, err := os.ReadFile(filepath.Join(moved, "librdkafka.conf")); err != nil || !strings.Contains(string(text), filepath.Join(moved, "ca.pem")) {
+		t.Errorf("the moved settings: %s, %v", text, err)
+	}
+
 	expect(0, "", "user create ops --client-dir {out}/ops", "created")
 	expect(0, "", "security rotate-ca", "previous CA is still trusted")
 	expect(0, "", "acl create --allow User:ops --cluster --operation describe", "allow")

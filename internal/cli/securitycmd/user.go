@@ -8,8 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -21,7 +19,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
-	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/profile"
 	"github.com/raftsman/raftsman/internal/textio"
 )
@@ -143,34 +140,6 @@ func choosePassword(stdin io.Reader, fromStdin, mayGenerate bool) (string, error
 		return "", errors.New("give --password-stdin, or --client-dir for a random password")
 	}
 	return cmdutil.ReadPassword(stdin)
-}
-
-// writeClientDir writes settings with the addresses of the command's own profile. ca is in PEM;
-// if it is empty, that profile's is copied.
-func writeClientDir(cmd *cobra.Command, dir, ca string, credentials func(*profile.Profile)) error {
-	own, err := cmdutil.Profile(cmd.Context())
-	if err != nil {
-		return err
-	}
-	if dir, err = filepath.Abs(dir); err != nil {
-		return err
-	}
-	if ca == "" {
-		text, err := os.ReadFile(own.CA)
-		if err != nil {
-			return exitcode.Invalid(errors.New("--client-dir needs a profile with the cluster's CA: give --profile-file"))
-		}
-		ca = string(text)
-	}
-	p := profile.Profile{Brokers: own.Brokers, HTTP: own.HTTP, CA: filepath.Join(dir, profile.CAFile)}
-	credentials(&p)
-	if old, err := profile.Read(filepath.Join(dir, profile.FileName)); err == nil && old.User != p.User {
-		return exitcode.Invalid(fmt.Errorf("%s has the settings of another user: choose another directory", dir))
-	}
-	if err := pki.WriteFile(p.CA, []byte(ca)); err != nil {
-		return err
-	}
-	return p.WriteDir(dir)
 }
 
 func newUserList() *cobra.Command {
