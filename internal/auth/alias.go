@@ -1,33 +1,12 @@
 package auth
 
-import "encoding/json"
-
-// callerJSON keeps a Caller's alias in "principal", where nodes of release 0.2.0 expect that spelling.
-type callerJSON struct {
-	callerFields
-	KafkaPrincipal string `json:"kafka_principal,omitempty"`
-}
-
-// callerFields is Caller without its methods.
-type callerFields Caller
-
-// MarshalJSON implements json.Marshaler.
-func (c Caller) MarshalJSON() ([]byte, error) {
-	j := callerJSON{callerFields: callerFields(c)}
+// Swapped returns the caller with Principal and Alias exchanged, if it has both. A caller is passed
+// to another node in this form, because release 0.2.0 reads only Principal and needs its own spelling.
+func (c Caller) Swapped() Caller {
 	if c.Alias != "" {
-		j.Principal, j.KafkaPrincipal = c.Alias, c.Principal
+		c.Principal, c.Alias = c.Alias, c.Principal
 	}
-	return json.Marshal(j)
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (c *Caller) UnmarshalJSON(text []byte) error {
-	var j callerJSON
-	err := json.Unmarshal(text, &j)
-	if *c = Caller(j.callerFields); j.KafkaPrincipal != "" {
-		c.Principal, c.Alias = j.KafkaPrincipal, j.Principal
-	}
-	return err
+	return c
 }
 
 // Is reports whether a principal names the caller, in either spelling.

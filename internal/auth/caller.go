@@ -42,7 +42,7 @@ type Caller struct {
 	Role      Role       `json:"-"`
 	// Alias is Principal as release 0.2.0 spells it, for a certificate whose two spellings differ.
 	// ACLs, superusers, quotas and the deny file match either.
-	Alias string `json:"-"`
+	Alias string `json:"alias,omitempty"`
 
 	// Incarnation is User.Incarnation at a login with a password, and Since is when a SASL login began,
 	// in Unix milliseconds. Both are 0 if the caller has passed a node or a gateway of 0.2.0.

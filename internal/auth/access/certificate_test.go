@@ -4,7 +4,9 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
+	"encoding/base64"
 	"errors"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -32,7 +34,9 @@ func TestBothSpellingsOfASubjectMatch(t *testing.T) {
 		r.policy = auth.NewPolicy(nil, []auth.ACL{acl(auth.Allow, one, "*"), acl(auth.Deny, other, "payroll")},
 			map[auth.Entity]auth.Limits{{User: auth.Named(strings.TrimPrefix(one, auth.UserPrefix))}: {auth.ProducerByteRate: 5}})
 		direct, err := r.Implicit(t.Context(), twoSpellings(t))
-		forwarded := jsonOf(t, direct)
+		header := http.Header{}
+		PassCaller(auth.WithCaller(t.Context(), direct), header)
+		forwarded, _ := base64.StdEncoding.DecodeString(header.Get(HeaderCaller))
 		if err != nil || !strings.Contains(string(forwarded), `"principal":"`+legacySpelling) {
 			t.Fatalf("a node of 0.2.0 would get %s, %v", forwarded, err)
 		}

@@ -88,6 +88,7 @@ func (g *Gate) asserted(text []byte) (c auth.Caller, err error) {
 	if json.Unmarshal(text, &c) != nil || !strings.HasPrefix(c.Principal, auth.UserPrefix) {
 		return c, &LoginError{"the gateway named no user"}
 	}
+	c = c.Swapped() // undoes the sender's swap
 	return c, g.Check(&c)
 }
 

@@ -107,7 +107,9 @@ func (h HTTP) Admit(r *http.Request, route string, need Need) (auth.Caller, erro
 }
 
 // PassCaller makes a request to another node that of the caller in ctx.
-func PassCaller(ctx context.Context, h http.Header) { setJSON(h, HeaderCaller, auth.CallerOf(ctx)) }
+func PassCaller(ctx context.Context, h http.Header) {
+	setJSON(h, HeaderCaller, auth.CallerOf(ctx).Swapped())
+}
 
 // PassOrigin makes out, a gateway's request to a node, that of the client who sent in.
 func PassOrigin(in *http.Request, out http.Header, anonymous bool) {

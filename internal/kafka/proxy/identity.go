@@ -35,7 +35,7 @@ func (l *link) connect(ctx context.Context) (net.Conn, error) {
 	caller := *l.client.Caller()
 	caller.Expires = time.Time{}
 	if err = beginSASL(ctx, nc, access.Assert); err == nil {
-		_, err = sendSASL(ctx, nc, caller)
+		_, err = sendSASL(ctx, nc, caller.Swapped())
 	}
 	if err == nil {
 		return nc, nil
