@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode/utf8"
 )
 
 // attributeSET is one part of a distinguished name. encoding/asn1 needs the suffix SET.
@@ -60,21 +59,26 @@ func (a attribute) String() string {
 	case !slices.Contains(textTags, int(a.Value.FullBytes[0])):
 		return fmt.Sprintf("%s=#%x", keyword, a.Value.FullBytes)
 	}
-	return keyword + "=" + escapeValue(decodeUTF8(a.Value.Bytes)) // Java 17 reads every string type as UTF-8
+	return keyword + "=" + escapeValue(decodeText(a.Value))
 }
 
-// decodeUTF8 replaces each invalid byte or incomplete sequence by one U+FFFD.
-func decodeUTF8(data []byte) string {
-	var text strings.Builder
-	for len(data) > 0 {
-		r, size := utf8.DecodeRune(data)
-		for size < len(data) && !utf8.FullRune(data[:size+1]) {
-			size++
+// decodeText reads a string in the encoding of its type. Java 17 reads every type as UTF-8, which gives
+// different subjects the same principal.
+func decodeText(value asn1.RawValue) string {
+	var runes []rune
+	switch value.Tag {
+	case asn1.TagBMPString:
+		for rest := value.Bytes; len(rest) >= 2; rest = rest[2:] {
+			runes = append(runes, rune(rest[0])<<8|rune(rest[1]))
 		}
-		text.WriteRune(r)
-		data = data[size:]
+	case asn1.TagT61String, asn1.TagGeneralString: // Latin-1 in practice
+		for _, b := range value.Bytes {
+			runes = append(runes, rune(b))
+		}
+	default:
+		return string(value.Bytes)
 	}
-	return text.String()
+	return string(runes)
 }
 
 func escapeValue(value string) string {

@@ -5,6 +5,7 @@ package audit
 import (
 	"io"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -64,9 +65,10 @@ type Log struct {
 	log *slog.Logger
 
 	// Changes have a queue of their own, so that a flood of failed logins can't displace them.
-	changes, others chan line
-	dropped         atomic.Int64
-	unwritten       []byte // the rest of a line whose write has failed; belongs to Run
+	// Those of groups have another one, because they come from a coordinator, which must not wait.
+	changes, ofGroups, others chan line
+	dropped                   atomic.Int64
+	unwritten                 []byte // the rest of a line whose write has failed; belongs to Run
 
 	mu                sync.Mutex
 	repeats           map[Event]int
@@ -76,10 +78,14 @@ type Log struct {
 
 // New returns a log that writes once Run is called.
 func New(out io.Writer, now func() time.Time, log *slog.Logger) *Log {
-	return &Log{out: out, now: now, log: log, changes: make(chan line, queueSize), others: make(chan line, queueSize), repeats: make(map[Event]int)}
+	return &Log{
+		out: out, now: now, log: log, repeats: make(map[Event]int),
+		changes: make(chan line, queueSize), ofGroups: make(chan line, 4*queueSize), others: make(chan line, queueSize),
+	}
 }
 
-// Record queues an event. A change waits for room in its queue, unless the log is unwritable.
+// Record queues an event. A change waits for room in its queue, unless the log is unwritable or the
+// change is a group's.
 func (l *Log) Record(e Event) {
 	if l == nil {
 		return
@@ -87,9 +93,12 @@ func (l *Log) Record(e Event) {
 	e.Principal, e.Resource, e.Error = cut(e.Principal, maxField), cut(e.Resource, maxField), cut(e.Error, maxField)
 	e.Detail = cut(e.Detail, 8*maxField)
 	one := line{Time: l.now().UTC(), Event: e}
-	if e.Kind == Change && !e.Routine {
+	switch change := e.Kind == Change && !e.Routine; {
+	case change && strings.HasPrefix(e.Resource, "group:"):
+		l.offer(l.ofGroups, one)
+	case change:
 		l.queueChange(one)
-	} else if !l.repeated(e) {
+	case !l.repeated(e):
 		l.offer(l.others, one)
 	}
 }

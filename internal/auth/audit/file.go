@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -19,6 +20,8 @@ const (
 	oldFiles = 4
 	// archiveSuffix is added to the log's name for the file that keeps the changes of deleted files.
 	archiveSuffix = ".changes"
+	// applicationSuffix is the same for the changes that an ordinary application may make without limit.
+	applicationSuffix = ".application-changes"
 	// rotatedAt is the time in the name that lumberjack gives a rotated file.
 	rotatedAt = "2006-01-02T15-04-05.000"
 )
@@ -26,15 +29,16 @@ const (
 // file is a log that is rotated by size. Before an old file is deleted, its successful changes
 // move to an archive, where only other changes can displace them.
 type file struct {
-	current, archive lumberjack.Logger
-	unusable         error // why current could not be opened
+	current, archive, applications lumberjack.Logger
+	unusable                       error // why current could not be opened
 }
 
 // File returns a destination for New that is rotated by size. Only its owner can read it.
 func File(name string) io.WriteCloser {
 	return &file{
-		current: lumberjack.Logger{Filename: name, MaxSize: fileMiB},
-		archive: lumberjack.Logger{Filename: name + archiveSuffix, MaxSize: fileMiB, MaxBackups: oldFiles},
+		current:      lumberjack.Logger{Filename: name, MaxSize: fileMiB},
+		archive:      lumberjack.Logger{Filename: name + archiveSuffix, MaxSize: fileMiB, MaxBackups: oldFiles},
+		applications: lumberjack.Logger{Filename: name + applicationSuffix, MaxSize: fileMiB, MaxBackups: oldFiles},
 	}
 }
 
@@ -71,6 +75,12 @@ func (f *file) reopen() error {
 		if err := f.current.Close(); err != nil {
 			return err
 		}
+		// lumberjack would rename a file that it cannot open, at each attempt.
+		if probe, err := os.OpenFile(f.current.Filename, os.O_WRONLY|os.O_APPEND, 0); err == nil {
+			_ = probe.Close() // nothing was written
+		} else if !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
 	case info.IsDir(): // lumberjack would rename it
 		return fmt.Errorf("%s is a directory", f.current.Filename)
 	}
@@ -94,37 +104,53 @@ func (f *file) rotated() (names []string) {
 
 // archiveChanges returns once a file's successful changes are durable in the archive.
 func (f *file) archiveChanges(name string) error {
-	changes, err := readChanges(name)
-	if err != nil || len(changes) == 0 {
+	changes, ofApplications, err := readChanges(name)
+	if err == nil {
+		err = appendDurably(&f.applications, ofApplications)
+	}
+	if err != nil {
 		return err
 	}
-	n, err := f.archive.Write(changes)
-	if err = errors.Join(err, f.archive.Close()); err != nil {
-		if info, statErr := os.Stat(f.archive.Filename); statErr == nil && n > 0 { // the next attempt writes all again
-			err = errors.Join(err, os.Truncate(f.archive.Filename, info.Size()-int64(n)))
+	return appendDurably(&f.archive, changes)
+}
+
+func appendDurably(archive *lumberjack.Logger, changes []byte) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	n, err := archive.Write(changes)
+	if err = errors.Join(err, archive.Close()); err != nil {
+		if info, statErr := os.Stat(archive.Filename); statErr == nil && n > 0 { // the next attempt writes all again
+			err = errors.Join(err, os.Truncate(archive.Filename, info.Size()-int64(n)))
 		}
 		return err
 	}
-	written, err := os.OpenFile(f.archive.Filename, os.O_WRONLY, 0)
+	written, err := os.OpenFile(archive.Filename, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
 	return errors.Join(written.Sync(), written.Close())
 }
 
+var byApplication = regexp.MustCompile(`"resource":"(group|transactional-id):|"request":"DeleteRecords"`)
+
 // readChanges needs no JSON decoder: quotes in values are escaped, so no value can imitate a field.
-func readChanges(name string) (changes []byte, err error) {
+func readChanges(name string) (changes, ofApplications []byte, err error) {
 	in, err := os.Open(name)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer in.Close()
 	lines := bufio.NewScanner(in)
 	lines.Buffer(make([]byte, 64<<10), fileMiB<<20)
 	for lines.Scan() {
 		if text := lines.Bytes(); bytes.Contains(text, []byte(`"event":"change","result":"ok"`)) && !bytes.Contains(text, []byte(`"routine":true`)) {
-			changes = append(append(changes, text...), '\n')
+			into := &changes
+			if byApplication.Match(text) {
+				into = &ofApplications
+			}
+			*into = append(append(*into, text...), '\n')
 		}
 	}
-	return changes, lines.Err()
+	return changes, ofApplications, lines.Err()
 }

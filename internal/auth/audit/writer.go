@@ -36,12 +36,14 @@ func (l *Log) Run(ctx context.Context) {
 	defer window.Stop()
 	defer retry.Stop()
 	for l.retry(); ctx.Err() == nil; {
-		changes, others, summary := l.changes, l.others, window.C
+		changes, ofGroups, others, summary := l.changes, l.ofGroups, l.others, window.C
 		if len(l.unwritten) > 0 {
-			changes, others, summary = nil, nil, nil
+			changes, ofGroups, others, summary = nil, nil, nil, nil
 		}
 		select {
 		case one := <-changes:
+			l.write(one)
+		case one := <-ofGroups:
 			l.write(one)
 		case one := <-others:
 			l.write(one)
@@ -53,7 +55,7 @@ func (l *Log) Run(ctx context.Context) {
 		}
 	}
 	l.retry()
-	for _, queue := range []chan line{l.changes, l.others} {
+	for _, queue := range []chan line{l.changes, l.ofGroups, l.others} {
 		for len(queue) > 0 {
 			l.write(<-queue)
 		}

@@ -262,6 +262,9 @@ func checkAudience(claims jwt.MapClaims, list string) error {
 	if slices.Contains(named, list) { // a single audience may contain commas
 		return nil
 	}
+	if strings.Contains(list, "=") { // a distinguished name or a URL's query, whose parts are no audiences
+		return jwt.ErrTokenInvalidAudience
+	}
 	for audience := range strings.SplitSeq(list, ",") {
 		if audience = strings.TrimSpace(audience); audience != "" && slices.Contains(named, audience) {
 			return nil

@@ -57,7 +57,7 @@ client settings, or added nodes.`,
 			if err := refuseOtherUser(dir, p); err != nil {
 				return err
 			}
-			addOtherNodes(cmd, &p)
+			p.Brokers, p.HTTP = extended(p.Brokers, otherBrokers(cmd)), extended(p.HTTP, otherHTTP(cmd, p.HTTP))
 			if err := p.WriteDir(dir); err != nil {
 				return err
 			}
@@ -78,12 +78,7 @@ func refuseOtherUser(dir string, p profile.Profile) error {
 	return nil
 }
 
-// addOtherNodes extends a profile's addresses, so that it works while a node is down. Without a response
-// from the cluster they stay as they are, which still works.
-func addOtherNodes(cmd *cobra.Command, p *profile.Profile) {
-	p.Brokers, p.HTTP = extended(p.Brokers, otherBrokers(cmd)), extended(p.HTTP, otherHTTP(cmd, p.HTTP))
-}
-
+// extended adds addresses, so that settings work while a node is down.
 func extended(have, others []string) []string {
 	have = slices.Clone(have)
 	for _, addr := range others {
@@ -135,7 +130,7 @@ func otherHTTP(cmd *cobra.Command, own []string) (addrs []string) {
 	return addrs
 }
 
-// writeClientDir writes settings with the addresses of the command's own profile, and of other nodes. ca is in PEM;
+// writeClientDir writes settings with the addresses of the command's own profile, and of other brokers. ca is in PEM;
 // if it is empty, that profile's is copied.
 func writeClientDir(cmd *cobra.Command, dir, ca string, credentials func(*profile.Profile)) error {
 	own, err := cmdutil.Profile(cmd.Context())
@@ -157,7 +152,7 @@ func writeClientDir(cmd *cobra.Command, dir, ca string, credentials func(*profil
 	if err := refuseOtherUser(dir, p); err != nil {
 		return err
 	}
-	addOtherNodes(cmd, &p)
+	p.Brokers = extended(p.Brokers, otherBrokers(cmd)) // more HTTP addresses would change what healthcheck probes
 	if err := pki.WriteFile(p.CA, []byte(ca)); err != nil {
 		return err
 	}
