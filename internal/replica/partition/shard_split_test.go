@@ -439,3 +439,29 @@ func FuzzDecodeCopy(f *testing.F) {
 		}
 	})
 }
+
+// TestSnapshotWaitsForCopies: a late node's records outlast a snapshot of the source, also if it has only logged them.
+func TestSnapshotWaitsForCopies(t *testing.T) {
+	t.Parallel()
+	m := newSplitModel(t, 0, "")
+	late, source := m.nodes[2], m.sources[0]
+	late.logged[0], m.nodes = len(source.log), m.nodes[:2]
+	m.settle()
+	late.showLog(0)
+	dropped := late.sources[0].catchUp(m.nodes[0].sources[0])
+	for slot := range source.slots { // not the last, which the seal has added
+		if slices.Contains(dropped, identityOf(slot)) != (source.leavers[slot] != 0) {
+			t.Fatalf("the snapshot waits for %v, of %v", dropped, source.leavers)
+		}
+	}
+	late.keep(0, func(p Identity) bool { return slices.Contains(dropped, p) })
+	late.showLog(0)
+	if again := late.sources[0].catchUp(m.nodes[0].sources[0]); again != nil {
+		t.Errorf("the snapshot still waits for %v", again)
+	}
+	for _, p := range dropped {
+		if _, ok := late.earlier(p); !ok {
+			t.Errorf("there is no copy of %v", p)
+		}
+	}
+}
