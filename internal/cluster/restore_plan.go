@@ -25,6 +25,20 @@ type Snapshot struct {
 	items    map[string]item
 }
 
+// HTTPAddresses returns the addresses of the registered nodes.
+func (s Snapshot) HTTPAddresses() (addrs []string) {
+	for rel, it := range s.items {
+		if parseKey(rel).kind != kindNode {
+			continue
+		}
+		if n, err := decode(it.value, func(n *Node) error { return n.check(n.Node) }); err == nil {
+			addrs = append(addrs, n.HTTP)
+		}
+	}
+	slices.Sort(addrs)
+	return addrs
+}
+
 // Write is one key that a restore changes.
 type Write struct {
 	Key    string `json:"key"` // below the prefix

@@ -189,7 +189,7 @@ func loseEtcd(t *testing.T, backup, afresh bool) {
 	c.frozenButServing(ids, first, second)
 	c.toldOnce(marks)
 	t.Logf("longest time without an acknowledgement since: first %v, second %v", first.longestGap(at).Round(time.Millisecond), second.longestGap(at).Round(time.Millisecond))
-	c.restore(backup && afresh)
+	c.restore(backup && afresh, c.http...)
 
 	c.createWith("after", "--replication-factor", "3")
 	if c.topicExists("doomed") {
@@ -209,6 +209,31 @@ func loseEtcd(t *testing.T, backup, afresh bool) {
 		l.verify(t, c.kafka)
 	}
 	ids.verify()
+}
+
+// TestRestoreFindsUnlistedNode restores through a node whose view froze while its peer was stopped.
+func TestRestoreFindsUnlistedNode(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 2, sessionTTL(t))
+	c.awaitChanges()
+	c.createWith("both", "--replication-factor", "2")
+	sees := func(what string, ok func(clusterInfo) bool) {
+		waitFor(t, what, time.Minute, func() bool {
+			i, err := c.info(1)
+			return err == nil && ok(i)
+		})
+	}
+	c.node(2).signal(syscall.SIGTERM)
+	<-c.node(2).Done()
+	sees("node 1 to be alone", func(i clusterInfo) bool { return len(i.Nodes) == 1 })
+	c.etcdctl("del", "/raftsman/default/replica-ids")
+	sees("node 1 to freeze", func(i clusterInfo) bool { return i.Frozen != "" })
+	c.node(2).start()
+	waitFor(t, "node 2 to register", time.Minute, func() bool {
+		_, err := c.info(2)
+		return err == nil && c.etcdctl("get", "/raftsman/default/nodes/2") != ""
+	})
+	c.restore(false, c.http[0])
 }
 
 // awaitSavedTombstone waits until every node's copy of the metadata on disk has a deleted
@@ -298,9 +323,9 @@ func (c *cluster) topicExists(topic string) bool {
 }
 
 // restore mends the metadata; with one node stopped, whose directory speaks for it.
-func (c *cluster) restore(oneStopped bool) {
+func (c *cluster) restore(oneStopped bool, addrs ...string) {
 	c.t.Helper()
-	args := []string{"cluster", "restore-metadata", "--http", c.http[0]}
+	args := []string{"cluster", "restore-metadata", "--http", strings.Join(addrs, ",")}
 	if out, err := c.raftsman(args...); err == nil || !strings.Contains(out, "--yes") {
 		c.t.Errorf("it wrote without being asked to: %v\n%s", err, out)
 	}

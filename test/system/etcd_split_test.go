@@ -61,7 +61,7 @@ func TestEtcdSplit(t *testing.T) {
 	torn.kill()
 	x.endures(2 * x.ttl)
 	if !x.each(func(i clusterInfo) bool { return i.Frozen == "" }) {
-		x.restore(false)
+		x.restore(false, x.http...) // leases expire in either half, so a frozen view may lack any node
 	}
 	x.mended("after")
 	x.finish()

@@ -83,7 +83,7 @@ func TestEtcdSnapshot(t *testing.T) {
 	}
 	x.toldOnce(x.marks)
 
-	out, err := x.raftsman("cluster", "restore-metadata", "--http", x.http[0], "--yes")
+	out, err := x.raftsman("cluster", "restore-metadata", "--http", strings.Join(x.http, ","), "--yes")
 	if err != nil {
 		t.Fatalf("restore: %v\n%s", err, out)
 	}

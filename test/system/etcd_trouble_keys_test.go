@@ -160,7 +160,7 @@ func TestKeysDeletedByHand(t *testing.T) {
 	}
 	x.load.goesOn(t)
 
-	out, err := x.raftsman("cluster", "restore-metadata", "--http", x.http[0], "--yes")
+	out, err := x.raftsman("cluster", "restore-metadata", "--http", strings.Join(x.http, ","), "--yes")
 	if err != nil {
 		t.Fatalf("restore: %v\n%s", err, out)
 	}

@@ -116,7 +116,7 @@ func (f *restoreFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return fmt.Errorf("%w; etcd needs a quorum before its keys can be rewritten", err)
 	}
-	plan, err := cluster.PlanRestore(keys, now, found.evidence)
+	plan, err := f.plan(cmd.Context(), keys, now, found)
 	if err != nil {
 		return err
 	}

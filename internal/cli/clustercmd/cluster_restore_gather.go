@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,21 +21,18 @@ type gathered struct {
 	evidence    []cluster.Evidence
 	etcd        []string // endpoints that they use
 	unreachable []string
+	asked       map[string]bool // by address
 }
 
 // gather asks the nodes that were named, and those that these know of.
 func (f *restoreFlags) gather(cmd *cobra.Command) (*gathered, error) {
-	g := &gathered{}
-	spoke := map[int32]bool{}
+	g := &gathered{asked: map[string]bool{}}
 	for _, dir := range f.dataDirs {
 		e, err := node.ReadEvidence(vfs.OS, dir, f.cluster, f.etcd.Prefix)
 		if err != nil {
 			return nil, err
 		}
-		if !spoke[e.Node] {
-			spoke[e.Node] = true
-			g.evidence = append(g.evidence, e)
-		}
+		g.add(e)
 	}
 	var addrs []string
 	// With data directories all nodes may be stopped, and whoever is at the default address is a guess.
@@ -46,40 +44,50 @@ func (f *restoreFlags) gather(cmd *cobra.Command) (*gathered, error) {
 			return nil, err
 		}
 	}
-	asked := map[string]bool{}
-	for len(addrs) > 0 {
-		addr := addrs[0]
-		addrs = addrs[1:]
-		if asked[addr] {
-			continue
-		}
-		asked[addr] = true
-		e, more, err := f.ask(cmd.Context(), addr, g)
-		if err != nil {
-			g.unreachable = append(g.unreachable, fmt.Sprintf("%s: %v", addr, err))
-			continue
-		}
-		addrs = append(addrs, more...)
-		if spoke[e.Node] {
-			g.replace(e)
-			continue
-		}
-		spoke[e.Node] = true
-		g.evidence = append(g.evidence, e)
-	}
+	f.askAll(cmd.Context(), addrs, g)
 	if len(g.evidence) == 0 {
 		return nil, fmt.Errorf("no node responds: %s; name one with --http, or give data directories with --data-dir", strings.Join(g.unreachable, "; "))
 	}
 	return g, nil
 }
 
-// replace prefers what a running node says to what its directory says.
-func (g *gathered) replace(e cluster.Evidence) {
-	for i := range g.evidence {
-		if g.evidence[i].Node == e.Node && !g.evidence[i].Live {
-			g.evidence[i] = e
+// askAll asks the nodes at addrs and the nodes that they know, each address once.
+func (f *restoreFlags) askAll(ctx context.Context, addrs []string, g *gathered) {
+	for ; len(addrs) > 0; addrs = addrs[1:] {
+		addr := addrs[0]
+		if g.asked[addr] {
+			continue
 		}
+		g.asked[addr] = true
+		e, more, err := f.ask(ctx, addr, g)
+		if err != nil {
+			g.unreachable = append(g.unreachable, fmt.Sprintf("%s: %v", addr, err))
+			continue
+		}
+		addrs = append(addrs, more...)
+		g.add(e)
 	}
+}
+
+// add keeps one view for each node, and prefers a running node's to that of its directory.
+func (g *gathered) add(e cluster.Evidence) {
+	i := slices.IndexFunc(g.evidence, func(other cluster.Evidence) bool { return other.Node == e.Node })
+	if i < 0 {
+		g.evidence = append(g.evidence, e)
+	} else if e.Live && !g.evidence[i].Live {
+		g.evidence[i] = e
+	}
+}
+
+// plan plans the restore. A frozen view lacks the nodes that were not registered when it froze,
+// so plan looks for missing nodes among those that etcd lists now.
+func (f *restoreFlags) plan(ctx context.Context, keys cluster.Keys, now cluster.Snapshot, g *gathered) (*cluster.RestorePlan, error) {
+	plan, err := cluster.PlanRestore(keys, now, g.evidence)
+	if err != nil || len(plan.Missing) == 0 || plan.Foreign != "" {
+		return plan, err
+	}
+	f.askAll(ctx, now.HTTPAddresses(), g)
+	return cluster.PlanRestore(keys, now, g.evidence)
 }
 
 // ask reads a node's view, and where the others are.
