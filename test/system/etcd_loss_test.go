@@ -368,7 +368,7 @@ func (c *cluster) restore(oneStopped bool, addrs ...string) {
 	})
 	waitFor(c.t, "a controller", 30*time.Second, func() bool { return c.winnerOrNone() > 0 })
 	waitFor(c.t, "all nodes to be registered", 30*time.Second, func() bool {
-		return strings.Count(c.etcdctl("get", "--prefix", "--keys-only", "/raftsman/default/nodes/"), "/nodes/") == 3
+		return strings.Count(c.etcdctl("get", "--prefix", "--keys-only", "/raftsman/default/nodes/"), "/nodes/") == len(c.nodes)
 	})
 	c.awaitChanges()
 	if out, err := c.raftsman("cluster", "restore-metadata", "--http", c.http[0], "--yes"); err == nil || !strings.Contains(out, "there is nothing to restore") {
