@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -25,6 +26,8 @@ type CreateOptions struct {
 	// Topics are names or patterns (path.Match); none is all but the internal ones.
 	Topics   []string
 	NoGroups bool
+	// Security is the cluster's security state, or nil. It needs an Encrypted place.
+	Security json.RawMessage
 	// New begins another backup even if one was interrupted.
 	New bool
 	Work
@@ -40,6 +43,9 @@ type CreateOptions struct {
 // Create makes a backup, or goes on with one of the same topics that was interrupted.
 // What it returns is complete and durable; see Manifest.NotAtomic.
 func Create(ctx context.Context, place Place, client *kgo.Client, opts CreateOptions) (m Manifest, err error) {
+	if _, ok := place.(*encrypted); !ok && opts.Security != nil {
+		return m, errors.New("only an encrypted backup can have the security state")
+	}
 	opts.begin()
 	if opts.ObjectBytes == 0 {
 		opts.ObjectBytes = DefaultObjectBytes
@@ -81,7 +87,7 @@ func (c *creator) create(ctx context.Context) (m Manifest, err error) {
 	if err := c.partitions(ctx, &m); err != nil {
 		return m, err
 	}
-	m.Completed = c.opts.Now().UTC()
+	m.Completed, m.Security = c.opts.Now().UTC(), c.opts.Security
 	if err := c.conclude(ctx, &m); err != nil {
 		return m, err
 	}

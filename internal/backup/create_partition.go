@@ -181,6 +181,10 @@ func (w *partWriter) read(ctx context.Context, name string, from, next int64) (*
 		return nil, nil
 	}
 	data, err := w.place.Get(ctx, name, maxObject)
+	if errors.As(err, new(*DamageError)) {
+		delete(w.stored, name)
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}

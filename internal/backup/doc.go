@@ -15,6 +15,8 @@
 // An object holds Kafka record batches, back to back, as the cluster has them. The id
 // is the time at which the backup began, so that ids sort by age.
 //
+// Encrypted wraps a Place, so that the rest of the package sees this layout in plain text.
+//
 // # Consistency
 //
 // The offsets of groups are read first, then where each partition ends. A partition is

@@ -17,6 +17,8 @@ const (
 	// FormatTransactions is the version of manifests and plans that a binary must refuse unless it
 	// knows transactions.
 	FormatTransactions = 2
+	// FormatEncrypted is the version in the marker of an encrypted location. No manifest has it.
+	FormatEncrypted = 3
 
 	maxDocument   = 512 << 20 // bytes of a manifest, plan or part
 	maxPartitions = 100_000   // of a topic
@@ -42,6 +44,8 @@ type Manifest struct {
 	Atomicity *Atomicity `json:"atomicity,omitempty"`
 	Topics    []Topic    `json:"topics"`
 	Groups    []Group    `json:"groups"`
+	// Security is CreateOptions.Security. A plan does not have it.
+	Security json.RawMessage `json:"security,omitempty"`
 }
 
 // Topic is one of a backup.

@@ -25,6 +25,9 @@ type Listed struct {
 func List(ctx context.Context, place Place) (all []Listed, err error) {
 	found := make(map[string]*Listed)
 	err = place.List(ctx, "backups/", func(name string, _ int64) error {
+		if strings.HasPrefix(name, markerPrefix) || strings.HasSuffix(name, encryptedSuffix) {
+			return errNoKey
+		}
 		elements := strings.Split(name, "/")
 		if len(elements) != 3 || !validID(elements[1]) {
 			return nil

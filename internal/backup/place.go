@@ -67,6 +67,8 @@ func getNamed(ctx context.Context, p Place, name, want string, limit int64) ([]b
 		return nil, &DamageError{Object: name, Reason: "it is missing"}
 	case errors.Is(err, errTooLong):
 		return nil, &DamageError{Object: name, Reason: err.Error()}
+	case errors.As(err, new(*DamageError)):
+		return nil, err
 	case err != nil:
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}

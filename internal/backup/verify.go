@@ -90,7 +90,10 @@ func readObject(ctx context.Context, place Place, w *Work, part *Part, o Object)
 	name := objectName(part.TopicID, part.Partition, o)
 	data, err := place.Get(ctx, name, maxObject)
 	lost := &DamageError{Object: name, To: o.Bytes, Topic: part.Topic, Partition: part.Partition, First: o.First, Next: o.Next}
-	switch {
+	switch damage, damaged := errors.AsType[*DamageError](err); {
+	case damaged:
+		lost.Object, lost.To, lost.Reason = damage.Object, 0, damage.Reason
+		return nil, lost
 	case errors.Is(err, fs.ErrNotExist):
 		lost.Reason = "it is missing"
 		return nil, lost

@@ -33,6 +33,8 @@ var securedCases = []commandCase{
 	{path: "security ca", why: "it prints PEM", fails: "--http {dead}"},
 	{path: "security rotate-ca", json: "-o json", fails: "--timeout 1s"},
 	{path: "security retire-ca", json: "-o json", fails: "--timeout 1s"},
+	{path: "backup keygen", json: "{out}/new.key -o json", fails: "{out}/new.key"},
+	{path: "backup restore-security", json: "{out}/backup --key-file {out}/key --data-dir {out}/data -o json", fails: "{out}/backup --key-file {out}/key --data-dir {out}"},
 }
 
 // startSecured runs raftsman dev --secure with one node, and makes its profile that of all commands.
@@ -68,6 +70,11 @@ func startSecured(t *testing.T) {
 func TestSecuredCommands(t *testing.T) {
 	startSecured(t)
 	places := map[string]string{"{out}": t.TempDir(), "{dead}": clitest.DeadAddr(t)}
+	for _, line := range []string{"backup keygen {out}/key", "backup create {out}/backup --key-file {out}/key --security --no-groups"} {
+		if _, errs, code := new(commandCase).typed(t, places, line); code != 0 {
+			t.Fatalf("%s: %s", line, errs)
+		}
+	}
 	for _, tc := range securedCases {
 		t.Run(tc.path, func(t *testing.T) {
 			golden(t, filepath.Join("cli", strings.ReplaceAll(tc.path, " ", "-")), tc.try(t, places))

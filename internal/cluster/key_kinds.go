@@ -67,6 +67,7 @@ var keyKinds = []keySpec{
 
 	{"security", nil, restoreLastValid, viewField{putSecurity, func(d *draft, _ parsedKey) { d.next.Security = nil }}},
 	{"security-enforced", nil, restoreLastValid, valueField(func(v *View) **bool { return &v.enforced }, func(it item) (*bool, error) { return new(string(it.value) != "false"), nil })},
+	{keySecurityRestored, nil, restoreLastValid, valueField(func(v *View) **SecurityRestored { return &v.securityRestored }, decodeSecurityRestored)},
 	{kindUser, parseUser, restoreLastValid, mapField(func(v *View, k parsedKey) (*map[string]auth.User, string) { return &v.users, k.name }, loadUser).then(resetPolicy)},
 	{"acls/", parseAny, restoreLastValid, aclsField().then(resetPolicy)},
 	{"quotas/", parseEntity, restoreLastValid, mapField(func(v *View, k parsedKey) (*map[auth.Entity]auth.Limits, auth.Entity) { return &v.quotas, k.entity }, loadQuota).then(resetPolicy)},

@@ -37,6 +37,7 @@ func TestEveryKindOfKeyIsPutAndDeleted(t *testing.T) {
 		k.Op("o"):             `{"kind":"drain","node":1}`,
 		k.Security():          `{"by":1}`,
 		k.Enforced():          `true`,
+		keySecurityRestored:   `{"backup":"b","denied":["User:a"]}`,
 		k.User("a b"):         string(user),
 		k.ACL("a"):            `{"permission":"allow","principal":"User:a","operation":"all","resource_type":"cluster"}`,
 		"quotas/users/a":      `{"producer_byte_rate":1024}`,

@@ -50,8 +50,9 @@ type View struct {
 	pages map[pageKey]NodeStatus // that Status is made of (status.go)
 
 	// Security is nil until the cluster is secured.
-	Security *Security
-	enforced *bool // the key Keys.Enforced; nil if it is absent
+	Security         *Security
+	enforced         *bool // the key Keys.Enforced; nil if it is absent
+	securityRestored *SecurityRestored
 	// What Policy is made of.
 	users  map[string]auth.User
 	acls   map[string]auth.ACL // by id

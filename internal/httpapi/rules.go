@@ -78,6 +78,7 @@ var rules = map[string]rule{
 	"POST /security/enroll":       anybody, // with a join token, or a node's certificate
 	"POST /security/join-tokens":  certifies,
 	"POST /security/certificates": certifies,
+	"POST /security/export":       certifies,
 	"POST /security/rotate-ca":    certifies,
 	"POST /security/retire-ca":    certifies,
 }

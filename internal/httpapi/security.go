@@ -53,6 +53,7 @@ func security(mux routes, opts Options) {
 	postSecurity(mux, opts, enroll.PathCertificates, s.Issue)
 	postSecurity(mux, opts, enroll.PathRotate, s.Rotate)
 	postSecurity(mux, opts, enroll.PathRetire, s.Retire)
+	postSecurity(mux, opts, enroll.PathExport, s.Export)
 	mux.HandleFunc("POST "+enroll.PathEnroll, func(w http.ResponseWriter, r *http.Request) {
 		answer(w, r, opts, http.StatusOK, func(r *http.Request) (any, error) { return enrollNode(r, opts) })
 	})

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -95,7 +96,7 @@ const (
 
 func (c *Config) setSecurityDefaults() {
 	s, dir := &c.Security, enroll.DirOf(c.DataDir)
-	s.Enabled = s.Enabled || s.Cert != "" || c.DataDir != "" && dir.Secured()
+	s.Enabled = s.Enabled || s.Cert != "" || c.DataDir != "" && dir.RequiresSecurity()
 	or(&s.Principal, PrincipalDN)
 	or(&s.ClientDir, filepath.Join(c.DataDir, "client"))
 	or(&s.DenyFile, dir.Path("deny"))
@@ -195,4 +196,30 @@ func (c *Config) certificateHosts(more ...string) []string {
 	}
 	slices.Sort(hosts)
 	return slices.DeleteFunc(slices.Compact(hosts), func(host string) bool { return host == "" })
+}
+
+// accessFlags returns the settings that decide who is admitted and differ from their defaults, for
+// backups. It omits those that relax security while a cluster is being secured.
+func (c *Config) accessFlags() map[string]string {
+	s, flags := &c.Security, make(map[string]string)
+	for _, f := range []struct{ name, value, standard string }{
+		{"cluster", c.Cluster, "default"},
+		{"tls-hosts", strings.Join(s.Hosts, ","), ""},
+		{"tls-client-ca", s.ClientCA, ""},
+		{"tls-principal", s.Principal, PrincipalDN},
+		{"tls-principal-mapping-rules", s.PrincipalMappingRules, ""},
+		{"acl-allow-unnamed", strconv.FormatBool(s.ACLAllowUnnamed), "false"},
+		{"sasl-max-session", s.MaxSession.String(), "0s"},
+		{"oauth-jwks-url", withoutPassword(s.OAuth.JWKSURL), ""},
+		{"oauth-issuer", s.OAuth.Issuer, ""},
+		{"oauth-audience", s.OAuth.Audience, ""},
+		{"oauth-any-audience", strconv.FormatBool(s.OAuth.AnyAudience), "false"},
+		{"oauth-claim", s.OAuth.Claim, "sub"},
+		{"oauth-ca", s.OAuth.CA, ""},
+	} {
+		if f.value != "" && f.value != f.standard {
+			flags[f.name] = f.value
+		}
+	}
+	return flags
 }

@@ -119,6 +119,7 @@ func (n *Node) openSecurity(stop, ctx context.Context) (err error) {
 	_, httpAddr := n.advertisedAddrs()
 	opts := enroll.ServiceOptions{
 		Self: n.ID(), Store: n.store, ClientDir: s.ClientDir, Plaintext: s.AllowPlaintext, RebuildDelay: n.cfg.ReplicaRebuildDelay,
+		Gate: n.gate, SuperUsers: s.SuperUsers, Flags: n.cfg.accessFlags(),
 		Addresses: profile.Profile{Brokers: []string{n.kafkaLns[0].Advertised}, HTTP: []string{httpAddr}},
 	}
 	if s.EtcdUsesNodeCerts {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/textio"
 )
 
@@ -27,6 +28,34 @@ func (g *Gate) Bans(principal string) bool {
 	}
 	_, found := slices.BinarySearch(*g.denied.Load(), principal)
 	return found
+}
+
+// Denied returns the principals in the deny file, sorted. The slice must not be changed.
+func (g *Gate) Denied() []string { return *g.denied.Load() }
+
+// Ban adds principals to the deny file, and refuses them from now on.
+func (g *Gate) Ban(principals []string) error {
+	if len(principals) == 0 {
+		return nil
+	}
+	if err := AddToDenyFile(g.opts.DenyFile, principals); err != nil {
+		return fmt.Errorf("add %q to the deny file: %w", principals, err)
+	}
+	return g.readDenyFile()
+}
+
+// AddToDenyFile durably appends the principals that a deny file lacks.
+func AddToDenyFile(name string, principals []string) error {
+	text, err := os.ReadFile(name)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	present := parseDenyFile(text)
+	missing := slices.DeleteFunc(slices.Clone(principals), func(p string) bool { return slices.Contains(present, p) })
+	if len(missing) == 0 {
+		return nil
+	}
+	return pki.WriteFile(name, fmt.Appendln(textio.Lenient(text), strings.Join(missing, "\n")))
 }
 
 // bannedSinceLogin ends a login that made no request while its principal was in the deny file.

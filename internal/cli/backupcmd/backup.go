@@ -18,16 +18,20 @@ import (
 
 func NewBackup() *cobra.Command {
 	return cmdutil.Group("backup", "Back up and restore topics, configurations and group offsets",
-		newBackupCreate(), newBackupList(), newBackupVerify(), newBackupRestore())
+		newBackupCreate(), newBackupList(), newBackupVerify(), newBackupRestore(), newBackupRestoreSecurity(), newBackupKeygen())
 }
 
 const placeHelp = `PLACE is a directory, or s3://BUCKET/PREFIX. Credentials for S3 come from AWS_ACCESS_KEY_ID and
 AWS_SECRET_ACCESS_KEY, from the profile AWS_PROFILE in ~/.aws, or from the machine's role.`
 
 // placeFlags say how to reach a place.
-type placeFlags struct{ s3 backup.S3Options }
+type placeFlags struct {
+	s3      backup.S3Options
+	keyFile string
+}
 
 func (p *placeFlags) bind(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&p.keyFile, "key-file", "", "file with the age secret key of an encrypted location (raftsman backup keygen)")
 	cmd.Flags().StringVar(&p.s3.Endpoint, "s3-endpoint", "", "http://HOST:PORT or https://HOST of an S3-compatible store (default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, the profile's, else Amazon's)")
 	cmd.Flags().StringVar(&p.s3.Region, "s3-region", "", "region of the bucket, where the store needs it (default: AWS_REGION, AWS_DEFAULT_REGION, the profile's)")
 }
@@ -40,7 +44,15 @@ func (p *placeFlags) open(cmd *cobra.Command, where string) (backup.Place, error
 	if endpoint := backup.Endpoint(place); endpoint != "" {
 		fmt.Fprintln(cmd.ErrOrStderr(), "S3 endpoint:", endpoint)
 	}
-	return place, nil
+	if !cmd.Flags().Changed("key-file") { // an empty value must not turn encryption off
+		return place, nil
+	}
+	keys, err := readKeyFile(p.keyFile)
+	if err != nil {
+		return nil, exitcode.Invalid(err)
+	}
+	place, err = backup.Encrypted(cmd.Context(), place, keys)
+	return place, damaged(err)
 }
 
 // workFlags say how much is done at a time, and show how far it is.

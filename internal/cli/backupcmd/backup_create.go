@@ -15,11 +15,12 @@ import (
 
 func newBackupCreate() *cobra.Command {
 	var (
-		kafka cmdutil.KafkaFlags
-		place placeFlags
-		work  workFlags
-		opts  backup.CreateOptions
-		form  output.Format
+		kafka    cmdutil.KafkaFlags
+		security bool
+		place    placeFlags
+		work     workFlags
+		opts     backup.CreateOptions
+		form     output.Format
 	)
 	cmd := &cobra.Command{
 		Use:   "create PLACE [TOPIC...]",
@@ -47,6 +48,9 @@ docs/operations/backup.md`,
 			if opts.ObjectBytes < backup.MinObjectBytes || opts.ObjectBytes > backup.MaxObjectBytes {
 				return exitcode.Invalid(fmt.Errorf("--object-bytes is %d: it must be from %d to %d", opts.ObjectBytes, backup.MinObjectBytes, backup.MaxObjectBytes))
 			}
+			if security && place.keyFile == "" {
+				return exitcode.Invalid(errors.New("--security needs --key-file: only an encrypted backup can have users and the CA's key"))
+			}
 			to, err := place.open(cmd, args[0])
 			if err != nil {
 				return err
@@ -60,6 +64,11 @@ docs/operations/backup.md`,
 				return err
 			}
 			defer client.Close()
+			if security {
+				if opts.Security, err = exportSecurity(cmd, client, w.Note); err != nil {
+					return err
+				}
+			}
 			opts.Topics, opts.Work = args[1:], w
 			m, err := backup.Create(cmd.Context(), to, client, opts)
 			end()
@@ -90,6 +99,7 @@ docs/operations/backup.md`,
 	cmd.Flags().BoolVar(&opts.New, "new", false, "start a new backup, even if one was interrupted")
 	cmd.Flags().IntVar(&opts.ObjectBytes, "object-bytes", backup.DefaultObjectBytes, "approximate size of a backup object, in bytes")
 	flagvalue.Sizes(cmd.Flags(), "object-bytes")
+	cmd.Flags().BoolVar(&security, "security", false, "also back up users, ACLs, quotas, deny files and the CA; needs --key-file and a superuser")
 	kafka.Bind(cmd)
 	place.bind(cmd)
 	work.bind(cmd)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,13 +29,14 @@ type backupRow struct {
 	Missing    []backup.Missing  `json:"missing,omitempty"`  // they had no leader
 	Atomicity  *backup.Atomicity `json:"atomicity,omitempty"`
 	Groups     int               `json:"groups"`
+	Security   bool              `json:"security,omitempty"` // it has the security state
 	Batches    int64             `json:"batches"`
 	Bytes      int64             `json:"bytes"`
 	Error      string            `json:"error,omitempty"`
 }
 
 func rowOf(m backup.Manifest) backupRow {
-	row := backupRow{ID: m.ID, State: "complete", Cluster: m.ClusterID, Created: m.Created, Completed: m.Completed, Topics: []string{}, LeftOut: m.LeftOut, Missing: m.Missing, Atomicity: m.Atomicity, Groups: len(m.Groups)}
+	row := backupRow{ID: m.ID, State: "complete", Cluster: m.ClusterID, Created: m.Created, Completed: m.Completed, Topics: []string{}, LeftOut: m.LeftOut, Missing: m.Missing, Atomicity: m.Atomicity, Groups: len(m.Groups), Security: m.Security != nil}
 	row.Partitions, row.Batches, row.Bytes = m.Totals()
 	for _, t := range m.Topics {
 		row.Topics = append(row.Topics, t.Name)
@@ -78,9 +80,14 @@ func (r backupRow) notAtomic() string {
 func (r backupRow) table(w io.Writer) { backupTable(w, []backupRow{r}) }
 
 func backupTable(w io.Writer, rows []backupRow) {
-	output.Cells(w, "ID", "STATE", "TOPICS", "PARTITIONS", "GROUPS", "BATCHES", "SIZE", "CLUSTER")
+	header := []any{"ID", "STATE", "TOPICS", "PARTITIONS", "GROUPS", "BATCHES", "SIZE", "CLUSTER"}
+	if slices.ContainsFunc(rows, func(r backupRow) bool { return r.Security }) {
+		header = append(header, "SECURITY")
+	}
+	output.Cells(w, header...)
 	for _, r := range rows {
-		output.Cells(w, r.ID, r.State, len(r.Topics), r.Partitions, r.Groups, r.Batches, health.Size(r.Bytes), cmp.Or(r.Cluster, "-"))
+		cells := []any{r.ID, r.State, len(r.Topics), r.Partitions, r.Groups, r.Batches, health.Size(r.Bytes), cmp.Or(r.Cluster, "-"), r.Security}
+		output.Cells(w, cells[:len(header)]...)
 	}
 	for _, r := range rows {
 		if r.Error != "" {

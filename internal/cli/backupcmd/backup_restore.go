@@ -77,6 +77,9 @@ docs/operations/backup.md`,
 			opts.Topics, opts.Rename, opts.Work = args[1:], rename, w
 			// When it is repeated, another one may be the newest.
 			w.Note(fmt.Sprintf("restoring backup %s; if this is interrupted or refused, repeat it with --id %s", m.ID, m.ID))
+			if m.Security != nil {
+				w.Note("this command leaves users, ACLs, quotas and the CA as they are; raftsman backup restore-security puts them into a new cluster")
+			}
 			if len(m.LeftOut) > 0 {
 				w.Note(rowOf(m).leftOut())
 			}

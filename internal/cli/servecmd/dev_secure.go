@@ -28,7 +28,7 @@ func nodeDir(dir string, i int) string { return filepath.Join(dir, fmt.Sprintf("
 // join tokens would. It returns the TLS of etcd, which uses the first node's certificate, or nil.
 func (d *devFlags) certify(ctx context.Context, dir string, log *slog.Logger) (*etcdmember.TLS, error) {
 	first := enroll.DirOf(nodeDir(dir, 0))
-	if d.security.Enabled = d.security.Enabled || first.Secured(); !d.security.Enabled {
+	if d.security.Enabled = d.security.Enabled || first.RequiresSecurity(); !d.security.Enabled {
 		return nil, nil
 	}
 	d.security.ClientDir, d.security.EtcdUsesNodeCerts = filepath.Join(dir, "client"), true

@@ -160,7 +160,7 @@ func (n *nodeFlags) load(cmd *cobra.Command) (cmdutil.Origins, error) {
 	n.from = from
 	cmdutil.ChooseEtcd(&n.cfg.Etcd, from)
 	n.security.apply(&n.cfg.Security)
-	secured := n.cfg.Security.Enabled || n.cfg.Security.Cert != "" || n.cfg.DataDir != "" && enroll.DirOf(n.cfg.DataDir).Secured()
+	secured := n.cfg.Security.Enabled || n.cfg.Security.Cert != "" || n.cfg.DataDir != "" && enroll.DirOf(n.cfg.DataDir).RequiresSecurity()
 	if err := n.join.check(from, secured, n.security.joins()); err != nil {
 		return nil, exitcode.Invalid(err)
 	}

@@ -16,6 +16,7 @@ const (
 	PathCertificates = "/security/certificates"
 	PathRotate       = "/security/rotate-ca"
 	PathRetire       = "/security/retire-ca"
+	PathExport       = "/security/export"
 )
 
 // Enrollment asks for a node's certificate: with a token, or over the node's current certificate.

@@ -46,7 +46,7 @@ func (s *Service) bootstrap(ctx context.Context) (*JoinToken, error) {
 	if err != nil {
 		return nil, err
 	}
-	found, rev, err := s.Store.Secure(ctx, record, Admin, admin)
+	found, rev, err := s.Store.Secure(ctx, record, s.adminName(), admin)
 	if errors.Is(err, cluster.ErrSecured) && !mine(found) {
 		return nil, errors.Join(s.securedBefore(found), profile.RemoveDir(s.ClientDir))
 	} else if err != nil && !errors.Is(err, cluster.ErrSecured) {
@@ -55,12 +55,19 @@ func (s *Service) bootstrap(ctx context.Context) (*JoinToken, error) {
 	if _, err := s.Store.WaitFor(ctx, func(v *cluster.View) bool { return v.Revision >= rev }); err != nil {
 		return nil, err
 	}
-	s.creds.Logger.Info("secured the cluster, and created its administrator", "user", Admin, "settings", s.ClientDir)
+	s.creds.Logger.Info("secured the cluster, and created its administrator", "user", s.adminName(), "settings", s.ClientDir)
 	if own == nil {
 		return new(JoinToken), nil
 	}
 	token := newToken(own, DefaultTokenTTL)
 	return &token, pki.WriteFile(filepath.Join(s.ClientDir, TokenFile), []byte(token.Token+"\n"))
+}
+
+func (s *Service) adminName() string {
+	if s.creds.restore != nil {
+		return RestoreAdmin
+	}
+	return Admin
 }
 
 func (s *Service) securedBefore(by cluster.Security) error {
@@ -78,8 +85,8 @@ func (s *Service) writeClientDir() (password string, err error) {
 		return "", err
 	}
 	p := s.Addresses
-	p.CA, p.User, p.Password = filepath.Join(dir, profile.CAFile), Admin, rand.Text()
-	if old, err := profile.Read(filepath.Join(dir, profile.FileName)); err == nil && old.User == Admin && old.Password != "" {
+	p.CA, p.User, p.Password = filepath.Join(dir, profile.CAFile), s.adminName(), rand.Text()
+	if old, err := profile.Read(filepath.Join(dir, profile.FileName)); err == nil && old.User == s.adminName() && old.Password != "" {
 		p.Password = old.Password
 	}
 	if len(p.EtcdEndpoints) > 0 && s.creds.BuiltIn() {

@@ -10,6 +10,7 @@
 //	ca.pem               the trusted CAs
 //	authority.json       pki.Authority, on the nodes that hold the CA's key
 //	authority.next.json  the next one, until etcd has accepted it
+//	restore.json         Restore, until the node has secured the cluster with it
 //
 // With an operator's own certificates, node.pem and ca.pem are checked copies for the embedded
 // etcd, which reads its files at each handshake and could meet a half-written pair.
@@ -162,6 +163,7 @@ type Options struct {
 type Credentials struct {
 	Options
 	Keyring *tlsnet.Keyring
+	restore *Restore // nil unless this start restores a backup
 }
 
 // BuiltIn reports whether the certificate is from the cluster's own CA.
@@ -173,7 +175,14 @@ var ErrNoCertificate = errors.New("this node is secured and has no certificate: 
 
 // Open gets a certificate if need be, and loads it.
 func Open(ctx context.Context, o Options) (*Credentials, error) {
-	c := &Credentials{Options: o}
+	restore, err := o.Dir.pendingRestore()
+	if err == nil {
+		err = restore.check(&o)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c := &Credentials{Options: o, restore: restore}
 	if !o.BuiltIn() {
 		if err := c.load(); err != nil {
 			return nil, err
@@ -211,6 +220,9 @@ func Open(ctx context.Context, o Options) (*Credentials, error) {
 func (c *Credentials) bootstrap() (*pki.Authority, error) {
 	if !c.Bootstrap || c.Dir.Secured() {
 		return nil, ErrNoCertificate
+	}
+	if r := c.restore; r != nil {
+		return r.State.Authority, writeAuthority(c.Dir.authority(), r.State.Authority)
 	}
 	authority, err := pki.NewAuthority(c.Cluster, time.Now())
 	if err != nil {

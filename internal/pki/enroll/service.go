@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/pace"
@@ -29,6 +30,10 @@ const (
 type ServiceOptions struct {
 	Self  int32
 	Store *cluster.Store
+	Gate  *access.Gate
+	// SuperUsers and Flags are this node's, as in State.
+	SuperUsers []string
+	Flags      map[string]string
 	// Plaintext is set if the node can talk to nodes that are not secured.
 	Plaintext bool
 	// RebuildDelay is how long a node may be down before its replicas are rebuilt; negative: for ever.
@@ -71,7 +76,7 @@ func (s *Service) Establish(ctx context.Context) error {
 		return fmt.Errorf("the certificate is that of node %d, and this is node %d: check --tls-cert and --node-id", id, s.Self)
 	}
 	if s.creds.Dir.Secured() && s.creds.NodeID() == s.Self {
-		return nil
+		return os.RemoveAll(s.creds.Dir.restore()) // a crash may have left it
 	}
 	for told := false; ; told = true {
 		err := s.establish(ctx)
@@ -100,6 +105,9 @@ func (s *Service) establish(ctx context.Context) error {
 	if others := s.unsecured(v); len(others) > 0 && !s.Plaintext {
 		return fmt.Errorf("nodes %v run without security, and could not reach this one: add --allow-plaintext until every node is secured", others)
 	}
+	if err := s.restore(ctx, v); err != nil {
+		return err
+	}
 	if s.creds.NodeID() != s.Self {
 		if err := s.renew(ctx, v); err != nil {
 			return err
@@ -119,7 +127,7 @@ func (s *Service) establish(ctx context.Context) error {
 	if token != nil && s.OnBootstrap != nil {
 		s.OnBootstrap(*token)
 	}
-	return nil
+	return os.RemoveAll(s.creds.Dir.restore())
 }
 
 // unsecured lists the other registered nodes that have no certificate.

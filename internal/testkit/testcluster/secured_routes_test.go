@@ -100,6 +100,7 @@ var routeCases = []webCase{
 
 	{route: "POST /security/join-tokens", body: `{"ttl_seconds":60}`, superuser: true, nodeOnly: true},
 	{route: "POST /security/certificates", body: `{"kind":"none"}`, superuser: true, nodeOnly: true, status: malformed},
+	{route: "POST /security/export", body: "{}", superuser: true, nodeOnly: true},
 	{route: "POST /security/rotate-ca", body: `{"force":true}`, superuser: true, nodeOnly: true, harmless: "[]", status: malformed},
 	{route: "POST /security/retire-ca", body: "{}", superuser: true, nodeOnly: true, harmless: "[]", status: malformed},
 	// Without a join token only a node's certificate counts, so even a superuser is refused.
