@@ -93,8 +93,12 @@ func (o *Service) snapshot(alive func(node int32) bool) health.Snapshot {
 func (o *Service) Health() health.Report { return o.assess(o.Snapshot()) }
 
 // assess says what is wrong with a snapshot of now.
-func (o *Service) assess(s health.Snapshot) health.Report {
-	return health.Assess(health.Input{
+func (o *Service) assess(s health.Snapshot) health.Report { return health.Assess(*o.input(s)) }
+
+// input adds this node's own observations to a snapshot.
+func (o *Service) input(s health.Snapshot) *health.Input {
+	minInSync := map[string]int{}
+	return &health.Input{
 		Cluster: o.Cluster, Self: o.Self, Now: o.Now(), Base: o.Store.Keys().Base(), Endpoints: o.Endpoints(),
 		EtcdAway: o.watched.etcd(o.Store.Connected(), o.Now()), RebuildDelay: o.ReplicaRebuildDelay,
 		Disk: health.Disk{
@@ -102,7 +106,13 @@ func (o *Service) assess(s health.Snapshot) health.Report {
 			MinFree: o.MinFreeDisk, Slowest: o.watched.slowest(),
 		},
 		Snapshot: s, Conditions: o.Monitor.Conditions(),
-	})
+		MinInSync: func(topic string) int {
+			if _, known := minInSync[topic]; !known {
+				minInSync[topic] = o.Replicas.Settings(s.View, topic).MinInSync
+			}
+			return minInSync[topic]
+		},
+	}
 }
 
 // CreateOp implements httpapi.Operator.

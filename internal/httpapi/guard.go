@@ -23,7 +23,7 @@ func refuse(opts Options, r *http.Request) *guard.Refusal {
 	path := r.URL.Path
 	below := func(prefix string) bool { return strings.HasPrefix(path, prefix) }
 	switch {
-	case slices.Contains([]string{"/healthz", "/readyz", "/leader", "/replica", "/"}, path), below("/ui/"):
+	case slices.Contains([]string{"/healthz", "/readyz", "/startupz", "/leader", "/replica", "/"}, path), below("/ui/"):
 		return nil // probes and static files tell a page nothing
 	case below("/api/dashboard/"), slices.ContainsFunc(opts.APIPaths, below):
 		return nil // they use webguard, and answer in their own protocols

@@ -27,6 +27,8 @@ type Operator interface {
 	Snapshot() health.Snapshot
 	// Health says what is wrong. It must not block.
 	Health() health.Report
+	// StopObstacles returns what depends on a node right now. It must not block.
+	StopObstacles(node int32) []health.Obstacle
 	CreateOp(ctx context.Context, id string, op cluster.Op) error
 	CancelOp(ctx context.Context, id string) error
 	SetRebalance(ctx context.Context, paused bool) error
@@ -94,6 +96,7 @@ func operator(mux routes, opts Options) {
 	}
 	read("/health.json", func(*http.Request) (any, error) { return o.Health(), nil })
 	read("/nodes", func(*http.Request) (any, error) { return o.Snapshot().Nodes, nil })
+	read("/nodes/{id}/may-stop", func(r *http.Request) (any, error) { return mayStop(r, o) })
 	read("/partitions", func(r *http.Request) (any, error) { return partitions(r, o.Snapshot(), opts.Access.Gate) })
 	read("/shards", func(*http.Request) (any, error) { return health.Shards(o.View()), nil })
 	read("/ops", func(*http.Request) (any, error) { return operations(o.View()), nil })

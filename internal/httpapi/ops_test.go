@@ -47,6 +47,8 @@ func (f *fakeCluster) Health() health.Report {
 	return health.Report{Cluster: "c", State: health.Degraded, Findings: []health.Finding{{Kind: "node-away", Severity: health.Degraded}}}
 }
 
+func (*fakeCluster) StopObstacles(int32) []health.Obstacle { return nil }
+
 func (f *fakeCluster) CreateOp(_ context.Context, id string, op cluster.Op) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

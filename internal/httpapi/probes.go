@@ -11,6 +11,8 @@ import (
 // Probes answer load balancers about one node: each is 200 or 503, with a line
 // that says why.
 type Probes struct {
+	// Startup returns why the cluster cannot rely on this node yet. It must not block.
+	Startup func() error
 	// Leader says whether this node is the winner; node is the one that is, 0 for
 	// none that is known. It must not block.
 	Leader func() (leading bool, node int32)
@@ -28,6 +30,15 @@ func probe(mux routes, path string, f http.HandlerFunc) {
 }
 
 func probes(mux routes, p Probes) {
+	if p.Startup != nil {
+		probe(mux, "/startupz", func(w http.ResponseWriter, _ *http.Request) {
+			if err := p.Startup(); err != nil {
+				text(w, http.StatusServiceUnavailable, "starting: "+err.Error())
+				return
+			}
+			text(w, http.StatusOK, "ok")
+		})
+	}
 	if p.Leader != nil {
 		probe(mux, "/leader", func(w http.ResponseWriter, _ *http.Request) {
 			switch leading, node := p.Leader(); {

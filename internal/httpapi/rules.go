@@ -31,6 +31,7 @@ var (
 var rules = map[string]rule{
 	"GET /healthz": anybody, "OPTIONS /healthz": anybody,
 	"GET /readyz": anybody, "OPTIONS /readyz": anybody,
+	"GET /startupz": anybody, "OPTIONS /startupz": anybody,
 	"GET /leader": anybody, "OPTIONS /leader": anybody,
 	"GET /replica": anybody, "OPTIONS /replica": anybody,
 
@@ -53,6 +54,8 @@ var rules = map[string]rule{
 	"GET /rebalance":    describes,
 	"GET /log/level":    describes,
 	"GET /security":     describes,
+
+	"GET /nodes/{id}/may-stop": describes,
 
 	"POST /ops":             alters,
 	"POST /ops/{id}/cancel": alters,

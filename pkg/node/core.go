@@ -176,7 +176,7 @@ func (n *Node) openSupervision() (err error) {
 	n.monitor, err = nodehealth.New(nodehealth.Options{
 		Self: n.ID(), FS: c.FS, DataDir: c.DataDir, MinFreeDisk: c.MinFreeDisk, SlowDiskRecovery: c.SlowDiskRecovery, SessionTTL: c.SessionTTL,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas,
-		Changes: n.changes, Watchdog: n.turns, Logger: n.log,
+		Changes: n.changes, Watchdog: n.turns, Logger: n.log, EtcdState: c.etcdState,
 		OnFull:  func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
 		OnSlow:  func(is bool) { n.handover.Exclude(leadership.DiskSlow, is) },
 		Reclaim: func() { n.rebuilder.Reclaim(n.admin.ReachedSnapshot) },
@@ -230,7 +230,7 @@ func (n *Node) openServices() (err error) {
 func (n *Node) lead(ctx context.Context, l *election.Leadership) error {
 	return controller.Run(ctx, l, n.store, controller.Options{
 		RebuildDelay: n.cfg.ReplicaRebuildDelay, Moves: n.cfg.RebalanceMoves, Rate: n.cfg.RebalanceRate, ShardsPerNode: n.cfg.shardsPerNode(),
-		SystemTopics: n.broker.SystemTopics, Met: n.peers.All,
+		SystemTopics: n.broker.SystemTopics, Met: n.peers.All, StopObstacles: n.admin.StopObstacles,
 	}, n.log)
 }
 

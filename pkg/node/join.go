@@ -144,7 +144,7 @@ func (c *Config) adopt(s *join.Session, unplaced []*string) {
 	c.Etcd.Endpoints, c.Etcd.DiscoverySRV = s.Record().Endpoints, ""
 	c.EtcdMember = func() string { return s.Record().Member }
 	if s.Record().OwnEtcd {
-		c.Security.EtcdUsesNodeCerts, c.etcdIsCurrent = true, s.EtcdIsCurrent
+		c.Security.EtcdUsesNodeCerts, c.etcdIsCurrent, c.etcdState = true, s.EtcdIsCurrent, s.EtcdState
 		c.Etcd.Members = func() []string { return s.Record().Endpoints }
 	}
 	for _, addr := range unplaced {

@@ -17,6 +17,7 @@ type readyState struct {
 	readyOnce sync.Once
 	settled   atomic.Bool // the replicas of the first view were opened
 	inView    atomic.Bool // the node has seen its own registration
+	caughtUp  atomic.Bool // startup has succeeded
 }
 
 // Ready is closed when the node serves: it is registered in etcd, or etcd is
@@ -85,6 +86,22 @@ func (n *Node) readiness() error {
 		return errors.New("the disk of the write-ahead log does not respond")
 	}
 	return cmp.Or(n.monitor.SpaceError(), n.rollbacks.Readiness())
+}
+
+// startup returns why the cluster cannot rely on this node yet. After its first success it always
+// returns nil.
+func (n *Node) startup() error {
+	if n.caughtUp.Load() {
+		return nil
+	}
+	if err := n.readiness(); err != nil {
+		return err
+	}
+	if err := n.admin.Startup(); err != nil {
+		return err
+	}
+	n.caughtUp.Store(true)
+	return nil
 }
 
 // seen says whether the node was ever in its own view.

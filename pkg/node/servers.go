@@ -73,7 +73,7 @@ func (n *Node) openServers() error {
 	n.gateway, err = httpapi.New(httpapi.Options{
 		Listener: n.httpLn, MaxConnections: openDescriptors().web(), Ready: n.readiness, Alive: n.Alive,
 		ClusterJSON: n.admin.ClusterJSON, Evidence: n.admin.MetadataDump, Recovery: n.admin.Recovery(), Refiller: n.admin.Restorer(), Operator: n.admin, Verify: n.integrity.Verify,
-		Probes:   httpapi.Probes{Leader: n.leaderProbe, Replica: n.replicaHealth},
+		Probes:   httpapi.Probes{Startup: n.startup, Leader: n.leaderProbe, Replica: n.replicaHealth},
 		Gatherer: gatherer(n.cfg.Registerer), Registerer: n.cfg.Registerer, Pprof: n.cfg.PprofEnabled, Logger: n.log,
 		LogLevel: n.cfg.LogLevel, LogRequests: n.cfg.LogRequests,
 		Keyring: n.keyring, Access: n.httpAccess(), Enrollment: n.enrollment, PublicMetrics: n.cfg.Security.PublicMetrics,

@@ -259,7 +259,16 @@ func TestLANClusterLosesAnyOne(t *testing.T) {
 	}
 	l.create("before", 3)
 	for id := 1; id <= 3; id++ {
+		waitFor(t, "the cluster to tolerate a stop", time.Minute, func() bool {
+			_, err := l.raftsman("node", "may-stop", fmt.Sprint(id), "--ignore-permanent")
+			return err == nil
+		})
 		l.node(id).kill()
+		waitFor(t, "etcd to need node 1 or 2", time.Minute, func() bool {
+			first, _ := l.raftsman("node", "may-stop", "1")
+			second, _ := l.raftsman("node", "may-stop", "2")
+			return strings.Contains(first+second, "the embedded etcd would lose its quorum")
+		})
 		topic := fmt.Sprintf("without-%d", id)
 		// While etcd chooses another leader the answer is to try again.
 		waitFor(t, "a topic to be made", time.Minute, func() bool {

@@ -18,7 +18,7 @@ import (
 
 func NewNode() *cobra.Command {
 	return cmdutil.Group("node", "List nodes, and take them out of service",
-		newNodeList(), newNodeDescribe(), newDrain(), newUndrain(), newDecommission())
+		newNodeList(), newNodeDescribe(), newMayStop(), newDrain(), newUndrain(), newDecommission())
 }
 
 func newNodeList() *cobra.Command {

@@ -2,9 +2,6 @@ package clustercmd
 
 import (
 	"fmt"
-	"net/http"
-	"slices"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -22,7 +19,7 @@ func newDrain() *cobra.Command {
 		Long: `Transfers every partition that the node leads to another replica, and places no new
 replicas on the node until raftsman node undrain. Its replicas stay as followers.` + opHelp,
 		Example: `  raftsman node drain 2
-  raftsman node drain 2 --timeout 5m && systemctl restart raftsman && raftsman node undrain 2`,
+  raftsman node drain 2 && raftsman node may-stop 2 --wait 10m && systemctl restart raftsman`,
 		Args: cmdutil.ExactArgs("NODE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ask.warnBeforeDrain(cmd, args[0])
@@ -113,21 +110,4 @@ func (o *OpFlags) runOnNode(cmd *cobra.Command, kind cluster.OpKind, text string
 		return err
 	}
 	return o.run(cmd, cluster.Op{Kind: kind, Node: node})
-}
-
-// warnBeforeDrain names the partitions that would stop with a node. It is silent if it can't tell.
-func (f *OpFlags) warnBeforeDrain(cmd *cobra.Command, node string) {
-	id, err := strconv.ParseInt(node, 10, 32)
-	var partitions []health.Partition
-	if err != nil || f.To.Call(cmd, http.MethodGet, "/partitions?node="+node, nil, &partitions) != nil {
-		return
-	}
-	partitions = slices.DeleteFunc(partitions, func(p health.Partition) bool {
-		others := slices.DeleteFunc(slices.Clone(p.Replicas), func(n int32) bool { return n == int32(id) || slices.Contains(p.Offline, n) })
-		return len(others) > len(p.Replicas)/2
-	})
-	if len(partitions) > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: without node %d, %s no majority (first: %s, with %d replicas), and will take no records while it is stopped\n",
-			id, output.Plural(len(partitions), "partition has", "partitions have"), partitions[0].TP(), len(partitions[0].Replicas))
-	}
 }

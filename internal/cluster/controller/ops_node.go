@@ -138,8 +138,10 @@ func (o *operator) drainProgress(_ string, op *cluster.Op, n *node) {
 		return
 	}
 	reason := fmt.Sprintf("node %d leads nothing and may be restarted", n.id)
-	if g := o.needing(n); g != nil {
-		reason = fmt.Sprintf("node %d leads nothing, but %s has no majority without it, and takes no records while it is stopped", n.id, g.example())
+	if o.facts.StopObstacles != nil {
+		if obstacles := o.facts.StopObstacles(n.id); len(obstacles) > 0 {
+			reason = fmt.Sprintf("node %d leads nothing, but without it %s", n.id, obstacles[0].What)
+		}
 	}
 	if stay > 0 {
 		reason = fmt.Sprintf("node %d still leads %d partitions that no other node can lead", n.id, stay)
@@ -148,16 +150,6 @@ func (o *operator) drainProgress(_ string, op *cluster.Op, n *node) {
 		reason = fmt.Sprintf("node %d is not registered: it leads nothing", n.id)
 	}
 	o.end(op, cluster.OpDone, reason)
-}
-
-// needing returns a raft group that has no live majority without a node, or nil.
-func (o *operator) needing(n *node) *raftGroup {
-	for _, g := range o.groups {
-		if slices.Contains(g.nodes, n) && o.lives(g.Replicas)-1 <= len(g.nodes)/2 {
-			return g
-		}
-	}
-	return nil
 }
 
 // decommissionRefusal says which replica could not leave the node.

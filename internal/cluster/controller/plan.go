@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 )
 
 // Change is a decision of the winner.
@@ -23,6 +24,8 @@ type Options struct {
 	SystemTopics func(*cluster.View) map[string]int
 	// Met returns the last registration of each node, also of those that are away. It may be nil.
 	Met func() []cluster.Node
+	// StopObstacles returns what depends on a node right now. It may be nil.
+	StopObstacles func(node int32) []health.Obstacle
 }
 
 // Facts are what Plan needs to know besides the view.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 )
 
 // operate runs the lines of a script that are about operations and time.
@@ -26,6 +27,8 @@ func (m *model) operate(command string, args []string, opts map[string]string, n
 		m.facts.Away[int32(num(args[0], 0))] = m.facts.Now
 	case "back": // back 3
 		delete(m.facts.Away, int32(num(args[0], 0)))
+	case "needed": // every node has this obstacle
+		m.facts.StopObstacles = func(int32) []health.Obstacle { return []health.Obstacle{{What: strings.Join(args, " ")}} }
 	case "least": // least t=3: a topic of the system that shall have so many replicas
 		m.facts.Replicas = map[string]int{}
 		for topic, n := range opts {

@@ -71,6 +71,8 @@ type Input struct {
 	RebuildDelay time.Duration
 	// Conditions are those of the nodes that have reported lately, the asked one among them.
 	Conditions map[int32]Condition
+	// MinInSync returns the min.insync.replicas of a topic.
+	MinInSync func(topic string) int
 
 	Snapshot
 }
@@ -88,7 +90,7 @@ func Assess(in Input) Report {
 	}
 	for _, check := range []func(*Input) []Finding{
 		frozen, unknown, unplaced, leaderless, blocked, nodesAway, links, nodesOdd, overloaded, wishes, lagging, wiped, rolledBack, splits,
-		etcdAway, noWinner, disk, unreported, transactions, brokenKeys, invalidConfigs, operations, paused, fragile, versions, security, auditLogs,
+		etcdAway, noWinner, disk, unreported, transactions, brokenKeys, invalidConfigs, operations, paused, fragile, racks, versions, security, auditLogs,
 	} {
 		r.Findings = append(r.Findings, check(&in)...)
 	}

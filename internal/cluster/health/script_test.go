@@ -79,7 +79,7 @@ func (w *world) do(t *testing.T, line string) string {
 	switch words[0] {
 	case "node":
 		id := number(t, args[0])
-		v.Nodes[id] = cluster.Node{Node: id, Incarnation: or(opts["inc"], "i"), State: or(opts["state"], cluster.StateReady), HTTP: fmt.Sprintf("n%d:8080", id), Peer: fmt.Sprintf("n%d:7070", id), Version: opts["version"]}
+		v.Nodes[id] = cluster.Node{Node: id, Incarnation: or(opts["inc"], "i"), State: or(opts["state"], cluster.StateReady), HTTP: fmt.Sprintf("n%d:8080", id), Peer: fmt.Sprintf("n%d:7070", id), Version: opts["version"], Rack: opts["rack"], EtcdMember: opts["member"]}
 		if ms := opts["slow"]; ms != "" {
 			n := v.Nodes[id]
 			n.SlowDiskMS = int64(number(t, ms))
@@ -196,6 +196,14 @@ func (w *world) do(t *testing.T, line string) string {
 			t.Fatal(err)
 		}
 		w.in.Conditions[number(t, args[0])] = c
+	case "may-stop":
+		var b strings.Builder
+		for _, o := range w.input().StopObstacles(number(t, args[0])) {
+			fmt.Fprintf(&b, "%s; permanent: %t\n", o.What, o.Permanent)
+		}
+		return or(b.String(), "yes\n")
+	case "startup":
+		return fmt.Sprintln(w.input().Startup())
 	case "health":
 		return w.health()
 	default:
@@ -236,11 +244,19 @@ func (w *world) op(t *testing.T, args []string, opts map[string]string) {
 	w.in.View.Ops[args[0]] = op
 }
 
-func (w *world) health() string {
+func (w *world) input() *Input {
 	v := w.in.View
 	w.in.Partitions = Partitions(v, w.leader, func(n int32) bool { return w.away(n) == nil })
 	w.in.Nodes = Nodes(v, w.met, w.away, w.in.Partitions)
-	r := Assess(w.in)
+	w.in.MinInSync = func(topic string) int {
+		n, _ := strconv.Atoi(v.Topics[topic].Config["min.insync.replicas"])
+		return n
+	}
+	return &w.in
+}
+
+func (w *world) health() string {
+	r := Assess(*w.input())
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %d nodes answer, %d partitions of %d topics\n", r.State, r.Nodes, r.Partitions, r.Topics)
 	for _, f := range r.Findings {

@@ -33,7 +33,9 @@ type Partition struct {
 	// Shard is the raft group that it shares with other partitions, or 0.
 	Shard int32 `json:"shard,omitempty"`
 
-	minority bool // too few of the replicas can be there
+	minority bool    // too few of the replicas can be there
+	former   []int32 // the nodes of the replicas before a move that is still running
+	caughtUp []int32 // InSync, and the former replicas that are in sync
 }
 
 // TP names the partition.
@@ -62,8 +64,8 @@ func Partitions(v *cluster.View, leader func(topic, topicID string, partition in
 			if placed && a.TopicID == t.ID {
 				l := leader(topic, t.ID, i)
 				p.Shard = a.Shard
-				p.fill(v, a, l, alive)
 				p.Moving = moving[tp] || l.Node > 0 && newer(a, v.Status[l.Node])
+				p.fill(v, a, l, alive)
 				p.Bytes = v.Status[l.Node].Bytes[topic][i]
 			}
 			all = append(all, p)
@@ -121,9 +123,16 @@ func (p *Partition) fill(v *cluster.View, a cluster.Assignment, l Leader, alive 
 		there += len(p.RolledBack) // they are catching up
 	}
 	p.minority = there < len(a.Replicas)/2+1
+	p.caughtUp = slices.Clip(p.InSync)
 	for _, r := range a.Former { // they vote until the move ends
 		if _, is := slices.BinarySearch(v.Status[r.Node].RolledBack, r.ID); is && !a.Has(r.ID) && alive(r.Node) {
 			p.RolledBack = append(p.RolledBack, r.Node)
+		}
+		if p.Moving {
+			p.former = append(p.former, r.Node)
+			if !slices.Contains(p.Replicas, r.Node) && !slices.Contains(p.RolledBack, r.Node) && alive(r.Node) && slices.Contains(l.InSync, r.Node) {
+				p.caughtUp = append(p.caughtUp, r.Node)
+			}
 		}
 	}
 }

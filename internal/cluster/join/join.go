@@ -166,6 +166,9 @@ func (m maker) Discard() error {
 	return m.s.opts.Unsecure()
 }
 
+// EtcdState is etcdmember.Membership.State, for a cluster with embedded etcd.
+func (s *Session) EtcdState() (ready bool, voters []string) { return s.member.State() }
+
 // EtcdIsCurrent is false until the node's etcd member has taken up new CAs.
 func (s *Session) EtcdIsCurrent() bool { return s.member == nil || s.member.TrustsCurrentCAs() }
 

@@ -114,7 +114,11 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Co
 	own := health.Condition{
 		LateMS: m.Host.Net().Lateness().Milliseconds(), WriteMS: write.Milliseconds(), BacklogMS: m.Host.Backlog().Milliseconds(),
 	}
-	own.Blocked, own.OpenTransaction = m.blocked(), m.oldestTransaction(now)
+	own.Blocked, own.OpenTransaction = m.Blocked(), m.oldestTransaction(now)
+	if m.EtcdState != nil {
+		ready, voters := m.EtcdState()
+		own.Etcd = &health.EtcdMember{Ready: ready, Voters: voters}
+	}
 	if len(own.Blocked) > maxBlocked {
 		own.Blocked, own.MoreBlocked = own.Blocked[:maxBlocked], len(own.Blocked)-maxBlocked
 	}
@@ -166,8 +170,8 @@ func detail(err error) string {
 	return text[:min(len(text), maxDetail)]
 }
 
-// blocked lists the replicas here that take no records, the gravest first.
-func (m *Monitor) blocked() (all []health.Blocked) {
+// Blocked lists the replicas here that take no records, the gravest first.
+func (m *Monitor) Blocked() (all []health.Blocked) {
 	unopened := m.Replicas.UnopenedTopics()
 	for _, topic := range unopened.Sharing {
 		all = append(all, health.Blocked{Topic: topic, Partition: -1, Why: health.BlockedShardUnopened})

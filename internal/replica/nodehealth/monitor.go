@@ -41,6 +41,8 @@ type Options struct {
 	OnFull, OnSlow func(is bool)
 	// Reclaim is called again and again while the disk is full.
 	Reclaim func()
+	// EtcdState describes the node's member of the embedded etcd. It is nil with an external etcd.
+	EtcdState func() (ready bool, voters []string)
 }
 
 // kafkaServer is what must stop serving while the disk hangs.

@@ -1,0 +1,52 @@
+package health
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// Startup returns why the cluster cannot rely on the asked node yet, or nil. Anybody may read the
+// reason, so it names no topic.
+func (in *Input) Startup() error {
+	var silent []int32
+	reached := false
+	for _, n := range in.Nodes {
+		switch id := n.Node.Node; {
+		case id == in.Self:
+		case n.Alive && slices.Contains(in.Conditions[id].Reaches, in.Self):
+			reached = true
+		case n.Alive, n.Registered && in.EtcdAway == nil && in.View.Frozen == "":
+			silent = append(silent, id)
+		}
+	}
+	if len(silent) > 0 {
+		return fmt.Errorf("waiting for %s to reach this node", named(silent))
+	}
+	if n := in.node(in.Self); n != nil && n.EtcdMember != "" && !in.etcdReady(in.Self) {
+		return errors.New("this node's etcd member does not vote yet")
+	}
+	behind := 0
+	for i := range in.Partitions {
+		switch p := &in.Partitions[i]; {
+		case !slices.Contains(p.Replicas, in.Self):
+		case !reached && len(p.Replicas) > 1:
+			return errors.New("no other node reaches this node")
+		case p.former != nil && !slices.Contains(p.former, in.Self): // it is moving here, and does not need this node yet
+		case p.minority, in.cannotRun(p): // waiting does not help
+		case !slices.Contains(p.InSync, in.Self):
+			behind++
+		}
+	}
+	if behind > 0 {
+		return fmt.Errorf("%s %s catching up", plural(behind, "replica"), isAre(behind))
+	}
+	return nil
+}
+
+// cannotRun reports whether the asked node has stopped its replica of a partition, or will not open it.
+func (in *Input) cannotRun(p *Partition) bool {
+	return slices.ContainsFunc(in.Conditions[in.Self].Blocked, func(b Blocked) bool {
+		return b.Topic == p.Topic && (b.Partition < 0 || b.Partition == p.Partition && b.Why == BlockedStopped)
+	})
+}
