@@ -4,13 +4,34 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"os"
 	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 )
+
+const authenticate = "/etcdserverpb.Auth/Authenticate"
+
+// authenticateWithoutToken repeats a refused login on a client without a user. etcd's client sends
+// its expired token with a login, and early releases of etcd 3.4 and 3.5 refuse that.
+func authenticateWithoutToken(dial func() (*clientv3.Client, error)) grpc.DialOption {
+	return grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+		err := invoke(ctx, method, req, reply, cc, opts...)
+		if method != authenticate || !errors.Is(rpctypes.Error(err), rpctypes.ErrInvalidAuthToken) {
+			return err
+		}
+		anonymous, err := dial()
+		if err != nil {
+			return err
+		}
+		defer anonymous.Close()
+		return anonymous.ActiveConnection().Invoke(ctx, method, req, reply, opts...)
+	})
+}
 
 // authenticateLater makes clientv3.New return without a token: with a user it
 // would wait for etcd's, and a node could not start while etcd is away. The
@@ -18,7 +39,7 @@ import (
 func authenticateLater() grpc.DialOption {
 	var asked atomic.Bool
 	return grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-		if method == "/etcdserverpb.Auth/Authenticate" && !asked.Swap(true) {
+		if method == authenticate && !asked.Swap(true) {
 			return rpctypes.ErrGRPCAuthNotEnabled
 		}
 		return invoke(ctx, method, req, reply, cc, opts...)

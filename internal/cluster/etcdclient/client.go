@@ -163,17 +163,23 @@ func newClient(e Target, ttl time.Duration, failed func(error), more ...grpc.Dia
 	if e.Dial != nil {
 		options = append(options, grpc.WithContextDialer(e.Dial))
 	}
+	var client *clientv3.Client
 	if user != "" {
-		options = append(options, authenticateLater())
+		options = append(options, authenticateLater(), authenticateWithoutToken(func() (*clientv3.Client, error) {
+			anonymous := e
+			anonymous.Endpoints, anonymous.DiscoverySRV, anonymous.User, anonymous.PasswordFile = client.Endpoints(), "", "", ""
+			return newClient(anonymous, ttl, failed)
+		}))
 	}
 	if tlsConfig != nil && len(endpoints) > 0 && strings.HasPrefix(endpoints[0], "https://") {
 		options = append(options, grpc.WithTransportCredentials(newTellingTLS(tlsConfig, failed)))
 	}
-	return clientv3.New(clientv3.Config{
+	client, err := clientv3.New(clientv3.Config{
 		Endpoints: endpoints, TLS: tlsConfig, Username: user, Password: password,
 		DialTimeout: 3 * time.Second, DialKeepAliveTime: alive, DialKeepAliveTimeout: alive,
 		Logger: zap.NewNop(), DialOptions: options,
 	})
+	return client, err
 }
 
 // tlsConfig reads the CAs once, and the client certificate for each connection.
