@@ -61,7 +61,8 @@ func caKeyAtRisk(in *Input) []Finding {
 	}
 	var up, down []int32
 	for _, id := range in.View.Security.Holders {
-		if _, registered := in.View.Nodes[id]; registered {
+		// A registration does not expire while etcd is down, and the holders may be its members.
+		if n := in.node(id); n != nil && n.Registered && n.Alive {
 			up = append(up, id)
 		} else {
 			down = append(down, id)
@@ -76,7 +77,7 @@ func caKeyAtRisk(in *Input) []Finding {
 	}
 	if len(up) == 1 {
 		f.What = fmt.Sprintf("of the running nodes, only node %d has the key of the built-in CA", up[0])
-		f.Do = fmt.Sprintf("keep a copy of its security/authority.json, and start or decommission %s", named(down))
+		f.Do = fmt.Sprintf("keep a copy of its security/authority.json, and start %s; for a node that does not come back: raftsman node decommission NODE", named(down))
 	}
 	return []Finding{f}
 }

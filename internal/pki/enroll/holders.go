@@ -46,6 +46,11 @@ func chooseHolders(v *cluster.View, holders, lost []int32, self int32) []int32 {
 			wanted++
 		}
 	}
+	// This node has the key, but is not listed if an operator has restored it from a copy.
+	running := func(id int32) bool { _, registered := v.Nodes[id]; return registered || id == self }
+	if !slices.ContainsFunc(chosen, running) && !leaves(self) {
+		chosen = append(chosen, self)
+	}
 	for _, id := range v.NodeIDList() {
 		if len(chosen) < wanted && !slices.Contains(chosen, id) && !leaves(id) && v.Nodes[id].Security.Generation > 0 {
 			chosen = append(chosen, id)

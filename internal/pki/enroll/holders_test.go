@@ -35,3 +35,10 @@ func TestTheKeyReturnsToThreeLiveNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestANodeWithARestoredKeyBecomesAHolder(t *testing.T) {
+	v := &cluster.View{Nodes: map[int32]cluster.Node{4: {}}}
+	if got := chooseHolders(v, []int32{1, 2, 3}, nil, 4); !slices.Equal(got, []int32{1, 2, 3, 4}) {
+		t.Errorf("holders %v", got)
+	}
+}
