@@ -80,6 +80,25 @@ func TestMappedPrincipals(t *testing.T) {
 	f("RULE:.+/*/", "", "", "reserved")
 }
 
+func TestDenyLinesUnderMappingRules(t *testing.T) {
+	rules, err := pki.ParseMappingRules("RULE:.*,CN=(.*)/$1/L")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := newRig(t, Options{MappingRules: rules})
+	r.ban("User:CN=Other")
+	connected, err := r.Implicit(t.Context(), twoSpellings(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range []string{kafkaSpelling, legacySpelling, "User:app"} {
+		r.ban(line)
+		_, err := r.Implicit(t.Context(), twoSpellings(t))
+		fails[*LoginError](t, err, "deny file")
+	}
+	fails[*LoginError](t, r.Check(&connected), "deny file")
+}
+
 func TestABadCertificateNeedsAnotherLogin(t *testing.T) {
 	r := newRig(t, Options{})
 	from := NewOrigin(EntryKafka, "10.0.0.1:1", tlsnet.Peer{Encrypted: true, BadCertificate: errors.New("it has expired")}, true)

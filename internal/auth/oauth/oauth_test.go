@@ -177,6 +177,12 @@ func TestAudiences(t *testing.T) {
 	check(t, v, s.token(t, jwt.MapClaims{"aud": "three", "client_id": "one", "token_use": "access"}), "audience")
 	check(t, v, s.token(t, jwt.MapClaims{"aud": nil, "client_id": "one"}), "missing")
 
+	i.cfg.Audience = "CN=kafka,O=shop"
+	v = i.verifier(t)
+	for audience, refusal := range map[string]string{i.cfg.Audience: "", "CN=kafka": "audience", "O=shop": "audience"} {
+		check(t, v, s.token(t, jwt.MapClaims{"aud": audience}), refusal)
+	}
+
 	i.cfg.Audience, i.cfg.AnyAudience = "", true
 	v = i.verifier(t)
 	check(t, v, s.token(t, nil), "")
