@@ -3,14 +3,18 @@ package cli
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/pki"
+	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/profile"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 )
@@ -129,6 +133,14 @@ func TestAccessFromTheCommandLine(t *testing.T) {
 	expect(0, "", "acl create --allow User:CN=bob --cluster --operation describe", "allow")
 	expect(0, "", "cluster health"+asBob, "healthy")
 
+	foreign := enroll.Dir(t.TempDir())
+	if ca, err := pki.NewAuthority("other", time.Now()); err != nil {
+		t.Fatal(err)
+	} else if err := errors.Join(foreign.IssueLocally(ca, 1, nil), os.Rename(foreign.KeyPair(), filepath.Join(places["{out}"], "bob", "cert.pem"))); err != nil {
+		t.Fatal(err)
+	}
+	expect(exitcode.Failed, "", "topic list"+asBob, "may have refused the client certificate")
+
 	for line, want := range map[string]string{
 		"acl delete":                                                         "--all",
 		"acl delete --all --topic orders":                                    "--all",
@@ -161,7 +173,7 @@ func TestAccessFromTheCommandLine(t *testing.T) {
 		t.Errorf("the moved settings: %s, %v", text, err)
 	}
 
-	expect(0, "", "user create ops --client-dir {out}/ops", "created")
+	expect(0, "", "user create ops --client-dir {out}/ops", "only one broker")
 	expect(0, "", "security rotate-ca", "previous CA is still trusted")
 	expect(0, "", "acl create --allow User:ops --cluster --operation describe", "allow")
 	expect(exitcode.Failed, "", "security retire-ca --profile-file {out}/ops/profile.yaml", "lacks the new CA")

@@ -109,8 +109,8 @@ func (h *HTTPFlags) request(cmd *cobra.Command, method, path string, send []byte
 			status, body = s, b
 		case errors.As(err, &usage) || cmd.Context().Err() != nil:
 			return 0, nil, err
-		case securityHint(err) != "" && !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET):
-			return 0, nil, fmt.Errorf("%s: %w; %s", addrs[at], err, securityHint(err))
+		case securityHint(cmd.Context(), err) != "" && !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET):
+			return 0, nil, fmt.Errorf("%s: %w; %s", addrs[at], err, securityHint(cmd.Context(), err))
 		default:
 			failed = append(failed, fmt.Sprintf("%s: %v", addrs[at], err))
 		}

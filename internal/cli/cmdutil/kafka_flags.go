@@ -52,7 +52,7 @@ func (k *KafkaFlags) Connect(cmd *cobra.Command, opts ...kgo.Opt) (*kgo.Client, 
 	defer cancel()
 	if err := client.Ping(ctx); err != nil {
 		client.Close()
-		return nil, unreachable(strings.Join(brokers, ","), err)
+		return nil, unreachable(ctx, strings.Join(brokers, ","), err)
 	}
 	return client, nil
 }
@@ -75,8 +75,8 @@ func newKafkaClient(cmd *cobra.Command, brokers []string, opts ...kgo.Opt) (*kgo
 }
 
 // unreachable says what to look at when no broker answers.
-func unreachable(brokers string, err error) error {
-	if hint := securityHint(err); hint != "" {
+func unreachable(ctx context.Context, brokers string, err error) error {
+	if hint := securityHint(ctx, err); hint != "" {
 		return fmt.Errorf("can't reach the cluster at %s: %w; %s", brokers, err, hint)
 	}
 	return fmt.Errorf("can't reach the cluster at %s: %w; is it running? --brokers or RAFTSMAN_BROKERS name the nodes' Kafka addresses; raftsman dev starts a cluster on 127.0.0.1:9092", brokers, err)

@@ -46,7 +46,7 @@ func httpOfBroker(cmd *cobra.Command, broker string) ([]string, error) {
 	req.ClientSoftwareName, req.ClientSoftwareVersion = kafka.OwnSoftware, softwareVersion()
 	resp, err := req.RequestWith(ctx, client.SeedBrokers()[0])
 	if err != nil {
-		return nil, unreachable(broker, err)
+		return nil, unreachable(ctx, broker, err)
 	}
 	told := ports[httpPort].standard
 	resp.UnknownTags.Each(func(tag uint32, value []byte) {

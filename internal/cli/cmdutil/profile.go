@@ -179,7 +179,9 @@ func Nodes(ctx context.Context) (*adminclient.Client, error) {
 }
 
 // securityHint says what to change if an error comes from TLS or a login, and is empty otherwise.
-func securityHint(err error) string {
+func securityHint(ctx context.Context, err error) string {
+	p, _ := Profile(ctx) // an invalid profile has failed earlier
+	closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.As(err, new(*kgo.ErrFirstReadEOF))
 	switch {
 	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism):
 		return "check the user and the password in the profile"
@@ -187,7 +189,9 @@ func securityHint(err error) string {
 		return "check ca in the profile, and that the node's certificate has this host (--tls-hosts)"
 	case errors.Is(err, kerr.IllegalSaslState), errors.As(err, new(tls.RecordHeaderError)), errors.Is(err, http.ErrSchemeMismatch):
 		return "the node is not secured: use no profile, or one without TLS and credentials"
-	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.As(err, new(*kgo.ErrFirstReadEOF)):
+	case closed && p.Cert != "" && p.User == "" && p.TokenFile == "":
+		return "the node may have refused the client certificate " + p.Cert + ": check that it has not expired, that its CA is the cluster's or in --tls-client-ca, and that it is not in the deny file; the node's audit log has the reason"
+	case closed:
 		return "the node closed the connection: if it is secured, give its profile with --profile or --profile-file, and if it is not, leave that out"
 	}
 	return ""

@@ -156,5 +156,11 @@ func writeClientDir(cmd *cobra.Command, dir, ca string, credentials func(*profil
 	if err := pki.WriteFile(p.CA, []byte(ca)); err != nil {
 		return err
 	}
-	return p.WriteDir(dir)
+	if err := p.WriteDir(dir); err != nil {
+		return err
+	}
+	if len(p.Brokers) == 1 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: the settings name only one broker, so clients cannot start while it is down; when more nodes are running, write them again with raftsman security client-settings")
+	}
+	return nil
 }
