@@ -138,10 +138,10 @@ record-requests: prepare build build-etcd ## record what real clients send, for 
 simulate: ## clusters and their operator in simulated time; RAFTSMAN_HOURS=20 of them, from RAFTSMAN_SEED=1 on
 	$(TEST) -tags simulation -ldflags=-checklinkname=0 -v -timeout 0 ./internal/torture/simulation
 
-SOAK ?= test test-long simulate torture
+SOAK ?= test test-long simulate torture torture-secure
 
 .PHONY: soak
-soak: ## with a new seed: the quick and long tests, ten simulated hours and ten minutes of torture; SOAK=test-system for other targets
+soak: ## with a new seed: the quick and long tests, ten simulated hours and twenty minutes of torture; SOAK=test-system for other targets
 	@export RAFTSMAN_SEED=$${RAFTSMAN_SEED:-$$((RANDOM << 15 | RANDOM))} RAFTSMAN_HOURS=$${RAFTSMAN_HOURS:-10}; \
 	echo "soak: RAFTSMAN_SEED=$$RAFTSMAN_SEED"; ./test/stages.sh $(SOAK)
 
@@ -166,6 +166,10 @@ TORTURE ?= --processes --operator --duration 10m $(if $(RAFTSMAN_SEED),--seed $(
 .PHONY: torture
 torture: build ## torture a cluster of processes for ten minutes; TORTURE='--nodes 5 --seed 7 --duration 6h' for more
 	bin/raftsman torture $(TORTURE)
+
+.PHONY: torture-secure
+torture-secure: build ## the same on a secured cluster, whose ports must refuse clients without a valid login
+	bin/raftsman torture --processes --secure $(TORTURE)
 
 HOURS_DIR ?= .cache/hours
 

@@ -106,13 +106,22 @@ func (l *local) createUser(ctx context.Context) error {
 	return nil
 }
 
+// adminEnv names the administrator's profile, and the current nodes: the one in the profile may be gone.
+func (l *local) adminEnv() []string {
+	return []string{
+		"RAFTSMAN_PROFILE_FILE=" + filepath.Join(l.clientDir(enroll.Admin), profile.FileName),
+		"RAFTSMAN_BROKERS=" + strings.Join(l.brokers(), ","),
+		"RAFTSMAN_HTTP=" + strings.Join(l.http(), ","),
+	}
+}
+
 // command runs raftsman as the administrator, and returns what it prints.
 func (l *local) command(ctx context.Context, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, l.cfg.Program, args...)
 	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RAFTSMAN_") }),
-		"RAFTSMAN_PROFILE_FILE="+filepath.Join(l.clientDir(enroll.Admin), profile.FileName))
+		l.adminEnv()...)
 	var complaint bytes.Buffer
 	cmd.Stderr = &complaint
 	out, err := cmd.Output()

@@ -14,12 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
 )
 
-func (l *local) site() Site {
-	if l.cfg.Secure {
-		return nil
-	}
-	return l
-}
+func (l *local) site() Site { return l }
 
 // Nodes implements Site.
 func (l *local) Nodes() (all []Node) {
@@ -85,6 +80,9 @@ func (l *local) Command(ctx context.Context, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, l.cfg.CLI, args...)
 	// The user's variables and profiles may name another cluster.
 	cmd.Env, cmd.Stderr = []string{"HOME=" + l.cfg.Dir}, &stderr
+	if l.cfg.Secure {
+		cmd.Env = append(cmd.Env, l.adminEnv()...)
+	}
 	out, err := cmd.Output()
 	if err != nil {
 		return out, fmt.Errorf("%w: %s", err, bytes.TrimSpace(stderr.Bytes()))

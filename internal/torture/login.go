@@ -82,7 +82,7 @@ func (r *run) operateAs(p profile.Profile) error {
 	if r.web != nil {
 		r.web.Close()
 	}
-	r.web = web
+	r.web, r.operatorProfile = web, p
 	return nil
 }
 

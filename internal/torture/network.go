@@ -180,6 +180,13 @@ func (n *network) runsAs(node int32, pid int) {
 	n.pids[node] = pid
 }
 
+// pidOf returns a node's latest process, which may have ended.
+func (n *network) pidOf(node int32) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.pids[node]
+}
+
 // tlsHandshake is the first byte of a TLS connection.
 const tlsHandshake = 0x16
 

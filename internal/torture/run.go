@@ -72,6 +72,9 @@ type run struct {
 	dialer   *dialer
 	web      *adminclient.Client
 	login    atomic.Pointer[login]
+	// operatorProfile is the login of web and of the operator.
+	operatorProfile profile.Profile
+	access          *accessProber // may be nil
 	// applications adds the clients whose failed requests are counted.
 	applications bool
 	topic        string
@@ -106,6 +109,9 @@ func Run(ctx context.Context, cfg Config, t Target) (*check.Report, error) {
 	actions, err := r.startOperator(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if r.access = r.newAccessProber(); r.access != nil {
+		actions = append(actions, r.access.revokeFault(ctx))
 	}
 	faults, err := choose(append(r.faults(), actions...), cfg.Nemesis)
 	if err != nil {
@@ -188,6 +194,13 @@ func (r *run) all(ctx context.Context, faults []fault) error {
 	}
 	if err := r.prepareFeatures(ctx, main); err != nil {
 		return err
+	}
+	if r.access != nil {
+		stopProbing, err := r.access.start(ctx)
+		if err != nil {
+			return err
+		}
+		defer stopProbing()
 	}
 
 	working, stop := context.WithCancel(ctx)

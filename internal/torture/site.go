@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/torture/history"
 )
 
@@ -64,7 +63,7 @@ func (a Access) Kafka(opts ...kgo.Opt) (*kgo.Client, error) {
 		defer cancel()
 		return a.run.dialer.dial(ctx, "tcp", addr)
 	}
-	return dial.Kafka(open, append(append(a.run.options("operator"), newestProtocol()), opts...)...)
+	return a.run.operatorProfile.Kafka(open, append(append(a.run.options("operator"), newestProtocol()), opts...)...)
 }
 
 // Get decodes a node's JSON response.
@@ -95,7 +94,7 @@ func (r *run) startOperator(ctx context.Context) ([]fault, error) {
 	}
 	t, ok := r.target.(interface{ site() Site })
 	if !ok || t.site() == nil || r.SecureWhileRunning || r.target.size() < 3 {
-		return nil, errors.New("--operator needs an unsecured cluster of at least 3 nodes that torture starts itself")
+		return nil, errors.New("--operator needs a cluster of at least 3 nodes that torture starts itself, without --secure-while-running")
 	}
 	var turn atomic.Uint32
 	r.dialer.dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -109,8 +108,8 @@ func (r *run) startOperator(ctx context.Context) ([]fault, error) {
 }
 
 // bootstrapAddr acts as a DNS name of the current nodes, since an operator may replace all that a
-// client knows.
-const bootstrapAddr = "bootstrap.invalid:9092"
+// client knows. It is never dialled, and has the host that the certificates of secured nodes name.
+const bootstrapAddr = "127.0.0.1:0"
 
 func (r *run) seeds() []string {
 	if r.operator != nil {

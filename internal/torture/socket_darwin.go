@@ -6,3 +6,5 @@ import "net"
 const canFindDialer = false
 
 func dialerOf(net.Conn, map[int32]int) (int32, bool) { return 0, false }
+
+func listensAt(int, string) bool { return false }

@@ -1,8 +1,10 @@
 package torture
 
 import (
+	"bufio"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"strings"
 )
@@ -35,6 +37,28 @@ func dialerOf(accepted net.Conn, pids map[int32]int) (key int32, found bool) {
 		}
 	}
 	return 0, false
+}
+
+// listensAt reports whether a process listens at the port of an IPv4 address.
+func listensAt(pid int, addr string) bool {
+	parsed, err := netip.ParseAddrPort(addr)
+	if err != nil {
+		return false
+	}
+	table, err := os.Open("/proc/net/tcp")
+	if err != nil {
+		return false
+	}
+	defer table.Close()
+	port := fmt.Sprintf(":%04X", parsed.Port())
+	for lines := bufio.NewScanner(table); lines.Scan(); {
+		const local, state, inode, listening = 1, 3, 9, "0A"
+		f := strings.Fields(lines.Text())
+		if len(f) > inode && f[state] == listening && strings.HasSuffix(f[local], port) {
+			return hasOpen(pid, "socket:["+f[inode]+"]")
+		}
+	}
+	return false
 }
 
 func hasOpen(pid int, name string) bool {

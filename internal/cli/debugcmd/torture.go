@@ -72,7 +72,8 @@ With --secure the processes require TLS, logins and ACLs from the start. With
 --secure-while-running they begin without, and under the load they are secured in two
 rolling restarts and get a new CA; faults happen only if --nemesis names them, between the
 steps. Both need Linux, and count the requests that fail after a client's usual retries.
-Without a fault, one such request is a violation.
+Without a fault, one such request is a violation. With --secure, a client without a login
+and a deleted user keep trying the nodes' ports, and must never be served.
 
 The history, the nodes' data and diagrams of violations go to --dir. A temporary
 directory is removed after a valid run.` + tortureCodes,
@@ -93,7 +94,7 @@ directory is removed after a valid run.` + tortureCodes,
 	flags.IntVar(&f.nodes, "nodes", 3, "number of nodes to start")
 	flags.IntVar(&f.Partitions, "partitions", 6, "partitions of the topic that is written to")
 	flags.IntVar(&f.Rate, "rate", 300, "approximate batches per second, of 1 to 5 records each")
-	flags.StringSliceVar(&f.Nemesis, "nemesis", nil, "faults to choose from, or none: restart, partition, one-way, flap, delay, loss, reset, etcd, lease, kill, pause (these two with --processes), wipe, bit-flip, truncate, rollback, node-down, node-cut-off, link-cut, mtu, far, starve (with --processes), disk-hang, slow-fsync, disk-cap (these three without), transfer, move, disconnect, command (default: all that apply)")
+	flags.StringSliceVar(&f.Nemesis, "nemesis", nil, "faults to choose from, or none: restart, partition, one-way, flap, delay, loss, reset, etcd, lease, kill, pause (these two with --processes), wipe, bit-flip, truncate, rollback, node-down, node-cut-off, link-cut, mtu, far, starve (with --processes), disk-hang, slow-fsync, disk-cap (these three without), revoke-user (with --secure), transfer, move, disconnect, command (default: all that apply)")
 	flags.StringVar(&f.NemesisCommand, "nemesis-command", "", "a fault of your own, run by sh with RAFTSMAN_FAULT=begin, later =end, and a number in RAFTSMAN_RANDOM")
 	flags.DurationVar(&f.Recovery, "recovery", 2*time.Minute, "how long the cluster may take to recover after the last fault")
 	flags.BoolVar(&f.FailFast, "fail-fast", false, "stop at the first violation")
@@ -321,6 +322,13 @@ func (v verdict) table(w io.Writer) {
 	output.Cells(w, "OPERATIONS", "NUMBER")
 	for _, kind := range slices.Sorted(maps.Keys(v.Operations)) {
 		output.Cells(w, kind, v.Operations[kind])
+	}
+	if len(v.Access) > 0 {
+		fmt.Fprintln(w)
+		output.Cells(w, "PORT", "CLIENT", "ATTEMPTS", "REFUSED", "SERVED")
+	}
+	for _, a := range v.Access {
+		output.Cells(w, a.Port, a.Client, a.Attempts, a.Refused, a.Served)
 	}
 	if len(v.Violations) > 0 {
 		fmt.Fprintln(w)

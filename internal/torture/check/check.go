@@ -35,6 +35,7 @@ type Report struct {
 	Former     int            `json:"former_leaders_answers"` // that did not show what was known by then
 	Seconds    float64        `json:"seconds"`                // of the history
 	Requests   *Requests      `json:"requests,omitempty"`     // nil: the history has no history.Request
+	Access     []Access       `json:"access,omitempty"`
 	Violations []Violation    `json:"violations"`
 	NotListed  int            `json:"violations_not_listed,omitempty"`
 	// LateAnomalies counts the transactions that a delayed request tore or exposed. Version 1 of the
@@ -175,6 +176,8 @@ func (c *Checker) end(op *pending, e history.Event) {
 		c.endGroup(op, e)
 	case history.Own:
 		c.endOwn(op)
+	case history.Access:
+		c.endAccess(op, e)
 	case history.Step:
 		if c.report.Steps == nil {
 			c.report.Steps = make(map[string]int)
@@ -244,6 +247,8 @@ func (c *Checker) Verdict() (*Report, error) {
 	r := c.Finish()
 	switch {
 	case !r.Valid():
+	case len(r.unprovenPorts()) > 0:
+		return nil, fmt.Errorf("no verdict: a valid login was never served over %s", strings.Join(r.unprovenPorts(), ", "))
 	case r.Partitions == 0:
 		return nil, errors.New("no verdict: no record was sent")
 	case len(r.Unread) > 0:

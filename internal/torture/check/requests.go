@@ -32,7 +32,7 @@ func (c *Checker) beginRequests(op *pending) {
 // endRequest judges the end of any operation. A failure is a violation until the first fault.
 func (c *Checker) endRequest(op *pending, e history.Event) {
 	count := c.report.Requests
-	if count == nil || op.Client == "" {
+	if count == nil || op.Client == "" || op.Op == history.Access {
 		return
 	}
 	refused := e.Is != history.OK && slices.ContainsFunc(refusals, func(word string) bool { return strings.Contains(e.Text, word) })

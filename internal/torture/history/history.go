@@ -63,11 +63,17 @@ const (
 	Request Kind = "request"
 	// Step is something that an operator does to the cluster, and must work; Text says what.
 	Step Kind = "step"
+	// Access is a request to the port of Node that Text names. OK means served, and Failed refused.
+	// Only the client Control may be served.
+	Access Kind = "access"
 	// Recover waits until everything works again after the last fault.
 	Recover Kind = "recover"
 	// Verify compares the replicas: Differences.
 	Verify Kind = "verify"
 )
+
+// Control is the client of an Access that has valid credentials.
+const Control = "control"
 
 // Where a Read begins that has no offset.
 const (
