@@ -2,7 +2,11 @@
 // docs/reference/limits.md lists them.
 package resources
 
-import "github.com/KimMachineGun/automemlimit/memlimit"
+import (
+	"os"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
 
 // Memory is how many bytes a process may use.
 type Memory int64
@@ -18,9 +22,12 @@ func FindMemory() (m Memory, limited bool) {
 		m = Memory(total)
 	}
 	if limit, err := memlimit.FromCgroup(); err == nil && limit > 0 && limit < uint64(m) {
-		return Memory(limit), true
+		m, limited = Memory(limit), true
 	}
-	return m, false
+	if high := memoryHigh(os.DirFS("/")); high < m {
+		m, limited = high, true
+	}
+	return m, limited
 }
 
 // share is one part in so many of the memory, within bounds.
