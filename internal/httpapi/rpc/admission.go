@@ -30,14 +30,14 @@ type admission struct {
 	errors *connect.ErrorWriter
 	// identify authenticates a request; nil on a gateway, whose nodes do.
 	identify func(*http.Request) (auth.Caller, error)
-	calls    chan struct{}
-	streams  chan struct{}
+	// Health checks need no login, so they have their own places.
+	calls, streams, checks *places
 }
 
 func newAdmission(limits Limits, self func() string) *admission {
 	return &admission{
 		limits: limits, hosts: guard.Named(limits.AllowedHosts, self), errors: connect.NewErrorWriter(codecs()...),
-		calls: make(chan struct{}, limits.MaxRequests), streams: make(chan struct{}, limits.MaxRequests),
+		calls: newPlaces(limits.MaxRequests), streams: newPlaces(limits.MaxRequests), checks: newPlaces(limits.MaxRequests),
 	}
 }
 
@@ -55,7 +55,8 @@ func (g *admission) wrap(next http.Handler) http.Handler {
 		if peer := tlsnet.PeerOfRequest(r.Context()); peer.Encrypted && peer.Identity.Role == auth.Client {
 			r.Header.Del(HeaderHops)
 		}
-		if g.identify != nil && !strings.HasPrefix(r.URL.Path, "/"+grpchealth.HealthV1ServiceName+"/") {
+		isCheck := strings.HasPrefix(r.URL.Path, "/"+grpchealth.HealthV1ServiceName+"/")
+		if g.identify != nil && !isCheck {
 			caller, err := g.identify(r)
 			if err != nil {
 				g.refuse(w, r, explained(err))
@@ -63,18 +64,19 @@ func (g *admission) wrap(next http.Handler) http.Handler {
 			}
 			r = r.WithContext(auth.WithCaller(r.Context(), caller))
 		}
-		places := g.calls
-		if isStream(r) {
+		places, maxBody := g.calls, int64(g.limits.MaxRequestBytes)+envelope
+		if isCheck {
+			places, maxBody = g.checks, envelope
+		} else if isStream(r) {
 			places = g.streams
 		}
-		select {
-		case places <- struct{}{}:
-			defer func() { <-places }()
-		default:
+		p := places.take(w, r)
+		if p == nil {
 			w.Header().Set("Retry-After", "1")
-			g.refuse(w, r, refuse(connect.CodeResourceExhausted, "this node is already serving %d requests (--http-max-requests): retry soon, or use another node", cap(places)))
+			g.refuse(w, r, refuse(connect.CodeResourceExhausted, "this node is already serving %d requests (--http-max-requests): retry soon, or use another node", places.limit))
 			return
 		}
+		defer places.release(p)
 		// A copy: the server has to find its own body, to see that it was not read to its
 		// end and that the connection can't be used again.
 		var after []func()
@@ -84,13 +86,11 @@ func (g *admission) wrap(next http.Handler) http.Handler {
 			}
 		}()
 		bounded := *r.WithContext(context.WithValue(r.Context(), afterKey{}, &after))
-		bounded.Body = http.MaxBytesReader(w, r.Body, int64(g.limits.MaxRequestBytes)+envelope)
-		if isStream(r) {
-			rc := http.NewResponseController(w)
-			_ = rc.SetReadDeadline(time.Time{}) // what can't be set is not set for others either
-			w = &paced{ResponseWriter: w, rc: rc}
+		bounded.Body = http.MaxBytesReader(w, p, maxBody)
+		if strings.HasSuffix(r.URL.Path, "/ServerReflectionInfo") { // its body lasts as long as the stream
+			_ = p.rc.SetReadDeadline(time.Time{})
 		}
-		next.ServeHTTP(w, &bounded)
+		next.ServeHTTP(p, &bounded)
 		if accepted := w.Header().Get("Accept-Post"); accepted != "" { // connect has answered 415, without a body
 			fmt.Fprintf(w, "the Content-Type is %.100q: send Content-Type: application/json, or application/connect+json for a stream; this call takes %s\n", r.Header.Get("Content-Type"), accepted)
 		}
@@ -113,26 +113,6 @@ func isStream(r *http.Request) bool {
 	return r.URL.Path == raftsmanv1connect.RecordServiceConsumeProcedure || strings.HasSuffix(r.URL.Path, "/Watch") ||
 		strings.HasSuffix(r.URL.Path, "/ServerReflectionInfo")
 }
-
-// paced gives each write of a stream its own time.
-type paced struct {
-	http.ResponseWriter
-	rc *http.ResponseController
-}
-
-func (p *paced) Write(b []byte) (int, error) {
-	_ = p.rc.SetWriteDeadline(time.Now().Add(streamStall))
-	return p.ResponseWriter.Write(b)
-}
-
-// Flush implements http.Flusher, which Connect wants.
-func (p *paced) Flush() {
-	_ = p.rc.SetWriteDeadline(time.Now().Add(streamStall))
-	_ = p.rc.Flush()
-	_ = p.rc.SetWriteDeadline(time.Time{}) // silence is no stall
-}
-
-func (p *paced) Unwrap() http.ResponseWriter { return p.ResponseWriter }
 
 // refuse answers in the protocol of the one who asks.
 func (g *admission) refuse(w http.ResponseWriter, r *http.Request, err *connect.Error) {
