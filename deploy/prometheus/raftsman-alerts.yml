@@ -259,6 +259,26 @@ groups:
           summary: 'The memory for clients of {{ $labels.instance }} is full'
           description: '{{ $value | humanize1024 }}B of requests or responses are held: clients wait.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanclientmemoryfull
+  - name: raftsman-consumers
+    rules:
+      - alert: RaftsmanConsumerBehind
+        expr: 'max by (job, group, topic) (raftsman_group_lag_seconds and raftsman_group_active{group!~"console-consumer-.*"} == 1) > 900'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}'
+          description: 'Its consumers are stopped, stuck or too slow.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanconsumerbehind
+      - alert: RaftsmanConsumerLagGrowing
+        expr: 'max by (job, group, topic) (raftsman_group_lag_records and raftsman_group_active{group!~"console-consumer-.*"} == 1) > 100000 > max by (job, group, topic) (raftsman_group_lag_records offset 10m)'
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Group {{ $labels.group }} is {{ $value | humanize }} records behind in {{ $labels.topic }}'
+          description: 'The lag has grown for 30 minutes. Retention may remove records that the group has not read.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanconsumerlaggrowing
   - name: raftsman-security
     rules:
       # The second half of both expressions is for release 0.2.0, which has no metrics for each file.

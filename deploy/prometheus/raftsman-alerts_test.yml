@@ -569,6 +569,40 @@ tests:
         exp_samples:
           - labels: '{alertname="RaftsmanAuditLogUnwritable",instance="n1:8080"}'
             value: 1
+  - interval: 1m
+    input_series:
+      - series: 'raftsman_group_lag_records{job="raftsman",instance="n1:8080",group="stuck",topic="orders"}'
+        values: '5x50'
+      - series: 'raftsman_group_lag_seconds{job="raftsman",instance="n1:8080",group="stuck",topic="orders"}'
+        values: '0+60x50'
+      - series: 'raftsman_group_active{job="raftsman",instance="n1:8080",group="stuck",topic="orders"}'
+        values: '1x50'
+      - series: 'raftsman_group_lag_records{job="raftsman",instance="n1:8080",group="slow",topic="orders"}'
+        values: '200000+1000x50'
+      - series: 'raftsman_group_lag_seconds{job="raftsman",instance="n1:8080",group="slow",topic="orders"}'
+        values: '30x50'
+      - series: 'raftsman_group_active{job="raftsman",instance="n1:8080",group="slow",topic="orders"}'
+        values: '1x50'
+      - series: 'raftsman_group_lag_records{job="raftsman",instance="n1:8080",group="recovering",topic="orders"}'
+        values: '900000-1000x50'
+      - series: 'raftsman_group_lag_seconds{job="raftsman",instance="n1:8080",group="recovering",topic="orders"}'
+        values: '30x50'
+      - series: 'raftsman_group_active{job="raftsman",instance="n1:8080",group="recovering",topic="orders"}'
+        values: '1x50'
+      - series: 'raftsman_group_lag_records{job="raftsman",instance="n1:8080",group="abandoned",topic="orders"}'
+        values: '200000+1000x50'
+      - series: 'raftsman_group_lag_seconds{job="raftsman",instance="n1:8080",group="abandoned",topic="orders"}'
+        values: '90000+60x50'
+      - series: 'raftsman_group_active{job="raftsman",instance="n1:8080",group="abandoned",topic="orders"}'
+        values: '0x50'
+    promql_expr_test:
+      - eval_time: 45m
+        expr: count by (alertname, group) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanConsumerBehind",group="stuck"}'
+            value: 1
+          - labels: '{alertname="RaftsmanConsumerLagGrowing",group="slow"}'
+            value: 1
   # What people read.
   - interval: 1m
     input_series:

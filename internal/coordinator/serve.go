@@ -77,6 +77,8 @@ func (t *term) serve(ctx context.Context) {
 		case <-ctx.Done():
 		case <-t.c.wake:
 		case <-due:
+		case reply := <-t.c.positions:
+			reply <- t.m.Positions()
 		}
 	}
 	t.resign()

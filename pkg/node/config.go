@@ -203,6 +203,9 @@ type Config struct {
 	// those that come later are counted together. Default 100; negative (0 for the
 	// flag): none have.
 	MetricsTopics int
+	// MetricsGroups is how many pairs of a consumer group and a topic have their own lag metrics
+	// (--metrics-groups). Default 500; negative (0 for the flag): the node measures no lag.
+	MetricsGroups int
 
 	// TraceEndpoint is where the node sends traces of Produce requests: a collector that
 	// takes OTLP over gRPC, as http://HOST:PORT or https://HOST:PORT (--trace-endpoint).
@@ -427,6 +430,7 @@ func (c *Config) setDefaults() {
 	or(&c.DefaultPartitions, 1)
 	or(&c.MessageMaxBytes, 1<<20+12)
 	or(&c.MetricsTopics, 100)
+	or(&c.MetricsGroups, 500)
 	or(&c.TraceSample, 0.01)
 	or(&c.Groups.TopicPartitions, 50)
 	or(&c.HeartbeatTimeout, 40*time.Second)

@@ -2,9 +2,11 @@ package node
 
 import (
 	"context"
+	"errors"
 
 	"github.com/raftsman/raftsman/internal/admin"
 	"github.com/raftsman/raftsman/internal/broker"
+	"github.com/raftsman/raftsman/internal/broker/lag"
 	"github.com/raftsman/raftsman/internal/broker/producerid"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/controller"
@@ -47,6 +49,7 @@ type core struct {
 	transactions *transactions.Manager
 	broker       *broker.Broker
 	admin        *admin.Service
+	lag          *lag.Monitor
 	registrar    *registration.Registrar
 
 	load             registration.WriteRate
@@ -223,7 +226,10 @@ func (n *Node) openServices() (err error) {
 		Self: n.ID(), SessionTTL: c.SessionTTL, Etcd: n.etcd.Client, Store: n.store, Guard: n.guard, Watchdog: n.turns, Logger: n.log,
 		Registration: n.self, Status: n.status, Healthy: n.host.Healthy, Lead: n.lead, OnSession: n.onSession, OnStatusWrite: n.monitor.NoteStatus,
 	})
-	return n.metrics.Register(newNodeMetrics(n))
+	n.lag = lag.New(lag.Options{
+		Self: n.ID(), MaxSeries: c.MetricsGroups, Net: n.host.Net(), Store: n.store, Leaders: n.leaders, Replicas: n.replicas, Groups: n.groups, Now: n.now,
+	})
+	return errors.Join(n.metrics.Register(n.lag), n.metrics.Register(newNodeMetrics(n)))
 }
 
 // lead runs the controller.

@@ -112,6 +112,7 @@ func (n *Node) parts() []part {
 		{"leadership", loop(n.handover.Run)},
 		{"removal of replicas", loop(n.freer.Run)},
 		{"consumer groups", loop(n.groups.Run)},
+		{"consumer lag", loop(n.lag.Run)},
 		{"transactions", loop(n.transactions.Run)},
 		{"dashboard", loop(n.dashboard.Run)},
 		{"HTTP server", n.gateway.Run},

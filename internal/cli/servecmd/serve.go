@@ -106,6 +106,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.Int64Var(&c.KafkaMaxResponseMemory, "kafka-max-response-memory", 512<<20, "bytes of Kafka responses that clients have not read yet; fetches shrink as it fills; the default is lower with little memory")
 	f.Int64Var(&c.MemoryLimit, "memory-limit", 0, "bytes of memory that caches, budgets and max-replicas are derived from; 0: the container's limit, or else the machine's memory")
 	f.IntVar(&c.MaxReplicas, "max-replicas", 0, "maximum replicas on this node; 0: one per 512 KiB of memory-limit; negative: no limit")
+	f.IntVar(&c.MetricsGroups, "metrics-groups", 500, "number of pairs of a group and a topic with their own lag metrics; 0: measure no lag")
 	f.IntVar(&c.MetricsTopics, "metrics-topics", 100, "number of topics with their own metric series; the others are counted together")
 	n.bindTraces(f)
 	n.bindGroups(f)
@@ -180,6 +181,7 @@ func (n *nodeFlags) load(cmd *cobra.Command) (cmdutil.Origins, error) {
 	n.cfg.ReplicaRebuildDelay = orMinusOne(n.rebuildDelay)
 	n.cfg.RefuseDamage = !n.rebuildDamaged
 	n.cfg.DrainTimeout = orMinusOne(n.drainTimeout)
+	n.cfg.MetricsGroups = orMinusOne(n.cfg.MetricsGroups)
 	n.cfg.MetricsTopics = orMinusOne(n.cfg.MetricsTopics)
 	n.cfg.TraceSample = orMinusOne(n.traceSample)
 	n.cfg.LeaderReturnDelay = orMinusOne(n.leaderReturn)

@@ -24,4 +24,6 @@ const (
 
 	KindTransactionQuestion = byte(replication.KindUser + 25) // one way: an enlistment or a marker
 	KindTransactionAnswer   = byte(replication.KindUser + 26) // one way: the answer to one
+
+	KindLag = byte(replication.KindUser + 27) // what follows these committed offsets
 )

@@ -28,7 +28,7 @@ var layers = [][]string{
 	{"internal/torture/history"},
 	{"pkg/node"},
 	{"internal/admin"},
-	{"internal/broker"},
+	{"internal/broker", "internal/broker/lag"},
 	{"internal/replica/replicatest", "internal/transactions"},
 	{"internal/testkit/fixture"},
 	{"internal/coordinator", "internal/broker/producerid", "internal/replica/rebuild", "internal/replica/nodehealth", "internal/replica/leadership", "internal/replica/rollback", "internal/replica/integrity"},

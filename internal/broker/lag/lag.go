@@ -1,0 +1,144 @@
+// Package lag exports the lag of the consumer groups that a node coordinates. It asks the partitions'
+// leaders in the background, so a scrape does not wait for other nodes.
+package lag
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/coordinator"
+	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/raftnet"
+	"github.com/raftsman/raftsman/internal/replica"
+)
+
+const (
+	// The pause after a round is pauseFactor times its duration, within these bounds.
+	minPause, maxPause = 5 * time.Second, time.Minute
+	pauseFactor        = 100
+
+	timeout    = 5 * time.Second
+	maxQueries = 256    // in one message
+	maxCached  = 50_000 // timestamps
+	// activeFor is how long after its last commit a group without members counts as active.
+	activeFor = 24 * time.Hour
+)
+
+// Options configure a Monitor.
+type Options struct {
+	Self int32
+	// MaxSeries is how many pairs of a group and a topic have their own series. Negative: none is measured.
+	MaxSeries int
+
+	Net      *raftnet.Net
+	Store    *cluster.Store
+	Leaders  *peers.Leaders
+	Replicas *replica.Manager
+	Groups   *coordinator.Manager
+	Now      func() time.Time
+}
+
+// Monitor measures the lag. It is a prometheus.Collector.
+type Monitor struct {
+	opts Options
+	last atomic.Pointer[report]
+}
+
+// New must be called before the network starts.
+func New(opts Options) *Monitor {
+	m := &Monitor{opts: opts}
+	m.last.Store(new(report))
+	opts.Net.Handle(peers.KindLag, m.handleQueries)
+	return m
+}
+
+// Run measures until ctx ends.
+func (m *Monitor) Run(ctx context.Context) {
+	if m.opts.MaxSeries < 0 {
+		<-ctx.Done()
+	}
+	var cached map[position]int64
+	for pause := minPause; pace.Sleep(ctx, pause) == nil; {
+		began := time.Now()
+		r := round{Monitor: m, report: new(report), cached: cached, timestamps: map[position]int64{}, failed: map[int32]bool{}}
+		for _, c := range m.opts.Groups.All() {
+			waiting, cancel := context.WithTimeout(ctx, timeout)
+			r.measure(ctx, c.Positions(waiting))
+			cancel()
+		}
+		m.last.Store(r.report)
+		cached, pause = r.timestamps, min(max(pauseFactor*time.Since(began), minPause), maxPause)
+	}
+}
+
+// round is one measurement of all groups.
+type round struct {
+	*Monitor
+	report *report
+	// The timestamps of the last round and of this one: a group that stands still costs no reads.
+	cached, timestamps map[position]int64
+	failed             map[int32]bool // leaders that are not asked again
+}
+
+// measure adds the groups of one coordinator to the report.
+func (r *round) measure(ctx context.Context, all []group.Position) {
+	view, byLeader := r.opts.Store.View(), map[int32][]query{}
+	for i, p := range all {
+		if t := view.Topics[p.Topic]; p.Partition < t.Partitions {
+			at := position{t.ID, p.Partition, p.Offset}
+			leader, _ := r.opts.Leaders.Of(at.partition())
+			byLeader[leader.Node] = append(byLeader[leader.Node], query{position: at, Timestamp: r.cached[at], of: &all[i]})
+		}
+	}
+	found := map[labels]series{}
+	for leader, queries := range byLeader {
+		for chunk := range slices.Chunk(queries, maxQueries) {
+			answers, now := r.ask(ctx, leader, chunk), r.opts.Now()
+			for i, q := range chunk {
+				if i >= len(answers) || answers[i] == nil {
+					r.report.unknown++
+					continue
+				}
+				s := series{
+					labels: labels{groupLabel(q.of.Group), q.of.Topic}, records: float64(answers[i].Records),
+					active: q.of.Subscribed || now.Sub(time.UnixMilli(q.of.CommittedAt)) < activeFor,
+				}
+				if ms := answers[i].Timestamp; ms > 0 {
+					s.seconds = max(now.Sub(time.UnixMilli(ms)).Seconds(), 0)
+					if len(r.timestamps) < maxCached {
+						r.timestamps[q.position] = ms
+					}
+				}
+				found[s.labels] = s.plus(found[s.labels])
+			}
+		}
+	}
+	r.report.add(found, r.opts.MaxSeries)
+}
+
+// ask returns nil if the leader does not respond, as one of release 0.2.0 does not.
+func (r *round) ask(ctx context.Context, leader int32, queries []query) (answers []*answer) {
+	if leader == 0 || r.failed[leader] || ctx.Err() != nil {
+		return nil
+	}
+	if leader == r.opts.Self {
+		return r.answer(queries)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	msg, err := json.Marshal(queries)
+	if err == nil {
+		msg, err = r.opts.Net.Call(ctx, leader, raftnet.Bulk, peers.KindLag, msg)
+	}
+	if err != nil || json.Unmarshal(msg, &answers) != nil {
+		r.failed[leader] = true
+		return nil
+	}
+	return answers
+}

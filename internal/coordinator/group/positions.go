@@ -1,0 +1,25 @@
+package group
+
+// Position is a committed offset.
+type Position struct {
+	Group, Topic string
+	Partition    int32
+	Offset       int64
+	CommittedAt  int64 // in ms since 1970
+	Subscribed   bool  // a member of the group reads the topic
+}
+
+// Positions returns the committed offsets of all groups, in no order.
+func (m *Machine) Positions() (all []Position) {
+	for name, g := range m.groups {
+		for topic, partitions := range g.offsets {
+			subscribed := (g.consumers != nil || len(g.order) > 0) && g.subscribed(topic)
+			for partition, o := range partitions {
+				if o.known && o.offset >= 0 {
+					all = append(all, Position{name, topic, partition, o.offset, o.at, subscribed})
+				}
+			}
+		}
+	}
+	return all
+}
