@@ -2,6 +2,7 @@ package backup
 
 import (
 	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,7 +14,10 @@ import (
 	"time"
 
 	"github.com/go-ini/ini"
+	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // This file finds the endpoint, the region and the credentials where the AWS CLI does.
@@ -24,25 +28,42 @@ type awsProfile struct {
 	explicit bool // named by AWS_PROFILE
 	file     string
 	section  string
-	values   map[string]string
+	values   map[string]string // nil if the file lacks the profile
+	// unreadable is why a file that the user has asked for was skipped.
+	unreadable error
+}
+
+var awsSyntax = ini.LoadOptions{AllowNestedValues: true, InsensitiveKeys: true}
+
+// awsFile returns the path in an environment variable, or else that of a file in ~/.aws.
+func awsFile(variable, name string) string {
+	home, _ := os.UserHomeDir() // without one there is no such file
+	return cmp.Or(textio.ExpandHome(os.Getenv(variable)), filepath.Join(home, ".aws", name))
 }
 
 func loadProfile() (p awsProfile, err error) {
-	p.name = cmp.Or(os.Getenv("AWS_PROFILE"), "default")
-	p.explicit, p.section = p.name != "default", p.name
-	if p.explicit {
-		p.section = "profile " + p.name
+	p.name = cmp.Or(os.Getenv("AWS_PROFILE"), os.Getenv("AWS_DEFAULT_PROFILE"), "default")
+	p.explicit, p.file = p.name != "default", awsFile("AWS_CONFIG_FILE", "config")
+	file, err := ini.LoadSources(awsSyntax, p.file)
+	if errors.Is(err, fs.ErrPermission) && (p.explicit || os.Getenv("AWS_CONFIG_FILE") != "") {
+		p.unreadable = err
 	}
-	if p.file = os.Getenv("AWS_CONFIG_FILE"); p.file == "" {
-		home, _ := os.UserHomeDir() // without one there is no such file
-		p.file = filepath.Join(home, ".aws", "config")
-	}
-	file, err := ini.LoadSources(ini.LoadOptions{AllowNestedValues: true}, p.file)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 		return p, nil
 	}
 	if err != nil {
 		return p, fmt.Errorf("read %s: %w", p.file, err)
+	}
+	for _, section := range file.SectionStrings() {
+		if name, ok := strings.CutPrefix(section, "profile "); ok && strings.Trim(name, ` "'`) == p.name {
+			p.section = section
+		}
+	}
+	if !p.explicit && file.HasSection(p.name) {
+		p.section = p.name
+	}
+	if p.section == "" {
+		return p, nil
 	}
 	p.values = file.Section(p.section).KeysHash()
 	for _, nested := range file.Section("services " + p.values["services"]).Key("s3").NestedValues() {
@@ -66,29 +87,73 @@ func (p awsProfile) region() string {
 	return cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), p.values["region"])
 }
 
+// transport trusts the configured CA bundle in addition to the system's CAs.
+func (p awsProfile) transport(secure bool) (*http.Transport, error) {
+	t, err := minio.DefaultTransport(secure)
+	bundle := cmp.Or(os.Getenv("AWS_CA_BUNDLE"), p.values["ca_bundle"])
+	if err != nil || !secure || bundle == "" {
+		return t, err
+	}
+	pem, err := os.ReadFile(textio.ExpandHome(bundle))
+	if err != nil {
+		return nil, fmt.Errorf("read the CA bundle: %w; correct AWS_CA_BUNDLE or the profile's ca_bundle", err)
+	}
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		roots = x509.NewCertPool()
+	}
+	if !roots.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("%s has no PEM certificate: correct AWS_CA_BUNDLE or the profile's ca_bundle", bundle)
+	}
+	t.TLSClientConfig.RootCAs = roots
+	return t, nil
+}
+
 // credentialSource is one place that may have credentials.
 type credentialSource struct {
 	name string
 	credentials.Provider
+	required bool // the user has configured it, so its failure is an error
+}
+
+func (s credentialSource) keyPair(cc *credentials.CredContext) (credentials.Value, error) {
+	v, err := s.RetrieveWithCredContext(cc)
+	if err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
+		err = errors.New("key id or secret key not set")
+	}
+	return v, err
 }
 
 const roleTimeout = 5 * time.Second
 
 // sources lists the places in the order in which they count.
-func (p awsProfile) sources() ([]credentialSource, error) {
+func (p awsProfile) sources(transport http.RoundTripper) ([]credentialSource, error) {
 	id, secret := os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY")
 	if id+secret != "" && (id+os.Getenv("AWS_ACCESS_KEY") == "" || secret+os.Getenv("AWS_SECRET_KEY") == "") { // the older names
 		return nil, errors.New("only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set: set both, or neither")
 	}
 	all := []credentialSource{
-		{"AWS_ACCESS_KEY_ID", &credentials.EnvAWS{}},
-		{"MINIO_ACCESS_KEY", &credentials.EnvMinio{}},
-		{"profile " + p.name + " of the credentials file", &credentials.FileAWSCredentials{Profile: p.name}},
-		{"profile " + p.name + " of " + p.file, &credentials.FileAWSCredentials{Filename: p.file, Profile: p.section}},
+		{name: "AWS_ACCESS_KEY_ID", Provider: &credentials.EnvAWS{}},
+		{name: "MINIO_ACCESS_KEY", Provider: &credentials.EnvMinio{}},
 	}
+	for _, s := range all {
+		if _, err := s.keyPair(nil); err == nil {
+			return all, nil
+		}
+	}
+	if own, err := p.identity(); err != nil {
+		return nil, err
+	} else if own != nil {
+		return append(all, *own), nil
+	}
+	all = append(all, credentialSource{name: "profile " + p.name, Provider: &credentials.Static{}}) // for origin
 	platform := cmp.Or(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"), os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI"))
 	if platform != "" || !p.explicit && !envTrue("AWS_EC2_METADATA_DISABLED") {
-		all = append(all, credentialSource{"the machine's role", &credentials.IAM{Client: &http.Client{Timeout: roleTimeout}}})
+		role := &credentials.IAM{Client: &http.Client{Timeout: roleTimeout, Transport: transport}}
+		if platform == "" {
+			role.Endpoint = strings.TrimRight(os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), "/")
+		}
+		all = append(all, credentialSource{"the machine's role", role, platform != ""})
 	}
 	return all, nil
 }
@@ -111,7 +176,7 @@ func (c *credentialChain) RetrieveWithCredContext(cc *credentials.CredContext) (
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.chosen != nil {
-		v, err := c.chosen.RetrieveWithCredContext(cc)
+		v, err := c.chosen.keyPair(cc)
 		if err != nil {
 			err = fmt.Errorf("renew the credentials from %s: %w", c.chosen.name, err)
 		}
@@ -122,12 +187,16 @@ func (c *credentialChain) RetrieveWithCredContext(cc *credentials.CredContext) (
 	}
 	c.searched = true
 	for i, s := range c.sources {
-		v, err := s.RetrieveWithCredContext(cc)
-		if err == nil && v.AccessKeyID != "" && v.SecretAccessKey != "" {
+		v, err := s.keyPair(cc)
+		if err == nil {
 			c.chosen = &c.sources[i]
 			return v, nil
 		}
-		c.failures = append(c.failures, fmt.Sprintf("%s: %v", s.name, cmp.Or(err, errors.New("not set"))))
+		if s.required {
+			c.searched, c.failures = false, nil
+			return credentials.Value{}, fmt.Errorf("no credentials were found: %s: %w", s.name, err)
+		}
+		c.failures = append(c.failures, fmt.Sprintf("%s: %v", s.name, err))
 	}
 	return anonymous, nil
 }

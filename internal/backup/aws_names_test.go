@@ -6,7 +6,7 @@ func TestOlderNameCompletesTheKeyPair(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
 	t.Setenv("AWS_SECRET_KEY", "secret")
-	sources, err := awsProfile{}.sources()
+	sources, err := awsProfile{}.sources(nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -58,14 +58,18 @@ func Create(ctx context.Context, place Place, client *kgo.Client, opts CreateOpt
 	for spoiled := 0; ; spoiled++ {
 		c := creator{place: place, src: src, opts: opts, spoiled: spoiled}
 		m, err = c.create(ctx)
-		again := errors.Is(err, errCutSpoiled) || errors.Is(err, errFirstTransaction)
+		again := errors.Is(err, errCutSpoiled) || errors.Is(err, errFirstTransaction) || errors.Is(err, errFilesRemoved) && spoiled < maxCuts
 		if m.isCut() && (err == nil || again) { // after other errors it may be resumed during the lease
 			c.releaseCompaction(ctx, &m)
 		}
 		if !again {
 			return m, err
 		}
-		opts.Note(fmt.Sprintf("backup %s would not be atomic (%v); a new one begins", m.ID, err))
+		lost := "atomic"
+		if errors.Is(err, errFilesRemoved) {
+			lost = "whole"
+		}
+		opts.Note(fmt.Sprintf("backup %s would not be %s (%v); a new one begins", m.ID, lost, err))
 		opts.New, opts.done = true, new(counters)
 	}
 }
@@ -89,6 +93,9 @@ func (c *creator) create(ctx context.Context) (m Manifest, err error) {
 	}
 	m.Completed, m.Security = c.opts.Now().UTC(), c.opts.Security
 	if err := c.conclude(ctx, &m); err != nil {
+		return m, err
+	}
+	if err := c.checkStored(ctx, &m); err != nil {
 		return m, err
 	}
 	_, err = putDocument(ctx, c.place, manifestName(m.ID), m)
@@ -165,23 +172,22 @@ func (c *creator) partitions(ctx context.Context, m *Manifest) error {
 	if c.atCut {
 		renewing.Go(func() { c.renewHolds(ctx, m.ID, held) })
 	}
+	var deleted sync.Map // by topic name
 	for _, t := range compactedFirst(m.Topics) {
 		for i := range t.Partitions {
 			group.Go(func() error {
 				if ctx.Err() != nil {
 					return ctx.Err()
 				}
-				var got Partition
-				var err error
-				if _, missing := m.missing(t.Name, int32(i)); missing {
-					got, err = c.standIn(ctx, m.ID, t, int32(i))
-				} else {
-					got, err = c.partition(ctx, m.ID, t, int32(i), t.Partitions[i])
+				err := errTopicDeleted
+				if _, known := deleted.Load(t.Name); !known {
+					err = c.fillPartition(ctx, m, t, int32(i))
 				}
-				if err != nil {
+				if errors.Is(err, errTopicDeleted) {
+					deleted.Store(t.Name, true)
+				} else if err != nil {
 					return fmt.Errorf("back up %s/%d: %w", t.Name, i, err)
 				}
-				t.Partitions[i] = got
 				held.done(t.partitionID(int32(i)))
 				c.opts.done.partitionsDone.Add(1)
 				c.opts.report()
@@ -189,7 +195,29 @@ func (c *creator) partitions(ctx context.Context, m *Manifest) error {
 			})
 		}
 	}
-	return group.Wait()
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	for name := range deleted.Range {
+		m.markDeleted([]string{name.(string)})
+	}
+	if len(m.Deleted) > 0 { // their offsets were not counted
+		c.opts.done.offsetsDone.Store(c.opts.done.offsets.Load())
+		c.opts.report()
+	}
+	return nil
+}
+
+// fillPartition backs a partition up and replaces its plan in t by the result.
+func (c *creator) fillPartition(ctx context.Context, m *Manifest, t Topic, index int32) (err error) {
+	if missing, is := m.missing(t.Name, index); is {
+		t.Partitions[index], err = c.standIn(ctx, m.ID, t, index, missing.From)
+		return err
+	}
+	return c.src.whileExisting(ctx, []Topic{t}, func(ctx context.Context) (err error) {
+		t.Partitions[index], err = c.partition(ctx, m.ID, t, index, t.Partitions[index])
+		return err
+	})
 }
 
 // compactedFirst orders topics so that compaction waits as briefly as possible.

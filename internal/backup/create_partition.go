@@ -45,6 +45,11 @@ func (c *creator) partition(ctx context.Context, id string, t Topic, index int32
 	if err := w.copy(ctx); err != nil {
 		return got, err
 	}
+	if w.skipped {
+		if err := c.src.checkExisting(ctx, t); err != nil {
+			return got, err
+		}
+	}
 	if c.atCut { // any topic may have become a compacted one
 		if err := c.checkCut(ctx, id, t, index, planned); err != nil {
 			return got, err
@@ -63,6 +68,8 @@ type partWriter struct {
 	next   int64            // everything before it is in part.Objects
 	buf    []byte           // batches of the next object
 	stored map[string]int64 // objects in the place: name to length
+	// skipped says that offsets were left out because of an answer about the topic's name, not its id.
+	skipped bool
 }
 
 // look lists what the place has of the partition.
@@ -235,6 +242,7 @@ func (w *partWriter) copy(ctx context.Context) error {
 		case w.next > before:
 			moved = time.Now()
 		case w.nothingLeft(ctx):
+			w.skipped = true
 			w.opts.done.offsetsDone.Add(w.part.End - w.next)
 			return w.flush(ctx)
 		case time.Since(moved) > patience:
@@ -254,6 +262,7 @@ func (w *partWriter) nothingLeft(ctx context.Context) bool {
 
 // startRose leaves out what retention has removed meanwhile: all that was read, and more.
 func (w *partWriter) startRose(start int64) {
+	w.skipped = true
 	w.opts.done.offsetsDone.Add(start - w.next)
 	w.part.Start, w.next, w.part.Objects, w.buf = start, start, nil, nil
 }

@@ -106,7 +106,8 @@ func (c *creator) tryCut(ctx context.Context, m *Manifest, lease time.Duration) 
 			err = quick.groups(ctx, &next)
 		}
 		if err == nil {
-			ranges, err = c.src.ranges(ctx, next.Topics, 0)
+			// Later attempts wait for the first leaders of partitions that were just created.
+			ranges, err = c.src.ranges(ctx, next.Topics, (min(lease, lastLease)-firstLease)/2)
 		}
 		return err
 	})
@@ -118,6 +119,10 @@ func (c *creator) tryCut(ctx context.Context, m *Manifest, lease time.Duration) 
 	}
 	after, err := c.src.holdCompactionEverywhere(ctx, compactionHold(m.ID, compactionLease, partitionIDs(next.Topics)))
 	if err != nil {
+		return held, err
+	}
+	next.reconcile(m.Topics)
+	if err := c.readExisting(ctx, &next, func(ctx context.Context) error { return c.configure(ctx, next.Topics) }); err != nil {
 		return held, err
 	}
 	for _, t := range next.Topics {
@@ -132,9 +137,6 @@ func (c *creator) tryCut(ctx context.Context, m *Manifest, lease time.Duration) 
 			}
 			t.Partitions[i] = Partition{Start: r.start, End: r.end, Compactions: now.Compactions}
 		}
-	}
-	if err := c.configure(ctx, next.Topics); err != nil {
-		return held, err
 	}
 	next.Atomicity = &Atomicity{Atomic: true, Cut: true, HeldMillis: int64((held + time.Millisecond - 1) / time.Millisecond)}
 	*m = next

@@ -51,6 +51,12 @@
 // compaction removed since, tombstones among it, would come back otherwise. Objects that
 // are the same are not written again.
 //
+// # Pruning
+//
+// Prune takes no lock, because older releases would not honour one. It removes a backup's manifest
+// before its data, and leaves the data that a kept plan could adopt. deleteBatch handles a backup that
+// begins meanwhile. Create also checks that its files exist before it writes the manifest.
+//
 // # Restore
 //
 // A partition is filled by its leader's refill (internal/replica/partition): batches keep

@@ -38,6 +38,8 @@ type Manifest struct {
 	NoGroups  bool     `json:"no_groups,omitempty"`
 	// LeftOut are topics that were being restored.
 	LeftOut []string `json:"left_out,omitempty"`
+	// Deleted are topics that were deleted before they were copied.
+	Deleted []string `json:"deleted,omitempty"`
 	// Missing are partitions that had no leader.
 	Missing []Missing `json:"missing,omitempty"`
 	// Atomicity is nil in the backups of releases without transactions.

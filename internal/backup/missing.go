@@ -111,10 +111,13 @@ func (c *creator) standInGroups(m *Manifest, index, partitions int32) {
 }
 
 // standIn stores the part of a missing partition.
-func (c *creator) standIn(ctx context.Context, id string, t Topic, index int32) (got Partition, err error) {
+func (c *creator) standIn(ctx context.Context, id string, t Topic, index int32, from string) (got Partition, err error) {
 	part, _, err := c.earlier(ctx, t, index)
 	if err != nil {
 		return got, err
+	}
+	if part == nil && from != "" {
+		return got, errFilesRemoved
 	}
 	if part == nil {
 		part = &Part{Format: Format, Topic: t.Name, TopicID: t.ID, Partition: index, Compacted: t.Compacted()}

@@ -24,6 +24,8 @@ type Place interface {
 	// List calls each with every object whose name begins with prefix, which ends
 	// with a slash, and its length, sorted by name.
 	List(ctx context.Context, prefix string, each func(name string, bytes int64) error) error
+	// Delete removes an object, durably. One that is not there is no error.
+	Delete(ctx context.Context, name string) error
 	// String says where it is.
 	String() string
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -32,12 +33,36 @@ func (d *dir) String() string { return d.root }
 func (d *dir) path(name string) string { return filepath.Join(d.root, filepath.FromSlash(name)) }
 
 // Put implements Place.
-func (d *dir) Put(_ context.Context, name string, data []byte) error {
+func (d *dir) Put(_ context.Context, name string, data []byte) (err error) {
 	path := d.path(name)
-	if err := d.makeParents(filepath.Dir(path)); err != nil {
+	for range 3 { // Delete may remove the directory while it is empty
+		if err = d.makeParents(filepath.Dir(path)); err == nil {
+			err = vfs.WriteFileAtomic(d.fs, path, data)
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+	}
+	return err
+}
+
+// Delete implements Place. It also removes directories that become empty, below the top level.
+func (d *dir) Delete(ctx context.Context, name string) error {
+	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return vfs.WriteFileAtomic(d.fs, path, data)
+	path := d.path(name)
+	if err := d.fs.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	parent := filepath.Dir(path)
+	for depth := strings.Count(name, "/"); depth > 1 && d.fs.Remove(parent) == nil; depth-- {
+		parent = filepath.Dir(parent)
+	}
+	if err := d.fs.SyncDir(parent); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil // another call has removed it, and syncs its parent
 }
 
 // makeParents makes a directory and its parents, durably.
@@ -74,27 +99,61 @@ func readAll(r io.Reader, limit int64) ([]byte, error) {
 	return data, err
 }
 
+// temporarySuffix ends the name of a file while Put writes it.
+const temporarySuffix = ".tmp"
+
 // List implements Place. What a crash left half written is not listed.
 func (d *dir) List(ctx context.Context, prefix string, each func(name string, bytes int64) error) error {
-	err := filepath.WalkDir(d.path(prefix), func(path string, e fs.DirEntry, err error) error {
+	return d.walk(ctx, prefix, func(name string, info fs.FileInfo) error {
+		if strings.HasSuffix(name, temporarySuffix) {
+			return nil
+		}
+		return each(name, info.Size())
+	})
+}
+
+// walk visits the files under a prefix, and skips those that are deleted meanwhile.
+func (d *dir) walk(ctx context.Context, prefix string, each func(name string, info fs.FileInfo) error) error {
+	return filepath.WalkDir(d.path(prefix), func(path string, e fs.DirEntry, err error) error {
+		var info fs.FileInfo
+		if err == nil {
+			info, err = e.Info()
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
 		if err == nil {
 			err = ctx.Err()
 		}
-		if err != nil || e.IsDir() || strings.HasSuffix(path, ".tmp") {
-			return err
-		}
-		info, err := e.Info()
-		if err != nil {
+		if err != nil || e.IsDir() {
 			return err
 		}
 		name, err := filepath.Rel(d.root, path)
 		if err != nil {
 			return err
 		}
-		return each(filepath.ToSlash(name), info.Size())
+		return each(filepath.ToSlash(name), info)
 	})
-	if errors.Is(err, fs.ErrNotExist) {
+}
+
+// halfWritten returns the temporary files that Put left behind before a time.
+func (d *dir) halfWritten(ctx context.Context, before time.Time) (all []file, err error) {
+	collect := func(name string, info fs.FileInfo) error {
+		target, temporary := strings.CutSuffix(name, temporarySuffix)
+		if temporary && info.ModTime().Before(before) && parseFile(strings.TrimSuffix(target, encryptedSuffix), 0).kind != foreignFile {
+			all = append(all, file{name: name, bytes: info.Size()})
+		}
 		return nil
 	}
-	return err
+	err = errors.Join(d.walk(ctx, "backups/", collect), d.walk(ctx, "data/", collect))
+	return all, err
+}
+
+// directoryOf returns the directory that stores a place, encrypted or not.
+func directoryOf(place Place) (*dir, bool) {
+	if e, ok := place.(*encrypted); ok {
+		place = e.inner
+	}
+	d, ok := place.(*dir)
+	return d, ok
 }

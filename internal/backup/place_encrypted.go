@@ -162,3 +162,8 @@ func (e *encrypted) List(ctx context.Context, prefix string, each func(name stri
 		return nil
 	})
 }
+
+// Delete implements Place. No name leads to the marker.
+func (e *encrypted) Delete(ctx context.Context, name string) error {
+	return e.inner.Delete(ctx, e.storedName(name))
+}

@@ -52,13 +52,13 @@ func openS3(bucket, prefix string, o S3Options) (Place, error) {
 		return nil, fmt.Errorf("S3 endpoint %q: it must be http://HOST:PORT or https://HOST", endpoint)
 	}
 	s := &s3Place{credentials: &credentialChain{}, endpoint: u.Scheme + "://" + u.Host, bucket: bucket, prefix: prefix}
-	if s.credentials.sources, err = profile.sources(); err != nil {
-		return nil, err
-	}
 	if o.Transport == nil {
-		if o.Transport, err = minio.DefaultTransport(u.Scheme == "https"); err != nil {
+		if o.Transport, err = profile.transport(u.Scheme == "https"); err != nil {
 			return nil, err
 		}
+	}
+	if s.credentials.sources, err = profile.sources(o.Transport); err != nil {
+		return nil, err
 	}
 	s.client, err = minio.New(u.Host, &minio.Options{
 		Creds: credentials.New(s.credentials), Secure: u.Scheme == "https", Region: firstOf(o.Region, profile.region()),
@@ -103,6 +103,15 @@ func (s *s3Place) Put(ctx context.Context, name string, data []byte) error {
 	_, err := s.client.PutObject(ctx, s.bucket, s.key(name), bytes.NewReader(data), int64(len(data)),
 		minio.PutObjectOptions{ContentType: "application/octet-stream", SendContentMd5: true, DisableMultipart: true})
 	return s.explain("write", name, err)
+}
+
+// Delete implements Place.
+func (s *s3Place) Delete(ctx context.Context, name string) error {
+	err := s.explain("delete", name, s.client.RemoveObject(ctx, s.bucket, s.key(name), minio.RemoveObjectOptions{}))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // Get implements Place. A download that is cut off goes on where it was.
@@ -169,6 +178,8 @@ func (s *s3Place) explain(what, name string, err error) error {
 		return nil
 	case answer.Code == minio.NoSuchKey:
 		return fmt.Errorf("%s in %s: %w", name, s, fs.ErrNotExist)
+	case errors.Is(err, fs.ErrNotExist): // a file of the credentials, which must not pass for a missing object
+		err = errors.New(err.Error())
 	case answer.StatusCode == http.StatusForbidden || answer.StatusCode == http.StatusUnauthorized:
 		err = fmt.Errorf("%w; %s", err, s.credentials.origin())
 	}

@@ -19,7 +19,7 @@ import (
 
 // TestMain sets the S3 credentials once, since parallel tests cannot use t.Setenv.
 func TestMain(m *testing.M) {
-	if err := errors.Join(os.Setenv("AWS_ACCESS_KEY_ID", "someone"), os.Setenv("AWS_SECRET_ACCESS_KEY", "something")); err != nil {
+	if err := errors.Join(os.Setenv("AWS_ACCESS_KEY_ID", "someone"), os.Setenv("AWS_SECRET_ACCESS_KEY", "something"), os.Setenv("AWS_EC2_METADATA_DISABLED", "true")); err != nil {
 		log.Fatal(err)
 	}
 	m.Run()

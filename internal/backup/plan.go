@@ -55,16 +55,14 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 	if m.Topics, err = c.topics(ctx); err != nil {
 		return m, err
 	}
-	if err := c.configure(ctx, m.Topics); err != nil {
+	if err := c.checkSelection(m.Topics); err != nil {
 		return m, err
 	}
-	// Before the ends: no group may be behind the end of its partition.
-	if !c.opts.NoGroups {
-		if err := c.groups(ctx, &m); err != nil {
-			return m, err
-		}
+	// This also waits for nodes that still know an earlier topic by one of the names.
+	if err := c.dropDeleted(ctx, &m); err != nil {
+		return m, err
 	}
-	if err := c.planRanges(ctx, &m); err != nil {
+	if err := c.readExisting(ctx, &m, func(ctx context.Context) error { return c.fillPlan(ctx, &m) }); err != nil {
 		return m, err
 	}
 	// What was read so far has waited for leaders, which a cut must not.
@@ -76,6 +74,21 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 	}
 	_, err = putDocument(ctx, c.place, planName(m.ID), m)
 	return m, err
+}
+
+// fillPlan reads the configurations, the group offsets and the ranges of the plan's topics.
+func (c *creator) fillPlan(ctx context.Context, m *Manifest) error {
+	m.Groups, m.Missing = []Group{}, nil
+	if err := c.configure(ctx, m.Topics); err != nil {
+		return err
+	}
+	// Before the ends: no group may be behind the end of its partition.
+	if !c.opts.NoGroups {
+		if err := c.groups(ctx, m); err != nil {
+			return err
+		}
+	}
+	return c.planRanges(ctx, m)
 }
 
 // outdated says why a plan can't be carried out any more, "" if it can.
@@ -131,9 +144,8 @@ func (c *creator) topics(ctx context.Context) (topics []Topic, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("list topics: %w", err)
 	}
-	hit := make(map[string]bool)
 	for _, t := range details.Sorted() {
-		if t.IsInternal || !c.wanted(t.Topic, hit) {
+		if t.IsInternal || !c.wanted(t.Topic) || errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
 			continue
 		}
 		if t.Err != nil {
@@ -141,11 +153,6 @@ func (c *creator) topics(ctx context.Context) (topics []Topic, err error) {
 		}
 		topic := Topic{Name: t.Topic, ID: uuidOf(t.ID), ReplicationFactor: int16(max(t.Partitions.NumReplicas(), 1)), Partitions: make([]Partition, len(t.Partitions))}
 		topics = append(topics, topic)
-	}
-	for _, pattern := range c.opts.Topics {
-		if !hit[pattern] {
-			return nil, fmt.Errorf("there is no topic %q", pattern)
-		}
 	}
 	if len(topics) == 0 {
 		return []Topic{}, nil
@@ -179,14 +186,23 @@ func (c *creator) configure(ctx context.Context, topics []Topic) error {
 	return nil
 }
 
-func (c *creator) wanted(topic string, hit map[string]bool) bool {
-	found := len(c.opts.Topics) == 0
+func (c *creator) wanted(topic string) bool {
+	return len(c.opts.Topics) == 0 || slices.ContainsFunc(c.opts.Topics, func(pattern string) bool { return selects(pattern, topic) })
+}
+
+func selects(pattern, topic string) bool {
+	ok, _ := path.Match(pattern, topic) // topics has checked the syntax
+	return ok
+}
+
+// checkSelection refuses a name or pattern that selects none of the topics.
+func (c *creator) checkSelection(topics []Topic) error {
 	for _, pattern := range c.opts.Topics {
-		if ok, _ := path.Match(pattern, topic); ok {
-			hit[pattern], found = true, true
+		if !slices.ContainsFunc(topics, func(t Topic) bool { return selects(pattern, t.Name) }) {
+			return fmt.Errorf("there is no topic %q", pattern)
 		}
 	}
-	return found
+	return nil
 }
 
 // groups notes what groups have committed for the topics.
@@ -252,12 +268,18 @@ func (c *creator) listGroups(ctx context.Context) (listed kadm.ListedGroups, coo
 // leaveOut removes the topics that are being restored: the newest backup would have a part
 // of them only.
 func (c *creator) leaveOut(ctx context.Context, m *Manifest) error {
-	for _, t := range m.Topics {
-		restoring, err := c.src.restoring(ctx, t, m)
-		if err != nil {
+	for _, t := range slices.Clone(m.Topics) {
+		var restoring bool
+		err := c.src.whileExisting(ctx, []Topic{t}, func(ctx context.Context) (err error) {
+			restoring, err = c.src.restoring(ctx, t, m)
 			return err
-		}
-		if restoring {
+		})
+		switch {
+		case errors.Is(err, errTopicDeleted):
+			m.markDeleted([]string{t.Name})
+		case err != nil:
+			return err
+		case restoring:
 			m.LeftOut = append(m.LeftOut, t.Name)
 		}
 	}
@@ -267,13 +289,7 @@ func (c *creator) leaveOut(ctx context.Context, m *Manifest) error {
 	if len(m.LeftOut) == len(m.Topics) {
 		return fmt.Errorf("all selected topics are being restored (%s): try again when the restore has finished, or delete them if it was abandoned", strings.Join(m.LeftOut, ", "))
 	}
-	out := func(topic string) bool { return slices.Contains(m.LeftOut, topic) }
-	m.Topics = slices.DeleteFunc(m.Topics, func(t Topic) bool { return out(t.Name) })
-	m.Missing = slices.DeleteFunc(m.Missing, func(x Missing) bool { return out(x.Topic) })
-	for i := range m.Groups {
-		m.Groups[i].Offsets = slices.DeleteFunc(m.Groups[i].Offsets, func(o Offset) bool { return out(o.Topic) })
-	}
-	m.Groups = slices.DeleteFunc(m.Groups, func(g Group) bool { return len(g.Offsets) == 0 })
+	m.removeTopics(m.LeftOut)
 	return nil
 }
 

@@ -191,6 +191,9 @@ func (s *source) offsets(ctx context.Context, groups []string) (map[string]kadm.
 			left = slices.DeleteFunc(slices.Clone(left), func(group string) bool {
 				g, answered := fetched[group]
 				failed := cmp.Or(g.Err, g.Fetched.Error())
+				if errors.Is(failed, kerr.GroupIDNotFound) { // deleted since it was listed
+					return true
+				}
 				if !answered {
 					failed = kerr.CoordinatorNotAvailable
 				}

@@ -276,6 +276,7 @@ func TestTransactionAcrossBackups(t *testing.T) {
 		t.Errorf("a cut with a deposed leader: %v", err)
 	}
 
+	src = newSource(client) // a check for deleted topics may still use the other one
 	src.broker = func(node int32) kmsg.Requestor { return withoutHolds{client.Broker(int(node))} }
 	for topic, want := range map[string]string{"t": errNoHolds.Error(), "table": errNoHolds.Error(), "plain": ""} {
 		maker := creator{place: tempPlace(t), src: src, opts: CreateOptions{Topics: []string{topic}, ObjectBytes: MinObjectBytes, LeaderWait: patience, Now: time.Now}}

@@ -100,6 +100,8 @@ func TestBackupWithoutCluster(t *testing.T) {
 		{"create DIR --object-bytes 5", exitcode.Usage, "--object-bytes"},
 		{"create DIR --rate -1", exitcode.Usage, "--rate"},
 		{"create DIR --concurrency 0", exitcode.Usage, "--concurrency"},
+		{"prune DIR", exitcode.Usage, "--keep-last"},
+		{"prune DIR --keep-last -1 --keep-within 1h", exitcode.Usage, "negative"},
 		{"list", exitcode.Usage, "PLACE"},
 		{"list s3://b --s3-endpoint nowhere", exitcode.Usage, "http://"},
 		{"verify DIR --id 20261122T021501.000Z", exitcode.Failed, "raftsman backup list"},

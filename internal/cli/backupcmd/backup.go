@@ -18,7 +18,7 @@ import (
 
 func NewBackup() *cobra.Command {
 	return cmdutil.Group("backup", "Back up and restore topics, configurations and group offsets",
-		newBackupCreate(), newBackupList(), newBackupVerify(), newBackupRestore(), newBackupRestoreSecurity(), newBackupKeygen())
+		newBackupCreate(), newBackupList(), newBackupVerify(), newBackupPrune(), newBackupRestore(), newBackupRestoreSecurity(), newBackupKeygen())
 }
 
 const placeHelp = `PLACE is a directory, or s3://BUCKET/PREFIX. Credentials for S3 come from AWS_ACCESS_KEY_ID and

@@ -3,6 +3,7 @@ package backupcmd
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -35,7 +36,8 @@ a moment at the start, and compaction waits until a partition is copied.
 
 Topics that are being restored are skipped, and a partition without a leader keeps its content from
 the previous backup. In both cases, and if transactions cannot be kept atomic, the backup is
-completed and the exit code is 1.
+completed and the exit code is 1. A topic that is deleted before it is copied is left out, which is
+an error only if it was given by name.
 
 ` + placeHelp + `
 
@@ -85,6 +87,11 @@ docs/operations/backup.md`,
 			err = output.Render(cmd, form, row, row.table)
 			if err == nil && len(m.LeftOut) > 0 {
 				err = fmt.Errorf("%s: make another backup when they are restored; if the restore was abandoned, delete them", row.leftOut())
+			}
+			if slices.ContainsFunc(m.Deleted, func(name string) bool { return slices.Contains(opts.Topics, name) }) {
+				err = errors.Join(err, errors.New(row.deleted()))
+			} else if len(m.Deleted) > 0 {
+				w.Note(row.deleted())
 			}
 			if len(m.Missing) > 0 {
 				err = errors.Join(err, fmt.Errorf("%s; see raftsman cluster health, and make another backup then", row.missing()))

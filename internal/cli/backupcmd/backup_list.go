@@ -26,6 +26,7 @@ type backupRow struct {
 	Topics     []string          `json:"topics"`
 	Partitions int               `json:"partitions"`
 	LeftOut    []string          `json:"left_out,omitempty"` // they were being restored
+	Deleted    []string          `json:"deleted,omitempty"`  // before they were copied
 	Missing    []backup.Missing  `json:"missing,omitempty"`  // they had no leader
 	Atomicity  *backup.Atomicity `json:"atomicity,omitempty"`
 	Groups     int               `json:"groups"`
@@ -36,7 +37,7 @@ type backupRow struct {
 }
 
 func rowOf(m backup.Manifest) backupRow {
-	row := backupRow{ID: m.ID, State: "complete", Cluster: m.ClusterID, Created: m.Created, Completed: m.Completed, Topics: []string{}, LeftOut: m.LeftOut, Missing: m.Missing, Atomicity: m.Atomicity, Groups: len(m.Groups), Security: m.Security != nil}
+	row := backupRow{ID: m.ID, State: "complete", Cluster: m.ClusterID, Created: m.Created, Completed: m.Completed, Topics: []string{}, LeftOut: m.LeftOut, Deleted: m.Deleted, Missing: m.Missing, Atomicity: m.Atomicity, Groups: len(m.Groups), Security: m.Security != nil}
 	row.Partitions, row.Batches, row.Bytes = m.Totals()
 	for _, t := range m.Topics {
 		row.Topics = append(row.Topics, t.Name)
@@ -50,6 +51,10 @@ func rowOf(m backup.Manifest) backupRow {
 // leftOut says what a backup lacks.
 func (r backupRow) leftOut() string {
 	return fmt.Sprintf("backup %s lacks topics that were being restored (%s)", r.ID, strings.Join(r.LeftOut, ", "))
+}
+
+func (r backupRow) deleted() string {
+	return fmt.Sprintf("backup %s lacks topics that were deleted while it ran (%s)", r.ID, strings.Join(r.Deleted, ", "))
 }
 
 // missing says which partitions a backup could not read.
@@ -129,6 +134,9 @@ func newBackupList() *cobra.Command {
 				for _, r := range rows {
 					if len(r.LeftOut) > 0 {
 						fmt.Fprintf(w, "\n%s\n", r.leftOut())
+					}
+					if len(r.Deleted) > 0 {
+						fmt.Fprintf(w, "\n%s\n", r.deleted())
 					}
 					if len(r.Missing) > 0 {
 						fmt.Fprintf(w, "\n%s\n", r.missing())

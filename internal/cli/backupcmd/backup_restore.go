@@ -80,6 +80,9 @@ docs/operations/backup.md`,
 			if m.Security != nil {
 				w.Note("this command leaves users, ACLs, quotas and the CA as they are; raftsman backup restore-security puts them into a new cluster")
 			}
+			if len(m.Deleted) > 0 {
+				w.Note(rowOf(m).deleted())
+			}
 			if len(m.LeftOut) > 0 {
 				w.Note(rowOf(m).leftOut())
 			}

@@ -1,0 +1,136 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// fileKind is the role of a file in the layout.
+type fileKind int
+
+const (
+	foreignFile fileKind = iota
+	planFile
+	manifestFile
+	partFile
+	dataFile
+)
+
+var layout = map[fileKind]*regexp.Regexp{
+	planFile:     regexp.MustCompile(`^backups/[^/]+/plan-[0-9a-f]{64}\.json$`),
+	manifestFile: regexp.MustCompile(`^backups/[^/]+/manifest-[0-9a-f]{64}\.json$`),
+	partFile:     regexp.MustCompile(`^backups/[^/]+/parts/[0-9a-f-]{36}-\d+-[0-9a-f]{64}\.json$`),
+	dataFile:     regexp.MustCompile(`^data/[0-9a-f-]{36}/\d+/\d{20}-[0-9a-f]{64}\.batches$`),
+}
+
+// file is an object of any kind in a place.
+type file struct {
+	name  string
+	bytes int64
+	kind  fileKind
+	owner string // the id of the backup, or of the topic for a dataFile
+}
+
+func parseFile(name string, bytes int64) file {
+	for kind, pattern := range layout {
+		if pattern.MatchString(name) {
+			if owner := strings.Split(name, "/")[1]; kind == dataFile || validID(owner) {
+				return file{name, bytes, kind, owner}
+			}
+		}
+	}
+	return file{name: name, bytes: bytes, kind: foreignFile}
+}
+
+// describesBackup is true for a plan or a manifest.
+func (f file) describesBackup() bool { return f.kind == planFile || f.kind == manifestFile }
+
+// documentSum is the checksum in the name of a plan, manifest or part.
+func (f file) documentSum() string {
+	_, sha256, _ := parseDocument(path.Base(f.name))
+	return sha256
+}
+
+// listFiles returns the files under a prefix by name, without foreign ones.
+func listFiles(ctx context.Context, place Place, prefix string) (map[string]file, error) {
+	all := make(map[string]file)
+	return all, place.List(ctx, prefix, func(name string, bytes int64) error {
+		if strings.HasPrefix(name, markerPrefix) || strings.HasSuffix(name, encryptedSuffix) {
+			return errNoKey
+		}
+		if f := parseFile(name, bytes); f.kind != foreignFile {
+			all[name] = f
+		}
+		return nil
+	})
+}
+
+// inParallel calls do for a few items at a time, until one call fails.
+func inParallel[T any](items []T, do func(i int, item T) error) error {
+	group, failed := errgroup.WithContext(context.Background())
+	group.SetLimit(8)
+	for i, item := range items {
+		if failed.Err() == nil {
+			group.Go(func() error { return do(i, item) })
+		}
+	}
+	return group.Wait()
+}
+
+// eachPart reads the parts of a complete backup and calls visit from several goroutines.
+func eachPart(ctx context.Context, place Place, m *Manifest, visit func(*Part) error) error {
+	type partitionOf struct {
+		topic *Topic
+		index int32
+	}
+	var all []partitionOf
+	for _, t := range m.Topics {
+		for i := range int32(len(t.Partitions)) {
+			all = append(all, partitionOf{&t, i})
+		}
+	}
+	return inParallel(all, func(_ int, p partitionOf) error {
+		part, err := readSummed(ctx, place, m.ID, *p.topic, p.index)
+		if err != nil {
+			return err
+		}
+		return visit(part)
+	})
+}
+
+// checkListed returns a *DamageError unless data has all objects of the part.
+func (p *Part) checkListed(data map[string]file) error {
+	for _, o := range p.Objects {
+		if name := objectName(p.TopicID, p.Partition, o); data[name].bytes != o.Bytes {
+			return &DamageError{Object: name, Topic: p.Topic, Partition: p.Partition, First: o.First, Next: o.Next, Reason: "it is missing or has the wrong length"}
+		}
+	}
+	return nil
+}
+
+// errFilesRemoved means that a backup must begin anew, for example because it was pruned as abandoned.
+var errFilesRemoved = errors.New("files that the backup needs were removed meanwhile")
+
+// checkStored makes sure that the place still has what the backup has copied.
+func (c *creator) checkStored(ctx context.Context, m *Manifest) error {
+	data, err := listFiles(ctx, c.place, "data/")
+	if err != nil {
+		return err
+	}
+	err = eachPart(ctx, c.place, m, func(p *Part) error {
+		if _, missing := m.missing(p.Topic, p.Partition); missing { // it cannot be copied again
+			return nil
+		}
+		return p.checkListed(data)
+	})
+	if damage, ok := errors.AsType[*DamageError](err); ok {
+		return fmt.Errorf("%w: %s", errFilesRemoved, damage.Object)
+	}
+	return err
+}

@@ -1,0 +1,83 @@
+package backupcmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/raftsman/raftsman/internal/backup"
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+)
+
+func newBackupPrune() *cobra.Command {
+	var (
+		place placeFlags
+		opts  backup.PruneOptions
+		form  output.Format
+	)
+	cmd := &cobra.Command{
+		Use:   "prune PLACE",
+		Short: "Remove old backups",
+		Long: `Removes the backups that neither --keep-last nor --keep-within keeps, and the data that no kept
+backup needs. Backups are counted separately for each cluster and selection of topics, and the newest
+complete one of each always stays. It needs no cluster. Repeat it if it is interrupted.
+
+` + placeHelp + `
+
+docs/operations/backup.md`,
+		Example: `  raftsman backup prune /var/backups/raftsman --keep-last 7 --dry-run
+  raftsman backup prune s3://backups/raftsman --keep-last 7 --keep-within 30d`,
+		Args: cmdutil.ExactArgs("PLACE"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case opts.KeepLast < 0 || opts.KeepWithin < 0 || opts.AbandonedAfter < 0:
+				return exitcode.Invalid(errors.New("--keep-last, --keep-within and --abandoned-after must not be negative"))
+			case opts.KeepLast == 0 && opts.KeepWithin == 0:
+				return exitcode.Invalid(errors.New("say what to keep: set --keep-last or --keep-within above 0"))
+			}
+			from, err := place.open(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			opts.Now = time.Now()
+			done, err := backup.Prune(cmd.Context(), from, opts)
+			if err != nil {
+				return damaged(err)
+			}
+			return output.Render(cmd, form, done, func(w io.Writer) { prunedTable(w, done) })
+		},
+	}
+	f := cmd.Flags()
+	f.IntVar(&opts.KeepLast, "keep-last", 0, "keep this many of the newest complete backups")
+	f.DurationVar(&opts.KeepWithin, "keep-within", 0, "keep the complete backups up to this age")
+	f.DurationVar(&opts.AbandonedAfter, "abandoned-after", backup.DefaultAbandonedAfter, "remove an incomplete backup this long after the next one began; must be longer than a backup takes")
+	f.BoolVar(&opts.DryRun, "dry-run", false, "show what would be removed, and remove nothing")
+	place.bind(cmd)
+	form.Bind(cmd)
+	return cmd
+}
+
+func prunedTable(w io.Writer, done backup.Pruned) {
+	output.Cells(w, "ID", "ACTION", "REASON")
+	for _, d := range done.Backups {
+		action := "remove"
+		if d.Keep {
+			action = "keep"
+		}
+		output.Cells(w, d.ID, action, d.Reason)
+	}
+	verb := "removed"
+	if done.DryRun {
+		verb = "would remove"
+	}
+	fmt.Fprintf(w, "\n%s %s, %s\n", verb, output.Plural(done.Files, "file", "files"), health.Size(done.Bytes))
+	if done.HeldBytes > 0 {
+		fmt.Fprintf(w, "left %s that a running or interrupted backup may use\n", health.Size(done.HeldBytes))
+	}
+}
