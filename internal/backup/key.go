@@ -52,7 +52,10 @@ func NewKeyFile() (text, public string, err error) {
 func ParseKeys(file []byte) (keys []*Key, err error) {
 	err = errors.New("it has no secret key: raftsman backup keygen or age-keygen makes one")
 	for i, line := range strings.Split(string(textio.Lenient(file)), "\n") {
-		line, _, _ = strings.Cut(strings.ToUpper(line), "#")
+		line, comment, _ := strings.Cut(strings.ToUpper(line), "#")
+		if strings.Contains(comment, "AGE-SECRET-KEY-") {
+			err = fmt.Errorf("it has no secret key outside the comment in line %d: put the key on a line of its own", i+1)
+		}
 		switch line = strings.TrimSpace(line); {
 		case line == "":
 		case strings.HasPrefix(line, "AGE1"), strings.HasPrefix(line, "PUBLIC KEY:"):

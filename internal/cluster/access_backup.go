@@ -27,6 +27,8 @@ type SecurityRestored struct {
 	Backup string `json:"backup"`
 	// Denied are the principals that each new node adds to its deny file.
 	Denied []string `json:"denied,omitempty"`
+	// Flags are the values that each new node must have, by the flag's name; "" is the default.
+	Flags map[string]string `json:"flags,omitempty"`
 }
 
 func decodeSecurityRestored(it item) (*SecurityRestored, error) {
@@ -34,12 +36,9 @@ func decodeSecurityRestored(it item) (*SecurityRestored, error) {
 	return &r, err
 }
 
-// RestoredDenials returns SecurityRestored.Denied, or nil.
-func (v *View) RestoredDenials() []string {
-	if v.securityRestored == nil {
-		return nil
-	}
-	return v.securityRestored.Denied
+// SecurityRestored returns the zero value if the cluster was not restored.
+func (v *View) SecurityRestored() SecurityRestored {
+	return *cmp.Or(v.securityRestored, new(SecurityRestored))
 }
 
 // Access returns what is in force. Its maps must not be changed.
@@ -57,7 +56,7 @@ func (v *View) Access() (Access, error) {
 }
 
 // ErrNotNew refuses to restore Access into a cluster that is in use.
-var ErrNotNew = errors.New("this cluster already has other nodes, topics, users, ACLs or quotas: restore the security state into an empty etcd, on the first node only")
+var ErrNotNew = errors.New("this cluster already has other nodes, topics, users, ACLs or quotas: use an empty etcd, empty this data directory, and repeat backup restore-security, on the first node only")
 
 // RestoreAccess fills a new cluster whose only node is self. After an interruption it can be
 // repeated with the same backup. Once Secure has followed it, it writes nothing.

@@ -41,7 +41,7 @@ func (c *Config) enrollment(node int32, more ...string) enroll.Options {
 			EtcdCert: c.Etcd.Cert, EtcdCA: c.Etcd.CACert, OAuthCA: s.OAuth.CA,
 		},
 		Dial:   c.dialClientPort(),
-		Logger: c.Logger,
+		Logger: c.Logger, DenyFile: s.DenyFile,
 	}
 }
 

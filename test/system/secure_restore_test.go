@@ -45,8 +45,9 @@ func TestRestoreSecuredCluster(t *testing.T) {
 }
 
 func (d *disaster) run() {
-	d.up(1, "--bootstrap", "--secure")
-	d.upSecond()
+	const byName = "--tls-principal=cn"
+	d.up(1, "--bootstrap", "--secure", byName)
+	d.upSecond(byName)
 	d.populate()
 	d.until("node 2 to know the clients", func() error { return d.checkLogins(2) })
 	policy := func() string { return d.admin("acl", "list") + d.admin("quota", "list") + d.admin("security", "ca") }
@@ -63,10 +64,13 @@ func (d *disaster) run() {
 	d.destroy()
 	d.checkRefusals(prepare)
 	d.admin(prepare...)
-	d.refuses(1, "add User:restore-admin to --super-users", "--bootstrap")
-	d.admin(prepare...)
-	d.up(1, first...)
-	d.upSecond(second...)
+	d.refuses(1, "give "+byName, "--bootstrap")
+	d.refuses(1, "add User:restore-admin to --super-users", "--bootstrap", byName)
+	if out := d.admin(prepare...); !strings.Contains(out, byName) {
+		d.t.Errorf("the printed flags lack %s: %s", byName, out)
+	}
+	d.up(1, append(first, byName)...)
+	d.upSecond(append(second, byName)...)
 	for id := 1; id <= 2; id++ {
 		if err := d.checkLogins(id); err != nil {
 			d.t.Error(err)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -55,7 +56,17 @@ func AddToDenyFile(name string, principals []string) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	return pki.WriteFile(name, fmt.Appendln(textio.Lenient(text), strings.Join(missing, "\n")))
+	if target, err := filepath.EvalSymlinks(name); err == nil {
+		name = target
+	}
+	old, statErr := os.Lstat(name)
+	if statErr == nil && !old.Mode().IsRegular() {
+		return fmt.Errorf("%s is not a regular file, or links to a missing one: create that file", name)
+	}
+	if err := pki.WriteFile(name, fmt.Appendln(textio.Lenient(text), strings.Join(missing, "\n"))); err != nil || statErr != nil {
+		return err
+	}
+	return os.Chmod(name, old.Mode().Perm())
 }
 
 // bannedSinceLogin ends a login that made no request while its principal was in the deny file.

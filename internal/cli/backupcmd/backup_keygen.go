@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -59,7 +60,7 @@ func writeKeyFile(name, text string) error {
 }
 
 func readKeyFile(name string) ([]*backup.Key, error) {
-	if _, err := backup.ParseKeys([]byte(name)); err == nil || name == "" {
+	if strings.Contains(name, "AGE-SECRET-KEY-") || strings.Contains(name, "age-secret-key-1") || name == "" {
 		return nil, errors.New("--key-file takes the name of a file that has the key")
 	}
 	f, err := os.Open(textio.ExpandHome(name))

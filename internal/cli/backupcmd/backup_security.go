@@ -45,15 +45,15 @@ func exportSecurity(cmd *cobra.Command, client *kgo.Client, warn func(string)) (
 	}
 	for _, id := range slices.Sorted(maps.Keys(all.Others)) {
 		if part, err := exportNode(cmd, all.Others[id]); err != nil {
-			warn(fmt.Sprintf("the backup lacks the deny file of node %d: %v", id, err))
+			all.State.Warnings = append(all.State.Warnings, fmt.Sprintf("the backup lacks the deny file of node %d: %v", id, err))
 		} else {
-			all.Merge(part)
+			all.Merge(id, part)
 		}
 	}
-	if all.BuiltInCA && all.State.Authority == nil {
-		return nil, errors.New("no node that holds the CA's key answers: see raftsman security status, or back up without --security")
+	for _, text := range all.State.Warnings {
+		warn(text)
 	}
-	return json.Marshal(all.State)
+	return all.Encode()
 }
 
 func exportNode(cmd *cobra.Command, addr string) (part enroll.Export, err error) {
@@ -148,6 +148,9 @@ docs/operations/backup.md`,
 			}
 			if err := r.Prepare(textio.ExpandHome(dataDir)); err != nil {
 				return err
+			}
+			for _, text := range r.State.Warnings {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", text)
 			}
 			done := preparedOf(r)
 			return output.Render(cmd, form, done, done.table)

@@ -23,6 +23,7 @@
 package enroll
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/json"
@@ -37,6 +38,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
@@ -157,6 +159,8 @@ type Options struct {
 	Token, Via string
 	Dial       dial.Func
 	Logger     *slog.Logger
+	// DenyFile gets the denials of a pending restore. Default: the one in Dir.
+	DenyFile string
 }
 
 // Credentials are a node's certificate, and where it came from.
@@ -178,6 +182,9 @@ func Open(ctx context.Context, o Options) (*Credentials, error) {
 	restore, err := o.Dir.pendingRestore()
 	if err == nil {
 		err = restore.check(&o)
+	}
+	if err == nil && restore != nil { // the embedded etcd starts before the node
+		err = access.AddToDenyFile(cmp.Or(o.DenyFile, o.Dir.Path("deny")), restore.State.Denied)
 	}
 	if err != nil {
 		return nil, err

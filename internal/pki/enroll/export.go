@@ -2,6 +2,10 @@ package enroll
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -18,6 +22,8 @@ type State struct {
 	SuperUsers []string       `json:"super_users"`
 	// Flags are a node's other settings about access, for the operator to give again.
 	Flags map[string]string `json:"flags,omitempty"`
+	// Warnings say what the state lacks. A restore repeats them.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Export is one node's part of the State: only some nodes hold the CA's key, and each has its own
@@ -59,7 +65,10 @@ func (s *Service) Export(ctx context.Context, _ struct{}) (Export, error) {
 }
 
 // Merge adds another node's part. It keeps the newest Access and CA, and the denials of both.
-func (e *Export) Merge(other Export) {
+func (e *Export) Merge(node int32, other Export) {
+	if s := other.State; !slices.Equal(s.SuperUsers, e.State.SuperUsers) || !maps.Equal(s.Flags, e.State.Flags) {
+		e.State.Warnings = append(e.State.Warnings, fmt.Sprintf("node %d had other settings, which a restore does not apply: superusers %q, flags %q", node, s.SuperUsers, s.Flags))
+	}
 	if other.Revision > e.Revision {
 		e.State.Access, e.Revision = other.State.Access, other.Revision
 	}
@@ -69,4 +78,12 @@ func (e *Export) Merge(other Export) {
 	denied := slices.Concat(e.State.Denied, other.State.Denied)
 	slices.Sort(denied)
 	e.State.Denied = slices.Compact(denied)
+}
+
+// Encode returns the State of merged exports, as a backup stores it.
+func (e *Export) Encode() (json.RawMessage, error) {
+	if e.BuiltInCA && e.State.Authority == nil {
+		return nil, errors.New("no node that holds the CA's key answers: see raftsman security status, or back up without --security")
+	}
+	return json.Marshal(e.State)
 }

@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/auth"
-	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/pki"
+	"github.com/raftsman/raftsman/internal/suggest"
 )
 
 // RestoreAdmin is the user that the first node of a restored cluster creates instead of Admin, who
@@ -42,6 +42,9 @@ func (d Dir) pendingRestore() (*Restore, error) {
 	if errors.Is(err, fs.ErrNotExist) || d.Secured() {
 		return nil, nil
 	}
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, fmt.Errorf("%w: the data directory must belong to the user that runs the node", err)
+	}
 	r := new(Restore)
 	if err == nil && (json.Unmarshal(text, r) != nil || r.Backup == "") {
 		err = fmt.Errorf("%s is corrupt: empty the data directory, and repeat raftsman backup restore-security", d.restore())
@@ -65,10 +68,7 @@ func (r *Restore) Prepare(dataDir string) error {
 	if err != nil {
 		return err
 	}
-	if err := pki.WriteFile(d.restore(), text); err != nil {
-		return err
-	}
-	return access.AddToDenyFile(d.Path("deny"), r.State.Denied) // the embedded etcd starts before the node
+	return pki.WriteFile(d.restore(), text)
 }
 
 // check refuses settings with which the node would not restore the backup. r may be nil.
@@ -99,22 +99,42 @@ func (s *State) HighestDeniedNode() (highest int32) {
 	return highest
 }
 
+// record returns what every new node of the restored cluster must enforce. With other settings for
+// principals, the deny ACLs and the deny file would miss their clients.
+func (r *Restore) record() cluster.SecurityRestored {
+	flags := map[string]string{}
+	for _, name := range []string{"tls-principal", "tls-principal-mapping-rules", "oauth-claim"} {
+		flags[name] = r.State.Flags[name]
+	}
+	return cluster.SecurityRestored{Backup: r.Backup, Denied: r.State.Denied, Flags: flags}
+}
+
 // restore writes a pending Restore to etcd. On every node of a restored cluster it then applies
 // the backup's denials, before the node serves for the first time.
 func (s *Service) restore(ctx context.Context, v *cluster.View) error {
-	r, denied := s.creds.restore, v.RestoredDenials()
+	r, record := s.creds.restore, v.SecurityRestored()
 	if r != nil {
-		denied = r.State.Denied
+		record = r.record()
 	}
-	if slices.Contains(denied, pki.NodeIdentity(s.Self).Principal()) {
+	if slices.Contains(record.Denied, pki.NodeIdentity(s.Self).Principal()) {
 		return fmt.Errorf("node %d is denied in the restored backup: begin again with an empty data directory and another --node-id", s.Self)
+	}
+	for name, want := range record.Flags {
+		if s.Flags[name] == want {
+			continue
+		}
+		remedy := "omit --" + name
+		if want != "" {
+			remedy = fmt.Sprintf("give --%s=%s", name, suggest.Quote(want))
+		}
+		return fmt.Errorf("this node would name principals differently from the ACLs and denials of backup %s: %s", record.Backup, remedy)
 	}
 	if r != nil {
 		if err := s.restoreAccess(ctx, r); err != nil {
 			return fmt.Errorf("restore backup %s: %w", r.Backup, err)
 		}
 	}
-	return s.Gate.Ban(denied)
+	return s.Gate.Ban(record.Denied)
 }
 
 func (s *Service) restoreAccess(ctx context.Context, r *Restore) error {
@@ -122,7 +142,7 @@ func (s *Service) restoreAccess(ctx context.Context, r *Restore) error {
 	if !slices.Contains(s.SuperUsers, admin.Principal) {
 		return fmt.Errorf("add %s to --super-users on every node, so that this new user can restore the topics", admin.Principal)
 	}
-	err := s.Store.RestoreAccess(ctx, s.Self, cluster.SecurityRestored{Backup: r.Backup, Denied: r.State.Denied}, r.State.Access)
+	err := s.Store.RestoreAccess(ctx, s.Self, r.record(), r.State.Access)
 	detail := fmt.Sprintf("backup %s: %d users, %d ACLs, %d quotas", r.Backup, len(r.State.Users), len(r.State.ACLs), len(r.State.Quotas))
 	s.Gate.Changed(&admin, "backup restore-security", auth.Cluster().String(), detail, err)
 	if id := r.State.HighestDeniedNode(); err == nil && id > 0 {

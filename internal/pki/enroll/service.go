@@ -83,6 +83,9 @@ func (s *Service) Establish(ctx context.Context) error {
 		if _, refused := errors.AsType[*Error](err); !errors.Is(err, cluster.ErrUnavailable) && !errors.Is(err, cluster.ErrFrozen) || refused {
 			return err
 		}
+		if why := s.Store.View().Frozen; why != "" && s.creds.restore != nil {
+			return fmt.Errorf("this data directory has met another cluster (%s): empty it and etcd, and repeat backup restore-security", why)
+		}
 		if !told {
 			s.creds.Logger.Warn("a node's first secured start needs etcd and the CA; waiting for them", "err", err)
 		}
