@@ -106,9 +106,9 @@ func (r *run) appMonitor(ctx context.Context, name string, _ *rand.Rand) error {
 // adminPatience is twice as long as franz-go caches metadata for admin calls.
 const adminPatience = 10 * time.Second
 
-// followMoves repeats a call that went to a stopped or restarted node or to a former leader,
-// as Java's clients do. franz-go does that reliably only to produce and to fetch: its search for a
-// coordinator ends if it picks the same stopped node twice in a row.
+// followMoves repeats a call that went to a stopped or restarted node or to a former leader, or that
+// met an election, as Java's clients do. franz-go does that reliably only to produce and to fetch: its
+// search for a coordinator ends if it picks the same stopped node twice in a row.
 func (r *run) followMoves(call func() error) func() error {
 	return func() error {
 		for until := time.Now().Add(adminPatience); ; {
@@ -117,7 +117,8 @@ func (r *run) followMoves(call func() error) func() error {
 			if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
 				cause = shards.Errs[0].Err
 			}
-			moved := errors.Is(cause, syscall.ECONNREFUSED) || errors.Is(cause, io.EOF) || errors.Is(cause, syscall.ECONNRESET) || errors.Is(cause, kerr.NotLeaderForPartition)
+			moved := errors.Is(cause, syscall.ECONNREFUSED) || errors.Is(cause, io.EOF) || errors.Is(cause, syscall.ECONNRESET) ||
+				errors.Is(cause, kerr.NotLeaderForPartition) || errors.Is(cause, kerr.LeaderNotAvailable)
 			if !moved || time.Now().After(until) || !wait(r.grace, pause) {
 				return err
 			}
