@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"strconv"
 
@@ -49,7 +50,9 @@ func getShards(to *cmdutil.HTTPFlags, cmd *cobra.Command) ([]shard, error) {
 		s.members, s.Partitions, s.Bytes = append(s.members, p), s.Partitions+1, s.Bytes+p.Bytes
 	}
 	var keys []health.Shard
-	_ = to.GetJSON(cmd, "/shards", &keys) // 0.2.0 lacks the route, which only adds the shards without partitions
+	if err := to.GetJSON(cmd, "/shards", &keys); err != nil && !cmdutil.HasStatus(err, http.StatusNotFound) { // 0.2.0 lacks the route
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: shards without partitions are missing:", err)
+	}
 	for _, key := range keys {
 		if i, found := slices.BinarySearchFunc(all, key.Number, func(s shard, n int32) int { return cmp.Compare(s.Number, n) }); !found {
 			all = slices.Insert(all, i, shard{Shard: key, members: []health.Partition{}})
