@@ -116,6 +116,10 @@ test-processes: prepare build build-next build-etcd build-releases ## test-syste
 	$(STATIC) -o /dev/null ./deploy/sbom
 	./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 4 -timeout 25m -v ./test/system/...
 
+.PHONY: test-budgets
+test-budgets: build build-etcd ## offer a node with 1 GiB ten times each memory budget; needs 12,000 open files
+	$(TEST) -tags system -timeout 60m -v ./test/system -run '^TestBudgets$$' -budgets
+
 .PHONY: test-clients
 test-clients: prepare build build-etcd ## real clients against three nodes; needs root and a C compiler; RAFTSMAN_MINUTES=10: for longer
 	cd test/clients && ../failures.sh go test $(BUILD) $(IN_MEMORY) -vet=off -count=1 -parallel 10 -timeout 40m -v . $(ARGS)

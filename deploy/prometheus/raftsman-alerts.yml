@@ -250,6 +250,15 @@ groups:
           summary: 'A transaction in {{ $labels.job }} has been open for {{ $value | humanizeDuration }}'
           description: 'Consumers with read_committed wait for it. raftsman cluster health names the partition.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmantransactionopen
+      - alert: RaftsmanBudgetFull
+        expr: 'raftsman_budget_used_bytes > 0.8 * raftsman_budget_limit_bytes or increase(raftsman_budget_refusals_total[10m]) > 0'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The memory budget for {{ $labels.budget }} of {{ $labels.instance }} is nearly used up'
+          description: 'Beyond it, the node refuses what is new.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanbudgetfull
       - alert: RaftsmanClientMemoryFull
         expr: 'raftsman_kafka_request_memory_bytes > 0.9 * raftsman_kafka_request_memory_limit_bytes or raftsman_kafka_response_memory_bytes > 0.9 * raftsman_kafka_response_memory_limit_bytes'
         for: 5m

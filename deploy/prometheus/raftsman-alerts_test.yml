@@ -448,6 +448,22 @@ tests:
         exp_samples:
           - labels: '{alertname="RaftsmanRequestsFailing"}'
             value: 1
+  # A budget fills up.
+  - interval: 1m
+    input_series:
+      - series: 'raftsman_budget_used_bytes{job="raftsman",instance="n1:8080",budget="groups"}'
+        values: '900x10'
+      - series: 'raftsman_budget_limit_bytes{job="raftsman",instance="n1:8080",budget="groups"}'
+        values: '1000x10'
+    promql_expr_test:
+      - eval_time: 4m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples: []
+      - eval_time: 8m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanBudgetFull"}'
+            value: 1
   # Clients wait for memory.
   - interval: 1m
     input_series:

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/broker/producerid"
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator"
@@ -412,6 +413,7 @@ func (b *Broker) clusterError(err error) error {
 		{cluster.ErrInvalidPartitions, kerr.InvalidPartitions},
 		{cluster.ErrInvalidReplicationFactor, kerr.InvalidReplicationFactor},
 		{cluster.ErrInvalidReplicas, kerr.InvalidReplicaAssignment},
+		{budget.ErrExceeded, kerr.PolicyViolation},
 		{cluster.ErrLevel, kerr.UnsupportedVersion},
 		{cluster.ErrFrozen, kerr.RequestTimedOut}, // clients give up in time and show the reason
 		{cluster.ErrUnavailable, kerr.RequestTimedOut},

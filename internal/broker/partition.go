@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/kafka"
@@ -203,6 +204,7 @@ func kafkaError(err error) error {
 		{partition.ErrInTransaction, kerr.InvalidTxnState},
 		{partition.ErrTooLarge, kerr.MessageTooLarge},
 		{partition.ErrInvalidRecord, kerr.InvalidRecord},
+		{budget.ErrExceeded, kerr.PolicyViolation},
 		{partition.ErrPolicy, kerr.PolicyViolation},
 		{partition.ErrBusy, kerr.RequestTimedOut},
 		{partition.ErrRefilling, kerr.NotEnoughReplicas}, // clients try again, here

@@ -394,7 +394,7 @@ func (s *Store) load(ctx context.Context) (int64, error) {
 	d.next.Source, d.next.EtcdClusterID, d.next.Revision, d.next.Loaded = SourceEtcd, seen.etcdID, rev, rev
 	d.next.Frozen = d.next.halted()
 	s.noteLocked(d.next.Frozen)
-	s.items = items
+	s.replaceItemsLocked(items)
 	s.rememberLocked(d.next)
 	s.publishLocked(d.next)
 	return rev, nil
@@ -453,11 +453,11 @@ func (s *Store) take(events []*clientv3.Event) error {
 	defer s.mu.Unlock()
 	s.noteLocked(d.next.Frozen)
 	s.reportGone(kept)
-	maps.Copy(s.items, changed)
+	s.putItemsLocked(changed)
 	for rel := range gone {
-		delete(s.items, rel)
+		s.deleteItemLocked(rel)
 	}
-	maps.Copy(s.items, kept)
+	s.putItemsLocked(kept)
 	s.rememberLocked(d.next)
 	s.publishLocked(d.next)
 	return nil

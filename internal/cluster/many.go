@@ -52,7 +52,11 @@ func (s *Store) few(ctx context.Context, edits []*edit, also func(context.Contex
 		}
 		return 0, len(edits)
 	}
+	var reserved int64 // of the budget, so that concurrent edits see each other
+	defer func() { s.opts.Budget.Add(-reserved) }()
 	for {
+		s.opts.Budget.Add(-reserved)
+		reserved = 0
 		var extra []clientv3.Cmp
 		if also != nil {
 			var err error
@@ -76,6 +80,10 @@ func (s *Store) few(ctx context.Context, edits []*edit, also func(context.Contex
 			}
 			kv := cur.first(i)
 			more, err := e.next(kv)
+			var growth int64
+			if err == nil {
+				growth, err = s.admit(e.key, kv, more)
+			}
 			if err != nil {
 				e.err = err
 				n++
@@ -90,6 +98,8 @@ func (s *Store) few(ctx context.Context, edits []*edit, also func(context.Contex
 			if n++; len(more) > 0 {
 				cmps = append(cmps, clientv3.Compare(clientv3.ModRevision(e.key), "=", modRevision(kv)))
 				ops = append(ops, more...)
+				s.opts.Budget.Add(growth)
+				reserved += growth
 			}
 		}
 		edits = edits[:n]

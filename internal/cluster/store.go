@@ -11,6 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/pkg/election"
 )
@@ -45,6 +46,9 @@ type Options struct {
 	// Unsecured marks the store of a node without a certificate. It refuses changes while the
 	// cluster enforces security.
 	Unsecured bool
+	// Budget bounds the keys that clients create. An edit beyond it fails with budget.ErrExceeded.
+	// Nil: no limit.
+	Budget *budget.Budget
 }
 
 func (o Options) withDefaults() Options {
@@ -152,7 +156,8 @@ func (s *Store) adopt(p picture) {
 	}
 	d.joinPages()
 	d.next.Source, d.next.EtcdClusterID, d.next.Revision, d.next.Frozen = SourceDisk, p.etcdID, p.revision, p.frozen
-	s.items, s.memory = p.items, p.memory
+	s.replaceItemsLocked(p.items)
+	s.memory = p.memory
 	s.memory.meta = d.next.Meta
 	s.view.Store(d.next)
 	s.reportGone(s.goneLocked())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator/group"
@@ -53,6 +54,7 @@ type ManagerOptions struct {
 	Changes  *peers.Notifier
 	Logger   *slog.Logger
 	Now      func() time.Time
+	Budget   *budget.Budget // for the groups of all partitions; nil: no limit
 
 	// ConfigOf returns the settings of groups that apply in a view.
 	ConfigOf func(*cluster.View) group.Config
@@ -118,6 +120,7 @@ func (g *Manager) configure(v *cluster.View) {
 	}
 	g.revisions = revisions
 	g.config = g.ConfigOf(v)
+	g.config.Budget = g.Budget
 	for _, c := range g.All() {
 		c.Configure(g.config)
 	}
@@ -142,6 +145,7 @@ func (g *Manager) follow(ctx context.Context, v *cluster.View) {
 		g.settleLocked(index, c)
 		return c
 	})
+	g.Budget.SetShare(BudgetShare(v.Topics[OffsetsTopic], g.Replicas, len(g.All())))
 }
 
 // Of returns the coordinator of a partition, or nil if it does not run on this node.

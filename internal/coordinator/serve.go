@@ -129,6 +129,7 @@ func (t *term) round() {
 			return
 		}
 		t.take(t.m.Handle(t.now, x, x.client, x.req))
+		x.req = nil // a call may wait for minutes, and must not keep its frame
 	}
 	// After the requests, which may commit offsets of the topic as it was.
 	t.remove(removed)

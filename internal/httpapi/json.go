@@ -10,6 +10,7 @@ import (
 	"net/http"
 
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/textio"
@@ -88,6 +89,7 @@ func explained(err error) *Error {
 	}{
 		{cluster.ErrOpUnknown, http.StatusNotFound, "raftsman ops list lists them"},
 		{cluster.ErrTopicUnknown, http.StatusNotFound, "raftsman topic list lists them"},
+		{budget.ErrExceeded, http.StatusInsufficientStorage, "delete unused topics, users, ACLs or quotas"},
 		{cluster.ErrOpExists, http.StatusConflict, "choose another id, or leave it out"},
 		{cluster.ErrOpEnded, http.StatusConflict, "submit the opposite operation: undrain the node, or move the partition back"},
 		{cluster.ErrFrozen, http.StatusServiceUnavailable, "raftsman cluster health says what to do"},

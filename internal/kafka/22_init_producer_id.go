@@ -2,11 +2,13 @@ package kafka
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 )
 
@@ -27,6 +29,9 @@ func (s *Server) initProducerID(ctx context.Context, x *exchange, req *kmsg.Init
 	p, err := s.producerFor(ctx, x, req)
 	if err != nil {
 		p = txn.Nobody
+	}
+	if errors.Is(err, budget.ErrExceeded) && x.conn.librdkafka.Load() {
+		err = kerr.TransactionalIDAuthorizationFailed // it would retry POLICY_VIOLATION silently
 	}
 	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = x.txnFailed("", err), p.ID, p.Epoch
 	return resp

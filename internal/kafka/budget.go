@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // What clients can make a node hold is bounded per connection (queue.go) and,
@@ -15,7 +16,8 @@ import (
 // Produce handed over is under way any more. A holder never waits for more, so
 // there is no deadlock. One request of each connection, if it is small, is
 // free: Metadata and ApiVersions never wait for somebody's large Produce. While
-// others wait, a holder gets Limits.ContendedTimeout for a MiB or is cut off.
+// others wait, a holder gets Limits.ContendedTimeout for a MiB or is cut off,
+// and those that wait for long leave the queue (bypass.go).
 //
 // Responses: nothing waits. A fetch reads as much as it is granted, less the
 // fuller the memory is, and answers without data when there is no room; its
@@ -27,8 +29,8 @@ import (
 // counted: no more than the connection's read buffer takes anyway.
 const freeRequest = readBuffer
 
-// budget is the memory of requests in flight.
-type budget struct {
+// incoming is the memory of requests in flight.
+type incoming struct {
 	limit int64
 
 	mu      sync.Mutex
@@ -40,20 +42,15 @@ type budget struct {
 type claim struct {
 	n       int64
 	granted chan struct{}
+	since   time.Time
 }
 
 // acquire waits for n bytes; a larger claim than there is room for at all gets
 // everything. It returns what was taken, and false when ctx or stop ended.
-func (b *budget) acquire(ctx context.Context, stop <-chan struct{}, n int) (int64, bool) {
+func (b *incoming) acquire(ctx context.Context, stop <-chan struct{}, n int) (int64, bool) {
 	want := min(int64(n), b.limit)
 	b.mu.Lock()
-	if len(b.waiting) == 0 && b.used+want <= b.limit {
-		b.used += want
-		b.peak = max(b.peak, b.used)
-		b.mu.Unlock()
-		return want, true
-	}
-	c := &claim{n: want, granted: make(chan struct{})}
+	c := &claim{n: want, granted: make(chan struct{}), since: time.Now()}
 	b.waiting = append(b.waiting, c)
 	b.grantLocked()
 	b.mu.Unlock()
@@ -79,7 +76,7 @@ func (b *budget) acquire(ctx context.Context, stop <-chan struct{}, n int) (int6
 
 // grantLocked serves claims in order; one that does not fit holds up the rest,
 // or large ones would never get through.
-func (b *budget) grantLocked() {
+func (b *incoming) grantLocked() {
 	n := 0
 	for ; n < len(b.waiting) && b.used+b.waiting[n].n <= b.limit; n++ {
 		b.used += b.waiting[n].n
@@ -89,7 +86,7 @@ func (b *budget) grantLocked() {
 	b.waiting = append(b.waiting[:0], b.waiting[n:]...)
 }
 
-func (b *budget) release(n int64) {
+func (b *incoming) release(n int64) {
 	b.mu.Lock()
 	b.used -= n
 	if b.used < 0 {
@@ -101,13 +98,13 @@ func (b *budget) release(n int64) {
 }
 
 // contended says whether somebody waits.
-func (b *budget) contended() bool {
+func (b *incoming) contended() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.waiting) > 0
 }
 
-func (b *budget) inUse() (used, peak int64) {
+func (b *incoming) inUse() (used, peak int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.used, b.peak
@@ -117,12 +114,12 @@ func (b *budget) inUse() (used, peak int64) {
 // holder has let go: the connection, and each batch that is under way. A nil
 // lease is that of a request that is not counted.
 type lease struct {
-	b    *budget
+	b    *incoming
 	n    int64
 	refs atomic.Int64
 }
 
-func newLease(b *budget, n int64) *lease {
+func newLease(b *incoming, n int64) *lease {
 	l := &lease{b: b, n: n}
 	l.refs.Store(1)
 	return l

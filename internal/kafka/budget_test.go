@@ -212,7 +212,7 @@ func TestRefusedBatchesAreNotKept(t *testing.T) {
 // TestWaitersLeave: a connection that waits for memory ends when the server
 // closes, and its claim does not hold up others.
 func TestWaitersLeave(t *testing.T) {
-	b := &budget{limit: 10}
+	b := &incoming{limit: 10}
 	if _, ok := b.acquire(t.Context(), nil, 8); !ok {
 		t.Fatal("no room in an empty budget")
 	}
@@ -389,7 +389,7 @@ func TestScannerIsQuiet(t *testing.T) {
 // gives back the request's memory once, when the last batch has let go of it.
 func TestLeaseIsGivenBackOnce(t *testing.T) {
 	for _, before := range []bool{true, false} {
-		b := &budget{limit: 100}
+		b := &incoming{limit: 100}
 		n, ok := b.acquire(t.Context(), nil, 60)
 		if !ok {
 			t.Fatal("no room")

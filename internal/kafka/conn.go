@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"sync"
@@ -43,6 +44,11 @@ type conn struct {
 	cause     error // of the abort, after ctx is done
 	cancel    context.CancelFunc
 	wg        sync.WaitGroup
+
+	// See places.go.
+	awaited      atomic.Int64               // Server.uptime since which the client's bytes are due, or 0
+	strangerFrom atomic.Pointer[netip.Addr] // its address while it counts among the strangers
+	displaced    bool                       // under Server.mu
 
 	login    login
 	commits  commitSeries
@@ -140,9 +146,10 @@ func (c *conn) read(ctx context.Context) error {
 		if !c.queue.reserve(ctx, size) {
 			return errStopped
 		}
-		l, ok := c.lease(ctx, size)
-		if !ok {
-			return errStopped
+		c.expectBytes()
+		l, err := c.lease(ctx, r, a, size)
+		if err != nil {
+			return err
 		}
 		if err := c.request(ctx, r, a, version, size, l); err != nil {
 			return err
@@ -151,20 +158,6 @@ func (c *conn) read(ctx context.Context) error {
 			return err
 		}
 	}
-}
-
-// lease waits for memory for a request, which is not counted when it is small
-// and the only one that is unanswered.
-func (c *conn) lease(ctx context.Context, size int) (*lease, bool) {
-	if size <= freeRequest && c.queue.unanswered() == 1 || c.login.caller.Load() == nil { // admit has bounded the latter
-		return nil, true
-	}
-	b := c.srv.requests
-	n, ok := b.acquire(ctx, c.stop, size)
-	if !ok {
-		return nil, false
-	}
-	return newLease(b, n), true
 }
 
 // request reads one request, whose size has been reserved, and starts it. It
@@ -184,6 +177,7 @@ func (c *conn) request(ctx context.Context, r *frameReader, a *api, version int1
 	if frame, err = r.body(frame, size); err != nil {
 		return err
 	}
+	c.gotRequest()
 	x := &exchange{
 		conn: c, api: a, version: version, flexible: a.flexible(version), size: size,
 		started: c.srv.now(), lease: l, caller: c.login.caller.Load(),
@@ -198,7 +192,9 @@ func (c *conn) request(ctx context.Context, r *frameReader, a *api, version int1
 	}
 	x.correlation = correlation
 	if c.clientID != string(clientID) {
-		c.clientID = string(clientID)
+		if err := c.setClientID(clientID); err != nil {
+			return err
+		}
 	}
 	x.clientID = c.clientID
 	if c.srv.opts.Tracer != nil {

@@ -37,6 +37,8 @@ type frameReader struct {
 	nc   net.Conn
 	br   *bufio.Reader
 	conn *conn
+	// ahead is the beginning of the next frame, if readAhead has taken it.
+	ahead []byte
 }
 
 func newFrameReader(c *conn) *frameReader {
@@ -130,7 +132,9 @@ func (r *frameReader) deadline(d time.Duration) error {
 // body reads a frame of size bytes into dst, which is empty, and returns it.
 // dst grows as bytes arrive.
 func (r *frameReader) body(dst []byte, size int) ([]byte, error) {
-	if _, err := r.br.Discard(4); err != nil {
+	if r.ahead != nil {
+		dst, r.ahead = append(dst, r.ahead[4:]...), nil
+	} else if _, err := r.br.Discard(4); err != nil {
 		return dst, err
 	}
 	for len(dst) < size {

@@ -56,12 +56,25 @@ func (x *exchange) groupClient() GroupClient {
 
 // coordinate replies to a request about one consumer group with its coordinator's response.
 func (s *Server) coordinate(x *exchange, name string, req kmsg.Request) {
+	kept := withoutPayload(req)
 	s.coordinateWith(x, name, req, func(resp kmsg.Response, err error) {
 		if err != nil {
-			resp = groupRefusal(req, err)
+			resp = groupRefusal(kept, err)
 		}
 		x.reply(resp)
 	})
+}
+
+// withoutPayload returns what a refusal needs of a request. JoinGroup and SyncGroup can outlive their
+// connection, and with it their share of the request memory.
+func withoutPayload(req kmsg.Request) kmsg.Request {
+	switch req := req.(type) {
+	case *kmsg.JoinGroupRequest:
+		return &kmsg.JoinGroupRequest{Version: req.Version, MemberID: req.MemberID}
+	case *kmsg.SyncGroupRequest:
+		return &kmsg.SyncGroupRequest{Version: req.Version}
+	}
+	return req
 }
 
 func groupRefusal(req kmsg.Request, err error) kmsg.Response {

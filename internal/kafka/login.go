@@ -53,10 +53,11 @@ type strangers struct {
 	byHost map[netip.Addr]int
 }
 
-func (s *strangers) enter(host netip.Addr, most int) bool {
+// enter counts a connection in, if there is room or displace ends another one.
+func (s *strangers) enter(host netip.Addr, most int, displace func(sameHost bool) bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.total >= most || s.byHost[host] >= maxHostStrangers {
+	if hostFull := s.byHost[host] >= maxHostStrangers; (hostFull || s.total >= most) && !displace(hostFull) {
 		return false
 	}
 	if s.byHost == nil {
@@ -91,9 +92,10 @@ func (c *conn) greet(ctx context.Context) error {
 		l.caller.Store(new(l.from.Caller(auth.Anonymous, "")))
 		return c.throttleConnection(ctx)
 	}
-	if !c.srv.strangers.enter(l.from.Host, max(o.Limits.MaxConnections/2, 1)) {
+	if !c.srv.strangers.enter(l.from.Host, max(o.Limits.MaxConnections/2, 1), c.displaceStranger) {
 		return errors.New("too many connections have not logged in yet")
 	}
+	c.strangerFrom.Store(new(l.from.Host))
 	l.stranger = time.AfterFunc(o.Limits.LoginTimeout, func() { c.abort(&refusedLogin{fmt.Errorf("no login within %v", o.Limits.LoginTimeout)}) })
 	peer, err := tlsnet.PeerOf(c.nc)
 	if ordinary(err) && err != nil {
@@ -115,6 +117,7 @@ func (c *conn) recognize() {
 	if l := &c.login; l.stranger != nil {
 		l.stranger.Stop()
 		l.stranger = nil
+		c.strangerFrom.Store(nil)
 		c.srv.strangers.leave(l.from.Host)
 	}
 }
@@ -182,6 +185,7 @@ func (c *conn) step(ctx context.Context, message []byte) (reply []byte, lifetime
 	}
 	l.caller.Store(caller)
 	c.recognize()
+	c.gotRequest()
 	if !caller.Expires.IsZero() {
 		lifetime = max(caller.Expires.Sub(c.srv.now()), time.Millisecond)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/auth/quota"
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/tracing"
 )
 
@@ -97,6 +98,9 @@ type Limits struct {
 	ElectionWait       time.Duration // that Fetch and what else a leader answers wait for an election of the partition; default 500 ms
 	LoginTimeout       time.Duration // from connecting until the client has logged in; default 10 s
 	CloseTimeout       time.Duration // that Close waits for pending requests; default 5 s
+
+	// Connections bounds the memory of connections, of all servers that share it. Nil: no limit.
+	Connections *budget.Budget
 }
 
 func (l *Limits) setDefaults() {
@@ -182,8 +186,10 @@ type Server struct {
 	metrics *metrics
 	apis    *apiTable
 	noise   *noiseLimit
+	began   time.Time
 
-	requests *budget
+	requests *incoming
+	bypass   *bypass
 	outgoing *outgoing
 	sessions *sessionCache
 	racks    rackCache
@@ -225,8 +231,8 @@ func New(opts Options) (*Server, error) {
 		return nil, fmt.Errorf("register kafka metrics: %w", err)
 	}
 	s := &Server{
-		opts: opts, backend: opts.Backend, log: opts.Logger, metrics: m,
-		requests: &budget{limit: opts.Limits.MaxRequestMemory}, outgoing: &outgoing{limit: opts.Limits.MaxResponseMemory},
+		opts: opts, backend: opts.Backend, log: opts.Logger, metrics: m, began: time.Now(), bypass: newBypass(opts.Limits.MaxRequestMemory),
+		requests: &incoming{limit: opts.Limits.MaxRequestMemory}, outgoing: &outgoing{limit: opts.Limits.MaxResponseMemory},
 		sessions: newSessionCache(opts.Limits.MaxFetchSessions, opts.Limits.MaxSessionMemory, opts.Clock),
 		noise:    newNoiseLimit(opts.Clock), conns: make(map[*conn]struct{}), creations: newCreations(),
 	}
@@ -331,26 +337,30 @@ func (s *Server) start(l Listener, nc net.Conn, inside *auth.Caller) {
 	c.inside = inside != nil
 	c.login.caller.Store(inside)
 	s.mu.Lock()
-	full := len(s.conns) >= s.opts.Limits.MaxConnections
+	full := !s.closing && !s.suspended && !s.makeRoomLocked()
+	others := len(s.conns)
 	if s.closing || s.suspended || full {
 		s.mu.Unlock()
 		cancel()
 		nc.Close()
-		if full && !s.suspended {
+		if full {
 			s.metrics.rejected.WithLabelValues("limit").Inc()
 			if s.noise.allow("limit") {
-				s.log.Warn("kafka connection refused: too many are open", "remote", c.remote, "limit", s.opts.Limits.MaxConnections)
+				s.log.Warn("kafka connection refused: too many are open", "remote", c.remote, "open", others, "limit", s.opts.Limits.MaxConnections)
 			}
 		}
 		return
 	}
 	s.conns[c] = struct{}{}
+	s.opts.Limits.Connections.Add(connectionBytes)
+	c.expectBytes()
 	s.wg.Go(func() {
 		s.metrics.accepted.WithLabelValues(l.Name).Inc()
 		open := s.metrics.connections.WithLabelValues(l.Name)
 		open.Inc()
 		defer open.Dec()
 		c.serve(ctx)
+		s.opts.Limits.Connections.Add(-int64(connectionBytes + len(c.clientID)))
 		s.mu.Lock()
 		delete(s.conns, c)
 		s.mu.Unlock()

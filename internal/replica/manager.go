@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/replica/partition"
@@ -46,6 +47,7 @@ type Manager struct {
 	host                     *replication.Host
 	segments                 seglog.Options
 	metrics                  *partition.Metrics
+	producers                *budget.Budget
 	corrupt                  func(id peers.PartitionID, replica uint64, segment int64, err *seglog.DamageError, closed *partition.CorruptError) bool
 	compact                  func(id peers.PartitionID, replica uint64)
 	askCompacted             func(ctx context.Context, id peers.PartitionID, replica uint64) (int64, error)
@@ -140,6 +142,8 @@ type Services struct {
 	Host     *replication.Host
 	Segments seglog.Options
 	Metrics  *partition.Metrics
+	// Producers is partition.Config.Producers.
+	Producers *budget.Budget
 	// Corrupt reports a corrupt segment, and returns false if it was known. closed is set if the
 	// segment keeps the replica from opening.
 	Corrupt func(id peers.PartitionID, replica uint64, segment int64, err *seglog.DamageError, closed *partition.CorruptError) bool
@@ -151,6 +155,6 @@ type Services struct {
 
 // Attach is called once, before the first Reconcile.
 func (r *Manager) Attach(s Services) {
-	r.host, r.segments, r.metrics = s.Host, s.Segments, s.Metrics
+	r.host, r.segments, r.metrics, r.producers = s.Host, s.Segments, s.Metrics, s.Producers
 	r.corrupt, r.compact, r.askCompacted = s.Corrupt, s.Compact, s.Compacted
 }

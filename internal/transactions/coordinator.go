@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/pace"
@@ -22,7 +23,7 @@ type Config struct {
 	Expiration time.Duration // transactional.id.expiration.ms
 }
 
-// Options of a Coordinator. All are needed.
+// Options of a Coordinator. All but Budget are needed.
 type Options struct {
 	Log    coordinator.Log
 	Term   uint64
@@ -34,6 +35,7 @@ type Options struct {
 	Now     func() time.Time
 	Logger  *slog.Logger
 	Metrics *Metrics
+	Budget  *budget.Budget
 }
 
 // Coordinator coordinates the transactional ids of one partition for one term.

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
@@ -26,6 +27,8 @@ import (
 type world struct {
 	*testing.T
 	ids atomic.Int64
+	// budget is for the coordinators that are elected from now on.
+	budget *budget.Budget
 
 	mu      sync.Mutex
 	term    uint64
@@ -62,7 +65,7 @@ func (w *world) electLocked() {
 	var ctx context.Context
 	ctx, w.stop = context.WithCancel(w.Context())
 	w.c = New(Options{
-		Log: w, Term: w.term, Mark: w.mark, Now: time.Now, Logger: slog.New(slog.DiscardHandler), Metrics: metrics,
+		Log: w, Term: w.term, Mark: w.mark, Now: time.Now, Logger: slog.New(slog.DiscardHandler), Metrics: metrics, Budget: w.budget,
 		Config: func() Config { return Config{MaxTimeout: time.Hour, Expiration: 24 * time.Hour} },
 		NewID:  func(context.Context) (int64, error) { return w.ids.Add(1), nil },
 	})

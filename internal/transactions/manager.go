@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator"
@@ -32,6 +33,7 @@ type ManagerOptions struct {
 	Logger     *slog.Logger
 	Now        func() time.Time
 	Config     func() Config
+	Budget     *budget.Budget // for the ids of all partitions; nil: no limit
 	NewID      func(context.Context) (int64, error)
 	// CreateTopic creates StateTopic, unless it exists.
 	CreateTopic func(context.Context) error
@@ -63,7 +65,9 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 func (m *Manager) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := m.Changes.Wait()
-		m.running.Follow(ctx, m.Store.View().Topics[StateTopic], m.Replicas, m.newCoordinator)
+		t := m.Store.View().Topics[StateTopic]
+		m.running.Follow(ctx, t, m.Replicas, m.newCoordinator)
+		m.Budget.SetShare(coordinator.BudgetShare(t, m.Replicas, len(m.running.All())))
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -76,7 +80,7 @@ func (m *Manager) Run(ctx context.Context) {
 
 func (m *Manager) newCoordinator(index int32, log coordinator.Log, term uint64) *Coordinator {
 	return New(Options{
-		Log: log, Term: term, Config: m.Config, NewID: m.NewID, Mark: m.mark, Now: m.Now, Metrics: m.metrics,
+		Log: log, Term: term, Config: m.Config, NewID: m.NewID, Mark: m.mark, Now: m.Now, Metrics: m.metrics, Budget: m.Budget,
 		Logger: m.Logger.With("topic", StateTopic, "partition", index),
 	})
 }

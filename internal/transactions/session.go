@@ -51,6 +51,7 @@ func (s *session) serve(ctx context.Context) {
 	s.mu.Lock()
 	for id, e := range s.ids {
 		s.Metrics.count(txn.Unknown, e.State)
+		s.Budget.Load(sizeOf(id, e.State))
 		s.follow(id, e)
 	}
 	s.mu.Unlock()
@@ -59,8 +60,8 @@ func (s *session) serve(ctx context.Context) {
 		s.expire()
 	}
 	s.mu.Lock() // from here on nothing is stored or started
-	for _, e := range s.ids {
-		s.Metrics.count(e.State, txn.Unknown)
+	for id, e := range s.ids {
+		s.count(id, e.State, txn.Unknown)
 		if e.timeout != nil {
 			e.timeout.Stop()
 		}
@@ -85,7 +86,7 @@ func (s *session) store(id string, e *entry, next txn.State) {
 	if next.Phase == txn.PrepareCommit {
 		s.commits.Add(1)
 	}
-	s.Metrics.count(e.State, next)
+	s.count(id, e.State, next)
 	var b record.Builder
 	b.Add(next.Updated, txn.Key(id), next.Value())
 	s.ids[id], e.State, e.written = e, next, s.append(b.Batch())
@@ -217,7 +218,7 @@ func (s *session) expireSome() *write {
 		if e.Active() || now.Sub(time.UnixMilli(e.Updated)) < expiration {
 			continue
 		}
-		s.Metrics.count(e.State, txn.Unknown)
+		s.count(id, e.State, txn.Unknown)
 		delete(s.ids, id)
 		tombstones.Add(now.UnixMilli(), txn.Key(id), nil)
 		if size += len(id) + recordOverhead; size >= min(maxExpired, s.Log.MaxBatch()/2) {

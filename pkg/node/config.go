@@ -196,6 +196,21 @@ type Config struct {
 	// from (--memory-limit). Default: the limit of the process's cgroup, or else the
 	// machine's memory. At least 128 MiB.
 	MemoryLimit int64
+	// MaxGroupMemory bounds the bytes of consumer groups, their members and offsets
+	// (--max-group-memory). Default: 1/6 of MemoryLimit; at least 1 MiB.
+	MaxGroupMemory int64
+	// MaxTransactionMemory bounds the bytes of transactional ids (--max-transaction-memory).
+	// Default: 1/8 of MemoryLimit; at least 1 MiB.
+	MaxTransactionMemory int64
+	// MaxProducerMemory bounds the bytes of the idempotent producers of all partitions
+	// (--max-producer-memory). Default: 1/8 of MemoryLimit; at least 1 MiB.
+	MaxProducerMemory int64
+	// MaxMetadataMemory bounds the bytes of topics, configurations, users, ACLs, quotas and
+	// operations (--max-metadata-memory). Default: 1/8 of MemoryLimit; at least 1 MiB.
+	MaxMetadataMemory int64
+	// MaxConnectionMemory bounds the bytes of Kafka connections (--max-connection-memory).
+	// Default: 1/3 of MemoryLimit; at least 1 MiB.
+	MaxConnectionMemory int64
 	// MaxReplicas is how many replicas the node may be given (--max-replicas). Negative:
 	// any number. Default: one for each 512 KiB of MemoryLimit.
 	MaxReplicas int

@@ -15,6 +15,12 @@ func (c *Config) fitDefaults() {
 	or(&c.KafkaMaxResponseMemory, memory.Responses())
 	or(&c.CompactionMemory, memory.Compaction())
 	or(&c.MaxReplicas, memory.Replicas())
+	total := max(c.MemoryLimit, 128<<20) // a lower limit is reported by itself
+	or(&c.MaxGroupMemory, total/6)
+	or(&c.MaxTransactionMemory, total/8)
+	or(&c.MaxProducerMemory, total/8)
+	or(&c.MaxMetadataMemory, min(total/8, 2<<30)) // more would fill etcd
+	or(&c.MaxConnectionMemory, total/3)
 
 	volume := resources.FindVolume(c.FS, c.DataDir)
 	const mib, headers = 1 << 20, 16 << 10

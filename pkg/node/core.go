@@ -155,7 +155,7 @@ func (n *Node) openReplicas() (err error) {
 	}
 	n.replicas.Attach(replica.Services{
 		Host: n.host, Segments: seglog.Options{FS: c.FS, Logger: n.log, Writer: writer, OnFatal: n.diskFailed}, Metrics: n.partitionMetrics,
-		Corrupt: n.integrity.ReportCorrupt, Compact: n.compactor.Add, Compacted: n.integrity.CompactedAt,
+		Corrupt: n.integrity.ReportCorrupt, Compact: n.compactor.Add, Compacted: n.integrity.CompactedAt, Producers: n.budgets.producers,
 	})
 	n.onStop("replicas", n.replicas.Close)
 	return n.dir.Initialized(c.RaftStore)
@@ -197,7 +197,7 @@ func (n *Node) openServices() (err error) {
 	n.onClose("producer ids", quietly(n.producerIDs.Close))
 	if n.groups, err = coordinator.NewManager(coordinator.ManagerOptions{
 		Self: n.ID(), Registerer: n.metrics, Store: n.store, Host: n.host, Leaders: n.leaders, Replicas: n.replicas, Changes: n.changes,
-		Logger: n.log, Now: n.now,
+		Logger: n.log, Now: n.now, Budget: n.budgets.groups,
 		ConfigOf:    n.groupConfig,
 		CreateTopic: func(ctx context.Context) error { return n.broker.CreateInternalTopic(ctx, coordinator.OffsetsTopic) },
 	}); err != nil {
@@ -205,7 +205,7 @@ func (n *Node) openServices() (err error) {
 	}
 	if n.transactions, err = transactions.NewManager(transactions.ManagerOptions{
 		Self: n.ID(), Registerer: n.metrics, Store: n.store, Net: n.host.Net(), Leaders: n.leaders, Replicas: n.replicas, Groups: n.groups,
-		Changes: n.changes, Logger: n.log, Now: n.now, Config: n.transactionConfig, NewID: n.producerIDs.Take,
+		Changes: n.changes, Logger: n.log, Now: n.now, Config: n.transactionConfig, NewID: n.producerIDs.Take, Budget: n.budgets.transactions,
 		CreateTopic: func(ctx context.Context) error { return n.broker.CreateInternalTopic(ctx, transactions.StateTopic) },
 	}); err != nil {
 		return err

@@ -25,6 +25,7 @@ type Node struct {
 	metrics *registry // of the parts that do not unregister their own
 	changes *peers.Notifier
 	turns   *watchdog.Watchdog
+	budgets budgets
 
 	// In the order in which they are built.
 	dir *datadir.Dir
@@ -58,6 +59,9 @@ func New(cfg Config) (_ *Node, err error) {
 		}
 	}()
 	n.onClose("metrics", n.metrics.unregisterAll)
+	if err := n.openBudgets(); err != nil {
+		return nil, err
+	}
 	if err := n.countSyncs(); err != nil {
 		return nil, err
 	}

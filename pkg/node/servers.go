@@ -53,7 +53,7 @@ func (n *Node) openServers() error {
 		Limits: kafka.Limits{
 			MaxConnections:   openDescriptors().clients(),
 			MaxMessageBytes:  int(n.cfg.MessageMaxBytes),
-			MaxRequestMemory: n.cfg.KafkaMaxRequestMemory, MaxResponseMemory: n.cfg.KafkaMaxResponseMemory,
+			MaxRequestMemory: n.cfg.KafkaMaxRequestMemory, MaxResponseMemory: n.cfg.KafkaMaxResponseMemory, Connections: n.budgets.connections,
 		},
 	})
 	if err != nil {
@@ -114,7 +114,7 @@ func (n *Node) openForwarder() (err error) {
 		Logger: n.log.With("door", "kafka gateway"), Registerer: n.cfg.Registerer, Tracer: n.tracer, Quotas: n.quotas,
 		Limits: kafka.Limits{
 			MaxMessageBytes:  int(n.cfg.MessageMaxBytes),
-			MaxRequestMemory: n.cfg.KafkaMaxRequestMemory, MaxResponseMemory: n.cfg.KafkaMaxResponseMemory,
+			MaxRequestMemory: n.cfg.KafkaMaxRequestMemory, MaxResponseMemory: n.cfg.KafkaMaxResponseMemory, Connections: n.budgets.connections,
 		},
 	})
 	return err

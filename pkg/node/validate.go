@@ -244,6 +244,7 @@ func (c *Config) validateTopics(p *problems) {
 	if c.MessageMaxBytes < 1 || c.MessageMaxBytes > maxMessageBytes {
 		p.add("--message-max-bytes", c.MessageMaxBytes, "use 1 to %d", maxMessageBytes)
 	}
+	c.validateBudgets(p)
 	if c.KafkaMaxRequestMemory < 1<<20 {
 		p.add("--kafka-max-request-memory", c.KafkaMaxRequestMemory, "use %d (1 MiB) or more", 1<<20)
 	}

@@ -20,7 +20,7 @@ var settingGroups = []struct{ title, prefixes string }{
 	{"Topics", "auto-create-topics default- raise-two-replicas message-max-bytes segment-bytes replica-selector"},
 	{"Consumer groups", "group- offset"},
 	{"Storage", "raft-store wal- min-free-disk rebuild-damaged scrub-rate compaction-"},
-	{"Memory", "memory-limit max-replicas kafka-max-"},
+	{"Memory", "memory-limit max-replicas max-group-memory max-transaction-memory max-producer-memory max-metadata-memory max-connection-memory kafka-max-"},
 	{"Replication", "catchup- rebalance- replica- shards- drain-timeout leader- heartbeat-timeout election-timeout"},
 	{"Logs, metrics and traces", "log- metrics- trace- pprof"},
 }

@@ -105,6 +105,11 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.Int64Var(&c.KafkaMaxRequestMemory, "kafka-max-request-memory", 512<<20, "bytes of all Kafka requests in flight; a request waits unread until it fits; the default is lower with little memory")
 	f.Int64Var(&c.KafkaMaxResponseMemory, "kafka-max-response-memory", 512<<20, "bytes of Kafka responses that clients have not read yet; fetches shrink as it fills; the default is lower with little memory")
 	f.Int64Var(&c.MemoryLimit, "memory-limit", 0, "bytes of memory that caches, budgets and max-replicas are derived from; 0: the container's limit, or else the machine's memory")
+	f.Int64Var(&c.MaxGroupMemory, "max-group-memory", 0, "bytes for consumer groups, their members and offsets; 0: 1/6 of memory-limit")
+	f.Int64Var(&c.MaxTransactionMemory, "max-transaction-memory", 0, "bytes for transactional ids; 0: 1/8 of memory-limit")
+	f.Int64Var(&c.MaxProducerMemory, "max-producer-memory", 0, "bytes for the idempotent producers of all partitions; 0: 1/8 of memory-limit")
+	f.Int64Var(&c.MaxMetadataMemory, "max-metadata-memory", 0, "bytes for topics, configurations, users, ACLs, quotas and operations; 0: 1/8 of memory-limit")
+	f.Int64Var(&c.MaxConnectionMemory, "max-connection-memory", 0, "bytes for Kafka connections; 0: 1/3 of memory-limit")
 	f.IntVar(&c.MaxReplicas, "max-replicas", 0, "maximum replicas on this node; 0: one per 512 KiB of memory-limit; negative: no limit")
 	f.IntVar(&c.MetricsGroups, "metrics-groups", 500, "number of pairs of a group and a topic with their own lag metrics; 0: measure no lag")
 	f.IntVar(&c.MetricsTopics, "metrics-topics", 100, "number of topics with their own metric series; the others are counted together")
@@ -119,7 +124,8 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	n.bindLog(f)
 	flagvalue.Sizes(f, "http-max-request-bytes", "wal-file-size", "wal-size-limit", "min-free-disk", "segment-bytes", "catchup-rate",
 		"compaction-rate", "scrub-rate", "compaction-memory", "rebalance-rate", "message-max-bytes", "kafka-max-request-memory",
-		"kafka-max-response-memory", "memory-limit", "offset-metadata-max-bytes")
+		"kafka-max-response-memory", "memory-limit", "offset-metadata-max-bytes",
+		"max-group-memory", "max-transaction-memory", "max-producer-memory", "max-metadata-memory", "max-connection-memory")
 }
 
 // bindTraces binds what nodes and gateways have in common of traces.

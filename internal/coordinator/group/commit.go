@@ -47,13 +47,16 @@ func (m *Machine) commit(w waiter, req *kmsg.OffsetCommitRequest, txn *Transacti
 		m.touch(x)
 	}
 	offers := m.offers(g, req)
+	writing := m.admitOffers(g, offers, txn != nil)
 	resp := commitResponse(req, offers)
 	recs, accepted := encode(g, offers)
 	if len(accepted) == 0 {
 		m.reply(w, resp)
 		return
 	}
+	g.memory.add(writing)
 	m.write(g, recs, func(err error) {
+		g.memory.add(-writing)
 		for _, o := range accepted {
 			switch {
 			case err != nil:
@@ -162,7 +165,9 @@ func (m *Machine) metadataTooLarge(s string) bool {
 func encode(g *group, offers []offer) ([]Record, []*offer) {
 	size := 0
 	for i := range offers {
-		size += 64 + len(g.name) + len(offers[i].topic) + len(*offers[i].metadata)
+		if offers[i].err == nil {
+			size += 64 + len(g.name) + len(offers[i].topic) + len(*offers[i].metadata)
+		}
 	}
 	var recs records
 	recs.grow(len(offers), size)
@@ -176,6 +181,7 @@ func encode(g *group, offers []offer) ([]Record, []*offer) {
 		o.slot = g.slot(o.topic, o.partition)
 		o.slot.pending++
 		o.slot.sent = &o.committed
+		g.countOffset(o.slot)
 		accepted = append(accepted, o)
 	}
 	return recs.done(), accepted

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/budget"
 )
 
 // Config holds Kafka's broker settings for groups. The zero value of a field
@@ -35,6 +37,10 @@ type Config struct {
 
 	// Consumer is for KIP-848 groups.
 	Consumer ConsumerConfig
+
+	// Budget bounds the memory of the groups of all machines that share it. Configure does not
+	// change it. Nil: no limit.
+	Budget *budget.Budget
 
 	// NewMemberID makes a member id that was never used, from the client id or,
 	// for a static member, the group instance id: "<it>-<UUID>" in Kafka.

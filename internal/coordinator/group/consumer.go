@@ -30,6 +30,8 @@ type consumerGroup struct {
 	overdue bool // a timer of a member has fired
 	answers []answer
 	unsaved unsaved
+	// estimated is set while the group's footprint needs to be counted again.
+	estimated bool
 
 	// undowngradable is the epoch in which the classic record was too large, or 0.
 	undowngradable int32
@@ -143,9 +145,10 @@ func (m *Machine) becomeConsumerGroup(g *group) *consumerGroup {
 	g.consumers = &consumerGroup{
 		members: make(map[string]*consumer), static: make(map[string]*consumer),
 		subscriptions: make(map[string]*subscription), patterns: make(map[string]*pattern),
-		owners: make(map[partitionID]ownership), assignor: m.cfg.Consumer.Assignors[0],
+		owners: make(map[partitionID]ownership), assignor: m.cfg.Consumer.Assignors[0], estimated: true,
 	}
 	m.stats.ConsumerGroups++
+	g.countSubscribed()
 	return g.consumers
 }
 
@@ -235,7 +238,7 @@ func (c *consumerGroup) subscribe(x *consumer, names []string, regex string, re 
 		s = &subscription{key: string(key), names: names}
 		c.subscriptions[s.key] = s
 		if regex != "" {
-			s.pattern = cmp.Or(c.patterns[regex], &pattern{text: regex, re: re})
+			s.pattern = cmp.Or(c.patterns[regex], &pattern{text: regex, re: re, size: patternSize(regex)})
 			s.pattern.subscriptions++
 			c.patterns[regex] = s.pattern
 		}

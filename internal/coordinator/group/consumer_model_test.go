@@ -283,6 +283,9 @@ func (s *sim) load() {
 
 // check is what must hold after every event.
 func (s *sim) check() {
+	if err := checkMemory(s.m); err != nil {
+		s.fatalf("%v", err)
+	}
 	users := make(map[partitionID]*simClient)
 	for _, c := range s.clients {
 		for _, p := range c.owned {

@@ -70,6 +70,9 @@ func (r *rig) reload() {
 }
 
 func (r *rig) take(fx Effects) {
+	if err := checkMemory(r.m); err != nil {
+		r.Fatal(err)
+	}
 	for _, reply := range fx.Replies {
 		*reply.Ref.(*string) = briefly(reply.Resp)
 	}

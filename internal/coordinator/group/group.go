@@ -60,6 +60,8 @@ type group struct {
 
 	began time.Time // when the rebalance under way has begun, or the first of several in a row
 	stats *Stats
+
+	memory footprint
 }
 
 func (g *group) become(s state, now time.Time) {
@@ -78,6 +80,7 @@ func (g *group) supports(kind string, ps []protocol) bool {
 func (g *group) add(x *member, kind string) {
 	if len(g.order) == 0 {
 		g.kind = kind
+		g.countSubscribed()
 	}
 	if g.leader == nil {
 		g.leader = x
@@ -89,6 +92,7 @@ func (g *group) add(x *member, kind string) {
 		g.static[*x.instance] = x
 	}
 	g.vote(x, +1)
+	g.countMember(x)
 }
 
 func (g *group) vote(x *member, n int) {
@@ -183,6 +187,7 @@ func (g *group) advance(now time.Time) {
 
 // subscribe finds out to which topics the generation subscribes.
 func (g *group) subscribe() {
+	defer g.countSubscribed()
 	g.topics, g.topicsKnown = nil, false
 	if g.kind != consumerProtocol {
 		return

@@ -104,6 +104,9 @@ func (w *world) check() {
 	}
 	w.log.check(w.t, w.m)
 	w.checkStats()
+	if err := checkMemory(w.m); err != nil {
+		w.t.Errorf("seed %d: %v", w.seed, err)
+	}
 }
 
 // checkStats compares what the machine counts with what there is.

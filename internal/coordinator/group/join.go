@@ -131,6 +131,7 @@ func (m *Machine) requireID(g *group, w waiter, id string, req *kmsg.JoinGroupRe
 	t.fire = func() { m.expirePending(g, id) }
 	m.timers.set(t, m.now.Add(millis(req.SessionTimeoutMillis)))
 	g.pending[id] = t
+	g.memory.addMembers(pendingBytes)
 	m.refuseJoin(w, kerr.MemberIDRequired, id)
 }
 
@@ -189,6 +190,7 @@ func (m *Machine) update(g *group, x *member, req *kmsg.JoinGroupRequest, ps []p
 	g.vote(x, -1)
 	x.protocols = ps
 	g.vote(x, +1)
+	g.countMember(x)
 	x.rebalanceTimeout, x.sessionTimeout = rebalanceTimeoutOf(req), millis(req.SessionTimeoutMillis)
 }
 

@@ -60,8 +60,10 @@ func (m *Machine) loadOffset(name, topic string, partition int32, value []byte) 
 	if err != nil {
 		return err
 	}
-	o := m.loaded(name).slot(topic, partition)
+	g := m.loaded(name)
+	o := g.slot(topic, partition)
 	o.count(c, o.undecided)
+	g.countOffset(o)
 	return nil
 }
 
@@ -204,11 +206,15 @@ func readMember(r *reader, version int16) (one kmsg.GroupMetadataValueMember) {
 func (g *group) reset() {
 	g.enter(empty)
 	g.stats.Members -= len(g.order)
+	for _, x := range g.order {
+		g.memory.resize(&x.counted, 0)
+	}
 	g.changed, g.generation, g.kind, g.protocol = 0, 0, "", nil
 	g.leader, g.order, g.topics, g.topicsKnown = nil, nil, nil, false
 	clear(g.members)
 	clear(g.static)
 	clear(g.votes)
+	g.countSubscribed()
 }
 
 // closeLoaded forgets a group of which the log holds nothing any more.

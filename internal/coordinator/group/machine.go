@@ -75,6 +75,7 @@ type Machine struct {
 	queue     []*Write // on their way, in order
 	resigned  bool
 	stats     Stats
+	memory    account
 
 	// The event under way.
 	now time.Time
@@ -114,6 +115,8 @@ func (m *Machine) Loaded(now time.Time) Effects {
 		m.shrink(g)
 	}
 	m.buildStaged()
+	m.memory.budget = m.cfg.Budget
+	m.memory.budget.Load(m.memory.bytes)
 	return m.end()
 }
 
@@ -275,6 +278,7 @@ func (m *Machine) Resign(now time.Time) Effects {
 	}
 	fx := m.end()
 	fx.Writes = nil
+	m.memory.budget.Add(-m.memory.bytes)
 	*m = Machine{resigned: true}
 	return fx
 }
@@ -331,8 +335,10 @@ func (m *Machine) open(name string) *group {
 		votes:   make(map[string]int),
 		offsets: make(map[string]map[int32]*offset),
 		stats:   &m.stats,
+		memory:  footprint{account: &m.memory},
 	}
 	m.stats.Groups[g.state]++
+	g.memory.add(groupSize(name))
 	g.join.fire = func() { m.joinPhaseOver(g) }
 	g.sync.fire = func() { m.syncPhaseOver(g) }
 	g.out.retry.fire = func() { m.send(g) }

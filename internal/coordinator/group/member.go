@@ -43,6 +43,7 @@ type member struct {
 	joins, syncs []waiter
 
 	session timer
+	counted int64 // bytes in the group's footprint
 }
 
 func (x *member) joining() bool { return len(x.joins) > 0 }

@@ -138,6 +138,7 @@ func (m *Machine) downgrade(g *group) {
 			m.removeConsumer(g, x)
 		}
 		g.consumers = nil
+		g.countConsumers()
 		m.stats.ConsumerGroups--
 		m.stats.Downgrades++
 		m.adopt(g, value)

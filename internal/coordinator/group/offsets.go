@@ -18,6 +18,7 @@ type offset struct {
 	pending   int         // commits and tombstones on their way
 	sent      *committed  // the last commit on its way; nil when nothing is pending
 	undecided []undecided // in the order of the log, one for each producer
+	counted   int64       // bytes in the group's footprint
 }
 
 // latest is what the log will say in the end, if it takes all commits.
@@ -50,30 +51,38 @@ func (g *group) slot(topic string, partition int32) *offset {
 	if partitions == nil {
 		partitions = make(map[int32]*offset)
 		g.offsets[topic] = partitions
+		g.memory.add(topicSize(topic))
 	}
 	o := partitions[partition]
 	if o == nil {
 		o = new(offset)
 		partitions[partition] = o
+		g.countOffset(o)
 	}
 	return o
 }
 
 // settle notes that a write about the offset has come to an end.
 func (g *group) settle(topic string, partition int32, o *offset) {
-	if o.pending--; o.pending > 0 {
-		return
+	if o.pending--; o.pending == 0 {
+		o.sent = nil
 	}
-	o.sent = nil
+	g.countOffset(o)
 	if o.unused() {
 		g.drop(topic, partition)
 	}
 }
 
 func (g *group) drop(topic string, partition int32) {
+	o := g.offsets[topic][partition]
+	if o == nil {
+		return
+	}
+	g.memory.add(-o.counted)
 	delete(g.offsets[topic], partition)
 	if len(g.offsets[topic]) == 0 {
 		delete(g.offsets, topic)
+		g.memory.add(-topicSize(topic))
 	}
 }
 
@@ -95,10 +104,11 @@ func (m *Machine) forget(g *group, places []place, done func(err error)) {
 		done(nil)
 		return
 	}
-	chunks := (len(places) + maxTombstones - 1) / maxTombstones
+	most := min(maxTombstones, 1+maxWrite/(1+len(g.name))) // each repeats the name
+	chunks := (len(places) + most - 1) / most
 	var first error
 	for len(places) > 0 {
-		chunk := places[:min(len(places), maxTombstones)]
+		chunk := places[:min(len(places), most)]
 		places = places[len(chunk):]
 		var recs records
 		offsets := make([]*offset, len(chunk))

@@ -89,6 +89,7 @@ func (m *Machine) serve(name string, calls ...call) {
 		switch g := m.groups[name]; {
 		case g != nil && g.out.busy():
 			g.out.queued = append(g.out.queued, c)
+		case !m.admitCall(name, c):
 		case g == nil || g.consumers == nil || g.state == dead || !m.serveInConsumerGroup(g, c):
 			m.dispatch(c)
 		}
@@ -127,7 +128,11 @@ func (m *Machine) flush(g *group) {
 		g.out.held = append(g.out.held, heldReply{a.call, a.build()})
 	}
 	c.answers = nil
-	if g.out.records = g.takeUnsaved(); !g.out.busy() {
+	if g.out.records = g.takeUnsaved(); g.out.busy() || c.estimated {
+		c.estimated = false
+		g.countConsumers()
+	}
+	if !g.out.busy() {
 		m.release(g)
 		return
 	}

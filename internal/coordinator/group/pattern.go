@@ -16,6 +16,7 @@ type pattern struct {
 	text          string
 	re            *regexp.Regexp // nil if the log has one that does not compile
 	subscriptions int            // that have it
+	size          int64          // estimated bytes of text and re
 
 	topics   []string // the matches that its members may describe, sorted
 	resolved time.Time
@@ -33,6 +34,27 @@ func compilePattern(text string) (*regexp.Regexp, error) {
 		return nil, fmt.Errorf("it expands to more than %d elements", maxPatternSize)
 	}
 	return regexp.Compile(`^(?:` + tree.String() + `)$`)
+}
+
+// patternSize estimates the memory of a compiled expression. It is 0 for none or an invalid one.
+func patternSize(text string) int64 {
+	if text == "" || len(text) > maxName {
+		return 0
+	}
+	tree, err := syntax.Parse(text, syntax.Perl)
+	if err != nil || programSize(tree) > maxPatternSize {
+		return 0
+	}
+	return int64(len(text) + elementBytes*programSize(tree) + classSize(tree))
+}
+
+// classSize is the memory of an expression's character classes, as ranges and as text.
+func classSize(re *syntax.Regexp) int {
+	size := 12 * len(re.Rune)
+	for _, sub := range re.Sub {
+		size += classSize(sub)
+	}
+	return size
 }
 
 func programSize(re *syntax.Regexp) int {

@@ -128,6 +128,9 @@ func newWorld(t *testing.T, seed uint64) *world {
 
 // recover starts another machine, from the log.
 func (w *world) recover() {
+	if w.seed%5 == 0 { // too small for all clients
+		w.cfg.Budget = newBudget(7 << 10)
+	}
 	w.m, w.stats = New(w.cfg), Stats{}
 	w.generations, w.protocols = map[*group]int32{}, map[string]string{}
 	w.inFlight, w.order = nil, nil

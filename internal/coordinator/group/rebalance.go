@@ -135,6 +135,7 @@ func (m *Machine) remove(g *group, gone func(*member) bool) {
 		m.heardSync(g, x)
 		m.timers.stop(&x.session)
 		g.vote(x, -1)
+		g.memory.resize(&x.counted, 0)
 		delete(g.members, x.id)
 		if x.instance != nil {
 			delete(g.static, *x.instance)
@@ -184,6 +185,7 @@ func (m *Machine) forgetPending(g *group, id string) {
 	if t := g.pending[id]; t != nil {
 		m.timers.stop(t)
 		delete(g.pending, id)
+		g.memory.addMembers(-pendingBytes)
 	}
 }
 
@@ -223,6 +225,7 @@ func (m *Machine) answerSyncs(x *member, s synced) {
 func (m *Machine) dropAssignments(g *group, err *kerr.Error) {
 	for _, x := range g.order {
 		x.assignment = nil
+		g.countMember(x)
 		m.answerSyncs(x, synced{err: err})
 	}
 }

@@ -39,4 +39,6 @@ func (m *Machine) close(g *group) {
 		m.stats.ConsumerGroups--
 	}
 	delete(m.groups, g.name)
+	g.memory.add(-g.memory.total)
+	g.memory.account = nil
 }

@@ -82,6 +82,11 @@ func (m *Machine) storeAssignment(g *group, req *kmsg.SyncGroupRequest) {
 			shares[a.MemberID] = bytes.Clone(a.MemberAssignment)
 		}
 	}
+	if m.admitAssignment(g, shares) != nil {
+		m.dropAssignments(g, kerr.GroupMaxSizeReached)
+		m.prepare(g)
+		return
+	}
 	generation := g.generation
 	g.storing = true
 	m.writeMetadata(g, func(x *member) []byte { return shares[x.id] }, func(err error) {
@@ -97,6 +102,7 @@ func (m *Machine) storeAssignment(g *group, req *kmsg.SyncGroupRequest) {
 		m.fx.Rebalanced = append(m.fx.Rebalanced, m.now.Sub(g.began))
 		for _, x := range g.order {
 			x.assignment = shares[x.id]
+			g.countMember(x)
 			m.answerSyncs(x, g.assignment(x))
 		}
 	})

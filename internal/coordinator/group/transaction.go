@@ -63,6 +63,7 @@ func (m *Machine) holdOffset(producer int64, at heldOffset, c committed) {
 		m.undecided[producer] = append(m.undecided[producer], at)
 	}
 	at.slot.undecided = append(others, undecided{committed: c, producer: producer})
+	at.group.countOffset(at.slot)
 }
 
 // LoadUndecided is Load for a record of a producer's open transaction.
@@ -95,6 +96,8 @@ func (m *Machine) EndTransaction(producer int64, commit bool) {
 		}
 		if o.undecided = slices.Delete(o.undecided, i, i+1); o.unused() {
 			at.group.drop(at.topic, at.partition)
+		} else {
+			at.group.countOffset(o)
 		}
 	}
 	delete(m.undecided, producer)

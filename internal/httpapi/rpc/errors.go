@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/kafka"
 )
@@ -39,6 +40,7 @@ func explained(err error) *connect.Error {
 		{context.Canceled, connect.CodeCanceled, ""},
 		{cluster.ErrOpUnknown, connect.CodeNotFound, "ListOperations lists them"},
 		{cluster.ErrTopicUnknown, connect.CodeNotFound, "ListTopics lists them"},
+		{budget.ErrExceeded, connect.CodeResourceExhausted, ""},
 		{cluster.ErrOpExists, connect.CodeAlreadyExists, ""},
 		{cluster.ErrFrozen, connect.CodeUnavailable, "raftsman cluster health says what to do"},
 		{cluster.ErrUnavailable, connect.CodeUnavailable, "retry when etcd answers; raftsman cluster health"},

@@ -36,7 +36,7 @@ type AppendResult struct {
 	Err        error
 }
 
-// Append stores a write, and never blocks. It calls done exactly once, on any goroutine, when the
+// Append stores a write, without waiting for it. It calls done exactly once, on any goroutine, when the
 // write is applied here or has failed. After ErrNotLeader the write may or may not be stored. The
 // batch belongs to the partition from now on.
 //
@@ -98,6 +98,9 @@ func (a *appender) enqueue(it pending) (err error) {
 	var b record.Batch
 	if it.Marker == nil {
 		if b, err = a.check(&it.Write, &s); err != nil {
+			return err
+		}
+		if err = a.admitProducer(b); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -42,6 +43,8 @@ type Config struct {
 	OnChange func()
 	Metrics  *Metrics // may be nil
 	Logger   *slog.Logger
+	// Producers bounds the idempotent producers of all partitions on the node. Nil: no limit.
+	Producers *budget.Budget
 	// Now is the wall clock, for append times and retention.
 	Now func() time.Time
 	// Level returns the cluster's feature level. Nil stands for 0.

@@ -45,6 +45,8 @@ type Partition struct {
 	next    int64         // offset of the next record
 	broken  error         // the failure after which no command is applied, or nil
 	corrupt *CorruptError // why the segments cannot be opened
+	// producersRestored is set from the loading of a snapshot until its producers are counted.
+	producersRestored bool
 
 	// mu guards what readers see. publish copies it from the state.
 	mu        sync.Mutex
@@ -60,6 +62,8 @@ type Partition struct {
 	watchers  map[Watcher]struct{}
 	settings  Settings
 	closed    bool
+	// producersSize is what the partition has added to Config.Producers.
+	producersSize int64
 }
 
 func newPartition(cfg Config) *Partition {
@@ -137,6 +141,7 @@ func (p *Partition) publish() {
 	}
 	p.reached, p.restoring = p.state.reached, p.state.refill != 0
 	p.history = p.state.epochs
+	p.countProducersLocked()
 	t := &p.state.transactions
 	p.aborted = t.Aborted()
 	if open, changed := t.ChangedOpen(); changed {
@@ -195,6 +200,8 @@ func (p *Partition) stopServing() bool {
 	defer p.mu.Unlock()
 	open := !p.closed
 	p.closed = true
+	p.cfg.Producers.Add(-p.producersSize)
+	p.producersSize = 0
 	p.leadingLocked()
 	p.wakeLocked()
 	return open

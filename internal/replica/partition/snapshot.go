@@ -109,6 +109,7 @@ func (p *Partition) restore(m Manifest) error {
 		return err
 	}
 	p.state = m.state()
+	p.producersRestored = true
 	p.compactor.durable.Store(m.Log.Compacted.Seq)
 	if err := p.openLog(m.Log); err != nil {
 		return err

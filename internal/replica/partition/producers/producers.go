@@ -118,6 +118,12 @@ func (s *State) Store(b Batch, base, time int64) {
 	p.time = time
 }
 
+// Len returns the number of producers.
+func (s *State) Len() int { return len(s.byID) }
+
+// Knows reports whether a producer is remembered.
+func (s *State) Knows(id int64) bool { return s.byID[id] != nil }
+
 // Newest yields each producer's last batch with its time, in no order.
 func (s *State) Newest(yield func(b Batch, time int64) bool) {
 	for id, p := range s.byID {

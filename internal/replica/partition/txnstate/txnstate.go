@@ -70,6 +70,9 @@ type State struct {
 	aborted  AbortIndex
 }
 
+// Len returns the number of open and finished transactions that are remembered.
+func (s *State) Len() int { return len(s.open) + len(s.finished) }
+
 // Admit returns an error if a batch of the transaction must be refused. Number 0 stands for a batch
 // outside any transaction.
 func (s *State) Admit(t Transaction) error {

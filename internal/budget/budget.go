@@ -1,0 +1,120 @@
+// Package budget bounds the memory of what clients can create. The owner of the state asks Admit
+// before it accepts more, and reports with Add what it holds. Only Admit refuses, so stored state
+// always loads.
+package budget
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// ErrExceeded is wrapped by every refusal.
+var ErrExceeded = errors.New("memory budget exceeded")
+
+// Priority is how many reserves a request may use beyond the limit. Each is an eighth of the limit.
+type Priority int64
+
+// The priorities. A flood at one of them leaves room for those after it.
+const (
+	Creation Priority = iota // of something new
+	Growth                   // of something that exists
+	Routine                  // what something that exists needs to keep working
+)
+
+const (
+	reserveDivisor = 8
+	logInterval    = time.Minute
+)
+
+// Budget is safe for concurrent use. Concurrent callers may each exceed it by one request. A nil
+// Budget admits everything.
+type Budget struct {
+	name, flag string
+	size       int64
+	log        *slog.Logger
+
+	limit, used, refusals atomic.Int64
+
+	mu     sync.Mutex
+	loaded int64 // the reserves begin here if it is above the limit
+	logged time.Time
+}
+
+// New returns a budget of size bytes. flag is the one that raises it.
+func New(name, flag string, size int64, log *slog.Logger) *Budget {
+	b := &Budget{name: name, flag: flag, size: min(size, 1<<60), log: log}
+	b.limit.Store(b.size)
+	return b
+}
+
+// Add counts n more bytes, or fewer if n is negative.
+func (b *Budget) Add(n int64) {
+	if b != nil && n != 0 {
+		b.used.Add(n)
+	}
+}
+
+// Load is Add for stored state. If that is above the limit, it still gets the reserves.
+func (b *Budget) Load(n int64) {
+	if b == nil || n == 0 {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.loaded = b.used.Add(n)
+}
+
+// SetShare limits the budget to a fraction of its size.
+func (b *Budget) SetShare(fraction float64) {
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if limit := int64(float64(b.size) * fraction); limit < b.limit.Swap(limit) {
+		b.loaded = b.used.Load()
+	}
+}
+
+// Used returns the bytes that are counted.
+func (b *Budget) Used() int64 { return b.used.Load() }
+
+// Reserve returns the least size of one reserve.
+func (b *Budget) Reserve() int64 {
+	if b == nil {
+		return 0
+	}
+	return b.limit.Load() / reserveDivisor
+}
+
+// Fits reports whether n more bytes stay within the limit.
+func (b *Budget) Fits(n int64) bool { return b == nil || b.used.Load()+n <= b.limit.Load() }
+
+// Tight reports whether more than three quarters are in use.
+func (b *Budget) Tight() bool { return b != nil && !b.Fits(b.limit.Load()/4) }
+
+// Admit returns an error that names the budget if it has no room for n more bytes. It takes nothing.
+func (b *Budget) Admit(n int64, p Priority) error {
+	if n <= 0 || b.Fits(n) {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	used, limit := b.used.Load(), b.limit.Load()
+	b.loaded = min(b.loaded, used)
+	if start := max(limit, b.loaded); used+n <= start+start/reserveDivisor*int64(p) {
+		return nil
+	}
+	refusals := b.refusals.Add(1)
+	if time.Since(b.logged) >= logInterval {
+		b.logged = time.Now()
+		b.log.Warn("a memory budget is used up, so requests that need more of it are refused", "do", "remove what is unused, or raise "+b.flag,
+			"budget", b.name, "used", used, "limit", limit, "refusals", refusals)
+	}
+	return fmt.Errorf("%w: %d of this node's %d bytes for %s are in use, and the request needs %d; remove what is unused, or raise %s",
+		ErrExceeded, used, limit, b.name, n, b.flag)
+}
