@@ -18,8 +18,13 @@ import (
 // A node lists the groups that it coordinates: clients ask all nodes. While some
 // are being loaded the answer is COORDINATOR_LOAD_IN_PROGRESS with the others.
 
-func (s *Server) listGroups(_ context.Context, x *exchange, req *kmsg.ListGroupsRequest) {
+func (s *Server) listGroups(ctx context.Context, x *exchange, req *kmsg.ListGroupsRequest) {
+	if s.beginListing(ctx) != nil { // the connection has ended
+		x.silence()
+		return
+	}
 	s.backend.ListGroups(x.groupClient(), req, func(groups []kmsg.ListGroupsResponseGroup, err error) {
+		defer s.endListing()
 		if err != nil {
 			s.partitionFailed(x, "", err)
 		}

@@ -64,6 +64,10 @@ func (s *Server) listMatching(ctx context.Context, x *exchange, req *kmsg.ListTr
 	if err != nil {
 		return err
 	}
+	if err := s.beginListing(ctx); err != nil {
+		return err
+	}
+	defer s.endListing()
 	phases := make(map[txn.Phase]bool)
 	for _, name := range req.StateFilters {
 		if phase, err := kmsg.ParseTransactionState(name); err == nil && phase.String() == name {

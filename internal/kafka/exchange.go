@@ -121,6 +121,12 @@ func (x *exchange) reply(resp kmsg.Response) {
 	}
 	head := x.begin()
 	*head = resp.AppendTo(*head)
+	if x.overflows(len(*head)) {
+		x.conn.srv.unexpected(x, "", errResponseMemory)
+		x.conn.abort(errResponseMemory)
+		x.silence()
+		return
+	}
 	x.finish(head, nil)
 }
 

@@ -42,7 +42,7 @@ func (s *Server) displaceLocked(eligible func(*conn) bool) bool {
 		return false
 	}
 	oldest.displaced = true
-	s.wg.Go(func() { oldest.abort(errDisplaced) }) // closing TLS may block
+	s.wg.Go(func() { oldest.abort(errDisplaced) }) // not under the lock
 	return true
 }
 

@@ -189,6 +189,7 @@ type Server struct {
 	began   time.Time
 
 	requests *incoming
+	listings chan struct{} // one element for each that is being built
 	bypass   *bypass
 	outgoing *outgoing
 	sessions *sessionCache
@@ -235,6 +236,7 @@ func New(opts Options) (*Server, error) {
 		requests: &incoming{limit: opts.Limits.MaxRequestMemory}, outgoing: &outgoing{limit: opts.Limits.MaxResponseMemory},
 		sessions: newSessionCache(opts.Limits.MaxFetchSessions, opts.Limits.MaxSessionMemory, opts.Clock),
 		noise:    newNoiseLimit(opts.Clock), conns: make(map[*conn]struct{}), creations: newCreations(),
+		listings: make(chan struct{}, maxListings),
 	}
 	if err := m.registered.Register(opts.Registerer, s.memoryMetrics()...); err != nil {
 		return nil, fmt.Errorf("register kafka metrics: %w", err)
