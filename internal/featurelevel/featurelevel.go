@@ -31,7 +31,7 @@ const (
 	Transactions = 4
 	// Shards has raft groups that several partitions share, and their keys in etcd.
 	Shards = 5
-	// Merges has shards that take partitions over from several raft groups.
+	// Merges has shards that take partitions over from several raft groups, and start markers beside segments.
 	Merges = 6
 )
 

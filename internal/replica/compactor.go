@@ -2,9 +2,11 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -130,6 +132,9 @@ func (c *Compactor) try(ctx context.Context, key compactionKey, job compactionJo
 	})
 	if ctx.Err() != nil || !more && err == nil {
 		return
+	}
+	if errors.Is(err, syscall.ENOSPC) {
+		c.Replicas.host.ReleaseReserve()
 	}
 	took := time.Since(began)
 	c.metrics.add(stats, took, err)

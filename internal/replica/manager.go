@@ -33,6 +33,8 @@ type Manager struct {
 	static                   map[string]string
 	maxBatch                 int32
 	maxReplicas              int
+	internalSegments         map[string]int64
+	space                    func(topic string, index int32) partition.Space
 	maintenance              time.Duration
 	log                      *slog.Logger
 	now                      func() time.Time
@@ -103,6 +105,11 @@ type Options struct {
 	Logger      *slog.Logger
 	Now         func() time.Time
 
+	// InternalSegments has, for each internal topic, the segment size that fits the node's volume.
+	InternalSegments map[string]int64
+	// Space is partition.Config.Space.
+	Space func(topic string, index int32) partition.Space
+
 	View func() *cluster.View
 	// SaveView makes the current view, or a later one, durable.
 	SaveView func() error
@@ -132,6 +139,7 @@ func NewManager(o Options) (*Manager, error) {
 		onDisk: make(map[uint64]replicaFile), quarantined: make(map[uint64]bool), abandoned: make(map[uint64]uint64),
 		forgotten: make(map[uint64]bool), placeholders: make(map[string]int64), missedDeletions: make(map[replicaTopic]bool),
 		saveView: o.SaveView, copies: copyIndex{searched: make(map[uint64]bool), dropped: make(map[partition.Identity]bool)}, led: o.Led,
+		internalSegments: o.InternalSegments, space: o.Space,
 	}
 	return r, r.scan()
 }

@@ -77,9 +77,18 @@ func (r *Manager) Settings(v *cluster.View, topic string) partition.Settings {
 	if s.CleanupCompact && !s.CleanupDelete || v.Source == cluster.SourceDisk || broken { // neither age nor size removes its records
 		s.RetentionTime, s.RetentionBytes = -1, -1
 	}
+	if fitting, ok := r.internalSegments[topic]; ok {
+		if s.Internal = true; s.SegmentBytes == createdInternalSegment {
+			s.SegmentBytes = fitting
+		}
+	}
 	s.MaxMessageBytes = min(s.MaxMessageBytes, r.LargestBatch(v))
 	return s
 }
+
+// createdInternalSegment is the segment.bytes with which internal topics are created, as in Kafka. It gives way
+// to a size that fits the volume. Any other value is an operator's choice.
+const createdInternalSegment = 100 << 20
 
 // withAliases returns a topic's configurations with those that its hidden ones stand for.
 func withAliases(set map[string]string) map[string]string {

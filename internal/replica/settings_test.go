@@ -127,3 +127,16 @@ func BenchmarkTopicSettings(b *testing.B) {
 		}
 	}
 }
+
+func TestInternalSegmentsFollowTheVolume(t *testing.T) {
+	r := &Manager{self: 1, maxBatch: 1 << 20, internalSegments: map[string]int64{"internal": 1 << 20}}
+	for _, c := range []struct {
+		topic, set string
+		want       int64
+	}{{"internal", "104857600", 1 << 20}, {"internal", "50000000", 50_000_000}, {"other", "104857600", 100 << 20}} {
+		v := &cluster.View{Topics: map[string]cluster.Topic{c.topic: {Config: map[string]string{"segment.bytes": c.set}}}}
+		if s := r.Settings(v, c.topic); s.SegmentBytes != c.want || s.Internal != (c.topic == "internal") {
+			t.Errorf("%+v: segments of %d bytes, internal %v", c, s.SegmentBytes, s.Internal)
+		}
+	}
+}

@@ -9,7 +9,7 @@ import (
 // Volume is the size in bytes of the file system beneath a data directory.
 type Volume int64
 
-// ampleVolume is assumed where the size is not known. From it on, no default grows.
+// ampleVolume is assumed where the size is not known.
 const ampleVolume Volume = 4 << 30
 
 // FindVolume returns the size of the file system that a directory is on, or will be made on.
@@ -43,3 +43,14 @@ func (v Volume) MinFree() int64 { return v.share(8, 8<<20, 512<<20) }
 
 // Segment is the default size of a segment. Retention frees whole segments.
 func (v Volume) Segment() int64 { return v.share(16, 1<<20, 256<<20) }
+
+// RecoveryFree is the free space below which the coordinators stop writing too, given the free space
+// below which records are refused.
+func (v Volume) RecoveryFree(minFree int64) int64 { return min(minFree, v.MinFree()) / 4 }
+
+// InternalSegment is the size of an internal topic's segments. Compaction skips the active segments,
+// which take about an eighth of the volume for the default of 66 partitions.
+func (v Volume) InternalSegment() int64 { return v.share(512, 1<<20, 100<<20) }
+
+// AuditFile is the size of each of the audit log's 15 files.
+func (v Volume) AuditFile() int64 { return v.share(128, 1<<20, 32<<20) }

@@ -89,6 +89,8 @@ func (n *Node) openReplication(strict bool) (err error) {
 		FS: c.FS, Dir: n.dir.Path("partitions"), Self: id.NodeID, Incarnation: id.Incarnation, Static: staticConfig(c),
 		MaxBatch: c.maxBatch(), MaxReplicas: c.MaxReplicas, Upkeep: c.UpkeepInterval, Logger: n.log, Now: n.now,
 		View: n.store.View, SaveView: n.store.Save, Met: n.peers.All, OnStatus: n.onStatus, OnShardStatus: n.onShardStatus, OnOpened: n.changes.Notify, Rescan: n.rescan, Locate: n.peers.Locate,
+		InternalSegments: map[string]int64{coordinator.OffsetsTopic: n.volume.InternalSegment(), transactions.StateTopic: n.volume.InternalSegment()},
+		Space:            func(topic string, index int32) partition.Space { return n.monitor.Space(topic, index) },
 		Led: func(id cluster.RaftGroupID) bool {
 			l, ok := n.leaders.OfRaftGroup(id)
 			return ok && n.peers.Alive(l.Node)
@@ -139,6 +141,7 @@ func (n *Node) openReplicas() (err error) {
 	if n.integrity, err = integrity.New(integrity.Options{
 		Self: n.ID(), CatchUpRate: c.CatchUpRate, ScrubRate: c.ScrubRate, ScrubPause: c.ScrubPause, CompactionMemory: c.CompactionMemory,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Replicas: n.replicas, Logger: n.log, Now: n.now,
+		DiskFull: func() bool { return n.monitor.Full() },
 	}); err != nil {
 		return err
 	}
@@ -179,7 +182,7 @@ func (n *Node) openSupervision() (err error) {
 	n.monitor, err = nodehealth.New(nodehealth.Options{
 		Self: n.ID(), FS: c.FS, DataDir: c.DataDir, MinFreeDisk: c.MinFreeDisk, SlowDiskRecovery: c.SlowDiskRecovery, SessionTTL: c.SessionTTL,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas,
-		Changes: n.changes, Watchdog: n.turns, Logger: n.log, EtcdState: c.etcdState,
+		Changes: n.changes, Watchdog: n.turns, Logger: n.log, EtcdState: c.etcdState, RecoveryFree: n.volume.RecoveryFree(c.MinFreeDisk),
 		OnFull:  func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
 		OnSlow:  func(is bool) { n.handover.Exclude(leadership.DiskSlow, is) },
 		Reclaim: func() { n.rebuilder.Reclaim(n.admin.ReachedSnapshot) },

@@ -15,6 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 	"github.com/raftsman/raftsman/internal/cluster/join"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -65,6 +66,9 @@ func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Cont
 	}
 	id, ok, err := Whose(vfs.OS, cfg.DataDir)
 	if err != nil && !ok {
+		return err
+	}
+	if err := datadir.MakeRoomForEtcd(vfs.OS, cfg.DataDir); err != nil {
 		return err
 	}
 	secure := func(ctx context.Context, host, via string) (_ *etcdmember.TLS, err error) {

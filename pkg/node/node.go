@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/cluster/registration"
 	"github.com/raftsman/raftsman/internal/pki"
+	"github.com/raftsman/raftsman/internal/resources"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/watchdog"
 )
@@ -22,7 +23,8 @@ type Node struct {
 	log     *slog.Logger
 	now     func() time.Time
 	started time.Time
-	metrics *registry // of the parts that do not unregister their own
+	volume  resources.Volume // of the data directory
+	metrics *registry        // of the parts that do not unregister their own
 	changes *peers.Notifier
 	turns   *watchdog.Watchdog
 	budgets budgets
@@ -50,6 +52,7 @@ func New(cfg Config) (_ *Node, err error) {
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, now: cfg.Clock, started: cfg.Clock(), metrics: &registry{Registerer: cfg.Registerer},
 		changes: new(peers.Notifier), turns: new(watchdog.Watchdog), scan: make(chan struct{}, 1),
+		volume: resources.FindVolume(cfg.FS, cfg.DataDir),
 	}
 	n.built = make(chan struct{})
 	n.ready, n.fatal, n.ended, n.hurry = make(chan struct{}), make(chan error, 1), make(chan struct{}), make(chan struct{})

@@ -22,6 +22,8 @@ import (
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/resources"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // security is what a secured node has besides the rest. All are nil without security.
@@ -175,7 +177,7 @@ func (n *Node) openGate(ctx context.Context) (err error) {
 func (n *Node) openAudit() *audit.Log {
 	out := n.cfg.Security.Audit
 	if out == nil {
-		file := audit.File(n.cfg.Security.AuditFile)
+		file := audit.File(n.cfg.Security.AuditFile, resources.FindVolume(vfs.OS, n.cfg.Security.AuditFile).AuditFile())
 		n.onClose("audit file", file.Close)
 		out = file
 	}

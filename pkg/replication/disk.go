@@ -70,6 +70,14 @@ func (h *Host) SetTight(on bool) {
 	}
 }
 
+// ReleaseReserve frees up to 8 MiB that the write-ahead log holds back, for writes that will free more. It
+// has an effect only between SetTight(true) and SetTight(false), and does not block.
+func (h *Host) ReleaseReserve() {
+	if h.wal != nil {
+		h.wal.ReleaseReserve()
+	}
+}
+
 // WrittenBytes is how much was written to the write-ahead log since it was
 // opened; 0 with another store.
 func (h *Host) WrittenBytes() uint64 {

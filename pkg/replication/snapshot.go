@@ -140,7 +140,7 @@ func (h *Host) snapshotLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			if h.wal != nil && rest.holds(h.wal.Written(), time.Now()) {
+			if h.wal != nil && !h.tight.Load() && rest.holds(h.wal.Written(), time.Now()) {
 				continue
 			}
 		case <-h.pressure:
@@ -206,6 +206,10 @@ func (h *Host) dueSnapshots() []*Group {
 		bytes int64
 	}
 	var due []item
+	pause := wantedEvery
+	if h.tight.Load() {
+		pause = wantedEveryTight
+	}
 	groups := h.Groups()
 	base, pinning := h.snapshotLimit(len(groups), weightOf(groups))
 	for _, g := range groups {
@@ -220,7 +224,7 @@ func (h *Host) dueSnapshots() []*Group {
 		if g.sending(time.Now()) {
 			limit *= stagingFactor
 		}
-		if _, bytes := s.Size(); bytes > limit || g.replica == pinning || g.wanted.due(time.Now()) {
+		if _, bytes := s.Size(); bytes > limit || g.replica == pinning || g.wanted.due(time.Now(), pause) {
 			due = append(due, item{g, bytes})
 		}
 	}
@@ -288,6 +292,9 @@ func (g *Group) Snapshot() error {
 	}
 	err := g.raft.Snapshot().Error()
 	g.wanted.taken(err != nil)
+	if err != nil && noSpace(err) && g.wanted.pending() {
+		g.host.ReleaseReserve() // this snapshot would free files
+	}
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) || errors.Is(err, raft.ErrRaftShutdown) {
 		return nil
 	}

@@ -8,6 +8,9 @@ import (
 // wantedEvery is how often a group takes a snapshot because it was wanted.
 const wantedEvery = 10 * time.Second
 
+// wantedEveryTight is the same on a disk that is nearly full.
+const wantedEveryTight = time.Second
+
 // wanted is a snapshot that the state machine would like to have taken soon.
 type wanted struct {
 	mu   sync.Mutex
@@ -26,10 +29,10 @@ func (g *Group) WantSnapshot() {
 
 // due says whether a snapshot that was wanted is to be taken now. That counts as
 // taken.
-func (w *wanted) due(now time.Time) bool {
+func (w *wanted) due(now time.Time, pause time.Duration) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.want || now.Sub(w.last) < wantedEvery {
+	if !w.want || now.Sub(w.last) < pause {
 		return false
 	}
 	w.want, w.took, w.last = false, true, now
@@ -43,4 +46,10 @@ func (w *wanted) taken(nothing bool) {
 	defer w.mu.Unlock()
 	w.want = w.want || w.took && nothing
 	w.took = false
+}
+
+func (w *wanted) pending() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.want
 }

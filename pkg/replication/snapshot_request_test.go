@@ -25,7 +25,7 @@ func TestWanted(t *testing.T) {
 	}
 	for _, s := range steps {
 		s.do()
-		if due := g.wanted.due(at.Add(s.at)); due != s.due {
+		if due := g.wanted.due(at.Add(s.at), wantedEvery); due != s.due {
 			t.Errorf("%s: due %t", s.name, due)
 		}
 	}

@@ -42,7 +42,7 @@ func linesOf(t *testing.T, out *bytes.Buffer) (all []line) {
 
 func TestFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "audit.log")
-	out := File(name)
+	out := File(name, 32<<20)
 	defer out.Close()
 	l := New(out, func() time.Time { return time.Date(2026, 1, 2, 3, 4, 5, 0, time.FixedZone("", 3600)) }, quiet)
 	l.Record(failed)

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	fileMiB  = 32
-	oldFiles = 4
+	maxFileMiB = 32
+	oldFiles   = 4
 	// archiveSuffix is added to the log's name for the file that keeps the changes of deleted files.
 	archiveSuffix = ".changes"
 	// applicationSuffix is the same for the changes that an ordinary application may make without limit.
@@ -33,8 +33,9 @@ type file struct {
 	unusable                       error // why current could not be opened
 }
 
-// File returns a destination for New that is rotated by size. Only its owner can read it.
-func File(name string) io.WriteCloser {
+// File returns a destination for New that is rotated at fileBytes, 1 to 32 MiB. Only its owner can read it.
+func File(name string, fileBytes int64) io.WriteCloser {
+	fileMiB := min(int(fileBytes>>20), maxFileMiB)
 	return &file{
 		current:      lumberjack.Logger{Filename: name, MaxSize: fileMiB},
 		archive:      lumberjack.Logger{Filename: name + archiveSuffix, MaxSize: fileMiB, MaxBackups: oldFiles},
@@ -142,7 +143,7 @@ func readChanges(name string) (changes, ofApplications []byte, err error) {
 	}
 	defer in.Close()
 	lines := bufio.NewScanner(in)
-	lines.Buffer(make([]byte, 64<<10), fileMiB<<20)
+	lines.Buffer(make([]byte, 64<<10), maxFileMiB<<20)
 	for lines.Scan() {
 		if text := lines.Bytes(); bytes.Contains(text, []byte(`"event":"change","result":"ok"`)) && !bytes.Contains(text, []byte(`"routine":true`)) {
 			into := &changes

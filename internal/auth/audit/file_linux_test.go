@@ -22,7 +22,7 @@ func TestUnwritableFileIsNotRotated(t *testing.T) {
 		f.Close()
 		t.Skip("file permissions do not apply to this process")
 	}
-	out := File(name).(*file)
+	out := File(name, 32<<20).(*file)
 	defer out.Close()
 	for range 3 {
 		checked := out.maintain()

@@ -27,7 +27,7 @@ func TestChangesOutliveTheirFile(t *testing.T) {
 	dir := t.TempDir()
 	name, foreign := filepath.Join(dir, "audit.log"), filepath.Join(dir, "audit-1.log")
 	must(t, os.WriteFile(foreign, nil, 0o600))
-	out := File(name).(*file)
+	out := File(name, 32<<20).(*file)
 	defer out.Close()
 	l := New(out, time.Now, quiet)
 	for _, e := range []Event{
@@ -53,7 +53,7 @@ func TestChangesOutliveTheirFile(t *testing.T) {
 func TestFileIsCheckedWithoutEvents(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "audit.log")
 	must(t, os.Mkdir(name, 0o700))
-	out := File(name)
+	out := File(name, 32<<20)
 	defer out.Close()
 	l := New(out, time.Now, quiet)
 	if drain(l); l.Err() == nil {

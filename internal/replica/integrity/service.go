@@ -32,6 +32,7 @@ type Options struct {
 	Replicas *replica.Manager
 	Logger   *slog.Logger
 	Now      func() time.Time
+	DiskFull func() bool
 }
 
 // Service finds and repairs corrupt segments, and compares replicas.
@@ -55,12 +56,13 @@ func New(opts Options) (in *Service, err error) {
 	return in, nil
 }
 
-// Run repairs and scrubs until ctx ends.
+// Run repairs, scrubs and frees a full disk until ctx ends.
 func (in *Service) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { in.repairer.run(ctx) })
 	wg.Go(func() { in.repairer.announce(ctx) })
+	wg.Go(func() { in.removeExpired(ctx) })
 	in.scrubber.run(ctx)
 }
 

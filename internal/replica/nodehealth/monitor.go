@@ -24,6 +24,7 @@ type Options struct {
 	FS               vfs.FS
 	DataDir          string
 	MinFreeDisk      int64
+	RecoveryFree     int64 // free bytes below which the coordinators stop writing
 	SlowDiskRecovery time.Duration
 	SessionTTL       time.Duration
 	Registerer       prometheus.Registerer
@@ -65,6 +66,7 @@ type Monitor struct {
 // New handles the peers' reports. It is called before the host starts.
 func New(opts Options) (*Monitor, error) {
 	m := &Monitor{Options: opts}
+	m.space.written = make(chan struct{}, 1)
 	opts.Host.Net().Handle(peers.KindDisk, m.hearReport)
 	return m, errors.Join(m.registerSpace(), m.registerSlowDisk(), m.registerTransactions())
 }

@@ -3,6 +3,7 @@ package nodehealth
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +13,9 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/metricset"
+	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/datadir"
 )
 
 // space watches what is left of the data directory's file system. Below
@@ -19,11 +23,19 @@ import (
 // the write-ahead log itself is short of space: it goes on to vote, to follow
 // and to serve reads, and retention can make room.
 type space struct {
-	free atomic.Int64
-	full atomic.Bool
+	free      atomic.Int64
+	full      atomic.Bool
+	fullNodes atomic.Pointer[[]int32] // according to etcd; nil if there are none
+	written   chan struct{}           // signals writes close to the threshold
 }
 
-const spaceCheck = time.Second
+const (
+	spaceCheck = time.Second
+	// Within closeToFull bytes of the threshold, clients could fill the disk between two checks. Their writes
+	// then cause a check every busySpaceCheck.
+	closeToFull    = 1 << 30
+	busySpaceCheck = 10 * time.Millisecond
+)
 
 // ErrDiskFull is what clients get: they look for another leader and try again.
 var ErrDiskFull = kafka.Errorf(kerr.KafkaStorageError, "the node's disk is nearly full and takes no more records; try again")
@@ -58,10 +70,16 @@ func (m *Monitor) watchSpace(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		m.checkSpace()
+		m.findFullNodes()
 		select {
 		case <-ctx.Done():
 			return
+		case <-m.space.written:
+			_ = pace.Sleep(ctx, busySpaceCheck) // the loop looks at ctx
 		case <-tick.C:
+			if m.Full() {
+				m.Reclaim()
+			}
 		}
 	}
 }
@@ -74,8 +92,8 @@ func (m *Monitor) checkSpace() {
 	}
 	changed := m.space.check(free, m.MinFreeDisk)
 	m.Host.SetTight(m.space.full.Load())
-	if m.space.full.Load() {
-		defer m.Reclaim()
+	if m.EtcdState != nil && free < datadir.EtcdFree {
+		m.Host.ReleaseReserve()
 	}
 	if !changed {
 		return
@@ -87,6 +105,46 @@ func (m *Monitor) checkSpace() {
 		m.Logger.Info("the disk has space again; accepting records", "dir", m.DataDir, "free_bytes", free)
 	}
 	m.OnFull(m.space.full.Load())
+}
+
+// findFullNodes notes which other nodes are full. Without etcd none counts as full, because its recovery would go unseen.
+func (m *Monitor) findFullNodes() {
+	var full []int32
+	for id, n := range m.Store.View().Nodes {
+		if n.State == cluster.StateFull && id != m.Self {
+			full = append(full, id)
+		}
+	}
+	if len(full) > 0 && m.Store.Connected() {
+		m.space.fullNodes.Store(&full)
+	} else {
+		m.space.fullNodes.Store(nil)
+	}
+}
+
+// Space describes the disks of a partition's replicas to its leader here, before a write. It does not block.
+func (m *Monitor) Space(topic string, index int32) partition.Space {
+	full, free := m.Full(), m.FreeBytes()
+	if m.MinFreeDisk > 0 && free-m.MinFreeDisk < closeToFull {
+		select {
+		case m.space.written <- struct{}{}:
+		default:
+		}
+	}
+	s := partition.Space{Low: full, Exhausted: full && free < m.RecoveryFree}
+	if others := m.space.fullNodes.Load(); others != nil {
+		replicas := m.Store.View().Assignments[cluster.TopicPartition{Topic: topic, Partition: index}].Replicas
+		count := 0
+		for _, r := range replicas {
+			if slices.Contains(*others, r.Node) {
+				count++
+			}
+		}
+		if count > 0 {
+			s.Low, s.NoMajority = true, 2*count >= len(replicas)
+		}
+	}
+	return s
 }
 
 // SpaceError says why the node is not ready, or nil.

@@ -113,6 +113,9 @@ func (a *appender) enqueue(it pending) (err error) {
 	if it.copies > 0 {
 		err = g.checkInSync(it.copies)
 	}
+	if err == nil {
+		err = a.p.space().admit(&it.Write)
+	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	// This precedes every refusal that clients retry, so that no later batch overtakes this one.

@@ -49,6 +49,8 @@ type Config struct {
 	Now func() time.Time
 	// Level returns the cluster's feature level. Nil stands for 0.
 	Level func() int
+	// Space, if not nil, describes the disks of a partition's replicas. It must not block.
+	Space func(topic string, index int32) Space
 	// MaintenanceInterval is how often the leader checks for due maintenance. The default is 5 s.
 	MaintenanceInterval time.Duration
 }
@@ -66,6 +68,9 @@ type Settings struct {
 	MinInSync       int           // min.insync.replicas
 
 	Compression record.Compression // compression.type
+
+	// Internal marks a coordinator's topic, which is compacted as soon as possible while space is low.
+	Internal bool
 
 	// CleanupDelete and CleanupCompact are cleanup.policy. With neither nothing is
 	// removed.

@@ -87,6 +87,10 @@ func untilPhase(now time.Time, replica uint64, every time.Duration) time.Duratio
 // plan returns the encoded commands that are due for one partition.
 func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	s, now, size := p.currentSettings(), p.cfg.Now(), p.appender.segmentBytes()
+	space := p.space()
+	if space.Low && s.Internal {
+		s.MinCleanableRatio = 0
+	}
 	m.group.queue.mu.Lock()
 	p.appender.refused.Expire(now)
 	m.group.queue.mu.Unlock()
@@ -102,7 +106,7 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	if t := &p.state.transactions; p.state.producers.Idle(before, t.IsOpen) || len(t.Expirable(before, now.UnixMilli())) > 0 {
 		due = append(due, p.command(kindExpire, before))
 	}
-	if base, ok := p.log.Active(); ok && p.state.active.old(s, now) {
+	if base, ok := p.log.Active(); ok && (p.state.active.old(s, now) || space.sealsEarly(p.log, s)) {
 		due = append(due, p.command(kindRoll, base))
 	}
 	log, st := p.log, p.log.State()
@@ -124,6 +128,9 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	// in between. The wait is bounded, so that a stuck compaction cannot keep a disk full.
 	if start := retain(st, s, now, stays); start > st.Start && !waits {
 		due = append(due, p.command(kindLogStart, start))
+	}
+	if space.Low && s.CleanupDelete && s.RetentionBytes == 0 && st.Next > st.Start && !waits {
+		due = append(due, p.command(kindLogStart, st.Next)) // the active segment too
 	}
 	if upTo, ok := planCompaction(st, stable, s, now, log.FirstTimestamp); ok && !busy && !held {
 		k := kindCompact

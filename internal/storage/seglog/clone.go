@@ -14,6 +14,14 @@ func Clone(fsys vfs.FS, from, to string, st State) error {
 	if err := fsys.MkdirAll(to); err != nil {
 		return err
 	}
+	starts, err := readStartMarkers(fsys, from)
+	for _, start := range starts {
+		err = errors.Join(err, createStartMarker(fsys, to, start))
+	}
+	if err != nil {
+		return err
+	}
+	st = st.withStartMarkers(starts)
 	for i, info := range st.Segments {
 		linked, err := linkOrCopy(fsys, from, to, info, st.Sealed || i < len(st.Segments)-1)
 		if index := info.key().fileName(indexSuffix); linked {

@@ -15,7 +15,7 @@
 //	<base offset, 20 digits>.index   sealed segments only; derived
 //
 // and, for those that compaction has made, <base offset>-<generation, 10 digits> with
-// the same endings.
+// the same endings. On a full disk there may be start markers, <offset, 20 digits>.start (expire.go).
 //
 // A batch is stored as it was produced, except base offset (bytes 0 to 7) and
 // leader epoch (bytes 12 to 15), which lie outside the batch's own CRC. The

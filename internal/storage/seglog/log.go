@@ -90,6 +90,9 @@ type Log struct {
 	wmu    sync.Mutex // one writer of the files at a time
 	job    writeJob   // scratch; guarded by wmu
 
+	durableSealed int64   // sealedEnd of the last durable manifest; guarded by syncMu
+	startMarkers  []int64 // guarded by syncMu
+
 	removals sync.WaitGroup // those under way; Close waits for them
 
 	indexMu sync.Mutex // one index is loaded at a time

@@ -20,10 +20,19 @@ func Open(opts Options, st State) (*Log, error) {
 	if err := st.Validate(); err != nil {
 		return nil, fmt.Errorf("open segments in %s: %w", opts.Dir, err)
 	}
+	starts, err := readStartMarkers(opts.FS, opts.Dir)
+	if err == nil && len(starts) > 0 {
+		err = opts.FS.SyncDir(opts.Dir) // the process that made a marker may have been killed before its sync
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open segments: %w", err)
+	}
+	st = st.withStartMarkers(starts)
 	l := &Log{
 		fs: opts.FS, dir: opts.Dir, logger: opts.Logger, w: opts.Writer, onFatal: opts.OnFatal, onDamage: opts.OnDamage,
 		segmentBytes: opts.SegmentBytes, interval: int64(opts.IndexInterval),
 		start: st.Start, next: st.Next, epoch: minEpoch, compacted: st.Compacted, ended: make(chan struct{}),
+		durableSealed: st.sealedEnd(), startMarkers: starts,
 	}
 	if opts.Late && len(st.Segments) == 0 {
 		l.late.Store(true)

@@ -46,7 +46,7 @@ func (l *Log) RemoveObsolete(upTo State) error {
 		s.doomed = s.doomed || over && !named[s.segmentKey]
 	}
 	l.mu.Unlock()
-	return l.reap()
+	return errors.Join(l.reap(), l.noteDurable(upTo))
 }
 
 // reap removes the files of doomed segments that nothing pins.

@@ -74,7 +74,7 @@ func (g *Group) promiseLocked(r *request) {
 func (l *Log) certainLocked(size int64) bool {
 	size += l.takenBytes + l.queuedBytes + l.opts.FileSize/aheadSlack
 	f := l.files[len(l.files)-1]
-	return size <= f.size-f.end-l.keptLocked() || l.next != nil && size <= l.next.size-dataOffset
+	return size <= f.size-f.end-l.keptLocked() || l.next != nil && !l.reserveReleased && size <= l.next.size-dataOffset
 }
 
 // caughtUpLocked notes that an entry ahead is durable, and where.

@@ -99,6 +99,9 @@ func (c *committer) commit(reqs []*request) (failed error) {
 			} else if err == nil {
 				err = c.advance(r)
 			}
+			if err == nil && c.reserveReleased() && !c.fits(r) {
+				err = c.advance(r) // r would take the room for votes, so it needs a next file
+			}
 			if err == nil && c.room() < r.size {
 				err = fmt.Errorf("write of %d bytes does not fit a log file: %w", r.size, syscall.ENOSPC)
 			}
@@ -126,6 +129,12 @@ func (c *committer) commit(reqs []*request) (failed error) {
 		failed = err
 	}
 	return failed
+}
+
+func (c *committer) reserveReleased() bool {
+	c.log.mu.Lock()
+	defer c.log.mu.Unlock()
+	return c.log.reserveReleased
 }
 
 func (c *committer) failed() bool {

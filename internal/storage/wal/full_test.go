@@ -106,3 +106,32 @@ func TestReserveCrashes(t *testing.T) {
 		}
 	}
 }
+
+// TestReleaseReserve: the log leaves the released space to others, still has room for votes, and
+// takes the space back when the disk has room.
+func TestReleaseReserve(t *testing.T) {
+	m, l := fullDisk(t)
+	whole := m.Used()
+	l.SetTight(true)
+	l.ReleaseReserve()
+	released := func() bool { return m.Used() <= whole-l.opts.reserveSize() }
+	until(t, "the reserve to go", released)
+	g := l.Group(1)
+	var err error
+	for i := uint64(1); err == nil; i++ {
+		err = g.StoreLog(entry(i, 1, int(l.opts.maxRequest())-1000))
+	}
+	if !errors.Is(err, syscall.ENOSPC) || !released() {
+		t.Fatalf("appends ended with %v, with %d of %d bytes used", err, m.Used(), whole)
+	}
+	for term := range uint64(50) {
+		must(t, g.SetUint64([]byte("CurrentTerm"), term+1))
+	}
+	m.SetCapacity(0)
+	l.SetTight(false)
+	until(t, "a new reserve", func() bool {
+		l.Refuses() // looks for space
+		_, err := m.Stat(vfs.Join(l.opts.Dir, reserveName))
+		return err == nil
+	})
+}

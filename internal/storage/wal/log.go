@@ -36,26 +36,27 @@ type Log struct {
 	err                     error     // why nothing more is accepted
 	fatal                   error     // err, when the disk failed
 
-	files     []*logFile    // oldest first; the last is written to
-	next      *logFile      // prepared, named as the successor
-	extra     int64         // bytes that the next file needs beyond FileSize, for an oversized entry
-	reserve   *spare        // small, for a full disk
-	spares    []*spare      // to be used again
-	handed    int64         // bytes of files that the preparer has in its hands
-	freed     chan struct{} // closed when a file was released; nil when nobody waits
-	boundsMu  sync.Mutex    // held while bounds is written
-	bounds    *bounds       // nil until Open has them
-	lastSpare uint64        // number in the newest spare's name; not guarded
-	prepare   sync.Cond     // the preparer waits: a next file is wanted, one can go, end
-	noSpace   error         // why there is no next file: ENOSPC; nil: one is being made
-	noSince   time.Time     // when that was
-	again     bool          // the preparer is to look for space though there was none
-	refused   time.Time     // when an append last found no room
-	warned    time.Time     // when it was said last that the limit is too small
-	patient   bool          // writes wait for room (enospc.go)
-	stopping  bool          // the committer has ended, the preparer must
-	closed    bool
-	down      bool // closeFiles has run
+	files           []*logFile    // oldest first; the last is written to
+	next            *logFile      // prepared, named as the successor
+	extra           int64         // bytes that the next file needs beyond FileSize, for an oversized entry
+	reserve         *spare        // small, for a full disk
+	reserveReleased bool          // see ReleaseReserve
+	spares          []*spare      // to be used again
+	handed          int64         // bytes of files that the preparer has in its hands
+	freed           chan struct{} // closed when a file was released; nil when nobody waits
+	boundsMu        sync.Mutex    // held while bounds is written
+	bounds          *bounds       // nil until Open has them
+	lastSpare       uint64        // number in the newest spare's name; not guarded
+	prepare         sync.Cond     // the preparer waits: a next file is wanted, one can go, end
+	noSpace         error         // why there is no next file: ENOSPC; nil: one is being made
+	noSince         time.Time     // when that was
+	again           bool          // the preparer is to look for space though there was none
+	refused         time.Time     // when an append last found no room
+	warned          time.Time     // when it was said last that the limit is too small
+	patient         bool          // writes wait for room (enospc.go)
+	stopping        bool          // the committer has ended, the preparer must
+	closed          bool
+	down            bool // closeFiles has run
 
 	toldCached sync.Once // that files go through the page cache (enospc.go)
 

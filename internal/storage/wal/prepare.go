@@ -67,6 +67,10 @@ func (l *Log) nextJob() func() error {
 			l.spares = l.spares[:n-1]
 			return func() error { return l.discard(s) }
 		}
+		if s := l.reserve; l.reserveReleased && s != nil && l.votesFitLocked() {
+			l.reserve = nil
+			return func() error { return l.discard(s) }
+		}
 		last := l.files[len(l.files)-1]
 		if l.noSpace != nil && !l.again || !last.begun {
 			continue
@@ -75,7 +79,7 @@ func (l *Log) nextJob() func() error {
 		if l.next == nil {
 			return func() error { return l.prepareNext(last.seq + 1) }
 		}
-		if l.reserve == nil {
+		if l.reserve == nil && !l.reserveReleased {
 			return l.prepareReserve
 		}
 	}
@@ -182,7 +186,13 @@ func (l *Log) prepareReserve() error {
 
 // allocate makes a file whose blocks are all written.
 func (l *Log) allocate(path string, size int64) (*spare, error) {
-	if free, err := l.opts.FS.Free(l.opts.Dir); err == nil && free < uint64(size) {
+	needed := size
+	l.mu.Lock()
+	if l.reserveReleased && l.reserve == nil { // that space is for others
+		needed += l.opts.reserveSize()
+	}
+	l.mu.Unlock()
+	if free, err := l.opts.FS.Free(l.opts.Dir); err == nil && free < uint64(needed) {
 		return nil, fmt.Errorf("%d bytes are free: %w", free, syscall.ENOSPC)
 	}
 	if err := l.opts.FS.RemoveAll(path); err != nil {
@@ -237,3 +247,6 @@ func (l *Log) name(s *spare, seq uint64) (life, error) {
 	}
 	return born, l.opts.FS.SyncDir(l.opts.Dir)
 }
+
+// RemoveReserve deletes the reserve of a log that is not open. The log makes another when it has room.
+func RemoveReserve(fsys vfs.FS, dir string) error { return fsys.RemoveAll(vfs.Join(dir, reserveName)) }

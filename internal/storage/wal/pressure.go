@@ -64,11 +64,31 @@ func (g *Group) Park(on bool) {
 func (l *Log) SetTight(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.reserveReleased = l.reserveReleased && on
 	if l.tight = on; on {
 		l.due = true
 		l.work.Signal()
-		l.prepare.Signal()
 	}
+	l.prepare.Signal()
+}
+
+// ReleaseReserve gives the reserve's space to the file system until SetTight(false), for writes that will
+// free more. It does nothing unless the disk is tight and the log's other files have room for votes.
+func (l *Log) ReleaseReserve() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.reserveReleased = l.tight
+	l.prepare.Signal()
+}
+
+// votesFitLocked reports whether votes and terms have room without the reserve, after all queued writes.
+func (l *Log) votesFitLocked() bool {
+	f := l.files[len(l.files)-1]
+	room := f.size - f.end
+	if l.next != nil {
+		room = l.next.size - dataOffset
+	}
+	return room-l.queuedBytes-l.takenBytes >= l.opts.kept()
 }
 
 // pressure asks for snapshots.

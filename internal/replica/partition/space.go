@@ -1,0 +1,82 @@
+package partition
+
+import (
+	"fmt"
+
+	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
+)
+
+// Space describes the disks of a partition's replicas. The zero value means that all have room.
+type Space struct {
+	// Low: some replica's disk is nearly full.
+	Low bool
+	// NoMajority: the replicas with room are no majority. More records would fill the others' disks
+	// completely, and then not even retention could be committed.
+	NoMajority bool
+	// Exhausted: what is left of this node's disk is needed for freeing space.
+	Exhausted bool
+}
+
+var (
+	errNoMajorityWithSpace = fmt.Errorf("%w: the disks of too many replicas are nearly full; delete a topic or shorten retention", ErrStorage)
+	// errExhausted is an ErrBusy, which tells a coordinator that nothing was stored.
+	errExhausted = fmt.Errorf("%w: the node's disk is full", ErrBusy)
+)
+
+func (p *Partition) space() Space {
+	if p.cfg.Space == nil {
+		return Space{}
+	}
+	return p.cfg.Space(p.cfg.Topic, p.cfg.Index)
+}
+
+// admit refuses a write that would use up the space for recovery. Markers and the coordinators' tombstones
+// always pass: what exists bounds their number, and compaction needs them to free space.
+func (s Space) admit(w *Write) error {
+	switch fromCoordinator := w.Term != 0; {
+	case w.Marker != nil:
+	case !fromCoordinator && s.NoMajority:
+		return errNoMajorityWithSpace
+	case fromCoordinator && s.Exhausted && !onlyTombstones(w.Batch):
+		return errExhausted
+	}
+	return nil
+}
+
+func onlyTombstones(b record.Batch) bool {
+	only := true
+	err := record.Records(b, func(_, _ int64, _, value []byte) bool {
+		only = value == nil
+		return only
+	})
+	return only && err == nil
+}
+
+// sealsEarly reports whether the active segment of an internal topic must be sealed, so that compaction
+// reaches it: space is low, or it was written with a larger segment size.
+func (s Space) sealsEarly(log *seglog.Log, settings Settings) bool {
+	if !settings.Internal {
+		return false
+	}
+	all := log.OldestSegments()
+	return s.Low || len(all) > 0 && all[len(all)-1].Bytes > settings.SegmentBytes
+}
+
+// RemoveExpired removes segments below the log start at once, for a disk that may have no room for a
+// snapshot. A full follower cannot store the entry that raises its log start, so leaderStart returns the
+// leader's, or 0.
+func (s Storage) RemoveExpired(leaderStart func() int64) error {
+	s.p.mu.Lock() // not applyMu: an apply may be waiting for space
+	log := s.p.log
+	s.p.mu.Unlock()
+	if log == nil || s.p.left() || s.p.cfg.level() < featurelevel.Merges {
+		return nil
+	}
+	start := log.Start()
+	if log.Segments() > 1 {
+		start = max(start, leaderStart())
+	}
+	return log.RemoveExpired(start)
+}
