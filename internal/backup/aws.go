@@ -27,13 +27,27 @@ type awsProfile struct {
 	name     string
 	explicit bool // named by AWS_PROFILE
 	file     string
-	section  string
 	values   map[string]string // nil if the file lacks the profile
 	// unreadable is why a file that the user has asked for was skipped.
 	unreadable error
 }
 
-var awsSyntax = ini.LoadOptions{AllowNestedValues: true, InsensitiveKeys: true}
+var awsSyntax = ini.LoadOptions{AllowNestedValues: true, InsensitiveKeys: true, SpaceBeforeInlineComment: true}
+
+// awsSettings returns a section's values. In an indented section the parser nests the keys that
+// follow an empty value, so nested keys count too, except those of a service.
+func awsSettings(section *ini.Section) map[string]string {
+	values := section.KeysHash()
+	for _, key := range section.Keys() {
+		for _, nested := range key.NestedValues() {
+			name, value, _ := strings.Cut(nested, "=")
+			if name = strings.ToLower(strings.TrimSpace(name)); values[name] == "" && name != "endpoint_url" && name != "region" {
+				values[name] = strings.TrimSpace(value)
+			}
+		}
+	}
+	return values
+}
 
 // awsFile returns the path in an environment variable, or else that of a file in ~/.aws.
 func awsFile(variable, name string) string {
@@ -51,21 +65,23 @@ func loadProfile() (p awsProfile, err error) {
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 		return p, nil
 	}
-	if err != nil {
-		return p, fmt.Errorf("read %s: %w", p.file, err)
+	if err != nil { // its text may quote a secret
+		return p, fmt.Errorf("%s is not a readable AWS configuration file: correct or remove it", p.file)
 	}
-	for _, section := range file.SectionStrings() {
-		if name, ok := strings.CutPrefix(section, "profile "); ok && strings.Trim(name, ` "'`) == p.name {
-			p.section = section
+	for _, section := range file.Sections() {
+		if name, ok := strings.CutPrefix(section.Name(), "profile "); ok && strings.Trim(name, ` "'`) == p.name {
+			p.values = awsSettings(section)
 		}
 	}
-	if !p.explicit && file.HasSection(p.name) {
-		p.section = p.name
+	if other := p.values; !p.explicit && file.HasSection(p.name) {
+		p.values = awsSettings(file.Section(p.name))
+		for key, value := range other {
+			p.values[key] = cmp.Or(p.values[key], value)
+		}
 	}
-	if p.section == "" {
+	if p.values == nil {
 		return p, nil
 	}
-	p.values = file.Section(p.section).KeysHash()
 	for _, nested := range file.Section("services " + p.values["services"]).Key("s3").NestedValues() {
 		if key, value, _ := strings.Cut(nested, "="); strings.TrimSpace(key) == "endpoint_url" {
 			p.values["endpoint_url"] = strings.TrimSpace(value)

@@ -31,7 +31,7 @@ func (p awsProfile) identity() (*credentialSource, error) {
 	case err != nil: // its text may quote a secret
 		return nil, fmt.Errorf("%s is not a readable AWS credentials file: correct or remove it", path)
 	case file.HasSection(p.name):
-		shared = file.Section(p.name).KeysHash()
+		shared = awsSettings(file.Section(p.name))
 	}
 	setting := func(key string) string { return cmp.Or(shared[key], p.values[key]) }
 	if key := unsupportedSetting(setting); key != "" {
@@ -48,13 +48,20 @@ func (p awsProfile) identity() (*credentialSource, error) {
 	case command != "":
 		return &credentialSource{"credential_process of " + name, &credentialProcess{command: command}, true}, nil
 	case hasKeys(p.values):
-		return &credentialSource{name + " of " + p.file, &credentials.FileAWSCredentials{Filename: p.file, Profile: p.section}, true}, nil
+		return &credentialSource{name + " of " + p.file, staticKeys(p.values), true}, nil
 	case unreadable != nil:
 		return nil, fmt.Errorf("read AWS %s: %w", name, unreadable)
 	case p.explicit && shared == nil && p.values == nil:
 		return nil, fmt.Errorf("AWS %s is in neither %s nor %s: add it, or correct AWS_PROFILE", name, p.file, path)
 	}
 	return nil, nil
+}
+
+func staticKeys(values map[string]string) credentials.Provider {
+	return &credentials.Static{Value: credentials.Value{
+		AccessKeyID: values["aws_access_key_id"], SecretAccessKey: values["aws_secret_access_key"], SessionToken: values["aws_session_token"],
+		SignerType: credentials.SignatureV4,
+	}}
 }
 
 // unsupportedSetting returns the key by which a profile asks for an identity that cannot be obtained.

@@ -34,9 +34,11 @@ type Decision struct {
 func (o PruneOptions) decide(backups []Manifest) []Decision {
 	all := make([]Decision, len(backups))
 	seen := make(map[string]int)       // complete backups, by series
+	hasWhole := make(map[string]bool)  // by series: a newer backup lacks nothing
 	needsBase := make(map[string]bool) // by cluster
 	for i, m := range slices.Backward(backups) {
-		series := fmt.Sprintf("%q %q", m.ClusterID, slices.Sorted(slices.Values(m.Selection)))
+		series := fmt.Sprintf("%q %q %t %t", m.ClusterID, slices.Sorted(slices.Values(m.Selection)), m.NoGroups, m.Security != nil)
+		whole := len(m.Missing)+len(m.LeftOut) == 0
 		d := Decision{ID: m.ID, Keep: true}
 		switch {
 		case !m.Complete() && i == len(backups)-1:
@@ -51,6 +53,8 @@ func (o PruneOptions) decide(backups []Manifest) []Decision {
 			d.Reason = "within the count"
 		case o.KeepWithin > 0 && o.Now.Sub(m.Created) <= o.KeepWithin:
 			d.Reason = "within the age"
+		case whole && !hasWhole[series]:
+			d.Reason = "newest that lacks nothing"
 		case needsBase[m.ClusterID]:
 			d.Reason = "needed by an incomplete backup"
 		default:
@@ -58,6 +62,7 @@ func (o PruneOptions) decide(backups []Manifest) []Decision {
 		}
 		if m.Complete() {
 			seen[series]++
+			hasWhole[series] = hasWhole[series] || whole
 			needsBase[m.ClusterID] = false
 		} else if d.Keep && len(m.Missing) > 0 {
 			needsBase[m.ClusterID] = true

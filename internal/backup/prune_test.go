@@ -177,6 +177,22 @@ func TestPruneRules(t *testing.T) {
 	}
 }
 
+func TestPruneKeepsWhatNewerBackupsLack(t *testing.T) {
+	full := Manifest{Completed: day(1), Security: []byte("{}")}
+	for what, change := range map[string]func(*Manifest){
+		"a partition": func(m *Manifest) { m.Missing = []Missing{{}} },
+		"a topic":     func(m *Manifest) { m.LeftOut = []string{"t"} },
+		"groups":      func(m *Manifest) { m.NoGroups = true },
+		"security":    func(m *Manifest) { m.Security = nil },
+	} {
+		newest := full
+		change(&newest)
+		if d := keepOne.decide([]Manifest{full, full, newest}); d[0].Keep || !d[1].Keep || !d[2].Keep {
+			t.Errorf("the newest lacks %s: %+v", what, d)
+		}
+	}
+}
+
 func TestPruneRefuses(t *testing.T) {
 	ctx := t.Context()
 	for says, spoil := range map[string]func(Place) error{
