@@ -55,6 +55,8 @@ func (a *nodeAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			a.steps = a.steps[1:]
 		}
 		_ = json.NewEncoder(w).Encode(httpapi.Operation{ID: strings.TrimPrefix(r.URL.Path, "/ops/"), Op: op})
+	case r.URL.Path == "/nodes/2/may-stop":
+		_ = json.NewEncoder(w).Encode(httpapi.MayStop{Node: 2, MayStop: true})
 	case a.files[r.URL.Path] != "":
 		http.ServeFile(w, r, filepath.Join("testdata", a.files[r.URL.Path]))
 	default:
@@ -264,5 +266,16 @@ func TestCompletion(t *testing.T) {
 		if err := root.ExecuteContext(t.Context()); err != nil || !strings.Contains(out.String(), want) {
 			t.Errorf("%s: %v, got %q, want %q", line, err, out.String(), want)
 		}
+	}
+}
+
+func TestMayStopSkipsOldNodes(t *testing.T) {
+	old := httptest.NewServer(http.NotFoundHandler())
+	defer old.Close()
+	if _, errs, code := typed(t.Context(), "node may-stop 2 --http "+old.URL+","+startAPI(t, &nodeAPI{})); code != 0 {
+		t.Errorf("beside a new node: %d %s", code, errs)
+	}
+	if _, errs, code := typed(t.Context(), "node may-stop 2 --http "+old.URL); code != 1 || !strings.Contains(errs, "too old") {
+		t.Errorf("alone: %d %s", code, errs)
 	}
 }

@@ -310,7 +310,7 @@ type Config struct {
 	// What Serve passes on.
 	credentials   *enroll.Credentials
 	etcdIsCurrent func() bool
-	etcdState     func() (ready bool, voters []string)
+	etcdState     func() (ready, eligible bool, voters []string)
 }
 
 // Etcd says how to reach etcd.

@@ -71,6 +71,7 @@ func (n *Node) openCore(strict bool) error {
 			n.reporter.SendAll(ev.Node)
 		} else {
 			n.verifier.NoteLoss()
+			n.monitor.PeerLost(ev.Node)
 		}
 		n.wake()
 	})
@@ -182,10 +183,11 @@ func (n *Node) openSupervision() (err error) {
 	n.monitor, err = nodehealth.New(nodehealth.Options{
 		Self: n.ID(), FS: c.FS, DataDir: c.DataDir, MinFreeDisk: c.MinFreeDisk, SlowDiskRecovery: c.SlowDiskRecovery, SessionTTL: c.SessionTTL,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas,
-		Changes: n.changes, Watchdog: n.turns, Logger: n.log, EtcdState: c.etcdState, RecoveryFree: n.volume.RecoveryFree(c.MinFreeDisk),
-		OnFull:  func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
-		OnSlow:  func(is bool) { n.handover.Exclude(leadership.DiskSlow, is) },
-		Reclaim: func() { n.rebuilder.Reclaim(n.admin.ReachedSnapshot) },
+		Changes: n.changes, Watchdog: n.turns, Logger: n.log, Readiness: n.readiness, EtcdState: c.etcdState,
+		RecoveryFree: n.volume.RecoveryFree(c.MinFreeDisk),
+		OnFull:       func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
+		OnSlow:       func(is bool) { n.handover.Exclude(leadership.DiskSlow, is) },
+		Reclaim:      func() { n.rebuilder.Reclaim(n.admin.ReachedSnapshot) },
 	})
 	return err
 }

@@ -105,21 +105,26 @@ func (r *round) measure(ctx context.Context, all []group.Position) {
 					r.report.unknown++
 					continue
 				}
-				s := series{
-					labels: labels{groupLabel(q.of.Group), q.of.Topic}, records: float64(answers[i].Records),
-					active: q.of.Subscribed || now.Sub(time.UnixMilli(q.of.CommittedAt)) < activeFor,
-				}
-				if ms := answers[i].Timestamp; ms > 0 {
-					s.seconds = max(now.Sub(time.UnixMilli(ms)).Seconds(), 0)
-					if len(r.timestamps) < maxCached {
-						r.timestamps[q.position] = ms
-					}
+				s := seriesOf(*q.of, *answers[i], now)
+				if ms := answers[i].Timestamp; ms > 0 && len(r.timestamps) < maxCached {
+					r.timestamps[q.position] = ms
 				}
 				found[s.labels] = s.plus(found[s.labels])
 			}
 		}
 	}
 	r.report.add(found, r.opts.MaxSeries)
+}
+
+func seriesOf(p group.Position, a answer, now time.Time) series {
+	s := series{
+		labels: labels{groupLabel(p.Group), p.Topic}, records: float64(a.Records),
+		active: p.Subscribed || now.Sub(time.UnixMilli(p.CommittedAt)) < activeFor,
+	}
+	if a.Timestamp > 0 {
+		s.seconds = max(now.Sub(time.UnixMilli(a.Timestamp)).Seconds(), 0)
+	}
+	return s
 }
 
 // ask returns nil if the leader does not respond, as one of release 0.2.0 does not.

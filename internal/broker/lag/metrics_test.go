@@ -4,7 +4,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
+
+	"github.com/raftsman/raftsman/internal/coordinator/group"
 )
 
 func TestReportKeepsActiveGroupsThatLagLongest(t *testing.T) {
@@ -31,5 +34,14 @@ func TestGroupLabels(t *testing.T) {
 			t.Errorf("%.10q has the label %q", name, label)
 		}
 		seen[label] = true
+	}
+}
+
+func TestActiveGroups(t *testing.T) {
+	now := time.UnixMilli(0).Add(25 * time.Hour)
+	for p, want := range map[group.Position]bool{{}: false, {Subscribed: true}: true, {CommittedAt: 2 * time.Hour.Milliseconds()}: true} {
+		if s := seriesOf(p, answer{}, now); s.active != want {
+			t.Errorf("%+v: %+v", p, s)
+		}
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/raftsman/raftsman/internal/httpapi"
 )
 
+var errOldNodes = errors.New("these nodes are too old to say whether a node may stop: name an upgraded one with --http, or check that raftsman cluster health reports nothing")
+
 func newMayStop() *cobra.Command {
 	var (
 		to     cmdutil.HTTPFlags
@@ -35,7 +37,7 @@ waiting can help, and with 3 if it cannot. It reserves nothing: stop one node at
 			if err != nil {
 				return err
 			}
-			result, err := awaitMayStop(cmd, &to, node, ignore, wait)
+			result, err := awaitMayStop(cmd, to, node, ignore, wait)
 			if cmdutil.HasStatus(err, http.StatusConflict) {
 				return exitcode.With(exitcode.Failed, err)
 			}
@@ -59,9 +61,13 @@ waiting can help, and with 3 if it cannot. It reserves nothing: stop one node at
 }
 
 // awaitMayStop asks until the node may stop, waiting cannot help, or the time is over.
-func awaitMayStop(cmd *cobra.Command, to *cmdutil.HTTPFlags, node int32, ignore bool, wait time.Duration) (result httpapi.MayStop, err error) {
+func awaitMayStop(cmd *cobra.Command, to cmdutil.HTTPFlags, node int32, ignore bool, wait time.Duration) (result httpapi.MayStop, err error) {
+	to.SkipOldNodes = true
 	for deadline := time.Now().Add(wait); ; {
 		err = to.Call(cmd, http.MethodGet, fmt.Sprintf("/nodes/%d/may-stop?ignore_permanent=%t", node, ignore), nil, &result)
+		if cmdutil.LacksRoute(err) {
+			return result, errOldNodes
+		}
 		passes := cmdutil.HasStatus(err, http.StatusConflict) || cmdutil.HasStatus(err, http.StatusServiceUnavailable) || errors.As(err, new(cmdutil.UnreachableError))
 		if !passes || !time.Now().Before(deadline) {
 			return result, err
@@ -74,13 +80,13 @@ func awaitMayStop(cmd *cobra.Command, to *cmdutil.HTTPFlags, node int32, ignore 
 	}
 }
 
-// warnBeforeDrain names what would stop with a node. It is silent if it cannot tell.
+// warnBeforeDrain names what would stop with a node. It leaves other errors to the drain.
 func (f *OpFlags) warnBeforeDrain(cmd *cobra.Command, text string) {
 	node, err := nodeNumber(text)
 	if err == nil {
-		_, err = awaitMayStop(cmd, &f.To, node, false, 0)
+		_, err = awaitMayStop(cmd, f.To, node, false, 0)
 	}
-	if cmdutil.HasStatus(err, http.StatusConflict) || cmdutil.HasStatus(err, http.StatusUnprocessableEntity) {
+	if cmdutil.HasStatus(err, http.StatusConflict) || cmdutil.HasStatus(err, http.StatusUnprocessableEntity) || errors.Is(err, errOldNodes) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", err)
 	}
 }

@@ -23,6 +23,8 @@ import (
 type HTTPFlags struct {
 	found     resolved
 	preferred int // the one that answered last, to be asked first
+	// SkipOldNodes makes Call ask the next node after a 404, for a route that a release lacks.
+	SkipOldNodes bool
 }
 
 func (h *HTTPFlags) Bind(cmd *cobra.Command) { bindAddresses(cmd, httpPort) }
@@ -57,6 +59,12 @@ func (e *responseError) Error() string {
 func HasStatus(err error, status int) bool {
 	var e *responseError
 	return errors.As(err, &e) && e.status == status
+}
+
+// LacksRoute reports whether a node does not know the path itself, rather than the object that it names.
+func LacksRoute(err error) bool {
+	e, ok := errors.AsType[*responseError](err)
+	return ok && e.status == http.StatusNotFound && e.said.Remedy == ""
 }
 
 // Addresses are those that were given, or else those of the given brokers.
@@ -163,7 +171,9 @@ func (h *HTTPFlags) Call(cmd *cobra.Command, method, path string, in, into any) 
 			return fmt.Errorf("encode the request: %w", err)
 		}
 	}
-	status, body, err := h.request(cmd, method, path, send, pingTimeout, func(status int) bool { return status != http.StatusServiceUnavailable })
+	status, body, err := h.request(cmd, method, path, send, pingTimeout, func(status int) bool {
+		return status != http.StatusServiceUnavailable && (status != http.StatusNotFound || !h.SkipOldNodes)
+	})
 	if err != nil {
 		return err
 	}

@@ -63,9 +63,10 @@ type Membership struct {
 	dir  *Dir
 	host string
 
-	tls       *TLS        // nil: none; set before Run
-	peerTLS   atomic.Bool // see Record.PeerTLS
-	published uint64      // Record.Starts as it is in etcd; belongs to Run
+	tls        *TLS        // nil: none; set before Run
+	peerTLS    atomic.Bool // see Record.PeerTLS
+	portsTaken atomic.Bool // at the last attempt to become a member
+	published  uint64      // Record.Starts as it is in etcd; belongs to Run
 
 	mu      sync.Mutex
 	record  Record

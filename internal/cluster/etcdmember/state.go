@@ -1,18 +1,20 @@
 package etcdmember
 
 // State reports whether this node's member votes, has caught up since its start and knows a leader.
+// eligible is false if the node's ports for a member are taken.
 // voters are the names of the voting members. It contacts nobody.
-func (m *Membership) State() (ready bool, voters []string) {
+func (m *Membership) State() (ready, eligible bool, voters []string) {
+	eligible = !m.portsTaken.Load()
 	m.mu.Lock()
 	e := m.etcd
 	m.mu.Unlock()
 	if e == nil {
-		return false, nil
+		return false, eligible, nil
 	}
 	select {
 	case <-e.Server.ReadyNotify():
 	default:
-		return false, nil
+		return false, eligible, nil
 	}
 	for _, member := range e.Server.Cluster().Members() {
 		if !member.IsLearner {
@@ -20,5 +22,5 @@ func (m *Membership) State() (ready bool, voters []string) {
 			ready = ready || member.ID == e.Server.MemberID()
 		}
 	}
-	return ready && e.Server.Lead() != 0, voters
+	return ready && e.Server.Lead() != 0, eligible, voters
 }

@@ -340,7 +340,8 @@ func (m *Membership) follow(ctx context.Context, cli *clientv3.Client, members [
 // extend adds this node as a learner and starts it. What an earlier attempt has left
 // is taken up.
 func (m *Membership) extend(ctx context.Context, cli *clientv3.Client) error {
-	if err := m.portsFree(); err != nil {
+	err := m.portsFree()
+	if m.portsTaken.Store(err != nil); err != nil {
 		return err // a neighbour on this machine may have them
 	}
 	session, err := concurrency.NewSession(cli, concurrency.WithTTL(lockTTL), concurrency.WithContext(ctx))

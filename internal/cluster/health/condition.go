@@ -27,6 +27,8 @@ type Condition struct {
 	OpenTransaction *OpenTransaction `json:"open_transaction,omitempty"`
 	// StatusError is why its status can't be written to etcd, which answers.
 	StatusError string `json:"status_error,omitempty"`
+	// NotReady is set while its /readyz fails.
+	NotReady bool `json:"not_ready,omitempty"`
 	// Etcd is nil without an embedded etcd, and from versions up to 0.2.0.
 	Etcd *EtcdMember `json:"etcd,omitempty"`
 }

@@ -86,6 +86,7 @@ func (w *world) do(t *testing.T, line string) string {
 			v.Nodes[id] = n
 		}
 		delete(w.silent, id)
+		w.in.Conditions[id] = Condition{}
 		w.met = append(w.met, v.Nodes[id])
 		if v.Winner == nil {
 			v.Winner = &cluster.Candidate{Node: id}

@@ -9,6 +9,9 @@ import (
 // Startup returns why the cluster cannot rely on the asked node yet, or nil. Anybody may read the
 // reason, so it names no topic.
 func (in *Input) Startup() error {
+	if c, measured := in.Conditions[in.Self]; !measured || c.NotReady {
+		return errors.New("this node has not told its peers that it is ready")
+	}
 	var silent []int32
 	reached := false
 	for _, n := range in.Nodes {
@@ -23,7 +26,7 @@ func (in *Input) Startup() error {
 	if len(silent) > 0 {
 		return fmt.Errorf("waiting for %s to reach this node", named(silent))
 	}
-	if n := in.node(in.Self); n != nil && n.EtcdMember != "" && !in.etcdReady(in.Self) {
+	if n := in.node(in.Self); n != nil && n.EtcdMember != "" && !in.etcdReady(in.Self) || in.joinsEtcd(in.Self) {
 		return errors.New("this node's etcd member does not vote yet")
 	}
 	behind := 0

@@ -22,7 +22,9 @@ func (in *Input) StopObstacles(node int32) (found []Obstacle) {
 	}
 	gone := map[int32]bool{node: true}
 	for _, n := range in.Nodes {
-		if n.State == cluster.StateDraining && n.Wish == "" { // it has received SIGTERM
+		// Leaders count an idle replica as in sync as soon as its node responds, even with an empty disk.
+		c, reported := in.Conditions[n.Node.Node]
+		if stopping := n.State == cluster.StateDraining && n.Wish == ""; stopping || !reported || c.NotReady {
 			gone[n.Node.Node] = true
 		}
 	}
@@ -56,7 +58,7 @@ func (in *Input) StopObstacles(node int32) (found []Obstacle) {
 		if left < need {
 			found = append(found, Obstacle{
 				fmt.Sprintf("the embedded etcd would lose its quorum: it needs %d of %s, and %d would be ready", need, plural(len(voters), "member"), left),
-				left == len(voters)-1,
+				left == len(voters)-1 && !slices.ContainsFunc(in.Nodes, func(n Node) bool { return in.joinsEtcd(n.Node.Node) }),
 			})
 		}
 	}
@@ -73,8 +75,9 @@ func (in *Input) needed(p *Partition, voters int) (n int, rule string) {
 
 // EtcdMember is what a node reports about its member of the embedded etcd.
 type EtcdMember struct {
-	Ready  bool     `json:"ready"`            // it votes, has caught up and knows a leader
-	Voters []string `json:"voters,omitempty"` // the names of all voting members
+	Ready    bool     `json:"ready"`              // it votes, has caught up and knows a leader
+	Eligible bool     `json:"eligible,omitempty"` // the node can run a member
+	Voters   []string `json:"voters,omitempty"`   // the names of all voting members
 }
 
 // etcdVoters returns the node of each voting member of the embedded etcd, or 0 if no known node runs it.
@@ -97,6 +100,14 @@ func (in *Input) etcdVoters() (nodes []int32) {
 		nodes = append(nodes, runs[name])
 	}
 	return nodes
+}
+
+// joinsEtcd reports whether a node has no ready member, but will get one: etcd has fewer than three,
+// or one that no node runs, which may be this node's from before it lost its disk.
+func (in *Input) joinsEtcd(id int32) bool {
+	e, voters := in.Conditions[id].Etcd, in.etcdVoters()
+	return e != nil && e.Eligible && !e.Ready && in.View.Wishes[id].State != cluster.WishDecommissioned &&
+		(len(voters) < 3 || slices.Contains(voters, 0))
 }
 
 // etcdReady trusts a live node whose version does not report on its member.

@@ -167,7 +167,7 @@ func (m maker) Discard() error {
 }
 
 // EtcdState is etcdmember.Membership.State, for a cluster with embedded etcd.
-func (s *Session) EtcdState() (ready bool, voters []string) { return s.member.State() }
+func (s *Session) EtcdState() (ready, eligible bool, voters []string) { return s.member.State() }
 
 // EtcdIsCurrent is false until the node's etcd member has taken up new CAs.
 func (s *Session) EtcdIsCurrent() bool { return s.member == nil || s.member.TrustsCurrentCAs() }

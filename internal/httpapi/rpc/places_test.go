@@ -91,3 +91,18 @@ func TestReadTimeoutOfStreams(t *testing.T) {
 		}
 	}
 }
+
+func TestHealthChecksHaveTheirOwnPlaces(t *testing.T) {
+	inside := make(chan struct{})
+	srv := serveOne(t, false, 0, func(_ http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			close(inside)
+			<-t.Context().Done()
+		}
+	})
+	stall(t, srv, "/grpc.health.v1.Health/Check", "{}")
+	<-inside
+	if resp, err := srv.Client().Get(srv.URL + "/raftsman.v1.RecordService/Fetch"); err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
+		t.Errorf("%+v, %v", resp, err)
+	}
+}

@@ -115,9 +115,10 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Co
 		LateMS: m.Host.Net().Lateness().Milliseconds(), WriteMS: write.Milliseconds(), BacklogMS: m.Host.Backlog().Milliseconds(),
 	}
 	own.Blocked, own.OpenTransaction = m.Blocked(), m.oldestTransaction(now)
+	own.NotReady = m.Readiness() != nil
 	if m.EtcdState != nil {
-		ready, voters := m.EtcdState()
-		own.Etcd = &health.EtcdMember{Ready: ready, Voters: voters}
+		ready, eligible, voters := m.EtcdState()
+		own.Etcd = &health.EtcdMember{Ready: ready, Eligible: eligible, Voters: voters}
 	}
 	if len(own.Blocked) > maxBlocked {
 		own.Blocked, own.MoreBlocked = own.Blocked[:maxBlocked], len(own.Blocked)-maxBlocked
@@ -211,4 +212,14 @@ func (m *Monitor) Conditions() map[int32]health.Condition {
 		all[m.Self] = *own
 	}
 	return all
+}
+
+// PeerLost marks a peer's last report as not ready: the peer may return with an empty disk.
+func (m *Monitor) PeerLost(node int32) {
+	m.slow.mu.Lock()
+	defer m.slow.mu.Unlock()
+	if r, ok := m.slow.peers[node]; ok {
+		r.NotReady = true
+		m.slow.peers[node] = r
+	}
 }

@@ -42,8 +42,10 @@ type Options struct {
 	OnFull, OnSlow func(is bool)
 	// Reclaim is called again and again while the disk is full.
 	Reclaim func()
+	// Readiness returns why the node does not serve, or nil.
+	Readiness func() error
 	// EtcdState describes the node's member of the embedded etcd. It is nil with an external etcd.
-	EtcdState func() (ready bool, voters []string)
+	EtcdState func() (ready, eligible bool, voters []string)
 }
 
 // kafkaServer is what must stop serving while the disk hangs.

@@ -52,4 +52,11 @@ func TestMayStopAndStartup(t *testing.T) {
 	}
 	await(1, "/nodes/2/may-stop", http.StatusUnprocessableEntity, "min.insync.replicas needs 3")
 	await(1, "/nodes/2/may-stop?ignore_permanent=true", http.StatusOK, "min.insync.replicas needs 3")
+
+	c.Network.Cut(3, 1)
+	c.Network.Cut(3, 2)
+	await(3, "/nodes/3/may-stop?ignore_permanent=true", http.StatusConflict, "0 would be in sync")
+	await(3, "/startupz", http.StatusOK, "") // it has succeeded before
+	c.Network.Heal(3, 1)
+	c.Network.Heal(3, 2)
 }
