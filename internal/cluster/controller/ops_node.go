@@ -3,6 +3,7 @@ package controller
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 )
@@ -113,6 +114,9 @@ func (o *operator) drainRefusal(n *node) string {
 
 func (o *operator) drainTotal(n *node) (int, int64) { return n.leading, 0 }
 
+// drainSettle is how long a drain waits for the new leaders to report which replicas are in sync.
+const drainSettle = 3 * time.Second
+
 // drainProgress counts the leaderships that are left. Those that nobody else
 // can have, if it was forced, stay.
 func (o *operator) drainProgress(_ string, op *cluster.Op, n *node) {
@@ -140,6 +144,9 @@ func (o *operator) drainProgress(_ string, op *cluster.Op, n *node) {
 	reason := fmt.Sprintf("node %d leads nothing and may be restarted", n.id)
 	if o.facts.StopObstacles != nil {
 		if obstacles := o.facts.StopObstacles(n.id); len(obstacles) > 0 {
+			if !obstacles[0].Permanent && op.Started != nil && o.facts.Now.Sub(*op.Started).Abs() < drainSettle {
+				return
+			}
 			reason = fmt.Sprintf("node %d leads nothing, but without it %s", n.id, obstacles[0].What)
 		}
 	}
