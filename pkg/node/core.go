@@ -184,10 +184,10 @@ func (n *Node) openSupervision() (err error) {
 		Self: n.ID(), FS: c.FS, DataDir: c.DataDir, MinFreeDisk: c.MinFreeDisk, SlowDiskRecovery: c.SlowDiskRecovery, SessionTTL: c.SessionTTL,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas,
 		Changes: n.changes, Watchdog: n.turns, Logger: n.log, Readiness: n.readiness, EtcdState: c.etcdState,
-		RecoveryFree: n.volume.RecoveryFree(c.MinFreeDisk),
-		OnFull:       func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
-		OnSlow:       func(is bool) { n.handover.Exclude(leadership.DiskSlow, is) },
-		Reclaim:      func() { n.rebuilder.Reclaim(n.admin.ReachedSnapshot) },
+		RecoveryFree: n.volume.RecoveryFree(c.MinFreeDisk), AmpleFree: 2 * n.volume.MinFree(),
+		OnFull:  func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
+		OnSlow:  func(is bool) { n.handover.Exclude(leadership.DiskSlow, is) },
+		Reclaim: func() { n.rebuilder.Reclaim(n.admin.ReachedSnapshot) },
 	})
 	return err
 }

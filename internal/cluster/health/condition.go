@@ -29,6 +29,8 @@ type Condition struct {
 	StatusError string `json:"status_error,omitempty"`
 	// NotReady is set while its /readyz fails.
 	NotReady bool `json:"not_ready,omitempty"`
+	// AmpleSpace is set while it is full only because of an unusually high --min-free-disk.
+	AmpleSpace bool `json:"ample_space,omitempty"`
 	// Etcd is nil without an embedded etcd, and from versions up to 0.2.0.
 	Etcd *EtcdMember `json:"etcd,omitempty"`
 }

@@ -25,6 +25,7 @@ type Options struct {
 	DataDir          string
 	MinFreeDisk      int64
 	RecoveryFree     int64 // free bytes below which the coordinators stop writing
+	AmpleFree        int64 // free bytes above which a full node may still follow, however high MinFreeDisk is
 	SlowDiskRecovery time.Duration
 	SessionTTL       time.Duration
 	Registerer       prometheus.Registerer

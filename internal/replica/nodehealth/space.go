@@ -111,7 +111,7 @@ func (m *Monitor) checkSpace() {
 func (m *Monitor) findFullNodes() {
 	var full []int32
 	for id, n := range m.Store.View().Nodes {
-		if n.State == cluster.StateFull && id != m.Self {
+		if n.State == cluster.StateFull && id != m.Self && !m.Conditions()[id].AmpleSpace {
 			full = append(full, id)
 		}
 	}
