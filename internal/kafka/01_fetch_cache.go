@@ -41,6 +41,10 @@ type booking struct {
 // sessionRest is how long a session must have been there, or unused, to make way.
 const sessionRest = 2 * time.Minute
 
+// sessionExpiry is how long an unused session stays although there is room. A session keeps its
+// partitions in memory, even deleted ones, and a client that crashes does not end it.
+const sessionExpiry = 3 * fetchWait
+
 func newSessionCache(slots int, memory int64, now func() time.Time) *sessionCache {
 	return &sessionCache{slots: slots, memory: memory, now: now, byID: make(map[int32]*fetchSession)}
 }
@@ -59,7 +63,7 @@ func (c *sessionCache) add(op *fetchOp) *fetchSession {
 	}
 	f.size, f.epoch = len(f.parts), 1
 	c.mu.Lock()
-	var removed []*fetchSession
+	removed := c.expireLocked()
 	ok := c.roomLocked(f, &removed)
 	if ok {
 		f.created = c.now()
@@ -81,6 +85,18 @@ func (c *sessionCache) add(op *fetchOp) *fetchSession {
 		f.byKey[p.key()] = p
 	}
 	return f
+}
+
+// expireLocked removes the sessions that were unused for sessionExpiry, and returns them.
+func (c *sessionCache) expireLocked() (removed []*fetchSession) {
+	oldest := c.now().Add(-sessionExpiry)
+	for _, f := range c.byID {
+		if f.touched.Before(oldest) {
+			c.removeLocked(f)
+			removed = append(removed, f)
+		}
+	}
+	return removed
 }
 
 // roomLocked removes sessions until f fits, and says whether it does.

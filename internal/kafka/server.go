@@ -73,6 +73,8 @@ type Options struct {
 	Synced func(after time.Time) (began, ended time.Time, ok bool)
 
 	Clock func() time.Time // default time.Now; for latencies and log limits only
+	// SessionClock gives the ages of fetch sessions. Default: Clock.
+	SessionClock func() time.Time
 }
 
 // Limits bound what clients can make the server hold. Zero means the default.
@@ -224,6 +226,9 @@ func New(opts Options) (*Server, error) {
 	if opts.Clock == nil {
 		opts.Clock = time.Now
 	}
+	if opts.SessionClock == nil {
+		opts.SessionClock = opts.Clock
+	}
 	if opts.MetricPrefix == "" {
 		opts.MetricPrefix = "raftsman_kafka_"
 	}
@@ -234,7 +239,7 @@ func New(opts Options) (*Server, error) {
 	s := &Server{
 		opts: opts, backend: opts.Backend, log: opts.Logger, metrics: m, began: time.Now(), bypass: newBypass(opts.Limits.MaxRequestMemory),
 		requests: &incoming{limit: opts.Limits.MaxRequestMemory}, outgoing: &outgoing{limit: opts.Limits.MaxResponseMemory},
-		sessions: newSessionCache(opts.Limits.MaxFetchSessions, opts.Limits.MaxSessionMemory, opts.Clock),
+		sessions: newSessionCache(opts.Limits.MaxFetchSessions, opts.Limits.MaxSessionMemory, opts.SessionClock),
 		noise:    newNoiseLimit(opts.Clock), conns: make(map[*conn]struct{}), creations: newCreations(),
 		listings: make(chan struct{}, maxListings),
 	}

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -337,6 +338,22 @@ func TestFetchSessionEviction(t *testing.T) {
 	if s := start(0, 1); s.id == 0 || alive(small) || !alive(large) {
 		t.Fatal("the smallest did not make way for a larger one")
 	}
+}
+
+func TestAbandonedFetchSessionExpires(t *testing.T) {
+	var elapsed atomic.Int64
+	r := newRig(t, func(o *Options) { o.SessionClock = func() time.Time { return time.Unix(0, elapsed.Load()) } })
+	info := r.back.mustCreate("t", 3)
+	var clients []*sessionClient
+	for partition := range int32(3) {
+		s := &sessionClient{c: r.dial(), version: 12}
+		s.fetch(readTopic("t", info.ID, 0, partition), nil, nil)
+		clients = append(clients, s)
+		elapsed.Add(int64(sessionExpiry))
+	}
+	wantCode(t, "the oldest session", clients[0].fetch(nil, nil, nil).ErrorCode, kerr.FetchSessionIDNotFound)
+	wantCode(t, "a younger session", clients[1].fetch(nil, nil, nil).ErrorCode, nil)
+	eventually(t, "the expired session's watch ends", func() bool { return r.back.part("t", 0).watched() == 0 })
 }
 
 // What sessions keep is bounded: one that would grow too large ends, and its

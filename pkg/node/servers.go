@@ -46,7 +46,7 @@ func (n *Node) openServers() error {
 		n.onClose("traces", n.tracer.Close)
 	}
 	n.kafka, err = kafka.New(kafka.Options{
-		Listeners: n.kafkaLns, Backend: n.broker, Logger: n.log, Registerer: n.cfg.Registerer,
+		Listeners: n.kafkaLns, Backend: n.broker, Logger: n.log, Registerer: n.cfg.Registerer, SessionClock: n.now,
 		Authenticator: n.authenticator(), Gate: n.gate, Access: n.broker, Quotas: n.quotas,
 		HTTPAddr: n.httpAdvertised(), Transactions: n.broker, Level: func() int { return n.store.View().Level.Level },
 		RackAware: n.cfg.ReplicaSelector == ReadRack, LogRequests: n.cfg.LogRequests, Tracer: n.tracer, Synced: n.host.Synced,
@@ -111,7 +111,7 @@ func (n *Node) openForwarder() (err error) {
 	}
 	n.forwarder, err = proxy.New(proxy.Options{
 		Listeners: []kafka.Listener{*n.forwardLn}, HTTPAddr: n.httpAdvertised(), Seeds: n.kafkaAddresses, Home: n.ID, Dial: n.dialNodes(nil), Authenticator: n.authenticator(),
-		Logger: n.log.With("door", "kafka gateway"), Registerer: n.cfg.Registerer, Tracer: n.tracer, Quotas: n.quotas,
+		Logger: n.log.With("door", "kafka gateway"), Registerer: n.cfg.Registerer, Tracer: n.tracer, Quotas: n.quotas, Now: n.now,
 		Limits: kafka.Limits{
 			MaxMessageBytes:  int(n.cfg.MessageMaxBytes),
 			MaxRequestMemory: n.cfg.KafkaMaxRequestMemory, MaxResponseMemory: n.cfg.KafkaMaxResponseMemory, Connections: n.budgets.connections,

@@ -39,6 +39,7 @@ type topic struct {
 	id    [16]byte
 	parts []leading
 	at    time.Time
+	stale bool // no node has described it since the last sweep
 }
 
 // leading says who leads a partition.
@@ -127,6 +128,7 @@ func (v *view) learn(topics []kmsg.MetadataResponseTopic) {
 	now := time.Now()
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.sweepLocked()
 	for i := range topics {
 		t := &topics[i]
 		key, err := topicKey{id: t.TopicID}, kerr.ErrorForCode(t.ErrorCode)

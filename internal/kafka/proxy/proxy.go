@@ -9,6 +9,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -49,6 +50,7 @@ type Options struct {
 	Limits     kafka.Limits
 	Registerer prometheus.Registerer // may be nil
 	Tracer     *tracing.Tracer       // of Produce requests; nil: none
+	Now        func() time.Time      // for the expiry of cached routes; default time.Now
 }
 
 // Gateway is the only broker that its clients see.
@@ -87,6 +89,9 @@ func New(opts Options) (*Gateway, error) {
 	g := &Gateway{opts: opts, log: opts.Logger, answers: &answers{limit: limit}, sessions: make(map[*session]struct{})}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.view = newView(g)
+	if opts.Now != nil {
+		g.view.now = opts.Now
+	}
 	var err error
 	if g.metrics, err = newMetrics(g, opts.Registerer); err != nil {
 		return nil, err

@@ -26,7 +26,8 @@ const (
 //
 // Lock order: mu is a leaf.
 type view struct {
-	g *Gateway
+	g   *Gateway
+	now func() time.Time // for sweepLocked
 
 	mu      sync.Mutex
 	cluster string // id of the one cluster whose nodes are believed
@@ -39,6 +40,7 @@ type view struct {
 	groups  map[coordinated]int32 // coordinators
 	control map[[2]int32]*link
 	turn    uint32
+	swept   time.Time
 	changed chan struct{} // closed with the next change
 
 	foreign     string    // another cluster, whose nodes have answered
@@ -47,7 +49,7 @@ type view struct {
 
 func newView(g *Gateway) *view {
 	return &view{
-		g: g, homeID: -1, members: make(map[int32]*member), topics: make(map[string]*topic), names: make(map[[16]byte]string),
+		g: g, now: time.Now, homeID: -1, members: make(map[int32]*member), topics: make(map[string]*topic), names: make(map[[16]byte]string),
 		missing: make(map[topicKey]absence), asked: make(map[topicKey]chan struct{}), groups: make(map[coordinated]int32),
 		control: make(map[[2]int32]*link), changed: make(chan struct{}),
 	}
@@ -210,6 +212,7 @@ func (v *view) setCoordinator(group coordinated, node int32) {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.sweepLocked()
 	if len(v.groups) >= maxGroups {
 		clear(v.groups)
 	}

@@ -1,0 +1,23 @@
+package proxy
+
+import "time"
+
+// sweepInterval is far above the interval at which clients refresh their metadata.
+const sweepInterval = time.Hour
+
+// sweepLocked drops cached routes once per sweepInterval, because nobody tells a gateway that a topic,
+// group or transactional id is gone. A route that is still needed is requested again.
+func (v *view) sweepLocked() {
+	now := v.now()
+	if now.Sub(v.swept).Abs() < sweepInterval {
+		return
+	}
+	v.swept, v.groups, v.missing = now, make(map[coordinated]int32), make(map[topicKey]absence)
+	for name, t := range v.topics {
+		if t.stale {
+			delete(v.topics, name)
+			delete(v.names, t.id)
+		}
+		t.stale = true
+	}
+}
