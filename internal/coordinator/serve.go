@@ -94,7 +94,9 @@ func (t *term) round() {
 		landed++
 	}
 	flights := c.flights[:landed:landed]
-	c.flights = c.flights[landed:]
+	if c.flights = c.flights[landed:]; len(c.flights) == 0 {
+		c.flights = nil // the array would keep the last writes and their groups
+	}
 	calls, removed, verified := c.calls, t.removedLocked(), c.verified
 	markings := c.markings
 	c.calls, c.verified, c.markings = nil, nil, nil

@@ -75,6 +75,7 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 	if err := r.dropDeletedTombstones(v); err != nil {
 		r.log.Warn("cannot remove a marker file of a deleted topic", "err", err)
 	}
+	r.forgetDeleted(v)
 	return failed || pending || splitting || removing
 }
 

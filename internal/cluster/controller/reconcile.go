@@ -121,6 +121,7 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 	now := time.Now()
 	t.watchAway(view, now)
 	maps.DeleteFunc(t.created, func(_ cluster.RaftGroupID, at time.Time) bool { return now.Sub(at) >= firstElectionTimeout })
+	maps.DeleteFunc(t.written, func(id string, _ time.Time) bool { _, exists := view.Ops[id]; return !exists })
 	facts := Facts{Options: t.opts, Now: now, Away: t.away, Written: t.written, Created: t.created}
 	if t.opts.SystemTopics != nil {
 		facts.Replicas = t.opts.SystemTopics(view)
@@ -163,11 +164,8 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 		return rev, fmt.Errorf("apply %d changes: %w", len(changes), err)
 	}
 	for _, c := range changes {
-		switch c.Kind {
-		case cluster.WriteOp:
+		if c.Kind == cluster.WriteOp {
 			t.written[c.OpID] = now
-		case cluster.ForgetOp:
-			delete(t.written, c.OpID)
 		}
 	}
 	return rev, nil

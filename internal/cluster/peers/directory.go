@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/raftnet"
@@ -21,8 +22,8 @@ type Directory struct {
 
 	mu       sync.Mutex
 	nodes    map[int32]cluster.Node // the last registration of each node
-	replicas map[uint64]int32       // replica id → node
-	retired  map[int32]bool         // see cluster.View.Retired; they are not dialled
+	replicas locations
+	retired  map[int32]bool // see cluster.View.Retired; they are not dialled
 	last     *cluster.View
 }
 
@@ -49,7 +50,7 @@ type Options struct {
 
 // NewDirectory returns a directory that knows no node.
 func NewDirectory(opts Options) *Directory {
-	return &Directory{Options: opts, nodes: make(map[int32]cluster.Node), replicas: make(map[uint64]int32)}
+	return &Directory{Options: opts, nodes: make(map[int32]cluster.Node), replicas: locations{byID: make(map[uint64]location)}}
 }
 
 // Attach connects the directory to the network that resolves addresses through it. It is called
@@ -75,7 +76,7 @@ func (p *Directory) Reached() int {
 	return n
 }
 
-// Update takes in a view. Replicas that are gone from it stay known: a group
+// Update takes in a view. Replicas that are gone from it stay known while they are used: a group
 // may still be on its way from one assignment to the next.
 func (p *Directory) Update(v *cluster.View) {
 	p.mu.Lock()
@@ -91,15 +92,16 @@ func (p *Directory) Update(v *cluster.View) {
 	}
 	for a := range v.RaftGroups() {
 		for _, r := range a.Replicas {
-			p.replicas[r.ID] = r.Node
+			p.replicas.set(r.ID, r.Node)
 		}
 		for _, r := range a.Initial {
-			p.replicas[r.ID] = r.Node
+			p.replicas.set(r.ID, r.Node)
 		}
 		for _, r := range a.Former {
-			p.replicas[r.ID] = r.Node
+			p.replicas.set(r.ID, r.Node)
 		}
 	}
+	p.replicas.sweep(time.Now())
 }
 
 // NoteHolds takes in which replicas a node says it has, unless more is known.
@@ -107,8 +109,8 @@ func (p *Directory) NoteHolds(node int32, replicas []uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, id := range replicas {
-		if _, known := p.replicas[id]; !known {
-			p.replicas[id] = node
+		if _, known := p.replicas.get(id); !known {
+			p.replicas.set(id, node)
 		}
 	}
 }
@@ -124,8 +126,7 @@ func (p *Directory) Locate(replicas []cluster.Replica) {
 func (p *Directory) NodeOf(replica uint64) (int32, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	node, ok := p.replicas[replica]
-	return node, ok
+	return p.replicas.get(replica)
 }
 
 // PeerAddr implements replication.Resolver.

@@ -3,6 +3,7 @@ package leadership
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -130,6 +131,7 @@ func (h *Balancer) round(ctx context.Context) (t tally) {
 	if v.Source == cluster.SourceNone {
 		return t
 	}
+	h.forgetAttempts(time.Now())
 	due, t := h.decide(v, time.Now())
 	var (
 		wg    sync.WaitGroup
@@ -190,7 +192,7 @@ func (h *Balancer) transfer(d transfer, shedding bool) (ok bool) {
 // was handed over and came back is one that was not: it must not swing.
 func (h *Balancer) noteLocked(id cluster.RaftGroupID, ok, urgent bool, now time.Time) {
 	a := h.retry[id]
-	if now.Sub(a.at) > 2*maxRetry {
+	if a.expired(now) {
 		a.count = 0
 	}
 	first, most := steady, maxRetry
@@ -204,6 +206,13 @@ func (h *Balancer) noteLocked(id cluster.RaftGroupID, ok, urgent bool, now time.
 	}
 	h.retry[id] = a
 }
+
+// forgetAttempts drops the backoff of raft groups without a recent transfer, which include deleted ones.
+func (h *Balancer) forgetAttempts(now time.Time) {
+	maps.DeleteFunc(h.retry, func(_ cluster.RaftGroupID, a attempts) bool { return a.expired(now) })
+}
+
+func (a attempts) expired(now time.Time) bool { return now.Sub(a.at) > 2*maxRetry }
 
 // decide finds the transfers that are due. What it knows of partitions that are
 // led elsewhere by now is forgotten.
