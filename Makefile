@@ -81,6 +81,14 @@ build-macos: ## cross-compile bin/raftsman-darwin-arm64 and -amd64
 test-simulation: ## one simulated hour of faults from a fixed seed, without the operator
 	RAFTSMAN_HOURS=1 RAFTSMAN_OPERATOR=0 $(MAKE) --no-print-directory simulate
 
+.PHONY: test-ageing
+test-ageing: ## churn a cluster for 20 rounds; its use of memory, files and etcd must level off; needs Linux
+	$(TEST) $(IN_MEMORY) -tags ageing ./test/ageing $(AGEING)
+
+.PHONY: ageing
+ageing: ## the same with 100,000 operations, and a table; ROUNDS=100 for ten times as many
+	$(MAKE) --no-print-directory test-ageing AGEING='-v -timeout 0 -ids 100 -rounds $(or $(ROUNDS),10)'
+
 .PHONY: test-race
 test-race: precompile ## the quick tests with the race detector
 	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 4 -parallel 3 -timeout 15m $(filter-out %/torture,$(QUICK))
@@ -142,10 +150,10 @@ record-requests: prepare build build-etcd ## record what real clients send, for 
 simulate: ## clusters and their operator in simulated time; RAFTSMAN_HOURS=20 of them, from RAFTSMAN_SEED=1 on
 	$(TEST) -tags simulation -ldflags=-checklinkname=0 -v -timeout 0 ./internal/torture/simulation
 
-SOAK ?= test test-long simulate torture torture-secure
+SOAK ?= test test-long ageing simulate torture torture-secure
 
 .PHONY: soak
-soak: ## with a new seed: the quick and long tests, ten simulated hours and twenty minutes of torture; SOAK=test-system for other targets
+soak: ## with a new seed: the quick and long tests, ageing, ten simulated hours and twenty minutes of torture; SOAK=test-system for other targets
 	@export RAFTSMAN_SEED=$${RAFTSMAN_SEED:-$$((RANDOM << 15 | RANDOM))} RAFTSMAN_HOURS=$${RAFTSMAN_HOURS:-10}; \
 	echo "soak: RAFTSMAN_SEED=$$RAFTSMAN_SEED"; ./test/stages.sh $(SOAK)
 

@@ -34,6 +34,7 @@ built() { echo "$work/built/${1//\//_}.test"; }
 build() {
 	local flags=(-ldflags=-w) # nobody debugs them, and the linker is done sooner
 	[ "$1" != ./internal/torture/simulation ] || flags=(-tags simulation '-ldflags=-w -checklinkname=0')
+	[ "$1" != ./test/ageing ] || flags+=(-tags ageing)
 	(cd "$work/tree" && go test -c -trimpath -vet=off "${flags[@]}" -o "$(built "$1")" "$1") >"$work/log" 2>&1
 }
 
