@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,8 +17,8 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka"
 )
 
-// maxIdle connections to the own Kafka server are kept.
-const maxIdle = 64
+// maxIdle connections to the own Kafka server are kept, each for maxIdleTime.
+const maxIdle, maxIdleTime = 64, 5 * time.Second
 
 // asker makes requests to the own Kafka server.
 type asker struct {
@@ -33,6 +34,7 @@ type inside struct {
 	nc     net.Conn
 	caller auth.Caller
 	buf    []byte
+	expiry *time.Timer // runs while the connection is idle; guarded by asker.mu
 }
 
 // unsentError says that a request did not reach the server.
@@ -53,6 +55,7 @@ func (a *asker) take(caller auth.Caller) *inside {
 	for i, c := range slices.Backward(a.idle) {
 		if c.caller == caller {
 			a.idle = slices.Delete(a.idle, i, i+1)
+			c.expiry.Stop()
 			return c
 		}
 	}
@@ -84,15 +87,33 @@ func (a *asker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, e
 func (a *asker) keep(c *inside) {
 	a.mu.Lock()
 	if !a.closed {
+		a.startExpiryLocked(c)
 		if a.idle, c = append(a.idle, c), nil; len(a.idle) > maxIdle {
 			c = a.idle[0] // perhaps of a caller who has gone
 			a.idle = slices.Delete(a.idle, 0, 1)
+			c.expiry.Stop()
 		}
 	}
 	a.mu.Unlock()
 	if c != nil {
 		c.close()
 	}
+}
+
+// startExpiryLocked closes a connection that stays idle, and so frees its buffer and the server's goroutines.
+func (a *asker) startExpiryLocked(c *inside) {
+	if c.expiry != nil {
+		c.expiry.Reset(maxIdleTime)
+		return
+	}
+	c.expiry = time.AfterFunc(maxIdleTime, func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if i := slices.Index(a.idle, c); i >= 0 {
+			a.idle = slices.Delete(a.idle, i, i+1)
+			c.close()
+		}
+	})
 }
 
 func (a *asker) close() {
