@@ -86,8 +86,8 @@ test-ageing: ## churn a cluster for 20 rounds; its use of memory, files and etcd
 	$(TEST) $(IN_MEMORY) -tags ageing ./test/ageing $(AGEING)
 
 .PHONY: ageing
-ageing: ## the same with 100,000 operations, and a table; ROUNDS=100 for ten times as many
-	$(MAKE) --no-print-directory test-ageing AGEING='-v -timeout 0 -ids 100 -rounds $(or $(ROUNDS),10)'
+ageing: ## the same with 100,000 operations, and a table of each quantity
+	$(MAKE) --no-print-directory test-ageing AGEING='-v -timeout 0 -ids 100 -rounds 10'
 
 .PHONY: test-race
 test-race: precompile ## the quick tests with the race detector

@@ -61,7 +61,7 @@ var bounds = []struct {
 	{etcdValues, growth(4 << 10)},
 	{etcdInUse, growth(256 << 10)},
 	{etcdDisk, ceiling(256 << 20)},
-	{startRead, growth(4 * walLimit)},
+	{startRead, growth(4 * walLimit)}, // includes etcd's log, which needs more beyond several hundred rounds
 	{startTime, nil},
 }
 
