@@ -36,6 +36,8 @@ type Budget struct {
 	name, flag string
 	size       int64
 	log        *slog.Logger
+	pool       []*Budget // see Pool
+	poolSize   int64
 
 	limit, used, refusals atomic.Int64
 
@@ -47,8 +49,33 @@ type Budget struct {
 // New returns a budget of size bytes. flag is the one that raises it.
 func New(name, flag string, size int64, log *slog.Logger) *Budget {
 	b := &Budget{name: name, flag: flag, size: min(size, 1<<60), log: log}
+	b.poolSize = b.size
 	b.limit.Store(b.size)
 	return b
+}
+
+// Pool keeps budgets from being full at the same time, which would not fit into memory. Together they
+// have the size of the largest and half of the others. Beyond that, each admits Creation only up to
+// a quarter of its limit. Call it before they are used.
+func Pool(budgets ...*Budget) {
+	var sum, largest int64
+	for _, b := range budgets {
+		sum, largest = sum+b.size, max(largest, b.size)
+	}
+	for _, b := range budgets {
+		b.pool, b.poolSize = budgets, (sum+largest)/2
+	}
+}
+
+// available is the limit, less what the pool has no room for.
+func (b *Budget) available() int64 {
+	limit, left := b.limit.Load(), b.poolSize
+	for _, other := range b.pool {
+		if other != b {
+			left -= other.used.Load()
+		}
+	}
+	return min(limit, max(left, limit/4))
 }
 
 // Add counts n more bytes, or fewer if n is negative.
@@ -92,10 +119,10 @@ func (b *Budget) Reserve() int64 {
 }
 
 // Fits reports whether n more bytes stay within the limit.
-func (b *Budget) Fits(n int64) bool { return b == nil || b.used.Load()+n <= b.limit.Load() }
+func (b *Budget) Fits(n int64) bool { return b == nil || b.used.Load()+n <= b.available() }
 
 // Tight reports whether more than three quarters are in use.
-func (b *Budget) Tight() bool { return b != nil && !b.Fits(b.limit.Load()/4) }
+func (b *Budget) Tight() bool { return b != nil && !b.Fits(b.available()/4) }
 
 // Admit returns an error that names the budget if it has no room for n more bytes. It takes nothing.
 func (b *Budget) Admit(n int64, p Priority) error {
@@ -104,9 +131,9 @@ func (b *Budget) Admit(n int64, p Priority) error {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	used, limit := b.used.Load(), b.limit.Load()
+	used, limit := b.used.Load(), b.available()
 	b.loaded = min(b.loaded, used)
-	if start := max(limit, b.loaded); used+n <= start+start/reserveDivisor*int64(p) {
+	if start := max(b.limit.Load(), b.loaded); p > Creation && used+n <= start+start/reserveDivisor*int64(p) {
 		return nil
 	}
 	refusals := b.refusals.Add(1)

@@ -33,3 +33,18 @@ func TestAdmit(t *testing.T) {
 		t.Errorf("%d log lines and %d refusals, want 1 and 15", lines, b.refusals.Load())
 	}
 }
+
+func TestPool(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	a, b, c := New("a", "", 800, log), New("b", "", 400, log), New("c", "", 400, log)
+	Pool(a, b, c)
+	a.Add(800)
+	b.Add(200)
+	if c.Admit(200, Creation) != nil || c.Admit(201, Creation) == nil {
+		t.Error("a budget does not get exactly the rest of the pool")
+	}
+	b.Add(200)
+	if c.Admit(100, Creation) != nil || c.Admit(101, Creation) == nil || c.Admit(450, Growth) != nil {
+		t.Error("a full pool does not leave a budget its quarter and its reserve")
+	}
+}

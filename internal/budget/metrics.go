@@ -18,7 +18,7 @@ func (c *Collector) Describe(out chan<- *prometheus.Desc) { prometheus.DescribeB
 func (c *Collector) Collect(out chan<- prometheus.Metric) {
 	for _, b := range c.Budgets {
 		out <- prometheus.MustNewConstMetric(usedDesc, prometheus.GaugeValue, float64(b.used.Load()), b.name)
-		out <- prometheus.MustNewConstMetric(limitDesc, prometheus.GaugeValue, float64(b.limit.Load()), b.name)
+		out <- prometheus.MustNewConstMetric(limitDesc, prometheus.GaugeValue, float64(b.available()), b.name)
 		out <- prometheus.MustNewConstMetric(refusalsDesc, prometheus.CounterValue, float64(b.refusals.Load()), b.name)
 	}
 }

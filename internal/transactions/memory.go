@@ -11,7 +11,7 @@ import (
 
 const (
 	// Estimated bytes of memory, without names.
-	idBytes        = 384
+	idBytes        = 512
 	partitionBytes = 128
 	// idCopies counts an id also for the responses that list all ids.
 	idCopies = 4

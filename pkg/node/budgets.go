@@ -40,5 +40,6 @@ func (n *Node) openBudgets() error {
 		*s.budget = budget.New(s.name, s.flag, s.size, n.log)
 		all.Budgets = append(all.Budgets, *s.budget)
 	}
+	budget.Pool(all.Budgets...)
 	return n.metrics.Register(all)
 }

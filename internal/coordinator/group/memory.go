@@ -4,7 +4,7 @@ import "github.com/raftsman/raftsman/internal/budget"
 
 // Estimated bytes of memory, without strings, and with the entries in the maps that hold them.
 const (
-	groupBytes     = 1280
+	groupBytes     = 1664
 	topicBytes     = 224 // of a group's offsets
 	offsetBytes    = 160
 	memberBytes    = 1024
