@@ -46,7 +46,7 @@ var bounds = []struct {
 	quantity quantity
 	most     bound // nil: only reported
 }{
-	{heap, growth(2 << 20)},
+	{heap, growth(3 << 20)}, // caches fill by up to half of that
 	{etcdHeap, growth(8 << 20)},
 	{mapped, growth(8 << 20)},
 	{goroutines, growth(25)},
