@@ -134,17 +134,21 @@ func (m *Monitor) Space(topic string, index int32) partition.Space {
 	s := partition.Space{Low: full, Exhausted: full && free < m.RecoveryFree}
 	if others := m.space.fullNodes.Load(); others != nil {
 		replicas := m.Store.View().Assignments[cluster.TopicPartition{Topic: topic, Partition: index}].Replicas
-		count := 0
-		for _, r := range replicas {
-			if slices.Contains(*others, r.Node) {
-				count++
-			}
-		}
-		if count > 0 {
-			s.Low, s.NoMajority = true, 2*count >= len(replicas)
-		}
+		some, half := onFullNodes(replicas, *others)
+		s.Low, s.NoMajority = full || some, half
 	}
 	return s
+}
+
+// onFullNodes reports whether any, and whether at least half, of the replicas are on the full nodes.
+func onFullNodes(replicas []cluster.Replica, full []int32) (some, half bool) {
+	count := 0
+	for _, r := range replicas {
+		if slices.Contains(full, r.Node) {
+			count++
+		}
+	}
+	return count > 0, count > 0 && 2*count >= len(replicas)
 }
 
 // SpaceError says why the node is not ready, or nil.

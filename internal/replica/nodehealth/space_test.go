@@ -2,6 +2,8 @@ package nodehealth
 
 import (
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/cluster"
 )
 
 func TestSpaceThreshold(t *testing.T) {
@@ -34,6 +36,15 @@ func TestRoom(t *testing.T) {
 		s.check(c.free, c.least)
 		if got := s.room(c.least); got != c.want {
 			t.Errorf("%d free, %d to stay free: room %d, want %d", c.free, c.least, got, c.want)
+		}
+	}
+}
+
+func TestOnFullNodes(t *testing.T) {
+	replicas := []cluster.Replica{{Node: 1}, {Node: 2}, {Node: 3}, {Node: 4}, {Node: 5}}
+	for n, want := range []struct{ some, half bool }{{false, false}, {false, false}, {true, true}, {true, false}, {true, true}, {true, false}} {
+		if some, half := onFullNodes(replicas[:n], []int32{2, 4}); some != want.some || half != want.half {
+			t.Errorf("%d replicas: some %t, half %t, want %+v", n, some, half, want)
 		}
 	}
 }

@@ -106,7 +106,7 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	if t := &p.state.transactions; p.state.producers.Idle(before, t.IsOpen) || len(t.Expirable(before, now.UnixMilli())) > 0 {
 		due = append(due, p.command(kindExpire, before))
 	}
-	if base, ok := p.log.Active(); ok && (p.state.active.old(s, now) || space.sealsEarly(p.log, s)) {
+	if base, ok := p.log.Active(); ok && (p.state.active.old(s, now) || space.sealsEarly(p.log, s, now.Sub(time.UnixMilli(p.state.active.since)))) {
 		due = append(due, p.command(kindRoll, base))
 	}
 	log, st := p.log, p.log.State()
@@ -129,8 +129,8 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	if start := retain(st, s, now, stays); start > st.Start && !waits {
 		due = append(due, p.command(kindLogStart, start))
 	}
-	if space.Low && s.CleanupDelete && s.RetentionBytes == 0 && st.Next > st.Start && !waits {
-		due = append(due, p.command(kindLogStart, st.Next)) // the active segment too
+	if space.Low && s.CleanupDelete && s.RetentionBytes == 0 && stable > st.Start && !waits {
+		due = append(due, p.command(kindLogStart, stable)) // the active segment too, up to an open transaction
 	}
 	if upTo, ok := planCompaction(st, stable, s, now, log.FirstTimestamp); ok && !busy && !held {
 		k := kindCompact

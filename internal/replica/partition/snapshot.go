@@ -76,7 +76,10 @@ func (p *Partition) pinFor(st seglog.State) (*seglog.Pin, error) {
 	}
 	pin := p.log.Pin()
 	if err := pin.Serve(st); err != nil {
-		return nil, errors.Join(fmt.Errorf("a newer manifest names other segments: %w", err), pin.Close())
+		if g := p.group.opened(); g != nil {
+			g.WantSnapshot() // after RemoveExpired, there may be no newer manifest yet
+		}
+		return nil, errors.Join(fmt.Errorf("the manifest is outdated: %w", err), pin.Close())
 	}
 	return pin, nil
 }

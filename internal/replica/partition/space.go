@@ -2,6 +2,7 @@ package partition
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/record"
@@ -54,14 +55,30 @@ func onlyTombstones(b record.Batch) bool {
 	return only && err == nil
 }
 
-// sealsEarly reports whether the active segment of an internal topic must be sealed, so that compaction
-// reaches it: space is low, or it was written with a larger segment size.
-func (s Space) sealsEarly(log *seglog.Log, settings Settings) bool {
+// Each compaction rewrites the whole partition, and space can stay low for weeks. So an active segment with less
+// than 1/earlySealShare of the partition's bytes is sealed only at the age of earlySealAge.
+const (
+	earlySealShare = 8
+	earlySealAge   = time.Minute
+)
+
+// sealsEarly reports whether the active segment of an internal topic, which has the given age, must be sealed
+// so that compaction reaches it: space is low, or it was written with a larger segment size.
+func (s Space) sealsEarly(log *seglog.Log, settings Settings, age time.Duration) bool {
 	if !settings.Internal {
 		return false
 	}
-	all := log.OldestSegments()
-	return s.Low || len(all) > 0 && all[len(all)-1].Bytes > settings.SegmentBytes
+	st := log.State()
+	last := len(st.Segments) - 1
+	switch {
+	case last < 0:
+		return false
+	case st.Segments[last].Bytes > settings.SegmentBytes:
+		return true
+	case last > 0 && st.Segments[last-1].LastOffset >= st.Compacted.UpTo:
+		return false // compaction is behind, and more files would only take more space
+	}
+	return s.Low && (age >= earlySealAge || st.Segments[last].Bytes*earlySealShare >= bytesOf(st))
 }
 
 // RemoveExpired removes segments below the log start at once, for a disk that may have no room for a

@@ -2,9 +2,17 @@ package partition
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 func TestSpaceAdmits(t *testing.T) {
@@ -31,6 +39,123 @@ func TestSpaceAdmits(t *testing.T) {
 	} {
 		if err := c.space.admit(&c.write); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
+		}
+	}
+}
+
+// lowOnSpace returns a partition with a nearly full replica, and a function that runs a round of maintenance
+// after some time.
+func lowOnSpace(t *testing.T, s Settings) (r *transactor, maintain func(after time.Duration)) {
+	r = newTransactor(t)
+	r.p.settings = s
+	r.p.cfg.Space = func(string, int32) Space { return Space{Low: true} }
+	r.p.cfg.Now = func() time.Time { return time.UnixMilli(r.now) }
+	return r, func(after time.Duration) {
+		r.now += after.Milliseconds()
+		for _, entry := range r.p.group.maintainer.plan(r.p) {
+			solo(r.p).ApplyBatch([]*raft.Log{{Type: raft.LogCommand, Term: 1, Extensions: entry}})
+		}
+	}
+}
+
+func TestLowSpaceSparesOpenTransactions(t *testing.T) {
+	r, maintain := lowOnSpace(t, Settings{CleanupDelete: true, RetentionTime: -1, RetentionBytes: 0})
+	open := txn(2, 0, 1)
+	if err := errors.Join(r.write(txn(1, 0, 0), "key", "plain"), r.write(open, "key", "open")); err != nil {
+		t.Fatal(err)
+	}
+	if maintain(0); r.p.log.Start() != 1 {
+		t.Errorf("the log starts at %d, want 1, where the transaction begins", r.p.log.Start())
+	}
+	r.end(open, true)
+	if maintain(0); r.p.log.Size() != 0 {
+		t.Errorf("%d bytes are left after the transaction", r.p.log.Size())
+	}
+}
+
+func TestLowSpaceSealsSparingly(t *testing.T) {
+	r, maintain := lowOnSpace(t, Settings{Internal: true, CleanupCompact: true, SegmentBytes: 1 << 20})
+	for _, step := range []struct {
+		name    string
+		compact bool
+		bytes   int
+		after   time.Duration
+		sealed  bool
+	}{
+		{"the first segment", false, 10_000, 0, true},
+		{"behind an uncompacted segment", false, 10_000, time.Hour, false},
+		{"small and new", true, 1, maintenanceInterval, false},
+		{"small and old", false, 1, time.Minute, true},
+		{"large and new", true, 10_000, 0, true},
+	} {
+		if step.compact {
+			r.compact()
+			r.compact() // the first carries out what maintenance has decided
+		}
+		if err := r.write(txn(1, 0, 0), step.name, strings.Repeat("x", step.bytes)); err != nil {
+			t.Fatal(err)
+		}
+		if maintain(step.after); r.p.log.State().Sealed != step.sealed {
+			t.Errorf("%s: sealed %t", step.name, !step.sealed)
+		}
+	}
+}
+
+// Earlier releases do not know start markers, and would take the missing segments for corruption.
+func TestStartMarkersFollowFeatureLevel(t *testing.T) {
+	r := newTransactor(t)
+	for r.p.log.Segments() < 3 {
+		r.apply(command{kind: kindBatches}, batchOf(t, 50))
+	}
+	persist(t, r.p)
+	for _, level := range []int{featurelevel.Shards, featurelevel.Merges} {
+		r.p.cfg.Level = func() int { return level }
+		err := r.p.Storage().RemoveExpired(func() int64 { return r.p.next })
+		if removed := r.p.log.Start() > 0; err != nil || removed != (level == featurelevel.Merges) {
+			t.Errorf("level %d: removed %t, %v", level, removed, err)
+		}
+	}
+}
+
+// TestOutdatedManifestIsReplaced: a leader cannot send a manifest that names segments below a start marker,
+// so it takes a snapshot when a follower needs one.
+func TestOutdatedManifestIsReplaced(t *testing.T) {
+	disk := vfs.NewMem()
+	cfg := aloneOn(t, disk)
+	cfg.Settings.SegmentBytes = 1 << 10
+	opened, err := OpenSolo(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer opened.Close()
+	p := opened.Partition()
+	propose := func(data, command []byte) {
+		if err := p.Group().Propose(data, command).Error(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for leads(t, p); p.log.Segments() < 3; {
+		propose(batchOf(t, 50), p.command(kindBatches))
+	}
+	outdated := p.log.State()
+	start := outdated.Segments[1].Base
+	if err := errors.Join(p.Group().Snapshot(), p.log.RemoveExpired(start)); err != nil {
+		t.Fatal(err)
+	}
+	propose(nil, p.command(kindLogStart, start))
+	marked := func() bool {
+		_, err := disk.Stat(fmt.Sprintf("%s/%020d.start", logDir(cfg.Dir), start))
+		return err == nil
+	}
+	if !marked() {
+		t.Fatal("there is no start marker")
+	}
+	if _, err := p.pinFor(outdated); !errors.Is(err, fs.ErrNotExist) {
+		t.Fatalf("pinning removed segments: %v", err)
+	}
+	for deadline := time.Now().Add(time.Minute); marked(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("no newer manifest has replaced the start marker")
 		}
 	}
 }

@@ -1,7 +1,9 @@
 package seglog
 
 import (
+	"errors"
 	"reflect"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -61,5 +63,35 @@ func TestRemoveExpired(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestStartMarkerOutlivesOlderManifests: the marker is synced before a segment goes, and stays while the
+// newest manifest names a removed segment.
+func TestStartMarkerOutlivesOlderManifests(t *testing.T) {
+	var unsynced atomic.Bool
+	opts := Options{Dir: "d", Writer: tinyWriter(t), SegmentBytes: 10 << 10, FS: vfs.NewFail(vfs.NewMem(), func(op vfs.Op, name string) error {
+		switch {
+		case op == vfs.OpCreate && strings.HasSuffix(name, startSuffix):
+			unsynced.Store(true)
+		case op == vfs.OpSyncDir:
+			unsynced.Store(false)
+		case op == vfs.OpRemove && unsynced.Load():
+			t.Errorf("%s is removed before the marker is durable", name)
+		}
+		return nil
+	})}
+	l := mustOpen(t, opts, State{})
+	for i := range int64(35) {
+		if err := l.Append(encode(t, 0, []rec{{Value: make([]byte, 900)}}), i, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	manifest := l.State()
+	if err := errors.Join(l.SyncTo(manifest), l.RemoveObsolete(manifest), l.RemoveExpired(20), l.RemoveObsolete(manifest), l.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if start := mustOpen(t, opts, manifest).Start(); start != 20 {
+		t.Errorf("the log starts at %d, want 20", start)
 	}
 }

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"bytes"
 	"errors"
 	"sync/atomic"
 	"syscall"
@@ -134,4 +135,18 @@ func TestReleaseReserve(t *testing.T) {
 		_, err := m.Stat(vfs.Join(l.opts.Dir, reserveName))
 		return err == nil
 	})
+}
+
+// TestReserveStaysForVotes: a log whose files are full keeps its reserve, because raft cannot do without votes.
+func TestReserveStaysForVotes(t *testing.T) {
+	_, l := fullDisk(t)
+	g := l.Group(1)
+	for i := uint64(1); g.StoreLog(entry(i, 1, int(l.opts.kept()/4))) == nil; {
+		i++
+	}
+	l.SetTight(true)
+	l.ReleaseReserve()
+	for term := range uint64(4) { // more than the last file takes
+		must(t, g.Set([]byte("vote"), bytes.Repeat([]byte{byte(term)}, int(l.opts.kept()/8))))
+	}
 }
