@@ -77,6 +77,7 @@ func (p *Partition) commit(data []byte, k kind, arg ...int64) error {
 type appender struct {
 	p            *Partition
 	proposedSize atomic.Int64 // the segment size that was last proposed or applied
+	firstBatches firstBatches
 
 	// Queue.mu guards the fields below.
 	queue   []pending
@@ -100,9 +101,7 @@ func (a *appender) enqueue(it pending) (err error) {
 		if b, err = a.check(&it.Write, &s); err != nil {
 			return err
 		}
-		if err = a.admitProducer(b); err != nil {
-			return err
-		}
+		err = a.admitProducer(b)
 	}
 	if raft := g.opened(); raft != nil && raft.Stopped() != nil {
 		return raft.Stopped()
@@ -110,7 +109,7 @@ func (a *appender) enqueue(it pending) (err error) {
 	if it.All {
 		it.copies = g.copiesWanted(s.MinInSync)
 	}
-	if it.copies > 0 {
+	if err == nil && it.copies > 0 {
 		err = g.checkInSync(it.copies)
 	}
 	if err == nil {
@@ -127,6 +126,9 @@ func (a *appender) enqueue(it pending) (err error) {
 		return ErrNotTaken
 	case a.queued > maxQueued || q.queued > maxQueuedInAll:
 		return ErrBusy
+	}
+	if b != nil && b.ProducerID() >= 0 && (b.BaseSequence() == 0 || it.resumed) {
+		it.done = a.firstBatches.track(b.ProducerID(), it.done)
 	}
 	q.pushLocked(a.p, it)
 	if (!it.More || q.queued >= maxEntryBytes) && !q.gathersLocked() {

@@ -102,7 +102,7 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	if size > 0 && size != p.state.segmentBytes {
 		due = append(due, p.command(kindSegmentBytes, size))
 	}
-	before := max(now.Add(-p.producerLife()).UnixMilli(), p.state.producers.Cutoff(maxProducers))
+	before := p.producerCutoff(now)
 	if t := &p.state.transactions; p.state.producers.Idle(before, t.IsOpen) || len(t.Expirable(before, now.UnixMilli())) > 0 {
 		due = append(due, p.command(kindExpire, before))
 	}

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"sync"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/budget"
@@ -13,8 +14,8 @@ const (
 	producerBytes = 256
 	// fewProducers is how many producers a partition may have with budget.Routine.
 	fewProducers = 64
-	// tightProducerExpiry replaces producerExpiry while the budget is tight. It is three times the
-	// longest that common clients retry a batch by default.
+	// tightProducerExpiry is the least time that an idle producer is remembered while the budget is
+	// tight. It is three times librdkafka's default delivery timeout.
 	tightProducerExpiry = 15 * time.Minute
 )
 
@@ -32,41 +33,95 @@ func (p *Partition) countProducersLocked() {
 	p.producersSize, p.producersRestored = size, false
 }
 
+// firstBatches counts, by producer, the unanswered batches that can make it known to the partition.
+type firstBatches struct {
+	mu   sync.Mutex
+	byID map[int64]int
+}
+
+// track counts a batch until the returned replacement for done is called.
+func (f *firstBatches) track(id int64, done func(AppendResult)) func(AppendResult) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.byID == nil {
+		f.byID = make(map[int64]int)
+	}
+	f.byID[id]++
+	return func(r AppendResult) {
+		f.mu.Lock()
+		if f.byID[id]--; f.byID[id] == 0 {
+			delete(f.byID, id)
+		}
+		if len(f.byID) == 0 {
+			f.byID = nil // a map never shrinks
+		}
+		f.mu.Unlock()
+		done(r)
+	}
+}
+
+func (f *firstBatches) has(id int64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.byID[id] > 0
+}
+
 // admitProducer refuses the batch of an unknown producer if the budget has no room for it. It takes
 // applyMu only for a possible first batch while the budget is used up.
+//
+// A client may reuse the sequence numbers of a refused batch for other records, which would pass
+// for duplicates if an earlier attempt were stored. So only a leader that has applied all earlier
+// attempts refuses.
 func (a *appender) admitProducer(b record.Batch) error {
-	p := a.p
-	if b.ProducerID() < 0 || p.cfg.Producers.Fits(producerBytes) {
+	p, id := a.p, b.ProducerID()
+	if id < 0 || p.cfg.Producers.Fits(producerBytes) {
 		return nil
 	}
-	priority := budget.Creation
 	if b.BaseSequence() != 0 {
 		p.group.queue.mu.Lock()
-		_, mayResume := a.refused[b.ProducerID()]
+		_, mayResume := a.refused[id]
 		p.group.queue.mu.Unlock()
 		if !mayResume {
 			return nil
 		}
-		priority = budget.Growth
+	}
+	if a.firstBatches.has(id) {
+		return nil
+	}
+	p.mu.Lock()
+	leading := p.leading
+	p.mu.Unlock()
+	if !leading {
+		return nil
 	}
 	p.applyMu.Lock()
-	known, count := p.state.producers.Knows(b.ProducerID()), p.state.producers.Len()
+	known, count := p.state.producers.Knows(id), p.state.producers.Len()
+	forgotten := b.BaseSequence() != 0 && id <= p.state.producers.Expired()
 	p.applyMu.Unlock()
+	priority := budget.Creation
 	switch {
 	case known:
 		return nil
 	case count < fewProducers:
 		priority = budget.Routine
-	case b.Transactional():
+	case forgotten, b.Transactional():
 		priority = budget.Growth
 	}
 	return p.cfg.Producers.Admit(producerBytes, priority)
 }
 
-// producerLife is how long an idle producer is remembered. applyMu is held.
-func (p *Partition) producerLife() time.Duration {
-	if p.cfg.Producers.Tight() && p.state.producers.Len()+p.state.transactions.Len() >= fewProducers {
-		return tightProducerExpiry
+// producerCutoff returns the time, in Unix ms, before which idle producers are to be forgotten. A
+// forgotten producer's retry is stored twice, so a tight budget takes only the oldest eighth in one
+// round of maintenance. applyMu is held.
+func (p *Partition) producerCutoff(now time.Time) int64 {
+	all := p.state.producers
+	usual := max(now.Add(-producerExpiry).UnixMilli(), all.Cutoff(maxProducers))
+	if !p.cfg.Producers.Tight() || max(all.Len(), p.state.transactions.Len()) < fewProducers {
+		return usual
 	}
-	return producerExpiry
+	early := now.Add(-tightProducerExpiry).UnixMilli()
+	if all.Len() >= fewProducers && all.Idle(early, p.state.transactions.IsOpen) {
+		early = min(early, all.Cutoff(all.Len()*7/8))
+	}
+	return max(usual, early)
 }
