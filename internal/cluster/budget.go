@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"bytes"
 	"strings"
+	"sync/atomic"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -30,14 +32,44 @@ func keySize(rel string, value []byte) int64 {
 	return 0
 }
 
+// controlKeys is the memory of each kind of key with which operators manage nodes and restrain
+// clients. Each kind may take a quarter of a reserve, however full other keys have made the budget.
+type controlKeys struct{ ops, configs, users, denials, quotas atomic.Int64 }
+
+// of returns the counter for a key, or nil if it is of another kind.
+func (c *controlKeys) of(rel string, value []byte) *atomic.Int64 {
+	switch dir, _, _ := strings.Cut(rel, "/"); {
+	case dir == "ops":
+		return &c.ops
+	case dir == "config" && !strings.HasPrefix(rel, groupConfigs):
+		return &c.configs
+	case dir == "users":
+		return &c.users
+	case dir == "acls" && bytes.Contains(value, []byte(`"permission":"deny"`)):
+		return &c.denials
+	case dir == "quotas":
+		return &c.quotas
+	}
+	return nil
+}
+
+// count adds a key with sign +1, or removes it with -1. It returns the change for the budget.
+func (c *controlKeys) count(rel string, value []byte, sign int64) int64 {
+	n := sign * keySize(rel, value)
+	if used := c.of(rel, value); used != nil {
+		used.Add(n)
+	}
+	return n
+}
+
 // replaceItemsLocked replaces all keys.
 func (s *Store) replaceItemsLocked(items map[string]item) {
 	var n int64
 	for rel, it := range items {
-		n += keySize(rel, it.value)
+		n += s.control.count(rel, it.value, +1)
 	}
 	for rel, it := range s.items {
-		n -= keySize(rel, it.value)
+		n += s.control.count(rel, it.value, -1)
 	}
 	s.items = items
 	s.opts.Budget.Load(n)
@@ -45,13 +77,13 @@ func (s *Store) replaceItemsLocked(items map[string]item) {
 
 func (s *Store) putItemsLocked(items map[string]item) {
 	for rel, it := range items {
-		s.opts.Budget.Add(keySize(rel, it.value) - keySize(rel, s.items[rel].value))
+		s.opts.Budget.Add(s.control.count(rel, it.value, +1) + s.control.count(rel, s.items[rel].value, -1))
 		s.items[rel] = it
 	}
 }
 
 func (s *Store) deleteItemLocked(rel string) {
-	s.opts.Budget.Add(-keySize(rel, s.items[rel].value))
+	s.opts.Budget.Add(s.control.count(rel, s.items[rel].value, -1))
 	delete(s.items, rel)
 }
 
@@ -59,9 +91,10 @@ func (s *Store) deleteItemLocked(rel string) {
 // budget has no room for that. old is the key's present value, or nil.
 func (s *Store) admit(key string, old *mvccpb.KeyValue, ops []clientv3.Op) (n int64, err error) {
 	rel := s.keys.relative([]byte(key))
+	var kind *atomic.Int64
 	for _, op := range ops {
 		if op.IsPut() && string(op.KeyBytes()) == key {
-			n = keySize(rel, op.ValueBytes())
+			n, kind = keySize(rel, op.ValueBytes()), s.control.of(rel, op.ValueBytes())
 		}
 	}
 	if old != nil {
@@ -69,9 +102,13 @@ func (s *Store) admit(key string, old *mvccpb.KeyValue, ops []clientv3.Op) (n in
 	}
 	priority := budget.Creation
 	switch {
+	case kind != nil && kind.Load()+n <= s.opts.Budget.Reserve()/4:
+		return n, nil
+	case old != nil && strings.HasPrefix(rel, groupConfigs):
+		priority = budget.Growth // leaves room to shorten a topic's retention
 	case old != nil && n <= smallEdit, rel == "topics/__consumer_offsets", rel == "topics/__transaction_state":
 		priority = budget.Routine
-	case old != nil, strings.HasPrefix(rel, string(kindOp)), strings.HasPrefix(rel, "config/") && !strings.HasPrefix(rel, groupConfigs):
+	case old != nil, kind == &s.control.ops, kind == &s.control.configs:
 		priority = budget.Growth // operators can still manage the nodes
 	}
 	return n, s.opts.Budget.Admit(n, priority)

@@ -91,6 +91,8 @@ type Store struct {
 	saving    sync.Mutex    // serializes Save; taken before mu
 	awaySince time.Time     // when it was logged that etcd is away; zero: it is not. Only the follower looks.
 
+	control controlKeys
+
 	mu                     sync.Mutex
 	items                  map[string]item // all keys, as etcd has them; only the follower changes it
 	memory                 memory          // of the etcd that the view came from
