@@ -49,6 +49,7 @@ type conn struct {
 	awaited      atomic.Int64               // Server.uptime since which the client's bytes are due, or 0
 	strangerFrom atomic.Pointer[netip.Addr] // its address while it counts among the strangers
 	displaced    bool                       // under Server.mu
+	progress     int                        // bytes towards minProgress; belongs to the reader
 
 	login    login
 	commits  commitSeries

@@ -173,6 +173,7 @@ func (r *frameReader) piece(p []byte) (n int, err error) {
 		}
 		k, err := r.br.Read(p[n:])
 		n += k
+		r.conn.gotBytes(k)
 		if errors.Is(err, os.ErrDeadlineExceeded) && !r.conn.draining.Load() {
 			took := time.Since(begun)
 			if took < stall && (took < contended || !r.conn.srv.requests.contended()) {

@@ -8,21 +8,34 @@ import (
 )
 
 // A connection is stalled while the server has waited for more than a tenth of Limits.LoginTimeout
-// for its login, its first request, or the rest of a request. When there is no room for a new
-// connection, it takes the place of the one that has been stalled longest.
+// for the next step of its login, its first request, or minProgress more bytes of a request. When there
+// is no room for a new connection, it takes the place of the one that has been stalled longest.
 
 // connectionBytes is the estimated memory of a connection: its read buffer and two goroutines.
 const connectionBytes = 32 << 10
+
+// minProgress is how many bytes tell a slow link from a stalled request.
+const minProgress = 1 << 10
 
 var errDisplaced = errors.New("the connection had stalled, and a new one needed its place")
 
 // expectBytes notes that the server waits for the client, unless it does already.
 func (c *conn) expectBytes() { c.awaited.CompareAndSwap(0, c.srv.uptime()) }
 
-// gotRequest ends what expectBytes began, unless the client still has to log in.
+// gotBytes restarts the wait after every minProgress bytes of requests.
+func (c *conn) gotBytes(n int) {
+	if c.progress += n; c.progress >= minProgress {
+		c.progress = 0
+		c.awaited.Store(c.srv.uptime())
+	}
+}
+
+// gotRequest ends what expectBytes began, or restarts it if the client still has to log in.
 func (c *conn) gotRequest() {
 	if c.login.stranger == nil {
 		c.awaited.Store(0)
+	} else {
+		c.awaited.Store(c.srv.uptime())
 	}
 }
 

@@ -75,3 +75,25 @@ func TestCompleteRequestsPassStalledOnes(t *testing.T) {
 		return used == 0 && r.srv.bypass.reading.Load() == 0
 	})
 }
+
+func TestSlowRequestKeepsItsPlace(t *testing.T) {
+	r := newRig(t, func(o *Options) { o.Limits.MaxConnections, o.Limits.LoginTimeout = 1, time.Hour })
+	slow := r.announce(1 << 20)
+	r.age()
+	if _, err := slow.Write(make([]byte, minProgress)); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the bytes are read", func() bool { return r.srv.open()[0].awaited.Load() > 0 })
+	r.refused()
+}
+
+func TestSlowLoginKeepsItsPlace(t *testing.T) {
+	r := newRig(t, func(o *Options) {
+		patientWithStrangers(o)
+		o.Limits.MaxConnections = 1
+	})
+	slow := r.dial()
+	r.age()
+	ask[*kmsg.ApiVersionsResponse](slow, kmsg.NewPtrApiVersionsRequest(), 0)
+	r.refused()
+}
