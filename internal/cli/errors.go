@@ -57,6 +57,9 @@ func explainErrors(cmd *cobra.Command) {
 		if code := kafkaCode(err); code != nil && strings.HasSuffix(code.Message, "_AUTHORIZATION_FAILED") {
 			err = fmt.Errorf("%w\nThe ACLs deny this. It needs %s: see raftsman acl create --help", err, cmp.Or(permissions[name], "a further permission"))
 		}
+		if code := kafkaCode(err); code == kerr.GroupMaxSizeReached || code == kerr.InvalidCommitOffsetSize {
+			err = fmt.Errorf("%w\nThe coordinator's memory budget for groups may be used up: see its log and --max-group-memory", err)
+		}
 		switch {
 		case err == nil || exitcode.Chosen(err) || slices.Contains(ownExitCodes, name):
 		case errors.As(err, new(*fs.PathError)) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EISDIR)):

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -127,5 +128,18 @@ func TestGroupsAboveTheBudgetLoad(t *testing.T) {
 	}
 	if r.refuses(commitTo("new", 0)) {
 		t.Error("deleting groups made no room")
+	}
+}
+
+func TestAssignmentNeedsRoom(t *testing.T) {
+	r := newRig(t, ConsumerConfig{})
+	r.reloadWithBudget(16 << 10)
+	r.send(classicJoin("", ""))
+	r.pass(10 * time.Second)
+	g := r.m.groups["g"]
+	req := classicSync(g.leader.id, g.generation, "")
+	req.GroupAssignment[0].MemberAssignment = make([]byte, 32<<10)
+	if !r.refuses(req) {
+		t.Error("an assignment of twice the budget was accepted")
 	}
 }
