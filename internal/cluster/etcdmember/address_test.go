@@ -73,7 +73,7 @@ func TestOnlyMemberAtAnotherAddress(t *testing.T) {
 	o := first(t)
 	o.close(t)
 	o.open(t)
-	o.Listen("127.0.0.2")
+	o.Listen("127.0.0.2", "")
 	if err := o.Restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -134,5 +134,30 @@ func TestAnotherEtcd(t *testing.T) {
 	})
 	if _, all := other.members(t); all != 1 {
 		t.Errorf("the other etcd has %d members", all)
+	}
+}
+
+// TestMemberMovesToAName restarts a member that etcd knows by its address.
+func TestMemberMovesToAName(t *testing.T) {
+	t.Parallel()
+	o := first(t)
+	o.close(t)
+	o.open(t)
+	o.Listen("127.0.0.1", "localhost")
+	if err := o.Restart(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	o.run(t)
+	cli, err := o.client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cli.Close()
+	testetcd.Eventually(t, "the name in both URLs", func() bool {
+		list, err := cli.MemberList(t.Context())
+		return err == nil && strings.Contains(list.Members[0].PeerURLs[0], "//localhost:") && strings.Contains(list.Members[0].ClientURLs[0], "//localhost:")
+	})
+	if r, _ := o.Record(); r.HostName != "localhost" || r.Host != "127.0.0.1" {
+		t.Errorf("the record is %+v", r)
 	}
 }

@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/url"
 	"os"
 	"reflect"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,10 +56,11 @@ type Config struct {
 
 // Membership of a node in a cluster: its record, and its etcd member if it has one.
 type Membership struct {
-	cfg  Config
-	log  *slog.Logger
-	dir  *Dir
-	host string
+	cfg      Config
+	log      *slog.Logger
+	dir      *Dir
+	host     string
+	hostName string // see Record.HostName
 
 	tls        *TLS        // nil: none; set before Run
 	peerTLS    atomic.Bool // see Record.PeerTLS
@@ -90,7 +89,7 @@ func Open(cfg Config) (*Membership, error) {
 		if record.Cluster != cfg.Cluster {
 			return nil, errors.Join(fmt.Errorf("data directory %s belongs to the cluster named %q, and --cluster says %q", cfg.DataDir, record.Cluster, cfg.Cluster), dir.Close())
 		}
-		m.record, m.known, m.host = *record, true, record.Host
+		m.record, m.known, m.host, m.hostName = *record, true, record.Host, record.HostName
 	}
 	return m, nil
 }
@@ -103,10 +102,6 @@ func (m *Membership) Record() (r Record, known bool) {
 	r.Endpoints = slices.Clone(r.Endpoints)
 	return r, m.known
 }
-
-// Listen sets the address on which an etcd member of this node listens. It is called
-// before anything is started; without it the last one stays.
-func (m *Membership) Listen(host string) { m.host = host }
 
 // Joined notes the cluster that was found.
 func (m *Membership) Joined(clusterID string, ownEtcd bool, endpoints []string) error {
@@ -122,7 +117,7 @@ func (m *Membership) update(change func(r *Record)) error {
 	r := m.record
 	r.Endpoints = slices.Clone(r.Endpoints)
 	change(&r)
-	r.PeerTLS = m.peerTLS.Load()
+	r.PeerTLS, r.HostName = m.peerTLS.Load(), m.hostName
 	if m.known && reflect.DeepEqual(r, m.record) {
 		return nil
 	}
@@ -131,17 +126,6 @@ func (m *Membership) update(change func(r *Record)) error {
 	}
 	m.record, m.known = r, true
 	return nil
-}
-
-func (m *Membership) clientURL() url.URL { return m.url(m.cfg.ClientPort, m.tls.strict()) }
-func (m *Membership) peerURL() url.URL   { return m.url(m.cfg.PeerPort, m.peerTLS.Load()) }
-
-func (m *Membership) url(port int, secured bool) url.URL {
-	u := url.URL{Scheme: "http", Host: net.JoinHostPort(m.host, strconv.Itoa(port))}
-	if secured {
-		u.Scheme = "https"
-	}
-	return u
 }
 
 // Identified notes the id that the cluster was found to have.
@@ -231,7 +215,7 @@ func (m *Membership) Restart(ctx context.Context) error {
 	others := m.askOthers(ctx, r)
 	former := slices.DeleteFunc(r.Endpoints, func(e string) bool {
 		u, err := url.Parse(e)
-		return err != nil || u.Hostname() != r.Host
+		return err != nil || u.Hostname() != r.Host && u.Hostname() != r.HostName
 	})
 	for _, t := range others { // a copy may have taken the member elsewhere
 		former = append(former, t.clientURLs...)
@@ -290,8 +274,8 @@ func (m *Membership) start(state, initial string) error {
 	r, _ := m.Record()
 	cfg := embed.NewConfig()
 	cfg.Name, cfg.Dir = r.Member, m.dir.etcd()
-	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{client}, []url.URL{client}
-	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = []url.URL{peer}, []url.URL{peer}
+	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{m.bound(client)}, []url.URL{client}
+	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = []url.URL{m.bound(peer)}, []url.URL{peer}
 	cfg.InitialCluster, cfg.ClusterState, cfg.InitialClusterToken = initial, state, r.Token
 	cfg.AutoCompactionMode, cfg.AutoCompactionRetention = embed.CompactorModePeriodic, "1h"
 	// By default etcd keeps its last 5,000 changes in memory, and five log files of 64 MB. A node's
@@ -318,21 +302,6 @@ func (m *Membership) start(state, initial string) error {
 	return nil
 }
 
-// portsFree says which port of etcd's is taken.
-func (m *Membership) portsFree() error {
-	client, peer := m.clientURL(), m.peerURL()
-	for _, p := range []struct{ host, flag string }{{client.Host, "--etcd-client-port"}, {peer.Host, "--etcd-peer-port"}} {
-		ln, err := net.Listen("tcp", p.host)
-		if err != nil {
-			return fmt.Errorf("can't listen on %s for etcd (%s): %w", p.host, p.flag, err)
-		}
-		if err := ln.Close(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func newName() string { return "raftsman-" + uuid.NewString()[:8] }
 
 // stop ends the member, if it runs, and waits for its end.
@@ -350,6 +319,11 @@ func (m *Membership) stop() {
 		}
 	})
 	defer cut.Stop()
+	select {
+	case <-e.Server.ReadyNotify():
+	default:
+		e.Server.HardStop() // Close would wait until the member has had a quorum
+	}
 	e.Close()
 }
 

@@ -62,7 +62,7 @@ func (o *one) open(t *testing.T) {
 	if o.Membership, err = Open(o.cfg); err != nil {
 		t.Fatal(err)
 	}
-	o.Listen("127.0.0.1")
+	o.Listen("127.0.0.1", "")
 }
 
 // run keeps it up until close, or stop.
@@ -528,4 +528,29 @@ func TestRemovedMemberSaysSo(t *testing.T) {
 			gone.stop = nil
 		})
 	}
+}
+
+func TestStopWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	a, b := first(t), newOne(t, t.TempDir())
+	b.join(t, a)
+	testetcd.Eventually(t, "two voters", func() bool {
+		ready, _, voters := a.State()
+		return ready && len(voters) == 2
+	})
+	b.close(t)
+	a.close(t)
+	a.open(t)
+	if err := a.Restart(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if ready, _, _ := a.State(); ready {
+		t.Error("the member is ready without a quorum")
+	}
+	var stopped atomic.Bool
+	go func() {
+		a.Membership.stop()
+		stopped.Store(true)
+	}()
+	testetcd.Eventually(t, "the member to stop", stopped.Load)
 }

@@ -36,6 +36,8 @@ type Record struct {
 	Member string `json:"member,omitempty"`
 	Token  string `json:"token,omitempty"`
 	Host   string `json:"host,omitempty"`
+	// HostName is the name in the member's URLs. Without one they have Host.
+	HostName string `json:"host_name,omitempty"`
 	// Former is the name of a member whose data this directory has lost, until there is
 	// another one.
 	Former string `json:"former,omitempty"`

@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net/url"
 	"os"
 	"slices"
 	"time"
@@ -146,9 +145,3 @@ func (m *Membership) reopen() error {
 
 // errNotRestarted ends Run: upkeep would take the member for lost, and replace it.
 var errNotRestarted = errors.New("this node's etcd member did not restart")
-
-// isHere reports whether a client URL is this member's, with or without TLS.
-func (m *Membership) isHere(endpoint string) bool {
-	u, err := url.Parse(endpoint)
-	return err == nil && u.Host == m.clientURL().Host
-}

@@ -419,7 +419,7 @@ func (m *Membership) runsAt(ctx context.Context, patience time.Duration, name st
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for _, e := range endpoints {
-		if m.isHere(e) {
+		if m.isHere(e) && (m.hostName == "" || !listens(ctx, e)) { // on a clone, the name leads to the original
 			continue
 		}
 		cli, err := m.clientOf([]string{e})

@@ -16,46 +16,6 @@ import (
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
-// host is the address of this machine that the others see.
-func (s *Session) host(ctx context.Context) (string, error) {
-	record, known := s.member.Record()
-	chosen := s.opts.Host
-	if s.opts.Via != "" {
-		if chosen != "" && (!known || record.Host == chosen) && (!local(chosen) || local(hostOf(s.opts.Via))) {
-			return chosen, nil
-		}
-		conn, err := net.Dial("udp", s.opts.Via) // asks the routing table, and sends nothing
-		if err != nil {
-			return "", fmt.Errorf("--join %s: %w", s.opts.Via, err)
-		}
-		defer conn.Close()
-		return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap().String(), nil
-	}
-	if known && !s.opts.Discover && (chosen == "" || isOwn(record.Host)) {
-		return record.Host, nil
-	}
-	if !s.opts.Discover && chosen != "" {
-		return chosen, nil
-	}
-	place, err := discovery.AwaitPlace(ctx, s.discovery())
-	if err != nil {
-		if !s.opts.Discover {
-			return "", fmt.Errorf("choose this node's address with --peer-addr: %w", err)
-		}
-		return "", fmt.Errorf("--discover: %w", err)
-	}
-	return place.Addr.Addr().String(), nil
-}
-
-// isOwn reports whether this machine has an address.
-func isOwn(host string) bool {
-	conn, err := net.ListenPacket("udp", net.JoinHostPort(host, "0"))
-	if err == nil {
-		conn.Close()
-	}
-	return err == nil
-}
-
 func (s *Session) discovery() discovery.Options {
 	return discovery.Options{
 		Cluster: s.opts.Cluster, Group: s.opts.Group, Interface: s.opts.Interface, Addr: s.addr, Secret: s.opts.Secret,

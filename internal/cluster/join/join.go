@@ -35,6 +35,8 @@ type Options struct {
 	Unsecure func() error
 	// Host is the address that the operator has given the node, or empty. Discover ignores it.
 	Host string
+	// Name is the host that the node advertises to its peers, or empty.
+	Name string
 
 	Discover, Bootstrap, Discoverable bool
 	Via, Group, Interface             string
@@ -111,7 +113,7 @@ func (s *Session) enter(ctx context.Context) error {
 		s.listenOn = record.Host
 	}
 	s.addr, _ = netip.ParseAddr(s.listenOn)
-	s.member.Listen(s.listenOn)
+	s.member.Listen(s.listenOn, s.memberName(ctx, record))
 	switch {
 	case known:
 		if err := s.secure(ctx, o.Via); err != nil {

@@ -1,0 +1,99 @@
+package join
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster/discovery"
+	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
+)
+
+const lookupTimeout = 3 * time.Second
+
+// host is the address of this machine that the others see.
+func (s *Session) host(ctx context.Context) (string, error) {
+	record, known := s.member.Record()
+	chosen := s.opts.Host
+	if s.opts.Via != "" {
+		if chosen != "" && (!known || record.Host == chosen) && (!local(chosen) || local(hostOf(s.opts.Via))) {
+			return chosen, nil
+		}
+		conn, err := net.Dial("udp", s.opts.Via) // asks the routing table, and sends nothing
+		if err != nil {
+			return "", fmt.Errorf("--join %s: %w", s.opts.Via, err)
+		}
+		defer conn.Close()
+		return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap().String(), nil
+	}
+	if known && !s.opts.Discover && isOwn(record.Host) {
+		return record.Host, nil
+	}
+	if known && !s.opts.Discover && chosen == "" {
+		return s.newAddress(ctx, record)
+	}
+	if !s.opts.Discover && chosen != "" {
+		return chosen, nil
+	}
+	place, err := discovery.AwaitPlace(ctx, s.discovery())
+	if err != nil {
+		if !s.opts.Discover {
+			return "", fmt.Errorf("choose this node's address with --peer-addr: %w", err)
+		}
+		return "", fmt.Errorf("--discover: %w", err)
+	}
+	return place.Addr.Addr().String(), nil
+}
+
+// newAddress replaces a recorded address that the machine has lost. Its interface may only be late,
+// so a node stays in its subnet unless its name says otherwise: another network may be public.
+func (s *Session) newAddress(ctx context.Context, record etcdmember.Record) (string, error) {
+	for _, addr := range s.lookUpName(ctx) {
+		if !local(addr) && isOwn(addr) {
+			return addr, nil
+		}
+	}
+	place, err := discovery.AwaitPlace(ctx, s.discovery())
+	if err != nil {
+		return "", err
+	}
+	if !place.Addr.Contains(s.addr) {
+		return "", fmt.Errorf("this machine has left the subnet of %s: choose its new address with --peer-addr", record.Host)
+	}
+	return place.Addr.Addr().String(), nil
+}
+
+// memberName returns the host name for the etcd member's URLs, or "". A name is adopted only if it
+// leads to this machine, since a proxy may not forward etcd's ports. It then stays, also while DNS
+// still has an old address.
+func (s *Session) memberName(ctx context.Context, record etcdmember.Record) string {
+	if record.HostName == s.opts.Name || slices.Contains(s.lookUpName(ctx), s.listenOn) {
+		return s.opts.Name
+	}
+	return ""
+}
+
+func (s *Session) lookUpName(ctx context.Context) []string {
+	if _, err := netip.ParseAddr(s.opts.Name); err == nil || s.opts.Name == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	addrs, err := net.DefaultResolver.LookupHost(ctx, s.opts.Name)
+	if err != nil {
+		s.opts.Logger.Warn("cannot resolve the name in --peer-advertise", "err", err)
+	}
+	return addrs
+}
+
+// isOwn reports whether this machine has an address.
+func isOwn(host string) bool {
+	conn, err := net.ListenPacket("udp", net.JoinHostPort(host, "0"))
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
