@@ -55,7 +55,6 @@ func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Cont
 	given := !j.EtcdAsFallback && (len(cfg.Etcd.Endpoints) > 0 || cfg.Etcd.DiscoverySRV != "")
 	unplaced := cfg.emptyAddresses()
 	host := cfg.chosenHost()
-	name, _, _ := net.SplitHostPort(cfg.PeerAdvertise) // empty if it is not set, or "auto"
 	cfg.Security.Enabled = cfg.Security.Enabled || j.Token != ""
 	if cfg.setDefaults(); j.Discover && j.Via != "" && j.Token == "" || j.Bootstrap && !j.Discover && !cfg.Security.Enabled {
 		return errors.New("use either Join.Via or Join.Discover, and Join.Bootstrap only with the latter or with security")
@@ -82,7 +81,7 @@ func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Cont
 		return cfg.etcdTLS(), err
 	}
 	s, err := join.Open(ctx, join.Options{
-		Secure: secure, Unsecure: enroll.DirOf(cfg.DataDir).Discard, Host: host, Name: name,
+		Secure: secure, Unsecure: enroll.DirOf(cfg.DataDir).Discard, Host: host, Name: cfg.peerName(),
 		DataDir: cfg.DataDir, Cluster: cfg.Cluster, Prefix: cfg.Etcd.Prefix, ClusterID: id.ClusterID, EtcdGiven: given,
 		Secret: cfg.Secret, Logger: cfg.Logger, Registerer: cfg.Registerer,
 		Discover: j.Discover, Bootstrap: j.Bootstrap, Discoverable: j.Discoverable, Via: j.Via,
@@ -136,6 +135,15 @@ func (c *Config) chosenHost() string {
 		}
 	}
 	return ""
+}
+
+// peerName is the host name in PeerAdvertise, or "" if that has none.
+func (c *Config) peerName() string {
+	host, _, _ := net.SplitHostPort(c.PeerAdvertise)
+	if _, err := netip.ParseAddr(host); err == nil {
+		return ""
+	}
+	return host
 }
 
 // adopt takes over what a session has found.

@@ -157,7 +157,7 @@ func TestMemberMovesToAName(t *testing.T) {
 		list, err := cli.MemberList(t.Context())
 		return err == nil && strings.Contains(list.Members[0].PeerURLs[0], "//localhost:") && strings.Contains(list.Members[0].ClientURLs[0], "//localhost:")
 	})
-	if r, _ := o.Record(); r.HostName != "localhost" || r.Host != "127.0.0.1" {
+	if r, _ := o.Record(); r.HostName != "localhost" || !strings.Contains(r.Endpoints[0], "//127.0.0.1:") {
 		t.Errorf("the record is %+v", r)
 	}
 }

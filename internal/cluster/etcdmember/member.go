@@ -245,7 +245,7 @@ func (m *Membership) Restart(ctx context.Context) error {
 		r.Host = m.host
 		// The only member is reached nowhere else, and nobody else can say where it is now.
 		if all := m.etcd.Server.Cluster().Members(); len(all) == 1 && all[0].ID == m.etcd.Server.MemberID() {
-			client := m.clientURL()
+			client := m.bound(m.clientURL())
 			r.Endpoints = []string{client.String()}
 		}
 	})

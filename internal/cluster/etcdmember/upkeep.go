@@ -331,7 +331,14 @@ func (m *Membership) follow(ctx context.Context, cli *clientv3.Client, members [
 	}
 	endpoints = m.ownEndpoints(ctx, cli, endpoints)
 	slices.Sort(endpoints)
-	if now := slices.Sorted(slices.Values(cli.Endpoints())); !slices.Equal(now, endpoints) {
+	// The node reaches its own member without DNS, and a clone of its disk knows where to find it.
+	// The order stays the same on all nodes: see followCAs.
+	if own := m.bound(m.clientURL()); m.hostName != "" {
+		if i := slices.IndexFunc(endpoints, m.isHere); i >= 0 {
+			endpoints[i] = own.String()
+		}
+	}
+	if now := slices.Sorted(slices.Values(cli.Endpoints())); !slices.Equal(now, slices.Sorted(slices.Values(endpoints))) {
 		cli.SetEndpoints(endpoints...)
 	}
 	return m.update(func(r *Record) { r.Endpoints = endpoints })
@@ -416,9 +423,9 @@ func (m *Membership) extend(ctx context.Context, cli *clientv3.Client) error {
 // runsAt returns at which of the endpoints the member of that name answers, in another
 // process than this; "" for none.
 func (m *Membership) runsAt(ctx context.Context, patience time.Duration, name string, endpoints []string) string {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
 	for _, e := range endpoints {
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
 		if m.isHere(e) && (m.hostName == "" || !listens(ctx, e)) { // on a clone, the name leads to the original
 			continue
 		}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/netip"
+	"net/url"
 	"slices"
 	"time"
+
+	"golang.org/x/net/http/httpproxy"
 
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
 	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
@@ -18,16 +20,23 @@ const lookupTimeout = 3 * time.Second
 func (s *Session) host(ctx context.Context) (string, error) {
 	record, known := s.member.Record()
 	chosen := s.opts.Host
+	if record.HostName != "" && record.HostName == s.opts.Name && !slices.Contains(s.resolved, record.Host) {
+		if addr := s.namedAddress(); addr != "" {
+			return addr, nil
+		}
+	}
 	if s.opts.Via != "" {
 		if chosen != "" && (!known || record.Host == chosen) && (!local(chosen) || local(hostOf(s.opts.Via))) {
 			return chosen, nil
 		}
 		conn, err := net.Dial("udp", s.opts.Via) // asks the routing table, and sends nothing
-		if err != nil {
+		if err == nil {
+			defer conn.Close()
+			return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap().String(), nil
+		}
+		if !known || isOwn(record.Host) {
 			return "", fmt.Errorf("--join %s: %w", s.opts.Via, err)
 		}
-		defer conn.Close()
-		return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap().String(), nil
 	}
 	if known && !s.opts.Discover && isOwn(record.Host) {
 		return record.Host, nil
@@ -51,10 +60,8 @@ func (s *Session) host(ctx context.Context) (string, error) {
 // newAddress replaces a recorded address that the machine has lost. Its interface may only be late,
 // so a node stays in its subnet unless its name says otherwise: another network may be public.
 func (s *Session) newAddress(ctx context.Context, record etcdmember.Record) (string, error) {
-	for _, addr := range s.lookUpName(ctx) {
-		if !local(addr) && isOwn(addr) {
-			return addr, nil
-		}
+	if addr := s.namedAddress(); addr != "" {
+		return addr, nil
 	}
 	place, err := discovery.AwaitPlace(ctx, s.discovery())
 	if err != nil {
@@ -66,18 +73,45 @@ func (s *Session) newAddress(ctx context.Context, record etcdmember.Record) (str
 	return place.Addr.Addr().String(), nil
 }
 
-// memberName returns the host name for the etcd member's URLs, or "". A name is adopted only if it
-// leads to this machine, since a proxy may not forward etcd's ports. It then stays, also while DNS
-// still has an old address.
-func (s *Session) memberName(ctx context.Context, record etcdmember.Record) string {
-	if record.HostName == s.opts.Name || slices.Contains(s.lookUpName(ctx), s.listenOn) {
-		return s.opts.Name
+// namedAddress returns an address of this machine that its name leads to, or "".
+func (s *Session) namedAddress() string {
+	for _, addr := range s.resolved {
+		if !local(addr) && isOwn(addr) {
+			return addr
+		}
 	}
 	return ""
 }
 
+// memberName returns the host name for the etcd member's URLs, or "". A name is adopted only if it
+// leads straight to this machine, since a proxy may not forward etcd's ports. It then stays, also
+// while DNS still has an old address.
+func (s *Session) memberName(record etcdmember.Record) string {
+	name, remedy := s.opts.Name, ""
+	switch {
+	case name == "" || name == record.HostName:
+		return name
+	case !slices.Contains(s.resolved, s.listenOn):
+		remedy = "make the name resolve to that address, also in /etc/hosts, and restart the node"
+	case proxied(name):
+		remedy = "add the nodes' names to NO_PROXY on every node, and restart them"
+	default:
+		return name
+	}
+	s.opts.Logger.Warn("an embedded etcd will know this node by its address, not by its name", "name", name, "address", s.listenOn, "resolved", s.resolved, "do", remedy)
+	return ""
+}
+
+// proxied reports whether etcd would reach a host through a proxy from the environment.
+func proxied(host string) bool {
+	return slices.ContainsFunc([]string{"http", "https"}, func(scheme string) bool {
+		proxy, err := httpproxy.FromEnvironment().ProxyFunc()(&url.URL{Scheme: scheme, Host: host})
+		return proxy != nil || err != nil
+	})
+}
+
 func (s *Session) lookUpName(ctx context.Context) []string {
-	if _, err := netip.ParseAddr(s.opts.Name); err == nil || s.opts.Name == "" {
+	if s.opts.Name == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)

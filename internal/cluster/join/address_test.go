@@ -8,15 +8,17 @@ import (
 )
 
 func TestMemberName(t *testing.T) {
+	t.Setenv("HTTPS_PROXY", "http://127.0.0.1:1")
+	t.Setenv("NO_PROXY", "vm1,192.0.2.0/24")
 	for _, c := range []struct{ advertised, address, recorded, want string }{
-		{"localhost", "127.0.0.1", "", "localhost"},
-		{"localhost", "192.0.2.1", "", ""}, // it leads elsewhere
-		{"localhost", "192.0.2.1", "localhost", "localhost"},
-		{"127.0.0.1", "127.0.0.1", "", ""},
-		{"", "127.0.0.1", "localhost", ""},
+		{"vm1", "192.0.2.1", "", "vm1"},
+		{"vm1", "192.0.2.2", "", ""}, // it leads elsewhere
+		{"vm1", "192.0.2.2", "vm1", "vm1"},
+		{"proxied", "192.0.2.1", "", ""},
+		{"", "192.0.2.1", "vm1", ""},
 	} {
-		s := Session{opts: Options{Name: c.advertised, Logger: slog.New(slog.DiscardHandler)}, listenOn: c.address}
-		if got := s.memberName(t.Context(), etcdmember.Record{HostName: c.recorded}); got != c.want {
+		s := Session{opts: Options{Name: c.advertised, Logger: slog.New(slog.DiscardHandler)}, listenOn: c.address, resolved: []string{"192.0.2.1"}}
+		if got := s.memberName(etcdmember.Record{HostName: c.recorded}); got != c.want {
 			t.Errorf("%+v: got %q", c, got)
 		}
 	}

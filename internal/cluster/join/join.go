@@ -35,7 +35,7 @@ type Options struct {
 	Unsecure func() error
 	// Host is the address that the operator has given the node, or empty. Discover ignores it.
 	Host string
-	// Name is the host that the node advertises to its peers, or empty.
+	// Name is the host name that the node advertises to its peers, or empty.
 	Name string
 
 	Discover, Bootstrap, Discoverable bool
@@ -63,6 +63,7 @@ type Session struct {
 	member   *etcdmember.Membership // nil for a node that was told where etcd is
 	addr     netip.Addr             // that others see, or saw at the last start
 	listenOn string
+	resolved []string        // the addresses of Options.Name
 	tls      *etcdmember.TLS // nil: none
 	lastEtcd uint64          // cluster id of the etcd that the node knew last; 0: none
 	outcome  discovery.Outcome
@@ -105,6 +106,7 @@ func (s *Session) enter(ctx context.Context) error {
 	}
 	record, known := s.member.Record()
 	s.addr, _ = netip.ParseAddr(record.Host)
+	s.resolved = s.lookUpName(ctx)
 	if s.listenOn, err = s.host(ctx); err != nil {
 		if !known || record.Host == "" || ctx.Err() != nil {
 			return err
@@ -113,7 +115,7 @@ func (s *Session) enter(ctx context.Context) error {
 		s.listenOn = record.Host
 	}
 	s.addr, _ = netip.ParseAddr(s.listenOn)
-	s.member.Listen(s.listenOn, s.memberName(ctx, record))
+	s.member.Listen(s.listenOn, s.memberName(record))
 	switch {
 	case known:
 		if err := s.secure(ctx, o.Via); err != nil {
