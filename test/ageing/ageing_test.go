@@ -90,7 +90,7 @@ func (c *cluster) ageUntil(rounds int) {
 			c.restart(c.nodes[2], syscall.SIGKILL)
 		}
 		c.expireRecords()
-		c.awaitPreferredLeaders()
+		c.awaitPreferredLeaders(c.rounds < rounds)
 		c.await("etcd to compact", c.compactEtcd)
 	}
 }
@@ -114,7 +114,8 @@ func (c *cluster) churn(until int) {
 }
 
 // awaitPreferredLeaders makes measurements comparable, because a leader uses more than a follower.
-func (c *cluster) awaitPreferredLeaders() {
+// Leaderships return ever later to a node that restarts often. elect overrides that, but leaves operations in etcd.
+func (c *cluster) awaitPreferredLeaders(elect bool) {
 	adm := c.connectAdmin()
 	defer adm.Close()
 	c.await("the preferred leaders", func(ctx context.Context) error {
@@ -122,6 +123,10 @@ func (c *cluster) awaitPreferredLeaders() {
 		topics.EachPartition(func(p kadm.PartitionDetail) {
 			err = errors.Join(err, expect(len(p.ISR) == 3 && p.Leader == p.Replicas[0], "a partition is %+v", p))
 		})
+		if err != nil && elect {
+			_, failed := adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, topics.TopicsSet())
+			return errors.Join(err, failed)
+		}
 		return err
 	})
 }
