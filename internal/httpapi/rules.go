@@ -77,6 +77,10 @@ var rules = map[string]rule{
 	"GET /debug/pprof/symbol":        super,
 	"GET /debug/pprof/trace":         super,
 
+	"GET /seed":                      anybody, // with a secret's proof, or a node's certificate
+	"POST /seed/join-token":          anybody, // with the join secret's proof
+	"POST /seed/gateway-certificate": anybody, // with the gateway secret's proof
+
 	"GET /security/ca":            anybody,
 	"POST /security/enroll":       anybody, // with a join token, or a node's certificate
 	"POST /security/join-tokens":  certifies,

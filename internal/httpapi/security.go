@@ -35,6 +35,7 @@ var errNotSecured = refusal(http.StatusConflict, "this node is not secured", "st
 
 // security adds the routes of Options.Enrollment, which a node without security answers too.
 func security(mux routes, opts Options) {
+	seedRoutes(mux, opts)
 	s := opts.Enrollment
 	read := func(path string, f func(*http.Request) (any, error)) {
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, r *http.Request) { answer(w, r, opts, http.StatusOK, f) })

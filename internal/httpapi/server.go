@@ -44,6 +44,8 @@ type Options struct {
 	PublicMetrics bool
 	// Enrollment is the CA of a secured node.
 	Enrollment *enroll.Service
+	// Seed is for the routes below /seed.
+	Seed Seed
 	// MaxConnections are served at a time; others wait to be accepted. Default: no limit.
 	MaxConnections int
 	// Ready says why the node does not serve, or nil. It must not block.

@@ -308,9 +308,10 @@ type Config struct {
 	Clock func() time.Time
 
 	// What Serve passes on.
-	credentials   *enroll.Credentials
-	etcdIsCurrent func() bool
-	etcdState     func() (ready, eligible bool, voters []string)
+	credentials     *enroll.Credentials
+	expectedCluster string // the id of the cluster that the node has found
+	etcdIsCurrent   func() bool
+	etcdState       func() (ready, eligible bool, voters []string)
 }
 
 // Etcd says how to reach etcd.

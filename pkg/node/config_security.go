@@ -29,6 +29,14 @@ type Security struct {
 	OnBootstrap func(joinToken string, expires time.Time)
 	// ClientDir gets the administrator's client settings (--client-dir). Default: client in DataDir.
 	ClientDir string
+	// AdminPassword is used if this node creates the administrator (--admin-password-file).
+	// Default: a random one.
+	AdminPassword string
+	// JoinSecretFile has the secrets, one on each line, with which nodes get their certificates
+	// through Join.Seeds (--join-secret-file). It implies Enabled, and is read at each use.
+	JoinSecretFile string
+	// GatewaySecretFile is the same for gateways (--gateway-secret-file), and needs Enabled.
+	GatewaySecretFile string
 
 	// Cert, Key and CA are PEM files that replace the built-in CA (--tls-cert, --tls-key,
 	// --tls-ca). They are reloaded when they change.
@@ -96,7 +104,7 @@ const (
 
 func (c *Config) setSecurityDefaults() {
 	s, dir := &c.Security, enroll.DirOf(c.DataDir)
-	s.Enabled = s.Enabled || s.Cert != "" || c.DataDir != "" && dir.RequiresSecurity()
+	s.Enabled = s.Enabled || s.Cert != "" || s.JoinSecretFile != "" || c.DataDir != "" && dir.RequiresSecurity()
 	or(&s.Principal, PrincipalDN)
 	or(&s.ClientDir, filepath.Join(c.DataDir, "client"))
 	or(&s.DenyFile, dir.Path("deny"))
@@ -109,6 +117,9 @@ func (c *Config) setSecurityDefaults() {
 func (s *Security) validate(p *problems) {
 	if (s.Cert == "") != (s.Key == "") || (s.Cert == "") != (s.CA == "") {
 		p.add("--tls-cert", s.Cert, "give --tls-cert, --tls-key and --tls-ca together")
+	}
+	if s.Cert != "" && s.JoinSecretFile+s.GatewaySecretFile != "" {
+		p.add("--tls-cert", s.Cert, "omit --join-secret-file and --gateway-secret-file, which are for the built-in CA")
 	}
 	if (s.PublicCert == "") != (s.PublicKey == "") {
 		p.add("--tls-public-cert", s.PublicCert, "give --tls-public-cert and --tls-public-key together")
@@ -141,10 +152,14 @@ func (s *Security) validate(p *problems) {
 	// A node that ignored these would look secured, and not be.
 	for _, set := range []struct{ flag, value string }{
 		{"--tls-client-ca", s.ClientCA}, {"--tls-public-cert", s.PublicCert}, {"--oauth-jwks-url", s.OAuth.JWKSURL},
+		{"--gateway-secret-file", s.GatewaySecretFile},
 	} {
 		if set.value != "" {
 			p.add(set.flag, withoutPassword(set.value), "it needs --secure")
 		}
+	}
+	if s.AdminPassword != "" {
+		p.add("--admin-password-file", "", "it needs --secure or --join-secret-file")
 	}
 	if s.ACLAllowUnnamed {
 		p.add("--acl-allow-unnamed", true, "it needs --secure")

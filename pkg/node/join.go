@@ -22,6 +22,10 @@ import (
 // Join says how a node finds its cluster without being told where etcd is. A node that has
 // joined once needs none of it at later starts.
 type Join struct {
+	// Seeds are the HTTP addresses of the first three nodes, separated by commas, in the same order
+	// on every node (--seeds). An empty node waits until it can join their cluster. The first seed
+	// creates one only if every seed is empty. Seeds replaces Via, Token, Discover and Bootstrap.
+	Seeds string
 	// Via is the HTTP address of any node of the cluster (--join).
 	Via string
 	// Token gets the node its certificate from the node at Via, or the one that Discover finds
@@ -71,23 +75,15 @@ func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Cont
 	if err := datadir.MakeRoomForEtcd(vfs.OS, cfg.DataDir); err != nil {
 		return err
 	}
-	secure := func(ctx context.Context, host, via string) (_ *etcdmember.TLS, err error) {
-		if cfg.Security.Enabled {
-			opts := cfg.enrollment(id.NodeID, host)
-			opts.Token, opts.Via = j.Token, via
-			opts.Bootstrap = opts.Bootstrap && (via == "" || !opts.BuiltIn())
-			cfg.credentials, err = enroll.Open(ctx, opts)
-		}
-		return cfg.etcdTLS(), err
+	e := entry{
+		Join: j, cfg: &cfg, nodeID: id.NodeID, clusterID: id.ClusterID, at: join.Location{Host: host, Name: cfg.peerName()},
+		unplaced: unplaced, etcdGiven: given, secures: cfg.Security.Bootstrap,
 	}
-	s, err := join.Open(ctx, join.Options{
-		Secure: secure, Unsecure: enroll.DirOf(cfg.DataDir).Discard, Host: host, Name: cfg.peerName(),
-		DataDir: cfg.DataDir, Cluster: cfg.Cluster, Prefix: cfg.Etcd.Prefix, ClusterID: id.ClusterID, EtcdGiven: given,
-		Secret: cfg.Secret, Logger: cfg.Logger, Registerer: cfg.Registerer,
-		Discover: j.Discover, Bootstrap: j.Bootstrap, Discoverable: j.Discoverable, Via: j.Via,
-		Group: cmp.Or(j.Group, discovery.DefaultGroup), Interface: j.Interface, Timeout: cmp.Or(j.Timeout, 5*time.Second), TestDelay: j.TestDelay,
-		EtcdClientPort: cmp.Or(j.EtcdClientPort, 2379), EtcdPeerPort: cmp.Or(j.EtcdPeerPort, 2380),
-	})
+	open := e.open
+	if j.Seeds != "" {
+		open = e.openFromSeeds
+	}
+	s, err := open(ctx)
 	switch {
 	case errors.Is(err, join.ErrOwnEtcd):
 		var p problems
@@ -99,16 +95,65 @@ func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Cont
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
-	if cfg.adopt(s, unplaced); cfg.credentials == nil { // the node was told where etcd is
-		if _, err := secure(ctx, "", j.Via); err != nil {
-			return err
-		}
-	}
 	n, err := New(cfg)
 	if err != nil {
 		return err
 	}
 	return runBeside(ctx, n, s, run)
+}
+
+// entry is how a node enters its cluster at one start.
+type entry struct {
+	Join
+	cfg       *Config
+	nodeID    int32  // of the data directory, or 0
+	clusterID string // of the data directory, or empty
+	at        join.Location
+	unplaced  []*string // see emptyAddresses
+	etcdGiven bool
+	secures   bool // see Security.Bootstrap
+}
+
+// open gets the node its certificate and its etcd, and completes its configuration.
+func (e *entry) open(ctx context.Context) (*join.Session, error) {
+	c := e.cfg
+	s, err := join.Open(ctx, join.Options{
+		Secure: e.secure, Unsecure: enroll.DirOf(c.DataDir).Discard, Host: e.at.Host, Name: e.at.Name, Seeded: e.Seeds != "",
+		DataDir: c.DataDir, Cluster: c.Cluster, Prefix: c.Etcd.Prefix, ClusterID: e.clusterID, EtcdGiven: e.etcdGiven,
+		Secret: c.Secret, Logger: c.Logger, Registerer: c.Registerer,
+		Discover: e.Discover, Bootstrap: e.Bootstrap, Discoverable: e.Discoverable, Via: e.Via,
+		Group: cmp.Or(e.Group, discovery.DefaultGroup), Interface: e.Interface, Timeout: cmp.Or(e.Timeout, 5*time.Second), TestDelay: e.TestDelay,
+		EtcdClientPort: cmp.Or(e.EtcdClientPort, 2379), EtcdPeerPort: cmp.Or(e.EtcdPeerPort, 2380),
+	})
+	if err != nil {
+		return nil, err
+	}
+	c.adopt(s)
+	host := s.Host()
+	if e.Seeds != "" {
+		host = cmp.Or(host, e.at.Host)
+	}
+	for _, addr := range e.unplaced {
+		standard, port, _ := net.SplitHostPort(*addr) // a default
+		*addr = net.JoinHostPort(cmp.Or(host, standard), port)
+	}
+	if c.credentials == nil { // the node was told where etcd is
+		if _, err := e.secure(ctx, "", e.Via); err != nil {
+			return nil, errors.Join(err, s.Close())
+		}
+	}
+	return s, nil
+}
+
+// secure implements join.Options.Secure.
+func (e *entry) secure(ctx context.Context, host, via string) (_ *etcdmember.TLS, err error) {
+	if e.cfg.Security.Enabled {
+		opts := e.cfg.enrollment(e.nodeID, host, e.at.Name)
+		opts.Token, opts.Via = e.Token, via
+		opts.Bootstrap = e.secures && (via == "" || !opts.BuiltIn() || e.Seeds != "")
+		e.cfg.credentials, err = enroll.Open(ctx, opts)
+	}
+	return e.cfg.etcdTLS(), err
 }
 
 // emptyAddresses returns the listeners' addresses that are left to their defaults.
@@ -147,7 +192,7 @@ func (c *Config) peerName() string {
 }
 
 // adopt takes over what a session has found.
-func (c *Config) adopt(s *join.Session, unplaced []*string) {
+func (c *Config) adopt(s *join.Session) {
 	if others := s.OtherClusters(); others != nil {
 		c.OtherClusters = others
 	}
@@ -155,14 +200,11 @@ func (c *Config) adopt(s *join.Session, unplaced []*string) {
 		return
 	}
 	c.Etcd.Endpoints, c.Etcd.DiscoverySRV = s.Record().Endpoints, ""
+	c.expectedCluster = cmp.Or(c.expectedCluster, s.Record().ClusterID)
 	c.EtcdMember = func() string { return s.Record().Member }
 	if s.Record().OwnEtcd {
 		c.Security.EtcdUsesNodeCerts, c.etcdIsCurrent, c.etcdState = true, s.EtcdIsCurrent, s.EtcdState
 		c.Etcd.Members = func() []string { return s.Record().Endpoints }
-	}
-	for _, addr := range unplaced {
-		_, port, _ := net.SplitHostPort(*addr) // a default
-		*addr = net.JoinHostPort(s.Host(), port)
 	}
 }
 

@@ -66,7 +66,7 @@ func (n *Node) connect(stop, ctx context.Context) (err error) {
 // identify makes sure that the node has an id which no other process uses, and that it can run
 // in this cluster.
 func (n *Node) identify(stop context.Context) error {
-	want := registration.ClaimOptions{NodeID: n.cfg.NodeID, Cluster: n.cfg.Cluster, DataDir: n.cfg.DataDir, Endpoints: n.etcd.Endpoints}
+	want := registration.ClaimOptions{NodeID: n.cfg.NodeID, ClusterID: n.cfg.expectedCluster, Cluster: n.cfg.Cluster, DataDir: n.cfg.DataDir, Endpoints: n.etcd.Endpoints}
 	if n.cfg.credentials != nil {
 		want.NodeID = cmp.Or(want.NodeID, n.cfg.credentials.NodeID())
 	}

@@ -42,6 +42,9 @@ func (n *Node) Run(stop context.Context) (err error) {
 		if identified.Load() {
 			return "the node is opening its data"
 		}
+		if id := n.cfg.expectedCluster; id != "" {
+			return "the node is waiting for etcd to answer and to hold cluster " + id + "; see raftsman cluster health on the other nodes"
+		}
 		return "the node is waiting for etcd; check --etcd-endpoints"
 	})
 	defer started()

@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
+	"github.com/raftsman/raftsman/internal/cluster/seed"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/pki"
@@ -80,6 +81,11 @@ func (n *Node) openCredentials() (err error) {
 			return err
 		}
 	}
+	for _, file := range []string{c.Security.JoinSecretFile, c.Security.GatewaySecretFile} {
+		if err := seed.Secret(file).Check(); file != "" && err != nil {
+			n.log.Warn("cannot read a secret, so nobody gets a certificate with it here", "do", "correct the file", "err", err)
+		}
+	}
 	n.keyring = c.credentials.Keyring
 	c.Dial = n.keyring.Dial(c.Dial, tlsnet.Target{Plaintext: c.Security.AllowPlaintext, Admit: n.admitPeer})
 	return nil
@@ -121,7 +127,7 @@ func (n *Node) openSecurity(stop, ctx context.Context) (err error) {
 	_, httpAddr := n.advertisedAddrs()
 	opts := enroll.ServiceOptions{
 		Self: n.ID(), Store: n.store, ClientDir: s.ClientDir, Plaintext: s.AllowPlaintext, RebuildDelay: n.cfg.ReplicaRebuildDelay,
-		Gate: n.gate, SuperUsers: s.SuperUsers, Flags: n.cfg.accessFlags(),
+		Gate: n.gate, AdminPassword: s.AdminPassword, SuperUsers: s.SuperUsers, Flags: n.cfg.accessFlags(),
 		Addresses: profile.Profile{Brokers: []string{n.kafkaLns[0].Advertised}, HTTP: []string{httpAddr}},
 	}
 	if s.EtcdUsesNodeCerts {

@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/broker"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
+	"github.com/raftsman/raftsman/internal/cluster/seed"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/dashboard"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
@@ -77,6 +78,10 @@ func (n *Node) openServers() error {
 		Gatherer: gatherer(n.cfg.Registerer), Registerer: n.cfg.Registerer, Pprof: n.cfg.PprofEnabled, Logger: n.log,
 		LogLevel: n.cfg.LogLevel, LogRequests: n.cfg.LogRequests,
 		Keyring: n.keyring, Access: n.httpAccess(), Enrollment: n.enrollment, PublicMetrics: n.cfg.Security.PublicMetrics,
+		Seed: httpapi.Seed{
+			Cluster: n.cfg.Cluster, ClusterID: n.ClusterID(),
+			JoinSecret: seed.Secret(n.cfg.Security.JoinSecretFile), GatewaySecret: seed.Secret(n.cfg.Security.GatewaySecretFile),
+		},
 		KafkaAddrs: n.kafkaAdvertised(), Hosts: n.hosts(), Sign: n.sign, API: n.http.Handler(), APIPaths: rpc.Paths(), Dashboard: n.dashboard,
 	})
 	return err

@@ -35,7 +35,7 @@ func checkVariables(stderr io.Writer, names []string) (errs []error) {
 }
 
 // otherVariables are read elsewhere.
-var otherVariables = []string{compatVariable, "RAFTSMAN_CONFIG", "RAFTSMAN_BROKERS", "RAFTSMAN_HTTP", "RAFTSMAN_IMAGE", "RAFTSMAN_PROFILE", "RAFTSMAN_PROFILE_FILE", "RAFTSMAN_USER", "RAFTSMAN_PASSWORD"}
+var otherVariables = []string{compatVariable, "RAFTSMAN_CONFIG", "RAFTSMAN_BROKERS", "RAFTSMAN_HTTP", "RAFTSMAN_IMAGE", "RAFTSMAN_PROFILE", "RAFTSMAN_PROFILE_FILE", "RAFTSMAN_USER", "RAFTSMAN_PASSWORD", "RAFTSMAN_SEED"}
 
 // firstSettings are those of 0.1.0. Never add to them.
 var firstSettings = strings.Fields(`

@@ -17,7 +17,6 @@ import (
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
@@ -95,6 +94,8 @@ two flags it can start while etcd is down. Once it knows the nodes it does not n
 	flagvalue.Sizes(f, "http-max-request-bytes", "kafka-max-request-memory", "kafka-max-response-memory")
 	f.BoolVar(&c.PprofEnabled, "pprof", false, "serve /debug/pprof/ on the HTTP address")
 	bindCertificates(f, &c.Security)
+	f.StringVar(&c.Security.GatewaySecretFile, "gateway-secret-file", "", "file with the nodes' gateway secret, with which the gateway gets and renews its certificate from --http-nodes")
+	f.StringSliceVar(&c.Security.Hosts, "tls-hosts", nil, "further host names and addresses for the certificate of --gateway-secret-file")
 	g.etcd.bindTraces(f)
 	g.etcd.bindLog(f)
 	return cmd
@@ -121,9 +122,12 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 	if g.http.MaxRequestBytes < 1<<10 || g.http.MaxRequests < 1 {
 		return exitcode.Invalid(errors.New("--http-max-request-bytes must be at least 1024, and --http-max-requests at least 1"))
 	}
-	keyring, err := g.keyring(log)
-	if err != nil {
-		return err
+	var keyring *tlsnet.Keyring
+	enrolls := g.etcd.cfg.Security.GatewaySecretFile != ""
+	if !enrolls {
+		if keyring, err = g.keyring(log); err != nil {
+			return err
+		}
 	}
 	etcd, keys, err := g.dialEtcd(from)
 	if err != nil {
@@ -146,6 +150,18 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 		return fmt.Errorf("can't listen on %s (--http-addr): %w", g.etcd.cfg.HTTPAddr, err)
 	}
 	defer httpLn.Close()
+	if enrolls {
+		stop, err := g.enroll(cmd.Context(), log, told, httpLn)
+		if errors.Is(err, context.Canceled) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		defer stop()
+		if keyring, err = g.keyring(log); err != nil {
+			return err
+		}
+	}
 	registry := cmdutil.NewRegistry()
 	listener, plaintext := g.listener, g.etcd.cfg.Security.AllowPlaintext
 	open := keyring.Dial(dial.TCP(seedTimeout), tlsnet.Target{Plaintext: plaintext})
@@ -189,20 +205,6 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 	}
 	log.Info("serving", "kafka", ln.Addr().String(), "advertised", told, "http", httpLn.Addr().String())
 	return together(cmd.Context(), append(runs, hg.Run)...)
-}
-
-// keyring is nil without --tls-cert.
-func (g *gatewayFlags) keyring(log *slog.Logger) (*tlsnet.Keyring, error) {
-	s := &g.etcd.cfg.Security
-	files := tlsnet.Files{Cert: s.Cert, Key: s.Key, CA: s.CA, ClientCA: s.ClientCA, PublicCert: s.PublicCert, PublicKey: s.PublicKey}
-	if files == (tlsnet.Files{}) {
-		return nil, nil
-	}
-	if s.Cert == "" || s.Key == "" || s.CA == "" || (s.PublicCert == "") != (s.PublicKey == "") {
-		return nil, exitcode.Invalid(errors.New("give --tls-cert, --tls-key and --tls-ca together (raftsman security certificate --gateway makes them), and --tls-public-cert with --tls-public-key"))
-	}
-	files.EtcdCert, files.EtcdCA = g.etcd.cfg.Etcd.Cert, g.etcd.cfg.Etcd.CACert
-	return tlsnet.Load(tlsnet.Options{Files: files, Cluster: g.etcd.cfg.Cluster, Role: auth.Gateway, Logger: log})
 }
 
 // tracer is nil without --trace-endpoint.

@@ -8,6 +8,8 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -15,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
+	"github.com/raftsman/raftsman/internal/cluster/seed"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -23,11 +26,13 @@ import (
 type joinFlags struct {
 	discover, bootstrap, discoverable bool
 	group, iface, join, secretFile    string
+	seeds                             []string
 	timeout, testDelay                time.Duration
 	clientPort, peerPort              int
 }
 
 func (w *joinFlags) bind(f *pflag.FlagSet) {
+	f.StringSliceVar(&w.seeds, "seeds", nil, "HTTP addresses of the first three nodes, in the same order on every node; an empty node joins their cluster, which the first creates only if all are empty")
 	f.BoolVar(&w.discover, "discover", false, "find the cluster on the local network by UDP multicast, instead of --etcd-endpoints, and listen on that interface")
 	f.BoolVar(&w.bootstrap, "bootstrap", false, "create the cluster and its etcd if there is none, and with --secure its CA and administrator; with --discover, nodes that start together agree on one")
 	f.StringVar(&w.join, "join", "", "HTTP address of any node of the cluster to join, HOST:PORT, instead of --etcd-endpoints")
@@ -36,8 +41,8 @@ func (w *joinFlags) bind(f *pflag.FlagSet) {
 	f.StringVar(&w.iface, "discover-interface", "", "network interface for discovery (default: that of the last start, else the one that the group is routed to)")
 	f.DurationVar(&w.timeout, "discover-timeout", 5*time.Second, "how long to wait for discovery replies")
 	f.StringVar(&w.secretFile, "cluster-secret-file", "", "file with a shared secret that signs discovery messages")
-	f.IntVar(&w.clientPort, "etcd-client-port", 2379, "port for clients of the etcd member that this node may run (--discover, --join)")
-	f.IntVar(&w.peerPort, "etcd-peer-port", 2380, "port for peers of the etcd member that this node may run (--discover, --join)")
+	f.IntVar(&w.clientPort, "etcd-client-port", 2379, "port for clients of the etcd member that this node may run (--seeds, --discover, --join)")
+	f.IntVar(&w.peerPort, "etcd-peer-port", 2380, "port for peers of the etcd member that this node may run (--seeds, --discover, --join)")
 	f.DurationVar(&w.testDelay, "discover-test-delay", 0, "for tests: pause for up to this long between the steps of bootstrapping")
 	_ = f.MarkHidden("discover-test-delay") // the flag is there
 }
@@ -60,7 +65,14 @@ func (w *joinFlags) check(from cmdutil.Origins, secured, hasToken bool) error {
 	if w.discover && w.join != "" && !hasToken {
 		wrong("--discover and --join exclude each other: give one of them")
 	}
-	if w.bootstrap && !w.discover && !secured {
+	if len(w.seeds) > 0 {
+		if _, err := seed.Parse(strings.Join(w.seeds, ",")); err != nil {
+			wrong("--seeds: %w", err)
+		}
+		if w.discover || w.join != "" || hasToken || w.bootstrap && !secured {
+			wrong("--seeds replaces --discover, --bootstrap, --join and --join-token: omit those")
+		}
+	} else if w.bootstrap && !w.discover && !secured {
 		wrong("--bootstrap needs --discover, with which nodes choose the first node, or --secure")
 	}
 	if w.bootstrap && w.join != "" && !hasToken && secured {
@@ -93,7 +105,7 @@ func (w *joinFlags) check(from cmdutil.Origins, secured, hasToken bool) error {
 
 // used says whether the node comes to its cluster this way, or did before.
 func (w *joinFlags) used(from cmdutil.Origins, dataDir string) bool {
-	if w.discover || w.join != "" || w.discoverable || w.bootstrap {
+	if len(w.seeds) > 0 || w.discover || w.join != "" || w.discoverable || w.bootstrap {
 		return true
 	}
 	_, err := vfs.OS.Stat(vfs.Join(dataDir, "membership.json"))
@@ -146,6 +158,7 @@ func (n *nodeFlags) serveFound(ctx context.Context, from cmdutil.Origins) (err e
 		}
 	}
 	return node.Serve(ctx, cfg, node.Join{
+		Seeds: strings.Join(j.seeds, ","),
 		Token: token, Via: j.join, Discover: j.discover, Bootstrap: j.bootstrap, Discoverable: j.discoverable, Group: j.group, Interface: j.iface,
 		Timeout: j.timeout, EtcdClientPort: j.clientPort, EtcdPeerPort: j.peerPort, EtcdAsFallback: !n.toldEtcd(from), TestDelay: j.testDelay,
 	}, n.run)
@@ -157,4 +170,22 @@ func (n *nodeFlags) toldEtcd(from cmdutil.Origins) bool {
 		return from[name] != "default" && from[name] != "environment "+cmdutil.Fallbacks[name]
 	}
 	return said("etcd-endpoints") || said("etcd-discovery-srv")
+}
+
+// applyOrdinal sets the node id from --node-ordinal.
+func (n *nodeFlags) applyOrdinal() error {
+	if n.ordinal == "" {
+		return nil
+	}
+	dash := strings.LastIndex(n.ordinal, "-")
+	ordinal, err := strconv.ParseUint(n.ordinal[dash+1:], 10, 30)
+	if err != nil || dash == 0 {
+		return fmt.Errorf("--node-ordinal %q: use a number from 0, or a name that ends in one, such as raftsman-0", n.ordinal)
+	}
+	id := int32(ordinal) + 1
+	if n.cfg.NodeID != 0 && n.cfg.NodeID != id {
+		return fmt.Errorf("--node-ordinal %s gives id %d, and --node-id is %d: omit one of them", n.ordinal, id, n.cfg.NodeID)
+	}
+	n.cfg.NodeID = id
+	return nil
 }

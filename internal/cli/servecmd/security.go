@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/profile"
@@ -28,6 +29,7 @@ type securityFlags struct {
 	superUsers       string
 	auditLog         string
 	token, tokenFile string
+	passwordFile     string
 }
 
 // bindCertificates binds what nodes and gateways have in common.
@@ -70,6 +72,9 @@ func (w *securityFlags) bind(f *pflag.FlagSet, s *node.Security) {
 	w.bindAccess(f, s)
 	f.StringVar(&w.token, "join-token", "", "token with which a new node gets its certificate from the node at --join; turns security on")
 	f.StringVar(&w.tokenFile, "join-token-file", "", "file with --join-token; a node that has its certificate does not need it to exist")
+	f.StringVar(&s.JoinSecretFile, "join-secret-file", "", "file with the secret with which nodes get their certificates through --seeds; any line is accepted; turns security on")
+	f.StringVar(&s.GatewaySecretFile, "gateway-secret-file", "", "file with the secret with which gateways get their certificates; any line is accepted")
+	f.StringVar(&w.passwordFile, "admin-password-file", "", "file with the administrator's first password, used only when the cluster is first secured (default: a random one)")
 	f.StringVar(&s.ClientDir, "client-dir", "", "where --bootstrap --secure writes the administrator's client settings (default: client in --data-dir)")
 	f.StringVar(&s.DenyFile, "deny-file", "", "file with principals that this node refuses, one on each line (default: security/deny in --data-dir)")
 	f.StringVar(&w.auditLog, "audit-log", "", "file of the audit log, - for standard output, or off (default: audit.log in --data-dir)")
@@ -77,7 +82,7 @@ func (w *securityFlags) bind(f *pflag.FlagSet, s *node.Security) {
 
 // apply completes the settings.
 func (w *securityFlags) apply(s *node.Security) {
-	s.Enabled = s.Enabled || w.joins()
+	s.Enabled = s.Enabled || w.joins() || s.JoinSecretFile != ""
 	s.SuperUsers = nil
 	for principal := range strings.SplitSeq(w.superUsers, ";") {
 		if principal = strings.TrimSpace(principal); principal != "" {
@@ -121,12 +126,30 @@ func (w *securityFlags) joinToken(ctx context.Context, dataDir string, log *slog
 	return token, nil
 }
 
+// adminPassword reads --admin-password-file, which a node no longer needs once it has run secured.
+func (w *securityFlags) adminPassword(dataDir string) (string, error) {
+	if w.passwordFile == "" || enroll.DirOf(dataDir).Secured() {
+		return "", nil
+	}
+	text, err := textio.ReadSecret(w.passwordFile)
+	if err == nil && strings.TrimSpace(text) == "" {
+		err = errors.New("it is empty; put the password on its first line")
+	}
+	if err == nil {
+		text, err = cmdutil.ReadPassword(strings.NewReader(text))
+	}
+	if err != nil {
+		return "", fmt.Errorf("--admin-password-file %s: %w", w.passwordFile, err)
+	}
+	return text, nil
+}
+
 // announce tells the operator how to go on after a bootstrap. Under systemd and in a container
 // standard output is a log, so there the token is only in its file.
 func announce(out io.Writer, cfg *node.Config, httpAddr, token string, expires time.Time) {
 	dir, _ := filepath.Abs(cmp.Or(cfg.Security.ClientDir, filepath.Join(cfg.DataDir, "client"))) // it was just written
 	fmt.Fprintf(out, "The cluster is secured. To administer it:\n  export RAFTSMAN_PROFILE_FILE=%s\n", suggest.Quote(filepath.Join(dir, profile.FileName)))
-	if token == "" {
+	if token == "" || cfg.Security.JoinSecretFile != "" {
 		return
 	}
 	how := "--join-token " + token

@@ -2,6 +2,7 @@ package servecmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -24,6 +25,7 @@ import (
 // nodeFlags are the settings of a node, bound to flags.
 type nodeFlags struct {
 	cfg            node.Config
+	ordinal        string
 	kafkaAddr      string
 	kafkaAdvertise string
 	listeners      []string
@@ -53,6 +55,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	c := &n.cfg
 	f.StringVar(&n.configFile, "config", cmdutil.DefaultConfigFile, "YAML file with settings by flag name")
 	f.Int32Var(&c.NodeID, "node-id", 0, "this node's id and Kafka broker id; 0: keep the data directory's id, or get one from etcd")
+	f.StringVar(&n.ordinal, "node-ordinal", "", "a number N from 0, or a name that ends in -N such as a pod's; the node id is N+1")
 	f.StringVar(&c.DataDir, "data-dir", "", "directory for this node's data (required)")
 	f.StringVar(&c.Cluster, "cluster", "default", "name of the cluster, part of its keys in etcd")
 	f.StringVar(&c.Rack, "rack", "", "failure domain; replicas are spread over racks first")
@@ -168,7 +171,7 @@ func (n *nodeFlags) load(cmd *cobra.Command) (cmdutil.Origins, error) {
 	cmdutil.ChooseEtcd(&n.cfg.Etcd, from)
 	n.security.apply(&n.cfg.Security)
 	secured := n.cfg.Security.Enabled || n.cfg.Security.Cert != "" || n.cfg.DataDir != "" && enroll.DirOf(n.cfg.DataDir).RequiresSecurity()
-	if err := n.join.check(from, secured, n.security.joins()); err != nil {
+	if err := errors.Join(n.join.check(from, secured, n.security.joins()), n.applyOrdinal()); err != nil {
 		return nil, exitcode.Invalid(err)
 	}
 	n.cfg.Listeners = []node.KafkaListener{{Name: "default", Addr: n.kafkaAddr, Advertise: n.kafkaAdvertise}}
@@ -230,14 +233,15 @@ func NewServe() *cobra.Command {
 		Use:   "serve",
 		Short: "Run a node",
 		Long: `Runs a node until SIGTERM or SIGINT, and then transfers its leaderships. It needs --data-dir,
-and one of --etcd-endpoints, --join or --discover unless etcd runs on this host. All ports listen
-on loopback by default.
+and one of --seeds, --etcd-endpoints, --join or --discover unless etcd runs on this host. All
+ports listen on loopback by default.
 
 Each flag can also be set as RAFTSMAN_<FLAG> in the environment or in the --config file.
 Sizes and durations take units, such as 512MiB or 7d; a size without one is in bytes.`,
 		Example: `  raftsman serve --node-id 1 --data-dir /var/lib/raftsman \
     --etcd-endpoints http://10.0.0.1:2379,http://10.0.0.2:2379,http://10.0.0.3:2379 \
     --kafka-addr 0.0.0.0:9092 --kafka-advertise auto --peer-addr 0.0.0.0:7070 --http-addr 0.0.0.0:8080
+  raftsman serve --data-dir /var/lib/raftsman --seeds vm1:8080,vm2:8080,vm3:8080   # on every machine, at every start
   raftsman serve --data-dir /var/lib/raftsman --discover --bootstrap   # the same on three machines: a cluster, etcd included
   raftsman serve --data-dir /var/lib/raftsman --join 10.0.0.2:8080     # one more node
   raftsman serve --data-dir /var/lib/raftsman --bootstrap --secure  # a secured cluster; it prints how to add nodes`,
@@ -245,6 +249,9 @@ Sizes and durations take units, such as 512MiB or 7d; a size without one is in b
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			from, err := flags.load(cmd)
 			if err != nil {
+				return err
+			}
+			if flags.cfg.Security.AdminPassword, err = flags.security.adminPassword(flags.cfg.DataDir); err != nil {
 				return err
 			}
 			cmdutil.Observe(&flags.cfg)

@@ -137,7 +137,7 @@ func (m *Membership) Identified(clusterID string) error {
 func (m *Membership) Make(ctx context.Context) error {
 	name := newName()
 	err := m.update(func(r *Record) {
-		client := m.clientURL()
+		client := m.bound(m.clientURL())
 		*r = Record{State: stateMaking, Cluster: m.cfg.Cluster, OwnEtcd: true, Endpoints: []string{client.String()}, Member: name, Token: uuid.NewString(), Host: m.host}
 	})
 	if err != nil {

@@ -47,6 +47,9 @@ type Record struct {
 	Starts uint64 `json:"starts,omitempty"`
 }
 
+// IsOpen is false for a cluster whose creation was not finished.
+func (r *Record) IsOpen() bool { return r.State == stateOpen }
+
 func (r *Record) check() error {
 	if r.State != stateMaking && r.State != stateOpen || r.Cluster == "" || r.State == stateOpen && len(r.Endpoints) == 0 {
 		return errors.New("it is invalid; restore the file, or start with an empty data directory")

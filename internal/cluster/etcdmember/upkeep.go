@@ -225,7 +225,8 @@ func (m *Membership) peerURLText() string {
 func (m *Membership) own(members []*etcdserverpb.Member) (*etcdserverpb.Member, error) {
 	r, _ := m.Record()
 	one := find(members, cmp.Or(r.Member, r.Former), m.peerURLText())
-	if one != nil && one.Name != "" && one.Name != r.Member && one.Name != r.Former {
+	replaces := m.hostName != "" && r.Member == "" // a host name stays with its machine, also with a new disk
+	if one != nil && !replaces && one.Name != "" && one.Name != r.Member && one.Name != r.Former {
 		return nil, fmt.Errorf("etcd knows another node's member, %s, at this node's address: start that node, at an address of its own; if it is permanently lost, decommission it, or remove its member: etcdctl member remove %x", one.Name, one.ID)
 	}
 	return one, nil

@@ -20,8 +20,11 @@ const lookupTimeout = 3 * time.Second
 func (s *Session) host(ctx context.Context) (string, error) {
 	record, known := s.member.Record()
 	chosen := s.opts.Host
+	if s.opts.Seeded && chosen != "" {
+		return chosen, nil
+	}
 	if record.HostName != "" && record.HostName == s.opts.Name && !slices.Contains(s.resolved, record.Host) {
-		if addr := s.namedAddress(); addr != "" {
+		if addr := ownAddress(s.resolved); addr != "" {
 			return addr, nil
 		}
 	}
@@ -29,10 +32,9 @@ func (s *Session) host(ctx context.Context) (string, error) {
 		if chosen != "" && (!known || record.Host == chosen) && (!local(chosen) || local(hostOf(s.opts.Via))) {
 			return chosen, nil
 		}
-		conn, err := net.Dial("udp", s.opts.Via) // asks the routing table, and sends nothing
+		from, err := routeTo(s.opts.Via)
 		if err == nil {
-			defer conn.Close()
-			return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap().String(), nil
+			return from, nil
 		}
 		if !known || isOwn(record.Host) {
 			return "", fmt.Errorf("--join %s: %w", s.opts.Via, err)
@@ -60,7 +62,7 @@ func (s *Session) host(ctx context.Context) (string, error) {
 // newAddress replaces a recorded address that the machine has lost. Its interface may only be late,
 // so a node stays in its subnet unless its name says otherwise: another network may be public.
 func (s *Session) newAddress(ctx context.Context, record etcdmember.Record) (string, error) {
-	if addr := s.namedAddress(); addr != "" {
+	if addr := ownAddress(s.resolved); addr != "" {
 		return addr, nil
 	}
 	place, err := discovery.AwaitPlace(ctx, s.discovery())
@@ -73,9 +75,9 @@ func (s *Session) newAddress(ctx context.Context, record etcdmember.Record) (str
 	return place.Addr.Addr().String(), nil
 }
 
-// namedAddress returns an address of this machine that its name leads to, or "".
-func (s *Session) namedAddress() string {
-	for _, addr := range s.resolved {
+// ownAddress returns the first of addrs that is this machine's and not loopback, or "".
+func ownAddress(addrs []string) string {
+	for _, addr := range addrs {
 		if !local(addr) && isOwn(addr) {
 			return addr
 		}
@@ -83,15 +85,25 @@ func (s *Session) namedAddress() string {
 	return ""
 }
 
+// routeTo returns the address from which this machine reaches addr. It sends nothing.
+func routeTo(addr string) (string, error) {
+	conn, err := net.Dial("udp", addr)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap().String(), nil
+}
+
 // memberName returns the host name for the etcd member's URLs, or "". A name is adopted only if it
 // leads straight to this machine, since a proxy may not forward etcd's ports. It then stays, also
-// while DNS still has an old address.
+// while DNS still has an old address. With seeds, a new member takes its name unchecked.
 func (s *Session) memberName(record etcdmember.Record) string {
 	name, remedy := s.opts.Name, ""
 	switch {
 	case name == "" || name == record.HostName:
 		return name
-	case !slices.Contains(s.resolved, s.listenOn):
+	case !slices.Contains(s.resolved, s.listenOn) && (!s.opts.Seeded || record.Member != "" && !slices.ContainsFunc(s.resolved, local)):
 		remedy = "make the name resolve to that address, also in /etc/hosts, and restart the node"
 	case proxied(name):
 		remedy = "add the nodes' names to NO_PROXY on every node, and restart them"

@@ -23,3 +23,17 @@ func TestMemberName(t *testing.T) {
 		}
 	}
 }
+
+func TestOwnSeed(t *testing.T) {
+	seeds := []resolvedSeed{{"vm1", []string{"192.0.2.1"}}, {"vm2", nil}, {"192.0.2.3", []string{"192.0.2.3"}}}
+	for _, c := range []struct{ recorded, hostname, address, want string }{
+		{"", "other", "192.0.2.1", "vm1"},
+		{"", "VM2", "192.0.2.1", "vm2"}, // it got the address that vm1 had
+		{"vm2", "other", "192.0.2.1", "vm2"},
+		{"", "other", "192.0.2.3", ""},
+	} {
+		if got := ownSeed(seeds, c.recorded, c.hostname, c.address); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}

@@ -37,6 +37,8 @@ type Options struct {
 	Host string
 	// Name is the host name that the node advertises to its peers, or empty.
 	Name string
+	// Seeded says that Host and Name are from Locate, and that Via, if any, has just answered.
+	Seeded bool
 
 	Discover, Bootstrap, Discoverable bool
 	Via, Group, Interface             string
@@ -120,6 +122,11 @@ func (s *Session) enter(ctx context.Context) error {
 	case known:
 		if err := s.secure(ctx, o.Via); err != nil {
 			return err
+		}
+		if o.Seeded && o.Via != "" && record.OwnEtcd && record.Member+record.Former == "" { // all members may have moved
+			if err := s.fetch(ctx, o.Via, record.ClusterID); err != nil {
+				o.Logger.Warn("the node keeps its previous addresses of etcd", "err", err)
+			}
 		}
 		return s.member.Restart(ctx)
 	case o.Via != "":

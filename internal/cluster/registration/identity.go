@@ -11,7 +11,8 @@ import (
 
 // ClaimOptions say who a node is to be.
 type ClaimOptions struct {
-	NodeID           int32 // 0: etcd assigns one
+	NodeID           int32  // 0: etcd assigns one
+	ClusterID        string // that etcd must hold already; empty: any, or a new one
 	Cluster, DataDir string
 	Endpoints        func() []string // of etcd, for messages
 }
@@ -28,7 +29,10 @@ func (d *Guard) Identify(ctx context.Context, want ClaimOptions) error {
 	}
 	told := false
 	for {
-		err := d.claim(ctx, want.NodeID)
+		err := d.awaitCluster(ctx, want)
+		if err == nil {
+			err = d.claim(ctx, want.NodeID)
+		}
 		if err == nil || ctx.Err() != nil || !errors.Is(err, cluster.ErrUnavailable) && !errors.Is(err, cluster.ErrFrozen) {
 			return err
 		}
@@ -42,6 +46,24 @@ func (d *Guard) Identify(ctx context.Context, want ClaimOptions) error {
 		case <-time.After(200 * time.Millisecond):
 		}
 	}
+}
+
+// awaitCluster keeps a node that has found a cluster from creating another one in an emptied etcd.
+func (d *Guard) awaitCluster(ctx context.Context, want ClaimOptions) error {
+	if want.ClusterID == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	v, err := d.Store.WaitFor(ctx, func(v *cluster.View) bool { return v.Meta != nil })
+	if err != nil {
+		return fmt.Errorf("%w, or does not hold cluster %s; if etcd lost its data, run: raftsman cluster restore-metadata", cluster.ErrUnavailable, want.ClusterID)
+	}
+	if v.Meta.ClusterID != want.ClusterID {
+		return fmt.Errorf("the other nodes are in cluster %s, and etcd holds cluster %s: correct --etcd-endpoints and --etcd-prefix, and empty %s",
+			want.ClusterID, v.Meta.ClusterID, want.DataDir)
+	}
+	return nil
 }
 
 func (d *Guard) claim(ctx context.Context, id int32) error {

@@ -1,6 +1,7 @@
 package enroll
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -89,6 +90,7 @@ func (s *Service) writeClientDir() (password string, err error) {
 	if old, err := profile.Read(filepath.Join(dir, profile.FileName)); err == nil && old.User == s.adminName() && old.Password != "" {
 		p.Password = old.Password
 	}
+	p.Password = cmp.Or(s.AdminPassword, p.Password)
 	if len(p.EtcdEndpoints) > 0 && s.creds.BuiltIn() {
 		p.EtcdCert = filepath.Join(dir, profile.EtcdCertFile)
 	}

@@ -113,8 +113,8 @@ func writeAuthority(name string, a *pki.Authority) error {
 	return pki.WriteFile(name, text)
 }
 
-// install writes the CAs first: at each step of a rotation they accept the old certificate too.
-func (d Dir) install(key string, issued Issued) error {
+// Install writes the CAs first: at each step of a rotation they accept the old certificate too.
+func (d Dir) Install(key string, issued Issued) error {
 	if err := pki.WriteFile(d.Bundle(), []byte(issued.CA)); err != nil {
 		return err
 	}
@@ -139,7 +139,7 @@ func (d Dir) IssueLocally(a *pki.Authority, node int32, hosts []string) error {
 	if err != nil {
 		return err
 	}
-	return d.install(key, Issued{Chain: chain, CA: a.Bundle()})
+	return d.Install(key, Issued{Chain: chain, CA: a.Bundle()})
 }
 
 // Authority returns the CA if the node holds its key, and else nil.
@@ -174,7 +174,7 @@ type Credentials struct {
 func (o *Options) BuiltIn() bool { return o.Files.Cert == "" }
 
 // ErrNoCertificate refuses a node that is to be secured and can't be.
-var ErrNoCertificate = errors.New("this node is secured and has no certificate: give --join and --join-token to get one, " +
+var ErrNoCertificate = errors.New("this node is secured and has no certificate: give --join and --join-token to get one (or --seeds and --join-secret-file), " +
 	"--tls-cert, --tls-key and --tls-ca to bring your own, or --bootstrap on the first node to create a CA")
 
 // Open gets a certificate if need be, and loads it.
@@ -238,12 +238,17 @@ func (c *Credentials) bootstrap() (*pki.Authority, error) {
 	return authority, writeAuthority(c.Dir.authority(), authority)
 }
 
-func (c *Credentials) load() (err error) {
-	files := c.Files
-	if c.BuiltIn() {
-		files.Cert, files.Key, files.CA = c.Dir.KeyPair(), c.Dir.KeyPair(), c.Dir.Bundle()
+// Load reads the certificate that the node has now, and changes nothing.
+func (o *Options) Load() (*tlsnet.Keyring, error) {
+	files := o.Files
+	if o.BuiltIn() {
+		files.Cert, files.Key, files.CA = o.Dir.KeyPair(), o.Dir.KeyPair(), o.Dir.Bundle()
 	}
-	c.Keyring, err = tlsnet.Load(tlsnet.Options{Files: files, Cluster: c.Cluster, Role: auth.Node, Logger: c.Logger})
+	return tlsnet.Load(tlsnet.Options{Files: files, Cluster: o.Cluster, Role: auth.Node, Logger: o.Logger})
+}
+
+func (c *Credentials) load() (err error) {
+	c.Keyring, err = c.Load()
 	return err
 }
 
@@ -253,7 +258,7 @@ func (c *Credentials) mirror() error {
 	if m.Leaf.VerifyHostname(pki.EtcdName(c.Cluster)) != nil {
 		return nil // etcd would refuse it, so its key need not be copied
 	}
-	return c.Dir.install("", Issued{Chain: string(m.KeyPair), CA: string(m.Bundle)})
+	return c.Dir.Install("", Issued{Chain: string(m.KeyPair), CA: string(m.Bundle)})
 }
 
 // wantsToken is false for a node that has used its token before, and is started with it again.

@@ -45,7 +45,7 @@ func (c *Credentials) join(ctx context.Context) error {
 		issued, err := c.askWithToken(ctx, token, Enrollment{Token: c.Token, Node: c.Node, Hosts: c.Hosts, Request: request})
 		if err == nil {
 			// A CA that this node holds is not the cluster's, or is out of date.
-			return errors.Join(os.RemoveAll(c.Dir.authority()), c.Dir.install(key, issued))
+			return errors.Join(os.RemoveAll(c.Dir.authority()), c.Dir.Install(key, issued))
 		}
 		if refused, ok := errors.AsType[*Error](err); ok && refused.Status != http.StatusServiceUnavailable {
 			return fmt.Errorf("get a certificate from %s: %w", c.Via, err)

@@ -41,6 +41,8 @@ type ServiceOptions struct {
 	// ClientDir gets the administrator's settings, with the addresses in Addresses.
 	ClientDir string
 	Addresses profile.Profile
+	// AdminPassword is the new administrator's. Default: a random one.
+	AdminPassword string
 	// OnBootstrap is called once, when this node has secured the cluster. The token is empty
 	// without the built-in CA. It may be nil.
 	OnBootstrap func(JoinToken)
@@ -277,7 +279,7 @@ func (s *Service) renew(ctx context.Context, v *cluster.View) error {
 			return err
 		}
 	}
-	if err := s.creds.Dir.install(key, issued); err != nil {
+	if err := s.creds.Dir.Install(key, issued); err != nil {
 		return err
 	}
 	return s.creds.Keyring.Reload()

@@ -68,6 +68,14 @@ func PeerOfRequest(ctx context.Context) Peer {
 	return peer
 }
 
+// SessionOfRequest returns the TLS session of the connection of WithConn, or the zero value.
+func SessionOfRequest(ctx context.Context) tls.ConnectionState {
+	if c, ok := ctx.Value(connKey{}).(*Conn); ok && c.tls.Load() != nil {
+		return c.tls.Load().ConnectionState()
+	}
+	return tls.ConnectionState{}
+}
+
 // Handshake runs once. Later calls return its result.
 func (c *Conn) Handshake() error {
 	c.once.Do(func() { c.failed = c.shake(c) })

@@ -11,6 +11,7 @@ package tlsnet
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"log/slog"
@@ -65,6 +66,19 @@ type Keyring struct {
 func Load(opts Options) (*Keyring, error) {
 	k := &Keyring{opts: opts, started: time.Now(), certified: make(map[*Conn]struct{})}
 	return k, k.Reload()
+}
+
+// SelfSigned returns a keyring for a process that has no certificate yet. It can only Listen, and
+// trusts nobody.
+func SelfSigned() (*Keyring, error) {
+	a, err := pki.NewAuthority("provisional", time.Now())
+	if err != nil {
+		return nil, err
+	}
+	own, err := tls.X509KeyPair([]byte(a.Cert), []byte(a.Key))
+	k := new(Keyring)
+	k.current.Store(&Material{own: &own, roots: pki.Pool(), anyone: pki.Pool()})
+	return k, err
 }
 
 // Material returns what is in use.

@@ -35,6 +35,7 @@ var layers = [][]string{
 	{"internal/replica", "internal/cluster/registration"},
 	{"internal/kafka/proxy", "internal/httpapi/rpc", "internal/backup", "internal/cluster/join", "internal/cluster/peers", "internal/cluster/etcdclient"},
 	{"internal/kafka", "internal/httpapi", "internal/cluster/controller", "internal/httpapi/dashboard"},
+	{"internal/cluster/seed"},
 	{"internal/cluster/health", "internal/cluster/etcdmember", "internal/storage/datadir", "internal/pki/enroll"},
 	{"internal/replica/partition", "internal/cluster", "internal/coordinator/group"},
 	{"pkg/replication", "internal/storage/seglog", "pkg/election", "internal/kafka/config", "internal/cluster/discovery", "internal/replica/partition/txnstate"},

@@ -107,6 +107,9 @@ var routeCases = []webCase{
 	{route: "POST /security/rotate-ca", body: `{"force":true}`, superuser: true, nodeOnly: true, harmless: "[]", status: malformed},
 	{route: "POST /security/retire-ca", body: "{}", superuser: true, nodeOnly: true, harmless: "[]", status: malformed},
 	// Without a join token only a node's certificate counts, so even a superuser is refused.
+	{route: "GET /seed", public: true, nodeOnly: true, status: []int{http.StatusForbidden}},
+	{route: "POST /seed/join-token", body: `{}`, public: true, nodeOnly: true, status: []int{http.StatusForbidden}},
+	{route: "POST /seed/gateway-certificate", body: `{}`, public: true, nodeOnly: true, status: []int{http.StatusForbidden}},
 	{route: "POST /security/enroll", body: `{"node":2,"hosts":["127.0.0.1"]}`, superuser: true, nodeOnly: true, status: []int{http.StatusForbidden}},
 
 	{route: "GET /api/dashboard/events", needs: describeCluster, nodeOnly: true},
