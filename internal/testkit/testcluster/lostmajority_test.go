@@ -22,6 +22,10 @@ import (
 // survivor asks a node for its replica of partition 0.
 func (c *Cluster) survivor(t *testing.T, id int32, topic string) (s node.SurvivorState) {
 	t.Helper()
+	testetcd.Eventually(t, "the node to finish its start", func() bool {
+		status, _ := c.probe(t, id, "/seed") // unlike /readyz, it needs no other node
+		return status != http.StatusServiceUnavailable
+	})
 	resp, err := http.Get(fmt.Sprintf("http://%s/partition/recover?topic=%s&partition=0", c.Member(id).Node.HTTPAddr(), topic))
 	if err != nil {
 		t.Fatal(err)
