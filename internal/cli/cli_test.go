@@ -75,6 +75,7 @@ var commandCases = []commandCase{
 	{path: "cluster status", json: "-o json", fails: "--http {dead}"},
 	{path: "cluster health", json: "-o json", code: -1, fails: "--http {dead}"},
 	{path: "cluster verify", json: "orders --quiet -o json", fails: "ordres"},
+	{path: "cluster resize", json: "3 --dry-run -o json", fails: "0"},
 	{path: "cluster level", json: "-o json", fails: "--http {dead}"},
 	{path: "cluster accept-rollback", json: "--force -o json", code: exitcode.Refused, fails: "now"},
 	{path: "cluster rebalance pause", json: "-o json", fails: "--http {dead}"},
@@ -112,6 +113,7 @@ var commandCases = []commandCase{
 
 	{path: "topic trim", json: "orders --before end -o json", fails: "orders --before end --partition 99"},
 	{path: "topic delete", json: "orders -o json", fails: "orders"},
+	{path: "cluster check", json: "-o json", fails: "--timeout -1s"},
 }
 
 // changing are fields that are there or not as time goes by, or as partitions happen

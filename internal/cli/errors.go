@@ -22,6 +22,7 @@ import (
 var permissions = map[string]string{
 	"produce":           "write on the topic",
 	"consume":           "read on the topic, and with --group on the group",
+	"cluster check":     "describe on the cluster, and create, write, read and delete on topics with the prefix raftsman-check-",
 	"topic create":      "create on the topic or on the cluster",
 	"topic delete":      "delete on the topic",
 	"topic trim":        "delete on the topic",

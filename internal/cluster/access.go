@@ -52,6 +52,7 @@ type NodeSecurity struct {
 	ReportOnly  bool      `json:"acl_report_only,omitempty"`
 	Expires     time.Time `json:"certificate_expires"`
 	Generation  int64     `json:"ca_generation,omitempty"` // that all of its ports have taken up
+	HasCAKey    bool      `json:"has_ca_key,omitempty"`    // the current key of the built-in CA
 	Renewal     Renewal   `json:"next_renewal,omitzero"`
 	ReloadError string    `json:"reload_error,omitempty"` // of its TLS files
 	AuditError  string    `json:"audit_error,omitempty"`  // why it cannot write its audit log

@@ -33,6 +33,8 @@
 //	GET  /level            the cluster's level, and what holds it back: level.Report
 //	GET  /rebalance        {"paused":false}
 //	PUT  /rebalance        switch the balancer
+//	GET  /cluster/resize/N what remains of a resize
+//	POST /cluster/resize/N submit its operations
 //
 // security.go has the routes of the built-in CA, and rules.go says who may call each route.
 //

@@ -29,6 +29,10 @@ type Operator interface {
 	Health() health.Report
 	// StopObstacles returns what depends on a node right now. It must not block.
 	StopObstacles(node int32) []health.Obstacle
+	// PlanResize returns the rest of a resize, or a *health.ResizeError. It must not block.
+	PlanResize(size int32) (health.Resize, error)
+	// CreateOps submits operations in as few etcd transactions as possible.
+	CreateOps(ctx context.Context, ops []cluster.NewOp) error
 	CreateOp(ctx context.Context, id string, op cluster.Op) error
 	CancelOp(ctx context.Context, id string) error
 	SetRebalance(ctx context.Context, paused bool) error
@@ -105,6 +109,8 @@ func operator(mux routes, opts Options) {
 	read("/rebalance", func(*http.Request) (any, error) {
 		return Switch{Paused: &o.View().Rebalance.Paused}, nil
 	})
+	read("/cluster/resize/{size}", func(r *http.Request) (any, error) { return planResize(r, o) })
+	write("POST /cluster/resize/{size}", http.StatusOK, func(r *http.Request) (any, error) { return startResize(r, o) })
 	write("POST /ops", http.StatusCreated, func(r *http.Request) (any, error) { return create(r, o) })
 	write("POST /ops/{id}/cancel", http.StatusOK, func(r *http.Request) (any, error) { return cancel(r, o) })
 	write("PUT /rebalance", http.StatusOK, func(r *http.Request) (any, error) {

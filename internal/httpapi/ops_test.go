@@ -17,6 +17,8 @@ import (
 
 // fakeCluster is an Operator in memory.
 type fakeCluster struct {
+	Operator // for the methods that no test here calls
+
 	mu     sync.Mutex
 	ops    map[string]cluster.Op
 	paused bool

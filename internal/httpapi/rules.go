@@ -57,6 +57,9 @@ var rules = map[string]rule{
 
 	"GET /nodes/{id}/may-stop": describes,
 
+	"GET /cluster/resize/{size}":  describes,
+	"POST /cluster/resize/{size}": alters,
+
 	"POST /ops":             alters,
 	"POST /ops/{id}/cancel": alters,
 	"PUT /rebalance":        alters,

@@ -220,6 +220,7 @@ func (n *Node) registeredSecurity() cluster.NodeSecurity {
 	}
 	s.ReloadError = fmt.Sprintf("%.1000s", n.keyring.Problem())
 	if n.cfg.credentials.BuiltIn() {
+		s.HasCAKey = n.enrollment != nil && n.enrollment.HasKey()
 		if s.Generation = pki.GenerationOf(m.Leaf); n.cfg.etcdIsCurrent != nil && !n.cfg.etcdIsCurrent() {
 			s.Generation--
 		}

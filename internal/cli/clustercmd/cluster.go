@@ -61,8 +61,8 @@ type clusterStatus struct {
 }
 
 func NewCluster() *cobra.Command {
-	return cmdutil.Group("cluster", "Inspect the cluster, compare its replicas, and restore its metadata",
-		newClusterStatus(), newClusterHealth(), newClusterVerify(), newLevel(), newAcceptRollback(), newRebalance(), newRestoreMetadata())
+	return cmdutil.Group("cluster", "Inspect and resize the cluster, compare its replicas, and restore its metadata",
+		newClusterStatus(), newClusterHealth(), newClusterCheck(), newClusterVerify(), newClusterResize(), newLevel(), newAcceptRollback(), newRebalance(), newRestoreMetadata())
 }
 
 func newClusterStatus() *cobra.Command {

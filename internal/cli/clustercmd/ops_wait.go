@@ -101,8 +101,20 @@ func (f *OpFlags) Ask(cmd *cobra.Command, op cluster.Op) (made httpapi.Operation
 	return made, err
 }
 
-// wait shows how far an operation is until it has ended.
+// wait follows an operation and prints its result.
 func (f *waitFlags) wait(cmd *cobra.Command, id string) error {
+	o, err := f.follow(cmd, id)
+	if err != nil {
+		return err
+	}
+	if err := output.Render(cmd, f.format, o, func(w io.Writer) { ended(w, o) }); err != nil {
+		return err
+	}
+	return opResult(o)
+}
+
+// follow shows how far an operation is until it has ended.
+func (f *waitFlags) follow(cmd *cobra.Command, id string) (httpapi.Operation, error) {
 	ctx := cmd.Context()
 	if f.timeout > 0 {
 		var cancel context.CancelFunc
@@ -121,20 +133,16 @@ func (f *waitFlags) wait(cmd *cobra.Command, id string) error {
 			if o.State == cluster.OpDone { // else the error says it
 				showOperation(shown, o)
 			}
-			shown.End()
-			if err := output.Render(cmd, f.format, o, func(w io.Writer) { ended(w, o) }); err != nil {
-				return err
-			}
-			return opResult(o)
+			return o, nil
 		case err == nil:
 			seen = true
 			showOperation(shown, o)
 		case cmdutil.HasStatus(err, http.StatusNotFound) && (seen || time.Since(begun) > opUnseen):
-			return fmt.Errorf("operation %s is gone: its key was deleted", id)
+			return o, fmt.Errorf("operation %s is gone: its key was deleted", id)
 		case ctx.Err() == nil && !cmdutil.HasStatus(err, http.StatusNotFound):
 			var usage exitcode.UsageError
 			if errors.As(err, &usage) {
-				return err
+				return o, err
 			}
 			shown.Note("no node responds now, the operation continues: " + output.FirstLine([]byte(err.Error())))
 		}
@@ -145,7 +153,7 @@ func (f *waitFlags) wait(cmd *cobra.Command, id string) error {
 			if cmd.Context().Err() == nil {
 				why = "--timeout has expired"
 			}
-			return exitcode.With(exitcode.Unfinished, fmt.Errorf("%s: the operation continues; to follow it: raftsman ops wait %s; to stop it: raftsman ops cancel %s", why, suggest.Operand(id), suggest.Operand(id)))
+			return o, exitcode.With(exitcode.Unfinished, fmt.Errorf("%s: the operation continues; to follow it: raftsman ops wait %s; to stop it: raftsman ops cancel %s", why, suggest.Operand(id), suggest.Operand(id)))
 		case <-poll.C:
 		}
 	}

@@ -27,6 +27,9 @@ type HTTPFlags struct {
 	SkipOldNodes bool
 }
 
+// HTTPAt reaches the node at one address, whatever the command line says.
+func HTTPAt(addr string) *HTTPFlags { return &HTTPFlags{found: resolved{addrs: []string{addr}}} }
+
 func (h *HTTPFlags) Bind(cmd *cobra.Command) { bindAddresses(cmd, httpPort) }
 
 const (

@@ -13,6 +13,9 @@ const (
 	maxHolderAbsence = 10 * time.Minute
 )
 
+// HasKey reports whether this node has the current key of the built-in CA.
+func (s *Service) HasKey() bool { return s.holds(recordOf(s.Store.View())) }
+
 // lostHolders returns the holders that have been down for too long. It is called at each upkeep.
 func (s *Service) lostHolders(v *cluster.View, now time.Time) (lost []int32) {
 	limit := maxHolderAbsence

@@ -81,6 +81,8 @@ var routeCases = []webCase{
 	{route: "GET /security", needs: describeCluster, nodeOnly: true},
 
 	{route: "POST /ops", body: `{"kind":"drain","node":3}`, needs: alterCluster, harmless: `{"kind":"none"}`, status: malformed},
+	{route: "GET /cluster/resize/{size}", path: "/cluster/resize/99", needs: describeCluster},
+	{route: "POST /cluster/resize/{size}", path: "/cluster/resize/0", body: "{}", needs: alterCluster, status: malformed},
 	{route: "POST /ops/{id}/cancel", path: "/ops/none/cancel", body: "{}", needs: alterCluster, status: notFound},
 	{route: "PUT /rebalance", body: `{"paused":false}`, needs: alterCluster, harmless: `{"paused":true}`},
 	{route: "PUT /log/level", body: `{"level":"error"}`, needs: alterCluster, nodeOnly: true},

@@ -1,0 +1,26 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/health"
+)
+
+// PlanResize implements httpapi.Operator.
+func (o *Service) PlanResize(size int32) (health.Resize, error) {
+	return o.input(o.Snapshot()).PlanResize(size, o.Peers.All())
+}
+
+// CreateOps implements httpapi.Operator.
+func (o *Service) CreateOps(ctx context.Context, ops []cluster.NewOp) error {
+	if len(ops) == 0 {
+		return nil
+	}
+	errs, _ := o.Store.CreateOps(ctx, ops)
+	return o.change(ctx, cmp.Or(errs...), func(v *cluster.View) bool {
+		_, ok := v.Ops[ops[len(ops)-1].ID]
+		return ok
+	})
+}
