@@ -24,19 +24,29 @@ x-node: &node
   # It hands over what it leads for up to --drain-timeout (30 s), and closes.
   stop_grace_period: 45s
   healthcheck: *healthcheck
+  depends_on:
+    secrets: {condition: service_completed_successfully}
   deploy:
     resources:
       limits: {memory: "${WORKER_MEMORY:-2g}"}
 
 x-settings: &settings
-  RAFTSMAN_SECURE: "true"
+  RAFTSMAN_SEEDS: node-1:8080,node-2:8080,node-3:8080
+  RAFTSMAN_JOIN_SECRET_FILE: /var/lib/raftsman-client/join-secret
+  RAFTSMAN_GATEWAY_SECRET_FILE: /gateway/secret
   RAFTSMAN_HTTP_ADDR: 0.0.0.0:8080
   RAFTSMAN_HTTP_ADVERTISE: auto
-  # For a node that has lost its volume. It goes before the file, and turns --bootstrap off.
-  RAFTSMAN_JOIN_TOKEN: ${JOIN_TOKEN:-}
 
 services:
-  # At its first start it writes the administrator's settings and a join token to the volume client.
+  # It creates the two secrets if they do not exist.
+  secrets:
+    <<: *confined
+    command: [security, create-secret, /var/lib/raftsman-client/join-secret, /var/lib/raftsman/secret]
+    volumes: ["gateway:/var/lib/raftsman", "client:/var/lib/raftsman-client"]
+    healthcheck: {disable: true}
+    network_mode: none
+
+  # At its first start it writes the administrator's settings to the volume client.
   node-1:
     <<: *node
     hostname: node-1
@@ -44,11 +54,9 @@ services:
       - serve
       - --node-id=1
       - --peer-addr=${SUBNET:-172.29.92}.11:7070
-      - --bootstrap
       - --client-dir=/var/lib/raftsman-client
-      - --join=${JOIN:-}
     environment: *settings
-    volumes: ["node-1:/var/lib/raftsman", "client:/var/lib/raftsman-client"]
+    volumes: ["node-1:/var/lib/raftsman", "client:/var/lib/raftsman-client", "gateway:/gateway:ro"]
     networks:
       default: {ipv4_address: "${SUBNET:-172.29.92}.11"}
 
@@ -59,13 +67,10 @@ services:
       - serve
       - --node-id=2
       - --peer-addr=${SUBNET:-172.29.92}.12:7070
-      - --join=${JOIN:-node-1:8080}
-      - --join-token-file=/var/lib/raftsman-client/join-token
     environment: *settings
-    volumes: ["node-2:/var/lib/raftsman", "client:/var/lib/raftsman-client:ro"]
+    volumes: ["node-2:/var/lib/raftsman", "client:/var/lib/raftsman-client:ro", "gateway:/gateway:ro"]
     networks:
       default: {ipv4_address: "${SUBNET:-172.29.92}.12"}
-    depends_on: [node-1]
 
   node-3:
     <<: *node
@@ -74,33 +79,10 @@ services:
       - serve
       - --node-id=3
       - --peer-addr=${SUBNET:-172.29.92}.13:7070
-      - --join=${JOIN:-node-1:8080}
-      - --join-token-file=/var/lib/raftsman-client/join-token
     environment: *settings
-    volumes: ["node-3:/var/lib/raftsman", "client:/var/lib/raftsman-client:ro"]
+    volumes: ["node-3:/var/lib/raftsman", "client:/var/lib/raftsman-client:ro", "gateway:/gateway:ro"]
     networks:
       default: {ipv4_address: "${SUBNET:-172.29.92}.13"}
-    depends_on: [node-1]
-
-  # Each `up` gets the gateway a new certificate, which it loads while it runs.
-  gateway-certificate:
-    <<: *confined
-    command:
-      - security
-      - certificate
-      - gateway
-      - --gateway
-      - --hosts=127.0.0.1,localhost,gateway
-      - --dir=/var/lib/raftsman
-      - --profile-file=/var/lib/raftsman-client/profile.yaml
-    volumes: ["gateway:/var/lib/raftsman", "client:/var/lib/raftsman-client:ro"]
-    healthcheck: {disable: true}
-    networks:
-      default: {ipv4_address: "${SUBNET:-172.29.92}.21"}
-    depends_on:
-      node-1: {condition: service_healthy}
-      node-2: {condition: service_healthy}
-      node-3: {condition: service_healthy}
 
   gateway:
     <<: *confined
@@ -116,9 +98,8 @@ services:
       - --addr=0.0.0.0:9092
       - --advertise=127.0.0.1:${KAFKA_PORT:-9092}
       - --http-addr=0.0.0.0:8080
-      - --tls-cert=/var/lib/raftsman/cert.pem
-      - --tls-key=/var/lib/raftsman/cert.pem
-      - --tls-ca=/var/lib/raftsman/ca.pem
+      - --gateway-secret-file=/var/lib/raftsman/secret
+    tmpfs: ["/tmp:mode=1777"]
     ports:
       - "127.0.0.1:${KAFKA_PORT:-9092}:9092"
       - "127.0.0.1:${HTTP_PORT:-8080}:8080"
@@ -127,12 +108,14 @@ services:
     networks:
       default: {ipv4_address: "${SUBNET:-172.29.92}.20"}
     depends_on:
-      gateway-certificate: {condition: service_completed_successfully}
+      node-1: {condition: service_healthy}
+      node-2: {condition: service_healthy}
+      node-3: {condition: service_healthy}
     deploy:
       resources:
         limits: {memory: 1g}
 
-# The addresses are fixed: the members of the embedded etcd find each other by them.
+# The addresses are fixed: the client settings for this host name them.
 networks:
   default:
     ipam:

@@ -28,7 +28,7 @@ inside=/var/lib/raftsman-client
 copy=$(mktemp -d)
 trap 'rm -rf "$copy"' EXIT
 docker cp "$("${compose[@]}" ps -q node-1):$inside/." "$copy"
-rm -f "$copy/join-token"
+rm -f "$copy/join-token" "$copy/join-secret"
 [ -n "${CLIENT_DIR:-}" ] || echo '*' >"$dir/.gitignore"
 
 # The settings name only node-1, and the container's paths. Kafka clients get the gateway. Commands

@@ -1,8 +1,8 @@
 # /etc/raftsman/raftsman.yaml of a secured cluster with embedded etcd, the same on all machines.
-# A node's first start also needs, in /etc/default/raftsman,
-#   on the first machine:  RAFTSMAN_BOOTSTRAP=true
-#   on the others:         RAFTSMAN_JOIN=FIRST_MACHINE:8080 and RAFTSMAN_JOIN_TOKEN=TOKEN
-# Remove them afterwards. See docs/operations/install.md.
+# A new node also needs seeds and a join secret, here or in /etc/default/raftsman. See
+# docs/operations/install.md.
+#seeds: [vm1:8080, vm2:8080, vm3:8080]
+#join-secret-file: /etc/raftsman/join-secret
 
 data-dir: /var/lib/raftsman
 
@@ -21,7 +21,7 @@ http-advertise: auto
 # Further names by which clients reach this node, such as a load balancer's.
 #tls-hosts: [kafka.example.com]
 
-# Certificates of your own CA, in place of the built-in CA and join tokens.
+# Certificates of your own CA, in place of the built-in CA and the join secret.
 #tls-cert: /etc/raftsman/node.pem
 #tls-key: /etc/raftsman/node.key
 #tls-ca: /etc/raftsman/ca.pem

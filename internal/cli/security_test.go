@@ -34,6 +34,7 @@ var securedCases = []commandCase{
 	{path: "security join-token", json: "-o json", fails: "--ttl 0s"},
 	{path: "security certificate", json: "bob --dir {out}/bob -o json", fails: "edge --gateway --dir {out}/edge"},
 	{path: "security client-settings", json: "--dir {out}/admin -o json", fails: "-o table"},
+	{path: "security create-secret", why: "it only writes files", fails: "{out}"},
 	{path: "security ca", why: "it prints PEM", fails: "--http {dead}"},
 	{path: "security rotate-ca", json: "-o json", fails: "--timeout 1s"},
 	{path: "security retire-ca", json: "-o json", fails: "--timeout 1s"},

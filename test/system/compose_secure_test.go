@@ -82,18 +82,11 @@ func TestComposeSecure(t *testing.T) {
 		t.Error("the containers' logs have the password or a join token")
 	}
 
-	token, err := admin("security", "join-token")
-	if err != nil {
-		t.Fatal(err)
-	}
-	usual := env
-	env = append(slices.Clone(env), "JOIN=node-2:8080", "JOIN_TOKEN="+token)
 	secure("rm", "-sf", "node-1")
 	mustRun(t, time.Minute, "docker", "volume", "rm", project+"_node-1")
 	secure("up", "-d", "--no-deps", "node-1")
 	works("with a new first node")
 
-	env = usual
 	secure("down", "-t", "0")
 	secure()
 	works("in new containers")

@@ -16,29 +16,26 @@ import (
 func securedUnits(t *testing.T, vms []*vm) {
 	t.Helper()
 	steps := manualCommands(t, "install.md", "With security")
-	if len(steps) != 10 {
+	if len(steps) != 8 {
 		t.Fatalf("the manual has other steps: %q", steps)
 	}
-	script := func(v *vm, token string, lines ...string) string {
-		t.Helper()
-		return v.run("env", "TOKEN="+token, "sh", "-ec", strings.Join(lines, "\n"))
+	secret := vms[0].run("sh", "-ec", steps[0]+" >/dev/null; cat /etc/raftsman/join-secret")
+	for _, v := range vms {
+		v.run("sh", "-ec", "echo "+secret+" >/etc/raftsman/join-secret\n"+strings.Join(steps[1:6], "\n"))
 	}
-	token := script(vms[0], "", steps[:5]...)
-	for _, v := range vms[1:] {
-		script(v, token, append(steps[:1:1], steps[5:8]...)...)
-	}
-	admin := func(line string) (string, error) { return vms[0].try("sh", "-ec", steps[8]+"\n"+line) }
-	if out := script(vms[0], "", steps[8:]...); strings.Count(out, "enforced") < len(vms) {
-		t.Errorf("the status is:\n%s", out)
-	}
+	admin := func(line string) (string, error) { return vms[0].try("sh", "-ec", steps[6]+"\n"+line) }
+	waitFor(t, "three secured nodes", time.Minute, func() bool {
+		out, _ := admin(steps[7])
+		return strings.Count(out, "enforced") >= len(vms)
+	})
 	if _, err := admin("raftsman topic create secured --replication-factor 3; echo kept | raftsman produce secured"); err != nil {
 		t.Fatal(err)
 	}
 	waitFor(t, "three etcd members", time.Minute, func() bool {
 		return strings.Contains(vms[1].journal("raftsman")+vms[2].journal("raftsman"), "members=3")
 	})
-	vms[0].run("systemctl", "restart", "raftsman") // without --bootstrap
-	vms[1].run("systemctl", "restart", "raftsman") // without a token
+	vms[0].run("systemctl", "restart", "raftsman")
+	vms[1].run("systemctl", "restart", "raftsman")
 	if out, err := admin("raftsman consume secured"); out != "kept" {
 		t.Errorf("after the restarts the topic has %q: %v", out, err)
 	}
@@ -47,8 +44,8 @@ func securedUnits(t *testing.T, vms []*vm) {
 		if status, _, err := getAs(t, profile.Profile{}, "http://"+v.ip+":8080/nodes"); status != http.StatusBadRequest {
 			t.Errorf("%s without TLS: %d, %v", v.name, status, err)
 		}
-		if journal := v.journal("raftsman"); strings.Contains(journal, token) || strings.Contains(journal, password) {
-			t.Errorf("the journal of %s has the join token or the password", v.name)
+		if journal := v.journal("raftsman"); strings.Contains(journal, secret) || strings.Contains(journal, password) {
+			t.Errorf("the journal of %s has the join secret or the password", v.name)
 		}
 	}
 	for _, v := range vms {

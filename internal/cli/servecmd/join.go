@@ -157,11 +157,16 @@ func (n *nodeFlags) serveFound(ctx context.Context, from cmdutil.Origins) (err e
 			*addr = ""
 		}
 	}
+	found := superviseSearch(ctx, cfg.Logger)
+	defer found()
 	return node.Serve(ctx, cfg, node.Join{
 		Seeds: strings.Join(j.seeds, ","),
 		Token: token, Via: j.join, Discover: j.discover, Bootstrap: j.bootstrap, Discoverable: j.discoverable, Group: j.group, Interface: j.iface,
 		Timeout: j.timeout, EtcdClientPort: j.clientPort, EtcdPeerPort: j.peerPort, EtcdAsFallback: !n.toldEtcd(from), TestDelay: j.testDelay,
-	}, n.run)
+	}, func(built *node.Node, ctx context.Context) error {
+		found()
+		return n.run(built, ctx)
+	})
 }
 
 // toldEtcd says whether somebody has said where etcd is, to raftsman.

@@ -2,6 +2,7 @@ package servecmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -131,3 +132,16 @@ func monotonic() int64 {
 	}
 	return t.Nano() / 1000
 }
+
+// superviseSearch keeps systemd waiting while a node looks for its cluster, and keeps a reload from
+// ending the process. stop may be called repeatedly.
+func superviseSearch(ctx context.Context, log *slog.Logger) (stop func()) {
+	return sync.OnceFunc(supervise(ctx, searching{}, func() error { return errors.New("the node has not found its cluster yet") }, log))
+}
+
+// searching stands for a node that is not built yet.
+type searching struct{}
+
+func (searching) Ready() <-chan struct{} { return nil }
+func (searching) Alive() error           { return nil }
+func (searching) Status() string         { return "looking for the cluster; see the log" }

@@ -44,7 +44,7 @@ func (s Secret) read() ([]string, error) {
 	}
 	keys, err := parseSecrets(text)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w; make a secret with: openssl rand -hex 32", s, err)
+		return nil, fmt.Errorf("%s: %w; make a new file with: raftsman security create-secret FILE", s, err)
 	}
 	return keys, nil
 }
