@@ -105,6 +105,11 @@ var commandCases = []commandCase{
 	{path: "torture check", json: "testdata/torture-history.jsonl -o json", fails: "{out}/none.jsonl"},
 	{path: "manpages", why: "it writes files", fails: "{out}/man {out}/more"},
 
+	{path: "kubernetes create-secret", why: "it runs in a pod", fails: "one two"},
+	{path: "kubernetes publish-ca", why: "it runs in a pod", fails: "raftsman-ca"},
+	{path: "kubernetes resize", why: "it runs in a pod", fails: "raftsman 0"},
+	{path: "kubernetes write-rack", why: "it runs in a pod", fails: "worker-1"},
+
 	{path: "profile create", json: "test -b {dead} -o json", fails: "test --http {dead}"},
 	{path: "profile use", json: "test -o json", fails: "tset"},
 	{path: "profile list", json: "-o json", fails: "test"},

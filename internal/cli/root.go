@@ -21,6 +21,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/kafkacmd"
+	"github.com/raftsman/raftsman/internal/cli/kubecmd"
 	"github.com/raftsman/raftsman/internal/cli/profilecmd"
 	"github.com/raftsman/raftsman/internal/cli/securitycmd"
 	"github.com/raftsman/raftsman/internal/cli/servecmd"
@@ -61,6 +62,10 @@ func Execute(ctx context.Context, args []string, stdout, stderr io.Writer, open 
 	return root.ExecuteContext(cmdutil.WithDialer(ctx, open))
 }
 
+func executeFrom(ctx context.Context, parent *cobra.Command, args ...string) error {
+	return Execute(ctx, args, parent.OutOrStdout(), parent.ErrOrStderr(), cmdutil.Dialer(ctx))
+}
+
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "raftsman",
@@ -92,7 +97,7 @@ are coloured on a terminal unless NO_COLOR is set. Use -o json or -o yaml in scr
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return exitcode.Invalid(cmdutil.SuggestFlag(cmd, err)) })
 	root.AddCommand(
 		servecmd.NewServe(), servecmd.NewGateway(), servecmd.NewDev(), kafkacmd.NewTopic(), clustercmd.NewPartition(), clustercmd.NewShard(), kafkacmd.NewGroup(), txncmd.New(), kafkacmd.NewProduce(), kafkacmd.NewConsume(), debugcmd.NewTorture(), clustercmd.NewCluster(), backupcmd.NewBackup(), clustercmd.NewNode(), clustercmd.NewOps(),
-		securitycmd.NewUser(), securitycmd.NewACL(), securitycmd.NewQuota(), securitycmd.NewSecurity(), profilecmd.New(),
+		securitycmd.NewUser(), securitycmd.NewACL(), securitycmd.NewQuota(), securitycmd.NewSecurity(), profilecmd.New(), kubecmd.New(executeFrom),
 		clustercmd.NewHealthcheck(), servecmd.NewConfig(), debugcmd.NewDebug(), benchcmd.NewBench(), newCompletion(), newVersion(), newManpages(),
 	)
 	root.InitDefaultVersionFlag()

@@ -18,7 +18,7 @@ var layers = [][]string{
 	{"cmd/raftsman", "internal/torture/simulation"},
 	{"internal/cli"},
 	{"internal/cli/debugcmd", "internal/cli/benchcmd"},
-	{"internal/cli/servecmd", "internal/cli/clustercmd", "internal/cli/backupcmd", "internal/cli/securitycmd", "internal/cli/txncmd", "internal/cli/profilecmd"},
+	{"internal/cli/servecmd", "internal/cli/clustercmd", "internal/cli/backupcmd", "internal/cli/securitycmd", "internal/cli/txncmd", "internal/cli/profilecmd", "internal/cli/kubecmd"},
 	{"internal/cli/kafkacmd"},
 	{"internal/cli/cmdutil", "internal/testkit/clitest"},
 	{"internal/cli/output", "internal/torture/operator"},
