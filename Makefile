@@ -69,6 +69,10 @@ test-long: ## the tests that -short skips or shortens, on disk, and the build ta
 	$(TEST) ./internal/storage/vfs
 	$(TEST) $(IN_MEMORY) -short -p 4 -tags next $(NEXT)
 
+.PHONY: test-chart
+test-chart: build ## lint and render the Helm chart; installs Helm, unless HELM=PATH names one
+	HELM=$${HELM:-$$(./deploy/helm/install-helm.sh)} && export HELM && $(TEST) -tags chart ./test/chart
+
 .PHONY: test-examples
 test-examples: ## the examples of pkg/, in a module with another path
 	CGO_ENABLED=0 ./test/examples.sh $(BUILD) -vet=off -count=1

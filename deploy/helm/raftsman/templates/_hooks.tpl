@@ -1,0 +1,64 @@
+{{/*
+Prints a hook Job that runs `raftsman kubernetes COMMAND`, and its service account. Takes a dict:
+  root     $
+  key      the Job's key for "raftsman.resource"
+  command  COMMAND
+  events   when Helm runs it
+  weight   its order among the hooks; above 0, which is the weight of the accounts
+  rule     its only permission
+*/}}
+{{- define "raftsman.hook" -}}
+{{- $_ := set . "name" (print (include "raftsman.name" .root) "-" .command) }}
+{{- $_ := set . "annotations" (dict "helm.sh/hook" .events "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded") }}
+{{- range list "serviceAccount" "role" "roleBinding" .key }}
+{{- include "raftsman.resource" (list $.root . $) }}
+{{- end }}
+{{- end }}
+
+{{- define "raftsman.serviceAccount" -}}
+apiVersion: v1
+kind: ServiceAccount
+metadata: {{ pick . "name" "annotations" | toJson }}
+{{- end }}
+
+{{- define "raftsman.role" -}}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata: {{ pick . "name" "annotations" | toJson }}
+rules: [{{ .rule }}]
+{{- end }}
+
+{{- define "raftsman.roleBinding" -}}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {{ pick . "name" "annotations" | toJson }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ .name }}}
+subjects: [{kind: ServiceAccount, name: {{ .name }}, namespace: {{ quote .root.Release.Namespace }}}]
+{{- end }}
+
+{{/* A hook's Job, up to its first arguments. The caller continues with the others. */}}
+{{- define "raftsman.jobHead" -}}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  # A Job is immutable, so `kubectl apply` needs a new name for new values. `helm upgrade` uses a
+  # fixed name, so that it deletes the Job of an abandoned upgrade.
+  name: {{ .name }}{{ if .root.Release.IsInstall }}-{{ list .root.Values .root.Chart.Version | toJson | sha256sum | trunc 6 }}{{ end }}
+  annotations: {{ merge (dict "helm.sh/hook-weight" .weight) .annotations | toJson }}
+spec:
+  backoffLimit: 0 # the commands retry by themselves, and a cancelled resize must not start again
+  ttlSecondsAfterFinished: 3600
+  template:
+    metadata:
+      labels: {{ include "raftsman.selector" (list .root .command) }}
+    spec:
+      {{- include "raftsman.podDefaults" .root | nindent 6 }}
+      restartPolicy: Never
+      serviceAccountName: {{ .name }}
+      containers:
+        - name: raftsman
+          {{- include "raftsman.commandDefaults" .root | nindent 10 }}
+          args:
+            - kubernetes
+            - {{ .command }}
+{{- end }}

@@ -1,0 +1,188 @@
+{{- include "raftsman.resource" (list . "statefulSet") }}
+{{- include "raftsman.resource" (list . "podDisruptionBudget") }}
+{{- include "raftsman.resource" (list . "serviceAccount" (dict "name" (include "raftsman.name" .))) }}
+
+{{- define "raftsman.statefulSet" -}}
+{{- $name := include "raftsman.name" . }}
+{{- $selector := include "raftsman.selector" (list . "node") -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  annotations:
+    raftsman/replicas: {{ quote .Values.replicas }} # for the resize Job; `kubectl scale` does not change it
+spec:
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ $name }}-nodes
+  podManagementPolicy: Parallel # no node becomes ready alone
+  minReadySeconds: {{ .Values.minReadySeconds }}
+  selector: {matchLabels: {{ $selector }}}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: {{ .Values.storage.size }}}}
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+  template:
+    metadata:
+      labels: {{ $selector }}
+      {{- if .Values.prometheus.enabled }}
+      annotations: {{ include "raftsman.scrapeAnnotations" . }}
+      {{- end }}
+    spec:
+      {{- include "raftsman.podDefaults" . | nindent 6 }}
+      serviceAccountName: {{ $name }}
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 60
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {{ $selector }}}}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm: {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {{ $selector }}}}
+          {{- end }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: {{ quote .Values.racks.nodeLabel }}
+          whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" .Values.racks.enabled }}
+          labelSelector: {matchLabels: {{ $selector }}}
+      {{- if .Values.racks.enabled }}
+      initContainers:
+        {{- include "raftsman.rackContainer" . | nindent 8 }}
+      {{- end }}
+      containers:
+        - name: raftsman
+          {{- include "raftsman.containerDefaults" . | nindent 10 }}
+          args:
+            {{- include "raftsman.nodeArguments" . | nindent 12 }}
+          env:
+            - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: SEEDS, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: seeds}}}
+            # A subdirectory, because the volume's root belongs to root and may hold lost+found.
+            - {name: RAFTSMAN_DATA_DIR, value: /var/lib/raftsman/data}
+            - {name: RAFTSMAN_PROFILE_FILE, value: /etc/raftsman/profile.yaml}
+          ports:
+            - {name: kafka, containerPort: 9092}
+            - {name: https, containerPort: 8080}
+            - {name: peer, containerPort: 7070}
+          resources: {{ toJson .Values.resources }}
+          # Holds back rolling updates and evictions until the node has caught up, for up to a day.
+          startupProbe:
+            httpGet: {path: /startupz, port: https, scheme: HTTPS}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 43200
+          readinessProbe:
+            httpGet: {path: /readyz, port: https, scheme: HTTPS}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          livenessProbe:
+            httpGet: {path: /healthz, port: https, scheme: HTTPS}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/raftsman}
+            - {name: files, mountPath: /etc/raftsman, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+            {{- if .Values.tls.existingSecret }}
+            - {name: tls, mountPath: /etc/raftsman-tls, readOnly: true}
+            {{- end }}
+      volumes:
+        {{- include "raftsman.nodeVolumes" . | nindent 8 }}
+{{- end }}
+
+{{- define "raftsman.nodeArguments" -}}
+{{- $host := print "$(POD_NAME)." (include "raftsman.podDomain" .) -}}
+- serve
+- {{ print "--cluster=" .Values.clusterName | quote }}
+- --node-ordinal=$(POD_NAME)
+- --seeds=$(SEEDS)
+- --kafka-addr=0.0.0.0:9092
+- --kafka-advertise={{ $host }}:9092
+- --http-addr=0.0.0.0:8080
+- --http-advertise={{ $host }}:8080
+- --peer-addr=0.0.0.0:7070
+- --peer-advertise={{ $host }}:7070
+# The built-in CA also puts these names into the node's certificate.
+- --http-allowed-hosts={{ include "raftsman.serviceNames" (list . "") }}
+- --admin-password-file=/etc/raftsman/admin-password
+{{- if .Values.tls.existingSecret }}
+- --tls-ca=/etc/raftsman-tls/ca.crt
+- --tls-cert=/etc/raftsman-tls/$(POD_NAME).crt
+- --tls-key=/etc/raftsman-tls/$(POD_NAME).key
+{{- else }}
+- --join-secret-file=/etc/raftsman/join-secret
+{{- if .Values.gateway.enabled }}
+- --gateway-secret-file=/etc/raftsman/gateway-secret
+{{- end }}
+{{- end }}
+{{- with .Values.etcd.endpoints }}
+- {{ print "--etcd-endpoints=" (join "," .) | quote }}
+{{- end }}
+{{- if .Values.etcd.caSecret }}
+- --etcd-cacert=/etc/raftsman/etcd/ca.crt
+{{- end }}
+{{- if .Values.etcd.clientCertSecret }}
+- --etcd-cert=/etc/raftsman/etcd/tls.crt
+- --etcd-key=/etc/raftsman/etcd/tls.key
+{{- end }}
+{{- with .Values.etcd.user }}
+- {{ print "--etcd-user=" . | quote }}
+- --etcd-password-file=/etc/raftsman/etcd/password
+{{- end }}
+{{- if .Values.racks.enabled }}
+- --config=/tmp/rack.yaml
+{{- end }}
+{{- if .Values.prometheus.enabled }}
+- --public-metrics
+{{- end }}
+{{- include "raftsman.flags" .Values.config }}
+{{- end }}
+
+{{- define "raftsman.nodeVolumes" -}}
+{{- $secret := include "raftsman.secretName" . -}}
+- {name: tmp, emptyDir: {}}
+- name: files
+  projected:
+    sources:
+      - configMap: {name: {{ include "raftsman.name" . }}, items: [{key: node-profile.yaml, path: profile.yaml}]}
+      - {{ include "raftsman.secretFiles" (list $secret "" "admin-password") }}
+      {{- if not .Values.tls.existingSecret }}
+      - {{ include "raftsman.secretFiles" (list $secret "" "join-secret") }}
+      {{- if .Values.gateway.enabled }}
+      - {{ include "raftsman.secretFiles" (list $secret "" "gateway-secret") }}
+      {{- end }}
+      {{- end }}
+      {{- with .Values.etcd.caSecret }}
+      - {{ include "raftsman.secretFiles" (list . "etcd/" "ca.crt") }}
+      {{- end }}
+      {{- with .Values.etcd.clientCertSecret }}
+      - {{ include "raftsman.secretFiles" (list . "etcd/" "tls.crt" "tls.key") }}
+      {{- end }}
+      {{- with .Values.etcd.passwordSecret }}
+      - {{ include "raftsman.secretFiles" (list . "etcd/" "password") }}
+      {{- end }}
+{{- with .Values.tls.existingSecret }}
+- {name: tls, secret: {secretName: {{ quote . }}}}
+{{- end }}
+{{- if .Values.racks.enabled }}
+{{ include "raftsman.rackVolume" . }}
+{{- end }}
+{{- end }}
+
+{{- define "raftsman.podDisruptionBudget" -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "raftsman.name" . }}
+spec:
+  maxUnavailable: 1
+  selector: {matchLabels: {{ include "raftsman.selector" (list . "node") }}}
+{{- end }}

@@ -1,0 +1,33 @@
+{{- /* Rules between values. They are here and not in the schema, so that the error can give the remedy. */}}
+{{- with .Values }}
+{{- if and .gateway.enabled (not .gateway.host) }}
+{{- fail "gateway.host is empty: set it to the name or address that clients connect to" }}
+{{- end }}
+{{- if and .gateway.enabled .tls.existingSecret (not .gateway.tlsSecret) }}
+{{- fail "with tls.existingSecret the cluster issues no certificates: set gateway.tlsSecret" }}
+{{- end }}
+{{- if and (not .etcd.endpoints) (or .etcd.caSecret .etcd.clientCertSecret .etcd.user) }}
+{{- fail "the values under etcd are for your own etcd: set etcd.endpoints, or remove them" }}
+{{- end }}
+{{- if ne (empty .etcd.user) (empty .etcd.passwordSecret) }}
+{{- fail "set etcd.user and etcd.passwordSecret together" }}
+{{- end }}
+{{- if and .prometheus.podMonitor.enabled (not .prometheus.enabled) }}
+{{- fail "the PodMonitor scrapes without a login: also set prometheus.enabled" }}
+{{- end }}
+{{- if and .racks.enabled (or (.config).rack (.config).config) }}
+{{- fail "config.rack and config.config would override racks.enabled: remove them" }}
+{{- end }}
+
+{{- $reserved := list "addr" "admin-password-file" "advertise" "bootstrap" "cluster" "data-dir" "discover"
+  "etcd-endpoints" "gateway-secret-file" "http-addr" "http-advertise" "join" "join-secret-file" "join-token"
+  "join-token-file" "kafka-addr" "kafka-advertise" "node-id" "node-ordinal" "peer-addr" "peer-advertise"
+  "secure" "seeds" "tls-ca" "tls-cert" "tls-key" }}
+{{- range $where, $flags := dict "config" .config "gateway.config" .gateway.config }}
+{{- range $flag, $_ := $flags }}
+{{- if has $flag $reserved }}
+{{- fail (printf "%s.%s: the chart controls this flag: remove it, and see `helm show values` for what you can set" $where $flag) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,98 @@
+# The manual's page for this chart is docs/operations/kubernetes.md.
+
+# Number of nodes. Change it with `helm upgrade`, which moves data away before it removes pods.
+replicas: 3
+
+image:
+  repository: raftsman
+  tag: "" # default: the chart's appVersion
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # names of Secrets
+
+# Flags of `raftsman serve` without the leading dashes, such as `default-partitions: 6`.
+config: {}
+
+# The volume of each node. Kubernetes refuses changes after the installation.
+storage:
+  size: 20Gi
+  className: "" # default: the default StorageClass
+
+# A node sizes its caches and budgets by the memory limit.
+resources:
+  requests: {cpu: 100m, memory: 512Mi}
+  limits: {memory: 2Gi}
+
+# Your own Secret with the keys join-secret, admin-password and, for the gateway, gateway-secret.
+# By default a Job creates one.
+existingSecret: ""
+
+tls:
+  # Your own certificates instead of the built-in CA: a Secret with ca.crt, and with POD.crt and
+  # POD.key for each pod. Choose before the installation.
+  existingSecret: ""
+
+# Your own etcd instead of the embedded one. Choose before the installation.
+etcd:
+  endpoints: [] # such as https://etcd-0.etcd:2379
+  caSecret: "" # a Secret with ca.crt
+  clientCertSecret: "" # a Secret with tls.crt and tls.key
+  user: ""
+  passwordSecret: "" # a Secret with the key password
+
+# One address for clients outside Kubernetes.
+gateway:
+  enabled: false
+  host: "" # required: the name or IPv4 address that clients connect to
+  port: 9092 # the port that they connect to; with a NodePort Service, also the node port
+  exposeHTTP: false # also serve the HTTP API, on port 8080
+  replicas: 2
+  service:
+    type: LoadBalancer
+    annotations: {}
+  tlsSecret: "" # required with tls.existingSecret: a Secret with ca.crt, tls.crt and tls.key
+  config: {} # flags of `raftsman gateway`
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 2Gi}
+
+racks:
+  # Take each node's rack from a label of its Kubernetes node. This creates a ClusterRole.
+  enabled: false
+  nodeLabel: topology.kubernetes.io/zone
+
+prometheus:
+  # Serve /metrics without a login, and add the prometheus.io annotations to the pods.
+  enabled: false
+  podMonitor: # for the Prometheus Operator
+    enabled: false
+    labels: {}
+
+# "required" never puts two nodes on one host. Use it in production.
+antiAffinity: preferred
+
+# The pause after each pod of a rolling update. Keep it above the time for which DNS is cached.
+minReadySeconds: 45
+
+# These three apply to every pod of the chart.
+nodeSelector: {}
+tolerations: []
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch # "Always" would make private files group-readable
+  seccompProfile: {type: RuntimeDefault}
+
+# Choose these three before the installation.
+clusterName: default # part of etcd keys and certificates; clusters that share an etcd need different names
+clusterDomain: cluster.local
+fullnameOverride: "" # default: the release's name, plus "-raftsman" unless it contains that word
+
+# Changes to the rendered resources. Maps are merged, lists whose items all have a name are merged
+# by name, and anything else is replaced. The keys are statefulSet, service, headlessService,
+# podDisruptionBudget, podMonitor, configMap, caConfigMap, gatewayDeployment, gatewayService,
+# gatewayPodDisruptionBudget, gatewayPodMonitor, createSecretJob, resizeJob, publishCAJob, testPod,
+# and, for all resources of their kind, serviceAccount, role, roleBinding, clusterRole and
+# clusterRoleBinding.
+patches: {}

@@ -1,0 +1,197 @@
+//go:build chart
+
+// Package chart checks the Helm chart without Kubernetes. Run it with make test-chart.
+package chart
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+)
+
+const (
+	chartDir = "../../deploy/helm/raftsman"
+	raftsman = "../../bin/raftsman"
+)
+
+var helm = cmp.Or(os.Getenv("HELM"), "helm")
+
+// allFeatures makes the chart render every resource.
+var allFeatures = []string{"--values=testdata/gateway.yaml", "--set=racks.enabled=true"}
+
+func run(t *testing.T, program string, args ...string) []byte {
+	t.Helper()
+	var stderr bytes.Buffer
+	cmd := exec.Command(program, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s%s", cmd, err, out, &stderr)
+	}
+	return out
+}
+
+// render returns the resources of a release by KIND/NAME.
+func render(t *testing.T, release string, args ...string) map[string]any {
+	t.Helper()
+	decoder := yaml.NewDecoder(bytes.NewReader(run(t, helm, append([]string{"template", release, chartDir}, args...)...)))
+	resources := map[string]any{}
+	for {
+		var resource any
+		if err := decoder.Decode(&resource); errors.Is(err, io.EOF) {
+			return resources
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		id := fmt.Sprint(field(resource, "kind"), "/", field(resource, "metadata.name"))
+		if resources[id] != nil {
+			t.Errorf("%s is rendered twice", id)
+		}
+		resources[id] = resource
+	}
+}
+
+// field returns the value at a dotted path, or nil.
+func field(value any, path string) any {
+	for key := range strings.SplitSeq(path, ".") {
+		object, _ := value.(map[string]any)
+		value = object[key]
+	}
+	return value
+}
+
+func list(value any, path string) []any {
+	items, _ := field(value, path).([]any)
+	return items
+}
+
+func containers(resource any) []any {
+	return slices.Concat(list(resource, "spec.containers"), list(resource, "spec.template.spec.containers"), list(resource, "spec.template.spec.initContainers"))
+}
+
+func TestVariantsLintAndTheirFlagsParse(t *testing.T) {
+	variants, _ := filepath.Glob("testdata/*.yaml")
+	for _, values := range append(variants, chartDir+"/values.yaml") {
+		t.Run(filepath.Base(values), func(t *testing.T) {
+			run(t, helm, "lint", "--strict", chartDir, "--values", values)
+			resources := render(t, "raftsman", "--values", values)
+			variables := strings.NewReplacer("$(POD_NAME)", "raftsman-0", "$(SEEDS)", field(resources["ConfigMap/raftsman"], "data.seeds").(string))
+			for id, resource := range resources {
+				for _, container := range containers(resource) {
+					var args []string
+					for _, arg := range list(container, "args") {
+						args = append(args, variables.Replace(arg.(string)))
+					}
+					// With --help, the binary parses every flag and runs nothing.
+					if help := run(t, raftsman, append(args, "--help")...); bytes.Contains(help, []byte("Available Commands")) {
+						t.Errorf("%s: %q is not a command", id, args)
+					}
+					if args[0] == "serve" { // config print also refuses flags that exclude each other
+						run(t, raftsman, slices.Concat([]string{"config", "print"}, args[1:], []string{"--config", os.DevNull})...)
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestBadValuesAreRefused(t *testing.T) {
+	for set, want := range map[string]string{
+		"replicas=0":                 "replicas",
+		"replicaCount=3":             "replicaCount",
+		"image.tags=1":               "tags",
+		"storage.size=20GB":          "size",
+		"etcd.endpoints={etcd:2379}": "endpoints",
+		"etcd.caSecret=ca":           "set etcd.endpoints",
+		"config.log.level=debug":     "log",
+		"config.node-id=7":           "the chart controls this flag",
+		"gateway.enabled=true":       "gateway.host is empty",
+		"gateway.host=kafka:9092":    "host",
+		"patches.statefulset.a=b":    "statefulset",
+
+		"racks.enabled=true,config.rack=a":                         "would override",
+		"prometheus.podMonitor.enabled=true":                       "also set prometheus.enabled",
+		"etcd.endpoints={http://etcd:2379},etcd.user=a":            "etcd.passwordSecret",
+		"gateway.enabled=true,gateway.host=a,tls.existingSecret=b": "set gateway.tlsSecret",
+	} {
+		out, err := exec.Command(helm, "template", chartDir, "--set", set).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), want) {
+			t.Errorf("--set %s: want an error with %q, got %v: %.300s", set, want, err, out)
+		}
+	}
+}
+
+func TestRenderingIsRepeatable(t *testing.T) {
+	if !reflect.DeepEqual(render(t, "raftsman", allFeatures...), render(t, "raftsman", allFeatures...)) {
+		t.Error("the same values gave different resources")
+	}
+}
+
+func TestScalingRestartsNoPod(t *testing.T) {
+	one, five := render(t, "raftsman", append(allFeatures, "--set=replicas=1")...), render(t, "raftsman", append(allFeatures, "--set=replicas=5")...)
+	for _, id := range []string{"StatefulSet/raftsman", "Deployment/raftsman-gateway"} {
+		if a, b := field(one[id], "spec.template"), field(five[id], "spec.template"); a == nil || !reflect.DeepEqual(a, b) {
+			t.Errorf("the pods of %s depend on replicas:\n%v\n%v", id, a, b)
+		}
+	}
+}
+
+func TestAnyReleaseName(t *testing.T) {
+	dnsLabel := regexp.MustCompile(`^\w+/[a-z][a-z0-9-]{0,61}[a-z0-9]$`)
+	for _, release := range []string{"123", "true", "a.b", strings.Repeat("a", 31), strings.Repeat("a", 53)} {
+		for id, resource := range render(t, release, append(allFeatures, "--namespace=007")...) {
+			if namespace := field(resource, "metadata.namespace"); !strings.HasPrefix(id, "Cluster") && (!dnsLabel.MatchString(id) || namespace != "007") {
+				t.Errorf("release %s has %s in namespace %#v", release, id, namespace)
+			}
+		}
+	}
+}
+
+func TestEveryResourceHasAPatch(t *testing.T) {
+	var schema any
+	text, err := os.ReadFile(chartDir + "/values.schema.json")
+	if err = errors.Join(err, json.Unmarshal(text, &schema)); err != nil {
+		t.Fatal(err)
+	}
+	unused := field(schema, "properties.patches.properties").(map[string]any)
+	args := slices.Clone(allFeatures)
+	for key := range unused {
+		args = append(args, fmt.Sprintf("--set=patches.%s.metadata.labels.patch=%[1]s", key))
+	}
+	for id, resource := range render(t, "raftsman", args...) {
+		key, ok := field(resource, "metadata.labels.patch").(string)
+		if !ok {
+			t.Errorf("no patch applies to %s", id)
+		}
+		delete(unused, key)
+	}
+	for key := range unused {
+		t.Errorf("patches.%s applies to nothing", key)
+	}
+}
+
+func TestValuesAndPatchesMerge(t *testing.T) {
+	set := render(t, "raftsman", "--values=testdata/production.yaml")["StatefulSet/raftsman"]
+	if got := field(set, "spec.minReadySeconds"); got != 0 {
+		t.Errorf("minReadySeconds is %v after a patch to 0", got)
+	}
+	container := fmt.Sprint(containers(set)[0])
+	for _, want := range []string{"name:TZ", "name:POD_NAME", "raftsman:20260101", "--segment-bytes=134217728", "--auto-create-topics=false", "--http-allowed-hosts=b.example.com"} {
+		if !strings.Contains(container, want) {
+			t.Errorf("no %s in %s", want, container)
+		}
+	}
+}
