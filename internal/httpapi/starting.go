@@ -37,7 +37,7 @@ func WhileStarting(ln net.Listener, keyring *tlsnet.Keyring, reason func() strin
 			return
 		case <-time.After(startingGrace):
 		}
-		secured, places := keyring.Listen(ln, tlsnet.Port{Plaintext: true, HTTP: true}), make(chan struct{}, maxStarting)
+		secured, places := keyring.Listen(ln, tlsnet.Port{Plaintext: true}), make(chan struct{}, maxStarting) // without HTTP/2
 		for {
 			conn, err := secured.Accept()
 			if err != nil {

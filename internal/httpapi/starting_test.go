@@ -2,10 +2,13 @@ package httpapi
 
 import (
 	"bufio"
+	"crypto/tls"
 	"io"
 	"net"
 	"net/http"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
 // A probe that was accepted just before the start ended is answered.
@@ -36,4 +39,24 @@ func TestProbeAtTheEndOfTheStart(t *testing.T) {
 		t.Fatalf("the probe got %v, %v", resp, err)
 	}
 	<-stopped
+}
+
+func TestProbeThatOffersHTTP2DuringTheStart(t *testing.T) {
+	t.Parallel()
+	keyring, err := tlsnet.SelfSigned()
+	if err != nil {
+		t.Fatal(err)
+	}
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	defer WhileStarting(ln, keyring, func() string { return "starting" })()
+	client := http.Client{Transport: &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	resp, err := client.Get("https://" + ln.Addr().String() + "/healthz")
+	if err != nil || resp.StatusCode != http.StatusOK {
+		t.Fatalf("the probe got %v, %v", resp, err)
+	}
+	resp.Body.Close()
 }
