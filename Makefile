@@ -230,7 +230,7 @@ packages: ## build .deb and .rpm of raftsman into dist/, for this machine or for
 	./deploy/packages/build.sh
 
 .PHONY: release
-release: ## build packages, archives, bills of materials and checksums of the checked out tag into dist/
+release: ## build packages, archives, images, the chart, bills of materials and checksums of the checked out tag into dist/
 	./deploy/release.sh
 
 COMPOSE ?= $(shell command -v docker-compose >/dev/null && echo docker-compose || echo docker compose)

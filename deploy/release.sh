@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Makes all files of a release in dist/: packages, archives, a bill of materials of each
-# binary, and checksums. The version is that of the tag on the checked out commit, which
-# CHANGELOG.md must tell of; SNAPSHOT=1 makes one of any other commit. The same commit,
+# Makes all files of a release in dist/: packages, archives for Linux (ARCHS) and macOS
+# (MACOS_ARCHS, which may be empty), a bill of materials of each binary, container images,
+# the Helm chart, and checksums. The version is that of the tag on the checked out commit,
+# which CHANGELOG.md must name; SNAPSHOT=1 makes one of any other commit. The same commit,
 # with the same Go, gives the same bytes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -23,13 +24,39 @@ rm -rf dist
 KEEP_STAGE=1 ./deploy/packages/build.sh
 stage=dist/stage
 CGO_ENABLED=0 go build -trimpath -o "$stage/sbom" ./deploy/sbom
-for arch in $ARCHS; do
-	name=raftsman-$version-linux-$arch
+image_tag=${version//+/_} # a tag cannot contain a plus sign
+
+# pack DIR writes a directory of the stage as a compressed archive.
+pack() {
+	tar -C "$stage" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=go=rX,u+rw -c "$1" | gzip -9n
+}
+
+# archive PLATFORM BINARY [FILE...] makes a binary's archive and its bill of materials.
+archive() {
+	local name=raftsman-$version-$1
 	mkdir -p "$stage/$name"
-	cp -r "$stage/bin/$arch/raftsman" "$stage/man" "$stage/completion" LICENSE README.md CHANGELOG.md docs deploy/systemd "$stage/$name"
-	tar -C "$stage" --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner --mode=go=rX,u+rw -c "$name" | gzip -9n >"dist/$name.tar.gz"
-	"$stage/sbom" -version "$version" "$stage/bin/$arch/raftsman" >"dist/$name.cdx.json"
+	cp -r "${@:2}" "$stage/man" "$stage/completion" LICENSE README.md CHANGELOG.md docs "$stage/$name"
+	pack "$name" >"dist/$name.tar.gz"
+	"$stage/sbom" -version "$version" "$2" >"dist/$name.cdx.json"
+}
+
+for arch in $ARCHS; do
+	binary=$stage/bin/$arch/raftsman
+	archive "linux-$arch" "$binary" deploy/systemd
+	./deploy/image.sh "$binary" "$arch" "v$version" "raftsman:$image_tag" >"dist/raftsman-$version-image-$arch.tar"
 done
+for arch in ${MACOS_ARCHS-$ARCHS}; do
+	echo "building raftsman $version for darwin/$arch"
+	binary=$stage/bin/darwin-$arch/raftsman
+	CGO_ENABLED=0 GOOS=darwin GOARCH=$arch go build -trimpath -buildvcs=false -ldflags "-s -w -X main.buildVersion=v$version" -o "$binary" ./cmd/raftsman
+	archive "darwin-$arch" "$binary"
+done
+
+# A chart package is an archive of the chart's directory, so Helm is not needed.
+cp -r deploy/helm/raftsman "$stage/raftsman"
+sed -i "s/^version:.*/version: $version/; s/^appVersion:.*/appVersion: \"$image_tag\"/" "$stage/raftsman/Chart.yaml"
+pack raftsman >"dist/raftsman-$version.tgz"
+
 rm -rf "$stage"
 (cd dist && sha256sum -- * >SHA256SUMS)
 ls -l dist

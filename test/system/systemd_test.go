@@ -121,12 +121,14 @@ func release(t *testing.T) (deb string, rpms []string) {
 		}
 		return b
 	}
-	build := []string{"env", "SNAPSHOT=1", "PACKAGE_VERSION=0.0.0-test", "ARCHS=" + runtime.GOARCH, "PREBUILT=" + binary(t, "raftsman")}
+	build := []string{"env", "SNAPSHOT=1", "PACKAGE_VERSION=0.0.0-test", "ARCHS=" + runtime.GOARCH, "MACOS_ARCHS=", "PREBUILT=" + binary(t, "raftsman")}
 	mustRun(t, 10*time.Minute, append(build, filepath.Join(root, "deploy", "release.sh"))...)
 	first := one()
 	mustRun(t, time.Minute, "sh", "-ec", `cd ../../dist
 		sha256sum --quiet -c SHA256SUMS
-		[ "$(wc -l <SHA256SUMS)" = 4 ] # .deb, .rpm, .tar.gz and .cdx.json
+		[ "$(wc -l <SHA256SUMS)" = 6 ] # .deb, .rpm, .tar.gz, .cdx.json, the image and the chart
+		tar -xOf raftsman-*-image-*.tar manifest.json | grep -q '"raftsman:0.0.0-test"'
+		[ "$(tar -xzOf raftsman-0.0.0-test.tgz raftsman/Chart.yaml | grep -cE '^(version|appVersion): "?0.0.0-test')" = 2 ]
 		grep -q '"pkg:golang/github.com/hashicorp/raft@' *.cdx.json
 		tar -tzf raftsman-*.tar.gz | grep -q /systemd/raftsman.service`)
 	takeRPM := func() {
