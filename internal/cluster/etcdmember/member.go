@@ -224,6 +224,12 @@ func (m *Membership) Restart(ctx context.Context) error {
 	if at := m.runsAt(ctx, dialTimeout, r.Member, slices.Compact(former)); at != "" {
 		return fmt.Errorf("data directory %s is a copy: its etcd member, %s, runs at %s; stop that node, or start this one with an empty directory", m.cfg.DataDir, r.Member, at)
 	}
+	if slices.ContainsFunc(others, func(t testimony) bool { return t.removed }) && m.dir.hasEtcd() {
+		m.log.Warn("this node's etcd member was removed; continuing without it", "member", r.Member, "kept", rolledBackDir)
+		if err := m.dir.setAside(); err != nil {
+			return fmt.Errorf("quarantine the removed etcd member: %w", err)
+		}
+	}
 	if why := m.rolledBack(r, others); why != "" && m.dir.hasEtcd() {
 		m.log.Error("this node's etcd member was rolled back; replacing it", "member", r.Member, "because", why, "kept", rolledBackDir)
 		if err := m.dir.setAside(); err != nil {

@@ -326,6 +326,38 @@ func TestDataOfRemovedMember(t *testing.T) {
 	}
 }
 
+// TestRemovedWhileDown: a node that was decommissioned while it was down returns with its old disk.
+func TestRemovedWhileDown(t *testing.T) {
+	t.Parallel()
+	nodes := three(t)
+	o := nodes[2]
+	before, _ := o.Record()
+	cli, err := o.client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cli.Close()
+	o.id.Store(3)
+	testetcd.Eventually(t, "etcd to record the node's member", func() bool { return o.remember(t.Context(), cli) == nil })
+	o.close(t)
+	nodes[0].remove(t, before.Member, nodes[0])
+	o.open(t)
+	if _, ok := o.ask(t.Context(), nodes[0].clientURLText(), "of-another-etcd"); ok {
+		t.Error("etcd confirms the removal of a member that it never had")
+	}
+	testetcd.Eventually(t, "a start at which the others respond in time", func() bool {
+		o.close(t)
+		o.open(t)
+		return o.Restart(t.Context()) == nil && !o.running()
+	})
+	o.run(t)
+	testetcd.Eventually(t, "the node to get a new member", func() bool {
+		r, _ := o.Record()
+		v, _ := nodes[0].members(t)
+		return v == 3 && r.Member != "" && r.Member != before.Member
+	})
+}
+
 // remove removes a member as an operator does, with a request to the member of via. o stays a member.
 func (o *one) remove(t *testing.T, name string, via *one) {
 	t.Helper()

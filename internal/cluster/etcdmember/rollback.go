@@ -8,12 +8,14 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
@@ -26,7 +28,7 @@ import (
 // panics if its leader notices. So before a member starts, the others are asked what they
 // know of it. One that is behind is replaced like one that has lost its data.
 
-// rolledBackDir keeps the data of the last member that was found to be rolled back.
+// rolledBackDir keeps the data of the last member that was found to be rolled back or removed.
 const rolledBackDir = "etcd.rolled-back"
 
 // testimonyTimeout allows for a busy witness and several round trips. It delays a start only
@@ -35,6 +37,7 @@ const testimonyTimeout = 3 * time.Second
 
 // testimony is what another member knows of this one.
 type testimony struct {
+	removed    bool // it is no member any more; the other fields are zero
 	voters     int
 	clientURLs []string // where it ran last
 	starts     uint64   // see Record.Starts
@@ -95,13 +98,26 @@ func (m *Membership) ask(ctx context.Context, endpoint, name string) (t testimon
 	}
 	mine := find(list.Members, name, "")
 	if mine == nil {
-		return t, false
+		t.removed = m.confirmsRemoval(ctx, cli, name)
+		return t, t.removed
 	}
 	t.voters, t.clientURLs, t.match = voters(list.Members), mine.ClientURLs, m.matchOf(ctx, endpoint, mine)
 	if got, err := cli.Get(ctx, m.startsKey(name), clientv3.WithSerializable()); err == nil && len(got.Kvs) > 0 {
 		t.starts, _ = strconv.ParseUint(string(got.Kvs[0].Value), 10, 64) // nonsense proves nothing
 	}
 	return t, true
+}
+
+// confirmsRemoval reports whether an etcd with a quorum once had the member, and has it no longer.
+// Another cluster's etcd at a reused address has no record of the member's random name.
+func (m *Membership) confirmsRemoval(ctx context.Context, cli *clientv3.Client, name string) bool {
+	known, err := cli.Get(ctx, m.key("members/"), clientv3.WithPrefix())
+	if err != nil || !slices.ContainsFunc(known.Kvs, func(kv *mvccpb.KeyValue) bool { return string(kv.Value) == name }) {
+		return false
+	}
+	list, err := cli.MemberList(ctx)
+	// A new member has no name in the list until it has caught up.
+	return err == nil && find(list.Members, name, m.peerURLText()) == nil
 }
 
 func listens(ctx context.Context, endpoint string) bool {
