@@ -148,7 +148,8 @@ func (e *entry) await(ctx context.Context, client *seed.Client, clusterID string
 	if err != nil {
 		return seed.Found{}, fmt.Errorf("can't listen on %s (--http-addr): %w", addr, err)
 	}
-	return client.Wait(ctx, seed.WaitOptions{Listener: ln, Empty: empty, Name: e.at.Name, ClusterID: clusterID, Logger: c.Logger})
+	restore := empty && enroll.DirOf(c.DataDir).RequiresSecurity()
+	return client.Wait(ctx, seed.WaitOptions{Listener: ln, Empty: empty, Restore: restore, Name: e.at.Name, ClusterID: clusterID, Logger: c.Logger})
 }
 
 func (e *entry) locate(ctx context.Context, seeds []string, record *etcdmember.Record) error {

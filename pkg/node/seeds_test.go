@@ -159,6 +159,30 @@ func TestSeedsCreateNoClusterInAnEmptiedEtcd(t *testing.T) {
 	}
 }
 
+func TestSeedsCreateNoClusterBesideAPreparedRestore(t *testing.T) {
+	t.Parallel()
+	nodes := seededNodes(t, 2, node.Config{Security: sharedSecrets(t)})
+	noError(t, (&enroll.Restore{Backup: "last"}).Prepare(nodes[1].cfg.DataDir))
+	nodes[0].start()
+	nodes[1].start()
+	nodes[0].await("GET", "/readyz", "", "name it first in --seeds")
+}
+
+func TestEmptySeedsRefuseTheEtcdOfASecuredCluster(t *testing.T) {
+	t.Parallel()
+	only := seededNodes(t, 1, node.Config{Security: sharedSecrets(t), Etcd: node.Etcd{Endpoints: []string{testetcd.Start(t).Endpoint()}}})[0]
+	only.start()
+	only.clusterID()
+	only.await("POST", enroll.PathRotate, `{"force":true}`, "200 OK")
+	only.wipe()
+	only.cfg.NodeID = 0
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	if err := node.Serve(ctx, only.cfg, only.join, (*node.Node).Run); err == nil || !strings.Contains(err.Error(), "another --etcd-prefix") {
+		t.Errorf("got %v, want a refusal that names the remedy", err)
+	}
+}
+
 func TestSecretsReplaceCertificatesOfARetiredCA(t *testing.T) {
 	t.Parallel()
 	secrets := sharedSecrets(t)

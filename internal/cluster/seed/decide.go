@@ -51,6 +51,8 @@ func objection(a, first Answer, before []Answer) string {
 		return "it is in another cluster, " + a.ClusterID
 	case !a.Empty:
 		return "it has data, and waits for its cluster"
+	case a.Restore && !first.Restore && first.Err == nil:
+		return "it is prepared to restore a backup: name it first in --seeds on all nodes"
 	case slices.ContainsFunc(before, func(b Answer) bool { return b.Process == a.Process }):
 		return "it is the same node as an earlier seed: check --seeds and DNS"
 	case first.hasItsName() && a.Name != "" && !a.hasItsName(): // stale DNS can lead to a new node

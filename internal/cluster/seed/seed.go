@@ -33,6 +33,7 @@ type Status struct {
 
 	// Of a node that waits for a cluster.
 	Empty   bool   `json:"empty,omitempty"`   // its data directory has never belonged to one
+	Restore bool   `json:"restore,omitempty"` // backup restore-security has prepared that directory
 	Process string `json:"process,omitempty"` // a random id
 	First   string `json:"first,omitempty"`   // the Process that answers as its first seed
 	Name    string `json:"name,omitempty"`    // the host name that it advertises to peers

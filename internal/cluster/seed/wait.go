@@ -26,6 +26,7 @@ const (
 type WaitOptions struct {
 	Listener  net.Listener // its HTTP port, which Wait closes
 	Empty     bool         // see Status
+	Restore   bool         // see Status
 	Name      string       // see Status
 	ClusterID string       // the only cluster that it may join, if any
 	Logger    *slog.Logger
@@ -49,7 +50,7 @@ func (c *Client) Wait(ctx context.Context, o WaitOptions) (found Found, err erro
 			return found, err
 		}
 	}
-	self := Status{Cluster: c.Cluster, Empty: o.Empty, Name: o.Name, Process: rand.Text()}
+	self := Status{Cluster: c.Cluster, Empty: o.Empty, Restore: o.Restore, Name: o.Name, Process: rand.Text()}
 	w := &waiter{secured: keyring != nil, secret: c.Secret, status: self, reason: errors.New("none has answered yet")}
 	server := http.Server{
 		Handler: w, ConnContext: tlsnet.WithConn, ReadTimeout: statusTimeout, WriteTimeout: statusTimeout,

@@ -75,7 +75,8 @@ func (s *Service) securedBefore(by cluster.Security) error {
 	if !s.creds.BuiltIn() {
 		return nil
 	}
-	refused := fmt.Errorf("node %d has secured this cluster already: instead of --bootstrap give --join and --join-token (raftsman security join-token)", by.By)
+	refused := fmt.Errorf("node %d has secured this cluster already: instead of --bootstrap give --join and --join-token (raftsman security join-token), "+
+		"or name its nodes in --seeds; if all have lost their data, empty this data directory and use an empty etcd or another --etcd-prefix", by.By)
 	return errors.Join(refused, s.creds.Dir.Discard())
 }
 

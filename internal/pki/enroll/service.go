@@ -114,6 +114,9 @@ func (s *Service) establish(ctx context.Context) error {
 		return err
 	}
 	if s.creds.NodeID() != s.Self {
+		if s.creds.Bootstrap && s.authority.Load() != nil && v.Security != nil && !s.holds(recordOf(v)) {
+			return s.securedBefore(*v.Security) // no holder would accept a certificate from this node's new CA
+		}
 		if err := s.renew(ctx, v); err != nil {
 			return err
 		}
