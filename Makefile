@@ -132,6 +132,10 @@ test-processes: prepare build build-next build-etcd build-releases ## test-syste
 test-budgets: build build-etcd ## offer a node with 1 GiB ten times each memory budget; needs 12,000 open files
 	$(TEST) -tags system -timeout 60m -v ./test/system -run '^TestBudgets$$' -budgets
 
+.PHONY: test-kubernetes
+test-kubernetes: build ## the Helm chart on a real Kubernetes; needs root, cgroup v1 and micromamba; RUN=Evictions for one scenario
+	$(TEST) -tags kubernetes -exec $(CURDIR)/test/kubernetes/run.sh -parallel 2 -timeout 40m -v -run '$(value RUN)' ./test/kubernetes $(ARGS)
+
 .PHONY: test-clients
 test-clients: prepare build build-etcd ## real clients against three nodes; needs root and a C compiler; RAFTSMAN_MINUTES=10: for longer
 	cd test/clients && ../failures.sh go test $(BUILD) $(IN_MEMORY) -vet=off -count=1 -parallel 10 -timeout 40m -v . $(ARGS)

@@ -1,0 +1,110 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+)
+
+const partitions = 6 // of each topic
+
+// connect reads the credentials that the chart has published, and starts the producers.
+func (r *release) connect() {
+	r.awaitPods()
+	roots := x509.NewCertPool()
+	r.await("the CA certificate", func(context.Context) error {
+		pem, err := r.run("", "kubectl", "get", "configmap", releaseName+"-ca", `-ojsonpath={.data.ca\.crt}`)
+		if err == nil && !roots.AppendCertsFromPEM([]byte(pem)) {
+			return fmt.Errorf("ca.crt is %q", pem)
+		}
+		return err
+	})
+	password := r.kubectl("get", "secret", releaseName, `--template={{index .data "admin-password" | base64decode}}`)
+	r.login = []kgo.Opt{
+		kgo.SeedBrokers(releaseName + "." + r.namespace + ".svc.cluster.local:9092"),
+		kgo.DialTLSConfig(&tls.Config{RootCAs: roots}),
+		kgo.SASL(scram.Auth{User: "admin", Pass: strings.TrimSpace(password)}.AsSha256Mechanism()),
+	}
+	r.clusterID = r.clusterIDOf(0)
+	r.checkCluster()
+	r.startProducer("recommended", 3, recommendedSettings...)
+	r.startProducer("defaults", 3)
+}
+
+// client connects through the client Service. The caller closes it.
+func (r *release) client(opts ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(slices.Concat(r.login, opts)...)
+	r.must(err)
+	return client
+}
+
+// checkCluster checks that all pods are in the original cluster, and that each can take a replica of a new topic.
+func (r *release) checkCluster() {
+	for ordinal := range r.replicas {
+		if id := r.clusterIDOf(ordinal); id != r.clusterID {
+			r.t.Fatalf("%s is in cluster %s, want %s", podName(ordinal), id, r.clusterID)
+		}
+	}
+	topic := rand.Text()
+	r.createTopic(topic, r.replicas)
+	admin := kadm.NewClient(r.client())
+	defer admin.Close()
+	_, err := admin.DeleteTopic(r.t.Context(), topic) // its replication factor would prevent scaling down
+	r.must(err)
+}
+
+// clusterIDOf waits until a pod lists as many brokers as there are pods, and returns its cluster id.
+func (r *release) clusterIDOf(ordinal int) (id string) {
+	client := r.client(kgo.SeedBrokers(fmt.Sprintf("%s.%s-nodes.%s.svc.cluster.local:9092", podName(ordinal), releaseName, r.namespace)))
+	defer client.Close()
+	r.await("the metadata of "+podName(ordinal), func(ctx context.Context) error {
+		metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client.SeedBrokers()[0])
+		if err != nil {
+			return err
+		}
+		if id = *metadata.ClusterID; len(metadata.Brokers) != r.replicas {
+			return fmt.Errorf("cluster %s has %d brokers", id, len(metadata.Brokers))
+		}
+		return nil
+	})
+	return id
+}
+
+func (r *release) createTopic(topic string, factor int) {
+	admin := kadm.NewClient(r.client())
+	defer admin.Close()
+	if created, err := admin.CreateTopic(r.t.Context(), partitions, int16(factor), nil, topic); err != nil {
+		r.t.Fatalf("create a topic with %d replicas: %v %s", factor, err, created.ErrMessage)
+	}
+}
+
+// awaitLeaders waits until every node leads a partition of the topic.
+func (r *release) awaitLeaders(topic string) {
+	admin := kadm.NewClient(r.client(recommendedSettings...))
+	defer admin.Close()
+	r.await("every node to lead a partition of "+topic, func(ctx context.Context) error {
+		topics, err := admin.ListTopics(ctx, topic)
+		if err != nil {
+			return err
+		}
+		leads := map[int32]bool{}
+		topics.EachPartition(func(p kadm.PartitionDetail) { leads[p.Leader] = true })
+		for ordinal := range r.replicas {
+			if !leads[int32(ordinal+1)] {
+				return fmt.Errorf("%s leads none", podName(ordinal))
+			}
+		}
+		return nil
+	})
+}

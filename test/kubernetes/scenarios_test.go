@@ -1,0 +1,119 @@
+//go:build kubernetes
+
+package kubernetes
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// maxPlannedStall bounds the stall while pods are replaced one at a time.
+const maxPlannedStall = 3 * time.Second
+
+func TestUpdate(t *testing.T) {
+	r := install(t)
+	r.roll("rolling update", func() { r.upgrade("image.tag=new") })
+	r.roll("rollback", func() { r.helm("rollback", releaseName) })
+}
+
+// TestEvictions evicts each pod as soon as the disruption budget allows it, as a drain of all nodes does.
+func TestEvictions(t *testing.T) {
+	r := install(t)
+	r.roll("consecutive evictions", func() {
+		for ordinal := range r.replicas {
+			r.evict(podName(ordinal))
+		}
+	})
+}
+
+func TestScaling(t *testing.T) {
+	r := install(t)
+	before := r.podIDs()
+	scale := func(replicas int) {
+		r.step(fmt.Sprintf("scaling from %d to %d", r.replicas, replicas), func() {
+			r.upgrade(fmt.Sprint("replicas=", replicas))
+			r.replicas = replicas
+		})
+	}
+	scale(5)
+	// These records survive only if they are moved before their pod is removed.
+	r.startProducer("unreplicated", 1, recommendedSettings...)
+	r.awaitLeaders("unreplicated")
+	scale(3)
+	scale(5)
+	r.requireReplaced(before, 0)
+}
+
+func TestDeletion(t *testing.T) {
+	r := install(t)
+	r.step("deleting all pods", func() {
+		r.kubectl("delete", "pod", podName(0), podName(1), podName(2))
+	})
+	r.step("deleting pod 0 with its claim", func() {
+		r.kubectl("delete", "pvc/data-"+podName(0), "pod/"+podName(0))
+	})
+}
+
+func TestReinstall(t *testing.T) {
+	r := install(t)
+	r.step("uninstalling and reinstalling", func() {
+		r.helm("uninstall", releaseName)
+		r.kubectl("wait", "--for=delete", "--timeout="+timeout.String(), "pod", podName(0), podName(1), podName(2))
+		r.helm("install", releaseName, chart, imageValues, "--wait")
+	})
+}
+
+// TestTemplate installs without a Helm release, so hooks are ordinary objects that start in any order.
+func TestTemplate(t *testing.T) {
+	r := newRelease(t)
+	apply := func(selection string) string {
+		out, err := r.run(r.helm("template", releaseName, chart, imageValues, selection), "kubectl", "apply", "-f-", "-oname")
+		r.must(err)
+		return strings.TrimSpace(out)
+	}
+	r.chartTest = func() {
+		pod := apply("--show-only=templates/test.yaml")
+		r.kubectl("wait", pod, "--for=jsonpath={.status.phase}=Succeeded", "--timeout="+timeout.String())
+	}
+	apply("--skip-tests")
+	r.connect()
+	before := r.podIDs()
+	r.step("applying the template again", func() { apply("--skip-tests") })
+	r.requireReplaced(before, 0)
+}
+
+// step makes a change under load, waits for the pods and checks the cluster. It returns the longest
+// stall of the producer with the recommended settings.
+func (r *release) step(name string, change func()) time.Duration {
+	r.t.Helper()
+	began := time.Now()
+	change()
+	r.awaitPods()
+	took := time.Since(began)
+	r.checkCluster()
+	r.chartTest()
+	var stalls []stall
+	for _, p := range r.producers {
+		r.checkRecords(p)
+		stalls = append(stalls, p.takeStall())
+	}
+	r.t.Logf("%s took %v; longest stalls: %v", name, took.Round(time.Second), stalls)
+	return stalls[0].length
+}
+
+// roll is a step that must replace every pod without a long stall. It lasts until the last pod leads again.
+func (r *release) roll(name string, change func()) {
+	r.t.Helper()
+	before := r.podIDs()
+	longest := r.step(name, func() {
+		change()
+		r.awaitPods()
+		r.awaitLeaders(r.producers[0].topic)
+	})
+	if longest > maxPlannedStall {
+		r.t.Errorf("%s: writes stalled for %v, want at most %v", name, longest, maxPlannedStall)
+	}
+	r.requireReplaced(before, r.replicas)
+}
