@@ -149,6 +149,14 @@ func TestScalingRestartsNoPod(t *testing.T) {
 	}
 }
 
+// Evictions wait only for readiness, so a pod must not become ready while DNS may still return its old address.
+func TestStartupOutlastsTheDNSCache(t *testing.T) {
+	node := containers(render(t, "raftsman")["StatefulSet/raftsman"])[0]
+	if delay, _ := field(node, "startupProbe.initialDelaySeconds").(int); delay < 30 {
+		t.Errorf("the startup probe begins after %d s, but CoreDNS caches for 30 s", delay)
+	}
+}
+
 func TestAnyReleaseName(t *testing.T) {
 	dnsLabel := regexp.MustCompile(`^\w+/[a-z][a-z0-9-]{0,61}[a-z0-9]$`)
 	for _, release := range []string{"123", "true", "a.b", strings.Repeat("a", 31), strings.Repeat("a", 53)} {

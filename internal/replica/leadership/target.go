@@ -20,9 +20,9 @@ type candidacy struct {
 	fit   func(replica uint64) bool
 	since func(replica uint64) time.Time
 	now   time.Time
-	// fresh says that a replica's node was restarted a moment ago: clients may
-	// have connections to it still that it has closed.
-	fresh func(replica uint64) bool
+	// returnDelay is what remains of LeaderReturnDelay for a replica's node, or 0. Until it ends,
+	// clients may still use the connections or the address that the node had before its restart.
+	returnDelay func(replica uint64) time.Duration
 	// defeated says whether a replica's node was to lead lately and was not elected, and
 	// whether it is too early to try it again.
 	defeated func(replica uint64) (lately, early bool)
@@ -47,7 +47,7 @@ func (c *candidacy) target() uint64 {
 		case r == c.self:
 			return 0
 		case !slices.Contains(c.voters, r) || !c.fit(r):
-		case c.now.Sub(c.since(r)) < steady || c.fresh(r):
+		case c.now.Sub(c.since(r)) < steady || c.returnDelay(r) > 0:
 			return 0
 		default:
 			return r
@@ -56,8 +56,8 @@ func (c *candidacy) target() uint64 {
 	return 0
 }
 
-// fallback is any other leader, best one whose node was not restarted just now. One
-// that was not elected lately comes last.
+// fallback is any other leader, preferably one whose node was not restarted recently, or else the one
+// that was restarted first. One that was not elected lately comes last.
 func (c *candidacy) fallback() (to uint64) {
 	least := 4
 	for _, r := range slices.Concat(c.order, c.voters) {
@@ -70,10 +70,10 @@ func (c *candidacy) fallback() (to uint64) {
 			doubts = 3
 		case lately:
 			doubts = 2
-		case c.fresh(r):
+		case c.returnDelay(r) > 0:
 			doubts = 1
 		}
-		if doubts < least {
+		if doubts < least || doubts == least && c.returnDelay(r) < c.returnDelay(to) {
 			to, least = r, doubts
 		}
 	}

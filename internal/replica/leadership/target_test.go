@@ -9,7 +9,7 @@ import (
 )
 
 // TestSuccessor: who takes over from replica 1. Those in lately have been fit for a
-// moment only; the nodes of those in fresh were restarted not long ago, those of defeated not elected,
+// moment only; the nodes of those in fresh were restarted not long ago and in that order, those of defeated not elected,
 // and it is too early to try those of early again.
 func TestSuccessor(t *testing.T) {
 	now := time.Unix(1000, 0)
@@ -37,6 +37,7 @@ func TestSuccessor(t *testing.T) {
 		{name: "another is preferred, and clients may know it from before its restart", order: []uint64{2, 1, 3}, fit: []uint64{2, 3}, fresh: []uint64{2}, want: 0},
 		{name: "shedding, rather not to one that was restarted", order: []uint64{1, 2, 3}, fit: []uint64{2, 3}, fresh: []uint64{2}, shedding: true, want: 3},
 		{name: "shedding, to one that was restarted if need be", order: []uint64{1, 2, 3}, fit: []uint64{2}, fresh: []uint64{2}, shedding: true, want: 2},
+		{name: "shedding, to the one that was restarted first", order: []uint64{1, 2, 3}, fit: []uint64{2, 3}, fresh: []uint64{3, 2}, shedding: true, want: 3},
 		{name: "shedding, past one that was not elected", order: []uint64{1, 2, 3}, fit: []uint64{2, 3}, defeated: []uint64{2}, shedding: true, want: 3},
 		{name: "shedding, rather to one that was restarted than to one that was not elected", order: []uint64{1, 2, 3}, fit: []uint64{2, 3}, fresh: []uint64{3}, defeated: []uint64{2}, shedding: true, want: 3},
 		{name: "shedding, to one that was not elected if need be", order: []uint64{1, 2, 3}, fit: []uint64{2}, defeated: []uint64{2}, shedding: true, want: 2},
@@ -50,7 +51,7 @@ func TestSuccessor(t *testing.T) {
 		}
 		x := candidacy{
 			self: 1, order: c.order, voters: voters, shedding: c.shedding, settled: c.settled, now: now,
-			fresh: func(r uint64) bool { return slices.Contains(c.fresh, r) },
+			returnDelay: func(r uint64) time.Duration { return time.Duration(slices.Index(c.fresh, r)+1) * time.Second },
 			defeated: func(r uint64) (lately, early bool) {
 				return slices.Contains(c.defeated, r), slices.Contains(c.early, r)
 			},

@@ -257,9 +257,12 @@ func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tal
 			}
 			return since[replica]
 		}
-		c.fresh = func(replica uint64) bool {
+		c.returnDelay = func(replica uint64) time.Duration {
 			node, _ := h.Peers.NodeOf(replica)
-			return !asked[id] && now.Sub(h.Host.Net().Restarted(node)) < h.LeaderReturnDelay
+			if up := now.Sub(h.Host.Net().Restarted(node)); !asked[id] && up < h.LeaderReturnDelay {
+				return h.LeaderReturnDelay - up
+			}
+			return 0
 		}
 		c.defeated = func(replica uint64) (lately, early bool) {
 			node, _ := h.Peers.NodeOf(replica)

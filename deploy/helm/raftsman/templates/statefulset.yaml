@@ -76,6 +76,8 @@ spec:
           # Holds back rolling updates and evictions until the node has caught up, for up to a day.
           startupProbe:
             httpGet: {path: /startupz, port: https, scheme: HTTPS}
+            # Evictions ignore minReadySeconds, and clients may cache the old address for longer than peers do.
+            initialDelaySeconds: 30
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 43200
