@@ -114,7 +114,7 @@ func (f *restoreFlags) run(cmd *cobra.Command) error {
 	defer cancel()
 	now, err := cluster.ReadSnapshot(ctx, client, keys)
 	if err != nil {
-		return fmt.Errorf("%w; etcd needs a quorum before its keys can be rewritten", err)
+		return fmt.Errorf("%w; etcd needs a quorum before its keys can be rewritten, and a secured etcd needs --etcd-cacert, --etcd-cert and --etcd-key", err)
 	}
 	plan, err := f.plan(cmd.Context(), keys, now, found)
 	if err != nil {
