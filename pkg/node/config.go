@@ -156,6 +156,10 @@ type Config struct {
 	// leaderships to be taken over (--drain-timeout). Default 30 s; negative (0
 	// for the flag): it does not wait.
 	DrainTimeout time.Duration
+	// ShutdownDelay is how long a stopping node keeps serving after its leadership transfers
+	// (--shutdown-delay). Clients then learn the new leaders from its responses, and do not
+	// wait for an address that may be gone. Hurry ends the delay. Default: none.
+	ShutdownDelay time.Duration
 
 	// LeaderReturnDelay is how long a node that was restarted serves before it is
 	// given leaderships, as long as another can have them (--leader-return-delay).

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/httpapi"
 )
@@ -82,6 +83,11 @@ func (n *Node) Run(stop context.Context) (err error) {
 	n.loops.Go(func() {
 		defer close(drained)
 		n.handover.Drain(ctx, n.hurry)
+		select {
+		case <-time.After(n.cfg.ShutdownDelay):
+		case <-n.hurry:
+		case <-ctx.Done():
+		}
 	})
 	select {
 	case <-drained:

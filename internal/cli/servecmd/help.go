@@ -21,7 +21,7 @@ var settingGroups = []struct{ title, prefixes string }{
 	{"Consumer groups", "group- offset"},
 	{"Storage", "raft-store wal- min-free-disk rebuild-damaged scrub-rate compaction-"},
 	{"Memory", "memory-limit max-replicas max-group-memory max-transaction-memory max-producer-memory max-metadata-memory max-connection-memory kafka-max-"},
-	{"Replication", "catchup- rebalance- replica- shards- drain-timeout leader- heartbeat-timeout election-timeout"},
+	{"Replication", "catchup- rebalance- replica- shards- drain-timeout shutdown-delay leader- heartbeat-timeout election-timeout"},
 	{"Logs, metrics and traces", "log- metrics- trace- pprof"},
 }
 

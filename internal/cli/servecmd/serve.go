@@ -98,6 +98,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.IntVar(&n.shardsPerNode, "shards-per-node", 4, "raft groups that each node leads before new partitions share them; 0: each partition has its own")
 	f.DurationVar(&n.rebuildDelay, "replica-rebuild-delay", 10*time.Minute, "how long a node may be down before the controller rebuilds its replicas elsewhere; 0: never")
 	f.DurationVar(&n.drainTimeout, "drain-timeout", 30*time.Second, "how long a stopping node waits for its leadership transfers; 0: do not wait")
+	f.DurationVar(&n.cfg.ShutdownDelay, "shutdown-delay", 0, "how long a stopping node keeps serving after its leadership transfers, so that clients learn the new leaders from it")
 	f.DurationVar(&n.leaderReturn, "leader-return-delay", 45*time.Second, "how long a restarted node serves before it gets leaderships back, so that clients drop their old connections; 0: at once")
 	f.StringVar(&c.ReplicaSelector, "replica-selector", node.ReadLeader, "where consumers with a client.rack read: leader, or rack-aware (an in-sync replica in their rack)")
 	f.BoolVar(&c.AutoCreateTopics, "auto-create-topics", true, "create a topic when a client requests one that does not exist, as Kafka does")

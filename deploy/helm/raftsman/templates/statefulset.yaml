@@ -115,6 +115,7 @@ spec:
 # The built-in CA also puts these names into the node's certificate.
 - --http-allowed-hosts={{ include "raftsman.serviceNames" (list . "") }}
 - --admin-password-file=/etc/raftsman/admin-password
+- --shutdown-delay=5s # redirects clients while the pod's address still answers
 {{- if .Values.tls.existingSecret }}
 - --tls-ca=/etc/raftsman-tls/ca.crt
 - --tls-cert=/etc/raftsman-tls/$(POD_NAME).crt
