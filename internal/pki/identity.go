@@ -7,8 +7,11 @@ package pki
 
 import (
 	"crypto/x509"
+	"errors"
 	"fmt"
+	"net/netip"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -62,4 +65,14 @@ func IdentityOf(cert *x509.Certificate, cluster string) Identity {
 // check names but not URIs. It need not resolve.
 func EtcdName(cluster string) string {
 	return "etcd." + strings.ToLower(cluster) + ".raftsman.internal"
+}
+
+var hostName = regexp.MustCompile(`^[\w.*-]+$`)
+
+// CheckHost refuses what a certificate cannot be issued for.
+func CheckHost(host string) error {
+	if _, err := netip.ParseAddr(host); err != nil && !hostName.MatchString(host) {
+		return errors.New("use host names and IP addresses, without scheme or port")
+	}
+	return nil
 }

@@ -133,8 +133,8 @@ func (s *Security) validate(p *problems) {
 		p.add("--tls-principal-mapping-rules", s.PrincipalMappingRules, "give either this or --tls-principal %s", PrincipalCN)
 	}
 	for _, host := range s.Hosts {
-		if _, err := netip.ParseAddr(host); err != nil && (host == "" || strings.Trim(host, legalName+"*") != "" || strings.ContainsAny(host, ":/ ")) {
-			p.add("--tls-hosts", host, "use host names and IP addresses, without scheme or port")
+		if err := pki.CheckHost(host); err != nil {
+			p.add("--tls-hosts", host, "%v", err)
 		}
 	}
 	for _, principal := range s.SuperUsers {

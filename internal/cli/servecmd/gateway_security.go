@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/seed"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi"
+	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
@@ -27,6 +28,11 @@ func (g *gatewayFlags) enroll(ctx context.Context, log *slog.Logger, advertised 
 	s, secret := &c.Security, seed.Secret(c.Security.GatewaySecretFile)
 	if s.Cert+s.Key+s.CA != "" || len(g.httpNodes) == 0 {
 		return nil, exitcode.Invalid(errors.New("--gateway-secret-file needs --http-nodes, and replaces --tls-cert, --tls-key and --tls-ca"))
+	}
+	for _, host := range s.Hosts {
+		if err := pki.CheckHost(host); err != nil {
+			return nil, exitcode.Invalid(fmt.Errorf("--tls-hosts %q: %w", host, err))
+		}
 	}
 	if err := secret.Check(); err != nil {
 		return nil, fmt.Errorf("--gateway-secret-file: %w", err)

@@ -136,3 +136,24 @@ func TestEtcdctlsVariables(t *testing.T) {
 		})
 	}
 }
+
+func TestNodeOrdinal(t *testing.T) {
+	clitest.ClearEnv(t)
+	for args, want := range map[string]int32{"0": 1, "my-raftsman-11": 12, "2 --node-id=3": 3, "2 --node-id=2": 0, "-1": 0, "pod": 0} {
+		flags, _, err := settingsFor(t, "", strings.Fields("--node-ordinal="+args)...)
+		if (err != nil) != (want == 0) || err == nil && flags.cfg.NodeID != want {
+			t.Errorf("%s: id %d, %v", args, flags.cfg.NodeID, err)
+		}
+	}
+}
+
+func TestGatewayRefusesAPortInItsHosts(t *testing.T) {
+	clitest.ClearEnv(t)
+	cmd := NewGateway()
+	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	dead := clitest.DeadAddr(t)
+	cmd.SetArgs([]string{"--addr=127.0.0.1:0", "--http-addr=127.0.0.1:0", "--nodes", dead, "--http-nodes", dead, "--gateway-secret-file=none", "--tls-hosts=edge:9092"})
+	if err := cmd.ExecuteContext(t.Context()); err == nil || !strings.Contains(err.Error(), "without scheme or port") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -42,6 +42,7 @@ func (m *Membership) Run(ctx context.Context) error {
 	next := time.NewTimer(0)
 	defer next.Stop()
 	var blocked, newCAs time.Time
+	started := time.Now()
 	var checkCAs <-chan time.Time
 	if m.tls != nil {
 		tick := time.NewTicker(upkeepSoon)
@@ -93,7 +94,8 @@ func (m *Membership) Run(ctx context.Context) error {
 			blocked = time.Now()
 			m.log.Warn("cannot maintain etcd membership, retrying", "err", err)
 		}
-		if busy {
+		// Nodes that start together wait for each other, and etcd survives no failure until they are members.
+		if busy || err != nil && !m.running() && time.Since(started) < tellAfter {
 			next.Reset(upkeepSoon)
 		} else {
 			next.Reset(upkeepEvery)
