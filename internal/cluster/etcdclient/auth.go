@@ -37,12 +37,21 @@ func authenticateWithoutToken(dial func() (*clientv3.Client, error)) grpc.DialOp
 // would wait for etcd's, and a node could not start while etcd is away. The
 // client takes a token when etcd first asks for one.
 func authenticateLater() grpc.DialOption {
-	var asked atomic.Bool
+	var asked, loggedIn atomic.Bool
 	return grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		if method == authenticate && !asked.Swap(true) {
 			return rpctypes.ErrGRPCAuthNotEnabled
 		}
-		return invoke(ctx, method, req, reply, cc, opts...)
+		hadToken := loggedIn.Load()
+		err := invoke(ctx, method, req, reply, cc, opts...)
+		switch {
+		case method == authenticate:
+			loggedIn.CompareAndSwap(false, err == nil)
+		case !hadToken && errors.Is(rpctypes.Error(err), rpctypes.ErrPermissionDenied):
+			// etcd took the client certificate's name as the user, so it will never ask for a token.
+			return rpctypes.ErrGRPCUserEmpty
+		}
+		return err
 	})
 }
 

@@ -19,7 +19,8 @@ import (
 type oldEtcd struct {
 	pb.UnimplementedAuthServer
 	pb.UnimplementedKVServer
-	restarts atomic.Int64
+	restarts     atomic.Int64
+	withoutToken error // the response to a read without a token
 }
 
 func (e *oldEtcd) token() string { return strconv.FormatInt(e.restarts.Load(), 10) }
@@ -39,15 +40,19 @@ func (e *oldEtcd) Authenticate(ctx context.Context, _ *pb.AuthenticateRequest) (
 }
 
 func (e *oldEtcd) Range(ctx context.Context, _ *pb.RangeRequest) (*pb.RangeResponse, error) {
-	return &pb.RangeResponse{}, e.check(ctx, rpctypes.ErrGRPCUserEmpty)
+	return &pb.RangeResponse{}, e.check(ctx, e.withoutToken)
 }
 
-func TestLoginWithExpiredToken(t *testing.T) {
+func TestLoginWithExpiredToken(t *testing.T) { checkLogins(t, rpctypes.ErrGRPCUserEmpty) }
+
+func TestLoginBesideClientCertificate(t *testing.T) { checkLogins(t, rpctypes.ErrGRPCPermissionDenied) }
+
+func checkLogins(t *testing.T, withoutToken error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	etcd, server := new(oldEtcd), grpc.NewServer()
+	etcd, server := &oldEtcd{withoutToken: withoutToken}, grpc.NewServer()
 	pb.RegisterAuthServer(server, etcd)
 	pb.RegisterKVServer(server, etcd)
 	go func() { _ = server.Serve(ln) }()
