@@ -23,6 +23,7 @@ type pod struct {
 	fetchCA    func(ctx context.Context, httpAddr, joinSecretFile string) ([]byte, error)
 
 	retryInterval   time.Duration
+	startTimeout    time.Duration // for each of the two waits before a resize; Helm gives up after five minutes
 	optionalTimeout time.Duration // for a step that must not block the repair of a broken cluster
 }
 
@@ -30,7 +31,7 @@ type pod struct {
 func New(execute Execute) *cobra.Command {
 	p := &pod{
 		accountDir: "/var/run/secrets/kubernetes.io/serviceaccount", execute: execute, fetchCA: seed.FetchCA,
-		retryInterval: time.Second, optionalTimeout: 20 * time.Second,
+		retryInterval: time.Second, startTimeout: 2 * time.Minute, optionalTimeout: 20 * time.Second,
 	}
 	return p.command()
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/profile"
 )
 
@@ -43,7 +44,7 @@ func newPod(t *testing.T, routes map[string]http.HandlerFunc) *pod {
 	host, port, _ := net.SplitHostPort(server.Listener.Addr().String())
 	t.Setenv("KUBERNETES_SERVICE_HOST", host)
 	t.Setenv("KUBERNETES_SERVICE_PORT", port)
-	p := &pod{accountDir: t.TempDir(), retryInterval: time.Millisecond, optionalTimeout: 10 * time.Millisecond}
+	p := &pod{accountDir: t.TempDir(), retryInterval: time.Millisecond, startTimeout: time.Hour, optionalTimeout: 10 * time.Millisecond}
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 	for name, text := range map[string]string{"ca.crt": string(ca), "token": "the-token", "namespace": "team", "password": "the-password"} {
 		if err := os.WriteFile(filepath.Join(p.accountDir, name), []byte(text), 0o600); err != nil {
@@ -144,7 +145,9 @@ func TestFailedResizeBlocksOnlyANewCount(t *testing.T) {
 			p.fetchCA = func(context.Context, string, string) ([]byte, error) { return []byte("current"), nil }
 			var executed string
 			p.execute = func(ctx context.Context, _ *cobra.Command, args ...string) error {
-				executed = strings.Join(args, " ")
+				if executed = strings.Join(args, " "); strings.Contains(executed, "--dry-run") {
+					return nil
+				}
 				login, err := profile.Read(args[len(args)-1])
 				if ca, _ := os.ReadFile(login.CA); err != nil || string(ca) != "current" || login.Password != "the-password" {
 					t.Errorf("profile %+v with CA %q: %v", login, ca, err)
@@ -159,6 +162,25 @@ func TestFailedResizeBlocksOnlyANewCount(t *testing.T) {
 				t.Errorf("executed %q with error %v, want %v", executed, err, tc.want)
 			}
 		})
+	}
+}
+
+func TestResizeThatCannotStartGivesUp(t *testing.T) {
+	for timeout, obstacle := range map[time.Duration]error{
+		10 * time.Millisecond: errDown,
+		time.Hour:             exitcode.With(exitcode.Refused, errDown), // is not retried
+	} {
+		p := newPod(t, map[string]http.HandlerFunc{"GET /apis/apps/v1/namespaces/team/statefulsets/log": respond(`{"spec": {"replicas": 5}}`)})
+		p.startTimeout = timeout
+		p.execute = func(_ context.Context, _ *cobra.Command, args ...string) error {
+			if executed := strings.Join(args, " "); !strings.Contains(executed, "--dry-run") {
+				t.Errorf("executed %q, which waits without a limit", executed)
+			}
+			return obstacle
+		}
+		if err := p.run(t, "resize", "log", "3", "--nodes=up:1", "--tls-ca", os.DevNull, "--admin-password-file=password"); !errors.Is(err, errDown) {
+			t.Errorf("got %v, want %v", err, errDown)
+		}
 	}
 }
 

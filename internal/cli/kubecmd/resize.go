@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"time"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
@@ -20,11 +19,8 @@ import (
 	"github.com/raftsman/raftsman/internal/profile"
 )
 
-const (
-	// replicasAnnotation is the count that the chart last gave the StatefulSet.
-	replicasAnnotation = "raftsman/replicas"
-	reachTimeout       = 2 * time.Minute
-)
+// replicasAnnotation is the count that the chart last gave the StatefulSet.
+const replicasAnnotation = "raftsman/replicas"
 
 type resizeFlags struct {
 	caSource
@@ -88,7 +84,7 @@ func (p *pod) resizeCluster(cmd *cobra.Command, count int, flags resizeFlags) (e
 	if flags.caFile != "" {
 		bundle, err = os.ReadFile(flags.caFile)
 	} else {
-		bundle, err = p.awaitCA(cmd, flags.caSource, reachTimeout)
+		bundle, err = p.awaitCA(cmd, flags.caSource, p.startTimeout)
 	}
 	if err != nil {
 		return err
@@ -110,5 +106,21 @@ func (p *pod) resizeCluster(cmd *cobra.Command, count int, flags resizeFlags) (e
 	if err := errors.Join(os.WriteFile(file, settings, 0o600), os.WriteFile(filepath.Join(dir, caKey), bundle, 0o600)); err != nil {
 		return err
 	}
-	return p.execute(cmd.Context(), cmd, "cluster", "resize", strconv.Itoa(count), "--yes", "--"+cmdutil.ProfileFileFlag, file)
+	resize := func(ctx context.Context, mode string) error {
+		return p.execute(ctx, cmd, "cluster", "resize", strconv.Itoa(count), mode, "--"+cmdutil.ProfileFileFlag, file)
+	}
+	// Helm leaves the Job running when it times out. Without this limit, the Job could start to
+	// decommission nodes long after a rollback.
+	var refusal error
+	err = p.retry(cmd, p.startTimeout, func(ctx context.Context) error {
+		err := resize(ctx, "--dry-run")
+		if exitcode.Chosen(err) && !cmdutil.HasStatus(err, http.StatusConflict) && ctx.Err() == nil {
+			refusal, err = err, nil
+		}
+		return err
+	})
+	if err = errors.Join(err, refusal); err != nil {
+		return fmt.Errorf("the resize was not started: %w", err)
+	}
+	return resize(cmd.Context(), "--yes")
 }
