@@ -48,16 +48,10 @@ func TestREADME(t *testing.T) {
 	})
 
 	for _, s := range steps[1:] {
-		run := func() ([]byte, error) {
-			args := shell(s.command)
-			cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
-			cmd.Dir, cmd.Env = dir, child.Environ()
-			return cmd.CombinedOutput()
-		}
-		if strings.Contains(s.command, "cluster health") { // a new partition's followers take a moment to be in sync
-			waitFor(t, "a healthy cluster", time.Minute, func() bool { _, err := run(); return err == nil })
-		}
-		if out, err := run(); err != nil || !s.output.Match(out) {
+		args := shell(s.command)
+		cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
+		cmd.Dir, cmd.Env = dir, child.Environ()
+		if out, err := cmd.CombinedOutput(); err != nil || !s.output.Match(out) {
 			t.Fatalf("%s: %v\n%s\nthe README has: %s", s.command, err, out, s.output)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/textio"
 )
 
@@ -22,6 +23,7 @@ func newClusterHealth() *cobra.Command {
 	var (
 		to   cmdutil.HTTPFlags
 		view output.View
+		wait time.Duration
 	)
 	cmd := &cobra.Command{
 		Use:   "health",
@@ -37,10 +39,13 @@ Exit codes: 0 healthy; 1 degraded: everything is served, but something needs att
   raftsman cluster health --http 10.0.0.1:8080,10.0.0.2:8080 -o json`,
 		Args: cmdutil.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if wait < 0 || wait > 0 && view.Watch {
+				return exitcode.Invalid(errors.New("--wait takes a positive duration, and excludes --watch"))
+			}
 			var r health.Report
 			return view.Run(cmd, func() (output.Frame, error) {
-				r = health.Report{}
-				if err := to.GetJSON(cmd, "/health.json", &r); err != nil {
+				var err error
+				if r, err = awaitHealth(cmd, &to, wait); err != nil {
 					var nobody cmdutil.UnreachableError
 					if errors.As(err, &nobody) {
 						err = exitcode.With(exitcode.Unfinished, fmt.Errorf("%w\ncheck the processes and their logs; --http-addr of raftsman serve is a node's HTTP address", err))
@@ -66,7 +71,20 @@ Exit codes: 0 healthy; 1 degraded: everything is served, but something needs att
 	}
 	to.Bind(cmd)
 	view.Bind(cmd)
+	cmd.Flags().DurationVar(&wait, "wait", 0, "how long to wait until a node responds and the cluster is healthy")
 	return cmd
+}
+
+// awaitHealth returns the first healthy report, or else the last result within the wait.
+func awaitHealth(cmd *cobra.Command, to *cmdutil.HTTPFlags, wait time.Duration) (health.Report, error) {
+	for deadline := time.Now().Add(wait); ; {
+		var r health.Report
+		err := to.GetJSON(cmd, "/health.json", &r)
+		final := r.State == health.Healthy || errors.As(err, new(exitcode.UsageError))
+		if final || !time.Now().Before(deadline) || pace.Sleep(cmd.Context(), 200*time.Millisecond) != nil {
+			return r, err
+		}
+	}
 }
 
 // healthScreen shows the worst findings, and how many more there are. With clock

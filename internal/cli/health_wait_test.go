@@ -1,0 +1,32 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/clitest"
+)
+
+func TestHealthWaits(t *testing.T) {
+	clitest.ClearEnv(t)
+	var degraded atomic.Int32 // responses that are left
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		state := "healthy"
+		if degraded.Add(-1) >= 0 {
+			state = "degraded"
+		}
+		fmt.Fprintf(w, `{"state":%q}`, state)
+	}))
+	defer node.Close()
+	for wait, want := range map[string]string{"0": "degraded", "1ms": "degraded", "1h": "healthy"} {
+		degraded.Store(3)
+		out, err := execute(t, "cluster", "health", "--http", node.URL, "--wait", wait)
+		if !strings.Contains(out, want) || (err == nil) != (want == "healthy") {
+			t.Errorf("--wait %s: %q, %v", wait, out, err)
+		}
+	}
+}
