@@ -1,7 +1,7 @@
 # Settings of raftsman.service. `raftsman serve --help` explains all of them, and
 # `raftsman config print` shows each value and where it comes from. RAFTSMAN_… in
 # /etc/default/raftsman goes before what is here. Apply: systemctl reload raftsman for
-# log-level, systemctl restart raftsman for all else.
+# log-level and acl-report-only, systemctl restart raftsman for all else.
 
 # The unit lets the node write nowhere else; another place needs ReadWritePaths= in a
 # drop-in (systemctl edit raftsman).
