@@ -234,6 +234,9 @@ type Config struct {
 	// a trace (--trace-sample). Default 0.01; negative (0 for the flag): none of them.
 	TraceSample float64
 
+	// SchemaRegistry lets the console decode records.
+	SchemaRegistry SchemaRegistry
+
 	// Groups is about consumer groups.
 	Groups Groups
 

@@ -20,6 +20,7 @@ import (
 	"github.com/raftsman/raftsman/internal/httpapi/rpc"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/kafka/proxy"
+	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/internal/tracing"
 )
 
@@ -173,14 +174,18 @@ func (b httpBackend) Peer(node int32) rpc.Peer {
 }
 
 // openDashboard makes the page on the HTTP port.
-func (n *Node) openDashboard() (err error) {
+func (n *Node) openDashboard() error {
+	schemas, err := schema.New(schema.Config(n.cfg.SchemaRegistry))
+	if err != nil {
+		return err
+	}
 	n.dashboard, err = dashboard.New(dashboard.Options{
 		Node: n.ID, Version: n.cfg.Version, Look: n.admin.Overview, Changed: n.changes.Wait, Winners: n.admin.Controllers,
 		Brokers: func() []string {
 			addrs, _ := n.kafkaAddresses(context.Background())
 			return addrs
 		},
-		Connect: n.kafka.Connect, AllowActions: n.cfg.HTTPAllowActions,
+		Connect: n.kafka.Connect, AllowActions: n.cfg.HTTPAllowActions, Schemas: schemas,
 		Submit: func(ctx context.Context, op cluster.Op) (string, error) {
 			id := httpapi.NewOpID(op)
 			return id, n.admin.CreateOp(ctx, id, op)

@@ -72,6 +72,7 @@ func (c Config) Validate() error {
 	if c.TraceSample > 1 {
 		p.add("--trace-sample", c.TraceSample, "use a fraction from 0 to 1")
 	}
+	c.SchemaRegistry.validate(&p)
 	c.Etcd.validate(&p)
 	c.validateAddresses(&p)
 	c.validateTopics(&p)

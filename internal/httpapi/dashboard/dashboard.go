@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
+	"github.com/raftsman/raftsman/internal/schema"
 )
 
 // Options of a Dashboard. Node, Look and Winners are required.
@@ -51,6 +52,8 @@ type Options struct {
 	Submit func(context.Context, cluster.Op) (string, error)
 	// AllowActions offers actions to other machines although no ACLs are enforced.
 	AllowActions bool
+	// Schemas decodes keys and values. Default: none is decoded.
+	Schemas *schema.Registry
 	// Gatherer holds the node's metrics. Default: nothing is measured.
 	Gatherer prometheus.Gatherer
 	// Now is the clock. Default: time.Now.

@@ -41,13 +41,13 @@ var layers = [][]string{
 	{"pkg/replication", "internal/storage/seglog", "pkg/election", "internal/kafka/config", "internal/cluster/discovery", "internal/replica/partition/txnstate"},
 	{"internal/storage/wal", "internal/raftnet", "internal/storage/manifest", "internal/replica/partition/producers"},
 	{"internal/storage/lineage", "internal/auth/access"},
-	{"internal/pki/tlsnet", "internal/auth/oauth", "internal/profile"},
+	{"internal/pki/tlsnet", "internal/auth/oauth", "internal/profile", "internal/schema"},
 	{"internal/pki", "internal/auth/sasl", "internal/auth/quota"},
 	{"internal/storage/identity", "internal/resources", "internal/httpapi/adminclient"},
 	{"internal/storage/vfs", "internal/featurelevel", "internal/tracing", "internal/testkit/freeport", "internal/testkit/child", "internal/testkit/testseed", "internal/kafka/clientutil", "internal/httpapi/guard"},
 	{"internal/coordinator/txn", "internal/coordinator/assignor", "internal/auth", "internal/auth/audit", "internal/dial", "internal/pace", "internal/watchdog", "internal/cli/exitcode", "internal/cli/logqueue", "internal/cli/flagvalue"},
 	{"internal/textio"},
-	{"internal/record", "internal/record/recordtest", "internal/suggest", "internal/units", "internal/metricset", "internal/budget"},
+	{"internal/record", "internal/record/recordtest", "internal/suggest", "internal/units", "internal/metricset", "internal/budget", "internal/testkit/testregistry"},
 }
 
 // TestImportsPointDown keeps the architecture's arrows.

@@ -1,0 +1,219 @@
+package schema
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strconv"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/textio"
+)
+
+// The limits of fetching one schema with all its references.
+const (
+	requestTimeout = 5 * time.Second
+	fetchTimeout   = 15 * time.Second
+	maxSchemaBytes = 4 << 20
+	maxReferences  = 200
+)
+
+// ErrUnavailable marks a failure of the registry, as opposed to one of a schema or a record.
+var ErrUnavailable = errors.New("the schema registry is unavailable")
+
+// Name identifies a schema by one of GUID, ID and Subject.
+type Name struct {
+	GUID    string
+	ID      int
+	Subject string
+	Version int // of Subject; 0: the latest
+}
+
+func (n Name) String() string {
+	if n.Subject == "" {
+		return "schema " + cmp.Or(n.GUID, strconv.Itoa(n.ID))
+	}
+	return fmt.Sprintf("subject %q, version %s", n.Subject, n.version())
+}
+
+func (n Name) version() string {
+	if n.Version <= 0 {
+		return "latest"
+	}
+	return strconv.Itoa(n.Version)
+}
+
+func (n Name) path() string {
+	switch {
+	case n.GUID != "":
+		return "/schemas/guids/" + url.PathEscape(n.GUID)
+	case n.Subject == "":
+		return "/schemas/ids/" + strconv.Itoa(n.ID)
+	}
+	return "/subjects/" + url.PathEscape(n.Subject) + "/versions/" + n.version()
+}
+
+// source is a schema as the registry returns it.
+type source struct {
+	ID         int    `json:"id"`
+	Type       string `json:"schemaType"`
+	Text       string `json:"schema"`
+	References []struct {
+		Name    string `json:"name"`
+		Subject string `json:"subject"`
+		Version int    `json:"version"`
+	} `json:"references"`
+}
+
+// reference is a schema under the name by which another imports it.
+type reference struct{ name, text string }
+
+// compiled is a schema that is ready for use.
+type compiled struct {
+	id     int
+	format string
+	bytes  int        // of its text and its references
+	codec  codec      // nil for Protobuf, where each message has its own
+	proto  *protoFile // nil for the other formats
+}
+
+// client reads schemas from the registry's HTTP API.
+type client struct {
+	http                         *http.Client
+	base                         string // without credentials
+	user, password, passwordFile string
+}
+
+// fetch gets and compiles a schema.
+func (c *client) fetch(ctx context.Context, name Name) (*compiled, error) {
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	root, err := c.get(ctx, name.path())
+	if err != nil {
+		return nil, err
+	}
+	refs, size, err := c.references(ctx, root)
+	if err != nil {
+		return nil, err
+	}
+	s := &compiled{id: cmp.Or(name.ID, root.ID), bytes: size}
+	switch root.Type {
+	case "", "AVRO":
+		s.format = Avro
+		s.codec, err = parseAvro(root.Text, refs)
+	case "PROTOBUF":
+		s.format = Protobuf
+		s.proto, err = parseProto(ctx, root.Text, refs)
+	case "JSON":
+		s.format, s.codec = JSON, newJSONCodec(root.Text, refs)
+	default:
+		err = fmt.Errorf("its type %.40q is not AVRO, PROTOBUF or JSON", root.Type)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the schema cannot be used: %.500s", err.Error())
+	}
+	return s, nil
+}
+
+// references returns all that root imports, each after its own imports, and their size with root's.
+func (c *client) references(ctx context.Context, root source) (refs []reference, size int, err error) {
+	seen := make(map[string]bool)
+	var visit func(source) error
+	visit = func(s source) error {
+		if size += len(s.Text); size > maxSchemaBytes || len(seen) > maxReferences {
+			return fmt.Errorf("the schema exceeds %d MiB or %d references", maxSchemaBytes>>20, maxReferences)
+		}
+		for _, ref := range s.References {
+			if seen[ref.Name] {
+				continue
+			}
+			seen[ref.Name] = true
+			name := Name{Subject: ref.Subject, Version: ref.Version}
+			imported, err := c.get(ctx, name.path()+"?deleted=true") // old records outlive their subjects
+			if err != nil {
+				return fmt.Errorf("its reference to %.300s: %w", name, err)
+			}
+			if err := visit(imported); err != nil {
+				return err
+			}
+			refs = append(refs, reference{ref.Name, imported.Text})
+		}
+		return nil
+	}
+	err = visit(root)
+	return refs, size, err
+}
+
+func (c *client) currentPassword() (string, error) {
+	if c.passwordFile == "" {
+		return c.password, nil
+	}
+	password, err := textio.ReadSecret(c.passwordFile)
+	if err != nil {
+		return "", fmt.Errorf("--schema-registry-password-file: %w", err)
+	}
+	return password, nil
+}
+
+// get quotes no response in its errors, since a proxy's error page may repeat the credentials.
+func (c *client) get(ctx context.Context, path string) (source, error) {
+	status, body, err := c.request(ctx, path)
+	var answer struct {
+		source
+		ErrorCode int `json:"error_code"`
+	}
+	isJSON := json.Unmarshal(body, &answer) == nil
+	var cause string
+	switch {
+	case os.IsTimeout(err):
+		cause = "it did not answer in time"
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		cause = err.Error() + "; check --schema-registry-ca"
+	case err != nil:
+		cause = err.Error()
+	case status == http.StatusUnauthorized:
+		cause = "it refused the login; check --schema-registry-user and --schema-registry-password-file"
+	case status == http.StatusForbidden:
+		return source{}, errors.New("the registry does not allow this user to read it")
+	case status == http.StatusNotFound && answer.ErrorCode != 0:
+		return source{}, errors.New("the registry does not have it")
+	case status == http.StatusTooManyRequests, status >= http.StatusInternalServerError:
+		cause = fmt.Sprintf("it answered with HTTP status %d", status)
+	case len(body) > maxSchemaBytes:
+		return source{}, fmt.Errorf("the schema exceeds %d MiB", maxSchemaBytes>>20)
+	case status != http.StatusOK, !isJSON, answer.Text == "":
+		return source{}, fmt.Errorf("the answer (HTTP status %d) holds no schema; check that --schema-registry is a registry's URL", status)
+	default:
+		return answer.source, nil
+	}
+	return source{}, fmt.Errorf("%w: %s", ErrUnavailable, cause)
+}
+
+func (c *client) request(ctx context.Context, path string) (status int, body []byte, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+path, nil)
+	if err != nil {
+		return 0, nil, err
+	}
+	req.Header.Set("Accept", "application/vnd.schemaregistry.v1+json, application/json")
+	if c.user != "" {
+		password, err := c.currentPassword()
+		if err != nil {
+			return 0, nil, err
+		}
+		req.SetBasicAuth(c.user, password)
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return 0, nil, errors.Unwrap(err) // without the URL: the error is repeated for other schemas
+	}
+	defer resp.Body.Close()
+	body, err = io.ReadAll(io.LimitReader(resp.Body, maxSchemaBytes+1))
+	return resp.StatusCode, body, err
+}

@@ -1,0 +1,68 @@
+package schema
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Encoder writes keys or values with one schema.
+type Encoder struct {
+	name   Name
+	part   Part
+	prefix []byte
+	codec  codec
+}
+
+// Encoder fetches a schema. For Protobuf, message names the type, and defaults to the schema's first.
+func (r *Registry) Encoder(ctx context.Context, part Part, name Name, message string) (*Encoder, error) {
+	e := &Encoder{name: name, part: part}
+	if name.GUID != "" {
+		guid, err := uuid.Parse(name.GUID)
+		if err != nil {
+			return nil, fmt.Errorf("schema GUID %.60q: %w", name.GUID, err)
+		}
+		e.prefix = append([]byte{1}, guid[:]...)
+	}
+	s, err := r.lookup(ctx, name, r.missBudget("", part))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	if e.prefix == nil {
+		e.prefix = binary.BigEndian.AppendUint32([]byte{0}, uint32(s.id))
+	}
+	switch {
+	case s.proto != nil:
+		m, err := s.proto.messageNamed(message)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		e.codec, e.prefix = m, m.appendIndexes(e.prefix)
+	case message != "":
+		return nil, fmt.Errorf("%s has the format %s: a message name is only for Protobuf", name, s.format)
+	default:
+		e.codec = s.codec
+	}
+	return e, nil
+}
+
+// Encode sets the record's key or value from JSON in the form that Decode returns. It puts an id
+// in a prefix and a GUID in a header, and removes any header that names an earlier schema.
+func (e *Encoder) Encode(record *kgo.Record, text []byte) error {
+	data, err := e.codec.encode(text)
+	if err != nil {
+		return fmt.Errorf("the %s does not fit %s: %w", e.part, e.name, err)
+	}
+	record.Headers = slices.DeleteFunc(record.Headers, func(h kgo.RecordHeader) bool { return h.Key == e.part.header() })
+	if e.name.GUID == "" {
+		*e.part.Of(record) = slices.Concat(e.prefix, data)
+		return nil
+	}
+	record.Headers = append(record.Headers, kgo.RecordHeader{Key: e.part.header(), Value: e.prefix})
+	*e.part.Of(record) = append([]byte{}, data...) // an empty message is no tombstone
+	return nil
+}

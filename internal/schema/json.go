@@ -1,0 +1,113 @@
+package schema
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+	"sync"
+	"unicode/utf8"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+)
+
+// jsonCodec validates only when it encodes: a record that violates its schema is still readable.
+type jsonCodec struct {
+	schema func() (*jsonschema.Schema, error)
+}
+
+func newJSONCodec(text string, refs []reference) jsonCodec {
+	return jsonCodec{sync.OnceValues(func() (*jsonschema.Schema, error) {
+		const root = "registry:///"
+		c := jsonschema.NewCompiler()
+		c.DefaultDraft(jsonschema.Draft7)
+		c.UseLoader(referenceLoader(refs))
+		doc, err := parseJSON([]byte(text))
+		if err != nil {
+			return nil, err
+		}
+		if err := c.AddResource(root, doc); err != nil {
+			return nil, err
+		}
+		return c.Compile(root)
+	})}
+}
+
+// referenceLoader resolves $ref to registered references, and never to a file or the network.
+type referenceLoader []reference
+
+// Load picks the longest name that ends the location, which the compiler has made absolute.
+func (l referenceLoader) Load(location string) (any, error) {
+	unescaped, _ := url.PathUnescape(location)
+	var best reference
+	for _, ref := range l {
+		name := strings.TrimLeft(strings.TrimSuffix(ref.name, "#"), "./")
+		if len(name) > len(best.name) && (strings.HasSuffix("/"+location, "/"+name) || strings.HasSuffix(unescaped, "/"+name)) {
+			best = reference{name, ref.text}
+		}
+	}
+	if best.name == "" {
+		return nil, errors.New("it is not among the schema's registered references")
+	}
+	return parseJSON([]byte(best.text))
+}
+
+func (jsonCodec) decode(data []byte) ([]byte, error) { return compact(data) }
+
+func (c jsonCodec) encode(text []byte) ([]byte, error) {
+	s, err := c.schema()
+	if err != nil {
+		return nil, fmt.Errorf("the schema cannot be used: %w", err)
+	}
+	value, err := parseJSON(text)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.Validate(value); err != nil {
+		_, causes, _ := strings.Cut(err.Error(), "- ") // the first line only names the schema
+		return nil, fmt.Errorf("%.500s", strings.Join(strings.Fields(causes), " "))
+	}
+	return compact(text)
+}
+
+var errNotUTF8 = errors.New("the text is not UTF-8")
+
+func compact(text []byte) ([]byte, error) {
+	if !utf8.Valid(text) {
+		return nil, errNotUTF8
+	}
+	var out bytes.Buffer
+	if err := json.Compact(&out, text); err != nil {
+		return nil, fmt.Errorf("it is not JSON: %w", err)
+	}
+	return out.Bytes(), nil
+}
+
+// parseJSON keeps numbers as json.Number.
+func parseJSON(text []byte) (any, error) {
+	if !utf8.Valid(text) {
+		return nil, errNotUTF8
+	}
+	value, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
+	if err != nil {
+		return nil, fmt.Errorf("it is not JSON (a string needs double quotes): %w", err)
+	}
+	return value, nil
+}
+
+// appendString escapes only what JSON requires, so that the text can be searched.
+func appendString(out []byte, s string) []byte {
+	out = append(out, '"')
+	for _, c := range []byte(s) {
+		if c >= ' ' && c != '"' && c != '\\' {
+			out = append(out, c)
+		} else if i := strings.IndexByte("\"\\\n\r\t", c); i >= 0 {
+			out = append(out, '\\', `"\nrt`[i])
+		} else {
+			out = fmt.Appendf(out, `\u%04x`, c)
+		}
+	}
+	return append(out, '"')
+}

@@ -1,0 +1,74 @@
+package schema
+
+import (
+	"encoding/base64"
+	"errors"
+	"strings"
+
+	"github.com/bufbuild/protocompile"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
+
+	// Clients never register google/type/*.proto. These packages add them to protoregistry.
+	_ "google.golang.org/genproto/googleapis/type/calendarperiod"
+	_ "google.golang.org/genproto/googleapis/type/color"
+	_ "google.golang.org/genproto/googleapis/type/date"
+	_ "google.golang.org/genproto/googleapis/type/datetime"
+	_ "google.golang.org/genproto/googleapis/type/dayofweek"
+	_ "google.golang.org/genproto/googleapis/type/decimal"
+	_ "google.golang.org/genproto/googleapis/type/expr"
+	_ "google.golang.org/genproto/googleapis/type/fraction"
+	_ "google.golang.org/genproto/googleapis/type/interval"
+	_ "google.golang.org/genproto/googleapis/type/latlng"
+	_ "google.golang.org/genproto/googleapis/type/localized_text"
+	_ "google.golang.org/genproto/googleapis/type/money"
+	_ "google.golang.org/genproto/googleapis/type/month"
+	_ "google.golang.org/genproto/googleapis/type/phone_number"
+	_ "google.golang.org/genproto/googleapis/type/postaladdress"
+	_ "google.golang.org/genproto/googleapis/type/quaternion"
+	_ "google.golang.org/genproto/googleapis/type/timeofday"
+)
+
+// confluentImports declare the types that Confluent's clients expect every registry to know.
+var confluentImports = map[string]string{
+	"confluent/type/decimal.proto":  confluentDecimal,
+	"confluent/types/decimal.proto": confluentDecimal, // as Python names it
+	"confluent/meta.proto": `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
+		message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
+		extend google.protobuf.FileOptions { Meta file_meta = 1088; }
+		extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
+		extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
+		extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
+		extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
+}
+
+const confluentDecimal = `syntax = "proto3"; package confluent.type;
+	message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`
+
+// protoImports resolves imports by path. It never reads a file.
+type protoImports map[string]string
+
+// FindFileByPath implements protocompile.Resolver.
+func (p protoImports) FindFileByPath(path string) (protocompile.SearchResult, error) {
+	// Google's own files go first: protojson relies on the fields of the well-known types.
+	if strings.HasPrefix(path, "google/protobuf/") || strings.HasPrefix(path, "google/") && p[path] == "" {
+		if file, err := protoregistry.GlobalFiles.FindFileByPath(path); err == nil {
+			return protocompile.SearchResult{Desc: file}, nil
+		}
+	}
+	text, ok := p[path]
+	if !ok {
+		if text, ok = confluentImports[path]; !ok {
+			return protocompile.SearchResult{}, errors.New(path + " is not among the schema's registered references")
+		}
+	}
+	// Some clients register a descriptor in base64, and some registries return it unchanged.
+	if data, err := base64.StdEncoding.DecodeString(text); err == nil {
+		file := new(descriptorpb.FileDescriptorProto)
+		err := proto.Unmarshal(data, file)
+		file.Name = &path
+		return protocompile.SearchResult{Proto: file}, err
+	}
+	return protocompile.SearchResult{Source: strings.NewReader(text)}, nil
+}

@@ -1,0 +1,130 @@
+// Package schema converts keys and values in Avro, Protobuf and JSON Schema to JSON and back,
+// with schemas from a registry that has Confluent's API. It never writes to the registry.
+//
+// A key or value names its schema in a prefix, or in the header __key_schema_id or __value_schema_id:
+//
+//	0x00, four-byte id      in a prefix or a header
+//	0x01, 16-byte GUID      in a header
+//
+// For Protobuf the message indexes follow in the same place: a count and that many positions, as
+// zigzag varints, which lead from the file to a message. A count of 0 means the first message.
+package schema
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// The formats of schemas.
+const (
+	Avro     = "avro"
+	Protobuf = "protobuf"
+	JSON     = "json"
+)
+
+// The limits of one key or value.
+const (
+	maxBytes = 16 << 20
+	maxDepth = 200
+)
+
+var (
+	errTooLarge  = fmt.Errorf("the data needs more than %d MiB when decoded", maxBytes>>20)
+	errTooDeep   = fmt.Errorf("the data is nested more than %d levels deep", maxDepth)
+	errTruncated = errors.New("the data is truncated or was not written with this schema")
+)
+
+// Part is a record's key or its value.
+type Part int
+
+// The parts of a record.
+const (
+	Key Part = iota
+	Value
+)
+
+func (p Part) String() string { return [...]string{"key", "value"}[p] }
+
+// Of returns the record's field for this part.
+func (p Part) Of(record *kgo.Record) *[]byte {
+	if p == Key {
+		return &record.Key
+	}
+	return &record.Value
+}
+
+func (p Part) header() string { return [...]string{"__key_schema_id", "__value_schema_id"}[p] }
+
+// Result is a decoded key or value. It is zero for data that names no schema.
+type Result struct {
+	JSON    []byte // compact; nil if Err is set
+	Format  string // empty if the schema could not be fetched
+	ID      int    // 0 if the record names its schema by GUID
+	GUID    string
+	Message string // the full name of the Protobuf message
+	Err     error  // why the data could not be decoded; it holds no credentials
+}
+
+// codec converts between JSON and the data behind a prefix. It is safe for concurrent use.
+type codec interface {
+	decode(data []byte) ([]byte, error)
+	encode(text []byte) ([]byte, error)
+}
+
+// Decode returns a key or value as JSON. It does not change the record. A nil Registry decodes nothing.
+func (r *Registry) Decode(ctx context.Context, record *kgo.Record, part Part) Result {
+	data := *part.Of(record)
+	if r == nil || data == nil {
+		return Result{}
+	}
+	prefix, inHeader := data, false
+	for _, h := range record.Headers {
+		if h.Key == part.header() && h.Value != nil {
+			prefix, inHeader = h.Value, true
+		}
+	}
+	var name Name
+	switch {
+	case len(prefix) >= 5 && prefix[0] == 0 && int32(binary.BigEndian.Uint32(prefix[1:])) > 0:
+		name.ID, prefix = int(binary.BigEndian.Uint32(prefix[1:])), prefix[5:]
+	case !inHeader:
+		return Result{}
+	case len(prefix) >= 17 && prefix[0] == 1:
+		name.GUID, prefix = uuid.UUID(prefix[1:17]).String(), prefix[17:]
+	default:
+		return Result{Err: fmt.Errorf("the header %s holds no schema id", part.header())}
+	}
+	result := Result{ID: name.ID, GUID: name.GUID}
+	fail := func(err error) Result {
+		result.JSON, result.Err = nil, fmt.Errorf("%s: %w", name, err)
+		return result
+	}
+	s, err := r.lookup(ctx, name, r.missBudget(record.Topic, part))
+	if err != nil {
+		return fail(err)
+	}
+	result.Format = s.format
+	c := s.codec
+	if s.proto != nil {
+		var message protoMessage
+		if message, prefix, err = s.proto.messageAt(prefix); err != nil {
+			return fail(err)
+		}
+		c, result.Message = message, string(message.descriptor.FullName())
+	}
+	if !inHeader {
+		data = prefix
+	}
+	if len(data) > maxBytes {
+		return fail(errTooLarge)
+	}
+	if result.JSON, err = c.decode(data); err != nil {
+		return fail(err)
+	}
+	return result
+}
