@@ -134,7 +134,7 @@ test-budgets: build build-etcd ## offer a node with 1 GiB ten times each memory 
 
 .PHONY: test-kubernetes
 test-kubernetes: build ## the Helm chart on a real Kubernetes; needs root, cgroup v1 and micromamba; RUN=Evictions for one scenario
-	$(TEST) -tags kubernetes -exec $(CURDIR)/test/kubernetes/run.sh -parallel 2 -timeout 40m -v -run '$(value RUN)' ./test/kubernetes $(ARGS)
+	$(TEST) -tags kubernetes -exec $(CURDIR)/test/kubernetes/run.sh -parallel 3 -timeout 40m -v -run '$(value RUN)' ./test/kubernetes $(ARGS)
 
 .PHONY: test-clients
 test-clients: prepare build build-etcd ## real clients against three nodes; needs root and a C compiler; RAFTSMAN_MINUTES=10: for longer

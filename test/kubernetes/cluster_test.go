@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -38,8 +39,10 @@ func (r *release) connect() {
 	}
 	r.clusterID = r.clusterIDOf(0)
 	r.checkCluster()
-	r.startProducer("recommended", 3, recommendedSettings...)
-	r.startProducer("defaults", 3)
+	r.createTopic("recommended", 3)
+	r.startProducer("recommended", recommendedSettings...)
+	r.createTopic("defaults", 3)
+	r.startProducer("defaults")
 }
 
 // client connects through the client Service. The caller closes it.
@@ -87,6 +90,22 @@ func (r *release) createTopic(topic string, factor int) {
 	if created, err := admin.CreateTopic(r.t.Context(), partitions, int16(factor), nil, topic); err != nil {
 		r.t.Fatalf("create a topic with %d replicas: %v %s", factor, err, created.ErrMessage)
 	}
+}
+
+// createUnreplicatedTopic gives every node the only replica of a partition.
+func (r *release) createUnreplicatedTopic(name string) {
+	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
+	for p := range int32(partitions) {
+		assignment := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: []int32{p%int32(r.replicas) + 1}}
+		topic.ReplicaAssignment = append(topic.ReplicaAssignment, assignment)
+	}
+	request := kmsg.NewPtrCreateTopicsRequest()
+	request.Topics = append(request.Topics, topic)
+	client := r.client()
+	defer client.Close()
+	response, err := request.RequestWith(r.t.Context(), client)
+	r.must(err)
+	r.must(kerr.ErrorForCode(response.Topics[0].ErrorCode))
 }
 
 // awaitLeaders waits until every node leads a partition of the topic.

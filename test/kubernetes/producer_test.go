@@ -46,9 +46,8 @@ func (s stall) String() string {
 	return fmt.Sprintf("(%s: %.2f s from %s)", s.topic, s.length.Seconds(), s.began.UTC().Format("15:04:05.0"))
 }
 
-// startProducer creates a topic, and writes to it until the test ends.
-func (r *release) startProducer(topic string, factor int, opts ...kgo.Opt) {
-	r.createTopic(topic, factor)
+// startProducer writes to a topic until the test ends.
+func (r *release) startProducer(topic string, opts ...kgo.Opt) {
 	p := &producer{topic: topic}
 	client := r.client(append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MaxBufferedRecords(1<<20))...)
 	var wg sync.WaitGroup

@@ -49,7 +49,7 @@ func newRelease(t *testing.T) *release {
 		if t.Failed() {
 			t.Log(r.kubectl("get", "pods,jobs,pvc", "-owide"))
 		}
-		r.kubectl("delete", "namespace", r.namespace)
+		r.kubectl("delete", "namespace", r.namespace, "--wait=false")
 	})
 	return r
 }

@@ -39,8 +39,8 @@ func TestScaling(t *testing.T) {
 	}
 	scale(5)
 	// These records survive only if they are moved before their pod is removed.
-	r.startProducer("unreplicated", 1, recommendedSettings...)
-	r.awaitLeaders("unreplicated")
+	r.createUnreplicatedTopic("unreplicated")
+	r.startProducer("unreplicated", recommendedSettings...)
 	scale(3)
 	scale(5)
 	r.requireReplaced(before, 0)
@@ -84,9 +84,8 @@ func TestTemplate(t *testing.T) {
 	r.requireReplaced(before, 0)
 }
 
-// step makes a change under load, waits for the pods and checks the cluster. It returns the longest
-// stall of the producer with the recommended settings.
-func (r *release) step(name string, change func()) time.Duration {
+// step makes a change under load, waits for the pods and checks the cluster. It returns the longest stall.
+func (r *release) step(name string, change func()) (longest time.Duration) {
 	r.t.Helper()
 	began := time.Now()
 	change()
@@ -97,10 +96,11 @@ func (r *release) step(name string, change func()) time.Duration {
 	var stalls []stall
 	for _, p := range r.producers {
 		r.checkRecords(p)
-		stalls = append(stalls, p.takeStall())
+		s := p.takeStall()
+		stalls, longest = append(stalls, s), max(longest, s.length)
 	}
 	r.t.Logf("%s took %v; longest stalls: %v", name, took.Round(time.Second), stalls)
-	return stalls[0].length
+	return longest
 }
 
 // roll is a step that must replace every pod without a long stall. It lasts until the last pod leads again.
