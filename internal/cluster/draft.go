@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"maps"
 	"strings"
 )
@@ -47,13 +46,13 @@ func (d *draft) put(rel string, it item) {
 	if k.kind == kindUnknown {
 		return
 	}
-	err := k.field.put(d, k, it)
+	err := d.putValue(k, it)
 	if err == nil {
 		d.clearBroken(rel)
 		return
 	}
 	writable(d, &d.next.Broken)[rel] = err.Error()
-	if !errors.Is(err, errIncomplete) {
+	if !awaitsController(err.Error()) {
 		d.reported(rel, it, err)
 	}
 }

@@ -21,10 +21,12 @@ const (
 type Fenced struct {
 	s     *Store
 	token election.Token
+	// unsized has the revisions of new topics whose history lacks their size too, so that it is read only once.
+	unsized map[string]int64
 }
 
 // Fenced returns the writer of the leadership that the token proves.
-func (s *Store) Fenced(token election.Token) *Fenced { return &Fenced{s, token} }
+func (s *Store) Fenced(token election.Token) *Fenced { return &Fenced{s, token, map[string]int64{}} }
 
 // batch is one transaction in the making.
 type batch struct {

@@ -23,6 +23,10 @@ const (
 	kindUser       keyKind = "users/"
 	kindNode       keyKind = "nodes/"
 	kindCandidate  keyKind = "leader/"
+
+	kindRebalance    keyKind = "config/rebalance"
+	kindBrokerConfig keyKind = "config/brokers/"
+	kindQuota        keyKind = "quotas/"
 )
 
 // keySpec declares a kind of key.
@@ -60,8 +64,8 @@ var keyKinds = []keySpec{
 	}, loadAssignment)},
 
 	{kindWish, parseID, restoreNewest, strictField(func(v *View, k parsedKey) (*map[int32]NodeWish, int32) { return &v.Wishes, k.id }, loadWish)},
-	{"config/rebalance", nil, restoreNewest, viewField{putRebalance, func(d *draft, _ parsedKey) { d.next.Rebalance = Rebalance{} }}},
-	{"config/brokers/", parseBroker, restoreNewest, strictField(func(v *View, k parsedKey) (*map[int32]BrokerConfig, int32) { return &v.Configs, k.id }, loadBrokerConfig, "config")},
+	{kindRebalance, nil, restoreNewest, viewField{putRebalance, func(d *draft, _ parsedKey) { d.next.Rebalance = Rebalance{} }}},
+	{kindBrokerConfig, parseBroker, restoreNewest, strictField(func(v *View, k parsedKey) (*map[int32]BrokerConfig, int32) { return &v.Configs, k.id }, loadBrokerConfig, "config")},
 	{groupConfigs, parseEscaped, restoreNewest, strictField(func(v *View, k parsedKey) (*map[string]GroupConfig, string) { return &v.GroupConfigs, k.name }, loadGroupConfig, "config")},
 	{kindOp, parseValid(ValidateOpID), restoreMerged, mapField(func(v *View, k parsedKey) (*map[string]Op, string) { return &v.Ops, k.name }, loadOp)},
 
@@ -70,7 +74,7 @@ var keyKinds = []keySpec{
 	{keySecurityRestored, nil, restoreLastValid, valueField(func(v *View) **SecurityRestored { return &v.securityRestored }, decodeSecurityRestored)},
 	{kindUser, parseUser, restoreLastValid, mapField(func(v *View, k parsedKey) (*map[string]auth.User, string) { return &v.users, k.name }, loadUser).then(resetPolicy)},
 	{"acls/", parseAny, restoreLastValid, aclsField().then(resetPolicy)},
-	{"quotas/", parseEntity, restoreLastValid, mapField(func(v *View, k parsedKey) (*map[auth.Entity]auth.Limits, auth.Entity) { return &v.quotas, k.entity }, loadQuota).then(resetPolicy)},
+	{kindQuota, parseEntity, restoreLastValid, mapField(func(v *View, k parsedKey) (*map[auth.Entity]auth.Limits, auth.Entity) { return &v.quotas, k.entity }, loadQuota).then(resetPolicy)},
 
 	{"meta", nil, restoreNothing, valueField(func(v *View) **Meta { return &v.Meta }, decodeMeta)},
 	{"frozen", nil, restoreNothing, valueField(func(v *View) **Freeze { return &v.Halt }, func(it item) (*Freeze, error) { return decodeFreeze(it.value), nil })},

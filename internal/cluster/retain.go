@@ -162,7 +162,7 @@ func (s *Store) reportMended(was, is *View) {
 	for _, rel := range slices.Sorted(maps.Keys(was.Broken)) {
 		if _, still := is.Broken[rel]; !still {
 			delete(s.reported, rel)
-			if was.Broken[rel] != errIncomplete.Error() {
+			if !awaitsController(was.Broken[rel]) {
 				s.opts.Logger.Info("a key in etcd is valid again", "key", s.keys.base+rel)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/google/uuid"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/kafka/config"
@@ -30,6 +31,8 @@ type typedTopic struct {
 }
 
 var errIncomplete = errors.New("the controller has not completed it yet; it never does if the name collides with another, or has data under an unknown topic_id")
+
+var errUnsized = errors.New(`a new topic needs "partitions" and "replication_factor"`)
 
 // checkTopicFields is checkFields for a Topic. One with "delete" is left to the controller, even
 // if it is complete otherwise.
@@ -51,10 +54,24 @@ func explainTopic(name string, value []byte, last Topic, invalid error) error {
 
 // completeTopic applies a typed value to the last valid one. A new topic has no id yet.
 func completeTopic(name string, value []byte, last Topic) (t Topic, remove bool, err error) {
-	var typed typedTopic
-	if err := cmp.Or(textio.Unmarshal(value, &typed), checkFields[typedTopic](value), refuseOptions[typedTopic](value)); err != nil {
-		return t, false, fmt.Errorf("%w (the fields are partitions, replication_factor, config, replicas and delete)", err)
+	typed, err := parseTopic(value)
+	if err != nil {
+		return t, false, err
 	}
+	return typed.apply(name, last)
+}
+
+func parseTopic(value []byte) (typed typedTopic, err error) {
+	types := fieldTypes[typedTopic]()
+	delete(types, "delete") // only a literal true deletes
+	value = canonicalFields(value, types)
+	if err := cmp.Or(textio.Unmarshal(value, &typed), checkFields[typedTopic](value), refuseOptions[typedTopic](value)); err != nil {
+		return typedTopic{}, fmt.Errorf("%w (the fields are partitions, replication_factor, config, replicas and delete)", err)
+	}
+	return typed, nil
+}
+
+func (typed typedTopic) apply(name string, last Topic) (t Topic, remove bool, err error) {
 	switch {
 	case typed.ID != "" && typed.ID != last.ID:
 		return t, false, errors.New("it is incomplete, and its topic_id is not that of a known topic: leave topic_id out")
@@ -63,7 +80,7 @@ func completeTopic(name string, value []byte, last Topic) (t Topic, remove bool,
 	case typed.Delete:
 		return last, true, nil
 	case last.ID == "" && (typed.Partitions == nil || typed.ReplicationFactor == nil):
-		return t, false, errors.New(`a new topic needs "partitions" and "replication_factor"`)
+		return t, false, errUnsized
 	}
 	t = last
 	t.Partitions, t.ReplicationFactor = *cmp.Or(typed.Partitions, &last.Partitions), *cmp.Or(typed.ReplicationFactor, &last.ReplicationFactor)
@@ -100,9 +117,8 @@ func typedConfig(last map[string]string, changes map[string]json.RawMessage) (ma
 		if !known {
 			return nil, fmt.Errorf("config: topics have no setting %q%s", name, config.TopicHint(name))
 		}
-		_ = json.Unmarshal(changes[name], &text) // anything but a string stands for its text
-		text, err := config.Plain(name, text)
-		if err = cmp.Or(err, def.Check(text)); err != nil {
+		text, err := settingText(def, changes[name])
+		if err != nil {
 			return nil, fmt.Errorf("config: %w", err)
 		}
 		all[name] = text
@@ -110,14 +126,19 @@ func typedConfig(last map[string]string, changes map[string]json.RawMessage) (ma
 	return all, nil
 }
 
-// CompleteTopics rewrites one topic that an operator has put, if there is one, and returns the
-// revision of that. Its errors are those of Apply.
-func (f *Fenced) CompleteTopics(ctx context.Context, v *View) (int64, error) {
+// RewriteHandWritten completes or converts one value that an operator has put, if there is one, and
+// returns the revision of that. Its errors are those of Apply. It is not safe for concurrent use.
+func (f *Fenced) RewriteHandWritten(ctx context.Context, v *View) (rev int64, err error) {
+	maps.DeleteFunc(f.unsized, func(name string, _ int64) bool { return v.Broken["topics/"+name] != errUnsized.Error() })
 	for rel, why := range v.Broken {
-		if k := parseKey(rel); k.kind == kindTopic && why == errIncomplete.Error() {
-			if rev, err := f.complete(ctx, v, k.name); rev > 0 || err != nil {
-				return rev, err
-			}
+		switch why {
+		case errIncomplete.Error(), errUnsized.Error(): // an overwritten put may have the size
+			rev, err = f.complete(ctx, v, parseKey(rel).name)
+		case errNotCanonical.Error():
+			rev, err = f.rewrite(ctx, v, rel)
+		}
+		if rev > 0 || err != nil {
+			return rev, err
 		}
 	}
 	for name, t := range v.Topics {
@@ -149,24 +170,40 @@ func withoutUnits(values map[string]string) (plain map[string]string) {
 	return plain
 }
 
+// readAsViewed returns nil if a key has changed since the view. The next view has that change.
+func (f *Fenced) readAsViewed(ctx context.Context, v *View, key string) (*mvccpb.KeyValue, error) {
+	cur, err := f.s.get(ctx, clientv3.OpGet(key))
+	if err != nil || cur.first(0) == nil || cur.first(0).ModRevision > v.Revision {
+		return nil, err
+	}
+	return cur.first(0), nil
+}
+
 func (f *Fenced) complete(ctx context.Context, v *View, name string) (int64, error) {
 	key := f.s.keys.Topic(name)
-	cur, err := f.s.get(ctx, clientv3.OpGet(key))
+	kv, err := f.readAsViewed(ctx, v, key)
+	if kv == nil || f.unsized[name] == kv.ModRevision {
+		return 0, err
+	}
+	history, err := f.readHistory(ctx, kv, v.Topics[name])
 	if err != nil {
 		return 0, err
 	}
-	kv := cur.first(0)
-	if kv == nil || kv.ModRevision > v.Revision { // the next view has it
-		return 0, nil
+	if _, deleted := v.Deleted[history.last.ID]; deleted {
+		history.last = Topic{}
 	}
-	t, remove, invalid := completeTopic(name, kv.Value, v.Topics[name])
-	if invalid != nil || t.ID == "" && (v.hasData(name) || v.Collision(name) != nil) {
+	earlier, skipped := history.merge(name)
+	typed, malformed := parseTopic(kv.Value)
+	t, remove, invalid := typed.after(earlier).apply(name, history.last)
+	if errors.Is(invalid, errUnsized) {
+		f.unsized[name] = kv.ModRevision
+	}
+	if malformed != nil || invalid != nil || t.ID == "" && (v.hasData(name) || v.Collision(name) != nil) {
 		return 0, nil
 	}
 	var b batch
 	if t.ID = cmp.Or(t.ID, uuid.NewString()); remove {
-		b.expect(key, kv.ModRevision)
-		b.ops = append(b.ops, clientv3.OpDelete(key))
+		b.delete(key, kv.ModRevision)
 		err = b.put(f.s.keys.Deleted(t.ID), 0, Tombstone{Topic: name, Deleted: f.s.now()})
 	} else {
 		err = b.put(key, kv.ModRevision, t)
@@ -174,7 +211,11 @@ func (f *Fenced) complete(ctx context.Context, v *View, name string) (int64, err
 	if err != nil {
 		return 0, err
 	}
-	return f.commit(ctx, b, 0)
+	rev, err := f.commit(ctx, b, 0)
+	if err == nil && skipped != nil {
+		f.s.opts.Logger.Warn("earlier puts of a topic's key may not have been applied", "key", key, "err", skipped, "do", "read the key, and put what is missing")
+	}
+	return rev, err
 }
 
 // hasData reports whether partitions of that name are assigned, and not deleted. A new id would

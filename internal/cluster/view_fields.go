@@ -58,12 +58,12 @@ func strictField[K comparable, V any](at func(*View, parsedKey) (*map[K]V, K), l
 		if old, _ := at(d.old, k); !known {
 			last, known = (*old)[key]
 		}
-		if err := lenient.put(d, k, it); err != nil {
-			return err
+		err := lenient.put(d, k, it)
+		if err == nil {
+			err = checkFields[V](it.value, required...)
 		}
-		err := checkFields[V](it.value, required...)
 		if err != nil && known {
-			(*m)[key] = last
+			writable(d, m)[key] = last
 		}
 		return err
 	}, lenient.delete}

@@ -113,7 +113,7 @@ func (t *term) ready(view *cluster.View) bool {
 
 // round plans and writes once. rev is 0 when there was nothing to write.
 func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err error) {
-	if rev, err := t.fenced.CompleteTopics(ctx, view); rev > 0 || err != nil {
+	if rev, err := t.fenced.RewriteHandWritten(ctx, view); rev > 0 || err != nil {
 		return rev, err
 	}
 	var changes []Change

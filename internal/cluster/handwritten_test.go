@@ -1,0 +1,80 @@
+package cluster_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+)
+
+func TestControllerRewritesHandWrittenValues(t *testing.T) {
+	t.Parallel()
+	c := testetcd.Start(t).Client(t)
+	s := made(t, c, t.TempDir())
+	_, l := win(t, c, s.Store, 1)
+	controller := s.Fenced(l.Token)
+	read := func(key string) (string, *cluster.View) {
+		t.Helper()
+		resp, err := c.Get(t.Context(), base+key)
+		if err != nil || len(resp.Kvs) == 0 {
+			t.Fatal(key, err)
+		}
+		return string(resp.Kvs[0].Value), s.sees(t, key, func(v *cluster.View) bool { return v.Revision >= resp.Kvs[0].ModRevision })
+	}
+	// expect lets the controller act once after all the puts.
+	expect := func(key, want string, puts ...string) {
+		t.Helper()
+		for _, value := range puts {
+			put(t, c, key, value)
+		}
+		_, v := read(key)
+		if _, err := controller.RewriteHandWritten(t.Context(), v); err != nil {
+			t.Fatal(err)
+		}
+		got, v := read(key)
+		if why, broken := v.Broken[key]; broken {
+			got = "invalid: " + why
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s after %s: got %s, want %s", key, puts, got, want)
+		}
+	}
+	expect("topics/numbers", `"partitions":2,"replication_factor":1,"config":{"cleanup.policy":"compact,delete","min.insync.replicas":"1"},"replicas":{"0":[3]}`,
+		`{"partitions":"2","replication_factor":1.0,"replicas":{"0":["3"]},"config":{"min.insync.replicas":1.0,"cleanup.policy":["compact","delete"]}}`)
+	expect("topics/numbers", "must be a whole number", `{"partitions":2.5}`)
+	expect("topics/numbers", "must be true or false", `{"delete":"yes"}`)
+	expect("config/brokers/default", `{"by":"me","config":{"log.retention.ms":"604800000"}}`, `{"by":"me","config":{"log.retention.ms":"7d"}}`)
+	expect("config/brokers/1", `{"config":{"log.retention.ms":"1000"}}`, `{"config":{"log.retention.ms":1e3}}`)
+	expect("config/groups/g", `"60000"`, `{"config":{"consumer.session.timeout.ms":"1m"}}`)
+	expect("config/rebalance", `{"paused":true}`, `{"paused":"true"}`)
+	expect("quotas/users/a", `{"producer_byte_rate":1048576,"request_percentage":12.5}`, `{"producer_byte_rate":"1MiB","request_percentage":"12.5"}`)
+	expect("ops/a", `"partition":0,"replicas":[1,2]`, `{"kind":"move","topic":"t","partition":"0","replicas":["1",2.0]}`)
+	expect("ops/b", "must be a whole number", `{"kind":"drain","node":"two"}`)
+
+	puts := []string{
+		`{"partitions":3,"replication_factor":3}`,
+		`{"config":{"retention.ms":"7d","max.message.bytes":"2MiB"}}`,
+		`{"partitions":6,"config":{"max.message.bytes":null}}`,
+	}
+	const result = `"partitions":6,"replication_factor":3,"config":{"retention.ms":"604800000"}}`
+	expect("topics/t0", result, puts...)
+	for applied := 1; applied < len(puts); applied++ {
+		key := fmt.Sprint("topics/t", applied)
+		expect(key, "topic_id", puts[:applied]...)
+		expect(key, result, puts[applied:]...)
+	}
+	expect("topics/t0", result, `{"partitions":60}`, `{"partitons":7}`, `{"delete":true}`, `{"partitions":6}`)
+	if s.logs.count("has cancelled") != 1 {
+		t.Error("the cancelled deletion was not logged")
+	}
+	expect("topics/unsized", "a new topic needs", puts[1:]...)
+
+	put(t, c, "topics/t0", `{"partitions":7}`)
+	_, v := read("topics/t0")
+	if _, err := c.Compact(t.Context(), v.Revision); err != nil {
+		t.Fatal(err)
+	}
+	expect("topics/t0", strings.Replace(result, "6", "7", 1))
+}

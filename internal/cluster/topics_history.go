@@ -1,0 +1,87 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// maxOverwritten bounds the reads of one key's history.
+const maxOverwritten = 256
+
+// topicHistory is what preceded an operator's put of a topic. A put can overwrite another before
+// the controller has applied that, and neither may be lost.
+type topicHistory struct {
+	last        Topic    // the last complete value; zero for a new topic
+	overwritten [][]byte // the puts since then, newest first
+	truncated   bool     // there may have been more
+}
+
+// readHistory reads the earlier revisions of a topic's key, back to its last complete value. If etcd
+// has none, that of the view counts.
+func (f *Fenced) readHistory(ctx context.Context, kv *mvccpb.KeyValue, viewed Topic) (topicHistory, error) {
+	h := topicHistory{last: viewed}
+	for kv.Version > 1 {
+		readCtx, cancel := context.WithTimeout(ctx, f.s.opts.RequestTimeout)
+		resp, err := f.s.opts.Client.Get(readCtx, string(kv.Key), clientv3.WithRev(kv.ModRevision-1))
+		cancel()
+		if err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
+			return h, unavailable(err)
+		}
+		if h.truncated = err != nil || len(resp.Kvs) == 0 || len(h.overwritten) == maxOverwritten; h.truncated {
+			break
+		}
+		kv = resp.Kvs[0]
+		if t, err := decodeTopic(kv); err == nil && checkTopicFields(kv.Value) == nil {
+			h.last = t
+			break
+		}
+		h.overwritten = append(h.overwritten, kv.Value)
+	}
+	return h, nil
+}
+
+// merge combines the overwritten puts into one, and says why it has left any out.
+func (h topicHistory) merge(name string) (merged typedTopic, skipped error) {
+	if h.truncated {
+		skipped = errors.New("the key's history is compacted or too long")
+	}
+	for _, value := range slices.Backward(h.overwritten) {
+		put, err := parseTopic(value)
+		if err == nil {
+			_, _, err = put.after(merged).apply(name, h.last)
+		}
+		switch {
+		case put.Delete && h.last.ID == "":
+			merged = typedTopic{}
+		case put.Delete:
+			skipped = errors.Join(skipped, errors.New(`a later put has cancelled "delete"`))
+		case err != nil:
+			skipped = errors.Join(skipped, err)
+		default:
+			merged = put.after(merged)
+		}
+	}
+	return merged, skipped
+}
+
+// after fills in what a put leaves out from an earlier put.
+func (typed typedTopic) after(earlier typedTopic) typedTopic {
+	typed.Partitions = cmp.Or(typed.Partitions, earlier.Partitions)
+	typed.ReplicationFactor = cmp.Or(typed.ReplicationFactor, earlier.ReplicationFactor)
+	if typed.Replicas == nil {
+		typed.Replicas = earlier.Replicas
+	}
+	settings := make(map[string]json.RawMessage)
+	maps.Copy(settings, earlier.Config)
+	maps.Copy(settings, typed.Config)
+	typed.Config = settings
+	return typed
+}
