@@ -30,7 +30,7 @@ func TestWrongSettings(t *testing.T) {
 		{"map", "", "etcd-prefix: {a: b}\n", "", []string{"line 1", `"etcd-prefix"`, "not a map"}},
 		{"list where there is one value", "", "rack: [a, b]\n", "", []string{"line 1", "rack", "not a list"}},
 		{"list of lists", "", "etcd-endpoints: [[a]]\n", "", []string{"line 1", `"etcd-endpoints"`}},
-		{"no value", "", "cluster: c\nrack:\n", "", []string{"line 2", `"rack"`, "no value"}},
+		{"misspelt key without a value", "", "cluster: c\nrakc:\n", "", []string{"line 2", `did you mean "rack"`}},
 		{"not a number", "", "node-id: one\n", "", []string{"line 1", "node-id", `"one"`, "whole number"}},
 		{"too large a number", "", "node-id: 3000000000\n", "", []string{"line 1", "node-id", `"3000000000"`, "2147483647"}},
 		{"not a duration", "", "session-ttl: 10\n", "", []string{"line 1", "session-ttl", `"10"`, "10s"}},

@@ -41,6 +41,13 @@ var permissions = map[string]string{
 	"quota list":        "describe-configs on the cluster",
 	"quota set":         "alter-configs and describe-configs on the cluster",
 	"backup create":     "read and describe-configs on the topics, and describe on the groups and on the topics __consumer_offsets and __transaction_state; with transactions also cluster-action on the cluster",
+
+	"cluster config get":   "describe-configs on the cluster",
+	"cluster config set":   "alter-configs on the cluster",
+	"cluster config unset": "alter-configs on the cluster",
+	"group config get":     "describe-configs on the group",
+	"group config set":     "alter-configs on the group",
+	"group config unset":   "alter-configs on the group",
 }
 
 // ownExitCodes are commands whose codes a supervisor or a monitor interprets.

@@ -1,7 +1,10 @@
 package cli
 
 import (
+	"context"
+	"errors"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -56,6 +59,7 @@ func TestDailyUse(t *testing.T) {
 	t.Run("files as people save them", checkSavedFiles)
 	t.Run("invalid lines", checkInvalidLines)
 	t.Run("topics", checkTopicConveniences)
+	t.Run("broker and group settings", checkConfigCommands)
 	t.Run("HTTP", func(t *testing.T) { checkHTTPHints(t, n.HTTPAddr()) })
 }
 
@@ -86,6 +90,7 @@ func checkSavedFiles(t *testing.T) {
 		"json16":     {inUTF16(clean), "--format json", "a\té\n\ttwo\n"},
 		"blanklines": {clean + "\n \n\r\n", "--format json", "a\té\n\ttwo\n"},
 		"object":     {`{"key":7,"value":{"id": 12345678901234567890}}`, "--format json", "7\t{\"id\": 12345678901234567890}\n"},
+		"array":      {inUTF16("[\r\n{\"value\":1},\r\n{\"value\":2}\r\n]"), "--format json", "\t1\n\t2\n"},
 		"old":        {`{"value":"x","timestamp":"2020-01-01T00:00:00Z"}`, "--format json", "\tx\n"},
 	} {
 		expectLine(t, 0, "", "produce "+name+" --create --file "+saved(t, tc.content)+" "+tc.flags)
@@ -119,6 +124,8 @@ func checkTopicConveniences(t *testing.T) {
 	expectLine(t, 0, "", "topic describe orders-*", "604800000 = 7d", "orders-2")
 	expectLine(t, exitcode.Refused, "", "topic create none -p 0", "INVALID_PARTITIONS")
 	expectLine(t, exitcode.Usage, "", "topic alter orders --delete-config retention.mss", "did you mean retention.ms?")
+	expectLine(t, 0, "", "topic alter orders -r 1 --timeout 1m")
+	expectLine(t, 0, `{"key":"k"}`, "produce orders-2 --format json", "warning: line 1", "tombstone")
 	expectLine(t, 0, "x\n", "produce ordrs", `did you mean "orders"`)
 	expectLine(t, 0, "a\nb\nc\n", "produce orders -p 1")
 	expectLine(t, 0, "", "group reset billing --to start --topic orders:0 --execute")
@@ -171,5 +178,48 @@ func TestSettingsAsPeopleWriteThem(t *testing.T) {
 	}
 	expectLine(t, exitcode.Usage, "", "config print --config "+saved(t, "node-id: 010\n"), "line 1", "ambiguous")
 	expectLine(t, exitcode.Usage, "", "config print --config "+saved(t, "rack:\u00a0a\ncluster: b\n"), "U+00A0")
+	expectLine(t, 0, "", "config print --config "+saved(t, "rack:\ncluster: ~\netcd-endpoints:\n  -\n"), `line 2: key "cluster" has no value`)
 	expectLine(t, 0, "", "config print --session-ttl 1s", "warning", "2s or more")
+}
+
+func checkConfigCommands(t *testing.T) {
+	shows := func(line, want string) {
+		t.Helper()
+		if got := strings.Join(strings.Fields(expectLine(t, 0, "", line)), " "); !strings.Contains(got, want) {
+			t.Errorf("%s: no %q in %s", line, want, got)
+		}
+	}
+	shows("cluster config set log.retention.ms=14d", "set log.retention.ms=1209600000")
+	shows("cluster config set log.retention.ms 30d --node 1", "set")
+	shows("cluster config unset log.retention.ms --node 1 --validate-only", "would unset")
+	shows("cluster config get", "30d node 1")
+	shows("cluster config unset log.retention.ms --node 1", "unset")
+	shows("cluster config get log.retention.ms", "14d cluster 1")
+	expectLine(t, exitcode.Refused, "", "cluster config set log.retention.ms=1d --node 0", "the running nodes are 1")
+	shows("group config set g consumer.session.timeout.ms=1m", "60000")
+	shows("group config get g", "1m group")
+	shows("group config unset g consumer.session.timeout.ms", "unset")
+	shows("group config get g", "45s default")
+}
+
+func TestProfilesWithoutAddress(t *testing.T) {
+	clitest.ClearEnv(t)
+	expect := func(args, want string) {
+		t.Helper()
+		var errs strings.Builder
+		err := Execute(t.Context(), strings.Fields("node list "+args), io.Discard, &errs, func(_ context.Context, addr string) (net.Conn, error) {
+			return nil, errors.New("would dial " + addr)
+		})
+		if err == nil || !strings.Contains(errs.String()+err.Error(), want) {
+			t.Errorf("%s: got %s%v, want %s", args, &errs, err, want)
+		}
+	}
+	for _, content := range []string{"", "\ufeff# nothing\r\n", "{}", "brokers:\nhttp: []\n", "brokers: ''"} {
+		file := saved(t, content)
+		expect("--profile-file "+file, file+" is empty")
+		expect("--http given:1 --profile-file "+file, "would dial given:1")
+	}
+	expect("--profile-file "+os.DevNull, "would dial 127.0.0.1:8080")
+	expect("--profile-file=", "warning: --profile-file is empty")
+	expect("--profile-file "+saved(t, "tls: true"), "so 127.0.0.1:8080 is used")
 }

@@ -40,9 +40,7 @@ func Main(version string) int {
 }
 
 func run(ctx context.Context, args []string) int {
-	root := newRoot()
-	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
+	err := executeArgs(ctx, newRoot(), args)
 	if err != nil && !exitcode.Silent(err) {
 		cmdutil.FlushLog(cmdutil.ExitFlushTimeout, "raftsman:", textio.PrintableLines(err.Error()))
 	} else {
@@ -55,11 +53,10 @@ func run(ctx context.Context, args []string) int {
 // etcd, which lets a simulation use the real command line.
 func Execute(ctx context.Context, args []string, stdout, stderr io.Writer, open dial.Func) error {
 	root := newRoot()
-	root.SetArgs(args)
 	root.SetIn(strings.NewReader(""))
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	return root.ExecuteContext(cmdutil.WithDialer(ctx, open))
+	return executeArgs(cmdutil.WithDialer(ctx, open), root, args)
 }
 
 func executeFrom(ctx context.Context, parent *cobra.Command, args ...string) error {
@@ -95,8 +92,10 @@ are coloured on a terminal unless NO_COLOR is set. Use -o json or -o yaml in scr
 	}
 	cmdutil.BindProfile(root)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return exitcode.Invalid(cmdutil.SuggestFlag(cmd, err)) })
+	cluster := clustercmd.NewCluster()
+	cluster.AddCommand(kafkacmd.NewClusterConfig())
 	root.AddCommand(
-		servecmd.NewServe(), servecmd.NewGateway(), servecmd.NewDev(), kafkacmd.NewTopic(), clustercmd.NewPartition(), clustercmd.NewShard(), kafkacmd.NewGroup(), txncmd.New(), kafkacmd.NewProduce(), kafkacmd.NewConsume(), debugcmd.NewTorture(), clustercmd.NewCluster(), backupcmd.NewBackup(), clustercmd.NewNode(), clustercmd.NewOps(),
+		servecmd.NewServe(), servecmd.NewGateway(), servecmd.NewDev(), kafkacmd.NewTopic(), clustercmd.NewPartition(), clustercmd.NewShard(), kafkacmd.NewGroup(), txncmd.New(), kafkacmd.NewProduce(), kafkacmd.NewConsume(), debugcmd.NewTorture(), cluster, backupcmd.NewBackup(), clustercmd.NewNode(), clustercmd.NewOps(),
 		securitycmd.NewUser(), securitycmd.NewACL(), securitycmd.NewQuota(), securitycmd.NewSecurity(), profilecmd.New(), kubecmd.New(executeFrom),
 		clustercmd.NewHealthcheck(), servecmd.NewConfig(), debugcmd.NewDebug(), benchcmd.NewBench(), newCompletion(), newVersion(), newManpages(),
 	)

@@ -196,4 +196,9 @@ func TestAccessFromTheCommandLine(t *testing.T) {
 	expect(exitcode.Failed, "", "topic list --brokers "+p.Brokers[0], "--profile-file")
 	expect(exitcode.Refused, "", "cluster status --http "+p.HTTP[0], "--profile-file")
 	expect(0, "", "healthcheck --http "+p.HTTP[0], "ready")
+	for settings, cause := range map[string]string{"password: x\nca: " + p.CA: "has no user", "user: a\npassword: x": "has no ca"} {
+		file := saved(t, "brokers: "+p.Brokers[0]+"\nhttp: "+p.HTTP[0]+"\n"+settings)
+		expect(exitcode.Failed, "", "topic list --profile-file "+file, file+" "+cause)
+		expect(exitcode.Refused, "", "node list --profile-file "+file, file+" "+cause)
+	}
 }

@@ -1,24 +1,47 @@
 package units
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 )
 
-// ParseTime reads RFC 3339, a date with an optional time of day in now's zone, milliseconds
+// ParseTime reads a date as ParseDate does, by default in now's zone, milliseconds
 // since 1970, or a duration from now such as -7d.
 func ParseTime(text string, now time.Time) (time.Time, bool) {
 	text = strings.TrimSpace(text)
-	stamp := strings.Replace(text, " ", "T", 1)
-	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
-		if t, err := time.ParseInLocation(layout, stamp, now.Location()); err == nil {
-			return t, true
-		}
+	if t, _, ok := ParseDate(text, now.Location()); ok {
+		return t, true
 	}
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return time.UnixMilli(ms), ms >= 0
 	}
 	ago, err := ParseDuration(text)
 	return now.Add(ago), err == nil
+}
+
+var (
+	// zoneName follows the offset in the times that Java and Go print.
+	zoneName = regexp.MustCompile(`(Z|[+-]\d\d:?\d\d)(\[[^\]]+\]| [A-Z]{3,5})$`)
+	utcName  = regexp.MustCompile(` ?(UTC|GMT)$`)
+)
+
+// ParseDate reads a date with an optional time of day, in the usual forms of ISO 8601 and in that of
+// RFC 1123. Without an offset it is in the given zone. Abbreviations such as CST are ambiguous, and
+// do not replace an offset.
+func ParseDate(text string, zone *time.Location) (t time.Time, hasOffset, ok bool) {
+	if t, err := time.ParseInLocation(time.RFC3339, text, zone); err == nil {
+		return t, true, true
+	}
+	text = utcName.ReplaceAllString(zoneName.ReplaceAllString(strings.ToUpper(strings.TrimSpace(text)), "$1"), "Z")
+	for _, layout := range []string{"2006-01-02T15:04:05", time.DateTime, "2006-01-02T15:04", "2006-01-02 15:04", "20060102T150405", "Mon, 2 Jan 2006 15:04:05"} {
+		for _, offset := range []string{"", "Z07:00", "Z0700", "Z07", " Z07:00", " Z0700", " Z07"} {
+			if t, err := time.ParseInLocation(layout+offset, text, zone); err == nil {
+				return t, offset != "", true
+			}
+		}
+	}
+	t, err := time.ParseInLocation(time.DateOnly, text, zone)
+	return t, false, err == nil
 }

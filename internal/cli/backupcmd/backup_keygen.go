@@ -25,7 +25,7 @@ func newBackupKeygen() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "keygen FILE",
 		Short:   "Make a key for encrypted backups",
-		Long:    "Writes a new age key to FILE, which must not exist. Give it to the other commands with --key-file.",
+		Long:    "Writes a new age key to FILE, which must not exist. Give it to the other commands, as in backup create --key-file.",
 		Example: "  raftsman backup keygen backup.key",
 		Args:    cmdutil.ExactArgs("FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {

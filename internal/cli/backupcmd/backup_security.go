@@ -118,7 +118,7 @@ func newBackupRestoreSecurity() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore-security PLACE",
 		Short: "Prepare a new cluster with the users, ACLs, quotas and CA of a backup",
-		Long: `Copies the security state of a backup that was made with --security into the empty data directory
+		Long: `Copies the security state of a backup from backup create --security into the empty data directory
 of a new cluster's first node, and prints the flags for the nodes. Run it as the user that runs the
 node. The node installs the state at its first start, before it serves clients.
 

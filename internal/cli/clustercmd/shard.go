@@ -187,7 +187,7 @@ func newShardMerge() *cobra.Command {
 		Use:   "merge [SHARD SHARD...]",
 		Short: "Merge shards that have the same nodes and preferred leader",
 		Long: `Merges the given shards. Without arguments, it merges small, quiet shards until each node leads
-about --shards-per-node of them, as the balancer does by itself. With --topic or --all-topics,
+about as many as serve --shards-per-node says, as the balancer does by itself. With --topic or --all-topics,
 partitions that have their own raft groups join shards too, which cannot be undone.
 
 No record is copied. The partitions of each merge pause for a snapshot and an election.` + opHelp,

@@ -125,6 +125,9 @@ func (r *resolved) addresses(cmd *cobra.Command, want port) ([]string, error) {
 	}
 	if len(addrs) == 0 {
 		addrs = []string{ports[want].standard}
+		if err := checkDefaultAddress(cmd, addrs[0]); err != nil {
+			return nil, err
+		}
 	}
 	resolving.Lock()
 	defer resolving.Unlock()

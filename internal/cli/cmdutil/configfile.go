@@ -21,6 +21,7 @@ type fileValue struct {
 	line   int
 	values []string
 	list   bool
+	empty  bool // the key has no value, which is not the same as "" or []
 }
 
 // readConfigFile reads a flat YAML file: keys with a value or a list of values.
@@ -91,13 +92,11 @@ func readValue(key, node *yaml.Node) (fileValue, error) {
 		switch {
 		case n.Kind != yaml.ScalarNode:
 			return v, fmt.Errorf("key %q must be a value or a list of values, line %d is neither", key.Value, n.Line)
-		case n.Tag == "!!null" && n.Value != "":
-			return v, fmt.Errorf("key %q has no value, which is what %s means in YAML: write %[2]q for that text, or remove the line to have the default", key.Value, n.Value)
-		case n.Tag == "!!null":
-			return v, fmt.Errorf("key %q has no value: give one, or remove the line to have the default", key.Value)
+		case n.Tag != "!!null":
+			v.values = append(v.values, n.Value)
 		}
-		v.values = append(v.values, n.Value)
 	}
+	v.empty = len(nodes) > 0 && len(v.values) == 0
 	return v, nil
 }
 

@@ -185,6 +185,9 @@ func (h *HTTPFlags) Call(cmd *cobra.Command, method, path string, in, into any) 
 		if json.Unmarshal(body, &e.said) != nil || e.said.Text == "" {
 			e.said = httpapi.Error{Text: output.FirstLine(body)}
 		}
+		if missing := missingInProfile(cmd.Context()); missing != "" && (status == http.StatusUnauthorized || strings.Contains(e.said.Text, "requires TLS")) {
+			return fmt.Errorf("%s (%w)", missing, e)
+		}
 		return e
 	}
 	if err := json.Unmarshal(body, into); err != nil {

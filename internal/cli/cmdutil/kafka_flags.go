@@ -76,6 +76,9 @@ func newKafkaClient(cmd *cobra.Command, brokers []string, opts ...kgo.Opt) (*kgo
 
 // unreachable says what to look at when no broker answers.
 func unreachable(ctx context.Context, brokers string, err error) error {
+	if missing := missingInProfile(ctx); missing != "" && closedByNode(err) {
+		return fmt.Errorf("%s (the node at %s closed the connection: %w)", missing, brokers, err)
+	}
 	if hint := securityHint(ctx, err); hint != "" {
 		return fmt.Errorf("can't reach the cluster at %s: %w; %s", brokers, err, hint)
 	}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"reflect"
 	"sync"
 	"syscall"
 
@@ -18,6 +19,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/profile"
@@ -36,6 +38,8 @@ func IsProfileFlag(name string) bool { return name == ProfileFlag || name == Pro
 // connection is how commands reach the cluster.
 type connection struct {
 	profile profile.Profile
+	file    string // of the profile; "" for none
+	empty   bool   // the file has no settings
 	open    dial.Func
 	nodes   *adminclient.Client
 }
@@ -67,6 +71,11 @@ func BindProfile(root *cobra.Command) {
 
 func withConnection(ctx context.Context, cmd *cobra.Command) context.Context {
 	return context.WithValue(ctx, connectionKey{}, sync.OnceValues(func() (*connection, error) {
+		for _, name := range []string{ProfileFlag, ProfileFileFlag} {
+			if cmd.Flags().Changed(name) && !ProfileOnCommandLine(cmd) && !flagAddresses(cmd).any() {
+				output.Warnf(cmd.ErrOrStderr(), "--%s is empty, so it is ignored", name)
+			}
+		}
 		file, source, err := chooseProfile(cmd)
 		if err != nil {
 			return nil, exitcode.Invalid(fmt.Errorf("%s: %w", source, err))
@@ -128,10 +137,11 @@ func connect(ctx context.Context, name string) (c *connection, err error) {
 		c.open, c.nodes = open, adminclient.Once(open)
 	}
 	p := &c.profile
-	if name != "" {
+	if name != "" && name != os.DevNull {
 		if *p, err = profile.Read(name); err != nil {
 			return nil, err
 		}
+		c.file, c.empty = name, isEmpty(*p)
 	}
 	if user, _ := loginVariables(); user != "" {
 		p.User, p.Password = user, ""
@@ -149,6 +159,46 @@ func connect(ctx context.Context, name string) (c *connection, err error) {
 		return nil, errors.New("tokens and PLAIN need TLS: give ca, or tls: true")
 	}
 	return c, nil
+}
+
+func isEmpty(p profile.Profile) bool {
+	addresses := len(p.Brokers) + len(p.HTTP) + len(p.EtcdEndpoints)
+	p.Brokers, p.HTTP, p.EtcdEndpoints = nil, nil, nil
+	return addresses == 0 && reflect.ValueOf(p).IsZero()
+}
+
+// checkDefaultAddress is called before a command falls back to the local default address. An empty
+// profile was probably meant to name another cluster. One with only credentials may be meant for this one.
+func checkDefaultAddress(cmd *cobra.Command, addr string) error {
+	switch c, err := connectionOf(cmd.Context()); {
+	case err != nil:
+		return err
+	case c.empty:
+		return exitcode.Invalid(fmt.Errorf("the profile %s is empty: add brokers or http to it, or give --brokers or --http", c.file))
+	case c.file != "":
+		output.Warnf(cmd.ErrOrStderr(), "the profile %s has neither brokers nor http, so %s is used", c.file, addr)
+	}
+	return nil
+}
+
+// missingInProfile says what the profile lacks for a secured cluster, or returns "".
+func missingInProfile(ctx context.Context) string {
+	c, err := connectionOf(ctx)
+	if err != nil || c.file == "" {
+		return ""
+	}
+	p := c.profile
+	switch usesTLS := p.TLS || p.CA != "" || p.Cert != ""; {
+	case usesTLS && p.User == "" && p.TokenFile == "" && p.Cert == "":
+		return "the profile " + c.file + " has no user: add user and password, or token-file, or cert and key"
+	case !usesTLS && (p.User != "" || p.Password != ""):
+		return "the profile " + c.file + " has no ca, and a secured cluster needs TLS: add ca, or tls: true"
+	}
+	return ""
+}
+
+func closedByNode(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.As(err, new(*kgo.ErrFirstReadEOF))
 }
 
 func connectionOf(ctx context.Context) (*connection, error) {
@@ -181,7 +231,7 @@ func Nodes(ctx context.Context) (*adminclient.Client, error) {
 // securityHint says what to change if an error comes from TLS or a login, and is empty otherwise.
 func securityHint(ctx context.Context, err error) string {
 	p, _ := Profile(ctx) // an invalid profile has failed earlier
-	closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.As(err, new(*kgo.ErrFirstReadEOF))
+	closed := closedByNode(err)
 	switch {
 	case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism):
 		return "check the user and the password in the profile"

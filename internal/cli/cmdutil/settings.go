@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
+	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/suggest"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -71,7 +72,7 @@ func LayerSettings(cmd *cobra.Command, file string, explicit bool, skip ...strin
 		case variable(env) != "":
 			from[f.Name] = "environment " + env
 			err = setFlag(f, variable(env))
-		case isInFile:
+		case isInFile && !inFile.empty:
 			from[f.Name] = fmt.Sprintf("file %s line %d", file, inFile.line)
 			err = setFromFile(f, inFile)
 		case borrowed != "" && variable(borrowed) != "":
@@ -79,6 +80,9 @@ func LayerSettings(cmd *cobra.Command, file string, explicit bool, skip ...strin
 			err = setFlag(f, variable(borrowed))
 		default:
 			from[f.Name] = "default"
+			if isInFile && f.DefValue != "" && f.DefValue != "[]" {
+				output.Warnf(cmd.ErrOrStderr(), "file %s line %d: key %q has no value, so its default applies: %s", file, inFile.line, inFile.key, f.DefValue)
+			}
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %s: %w", from[f.Name], f.Name, err))

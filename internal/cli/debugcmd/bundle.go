@@ -69,7 +69,7 @@ func newDebugBundle() *cobra.Command {
 		Use:   "bundle",
 		Short: "Collect diagnostics into one file",
 		Long: `Writes a .tar.gz with each node's view of the cluster, its metrics and its goroutines (if
-it runs with --pprof), the configuration file, this shell's environment, logs, and facts
+it runs as serve --pprof), the configuration file, this shell's environment, logs, and facts
 about this host. It changes nothing and reads no records.
 
 Passwords, secrets and tokens are replaced by ***. Topic names, group names and addresses

@@ -35,7 +35,7 @@ type listedGroup struct {
 
 func NewGroup() *cobra.Command {
 	return cmdutil.Group("group", "List consumer groups, reset their offsets, and delete them",
-		newGroupList(), newGroupDescribe(), newGroupReset(), newGroupDelete())
+		newGroupList(), newGroupDescribe(), newGroupReset(), newGroupConfig(), newGroupDelete())
 }
 
 func newGroupList() *cobra.Command {

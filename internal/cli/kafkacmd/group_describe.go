@@ -78,9 +78,11 @@ func describeGroup(ctx context.Context, adm *kadm.Client, name string) (*groupDe
 func (d *groupDescription) table(w io.Writer) {
 	output.Cells(w, "group", d.Group)
 	output.Cells(w, "state", d.State)
-	output.Cells(w, "protocol", output.OrDash(strings.Trim(d.ProtocolType+"/"+d.Protocol, "/")))
+	output.Cells(w, "protocol", output.OrDash(strings.Trim(d.GroupType+"/"+d.Protocol, "/")))
 	if d.GroupType == clientutil.Consumer {
 		output.Cells(w, "type", "consumer (KIP-848)")
+	} else if d.ProtocolType != "" && d.ProtocolType != "consumer" {
+		output.Cells(w, "type", d.ProtocolType)
 	}
 	output.Cells(w, "coordinator", d.Coordinator)
 	fmt.Fprintln(w)

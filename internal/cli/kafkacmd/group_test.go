@@ -115,7 +115,7 @@ func TestGroupTable(t *testing.T) {
 	}
 	want := `group        g
 state        Stable
-protocol     consumer/range
+protocol     classic/range
 coordinator  2
 
 MEMBER  INSTANCE  CLIENT  HOST      ASSIGNED

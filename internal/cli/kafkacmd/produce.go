@@ -26,6 +26,7 @@ const (
 // produceFlags are the settings of raftsman produce.
 type produceFlags struct {
 	kafka                    cmdutil.KafkaFlags
+	warnings                 inputWarnings
 	file                     string
 	format                   string
 	key                      string
@@ -53,7 +54,8 @@ func NewProduce() *cobra.Command {
 marks and blank lines are left out, and UTF-16 becomes UTF-8. A line that is not UTF-8 is stored
 as it is, with a warning. --raw keeps every byte but LF.
 
-With --format json each line is an object as raftsman consume --format json prints it, with
+--format json reads objects, one per line, indented or in an array, including the JSON output
+of kcat and rpk. Each is a record as raftsman consume --format json prints it, with
 the optional fields key, value, headers and timestamp. A key or value that is no string is
 stored as its JSON text, binary data goes in key_base64 and value_base64, and a null value is
 a tombstone. A timestamp is RFC 3339 or milliseconds. Topic and offset are ignored, and so is
@@ -70,7 +72,7 @@ a pipe, or when a record is not acknowledged, the command stops and says where t
 	}
 	f := cmd.Flags()
 	f.StringVar(&p.file, "file", "-", "file to read; -: standard input")
-	f.StringVar(&p.format, "format", "lines", "input format: lines (a value, after a key with --key-separator) or json (one object per line)")
+	f.StringVar(&p.format, "format", "lines", "input format: lines (a value, after a key with --key-separator) or json (objects, or an array of them)")
 	f.StringVarP(&p.key, "key", "k", "", "key of every record (default: none)")
 	f.StringVar(&p.keySeparator, "key-separator", "", `text between key and value in a line, such as : or \t (default: lines have no keys)`)
 	f.StringArrayVarP(&p.headers, "header", "H", nil, "header of every record, NAME=VALUE; may be repeated")

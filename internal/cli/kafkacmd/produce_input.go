@@ -24,6 +24,8 @@ type input struct {
 	topic       string
 	lines       textio.Options
 	parse       lineParser
+	json        bool
+	warnings    *inputWarnings
 	fromLine    int64
 	skipInvalid bool
 	keepBlank   bool
@@ -49,7 +51,7 @@ func (p *produceFlags) input(topic string) (*input, error) {
 		return nil, err
 	}
 	in := &input{
-		topic: topic, parse: parse, fromLine: p.fromLine, skipInvalid: p.skipInvalid,
+		topic: topic, parse: parse, fromLine: p.fromLine, skipInvalid: p.skipInvalid, json: p.format == "json", warnings: &p.warnings,
 		lines:     textio.Options{Encoding: encoding, Raw: p.raw, MaybeBinary: p.format == "lines" && p.encoding == "auto" && !p.skipInvalid, MaxLine: MaxLine},
 		keepBlank: p.raw || cmdutil.KeepsBlankLines(), keepGoing: cmdutil.ContinuesAfterFailure(),
 	}
@@ -70,8 +72,12 @@ type inputLine struct {
 // each calls f for the lines from --from-line on, until it returns an error.
 func (in *input) each(ctx context.Context, source io.Reader, f func(inputLine) error) error {
 	lines := textio.NewLines(source, in.lines)
+	next := lines.Next
+	if in.json {
+		next = (&jsonSplitter{lines: lines}).Next
+	}
 	for ctx.Err() == nil {
-		line, err := lines.Next()
+		line, err := next()
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil
@@ -82,6 +88,10 @@ func (in *input) each(ctx context.Context, source io.Reader, f func(inputLine) e
 		case line.Number < in.fromLine:
 			continue
 		}
+		if in.json && line.Invalid != nil && !line.Converted && kcatRecord.Match(line.Text) {
+			line.Invalid = nil
+		}
+		in.warnings.line = line.Number
 		l := inputLine{number: line.Number, notText: line.Invalid}
 		if l.record, err = in.record(line); err != nil {
 			l.record, l.invalid = nil, fmt.Errorf("line %d: %w", line.Number, err)
@@ -97,6 +107,9 @@ var errInterrupted = errors.New("interrupted")
 
 // record returns nil for a blank line.
 func (in *input) record(line textio.Line) (*kgo.Record, error) {
+	if errors.Is(line.Invalid, errUnclosedArray) || errors.Is(line.Invalid, errLongRecord) {
+		return nil, line.Invalid
+	}
 	if line.Invalid != nil && (!in.lines.MaybeBinary || line.Converted) {
 		return nil, fmt.Errorf("%w; name the encoding, as in --encoding windows-1252, or keep the bytes with --raw", line.Invalid)
 	}

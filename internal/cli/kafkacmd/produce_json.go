@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"strings"
 	"time"
@@ -21,7 +22,7 @@ import (
 type typedRecord struct {
 	Topic       json.RawMessage `json:"topic"`
 	Offset      json.RawMessage `json:"offset"`
-	Partition   int32           `json:"partition"`
+	Partition   json.RawMessage `json:"partition"`
 	Timestamp   json.RawMessage `json:"timestamp"`
 	Key         json.RawMessage `json:"key"`
 	KeyBase64   json.RawMessage `json:"key_base64"`
@@ -36,31 +37,31 @@ type typedHeader struct {
 	ValueBase64 json.RawMessage `json:"value_base64"`
 }
 
-// parseJSON reads what appendJSON writes.
+// parseJSON reads what appendJSON writes, and the records that kcat and rpk print.
 func (p *produceFlags) parseJSON(line []byte) (*kgo.Record, error) {
-	switch trimmed := string(bytes.TrimSpace(line)); {
-	case trimmed == "{", strings.HasPrefix(trimmed, "["):
-		return nil, errors.New("it is not a JSON object on one line; jq -c rewrites indented JSON, and jq -c '.[]' a list")
-	case !strings.HasPrefix(trimmed, "{"):
+	if !bytes.HasPrefix(bytes.TrimSpace(line), []byte("{")) {
 		return nil, errors.New("it is not a JSON object")
 	}
-	var j typedRecord
-	if err := textio.UnmarshalStrict(line, &j); err != nil {
-		if text := err.Error(); strings.Contains(text, "unknown field") && !strings.Contains(text, "did you mean") {
-			return nil, fmt.Errorf("%w; a record has key, value, headers and timestamp; to store whole lines, leave out --format json", err)
-		}
+	j, err := decodeRecord(line, &p.warnings)
+	if syntax, ok := errors.AsType[*textio.JSONError](err); ok && syntax.Line > 1 {
+		return nil, fmt.Errorf("in this record's %w", err)
+	} else if err != nil {
 		return nil, err
 	}
 	r := &kgo.Record{Partition: max(p.partition, 0)}
-	if p.keepPartitions {
-		if r.Partition = j.Partition; j.Partition < 0 {
-			return nil, fmt.Errorf("partition %d: it must not be negative", j.Partition)
+	if p.keepPartitions && !isNull(j.Partition) {
+		n, err := units.ParseInt(strings.Trim(string(j.Partition), `"`))
+		if r.Partition = int32(n); err != nil || n < 0 || n > math.MaxInt32 {
+			return nil, fmt.Errorf("partition %.60s: it must be a partition's number, and must not be negative", j.Partition)
 		}
+	}
+	if j.lacksValue() {
+		p.warnings.add(`a record without "value" is a tombstone, which deletes its key from a compacted topic; "value":null silences this warning`)
 	}
 	var errs [4]error
 	r.Key, errs[0] = fieldBytes("key", j.Key, j.KeyBase64)
 	r.Value, errs[1] = fieldBytes("value", j.Value, j.ValueBase64)
-	r.Timestamp, errs[2] = timestamp(j.Timestamp)
+	r.Timestamp, errs[2] = timestamp(j.Timestamp, &p.warnings)
 	r.Headers, errs[3] = headersOf(j.Headers)
 	return r, cmp.Or(errs[:]...)
 }
@@ -95,6 +96,8 @@ func plainBytes(name string, raw json.RawMessage) ([]byte, error) {
 		return nil, nil
 	case raw[0] != '"':
 		return raw, nil
+	case !utf8.Valid(raw):
+		return binaryString(raw), nil
 	}
 	var text string
 	if err := json.Unmarshal(raw, &text); err != nil {
@@ -110,17 +113,34 @@ func plainBytes(name string, raw json.RawMessage) ([]byte, error) {
 	return []byte(text), nil
 }
 
-func timestamp(raw json.RawMessage) (time.Time, error) {
+// binaryString returns the content of a well-formed JSON string, and keeps bytes that are not UTF-8.
+func binaryString(raw json.RawMessage) []byte {
+	return anyEscape.ReplaceAllFunc(raw[1:len(raw)-1], func(escape []byte) []byte {
+		var text string
+		_ = json.Unmarshal(fmt.Appendf(nil, `"%s"`, escape), &text) // well formed
+		return []byte(text)
+	})
+}
+
+var (
+	anyEscape        = regexp.MustCompile(`(?:\\u....)+|\\.`)
+	fractionalMillis = regexp.MustCompile(`^(\d{10,})\.\d+$`)
+)
+
+func timestamp(raw json.RawMessage, warnings *inputWarnings) (time.Time, error) {
 	text := strings.Trim(string(raw), `"`)
-	if isNull(raw) || text == "" {
+	if isNull(raw) || text == "" || text == "-1" { // Kafka's "no timestamp"
 		return time.Time{}, nil
 	}
 	if raw[0] == '"' && json.Unmarshal(raw, &text) == nil {
-		if t, err := time.Parse(time.RFC3339Nano, strings.Replace(text, " ", "T", 1)); err == nil {
+		if t, hasOffset, ok := units.ParseDate(text, time.Local); ok {
+			if !hasOffset {
+				warnings.add("a timestamp without a time zone is read as local time; add Z or an offset, or set TZ")
+			}
 			return t, nil
 		}
 	}
-	switch ms, err := units.ParseInt(text); {
+	switch ms, err := units.ParseInt(fractionalMillis.ReplaceAllString(text, "$1")); {
 	case err != nil || ms < 0:
 		return time.Time{}, fmt.Errorf("timestamp %.60q: it must be milliseconds since 1970, or have the form 2026-11-21T08:00:00.000Z", text)
 	case ms >= 1e9 && ms < 1e10, ms >= 1e13: // retention would delete the record at once, or never
@@ -130,7 +150,8 @@ func timestamp(raw json.RawMessage) (time.Time, error) {
 	}
 }
 
-// headersOf takes a list of objects with key and value, or one object, whose order it keeps.
+// headersOf takes a list of objects with key and value, kcat's list of alternating names and values,
+// or one object, whose order it keeps.
 func headersOf(raw json.RawMessage) (headers []kgo.RecordHeader, err error) {
 	var typed []typedHeader
 	switch {
@@ -144,6 +165,8 @@ func headersOf(raw json.RawMessage) (headers []kgo.RecordHeader, err error) {
 				err = dec.Decode(&typed[len(typed)-1].Value)
 			}
 		}
+	case raw[0] == '[' && bytes.TrimSpace(raw[1:])[0] == '"':
+		typed, err = alternatingHeaders(raw)
 	default:
 		err = textio.UnmarshalStrict(raw, &typed)
 	}
@@ -153,6 +176,20 @@ func headersOf(raw json.RawMessage) (headers []kgo.RecordHeader, err error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("headers: %w", err)
+	}
+	return headers, nil
+}
+
+func alternatingHeaders(raw json.RawMessage) (headers []typedHeader, err error) {
+	var items []json.RawMessage
+	if err := json.Unmarshal(raw, &items); err != nil {
+		return nil, err
+	}
+	for ; len(items) > 0; items = items[2:] {
+		if len(items) == 1 || items[0][0] != '"' {
+			return nil, errors.New(`names and values must alternate, as in ["source","import"]`)
+		}
+		headers = append(headers, typedHeader{Key: string(binaryString(items[0])), Value: items[1]})
 	}
 	return headers, nil
 }

@@ -26,6 +26,7 @@ const standardBatchBytes = 1_048_588
 // prepare tells the input what the topic takes, and checks a file. A missing topic is created
 // only after that.
 func (p *produceFlags) prepare(cmd *cobra.Command, in *input, source io.Reader) error {
+	p.warnings.out = cmd.ErrOrStderr()
 	if err := p.kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error { return p.inspect(ctx, adm, in, cmd.ErrOrStderr()) }); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -28,6 +29,7 @@ func newTopicAlter() *cobra.Command {
 		partitions int32
 		factor     int16
 		check      bool
+		timeout    time.Duration
 		format     output.Format
 	)
 	cmd := &cobra.Command{
@@ -52,6 +54,9 @@ operation continues and the exit code is 5.` + choiceHelp,
 			if err == nil && cmd.Flags().Changed("partitions") && partitions < 1 {
 				err = fmt.Errorf("--partitions %d: use the new number, 1 or more", partitions)
 			}
+			if err == nil && timeout < 0 {
+				err = fmt.Errorf("--timeout %s: it must not be negative", timeout)
+			}
 			if err != nil {
 				return exitcode.Invalid(err)
 			}
@@ -75,7 +80,7 @@ operation continues and the exit code is 5.` + choiceHelp,
 					return altered, fmt.Errorf("alter topic %q: %w%s", call.name, err, nearSetting(set))
 				}
 				if warnOfPairs(cmd, call.name, int(factor)); factor > 0 && !check {
-					err = awaitFactor(ctx, call.adm, call.name, int(factor))
+					err = awaitFactor(cmd.Context(), call.adm, call.name, int(factor), timeout)
 				}
 				return altered, err
 			})
@@ -86,6 +91,7 @@ operation continues and the exit code is 5.` + choiceHelp,
 	f.StringArrayVar(&unset, "delete-config", nil, "a setting to reset to its default, NAME; may be repeated")
 	f.Int32VarP(&partitions, "partitions", "p", 0, "the new number of partitions; it can't shrink, and keys may map to other partitions afterwards")
 	f.Int16VarP(&factor, "replication-factor", "r", 0, "the new number of replicas of each partition")
+	f.DurationVar(&timeout, "timeout", cmdutil.AdminTimeout, "how long to wait for each topic's new replication factor; 0: no limit")
 	f.BoolVar(&check, "validate-only", false, "validate the request and change nothing")
 	cmdutil.CompleteFlag(cmd, "config", completeConfigs("="))
 	cmdutil.CompleteFlag(cmd, "delete-config", completeConfigs(""))

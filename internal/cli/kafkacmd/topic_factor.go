@@ -23,7 +23,12 @@ func alterFactor(ctx context.Context, adm *kadm.Client, topic string, factor int
 }
 
 // awaitFactor waits until each partition has so many replicas in sync.
-func awaitFactor(ctx context.Context, adm *kadm.Client, topic string, factor int) error {
+func awaitFactor(ctx context.Context, adm *kadm.Client, topic string, factor int, timeout time.Duration) error {
+	if timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, timeout)
+		defer cancel()
+	}
 	poll := time.NewTicker(cmdutil.PollInterval)
 	defer poll.Stop()
 	for {

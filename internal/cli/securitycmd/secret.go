@@ -17,7 +17,7 @@ import (
 func newCreateSecret() *cobra.Command {
 	return &cobra.Command{
 		Use: "create-secret FILE...", Short: "Write a random secret to each file that does not exist",
-		Long:    "Creates files for --join-secret-file and --gateway-secret-file, which only their owner can read.\nA file that exists is checked and kept. The command needs no cluster.",
+		Long:    "Creates files for serve --join-secret-file and --gateway-secret-file, which only their owner can read.\nA file that exists is checked and kept. The command needs no cluster.",
 		Example: "  raftsman security create-secret join-secret gateway-secret",
 		RunE: func(cmd *cobra.Command, files []string) error {
 			if len(files) == 0 {

@@ -1,0 +1,102 @@
+package kafkacmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/suggest"
+)
+
+// configAltered is what the set and unset commands show.
+type configAltered struct {
+	Config  map[string]*string `json:"config"`  // null: unset
+	Altered bool               `json:"altered"` // false: it was only validated
+}
+
+func (c *configFlags) alterCommand(parse func([]string) (map[string]*string, error), cmd *cobra.Command) *cobra.Command {
+	validateOnly := cmd.Flags().Bool("validate-only", false, "validate the request and change nothing")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		resource, settings := c.resource(args)
+		if len(settings) == 0 {
+			return exitcode.Invalid(fmt.Errorf("no setting was given; usage: %s", cmd.UseLine()))
+		}
+		values, err := parse(settings)
+		if err != nil {
+			return exitcode.Invalid(err)
+		}
+		if err := c.checkNames(slices.Sorted(maps.Keys(values))); err != nil {
+			return err
+		}
+		return c.kafka.AdminWith(cmd, nil, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) error {
+			if c.ofGroup {
+				groups, _ := adm.ListGroups(ctx) // without them nothing is suggested
+				if meant := suggest.Misspelt(resource.Name, groups.Groups()); meant != "" && !slices.Contains(groups.Groups(), resource.Name) {
+					output.Warnf(cmd.ErrOrStderr(), "group %q does not exist yet; did you mean %q?", resource.Name, meant)
+				}
+			} else if _, err := c.nodes(ctx, cmd, adm); err != nil {
+				return err
+			}
+			if err := resource.Alter(ctx, client, values, *validateOnly); err != nil {
+				return fmt.Errorf("change the settings: %w", err)
+			}
+			result := configAltered{values, !*validateOnly}
+			return output.Render(cmd, c.format, result, result.table)
+		})
+	}
+	return c.bind(cmd)
+}
+
+// parseAssignments reads NAME=VALUE arguments, or one NAME VALUE as rpk takes it.
+func parseAssignments(args []string) (map[string]*string, error) {
+	if len(args) == 2 && !strings.Contains(args[0]+args[1], "=") {
+		args = []string{args[0] + "=" + args[1]}
+	}
+	values := make(map[string]*string)
+	for _, arg := range args {
+		name, typed, ok := strings.Cut(arg, "=")
+		if name = strings.TrimSpace(name); !ok {
+			return nil, fmt.Errorf("%q: it must be NAME=VALUE", arg)
+		}
+		value, err := config.Plain(name, typed)
+		if err != nil {
+			return nil, err
+		}
+		values[name] = &value
+	}
+	return values, nil
+}
+
+func parseResets(names []string) (map[string]*string, error) {
+	values := make(map[string]*string)
+	for _, name := range names {
+		if strings.Contains(name, "=") {
+			return nil, fmt.Errorf("%q: give only the setting's name", name)
+		}
+		values[name] = nil
+	}
+	return values, nil
+}
+
+func (a configAltered) table(w io.Writer) {
+	for _, name := range slices.Sorted(maps.Keys(a.Config)) {
+		text := "unset " + name
+		if value := a.Config[name]; value != nil {
+			text = "set " + name + "=" + *value
+		}
+		if !a.Altered {
+			text = "would " + text
+		}
+		output.Cells(w, text)
+	}
+}

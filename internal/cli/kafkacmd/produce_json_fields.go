@@ -1,0 +1,86 @@
+package kafkacmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/suggest"
+	"github.com/raftsman/raftsman/internal/textio"
+)
+
+// kcatRecord matches a line of kcat -J. Its strings hold a record's bytes, which need not be UTF-8.
+var kcatRecord = regexp.MustCompile(`^\{"topic":"[^"]*","partition":\d+,"offset":\d+,"tstype":"`)
+
+// decodeRecord reads a JSON object, also with kcat's names. It ignores other fields with a warning,
+// unless one seems to hold what the record lacks.
+func decodeRecord(line []byte, warnings *inputWarnings) (j typedRecord, err error) {
+	unmarshal := textio.Unmarshal
+	if kcatRecord.Match(line) && json.Valid(line) {
+		unmarshal = json.Unmarshal
+	} else if textio.UnmarshalStrict(line, &j) == nil {
+		return j, nil
+	}
+	var fields map[string]json.RawMessage
+	for _, into := range []any{&j, &fields} {
+		if err := unmarshal(line, into); err != nil {
+			return j, err
+		}
+	}
+	known := map[string]*json.RawMessage{
+		"key": &j.Key, "key_base64": &j.KeyBase64, "value": &j.Value, "value_base64": &j.ValueBase64,
+		"headers": &j.Headers, "timestamp": &j.Timestamp, "partition": &j.Partition,
+	}
+	var unknown []string
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		switch lower := strings.ToLower(name); {
+		case known[lower] != nil, slices.Contains([]string{"topic", "offset", "tstype", "broker"}, lower):
+		case lower == "payload" && isNull(j.Value):
+			j.Value = fields[name]
+		case lower == "ts" && j.Timestamp == nil:
+			j.Timestamp = fields[name]
+		case lower == "payload_error" && isNull(j.Value), lower == "key_error" && isNull(j.Key) && isNull(j.KeyBase64):
+			return j, fmt.Errorf("it has %q in place of the data; export the record again without decoding it", name)
+		default:
+			unknown = append(unknown, name)
+		}
+	}
+	for _, name := range unknown {
+		if meant := suggest.NearestName(strings.ToLower(name), slices.Sorted(maps.Keys(known))); meant != "" && *known[meant] == nil {
+			return j, fmt.Errorf("unknown field %q; did you mean %q?", name, meant)
+		}
+	}
+	for _, name := range unknown {
+		if j.lacksValue() {
+			return j, fmt.Errorf(`unknown field %.60q, and no "value"; a record has key, value, headers and timestamp; to store whole lines, leave out --format json`, name)
+		}
+		warnings.add(fmt.Sprintf("field %.60q is not stored: a record has only key, value, headers and timestamp", name))
+	}
+	return j, nil
+}
+
+func (j *typedRecord) lacksValue() bool { return j.Value == nil && j.ValueBase64 == nil }
+
+// inputWarnings prints each warning once, with the first line that causes it.
+type inputWarnings struct {
+	out     io.Writer // nil discards them
+	line    int64     // being parsed
+	printed []string
+}
+
+const maxWarnings = 50
+
+func (w *inputWarnings) add(text string) {
+	if w.out == nil || len(w.printed) == maxWarnings || slices.Contains(w.printed, text) {
+		return
+	}
+	output.Warnf(w.out, "line %d: %s", w.line, text)
+	if w.printed = append(w.printed, text); len(w.printed) == maxWarnings {
+		output.Warnf(w.out, "further warnings are not shown")
+	}
+}

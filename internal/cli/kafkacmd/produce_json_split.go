@@ -1,0 +1,155 @@
+package kafkacmd
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io"
+	"regexp"
+
+	"github.com/raftsman/raftsman/internal/textio"
+)
+
+// jsonSplitter turns lines of JSON into one textio.Line per record. It joins the lines of an indented
+// object, and splits arrays at the start of the input. Any other line passes unchanged, so that an
+// invalid line does not spoil the next.
+//
+// A record has the number of its first line. Records that share a line get consecutive numbers,
+// which lets --from-line resume at any of them.
+type jsonSplitter struct {
+	lines *textio.Lines
+	line  textio.Line // the unread rest of the current line
+	held  bool        // line has such a rest
+	last  int64       // the number of the last record
+
+	inArray  bool
+	noArrays bool // a record outside an array has been read
+}
+
+var (
+	arrayStart       = regexp.MustCompile(`^\s*\[\s*($|[{\]])`)
+	errUnclosedArray = errors.New("the input ends inside a JSON array: the closing ] is missing")
+	errLongRecord    = errors.New("the JSON record is too large, or its closing brace is missing")
+)
+
+const jsonSpace = " \t\r"
+
+// Next returns io.EOF after the last record.
+func (s *jsonSplitter) Next() (textio.Line, error) {
+	record, err := s.split()
+	if errors.Is(err, io.EOF) && s.inArray {
+		s.inArray, record, err = false, textio.Line{Number: s.line.Number, Invalid: errUnclosedArray}, nil
+	}
+	record.Number = max(record.Number, s.last+1)
+	s.last = record.Number
+	return record, err
+}
+
+// fill reads a line, unless a part of the current one is unread.
+func (s *jsonSplitter) fill() error {
+	if s.held {
+		return nil
+	}
+	line, err := s.lines.Next()
+	if err == nil {
+		s.line, s.held = line, true
+	}
+	return err
+}
+
+func (s *jsonSplitter) consume(n int) {
+	s.line.Text = s.line.Text[n:]
+	s.held = indentOf(s.line.Text) < len(s.line.Text)
+}
+
+func indentOf(text []byte) int { return len(text) - len(bytes.TrimLeft(text, jsonSpace)) }
+
+func (s *jsonSplitter) split() (textio.Line, error) {
+	for {
+		if err := s.fill(); err != nil {
+			return textio.Line{}, err
+		}
+		indent := indentOf(s.line.Text)
+		switch text := s.line.Text[indent:]; {
+		case !s.inArray && !s.noArrays && arrayStart.Match(text):
+			s.inArray = true
+			s.consume(indent + 1)
+		case !s.inArray:
+			if s.noArrays = s.noArrays || len(text) > 0; isUnfinishedObject(text) {
+				return s.join(indent)
+			}
+			s.held = false
+			return s.line, nil
+		case len(text) == 0:
+			s.held = false
+		case text[0] == ',', text[0] == ']':
+			s.inArray = text[0] == ','
+			s.consume(indent + 1)
+		default:
+			return s.join(-1)
+		}
+	}
+}
+
+func isUnfinishedObject(text []byte) bool {
+	if _, depth := scanJSON(text, 0); depth == 0 || text[0] != '{' {
+		return false
+	}
+	line := io.MultiReader(bytes.NewReader(text), bytes.NewReader([]byte("\n")))
+	return errors.Is(json.NewDecoder(line).Decode(new(json.RawMessage)), io.ErrUnexpectedEOF)
+}
+
+// join reads one value, which may span lines. It gives up before a line that opens an object and is
+// indented by at most indent, because that is the next record.
+func (s *jsonSplitter) join(indent int) (textio.Line, error) {
+	record := textio.Line{Number: s.line.Number, Converted: s.line.Converted}
+	for n, depth := 0, 0; ; {
+		n, depth = scanJSON(s.line.Text, depth)
+		if record.Invalid = cmp.Or(record.Invalid, s.line.Invalid); len(record.Text)+n > MaxLine {
+			record.Invalid = errLongRecord
+		} else {
+			record.Text = append(append(record.Text, s.line.Text[:n]...), '\n')
+		}
+		if s.consume(n); depth == 0 {
+			break
+		}
+		if err := s.fill(); errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return record, err
+		}
+		if i := indentOf(s.line.Text); i <= indent && bytes.HasPrefix(s.line.Text[i:], []byte("{")) {
+			break
+		}
+	}
+	var compact bytes.Buffer
+	if s.line.Number > record.Number && json.Compact(&compact, record.Text) == nil {
+		record.Text = compact.Bytes() // the file's indentation is no part of a value
+	}
+	return record, nil
+}
+
+// scanJSON scans a line from inside depth brackets. It returns how many bytes belong to the outermost
+// value, and how many brackets are still open after them.
+func scanJSON(line []byte, depth int) (n, open int) {
+	inString := false
+	for i := 0; i < len(line); i++ {
+		switch c := line[i]; {
+		case inString && c == '\\':
+			i++
+		case c == '"':
+			inString = !inString
+		case inString:
+		case depth == 0 && (c == ',' || c == ']'):
+			return i, 0
+		case c == '{', c == '[':
+			depth++
+		case c == '}', c == ']':
+			if depth--; depth <= 0 {
+				return i + 1, 0
+			}
+		}
+	}
+	return len(line), depth
+}
