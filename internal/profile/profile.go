@@ -39,6 +39,16 @@ type Profile struct {
 
 	EtcdEndpoints Addresses `yaml:"etcd-endpoints,omitempty"`
 	EtcdCert      string    `yaml:"etcd-cert,omitempty"` // with its key, for the embedded etcd
+
+	Registry Registry `yaml:",inline"`
+}
+
+// Registry names the cluster's schema registry. It converts to schema.Config.
+type Registry struct {
+	URL          string `yaml:"schema-registry,omitempty"`
+	User         string `yaml:"schema-registry-user,omitempty"`
+	PasswordFile string `yaml:"schema-registry-password-file,omitempty"`
+	CA           string `yaml:"schema-registry-ca,omitempty"`
 }
 
 // Addresses are a list, or one text with commas.
@@ -54,7 +64,7 @@ func (a *Addresses) UnmarshalYAML(node *yaml.Node) error {
 }
 
 func (p *Profile) files() []*string {
-	return []*string{&p.CA, &p.Cert, &p.Key, &p.PasswordFile, &p.TokenFile, &p.EtcdCert}
+	return []*string{&p.CA, &p.Cert, &p.Key, &p.PasswordFile, &p.TokenFile, &p.EtcdCert, &p.Registry.PasswordFile, &p.Registry.CA}
 }
 
 // Read reads a profile. The files that it names are relative to its directory, and become absolute.

@@ -14,6 +14,8 @@ import (
 type Encoder struct {
 	name   Name
 	part   Part
+	schema *compiled
+	id     []byte // the prefix without message indexes
 	prefix []byte
 	codec  codec
 }
@@ -35,19 +37,25 @@ func (r *Registry) Encoder(ctx context.Context, part Part, name Name, message st
 	if e.prefix == nil {
 		e.prefix = binary.BigEndian.AppendUint32([]byte{0}, uint32(s.id))
 	}
-	switch {
-	case s.proto != nil:
-		m, err := s.proto.messageNamed(message)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-		e.codec, e.prefix = m, m.appendIndexes(e.prefix)
-	case message != "":
+	if s.proto == nil && message != "" {
 		return nil, fmt.Errorf("%s has the format %s: a message name is only for Protobuf", name, s.format)
-	default:
-		e.codec = s.codec
 	}
-	return e, nil
+	e.schema, e.id, e.codec = s, e.prefix, s.codec
+	return e.WithMessage(message)
+}
+
+// WithMessage returns an Encoder for another message of a Protobuf schema, and e for other formats.
+func (e *Encoder) WithMessage(message string) (*Encoder, error) {
+	if e.schema.proto == nil {
+		return e, nil
+	}
+	m, err := e.schema.proto.messageNamed(message)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", e.name, err)
+	}
+	other := *e
+	other.codec, other.prefix = m, m.appendIndexes(slices.Clip(e.id))
+	return &other, nil
 }
 
 // Encode sets the record's key or value from JSON in the form that Decode returns. It puts an id

@@ -54,7 +54,33 @@ func (l referenceLoader) Load(location string) (any, error) {
 	return parseJSON([]byte(best.text))
 }
 
-func (jsonCodec) decode(data []byte) ([]byte, error) { return compact(data) }
+func (jsonCodec) decode(data []byte) ([]byte, error) {
+	text, err := compact(data)
+	if err == nil && depthOf(text) > maxDepth {
+		return nil, errTooDeep
+	}
+	return text, err
+}
+
+// depthOf returns how deeply valid JSON is nested.
+func depthOf(text []byte) (deepest int) {
+	depth, inString := 0, false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			inString = !inString
+		case inString:
+		case c == '[', c == '{':
+			depth++
+			deepest = max(deepest, depth)
+		case c == ']', c == '}':
+			depth--
+		}
+	}
+	return deepest
+}
 
 func (c jsonCodec) encode(text []byte) ([]byte, error) {
 	s, err := c.schema()

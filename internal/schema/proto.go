@@ -9,8 +9,11 @@ import (
 	"strings"
 
 	"github.com/bufbuild/protocompile"
+	"github.com/bufbuild/protocompile/protoutil"
+	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
@@ -32,7 +35,8 @@ func (t protoTypes) FindMessageByURL(url string) (protoreflect.MessageType, erro
 	return found, err
 }
 
-func parseProto(ctx context.Context, text string, refs []reference) (*protoFile, error) {
+func parseProto(ctx context.Context, text string, refs []reference) (_ *protoFile, err error) {
+	defer recoverProto(&err)
 	const root = "(schema)"
 	imports := make(protoImports)
 	for _, ref := range refs {
@@ -44,20 +48,26 @@ func parseProto(ctx context.Context, text string, refs []reference) (*protoFile,
 	if err != nil {
 		return nil, err
 	}
-	files := new(protoregistry.Files)
+	// protodesc validates the files, which the resolver has parsed leniently.
+	var set descriptorpb.FileDescriptorSet
+	seen := make(map[string]bool)
 	for queue := []protoreflect.FileDescriptor{linked[0]}; len(queue) > 0; queue = queue[1:] {
-		file := queue[0]
-		if _, err := files.FindFileByPath(file.Path()); err == nil {
-			continue
-		}
-		if err := files.RegisterFile(file); err != nil {
-			return nil, err
-		}
-		for i := range file.Imports().Len() {
-			queue = append(queue, file.Imports().Get(i).FileDescriptor)
+		if file := queue[0]; !seen[file.Path()] {
+			seen[file.Path()], set.File = true, append(set.File, protoutil.ProtoFromFileDescriptor(file))
+			for i := range file.Imports().Len() {
+				queue = append(queue, file.Imports().Get(i).FileDescriptor)
+			}
 		}
 	}
-	return &protoFile{linked[0].Messages(), protoTypes{dynamicpb.NewTypes(files)}}, nil
+	files, err := protodesc.NewFiles(&set)
+	if err != nil {
+		return nil, err
+	}
+	file, err := files.FindFileByPath(root)
+	if err != nil {
+		return nil, err
+	}
+	return &protoFile{file.Messages(), protoTypes{dynamicpb.NewTypes(files)}}, nil
 }
 
 var errNoMessage = errors.New("the message indexes name no message of the schema")
@@ -78,17 +88,30 @@ func (f *protoFile) messageAt(data []byte) (protoMessage, []byte, error) {
 		if count > 0 {
 			index = next()
 		}
-		messages := declared(list)
-		if index < 0 || index >= int64(len(messages)) {
+		if m.descriptor = messageByIndex(list, index); m.descriptor == nil {
 			return m, nil, errNoMessage
 		}
-		m.descriptor = messages[index]
 		list = m.descriptor.Messages()
 	}
 	return m, data, nil
 }
 
-// declared leaves out the entry types of map fields, which message indexes do not count.
+// messageByIndex counts the entry types of map fields, as clients with generated code do. An index
+// that then names an entry type comes from a client that does not count them.
+func messageByIndex(list protoreflect.MessageDescriptors, index int64) protoreflect.MessageDescriptor {
+	if index < 0 || index >= int64(list.Len()) {
+		return nil
+	}
+	if m := list.Get(int(index)); !m.IsMapEntry() {
+		return m
+	}
+	if messages := declared(list); index < int64(len(messages)) {
+		return messages[index]
+	}
+	return nil
+}
+
+// declared leaves out the entry types of map fields.
 func declared(list protoreflect.MessageDescriptors) (messages []protoreflect.MessageDescriptor) {
 	for i := range list.Len() {
 		if m := list.Get(i); !m.IsMapEntry() {
@@ -120,12 +143,9 @@ func (f *protoFile) messageNamed(name string) (protoMessage, error) {
 }
 
 func (m protoMessage) appendIndexes(out []byte) []byte {
-	type parent interface {
-		Messages() protoreflect.MessageDescriptors
-	}
 	var path []int
 	for d, ok := m.descriptor, true; ok; d, ok = d.Parent().(protoreflect.MessageDescriptor) {
-		path = append(path, slices.Index(declared(d.Parent().(parent).Messages()), d))
+		path = append(path, d.Index())
 	}
 	if slices.Equal(path, []int{0}) {
 		return append(out, 0)

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/bufbuild/protocompile"
+	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -70,5 +72,29 @@ func (p protoImports) FindFileByPath(path string) (protocompile.SearchResult, er
 		file.Name = &path
 		return protocompile.SearchResult{Proto: file}, err
 	}
-	return protocompile.SearchResult{Source: strings.NewReader(text)}, nil
+	handler := reporter.NewHandler(nil)
+	tree, err := parser.Parse(path, strings.NewReader(text), handler)
+	if err != nil {
+		return protocompile.SearchResult{}, err
+	}
+	parsed, err := parser.ResultFromAST(tree, false, handler)
+	if err != nil {
+		return protocompile.SearchResult{}, err
+	}
+	file := parsed.FileDescriptorProto()
+	markMapEntries(file.GetMessageType())
+	return protocompile.SearchResult{Proto: file}, nil
+}
+
+// markMapEntries applies "option map_entry = true". Registries write a map field that way when they
+// turn a descriptor into text, and the compiler refuses it.
+func markMapEntries(messages []*descriptorpb.DescriptorProto) {
+	for _, m := range messages {
+		for _, option := range m.GetOptions().GetUninterpretedOption() {
+			if option.GetName()[0].GetNamePart() == "map_entry" {
+				m.Options = &descriptorpb.MessageOptions{MapEntry: proto.Bool(option.GetIdentifierValue() == "true")}
+			}
+		}
+		markMapEntries(m.GetNestedType())
+	}
 }

@@ -50,7 +50,7 @@ func (m protoMessage) encode(text []byte) (data []byte, err error) {
 // under the name of a well-known one.
 func recoverProto(err *error) {
 	if cause := recover(); cause != nil {
-		*err = fmt.Errorf("the schema cannot be used: %v", cause)
+		*err = fmt.Errorf("invalid Protobuf types: %v", cause)
 	}
 }
 

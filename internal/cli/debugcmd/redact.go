@@ -15,13 +15,15 @@ var (
 	// indented lines after | or >.
 	secretLines = regexp.MustCompile(`(?im)^([ \t#]*(?:export )?[\w.-]*` + secretWord + `[ \t]*[:=][ \t]*)(?:[|>].*(?:\n+[ \t].*)*|[^\s"'].*)`)
 	// NAME:PASSWORD of etcd's user, as such a line.
-	secretUserLines = regexp.MustCompile(`(?im)^([ \t#]*(?:export )?\w*etcd(?:ctl)?[-_]user[ \t]*[:=][ \t]*(["']?)[^\s:]+:).*`)
+	secretUserLines = regexp.MustCompile(`(?im)^([ \t#]*(?:export )?\w*(?:etcd(?:ctl)?|schema[-_]registry)[-_]user[ \t]*[:=][ \t]*(["']?)[^\s:]+:).*`)
 	// A whole environment variable.
 	secretVariable = regexp.MustCompile(`(?is)^(\w*` + secretWord + `=|\w*_USER=[^:]*:).+`)
 	// NAME:PASSWORD of etcd's user.
-	secretUsers = regexp.MustCompile(`(?i)((?:etcd|etcdctl)[-_]user["']?\s*[:= ]\s*["']?[^\s:"']+:)[^\s"']+`)
+	secretUsers = regexp.MustCompile(`(?i)((?:etcd|etcdctl|registry)[-_]user["']?\s*[:= ]\s*["']?[^\s:"']+:)[^\s"']+`)
 	// A URL's password.
 	secretURLs = regexp.MustCompile(`([A-Za-z][A-Za-z0-9+.-]*://[^\s/:@"']*:)[^\s/"]+@`)
+	// The login in a schema registry's URL, even if the URL is malformed.
+	secretRegistry = regexp.MustCompile(`(?i)(schema[-_]registry["']?[:= ][ \t]*["']?(?:https?://)?)\S+@`)
 	// A header.
 	secretHeaders = regexp.MustCompile(`(?i)(authorization["']?\s*[:=]\s*["']?(?:basic|bearer)\s+)[^\s"']+`)
 	// A join token, and the keys of a SCRAM verifier or the CA, also in JSON that a log has quoted.
@@ -48,6 +50,7 @@ func redact(text []byte) []byte {
 	text = secretKeys.ReplaceAll(text, []byte("${1}***"))
 	text = secretUsers.ReplaceAll(text, []byte("${1}***"))
 	text = secretURLs.ReplaceAll(text, []byte("${1}***@"))
+	text = secretRegistry.ReplaceAll(text, []byte("${1}***@"))
 	text = secretHeaders.ReplaceAll(text, []byte("${1}***"))
 	return secretPEM.ReplaceAll(text, []byte("${1}\n***\n${2}"))
 }

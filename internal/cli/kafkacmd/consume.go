@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/internal/textio"
 )
 
@@ -35,12 +36,15 @@ type ConsumeFlags struct {
 	Timeout       time.Duration
 	group         string
 	isolation     string
+	decode        bool
+	registry      schema.Config
 
 	// Read from the flags:
-	From   clientutil.Where
-	to     *clientutil.Where // nil: no --until
-	print  printer
-	filter clientutil.Filter
+	From    clientutil.Where
+	to      *clientutil.Where // nil: no --until
+	print   printer
+	filter  clientutil.Filter
+	schemas *schema.Registry // nil without --decode
 }
 
 func NewConsume() *cobra.Command {
@@ -65,6 +69,9 @@ Formats:
   '{{.Key}}'  a Go template and a newline, with .Topic .Partition .Offset .Timestamp
               .Key .Value .Headers (.Key, .Value), and the functions hex, base64, json
 
+--decode turns keys and values in Avro, Protobuf or JSON Schema into JSON before they are
+filtered and printed. What cannot be decoded keeps its bytes, with a warning.
+
 --key, --value and --header filter records by a substring, or by a regular expression
 between slashes. Filtered records do not count for --max, but --group commits them.`,
 		Example: `  raftsman consume orders
@@ -72,6 +79,7 @@ between slashes. Filtered records do not count for --max, but --group commits th
   raftsman consume orders --partition 0,2 --offset 100 --max 10 --format json
   raftsman consume orders --offset -5                         # the last 5 of each partition
   raftsman consume orders --offset @-1h --until @-30m --value '/"total":[0-9]{4}/'
+  raftsman consume orders --decode --schema-registry http://127.0.0.1:8085
   raftsman consume orders --group orders-billing
   raftsman consume orders --format '%p %o %d{go[2006-01-02T15:04:05Z07:00]} %k %v\n'
   raftsman consume orders --format '{{.Offset}} {{json .Value}}' --header trace-id`,
@@ -93,6 +101,8 @@ between slashes. Filtered records do not count for --max, but --group commits th
 	f.DurationVar(&c.Timeout, "timeout", 30*time.Second, "without --follow: how long to wait for the next record before giving up")
 	f.StringVarP(&c.group, "group", "g", "", "read as a member of this consumer group")
 	f.StringVar(&c.isolation, "isolation", readUncommitted, "read_committed leaves out aborted transactions, and stops at the first open one")
+	f.BoolVar(&c.decode, "decode", false, "show keys and values that have a schema as JSON; --schema-registry implies it")
+	cmdutil.BindRegistry(f, &c.registry)
 	f.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		switch name { // what they were called
 		case "output":
@@ -163,6 +173,12 @@ func (c *ConsumeFlags) run(cmd *cobra.Command, topic string) error {
 	if err := c.parse(); err != nil {
 		return exitcode.Invalid(err)
 	}
+	if c.decode || c.registry.URL != "" && !cmd.Flags().Changed("decode") {
+		var err error
+		if c.schemas, err = cmdutil.Registry(cmd, c.registry); err != nil {
+			return err
+		}
+	}
 	if c.group != "" {
 		return c.runGroup(cmd, topic)
 	}
@@ -206,6 +222,7 @@ func (c *ConsumeFlags) deadline() (time.Time, bool) {
 type printing struct {
 	c             *ConsumeFlags
 	out           *bufio.Writer
+	decoder       decoder
 	line          []byte
 	terminal      bool
 	seen, printed atomic.Int64
@@ -216,6 +233,7 @@ type printing struct {
 // they are.
 func (c *ConsumeFlags) printing(cmd *cobra.Command) *printing {
 	p := &printing{c: c, out: bufio.NewWriterSize(cmd.OutOrStdout(), 256<<10), stop: func() {}}
+	p.decoder = decoder{registry: c.schemas, notes: cmd.ErrOrStderr(), warned: make(map[string]bool)}
 	if p.terminal = output.ScreenOf(cmd.OutOrStdout()).Terminal; !p.terminal {
 		p.stop = output.Live(cmd.ErrOrStderr(), func() string {
 			return fmt.Sprintf("%s read, %d printed", output.Plural(p.seen.Load(), "record", "records"), p.printed.Load())
@@ -225,9 +243,10 @@ func (c *ConsumeFlags) printing(cmd *cobra.Command) *printing {
 }
 
 // record prints a record that is chosen; enough says that --max is reached.
-func (p *printing) record(r *kgo.Record) (enough bool, err error) {
+func (p *printing) record(ctx context.Context, stored *kgo.Record) (enough bool, err error) {
 	p.seen.Add(1)
-	if !p.c.filter.Wants(r) {
+	r := p.decoder.decode(ctx, stored)
+	if !p.c.filter.Wants(r.Record) {
 		return false, nil
 	}
 	if p.line = p.c.print(p.line[:0], r); p.terminal {
@@ -241,6 +260,7 @@ func (p *printing) record(r *kgo.Record) (enough bool, err error) {
 
 func (p *printing) end() error {
 	p.stop()
+	defer p.decoder.summarize()
 	return p.out.Flush()
 }
 
@@ -261,7 +281,7 @@ func (c *ConsumeFlags) copy(ctx context.Context, client *kgo.Client, topic strin
 				s.End = r.Offset
 			}
 			if r.Offset < s.End && !r.Attrs.IsControl() {
-				if enough, err := out.record(r); enough || err != nil {
+				if enough, err := out.record(ctx, r); enough || err != nil {
 					return err
 				}
 			}

@@ -61,7 +61,7 @@ func (c *ConsumeFlags) copyGroup(ctx context.Context, client *kgo.Client, p *pri
 			if done = append(done, r); r.Attrs.IsControl() {
 				continue
 			}
-			if enough, err = p.record(r); err != nil {
+			if enough, err = p.record(ctx, r); err != nil {
 				return err
 			}
 		}

@@ -17,11 +17,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // printer appends a record as it is shown.
-type printer func(b []byte, r *kgo.Record) []byte
+type printer func(b []byte, r shownRecord) []byte
 
 // recordFormats are the formats with a name.
 var recordFormats = []string{"value", "raw", "json", "yaml", "hex"}
@@ -32,9 +33,9 @@ func newPrinter(format string, key, offset bool) (printer, error) {
 	}
 	switch format {
 	case "value":
-		return func(b []byte, r *kgo.Record) []byte { return appendValue(b, r, key, offset) }, nil
+		return func(b []byte, r shownRecord) []byte { return appendValue(b, r, key, offset) }, nil
 	case "raw":
-		return func(b []byte, r *kgo.Record) []byte { return append(b, r.Value...) }, nil
+		return func(b []byte, r shownRecord) []byte { return append(b, r.Value...) }, nil
 	case "json":
 		return appendJSON, nil
 	case "yaml":
@@ -52,7 +53,7 @@ func newPrinter(format string, key, offset bool) (printer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--format %q: %w", format, err)
 	}
-	return f.AppendRecord, nil
+	return func(b []byte, r shownRecord) []byte { return f.AppendRecord(b, r.Record) }, nil
 }
 
 // templateRecord is a record as a Go template sees it. A key or value that is
@@ -87,7 +88,7 @@ func templatePrinter(text string) (printer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--format: %w", err)
 	}
-	return func(b []byte, r *kgo.Record) []byte {
+	return func(b []byte, r shownRecord) []byte {
 		data := templateRecord{r.Topic, r.Partition, r.Offset, r.Timestamp.UTC(), string(r.Key), string(r.Value), nil}
 		for _, h := range r.Headers {
 			data.Headers = append(data.Headers, templateHeader{h.Key, string(h.Value)})
@@ -101,7 +102,7 @@ func templatePrinter(text string) (printer, error) {
 }
 
 // appendHex appends bytes that no terminal minds.
-func appendHex(b []byte, r *kgo.Record) []byte {
+func appendHex(b []byte, r shownRecord) []byte {
 	b = fmt.Appendf(b, "%d\t%d\t", r.Partition, r.Offset)
 	for i, part := range [][]byte{r.Key, r.Value} {
 		if i > 0 {
@@ -115,16 +116,16 @@ func appendHex(b []byte, r *kgo.Record) []byte {
 	return append(b, '\n')
 }
 
-func appendYAML(b []byte, r *kgo.Record) []byte {
+func appendYAML(b []byte, r shownRecord) []byte {
 	buf := bytes.NewBuffer(append(b, "---\n"...))
 	if err := output.EncodeYAML(buf, json.RawMessage(appendJSON(nil, r))); err != nil {
-		panic(fmt.Sprintf("BUG: encode record: %v", err)) // JSON is YAML
+		return appendJSON(buf.Bytes(), r) // JSON is YAML too, but our YAML parser refuses very long keys
 	}
 	return buf.Bytes()
 }
 
 // appendValue appends the value's bytes as they are, and a newline.
-func appendValue(b []byte, r *kgo.Record, key, offset bool) []byte {
+func appendValue(b []byte, r shownRecord, key, offset bool) []byte {
 	if offset {
 		b = strconv.AppendInt(b, int64(r.Partition), 10)
 		b = append(b, '\t')
@@ -141,16 +142,20 @@ func appendValue(b []byte, r *kgo.Record, key, offset bool) []byte {
 
 // jsonRecord is a record as consume --format json writes it.
 // Bytes that are not UTF-8 are in the base64 fields, so that nothing
-// is lost.
+// is lost. Key and Value are strings or null, or any JSON if they have a schema.
 type jsonRecord struct {
 	Topic       string       `json:"topic"`
 	Partition   int32        `json:"partition"`
 	Offset      int64        `json:"offset"`
 	Timestamp   string       `json:"timestamp"`
-	Key         *string      `json:"key"`
+	Key         any          `json:"key"`
 	KeyBase64   []byte       `json:"key_base64,omitempty"`
-	Value       *string      `json:"value"`
+	KeySchema   *jsonSchema  `json:"key_schema,omitempty"`
+	KeyError    string       `json:"key_error,omitempty"`
+	Value       any          `json:"value"`
 	ValueBase64 []byte       `json:"value_base64,omitempty"`
+	ValueSchema *jsonSchema  `json:"value_schema,omitempty"`
+	ValueError  string       `json:"value_error,omitempty"`
 	Headers     []jsonHeader `json:"headers,omitempty"`
 }
 
@@ -160,22 +165,24 @@ type jsonHeader struct {
 	ValueBase64 []byte  `json:"value_base64,omitempty"`
 }
 
-func appendJSON(b []byte, r *kgo.Record) []byte {
+func appendJSON(b []byte, r shownRecord) []byte {
 	j := jsonRecord{
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
 		Timestamp: r.Timestamp.UTC().Format("2006-01-02T15:04:05.000Z07:00"),
 	}
-	j.Key, j.KeyBase64 = text(r.Key)
-	j.Value, j.ValueBase64 = text(r.Value)
+	j.Key, j.KeyBase64, j.KeySchema, j.KeyError = r.jsonFields(schema.Key)
+	j.Value, j.ValueBase64, j.ValueSchema, j.ValueError = r.jsonFields(schema.Value)
 	for _, h := range r.Headers {
 		value, raw := text(h.Value)
 		j.Headers = append(j.Headers, jsonHeader{h.Key, value, raw})
 	}
-	line, err := json.Marshal(j)
-	if err != nil {
-		panic(fmt.Sprintf("BUG: encode record: %v", err)) // numbers and strings
+	var line bytes.Buffer
+	enc := json.NewEncoder(&line)
+	enc.SetEscapeHTML(j.KeySchema == nil && j.ValueSchema == nil) // decoded JSON keeps its text
+	if err := enc.Encode(j); err != nil {
+		panic(fmt.Sprintf("BUG: encode record: %v", err)) // numbers, strings and valid JSON
 	}
-	b = append(b, textio.PrintableJSON(line)...)
+	b = append(b, textio.PrintableJSON(bytes.TrimSpace(line.Bytes()))...)
 	return append(b, '\n')
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/schema"
 )
 
 // What may wait to be sent: reading stops when it is reached, so that a file
@@ -43,6 +44,8 @@ type produceFlags struct {
 	encoding                 string
 	raw, skipInvalid, create bool
 	fromLine                 int64
+	registry                 schema.Config
+	schemas                  [2]schemaFlags // by schema.Part
 }
 
 func NewProduce() *cobra.Command {
@@ -61,10 +64,14 @@ stored as its JSON text, binary data goes in key_base64 and value_base64, and a 
 a tombstone. A timestamp is RFC 3339 or milliseconds. Topic and offset are ignored, and so is
 the partition unless you give --keep-partitions.
 
+--value-schema and --key-schema encode JSON as Avro, Protobuf or JSON Schema, with a schema that
+the registry already has. The lines of consume --decode --format json name their own schemas.
+
 A file is checked first: if a line is invalid, nothing is written and the exit code is 2. From
 a pipe, or when a record is not acknowledged, the command stops and says where to resume.`,
 		Example: `  echo hello | raftsman produce greetings
   raftsman produce orders --file orders.txt --key-separator : --compression zstd
+  raftsman produce orders --file orders.jsonl --value-schema orders-value
   seq 100 | raftsman produce orders --key customer-7 --header source=import --rate 10
   raftsman consume orders --format json | raftsman produce copy --format json --keep-partitions`,
 		Args: cmdutil.ExactArgs("TOPIC"),
@@ -88,6 +95,9 @@ a pipe, or when a record is not acknowledged, the command stops and says where t
 	f.BoolVar(&p.skipInvalid, "skip-invalid", false, "report lines that are invalid or not text, and write the others")
 	f.Int64Var(&p.fromLine, "from-line", 1, "number of the first line to write, to resume after a failure")
 	f.BoolVar(&p.create, "create", false, "create the topic if it does not exist, and do not warn if its name looks misspelt")
+	p.schemas[schema.Key].bind(f, "key")
+	p.schemas[schema.Value].bind(f, "value")
+	cmdutil.BindRegistry(f, &p.registry)
 	flagvalue.Sizes(f, "max-message-bytes")
 	p.kafka.Bind(cmd)
 	p.output.Bind(cmd)
@@ -167,6 +177,9 @@ func (p *produceFlags) run(cmd *cobra.Command, topic string) error {
 	in, err := p.input(topic)
 	if err != nil {
 		return exitcode.Invalid(err)
+	}
+	if in.parse, err = p.withSchemas(cmd, in.parse); err != nil {
+		return err
 	}
 	source := cmd.InOrStdin()
 	if p.file != "-" {

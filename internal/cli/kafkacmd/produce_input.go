@@ -96,6 +96,9 @@ func (in *input) each(ctx context.Context, source io.Reader, f func(inputLine) e
 		if l.record, err = in.record(line); err != nil {
 			l.record, l.invalid = nil, fmt.Errorf("line %d: %w", line.Number, err)
 		}
+		if _, ok := errors.AsType[registryError](l.invalid); ok {
+			return l.invalid
+		}
 		if err := f(l); err != nil {
 			return err
 		}

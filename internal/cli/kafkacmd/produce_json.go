@@ -26,8 +26,12 @@ type typedRecord struct {
 	Timestamp   json.RawMessage `json:"timestamp"`
 	Key         json.RawMessage `json:"key"`
 	KeyBase64   json.RawMessage `json:"key_base64"`
+	KeySchema   *jsonSchema     `json:"key_schema"`
+	KeyError    string          `json:"key_error"`
 	Value       json.RawMessage `json:"value"`
 	ValueBase64 json.RawMessage `json:"value_base64"`
+	ValueSchema *jsonSchema     `json:"value_schema"`
+	ValueError  string          `json:"value_error"`
 	Headers     json.RawMessage `json:"headers"`
 }
 

@@ -139,7 +139,7 @@ func TestPrinters(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := string(print(nil, r)); got != tc.want {
+		if got := string(print(nil, shownRecord{Record: r})); got != tc.want {
 			t.Errorf("%s: got %q, want %q", tc.output, got, tc.want)
 		}
 	}
@@ -170,7 +170,7 @@ func TestJSONRoundTrips(t *testing.T) {
 	}
 	for i, v := range values {
 		want := &kgo.Record{Topic: "t", Partition: int32(i), Key: values[len(values)-1-i], Value: v, Timestamp: time.UnixMilli(int64(i)).UTC(), Headers: []kgo.RecordHeader{{Key: "h", Value: v}}}
-		line := appendJSON(nil, want)
+		line := appendJSON(nil, shownRecord{Record: want})
 		if bytes.Count(line, []byte("\n")) != 1 {
 			t.Fatalf("%q is not one line", line)
 		}
@@ -232,7 +232,7 @@ func FuzzParseJSON(f *testing.F) {
 			return
 		}
 		r.Timestamp = time.UnixMilli(0)
-		again, err := p.parseJSON(appendJSON(nil, r))
+		again, err := p.parseJSON(appendJSON(nil, shownRecord{Record: r}))
 		if err != nil || !bytes.Equal(again.Key, r.Key) || !bytes.Equal(again.Value, r.Value) || len(again.Headers) != len(r.Headers) {
 			t.Fatalf("%q does not survive a round trip: %v", line, err)
 		}

@@ -12,10 +12,12 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/schema"
 )
 
 type createFlags struct {
 	given                profile.Profile
+	registry             schema.Config
 	from                 string
 	fromStdin, use, over bool
 	format               output.Format
@@ -61,6 +63,7 @@ copy them. Flags take precedence over the settings in --from-file.`,
 	f.StringVar(&c.from, "from-file", "", "profile.yaml to start from, such as the one that a secured cluster writes")
 	f.BoolVar(&c.use, "use", false, "make it the current profile")
 	f.BoolVar(&c.over, "force", false, "replace a profile of that name")
+	cmdutil.BindRegistry(f, &c.registry)
 	c.format.Bind(cmd)
 	return cmd
 }
@@ -87,6 +90,11 @@ func (c *createFlags) build(cmd *cobra.Command) (p profile.Profile, err error) {
 		}
 	}
 	override(&p, &c.given, cmd.Flags())
+	registry := cmdutil.OverrideRegistry(schema.Config(p.Registry), c.registry)
+	if _, err := schema.New(registry); err != nil {
+		return p, err
+	}
+	p.Registry = profile.Registry(registry)
 	if c.fromStdin {
 		p.PasswordFile = ""
 		if p.Password, err = cmdutil.ReadPassword(cmd.InOrStdin()); err != nil {

@@ -99,7 +99,8 @@ func masked(name, value string) string {
 	if name == "join-token" && value != "" {
 		return "***"
 	}
-	if name == "etcd-user" {
+	if name == "etcd-user" || name == "schema-registry-user" ||
+		name == "schema-registry" && strings.Contains(value, "@") && !strings.Contains(value, "://") {
 		if user, _, ok := strings.Cut(value, ":"); ok {
 			return user + ":***"
 		}

@@ -22,6 +22,7 @@ var settingGroups = []struct{ title, prefixes string }{
 	{"Storage", "raft-store wal- min-free-disk rebuild-damaged scrub-rate compaction-"},
 	{"Memory", "memory-limit max-replicas max-group-memory max-transaction-memory max-producer-memory max-metadata-memory max-connection-memory kafka-max-"},
 	{"Replication", "catchup- rebalance- replica- shards- drain-timeout shutdown-delay leader- heartbeat-timeout election-timeout"},
+	{"Schemas in the console", "schema-"},
 	{"Logs, metrics and traces", "log- metrics- trace- pprof"},
 }
 

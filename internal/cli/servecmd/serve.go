@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/internal/textio"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -134,6 +135,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 
 // bindTraces binds what nodes and gateways have in common of traces.
 func (n *nodeFlags) bindTraces(f *pflag.FlagSet) {
+	cmdutil.BindRegistry(f, (*schema.Config)(&n.cfg.SchemaRegistry))
 	f.StringVar(&n.cfg.TraceEndpoint, "trace-endpoint", "", "OpenTelemetry collector to send traces of produce requests to, over gRPC, http://HOST:4317 (default: none)")
 	f.Float64Var(&n.traceSample, "trace-sample", 0.01, "fraction of produce requests to trace, from 0 to 1, besides those that are already part of a trace")
 }

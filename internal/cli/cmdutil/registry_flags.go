@@ -1,0 +1,58 @@
+package cmdutil
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/schema"
+)
+
+// BindRegistry adds the flags that name a schema registry.
+func BindRegistry(f *pflag.FlagSet, c *schema.Config) {
+	f.StringVar(&c.URL, "schema-registry", "", "URL of the registry that has the records' Avro, Protobuf or JSON schemas")
+	f.StringVar(&c.User, "schema-registry-user", "", "user that logs in to the schema registry")
+	f.StringVar(&c.PasswordFile, "schema-registry-password-file", "", "file with the password of --schema-registry-user")
+	f.StringVar(&c.CA, "schema-registry-ca", "", "PEM file with the CAs that verify the schema registry (default: the system's)")
+}
+
+// OverrideRegistry replaces the settings that are given. Another URL replaces them all, so that
+// a login never goes to a registry that it was not meant for.
+func OverrideRegistry(base, given schema.Config) schema.Config {
+	if given.URL != "" && base.URL != "" && strings.TrimRight(given.URL, "/") != strings.TrimRight(base.URL, "/") {
+		return given
+	}
+	return schema.Config{
+		URL: cmp.Or(given.URL, base.URL), CA: cmp.Or(given.CA, base.CA),
+		User: cmp.Or(given.User, base.User), PasswordFile: cmp.Or(given.PasswordFile, base.PasswordFile),
+	}
+}
+
+// Registry returns the schema registry that the flags, the environment or the profile name.
+// A profile that the command line chooses goes before the environment.
+func Registry(cmd *cobra.Command, flags schema.Config) (*schema.Registry, error) {
+	p, err := Profile(cmd.Context())
+	if err != nil {
+		return nil, err
+	}
+	const name = "RAFTSMAN_SCHEMA_REGISTRY"
+	lower, higher := schema.Config(p.Registry), schema.Config{
+		URL: variable(name), User: variable(name + "_USER"), PasswordFile: variable(name + "_PASSWORD_FILE"), CA: variable(name + "_CA"),
+	}
+	if ProfileOnCommandLine(cmd) {
+		lower, higher = higher, lower
+	}
+	c := OverrideRegistry(OverrideRegistry(lower, higher), flags)
+	if c.URL == "" {
+		return nil, exitcode.Invalid(errors.New("schemas need a registry: give --schema-registry URL, " + name + ", or schema-registry in the profile"))
+	}
+	registry, err := schema.New(c)
+	if err != nil {
+		return nil, exitcode.Invalid(err)
+	}
+	return registry, nil
+}
