@@ -2,13 +2,15 @@
 # Prints a directory with the clients that Debian does not package, and fetches them on first use.
 #   modules.sh js       js/package.json, for NODE_PATH
 #   modules.sh python   python/requirements.txt, for PYTHONPATH
+#   modules.sh schemas  schemas/requirements.txt, for PYTHONPATH
 set -euo pipefail
 cd "$(dirname "$0")"
 case ${1:-} in
 js) list=js/package.json ;;
 python) list=python/requirements.txt ;;
+schemas) list=schemas/requirements.txt ;;
 *)
-	echo "usage: modules.sh js|python" >&2
+	echo "usage: modules.sh js|python|schemas" >&2
 	exit 2
 	;;
 esac

@@ -44,7 +44,7 @@ start_docker() {
 # wait for it, and report what could not be fetched.
 fetch_clients() (
 	cd "$(dirname "$0")/../clients"
-	setsid --fork nice sh -c 'java/jars.sh kafka; java/jars.sh client-3; ./modules.sh js; ./modules.sh python' </dev/null >/dev/null 2>&1
+	setsid --fork nice sh -c 'java/jars.sh kafka; java/jars.sh client-3; ./modules.sh js; ./modules.sh python; ./modules.sh schemas' </dev/null >/dev/null 2>&1
 )
 
 [ "$(id -u)" = 0 ] || fail "must run as root: it installs packages and starts containers"

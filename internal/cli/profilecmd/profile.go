@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -31,15 +32,18 @@ if an address is given, so its credentials never go to another cluster.`
 
 // summary is a profile without its secrets.
 type summary struct {
-	Name    string   `json:"name"`
-	Current bool     `json:"current"`
-	Brokers []string `json:"brokers"`
-	HTTP    []string `json:"http"`
-	TLS     bool     `json:"tls"`
-	Login   string   `json:"login"`
-	File    string   `json:"file"`
-	Problem string   `json:"problem,omitempty"` // why it can't be read
+	Name     string   `json:"name"`
+	Current  bool     `json:"current"`
+	Brokers  []string `json:"brokers"`
+	HTTP     []string `json:"http"`
+	TLS      bool     `json:"tls"`
+	Login    string   `json:"login"`
+	Registry string   `json:"schema_registry,omitempty"`
+	File     string   `json:"file"`
+	Problem  string   `json:"problem,omitempty"` // why it can't be read
 }
+
+var urlLogin = regexp.MustCompile(`(?s)^(\w+://)?.*@`)
 
 func describe(name string) summary {
 	store := profile.UserStore()
@@ -54,6 +58,7 @@ func describe(name string) summary {
 		s.Problem = err.Error()
 	}
 	s.Brokers, s.HTTP, s.TLS = output.ListOf(p.Brokers), output.ListOf(p.HTTP), p.TLS || p.CA != "" || p.Cert != ""
+	s.Registry = urlLogin.ReplaceAllString(p.Registry.URL, "$1")
 	switch {
 	case p.User != "":
 		s.Login = "user " + p.User
@@ -113,6 +118,9 @@ func newDescribe() *cobra.Command {
 				output.Cells(w, "http", output.OrDash(strings.Join(s.HTTP, ",")))
 				output.Cells(w, "tls", yesNo(s.TLS))
 				output.Cells(w, "login", output.OrDash(s.Login))
+				if s.Registry != "" {
+					output.Cells(w, "schema registry", s.Registry)
+				}
 				output.Cells(w, "file", s.File)
 			})
 		},

@@ -89,6 +89,9 @@ func TestPasswordsAreMasked(t *testing.T) {
 	for _, tc := range []struct{ name, value, want string }{
 		{"etcd-user", "root:secret", "root:***"},
 		{"etcd-user", "root:se:cret", "root:***"},
+		{"schema-registry", "https://ann:secret@host", "https://ann:***@host"},
+		{"schema-registry", "ann:secret@host", "ann:***"},
+		{"schema-registry-user", "ann:secret", "ann:***"},
 		{"etcd-user", "root", "root"},
 		{"etcd-endpoints", "http://root:secret@10.0.0.1:2379", "http://root:***@10.0.0.1:2379"},
 		{"etcd-endpoints", "http://root:s@cret@10.0.0.1:2379", "http://root:***@10.0.0.1:2379"},

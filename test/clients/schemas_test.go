@@ -1,0 +1,24 @@
+package clients
+
+import (
+	"context"
+	"os/exec"
+	"testing"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/testregistry"
+)
+
+// TestSchemas exchanges records between Confluent's Python serializers and the command line.
+func TestSchemas(t *testing.T) {
+	modules := need(t, fetched("./modules.sh", "schemas"))
+	c := startCluster(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "/usr/bin/python3", "schemas/exchange.py", binary(t, "raftsman"), c.kafka[0], testregistry.Start(t).URL, "--headers")
+	cmd.Env = append(child.Environ(), "PYTHONPATH="+modules)
+	if said, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, said)
+	}
+}
