@@ -28,6 +28,9 @@ const (
 // ErrUnavailable marks a failure of the registry, as opposed to one of a schema or a record.
 var ErrUnavailable = errors.New("the schema registry is unavailable")
 
+// errInternal is no outage, because it may concern only one schema.
+var errInternal = fmt.Errorf("%w: it answered with HTTP status 500", ErrUnavailable)
+
 // Name identifies a schema by one of GUID, ID and Subject.
 type Name struct {
 	GUID    string
@@ -184,7 +187,9 @@ func (c *client) get(ctx context.Context, path string) (source, error) {
 		return source{}, errors.New("the registry does not allow this user to read it")
 	case status == http.StatusNotFound && answer.ErrorCode != 0:
 		return source{}, errors.New("the registry does not have it")
-	case status == http.StatusTooManyRequests, status >= http.StatusInternalServerError:
+	case status == http.StatusInternalServerError:
+		return source{}, errInternal
+	case status == http.StatusTooManyRequests, status > http.StatusInternalServerError:
 		cause = fmt.Sprintf("it answered with HTTP status %d", status)
 	case len(body) > maxSchemaBytes:
 		return source{}, fmt.Errorf("the schema exceeds %d MiB", maxSchemaBytes>>20)

@@ -128,6 +128,12 @@ const protoEvents = `syntax = "proto3"; package shop;
 		message Inner {}
 		repeated LongEntry long = 2;
 		message LongEntry { option map_entry = true; int32 key = 1; bool value = 2; }
+	}
+	message Unmarked {
+		repeated .shop.Unmarked.MyTagsEntry my_tags = 1;
+		message MyTagsEntry { int32 key = 1; bool value = 2; }
+		repeated ListEntry list = 2;
+		message ListEntry { int32 key = 1; bool value = 2; }
 	}`
 
 var protoCases = []struct{ message, data, text string }{
@@ -136,6 +142,7 @@ var protoCases = []struct{ message, data, text string }{
 	{"shop.Event", "0202 12020801 1a030a01ff", `{"day":{"year":1,"month":0,"day":0},"total":{"value":"/w==","precision":0,"scale":0}}`},
 	{"Event", "0202 0a0c0a0a" + hex.EncodeToString([]byte("/shop.Tree")), `{"any":{"@type":"/shop.Tree","children":[]}}`},
 	{"Maps", "0204 0a0408011001 120408021001", `{"short":{"1":true},"long":{"2":true}}`},
+	{"Unmarked", "0206 0a0408011001 120408021001", `{"my_tags":{"1":true},"list":[{"key":2,"value":true}]}`},
 	{"Inner", "040402", `{}`},
 }
 
@@ -159,6 +166,21 @@ func TestProtobufBothWays(t *testing.T) {
 	wantError(t, err, "shop.Event.Paid")
 }
 
+func TestProtobufSyntaxes(t *testing.T) {
+	r, fake := inMemory()
+	for _, c := range []struct{ schema, data, text string }{
+		{`syntax = "proto2"; message M { optional group G = 1 { required int32 n = 1 [default = 4]; } extensions 2; } extend M { optional bool x = 2; }`,
+			"00 0b08010c 1001", `{"G":{"n":1},"[x]":true}`},
+		{`edition = "2023"; enum E { A = 0; } message M { repeated E e = 1; int32 n = 2; }`, "00 0a020007", `{"e":["A",7]}`},
+		{`syntax = "proto3"; import "google/protobuf/struct.proto"; import "google/protobuf/wrappers.proto";
+			message M { oneof o { google.protobuf.Value v = 1; } optional google.protobuf.Int64Value n = 2; }`, "00 0a022001 1200", `{"v":true,"n":"0"}`},
+	} {
+		if got := decodeValue(t, r, fake.Add("s", "PROTOBUF", c.schema), c.data); string(got.JSON) != c.text {
+			t.Errorf("got %s, %v; want %s", got.JSON, got.Err, c.text)
+		}
+	}
+}
+
 func TestUndecodableData(t *testing.T) {
 	var deep []byte
 	for range maxDepth {
@@ -174,7 +196,7 @@ func TestUndecodableData(t *testing.T) {
 		{"AVRO", `{"type":"array","items":{"type":"record","name":"R","fields":[{"name":"` + strings.Repeat("n", 999) + `","type":"null"}]}}`, "feffffffffff0f", "16 MiB"},
 		{"AVRO", `"Missing"`, "", "neither declared"},
 		{"PROTOBUF", protoEvents, "", "no message"},
-		{"PROTOBUF", protoEvents, "0206", "no message"},
+		{"PROTOBUF", protoEvents, "0208", "no message"},
 		{"PROTOBUF", protoEvents, "00 1001", "field 2"},
 		{"PROTOBUF", protoEvents, "00 0801", "is no message"},
 		{"PROTOBUF", protoEvents, "00" + hex.EncodeToString(deep), "nested"},

@@ -82,19 +82,6 @@ func (p protoImports) FindFileByPath(path string) (protocompile.SearchResult, er
 		return protocompile.SearchResult{}, err
 	}
 	file := parsed.FileDescriptorProto()
-	markMapEntries(file.GetMessageType())
+	restoreMaps(file.GetMessageType(), text)
 	return protocompile.SearchResult{Proto: file}, nil
-}
-
-// markMapEntries applies "option map_entry = true". Registries write a map field that way when they
-// turn a descriptor into text, and the compiler refuses it.
-func markMapEntries(messages []*descriptorpb.DescriptorProto) {
-	for _, m := range messages {
-		for _, option := range m.GetOptions().GetUninterpretedOption() {
-			if option.GetName()[0].GetNamePart() == "map_entry" {
-				m.Options = &descriptorpb.MessageOptions{MapEntry: proto.Bool(option.GetIdentifierValue() == "true")}
-			}
-		}
-		markMapEntries(m.GetNestedType())
-	}
 }

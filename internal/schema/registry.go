@@ -91,18 +91,18 @@ func (r *Registry) lookup(ctx context.Context, name Name, budget *rate.Limiter) 
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch {
-	case err == nil:
-		r.storeLocked(name, entry{schema: s, expires: now.Add(schemaLifetime)})
-	case errors.Is(err, ErrUnavailable):
+	old := r.cache[name].schema
+	if errors.Is(err, ErrUnavailable) && !errors.Is(err, errInternal) {
 		r.outage = entry{err: err, expires: now.Add(max(minPause, pauseFactor*took))}
-		if old := r.cache[name].schema; old != nil {
-			r.storeLocked(name, entry{schema: old, expires: now.Add(schemaLifetime)})
-			return old, nil
-		}
-	default:
+	} else if err != nil {
 		budget.ReserveN(now, min(1+int(took/missTime), missTokens))
 		r.storeLocked(name, entry{err: err, expires: now.Add(missLifetime)})
+	}
+	if old != nil && errors.Is(err, ErrUnavailable) {
+		s, err = old, nil
+	}
+	if err == nil {
+		r.storeLocked(name, entry{schema: s, expires: now.Add(schemaLifetime)})
 	}
 	return s, err
 }

@@ -21,6 +21,7 @@ import (
 type fakeTransport struct {
 	testregistry.Registry
 	delay    time.Duration
+	status   int // of every response, if set
 	requests int
 }
 
@@ -32,6 +33,9 @@ func (f *fakeTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, req.Context().Err()
 	}
 	w := httptest.NewRecorder()
+	if f.status != 0 {
+		w.WriteHeader(f.status)
+	}
 	f.Handler().ServeHTTP(w, req)
 	return w.Result(), nil
 }
@@ -117,6 +121,16 @@ func TestHungRegistry(t *testing.T) {
 		time.Sleep(pauseFactor * requestTimeout)
 		wantOne(t, decodeValue(t, r, other, "02"))
 	})
+}
+
+func TestOneFailingSchemaHidesNoOther(t *testing.T) {
+	for status, want := range map[int]string{http.StatusForbidden: "does not allow", http.StatusInternalServerError: "status 500"} {
+		r, fake := inMemory()
+		fake.status = status
+		wantError(t, decodeValue(t, r, 9, "02").Err, want)
+		fake.status = 0
+		wantOne(t, decodeValue(t, r, fake.Add("s", "AVRO", `"int"`), "02"))
+	}
 }
 
 func TestUnknownIDs(t *testing.T) {

@@ -16,7 +16,7 @@ func TestSchemas(t *testing.T) {
 	c := startCluster(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "/usr/bin/python3", "schemas/exchange.py", binary(t, "raftsman"), c.kafka[0], testregistry.Start(t).URL, "--headers")
+	cmd := exec.CommandContext(ctx, "/usr/bin/python3", "schemas/exchange.py", binary(t, "raftsman"), c.kafka[0], testregistry.Start(t).URL)
 	cmd.Env = append(child.Environ(), "PYTHONPATH="+modules)
 	if said, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, said)

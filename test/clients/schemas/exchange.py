@@ -1,8 +1,8 @@
 """Checks that raftsman decodes what Confluent's serializers write, and that they read what it encodes.
 
-Usage: exchange.py RAFTSMAN BROKERS REGISTRY [--headers]
+Usage: exchange.py RAFTSMAN BROKERS REGISTRY [--karapace]
 
---headers also names schemas in record headers, which needs a registry that has GUIDs.
+--karapace leaves out what Karapace lacks: references in JSON Schema, and GUIDs for record headers.
 """
 
 import json
@@ -24,6 +24,7 @@ from google.protobuf import descriptor_pb2, descriptor_pool, message_factory, te
 from google.type import money_pb2
 
 RAFTSMAN, BROKERS, REGISTRY = sys.argv[1:4]
+KARAPACE = "--karapace" in sys.argv
 PATIENCE = 60
 registry = SchemaRegistryClient({"url": REGISTRY, "timeout": PATIENCE})
 
@@ -80,8 +81,9 @@ def avro_case() -> Case:
 
 def json_case() -> Case:
     address = {"type": "object", "properties": {"city": {"type": "string"}}}
-    order = {"title": "Order", "properties": {"id": {"type": "integer"}, "to": {"$ref": "address.json"}}}
-    schema = with_reference("JSON", "address.json", address, order)
+    to: object = address if KARAPACE else {"$ref": "address.json"}
+    order = {"title": "Order", "properties": {"id": {"type": "integer"}, "to": to}}
+    schema = Schema(json.dumps(order), "JSON") if KARAPACE else with_reference("JSON", "address.json", address, order)
     return Case(
         "json",
         lambda c: JSONSerializer(schema, registry, conf=c),
@@ -135,7 +137,7 @@ def exchange(case: Case) -> None:
     topic, where = case.topic, ("--schema-registry", REGISTRY)
     parts = (MessageField.KEY, MessageField.VALUE)
     settings: list[dict[str, Any]] = [{}]
-    if "--headers" in sys.argv:
+    if not KARAPACE:
         settings.append({"schema.id.serializer": header_schema_id_serializer})
 
     raftsman("topic", "create", topic, "--partitions", "1")
