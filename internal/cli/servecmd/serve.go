@@ -68,6 +68,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.StringVar(&c.Etcd.Key, "etcd-key", "", "key of the client certificate, PEM file")
 	f.StringVar(&c.Etcd.User, "etcd-user", "", "etcd user, as NAME or NAME:PASSWORD")
 	f.StringVar(&c.Etcd.PasswordFile, "etcd-password-file", "", "file with the etcd user's password")
+	cmdutil.BindRegistry(f, (*schema.Config)(&c.SchemaRegistry))
 	f.StringVar(&n.kafkaAddr, "kafka-addr", "127.0.0.1:9092", "address to serve the Kafka protocol on")
 	f.StringVar(&n.kafkaAdvertise, "kafka-advertise", "", "address advertised to Kafka clients; auto is this host's first non-loopback address (default: the bound address)")
 	f.StringArrayVar(&n.listeners, "kafka-listener", nil, "additional Kafka listener, NAME=ADDR[,advertise=ADDR]; may be repeated")
@@ -135,7 +136,6 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 
 // bindTraces binds what nodes and gateways have in common of traces.
 func (n *nodeFlags) bindTraces(f *pflag.FlagSet) {
-	cmdutil.BindRegistry(f, (*schema.Config)(&n.cfg.SchemaRegistry))
 	f.StringVar(&n.cfg.TraceEndpoint, "trace-endpoint", "", "OpenTelemetry collector to send traces of produce requests to, over gRPC, http://HOST:4317 (default: none)")
 	f.Float64Var(&n.traceSample, "trace-sample", 0.01, "fraction of produce requests to trace, from 0 to 1, besides those that are already part of a trace")
 }
