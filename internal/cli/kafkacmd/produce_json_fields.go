@@ -46,6 +46,7 @@ func decodeRecord(line []byte, warnings *inputWarnings) (j typedRecord, err erro
 			j.Timestamp = fields[name]
 		case lower == "payload_error" && isNull(j.Value), lower == "key_error" && isNull(j.Key) && isNull(j.KeyBase64):
 			return j, fmt.Errorf("it has %q in place of the data; export the record again without decoding it", name)
+		case slices.Contains([]string{"key_schema", "key_error", "value_schema", "value_error"}, lower): // from consume --decode
 		default:
 			unknown = append(unknown, name)
 		}

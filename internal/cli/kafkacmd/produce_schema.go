@@ -17,7 +17,6 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/schema"
-	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // schemaFlags choose the schema of keys or of values.
@@ -128,8 +127,8 @@ func (e *encoder) encodeText(r *kgo.Record, part schema.Part) error {
 
 // encodeLine encodes the record of a line of --format json.
 func (e *encoder) encodeLine(ctx context.Context, r *kgo.Record, line []byte) error {
-	var j typedRecord
-	if err := textio.Unmarshal(line, &j); err != nil {
+	j, err := decodeRecord(line, new(inputWarnings))
+	if err != nil {
 		return err
 	}
 	// What consume could not decode keeps its bytes.
