@@ -22,9 +22,9 @@ import (
 
 var errNotCanonical = errors.New("the controller has not converted its numbers and units yet; a controller of 0.2.0 or older never does")
 
-// awaitsController reports whether a reason in View.Broken ends without an operator's help.
+// awaitsController reports whether the controller may resolve a reason in View.Broken, so nodes do not log it.
 func awaitsController(reason string) bool {
-	return reason == errIncomplete.Error() || reason == errNotCanonical.Error()
+	return reason == errIncomplete.Error() || reason == errUnsized.Error() || reason == errNotCanonical.Error()
 }
 
 // putValue applies a key's value. It returns errNotCanonical if the controller is to rewrite it.

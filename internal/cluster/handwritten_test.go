@@ -70,6 +70,9 @@ func TestControllerRewritesHandWrittenValues(t *testing.T) {
 		t.Error("the cancelled deletion was not logged")
 	}
 	expect("topics/unsized", "a new topic needs", puts[1:]...)
+	if n := s.logs.count("a new topic needs"); n != 1 {
+		t.Errorf("%d errors about a missing size were logged, want only that of topics/unsized", n)
+	}
 
 	put(t, c, "topics/t0", `{"partitions":7}`)
 	_, v := read("topics/t0")

@@ -197,6 +197,7 @@ func (f *Fenced) complete(ctx context.Context, v *View, name string) (int64, err
 	t, remove, invalid := typed.after(earlier).apply(name, history.last)
 	if errors.Is(invalid, errUnsized) {
 		f.unsized[name] = kv.ModRevision
+		f.s.opts.Logger.Error("invalid value in etcd; the topic was not created", "key", key, "revision", kv.ModRevision, "err", invalid)
 	}
 	if malformed != nil || invalid != nil || t.ID == "" && (v.hasData(name) || v.Collision(name) != nil) {
 		return 0, nil
