@@ -12,7 +12,7 @@ import (
 // TestNodesAreDialledInOnePlace keeps the ways to a node's Kafka and HTTP ports in internal/dial.
 func TestNodesAreDialledInOnePlace(t *testing.T) {
 	dials := regexp.MustCompile(`kgo\.NewClient\(|http\.Transport\{|http\.Default(Client|Transport)|http\.(Get|Post)\(`)
-	exempt := []string{"internal/dial/", "internal/testkit/", "internal/cluster/etcdmember/" /* dials etcd */, "internal/auth/oauth/" /* dials the issuer */, "internal/cli/kubecmd/api.go" /* dials Kubernetes */}
+	exempt := []string{"internal/dial/", "internal/testkit/", "internal/cluster/etcdmember/" /* dials etcd */, "internal/auth/oauth/" /* dials the issuer */, "internal/cli/kubecmd/api.go" /* dials Kubernetes */, "internal/schema/" /* dials the registry */}
 	tree := os.DirFS("../../..")
 	for _, top := range []string{"cmd", "internal", "pkg"} {
 		err := fs.WalkDir(tree, top, func(name string, _ fs.DirEntry, err error) error {
