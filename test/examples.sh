@@ -6,7 +6,7 @@ top=$(cd "$(dirname "$0")/.." && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-for package in election replication node; do
+for package in election replication node raftsmantest; do
 	mkdir "$work/$package"
 	cp "$top/pkg/$package/example_test.go" "$work/$package/"
 done

@@ -102,7 +102,7 @@ func Local(ctx context.Context, cfg LocalConfig) (t Target, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if l.etcd, err = localetcd.Start(ctx, ports[0], filepath.Join(cfg.Dir, "etcd")); err != nil {
+	if l.etcd, err = localetcd.Start(ctx, ports[0], filepath.Join(cfg.Dir, "etcd"), localetcd.Options{}); err != nil {
 		return nil, err
 	}
 	if l.keys, err = clientv3.New(clientv3.Config{Endpoints: []string{"http://" + ports[0]}, DialTimeout: 5 * time.Second, Logger: zap.NewNop()}); err != nil {

@@ -304,6 +304,9 @@ type Config struct {
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// DialHTTP connects to another node's HTTPAdvertise. Default: TCP.
 	DialHTTP func(ctx context.Context, addr string) (net.Conn, error)
+	// DialForward connects the console and the gateways to the advertised Kafka or HTTP address
+	// of a node, which may be this one. Default: TCP.
+	DialForward func(ctx context.Context, addr string) (net.Conn, error)
 	// Listen takes a port. Default: net.Listen.
 	Listen func(network, addr string) (net.Listener, error)
 	// Registerer takes the node's metrics; /metrics serves them when it is a

@@ -116,7 +116,7 @@ func (n *Node) openForwarder() (err error) {
 		return nil
 	}
 	n.forwarder, err = proxy.New(proxy.Options{
-		Listeners: []kafka.Listener{*n.forwardLn}, HTTPAddr: n.httpAdvertised(), Seeds: n.kafkaAddresses, Home: n.ID, Dial: n.dialNodes(nil), Authenticator: n.authenticator(),
+		Listeners: []kafka.Listener{*n.forwardLn}, HTTPAddr: n.httpAdvertised(), Seeds: n.kafkaAddresses, Home: n.ID, Dial: n.dialNodes(n.cfg.DialForward), Authenticator: n.authenticator(),
 		Logger: n.log.With("door", "kafka gateway"), Registerer: n.cfg.Registerer, Tracer: n.tracer, Quotas: n.quotas, Now: n.now,
 		Limits: kafka.Limits{
 			MaxMessageBytes:  int(n.cfg.MessageMaxBytes),
@@ -140,7 +140,7 @@ func (n *Node) kafkaAddresses(context.Context) ([]string, error) {
 // openHTTPGateway makes the services of the HTTP port.
 func (n *Node) openHTTPGateway() (err error) {
 	n.http, err = rpc.New(rpc.Options{
-		Backend: httpBackend{n.broker, n.admin, n.kafka}, Kafka: n.kafkaLns[0].Advertised, Ready: n.readiness, Access: n.httpAccess(), Dial: n.dialNodes(nil),
+		Backend: httpBackend{n.broker, n.admin, n.kafka}, Kafka: n.kafkaLns[0].Advertised, Ready: n.readiness, Access: n.httpAccess(), Dial: n.dialNodes(n.cfg.DialForward),
 		Logger: n.log.With("door", "http gateway"), Tracer: n.tracer,
 		Limits: rpc.Limits{
 			MaxRequestBytes: n.cfg.HTTPMaxRequestBytes, MaxRequests: n.cfg.HTTPMaxRequests, ReadMemory: n.cfg.memory().Unpacked(),
@@ -190,7 +190,7 @@ func (n *Node) openDashboard() error {
 			id := httpapi.NewOpID(op)
 			return id, n.admin.CreateOp(ctx, id, op)
 		},
-		Gate: n.gate, Quotas: n.quotas, Dial: n.dialNodes(nil), Known: n.hosts(), Gatherer: gatherer(n.cfg.Registerer), Now: n.now, Logger: n.log,
+		Gate: n.gate, Quotas: n.quotas, Dial: n.dialNodes(n.cfg.DialForward), Known: n.hosts(), Gatherer: gatherer(n.cfg.Registerer), Now: n.now, Logger: n.log,
 	})
 	return err
 }

@@ -1,27 +1,174 @@
 package servecmd
 
 import (
+	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/raftsman/raftsman/pkg/node"
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/localcluster"
+	"github.com/raftsman/raftsman/internal/testkit/clitest"
+	"github.com/raftsman/raftsman/internal/testkit/freeport"
 )
 
-// TestDevNodeEndsBeforeItsPeersKnowIt: a node that ends when all are ready already, and
-// have not met yet, ends the command too.
-func TestDevNodeEndsBeforeItsPeersKnowIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-		defer cancel()
-		d := devFlags{nodes: 2}
-		ended, full := make(chan error, d.nodes), errors.New("the disk is full")
-		time.AfterFunc(time.Second, func() { ended <- full })
-		nodes := []*node.Node{new(node.Node), new(node.Node)} // they never reach each other
-		if ready, err := d.waitForPeers(ctx, nodes, ended); ready || !errors.Is(err, full) {
-			t.Errorf("got %v, %v; want the node's end", ready, err)
+func loadDev(args ...string) (d *devFlags, opts localcluster.Options, warnings string, err error) {
+	d, cmd, stderr := new(devFlags), new(cobra.Command), new(strings.Builder)
+	d.bind(cmd)
+	if err = cmd.ParseFlags(args); err == nil {
+		opts, err = d.load(stderr)
+	}
+	return d, opts, stderr.String(), err
+}
+
+func TestDevLayersSettings(t *testing.T) {
+	clitest.ClearEnv(t)
+	file := filepath.Join(t.TempDir(), "dev.yaml")
+	if err := os.WriteFile(file, []byte("nodes: 2\nrack: file\ndefault_partitions: 5\ndata-dir: real\nsecure: yes\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("RAFTSMAN_RACK", "environment")
+	t.Setenv("RAFTSMAN_DEFAULT_PARTITIONS", "6")
+	d, opts, warnings, err := loadDev("--config", file, "--rack", "flag", "--segment-bytes", "1MiB")
+	if c := opts.Config; err != nil || opts.Nodes != 2 || c.Rack != "flag" || c.DefaultPartitions != 6 || c.SegmentBytes != 1<<20 || !c.Security.Enabled {
+		t.Errorf("got %+v, %v", opts, err)
+	}
+	if d.node.cfg.DataDir != "" || !strings.Contains(warnings, "line 4: data-dir is ignored") {
+		t.Errorf("directory %q, warnings %q", d.node.cfg.DataDir, warnings)
+	}
+}
+
+func TestDevInTheEnvironmentOfANode(t *testing.T) {
+	clitest.ClearEnv(t)
+	ignored := map[string]string{
+		"DATA_DIR": "real", "CONFIG": "missing.yaml", "ETCD_ENDPOINTS": "real:2379", "AUDIT_LOG": "real.log", "SECURE": "true",
+		"NODES": "a,b", "KAFKA_ADVERTISE": "real:9092", "KAFKA_GATEWAY_ADDR": ":9192", "RAFT_STORE": "boltdb", "CLUSTER": "real",
+		"LOG_LEVEL": "loud", "SESSION_TTL": "1ms", "MAX_REPLICAS": "many", "DEFAULT_REPLICATION_FACTOR": "5", "DATA_DIRR": "x",
+	}
+	for name, value := range ignored {
+		t.Setenv("RAFTSMAN_"+name, value)
+	}
+	t.Setenv("RAFTSMAN_ELECTION_TIMEOUT", "5s") // valid only with the next one
+	t.Setenv("RAFTSMAN_HEARTBEAT_TIMEOUT", "5s")
+	d, opts, warnings, err := loadDev()
+	if c := opts.Config; err != nil || d.node.cfg.DataDir != "" || c.Security.Enabled || c.SessionTTL != 10*time.Second ||
+		c.ElectionTimeout != 5*time.Second || c.Groups.InitialRebalanceDelay >= 0 || !c.PprofEnabled {
+		t.Errorf("got %+v, %v", opts, err)
+	}
+	for name := range ignored {
+		if !strings.Contains(warnings, "environment RAFTSMAN_"+name) {
+			t.Errorf("no warning of %s in:\n%s", name, warnings)
+		}
+	}
+}
+
+func TestDevAdvertise(t *testing.T) {
+	clitest.ClearEnv(t)
+	for text, want := range map[string]string{
+		"kafka":      "[kafka:0 kafka:0] [kafka:0 kafka:0]",
+		"::1":        "[[::1]:0 [::1]:0]",
+		"a:7":        "[a:7 a:8] [a:0 a:0]",
+		"a:7, b:3":   "[a:7 b:3] [a:0 b:0]",
+		"a:7,a:7":    "its own address",
+		"a,b,c":      "one for each node",
+		"a:65535":    "up to 65535",
+		"http://a:7": "without a scheme",
+		"0.0.0.0":    "clients can't connect",
+	} {
+		_, opts, _, err := loadDev("--nodes=2", "--advertise", text)
+		if got := fmt.Sprint(opts.KafkaAdvertise, opts.HTTPAdvertise, err); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}
+
+// startDev runs two nodes on free ports, and checks the file of addresses.
+func startDev(t *testing.T, args ...string) (a devAddresses) {
+	t.Helper()
+	clitest.ClearEnv(t)
+	file := filepath.Join(t.TempDir(), "new", "addresses.json")
+	ready, out := io.Pipe()
+	cmd := NewDev()
+	cmd.SetOut(out)
+	cmd.SilenceUsage = true
+	cmd.SetArgs(slices.Concat(strings.Fields("--nodes 2 --kafka-port 0 --http-port 0 --etcd-port 0 --wal-file-size 2MiB -o json"),
+		[]string{"--addresses-file", file}, args))
+	ended := make(chan error, 1)
+	go func() {
+		defer out.Close()
+		ended <- cmd.ExecuteContext(t.Context())
+	}()
+	t.Cleanup(func() {
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+		for _, name := range []string{file, a.DataDir} {
+			if _, err := os.Stat(name); err == nil {
+				t.Errorf("%s is left", name)
+			}
 		}
 	})
+	line, lineErr := bufio.NewReader(ready).ReadBytes('\n')
+	written, fileErr := os.ReadFile(file)
+	if err := errors.Join(lineErr, fileErr, json.Unmarshal(line, &a)); err != nil || !slices.Equal(line, written) {
+		t.Fatalf("printed %q, wrote %q: %v", line, written, err)
+	}
+	return a
+}
+
+func TestDevOnFreePorts(t *testing.T) {
+	a := startDev(t, "--default-partitions", "3")
+	client, err := kgo.NewClient(kgo.SeedBrokers(a.Kafka...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	admin := kadm.NewClient(client)
+	admin.SetTimeoutMillis(120_000)
+	if created, err := admin.CreateTopic(t.Context(), -1, -1, nil, "orders"); err != nil || created.NumPartitions != 3 {
+		t.Errorf("got %+v, %v", created, err)
+	}
+}
+
+// TestDevBehindAPortMapping: the HTTP API works on every node although the nodes cannot reach the
+// Kafka addresses that they advertise.
+func TestDevBehindAPortMapping(t *testing.T) {
+	outside, err := freeport.Addrs(2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := startDev(t, "--advertise", strings.Join(outside, ","))
+	if !slices.Equal(a.Kafka, outside) {
+		t.Errorf("advertised %v, want %v", a.Kafka, outside)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	for _, url := range a.HTTP {
+		for ; ; time.Sleep(10 * time.Millisecond) {
+			response, err := http.Post(url+"/raftsman.v1.GroupService/ListGroups", "application/json", strings.NewReader("{}"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			body, _ := io.ReadAll(response.Body)
+			response.Body.Close()
+			if response.StatusCode == http.StatusOK {
+				break
+			}
+			if ctx.Err() != nil {
+				t.Fatalf("%s: %s", response.Status, body)
+			}
+		}
+	}
 }

@@ -39,17 +39,12 @@ func bindCertificates(f *pflag.FlagSet, s *node.Security) {
 	f.StringVar(&s.CA, "tls-ca", "", "PEM file with the CAs that sign the cluster's nodes and gateways")
 	f.StringVar(&s.PublicCert, "tls-public-cert", "", "PEM file with a certificate for clients that connect by one of its names, such as a public CA's")
 	f.StringVar(&s.PublicKey, "tls-public-key", "", "PEM file with the key of --tls-public-cert")
-	bindClients(f, s)
-}
-
-// bindClients binds what raftsman dev has too.
-func bindClients(f *pflag.FlagSet, s *node.Security) {
 	f.StringVar(&s.ClientCA, "tls-client-ca", "", "PEM file with further CAs, which sign only clients")
 	f.BoolVar(&s.AllowPlaintext, "allow-plaintext", false, "also serve connections without TLS or a login, as User:ANONYMOUS, while a running cluster is being secured")
 	f.BoolVar(&s.PublicMetrics, "public-metrics", false, "serve /metrics without a login when security is on")
 }
 
-// bindAccess binds what nodes and raftsman dev have in common.
+// bindAccess binds the settings of logins and ACLs.
 func (w *securityFlags) bindAccess(f *pflag.FlagSet, s *node.Security) {
 	f.BoolVar(&s.Enabled, "secure", false, "require TLS, logins and ACLs on every port; a data directory that has run secured stays so")
 	f.StringSliceVar(&s.Hosts, "tls-hosts", nil, "further host names and addresses for the certificate of the built-in CA")

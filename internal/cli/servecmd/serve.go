@@ -177,11 +177,16 @@ func (n *nodeFlags) load(cmd *cobra.Command) (cmdutil.Origins, error) {
 	if err := errors.Join(n.join.check(from, secured, n.security.joins()), n.applyOrdinal()); err != nil {
 		return nil, exitcode.Invalid(err)
 	}
+	return from, n.complete()
+}
+
+// complete fills in the settings whose flags have another form than their fields.
+func (n *nodeFlags) complete() (err error) {
 	n.cfg.Listeners = []node.KafkaListener{{Name: "default", Addr: n.kafkaAddr, Advertise: n.kafkaAdvertise}}
 	for _, text := range n.listeners {
 		l, err := parseListener(text)
 		if err != nil {
-			return nil, exitcode.Invalid(err)
+			return exitcode.Invalid(err)
 		}
 		n.cfg.Listeners = append(n.cfg.Listeners, l)
 	}
@@ -202,9 +207,9 @@ func (n *nodeFlags) load(cmd *cobra.Command) (cmdutil.Origins, error) {
 	n.cfg.Version = cmdutil.Version()
 	n.cfg.Logger, err = cmdutil.NewProcessLogger(n.logLevel, n.logFormat)
 	if err != nil {
-		return nil, exitcode.Invalid(err)
+		return exitcode.Invalid(err)
 	}
-	return from, nil
+	return nil
 }
 
 // orMinusOne turns a flag's 0, which is "none", into the configuration's.

@@ -36,7 +36,7 @@ func TestAdmitReachesOpenConnections(t *testing.T) {
 		}
 		return nil
 	}}
-	etcd, err := localetcd.StartTLS(ctx, "127.0.0.1:0", t.TempDir(), secured)
+	etcd, err := localetcd.Start(ctx, "127.0.0.1:0", t.TempDir(), localetcd.Options{TLS: secured})
 	must(err)
 	t.Cleanup(etcd.Close)
 	connect := func() *grpc.ClientConn {

@@ -6,21 +6,29 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"os"
+	"path/filepath"
 
+	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/etcd/server/v3/storage/datadir"
 	"go.uber.org/zap"
 
 	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 )
 
-// Start runs a member that serves clients at addr, HOST:PORT, with quick ticks: it
-// has no peers to wait for. It returns when the member is ready; the caller closes it.
-func Start(ctx context.Context, addr, dir string) (*embed.Etcd, error) {
-	return StartTLS(ctx, addr, dir, nil)
+// Options of a member.
+type Options struct {
+	// TLS secures both ports, unless it is nil.
+	TLS *etcdmember.TLS
+	// Disposable is for data that ends with the process: it is never synced, and its files start small.
+	Disposable bool
 }
 
-// StartTLS is Start with both ports secured, unless tls is nil.
-func StartTLS(ctx context.Context, addr, dir string, tls *etcdmember.TLS) (*embed.Etcd, error) {
+// Start runs a member that serves clients at addr, HOST:PORT, with quick ticks: it
+// has no peers to wait for. It returns when the member is ready; the caller closes it.
+func Start(ctx context.Context, addr, dir string, opts Options) (*embed.Etcd, error) {
+	tls := opts.TLS
 	client := url.URL{Scheme: "http", Host: addr}
 	peer := url.URL{Scheme: "http", Host: "127.0.0.1:0"}
 	if tls != nil {
@@ -36,6 +44,12 @@ func StartTLS(ctx context.Context, addr, dir string, tls *etcdmember.TLS) (*embe
 	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.NewNop())
 	tls.Apply(cfg)
+	if opts.Disposable {
+		cfg.UnsafeNoFsync = true
+		if err := createDatabase(datadir.ToBackendFileName(dir)); err != nil {
+			return nil, fmt.Errorf("create etcd's database: %w", err)
+		}
+	}
 	e, err := embed.StartEtcd(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("start etcd on %s: %w", addr, err)
@@ -50,4 +64,23 @@ func StartTLS(ctx context.Context, addr, dir string, tls *etcdmember.TLS) (*embe
 		e.Close()
 		return nil, ctx.Err()
 	}
+}
+
+// createDatabase creates an empty database with room for 1 MiB, unless there is one. bbolt extends
+// a file that has no room by 16 MiB.
+func createDatabase(name string) error {
+	if _, err := os.Stat(name); err == nil {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+		return err
+	}
+	db, err := bbolt.Open(name, 0o600, nil)
+	if err != nil {
+		return err
+	}
+	if err := db.Close(); err != nil {
+		return err
+	}
+	return os.Truncate(name, 1<<20)
 }
