@@ -43,7 +43,7 @@ func (l *Layers) AddFile(file string, ignored IgnoreFunc) error {
 	errs := []error{err}
 	for _, f := range l.unset {
 		value, found := values[f.Name]
-		if !found {
+		if !found || value.empty {
 			continue
 		}
 		origin := fmt.Sprintf("file %s line %d", file, value.line)

@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/localcluster"
 	"github.com/raftsman/raftsman/internal/pki"
+	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -53,7 +54,11 @@ func (d *devFlags) options() (opts localcluster.Options, err error) {
 		cmdutil.Observe(cfg)
 		return nil
 	}
-	return opts, opts.Config.Validate()
+	if err := opts.Config.Validate(); err != nil {
+		return opts, err
+	}
+	_, err = schema.New(schema.Config(opts.Config.SchemaRegistry)) // Validate does not read its files
+	return opts, err
 }
 
 // firstNodeDir shows whether an earlier run was secured.

@@ -36,7 +36,7 @@ func loadDev(args ...string) (d *devFlags, opts localcluster.Options, warnings s
 func TestDevLayersSettings(t *testing.T) {
 	clitest.ClearEnv(t)
 	file := filepath.Join(t.TempDir(), "dev.yaml")
-	if err := os.WriteFile(file, []byte("nodes: 2\nrack: file\ndefault_partitions: 5\ndata-dir: real\nsecure: yes\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("nodes: 2\nrack: file\ndefault_partitions: 5\ndata-dir: real\nsecure: yes\nsession-ttl:\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("RAFTSMAN_RACK", "environment")
@@ -56,7 +56,9 @@ func TestDevInTheEnvironmentOfANode(t *testing.T) {
 		"DATA_DIR": "real", "CONFIG": "missing.yaml", "ETCD_ENDPOINTS": "real:2379", "AUDIT_LOG": "real.log", "SECURE": "true",
 		"NODES": "a,b", "KAFKA_ADVERTISE": "real:9092", "KAFKA_GATEWAY_ADDR": ":9192", "RAFT_STORE": "boltdb", "CLUSTER": "real",
 		"LOG_LEVEL": "loud", "SESSION_TTL": "1ms", "MAX_REPLICAS": "many", "DEFAULT_REPLICATION_FACTOR": "5", "DATA_DIRR": "x",
+		"SCHEMA_REGISTRY_CA": "missing.pem",
 	}
+	t.Setenv("RAFTSMAN_SCHEMA_REGISTRY", "https://registry.invalid")
 	for name, value := range ignored {
 		t.Setenv("RAFTSMAN_"+name, value)
 	}
