@@ -3,6 +3,7 @@ package schema
 import (
 	"encoding/base64"
 	"errors"
+	"regexp"
 	"strings"
 
 	"github.com/bufbuild/protocompile"
@@ -70,6 +71,7 @@ func (p protoImports) FindFileByPath(path string) (protocompile.SearchResult, er
 		file := new(descriptorpb.FileDescriptorProto)
 		err := proto.Unmarshal(data, file)
 		file.Name = &path
+		addJSONNames(file.GetMessageType())
 		return protocompile.SearchResult{Proto: file}, err
 	}
 	handler := reporter.NewHandler(nil)
@@ -84,4 +86,19 @@ func (p protoImports) FindFileByPath(path string) (protocompile.SearchResult, er
 	file := parsed.FileDescriptorProto()
 	restoreMaps(file.GetMessageType(), text)
 	return protocompile.SearchResult{Proto: file}, nil
+}
+
+var underscores = regexp.MustCompile(`_+.?`)
+
+// addJSONNames sets the default JSON names, which generated code leaves out and the compiler needs.
+func addJSONNames(messages []*descriptorpb.DescriptorProto) {
+	capitalize := func(s string) string { return strings.ToUpper(strings.TrimLeft(s, "_")) }
+	for _, m := range messages {
+		for _, f := range m.GetField() {
+			if f.JsonName == nil {
+				f.JsonName = proto.String(underscores.ReplaceAllStringFunc(f.GetName(), capitalize))
+			}
+		}
+		addJSONNames(m.GetNestedType())
+	}
 }

@@ -16,6 +16,11 @@ func TestSchemas(t *testing.T) {
 	c := startCluster(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
+	for _, topic := range []string{"avro", "protobuf", "json"} {
+		if err := c.create(ctx, topic, 1); err != nil {
+			t.Fatal(err)
+		}
+	}
 	cmd := exec.CommandContext(ctx, "/usr/bin/python3", "schemas/exchange.py", binary(t, "raftsman"), c.kafka[0], testregistry.Start(t).URL)
 	cmd.Env = append(child.Environ(), "PYTHONPATH="+modules)
 	if said, err := cmd.CombinedOutput(); err != nil {

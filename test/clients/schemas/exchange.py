@@ -2,6 +2,7 @@
 
 Usage: exchange.py RAFTSMAN BROKERS REGISTRY [--karapace]
 
+The topics avro, protobuf and json must be empty and have one partition each.
 --karapace leaves out what Karapace lacks: references in JSON Schema, and GUIDs for record headers.
 """
 
@@ -154,7 +155,6 @@ def exchange(case: Case) -> None:
     if not KARAPACE:
         settings.append({"schema.id.serializer": header_schema_id_serializer})
 
-    raftsman("topic", "create", topic, "--partitions", "1")
     producer = Producer({"bootstrap.servers": BROKERS, "enable.idempotence": True})
     for conf in settings:
         headers: list[Any] = []
