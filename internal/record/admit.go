@@ -87,16 +87,21 @@ func (c *checker) batch(b Batch, limit int) error {
 	if b.Codec() == codecNone {
 		return c.records(b, b[BatchHeaderLen:])
 	}
-	u, err := unpack(compressed{codec: b.Codec(), data: b[BatchHeaderLen:], strict: true}, limit)
-	var bad *codecError
-	if errors.As(err, &bad) {
-		return fmt.Errorf("%w: %s", ErrInconsistent, bad.reason())
-	}
+	u, err := unpackProduced(compressed{codec: b.Codec(), data: b[BatchHeaderLen:], strict: true}, limit)
 	if err != nil {
 		return err
 	}
 	defer u.release()
 	return c.records(b, u.bytes())
+}
+
+// unpackProduced is unpack for data with a correct checksum, so a failure is the producer's fault.
+func unpackProduced(src compressed, limit int) (buffer, error) {
+	u, err := unpack(src, limit)
+	if bad, ok := errors.AsType[*codecError](err); ok {
+		err = fmt.Errorf("%w: %s", ErrCompression, bad.reason())
+	}
+	return u, err
 }
 
 func (c *checker) records(b Batch, p []byte) error {

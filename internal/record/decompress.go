@@ -44,6 +44,8 @@ type compressed struct {
 	data  []byte
 	// strict rejects data that some Kafka client cannot decompress, even if this package can.
 	strict bool
+	// looseFraming exempts from strict what Batch.Reframe can correct.
+	looseFraming bool
 }
 
 // codecError reports a body that cannot be decompressed. It wraps ErrCorrupt.
@@ -90,27 +92,45 @@ func (p compressed) gunzip(dst []byte) ([]byte, error) {
 	}
 	r.Multistream(!p.strict) // librdkafka reads one member
 	out, err := readAll(dst, r)
-	if err == nil && p.strict && src.Len() > 0 {
+	for err == nil && p.looseFraming && r.Reset(src) == nil {
+		r.Multistream(false)
+		out, err = readAll(out, r)
+	}
+	if err == nil && p.strict && !p.looseFraming && src.Len() > 0 {
 		err = errTrailing
 	}
 	return out, err
 }
 
 func (p compressed) unlz4(dst []byte) ([]byte, error) {
+	var size uint64
+	if p.strict {
+		end, stated, err := scanLZ4Frame(p.data)
+		switch {
+		case err != nil:
+			return nil, err
+		case p.looseFraming:
+			p.data = p.data[:end]
+		case end < len(p.data):
+			return nil, errTrailing
+		default:
+			size = stated
+		}
+	}
 	r := lz4Readers.Get().(*lz4.Reader)
 	defer lz4Readers.Put(r)
 	defer r.Reset(nil)
 	r.Reset(bytes.NewReader(p.data))
 	out, err := readAll(dst, r)
-	if err == nil && p.strict {
-		err = checkLZ4Frame(p.data, len(out))
+	if err == nil && size != 0 && size != uint64(len(out)) {
+		err = errors.New("the frame states a wrong content size")
 	}
 	return out, err
 }
 
-// checkLZ4Frame accepts one complete frame as Kafka's Java client reads it: independent
-// blocks and no dictionary. size is the decompressed length.
-func checkLZ4Frame(src []byte, size int) error {
+// scanLZ4Frame checks that src begins with a frame that Kafka's Java client can read: independent
+// blocks and no dictionary. It returns the frame's end and its stated content size, or 0 for none.
+func scanLZ4Frame(src []byte) (end int, size uint64, err error) {
 	const (
 		magic                                       = 0x184D2204
 		version1, independent                       = 0x40, 0x20
@@ -118,27 +138,28 @@ func checkLZ4Frame(src []byte, size int) error {
 	)
 	le := binary.LittleEndian
 	if len(src) < 7 || le.Uint32(src) != magic {
-		return errors.New("not a standard frame")
+		return 0, 0, errors.New("not a standard frame")
 	}
 	flags, at := src[4], int64(7)
 	if flags&^(blockChecksums|hasSize|hasContentChecksum) != version1|independent || src[5]&^0x70 != 0 {
-		return errors.New("the frame has linked blocks, a dictionary or reserved bits")
+		return 0, 0, errors.New("the frame has linked blocks, a dictionary or reserved bits")
 	}
 	if flags&hasSize != 0 {
-		if at += 8; len(src) < int(at) || le.Uint64(src[6:]) != uint64(size) && le.Uint64(src[6:]) != 0 {
-			return errors.New("the frame states a wrong content size")
+		if at += 8; len(src) < int(at) {
+			return 0, 0, io.ErrUnexpectedEOF
 		}
+		size = le.Uint64(src[6:])
 	}
 	for {
 		if at+4 > int64(len(src)) {
-			return io.ErrUnexpectedEOF
+			return 0, 0, io.ErrUnexpectedEOF
 		}
 		block := le.Uint32(src[at:])
 		if at += 4; block == 0 {
 			break
 		}
 		if block &^= 1 << 31; block == 0 { // the high bit means not compressed
-			return errors.New("the frame has an empty block")
+			return 0, 0, errors.New("the frame has an empty block")
 		}
 		at += int64(block)
 		if flags&blockChecksums != 0 {
@@ -148,10 +169,10 @@ func checkLZ4Frame(src []byte, size int) error {
 	if flags&hasContentChecksum != 0 {
 		at += 4
 	}
-	if at != int64(len(src)) {
-		return errTrailing
+	if at > int64(len(src)) {
+		return 0, 0, io.ErrUnexpectedEOF
 	}
-	return nil
+	return int(at), size, nil
 }
 
 func (p compressed) unzstd(dst []byte) ([]byte, error) {
@@ -207,6 +228,10 @@ func (p compressed) unsnappy(dst []byte) (_ []byte, err error) {
 		return nil, fmt.Errorf("stream version %d", version)
 	}
 	for src = src[xerialHeaderLen:]; len(src) > 0; {
+		if p.looseFraming && bytes.HasPrefix(src, xerialHeader) { // the next stream
+			src = src[xerialHeaderLen:]
+			continue
+		}
 		if len(src) < 4 {
 			return nil, io.ErrUnexpectedEOF
 		}

@@ -46,6 +46,11 @@ func (a *appender) check(w *Write, s *Settings) (record.Batch, error) {
 	}
 	rules := s.rules(a.p.cfg.Now)
 	violations, err := batch.Admit(rules)
+	if errors.Is(err, record.ErrCompression) && w.Term == 0 {
+		if batch, err = batch.Reframe(); err == nil {
+			violations, err = batch.Admit(rules)
+		}
+	}
 	if err == nil {
 		err = checkHeader(batch, w)
 	}
