@@ -11,17 +11,14 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/replica"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // LogDirs implements kafka.Administration.
 func (b *Broker) LogDirs() []kafka.LogDir {
 	d := kafka.LogDir{Path: b.DataDir, Total: -1, Usable: b.Monitor.FreeBytes()}
-	if fs, ok := b.FS.(interface {
-		Total(dir string) (uint64, error)
-	}); ok {
-		if total, err := fs.Total(b.DataDir); err == nil {
-			d.Total = int64(min(total, 1<<62))
-		}
+	if total, err := vfs.Total(b.FS, b.DataDir); err == nil {
+		d.Total = int64(min(total, 1<<62))
 	}
 	newest := make(map[peers.PartitionID]*replica.LocalPartition) // another one may be on its way out
 	for _, o := range b.Replicas.Partitions() {

@@ -14,11 +14,8 @@ const ampleVolume Volume = 4 << 30
 
 // FindVolume returns the size of the file system that a directory is on, or will be made on.
 func FindVolume(fsys vfs.FS, dir string) Volume {
-	sized, ok := fsys.(interface {
-		Total(dir string) (uint64, error)
-	})
-	for ok {
-		if total, err := sized.Total(dir); err == nil && total > 0 {
+	for ok := true; ok; {
+		if total, err := vfs.Total(fsys, dir); err == nil && total > 0 {
 			return Volume(min(total, 1<<62))
 		}
 		parent := filepath.Dir(dir)

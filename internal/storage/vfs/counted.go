@@ -40,6 +40,9 @@ func (c *Counted) OpenWrite(name string) (File, error) { return c.wrap(c.FS.Open
 // Create implements FS.
 func (c *Counted) Create(name string) (File, error) { return c.wrap(c.FS.Create(name)) }
 
+// Total returns the size of the wrapped file system.
+func (c *Counted) Total(dir string) (uint64, error) { return Total(c.FS, dir) }
+
 // SyncDir implements FS.
 func (c *Counted) SyncDir(dir string) error {
 	c.count(CallDir, dir)
