@@ -81,10 +81,10 @@ func allBrokersEntries(v *cluster.View) []config.Entry {
 	set := v.Configs[0].Config
 	for _, name := range config.BrokerNames() {
 		value, ok := set[name]
-		if !ok {
+		d, _ := config.Broker(name)
+		if !ok || d.ReadOnly {
 			continue
 		}
-		d, _ := config.Broker(name)
 		entries = append(entries, config.Entry{Def: d, Value: value, Source: config.DynamicDefaultBroker,
 			Synonyms: []config.Value{{Name: name, Value: value, Source: config.DynamicDefaultBroker}}})
 	}

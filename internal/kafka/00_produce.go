@@ -379,7 +379,7 @@ func (op *produceOp) encodePartition(e *encoder, hints *hints, index int32, p *p
 		e.nullableStr(messageOf(res.Err))
 	}
 	if v >= 10 && movedLeader(code) {
-		if hint := hints.leader(p.topic, index); hint != noHint {
+		if hint := hints.leader(p.topic, index, code); hint != noHint {
 			e.tags(1)
 			e.currentLeader(0, hint)
 			return

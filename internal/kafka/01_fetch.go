@@ -22,7 +22,7 @@ import (
 //	12   flexible; divergence by the last fetched epoch (KIP-595)
 //	13   topic ids
 //	15   the replica id is a tag (KIP-903)
-//	16   the current leader with NOT_LEADER_OR_FOLLOWER (KIP-951)
+//	16   the current leader with NOT_LEADER_OR_FOLLOWER and FENCED_LEADER_EPOCH (KIP-951)
 //	18   the follower's high watermark, which consumers don't have
 //
 // Bytes (KIP-74): partitions are served in the request's order, those of a
@@ -108,14 +108,10 @@ func (op *fetchOp) ready() bool {
 
 // refusal is the error that concerns all partitions, if any.
 func (op *fetchOp) refusal() error {
-	replica := op.req.ReplicaID
-	if op.x.version >= 15 {
-		replica = op.req.ReplicaState.ID
-	}
 	switch {
 	case op.x.version < 4:
 		return kerr.UnsupportedVersion
-	case replica != -1:
+	case op.replicaID() >= 0:
 		return kerr.InvalidRequest // replicas don't fetch here
 	}
 	return nil

@@ -103,8 +103,8 @@ func (op *fetchOp) encodeAborted(e *encoder, p *fetchPart) {
 // encodeTags ends a partition.
 func (op *fetchOp) encodeTags(e *encoder, hints *hints, p *fetchPart) {
 	hint := noHint
-	if op.x.version >= 16 && movedLeader(codeOf(p.failure())) {
-		hint = hints.leader(p.topic.name, p.index)
+	if code := codeOf(p.failure()); op.x.version >= 16 && movedLeader(code) {
+		hint = hints.leader(p.topic.name, p.index, code)
 	}
 	switch {
 	case p.divergent && p.refused == nil && p.topic.denied == nil:

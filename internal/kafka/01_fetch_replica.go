@@ -14,7 +14,20 @@ func (op *fetchOp) roams() bool {
 }
 
 // anyReplica says whether the request may be served by a follower.
-func (op *fetchOp) anyReplica() bool { return op.x.conn.inside || op.roams() }
+func (op *fetchOp) anyReplica() bool {
+	return op.x.conn.inside || op.roams() || op.replicaID() == debuggingConsumer
+}
+
+// debuggingConsumer is the replica id with which Kafka's replica verification tool reads each replica.
+const debuggingConsumer = -2
+
+// replicaID is negative for consumers.
+func (op *fetchOp) replicaID() int32 {
+	if op.x.version >= 15 {
+		return op.req.ReplicaState.ID
+	}
+	return op.req.ReplicaID
+}
 
 // sendElsewhere names the replica that the consumer should ask instead.
 func (p *fetchPart) sendElsewhere(op *fetchOp) {

@@ -68,14 +68,14 @@ type hints struct {
 }
 
 // leader returns the hint for a partition, and keeps the leader's address for
-// the response's end. This node never hints at itself: it has just refused.
-func (h *hints) leader(topic string, index int32) leaderHint {
+// the response's end. This node names itself only to a client whose epoch it has fenced.
+func (h *hints) leader(topic string, index int32, code int16) leaderHint {
 	t, ok := h.s.backend.Topic(topic)
 	if !ok || index < 0 || int(index) >= len(t.Partitions) {
 		return noHint
 	}
 	p := t.Partitions[index]
-	if p.Leader < 0 || p.Leader == h.s.backend.NodeID() {
+	if p.Leader < 0 || p.Leader == h.s.backend.NodeID() && code != kerr.FencedLeaderEpoch.Code {
 		return noHint
 	}
 	if h.live == nil {

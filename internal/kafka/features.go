@@ -14,14 +14,20 @@ type Features struct {
 	Epoch     int64 // rises when Finalized changes
 }
 
+// metadataVersion is 4.0-IV3. Tools infer a cluster's abilities from it, and later versions would
+// suggest share and Streams groups.
+const metadataVersion = 25
+
 // knownFeatures are Kafka's, each with the feature level that finalizes it.
 var knownFeatures = []struct {
 	name    string
+	lowest  int16 // supported version
 	version int16
 	level   int
 }{
-	{"group.version", 1, featurelevel.Transactions},
-	{"transaction.version", 2, featurelevel.Transactions},
+	{"group.version", 0, 1, featurelevel.Transactions},
+	{"metadata.version", metadataVersion, metadataVersion, 0},
+	{"transaction.version", 0, 2, featurelevel.Transactions},
 }
 
 func (s *Server) features() (f Features) {
@@ -32,7 +38,7 @@ func (s *Server) features() (f Features) {
 		f.Epoch = int64(s.opts.Level())
 	}
 	for _, k := range knownFeatures {
-		f.Supported = append(f.Supported, kmsg.ApiVersionsResponseSupportedFeature{Name: k.name, MaxVersion: k.version})
+		f.Supported = append(f.Supported, kmsg.ApiVersionsResponseSupportedFeature{Name: k.name, MinVersion: k.lowest, MaxVersion: k.version})
 		if f.Epoch >= int64(k.level) {
 			f.Finalized = append(f.Finalized, kmsg.ApiVersionsResponseFinalizedFeature{Name: k.name, MinVersionLevel: k.version, MaxVersionLevel: k.version})
 		}

@@ -139,13 +139,22 @@ func (c *Call) ReplyFetch(resp *kmsg.FetchResponse, release func()) {
 					e.i64(p.DivergingEpoch.EndOffset)
 					e.noTags()
 				}
+			} else if l := p.CurrentLeader; v >= 16 && movedLeader(p.ErrorCode) && l.LeaderID >= 0 {
+				e.tags(1)
+				e.currentLeader(1, leaderHint{l.LeaderID, l.LeaderEpoch})
 			} else {
 				e.noTags()
 			}
 		}
 		e.noTags()
 	}
-	e.noTags()
+	var leaders []Broker
+	if v >= 16 {
+		for _, b := range resp.Brokers {
+			leaders = append(leaders, Broker{ID: b.NodeID, Host: b.Host, Port: b.Port})
+		}
+	}
+	e.endTags(leaders)
 	*head = e.b
 	if len(cuts) > 0 {
 		cuts[len(cuts)-1].data.(*pieces).release = release

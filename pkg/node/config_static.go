@@ -35,6 +35,11 @@ func staticConfig(c *Config) map[string]string {
 		set("default.replication.factor", strconv.Itoa(int(c.DefaultReplicationFactor)))
 	}
 	set("connections.max.reauth.ms", strconv.FormatInt(c.Security.MaxSession.Milliseconds(), 10))
+	set("max.connections", strconv.Itoa(openDescriptors().clients()))
+	set("queued.max.request.bytes", strconv.FormatInt(c.KafkaMaxRequestMemory, 10))
+	if c.ReplicaSelector == ReadRack {
+		set("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
+	}
 	c.Groups.static(set)
 	return static
 }

@@ -119,6 +119,9 @@ func brokerConfigCases(s *session) {
 	describe("a name that is no number", "x", name)
 	s.ask("what clients read", describeConfigs("4", brokerResource, "'1'",
 		"[message.max.bytes, num.partitions, log.retention.hours, log.retention.ms, transaction.max.timeout.ms, group.min.session.timeout.ms, offsets.retention.minutes]", ""), "ReadOnly")
+	describe("limits", "'1'", "[socket.request.max.bytes, fetch.max.bytes, connections.max.idle.ms, max.incremental.fetch.session.cache.slots, max.request.partition.size.limit]")
+	s.ask("a limit", alterConfigs("1", brokerResource, "'1'", configs("socket.request.max.bytes=5000000")))
+	s.ask("deleting a limit", alterConfigs("1", brokerResource, "'1'", "{Name: socket.request.max.bytes, Op: 1}"))
 	s.ask("another broker", alterConfigs("1", brokerResource, "'2'", configs(name+"=1")))
 	s.ask("a name that is no number", alterConfigs("1", brokerResource, "x", configs(name+"=1")))
 	s.ask("a fact", alterConfigs("1", brokerResource, "'1'", configs("node.id=5")))

@@ -108,6 +108,11 @@ func compressionCases(s *session) {
 	s.ask("a zstd topic", fetch("9,10", "@zstd", "FetchOffset: 12", ""))
 	s.ask("a zstd batch", fetch("9,10", "@producer", "FetchOffset: 12", ""))
 	s.ask("a zstd topic", produce("6", "@zstd", "{}"))
+	s.topic("@framing", 1)
+	for i, name := range []string{"gzip", "snappy", "lz4", "zstd"} {
+		s.ask("two streams of "+name, produce("9", "@framing", fmt.Sprintf("{Count: 3, Size: 100, Codec: %d, Split: true}", i+1)))
+		s.ask("padded "+name, produce("9", "@framing", fmt.Sprintf("{Count: 3, Size: 100, Codec: %d, Padding: 20}", i+1)))
+	}
 	s.topic("@small", 1, "compression.type=uncompressed", "max.message.bytes=1000")
 	s.ask("too large once it is uncompressed", produce("9", "@small", "{Size: 5000, Codec: 1}"))
 	s.topic("@tight", 1, "compression.type=gzip", "max.message.bytes=1000")
@@ -134,6 +139,10 @@ func fetchCases(s *session) {
 		{"the last fetched epoch", "FetchOffset: 2, LastFetchedEpoch: $epoch"}, {"a diverged log", "FetchOffset: 9, LastFetchedEpoch: $epoch"},
 	} {
 		s.ask(c[0], fetch("12,17", "@a", c[1], c[2]), "Epoch")
+	}
+	for _, id := range []string{"-2", "-7"} {
+		s.ask("replica id "+id, fetch("12", "@a", "", "ReplicaID: "+id+","))
+		s.ask("replica id "+id, fetch("17", "@a", "", "ReplicaState: {ID: "+id+"},"))
 	}
 	s.ask("no topics", "Fetch 12 {}")
 	s.must("Produce 9 {Acks: -1, TimeoutMillis: 60000, Topics: {Topic: @a, Partitions: {Partition: 1, Records: {}}}}")

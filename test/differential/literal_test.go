@@ -112,6 +112,8 @@ type batchSpec struct {
 	Garbled, BadCRC bool
 	Cut             int // bytes are missing at the end
 	Copies          int
+	Split           bool // the halves of the records are compressed separately
+	Padding         int  // zeros follow the records
 }
 
 const transactionalFlag = 0x10
@@ -132,9 +134,12 @@ func (s batchSpec) encode() []byte {
 		r.Length = int32(len(r.AppendTo(nil)) - 1)
 		b.Records = r.AppendTo(b.Records)
 	}
-	if s.Codec > 0 && !s.Garbled {
+	if half := len(b.Records) / 2; s.Split {
+		b.Records = append(stream(s.Codec, b.Records[:half]), stream(s.Codec, b.Records[half:])...)
+	} else if s.Codec > 0 && !s.Garbled {
 		b.Records = compress(codecs[s.Codec], b.Records)
 	}
+	b.Records = append(b.Records, make([]byte, s.Padding)...)
 	b.Length = int32(49 + len(b.Records))
 	raw := b.AppendTo(nil)
 	if !s.BadCRC {
@@ -150,4 +155,14 @@ func compress(codec kgo.CompressionCodec, data []byte) []byte {
 	}
 	packed, _ := c.Compress(new(bytes.Buffer), data)
 	return packed
+}
+
+// stream is compress with the Java client's framing for snappy.
+func stream(codec int16, data []byte) []byte {
+	packed := compress(codecs[codec], data)
+	if codecs[codec] != kgo.SnappyCompression() {
+		return packed
+	}
+	header := []byte("\x82SNAPPY\x00\x00\x00\x00\x01\x00\x00\x00\x01")
+	return append(binary.BigEndian.AppendUint32(header, uint32(len(packed))), packed...)
 }

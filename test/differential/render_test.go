@@ -22,13 +22,13 @@ func setOf(words string) map[string]bool {
 
 var (
 	// ignored fields are for people, or depend on the machine.
-	ignored = setOf("Version UnknownTags ThrottleMillis ErrorMessage Documentation Host Port ClientHost ClusterID Dir TotalBytes UsableBytes Size")
+	ignored = setOf("Version UnknownTags ThrottleMillis ErrorMessage Documentation Host Port ClientHost ClusterID Dir Size")
 	// besideError are the fields that a client still reads when their struct has an error.
 	besideError = setOf("ErrorCode ErrorRecords Topic TopicID Partition Group Key MemberID InstanceID TransactionalID ResourceName User Feature")
 	// always are the fields whose default is a value like any other.
 	always = setOf("Partition ProducerID CoordinatorEpoch")
 	// opaque fields have numbers of which only the presence matters.
-	opaque = setOf("LeaderEpoch CoordinatorEpoch FinalizedFeaturesEpoch LastFetchTimestamp LastCaughtUpTimestamp")
+	opaque = setOf("LeaderEpoch CoordinatorEpoch FinalizedFeaturesEpoch LastFetchTimestamp LastCaughtUpTimestamp TotalBytes UsableBytes")
 	times  = setOf("Timestamp LastTimestamp StartTimestamp LogAppendTime")
 	// ordered lists are matched with the request by position.
 	ordered = setOf("CreateACLsResponseResult DeleteACLsResponseResult DescribeConfigsResponseResourceConfigConfigSynonym")

@@ -62,8 +62,8 @@ func (b Brokers) AlterBroker(set map[string]string, c Change) (map[string]string
 	}
 	for _, name := range slices.Sorted(maps.Keys(next)) {
 		d, ok := Broker(name)
-		if !ok {
-			continue // another version has set it
+		if !ok || d.ReadOnly {
+			continue // set by another version, or by hand
 		}
 		if err := d.Check(next[name]); err != nil {
 			return nil, err
@@ -96,7 +96,7 @@ func (b Brokers) With(source Source, values map[string]string) Brokers {
 // ReadOnly lists the broker configurations of a change that can't be altered.
 func (c Change) ReadOnly() (names []string) {
 	for _, op := range c.Ops {
-		if d, ok := Broker(op.Name); ok && d.ReadOnly {
+		if d, ok := Broker(op.Name); ok && d.ReadOnly && op.Kind != Delete {
 			names = append(names, op.Name)
 		}
 	}

@@ -12,7 +12,7 @@ const inertThreads = "the server sizes its own pools and buffers"
 
 // brokerTable is what brokers have beside the defaults of topics: what means
 // something here, and what Kafka's tools alter while brokers run and does no harm.
-// Kafka has hundreds more; they are unknown, for a limit on connections, say,
+// Kafka has hundreds more; they are unknown, for a limit per address, say,
 // would be believed.
 var brokerTable = []Def{
 	{Name: "advertised.listeners", Type: String, ReadOnly: true, Doc: "The address that each listener advertises (--kafka-advertise, --kafka-listener)."},

@@ -56,6 +56,9 @@ func (l Layer) check(name string) error {
 	if !ok {
 		return invalid("Unknown broker config name: %s", name)
 	}
+	if d.ReadOnly {
+		return invalid("The broker config %s is read only", name)
+	}
 	return d.Check(l.Values[name])
 }
 

@@ -141,6 +141,7 @@ func (op *fetchOp) answer() {
 		rt.Partitions = make([]kmsg.FetchResponseTopicPartition, len(t.Partitions))
 		for j := range t.Partitions {
 			rt.Partitions[j] = op.result(op.parts[next])
+			op.nameLeader(resp, &rt.Partitions[j])
 			next++
 		}
 		resp.Topics = append(resp.Topics, rt)
@@ -151,6 +152,18 @@ func (op *fetchOp) answer() {
 			st.release()
 		}
 	})
+}
+
+// nameLeader puts the gateway in place of the leader that a node has named to a fenced client
+// (KIP-951). Clients must never learn of a node.
+func (op *fetchOp) nameLeader(resp *kmsg.FetchResponse, r *kmsg.FetchResponseTopicPartition) {
+	if r.ErrorCode != kerr.FencedLeaderEpoch.Code || r.CurrentLeader.LeaderID < 0 {
+		r.CurrentLeader.Default()
+		return
+	}
+	r.CurrentLeader.LeaderID = NodeID
+	host, port := address(op.s.client.Advertised)
+	resp.Brokers = []kmsg.FetchResponseBroker{{NodeID: NodeID, Host: host, Port: port}}
 }
 
 // result is what the client is told of a partition.
