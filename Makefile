@@ -141,7 +141,8 @@ test-clients: prepare build build-etcd ## real clients against three nodes; need
 	cd test/clients && ../failures.sh go test $(BUILD) $(IN_MEMORY) -vet=off -count=1 -parallel 10 -timeout 40m -v . $(ARGS)
 
 .PHONY: test-clients-all
-test-clients-all: ## every client in every test, Streams and Connect under kills, and MirrorMaker 2; UPDATE=1 writes the manual's table
+test-clients-all: ## every client in every test, Streams, Connect, Flink, Debezium and MirrorMaker 2; UPDATE=1 writes the manual's table
+	./test/system/prepare.sh postgresql
 	$(MAKE) --no-print-directory test-clients ARGS='-all $(if $(UPDATE),-update) $(ARGS)'
 
 .PHONY: test-differential

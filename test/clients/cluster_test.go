@@ -195,6 +195,20 @@ func (c *cluster) create(ctx context.Context, topic string, partitions int) erro
 	})
 }
 
+// killLeader kills the node that leads a topic's partition 0.
+func (c *cluster) killLeader(topic string) {
+	c.t.Helper()
+	waitFor(c.t, "the leader of "+topic, time.Minute, func() error {
+		topics, err := c.adm.ListTopics(c.t.Context(), topic)
+		leader := topics[topic].Partitions[0].Leader
+		if leader < 1 {
+			return errors.Join(errors.New("no leader"), err)
+		}
+		c.nodes[leader-1].Kill()
+		return nil
+	})
+}
+
 func ports(t testing.TB, n int) []int {
 	t.Helper()
 	out, err := freeport.Find(n)

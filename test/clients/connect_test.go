@@ -11,8 +11,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const workerSettings = `
@@ -68,15 +66,7 @@ func TestConnect(t *testing.T) {
 			written++
 		}
 	}
-	next := 0
-	copied := follow(t, c.kafka, "lines", func(r *kgo.Record) error {
-		n, err := number(r)
-		if err == nil && n != next {
-			err = fmt.Errorf("offset %d has line %d, want %d", r.Offset, n, next)
-		}
-		next++
-		return err
-	})
+	copied := follow(t, c.kafka, "lines", consecutive())
 	owner := runConnector(t, rest, "source", map[string]string{
 		"connector.class": "FileStreamSource", "file": source, "topic": "lines", "exactly.once.support": "required", "batch.size": "100",
 	})

@@ -3,7 +3,7 @@
 //
 //	agent/                each client in a process of its own, told by a line of JSON what to do
 //	python/, js/          the same protocol for clients in Python and JavaScript; modules.sh fetches them
-//	java/                 the same for Java, a runner for Kafka's tools, a Streams application; jars.sh fetches Kafka
+//	java/                 the same for Java, a runner for Kafka's tools, jobs for Streams and Flink; jars.sh fetches the jars
 //	cluster_test.go       three nodes and etcd as processes
 //	programs_test.go      how the programs in other languages are compiled and started
 //	drive_test.go         starting agents, and what they said
@@ -19,7 +19,9 @@
 //	streams_test.go       Kafka Streams with exactly_once_v2, also while nodes and instances are killed
 //	connect_test.go       distributed Kafka Connect with an exactly-once source
 //	mirror_test.go        MirrorMaker 2 from Apache Kafka, configured as in docs/operations/migration.md
-//	follow_test.go        the committed readers that check those three
+//	flink_test.go         Flink with an exactly-once sink
+//	debezium_test.go      Debezium, capturing a PostgreSQL table
+//	follow_test.go        the committed readers that check those five
 //	record_test.go        what the clients send, kept for the fuzzer (make record-requests)
 //
 // `make test-clients` runs a short selection, since a JVM for each job is expensive.

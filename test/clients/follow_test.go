@@ -3,6 +3,7 @@ package clients
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"testing"
 	"time"
@@ -47,6 +48,19 @@ func follow(t testing.TB, brokers []string, topic string, check func(*kgo.Record
 		cl.Close()
 	})
 	return f
+}
+
+// consecutive returns a check that the values count up from 0.
+func consecutive() func(*kgo.Record) error {
+	next := 0
+	return func(r *kgo.Record) error {
+		n, err := number(r)
+		if err == nil && n != next {
+			err = fmt.Errorf("offset %d has the value %d, want %d", r.Offset, n, next)
+		}
+		next++
+		return err
+	}
 }
 
 // seen returns how many records there were so far. It fails the test if one was wrong.

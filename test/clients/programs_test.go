@@ -21,6 +21,8 @@ var (
 	kafkaJars     = fetched("java/jars.sh", "kafka")
 	kafka3Jars    = fetched("java/jars.sh", "client-3")
 	connectJars   = fetched("java/jars.sh", "connect")
+	flinkJars     = fetched("java/jars.sh", "flink")
+	debeziumJars  = fetched("java/jars.sh", "debezium")
 	jsModules     = fetched("./modules.sh", "js")
 	pythonModules = fetched("./modules.sh", "python")
 )
@@ -30,6 +32,7 @@ var (
 	agentPaths  = map[string]func() (string, error){"java-3": compiled("agent", kafka3Jars), "java-4": compiled("agent", kafkaJars)}
 	toolsPath   = compiled("tools", kafkaJars)
 	streamsPath = compiled("streams", kafkaJars)
+	flinkPath   = compiled("flink", flinkJars)
 )
 
 // smallJVM makes a JVM cheap to start. The tests run many, beside the nodes.

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/raftsman/raftsman/internal/testkit/child"
 )
 
@@ -23,6 +25,7 @@ var toolClasses = map[string]string{
 	"kafka-console-producer": "ConsoleProducer",
 	"kafka-console-consumer": "consumer.ConsoleConsumer",
 	"kafka-get-offsets":      "GetOffsetShell",
+	"kafka-features":         "FeatureCommand",
 }
 
 // tools is a JVM that runs Kafka's command-line tools: java/tools/Tools.java.
@@ -123,6 +126,7 @@ func TestTools(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	k := startTools(t, c.kafka)
+	k.does("kafka-features describe", `metadata.version\s.*FinalizedVersionLevel: 4.0-IV3`)
 	useTopics(k)
 	useConfigs(k)
 	useConsole(k)
@@ -194,4 +198,25 @@ func useTransactions(k *tools, c *cluster) {
 	}
 	k.shows("kafka-transactions list", `^payments\s+[123]\s+\d+\s+CompleteCommit`)
 	k.does("kafka-console-consumer --topic payments --partition 0 --offset earliest --max-messages 1 --isolation-level read_committed", `\A1\n`)
+}
+
+// TestReplicaVerification runs kafka-replica-verification, which reads every replica and never exits.
+func TestReplicaVerification(t *testing.T) {
+	onlyWithAll(t)
+	c := startCluster(t)
+	c.startGateway()
+	if err := c.create(t.Context(), "orders", 1); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	for name, broker := range map[string]string{"direct": c.kafka[0], "through-gateway": c.gateway} {
+		tool := c.spawn(name, java(need(t, kafkaJars)+"/*", "org.apache.kafka.tools.ReplicaVerificationTool",
+			"--broker-list", broker, "--topics-include", "orders", "--time", "-2", "--report-interval-ms", "100")...)
+		waitFor(t, "a report", time.Minute, func() error {
+			return toolResult{Output: tool.Tail(2000)}.check(0, "max lag is 0 for partition orders-0 at offset 1 ")
+		})
+		tool.Kill()
+	}
 }

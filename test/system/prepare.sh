@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Installs what the system tests need and starts a Docker daemon if none answers.
+# Arguments name further Debian packages.
 # Fails if something is missing: a skipped test proves nothing.
 set -euo pipefail
 fail() {
@@ -44,7 +45,7 @@ start_docker() {
 # wait for it, and report what could not be fetched.
 fetch_clients() (
 	cd "$(dirname "$0")/../clients"
-	setsid --fork nice sh -c 'java/jars.sh kafka; java/jars.sh client-3; ./modules.sh js; ./modules.sh python; ./modules.sh schemas' </dev/null >/dev/null 2>&1
+	setsid --fork nice sh -c 'java/jars.sh kafka; java/jars.sh flink; java/jars.sh client-3; ./modules.sh js; ./modules.sh python; ./modules.sh schemas' </dev/null >/dev/null 2>&1
 )
 
 [ "$(id -u)" = 0 ] || fail "must run as root: it installs packages and starts containers"
@@ -73,7 +74,7 @@ if ! docker_answers; then
 	{ command -v docker && command -v dockerd; } >/dev/null || missing+=(docker.io)
 	command -v iptables >/dev/null || missing+=(iptables)
 fi
-for package in systemd dbus procps python3-confluent-kafka python3-kafka python3-lz4 python3-pip python3-snappy python3-zstandard rsyslog rsyslog-kafka; do
+for package in systemd dbus procps python3-confluent-kafka python3-kafka python3-lz4 python3-pip python3-snappy python3-zstandard rsyslog rsyslog-kafka "$@"; do
 	dpkg-query -W -f '${Status}' "$package" 2>/dev/null | grep -q ' installed$' || missing+=("$package")
 done
 [ ${#missing[@]} = 0 ] || install_packages "${missing[@]}"
