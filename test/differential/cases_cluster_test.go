@@ -38,6 +38,7 @@ func clusterCases(s *session) {
 func replicaCases(s *session) {
 	s.topic("@a", 1)
 	const some = "Topics: [{Topic: @a, Partitions: [0, 1]}, {Topic: @none, Partitions: 0}]"
+	s.await("p0", "DescribeLogDirs 4 {"+some+"}") // a new replica may not be listed yet
 	s.ask("known and unknown partitions", "DescribeLogDirs 0-4 {"+some+"}")
 	s.ask("all partitions", "DescribeLogDirs 4 {Topics: null}", "Topics")
 	s.ask("no partitions", "DescribeLogDirs 4 {Topics: []}")
