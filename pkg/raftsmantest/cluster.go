@@ -14,6 +14,7 @@ import (
 	"context"
 	"crypto/tls"
 	"log/slog"
+	"net"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -160,6 +161,9 @@ func (c *Cluster) Client(t testing.TB, options ...kgo.Opt) *kgo.Client {
 	var client *kgo.Client
 	check(t, c.whileOpen(func(context.Context) (err error) {
 		defaults := []kgo.Opt{kgo.WithContext(ctx), kgo.AllowAutoTopicCreation(), kgo.MetadataMinAge(100 * time.Millisecond)}
+		if kgo.ValidateOpts(append([]kgo.Opt{kgo.Dialer(new(net.Dialer).DialContext)}, options...)...) != nil {
+			defaults = append(defaults, kgo.Dialer(nil)) // franz-go refuses a dialer together with kgo.DialTLSConfig
+		}
 		client, err = c.connect(c.Brokers(), append(defaults, options...)...)
 		return err
 	}))

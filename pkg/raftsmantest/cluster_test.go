@@ -154,6 +154,7 @@ func TestSecurity(t *testing.T) {
 	if err := stranger.Ping(bounded(t)); !errors.Is(err, kerr.SaslAuthenticationFailed) {
 		t.Errorf("with a wrong password: %v", err)
 	}
+	produce(t, c.Client(t, kgo.DialTLSConfig(c.TLSConfig())), "b")
 	_, err = os.Stat(c.CAFile())
 	must(t, err)
 	request, err := http.NewRequestWithContext(bounded(t), http.MethodGet, c.URLs()[2]+"/metrics", nil)
@@ -180,6 +181,12 @@ func TestSettings(t *testing.T) {
 	if !slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool { return c.MaybeValue() == "compact" }) {
 		t.Error("the topic is not compacted")
 	}
+}
+
+func TestTopicWithLargeRecords(t *testing.T) {
+	t.Parallel()
+	c := raftsmantest.Start(t, raftsmantest.WithTopic("orders", 1, "max.message.bytes=4194304"))
+	produce(t, c.Client(t, kgo.ProducerBatchMaxBytes(4<<20), kgo.ProducerBatchCompression(kgo.NoCompression())), strings.Repeat("a", 3<<20))
 }
 
 // recorder is a test whose failure is expected.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"strconv"
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/localcluster"
@@ -72,7 +73,7 @@ func WithSecurity() Option {
 // calls change once for each node, with NodeID set.
 //
 // A record batch must fit a file of the write-ahead log. Those files have 2 MiB, and grow with
-// MessageMaxBytes.
+// MessageMaxBytes, or with max.message.bytes in WithTopic.
 func WithConfig(change func(*node.Config)) Option {
 	return Option{func(s *settings) error {
 		if change == nil {
@@ -106,7 +107,14 @@ func (s *settings) configure(cfg *node.Config) error {
 		return fmt.Errorf("WithConfig: a replication factor of %d needs WithNodes(%[1]d)", factor)
 	}
 	const mib = 1 << 20
-	cfg.WAL.FileSize = cmp.Or(cfg.WAL.FileSize, (max(int64(cfg.MessageMaxBytes), 0)/mib+2)*mib)
+	largest := max(int64(cfg.MessageMaxBytes), 0)
+	for _, t := range s.topics {
+		if text := t.configs["max.message.bytes"]; text != nil {
+			size, _ := strconv.ParseInt(strings.TrimSpace(*text), 10, 32) // creating the topic reports an invalid value
+			largest = max(largest, size)
+		}
+	}
+	cfg.WAL.FileSize = cmp.Or(cfg.WAL.FileSize, min(largest/mib+2, 64)*mib) // no batch exceeds 64 MiB
 	return cfg.Validate()
 }
 
