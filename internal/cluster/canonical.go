@@ -2,9 +2,12 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -17,10 +20,16 @@ import (
 	"github.com/raftsman/raftsman/internal/units"
 )
 
-// Operators write "2" or 2.0 for 2, and "7d" for 604800000. Older nodes cannot read that, so the
-// controller rewrites such a value in its canonical form, which then takes effect on all nodes alike.
+// Operators write "2" or 2.0 for 2, and "7d" for 604800000. The controller rewrites such a value in its
+// canonical form.
 
-var errNotCanonical = errors.New("the controller has not converted its numbers and units yet; a controller of 0.2.0 or older never does")
+var errNotCanonical = errors.New("the controller has not converted its numbers and units yet")
+
+// converts reports whether a value that was put at a revision may be converted. An older one stays
+// without effect, as under 0.2.0, so that an upgrade applies no forgotten retention or operation.
+func (l Level) converts(revision int64) bool {
+	return l.Level >= featurelevel.Merges && revision > l.ModRevision
+}
 
 // awaitsController reports whether the controller may resolve a reason in View.Broken, so nodes do not log it.
 func awaitsController(reason string) bool {
@@ -30,6 +39,12 @@ func awaitsController(reason string) bool {
 // putValue applies a key's value. It returns errNotCanonical if the controller is to rewrite it.
 func (d *draft) putValue(k parsedKey, it item) error {
 	err := k.field.put(d, k, it)
+	if !d.next.Level.converts(it.modRevision) {
+		if k.kind == kindTopic && err != nil && awaitsController(err.Error()) {
+			return cmp.Or(checkPlainTopic(it.value), err)
+		}
+		return err
+	}
 	if err == nil && k.kind != kindBrokerConfig && k.kind != groupConfigs || len(it.value) > maxTxnBytes {
 		return err
 	}
@@ -40,11 +55,28 @@ func (d *draft) putValue(k parsedKey, it item) error {
 	if err := k.field.put(revise(d.keys, new(View), nil), k, converted); err != nil {
 		return err
 	}
-	if k.kind == kindBrokerConfig && max(d.old.Level.Level, d.next.Level.Level) >= featurelevel.Merges {
-		// No older node is left. Ignoring a unit even briefly could let a shorter default retention apply.
+	if k.kind == kindBrokerConfig {
+		// Ignoring a unit even briefly could let a shorter default retention apply.
 		_ = k.field.put(d, k, converted) // validated above
 	}
 	return errNotCanonical
+}
+
+// checkPlainTopic refuses a topic's value that needs a conversion which 0.2.0 lacks.
+func checkPlainTopic(value []byte) error {
+	var typed typedTopic
+	if err := textio.Unmarshal(value, &typed); err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(typed.Config)) {
+		if def, known := config.Topic(name); known && string(typed.Config[name]) != "null" {
+			text, err := config.Plain(name, unquoted(typed.Config[name]))
+			if err = cmp.Or(err, def.Check(text)); err != nil {
+				return fmt.Errorf("config: %w", err)
+			}
+		}
+	}
+	return nil
 }
 
 // rewrite replaces a key's value by its canonical form.

@@ -2,17 +2,32 @@ package cluster
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
-func TestUnitsWaitForTheControllerWhileOlderNodesMayRun(t *testing.T) {
-	for level, want := range map[int]string{featurelevel.Merges - 1: "1s", featurelevel.Merges: "1000"} {
-		d := revise(Keys{}, &View{Level: Level{Level: level}}, nil)
-		d.put("config/brokers/default", item{value: []byte(`{"config":{"log.retention.ms":"1s"}}`)})
-		if got := d.next.Configs[0].Config["log.retention.ms"]; got != want {
-			t.Errorf("level %d: got %s, want %s", level, got, want)
+func TestOnlyValuesPutAfterTheUpgradeAreConverted(t *testing.T) {
+	for level, want := range map[Level]bool{
+		{Level: featurelevel.Merges - 1, ModRevision: 4}: false,
+		{Level: featurelevel.Merges, ModRevision: 6}:     false,
+		{Level: featurelevel.Merges, ModRevision: 4}:     true,
+	} {
+		d := reload(Keys{}, &View{Topics: map[string]Topic{"t": knownTopic, "u": knownTopic}}, func(string, item, error) {})
+		d.loadLevel(map[string]item{"level": {value: fmt.Appendf(nil, `{"level":%d}`, level.Level), modRevision: level.ModRevision}})
+		for key, value := range map[string]string{
+			"config/brokers/default": `{"config":{"log.retention.ms":"1s"}}`,
+			"ops/a":                  `{"kind":"decommission","node":"1"}`,
+			"topics/t":               `{"partitions":"50"}`,
+			"topics/u":               `{"config":{"cleanup.policy":["delete"]}}`,
+		} {
+			if d.put(key, item{value: []byte(value), modRevision: 5}); awaitsController(d.next.Broken[key]) != want {
+				t.Errorf("%+v: %s: %q", level, key, d.next.Broken[key])
+			}
+		}
+		if got := d.next.Configs[0].Config["log.retention.ms"]; (got == "1000") != want {
+			t.Errorf("%+v: the retention is %s", level, got)
 		}
 	}
 }

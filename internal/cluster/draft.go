@@ -28,6 +28,13 @@ func reload(keys Keys, old *View, reported func(string, item, error)) *draft {
 	return d
 }
 
+// loadLevel applies the feature level ahead of the other items, because it decides how they are read.
+func (d *draft) loadLevel(items map[string]item) {
+	if it, exists := items["level"]; exists {
+		_ = putLevel(d, parsedKey{}, it) // reported when the item is put
+	}
+}
+
 // writable returns a map of the next view that may be changed, cloning it on first use.
 func writable[K comparable, V any](d *draft, m *map[K]V) map[K]V {
 	if !d.own[m] {

@@ -119,6 +119,7 @@ func (e Evidence) read(keys Keys) (t testimony, err error) {
 // view makes a View of what the node remembers.
 func (t *testimony) view(keys Keys) *View {
 	d := reload(keys, &View{}, func(string, item, error) {})
+	d.loadLevel(t.pic.items)
 	for rel, it := range t.pic.items {
 		t.pic.items[rel] = d.putItem(rel, it)
 	}

@@ -382,6 +382,7 @@ func (s *Store) load(ctx context.Context) (int64, error) {
 		return 0, fmt.Errorf("%w: %s", ErrFrozen, reason)
 	}
 	d := reload(s.keys, s.view.Load(), s.report)
+	d.loadLevel(items)
 	for rel, it := range items {
 		d.put(rel, it)
 		_, broken := d.next.Broken[rel]

@@ -74,6 +74,11 @@ func TestControllerRewritesHandWrittenValues(t *testing.T) {
 		t.Errorf("%d errors about a missing size were logged, want only that of topics/unsized", n)
 	}
 
+	// A put that was invalid before the upgrade is not combined with a later one.
+	put(t, c, "topics/t0", `{"partitions":"6","config":{"retention.ms":"1s"}}`)
+	put(t, c, "level", s.View().Level)
+	expect("topics/t0", result, `{"partitions":6}`)
+
 	put(t, c, "topics/t0", `{"partitions":7}`)
 	_, v := read("topics/t0")
 	if _, err := c.Compact(t.Context(), v.Revision); err != nil {

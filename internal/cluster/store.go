@@ -151,6 +151,7 @@ func New(opts Options) (*Store, error) {
 // adopt makes what was on disk the view.
 func (s *Store) adopt(p picture) {
 	d := reload(s.keys, &View{}, s.report)
+	d.loadLevel(p.items)
 	for rel, it := range p.items {
 		if parseKey(rel).kind != kindCandidate { // who led then says nothing about now
 			p.items[rel] = d.putItem(rel, it)

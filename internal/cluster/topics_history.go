@@ -26,16 +26,16 @@ type topicHistory struct {
 
 // readHistory reads the earlier revisions of a topic's key, back to its last complete value. If etcd
 // has none, that of the view counts.
-func (f *Fenced) readHistory(ctx context.Context, kv *mvccpb.KeyValue, viewed Topic) (topicHistory, error) {
+func (f *Fenced) readHistory(ctx context.Context, kv *mvccpb.KeyValue, viewed Topic, level Level) (topicHistory, error) {
 	h := topicHistory{last: viewed}
-	for kv.Version > 1 {
+	for reads := 0; kv.Version > 1; reads++ {
 		readCtx, cancel := context.WithTimeout(ctx, f.s.opts.RequestTimeout)
 		resp, err := f.s.opts.Client.Get(readCtx, string(kv.Key), clientv3.WithRev(kv.ModRevision-1))
 		cancel()
 		if err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
 			return h, unavailable(err)
 		}
-		if h.truncated = err != nil || len(resp.Kvs) == 0 || len(h.overwritten) == maxOverwritten; h.truncated {
+		if h.truncated = err != nil || len(resp.Kvs) == 0 || reads == maxOverwritten; h.truncated {
 			break
 		}
 		kv = resp.Kvs[0]
@@ -43,7 +43,9 @@ func (f *Fenced) readHistory(ctx context.Context, kv *mvccpb.KeyValue, viewed To
 			h.last = t
 			break
 		}
-		h.overwritten = append(h.overwritten, kv.Value)
+		if level.converts(kv.ModRevision) || checkPlainTopic(kv.Value) == nil {
+			h.overwritten = append(h.overwritten, kv.Value)
+		}
 	}
 	return h, nil
 }

@@ -185,7 +185,7 @@ func (f *Fenced) complete(ctx context.Context, v *View, name string) (int64, err
 	if kv == nil || f.unsized[name] == kv.ModRevision {
 		return 0, err
 	}
-	history, err := f.readHistory(ctx, kv, v.Topics[name])
+	history, err := f.readHistory(ctx, kv, v.Topics[name], v.Level)
 	if err != nil {
 		return 0, err
 	}
