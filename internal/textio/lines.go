@@ -20,6 +20,9 @@ type Options struct {
 	MaybeBinary bool
 	// MaxLine is the longest line in bytes.
 	MaxLine int
+	// Cut, if set, returns the length of a leading part of the unread text, or 0. Next returns that part
+	// without waiting for the end of its line, and MaxLine applies to each part.
+	Cut func(unread []byte) int
 }
 
 // Line is one line without its end.
@@ -42,6 +45,7 @@ type Lines struct {
 	afterCR bool   // an LF that comes next belongs to the last line's end
 	crlf    bool   // the last line of text ended with CRLF
 	unended bool   // the last line has no line end
+	cut     bool   // Options.Cut has ended the last Line, so the next has the same number
 }
 
 // NewLines reads nothing yet.
@@ -53,6 +57,9 @@ func (l *Lines) Next() (Line, error) {
 		if err := l.start(); err != nil {
 			return Line{}, err
 		}
+	}
+	if l.cut {
+		l.number, l.cut = l.number-1, false
 	}
 	if !l.scanner.Scan() {
 		switch err := l.scanner.Err(); {
@@ -101,6 +108,12 @@ func (l *Lines) split(data []byte, atEOF bool) (advance int, line []byte, err er
 		if l.afterCR = false; data[0] == '\n' {
 			advance, line, err = l.split(data[1:], atEOF)
 			return advance + 1, line, err
+		}
+	}
+	if l.opts.Cut != nil {
+		if n := l.opts.Cut(data); n > 0 && !bytes.ContainsAny(data[:n], "\r\n") {
+			l.cut = true
+			return n, data[:n], nil
 		}
 	}
 	if l.ends == "" && bytes.IndexByte(data, '\n') >= 0 {

@@ -71,10 +71,9 @@ type inputLine struct {
 
 // each calls f for the lines from --from-line on, until it returns an error.
 func (in *input) each(ctx context.Context, source io.Reader, f func(inputLine) error) error {
-	lines := textio.NewLines(source, in.lines)
-	next := lines.Next
+	next := textio.NewLines(source, in.lines).Next
 	if in.json {
-		next = (&jsonSplitter{lines: lines}).Next
+		next = newJSONSplitter(source, in.lines).Next
 	}
 	for ctx.Err() == nil {
 		line, err := next()

@@ -23,6 +23,7 @@ type jsonSplitter struct {
 	held  bool        // line has such a rest
 	last  int64       // the number of the last record
 
+	open     []byte // the unclosed brackets of the record that is being joined
 	inArray  bool
 	noArrays bool // a record outside an array has been read
 }
@@ -34,6 +35,31 @@ var (
 )
 
 const jsonSpace = " \t\r"
+
+func newJSONSplitter(source io.Reader, opts textio.Options) *jsonSplitter {
+	s := new(jsonSplitter)
+	opts.Cut = s.elementEnd
+	s.lines = textio.NewLines(source, opts)
+	return s
+}
+
+// elementEnd returns where the array's next object ends, or 0. An array on one line can thus have any size.
+func (s *jsonSplitter) elementEnd(unread []byte) int {
+	if s.noArrays || len(s.open) > 0 {
+		return 0
+	}
+	rest, inArray := bytes.TrimLeft(unread, " \t,"), s.inArray
+	if !inArray {
+		rest, inArray = bytes.CutPrefix(bytes.TrimLeft(unread, " \t\ufeff"), []byte("["))
+	}
+	if rest = bytes.TrimLeft(rest, " \t"); !inArray || !bytes.HasPrefix(rest, []byte("{")) {
+		return 0
+	}
+	if n, open := scanJSON(rest, nil); len(open) == 0 {
+		return len(unread) - len(rest) + n
+	}
+	return 0
+}
 
 // Next returns io.EOF after the last record.
 func (s *jsonSplitter) Next() (textio.Line, error) {
@@ -93,25 +119,29 @@ func (s *jsonSplitter) split() (textio.Line, error) {
 }
 
 func isUnfinishedObject(text []byte) bool {
-	if _, depth := scanJSON(text, 0); depth == 0 || text[0] != '{' {
+	if _, open := scanJSON(text, nil); len(open) == 0 || text[0] != '{' {
 		return false
 	}
 	line := io.MultiReader(bytes.NewReader(text), bytes.NewReader([]byte("\n")))
 	return errors.Is(json.NewDecoder(line).Decode(new(json.RawMessage)), io.ErrUnexpectedEOF)
 }
 
-// join reads one value, which may span lines. It gives up before a line that opens an object and is
-// indented by at most indent, because that is the next record.
+// join reads one value, which may span lines. It gives up before a line that opens the next record:
+// an object where JSON allows none, or one that is indented by at most indent.
 func (s *jsonSplitter) join(indent int) (textio.Line, error) {
 	record := textio.Line{Number: s.line.Number, Converted: s.line.Converted}
-	for n, depth := 0, 0; ; {
-		n, depth = scanJSON(s.line.Text, depth)
+	defer func() { s.open = nil }()
+	for n, last := 0, byte(0); ; {
+		n, s.open = scanJSON(s.line.Text, s.open)
+		if text := bytes.TrimSpace(s.line.Text[:n]); len(text) > 0 {
+			last = text[len(text)-1]
+		}
 		if record.Invalid = cmp.Or(record.Invalid, s.line.Invalid); len(record.Text)+n > MaxLine {
 			record.Invalid = errLongRecord
 		} else {
 			record.Text = append(append(record.Text, s.line.Text[:n]...), '\n')
 		}
-		if s.consume(n); depth == 0 {
+		if s.consume(n); len(s.open) == 0 {
 			break
 		}
 		if err := s.fill(); errors.Is(err, io.EOF) {
@@ -119,7 +149,7 @@ func (s *jsonSplitter) join(indent int) (textio.Line, error) {
 		} else if err != nil {
 			return record, err
 		}
-		if i := indentOf(s.line.Text); i <= indent && bytes.HasPrefix(s.line.Text[i:], []byte("{")) {
+		if i := indentOf(s.line.Text); bytes.HasPrefix(s.line.Text[i:], []byte("{")) && (i <= indent || !expectsValue(last, s.open)) {
 			break
 		}
 	}
@@ -130,9 +160,15 @@ func (s *jsonSplitter) join(indent int) (textio.Line, error) {
 	return record, nil
 }
 
-// scanJSON scans a line from inside depth brackets. It returns how many bytes belong to the outermost
-// value, and how many brackets are still open after them.
-func scanJSON(line []byte, depth int) (n, open int) {
+// expectsValue reports whether a value may follow the last byte of unfinished JSON. It overlooks a
+// missing comma in a list of objects, so that a header is not taken for a record.
+func expectsValue(last byte, open []byte) bool {
+	return last == ':' || last == '[' || (last == ',' || last == '}') && open[len(open)-1] == '['
+}
+
+// scanJSON scans a line from inside the open brackets. It returns how many bytes belong to the outermost
+// value, and which brackets are still open after them.
+func scanJSON(line, open []byte) (n int, stillOpen []byte) {
 	inString := false
 	for i := 0; i < len(line); i++ {
 		switch c := line[i]; {
@@ -141,15 +177,16 @@ func scanJSON(line []byte, depth int) (n, open int) {
 		case c == '"':
 			inString = !inString
 		case inString:
-		case depth == 0 && (c == ',' || c == ']'):
-			return i, 0
+		case len(open) == 0 && (c == ',' || c == ']'):
+			return i, nil
 		case c == '{', c == '[':
-			depth++
+			open = append(open, c)
 		case c == '}', c == ']':
-			if depth--; depth <= 0 {
-				return i + 1, 0
+			if len(open) <= 1 {
+				return i + 1, nil
 			}
+			open = open[:len(open)-1]
 		}
 	}
-	return len(line), depth
+	return len(line), open
 }

@@ -1,10 +1,15 @@
 package kafkacmd
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // readJSON describes the records, errors and warnings of an input.
@@ -86,9 +91,28 @@ func TestJSONInputs(t *testing.T) {
 	says(`{"value":1,"headers":["a"]}`, "headers:")
 	says(`[{"value":1},7,{"value":3}`, "1:=1;line 2: it is not", "3:=3;", "closing ] is missing")
 	says("{\"value\":\n{\"value\":2}\n[INFO] x\n{\"value\":4}", "line 1:", "2:=2;line 3:", "4:=4;")
+	says("{\"value\":1\n {\"value\":2}\n {\"value\":3}", "line 1:", "2:=2;3:=3;")
+	says("{\"headers\":[\n {}\n {\"value\":3}\n]}\n{\"value\":5}", "line 1:", ":=", "5:=5;")
+	says("[\n{\"value\":\"a},\n{\"value\":3},\n{\"value\":4}\n]", "line 2:", "3:=3;4:=4;")
+	says("[{\"value\":\"\xfc\"},{\"value\":2}]\n", "not UTF-8", "2:=2;")
+	stored("[\n{\"value\":[\n{},\n{}]},\n{\"value\":5},\n\n{\"value\":7}]", "2:=[{},{}];5:=5;7:=7;")
 
 	if got := readJSON(t, `[{"value":1},{"value":2}]`, 2) + readJSON(t, rpk+`{"value":3}`, 2); got != "2:=2;14:=3;" {
 		t.Errorf("resumed: %q", got)
+	}
+}
+
+func TestJSONArrayMayExceedTheLongestLine(t *testing.T) {
+	const record, records = `{"value":"},{"}`, 100
+	array := "\ufeff[" + strings.Repeat(record+", ", records-1) + record + "]\n"
+	s := newJSONSplitter(iotest.OneByteReader(strings.NewReader(array)), textio.Options{MaxLine: 2 * len(record)})
+	for n := int64(1); n <= records; n++ {
+		if got, err := s.Next(); err != nil || got.Number != n || strings.TrimSpace(string(got.Text)) != record {
+			t.Fatalf("record %d: got %d, %q, %v", n, got.Number, got.Text, err)
+		}
+	}
+	if _, err := s.Next(); !errors.Is(err, io.EOF) {
+		t.Errorf("after the last record: %v", err)
 	}
 }
 
