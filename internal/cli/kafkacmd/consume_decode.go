@@ -26,7 +26,11 @@ type jsonSchema struct {
 	Message string `json:"message,omitempty"`
 }
 
-// jsonFields returns what a jsonRecord says about a key or value.
+func (r shownRecord) hasSchema(part schema.Part) bool {
+	return r.decoded[part].JSON != nil || r.decoded[part].Err != nil
+}
+
+// jsonFields returns what a decodedJSONRecord says about a key or value.
 func (r shownRecord) jsonFields(part schema.Part) (content any, binary []byte, s *jsonSchema, reason string) {
 	d := r.decoded[part]
 	switch {

@@ -142,8 +142,21 @@ func appendValue(b []byte, r shownRecord, key, offset bool) []byte {
 
 // jsonRecord is a record as consume --format json writes it.
 // Bytes that are not UTF-8 are in the base64 fields, so that nothing
-// is lost. Key and Value are strings or null, or any JSON if they have a schema.
+// is lost.
 type jsonRecord struct {
+	Topic       string       `json:"topic"`
+	Partition   int32        `json:"partition"`
+	Offset      int64        `json:"offset"`
+	Timestamp   string       `json:"timestamp"`
+	Key         *string      `json:"key"`
+	KeyBase64   []byte       `json:"key_base64,omitempty"`
+	Value       *string      `json:"value"`
+	ValueBase64 []byte       `json:"value_base64,omitempty"`
+	Headers     []jsonHeader `json:"headers,omitempty"`
+}
+
+// decodedJSONRecord replaces jsonRecord if --decode finds a schema. Key and Value can then be any JSON.
+type decodedJSONRecord struct {
 	Topic       string       `json:"topic"`
 	Partition   int32        `json:"partition"`
 	Offset      int64        `json:"offset"`
@@ -170,16 +183,22 @@ func appendJSON(b []byte, r shownRecord) []byte {
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
 		Timestamp: r.Timestamp.UTC().Format("2006-01-02T15:04:05.000Z07:00"),
 	}
-	j.Key, j.KeyBase64, j.KeySchema, j.KeyError = r.jsonFields(schema.Key)
-	j.Value, j.ValueBase64, j.ValueSchema, j.ValueError = r.jsonFields(schema.Value)
+	j.Key, j.KeyBase64 = text(r.Key)
+	j.Value, j.ValueBase64 = text(r.Value)
 	for _, h := range r.Headers {
 		value, raw := text(h.Value)
 		j.Headers = append(j.Headers, jsonHeader{h.Key, value, raw})
 	}
 	var line bytes.Buffer
-	enc := json.NewEncoder(&line)
-	enc.SetEscapeHTML(j.KeySchema == nil && j.ValueSchema == nil) // decoded JSON keeps its text
-	if err := enc.Encode(j); err != nil {
+	enc, shown := json.NewEncoder(&line), any(j)
+	if r.hasSchema(schema.Key) || r.hasSchema(schema.Value) {
+		d := decodedJSONRecord{Topic: j.Topic, Partition: j.Partition, Offset: j.Offset, Timestamp: j.Timestamp, Headers: j.Headers}
+		d.Key, d.KeyBase64, d.KeySchema, d.KeyError = r.jsonFields(schema.Key)
+		d.Value, d.ValueBase64, d.ValueSchema, d.ValueError = r.jsonFields(schema.Value)
+		enc.SetEscapeHTML(d.KeySchema == nil && d.ValueSchema == nil) // decoded JSON keeps its text
+		shown = d
+	}
+	if err := enc.Encode(shown); err != nil {
 		panic(fmt.Sprintf("BUG: encode record: %v", err)) // numbers, strings and valid JSON
 	}
 	b = append(b, textio.PrintableJSON(bytes.TrimSpace(line.Bytes()))...)
