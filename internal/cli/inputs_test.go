@@ -214,7 +214,7 @@ func TestProfilesWithoutAddress(t *testing.T) {
 			t.Errorf("%s: got %s%v, want %s", args, &errs, err, want)
 		}
 	}
-	for _, content := range []string{"", "\ufeff# nothing\r\n", "{}", "brokers:\nhttp: []\n", "brokers: ''"} {
+	for _, content := range []string{"", "\ufeff# nothing\r\n", "{}", "brokers:\nhttp: []\n", "brokers: ''", "http: ['']"} {
 		file := saved(t, content)
 		expect("--profile-file "+file, file+" is empty")
 		expect("--http given:1 --profile-file "+file, "would dial given:1")

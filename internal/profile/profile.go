@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -60,7 +61,9 @@ func (a *Addresses) UnmarshalYAML(node *yaml.Node) error {
 		*a = strings.FieldsFunc(node.Value, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 		return nil
 	}
-	return node.Decode((*[]string)(a))
+	err := node.Decode((*[]string)(a))
+	*a = slices.DeleteFunc(*a, func(addr string) bool { return addr == "" }) // it would mean localhost
+	return err
 }
 
 func (p *Profile) files() []*string {
