@@ -65,7 +65,7 @@ func (w *workFlags) bind(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.Int64Var(&w.work.Rate, "rate", 0, "maximum bytes per second to read; 0: no limit")
 	flagvalue.Sizes(f, "rate")
-	f.IntVar(&w.work.Concurrency, "concurrency", 4, "partitions to copy at once; each needs about three times backup create --object-bytes of memory")
+	f.IntVar(&w.work.Concurrency, "concurrency", 4, "partitions to copy at once; each needs memory for about three objects (backup create --object-bytes)")
 	f.BoolVar(&w.quiet, "quiet", false, "show no progress")
 }
 
