@@ -3,6 +3,7 @@ package broker
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"hash/crc32"
 	"slices"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
 )
 
@@ -55,7 +57,8 @@ func FuzzRequests(f *testing.F) {
 	good := fuzzBatch(3, 20)
 	pid := slices.Clone(good)
 	copy(pid[43:], []byte{0, 0, 0, 0, 0, 0, 0, 9, 0, 1, 0, 0, 0, 0})
-	for _, b := range [][]byte{good, pid, fuzzBatch(1, 30), append(slices.Clone(good), good...), good[:50], {}} {
+	padded := recordtest.Frame(recordtest.Gzip, append(recordtest.Compress(f, recordtest.Gzip, good[61:]), 0), 3, 2000, 2020)
+	for _, b := range [][]byte{good, pid, padded, fuzzBatch(1, 30), append(slices.Clone(good), good...), good[:50], {}} {
 		for _, v := range []int16{3, 9, 13} {
 			f.Add(uint8(0), v, "t", int32(0), int64(-1), int32(0), int32(1000), b, uint8(3))
 		}
@@ -142,6 +145,12 @@ func (a *alone) produce(t *testing.T, version int16, topic string, index, timeou
 	}
 	if b.ProducerID() >= 0 {
 		return // the first copy may have had other bytes
+	}
+	if errors.Is(b.CheckRecords(), record.ErrCompression) {
+		var err error
+		if sent, err = b.Reframe(); err != nil {
+			t.Fatalf("took a batch that does not decompress: %v", err)
+		}
 	}
 	have := fixture.ReadAll(t, a.parts[index], got.BaseOffset, 1)
 	if len(have) != len(sent) || !bytes.Equal(have[61:], sent[61:]) {

@@ -47,7 +47,7 @@ func (a *appender) check(w *Write, s *Settings) (record.Batch, error) {
 	rules := s.rules(a.p.cfg.Now)
 	violations, err := batch.Admit(rules)
 	if errors.Is(err, record.ErrCompression) && w.Term == 0 {
-		if batch, err = batch.Reframe(); err == nil {
+		if batch, err = s.reframe(batch); err == nil {
 			violations, err = batch.Admit(rules)
 		}
 	}
@@ -65,6 +65,16 @@ func (a *appender) check(w *Write, s *Settings) (record.Batch, error) {
 		w.Batch = batch
 	}
 	return batch, err
+}
+
+// reframe makes b readable for every client. The result has to fit max.message.bytes too; with a
+// compression.type, recompress checks that.
+func (s *Settings) reframe(b record.Batch) (record.Batch, error) {
+	b, err := b.Reframe()
+	if err == nil && s.Compression == 0 && s.MaxMessageBytes > 0 && len(b) > int(s.MaxMessageBytes) {
+		err = fmt.Errorf("%w: %d bytes after the leader compressed it as one stream, limit %d; send smaller batches", ErrTooLarge, len(b), s.MaxMessageBytes)
+	}
+	return b, err
 }
 
 // recompress applies compression.type. The result has to fit max.message.bytes too.

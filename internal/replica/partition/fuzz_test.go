@@ -3,6 +3,7 @@ package partition
 import (
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"hash/crc32"
 	"reflect"
 	"slices"
@@ -91,6 +92,7 @@ func FuzzCheck(f *testing.F) {
 	pid := slices.Clone(b)
 	be.PutUint64(pid[43:], 9)
 	f.Add(pid, false)
+	f.Add(paddedBatch(f), false)
 	f.Fuzz(func(t *testing.T, b []byte, ownLength bool) {
 		if len(b) < 61 || len(b) > 1<<16 {
 			return
@@ -106,8 +108,9 @@ func FuzzCheck(f *testing.F) {
 		if err != nil {
 			return
 		}
+		reframed := errors.Is(record.Batch(b).CheckRecords(), record.ErrCompression)
 		switch count := int32(be.Uint32(b[57:])); {
-		case n != len(b) || len(batch) != n:
+		case n != len(b) || len(batch) != n && !reframed:
 			t.Fatalf("took %d bytes of %d as one batch", n, len(b))
 		case n > 1<<15:
 			t.Fatalf("took %d bytes", n)
