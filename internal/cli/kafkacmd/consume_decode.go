@@ -2,7 +2,6 @@ package kafkacmd
 
 import (
 	"context"
-	"encoding/json"
 	"io"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,31 +15,6 @@ import (
 type shownRecord struct {
 	*kgo.Record
 	decoded [2]schema.Result // by schema.Part
-}
-
-// jsonSchema names the schema of a decoded key or value, so that produce can encode it again.
-type jsonSchema struct {
-	Format  string `json:"format,omitempty"`
-	ID      int32  `json:"id,omitempty"`
-	GUID    string `json:"guid,omitempty"`
-	Message string `json:"message,omitempty"`
-}
-
-func (r shownRecord) hasSchema(part schema.Part) bool {
-	return r.decoded[part].JSON != nil || r.decoded[part].Err != nil
-}
-
-// jsonFields returns what a decodedJSONRecord says about a key or value.
-func (r shownRecord) jsonFields(part schema.Part) (content any, binary []byte, s *jsonSchema, reason string) {
-	d := r.decoded[part]
-	switch {
-	case d.JSON != nil:
-		return json.RawMessage(d.JSON), nil, &jsonSchema{d.Format, int32(d.ID), d.GUID, d.Message}, ""
-	case d.Err != nil:
-		reason = d.Err.Error()
-	}
-	content, binary = text(*part.Of(r.Record))
-	return content, binary, nil, reason
 }
 
 // decoder implements --decode. It warns of the first few distinct reasons for which it fails.

@@ -12,13 +12,11 @@ import (
 	"strings"
 	"text/template"
 	"time"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/schema"
-	"github.com/raftsman/raftsman/internal/textio"
 )
 
 // printer appends a record as it is shown.
@@ -140,80 +138,4 @@ func appendValue(b []byte, r shownRecord, key, offset bool) []byte {
 	return append(b, '\n')
 }
 
-// jsonRecord is a record as consume --format json writes it.
-// Bytes that are not UTF-8 are in the base64 fields, so that nothing
-// is lost.
-type jsonRecord struct {
-	Topic       string       `json:"topic"`
-	Partition   int32        `json:"partition"`
-	Offset      int64        `json:"offset"`
-	Timestamp   string       `json:"timestamp"`
-	Key         *string      `json:"key"`
-	KeyBase64   []byte       `json:"key_base64,omitempty"`
-	Value       *string      `json:"value"`
-	ValueBase64 []byte       `json:"value_base64,omitempty"`
-	Headers     []jsonHeader `json:"headers,omitempty"`
-}
-
-// decodedJSONRecord replaces jsonRecord if --decode finds a schema. Key and Value can then be any JSON.
-type decodedJSONRecord struct {
-	Topic       string       `json:"topic"`
-	Partition   int32        `json:"partition"`
-	Offset      int64        `json:"offset"`
-	Timestamp   string       `json:"timestamp"`
-	Key         any          `json:"key"`
-	KeyBase64   []byte       `json:"key_base64,omitempty"`
-	KeySchema   *jsonSchema  `json:"key_schema,omitempty"`
-	KeyError    string       `json:"key_error,omitempty"`
-	Value       any          `json:"value"`
-	ValueBase64 []byte       `json:"value_base64,omitempty"`
-	ValueSchema *jsonSchema  `json:"value_schema,omitempty"`
-	ValueError  string       `json:"value_error,omitempty"`
-	Headers     []jsonHeader `json:"headers,omitempty"`
-}
-
-type jsonHeader struct {
-	Key         string  `json:"key"`
-	Value       *string `json:"value"`
-	ValueBase64 []byte  `json:"value_base64,omitempty"`
-}
-
-func appendJSON(b []byte, r shownRecord) []byte {
-	j := jsonRecord{
-		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
-		Timestamp: r.Timestamp.UTC().Format("2006-01-02T15:04:05.000Z07:00"),
-	}
-	j.Key, j.KeyBase64 = text(r.Key)
-	j.Value, j.ValueBase64 = text(r.Value)
-	for _, h := range r.Headers {
-		value, raw := text(h.Value)
-		j.Headers = append(j.Headers, jsonHeader{h.Key, value, raw})
-	}
-	var line bytes.Buffer
-	enc, shown := json.NewEncoder(&line), any(j)
-	if r.hasSchema(schema.Key) || r.hasSchema(schema.Value) {
-		d := decodedJSONRecord{Topic: j.Topic, Partition: j.Partition, Offset: j.Offset, Timestamp: j.Timestamp, Headers: j.Headers}
-		d.Key, d.KeyBase64, d.KeySchema, d.KeyError = r.jsonFields(schema.Key)
-		d.Value, d.ValueBase64, d.ValueSchema, d.ValueError = r.jsonFields(schema.Value)
-		enc.SetEscapeHTML(d.KeySchema == nil && d.ValueSchema == nil) // decoded JSON keeps its text
-		shown = d
-	}
-	if err := enc.Encode(shown); err != nil {
-		panic(fmt.Sprintf("BUG: encode record: %v", err)) // numbers, strings and valid JSON
-	}
-	b = append(b, textio.PrintableJSON(bytes.TrimSpace(line.Bytes()))...)
-	return append(b, '\n')
-}
-
-// text gives bytes as a string, or as they are if they are none; neither when
-// there are no bytes at all.
-func text(b []byte) (*string, []byte) {
-	switch {
-	case b == nil:
-		return nil, nil
-	case !utf8.Valid(b):
-		return nil, b
-	}
-	s := string(b)
-	return &s, nil
-}
+func appendJSON(b []byte, r shownRecord) []byte { return schema.NewLine(r.Record, r.decoded).Append(b) }

@@ -14,25 +14,26 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/internal/textio"
 	"github.com/raftsman/raftsman/internal/units"
 )
 
-// typedRecord is a line of --format json: a jsonRecord, or what people write in its place.
+// typedRecord is a line of --format json: a schema.Line, or what people write in its place.
 type typedRecord struct {
-	Topic       json.RawMessage `json:"topic"`
-	Offset      json.RawMessage `json:"offset"`
-	Partition   json.RawMessage `json:"partition"`
-	Timestamp   json.RawMessage `json:"timestamp"`
-	Key         json.RawMessage `json:"key"`
-	KeyBase64   json.RawMessage `json:"key_base64"`
-	KeySchema   *jsonSchema     `json:"key_schema"`
-	KeyError    string          `json:"key_error"`
-	Value       json.RawMessage `json:"value"`
-	ValueBase64 json.RawMessage `json:"value_base64"`
-	ValueSchema *jsonSchema     `json:"value_schema"`
-	ValueError  string          `json:"value_error"`
-	Headers     json.RawMessage `json:"headers"`
+	Topic       json.RawMessage    `json:"topic"`
+	Offset      json.RawMessage    `json:"offset"`
+	Partition   json.RawMessage    `json:"partition"`
+	Timestamp   json.RawMessage    `json:"timestamp"`
+	Key         json.RawMessage    `json:"key"`
+	KeyBase64   json.RawMessage    `json:"key_base64"`
+	KeySchema   *schema.LineSchema `json:"key_schema"`
+	KeyError    string             `json:"key_error"`
+	Value       json.RawMessage    `json:"value"`
+	ValueBase64 json.RawMessage    `json:"value_base64"`
+	ValueSchema *schema.LineSchema `json:"value_schema"`
+	ValueError  string             `json:"value_error"`
+	Headers     json.RawMessage    `json:"headers"`
 }
 
 type typedHeader struct {

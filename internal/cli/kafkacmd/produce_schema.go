@@ -143,7 +143,7 @@ func (e *encoder) encodeLine(ctx context.Context, r *kgo.Record, line []byte) er
 	return nil
 }
 
-func (e *encoder) encodeField(ctx context.Context, r *kgo.Record, part schema.Part, content json.RawMessage, named *jsonSchema) (err error) {
+func (e *encoder) encodeField(ctx context.Context, r *kgo.Record, part schema.Part, content json.RawMessage, named *schema.LineSchema) (err error) {
 	enc := e.chosen[part]
 	switch {
 	case named == nil || content == nil:

@@ -1,7 +1,6 @@
 package kafkacmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,10 +79,9 @@ func (t *topicTrim) run(cmd *cobra.Command, topic string) error {
 			return err
 		}
 		if err := t.kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
-			resp, err := adm.DeleteRecords(ctx, offsets)
-			return cmp.Or(err, resp.Error())
+			return clientutil.DeleteRecords(ctx, adm, offsets)
 		}); errors.Is(err, kerr.PolicyViolation) {
-			return fmt.Errorf("trim topic %q: %w", topic, clientutil.Explain(err, "its cleanup.policy must include delete"))
+			return fmt.Errorf("trim topic %q: %w", topic, err)
 		} else if err != nil {
 			return fmt.Errorf("trim topic %q: %w; raftsman topic describe shows where each partition begins now", topic, err)
 		}

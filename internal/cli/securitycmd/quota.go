@@ -1,7 +1,6 @@
 package securitycmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,18 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
-	"github.com/raftsman/raftsman/internal/units"
 )
-
-const defaultEntity = "<default>"
-
-// quota is what commands show of an entity's quotas.
-type quota struct {
-	User     string      `json:"user,omitempty"`
-	ClientID string      `json:"client_id,omitempty"`
-	IP       string      `json:"ip,omitempty"`
-	Limits   auth.Limits `json:"limits"`
-}
 
 // NewQuota returns raftsman quota.
 func NewQuota() *cobra.Command {
@@ -53,16 +41,12 @@ of the client id.`,
   raftsman quota set --default-user --controller-mutation-rate 10
   raftsman quota set --user alice --producer-byte-rate none`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			entry, err := quotaChange(entity, values)
+			change, err := quotaChange(entity, values)
 			if err != nil {
 				return exitcode.Invalid(err)
 			}
 			return showQuotas(cmd, &kafka, format, func(ctx context.Context, adm *kadm.Client) error {
-				altered, err := adm.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{entry})
-				for _, a := range altered {
-					err = errors.Join(err, clientutil.Explain(a.Err, a.ErrMessage))
-				}
-				return err
+				return change.Apply(ctx, adm)
 			})
 		},
 	}
@@ -84,52 +68,25 @@ of the client id.`,
 	return cmd
 }
 
-func quotaChange(entity auth.Entity, values map[string]*string) (entry kadm.AlterClientQuotaEntry, err error) {
-	entity.User.Name = strings.TrimPrefix(entity.User.Name, auth.UserPrefix)
+func quotaChange(entity auth.Entity, values map[string]*string) (*clientutil.QuotaChange, error) {
 	for _, p := range entity.Parts() {
 		if p.Default && p.Name != "" {
-			return entry, fmt.Errorf("give either --%[1]s or --default-%[1]s", p.Type)
-		}
-		if p.Name == defaultEntity { // as quota list shows it
-			*p.Selector = auth.Default()
-		}
-		if p.Present = p.Default || p.Name != ""; p.Present {
-			entry.Entity = append(entry.Entity, kadm.ClientQuotaEntityComponent{Type: p.Type, Name: orNil(p.Name)})
+			return nil, fmt.Errorf("give either --%[1]s or --default-%[1]s", p.Type)
 		}
 	}
-	if err := entity.Validate(); err != nil {
-		return entry, err
+	change, err := clientutil.NewQuotaChange(entity)
+	if err != nil {
+		return nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		op := kadm.AlterClientQuotaOp{Key: name, Remove: *values[name] == "none"}
-		if *values[name] == "" {
-			continue
+		if err := change.Set(name, *values[name]); err != nil {
+			return nil, fmt.Errorf("--%s %q: %w; none removes it", strings.ReplaceAll(name, "_", "-"), *values[name], err)
 		}
-		if err = entity.CheckQuota(name); err == nil && !op.Remove {
-			if op.Value, err = parseRate(name, *values[name]); err == nil {
-				err = auth.Limits{name: op.Value}.Validate(entity)
-			}
-		}
-		if err != nil {
-			return entry, fmt.Errorf("--%s %q: %w; none removes it", strings.ReplaceAll(name, "_", "-"), *values[name], err)
-		}
-		entry.Ops = append(entry.Ops, op)
 	}
-	if len(entry.Ops) == 0 {
-		return entry, errors.New("name a quota to set, such as --producer-byte-rate 10MiB")
+	if change.Empty() {
+		return nil, errors.New("name a quota to set, such as --producer-byte-rate 10MiB")
 	}
-	return entry, nil
-}
-
-func parseRate(name, text string) (float64, error) {
-	if value, err := strconv.ParseFloat(text, 64); err == nil {
-		return value, nil
-	}
-	bytes, err := units.ParseSize(text)
-	if err != nil || !strings.HasSuffix(name, "_byte_rate") {
-		return 0, errors.New("it is not a number")
-	}
-	return float64(bytes), nil
+	return change, nil
 }
 
 func newQuotaList() *cobra.Command {
@@ -150,27 +107,14 @@ func newQuotaList() *cobra.Command {
 
 // showQuotas lists all quotas after a change.
 func showQuotas(cmd *cobra.Command, kafka *cmdutil.KafkaFlags, format output.Format, change func(context.Context, *kadm.Client) error) error {
-	var described kadm.DescribedClientQuotas
+	var quotas []clientutil.Quota
 	if err := kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) (err error) {
 		if err = change(ctx, adm); err == nil {
-			described, err = adm.DescribeClientQuotas(ctx, false, nil)
+			quotas, err = clientutil.ListQuotas(ctx, adm)
 		}
 		return err
 	}); err != nil {
 		return err
-	}
-	quotas := []quota{}
-	for _, d := range described {
-		q := quota{Limits: make(auth.Limits)}
-		for _, part := range d.Entity {
-			if field := map[string]*string{"user": &q.User, "client-id": &q.ClientID, "ip": &q.IP}[part.Type]; field != nil {
-				*field = *cmp.Or(part.Name, new(defaultEntity))
-			}
-		}
-		for _, v := range d.Values {
-			q.Limits[v.Key] = v.Value
-		}
-		quotas = append(quotas, q)
 	}
 	return output.Render(cmd, format, quotas, func(w io.Writer) {
 		output.Heading(w, "USER", "CLIENT-ID", "IP", "QUOTA", "VALUE")

@@ -7,18 +7,15 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
-	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // aborted is the result of raftsman txn abort.
@@ -53,7 +50,7 @@ state. Abort it with --topic and --producer.`,
 			return kafka.AdminWith(cmd, nil, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) (err error) {
 				var a aborted
 				if byID {
-					a, err = abortID(ctx, adm, client, args[0])
+					a, err = abortID(ctx, client, args[0])
 				} else {
 					a, err = abortOrphan(ctx, adm, topic, producer)
 				}
@@ -83,32 +80,12 @@ func (a aborted) table(w io.Writer) {
 	}
 }
 
-// busyPause is the wait before a coordinator is asked again that still writes markers.
-const busyPause = 100 * time.Millisecond
-
-func abortID(ctx context.Context, adm *kadm.Client, client *kgo.Client, id string) (aborted, error) {
-	t, err := describe(ctx, adm, id)
-	a := aborted{ID: id, Producer: t.Producer, Partitions: t.Partitions}
-	switch {
-	case err != nil || t.Started == nil:
-		return a, err
-	case t.State != "Ongoing":
-		return a, exitcode.With(exitcode.Refused, fmt.Errorf("the transaction is decided (%s), and ends when its partitions have leaders: see raftsman cluster health", t.State))
+func abortID(ctx context.Context, client *kgo.Client, id string) (aborted, error) {
+	t, err := clientutil.AbortTransaction(ctx, client, id)
+	if errors.Is(err, clientutil.ErrDecided) {
+		err = exitcode.With(exitcode.Refused, err)
 	}
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &id, 1 // its next producer sets its own
-	for {
-		resp, err := req.RequestWith(ctx, client)
-		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
-		}
-		if err == nil {
-			return a, nil
-		}
-		if !errors.Is(err, kerr.ConcurrentTransactions) || pace.Sleep(ctx, busyPause) != nil {
-			return a, fmt.Errorf("abort the transaction of %q: %w", id, err)
-		}
-	}
+	return aborted{ID: id, Producer: t.Producer, Partitions: t.Partitions}, err
 }
 
 func abortOrphan(ctx context.Context, adm *kadm.Client, topic string, producer int64) (aborted, error) {
@@ -123,7 +100,7 @@ func abortOrphan(ctx context.Context, adm *kadm.Client, topic string, producer i
 	}
 	for _, o := range open {
 		written, err := adm.WriteTxnMarkers(ctx, kadm.TxnMarkers{ProducerID: producer, ProducerEpoch: o.Epoch, CoordinatorEpoch: -1, Topics: kadm.TopicsSet{topic: {o.Partition: {}}}})
-		err = firstShard(err)
+		err = clientutil.FirstShardError(err)
 		written.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, p.Err) })
 		if err != nil {
 			return a, fmt.Errorf("abort the transaction in partition %d: %w", o.Partition, err)

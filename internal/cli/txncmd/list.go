@@ -3,17 +3,16 @@ package txncmd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 func newList() *cobra.Command {
@@ -38,7 +37,7 @@ consumers wait there.`,
 					all, err := openIn(ctx, adm, topic)
 					return output.Frame{Value: all, Table: func(w io.Writer) { openTable(w, all) }}, err
 				}
-				all, err := list(ctx, adm, nil, open)
+				all, err := clientutil.ListTransactions(ctx, adm, nil, open)
 				return output.Frame{Value: all, Table: func(w io.Writer) { listTable(w, all) }}, err
 			}), nil)
 		},
@@ -51,46 +50,14 @@ consumers wait there.`,
 	return cmd
 }
 
-// describedAtOnce bounds a request.
-const describedAtOnce = 1000
-
-// list describes the ids of some producers, or with nil of all.
-func list(ctx context.Context, adm *kadm.Client, producers []int64, open bool) ([]transaction, error) {
-	var states []string
-	if open {
-		states = openStates
-	}
-	listed, err := adm.ListTransactions(ctx, producers, states)
-	if err != nil {
-		return nil, fmt.Errorf("list transactions: %w", firstShard(err))
-	}
-	all := []transaction{}
-	for ids := range slices.Chunk(listed.TransactionalIDs(), describedAtOnce) {
-		described, err := adm.DescribeTransactions(ctx, ids...)
-		if err != nil {
-			return nil, fmt.Errorf("describe transactions: %w", firstShard(err))
-		}
-		for _, d := range described.Sorted() {
-			switch {
-			case errors.Is(d.Err, kerr.TransactionalIDNotFound): // it has just expired
-			case d.Err != nil:
-				return nil, fmt.Errorf("describe transactional id %q: %w", d.TxnID, d.Err)
-			case !open || slices.Contains(openStates, d.State):
-				all = append(all, transactionOf(d))
-			}
-		}
-	}
-	return all, nil
-}
-
-func listTable(w io.Writer, all []transaction) {
+func listTable(w io.Writer, all []clientutil.Transaction) {
 	output.Heading(w, "ID", "STATE", "OPEN FOR", "PRODUCER", "EPOCH", "PARTITIONS", "COORDINATOR")
 	for _, t := range all {
 		partitions := 0
 		for _, some := range t.Partitions {
 			partitions += len(some)
 		}
-		output.Cells(w, t.ID, t.State, t.age(), t.Producer, t.Epoch, partitions, t.Coordinator)
+		output.Cells(w, t.ID, t.State, age(t), t.Producer, t.Epoch, partitions, t.Coordinator)
 	}
 }
 
@@ -110,7 +77,7 @@ func openIn(ctx context.Context, adm *kadm.Client, topic string) ([]openTransact
 		return nil, err
 	}
 	described, err := adm.DescribeProducers(ctx, kadm.TopicDetails{topic: t}.TopicsSet())
-	err = firstShard(err)
+	err = clientutil.FirstShardError(err)
 	described.EachPartition(func(p kadm.DescribedProducersPartition) { err = cmp.Or(err, p.Err) })
 	if err != nil {
 		return nil, fmt.Errorf("describe the producers of topic %q: %w", topic, err)
@@ -125,9 +92,9 @@ func openIn(ctx context.Context, adm *kadm.Client, topic string) ([]openTransact
 	if len(all) == 0 {
 		return all, nil
 	}
-	known, err := list(ctx, adm, producers, true)
+	known, err := clientutil.ListTransactions(ctx, adm, producers, true)
 	for i, o := range all {
-		if at := slices.IndexFunc(known, func(t transaction) bool {
+		if at := slices.IndexFunc(known, func(t clientutil.Transaction) bool {
 			return t.Producer == o.Producer && slices.Contains(t.Partitions[topic], o.Partition)
 		}); at >= 0 {
 			all[i].ID = &known[at].ID

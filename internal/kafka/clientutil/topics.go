@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -103,4 +104,13 @@ func TopicConfig(ctx context.Context, adm *kadm.Client, topic string) ([]kadm.Co
 		return nil, cmp.Or(err, errNoAnswer)
 	}
 	return all[0].Configs, Explain(all[0].Err, all[0].ErrMessage)
+}
+
+// DeleteRecords deletes the records before some offsets. After an error, some may be deleted.
+func DeleteRecords(ctx context.Context, adm *kadm.Client, before kadm.Offsets) error {
+	resp, err := adm.DeleteRecords(ctx, before)
+	if err = cmp.Or(err, resp.Error()); errors.Is(err, kerr.PolicyViolation) {
+		return Explain(err, "its cleanup.policy must include delete")
+	}
+	return err
 }
