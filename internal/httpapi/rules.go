@@ -35,6 +35,8 @@ var rules = map[string]rule{
 	"GET /leader": anybody, "OPTIONS /leader": anybody,
 	"GET /replica": anybody, "OPTIONS /replica": anybody,
 
+	"GET /ui/forget-password": anybody, // and refuses everybody
+
 	"GET /addresses":       loggedIn,
 	"GET /whoami":          loggedIn,
 	"GET /{$}":             loggedIn,

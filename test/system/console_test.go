@@ -12,12 +12,15 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/security"
 	"github.com/chromedp/chromedp"
+
+	"github.com/raftsman/raftsman/internal/testkit/testregistry"
 )
 
 // TestConsole uses every action on a secured cluster, and then tries them as a user who may only look.
 func TestConsole(t *testing.T) {
 	s := newSite(t, 1)
-	s.up(1, "--bootstrap", "--secure")
+	registry := testregistry.Start(t)
+	s.up(1, "--bootstrap", "--secure", "--schema-registry", registry.URL)
 	var lines strings.Builder
 	for i := range 1_000_000 {
 		fmt.Fprintf(&lines, "order-%d {\"order\":%[1]d,\"id\":9007199254740993,\"items\":[{\"sku\":\"a-%d\"}]}\n", i, i%97)
@@ -49,6 +52,10 @@ func TestConsole(t *testing.T) {
 	b.press(enter)
 	b.sees("[data-fact=Lag]", "1,000,002")
 
+	findsAvroRecords(s, b, home, registry)
+	exportsRecords(s, b, home)
+	managesQuotas(b, home)
+	resetsAndDeletes(s, b, home)
 	managesAccess(b, home)
 	b.open(home + "/ui/node?id=1")
 	b.act("Drain")
@@ -57,12 +64,13 @@ func TestConsole(t *testing.T) {
 
 	s.admin("acl", "create", "--allow", "User:viewer", "--topic", "*", "--group", "*", "--operation", "describe")
 	isDenied(b, home)
+	browsesOneTopic(s, b, home)
 	if !strings.Contains(s.admin("group", "list", "-o", "json"), `"lag": 1000002`) {
 		t.Error("a denied user has changed offsets or records")
 	}
 	s.until("the audit log", func() error {
 		log := readText(t, s.data(1, "audit.log"))
-		for _, want := range []string{"CreateTopics", "IncrementalAlterConfigs", "dashboard/produce", "dashboard/reset-group", "dashboard/drain", "AlterUserSCRAM", "DeleteACLs", "User:viewer"} {
+		for _, want := range []string{"CreateTopics", "IncrementalAlterConfigs", "dashboard/produce", "dashboard/reset-group", "dashboard/drain", "dashboard/logout", "AlterUserSCRAM", "DeleteACLs", "User:viewer"} {
 			if !strings.Contains(strings.ToLower(log), strings.ToLower(want)) {
 				return fmt.Errorf("no %s in\n%s", want, log)
 			}
@@ -163,7 +171,7 @@ func (b *browser) act(name string, fields ...string) {
 	b.press(enter)
 	b.until("the dialog", `document.querySelector("dialog[open] form")`, 20*time.Second)
 	for i := 0; i < len(fields); i += 2 {
-		eval[any](b, fmt.Sprintf(`document.querySelector("dialog[open] [name=%s]").value = %q`, fields[i], fields[i+1]))
+		eval[any](b, fmt.Sprintf(`Object.assign(document.querySelector("dialog[open] [name=%s]"), {value: %q}).dispatchEvent(new Event("change"))`, fields[i], fields[i+1]))
 	}
 	eval[any](b, `document.querySelector("dialog[open] [type=submit]").focus()`)
 	b.press(enter)

@@ -147,7 +147,7 @@ func nodeKilled(t *testing.T, c *cluster, b *browser) {
 	shown, api := time.Since(killed), <-known
 	t.Logf("node 3 killed: the API says so after %v, the page after %v", api.Round(time.Millisecond), shown.Round(time.Millisecond))
 	b.until("tiles and findings to say so too", `document.querySelector('[data-tile=Nodes]').textContent === "2 of 3" && document.querySelector('li[data-kind=node-away]')`, 10*time.Second)
-	b.until("its figures to be marked as old", `document.querySelector('tr[data-key="3"] .stale') && document.querySelector('tr[data-key="3"] [data-title=Figures]').textContent.includes("old")`, 10*time.Second)
+	b.until("its figures to be marked as old", `document.querySelector('tr[data-key="3"] .stale') && document.querySelector('tr[data-key="3"] [data-title=Updated]').textContent.includes("old")`, 10*time.Second)
 	b.until("the lines to say that not all told", `document.querySelector("path.partly")`, 10*time.Second)
 	if !eval[bool](b, "window.loaded === true") {
 		t.Error("the page was loaded anew")
@@ -173,7 +173,7 @@ func served(t *testing.T, c *cluster, b *browser) {
 	b.until("the page to say that it is stale", `document.documentElement.dataset.link === "lost" && !document.querySelector("#banner").hidden`, 10*time.Second)
 	t.Logf("the serving node killed: the page says so after %v", time.Since(killed).Round(time.Millisecond))
 	b.until("the age of what it shows", `parseInt(document.querySelector("#age").textContent) >= 3`, 10*time.Second)
-	b.until("its nodes' figures to be old too", `document.querySelector('tr[data-key="2"] [data-title=Figures]').textContent.includes("old")`, 20*time.Second)
+	b.until("its nodes' figures to be old too", `document.querySelector('tr[data-key="2"] [data-title=Updated]').textContent.includes("old")`, 20*time.Second)
 	b.shoot("connection-lost-1280-light")
 	b.size(390, 900, "dark")
 	b.shoot("connection-lost-390-dark")

@@ -47,6 +47,7 @@ func TestDashboard(t *testing.T) {
 	manyPartitions(t, b, home)
 	inert(t, b, home)
 	b.clean()
+	abortsAndMoves(t, c, b, home)
 	nodeKilled(t, c, b)
 	served(t, c, b)
 }
@@ -109,8 +110,8 @@ func pages(t *testing.T, b *browser, home string) {
 	for _, p := range []struct{ name, path, shows string }{
 		{"nodes", "/ui/nodes", "tbody tr:nth-child(3)"},
 		{"node", "/ui/node?id=2", ".facts dd, tbody tr:nth-child(100)"},
-		{"topics", "/ui/topics", "tbody tr:nth-child(3)"},
-		{"topic", "/ui/topic?name=numbers", "tbody tr:nth-child(6) td[data-title=End][data-value]"},
+		{"topics", "/ui/topics", "tbody tr:nth-child(3) td[data-title=Records][data-value]"},
+		{"topic", "/ui/topic?name=numbers", "tbody tr:nth-child(6) td[data-title='End offset'][data-value]"},
 		{"partitions", "/ui/partitions", "tbody tr:nth-child(100)"},
 		{"records", "/ui/records?topic=numbers", ".records li:nth-child(50)"},
 		{"groups", "/ui/groups", "tbody tr:nth-child(2) td[data-title=Lag][data-value]"},
@@ -187,15 +188,16 @@ func numbers(t *testing.T, c *cluster, b *browser, admin *kadm.Client) {
 	for _, name := range []string{"numbers", "__consumer_offsets"} {
 		ask(&topic, "topic", "describe", name)
 		b.open(home + "/ui/topic?name=" + name)
-		b.until("the offsets of "+name, `document.querySelector("tbody td[data-title=End][data-value]")`, 20*time.Second)
+		b.until("the offsets of "+name, `document.querySelector("tbody td[data-title='End offset'][data-value]")`, 20*time.Second)
 		for _, p := range topic.Details[:min(len(topic.Details), 100)] {
 			row, what := cells(b, "main table", p.Partition), fmt.Sprintf("%s/%d ", name, p.Partition)
 			same(what+"leader", row["Leader"], p.Leader)
 			same(what+"term", row["Term"], p.Epoch)
 			same(what+"replicas", row["Replicas"], strings.Trim(strings.ReplaceAll(fmt.Sprint(p.Replicas), " ", ","), "[]"))
 			same(what+"in sync", row["In sync"], len(p.ISR))
-			same(what+"start", row["Start"], p.Start)
-			same(what+"end", row["End"], p.End)
+			same(what+"start", row["Start offset"], p.Start)
+			same(what+"end", row["End offset"], p.End)
+			same(what+"records", row["Records"], p.End-p.Start)
 		}
 	}
 

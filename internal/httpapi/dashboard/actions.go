@@ -83,24 +83,12 @@ func (d *Dashboard) withheld(r *http.Request) string {
 	return "This node enforces no ACLs, so the console is read-only from other machines. Secure the cluster, or start the node with --http-allow-actions."
 }
 
-// Session is what the page knows of its viewer.
-type Session struct {
-	Principal string `json:"principal"` // empty without security
-	ReadOnly  string `json:"read_only"` // why there are no actions
-}
-
-func (d *Dashboard) session(w http.ResponseWriter, r *http.Request) {
-	s := Session{ReadOnly: d.withheld(r)}
-	if d.opts.Gate != nil {
-		s.Principal = auth.CallerOf(r.Context()).Principal
-	}
-	reply(w, http.StatusOK, s)
-}
-
 func (d *Dashboard) actionRoutes(mux *http.ServeMux) {
 	for name, h := range map[string]http.HandlerFunc{
 		"create-topic": action(d, createTopic), "alter-topic": action(d, alterTopic), "produce": action(d, produce),
-		"reset-group": action(d, resetGroup), "drain": action(d, drain),
+		"reset-group": action(d, resetGroup), "drain": action(d, drain), "move-partition": action(d, movePartition),
+		"delete-topic": action(d, deleteTopic), "empty-topic": action(d, emptyTopic), "delete-group": action(d, deleteGroup),
+		"set-quota": action(d, setQuota), "abort-transaction": action(d, abortTransaction),
 		"set-user": action(d, setUser), "delete-user": action(d, deleteUser), "create-acl": action(d, createACL), "delete-acl": action(d, deleteACL),
 	} {
 		mux.HandleFunc("POST /api/dashboard/"+name, d.guard(h))
@@ -167,12 +155,27 @@ type drainRequest struct {
 }
 
 func drain(ctx context.Context, c *call, in drainRequest) (any, error) {
-	if err := c.authorize(auth.Alter, auth.Cluster()); err != nil {
-		return nil, err
-	}
 	op := cluster.Op{Kind: cluster.OpDrain, Node: in.Node}
 	if in.Undo {
 		op.Kind = cluster.OpUndrain
+	}
+	return c.submit(ctx, op)
+}
+
+type moveRequest struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	Replicas  []int32 `json:"replicas"` // the preferred leader first
+}
+
+func movePartition(ctx context.Context, c *call, in moveRequest) (any, error) {
+	return c.submit(ctx, cluster.Op{Kind: cluster.OpMove, Topic: in.Topic, Partition: in.Partition, Replicas: in.Replicas})
+}
+
+// submit starts an operation, and returns its id.
+func (c *call) submit(ctx context.Context, op cluster.Op) (any, error) {
+	if err := c.authorize(auth.Alter, auth.Cluster()); err != nil {
+		return nil, err
 	}
 	if err := op.Sensible(); err != nil {
 		return nil, badRequest{err}

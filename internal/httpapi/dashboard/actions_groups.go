@@ -18,10 +18,11 @@ import (
 
 // resetRequest asks for a preview of a reset to To, or applies the Plan that a preview has returned.
 type resetRequest struct {
-	Group string             `json:"group"`
-	Topic string             `json:"topic"` // empty: all that the group has offsets for
-	To    string             `json:"to"`
-	Plan  []clientutil.Reset `json:"plan"`
+	Group     string             `json:"group"`
+	Topic     string             `json:"topic"`     // empty: all that the group has offsets for
+	Partition *int32             `json:"partition"` // of Topic; null: all
+	To        string             `json:"to"`
+	Plan      []clientutil.Reset `json:"plan"`
 }
 
 func resetGroup(ctx context.Context, c *call, in resetRequest) (any, error) {
@@ -72,7 +73,12 @@ func previewReset(ctx context.Context, c *call, adm *kadm.Client, in resetReques
 		return nil, badRequest{err}
 	}
 	chosen := map[string][]int32{in.Topic: nil}
-	if in.Topic == "" {
+	switch {
+	case in.Partition != nil && in.Topic == "":
+		return nil, badRequest{errors.New("choose the topic of the partition")}
+	case in.Partition != nil:
+		chosen[in.Topic] = []int32{*in.Partition}
+	case in.Topic == "":
 		clear(chosen)
 		for topic := range committed {
 			if c.d.opts.Gate.Permits(&c.caller, auth.Describe, auth.Topic(topic)) {
@@ -88,8 +94,12 @@ func previewReset(ctx context.Context, c *call, adm *kadm.Client, in resetReques
 		if err := c.authorize(auth.Read, auth.Topic(topic)); err != nil {
 			return nil, err
 		}
-		if _, err := c.d.kafka.topic(ctx, topic); err != nil {
+		t, err := c.d.kafka.topic(ctx, topic)
+		if err != nil {
 			return nil, err
+		}
+		if p := in.Partition; p != nil && (*p < 0 || int(*p) >= len(t.Partitions)) {
+			return nil, unknownError{fmt.Errorf("topic %q has no partition %d", topic, *p)}
 		}
 	}
 	limits, err := clientutil.LimitsOf(ctx, adm, to, topics)

@@ -15,7 +15,12 @@
 //	GET /api/dashboard/settings  ?topic=NAME: all its settings
 //	GET /api/dashboard/session   who the viewer is, and whether actions are offered
 //	GET /api/dashboard/access    users and ACLs
-//	POST /api/dashboard/search   records that match, and the progress, as JSON lines
+//	GET /api/dashboard/topics    the state of the viewer's topics, without the cluster's
+//	GET /api/dashboard/counts    how many records each topic holds
+//	GET /api/dashboard/quotas    all quotas
+//	GET /api/dashboard/transactions  open transactions; with ?all, every transactional id
+//	POST /api/dashboard/logout   with GET /ui/forget-password: see session.go
+//	POST /api/dashboard/search   records that match or their export, and the progress, as JSON lines
 //	POST /api/dashboard/ACTION   see actions.go
 //
 // # What it costs

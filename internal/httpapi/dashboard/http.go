@@ -29,6 +29,19 @@ func (d *Dashboard) routes() *http.ServeMux {
 	}
 	d.actionRoutes(mux)
 	mux.HandleFunc("POST /api/dashboard/search", d.guard(d.search))
+	mux.HandleFunc("POST /api/dashboard/logout", d.guard(d.logout))
+	mux.HandleFunc("GET /ui/forget-password", d.guard(forgetPassword))
+	data("/api/dashboard/quotas", d.quotas)
+	data("/api/dashboard/topics", d.shared(func(*http.Request) (string, question, error) {
+		return "topics", func(context.Context, *kafkaSide) (any, error) { return d.topicState(), nil }, nil
+	}))
+	data("/api/dashboard/counts", d.shared(func(*http.Request) (string, question, error) {
+		return "counts", func(ctx context.Context, k *kafkaSide) (any, error) { return k.counts(ctx, d.opts.Look().View.Topics) }, nil
+	}))
+	data("/api/dashboard/transactions", d.shared(func(r *http.Request) (string, question, error) {
+		open := !r.URL.Query().Has("all")
+		return fmt.Sprint("transactions ", open), func(ctx context.Context, k *kafkaSide) (any, error) { return k.transactions(ctx, open) }, nil
+	}))
 	data("/api/dashboard/session", d.session)
 	data("/api/dashboard/access", d.access)
 	data("/api/dashboard/history", func(w http.ResponseWriter, _ *http.Request) { reply(w, http.StatusOK, d.history.all()) })
@@ -83,7 +96,7 @@ func (d *Dashboard) routes() *http.ServeMux {
 			return "", nil, err
 		}
 		return fmt.Sprintf("records %d %d %v %s", partition, count, level, topic), func(ctx context.Context, k *kafkaSide) (any, error) {
-			return k.tail(ctx, topic, int32(partition), count, level)
+			return k.tail(ctx, topic, int32(partition), count, level, d.opts.Schemas)
 		}, nil
 	}))
 	return mux

@@ -3,6 +3,7 @@ package dashboard
 import (
 	"context"
 	"errors"
+	"reflect"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -128,7 +129,7 @@ func TestShow(t *testing.T) {
 		strings.Repeat("€", 1000):  {Text: strings.Repeat("€", maxShown/3), Bytes: 3000, Cut: true},
 		strings.Repeat("\xfe", 99): {Text: strings.Repeat("fe", maxBinary), Hex: true, Bytes: 99, Cut: true},
 	} {
-		if got := brief.show([]byte(in)); *got != want {
+		if got := brief.show([]byte(in)); !reflect.DeepEqual(*got, want) {
 			t.Errorf("%.10q: got %+v", in, got)
 		}
 	}

@@ -42,7 +42,7 @@ func (d *Dashboard) poll(ctx context.Context, nodes []health.Node) []heard {
 		case n.Node.Node == d.opts.Node():
 			results[i].figures, results[i].err = d.figures()
 		case !n.Alive:
-			results[i].err = errors.New("it does not respond pings")
+			results[i].err = errors.New("it does not respond to pings")
 		default:
 			wg.Go(func() {
 				select {

@@ -1,10 +1,15 @@
 package dashboard
 
 import (
+	"context"
 	"encoding/hex"
+	"fmt"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/schema"
 )
 
 // Record is a record as far as it is shown.
@@ -29,6 +34,12 @@ type Text struct {
 	Hex   bool   `json:"hex,omitempty"`
 	Bytes int    `json:"bytes"` // of the whole
 	Cut   bool   `json:"cut,omitempty"`
+
+	Marks    []span `json:"marks,omitempty"`  // matches in Text, in UTF-16 code units as JavaScript counts
+	JSON     *Text  `json:"json,omitempty"`   // to be shown instead: decoded, or without spaces and escapes
+	Format   string `json:"format,omitempty"` // of its schema
+	SchemaID int    `json:"schema_id,omitempty"`
+	Error    string `json:"error,omitempty"` // why it could not be decoded
 }
 
 // shownSize is how many bytes of a text, and of binary data, are shown.
@@ -58,10 +69,55 @@ func (size shownSize) show(b []byte) *Text {
 	return t
 }
 
-func (size shownSize) record(r *kgo.Record) Record {
-	s := Record{Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UnixMilli(), Key: size.show(r.Key), Value: size.show(r.Value)}
+// mark adds the matches, given in bytes of the whole, that begin in the text.
+func (t *Text) mark(found []span) {
+	position := func(offset int) int {
+		if t.Hex {
+			return min(2*offset, len(t.Text))
+		}
+		return utf16Len(t.Text[:min(offset, len(t.Text))])
+	}
+	for _, s := range found {
+		if start, end := position(s[0]), position(s[1]); start < end {
+			t.Marks = append(t.Marks, span{start, end})
+		}
+	}
+}
+
+func (size shownSize) content(c *content, p *pattern, fields []condition) *Text {
+	t := size.show(c.stored)
+	if t == nil {
+		return nil
+	}
+	t.mark(p.find(c.stored, maxMarks))
+	if t.JSON = size.show(c.json); t.JSON != nil {
+		t.JSON.mark(p.find(c.json, maxMarks))
+		for _, field := range fields {
+			t.JSON.mark(field.find(c.json))
+		}
+	}
+	if c.decoded.Err != nil {
+		t.Error = fmt.Sprintf("%.500s", c.decoded.Err)
+	} else if c.decoded.JSON != nil {
+		t.Format, t.SchemaID = c.decoded.Format, c.decoded.ID
+	}
+	return t
+}
+
+// record shows a record with the matches of a filter.
+func (size shownSize) record(ctx context.Context, r *decodedRecord, f *filter) Record {
+	s := Record{
+		Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UnixMilli(),
+		Key:   size.content(r.content(ctx, schema.Key), f.key, nil),
+		Value: size.content(r.content(ctx, schema.Value), f.value, f.fields),
+	}
 	for _, h := range r.Headers[:min(len(r.Headers), maxHeaders)] {
-		s.Headers = append(s.Headers, Header{*brief.show([]byte(h.Key)), brief.show(h.Value)})
+		shown := Header{*brief.show([]byte(h.Key)), brief.show(h.Value)}
+		if f.wantsHeader(h) {
+			shown.Key.mark([]span{{0, len(h.Key)}})
+			shown.Value.mark(f.header.find(h.Value, maxMarks))
+		}
+		s.Headers = append(s.Headers, shown)
 	}
 	return s
 }
@@ -72,4 +128,11 @@ func recordSize(r *kgo.Record) int {
 		size += len(h.Key) + len(h.Value)
 	}
 	return size
+}
+
+func utf16Len(text string) (units int) {
+	for _, r := range text {
+		units += utf16.RuneLen(r)
+	}
+	return units
 }

@@ -34,7 +34,8 @@ type scan struct {
 	committed, follow bool
 	first, next, end  map[int32]int64
 	rounds            int
-	fetched           int // bytes in the last round
+	fetched           int   // bytes in the last round
+	expired           int64 // offsets that were deleted before they were read
 }
 
 func (k *kafkaSide) openScan(ctx context.Context, in *searchRequest, from clientutil.Where) (*scan, error) {
@@ -149,10 +150,12 @@ func (s *scan) unpack(ctx context.Context, p *kmsg.FetchResponseTopicPartition, 
 	index := p.Partition
 	if p.ErrorCode == kerr.OffsetOutOfRange.Code { // retention has overtaken the scan
 		starts, err := kadm.NewClient(s.client).ListStartOffsets(ctx, s.topic.Topic)
-		s.next[index] = max(s.next[index], starts[s.topic.Topic][index].Offset)
+		skipped := max(starts[s.topic.Topic][index].Offset-s.next[index], 0)
+		s.next[index] += skipped
+		s.expired += skipped
 		return err
 	}
-	opts := kgo.ProcessFetchPartitionOpts{Offset: s.next[index], Partition: index, IsolationLevel: kgo.ReadUncommitted()}
+	opts := kgo.ProcessFetchPartitionOpts{Topic: s.topic.Topic, Offset: s.next[index], Partition: index, IsolationLevel: kgo.ReadUncommitted()}
 	if s.committed {
 		opts.IsolationLevel = kgo.ReadCommitted()
 	}

@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -37,6 +37,8 @@ type searchRequest struct {
 	Key       string          `json:"key"`
 	Value     string          `json:"value"`
 	Header    string          `json:"header"`
+	Field     string          `json:"field"`  // conditions on the value's fields
+	Export    string          `json:"export"` // one of exportFormats: send all matches, whole, as parts of a file
 	Committed bool            `json:"read_committed"`
 	Follow    bool            `json:"follow"`
 	Limit     int             `json:"limit"`     // of matches
@@ -53,16 +55,24 @@ type SearchEvent struct {
 	End     string          `json:"end,omitempty"` // complete, limit, bytes or failed
 	Error   string          `json:"error,omitempty"`
 	Next    map[int32]int64 `json:"next,omitempty"`
+
+	Data     string   `json:"data,omitempty"`     // the next part of an exported file
+	Exported int      `json:"exported,omitempty"` // records
+	Warnings []string `json:"warnings,omitempty"` // why the result may lack something
 }
 
 // search is one request's scan. It ends with the request, so closing the page stops it.
 type search struct {
 	searchRequest
 	scan    *scan
-	filter  clientutil.Filter
+	filter  filter
+	export  *export // nil in a search for the page
 	matches int
 	state   SearchEvent
 	send    func(SearchEvent) error
+
+	undecoded int   // records
+	decodeErr error // of the last of them
 }
 
 func (d *Dashboard) search(w http.ResponseWriter, r *http.Request) {
@@ -92,7 +102,7 @@ func (d *Dashboard) search(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	w.Header().Set("X-Accel-Buffering", "no")
 	s.send = func(e SearchEvent) error {
-		if e.End == "" && (viewer.gate.Check(&viewer.caller) != nil || !viewer.sees(auth.Read, auth.Topic(s.Topic))) {
+		if (e.End == "" || e.Data != "") && (viewer.gate.Check(&viewer.caller) != nil || !viewer.sees(auth.Read, auth.Topic(s.Topic))) {
 			return errors.New("your login or your permission to read the topic has ended")
 		}
 		_ = rc.SetWriteDeadline(time.Now().Add(sendTimeout)) // as above
@@ -101,12 +111,15 @@ func (d *Dashboard) search(w http.ResponseWriter, r *http.Request) {
 	if s.state.End, err = s.run(r.Context(), d); err != nil {
 		s.state.End, s.state.Error = "failed", err.Error()
 	}
+	if s.export != nil {
+		_ = c.audit(auth.Topic(s.Topic), fmt.Sprintf("export of %d records as %s", s.export.records, s.Export), err) // the state has the error
+	}
 	s.state.Next = s.scan.next
 	_ = s.progress() // the viewer may have gone
 }
 
 func (s *search) open(ctx context.Context, d *Dashboard) (err error) {
-	if s.filter, err = clientutil.NewFilter(s.Key, s.Value, slices.DeleteFunc([]string{s.Header}, func(h string) bool { return h == "" })); err != nil {
+	if s.filter, err = newFilter(&s.searchRequest); err != nil {
 		return badRequest{err}
 	}
 	from, err := clientutil.ParseWhere("from", cmp.Or(s.From, "start"), d.opts.Now())
@@ -118,6 +131,12 @@ func (s *search) open(ctx context.Context, d *Dashboard) (err error) {
 	}
 	if s.MaxBytes <= 0 || s.MaxBytes > maxSearchRead {
 		s.MaxBytes = maxSearchRead
+	}
+	if s.Export != "" {
+		if s.export, err = newExport(s.Export); err != nil {
+			return badRequest{err}
+		}
+		s.Follow, s.MaxBytes = false, math.MaxInt64
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
@@ -136,7 +155,7 @@ func (s *search) run(ctx context.Context, d *Dashboard) (string, error) {
 			return "limit", nil
 		case s.state.Bytes >= s.MaxBytes:
 			return "bytes", nil
-		case time.Since(told) >= progressEvery:
+		case time.Since(told) >= progressEvery, s.export != nil:
 			if err := s.progress(); err != nil {
 				return "", err
 			}
@@ -170,9 +189,20 @@ func (s *search) run(ctx context.Context, d *Dashboard) (string, error) {
 	}
 }
 
+// progress sends the state, and what has been exported since the last call.
 func (s *search) progress() error {
-	s.state.Done, s.state.Total = s.scan.position()
-	return s.send(s.state)
+	e := s.state
+	e.Done, e.Total = s.scan.position()
+	if s.export != nil && e.Error == "" {
+		e.Data, e.Exported, e.Warnings = s.export.take(), s.export.records, s.export.warnings()
+	}
+	if s.undecoded > 0 {
+		e.Warnings = append(e.Warnings, fmt.Sprintf("%d of the records could not be decoded, so only their bytes were used: %.500s", s.undecoded, s.decodeErr))
+	}
+	if s.scan.expired > 0 {
+		e.Warnings = append(e.Warnings, fmt.Sprintf("Up to %d of the records were deleted before they could be read.", s.scan.expired))
+	}
+	return s.send(e)
 }
 
 // round reads once from each leader. Each partition gets a share of the matches, so that a
@@ -198,12 +228,21 @@ func (s *search) round(ctx context.Context, d *Dashboard) (found []Record, err e
 		shown = shownSize{1 << 20, 64 << 10}
 	}
 	err = s.scan.read(ctx, func(r *kgo.Record) bool {
-		if s.filter.Wants(r) {
-			if len(found) >= room || taken[r.Partition] >= share {
+		decoded := decodedRecord{Record: r, schemas: d.opts.Schemas}
+		switch {
+		case !s.filter.wants(ctx, &decoded):
+		case s.export != nil:
+			if !s.export.add(ctx, &decoded) {
 				return false
 			}
+		case len(found) >= room || taken[r.Partition] >= share:
+			return false
+		default:
 			taken[r.Partition]++
-			found = append(found, shown.record(r))
+			found = append(found, shown.record(ctx, &decoded, &s.filter))
+		}
+		if err := decoded.failure(); err != nil {
+			s.undecoded, s.decodeErr = s.undecoded+1, err
 		}
 		s.state.Scanned++
 		s.state.Bytes += int64(len(r.Key) + len(r.Value))

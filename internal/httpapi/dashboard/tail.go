@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/schema"
 )
 
 const (
@@ -27,6 +28,8 @@ const (
 	maxHeaders   = 16
 	maxTailBytes = 32 << 20 // read for one tail
 	maxUnpacked  = 8 << 20  // decompressed for one tail
+
+	decodeTimeout = 6 * time.Second // longer than a request to the schema registry
 
 	silence = 250 * time.Millisecond // without a record, before it is looked whether any is left
 )
@@ -56,11 +59,12 @@ type tailing struct {
 	count    int
 	level    kgo.IsolationLevel
 	found    *Tail
+	records  []*kgo.Record // the newest so far
 	unpacker boundedUnpacker
 }
 
 // tail reads the last records of a partition, or of all with -1.
-func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, count int, level kgo.IsolationLevel) (any, error) {
+func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, count int, level kgo.IsolationLevel, schemas *schema.Registry) (any, error) {
 	adm, err := k.admin()
 	if err != nil {
 		return nil, err
@@ -99,6 +103,12 @@ func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, cou
 	failed, err := t.search(ctx, stretches)
 	if unread += failed; unread > 0 {
 		found.Cut = fmt.Sprintf("%d of %d partitions could not be read to their end just now", unread, len(ends[topic]))
+	}
+	// A look-up outlasts the request, so that a registry that hangs is noticed and then left alone.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), decodeTimeout)
+	defer cancel()
+	for _, r := range t.records {
+		found.Records = append(found.Records, brief.record(ctx, &decodedRecord{Record: r, schemas: schemas}, new(filter)))
 	}
 	return found, err
 }
@@ -159,7 +169,7 @@ func (t *tailing) read(ctx context.Context, stretches map[int32]*stretch) error 
 				t.add(stretches[r.Partition], r)
 			}
 		})
-		t.found.Records = newest(t.found.Records, t.count)
+		t.records = newest(t.records, t.count)
 		if silent {
 			clientutil.Skip(ctx, client, t.topic, next, t.level == kgo.ReadCommitted())
 		}
@@ -180,7 +190,7 @@ func (t *tailing) add(w *stretch, r *kgo.Record) {
 		w.sparse = true
 	default:
 		w.records++
-		t.found.Records = append(t.found.Records, brief.record(r))
+		t.records = append(t.records, r)
 	}
 }
 
@@ -202,9 +212,9 @@ func (u *boundedUnpacker) Decompress(src []byte, codec kgo.CompressionCodecType)
 	return plain, err
 }
 
-func newest(all []Record, count int) []Record {
-	slices.SortFunc(all, func(a, b Record) int {
-		return cmp.Or(cmp.Compare(b.Time, a.Time), cmp.Compare(a.Partition, b.Partition), cmp.Compare(b.Offset, a.Offset))
+func newest(all []*kgo.Record, count int) []*kgo.Record {
+	slices.SortFunc(all, func(a, b *kgo.Record) int {
+		return cmp.Or(b.Timestamp.Compare(a.Timestamp), cmp.Compare(a.Partition, b.Partition), cmp.Compare(b.Offset, a.Offset))
 	})
 	return slices.Clone(all[:min(len(all), count)])
 }

@@ -24,17 +24,21 @@ type rule struct {
 }
 
 var rules = map[string]rule{
-	"/api/dashboard/events":   {auth.Describe, auth.ClusterType, ""},
-	"/api/dashboard/state":    {auth.Describe, auth.ClusterType, ""},
-	"/api/dashboard/figures":  {auth.Describe, auth.ClusterType, ""},
-	"/api/dashboard/offsets":  {auth.Describe, auth.TopicType, "topic"},
-	"/api/dashboard/records":  {auth.Read, auth.TopicType, "topic"},
-	"/api/dashboard/group":    {auth.Describe, auth.GroupType, "name"},
-	"/api/dashboard/groups":   {},
-	"/api/dashboard/session":  {},
-	"/api/dashboard/history":  {auth.Describe, auth.ClusterType, ""},
-	"/api/dashboard/access":   {auth.Describe, auth.ClusterType, ""},
-	"/api/dashboard/settings": {auth.DescribeConfigs, auth.TopicType, "topic"},
+	"/api/dashboard/events":       {auth.Describe, auth.ClusterType, ""},
+	"/api/dashboard/state":        {auth.Describe, auth.ClusterType, ""},
+	"/api/dashboard/figures":      {auth.Describe, auth.ClusterType, ""},
+	"/api/dashboard/offsets":      {auth.Describe, auth.TopicType, "topic"},
+	"/api/dashboard/records":      {auth.Read, auth.TopicType, "topic"},
+	"/api/dashboard/group":        {auth.Describe, auth.GroupType, "name"},
+	"/api/dashboard/groups":       {},
+	"/api/dashboard/topics":       {},
+	"/api/dashboard/counts":       {},
+	"/api/dashboard/transactions": {},
+	"/api/dashboard/quotas":       {auth.DescribeConfigs, auth.ClusterType, ""},
+	"/api/dashboard/session":      {},
+	"/api/dashboard/history":      {auth.Describe, auth.ClusterType, ""},
+	"/api/dashboard/access":       {auth.Describe, auth.ClusterType, ""},
+	"/api/dashboard/settings":     {auth.DescribeConfigs, auth.TopicType, "topic"},
 }
 
 // authorized puts a route under its rule.
@@ -108,6 +112,13 @@ func (v *viewer) items(all items) items {
 // reduce returns a copy of a shared answer without what the viewer may not see.
 func (v *viewer) reduce(answer any) any {
 	switch a := answer.(type) {
+	case topicState:
+		a.message.Set = whole(v.items(a.items))
+		return a.message
+	case recordCounts:
+		return visibleTopics(v, a)
+	case []clientutil.Transaction:
+		return v.transactions(a)
 	case Groups:
 		if listed := len(a.Groups); !v.sees(auth.Describe, auth.Cluster()) {
 			a.Groups = slices.DeleteFunc(slices.Clone(a.Groups), func(g Group) bool { return !v.sees(auth.Describe, auth.Group(g.Name)) })
@@ -125,16 +136,20 @@ func (v *viewer) reduce(answer any) any {
 		details := *a
 		details.Offsets = slices.DeleteFunc(slices.Clone(a.Offsets), func(p clientutil.Position) bool { return !v.sees(auth.Describe, auth.Topic(p.Topic)) })
 		if a.GroupType == clientutil.Consumer { // as in ConsumerGroupDescribe
-			hidden := func(topic string, _ []int32) bool { return !v.sees(auth.Describe, auth.Topic(topic)) }
 			details.Members = slices.Clone(a.Members)
 			for i := range details.Members {
 				m := &details.Members[i]
-				m.Assigned, m.Target = maps.Clone(m.Assigned), maps.Clone(m.Target)
-				maps.DeleteFunc(m.Assigned, hidden)
-				maps.DeleteFunc(m.Target, hidden)
+				m.Assigned, m.Target = visibleTopics(v, m.Assigned), visibleTopics(v, m.Target)
 			}
 		}
 		return &details
 	}
 	return answer
+}
+
+// visibleTopics returns a copy of a map by topic, without those that the viewer may not describe.
+func visibleTopics[T any](v *viewer, all map[string]T) map[string]T {
+	visible := maps.Clone(all)
+	maps.DeleteFunc(visible, func(topic string, _ T) bool { return !v.sees(auth.Describe, auth.Topic(topic)) })
+	return visible
 }

@@ -101,12 +101,7 @@ func AddLags(ctx context.Context, adm *kadm.Client, groups ...[]Position) [][]Po
 	if len(topics) == 0 {
 		return groups // no topic would mean all
 	}
-	names := slices.Collect(maps.Keys(topics))
-	var starts kadm.ListedOffsets
-	var wg sync.WaitGroup
-	wg.Go(func() { starts, _ = adm.ListStartOffsets(ctx, names...) })
-	ends, _ := adm.ListEndOffsets(ctx, names...) // an error concerns some partitions
-	wg.Wait()
+	starts, ends := StartsAndEnds(ctx, adm, slices.Collect(maps.Keys(topics)))
 	all := make([][]Position, len(groups))
 	for i, positions := range groups {
 		all[i] = addLags(positions, starts, ends)
@@ -161,4 +156,14 @@ func Offset(listed kadm.ListedOffsets, topic string, partition int32) *int64 {
 		return &o.Offset
 	}
 	return nil
+}
+
+// StartsAndEnds lists the offsets of the partitions whose leaders respond. It asks for both at
+// once, because a partition without a leader can use up all the time.
+func StartsAndEnds(ctx context.Context, adm *kadm.Client, topics []string) (starts, ends kadm.ListedOffsets) {
+	var wg sync.WaitGroup
+	wg.Go(func() { starts, _ = adm.ListStartOffsets(ctx, topics...) })
+	ends, _ = adm.ListEndOffsets(ctx, topics...) // an error concerns some partitions
+	wg.Wait()
+	return starts, ends
 }

@@ -123,7 +123,12 @@ var routeCases = []webCase{
 	{route: "GET /api/dashboard/offsets", path: "/api/dashboard/offsets?topic=$TOPIC", needs: allOf(onTopic(opDescribe)), nodeOnly: true},
 	{route: "GET /api/dashboard/records", path: "/api/dashboard/records?topic=$TOPIC", needs: allOf(onTopic(opRead)), nodeOnly: true},
 	{route: "GET /api/dashboard/group", path: "/api/dashboard/group?name=$GROUP", needs: allOf(onGroup(opDescribe)), nodeOnly: true},
-	{route: "GET /api/dashboard/groups", nodeOnly: true}, // testListingsAreFiltered
+	{route: "GET /api/dashboard/groups", nodeOnly: true},                       // testListingsAreFiltered
+	{route: "GET /api/dashboard/topics", nodeOnly: true},                       // testConsoleListings
+	{route: "GET /api/dashboard/counts", nodeOnly: true},                       // testConsoleListings
+	{route: "GET /api/dashboard/transactions", nodeOnly: true, status: probed}, // testConsoleListings
+	{route: "GET /api/dashboard/quotas", needs: allOf(onCluster(opDescribeConfigs)), nodeOnly: true},
+	{route: "GET /ui/forget-password", public: true, nodeOnly: true, status: []int{http.StatusUnauthorized}},
 }
 
 var procedureCases = []webCase{

@@ -61,6 +61,8 @@ func TestSecuredCluster(t *testing.T) {
 		{"denied gateway", testDeniedGateway},
 		{"report-only", testReportOnly},
 		{"quotas", testQuotas},
+		{"console actions", testConsoleActions},
+		{"console listings", testConsoleListings},
 		{"console quotas", testConsoleQuotas},
 		{"connection quota", testConnectionQuota},
 		{"second permissions", testSecondPermissions},

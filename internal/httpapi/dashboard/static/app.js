@@ -1,5 +1,5 @@
 import { h, badge, plain, put, span, text, time } from "./dom.js";
-import { connect, onChange, onLink, store, watch } from "./store.js";
+import { connect, disconnect, onChange, onLink, pollTopics, store, watch } from "./store.js";
 import { overview } from "./overview.js";
 import { node, nodes } from "./nodes.js";
 import { partitions, topic, topics } from "./topics.js";
@@ -8,9 +8,16 @@ import { access } from "./access.js";
 import { onGo, session, startSession } from "./forms.js";
 import { group, groups } from "./groups.js";
 import { operations } from "./operations.js";
+import { transactions } from "./transactions.js";
+import { quotas } from "./quotas.js";
+import { forgetPassword } from "./logout.js";
 
-const pages = { "": overview, nodes, node, topics, topic, partitions, records, groups, group, operations, access };
-const tabs = [["", "Overview"], ["nodes", "Nodes"], ["topics", "Topics"], ["partitions", "Partitions"], ["groups", "Groups"], ["operations", "Operations"], ["access", "Access"]];
+await startSession();
+
+const clusterPages = { "": overview, nodes, node, partitions, operations, access, quotas };
+const pages = { topics, topic, records, groups, group, transactions, ...(!session.restricted && clusterPages) };
+const tabs = [["", "Overview"], ["nodes", "Nodes"], ["topics", "Topics"], ["partitions", "Partitions"], ["groups", "Groups"], ["operations", "Operations"],
+  ["access", "Access"], ["quotas", "Quotas"], ["transactions", "Transactions"]].filter(([name]) => name in pages);
 const within = { node: "nodes", topic: "topics", records: "topics", group: "groups" };
 
 const $ = (id) => document.getElementById(id);
@@ -23,13 +30,16 @@ function open(focus) {
   if (view && view.end) view.end();
   view = null;
   main.replaceChildren();
-  const name = location.pathname.replace(/^\/(ui\/?)?/, "").replace(/\/$/, "");
+  const name = location.pathname.replace(/^\/(ui\/?)?/, "").replace(/\/$/, "") || tabs[0][0];
   for (const a of $("nav").children) {
     if (a.dataset.page === (within[name] || name)) a.setAttribute("aria-current", "page");
     else a.removeAttribute("aria-current");
   }
   const page = Object.hasOwn(pages, name) ? pages[name] : null;
-  if (!page) {
+  if (!page && Object.hasOwn(clusterPages, name)) {
+    main.append(h("h1", {}, "No permission"), h("p", {}, "This page needs the permission to describe the cluster."));
+    view = { title: "No permission", update() {} };
+  } else if (!page) {
     main.append(h("h1", {}, "Page not found"), h("p", {}, location.pathname));
     view = { title: "No such page", update() {} };
   } else if (!store.known) {
@@ -49,7 +59,7 @@ function open(focus) {
 
 function titled() {
   const c = store.cluster;
-  document.title = (c && c.health.state !== "healthy" ? c.health.state + " – " : "") + (view ? plain(view.title) + " – " : "") + (c ? c.cluster + " – " : "") + "raftsman";
+  document.title = (c?.health && c.health.state !== "healthy" ? c.health.state + " – " : "") + (view ? plain(view.title) + " – " : "") + (c ? c.cluster + " – " : "") + "raftsman";
 }
 
 function go(to) {
@@ -74,7 +84,7 @@ onChange((changed) => {
   if (!view) open(false);
   else view.update(changed);
   titled();
-  put($("foot"), JSON.stringify([c.node, c.version, c.cluster_id, c.etcd]), () => ["As node " + c.node + " sees it. ", session.principal && "Logged in as " + session.principal + ". ", session.read_only && session.read_only + " ", h("span", {}, "raftsman " + (c.version || "") + ", cluster " + c.cluster_id + ", etcd " + c.etcd.join(", "))]);
+  put($("foot"), JSON.stringify([c.node, c.version, c.cluster_id, c.etcd]), () => ["As node " + c.node + " sees it. ", session.principal && "Logged in as " + session.principal + ". ", session.read_only && session.read_only + " ", !session.restricted && h("span", {}, "raftsman " + (c.version || "") + ", cluster " + c.cluster_id + ", etcd " + c.etcd.join(", "))]);
 });
 
 // Whether it still comes: if not, the whole page says so.
@@ -113,6 +123,37 @@ function others() {
   });
 }
 
+// Logging out clears the console's other tabs too.
+
+const otherTabs = new BroadcastChannel("logout");
+otherTabs.onmessage = () => clearPage("You are logged out");
+
+/**
+ * @param {string} title
+ * @param {string} [problem]
+ */
+function clearPage(title, problem) {
+  view?.end?.();
+  view = null;
+  disconnect();
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+  for (const id of ["nav", "link", "logout", "banner", "foot"]) $(id).hidden = true;
+  tabs.length = 0;
+  onpopstate = () => location.reload();
+  document.title = "raftsman";
+  document.documentElement.dataset.link = "closed";
+  main.replaceChildren(h("section", { class: "card" }, h("h1", {}, title), h("p", { class: "problem" }, problem), h("p", {}, h("a", { href: "/" }, "Log in again"))));
+  document.querySelector(".brand").href = "/";
+}
+
+$("logout").hidden = !session.can_log_out;
+$("logout").title = "Logged in as " + session.principal;
+$("logout").addEventListener("click", () => {
+  clearPage("Logging out …");
+  otherTabs.postMessage(null);
+  forgetPassword().then(() => clearPage("You are logged out"), (err) => clearPage("You are still logged in", err.message + " Close the browser to log out."));
+});
+
 // Dark and light.
 
 const themes = ["auto", "light", "dark"];
@@ -130,7 +171,7 @@ setTheme(theme);
 
 // Keys.
 
-const keys = [["1 – 7", "the pages, in their order"], ["/", "filter, or search"], ["j  k", "the next, the previous row"], ["[  ]", "the previous, the next hundred rows"], ["Enter", "open"], ["t", "colours"], ["?", "this list"], ["Esc", "close it, or leave the filter"]];
+const keys = [["1 – " + tabs.length, "the pages, in their order"], ["/", "filter, or search"], ["j  k", "the next, the previous row"], ["[  ]", "the previous, the next hundred rows"], ["Enter", "open"], ["t", "colours"], ["?", "this list"], ["Esc", "close it, or leave the filter"]];
 $("keys").append(h("h2", { id: "keys-title" }, "Keys"), h("dl", {}, keys.map(([k, what]) => h("div", {}, h("dt", {}, h("kbd", {}, k)), h("dd", {}, what)))),
   h("button", { type: "button", onclick: () => $("keys").close() }, "Close"));
 $("help").addEventListener("click", () => $("keys").showModal());
@@ -166,6 +207,6 @@ function step(by) {
 
 open(false);
 tellLink();
-await startSession();
-connect();
+if (session.restricted) pollTopics();
+else connect();
 watch();

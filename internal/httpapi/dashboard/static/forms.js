@@ -2,8 +2,8 @@ import { h, append, text } from "./dom.js";
 
 // Forms, and the requests that they make.
 
-// session is the viewer: see Session in actions.go.
-export const session = { principal: "", read_only: "" };
+// session is the viewer: see Session in session.go.
+export const session = { principal: "", read_only: "", restricted: false, can_log_out: false };
 
 export async function startSession() {
   try {
@@ -11,6 +11,7 @@ export async function startSession() {
   } catch { /* the node refuses what it does not offer */ }
 }
 
+/** @type {(to: string) => void} */
 export let go = () => {};
 export const onGo = (f) => { go = f; };
 
@@ -50,9 +51,12 @@ export const pairs = (lines) => lines.split(/\r?\n/).filter((l) => l.trim()).map
   return [l.slice(0, at).trim(), l.slice(at + 1).trim()];
 });
 
+const destructive = /^(Delete|Abort)/;
+
 // ask opens a dialog. submit gets its values and its button; the dialog closes unless that throws or returns true.
 export function ask(title, verb, content, submit) {
-  const problem = h("p", { class: "problem", role: "alert" }), button = h("button", { type: "submit", class: "primary" }, verb);
+  const problem = h("p", { class: "problem", role: "alert" }), button = h("button", { type: "submit", class: destructive.test(verb) ? "primary danger" : "primary" }, verb);
+  const cancel = h("button", { type: "button", class: "quiet", onclick: () => dialog.close() }, "Cancel");
   const form = h("form", { onsubmit: async (e) => {
     e.preventDefault();
     if (form.ariaBusy) return;
@@ -60,16 +64,17 @@ export function ask(title, verb, content, submit) {
     text(problem, "");
     try {
       if (await submit(valuesOf(form), button) !== true) dialog.close();
+      else text(cancel, "Close");
     } catch (err) {
       text(problem, err.message);
     }
     form.ariaBusy = null;
   } });
   const dialog = h("dialog", { class: "form", "aria-label": title, onclose: () => dialog.remove() }, form);
-  append(form, [h("h2", {}, title), content, problem, h("div", { class: "buttons" }, h("button", { type: "button", class: "quiet", onclick: () => dialog.close() }, "Cancel"), button)]);
+  append(form, [h("h2", {}, title), content, problem, h("div", { class: "buttons" }, cancel, button)]);
   document.body.append(dialog);
   dialog.showModal();
-  return { form, button };
+  return { dialog, form, button };
 }
 
 // heading is a page's title with its actions.

@@ -2,7 +2,7 @@ import { h, put, badge, count, href, link } from "./dom.js";
 import { Poll } from "./store.js";
 import { Table } from "./table.js";
 import { asOf, cutNote, facts, nodeLink } from "./parts.js";
-import { action, ask, field, heading, place, post, select, where } from "./forms.js";
+import { action, ask, field, go, heading, place, post, select, where } from "./forms.js";
 import { topicLink } from "./topics.js";
 
 const groupLink = (name) => link(href("group", { name }), name || "(no name)");
@@ -64,12 +64,13 @@ export function group(main, query) {
       { title: "Member", wide: true, value: (o) => o.member_id || null },
     ],
   });
-  main.append(heading(name || "(no name)", action("Reset offsets", () => reset(name, poll.value ? poll.value.offsets : []))), about, h("section", { class: "card" }, h("h2", {}, "Partitions"), offsets.element), h("section", { class: "card" }, h("h2", {}, "Members"), members.element));
+  main.append(heading(name || "(no name)", action("Reset offsets", () => reset(name, poll.value ? poll.value.offsets : [])), action("Delete group", () => remove(name))),
+    about, h("section", { class: "card" }, h("h2", {}, "Partitions"), offsets.element), h("section", { class: "card" }, h("h2", {}, "Members"), members.element));
   const show = (p) => {
     const g = p.value;
     watched(live, p);
-    put(about, JSON.stringify(g && { ...g, at: 0 }), () => [h("div", { class: "head" }, live), g && facts([
-      ["State", stateBadge(g.state)], ["Coordinator", nodeLink(g.coordinator)], ["Protocol", [g.protocol_type, g.protocol].filter(Boolean).join("/") || "–"],
+    put(about, JSON.stringify(g && { ...g, at: 0 }), () => [h("div", { class: "head" }, h("h2", {}, "Summary"), live), g && facts([
+      ["State", stateBadge(g.state)], ["Coordinator", nodeLink(g.coordinator)], ["Type and assignor", [g.protocol_type, g.protocol].filter(Boolean).join("/") || "–"],
       ["Group protocol", g.group_type], ["Members", count(g.members.length)], ["Lag", count(g.offsets.reduce((sum, o) => sum + (o.lag || 0), 0))],
       g.offsets.some((o) => o.lag === null) && ["Lag unknown for", count(g.offsets.filter((o) => o.lag === null).length) + " partitions"],
     ])]);
@@ -81,16 +82,21 @@ export function group(main, query) {
   return { title: "Group " + name, table: offsets, update() {}, tick: () => watched(live, poll), end: () => poll.end() };
 }
 
+/** @param {string} group */
+const remove = (group) => ask("Delete group " + group, "Delete", h("p", {}, "Its committed offsets are deleted. Consumers that use the name again start where their auto.offset.reset says."),
+  () => post("delete-group", { group }).then(() => go(href("groups"))));
+
 // reset shows what would change, and then applies exactly that.
 function reset(group, offsets) {
   const preview = h("div", { class: "preview" });
   let plan = null;
   const { form, button } = ask("Reset the offsets of " + group, "Preview", [
-    field("Topic", select("topic", [["", "all of the group"], ...new Set(offsets.map((o) => o.topic))])),
+    field("Partitions", select("partitions", [["", "all of the group"], ...[...new Set(offsets.map((o) => o.topic))].map((t) => [t, "all of " + t]), ...offsets.map((o) => o.topic + "/" + o.partition)])),
     place("To", [["start", "the beginning"], ["end", "the end"], ["offset", "an offset"], ["time", "a time"]]), preview,
   ], async (v) => {
     if (plan) return post("reset-group", { group, plan }).finally(forget);
-    ({ plan } = await post("reset-group", { group, topic: v.topic, to: where(v) }));
+    const [topic, partition] = v.partitions.split("/");
+    ({ plan } = await post("reset-group", { group, topic, partition: partition ? Number(partition) : null, to: where(v) }));
     const table = new Table({ caption: "Preview", key: (r) => r.topic + "/" + r.partition, columns: [
       { title: "Partition", main: true, value: (r) => r.topic + "/" + r.partition },
       { title: "From", num: true, value: (r) => r.from, show: (r) => count(r.from) },

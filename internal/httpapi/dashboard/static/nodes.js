@@ -34,7 +34,7 @@ export function node(main, query) {
         facts([
           ["Controller", store.cluster.winner === id ? "yes" : "no"], ["Rack", n.rack || "–"], ["Version", n.version || "–"], ["Started", time(n.started)],
           ["Kafka", n.kafka || "–"], ["HTTP", n.http || "–"], ["Peers", n.peer || "–"],
-          ["Leads", count(n.leads)], ["Replicas", count(n.replicas)], ["Behind", count(n.behind || 0)],
+          ["Leads", count(n.leads)], ["Replicas", count(n.replicas)], ["Lagging replicas", count(n.behind || 0)],
         ]),
         h("h2", {}, "Load"),
         stale && h("p", { class: "note" }, load.at ? "Measured " + span(store.now - load.at) + " ago; no newer data" + (load.error ? ": " + load.error : "") : "Not known: " + load.error),

@@ -19,7 +19,7 @@ export function operations(main) {
       { title: "Operation", main: true, value: (o) => o.order, sign: (o) => o.title, show: (o) => h("span", {}, o.title, " ", h("span", { class: "dim" }, o.id)) },
       { title: "State", value: (o) => o.state || "pending", sign: (o) => o.cancel, show: (o) => h("span", {}, badge(kinds[o.state] || "plain", o.state || "pending"), o.cancel && o.state === "running" && badge("warn", "being cancelled")) },
       { title: "Progress", value: (o) => o.percent, sign: (o) => JSON.stringify([o.progress, o.state]), show: progress },
-      { title: "Asked for", wide: true, value: (o) => o.created || null, show: (o) => time(o.created) },
+      { title: "Requested", wide: true, value: (o) => o.created || null, show: (o) => time(o.created) },
       { title: "Ended", wide: true, value: (o) => o.finished || null, show: (o) => time(o.finished) },
       { title: "Reason", value: (o) => o.reason || "" },
     ],

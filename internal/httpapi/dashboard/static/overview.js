@@ -47,7 +47,7 @@ export function overview(main) {
       const c = store.cluster;
       put(status, JSON.stringify(c.health), () => [h("h2", {}, "Health ", health(c.health.state)), findings(c.health.findings)]);
       put(tiles, JSON.stringify([c, store.all("winners")]), () => [
-        tile("Nodes", c.nodes_up + " of " + c.nodes, "answer", c.nodes_up < c.nodes ? "bad" : "", href("nodes")),
+        tile("Nodes", c.nodes_up + " of " + c.nodes, "reachable", c.nodes_up < c.nodes ? "bad" : "", href("nodes")),
         tile("Controller", c.winner > 0 ? "node " + c.winner : "none", since(c), c.winner > 0 ? "" : "warn"),
         tile("Topics", count(c.topics), "", "", href("topics")),
         tile("Partitions", count(c.partitions), c.moving ? plural(c.moving, "is moving", "are moving") : "", "", href("partitions")),

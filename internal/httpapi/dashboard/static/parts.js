@@ -1,9 +1,10 @@
 import { h, badge, bytes, count, href, link, rate, seconds, span, time } from "./dom.js";
 import { store } from "./store.js";
+import { session } from "./forms.js";
 
 // What several views show in the same way.
 
-export const nodeLink = (id) => (id > 0 ? link(href("node", { id }), "node " + id) : "none");
+export const nodeLink = (id) => (id > 0 ? (session.restricted ? "node " + id : link(href("node", { id }), "node " + id)) : "none");
 
 const severity = { healthy: "ok", info: "info", degraded: "warn", broken: "bad" };
 
@@ -35,7 +36,7 @@ export const patience = () => 2500 + store.within;
 
 // old says how old a node's figures are, and why, when they are not of now.
 export function old(load) {
-  if (!load || !load.at) return load && load.error ? badge("old", "no figures") : badge("plain", "measuring");
+  if (!load || !load.at) return load && load.error ? badge("old", "no data") : badge("plain", "measuring");
   const age = store.now - load.at;
   return load.error || age > patience() ? badge("old", span(age) + " old") : null;
 }
@@ -77,10 +78,10 @@ export const nodeColumns = [
   { title: "Rack", wide: true, value: (n) => n.rack || null },
   { title: "Leads", num: true, value: (n) => n.leads, show: (n) => count(n.leads) },
   { title: "Replicas", num: true, wide: true, value: (n) => n.replicas, show: (n) => count(n.replicas) },
-  { title: "Behind", num: true, wide: true, value: (n) => n.behind || 0 },
+  { title: "Lagging", num: true, wide: true, value: (n) => n.behind || 0 },
   ...figures,
-  { title: "Figures", value: (n) => (n.load && n.load.at ? Math.floor((store.now - n.load.at) / patience()) : -1), sign: (n) => oldText(n.load), wide: true,
-    show: (n) => old(n.load) || h("span", { class: "dim" }, "now") },
+  { title: "Updated", value: (n) => (n.load && n.load.at ? Math.floor((store.now - n.load.at) / patience()) : -1), sign: (n) => oldText(n.load), wide: true,
+    show: (n) => old(n.load) || h("span", { class: "dim" }, "just now") },
 ];
 
 // replicas of a partition as chips: each says in text what its colour says.
@@ -125,8 +126,8 @@ export const facts = (list) => h("dl", { class: "facts" }, list.filter(Boolean).
 // asOf says how old the answer of a Poll is, and what went wrong.
 export function asOf(poll) {
   if (poll.error) return badge("old", (poll.value ? "as of " + span(poll.age) + " ago; " : "") + poll.error);
-  if (!poll.value) return h("span", { class: "dim" }, "asking …");
-  return poll.stale ? badge("old", "as of " + span(poll.age) + " ago") : h("span", { class: "dim" }, "live");
+  if (!poll.value) return h("span", { class: "dim" }, "loading …");
+  return poll.stale ? badge("old", "as of " + span(poll.age) + " ago") : h("span", { class: "dim" }, "updates automatically");
 }
 
 export const cutNote = (note) => (note ? h("p", { class: "note" }, note) : null);

@@ -1,31 +1,61 @@
 import { h, badge, bytes, count, href, link, time } from "./dom.js";
 
+/**
+ * A key, a value or a part of a header: see Text in record.go.
+ * @typedef {{text: string, bytes: number, hex?: boolean, cut?: boolean, marks?: number[][], json?: Text,
+ *   format?: string, schema_id?: number, error?: string}} Text
+ */
+
+export const recordHeadings = () => h("div", { class: "record-headings" }, ["Partition / offset", "Time", "Key", "Value and headers", "Schema and size"].map((title) => h("span", {}, title)));
+
 // record shows one record: as text, folded JSON or hex, whatever is in it.
 export function record(topic, r) {
   return h("li", { "data-key": r.partition + "/" + r.offset, "data-time": r.time },
-    h("p", { class: "where" }, link(href("records", { topic, partition: r.partition, from: "offset", at: r.offset, one: 1 }), h("b", {}, r.partition + "/" + count(r.offset))),
-      " ", h("time", {}, time(r.time)), r.key && [" key ", bits(r.key)], r.value && " " + bytes(r.value.bytes),
-      (r.headers || []).map((x) => [" ", h("span", { class: "header" }, bits(x.key), "=", x.value ? bits(x.value) : "null")])),
-    r.value ? value(r.value) : h("p", { class: "dim" }, "no value: a tombstone"));
+    link(href("records", { topic, partition: r.partition, from: "offset", at: r.offset, one: 1 }), r.partition + " / " + count(r.offset)),
+    h("time", {}, time(r.time)),
+    h("p", { class: "record-key" }, r.key ? inline(r.key.json || r.key) : h("span", { class: "dim" }, "no key")),
+    h("div", { class: "record-value" }, r.value ? value(r.value.json || r.value) : h("p", { class: "dim" }, "no value: a tombstone"),
+      r.headers && h("p", { class: "headers" }, r.headers.map((x) => h("span", {}, inline(x.key), "=", x.value ? inline(x.value) : "null"))),
+      ["key", "value"].map((part) => r[part]?.error && h("p", { class: "note" }, "The " + part + " can't be decoded: " + r[part].error))),
+    h("p", { class: "size" }, r.value?.format && [badge("plain", r.value.format + (r.value.schema_id ? " #" + r.value.schema_id : "")), " "], r.value && bytes(r.value.bytes)));
 }
 
-const bits = (t) => h("code", {}, t.hex ? "0x" + t.text : t.text, t.cut && "…");
+/**
+ * Returns a part of a text with its matches highlighted.
+ * @param {Text} t
+ */
+function marked(t, from = 0, to = t.text.length) {
+  const parts = [];
+  for (const mark of (t.marks || []).toSorted((a, b) => a[0] - b[0])) {
+    const start = Math.max(mark[0], from), end = Math.min(mark[1], to);
+    if (start >= end) continue;
+    parts.push(t.text.slice(from, start), h("mark", {}, t.text.slice(start, end)));
+    from = end;
+  }
+  return [parts, t.text.slice(from, to)];
+}
 
+/** @param {Text} t */
+const inline = (t) => h("code", {}, t.hex && "0x", marked(t), t.cut && "…");
+
+/** @param {Text} t */
 function value(t) {
   const cut = t.cut && badge("plain", "… of " + bytes(t.bytes));
-  if (t.hex) return h("pre", { class: "hex" }, dump((t.text.match(/../g) || []).map((x) => parseInt(x, 16))), cut);
-  if (/[\0-\x08]/.test(t.text)) return h("pre", { class: "hex" }, dump([...new TextEncoder().encode(t.text)]), cut);
-  return (!t.cut && isJSON(t.text) && h("div", { class: "json" }, fold(t.text.match(tokens)))) || h("pre", {}, t.text, cut);
+  if (t.hex || /[\0-\x08]/.test(t.text)) return h("pre", { class: "hex" }, dump(t), cut);
+  return !t.cut && isJSON(t.text) ? h("div", { class: "json" }, fold(t, [...t.text.matchAll(tokens)])) : h("pre", {}, marked(t), cut);
 }
 
-function dump(all) {
-  const lines = [];
+/** @param {Text} t */
+function dump(t) {
+  const decode = (text) => (t.hex ? (text.match(/../g) || []).map((x) => parseInt(x, 16)) : [...new TextEncoder().encode(text)]);
+  const all = decode(t.text), marks = (t.marks || []).map((mark) => mark.map((at) => decode(t.text.slice(0, at)).length)), lines = [];
   for (let i = 0; i < all.length; i += 16) {
-    const row = all.slice(i, i + 16);
-    lines.push(i.toString(16).padStart(4, "0") + "  " + row.map((b) => b.toString(16).padStart(2, "0")).join(" ").padEnd(49) +
-      row.map((b) => (b >= 32 && b < 127 ? String.fromCharCode(b) : ".")).join(""));
+    const row = all.slice(i, i + 16), own = marks.map(([start, end]) => [start - i, Math.min(end - i, 16)]);
+    lines.push(i > 0 && "\n", i.toString(16).padStart(4, "0") + "  ",
+      marked({ text: row.map((b) => b.toString(16).padStart(2, "0")).join(" ").padEnd(49), marks: own.map(([start, end]) => [3 * start, 3 * end - 1]) }),
+      marked({ text: row.map((b) => (b >= 32 && b < 127 ? String.fromCharCode(b) : ".")).join(""), marks: own }));
   }
-  return lines.join("\n");
+  return lines;
 }
 
 function isJSON(text) {
@@ -38,20 +68,41 @@ function isJSON(text) {
 
 // JSON is folded from its own tokens, since parsing would round large numbers and reorder keys.
 const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}:,]|[^\s[\]{}:,"]+/g;
+const foldedLength = 200;
 
-// fold shows a value on one line, and makes its members when it is opened.
-function fold(list, name) {
-  const label = name && h("span", { class: "name" }, name + ": ");
-  if (list.length <= 2) return h("div", { class: "leaf" }, label, list.join(""));
-  const details = h("details", {}, h("summary", {}, label, h("span", { class: "folded" }, list.slice(0, 200).join("").slice(0, 600)),
-    h("span", { class: "unfolded" }, list[0] + " … " + list[list.length - 1])));
+/**
+ * Shows the start of a value, and its first match if that comes later.
+ * @param {Text} t
+ * @param {number} from
+ * @param {number} to
+ */
+function excerpt(t, from, to) {
+  const match = Math.min(...(t.marks || []).map(([start]) => start).filter((at) => at >= from && at < to));
+  const late = to - from > foldedLength && match < to && match > from + foldedLength - 40;
+  const end = Math.min(to, late ? match + 80 : from + foldedLength);
+  return [late ? [marked(t, from, from + 70), " … ", marked(t, match - 40, end)] : marked(t, from, end), end < to && " …"];
+}
+
+/**
+ * Shows a value in brief, and makes its members when it is opened.
+ * @param {Text} t
+ * @param {RegExpExecArray[]} list the value's tokens
+ * @param {RegExpExecArray} [name]
+ */
+function fold(t, list, name) {
+  const after = (token) => token.index + token[0].length, first = list[0], last = list.at(-1);
+  const label = name && h("span", { class: "name" }, marked(t, name.index, after(name)), ": ");
+  if (list.length <= 2) return h("div", { class: "leaf" }, label, marked(t, first.index, after(last)));
+  const details = h("details", {}, h("summary", {}, label, h("span", { class: "folded" }, excerpt(t, first.index, after(last))),
+    h("span", { class: "unfolded" }, first[0] + " … " + last[0])));
   details.addEventListener("toggle", () => {
     for (let depth = 0, start = 1, i = 1; i < list.length; i++) {
-      if (depth === 0 && (list[i] === "," || i === list.length - 1)) {
-        details.append(list[0] === "{" ? fold(list.slice(start + 2, i), list[start]) : fold(list.slice(start, i)));
+      const [token] = list[i];
+      if (depth === 0 && (token === "," || i === list.length - 1)) {
+        details.append(first[0] === "{" ? fold(t, list.slice(start + 2, i), list[start]) : fold(t, list.slice(start, i)));
         start = i + 1;
-      } else if (list[i] === "{" || list[i] === "[") depth++;
-      else if (list[i] === "}" || list[i] === "]") depth--;
+      } else if (token === "{" || token === "[") depth++;
+      else if (token === "}" || token === "]") depth--;
     }
   }, { once: true });
   return details;

@@ -1,10 +1,12 @@
 import { h, put, badge, bytes, href, plural, span } from "./dom.js";
 import { Poll, store } from "./store.js";
 import { asOf, cutNote } from "./parts.js";
-import { field, go, heading, input, place, select, send, valuesOf, where } from "./forms.js";
+import { field, go, heading, input, place, select, valuesOf, where } from "./forms.js";
 import { produceAction } from "./topic-forms.js";
 import { topicLink } from "./topics.js";
-import { record } from "./record.js";
+import { record, recordHeadings } from "./record.js";
+import { exportButton } from "./export.js";
+import { searchEvents } from "./search-stream.js";
 
 const starts = [["latest", "the latest"], ["start", "the beginning"], ["offset", "an offset"], ["time", "a time"], ["end", "now on"]];
 const maxLive = 32; // partitions of the view of the latest records: see tail.go
@@ -13,23 +15,36 @@ const maxKept = 1000; // records on the page
 // records browses, searches and follows a topic. The address holds all that was asked for.
 export function records(main, query) {
   const q = Object.fromEntries(query), topic = q.topic || "", partitions = store.get("topic/" + topic)?.partitions || 0;
-  const filtered = Boolean(q.key || q.value || q.header), hint = "text, or /regexp/";
+  const filtered = Boolean(q.key || q.value || q.field || q.header), hint = "text, or /regexp/";
   if (!starts.some(([name]) => name === q.from) || q.from === "latest") q.from = filtered ? "start" : "latest";
   const key = input("key", { value: q.key, placeholder: hint });
   const form = h("form", { class: "search", role: "search", onsubmit: (e) => {
     e.preventDefault();
     go(href("records", Object.entries({ topic, ...valuesOf(form) }).filter(([, v]) => v)));
   } },
-  field("Key", key), field("Value", input("value", { value: q.value, placeholder: hint })), field("Header", input("header", { value: q.header, placeholder: "name=text" })),
+  h("div", { class: "columns" }, field("Key contains", key), field("Value contains", input("value", { value: q.value, placeholder: hint })),
+    field("Field of the value", input("field", { value: q.field, placeholder: "customer.city=Paris && total>100" })), field("Header", input("header", { value: q.header, placeholder: "name=text" }))),
   field("Partition", select("partition", [["", "all"], ...Array.from({ length: partitions }, (_, i) => String(i))], q.partition || "")),
   place("From", starts, q), field("Isolation level", select("isolation", [["", "uncommitted"], ["read_committed", "committed"]], q.isolation || "")),
-  h("label", { class: "check" }, h("input", { type: "checkbox", name: "follow", checked: Boolean(q.follow) || q.from === "end" }), " Follow"),
+  h("label", { class: "check" }, h("input", { type: "checkbox", name: "follow", checked: Boolean(q.follow) || q.from === "end" }), " Follow new records"),
   h("button", { type: "submit", class: "primary" }, "Search"));
-  const parts = { status: h("div", { class: "bar status" }), note: h("div"), list: h("ol", { class: "records" }) };
-  main.append(heading(["Records of ", topicLink(topic)], produceAction(topic)), h("section", { class: "card" }, form), h("section", { class: "card" }, parts.status, parts.note, parts.list));
+  const parts = { status: h("div", { class: "bar status" }), note: h("div", { class: "notes" }), list: h("ol", { class: "records" }) };
+  main.append(heading(["Records of ", topicLink(topic)], q.from !== "end" && !q.one && exportButton(request(topic, q, "start")), produceAction(topic)),
+    h("section", { class: "card" }, form), h("section", { class: "card" }, parts.status, parts.note, recordHeadings(), parts.list));
   const live = q.from === "latest" && (q.partition || partitions <= maxLive);
   return { title: "Records of " + topic, search: key, update() {}, ...(live ? latest : search)(topic, q, parts) };
 }
+
+/**
+ * Turns the page's query into a search.
+ * @param {string} topic
+ * @param {Record<string, string>} q
+ * @param {string} latest where to start if the page shows the latest records
+ */
+const request = (topic, q, latest) => ({
+  topic, partition: q.partition ? Number(q.partition) : null, from: q.from === "latest" ? latest : where({ at: "", ...q }),
+  key: q.key, value: q.value, field: q.field, header: q.header, read_committed: q.isolation === "read_committed",
+});
 
 // latest shows the last 50 records, and keeps them current.
 function latest(topic, q, { status, note, list }) {
@@ -48,7 +63,7 @@ function latest(topic, q, { status, note, list }) {
       put(note, (p.value.cut || "") + none, () => (none ? h("p", { class: "none" }, "There are no records yet.") : cutNote(p.value.cut)));
       let at = list.firstChild;
       for (const r of p.value.records) {
-        const key = r.partition + "/" + r.offset;
+        const key = String([r.partition, r.offset, Boolean(r.key?.error), Boolean(r.value?.error)]); // drawn again once it is decoded
         keep.add(key);
         if (!lines.has(key)) lines.set(key, record(topic, r));
         if (lines.get(key) === at) at = at.nextSibling;
@@ -62,7 +77,7 @@ function latest(topic, q, { status, note, list }) {
   return { tick: show, end: () => poll.end() };
 }
 
-const endings = { complete: "The end is reached.", limit: "There may be more.", bytes: "A search reads at most 4 GiB at a time.", stopped: "Stopped." };
+const endings = { complete: "The search is complete.", limit: "There may be more.", bytes: "A search reads at most 4 GiB at a time.", stopped: "Stopped." };
 
 // search has the node read the topic. Leaving the page ends the request, and so the reading.
 function search(topic, q, { status, note, list }) {
@@ -79,7 +94,7 @@ function search(topic, q, { status, note, list }) {
     said.textContent = plural(found, "match", "matches") + " in " + plural(scanned + e.scanned, "record") + ", " + bytes(read + e.bytes) + ". " + (endings[e.end] || (e.end ? "" : e.total === undefined ? "Starting …" : follow ? "Following …" : "Searching …"));
     button.textContent = e.end ? (next ? "Continue" : "Search again") : "Stop";
     button.hidden = e.end === "complete";
-    put(note, e.error || "", () => e.error && h("p", { class: "problem", role: "alert" }, e.error));
+    put(note, String([e.error, e.warnings]), () => [e.error && h("p", { class: "problem", role: "alert" }, e.error), e.warnings?.map(cutNote)]);
   }
 
   function add(r) {
@@ -100,15 +115,10 @@ function search(topic, q, { status, note, list }) {
     let state = { scanned: 0, bytes: 0 };
     tell(state);
     try {
-      const answer = await send("search", {
-        topic, partition: q.partition ? Number(q.partition) : null, from: q.from === "latest" ? "-1" : where(q), next, key: q.key, value: q.value, header: q.header,
-        read_committed: q.isolation === "read_committed", follow, limit: q.one && !next ? 1 : 0,
-      }, mine.signal);
-      for await (const e of events(answer)) {
+      for await (const e of searchEvents({ ...request(topic, q, "-1"), next, follow, limit: q.one && !next ? 1 : 0 }, mine.signal)) {
         if (e.record) add(e.record);
         else tell((state = e));
       }
-      if (!state.end) throw new Error("The connection to the node broke.");
     } catch (err) {
       state = { ...state, ...(mine.signal.aborted ? { end: "stopped" } : { end: "failed", error: err.message }) };
     }
@@ -121,13 +131,4 @@ function search(topic, q, { status, note, list }) {
   const end = () => running?.abort();
   addEventListener("pagehide", end);
   return { end() { end(); removeEventListener("pagehide", end); } };
-}
-
-async function* events(answer) {
-  const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
-  for (let rest = "", chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
-    const lines = (rest + chunk.value).split("\n");
-    rest = lines.pop();
-    for (const line of lines) yield JSON.parse(line);
-  }
 }

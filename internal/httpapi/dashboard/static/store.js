@@ -70,6 +70,8 @@ function take(m) {
 let source = null;
 let made = 0;
 let retry = null;
+let watching = null;
+let topics = null;
 
 export function connect() {
   clearTimeout(retry);
@@ -93,6 +95,28 @@ export function connect() {
   };
 }
 
+// pollTopics replaces connect for a viewer who may not describe the cluster.
+export function pollTopics() {
+  let taken = 0;
+  topics = new Poll("/api/dashboard/topics", null, 2000, (p) => {
+    if (p.at > taken) take(p.value);
+    taken = p.at;
+    store.connected = Boolean(p.value) && !p.error;
+    store.reason = p.error;
+    tellLink();
+  });
+}
+
+// disconnect ends the store's requests, and forgets what it holds.
+export function disconnect() {
+  clearInterval(watching);
+  clearTimeout(retry);
+  source?.close();
+  topics?.end();
+  store.items.clear();
+  store.heard = 0;
+}
+
 // explain asks why the node does not send events, and connects again.
 async function explain() {
   try {
@@ -106,8 +130,8 @@ async function explain() {
 
 // watch notices a connection that brings nothing, though nobody said that it broke.
 export function watch() {
-  setInterval(() => {
-    if (!retry && performance.now() - Math.max(store.heard, made) > store.within + renewAfter) {
+  watching = setInterval(() => {
+    if (source && !retry && performance.now() - Math.max(store.heard, made) > store.within + renewAfter) {
       store.connected = false;
       connect();
     }

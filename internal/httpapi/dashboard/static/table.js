@@ -1,6 +1,12 @@
-import { h, append, text, count } from "./dom.js";
+import { h, append, text, count, plural } from "./dom.js";
 
 const pageSize = 100;
+
+/**
+ * @template Row
+ * @typedef {{title: string, value: (row: Row) => unknown, show?: (row: Row) => unknown, sign?: (row: Row) => unknown,
+ *   num?: boolean, wide?: boolean, main?: boolean, class?: string}} Column
+ */
 
 // Table shows rows a page at a time. An update touches only the cells whose value
 // has changed, so that focus, selection and scroll position stay.
@@ -89,7 +95,7 @@ export class Table {
     this.pager.hidden = pages === 1;
     this.back.disabled = this.page === 0;
     this.next.disabled = this.page === pages - 1;
-    text(this.total, rows.length === 0 ? "" : pages === 1 && rows.length === this.rows.length ? count(rows.length) :
+    text(this.total, rows.length === 0 ? "" : pages === 1 && rows.length === this.rows.length ? plural(rows.length, "row") :
       (pages === 1 ? count(rows.length) : count(first + 1) + "–" + count(first + visible.length)) + " of " + count(pages === 1 ? this.rows.length : rows.length));
   }
 

@@ -1,6 +1,7 @@
 import { h, href, link, put } from "./dom.js";
+import { store } from "./store.js";
 import { Table } from "./table.js";
-import { action, area, ask, field, get, go, input, pairs, post } from "./forms.js";
+import { action, area, ask, field, get, go, input, pairs, post, select } from "./forms.js";
 
 const number = (name, props) => input(name, { type: "number", min: 1, placeholder: "the default", ...props });
 
@@ -29,6 +30,41 @@ export const produceAction = (topic) => action("Produce", () => {
   });
 });
 
+/**
+ * Asks for a topic's name before its records are destroyed.
+ * @param {string} topic
+ * @param {string} verb
+ * @param {string} effect
+ * @param {(target: {topic: string, id?: string}) => Promise<unknown>} destroy
+ */
+function confirmByName(topic, verb, effect, destroy) {
+  const id = store.get("topic/" + topic)?.id;
+  ask(verb + ": " + topic, verb, [h("p", {}, effect + " This can't be undone."), field("Type the topic's name to confirm", input("confirm", { required: true }))], (v) => {
+    if (v.confirm.trim() !== topic) throw new Error("That is not the topic's name, which is " + topic + ".");
+    return destroy({ topic, id });
+  });
+}
+
+/** @param {string} topic */
+export const emptyAction = (topic) => action("Empty topic", () => confirmByName(topic, "Delete all records",
+  "The topic and its settings stay, and new records continue at the next offsets.", (target) => post("empty-topic", target)));
+
+/** @param {string} topic */
+export const deleteAction = (topic) => action("Delete topic", () => confirmByName(topic, "Delete topic",
+  "Its records, its settings and the offsets of its consumer groups are deleted.", (target) => post("delete-topic", target).then(() => go(href("topics")))));
+
+/** @param {{topic: string, partition: number, replicas: number[]}} p */
+export const moveAction = ({ topic, partition, replicas }) => action("Move", () => {
+  const nodes = store.all("node/").sort((a, b) => a.node - b.node).map((n) => [n.node, ["node " + n.node, n.rack && "rack " + n.rack, !n.alive && "down"].filter(Boolean).join(", ")]);
+  ask("Move " + topic + "/" + partition, "Move", [
+    h("p", {}, "New replicas catch up before old ones are removed, so the partition stays available."),
+    replicas.map((node, i) => field("Replica " + (i + 1) + (i ? "" : ", the preferred leader"), select("replica" + i, nodes, node))),
+  ], async (v) => {
+    await post("move-partition", { topic, partition, replicas: Object.values(v).map(Number) });
+    go(href("operations"));
+  });
+}, "Move " + topic + "/" + partition);
+
 // settings is a card with all of a topic's settings; refresh reads them again.
 export function settings(topic) {
   const note = h("div"), edit = (s) => ask("Change " + s.name, "Save", [
@@ -50,8 +86,10 @@ export function settings(topic) {
   async function refresh() {
     try {
       table.set(await get("settings", { topic }));
+      table.element.hidden = false;
       put(note, "", () => null);
     } catch (err) {
+      table.element.hidden = true;
       put(note, err.message, () => h("p", { class: "note" }, err.message));
     }
   }

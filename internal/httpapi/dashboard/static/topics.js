@@ -1,30 +1,41 @@
-import { h, put, badge, bytes, count, href, link, rate } from "./dom.js";
+import { h, put, badge, bytes, count, href, link, rate, text } from "./dom.js";
 import { Poll, store } from "./store.js";
 import { Table } from "./table.js";
 import { asOf, cutNote, facts, markPartition, odd, partitionColumns, partitionFilter } from "./parts.js";
-import { heading } from "./forms.js";
-import { browseLink, createAction, growAction, produceAction, settings } from "./topic-forms.js";
+import { heading, session } from "./forms.js";
+import { browseLink, createAction, deleteAction, emptyAction, growAction, moveAction, produceAction, settings } from "./topic-forms.js";
 
 export const topicLink = (name) => link(href("topic", { name }), name);
 
 const bad = (n, kind) => (n ? badge(kind, count(n)) : "0");
 
+const countNote = () => h("p", { class: "dim" }, "Records are counted by offset, so a compacted or transactional topic holds fewer. Sizes are those of one replica.");
+
+const moveColumns = () => (session.read_only || session.restricted ? [] : [{ title: "Change", num: true, value: (p) => p.replicas.join(), show: moveAction }]);
+
 export function topics(main) {
+  let counts = new Map();
   const table = new Table({
-    caption: "Topics", key: (t) => t.name, filter: (t) => t.name, empty: "There are no topics yet: raftsman topic create NAME",
+    caption: "Topics", key: (t) => t.name, filter: (t) => t.name, empty: session.restricted ? "There are no topics that you may see." : "There are no topics yet.",
     columns: [
       { title: "Topic", main: true, value: (t) => t.name, show: (t) => h("span", {}, topicLink(t.name), t.name.startsWith("__") && badge("plain", "internal")) },
-      { title: "Partitions", num: true, value: (t) => t.partitions, show: (t) => count(t.partitions) },
+      { title: "Records", num: true, class: "offsets", value: (t) => counts.get(t.name), show: (t) => count(counts.get(t.name)) },
+      { title: "Partitions", num: true, wide: true, value: (t) => t.partitions, show: (t) => count(t.partitions) },
       { title: "Replicas", num: true, wide: true, value: (t) => t.replication_factor },
       { title: "No leader", num: true, value: (t) => t.leaderless, show: (t) => bad(t.leaderless, "bad") },
       { title: "Under-replicated", num: true, value: (t) => t.under_replicated, show: (t) => bad(t.under_replicated, "warn") },
       { title: "Moving", num: true, wide: true, value: (t) => t.moving, show: (t) => bad(t.moving, "info") },
-      { title: "Size, about", num: true, wide: true, value: (t) => t.bytes, show: (t) => bytes(t.bytes) },
+      { title: "Estimated size", num: true, wide: true, value: (t) => t.bytes, show: (t) => bytes(t.bytes) },
     ],
   });
   table.mark = (t) => (t.leaderless ? "bad" : t.under_replicated ? "warn" : "");
-  main.append(heading("Topics", createAction()), h("section", { class: "card" }, table.element));
-  return { title: "Topics", table, update: (changed) => relevant(changed, "topic/") && table.set(store.all("topic/")) };
+  main.append(heading("Topics", createAction()), h("section", { class: "card" }, table.element), countNote());
+  const poll = new Poll("/api/dashboard/counts", null, 5000, (p) => {
+    counts = new Map(Object.entries(p.value || {}));
+    table.element.classList.toggle("stale-offsets", p.stale);
+    table.draw();
+  });
+  return { title: "Topics", table, end: () => poll.end(), update: (changed) => relevant(changed, "topic/") && table.set(store.all("topic/")) };
 }
 
 const relevant = (changed, prefix) => !changed || [...changed].some((k) => k.startsWith(prefix));
@@ -38,21 +49,24 @@ export function topic(main, query) {
   const about = h("section", { class: "card" }), live = h("span"), note = h("div");
   let offsets = { start: [], end: [] };
   const at = (list, p) => list[p.partition] ?? null;
+  const held = (p) => (at(offsets.start, p) === null || at(offsets.end, p) === null ? null : at(offsets.end, p) - at(offsets.start, p));
   const table = new Table({
     caption: "Partitions of " + name, key: (p) => String(p.partition), filter: partitionFilter,
     columns: [
       { title: "Partition", main: true, value: (p) => p.partition, show: (p) => link(href("records", { topic: name, partition: p.partition }), String(p.partition)) },
       ...partitionColumns,
-      { title: "Start", num: true, wide: true, value: (p) => at(offsets.start, p), show: (p) => count(at(offsets.start, p)) },
-      { title: "End", num: true, value: (p) => at(offsets.end, p), show: (p) => count(at(offsets.end, p)) },
-      { title: "Size, about", num: true, wide: true, value: (p) => p.bytes ?? null, show: (p) => bytes(p.bytes) },
+      { title: "Start offset", class: "offsets", num: true, wide: true, value: (p) => at(offsets.start, p), show: (p) => count(at(offsets.start, p)) },
+      { title: "End offset", class: "offsets", num: true, wide: true, value: (p) => at(offsets.end, p), show: (p) => count(at(offsets.end, p)) },
+      { title: "Records", class: "offsets", num: true, value: held, show: (p) => count(held(p)) },
+      { title: "Estimated size", num: true, wide: true, value: (p) => p.bytes ?? null, show: (p) => bytes(p.bytes) },
+      ...moveColumns(),
     ],
   });
   table.mark = markPartition;
-  const card = h("section", { class: "card" }, h("div", { class: "head" }, h("h2", {}, "Partitions"), h("span", { class: "dim" }, "offsets: "), live), note, table.element);
-  const config = settings(name), speed = h("span", {}, "–"), readers = h("span", {}, "–");
+  const card = h("section", { class: "card" }, h("div", { class: "head" }, h("h2", {}, "Partitions"), live), note, table.element, countNote());
+  const config = settings(name), total = h("span", {}, "–"), speed = h("span", {}, "–"), readers = h("span", {}, "–");
   let configured = "";
-  main.append(heading(name, browseLink(name), produceAction(name), growAction(name)), about, card, config.element);
+  main.append(heading(name, browseLink(name), produceAction(name), growAction(name), emptyAction(name), deleteAction(name)), about, card, config.element);
   const groups = new Poll("/api/dashboard/groups", null, 10000, (p) => {
     const names = p.value ? p.value.groups.filter((g) => (g.topics || []).includes(name)).map((g) => g.group) : [];
     put(readers, JSON.stringify([names, Boolean(p.value)]), () => (names.length ? names.map((g, i) => [i > 0 && ", ", link(href("group", { name: g }), g)]) : p.value ? "none" : "–"));
@@ -63,6 +77,8 @@ export function topic(main, query) {
       const perSecond = growth(offsets, p.value);
       put(speed, String(perSecond), () => rate(perSecond));
       offsets = p.value;
+      const each = offsets.end.map((_, partition) => held({ partition }));
+      text(total, count(!each.length || each.includes(null) ? null : each.reduce((a, b) => a + b)));
     }
     table.element.classList.toggle("stale-offsets", p.stale);
     put(note, more() + (offsets.cut || ""), () => [cutNote(more()), cutNote(offsets.cut)]);
@@ -75,11 +91,11 @@ export function topic(main, query) {
       const t = store.get("topic/" + name);
       put(about, JSON.stringify(t || null), () => t ? [
         facts([
-          ["Partitions", count(t.partitions)], ["Replication factor", count(t.replication_factor)], ["Without a leader", bad(t.leaderless, "bad")],
-          ["Under-replicated", bad(t.under_replicated, "warn")], ["Moving", bad(t.moving, "info")], ["Size, about", bytes(t.bytes)], ["Id", h("code", {}, t.id)],
-          ["Records/s", speed], ["Consumer groups", readers],
+          ["Records", total], ["Partitions", count(t.partitions)], ["Replication factor", count(t.replication_factor)], ["Without a leader", bad(t.leaderless, "bad")],
+          ["Under-replicated", bad(t.under_replicated, "warn")], ["Moving", bad(t.moving, "info")], ["Estimated size", bytes(t.bytes)],
+          ["Records/s", speed], ["Consumer groups", readers], ["Id", h("code", {}, t.id)],
         ]),
-      ] : h("p", { class: "none" }, "There is no topic of this name."));
+      ] : h("p", { class: "none" }, "There is no topic of this name" + (session.principal ? " that you may see." : ".")));
       poll.paused = !t;
       config.element.hidden = !t;
       if (t && configured !== (configured = JSON.stringify(t.config || {}))) config.refresh();
@@ -105,7 +121,8 @@ export function partitions(main, query) {
     columns: [
       { title: "Partition", main: true, value: (p) => p.topic + "/" + p.partition, show: (p) => h("span", {}, topicLink(p.topic), "/" + p.partition) },
       ...partitionColumns,
-      { title: "Size, about", num: true, wide: true, value: (p) => p.bytes ?? null, show: (p) => bytes(p.bytes) },
+      { title: "Estimated size", num: true, wide: true, value: (p) => p.bytes ?? null, show: (p) => bytes(p.bytes) },
+      ...moveColumns(),
     ],
   });
   table.mark = markPartition;

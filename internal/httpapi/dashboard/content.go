@@ -1,0 +1,101 @@
+package dashboard
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/schema"
+)
+
+// content is a key or a value, and what the page shows of it.
+type content struct {
+	stored  []byte
+	json    []byte // as by readableJSON; nil unless it is JSON, or was decoded
+	decoded schema.Result
+}
+
+// decodedRecord decodes a record's key and value when each is first needed.
+type decodedRecord struct {
+	*kgo.Record
+	schemas    *schema.Registry
+	key, value *content
+}
+
+func (r *decodedRecord) content(ctx context.Context, part schema.Part) *content {
+	cached, stored := &r.value, r.Value
+	if part == schema.Key {
+		cached, stored = &r.key, r.Key
+	}
+	if *cached == nil {
+		c := &content{stored: stored, decoded: r.schemas.Decode(ctx, r.Record, part)}
+		if c.decoded.JSON != nil {
+			c.json = readableJSON(c.decoded.JSON)
+		} else if start := bytes.TrimSpace(stored); len(start) > 0 && strings.IndexByte(`{["`, start[0]) >= 0 {
+			c.json = readableJSON(stored)
+		}
+		*cached = c
+	}
+	return *cached
+}
+
+// failure returns why a part that was needed could not be decoded.
+func (r *decodedRecord) failure() error {
+	for _, c := range []*content{r.value, r.key} {
+		if c != nil && c.decoded.Err != nil {
+			return c.decoded.Err
+		}
+	}
+	return nil
+}
+
+// readableJSON removes the spaces between tokens, and the escapes that JSON does not require.
+// Numbers and the order of members stay as they are. It returns nil for what is not JSON.
+func readableJSON(data []byte) []byte {
+	var compact bytes.Buffer
+	if !utf8.Valid(data) || json.Compact(&compact, data) != nil {
+		return nil
+	}
+	rest := compact.Bytes()
+	out := rest[:0] // no character is longer than its escape
+	for {
+		i := bytes.IndexByte(rest, '\\')
+		if i < 0 {
+			return append(out, rest...)
+		}
+		out, rest = append(out, rest[:i]...), rest[i:]
+		r, size := escapedRune(rest)
+		if r < ' ' || r == '"' || r == '\\' || utf16.IsSurrogate(r) {
+			out = append(out, rest[:size]...)
+		} else {
+			out = utf8.AppendRune(out, r)
+		}
+		rest = rest[size:]
+	}
+}
+
+// escapedRune reads the valid escape at the start of text. For one such as \n it returns 0.
+func escapedRune(text []byte) (r rune, size int) {
+	unit := func(digits []byte) rune {
+		n, _ := strconv.ParseUint(string(digits[:4]), 16, 16)
+		return rune(n)
+	}
+	switch text[1] {
+	case '/':
+		return '/', 2
+	case 'u':
+		if r = unit(text[2:]); bytes.HasPrefix(text[6:], []byte(`\u`)) {
+			if pair := utf16.DecodeRune(r, unit(text[8:])); pair != utf8.RuneError {
+				return pair, 12
+			}
+		}
+		return r, 6
+	}
+	return 0, 2
+}

@@ -1,0 +1,78 @@
+package dashboard
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/raftsman/raftsman/internal/schema"
+)
+
+// csvHeading starts with a byte order mark, without which Excel does not read UTF-8.
+const csvHeading = "\ufeffpartition,offset,timestamp,key,value,headers,key_encoding,value_encoding\r\n"
+
+// What Excel can hold.
+const (
+	spreadsheetRows = 1 << 20
+	spreadsheetCell = 32767 // characters
+)
+
+func (e *export) csvRow(ctx context.Context, r *decodedRecord) {
+	key, keyEncoding := cellText(r.content(ctx, schema.Key))
+	value, valueEncoding := cellText(r.content(ctx, schema.Value))
+	line := schema.NewLine(r.Record, [2]schema.Result{})
+	var headers []byte
+	if len(line.Headers) > 0 {
+		headers, _ = json.Marshal(line.Headers) // strings and bytes
+	}
+	fmt.Fprintf(&e.part, "%d,%d,%s,", r.Partition, r.Offset, line.Timestamp)
+	for _, text := range []string{key, value, string(readableJSON(headers))} {
+		if text = keepAsText(text); len(text) > spreadsheetCell && utf16Len(text) > spreadsheetCell {
+			e.longCells++
+		}
+		// Always in quotes: some spreadsheets also split at semicolons and tabs.
+		fmt.Fprintf(&e.part, `"%s",`, strings.ReplaceAll(text, `"`, `""`))
+	}
+	fmt.Fprintf(&e.part, "%s,%s\r\n", keyEncoding, valueEncoding)
+}
+
+func cellText(c *content) (text, encoding string) {
+	switch {
+	case c.stored == nil:
+		return "", "null"
+	case c.json != nil:
+		return string(c.json), "json"
+	case isBinary(c.stored):
+		return base64.StdEncoding.EncodeToString(c.stored), "base64"
+	}
+	return string(c.stored), "text"
+}
+
+// wordValue finds what begins with a letter and still is converted: truth values, and dates such as SEPT2.
+var wordValue = regexp.MustCompile(`(?i)^(?:true|false|(?:jan|feb|m[aä]r|apr|ma[iy]|jun|jul|aug|sep|o[ck]t|nov|de[cz])\pL*[ ./-]*\d[\d ,./:apm-]*)\s*$`)
+
+// keepAsText puts an apostrophe before what a spreadsheet might take for a formula, a number or a
+// date. Removing one leading apostrophe always gives the text back.
+func keepAsText(text string) string {
+	first, _ := utf8.DecodeRuneInString(text)
+	if text == "" || first == '{' || first == '[' || unicode.IsLetter(first) && !wordValue.MatchString(text) {
+		return text
+	}
+	return "'" + text
+}
+
+// warnings say what a spreadsheet would cut off.
+func (e *export) warnings() (all []string) {
+	if e.longCells > 0 {
+		all = append(all, fmt.Sprintf("The file is complete, but Excel will cut %d of its cells at 32,767 characters.", e.longCells))
+	}
+	if e.format == "csv" && e.records >= spreadsheetRows {
+		all = append(all, "The file is complete, but a spreadsheet will show only its first 1,048,576 rows.")
+	}
+	return all
+}

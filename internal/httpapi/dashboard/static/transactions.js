@@ -1,0 +1,54 @@
+import { h, badge, put, span } from "./dom.js";
+import { Poll, store } from "./store.js";
+import { Table } from "./table.js";
+import { asOf, nodeLink } from "./parts.js";
+import { action, ask, go, heading, post } from "./forms.js";
+
+/**
+ * @typedef {{id: string, state: string, producer: number, coordinator: number, timeout_ms: number,
+ *   started: string | null, partitions: Record<string, number[]>}} Transaction
+ */
+
+/** @param {Transaction} t */
+const partitions = (t) => Object.entries(t.partitions).map(([topic, some]) => `${topic}:${some.join(",")}`).join(" ");
+
+/** @param {Transaction} t */
+const age = (t) => (t.started ? store.now - Date.parse(t.started) : null);
+
+/** @param {string} id */
+const abort = (id) => ask(`Abort the transaction of ${id}`, "Abort",
+  h("p", {}, "The transaction that is open now is aborted. Its producer is fenced, and has to be restarted."), () => post("abort-transaction", { id }));
+
+/** @type {import("./table.js").Column<Transaction>[]} */
+const columns = [
+  { title: "Transactional id", main: true, value: (t) => t.id },
+  { title: "State", value: (t) => t.state, show: (t) => badge(t.started ? "info" : "plain", t.state) },
+  { title: "Open for", num: true, value: age, show: (t) => (t.started ? span(age(t)) : "–") },
+  { title: "Timeout", num: true, wide: true, value: (t) => t.timeout_ms, show: (t) => span(t.timeout_ms) },
+  { title: "Partitions", wide: true, value: (t) => partitions(t) || null },
+  { title: "Producer id", num: true, wide: true, value: (t) => t.producer },
+  { title: "Coordinator", num: true, wide: true, value: (t) => t.coordinator, show: (t) => nodeLink(t.coordinator) },
+  { title: "Change", num: true, value: (t) => t.state, show: (t) => t.state === "Ongoing" && action("Abort", () => abort(t.id), `Abort ${t.id}`) },
+];
+
+/**
+ * The page that lists and aborts transactions.
+ * @param {HTMLElement} main
+ * @param {URLSearchParams} query
+ */
+export function transactions(main, query) {
+  const all = query.has("all"), freshness = h("span");
+  const toggle = h("input", { type: "checkbox", checked: all, onchange: () => go(all ? "/ui/transactions" : "/ui/transactions?all=1") });
+  const table = new Table({
+    caption: "Transactions", columns, sort: [2, true], empty: all ? "There are no transactional ids." : "No transaction is open.",
+    key: (/** @type {Transaction} */ t) => t.id, filter: (/** @type {Transaction} */ t) => `${t.id} ${t.state} ${partitions(t)}`,
+    controls: [h("label", {}, toggle, " include ended transactions"), freshness],
+  });
+  main.append(heading("Transactions"), h("section", { class: "card" }, table.element),
+    h("p", { class: "dim" }, "Consumers that read only committed records wait at the oldest open transaction of a partition."));
+  const poll = new Poll("/api/dashboard/transactions", all && { all }, 2000, (/** @type {Poll} */ p) => {
+    if (p.value) table.set(p.value);
+    put(freshness, p.error + p.age, () => asOf(p));
+  });
+  return { title: "Transactions", table, update() {}, end: () => poll.end() };
+}
