@@ -12,9 +12,21 @@ import (
 )
 
 // Line is a record as consume --format json and the console's export write it.
-// Bytes that are not UTF-8 are in the base64 fields, so that nothing
-// is lost. Key and Value are strings or null, or any JSON if they have a schema.
+// Bytes that are not UTF-8 are in the base64 fields, so that nothing is lost.
 type Line struct {
+	Topic       string       `json:"topic"`
+	Partition   int32        `json:"partition"`
+	Offset      int64        `json:"offset"`
+	Timestamp   string       `json:"timestamp"`
+	Key         *string      `json:"key"`
+	KeyBase64   []byte       `json:"key_base64,omitempty"`
+	Value       *string      `json:"value"`
+	ValueBase64 []byte       `json:"value_base64,omitempty"`
+	Headers     []LineHeader `json:"headers,omitempty"`
+}
+
+// decodedLine is a Line whose key or value has a schema, and so may be any JSON.
+type decodedLine struct {
 	Topic       string       `json:"topic"`
 	Partition   int32        `json:"partition"`
 	Offset      int64        `json:"offset"`
@@ -45,14 +57,14 @@ type LineSchema struct {
 	Message string `json:"message,omitempty"`
 }
 
-// NewLine takes a record with the results of Decode, by Part. A zero Result leaves its part as stored.
-func NewLine(r *kgo.Record, decoded [2]Result) Line {
+// NewLine returns a record as it is stored.
+func NewLine(r *kgo.Record) Line {
 	j := Line{
 		Topic: r.Topic, Partition: r.Partition, Offset: r.Offset,
 		Timestamp: r.Timestamp.UTC().Format("2006-01-02T15:04:05.000Z07:00"),
 	}
-	j.Key, j.KeyBase64, j.KeySchema, j.KeyError = lineFields(r.Key, decoded[Key])
-	j.Value, j.ValueBase64, j.ValueSchema, j.ValueError = lineFields(r.Value, decoded[Value])
+	j.Key, j.KeyBase64 = textOrBinary(r.Key)
+	j.Value, j.ValueBase64 = textOrBinary(r.Value)
 	for _, h := range r.Headers {
 		value, raw := textOrBinary(h.Value)
 		j.Headers = append(j.Headers, LineHeader{h.Key, value, raw})
@@ -60,28 +72,36 @@ func NewLine(r *kgo.Record, decoded [2]Result) Line {
 	return j
 }
 
-// Append appends the line and a newline.
-func (j Line) Append(b []byte) []byte {
+// Append appends the line and a newline. It takes the results of Decode by Part, and a zero Result
+// leaves its part as stored.
+func (j Line) Append(b []byte, decoded [2]Result) []byte {
+	var object any = j
+	d := decodedLine{Topic: j.Topic, Partition: j.Partition, Offset: j.Offset, Timestamp: j.Timestamp, Headers: j.Headers}
+	d.Key, d.KeyBase64, d.KeySchema, d.KeyError = lineFields(j.Key, j.KeyBase64, decoded[Key])
+	d.Value, d.ValueBase64, d.ValueSchema, d.ValueError = lineFields(j.Value, j.ValueBase64, decoded[Value])
+	hasJSON := d.KeySchema != nil || d.ValueSchema != nil
+	if hasJSON || d.KeyError != "" || d.ValueError != "" {
+		object = d
+	}
 	var line bytes.Buffer
 	enc := json.NewEncoder(&line)
-	enc.SetEscapeHTML(j.KeySchema == nil && j.ValueSchema == nil) // decoded JSON keeps its text
-	if err := enc.Encode(j); err != nil {
+	enc.SetEscapeHTML(!hasJSON) // decoded JSON keeps its text
+	if err := enc.Encode(object); err != nil {
 		panic(fmt.Sprintf("BUG: encode record: %v", err)) // numbers, strings and valid JSON
 	}
 	b = append(b, textio.PrintableJSON(bytes.TrimSpace(line.Bytes()))...)
 	return append(b, '\n')
 }
 
-// lineFields returns what a Line says about a key or value.
-func lineFields(stored []byte, d Result) (content any, binary []byte, s *LineSchema, reason string) {
+// lineFields returns what a decodedLine says about a key or value.
+func lineFields(text *string, stored []byte, d Result) (content any, binary []byte, s *LineSchema, reason string) {
 	switch {
 	case d.JSON != nil:
 		return json.RawMessage(d.JSON), nil, &LineSchema{d.Format, int32(d.ID), d.GUID, d.Message}, ""
 	case d.Err != nil:
 		reason = d.Err.Error()
 	}
-	content, binary = textOrBinary(stored)
-	return content, binary, nil, reason
+	return text, stored, nil, reason
 }
 
 // textOrBinary gives bytes as a string, or as they are if they are none; neither when

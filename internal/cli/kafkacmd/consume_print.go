@@ -138,4 +138,4 @@ func appendValue(b []byte, r shownRecord, key, offset bool) []byte {
 	return append(b, '\n')
 }
 
-func appendJSON(b []byte, r shownRecord) []byte { return schema.NewLine(r.Record, r.decoded).Append(b) }
+func appendJSON(b []byte, r shownRecord) []byte { return schema.NewLine(r.Record).Append(b, r.decoded) }

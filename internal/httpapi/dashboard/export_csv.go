@@ -25,7 +25,7 @@ const (
 func (e *export) csvRow(ctx context.Context, r *decodedRecord) {
 	key, keyEncoding := cellText(r.content(ctx, schema.Key))
 	value, valueEncoding := cellText(r.content(ctx, schema.Value))
-	line := schema.NewLine(r.Record, [2]schema.Result{})
+	line := schema.NewLine(r.Record)
 	var headers []byte
 	if len(line.Headers) > 0 {
 		headers, _ = json.Marshal(line.Headers) // strings and bytes
