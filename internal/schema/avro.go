@@ -21,7 +21,8 @@ type avroType struct {
 	symbols  []string
 	items    *avroType // of an array or map
 	branches []*avroType
-	size     int // of a fixed
+	plain    map[string]int // the results of plainBranch
+	size     int            // of a fixed
 
 	logical          string // empty unless it is known and fits kind
 	precision, scale int
@@ -63,7 +64,12 @@ func (t *avroType) plainBranch(kind string) int {
 	if kind == "object" { // it could be mistaken for a label
 		return -1
 	}
-	return slices.IndexFunc(t.branches, func(b *avroType) bool { return b.jsonKind() == kind })
+	// Many words are valid base64, so a string takes precedence over bytes.
+	hasString := slices.ContainsFunc(t.branches, func(b *avroType) bool { return b.kind == "string" })
+	return slices.IndexFunc(t.branches, func(b *avroType) bool {
+		isBase64 := b.logical == "" && (b.kind == "bytes" || b.kind == "fixed")
+		return b.jsonKind() == kind && !(isBase64 && hasString)
+	})
 }
 
 func parseAvro(text string, refs []reference) (t *avroType, err error) {
@@ -86,6 +92,9 @@ type avroNames map[string]*avroType
 var avroPrimitives = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}
 
 func (names avroNames) parse(doc any, namespace string) (*avroType, error) {
+	if len(namespace) > maxNameBytes {
+		return nil, errLongName
+	}
 	switch doc := doc.(type) {
 	case string:
 		if slices.Contains(avroPrimitives, doc) {
@@ -106,6 +115,10 @@ func (names avroNames) parse(doc any, namespace string) (*avroType, error) {
 				return nil, errors.New("a union contains a union")
 			}
 			union.branches = append(union.branches, branch)
+		}
+		union.plain = make(map[string]int)
+		for _, kind := range []string{"null", "boolean", "number", "string", "array", "object"} {
+			union.plain[kind] = union.plainBranch(kind)
 		}
 		return union, nil
 	case map[string]any:

@@ -194,7 +194,7 @@ func (d *avroDecoder) union(t *avroType, depth int) {
 	}
 	start := len(d.out)
 	d.value(t.branches[i], depth)
-	if d.err == nil && t.plainBranch(cmp.Or(jsonKinds[d.out[start]], "number")) != i {
+	if d.err == nil && t.plain[cmp.Or(jsonKinds[d.out[start]], "number")] != i {
 		label := append(appendString([]byte{'{'}, t.branches[i].label()), ':')
 		d.out = append(slices.Insert(d.out, start, label...), '}')
 	}

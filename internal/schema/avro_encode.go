@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
 	"golang.org/x/text/encoding/charmap"
 )
 
@@ -130,7 +131,7 @@ func (e *avroEncoder) scalar(t *avroType, v any) bool {
 		return err == nil
 	case "string":
 		e.out = appendSized(e.out, text)
-		return isString
+		return isString && (t.logical != "uuid" || e.inDefault || len(text) == 36 && uuid.Validate(text) == nil)
 	case "enum":
 		i := slices.Index(t.symbols, text)
 		e.out = binary.AppendVarint(e.out, int64(i))
@@ -190,6 +191,7 @@ func (e *avroEncoder) record(t *avroType, object map[string]any, depth int) erro
 }
 
 // union tries the plain branch, then one that v names, then those of v's JSON kind, then the rest.
+// A number goes to the first branch that does not round it, if there is one.
 func (e *avroEncoder) union(t *avroType, v any, depth int) error {
 	start, kind := len(e.out), kindOf(v)
 	var first error
@@ -199,17 +201,26 @@ func (e *avroEncoder) union(t *avroType, v any, depth int) error {
 		first = cmp.Or(first, err)
 		return err == nil
 	}
-	plain := t.plainBranch(kind)
+	plain := t.plain[kind]
 	if e.inDefault && len(t.branches) > 0 {
 		plain = 0
+	} else if number, ok := v.(json.Number); ok {
+		for i, b := range t.branches {
+			if b.jsonKind() == kind && !b.rounds(number) && fits(i, v) {
+				return nil
+			}
+		}
 	}
 	if plain >= 0 && fits(plain, v) {
 		return nil
 	}
 	if object, _ := v.(map[string]any); len(object) == 1 {
 		for i, b := range t.branches {
-			if inner, ok := object[b.label()]; ok && fits(i, inner) {
-				return nil
+			if inner, ok := object[b.label()]; ok {
+				first = nil // the named branch explains a failure best
+				if fits(i, inner) {
+					return nil
+				}
 			}
 		}
 	}
@@ -223,7 +234,31 @@ func (e *avroEncoder) union(t *avroType, v any, depth int) error {
 			}
 		}
 	}
+	if object, _ := v.(map[string]any); len(object) == 1 {
+		for _, b := range t.branches {
+			if _, ok := object[b.name[strings.LastIndex(b.name, ".")+1:]]; ok && strings.Contains(b.name, ".") {
+				return fmt.Errorf("%w; to name a branch, use its full name %s", first, b.name)
+			}
+		}
+	}
 	return first
+}
+
+// rounds reports whether t is a float or double that loses digits which a double or long would keep.
+func (t *avroType) rounds(number json.Number) bool {
+	bits := 64
+	if t.kind == "float" {
+		bits = 32
+	} else if t.kind != "double" {
+		return false
+	}
+	f, _ := strconv.ParseFloat(number.String(), bits)
+	stored := strconv.FormatFloat(f, 'f', -1, bits)
+	if _, err := number.Int64(); err == nil {
+		return stored != number.String()
+	}
+	f, _ = number.Float64()
+	return stored != strconv.FormatFloat(f, 'f', -1, 64)
 }
 
 func kindOf(v any) string {

@@ -22,7 +22,7 @@ func (t *avroType) setLogical(doc map[string]any) {
 	t.precision, t.scale = intAttribute(doc, "precision"), intAttribute(doc, "scale")
 	switch {
 	case timeTypes[name].kind == t.kind,
-		name == "uuid" && t.size == 16,
+		name == "uuid" && (t.size == 16 || t.kind == "string"),
 		name == "duration" && t.size == 12,
 		name == "big-decimal" && t.kind == "bytes",
 		name == "decimal" && (t.kind == "bytes" || t.size > 0) && t.scale >= 0 && max(t.scale, 1) <= t.precision && t.precision <= maxDigits:

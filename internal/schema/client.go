@@ -23,7 +23,10 @@ const (
 	fetchTimeout   = 15 * time.Second
 	maxSchemaBytes = 4 << 20
 	maxReferences  = 200
+	maxNameBytes   = 500 // of a full name, which each name declared inside it repeats
 )
+
+var errLongName = fmt.Errorf("a full name has more than %d bytes", maxNameBytes)
 
 // ErrUnavailable marks a failure of the registry, as opposed to one of a schema or a record.
 var ErrUnavailable = errors.New("the schema registry is unavailable")

@@ -3,6 +3,7 @@ package schema
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -40,6 +41,11 @@ func (r *Registry) Encoder(ctx context.Context, part Part, name Name, message st
 	if s.proto == nil && message != "" {
 		return nil, fmt.Errorf("%s has the format %s: a message name is only for Protobuf", name, s.format)
 	}
+	if c, ok := s.codec.(jsonCodec); ok {
+		if _, err := c.schema(); err != nil {
+			return nil, fmt.Errorf("%s: the schema cannot be used: %.500s", name, err.Error())
+		}
+	}
 	e.schema, e.id, e.codec = s, e.prefix, s.codec
 	return e.WithMessage(message)
 }
@@ -63,6 +69,9 @@ func (e *Encoder) WithMessage(message string) (*Encoder, error) {
 func (e *Encoder) Encode(record *kgo.Record, text []byte) error {
 	data, err := e.codec.encode(text)
 	if err != nil {
+		if _, syntax := parseJSON(text); errors.Is(syntax, errIncomplete) {
+			return fmt.Errorf("%w: put each %s on one line, as jq -c does", syntax, e.part)
+		}
 		return fmt.Errorf("the %s does not fit %s: %w", e.part, e.name, err)
 	}
 	record.Headers = slices.DeleteFunc(record.Headers, func(h kgo.RecordHeader) bool { return h.Key == e.part.header() })

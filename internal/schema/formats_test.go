@@ -91,6 +91,15 @@ func TestAvroInput(t *testing.T) {
 		{`["null","string"]`, `{"string":"a"}`, "02 0261", ""},
 		{`["int","long"]`, `4294967296`, "02 8080808020", ""},
 		{`["string",` + avroList + `]`, `{"n":"2.0"}`, "02 0400", ""},
+		{`["float","double"]`, `0.1`, "00 cdcccc3d", ""},
+		{`["float","double"]`, `16777216.5`, "02 0000000800007041", ""},
+		{`["double","long"]`, `9007199254740993`, "02 8280808080808020", ""},
+		{`["null","float"]`, `0.10000000001`, "02 cdcccc3d", ""},
+		{`["bytes","string"]`, `"test"`, "02 0874657374", ""},
+		{`["null","int"]`, `{"int":"x"}`, "", `got "x"`},
+		{`["int",` + avroList + `]`, `{"List":{"n":1}}`, "", "full name a.List"},
+		{logical("string", "uuid"), `"nope"`, "", "expected uuid"},
+		{logical("string", "uuid"), `"` + testregistry.GUID(1) + `"`, "48" + hex.EncodeToString([]byte(testregistry.GUID(1))), ""},
 		{avroDecimal, `1.3`, "04 0082", ""},
 		{logical("long", "timestamp-millis"), `"1970-01-01T01:00:00+01:00"`, "00", ""},
 		{`{"type":"record","name":"R","fields":[{"name":"b","type":"bytes","default":"\u00ff"}]}`, `{}`, "02ff", ""},
@@ -171,6 +180,7 @@ func TestProtobufSyntaxes(t *testing.T) {
 	for _, c := range []struct{ schema, data, text string }{
 		{`syntax = "proto2"; message M { optional group G = 1 { required int32 n = 1 [default = 4]; } extensions 2; } extend M { optional bool x = 2; }`,
 			"00 0b08010c 1001", `{"G":{"n":1},"[x]":true}`},
+		{`syntax = "proto3"; enum E { A = 0; B = 0; } message M { E e = 1; }`, "00", `{"e":"A"}`},
 		{`edition = "2023"; enum E { A = 0; } message M { repeated E e = 1; int32 n = 2; }`, "00 0a020007", `{"e":["A",7]}`},
 		{`syntax = "proto3"; import "google/protobuf/struct.proto"; import "google/protobuf/wrappers.proto";
 			message M { oneof o { google.protobuf.Value v = 1; } optional google.protobuf.Int64Value n = 2; }`, "00 0a022001 1200", `{"v":true,"n":"0"}`},
@@ -203,6 +213,11 @@ func TestUndecodableData(t *testing.T) {
 		{"PROTOBUF", protoEvents, "00" + strings.Repeat("0a00", 300_000), "16 MiB"},
 		{"PROTOBUF", `import "schema.go";`, "00", "registered references"},
 		{"PROTOBUF", `syntax = "proto3"; package google.protobuf; message Timestamp {}`, "00", "invalid Protobuf types"},
+		{"AVRO", `{"type":"record","name":"` + strings.Repeat("n", 501) + `.R","fields":[{"name":"n","type":"null"}]}`, "", "full name"},
+		{"PROTOBUF", "message " + strings.Repeat("N", 501) + " {}", "00", "full name"},
+		{"PROTOBUF", strings.Repeat("message M {", maxBlocks+1), "00", "blocks"},
+		// The size must be refused before the truncated field at the end is reached.
+		{"PROTOBUF", "message M { repeated E e = 1; } enum E { " + strings.Repeat("N", 400) + " = 0; }", "00 0a808004" + strings.Repeat("00", 1<<16) + "0a", "16 MiB"},
 		{"JSON", `{}`, "7b", "not JSON"},
 		{"JSON", `{}`, strings.Repeat("5b", 300) + strings.Repeat("5d", 300), "nested"},
 		{"XML", `<a/>`, "", "XML"},
@@ -226,6 +241,20 @@ func TestJSONSchemaReferences(t *testing.T) {
 	}
 	_, err := newJSONCodec(`{"$ref":"file://`+saved(t, "{}")+`"}`, refs).encode([]byte("1"))
 	wantError(t, err, "registered references")
+}
+
+func TestJSONSchemaInput(t *testing.T) {
+	r, fake := inMemory()
+	e := must(r.Encoder(t.Context(), Value, Name{ID: fake.Add("s", "JSON", `{"multipleOf":0.01,"pattern":"^(?!x)[\\u0061-z]+$"}`)}, ""))
+	if err := e.Encode(new(kgo.Record), []byte(`"ax"`)); err != nil {
+		t.Error(err)
+	}
+	deep := strings.Repeat("[", 300) + strings.Repeat("]", 300)
+	for text, want := range map[string]string{`"xa"`: "does not match", "1e99999999": "exponent", "{": "one line", deep: "nested"} {
+		wantError(t, e.Encode(new(kgo.Record), []byte(text)), want)
+	}
+	_, err := r.Encoder(t.Context(), Value, Name{ID: fake.Add("s", "JSON", `{"pattern":"("}`)}, "")
+	wantError(t, err, "cannot be used")
 }
 
 func saved(t *testing.T, content string) string {

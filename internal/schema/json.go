@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
 	"strings"
 	"sync"
@@ -19,10 +20,12 @@ type jsonCodec struct {
 }
 
 func newJSONCodec(text string, refs []reference) jsonCodec {
-	return jsonCodec{sync.OnceValues(func() (*jsonschema.Schema, error) {
+	return jsonCodec{sync.OnceValues(func() (_ *jsonschema.Schema, err error) {
+		defer recoverValidator(&err)
 		const root = "registry:///"
 		c := jsonschema.NewCompiler()
 		c.DefaultDraft(jsonschema.Draft7)
+		c.UseRegexpEngine(compilePattern)
 		c.UseLoader(referenceLoader(refs))
 		doc, err := parseJSON([]byte(text))
 		if err != nil {
@@ -82,10 +85,11 @@ func depthOf(text []byte) (deepest int) {
 	return deepest
 }
 
-func (c jsonCodec) encode(text []byte) ([]byte, error) {
+func (c jsonCodec) encode(text []byte) (_ []byte, err error) {
+	defer recoverValidator(&err)
 	s, err := c.schema()
 	if err != nil {
-		return nil, fmt.Errorf("the schema cannot be used: %w", err)
+		return nil, err
 	}
 	value, err := parseJSON(text)
 	if err != nil {
@@ -95,10 +99,20 @@ func (c jsonCodec) encode(text []byte) ([]byte, error) {
 		_, causes, _ := strings.Cut(err.Error(), "- ") // the first line only names the schema
 		return nil, fmt.Errorf("%.500s", strings.Join(strings.Fields(causes), " "))
 	}
-	return compact(text)
+	return c.decode(text)
 }
 
-var errNotUTF8 = errors.New("the text is not UTF-8")
+// recoverValidator turns a panic into an error. The validator panics on a number such as 1e99999999.
+func recoverValidator(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("validation failed, probably because a number's exponent is too large: %v", cause)
+	}
+}
+
+var (
+	errNotUTF8    = errors.New("the text is not UTF-8")
+	errIncomplete = errors.New("the JSON is incomplete")
+)
 
 func compact(text []byte) ([]byte, error) {
 	if !utf8.Valid(text) {
@@ -117,6 +131,9 @@ func parseJSON(text []byte) (any, error) {
 		return nil, errNotUTF8
 	}
 	value, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return nil, errIncomplete
+	}
 	if err != nil {
 		return nil, fmt.Errorf("it is not JSON (a string needs double quotes): %w", err)
 	}

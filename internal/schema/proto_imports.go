@@ -1,15 +1,19 @@
 package schema
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"regexp"
 	"strings"
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
+	"github.com/bufbuild/protocompile/walk"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 
@@ -72,7 +76,10 @@ func (p protoImports) FindFileByPath(path string) (protocompile.SearchResult, er
 		err := proto.Unmarshal(data, file)
 		file.Name = &path
 		addJSONNames(file.GetMessageType())
-		return protocompile.SearchResult{Proto: file}, err
+		return protocompile.SearchResult{Proto: file}, cmp.Or(err, checkNames(file))
+	}
+	if strings.Count(text, "{")+strings.Count(text, "<") > maxBlocks {
+		return protocompile.SearchResult{}, fmt.Errorf("%s has more than %d blocks", path, maxBlocks)
 	}
 	handler := reporter.NewHandler(nil)
 	tree, err := parser.Parse(path, strings.NewReader(text), handler)
@@ -84,8 +91,37 @@ func (p protoImports) FindFileByPath(path string) (protocompile.SearchResult, er
 		return protocompile.SearchResult{}, err
 	}
 	file := parsed.FileDescriptorProto()
+	if err := checkNames(file); err != nil {
+		return protocompile.SearchResult{}, err
+	}
 	restoreMaps(file.GetMessageType(), text)
-	return protocompile.SearchResult{Proto: file}, nil
+	return protocompile.SearchResult{Proto: file}, walk.DescriptorProtos(file, restoreAliases)
+}
+
+// restoreAliases sets an enum's option allow_alias, which Karapace drops.
+func restoreAliases(_ protoreflect.FullName, element proto.Message) error {
+	if enum, ok := element.(*descriptorpb.EnumDescriptorProto); ok && enum.Options == nil {
+		numbers := make(map[int32]bool)
+		for _, value := range enum.GetValue() {
+			numbers[value.GetNumber()] = true
+		}
+		if len(numbers) < len(enum.GetValue()) {
+			enum.Options = &descriptorpb.EnumOptions{AllowAlias: proto.Bool(true)}
+		}
+	}
+	return nil
+}
+
+// maxBlocks bounds the nesting of a file, for each level of which the parser allocates kilobytes.
+const maxBlocks = 20_000
+
+func checkNames(file *descriptorpb.FileDescriptorProto) error {
+	return walk.DescriptorProtos(file, func(name protoreflect.FullName, _ proto.Message) error {
+		if len(name) > maxNameBytes {
+			return errLongName
+		}
+		return nil
+	})
 }
 
 var underscores = regexp.MustCompile(`_+.?`)

@@ -70,7 +70,8 @@ func (s *protoScan) message(d protoreflect.MessageDescriptor, data []byte, depth
 	}
 	s.size += messageCost
 	for i := range d.Fields().Len() {
-		s.size += fieldCost + len(d.Fields().Get(i).Name())
+		f := d.Fields().Get(i)
+		s.size += fieldCost + len(f.Name()) + enumNamesSize(f, []byte{0})
 	}
 	for rest := data; len(rest) > 0 && s.size <= maxBytes; {
 		number, wire, n := protowire.ConsumeField(rest)
@@ -84,6 +85,7 @@ func (s *protoScan) message(d protoreflect.MessageDescriptor, data []byte, depth
 				return fmt.Errorf("the data has field %d, which message %s does not declare", number, d.FullName())
 			}
 			field = extension.TypeDescriptor()
+			s.size += len(field.FullName())
 		}
 		_, _, tag := protowire.ConsumeTag(rest)
 		if err := s.field(field, wire, rest[tag:n], depth); err != nil {
@@ -108,7 +110,8 @@ func (s *protoScan) message(d protoreflect.MessageDescriptor, data []byte, depth
 func (s *protoScan) field(f protoreflect.FieldDescriptor, wire protowire.Type, value []byte, depth int) error {
 	switch want := wireType(f.Kind()); {
 	case wire != want && wire == protowire.BytesType && f.IsList() && f.Message() == nil: // packed
-		s.size += fieldCost * len(value)
+		value, _ = protowire.ConsumeBytes(value)
+		s.size += fieldCost*len(value) + enumNamesSize(f, value)
 	case wire != want:
 		return fmt.Errorf("the data of field %s is no %s", f.FullName(), f.Kind())
 	case f.Kind() == protoreflect.MessageKind:
@@ -118,9 +121,24 @@ func (s *protoScan) field(f protoreflect.FieldDescriptor, wire protowire.Type, v
 		value, _ = protowire.ConsumeGroup(f.Number(), value)
 		return s.message(f.Message(), value, depth+1)
 	default:
-		s.size += fieldCost + len(value)
+		s.size += fieldCost + len(value) + enumNamesSize(f, value)
 	}
 	return nil
+}
+
+// enumNamesSize is the length of the names that replace an enum field's numbers in JSON.
+func enumNamesSize(f protoreflect.FieldDescriptor, varints []byte) (size int) {
+	for f.Enum() != nil && size <= maxBytes {
+		number, n := protowire.ConsumeVarint(varints)
+		if n < 0 {
+			break
+		}
+		if value := f.Enum().Values().ByNumber(protoreflect.EnumNumber(number)); value != nil {
+			size += len(value.Name())
+		}
+		varints = varints[n:]
+	}
+	return size
 }
 
 func wireType(kind protoreflect.Kind) protowire.Type {
