@@ -103,6 +103,7 @@ func TestAvroInput(t *testing.T) {
 		{avroDecimal, `1.3`, "04 0082", ""},
 		{logical("long", "timestamp-millis"), `"1970-01-01T01:00:00+01:00"`, "00", ""},
 		{`{"type":"record","name":"R","fields":[{"name":"b","type":"bytes","default":"\u00ff"}]}`, `{}`, "02ff", ""},
+		{`{"type":"fixed","name":"F","size":2}`, `"AA=="`, "", "2 bytes"},
 		{avroDecimal, `1.234`, "", "2 after it"},
 		{avroDecimal, `100`, "", "2 digits before"},
 		{`"int"`, `2147483648`, "", "expected int"},

@@ -82,6 +82,15 @@ func TestHeaders(t *testing.T) {
 	}
 }
 
+func TestEmptyDataIsNoTombstone(t *testing.T) {
+	r, fake := inMemory()
+	name := Name{GUID: testregistry.GUID(fake.Add("s", "AVRO", `"null"`))}
+	var record kgo.Record
+	if err := must(r.Encoder(t.Context(), Value, name, "")).Encode(&record, []byte("null")); err != nil || record.Value == nil {
+		t.Errorf("got %#v, %v", record.Value, err)
+	}
+}
+
 func TestReferences(t *testing.T) {
 	r, fake := inMemory()
 	ref := func(name string) testregistry.Reference {
@@ -99,6 +108,13 @@ func TestReferences(t *testing.T) {
 		id = fake.Add(fmt.Sprint(i+1), "AVRO", `"int"`, ref(fmt.Sprint(i)))
 	}
 	wantError(t, decodeValue(t, r, id, "02").Err, "200 references")
+}
+
+func TestOversizedSchema(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, fake := inMemory()
+		wantError(t, decodeValue(t, r, fake.Add("s", "JSON", strings.Repeat(" ", maxSchemaBytes)), "31").Err, "exceeds 4 MiB")
+	})
 }
 
 func TestHungRegistry(t *testing.T) {
