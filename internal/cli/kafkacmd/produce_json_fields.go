@@ -40,6 +40,8 @@ func decodeRecord(line []byte, warnings *inputWarnings) (j typedRecord, err erro
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		switch lower := strings.ToLower(name); {
 		case known[lower] != nil, slices.Contains([]string{"topic", "offset", "tstype", "broker"}, lower):
+		case lower == "payload" && j.Value != nil && isNull(j.Value) && !isNull(fields[name]):
+			return j, fmt.Errorf(`it has both "value":null, which is a tombstone, and %q: keep one`, name)
 		case lower == "payload" && isNull(j.Value):
 			j.Value = fields[name]
 		case lower == "ts" && j.Timestamp == nil:

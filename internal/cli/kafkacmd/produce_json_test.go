@@ -86,6 +86,7 @@ func TestJSONInputs(t *testing.T) {
 	says(`{"value":1,"timestamp":"2026-03-01 10:00:00 CST"}`, "it must be")
 	says(`{"kye":"k","value":1}`, `did you mean "key"`)
 	says(`{"value":null,"valueBase64":"eA=="}`, `did you mean "value_base64"`)
+	says(`{"value":null,"payload":"x"}`, "keep one")
 	says(`{"key":"k","body":"x"}`, `no "value"`)
 	says(`{"payload":null,"payload_error":"x"}`, "export the record again")
 	says(`{"value":1,"headers":["a"]}`, "headers:")
