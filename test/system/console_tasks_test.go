@@ -125,6 +125,25 @@ func resetsAndDeletes(s *site, b *browser, home string) {
 	b.clean("400", "404", "503") // the invalid quota; a last request for what was deleted
 }
 
+// sparesRecreatedTopic tries to empty a topic right after another has taken its name.
+func sparesRecreatedTopic(s *site, b *browser, home string) {
+	s.admin("topic", "create", "again", "--partitions", "1")
+	b.open(home + "/ui/topics")
+	b.sees("[data-key=again]", "again")
+	eval[any](b, `void (async () => {
+		const { post } = await import("/ui/static/forms.js"), { store } = await import("/ui/static/store.js");
+		const old = { topic: "again", id: store.get("topic/again").id };
+		await post("delete-topic", old);
+		await post("create-topic", { topic: "again", partitions: 1 });
+		await post("empty-topic", old);
+	})().then(() => "emptied", String).then((outcome) => { window.outcome = outcome; })`)
+	b.until("the requests to end", "window.outcome", time.Minute)
+	if outcome := eval[string](b, "window.outcome"); !strings.Contains(outcome, "created again") {
+		b.t.Errorf("emptying with the deleted topic's id: %s", outcome)
+	}
+	b.clean("404", "503") // the refusal; a request for the counts meanwhile
+}
+
 // browsesOneTopic logs in as a user who may only read one topic, and logs out.
 func browsesOneTopic(s *site, b *browser, home string) {
 	b.logIn(s.adminProfile().User, s.adminProfile().Password)

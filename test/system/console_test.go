@@ -56,6 +56,7 @@ func TestConsole(t *testing.T) {
 	exportsRecords(s, b, home)
 	managesQuotas(b, home)
 	resetsAndDeletes(s, b, home)
+	sparesRecreatedTopic(s, b, home)
 	managesAccess(b, home)
 	b.open(home + "/ui/node?id=1")
 	b.act("Drain")

@@ -182,7 +182,7 @@ func (k *kafkaSide) topic(ctx context.Context, name string) (kadm.TopicDetail, e
 	if err != nil {
 		return kadm.TopicDetail{}, err
 	}
-	m, err := adm.Metadata(ctx, name)
+	m, err := adm.Metadata(kadm.WithAuthorizedOps(ctx), name) // bypasses the cache, which may hold a deleted topic
 	t, ok := m.Topics[name]
 	switch {
 	case err != nil:
