@@ -27,6 +27,7 @@ type span [2]int
 type pattern struct {
 	re        *regexp.Regexp
 	spellings [][]byte
+	compact   []byte // the substring without jsonSpaces, to be found in objects and arrays
 	binary    []byte // the substring read as hex, to be found in binary data
 }
 
@@ -35,6 +36,9 @@ var (
 	shownHex     = regexp.MustCompile(`^(?:0x(?:[[:xdigit:]]{2})+|[[:xdigit:]]{2}(?: [[:xdigit:]]{2})+)$`)
 	shownControl = regexp.MustCompile(`<U\+[[:xdigit:]]{4}>`)
 )
+
+// jsonSpaces removes the spaces that unfolded JSON and many encoders put around a member's name.
+var jsonSpaces = strings.NewReplacer(`": `, `":`, `, "`, `,"`)
 
 func isRegexp(text string) bool { return len(text) > 1 && text[0] == '/' && text[len(text)-1] == '/' }
 
@@ -54,8 +58,10 @@ func parsePattern(name, text string) (*pattern, error) {
 		n, _ := strconv.ParseUint(code[3:7], 16, 16)
 		return string(rune(n))
 	})
-	folded := strings.ReplaceAll(controls, `": `, `":`) // unfolded JSON has a space there
-	p := &pattern{spellings: slices.CompactFunc([][]byte{[]byte(text), []byte(controls), []byte(folded)}, bytes.Equal)}
+	p := &pattern{spellings: slices.CompactFunc([][]byte{[]byte(text), []byte(controls)}, bytes.Equal)}
+	if compact := jsonSpaces.Replace(controls); compact != controls {
+		p.compact = []byte(compact)
+	}
 	if shownHex.MatchString(text) {
 		p.binary, _ = hex.DecodeString(strings.ReplaceAll(strings.TrimPrefix(text, "0x"), " ", ""))
 	}
@@ -74,6 +80,9 @@ func (p *pattern) find(data []byte, limit int) (found []span) {
 		return found
 	}
 	spellings := p.spellings
+	if p.compact != nil && len(data) > 0 && (data[0] == '{' || data[0] == '[') {
+		spellings = append(slices.Clip(spellings), p.compact)
+	}
 	if p.binary != nil && isBinary(data) {
 		spellings = append(slices.Clip(spellings), p.binary)
 	}

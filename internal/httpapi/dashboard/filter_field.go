@@ -24,7 +24,9 @@ type condition struct {
 var (
 	conjunct        = regexp.MustCompile(`(?s)(?:"(?:\\.|[^"\\])*"|.)+?(?:&&|$)`) // up to an && outside quotes
 	conditionSyntax = regexp.MustCompile(`(?s)^([^=!<>]+?)\s*(?:(==?|!=|[<>]=?)\s*(.*))?$`)
-	pathSpelling    = strings.NewReplacer("[]", "", "[*]", "", "[", ".", "]", "", `"`, "")
+	// otherSyntax finds, outside a value's quotes, the rest of an operator such as => or a second condition.
+	otherSyntax  = regexp.MustCompile(`(?i)^(?:[=>]|~\s*/.*/$)|^(?:"(?:\\.|[^"\\])*"|'[^']*'|[^"']*)(?:\s*\|\||\s+(?:and|or)\s.*[=<>])`)
+	pathSpelling = strings.NewReplacer("[]", "", "[*]", "", "[", ".", "]", "", `"`, "")
 )
 
 // parseConditions reads conditions that are joined by &&.
@@ -36,6 +38,9 @@ func parseConditions(text string) (all []condition, err error) {
 		m := conditionSyntax.FindStringSubmatch(strings.TrimSpace(strings.TrimSuffix(part, "&&")))
 		if m == nil || m[2] == "" && strings.Contains(m[1], ":") || len(all) == maxConditions {
 			return nil, fmt.Errorf("field %.100q: write up to %d conditions such as customer.city=Paris && total>100", part, maxConditions)
+		}
+		if !isRegexp(m[3]) && otherSyntax.MatchString(m[3]) {
+			return nil, fmt.Errorf("field %.100q: compare with =, !=, <, <=, > or >=, join conditions with &&, and write alternatives as status=/paid|open/; if all this is one value, put it in quotes", part)
 		}
 		path := pathSpelling.Replace(strings.TrimPrefix(m[1], "$."))
 		c := condition{path: "." + strings.TrimPrefix(path, "."), operator: m[2], text: m[3], number: parseNumber(m[3])}

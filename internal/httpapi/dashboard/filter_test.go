@@ -47,9 +47,11 @@ func TestSearchFindsWhatIsShownOrStored(t *testing.T) {
 		{pythonOrder, `😀 a/b \"q`, `😀 a/b \"q`},
 		{pythonOrder, `/M.nchen|9\d+3/`, "München|9007199254740993"},
 		{pythonOrder, `/", "city/`, ""},
+		{pythonOrder, `"paid", "city": "München"`, `"paid","city":"München"`},
 		{pythonOrder, "unpaid", "-"},
 		{"\xff\x01\x02", "01 02", "0102"},
 		{"\xff\x01\x02", "0xff01", "ff01"},
+		{`said "a":b`, `"a": b`, "-"},
 		{"AB", "41 42", "-"},
 		{"a\u202eb", "<U+202E>b", "\u202eb"},
 	} {
@@ -79,6 +81,7 @@ func TestFieldConditions(t *testing.T) {
 		"id=9007199254740993": "9007199254740993", "id=9007199254740992": "-", "id>9007199254740992": "9007199254740993",
 		"total=12.5": "12.50", "total<=12.5": "12.50", "total<9": "-", "zip=7": "-", "zip=007": `"007"`, "zip>6": `"007"`,
 		"items.sku=b": `"b"`, "items[1].sku=b": `"b"`, "items.0.sku=b": "-", "sku=b": "-", "tags=y": `"y"`, "none=[]": "[]",
+		"status!=salt and pepper": `"paid"`, `status!="a or b=c"`: `"paid"`, "status!='=a||b'": `"paid"`, "status=/x||paid/": `"paid"`,
 		"a.b.c=null": "null", "a.b": `{"c":null}`, "missing": "-", "missing!=1": "-",
 		"status=paid && total>10": `"paid"|12.50`, "status=paid && total>20": "-", "status=paid&&total>10": `"paid"|12.50`, `status!="a&&b"`: `"paid"`,
 	} {
@@ -86,7 +89,7 @@ func TestFieldConditions(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", field, got, want)
 		}
 	}
-	for _, field := range []string{"=x", "a!b", "a=/(/", `"status":"paid"`} {
+	for _, field := range []string{"=x", "a!b", "a=/(/", `"status":"paid"`, "a=1 AND b=2", `a="x" or b>2`, "a=1 || b=2", "a=>1", "a<>1", "a===1", "a=~/x/"} {
 		if _, err := parseConditions(field); err == nil {
 			t.Errorf("%s is accepted", field)
 		}
