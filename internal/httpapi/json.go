@@ -128,6 +128,8 @@ func body(r *http.Request, into any) error {
 		return refusal(http.StatusBadRequest, "the body can't be read: "+err.Error(), "send it again")
 	}
 	if len(data) > maxOp {
+		// Closing a connection with unread bytes resets it, and the client would lose the refusal.
+		_, _ = io.CopyN(io.Discard, r.Body, maxBody)
 		return refusal(http.StatusRequestEntityTooLarge, fmt.Sprintf("the body has more than %d bytes", maxOp), "send less")
 	}
 	if err := textio.UnmarshalStrict(data, into); err != nil {

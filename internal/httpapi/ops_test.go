@@ -329,3 +329,10 @@ func FuzzBody(f *testing.F) {
 		}
 	})
 }
+
+func TestOversizedBodyIsReadBeforeItIsRefused(t *testing.T) {
+	sent := strings.NewReader(strings.Repeat(" ", 2*maxOp))
+	if err := body(&http.Request{Body: io.NopCloser(sent)}, new(any)); err == nil || sent.Len() > 0 {
+		t.Errorf("%d bytes are unread: %v", sent.Len(), err)
+	}
+}
