@@ -25,7 +25,7 @@ x-node: &node
   stop_grace_period: 45s
   healthcheck: *healthcheck
   depends_on:
-    secrets: {condition: service_completed_successfully}
+    gateway-certificate: {condition: service_completed_successfully}
   deploy:
     resources:
       limits: {memory: "${WORKER_MEMORY:-2g}"}
@@ -38,8 +38,9 @@ x-settings: &settings
   RAFTSMAN_HTTP_ADVERTISE: auto
 
 services:
-  # It creates the two secrets if they do not exist.
-  secrets:
+  # Creates the secrets with which the gateway and the nodes get their certificates, if they do not
+  # exist. Keep its name: an orphaned container of this service would make `down -v` fail.
+  gateway-certificate:
     <<: *confined
     command: [security, create-secret, /var/lib/raftsman-client/join-secret, /var/lib/raftsman/secret]
     volumes: ["gateway:/var/lib/raftsman", "client:/var/lib/raftsman-client"]

@@ -65,6 +65,7 @@ func TestComposeSecure(t *testing.T) {
 		t.Errorf("the script says %q", out)
 	}
 	works("at first")
+	secure("up", "gateway-certificate") // a released service name
 	if info, err := os.Stat(profileFile); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the profile: %v, %v", info, err)
 	}
