@@ -100,10 +100,14 @@ func routeTo(addr string) (string, error) {
 // while DNS still has an old address. With seeds, a new member takes its name unchecked.
 func (s *Session) memberName(record etcdmember.Record) string {
 	name, remedy := s.opts.Name, ""
+	leadsHere := slices.Contains(s.resolved, s.listenOn)
+	if s.opts.Seeded { // Debian maps its own name to loopback
+		leadsHere = leadsHere || record.Member == "" || slices.ContainsFunc(s.resolved, local)
+	}
 	switch {
 	case name == "" || name == record.HostName:
 		return name
-	case !slices.Contains(s.resolved, s.listenOn) && (!s.opts.Seeded || record.Member != "" && !slices.ContainsFunc(s.resolved, local)):
+	case !leadsHere:
 		remedy = "make the name resolve to that address, also in /etc/hosts, and restart the node"
 	case proxied(name):
 		remedy = "add the nodes' names to NO_PROXY on every node, and restart them"
