@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/watchdog"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -51,16 +52,32 @@ func (rep *Reporter) SendAll(peer int32) {
 	rep.Leaders.SendAll(peer)
 }
 
-// retellLeaders is how often a node repeats what it leads: a message may have
-// been dropped.
-const retellLeaders = 10 * time.Second
+// repeat makes up for lost messages. It is SendAll for all peers, with a digest in place of the
+// leaderships once all nodes understand it.
+func (rep *Reporter) repeat() {
+	all := rep.Peers.Peers()
+	for _, peer := range all {
+		rep.Peers.SendAddress(peer)
+	}
+	rep.sendHolds(all...)
+	rep.sendRecovered(all...)
+	if rep.Store.View().Level.Level >= featurelevel.Merges {
+		rep.Leaders.SendDigest()
+		return
+	}
+	for _, peer := range all {
+		rep.Leaders.SendAll(peer)
+	}
+}
+
+const repeatInterval = 10 * time.Second
 
 // Run keeps the peers informed, also while thousands of replicas are being opened.
 func (rep *Reporter) Run(ctx context.Context) {
 	refresh := time.NewTicker(time.Second)
 	defer refresh.Stop()
-	retell := time.NewTicker(retellLeaders)
-	defer retell.Stop()
+	repeat := time.NewTicker(repeatInterval)
+	defer repeat.Stop()
 	for {
 		rep.Watchdog.Beat("peers", watchdog.Timeout)
 		select {
@@ -68,17 +85,15 @@ func (rep *Reporter) Run(ctx context.Context) {
 			return
 		case <-refresh.C:
 			rep.refreshInSync()
-		case <-retell.C:
-			for _, peer := range rep.Peers.Peers() {
-				rep.SendAll(peer)
-			}
+		case <-repeat.C:
+			rep.repeat()
 		}
 	}
 }
 
-// sendHolds sends a peer this node's replicas that no placement names. A restarted leader has no other
+// sendHolds sends peers this node's replicas that no placement names. A restarted leader has no other
 // way to locate them.
-func (rep *Reporter) sendHolds(peer int32) {
+func (rep *Reporter) sendHolds(to ...int32) {
 	v := rep.Store.View()
 	var ids []uint64
 	for _, f := range rep.Replicas.storedWhere(func(replicaFile) bool { return true }) {
@@ -93,7 +108,9 @@ func (rep *Reporter) sendHolds(peer int32) {
 	if err != nil {
 		panic(fmt.Sprintf("BUG: encode replica ids: %v", err)) // plain numbers
 	}
-	rep.Host.Net().Send(peer, peers.KindHolds, msg)
+	for _, peer := range to {
+		rep.Host.Net().Send(peer, peers.KindHolds, msg)
+	}
 }
 
 func (rep *Reporter) handleHolds(from int32, msg []byte) ([]byte, error) {
@@ -105,8 +122,8 @@ func (rep *Reporter) handleHolds(from int32, msg []byte) ([]byte, error) {
 	return nil, nil
 }
 
-// sendRecovered sends a peer the replicas that unclean recoveries have abandoned.
-func (rep *Reporter) sendRecovered(peer int32) {
+// sendRecovered sends peers the replicas that unclean recoveries have abandoned.
+func (rep *Reporter) sendRecovered(to ...int32) {
 	var records []recoveredRecord
 	for g := range rep.Store.View().RaftGroups() {
 		if g.Recovered != nil {
@@ -118,7 +135,9 @@ func (rep *Reporter) sendRecovered(peer int32) {
 		if err != nil {
 			panic(fmt.Sprintf("BUG: encode recovered partitions: %v", err)) // plain numbers and strings
 		}
-		rep.Host.Net().Send(peer, peers.KindRecovered, msg)
+		for _, peer := range to {
+			rep.Host.Net().Send(peer, peers.KindRecovered, msg)
+		}
 	}
 }
 

@@ -5,9 +5,9 @@ import (
 )
 
 // The kinds of messages between nodes that belong to no raft group. The numbers are part of
-// the protocol. All but Echo have JSON bodies.
+// the protocol. All but Echo and ResendLeaders have JSON bodies.
 const (
-	KindLeaders   = byte(replication.KindUser + 0)  // one way: which partitions a node leads
+	kindLeaders   = byte(replication.KindUser + 0)  // one way: which partitions a node leads
 	kindEcho      = byte(replication.KindUser + 1)  // is the node there
 	kindAddress   = byte(replication.KindUser + 2)  // one way: the node's registration
 	KindHolds     = byte(replication.KindUser + 8)  // one way: replicas that a node has and no assignment names
@@ -26,4 +26,7 @@ const (
 	KindTransactionAnswer   = byte(replication.KindUser + 26) // one way: the answer to one
 
 	KindLag = byte(replication.KindUser + 27) // what follows these committed offsets
+
+	kindLeaderDigest  = byte(replication.KindUser + 28) // one way: a digest of what a node leads
+	kindResendLeaders = byte(replication.KindUser + 29) // one way: a request for everything that a node leads
 )

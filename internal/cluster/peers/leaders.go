@@ -13,12 +13,12 @@ import (
 )
 
 // Leaders tracks the leaders of partitions and shards. Nodes send each other every change of their own
-// leaderships, and all of them when a connection opens. The highest term wins. This needs no etcd, so
-// any node can serve Metadata requests while etcd is down.
+// leaderships, and all of them when a connection opens or a digest differs. The highest term wins.
+// This needs no etcd, so any node can serve Metadata requests while etcd is down.
 type Leaders struct {
 	self   int32
 	peers  func() []int32
-	send   func(node int32, msg []byte)
+	send   func(node int32, kind byte, msg []byte)
 	log    *slog.Logger
 	notify func([]PartitionID) // called after any change, with the partitions concerned
 
@@ -30,6 +30,11 @@ type Leaders struct {
 	telling            bool               // tell runs
 	closed             bool
 	wg                 sync.WaitGroup
+
+	// See leaders_digest.go.
+	digestDue   bool
+	digests     map[int32]uint64               // of known, by leader
+	unconfirmed map[int32]map[subject]struct{} // by leader: not received again since its digest differed
 }
 
 // PartitionID identifies a partition. A topic that is deleted and created again has another id.
@@ -77,8 +82,9 @@ const (
 	maxLeaderRecords = 2000
 )
 
-func NewLeaders(self int32, peers func() []int32, send func(int32, []byte), notify func([]PartitionID), log *slog.Logger) *Leaders {
+func NewLeaders(self int32, peers func() []int32, send func(int32, byte, []byte), notify func([]PartitionID), log *slog.Logger) *Leaders {
 	return &Leaders{self: self, peers: peers, send: send, notify: notify, log: log,
+		digests: make(map[int32]uint64), unconfirmed: make(map[int32]map[subject]struct{}),
 		known: make(map[subject]Leader), partitions: make(map[subject]Leader), shards: make(map[subject]Leader)}
 }
 
@@ -234,22 +240,27 @@ func (l *Leaders) tellLocked() {
 func (l *Leaders) tell() {
 	for {
 		runtime.Gosched()
-		records, to := l.next()
+		records, digest, to := l.next()
 		if len(to) == 0 {
 			return
 		}
 		for part := range slices.Chunk(records, maxLeaderRecords) {
 			msg := l.encode(part)
 			for _, peer := range to {
-				l.send(peer, msg)
+				l.send(peer, kindLeaders, msg)
+			}
+		}
+		if digest != nil {
+			for _, peer := range to {
+				l.send(peer, kindLeaderDigest, digest)
 			}
 		}
 	}
 }
 
-// next takes the next records and their recipients from the queue. Without recipients, tell must
-// return.
-func (l *Leaders) next() (records []leaderRecord, to []int32) {
+// next takes the next records and their recipients from the queue, with the digest that follows them
+// if one is due. Without recipients, tell must return.
+func (l *Leaders) next() (records []leaderRecord, digest []byte, to []int32) {
 	peers := l.peers()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -259,12 +270,15 @@ func (l *Leaders) next() (records []leaderRecord, to []int32) {
 		for id, k := range l.ledLocked() {
 			records = append(records, k.record(id))
 		}
-	case len(l.news) > 0 && len(peers) > 0:
+	case (len(l.news) > 0 || l.digestDue) && len(peers) > 0:
 		records, to, l.news = l.news, peers, nil
+		if l.digestDue {
+			digest, l.digestDue = l.encodeDigestLocked(), false
+		}
 	default:
 		l.news, l.telling = nil, false
 	}
-	return records, to
+	return records, digest, to
 }
 
 // Close waits until the queued records are sent. Later changes are not sent.
@@ -305,13 +319,14 @@ func (l *Leaders) mergeLocked(from int32, rec leaderRecord) (changed bool) {
 		if old.Node != from {
 			return false
 		}
-		l.known[id] = Leader{Term: rec.Term, InSync: old.InSync}
+		l.storeLocked(id, Leader{Term: rec.Term, InSync: old.InSync})
 		return true
 	}
 	if old.Node == from && old.Term == rec.Term && slices.Equal(old.InSync, rec.InSync) {
+		delete(l.unconfirmed[from], id)
 		return false
 	}
-	l.known[id] = Leader{Node: from, Term: rec.Term, InSync: rec.InSync}
+	l.storeLocked(id, Leader{Node: from, Term: rec.Term, InSync: rec.InSync})
 	return true
 }
 
@@ -319,7 +334,12 @@ func (l *Leaders) mergeLocked(from int32, rec leaderRecord) (changed bool) {
 func (l *Leaders) Forget(exists func(PartitionID) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, m := range []map[subject]Leader{l.known, l.partitions, l.shards} {
+	for s := range l.known {
+		if !exists(PartitionID(s)) {
+			l.dropLocked(s)
+		}
+	}
+	for _, m := range []map[subject]Leader{l.partitions, l.shards} {
 		maps.DeleteFunc(m, func(s subject, _ Leader) bool { return !exists(PartitionID(s)) })
 	}
 }

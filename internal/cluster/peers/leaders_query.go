@@ -57,7 +57,9 @@ func (l *Leaders) handleQuery(from int32, msg []byte) ([]byte, error) {
 
 // Listen handles the messages about leaders. It is called before the network starts.
 func (l *Leaders) Listen(net Transport) {
-	net.Handle(KindLeaders, l.Receive)
+	net.Handle(kindLeaders, l.Receive)
+	net.Handle(kindLeaderDigest, l.handleDigest)
+	net.Handle(kindResendLeaders, l.handleResend)
 	net.Handle(kindWhoLeads, l.handleQuery)
 }
 

@@ -26,7 +26,7 @@ func TestLeadersAreTold(t *testing.T) {
 				changed[id] = true
 			}
 		}, log)
-		here := NewLeaders(1, func() []int32 { return []int32{2} }, func(to int32, msg []byte) {
+		here := NewLeaders(1, func() []int32 { return []int32{2} }, func(to int32, _ byte, msg []byte) {
 			messages++
 			if _, err := there.Receive(1, msg); to != 2 || err != nil {
 				t.Error(to, err)

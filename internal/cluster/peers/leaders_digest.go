@@ -1,0 +1,112 @@
+package peers
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+)
+
+// A message about leaders can be lost. So each node regularly sends a digest of what it leads: the sum
+// of its records' hashes. A peer keeps the same sum over the records that it attributes to the node,
+// and requests the whole list if the two differ.
+//
+// The list cannot correct a record that it does not contain, as after a lost step-down. The peer
+// therefore notes which records the list leaves unconfirmed, and ends those leaderships once a digest
+// matches without them.
+
+// digestMessage is the body of kindLeaderDigest.
+type digestMessage struct {
+	Digest uint64 `json:"digest"`
+}
+
+// hash is a leadership's part of a digest. It is part of the protocol.
+func (k Leader) hash(s subject) uint64 {
+	b := append(make([]byte, 0, 128), s.TopicID...)
+	b = binary.BigEndian.AppendUint32(b, uint32(s.Index))
+	b = binary.BigEndian.AppendUint64(b, k.Term)
+	for _, node := range k.InSync {
+		b = binary.BigEndian.AppendUint32(b, uint32(node))
+	}
+	sum := sha256.Sum256(b) // with a weaker hash, opposite changes of two records can cancel out
+	return binary.BigEndian.Uint64(sum[:])
+}
+
+// storeLocked and dropLocked make all changes to known, so that digests and unconfirmed follow it.
+func (l *Leaders) storeLocked(s subject, k Leader) {
+	l.dropLocked(s)
+	l.known[s] = k
+	l.digests[k.Node] += k.hash(s)
+}
+
+func (l *Leaders) dropLocked(s subject) {
+	if k, ok := l.known[s]; ok {
+		l.digests[k.Node] -= k.hash(s)
+		delete(l.unconfirmed[k.Node], s)
+		delete(l.known, s)
+	}
+}
+
+// SendDigest queues a digest for all peers. It needs featurelevel.Merges: earlier nodes ignore it.
+func (l *Leaders) SendDigest() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.digestDue = true
+	l.tellLocked()
+}
+
+// encodeDigestLocked returns a message with the digest of what this node leads.
+func (l *Leaders) encodeDigestLocked() []byte {
+	var m digestMessage
+	for s, k := range l.ledLocked() {
+		m.Digest += k.hash(s)
+	}
+	msg, err := json.Marshal(m)
+	if err != nil {
+		panic(fmt.Sprintf("BUG: encode a digest: %v", err)) // a plain number
+	}
+	return msg
+}
+
+// handleDigest compares a peer's digest with what this node knows of the peer.
+func (l *Leaders) handleDigest(from int32, msg []byte) ([]byte, error) {
+	var m digestMessage
+	if err := json.Unmarshal(msg, &m); err != nil {
+		return nil, fmt.Errorf("digest of leaders from node %d: %w", from, err)
+	}
+	l.mu.Lock()
+	if ended, ok := l.matchLocked(from, m.Digest); ok {
+		delete(l.unconfirmed, from)
+		l.mergeAndUnlock(from, ended...)
+		return nil, nil
+	}
+	unconfirmed := make(map[subject]struct{})
+	for s, k := range l.known {
+		if k.Node == from {
+			unconfirmed[s] = struct{}{}
+		}
+	}
+	l.unconfirmed[from] = unconfirmed
+	l.mu.Unlock()
+	l.send(from, kindResendLeaders, nil)
+	return nil, nil
+}
+
+// matchLocked reports whether a peer's digest matches its known records, either all of them or only
+// the confirmed ones. In the second case it returns step-downs for the others.
+func (l *Leaders) matchLocked(peer int32, digest uint64) (ended []leaderRecord, ok bool) {
+	sum := l.digests[peer]
+	if sum == digest {
+		return nil, true
+	}
+	for s := range l.unconfirmed[peer] {
+		sum -= l.known[s].hash(s)
+		ended = append(ended, leaderRecord{subject: s, Term: l.known[s].Term})
+	}
+	return ended, sum == digest
+}
+
+func (l *Leaders) handleResend(from int32, _ []byte) ([]byte, error) {
+	l.SendAll(from)
+	return nil, nil
+}
