@@ -63,7 +63,7 @@ func (o *Service) shardOf(v *cluster.View, tp cluster.TopicPartition) int32 {
 			return shard
 		}
 	}
-	return v.Assignments[tp].Shard
+	return v.Assignments.Get(tp).Shard
 }
 
 // Member is a replica as another one's node sees it.
@@ -100,9 +100,9 @@ type RecoverRequest struct {
 // survivor describes the own replica of a partition.
 func (o *Service) survivor(topic string, index int32) (SurvivorState, error) {
 	v := o.Store.View()
-	t, known := v.Topics[topic]
+	t, known := v.Topics.Lookup(topic)
 	tp := cluster.TopicPartition{Topic: topic, Partition: index}
-	if !known || v.Assignments[tp].TopicID != t.ID {
+	if !known || v.Assignments.Get(tp).TopicID != t.ID {
 		return SurvivorState{}, httpapi.Refuse(httpapi.NotFound, fmt.Errorf("there is no partition %s/%d", topic, index))
 	}
 	id := peers.PartitionID{TopicID: t.ID, Index: index}

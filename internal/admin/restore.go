@@ -30,7 +30,7 @@ func (r restorer) State(topic string, index int32) (httpapi.RefillState, error) 
 // find describes a partition; p is nil if this node does not lead it.
 func (r restorer) find(topic string, index int32) (s httpapi.RefillState, p *partition.Partition, err error) {
 	v := r.o.Store.View()
-	t, known := v.Topics[topic]
+	t, known := v.Topics.Lookup(topic)
 	if !known || index < 0 || index >= t.Partitions {
 		return s, nil, httpapi.Refuse(httpapi.NotFound, fmt.Errorf("there is no partition %.300s/%d", topic, index))
 	}

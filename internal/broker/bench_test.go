@@ -14,8 +14,8 @@ import (
 func wideView(topics int32) *cluster.View {
 	const nodes, partitions = 100, 10_000
 	v := &cluster.View{
-		Source: cluster.SourceEtcd, Topics: map[string]cluster.Topic{}, Nodes: map[int32]cluster.Node{},
-		Assignments: map[cluster.TopicPartition]cluster.Assignment{}, Status: map[int32]cluster.NodeStatus{},
+		Source: cluster.SourceEtcd, Topics: cluster.TopicMap{}, Nodes: map[int32]cluster.Node{},
+		Assignments: cluster.AssignmentMap{}, Status: map[int32]cluster.NodeStatus{},
 	}
 	for id := range int32(nodes) {
 		v.Nodes[id+1] = cluster.Node{Node: id + 1, MaxBatch: 1 << 20}
@@ -23,14 +23,14 @@ func wideView(topics int32) *cluster.View {
 	}
 	for i := range topics {
 		name, id := fmt.Sprint("t", i), fmt.Sprintf("00000000-0000-0000-0000-%012d", i)
-		v.Topics[name] = cluster.Topic{ID: id, Partitions: partitions / topics, ReplicationFactor: 3}
+		v.Topics.Set(name, cluster.Topic{ID: id, Partitions: partitions / topics, ReplicationFactor: 3})
 		for p := range partitions / topics {
 			at := i*(partitions/topics) + p
 			a := cluster.Assignment{TopicID: id, Placement: cluster.Placement{Epoch: 1, Generation: 1}}
 			for r := range int32(3) {
 				a.Replicas = append(a.Replicas, cluster.Replica{Node: (at+r)%nodes + 1, ID: uint64(3*at + r + 1), Incarnation: "i"})
 			}
-			v.Assignments[cluster.TopicPartition{Topic: name, Partition: p}] = a
+			v.Assignments.Set(cluster.TopicPartition{Topic: name, Partition: p}, a)
 			leads := v.Status[a.Replicas[0].Node].Leads
 			if leads[name] == nil {
 				leads[name] = map[int32]uint64{}
@@ -52,12 +52,12 @@ func BenchmarkTopics(b *testing.B) {
 	for _, topics := range []int32{10, 1000} {
 		b.Run(fmt.Sprintf("topics=%d", topics), func(b *testing.B) {
 			v := wideView(topics)
-			for tp, a := range v.Assignments {
+			for tp, a := range v.Assignments.All() {
 				hearLeader(b, broker, a.Replicas[0].Node, peers.PartitionID{TopicID: a.TopicID, Index: tp.Partition}, 2, true)
 			}
 			b.ReportAllocs()
 			for b.Loop() {
-				for name, t := range v.Topics {
+				for name, t := range v.Topics.All() {
 					broker.build(v, name, t)
 				}
 			}

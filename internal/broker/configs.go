@@ -51,7 +51,7 @@ func (b *Broker) topicEntries(v *cluster.View, set map[string]string) []config.E
 func (b *Broker) DescribeConfigs(r kafka.ConfigResource) ([]config.Entry, error) {
 	v := b.Store.View()
 	if r.Type == kafka.ConfigTopic {
-		t, ok := v.Topics[r.Name]
+		t, ok := v.Topics.Lookup(r.Name)
 		if !ok {
 			return nil, kerr.UnknownTopicOrPartition
 		}
@@ -146,7 +146,7 @@ func (b *Broker) AlterConfigs(ctx context.Context, changes []kafka.ConfigChange,
 // checkTopicChange says whether a topic could be altered so.
 func (b *Broker) checkTopicChange(c kafka.ConfigChange) error {
 	v := b.Store.View()
-	t, ok := v.Topics[c.Resource.Name]
+	t, ok := v.Topics.Lookup(c.Resource.Name)
 	if !ok {
 		return kerr.UnknownTopicOrPartition
 	}

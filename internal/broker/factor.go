@@ -30,7 +30,7 @@ func (b *Broker) alterFactor(ctx context.Context, c kafka.ConfigChange, validate
 		return true, kafka.Errorf(kerr.InvalidConfig, "%s can only be set, with IncrementalAlterConfigs, and not together with other configurations.", config.ReplicationFactor)
 	}
 	v := b.Store.View()
-	if _, ok := v.Topics[c.Resource.Name]; !ok {
+	if _, ok := v.Topics.Lookup(c.Resource.Name); !ok {
 		return true, kerr.UnknownTopicOrPartition
 	}
 	factor, err := strconv.ParseInt(strings.TrimSpace(c.Ops[i].Value), 10, 16)

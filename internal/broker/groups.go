@@ -29,7 +29,7 @@ func (b *Broker) findCoordinator(ctx context.Context, topic *coordinator.Topic, 
 	for {
 		changed := b.Changes.Wait()
 		v := b.Store.View()
-		if t, ok := v.Topics[topic.Name]; !ok {
+		if t, ok := v.Topics.Lookup(topic.Name); !ok {
 			topic.Ensure()
 			if !b.Store.Connected() {
 				return 0, kafka.Errorf(kerr.CoordinatorNotAvailable, "%s does not exist yet, and etcd is unreachable", topic.Name)
@@ -52,7 +52,7 @@ func (b *Broker) findCoordinator(ctx context.Context, topic *coordinator.Topic, 
 // Coordinate implements kafka.Groups.
 func (b *Broker) Coordinate(name string, c kafka.GroupClient, req kmsg.Request, done func(kmsg.Response, error)) {
 	v := b.Store.View()
-	t, ok := v.Topics[coordinator.OffsetsTopic]
+	t, ok := v.Topics.Lookup(coordinator.OffsetsTopic)
 	if !ok {
 		done(nil, kerr.NotCoordinator)
 		return
@@ -86,7 +86,7 @@ func (b *Broker) ListGroups(c kafka.GroupClient, req *kmsg.ListGroupsRequest, do
 		listed []kmsg.ListGroupsResponseGroup
 		failed error
 	)
-	if t := b.Store.View().Topics[coordinator.OffsetsTopic]; b.leadsWithout(t) {
+	if t := b.Store.View().Topics.Get(coordinator.OffsetsTopic); b.leadsWithout(t) {
 		failed = kerr.CoordinatorLoadInProgress
 	}
 	settle := func(resp kmsg.Response, err error) {

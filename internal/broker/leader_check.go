@@ -51,14 +51,14 @@ func (b *Broker) leadersOf(topics []string) leaderSurvey {
 	}
 	s := leaderSurvey{nodes: make(map[int32]bool)}
 	for _, name := range topics {
-		t, ok := v.Topics[name]
+		t, ok := v.Topics.Lookup(name)
 		if !ok {
 			continue
 		}
 		for _, p := range b.topic(v, name, t).Partitions {
 			switch {
 			case p.Leader < 0:
-				_, placed := v.Assignments[cluster.TopicPartition{Topic: name, Partition: p.Index}]
+				_, placed := v.Assignments.Lookup(cluster.TopicPartition{Topic: name, Partition: p.Index})
 				s.missing = s.missing || placed
 				s.electable = s.electable || placed && b.mayElect(p)
 				id := peers.PartitionID{TopicID: t.ID, Index: p.Index}

@@ -19,7 +19,7 @@ func TestLeaderOfDeletedTopic(t *testing.T) {
 	b := bareBroker(new(cluster.Store))
 	leads := func(term uint64) map[string]map[int32]uint64 { return map[string]map[int32]uint64{"t": {0: term}} }
 	v := &cluster.View{
-		Topics: map[string]cluster.Topic{"t": {ID: "new", CreateRevision: 50}},
+		Topics: cluster.TopicMapOf(map[string]cluster.Topic{"t": {ID: "new", CreateRevision: 50}}),
 		Status: map[int32]cluster.NodeStatus{2: {Leads: leads(6), Assignments: 49}, 3: {Leads: leads(2), Assignments: 50}},
 	}
 	if l, _ := b.Leader(v, "t", peers.PartitionID{TopicID: "new", Index: 0}); l.Node != 3 || l.Term != 2 {
@@ -31,9 +31,9 @@ func TestLeaderOfDeletedTopic(t *testing.T) {
 // first.
 func TestLostLeadersAreKnown(t *testing.T) {
 	b := bareBroker(new(cluster.Store))
-	v := &cluster.View{Assignments: make(map[cluster.TopicPartition]cluster.Assignment)}
+	v := &cluster.View{}
 	for i := range int32(3) {
-		v.Assignments[cluster.TopicPartition{Topic: "t", Partition: i}] = cluster.Assignment{TopicID: "id", Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 2, ID: 1}}}}
+		v.Assignments.Set(cluster.TopicPartition{Topic: "t", Partition: i}, cluster.Assignment{TopicID: "id", Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 2, ID: 1}}}})
 	}
 	hearLeader(t, b, 2, peers.PartitionID{TopicID: "id", Index: 0}, 3, true) // dead
 	hearLeader(t, b, 2, peers.PartitionID{TopicID: "id", Index: 1}, 3, true)
@@ -51,7 +51,7 @@ func TestClaims(t *testing.T) {
 	seed := testseed.For(t)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	const partitions = 20
-	v := &cluster.View{Topics: map[string]cluster.Topic{"t": {CreateRevision: 50}}, Status: make(map[int32]cluster.NodeStatus)}
+	v := &cluster.View{Topics: cluster.TopicMapOf(map[string]cluster.Topic{"t": {CreateRevision: 50}}), Status: make(map[int32]cluster.NodeStatus)}
 	for node := range int32(10) {
 		leads := map[string]map[int32]uint64{"t": {}, "other": {3: 1 << 20}}
 		for range 10 { // some of them are of a topic that had more partitions

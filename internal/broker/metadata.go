@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
-	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/broker/producerid"
@@ -27,7 +27,7 @@ import (
 type Broker struct {
 	Options
 	topics    topicCache
-	summaries summaries
+	summaries atomic.Pointer[summaries]
 	redirects redirects
 	followers followers
 }
@@ -67,20 +67,17 @@ func (b *Broker) Close() { b.redirects.close() }
 
 // IsLedElsewhere says whether another node has taken over a partition.
 func (b *Broker) IsLedElsewhere(topic string, index int32) bool {
-	return b.ledElsewhere(peers.PartitionID{TopicID: b.Store.View().Topics[topic].ID, Index: index})
+	return b.ledElsewhere(peers.PartitionID{TopicID: b.Store.View().Topics.Get(topic).ID, Index: index})
 }
 
 // topicCache keeps what Topic answers, for every produce request asks: whole until a node,
 // or what etcd says, changes. Partitions whose leaders change are renewed one by one: when
-// a node dies, its partitions get new ones in thousands of steps. The topics by id are kept
-// until the view changes.
+// a node dies, its partitions get new ones in thousands of steps.
 type topicCache struct {
 	mu     sync.Mutex
 	seen   sight
 	change uint64                  // up to which the topics know what has changed
 	topics map[string]*cachedTopic // by id
-	ids    *cluster.View           // that byID was made of
-	byID   map[[16]byte]string
 }
 
 // sight is what a node knows from etcd.
@@ -94,22 +91,6 @@ type cachedTopic struct {
 	stale []int32 // partitions that have changed since
 }
 
-// nameOf returns the topic that has an id in a view.
-func (c *topicCache) nameOf(id [16]byte, view *cluster.View) (string, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.ids != view {
-		c.ids, c.byID = view, make(map[[16]byte]string, len(view.Topics))
-		for name, t := range view.Topics {
-			if id, err := uuid.Parse(t.ID); err == nil {
-				c.byID[id] = name
-			}
-		}
-	}
-	name, ok := c.byID[id]
-	return name, ok
-}
-
 // get returns a topic as it is in what is seen. build makes all of it, and one a partition. What it
 // returned before does not change.
 func (c *topicCache) get(name, id string, seen sight, changes *peers.Notifier, build func() kafka.TopicInfo, one func(index int32) kafka.PartitionInfo) kafka.TopicInfo {
@@ -117,10 +98,10 @@ func (c *topicCache) get(name, id string, seen sight, changes *peers.Notifier, b
 	defer c.mu.Unlock()
 	some, now, ok := changes.Since(c.change)
 	c.change = now // what changes from here on may be in what is built, and is built again
-	if c.seen != seen || !ok {
-		c.seen, c.topics = seen, make(map[string]*cachedTopic)
-		some = nil
+	if !ok || seen.connected != c.seen.connected || seen.view.Differs(c.seen.view, cluster.Layout|cluster.Reports) {
+		c.topics, some = make(map[string]*cachedTopic), nil
 	}
+	c.seen = seen
 	for _, p := range some {
 		if t := c.topics[p.TopicID]; t != nil {
 			if t.stale = append(t.stale, p.Index); len(t.stale) > len(t.info.Partitions) {
@@ -179,7 +160,7 @@ func (b *Broker) Brokers(listener string) []kafka.Broker {
 
 func (b *Broker) Topic(name string) (kafka.TopicInfo, bool) {
 	v := b.Store.View()
-	t, ok := v.Topics[name]
+	t, ok := v.Topics.Lookup(name)
 	if !ok {
 		return kafka.TopicInfo{}, false
 	}
@@ -188,11 +169,11 @@ func (b *Broker) Topic(name string) (kafka.TopicInfo, bool) {
 
 func (b *Broker) TopicByID(id [16]byte) (kafka.TopicInfo, bool) {
 	v := b.Store.View()
-	name, ok := b.topics.nameOf(id, v)
+	name, ok := v.Topics.NameOf(id)
 	if !ok {
 		return kafka.TopicInfo{}, false
 	}
-	return b.topic(v, name, v.Topics[name]), true
+	return b.topic(v, name, v.Topics.Get(name)), true
 }
 
 func (b *Broker) WasDeleted(name string) bool {
@@ -206,8 +187,8 @@ func (b *Broker) WasDeleted(name string) bool {
 
 func (b *Broker) Topics() []kafka.TopicInfo {
 	v := b.Store.View()
-	topics := make([]kafka.TopicInfo, 0, len(v.Topics))
-	for name, t := range v.Topics {
+	topics := make([]kafka.TopicInfo, 0, v.Topics.Len())
+	for name, t := range v.Topics.All() {
 		topics = append(topics, b.topic(v, name, t))
 	}
 	slices.SortFunc(topics, func(x, y kafka.TopicInfo) int { return strings.Compare(x.Name, y.Name) })
@@ -218,7 +199,9 @@ func (b *Broker) topic(v *cluster.View, name string, t cluster.Topic) kafka.Topi
 	one := func(index int32) kafka.PartitionInfo {
 		return b.partition(v, name, t.ID, index, claimOf(v, name, index))
 	}
-	return b.topics.get(name, t.ID, sight{v, b.Store.Connected()}, b.Changes, func() kafka.TopicInfo { return b.build(v, name, t) }, one)
+	info, _ := b.summary(v, name) // the cache outlasts changes of settings
+	info.Partitions = b.topics.get(name, t.ID, sight{v, b.Store.Connected()}, b.Changes, func() kafka.TopicInfo { return b.build(v, name, t) }, one).Partitions
+	return info
 }
 
 func (b *Broker) build(v *cluster.View, name string, t cluster.Topic) kafka.TopicInfo {
@@ -234,7 +217,7 @@ func (b *Broker) build(v *cluster.View, name string, t cluster.Topic) kafka.Topi
 func (b *Broker) partition(v *cluster.View, topic, topicID string, index int32, claim peers.Leader) kafka.PartitionInfo {
 	info := kafka.PartitionInfo{Index: index, Leader: -1, Epoch: -1, Unled: true}
 	tp := cluster.TopicPartition{Topic: topic, Partition: index}
-	a, placed := v.Assignments[tp]
+	a, placed := v.Assignments.Lookup(tp)
 	if !placed || a.TopicID != topicID {
 		return info
 	}
@@ -315,7 +298,7 @@ func (b *Broker) serves(node int32) bool {
 
 // claimedInSync are the nodes that a leader has not told etcd to be behind.
 func claimedInSync(v *cluster.View, tp cluster.TopicPartition, leader int32) (nodes []int32) {
-	for _, r := range v.Assignments[tp].Replicas {
+	for _, r := range v.Assignments.Get(tp).Replicas {
 		if !slices.Contains(v.Status[leader].Lagging[tp.Topic][tp.Partition], r.Node) {
 			nodes = append(nodes, r.Node)
 		}
@@ -327,7 +310,7 @@ func claimedInSync(v *cluster.View, tp cluster.TopicPartition, leader int32) (no
 // claimOf is who leads a partition by what the nodes have told etcd: the highest term
 // counts.
 func claimOf(v *cluster.View, topic string, index int32) (best peers.Leader) {
-	created := v.Topics[topic].CreateRevision
+	created := v.Topics.Get(topic).CreateRevision
 	for node, status := range v.Status {
 		if status.Assignments < created {
 			continue // it may be about a deleted topic of that name
@@ -342,7 +325,7 @@ func claimOf(v *cluster.View, topic string, index int32) (best peers.Leader) {
 // claimsOf is claimOf for all partitions of a topic, without asking each node about each
 // of them.
 func claimsOf(v *cluster.View, topic string, partitions int32) []peers.Leader {
-	best, created := make([]peers.Leader, partitions), v.Topics[topic].CreateRevision
+	best, created := make([]peers.Leader, partitions), v.Topics.Get(topic).CreateRevision
 	for node, status := range v.Status {
 		if status.Assignments < created {
 			continue
@@ -379,14 +362,17 @@ func (b *Broker) TopicsChanged() <-chan struct{} { return b.Changes.Wait() }
 
 func (b *Broker) Partition(topic string, index int32) (kafka.Partition, error) {
 	v := b.Store.View()
-	t, ok := v.Topics[topic]
+	t, ok := v.Topics.Lookup(topic)
 	if !ok || index < 0 || index >= t.Partitions {
 		return nil, kerr.UnknownTopicOrPartition
 	}
 	id := peers.PartitionID{TopicID: t.ID, Index: index}
 	p, ok := b.Replicas.Get(id)
-	if !ok && b.Replicas.Opening(id) {
-		return openingPartition{b, id, topic}, nil
+	if !ok {
+		if b.Replicas.Opening(id) {
+			return openingPartition{b, id, topic}, nil
+		}
+		p, ok = b.Replicas.Get(id) // it may have been opened between the two calls
 	}
 	if !ok || b.Monitor.Stalled() && b.ledElsewhere(id) {
 		return nil, kerr.NotLeaderForPartition

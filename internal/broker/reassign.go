@@ -69,14 +69,14 @@ func (b *Broker) Reassign(ctx context.Context, wanted []kafka.Reassignment) []er
 	for i, w := range wanted {
 		tp := cluster.TopicPartition{Topic: w.Topic, Partition: w.Index}
 		switch {
-		case w.Replicas == nil && !now[tp].changes(v.Assignments[tp]):
+		case w.Replicas == nil && !now[tp].changes(v.Assignments.Get(tp)):
 			errs[i] = kerr.NoReassignmentInProgress
 			continue
 		case w.Replicas == nil:
 		case now[tp].leadsTo(w.Replicas):
 			continue
 		default:
-			if !hasReplicas(v.Assignments[tp], w.Replicas) {
+			if !hasReplicas(v.Assignments.Get(tp), w.Replicas) {
 				if errs[i] = b.checkNodes(v, w.Replicas); errs[i] != nil {
 					continue
 				}
@@ -204,7 +204,7 @@ func (b *Broker) Reassignments() []kafka.Moving {
 	v := b.Store.View()
 	var list []kafka.Moving
 	for tp, q := range moves(v) {
-		a, ok := v.Assignments[tp]
+		a, ok := v.Assignments.Lookup(tp)
 		if !ok || !q.changes(a) {
 			continue
 		}
@@ -240,7 +240,7 @@ func (b *Broker) ElectLeaders(ctx context.Context, partitions []kafka.TopicParti
 	var begin []cluster.NewOp
 	var at []int
 	for i, tp := range partitions {
-		a := v.Assignments[cluster.TopicPartition{Topic: tp.Topic, Partition: tp.Index}]
+		a := v.Assignments.Get(cluster.TopicPartition{Topic: tp.Topic, Partition: tp.Index})
 		if len(a.Replicas) == 0 || !b.Monitor.Serving(a.Replicas[0].Node) {
 			errs[i] = kerr.PreferredLeaderNotAvailable
 			continue

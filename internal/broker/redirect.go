@@ -2,6 +2,7 @@ package broker
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster/peers"
@@ -26,6 +27,7 @@ type redirects struct {
 	mu      sync.Mutex
 	closed  bool
 	waiting map[peers.PartitionID][]func(here bool)
+	count   atomic.Int64 // len(waiting), so that a write takes mu only during an election
 }
 
 // join has fn called behind what waits for the partition; false if nothing does.
@@ -41,6 +43,9 @@ func (r *redirects) join(id peers.PartitionID, fn func(here bool)) bool {
 
 // holds says whether answers of a partition are waiting.
 func (r *redirects) holds(id peers.PartitionID) bool {
+	if r.count.Load() == 0 {
+		return false
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	_, some := r.waiting[id]
@@ -63,6 +68,7 @@ func (r *redirects) answer(id peers.PartitionID, fn func(here bool)) {
 		if r.waiting == nil {
 			r.waiting = make(map[peers.PartitionID][]func(bool))
 		}
+		r.count.Add(1)
 		r.wg.Go(func() { r.await(id) })
 	}
 	r.waiting[id] = append(r.waiting[id], fn)
@@ -90,6 +96,7 @@ func (r *redirects) await(id peers.PartitionID) {
 		fns := r.waiting[id]
 		if len(fns) == 0 {
 			delete(r.waiting, id)
+			r.count.Add(-1)
 			r.mu.Unlock()
 			return
 		}

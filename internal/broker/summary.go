@@ -9,11 +9,17 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka"
 )
 
-// summaries holds the topics of one view that were asked for, without their partitions.
+// summaries holds the topics that were asked for, without their partitions, until the cluster's layout
+// changes. Every produce request reads it, so a hit takes no lock.
 type summaries struct {
-	mu     sync.Mutex
 	view   *cluster.View
-	byName map[string]kafka.TopicInfo
+	byName sync.Map // of *topicSummary
+}
+
+type topicSummary struct {
+	info         kafka.TopicInfo
+	revision     int64 // of the topic's key
+	largestBatch int32 // see replica.Manager.LargestBatch
 }
 
 // TopicSummary implements kafka.Backend.
@@ -24,7 +30,7 @@ func (b *Broker) TopicSummary(name string) (kafka.TopicInfo, bool) {
 // TopicSummaryByID implements kafka.Backend.
 func (b *Broker) TopicSummaryByID(id [16]byte) (kafka.TopicInfo, bool) {
 	v := b.Store.View()
-	name, ok := b.topics.nameOf(id, v)
+	name, ok := v.Topics.NameOf(id)
 	if !ok {
 		return kafka.TopicInfo{}, false
 	}
@@ -32,22 +38,22 @@ func (b *Broker) TopicSummaryByID(id [16]byte) (kafka.TopicInfo, bool) {
 }
 
 func (b *Broker) summary(v *cluster.View, name string) (kafka.TopicInfo, bool) {
-	t, ok := v.Topics[name]
+	t, ok := v.Topics.Lookup(name)
 	if !ok {
 		return kafka.TopicInfo{}, false
 	}
-	s := &b.summaries
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.view != v {
-		s.view, s.byName = v, make(map[string]kafka.TopicInfo)
+	all := b.summaries.Load()
+	if all == nil || v.Differs(all.view, cluster.Layout) {
+		all = &summaries{view: v}
+		b.summaries.Store(all)
 	}
-	info, ok := s.byName[name]
-	if !ok {
-		info = b.summarize(v, name, t)
-		s.byName[name] = info
+	found, _ := all.byName.Load(name)
+	s, ok := found.(*topicSummary)
+	if largest := b.Replicas.LargestBatch(v); !ok || s.revision != t.ModRevision || s.largestBatch != largest {
+		s = &topicSummary{b.summarize(v, name, t), t.ModRevision, largest}
+		all.byName.Store(name, s)
 	}
-	return info, true
+	return s.info, true
 }
 
 func (b *Broker) summarize(v *cluster.View, name string, t cluster.Topic) kafka.TopicInfo {

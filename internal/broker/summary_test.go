@@ -15,7 +15,7 @@ func TestSummaryFollowsTheView(t *testing.T) {
 	for _, retention := range []string{"1000", "2000"} {
 		id := uuid.New()
 		topic := cluster.Topic{ID: id.String(), Partitions: 3, Config: map[string]string{"retention.ms": retention}}
-		v := &cluster.View{Topics: map[string]cluster.Topic{"t": topic}}
+		v := &cluster.View{Topics: cluster.TopicMapOf(map[string]cluster.Topic{"t": topic})}
 		want := b.build(v, "t", topic)
 		want.Partitions = nil
 		if got, ok := b.summary(v, "t"); !ok || got.ID != id || !reflect.DeepEqual(got, want) {

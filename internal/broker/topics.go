@@ -24,7 +24,7 @@ func (b *Broker) CreateTopics(ctx context.Context, specs []kafka.CreateTopicSpec
 	room := b.capacity()
 	for i, spec := range specs {
 		t, err := b.newTopic(ctx, spec)
-		if _, exists := b.Store.View().Topics[spec.Name]; err == nil && !exists {
+		if _, exists := b.Store.View().Topics.Lookup(spec.Name); err == nil && !exists {
 			err = b.clusterError(room.Take(int(t.Partitions), int(t.ReplicationFactor)))
 		}
 		if err != nil || spec.ValidateOnly {
@@ -140,7 +140,7 @@ func (b *Broker) wouldExist(name string) error {
 // keeps its own.
 func (b *Broker) createError(name string, err error) error {
 	v := b.Store.View()
-	_, exists := v.Topics[name]
+	_, exists := v.Topics.Lookup(name)
 	_, broken := v.Broken["topics/"+name]
 	if exists && !broken && errors.Is(err, cluster.ErrTopicExists) {
 		return kafka.Errorf(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
@@ -212,7 +212,7 @@ func (b *Broker) CreatePartitions(ctx context.Context, specs []kafka.CreateParti
 	room := b.capacity()
 	for i, spec := range specs {
 		if errs[i] = b.checkGrowth(v, spec); errs[i] == nil {
-			t := v.Topics[spec.Topic]
+			t := v.Topics.Get(spec.Topic)
 			errs[i] = b.clusterError(room.Take(int(spec.Count-t.Partitions), int(t.ReplicationFactor)))
 		}
 		if errs[i] == nil && !validateOnly {
@@ -238,7 +238,7 @@ func (b *Broker) CreatePartitions(ctx context.Context, specs []kafka.CreateParti
 
 // checkGrowth refuses partitions that a topic can't have.
 func (b *Broker) checkGrowth(v *cluster.View, spec kafka.CreatePartitionsSpec) error {
-	t, ok := v.Topics[spec.Topic]
+	t, ok := v.Topics.Lookup(spec.Topic)
 	if !ok {
 		return kerr.UnknownTopicOrPartition
 	}

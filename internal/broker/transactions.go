@@ -57,7 +57,7 @@ func (b *Broker) AddGroupToTransaction(ctx context.Context, by kafka.Transactor,
 }
 
 func (b *Broker) offsetsPartition(name string) (p txn.Partition, ok bool) {
-	t, ok := b.Store.View().Topics[coordinator.OffsetsTopic]
+	t, ok := b.Store.View().Topics.Lookup(coordinator.OffsetsTopic)
 	if !ok {
 		return p, false
 	}

@@ -62,7 +62,7 @@ var ErrNotNew = errors.New("this cluster already has other nodes, topics, users,
 // repeated with the same backup. Once Secure has followed it, it writes nothing.
 func (s *Store) RestoreAccess(ctx context.Context, self int32, from SecurityRestored, a Access) error {
 	v, key := s.View(), s.keys.base+keySecurityRestored
-	used := v.Security != nil || len(v.Topics)+len(v.users)+len(v.acls)+len(v.quotas) > 0 ||
+	used := v.Security != nil || v.Topics.Len()+len(v.users)+len(v.acls)+len(v.quotas) > 0 ||
 		slices.ContainsFunc(v.NodeIDList(), func(id int32) bool { return id != self })
 	errs, _ := s.editAccess(ctx, []edit{{key: key, next: func(kv *mvccpb.KeyValue) ([]clientv3.Op, error) {
 		if kv == nil && !used {

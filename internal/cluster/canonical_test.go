@@ -14,7 +14,7 @@ func TestOnlyValuesPutAfterTheUpgradeAreConverted(t *testing.T) {
 		{Level: featurelevel.Merges, ModRevision: 6}:     false,
 		{Level: featurelevel.Merges, ModRevision: 4}:     true,
 	} {
-		d := reload(Keys{}, &View{Topics: map[string]Topic{"t": knownTopic, "u": knownTopic}}, func(string, item, error) {})
+		d := reload(Keys{}, &View{Topics: TopicMapOf(map[string]Topic{"t": knownTopic, "u": knownTopic})}, func(string, item, error) {})
 		d.loadLevel(map[string]item{"level": {value: fmt.Appendf(nil, `{"level":%d}`, level.Level), modRevision: level.ModRevision}})
 		for key, value := range map[string]string{
 			"config/brokers/default": `{"config":{"log.retention.ms":"1s"}}`,
@@ -33,10 +33,10 @@ func TestOnlyValuesPutAfterTheUpgradeAreConverted(t *testing.T) {
 }
 
 func TestPartialPutKeepsValueOfSameBatch(t *testing.T) {
-	d := revise(Keys{}, &View{Topics: map[string]Topic{"t": knownTopic}}, nil)
+	d := revise(Keys{}, &View{Topics: TopicMapOf(map[string]Topic{"t": knownTopic})}, nil)
 	d.put("topics/t", item{value: []byte(`{"topic_id":"id","partitions":4,"replication_factor":3}`)})
 	d.put("topics/t", item{value: []byte(`{"partitions":5}`)})
-	if got := d.next.Topics["t"].Partitions; got != 4 {
+	if got := d.next.Topics.Get("t").Partitions; got != 4 {
 		t.Errorf("%d partitions, want 4", got)
 	}
 }

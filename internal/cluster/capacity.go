@@ -17,7 +17,7 @@ type Capacity struct {
 // Capacity counts what is assigned.
 func (v *View) Capacity() *Capacity {
 	held := make(map[int32]int)
-	for _, a := range v.Assignments {
+	for _, a := range v.Assignments.All() {
 		if _, deleted := v.Deleted[a.TopicID]; !deleted {
 			for _, r := range a.Replicas {
 				held[r.Node]++
@@ -62,7 +62,7 @@ func (c *Capacity) Take(partitions, factor int) error {
 // TakeUnplaced counts in the partitions that exist and wait to be placed, if they fit.
 func (c *Capacity) TakeUnplaced(v *View) *Capacity {
 	for _, name := range v.TopicNames() {
-		if t := v.Topics[name]; t.Placed < t.Partitions {
+		if t := v.Topics.Get(name); t.Placed < t.Partitions {
 			_ = c.Take(int(t.Partitions-v.EverPlaced(name, t)), int(t.ReplicationFactor)) // what does not fit is never placed
 		}
 	}

@@ -14,6 +14,7 @@ type draft struct {
 	repaged map[int32]bool // nodes whose status joinPages has to rebuild
 	// reported is called for every invalid value.
 	reported func(rel string, it item, err error)
+	changed  Aspects // whose versions were renewed
 }
 
 // revise begins a draft with everything the old view holds.
@@ -25,6 +26,7 @@ func revise(keys Keys, old *View, reported func(string, item, error)) *draft {
 func reload(keys Keys, old *View, reported func(string, item, error)) *draft {
 	d := revise(keys, old, reported)
 	d.next = &View{Source: old.Source, EtcdClusterID: old.EtcdClusterID, Revision: old.Revision}
+	d.note(allAspects)
 	return d
 }
 
@@ -54,11 +56,13 @@ func (d *draft) put(rel string, it item) {
 		return
 	}
 	err := d.putValue(k, it)
+	d.noteChange(k)
 	if err == nil {
 		d.clearBroken(rel)
 		return
 	}
 	writable(d, &d.next.Broken)[rel] = err.Error()
+	d.note(Layout)
 	if !awaitsController(err.Error()) {
 		d.reported(rel, it, err)
 	}
@@ -84,6 +88,7 @@ func (d *draft) putItem(rel string, it item) item {
 func (d *draft) delete(rel string) {
 	if k := parseKey(rel); k.kind != kindUnknown {
 		k.field.delete(d, k)
+		d.noteChange(k)
 	}
 	d.clearBroken(rel)
 }
@@ -91,6 +96,7 @@ func (d *draft) delete(rel string) {
 func (d *draft) clearBroken(rel string) {
 	if _, was := d.next.Broken[rel]; was {
 		delete(writable(d, &d.next.Broken), rel)
+		d.note(Layout)
 	}
 }
 

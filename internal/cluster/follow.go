@@ -185,7 +185,7 @@ func (s *Store) watch(ctx context.Context, rev int64) error {
 		if err := s.take(events); err != nil {
 			return err
 		}
-		if events = nil; len(s.View().Assignments) > largeView {
+		if events = nil; s.View().Assignments.Len() > largeView {
 			resting = time.After(min(gatherShare*time.Since(began), maxGather))
 		}
 	}

@@ -21,7 +21,7 @@ func isFrozen(v *cluster.View) bool { return v.Frozen != "" }
 func (s running) refuses(t *testing.T, reason string) {
 	t.Helper()
 	v := s.sees(t, "a freeze", isFrozen)
-	if !strings.Contains(v.Frozen, reason) || len(v.Topics) != 1 || v.Meta == nil {
+	if !strings.Contains(v.Frozen, reason) || v.Topics.Len() != 1 || v.Meta == nil {
 		t.Fatalf("frozen: %q, want %q; view %+v", v.Frozen, reason, v)
 	}
 	_, err := s.CreateTopic(t.Context(), "u", 1, 1, nil)
@@ -92,12 +92,12 @@ func TestEmptyPrefixFreezes(t *testing.T) {
 	s := made(t, e.Client(t), "")
 	withTopic(t, s)
 	put(t, e.Client(t), "assignments/t/0", `{"topic_id":"T","replicas":[{"node":2,"id":7,"incarnation":"i"}],"epoch":1,"generation":3}`)
-	s.sees(t, "the assignment", func(v *cluster.View) bool { return len(v.Assignments) == 1 })
+	s.sees(t, "the assignment", func(v *cluster.View) bool { return v.Assignments.Len() == 1 })
 	if _, err := e.Client(t).Delete(t.Context(), base, withPrefix); err != nil {
 		t.Fatal(err)
 	}
 	s.refuses(t, "meta is missing")
-	if len(s.View().Assignments) != 1 {
+	if s.View().Assignments.Len() != 1 {
 		t.Fatal("what went with meta was believed")
 	}
 }
@@ -201,8 +201,8 @@ func TestRestoredBackupThatGrewFreezes(t *testing.T) {
 	}
 	s = run(t, c, dir)
 	v := s.sees(t, "a freeze", isFrozen)
-	if !strings.Contains(v.Frozen, "another history") || len(v.Topics) != 1 {
-		t.Fatalf("frozen: %q, %d topics", v.Frozen, len(v.Topics))
+	if !strings.Contains(v.Frozen, "another history") || v.Topics.Len() != 1 {
+		t.Fatalf("frozen: %q, %d topics", v.Frozen, v.Topics.Len())
 	}
 	// And it tells the one that could not know.
 	fresh.sees(t, "the freeze of another", isFrozen)
@@ -372,9 +372,9 @@ func TestTopicLostAfterQuietDays(t *testing.T) {
 				s = openWith(t, c, dir, clock)
 				s.start(t)
 			}
-			v := s.sees(t, "the loss", func(v *cluster.View) bool { return isFrozen(v) || len(v.Topics) == 0 })
+			v := s.sees(t, "the loss", func(v *cluster.View) bool { return isFrozen(v) || v.Topics.Len() == 0 })
 			if isFrozen(v) != tt.freezes || tt.freezes && !strings.Contains(v.Frozen, "topics/t is gone") {
-				t.Fatalf("frozen: %q, %d topics", v.Frozen, len(v.Topics))
+				t.Fatalf("frozen: %q, %d topics", v.Frozen, v.Topics.Len())
 			}
 		})
 	}

@@ -43,24 +43,24 @@ func FuzzDecodeValue(f *testing.F) {
 		d := revise(keys, base, quiet)
 		d.put(rel, item{value: value, createRevision: 9, modRevision: 9})
 		v := d.next
-		if v.Meta == nil || len(v.Nodes) < 1 || len(v.Topics) < 1 || len(v.Assignments) < 1 || v.ReplicaIDs.Next < 1 {
+		if v.Meta == nil || len(v.Nodes) < 1 || v.Topics.Len() < 1 || v.Assignments.Len() < 1 || v.ReplicaIDs.Next < 1 {
 			t.Fatalf("lost something: %+v", v)
 		}
 		if len(v.acls) < 1 || len(v.quotas) < 1 || v.Security == nil {
 			t.Fatalf("lost an ACL, a quota or the security record: %+v", v)
 		}
-		for tp, a := range v.Assignments {
+		for tp, a := range v.Assignments.All() {
 			if len(a.Replicas) == 0 || a.Generation < 1 || tp.Partition < 0 || ValidateTopicName(tp.Topic) != nil {
 				t.Fatalf("%s: %+v", tp, a)
 			}
 		}
-		for _, topic := range v.Topics {
+		for _, topic := range v.Topics.All() {
 			if topic.Partitions < 1 || topic.Partitions > MaxPartitions {
 				t.Fatalf("%+v", topic)
 			}
 		}
 		d.delete(rel)
-		if len(base.Topics) != 1 || len(base.Broken) != 0 {
+		if base.Topics.Len() != 1 || len(base.Broken) != 0 {
 			t.Fatal("the old view was changed")
 		}
 	})

@@ -156,7 +156,7 @@ func (k told) Do(ctx context.Context, op clientv3.Op) (clientv3.OpResponse, erro
 }
 
 func topics(n int) func(*cluster.View) bool {
-	return func(v *cluster.View) bool { return len(v.Topics) == n }
+	return func(v *cluster.View) bool { return v.Topics.Len() == n }
 }
 
 var eventually = testetcd.Eventually

@@ -99,7 +99,7 @@ func (s *Store) takeNodeID(ctx context.Context, chosen int32) (id int32, err err
 				used[int64(k.id)] = true
 			}
 		}
-		for _, a := range s.View().Assignments {
+		for _, a := range s.View().Assignments.All() {
 			for _, r := range a.Replicas {
 				used[int64(r.Node)] = true
 			}

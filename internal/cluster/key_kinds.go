@@ -57,11 +57,9 @@ var keyKinds = []keySpec{
 	{"replica-ids", nil, restoreMerged, counterField(func(v *View) *Counter { return &v.ReplicaIDs })},
 	{"node-ids", nil, restoreMerged, counterField(func(v *View) *Counter { return &v.NodeIDs })},
 	{kindDeleted, parseName, restoreMerged, mapField(func(v *View, k parsedKey) (*map[string]Tombstone, string) { return &v.Deleted, k.name }, loadTombstone)},
-	{kindTopic, parseValid(ValidateTopicName), restoreMerged, topicsField()},
+	{kindTopic, parseValid(ValidateTopicName), restoreMerged, viewField{putTopic, func(d *draft, k parsedKey) { d.next.Topics.Delete(k.name) }}},
 	{kindShard, parseID, restoreMerged, mapField(func(v *View, k parsedKey) (*map[int32]RaftGroup, int32) { return &v.Shards, k.id }, loadShard)},
-	{kindAssignment, parsePartition, restoreMerged, mapField(func(v *View, k parsedKey) (*map[TopicPartition]Assignment, TopicPartition) {
-		return &v.Assignments, k.tp
-	}, loadAssignment)},
+	{kindAssignment, parsePartition, restoreMerged, viewField{putAssignment, func(d *draft, k parsedKey) { d.next.Assignments.Delete(k.tp) }}},
 
 	{kindWish, parseID, restoreNewest, strictField(func(v *View, k parsedKey) (*map[int32]NodeWish, int32) { return &v.Wishes, k.id }, loadWish)},
 	{kindRebalance, nil, restoreNewest, viewField{putRebalance, func(d *draft, _ parsedKey) { d.next.Rebalance = Rebalance{} }}},

@@ -40,8 +40,8 @@ func TestManyTopics(t *testing.T) {
 		}
 	}
 	v := s.sees(t, "the topics", func(v *cluster.View) bool { return v.Revision >= rev })
-	if len(v.Topics) != n+1-len(want) {
-		t.Errorf("%d topics", len(v.Topics))
+	if v.Topics.Len() != n+1-len(want) {
+		t.Errorf("%d topics", v.Topics.Len())
 	}
 
 	names := make([]cluster.TopicName, n)
@@ -61,18 +61,18 @@ func TestManyTopics(t *testing.T) {
 		switch {
 		case i == 20 && !errors.Is(err, refusal), i == 13 && !errors.Is(err, cluster.ErrTopicUnknown), i == 7 && !errors.Is(err, cluster.ErrTopicUnknown):
 			t.Errorf("topic %d: %v", i, err)
-		case i > 20 && (err != nil || v.Topics[names[i].Name].Config["i"] != fmt.Sprint(i)):
-			t.Errorf("topic %d: %v, %+v", i, err, v.Topics[names[i].Name])
+		case i > 20 && (err != nil || v.Topics.Get(names[i].Name).Config["i"] != fmt.Sprint(i)):
+			t.Errorf("topic %d: %v, %+v", i, err, v.Topics.Get(names[i].Name))
 		}
 	}
-	if v.Topics["t.5"].Config != nil {
+	if v.Topics.Get("t.5").Config != nil {
 		t.Error("another topic of the same name was altered")
 	}
 
 	errs, rev = s.DeleteTopics(ctx, names)
 	v = s.sees(t, "the deletions", func(v *cluster.View) bool { return v.Revision >= rev })
-	if len(v.Topics) != 1 || len(v.Deleted) != n-len(want) || errs[299] != nil || !errors.Is(errs[13], cluster.ErrTopicUnknown) {
-		t.Errorf("%d topics, %d tombstones, %v, %v", len(v.Topics), len(v.Deleted), errs[299], errs[13])
+	if v.Topics.Len() != 1 || len(v.Deleted) != n-len(want) || errs[299] != nil || !errors.Is(errs[13], cluster.ErrTopicUnknown) {
+		t.Errorf("%d topics, %d tombstones, %v, %v", v.Topics.Len(), len(v.Deleted), errs[299], errs[13])
 	}
 }
 
@@ -144,11 +144,11 @@ func TestManyAtTheSameTime(t *testing.T) {
 	}
 	wg.Wait()
 	s.sees(t, "every change", func(v *cluster.View) bool {
-		for _, topic := range v.Topics {
+		for _, topic := range v.Topics.All() {
 			if len(topic.Config) != clients {
 				return false
 			}
 		}
-		return len(v.Topics) == topics && len(v.Configs[0].Config) == clients
+		return v.Topics.Len() == topics && len(v.Configs[0].Config) == clients
 	})
 }

@@ -43,7 +43,7 @@ func (f *Fenced) putTopics(b *batch, left map[string]int64) error {
 // assignments, since partitions are placed in order.
 func (v *View) EverPlaced(name string, t Topic) int32 {
 	for p := t.Partitions; p > t.Placed; p-- {
-		if a, ok := v.Assignments[TopicPartition{name, p - 1}]; ok && a.TopicID == t.ID {
+		if a, ok := v.Assignments.Lookup(TopicPartition{name, p - 1}); ok && a.TopicID == t.ID {
 			return p
 		}
 	}

@@ -23,7 +23,7 @@ func TestRaftGroupsKeepTheirStoredForm(t *testing.T) {
 			t.Errorf("%s is written as %s, %v", key, got, err)
 		}
 	}
-	for tp, a := range d.next.Assignments {
+	for tp, a := range d.next.Assignments.All() {
 		check(tp.key(), a)
 	}
 	var names []string

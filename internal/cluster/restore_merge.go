@@ -120,8 +120,8 @@ func (r *restorer) follows(w *witness) bool {
 func (r *restorer) topics() map[string]Topic {
 	topics := map[string]Topic{}
 	for i, w := range r.views {
-		for _, name := range names(w.v.Topics) {
-			t := w.v.Topics[name]
+		for _, name := range w.v.TopicNames() {
+			t := w.v.Topics.Get(name)
 			have, known := topics[name]
 			_, dead := r.dead[t.ID]
 			switch {

@@ -13,7 +13,7 @@ import (
 func (r *restorer) assignments(topics map[string]Topic, reports map[TopicPartition]ReplicaEvidence) map[TopicPartition]Assignment {
 	best, from := map[TopicPartition]Assignment{}, map[TopicPartition]*witness{}
 	for _, w := range r.views {
-		for tp, a := range w.v.Assignments {
+		for tp, a := range w.v.Assignments.All() {
 			if topics[tp.Topic].ID != a.TopicID {
 				continue
 			}

@@ -187,7 +187,7 @@ func (r *restorer) hear(evidence []Evidence) error {
 			s.Missing = "it has no view of the cluster"
 		} else {
 			v := t.view(r.keys)
-			s.Epoch, s.Revision, s.Seen, s.Topics, s.Assigned = t.meta.Epoch, t.pic.revision, t.pic.at, len(v.Topics), len(v.Assignments)
+			s.Epoch, s.Revision, s.Seen, s.Topics, s.Assigned = t.meta.Epoch, t.pic.revision, t.pic.at, v.Topics.Len(), v.Assignments.Len()
 		}
 		r.plan.Views = append(r.plan.Views, s)
 	}

@@ -16,7 +16,7 @@ func TestRestoreInASplit(t *testing.T) {
 	s := made(t, c, "")
 	populate(t, c, s, 1)
 	tp := cluster.TopicPartition{Topic: "t0"}
-	member := s.View().Assignments[tp]
+	member := s.View().Assignments.Get(tp)
 	source := cluster.RaftGroup{ID: cluster.ShardID(1), NextSlot: 2, Placement: cluster.Placement{Epoch: 1, Generation: 3, Replicas: member.Replicas}}
 	into := cluster.RaftGroup{ID: cluster.ShardID(5), NextSlot: 2, Split: &cluster.Split{From: 1, Partitions: []cluster.SplitPartition{{Slot: 1, TopicID: member.TopicID, Topic: "t0"}}},
 		Placement: cluster.Placement{Epoch: 1, Generation: 4,
@@ -39,7 +39,7 @@ func TestRestoreInASplit(t *testing.T) {
 		before := s.View().Revision
 		put(t, c, step.key, step.value)
 		s.sees(t, step.key, func(v *cluster.View) bool {
-			return v.Revision > before && v.Assignments[tp].Shard == step.shard && (v.Shards[5].Split != nil) == step.open
+			return v.Revision > before && v.Assignments.Get(tp).Shard == step.shard && (v.Shards[5].Split != nil) == step.open
 		})
 		seen = append(seen, s.evidence(t, int32(1+i%2)))
 	}
@@ -73,7 +73,7 @@ func TestRestoreOfShards(t *testing.T) {
 	c := testetcd.Start(t).Client(t)
 	s := made(t, c, "")
 	populate(t, c, s, 1)
-	placement := s.View().Assignments[cluster.TopicPartition{Topic: "t0"}].Placement
+	placement := s.View().Assignments.Get(cluster.TopicPartition{Topic: "t0"}).Placement
 	put(t, c, "shards/1", cluster.RaftGroup{ID: cluster.ShardID(1), Placement: placement, NextSlot: 2})
 	put(t, c, "shards/5", cluster.RaftGroup{ID: cluster.ShardID(5), Placement: placement, NextSlot: 2})
 	put(t, c, "deleted/shard-5", cluster.Tombstone{Topic: "#shard", Deleted: time.Now()})

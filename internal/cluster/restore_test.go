@@ -62,7 +62,7 @@ func populate(t *testing.T, c *clientv3.Client, s running, n int) {
 	}
 	put(t, c, "replica-ids", cluster.Counter{Next: int64(2*n + 1)})
 	s.sees(t, "all of it", func(v *cluster.View) bool {
-		return len(v.Topics) == n && len(v.Assignments) == n && v.ReplicaIDs.Next == int64(2*n+1)
+		return v.Topics.Len() == n && v.Assignments.Len() == n && v.ReplicaIDs.Next == int64(2*n+1)
 	})
 }
 
@@ -222,14 +222,14 @@ func TestRestoreMergesViews(t *testing.T) {
 	c := testetcd.Start(t).Client(t)
 	s := made(t, c, "")
 	populate(t, c, s, 3)
-	anew := s.View().Assignments[cluster.TopicPartition{Topic: "t1"}]
+	anew := s.View().Assignments.Get(cluster.TopicPartition{Topic: "t1"})
 	anew.Recovered = &cluster.Recovery{From: 1, Into: 3, GivenUp: []uint64{1}, Term: 2}
 	put(t, c, "assignments/t1/0", anew)
 	s.sees(t, "that t1 began again", func(v *cluster.View) bool {
-		return v.Assignments[cluster.TopicPartition{Topic: "t1"}].Recovered != nil
+		return v.Assignments.Get(cluster.TopicPartition{Topic: "t1"}).Recovered != nil
 	})
 	old := s.evidence(t, 1) // before what follows
-	id := s.View().Topics["t0"].ID
+	id := s.View().Topics.Get("t0").ID
 	put(t, c, "assignments/t0/0", cluster.Assignment{TopicID: id, Placement: cluster.Placement{Epoch: 1, Generation: 4, Replicas: []cluster.Replica{
 		{Node: 2, ID: 2, Incarnation: "i2"}, {Node: 3, ID: 7, Incarnation: "i3"}}, Initial: []cluster.Replica{
 		{Node: 1, ID: 1, Incarnation: "i1"}, {Node: 2, ID: 2, Incarnation: "i2"}}}})
@@ -239,13 +239,13 @@ func TestRestoreMergesViews(t *testing.T) {
 	if _, err := c.Delete(t.Context(), base+"assignments/t2/0"); err != nil {
 		t.Fatal(err)
 	}
-	s.sees(t, "the changes", func(v *cluster.View) bool { return len(v.Assignments) == 2 && len(v.Deleted) == 1 })
+	s.sees(t, "the changes", func(v *cluster.View) bool { return v.Assignments.Len() == 2 && len(v.Deleted) == 1 })
 	newer := s.evidence(t, 2)
 	dead := names(s.View().Deleted)[0]
 	newer.Replicas = []cluster.ReplicaEvidence{
-		{Topic: "t1", TopicID: s.View().Topics["t1"].ID, Replica: 3, Term: 9, Leading: true, Voters: []uint64{4, 12}, Epoch: 1, Generation: 8},
+		{Topic: "t1", TopicID: s.View().Topics.Get("t1").ID, Replica: 3, Term: 9, Leading: true, Voters: []uint64{4, 12}, Epoch: 1, Generation: 8},
 		{Topic: "t0", TopicID: id, Replica: 2, Term: 9, Leading: true, Voters: []uint64{1, 2}, Epoch: 1, Generation: 3},
-		{Topic: "t1", TopicID: s.View().Topics["t1"].ID, Replica: 12, Term: 5, Voters: []uint64{3, 4}, Epoch: 1, Generation: 9},
+		{Topic: "t1", TopicID: s.View().Topics.Get("t1").ID, Replica: 12, Term: 5, Voters: []uint64{3, 4}, Epoch: 1, Generation: 9},
 	}
 	if _, err := c.Delete(t.Context(), base, withPrefix); err != nil {
 		t.Fatal(err)
@@ -333,7 +333,7 @@ func TestRestoreOfANamesake(t *testing.T) {
 	s := made(t, c, "")
 	populate(t, c, s, 1)
 	old := s.evidence(t, 1)
-	former := s.View().Topics["t0"].ID
+	former := s.View().Topics.Get("t0").ID
 	if err := s.DeleteTopic(t.Context(), "t0"); err != nil {
 		t.Fatal(err)
 	}
@@ -344,7 +344,7 @@ func TestRestoreOfANamesake(t *testing.T) {
 	put(t, c, "assignments/t0/0", cluster.Assignment{TopicID: topic.ID, Placement: cluster.Placement{Epoch: 1, Generation: 1, Replicas: []cluster.Replica{
 		{Node: 1, ID: 7, Incarnation: "i1"}, {Node: 2, ID: 8, Incarnation: "i2"}}}})
 	tp := cluster.TopicPartition{Topic: "t0"}
-	s.sees(t, "the new topic", func(v *cluster.View) bool { return v.Assignments[tp].TopicID == topic.ID })
+	s.sees(t, "the new topic", func(v *cluster.View) bool { return v.Assignments.Get(tp).TopicID == topic.ID })
 	newer := s.evidence(t, 2)
 	if _, err := c.Delete(t.Context(), base, withPrefix); err != nil {
 		t.Fatal(err)
@@ -403,20 +403,20 @@ func TestRestoreIntoAnotherEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 	v := s.sees(t, "the thaw", func(v *cluster.View) bool { return !isFrozen(v) })
-	if v.EtcdClusterID == was || len(v.Topics) != 3 || len(v.Assignments) != 3 {
-		t.Fatalf("etcd %x, it was %x; %d topics, %d assignments", v.EtcdClusterID, was, len(v.Topics), len(v.Assignments))
+	if v.EtcdClusterID == was || v.Topics.Len() != 3 || v.Assignments.Len() != 3 {
+		t.Fatalf("etcd %x, it was %x; %d topics, %d assignments", v.EtcdClusterID, was, v.Topics.Len(), v.Assignments.Len())
 	}
 	if _, err := s.CreateTopic(t.Context(), "new", 1, 1, nil); err != nil {
 		t.Fatal(err)
 	}
-	put(t, c, "assignments/t0/0", cluster.Assignment{TopicID: v.Topics["t0"].ID, Placement: cluster.Placement{Epoch: 2, Generation: 2, Replicas: []cluster.Replica{{Node: 2, ID: 2, Incarnation: "i2"}}}})
+	put(t, c, "assignments/t0/0", cluster.Assignment{TopicID: v.Topics.Get("t0").ID, Placement: cluster.Placement{Epoch: 2, Generation: 2, Replicas: []cluster.Replica{{Node: 2, ID: 2, Incarnation: "i2"}}}})
 	// The next process knows the new etcd, and the old one is a wrong one now.
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
 	s = run(t, c, dir)
 	s.sees(t, "the new topic", func(v *cluster.View) bool {
-		return v.Source == cluster.SourceEtcd && len(v.Topics) == 4 && !isFrozen(v)
+		return v.Source == cluster.SourceEtcd && v.Topics.Len() == 4 && !isFrozen(v)
 	})
 	e.Stop()
 	e.Wipe(t)
@@ -430,7 +430,7 @@ func TestRestoreIntoAnotherEtcd(t *testing.T) {
 	// A node that was away since before the restore does not have the last word in the
 	// next one, however far the revisions had come.
 	away.View = edit(t, away.View, func(v map[string]any) { v["revision"] = 1000 })
-	away.Replicas = []cluster.ReplicaEvidence{{Topic: "t0", TopicID: v.Topics["t0"].ID, Replica: 2, Voters: []uint64{1, 2}, Epoch: 1, Generation: 8}}
+	away.Replicas = []cluster.ReplicaEvidence{{Topic: "t0", TopicID: v.Topics.Get("t0").ID, Replica: 2, Voters: []uint64{1, 2}, Epoch: 1, Generation: 8}}
 	if p = planOf(t, c, s, s.evidence(t, 1), away); p.Epoch != 3 || p.Topics != 4 {
 		t.Fatalf("plan %+v", p)
 	}

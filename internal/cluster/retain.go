@@ -73,9 +73,9 @@ func (d *draft) keepGone(candidates map[string]item, epoch int64) map[string]ite
 		if k.kind != kindTopic {
 			continue
 		}
-		t, known := o.Topics[k.name]
+		t, known := o.Topics.Lookup(k.name)
 		if _, dead := n.Deleted[t.ID]; known && !dead {
-			writable(d, &n.Topics)[k.name] = t
+			n.Topics.Set(k.name, t)
 			keep(rel, candidates[rel])
 		}
 	}
@@ -88,9 +88,9 @@ func (d *draft) keepGone(candidates map[string]item, epoch int64) map[string]ite
 		if k.kind != kindAssignment {
 			continue
 		}
-		a, known := o.Assignments[k.tp]
-		if t, there := n.Topics[k.tp.Topic]; known && there && t.ID == a.TopicID {
-			writable(d, &n.Assignments)[k.tp] = a
+		a, known := o.Assignments.Lookup(k.tp)
+		if t, there := n.Topics.Lookup(k.tp.Topic); known && there && t.ID == a.TopicID {
+			n.Assignments.Set(k.tp, a)
 			keep(rel, candidates[rel])
 		}
 	}

@@ -44,7 +44,7 @@ func TestKeysDeletedByHand(t *testing.T) {
 	holds := func(s running, when string) {
 		t.Helper()
 		v := s.sees(t, "what is gone", broken(2))
-		if v.Frozen != "" || len(v.Topics) != 3 || len(v.Assignments) != 3 ||
+		if v.Frozen != "" || v.Topics.Len() != 3 || v.Assignments.Len() != 3 ||
 			!v.IsBroken(cluster.TopicPartition{Topic: "t0"}) || !v.IsBroken(cluster.TopicPartition{Topic: "t1"}) {
 			t.Fatalf("%s: %+v", when, v)
 		}
@@ -100,18 +100,18 @@ func TestGoneTopicIsDeleted(t *testing.T) {
 	c := testetcd.Start(t).Client(t)
 	s := made(t, c, t.TempDir())
 	populate(t, c, s, 2)
-	id := s.View().Topics["t0"].ID
+	id := s.View().Topics.Get("t0").ID
 	remove(t, c, "topics/t0", "assignments/t0/0")
 	s.sees(t, "two lost keys", broken(2))
 	put(t, c, "deleted/"+id, `{"topic":"t0","deleted":"2026-01-01T00:00:00Z"}`)
 	s.sees(t, "the end of t0", func(v *cluster.View) bool {
-		return len(v.Topics) == 1 && len(v.Assignments) == 1 && len(v.Broken) == 0
+		return v.Topics.Len() == 1 && v.Assignments.Len() == 1 && len(v.Broken) == 0
 	})
 	if err := s.DeleteTopic(t.Context(), "t1"); err != nil {
 		t.Fatal(err)
 	}
 	remove(t, c, "assignments/t1/0")
-	s.sees(t, "nothing left", func(v *cluster.View) bool { return len(v.Topics)+len(v.Assignments)+len(v.Broken) == 0 })
+	s.sees(t, "nothing left", func(v *cluster.View) bool { return v.Topics.Len()+v.Assignments.Len()+len(v.Broken) == 0 })
 }
 
 // TestTopicMadeAnewAtOnce: the former one's assignment goes when the new topic is there, and is not
@@ -128,7 +128,7 @@ func TestTopicMadeAnewAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	remove(t, c, "assignments/t0/0")
-	v := s.sees(t, "the end of the assignment", func(v *cluster.View) bool { return len(v.Assignments) == 0 || len(v.Broken) > 0 })
+	v := s.sees(t, "the end of the assignment", func(v *cluster.View) bool { return v.Assignments.Len() == 0 || len(v.Broken) > 0 })
 	if len(v.Broken) > 0 {
 		t.Errorf("broken: %v", v.Broken)
 	}
@@ -150,13 +150,13 @@ func TestLastGoodValueSurvives(t *testing.T) {
 	s.Close()
 	e.Stop()
 	offline := open(t, c, dir)
-	if v := offline.View(); len(v.Topics) != 2 || len(v.Assignments) != 2 || len(v.Broken) != 2 {
+	if v := offline.View(); v.Topics.Len() != 2 || v.Assignments.Len() != 2 || len(v.Broken) != 2 {
 		t.Fatalf("without etcd: %+v", v)
 	}
 	e.Restart(t)
 	s = run(t, c, dir)
 	v := s.sees(t, "etcd", func(v *cluster.View) bool { return v.Source == cluster.SourceEtcd })
-	if len(v.Topics) != 2 || len(v.Assignments) != 2 || len(v.Broken) != 2 {
+	if v.Topics.Len() != 2 || v.Assignments.Len() != 2 || len(v.Broken) != 2 {
 		t.Fatalf("after a restart: %+v", v)
 	}
 	p := planOf(t, c, s, s.evidence(t, 1))

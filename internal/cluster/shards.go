@@ -44,7 +44,7 @@ func (s NodeStatus) MovesShard() bool {
 
 // Members returns a raft group's partitions in no order, including those that it is taking over.
 func (v *View) Members(id RaftGroupID) (all []SplitPartition) {
-	for tp, a := range v.Assignments {
+	for tp, a := range v.Assignments.InShard(id.Shard()) {
 		if a.RaftGroupID(tp) == id {
 			all = append(all, SplitPartition{Slot: a.Slot, TopicID: a.TopicID, Topic: tp.Topic, Partition: tp.Partition})
 		}

@@ -96,7 +96,7 @@ func (g RaftGroup) Inherits() bool {
 
 // SplitInto returns the new shard that a partition is leaving for and its slot there, or zeros.
 func (v *View) SplitInto(tp TopicPartition) (shard int32, slot uint32) {
-	a := v.Assignments[tp]
+	a := v.Assignments.Get(tp)
 	for shard, into := range v.Shards {
 		if into.Split == nil || shard <= a.Shard {
 			continue

@@ -28,7 +28,7 @@ func TestViewFollowsEtcd(t *testing.T) {
 	v := s.sees(t, "what was there", topics(1))
 	eventually(t, "connected", s.Connected)
 	loaded := v.Loaded
-	if v.Topics["early"].ID != "E" || v.Revision == 0 || v.EtcdClusterID == 0 || loaded == 0 {
+	if v.Topics.Get("early").ID != "E" || v.Revision == 0 || v.EtcdClusterID == 0 || loaded == 0 {
 		t.Fatalf("view %+v", v)
 	}
 	put(t, c, "nodes/2", cluster.Node{Node: 2, Incarnation: "i", Kafka: "k:1", State: cluster.StateReady})
@@ -41,7 +41,7 @@ func TestViewFollowsEtcd(t *testing.T) {
 	put(t, c, "ops/1", `{"op":"drain"}`)
 	v = s.sees(t, "all of it", func(v *cluster.View) bool { return len(v.Candidates) == 2 })
 	tp := cluster.TopicPartition{Topic: "early", Partition: 0}
-	if v.Nodes[2].Kafka != "k:1" || v.Assignments[tp].Generation != 3 || v.Status[2].Leads["early"][0] != 5 ||
+	if v.Nodes[2].Kafka != "k:1" || v.Assignments.Get(tp).Generation != 3 || v.Status[2].Leads["early"][0] != 5 ||
 		v.Deleted["X"].Topic != "x" || v.ProducerIDs.Next != 1000 || v.Winner.Node != 2 || v.Loaded != loaded {
 		t.Fatalf("view %+v", v)
 	}
@@ -88,7 +88,7 @@ func TestManyKeysLoadInPages(t *testing.T) {
 			})
 		}
 	}}
-	v := run(t, c, dir).sees(t, "the deletion", func(v *cluster.View) bool { return isFrozen(v) || len(v.Topics) == n-1 })
+	v := run(t, c, dir).sees(t, "the deletion", func(v *cluster.View) bool { return isFrozen(v) || v.Topics.Len() == n-1 })
 	if isFrozen(v) {
 		t.Errorf("frozen: %s", v.Frozen)
 	}
@@ -105,7 +105,7 @@ func TestNonsenseKeepsTheLastGoodValue(t *testing.T) {
 	put(t, c, "topics/t", `{"topic_id":"T","partitions":`)
 	put(t, c, "topics/u", `{"topic_id":"U","partitions":1,"replication_factor":1}`)
 	v := s.sees(t, "a later change", topics(2))
-	if v.Topics["t"].Partitions != 3 || len(v.Broken) != 2 || !v.IsBroken(cluster.TopicPartition{Topic: "t"}) {
+	if v.Topics.Get("t").Partitions != 3 || len(v.Broken) != 2 || !v.IsBroken(cluster.TopicPartition{Topic: "t"}) {
 		t.Fatalf("view %+v", v)
 	}
 	if n := s.logs.count("invalid value in etcd"); n != 2 {
@@ -115,7 +115,7 @@ func TestNonsenseKeepsTheLastGoodValue(t *testing.T) {
 		t.Fatalf("deleting what can't be read: %v", err)
 	}
 	put(t, c, "topics/t", `{"topic_id":"T","partitions":4,"replication_factor":1}`)
-	v = s.sees(t, "it repaired", func(v *cluster.View) bool { return v.Topics["t"].Partitions == 4 })
+	v = s.sees(t, "it repaired", func(v *cluster.View) bool { return v.Topics.Get("t").Partitions == 4 })
 	if len(v.Broken) != 1 {
 		t.Fatalf("broken: %v", v.Broken)
 	}
@@ -151,7 +151,7 @@ func TestEtcdAwayAndBack(t *testing.T) {
 	eventually(t, "it to be logged", func() bool {
 		return s.logs.count("etcd is unreachable") == 2 && s.logs.count("etcd is back") == 1
 	})
-	if v := s.View(); len(v.Topics) != 1 || v.Frozen != "" {
+	if v := s.View(); v.Topics.Len() != 1 || v.Frozen != "" {
 		t.Fatalf("view %+v", v)
 	}
 
@@ -161,11 +161,11 @@ func TestEtcdAwayAndBack(t *testing.T) {
 	}
 	again := run(t, c, dir)
 	v := again.View()
-	if v.Source != cluster.SourceDisk || len(v.Topics) != 1 || v.Meta == nil || v.Revision == 0 {
+	if v.Source != cluster.SourceDisk || v.Topics.Len() != 1 || v.Meta == nil || v.Revision == 0 {
 		t.Fatalf("view from disk: %+v", v)
 	}
 	e.Restart(t)
-	again.sees(t, "etcd again", func(v *cluster.View) bool { return v.Source == cluster.SourceEtcd && len(v.Topics) == 1 })
+	again.sees(t, "etcd again", func(v *cluster.View) bool { return v.Source == cluster.SourceEtcd && v.Topics.Len() == 1 })
 	put(t, c, "topics/u", `{"topic_id":"U","partitions":1,"replication_factor":1}`)
 	again.sees(t, "a change", topics(2))
 }

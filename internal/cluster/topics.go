@@ -64,7 +64,7 @@ func (s *Store) Exists(topic string) error {
 	if err := s.brokenTopic(topic); err != nil {
 		return err
 	}
-	if _, exists := s.View().Topics[topic]; exists {
+	if _, exists := s.View().Topics.Lookup(topic); exists {
 		return ErrTopicExists
 	}
 	return nil
@@ -75,7 +75,7 @@ func (v *View) Collision(name string) error {
 	if !collides(name) {
 		return nil
 	}
-	for other := range v.Topics {
+	for other := range v.Topics.All() {
 		if other != name && len(other) == len(name) && collisionKey(other) == collisionKey(name) {
 			return collision(other)
 		}

@@ -141,7 +141,7 @@ func (f *Fenced) RewriteHandWritten(ctx context.Context, v *View) (rev int64, er
 			return rev, err
 		}
 	}
-	for name, t := range v.Topics {
+	for name, t := range v.Topics.All() {
 		if _, broken := v.Broken["topics/"+name]; len(t.Config) == 0 || broken {
 			continue
 		}
@@ -185,7 +185,7 @@ func (f *Fenced) complete(ctx context.Context, v *View, name string) (int64, err
 	if kv == nil || f.unsized[name] == kv.ModRevision {
 		return 0, err
 	}
-	history, err := f.readHistory(ctx, kv, v.Topics[name], v.Level)
+	history, err := f.readHistory(ctx, kv, v.Topics.Get(name), v.Level)
 	if err != nil {
 		return 0, err
 	}
@@ -222,7 +222,7 @@ func (f *Fenced) complete(ctx context.Context, v *View, name string) (int64, err
 // hasData reports whether partitions of that name are assigned, and not deleted. A new id would
 // orphan their records.
 func (v *View) hasData(name string) bool {
-	for tp, a := range v.Assignments {
+	for tp, a := range v.Assignments.All() {
 		if _, deleted := v.Deleted[a.TopicID]; tp.Topic == name && !deleted {
 			return true
 		}

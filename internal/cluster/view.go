@@ -28,8 +28,8 @@ type View struct {
 	Nodes        map[int32]Node
 	Candidates   map[string]Candidate // by lease in hex
 	Winner       *Candidate
-	Topics       map[string]Topic
-	Assignments  map[TopicPartition]Assignment
+	Topics       TopicMap
+	Assignments  AssignmentMap
 	Shards       map[int32]RaftGroup
 	Status       map[int32]NodeStatus
 	Deleted      map[string]Tombstone // by topic id
@@ -58,16 +58,8 @@ type View struct {
 	acls   map[string]auth.ACL // by id
 	quotas map[auth.Entity]auth.Limits
 	policy *lazyPolicy
-}
 
-// TopicByID finds a topic by its id.
-func (v *View) TopicByID(id string) (name string, t Topic, ok bool) {
-	for name, t := range v.Topics {
-		if t.ID == id {
-			return name, t, true
-		}
-	}
-	return "", Topic{}, false
+	versions versions // see Differs
 }
 
 // Retired returns the nodes that were decommissioned, hold nothing and have been stopped.
@@ -92,7 +84,7 @@ func (v *View) counters() map[string]Counter {
 }
 
 // TopicNames returns the names of all topics, sorted.
-func (v *View) TopicNames() []string { return slices.Sorted(maps.Keys(v.Topics)) }
+func (v *View) TopicNames() []string { return slices.Sorted(v.Topics.ChangedSince(TopicMap{})) }
 
 // NodeIDList returns the ids of the registered nodes, sorted.
 func (v *View) NodeIDList() []int32 { return slices.Sorted(maps.Keys(v.Nodes)) }
@@ -110,10 +102,10 @@ func (v *View) IsBroken(tp TopicPartition) bool {
 // hasLost says whether a topic is missing that was not deleted: its first partition has an
 // assignment. A node that never saw the topic's key has nothing else to tell it by.
 func (v *View) hasLost(topic string) bool {
-	if _, known := v.Topics[topic]; known {
+	if _, known := v.Topics.Lookup(topic); known {
 		return false
 	}
-	a, placed := v.Assignments[TopicPartition{Topic: topic}]
+	a, placed := v.Assignments.Lookup(TopicPartition{Topic: topic})
 	_, deleted := v.Deleted[a.TopicID]
 	return placed && !deleted
 }

@@ -77,17 +77,25 @@ func counterField(at func(*View) *Counter) viewField {
 	})
 }
 
-func topicsField() viewField {
-	topics := strictField(func(v *View, k parsedKey) (*map[string]Topic, string) { return &v.Topics, k.name }, func(t *Topic, _ parsedKey, it item) error {
-		t.CreateRevision, t.ModRevision = it.createRevision, it.modRevision
-		return t.check()
-	})
-	return viewField{func(d *draft, k parsedKey, it item) error {
-		if err := topics.put(d, k, it); err != nil {
-			return explainTopic(k.name, it.value, d.next.Topics[k.name], err)
-		}
+// putTopic follows the rules of strictField.
+func putTopic(d *draft, k parsedKey, it item) error {
+	last, known := d.next.Topics.Lookup(k.name)
+	if !known {
+		last, known = d.old.Topics.Lookup(k.name)
+	}
+	t, err := decode(it.value, (*Topic).check)
+	t.CreateRevision, t.ModRevision = it.createRevision, it.modRevision
+	if err == nil {
+		d.next.Topics.Set(k.name, t)
+		err = checkFields[Topic](it.value)
+	}
+	if err == nil {
 		return nil
-	}, topics.delete}
+	}
+	if known {
+		d.next.Topics.Set(k.name, last)
+	}
+	return explainTopic(k.name, it.value, d.next.Topics.Get(k.name), err)
 }
 
 // pagesField drops a node's status together with its first page.
@@ -109,9 +117,15 @@ func loadNode(n *Node, k parsedKey, it item) error {
 	return n.check(k.id)
 }
 
-func loadAssignment(a *Assignment, _ parsedKey, it item) error {
-	a.ModRevision = it.modRevision
-	return a.check()
+// putAssignment follows the rules of mapField.
+func putAssignment(d *draft, k parsedKey, it item) error {
+	a, err := decode(it.value, (*Assignment).check)
+	if a.ModRevision = it.modRevision; err == nil {
+		d.next.Assignments.Set(k.tp, a)
+	} else if last, known := d.old.Assignments.Lookup(k.tp); known {
+		d.next.Assignments.Set(k.tp, last)
+	}
+	return err
 }
 
 func loadTombstone(t *Tombstone, _ parsedKey, it item) error {

@@ -7,7 +7,7 @@ import (
 
 // RaftGroup looks a raft group up. It returns the zero value if the view has no key for it.
 func (v *View) RaftGroup(id RaftGroupID) (g RaftGroup, ok bool) {
-	if a, ok := v.Assignments[id.tp]; ok && a.RaftGroupID(id.tp) == id {
+	if a, ok := v.Assignments.Lookup(id.tp); ok && a.RaftGroupID(id.tp) == id {
 		return RaftGroup{ID: id, Placement: a.Placement}, true
 	}
 	g, ok = v.Shards[id.shard]
@@ -15,13 +15,15 @@ func (v *View) RaftGroup(id RaftGroupID) (g RaftGroup, ok bool) {
 }
 
 // RaftGroupOf returns the raft group that a partition is assigned to.
-func (v *View) RaftGroupOf(tp TopicPartition) RaftGroupID { return v.Assignments[tp].RaftGroupID(tp) }
+func (v *View) RaftGroupOf(tp TopicPartition) RaftGroupID {
+	return v.Assignments.Get(tp).RaftGroupID(tp)
+}
 
 // RaftGroups yields all raft groups, in no order.
 func (v *View) RaftGroups() iter.Seq[RaftGroup] {
 	return func(yield func(RaftGroup) bool) {
-		for tp, a := range v.Assignments {
-			if id := a.RaftGroupID(tp); !id.IsShard() && !yield(RaftGroup{ID: id, Placement: a.Placement}) {
+		for tp, a := range v.Assignments.InShard(0) {
+			if !yield(RaftGroup{ID: a.RaftGroupID(tp), Placement: a.Placement}) {
 				return
 			}
 		}
@@ -37,7 +39,7 @@ func (v *View) RaftGroups() iter.Seq[RaftGroup] {
 // still name the replicas of a shard whose key is missing.
 func (v *View) Placements() iter.Seq[Placement] {
 	return func(yield func(Placement) bool) {
-		for _, a := range v.Assignments {
+		for _, a := range v.Assignments.All() {
 			if !yield(a.Placement) {
 				return
 			}
@@ -53,7 +55,7 @@ func (v *View) Placements() iter.Seq[Placement] {
 // HasOwner reports whether the view has the shard, or the topic that owns the raft group. The
 // partition's assignment may be missing.
 func (v *View) HasOwner(id RaftGroupID) bool {
-	if t, ok := v.Topics[id.tp.Topic]; ok {
+	if t, ok := v.Topics.Lookup(id.tp.Topic); ok {
 		return t.ID == id.topicID
 	}
 	_, ok := v.Shards[id.shard]
@@ -75,7 +77,7 @@ func (v *View) IsInvalid(id RaftGroupID) bool {
 // status of its leader.
 func (v *View) Moving(tp TopicPartition) bool {
 	s, led := v.leaderStatus(func(s NodeStatus) uint64 { return s.Leads[tp.Topic][tp.Partition] })
-	return led && (s.Assignments < v.Assignments[tp].ModRevision || slices.Contains(s.Moving[tp.Topic], tp.Partition))
+	return led && (s.Assignments < v.Assignments.Get(tp).ModRevision || slices.Contains(s.Moving[tp.Topic], tp.Partition))
 }
 
 // RaftGroupMoving is Moving for a raft group.
@@ -111,7 +113,7 @@ func (v *View) Holders() map[int32]bool {
 			}
 		}
 	}
-	for tp, a := range v.Assignments {
+	for tp, a := range v.Assignments.All() {
 		add(a.Placement, func() bool { return v.Moving(tp) })
 	}
 	for _, g := range v.Shards {

@@ -20,7 +20,7 @@ func TestMoving(t *testing.T) {
 		{"a former leader says that it moves", map[int32]NodeStatus{1: {Leads: leads(2), Moving: on}, 2: {Leads: leads(3), Assignments: 7}}, false},
 		{"a former leader says that it is done", map[int32]NodeStatus{1: {Leads: leads(2), Assignments: 7}, 2: {Leads: leads(3), Assignments: 7, Moving: on}}, true},
 	} {
-		v := &View{Assignments: map[TopicPartition]Assignment{tp: {Placement: Placement{ModRevision: 7}}}, Status: c.status}
+		v := &View{Assignments: AssignmentMapOf(map[TopicPartition]Assignment{tp: {Placement: Placement{ModRevision: 7}}}), Status: c.status}
 		if got := v.Moving(tp); got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}

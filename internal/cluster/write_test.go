@@ -57,15 +57,15 @@ func TestTopics(t *testing.T) {
 	is(s.AlterTopicConfig(ctx, "nope", func(m map[string]string) error { return nil }), cluster.ErrTopicUnknown)
 	refusal := errors.New("no such setting")
 	is(s.AlterTopicConfig(ctx, "t", func(m map[string]string) error { clear(m); return refusal }), refusal)
-	v := s.sees(t, "the changes", func(v *cluster.View) bool { return len(v.Topics) == 4 && len(v.Topics["a.b"].Config) == 0 })
-	if got := v.Topics["t"]; got.Partitions != 5 || got.ReplicationFactor != 3 || len(got.Config) != 2 || got.ID == "" {
+	v := s.sees(t, "the changes", func(v *cluster.View) bool { return v.Topics.Len() == 4 && len(v.Topics.Get("a.b").Config) == 0 })
+	if got := v.Topics.Get("t"); got.Partitions != 5 || got.ReplicationFactor != 3 || len(got.Config) != 2 || got.ID == "" {
 		t.Errorf("topic %+v", got)
 	}
-	if name, _, ok := v.TopicByID(v.Topics["t"].ID); !ok || name != "t" {
+	if name, _, ok := v.TopicByID(v.Topics.Get("t").ID); !ok || name != "t" {
 		t.Error("not found by id")
 	}
 
-	id := v.Topics["t"].ID
+	id := v.Topics.Get("t").ID
 	is(s.DeleteTopic(ctx, "t"), nil)
 	is(s.DeleteTopic(ctx, "t"), cluster.ErrTopicUnknown)
 	is(s.DeleteTopic(ctx, "a/b"), cluster.ErrTopicUnknown)
@@ -73,7 +73,7 @@ func TestTopics(t *testing.T) {
 	if tomb := v.Deleted[id]; tomb.Topic != "t" || tomb.Deleted.IsZero() {
 		t.Errorf("tombstone %+v", tomb)
 	}
-	if _, ok := v.Topics["t"]; ok {
+	if _, ok := v.Topics.Lookup("t"); ok {
 		t.Error("topic and tombstone at once")
 	}
 }
@@ -196,12 +196,12 @@ func TestMetaMadeUnderARunningStore(t *testing.T) {
 			put(t, c, fmt.Sprintf("topics/t%d", i+1), cluster.Topic{ID: fmt.Sprint(i), Partitions: 1, ReplicationFactor: 1})
 		}
 	})
-	s.sees(t, "some topics", func(v *cluster.View) bool { return len(v.Topics) > 20 })
+	s.sees(t, "some topics", func(v *cluster.View) bool { return v.Topics.Len() > 20 })
 	if _, err := s.EnsureMeta(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	wg.Wait()
-	v := s.sees(t, "all of it", func(v *cluster.View) bool { return len(v.Topics) == 200 })
+	v := s.sees(t, "all of it", func(v *cluster.View) bool { return v.Topics.Len() == 200 })
 	if v.Frozen != "" || v.Meta == nil {
 		t.Fatalf("frozen %q, meta %v", v.Frozen, v.Meta)
 	}
@@ -253,13 +253,13 @@ func TestFencedWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	v := s.sees(t, "the assignments", func(v *cluster.View) bool { return v.Revision >= rev })
-	if a := v.Assignments[cluster.TopicPartition{Topic: "t", Partition: n - 1}]; len(v.Assignments) != n ||
-		a.Fence != l.Token.CreateRevision || v.ReplicaIDs.Next != n+1 || v.Topics["t"].Placed != n {
-		t.Fatalf("%d assignments, last %+v, ids %+v", len(v.Assignments), a, v.ReplicaIDs)
+	if a := v.Assignments.Get(cluster.TopicPartition{Topic: "t", Partition: n - 1}); v.Assignments.Len() != n ||
+		a.Fence != l.Token.CreateRevision || v.ReplicaIDs.Next != n+1 || v.Topics.Get("t").Placed != n {
+		t.Fatalf("%d assignments, last %+v, ids %+v", v.Assignments.Len(), a, v.ReplicaIDs)
 	}
 
 	// A topic gets more replicas, never fewer; the rest of it stays.
-	topic = v.Topics["t"]
+	topic = v.Topics.Get("t")
 	for _, want := range []int16{3, 2} {
 		topic.ReplicationFactor = want
 		enlarge := cluster.Change{Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: "t", Partition: -1}, Topic: topic}
@@ -272,11 +272,11 @@ func TestFencedWrites(t *testing.T) {
 			v = s.sees(t, "the topic", func(v *cluster.View) bool { return v.Revision >= rev })
 		}
 	}
-	if have := v.Topics["t"]; have.ReplicationFactor != 3 || have.Placed != n || have.Partitions != n || have.ID != topic.ID {
+	if have := v.Topics.Get("t"); have.ReplicationFactor != 3 || have.Placed != n || have.Partitions != n || have.ID != topic.ID {
 		t.Fatalf("%+v", have)
 	}
 
-	topic = v.Topics["t"]
+	topic = v.Topics.Get("t")
 	// An old view is refused, whatever it is old in.
 	for name, c := range map[string]cluster.Change{
 		"assignment exists": placement(topic, "t", 0, 900, v.ReplicaIDs.ModRevision),
@@ -313,7 +313,7 @@ func TestFencedWrites(t *testing.T) {
 	// Nor is a partition recovered without a node that has come back meanwhile.
 	put(t, c, "nodes/2", cluster.Node{Node: 2, Incarnation: "i"})
 	recovery := placement(topic, "t", 0, 900, v.ReplicaIDs.ModRevision)
-	recovery.Revision = v.Assignments[recovery.TP].ModRevision
+	recovery.Revision = v.Assignments.Get(recovery.TP).ModRevision
 	recovery.RaftGroup = cluster.RaftGroup{ID: v.RaftGroupOf(recovery.TP), Placement: recovery.Assignment.Placement}
 	late := recovery
 	late.CounterRevision--

@@ -133,7 +133,7 @@ func (g *Manager) follow(ctx context.Context, v *cluster.View) {
 	if g.closed {
 		return
 	}
-	g.running.Follow(ctx, v.Topics[OffsetsTopic], g.Replicas, func(index int32, log Log, term uint64) *Coordinator {
+	g.running.Follow(ctx, v.Topics.Get(OffsetsTopic), g.Replicas, func(index int32, log Log, term uint64) *Coordinator {
 		c := New(Options{
 			Log: log, Term: term, Groups: g.config, Topics: g.topics.Load, Now: g.Now, Metrics: g.metrics,
 			Logger: g.Logger.With("topic", OffsetsTopic, "partition", index),
@@ -145,7 +145,7 @@ func (g *Manager) follow(ctx context.Context, v *cluster.View) {
 		g.settleLocked(index, c)
 		return c
 	})
-	g.Budget.SetShare(BudgetShare(v.Topics[OffsetsTopic], g.Replicas, len(g.All())))
+	g.Budget.SetShare(BudgetShare(v.Topics.Get(OffsetsTopic), g.Replicas, len(g.All())))
 }
 
 // Of returns the coordinator of a partition, or nil if it does not run on this node.

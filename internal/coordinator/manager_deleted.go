@@ -28,7 +28,7 @@ func deletedSince(last, v *cluster.View) (gone []group.DeletedTopic) {
 			continue
 		}
 		t := deletedTopic(id, d)
-		if v.Loaded == last.Loaded && last.Topics[d.Topic].ID == id {
+		if v.Loaded == last.Loaded && last.Topics.Get(d.Topic).ID == id {
 			t.At = time.Time{}
 		}
 		gone = append(gone, t)
@@ -61,7 +61,7 @@ func (g *Manager) Identify(v *cluster.View, req *kmsg.OffsetCommitRequest) {
 	if r == nil || r.view != v {
 		r = &recreated{v, make(map[string][16]byte)}
 		for _, d := range v.Deleted {
-			if id, err := uuid.Parse(v.Topics[d.Topic].ID); err == nil {
+			if id, err := uuid.Parse(v.Topics.Get(d.Topic).ID); err == nil {
 				r.ids[d.Topic] = id
 			}
 		}

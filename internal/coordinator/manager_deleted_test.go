@@ -16,7 +16,7 @@ import (
 func TestOffsetsOfRecreatedTopic(t *testing.T) {
 	now, old := time.Unix(1000, 0), uuid.NewString()
 	v := &cluster.View{
-		Topics:  map[string]cluster.Topic{"again": {ID: uuid.NewString()}, "other": {ID: uuid.NewString()}},
+		Topics:  cluster.TopicMapOf(map[string]cluster.Topic{"again": {ID: uuid.NewString()}, "other": {ID: uuid.NewString()}}),
 		Deleted: map[string]cluster.Tombstone{old: {Topic: "again", Deleted: now}},
 	}
 	commit := kmsg.NewPtrOffsetCommitRequest()
@@ -43,7 +43,7 @@ func TestOffsetsOfRecreatedTopic(t *testing.T) {
 // while the coordinator was cut off.
 func TestOffsetsOfDeletedTopicBySlowClock(t *testing.T) {
 	now, id := time.Unix(10000, 0), uuid.NewString()
-	last := &cluster.View{Loaded: 5, Topics: map[string]cluster.Topic{"t": {ID: id}}}
+	last := &cluster.View{Loaded: 5, Topics: cluster.TopicMapOf(map[string]cluster.Topic{"t": {ID: id}})}
 	for loaded, want := range map[int64]int{5: 1, 9: 0} {
 		m := group.New(group.Config{})
 		m.Loaded(now)

@@ -123,7 +123,7 @@ func (g *Manager) importSessions(from int32, msg []byte) ([]byte, error) {
 	if err := json.Unmarshal(msg, &m); err != nil {
 		return nil, fmt.Errorf("sessions from node %d: %w", from, err)
 	}
-	t := g.Store.View().Topics[OffsetsTopic]
+	t := g.Store.View().Topics.Get(OffsetsTopic)
 	if t.ID != m.TopicID || m.Index < 0 || m.Index >= t.Partitions {
 		return nil, nil // of a topic that is gone
 	}

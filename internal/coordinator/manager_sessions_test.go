@@ -128,7 +128,7 @@ func TestManagerHandsOffSessions(t *testing.T) {
 	replicas, p := replicatest.LeadingManager(t)
 	store, put := fixture.OwnStore(t)
 	put(store.Keys().Topic(OffsetsTopic), cluster.Topic{ID: "T", Partitions: 1, ReplicationFactor: 1})
-	eventually(t, "the offsets topic", func() bool { return store.View().Topics[OffsetsTopic].ID == "T" })
+	eventually(t, "the offsets topic", func() bool { return store.View().Topics.Get(OffsetsTopic).ID == "T" })
 	g, err := NewManager(ManagerOptions{
 		Self: 1, Registerer: prometheus.NewRegistry(), Store: store, Host: host, Replicas: replicas, Changes: new(peers.Notifier), Logger: quiet, Now: time.Now,
 		Leaders: peers.NewLeaders(1, fixture.SingleNode{}.Peers, nil, func([]peers.PartitionID) {}, quiet),

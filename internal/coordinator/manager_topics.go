@@ -1,8 +1,6 @@
 package coordinator
 
 import (
-	"maps"
-
 	"github.com/google/uuid"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -12,12 +10,11 @@ import (
 // shareTopics tells the coordinators of changes to what KIP-848 groups are assigned from: the
 // topics, and the ACLs that filter regular expressions. last may be nil.
 func (g *Manager) shareTopics(last, v *cluster.View) {
-	same := func(a, b cluster.Topic) bool { return a.ID == b.ID && a.Partitions == b.Partitions }
-	if last == v || last != nil && last.Policy() == v.Policy() && maps.EqualFunc(last.Topics, v.Topics, same) {
+	if last == v || last != nil && last.Policy() == v.Policy() && samePartitions(last.Topics, v.Topics) {
 		return
 	}
-	list := make([]group.Topic, 0, len(v.Topics))
-	for name, t := range v.Topics {
+	list := make([]group.Topic, 0, v.Topics.Len())
+	for name, t := range v.Topics.All() {
 		if id, err := uuid.Parse(t.ID); err == nil {
 			list = append(list, group.Topic{Name: name, ID: id, Partitions: t.Partitions})
 		}
@@ -26,4 +23,13 @@ func (g *Manager) shareTopics(last, v *cluster.View) {
 	for _, c := range g.All() {
 		c.poke()
 	}
+}
+
+func samePartitions(old, now cluster.TopicMap) bool {
+	for name := range now.ChangedSince(old) {
+		if a, b := old.Get(name), now.Get(name); a.ID != b.ID || a.Partitions != b.Partitions {
+			return false
+		}
+	}
+	return true
 }

@@ -152,7 +152,7 @@ func partitions(r *http.Request, s health.Snapshot, gate *access.Gate) (any, err
 		if err := gate.Authorize(&caller, "GET /partitions", auth.Describe, auth.Topic(topic)); err != nil {
 			return nil, err
 		}
-		if _, ok := s.View.Topics[topic]; !ok {
+		if _, ok := s.View.Topics.Lookup(topic); !ok {
 			return nil, fmt.Errorf("topic %.100q: %w", topic, cluster.ErrTopicUnknown)
 		}
 		all = slices.DeleteFunc(slices.Clone(all), func(p health.Partition) bool { return p.Topic != topic })

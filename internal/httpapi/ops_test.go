@@ -28,7 +28,7 @@ type fakeCluster struct {
 func (f *fakeCluster) View() *cluster.View {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	v := &cluster.View{Ops: make(map[string]cluster.Op), Topics: map[string]cluster.Topic{"a": {}, "b": {}}, Rebalance: cluster.Rebalance{Paused: f.paused}}
+	v := &cluster.View{Ops: make(map[string]cluster.Op), Topics: cluster.TopicMapOf(map[string]cluster.Topic{"a": {}, "b": {}}), Rebalance: cluster.Rebalance{Paused: f.paused}}
 	for id, op := range f.ops {
 		v.Ops[id] = op
 	}

@@ -45,7 +45,7 @@ func (s *Server) configResource(kind kmsg.ConfigResourceType, name string) (Conf
 		if err := checkTopicName(name); err != nil {
 			return r, err
 		}
-		if _, ok := s.backend.Topic(name); !ok {
+		if _, ok := s.backend.TopicSummary(name); !ok {
 			return r, Errorf(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", name)
 		}
 	case ConfigBroker:

@@ -156,7 +156,7 @@ func (c *Compactor) obsolete(key compactionKey) bool {
 		return true
 	}
 	topic, _, _ := v.TopicByID(key.id.TopicID)
-	a := v.Assignments[cluster.TopicPartition{Topic: topic, Partition: key.id.Index}]
+	a := v.Assignments.Get(cluster.TopicPartition{Topic: topic, Partition: key.id.Index})
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.quarantined[key.replica] || a.TopicID == key.id.TopicID && a.Shard > f.raftGroup().Shard()

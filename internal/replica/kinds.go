@@ -133,7 +133,7 @@ func (k shardKind) partitionDir(replicaDir string, id peers.PartitionID) (string
 	v := k.r.view()
 	topic, _, _ := v.TopicByID(id.TopicID)
 	tp := cluster.TopicPartition{Topic: topic, Partition: id.Index}
-	a := v.Assignments[tp]
+	a := v.Assignments.Get(tp)
 	if into, slot := v.SplitInto(tp); into == k.id.Shard() {
 		a.Shard, a.Slot = into, slot
 	}

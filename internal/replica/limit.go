@@ -29,7 +29,7 @@ type groupLoad struct {
 // every start. Their topics can be deleted like any other.
 func (r *Manager) tooLarge(v *cluster.View) (closed map[cluster.RaftGroupID]bool) {
 	var unopened Unopened
-	if limit := cluster.Overcommit * r.maxReplicas; limit > 0 && len(v.Assignments) > limit {
+	if limit := cluster.Overcommit * r.maxReplicas; limit > 0 && v.Assignments.ReplicasOn(r.self) > limit {
 		closed, unopened = chooseClosed(r.loads(v), limit)
 	}
 	r.mu.Lock()
@@ -46,7 +46,7 @@ func (r *Manager) tooLarge(v *cluster.View) (closed map[cluster.RaftGroupID]bool
 // loads returns the raft groups that have partitions on this node.
 func (r *Manager) loads(v *cluster.View) []*groupLoad {
 	groups := make(map[cluster.RaftGroupID]*groupLoad)
-	for tp, a := range v.Assignments {
+	for tp, a := range v.Assignments.All() {
 		if _, deleted := v.Deleted[a.TopicID]; deleted || !slices.ContainsFunc(a.Replicas, func(rep cluster.Replica) bool { return rep.Node == r.self }) {
 			continue
 		}

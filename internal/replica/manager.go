@@ -61,11 +61,11 @@ type Manager struct {
 
 	mu            sync.Mutex
 	groups        map[cluster.RaftGroupRef]groupState
-	open          map[uint64]*Replica                     // by replica id
-	shards        []*shardReplica                         // the open replicas of shards
-	partitions    map[peers.PartitionID][]*LocalPartition // two entries during a split or a removal
-	replicaList   []*Replica                              // cache of Replicas; nil if outdated
-	partitionList []*LocalPartition                       // cache of Partitions; nil if outdated
+	open          map[uint64]*Replica // by replica id
+	shards        []*shardReplica     // the open replicas of shards
+	partitions    partitionIndex      // read without mu
+	replicaList   []*Replica          // cache of Replicas; nil if outdated
+	partitionList []*LocalPartition   // cache of Partitions; nil if outdated
 
 	keyless      keyless
 	copies       copyIndex
@@ -135,7 +135,7 @@ func NewManager(o Options) (*Manager, error) {
 		Fs: o.FS, dir: o.Dir, self: o.Self, incarnation: o.Incarnation, static: o.Static, maxBatch: o.MaxBatch, maxReplicas: o.MaxReplicas,
 		maintenance: o.Upkeep, log: o.Logger, now: o.Now, view: o.View, level: func() int { return o.View().Level.Level }, met: o.Met,
 		onStatus: o.OnStatus, onShardStatus: o.OnShardStatus, onOpened: o.OnOpened, onStep: o.OnStep, rescan: o.Rescan, locate: o.Locate,
-		groups: make(map[cluster.RaftGroupRef]groupState), open: make(map[uint64]*Replica), partitions: make(map[peers.PartitionID][]*LocalPartition),
+		groups: make(map[cluster.RaftGroupRef]groupState), open: make(map[uint64]*Replica),
 		onDisk: make(map[uint64]replicaFile), quarantined: make(map[uint64]bool), abandoned: make(map[uint64]uint64),
 		forgotten: make(map[uint64]bool), placeholders: make(map[string]int64), missedDeletions: make(map[replicaTopic]bool),
 		saveView: o.SaveView, copies: copyIndex{searched: make(map[uint64]bool), dropped: make(map[partition.Identity]bool)}, led: o.Led,

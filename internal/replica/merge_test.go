@@ -92,7 +92,7 @@ func TestShardWithoutAKeyGoesOnlyIfItsPartitionsHaveLeft(t *testing.T) {
 	for _, left := range []bool{false, true} {
 		m, v := newMerging(t), inShard(200, 2)
 		if m.merge(); !left {
-			v.Topics, v.Assignments = nil, nil
+			v.Topics, v.Assignments = cluster.TopicMap{}, cluster.AssignmentMap{}
 		}
 		if m.show(v); m.has(100) == left || (m.copied() == 3) != left {
 			t.Errorf("left %t: the replica is there: %t, and a copy ends at %d", left, m.has(100), m.copied())

@@ -83,7 +83,7 @@ func (r *Manager) confirmDeletions(v *cluster.View, call func(node int32, msg []
 func (r *Manager) unexplainedTopics(v *cluster.View) map[replicaTopic]deletionRequest {
 	requests := make(map[replicaTopic]deletionRequest)
 	check := func(replica uint64, p partition.Identity) {
-		if v.Topics[p.Topic].ID == p.TopicID || r.topicDeleted(v, replica, p.TopicID) {
+		if v.Topics.Get(p.Topic).ID == p.TopicID || r.topicDeleted(v, replica, p.TopicID) {
 			return
 		}
 		if f, stored := r.stored(replica); stored {

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -41,15 +40,14 @@ func newTwoTopics(t *testing.T) *twoTopics {
 	n.r.corrupt = func(peers.PartitionID, uint64, int64, *seglog.DamageError, *partition.CorruptError) bool { return true }
 	v := &cluster.View{
 		Source: cluster.SourceEtcd, Level: cluster.Level{Level: featurelevel.Merges},
-		Topics:      map[string]cluster.Topic{"small": {ID: "small", Partitions: 1}, "big": {ID: "big", Partitions: 3}},
-		Shards:      map[int32]cluster.RaftGroup{1: {ID: cluster.ShardID(1), Placement: before.Placement}},
-		Assignments: make(map[cluster.TopicPartition]cluster.Assignment),
+		Topics: cluster.TopicMapOf(map[string]cluster.Topic{"small": {ID: "small", Partitions: 1}, "big": {ID: "big", Partitions: 3}}),
+		Shards: map[int32]cluster.RaftGroup{1: {ID: cluster.ShardID(1), Placement: before.Placement}},
 	}
 	for i, tp := range []cluster.TopicPartition{{Topic: "small"}, {Topic: "big"}, {Topic: "big", Partition: 1}, {Topic: "big", Partition: 2}} {
-		v.Assignments[tp] = cluster.Assignment{TopicID: tp.Topic, Shard: 1, Slot: uint32(i + 1), Placement: before.Placement}
+		v.Assignments.Set(tp, cluster.Assignment{TopicID: tp.Topic, Shard: 1, Slot: uint32(i + 1), Placement: before.Placement})
 	}
 	n.view.Store(v)
-	for tp := range v.Assignments {
+	for tp := range v.Assignments.All() {
 		appendBatches(t, n.await(peers.PartitionID{TopicID: tp.Topic, Index: tp.Partition}), 30)
 	}
 	testetcd.Eventually(t, "segment files", func() bool { return len(n.storedSlots()) == 4 })
@@ -80,9 +78,13 @@ func (n *twoTopics) await(id peers.PartitionID) (p *partition.Partition) {
 // dropBig removes the keys of "big" from the view, and reconciles.
 func (n *twoTopics) dropBig(tombstone bool) {
 	old := n.view.Load()
-	v := &cluster.View{Source: old.Source, Level: old.Level, Shards: old.Shards, Topics: maps.Clone(old.Topics), Assignments: maps.Clone(old.Assignments)}
-	delete(v.Topics, "big")
-	maps.DeleteFunc(v.Assignments, func(tp cluster.TopicPartition, _ cluster.Assignment) bool { return tp.Topic == "big" })
+	v := &cluster.View{Source: old.Source, Level: old.Level, Shards: old.Shards, Topics: old.Topics, Assignments: old.Assignments}
+	v.Topics.Delete("big")
+	for tp := range v.Assignments.All() {
+		if tp.Topic == "big" {
+			v.Assignments.Delete(tp)
+		}
+	}
 	if tombstone {
 		v.Deleted = map[string]cluster.Tombstone{"big": {}}
 	}

@@ -107,8 +107,8 @@ var (
 func viewOf(a cluster.Assignment) *cluster.View {
 	return &cluster.View{
 		Source:      cluster.SourceDisk,
-		Topics:      map[string]cluster.Topic{"t": {ID: "T", Partitions: 1, ReplicationFactor: 1}},
-		Assignments: map[cluster.TopicPartition]cluster.Assignment{{Topic: "t"}: a},
+		Topics:      cluster.TopicMapOf(map[string]cluster.Topic{"t": {ID: "T", Partitions: 1, ReplicationFactor: 1}}),
+		Assignments: cluster.AssignmentMapOf(map[cluster.TopicPartition]cluster.Assignment{{Topic: "t"}: a}),
 	}
 }
 
@@ -236,7 +236,7 @@ func TestRecoveryOfBeforeARestore(t *testing.T) {
 	a := before
 	a.Epoch, a.Generation = 2, 3
 	put(store.Keys().Assignment(cluster.TopicPartition{Topic: "t"}), a)
-	testetcd.Eventually(t, "the assignment", func() bool { return len(store.View().Topics)+len(store.View().Assignments) == 2 })
+	testetcd.Eventually(t, "the assignment", func() bool { return store.View().Topics.Len()+store.View().Assignments.Len() == 2 })
 	for told, want := range map[[2]int64]bool{{1, 9}: false, {2, 3}: false, {2, 4}: true, {3, 1}: true} {
 		n := &Reporter{ReporterOptions{Store: store, Rescan: func() {}, Replicas: &Manager{
 			onDisk: map[uint64]replicaFile{71: {Topic: "t", TopicID: "T", Replica: 71}}, abandoned: make(map[uint64]uint64)}}}

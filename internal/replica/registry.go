@@ -58,11 +58,10 @@ func (r *Manager) Find(id cluster.RaftGroupID) (*Replica, bool) {
 	return preferred(r.openOf(id), func(o *Replica) (uint64, bool) { return o.ID, o.Group().Status().Leading })
 }
 
-// Get returns a partition from the open replicas, and chooses between two as Find does.
+// Get returns a partition from the open replicas, and chooses between two as Find does. It takes no
+// node-wide lock.
 func (r *Manager) Get(id peers.PartitionID) (*partition.Partition, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	p, ok := preferred(r.partitions[id], func(p *LocalPartition) (uint64, bool) {
+	p, ok := preferred(r.partitions.get(id), func(p *LocalPartition) (uint64, bool) {
 		return p.ReplicaID, p.Partition.Group().Status().Leading && !p.Partition.Sealed()
 	})
 	if !ok {
@@ -103,7 +102,7 @@ func (r *Manager) Partitions() []*LocalPartition {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.partitionList == nil {
-		r.partitionList = make([]*LocalPartition, 0, len(r.partitions))
+		r.partitionList = []*LocalPartition{}
 		for _, o := range r.open {
 			r.partitionList = append(r.partitionList, o.indexed...)
 		}
@@ -123,9 +122,7 @@ func (r *Manager) Replicas() []*Replica {
 
 // byReplica returns a partition from one open replica.
 func (r *Manager) byReplica(id peers.PartitionID, replica uint64) (*partition.Partition, bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, p := range r.partitions[id] {
+	for _, p := range r.partitions.get(id) {
 		if p.ReplicaID == replica {
 			return p.Partition, true
 		}
@@ -172,16 +169,21 @@ func (r *Manager) indexLocked(o *Replica, partitions []*partition.Partition) boo
 	if slices.EqualFunc(o.indexed, partitions, func(l *LocalPartition, p *partition.Partition) bool { return l.Partition == p }) {
 		return false
 	}
+	// Get runs meanwhile, so a partition that stays is never out of the index.
+	gone := make(map[*partition.Partition]*LocalPartition, len(o.indexed))
 	for _, l := range o.indexed {
-		r.partitions[l.ID] = slices.DeleteFunc(r.partitions[l.ID], func(other *LocalPartition) bool { return other == l })
-		if len(r.partitions[l.ID]) == 0 {
-			delete(r.partitions, l.ID)
-		}
+		gone[l.Partition] = l
 	}
-	o.indexed, r.partitionList = nil, nil
-	for _, p := range partitions {
-		l := &LocalPartition{ID: idOf(p.Identity()), Topic: p.Identity().Topic, ReplicaID: o.ID, Partition: p}
-		o.indexed, r.partitions[l.ID] = append(o.indexed, l), append(r.partitions[l.ID], l)
+	o.indexed, r.partitionList = make([]*LocalPartition, len(partitions)), nil
+	for i, p := range partitions {
+		if o.indexed[i] = gone[p]; o.indexed[i] == nil {
+			o.indexed[i] = &LocalPartition{ID: idOf(p.Identity()), Topic: p.Identity().Topic, ReplicaID: o.ID, Partition: p}
+			r.partitions.add(o.indexed[i])
+		}
+		delete(gone, p)
+	}
+	for _, l := range gone {
+		r.partitions.remove(l)
 	}
 	return true
 }

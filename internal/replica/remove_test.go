@@ -15,12 +15,12 @@ import (
 // TestReplacedOf: which open replicas count as replaced, by a view.
 func TestReplacedOf(t *testing.T) {
 	tp := cluster.TopicPartition{Topic: "t"}
-	assigned := func(id string, replicas ...uint64) map[cluster.TopicPartition]cluster.Assignment {
+	assigned := func(id string, replicas ...uint64) cluster.AssignmentMap {
 		a := cluster.Assignment{TopicID: id, Placement: cluster.Placement{Epoch: 1, Generation: 2}}
 		for i, r := range replicas {
 			a.Replicas = append(a.Replicas, cluster.Replica{Node: int32(i + 1), ID: r})
 		}
-		return map[cluster.TopicPartition]cluster.Assignment{tp: a}
+		return cluster.AssignmentMapOf(map[cluster.TopicPartition]cluster.Assignment{tp: a})
 	}
 	open := []*Replica{{RaftGroup: solo("x", 0), ID: 7}}
 	for _, c := range []struct {

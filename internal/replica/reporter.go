@@ -214,8 +214,8 @@ func (rep *Reporter) shardStatuses(v *cluster.View) (all map[int32]cluster.Shard
 func (rep *Reporter) Status(v *cluster.View) (s cluster.NodeStatus, newest int64) {
 	s = cluster.NodeStatus{Node: rep.Self, Assignments: v.Revision}
 	s.Shards, newest = rep.shardStatuses(v)
-	names := make(map[string]string, len(v.Topics))
-	for name, t := range v.Topics {
+	names := make(map[string]string, v.Topics.Len())
+	for name, t := range v.Topics.All() {
 		names[t.ID] = name
 	}
 	for id, l := range rep.Leaders.Led() {
@@ -228,7 +228,7 @@ func (rep *Reporter) Status(v *cluster.View) (s cluster.NodeStatus, newest int64
 		if here {
 			put(&s.Bytes, topic, id.Index, cluster.Round(p.Size()))
 		}
-		a, ok := v.Assignments[cluster.TopicPartition{Topic: topic, Partition: id.Index}]
+		a, ok := v.Assignments.Lookup(cluster.TopicPartition{Topic: topic, Partition: id.Index})
 		if !ok || a.TopicID != id.TopicID {
 			continue
 		}

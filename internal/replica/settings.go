@@ -60,7 +60,7 @@ func (r *Manager) base(v *cluster.View) partition.Settings {
 // topic may have been told since to keep it. The same goes for a topic whose key is invalid.
 func (r *Manager) Settings(v *cluster.View, topic string) partition.Settings {
 	s := r.base(v)
-	t, known := v.Topics[topic]
+	t, known := v.Topics.Lookup(topic)
 	if !known {
 		s.CleanupDelete, s.CleanupCompact = false, false
 	}
@@ -119,20 +119,10 @@ func (r *Manager) LargestBatch(v *cluster.View) int32 {
 			most = min(most, n.MaxBatch)
 		}
 	}
-	away := make(map[int32]int32) // those that take less
 	if r.met != nil {
 		for _, n := range r.met() {
-			if _, here := v.Nodes[n.Node]; !here && n.MaxBatch > 0 && n.MaxBatch < most {
-				away[n.Node] = n.MaxBatch
-			}
-		}
-	}
-	if len(away) > 0 {
-		for _, a := range v.Assignments {
-			for _, replica := range a.Replicas {
-				if takes, is := away[replica.Node]; is {
-					most = min(most, takes)
-				}
+			if _, here := v.Nodes[n.Node]; !here && n.MaxBatch > 0 && v.Assignments.ReplicasOn(n.Node) > 0 {
+				most = min(most, n.MaxBatch)
 			}
 		}
 	}

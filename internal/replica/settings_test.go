@@ -16,7 +16,7 @@ import (
 func TestTopicSettings(t *testing.T) {
 	r := &Manager{self: 2, static: map[string]string{"log.segment.bytes": "1048576"}, maxBatch: 64<<20 - EntryOverhead}
 	v := &cluster.View{
-		Topics: map[string]cluster.Topic{
+		Topics: cluster.TopicMapOf(map[string]cluster.Topic{
 			"plain":   {},
 			"compact": {Config: map[string]string{"cleanup.policy": "compact", "retention.ms": "5", "retention.bytes": "6"}},
 			"both":    {Config: map[string]string{"cleanup.policy": "compact,delete", "retention.ms": "5"}},
@@ -28,7 +28,7 @@ func TestTopicSettings(t *testing.T) {
 			"closed": {Config: map[string]string{"max.message.bytes": "0"}},
 			"spoilt": {Config: map[string]string{"retention.ms": "365d", "segment.bytes": "1", "no.such": "1"}},
 			"policy": {Config: map[string]string{"cleanup.policy": "compacted"}},
-		},
+		}),
 	}
 	const day = 24 * time.Hour
 	plain := partition.Settings{
@@ -113,16 +113,16 @@ func TestTopicSettings(t *testing.T) {
 // BenchmarkTopicSettings has 10,000 topics and 100 nodes in each view.
 func BenchmarkTopicSettings(b *testing.B) {
 	r := &Manager{self: 1, static: map[string]string{"log.segment.bytes": "1048576"}, maxBatch: 64<<20 - EntryOverhead}
-	v := cluster.View{Nodes: make(map[int32]cluster.Node), Topics: make(map[string]cluster.Topic)}
+	v := cluster.View{Nodes: make(map[int32]cluster.Node)}
 	for id := range int32(100) {
 		v.Nodes[id+1] = cluster.Node{MaxBatch: 1 << 20}
 	}
 	for i := range 10_000 {
-		v.Topics[fmt.Sprint(i)] = cluster.Topic{}
+		v.Topics.Set(fmt.Sprint(i), cluster.Topic{})
 	}
 	for b.Loop() {
 		next := v
-		for name := range next.Topics {
+		for name := range next.Topics.All() {
 			r.Settings(&next, name)
 		}
 	}
@@ -134,7 +134,7 @@ func TestInternalSegmentsFollowTheVolume(t *testing.T) {
 		topic, set string
 		want       int64
 	}{{"internal", "104857600", 1 << 20}, {"internal", "50000000", 50_000_000}, {"other", "104857600", 100 << 20}} {
-		v := &cluster.View{Topics: map[string]cluster.Topic{c.topic: {Config: map[string]string{"segment.bytes": c.set}}}}
+		v := &cluster.View{Topics: cluster.TopicMapOf(map[string]cluster.Topic{c.topic: {Config: map[string]string{"segment.bytes": c.set}}})}
 		if s := r.Settings(v, c.topic); s.SegmentBytes != c.want || s.Internal != (c.topic == "internal") {
 			t.Errorf("%+v: segments of %d bytes, internal %v", c, s.SegmentBytes, s.Internal)
 		}

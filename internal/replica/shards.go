@@ -56,7 +56,7 @@ func (r *Manager) followShards() {
 	defer r.following.Unlock()
 	v := r.view()
 	settingsOf, wanted := r.cachedSettings(v), make(map[int32][]partition.Addition)
-	for tp, a := range v.Assignments {
+	for tp, a := range v.Assignments.All() {
 		if p := (partition.Identity{Slot: a.Slot, TopicID: a.TopicID, Topic: tp.Topic, Index: tp.Partition}); a.Shard != 0 && topicExists(v, p) {
 			wanted[a.Shard] = append(wanted[a.Shard], partition.Addition{Identity: p, SegmentBytes: settingsOf(tp.Topic).SegmentBytes})
 		}
@@ -86,7 +86,7 @@ func (r *Manager) followShards() {
 
 func topicExists(v *cluster.View, p partition.Identity) bool {
 	_, deleted := v.Deleted[p.TopicID]
-	return !deleted && v.Topics[p.Topic].ID == p.TopicID
+	return !deleted && v.Topics.Get(p.Topic).ID == p.TopicID
 }
 
 // indexShard is indexLocked for a shard, unless that was closed in the meantime.

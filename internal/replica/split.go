@@ -83,7 +83,7 @@ func (r *Manager) knownFromSeals(v *cluster.View) (all []cluster.RaftGroup) {
 func isOver(v *cluster.View, source cluster.RaftGroupID, seal partition.Seal) bool {
 	return source.IsShard() && int64(seal.Into) < v.ReplicaIDs.Next && !slices.ContainsFunc(seal.Partitions, func(p partition.Identity) bool {
 		tp := cluster.TopicPartition{Topic: p.Topic, Partition: p.Index}
-		return v.Assignments[tp].TopicID == p.TopicID && v.RaftGroupOf(tp) == source
+		return v.Assignments.Get(tp).TopicID == p.TopicID && v.RaftGroupOf(tp) == source
 	})
 }
 
@@ -175,7 +175,7 @@ func snapshotAll(replicas []*Replica) error {
 // assignedShard returns the shard that a partition is assigned to, 0 for its own raft group. ok is false
 // if it has no assignment.
 func assignedShard(v *cluster.View, p partition.Identity) (shard int32, ok bool) {
-	a := v.Assignments[cluster.TopicPartition{Topic: p.Topic, Partition: p.Index}]
+	a := v.Assignments.Get(cluster.TopicPartition{Topic: p.Topic, Partition: p.Index})
 	return a.Shard, a.TopicID == p.TopicID
 }
 

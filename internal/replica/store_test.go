@@ -62,9 +62,9 @@ func TestUnreadableReplicaFile(t *testing.T) {
 	})
 	r.onDisk = make(map[uint64]replicaFile)
 	r.view = func() *cluster.View {
-		return &cluster.View{Assignments: map[cluster.TopicPartition]cluster.Assignment{
+		return &cluster.View{Assignments: cluster.AssignmentMapOf(map[cluster.TopicPartition]cluster.Assignment{
 			{Topic: "t", Partition: 3}: {TopicID: "x", Placement: cluster.Placement{Replicas: []cluster.Replica{{ID: 7, Node: 1}}}},
-		}}
+		})}
 	}
 	if err := r.scan(); err != nil || r.onDisk[7] != want {
 		t.Fatalf("found %+v, %v", r.onDisk, err)
@@ -78,7 +78,7 @@ func TestForgottenTopic(t *testing.T) {
 	var said strings.Builder
 	r.log = slog.New(slog.NewTextHandler(&said, nil))
 	r.onDisk[7] = replicaFile{Topic: "t", TopicID: "x", Replica: 7}
-	again := map[string]cluster.Topic{"t": {ID: "y"}}
+	again := cluster.TopicMapOf(map[string]cluster.Topic{"t": {ID: "y"}})
 	for _, c := range []struct {
 		name string
 		view cluster.View
@@ -100,7 +100,7 @@ func TestForgottenTopic(t *testing.T) {
 // them.
 func TestClosedFormer(t *testing.T) {
 	r := &Manager{open: make(map[uint64]*Replica), onDisk: map[uint64]replicaFile{7: {Topic: "t", TopicID: "x", Replica: 7}}}
-	topics := map[string]cluster.Topic{"t": {ID: "x"}}
+	topics := cluster.TopicMapOf(map[string]cluster.Topic{"t": {ID: "x"}})
 	for _, c := range []struct {
 		name  string
 		view  cluster.View
@@ -111,7 +111,7 @@ func TestClosedFormer(t *testing.T) {
 		{"an assignment names it", cluster.View{Source: cluster.SourceEtcd, Topics: topics}, true, 0},
 		{"nothing is known yet", cluster.View{Topics: topics}, false, 0},
 		{"the topic is missing", cluster.View{Source: cluster.SourceEtcd}, false, 0},
-		{"the topic is another one", cluster.View{Source: cluster.SourceEtcd, Topics: map[string]cluster.Topic{"t": {ID: "y"}}}, false, 0},
+		{"the topic is another one", cluster.View{Source: cluster.SourceEtcd, Topics: cluster.TopicMapOf(map[string]cluster.Topic{"t": {ID: "y"}})}, false, 0},
 		{"the topic was deleted", cluster.View{Source: cluster.SourceEtcd, Topics: topics, Deleted: map[string]cluster.Tombstone{"x": {}}}, false, 0},
 	} {
 		if got := len(r.closedUnassigned(&c.view, map[uint64]bool{7: c.named})); got != c.want {

@@ -32,8 +32,8 @@ func TestWhenRecordsOfAnEarlierShardMayGo(t *testing.T) {
 		}, false, true},
 	} {
 		v := &cluster.View{
-			Topics: map[string]cluster.Topic{"a": {ID: "A"}}, Nodes: map[int32]cluster.Node{2: {}},
-			Assignments: map[cluster.TopicPartition]cluster.Assignment{{Topic: "a"}: {TopicID: "A", Shard: c.assigned, Slot: 1}},
+			Topics: cluster.TopicMapOf(map[string]cluster.Topic{"a": {ID: "A"}}), Nodes: map[int32]cluster.Node{2: {}},
+			Assignments: cluster.AssignmentMapOf(map[cluster.TopicPartition]cluster.Assignment{{Topic: "a"}: {TopicID: "A", Shard: c.assigned, Slot: 1}}),
 			Status:      map[int32]cluster.NodeStatus{2: {Node: 2, Shards: map[int32]cluster.ShardStatus{into: {Term: 2}}}},
 		}
 		g := cluster.RaftGroup{ID: cluster.ShardID(into)}

@@ -65,7 +65,7 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 func (m *Manager) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := m.Changes.Wait()
-		t := m.Store.View().Topics[StateTopic]
+		t := m.Store.View().Topics.Get(StateTopic)
 		m.running.Follow(ctx, t, m.Replicas, m.newCoordinator)
 		m.Budget.SetShare(coordinator.BudgetShare(t, m.Replicas, len(m.running.All())))
 		select {
@@ -87,7 +87,7 @@ func (m *Manager) newCoordinator(index int32, log coordinator.Log, term uint64) 
 
 // PartitionOf returns the partition of StateTopic that has an id; ok is false without the topic.
 func PartitionOf(v *cluster.View, id string) (p peers.PartitionID, ok bool) {
-	t, ok := v.Topics[StateTopic]
+	t, ok := v.Topics.Lookup(StateTopic)
 	if !ok {
 		return p, false
 	}
@@ -111,7 +111,7 @@ func (m *Manager) Of(id string) (*Coordinator, error) {
 
 // All returns the coordinators on this node by partition, or an error if one is about to begin.
 func (m *Manager) All() (map[int32]*Coordinator, error) {
-	leads := coordinator.Led(m.Store.View().Topics[StateTopic], m.Replicas)
+	leads := coordinator.Led(m.Store.View().Topics.Get(StateTopic), m.Replicas)
 	found := make(map[int32]*Coordinator, len(leads))
 	for i := range leads {
 		r := m.running.Of(i)

@@ -42,7 +42,7 @@ func (m *Manager) mark(ctx context.Context, marker partition.Marker, partitions 
 		}
 		partitions = slices.DeleteFunc(partitions, func(p txn.Partition) bool {
 			_, deleted := v.Deleted[p.TopicID]
-			return deleted || v.Topics[p.Topic].ID != p.TopicID && time.Since(connected) > absentPatience
+			return deleted || v.Topics.Get(p.Topic).ID != p.TopicID && time.Since(connected) > absentPatience
 		})
 		if len(partitions) > 0 && !told && time.Since(began) > slowMarkers {
 			told = true

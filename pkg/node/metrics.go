@@ -147,7 +147,7 @@ func (m *nodeMetrics) Collect(ch chan<- prometheus.Metric) {
 func (m *nodeMetrics) collectPartitions(v *cluster.View, gauge func(*prometheus.Desc, float64, ...string)) {
 	n, b := m.n, m.n.broker
 	partitions, offline := 0, 0
-	for name, t := range v.Topics {
+	for name, t := range v.Topics.All() {
 		for i := range t.Partitions {
 			partitions++
 			id := peers.PartitionID{TopicID: t.ID, Index: i}
@@ -159,7 +159,7 @@ func (m *nodeMetrics) collectPartitions(v *cluster.View, gauge func(*prometheus.
 			}
 		}
 	}
-	gauge(m.topics, float64(len(v.Topics)))
+	gauge(m.topics, float64(v.Topics.Len()))
 	gauge(m.partitions, float64(partitions))
 	gauge(m.offline, float64(offline))
 

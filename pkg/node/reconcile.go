@@ -102,5 +102,5 @@ func (n *Node) forgetLeaders(last, v *cluster.View) {
 	exists := peers.Survivors(last, v)
 	n.leaders.Forget(exists)
 	n.verifier.Forget(exists)
-	n.partitionMetrics.ForgetTopics(func(topic string) bool { _, ok := v.Topics[topic]; return ok })
+	n.partitionMetrics.ForgetTopics(func(topic string) bool { _, ok := v.Topics.Lookup(topic); return ok })
 }

@@ -9,19 +9,19 @@ import (
 )
 
 // applyThrottles lets Kafka's replication throttles replace --rebalance-rate.
-func applyThrottles(brokers config.Brokers, topics map[string]cluster.Topic, setRates func(send, receive int64)) {
+func applyThrottles(brokers config.Brokers, topics cluster.TopicMap, setRates func(send, receive int64)) {
 	setRates(throttledRate(brokers, topics, "leader"), throttledRate(brokers, topics, "follower"))
 }
 
 // throttledRate returns the bytes per second for the side "leader" or "follower", or 0 if it is not
 // throttled. As in Kafka, a rate has no effect unless a topic lists throttled replicas.
-func throttledRate(brokers config.Brokers, topics map[string]cluster.Topic, side string) int64 {
+func throttledRate(brokers config.Brokers, topics cluster.TopicMap, side string) int64 {
 	entry, _ := brokers.Broker(side + ".replication.throttled.rate")
 	rate, list := config.Number(entry.Value), side+".replication.throttled.replicas"
 	if rate == math.MaxInt64 { // the default
 		return 0
 	}
-	for _, t := range topics {
+	for _, t := range topics.All() {
 		if strings.TrimSpace(t.Config[list]) != "" {
 			return max(rate, minCatchUpRate) // slower transfers would time out
 		}

@@ -11,7 +11,7 @@ func TestThrottledRate(t *testing.T) {
 	check := func(side, rate, replicas string, want int64) {
 		t.Helper()
 		brokers := config.Brokers{{Values: map[string]string{side + ".replication.throttled.rate": rate}}}
-		topics := map[string]cluster.Topic{"a": {}, "b": {Config: map[string]string{"leader.replication.throttled.replicas": replicas}}}
+		topics := cluster.TopicMapOf(map[string]cluster.Topic{"a": {}, "b": {Config: map[string]string{"leader.replication.throttled.replicas": replicas}}})
 		if got := throttledRate(brokers, topics, "leader"); got != want {
 			t.Errorf("got %d, want %d", got, want)
 		}
@@ -24,7 +24,7 @@ func TestThrottledRate(t *testing.T) {
 
 func TestLeaderThrottleLimitsSending(t *testing.T) {
 	brokers := config.Brokers{{Values: map[string]string{"leader.replication.throttled.rate": "2000000", "follower.replication.throttled.rate": "3000000"}}}
-	topics := map[string]cluster.Topic{"a": {Config: map[string]string{"leader.replication.throttled.replicas": "*", "follower.replication.throttled.replicas": "*"}}}
+	topics := cluster.TopicMapOf(map[string]cluster.Topic{"a": {Config: map[string]string{"leader.replication.throttled.replicas": "*", "follower.replication.throttled.replicas": "*"}}})
 	var send, receive int64
 	applyThrottles(brokers, topics, func(s, r int64) { send, receive = s, r })
 	if send != 2000000 || receive != 3000000 {

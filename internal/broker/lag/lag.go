@@ -90,7 +90,7 @@ type round struct {
 func (r *round) measure(ctx context.Context, all []group.Position) {
 	view, byLeader := r.opts.Store.View(), map[int32][]query{}
 	for i, p := range all {
-		if t := view.Topics[p.Topic]; p.Partition < t.Partitions {
+		if t := view.Topics.Get(p.Topic); p.Partition < t.Partitions {
 			at := position{t.ID, p.Partition, p.Offset}
 			leader, _ := r.opts.Leaders.Of(at.partition())
 			byLeader[leader.Node] = append(byLeader[leader.Node], query{position: at, Timestamp: r.cached[at], of: &all[i]})

@@ -87,8 +87,8 @@ func TestOnlyNewShardsGetPartitionsWithoutLeader(t *testing.T) {
 		id := cluster.ShardID(m.shardOf("a", 0))
 		m.headless[id.Shard()], m.facts.Created = true, map[cluster.RaftGroupID]time.Time{id: now.Add(-age)}
 		m.say("topic b id=b partitions=3 rf=3")
-		if m.settle(); len(m.PartitionsOf(id)) != want || len(m.Assignments) != 6 {
-			t.Errorf("after %s the shard has %v, and %d partitions are placed", age, m.PartitionsOf(id), len(m.Assignments))
+		if m.settle(); len(m.PartitionsOf(id)) != want || m.Assignments.Len() != 6 {
+			t.Errorf("after %s the shard has %v, and %d partitions are placed", age, m.PartitionsOf(id), m.Assignments.Len())
 		}
 	}
 }

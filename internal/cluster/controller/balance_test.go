@@ -71,7 +71,7 @@ func TestNewNodeDiesWhileFilled(t *testing.T) {
 	s.round()
 	s.now = s.now.Add(s.opts.RebuildDelay)
 	s.settleAll(500)
-	for tp, a := range s.Assignments {
+	for tp, a := range s.Assignments.All() {
 		if g := s.groups[tp]; len(g.members) != 3 || !s.quorum(g) || hasNode(a.Replicas, 4) {
 			t.Errorf("%s was not repaired: %v, members %v", tp, a.Replicas, g.members)
 		}
@@ -95,7 +95,7 @@ func TestBytesAreEvenedOut(t *testing.T) {
 	}
 	replicas, _ := s.counts()
 	bytes, sum := map[int32]int64{}, int64(0)
-	for tp, a := range s.Assignments {
+	for tp, a := range s.Assignments.All() {
 		for _, r := range a.Replicas {
 			bytes[r.Node] += s.bytes(tp)
 			sum += s.bytes(tp)

@@ -26,8 +26,8 @@ func big(b *testing.B) *sim {
 			b.Fatal(err)
 		}
 		s.elect()
-		for tp := range s.Assignments {
-			s.groups[tp].reached = s.Assignments[tp].ModRevision
+		for tp := range s.Assignments.All() {
+			s.groups[tp].reached = s.Assignments.Get(tp).ModRevision
 		}
 		s.report()
 		if len(Plan(&s.View, s.factsNow())) == 0 {

@@ -12,7 +12,7 @@ import (
 // replicas. It never lowers a factor, and leaves pinned raft groups alone.
 func enlarge(w *world) {
 	for _, name := range slices.Sorted(maps.Keys(w.facts.Replicas)) {
-		topic, ok := w.view.Topics[name]
+		topic, ok := w.view.Topics.Lookup(name)
 		if _, broken := w.view.Broken["topics/"+name]; !ok || broken || w.resizing[name] {
 			continue
 		}
@@ -76,12 +76,12 @@ func followSize(w *world) {
 	requested := map[string][]int{} // replica counts of reassignments, by topic
 	for _, op := range w.view.Ops {
 		begun := op.State == cluster.OpRunning || op.State == cluster.OpDone
-		if op.Kind == cluster.OpMove && op.Resize && begun && op.CreateRevision > w.view.Topics[op.Topic].CreateRevision {
+		if op.Kind == cluster.OpMove && op.Resize && begun && op.CreateRevision > w.view.Topics.Get(op.Topic).CreateRevision {
 			requested[op.Topic] = append(requested[op.Topic], len(op.Replicas))
 		}
 	}
 	for _, name := range w.view.TopicNames() {
-		topic := w.view.Topics[name]
+		topic := w.view.Topics.Get(name)
 		switch fewest, most := w.replicaRange(name); {
 		case fewest == 0 || w.resizing[name]:
 			continue

@@ -19,7 +19,7 @@ func TestReassignmentLowersFactor(t *testing.T) {
 		for p, want := range []int16{4, c.want} {
 			m.say(`ask m%[1]d {"kind":"move","topic":"a","partition":%[1]d,"replicas":[1,2,3],%q:true}`, p, c.option)
 			m.settle()
-			if got := m.Topics["a"].ReplicationFactor; got != want {
+			if got := m.Topics.Get("a").ReplicationFactor; got != want {
 				t.Errorf("%s: the factor is %d after %d moves, want %d", name, got, p+1, want)
 			}
 		}

@@ -21,21 +21,21 @@ func TestNothingIsBegunAnew(t *testing.T) {
 				m.do(t, line)
 			}
 			if !marked {
-				topic := m.Topics["t"]
+				topic := m.Topics.Get("t")
 				topic.Placed = 0
-				m.Topics["t"] = topic
+				m.Topics.Set("t", topic)
 			}
 			lost := cluster.TopicPartition{Topic: "t", Partition: gone}
-			delete(m.Assignments, lost)
-			topic := m.Topics["t"]
+			m.Assignments.Delete(lost)
+			topic := m.Topics.Get("t")
 			topic.Partitions = 5
-			m.Topics["t"] = topic
+			m.Topics.Set("t", topic)
 			blocked := settle(t, m)
-			if _, placed := m.Assignments[lost]; placed || len(blocked) != 1 || blocked[0].TP != lost {
+			if _, placed := m.Assignments.Lookup(lost); placed || len(blocked) != 1 || blocked[0].TP != lost {
 				t.Errorf("partition %d, marked %v: placed %v, blocked %v", gone, marked, placed, blocked)
 			}
-			if len(m.Assignments) != 4 {
-				t.Errorf("partition %d, marked %v: %d assignments, not 4: the new ones are placed", gone, marked, len(m.Assignments))
+			if m.Assignments.Len() != 4 {
+				t.Errorf("partition %d, marked %v: %d assignments, not 4: the new ones are placed", gone, marked, m.Assignments.Len())
 			}
 		}
 	}
@@ -61,18 +61,18 @@ func TestFormerNumbersStayTaken(t *testing.T) {
 		m.do(t, line)
 	}
 	first := cluster.TopicPartition{Topic: "t", Partition: 0}
-	a := m.Assignments[first]
+	a := m.Assignments.Get(first)
 	a.Former = []cluster.Replica{{Node: 2, ID: 90, Incarnation: a.Replicas[0].Incarnation}}
-	m.Assignments[first] = a
+	m.Assignments.Set(first, a)
 	m.ReplicaIDs.Next = 1
-	topic := m.Topics["t"]
+	topic := m.Topics.Get("t")
 	topic.Partitions = 3
-	m.Topics["t"] = topic
+	m.Topics.Set("t", topic)
 	settle(t, m)
-	if len(m.Assignments) != 3 {
-		t.Fatalf("%d assignments", len(m.Assignments))
+	if m.Assignments.Len() != 3 {
+		t.Fatalf("%d assignments", m.Assignments.Len())
 	}
-	for tp, a := range m.Assignments {
+	for tp, a := range m.Assignments.All() {
 		if id := a.Replicas[0].ID; tp != first && id <= 90 {
 			t.Errorf("%s has replica %d: it may be that of another partition", tp, id)
 		}
@@ -82,7 +82,7 @@ func TestFormerNumbersStayTaken(t *testing.T) {
 // TestAwayTwice: a node that was back is not replaced for having been away before.
 func TestAwayTwice(t *testing.T) {
 	w := term{logger: slog.New(slog.DiscardHandler), away: map[int32]time.Time{}}
-	gone := cluster.View{Assignments: map[cluster.TopicPartition]cluster.Assignment{{Topic: "t"}: {Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 1}}}}}}
+	gone := cluster.View{Assignments: cluster.AssignmentMapOf(map[cluster.TopicPartition]cluster.Assignment{{Topic: "t"}: {Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 1}}}}})}
 	back := gone
 	back.Nodes = map[int32]cluster.Node{1: {}}
 	for i, v := range []*cluster.View{&gone, &back, &gone, &gone} {

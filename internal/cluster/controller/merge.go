@@ -171,7 +171,7 @@ func (w *world) surplus(accept func(*raftGroup) bool) (merges [][]*raftGroup) {
 // because its quarantined replicas are deleted with it.
 func (w *world) mergeable(g *raftGroup) bool {
 	return len(g.partitions) > 0 && g.Recovered == nil && !g.status.Busy && len(g.status.Hot) == 0 && g.status.ManifestBytes < maxManifestBytes/4 &&
-		!slices.ContainsFunc(g.partitions, func(p *partition) bool { return isUnshared(w.view.Topics[p.tp.Topic]) })
+		!slices.ContainsFunc(g.partitions, func(p *partition) bool { return w.view.Topics.Get(p.tp.Topic).Unshared() })
 }
 
 // mergeSurplus starts one merge. The caller has found the cluster balanced, so no split or merge is running.

@@ -55,7 +55,7 @@ func TestMergesUndoReassignments(t *testing.T) {
 		}
 		slots := map[[2]int64]bool{}
 		for tp, nodes := range wanted {
-			a := m.Assignments[tp]
+			a := m.Assignments.Get(tp)
 			slots[[2]int64{int64(a.Shard), int64(a.Slot)}] = true
 			if a.Replicas[0].Node != nodes[0] || !hasNode(a.Replicas, nodes[1]) || !hasNode(a.Replicas, nodes[2]) || a.Slot >= m.Shards[a.Shard].NextSlot {
 				t.Errorf("%s should be on %v: %+v", tp, nodes, a)
@@ -92,7 +92,7 @@ func TestBalancerMergesOnlySmallQuietShards(t *testing.T) {
 		"unaccounted": statuses(func(s *cluster.ShardStatus) { s.Partitions++ }),
 		"snapshot":    statuses(func(s *cluster.ShardStatus) { s.ManifestBytes = 1 << 20 }),
 		"large": func(m *shardModel) {
-			for tp, a := range m.Assignments {
+			for tp, a := range m.Assignments.All() {
 				m.Status[a.Replicas[0].Node].Bytes[tp.Topic][tp.Partition] = 3 << 30
 			}
 		},
@@ -116,9 +116,9 @@ func TestBalancerMergesOnlySmallQuietShards(t *testing.T) {
 			m.Nodes[3] = n
 		},
 		"unshared": func(m *shardModel) {
-			a := m.Topics["a"]
+			a := m.Topics.Get("a")
 			a.Config = map[string]string{"raftsman.shared": "false"}
-			m.Topics["a"] = a
+			m.Topics.Set("a", a)
 		},
 		"recovered": func(m *shardModel) {
 			for shard, g := range m.Shards {

@@ -25,8 +25,8 @@ func newModel() *model {
 	return &model{facts: Facts{Now: now}, View: cluster.View{
 		Source: cluster.SourceEtcd, Revision: 1,
 		Meta:  &cluster.Meta{ClusterID: "c", Epoch: 1, Format: 1},
-		Nodes: map[int32]cluster.Node{}, Topics: map[string]cluster.Topic{}, Broken: map[string]string{},
-		Assignments: map[cluster.TopicPartition]cluster.Assignment{}, Deleted: map[string]cluster.Tombstone{},
+		Nodes: map[int32]cluster.Node{}, Topics: cluster.TopicMap{}, Broken: map[string]string{},
+		Assignments: cluster.AssignmentMap{}, Deleted: map[string]cluster.Tombstone{},
 	}}
 }
 
@@ -46,15 +46,15 @@ func (m *model) apply(changes []Change) error {
 	for _, c := range changes {
 		switch c = asAssignment(c); c.Kind {
 		case cluster.Place, cluster.Replace, cluster.Follow:
-			if have := m.Assignments[c.TP].ModRevision; have != c.Revision {
+			if have := m.Assignments.Get(c.TP).ModRevision; have != c.Revision {
 				return fmt.Errorf("%s: based on revision %d, it is %d", c, c.Revision, have)
 			}
-			if c.Kind == cluster.Place && m.Topics[c.TP.Topic].CreateRevision != c.Topic.CreateRevision {
+			if c.Kind == cluster.Place && m.Topics.Get(c.TP.Topic).CreateRevision != c.Topic.CreateRevision {
 				return fmt.Errorf("%s: another topic", c)
 			}
-			if t := m.Topics[c.TP.Topic]; c.Kind == cluster.Place {
+			if t := m.Topics.Get(c.TP.Topic); c.Kind == cluster.Place {
 				t.Placed = max(t.Placed, c.TP.Partition+1)
-				m.Topics[c.TP.Topic] = t
+				m.Topics.Set(c.TP.Topic, t)
 			}
 			if c.CounterRevision != counter {
 				return fmt.Errorf("%s: replica ids based on revision %d, they are at %d", c, c.CounterRevision, counter)
@@ -66,16 +66,16 @@ func (m *model) apply(changes []Change) error {
 			}
 			a := c.Assignment
 			a.ModRevision = m.Revision
-			m.Assignments[c.TP] = a
+			m.Assignments.Set(c.TP, a)
 		case cluster.Enlarge:
-			t := m.Topics[c.TP.Topic]
+			t := m.Topics.Get(c.TP.Topic)
 			if t.ModRevision != c.Topic.ModRevision || t.ReplicationFactor == c.Topic.ReplicationFactor {
 				return fmt.Errorf("%s: it has %d", c, t.ReplicationFactor)
 			}
 			t.ReplicationFactor, t.ModRevision = c.Topic.ReplicationFactor, m.Revision
-			m.Topics[c.TP.Topic] = t
+			m.Topics.Set(c.TP.Topic, t)
 		case cluster.Remove:
-			delete(m.Assignments, c.TP)
+			m.Assignments.Delete(c.TP)
 		case cluster.Forget:
 			delete(m.Deleted, c.TopicID)
 		default:
@@ -160,20 +160,20 @@ func (m *model) do(t testing.TB, line string) string {
 		delete(m.Nodes, int32(num(args[0], 0)))
 	case "topic": // topic name id=… partitions=… rf=… [on=1:2,2:3]: the nodes chosen for the last partitions
 		create := m.Revision
-		if old, ok := m.Topics[args[0]]; ok && old.ID == opts["id"] {
+		if old, ok := m.Topics.Lookup(args[0]); ok && old.ID == opts["id"] {
 			create = old.CreateRevision
 		}
-		m.Topics[args[0]] = cluster.Topic{ID: opts["id"], Partitions: int32(num(opts["partitions"], 1)),
-			ReplicationFactor: int16(num(opts["rf"], 1)), CreateRevision: create, Replicas: m.Topics[args[0]].Replicas}
+		m.Topics.Set(args[0], cluster.Topic{ID: opts["id"], Partitions: int32(num(opts["partitions"], 1)),
+			ReplicationFactor: int16(num(opts["rf"], 1)), CreateRevision: create, Replicas: m.Topics.Get(args[0]).Replicas})
 		if on := strings.Split(opts["on"], ","); opts["on"] != "" {
-			m.Topics[args[0]] = wanting(m.Topics[args[0]], on)
+			m.Topics.Set(args[0], wanting(m.Topics.Get(args[0]), on))
 		}
 	case "delete": // delete name [days=…]: with its tombstone
-		m.Deleted[m.Topics[args[0]].ID] = cluster.Tombstone{Topic: args[0],
+		m.Deleted[m.Topics.Get(args[0]).ID] = cluster.Tombstone{Topic: args[0],
 			Deleted: now.Add(-time.Duration(num(opts["days"], 0)) * 24 * time.Hour)}
-		delete(m.Topics, args[0])
+		m.Topics.Delete(args[0])
 	case "vanish": // vanish name: the key alone, by hand
-		delete(m.Topics, args[0])
+		m.Topics.Delete(args[0])
 	case "assign": // assign orders/0 id=… 1:7 2:8@oldincarnation
 		topic, part, _ := strings.Cut(args[0], "/")
 		a := cluster.Assignment{TopicID: opts["id"], Placement: cluster.Placement{Epoch: m.Meta.Epoch, Generation: num(opts["gen"], 1), ModRevision: m.Revision}}
@@ -185,7 +185,7 @@ func (m *model) do(t testing.TB, line string) string {
 			}
 			a.Replicas = append(a.Replicas, cluster.Replica{Node: int32(num(node, 0)), ID: uint64(num(id, 0)), Incarnation: inc})
 		}
-		m.Assignments[cluster.TopicPartition{Topic: topic, Partition: int32(num(part, 0))}] = a
+		m.Assignments.Set(cluster.TopicPartition{Topic: topic, Partition: int32(num(part, 0))}, a)
 	case "broken":
 		m.Broken[args[0]] = "nonsense"
 	case "replica-ids":
@@ -246,7 +246,7 @@ func wanting(t cluster.Topic, on []string) cluster.Topic {
 
 func (m *model) counts() (replicas, leads map[int32]int) {
 	replicas, leads = map[int32]int{}, map[int32]int{}
-	for _, a := range m.Assignments {
+	for _, a := range m.Assignments.All() {
 		leads[a.Replicas[0].Node]++
 		for _, r := range a.Replicas {
 			replicas[r.Node]++

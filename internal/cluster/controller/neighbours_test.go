@@ -20,7 +20,7 @@ func TestLoadOfTheDead(t *testing.T) {
 			t.Fatal(err)
 		}
 		takes := map[[2]int32]int{}
-		for _, a := range s.Assignments {
+		for _, a := range s.Assignments.All() {
 			takes[[2]int32{a.Replicas[0].Node, a.Replicas[1].Node}]++
 		}
 		part := partitions / int(nodes) / int(nodes-1)

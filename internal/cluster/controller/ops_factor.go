@@ -9,7 +9,7 @@ import (
 
 // stepFactor gives all partitions of a topic the replication factor that an operator asks for.
 func (o *operator) stepFactor(id string, op *cluster.Op, begun bool) {
-	topic, exists := o.view.Topics[op.Topic]
+	topic, exists := o.view.Topics.Lookup(op.Topic)
 	want := int(op.ReplicationFactor)
 	switch why := o.factorRefusal(op); {
 	case !exists && begun:
@@ -63,7 +63,7 @@ func (o *operator) stepFactor(id string, op *cluster.Op, begun bool) {
 }
 
 func (o *operator) factorRefusal(op *cluster.Op) string {
-	topic, exists := o.view.Topics[op.Topic]
+	topic, exists := o.view.Topics.Lookup(op.Topic)
 	want := int(op.ReplicationFactor)
 	switch {
 	case !exists:

@@ -54,7 +54,7 @@ func (o *operator) mergesOf(op *cluster.Op, begun bool) (merges [][]*raftGroup, 
 	if len(op.Shards) > 0 {
 		return o.mergeOfNamed(op.Shards, begun)
 	}
-	if t, ok := o.view.Topics[op.Topic]; !ok && op.Topic != "" {
+	if t, ok := o.view.Topics.Lookup(op.Topic); !ok && op.Topic != "" {
 		return nil, fmt.Sprintf("there is no topic %s", op.Topic)
 	} else if ok && !o.sharesGroups(op.Topic, t) {
 		return nil, fmt.Sprintf("topic %s cannot join shards: it is internal, or has fewer than three replicas, chosen replicas or raftsman.shared=false", op.Topic)
@@ -62,7 +62,7 @@ func (o *operator) mergesOf(op *cluster.Op, begun bool) (merges [][]*raftGroup, 
 	solos := slices.DeleteFunc(slices.Clone(o.groups), func(g *raftGroup) bool {
 		topic := g.ID.Topic()
 		return g.ID.IsShard() || len(g.Replicas) == 0 || g.partitions[0].stray || g.Recovered != nil ||
-			!op.AllTopics && topic != op.Topic || !o.sharesGroups(topic, o.view.Topics[topic])
+			!op.AllTopics && topic != op.Topic || !o.sharesGroups(topic, o.view.Topics.Get(topic))
 	})
 	return append(bundles(solos), o.surplus(func(*raftGroup) bool { return true })...), ""
 }

@@ -48,7 +48,7 @@ func (o *operator) stepPartition(op *cluster.Op, begun bool) {
 
 // expected says that the topic has such a partition.
 func (o *operator) expected(tp cluster.TopicPartition) bool {
-	return tp.Partition < o.view.Topics[tp.Topic].Partitions
+	return tp.Partition < o.view.Topics.Get(tp.Topic).Partitions
 }
 
 // beginMove writes the assignment that a move asks for.
@@ -133,7 +133,7 @@ func (o *operator) overload(op *cluster.Op, g *raftGroup) string {
 
 // sizeRefusal returns why a move may not have its number of replicas, or "".
 func (o *operator) sizeRefusal(op *cluster.Op, g *raftGroup) string {
-	switch want, rf := len(op.Replicas), int(o.view.Topics[op.Topic].ReplicationFactor); {
+	switch want, rf := len(op.Replicas), int(o.view.Topics.Get(op.Topic).ReplicationFactor); {
 	case op.Shard != 0:
 		if want != len(g.nodes) {
 			return fmt.Sprintf("%s has %d replicas, not %d: change the replication factor of its topics instead", g.ID, len(g.nodes), want)

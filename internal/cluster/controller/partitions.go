@@ -27,20 +27,20 @@ func (w *world) isDeleted(p *partition) bool {
 // findPartitions lists the partitions. It has to sort them only if there are strays.
 func (w *world) findPartitions() {
 	placed := 0
-	for name, topic := range w.view.Topics {
+	for name, topic := range w.view.Topics.All() {
 		values, all := make([]partition, topic.Partitions), make([]*partition, topic.Partitions)
 		for i := range topic.Partitions {
 			tp := cluster.TopicPartition{Topic: name, Partition: i}
-			values[i] = partition{tp: tp, Assignment: w.view.Assignments[tp]}
+			values[i] = partition{tp: tp, Assignment: w.view.Assignments.Get(tp)}
 			if all[i] = &values[i]; len(all[i].Replicas) > 0 {
 				placed++
 			}
 		}
 		w.topics[name] = all
 	}
-	if placed < len(w.view.Assignments) {
-		for tp, a := range w.view.Assignments {
-			if tp.Partition >= w.view.Topics[tp.Topic].Partitions {
+	if placed < w.view.Assignments.Len() {
+		for tp, a := range w.view.Assignments.All() {
+			if tp.Partition >= w.view.Topics.Get(tp.Topic).Partitions {
 				w.topics[tp.Topic] = append(w.topics[tp.Topic], &partition{tp: tp, Assignment: a, stray: true})
 			}
 		}
@@ -82,7 +82,7 @@ func (w *world) addSolos(partitions []*partition) {
 	for i, p := range partitions {
 		g := &values[i]
 		g.ID, g.Placement, g.partitions = cluster.SoloID(p.tp, p.TopicID), p.Placement, partitions[i:i+1:i+1]
-		g.pinned = asWanted(w.view.Topics[p.tp.Topic].Replicas[p.tp.Partition], p.Replicas)
+		g.pinned = asWanted(w.view.Topics.Get(p.tp.Topic).Replicas[p.tp.Partition], p.Replicas)
 		// A node that does not know the topic could not serve a stray, so it stays where it is.
 		g.touched = p.stray || len(p.Replicas) == 0
 		if p.group, w.groups[i] = g, g; i+1 == len(partitions) || partitions[i+1].tp.Topic != p.tp.Topic {

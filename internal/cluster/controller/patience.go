@@ -23,8 +23,8 @@ type patience struct {
 
 // waits takes in a view, and returns how long the balancer is to wait at most; 0: it may run.
 func (p *patience) waits(v *cluster.View, now time.Time) time.Duration {
-	topics, nodes := make(map[string]int32, len(v.Topics)), make(map[int32]string, len(v.Nodes))
-	for _, t := range v.Topics {
+	topics, nodes := make(map[string]int32, v.Topics.Len()), make(map[int32]string, len(v.Nodes))
+	for _, t := range v.Topics.All() {
 		topics[t.ID] = t.Partitions
 	}
 	for id, n := range v.Nodes {

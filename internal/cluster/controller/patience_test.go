@@ -9,13 +9,13 @@ import (
 )
 
 func TestBalancerWaitsForALastingImbalance(t *testing.T) {
-	v := &cluster.View{Topics: map[string]cluster.Topic{}, Nodes: map[int32]cluster.Node{1: {State: cluster.StateReady}}}
+	v := &cluster.View{Topics: cluster.TopicMap{}, Nodes: map[int32]cluster.Node{1: {State: cluster.StateReady}}}
 	var p patience
 	at, topics := time.Unix(1e9, 0), 0
 	after := func(d time.Duration, newTopic bool) (waits bool) {
 		if at = at.Add(d); newTopic {
 			topics++
-			v.Topics["t"] = cluster.Topic{ID: fmt.Sprint(topics)}
+			v.Topics.Set("t", cluster.Topic{ID: fmt.Sprint(topics)})
 		}
 		return p.waits(v, at) > 0
 	}

@@ -16,7 +16,7 @@ func place(w *world) {
 	first, room := len(w.changes), sync.OnceValue(w.view.Capacity)
 	shared := newSharing(w)
 	for _, name := range w.view.TopicNames() {
-		topic := w.view.Topics[name]
+		topic := w.view.Topics.Get(name)
 		if _, broken := w.view.Broken["topics/"+name]; broken {
 			continue
 		}

@@ -47,11 +47,7 @@ type join struct {
 // sharesGroups says whether a topic's new partitions go into shards.
 func (w *world) sharesGroups(name string, t cluster.Topic) bool {
 	return w.facts.ShardsPerNode > 0 && w.view.Level.Level >= featurelevel.Shards && w.ids.next < math.MaxInt32/2 &&
-		t.ReplicationFactor >= 3 && len(t.Replicas) == 0 && !strings.HasPrefix(name, "__") && !isUnshared(t)
-}
-
-func isUnshared(t cluster.Topic) bool {
-	return strings.EqualFold(strings.TrimSpace(t.Config["raftsman.shared"]), "false")
+		t.ReplicationFactor >= 3 && len(t.Replicas) == 0 && !strings.HasPrefix(name, "__") && !t.Unshared()
 }
 
 func newSharing(w *world) *sharing {

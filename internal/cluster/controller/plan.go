@@ -172,7 +172,7 @@ func Forget(view *cluster.View, now time.Time) (changes []Change) {
 		return nil
 	}
 	used := map[string]bool{}
-	for _, a := range view.Assignments {
+	for _, a := range view.Assignments.All() {
 		used[a.TopicID] = true
 	}
 	for _, g := range view.Shards {

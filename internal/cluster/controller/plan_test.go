@@ -60,7 +60,7 @@ func TestHigherTermLeads(t *testing.T) {
 		return cluster.NodeStatus{Leads: map[string]map[int32]uint64{"t": {0: term}}}
 	}
 	w := newWorld(&cluster.View{
-		Topics: map[string]cluster.Topic{"t": {Partitions: 1}}, Nodes: map[int32]cluster.Node{1: {}, 2: {}},
+		Topics: cluster.TopicMapOf(map[string]cluster.Topic{"t": {Partitions: 1}}), Nodes: map[int32]cluster.Node{1: {}, 2: {}},
 		Status: map[int32]cluster.NodeStatus{1: leads(4), 2: leads(5)},
 	}, Facts{})
 	if id := w.groups[0].leader.id; id != 2 {
@@ -136,17 +136,17 @@ func TestAnyViewSettles(t *testing.T) {
 				topics++
 				m.do(t, fmt.Sprintf("topic t%d id=id%d partitions=%d rf=%d", topics, topics, 1+rng.IntN(9), 1+rng.IntN(nodes)))
 			case 5:
-				if name := fmt.Sprintf("t%d", 1+rng.IntN(topics+1)); m.Topics[name].ID != "" {
-					m.do(t, fmt.Sprintf("topic %s id=%s partitions=%d rf=%d", name, m.Topics[name].ID,
-						m.Topics[name].Partitions+3, m.Topics[name].ReplicationFactor))
+				if name := fmt.Sprintf("t%d", 1+rng.IntN(topics+1)); m.Topics.Get(name).ID != "" {
+					m.do(t, fmt.Sprintf("topic %s id=%s partitions=%d rf=%d", name, m.Topics.Get(name).ID,
+						m.Topics.Get(name).Partitions+3, m.Topics.Get(name).ReplicationFactor))
 				}
 			case 6:
-				if name := fmt.Sprintf("t%d", 1+rng.IntN(topics+1)); m.Topics[name].ID != "" {
+				if name := fmt.Sprintf("t%d", 1+rng.IntN(topics+1)); m.Topics.Get(name).ID != "" {
 					m.do(t, "delete "+name)
 				}
 			}
 			if step%3 == 0 {
-				before := maps.Clone(m.Assignments)
+				before := maps.Collect(m.Assignments.All())
 				settle(t, m)
 				checkAssignments(t, m)
 				checkMonotonic(t, before, m)
@@ -154,7 +154,7 @@ func TestAnyViewSettles(t *testing.T) {
 		}
 		settle(t, m)
 		checkAssignments(t, m)
-		for tp, a := range m.Assignments {
+		for tp, a := range m.Assignments.All() {
 			if _, dead := m.Deleted[a.TopicID]; dead {
 				t.Fatalf("seed %d: %s is of a deleted topic", seed, tp)
 			}
@@ -166,7 +166,7 @@ func TestAnyViewSettles(t *testing.T) {
 func checkAssignments(t testing.TB, m *model) {
 	t.Helper()
 	ids := map[uint64]cluster.TopicPartition{}
-	for tp, a := range m.Assignments {
+	for tp, a := range m.Assignments.All() {
 		seen := map[int32]bool{}
 		for _, r := range a.Replicas {
 			if seen[r.Node] {
@@ -189,7 +189,7 @@ func checkAssignments(t testing.TB, m *model) {
 func checkMonotonic(t *testing.T, before map[cluster.TopicPartition]cluster.Assignment, m *model) {
 	t.Helper()
 	for tp, old := range before {
-		a, ok := m.Assignments[tp]
+		a, ok := m.Assignments.Lookup(tp)
 		if !ok || a.TopicID != old.TopicID || fmt.Sprint(a.Replicas) == fmt.Sprint(old.Replicas) {
 			continue
 		}
@@ -207,7 +207,7 @@ func checkRacks(t testing.TB, m *model) {
 	for _, n := range m.Nodes {
 		size[n.Rack]++
 	}
-	for tp, a := range m.Assignments {
+	for tp, a := range m.Assignments.All() {
 		in := map[string]int{}
 		for _, r := range a.Replicas {
 			in[m.Nodes[r.Node].Rack]++

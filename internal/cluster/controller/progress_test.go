@@ -62,7 +62,7 @@ func (s *sim) copy(tick, step time.Duration, begun map[cluster.TopicPartition]ti
 	s.elect()
 	receives := map[int32]int64{}
 	to := map[cluster.TopicPartition]int32{}
-	for tp, a := range s.Assignments {
+	for tp, a := range s.Assignments.All() {
 		if s.groups[tp].reached >= a.ModRevision {
 			delete(begun, tp)
 			continue
@@ -77,7 +77,7 @@ func (s *sim) copy(tick, step time.Duration, begun map[cluster.TopicPartition]ti
 			}
 		}
 	}
-	for tp, a := range s.Assignments {
+	for tp, a := range s.Assignments.All() {
 		if node, ok := to[tp]; ok {
 			left[tp] -= s.opts.Rate * int64(tick) / int64(time.Second) / receives[node]
 		}

@@ -130,8 +130,8 @@ func TestRandomClusters(t *testing.T) {
 			s.now = s.now.Add(2 * OpLife)
 			s.settleAll(3000)
 			s.checkEnd()
-			for tp, a := range s.Assignments {
-				if want := int(s.Topics[tp.Topic].ReplicationFactor); len(a.Replicas) != want || tp.Topic == "t0" && want != 3 {
+			for tp, a := range s.Assignments.All() {
+				if want := int(s.Topics.Get(tp.Topic).ReplicationFactor); len(a.Replicas) != want || tp.Topic == "t0" && want != 3 {
 					t.Fatalf("%s has %d replicas, its topic %d", tp, len(a.Replicas), want)
 				}
 			}
@@ -148,7 +148,7 @@ func (s *sim) repairAll() {
 		return
 	}
 	s.settleAll(3000)
-	for tp, a := range s.Assignments {
+	for tp, a := range s.Assignments.All() {
 		dead := slices.ContainsFunc(a.Replicas, func(r cluster.Replica) bool { return !s.live(r) })
 		if g := s.groups[tp]; g.leader != 0 && (dead || len(g.members) != len(a.Replicas)) {
 			s.t.Fatalf("%s was not repaired: %v, members %v, nodes %v", tp, a.Replicas, g.members, s.NodeIDList())
@@ -163,7 +163,7 @@ func (s *sim) checkEnd() {
 		s.t.Fatalf("left: %v %v", s.Ops, s.Wishes)
 	}
 	alone := false // some partition can have no other leader
-	for tp, a := range s.Assignments {
+	for tp, a := range s.Assignments.All() {
 		g := s.groups[tp]
 		alone = alone || len(a.Replicas) == 1
 		if g.leader == 0 {

@@ -19,7 +19,7 @@ type layout map[int32][]int32
 
 func (m *shardModel) layout() layout {
 	l := layout{}
-	for tp, a := range m.Assignments {
+	for tp, a := range m.Assignments.All() {
 		if tp.Topic == "a" {
 			l[tp.Partition] = cluster.NodesOf(a.Replicas)
 		}

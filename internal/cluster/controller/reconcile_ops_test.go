@@ -52,7 +52,7 @@ func obey(t *testing.T, c *clientv3.Client, n node) {
 
 func status(v *cluster.View, id int32) (s cluster.NodeStatus, newest int64) {
 	s = cluster.NodeStatus{Node: id, Assignments: v.Revision, Leads: map[string]map[int32]uint64{}}
-	for tp, a := range v.Assignments {
+	for tp, a := range v.Assignments.All() {
 		leader := int32(0)
 		for _, r := range a.Replicas {
 			if _, up := v.Nodes[r.Node]; up && leader == 0 && v.Wishes[r.Node].State == "" {
@@ -73,7 +73,7 @@ func status(v *cluster.View, id int32) (s cluster.NodeStatus, newest int64) {
 
 // on is how many replicas are assigned to a node.
 func on(v *cluster.View, id int32) (n int) {
-	for _, a := range v.Assignments {
+	for _, a := range v.Assignments.All() {
 		for _, r := range a.Replicas {
 			if r.Node == id {
 				n++
@@ -147,7 +147,7 @@ func TestOperationsByPlainPut(t *testing.T) {
 		t.Error("refused without a reason")
 	}
 	ask("nonsense", `{"kind":7}`)
-	ask("lead", `{"kind":"transfer","topic":"t","partition":0,"node":`+fmt.Sprint(v.Assignments[cluster.TopicPartition{Topic: "t"}].Replicas[2].Node)+`}`)
+	ask("lead", `{"kind":"transfer","topic":"t","partition":0,"node":`+fmt.Sprint(v.Assignments.Get(cluster.TopicPartition{Topic: "t"}).Replicas[2].Node)+`}`)
 	n.sees(t, "an end", func(v *cluster.View) bool { return v.Ops["lead"].State.Final() })
 	resp, err := c.Get(t.Context(), n.store.Keys().Op("nonsense"))
 	if err != nil || len(resp.Kvs) != 1 || string(resp.Kvs[0].Value) != `{"kind":7}` {
@@ -186,8 +186,8 @@ func TestNodeThatReturnsKeepsItsReplicas(t *testing.T) {
 	testetcd.Eventually(t, "it was noticed", func() bool { return n.logs.has("a node that holds replicas is down") })
 	register(t, c, n, 4, "i4")
 	testetcd.Eventually(t, "its return was noticed", func() bool { return n.logs.has("a node is back") })
-	for tp, a := range n.store.View().Assignments {
-		if !reflect.DeepEqual(a, before.Assignments[tp]) {
+	for tp, a := range n.store.View().Assignments.All() {
+		if !reflect.DeepEqual(a, before.Assignments.Get(tp)) {
 			t.Errorf("%s was changed: %+v", tp, a)
 		}
 	}

@@ -29,7 +29,7 @@ func TestPausedControllerInASplit(t *testing.T) {
 		register(t, c, n, id+1, fmt.Sprintf("i%d", id+1))
 	}
 	must(n.store.CreateTopic(t.Context(), "t", 6, 3, nil))
-	view := n.sees(t, "the topic", func(v *cluster.View) bool { return v.Winner != nil && len(v.Topics) == 1 && len(v.Nodes) == 3 })
+	view := n.sees(t, "the topic", func(v *cluster.View) bool { return v.Winner != nil && v.Topics.Len() == 1 && len(v.Nodes) == 3 })
 	hot := cluster.TopicPartition{Topic: "t"}
 	plan := func() []controller.Change {
 		reported := *view
@@ -39,7 +39,7 @@ func TestPausedControllerInASplit(t *testing.T) {
 		}
 		for shard, a := range view.Shards {
 			status := cluster.ShardStatus{Term: 2, Partitions: 2}
-			if member := view.Assignments[hot]; member.Shard == shard {
+			if member := view.Assignments.Get(hot); member.Shard == shard {
 				status.Hot = []uint32{member.Slot}
 			}
 			s := reported.Status[a.Replicas[0].Node]
@@ -67,7 +67,7 @@ func TestPausedControllerInASplit(t *testing.T) {
 		must(rev, err)
 		view = n.sees(t, step, func(v *cluster.View) bool { return v.Revision >= rev })
 	}
-	if into := view.Assignments[hot].Shard; len(view.Shards) != 4 || view.Shards[into].Split != nil || len(view.PartitionsOf(cluster.ShardID(into))) != 1 {
+	if into := view.Assignments.Get(hot).Shard; len(view.Shards) != 4 || view.Shards[into].Split != nil || len(view.PartitionsOf(cluster.ShardID(into))) != 1 {
 		t.Errorf("t/0 is in shard %d of %+v", into, view.Shards)
 	}
 }

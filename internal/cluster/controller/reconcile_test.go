@@ -113,7 +113,7 @@ func register(t *testing.T, c *clientv3.Client, n node, id int32, incarnation st
 }
 
 func assignments(n int) func(*cluster.View) bool {
-	return func(v *cluster.View) bool { return len(v.Assignments) == n }
+	return func(v *cluster.View) bool { return v.Assignments.Len() == n }
 }
 
 func TestTermOfAWinner(t *testing.T) {
@@ -136,14 +136,14 @@ func TestTermOfAWinner(t *testing.T) {
 	if !n.logs.has("change=place topic=t partition=99") {
 		t.Error("decisions are not logged")
 	}
-	if a := v.Assignments[cluster.TopicPartition{Topic: "t", Partition: 7}]; a.Fence != l.Token.CreateRevision || len(a.Replicas) != 3 {
+	if a := v.Assignments.Get(cluster.TopicPartition{Topic: "t", Partition: 7}); a.Fence != l.Token.CreateRevision || len(a.Replicas) != 3 {
 		t.Fatalf("assignment %+v", a)
 	}
 
 	// A wiped disk.
 	register(t, c, n, 2, "empty")
 	n.sees(t, "replicas replaced", func(v *cluster.View) bool {
-		for _, a := range v.Assignments {
+		for _, a := range v.Assignments.All() {
 			if a.Generation != 2 || len(a.Initial) != 3 {
 				return false
 			}
@@ -184,7 +184,7 @@ func TestStaleWinnerIsFenced(t *testing.T) {
 	if _, err := a.store.CreateTopic(t.Context(), "t", 4, 3, nil); err != nil {
 		t.Fatal(err)
 	}
-	view := a.sees(t, "its victory", func(v *cluster.View) bool { return v.Winner != nil && len(v.Topics) == 1 && len(v.Nodes) == 3 })
+	view := a.sees(t, "its victory", func(v *cluster.View) bool { return v.Winner != nil && v.Topics.Len() == 1 && len(v.Nodes) == 3 })
 	plan := controller.Plan(view, controller.Facts{})
 	if len(plan) != 4 {
 		t.Fatalf("plan %v", plan)
@@ -236,7 +236,7 @@ func TestTermEndsWhenFenced(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := start(t, paused)
-	a.sees(t, "its victory", func(v *cluster.View) bool { return v.Winner != nil && len(v.Topics) == 1 })
+	a.sees(t, "its victory", func(v *cluster.View) bool { return v.Winner != nil && v.Topics.Len() == 1 })
 
 	if _, err := c.Revoke(t.Context(), sa.Lease()); err != nil {
 		t.Fatal(err)
@@ -255,7 +255,7 @@ func TestTermEndsWhenFenced(t *testing.T) {
 		}
 	}
 	b.sees(t, "nothing", func(v *cluster.View) bool {
-		return v.Winner != nil && v.Winner.CreateRevision == lb.Token.CreateRevision && len(v.Assignments) == 0
+		return v.Winner != nil && v.Winner.CreateRevision == lb.Token.CreateRevision && v.Assignments.Len() == 0
 	})
 }
 
@@ -304,7 +304,7 @@ func TestAnotherNodeTakesOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	v = other.sees(t, "placement by the other", assignments(6))
-	if a := v.Assignments[cluster.TopicPartition{Topic: "u"}]; a.Fence != v.Winner.CreateRevision {
+	if a := v.Assignments.Get(cluster.TopicPartition{Topic: "u"}); a.Fence != v.Winner.CreateRevision {
 		t.Fatalf("assignment %+v by winner %+v", a, v.Winner)
 	}
 }

@@ -65,7 +65,7 @@ func (w *world) recover(id cluster.RaftGroupID, note cluster.Recovery, survivorN
 		next.Former = []cluster.Replica{survivor}
 		next.Replicas = slices.Clone(next.Former)
 	}
-	want := max(int(view.Topics[id.Topic()].ReplicationFactor), len(a.Replicas))
+	want := max(int(view.Topics.Get(id.Topic()).ReplicationFactor), len(a.Replicas))
 	for _, n := range w.companions(len(view.PartitionsOf(id)), home, want-len(next.Replicas)) {
 		next.Replicas = append(next.Replicas, cluster.Replica{Node: n.Node, ID: ids.take(), Incarnation: n.Incarnation})
 	}

@@ -23,8 +23,8 @@ func TestRecover(t *testing.T) {
 			6: node(6, "c", cluster.StateDraining), 7: node(7, "c", cluster.StateReady),
 		},
 		Wishes:      map[int32]cluster.NodeWish{7: {State: cluster.WishDrained}},
-		Topics:      map[string]cluster.Topic{"t": {ID: "T", Partitions: 1, ReplicationFactor: 3}},
-		Assignments: map[cluster.TopicPartition]cluster.Assignment{tp: a},
+		Topics:      cluster.TopicMapOf(map[string]cluster.Topic{"t": {ID: "T", Partitions: 1, ReplicationFactor: 3}}),
+		Assignments: cluster.AssignmentMapOf(map[cluster.TopicPartition]cluster.Assignment{tp: a}),
 		ReplicaIDs:  cluster.Counter{Next: 100, ModRevision: 8},
 	}
 	c, err := Recover(view, view.RaftGroupOf(tp), cluster.Recovery{From: 71, GivenUp: []uint64{73, 75}, Term: 1000}, cluster.Node{})
@@ -53,7 +53,7 @@ func TestRecover(t *testing.T) {
 
 	// A second loss: the former ones of the first stay given up. A plan of the
 	// winner keeps the note.
-	view.Assignments[tp] = asAssignment(c).Assignment
+	view.Assignments.Set(tp, asAssignment(c).Assignment)
 	again, err := Recover(view, view.RaftGroupOf(tp), cluster.Recovery{From: 101}, cluster.Node{})
 	if err != nil {
 		t.Fatal(err)
@@ -84,11 +84,11 @@ func TestRecoverAvoidsFullNodes(t *testing.T) {
 			3: {Node: 3, Rack: "b", State: cluster.StateReady, MaxReplicas: 1},
 			4: {Node: 4, Rack: "a", State: cluster.StateReady},
 		},
-		Topics: map[string]cluster.Topic{"t": {ID: "T", Partitions: 1, ReplicationFactor: 2}, "u": {ID: "U", Partitions: 1, ReplicationFactor: 1}},
-		Assignments: map[cluster.TopicPartition]cluster.Assignment{
+		Topics: cluster.TopicMapOf(map[string]cluster.Topic{"t": {ID: "T", Partitions: 1, ReplicationFactor: 2}, "u": {ID: "U", Partitions: 1, ReplicationFactor: 1}}),
+		Assignments: cluster.AssignmentMapOf(map[cluster.TopicPartition]cluster.Assignment{
 			tp:           on("T", cluster.Replica{Node: 1, ID: 1}, cluster.Replica{Node: 2, ID: 2}),
 			{Topic: "u"}: on("U", cluster.Replica{Node: 3, ID: 3}),
-		},
+		}),
 	}
 	c, err := Recover(view, view.RaftGroupOf(tp), cluster.Recovery{From: 1}, cluster.Node{})
 	if err != nil || c.RaftGroup.Replicas[1].Node != 4 {

@@ -85,7 +85,7 @@ func (m *model) report(opts map[string]string, num func(string, int64) int64) {
 			m.Status[id] = s
 		})
 	}
-	for tp, a := range m.Assignments {
+	for tp, a := range m.Assignments.All() {
 		leader := int32(0)
 		for _, shed := range []bool{false, true} {
 			for _, r := range slices.Concat(a.Replicas, a.Former) {

@@ -70,6 +70,6 @@ func (w *world) defunct(g *raftGroup) bool {
 		return false
 	}
 	return !slices.ContainsFunc(w.partitions, func(p *partition) bool {
-		return len(p.Replicas) == 0 && p.tp.Partition < w.view.Topics[p.tp.Topic].Placed
+		return len(p.Replicas) == 0 && p.tp.Partition < w.view.Topics.Get(p.tp.Topic).Placed
 	})
 }

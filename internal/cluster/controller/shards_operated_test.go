@@ -15,8 +15,8 @@ func TestShardsAvoidNodesAtTheirLimit(t *testing.T) {
 	m.say("topic a id=a partitions=40 rf=3")
 	m.say("topic b id=b partitions=1 rf=3")
 	m.settle()
-	if replicas, _ := m.counts(); len(m.Assignments) != 41 || replicas[4] > 10 {
-		t.Errorf("%d of 41 partitions are placed: %v", len(m.Assignments), replicas)
+	if replicas, _ := m.counts(); m.Assignments.Len() != 41 || replicas[4] > 10 {
+		t.Errorf("%d of 41 partitions are placed: %v", m.Assignments.Len(), replicas)
 	}
 }
 
@@ -32,7 +32,7 @@ func TestNewPartitionsUseANewRack(t *testing.T) {
 	m.say("topic new id=new partitions=200 rf=3")
 	m.settle()
 	for i := range int32(200) {
-		if a := m.Assignments[cluster.TopicPartition{Topic: "new", Partition: i}]; !hasNode(a.Replicas, 5) {
+		if a := m.Assignments.Get(cluster.TopicPartition{Topic: "new", Partition: i}); !hasNode(a.Replicas, 5) {
 			t.Fatalf("new/%d is on %v", i, a.Replicas)
 		}
 	}
@@ -80,7 +80,7 @@ func TestShardWithoutMajorityIsRetired(t *testing.T) {
 			m.say("topic a id=a partitions=1 rf=3")
 			m.settle()
 			m.headless[m.shardOf("a", 0)] = true
-			clear(m.Assignments)
+			m.Assignments = cluster.AssignmentMap{}
 			for _, line := range append([]string{"lost 1", "lost 2", "node 4", "node 5"}, c.script...) {
 				m.do(t, line)
 			}
@@ -95,7 +95,7 @@ func TestConfirmedShardsGetNewPartitions(t *testing.T) {
 	m := newShardModel(t, 3)
 	m.say("topic a id=a partitions=12 rf=3")
 	m.settle()
-	for tp, a := range m.Assignments {
+	for tp, a := range m.Assignments.All() {
 		m.say(`ask o%[1]d {"kind":"move","topic":"a","partition":%[1]d,"replicas":[%d,%d,%d]}`, tp.Partition, a.Replicas[0].Node, a.Replicas[1].Node, a.Replicas[2].Node)
 	}
 	m.settle()

@@ -48,7 +48,7 @@ func (m *shardModel) tell() {
 		}
 	}
 	for tp, bytes := range m.bytes {
-		m.Status[m.Assignments[tp].Replicas[0].Node].Bytes[tp.Topic][tp.Partition] = bytes
+		m.Status[m.Assignments.Get(tp).Replicas[0].Node].Bytes[tp.Topic][tp.Partition] = bytes
 	}
 }
 
@@ -99,7 +99,7 @@ func (m *shardModel) settle() {
 }
 
 func (m *shardModel) shardOf(topic string, partition int32) int32 {
-	return m.Assignments[cluster.TopicPartition{Topic: topic, Partition: partition}].Shard
+	return m.Assignments.Get(cluster.TopicPartition{Topic: topic, Partition: partition}).Shard
 }
 
 func TestPartitionsShareShards(t *testing.T) {
@@ -108,14 +108,14 @@ func TestPartitionsShareShards(t *testing.T) {
 	m.say("topic two id=two partitions=2 rf=2")
 	m.say("topic __internal id=i partitions=2 rf=3")
 	m.say("topic alone id=alone partitions=2 rf=3")
-	alone := m.Topics["alone"]
+	alone := m.Topics.Get("alone")
 	alone.Config = map[string]string{"raftsman.shared": "False"}
-	m.Topics["alone"] = alone
+	m.Topics.Set("alone", alone)
 	m.settle()
 	if replicas, leads := m.counts(); len(m.Shards) != 12 || spread(m.model, leads) > 1 || spread(m.model, replicas) > 1 {
 		t.Errorf("%d shards, replicas %v, leaders %v", len(m.Shards), replicas, leads)
 	}
-	for tp, a := range m.Assignments {
+	for tp, a := range m.Assignments.All() {
 		if (a.Shard != 0) != (tp.Topic == "a") {
 			t.Errorf("%s is in shard %d", tp, a.Shard)
 		}
@@ -166,7 +166,7 @@ func TestLargeShardsAreSplit(t *testing.T) {
 			t.Errorf("shard %d has the manifests of %d partitions", shard, n)
 		}
 	}
-	m.hot = []uint32{m.Assignments[cluster.TopicPartition{Topic: "a", Partition: 47}].Slot}
+	m.hot = []uint32{m.Assignments.Get(cluster.TopicPartition{Topic: "a", Partition: 47}).Slot}
 	if m.settle(); len(m.PartitionsOf(cluster.ShardID(m.shardOf("a", 47)))) != 1 {
 		t.Errorf("the hot partition is with %v", m.PartitionsOf(cluster.ShardID(m.shardOf("a", 47))))
 	}
@@ -233,8 +233,8 @@ func TestMissingKeysDeleteNoShard(t *testing.T) {
 	m := newShardModel(t, 3)
 	m.say("topic a id=a partitions=1 rf=3")
 	m.settle()
-	clear(m.Topics)
-	clear(m.Assignments)
+	m.Topics = cluster.TopicMap{}
+	m.Assignments = cluster.AssignmentMap{}
 	retires := func() bool {
 		return slices.ContainsFunc(Plan(&m.View, m.facts), func(c Change) bool { return c.Kind == cluster.Retire })
 	}

@@ -101,7 +101,7 @@ func (s *sim) quorum(g *group) bool {
 // elect gives each group the leader that it can have: the preferred one that is
 // not drained, else any.
 func (s *sim) elect() {
-	for tp, a := range s.Assignments {
+	for tp, a := range s.Assignments.All() {
 		g := s.groups[tp]
 		if g == nil {
 			g = &group{members: map[uint64]cluster.Replica{}, ready: map[uint64]bool{}, reached: a.ModRevision}
@@ -132,7 +132,7 @@ func (s *sim) elect() {
 
 // step takes one group one step towards its assignment.
 func (s *sim) step(tp cluster.TopicPartition) {
-	g, a := s.groups[tp], s.Assignments[tp]
+	g, a := s.groups[tp], s.Assignments.Get(tp)
 	if g == nil || g.leader == 0 || g.reached >= a.ModRevision {
 		return
 	}
@@ -176,7 +176,7 @@ func (s *sim) report() {
 		s.Status[id] = cluster.NodeStatus{Node: id, Assignments: s.Revision, Leads: map[string]map[int32]uint64{},
 			Lagging: map[string]map[int32][]int32{}, Moving: map[string][]int32{}, Bytes: map[string]map[int32]int64{}}
 	}
-	for tp, a := range s.Assignments {
+	for tp, a := range s.Assignments.All() {
 		g := s.groups[tp]
 		if g.leader == 0 {
 			continue
@@ -196,7 +196,7 @@ func (s *sim) report() {
 		}
 	}
 	holders := map[int32]bool{}
-	for _, a := range s.Assignments {
+	for _, a := range s.Assignments.All() {
 		for _, r := range a.Replicas {
 			holders[r.Node] = true
 		}
@@ -243,7 +243,7 @@ func (s *sim) round() (decided bool) {
 func (s *sim) check(changes []Change) {
 	seen := map[string]bool{}
 	arriving := 0
-	for tp, a := range s.Assignments {
+	for tp, a := range s.Assignments.All() {
 		if g := s.groups[tp]; g.leader != 0 && g.reached < a.ModRevision {
 			for _, r := range a.Replicas {
 				if len(a.Former) > 0 && !hasID(a.Former, r.ID) {
@@ -291,7 +291,7 @@ func (s *sim) check(changes []Change) {
 
 // checkReplace returns how many replicas begin to move to another node.
 func (s *sim) checkReplace(c Change, wishes map[int32]cluster.NodeWish) (began int) {
-	was, g := s.Assignments[c.TP], s.groups[c.TP]
+	was, g := s.Assignments.Get(c.TP), s.groups[c.TP]
 	settled := g.leader != 0 && g.reached >= was.ModRevision
 	seen := g.leader != 0 && s.View.Status[g.leader].Assignments >= was.ModRevision
 	live := func(rs []cluster.Replica) (n int) {
@@ -343,7 +343,7 @@ func (s *sim) checkReplace(c Change, wishes map[int32]cluster.NodeWish) (began i
 
 // partitions are the assigned ones, in the same order each time.
 func (s *sim) partitions() []cluster.TopicPartition {
-	return slices.SortedFunc(maps.Keys(s.Assignments), func(a, b cluster.TopicPartition) int {
+	return slices.SortedFunc(maps.Keys(maps.Collect(s.Assignments.All())), func(a, b cluster.TopicPartition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 }
@@ -362,7 +362,7 @@ func (s *sim) settleAll(rounds int) {
 			for range s.rng.IntN(8) {
 				s.step(tp)
 			}
-			still = still && (g.leader == 0 || g.reached >= s.Assignments[tp].ModRevision)
+			still = still && (g.leader == 0 || g.reached >= s.Assignments.Get(tp).ModRevision)
 		}
 		if quiet++; decided || !still {
 			quiet = 0

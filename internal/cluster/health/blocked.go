@@ -86,7 +86,7 @@ func fragile(in *Input) (found []Finding) {
 		p := &in.Partitions[i]
 		replicas := len(p.Replicas)
 		if p.Moving {
-			replicas = int(in.View.Topics[p.Topic].ReplicationFactor)
+			replicas = int(in.View.Topics.Get(p.Topic).ReplicationFactor)
 		}
 		switch {
 		case replicas == 2:

@@ -23,7 +23,7 @@ func invalidConfigs(in *Input) []Finding {
 		}
 	}
 	for _, name := range in.View.TopicNames() {
-		check("topics/"+name, in.View.Topics[name].Config, config.Topic)
+		check("topics/"+name, in.View.Topics.Get(name).Config, config.Topic)
 	}
 	for _, node := range slices.Sorted(maps.Keys(in.View.Configs)) {
 		rel := fmt.Sprint("config/brokers/", node)

@@ -81,7 +81,7 @@ type Input struct {
 func Assess(in Input) Report {
 	r := Report{
 		Cluster: in.Cluster, Node: in.Self, Time: in.Now.UTC().Truncate(time.Second), State: Healthy,
-		Topics: len(in.View.Topics), Partitions: len(in.Partitions), Findings: []Finding{},
+		Topics: in.View.Topics.Len(), Partitions: len(in.Partitions), Findings: []Finding{},
 	}
 	for _, n := range in.Nodes {
 		if n.Alive {

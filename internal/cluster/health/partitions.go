@@ -15,11 +15,11 @@ func unplaced(in *Input) (found []Finding) {
 		if len(p.Replicas) > 0 || in.View.IsBroken(p.TP()) {
 			continue
 		}
-		a, foreign := in.View.Assignments[p.TP()]
+		a, foreign := in.View.Assignments.Lookup(p.TP())
 		_, dead := in.View.Deleted[a.TopicID]
-		need, ready := int(in.View.Topics[p.Topic].ReplicationFactor), in.ready()
+		need, ready := int(in.View.Topics.Get(p.Topic).ReplicationFactor), in.ready()
 		exceeds, asked := tooLarge[p.Topic]
-		if t := in.View.Topics[p.Topic]; !asked {
+		if t := in.View.Topics.Get(p.Topic); !asked {
 			capacity := *room()
 			exceeds = capacity.Take(int(t.Partitions-in.View.EverPlaced(p.Topic, t)), need)
 			tooLarge[p.Topic] = exceeds

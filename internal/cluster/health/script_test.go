@@ -30,8 +30,8 @@ func newWorld() *world {
 			Cluster: "default", Self: 1, Now: now, Base: "/raftsman/default/", Endpoints: []string{"http://e:2379"},
 			Conditions: map[int32]Condition{}, RebuildDelay: 10 * time.Minute, Disk: Disk{Dir: "/data", Free: 10 << 30, MinFree: 512 << 20},
 			Snapshot: Snapshot{View: &cluster.View{
-				Source: cluster.SourceEtcd, Nodes: map[int32]cluster.Node{}, Topics: map[string]cluster.Topic{},
-				Assignments: map[cluster.TopicPartition]cluster.Assignment{}, Status: map[int32]cluster.NodeStatus{},
+				Source: cluster.SourceEtcd, Nodes: map[int32]cluster.Node{}, Topics: cluster.TopicMap{},
+				Assignments: cluster.AssignmentMap{}, Status: map[int32]cluster.NodeStatus{},
 				Ops: map[string]cluster.Op{}, Wishes: map[int32]cluster.NodeWish{}, Broken: map[string]string{},
 			}},
 		},
@@ -49,7 +49,7 @@ func (w *world) away(node int32) *time.Time {
 func (w *world) leader(topic, _ string, partition int32) Leader {
 	tp := cluster.TopicPartition{Topic: topic, Partition: partition}
 	l := Leader{Term: 2}
-	for _, r := range w.in.View.Assignments[tp].Replicas {
+	for _, r := range w.in.View.Assignments.Get(tp).Replicas {
 		if w.away(r.Node) != nil || w.none[tp.String()] {
 			continue
 		}
@@ -93,15 +93,15 @@ func (w *world) do(t *testing.T, line string) string {
 		}
 	case "topic": // its replicas go round the nodes
 		t2 := cluster.Topic{ID: "id-" + args[0], Partitions: number(t, opts["partitions"]), ReplicationFactor: int16(number(t, opts["rf"]))}
-		v.Topics[args[0]] = t2
+		v.Topics.Set(args[0], t2)
 		ids := v.NodeIDList()
 		for i := range t2.Partitions {
 			a := cluster.Assignment{TopicID: t2.ID, Placement: cluster.Placement{Epoch: 1, Generation: 1, ModRevision: 5}}
 			for k := range int(t2.ReplicationFactor) {
-				a.Replicas = append(a.Replicas, cluster.Replica{Node: ids[(int(i)+k)%len(ids)], ID: uint64(len(v.Assignments)*10 + k + 1), Incarnation: "i"})
+				a.Replicas = append(a.Replicas, cluster.Replica{Node: ids[(int(i)+k)%len(ids)], ID: uint64(v.Assignments.Len()*10 + k + 1), Incarnation: "i"})
 			}
 			if opts["placed"] != "no" {
-				v.Assignments[cluster.TopicPartition{Topic: args[0], Partition: i}] = a
+				v.Assignments.Set(cluster.TopicPartition{Topic: args[0], Partition: i}, a)
 			}
 		}
 	case "silent", "away": // its pings stopped; its registration is gone too
@@ -137,13 +137,13 @@ func (w *world) do(t *testing.T, line string) string {
 		v.Status[1] = cluster.NodeStatus{Node: 1, Moving: map[string][]int32{topic: {number(t, i)}}}
 	case "move": // the last replica of a topic's partition 0 goes to a node
 		tp := cluster.TopicPartition{Topic: args[0]}
-		a := v.Assignments[tp]
+		a := v.Assignments.Get(tp)
 		a.Former = slices.Clone(a.Replicas)
 		a.Replicas[len(a.Replicas)-1] = cluster.Replica{Node: number(t, args[1]), ID: 999, Incarnation: "i"}
-		v.Assignments[tp] = a
+		v.Assignments.Set(tp, a)
 	case "rollback":
 		s := cluster.NodeStatus{Node: number(t, args[0])}
-		for _, a := range v.Assignments {
+		for _, a := range v.Assignments.All() {
 			for _, r := range slices.Concat(a.Replicas, a.Former) {
 				if r.Node == s.Node {
 					s.RolledBack = append(s.RolledBack, r.ID)
@@ -153,9 +153,9 @@ func (w *world) do(t *testing.T, line string) string {
 		slices.Sort(s.RolledBack)
 		v.Status[s.Node] = s
 	case "config":
-		topic := v.Topics[args[0]]
+		topic := v.Topics.Get(args[0])
 		topic.Config = opts
-		v.Topics[args[0]] = topic
+		v.Topics.Set(args[0], topic)
 	case "split":
 		topic, i, _ := strings.Cut(args[0], "/")
 		v.Shards = map[int32]cluster.RaftGroup{9: {Split: &cluster.Split{From: 4, At: now.Add(-span(t, args[1])), Partitions: []cluster.SplitPartition{{Topic: topic, Partition: number(t, i)}}}}}
@@ -164,9 +164,9 @@ func (w *world) do(t *testing.T, line string) string {
 	case "wish":
 		v.Wishes[number(t, args[0])] = cluster.NodeWish{State: args[1]}
 	case "forget": // a partition's replicas are elsewhere by now
-		for tp, a := range v.Assignments {
+		for tp, a := range v.Assignments.All() {
 			a.Replicas = slices.DeleteFunc(slices.Clone(a.Replicas), func(r cluster.Replica) bool { return r.Node == number(t, args[0]) })
-			v.Assignments[tp] = a
+			v.Assignments.Set(tp, a)
 		}
 	case "etcd":
 		since := now.Add(-span(t, args[0]))
@@ -250,7 +250,7 @@ func (w *world) input() *Input {
 	w.in.Partitions = Partitions(v, w.leader, func(n int32) bool { return w.away(n) == nil })
 	w.in.Nodes = Nodes(v, w.met, w.away, w.in.Partitions)
 	w.in.MinInSync = func(topic string) int {
-		n, _ := strconv.Atoi(v.Topics[topic].Config["min.insync.replicas"])
+		n, _ := strconv.Atoi(v.Topics.Get(topic).Config["min.insync.replicas"])
 		return n
 	}
 	return &w.in

@@ -56,11 +56,11 @@ func Partitions(v *cluster.View, leader func(topic, topicID string, partition in
 	moving := movingSet(v)
 	all := []Partition{}
 	for _, topic := range v.TopicNames() {
-		t := v.Topics[topic]
+		t := v.Topics.Get(topic)
 		for i := range t.Partitions {
 			tp := cluster.TopicPartition{Topic: topic, Partition: i}
 			p := Partition{Topic: topic, Partition: i, Leader: -1, Replicas: []int32{}, InSync: []int32{}}
-			a, placed := v.Assignments[tp]
+			a, placed := v.Assignments.Lookup(tp)
 			if placed && a.TopicID == t.ID {
 				l := leader(topic, t.ID, i)
 				p.Shard = a.Shard

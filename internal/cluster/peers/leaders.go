@@ -351,11 +351,11 @@ func Survivors(last, v *cluster.View) func(PartitionID) bool {
 		gone[id] = true
 	}
 	if last != nil {
-		for _, t := range last.Topics {
+		for _, t := range last.Topics.All() {
 			gone[t.ID] = true
 		}
 	}
-	for _, t := range v.Topics {
+	for _, t := range v.Topics.All() {
 		delete(gone, t.ID)
 	}
 	return func(id PartitionID) bool { return !gone[id.TopicID] }

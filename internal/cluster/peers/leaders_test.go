@@ -122,9 +122,9 @@ func TestFormerLeaderIsLate(t *testing.T) {
 // TestLeadersOfNewTopicsAreKept: a peer may tell of a topic that this node's view does
 // not have yet.
 func TestLeadersOfNewTopicsAreKept(t *testing.T) {
-	before := &cluster.View{Source: cluster.SourceEtcd, Topics: map[string]cluster.Topic{"a": {ID: "old"}, "b": {ID: "deleted"}}}
+	before := &cluster.View{Source: cluster.SourceEtcd, Topics: cluster.TopicMapOf(map[string]cluster.Topic{"a": {ID: "old"}, "b": {ID: "deleted"}})}
 	exists := Survivors(before, &cluster.View{
-		Source: cluster.SourceEtcd, Topics: map[string]cluster.Topic{"a": {ID: "old"}}, Deleted: map[string]cluster.Tombstone{"unseen": {}},
+		Source: cluster.SourceEtcd, Topics: cluster.TopicMapOf(map[string]cluster.Topic{"a": {ID: "old"}}), Deleted: map[string]cluster.Tombstone{"unseen": {}},
 	})
 	for id, want := range map[string]bool{"old": true, "deleted": false, "unseen": false, "new": true} {
 		if known := exists(PartitionID{id, 0}); known != want {

@@ -46,7 +46,7 @@ func emptiedNodes(v *cluster.View) map[int32]bool {
 			emptied[node] = true
 		}
 	}
-	for _, a := range v.Assignments {
+	for _, a := range v.Assignments.All() {
 		for _, r := range a.Replicas {
 			delete(emptied, r.Node)
 		}

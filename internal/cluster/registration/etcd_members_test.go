@@ -12,9 +12,9 @@ func TestRetiredMembers(t *testing.T) {
 		Wishes: map[int32]cluster.NodeWish{
 			2: {State: cluster.WishDecommissioned}, 3: {State: cluster.WishDecommissioned}, 4: {State: cluster.WishDrained}, 6: {State: cluster.WishDecommissioned},
 		},
-		Assignments: map[cluster.TopicPartition]cluster.Assignment{
+		Assignments: cluster.AssignmentMapOf(map[cluster.TopicPartition]cluster.Assignment{
 			{Topic: "t"}: {Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 1}, {Node: 3}}}},
-		},
+		}),
 	}
 	met := []cluster.Node{
 		{Node: 1, EtcdMember: "one"}, {Node: 2, EtcdMember: "two"}, {Node: 3, EtcdMember: "three"}, {Node: 4, EtcdMember: "four"},
@@ -44,7 +44,7 @@ func TestRetiredNodes(t *testing.T) {
 	v := &cluster.View{
 		Wishes:      map[int32]cluster.NodeWish{2: wish, 3: wish, 4: wish, 5: {State: cluster.WishDrained}},
 		Nodes:       map[int32]cluster.Node{1: {Node: 1}, 2: {Node: 2}},
-		Assignments: map[cluster.TopicPartition]cluster.Assignment{{Topic: "t"}: {Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 3}}}}},
+		Assignments: cluster.AssignmentMapOf(map[cluster.TopicPartition]cluster.Assignment{{Topic: "t"}: {Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 3}}}}}),
 	}
 	if got := RetiredNodes(v); len(got) != 1 || !got[4] {
 		t.Errorf("%v", got)

@@ -36,7 +36,7 @@ func (d *Dashboard) routes() *http.ServeMux {
 		return "topics", func(context.Context, *kafkaSide) (any, error) { return d.topicState(), nil }, nil
 	}))
 	data("/api/dashboard/counts", d.shared(func(*http.Request) (string, question, error) {
-		return "counts", func(ctx context.Context, k *kafkaSide) (any, error) { return k.counts(ctx, d.opts.Look().View.Topics) }, nil
+		return "counts", func(ctx context.Context, k *kafkaSide) (any, error) { return k.counts(ctx, d.opts.Look().View) }, nil
 	}))
 	data("/api/dashboard/transactions", d.shared(func(r *http.Request) (string, question, error) {
 		open := !r.URL.Query().Has("all")

@@ -100,14 +100,14 @@ func build(l Look, version string, loads map[int32]Load, wins []Win) items {
 	s := make(items, len(l.Partitions)+len(l.Nodes)+64)
 	o := Overview{
 		Node: l.Health.Node, Version: version, Cluster: l.Name, ClusterID: l.ID, Etcd: l.Etcd, EtcdThere: l.EtcdThere, Source: l.View.Source, Frozen: l.View.Frozen,
-		Winner: l.Winner, Topics: len(l.View.Topics), Partitions: len(l.Partitions), Nodes: len(l.Nodes), NodesUp: l.Health.Nodes,
+		Winner: l.Winner, Topics: l.View.Topics.Len(), Partitions: len(l.Partitions), Nodes: len(l.Nodes), NodesUp: l.Health.Nodes,
 		Paused: l.View.Rebalance.Paused, Health: healthText{l.Health.State, l.Health.Findings},
 	}
 	if l.View.Meta != nil {
 		o.Epoch = l.View.Meta.Epoch
 	}
-	topics := make(map[string]*TopicRow, len(l.View.Topics))
-	for name, t := range l.View.Topics {
+	topics := make(map[string]*TopicRow, l.View.Topics.Len())
+	for name, t := range l.View.Topics.All() {
 		topics[name] = &TopicRow{Name: name, ID: t.ID, Partitions: t.Partitions, Replication: t.ReplicationFactor, Config: t.Config}
 	}
 	for i := range l.Partitions {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,11 +15,11 @@ import (
 type recordCounts map[string]int64
 
 // counts asks for the offsets of at most maxRows partitions.
-func (k *kafkaSide) counts(ctx context.Context, topics map[string]cluster.Topic) (any, error) {
+func (k *kafkaSide) counts(ctx context.Context, v *cluster.View) (any, error) {
 	var names []string
 	room := int32(maxRows)
-	for _, name := range slices.Sorted(maps.Keys(topics)) {
-		if n := topics[name].Partitions; n <= min(room, maxOffsets) {
+	for _, name := range v.TopicNames() {
+		if n := v.Topics.Get(name).Partitions; n <= min(room, maxOffsets) {
 			names, room = append(names, name), room-n
 		}
 	}
@@ -31,7 +30,7 @@ func (k *kafkaSide) counts(ctx context.Context, topics map[string]cluster.Topic)
 	}
 	starts, ends := clientutil.StartsAndEnds(ctx, adm, names)
 	for _, name := range names {
-		for p := range topics[name].Partitions {
+		for p := range v.Topics.Get(name).Partitions {
 			start, end := clientutil.Offset(starts, name, p), clientutil.Offset(ends, name, p)
 			if start == nil || end == nil {
 				delete(counts, name)

@@ -57,15 +57,15 @@ func (w *world) look() Look {
 	defer w.mu.Unlock()
 	w.looks++
 	v := &cluster.View{
-		Source: cluster.SourceEtcd, Nodes: map[int32]cluster.Node{}, Topics: map[string]cluster.Topic{"t": {ID: "id", Partitions: w.count, ReplicationFactor: 3}},
-		Assignments: map[cluster.TopicPartition]cluster.Assignment{}, Ops: w.ops, Wishes: map[int32]cluster.NodeWish{}, Status: map[int32]cluster.NodeStatus{},
+		Source: cluster.SourceEtcd, Nodes: map[int32]cluster.Node{}, Topics: cluster.TopicMapOf(map[string]cluster.Topic{"t": {ID: "id", Partitions: w.count, ReplicationFactor: 3}}),
+		Assignments: cluster.AssignmentMap{}, Ops: w.ops, Wishes: map[int32]cluster.NodeWish{}, Status: map[int32]cluster.NodeStatus{},
 		Winner: &cluster.Candidate{Node: 1},
 	}
 	for id := range w.alive {
 		v.Nodes[id] = cluster.Node{Node: id, Incarnation: "i", HTTP: w.http[id], State: cluster.StateReady}
 	}
 	for i := range w.count {
-		v.Assignments[cluster.TopicPartition{Topic: "t", Partition: i}] = cluster.Assignment{TopicID: "id", Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 1, ID: 1, Incarnation: "i"}, {Node: 2, ID: 2, Incarnation: "i"}, {Node: 3, ID: 3, Incarnation: "i"}}}}
+		v.Assignments.Set(cluster.TopicPartition{Topic: "t", Partition: i}, cluster.Assignment{TopicID: "id", Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 1, ID: 1, Incarnation: "i"}, {Node: 2, ID: 2, Incarnation: "i"}, {Node: 3, ID: 3, Incarnation: "i"}}}})
 	}
 	alive := func(id int32) bool { return w.alive[id] }
 	partitions := health.Partitions(v, func(_, _ string, i int32) health.Leader {

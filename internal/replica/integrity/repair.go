@@ -277,7 +277,7 @@ func (m *repairer) peersOf(id peers.PartitionID, replica uint64) []cluster.Repli
 	if !ok {
 		return nil
 	}
-	peers := slices.Clone(v.Assignments[cluster.TopicPartition{Topic: topic, Partition: id.Index}].Replicas)
+	peers := slices.Clone(v.Assignments.Get(cluster.TopicPartition{Topic: topic, Partition: id.Index}).Replicas)
 	peers = slices.DeleteFunc(peers, func(r cluster.Replica) bool { return r.ID == replica || r.Node == m.in.Self })
 	slices.SortStableFunc(peers, func(a, b cluster.Replica) int {
 		switch x, y := m.in.Peers.Alive(a.Node), m.in.Peers.Alive(b.Node); {

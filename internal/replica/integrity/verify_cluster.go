@@ -61,12 +61,12 @@ func (v *clusterVerifier) run(ctx context.Context) error {
 		return errors.New("this node does not know the cluster yet")
 	}
 	for _, t := range v.opts.Topics {
-		if _, ok := view.Topics[t]; !ok {
+		if _, ok := view.Topics.Lookup(t); !ok {
 			return fmt.Errorf("topic %q does not exist; raftsman topic list lists them", t)
 		}
 	}
 	var parts []cluster.TopicPartition
-	for name, t := range view.Topics {
+	for name, t := range view.Topics.All() {
 		if len(v.opts.Topics) > 0 && !slices.Contains(v.opts.Topics, name) {
 			continue
 		}
@@ -80,7 +80,7 @@ func (v *clusterVerifier) run(ctx context.Context) error {
 	v.so.Of = len(parts)
 	for _, tp := range parts {
 		// It takes long: a partition may have moved, or be gone, since it began.
-		if now := v.in.Store.View(); now.Topics[tp.Topic].ID != view.Topics[tp.Topic].ID {
+		if now := v.in.Store.View(); now.Topics.Get(tp.Topic).ID != view.Topics.Get(tp.Topic).ID {
 			v.so.Of--
 			continue
 		} else if err := v.partition(ctx, now, tp); err != nil {
@@ -107,7 +107,7 @@ func (v *clusterVerifier) progress() error {
 // partition verifies one. An error is the end of the whole verification.
 func (v *clusterVerifier) partition(ctx context.Context, view *cluster.View, tp cluster.TopicPartition) error {
 	c := &comparison{v: v, tp: tp}
-	a, ok := view.Assignments[tp]
+	a, ok := view.Assignments.Lookup(tp)
 	if !ok {
 		return c.incomplete(cluster.Replica{}, "it has no replicas yet")
 	}
@@ -178,7 +178,7 @@ func (c *comparison) askAll(ctx context.Context, request func(*verified) verifyR
 
 // assigned says whether a replica still belongs to the partition.
 func (c *comparison) assigned(replica uint64) bool {
-	a, ok := c.v.in.Store.View().Assignments[c.tp]
+	a, ok := c.v.in.Store.View().Assignments.Lookup(c.tp)
 	return ok && a.TopicID == c.topicID && slices.ContainsFunc(a.Replicas, func(r cluster.Replica) bool { return r.ID == replica })
 }
 

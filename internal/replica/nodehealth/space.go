@@ -133,7 +133,7 @@ func (m *Monitor) Space(topic string, index int32) partition.Space {
 	}
 	s := partition.Space{Low: full, Exhausted: full && free < m.RecoveryFree}
 	if others := m.space.fullNodes.Load(); others != nil {
-		replicas := m.Store.View().Assignments[cluster.TopicPartition{Topic: topic, Partition: index}].Replicas
+		replicas := m.Store.View().Assignments.Get(cluster.TopicPartition{Topic: topic, Partition: index}).Replicas
 		some, half := onFullNodes(replicas, *others)
 		s.Low, s.NoMajority = full || some, half
 	}

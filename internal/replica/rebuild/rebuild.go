@@ -140,7 +140,7 @@ func (b *Rebuilder) spared(ctx context.Context) error {
 func termsOf(v *cluster.View, node int32) map[cluster.TopicPartition]uint64 {
 	terms := make(map[cluster.TopicPartition]uint64)
 	on := func(r cluster.Replica) bool { return r.Node == node }
-	for tp, a := range v.Assignments {
+	for tp, a := range v.Assignments.All() {
 		if !slices.ContainsFunc(a.Replicas, on) && !slices.ContainsFunc(a.Former, on) {
 			continue
 		}
@@ -271,7 +271,7 @@ func (b *Rebuilder) holdsAside(name string) (bool, error) {
 // holdsGivenUp says whether replicas in a directory of kept data would have been set aside,
 // had they been opened again, or a partition has begun anew since it was made.
 func (b *Rebuilder) holdsGivenUp(v *cluster.View, name string) bool {
-	for _, a := range v.Assignments {
+	for _, a := range v.Assignments.All() {
 		if a.Recovered == nil {
 			continue
 		}

@@ -134,9 +134,9 @@ func TestKeptForLaterRecoveries(t *testing.T) {
 		at      int64
 		want    bool
 	}{{8, 999, false}, {8, 1001, true}, {7, 999, true}} {
-		v := &cluster.View{Assignments: map[cluster.TopicPartition]cluster.Assignment{
+		v := &cluster.View{Assignments: cluster.AssignmentMapOf(map[cluster.TopicPartition]cluster.Assignment{
 			{Topic: "other"}: {}, {Topic: "t"}: {Placement: cluster.Placement{Recovered: &cluster.Recovery{GivenUp: []uint64{c.replica}, At: time.Unix(c.at, 0)}}},
-		}}
+		})}
 		if useless, _ := n.useless(v); (len(useless) == 0) != c.want {
 			t.Errorf("%+v: useless are %q", c, useless)
 		}
@@ -147,7 +147,7 @@ func TestKeptForLaterRecoveries(t *testing.T) {
 func TestNewLeaderIsNoticed(t *testing.T) {
 	tp := cluster.TopicPartition{Topic: "t"}
 	v := &cluster.View{
-		Assignments: map[cluster.TopicPartition]cluster.Assignment{tp: {Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 1, ID: 1}, {Node: 2, ID: 2}}}}},
+		Assignments: cluster.AssignmentMapOf(map[cluster.TopicPartition]cluster.Assignment{tp: {Placement: cluster.Placement{Replicas: []cluster.Replica{{Node: 1, ID: 1}, {Node: 2, ID: 2}}}}}),
 		Status:      map[int32]cluster.NodeStatus{1: {Leads: map[string]map[int32]uint64{"t": {0: 5}}}},
 	}
 	before := termsOf(v, 1)

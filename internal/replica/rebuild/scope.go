@@ -1,8 +1,6 @@
 package rebuild
 
 import (
-	"maps"
-
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
@@ -26,13 +24,12 @@ func (s *scope) narrow(v *cluster.View) *cluster.View {
 		s.first = v
 	}
 	narrowed := *v
-	narrowed.Assignments = maps.Clone(v.Assignments)
 	withOld := make(map[int32]bool) // shards with a partition of the first view
-	for tp, a := range v.Assignments {
-		if s.first.Assignments[tp].TopicID == a.TopicID || s.first.IsBroken(tp) {
+	for tp, a := range v.Assignments.All() {
+		if s.first.Assignments.Get(tp).TopicID == a.TopicID || s.first.IsBroken(tp) {
 			withOld[a.Shard] = true
 		} else {
-			delete(narrowed.Assignments, tp)
+			narrowed.Assignments.Delete(tp)
 		}
 	}
 	narrowed.Shards = make(map[int32]cluster.RaftGroup)

@@ -14,15 +14,15 @@ func TestScopeKeepsWhatTheDiskMayHold(t *testing.T) {
 	s.narrow(&cluster.View{Source: cluster.SourceEtcd, Frozen: "etcd was emptied"})
 	s.narrow(&cluster.View{
 		Source:      cluster.SourceEtcd,
-		Assignments: assignments{{Topic: "alone"}: {TopicID: "a"}, {Topic: "split"}: {TopicID: "b", Shard: 1}, {Topic: "again"}: {TopicID: "c"}},
+		Assignments: cluster.AssignmentMapOf(assignments{{Topic: "alone"}: {TopicID: "a"}, {Topic: "split"}: {TopicID: "b", Shard: 1}, {Topic: "again"}: {TopicID: "c"}}),
 		Shards:      map[int32]cluster.RaftGroup{1: {Placement: cluster.Placement{Generation: 1, ModRevision: 10}}, 2: {Placement: cluster.Placement{Generation: 1, ModRevision: 10}}},
 	})
 	later := &cluster.View{
 		Source: cluster.SourceEtcd,
-		Assignments: assignments{
+		Assignments: cluster.AssignmentMapOf(assignments{
 			{Topic: "alone"}: {TopicID: "a"}, {Topic: "split"}: {TopicID: "b", Shard: 3},
 			{Topic: "again"}: {TopicID: "d", Shard: 1}, {Topic: "new"}: {TopicID: "e", Shard: 5},
-		},
+		}),
 		Shards: map[int32]cluster.RaftGroup{
 			1: {Placement: cluster.Placement{Generation: 1, ModRevision: 20}}, // got a partition
 			2: {Placement: cluster.Placement{Generation: 2, ModRevision: 20}}, // got other replicas
@@ -33,7 +33,7 @@ func TestScopeKeepsWhatTheDiskMayHold(t *testing.T) {
 	}
 	got := s.narrow(later)
 	topics, revisions := map[string]bool{}, map[int32]int64{}
-	for tp := range got.Assignments {
+	for tp := range got.Assignments.All() {
 		topics[tp.Topic] = true
 	}
 	for shard, a := range got.Shards {
@@ -42,7 +42,7 @@ func TestScopeKeepsWhatTheDiskMayHold(t *testing.T) {
 	if !maps.Equal(topics, map[string]bool{"alone": true, "split": true}) || !maps.Equal(revisions, map[int32]int64{1: 10, 2: 20, 3: 20, 4: 20}) {
 		t.Errorf("topics %v, and revisions of shards %v", topics, revisions)
 	}
-	if len(later.Assignments) != 4 || later.Shards[1].ModRevision != 20 {
+	if later.Assignments.Len() != 4 || later.Shards[1].ModRevision != 20 {
 		t.Error("the store's view was changed")
 	}
 }

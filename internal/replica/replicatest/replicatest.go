@@ -29,10 +29,10 @@ func LeadingManager(t *testing.T) (*replica.Manager, *partition.Partition) {
 	}
 	mem, log := vfs.NewMem(), slog.New(slog.DiscardHandler)
 	v := &cluster.View{
-		Source: cluster.SourceDisk, Topics: map[string]cluster.Topic{"t": {ID: "T", Partitions: 1, ReplicationFactor: 1}},
-		Assignments: map[cluster.TopicPartition]cluster.Assignment{
+		Source: cluster.SourceDisk, Topics: cluster.TopicMapOf(map[string]cluster.Topic{"t": {ID: "T", Partitions: 1, ReplicationFactor: 1}}),
+		Assignments: cluster.AssignmentMapOf(map[cluster.TopicPartition]cluster.Assignment{
 			{Topic: "t"}: {TopicID: "T", Placement: cluster.Placement{Epoch: 1, Generation: 1, Replicas: []cluster.Replica{{Node: 1, ID: 71, Incarnation: "i1"}}}},
-		},
+		}),
 	}
 	r, err := replica.NewManager(replica.Options{
 		FS: mem, Dir: "/data/partitions", Self: 1, Incarnation: "i1", Logger: log, Now: time.Now, View: func() *cluster.View { return v },

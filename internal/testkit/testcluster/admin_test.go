@@ -121,7 +121,7 @@ func TestReassignment(t *testing.T) {
 	if err != nil || rs.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode != 0 {
 		t.Fatal(rs, err)
 	}
-	m.await("the placement", func(v *cluster.View) bool { return len(v.Assignments[tp].Replicas) == 3 })
+	m.await("the placement", func(v *cluster.View) bool { return len(v.Assignments.Get(tp).Replicas) == 3 })
 	m.settled(tp)
 	if got := detail(t, adm, "t").Replicas; !slices.Equal(got, []int32{1, 2, 3}) {
 		t.Errorf("placed on %v", got)
@@ -216,7 +216,7 @@ func TestManualAssignment(t *testing.T) {
 	}
 	for i, want := range [][]int32{{3, 1}, {2, 3}, {3, 2}, {1, 3}, {1, 2}} {
 		tp := cluster.TopicPartition{Topic: "t", Partition: int32(i)}
-		a := m.await("the placement", func(v *cluster.View) bool { return len(v.Assignments[tp].Replicas) > 0 }).Assignments[tp]
+		a := m.await("the placement", func(v *cluster.View) bool { return len(v.Assignments.Get(tp).Replicas) > 0 }).Assignments.Get(tp)
 		for j, r := range a.Replicas {
 			if r.Node != want[j] {
 				t.Errorf("partition %d: %v, want nodes %v", i, a.Replicas, want)
@@ -267,7 +267,7 @@ func TestElectPreferredLeaders(t *testing.T) {
 		t.Fatal(resp, err)
 	}
 	m.await("the placement", func(v *cluster.View) bool {
-		return len(v.Assignments[cluster.TopicPartition{Topic: "t"}].Replicas) == 3
+		return len(v.Assignments.Get(cluster.TopicPartition{Topic: "t"}).Replicas) == 3
 	})
 	testetcd.Eventually(t, "node 1 to lead", func() bool { return detail(t, adm, "t").Leader == 1 })
 	elect := func(how kadm.ElectLeadersHow) error {
@@ -378,7 +378,7 @@ func TestCancelledReassignment(t *testing.T) {
 	if resp, err := assigned("t", []int32{1, 2, 3}).RequestWith(ctx, client); err != nil || resp.Topics[0].ErrorCode != 0 {
 		t.Fatal(resp, err)
 	}
-	m.await("the placement", func(v *cluster.View) bool { return len(v.Assignments[tp].Replicas) == 3 })
+	m.await("the placement", func(v *cluster.View) bool { return len(v.Assignments.Get(tp).Replicas) == 3 })
 	m.settled(tp)
 	for _, other := range []int32{1, 2, 3} {
 		c.Network.Cut(4, other)
@@ -408,7 +408,7 @@ func TestCancelledReassignment(t *testing.T) {
 		got := list()["t"][0]
 		return slices.Equal(got.AddingReplicas, []int32{4}) && slices.Equal(got.RemovingReplicas, []int32{1}) && slices.Equal(got.Replicas, []int32{4, 2, 3, 1})
 	})
-	testetcd.Eventually(t, "it to have begun", func() bool { return len(m.store.View().Assignments[tp].Former) > 0 })
+	testetcd.Eventually(t, "it to have begun", func() bool { return len(m.store.View().Assignments.Get(tp).Former) > 0 })
 	testetcd.Eventually(t, "metadata to tell the old replicas and the new one", func() bool {
 		p := detail(t, adm, "t")
 		return slices.Equal(p.Replicas, []int32{4, 2, 3, 1}) && !slices.Contains(p.ISR, 4)
@@ -426,7 +426,7 @@ func TestCancelledReassignment(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.await("the former replicas", func(v *cluster.View) bool {
-		a := v.Assignments[tp]
+		a := v.Assignments.Get(tp)
 		return len(a.Replicas) == 3 && a.Replicas[0].Node == 1 && a.Generation > 2
 	})
 	if err := ask(nil); !errors.Is(err, kerr.NoReassignmentInProgress) {

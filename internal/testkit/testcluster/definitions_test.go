@@ -83,7 +83,7 @@ func TestTyposInEtcd(t *testing.T) {
 			t.Errorf("%s: %+v", op[0], got)
 		}
 	}
-	topic := m.store.View().Topics["numbers"]
+	topic := m.store.View().Topics.Get("numbers")
 	put("config/rebalance", `{"paused":true}`)
 	for _, bad := range [][3]string{
 		{"config/rebalance", `{"pause":false}`, `unknown field "pause"`},
@@ -95,8 +95,8 @@ func TestTyposInEtcd(t *testing.T) {
 		c.awaitFinding(t, 1, "keys-broken", bad[2])
 	}
 	v := m.await("the topic's key", func(v *cluster.View) bool { return v.Broken["topics/numbers"] != "" })
-	if !v.Rebalance.Paused || v.Topics["numbers"].Partitions != 1 {
-		t.Errorf("the last good values are not in use: %+v, %+v", v.Rebalance, v.Topics["numbers"])
+	if !v.Rebalance.Paused || v.Topics.Get("numbers").Partitions != 1 {
+		t.Errorf("the last good values are not in use: %+v, %+v", v.Rebalance, v.Topics.Get("numbers"))
 	}
 	if err := set(t.Context(), kadm.NewClient(c.Client()), "numbers", "retention.ms", "5"); err == nil || !strings.Contains(err.Error(), `"configs"`) {
 		t.Errorf("altering the topic: %v", err)

@@ -26,22 +26,22 @@ func TestOffsetsTopicGrows(t *testing.T) {
 	c.create(t, adm, "orders", 1)
 	testetcd.Eventually(t, "a commit", func() bool { return commit(t.Context(), adm, "orders", 42) == nil })
 	view := c.metadata(t)
-	view.await("the topic", func(v *cluster.View) bool { return v.Topics["__consumer_offsets"].ReplicationFactor == 1 })
+	view.await("the topic", func(v *cluster.View) bool { return v.Topics.Get("__consumer_offsets").ReplicationFactor == 1 })
 	c.launch(2)
 	c.launch(3)
 	c.waitReady(2)
 	c.waitReady(3)
 	view.await("three replicas of all partitions", func(v *cluster.View) bool {
-		topic := v.Topics["__consumer_offsets"]
+		topic := v.Topics.Get("__consumer_offsets")
 		for p := range topic.Partitions {
 			tp := cluster.TopicPartition{Topic: "__consumer_offsets", Partition: p}
-			if leader, settled := leaderIn(v, tp); !settled || len(v.Assignments[tp].Replicas) != 3 || len(v.Status[leader].Lagging[tp.Topic][p]) > 0 {
+			if leader, settled := leaderIn(v, tp); !settled || len(v.Assignments.Get(tp).Replicas) != 3 || len(v.Status[leader].Lagging[tp.Topic][p]) > 0 {
 				return false
 			}
 		}
 		return topic.ReplicationFactor == 3
 	})
-	if n := len(view.store.View().Assignments[cluster.TopicPartition{Topic: "orders"}].Replicas); n != 1 {
+	if n := len(view.store.View().Assignments.Get(cluster.TopicPartition{Topic: "orders"}).Replicas); n != 1 {
 		t.Errorf("another topic has %d replicas", n)
 	}
 	c.Stop(1)

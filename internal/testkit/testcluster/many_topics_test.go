@@ -45,7 +45,7 @@ func TestManyTopics(t *testing.T) {
 		}
 	})
 	step("placed", func() {
-		m.await("all assignments", func(v *cluster.View) bool { return len(v.Assignments) == n })
+		m.await("all assignments", func(v *cluster.View) bool { return v.Assignments.Len() == n })
 	})
 	step("described", func() {
 		rs, err := adm.DescribeTopicConfigs(ctx, names...)
@@ -70,15 +70,15 @@ func TestManyTopics(t *testing.T) {
 		}
 	})
 	v := m.await("all alterations", func(v *cluster.View) bool {
-		for _, t := range v.Topics {
+		for _, t := range v.Topics.All() {
 			if t.Config["retention.ms"] != "2000000" || t.Config["segment.bytes"] != "1048576" {
 				return false
 			}
 		}
 		return true
 	})
-	if len(v.Topics) != n {
-		t.Fatalf("%d topics", len(v.Topics))
+	if v.Topics.Len() != n {
+		t.Fatalf("%d topics", v.Topics.Len())
 	}
 	step("deleted", func() {
 		rs, err := adm.DeleteTopics(ctx, names...)
@@ -90,6 +90,6 @@ func TestManyTopics(t *testing.T) {
 		}
 	})
 	step("removed", func() {
-		m.await("nothing", func(v *cluster.View) bool { return len(v.Topics) == 0 && len(v.Assignments) == 0 })
+		m.await("nothing", func(v *cluster.View) bool { return v.Topics.Len() == 0 && v.Assignments.Len() == 0 })
 	})
 }

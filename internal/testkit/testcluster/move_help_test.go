@@ -3,6 +3,7 @@ package testcluster
 import (
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -48,7 +49,7 @@ func (m metadata) await(what string, cond func(*cluster.View) bool) *cluster.Vie
 	defer cancel()
 	v, err := m.store.WaitFor(ctx, cond)
 	if err != nil {
-		m.t.Fatalf("never saw %s: %v; status %+v, assignments %+v", what, err, m.store.View().Status, m.store.View().Assignments)
+		m.t.Fatalf("never saw %s: %v; status %+v, assignments %+v", what, err, m.store.View().Status, maps.Collect(m.store.View().Assignments.All()))
 	}
 	return v
 }
@@ -78,9 +79,9 @@ func (m metadata) assign(tp cluster.TopicPartition, nodes ...int32) cluster.Assi
 func (m metadata) write(tp cluster.TopicPartition, change func(v *cluster.View, next *cluster.Assignment) (newIDs int)) cluster.Assignment {
 	m.t.Helper()
 	for {
-		v := m.await("the assignment", func(v *cluster.View) bool { return len(v.Assignments[tp].Replicas) > 0 && v.Winner != nil })
+		v := m.await("the assignment", func(v *cluster.View) bool { return len(v.Assignments.Get(tp).Replicas) > 0 && v.Winner != nil })
 		group, _ := v.RaftGroup(v.RaftGroupOf(tp))
-		old := v.Assignments[tp]
+		old := v.Assignments.Get(tp)
 		old.Placement = group.Placement
 		next := old
 		next.Initial = slices.Clone(old.Bootstrap())
@@ -103,7 +104,7 @@ func (m metadata) write(tp cluster.TopicPartition, change func(v *cluster.View, 
 			m.t.Logf("assign again: %v", err) // the view was old
 			continue
 		}
-		return m.await("what was assigned", func(v *cluster.View) bool { return v.Assignments[tp].Generation >= next.Generation }).Assignments[tp]
+		return m.await("what was assigned", func(v *cluster.View) bool { return v.Assignments.Get(tp).Generation >= next.Generation }).Assignments.Get(tp)
 	}
 }
 
@@ -114,7 +115,7 @@ func leaderIn(v *cluster.View, tp cluster.TopicPartition) (leader int32, settled
 	for id, s := range v.Status {
 		if term := s.Leads[tp.Topic][tp.Partition]; term > newest {
 			newest, leader = term, id
-			settled = !slices.Contains(s.Moving[tp.Topic], tp.Partition) && s.Assignments >= v.Assignments[tp].ModRevision
+			settled = !slices.Contains(s.Moving[tp.Topic], tp.Partition) && s.Assignments >= v.Assignments.Get(tp).ModRevision
 		}
 	}
 	return leader, settled

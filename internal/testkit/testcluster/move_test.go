@@ -26,7 +26,7 @@ func (c *Cluster) place(t *testing.T, m metadata, topic string) (tp cluster.Topi
 		t.Fatal(err)
 	}
 	tp = cluster.TopicPartition{Topic: topic}
-	before := m.await("the topic's assignment", func(v *cluster.View) bool { return len(v.Assignments[tp].Replicas) == 3 }).Assignments[tp]
+	before := m.await("the topic's assignment", func(v *cluster.View) bool { return len(v.Assignments.Get(tp).Replicas) == 3 }).Assignments.Get(tp)
 	m.settled(tp)
 	a = m.assign(tp, 1, 2, 3)
 	m.settled(tp)

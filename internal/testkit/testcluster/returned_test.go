@@ -28,7 +28,7 @@ func TestEmptiedReplicaVotesForNobody(t *testing.T) {
 	start := rnd.IntN(2)
 	for round := range rounds {
 		fresh(t, "before the move", all)
-		first := m.store.View().Assignments[tp]
+		first := m.store.View().Assignments.Get(tp)
 		victim := 1 + rnd.Int32N(3)
 		lagging, whole := others(rnd, victim)
 		old := replicaOn(first, victim)
@@ -66,7 +66,7 @@ func TestEmptiedReplicaVotesForNobody(t *testing.T) {
 		c.Restart(whole)
 		c.Restart(spare)
 		m.await("a new replica on the emptied node", func(v *cluster.View) bool {
-			a := v.Assignments[tp]
+			a := v.Assignments.Get(tp)
 			return replicaOn(a, victim) > old && !slices.ContainsFunc(a.Replicas, func(r cluster.Replica) bool { return r.Node == spare })
 		})
 		m.settled(tp)

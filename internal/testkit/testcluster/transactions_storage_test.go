@@ -116,7 +116,7 @@ func (s *storing) set(topic, name, value string) {
 
 func (s *storing) files(id int32, topic string) []string {
 	tp := cluster.TopicPartition{Topic: topic}
-	a := s.c.metadata(s.T).await(topic, func(v *cluster.View) bool { return v.Assignments[tp].Slot != 0 }).Assignments[tp]
+	a := s.c.metadata(s.T).await(topic, func(v *cluster.View) bool { return v.Assignments.Get(tp).Slot != 0 }).Assignments.Get(tp)
 	return slices.DeleteFunc(s.c.logFiles(id), func(name string) bool {
 		return !strings.Contains(name, fmt.Sprintf("/partitions/%d/%d/log/", replicaOn(a, id), a.Slot))
 	})

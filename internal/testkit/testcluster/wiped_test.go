@@ -42,7 +42,7 @@ func others(rnd *rand.Rand, id int32) (a, b int32) {
 // on are a node's replicas of a topic by their partitions.
 func on(v *cluster.View, topic string, id int32) map[int32]uint64 {
 	all := make(map[int32]uint64)
-	for tp, a := range v.Assignments {
+	for tp, a := range v.Assignments.All() {
 		if replica := replicaOn(a, id); tp.Topic == topic && replica > 0 {
 			all[tp.Partition] = replica
 		}
@@ -58,7 +58,7 @@ func (m metadata) rebuilt(topic string, id int32, incarnation string, old map[in
 		reg, up := v.Nodes[id]
 		for index, replica := range old {
 			tp := cluster.TopicPartition{Topic: topic, Partition: index}
-			if up && replicaOn(v.Assignments[tp], id) == replica {
+			if up && replicaOn(v.Assignments.Get(tp), id) == replica {
 				return false
 			}
 		}
@@ -66,7 +66,7 @@ func (m metadata) rebuilt(topic string, id int32, incarnation string, old map[in
 	})
 	for index := range old {
 		tp := cluster.TopicPartition{Topic: topic, Partition: index}
-		for _, r := range v.Assignments[tp].Replicas {
+		for _, r := range v.Assignments.Get(tp).Replicas {
 			if r.Node == id && r.Incarnation != v.Nodes[id].Incarnation {
 				m.t.Errorf("%s: replica %d belongs to incarnation %s, node %d is %s", tp, r.ID, r.Incarnation, id, v.Nodes[id].Incarnation)
 			}
@@ -269,9 +269,9 @@ func (c *Cluster) read(t *testing.T, id int32, path string) string {
 // until its lease is over; an end below that would be of an empty partition.
 func (c *Cluster) stillDown(t *testing.T, all []*writer, before, now *cluster.View, survivor int32, wiped ...int32) {
 	t.Helper()
-	for tp, a := range before.Assignments {
-		if tp.Topic == "down" && !slices.Equal(now.Assignments[tp].Replicas, a.Replicas) {
-			t.Errorf("%s: the assignment was changed to %v", tp, now.Assignments[tp].Replicas)
+	for tp, a := range before.Assignments.All() {
+		if tp.Topic == "down" && !slices.Equal(now.Assignments.Get(tp).Replicas, a.Replicas) {
+			t.Errorf("%s: the assignment was changed to %v", tp, now.Assignments.Get(tp).Replicas)
 		}
 		if !c.holds(survivor, replicaOn(a, survivor)) {
 			t.Errorf("%s: the data on node %d is gone", tp, survivor)
