@@ -15,7 +15,7 @@ func (op *fetchOp) collect() {
 			continue
 		}
 		switch state, size := st.look(); {
-		case state == flying, state == landed && op.total > 0 && op.total+size > int(op.req.MaxBytes):
+		case state == flying, state == landed && !op.fits(size):
 			// It comes, or the client's next Fetch finds it.
 		case state == landed && st.claim():
 			op.take(st)
@@ -23,6 +23,11 @@ func (op *fetchOp) collect() {
 			op.forget(st)
 		}
 	}
+}
+
+// fits reports whether the response has room for size more bytes of records.
+func (op *fetchOp) fits(size int) bool {
+	return op.total == 0 || op.total+size <= int(op.req.MaxBytes)
 }
 
 // forget has the parts of a standing asked for anew.
@@ -114,7 +119,7 @@ func (op *fetchOp) ready() bool {
 		case p.asked == nil:
 			return false
 		default: // what has landed and did not fit is for the client's next Fetch
-			if state, _ := p.asked.look(); state != landed {
+			if state, size := p.asked.look(); state != landed || op.fits(size) {
 				return false
 			}
 		}

@@ -305,3 +305,17 @@ func TestAnswerIsNotKept(t *testing.T) {
 		}
 	})
 }
+
+// A node's response can arrive between collect and ready. The fetch must then collect again.
+func TestFetchWaitsForUncollectedResponse(t *testing.T) {
+	for _, c := range []struct {
+		collected int
+		ready     bool
+	}{{0, false}, {40, false}, {41, true}} {
+		op := &fetchOp{req: &kmsg.FetchRequest{MaxBytes: 100}, prompt: true, total: c.collected,
+			parts: []*fetchPart{{asked: &standing{state: landed, size: 60}}}}
+		if got := op.ready(); got != c.ready {
+			t.Errorf("with %d of 100 bytes collected and 60 waiting, ready is %v", c.collected, got)
+		}
+	}
+}
