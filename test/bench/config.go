@@ -36,6 +36,7 @@ type config struct {
 
 	size, window, clients int
 	readBytes             int64
+	readers, readBatch    int
 	consumers, rate       int
 	connections           int
 	kills                 int
@@ -67,9 +68,11 @@ func (cfg *config) bind(f *flag.FlagSet) {
 	f.IntVar(&cfg.size, "size", 1024, "bytes of a message, which can't be compressed")
 	f.IntVar(&cfg.window, "window", 1024, "messages outstanding, all partitions together (pipelined, failover, soak)")
 	f.IntVar(&cfg.clients, "clients", 16, "producers with connections of their own, at most one a partition (pipelined, failover, soak)")
-	f.Int64Var(&cfg.readBytes, "read-bytes", 1<<30, "bytes to read, all partitions together (read-warm, read-cold)")
+	f.Int64Var(&cfg.readBytes, "read-bytes", 1<<30, "bytes to read, all partitions together (read-warm, read-cold, beside-read)")
+	f.IntVar(&cfg.readBatch, "read-batch", 16, "messages in each batch of -read-bytes")
+	f.IntVar(&cfg.readers, "readers", 4, "consumers that share the partitions to read -read-bytes")
 	f.IntVar(&cfg.consumers, "consumers", 1000, "consumers, dealt out to the partitions (tail)")
-	f.IntVar(&cfg.rate, "rate", 10_000, "messages sent a second, all partitions together (tail, consumers)")
+	f.IntVar(&cfg.rate, "rate", 10_000, "messages sent a second, all partitions together (tail, consumers, fan-out, beside-read)")
 	f.IntVar(&cfg.connections, "connections", 100, "producers with one message outstanding (connections)")
 	f.IntVar(&cfg.kills, "kills", 10, "leaders killed in a round (failover)")
 	f.DurationVar(&cfg.settle, "settle", 15*time.Second, "how long nothing is done before idleness is measured (idle)")
@@ -121,7 +124,7 @@ func (cfg *config) check() (remove func(), err error) {
 		cfg.chosen = append(cfg.chosen, w)
 	}
 	for name, v := range map[string]int{"rounds": cfg.rounds, "tries": cfg.tries, "window": cfg.window, "clients": cfg.clients,
-		"consumers": cfg.consumers, "rate": cfg.rate, "connections": cfg.connections, "kills": cfg.kills} {
+		"consumers": cfg.consumers, "rate": cfg.rate, "connections": cfg.connections, "kills": cfg.kills, "readers": cfg.readers, "read-batch": cfg.readBatch} {
 		if v < 1 {
 			return remove, fmt.Errorf("-%s %d: want at least 1", name, v)
 		}

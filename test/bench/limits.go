@@ -54,6 +54,8 @@ var limits = []limit{
 	{workload: "transactions:4", figure: "rate", than: kafkaFlush, bound: 1.5},
 
 	{workload: "read-warm:1", figure: "rate", than: inMemory, bound: 1},
+	{workload: "read-warm:16", figure: "rate", than: kafkaDefault, bound: 0.9},
+	{workload: "read-warm:1000", figure: "rate", than: kafkaDefault, bound: 0.9},
 
 	{workload: "failover:1", figure: "gap_ms", most: true, bound: 250},
 	{workload: "failover:1", figure: "gap_max_ms", most: true, bound: 1000, worst: true},

@@ -32,7 +32,7 @@ func short(t *testing.T, system, workload string) *config {
 		}
 	}
 	cfg, err := configured(t, "-bin", bin, "-systems", system, "-workloads", workload, "-round", "500ms", "-warm", "100ms",
-		"-kafka-jars", os.Getenv("KAFKA_JARS"), "-jvm-warm", "5s",
+		"-kafka-jars", os.Getenv("KAFKA_JARS"), "-jvm-warm", "5s", "-read-bytes", "16777216",
 		"-retain", "1073741824", // so that nothing of it is removed
 		"-out", filepath.Join(t.TempDir(), "out.jsonl"))
 	if err != nil {
@@ -69,7 +69,7 @@ func TestSystems(t *testing.T) {
 }
 
 func TestWorkloadsOfManyPartitions(t *testing.T) {
-	for _, workload := range []string{"keyed:30", "requests:30", "consumers:30"} {
+	for _, workload := range []string{"keyed:30", "requests:30", "consumers:30", "read-warm:30", "fan-out:30", "beside-read:30"} {
 		t.Run(workload, func(t *testing.T) {
 			cfg := short(t, "raftsman", workload)
 			w := *cfg.chosen[0].workload

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -19,18 +20,21 @@ const warmSteps = 18
 
 // warmUp lets a load run before it counts. A JVM gets -jvm-warm in all, and in its first round of
 // each workload goes on until its rate has stopped rising.
-func (e *env) warmUp(ctx context.Context, l *load) error {
+func (e *env) warmUp(ctx context.Context, l *load) error { return e.warmUpBy(ctx, &l.acked) }
+
+// warmUpBy is warmUp for any work that counts its records.
+func (e *env) warmUpBy(ctx context.Context, records *atomic.Uint64) error {
 	w := &e.warmth
 	if !e.system.jvm() || slices.Contains(w.workloads, e.workload) {
 		return pass(ctx, e.cfg.warm)
 	}
 	var rates []float64
 	for step := e.cfg.jvmWarm / warmSteps; w.loaded < e.cfg.jvmWarm || rising(rates); w.loaded += step {
-		before := l.acked.Load()
+		before := records.Load()
 		if err := pass(ctx, step); err != nil {
 			return err
 		}
-		rates = append(rates, float64(l.acked.Load()-before)/step.Seconds())
+		rates = append(rates, float64(records.Load()-before)/step.Seconds())
 	}
 	fmt.Fprintf(os.Stderr, "warm-up of %s in %s, per second: %.0f\n", e.system.name, e.workload, rates)
 	w.workloads = append(w.workloads, e.workload)

@@ -18,6 +18,11 @@ func beside(ctx context.Context, e *env, harm func(context.Context) error) (figu
 	if err != nil {
 		return nil, err
 	}
+	return besideLoad(ctx, e, l, harm)
+}
+
+// besideLoad is beside for a running load, which it ends.
+func besideLoad(ctx context.Context, e *env, l *load, harm func(context.Context) error) (figures, error) {
 	defer l.close()
 	alone, err := e.steady(ctx, l)
 	if err != nil {

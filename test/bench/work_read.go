@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"sync"
@@ -13,92 +14,186 @@ import (
 )
 
 func readWarm(ctx context.Context, e *env) (figures, error) {
-	read, err := filled(ctx, e)
-	if err != nil {
-		return nil, err
-	}
-	if _, err := read(ctx); err != nil { // what is not in the page cache gets there
-		return nil, err
-	}
-	return passes(ctx, e, func() error { return nil }, read)
+	return readPasses(ctx, e, func() error { return nil })
 }
 
 func readCold(ctx context.Context, e *env) (figures, error) {
-	read, err := filled(ctx, e)
+	return readPasses(ctx, e, dropPageCache)
+}
+
+// readPasses writes a backlog and reads it repeatedly for a round. The figure "rate.first" is that of
+// the pass right after writing, which finds in the page cache only what the writes left there.
+func readPasses(ctx context.Context, e *env, beforePass func() error) (figures, error) {
+	b, err := writeBacklog(ctx, e)
 	if err != nil {
 		return nil, err
 	}
-	return passes(ctx, e, dropPageCache, read)
-}
-
-// passes reads all partitions again and again, until a round's time was spent with it.
-func passes(ctx context.Context, e *env, before func() error, read func(context.Context) (uint64, error)) (figures, error) {
-	var n uint64
-	count := 0
-	for ; e.used.Seconds < e.cfg.round.Seconds(); count++ {
-		if err := before(); err != nil {
+	started := time.Now()
+	if err := b.read(ctx); err != nil {
+		return nil, err
+	}
+	first := float64(b.consumed.Load()) / time.Since(started).Seconds()
+	if err := b.warmUp(ctx); err != nil {
+		return nil, err
+	}
+	passes := 0
+	for b.consumed.Store(0); e.used.Seconds < e.cfg.round.Seconds(); passes++ {
+		if err := beforePass(); err != nil {
 			return nil, err
 		}
-		if err := e.measure(func() error {
-			got, err := read(ctx)
-			n += got
-			return err
-		}); err != nil {
+		if err := e.measure(func() error { return b.read(ctx) }); err != nil {
 			return nil, err
 		}
 	}
-	f := e.perMessage(n)
-	f["passes"] = float64(count)
+	f := e.perMessage(b.consumed.Load())
+	f["passes"], f["rate.first"] = float64(passes), first
 	return f, nil
 }
 
-// filled writes -read-bytes, and returns what reads them all once and says how many there were.
-func filled(ctx context.Context, e *env) (read func(context.Context) (uint64, error), err error) {
-	each := max(1, uint64(e.cfg.readBytes)/uint64(e.cfg.size)/uint64(e.partitions))
-	l, err := startLoad(ctx, e, loading{window: e.cfg.window, clients: e.cfg.clients, limit: each})
+// besideRead measures producers at -rate, alone and while a backlog is read at full speed.
+func besideRead(ctx context.Context, e *env) (figures, error) {
+	b, err := writeBacklog(ctx, e)
 	if err != nil {
 		return nil, err
 	}
-	if err := l.complete(ctx, 10*time.Minute); err != nil {
+	l, err := startSteady(ctx, e, loading{clients: 4, linger: linger})
+	if err != nil {
 		return nil, err
 	}
-	return func(ctx context.Context) (uint64, error) { return readAll(ctx, e, each) }, nil
+	var reading time.Duration
+	f, err := besideLoad(ctx, e, l, func(ctx context.Context) error {
+		defer func(started time.Time) { reading = time.Since(started) }(time.Now())
+		return b.readRepeatedly(ctx)
+	})
+	if err != nil {
+		return nil, err
+	}
+	f["consumed"] = float64(b.consumed.Load()) / reading.Seconds()
+	return f, nil
 }
 
-// readAll reads each partition from its start. Every message must come, in order, from the
-// only lane that wrote there; verify looks at their bytes.
-func readAll(ctx context.Context, e *env, each uint64) (uint64, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var n atomic.Uint64
-	stuck := time.AfterFunc(10*time.Minute, func() {
-		cancel(fmt.Errorf("of %d messages %d came in ten minutes", each*uint64(e.partitions), n.Load()))
-	})
-	defer stuck.Stop()
-	var wg sync.WaitGroup
-	for p := range e.partitions {
-		wg.Go(func() {
-			next := uint64(0)
-			err := e.client.consume(ctx, p, kgo.NewOffset().AtStart(), func(_ int64, value []byte) bool {
-				id, _, err := parse(value)
-				if want := identity(p, next); err != nil || id != want {
-					cancel(fmt.Errorf("partition %d: read message %x instead of %x", p, id, want))
-					return false
-				}
-				next++
-				return next < each
-			})
-			n.Add(next)
-			if err != nil {
-				cancel(err)
+// A storedBacklog is the same number of records at the start of every partition.
+type storedBacklog struct {
+	env      *env
+	each     uint64        // records of one partition
+	consumed atomic.Uint64 // records read, over all passes
+}
+
+// backlogID identifies a record of a backlog. It differs from the identities of every load.
+func backlogID(partition int32, seq uint64) uint64 { return identity(1<<20+int(partition), seq) }
+
+// flushBytes is about how much writeBacklog buffers.
+const flushBytes = 32 << 20
+
+// writeBacklog writes -read-bytes in batches of -read-batch records. It sends only full batches,
+// so that all systems store the same ones, however fast they write.
+func writeBacklog(ctx context.Context, e *env) (*storedBacklog, error) {
+	size, batch := e.cfg.size, max(1, min(e.cfg.readBatch, usualSize/(e.cfg.size+recordOverhead)))
+	b := &storedBacklog{env: e, each: max(1, uint64(e.cfg.readBytes)/uint64(size*e.partitions))}
+	cl, err := e.client.dial(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(e.client.codec), kgo.ManualFlushing(),
+		kgo.MaxBufferedRecords(1<<30), kgo.ProducerBatchMaxBytes(int32(batch*(size+recordOverhead)+batchOverhead)))
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(ctx, backlogTimeout)
+	defer cancel()
+	var failed atomic.Pointer[error]
+	step := uint64(batch * max(1, flushBytes/(batch*size*e.partitions)))
+	for from := uint64(0); from < b.each; from += step {
+		now := time.Now()
+		for p := range int32(e.partitions) {
+			for seq := from; seq < min(from+step, b.each); seq++ {
+				id, value := backlogID(p, seq), make([]byte, size)
+				fill(value, id, now)
+				cl.Produce(ctx, &kgo.Record{Topic: topic, Partition: p, Value: value, Timestamp: now}, func(r *kgo.Record, err error) {
+					if err != nil {
+						failed.Store(new(err))
+						return
+					}
+					e.ledgers[p].ack(r.Offset, id)
+				})
 			}
-		})
+		}
+		if err := cl.Flush(ctx); err != nil {
+			failed.Store(&err)
+		}
+		if err := failed.Load(); err != nil {
+			return nil, fmt.Errorf("write the backlog: %w", *err)
+		}
+	}
+	unix.Sync() // write-back must not slow the reads down
+	return b, nil
+}
+
+const (
+	recordOverhead = 12  // bytes of a record beside its value, at most
+	batchOverhead  = 512 // room for a batch header, and the smallest limit that franz-go accepts
+	backlogTimeout = 10 * time.Minute
+)
+
+// warmUp reads the backlog for as long as the system has to warm up.
+func (b *storedBacklog) warmUp(ctx context.Context) error {
+	reading, stop := context.WithCancel(ctx)
+	ended := make(chan error)
+	go func() { ended <- b.readRepeatedly(reading) }()
+	err := b.env.warmUpBy(ctx, &b.consumed)
+	stop()
+	return errors.Join(err, <-ended)
+}
+
+// readRepeatedly reads the backlog until ctx ends.
+func (b *storedBacklog) readRepeatedly(ctx context.Context) error {
+	for ctx.Err() == nil {
+		if err := b.read(ctx); err != nil && ctx.Err() == nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// read reads the backlog once, with -readers new clients that share the partitions.
+func (b *storedBacklog) read(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, backlogTimeout)
+	defer cancel()
+	shares := deal(b.env.partitions, b.env.cfg.readers)
+	errs := make([]error, len(shares))
+	var wg sync.WaitGroup
+	for i, share := range shares {
+		wg.Go(func() { errs[i] = b.readShare(ctx, share) })
 	}
 	wg.Wait()
-	if err := context.Cause(ctx); err != nil {
-		return 0, err
+	return errors.Join(append(errs, ctx.Err())...)
+}
+
+// readShare checks that all records of some partitions arrive in order. verify checks their bytes.
+func (b *storedBacklog) readShare(ctx context.Context, partitions []int) error {
+	from := make(map[int32]kgo.Offset)
+	for _, p := range partitions {
+		from[int32(p)] = kgo.NewOffset().AtStart()
 	}
-	return n.Load(), nil
+	next, left := make([]uint64, b.env.partitions), len(partitions)
+	var uncounted uint64
+	var wrong error
+	err := b.env.client.consumeFrom(ctx, from, func(r *kgo.Record) bool {
+		seq := next[r.Partition]
+		if seq == b.each {
+			return true // a producer wrote it after the backlog
+		}
+		if id, _, err := parse(r.Value); err != nil || id != backlogID(r.Partition, seq) {
+			wrong = fmt.Errorf("partition %d: read record %x instead of %x", r.Partition, id, backlogID(r.Partition, seq))
+			return false
+		}
+		if next[r.Partition]++; seq+1 == b.each {
+			left--
+		}
+		if uncounted++; uncounted == 1024 || left == 0 { // the readers seldom contend for the counter
+			b.consumed.Add(uncounted)
+			uncounted = 0
+		}
+		return left > 0
+	})
+	return errors.Join(err, wrong)
 }
 
 // dropPageCache has the kernel forget the contents of all files.

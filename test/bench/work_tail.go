@@ -50,6 +50,19 @@ func fewConsumers(ctx context.Context, e *env) (figures, error) {
 	})
 }
 
+// fanOut has ten clients, each of which reads all partitions.
+func fanOut(ctx context.Context, e *env) (figures, error) {
+	const readers = 10
+	tailers := make([]tailer, readers*e.partitions)
+	return delivery(ctx, e, tailers, readers, loading{clients: 4, linger: linger}, func(ctx context.Context, i int) error {
+		from, own := make(map[int32]kgo.Offset), tailers[i*e.partitions:]
+		for partition := range int32(e.partitions) {
+			from[partition] = kgo.NewOffset().AtEnd()
+		}
+		return e.client.consumeFrom(ctx, from, func(r *kgo.Record) bool { return own[r.Partition].take(r.Offset, r.Value) })
+	})
+}
+
 // delivery sends at a steady rate, and looks at how old messages are when consumers get them.
 func delivery(ctx context.Context, e *env, tailers []tailer, consumers int, how loading, consume func(context.Context, int) error) (figures, error) {
 	ctx, cancel := context.WithCancelCause(ctx)

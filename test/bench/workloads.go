@@ -32,6 +32,8 @@ var workloads = []workload{
 	{name: "transactions", partitions: 4, run: transacting(32), help: "the same with 32 producers"},
 	{name: "read-warm", partitions: 1, run: readWarm, help: "catch-up reads of -read-bytes from the page cache"},
 	{name: "read-cold", partitions: 1, run: readCold, onDisk: true, root: true, help: "the same, with the page cache dropped before each; needs root"},
+	{name: "beside-read", partitions: 16, run: besideRead, help: "latency of producers at -rate, alone and while -read-bytes are read at full speed"},
+	{name: "fan-out", partitions: 16, run: fanOut, help: "ten consumers each read all partitions; -rate messages a second, with 5 ms of linger"},
 	{name: "tail", partitions: 1000, run: tailing, help: "-consumers at the end of the partitions, -rate messages a second"},
 	{name: "consumers", partitions: 1000, run: fewConsumers, help: "ten consumers share the partitions; -rate messages a second, with 5 ms of linger"},
 	{name: "failover", partitions: 1, run: failover, fresh: true, onDisk: true, help: "the leader of partition 0 killed under load, -kills times"},
