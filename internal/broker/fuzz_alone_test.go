@@ -157,7 +157,7 @@ func startAlone(t testing.TB) *alone {
 	mem := vfs.NewMem()
 	quiet := slog.New(slog.DiscardHandler)
 	a := &alone{created: map[string]kafka.TopicInfo{"t": topicInfo("t", 1, 2)}}
-	a.writer = seglog.NewWriter(seglog.WriterOptions{TailBytes: 8 << 20, ReadCacheBytes: 4 << 20})
+	a.writer = seglog.NewWriter(seglog.WriterOptions{TailBytes: 8 << 20})
 	a.host, err = replication.Open(replication.Config{
 		Dir: "data", ClusterID: "fuzz", NodeID: 1, Incarnation: "i", Store: replication.StoreWAL, Listener: ln, Resolver: a,
 		FS: mem, WALFileSize: 1 << 20, WALSizeLimit: 8 << 20, SnapshotBytes: 1 << 20, TrailingBytes: 1 << 18,

@@ -51,9 +51,6 @@ func (m Memory) Compaction() int64 { return m.share(32, 4<<20, 128<<20) }
 // Tails bounds the newest records of all partitions. It is not part of the Go heap.
 func (m Memory) Tails() int64 { return m.share(16, 16<<20, 256<<20) }
 
-// ReadCache bounds blocks read from segments. It is not part of the Go heap.
-func (m Memory) ReadCache() int64 { return m.share(64, 4<<20, 64<<20) }
-
 // IndexCache bounds the indexes of sealed segments.
 func (m Memory) IndexCache() int64 { return m.share(128, 2<<20, 32<<20) }
 
@@ -68,4 +65,4 @@ func (m Memory) Replicas() int { return int(m.share(replicaBytes, 128, 1<<20)) }
 
 // Heap is the Go runtime's soft limit. The rest is for the program's code, what is outside the
 // heap, and the kernel's buffers.
-func (m Memory) Heap() int64 { return max(int64(m)/100*85-m.Tails()-m.ReadCache(), int64(m)/2) }
+func (m Memory) Heap() int64 { return max(int64(m)/100*85-m.Tails(), int64(m)/2) }

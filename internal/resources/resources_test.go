@@ -5,7 +5,7 @@ import "testing"
 func TestBudgetsFitTheMemory(t *testing.T) {
 	for m := Memory(512 << 20); m <= 1<<40; m *= 2 {
 		heap := m.Requests() + m.Responses() + m.Unpacked() + m.Replication() + m.Compaction() + m.IndexCache() + m.LogCache() + int64(m.Replicas())*replicaBytes/4
-		if heap > m.Heap() || m.Heap()+m.Tails()+m.ReadCache() > int64(m)*9/10 {
+		if heap > m.Heap() || m.Heap()+m.Tails() > int64(m)*9/10 {
 			t.Errorf("with %d MiB the budgets are %d MiB and the heap's limit is %d MiB", m>>20, heap>>20, m.Heap()>>20)
 		}
 	}

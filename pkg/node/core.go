@@ -132,7 +132,7 @@ func (n *Node) openReplicas() (err error) {
 		n.log.Warn("the limit of open files is low", "do", "raise it (LimitNOFILE= of a systemd unit, ulimit -n)", "limit", int(files), "connections_of_clients", files.clients())
 	}
 	opts := seglog.WriterOptions{Logger: n.log, FS: c.FS, Dir: n.dir.Path(), MinFree: c.MinFreeDisk,
-		TailBytes: memory.Tails(), ReadCacheBytes: memory.ReadCache(), IndexCacheBytes: memory.IndexCache()}
+		TailBytes: memory.Tails(), IndexCacheBytes: memory.IndexCache()}
 	files.segments(&opts)
 	writer := seglog.NewWriter(opts)
 	n.onClose("segment writer", writer.Close)

@@ -34,7 +34,7 @@ func FuzzDecodeManifest(f *testing.F) {
 		`"epoch":4,"epochs":[{"epoch":1,"start":0},{"epoch":4,"start":7}],"expired_producer_id":-1,"reached":[1,2],"segment_bytes":100,` +
 		`"producers":[{"id":9,"epoch":1,"time":5,"batches":[[0,4,0],[5,9,5]]},{"id":10,"epoch":0,"time":1,"batches":[]}]}`))
 	f.Add([]byte(`{"version":3,"log":{"start":7,"next":7},"segment_bytes":100,"refill":99}`))
-	w := seglog.NewWriter(seglog.WriterOptions{ReadCacheBytes: 1 << 20})
+	w := seglog.NewWriter(seglog.WriterOptions{})
 	f.Cleanup(func() { w.Close() })
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := DecodeManifest(b)

@@ -1,158 +1,55 @@
 package seglog
 
 import (
+	"errors"
+	"math/bits"
 	"sync"
-	"sync/atomic"
 )
 
-// blockBytes is the unit in which files are read and cached.
-const blockBytes = 256 << 10
+// A block is a chunk that one view has read from a file. Its buffer is one page, or that doubled up
+// to blockBytes.
+const (
+	blockSizes = 7
+	blockBytes = pageSize << (blockSizes - 1)
+)
 
-// readAhead is how many blocks beyond a sequential read are fetched early.
-const readAhead = 8
+// freeBlocks holds released blocks by size. A pool returns the block that was released last, which
+// is probably still in the processor's cache.
+var freeBlocks [blockSizes]sync.Pool
 
-type blockKey struct {
-	seg *segment
-	n   int64
+// sizeClass returns the index in freeBlocks of the smallest block with room for size bytes.
+func sizeClass(size int) int { return bits.Len(uint(size-1) / pageSize) }
+
+// newBlock returns a retained block for size bytes at the file position pos.
+func newBlock(pos int64, size int) *chunk {
+	class := sizeClass(size)
+	c, _ := freeBlocks[class].Get().(*chunk)
+	if c == nil {
+		c = &chunk{buf: make([]byte, pageSize<<class)}
+	}
+	c.off = pos
+	c.refs.Store(1)
+	return c
 }
 
-// block is a chunk that is, or is being, read from a file.
-type block struct {
-	chunk
-	seg     *segment
-	claimed atomic.Bool   // somebody reads it
-	ready   chan struct{} // closed when end or err is set
-	err     error
-}
+func freeBlock(c *chunk) { freeBlocks[sizeClass(len(c.buf))].Put(c) }
 
-// blocks caches pieces of segment files that were read lately, and reads ahead
-// for sequential readers. All readers of a segment share it.
-type blocks struct {
-	mem   *memory
-	cache *cache[blockKey, *block]
-
-	mu     sync.Mutex // guards closed and sends on queue
-	closed bool
-	queue  chan *block
-	wg     sync.WaitGroup
-}
-
-func newBlocks(budget int64) *blocks {
-	b := &blocks{queue: make(chan *block, 64)}
-	budget = max(budget, 4*blockBytes)
-	b.mem = newMemory(budget+2*readAhead*blockBytes, blockBytes) // some are always in readers' hands
-	b.cache = newCache[blockKey](budget,
-		func(b *block) { b.refs.Add(1) }, func(b *block) { b.release() })
-	for range 2 {
-		b.wg.Go(func() {
-			for blk := range b.queue {
-				b.load(blk)
-				blk.release()
+// addFile appends the bytes [pos, end) of the segment's file to the view. After an error, the view
+// holds the bytes that precede it. Caching and read-ahead are left to the kernel (ADR 52).
+func (v *view) addFile(s *segment, pos, end int64) error {
+	for pos < end {
+		to := min(end, pos+blockBytes)
+		c := newBlock(pos, int(to-pos))
+		if err := s.readFile(c.bytes(pos, to), pos); err != nil {
+			if damage, ok := errors.AsType[*DamageError](err); ok && damage.Offset > pos {
+				v.add(c, pos, damage.Offset)
+			} else {
+				c.release()
 			}
-		})
-	}
-	return b
-}
-
-// close stops reading ahead and waits until that has ended.
-func (b *blocks) close() {
-	b.mu.Lock()
-	if !b.closed {
-		b.closed = true
-		close(b.queue)
-	}
-	b.mu.Unlock()
-	b.wg.Wait()
-	b.cache.removeIf(func(blockKey) bool { return true })
-	b.mem.close()
-}
-
-func (b *blocks) forget(seg *segment) {
-	b.cache.removeIf(func(k blockKey) bool { return k.seg == seg })
-}
-
-// entry returns the retained block n of seg, of which the file holds written
-// bytes; unless it was cached it has yet to be loaded.
-func (b *blocks) entry(seg *segment, n, written int64) (blk *block, added bool) {
-	if blk, ok := b.cache.get(blockKey{seg, n}); ok {
-		return blk, false
-	}
-	blk = &block{seg: seg, ready: make(chan struct{})}
-	blk.home = b.mem
-	blk.off, blk.start = n*blockBytes, n*blockBytes
-	blk.end = min(blk.off+blockBytes, written)
-	blk.refs.Store(1) // the cache's; add retains it for us
-	stored, added := b.cache.add(blockKey{seg, n}, blk, blockBytes)
-	return stored, added
-}
-
-// get returns block n of seg, retained, with all its bytes below need.
-func (b *blocks) get(seg *segment, n, written, need int64) (blk *block, hit bool, err error) {
-	for {
-		blk, added := b.entry(seg, n, written)
-		b.load(blk)
-		switch {
-		case blk.err != nil:
-			err := blk.err
-			b.drop(blk)
-			if !added {
-				continue // somebody else's failure: try ourselves
-			}
-			return nil, false, err
-		case blk.end >= need:
-			return blk, !added, nil
+			return err
 		}
-		b.drop(blk) // it was read when the file was shorter
+		v.add(c, pos, to)
+		pos = to
 	}
-}
-
-// drop removes blk from the cache, unless another took its place, and lets go.
-func (b *blocks) drop(blk *block) {
-	key := blockKey{blk.seg, blk.off / blockBytes}
-	b.cache.mu.Lock()
-	if e := b.cache.byKey[key]; e != nil && e.Value.(*cached[blockKey, *block]).value == blk {
-		b.cache.removeLocked(e)
-	}
-	b.cache.mu.Unlock()
-	blk.release()
-}
-
-// load reads a block, or waits for whoever does.
-func (b *blocks) load(blk *block) {
-	if !blk.claimed.CompareAndSwap(false, true) {
-		<-blk.ready
-		return
-	}
-	defer close(blk.ready)
-	buf := b.mem.get(blockBytes)
-	blk.buf = buf
-	blk.err = blk.seg.readFile(buf[:blk.end-blk.off], blk.off)
-}
-
-// ahead begins to read the blocks [from, to) of seg that are not cached.
-// It never blocks: what does not fit into the queue is not read early.
-func (b *blocks) ahead(seg *segment, from, to, written int64) {
-	for n := from; n < to && n*blockBytes < written; n++ {
-		if b.cache.has(blockKey{seg, n}) {
-			continue
-		}
-		blk, added := b.entry(seg, n, written)
-		if !added || !b.enqueue(blk) {
-			blk.release()
-		}
-	}
-}
-
-func (b *blocks) enqueue(blk *block) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.closed {
-		return false
-	}
-	select {
-	case b.queue <- blk:
-		return true
-	default:
-		return false
-	}
+	return nil
 }

@@ -38,6 +38,7 @@ func (s *segment) open() (*handle, error) {
 	if err != nil {
 		return nil, err
 	}
+	vfs.AdviseSequential(f)
 	h := &handle{File: f}
 	h.refs.Store(1)
 	stored, added := handles.add(s, h, 1)

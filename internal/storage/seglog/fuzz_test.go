@@ -48,7 +48,7 @@ func FuzzOpen(f *testing.F) {
 	f.Add(append(bytes.Clone(a), b...), int64(2))
 	f.Add(append(append(bytes.Clone(a), b...), 1, 2, 3), int64(2))
 	f.Add([]byte(a), int64(0))
-	w := NewWriter(WriterOptions{ReadCacheBytes: 1 << 20})
+	w := NewWriter(WriterOptions{})
 	f.Cleanup(func() { w.Close() })
 	f.Fuzz(func(t *testing.T, p []byte, last int64) {
 		if len(p) < record.BatchHeaderLen || last < 0 || last > 1000 {
@@ -137,7 +137,7 @@ func FuzzStage(f *testing.F) {
 	f.Add([]byte(one), []byte("something else"), int64(len(one)), int64(1), uint8(200), uint32(0))
 	f.Add([]byte(one), []byte{}, int64(len(one)+1), int64(0), uint8(1), uint32(1))
 	f.Add([]byte(one), []byte(one), int64(len(one)), int64(1), uint8(100), uint32(7))
-	w := NewWriter(WriterOptions{ReadCacheBytes: 1 << 20})
+	w := NewWriter(WriterOptions{})
 	f.Cleanup(func() { w.Close() })
 	f.Fuzz(func(t *testing.T, sent, have []byte, size, last int64, piece uint8, crc uint32) {
 		if len(sent) == 0 || len(sent) > 1<<14 {

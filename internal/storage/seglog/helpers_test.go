@@ -36,8 +36,8 @@ func testWriter(t testing.TB, opts WriterOptions) *Writer {
 	w := NewWriter(opts)
 	t.Cleanup(func() {
 		w.Close()
-		if n, m := w.tails.memory.used, w.blocks.mem.used; !t.Failed() && n+m > 0 {
-			t.Errorf("%d chunks of tails and %d blocks were never released", n, m)
+		if n := w.tails.memory.used; !t.Failed() && n > 0 {
+			t.Errorf("%d chunks of tails were never released", n)
 		}
 	})
 	return w
@@ -45,7 +45,7 @@ func testWriter(t testing.TB, opts WriterOptions) *Writer {
 
 // tinyWriter has chunks of two pages, so that everything happens often.
 func tinyWriter(t testing.TB) *Writer {
-	return testWriter(t, WriterOptions{TailBytes: 64 << 10, ChunkBytes: 8 << 10, ReadCacheBytes: 1 << 20, OpenFiles: 3, IndexCacheBytes: 1 << 10, IdleAfter: 10 * time.Millisecond})
+	return testWriter(t, WriterOptions{TailBytes: 64 << 10, ChunkBytes: 8 << 10, OpenFiles: 3, IndexCacheBytes: 1 << 10, IdleAfter: 10 * time.Millisecond})
 }
 
 func mustOpen(t testing.TB, opts Options, st State) *Log {

@@ -283,7 +283,6 @@ func (l *Log) Close() error {
 
 // forget drops what the node's caches hold of a segment.
 func (l *Log) forget(s *segment) {
-	l.w.blocks.forget(s)
 	l.w.handles.remove(s)
 	l.w.indexes.remove(s)
 }

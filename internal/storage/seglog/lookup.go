@@ -165,7 +165,6 @@ func (l *Log) walk(x extent, from place, fn func(h record.Batch, pos int64) (mor
 		}
 		h := v.header(pos, &buf)
 		if err := w.check(h); err != nil {
-			l.w.blocks.forget(x.seg)
 			return err
 		}
 		if more, err := fn(h, pos); err != nil || !more {
@@ -188,7 +187,6 @@ func (l *Log) times(x extent, h record.Batch, pos int64, fn func(offset, ts int6
 	defer putBuffer(buf)
 	b := record.Batch(v.contiguous(buf))
 	if crc := b.ComputeCRC(); crc != b.CRC() {
-		l.w.blocks.forget(x.seg)
 		return x.seg.damage(pos, fmt.Sprintf("batch has crc %08x, its header says %08x", crc, b.CRC()))
 	}
 	err = record.Records(b, func(offset, ts int64, _, _ []byte) bool { return fn(offset, ts) })

@@ -8,7 +8,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
-// memory is what the tails of a node, or its cache of blocks, live in: a fixed
+// memory is what the tails of a node live in: a fixed
 // range of addresses, cut into blocks, some of which are cut into pieces. It is
 // touched as it is needed, in huge pages where the system has them.
 //

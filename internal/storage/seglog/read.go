@@ -90,21 +90,20 @@ func (l *Log) outdated(s *segment) bool {
 
 func (l *Log) readSegment(x extent, from place, offset int64, maxBytes int, minOne bool, limit int64) (Data, error) {
 	if from.pos < 0 {
-		entries, err := l.index(x)
-		if err != nil {
+		var err error
+		if x.entries, err = l.index(x); err != nil {
 			return Data{}, err
 		}
-		e := byOffset(entries, x.seg.base, max(offset, x.seg.base))
+		e := byOffset(x.entries, x.seg.base, max(offset, x.seg.base))
 		from = place{int64(e.pos), x.seg.base + int64(e.rel)}
 	}
-	want := int64(maxBytes) + l.interval + record.BatchHeaderLen
+	want := l.lastHeader(x, from.pos+l.interval+int64(maxBytes), limit) + record.BatchHeaderLen - from.pos
 	for {
-		v, short := l.viewPart(x, from.pos, min(x.end, from.pos+want))
+		v, short := l.viewPart(x, from.pos, min(x.end, from.pos+max(want, 0)))
 		need, err := v.pick(x, from, offset, int64(maxBytes), minOne, limit, short)
 		if v.size > 0 && err != nil {
 			// Good batches come before it. Whoever asks for what is behind them is
 			// told; that there is damage is known now.
-			l.w.blocks.forget(x.seg)
 			if !l.outdated(x.seg) {
 				l.report(x.seg, err)
 			}
@@ -119,11 +118,26 @@ func (l *Log) readSegment(x extent, from place, offset int64, maxBytes int, minO
 		}
 		v.release()
 		if err != nil {
-			l.w.blocks.forget(x.seg)
 			return Data{}, err
 		}
 		want = need - from.pos
 	}
+}
+
+// lastHeader bounds the position of the last batch header that a read needs, if the read stops at
+// the position pos or the offset limit. A batch begins less than one interval after an index entry,
+// so the body of a large batch that will not be returned is not read.
+func (l *Log) lastHeader(x extent, pos, limit int64) int64 {
+	n := sort.Search(len(x.entries), func(i int) bool {
+		return int64(x.entries[i].pos) > pos || x.seg.base+int64(x.entries[i].rel) > limit
+	})
+	switch {
+	case n == 0:
+		return pos
+	case n == len(x.entries) && x.end <= pos && limit > x.last:
+		return x.end
+	}
+	return min(pos, int64(x.entries[n-1].pos)+l.interval)
 }
 
 // pick cuts the view, which begins with the batch at from, to what Read
@@ -231,7 +245,7 @@ func (l *Log) viewPart(x extent, pos, end int64) (*view, error) {
 		// Only the end of the log takes away what was not written.
 		err = fmt.Errorf("read segment %d in %s: %w", s.base, l.dir, cmp.Or(err, ErrClosed))
 	case !errors.Is(err, ErrClosed):
-		err = l.viewFile(v, s, pos, fileEnd, written)
+		err = v.addFile(s, pos, fileEnd)
 	}
 	for i := len(tail) - 1; i >= 0; i-- {
 		c := tail[i]
@@ -246,28 +260,4 @@ func (l *Log) viewPart(x extent, pos, end int64) (*view, error) {
 		v.add(c, max(pos, c.start), to)
 	}
 	return v, err
-}
-
-// viewFile adds the bytes [pos, end) from the file, through the block cache.
-func (l *Log) viewFile(v *view, s *segment, pos, end, written int64) error {
-	if pos >= end {
-		return nil
-	}
-	cache := l.w.blocks
-	first, last := pos/blockBytes, (end-1)/blockBytes
-	sequential := first == 0 || cache.cache.has(blockKey{s, first - 1}) || cache.cache.has(blockKey{s, first})
-	if sequential {
-		cache.ahead(s, first+1, last+1+readAhead, written)
-	} else if last > first {
-		cache.ahead(s, first+1, last+1, written)
-	}
-	for n := first; n <= last; n++ {
-		upTo := min(end, (n+1)*blockBytes)
-		blk, _, err := cache.get(s, n, written, upTo)
-		if err != nil {
-			return err
-		}
-		v.add(&blk.chunk, max(pos, n*blockBytes), upTo)
-	}
-	return nil
 }

@@ -14,14 +14,14 @@ const pageSize = vfs.PageSize
 // chunk is a piece of a segment in memory: of its tail, or a block read from
 // its file. Memory position i is file position off+i.
 type chunk struct {
-	home  *memory // takes buf back
+	home  *memory // takes buf back; nil for a block
 	buf   []byte
 	log   *Log // whose tail it is part of; nil for a block
 	off   int64
 	size  int64        // of buf, which is nil once refs is 0
 	limit int64        // the file position at which it is full
 	since int64        // tails.given before it
-	refs  atomic.Int32 // one for the tail or cache while it is found there
+	refs  atomic.Int32 // one for the tail while it is found there
 
 	start int64 // first valid file position; fixed
 	end   int64 // behind the last valid one; grows under Log.mu
@@ -54,7 +54,9 @@ func (c *chunk) tryRetain() bool {
 }
 
 func (c *chunk) release() {
-	if n := c.refs.Add(-1); n == 0 {
+	if n := c.refs.Add(-1); n == 0 && c.home == nil {
+		freeBlock(c)
+	} else if n == 0 {
 		buf := c.buf
 		c.buf = nil
 		c.home.put(buf)

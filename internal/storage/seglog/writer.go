@@ -20,8 +20,6 @@ type WriterOptions struct {
 	TailBytes int64
 	// ChunkBytes is the size of a large chunk, and of a write; default 1 MiB.
 	ChunkBytes int
-	// ReadCacheBytes bounds the cache of blocks read from files; default 64 MiB.
-	ReadCacheBytes int64
 	// IndexCacheBytes bounds the indexes of sealed segments in memory; default
 	// 32 MiB.
 	IndexCacheBytes int64
@@ -57,9 +55,6 @@ func (o *WriterOptions) setDefaults() {
 		o.ChunkBytes = 1 << 20
 	}
 	o.ChunkBytes = (o.ChunkBytes + pageSize - 1) / pageSize * pageSize
-	if o.ReadCacheBytes <= 0 {
-		o.ReadCacheBytes = 64 << 20
-	}
 	if o.IndexCacheBytes <= 0 {
 		o.IndexCacheBytes = 32 << 20
 	}
@@ -84,7 +79,6 @@ func (o *WriterOptions) setDefaults() {
 type Writer struct {
 	buffered bool
 	tails    *tails
-	blocks   *blocks
 	handles  *cache[*segment, *handle]
 	indexes  *cache[*segment, []indexEntry]
 	tick     atomic.Int64 // counts halves of IdleAfter
@@ -120,7 +114,6 @@ func NewWriter(opts WriterOptions) *Writer {
 	w.openVolume(opts)
 	w.work.L = &w.mu
 	w.tails = newTails(opts.TailBytes, opts.ChunkBytes, w.relieve)
-	w.blocks = newBlocks(opts.ReadCacheBytes)
 	w.handles = newHandles(opts.OpenFiles)
 	w.indexes = newCache[*segment, []indexEntry](opts.IndexCacheBytes, nil, nil)
 	for range opts.Workers {
@@ -142,7 +135,6 @@ func (w *Writer) Close() error {
 	w.mu.Unlock()
 	w.tails.close()
 	w.wg.Wait()
-	w.blocks.close()
 	w.handles.removeIf(func(*segment) bool { return true })
 	w.indexes.removeIf(func(*segment) bool { return true })
 	if w.batch != nil {
