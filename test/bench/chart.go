@@ -26,7 +26,8 @@ func chart(paths []string) error {
 	return err
 }
 
-// drawChart draws the median rates of the workloads that raftsman and Kafka have both run.
+// drawChart draws the median rates of the workloads that raftsman and Kafka have both run, except
+// for those whose result is a latency.
 func drawChart(all summaries) (string, error) {
 	const width, left, longest, top, step = 720, 120, 480, 64, 20
 	var b strings.Builder
@@ -44,7 +45,9 @@ func drawChart(all summaries) (string, error) {
 			rates[i], _ = all.figure(workload, bar.system, "rate", false)
 		}
 		own, kafka := rates[0], rates[1]
-		if own == 0 || kafka == 0 {
+		_, paced := all.figure(workload, "raftsman", "sent", false)
+		_, disturbed := all.figure(workload, "raftsman", "kept", false)
+		if own == 0 || kafka == 0 || paced || disturbed {
 			continue
 		}
 		text(12, y, workload)

@@ -11,6 +11,8 @@ func TestChart(t *testing.T) {
 		{Workload: "requests:1000", System: "raftsman", Figures: figures{"rate": 9000}},
 		{Workload: "single:1", System: "raftsman", Figures: figures{"rate": 500}},
 		{Workload: "single:1", System: kafkaDefault, Figures: figures{"rate": 1000}},
+		{Workload: "fan-out:16", System: "raftsman", Figures: figures{"rate": 100, "sent": 10}},
+		{Workload: "fan-out:16", System: kafkaDefault, Figures: figures{"rate": 100, "sent": 10}},
 	}
 	if _, err := drawChart(summarise(rounds[:2])); err == nil {
 		t.Error("a chart without Kafka")

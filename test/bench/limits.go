@@ -44,6 +44,7 @@ var limits = []limit{
 	{workload: "beside-busy:24", figure: "p99_ms", than: released, most: true, bound: 3},
 	{workload: "beside-create:24", figure: "p99_ms", than: released, most: true, bound: 3},
 
+	{workload: "keyed:1000", figure: "rate", than: baseSystem, bound: 0.95},
 	{workload: "pipelined:1", figure: "rate", than: baseSystem, bound: 0.95},
 	{workload: "pipelined:16", figure: "rate", than: baseSystem, bound: 0.95},
 	{workload: "single:1", figure: "rate", than: baseSystem, bound: 0.95},
