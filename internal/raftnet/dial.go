@@ -130,7 +130,11 @@ func (p *peer) tryDial(class Class, slot byte) (*conn, error) {
 	if class == Control {
 		p.meet(a.life)
 	}
-	return newConn(nc, class, slot, p.node, a.from.Incarnation, p.n.metrics, o.Witness), nil
+	c := newConn(nc, class, slot, p.node, a.from.Incarnation, p.n.metrics, o.Witness)
+	if class == Data { // more connections queue no more for a peer than two do
+		c.out.limit = 2 * dataQueueBytes / max(o.DataConns, 2)
+	}
+	return c, nil
 }
 
 func (p *peer) shakeHands(ctx context.Context, nc net.Conn, class Class, slot byte) (answer, error) {

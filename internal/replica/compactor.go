@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
@@ -25,15 +26,16 @@ const (
 )
 
 // Compactor carries out the compactions that leaders have decided for the replicas
-// of this node, one at a time, at Config.CompactionRate.
+// of this node, several at a time. They share CompactionRate and CompactionMemory.
 type Compactor struct {
 	CompactorOptions
-	pace pace.Limiter
-	kick chan struct{}
+	pace   pace.Limiter
+	kick   chan struct{}
+	memory *semaphore.Weighted // of CompactionMemory
 
 	mu      sync.Mutex
 	waiting map[compactionKey]*compactionJob
-	running bool // one that is not among them is being compacted
+	running map[compactionKey]bool // taken by a worker
 
 	metrics compactionMetrics
 }
@@ -55,7 +57,8 @@ type compactionJob struct {
 func NewCompactor(opts CompactorOptions) (*Compactor, error) {
 	c := &Compactor{
 		CompactorOptions: opts, pace: pace.Limiter{Rate: opts.CompactionRate}, kick: make(chan struct{}, 1),
-		waiting: make(map[compactionKey]*compactionJob),
+		waiting: make(map[compactionKey]*compactionJob), running: make(map[compactionKey]bool),
+		memory: semaphore.NewWeighted(opts.CompactionMemory),
 	}
 	if err := c.metrics.register(c); err != nil {
 		return nil, fmt.Errorf("register metrics of compaction: %w", err)
@@ -70,6 +73,10 @@ func (c *Compactor) Add(id peers.PartitionID, replica uint64) {
 	if key := (compactionKey{id, replica}); c.waiting[key] == nil {
 		c.waiting[key] = &compactionJob{id: id, since: time.Now(), retry: pace.Backoff{Min: compactRetry, Max: compactRetryMax}}
 	}
+	c.wakeWorker()
+}
+
+func (c *Compactor) wakeWorker() {
 	select {
 	case c.kick <- struct{}{}:
 	default:
@@ -80,33 +87,58 @@ func (c *Compactor) Add(id peers.PartitionID, replica uint64) {
 func (c *Compactor) Run(ctx context.Context) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
+	var workers sync.WaitGroup
+	for range max(c.Workers, 1) {
+		workers.Go(func() { c.work(ctx, tick.C, c.try) })
+	}
+	workers.Wait()
+}
+
+// work passes due replicas to compact, and never one that another worker has.
+func (c *Compactor) work(ctx context.Context, tick <-chan time.Time, compact func(context.Context, compactionKey, compactionJob)) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.kick:
-		case <-tick.C:
+		case <-tick:
 		}
 		for ctx.Err() == nil {
-			key, job, ok := c.due(time.Now())
+			key, job, ok := c.takeDue(time.Now())
 			if !ok {
 				break
 			}
-			c.try(ctx, key, job)
+			c.wakeWorker() // more may be due
+			compact(ctx, key, job)
+			c.mu.Lock()
+			delete(c.running, key)
+			c.mu.Unlock()
 		}
 	}
 }
 
-// due returns the replica that has waited longest.
-func (c *Compactor) due(now time.Time) (key compactionKey, job compactionJob, ok bool) {
+// takeDue returns the replica that has waited longest, and marks it as running.
+func (c *Compactor) takeDue(now time.Time) (key compactionKey, job compactionJob, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for r, j := range c.waiting {
-		if !now.Before(j.next) && (!ok || j.since.Before(job.since)) {
+		if !c.running[r] && !now.Before(j.next) && (!ok || j.since.Before(job.since)) {
 			key, job, ok = r, *j, true
 		}
 	}
+	if ok {
+		c.running[key] = true
+	}
 	return key, job, ok
+}
+
+// memoryFor returns the part of CompactionMemory for a compaction that can use wanted bytes.
+// One that gets all of it runs alone.
+func (c *Compactor) memoryFor(wanted int64) int64 {
+	if c.Workers <= 1 || c.LowSpace() {
+		return c.CompactionMemory
+	}
+	return min(wanted, c.CompactionMemory)
 }
 
 // try carries out one compaction of a replica.
@@ -118,16 +150,19 @@ func (c *Compactor) try(ctx context.Context, key compactionKey, job compactionJo
 	}
 	c.mu.Lock()
 	delete(c.waiting, key) // what is decided from now on is added again
-	c.running = true
 	c.mu.Unlock()
-	defer func() {
-		c.mu.Lock()
-		c.running = false
-		c.mu.Unlock()
-	}()
+	wanted := p.Compactor().KeyMemory()
+	if wanted == 0 {
+		return
+	}
+	memory := c.memoryFor(wanted)
+	if c.memory.Acquire(ctx, memory) != nil {
+		return
+	}
+	defer c.memory.Release(memory)
 	began := time.Now()
 	stats, more, err := p.Compactor().Compact(ctx, partition.CompactLimits{
-		Memory: c.CompactionMemory,
+		Memory: memory,
 		Wait:   func(ctx context.Context, bytes int) error { return c.pace.Wait(ctx, int64(bytes)) },
 	})
 	if ctx.Err() != nil || !more && err == nil {
@@ -212,10 +247,13 @@ func (m *compactionMetrics) register(c *Compactor) error {
 		func() float64 {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			if c.running {
-				return float64(len(c.waiting) + 1)
+			count := len(c.waiting)
+			for key := range c.running {
+				if c.waiting[key] == nil {
+					count++
+				}
 			}
-			return float64(len(c.waiting))
+			return float64(count)
 		})
 	dirty := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "raftsman_compaction_dirty_bytes", Help: "Bytes of sealed segments of compacted topics on this node that were never compacted."},
@@ -247,4 +285,10 @@ type CompactorOptions struct {
 	Registerer       prometheus.Registerer
 	Replicas         *Manager
 	Logger           *slog.Logger
+
+	// Workers is how many replicas may be compacted at a time; default 1.
+	Workers int
+	// LowSpace reports whether the disk lacks room for the output of all workers, which then take
+	// turns. It is required with several workers.
+	LowSpace func() bool
 }

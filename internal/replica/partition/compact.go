@@ -101,6 +101,18 @@ func (c *Compactor) Compact(ctx context.Context, limits CompactLimits) (stats se
 	return stats, true, err
 }
 
+// KeyMemory returns the most memory that the next Compact can use for keys, or 0 if it has no work.
+func (c *Compactor) KeyMemory() int64 {
+	_, st, pending, err := c.backlog()
+	if err != nil {
+		return seglog.KeyMemory(0) // Compact reports the error
+	}
+	if len(pending) == 0 {
+		return 0
+	}
+	return seglog.KeyMemory(pending[0].UpTo - st.Compacted.UpTo)
+}
+
 // backlog returns the log, its state and its pending compactions. They must be read together, because
 // a snapshot can replace the log by one that has carried out fewer.
 func (c *Compactor) backlog() (log *seglog.Log, st seglog.State, pending []Compaction, err error) {

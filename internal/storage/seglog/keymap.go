@@ -36,6 +36,9 @@ type keyMap struct {
 	bound int
 }
 
+// KeyMemory returns the CompactRequest.Memory with which so many keys need only one pass.
+func KeyMemory(keys int64) int64 { return (min(max(keys, leastKeys), 1<<40)*4/3 + 1) * keySlotBytes }
+
 // newKeyMap makes a map for up to keys keys that takes no more than bytes.
 func newKeyMap(keys, bytes int64) *keyMap {
 	n := min(max(keys, leastKeys), max(bytes/keySlotBytes, leastKeys)*3/4)

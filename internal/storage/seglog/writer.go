@@ -28,7 +28,8 @@ type WriterOptions struct {
 	// WriteFiles is how many segments may be open for writing, with two descriptors
 	// each, before they are closed between writes; default 4096.
 	WriteFiles int
-	// Workers is the number of goroutines that write; default 2.
+	// Workers is the number of goroutines that write in the background; default 2. Twice as many
+	// calls of SyncTo may write at a time.
 	Workers int
 	// IdleAfter is how long a log has to be idle for its tail to be written and
 	// its chunk given up; default 5 s, at least 10 ms.
@@ -103,13 +104,10 @@ type Writer struct {
 	wg   sync.WaitGroup
 }
 
-// syncWriters bounds the SyncTo that write at a time.
-const syncWriters = 4
-
 // NewWriter starts a Writer. Close it after the logs that use it.
 func NewWriter(opts WriterOptions) *Writer {
 	opts.setDefaults()
-	w := &Writer{buffered: opts.Buffered, writeFiles: int64(opts.WriteFiles), logger: opts.Logger, stop: make(chan struct{}), syncing: make(chan struct{}, syncWriters)}
+	w := &Writer{buffered: opts.Buffered, writeFiles: int64(opts.WriteFiles), logger: opts.Logger, stop: make(chan struct{}), syncing: make(chan struct{}, 2*opts.Workers)}
 	w.room.least = opts.MinFree
 	w.openVolume(opts)
 	w.work.L = &w.mu
