@@ -103,7 +103,7 @@ func (o *Service) input(s health.Snapshot) *health.Input {
 		EtcdAway: o.watched.etcd(o.Store.Connected(), o.Now()), RebuildDelay: o.ReplicaRebuildDelay,
 		Disk: health.Disk{
 			Dir: o.DataDir, Stuck: !o.Host.Healthy(), Full: o.Monitor.Full(), Free: o.Monitor.FreeBytes(),
-			MinFree: o.MinFreeDisk, Slowest: o.watched.slowest(),
+			MinFree: o.MinFreeDisk, Slowest: o.watched.slowest(), SlowDir: o.Monitor.SlowDir(),
 		},
 		Snapshot: s, Conditions: o.Monitor.Conditions(),
 		MinInSync: func(topic string) int {

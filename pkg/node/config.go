@@ -35,6 +35,9 @@ type Config struct {
 	// DataDir is where everything of this node lies (--data-dir). It is
 	// created when missing and locked while used. No default.
 	DataDir string
+	// WALDir keeps the write-ahead log outside DataDir, usually on its own device (--wal-dir). When it
+	// is set, changed or cleared, the next start moves the log. Default: the log is in DataDir.
+	WALDir string
 	// Cluster is the name of the cluster in etcd (--cluster). Default "default".
 	Cluster string
 	// Rack is where the node stands; replicas are spread over racks (--rack).

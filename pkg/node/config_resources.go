@@ -1,6 +1,8 @@
 package node
 
 import (
+	"cmp"
+
 	"github.com/raftsman/raftsman/internal/resources"
 )
 
@@ -23,12 +25,17 @@ func (c *Config) fitDefaults() {
 	or(&c.MaxConnectionMemory, total/3)
 
 	volume := resources.FindVolume(c.FS, c.DataDir)
+	walVolume := resources.FindVolume(c.FS, cmp.Or(c.WALDir, c.DataDir))
 	const mib, headers = 1 << 20, 16 << 10
 	largest := (int64(c.MessageMaxBytes) + headers + mib - 1) / mib * mib
-	or(&c.WAL.FileSize, max(volume.WALFile(), min(largest, 64*mib)))
-	or(&c.WAL.SizeLimit, max(volume.WALLimit(), min(8*c.WAL.FileSize, 1<<30)))
+	or(&c.WAL.FileSize, max(walVolume.WALFile(), min(largest, 64*mib)))
+	or(&c.WAL.SizeLimit, max(walVolume.WALLimit(), min(8*c.WAL.FileSize, 1<<30)))
 	or(&c.MinFreeDisk, volume.MinFree())
 	or(&c.SegmentBytes, volume.Segment())
 }
 
 func (c *Config) memory() resources.Memory { return resources.Memory(c.MemoryLimit) }
+
+func (c *Config) cores() resources.Cores {
+	return resources.FindCores(c.memory(), int(openDescriptors()))
+}

@@ -80,9 +80,14 @@ func (n *Node) openCore(strict bool) error {
 
 // openReplication finds the replicas, and opens the write-ahead log and the network.
 func (n *Node) openReplication(strict bool) (err error) {
-	c, id, memory := &n.cfg, n.dir.ID, n.cfg.memory()
+	c, id, memory, cores := &n.cfg, n.dir.ID, n.cfg.memory(), n.cfg.cores()
 	n.log.Info("limits", "memory", c.MemoryLimit, "max_replicas", c.MaxReplicas, "wal_size_limit", c.WAL.SizeLimit,
-		"wal_file_size", c.WAL.FileSize, "min_free_disk", c.MinFreeDisk, "segment_bytes", c.SegmentBytes)
+		"wal_file_size", c.WAL.FileSize, "min_free_disk", c.MinFreeDisk, "segment_bytes", c.SegmentBytes,
+		"segment_writers", cores.SegmentWriters(), "compactors", cores.Compactors(), "peer_connections", cores.PeerConnections())
+	walDir, err := n.dir.PlaceWAL(n.log)
+	if err != nil {
+		return err
+	}
 	n.peers = peers.NewDirectory(peers.Options{Self: id.NodeID, FS: c.FS, DataDir: c.DataDir, Logger: n.log, Registration: n.self, Changed: n.wake})
 	n.peers.Load()
 	n.peers.Update(n.store.View())
@@ -103,6 +108,7 @@ func (n *Node) openReplication(strict bool) (err error) {
 	}
 	n.host, err = replication.Open(replication.Config{
 		Dir: c.DataDir, ClusterID: id.ClusterID, NodeID: id.NodeID, Incarnation: id.Incarnation, RefuseLost: strict,
+		WALDir: walDir, DataDisk: n.dataDisk(), PeerConnections: cores.PeerConnections(),
 		Store: c.RaftStore, Listener: n.peerLn, Dial: c.Dial, Resolver: n.peers,
 		HeartbeatTimeout: c.HeartbeatTimeout, ElectionTimeout: c.ElectionTimeout, LeaderLease: c.LeaderLease,
 		WALFileSize: c.WAL.FileSize, WALSizeLimit: c.WAL.SizeLimit, WALCacheBytes: memory.LogCache(), InboxBytes: memory.Replication(),
@@ -131,7 +137,7 @@ func (n *Node) openReplicas() (err error) {
 	if files < fewDescriptors {
 		n.log.Warn("the limit of open files is low", "do", "raise it (LimitNOFILE= of a systemd unit, ulimit -n)", "limit", int(files), "connections_of_clients", files.clients())
 	}
-	opts := seglog.WriterOptions{Logger: n.log, FS: c.FS, Dir: n.dir.Path(), MinFree: c.MinFreeDisk,
+	opts := seglog.WriterOptions{Logger: n.log, FS: c.FS, Dir: n.dir.Path(), MinFree: c.MinFreeDisk, Workers: c.cores().SegmentWriters(),
 		TailBytes: memory.Tails(), IndexCacheBytes: memory.IndexCache()}
 	files.segments(&opts)
 	writer := seglog.NewWriter(opts)
@@ -146,7 +152,9 @@ func (n *Node) openReplicas() (err error) {
 	}); err != nil {
 		return err
 	}
+	compactors := c.cores().Compactors()
 	if n.compactor, err = replica.NewCompactor(replica.CompactorOptions{
+		Workers: compactors, LowSpace: func() bool { return n.monitor.Room() < 2*int64(compactors)*c.SegmentBytes },
 		CompactionRate: c.CompactionRate, CompactionMemory: c.CompactionMemory, Registerer: n.metrics, Replicas: n.replicas, Logger: n.log,
 	}); err != nil {
 		return err
@@ -184,6 +192,7 @@ func (n *Node) openSupervision() (err error) {
 		Self: n.ID(), FS: c.FS, DataDir: c.DataDir, MinFreeDisk: c.MinFreeDisk, SlowDiskRecovery: c.SlowDiskRecovery, SessionTTL: c.SessionTTL,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas,
 		Changes: n.changes, Watchdog: n.turns, Logger: n.log, Readiness: n.readiness, EtcdState: c.etcdState,
+		WALDir: c.WALDir, MinFreeWAL: c.minFreeWAL(), DataStalled: n.disk.Stalled,
 		RecoveryFree: n.volume.RecoveryFree(c.MinFreeDisk), AmpleFree: 2 * n.volume.MinFree(),
 		OnFull:  func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
 		OnSlow:  func(is bool) { n.handover.Exclude(leadership.DiskSlow, is) },

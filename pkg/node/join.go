@@ -72,6 +72,9 @@ func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Cont
 	if err != nil && !ok {
 		return err
 	}
+	if err := datadir.CheckWALDir(vfs.OS, cfg.DataDir, cfg.WALDir, id); err != nil {
+		return err
+	}
 	if err := datadir.MakeRoomForEtcd(vfs.OS, cfg.DataDir); err != nil {
 		return err
 	}

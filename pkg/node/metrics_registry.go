@@ -19,13 +19,16 @@ func (n *Node) countSyncs() error {
 	if err := n.metrics.Register(syncs); err != nil {
 		return err
 	}
-	root := n.cfg.DataDir
-	n.cfg.FS = vfs.NewCounted(n.cfg.FS, func(call, name string) { syncs.WithLabelValues(call, partOf(root, name)).Inc() })
+	root, walDir := n.cfg.DataDir, n.cfg.WALDir
+	n.cfg.FS = vfs.NewCounted(n.cfg.FS, func(call, name string) { syncs.WithLabelValues(call, partOf(root, walDir, name)).Inc() })
 	return nil
 }
 
 // partOf names the part of the data directory that a file is in.
-func partOf(root, name string) string {
+func partOf(root, walDir, name string) string {
+	if walDir != "" && within(walDir, name) {
+		return "wal"
+	}
 	rel, err := filepath.Rel(root, name)
 	if err != nil {
 		return "other"

@@ -30,7 +30,8 @@ type Node struct {
 	budgets budgets
 
 	// In the order in which they are built.
-	dir *datadir.Dir
+	dir  *datadir.Dir
+	disk *datadir.Disk // nil without Config.WALDir
 	listeners
 	metadata
 	security
@@ -77,6 +78,9 @@ func New(cfg Config) (_ *Node, err error) {
 	}
 	if cfg.NodeID != 0 && n.dir.Claimed && n.dir.ID.NodeID != cfg.NodeID {
 		return nil, fmt.Errorf("data directory %s belongs to node %d, and --node-id says %d: use the directory of that node, or an empty one", cfg.DataDir, n.dir.ID.NodeID, cfg.NodeID)
+	}
+	if err := n.openWALDir(); err != nil {
+		return nil, err
 	}
 	if err := n.openCredentials(); err != nil {
 		return nil, err

@@ -82,6 +82,8 @@ func (n *Node) readiness() error {
 		return errors.New("the registration in etcd was not seen yet")
 	case n.handover.Stopping():
 		return errors.New("the node is stopping")
+	case n.disk.Stalled():
+		return errors.New("the disk of the data directory does not respond")
 	case !n.host.Healthy():
 		return errors.New("the disk of the write-ahead log does not respond")
 	}

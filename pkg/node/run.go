@@ -127,6 +127,9 @@ func (n *Node) parts() []part {
 		{"HTTP server", n.gateway.Run},
 		{"Kafka server", n.serveKafka},
 	}
+	if n.disk != nil {
+		all = append(all, part{"data disk", loop(n.watchDataDisk)})
+	}
 	if n.forwarder != nil {
 		all = append(all, part{"Kafka gateway", n.forwarder.Run})
 	}

@@ -264,6 +264,7 @@ func (c *Config) validateRaft(p *problems) {
 	if c.ReplicaSelector != ReadLeader && c.ReplicaSelector != ReadRack {
 		p.add("--replica-selector", c.ReplicaSelector, "use %s or %s", ReadLeader, ReadRack)
 	}
+	c.validateWALDir(p)
 	if c.WAL.FileSize < minWALFileSize || c.WAL.FileSize > 1<<31-1 {
 		p.add("--wal-file-size", c.WAL.FileSize, "use %d to %d", minWALFileSize, 1<<31-1)
 	}

@@ -120,7 +120,7 @@ func (s *settings) configure(cfg *node.Config) error {
 
 func managedFields(cfg *node.Config) map[string]any {
 	return map[string]any{
-		"NodeID": cfg.NodeID, "DataDir": cfg.DataDir, "Listeners[0]": cmp.Or(cfg.Listeners...),
+		"NodeID": cfg.NodeID, "DataDir": cfg.DataDir, "WALDir": cfg.WALDir, "Listeners[0]": cmp.Or(cfg.Listeners...),
 		"HTTPAddr": cfg.HTTPAddr, "HTTPAdvertise": cfg.HTTPAdvertise, "PeerAddr": cfg.PeerAddr, "PeerAdvertise": cfg.PeerAdvertise,
 		"Etcd.Endpoints": len(cfg.Etcd.Endpoints), "Etcd.DiscoverySRV": cfg.Etcd.DiscoverySRV,
 		"Security.Cert": cfg.Security.Cert, "Security.ClientDir": cfg.Security.ClientDir,

@@ -38,6 +38,11 @@ const (
 type Config struct {
 	// Dir is the data directory. The host keeps wal/, manifests/ and boltdb/ in it.
 	Dir string
+	// WALDir holds the files of the write-ahead log (default wal/ in Dir). The host begins an empty
+	// log if it finds none, so the caller must make sure that the device is mounted.
+	WALDir string
+	// DataDisk stands for the disk of Dir if WALDir is on another one. It may be nil.
+	DataDisk DataDisk
 	// RefuseLost has Open fail with ErrManifestLost when a group has lost a manifest.
 	// Default: that group can't be opened, and the others can.
 	RefuseLost bool
@@ -86,6 +91,9 @@ type Config struct {
 	WALCacheBytes int64
 	// InboxBytes bounds the entries from leaders that wait for the disk (default 1 GiB).
 	InboxBytes int64
+	// PeerConnections is how many connections carry entries to each peer (default 2, at most 16).
+	// The entries for one replica always use the same one.
+	PeerConnections int
 
 	// CatchUpRate is how many bytes of segments this node sends in a second to
 	// followers that are too far behind for the log, all of them together

@@ -13,17 +13,28 @@ const minStuck, maxStuck = 2 * time.Second, 10 * time.Second
 // recently is how long a write's latency counts as the disk's.
 const recently = 15 * time.Second
 
+// DataDisk is the disk of a data directory whose write-ahead log is elsewhere. Its methods are called
+// concurrently and must not block.
+type DataDisk interface {
+	// Stalled reports whether the disk hangs. The host is not Healthy meanwhile.
+	Stalled() bool
+	// SetTight receives the changes of Host.SetTight.
+	SetTight(on bool)
+	// ReleaseReserve receives the calls of Host.ReleaseReserve instead of the log.
+	ReleaseReserve()
+}
+
 // Healthy reports whether the write-ahead log answers. It is false while a
 // disk hangs (and for ever after a failed write).
 func (h *Host) Healthy() bool { return h.HealthyFor() > 0 }
 
 // HealthyFor is how long from now a disk that hangs can't make Healthy false yet: who waits
-// for that need not look sooner. It is 0 while Healthy is false.
+// for that need not look sooner. It is 0 while Healthy is false. It does not foresee a stalled DataDisk.
 func (h *Host) HealthyFor() time.Duration {
 	if h.wal == nil {
 		return minStuck
 	}
-	if h.wal.Failed() {
+	if h.wal.Failed() || h.cfg.DataDisk != nil && h.cfg.DataDisk.Stalled() {
 		return 0
 	}
 	last, running := h.wal.LastSync()
@@ -66,6 +77,9 @@ func (h *Host) Backlog() time.Duration {
 func (h *Host) SetTight(on bool) {
 	if h.wal != nil && h.tight.Swap(on) != on {
 		h.wal.SetTight(on)
+		if h.cfg.DataDisk != nil {
+			h.cfg.DataDisk.SetTight(on)
+		}
 		h.hastenSnapshots()
 	}
 }
@@ -73,7 +87,9 @@ func (h *Host) SetTight(on bool) {
 // ReleaseReserve frees up to 8 MiB that the write-ahead log holds back, for writes that will free more. It
 // has an effect only between SetTight(true) and SetTight(false), and does not block.
 func (h *Host) ReleaseReserve() {
-	if h.wal != nil {
+	if h.cfg.DataDisk != nil {
+		h.cfg.DataDisk.ReleaseReserve()
+	} else if h.wal != nil {
 		h.wal.ReleaseReserve()
 	}
 }

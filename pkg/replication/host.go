@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,7 +79,7 @@ func Open(cfg Config) (_ *Host, err error) {
 	}()
 	if cfg.Store == StoreWAL {
 		h.wal, err = wal.Open(wal.Options{
-			FS: cfg.FS, Dir: vfs.Join(cfg.Dir, "wal"), Identity: id, Logger: cfg.Logger,
+			FS: cfg.FS, Dir: cmp.Or(cfg.WALDir, vfs.Join(cfg.Dir, "wal")), Identity: id, Logger: cfg.Logger,
 			FileSize: cfg.WALFileSize, SizeLimit: cfg.WALSizeLimit, TailBytes: cfg.WALCacheBytes, OnFatal: cfg.OnFatal, Registerer: cfg.Registerer,
 			OnPressure: h.hastenSnapshots, OnUnreadable: h.releaseUnreadable,
 		})
@@ -109,7 +110,7 @@ func Open(cfg Config) (_ *Host, err error) {
 		Identity: id, Listener: cfg.Listener, Dial: cfg.Dial, Resolver: cfg.Resolver, Logger: cfg.Logger,
 		Registerer: cfg.Registerer, PingInterval: cfg.PingInterval, PingTimeout: cfg.PingTimeout, Healthy: h.Healthy,
 		HeartbeatHold: cfg.HeartbeatTimeout / 2, HeartbeatRepeat: cfg.HeartbeatTimeout / 5,
-		Witness: witness{h.history, h}, DiskDelay: h.diskDelay, AllInboxBytes: cfg.InboxBytes,
+		Witness: witness{h.history, h}, DiskDelay: h.diskDelay, AllInboxBytes: cfg.InboxBytes, DataConns: cfg.PeerConnections,
 	})
 	if err != nil {
 		return nil, err

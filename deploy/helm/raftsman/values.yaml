@@ -16,6 +16,8 @@ config: {}
 storage:
   size: 20Gi
   className: "" # default: the default StorageClass
+  walSize: "" # of a second volume for the write-ahead log, such as 5Gi; default: none
+  walClassName: "" # default: className
 
 # A node sizes its caches and budgets by the memory limit.
 resources:

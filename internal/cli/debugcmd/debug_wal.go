@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/wal"
 )
 
@@ -43,7 +45,7 @@ a directory are also checked against each other. A single truncated file looks t
 			}
 			d := &walDump{e: newEmitter(cmd, format), filter: &filter, summary: summary, groups: make(map[uint64]*walGroup)}
 			for _, path := range args {
-				if err := d.read(storeIn(path, "wal")); err != nil {
+				if err := d.read(walIn(path)); err != nil {
 					return d.e.finish(err)
 				}
 			}
@@ -54,6 +56,15 @@ a directory are also checked against each other. A single truncated file looks t
 	filter.bind(cmd)
 	format.Bind(cmd)
 	return cmd
+}
+
+// walIn finds the log of a data directory or a WAL directory, and leaves other paths unchanged.
+func walIn(path string) string {
+	in := storeIn(path, "wal")
+	if linked, _ := datadir.LinkedWALDir(offline, path); in == path && linked != "" {
+		return filepath.Join(linked, "wal")
+	}
+	return in
 }
 
 type walDump struct {

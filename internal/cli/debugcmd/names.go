@@ -77,7 +77,7 @@ func (n replicaNames) readSlots(dir string) {
 	}
 	logs, _ := filepath.Glob(filepath.Join(dir, "partitions", "*", "*", "log"))
 	if slices.ContainsFunc(logs, func(log string) bool { replica, slot := slotIn(log); return n[replica][slot].Topic == "" }) {
-		_ = wal.Read(offline, filepath.Join(dir, "wal"), wal.Visitor{
+		_ = wal.Read(offline, walIn(dir), wal.Visitor{
 			Frame:  func(f wal.Frame) error { n.addFrame(f); return nil },
 			Damage: func(*wal.DamageError) error { return nil },
 			File:   func(wal.FileReport) error { return nil },

@@ -87,6 +87,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.StringVar(&c.RaftStore, "raft-store", "wal", "wal: one write-ahead log for all partitions; boltdb: a raft-boltdb file for each")
 	f.BoolVar(&n.rebuildDamaged, "rebuild-damaged", true, "rebuild a node with a corrupt log from the others, if they have all its data; false: refuse to start")
 	f.Int64Var(&c.WAL.FileSize, "wal-file-size", 64<<20, "bytes of one file of the write-ahead log; the default is lower on a small volume")
+	f.StringVar(&c.WALDir, "wal-dir", "", "directory for the write-ahead log, on its own device; a start moves the log when this changes (default: in --data-dir)")
 	f.Int64Var(&c.WAL.SizeLimit, "wal-size-limit", 1<<30, "maximum bytes of the write-ahead log; the default is lower on a small volume")
 	f.Int64Var(&c.MinFreeDisk, "min-free-disk", 512<<20, "free bytes on the data volume below which the node refuses records; negative: no limit; the default is lower on a small volume")
 	f.Int64Var(&c.SegmentBytes, "segment-bytes", 256<<20, "default segment.bytes of topics; the default is lower on a small volume")

@@ -50,6 +50,7 @@ type Report struct {
 // Disk is the state of the asked node's own disk.
 type Disk struct {
 	Dir     string
+	SlowDir string        // that Stuck and Slowest are about; empty: Dir
 	Stuck   bool          // a sync of the write-ahead log does not return, or has failed
 	Full    bool          // less than MinFree was free: no records are taken
 	Free    int64         // bytes

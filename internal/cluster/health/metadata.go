@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -109,13 +110,13 @@ func disk(in *Input) (found []Finding) {
 	case d.Stuck:
 		found = append(found, Finding{
 			Kind: "disk-stuck", Severity: Degraded, Nodes: self,
-			What: fmt.Sprintf("the disk of node %d (%s) hangs: other nodes lead its partitions", in.Self, d.Dir),
+			What: fmt.Sprintf("the disk of node %d (%s) hangs: other nodes lead its partitions", in.Self, cmp.Or(d.SlowDir, d.Dir)),
 			Do:   "check the disk and the kernel log (dmesg); the node resumes when the disk does",
 		})
 	case d.Slowest > slowSync:
 		found = append(found, Finding{
 			Kind: "disk-slow", Severity: Degraded, Nodes: self,
-			What: fmt.Sprintf("the disk of node %d (%s) is slow: the 99th percentile of syncs is %s", in.Self, d.Dir, d.Slowest.Round(time.Millisecond)),
+			What: fmt.Sprintf("the disk of node %d (%s) is slow: the 99th percentile of syncs is %s", in.Self, cmp.Or(d.SlowDir, d.Dir), d.Slowest.Round(time.Millisecond)),
 			Do:   "check what else writes to it (iostat -x 1), and at raftsman_wal_fsync_seconds",
 		})
 	}

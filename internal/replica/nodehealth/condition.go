@@ -115,7 +115,7 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Co
 		LateMS: m.Host.Net().Lateness().Milliseconds(), WriteMS: write.Milliseconds(), BacklogMS: m.Host.Backlog().Milliseconds(),
 	}
 	own.Blocked, own.OpenTransaction = m.Blocked(), m.oldestTransaction(now)
-	own.AmpleSpace = m.Full() && m.FreeBytes() > m.AmpleFree
+	own.AmpleSpace = m.Full() && !m.walSpace.full.Load() && m.FreeBytes() > m.AmpleFree
 	own.NotReady = m.Readiness() != nil
 	if m.EtcdState != nil {
 		ready, eligible, voters := m.EtcdState()

@@ -24,8 +24,10 @@ type Options struct {
 	FS               vfs.FS
 	DataDir          string
 	MinFreeDisk      int64
-	RecoveryFree     int64 // free bytes below which the coordinators stop writing
-	AmpleFree        int64 // free bytes above which a full node may still follow, however high MinFreeDisk is
+	WALDir           string // empty if the write-ahead log is in DataDir
+	MinFreeWAL       int64  // as MinFreeDisk, for WALDir
+	RecoveryFree     int64  // free bytes below which the coordinators stop writing
+	AmpleFree        int64  // free bytes above which a full node may still follow, however high MinFreeDisk is
 	SlowDiskRecovery time.Duration
 	SessionTTL       time.Duration
 	Registerer       prometheus.Registerer
@@ -43,6 +45,8 @@ type Options struct {
 	OnFull, OnSlow func(is bool)
 	// Reclaim is called again and again while the disk is full.
 	Reclaim func()
+	// DataStalled reports whether the disk of DataDir hangs. It is called only with a WALDir.
+	DataStalled func() bool
 	// Readiness returns why the node does not serve, or nil.
 	Readiness func() error
 	// EtcdState describes the node's member of the embedded etcd. It is nil with an external etcd.
@@ -60,6 +64,7 @@ type kafkaServer interface {
 type Monitor struct {
 	Options
 	space     space
+	walSpace  space // of WALDir
 	slow      slowDisk
 	lags      lags
 	condition condition
@@ -87,8 +92,16 @@ func (m *Monitor) Run(ctx context.Context, server kafkaServer, ledElsewhere func
 // Stalled says whether the disk of the write-ahead log hangs.
 func (m *Monitor) Stalled() bool { return m.stuck.Load() }
 
+// SlowDir is the directory whose disk is to blame if writes are slow or hang.
+func (m *Monitor) SlowDir() string {
+	if m.WALDir == "" || m.DataStalled() {
+		return m.DataDir
+	}
+	return m.WALDir
+}
+
 // Full says whether the node takes no records for lack of space.
-func (m *Monitor) Full() bool { return m.space.full.Load() }
+func (m *Monitor) Full() bool { return m.space.full.Load() || m.walSpace.full.Load() }
 
 // FreeBytes is the free space at the last check.
 func (m *Monitor) FreeBytes() int64 { return m.space.free.Load() }

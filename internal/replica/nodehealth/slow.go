@@ -236,7 +236,7 @@ func (m *Monitor) watchSlowDisk(ctx context.Context) {
 
 func (m *Monitor) slowChanged(slow bool, own, others time.Duration) {
 	m.slow.slow.Store(slow)
-	facts := []any{"dir", m.DataDir, "write_and_fsync", own.Round(10 * time.Microsecond), "other_nodes", others.Round(10 * time.Microsecond)}
+	facts := []any{"dir", m.SlowDir(), "write_and_fsync", own.Round(10 * time.Microsecond), "other_nodes", others.Round(10 * time.Microsecond)}
 	if slow {
 		m.Logger.Error("the disk is much slower than those of the other nodes; giving up leadership", append(facts, "do", "check the disk")...)
 	} else {

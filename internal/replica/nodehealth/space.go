@@ -90,21 +90,24 @@ func (m *Monitor) checkSpace() {
 		m.Logger.Debug("free space can't be seen", "dir", m.DataDir, "err", err)
 		return
 	}
+	wasFull := m.Full()
+	if m.WALDir != "" {
+		m.checkWALSpace()
+	}
 	changed := m.space.check(free, m.MinFreeDisk)
-	m.Host.SetTight(m.space.full.Load())
+	m.Host.SetTight(m.Full())
 	if m.EtcdState != nil && free < datadir.EtcdFree {
 		m.Host.ReleaseReserve()
 	}
-	if !changed {
-		return
-	}
-	if m.space.full.Load() {
+	if changed && m.space.full.Load() {
 		m.Logger.Error("the disk is nearly full; refusing records", "do", "free some space, or shorten the topics' retention",
 			"dir", m.DataDir, "free_bytes", free, "min_free_disk", m.MinFreeDisk)
-	} else {
+	} else if changed && !m.Full() {
 		m.Logger.Info("the disk has space again; accepting records", "dir", m.DataDir, "free_bytes", free)
 	}
-	m.OnFull(m.space.full.Load())
+	if full := m.Full(); full != wasFull {
+		m.OnFull(full)
+	}
 }
 
 // findFullNodes notes which other nodes are full. Without etcd none counts as full, because its recovery would go unseen.
@@ -153,6 +156,9 @@ func onFullNodes(replicas []cluster.Replica, full []int32) (some, half bool) {
 
 // SpaceError says why the node is not ready, or nil.
 func (m *Monitor) SpaceError() error {
+	if m.walSpace.full.Load() {
+		return fmt.Errorf("the disk of --wal-dir is nearly full: %d bytes are free, and the log needs %d", m.walFreeBytes(), m.MinFreeWAL)
+	}
 	if !m.space.full.Load() {
 		return nil
 	}
@@ -166,9 +172,12 @@ func (m *Monitor) registerSpace() error {
 			Name: "raftsman_disk_free_bytes", Help: "Bytes free in the file system of the data directory."},
 			func() float64 { return float64(m.space.free.Load()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "raftsman_disk_full", Help: "1 while less than --min-free-disk is free and no records are taken."},
+			Name: "raftsman_disk_wal_free_bytes", Help: "Bytes free in the file system of the write-ahead log."},
+			func() float64 { return float64(m.walFreeBytes()) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "raftsman_disk_full", Help: "1 while less than --min-free-disk is free, or the disk of --wal-dir is nearly full, and no records are taken."},
 			func() float64 {
-				if m.space.full.Load() {
+				if m.Full() {
 					return 1
 				}
 				return 0

@@ -50,7 +50,7 @@ func (m *Monitor) watchDisk(ctx context.Context, server kafkaServer, ledElsewher
 			since = time.Now()
 			m.stuck.Store(true)
 			m.Changes.Notify() // sessions find their partitions anew
-			m.Logger.Error("the disk hangs; this node stops responding until it recovers", "do", "check the disk", "dir", m.DataDir)
+			m.Logger.Error("the disk hangs; this node stops responding until it recovers", "do", "check the disk", "dir", m.SlowDir())
 		}
 		if suspended {
 			continue

@@ -227,7 +227,7 @@ func (b *Rebuilder) useless(v *cluster.View) (names []string, stays error) {
 
 func (b *Rebuilder) removeKept(names []string) error {
 	for _, name := range names {
-		if err := b.FS.RemoveAll(b.Dir.Path(name)); err != nil {
+		if err := b.Dir.RemoveQuarantined(name); err != nil {
 			return err
 		}
 		b.Logger.Warn("removed the data of an earlier rebuild", "dir", b.Dir.Path(name))

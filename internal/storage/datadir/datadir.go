@@ -27,6 +27,11 @@ type Dir struct {
 	Claimed bool // id is known: the directory was used before
 
 	Corrupt *vfs.DamageError // why identity.json was written anew
+
+	// These are set only with a WAL directory.
+	walDir   string
+	walLock  io.Closer
+	counters *counters // from Initialized on
 }
 
 // Open locks the directory and reads whose it is. store is the
@@ -107,10 +112,17 @@ func (d *Dir) refuseMissing(store string) error {
 	if _, err := d.fs.Stat(vfs.Join(d.dir, "initialized")); err != nil {
 		return nil // its first start did not get that far
 	}
+	linked := store == replication.StoreWAL && d.exists(d.Path(linkFile)) // UseWALDir checks that log
 	for _, name := range append([]string{store}, storeDirs...) {
+		if linked && name == store {
+			continue
+		}
 		if _, err := d.fs.Stat(vfs.Join(d.dir, name)); err != nil {
 			return fmt.Errorf("data directory %s has lost its %s (--raft-store %s): restore it, or start with an empty directory and let the node be rebuilt: %w", d.dir, name, store, err)
 		}
+	}
+	if linked {
+		return nil
 	}
 	if emptied, err := d.emptied(store); err != nil || emptied {
 		return errors.Join(fmt.Errorf("data directory %s has an empty %s: mount or restore it, or start with an empty directory and let the node be rebuilt", d.dir, store), err)
@@ -155,7 +167,11 @@ func (d *Dir) Initialized(store string) error {
 			return err
 		}
 	}
-	return WriteMark(d.fs, d.Path("initialized"), "all stores were made; a missing one is refused from now on\n")
+	err := WriteMark(d.fs, d.Path("initialized"), "all stores were made; a missing one is refused from now on\n")
+	if err != nil || d.walDir == "" {
+		return err
+	}
+	return d.confirmLink()
 }
 
 // WriteMark writes a file that only has to be there.
@@ -178,7 +194,16 @@ func (d *Dir) Claim(clusterID string, nodeID int32) error {
 
 func (d *Dir) Path(parts ...string) string { return vfs.Join(append([]string{d.dir}, parts...)...) }
 
-func (d *Dir) Close() error { return d.lock.Close() }
+// Close unlocks the directories. The stores must be closed.
+func (d *Dir) Close() (err error) {
+	if d.counters != nil {
+		err = d.counters.outdateCopies()
+	}
+	if d.walLock != nil {
+		err = errors.Join(err, d.walLock.Close())
+	}
+	return errors.Join(err, d.lock.Close())
+}
 
 // ProducerFile holds the producer ids that etcd has given to the node.
 const ProducerFile = "producer-ids.json"

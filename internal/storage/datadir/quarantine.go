@@ -35,6 +35,16 @@ func (d *Dir) Quarantined() ([]string, error) {
 	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, keptPrefix) }), err
 }
 
+// RemoveQuarantined deletes one of Quarantined, with its part in the WAL directory.
+func (d *Dir) RemoveQuarantined(name string) error {
+	if d.walDir != "" {
+		if err := d.fs.RemoveAll(vfs.Join(d.walDir, name)); err != nil {
+			return err
+		}
+	}
+	return d.fs.RemoveAll(d.Path(name))
+}
+
 // Quarantine moves all that belongs to this incarnation into a directory of its own, and
 // begins another incarnation of the same node. After a crash at any point the next
 // openDataDir completes it.
@@ -68,6 +78,9 @@ func (d *Dir) endMove() error {
 		return fmt.Errorf("%s: %w; its corrupt data was being quarantined: start with an empty directory", d.Path(movingFile), err)
 	}
 	if id, ok, err := identity.Load(d.fs, d.dir); err != nil || !ok || id != m.Next {
+		if err := d.unlink(m.Into); err != nil {
+			return err
+		}
 		if err := d.move(m.Into); err != nil {
 			return err
 		}

@@ -27,6 +27,17 @@ spec:
         {{- with .Values.storage.className }}
         storageClassName: {{ quote . }}
         {{- end }}
+    {{- if .Values.storage.walSize }}
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: {name: wal}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: {{ .Values.storage.walSize }}}}
+        {{- with .Values.storage.walClassName | default .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+    {{- end }}
   template:
     metadata:
       labels: {{ $selector }}
@@ -67,6 +78,9 @@ spec:
             - {name: SEEDS, valueFrom: {configMapKeyRef: {name: {{ $name }}, key: seeds}}}
             # A subdirectory, because the volume's root belongs to root and may hold lost+found.
             - {name: RAFTSMAN_DATA_DIR, value: /var/lib/raftsman/data}
+            {{- if .Values.storage.walSize }}
+            - {name: RAFTSMAN_WAL_DIR, value: /var/lib/raftsman-wal/data}
+            {{- end }}
             - {name: RAFTSMAN_PROFILE_FILE, value: /etc/raftsman/profile.yaml}
           ports:
             - {name: kafka, containerPort: 9092}
@@ -91,6 +105,9 @@ spec:
             failureThreshold: 6
           volumeMounts:
             - {name: data, mountPath: /var/lib/raftsman}
+            {{- if .Values.storage.walSize }}
+            - {name: wal, mountPath: /var/lib/raftsman-wal}
+            {{- end }}
             - {name: files, mountPath: /etc/raftsman, readOnly: true}
             - {name: tmp, mountPath: /tmp}
             {{- if .Values.tls.existingSecret }}

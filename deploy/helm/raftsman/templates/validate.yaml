@@ -22,7 +22,7 @@
 {{- $reserved := list "addr" "admin-password-file" "advertise" "bootstrap" "cluster" "data-dir" "discover"
   "etcd-endpoints" "gateway-secret-file" "http-addr" "http-advertise" "join" "join-secret-file" "join-token"
   "join-token-file" "kafka-addr" "kafka-advertise" "node-id" "node-ordinal" "peer-addr" "peer-advertise"
-  "secure" "seeds" "tls-ca" "tls-cert" "tls-key" }}
+  "secure" "seeds" "tls-ca" "tls-cert" "tls-key" "wal-dir" }}
 {{- range $where, $flags := dict "config" .config "gateway.config" .gateway.config }}
 {{- range $flag, $_ := $flags }}
 {{- if has $flag $reserved }}
