@@ -71,7 +71,7 @@ func (s *Store) replaceItemsLocked(items map[string]item) {
 	for rel, it := range s.items {
 		n += s.control.count(rel, it.value, -1)
 	}
-	s.items = items
+	s.items, s.unsaved = items, nil
 	s.opts.Budget.Load(n)
 }
 
@@ -79,12 +79,14 @@ func (s *Store) putItemsLocked(items map[string]item) {
 	for rel, it := range items {
 		s.opts.Budget.Add(s.control.count(rel, it.value, +1) + s.control.count(rel, s.items[rel].value, -1))
 		s.items[rel] = it
+		s.noteUnsavedLocked(rel)
 	}
 }
 
 func (s *Store) deleteItemLocked(rel string) {
 	s.opts.Budget.Add(s.control.count(rel, s.items[rel].value, -1))
 	delete(s.items, rel)
+	s.noteUnsavedLocked(rel)
 }
 
 // admit returns by how much an edit's operations grow the memory of its key, or an error if the

@@ -20,7 +20,7 @@ const (
 	maxDiskSize = 1 << 30
 )
 
-// diskView is view.json.
+// diskView is view.json, or one of its change files (disk_changes.go).
 type diskView struct {
 	Format        int       `json:"format"`
 	Base          string    `json:"base"`
@@ -28,7 +28,9 @@ type diskView struct {
 	Revision      int64     `json:"revision"`
 	Frozen        string    `json:"frozen,omitempty"`
 	Sticky        bool      `json:"sticky,omitempty"`
-	Seen          time.Time `json:"seen,omitzero"` // when etcd was last seen to hold it
+	Seen          time.Time `json:"seen,omitzero"`     // when etcd was last seen to hold it
+	Series        string    `json:"changes,omitempty"` // of the change files that follow view.json
+	Deleted       []string  `json:"deleted,omitempty"` // keys that a change file removes
 	Keys          []diskKey `json:"keys"`
 }
 
@@ -46,12 +48,15 @@ type diskKey struct {
 // picture is what is saved, and what loading gives back.
 type picture struct {
 	memory
-	items map[string]item
+	items   map[string]item
+	base    string // that was read
+	series  string
+	deleted []string
 }
 
 func encodePicture(keys Keys, p picture) ([]byte, error) {
 	dv := diskView{
-		Format: diskFormat, Base: keys.base, EtcdClusterID: strconv.FormatUint(p.etcdID, 16),
+		Format: diskFormat, Base: keys.base, EtcdClusterID: strconv.FormatUint(p.etcdID, 16), Series: p.series, Deleted: p.deleted,
 		Revision: p.revision, Frozen: p.frozen, Sticky: p.sticky, Seen: p.at.UTC().Truncate(time.Second), Keys: make([]diskKey, 0, len(p.items)),
 	}
 	for _, rel := range slices.Sorted(maps.Keys(p.items)) {
@@ -91,6 +96,7 @@ func decodePicture(keys Keys, data []byte) (p picture, err error) {
 		return p, fmt.Errorf("etcd_cluster_id: %w", err)
 	}
 	p.revision, p.frozen, p.sticky, p.at = dv.Revision, dv.Frozen, dv.Sticky, dv.Seen
+	p.base, p.series, p.deleted = dv.Base, dv.Series, dv.Deleted
 	p.items = make(map[string]item, len(dv.Keys))
 	for _, dk := range dv.Keys {
 		value := []byte(dk.Value)
@@ -134,9 +140,8 @@ func SavedAssignments(fsys vfs.FS, dir string) (map[TopicPartition]Assignment, e
 	return all, err
 }
 
-// readPicture reads view.json; ok is false when there is none. Zero keys match any cluster.
-func readPicture(fsys vfs.FS, dir string, keys Keys) (p picture, ok bool, err error) {
-	name := vfs.Join(dir, diskName)
+// readViewFile reads view.json or a change file; ok is false when there is none. Zero keys match any cluster.
+func readViewFile(fsys vfs.FS, name string, keys Keys) (p picture, ok bool, err error) {
 	f, err := fsys.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, false, nil
@@ -170,12 +175,4 @@ func readPicture(fsys vfs.FS, dir string, keys Keys) (p picture, ok bool, err er
 		return p, false, fmt.Errorf("%s: %w: %w", name, errDamaged, err)
 	}
 	return p, true, nil
-}
-
-func writePicture(fsys vfs.FS, dir string, keys Keys, p picture) error {
-	data, err := encodePicture(keys, p)
-	if err != nil {
-		return err
-	}
-	return vfs.WriteSealed(fsys, vfs.Join(dir, diskName), data)
 }

@@ -48,6 +48,8 @@
 // A View is an immutable picture of all keys at one revision. Store.Run loads
 // it at one revision and follows etcd from the next one on; everyone else
 // reads Store.View without a lock. While etcd is away the last view stays.
+// Views share what has not changed (trie.go), and View.Differs tells a consumer
+// whether it has work to do (view_changes.go).
 //
 // # The copy on disk
 //
@@ -56,7 +58,7 @@
 // too, and the topics and assignments that vanished. It is written atomically, about once a second
 // while things change, and when Run ends. A node that starts without etcd
 // serves from it. A damaged copy is set aside: etcd has it all, unless etcd is
-// lost too.
+// lost too. A large view is saved as change files beside it (disk_changes.go).
 //
 // # Freezing
 //

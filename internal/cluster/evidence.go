@@ -73,14 +73,14 @@ func (s *Store) picture(verifiers bool) (json.RawMessage, error) {
 	return encodePicture(s.keys, p)
 }
 
-// ReadPicture reads view.json of a data directory as evidence; nil when there
-// is none.
+// ReadPicture returns a data directory's view.json with its change files applied; nil when there is
+// none. Zero keys match any cluster.
 func ReadPicture(fsys vfs.FS, dir string, keys Keys) (json.RawMessage, error) {
 	p, ok, err := readPicture(fsys, dir, keys)
 	if err != nil || !ok {
 		return nil, err
 	}
-	return encodePicture(keys, p)
+	return encodePicture(Keys{base: p.base}, p)
 }
 
 // testimony is evidence that was read.

@@ -149,8 +149,8 @@ func (s *Store) watch(ctx context.Context, rev int64) error {
 		s.setConnected(true)
 		s.noteBack(rev)
 	}
-	// Each batch copies the maps that it changes. While that takes long, events gather, so that
-	// the work for many of them does not grow with their square.
+	// Each batch wakes all consumers of views. While batches take long, events gather, so that many
+	// of them share that work.
 	var (
 		events  []*clientv3.Event
 		resting <-chan time.Time

@@ -3,11 +3,10 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"maps"
 	"time"
 )
 
-// keepSaved writes view.json when it is behind, at most once a SaveInterval,
+// keepSaved saves the view when it has changed, at most once a SaveInterval,
 // and less often when a write takes long. It returns when ctx has ended.
 func (s *Store) keepSaved(ctx context.Context) {
 	wake, cancel := s.Subscribe()
@@ -28,6 +27,9 @@ func (s *Store) keepSaved(ctx context.Context) {
 		}
 		failed = err != nil
 		took := s.opts.Clock.Now().Sub(began)
+		if s.savesChanges() {
+			took = 0 // it says nothing about the next save
+		}
 		s.restAfterSave(ctx, max(s.opts.SaveInterval, 20*took), 2*took)
 	}
 }
@@ -47,7 +49,7 @@ func (s *Store) restAfterSave(ctx context.Context, most, least time.Duration) {
 	}
 }
 
-// Save writes view.json if it is behind.
+// Save makes the view durable, in view.json or a change file.
 func (s *Store) Save() error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
@@ -60,9 +62,9 @@ func (s *Store) Save() error {
 		return nil
 	}
 	s.dirty = false
-	p := picture{memory: s.memory, items: maps.Clone(s.items)}
+	p, whole := s.unsavedLocked()
 	s.mu.Unlock()
-	if err := writePicture(s.opts.FS, s.opts.Dir, s.keys, p); err != nil {
+	if err := s.write(p, whole); err != nil {
 		s.mu.Lock()
 		s.dirty = true
 		s.mu.Unlock()
@@ -71,7 +73,7 @@ func (s *Store) Save() error {
 	return nil
 }
 
-// Close stops Run, waits for it, and writes view.json a last time.
+// Close stops Run, waits for it, and saves the view a last time.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	s.closed = true

@@ -89,6 +89,7 @@ type Store struct {
 	retry     chan struct{} // try etcd again now
 	saveNow   chan struct{} // users, ACLs or quotas have changed
 	saving    sync.Mutex    // serializes Save; taken before mu
+	series    changeSeries  // guarded by saving
 	awaySince time.Time     // when it was logged that etcd is away; zero: it is not. Only the follower looks.
 
 	control controlKeys
@@ -102,6 +103,7 @@ type Store struct {
 
 	reported map[string]int64 // broken keys, and the revision that was logged
 	dirty    bool             // view.json is behind
+	unsaved  map[string]bool  // keys that have changed since the last save; nil: the next save writes all
 	told     bool             // of the freeze, since the start
 	running  bool
 	closed   bool
@@ -109,7 +111,10 @@ type Store struct {
 	stopped  chan struct{}      // closed when Run has returned
 }
 
-type subscription struct{ wake chan struct{} }
+type subscription struct {
+	wake    chan struct{}
+	aspects Aspects
+}
 
 // New returns a store with the view that is on disk, if there is one. It does
 // not need etcd. A damaged view.json is renamed and reported; an error means
@@ -178,8 +183,11 @@ func (s *Store) Connected() bool { return s.connected.Load() }
 
 // Subscribe returns a channel that holds a value whenever the view may have
 // changed since the last receive, and once at the start; cancel ends that.
-func (s *Store) Subscribe() (wake <-chan struct{}, cancel func()) {
-	sub := &subscription{wake: make(chan struct{}, 1)}
+func (s *Store) Subscribe() (wake <-chan struct{}, cancel func()) { return s.SubscribeTo(allAspects) }
+
+// SubscribeTo is Subscribe for a consumer that depends only on some aspects of the view.
+func (s *Store) SubscribeTo(aspects Aspects) (wake <-chan struct{}, cancel func()) {
+	sub := &subscription{wake: make(chan struct{}, 1), aspects: aspects}
 	sub.wake <- struct{}{}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -216,17 +224,25 @@ func (s *Store) publishLocked(v *View) {
 		default:
 		}
 	}
-	s.view.Store(v)
+	old := s.view.Swap(v)
 	s.dirty = true
-	s.wakeLocked()
+	for sub := range s.subs {
+		if sub.aspects == allAspects || v.Differs(old, sub.aspects) { // the revision is in no aspect
+			sub.notify()
+		}
+	}
 }
 
 func (s *Store) wakeLocked() {
 	for sub := range s.subs {
-		select {
-		case sub.wake <- struct{}{}:
-		default: // it has a wake-up that it has not seen yet
-		}
+		sub.notify()
+	}
+}
+
+func (sub *subscription) notify() {
+	select {
+	case sub.wake <- struct{}{}:
+	default: // it has a wake-up that it has not seen yet
 	}
 }
 

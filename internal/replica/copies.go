@@ -72,7 +72,7 @@ func (r *Manager) withLeavers(s successors, search bool) []replicaFile {
 		shard := o.RaftGroup.Shard()
 		found[o.ID] = len(o.shard.Dropped()) > 0 ||
 			search && slices.ContainsFunc(o.shard.Stored(), func(p partition.Identity) bool { return r.stranded(s, shard, p) }) ||
-			slices.ContainsFunc(o.Partitions(), func(p *partition.Partition) bool { return r.stranded(s, shard, p.Identity()) })
+			(len(s.recovered) > 0 || !o.matchesView.Load()) && slices.ContainsFunc(o.Partitions(), func(p *partition.Partition) bool { return r.stranded(s, shard, p.Identity()) })
 	}
 	return r.storedWhere(func(f replicaFile) bool {
 		return found[f.Replica] || search && r.open[f.Replica] == nil && !r.isAbandonedLocked(s.v, f) || !r.copies.searched[f.Replica] && r.mayBeMerged(s, f)

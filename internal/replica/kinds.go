@@ -53,9 +53,16 @@ func (k soloKind) open(cfg partition.Config, settings partition.Settings) (parti
 	return solo, err
 }
 
-func (k soloKind) register(o *Replica) { k.r.add(o, o.Partitions()) }
+func (k soloKind) register(o *Replica) {
+	k.r.shareSettings(o.Partitions()[0])
+	k.r.add(o, o.Partitions())
+}
 
-func (soloKind) setSettings(o *Replica, s partition.Settings) { o.Partitions()[0].SetSettings(s) }
+func (k soloKind) setSettings(o *Replica, s partition.Settings) {
+	if p := o.Partitions()[0]; !k.r.shareSettings(p) {
+		p.SetSettings(s)
+	}
+}
 
 func (k soloKind) settle(cfg partition.Config, settings partition.Settings, into uint64) error {
 	return partition.SettleSolo(k.config(cfg, settings), into)
@@ -112,10 +119,12 @@ func (k shardKind) open(cfg partition.Config, _ partition.Settings) (partition.M
 
 // register leaves the partitions to followShards, because they have no settings yet.
 func (k shardKind) register(o *Replica) {
+	k.r.following.Lock() // followShards must not take the shard for indexed before it is added
 	k.r.mu.Lock()
 	k.r.shards = append(k.r.shards, &shardReplica{Replica: o, shard: o.Machine.(*partition.Shard)})
 	k.r.mu.Unlock()
 	k.r.add(o, nil)
+	k.r.following.Unlock()
 	k.r.followShards()
 }
 

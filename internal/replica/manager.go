@@ -58,6 +58,8 @@ type Manager struct {
 	largest   atomic.Pointer[largestOf]
 	bases     atomic.Pointer[baseSettings]
 	following sync.Mutex // serializes followShards; taken before mu
+	followed  followed
+	stepped   bool // the last Reconcile has opened, closed or deleted replicas
 
 	mu            sync.Mutex
 	groups        map[cluster.RaftGroupRef]groupState

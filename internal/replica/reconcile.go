@@ -34,11 +34,13 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 	var steps []step
 	add := func(id cluster.RaftGroupID, run func() error) {
 		if r.begin(id) {
-			steps = append(steps, step{id, run})
+			steps, r.stepped = append(steps, step{id, run}), true
 		} else {
 			pending = true
 		}
 	}
+	r.stepped = false
+	r.followShards()
 	r.closeHalted(add)
 	r.findKeyless(v)
 	next := successorsOf(v)
@@ -56,7 +58,6 @@ func (r *Manager) Reconcile(ctx context.Context, v *cluster.View) (pending bool)
 	for _, f := range r.halfRemoved() {
 		add(f.raftGroup(), func() error { return r.finishRemoval(f.raftGroup(), f.Replica) })
 	}
-	r.followShards()
 	r.followSplits(v)
 	failed := r.runSteps(ctx, steps)
 	if len(steps) > 0 {

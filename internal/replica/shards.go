@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"slices"
+	"sync/atomic"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
@@ -14,7 +15,14 @@ import (
 type shardReplica struct {
 	*Replica
 	shard   *partition.Shard
-	missing map[peers.PartitionID]bool // assigned, but not added yet; guarded by Manager.mu
+	missing map[peers.PartitionID]bool // assigned, but not added yet; changed under both Manager.following and Manager.mu
+
+	// matchesView says that at the last followShards all partitions in the shard were assigned to it, and
+	// all its assignments were of existing topics. No partition is then deleted or released.
+	matchesView atomic.Bool
+	// These are from the last followShard, and guarded by Manager.following.
+	partitions []*partition.Partition
+	topics     map[string]bool // of its assignments
 }
 
 func (r *Manager) openShards() []*shardReplica {
@@ -27,7 +35,7 @@ func (r *Manager) openShards() []*shardReplica {
 // there is such a shard.
 func (r *Manager) removeDeleted(add addStep) (some bool) {
 	for _, s := range r.openShards() {
-		if !s.shard.HasDeleted() {
+		if s.matchesView.Load() && !s.shard.EraseFailed() || !s.shard.HasDeleted() {
 			continue
 		}
 		some = true
@@ -45,43 +53,55 @@ func (r *Manager) removeDeleted(add addStep) (some bool) {
 	return some
 }
 
-// followShards passes each open shard the partitions that the view has for it, and indexes
-// the partitions that it has.
+// followShards applies the newest view's settings, and calls followShard for the shards that need it.
 func (r *Manager) followShards() {
-	shards := r.openShards()
-	if len(shards) == 0 {
-		return
-	}
 	r.following.Lock()
 	defer r.following.Unlock()
 	v := r.view()
-	settingsOf, wanted := r.cachedSettings(v), make(map[int32][]partition.Addition)
-	for tp, a := range v.Assignments.All() {
-		if p := (partition.Identity{Slot: a.Slot, TopicID: a.TopicID, Topic: tp.Topic, Index: tp.Partition}); a.Shard != 0 && topicExists(v, p) {
-			wanted[a.Shard] = append(wanted[a.Shard], partition.Addition{Identity: p, SegmentBytes: settingsOf(tp.Topic).SegmentBytes})
+	changes, reindexed := r.advance(v), false
+	for _, s := range r.openShards() {
+		if !s.matchesView.Load() || len(s.missing) > 0 || changes.affect(s) || !sameSlice(s.partitions, s.Partitions()) {
+			reindexed = r.followShard(v, s) || reindexed
 		}
 	}
-	changed := false
-	for _, s := range shards {
-		number := s.RaftGroup.Shard()
-		missing := make(map[partition.Identity]bool, len(wanted[number]))
-		for _, a := range wanted[number] {
-			missing[a.Identity] = true
-		}
-		var present []*partition.Partition
-		for _, p := range s.Partitions() {
-			if id := p.Identity(); missing[id] || takenOver(v, number, id) {
-				delete(missing, id)
-				p.SetSettings(settingsOf(id.Topic))
-				present = append(present, p)
-			}
-		}
-		changed = r.indexShard(s, present, missing) || changed
-		s.shard.Want(wanted[number])
-	}
-	if changed {
+	if reindexed {
 		r.onOpened()
 	}
+}
+
+// sameSlice compares immutable slices in constant time. It may miss that copies are equal.
+func sameSlice[T any](a, b []T) bool { return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0]) }
+
+// followShard passes a shard the partitions that it has yet to add, and indexes those that it has. It
+// reports whether the index has changed.
+func (r *Manager) followShard(v *cluster.View, s *shardReplica) bool {
+	number, matches := s.RaftGroup.Shard(), true
+	s.partitions, s.topics = s.Partitions(), make(map[string]bool, len(s.topics))
+	missing := make(map[partition.Identity]bool, len(s.partitions))
+	for tp, a := range v.Assignments.InShard(number) {
+		if p := (partition.Identity{Slot: a.Slot, TopicID: a.TopicID, Topic: tp.Topic, Index: tp.Partition}); topicExists(v, p) {
+			missing[p], s.topics[tp.Topic] = true, true
+		} else {
+			matches = false
+		}
+	}
+	var present []*partition.Partition
+	for _, p := range s.partitions {
+		id := p.Identity()
+		if matches = matches && missing[id]; missing[id] || takenOver(v, number, id) {
+			delete(missing, id)
+			p.ShareSettings(r.sharedSettings(id.Topic))
+			present = append(present, p)
+		}
+	}
+	var wanted []partition.Addition
+	for p := range missing {
+		wanted = append(wanted, partition.Addition{Identity: p, SegmentBytes: r.sharedSettings(p.Topic).Get().SegmentBytes})
+	}
+	s.matchesView.Store(matches)
+	reindexed := r.indexShard(s, present, missing)
+	s.shard.Want(wanted)
+	return reindexed
 }
 
 func topicExists(v *cluster.View, p partition.Identity) bool {

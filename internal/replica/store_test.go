@@ -89,6 +89,7 @@ func TestForgottenTopic(t *testing.T) {
 		{"it is forgotten", cluster.View{Source: cluster.SourceEtcd, Topics: again}, 1},
 		{"it still is", cluster.View{Source: cluster.SourceEtcd, Topics: again}, 1},
 	} {
+		r.view = func() *cluster.View { return &c.view }
 		r.Reconcile(t.Context(), &c.view)
 		if got := strings.Count(said.String(), "dir=/data/partitions/7 "); got != c.want {
 			t.Errorf("%s: told %d times, want %d", c.name, got, c.want)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -17,6 +18,7 @@ func (n *Node) reconcile(ctx context.Context) {
 	retry := time.NewTicker(time.Second)
 	defer retry.Stop()
 	var last *cluster.View
+	var deletedAt time.Time
 	pending := true
 	for {
 		n.turns.Beat("reconcile", watchdog.ReconcileTimeout)
@@ -27,23 +29,14 @@ func (n *Node) reconcile(ctx context.Context) {
 		}
 		n.host.Net().SetLevel(v.Level.Level)
 		if v != last || pending {
-			n.peers.Update(v)
-			n.host.Net().Refresh()
-			pending = n.replicas.Reconcile(ctx, v)
-			n.rollbacks.NoteApplied(v)
-			if v != last {
-				n.admin.NoteView(v)
-				applyThrottles(n.replicas.Configs(v), v.Topics, n.host.SetMoveRates)
+			pending = n.applyView(ctx, last, v, pending)
+			if v.Differs(last, cluster.Layout) && hasDeletion(last, v) {
+				deletedAt = time.Now()
+			}
+			if v.Differs(last, cluster.Layout|cluster.Reports) && time.Since(deletedAt) < lateLeaders {
 				n.forgetLeaders(last, v)
 			}
-			if len(v.Broken) > 0 {
-				n.wake() // a key of this node's may be among them
-			}
 			last = v
-			if v.Source != cluster.SourceNone {
-				n.settle()
-			}
-			n.changes.Notify()
 		}
 		select {
 		case <-ctx.Done():
@@ -56,6 +49,37 @@ func (n *Node) reconcile(ctx context.Context) {
 			n.peers.Save()
 		}
 	}
+}
+
+// applyView does the work that the changes since the last view call for, or all of it with rescan. It
+// reports whether work is pending.
+func (n *Node) applyView(ctx context.Context, last, v *cluster.View, rescan bool) (pending bool) {
+	routing := rescan || v.Differs(last, cluster.Layout|cluster.Reports)
+	if n.peers.Update(v); routing {
+		n.host.Net().Refresh()
+	}
+	if rescan {
+		pending = n.replicas.Reconcile(ctx, v)
+	} else {
+		pending = n.replicas.Follow(ctx, last, v)
+	}
+	n.rollbacks.NoteApplied(v)
+	if v.Differs(last, cluster.Layout|cluster.TopicSettings) {
+		applyThrottles(n.replicas.Configs(v), v.Topics, n.host.SetMoveRates)
+	}
+	if v != last {
+		n.admin.NoteView(v)
+	}
+	switch {
+	case (rescan || v.Differs(last, cluster.Layout)) && v.Source != cluster.SourceNone:
+		n.settle()
+	case routing:
+		n.checkReady()
+		n.changes.Notify()
+	case v.Differs(last, cluster.Clients):
+		n.changes.NotifyOf() // fetch sessions and coordinators check their access again
+	}
+	return pending
 }
 
 // onStatus comes from a replica whose leadership changed; it must not block.
@@ -92,6 +116,23 @@ func (n *Node) rescan() {
 
 // reportSoon has this node's status written if it has changed.
 func (n *Node) reportSoon() { n.registrar.ReportSoon() }
+
+// lateLeaders is for how long after a deletion peers may still announce leaders of what was deleted. Later
+// announcements are dropped with the next deletion.
+const lateLeaders = 30 * time.Second
+
+// hasDeletion reports whether a topic or shard may have been deleted since the last view.
+func hasDeletion(last, v *cluster.View) bool {
+	if last == nil {
+		return true
+	}
+	for name := range v.Topics.ChangedSince(last.Topics) {
+		if old, existed := last.Topics.Lookup(name); existed && old.ID != v.Topics.Get(name).ID {
+			return true
+		}
+	}
+	return !maps.EqualFunc(last.Deleted, v.Deleted, func(a, b cluster.Tombstone) bool { return a.ModRevision == b.ModRevision })
+}
 
 // forgetLeaders drops what is known of the topics that are gone since the last view. A
 // topic that was in neither may be new: the peers tell of it before this node sees it.

@@ -65,6 +65,7 @@ var limits = []limit{
 	{workload: "failover:1000", figure: "gap_max_ms", most: true, bound: 500, worst: true},
 	{workload: "failover:10000", figure: "gap_max_ms", most: true, bound: 3000, worst: true},
 
+	{workload: "alter:20000", figure: "change_ms", than: "alter:2000", most: true, bound: 2},
 	{workload: "idle:1000", figure: "node_cores", most: true, bound: 0.03},
 	{workload: "idle:10000", figure: "node_goroutines", most: true, bound: 999},
 	{workload: "idle:10000", figure: "node_cores", than: released, most: true, bound: 0.25},

@@ -44,6 +44,9 @@ var workloads = []workload{
 	{name: "beside-create", partitions: 24, run: besideCreation, fresh: true, help: "the same while 1,000 partitions are created"},
 	{name: "power", partitions: 1, run: powerCut, fresh: true, onDisk: true, root: true, ownDisk: true, help: "pipelined on a disk that then loses its power; fails if anything is lost; needs root"},
 	{name: "idle", partitions: 1000, run: idle, fresh: true, onDisk: true, help: "what partitions cost that nobody uses"},
+	{name: "alter", partitions: 2000, run: alter, fresh: true, onDisk: true, help: "the nodes' CPU time and disk writes for changing a setting of the topic"},
+	{name: "alter-many", partitions: 2, run: alterAmongMany, fresh: true, onDisk: true, help: "the same beside N thousand topics of one partition"},
+	{name: "create", partitions: 2000, run: createAndDelete, fresh: true, onDisk: true, help: "the same for creating or deleting a topic of one partition"},
 	{name: "soak", partitions: 16, run: soak, onDisk: true, once: true, help: "pipelined for -soak, with memory and goroutines watched"},
 }
 

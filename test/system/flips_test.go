@@ -48,7 +48,7 @@ var fileKinds = []fileKind{
 	{"checkpoint", []string{"partitions/*/log/active.checkpoint", "partitions/*/*/log/active.checkpoint"}, nil, false},
 	{"replica.json", []string{"partitions/*/replica.json"}, always, false},
 	{"identity.json", []string{"identity.json"}, always, false},
-	{"view.json", []string{"view.json"}, always, false},
+	{"view.json", []string{"view.json", "view-changes/*.json"}, always, false},
 	{"peers.json", []string{"peers.json"}, always, false},
 	{"producer-ids.json", []string{"producer-ids.json"}, always, false},
 	{"lineage.json", []string{"lineage.json"}, always, false},

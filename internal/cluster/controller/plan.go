@@ -168,7 +168,11 @@ const TombstoneLife = 7 * 24 * time.Hour
 // and whose assignments are gone. It is apart from Plan because it needs the
 // time.
 func Forget(view *cluster.View, now time.Time) (changes []Change) {
-	if len(view.Deleted) == 0 {
+	expired := false
+	for _, t := range view.Deleted {
+		expired = expired || now.Sub(t.Deleted) > TombstoneLife
+	}
+	if !expired {
 		return nil
 	}
 	used := map[string]bool{}

@@ -69,7 +69,7 @@ type term struct {
 }
 
 func (t *term) run(ctx context.Context) error {
-	wake, cancel := t.store.Subscribe()
+	wake, cancel := t.store.SubscribeTo(cluster.Layout | cluster.Reports)
 	defer cancel()
 	backoff := pace.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil && t.valid() {

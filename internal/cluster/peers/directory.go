@@ -84,11 +84,17 @@ func (p *Directory) Update(v *cluster.View) {
 	// What etcd has just said counts; an old view tells only of nodes that have
 	// not told more themselves since.
 	fresh := v.Source == cluster.SourceEtcd && v.Frozen == "" && v != p.last
-	p.last, p.retired = v, v.Retired()
+	last := p.last
+	if p.last = v; v == last || v.Differs(last, cluster.Layout|cluster.Reports) {
+		p.retired = v.Retired()
+	}
 	for id, n := range v.Nodes {
 		if _, known := p.nodes[id]; fresh || !known {
 			p.nodes[id] = n
 		}
+	}
+	if v != last && !v.Differs(last, cluster.Layout) {
+		return
 	}
 	for a := range v.RaftGroups() {
 		for _, r := range a.Replicas {

@@ -129,7 +129,7 @@ func matters(changed, of int64) bool { return max(changed, -changed) > max(of/20
 // ReportStatus keeps the node's status key and its registration true, until ctx
 // ends.
 func (r *Registrar) ReportStatus(ctx context.Context) error {
-	changed, cancel := r.Store.Subscribe()
+	changed, cancel := r.Store.SubscribeTo(cluster.Layout)
 	defer cancel()
 	var pace statusPace
 	next := time.NewTimer(0)

@@ -14,7 +14,7 @@ var ErrPolicy = errors.New("can not be deleted due to the configured policy")
 // ErrNotLeader, ErrOutOfRange above the high watermark, ErrPolicy, ErrStorage.
 func (p *Partition) DeleteRecords(offset int64) (logStart int64, err error) {
 	p.mu.Lock()
-	o, leading, s := p.offsets, p.leading, p.settings
+	o, leading, s := p.offsets, p.leading, p.currentSettings()
 	p.mu.Unlock()
 	if offset == -1 {
 		offset = o.HighWatermark

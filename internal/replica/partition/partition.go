@@ -60,7 +60,7 @@ type Partition struct {
 	leading   bool // raft leads here, and the epoch start of its term is applied
 	status    replication.Status
 	watchers  map[Watcher]struct{}
-	settings  Settings
+	settings  atomic.Pointer[SharedSettings] // not guarded
 	closed    bool
 	// producersSize is what the partition has added to Config.Producers.
 	producersSize int64
@@ -68,10 +68,11 @@ type Partition struct {
 
 func newPartition(cfg Config) *Partition {
 	p := &Partition{
-		cfg: cfg, settings: cfg.Settings, offsets: Offsets{Epoch: -1},
+		cfg: cfg, offsets: Offsets{Epoch: -1},
 		logger: cfg.Logger.With("topic", cfg.Topic, "partition", cfg.Index, "replica", cfg.Replica),
 		state:  state{producers: producers.New(), segmentBytes: cfg.Settings.SegmentBytes, epoch: -1},
 	}
+	p.SetSettings(cfg.Settings)
 	p.appender.p, p.compactor.p = p, p
 	if cfg.Metrics != nil {
 		p.topic = cfg.Metrics.topics.of(cfg.Topic)
@@ -108,21 +109,8 @@ func (p *Partition) Storage() Storage { return Storage{p} }
 // Restorer returns the means to fill the partition from a backup.
 func (p *Partition) Restorer() Restorer { return Restorer{p} }
 
-// SetSettings changes the topic's configuration.
-func (p *Partition) SetSettings(s Settings) {
-	p.mu.Lock()
-	p.settings = s
-	p.mu.Unlock()
-}
-
 // MaxBatch returns the topic's current max.message.bytes.
 func (p *Partition) MaxBatch() int { return int(p.currentSettings().MaxMessageBytes) }
-
-func (p *Partition) currentSettings() Settings {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.settings
-}
 
 // setStatus records who leads the raft group.
 func (p *Partition) setStatus(s replication.Status) {

@@ -29,7 +29,7 @@ func segmentBytes(want int64, segments int) int64 {
 // segmentBytes returns the segment size that this leader should propose.
 func (a *appender) segmentBytes() int64 {
 	a.p.mu.Lock()
-	log, want := a.p.log, a.p.settings.SegmentBytes
+	log, want := a.p.log, a.p.currentSettings().SegmentBytes
 	a.p.mu.Unlock()
 	if log == nil || want >= smallSegment {
 		return want

@@ -23,7 +23,7 @@ type ShardConfig struct {
 	// Config configures the raft group, and is the template for its partitions. Index is the shard's number.
 	Config
 	// Configure completes the configuration of a partition that is being opened. It has no Settings
-	// until SetSettings, and so loses nothing to retention.
+	// until ShareSettings, and so loses nothing to retention.
 	Configure func(Identity, *Config)
 	// Deleted reports whether a topic has a tombstone.
 	Deleted func(topicID string) bool

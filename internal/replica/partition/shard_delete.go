@@ -60,6 +60,9 @@ func (s *Shard) HasDeleted() bool {
 	return s.eraseFailed.Load() || slices.ContainsFunc(s.Partitions(), s.removable)
 }
 
+// EraseFailed reports whether RemoveDeleted has files left to erase.
+func (s *Shard) EraseFailed() bool { return s.eraseFailed.Load() }
+
 func (s *Shard) removable(p *Partition) bool {
 	return s.cfg.Deleted(p.cfg.TopicID) || s.cfg.Released(p.Identity())
 }

@@ -47,7 +47,7 @@ func TestSpaceAdmits(t *testing.T) {
 // after some time.
 func lowOnSpace(t *testing.T, s Settings) (r *transactor, maintain func(after time.Duration)) {
 	r = newTransactor(t)
-	r.p.settings = s
+	r.p.SetSettings(s)
 	r.p.cfg.Space = func(string, int32) Space { return Space{Low: true} }
 	r.p.cfg.Now = func() time.Time { return time.UnixMilli(r.now) }
 	return r, func(after time.Duration) {

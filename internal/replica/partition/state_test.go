@@ -138,7 +138,7 @@ func TestRetainWithoutTimestamps(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{IdleAfter: time.Hour})
 	defer w.Close()
 	p := openMachine(t, w)
-	p.settings = Settings{CleanupDelete: true, RetentionTime: 7 * 24 * time.Hour, RetentionBytes: -1}
+	p.SetSettings(Settings{CleanupDelete: true, RetentionTime: 7 * 24 * time.Hour, RetentionBytes: -1})
 	written := time.Now()
 	applyTo(t, command{kind: kindBatches, time: written.UnixMilli()}, timed(-1, -1, -1), p)
 	for _, c := range []struct {
@@ -162,7 +162,7 @@ func TestRetentionAndCompaction(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()
 	p := openMachine(t, w)
-	p.settings = Settings{CleanupDelete: true, RetentionBytes: -1}
+	p.SetSettings(Settings{CleanupDelete: true, RetentionBytes: -1})
 	applyTo(t, command{kind: kindBatches}, timed(0, 0, 0), p)
 	applyTo(t, command{kind: kindCompact, time: 1000, arg: [2]int64{1, 500}}, nil, p)
 	if c := p.state.compactions.list[0]; c.Horizon != 1500 {
@@ -227,7 +227,8 @@ func TestCompactionKindFollowsFeatureLevel(t *testing.T) {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	defer w.Close()
 	p := openMachine(t, w)
-	p.settings, p.cfg.Now = Settings{CleanupCompact: true}, time.Now
+	p.SetSettings(Settings{CleanupCompact: true})
+	p.cfg.Now = time.Now
 	applyTo(t, command{kind: kindBatches}, timed(0, 0, 0), p)
 	applyTo(t, command{kind: kindRoll}, nil, p)
 	for level, want := range []string{"compact", "compact", "compact with grace"} {

@@ -9,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/torture"
 )
@@ -47,7 +48,7 @@ func (o *operator) passAWeek(ctx context.Context, d torture.Disk) error {
 		return violates(noLeftovers, err)
 	}
 	name := vfs.Join(d.Dir, "view.json")
-	view, err := vfs.ReadSealed(d.FS, name, 64<<20)
+	view, err := cluster.ReadPicture(d.FS, d.Dir, cluster.Keys{}) // with its change files
 	if err == nil {
 		view, err = backdate(view, "seen")
 	}

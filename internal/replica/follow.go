@@ -1,0 +1,113 @@
+package replica
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+)
+
+// Follow is Reconcile for when nothing but the view has changed: the previous call was for the view last,
+// it left nothing pending, and Rescan has not been called since. It skips what the change cannot affect.
+func (r *Manager) Follow(ctx context.Context, last, v *cluster.View) (pending bool) {
+	if v.Differs(last, cluster.Layout) || v.Differs(last, cluster.Reports) && !r.atRest(v) {
+		return r.Reconcile(ctx, v)
+	}
+	if v.Differs(last, cluster.TopicSettings|cluster.Reports) {
+		r.followShards()
+	}
+	return false
+}
+
+// atRest reports whether no split, merge, recovery or removal is under way here. Those depend on the
+// other nodes' statuses.
+func (r *Manager) atRest(v *cluster.View) bool {
+	for _, g := range v.Shards {
+		if g.Split != nil {
+			return false
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !r.stepped && len(r.open) == len(r.onDisk) && len(r.copies.byDir) == 0 &&
+		!slices.ContainsFunc(r.shards, func(s *shardReplica) bool { return !s.matchesView.Load() })
+}
+
+// followed is the view that partitions have their settings from. It is guarded by Manager.following.
+type followed struct {
+	view     *cluster.View
+	defaults partition.Settings                   // of a topic that sets nothing
+	largest  int32                                // see LargestBatch
+	settings map[string]*partition.SharedSettings // by topic, for those that have had partitions here
+}
+
+// shardChanges says which shards a new view may affect.
+type shardChanges struct {
+	shards map[int32]bool // those whose assignments have changed
+	topics []string       // those that were created, deleted or replaced
+}
+
+func (c shardChanges) affect(s *shardReplica) bool {
+	return c.shards[s.RaftGroup.Shard()] || slices.ContainsFunc(c.topics, func(topic string) bool { return s.topics[topic] })
+}
+
+// advance updates the topics' shared settings to a view, and returns what else has changed since the last call.
+func (r *Manager) advance(v *cluster.View) shardChanges {
+	old, changes := r.followed, shardChanges{shards: make(map[int32]bool)}
+	if old.view == nil {
+		old.view = new(cluster.View)
+	}
+	r.followed = followed{v, r.base(v), r.LargestBatch(v), old.settings}
+	for topic := range v.Topics.ChangedSince(old.view.Topics) {
+		if v.Topics.Get(topic).ID != old.view.Topics.Get(topic).ID {
+			changes.topics = append(changes.topics, topic)
+			delete(old.settings, topic) // its partitions must not get the settings of a new topic with its name
+		} else if shared := old.settings[topic]; shared != nil {
+			shared.Set(r.Settings(v, topic))
+		}
+	}
+	if old.defaults != r.followed.defaults || old.largest != r.followed.largest || old.view.Source != v.Source || !maps.Equal(old.view.Broken, v.Broken) {
+		for topic, shared := range old.settings {
+			shared.Set(r.Settings(v, topic))
+		}
+	}
+	for tp := range v.Assignments.ChangedSince(old.view.Assignments) {
+		changes.shards[old.view.Assignments.Get(tp).Shard], changes.shards[v.Assignments.Get(tp).Shard] = true, true
+	}
+	if v.Differs(old.view, cluster.Layout) {
+		for id := range v.Deleted {
+			if topic, _, stillThere := v.TopicByID(id); stillThere {
+				changes.topics = append(changes.topics, topic)
+			}
+		}
+	}
+	return changes
+}
+
+// sharedSettings returns the settings of a topic that exists in the followed view.
+func (r *Manager) sharedSettings(topic string) *partition.SharedSettings {
+	f := &r.followed
+	if f.settings == nil {
+		f.settings = make(map[string]*partition.SharedSettings)
+	}
+	if f.settings[topic] == nil {
+		f.settings[topic] = partition.NewSharedSettings(r.Settings(f.view, topic))
+	}
+	return f.settings[topic]
+}
+
+// shareSettings makes a partition follow its topic's settings. It returns false if the topic is unknown.
+func (r *Manager) shareSettings(p *partition.Partition) bool {
+	r.following.Lock()
+	defer r.following.Unlock()
+	if r.followed.view == nil {
+		return false
+	}
+	_, known := r.followed.view.Topics.Lookup(p.Topic())
+	if known {
+		p.ShareSettings(r.sharedSettings(p.Topic()))
+	}
+	return known
+}

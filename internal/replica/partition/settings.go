@@ -1,0 +1,27 @@
+package partition
+
+import "sync/atomic"
+
+// SharedSettings holds the Settings of any number of partitions, so that one Set changes them all.
+type SharedSettings struct{ current atomic.Pointer[Settings] }
+
+// NewSharedSettings returns SharedSettings with a first value.
+func NewSharedSettings(s Settings) *SharedSettings {
+	shared := new(SharedSettings)
+	shared.Set(s)
+	return shared
+}
+
+// Set may be called from any goroutine.
+func (s *SharedSettings) Set(next Settings) { s.current.Store(&next) }
+
+// Get returns the last value that was set.
+func (s *SharedSettings) Get() Settings { return *s.current.Load() }
+
+// ShareSettings makes the partition follow shared from now on.
+func (p *Partition) ShareSettings(shared *SharedSettings) { p.settings.Store(shared) }
+
+// SetSettings gives the partition settings of its own.
+func (p *Partition) SetSettings(s Settings) { p.ShareSettings(NewSharedSettings(s)) }
+
+func (p *Partition) currentSettings() Settings { return p.settings.Load().Get() }
