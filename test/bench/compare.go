@@ -15,6 +15,7 @@ import (
 
 // figureOrder is in which order figures are shown.
 var figureOrder = []string{"rate", "rate.first", "kept", "consumed", "sent", "p50_ms", "p99_ms", "p99_ms.alone", "gap_ms", "gap_max_ms", "node_cores", "node_mib", "node_goroutines", "restart_s", "create_s",
+	"rebuild_s", "rebuild_mib_s", "copy_s", "of_copy",
 	"servers_us", "client_us", "per_request", "per_entry", "leader_changes",
 	"change_ms", "change_ms.gross", "change_kib",
 	"server_cores", "client_cores", "p99_ms.growth", "mib.growth", "goroutines.growth", "failed", "resent"}

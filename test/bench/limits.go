@@ -66,6 +66,10 @@ var limits = []limit{
 	{workload: "failover:10000", figure: "gap_max_ms", most: true, bound: 3000, worst: true},
 
 	{workload: "alter:20000", figure: "change_ms", than: "alter:2000", most: true, bound: 2},
+
+	{workload: "rebuild:16", figure: "of_copy", bound: 0.5},
+	{workload: "rebuild:1000", figure: "of_copy", bound: 0.5},
+
 	{workload: "idle:1000", figure: "node_cores", most: true, bound: 0.03},
 	{workload: "idle:10000", figure: "node_goroutines", most: true, bound: 999},
 	{workload: "idle:10000", figure: "node_cores", than: released, most: true, bound: 0.25},

@@ -42,6 +42,8 @@ var workloads = []workload{
 	{name: "slow-follower", partitions: 1, run: slowFollower, onDisk: true, help: "pipelined, then with a follower that runs a fifth of the time"},
 	{name: "beside-busy", partitions: 24, run: besideBusy, help: "latency of quiet partitions while a neighbour is written at full speed"},
 	{name: "beside-create", partitions: 24, run: besideCreation, fresh: true, help: "the same while 1,000 partitions are created"},
+	{name: "rebuild", partitions: 16, run: rebuild, fresh: true, onDisk: true, help: "a node with -read-bytes restarts with an empty disk; compared with copying its segments"},
+	{name: "beside-rebuild", partitions: 16, run: besideRebuild, fresh: true, onDisk: true, help: "latency during such a rebuild, of one message at a time per partition with 5 ms of linger"},
 	{name: "power", partitions: 1, run: powerCut, fresh: true, onDisk: true, root: true, ownDisk: true, help: "pipelined on a disk that then loses its power; fails if anything is lost; needs root"},
 	{name: "idle", partitions: 1000, run: idle, fresh: true, onDisk: true, help: "what partitions cost that nobody uses"},
 	{name: "alter", partitions: 2000, run: alter, fresh: true, onDisk: true, help: "the nodes' CPU time and disk writes for changing a setting of the topic"},
