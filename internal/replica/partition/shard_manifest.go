@@ -139,7 +139,8 @@ func (s *Shard) restore(m ShardManifest) error {
 	var added []*Partition
 	var errs []error
 	live, named := s.partitions.Load().bySlot, make(map[uint32]bool, len(m.Partitions))
-	for _, one := range m.Partitions {
+	adoptErrs := s.adoptNew(m, live)
+	for i, one := range m.Partitions {
 		if s.isMarked(one.Slot) || live[one.Slot] == nil && s.cfg.Deleted(one.TopicID) {
 			continue
 		}
@@ -147,7 +148,10 @@ func (s *Shard) restore(m ShardManifest) error {
 		if p == nil {
 			p = s.newPartition(one.Identity, one.Manifest.SegmentBytes)
 		}
-		err := p.install(one.Manifest)
+		err := adoptErrs[i]
+		if err == nil {
+			err = p.install(one.Manifest)
+		}
 		if err == nil && live[one.Slot] == nil {
 			added = append(added, p)
 		}

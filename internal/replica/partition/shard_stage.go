@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -70,6 +72,27 @@ func (s *Shard) Staged(manifest []byte) error {
 		s.stagedIndex = max(s.stagedIndex, m.Applied)
 	}
 	return err
+}
+
+// adoptNew moves the staged segments of partitions that are not open into place, concurrently so that they
+// share the disk's flushes. It returns an error or nil for each partition of the manifest.
+func (s *Shard) adoptNew(m ShardManifest, live map[uint32]*Partition) []error {
+	errs := make([]error, len(m.Partitions))
+	var work errgroup.Group
+	work.SetLimit(stagedAtOnce)
+	for i, t := range s.targets(m) {
+		if live[m.Partitions[i].Slot] != nil || !t.needed() {
+			continue
+		}
+		work.Go(func() error {
+			if err := seglog.Adopt(s.cfg.Segments.FS, logDir(t.dir), stagedDir(t.dir), t.log); err != nil && !errors.Is(err, seglog.ErrNotStaged) {
+				errs[i] = fmt.Errorf("%w: %w", ErrStorage, err)
+			}
+			return nil
+		})
+	}
+	_ = work.Wait() // the errors are in errs
+	return errs
 }
 
 // sweep abandons a snapshot transfer that the replica has overtaken through the raft log.

@@ -62,15 +62,16 @@ func scanRest(f io.ReaderAt, name string, info SegmentInfo, interval int64, know
 		skip int64 // rest of a batch
 		top  = int64(-1)
 		w    = walker{seg: name, end: info.Bytes, last: info.LastOffset, next: info.Base, exact: true, epoch: minEpoch}
-		buf  = make([]byte, min(scanBytes, info.Bytes-known.info.Bytes))
+		buf  = sizedBuffer(min(scanBytes, info.Bytes-known.info.Bytes))
 	)
+	defer putBuffer(buf)
 	if known.info.Bytes > 0 {
 		entries, top = known.entries, known.info.MaxTimestamp
 		w.pos, w.next, w.exact = known.info.Bytes, known.info.LastOffset+1, false
 	}
 	var bad error // of a header; what the CRC says comes first
 	for at := w.pos; at < info.Bytes; {
-		p := buf[:min(int64(len(buf)), info.Bytes-at)]
+		p := (*buf)[:min(int64(len(*buf)), info.Bytes-at)]
 		n, err := f.ReadAt(p, at)
 		if n < len(p) {
 			if err == io.EOF {

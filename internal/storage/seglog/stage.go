@@ -81,6 +81,8 @@ func (s *stager) stage(st State) error {
 	if err != nil {
 		return err
 	}
+	_, err = s.fs.Stat(s.dir)
+	isNew := errors.Is(err, fs.ErrNotExist)
 	if err := makeDir(s.fs, s.dir); err != nil {
 		return err
 	}
@@ -92,12 +94,18 @@ func (s *stager) stage(st State) error {
 	for _, info := range st.Segments {
 		s.total += info.Bytes
 	}
-	s.buf = make([]byte, min(max(s.total, 1), stageBytes))
+	buf := sizedBuffer(min(max(s.total, 1), stageBytes))
+	defer putBuffer(buf)
+	s.buf = *buf
 	if done, err := s.complete(st, marker); err != nil || done {
 		s.note(s.total)
 		return err
 	}
-	if err := s.begin(st); err != nil {
+	begin, finishList := s.begin, s.writeList
+	if isNew && s.total < listEvery {
+		begin, finishList = s.beginSmall, s.writeListUnsynced
+	}
+	if err := begin(st); err != nil {
 		return err
 	}
 	for _, info := range st.Segments {
@@ -105,7 +113,7 @@ func (s *stager) stage(st State) error {
 			return errors.Join(fmt.Errorf("segment %d: %w", info.Base, err), s.writeList())
 		}
 	}
-	if err := s.writeList(); err != nil {
+	if err := finishList(); err != nil {
 		return err
 	}
 	if err := s.fs.SyncDir(s.dir); err != nil {
@@ -137,6 +145,16 @@ func (s *stager) complete(st State, marker []byte) (bool, error) {
 		}
 	}
 	return true, s.fs.SyncDir(s.dir) // that call may have failed at the marker's name
+}
+
+// beginSmall is begin for a new directory and fewer than listEvery bytes. Such a transfer has nothing to
+// take back and little to lose in a crash, and syncing its list would take longer than its data.
+func (s *stager) beginSmall(st State) error {
+	s.list.Next = st.Next
+	if err := s.writeListUnsynced(); err != nil {
+		return err
+	}
+	return s.takeRoom(st)
 }
 
 // begin takes over what an earlier call has left.
@@ -278,15 +296,12 @@ func (s *stager) segment(info SegmentInfo) error {
 			return err
 		}
 	}
-	f, err := s.fs.OpenWrite(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		f, err = s.fs.Create(name)
-	}
+	f, err := s.openOrCreate(name)
 	if err != nil {
 		return err
 	}
 	before := s.done
-	err = s.fill(f, info)
+	err = s.fill(&steadyFile{File: f}, info)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -300,4 +315,12 @@ func (s *stager) segment(info SegmentInfo) error {
 		return nil
 	}
 	return s.writeList()
+}
+
+func (s *stager) openOrCreate(name string) (vfs.File, error) {
+	f, err := s.fs.OpenWrite(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return s.fs.Create(name)
+	}
+	return f, err
 }

@@ -98,3 +98,24 @@ func (s *stager) copy(dst vfs.File, read func(p []byte, off int64) (int, error),
 	}
 	return crc, nil
 }
+
+// maxUnsynced is how many bytes a steadyFile leaves in the page cache.
+const maxUnsynced = 8 << 20
+
+// A steadyFile syncs as it is written. One sync of a whole segment would stall the write-ahead log, however
+// low the rate of the transfer is.
+type steadyFile struct {
+	vfs.File
+	unsynced int
+}
+
+func (f *steadyFile) WriteAt(p []byte, off int64) (int, error) {
+	if f.unsynced >= maxUnsynced {
+		if err := f.Sync(); err != nil {
+			return 0, err
+		}
+		f.unsynced = 0
+	}
+	f.unsynced += len(p)
+	return f.File.WriteAt(p, off)
+}

@@ -2,6 +2,7 @@ package seglog
 
 import (
 	"encoding/json"
+	"errors"
 	"slices"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -61,6 +62,21 @@ func (s *stager) writeList() error {
 	}
 	s.unlisted = 0
 	return vfs.WriteFileAtomic(s.fs, vfs.Join(s.dir, listName), p)
+}
+
+// writeListUnsynced writes a list that has only grown. A crash may leave the earlier list or a torn one,
+// which counts as empty.
+func (s *stager) writeListUnsynced() error {
+	p, err := json.Marshal(s.list)
+	if err != nil {
+		return err
+	}
+	f, err := s.openOrCreate(vfs.Join(s.dir, listName))
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(p, 0)
+	return errors.Join(err, f.Close())
 }
 
 // StagedNext returns the next offset of the State that a directory is, or was,
