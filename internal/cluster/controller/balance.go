@@ -15,14 +15,14 @@ const (
 	minBytesApart = 64 << 20
 )
 
-// calm reports whether the balancer may run: no node is down or draining, and no other move is due.
+// calm reports whether the balancer may run: no node is restarting or draining, and no other move is due.
 func (w *world) calm() bool {
 	if w.view.Rebalance.Paused || w.facts.Unsettled || w.pending || w.facts.Moves <= 0 {
 		return false
 	}
 	_, broken := w.view.Broken["config/rebalance"]
 	return !broken && !slices.ContainsFunc(w.order, func(n *node) bool {
-		return !n.up && n.replicas > 0 || n.state == cluster.StateDraining
+		return w.mayBeRestarting(n) || n.state == cluster.StateDraining
 	})
 }
 
@@ -37,13 +37,14 @@ func balance(w *world) {
 		return
 	}
 	w.spreadRacks()
+	outage := w.hasOutage()
 	for _, system := range []bool{false, true} {
 		b, before := balancer{world: w, system: system}, len(w.changes)
 		for w.budget > 0 && b.level() {
 		}
-		for w.budget > 0 && b.levelBytes() {
+		for w.budget > 0 && !outage && b.levelBytes() {
 		}
-		if len(w.changes) == before && !system && w.moving == 0 {
+		if len(w.changes) == before && !system && !outage && w.moving == 0 {
 			b.levelShards()
 		}
 		if len(w.changes) > before || len(w.facts.Replicas) == 0 {
@@ -161,6 +162,7 @@ func byBytes(a, b *node) int {
 // level moves one replica from the fullest node that can give to the emptiest
 // that can take from it and has at least two less.
 func (b *balancer) level() bool {
+	lasts := b.lastingMoves()
 	takers := slices.Clone(b.takers)
 	slices.SortStableFunc(takers, byReplicas)
 	for _, from := range b.givers(byReplicas) {
@@ -170,7 +172,7 @@ func (b *balancer) level() bool {
 		b.index()
 		if b.give(from, takers, "balancing replicas",
 			func(to *node, _ int64, weight int) bool {
-				return from.replicas-to.replicas >= 2 && (weight == 1 || weight <= b.spare(from, to))
+				return from.replicas-to.replicas >= 2 && lasts(from, to, weight) && (weight == 1 || weight <= b.spare(from, to))
 			},
 			func(to *node) int64 { // moving replicas of this size also evens out the bytes
 				return (from.bytes - to.bytes) / int64(from.replicas-to.replicas)

@@ -36,8 +36,8 @@ func evacuate(w *world) {
 		if index < 0 {
 			continue
 		}
-		w.pending = true
 		if g.touched {
+			w.pending = true
 			continue
 		}
 		live := len(g.nodes) + 1
@@ -48,7 +48,10 @@ func evacuate(w *world) {
 	}
 	slices.SortStableFunc(tasks, func(a, b task) int { return cmp.Compare(a.live, b.live) })
 	for _, t := range tasks {
-		w.rehome(t.g, t.index)
+		// A repair that is blocked may stay so for as long as the node is down.
+		if w.rehome(t.g, t.index); !t.g.blocked || !t.g.nodes[t.index].away {
+			w.pending = true
+		}
 	}
 }
 

@@ -16,7 +16,7 @@ const reordersPerMove = 8
 // reordering replicas, once no replica moves any more.
 func balanceLeaders(w *world) {
 	room := reordersPerMove*w.facts.Moves - w.moving
-	if !w.calm() || w.budget < w.facts.Moves || room <= 0 || apart(w.takers, func(n *node) int { return n.leads }) < 2 {
+	if !w.calm() || w.hasOutage() || w.budget < w.facts.Moves || room <= 0 || apart(w.takers, func(n *node) int { return n.leads }) < 2 {
 		return
 	}
 	before := len(w.changes)

@@ -18,6 +18,8 @@ type Options struct {
 	RebuildDelay time.Duration // until the replicas of a node that is away are rebuilt; negative: never
 	Moves        int           // replicas that move at a time
 	Rate         int64         // bytes a second that a node takes for moves, for estimates; -1: no limit
+	ScaleMoves   bool          // Moves is a minimum, and the limit grows with the cluster
+	AdaptiveRate bool          // Rate is a minimum
 	// ShardsPerNode is how many shards each node leads before new partitions share them; 0: none are made.
 	ShardsPerNode int
 	// SystemTopics tells how many replicas topics of the system shall have at least.
@@ -66,7 +68,7 @@ func plan(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
 	before := len(w.changes)
 	balance(w)
 	balanceLeaders(w)
-	if balanced = w.calm() && w.moving == 0 && len(w.changes) == before; balanced {
+	if balanced = w.calm() && w.moving == 0 && len(w.changes) == before; balanced && !w.hasOutage() {
 		mergeSurplus(w)
 	}
 	return w.changes, balanced

@@ -34,6 +34,9 @@ func (o *operator) estimate(id string, op *cluster.Op, n *node) {
 		p.EstimateSeconds = seconds(time.Duration(float64(elapsed) * ahead(p)))
 	} else {
 		p.EstimateSeconds = o.forecast(p.Total-p.Done, p.BytesTotal-p.BytesDone, n)
+		if o.facts.AdaptiveRate && p.Done > 0 && elapsed > 0 { // the forecast assumes the lowest rate
+			p.EstimateSeconds = min(p.EstimateSeconds, seconds(time.Duration(float64(elapsed)*ahead(p))))
+		}
 	}
 }
 

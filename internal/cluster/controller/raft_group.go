@@ -17,6 +17,7 @@ type raftGroup struct {
 	pinnedWhole       bool         // the balancer may not split partitions off either
 	closed            bool         // a shard gets no new partitions
 	touched           bool         // no further planner may change it in this plan
+	blocked           bool         // a planner has reported that it cannot change it
 	inSplit           bool         // it is the source or the new shard of a split
 
 	leader *node               // nil if none is known

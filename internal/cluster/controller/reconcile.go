@@ -214,6 +214,9 @@ func (t *term) nap(view *cluster.View, now time.Time) time.Duration {
 	}
 	nap = min(nap, cmp.Or(t.settles, nap), cmp.Or(t.matures, nap))
 	for _, since := range t.away {
+		if left := since.Add(restartGrace).Sub(now); left > 0 {
+			nap = min(nap, left)
+		}
 		if left := since.Add(t.opts.RebuildDelay).Sub(now); t.opts.RebuildDelay >= 0 && left > 0 {
 			nap = min(nap, left)
 		}

@@ -284,7 +284,7 @@ func (s *sim) check(changes []Change) {
 			}
 		}
 	}
-	if began > 0 && arriving+began > s.opts.Moves {
+	if began > 0 && arriving+began > s.opts.moveLimit(len(s.Nodes)) {
 		s.t.Fatalf("%d replicas were moving, %d more begin, %d may", arriving, began, s.opts.Moves)
 	}
 }

@@ -22,6 +22,7 @@ type node struct {
 	maxReplicas int      // 0: no limit
 	leads       int      // how often it is the preferred leader
 	leading     int      // partitions that it leads now
+	arriving    int      // new replicas that are catching up; see noteArrival
 	freed       []uint64 // replicas placed on it that it never opens again
 	bytes       int64    // of its replicas, as far as their leaders have told
 	room        int64    // bytes that its disk has for more, without those that are on their way
@@ -87,6 +88,7 @@ type world struct {
 }
 
 func newWorld(view *cluster.View, facts Facts) *world {
+	facts.Moves = facts.moveLimit(len(view.Nodes))
 	w := &world{
 		view: view, facts: facts, nodes: map[int32]*node{}, said: map[string]bool{}, resizing: map[string]bool{},
 		topics: map[string][]*partition{}, solos: map[string][]*raftGroup{}, budget: facts.Moves,
@@ -161,6 +163,9 @@ func (w *world) count() {
 			}
 			if !g.settled() && len(g.Former) > 0 && !hasID(g.Former, g.Replicas[i].ID) {
 				n.room -= g.bytes
+				if g.leader != nil {
+					w.noteArrival(n)
+				}
 			}
 		}
 		if g.leader != nil && !g.settled() {
@@ -209,6 +214,7 @@ func (w *world) blocked(tp cluster.TopicPartition, reason string) {
 
 // blockedGroup reports why a raft group cannot be changed.
 func (w *world) blockedGroup(g *raftGroup, reason string) {
+	g.blocked = true
 	w.reportOnce(g.change(cluster.Blocked, reason))
 }
 
@@ -227,6 +233,7 @@ func (w *world) replace(g *raftGroup, replicas []cluster.Replica, reason string)
 		if replicas[i].ID == 0 {
 			replicas[i].ID = w.ids.take()
 			c.NewIDs++
+			w.noteArrival(w.nodes[replicas[i].Node])
 		}
 	}
 	next := c.Placement()
