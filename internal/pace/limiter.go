@@ -14,7 +14,8 @@ type Limiter struct {
 	Rate  int64 // bytes per second; 0 or less is no limit
 	Clock Clock // nil is real time
 
-	override atomic.Int64
+	override, adapted atomic.Int64
+	passed            atomic.Int64
 
 	mu   sync.Mutex
 	free time.Time // when the bytes reserved so far have passed
@@ -29,11 +30,18 @@ type Clock interface {
 // Override replaces Rate for the bytes that are reserved from now on. 0 returns to Rate.
 func (l *Limiter) Override(rate int64) { l.override.Store(rate) }
 
-func (l *Limiter) rate() int64 { return cmp.Or(l.override.Load(), l.Rate) }
+// Adapt sets the rate that applies while there is neither a Rate nor an Override.
+func (l *Limiter) Adapt(rate int64) { l.adapted.Store(rate) }
+
+// Limit returns the rate that applies now; 0 is no limit.
+func (l *Limiter) Limit() int64 { return max(cmp.Or(l.override.Load(), l.Rate, l.adapted.Load()), 0) }
+
+// TakePassed returns how many bytes have finished their Wait since the last call.
+func (l *Limiter) TakePassed() int64 { return l.passed.Swap(0) }
 
 // Reserve counts n bytes against the rate, and returns how long they have to wait.
 func (l *Limiter) Reserve(n int64) time.Duration {
-	rate := l.rate()
+	rate := l.Limit()
 	if rate <= 0 {
 		return 0
 	}
@@ -52,8 +60,9 @@ func (l *Limiter) Reserve(n int64) time.Duration {
 
 // Wait returns when n bytes may pass, or ctx has ended.
 func (l *Limiter) Wait(ctx context.Context, n int64) error {
+	defer l.passed.Add(n)
 	switch {
-	case l.rate() <= 0:
+	case l.Limit() <= 0:
 		return context.Cause(ctx)
 	case l.Clock != nil:
 		return l.Clock.Sleep(ctx, l.Reserve(n))

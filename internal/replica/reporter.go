@@ -83,6 +83,8 @@ func (rep *Reporter) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
+		case <-rep.Host.TargetReached():
+			rep.refreshInSync()
 		case <-refresh.C:
 			rep.refreshInSync()
 		case <-repeat.C:

@@ -142,10 +142,12 @@ type Config struct {
 
 	// RebalanceRate is how many bytes a second the node sends, and how many it
 	// receives, for replicas that are moved or rebuilt (--rebalance-rate).
-	// Default 50 MiB; -1 (0 for the flag) is no limit, else at least 1 MiB.
+	// -1 (0 for the flag) is no limit, else at least 1 MiB. Default: 50 MiB, and
+	// more while producers' latency holds.
 	RebalanceRate int64
 	// RebalanceMoves is how many replicas are moved at a time in the whole
-	// cluster, when this node is the winner (--rebalance-moves). Default 8.
+	// cluster, when this node is the winner (--rebalance-moves). Default: two for
+	// each node, and at least 8.
 	RebalanceMoves int
 	// ShardsPerNode is how many raft groups each node leads before new partitions share them, when
 	// this node is the controller (--shards-per-node). Default 4; -1 (0 for the flag), and
@@ -449,8 +451,6 @@ func (c *Config) setDefaults() {
 	or(&c.CompactionRate, 50<<20)
 	or(&c.ScrubRate, 4<<20)
 	or(&c.ScrubPause, time.Minute)
-	or(&c.RebalanceRate, 50<<20)
-	or(&c.RebalanceMoves, 8)
 	or(&c.ShardsPerNode, 4)
 	or(&c.ReplicaRebuildDelay, 10*time.Minute)
 	or(&c.LeaderReturnDelay, 45*time.Second)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -249,7 +250,9 @@ func (n *Node) openServices() (err error) {
 // lead runs the controller.
 func (n *Node) lead(ctx context.Context, l *election.Leadership) error {
 	return controller.Run(ctx, l, n.store, controller.Options{
-		RebuildDelay: n.cfg.ReplicaRebuildDelay, Moves: n.cfg.RebalanceMoves, Rate: n.cfg.RebalanceRate, ShardsPerNode: n.cfg.shardsPerNode(),
+		RebuildDelay: n.cfg.ReplicaRebuildDelay, ShardsPerNode: n.cfg.shardsPerNode(),
+		Moves: cmp.Or(n.cfg.RebalanceMoves, controller.DefaultMoves), ScaleMoves: n.cfg.RebalanceMoves == 0,
+		Rate: cmp.Or(n.cfg.RebalanceRate, replication.MinAdaptiveMoveRate), AdaptiveRate: n.cfg.RebalanceRate == 0,
 		SystemTopics: n.broker.SystemTopics, Met: n.peers.All, StopObstacles: n.admin.StopObstacles,
 	}, n.log)
 }

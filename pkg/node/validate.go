@@ -289,13 +289,13 @@ func (c *Config) validateRaft(p *problems) {
 	if c.ScrubRate != -1 && c.ScrubRate < integrity.MinScrubRate {
 		p.add("--scrub-rate", c.ScrubRate, "use %d bytes per second or more, or 0 to read nothing", integrity.MinScrubRate)
 	}
-	if c.RebalanceRate != -1 && c.RebalanceRate < minCatchUpRate {
+	if c.RebalanceRate != -1 && c.RebalanceRate != 0 && c.RebalanceRate < minCatchUpRate {
 		p.add("--rebalance-rate", c.RebalanceRate, "use %d bytes per second or more, or 0 for no limit", minCatchUpRate)
 	}
 	if c.ShardsPerNode < -1 || c.ShardsPerNode > 256 {
 		p.add("--shards-per-node", c.ShardsPerNode, "use 1 to 256, or 0 for no shards")
 	}
-	if c.RebalanceMoves < 1 || c.RebalanceMoves > 10000 {
+	if c.RebalanceMoves < 0 || c.RebalanceMoves > 10000 {
 		p.add("--rebalance-moves", c.RebalanceMoves, "use 1 to 10000")
 	}
 	if c.HeartbeatTimeout < 2*time.Second {

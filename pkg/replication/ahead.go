@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -90,6 +91,7 @@ func (l groupLog) StoreLogs(logs []*raft.Log) error {
 	if l.group.ahead.may(logs) {
 		return l.group.ahead.log.QueueLogs(logs)
 	}
+	defer l.group.observeAppend(logs, time.Now())
 	defer l.group.storing.note(nil)
 	l.group.storing.note(logs)
 	return l.LogStore.StoreLogs(logs)

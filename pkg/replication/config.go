@@ -101,7 +101,8 @@ type Config struct {
 	CatchUpRate int64
 	// MoveRate is how many bytes this node sends in a second, and how many it
 	// receives, to bring new replicas up, all of them together: learners that a
-	// Target asks for (default 50 MiB; negative: unlimited). The sender does not count
+	// Target asks for (negative: unlimited). By default it is at least MinAdaptiveMoveRate, and
+	// grows while write latency holds (see Group.ObserveCommit). The sender does not count
 	// what their groups commit meanwhile, and from feature level 6 on neither does the receiver.
 	MoveRate int64
 	// CatchUps is how many followers are sent segments at once (default 2).
@@ -150,9 +151,6 @@ func (c *Config) setDefaults() {
 	}
 	if c.CatchUpRate == 0 {
 		c.CatchUpRate = 100 << 20
-	}
-	if c.MoveRate == 0 {
-		c.MoveRate = 50 << 20
 	}
 	if c.CatchUps <= 0 {
 		c.CatchUps = 2

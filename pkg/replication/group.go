@@ -101,6 +101,7 @@ type Group struct {
 	pace      atomic.Pointer[proposalLimit] // nil: proposals are not slowed down
 	pursuits  pursuits
 	credits   moveCredits
+	wasVoter  atomic.Bool // saves observeAppend a look at the configuration
 	receiving receiving
 	wanted    wanted
 

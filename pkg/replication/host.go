@@ -37,15 +37,17 @@ type Host struct {
 	places    stagePlaces
 	throttle  *pace.Limiter // of the segments that are sent to followers
 	moves     moveThrottles
+	latencies writeLatencies
 	defeats   defeats
 	opened    time.Time
 	boltDelay atomic.Int64 // what the last write took, with StoreBoltDB
 	tight     atomic.Bool  // see SetTight
 
-	metrics      *metrics
-	stageMetrics *stageMetrics
-	registered   metricset.Set
-	pressure     chan struct{} // the log needs snapshots now
+	metrics       *metrics
+	stageMetrics  *stageMetrics
+	registered    metricset.Set
+	pressure      chan struct{} // the log needs snapshots now
+	targetReached chan struct{}
 
 	ctx    context.Context // ends at Close; parent of everything that the host runs
 	cancel context.CancelFunc
@@ -71,7 +73,7 @@ func Open(cfg Config) (_ *Host, err error) {
 	h.failover = newFailover(h)
 	h.inquirer = inquirer{host: h, wake: make(chan struct{}, 1)}
 	h.places.max, h.throttle = cfg.CatchUps, &pace.Limiter{Rate: cfg.CatchUpRate}
-	h.moves = moveThrottles{out: &pace.Limiter{Rate: cfg.MoveRate}, in: &pace.Limiter{Rate: cfg.MoveRate}}
+	h.moves, h.targetReached = newMoveThrottles(cfg.MoveRate), make(chan struct{}, 1)
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, h.closeStores())
@@ -121,6 +123,9 @@ func Open(cfg Config) (_ *Host, err error) {
 	if h.stageMetrics, err = newStageMetrics(&h.registered, cfg.Registerer); err != nil {
 		return nil, fmt.Errorf("register metrics: %w", err)
 	}
+	if err := h.registered.Register(cfg.Registerer, h.moves); err != nil {
+		return nil, fmt.Errorf("register metrics: %w", err)
+	}
 	h.handleStaging()
 	h.net.Handle(byte(kindMembers), h.handleMembers)
 	h.net.Handle(byte(kindReaders), h.handleReaders)
@@ -138,6 +143,8 @@ func (h *Host) Start() error {
 	h.wg.Go(func() { h.snapshotLoop(h.ctx) })
 	h.wg.Go(func() { h.saveHistory(h.ctx) })
 	h.wg.Go(func() { h.inquirer.run(h.ctx) })
+	moves := h.moves
+	h.wg.Go(func() { moves.govern(h.ctx, &h.latencies) })
 	return nil
 }
 

@@ -100,8 +100,17 @@ func (g *Group) moveMembership(ctx context.Context) {
 		return
 	}
 	g.log.Info("changed the membership of the raft group", "step", step.kind, "of", step.replica, "epoch", target.Epoch, "generation", target.Generation)
+	if step.kind == stepRecord {
+		select {
+		case g.host.targetReached <- struct{}{}:
+		default:
+		}
+	}
 	g.poke()
 }
+
+// TargetReached signals one receiver after groups that this host leads have reached a new Target.
+func (h *Host) TargetReached() <-chan struct{} { return h.targetReached }
 
 // handOver is the step by which a leader goes: past nodes that were not elected just now.
 func (g *Group) handOver(want []uint64) step {
@@ -123,6 +132,9 @@ func (g *Group) take(s step, target *Target) error {
 		}
 		return g.await(g.raft.AddNonvoter(id, addr, 0, stepTimeout))
 	case stepPromote:
+		if match, ok := g.answers(s.replica); ok { // InSync need not wait for the next scan
+			g.lag.note(g.Status().Term, s.replica, match, g.raft.LastIndex(), time.Now())
+		}
 		return g.await(g.raft.AddVoter(id, addr, 0, stepTimeout))
 	case stepRemove:
 		term := g.status.Load().Term

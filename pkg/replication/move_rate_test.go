@@ -22,3 +22,34 @@ func TestSetMoveRates(t *testing.T) {
 		check(0, 0, 3*time.Second, 11*time.Second) // one more second each
 	})
 }
+
+func TestOnlyAnUnsetMoveRateAdapts(t *testing.T) {
+	check := func(configured, throttle, wantIdle int64, wantGrowth bool) {
+		synctest.Test(t, func(t *testing.T) {
+			h := &Host{moves: newMoveThrottles(configured)}
+			h.SetMoveRates(throttle, throttle)
+			go h.moves.govern(t.Context(), &h.latencies)
+			transfer := func(through *pace.Limiter, observe func(time.Duration), latency, d time.Duration) int64 {
+				for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Millisecond) {
+					observe(latency)
+					if err := through.Wait(t.Context(), fetchBytes); err != nil {
+						t.Fatal(err)
+					}
+				}
+				return through.Limit()
+			}
+			for through, observe := range map[*pace.Limiter]func(time.Duration){h.moves.out: (&Group{host: h}).ObserveCommit, h.moves.in: h.latencies.appends.Observe} {
+				time.Sleep(time.Minute)
+				idle := through.Limit()
+				holding := transfer(through, observe, time.Millisecond, 10*time.Second)
+				suffering := transfer(through, observe, time.Second, 2*time.Second)
+				if idle != wantIdle || (holding > MinAdaptiveMoveRate) != wantGrowth || suffering != MinAdaptiveMoveRate {
+					t.Errorf("rate %d, throttle %d: the limits are %d, %d and %d", configured, throttle, idle, holding, suffering)
+				}
+			}
+		})
+	}
+	check(0, 0, 0, true)
+	check(MinAdaptiveMoveRate, 0, MinAdaptiveMoveRate, false)
+	check(0, MinAdaptiveMoveRate, MinAdaptiveMoveRate, false)
+}

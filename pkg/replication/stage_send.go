@@ -265,7 +265,7 @@ func (r *round) tell(now time.Time) {
 		r.told = now
 	}
 	if now.Sub(r.told) >= progressEvery {
-		r.sender.g.log.Info("sending segments", "peer", r.sender.peer, "node", r.sender.node, "sent_bytes", r.sender.sent)
+		r.sender.g.log.Info("sending segments", "peer", r.sender.peer, "node", r.sender.node, "sent_bytes", r.sender.sent, "limit_bytes_per_second", r.throttle.Limit())
 		r.told = now
 	}
 }

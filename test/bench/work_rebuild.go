@@ -105,7 +105,7 @@ func stopFilledNode(ctx context.Context, e *env) (r replacement, err error) {
 
 func (r replacement) eachSegment(f func(path string) error) error {
 	return filepath.WalkDir(r.dir, func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || filepath.Ext(path) != ".log" {
+		if err != nil || filepath.Ext(path) != ".log" || filepath.Base(filepath.Dir(path)) == "staged" {
 			return err
 		}
 		return f(path)

@@ -87,6 +87,7 @@ func (g *group) complete(f flight) (later []heldAnswer, linger time.Duration) {
 		return nil, 0
 	}
 	took := time.Since(f.began)
+	g.opened().ObserveCommit(took)
 	linger = g.queue.linger(took)
 	g.commitsSlowly.Store(took > slowCommit)
 	if g.cfg.Metrics != nil {

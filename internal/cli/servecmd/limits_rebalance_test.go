@@ -1,0 +1,22 @@
+package servecmd
+
+import "testing"
+
+func TestRebalanceLimitsAdaptOnlyIfUnset(t *testing.T) {
+	check := func(rate int64, moves int, file string, args ...string) {
+		t.Helper()
+		flags, _, err := settingsFor(t, file, args...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c := flags.fitted(); c.RebalanceRate != rate || c.RebalanceMoves != moves {
+			t.Errorf("rate %d and %d moves, want %d and %d", c.RebalanceRate, c.RebalanceMoves, rate, moves)
+		}
+	}
+	check(0, 0, "")
+	check(-1, 0, "", "--rebalance-rate=0")
+	check(50<<20, 8, "", "--rebalance-rate=52428800", "--rebalance-moves=8")
+	check(50<<20, 8, "rebalance-rate: 50MiB\nrebalance-moves: 8\n")
+	t.Setenv("RAFTSMAN_REBALANCE_RATE", "50MiB")
+	check(50<<20, 0, "")
+}
