@@ -172,6 +172,7 @@ func (c *conn) Write(p []byte) (n int, err error) {
 			s.last = due
 			s.parts = append(s.parts, part{append([]byte(nil), p[:k]...), due})
 			s.size += k
+			c.n.written[s.way] += k
 			p, n = p[k:], n+k
 			s.read.wakeAt(due)
 			continue

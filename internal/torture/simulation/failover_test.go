@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/torture"
 )
 
@@ -97,12 +98,12 @@ func TestMetadataDoesNotWaitWithoutQuorum(t *testing.T) {
 }
 
 // A node that leads many partitions announces them in large messages, and its pings wait behind those.
-// Its connections are then replaced every second.
+// Its connections are then replaced every second. At feature level 5 it does so even if nothing has changed.
 func TestLargePacketsLostWithManyPartitions(t *testing.T) {
 	const bound = 11 * time.Second
 	for phase := range 5 {
 		t.Run(fmt.Sprint(phase), func(t *testing.T) {
-			simulated(t, 60, func(r *rig) {
+			simulatedAtLevel(t, featurelevel.Shards, 60, func(r *rig) {
 				acknowledged := r.load(0, 32<<10)
 				r.awaitAcknowledgement(acknowledged)
 				// Simulated time: the fault begins at different points between two announcements, which are 10 s apart.

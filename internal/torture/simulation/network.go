@@ -54,14 +54,24 @@ type network struct {
 	conns     map[*conn]bool // both ends of each
 	off       map[place]bool // hosts without power: nothing comes from there, and nothing gets there
 	refusing  map[place]bool // those of them that refuse connections, as if only their process had ended
+	written   map[way]int    // bytes since takeWritten
 	port      int            // the last that was given to a connection
 }
 
 func newNetwork(seed uint64) *network {
 	n := &network{rnd: rand.New(rand.NewPCG(seed, 1<<33)), rules: make(map[way]rule), listeners: make(map[string]*listener), conns: make(map[*conn]bool), off: make(map[place]bool)}
-	n.refusing = make(map[place]bool)
+	n.refusing, n.written = make(map[place]bool), make(map[way]int)
 	n.turned.L = &n.mu
 	return n
+}
+
+// takeWritten returns the bytes that were written in each direction since the last call.
+func (n *network) takeWritten() map[way]int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	written := n.written
+	n.written = make(map[way]int)
+	return written
 }
 
 // set changes the rules of directions.

@@ -5,6 +5,7 @@ package simulation
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net"
 	"net/http"
 	"runtime"
@@ -17,54 +18,93 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	metadata "github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/torture"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
-const topic = "t"
+const (
+	topic     = "t"
+	keyPrefix = "/raftsman/" + clusterName + "/"
+)
 
-// rig is three nodes with one topic, for a test that brings about one fault.
+// rig is a cluster with one topic, for a test that brings about one fault.
 type rig struct {
 	*cluster
-	t     *testing.T
+	t     testing.TB
 	admin *kgo.Client
 }
 
-// simulated runs a test in simulated time, where a duration is the same on every machine.
+// simulated runs a test on three nodes in simulated time, where a duration is the same on every machine.
 func simulated(t *testing.T, partitions int32, test func(*rig), tunes ...func(*node.Config)) {
+	simulatedAtLevel(t, featurelevel.Known, partitions, test, tunes...)
+}
+
+func simulatedAtLevel(t *testing.T, level int, partitions int32, test func(*rig), tunes ...func(*node.Config)) {
 	dir := t.TempDir()
 	runtime.GC() // see one
 	runtime.GC()
 	synctest.Test(t, func(t *testing.T) {
-		c, err := start(3, 1, dir, func(cfg *node.Config) {
+		r := newRig(t, dir, 3, level, func(cfg *node.Config) {
 			// The tiny files of a schedule would cost several fsyncs for every batch.
 			cfg.WAL, cfg.SegmentBytes = node.WAL{FileSize: 16 << 20, SizeLimit: 256 << 20}, 64<<20
 			for _, tune := range tunes {
 				tune(cfg)
 			}
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		r := &rig{cluster: c, t: t}
-		t.Cleanup(func() {
-			r.heal()
-			if err := c.close(); err != nil {
-				t.Error(err)
-			}
-			time.Sleep(time.Hour) // so that goroutines end which wait for a timer
-		})
-		for _, m := range c.nodes {
-			<-m.runs.node.Ready()
-		}
-		r.admin = r.client()
-		r.await("the topic", func() bool {
-			_, err := kadm.NewClient(r.admin).CreateTopic(t.Context(), partitions, 3, nil, topic)
-			return err == nil
-		})
+		r.createTopic(topic, partitions)
 		r.awaitHealthy()
 		test(r)
+	})
+}
+
+// newRig starts a cluster at a feature level, in the caller's bubble.
+func newRig(t testing.TB, dir string, nodes, level int, tune func(*node.Config)) *rig {
+	c, err := start(0, 1, dir, tune)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &rig{cluster: c, t: t}
+	t.Cleanup(func() {
+		r.heal()
+		if err := c.close(); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(time.Hour) // so that goroutines end which wait for a timer
+	})
+	if level < featurelevel.Known {
+		r.put("meta", metadata.Meta{ClusterID: "00000000-0000-4000-8000-000000000001", Epoch: 1, Format: metadata.FormatVersion, Created: time.Now()})
+		r.put("level", metadata.Level{Level: level})
+	}
+	for i := range nodes {
+		if _, err := c.Add(fmt.Sprint("r", i+1), 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, m := range c.nodes {
+		<-m.runs.node.Ready()
+	}
+	r.admin = r.client()
+	return r
+}
+
+// put writes one of the cluster's keys in etcd.
+func (r *rig) put(key string, value any) {
+	encoded, err := metadata.Encode(value)
+	if err == nil {
+		_, err = r.etcd.client.Put(r.t.Context(), keyPrefix+key, string(encoded))
+	}
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *rig) createTopic(name string, partitions int32) {
+	r.await("the topic", func() bool {
+		_, err := kadm.NewClient(r.admin).CreateTopic(r.t.Context(), partitions, 3, nil, name)
+		return err == nil
 	})
 }
 
