@@ -32,6 +32,7 @@ const (
 	// Shards has raft groups that several partitions share, and their keys in etcd.
 	Shards = 5
 	// Merges has shards that take partitions over from several raft groups, and start markers beside segments.
+	// Nodes also exchange digests of their leaderships.
 	Merges = 6
 )
 
