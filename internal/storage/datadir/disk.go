@@ -34,6 +34,7 @@ func (k *Disk) Run(ctx context.Context, written func() uint64) error {
 	tick := time.NewTicker(diskInterval)
 	defer tick.Stop()
 	var seen uint64
+	var owed int // raises
 	for {
 		select {
 		case <-ctx.Done():
@@ -41,7 +42,10 @@ func (k *Disk) Run(ctx context.Context, written func() uint64) error {
 		case <-tick.C:
 		}
 		if now := written(); now != seen {
-			seen = now
+			seen, owed = now, 2 // compareCounters accepts a log that is one behind
+		}
+		if owed > 0 {
+			owed--
 			if err := k.dir.counters.raise(); err != nil {
 				return err
 			}

@@ -47,9 +47,9 @@ func TestDataDisk(t *testing.T) {
 			{func() { disk.SetTight(true) }, 0, true, false},
 			{disk.ReleaseReserve, 0, false, false},
 			{func() { disk.SetTight(false) }, 0, true, false},
-			{func() { written.Add(1) }, 1, true, false},
-			{func() { freezer.Freeze(); written.Add(1) }, 1, true, true},
-			{freezer.Thaw, 2, true, false},
+			{func() { written.Add(1) }, 2, true, false},
+			{func() { freezer.Freeze(); written.Add(1) }, 2, true, true},
+			{freezer.Thaw, 4, true, false},
 		} {
 			step.do()
 			time.Sleep(2 * stallAfter)
