@@ -1,6 +1,7 @@
 package seglog
 
 import (
+	"bytes"
 	"errors"
 	"math/bits"
 	"sync"
@@ -52,4 +53,15 @@ func (v *view) addFile(s *segment, pos, end int64) error {
 		pos = to
 	}
 	return nil
+}
+
+// detachIfSmall replaces the blocks of a finished view by a copy if it has less than a page.
+// Otherwise a response with many partitions would hold far more memory than its size.
+func (v *view) detachIfSmall() {
+	if v.size >= pageSize || !v.fromFile(v.pos, v.end()) {
+		return
+	}
+	own := bytes.Join(v.bufs, nil)
+	v.cut(v.pos, v.pos)
+	v.bufs, v.size = append(v.bufs, own), len(own)
 }

@@ -89,6 +89,7 @@ func TestFileIsCorruptedAfterARead(t *testing.T) {
 				t.Fatal(err)
 			}
 			d, err := l.Read(0, 1<<20, true, math.MaxInt64)
+			overwriteFreeBlocks()
 			if got := flat(d); err != nil || !bytes.Equal(got, file[:intact*size]) {
 				t.Errorf("read %d bytes, want the %d before the corrupt batch; %v", len(got), intact*size, err)
 			}
@@ -98,5 +99,29 @@ func TestFileIsCorruptedAfterARead(t *testing.T) {
 				t.Error("the batches of the first read have changed")
 			}
 		})
+	}
+}
+
+// The budget for responses counts the bytes that a read returns.
+func TestSmallReadHoldsLittleMoreThanItReturns(t *testing.T) {
+	l, size := storedLog(t, vfs.OS, 200, 10)
+	d, err := l.Read(70, size, true, math.MaxInt64)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range d.v.held {
+		t.Errorf("%d bytes hold a block of %d", d.Len(), len(c.buf))
+	}
+	if !bytes.Equal(flat(d), readFileOf(t, vfs.OS, l.segs[0].name)[70*size:71*size]) {
+		t.Error("the batch differs from the file")
+	}
+}
+
+// overwriteFreeBlocks changes the bytes of any view that uses a released block.
+func overwriteFreeBlocks() {
+	for i := range freeBlocks {
+		for c := freeBlocks[i].Get(); c != nil; c = freeBlocks[i].Get() {
+			clear(c.(*chunk).buf)
+		}
 	}
 }

@@ -114,6 +114,7 @@ func (l *Log) readSegment(x extent, from place, offset int64, maxBytes int, minO
 				v.release()
 				return Data{}, nil
 			}
+			v.detachIfSmall()
 			return Data{v}, nil
 		}
 		v.release()
@@ -160,6 +161,8 @@ func (v *view) pick(x extent, from place, offset, maxBytes int64, minOne bool, l
 			reach := min(x.end, begin+maxBytes)
 			if begin < 0 {
 				reach = min(x.end, pos+record.BatchHeaderLen+max(maxBytes, scanAhead))
+			} else if last > from.pos { // no CRC covers the last batch's offset, so this header must confirm it
+				reach = max(reach, pos+record.BatchHeaderLen)
 			}
 			if reach <= v.end() {
 				break
@@ -189,10 +192,13 @@ func (v *view) pick(x extent, from place, offset, maxBytes int64, minOne bool, l
 			break
 		}
 		if w.pos > v.end() {
-			if short == nil {
-				return max(w.pos, min(x.end, begin+maxBytes)), nil
+			if err = cmp.Or(short, x.checkLength(pos, w.pos)); err == nil {
+				reach := max(w.pos, begin+maxBytes)
+				if pos > from.pos {
+					reach += record.BatchHeaderLen // as above
+				}
+				return min(x.end, reach), nil
 			}
-			err = short
 			break
 		}
 		last, lastNext, end, next = pos, next, w.pos, w.next
@@ -206,6 +212,16 @@ func (v *view) pick(x extent, from place, offset, maxBytes int64, minOne bool, l
 	v.next = next
 	v.cut(begin, end)
 	return 0, err
+}
+
+// checkLength refuses a batch at [pos, end) that overlaps the next one in the index. A corrupt length
+// would otherwise make each reader load up to a whole segment before the CRC fails.
+func (x extent) checkLength(pos, end int64) error {
+	n := sort.Search(len(x.entries), func(i int) bool { return int64(x.entries[i].pos) > pos })
+	if n == len(x.entries) || end <= int64(x.entries[n].pos) {
+		return nil
+	}
+	return x.seg.damage(pos, fmt.Sprintf("batch of %d bytes, another begins after %d", end-pos, int64(x.entries[n].pos)-pos))
 }
 
 // scanAhead is how far a walk to a batch looks at least when it goes on.
