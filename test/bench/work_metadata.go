@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // changePause separates metadata changes, so that a node handles each one alone.
@@ -42,12 +44,26 @@ func alterAmongMany(ctx context.Context, e *env) (figures, error) {
 		names[i] = fmt.Sprint("small-", i)
 	}
 	for some := range slices.Chunk(names, smallTopics) {
-		created, err := e.client.adm.CreateTopics(ctx, 1, e.client.replicas, nil, some...)
-		if err = errors.Join(err, created.Error()); err != nil {
-			return nil, fmt.Errorf("create topics: %w", err)
+		if err := e.ps.until(ctx, "the small topics", 5*time.Minute, func(ctx context.Context) error { return e.createSmall(ctx, some) }); err != nil {
+			return nil, err
 		}
 	}
 	return alter(ctx, e)
+}
+
+// createSmall creates topics of one partition, and returns nil if all have leaders. It may be repeated.
+func (e *env) createSmall(ctx context.Context, names []string) error {
+	created, err := e.client.adm.CreateTopics(ctx, 1, e.client.replicas, nil, names...)
+	if err = cmp.Or(err, created.Error()); !errors.Is(err, kerr.TopicAlreadyExists) {
+		return err
+	}
+	topics, err := e.client.adm.ListTopics(ctx, names...)
+	for _, name := range names {
+		if p, ok := topics[name].Partitions[0]; !ok || p.Leader < 0 {
+			return cmp.Or(err, fmt.Errorf("%s has no leader", name))
+		}
+	}
+	return err
 }
 
 // createAndDelete creates a topic of one partition, and deletes it with the next change.
