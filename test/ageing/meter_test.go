@@ -169,6 +169,10 @@ func (m *meter) measureDisk(u usage) error {
 		}
 		name := strings.TrimPrefix(path, m.dir+"/")
 		top, _, _ := strings.Cut(name, "/")
+		if top == "view-changes" {
+			u.add(viewChanges, name, 1)
+			return nil
+		}
 		q, isLog := logs[top]
 		if !isLog {
 			q = fileBytes

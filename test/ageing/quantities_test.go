@@ -25,6 +25,7 @@ const (
 	fileBytes     quantity = "data files, bytes"
 	walBytes      quantity = "write-ahead log, bytes"
 	manifestBytes quantity = "manifest log, bytes"
+	viewChanges   quantity = "change files of the view"
 	etcdKeys      quantity = "etcd keys"
 	etcdValues    quantity = "etcd values, bytes"
 	etcdInUse     quantity = "etcd pages in use, bytes"
@@ -57,6 +58,7 @@ var bounds = []struct {
 	{fileBytes, growth(64 << 10)},
 	{walBytes, ceiling(walLimit)},
 	{manifestBytes, ceiling(5 << 20)},
+	{viewChanges, ceiling(100)}, // one for each 4 KiB of view.json
 	{etcdKeys, growth(3)},
 	{etcdValues, growth(4 << 10)},
 	{etcdInUse, growth(256 << 10)},
