@@ -36,8 +36,11 @@ func balance(w *world) {
 	if len(w.takers) == 0 {
 		return
 	}
-	w.spreadRacks()
 	outage := w.hasOutage()
+	if outage {
+		w.reserveForRebuild()
+	}
+	w.spreadRacks()
 	for _, system := range []bool{false, true} {
 		b, before := balancer{world: w, system: system}, len(w.changes)
 		for w.budget > 0 && b.level() {

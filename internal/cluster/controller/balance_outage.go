@@ -39,3 +39,22 @@ func (w *world) lastingMoves() func(from, to *node, weight int) bool {
 		return from.replicas-weight >= sum/nodes && to.replicas+weight <= (sum+nodes-1)/nodes
 	}
 }
+
+// reserveForRebuild keeps the balancer from using what a rebuild of the missing nodes may need: half of the
+// moves, and room for their replicas. Each node reserves all that room, since it may be the only one that
+// can take them.
+func (w *world) reserveForRebuild() {
+	partitions, bytes := 0, int64(0)
+	w.budget -= w.facts.Moves / 2
+	for _, n := range w.order {
+		if n.missing() {
+			partitions, bytes = partitions+n.replicas, bytes+n.bytes
+		}
+		if w.facts.ScaleMoves { // see noteArrival
+			w.budget = min(w.budget, DefaultMoves/2-n.arriving)
+		}
+	}
+	for _, n := range w.takers {
+		n.reserved, n.room = partitions, n.room-bytes
+	}
+}

@@ -102,3 +102,61 @@ func TestMovesGrowWithTheCluster(t *testing.T) {
 	check(true, 1, DefaultMoves)
 	check(false, 10, DefaultMoves)
 }
+
+func TestRebuildDoesNotWaitForBalancing(t *testing.T) {
+	for _, scale := range []bool{false, true} {
+		s := balancedSim(t, Options{Moves: DefaultMoves, ScaleMoves: scale, RebuildDelay: 2 * restartGrace}, 10, 100)
+		s.die(10)
+		s.join(11, "")
+		s.round()
+		s.now = s.now.Add(restartGrace)
+		for s.round() { // no move finishes
+		}
+		balancing := s.moves
+		s.now = s.now.Add(restartGrace)
+		if s.round(); balancing == 0 || s.moves-balancing < DefaultMoves/2 {
+			t.Errorf("scaled limit %t: %d rebuilds start beside %d moves of the balancer", scale, s.moves-balancing, balancing)
+		}
+	}
+}
+
+func TestBalancingLeavesRoomForTheRebuild(t *testing.T) {
+	m := newShardModel(t, 0)
+	m.say("options delay=600")
+	m.addNodes("a/92 a/92 a/92 a/92")
+	m.say("topic a id=a partitions=120 rf=3")
+	m.settle()
+	m.addNodes("a/46 a/46")
+	m.say("away 4")
+	for range 2 {
+		m.say("wait 300")
+		m.settle()
+	}
+	if replicas, _ := m.counts(); replicas[4] != 0 {
+		t.Errorf("not all replicas of node 4 were rebuilt: %v", replicas)
+	}
+}
+
+func TestBalancingLeavesDiskSpaceForTheRebuild(t *testing.T) {
+	for room, wantMoves := range map[int64]bool{90 << 20: false, 200 << 20: true} { // node 4 holds 90 MiB
+		m := newShardModel(t, 4)
+		m.say("options delay=600")
+		m.say("topic a id=a partitions=120 rf=3")
+		m.settle()
+		m.say("node 5")
+		joined := m.Nodes[5]
+		joined.Room = room
+		m.Nodes[5] = joined
+		m.say("away 4")
+		m.say("wait 300")
+		m.tell()
+		w := newWorld(&m.View, m.facts)
+		w.ids, w.nodes[4].bytes = newIDs(w), 90<<20
+		for _, g := range w.groups {
+			g.bytes = int64(g.weight()) << 20
+		}
+		if balance(w); len(w.changes) > 0 != wantMoves {
+			t.Errorf("with room for %d bytes: %v", room, w.changes)
+		}
+	}
+}

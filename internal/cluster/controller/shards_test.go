@@ -43,8 +43,9 @@ func (m *shardModel) tell() {
 		m.Status[id] = s
 	}
 	for shard, a := range m.Shards {
+		leader := slices.IndexFunc(a.Replicas, func(r cluster.Replica) bool { _, up := m.Nodes[r.Node]; return up })
 		if n := len(m.PartitionsOf(cluster.ShardID(shard))); !m.headless[shard] {
-			m.Status[a.Replicas[0].Node].Shards[shard] = cluster.ShardStatus{Term: 2, Partitions: n, Hot: m.hot, Lagging: m.lagging, ManifestBytes: int64(n) * m.manifest, Moving: m.moving && len(a.Former) > 0}
+			m.Status[a.Replicas[leader].Node].Shards[shard] = cluster.ShardStatus{Term: 2, Partitions: n, Hot: m.hot, Lagging: m.lagging, ManifestBytes: int64(n) * m.manifest, Moving: m.moving && len(a.Former) > 0}
 		}
 	}
 	for tp, bytes := range m.bytes {

@@ -20,6 +20,7 @@ type node struct {
 	rack        *rack
 	replicas    int
 	maxReplicas int      // 0: no limit
+	reserved    int      // the part of maxReplicas that is kept free; see reserveForRebuild
 	leads       int      // how often it is the preferred leader
 	leading     int      // partitions that it leads now
 	arriving    int      // new replicas that are catching up; see noteArrival
@@ -47,7 +48,7 @@ func (n *node) vacancies() int {
 	if n.maxReplicas == 0 {
 		return math.MaxInt
 	}
-	return n.maxReplicas - n.replicas
+	return n.maxReplicas - n.replicas - n.reserved
 }
 
 // rack counts what its nodes that take replicas hold together. A node that is
