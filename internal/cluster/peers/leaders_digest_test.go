@@ -6,6 +6,16 @@ import (
 	"testing"
 )
 
+// handlerTable is a Transport that only records its handlers.
+type handlerTable struct {
+	Transport
+	handlers [256]func(int32, []byte) ([]byte, error)
+}
+
+func (h *handlerTable) Handle(kind byte, handler func(int32, []byte) ([]byte, error)) {
+	h.handlers[kind] = handler
+}
+
 // leaderPair is node 1, which leads, and node 2, which receives its messages unless lose says so.
 type leaderPair struct {
 	leader, peer *Leaders
@@ -15,6 +25,7 @@ type leaderPair struct {
 
 func newLeaderPair(t *testing.T) *leaderPair {
 	p := &leaderPair{lose: func() bool { return false }}
+	nets := map[int32]*handlerTable{1: {}, 2: {}}
 	send := func(to int32, kind byte, msg []byte) {
 		if kind == kindLeaders {
 			p.lists++
@@ -22,15 +33,14 @@ func newLeaderPair(t *testing.T) *leaderPair {
 		if p.lose() {
 			return
 		}
-		handlers := map[byte]func(int32, []byte) ([]byte, error){
-			kindLeaders: p.peer.Receive, kindLeaderDigest: p.peer.handleDigest, kindResendLeaders: p.leader.handleResend,
-		}
-		if _, err := handlers[kind](3-to, msg); err != nil {
+		if _, err := nets[to].handlers[kind](3-to, msg); err != nil {
 			t.Error(err)
 		}
 	}
 	p.leader = NewLeaders(1, func() []int32 { return []int32{2} }, send, func([]PartitionID) {}, nil)
 	p.peer = NewLeaders(2, nil, send, func([]PartitionID) {}, nil)
+	p.leader.Listen(nets[1])
+	p.peer.Listen(nets[2])
 	return p
 }
 
