@@ -125,3 +125,18 @@ func overwriteFreeBlocks() {
 		}
 	}
 }
+
+func TestTimestampLookupDistrustsACorruptLength(t *testing.T) {
+	fsys := &meteredFS{FS: vfs.OS}
+	l, _ := storedLog(t, fsys, 300, 10_000)
+	file := readFileOf(t, vfs.OS, l.segs[0].name)
+	file[posLength+1] = 0x20 // 2 MiB more
+	if err := os.WriteFile(l.segs[0].name, file, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	fsys.read = 0
+	_, _, _, err := l.OffsetForTimestamp(0)
+	if wantDamage(t, err); fsys.read > scanAhead {
+		t.Errorf("read %d bytes", fsys.read)
+	}
+}

@@ -112,6 +112,7 @@ func (l *Log) extents() (start int64, xs []extent, err error) {
 func (l *Log) scanTimes(x extent, from, start int64, want func(top int64) bool, fn func(offset, ts int64) bool) error {
 	entries, err := l.index(x)
 	if err == nil {
+		x.entries = entries
 		e := byTime(entries, from)
 		if o := byOffset(entries, x.seg.base, max(start, x.seg.base)); o.pos > e.pos {
 			e = o
@@ -178,6 +179,9 @@ func (l *Log) walk(x extent, from place, fn func(h record.Batch, pos int64) (mor
 // batch before: one that can't be, though its CRC is right, counts as a single
 // record.
 func (l *Log) times(x extent, h record.Batch, pos int64, fn func(offset, ts int64) bool) error {
+	if err := x.checkLength(pos, pos+h.Size()); err != nil {
+		return err
+	}
 	v, err := l.view(x, pos, pos+h.Size())
 	if err != nil {
 		return err
