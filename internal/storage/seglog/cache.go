@@ -46,12 +46,6 @@ func (c *cache[K, V]) get(key K) (v V, ok bool) {
 	return v, true
 }
 
-func (c *cache[K, V]) has(key K) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.byKey[key] != nil
-}
-
 // add stores v unless the key is taken, and returns (retained) what is stored.
 func (c *cache[K, V]) add(key K, v V, cost int64) (stored V, added bool) {
 	c.mu.Lock()
