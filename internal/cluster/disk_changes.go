@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,8 +16,8 @@ import (
 
 // A large view.json names a series of change files, which are numbered from 1. Each has the format of
 // view.json, with only the keys that have changed since the file before. They are written atomically and
-// in order, so any file that is malformed, or missing before the last, means corruption. Files of another
-// series belong to an earlier view.json, and are ignored.
+// in order, so any file that is malformed, or missing before the last, means corruption. So does a
+// missing directory. Files of another series belong to an earlier view.json, and are ignored.
 
 const (
 	changesDir = "view-changes"
@@ -39,11 +40,12 @@ func changeFile(dir, series string, number int) string {
 }
 
 // unsavedLocked returns what to save next, and whether that is the whole view. s.saving is held too.
-func (s *Store) unsavedLocked() (p picture, whole bool) {
+// With last, no change file is to follow.
+func (s *Store) unsavedLocked(last bool) (p picture, whole bool) {
 	p.memory = s.memory
 	changed := s.unsaved
 	s.unsaved = nil
-	if len(s.items) >= seriesKeys && s.View().Level.Level >= featurelevel.Merges {
+	if !last && len(s.items) >= seriesKeys && s.View().Level.Level >= featurelevel.Merges {
 		s.unsaved = map[string]bool{}
 	}
 	if s.unsaved == nil || changed == nil || s.series.room <= 0 {
@@ -86,9 +88,7 @@ func (s *Store) write(p picture, whole bool) error {
 	}
 	if whole {
 		series = changeSeries{id: p.series, room: len(data)}
-		if err = vfs.WriteSealed(fsys, vfs.Join(dir, diskName), data); err == nil {
-			err = fsys.RemoveAll(vfs.Join(dir, changesDir))
-		}
+		err = series.begin(fsys, dir, data)
 	} else {
 		err = series.add(fsys, dir, data)
 	}
@@ -98,12 +98,28 @@ func (s *Store) write(p picture, whole bool) error {
 	return err
 }
 
-func (c *changeSeries) add(fsys vfs.FS, dir string, data []byte) error {
-	if c.files == 0 {
-		if err := errors.Join(fsys.MkdirAll(vfs.Join(dir, changesDir)), fsys.SyncDir(dir)); err != nil {
+// begin writes view.json, and removes the change files of earlier ones.
+func (c *changeSeries) begin(fsys vfs.FS, dir string, data []byte) error {
+	changes := vfs.Join(dir, changesDir)
+	if c.id != "" {
+		if err := errors.Join(fsys.MkdirAll(changes), fsys.SyncDir(dir)); err != nil {
 			return err
 		}
 	}
+	if err := vfs.WriteSealed(fsys, vfs.Join(dir, diskName), data); err != nil {
+		return err
+	}
+	if c.id == "" {
+		return fsys.RemoveAll(changes)
+	}
+	names, err := fsys.List(changes)
+	for _, name := range names {
+		err = cmp.Or(err, fsys.RemoveAll(vfs.Join(changes, name)))
+	}
+	return err
+}
+
+func (c *changeSeries) add(fsys vfs.FS, dir string, data []byte) error {
 	c.files, c.room = c.files+1, c.room-max(len(data), blockBytes)
 	return vfs.WriteSealed(fsys, changeFile(dir, c.id, c.files), data)
 }
@@ -115,7 +131,10 @@ func readPicture(fsys vfs.FS, dir string, keys Keys) (p picture, ok bool, err er
 		return p, ok, err
 	}
 	names, err := fsys.List(vfs.Join(dir, changesDir))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w: %w", errDamaged, err)
+	}
+	if err != nil {
 		return picture{}, false, fmt.Errorf("list the view's change files: %w", err)
 	}
 	files := 0

@@ -46,7 +46,7 @@ func (s *Store) Run(ctx context.Context) error {
 	saver.Go(func() { s.keepSaved(ctx) })
 	defer func() {
 		saver.Wait()
-		if err := s.Save(); err != nil {
+		if err := s.saveLast(); err != nil {
 			s.opts.Logger.Error("cannot write the local copy of the metadata", "err", err)
 		}
 	}()

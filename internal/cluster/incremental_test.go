@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"reflect"
 	"testing"
@@ -163,8 +164,9 @@ func TestFailedSaveLosesNoChange(t *testing.T) {
 func TestCorruptChangeFileQuarantinesView(t *testing.T) {
 	t.Parallel()
 	for what, spoil := range map[string]func(s fedStore) error{
-		"missing": func(s fedStore) error { return s.disk.Remove(changeFile(".", s.series.id, 1)) },
-		"malformed": func(s fedStore) error {
+		"a missing change file": func(s fedStore) error { return s.disk.Remove(changeFile(".", s.series.id, 1)) },
+		"a missing directory":   func(s fedStore) error { return s.disk.RemoveAll(changesDir) },
+		"a malformed change file": func(s fedStore) error {
 			return vfs.WriteFileAtomic(s.disk, changeFile(".", s.series.id, 2), []byte("{"))
 		},
 	} {
@@ -174,8 +176,32 @@ func TestCorruptChangeFileQuarantinesView(t *testing.T) {
 			s.must(s.Save())
 		}
 		if s.must(spoil(s)); openFed(t, s.disk).View().Source != SourceNone {
-			t.Errorf("a view with a %s change file is used", what)
+			t.Errorf("a view with %s is used", what)
 		}
+	}
+}
+
+// A reload replaces the keys without events, so no change file can describe it.
+func TestReloadIsSavedWhole(t *testing.T) {
+	t.Parallel()
+	s := newFed(t, featurelevel.Merges, seriesKeys)
+	items := maps.Clone(s.items)
+	delete(items, "topics/t0")
+	s.adopt(picture{memory: s.memory, items: items})
+	s.feed("status/1", NodeStatus{Node: 1})
+	if s.must(s.Save()); !bytes.Equal(openFed(t, s.disk).dump(), s.dump()) {
+		t.Error("the saved view lacks what the reload has changed")
+	}
+}
+
+// Tools and scripts of earlier releases read only view.json from a stopped node.
+func TestClosedStoreNeedsNoChangeFiles(t *testing.T) {
+	t.Parallel()
+	s := newFed(t, featurelevel.Merges, seriesKeys/2)
+	s.feed("status/1", NodeStatus{Node: 1})
+	s.must(errors.Join(s.Save(), s.Close(), s.disk.RemoveAll(changesDir)))
+	if !bytes.Equal(openFed(t, s.disk).dump(), s.dump()) {
+		t.Error("view.json lacks the change")
 	}
 }
 

@@ -50,19 +50,30 @@ func (s *Store) restAfterSave(ctx context.Context, most, least time.Duration) {
 }
 
 // Save makes the view durable, in view.json or a change file.
-func (s *Store) Save() error {
+func (s *Store) Save() error { return s.save(false) }
+
+// saveLast is Save, and then merges the change files into view.json, which is all that the tools of
+// earlier releases read. A change file comes first because it needs less space.
+func (s *Store) saveLast() error {
+	if err := s.Save(); err != nil {
+		return err
+	}
+	return s.save(true)
+}
+
+func (s *Store) save(last bool) error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
 	if s.opts.Dir == "" {
 		return nil
 	}
 	s.mu.Lock()
-	if !s.dirty {
+	if merge := last && s.series.id != ""; !s.dirty && !merge {
 		s.mu.Unlock()
 		return nil
 	}
 	s.dirty = false
-	p, whole := s.unsavedLocked()
+	p, whole := s.unsavedLocked(last)
 	s.mu.Unlock()
 	if err := s.write(p, whole); err != nil {
 		s.mu.Lock()
@@ -83,7 +94,7 @@ func (s *Store) Close() error {
 		stop()
 		<-stopped
 	}
-	return s.Save()
+	return s.saveLast()
 }
 
 // now is the time for values, in seconds: people read them.
