@@ -63,7 +63,7 @@ func (p *statusPace) due(now time.Time, by *election.Session, s cluster.NodeStat
 	case !same(s.Leads, old.Leads), !same(s.Moving, old.Moving), !same(s.Freed, old.Freed), !same(s.Shards, old.Shards), (len(s.RolledBack) > 0) != (len(old.RolledBack) > 0),
 		old.Assignments < newest, self.State != p.self.State:
 		wait, what = statusPause, both
-	case !same(s.Lagging, old.Lagging), !same(s.RolledBack, old.RolledBack):
+	case !same(s.Lagging, old.Lagging), !same(s.RolledBack, old.RolledBack), !same(s.Stateless, old.Stateless):
 		wait, what = LagPause, both
 	case self.Replicas != p.self.Replicas, self.Security != p.self.Security, self.EtcdMember != p.self.EtcdMember, (self.SlowDiskMS > 0) != (p.self.SlowDiskMS > 0):
 		wait, what = LagPause, registration

@@ -36,6 +36,7 @@ func TestStatusPace(t *testing.T) {
 		{name: "who lags", change: func(s *cluster.NodeStatus, _ *cluster.Node) {
 			s.Lagging = map[string]map[int32][]int32{"t": {0: {2}}}
 		}, after: 400 * time.Millisecond, want: "600ms"},
+		{name: "a replica without a state", change: func(s *cluster.NodeStatus, _ *cluster.Node) { s.Stateless = map[uint64]int64{7: 100} }, want: "1s"},
 		{name: "sizes", change: func(s *cluster.NodeStatus, _ *cluster.Node) { s.Bytes["t"][0] = 1 << 30 }, after: 4 * time.Second, want: "6s"},
 		{name: "small sizes", change: func(s *cluster.NodeStatus, _ *cluster.Node) { s.Bytes["t"][0] = 2000 }, after: 4 * time.Second, want: "56s"},
 		{name: "load", change: func(_ *cluster.NodeStatus, self *cluster.Node) { self.Load = 7 }, want: "1m0s, the registration alone"},
