@@ -7,6 +7,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/testkit/fixture"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
 // TestSummaryFollowsTheView: a topic that was created again has its new id and configuration at once.
@@ -24,5 +26,18 @@ func TestSummaryFollowsTheView(t *testing.T) {
 	}
 	if got, ok := b.summary(new(cluster.View), "t"); ok {
 		t.Errorf("a deleted topic is %+v", got)
+	}
+}
+
+// A change of settings leaves the layout, and so the cache, as it is.
+func TestSummaryFollowsSettings(t *testing.T) {
+	store, put := fixture.OwnStore(t)
+	b, id := bareBroker(store), uuid.NewString()
+	for _, retention := range []string{"1000", "2000"} {
+		put(store.Keys().Topic("t"), cluster.Topic{ID: id, Partitions: 1, ReplicationFactor: 1, Config: map[string]string{"retention.ms": retention}})
+		testetcd.Eventually(t, "the setting", func() bool { return store.View().Topics.Get("t").Config["retention.ms"] == retention })
+		if got, _ := b.TopicSummary("t"); got.Config["retention.ms"] != retention {
+			t.Errorf("got %v, want a retention of %s", got.Config, retention)
+		}
 	}
 }

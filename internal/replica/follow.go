@@ -105,9 +105,11 @@ func (r *Manager) shareSettings(p *partition.Partition) bool {
 	if r.followed.view == nil {
 		return false
 	}
-	_, known := r.followed.view.Topics.Lookup(p.Topic())
-	if known {
+	t, known := r.followed.view.Topics.Lookup(p.Topic())
+	if known && t.ID == p.Identity().TopicID {
 		p.ShareSettings(r.sharedSettings(p.Topic()))
+	} else if known { // another topic has its name, and must not expire its records
+		p.SetSettings(r.Settings(r.followed.view, ""))
 	}
 	return known
 }

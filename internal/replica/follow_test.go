@@ -111,3 +111,37 @@ func TestSettingsReachPartitionsWithoutVisitingShard(t *testing.T) {
 		t.Errorf("max.message.bytes is %d", p.MaxBatch())
 	}
 }
+
+// A topic's key is overwritten with another id, and no tombstone names the old one.
+func TestPartitionIgnoresSettingsOfNamesake(t *testing.T) {
+	t.Parallel()
+	n := newTwoTopics(t)
+	n.r.maxBatch = 1 << 19
+	solo := cluster.Placement{Epoch: 1, Generation: 1, Replicas: []cluster.Replica{{Node: n.r.self, Incarnation: n.r.incarnation, ID: 99}}}
+	for _, id := range []string{"old", "new"} {
+		v := *n.view.Load()
+		v.Topics.Set("solo", cluster.Topic{ID: id, Partitions: 1, Config: map[string]string{"max.message.bytes": "777"}})
+		v.Assignments.Set(cluster.TopicPartition{Topic: "solo"}, cluster.Assignment{TopicID: "old", Placement: solo})
+		n.view.Store(&v)
+		n.reconcile()
+		if size := n.await(peers.PartitionID{TopicID: "old"}).MaxBatch(); (size == 777) != (id == "old") {
+			t.Errorf("with the %s topic, max.message.bytes is %d", id, size)
+		}
+	}
+}
+
+// Nothing expires by a view from disk or by an invalid key, although the topic's value stays the same.
+func TestRetentionFollowsSourceAndValidity(t *testing.T) {
+	t.Parallel()
+	r, topics := new(Manager), cluster.TopicMapOf(map[string]cluster.Topic{"t": {ID: "T", Partitions: 1}})
+	for i, v := range []*cluster.View{
+		{Source: cluster.SourceDisk}, {Source: cluster.SourceEtcd},
+		{Source: cluster.SourceEtcd, Broken: map[string]string{"topics/t": "invalid"}}, {Source: cluster.SourceEtcd},
+	} {
+		v.Topics = topics
+		r.advance(v)
+		if got, expires := r.sharedSettings("t").Get().RetentionTime, i%2 == 1; (got > 0) != expires {
+			t.Errorf("view %d: the retention is %v", i, got)
+		}
+	}
+}
