@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
 
 // needs are what a request requires: one permit of each list. They are written from Kafka's
@@ -158,9 +160,14 @@ func (s *secured) unchangedBy(t *testing.T, of subject, run func()) {
 		}
 		start := s.administer(t, offsetOf(of.topic, -2)).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset
 		committed := s.administer(t, &kmsg.OffsetFetchRequest{Version: 7, Group: of.group})
-		groups := s.ask(t, "admin", s.kafkaDoors[1], &kmsg.ListGroupsRequest{Version: 4}).(*kmsg.ListGroupsResponse).Groups
+		var groups []string
+		testetcd.Eventually(t, "the existing groups to be listed", func() bool { // a list may be incomplete just after the start
+			resp := s.ask(t, "admin", s.kafkaDoors[1], &kmsg.ListGroupsRequest{Version: 4}).(*kmsg.ListGroupsResponse)
+			groups = namesOf(resp.Groups, func(g kmsg.ListGroupsResponseGroup) string { return g.Group })
+			return slices.Contains(groups, readersGroup) && slices.Contains(groups, of.group)
+		})
 		return append(facts, fmt.Sprintf("offsets %d to %d", start, s.endOf(t, of.topic)), fmt.Sprintf("committed %x", committed.AppendTo(nil)),
-			fmt.Sprint("groups ", namesOf(groups, func(g kmsg.ListGroupsResponseGroup) string { return g.Group })), "log level "+s.level.String())
+			fmt.Sprint("groups ", groups), "log level "+s.level.String())
 	}
 	// A producer that is denied only its topic still reaches a coordinator, whose topic is then created.
 	s.administer(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: 1, CoordinatorKey: transactionID})

@@ -144,7 +144,18 @@ func createACLsOf(acls ...kmsg.CreateACLsRequestCreation) *kmsg.CreateACLsReques
 // createACLs returns when all nodes enforce them.
 func (s *secured) createACLs(t *testing.T, acls ...kmsg.CreateACLsRequestCreation) {
 	t.Helper()
-	s.change(t, createACLsOf(acls...), describeEveryACL())
+	s.administer(t, createACLsOf(acls...)) // they may all exist already
+	s.awaitNodes(t, describeEveryACL(), func(resp kmsg.Response) bool {
+		listed := make(map[[7]any]bool)
+		for _, r := range resp.(*kmsg.DescribeACLsResponse).Resources {
+			for _, a := range r.ACLs {
+				listed[[7]any{r.ResourceType, r.ResourceName, r.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType}] = true
+			}
+		}
+		return !slices.ContainsFunc(acls, func(a kmsg.CreateACLsRequestCreation) bool {
+			return !listed[[7]any{a.ResourceType, a.ResourceName, a.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType}]
+		})
+	})
 }
 
 // userWith returns a new principal that is allowed exactly some operations.

@@ -169,7 +169,7 @@ func testRecreatedUser(t *testing.T, s *secured) {
 	var quiet []*wire
 	for _, d := range s.kafkaDoors {
 		unused, used := s.loggedIn(t, d.addrs[0], login), s.loggedIn(t, d.addrs[0], login)
-		s.setPassword(t, user, 1) // a new password ends no login
+		s.administer(t, setCredential(t, user, 1)) // a new password ends no login
 		used.wantRightsOfReader(t, d.name)
 		quiet = append(quiet, unused, used)
 	}

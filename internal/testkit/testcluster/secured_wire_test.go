@@ -221,10 +221,14 @@ func (s *secured) awaitNodes(t *testing.T, req kmsg.Request, ok func(kmsg.Respon
 	}
 }
 
-// change is administer, and waits until all nodes describe the result as the one that made it.
+// change is administer for a request that alters the response to describe, and waits until all nodes
+// give the same new response. After broker.SeeWait, even the node that made the change may not show it yet.
 func (s *secured) change(t *testing.T, req, describe kmsg.Request) {
 	t.Helper()
+	askFirst := func() kmsg.Response { return s.wire(t, "admin", s.Brokers()[0]).ask(t, describe) }
+	before := askFirst()
 	s.administer(t, req)
-	want := s.wire(t, "admin", s.Brokers()[0]).ask(t, describe)
-	s.awaitNodes(t, describe, func(got kmsg.Response) bool { return reflect.DeepEqual(got, want) })
+	s.awaitNodes(t, describe, func(got kmsg.Response) bool {
+		return !reflect.DeepEqual(got, before) && reflect.DeepEqual(got, askFirst())
+	})
 }
