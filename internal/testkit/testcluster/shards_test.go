@@ -169,6 +169,10 @@ func TestShardsServeAndSurvive(t *testing.T) {
 		t.Fatalf("partitions by shard: %v", members)
 	}
 
+	// The shards must stay whole, but the balancer would split one to give node 3 its share of leaderships.
+	_, err := s.etcd.Put(t.Context(), "/raftsman/test/config/rebalance", `{"paused":true}`)
+	mustSucceed(t, err)
+
 	// Node 3 misses a new topic, a deletion, and more than the log keeps.
 	doomed := s.keys("assignments/b/")
 	s.write("b", 100)
@@ -178,7 +182,7 @@ func TestShardsServeAndSurvive(t *testing.T) {
 	for range 10 {
 		s.write("a", 60)
 	}
-	_, err := s.admin.DeleteTopic(t.Context(), "b")
+	_, err = s.admin.DeleteTopic(t.Context(), "b")
 	mustSucceed(t, err)
 	s.Restart(3)
 	s.inSync("a", 3)
