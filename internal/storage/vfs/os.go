@@ -107,6 +107,14 @@ func (osFS) List(dir string) (names []string, err error) {
 	return names, err
 }
 
+// Lstat is Stat, except that on OS it describes a symbolic link itself.
+func Lstat(fsys FS, name string) (fs.FileInfo, error) {
+	if _, ok := fsys.(osFS); ok {
+		return os.Lstat(name)
+	}
+	return fsys.Stat(name)
+}
+
 // foreign tells the names that file systems and platforms put into directories.
 func foreign(name string) bool {
 	return strings.HasPrefix(name, ".") || slices.Contains([]string{"lost+found", "@eaDir", "#recycle", "#snapshot", "~snapshot", "System Volume Information", "$RECYCLE.BIN"}, name)
