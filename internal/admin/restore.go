@@ -36,6 +36,9 @@ func (r restorer) find(topic string, index int32) (s httpapi.RefillState, p *par
 	}
 	id := peers.PartitionID{TopicID: t.ID, Index: index}
 	s = httpapi.RefillState{Topic: topic, Partition: index, Node: r.o.Self}
+	if t.Mirror.Active() {
+		s.Mirror = t.Mirror.Name
+	}
 	if l, ok := r.o.Broker.Leader(v, topic, id); ok {
 		s.Leader, s.LeaderHTTP = l.Node, v.Nodes[l.Node].HTTP
 	}

@@ -126,7 +126,7 @@ func read(t *testing.T, client *kgo.Client, topic string, ends []int64) (all []s
 		}
 		s := stored{start: start, end: end}
 		for at := start; at < end; {
-			data, _, _, err := src.fetch(t.Context(), topic, id, int32(p), at)
+			data, _, err := src.awaitBatches(t.Context(), topic, id, int32(p), at)
 			if err != nil {
 				t.Fatal(err)
 			}

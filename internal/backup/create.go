@@ -110,6 +110,7 @@ type creator struct {
 	last    *Manifest         // the last complete backup of this cluster in the place
 	parts   map[string]string // of this backup: topic id and partition to SHA-256
 	atCut   bool              // the plan is a cut
+	cutting bool              // commits are held back
 	spoiled int               // plans that this call of Create has given up
 	// compacted returns the ids of the topics that were compacted in any backup.
 	compacted func() (map[string]bool, error)

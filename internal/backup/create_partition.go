@@ -246,7 +246,7 @@ func (w *partWriter) copy(ctx context.Context) error {
 			w.opts.done.offsetsDone.Add(w.part.End - w.next)
 			return w.flush(ctx)
 		case time.Since(moved) > patience:
-			return fmt.Errorf("no records arrived from offset %d for %v, and the partition ends at %d: the node's response memory may be full (--kafka-max-response-memory); use node addresses, not a gateway", w.next, patience, end)
+			return noRecordsError(w.next, end)
 		}
 	}
 	return w.flush(ctx)
@@ -254,10 +254,13 @@ func (w *partWriter) copy(ctx context.Context) error {
 
 // nothingLeft says whether it is certain that no batch is left up to the end.
 func (w *partWriter) nothingLeft(ctx context.Context) bool {
+	if w.src.mayBeRemote(ctx, w.topic.Name, w.part.Partition, w.next) {
+		return false
+	}
 	if len(w.part.Objects) == 0 && len(w.buf) == 0 {
 		return w.src.hasNone(ctx, w.topic.Name, w.part.Partition)
 	}
-	return w.src.nothingFrom(ctx, w.topic.Name, w.topic.ID, w.part.Partition, w.next, w.part.End)
+	return w.src.nothingFrom(ctx, w.topic.Name, w.topic.ID, w.part.Partition, w.next-1, w.next, w.part.End)
 }
 
 // startRose leaves out what retention has removed meanwhile: all that was read, and more.

@@ -22,6 +22,9 @@ import (
 type fullNode struct{ until time.Time }
 
 func (n fullNode) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
+	if req.Key() == kmsg.ListOffsets.Int16() {
+		return listed(0), nil
+	}
 	resp := kmsg.NewPtrFetchResponse()
 	topic := kmsg.NewFetchResponseTopic()
 	for _, p := range req.(*kmsg.FetchRequest).Topics[0].Partitions {

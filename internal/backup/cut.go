@@ -31,6 +31,8 @@ type Atomicity struct {
 	Atomic bool `json:"atomic"`
 	// Reason says why it may not.
 	Reason string `json:"reason,omitempty"`
+	// OnlyMirrored says that the reason concerns only mirrored topics.
+	OnlyMirrored bool `json:"only_mirrored,omitempty"`
 	// Cut says that commits were held back while the offsets were read, and HeldMillis for how long.
 	// A cluster without transactions needs no cut.
 	Cut        bool  `json:"cut,omitempty"`
@@ -99,7 +101,7 @@ func (c *creator) tryCut(ctx context.Context, m *Manifest, lease time.Duration) 
 		return 0, err
 	}
 	next, quick := *m, *c
-	next.Groups, quick.opts.LeaderWait = []Group{}, 0
+	next.Groups, quick.opts.LeaderWait, quick.cutting = []Group{}, 0, true
 	var ranges map[topicPartition]span
 	held, err = c.src.withoutCommits(ctx, lease, func(ctx context.Context) (err error) {
 		if next.Topics, err = c.topics(ctx); err == nil && !c.opts.NoGroups {
@@ -122,6 +124,7 @@ func (c *creator) tryCut(ctx context.Context, m *Manifest, lease time.Duration) 
 		return held, err
 	}
 	next.reconcile(m.Topics)
+	next.keepShareGroups(m)
 	if err := c.readExisting(ctx, &next, func(ctx context.Context) error { return c.configure(ctx, next.Topics) }); err != nil {
 		return held, err
 	}
@@ -159,6 +162,7 @@ func (c *creator) conclude(ctx context.Context, m *Manifest) error {
 	case !compacted && len(m.Missing) == 0 && !slices.ContainsFunc(m.Topics, Topic.transactional):
 		m.Atomicity = &Atomicity{Atomic: true}
 	}
+	m.judgeMirrored()
 	m.Format = m.neededFormat()
 	return nil
 }

@@ -19,6 +19,9 @@ const (
 	FormatTransactions = 2
 	// FormatEncrypted is the version in the marker of an encrypted location. No manifest has it.
 	FormatEncrypted = 3
+	// FormatShareGroups is the version of manifests and plans with share groups, which older binaries
+	// would restore as consumer groups.
+	FormatShareGroups = 4
 
 	maxDocument   = 512 << 20 // bytes of a manifest, plan or part
 	maxPartitions = 100_000   // of a topic
@@ -46,6 +49,8 @@ type Manifest struct {
 	Atomicity *Atomicity `json:"atomicity,omitempty"`
 	Topics    []Topic    `json:"topics"`
 	Groups    []Group    `json:"groups"`
+	// ShareConfigs are the settings of share groups without a start offset, by name. Older releases ignore them.
+	ShareConfigs map[string]map[string]string `json:"share_configs,omitempty"`
 	// Security is CreateOptions.Security. A plan does not have it.
 	Security json.RawMessage `json:"security,omitempty"`
 }
@@ -57,6 +62,8 @@ type Topic struct {
 	ReplicationFactor int16             `json:"replication_factor"`
 	Config            map[string]string `json:"config,omitempty"` // see changed
 	Partitions        []Partition       `json:"partitions"`       // by number, from 0
+	// Mirrored says that the topic was being copied from another cluster. It is restored as a plain one.
+	Mirrored bool `json:"mirrored,omitempty"`
 }
 
 // Compacted says whether the topic's cleanup.policy has compact in it.
@@ -86,10 +93,13 @@ type Partition struct {
 	Transactional bool `json:"transactional,omitempty"`
 }
 
-// Group is a consumer group with what it has committed.
+// Group is a consumer group with what it has committed, or a share group with its start offsets.
 type Group struct {
 	Group   string   `json:"group"`
 	Offsets []Offset `json:"offsets"`
+	Share   bool     `json:"share,omitempty"`
+	// Config has what was set for a share group.
+	Config map[string]string `json:"config,omitempty"`
 }
 
 // Offset is one that a group has committed.
@@ -105,6 +115,9 @@ func (m *Manifest) Complete() bool { return !m.Completed.IsZero() }
 
 // neededFormat is the lowest whose readers would neither restore nor resume it wrongly.
 func (m *Manifest) neededFormat() int {
+	if len(shareGroupsOf(m.Groups)) > 0 {
+		return FormatShareGroups
+	}
 	if m.NotAtomic() != "" || m.isCut() && !m.Complete() || slices.ContainsFunc(m.Topics, Topic.transactional) {
 		return FormatTransactions
 	}
@@ -136,8 +149,8 @@ func DecodeManifest(b []byte) (m Manifest, err error) {
 	if err := json.Unmarshal(b, &m); err != nil {
 		return m, fmt.Errorf("manifest of a backup: %w", err)
 	}
-	if m.Format != Format && m.Format != FormatTransactions {
-		return m, fmt.Errorf("manifest of a backup has format %d, this binary supports up to %d: run a newer one", m.Format, FormatTransactions)
+	if m.Format != Format && m.Format != FormatTransactions && m.Format != FormatShareGroups {
+		return m, fmt.Errorf("manifest of a backup has format %d, this binary supports up to %d: run a newer one", m.Format, FormatShareGroups)
 	}
 	if a := m.Atomicity; a != nil && a.Atomic != (a.Reason == "") {
 		return m, fmt.Errorf("manifest of a backup: atomic is %v, with the reason %.300q", a.Atomic, a.Reason)

@@ -20,7 +20,7 @@ const (
 
 	offsetsTopic = "__consumer_offsets"
 
-	listLatest, listEarliest = -1, -2
+	listLatest, listEarliest, listMaxTimestamp, listEarliestLocal = -1, -2, -3, -4
 )
 
 type topicPartition struct {

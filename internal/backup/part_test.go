@@ -100,7 +100,7 @@ func someManifest(t testing.TB) Manifest {
 	m := Manifest{
 		Format: Format, ID: "20261122T021500.000Z", ClusterID: "c", Selection: []string{"o*"},
 		Topics: []Topic{{Name: "orders", ID: part.TopicID, ReplicationFactor: 3, Config: map[string]string{"cleanup.policy": "compact,delete"}, Partitions: []Partition{p}}},
-		Groups: []Group{{"g", []Offset{{"orders", 0, 5, "m"}}}},
+		Groups: []Group{{Group: "g", Offsets: []Offset{{"orders", 0, 5, "m"}}}},
 	}
 	m.Created = time.Date(2026, 11, 22, 2, 15, 0, 0, time.UTC)
 	m.Completed = m.Created.Add(1)

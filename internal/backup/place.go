@@ -7,52 +7,35 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/url"
-	"strings"
+
+	"github.com/raftsman/raftsman/internal/storage/objstore"
 )
 
-// Place is where backups are kept. Names have slashes, no dots at their parts'
-// beginnings, and lower-case letters, digits, '-', '_' and '.'. It is safe for
-// concurrent use.
+// Place is where backups are kept: the methods of an objstore.Store that Encrypted also has.
 type Place interface {
-	// Put stores an object, whole or not at all, in place of one with its name. It is
-	// durable on return.
 	Put(ctx context.Context, name string, data []byte) error
-	// Get reads an object of at most limit bytes. An object that is not there is
-	// fs.ErrNotExist.
 	Get(ctx context.Context, name string, limit int64) ([]byte, error)
-	// List calls each with every object whose name begins with prefix, which ends
-	// with a slash, and its length, sorted by name.
 	List(ctx context.Context, prefix string, each func(name string, bytes int64) error) error
-	// Delete removes an object, durably. One that is not there is no error.
 	Delete(ctx context.Context, name string) error
-	// String says where it is.
 	String() string
 }
 
-// errTooLong is what Get returns for an object that is longer than it can be.
-var errTooLong = errors.New("it is longer than it can be")
+// S3Options say how to reach an S3-compatible store.
+type S3Options = objstore.S3Options
 
-// Open opens a place: a directory, or s3://BUCKET/PREFIX. An S3 place takes its
-// credentials from where other S3 programs do: AWS_ACCESS_KEY_ID and
-// AWS_SECRET_ACCESS_KEY, ~/.aws/credentials, or the machine's role.
-func Open(where string, s3 S3Options) (Place, error) {
-	scheme, _, isURL := strings.Cut(where, "://")
-	switch {
-	case where == "":
-		return nil, errors.New("name a directory, or s3://BUCKET/PREFIX")
-	case !isURL:
-		return openDir(where)
-	case scheme == "file":
-		return openDir(strings.TrimPrefix(where, "file://"))
-	case scheme == "s3":
-		u, err := url.Parse(where)
-		if err != nil || u.Host == "" {
-			return nil, fmt.Errorf("%q: name a bucket, as in s3://BUCKET/PREFIX", where)
-		}
-		return openS3(u.Host, strings.Trim(u.Path, "/"), s3)
+// Open opens a directory, or s3://BUCKET/PREFIX.
+func Open(where string, s3 S3Options) (Place, error) { return objstore.Open(where, s3) }
+
+// Endpoint returns the address of the store that holds a place, or "" for a directory.
+func Endpoint(p Place) string { return objstore.Endpoint(storeOf(p)) }
+
+// storeOf returns the store that holds a place, encrypted or not, or nil.
+func storeOf(place Place) objstore.Store {
+	if e, ok := place.(*encrypted); ok {
+		place = e.inner
 	}
-	return nil, fmt.Errorf("%q: backups are kept in a directory or in s3://BUCKET/PREFIX", where)
+	store, _ := place.(objstore.Store)
+	return store
 }
 
 func sum(data []byte) string {
@@ -67,7 +50,7 @@ func getNamed(ctx context.Context, p Place, name, want string, limit int64) ([]b
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, &DamageError{Object: name, Reason: "it is missing"}
-	case errors.Is(err, errTooLong):
+	case errors.Is(err, objstore.ErrTooLong):
 		return nil, &DamageError{Object: name, Reason: err.Error()}
 	case errors.As(err, new(*DamageError)):
 		return nil, err

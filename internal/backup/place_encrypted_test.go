@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -140,12 +139,12 @@ func TestEncryptedLocation(t *testing.T) {
 	wantError(t, err, "run a newer one")
 	noError(t, place.inner.Put(ctx, marker, content[1:]))
 	wantError(t, open(place.inner, place.key), "you can delete it")
-	noError(t, os.Remove(place.inner.(*dir).path(marker)))
+	noError(t, place.inner.Delete(ctx, marker))
 	needsItsKey()
 	plan(place.inner)
 	wantError(t, open(place.inner, place.key), "mixes encrypted and plain")
 
-	plain, err := openDir(t.TempDir())
+	plain, err := Open(t.TempDir(), S3Options{})
 	noError(t, err)
 	plan(plain)
 	wantError(t, open(plain, place.key), "not encrypted")

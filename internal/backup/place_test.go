@@ -8,13 +8,14 @@ import (
 	"log"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
+
+	"github.com/raftsman/raftsman/internal/storage/objstore"
 )
 
 // TestMain sets the S3 credentials once, since parallel tests cannot use t.Setenv.
@@ -35,36 +36,6 @@ func s3Server(t testing.TB, bucket string) S3Options {
 	server := httptest.NewServer(gofakes3.New(store).Server())
 	t.Cleanup(server.Close)
 	return S3Options{Endpoint: server.URL, Region: "us-east-1"}
-}
-
-func TestPlaces(t *testing.T) {
-	s3 := s3Server(t, "backups")
-	for name, where := range map[string]string{
-		"directory": filepath.Join(t.TempDir(), "not", "there"), "S3": "s3://backups/some/prefix", "S3 without prefix": "s3://backups",
-	} {
-		t.Run(name, func(t *testing.T) {
-			p, err := Open(where, s3)
-			if err != nil {
-				t.Fatal(err)
-			}
-			testPlace(t, p)
-		})
-	}
-	p, err := Open("s3://nobodys/x", s3)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := p.Put(t.Context(), "a", nil); err == nil || !strings.Contains(err.Error(), "nobodys") {
-		t.Errorf("a bucket that is not there: %v", err)
-	}
-	for _, wrong := range []string{"", "s3://", "http://x/y", "gs://x"} {
-		if _, err := Open(wrong, s3); err == nil {
-			t.Errorf("%q was opened", wrong)
-		}
-	}
-	if _, err := Open("s3://b", S3Options{Endpoint: "127.0.0.1:9000"}); err == nil || !strings.Contains(err.Error(), "http://") {
-		t.Errorf("an endpoint without a scheme: %v", err)
-	}
 }
 
 func testPlace(t *testing.T, p Place) {
@@ -103,7 +74,7 @@ func testPlace(t *testing.T, p Place) {
 	if got, want := list("backups/"), []string{"backups/y 3"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if _, err := p.Get(ctx, "data/x/0/b", 1<<20-1); !errors.Is(err, errTooLong) {
+	if _, err := p.Get(ctx, "data/x/0/b", 1<<20-1); !errors.Is(err, objstore.ErrTooLong) {
 		t.Errorf("an object that is too long: %v", err)
 	}
 	if _, err := p.Get(ctx, "data/x/0/none", 10); !errors.Is(err, fs.ErrNotExist) {
@@ -117,29 +88,5 @@ func testPlace(t *testing.T, p Place) {
 	cancel()
 	if err := p.List(ended, "data/", func(string, int64) error { return nil }); !errors.Is(err, context.Canceled) {
 		t.Errorf("a listing that was cancelled: %v", err)
-	}
-}
-
-// TestHalfWritten: what a crash leaves of a Put is no object.
-func TestHalfWritten(t *testing.T) {
-	root := t.TempDir()
-	p, err := Open(root, S3Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := p.Put(t.Context(), "data/a", []byte{1}); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(root, "data", "b.tmp"), []byte{1}, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	err = p.List(t.Context(), "data/", func(name string, _ int64) error {
-		if name != "data/a" {
-			t.Errorf("listed %s", name)
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 }

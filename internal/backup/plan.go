@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -236,7 +237,14 @@ func (c *creator) groups(ctx context.Context, m *Manifest) error {
 			c.standInGroups(m, i, int32(len(coordinators)))
 		}
 	}
-	return nil
+	if c.cutting {
+		return nil
+	}
+	shares := clientutil.ShareGroups(listed)
+	if err := c.shareGroups(ctx, m, shares, size); err != nil || len(m.Selection) > 0 {
+		return err
+	}
+	return c.shareConfigs(ctx, m, shares)
 }
 
 // listGroups lists the groups that have a coordinator, and returns the coordinators. Each
@@ -266,12 +274,12 @@ func (c *creator) listGroups(ctx context.Context) (listed kadm.ListedGroups, coo
 }
 
 // leaveOut removes the topics that are being restored: the newest backup would have a part
-// of them only.
+// of them only. It keeps and marks mirrored topics.
 func (c *creator) leaveOut(ctx context.Context, m *Manifest) error {
 	for _, t := range slices.Clone(m.Topics) {
-		var restoring bool
+		var restoring, mirrored bool
 		err := c.src.whileExisting(ctx, []Topic{t}, func(ctx context.Context) (err error) {
-			restoring, err = c.src.restoring(ctx, t, m)
+			restoring, mirrored, err = c.src.restoring(ctx, t, m)
 			return err
 		})
 		switch {
@@ -281,6 +289,8 @@ func (c *creator) leaveOut(ctx context.Context, m *Manifest) error {
 			return err
 		case restoring:
 			m.LeftOut = append(m.LeftOut, t.Name)
+		case mirrored:
+			m.Topics[slices.IndexFunc(m.Topics, func(o Topic) bool { return o.Name == t.Name })].Mirrored = true
 		}
 	}
 	if len(m.LeftOut) == 0 {

@@ -5,6 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/storage/objstore"
 )
 
 // A batch of reusable objects ends at either limit. It is held in memory.
@@ -41,6 +45,11 @@ func Prune(ctx context.Context, place Place, opts PruneOptions) (Pruned, error) 
 	if err != nil {
 		return Pruned{}, err
 	}
+	// Listed first, so that those count too that go with their objects.
+	temporary, err := halfWritten(ctx, storeOf(place), opts.Now.Add(-opts.AbandonedAfter))
+	if err != nil {
+		return Pruned{}, err
+	}
 	done := Pruned{DryRun: opts.DryRun, Backups: s.decisions, HeldBytes: s.heldBytes}
 	remove := func(from Place, files []file) error {
 		done.count(files)
@@ -63,14 +72,19 @@ func Prune(ctx context.Context, place Place, opts PruneOptions) (Pruned, error) 
 	}
 	done.count(s.reusable[:len(s.reusable)-len(left)])
 	done.HeldBytes += totalBytes(left)
-	if d, ok := directoryOf(place); ok {
-		files, err := d.halfWritten(ctx, opts.Now.Add(-opts.AbandonedAfter))
-		if err == nil {
-			err = remove(d, files)
+	err = remove(storeOf(place), temporary)
+	return done, err
+}
+
+// halfWritten returns the temporary files that backups left behind before a time.
+func halfWritten(ctx context.Context, store objstore.Store, before time.Time) (all []file, err error) {
+	collect := func(name, object string, info fs.FileInfo) {
+		if info.ModTime().Before(before) && parseFile(strings.TrimSuffix(object, encryptedSuffix), 0).kind != foreignFile {
+			all = append(all, file{name: name, bytes: info.Size()})
 		}
-		return done, err
 	}
-	return done, nil
+	err = errors.Join(objstore.ListUnfinished(ctx, store, "backups/", collect), objstore.ListUnfinished(ctx, store, "data/", collect))
+	return all, err
 }
 
 func deleteFiles(ctx context.Context, place Place, files []file) error {
@@ -99,7 +113,7 @@ func (s *survey) deleteBatch(ctx context.Context, batch []file) error {
 	saved := make([][]byte, len(batch))
 	err := inParallel(batch, func(i int, f file) error {
 		data, err := s.place.Get(ctx, f.name, maxObject)
-		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errTooLong) || errors.As(err, new(*DamageError)) {
+		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, objstore.ErrTooLong) || errors.As(err, new(*DamageError)) {
 			return nil // of no use to any backup
 		}
 		saved[i] = data

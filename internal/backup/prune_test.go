@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -216,11 +217,11 @@ func TestPruneRefuses(t *testing.T) {
 }
 
 func TestPruneDryRunAndTemporaryFiles(t *testing.T) {
-	place := tempPlace(t).(*dir)
+	place := tempPlace(t)
 	storeHistory(t, place)
 	names := storedNames(t, place)
 	for name, written := range map[string]time.Time{names[0]: day(1), names[len(names)-1]: keepOne.Now, "data/foreign": day(1)} {
-		path := place.path(name + temporarySuffix)
+		path := filepath.Join(place.String(), name+".tmp")
 		noError(t, errors.Join(os.WriteFile(path, nil, 0o600), os.Chtimes(path, written, written)))
 	}
 	opts := keepOne
@@ -230,7 +231,7 @@ func TestPruneDryRunAndTemporaryFiles(t *testing.T) {
 			t.Errorf("%+v, %v", done, err)
 		}
 	}
-	if left, err := os.ReadDir(place.path("backups")); err != nil || len(left) != 1 || !strings.HasPrefix(left[0].Name(), "20200103") {
+	if left, err := os.ReadDir(filepath.Join(place.String(), "backups")); err != nil || len(left) != 1 || !strings.HasPrefix(left[0].Name(), "20200103") {
 		t.Errorf("directories %v, %v", left, err)
 	}
 }

@@ -72,7 +72,13 @@ func testRefusals(t *testing.T, c *testcluster.Cluster) {
 	trim := make(kadm.Offsets)
 	trim.Add(kadm.Offset{Topic: "gaps", Partition: 0, At: 160})
 	deleted, err := kadm.NewClient(client).DeleteRecords(ctx, trim)
-	if err != nil || !errors.Is(deleted["gaps"][0].Err, kerr.NotEnoughReplicas) {
+	testetcd.Await(t, "the client to find the leader", func() error {
+		if err != nil {
+			deleted, err = kadm.NewClient(client).DeleteRecords(ctx, trim)
+		}
+		return err
+	})
+	if !errors.Is(deleted["gaps"][0].Err, kerr.NotEnoughReplicas) {
 		t.Errorf("records were deleted: %+v, %v", deleted, err)
 	}
 	for id := int32(1); id <= 3; id++ {

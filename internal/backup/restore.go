@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 // RestoreOptions say what to restore, and how.
@@ -37,7 +41,7 @@ type RestoreOptions struct {
 // records from producers when all of it is done.
 func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, call Caller, opts RestoreOptions) (done Restored, err error) {
 	opts.begin()
-	r := restorer{place: place, m: m, src: newSource(client), target: target{call: call}, opts: &opts}
+	r := restorer{place: place, m: m, src: newSource(client), target: target{call: call, note: opts.Note}, opts: &opts}
 	if r.topics, err = r.choose(); err != nil {
 		return done, err
 	}
@@ -46,6 +50,9 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 		return done, err
 	}
 	if err := r.checkLevel(ctx); err != nil {
+		return done, err
+	}
+	if err := r.checkMirrored(ctx); err != nil {
 		return done, err
 	}
 	r.warnNotAtomic(m.NotAtomic())
@@ -81,6 +88,12 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 		if err := r.commit(ctx, g); err != nil {
 			return done, err
 		}
+		if err := r.configureGroup(ctx, g); err != nil {
+			return done, fmt.Errorf("restore the settings of group %s: %w", g.Group, err)
+		}
+	}
+	if err := r.shareConfigs(ctx); err != nil {
+		return done, err
 	}
 	if err := r.each(ctx, r.open); err != nil {
 		return done, err
@@ -132,7 +145,8 @@ type restorer struct {
 // chosen is a topic to restore, and what its name shall be.
 type chosen struct {
 	Topic
-	into string
+	into     string
+	untiered bool // the cluster has refused its tiered storage
 }
 
 func (r *restorer) choose() (all []chosen, err error) {
@@ -152,12 +166,12 @@ func (r *restorer) choose() (all []chosen, err error) {
 		if !found {
 			continue
 		}
-		c := chosen{t, t.Name}
+		c := chosen{Topic: t, into: t.Name}
 		if name, ok := r.opts.Rename[t.Name]; ok {
 			c.into, hit["rename "+t.Name] = name, true
 		}
 		if was, ok := into[c.into]; ok || !validTopic(c.into) {
-			return nil, fmt.Errorf("topic %s can't be restored as %q (%s)", t.Name, c.into, firstOf(was, "no legal name"))
+			return nil, fmt.Errorf("topic %s can't be restored as %q (%s)", t.Name, c.into, cmp.Or(was, "no legal name"))
 		}
 		into[c.into] = t.Name
 		all = append(all, c)
@@ -180,15 +194,17 @@ func (r *restorer) groups() (all []Group) {
 	if r.opts.NoGroups {
 		return nil
 	}
-	into := make(map[string]string)
+	into := make(map[string]chosen)
 	for _, t := range r.topics {
-		into[t.Name] = t.into
+		into[t.Name] = t
 	}
 	for _, g := range r.m.Groups {
-		mine := Group{Group: g.Group}
+		mine := Group{Group: g.Group, Share: g.Share, Config: g.Config}
 		for _, o := range g.Offsets {
-			if name, ok := into[o.Topic]; ok {
-				o.Topic = name
+			if t, ok := into[o.Topic]; ok {
+				if o.Topic = t.into; g.Share && int(o.Partition) < len(t.Partitions) {
+					o.Offset = max(o.Offset, t.Partitions[o.Partition].Start) // as the partition would
+				}
 				mine.Offsets = append(mine.Offsets, o)
 			}
 		}
@@ -201,16 +217,26 @@ func (r *restorer) groups() (all []Group) {
 
 // checkGroups refuses to take offsets away from groups that go on in the cluster.
 func (r *restorer) checkGroups(ctx context.Context, groups []Group) error {
-	if r.opts.OverwriteGroups {
+	if len(groups) == 0 {
 		return nil
 	}
-	var names []string
-	for _, g := range groups {
-		names = append(names, g.Group)
+	if err := r.checkGroupTypes(ctx, groups); err != nil || r.opts.OverwriteGroups {
+		return err
 	}
-	have, err := r.src.offsets(ctx, names)
+	have, err := r.src.offsets(ctx, namesOf(groups))
 	if err != nil {
 		return err
+	}
+	size := make(map[string]int)
+	for _, t := range r.topics {
+		size[t.into] = len(t.Partitions)
+	}
+	starts, err := r.src.shareOffsets(ctx, namesOf(shareGroupsOf(groups)), size, patience)
+	if err != nil {
+		return err
+	}
+	for name, o := range starts {
+		have[name] = o.At
 	}
 	for _, g := range groups {
 		for _, o := range g.Offsets {
@@ -229,8 +255,13 @@ func (r *restorer) commit(ctx context.Context, g Group) error {
 		// Leader epochs are those of another cluster.
 		offsets.Add(kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.Offset, LeaderEpoch: -1, Metadata: o.Metadata})
 	}
-	err := retry(ctx, func() error { return r.src.adm.CommitAllOffsets(ctx, g.Group, offsets) })
-	if errors.Is(err, kerr.UnknownMemberID) {
+	err := retry(ctx, func() error {
+		if g.Share {
+			return clientutil.SetShareOffsets(ctx, r.src.client, g.Group, offsets)
+		}
+		return r.src.adm.CommitAllOffsets(ctx, g.Group, offsets)
+	})
+	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) {
 		err = errors.New("the group has members: stop them and restore again")
 	}
 	if err != nil {
@@ -250,7 +281,7 @@ func (r *restorer) makeTopics(ctx context.Context) error {
 	}
 	var same []string
 	r.surviving = make(map[string]bool)
-	for _, t := range r.topics {
+	for i, t := range r.topics {
 		if have, ok := there[t.into]; ok && have.Err == nil {
 			if uuidOf(have.ID) == t.ID {
 				same, r.surviving[t.ID] = append(same, t.into), true
@@ -260,17 +291,13 @@ func (r *restorer) makeTopics(ctx context.Context) error {
 			}
 			continue
 		}
-		config := make(map[string]*string)
-		for k, v := range r.config(t) {
-			config[k] = &v
-		}
-		factor := t.ReplicationFactor
-		if r.opts.ReplicationFactor > 0 {
-			factor = r.opts.ReplicationFactor
-		}
-		resp, err := r.src.adm.CreateTopic(ctx, int32(len(t.Partitions)), factor, config, t.into)
-		if err != nil && resp.ErrMessage != "" {
-			err = fmt.Errorf("%w: %s", err, resp.ErrMessage)
+		err := r.makeTopic(ctx, t)
+		if _, forced := r.opts.Config[config.RemoteStorage]; !forced && config.Tiered(t.Config) && errors.Is(err, kerr.InvalidConfig) {
+			refusal := err
+			r.topics[i].untiered = true
+			if err = r.makeTopic(ctx, r.topics[i]); err == nil {
+				r.opts.Note(fmt.Sprintf("topic %s is restored without tiered storage, so it must fit on the nodes' disks: %v", t.into, refusal))
+			}
 		}
 		if errors.Is(err, kerr.InvalidReplicationFactor) {
 			err = fmt.Errorf("%w; choose another replication factor", err)
@@ -285,18 +312,36 @@ func (r *restorer) makeTopics(ctx context.Context) error {
 	return nil
 }
 
+func (r *restorer) makeTopic(ctx context.Context, t chosen) error {
+	set := make(map[string]*string)
+	for k, v := range r.config(t) {
+		set[k] = &v
+	}
+	factor := t.ReplicationFactor
+	if r.opts.ReplicationFactor > 0 {
+		factor = r.opts.ReplicationFactor
+	}
+	resp, err := r.src.adm.CreateTopic(ctx, int32(len(t.Partitions)), factor, set, t.into)
+	if err != nil && resp.ErrMessage != "" {
+		err = fmt.Errorf("%w: %s", err, resp.ErrMessage)
+	}
+	return err
+}
+
 // config is what a topic shall have.
 func (r *restorer) config(t chosen) map[string]string {
-	config := make(map[string]string)
-	maps.Copy(config, t.Config)
-	delete(config, "remote.storage.enable") // earlier versions accepted it, without effect
-	maps.Copy(config, r.opts.Config)
-	return config
+	set := make(map[string]string)
+	maps.Copy(set, t.Config)
+	if t.untiered || !config.Tiered(set) {
+		delete(set, config.RemoteStorage)
+	}
+	maps.Copy(set, r.opts.Config)
+	return set
 }
 
 // compareConfigs says where a topic that was there, and is being filled, has other settings:
 // a client that looked for it may have made it, and retention by default deletes what is
-// restored.
+// restored. It also finds out whether a topic is tiered.
 func (r *restorer) compareConfigs(ctx context.Context) error {
 	for _, t := range r.topics {
 		if _, ok := r.next(t, 0); !ok {
@@ -315,6 +360,9 @@ func (r *restorer) compareConfigs(ctx context.Context) error {
 		}
 		want, other := r.config(t), []string(nil)
 		for _, c := range have.Configs {
+			if c.Key == config.RemoteStorage && config.Bool(c.MaybeValue()) {
+				r.target.tiered = true
+			}
 			if v, ok := want[c.Key]; ok && v != c.MaybeValue() {
 				other = append(other, fmt.Sprintf("%s is %s, not %s", c.Key, c.MaybeValue(), v))
 			}

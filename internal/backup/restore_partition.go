@@ -6,8 +6,6 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/record"
 )
@@ -119,21 +117,9 @@ func (r *restorer) fill(ctx context.Context, t chosen, index int32) (err error) 
 		r.opts.report()
 	}
 	if next < part.End { // compaction had removed the last records while they were backed up
-		_, err = r.target.fill(ctx, to, withoutRecord(part.End-1))
+		_, err = r.target.fill(ctx, to, record.Empty(part.End-1))
 	}
 	return err
-}
-
-// withoutRecord is a batch that holds an offset and no record, as compaction leaves one at
-// the end: readers wait there for ever if nothing leads them behind it.
-func withoutRecord(offset int64) []byte {
-	b := kmsg.RecordBatch{
-		FirstOffset: offset, Length: record.BatchHeaderLen - 12, PartitionLeaderEpoch: -1, Magic: 2,
-		FirstTimestamp: -1, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
-	}
-	data := b.AppendTo(nil)
-	record.Batch(data).SetMaxTimestamp(-1, false) // which computes the checksum, too
-	return data
 }
 
 // open ends the refill of a partition.

@@ -11,10 +11,11 @@ import (
 	"github.com/raftsman/raftsman/internal/record"
 )
 
-// checkLevel refuses a cluster that cannot store the transactions, before anything is changed.
+// checkLevel refuses a cluster that cannot store the transactions or share groups, before anything is changed.
 func (r *restorer) checkLevel(ctx context.Context) error {
 	i := slices.IndexFunc(r.topics, func(t chosen) bool { return t.transactional() })
-	if i < 0 {
+	shares := shareGroupsOf(r.groups())
+	if i < 0 && len(shares) == 0 {
 		return nil
 	}
 	var now struct {
@@ -22,6 +23,10 @@ func (r *restorer) checkLevel(ctx context.Context) error {
 	}
 	if err := r.target.ask(ctx, http.MethodGet, "", "/level", "", nil, &now); err != nil {
 		return fmt.Errorf("get the cluster's feature level: %w", err)
+	}
+	if len(shares) > 0 && now.Level < featurelevel.ShareGroups {
+		return fmt.Errorf("share group %s needs feature level %d, and the cluster is at level %d: upgrade its nodes and run raftsman cluster level --raise, or use --no-groups",
+			shares[0].Group, featurelevel.ShareGroups, now.Level)
 	}
 	if now.Level < featurelevel.Transactions {
 		return fmt.Errorf("topic %s has transactions, which need feature level %d, and the cluster is at level %d: upgrade its nodes and run raftsman cluster level --raise",

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/record"
 )
@@ -30,6 +31,7 @@ const (
 
 // source reads record batches as the cluster has them, through the Kafka protocol.
 type source struct {
+	client *kgo.Client
 	adm    *kadm.Client
 	broker func(node int32) kmsg.Requestor
 
@@ -39,7 +41,7 @@ type source struct {
 
 func newSource(client *kgo.Client) *source {
 	return &source{
-		adm: kadm.NewClient(client), broker: func(node int32) kmsg.Requestor { return client.Broker(int(node)) },
+		client: client, adm: kadm.NewClient(client), broker: func(node int32) kmsg.Requestor { return client.Broker(int(node)) },
 		leaders: make(map[string]map[int32]int32),
 	}
 }
@@ -82,6 +84,8 @@ func (s *source) fetchOnce(ctx context.Context, topic, topicID string, partition
 			return nil, 0, 0, err
 		}
 		return nil, start, end, fmt.Errorf("offset %d: %w, from %d to %d", offset, errOutOfRange, start, end)
+	case errors.Is(err, kerr.KafkaStorageError):
+		return nil, 0, 0, fmt.Errorf("offset %d cannot be read from a disk or from tiered storage; see raftsman cluster health: %w", offset, err)
 	case err != nil:
 		return nil, 0, 0, err
 	}
@@ -121,30 +125,9 @@ func (s *source) ask(ctx context.Context, topic, topicID string, partition, maxB
 	return answer.Topics[0].Partitions, nil
 }
 
-// nothingFrom says whether it is certain that there is no batch from next up to end,
-// which compaction leaves so in a partition that was restored. An empty answer does not
-// say it: a node whose memory for answers is full gives one too. So the batch before
-// next is asked for behind it, in the same request and for a single byte: it comes only
-// if there was room for a batch of any length, and none at next.
-func (s *source) nothingFrom(ctx context.Context, topic, topicID string, partition int32, next, end int64) bool {
-	answer, err := s.ask(ctx, topic, topicID, partition, 1, next, next-1)
-	if err != nil {
-		return false
-	}
-	at, before := answer[0], answer[1]
-	return at.ErrorCode == 0 && at.HighWatermark >= end && len(at.RecordBatches) == 0 && len(before.RecordBatches) > 0
-}
-
-// hasNone says whether it is certain that a partition holds no record.
-func (s *source) hasNone(ctx context.Context, topic string, partition int32) bool {
-	latest, err := s.adm.ListMaxTimestampOffsets(ctx, topic)
-	o, ok := latest.Lookup(topic, partition)
-	return err == nil && ok && o.Err == nil && o.Offset < 0
-}
-
 // restoring says whether a topic is being filled from a backup. Its leaders know, and tell
-// nothing of its producers then.
-func (s *source) restoring(ctx context.Context, t Topic, m *Manifest) (yes bool, err error) {
+// nothing of its producers then. The same responses say whether it is mirrored.
+func (s *source) restoring(ctx context.Context, t Topic, m *Manifest) (yes, mirrored bool, err error) {
 	const atOnce = 16 // there may be 100,000 producers in each
 	for first := 0; first < len(t.Partitions); first += atOnce {
 		asked := make(kadm.TopicsSet)
@@ -156,14 +139,16 @@ func (s *source) restoring(ctx context.Context, t Topic, m *Manifest) (yes bool,
 		if len(asked) == 0 {
 			continue
 		}
-		if yes, err = s.refilling(ctx, asked); yes || err != nil {
+		var some bool
+		if yes, some, err = s.refilling(ctx, asked); yes || err != nil {
 			break
 		}
+		mirrored = mirrored || some
 	}
-	return yes, err
+	return yes, mirrored, err
 }
 
-func (s *source) refilling(ctx context.Context, asked kadm.TopicsSet) (yes bool, err error) {
+func (s *source) refilling(ctx context.Context, asked kadm.TopicsSet) (yes, mirrored bool, err error) {
 	err = retry(ctx, func() error {
 		topics, err := s.adm.DescribeProducers(ctx, asked)
 		for _, p := range topics.SortedPartitions() {
@@ -171,14 +156,14 @@ func (s *source) refilling(ctx context.Context, asked kadm.TopicsSet) (yes bool,
 				yes = true
 				return nil
 			}
-			err = errors.Join(err, p.Err)
+			mirrored, err = mirrored || clientutil.Mirrored(p), errors.Join(err, p.Err)
 		}
 		return err
 	})
 	if err != nil {
 		err = fmt.Errorf("ask whether topic %s is being restored: %w", asked.Topics()[0], err)
 	}
-	return yes, err
+	return yes, mirrored, err
 }
 
 // offsets returns what groups have committed, by group. Offsets in open transactions do not count.
@@ -271,7 +256,7 @@ func (s *source) forget(topic string) {
 // the log starts; it has not if that is behind it. Without epochs another leader may
 // have written it.
 func (s *source) holds(ctx context.Context, topic, topicID string, partition int32, o Object, epochs bool) (same bool, start int64, err error) {
-	data, start, _, err := s.fetch(ctx, topic, topicID, partition, o.Next-1)
+	data, start, err := s.awaitBatches(ctx, topic, topicID, partition, o.Next-1)
 	if errors.Is(err, errOutOfRange) {
 		return false, start, nil
 	}

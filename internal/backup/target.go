@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,9 +22,22 @@ type Caller func(ctx context.Context, method, addr, path, contentType string, bo
 // target is the cluster that is restored into, through its nodes' HTTP.
 type target struct {
 	call Caller
+	note func(string)
+	// tiered says that a restored topic is, so that uploads make room on full disks.
+	tiered  bool
+	waiting sync.Once
 
 	mu      sync.Mutex
 	leaders map[string]string // partition to HTTP address
+}
+
+// drainTimeout is how long uploads may take to make room on full disks.
+const drainTimeout = 30 * time.Minute
+
+// diskFull reports whether a node has refused a request because of its own disk or its followers'.
+func diskFull(err error) bool {
+	said, ok := errors.AsType[*httpapi.Error](err)
+	return ok && said.Status == httpapi.Unavailable && strings.Contains(said.Text, "nearly full")
 }
 
 // errAgain marks what another try, at the leader of then, may mend.
@@ -58,7 +72,7 @@ func (t *target) ask(ctx context.Context, method, addr, path, contentType string
 // atLeader does something at a partition's leader, whoever that is, until it succeeds
 // or is refused for good.
 func (t *target) atLeader(ctx context.Context, topic string, index int32, do func(addr string) (httpapi.RefillState, error)) (httpapi.RefillState, error) {
-	until := time.Now().Add(patience)
+	began, timeout := time.Now(), patience
 	key := topic + "/" + strconv.Itoa(int(index))
 	for {
 		addr, err := t.leader(ctx, key, topic, index)
@@ -68,8 +82,14 @@ func (t *target) atLeader(ctx context.Context, topic string, index int32, do fun
 				return s, nil
 			}
 		}
+		if t.tiered && diskFull(err) {
+			timeout = min(time.Since(began)+patience, drainTimeout)
+			t.waiting.Do(func() {
+				t.note("the disks are nearly full: the restore continues as uploads to tiered storage make room")
+			})
+		}
 		var again errAgain
-		if !errors.As(err, &again) || ctx.Err() != nil || time.Now().After(until) {
+		if !errors.As(err, &again) || ctx.Err() != nil || time.Since(began) > timeout {
 			return s, err
 		}
 		t.mu.Lock()

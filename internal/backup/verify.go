@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/raftsman/raftsman/internal/storage/objstore"
 )
 
 // VerifyOptions say how a backup is verified.
@@ -97,7 +99,7 @@ func readObject(ctx context.Context, place Place, w *Work, part *Part, o Object)
 	case errors.Is(err, fs.ErrNotExist):
 		lost.Reason = "it is missing"
 		return nil, lost
-	case errors.Is(err, errTooLong):
+	case errors.Is(err, objstore.ErrTooLong):
 		lost.Reason = err.Error()
 		return nil, lost
 	case err != nil:

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
@@ -115,16 +116,19 @@ func (b *Broker) AlterConfigs(ctx context.Context, changes []kafka.ConfigChange,
 	errs := make([]error, len(changes))
 	var names []cluster.TopicName
 	var at []int
+	tiering := b.tieringRules(ctx)
 	for i, c := range changes {
 		switch is, err := b.alterFactor(ctx, c, validateOnly); {
 		case is:
 			errs[i] = err
+		case c.Resource.Type != kafka.ConfigTopic && c.SetsShares() && b.Store.View().Level.Level < featurelevel.ShareGroups:
+			errs[i] = kafka.Errorf(kerr.UnsupportedVersion, "the configurations of share groups need feature level %d: upgrade all nodes, and run raftsman cluster level --raise", featurelevel.ShareGroups)
 		case c.Resource.Type == kafka.ConfigGroup:
 			errs[i] = b.alterGroup(ctx, c, validateOnly)
 		case c.Resource.Type != kafka.ConfigTopic:
 			errs[i] = b.alterBroker(ctx, c, validateOnly)
 		case validateOnly:
-			errs[i] = b.checkTopicChange(c)
+			errs[i] = b.checkTopicChange(c, tiering)
 		default:
 			names, at = append(names, cluster.TopicName{Name: c.Resource.Name}), append(at, i)
 		}
@@ -132,9 +136,8 @@ func (b *Broker) AlterConfigs(ctx context.Context, changes []kafka.ConfigChange,
 	if len(names) == 0 {
 		return errs
 	}
-	brokers := b.configs(b.Store.View())
 	stored, rev := b.Store.EditTopics(ctx, "alter topic", names, func(j int, t *cluster.Topic) error {
-		return alterTopic(brokers, t, changes[at[j]].Change)
+		return b.alterTopic(t, changes[at[j]], tiering)
 	})
 	for j, i := range at {
 		errs[i] = b.alterError(stored[j])
@@ -144,19 +147,24 @@ func (b *Broker) AlterConfigs(ctx context.Context, changes []kafka.ConfigChange,
 }
 
 // checkTopicChange says whether a topic could be altered so.
-func (b *Broker) checkTopicChange(c kafka.ConfigChange) error {
-	v := b.Store.View()
-	t, ok := v.Topics.Lookup(c.Resource.Name)
+func (b *Broker) checkTopicChange(c kafka.ConfigChange, tiering tieringRules) error {
+	t, ok := b.Store.View().Topics.Lookup(c.Resource.Name)
 	if !ok {
 		return kerr.UnknownTopicOrPartition
 	}
-	return b.alterError(alterTopic(b.configs(v), &t, c.Change))
+	return b.alterError(b.alterTopic(&t, c, tiering))
 }
 
 // alterTopic changes a topic's configuration, which is a copy.
-func alterTopic(brokers config.Brokers, t *cluster.Topic, c config.Change) error {
-	next, err := brokers.AlterTopic(t.Config, c)
-	t.Config = next
+func (b *Broker) alterTopic(t *cluster.Topic, c kafka.ConfigChange, tiering tieringRules) error {
+	next, err := b.configs(b.Store.View()).AlterTopic(t.Config, c.Change)
+	if err == nil {
+		err = keepMirrored(b.Store.View(), *t, c.Replace, next)
+	}
+	if err == nil {
+		err = tiering.apply(c.Resource.Name, *t, next)
+	}
+	t.Config, t.TieringEpoch = next, b.Store.View().TieringEpoch(*t, next)
 	return err
 }
 
@@ -175,6 +183,12 @@ func (b *Broker) alterBroker(ctx context.Context, c kafka.ConfigChange, validate
 		next, err := brokers.AlterBroker(set, c.Change)
 		if err == nil {
 			err = brokers.With(source, next).CheckBroker()
+		}
+		if err == nil && c.SetsShares() {
+			err = brokers.With(source, next).CheckShareDefaults()
+		}
+		if err == nil {
+			err = checkTieredDefaults(v, brokers.With(source, set), brokers.With(source, next))
 		}
 		return next, err
 	}

@@ -25,7 +25,7 @@ func (b *Broker) ConfiguredGroups() []string {
 func (b *Broker) groupEntries(v *cluster.View, group string) (entries []config.Entry) {
 	brokers := b.configs(v)
 	for _, name := range config.GroupNames() {
-		entries = append(entries, brokers.Group(v.GroupConfigs[group].Config, name))
+		entries = append(entries, brokers.Group(v.GroupConfigs[group].Config, name).Normal())
 	}
 	return entries
 }
@@ -49,6 +49,13 @@ func (b *Broker) alterGroup(ctx context.Context, c kafka.ConfigChange, validateO
 		return b.alterError(err)
 	}
 	rev, err := b.Store.EditGroupConfig(ctx, c.Resource.Name, alter)
-	b.see(ctx, rev)
-	return b.alterError(err)
+	if err != nil || !c.SetsShares() {
+		b.see(ctx, rev)
+		return b.alterError(err)
+	}
+	// A leader with the old settings would skip records for good: at a first fetch, or as dead letters.
+	if err := b.Revisions.Await(ctx, rev); err != nil {
+		return kafka.Errorf(kerr.RequestTimedOut, "the settings are stored, but %v and still uses the old ones: see raftsman cluster health, and then set them again", err)
+	}
+	return nil
 }

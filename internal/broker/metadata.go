@@ -45,6 +45,7 @@ type Options struct {
 	Peers        *peers.Directory
 	Leaders      *peers.Leaders
 	Liveness     *peers.Liveness
+	Revisions    *peers.Revisions
 	Changes      *peers.Notifier
 	Replicas     *replica.Manager
 	Monitor      *nodehealth.Monitor

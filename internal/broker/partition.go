@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/nodehealth"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -98,6 +100,9 @@ func (l localPartition) Read(r kafka.Reading) (kafka.Data, kafka.Offsets, error)
 	if err != nil {
 		return nil, kafka.Offsets(got.Offsets), kafkaError(err)
 	}
+	if got.Pending {
+		return nil, kafka.Offsets(got.Offsets), kafka.ErrPending
+	}
 	l.p.CountRead(got.Data.Len())
 	return &fetched{got.Data, got.Aborted}, kafka.Offsets(got.Offsets), nil
 }
@@ -137,15 +142,21 @@ func (l localPartition) Watch(w kafka.Watcher, seen kafka.Offsets, leading bool)
 func (l localPartition) Unwatch(w kafka.Watcher) { l.p.Unwatch(w) }
 
 // OffsetForTimestamp implements kafka.Partition.
-func (l localPartition) OffsetForTimestamp(ts int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
-	offset, timestamp, epoch, ok, err = l.p.OffsetForTimestamp(ts)
+func (l localPartition) OffsetForTimestamp(ctx context.Context, ts int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
+	offset, timestamp, epoch, ok, err = l.p.OffsetForTimestamp(ctx, ts)
 	return offset, timestamp, epoch, ok, kafkaError(err)
 }
 
 // MaxTimestamp implements kafka.Partition.
-func (l localPartition) MaxTimestamp() (offset, timestamp int64, epoch int32, ok bool, err error) {
-	offset, timestamp, epoch, ok, err = l.p.MaxTimestamp()
+func (l localPartition) MaxTimestamp(ctx context.Context) (offset, timestamp int64, epoch int32, ok bool, err error) {
+	offset, timestamp, epoch, ok, err = l.p.MaxTimestamp(ctx)
 	return offset, timestamp, epoch, ok, kafkaError(err)
+}
+
+// Tiers implements kafka.Partition.
+func (l localPartition) Tiers() kafka.Tiers {
+	s := l.p.Tier().State()
+	return kafka.Tiers{Tiered: l.p.Tier().Tiered(), LocalStart: s.Local, RemoteEnd: s.End(), HasRemote: s.End() > s.Start}
 }
 
 // EpochAt implements kafka.Partition.
@@ -184,6 +195,9 @@ func kafkaError(err error) error {
 	if errors.Is(err, partition.ErrUnknownProducer) {
 		return kafka.ErrUnknownProducer
 	}
+	if errors.As(err, new(share.FencedError)) { // share consumers retry this code
+		return kafka.Errorf(kerr.NotLeaderForPartition, "%s", err.Error())
+	}
 	var damage *seglog.DamageError
 	if errors.As(err, &damage) { // other replicas have it: the client looks for another leader
 		return kafka.Errorf(kerr.KafkaStorageError, "%s", err.Error())
@@ -206,10 +220,16 @@ func kafkaError(err error) error {
 		{partition.ErrInvalidRecord, kerr.InvalidRecord},
 		{budget.ErrExceeded, kerr.PolicyViolation},
 		{partition.ErrPolicy, kerr.PolicyViolation},
+		{partition.ErrMirrored, kerr.PolicyViolation},
+		{partition.ErrPromoting, kerr.NotEnoughReplicas},
 		{partition.ErrBusy, kerr.RequestTimedOut},
 		{partition.ErrRefilling, kerr.NotEnoughReplicas}, // clients try again, here
 		{partition.ErrStorage, kerr.KafkaStorageError},
 		{partition.ErrClosed, kerr.NotLeaderForPartition},
+		{share.ErrNoState, kerr.UnknownTopicOrPartition},
+		{share.ErrNotHeld, kerr.InvalidRecordState},
+		{share.ErrNoRenewal, kerr.InvalidRecordState},
+		{share.ErrInvalidAck, kerr.InvalidRequest},
 		{record.ErrInconsistent, kerr.InvalidRecord},
 		{record.ErrCorrupt, kerr.CorruptMessage},
 		{record.ErrUnsupportedMagic, kerr.UnsupportedForMessageFormat},

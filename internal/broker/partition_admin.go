@@ -28,3 +28,9 @@ func (l localPartition) Producers() ([]kafka.ProducerInfo, error) {
 	}
 	return list, nil
 }
+
+// Mirrored implements kafka.PartitionAdmin.
+func (l localPartition) Mirrored() bool { return l.p.Mirror().Active() }
+
+// Mirrored implements kafka.PartitionAdmin.
+func (openingPartition) Mirrored() bool { return false }

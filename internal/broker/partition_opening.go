@@ -65,14 +65,17 @@ func (openingPartition) Watch(kafka.Watcher, kafka.Offsets, bool) {}
 func (openingPartition) Unwatch(kafka.Watcher) {}
 
 // OffsetForTimestamp implements kafka.Partition.
-func (openingPartition) OffsetForTimestamp(int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
+func (openingPartition) OffsetForTimestamp(context.Context, int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
 	return -1, -1, -1, false, kerr.NotLeaderForPartition
 }
 
 // MaxTimestamp implements kafka.Partition.
-func (openingPartition) MaxTimestamp() (offset, timestamp int64, epoch int32, ok bool, err error) {
+func (openingPartition) MaxTimestamp(context.Context) (offset, timestamp int64, epoch int32, ok bool, err error) {
 	return -1, -1, -1, false, kerr.NotLeaderForPartition
 }
+
+// Tiers implements kafka.Partition. The partition may turn out to be tiered once it is open.
+func (openingPartition) Tiers() kafka.Tiers { return kafka.Tiers{Tiered: true} }
 
 // EpochAt implements kafka.Partition.
 func (openingPartition) EpochAt(int64) int32 { return -1 }

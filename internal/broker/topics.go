@@ -21,9 +21,9 @@ func (b *Broker) CreateTopics(ctx context.Context, specs []kafka.CreateTopicSpec
 	made := make([]kafka.CreatedTopic, len(specs))
 	var topics []cluster.NewTopic
 	var at []int
-	room := b.capacity()
+	room, tiering := b.capacity(), b.tieringRules(ctx)
 	for i, spec := range specs {
-		t, err := b.newTopic(ctx, spec)
+		t, err := b.newTopic(ctx, spec, tiering)
 		if _, exists := b.Store.View().Topics.Lookup(spec.Name); err == nil && !exists {
 			err = b.clusterError(room.Take(int(t.Partitions), int(t.ReplicationFactor)))
 		}
@@ -55,13 +55,19 @@ func (b *Broker) CreateTopics(ctx context.Context, specs []kafka.CreateTopicSpec
 }
 
 // newTopic checks a topic to create.
-func (b *Broker) newTopic(ctx context.Context, spec kafka.CreateTopicSpec) (cluster.NewTopic, error) {
+func (b *Broker) newTopic(ctx context.Context, spec kafka.CreateTopicSpec, tiering tieringRules) (cluster.NewTopic, error) {
 	t := cluster.NewTopic{Name: spec.Name, Partitions: spec.Partitions, ReplicationFactor: spec.ReplicationFactor, Config: config.Trimmed(spec.Config)}
 	if t.Partitions > cluster.MaxPartitions {
 		return t, kafka.Errorf(kerr.InvalidPartitions, "Number of partitions: %d, at most %d are allowed.", t.Partitions, cluster.MaxPartitions)
 	}
 	v := b.Store.View()
+	if err := checkUnreserved(v, spec); err != nil {
+		return t, err
+	}
 	if err := b.configs(v).CheckTopic(t.Config); err != nil {
+		return t, configError(err)
+	}
+	if err := tiering.apply(t.Name, cluster.Topic{}, t.Config); err != nil {
 		return t, configError(err)
 	}
 	if t.ReplicationFactor <= 0 {
@@ -241,6 +247,9 @@ func (b *Broker) checkGrowth(v *cluster.View, spec kafka.CreatePartitionsSpec) e
 	t, ok := v.Topics.Lookup(spec.Topic)
 	if !ok {
 		return kerr.UnknownTopicOrPartition
+	}
+	if t.Mirror.Active() {
+		return kafka.Errorf(kerr.PolicyViolation, "Topic %s is mirrored: add the partitions at the source, or first run raftsman mirror promote %s.", spec.Topic, t.Mirror.Name)
 	}
 	for _, nodes := range spec.Assignments {
 		if len(nodes) != int(t.ReplicationFactor) {

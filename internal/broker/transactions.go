@@ -112,6 +112,9 @@ func (b *Broker) CommitInTransaction(ctx context.Context, by kafka.Transactor, c
 
 // AbortInPartition implements kafka.Transactions.
 func (b *Broker) AbortInPartition(ctx context.Context, producer txn.Producer, coordinatorEpoch int32, p txn.Partition) error {
+	if b.Store.View().Topics.Get(p.Topic).Mirror.Active() {
+		return kafkaError(partition.ErrMirrored)
+	}
 	marker := partition.Marker{Transaction: partition.Transaction{ProducerID: producer.ID, Epoch: producer.Epoch}, CoordinatorEpoch: coordinatorEpoch}
 	err := b.Transactions.MarkHere(ctx, marker, []txn.Partition{p})[0]
 	if errors.As(err, new(*kerr.Error)) {

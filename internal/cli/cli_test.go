@@ -92,7 +92,8 @@ var commandCases = []commandCase{
 	{path: "group config set", json: "billing consumer.session.timeout.ms=1m -o json", fails: "billing consumer.session.timeout.ms=1s"},
 	{path: "group config get", json: "billing -o json", fails: "billing colour"},
 	{path: "group config unset", json: "billing consumer.session.timeout.ms -o json", fails: "billing"},
-	{path: "group delete", json: "billing -o json", fails: "billing"},
+	{path: "group delete-offsets", json: "billing orders -o json", fails: "biling orders"},
+	{path: "group delete", json: "billing --if-exists -o json", fails: "billing"},
 
 	{path: "bench produce", json: "--records 200 -o json", fails: "--acks 0"},
 	{path: "bench consume", json: "--fill 200 -o json", fails: "ordres"},
@@ -158,7 +159,7 @@ func TestCommands(t *testing.T) {
 			golden(t, filepath.Join("cli", strings.ReplaceAll(tc.path, " ", "-")), tc.try(t, places))
 		})
 	}
-	for _, tc := range slices.Concat(securedCases, txnCases) {
+	for _, tc := range slices.Concat(securedCases, txnCases, mirrorCases) {
 		done[tc.path] = true
 	}
 	eachCommand(newRoot(), func(cmd *cobra.Command) {

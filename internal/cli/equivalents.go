@@ -23,7 +23,7 @@ var equivalents = map[string][]string{
 	"topic alter --config":     {"alter topic", "topic alter-config", "topic set-config", "topic add-config", "topic config", "topic update"},
 	"topic alter --partitions": {"topic add-partitions"},
 	"topic trim":               {"topic trim-prefix", "delete records", "kafka-delete-records"},
-	"group":                    {"consumer-group", "kafka-consumer-groups", "kafka-groups"},
+	"group":                    {"consumer-group", "kafka-consumer-groups", "kafka-groups", "share-group", "kafka-share-groups"},
 	"group list":               {"get consumer-groups"},
 	"group describe":           {"group lag", "group info", "group offsets", "describe consumer-group"},
 	"group reset":              {"group seek", "group commit", "group reset-offsets", "reset"},

@@ -45,8 +45,9 @@ var permissions = map[string]string{
 	"cluster config get":   "describe-configs on the cluster",
 	"cluster config set":   "alter-configs on the cluster",
 	"cluster config unset": "alter-configs on the cluster",
+	"group delete-offsets": "delete on the group, and read on the topic",
 	"group config get":     "describe-configs on the group",
-	"group config set":     "alter-configs on the group",
+	"group config set":     "alter-configs on the group, and write on its dead-letter topic to set one",
 	"group config unset":   "alter-configs on the group",
 }
 

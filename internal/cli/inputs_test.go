@@ -185,9 +185,7 @@ func TestSettingsAsPeopleWriteThem(t *testing.T) {
 func checkConfigCommands(t *testing.T) {
 	shows := func(line, want string) {
 		t.Helper()
-		if got := strings.Join(strings.Fields(expectLine(t, 0, "", line)), " "); !strings.Contains(got, want) {
-			t.Errorf("%s: no %q in %s", line, want, got)
-		}
+		expectWords(t, line, want)
 	}
 	shows("cluster config set log.retention.ms=14d", "set log.retention.ms=1209600000")
 	shows("cluster config set log.retention.ms 30d --node 1", "set")

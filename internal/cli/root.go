@@ -22,6 +22,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/kafkacmd"
 	"github.com/raftsman/raftsman/internal/cli/kubecmd"
+	"github.com/raftsman/raftsman/internal/cli/mirrorcmd"
 	"github.com/raftsman/raftsman/internal/cli/profilecmd"
 	"github.com/raftsman/raftsman/internal/cli/securitycmd"
 	"github.com/raftsman/raftsman/internal/cli/servecmd"
@@ -76,7 +77,7 @@ see raftsman profile --help.
 Exit codes: 0 done; 1 failed, a retry may help; 2 the command line, an environment
 variable or an input file is wrong; 3 the cluster refused the request, or an operation
 failed, and a retry will not help; 4 cancelled; 5 still running after --timeout.
-cluster health and cluster verify have their own exit codes.
+cluster health, cluster verify and mirror status have their own exit codes.
 
 Commands that delete ask first when you type them at a terminal, but not in a script. Tables
 are coloured on a terminal unless NO_COLOR is set. Use -o json or -o yaml in scripts.`,
@@ -95,7 +96,7 @@ are coloured on a terminal unless NO_COLOR is set. Use -o json or -o yaml in scr
 	cluster := clustercmd.NewCluster()
 	cluster.AddCommand(kafkacmd.NewClusterConfig())
 	root.AddCommand(
-		servecmd.NewServe(), servecmd.NewGateway(), servecmd.NewDev(), kafkacmd.NewTopic(), clustercmd.NewPartition(), clustercmd.NewShard(), kafkacmd.NewGroup(), txncmd.New(), kafkacmd.NewProduce(), kafkacmd.NewConsume(), debugcmd.NewTorture(), cluster, backupcmd.NewBackup(), clustercmd.NewNode(), clustercmd.NewOps(),
+		servecmd.NewServe(), servecmd.NewGateway(), servecmd.NewDev(), kafkacmd.NewTopic(), clustercmd.NewPartition(), clustercmd.NewShard(), kafkacmd.NewGroup(), txncmd.New(), kafkacmd.NewProduce(), kafkacmd.NewConsume(), debugcmd.NewTorture(), cluster, backupcmd.NewBackup(), mirrorcmd.New(), clustercmd.NewNode(), clustercmd.NewOps(),
 		securitycmd.NewUser(), securitycmd.NewACL(), securitycmd.NewQuota(), securitycmd.NewSecurity(), profilecmd.New(), kubecmd.New(executeFrom),
 		clustercmd.NewHealthcheck(), servecmd.NewConfig(), debugcmd.NewDebug(), benchcmd.NewBench(), newCompletion(), newVersion(), newManpages(),
 	)

@@ -24,7 +24,7 @@ const (
 // without a value.
 func keySize(rel string, value []byte) int64 {
 	switch dir, _, _ := strings.Cut(rel, "/"); dir {
-	case "topics", "config", "ops", "users", "acls", "quotas":
+	case "topics", "config", "ops", "users", "acls", "quotas", "mirrors":
 		if len(value) > 0 {
 			return int64(keyBytes + keyCopies*(len(rel)+len(value)))
 		}
@@ -39,7 +39,7 @@ type controlKeys struct{ ops, configs, users, denials, quotas atomic.Int64 }
 // of returns the counter for a key, or nil if it is of another kind.
 func (c *controlKeys) of(rel string, value []byte) *atomic.Int64 {
 	switch dir, _, _ := strings.Cut(rel, "/"); {
-	case dir == "ops":
+	case dir == "ops", dir == "mirrors":
 		return &c.ops
 	case dir == "config" && !strings.HasPrefix(rel, groupConfigs):
 		return &c.configs

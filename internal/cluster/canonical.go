@@ -33,7 +33,7 @@ func (l Level) converts(revision int64) bool {
 
 // awaitsController reports whether the controller may resolve a reason in View.Broken, so nodes do not log it.
 func awaitsController(reason string) bool {
-	return reason == errIncomplete.Error() || reason == errUnsized.Error() || reason == errNotCanonical.Error()
+	return reason == errIncomplete.Error() || reason == errUnsized.Error() || reason == errNotCanonical.Error() || reason == errMirrorIncomplete.Error()
 }
 
 // putValue applies a key's value. It returns errNotCanonical if the controller is to rewrite it.

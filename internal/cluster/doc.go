@@ -28,6 +28,7 @@
 //	config/brokers/<node>,
 //	config/brokers/default         BrokerConfig: {"config":{"log.retention.ms":"1000"}}
 //	config/groups/<group>          GroupConfig, with the name URL-escaped
+//	mirrors/<name>                 Mirror; the controller completes partial puts (mirrors_typed.go)
 //	users/<name>, acls/<id>,
 //	quotas/<entity>                auth.User, auth.ACL and auth.Limits: see View.Policy
 //	security                       Security

@@ -7,6 +7,8 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
 const groupConfigs = "config/groups/"
@@ -22,12 +24,14 @@ type GroupConfig struct {
 func GroupConfigKey(group string) string { return groupConfigs + url.PathEscape(group) }
 
 // EditGroupConfig is EditBrokerConfig for a group. The key is deleted when nothing is set any more,
-// and an invalid value is replaced. The caller checks the feature level.
+// and an invalid value is replaced. The caller checks the feature level. If nothing changes, it
+// returns the revision of the stored value.
 func (s *Store) EditGroupConfig(ctx context.Context, group string, change func(config map[string]string) (map[string]string, error)) (int64, error) {
 	key := s.keys.base + GroupConfigKey(group)
+	var stored int64
 	edits := []edit{{key: key, next: func(kv *mvccpb.KeyValue) ([]clientv3.Op, error) {
 		var c GroupConfig
-		if kv != nil {
+		if stored = modRevision(kv); kv != nil {
 			c, _ = decode(kv.Value, func(*GroupConfig) error { return nil })
 		}
 		next, err := change(c.Config)
@@ -40,5 +44,24 @@ func (s *Store) EditGroupConfig(ctx context.Context, group string, change func(c
 	if err := edits[0].err; err != nil {
 		return 0, fmt.Errorf("alter the configuration of group %q: %w", group, err)
 	}
-	return rev, nil
+	return max(rev, stored), nil
+}
+
+// ReadGroupConfig reads what is set for a group from etcd itself, not from the view. It fails if the value
+// is invalid or has an unknown name, so a setting that the result lacks is certainly not meant to be set.
+func (s *Store) ReadGroupConfig(ctx context.Context, group string) (map[string]string, error) {
+	cur, err := s.get(ctx, clientv3.OpGet(s.keys.base+GroupConfigKey(group)))
+	if err != nil || cur.first(0) == nil {
+		return nil, err
+	}
+	value := cur.first(0).Value
+	c, err := decode(value, func(c *GroupConfig) error {
+		for name := range c.Config {
+			if _, known := config.Group(name); !known {
+				return fmt.Errorf("unknown configuration %q", name)
+			}
+		}
+		return checkFields[GroupConfig](value, "config")
+	})
+	return c.Config, err
 }

@@ -66,6 +66,8 @@ var keyKinds = []keySpec{
 	{kindBrokerConfig, parseBroker, restoreNewest, strictField(func(v *View, k parsedKey) (*map[int32]BrokerConfig, int32) { return &v.Configs, k.id }, loadBrokerConfig, "config")},
 	{groupConfigs, parseEscaped, restoreNewest, strictField(func(v *View, k parsedKey) (*map[string]GroupConfig, string) { return &v.GroupConfigs, k.name }, loadGroupConfig, "config")},
 	{kindOp, parseValid(ValidateOpID), restoreMerged, mapField(func(v *View, k parsedKey) (*map[string]Op, string) { return &v.Ops, k.name }, loadOp)},
+	{keyTieredStorage, nil, restoreLastValid, valueField(func(v *View) *TieredStorage { return &v.TieredStorage }, decodeTieredStorage)},
+	{kindMirror, parseValid(ValidateMirrorName), restoreLastValid, viewField{putMirror, func(d *draft, k parsedKey) { delete(writable(d, &d.next.Mirrors), k.name) }}},
 
 	{"security", nil, restoreLastValid, viewField{putSecurity, func(d *draft, _ parsedKey) { d.next.Security = nil }}},
 	{"security-enforced", nil, restoreLastValid, valueField(func(v *View) **bool { return &v.enforced }, func(it item) (*bool, error) { return new(string(it.value) != "false"), nil })},

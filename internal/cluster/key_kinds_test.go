@@ -35,6 +35,8 @@ func TestEveryKindOfKeyIsPutAndDeleted(t *testing.T) {
 		k.BrokerConfig(0):     `{"config":{}}`,
 		GroupConfigKey("a/b"): `{"config":{}}`,
 		k.Op("o"):             `{"kind":"drain","node":1}`,
+		k.TieredStorage():     `{"id":"s"}`,
+		k.Mirror("m"):         `{"mirror_id":"M","from":["h:1"]}`,
 		k.Security():          `{"by":1}`,
 		k.Enforced():          `true`,
 		keySecurityRestored:   `{"backup":"b","denied":["User:a"]}`,

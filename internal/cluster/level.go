@@ -41,5 +41,7 @@ func (v *View) Levels(force bool) featurelevel.Report {
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		list = append(list, nodes[id])
 	}
-	return featurelevel.Judge(v.Level.Level, list, force)
+	r := featurelevel.Judge(v.Level.Level, list, force)
+	r.TieredTopics = v.dormantTiered()
+	return r
 }

@@ -18,6 +18,9 @@ type edit struct {
 	rev  int64 // of the transaction that did it; 0: nothing was to be done
 }
 
+// conditions returns further conditions for a transaction. It is called again if they fail.
+type conditions func(ctx context.Context, edits []*edit) ([]clientv3.Cmp, error)
+
 // maxEdits bounds the keys of one transaction: each has a condition, up to two
 // operations, and a read if it fails.
 const maxEdits = maxTxnOps/2 - 2
@@ -27,7 +30,7 @@ const maxEdits = maxTxnOps/2 - 2
 // transaction are made together or not at all. It returns the revision of the
 // last transaction, 0 if there was none. also adds conditions to a
 // transaction's, and may refuse edits; nil adds none.
-func (s *Store) many(ctx context.Context, edits []edit, also func(ctx context.Context, edits []*edit) ([]clientv3.Cmp, error)) (rev int64) {
+func (s *Store) many(ctx context.Context, edits []edit, also conditions) (rev int64) {
 	left := make([]*edit, len(edits))
 	for i := range edits {
 		left[i] = &edits[i]
@@ -43,7 +46,7 @@ func (s *Store) many(ctx context.Context, edits []edit, also func(ctx context.Co
 
 // few makes the first of some changes in one transaction, and says how many
 // that were: what would make it too large is left for the next.
-func (s *Store) few(ctx context.Context, edits []*edit, also func(context.Context, []*edit) ([]clientv3.Cmp, error)) (rev int64, tried int) {
+func (s *Store) few(ctx context.Context, edits []*edit, also conditions) (rev int64, tried int) {
 	fail := func(err error) (int64, int) {
 		for _, e := range edits {
 			if e.err == nil {

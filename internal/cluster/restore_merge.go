@@ -131,6 +131,11 @@ func (r *restorer) topics() map[string]Topic {
 				}
 			case i == 0:
 				topics[name], r.raw["topics/"+name] = t, w.pic.items["topics/"+name].sensible()
+			case known && have.ID == t.ID && have.Mirror.reverts(t.Mirror):
+				r.differ("topic %s is %s according to %s, and stays so", name, t.Mirror.State, w.who())
+				have.Mirror = t.Mirror
+				topics[name] = have
+				delete(r.raw, "topics/"+name)
 			case known && have.ID == t.ID:
 			case known:
 				r.differ("topic %s is %s to %s and %s to %s; %s is taken", name, have.ID, r.views[0].who(), t.ID, w.who(), have.ID)

@@ -19,6 +19,7 @@ type NewTopic struct {
 	ReplicationFactor int16
 	Config            map[string]string
 	Replicas          map[int32][]int32 // as in Topic
+	Mirror            TopicMirror
 }
 
 // CreateTopic makes one topic; see CreateTopics.
@@ -35,6 +36,10 @@ func (s *Store) CreateTopic(ctx context.Context, name string, partitions int32, 
 // ErrTopicExists, ErrFrozen, ErrUnavailable. Whether enough nodes live for the
 // replication factor is not checked here.
 func (s *Store) CreateTopics(ctx context.Context, topics []NewTopic) ([]Topic, []error, int64) {
+	return s.createTopics(ctx, topics, s.collisions)
+}
+
+func (s *Store) createTopics(ctx context.Context, topics []NewTopic, also conditions) ([]Topic, []error, int64) {
 	made, edits := make([]Topic, len(topics)), make([]edit, len(topics))
 	for i, n := range topics {
 		e := &edits[i]
@@ -51,7 +56,7 @@ func (s *Store) CreateTopics(ctx context.Context, topics []NewTopic) ([]Topic, [
 		}
 		e.err = err
 	}
-	rev := s.many(ctx, edits, s.collisions)
+	rev := s.many(ctx, edits, also)
 	for i := range made {
 		made[i].CreateRevision, made[i].ModRevision = edits[i].rev, edits[i].rev
 	}
@@ -108,7 +113,8 @@ func (s *Store) newTopic(n NewTopic, t *Topic) ([]byte, error) {
 	if err := s.brokenTopic(n.Name); err != nil {
 		return nil, err
 	}
-	*t = Topic{ID: uuid.NewString(), Partitions: n.Partitions, ReplicationFactor: n.ReplicationFactor, Config: maps.Clone(n.Config), Replicas: n.Replicas}
+	*t = Topic{ID: uuid.NewString(), Partitions: n.Partitions, ReplicationFactor: n.ReplicationFactor, Config: maps.Clone(n.Config), Replicas: n.Replicas, Mirror: n.Mirror}
+	t.TieringEpoch = s.View().TieringEpoch(Topic{}, n.Config)
 	return encodeTopic(t)
 }
 
@@ -209,7 +215,7 @@ func (s *Store) DeleteTopics(ctx context.Context, topics []TopicName) ([]error, 
 			if err != nil {
 				return nil, err
 			}
-			tomb, err := Encode(Tombstone{Topic: n.Name, Deleted: s.now()})
+			tomb, err := Encode(s.tombstone(s.View(), n.Name, t))
 			if err != nil {
 				return nil, err
 			}
@@ -218,6 +224,14 @@ func (s *Store) DeleteTopics(ctx context.Context, topics []TopicName) ([]error, 
 	}
 	rev := s.many(ctx, edits, nil)
 	return wrapped(edits, "delete topic", func(i int) string { return topics[i].Name }), rev
+}
+
+func (s *Store) tombstone(v *View, name string, t Topic) Tombstone {
+	tomb := Tombstone{Topic: name, Deleted: s.now(), Tiered: v.WasTiered(t)}
+	if t.Mirror.State == TopicPromoted {
+		tomb.PromotedBy = v.Mirrors[t.Mirror.Name].ID
+	}
+	return tomb
 }
 
 // decode reads the topic that is meant.
@@ -251,6 +265,10 @@ var errUnchanged = errors.New("nothing to change")
 // ErrInvalidReplicas, ErrFrozen, ErrUnavailable. The revision is that from which
 // on a view contains all.
 func (s *Store) EditTopics(ctx context.Context, what string, topics []TopicName, change func(i int, t *Topic) error) ([]error, int64) {
+	return s.editTopics(ctx, what, topics, change, nil)
+}
+
+func (s *Store) editTopics(ctx context.Context, what string, topics []TopicName, change func(i int, t *Topic) error, also conditions) ([]error, int64) {
 	edits := make([]edit, len(topics))
 	for i, n := range topics {
 		e := &edits[i]
@@ -273,7 +291,7 @@ func (s *Store) EditTopics(ctx context.Context, what string, topics []TopicName,
 			return []clientv3.Op{clientv3.OpPut(e.key, string(value))}, nil
 		}
 	}
-	rev := s.many(ctx, edits, nil)
+	rev := s.many(ctx, edits, also)
 	return wrapped(edits, what, func(i int) string { return topics[i].Name }), rev
 }
 

@@ -28,26 +28,40 @@ type topicHistory struct {
 // has none, that of the view counts.
 func (f *Fenced) readHistory(ctx context.Context, kv *mvccpb.KeyValue, viewed Topic, level Level) (topicHistory, error) {
 	h := topicHistory{last: viewed}
+	truncated, err := f.walkBack(ctx, kv, func(kv *mvccpb.KeyValue) bool {
+		if t, err := decodeTopic(kv); err == nil && checkTopicFields(kv.Value) == nil {
+			if h.last = t; t.ID == viewed.ID && t.Mirror.reverts(viewed.Mirror) {
+				h.last.Mirror = viewed.Mirror
+			}
+			return false
+		}
+		if level.converts(kv.ModRevision) || checkPlainTopic(kv.Value) == nil {
+			h.overwritten = append(h.overwritten, kv.Value)
+		}
+		return true
+	})
+	h.truncated = truncated
+	return h, err
+}
+
+// walkBack visits a key's earlier revisions, newest first, until visit returns false. truncated says
+// that the history is compacted or too long.
+func (f *Fenced) walkBack(ctx context.Context, kv *mvccpb.KeyValue, visit func(*mvccpb.KeyValue) bool) (truncated bool, _ error) {
 	for reads := 0; kv.Version > 1; reads++ {
 		readCtx, cancel := context.WithTimeout(ctx, f.s.opts.RequestTimeout)
 		resp, err := f.s.opts.Client.Get(readCtx, string(kv.Key), clientv3.WithRev(kv.ModRevision-1))
 		cancel()
 		if err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
-			return h, unavailable(err)
+			return false, unavailable(err)
 		}
-		if h.truncated = err != nil || len(resp.Kvs) == 0 || reads == maxOverwritten; h.truncated {
+		if truncated = err != nil || len(resp.Kvs) == 0 || reads == maxOverwritten; truncated {
 			break
 		}
-		kv = resp.Kvs[0]
-		if t, err := decodeTopic(kv); err == nil && checkTopicFields(kv.Value) == nil {
-			h.last = t
+		if kv = resp.Kvs[0]; !visit(kv) {
 			break
-		}
-		if level.converts(kv.ModRevision) || checkPlainTopic(kv.Value) == nil {
-			h.overwritten = append(h.overwritten, kv.Value)
 		}
 	}
-	return h, nil
+	return truncated, nil
 }
 
 // merge combines the overwritten puts into one, and says why it has left any out.
@@ -78,6 +92,9 @@ func (h topicHistory) merge(name string) (merged typedTopic, skipped error) {
 func (typed typedTopic) after(earlier typedTopic) typedTopic {
 	typed.Partitions = cmp.Or(typed.Partitions, earlier.Partitions)
 	typed.ReplicationFactor = cmp.Or(typed.ReplicationFactor, earlier.ReplicationFactor)
+	if m := earlier.Mirror; m != nil && m.State == TopicPromoted {
+		typed.Mirror = m
+	}
 	if typed.Replicas == nil {
 		typed.Replicas = earlier.Replicas
 	}

@@ -27,6 +27,8 @@ type typedTopic struct {
 	Config            map[string]json.RawMessage `json:"config"` // null resets a setting
 	Replicas          map[int32][]int32          `json:"replicas"`
 	Placed            int32                      `json:"placed"`
+	TieringEpoch      int32                      `json:"tiering_epoch"`
+	Mirror            *TopicMirror               `json:"mirror"`
 	Delete            bool                       `json:"delete"`
 }
 
@@ -99,6 +101,13 @@ func (typed typedTopic) apply(name string, last Topic) (t Topic, remove bool, er
 	if t.Config, err = typedConfig(last.Config, typed.Config); err != nil {
 		return t, false, err
 	}
+	switch m := typed.Mirror; {
+	case m == nil:
+	case m.State == TopicPromoted && last.Mirror.State != "":
+		t.Mirror.State = TopicPromoted
+	case typed.ID == "": // a complete value may be an outdated copy, whose other changes count
+		return t, false, errors.New(`"mirror" takes only {"state":"promoted"}, and only on a mirrored topic`)
+	}
 	named := t
 	named.ID = "any"
 	return t, false, cmp.Or(ValidateTopicName(name), named.check())
@@ -134,6 +143,8 @@ func (f *Fenced) RewriteHandWritten(ctx context.Context, v *View) (rev int64, er
 		switch why {
 		case errIncomplete.Error(), errUnsized.Error(): // an overwritten put may have the size
 			rev, err = f.complete(ctx, v, parseKey(rel).name)
+		case errMirrorIncomplete.Error(), errNoSource.Error(): // an overwritten put may have the source
+			rev, err = f.completeMirror(ctx, v, parseKey(rel).name)
 		case errNotCanonical.Error():
 			rev, err = f.rewrite(ctx, v, rel)
 		}
@@ -205,8 +216,12 @@ func (f *Fenced) complete(ctx context.Context, v *View, name string) (int64, err
 	var b batch
 	if t.ID = cmp.Or(t.ID, uuid.NewString()); remove {
 		b.delete(key, kv.ModRevision)
-		err = b.put(f.s.keys.Deleted(t.ID), 0, Tombstone{Topic: name, Deleted: f.s.now()})
+		err = b.put(f.s.keys.Deleted(t.ID), 0, f.s.tombstone(v, name, t))
 	} else {
+		if _, exists := v.Mirrors[t.Mirror.Name]; !exists && t.Mirror.State == TopicPromoted {
+			t.Mirror = TopicMirror{State: TopicPromoted}
+		}
+		t.TieringEpoch = v.TieringEpoch(history.last, t.Config)
 		err = b.put(key, kv.ModRevision, t)
 	}
 	if err != nil {

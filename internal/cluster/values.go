@@ -72,6 +72,10 @@ type Node struct {
 	IDAssigned bool `json:"id_assigned,omitempty"`
 	// Security is zero for a node that is not secured.
 	Security NodeSecurity `json:"security,omitzero"`
+	// StoreID is the id of the cluster's tiered storage if the node reads its marker. StoreError says
+	// why it does not. Both are empty on a node without tiered storage.
+	StoreID    string `json:"store_id,omitempty"`
+	StoreError string `json:"store_error,omitempty"`
 
 	Lease       int64 `json:"-"`
 	ModRevision int64 `json:"-"`
@@ -103,6 +107,10 @@ type Topic struct {
 	// an assignment has lost it, and is never placed anew. The winner raises it in
 	// the transaction that places.
 	Placed int32 `json:"placed,omitempty"`
+	// TieringEpoch counts how often tiered storage was enabled or disabled.
+	TieringEpoch int32 `json:"tiering_epoch,omitempty"`
+	// Mirror is zero unless a mirror has created the topic.
+	Mirror TopicMirror `json:"mirror,omitzero"`
 
 	CreateRevision int64 `json:"-"`
 	ModRevision    int64 `json:"-"`
@@ -140,6 +148,9 @@ type NodeStatus struct {
 type Tombstone struct {
 	Topic   string    `json:"topic"`
 	Deleted time.Time `json:"deleted"`
+	Tiered  bool      `json:"tiered,omitempty"` // tiered storage may hold objects of the topic
+	// PromotedBy is the Mirror.ID that had promoted the topic, and that must not copy it again.
+	PromotedBy string `json:"promoted_by,omitempty"`
 
 	ModRevision int64 `json:"-"`
 }

@@ -43,6 +43,9 @@ type View struct {
 	GroupConfigs map[string]GroupConfig // by group
 	Halt         *Freeze                // the key frozen; nil when there is none
 
+	TieredStorage TieredStorage
+	Mirrors       map[string]Mirror // by name
+
 	// Broken maps keys (below the base) whose value makes no sense to the
 	// reason. The view holds their last good value, or none.
 	Broken map[string]string

@@ -87,7 +87,9 @@ func putTopic(d *draft, k parsedKey, it item) error {
 	t.CreateRevision, t.ModRevision = it.createRevision, it.modRevision
 	if err == nil {
 		d.next.Topics.Set(k.name, t)
-		err = checkFields[Topic](it.value)
+		if err = checkFields[Topic](it.value); t.ID == last.ID && t.Mirror.reverts(last.Mirror) {
+			err = errIncomplete
+		}
 	}
 	if err == nil {
 		return nil

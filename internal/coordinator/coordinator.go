@@ -23,6 +23,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Topics returns the present topics without blocking. Default: there are none.
 	Topics func() *group.Topics
+	// RunJob sets the results of a share group's job. It returns within seconds, or when ctx ends.
+	RunJob func(ctx context.Context, job *group.ShareJob)
 	// Metrics count what coordinators do. Default: nobody sees them.
 	Metrics *Metrics
 	// MaxWaiting bounds the requests that are not answered, joins that wait for
@@ -53,6 +55,7 @@ type Coordinator struct {
 	left     []group.Sessions // of the last machine
 	leftAt   time.Time
 	verified []verdict
+	finished []*group.ShareJob
 	flights  []*flight // batches on their way, in order
 }
 

@@ -11,6 +11,7 @@ import (
 func (c *Coordinator) load(ctx context.Context) (*group.Machine, error) {
 	began := c.opts.Now()
 	c.mu.Lock()
+	c.groups.Term = c.opts.Term
 	m := group.New(c.groups)
 	c.altered = false
 	c.mu.Unlock()

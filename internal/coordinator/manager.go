@@ -26,6 +26,7 @@ type Manager struct {
 	ManagerOptions
 	Topic   *Topic
 	metrics *Metrics
+	shares  *shareLeaders
 	running Set[*Coordinator]
 	wg      sync.WaitGroup // Run
 
@@ -38,6 +39,7 @@ type Manager struct {
 	stop     context.CancelFunc  // of run
 	handoffs map[int32][]handoff // for coordinators that have not begun
 
+	mirrors   mirrorRounds
 	recreated atomic.Pointer[recreated]
 	topics    atomic.Pointer[group.Topics] // set before the first coordinator begins
 }
@@ -69,6 +71,7 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 		return nil, err
 	}
 	g := &Manager{ManagerOptions: opts, metrics: metrics, handoffs: make(map[int32][]handoff), revisions: [4]int64{-1}}
+	g.shares = newShareLeaders(g)
 	g.running.ended = g.handOff
 	g.Topic = NewTopic(OffsetsTopic, opts.CreateTopic, opts.Changes)
 	opts.Host.Net().Handle(peers.KindSessions, g.importSessions)
@@ -120,7 +123,7 @@ func (g *Manager) configure(v *cluster.View) {
 	}
 	g.revisions = revisions
 	g.config = g.ConfigOf(v)
-	g.config.Budget = g.Budget
+	g.config.Budget, g.config.Followed = g.Budget, g.followed
 	for _, c := range g.All() {
 		c.Configure(g.config)
 	}
@@ -135,7 +138,7 @@ func (g *Manager) follow(ctx context.Context, v *cluster.View) {
 	}
 	g.running.Follow(ctx, v.Topics.Get(OffsetsTopic), g.Replicas, func(index int32, log Log, term uint64) *Coordinator {
 		c := New(Options{
-			Log: log, Term: term, Groups: g.config, Topics: g.topics.Load, Now: g.Now, Metrics: g.metrics,
+			Log: log, Term: term, Groups: g.config, Topics: g.topics.Load, Now: g.Now, Metrics: g.metrics, RunJob: g.shares.run,
 			Logger: g.Logger.With("topic", OffsetsTopic, "partition", index),
 		})
 		// Topics may have been deleted while nobody coordinated the partition.
@@ -156,6 +159,17 @@ func (g *Manager) Of(index int32) *Coordinator {
 	return nil
 }
 
+// Leader returns the node to ask about a partition, or 0.
+func (g *Manager) Leader(id peers.PartitionID) int32 {
+	if p, here := g.Replicas.Get(id); here && p.Takes() {
+		return g.Self
+	}
+	if l, ok := g.Leaders.Of(id); ok && l.Node != g.Self {
+		return l.Node
+	}
+	return 0
+}
+
 // All returns the coordinators on this node.
 func (g *Manager) All() []*Coordinator { return g.running.All() }
 
@@ -171,4 +185,5 @@ func (g *Manager) Close() {
 	g.Topic.Close()
 	g.wg.Wait()
 	g.running.Wait()
+	g.shares.close()
 }

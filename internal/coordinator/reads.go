@@ -3,6 +3,8 @@ package coordinator
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/coordinator/group"
 )
 
 // isRead says whether a response tells what the log holds, and so must not come
@@ -10,7 +12,7 @@ import (
 func isRead(resp kmsg.Response) bool {
 	switch resp.(type) {
 	case *kmsg.OffsetFetchResponse, *kmsg.DescribeGroupsResponse, *kmsg.ConsumerGroupDescribeResponse, *kmsg.ListGroupsResponse,
-		*kmsg.DeleteGroupsResponse, *kmsg.OffsetDeleteResponse:
+		*kmsg.DeleteGroupsResponse, *kmsg.OffsetDeleteResponse, *kmsg.ShareGroupDescribeResponse, *group.ShareOffsetsResponse:
 		return true
 	}
 	return false

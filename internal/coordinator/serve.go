@@ -27,7 +27,8 @@ type term struct {
 	c      *Coordinator
 	m      *group.Machine
 	now    time.Time
-	writes []*group.Write // to be appended
+	writes []*group.Write    // to be appended
+	jobs   []*group.ShareJob // to be started
 	// removed are the topics whose deletion may not be in the log yet.
 	removed []group.DeletedTopic
 	reads   reads
@@ -50,6 +51,7 @@ func newTerm(c *Coordinator, m *group.Machine) *term { return &term{c: c, m: m} 
 
 // serve runs the machine until ctx ends or it is not to be trusted any more.
 func (t *term) serve(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	t.tick()
@@ -68,6 +70,7 @@ func (t *term) serve(ctx context.Context) {
 		if t.failed {
 			break
 		}
+		t.startJobs(ctx)
 		var due <-chan time.Time
 		if next := t.m.Next(); !next.IsZero() {
 			timer.Reset(next.Sub(t.c.opts.Now()))
@@ -81,7 +84,23 @@ func (t *term) serve(ctx context.Context) {
 			reply <- t.m.Positions()
 		}
 	}
+	cancel()
 	t.resign()
+}
+
+// startJobs runs each job on a goroutine of its own.
+func (t *term) startJobs(ctx context.Context) {
+	c := t.c
+	for _, job := range t.jobs {
+		t.wg.Go(func() {
+			c.opts.RunJob(ctx, job)
+			c.mu.Lock()
+			c.finished = append(c.finished, job)
+			c.mu.Unlock()
+			c.poke()
+		})
+	}
+	t.jobs = nil
 }
 
 // round handles all that has come up. Outcomes go first: what they tell may
@@ -98,8 +117,8 @@ func (t *term) round() {
 		c.flights = nil // the array would keep the last writes and their groups
 	}
 	calls, removed, verified := c.calls, t.removedLocked(), c.verified
-	markings := c.markings
-	c.calls, c.verified, c.markings = nil, nil, nil
+	markings, finished := c.markings, c.finished
+	c.calls, c.verified, c.markings, c.finished = nil, nil, nil, nil
 	altered, groups, bequests := c.altered, c.groups, c.bequests
 	c.altered, c.bequests = false, nil
 	c.mu.Unlock()
@@ -109,6 +128,9 @@ func (t *term) round() {
 		t.take(t.m.Configure(t.now, groups))
 	}
 	t.take(t.m.SetTopics(t.now, c.opts.Topics()))
+	for _, job := range finished {
+		t.take(t.m.Finished(t.now, job))
+	}
 	for _, f := range flights {
 		if t.land(f); t.failed {
 			refuseMarkers(flights)
@@ -171,6 +193,7 @@ func (t *term) take(fx group.Effects) {
 		}
 	}
 	t.writes = append(t.writes, fx.Writes...)
+	t.jobs = append(t.jobs, fx.Jobs...)
 	for _, took := range fx.Rebalanced {
 		t.c.opts.Metrics.rebalanced(took)
 	}
@@ -340,7 +363,7 @@ func (t *term) resign() {
 	t.reads.refuse(c)
 	c.mu.Lock()
 	flights := c.flights
-	c.flights, c.verified = nil, nil
+	c.flights, c.verified, c.finished = nil, nil, nil
 	c.mu.Unlock()
 	refuseMarkers(flights)
 }

@@ -16,6 +16,7 @@ package featurelevel
 
 import (
 	"fmt"
+	"strings"
 )
 
 // Levels, each with what came before it. A cluster without the key is at 0.
@@ -34,6 +35,12 @@ const (
 	// Merges has shards that take partitions over from several raft groups, and start markers beside segments.
 	// Nodes also exchange digests of their leaderships.
 	Merges = 6
+	// Tiering has entries, manifests and a key in etcd for tiered storage.
+	Tiering = 6
+	// Mirrors has entries, manifests and keys in etcd for topics that are copied from another cluster.
+	Mirrors = 6
+	// ShareGroups has the entries, manifests, coordinator records and configurations of share groups.
+	ShareGroups = 6
 )
 
 // Node is a node as its level is judged.
@@ -53,6 +60,21 @@ type Report struct {
 	Nodes    []Node `json:"nodes"`
 	// HeldBack says why Possible is less than what one of the nodes knows, for people.
 	HeldBack []string `json:"held_back"`
+	// TieredTopics have remote.storage.enable=true, which has no effect below the level Tiering.
+	TieredTopics []string `json:"tiered_topics,omitempty"`
+}
+
+// TieringNote says what raising the level to Possible means for TieredTopics, or returns "".
+func (r Report) TieringNote() string {
+	const most = 100
+	if len(r.TieredTopics) == 0 || r.Possible < Tiering {
+		return ""
+	}
+	names := strings.Join(r.TieredTopics[:min(len(r.TieredTopics), most)], ", ")
+	if len(r.TieredTopics) > most {
+		names += fmt.Sprintf(" and %d more", len(r.TieredTopics)-most)
+	}
+	return fmt.Sprintf("from level %d, nodes with --tiered-storage tier the topics that already have remote.storage.enable=true: %s", Tiering, names)
 }
 
 // Judge says what a cluster can be raised to, from the levels that its nodes have

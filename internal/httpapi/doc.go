@@ -36,7 +36,8 @@
 //	GET  /cluster/resize/N what remains of a resize
 //	POST /cluster/resize/N submit its operations
 //
-// security.go has the routes of the built-in CA, and rules.go says who may call each route.
+// security.go has the routes of the built-in CA, and mirrors.go those of mirrors. rules.go says who
+// may call each route.
 //
 // # Errors
 //

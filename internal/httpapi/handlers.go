@@ -61,6 +61,9 @@ func handler(opts Options, m *metrics) http.Handler {
 		operator(mux, opts)
 		security(mux, opts)
 	}
+	if opts.Mirrors != nil {
+		mirrors(mux, opts)
+	}
 	if opts.Verify != nil {
 		mux.HandleFunc("POST /cluster/verify", func(w http.ResponseWriter, r *http.Request) { verify(w, r, opts) })
 	}

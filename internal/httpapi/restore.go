@@ -43,6 +43,8 @@ type RefillState struct {
 	// Leader is the node that leads, 0 for none, and LeaderHTTP where to ask it.
 	Leader     int32  `json:"leader"`
 	LeaderHTTP string `json:"leader_http,omitempty"`
+	// Mirror names the mirror that copies the topic, which then cannot be restored.
+	Mirror string `json:"mirror,omitempty"`
 	// Leads says that this node leads; the rest is known only there.
 	Leads bool  `json:"leads"`
 	Token int64 `json:"token"` // of the refill under way, or 0

@@ -68,6 +68,16 @@ var rules = map[string]rule{
 	"PUT /log/level":        alters,
 	"POST /cluster/verify":  alters,
 
+	"GET /mirrors":                  describes, // and only the topics and groups that the caller may describe
+	"GET /mirrors/{name}":           describes,
+	"POST /mirrors/{name}":          alters,
+	"POST /mirrors/{name}/validate": alters,
+	"POST /mirrors/{name}/update":   alters,
+	"POST /mirrors/{name}/pause":    alters,
+	"POST /mirrors/{name}/resume":   alters,
+	"POST /mirrors/{name}/promote":  alters,
+	"POST /mirrors/{name}/delete":   alters,
+
 	"GET /cluster/view":              super,
 	"GET /partition/recover":         super,
 	"POST /partition/recover":        repairs,

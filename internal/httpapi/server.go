@@ -15,7 +15,9 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
+	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
@@ -70,6 +72,10 @@ type Options struct {
 	Refiller Refiller
 	// Operator serves the paths for operators. Default: no such paths.
 	Operator Operator
+	// Mirrors serves the paths below /mirrors. It needs Preflight. Default: no such paths.
+	Mirrors Mirrors
+	// Preflight checks a mirror that does not exist yet, and changes nothing.
+	Preflight func(ctx context.Context, name string, m cluster.Mirror) (report.Preflight, error)
 	// Verify compares the replicas of the cluster for POST /cluster/verify, whose
 	// body the options are; what it finds it hands to emit, as it goes. An error of
 	// emit means that nobody listens any more. Default: no such path.

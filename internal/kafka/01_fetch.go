@@ -37,6 +37,9 @@ import (
 // in Kafka, an unknown topic does not cut the wait short as long as there are
 // partitions to wait for: clients would come back at once. A partition whose election
 // is under way is waited for a moment (settle.go), whatever max_wait and min_bytes say.
+//
+// Tiered storage: a partition whose records are being downloaded counts as one that has
+// none yet. KAFKA_STORAGE_ERROR waits up to storageBackoff, unless other partitions have enough.
 
 // fetchOp is a Fetch request under way. One goroutine at a time has it.
 type fetchOp struct {
@@ -54,11 +57,13 @@ type fetchOp struct {
 	hasty    bool             // elections are not waited for any more
 	late     bool             // max_wait is over
 	election <-chan time.Time // the end of the wait for elections; nil until there is one
+	backoff  <-chan time.Time // the end of the wait after a storage error; nil until there is one
 
 	session *fetchSession // that this request goes on with; its parts and bell are the op's meanwhile
 	makes   bool          // a session is to be made of the partitions
 	quota   quota.Account
 	racks   map[int32]string
+	missed  map[topicPartition]bool // the partitions that wait for a download in this pass
 
 	// Room for the usual request, so that it is allocated once.
 	only     fetchPart
@@ -220,6 +225,7 @@ func (op *fetchOp) pass() bool {
 func (op *fetchOp) readAll(maxBytes int, minOne bool) (total int, urgent bool) {
 	op.held, op.more = false, false
 	pass := op.s.passes.Add(1)
+	op.missed = nil
 	for _, p := range op.parts {
 		if p.topic.authorize(op.x, pass) != nil {
 			urgent, p.quiet = true, false
@@ -228,6 +234,9 @@ func (op *fetchOp) readAll(maxBytes int, minOne bool) (total int, urgent bool) {
 		if p.refused != nil {
 			urgent = urgent || !unknownTopic(codeOf(p.refused))
 			continue
+		}
+		if op.backoff != nil && p.storageFailed() {
+			continue // another read could start a new download, and so hide the error for ever
 		}
 		if p.still() && p.committed == (op.req.IsolationLevel == readCommitted) {
 			continue
@@ -252,7 +261,7 @@ func (op *fetchOp) readAll(maxBytes int, minOne bool) (total int, urgent bool) {
 			maxBytes = total // full: the others are not looked for on the disk
 		}
 		op.more = op.more || p.more()
-		urgent = urgent || p.urgent()
+		urgent = urgent || p.urgent() && !p.storageFailed()
 	}
 	return total, urgent
 }

@@ -1,6 +1,10 @@
 package kafka
 
-import "github.com/raftsman/raftsman/internal/record"
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/record"
+)
 
 // encode writes the response's body without the records, and says where they
 // belong. The data is the response's from now on. Partitions of a topic that
@@ -58,8 +62,12 @@ func (op *fetchOp) encodePartition(e *encoder, p *fetchPart) {
 		op.s.partitionFailed(op.x, p.topic.name, err)
 		o = Offsets{Start: -1, HighWatermark: -1, LastStable: -1}
 	}
+	code := codeOf(err)
+	if v < 6 && code == kerr.KafkaStorageError.Code { // as in Kafka: older clients do not retry it
+		code = kerr.NotLeaderForPartition.Code
+	}
 	e.i32(p.index)
-	e.i16(codeOf(err))
+	e.i16(code)
 	e.i64(o.HighWatermark)
 	if v >= 4 {
 		e.i64(o.LastStable)

@@ -86,6 +86,7 @@ type fetchPart struct {
 	end       int64
 	preferred int32 // the broker to read from instead; -1 for none
 	quiet     bool  // there was nothing to read, up to the end
+	pending   bool  // its records are being downloaded
 	held      bool  // it was not looked at: its election is under way
 
 	bell    chan struct{} // of the fetch or session
@@ -149,6 +150,10 @@ func (p *fetchPart) read(op *fetchOp, maxBytes int, minOne bool) {
 	p.err, p.data, p.divergent, p.leading, p.preferred, p.quiet = nil, nil, false, true, -1, false
 	p.committed = op.req.IsolationLevel == readCommitted
 	reading := Reading{Offset: p.offset, MaxBytes: maxBytes, MinOne: minOne, Committed: p.committed}
+	// A backup asks for offsets N and N-1 together, and takes records for N-1 alone as proof of the end.
+	if p.pending = op.missed != nil && op.missed[topicPartition{p.topic.name, p.index}]; p.pending {
+		reading.MaxBytes, reading.MinOne = 0, false
+	}
 	if p.epoch >= 0 || p.lastEpoch >= 0 {
 		p.offsets, p.err = leading(p.part, p.epoch)
 	}
@@ -166,6 +171,12 @@ func (p *fetchPart) read(op *fetchOp, maxBytes int, minOne bool) {
 	if p.err != nil && op.anyReplica() && p.lastEpoch < 0 && errors.Is(p.err, kerr.NotLeaderForPartition) {
 		p.leading, reading.Follower = false, true
 		p.data, p.offsets, p.err = p.part.Read(reading)
+	}
+	if p.err != nil && errors.Is(p.err, ErrPending) {
+		if op.missed == nil {
+			op.missed = make(map[topicPartition]bool)
+		}
+		p.err, p.pending, op.missed[topicPartition{p.topic.name, p.index}] = nil, true, true
 	}
 	if p.leading && p.ahead() && p.part.Confirm() != nil {
 		p.err, p.divergent = kerr.NotLeaderForPartition, false // the next one may have that
@@ -216,13 +227,15 @@ func (p *fetchPart) urgent() bool {
 	return p.divergent || p.preferred >= 0 || p.err != nil && !errors.Is(p.err, kerr.OffsetNotAvailable)
 }
 
+func (p *fetchPart) storageFailed() bool { return errors.Is(p.err, kerr.KafkaStorageError) }
+
 // more says whether there are records behind those that were read.
 func (p *fetchPart) more() bool {
 	next := p.offset
 	if p.data != nil {
 		next = p.data.Next()
 	}
-	return p.err == nil && !p.divergent && p.preferred < 0 && next < p.readable()
+	return p.err == nil && !p.divergent && p.preferred < 0 && !p.pending && next < p.readable()
 }
 
 // failure is the partition's error, if any.

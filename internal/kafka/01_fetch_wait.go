@@ -8,6 +8,9 @@ import (
 // fetchWait bounds the max_wait that a client may ask for.
 const fetchWait = 5 * time.Minute
 
+// storageBackoff delays KAFKA_STORAGE_ERROR, after which some clients fetch again at once.
+const storageBackoff = 250 * time.Millisecond
+
 // wait parks a fetch until it can be answered: enough bytes, an error, its
 // time over, or the connection draining. It answers unless the connection has
 // ended. No data is held while it waits.
@@ -37,6 +40,8 @@ func (op *fetchOp) park(ctx context.Context, timeout <-chan time.Time) {
 	for _, p := range op.parts {
 		if p.held || !p.urgent() { // the others have their answer, and a closed one would ring at once
 			p.watch(op.bell)
+		} else if op.backoff == nil && p.storageFailed() {
+			op.backoff = time.After(storageBackoff)
 		}
 	}
 	for {
@@ -57,6 +62,8 @@ func (op *fetchOp) park(ctx context.Context, timeout <-chan time.Time) {
 		case <-op.bell:
 		case <-election:
 			op.hasty = true
+		case <-op.backoff:
+			op.late = true
 		case <-timeout:
 			op.late = true
 		case <-op.x.conn.stop:

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // ListOffsets (key 2), versions 0-11
@@ -15,9 +17,10 @@ import (
 //	4    the client's leader epoch is checked, the offset's is told
 //	6    flexible
 //	7    -3, the record with the highest timestamp
-//	8    -4, the start of the local log: the log start, there is no other log
-//	9    -5, the end of the tiered log: there is none, so -1
-//	11   -6, the first offset that waits for tiering: none either
+//	8    -4, the start of the local log
+//	9    -5, the last offset in tiered storage, or -1
+//	10   a timeout for searches in tiered storage: 02_list_offsets_remote.go
+//	11   -6, the first offset that is not uploaded, or -1 if the topic is not tiered
 //
 // Timestamps are exact: the first record, not batch, that is as late. A time
 // after the last record gives offset -1 and no error. Whoever asks gets what a
@@ -39,11 +42,22 @@ func (s *Server) listOffsets(ctx context.Context, x *exchange, req *kmsg.ListOff
 			all = append(all, asked{req.Topics[i].Topic, p.Partition, p.CurrentLeaderEpoch})
 		}
 	}
-	s.onceSettled(ctx, x, all, func() { x.reply(s.offsetsAsked(x, req)) })
+	s.onceSettled(ctx, x, all, func() {
+		resp, remote := s.offsetsAsked(ctx, x, req)
+		if len(remote) == 0 {
+			x.reply(resp)
+			return
+		}
+		x.conn.wg.Go(func() {
+			x.conn.searchRemote(ctx, SearchTimeout(req), remote)
+			x.reply(resp)
+		})
+	})
 }
 
-func (s *Server) offsetsAsked(x *exchange, req *kmsg.ListOffsetsRequest) *kmsg.ListOffsetsResponse {
-	resp := kmsg.NewPtrListOffsetsResponse()
+// offsetsAsked returns the response, and the searches in tiered partitions that complete it.
+func (s *Server) offsetsAsked(ctx context.Context, x *exchange, req *kmsg.ListOffsetsRequest) (resp *kmsg.ListOffsetsResponse, remote []func(context.Context)) {
+	resp = kmsg.NewPtrListOffsetsResponse()
 	named := make(map[topicPartition]int)
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -65,20 +79,30 @@ func (s *Server) offsetsAsked(x *exchange, req *kmsg.ListOffsetsRequest) *kmsg.L
 				continue // answered already
 			} else if err == nil && named[tp] > 1 {
 				err = kerr.InvalidRequest
-			} else if err == nil {
-				err = s.listOffset(x.version, req.IsolationLevel, t.Topic, p, &rp)
 			}
 			named[tp] = 0
-			rp.ErrorCode = codeOf(err)
-			s.unexpected(x, t.Topic, err)
-			if x.version == 0 && err == nil && rp.Offset >= 0 && p.MaxNumOffsets > 0 {
-				rp.OldStyleOffsets = []int64{rp.Offset}
-			}
+			at := len(rt.Partitions)
 			rt.Partitions = append(rt.Partitions, rp)
+			if err == nil && s.mayWaitForStore(t.Topic, p) {
+				remote = append(remote, func(ctx context.Context) {
+					s.answerOffset(ctx, x, req.IsolationLevel, t.Topic, p, &resp.Topics[i].Partitions[at])
+				})
+			} else if rt.Partitions[at].ErrorCode = codeOf(err); err == nil {
+				s.answerOffset(ctx, x, req.IsolationLevel, t.Topic, p, &rt.Partitions[at])
+			}
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
-	return resp
+	return resp, remote
+}
+
+func (s *Server) answerOffset(ctx context.Context, x *exchange, isolation int8, topic string, p *kmsg.ListOffsetsRequestTopicPartition, rp *kmsg.ListOffsetsResponseTopicPartition) {
+	err := s.listOffset(ctx, x.version, isolation, topic, p, rp)
+	rp.ErrorCode = codeOf(err)
+	s.unexpected(x, topic, err)
+	if x.version == 0 && err == nil && rp.Offset >= 0 && p.MaxNumOffsets > 0 {
+		rp.OldStyleOffsets = []int64{rp.Offset}
+	}
 }
 
 type topicPartition struct {
@@ -87,7 +111,7 @@ type topicPartition struct {
 }
 
 // listOffset fills in the answer for one partition.
-func (s *Server) listOffset(version int16, isolation int8, topic string, p *kmsg.ListOffsetsRequestTopicPartition, rp *kmsg.ListOffsetsResponseTopicPartition) error {
+func (s *Server) listOffset(ctx context.Context, version int16, isolation int8, topic string, p *kmsg.ListOffsetsRequestTopicPartition, rp *kmsg.ListOffsetsResponseTopicPartition) error {
 	part, err := s.partition(topic, p.Partition)
 	if err != nil {
 		return err
@@ -96,24 +120,40 @@ func (s *Server) listOffset(version int16, isolation int8, topic string, p *kmsg
 	if err != nil {
 		return err
 	}
+	if clientutil.WantsTiers(p) {
+		if part.Mirrored() {
+			clientutil.MarkMirrored(rp)
+		}
+		if tiers := part.DescribeTiers(); tiers != nil {
+			tiers.AddTo(rp)
+		}
+	}
 	var ok bool
 	switch ts := p.Timestamp; {
 	case ts >= 0:
-		rp.Offset, rp.Timestamp, rp.LeaderEpoch, ok, err = part.OffsetForTimestamp(ts)
+		rp.Offset, rp.Timestamp, rp.LeaderEpoch, ok, err = part.OffsetForTimestamp(ctx, ts)
 	case ts == timeLatest:
 		rp.Offset, rp.LeaderEpoch, ok = o.HighWatermark, o.Epoch, true
 		if isolation == readCommitted {
 			rp.Offset = o.LastStable
 		}
-	case ts == timeEarliest, ts == timeLocalStart && version >= 8:
+	case ts == timeEarliest:
 		rp.Offset, rp.LeaderEpoch, ok = o.Start, part.EpochAt(o.Start), true
 	case ts == timeMax && version >= 7:
-		rp.Offset, rp.Timestamp, rp.LeaderEpoch, ok, err = part.MaxTimestamp()
-	case ts == timeTieredEnd && version >= 9, ts == timeTieredUpload && version >= 11:
+		rp.Offset, rp.Timestamp, rp.LeaderEpoch, ok, err = part.MaxTimestamp(ctx)
+	case ts == timeLocalStart && version >= 8:
+		start := part.Tiers().LocalStart
+		rp.Offset, rp.LeaderEpoch, ok = start, part.EpochAt(start), true
+	case ts == timeTieredEnd && version >= 9:
+		t := part.Tiers()
+		rp.Offset, rp.LeaderEpoch, ok = t.RemoteEnd-1, part.EpochAt(t.RemoteEnd-1), t.HasRemote
+	case ts == timeTieredUpload && version >= 11:
+		t := part.Tiers()
+		rp.Offset, rp.LeaderEpoch, ok = t.RemoteEnd, part.EpochAt(t.RemoteEnd), t.Tiered
 	default:
 		err = kerr.UnsupportedVersion
 	}
-	if found := p.Timestamp >= 0 || p.Timestamp == timeMax; found && isolation == readCommitted && rp.Offset >= o.LastStable {
+	if searches(p.Timestamp) && isolation == readCommitted && rp.Offset >= o.LastStable {
 		ok = false
 	}
 	if !ok || err != nil {

@@ -128,7 +128,7 @@ func (s *Server) autoCreate(ctx context.Context, x *exchange, names []string) ma
 // creationError is what a client is told that has waited for a topic: an error
 // that it retries, if the same may succeed later.
 func creationError(err error) error {
-	if kerr.IsRetriable(kerr.ErrorForCode(codeOf(err))) {
+	if code := codeOf(err); code != kerr.UnknownTopicOrPartition.Code && kerr.IsRetriable(kerr.ErrorForCode(code)) {
 		return kerr.LeaderNotAvailable
 	}
 	return err
@@ -141,7 +141,7 @@ func (s *Server) createAsked(ctx context.Context, x *exchange, names []string) [
 	defaults := s.backend.Defaults()
 	specs := make([]CreateTopicSpec, len(names))
 	for i, name := range names {
-		specs[i] = CreateTopicSpec{Name: name, Partitions: defaults.Partitions, ReplicationFactor: defaults.ReplicationFactor}
+		specs[i] = CreateTopicSpec{Name: name, Partitions: defaults.Partitions, ReplicationFactor: defaults.ReplicationFactor, Automatic: true}
 	}
 	errs := make([]error, len(names))
 	for i, made := range s.backend.CreateTopics(ctx, specs) {

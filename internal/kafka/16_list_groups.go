@@ -13,7 +13,7 @@ import (
 //
 //	3    flexible
 //	4    states: asked for and told
-//	5    types: asked for and told; "classic" or "consumer"
+//	5    types: asked for and told; "classic", "consumer" or "share"
 //
 // A node lists the groups that it coordinates: clients ask all nodes. While some
 // are being loaded the answer is COORDINATOR_LOAD_IN_PROGRESS with the others.

@@ -42,6 +42,9 @@ func (s *Server) incrementalAlterConfigs(ctx context.Context, x *exchange, req *
 			change.Resource, err = s.configResource(r.ResourceType, r.ResourceName)
 		}
 		if err == nil {
+			err = s.authorizeDeadLetters(x, change)
+		}
+		if err == nil {
 			rs.add(i, change)
 		}
 		rr.ErrorCode, rr.ErrorMessage = codeOf(err), messageOf(err)

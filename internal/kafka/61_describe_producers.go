@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
 // DescribeProducers (key 61), version 0 (KIP-664)
@@ -54,6 +56,9 @@ func (s *Server) producersAsked(x *exchange, req *kmsg.DescribeProducersRequest)
 				s.partitionFailed(x, t.Topic, err)
 			}
 			rp.ErrorCode, rp.ErrorMessage = codeOf(err), messageOf(err)
+			if err == nil && part.Mirrored() {
+				rp.ErrorMessage = new(clientutil.MirroredMessage)
+			}
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)

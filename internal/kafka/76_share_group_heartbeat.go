@@ -5,17 +5,43 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/featurelevel"
 )
 
 // ShareGroupHeartbeat (key 76), version 1 (KIP-932)
 //
-// There are no share groups. The API is advertised only to refuse them, as Kafka does while they
-// are disabled: without it, librdkafka's share consumer waits for ever and reports nothing.
+// The sender must be allowed to describe every topic that it names. Below the feature level the API is
+// advertised and refused: without it, librdkafka's share consumer waits for ever and reports nothing.
 
-var errShareGroups = Errorf(kerr.UnsupportedVersion, "raftsman has no share groups: use a consumer group")
+var errShareGroups = Errorf(kerr.UnsupportedVersion,
+	"raftsman has no share groups below feature level %d: use a consumer group, or upgrade all nodes and run raftsman cluster level --raise", featurelevel.ShareGroups)
 
-func (s *Server) shareGroupHeartbeat(context.Context, *exchange, *kmsg.ShareGroupHeartbeatRequest) *kmsg.ShareGroupHeartbeatResponse {
-	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
-	resp.ErrorCode, resp.ErrorMessage = codeOf(errShareGroups), messageOf(errShareGroups)
-	return resp
+func (s *Server) shareGroupHeartbeat(_ context.Context, x *exchange, req *kmsg.ShareGroupHeartbeatRequest) {
+	respond := func(resp kmsg.Response, err error) {
+		if err != nil {
+			resp = &kmsg.ShareGroupHeartbeatResponse{ErrorCode: codeOf(err), ErrorMessage: messageOf(err)}
+		}
+		x.reply(resp)
+	}
+	err := s.admitShareGroup(x, req.GroupID)
+	if err == nil && len(req.MemberID) > maxShareMemberID { // it could never fetch
+		err = errShareMemberID
+	}
+	for i := 0; err == nil && i < len(req.SubscribedTopicNames); i++ {
+		err = x.topic(req.SubscribedTopicNames[i])
+	}
+	if err != nil {
+		respond(nil, err)
+		return
+	}
+	s.toCoordinator(x, req.GroupID, req, respond)
+}
+
+// admitShareGroup checks the feature level, and authorizes a request for a group.
+func (s *Server) admitShareGroup(x *exchange, name string) error {
+	if !s.atLevel(featurelevel.ShareGroups) {
+		return errShareGroups
+	}
+	return x.group(name)
 }

@@ -47,6 +47,9 @@ var answerShapes = map[int16][]field{
 	61: mustShape("4 [{ s [{ 4 2 s [{ 8 4 4 8 4 8 }] }] }]"),
 	69: mustShape("4 [{ 2 s s s 4 4 s [{ s s s 4 s s [s] s { [{ 16 s [4] }] } { [{ 16 s [4] }] } 1@1+ }] 4 }]"),
 	75: mustShape("4 [{ 2 s 16 1 [{ 2 4 4 4 [4] [4] [4] [4] [4] }] 4 }] ?{ s 4 }"),
+	77: mustShape("4 [{ 2 s s s 4 4 s [{ s s 4 s s [s] { [{ 16 s [4] }] } }] 4 }]"),
+	78: mustShape("4 2 s 4@1+ [{ 16 [{ 4 2 s 2 s { 4 4 } y [{ 8 8 2 }] }] }] [{ 4 s 4 s }]"),
+	90: mustShape("4 [{ s [{ s 16 [{ 4 8 4 8@1+ 2 s }] }] 2 s }]"),
 }
 
 // DecodeAnswer decodes the body of another node's response, whose version is

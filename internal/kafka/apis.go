@@ -143,11 +143,17 @@ func newAPITable(s *Server) *apiTable {
 		grouped(row(0, 1, "[s] 1", s.consumerGroupDescribe)),
 		row(0, 1, "[1]@1+", answer(s.listConfigResources)),
 		row(0, 0, "[{ s }] 4 ?{ s 4 }", answer(s.describeTopicPartitions)),
-		row(1, 1, "s s 4 s [s]", answer(s.shareGroupHeartbeat)),
+		grouped(row(1, 1, "s s 4 s [s]", s.shareGroupHeartbeat)),
+		grouped(row(1, 1, "[s] 1", s.shareGroupDescribe)),
+		row(1, 2, "s s 4 4 4 4 4 4 1@2+ 1@2+ "+shareTopicsShape+" [{ 16 [4] }]", s.shareFetch),
+		row(1, 2, "s s 4 1@2+ "+shareTopicsShape, s.shareAcknowledge),
+		grouped(row(0, 1, "[{ s [{ s [4] }] }]", s.describeShareGroupOffsets)),
+		grouped(row(0, 0, "s [{ s [{ 4 8 }] }]", s.alterShareGroupOffsets)),
+		grouped(row(0, 0, "s [{ s }]", s.deleteShareGroupOffsets)),
 	}}
 	for _, a := range t.rows {
 		a.rule = ruleOf(a.key)
-		if s.opts.Forward != nil && !a.rule.beforeLogin {
+		if s.opts.Forward != nil && !a.rule.beforeLogin && !inShareSession(a.key) {
 			a.handle, a.grouped = s.forward, true
 		}
 		t.byKey[a.key] = a

@@ -111,6 +111,24 @@ func (x *exchange) auditOperations(response kmsg.Response, note auditNote) bool 
 				note(auth.Group(x.change.(*kmsg.OffsetDeleteRequest).Group), p.ErrorCode, "%s/%d", t.Topic, p.Partition)
 			}
 		}
+	case *kmsg.AlterShareGroupOffsetsResponse:
+		req := x.change.(*kmsg.AlterShareGroupOffsetsRequest)
+		if len(resp.Topics) == 0 {
+			note(auth.Group(req.GroupID), resp.ErrorCode, "")
+		}
+		for i, t := range resp.Topics {
+			for j, p := range t.Partitions {
+				note(auth.Group(req.GroupID), p.ErrorCode, "%s/%d=%d", t.Topic, p.Partition, req.Topics[i].Partitions[j].StartOffset)
+			}
+		}
+	case *kmsg.DeleteShareGroupOffsetsResponse:
+		group := auth.Group(x.change.(*kmsg.DeleteShareGroupOffsetsRequest).GroupID)
+		if len(resp.Topics) == 0 {
+			note(group, resp.ErrorCode, "")
+		}
+		for _, t := range resp.Topics {
+			note(group, t.ErrorCode, "%s", t.Topic)
+		}
 	case *kmsg.WriteTxnMarkersResponse:
 		for _, m := range resp.Markers {
 			for _, t := range m.Topics {

@@ -120,12 +120,16 @@ type Partition interface {
 	Confirm() error
 
 	// OffsetForTimestamp finds the first record whose timestamp is ts or
-	// later, and the leader epoch of its batch (-1 if unknown).
-	OffsetForTimestamp(ts int64) (offset, timestamp int64, epoch int32, ok bool, err error)
+	// later, and the leader epoch of its batch (-1 if unknown). Like MaxTimestamp,
+	// it may wait for the store until ctx ends if the partition is tiered.
+	OffsetForTimestamp(ctx context.Context, ts int64) (offset, timestamp int64, epoch int32, ok bool, err error)
 
 	// MaxTimestamp finds the record with the highest timestamp, and the leader
 	// epoch of its batch (-1 if unknown).
-	MaxTimestamp() (offset, timestamp int64, epoch int32, ok bool, err error)
+	MaxTimestamp(ctx context.Context) (offset, timestamp int64, epoch int32, ok bool, err error)
+
+	// Tiers says which offsets are in tiered storage.
+	Tiers() Tiers
 
 	// EpochAt is the leader epoch of what is, or will be, at an offset from the log
 	// start on; -1 if unknown.
@@ -170,6 +174,17 @@ type Offsets struct {
 	HighWatermark int64
 	LastStable    int64
 	Epoch         int32 // the leader's
+	// Downloads changes when a read that waits for tiered storage should be repeated.
+	Downloads uint32
+}
+
+// Tiers are the bounds of a partition's local and remote records. Both offsets are the log start if
+// nothing is remote.
+type Tiers struct {
+	Tiered     bool
+	LocalStart int64
+	RemoteEnd  int64 // the first offset that is not uploaded
+	HasRemote  bool  // the store has records from the log start on
 }
 
 // Data is a run of record batches that is valid until Release, which is

@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -69,6 +70,7 @@ type CreateTopicSpec struct {
 	Assignments  [][]int32
 	Config       map[string]string // to be validated by the backend: INVALID_CONFIG
 	ValidateOnly bool
+	Automatic    bool // a client has only asked for its metadata
 }
 
 // CreatedTopic is a topic as it was or would be created.
@@ -144,6 +146,10 @@ type PartitionAdmin interface {
 	DeleteRecords(ctx context.Context, offset int64) (logStart int64, err error)
 	// Producers are the idempotent producers that the partition remembers, by id.
 	Producers() ([]ProducerInfo, error)
+	// Mirrored reports whether the partition is copied from another cluster, and not yet promoted.
+	Mirrored() bool
+	// DescribeTiers returns nil unless the partition is tiered. It does not wait for the store.
+	DescribeTiers() *clientutil.PartitionTiers
 }
 
 // ProducerInfo is what a partition remembers of a producer.

@@ -1,11 +1,17 @@
 package kafka
 
+import "errors"
+
+// ErrPending says that the batches are being downloaded from tiered storage. A Watch of the Offsets that
+// come with it tells when to read again. Clients never see it.
+var ErrPending = errors.New("the records are being downloaded")
+
 // FetchPartition is what Fetch asks of a [Partition].
 type FetchPartition interface {
 	// Read returns whole batches from the one that holds r.Offset on, none at or
 	// above the high watermark. There the data is nil
 	// or empty. Errors: OFFSET_OUT_OF_RANGE, NOT_LEADER_OR_FOLLOWER,
-	// KAFKA_STORAGE_ERROR; Offsets is valid with OFFSET_OUT_OF_RANGE too.
+	// KAFKA_STORAGE_ERROR, ErrPending; Offsets is valid with OFFSET_OUT_OF_RANGE too.
 	Read(r Reading) (Data, Offsets, error)
 
 	// Watch has w rung, once, when the offsets or the leadership are others than

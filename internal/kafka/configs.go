@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,6 +36,17 @@ func configured(kind kmsg.ConfigResourceType, name string) auth.Resource {
 		return auth.Group(name)
 	}
 	return auth.Cluster()
+}
+
+// authorizeDeadLetters requires write permission on the dead-letter topic that a change sets, because
+// the nodes then write to it on the caller's behalf.
+func (s *Server) authorizeDeadLetters(x *exchange, c ConfigChange) error {
+	for _, op := range c.Ops {
+		if topic := strings.TrimSpace(op.Value); c.Resource.Type == ConfigGroup && op.Kind == config.Set && op.Name == config.DeadLetterTopic && topic != "" {
+			return s.opts.Gate.Authorize(x.caller, x.api.name, auth.Write, auth.Topic(topic))
+		}
+	}
+	return nil
 }
 
 // configResource checks a resource that a client named.

@@ -54,6 +54,7 @@ type conn struct {
 	login    login
 	commits  commitSeries
 	clientID string // of the last request; belongs to the reader
+	shares   bool   // it has opened a share session; belongs to the reader
 
 	advertised string
 	session    ForwardSession // nil with a backend
@@ -88,6 +89,9 @@ func (c *conn) serve(ctx context.Context) {
 	c.wg.Wait()
 	c.abort(nil)
 	c.recognize()
+	if c.shares {
+		c.srv.shareSessions.disconnect(c)
+	}
 	if c.session != nil {
 		c.session.Close()
 	}

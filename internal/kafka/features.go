@@ -15,7 +15,7 @@ type Features struct {
 }
 
 // metadataVersion is 4.0-IV3. Tools infer a cluster's abilities from it, and later versions would
-// suggest share and Streams groups.
+// suggest Streams groups.
 const metadataVersion = 25
 
 // knownFeatures are Kafka's, each with the feature level that finalizes it.
@@ -27,6 +27,7 @@ var knownFeatures = []struct {
 }{
 	{"group.version", 0, 1, featurelevel.Transactions},
 	{"metadata.version", metadataVersion, metadataVersion, 0},
+	{"share.version", 0, 2, featurelevel.ShareGroups},
 	{"transaction.version", 0, 2, featurelevel.Transactions},
 }
 

@@ -49,6 +49,8 @@ type ForwardSession interface {
 	// arrival. It sees to it that the call is answered once, or the connection
 	// aborted.
 	Start(ctx context.Context, call *Call)
+	// OpenShare begins a share session, whose requests do not go to Start. It is closed before Close.
+	OpenShare() ShareForwarder
 	// Close ends what is under way, and waits for that.
 	Close()
 }
@@ -88,12 +90,13 @@ func (c *Call) Silence() { c.x.silence() }
 
 // pieces are record batches that go out as they are.
 type pieces struct {
-	bytes   [1][]byte
+	bytes   [][]byte
+	size    int
 	release func()
 }
 
-func (p *pieces) Bytes() [][]byte           { return p.bytes[:] }
-func (p *pieces) Len() int                  { return len(p.bytes[0]) }
+func (p *pieces) Bytes() [][]byte           { return p.bytes }
+func (p *pieces) Len() int                  { return p.size }
 func (p *pieces) Next() int64               { return 0 } // only reads are asked
 func (p *pieces) Aborted() []record.Aborted { return nil }
 func (p *pieces) Release() {
@@ -128,7 +131,7 @@ func (c *Call) ReplyFetch(resp *kmsg.FetchResponse, release func()) {
 			p := &t.Partitions[j]
 			e.fetched(v, p)
 			if n := len(p.RecordBatches); n > 0 {
-				cuts = append(cuts, cut{len(e.b), &pieces{bytes: [1][]byte{p.RecordBatches}}})
+				cuts = append(cuts, cut{len(e.b), &pieces{bytes: [][]byte{p.RecordBatches}, size: n}})
 				held += n
 			}
 			if p.DivergingEpoch.Epoch >= 0 || p.DivergingEpoch.EndOffset >= 0 {

@@ -25,7 +25,7 @@ type Groups interface {
 	//
 	// Requests are JoinGroup, SyncGroup, Heartbeat, LeaveGroup, OffsetCommit,
 	// OffsetFetch, OffsetDelete and group.ConsumerHeartbeat; DescribeGroups,
-	// ConsumerGroupDescribe and DeleteGroups with one name.
+	// ConsumerGroupDescribe and DeleteGroups with one name; and those of share groups.
 	// Topics have names in them, in all versions.
 	Coordinate(group string, c GroupClient, req kmsg.Request, done func(kmsg.Response, error))
 
@@ -87,6 +87,11 @@ func (s *Server) coordinateWith(x *exchange, group string, req kmsg.Request, don
 		done(nil, err)
 		return
 	}
+	s.toCoordinator(x, group, req, done)
+}
+
+// toCoordinator is coordinateWith for a request that is already authorized.
+func (s *Server) toCoordinator(x *exchange, group string, req kmsg.Request, done func(kmsg.Response, error)) {
 	s.backend.Coordinate(group, x.groupClient(), req, func(resp kmsg.Response, err error) {
 		if err != nil {
 			s.partitionFailed(x, group, err)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/record"
 )
 
@@ -164,6 +165,7 @@ type memPartition struct {
 	queue   []func() // appends that wait for Flush
 
 	rungAtOnce atomic.Int32 // watches that found a change
+	searching  atomic.Int32 // searches that wait for the store
 
 	mu       sync.Mutex
 	batches  []memBatch
@@ -184,6 +186,9 @@ type memPartition struct {
 	held     []func()      // in order
 	released int           // Data given back
 	lent     int           // Data handed out
+
+	cold      map[int64]error // the results of reads at offsets that are only in the store
+	downloads uint32
 }
 
 type memBatch struct {
@@ -295,7 +300,7 @@ func (p *memPartition) setLeading(leading bool, epoch int32) {
 }
 
 func (p *memPartition) offsetsLocked() Offsets {
-	return Offsets{Start: p.start, HighWatermark: p.next, LastStable: p.next, Epoch: p.epoch}
+	return Offsets{Start: p.start, HighWatermark: p.next, LastStable: p.next, Epoch: p.epoch, Downloads: p.downloads}
 }
 
 func (p *memPartition) Read(r Reading) (Data, Offsets, error) {
@@ -312,6 +317,9 @@ func (p *memPartition) Read(r Reading) (Data, Offsets, error) {
 }
 
 func (p *memPartition) readLocked(offset int64, maxBytes int, minOne bool) (Data, Offsets, error) {
+	if err := p.cold[offset]; err != nil && (maxBytes > 0 || minOne) {
+		return nil, p.offsetsLocked(), err
+	}
 	o := p.offsetsLocked()
 	if offset < p.start || offset > p.next {
 		return nil, o, kerr.OffsetOutOfRange
@@ -425,7 +433,13 @@ func (p *memPartition) watched() int {
 	return len(p.watchers)
 }
 
-func (p *memPartition) OffsetForTimestamp(ts int64) (int64, int64, int32, bool, error) {
+func (p *memPartition) OffsetForTimestamp(ctx context.Context, ts int64) (int64, int64, int32, bool, error) {
+	if p.Tiers().Tiered { // its store hangs
+		p.searching.Add(1)
+		defer p.searching.Add(-1)
+		<-ctx.Done()
+		return -1, -1, -1, false, kerr.KafkaStorageError
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, b := range p.batches {
@@ -436,13 +450,23 @@ func (p *memPartition) OffsetForTimestamp(ts int64) (int64, int64, int32, bool, 
 	return -1, -1, -1, false, p.untimed
 }
 
+func (p *memPartition) Tiers() Tiers {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return Tiers{Tiered: p.cold != nil, LocalStart: p.start, RemoteEnd: p.start}
+}
+
+func (*memPartition) DescribeTiers() *clientutil.PartitionTiers { return nil }
+
+func (*memPartition) Mirrored() bool { return false }
+
 func (p *memPartition) EpochAt(int64) int32 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.epoch
 }
 
-func (p *memPartition) MaxTimestamp() (off, ts int64, epoch int32, ok bool, err error) {
+func (p *memPartition) MaxTimestamp(context.Context) (off, ts int64, epoch int32, ok bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.untimed != nil {

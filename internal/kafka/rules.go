@@ -75,7 +75,13 @@ var rules = map[kmsg.Key]rule{
 	kmsg.ConsumerGroupDescribe:        {group: auth.Describe, topic: auth.Describe},
 	kmsg.ListConfigResources:          {cluster: auth.DescribeConfigs},
 	kmsg.DescribeTopicPartitions:      {topic: auth.Describe},
-	kmsg.ShareGroupHeartbeat:          {anyCaller: true}, // it is always refused
+	kmsg.ShareGroupHeartbeat:          {group: auth.Read, topic: auth.Describe},
+	kmsg.ShareGroupDescribe:           {group: auth.Describe, topic: auth.Describe},
+	kmsg.ShareFetch:                   {group: auth.Read, topic: auth.Read},
+	kmsg.ShareAcknowledge:             {group: auth.Read, topic: auth.Read},
+	kmsg.DescribeShareGroupOffsets:    {group: auth.Describe, topic: auth.Describe},
+	kmsg.AlterShareGroupOffsets:       {group: auth.Read, topic: auth.Read, changes: true},
+	kmsg.DeleteShareGroupOffsets:      {group: auth.Delete, topic: auth.Read, changes: true},
 }
 
 func ruleOf(key int16) rule {

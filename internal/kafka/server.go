@@ -55,6 +55,8 @@ type Options struct {
 	Access AccessStore
 	// Transactions serves their APIs, once Level has featurelevel.Transactions.
 	Transactions Transactions
+	// Shares serves ShareFetch and ShareAcknowledge, once Level has featurelevel.ShareGroups.
+	Shares Shares
 	// HTTPAddr is told to raftsman's own commands, so that one address is enough for them.
 	HTTPAddr string
 	// Level returns the cluster's feature level; nil: 0.
@@ -89,7 +91,7 @@ type Limits struct {
 	MaxMessageBytes    int           // of a batch, unless the topic says otherwise; default 1,048,588
 	MaxFetchBytes      int           // of a Fetch response, whatever the client asks for; default 55 MiB
 	MaxFetchSessions   int           // of all clients; default 1000
-	MaxSessionMemory   int64         // what fetch sessions keep, of all clients; default 64 MiB
+	MaxSessionMemory   int64         // what fetch sessions keep, of all clients, and again for share sessions; default 64 MiB
 	ProduceTimeout     time.Duration // when the client gives none; default 30 s
 	IdleTimeout        time.Duration // between requests; default 10 min
 	StallTimeout       time.Duration // for the next MiB of a request or 4 MiB of a response; default 1 min
@@ -197,6 +199,9 @@ type Server struct {
 	sessions *sessionCache
 	racks    rackCache
 
+	shareSessions shareSessions
+	shareMetrics  shareMetrics
+
 	creations *creations
 	strangers strangers
 	passes    atomic.Uint64 // of fetches over their partitions
@@ -243,7 +248,8 @@ func New(opts Options) (*Server, error) {
 		noise:    newNoiseLimit(opts.Clock), conns: make(map[*conn]struct{}), creations: newCreations(),
 		listings: make(chan struct{}, maxListings),
 	}
-	if err := m.registered.Register(opts.Registerer, s.memoryMetrics()...); err != nil {
+	s.shareSessions = shareSessions{s: s, byKey: map[shareKey]*shareSession{}}
+	if err := m.registered.Register(opts.Registerer, append(s.memoryMetrics(), s.newShareMetrics()...)...); err != nil {
 		return nil, fmt.Errorf("register kafka metrics: %w", err)
 	}
 	s.apis = newAPITable(s)

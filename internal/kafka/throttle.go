@@ -29,7 +29,7 @@ func (x *exchange) throttled(ctx context.Context, start func()) {
 	switch kmsg.Key(x.api.key) {
 	case kmsg.Produce:
 		bytes, work = x.account(auth.ProducerByteRate), x.account(auth.RequestPercentage)
-	case kmsg.Fetch:
+	case kmsg.Fetch, kmsg.ShareFetch:
 		bytes, work = x.account(auth.ConsumerByteRate), x.account(auth.RequestPercentage)
 	}
 	if bytes.Rate == 0 && work.Rate == 0 {

@@ -341,6 +341,9 @@ func TestEveryVersion(t *testing.T) {
 			t.Run(fmt.Sprint(a.name, " v", v), func(t *testing.T) {
 				t.Parallel()
 				var change func(*Options)
+				if inShareSession(a.key) {
+					change = new(endlessShares).serve
+				}
 				if _, secured := accessCases[a.key]; secured {
 					change = secure(true)
 				} else if _, ok := transactionCases[a.key]; ok || consumerGroupCases[a.key].check != nil {

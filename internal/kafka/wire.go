@@ -2,7 +2,7 @@ package kafka
 
 import "github.com/twmb/franz-go/pkg/kbin"
 
-// encoder appends Kafka primitives for the two responses that are written by
+// encoder appends Kafka primitives for the responses that are written by
 // hand.
 type encoder struct {
 	b        []byte
@@ -70,18 +70,28 @@ func (e *encoder) endTags(nodes []Broker) {
 		return
 	}
 	in := encoder{flexible: true}
-	in.count(len(nodes))
-	for _, n := range nodes {
-		in.i32(n.ID)
-		in.str(n.Host)
-		in.i32(n.Port)
-		in.nullableStr(rackOf(n))
-		in.noTags()
-	}
+	in.brokers(nodes)
 	e.tags(1)
 	e.b = kbin.AppendUvarint(e.b, 0)
 	e.b = kbin.AppendUvarint(e.b, uint32(len(in.b)))
 	e.b = append(e.b, in.b...)
+}
+
+func (e *encoder) brokers(nodes []Broker) {
+	e.count(len(nodes))
+	for _, n := range nodes {
+		e.i32(n.ID)
+		e.str(n.Host)
+		e.i32(n.Port)
+		e.nullableStr(rackOf(n))
+		e.noTags()
+	}
+}
+
+// failure writes an error code and its message.
+func (e *encoder) failure(err error) {
+	e.i16(codeOf(err))
+	e.nullableStr(messageOf(err))
 }
 
 func rackOf(b Broker) *string {

@@ -5,6 +5,7 @@ package profile
 import (
 	"bytes"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/pki"
+	"github.com/raftsman/raftsman/internal/pki/publicca"
 	"github.com/raftsman/raftsman/internal/textio"
 )
 
@@ -138,10 +140,11 @@ func (p *Profile) TLSConfig() (cfg *tls.Config, err error) {
 		return nil, nil
 	}
 	cfg = new(tls.Config)
-	if p.CA != "" {
-		if cfg.RootCAs, err = pki.ReadPool(p.CA); err != nil {
-			return nil, fmt.Errorf("ca: %w", err)
-		}
+	if p.CA == "" {
+		system, _ := x509.SystemCertPool() // nil if it cannot be read
+		cfg.RootCAs = publicca.Fallback(system)
+	} else if cfg.RootCAs, err = pki.ReadPool(p.CA); err != nil {
+		return nil, fmt.Errorf("ca: %w", err)
 	}
 	if p.Cert != "" {
 		pair, err := pki.ReadFile(p.Cert).KeyPair(pki.ReadFile(p.Key))

@@ -55,8 +55,8 @@ func (n *Net) serve(nc net.Conn, shaken func()) {
 	c, err := n.welcome(nc)
 	shaken()
 	if err != nil {
+		n.turnedDown(nc, err) // first, so that a client's next connection cannot take this one's log line
 		nc.Close()
-		n.turnedDown(nc, err)
 		return
 	}
 	if c.class == Control {

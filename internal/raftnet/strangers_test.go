@@ -58,8 +58,8 @@ func TestStrangers(t *testing.T) {
 		}
 		nc.Close()
 	}
-	waitFor(t, "the line", func() bool { return strings.Contains(log.String(), "unrecognised client") })
-	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "127.0.0.1") || !strings.Contains(got, "--kafka-addr") {
+	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "unrecognised client") ||
+		!strings.Contains(got, "127.0.0.1") || !strings.Contains(got, "--kafka-addr") {
 		t.Errorf("logged %s, want one line", got)
 	}
 }

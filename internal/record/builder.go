@@ -57,3 +57,18 @@ func (b *Builder) frame(body []byte, codec int) Batch {
 	out.updateCRC()
 	return out
 }
+
+// Empty returns a batch that holds an offset and no record, as compaction leaves one at the end of a
+// log. It lets consumers advance past that offset.
+func Empty(offset int64) Batch {
+	b := make(Batch, BatchHeaderLen)
+	for i := posBaseTime; i < posNumRecords; i++ {
+		b[i] = 0xff // -1 for the timestamps, the producer and the sequence
+	}
+	b[posMagic] = 2
+	b.SetBaseOffset(offset)
+	b.SetLeaderEpoch(-1)
+	b.updateLength()
+	b.updateCRC()
+	return b
+}

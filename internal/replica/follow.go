@@ -68,7 +68,8 @@ func (r *Manager) advance(v *cluster.View) shardChanges {
 			shared.Set(r.Settings(v, topic))
 		}
 	}
-	if old.defaults != r.followed.defaults || old.largest != r.followed.largest || old.view.Source != v.Source || !maps.Equal(old.view.Broken, v.Broken) {
+	if old.defaults != r.followed.defaults || old.largest != r.followed.largest || old.view.Source != v.Source ||
+		old.view.TieredStorage.ID != v.TieredStorage.ID || old.view.Level.Level != v.Level.Level || !maps.Equal(old.view.Broken, v.Broken) {
 		for topic, shared := range old.settings {
 			shared.Set(r.Settings(v, topic))
 		}

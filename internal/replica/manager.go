@@ -49,7 +49,8 @@ type Manager struct {
 	host                     *replication.Host
 	segments                 seglog.Options
 	metrics                  *partition.Metrics
-	producers                *budget.Budget
+	producers, shares        *budget.Budget
+	remote                   partition.RemoteStorage
 	corrupt                  func(id peers.PartitionID, replica uint64, segment int64, err *seglog.DamageError, closed *partition.CorruptError) bool
 	compact                  func(id peers.PartitionID, replica uint64)
 	askCompacted             func(ctx context.Context, id peers.PartitionID, replica uint64) (int64, error)
@@ -152,8 +153,9 @@ type Services struct {
 	Host     *replication.Host
 	Segments seglog.Options
 	Metrics  *partition.Metrics
-	// Producers is partition.Config.Producers.
-	Producers *budget.Budget
+	// Producers and Shares are the budgets of partition.Config.
+	Producers, Shares *budget.Budget
+	Remote            partition.RemoteStorage
 	// Corrupt reports a corrupt segment, and returns false if it was known. closed is set if the
 	// segment keeps the replica from opening.
 	Corrupt func(id peers.PartitionID, replica uint64, segment int64, err *seglog.DamageError, closed *partition.CorruptError) bool
@@ -165,6 +167,6 @@ type Services struct {
 
 // Attach is called once, before the first Reconcile.
 func (r *Manager) Attach(s Services) {
-	r.host, r.segments, r.metrics, r.producers = s.Host, s.Segments, s.Metrics, s.Producers
-	r.corrupt, r.compact, r.askCompacted = s.Corrupt, s.Compact, s.Compacted
+	r.host, r.segments, r.metrics, r.producers, r.shares = s.Host, s.Segments, s.Metrics, s.Producers, s.Shares
+	r.corrupt, r.compact, r.askCompacted, r.remote = s.Corrupt, s.Compact, s.Compacted, s.Remote
 }

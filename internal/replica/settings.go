@@ -74,6 +74,10 @@ func (r *Manager) Settings(v *cluster.View, topic string) partition.Settings {
 		}
 	}
 	_, broken := v.Broken["topics/"+topic]
+	s.Remote = remoteSettings(v, t, s, broken)
+	if m := t.Mirror; v.MirrorLevel() == nil {
+		s.Mirror = partition.MirrorSettings{Source: m.TopicID, Phase: mirrorPhases[m.State]}
+	}
 	if s.CleanupCompact && !s.CleanupDelete || v.Source == cluster.SourceDisk || broken { // neither age nor size removes its records
 		s.RetentionTime, s.RetentionBytes = -1, -1
 	}
@@ -84,6 +88,10 @@ func (r *Manager) Settings(v *cluster.View, topic string) partition.Settings {
 	}
 	s.MaxMessageBytes = min(s.MaxMessageBytes, r.LargestBatch(v))
 	return s
+}
+
+var mirrorPhases = map[cluster.MirrorTopicState]partition.MirrorPhase{
+	cluster.TopicMirrored: partition.Mirrored, cluster.TopicPromoting: partition.Promoting, cluster.TopicPromoted: partition.Promoted,
 }
 
 // createdInternalSegment is the segment.bytes with which internal topics are created, as in Kafka. It gives way
@@ -179,6 +187,8 @@ func applyTopicConfig(s *partition.Settings, name, value string) {
 		s.SegmentBytes = config.Number(value)
 	case "segment.ms":
 		s.SegmentTime = limit(value)
+	default:
+		applyRemoteConfig(&s.Remote, name, value)
 	}
 }
 

@@ -29,5 +29,8 @@ func (c Cores) SegmentWriters() int { return c.share(2, 2, 16) }
 // Compactors is how many partitions may be compacted at a time.
 func (c Cores) Compactors() int { return c.share(4, 1, 8) }
 
+// Uploaders is how many partitions may upload to tiered storage, or delete from it, at a time.
+func (c Cores) Uploaders() int { return c.share(2, 4, 16) }
+
 // PeerConnections is how many connections carry raft entries to each peer.
 func (c Cores) PeerConnections() int { return c.share(4, 2, 8) }

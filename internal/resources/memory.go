@@ -51,6 +51,12 @@ func (m Memory) Compaction() int64 { return m.share(32, 4<<20, 128<<20) }
 // Tails bounds the newest records of all partitions. It is not part of the Go heap.
 func (m Memory) Tails() int64 { return m.share(16, 16<<20, 256<<20) }
 
+// RemoteCache bounds what is downloaded from tiered storage.
+func (m Memory) RemoteCache() int64 { return m.share(12, 16<<20, 512<<20) }
+
+// Mirrors bounds what mirrors have fetched and not yet committed.
+func (m Memory) Mirrors() int64 { return m.share(32, 8<<20, 128<<20) }
+
 // IndexCache bounds the indexes of sealed segments.
 func (m Memory) IndexCache() int64 { return m.share(128, 2<<20, 32<<20) }
 

@@ -38,6 +38,9 @@ func (v Volume) WALFile() int64 { return v.share(32, 2<<20, 64<<20) }
 // MinFree is the default space below which no records are taken.
 func (v Volume) MinFree() int64 { return v.share(8, 8<<20, 512<<20) }
 
+// Headroom is the space above the minimum that tiered partitions keep free by evicting early.
+func (v Volume) Headroom() int64 { return v.share(4, 16<<20, 10<<30) }
+
 // Segment is the default size of a segment. Retention frees whole segments.
 func (v Volume) Segment() int64 { return v.share(16, 1<<20, 256<<20) }
 

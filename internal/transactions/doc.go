@@ -22,6 +22,6 @@
 //
 // # Lock order
 //
-// Coordinator.mu and relay.mu are leaves. Log.Append is called under session.mu, which
+// Coordinator.mu is a leaf. Log.Append is called under session.mu, which
 // keeps records in the order of decisions.
 package transactions

@@ -26,7 +26,6 @@ type ManagerOptions struct {
 	Registerer prometheus.Registerer
 	Store      *cluster.Store
 	Net        *raftnet.Net
-	Leaders    *peers.Leaders
 	Replicas   *replica.Manager
 	Groups     *coordinator.Manager
 	Changes    *peers.Notifier
@@ -45,7 +44,7 @@ type Manager struct {
 	ManagerOptions
 	Topic   *coordinator.Topic
 	metrics *Metrics
-	relay   *relay
+	relay   *coordinator.Relay[question, answer]
 	running coordinator.Set[*Coordinator]
 }
 
@@ -57,7 +56,7 @@ func NewManager(opts ManagerOptions) (*Manager, error) {
 	}
 	m := &Manager{ManagerOptions: opts, metrics: metrics}
 	m.Topic = coordinator.NewTopic(StateTopic, opts.CreateTopic, opts.Changes)
-	m.relay = newRelay(opts.Self, opts.Net, opts.Changes, m.serve)
+	m.relay = coordinator.NewRelay(opts.Self, opts.Net, peers.KindTransactionQuestion, peers.KindTransactionAnswer, opts.Changes, m.serve)
 	return m, nil
 }
 
@@ -74,7 +73,7 @@ func (m *Manager) Run(ctx context.Context) {
 		}
 	}
 	m.Topic.Close()
-	m.relay.close()
+	m.relay.Close()
 	m.running.Wait()
 }
 
@@ -121,17 +120,6 @@ func (m *Manager) All() (map[int32]*Coordinator, error) {
 		found[i] = r.Coordinator
 	}
 	return found, nil
-}
-
-// leader returns the node to ask about a partition, or 0.
-func (m *Manager) leader(id peers.PartitionID) int32 {
-	if p, here := m.Replicas.Get(id); here && p.Takes() {
-		return m.Self
-	}
-	if l, ok := m.Leaders.Of(id); ok && l.Node != m.Self {
-		return l.Node
-	}
-	return 0
 }
 
 // serve answers this node or a peer.

@@ -31,7 +31,7 @@ func idOf(p txn.Partition) peers.PartitionID {
 // mark implements Options.Mark.
 func (m *Manager) mark(ctx context.Context, marker partition.Marker, partitions []txn.Partition) error {
 	began, connected, told := time.Now(), time.Now(), false
-	for pause := minPause; len(partitions) > 0; pause = min(2*pause, maxPause) {
+	for pause := coordinator.MinPause; len(partitions) > 0; pause = min(2*pause, coordinator.MaxPause) {
 		changed := m.Changes.Wait()
 		if partitions = m.markOnce(ctx, marker, partitions); len(partitions) == 0 {
 			break
@@ -49,7 +49,7 @@ func (m *Manager) mark(ctx context.Context, marker partition.Marker, partitions 
 			m.Logger.Warn("a transaction waits for a partition to take its marker", "do", "raftsman cluster health",
 				"producer", marker.ProducerID, "topic", partitions[0].Topic, "partition", partitions[0].Index, "partitions", len(partitions))
 		}
-		if len(partitions) > 0 && !m.relay.pause(ctx, changed, pause) {
+		if len(partitions) > 0 && !m.relay.Pause(ctx, changed, pause) {
 			return context.Canceled
 		}
 	}
@@ -60,7 +60,7 @@ func (m *Manager) mark(ctx context.Context, marker partition.Marker, partitions 
 func (m *Manager) markOnce(ctx context.Context, marker partition.Marker, partitions []txn.Partition) (left []txn.Partition) {
 	byLeader := make(map[int32][]txn.Partition)
 	for _, p := range partitions {
-		node := m.leader(idOf(p))
+		node := m.Groups.Leader(idOf(p))
 		byLeader[node] = append(byLeader[node], p)
 	}
 	var mu sync.Mutex
@@ -69,8 +69,8 @@ func (m *Manager) markOnce(ctx context.Context, marker partition.Marker, partiti
 		for some := range slices.Chunk(led, maxMarked) {
 			wg.Go(func() {
 				// Without an answer nothing counts as marked.
-				a, _ := m.relay.ask(ctx, node, question{Marker: &marker, Partitions: some}, func() bool {
-					return slices.ContainsFunc(some, func(p txn.Partition) bool { return m.leader(idOf(p)) == node })
+				a, _ := m.relay.Ask(ctx, node, question{Marker: &marker, Partitions: some}, func() bool {
+					return slices.ContainsFunc(some, func(p txn.Partition) bool { return m.Groups.Leader(idOf(p)) == node })
 				})
 				mu.Lock()
 				defer mu.Unlock()

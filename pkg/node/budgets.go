@@ -6,7 +6,7 @@ import (
 
 // budgets bound the memory of what clients can create.
 type budgets struct {
-	groups, transactions, producers, metadata, connections *budget.Budget
+	groups, transactions, producers, shares, metadata, connections *budget.Budget
 }
 
 // budgetSetting is how one budget is configured.
@@ -21,6 +21,7 @@ func (b *budgets) settings(c *Config) []budgetSetting {
 		{"groups", "--max-group-memory", c.MaxGroupMemory, &b.groups},
 		{"transactions", "--max-transaction-memory", c.MaxTransactionMemory, &b.transactions},
 		{"producers", "--max-producer-memory", c.MaxProducerMemory, &b.producers},
+		{"shares", "--max-share-memory", c.MaxShareMemory, &b.shares},
 		{"metadata", "--max-metadata-memory", c.MaxMetadataMemory, &b.metadata},
 		{"connections", "--max-connection-memory", c.MaxConnectionMemory, &b.connections},
 	}

@@ -19,6 +19,8 @@ type (
 	Copy = integrity.Copy
 	// Incomplete is a partition or a replica that could not be verified.
 	Incomplete = integrity.Incomplete
+	// UnnamedObject is an object in tiered storage that no partition refers to.
+	UnnamedObject = integrity.UnnamedObject
 )
 
 // Values of Difference.Kind and Copy.State.
@@ -26,6 +28,9 @@ const (
 	KindDamage     = integrity.KindDamage
 	KindDivergence = integrity.KindDivergence
 	KindUnreadable = integrity.KindUnreadable
+
+	KindObjectMissing = integrity.KindObjectMissing
+	KindObjectCorrupt = integrity.KindObjectCorrupt
 
 	CopyIntact  = integrity.CopyIntact
 	CopyDamaged = integrity.CopyDamaged

@@ -111,6 +111,20 @@ type Config struct {
 	// file, unless the topic says otherwise (--segment-bytes). Default 256 MiB.
 	SegmentBytes int64
 
+	// TieredStorage is where topics with remote.storage.enable=true keep their sealed segments
+	// (--tiered-storage): s3://BUCKET/PREFIX, or a directory that all nodes share. Credentials come
+	// from AWS's usual sources. Default: none.
+	TieredStorage string
+	// S3Endpoint is the URL of an S3-compatible store (--s3-endpoint). Default: that of AWS's
+	// environment variables or profile, or else AWS.
+	S3Endpoint string
+	// S3Region is the bucket's region (--s3-region). Default: that of AWS's environment variables or profile.
+	S3Region string
+
+	// MirrorCredentialsDir holds the profiles, NAME.yaml, with which mirrors log in to their sources
+	// (--mirror-credentials-dir). Default: none.
+	MirrorCredentialsDir string
+
 	// CatchUpRate is how many bytes of segments the node sends in a second to
 	// followers that are further behind than its write-ahead log reaches back,
 	// all of them together (--catchup-rate). Default 100 MiB; -1 (0 for the
@@ -214,6 +228,9 @@ type Config struct {
 	// MaxProducerMemory bounds the bytes of the idempotent producers of all partitions
 	// (--max-producer-memory). Default: 1/8 of MemoryLimit; at least 1 MiB.
 	MaxProducerMemory int64
+	// MaxShareMemory bounds the bytes of the delivery state of share groups in all partitions
+	// (--max-share-memory). Default: 1/32 of MemoryLimit; at least 1 MiB.
+	MaxShareMemory int64
 	// MaxMetadataMemory bounds the bytes of topics, configurations, users, ACLs, quotas and
 	// operations (--max-metadata-memory). Default: 1/8 of MemoryLimit; at least 1 MiB.
 	MaxMetadataMemory int64
@@ -305,6 +322,8 @@ type Config struct {
 	// FS is the file system beneath the data directory. Default: the
 	// operating system's.
 	FS FS
+	// ObjectStore replaces the store that TieredStorage names. Default: none.
+	ObjectStore ObjectStore
 	// Dial connects to another node's PeerAdvertise. Default: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// DialHTTP connects to another node's HTTPAdvertise. Default: TCP.
@@ -312,6 +331,8 @@ type Config struct {
 	// DialForward connects the console and the gateways to the advertised Kafka or HTTP address
 	// of a node, which may be this one. Default: TCP.
 	DialForward func(ctx context.Context, addr string) (net.Conn, error)
+	// DialMirror connects to a broker of a mirror's source. Default: TCP.
+	DialMirror func(ctx context.Context, addr string) (net.Conn, error)
 	// Listen takes a port. Default: net.Listen.
 	Listen func(network, addr string) (net.Listener, error)
 	// Registerer takes the node's metrics; /metrics serves them when it is a

@@ -21,6 +21,7 @@ func (c *Config) fitDefaults() {
 	or(&c.MaxGroupMemory, total/6)
 	or(&c.MaxTransactionMemory, total/8)
 	or(&c.MaxProducerMemory, total/8)
+	or(&c.MaxShareMemory, total/32)
 	or(&c.MaxMetadataMemory, min(total/8, 2<<30)) // more would fill etcd
 	or(&c.MaxConnectionMemory, total/3)
 

@@ -28,6 +28,7 @@ func staticConfig(c *Config) map[string]string {
 	}
 	set("auto.create.topics.enable", strconv.FormatBool(c.AutoCreateTopics))
 	set(config.RaiseTwoReplicas, strconv.FormatBool(c.RaiseTwoReplicas))
+	set(config.RemoteSystem, strconv.FormatBool(c.TieredStorage != "" || c.ObjectStore != nil))
 	set("log.segment.bytes", strconv.FormatInt(c.SegmentBytes, 10))
 	set("message.max.bytes", strconv.Itoa(int(c.MessageMaxBytes)))
 	set("num.partitions", strconv.Itoa(int(c.DefaultPartitions)))

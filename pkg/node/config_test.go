@@ -21,6 +21,7 @@ func TestValidateNamesTheFlag(t *testing.T) {
 	for flag, spoil := range map[string]func(*Config){
 		"--data-dir":                   func(c *Config) { c.DataDir = "" },
 		"--node-id":                    func(c *Config) { c.NodeID = -1 },
+		"--max-share-memory":           func(c *Config) { c.MaxShareMemory = 1 },
 		"--cluster":                    func(c *Config) { c.Cluster = "a/b" },
 		"--etcd-prefix":                func(c *Config) { c.Etcd.Prefix = "raftsman/" },
 		"--etcd-key":                   func(c *Config) { c.Etcd.Cert = "x" },

@@ -14,6 +14,21 @@ func (n *Node) groupConfig(v *cluster.View) group.Config {
 	brokers := n.replicas.Configs(v)
 	c := n.cfg.Groups.altered(brokers)
 	c.Consumer = consumerConfig(brokers, v.GroupConfigs)
+	c.Share = shareGroupConfig(brokers, v.GroupConfigs)
+	return c
+}
+
+// shareGroupConfig reads the configurations of share groups' membership.
+func shareGroupConfig(brokers config.Brokers, groups map[string]cluster.GroupConfig) group.ShareConfig {
+	timing := func(set map[string]string) group.Timing {
+		session, interval := brokers.ShareTiming(set)
+		return group.Timing{SessionTimeout: time.Duration(session) * time.Millisecond, HeartbeatInterval: time.Duration(interval) * time.Millisecond}
+	}
+	size, _ := brokers.Broker("group.share.max.size")
+	c := group.ShareConfig{Timing: timing(nil), Groups: make(map[string]group.Timing, len(groups)), MaxSize: int(config.Number(strings.TrimSpace(size.Value)))}
+	for name, g := range groups {
+		c.Groups[name] = timing(g.Config)
+	}
 	return c
 }
 

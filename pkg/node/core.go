@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync/atomic"
 
 	"github.com/raftsman/raftsman/internal/admin"
 	"github.com/raftsman/raftsman/internal/broker"
@@ -13,7 +14,12 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/controller"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/cluster/registration"
+	"github.com/raftsman/raftsman/internal/cluster/tierstore"
 	"github.com/raftsman/raftsman/internal/coordinator"
+	"github.com/raftsman/raftsman/internal/delivery"
+	"github.com/raftsman/raftsman/internal/delivery/deadletter"
+	"github.com/raftsman/raftsman/internal/mirror"
+	"github.com/raftsman/raftsman/internal/mirror/copier"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/integrity"
@@ -21,6 +27,7 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/nodehealth"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/rollback"
+	"github.com/raftsman/raftsman/internal/replica/tiering"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/transactions"
@@ -31,6 +38,10 @@ import (
 
 // core is everything that needs the node's identity, in the order in which it is built.
 type core struct {
+	tierStore  *tierstore.Service
+	tiering    *tiering.Service
+	storeMeter *tiering.Meter
+
 	peers    *peers.Directory
 	replicas *replica.Manager
 	host     *replication.Host
@@ -45,12 +56,18 @@ type core struct {
 	handover  *leadership.Balancer
 	monitor   *nodehealth.Monitor
 
+	shareConfigs atomic.Pointer[shareConfigs]
+	delivery     *delivery.Service
+	deadLetters  *deadletter.Writer
 	producerIDs  *producerid.Allocator
 	groups       *coordinator.Manager
 	transactions *transactions.Manager
 	broker       *broker.Broker
 	admin        *admin.Service
 	lag          *lag.Monitor
+	copier       *copier.Copier
+	mirrors      *mirror.Service
+	mirrorHealth mirror.HealthCheck
 	registrar    *registration.Registrar
 
 	load             registration.WriteRate
@@ -61,7 +78,7 @@ type core struct {
 // that has lost its manifest is an error too.
 func (n *Node) openCore(strict bool) error {
 	for _, step := range []func() error{
-		func() error { return n.openReplication(strict) }, n.openReplicas, n.openSupervision, n.openServices,
+		n.openTiering, func() error { return n.openReplication(strict) }, n.openReplicas, n.openSupervision, n.openShares, n.openServices, n.openMirrors,
 	} {
 		if err := step(); err != nil {
 			return err
@@ -84,7 +101,7 @@ func (n *Node) openReplication(strict bool) (err error) {
 	c, id, memory, cores := &n.cfg, n.dir.ID, n.cfg.memory(), n.cfg.cores()
 	n.log.Info("limits", "memory", c.MemoryLimit, "max_replicas", c.MaxReplicas, "wal_size_limit", c.WAL.SizeLimit,
 		"wal_file_size", c.WAL.FileSize, "min_free_disk", c.MinFreeDisk, "segment_bytes", c.SegmentBytes,
-		"segment_writers", cores.SegmentWriters(), "compactors", cores.Compactors(), "peer_connections", cores.PeerConnections())
+		"segment_writers", cores.SegmentWriters(), "compactors", cores.Compactors(), "uploaders", cores.Uploaders(), "peer_connections", cores.PeerConnections())
 	walDir, err := n.dir.PlaceWAL(n.log)
 	if err != nil {
 		return err
@@ -149,7 +166,7 @@ func (n *Node) openReplicas() (err error) {
 	if n.integrity, err = integrity.New(integrity.Options{
 		Self: n.ID(), CatchUpRate: c.CatchUpRate, ScrubRate: c.ScrubRate, ScrubPause: c.ScrubPause, CompactionMemory: c.CompactionMemory,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Replicas: n.replicas, Logger: n.log, Now: n.now,
-		DiskFull: func() bool { return n.monitor.Full() },
+		DiskFull: func() bool { return n.monitor.Full() }, Tiering: n.tiering,
 	}); err != nil {
 		return err
 	}
@@ -168,7 +185,7 @@ func (n *Node) openReplicas() (err error) {
 	}
 	n.replicas.Attach(replica.Services{
 		Host: n.host, Segments: seglog.Options{FS: c.FS, Logger: n.log, Writer: writer, OnFatal: n.diskFailed}, Metrics: n.partitionMetrics,
-		Corrupt: n.integrity.ReportCorrupt, Compact: n.compactor.Add, Compacted: n.integrity.CompactedAt, Producers: n.budgets.producers,
+		Corrupt: n.integrity.ReportCorrupt, Compact: n.compactor.Add, Compacted: n.integrity.CompactedAt, Producers: n.budgets.producers, Shares: n.budgets.shares, Remote: n.tiering,
 	})
 	n.onStop("replicas", n.replicas.Close)
 	return n.dir.Initialized(c.RaftStore)
@@ -192,9 +209,9 @@ func (n *Node) openSupervision() (err error) {
 	n.monitor, err = nodehealth.New(nodehealth.Options{
 		Self: n.ID(), FS: c.FS, DataDir: c.DataDir, MinFreeDisk: c.MinFreeDisk, SlowDiskRecovery: c.SlowDiskRecovery, SessionTTL: c.SessionTTL,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas,
-		Changes: n.changes, Watchdog: n.turns, Logger: n.log, Readiness: n.readiness, EtcdState: c.etcdState,
-		WALDir: c.WALDir, MinFreeWAL: c.minFreeWAL(), DataStalled: n.disk.Stalled,
-		RecoveryFree: n.volume.RecoveryFree(c.MinFreeDisk), AmpleFree: 2 * n.volume.MinFree(),
+		Changes: n.changes, Watchdog: n.turns, Logger: n.log, Readiness: n.readiness, EtcdState: c.etcdState, MirrorProblems: n.mirrorProblems, ShareProblems: n.shareProblems,
+		WALDir: c.WALDir, MinFreeWAL: c.minFreeWAL(), DataStalled: n.disk.Stalled, Tiering: n.tiering, StoreMeter: n.storeMeter,
+		RecoveryFree: n.volume.RecoveryFree(c.MinFreeDisk), AmpleFree: 2 * n.volume.MinFree(), Headroom: n.volume.Headroom(), PurgeFailure: n.tierStore.PurgeFailure,
 		OnFull:  func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
 		OnSlow:  func(is bool) { n.handover.Exclude(leadership.DiskSlow, is) },
 		Reclaim: func() { n.rebuilder.Reclaim(n.admin.ReachedSnapshot) },
@@ -219,7 +236,7 @@ func (n *Node) openServices() (err error) {
 		return err
 	}
 	if n.transactions, err = transactions.NewManager(transactions.ManagerOptions{
-		Self: n.ID(), Registerer: n.metrics, Store: n.store, Net: n.host.Net(), Leaders: n.leaders, Replicas: n.replicas, Groups: n.groups,
+		Self: n.ID(), Registerer: n.metrics, Store: n.store, Net: n.host.Net(), Replicas: n.replicas, Groups: n.groups,
 		Changes: n.changes, Logger: n.log, Now: n.now, Config: n.transactionConfig, NewID: n.producerIDs.Take, Budget: n.budgets.transactions,
 		CreateTopic: func(ctx context.Context) error { return n.broker.CreateInternalTopic(ctx, transactions.StateTopic) },
 	}); err != nil {
@@ -229,6 +246,7 @@ func (n *Node) openServices() (err error) {
 		Self: n.ID(), Cluster: n.ClusterID(), Rack: c.Rack, FS: c.FS, DataDir: c.DataDir, Listeners: n.kafkaLns,
 		Store: n.store, Peers: n.peers, Leaders: n.leaders, Liveness: n.verifier, Changes: n.changes, Replicas: n.replicas,
 		Monitor: n.monitor, Groups: n.groups, Transactions: n.transactions, ProducerIDs: n.producerIDs, Logger: n.log,
+		Revisions: peers.NewRevisions(n.ID(), n.host.Net(), n.store, n.peers.Peers),
 	})
 	n.onStop("broker", quietly(n.broker.Close))
 	n.admin = admin.New(admin.Options{
@@ -244,16 +262,19 @@ func (n *Node) openServices() (err error) {
 	n.lag = lag.New(lag.Options{
 		Self: n.ID(), MaxSeries: c.MetricsGroups, Net: n.host.Net(), Store: n.store, Leaders: n.leaders, Replicas: n.replicas, Groups: n.groups, Now: n.now,
 	})
-	return errors.Join(n.metrics.Register(n.lag), n.metrics.Register(newNodeMetrics(n)))
+	return errors.Join(n.metrics.Register(n.lag), n.metrics.Register(newNodeMetrics(n)), n.registerTiering())
 }
 
 // lead runs the controller.
 func (n *Node) lead(ctx context.Context, l *election.Leadership) error {
+	n.tierStore.Lead(l)
+	stopMirrors := n.mirrors.Lead(ctx, l)
+	defer stopMirrors()
 	return controller.Run(ctx, l, n.store, controller.Options{
 		RebuildDelay: n.cfg.ReplicaRebuildDelay, ShardsPerNode: n.cfg.shardsPerNode(),
 		Moves: cmp.Or(n.cfg.RebalanceMoves, controller.DefaultMoves), ScaleMoves: n.cfg.RebalanceMoves == 0,
 		Rate: cmp.Or(n.cfg.RebalanceRate, replication.MinAdaptiveMoveRate), AdaptiveRate: n.cfg.RebalanceRate == 0,
-		SystemTopics: n.broker.SystemTopics, Met: n.peers.All, StopObstacles: n.admin.StopObstacles,
+		SystemTopics: n.broker.SystemTopics, Met: n.peers.All, StopObstacles: n.admin.StopObstacles, Purged: n.tierStore.Purged,
 	}, n.log)
 }
 

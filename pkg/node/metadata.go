@@ -100,6 +100,7 @@ func (n *Node) self() cluster.Node {
 		Load: n.load.Note(time.Now(), n.host.WrittenBytes()), SlowDiskMS: n.monitor.SlowMS(), MaxBatch: n.cfg.maxBatch(),
 		Room: n.monitor.Room(), IDAssigned: n.cfg.NodeID == 0, MaxReplicas: max(n.cfg.MaxReplicas, 0), Security: n.registeredSecurity(),
 	}
+	me.StoreID, me.StoreError = n.tierStore.Registration()
 	if len(listeners) > 1 {
 		me.Listeners = listeners
 	}

@@ -49,7 +49,7 @@ func (n *Node) openServers() error {
 	}
 	n.kafka, err = kafka.New(kafka.Options{
 		Listeners: n.kafkaLns, Backend: n.broker, Logger: n.log, Registerer: n.cfg.Registerer, SessionClock: n.now,
-		Authenticator: n.authenticator(), Gate: n.gate, Access: n.broker, Quotas: n.quotas,
+		Authenticator: n.authenticator(), Gate: n.gate, Access: n.broker, Quotas: n.quotas, Shares: n.broker.Shares(n.delivery, n.shareSettings),
 		HTTPAddr: n.httpAdvertised(), Transactions: n.broker, Level: func() int { return n.store.View().Level.Level },
 		RackAware: n.cfg.ReplicaSelector == ReadRack, LogRequests: n.cfg.LogRequests, Tracer: n.tracer, Synced: n.host.Synced,
 		Limits: kafka.Limits{
@@ -77,7 +77,7 @@ func (n *Node) openServers() error {
 		ClusterJSON: n.admin.ClusterJSON, Evidence: n.admin.MetadataDump, Recovery: n.admin.Recovery(), Refiller: n.admin.Restorer(), Operator: n.admin, Verify: n.integrity.Verify,
 		Probes:   httpapi.Probes{Startup: n.startup, Leader: n.leaderProbe, Replica: n.replicaHealth},
 		Gatherer: gatherer(n.cfg.Registerer), Registerer: n.cfg.Registerer, Pprof: n.cfg.PprofEnabled, Logger: n.log,
-		LogLevel: n.cfg.LogLevel, LogRequests: n.cfg.LogRequests,
+		LogLevel: n.cfg.LogLevel, LogRequests: n.cfg.LogRequests, Mirrors: n.mirrors, Preflight: n.preflight,
 		Keyring: n.keyring, Access: n.httpAccess(), Enrollment: n.enrollment, PublicMetrics: n.cfg.Security.PublicMetrics,
 		Seed: httpapi.Seed{
 			Cluster: n.cfg.Cluster, ClusterID: n.ClusterID(),

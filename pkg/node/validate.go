@@ -77,6 +77,7 @@ func (c Config) Validate() error {
 	c.validateAddresses(&p)
 	c.validateTopics(&p)
 	c.validateRaft(&p)
+	c.validateTiering(&p)
 	c.Groups.validate(&p)
 	c.Security.validate(&p)
 	if len(p) > 0 {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"reflect"
 	"slices"
 	"time"
 
@@ -157,9 +158,16 @@ func (g *Group) take(s step, target *Target) error {
 }
 
 // await waits for raft's answer, or for the end of the group: raft leaves what is in
-// its queues or on its way to the state machine unanswered when it shuts down, and the
-// goroutine that asked then stays.
+// its queues or on its way to the state machine unanswered when it shuts down.
 func (g *Group) await(future raft.Future) error {
+	// Raft's futures also wait for this exported field of an unexported type, which it leaves nil.
+	if f := reflect.Indirect(reflect.ValueOf(future)); f.Kind() == reflect.Struct {
+		if field := f.FieldByName("ShutdownCh"); field.CanSet() {
+			over := make(chan struct{})
+			defer close(over)
+			field.Set(reflect.ValueOf(over))
+		}
+	}
 	answer := make(chan error, 1)
 	go func() { answer <- future.Error() }()
 	select {

@@ -27,6 +27,14 @@ func (g *Group) WantSnapshot() {
 	g.wanted.want = true
 }
 
+// WantSnapshotNow is WantSnapshot without the pause after the previous snapshot. The caller limits the rate.
+func (g *Group) WantSnapshotNow() {
+	g.wanted.mu.Lock()
+	defer g.wanted.mu.Unlock()
+	g.wanted.want, g.wanted.last = true, time.Time{}
+	g.host.hastenSnapshots()
+}
+
 // due says whether a snapshot that was wanted is to be taken now. That counts as
 // taken.
 func (w *wanted) due(now time.Time, pause time.Duration) bool {

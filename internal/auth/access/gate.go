@@ -229,6 +229,13 @@ func (g *Gate) Changed(c *auth.Caller, request, resource, detail string, err err
 	g.opts.Audit.Record(e)
 }
 
+// Record writes an event that no client has caused.
+func (g *Gate) Record(e audit.Event) {
+	if g != nil {
+		g.opts.Audit.Record(e)
+	}
+}
+
 // ChangedRoutinely records a successful change that is more likely an application's than an
 // administrator's (see audit.Event.Routine).
 func (g *Gate) ChangedRoutinely(c *auth.Caller, request string, r auth.Resource) {

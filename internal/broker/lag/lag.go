@@ -1,4 +1,4 @@
-// Package lag exports the lag of the consumer groups that a node coordinates. It asks the partitions'
+// Package lag exports the lag of the groups that a node coordinates. It asks the partitions'
 // leaders in the background, so a scrape does not wait for other nodes.
 package lag
 
@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -46,13 +47,14 @@ type Options struct {
 
 // Monitor measures the lag. It is a prometheus.Collector.
 type Monitor struct {
-	opts Options
-	last atomic.Pointer[report]
+	opts   Options
+	last   atomic.Pointer[report]
+	remote lookups
 }
 
 // New must be called before the network starts.
 func New(opts Options) *Monitor {
-	m := &Monitor{opts: opts}
+	m := &Monitor{opts: opts, remote: lookups{wake: make(chan struct{}, 1), all: make(map[position]lookup)}}
 	m.last.Store(new(report))
 	opts.Net.Handle(peers.KindLag, m.handleQueries)
 	return m
@@ -60,13 +62,16 @@ func New(opts Options) *Monitor {
 
 // Run measures until ctx ends.
 func (m *Monitor) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() { m.runLookups(ctx) })
 	if m.opts.MaxSeries < 0 {
 		<-ctx.Done()
 	}
-	var cached map[position]int64
+	var cached map[subject]answer
 	for pause := minPause; pace.Sleep(ctx, pause) == nil; {
 		began := time.Now()
-		r := round{Monitor: m, report: new(report), cached: cached, timestamps: map[position]int64{}, failed: map[int32]bool{}}
+		r := round{Monitor: m, report: new(report), cached: cached, timestamps: map[subject]answer{}, failed: map[int32]bool{}}
 		for _, c := range m.opts.Groups.All() {
 			waiting, cancel := context.WithTimeout(ctx, timeout)
 			r.measure(ctx, c.Positions(waiting))
@@ -82,7 +87,7 @@ type round struct {
 	*Monitor
 	report *report
 	// The timestamps of the last round and of this one: a group that stands still costs no reads.
-	cached, timestamps map[position]int64
+	cached, timestamps map[subject]answer
 	failed             map[int32]bool // leaders that are not asked again
 }
 
@@ -91,9 +96,14 @@ func (r *round) measure(ctx context.Context, all []group.Position) {
 	view, byLeader := r.opts.Store.View(), map[int32][]query{}
 	for i, p := range all {
 		if t := view.Topics.Get(p.Topic); p.Partition < t.Partitions {
-			at := position{t.ID, p.Partition, p.Offset}
-			leader, _ := r.opts.Leaders.Of(at.partition())
-			byLeader[leader.Node] = append(byLeader[leader.Node], query{position: at, Timestamp: r.cached[at], of: &all[i]})
+			q := query{position: position{t.ID, p.Partition, p.Offset}, of: &all[i]}
+			if p.Share {
+				q.ShareGroup = p.Group
+				q.Offset = r.cached[q.subject()].Start
+			}
+			q.Timestamp = r.cached[q.subject()].Timestamp
+			leader, _ := r.opts.Leaders.Of(q.partition())
+			byLeader[leader.Node] = append(byLeader[leader.Node], q)
 		}
 	}
 	found := map[labels]series{}
@@ -106,8 +116,11 @@ func (r *round) measure(ctx context.Context, all []group.Position) {
 					continue
 				}
 				s := seriesOf(*q.of, *answers[i], now)
-				if ms := answers[i].Timestamp; ms > 0 && len(r.timestamps) < maxCached {
-					r.timestamps[q.position] = ms
+				if view.Topics.Get(q.of.Topic).Mirror.Active() { // a mirror also commits for idle groups
+					s.active = q.of.Subscribed
+				}
+				if ms := answers[i].Timestamp; ms > 0 && !answers[i].Estimated && len(r.timestamps) < maxCached {
+					r.timestamps[q.subject()] = *answers[i]
 				}
 				found[s.labels] = s.plus(found[s.labels])
 			}
@@ -123,6 +136,8 @@ func seriesOf(p group.Position, a answer, now time.Time) series {
 	}
 	if a.Timestamp > 0 {
 		s.seconds = max(now.Sub(time.UnixMilli(a.Timestamp)).Seconds(), 0)
+		// Acknowledgements have no time. The oldest waiting record shows when a share group has stopped.
+		s.active = s.active || p.Share && s.seconds < activeFor.Seconds()
 	}
 	return s
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 // position is an offset in a partition.
@@ -26,13 +27,30 @@ func (p position) partition() peers.PartitionID {
 type query struct {
 	position
 	Timestamp int64 `json:"timestamp,omitempty"` // of an earlier answer, which saves the read
+	// ShareGroup asks about that group's start offset. Offset then is the start of the earlier answer.
+	ShareGroup string `json:"share_group,omitempty"`
 
 	of *group.Position
 }
 
+// subject identifies a query from round to round.
+type subject struct {
+	position
+	shareGroup string
+}
+
+func (q query) subject() subject {
+	if q.ShareGroup != "" {
+		q.Offset = 0
+	}
+	return subject{q.position, q.ShareGroup}
+}
+
 type answer struct {
+	Start     int64 `json:"start,omitempty"` // of a share group
 	Records   int64 `json:"records"`
 	Timestamp int64 `json:"timestamp,omitempty"` // of the next record, in ms; 0 if there is none
+	Estimated bool  `json:"estimated,omitempty"` // the record is in tiered storage, and may be older
 }
 
 func (m *Monitor) handleQueries(from int32, msg []byte) ([]byte, error) {
@@ -51,14 +69,21 @@ func (m *Monitor) answer(queries []query) []*answer {
 		if !here {
 			continue
 		}
-		o, leading := p.Offsets()
+		shares, o, leading := p.Shares().State()
 		from := min(max(q.Offset, o.Start), o.HighWatermark)
+		a := answer{Records: o.HighWatermark - from, Timestamp: q.Timestamp}
+		if g := shares.Group(q.ShareGroup); q.ShareGroup != "" {
+			if from, a.Records = o.HighWatermark, 0; g != nil && g.Start != share.Unset {
+				from, a.Records = min(g.Start, from), g.Lag(from)
+			}
+			a.Start = from
+		}
 		var err error
-		if q.Timestamp == 0 || from != q.Offset {
-			q.Timestamp, err = nextTimestamp(p, from)
+		if leading && (q.Timestamp == 0 || from != q.Offset) {
+			a.Timestamp, a.Estimated, err = m.timestampAt(p, position{q.TopicID, q.Index, from})
 		}
 		if leading && err == nil {
-			answers[i] = &answer{Records: o.HighWatermark - from, Timestamp: q.Timestamp}
+			answers[i] = &a
 		}
 	}
 	return answers
@@ -69,11 +94,20 @@ const firstRead, searchReads = 4 << 10, 10
 
 // nextTimestamp returns the timestamp of the first record from an offset on, or 0. It skips markers and
 // aborted records, because a consumer that has read everything may not have committed past them.
-func nextTimestamp(p *partition.Partition, offset int64) (ms int64, err error) {
+// Without a record, resume is where the search has stopped; otherwise it is from. It calls wait while a
+// download is pending.
+func nextTimestamp(p *partition.Partition, from int64, wait func() error) (ms, resume int64, err error) {
+	offset := from
 	for i := range searchReads {
-		got, err := p.Fetch(partition.Fetch{Offset: offset, MaxBytes: firstRead << i, MinOne: true, Committed: true})
+		fetch := partition.Fetch{Offset: offset, MaxBytes: firstRead << i, MinOne: true, Committed: true}
+		got, err := p.Fetch(fetch)
+		for err == nil && got.Pending {
+			if err = wait(); err == nil {
+				got, err = p.Fetch(fetch)
+			}
+		}
 		if err != nil {
-			return 0, err
+			return 0, from, err
 		}
 		data, next := bytes.Join(got.Data.Bytes(), nil), got.Data.Next()
 		got.Data.Release()
@@ -89,10 +123,10 @@ func nextTimestamp(p *partition.Partition, offset int64) (ms int64, err error) {
 				})
 			}
 			if found || err != nil {
-				return ms, err
+				return ms, from, err
 			}
 		}
 		offset = next
 	}
-	return 0, nil
+	return 0, offset, nil
 }

@@ -45,3 +45,12 @@ func TestActiveGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestShareGroupWithoutMembersIsActiveForADay(t *testing.T) {
+	now := time.UnixMilli(0).Add(100 * time.Hour)
+	for waited, want := range map[time.Duration]bool{23 * time.Hour: true, 25 * time.Hour: false} {
+		if s := seriesOf(group.Position{Share: true}, answer{Timestamp: now.Add(-waited).UnixMilli()}, now); s.active != want {
+			t.Errorf("%v: %+v", waited, s)
+		}
+	}
+}

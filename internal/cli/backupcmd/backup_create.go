@@ -80,7 +80,7 @@ docs/operations/backup.md`,
 			if err != nil {
 				return damaged(err)
 			}
-			if m.Atomicity.Cut && !work.quiet {
+			if m.Atomicity.Cut && m.Atomicity.Atomic && !work.quiet {
 				w.Note(fmt.Sprintf("transactions are atomic in this backup; commits were held back for %d ms", m.Atomicity.HeldMillis))
 			}
 			row := rowOf(m)
@@ -96,7 +96,9 @@ docs/operations/backup.md`,
 			if len(m.Missing) > 0 {
 				err = errors.Join(err, fmt.Errorf("%s; see raftsman cluster health, and make another backup then", row.missing()))
 			}
-			if why := row.notAtomic(); why != "" {
+			if why := row.notAtomic(); m.Atomicity.OnlyMirrored { // another attempt would not help
+				w.Note(why)
+			} else if why != "" {
 				err = errors.Join(err, errors.New(why))
 			}
 			return err

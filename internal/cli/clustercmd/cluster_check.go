@@ -61,17 +61,17 @@ func (c *clusterCheck) run(cmd *cobra.Command) error {
 	if err := c.readFlags(cmd); err != nil {
 		return err
 	}
-	defer limitTime(cmd, c.timeout)()
+	defer cmdutil.LimitTime(cmd, c.timeout)()
 	var result checkResult
 	topic := newCheckTopic()
-	err := retry(cmd, func() (err error) {
+	err := cmdutil.Retry(cmd, func() (err error) {
 		if result, err = c.checkNodes(cmd); err != nil {
 			return err
 		}
 		return topic.exercise(cmd, result)
 	})
 	if err != nil && !exitcode.Chosen(err) {
-		err = exitcode.With(exitcode.Failed, fmt.Errorf("%s: %w", whyEnded(cmd), err))
+		err = exitcode.With(exitcode.Failed, fmt.Errorf("%s: %w", cmdutil.WhyEnded(cmd), err))
 	}
 	if err := errors.Join(err, topic.delete(cmd)); err != nil {
 		return err
@@ -87,7 +87,7 @@ func (c *clusterCheck) run(cmd *cobra.Command) error {
 // readFlags finds the mistakes that no retry cures, and lets --nodes stand in for --http.
 func (c *clusterCheck) readFlags(cmd *cobra.Command) error {
 	if c.timeout < 0 {
-		return errNegativeTimeout
+		return cmdutil.ErrNegativeTimeout
 	}
 	for _, addr := range c.named {
 		if _, err := dial.URL(addr, "/"); err != nil {

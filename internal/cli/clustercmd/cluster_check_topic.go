@@ -151,8 +151,8 @@ func (t *checkTopic) delete(cmd *cobra.Command) error {
 	}
 	defer cmd.SetContext(cmd.Context())
 	cmd.SetContext(context.WithoutCancel(cmd.Context()))
-	defer limitTime(cmd, cmdutil.AdminTimeout)()
-	err := retry(cmd, func() error {
+	defer cmdutil.LimitTime(cmd, cmdutil.AdminTimeout)()
+	err := cmdutil.Retry(cmd, func() error {
 		return new(cmdutil.KafkaFlags).Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
 			if _, err := adm.DeleteTopic(ctx, t.name); !errors.Is(err, kerr.UnknownTopicOrPartition) {
 				return err

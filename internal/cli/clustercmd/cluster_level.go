@@ -51,6 +51,9 @@ func levelTable(w io.Writer, r featurelevel.Report) {
 	if r.Possible > r.Level {
 		output.Cells(w, "possible", fmt.Sprintf("%d: raftsman cluster level --raise", r.Possible))
 	}
+	if note := r.TieringNote(); note != "" {
+		output.Cells(w, "note", note)
+	}
 	for _, why := range r.HeldBack {
 		output.Cells(w, "held back", why)
 	}

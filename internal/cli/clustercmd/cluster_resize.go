@@ -46,11 +46,11 @@ Exit codes: 0 done; 2 usage; 3 refused, with the reason; 4 cancelled; 5 unfinish
 				return exitcode.Invalid(fmt.Errorf("%q is not a number of nodes; use 1 or more", args[0]))
 			}
 			if r.timeout < 0 {
-				return errNegativeTimeout
+				return cmdutil.ErrNegativeTimeout
 			}
-			defer limitTime(cmd, r.timeout)()
+			defer cmdutil.LimitTime(cmd, r.timeout)()
 			if err = r.run(cmd); err != nil && cmd.Context().Err() != nil {
-				return exitcode.With(exitcode.Unfinished, fmt.Errorf("%s: %w; submitted operations continue, and the same command resumes the wait", whyEnded(cmd), err))
+				return exitcode.With(exitcode.Unfinished, fmt.Errorf("%s: %w; submitted operations continue, and the same command resumes the wait", cmdutil.WhyEnded(cmd), err))
 			}
 			return err
 		},
@@ -73,7 +73,7 @@ func (r *clusterResize) run(cmd *cobra.Command) error {
 		}
 		return output.Render(cmd, r.format, plan, func(w io.Writer) { resizeTable(w, plan) })
 	}
-	if err := retry(cmd, func() error { return r.request(cmd, http.MethodGet, &plan) }); err != nil {
+	if err := cmdutil.Retry(cmd, func() error { return r.request(cmd, http.MethodGet, &plan) }); err != nil {
 		return err
 	}
 	if len(plan.Decommission) > 0 {
@@ -82,7 +82,7 @@ func (r *clusterResize) run(cmd *cobra.Command) error {
 		}
 	}
 	if plan.NeedsOperations() {
-		if err := retry(cmd, func() error { return r.request(cmd, http.MethodPost, &plan) }); err != nil {
+		if err := cmdutil.Retry(cmd, func() error { return r.request(cmd, http.MethodPost, &plan) }); err != nil {
 			return err
 		}
 	}
@@ -128,7 +128,7 @@ func (r *clusterResize) await(cmd *cobra.Command, operations []string) error {
 		}
 	}
 	ended := time.Now()
-	return retry(cmd, func() error {
+	return cmdutil.Retry(cmd, func() error {
 		var rest health.Resize
 		switch err := r.request(cmd, http.MethodGet, &rest); {
 		case err != nil:

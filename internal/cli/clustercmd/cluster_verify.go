@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -34,6 +36,8 @@ type verifyReport struct {
 	NotListed   int               `json:"differences_not_listed"` // there were too many
 	Remaining   int               `json:"differences_remaining"`  // that were not repaired
 	Incomplete  []node.Incomplete `json:"incomplete"`
+	unnamedReport
+	DataSkipped bool `json:"object_data_skipped,omitempty"`
 }
 
 const (
@@ -62,10 +66,16 @@ divergence  Copies differ although their checksums are valid. Nothing is changed
 unreadable  A batch is stored as its producer sent it, and consumers can't decode it.
             See docs/operations/recovery.md.
 
+The node also downloads every object in tiered storage, at --rate, and reports the kinds
+object-missing and object-corrupt. --skip-object-data avoids most of that transfer, but
+does not find changed bytes in records. Objects that no partition refers to are listed
+as unnamed, and are not a failure.
+
 Exit codes: 0 no differences, or all were repaired; 3 differences remain; 4 no
-differences, but a replica could not be checked in full; 1 failed; 2 usage.`,
+differences, but a replica or the store could not be checked in full; 1 failed; 2 usage.`,
 		Example: `  raftsman cluster verify
   raftsman cluster verify orders --repair
+  raftsman cluster verify --skip-object-data
   raftsman cluster verify --rate 8388608 -o json`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if opts.Rate < 0 {
@@ -85,6 +95,7 @@ differences, but a replica could not be checked in full; 1 failed; 2 usage.`,
 	cmd.Flags().Int64Var(&opts.Rate, "rate", 64<<20, "maximum bytes per second that each node reads; 0: no limit")
 	flagvalue.Sizes(cmd.Flags(), "rate")
 	cmd.Flags().BoolVar(&opts.Repair, "repair", false, "repair corrupt segments from another replica")
+	cmd.Flags().BoolVar(&opts.SkipObjectData, "skip-object-data", false, "in tiered storage, check only indexes and lengths, and download no records")
 	cmd.Flags().BoolVar(&quiet, "quiet", false, "show no progress")
 	to.Bind(cmd)
 	format.Bind(cmd)
@@ -103,10 +114,12 @@ func runVerify(cmd *cobra.Command, to *cmdutil.HTTPFlags, opts node.VerifyOption
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, 500)) // what there is of a reason
-		return nil, fmt.Errorf("POST /cluster/verify: %s: %s", resp.Status, output.FirstLine(text))
+		text, _ := io.ReadAll(io.LimitReader(resp.Body, 4096)) // what there is of a reason
+		var said httpapi.Error
+		_ = json.Unmarshal(text, &said) // some reasons are plain text
+		return nil, fmt.Errorf("POST /cluster/verify: %s: %s", resp.Status, cmp.Or(said.Text, output.FirstLine(text)))
 	}
-	report := &verifyReport{Differences: []node.Difference{}, Incomplete: []node.Incomplete{}}
+	report := &verifyReport{Differences: []node.Difference{}, Incomplete: []node.Incomplete{}, DataSkipped: opts.SkipObjectData}
 	lines := bufio.NewScanner(resp.Body)
 	lines.Buffer(nil, maxVerifyLine)
 	for lines.Scan() {
@@ -121,10 +134,12 @@ func runVerify(cmd *cobra.Command, to *cmdutil.HTTPFlags, opts node.VerifyOption
 			report.add(*e.Difference)
 		case e.Incomplete != nil:
 			report.Incomplete = append(report.Incomplete, *e.Incomplete)
+		case e.Unnamed != nil:
+			report.addUnnamed(*e.Unnamed)
 		case e.Progress != nil && !quiet:
 			p := e.Progress
 			fmt.Fprintf(cmd.ErrOrStderr(), "%d of %s verified, %d batches, %d MiB read, %s so far\n",
-				p.Partitions, output.Plural(p.Of, "partition", "partitions"), p.Batches, p.Bytes>>20, output.Plural(len(report.Differences)+report.NotListed, "difference", "differences"))
+				p.Partitions, output.Plural(p.Of, "partition", "partitions"), p.Batches, (p.Bytes+p.ObjectBytes)>>20, output.Plural(len(report.Differences)+report.NotListed, "difference", "differences"))
 		case e.Done != nil:
 			report.VerifyProgress, report.Complete = *e.Done, len(report.Incomplete) == 0
 			return report, nil
@@ -160,17 +175,26 @@ func (r *verifyReport) table(w io.Writer) {
 	output.Cells(w, "replicas", r.Replicas)
 	output.Cells(w, "batches", r.Batches)
 	output.Cells(w, "bytes read", r.Bytes)
+	if r.Objects > 0 {
+		objects := fmt.Sprint(r.Objects)
+		if r.DataSkipped {
+			objects += " (indexes and lengths only)"
+		}
+		output.Cells(w, "objects", objects)
+		output.Cells(w, "bytes downloaded", r.ObjectBytes)
+	}
 	output.Cells(w, "differences", len(r.Differences)+r.NotListed)
-	if len(r.Differences) > 0 {
+	if local := slices.DeleteFunc(slices.Clone(r.Differences), isObject); len(local) > 0 {
 		fmt.Fprintln(w)
 		output.Heading(w, "PARTITION", "OFFSETS", "KIND", "NODE", "REPLICA", "COPY", "FILE", "BYTE", "REPAIR", "REASON")
-		for _, d := range r.Differences {
+		for _, d := range local {
 			for _, c := range d.Copies {
 				output.Cells(w, fmt.Sprintf("%s/%d", d.Topic, d.Partition), fmt.Sprintf("%d-%d", d.Offset, d.Last), d.Kind,
 					c.Node, c.Replica, c.State, output.OrDash(c.File), c.Pos, output.OrDash(c.Repair), output.OrDash(about(c)))
 			}
 		}
 	}
+	lostObjects(w, r.Differences)
 	if r.NotListed > 0 {
 		fmt.Fprintf(w, "and %d more\n", r.NotListed)
 	}
@@ -178,9 +202,14 @@ func (r *verifyReport) table(w io.Writer) {
 		fmt.Fprintln(w)
 		output.Heading(w, "NOT COMPARED", "NODE", "REPLICA", "REASON")
 		for _, i := range r.Incomplete {
-			output.Cells(w, fmt.Sprintf("%s/%d", i.Topic, i.Partition), i.Node, i.Replica, i.Reason)
+			name := output.OrDash(i.Topic)
+			if i.Partition >= 0 {
+				name = fmt.Sprintf("%s/%d", i.Topic, i.Partition)
+			}
+			output.Cells(w, name, i.Node, i.Replica, i.Reason)
 		}
 	}
+	r.unnamedTable(w)
 }
 
 // about says what is wrong with a copy, or what it is.

@@ -171,6 +171,9 @@ func ended(w io.Writer, o httpapi.Operation) {
 	if o.Kind == cluster.OpDecommission {
 		fmt.Fprintf(w, "; node %d can be stopped", o.Node)
 	}
+	if _, note, found := strings.Cut(o.Reason, "; "); found && o.Kind == cluster.OpRaise {
+		fmt.Fprintf(w, "; %s", note)
+	}
 	fmt.Fprintln(w)
 }
 

@@ -1,6 +1,7 @@
 package cmdutil
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,6 +26,8 @@ type HTTPFlags struct {
 	preferred int // the one that answered last, to be asked first
 	// SkipOldNodes makes Call ask the next node after a 404, for a route that a release lacks.
 	SkipOldNodes bool
+	// NodeTimeout, unless it is 0, is how long each node may take to respond.
+	NodeTimeout time.Duration
 }
 
 // HTTPAt reaches the node at one address, whatever the command line says.
@@ -110,7 +113,7 @@ func (h *HTTPFlags) request(cmd *cobra.Command, method, path string, send []byte
 		if i < len(addrs)-1 {
 			limit = min(timeout, nextTimeout)
 		}
-		s, b, err := RequestOne(cmd, method, addrs[at], path, send, limit)
+		s, b, err := RequestOne(cmd, method, addrs[at], path, send, cmp.Or(h.NodeTimeout, limit))
 		var usage exitcode.UsageError
 		switch {
 		case err == nil && enough(s):

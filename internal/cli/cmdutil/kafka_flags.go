@@ -117,9 +117,14 @@ func (k *KafkaFlags) AdminWith(cmd *cobra.Command, opts []kgo.Opt, f func(ctx co
 
 // Look makes a look of what asks through the Kafka protocol.
 func (k *KafkaFlags) Look(cmd *cobra.Command, f func(ctx context.Context, adm *kadm.Client) (output.Frame, error)) func() (output.Frame, error) {
+	return k.LookWith(cmd, func(ctx context.Context, adm *kadm.Client, _ *kgo.Client) (output.Frame, error) { return f(ctx, adm) })
+}
+
+// LookWith is Look with the client below the administrative one.
+func (k *KafkaFlags) LookWith(cmd *cobra.Command, f func(context.Context, *kadm.Client, *kgo.Client) (output.Frame, error)) func() (output.Frame, error) {
 	return func() (s output.Frame, err error) {
-		err = k.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
-			s, err = f(ctx, adm)
+		err = k.AdminWith(cmd, nil, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) error {
+			s, err = f(ctx, adm, client)
 			return err
 		})
 		return s, err

@@ -176,6 +176,9 @@ func TestMetrics(t *testing.T) {
 var areas = []struct{ title, prefixes string }{
 	{"Kafka clients", "kafka_"},
 	{"Consumer groups", "group_ groups_ coordinator_"},
+	{"Dead letters", "dead_letters_"},
+	{"Tiered storage", "tiered_ topic_tiered_"},
+	{"Mirrors", "mirror_"},
 	{"Topics", "topic_"},
 	{"Partitions and replication", "partitions replicas commit leaderships_ failover_ follower_ segment topics"},
 	{"Catching up", "catchup_"},

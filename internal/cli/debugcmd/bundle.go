@@ -133,7 +133,7 @@ func (b *bundleFlags) gather(cmd *cobra.Command, w *bundle) (nodes int) {
 	b.host(cmd, w)
 	shown.Note("gathering: the cluster")
 	var info clustercmd.ClusterInfo
-	for _, p := range []string{"/cluster.json", "/health.json", "/nodes", "/partitions", "/ops", "/rebalance", "/level"} {
+	for _, p := range []string{"/cluster.json", "/health.json", "/nodes", "/partitions", "/ops", "/rebalance", "/level", "/mirrors"} {
 		entry := "cluster/" + strings.TrimSuffix(strings.TrimPrefix(p, "/"), ".json") + ".json"
 		status, body, err := b.to.Get(cmd, p, bundleTimeout)
 		if err = errors.Join(err, notOK(status, body)); err != nil {

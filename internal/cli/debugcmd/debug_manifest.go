@@ -1,6 +1,7 @@
 package debugcmd
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -26,7 +27,7 @@ func newDebugManifest() *cobra.Command {
 		Short: "Show the manifests of all groups, and where their log is corrupt",
 		Long: `Show a log of manifests: the newest snapshot of each raft group, with the segments
 that it names (base offset, bytes, crc32c, last offset), the log start, leader
-epochs, producers and the raft configuration.
+epochs, producers, share groups, what is in tiered storage, and the raft configuration.
 
 A path is a manifest log (….manifests), its directory (DATA-DIR/manifests), or a
 data directory.
@@ -122,9 +123,32 @@ func (s snapshotItem) line() string {
 	return strings.Join(lines, "\n")
 }
 
+func mirrorLine(s *partition.MirrorState) string {
+	line := fmt.Sprintf("mirror of topic id %s: source end %d, source epoch %d, caught up %s, %d offsets missed",
+		output.OrDash(s.Source), s.SourceEnd, s.SourceEpoch, output.OrDash(millis(cmp.Or(s.CaughtUp, -1))), s.Missed)
+	if s.Halted != "" {
+		line += fmt.Sprintf("; halted: %q", s.Halted)
+	}
+	if s.Promoted {
+		line += fmt.Sprintf("; promoted at offset %d, which aborted %s", s.PromotedAt, output.Plural(s.Aborted, "transaction", "transactions"))
+	}
+	return line
+}
+
 func manifestLines(head string, m *partition.Manifest) string {
+	start, tiers := m.Log.Start, []string(nil)
+	if m.Tiers != nil {
+		start, tiers = m.Tiers.Start, tierLines(m.Tiers)
+	}
 	lines := []string{head + fmt.Sprintf("; log start %d, next offset %d, leader epoch %d, %s, assignment %d/%d",
-		m.Log.Start, m.Log.Next, m.Epoch, output.Plural(len(m.Producers), "producer", "producers"), m.Reached[0], m.Reached[1])}
+		start, m.Log.Next, m.Epoch, output.Plural(len(m.Producers), "producer", "producers"), m.Reached[0], m.Reached[1])}
+	lines = append(lines, tiers...)
+	if m.Mirror != nil {
+		lines = append(lines, "            "+mirrorLine(m.Mirror))
+	}
+	for _, g := range m.Shares.Groups {
+		lines = append(lines, "            share "+g.String())
+	}
 	for _, seg := range m.Log.Segments {
 		line := fmt.Sprintf("            %s  %d bytes, crc32c %08x, last offset %d, newest %s", seg.FileName(), seg.Bytes, seg.CRC, seg.LastOffset, output.OrDash(millis(seg.MaxTimestamp)))
 		if seg.DeleteHorizon > 0 {

@@ -4,7 +4,7 @@ import (
 	"regexp"
 )
 
-const secretWord = `(?:password|passwd|passphrase|secret|token|credential|api[-_]?key)s?`
+const secretWord = `(?:password|passwd|passphrase|secret|token|credential|api[-_]?key|(?:access|secret)[-_]?key(?:[-_]?id)?)s?`
 
 // What is a secret in configurations, logs and command lines.
 var (
@@ -22,8 +22,8 @@ var (
 	secretUsers = regexp.MustCompile(`(?i)((?:etcd|etcdctl|registry)[-_]user["']?\s*[:= ]\s*["']?[^\s:"']+:)[^\s"']+`)
 	// A URL's password.
 	secretURLs = regexp.MustCompile(`([A-Za-z][A-Za-z0-9+.-]*://[^\s/:@"']*:)[^\s/"]+@`)
-	// The login in a schema registry's URL, even if the URL is malformed.
-	secretRegistry = regexp.MustCompile(`(?i)(schema[-_]registry["']?[:= ][ \t]*["']?(?:https?://)?)\S+@`)
+	// The login in a schema registry's or an object store's URL, even if the URL is malformed.
+	secretRegistry = regexp.MustCompile(`(?i)((?:schema[-_]registry|tiered[-_]storage|s3[-_]endpoint)["']?[:= ][ \t]*["']?(?:https?://|s3://)?)\S+@`)
 	// A header.
 	secretHeaders = regexp.MustCompile(`(?i)(authorization["']?\s*[:=]\s*["']?(?:basic|bearer)\s+)[^\s"']+`)
 	// A join token, and the keys of a SCRAM verifier or the CA, also in JSON that a log has quoted.

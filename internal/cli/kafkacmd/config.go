@@ -35,14 +35,14 @@ func NewClusterConfig() *cobra.Command {
 }
 
 func newGroupConfig() *cobra.Command {
-	return cmdutil.Group("config", "Show and change the settings of a group that uses group.protocol=consumer",
+	return cmdutil.Group("config", "Show and change the settings of a share group, or of a group with group.protocol=consumer",
 		(&configFlags{ofGroup: true}).getCommand(&cobra.Command{
 			Use: "get GROUP [NAME...]", Short: "Show a group's settings",
 			Example: "  raftsman group config get orders-billing",
 		}),
 		(&configFlags{ofGroup: true}).alterCommand(parseAssignments, &cobra.Command{
 			Use: "set GROUP NAME=VALUE...", Short: "Change the settings of a group, which need not exist yet",
-			Example: "  raftsman group config set orders-billing consumer.session.timeout.ms=1m",
+			Example: "  raftsman group config set orders-billing consumer.session.timeout.ms=1m\n  raftsman group config set orders-workers share.auto.offset.reset=earliest",
 		}),
 		(&configFlags{ofGroup: true}).alterCommand(parseResets, &cobra.Command{
 			Use: "unset GROUP NAME...", Short: "Reset a group's settings to the brokers' values",

@@ -35,6 +35,7 @@ type ConsumeFlags struct {
 	headers       []string
 	Timeout       time.Duration
 	group         string
+	shareGroup    string
 	isolation     string
 	decode        bool
 	registry      schema.Config
@@ -57,6 +58,10 @@ func NewConsume() *cobra.Command {
 consumer group, commits what it has printed, and runs until it is interrupted. Without
 --group it commits nothing. On a terminal, control characters are shown as escapes; a pipe
 or a file gets every byte.
+
+With --share-group the command takes records from a queue. It accepts each record after
+printing it, and releases those that it has not printed. The group's settings decide where
+it starts and what it sees of transactions.
 
 Formats:
   value       the value and a newline
@@ -81,6 +86,7 @@ between slashes. Filtered records do not count for --max, but --group commits th
   raftsman consume orders --offset @-1h --until @-30m --value '/"total":[0-9]{4}/'
   raftsman consume orders --decode --schema-registry http://127.0.0.1:8085
   raftsman consume orders --group orders-billing
+  raftsman consume orders --share-group orders-workers --max 10
   raftsman consume orders --format '%p %o %d{go[2006-01-02T15:04:05Z07:00]} %k %v\n'
   raftsman consume orders --format '{{.Offset}} {{json .Value}}' --header trace-id`,
 		Args: cmdutil.ExactArgs("TOPIC"),
@@ -100,6 +106,7 @@ between slashes. Filtered records do not count for --max, but --group commits th
 	f.StringArrayVar(&c.headers, "header", nil, "only records with this header, NAME or NAME=VALUE, where VALUE is "+matchHelp+"; may be repeated")
 	f.DurationVar(&c.Timeout, "timeout", 30*time.Second, "without --follow: how long to wait for the next record before giving up")
 	f.StringVarP(&c.group, "group", "g", "", "read as a member of this consumer group")
+	f.StringVar(&c.shareGroup, "share-group", "", "read as a member of this share group")
 	f.StringVar(&c.isolation, "isolation", readUncommitted, "read_committed leaves out aborted transactions, and stops at the first open one")
 	f.BoolVar(&c.decode, "decode", false, "show keys and values that have a schema as JSON; --schema-registry implies it")
 	cmdutil.BindRegistry(f, &c.registry)
@@ -119,6 +126,7 @@ between slashes. Filtered records do not count for --max, but --group commits th
 	cmdutil.CompleteFlag(cmd, "format", cobra.FixedCompletions(recordFormats, cobra.ShellCompDirectiveNoFileComp))
 	cmdutil.CompleteFlag(cmd, "isolation", cobra.FixedCompletions([]string{readUncommitted, readCommitted}, cobra.ShellCompDirectiveNoFileComp))
 	cmdutil.CompleteFlag(cmd, "group", c.kafka.CompleteGroups)
+	cmdutil.CompleteFlag(cmd, "share-group", c.kafka.CompleteGroups)
 	return cmd
 }
 
@@ -178,6 +186,9 @@ func (c *ConsumeFlags) run(cmd *cobra.Command, topic string) error {
 		if c.schemas, err = cmdutil.Registry(cmd, c.registry); err != nil {
 			return err
 		}
+	}
+	if c.shareGroup != "" {
+		return c.runShare(cmd, topic)
 	}
 	if c.group != "" {
 		return c.runGroup(cmd, topic)
@@ -322,11 +333,28 @@ func (c *ConsumeFlags) poll(ctx context.Context, client *kgo.Client, topic strin
 	case ctx.Err() != nil:
 		return nil, errors.New("interrupted")
 	case ends && wait.Err() != nil && fetches.NumRecords() == 0:
+		if c.behind(ctx, client, topic, left) {
+			return kgo.Fetches{}, nil
+		}
 		return nil, nil // --until is over
 	case wait.Err() != nil && fetches.NumRecords() == 0:
-		return nil, fmt.Errorf("no record for %s, before the end was reached; has each partition a leader? See raftsman cluster status", c.Timeout)
+		return nil, fmt.Errorf("no record for %s, before the end was reached; has each partition a leader? See raftsman cluster status, and raftsman cluster health for tiered storage", c.Timeout)
 	}
 	return fetches, nil
+}
+
+// behind reports whether unread records are in tiered storage, which may be silent for long.
+func (c *ConsumeFlags) behind(ctx context.Context, client *kgo.Client, topic string, left Spans) bool {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	left.skip(ctx, client, topic, c.committed())
+	remote, _ := kadm.NewClient(client).ListLatestRemoteOffsets(ctx, topic) // older brokers have no tiered storage
+	for p, s := range left {
+		if last := clientutil.Offset(remote, topic, p); last != nil && s.start <= *last {
+			return true
+		}
+	}
+	return false
 }
 
 // silence is how long no record comes before it is looked whether any is left.

@@ -28,6 +28,9 @@ func (c *ConsumeFlags) runGroup(cmd *cobra.Command, topic string) error {
 		return exitcode.Invalid(errors.New("--until with --group: a group runs until it is interrupted; use --max to stop it"))
 	}
 	err := c.kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
+		if g, err := adm.DescribeShareGroups(ctx, c.group); err == nil && len(g) == 1 && g.Ok() {
+			return exitcode.Refusef("group %q is a share group: use --share-group", c.group)
+		}
 		_, err := cmdutil.TopicMetadata(ctx, adm, topic)
 		return err
 	})

@@ -23,7 +23,7 @@ type groupInfo struct {
 	State        string `json:"state"`
 	ProtocolType string `json:"protocol_type"`
 	Coordinator  int32  `json:"coordinator"`
-	GroupType    string `json:"group_type"` // classic or consumer
+	GroupType    string `json:"group_type"` // classic, consumer or share
 }
 
 // listedGroup is a consumer group in a list. Its lag is that of all partitions of the topics
@@ -34,8 +34,8 @@ type listedGroup struct {
 }
 
 func NewGroup() *cobra.Command {
-	return cmdutil.Group("group", "List consumer groups, reset their offsets, and delete them",
-		newGroupList(), newGroupDescribe(), newGroupReset(), newGroupConfig(), newGroupDelete())
+	return cmdutil.Group("group", "List consumer and share groups, reset their offsets, and delete them",
+		newGroupList(), newGroupDescribe(), newGroupReset(), newGroupConfig(), newGroupDelete(), newGroupDeleteOffsets())
 }
 
 func newGroupList() *cobra.Command {
@@ -46,7 +46,7 @@ func newGroupList() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the consumer groups and their lag",
+		Short: "List the consumer and share groups and their lag",
 		Example: `  raftsman group list
   raftsman group list --state Empty -o json`,
 		Args: cmdutil.NoArgs,
@@ -60,7 +60,7 @@ func newGroupList() *cobra.Command {
 				for _, g := range listed.Sorted() {
 					groups = append(groups, listedGroup{groupInfo: groupInfo{g.Group, g.State, g.ProtocolType, g.Coordinator, typeOf(g.Group)}})
 				}
-				addLags(ctx, adm, groups)
+				addLags(ctx, adm, groups, typeOf)
 				return output.Frame{Value: groups, Table: func(w io.Writer) { groupTable(w, groups) }}, nil
 			}), nil)
 		},
@@ -108,6 +108,14 @@ func unknownGroup(ctx context.Context, adm *kadm.Client, name string) error {
 	return exitcode.Refusef("group %q %w; raftsman group list shows all", name, errNoGroup)
 }
 
+func hasMembers(name string) error {
+	return exitcode.Refusef("group %q has members: stop them first (raftsman group describe %s shows them)", name, suggest.Operand(name))
+}
+
+func notShareGroup(name string) error {
+	return exitcode.Refusef("group %q is a consumer group, not a share group: choose another name, or delete it first", name)
+}
+
 func newGroupDelete() *cobra.Command {
 	var (
 		kafka    cmdutil.KafkaFlags
@@ -125,17 +133,13 @@ func newGroupDelete() *cobra.Command {
 				return err
 			}
 			return kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
-				resp, err := adm.DeleteGroup(ctx, args[0])
-				if err == nil {
-					err = resp.Err
-				}
-				switch {
+				switch err := clientutil.DeleteGroup(ctx, adm, args[0]); {
 				case errors.Is(err, kerr.GroupIDNotFound) && tolerant:
 					return output.Render(cmd, format, deleted{args[0], false}, deleted{args[0], false}.table)
 				case errors.Is(err, kerr.GroupIDNotFound):
 					return unknownGroup(ctx, adm, args[0])
 				case errors.Is(err, kerr.NonEmptyGroup):
-					return exitcode.With(exitcode.Refused, fmt.Errorf("group %q has members: stop them first (raftsman group describe %s shows them)", args[0], suggest.Operand(args[0])))
+					return hasMembers(args[0])
 				case err != nil:
 					return fmt.Errorf("delete group %q: %w", args[0], err)
 				}

@@ -61,14 +61,11 @@ func describeGroup(ctx context.Context, adm *kadm.Client, name string) (*groupDe
 		groupInfo: groupInfo{g.Name, g.State, g.ProtocolType, g.Coordinator, g.Type},
 		Protocol:  g.Protocol, Members: g.Members,
 	}
-	committed, err := adm.FetchOffsets(ctx, name)
-	if err == nil {
-		err = committed.Error()
-	}
+	offsets, err := g.Offsets(ctx, adm)
 	if err != nil {
 		return nil, fmt.Errorf("get the offsets of group %q: %w", name, err)
 	}
-	d.Offsets = clientutil.Positions(committed, d.Members)
+	d.Offsets = offsets.Positions(d.Members)
 	ctx, cancel := context.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()
 	d.Offsets = clientutil.AddLags(ctx, adm, d.Offsets)[0]
@@ -88,6 +85,13 @@ func (d *groupDescription) table(w io.Writer) {
 	fmt.Fprintln(w)
 	d.memberTable(w)
 	fmt.Fprintln(w)
+	if d.GroupType == clientutil.Share {
+		output.Heading(w, "TOPIC", "PARTITION", "START", "END", "LAG", "MEMBERS")
+		for _, o := range d.Offsets {
+			output.Cells(w, o.Topic, o.Partition, offsetText(o.Committed), offsetText(o.End), offsetText(o.Lag), o.Members)
+		}
+		return
+	}
 	output.Heading(w, "TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "MEMBER")
 	for _, o := range d.Offsets {
 		output.Cells(w, o.Topic, o.Partition, offsetText(o.Committed), offsetText(o.End), offsetText(o.Lag), output.OrDash(o.Member))

@@ -10,24 +10,26 @@ import (
 
 // addLags completes groups with how many records they have not committed yet. All
 // are asked for at once; what can't be told stays open.
-func addLags(ctx context.Context, adm *kadm.Client, groups []listedGroup) {
+func addLags(ctx context.Context, adm *kadm.Client, groups []listedGroup, typeOf func(string) string) {
 	if len(groups) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, offsetsTimeout)
+	fetching, cancel := context.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()
 	names := make([]string, len(groups))
 	for i, g := range groups {
 		names[i] = g.Group
 	}
-	committed := adm.FetchManyOffsets(ctx, names...)
+	committed := clientutil.FetchOffsets(fetching, adm, names, typeOf)
 	positions := make([][]clientutil.Position, len(groups))
 	for i, g := range groups {
-		positions[i] = clientutil.Positions(committed[g.Group].Fetched, nil)
+		positions[i] = committed[g.Group].Positions(nil)
 	}
+	ctx, cancel = context.WithTimeout(ctx, offsetsTimeout)
+	defer cancel()
 	positions = clientutil.AddLags(ctx, adm, positions...)
 	for i, g := range groups {
-		if resp, ok := committed[g.Group]; ok && resp.Err == nil && resp.Fetched.Error() == nil {
+		if committed[g.Group].Err == nil {
 			groups[i].Lag = clientutil.TotalLag(positions[i])
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
@@ -30,6 +31,7 @@ func newGroupReset() *cobra.Command {
 		topics  []string
 		execute bool
 		create  bool
+		share   bool
 	)
 	cmd := &cobra.Command{
 		Use:   "reset NAME --to WHERE",
@@ -38,10 +40,14 @@ func newGroupReset() *cobra.Command {
 partition, to an offset, to the last N records, or to the first record at or after a time.
 It only shows the changes unless you give --execute. Without --topic it applies to every
 partition that the group has an offset for. An offset outside a partition's range is
-moved to its start or end.`,
+moved to its start or end.
+
+For a share group it sets the start offsets. All records from there on are delivered again,
+with new delivery counts.`,
 		Example: `  raftsman group reset orders-billing --to start
   raftsman group reset orders-billing --to @2026-11-21T08:00:00Z --topic orders --execute
-  raftsman group reset orders-billing --to 4200 --topic orders:0,3 --execute`,
+  raftsman group reset orders-billing --to 4200 --topic orders:0,3 --execute
+  raftsman group reset orders-workers --share --to start --topic orders --execute`,
 		Args: cmdutil.ExactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			where, err := clientutil.ParseWhere("--to", to, time.Now())
@@ -52,13 +58,20 @@ moved to its start or end.`,
 			if err != nil {
 				return exitcode.Invalid(err)
 			}
-			return kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
-				resets, err := planReset(ctx, adm, args[0], where, chosen, create, cmd.ErrOrStderr())
+			return kafka.AdminWith(cmd, nil, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) error {
+				g, err := groupToReset(ctx, adm, args[0], len(chosen) > 0, share)
+				if err != nil {
+					return err
+				}
+				if errors.Is(g.Err, kerr.GroupIDNotFound) && !create {
+					noteNewGroup(ctx, adm, g.Name, cmd.ErrOrStderr())
+				}
+				resets, err := planReset(ctx, adm, g, where, chosen)
 				if err != nil {
 					return err
 				}
 				if execute {
-					if err := clientutil.CommitReset(ctx, adm, args[0], resets); errors.Is(err, kerr.NonEmptyGroup) {
+					if err := g.CommitReset(ctx, client, resets); errors.Is(err, kerr.NonEmptyGroup) {
 						return exitcode.With(exitcode.Refused, err)
 					} else if err != nil {
 						return err
@@ -81,6 +94,7 @@ moved to its start or end.`,
 	f.StringArrayVar(&topics, "topic", nil, "only this topic, TOPIC[:PARTITION,...]; may be repeated")
 	f.BoolVar(&execute, "execute", false, "apply the changes instead of only showing them")
 	f.BoolVar(&create, "create", false, "do not warn if a new group's name looks like a misspelling of another's")
+	f.BoolVar(&share, "share", false, "if the group does not exist, create a share group instead of a consumer group")
 	if err := cmd.MarkFlagRequired("to"); err != nil {
 		panic(fmt.Sprintf("BUG: --to: %v", err))
 	}
@@ -113,42 +127,41 @@ func parseChosen(texts []string) (map[string][]int32, error) {
 	return chosen, nil
 }
 
-// planReset says what is to be moved where.
-func planReset(ctx context.Context, adm *kadm.Client, name string, to clientutil.Where, chosen map[string][]int32, create bool, notes io.Writer) ([]clientutil.Reset, error) {
+// groupToReset returns a group without members, or a new one.
+func groupToReset(ctx context.Context, adm *kadm.Client, name string, hasTopics, share bool) (clientutil.Group, error) {
 	g, err := knownGroup(ctx, adm, name)
 	switch {
+	case err == nil && share && g.Type != clientutil.Share:
+		return g, notShareGroup(name)
 	case err == nil:
-		err = refuseMembers(g)
+		return g, refuseMembers(g)
 	case !errors.Is(err, errNoGroup):
-	case len(chosen) == 0:
-		err = fmt.Errorf("%w; name topics with --topic to give it initial offsets", err)
-	case create:
-		err = nil
-	default:
-		err = nil
-		noteNewGroup(ctx, adm, name, notes)
+		return g, err
+	case !hasTopics:
+		return g, fmt.Errorf("%w; name topics with --topic to give it initial offsets", err)
+	case share:
+		g.Type = clientutil.Share
 	}
+	return g, nil
+}
+
+// planReset says what is to be moved where.
+func planReset(ctx context.Context, adm *kadm.Client, g clientutil.Group, to clientutil.Where, chosen map[string][]int32) ([]clientutil.Reset, error) {
+	offsets, err := g.Offsets(ctx, adm)
 	if err != nil {
-		return nil, err
-	}
-	committed, err := adm.FetchOffsets(ctx, name)
-	if err == nil {
-		err = committed.Error()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("get the offsets of group %q: %w", name, err)
+		return nil, fmt.Errorf("get the offsets of group %q: %w", g.Name, err)
 	}
 	if len(chosen) == 0 {
-		committed.Each(func(o kadm.OffsetResponse) { chosen[o.Topic] = append(chosen[o.Topic], o.Partition) })
+		offsets.At.Each(func(o kadm.OffsetResponse) { chosen[o.Topic] = append(chosen[o.Topic], o.Partition) })
 	}
 	if len(chosen) == 0 {
-		return nil, exitcode.Refusef("group %q has no offsets; name topics with --topic", name)
+		return nil, exitcode.Refusef("group %q has no offsets; name topics with --topic", g.Name)
 	}
 	bounds, err := limitsOf(ctx, adm, to, slices.Sorted(maps.Keys(chosen)))
 	if err != nil {
 		return nil, err
 	}
-	return clientutil.PlanReset(committed, bounds, to, chosen)
+	return clientutil.PlanReset(offsets.At, bounds, to, chosen)
 }
 
 // noteNewGroup warns if the name of a new group looks like a misspelling of another's.

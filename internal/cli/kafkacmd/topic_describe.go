@@ -5,14 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
@@ -25,6 +28,10 @@ type topicDescription struct {
 	Settings       []topicSetting  `json:"settings"`
 	SettingsDenied bool            `json:"settings_denied,omitempty"`
 	Details        []partitionInfo `json:"partition_details"`
+
+	Tiers *clientutil.TopicTiers `json:"tiers,omitempty"`
+	// Mirrored says that a mirror copies the topic, so that it refuses producers.
+	Mirrored bool `json:"mirrored,omitempty"`
 }
 
 // topicSetting is a configuration of a topic.
@@ -58,6 +65,8 @@ type partitionInfo struct {
 	ISR       []int32 `json:"isr"`
 	Start     *int64  `json:"start"`
 	End       *int64  `json:"end"`
+
+	Tiers *clientutil.PartitionTiers `json:"tiers,omitempty"`
 }
 
 func newTopicDescribe() *cobra.Command {
@@ -69,17 +78,17 @@ func newTopicDescribe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe NAME...",
 		Short: "Show a topic's settings, partitions, leaders, replicas and offsets",
-		Long:  "Shows the settings that are not at their default, and each partition." + choiceHelp,
+		Long:  "Shows the settings that are not at their default, and each partition. For a tiered topic,\nit also shows the local and remote sizes and the upload lag." + choiceHelp,
 		Example: `  raftsman topic describe orders
   raftsman topic describe orders --watch
   raftsman topic describe orders -o json`,
 		Args: cmdutil.AtLeastOne("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return view.Run(cmd, kafka.Look(cmd, func(ctx context.Context, adm *kadm.Client) (output.Frame, error) {
+			return view.Run(cmd, kafka.LookWith(cmd, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) (output.Frame, error) {
 				if !choice.single(args) {
-					return describeSeveral(ctx, adm, &choice, args)
+					return describeSeveral(ctx, adm, client, &choice, args)
 				}
-				d, err := describe(ctx, adm, args[0])
+				d, err := describe(ctx, adm, client, args[0])
 				return output.Frame{Value: d, Table: d.table}, err
 			}), nil)
 		},
@@ -90,7 +99,7 @@ func newTopicDescribe() *cobra.Command {
 	return cmd
 }
 
-func describeSeveral(ctx context.Context, adm *kadm.Client, choice *topicChoice, args []string) (output.Frame, error) {
+func describeSeveral(ctx context.Context, adm *kadm.Client, client *kgo.Client, choice *topicChoice, args []string) (output.Frame, error) {
 	topics, err := adm.ListTopicsWithInternal(ctx)
 	if err != nil {
 		return output.Frame{}, fmt.Errorf("list topics: %w", err)
@@ -98,7 +107,7 @@ func describeSeveral(ctx context.Context, adm *kadm.Client, choice *topicChoice,
 	names, err := choice.among(topics, args)
 	all := make([]*topicDescription, len(names))
 	for i := 0; i < len(names) && err == nil; i++ {
-		all[i], err = describe(ctx, adm, names[i])
+		all[i], err = describe(ctx, adm, client, names[i])
 	}
 	return output.Frame{Value: all, Table: func(w io.Writer) {
 		for i, d := range all {
@@ -113,7 +122,7 @@ func describeSeveral(ctx context.Context, adm *kadm.Client, choice *topicChoice,
 // offsetsTimeout is short: a partition without a leader has no offsets to wait for.
 const offsetsTimeout = 5 * time.Second
 
-func describe(ctx context.Context, adm *kadm.Client, name string) (*topicDescription, error) {
+func describe(ctx context.Context, adm *kadm.Client, client *kgo.Client, name string) (*topicDescription, error) {
 	t, err := cmdutil.TopicMetadata(ctx, adm, name)
 	if err != nil {
 		return nil, err
@@ -135,13 +144,17 @@ func describe(ctx context.Context, adm *kadm.Client, name string) (*topicDescrip
 	}
 	offsetsCtx, cancel := context.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()
+	var tiers map[int32]*clientutil.PartitionTiers
+	var asking sync.WaitGroup
+	asking.Go(func() { d.Tiers, tiers, d.Mirrored = clientutil.DescribeStorage(offsetsCtx, client, t) })
 	// An error is one of some partitions: their offsets stay unknown.
 	starts, _ := adm.ListStartOffsets(offsetsCtx, name)
 	ends, _ := adm.ListEndOffsets(offsetsCtx, name)
+	asking.Wait()
 	for _, p := range t.Partitions.Sorted() {
 		d.Details = append(d.Details, partitionInfo{
 			Partition: p.Partition, Leader: p.Leader, Epoch: p.LeaderEpoch, Replicas: output.ListOf(p.Replicas), ISR: output.ListOf(p.ISR),
-			Start: clientutil.Offset(starts, name, p.Partition), End: clientutil.Offset(ends, name, p.Partition),
+			Start: clientutil.Offset(starts, name, p.Partition), End: clientutil.Offset(ends, name, p.Partition), Tiers: tiers[p.Partition],
 		})
 	}
 	return d, nil
@@ -167,6 +180,19 @@ func (d *topicDescription) table(w io.Writer) {
 	output.Cells(w, "id", d.ID)
 	output.Cells(w, "partitions", d.Partitions)
 	output.Cells(w, "replication factor", d.ReplicationFactor)
+	if d.Mirrored {
+		output.Cells(w, "mirrored", "read-only until promoted", "(see raftsman mirror status)")
+	}
+	columns := []string{"PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END"}
+	if t := d.Tiers; t != nil {
+		columns = append(columns, "LOCAL-START", "LOCAL", "REMOTE", "UPLOAD-LAG")
+		output.Cells(w, "local size", health.Size(t.LocalBytes))
+		output.Cells(w, "remote size", health.Size(t.RemoteBytes))
+		output.Cells(w, "upload lag", uploadLagText(t.TierSizes))
+		if t.Unknown > 0 {
+			output.Cells(w, "not counted", output.Plural(t.Unknown, "partition", "partitions"))
+		}
+	}
 	if d.SettingsDenied {
 		output.Cells(w, "settings", "hidden: they need the permission describe-configs")
 	}
@@ -177,14 +203,27 @@ func (d *topicDescription) table(w io.Writer) {
 		output.Cells(w, s.Name, s.Value, "("+s.origin()+")")
 	}
 	fmt.Fprintln(w)
-	output.Heading(w, "PARTITION", "LEADER", "EPOCH", "REPLICAS", "ISR", "START", "END")
+	output.Heading(w, columns...)
 	for _, p := range d.Details {
 		leader := any(output.Bad("none"))
 		if p.Leader >= 0 {
 			leader = p.Leader
 		}
-		output.Cells(w, p.Partition, leader, p.Epoch, output.Numbers(p.Replicas), output.Numbers(p.ISR), offsetText(p.Start), offsetText(p.End))
+		row := []any{p.Partition, leader, p.Epoch, output.Numbers(p.Replicas), output.Numbers(p.ISR), offsetText(p.Start), offsetText(p.End)}
+		if t := p.Tiers; t != nil {
+			row = append(row, t.LocalStart, health.Size(t.LocalBytes), health.Size(t.RemoteBytes), uploadLagText(t.TierSizes))
+		} else if d.Tiers != nil {
+			row = append(row, "-", "-", "-", "-")
+		}
+		output.Cells(w, row...)
 	}
+}
+
+func uploadLagText(t clientutil.TierSizes) string {
+	if t.LagBytes == 0 {
+		return "none"
+	}
+	return health.Size(t.LagBytes) + ", " + health.Span(time.Duration(t.LagSeconds)*time.Second)
 }
 
 func offsetText(o *int64) string {

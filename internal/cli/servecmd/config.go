@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/storage/objstore"
 )
 
 // setting is one line of config print.
@@ -98,6 +99,9 @@ func settingsOf(f *pflag.FlagSet, from cmdutil.Origins) []setting {
 func masked(name, value string) string {
 	if name == "join-token" && value != "" {
 		return "***"
+	}
+	if name == "tiered-storage" || name == "s3-endpoint" {
+		return objstore.Redact(value)
 	}
 	if name == "etcd-user" || name == "schema-registry-user" ||
 		name == "schema-registry" && strings.Contains(value, "@") && !strings.Contains(value, "://") {

@@ -35,12 +35,12 @@ const (
 	devFlagOnly settingPatterns = "config data-dir audit-log addresses-file"
 	// devAccess decide who may connect.
 	devAccess settingPatterns = "secure tls-hosts tls-principal* tls-client-ca acl-* super-users sasl-* oauth-* allow-plaintext public-metrics"
-	// devNotFromEnvironment could take a real node's ports, lock clients out, open the cluster to
+	// devNotFromEnvironment could take a real node's ports or bucket, lock clients out, open the cluster to
 	// strangers, or not fit dev's directory.
 	devNotFromEnvironment = devAccess + ` tls-* http-allow* nodes host *-port *advertise kafka-listener kafka-gateway-addr
-		admin-password-file deny-file gateway-secret-file cluster etcd-prefix raft-store min-free-disk`
+		admin-password-file deny-file gateway-secret-file cluster etcd-prefix raft-store min-free-disk tiered-storage mirror-credentials-dir`
 	// devInHelp are listed in the help, which refers to serve for the others.
-	devInHelp = devAccess + " config data-dir http-advertise log-level log-format"
+	devInHelp = devAccess + " config data-dir http-advertise log-level log-format tiered-storage s3-* mirror-credentials-dir"
 )
 
 // devFlags are the settings of raftsman dev.

@@ -91,6 +91,10 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.Int64Var(&c.WAL.SizeLimit, "wal-size-limit", 1<<30, "maximum bytes of the write-ahead log; the default is lower on a small volume")
 	f.Int64Var(&c.MinFreeDisk, "min-free-disk", 512<<20, "free bytes on the data volume below which the node refuses records; negative: no limit; the default is lower on a small volume")
 	f.Int64Var(&c.SegmentBytes, "segment-bytes", 256<<20, "default segment.bytes of topics; the default is lower on a small volume")
+	f.StringVar(&c.TieredStorage, "tiered-storage", "", "store for topics with remote.storage.enable=true: s3://BUCKET/PREFIX, or a directory that all nodes share (default: none)")
+	f.StringVar(&c.S3Endpoint, "s3-endpoint", "", "http://HOST:PORT or https://HOST of an S3-compatible store (default: from AWS's variables or profile, or else AWS)")
+	f.StringVar(&c.S3Region, "s3-region", "", "region of the bucket (default: from AWS's variables or profile)")
+	f.StringVar(&c.MirrorCredentialsDir, "mirror-credentials-dir", "", "directory of profile files, NAME.yaml, with which mirrors log in to their sources (default: none)")
 	f.Int64Var(&n.catchUpRate, "catchup-rate", 100<<20, "total bytes per second of segments sent to followers that are far behind; 0: no limit")
 	f.IntVar(&c.CatchUpConcurrency, "catchup-concurrency", 2, "maximum followers that receive segments at once")
 	f.Int64Var(&n.compactionRate, "compaction-rate", 50<<20, "total bytes per second that compaction reads and writes; 0: no limit")
@@ -115,6 +119,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.Int64Var(&c.MaxGroupMemory, "max-group-memory", 0, "bytes for consumer groups, their members and offsets; 0: 1/6 of memory-limit")
 	f.Int64Var(&c.MaxTransactionMemory, "max-transaction-memory", 0, "bytes for transactional ids; 0: 1/8 of memory-limit")
 	f.Int64Var(&c.MaxProducerMemory, "max-producer-memory", 0, "bytes for the idempotent producers of all partitions; 0: 1/8 of memory-limit")
+	f.Int64Var(&c.MaxShareMemory, "max-share-memory", 0, "bytes for the delivery state of share groups in all partitions; 0: 1/32 of memory-limit")
 	f.Int64Var(&c.MaxMetadataMemory, "max-metadata-memory", 0, "bytes for topics, configurations, users, ACLs, quotas and operations; 0: 1/8 of memory-limit")
 	f.Int64Var(&c.MaxConnectionMemory, "max-connection-memory", 0, "bytes for Kafka connections; 0: 1/3 of memory-limit")
 	f.IntVar(&c.MaxReplicas, "max-replicas", 0, "maximum replicas on this node; 0: one per 512 KiB of memory-limit; negative: no limit")
@@ -132,7 +137,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	flagvalue.Sizes(f, "http-max-request-bytes", "wal-file-size", "wal-size-limit", "min-free-disk", "segment-bytes", "catchup-rate",
 		"compaction-rate", "scrub-rate", "compaction-memory", "rebalance-rate", "message-max-bytes", "kafka-max-request-memory",
 		"kafka-max-response-memory", "memory-limit", "offset-metadata-max-bytes",
-		"max-group-memory", "max-transaction-memory", "max-producer-memory", "max-metadata-memory", "max-connection-memory")
+		"max-group-memory", "max-transaction-memory", "max-producer-memory", "max-share-memory", "max-metadata-memory", "max-connection-memory")
 }
 
 // bindTraces binds what nodes and gateways have in common of traces.
@@ -191,6 +196,7 @@ func (n *nodeFlags) complete() (err error) {
 		}
 		n.cfg.Listeners = append(n.cfg.Listeners, l)
 	}
+	n.cfg.TieredStorage = textio.ExpandHome(n.cfg.TieredStorage)
 	n.cfg.CatchUpRate = orMinusOne(n.catchUpRate)
 	n.cfg.CompactionRate = orMinusOne(n.compactionRate)
 	n.cfg.ScrubRate = orMinusOne(n.scrubRate)

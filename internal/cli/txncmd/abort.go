@@ -95,6 +95,9 @@ func abortOrphan(ctx context.Context, adm *kadm.Client, topic string, producer i
 		return a, err
 	}
 	open = slices.DeleteFunc(open, func(o openTransaction) bool { return o.Producer != producer })
+	if slices.ContainsFunc(open, func(o openTransaction) bool { return o.Mirrored }) {
+		return a, exitcode.With(exitcode.Refused, fmt.Errorf("topic %q is mirrored, so the transaction ends when its marker is copied: check raftsman mirror status, or abort it at the source", topic))
+	}
 	if i := slices.IndexFunc(open, func(o openTransaction) bool { return o.ID != nil }); i >= 0 {
 		return a, exitcode.With(exitcode.Refused, fmt.Errorf("the transaction belongs to the id %q, and could still commit elsewhere: abort it by that id", *open[i].ID))
 	}

@@ -69,6 +69,8 @@ type openTransaction struct {
 	Epoch       int16 `json:"epoch"`
 	// ID is null if no coordinator has a transaction of the producer with this partition.
 	ID *string `json:"id"`
+	// Mirrored says that the transaction is one of a mirror's source.
+	Mirrored bool `json:"mirrored,omitempty"`
 }
 
 func openIn(ctx context.Context, adm *kadm.Client, topic string) ([]openTransaction, error) {
@@ -85,7 +87,8 @@ func openIn(ctx context.Context, adm *kadm.Client, topic string) ([]openTransact
 	all, producers := []openTransaction{}, []int64(nil)
 	for _, p := range described.SortedProducers() {
 		if p.CurrentTxnStartOffset >= 0 {
-			all = append(all, openTransaction{Partition: p.Partition, FirstOffset: p.CurrentTxnStartOffset, Producer: p.ProducerID, Epoch: p.ProducerEpoch})
+			mirrored := clientutil.Mirrored(described[topic].Partitions[p.Partition])
+			all = append(all, openTransaction{Partition: p.Partition, FirstOffset: p.CurrentTxnStartOffset, Producer: p.ProducerID, Epoch: p.ProducerEpoch, Mirrored: mirrored})
 			producers = append(producers, p.ProducerID)
 		}
 	}
@@ -96,7 +99,7 @@ func openIn(ctx context.Context, adm *kadm.Client, topic string) ([]openTransact
 	for i, o := range all {
 		if at := slices.IndexFunc(known, func(t clientutil.Transaction) bool {
 			return t.Producer == o.Producer && slices.Contains(t.Partitions[topic], o.Partition)
-		}); at >= 0 {
+		}); at >= 0 && !o.Mirrored {
 			all[i].ID = &known[at].ID
 		}
 	}
@@ -106,6 +109,9 @@ func openIn(ctx context.Context, adm *kadm.Client, topic string) ([]openTransact
 func openTable(w io.Writer, all []openTransaction) {
 	output.Heading(w, "PARTITION", "FIRST OFFSET", "PRODUCER", "EPOCH", "ID")
 	for _, o := range all {
+		if o.Mirrored {
+			o.ID = new("(mirrored)")
+		}
 		output.Cells(w, o.Partition, o.FirstOffset, o.Producer, o.Epoch, *cmp.Or(o.ID, new("-")))
 	}
 }

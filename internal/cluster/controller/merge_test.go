@@ -233,3 +233,13 @@ func TestBundles(t *testing.T) {
 		}
 	}
 }
+
+func TestMergeOfLargeManifestsFails(t *testing.T) {
+	m := fragmented(t)
+	m.Rebalance.Paused, m.manifest = true, maxManifestBytes
+	m.settle()
+	id := m.askFor(cluster.Op{Kind: cluster.OpMerge, Shards: []int32{m.shardOf("a", 0), m.shardOf("a", 3)}})
+	if m.settle(); m.Ops[id].State != cluster.OpRefused || !strings.Contains(m.Ops[id].Reason, "manifests") {
+		t.Errorf("%+v", m.Ops[id])
+	}
+}

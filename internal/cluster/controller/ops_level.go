@@ -40,5 +40,9 @@ func (o *operator) raise(op *cluster.Op) {
 		Kind: cluster.Raise, Level: to, Revision: o.view.Level.ModRevision, NodesRevision: o.view.Revision,
 		Reason: "an operator requested it, and all nodes support it",
 	})
-	o.end(op, cluster.OpDone, fmt.Sprintf("the cluster is at level %d: nodes of older versions can't start any more", r.Possible))
+	result := fmt.Sprintf("the cluster is at level %d: nodes of older versions can't start any more", r.Possible)
+	if note := r.TieringNote(); note != "" {
+		result += "; " + note
+	}
+	o.end(op, cluster.OpDone, result)
 }

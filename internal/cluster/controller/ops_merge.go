@@ -70,7 +70,7 @@ func (o *operator) mergesOf(op *cluster.Op, begun bool) (merges [][]*raftGroup, 
 func (o *operator) mergeOfNamed(shards []int32, begun bool) (merges [][]*raftGroup, why string) {
 	var sources []*raftGroup
 	var gone int32
-	partitions, bytes := 0, int64(0)
+	partitions, bytes, manifests := 0, int64(0), int64(0)
 	for _, shard := range shards {
 		switch g := o.shard(shard); {
 		case g == nil && !begun:
@@ -81,6 +81,7 @@ func (o *operator) mergeOfNamed(shards []int32, begun bool) (merges [][]*raftGro
 			return nil, fmt.Sprintf("%s and %s differ in their nodes or preferred leader: use raftsman shard move first", sources[0].ID, g.ID)
 		default:
 			sources, partitions, bytes = append(sources, g), partitions+len(g.partitions), bytes+g.bytes
+			manifests += g.status.ManifestBytes
 		}
 	}
 	// The operation's own merge holds all its sources until they are empty.
@@ -92,6 +93,9 @@ func (o *operator) mergeOfNamed(shards []int32, begun bool) (merges [][]*raftGro
 	}
 	if partitions > maxShardPartitions || bytes > maxShardBytes {
 		return nil, fmt.Sprintf("a shard holds at most %d partitions and %d GiB: name fewer shards", maxShardPartitions, maxShardBytes>>30)
+	}
+	if manifests >= maxManifestBytes && !sources[0].inSplit {
+		return nil, fmt.Sprintf("the shards' manifests have %d MiB, and a shard splits at %d MiB: name fewer shards", manifests>>20, maxManifestBytes>>20)
 	}
 	return [][]*raftGroup{sources}, ""
 }

@@ -123,9 +123,8 @@ func (o *operator) overload(op *cluster.Op, g *raftGroup) string {
 		partitions = len(e.partitions)
 	}
 	for _, id := range op.Replicas {
-		n := o.nodes[id]
-		if most := cluster.Overcommit * n.maxReplicas; most > 0 && !hasNode(g.Replicas, id) && n.replicas+partitions > most {
-			return fmt.Sprintf(`node %d would have more than the %d replicas that it can open: raise its --max-replicas, or move others off it (--force or "force":true overrides this)`, id, most)
+		if n := o.nodes[id]; !hasNode(g.Replicas, id) && !n.opens(partitions) {
+			return fmt.Sprintf(`node %d would have more than the %d replicas that it can open: raise its --max-replicas, or move others off it (--force or "force":true overrides this)`, id, cluster.Overcommit*n.maxReplicas)
 		}
 	}
 	return ""

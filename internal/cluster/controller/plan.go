@@ -28,6 +28,8 @@ type Options struct {
 	Met func() []cluster.Node
 	// StopObstacles returns what depends on a node right now. It may be nil.
 	StopObstacles func(node int32) []health.Obstacle
+	// Purged reports whether a tiered topic's objects are gone for good. If it is nil, such tombstones stay.
+	Purged func(topicID string, t cluster.Tombstone) bool
 }
 
 // Facts are what Plan needs to know besides the view.

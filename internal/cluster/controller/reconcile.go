@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -133,7 +134,7 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 	if balanced {
 		t.patience.balanced()
 	}
-	for _, c := range append(planned, Forget(view, now)...) {
+	for _, c := range append(planned, t.forget(view, now)...) {
 		if c.Kind != cluster.Blocked {
 			changes = append(changes, c)
 			continue
@@ -169,6 +170,14 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 		}
 	}
 	return rev, nil
+}
+
+// forget is Forget without the tombstones that still have to be purged.
+func (t *term) forget(view *cluster.View, now time.Time) []Change {
+	return slices.DeleteFunc(Forget(view, now), func(c Change) bool {
+		tombstone := view.Deleted[c.TopicID]
+		return tombstone.Tiered && (t.opts.Purged == nil || !t.opts.Purged(c.TopicID, tombstone))
+	})
 }
 
 // watchAway notes which nodes that hold replicas are not registered.

@@ -82,6 +82,7 @@ func (w *world) recover(id cluster.RaftGroupID, note cluster.Recovery, survivorN
 
 // companions are up to n ready nodes for new replicas beside the one at home:
 // those with room for so many partitions first, then those in other racks, then those that hold the fewest replicas.
+// Drained nodes follow, because nothing adds a missing replica later. Nodes that could not open all their replicas come last.
 func (w *world) companions(partitions int, home int32, n int) []cluster.Node {
 	view := w.view
 	excess := func(n cluster.Node) int { return max(partitions-w.nodes[n.Node].vacancies(), 0) }
@@ -93,16 +94,24 @@ func (w *world) companions(partitions int, home int32, n int) []cluster.Node {
 	}
 	var free []cluster.Node
 	for _, id := range view.NodeIDList() {
-		_, leaving := view.Wishes[id]
-		if node := view.Nodes[id]; id != home && node.State == cluster.StateReady && !leaving {
-			free = append(free, node)
+		if node := w.nodes[id]; id != home && (node.takes() || node.wish == cluster.WishDrained && node.opens(partitions)) {
+			free = append(free, view.Nodes[id])
 		}
+	}
+	rank := func(n cluster.Node) int {
+		switch node := w.nodes[n.Node]; {
+		case !node.opens(partitions):
+			return 2
+		case !node.takes():
+			return 1
+		}
+		return 0
 	}
 	racks := map[string]int{view.Nodes[home].Rack: 1}
 	var chosen []cluster.Node
 	for len(chosen) < n && len(free) > 0 {
 		slices.SortStableFunc(free, func(a, b cluster.Node) int {
-			return cmp.Or(excess(a)-excess(b), cmp.Compare(racks[a.Rack], racks[b.Rack]), cmp.Compare(holds[a.Node], holds[b.Node]), cmp.Compare(a.Node, b.Node))
+			return cmp.Or(rank(a)-rank(b), excess(a)-excess(b), cmp.Compare(racks[a.Rack], racks[b.Rack]), cmp.Compare(holds[a.Node], holds[b.Node]), cmp.Compare(a.Node, b.Node))
 		})
 		racks[free[0].Rack]++
 		chosen, free = append(chosen, free[0]), free[1:]

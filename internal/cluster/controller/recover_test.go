@@ -84,14 +84,29 @@ func TestRecoverAvoidsFullNodes(t *testing.T) {
 			3: {Node: 3, Rack: "b", State: cluster.StateReady, MaxReplicas: 1},
 			4: {Node: 4, Rack: "a", State: cluster.StateReady},
 		},
-		Topics: cluster.TopicMapOf(map[string]cluster.Topic{"t": {ID: "T", Partitions: 1, ReplicationFactor: 2}, "u": {ID: "U", Partitions: 1, ReplicationFactor: 1}}),
-		Assignments: cluster.AssignmentMapOf(map[cluster.TopicPartition]cluster.Assignment{
-			tp:           on("T", cluster.Replica{Node: 1, ID: 1}, cluster.Replica{Node: 2, ID: 2}),
-			{Topic: "u"}: on("U", cluster.Replica{Node: 3, ID: 3}),
-		}),
+		Topics: cluster.TopicMapOf(map[string]cluster.Topic{"t": {ID: "T", Partitions: 1, ReplicationFactor: 2}, "u": {ID: "U", Partitions: 2, ReplicationFactor: 1}}),
 	}
-	c, err := Recover(view, view.RaftGroupOf(tp), cluster.Recovery{From: 1}, cluster.Node{})
-	if err != nil || c.RaftGroup.Replicas[1].Node != 4 {
-		t.Errorf("%s, %v; want the new replica on node 4", c, err)
+	assignments := map[cluster.TopicPartition]cluster.Assignment{
+		tp:           on("T", cluster.Replica{Node: 1, ID: 1}, cluster.Replica{Node: 2, ID: 2}),
+		{Topic: "u"}: on("U", cluster.Replica{Node: 3, ID: 3}),
 	}
+	expect := func(want int32, why string) {
+		t.Helper()
+		view.Assignments = cluster.AssignmentMapOf(assignments)
+		c, err := Recover(view, view.RaftGroupOf(tp), cluster.Recovery{From: 1}, cluster.Node{})
+		if err != nil || len(c.RaftGroup.Replicas) != 2 || c.RaftGroup.Replicas[1].Node != want {
+			t.Errorf("%s, %v; want the new replica on node %d, because %s", c, err, want, why)
+		}
+	}
+	expect(4, "node 3 is at its limit")
+	view.Nodes[4] = cluster.Node{Node: 4, Rack: "a", State: cluster.StateDraining}
+	view.Wishes = map[int32]cluster.NodeWish{4: {State: cluster.WishDrained}}
+	expect(3, "node 4 is drained")
+	assignments[cluster.TopicPartition{Topic: "u", Partition: 1}] = on("U", cluster.Replica{Node: 3, ID: 4})
+	expect(4, "node 3 could not open it")
+	view.Wishes[4] = cluster.NodeWish{State: cluster.WishDecommissioned}
+	expect(3, "node 4 leaves the cluster")
+	view.Wishes[4] = cluster.NodeWish{State: cluster.WishDrained}
+	delete(view.Nodes, 3)
+	expect(4, "the partition would otherwise lack a replica")
 }

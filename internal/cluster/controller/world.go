@@ -51,6 +51,11 @@ func (n *node) vacancies() int {
 	return n.maxReplicas - n.replicas - n.reserved
 }
 
+// opens reports whether the node would open all its replicas with so many more partitions.
+func (n *node) opens(partitions int) bool {
+	return n.maxReplicas == 0 || n.replicas+partitions <= cluster.Overcommit*n.maxReplicas
+}
+
 // rack counts what its nodes that take replicas hold together. A node that is
 // not registered has one of its own: where it stood is not known.
 type rack struct {

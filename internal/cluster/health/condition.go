@@ -31,8 +31,16 @@ type Condition struct {
 	NotReady bool `json:"not_ready,omitempty"`
 	// AmpleSpace is set while it is full only because of an unusually high --min-free-disk.
 	AmpleSpace bool `json:"ample_space,omitempty"`
+	// ScarceSpace is set while its tiered partitions should evict early.
+	ScarceSpace bool `json:"scarce_space,omitempty"`
 	// Etcd is nil without an embedded etcd, and from versions up to 0.2.0.
 	Etcd *EtcdMember `json:"etcd,omitempty"`
+	// Store has one entry for each way in which tiered storage fails.
+	Store []StoreProblem `json:"store,omitempty"`
+	// Mirrors has one entry for each mirror and kind of problem.
+	Mirrors []MirrorProblem `json:"mirrors,omitempty"`
+	// Shares is nil while share groups have no problem.
+	Shares *Shares `json:"shares,omitempty"`
 }
 
 // Blocked is a replica that takes no records.

@@ -85,6 +85,9 @@ func (w *world) do(t *testing.T, line string) string {
 			n.SlowDiskMS = int64(number(t, ms))
 			v.Nodes[id] = n
 		}
+		n := v.Nodes[id]
+		n.StoreID, n.StoreError = opts["store"], strings.ReplaceAll(opts["store-error"], "_", " ")
+		v.Nodes[id], v.TieredStorage.ID = n, or(v.TieredStorage.ID, n.StoreID)
 		delete(w.silent, id)
 		w.in.Conditions[id] = Condition{}
 		w.met = append(w.met, v.Nodes[id])
@@ -185,6 +188,8 @@ func (w *world) do(t *testing.T, line string) string {
 		v.Broken[args[0]] = strings.Join(args[1:], " ")
 	case "paused":
 		v.Rebalance.Paused = true
+	case "mirror-paused":
+		v.Mirrors = map[string]cluster.Mirror{args[0]: {Paused: true}, "running": {}, "promoted": {Paused: true, Promoted: true}}
 	case "delay":
 		w.in.RebuildDelay = span(t, args[0])
 	case "disk":

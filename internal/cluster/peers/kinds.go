@@ -5,7 +5,7 @@ import (
 )
 
 // The kinds of messages between nodes that belong to no raft group. The numbers are part of
-// the protocol. All but Echo and ResendLeaders have JSON bodies.
+// the protocol. All but Echo, ResendLeaders and DeadLetters have JSON bodies.
 const (
 	kindLeaders   = byte(replication.KindUser + 0)  // one way: which partitions a node leads
 	kindEcho      = byte(replication.KindUser + 1)  // is the node there
@@ -29,4 +29,13 @@ const (
 
 	kindLeaderDigest  = byte(replication.KindUser + 28) // one way: a digest of what a node leads
 	kindResendLeaders = byte(replication.KindUser + 29) // one way: a request for everything that a node leads
+
+	KindShareQuestion = byte(replication.KindUser + 33) // one way: a coordinator's commands or queries for share groups' partitions
+	KindShareAnswer   = byte(replication.KindUser + 34) // one way: the answer to one
+	KindDeadLetters   = byte(replication.KindUser + 35) // a batch for a partition of a dead-letter topic
+	kindRevision      = byte(replication.KindUser + 36) // which revision of the metadata does the node have
+
+	KindMirrorProgress = byte(replication.KindUser + 30) // how far the partitions that a node leads are copied
+	KindMirrorOffsets  = byte(replication.KindUser + 31) // group offsets from a mirror's source, for their coordinator
+	KindMirrorRequest  = byte(replication.KindUser + 32) // an operator's question about mirrors
 )

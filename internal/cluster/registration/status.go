@@ -65,7 +65,9 @@ func (p *statusPace) due(now time.Time, by *election.Session, s cluster.NodeStat
 		wait, what = statusPause, both
 	case !same(s.Lagging, old.Lagging), !same(s.RolledBack, old.RolledBack), !same(s.Stateless, old.Stateless):
 		wait, what = LagPause, both
-	case self.Replicas != p.self.Replicas, self.Security != p.self.Security, self.EtcdMember != p.self.EtcdMember, (self.SlowDiskMS > 0) != (p.self.SlowDiskMS > 0):
+	case self.StoreID != p.self.StoreID:
+		wait, what = statusPause, registration
+	case self.Replicas != p.self.Replicas, self.Security != p.self.Security, self.EtcdMember != p.self.EtcdMember, self.StoreError != p.self.StoreError, (self.SlowDiskMS > 0) != (p.self.SlowDiskMS > 0):
 		wait, what = LagPause, registration
 	case resized(old.Bytes, s.Bytes):
 		wait, what = sizePause, both

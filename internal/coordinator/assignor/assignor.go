@@ -2,6 +2,7 @@
 //
 // The assignors are pure and deterministic. They know topics and members only by their positions
 // in a [Group]. Each partition of a topic with a subscriber goes to exactly one subscriber.
+// [Share] is for share groups, in which a partition can have several members.
 package assignor
 
 import "cmp"

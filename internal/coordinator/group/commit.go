@@ -57,22 +57,27 @@ func (m *Machine) commit(w waiter, req *kmsg.OffsetCommitRequest, txn *Transacti
 	g.memory.add(writing)
 	m.write(g, recs, func(err error) {
 		g.memory.add(-writing)
-		for _, o := range accepted {
-			switch {
-			case err != nil:
-			case txn != nil:
-				m.holdOffset(txn.ProducerID, heldOffset{g, o.place, o.slot}, o.committed)
-			default:
-				m.stats.Commits++
-				o.slot.count(o.committed, o.slot.undecided)
-			}
-			g.settle(o.topic, o.partition, o.slot)
-		}
+		m.settleOffers(g, accepted, txn, err)
 		if err != nil {
 			refuseCommits(resp, commitRefusal(err).Code)
 		}
 		m.reply(w, resp)
 	}).Transaction = txn
+}
+
+// settleOffers applies the outcome of the write of some offsets.
+func (m *Machine) settleOffers(g *group, accepted []*offer, txn *Transaction, err error) {
+	for _, o := range accepted {
+		switch {
+		case err != nil:
+		case txn != nil:
+			m.holdOffset(txn.ProducerID, heldOffset{g, o.place, o.slot}, o.committed)
+		default:
+			m.stats.Commits++
+			o.slot.count(o.committed, o.slot.undecided)
+		}
+		g.settle(o.topic, o.partition, o.slot)
+	}
 }
 
 // checkCommit is Kafka's check of who may commit: members of the generation, but
@@ -115,6 +120,9 @@ type offer struct {
 	err  *kerr.Error
 	slot *offset
 }
+
+// size estimates the bytes of the offer's record.
+func (o *offer) size(g *group) int { return 64 + len(g.name) + len(o.topic) + len(*o.metadata) }
 
 // offers reads the partitions of a commit, in the request's order.
 func (m *Machine) offers(g *group, req *kmsg.OffsetCommitRequest) []offer {
@@ -166,7 +174,7 @@ func encode(g *group, offers []offer) ([]Record, []*offer) {
 	size := 0
 	for i := range offers {
 		if offers[i].err == nil {
-			size += 64 + len(g.name) + len(offers[i].topic) + len(*offers[i].metadata)
+			size += offers[i].size(g)
 		}
 	}
 	var recs records

@@ -38,6 +38,12 @@ type Config struct {
 	// Consumer is for KIP-848 groups.
 	Consumer ConsumerConfig
 
+	// Share is for share groups.
+	Share ShareConfig
+
+	// Term is the coordinator's, for the epochs of share groups' commands. Configure does not change it.
+	Term uint64
+
 	// Budget bounds the memory of the groups of all machines that share it. Configure does not
 	// change it. Nil: no limit.
 	Budget *budget.Budget
@@ -46,6 +52,10 @@ type Config struct {
 	// for a static member, the group instance id: "<it>-<UUID>" in Kafka.
 	// Required; the machine's one source of randomness.
 	NewMemberID func(clientID string) string
+
+	// Followed says whether a topic is mirrored, and when its offsets last arrived from the source.
+	// Default: no topic is mirrored.
+	Followed func(topic string) (at time.Time, mirrored bool)
 }
 
 // WithDefaults returns the configuration with the defaults filled in.
@@ -70,7 +80,7 @@ func (c Config) WithDefaults() Config {
 	if c.MaxOffsetMetadata == 0 {
 		c.MaxOffsetMetadata = 4096
 	}
-	c.Consumer = c.Consumer.withDefaults()
+	c.Consumer, c.Share = c.Consumer.withDefaults(), c.Share.withDefaults()
 	return c
 }
 

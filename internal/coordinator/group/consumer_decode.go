@@ -33,7 +33,7 @@ type storedPattern struct {
 	resolved time.Time
 }
 
-// readConsumerValue decodes the value of a key of a KIP-848 group. That of keyTarget is a
+// readConsumerValue decodes the value of a key of a KIP-848 or share group. That of keyTarget is a
 // partitionSet, and that of keyTopics is not read.
 func readConsumerValue(kind int16, value []byte) (v any, err error) {
 	r := reader{src: value, flexible: true}
@@ -41,13 +41,15 @@ func readConsumerValue(kind int16, value []byte) (v any, err error) {
 		return nil, fmt.Errorf("value has version %d, and only 0 is known", version)
 	}
 	switch kind {
-	case keyEpoch, keyTargetEpoch:
+	case keyShareMember, keyShareEpoch, keyShareCurrent, keyShareLedger:
+		v = r.shareValue(kind)
+	case keyEpoch, keyTargetEpoch, keyShareTargetEpoch:
 		e := storedEpoch{epoch: r.int32()}
 		r.tag(func(r *reader) { e.tagged = r.int64() })
 		v = e
 	case keyMember:
 		v = r.consumer()
-	case keyTarget:
+	case keyTarget, keyShareTarget:
 		v = r.partitions(nil, 0)
 		r.tags(nil)
 	case keyCurrent:

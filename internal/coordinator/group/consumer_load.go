@@ -44,7 +44,7 @@ func (m *Machine) stage(kind int16, group string, r *reader, value []byte) error
 }
 
 func (k stagedKey) named() bool {
-	return k.kind != keyEpoch && k.kind != keyTopics && k.kind != keyTargetEpoch
+	return !slices.Contains([]int16{keyEpoch, keyTopics, keyTargetEpoch, keyShareEpoch, keyShareTargetEpoch, keyShareLedger}, k.kind)
 }
 
 // takeStaged removes a value, and returns it or the zero value.
@@ -72,7 +72,7 @@ func (s staged) keys(group string) (all [][]byte) {
 	return all
 }
 
-// buildStaged makes the KIP-848 groups of the log, and deletes the records that a conversion or a
+// buildStaged makes the KIP-848 and share groups of the log, and deletes the records that a conversion or a
 // removal has left when it was interrupted.
 func (m *Machine) buildStaged() {
 	for _, name := range slices.Sorted(maps.Keys(m.staged)) {
@@ -82,6 +82,12 @@ func (m *Machine) buildStaged() {
 			g.consumers.unsaved.stray = s.keys(name)
 			m.settle(g)
 			continue
+		}
+		if _, exists := s[stagedKey{kind: keyShareEpoch}]; exists && !g.logged && name != "" {
+			if newShareGroup(m, g).restore(s); len(s) == 0 {
+				m.settle(g)
+				continue
+			}
 		}
 		for _, key := range s.keys(name) {
 			g.out.records = append(g.out.records, Record{Key: key})

@@ -22,6 +22,7 @@ type rig struct {
 	log    []Record
 	paused bool // writes stay in flying
 	flying []*Write
+	runJob func(*ShareJob)
 }
 
 func newRig(t testing.TB, cfg ConsumerConfig) *rig {
@@ -78,6 +79,9 @@ func (r *rig) take(fx Effects) {
 	}
 	if r.flying = append(r.flying, fx.Writes...); !r.paused && len(r.flying) > 0 {
 		r.land(nil)
+	}
+	for _, job := range fx.Jobs {
+		r.runJob(job)
 	}
 }
 
@@ -208,7 +212,7 @@ func fetchBy(id string, epoch int32) *kmsg.OffsetFetchRequest {
 
 // briefly is a response's error, or else what it says.
 func briefly(resp kmsg.Response) string {
-	code, text := int16(0), "ok"
+	code, text := brieflyShared(resp)
 	switch resp := resp.(type) {
 	case *kmsg.ConsumerGroupHeartbeatResponse:
 		if code, text = resp.ErrorCode, fmt.Sprint(resp.MemberEpoch); resp.Assignment != nil {
@@ -237,6 +241,10 @@ func briefly(resp kmsg.Response) string {
 	case *kmsg.LeaveGroupResponse:
 		if code = resp.ErrorCode; len(resp.Members) > 0 {
 			code = resp.Members[0].ErrorCode
+		}
+	case *MirrorResponse:
+		if code, text = resp.ErrorCode, fmt.Sprint("had ", resp.Stored); resp.InUse {
+			text = "in use"
 		}
 	case *kmsg.OffsetCommitResponse:
 		code = resp.Topics[0].Partitions[0].ErrorCode

@@ -56,6 +56,8 @@ func (m *Machine) bury(g *group, done func(err *kerr.Error)) {
 		switch {
 		case err == nil && g.consumers != nil:
 			m.write(g, g.consumerTombstones(), over)
+		case err == nil && g.share != nil:
+			m.write(g, shareTombstones(g.name), over)
 		case err == nil && g.logged:
 			m.write(g, []Record{{Key: groupKey(g.name)}}, over)
 		default:

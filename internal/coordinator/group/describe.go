@@ -24,6 +24,9 @@ func (g *group) groupType() string {
 	if g.consumers != nil {
 		return "consumer"
 	}
+	if g.share != nil {
+		return shareProtocol
+	}
 	return "classic"
 }
 
@@ -32,7 +35,7 @@ func (m *Machine) describe(w waiter, req *kmsg.DescribeGroupsRequest) {
 	for _, name := range req.Groups {
 		one := kmsg.NewDescribeGroupsResponseGroup()
 		one.Group = name
-		if g := m.groups[name]; g != nil && g.consumers == nil {
+		if g := m.groups[name]; g != nil && g.consumers == nil && g.share == nil {
 			g.describe(&one)
 		} else {
 			one.State = dead.String()

@@ -36,6 +36,7 @@
 //	                                assignments; read 0-4, written 3
 //	3-8,  a KIP-848 group           see consumer_record.go
 //	16
+//	10-15 a share group             see share_record.go
 //	else  other kinds of groups     skipped
 //
 // A generation is written when its assignment is complete, before anybody gets
@@ -129,4 +130,25 @@
 //     response was lost without asking for it.
 //   - A regular expression is resolved once for the group, with the permissions of the member
 //     whose heartbeat finds it outdated.
+//
+// # Share groups
+//
+// Such a group has group.share (share.go), and uses the outbox as a KIP-848 group does. Nothing is
+// revoked, so a heartbeat takes its member straight to its target. The start offsets are in the data
+// partitions. The group's ledger (share_ledger.go) says which partitions have them, and sends
+// commands to their leaders as jobs (share_jobs.go):
+//
+//  1. It stores the partition as initializing or deleting, with a new state epoch.
+//  2. It sends the command. The partition ignores commands with older epochs from then on.
+//  3. It stores the partition as initialized, and only then assigns it.
+//
+// Non-obvious:
+//
+//   - Only initializations and deletions are repeated after a failure or by the next coordinator.
+//     A reset that was not confirmed leaves the partition initializing. The initialization keeps the
+//     state that it finds, and fences the reset, which therefore cannot undo a member's acknowledgement.
+//   - Only the partitions that a topic had when the group first used it follow
+//     share.auto.offset.reset. All others begin at their log start: added ones, those that lost their
+//     state, and those of a deletion that was refused halfway.
+//   - Heartbeats make the group check its partitions for lost state, so an empty group costs nothing.
 package group

@@ -15,12 +15,13 @@ import (
 //     member subscribes to the topic.
 //
 // What a client asked for itself (OffsetCommit 2-4) goes before that. An empty
-// group without offsets is deleted.
+// group without offsets is deleted. Share groups never expire.
 
 // expireOffsets looks at all groups.
 func (m *Machine) expireOffsets() {
 	m.timers.set(&m.expiry, m.now.Add(m.cfg.OffsetsRetentionCheck))
 	for _, g := range m.sorted() {
+		m.renewUnfollowed(g)
 		gone := m.expired(g)
 		m.forget(g, gone, func(err error) {
 			if err == nil && !m.resigned {
@@ -33,7 +34,7 @@ func (m *Machine) expireOffsets() {
 
 // buryUnused deletes a group of which nothing is left.
 func (m *Machine) buryUnused(g *group) {
-	if m.resigned || g.state != empty || len(g.offsets) > 0 || len(g.pending) > 0 || g.out.busy() || m.groups[g.name] != g {
+	if m.resigned || g.share != nil || g.state != empty || len(g.offsets) > 0 || len(g.pending) > 0 || g.out.busy() || m.groups[g.name] != g {
 		return
 	}
 	if !g.logged && g.consumers == nil {
@@ -108,6 +109,12 @@ func (m *Machine) RemoveTopics(now time.Time, topics ...DeletedTopic) Effects {
 		deleted[t.Name] = append(deleted[t.Name], t)
 	}
 	for _, g := range m.sorted() {
+		if s := g.share; s != nil {
+			for _, t := range topics {
+				s.ledger.forget(t.ID)
+			}
+			s.settle()
+		}
 		named := false
 		for topic := range g.offsets {
 			named = named || len(deleted[topic]) > 0

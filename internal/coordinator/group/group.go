@@ -13,7 +13,7 @@ import (
 // which topics they subscribe.
 const consumerProtocol = "consumer"
 
-// group is a group of either type. Methods change nothing but the group; what needs
+// group is a group of any type. Methods change nothing but the group; what needs
 // timers, replies or writes is the machine's.
 type group struct {
 	name       string
@@ -25,6 +25,7 @@ type group struct {
 
 	// consumers is nil in a classic group. A KIP-848 group has no classic members, votes or phases.
 	consumers *consumerGroup
+	share     *shareGroup // nil unless it is a share group, which has no offsets either
 	out       outbox
 
 	members map[string]*member

@@ -29,7 +29,8 @@ func (m *Machine) load(rec Record) error {
 		} else if err = m.loadGroup(name, rec.Value); err != nil {
 			err = fmt.Errorf("group %q: %w", name, err)
 		}
-	case keyEpoch, keyTopics, keyMember, keyTargetEpoch, keyTarget, keyCurrent, keyPattern:
+	case keyEpoch, keyTopics, keyMember, keyTargetEpoch, keyTarget, keyCurrent, keyPattern,
+		keyShareMember, keyShareEpoch, keyShareTargetEpoch, keyShareTarget, keyShareCurrent, keyShareLedger:
 		if err = m.stage(version, name, &r, rec.Value); err != nil {
 			err = fmt.Errorf("consumer group %q, key %d: %w", name, version, err)
 		}

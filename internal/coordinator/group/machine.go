@@ -55,6 +55,7 @@ func (w *Write) finish(err error) {
 type Effects struct {
 	Replies []Reply
 	Writes  []*Write
+	Jobs    []*ShareJob // may run in any order
 	// Rebalanced is how long rebalances have taken that have ended: from when the
 	// group was no longer stable until it was again.
 	Rebalanced []time.Duration
@@ -77,6 +78,8 @@ type Machine struct {
 	stats     Stats
 	memory    account
 
+	shareCounter uint64 // of the last state epoch of any share group
+
 	// The event under way.
 	now time.Time
 	fx  Effects
@@ -94,7 +97,7 @@ func New(cfg Config) *Machine {
 // each one from the log's start, in order. An error names what it can't read: a
 // record that is damaged, or of a version that a newer program wrote. The
 // machine is as it was before, and the caller may go on, losing what the record
-// says. Records of other kinds of groups (share groups, Streams groups)
+// says. Records of other kinds of groups (Streams groups)
 // are skipped. The machine keeps no part of the record. now is not used by the
 // formats that are known.
 func (m *Machine) Load(r Record, now time.Time) error {
@@ -128,7 +131,7 @@ func (m *Machine) Configure(now time.Time, cfg Config) Effects {
 	}
 	m.begin(now)
 	before := m.cfg
-	cfg.NewMemberID = before.NewMemberID
+	cfg.NewMemberID, cfg.Term = before.NewMemberID, before.Term
 	m.cfg = cfg.WithDefaults()
 	if m.cfg.OffsetsRetention != before.OffsetsRetention || m.cfg.OffsetsRetentionCheck != before.OffsetsRetentionCheck {
 		m.timers.stop(&m.expiry)
@@ -152,9 +155,9 @@ func (m *Machine) shrink(g *group) {
 }
 
 // Handle takes in one request about exactly one group: JoinGroup, SyncGroup,
-// Heartbeat, LeaveGroup, ConsumerHeartbeat, OffsetCommit, TxnCommit, OffsetFetch (Groups has
+// Heartbeat, LeaveGroup, ConsumerHeartbeat, OffsetCommit, TxnCommit, MirrorCommit, OffsetFetch (Groups has
 // one element from version 8 on), DescribeGroups, ConsumerGroupDescribe and DeleteGroups (one
-// name each), OffsetDelete;
+// name each), OffsetDelete, ShareGroupHeartbeat, ShareGroupDescribe, ShareOffsets;
 // and ListGroups, which lists all groups of this machine. Any other request is a
 // bug of the caller and panics.
 //
@@ -176,7 +179,7 @@ func (m *Machine) Handle(now time.Time, ref any, c Client, req kmsg.Request) Eff
 		m.serve(name, one)
 	} else if g := m.converting(req); g != nil {
 		g.out.queued = append(g.out.queued, one)
-	} else {
+	} else if !(shareRequests{m}).serve(one) {
 		m.dispatch(one)
 	}
 	return m.end()
@@ -199,6 +202,8 @@ func (m *Machine) dispatch(c call) {
 		m.leaveGroup(w, req)
 	case *kmsg.OffsetCommitRequest:
 		m.commit(w, req, nil)
+	case MirrorCommit:
+		m.commitMirrored(w, req)
 	case TxnCommit:
 		m.commit(w, req.OffsetCommitRequest, &req.Transaction)
 	case *kmsg.OffsetFetchRequest:

@@ -25,6 +25,9 @@ func checkMemory(m *Machine) error {
 		for _, x := range g.order {
 			members += x.size()
 		}
+		if g.share != nil {
+			members += g.share.size()
+		}
 		total := groupSize(name) + members
 		for topic, offsets := range g.offsets {
 			total += topicSize(topic)
@@ -33,6 +36,7 @@ func checkMemory(m *Machine) error {
 			}
 		}
 		exact := (g.consumers == nil || !g.consumers.estimated) && (g.writes == 0 || longName(name) == 0)
+		exact = exact && (g.share == nil || !g.share.ledger.unsaved)
 		if exact && (g.memory.members != members || g.memory.total != total) {
 			return fmt.Errorf("group %.20s is counted as %+v, and has %d bytes, %d of them for members", name, g.memory, total, members)
 		}

@@ -27,7 +27,7 @@ type answer struct {
 	build func() kmsg.Response
 }
 
-// outbox stores the records of a KIP-848 group strictly in order, one Write at a time. While it is
+// outbox stores the records of a KIP-848 or share group strictly in order, one Write at a time. While it is
 // busy the group's members do not change.
 type outbox struct {
 	records    []Record // not stored yet
@@ -45,11 +45,17 @@ type heldReply struct {
 
 func (o *outbox) busy() bool { return len(o.records) > 0 || o.converting }
 
-// membersOf names the group whose members a request can change.
+// membersOf names the group whose members or share state a request can change.
 func membersOf(req kmsg.Request) (group string, changes bool) {
 	switch req := req.(type) {
 	case ConsumerHeartbeat:
 		return req.Group, true
+	case *kmsg.ShareGroupHeartbeatRequest:
+		return req.GroupID, true
+	case ShareOffsets:
+		return req.Group, true
+	case MirrorCommit:
+		return req.Group, req.Share
 	case *kmsg.HeartbeatRequest:
 		return req.Group, true
 	case *kmsg.JoinGroupRequest:
@@ -89,6 +95,7 @@ func (m *Machine) serve(name string, calls ...call) {
 		switch g := m.groups[name]; {
 		case g != nil && g.out.busy():
 			g.out.queued = append(g.out.queued, c)
+		case shareRequests{m}.serve(c):
 		case !m.admitCall(name, c):
 		case g == nil || g.consumers == nil || g.state == dead || !m.serveInConsumerGroup(g, c):
 			m.dispatch(c)
@@ -104,8 +111,11 @@ func (g *group) answerLater(c call, build func() kmsg.Response) {
 	g.consumers.answers = append(g.consumers.answers, answer{c, build})
 }
 
-// settle does what is left to do in a KIP-848 group, unless it must wait for the log.
+// settle does what is left to do in a KIP-848 or share group, unless it must wait for the log.
 func (m *Machine) settle(g *group) {
+	if g.share != nil {
+		g.share.settle()
+	}
 	if g.consumers == nil || g.state == dead || g.out.busy() {
 		return
 	}
@@ -190,4 +200,7 @@ func (m *Machine) refuseWaiting(g *group, err *kerr.Error) {
 		m.reply(c.waiter, Refuse(c.req, err))
 	}
 	g.out.held, g.out.queued = nil, nil
+	if g.share != nil {
+		g.share.refuseCalls(err)
+	}
 }

@@ -7,16 +7,19 @@ type Position struct {
 	Offset       int64
 	CommittedAt  int64 // in ms since 1970
 	Subscribed   bool  // a member of the group reads the topic
+	// Share marks a partition of a share group. Its leader has the offset, so Offset and CommittedAt are 0.
+	Share bool
 }
 
 // Positions returns the committed offsets of all groups, in no order.
 func (m *Machine) Positions() (all []Position) {
 	for name, g := range m.groups {
+		all = append(all, g.share.positions()...)
 		for topic, partitions := range g.offsets {
 			subscribed := (g.consumers != nil || len(g.order) > 0) && g.subscribed(topic)
 			for partition, o := range partitions {
 				if o.known && o.offset >= 0 {
-					all = append(all, Position{name, topic, partition, o.offset, o.at, subscribed})
+					all = append(all, Position{name, topic, partition, o.offset, o.at, subscribed, false})
 				}
 			}
 		}

@@ -35,6 +35,19 @@ func refuse(req kmsg.Request, code int16) kmsg.Response {
 			one.Group, one.ErrorCode = name, code
 			resp.Groups = append(resp.Groups, one)
 		}
+	case *kmsg.ShareGroupHeartbeatRequest:
+		resp.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode = code
+	case *kmsg.ShareGroupDescribeRequest:
+		resp := resp.(*kmsg.ShareGroupDescribeResponse)
+		for _, name := range req.GroupIDs {
+			one := kmsg.NewShareGroupDescribeResponseGroup()
+			one.GroupID, one.ErrorCode = name, code
+			resp.Groups = append(resp.Groups, one)
+		}
+	case ShareOffsets:
+		return &ShareOffsetsResponse{ErrorCode: code}
+	case MirrorCommit:
+		return &MirrorResponse{ErrorCode: code}
 	case TxnCommit:
 		return refuse(req.OffsetCommitRequest, code)
 	case *kmsg.OffsetCommitRequest:

@@ -27,7 +27,7 @@ func (m *Machine) Sessions(now time.Time) []Sessions {
 	}
 	var all []Sessions
 	for _, g := range m.sorted() {
-		if len(g.order) == 0 && (g.consumers == nil || len(g.consumers.members) == 0) {
+		if len(g.order) == 0 && (g.consumers == nil || len(g.consumers.members) == 0) && (g.share == nil || len(g.share.members) == 0) {
 			continue
 		}
 		s := Sessions{Group: g.name, Generation: g.generation, Members: make([]Session, len(g.order))}
@@ -39,6 +39,9 @@ func (m *Machine) Sessions(now time.Time) []Sessions {
 			s.Members[i] = Session{x.id, left}
 		}
 		for _, x := range g.sortedConsumers() {
+			s.Members = append(s.Members, Session{x.id, max(x.session.at.Sub(now), 0)})
+		}
+		for _, x := range g.share.sorted() {
 			s.Members = append(s.Members, Session{x.id, max(x.session.at.Sub(now), 0)})
 		}
 		all = append(all, s)
@@ -72,6 +75,11 @@ func (m *Machine) Inherit(now time.Time, all []Sessions) Effects {
 			}
 		}
 		for _, x := range g.sortedConsumers() {
+			if at := m.now.Add(left[x.id]); x.unheard && at.Before(x.session.at) {
+				m.timers.set(&x.session, at)
+			}
+		}
+		for _, x := range g.share.sorted() {
 			if at := m.now.Add(left[x.id]); x.unheard && at.Before(x.session.at) {
 				m.timers.set(&x.session, at)
 			}

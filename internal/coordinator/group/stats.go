@@ -1,11 +1,12 @@
 package group
 
-// Stats are what a machine counts. The first three are as it stands; the others
+// Stats are what a machine counts. The first four are as it stands; the others
 // only grow.
 type Stats struct {
 	Groups         [len(stateNames)]int // by state
 	Members        int
 	ConsumerGroups int // the KIP-848 groups among Groups
+	ShareGroups    int // the share groups among Groups
 
 	Rebalances           uint64 // that have begun
 	ExpiredMembers       uint64 // whose session was over
@@ -37,6 +38,9 @@ func (m *Machine) close(g *group) {
 	m.stats.Groups[g.state]--
 	if g.consumers != nil {
 		m.stats.ConsumerGroups--
+	}
+	if g.share != nil {
+		m.stats.ShareGroups--
 	}
 	delete(m.groups, g.name)
 	g.memory.add(-g.memory.total)

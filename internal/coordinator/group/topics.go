@@ -39,13 +39,16 @@ func (m *Machine) SetTopics(now time.Time, topics *Topics) Effects {
 
 // reviewConsumerGroups rebalances the groups whose topics or assignor have changed.
 func (m *Machine) reviewConsumerGroups() {
-	if m.stats.ConsumerGroups == 0 {
+	if m.stats.ConsumerGroups+m.stats.ShareGroups == 0 {
 		return
 	}
 	for _, g := range m.sorted() {
 		if c := g.consumers; c != nil && len(c.members) > 0 {
 			c.review = max(c.review, ifInputsChanged)
 			m.settle(g)
+		} else if s := g.share; s != nil {
+			s.review = max(s.review, ifTargetsChange)
+			s.settle()
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package dashboard
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,8 +75,7 @@ func deleteGroup(ctx context.Context, c *call, in groupRequest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	deleted, err := adm.DeleteGroup(ctx, in.Group)
-	switch err = cmp.Or(deleted.Err, err); {
+	switch err = clientutil.DeleteGroup(ctx, adm, in.Group); {
 	case errors.Is(err, kerr.GroupIDNotFound):
 		err = unknownError{fmt.Errorf("group %q does not exist", in.Group)}
 	case errors.Is(err, kerr.NonEmptyGroup):

@@ -37,7 +37,8 @@ func resetGroup(ctx context.Context, c *call, in resetRequest) (any, error) {
 		return nil, err
 	}
 	described, err := clientutil.DescribeGroups(ctx, adm, in.Group)
-	switch g := described[in.Group]; {
+	g := described[in.Group]
+	switch {
 	case errors.Is(g.Err, kerr.GroupIDNotFound):
 		return nil, unknownError{fmt.Errorf("group %q does not exist", in.Group)}
 	case err != nil || g.Err != nil:
@@ -45,12 +46,12 @@ func resetGroup(ctx context.Context, c *call, in resetRequest) (any, error) {
 	case len(g.Members) > 0:
 		return nil, badRequest{errors.New("the group has members, which would overwrite the new offsets: stop them first")}
 	}
-	committed, err := adm.FetchOffsets(ctx, in.Group)
-	if err = cmp.Or(err, committed.Error()); err != nil {
+	offsets, err := g.Offsets(ctx, adm)
+	if err != nil {
 		return nil, err
 	}
 	if in.Plan == nil {
-		plan, err := previewReset(ctx, c, adm, in, committed)
+		plan, err := previewReset(ctx, c, adm, in, offsets.At)
 		return map[string]any{"plan": plan}, err
 	}
 	var detail []string
@@ -58,13 +59,13 @@ func resetGroup(ctx context.Context, c *call, in resetRequest) (any, error) {
 		if err := c.authorize(auth.Read, auth.Topic(r.Topic)); err != nil {
 			return nil, err
 		}
-		now, ok := committed.Lookup(r.Topic, r.Partition)
+		now, ok := offsets.At.Lookup(r.Topic, r.Partition)
 		if has := ok && now.At >= 0; has != (r.From != nil) || has && now.At != *r.From || r.To < 0 {
 			return nil, badRequest{fmt.Errorf("the offset of %s/%d has changed since the preview: preview it again", r.Topic, r.Partition)}
 		}
 		detail = append(detail, fmt.Sprintf("%s/%d=%d", r.Topic, r.Partition, r.To))
 	}
-	return nil, c.audit(auth.Group(in.Group), fmt.Sprintf("reset %.1000s", strings.Join(detail, " ")), clientutil.CommitReset(ctx, adm, in.Group, in.Plan))
+	return nil, c.audit(auth.Group(in.Group), fmt.Sprintf("reset %.1000s", strings.Join(detail, " ")), g.CommitReset(ctx, c.d.kafka.client, in.Plan))
 }
 
 func previewReset(ctx context.Context, c *call, adm *kadm.Client, in resetRequest, committed kadm.OffsetResponses) ([]clientutil.Reset, error) {

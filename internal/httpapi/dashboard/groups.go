@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,6 +25,9 @@ type Offsets struct {
 	Start []*int64 `json:"start"`
 	End   []*int64 `json:"end"`
 	Cut   string   `json:"cut,omitempty"` // why there are none
+
+	Tiers          *clientutil.TopicTiers               `json:"tiers,omitempty"`
+	PartitionTiers map[int32]*clientutil.PartitionTiers `json:"partition_tiers,omitempty"`
 }
 
 func (k *kafkaSide) offsets(ctx context.Context, topic string) (any, error) {
@@ -40,9 +44,12 @@ func (k *kafkaSide) offsets(ctx context.Context, topic string) (any, error) {
 		o.Cut = fmt.Sprintf("offsets of topics with more than %d partitions: raftsman topic describe", maxOffsets)
 		return o, nil
 	}
+	var asking sync.WaitGroup
+	asking.Go(func() { o.Tiers, o.PartitionTiers, _ = clientutil.DescribeStorage(ctx, k.client, t) }) // admin has set the client for good
 	// An error is one of some partitions: their offsets stay unknown.
 	starts, _ := adm.ListStartOffsets(ctx, topic)
 	ends, _ := adm.ListEndOffsets(ctx, topic)
+	asking.Wait()
 	for i := range int32(len(t.Partitions)) {
 		o.Start, o.End = append(o.Start, clientutil.Offset(starts, topic, i)), append(o.End, clientutil.Offset(ends, topic, i))
 	}
@@ -54,7 +61,7 @@ type Group struct {
 	Name         string   `json:"group"`
 	State        string   `json:"state"`
 	ProtocolType string   `json:"protocol_type"`
-	GroupType    string   `json:"group_type"` // classic or consumer; empty if it was not described
+	GroupType    string   `json:"group_type"` // classic, consumer or share; empty if it was not described
 	Coordinator  int32    `json:"coordinator"`
 	Members      *int     `json:"members"`
 	Partitions   *int     `json:"partitions"` // with a committed offset or a member
@@ -165,7 +172,9 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (map[
 	if err != nil && len(described) == 0 {
 		return nil, fmt.Errorf("describe groups: %w", err)
 	}
-	committed := adm.FetchManyOffsets(ctx, names...)
+	fetching, cancel := context.WithTimeout(ctx, askTimeout/2) // one share group without a leader must not hide all lags
+	defer cancel()
+	committed := clientutil.FetchOffsets(fetching, adm, names, func(name string) string { return described[name].Type })
 	found := make(map[string]*GroupDetails)
 	var positions [][]clientutil.Position
 	var ordered []*GroupDetails
@@ -184,7 +193,7 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (map[
 			Name: g.Name, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol, GroupType: g.Type,
 			Coordinator: g.Coordinator, Members: g.Members,
 		}
-		d.Offsets = clientutil.Positions(committed[name].Fetched, d.Members)
+		d.Offsets = committed[name].Positions(d.Members)
 		found[name], ordered, positions = d, append(ordered, d), append(positions, d.Offsets)
 	}
 	for i, offsets := range clientutil.AddLags(ctx, adm, positions...) {

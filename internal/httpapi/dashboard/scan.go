@@ -38,15 +38,21 @@ type scan struct {
 	expired           int64 // offsets that were deleted before they were read
 }
 
-func (k *kafkaSide) openScan(ctx context.Context, in *searchRequest, from clientutil.Where) (*scan, error) {
+func (k *kafkaSide) openScan(ctx context.Context, in *searchRequest, from clientutil.Where) (_ *scan, err error) {
 	t, err := k.topic(ctx, in.Topic)
 	if err != nil {
 		return nil, err
 	}
-	adm, err := k.admin()
+	client, err := k.open()
 	if err != nil {
 		return nil, err
 	}
+	defer func() {
+		if err != nil {
+			client.Close()
+		}
+	}()
+	adm := kadm.NewClient(client) // not the shared one, since a search by time may wait for tiered storage
 	limits, err := clientutil.LimitsOf(ctx, adm, from, []string{in.Topic})
 	if err == nil && in.Committed {
 		limits.Ends, err = adm.ListCommittedOffsets(ctx, in.Topic)
@@ -54,7 +60,7 @@ func (k *kafkaSide) openScan(ctx context.Context, in *searchRequest, from client
 	if err != nil {
 		return nil, err
 	}
-	s := &scan{k: k, topic: t, committed: in.Committed, follow: in.Follow, first: map[int32]int64{}, end: map[int32]int64{}}
+	s := &scan{k: k, client: client, topic: t, committed: in.Committed, follow: in.Follow, first: map[int32]int64{}, end: map[int32]int64{}}
 	for p := range t.Partitions {
 		if in.Partition != nil && p != *in.Partition {
 			continue
@@ -71,8 +77,7 @@ func (k *kafkaSide) openScan(ctx context.Context, in *searchRequest, from client
 	if s.next = maps.Clone(s.first); len(s.next) == 0 {
 		return nil, unknownError{fmt.Errorf("topic %q has no such partition", in.Topic)}
 	}
-	s.client, err = k.open()
-	return s, err
+	return s, nil
 }
 
 // position counts offsets.

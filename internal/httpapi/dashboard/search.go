@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/auth"
@@ -147,6 +148,7 @@ func (s *search) open(ctx context.Context, d *Dashboard) (err error) {
 // run returns why it has ended.
 func (s *search) run(ctx context.Context, d *Dashboard) (string, error) {
 	var told time.Time
+	var storageErr error // since the last progress; responses are merely empty while a download is repeated
 	for moved := time.Now(); ; {
 		switch {
 		case !s.Follow && len(s.scan.unread()) == 0:
@@ -170,7 +172,12 @@ func (s *search) run(ctx context.Context, d *Dashboard) (string, error) {
 			}
 		}
 		after, _ := s.scan.position()
-		if after > before || throttled || s.Follow && err == nil {
+		if after > before {
+			storageErr = nil
+		} else if errors.Is(err, kerr.KafkaStorageError) {
+			storageErr = err
+		}
+		if err = cmp.Or(err, storageErr); after > before || throttled || s.Follow && err == nil {
 			moved = time.Now()
 		} else if time.Since(moved) > stalledAfter || errors.Is(err, record.ErrTooLarge) || errors.As(err, new(unknownError)) {
 			return "", cmp.Or(err, errors.New("some partitions can't be read now"))

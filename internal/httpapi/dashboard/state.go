@@ -72,6 +72,8 @@ type TopicRow struct {
 	UnderReplicated int               `json:"under_replicated"`
 	Moving          int               `json:"moving"`
 	Bytes           int64             `json:"bytes"` // of one replica of each partition, about
+
+	MirrorState cluster.MirrorTopicState `json:"mirror_state,omitempty"` // empty once it is promoted
 }
 
 // OpRow is an operation with what people want to know of it.
@@ -109,6 +111,9 @@ func build(l Look, version string, loads map[int32]Load, wins []Win) items {
 	topics := make(map[string]*TopicRow, l.View.Topics.Len())
 	for name, t := range l.View.Topics.All() {
 		topics[name] = &TopicRow{Name: name, ID: t.ID, Partitions: t.Partitions, Replication: t.ReplicationFactor, Config: t.Config}
+		if t.Mirror.Active() {
+			topics[name].MirrorState = t.Mirror.State
+		}
 	}
 	for i := range l.Partitions {
 		p := &l.Partitions[i]

@@ -135,7 +135,7 @@ func (v *viewer) reduce(answer any) any {
 	case *GroupDetails:
 		details := *a
 		details.Offsets = slices.DeleteFunc(slices.Clone(a.Offsets), func(p clientutil.Position) bool { return !v.sees(auth.Describe, auth.Topic(p.Topic)) })
-		if a.GroupType == clientutil.Consumer { // as in ConsumerGroupDescribe
+		if a.GroupType == clientutil.Consumer || a.GroupType == clientutil.Share { // as in their Kafka APIs
 			details.Members = slices.Clone(a.Members)
 			for i := range details.Members {
 				m := &details.Members[i]

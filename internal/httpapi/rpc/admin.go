@@ -22,6 +22,8 @@ const adminRetry = 8 * time.Second // of what the cluster may be able to answer 
 type admin struct {
 	*kadm.Client
 	kgo *kgo.Client
+	// searches has its own connections: responses come in order, and a search by time may wait for tiered storage.
+	searches *kadm.Client
 }
 
 func newAdmin(self string, own func() net.Conn, others dial.Func) (*admin, error) {
@@ -31,16 +33,22 @@ func newAdmin(self string, own func() net.Conn, others dial.Func) (*admin, error
 		}
 		return others(ctx, addr)
 	}
-	client, err := dial.Kafka(open,
+	opts := []kgo.Opt{
 		kgo.SeedBrokers(self), kgo.ClientID("http"),
-		kgo.RetryTimeout(adminRetry), kgo.RequestTimeoutOverhead(5*time.Second),
-		kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.RetryTimeout(adminRetry), kgo.RequestTimeoutOverhead(5 * time.Second),
+		kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.RetryBackoffFn(func(n int) time.Duration { return min(time.Second, 50*time.Millisecond<<min(n, 5)) }),
-	)
+	}
+	client, err := dial.Kafka(open, opts...)
 	if err != nil {
 		return nil, fmt.Errorf("make the Kafka client of the HTTP gateway: %w", err)
 	}
-	return &admin{kadm.NewClient(client), client}, nil
+	searches, err := dial.Kafka(open, opts...)
+	if err != nil {
+		client.Close()
+		return nil, fmt.Errorf("make the Kafka client for searches by time: %w", err)
+	}
+	return &admin{kadm.NewClient(client), client, kadm.NewClient(searches)}, nil
 }
 
 // settled asks a group's coordinator again while there is none: the first group has
@@ -59,4 +67,7 @@ func settled[T any](ctx context.Context, ask func() (T, error)) (T, error) {
 	}
 }
 
-func (a *admin) close() { a.kgo.Close() }
+func (a *admin) close() {
+	a.kgo.Close()
+	a.searches.Close()
+}

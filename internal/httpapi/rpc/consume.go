@@ -47,6 +47,8 @@ type reading struct {
 	keeps bool
 	// large are nodes whose last response was above forwardedBytes.
 	large sync.Map
+	// failures belongs to run.
+	failures storeFailures
 
 	sharesMu sync.Mutex
 	shares   []*share
@@ -126,11 +128,14 @@ func (r *reading) run(ctx context.Context) error {
 				again.Stop()
 				return ignoreEnough(over)
 			}
-			if judged(u.err) {
+			storeFailed := r.storeFailed(u.err)
+			if judged(u.err) || storeFailed && r.hops > 0 {
 				again.Stop()
 				return u.err
 			}
-			if u.err != nil {
+			if storeFailed {
+				r.failures.note(u.node, u.err)
+			} else if u.err != nil {
 				last = u.err
 				r.g.peers.bar(u.node)
 				r.g.log.Debug("a reader of the HTTP gateway goes elsewhere", "node", u.node, "topic", r.topic, "err", u.err)
@@ -172,7 +177,11 @@ func (r *reading) spread(parts []int32) (groups map[int32][]int32, left []int32,
 		if int(p) >= len(info.Partitions) {
 			return nil, nil, refuse(connect.CodeNotFound, "topic %q has no partition %d", r.topic, p)
 		}
-		node := r.g.peers.choose(info.Partitions[p].ISR, r.hops < maxHops)
+		untried := r.failures.untried(info.Partitions[p].ISR)
+		node := r.g.peers.choose(untried, r.hops < maxHops)
+		if node == 0 && len(untried) < len(info.Partitions[p].ISR) {
+			return nil, nil, r.failures.last
+		}
 		if node == 0 {
 			left = append(left, p)
 			continue
@@ -442,7 +451,7 @@ func (g *Gateway) committing(ctx context.Context, r *reading, group string) erro
 	cancel(nil)
 	wg.Wait()
 	// What was sent counts too if a partition can't be read further.
-	if last := r.all(); (err == nil || judged(err)) && !maps.Equal(last, committed) {
+	if last := r.all(); (err == nil || judged(err) || r.storeFailed(err)) && !maps.Equal(last, committed) {
 		final, stop := context.WithTimeout(context.WithoutCancel(ctx), finalCommit)
 		defer stop()
 		if failed := g.commit(final, group, r.topic, last); err == nil {

@@ -2,6 +2,8 @@ package rpc
 
 import (
 	"context"
+	"maps"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -14,6 +16,8 @@ const (
 	defaultWait  = 500 * time.Millisecond
 	maxWait      = 20 * time.Second
 	maxFetched   = 4 << 20 // bytes in the records of one answer, about
+	// overdue is when, after max_wait, a Fetch checks that it is waiting for a download.
+	overdue = 100 * time.Millisecond
 )
 
 // Fetch implements the service: a reading that ends with what there is, or with the
@@ -41,7 +45,22 @@ func (h records) Fetch(ctx context.Context, req *connect.Request[v1.FetchRequest
 	}
 	resp := connect.NewResponse(&v1.FetchResponse{Ends: make(map[int32]int64, len(r.next))})
 	var by []int32
-	size, waited := 0, false
+	size, waited, lingered := 0, false, false
+	var began map[int32]int64 // nil unless the topic is tiered
+	if r.tiered() {
+		began = maps.Clone(r.next)
+	}
+	var local sync.Map // partitions that need no download; a restored one may still have no batch up to its end
+	behind := func() bool {
+		for p, end := range resp.Msg.Ends {
+			if _, isLocal := local.Load(p); r.next[p] < end && !isLocal {
+				return true
+			}
+		}
+		return false
+	}
+	// A response without progress would look like the end, so a download is awaited beyond max_wait.
+	downloading := func() bool { return began != nil && maps.Equal(began, r.next) && behind() }
 	r.emit = func(c *v1.ConsumeResponse) error {
 		by = append(by, c.Node)
 		resp.Msg.Records = append(resp.Msg.Records, c.Records...)
@@ -56,34 +75,39 @@ func (h records) Fetch(ctx context.Context, req *connect.Request[v1.FetchRequest
 		case len(resp.Msg.Ends) < len(r.next):
 			return false // not all partitions were looked at
 		case waited:
-			return true
-		case len(resp.Msg.Records) == 0:
-			return false
+			return !downloading()
 		}
-		for p, end := range resp.Msg.Ends {
-			if r.next[p] < end {
-				return false
-			}
-		}
-		return true
+		return len(resp.Msg.Records) > 0 && (lingered || !behind())
 	}
 	// When it has waited, what comes next is enough, and what is there if each
 	// partition was looked at. A replica that is silent leaves time for the others.
 	rctx, cancel := context.WithTimeout(ctx, max(wait+firstReply, 3*firstReply))
 	defer cancel()
-	defer time.AfterFunc(wait, func() {
+	set := func(flag *bool) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		waited = true
-		if r.over == nil && len(resp.Msg.Ends) == len(r.next) {
+		if *flag = true; r.over == nil && r.enough() {
 			r.over = errEnough
 			cancel()
 		}
-	}).Stop()
+	}
+	defer time.AfterFunc(wait, func() { set(&waited) }).Stop()
+	if began != nil {
+		defer time.AfterFunc(defaultWait, func() { set(&lingered) }).Stop() // records at hand do not wait long for the store
+		defer time.AfterFunc(wait+overdue, func() {
+			for _, p := range r.localAt(rctx, began) {
+				local.Store(p, true)
+			}
+			set(&waited)
+		}).Stop()
+	}
 	if err := r.run(rctx); err != nil {
 		if over := r.why(); over == nil && len(resp.Msg.Records) == 0 && r.starved() {
 			return nil, refuse(connect.CodeResourceExhausted, "the %d MiB that this node has for HTTP readers are in use (--memory-limit): retry soon, or use another node", h.g.memory.limit>>20)
 		} else if over == nil && rctx.Err() != nil && ctx.Err() == nil {
+			if downloading() {
+				return nil, refuse(connect.CodeUnavailable, "topic %s: tiered storage has not delivered the records in time; retry, and see raftsman cluster health", msg.Topic)
+			}
 			return nil, refuse(connect.CodeUnavailable, "topic %s: no replica in sync has answered in time for some partition; retry", msg.Topic)
 		} else if over == nil && (len(resp.Msg.Records) == 0 || len(resp.Msg.Ends) < len(r.next)) {
 			return nil, err

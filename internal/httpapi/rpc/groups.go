@@ -40,11 +40,7 @@ func (h groups) DescribeGroup(ctx context.Context, req *connect.Request[v1.Descr
 	if name == "" {
 		return nil, errNoGroup()
 	}
-	d, err := settled(ctx, func() (clientutil.Group, error) {
-		described, err := clientutil.DescribeGroups(ctx, h.g.admin.Client, name)
-		d := described[name]
-		return d, told(cmp.Or(d.Err, err), d.ErrMessage)
-	})
+	d, err := h.describe(ctx, name)
 	if err != nil {
 		return nil, fmt.Errorf("group %s: %w", name, err)
 	}
@@ -55,28 +51,36 @@ func (h groups) DescribeGroup(ctx context.Context, req *connect.Request[v1.Descr
 	for _, m := range d.Members {
 		one := &v1.GroupMember{MemberId: m.ID, InstanceId: m.Instance, ClientId: m.Client, ClientHost: "/" + m.Host}
 		for _, topic := range slices.Sorted(maps.Keys(m.Assigned)) {
-			// As in Kafka, only a KIP-848 group's assignment needs permission for its topics.
+			// As in Kafka, a classic group's assignment needs no permission for its topics.
 			if d.Type == clientutil.Classic || h.g.sees(ctx, auth.Describe, auth.Topic(topic)) {
 				one.Assigned = append(one.Assigned, &v1.GroupAssignment{Topic: topic, Partitions: m.Assigned[topic]})
 			}
 		}
 		resp.Members = append(resp.Members, one)
 	}
-	if resp.Offsets, err = h.offsets(ctx, name); err != nil {
+	if resp.Offsets, err = h.offsets(ctx, d); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(resp), nil
 }
 
+func (h groups) describe(ctx context.Context, name string) (clientutil.Group, error) {
+	return settled(ctx, func() (clientutil.Group, error) {
+		described, err := clientutil.DescribeGroups(ctx, h.g.admin.Client, name)
+		d := described[name]
+		return d, told(cmp.Or(d.Err, err), d.ErrMessage)
+	})
+}
+
 func errNoGroup() error { return refuse(connect.CodeInvalidArgument, "the group has no name") }
 
 // offsets are what a group has committed, and how far behind that is.
-func (h groups) offsets(ctx context.Context, group string) ([]*v1.GroupOffset, error) {
-	committed, err := settled(ctx, func() (kadm.OffsetResponses, error) { return h.g.admin.FetchOffsets(ctx, group) })
+func (h groups) offsets(ctx context.Context, group clientutil.Group) ([]*v1.GroupOffset, error) {
+	committed, err := settled(ctx, func() (clientutil.GroupOffsets, error) { return group.Offsets(ctx, h.g.admin.Client) })
 	if err != nil {
-		return nil, fmt.Errorf("group %s: %w", group, err)
+		return nil, fmt.Errorf("group %s: %w", group.Name, err)
 	}
-	positions := clientutil.Positions(committed, nil)
+	positions := committed.Positions(nil)
 	positions = clientutil.AddLags(ctx, h.g.admin.Client, positions)[0]
 	var all []*v1.GroupOffset
 	for _, p := range positions {
@@ -153,11 +157,27 @@ func (h groups) ResetGroup(ctx context.Context, req *connect.Request[v1.ResetGro
 		}
 	}
 	if !msg.ValidateOnly {
-		if err := h.g.commit(ctx, msg.Group, msg.Topic, at); err != nil {
+		if err := h.reset(ctx, msg.Group, msg.Topic, at); err != nil {
 			return nil, err
 		}
 	}
 	return connect.NewResponse(&v1.ResetGroupResponse{Offsets: at}), nil
+}
+
+// reset sets the start offsets of a share group, or commits for any other group.
+func (h groups) reset(ctx context.Context, group, topic string, at map[int32]int64) error {
+	d, err := h.describe(ctx, group)
+	if err != nil || d.Type != clientutil.Share {
+		return h.g.commit(ctx, group, topic, at)
+	}
+	if err := h.g.gate.Authorize(new(auth.CallerOf(ctx)), "commit", auth.Read, auth.Group(group)); err != nil {
+		return err
+	}
+	var plan []clientutil.Reset
+	for p, offset := range at {
+		plan = append(plan, clientutil.Reset{Topic: topic, Partition: p, To: offset})
+	}
+	return d.CommitReset(ctx, h.g.admin.kgo, plan)
 }
 
 // DeleteGroup implements the service.
@@ -165,10 +185,7 @@ func (h groups) DeleteGroup(ctx context.Context, req *connect.Request[v1.DeleteG
 	if req.Msg.Group == "" {
 		return nil, errNoGroup()
 	}
-	_, err := settled(ctx, func() (kadm.DeleteGroupResponse, error) {
-		deleted, err := h.g.admin.DeleteGroup(ctx, req.Msg.Group)
-		return deleted, cmp.Or(deleted.Err, err)
-	})
+	_, err := settled(ctx, func() (any, error) { return nil, clientutil.DeleteGroup(ctx, h.g.admin.Client, req.Msg.Group) })
 	if err != nil {
 		return nil, fmt.Errorf("group %s: %w", req.Msg.Group, err)
 	}

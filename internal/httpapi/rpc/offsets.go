@@ -130,7 +130,7 @@ type lister = func(ctx context.Context, topics ...string) (kadm.ListedOffsets, e
 
 func (g *Gateway) after(t time.Time) lister {
 	return func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
-		return g.admin.ListOffsetsAfterMilli(ctx, t.UnixMilli(), topics...)
+		return g.admin.searches.ListOffsetsAfterMilli(ctx, t.UnixMilli(), topics...)
 	}
 }
 
@@ -244,6 +244,8 @@ func (h records) ListOffsets(ctx context.Context, req *connect.Request[v1.ListOf
 			// Without a record that is young enough the end is listed.
 			if at, ok := after.Lookup(topic, int32(i)); ok && at.Err == nil && at.Timestamp >= 0 && (!committedOnly(level) || at.Offset < end.Offset) {
 				one.AtTime = &at.Offset
+			} else if at.Err != nil {
+				one.Error = at.Err.Error()
 			}
 		}
 		resp.Partitions = append(resp.Partitions, one)

@@ -104,7 +104,7 @@ const writeSlack = 5 * time.Second
 
 // ProxyPaths are what a proxy has: the services, and what nodes tell operators.
 func ProxyPaths() []string {
-	return append(Paths(), "/health.json", "/nodes", "/nodes/", "/partitions", "/shards", "/ops", "/ops/", "/rebalance", "/cluster/resize/", "/whoami")
+	return append(Paths(), "/health.json", "/nodes", "/nodes/", "/partitions", "/shards", "/ops", "/ops/", "/rebalance", "/cluster/resize/", "/mirrors", "/mirrors/", "/whoami")
 }
 
 // Handler sends on what is asked below ProxyPaths.

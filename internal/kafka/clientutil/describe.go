@@ -1,6 +1,7 @@
 package clientutil
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -11,13 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// The types of group. They are also the values of a consumer's group.protocol.
+// The types of group. The first two are also the values of a consumer's group.protocol.
 const (
 	Classic  = "classic"
 	Consumer = "consumer" // KIP-848
+	Share    = "share"    // KIP-932
 )
 
-// Group is a group of either type.
+// Group is a group of any type.
 type Group struct {
 	Name         string
 	Type         string
@@ -32,39 +34,46 @@ type Group struct {
 	ErrMessage string
 }
 
-// DescribeGroups describes groups of either type. With an error, some are left out.
+// DescribeGroups describes groups of any type. With an error, some are left out.
 func DescribeGroups(ctx context.Context, adm *kadm.Client, names ...string) (map[string]Group, error) {
 	classic, err := adm.DescribeGroups(ctx, names...)
 	all := make(map[string]Group, len(classic))
-	var others []string
 	for name, g := range classic {
 		if errors.Is(g.Err, kerr.GroupIDNotFound) || g.Err == nil && g.State == "Dead" {
-			g.Err, others = kerr.GroupIDNotFound, append(others, name)
+			g.Err = kerr.GroupIDNotFound
 		}
 		all[name] = Group{name, Classic, g.State, g.ProtocolType, g.Protocol, g.Coordinator.NodeID, Members(g), g.Err, g.ErrMessage}
 	}
-	if len(others) == 0 {
-		return all, err
-	}
-	consumers, failure := adm.DescribeConsumerGroups(ctx, others...)
-	for _, name := range others {
-		switch g, answered := consumers[name]; {
-		case answered:
-			all[name] = consumerGroup(g)
-		case !lacksAPI(failure):
-			delete(all, name)
-			err = failure
-		}
-	}
-	return all, err
+	err = cmp.Or(describeMissing(ctx, all, adm.DescribeConsumerGroups, consumerGroup), err)
+	return all, cmp.Or(describeMissing(ctx, all, adm.DescribeShareGroups, shareGroup), err)
 }
 
-// lacksAPI reports whether a node is too old for a request. kgo does not export that error.
+// describeMissing tries another type's API on the groups that were not found so far.
+func describeMissing[M ~map[string]G, G any](ctx context.Context, all map[string]Group, describe func(context.Context, ...string) (M, error), convert func(G) Group) (err error) {
+	missing := slices.DeleteFunc(slices.Collect(maps.Keys(all)), func(name string) bool { return !errors.Is(all[name].Err, kerr.GroupIDNotFound) })
+	if len(missing) == 0 {
+		return nil
+	}
+	described, failure := describe(ctx, missing...)
+	for _, name := range missing {
+		d, answered := described[name]
+		switch g := convert(d); {
+		case !answered && !lacksAPI(failure):
+			delete(all, name)
+			err = failure
+		case answered && !errors.Is(g.Err, kerr.GroupIDNotFound) && !lacksAPI(g.Err):
+			all[name] = g
+		}
+	}
+	return err
+}
+
+// lacksAPI reports whether a node or the feature level is too old for a request. kgo does not export its error.
 func lacksAPI(err error) bool {
 	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
 		err = shards.Errs[0].Err
 	}
-	return err != nil && strings.Contains(err.Error(), "broker is too old")
+	return errors.Is(err, kerr.UnsupportedVersion) || err != nil && strings.Contains(err.Error(), "broker is too old")
 }
 
 func consumerGroup(g kadm.DescribedConsumerGroup) Group {
@@ -99,9 +108,11 @@ func partitionsOf(set kadm.TopicsSet) map[string][]int32 {
 // GroupTypes returns a function that tells the type of a listed group. It says "" where a node
 // does not answer.
 func GroupTypes(ctx context.Context, adm *kadm.Client) func(group string) string {
-	consumers, err := adm.ListGroupsByType(ctx, []string{Consumer})
+	others, err := adm.ListGroupsByType(ctx, []string{Consumer, Share})
 	return func(group string) string {
-		switch _, listed := consumers[group]; {
+		switch g, listed := others[group]; {
+		case g.ProtocolType == Share:
+			return Share
 		case listed:
 			return Consumer
 		case err != nil:

@@ -31,12 +31,15 @@ type Member struct {
 type Position struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Committed *int64 `json:"committed"`
+	Committed *int64 `json:"committed"` // of a share group: its start offset
 	End       *int64 `json:"end"`
 	Lag       *int64 `json:"lag"`
 	Member    string `json:"member_id,omitempty"`
+	Members   int    `json:"members,omitempty"` // of a share group, in place of Member
 
-	deleted bool // its topic
+	deleted   bool // its topic
+	share     bool // the leader reports the lag
+	unstarted bool // the share group has not fetched yet, so it has no lag
 }
 
 // Members returns the members of a classic group. It is never nil.
@@ -89,8 +92,8 @@ func (p Position) compare(q Position) int {
 }
 
 // AddLags returns the positions of several groups with End and Lag, which stay null where a
-// partition's leader does not answer. It adds the other partitions of their topics. Without a
-// commit, all records of a partition count as lag.
+// partition's leader does not answer. It adds the other partitions of a consumer group's topics.
+// Without a commit, all records of a partition count as lag.
 func AddLags(ctx context.Context, adm *kadm.Client, groups ...[]Position) [][]Position {
 	topics := make(map[string]bool)
 	for _, positions := range groups {
@@ -112,7 +115,7 @@ func AddLags(ctx context.Context, adm *kadm.Client, groups ...[]Position) [][]Po
 func addLags(positions []Position, starts, ends kadm.ListedOffsets) []Position {
 	all := slices.Clone(positions)
 	for i, p := range positions {
-		if i > 0 && positions[i-1].Topic == p.Topic {
+		if p.share || i > 0 && positions[i-1].Topic == p.Topic {
 			continue
 		}
 		for index := range ends[p.Topic] {
@@ -127,8 +130,11 @@ func addLags(positions []Position, starts, ends kadm.ListedOffsets) []Position {
 		p := &all[i]
 		topic, _ := ends.Lookup(p.Topic, -1)
 		p.deleted = errors.Is(topic.Err, kerr.UnknownTopicOrPartition)
-		from := cmp.Or(p.Committed, Offset(starts, p.Topic, p.Partition))
-		if p.End = Offset(ends, p.Topic, p.Partition); p.End != nil && from != nil {
+		from := p.Committed
+		if from == nil && !p.share {
+			from = Offset(starts, p.Topic, p.Partition)
+		}
+		if p.End = Offset(ends, p.Topic, p.Partition); p.End != nil && from != nil && p.Lag == nil {
 			p.Lag = new(max(*p.End-*from, 0))
 		}
 	}
@@ -140,7 +146,7 @@ func TotalLag(positions []Position) *int64 {
 	var total int64
 	for _, p := range positions {
 		switch {
-		case p.deleted:
+		case p.deleted, p.unstarted:
 		case p.Lag == nil:
 			return nil
 		default:

@@ -1,6 +1,7 @@
 package clientutil
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // Reset moves a group's offset in one partition.
@@ -42,20 +44,22 @@ func PlanReset(committed kadm.OffsetResponses, limits Limits, to Where, chosen m
 }
 
 // CommitReset carries out a plan. It fails with kerr.NonEmptyGroup if the group has members.
-func CommitReset(ctx context.Context, adm *kadm.Client, group string, resets []Reset) error {
+func (g Group) CommitReset(ctx context.Context, client *kgo.Client, resets []Reset) (err error) {
 	offsets := make(kadm.Offsets)
 	for _, r := range resets {
 		offsets.Add(kadm.Offset{Topic: r.Topic, Partition: r.Partition, At: r.To, LeaderEpoch: -1})
 	}
-	resp, err := adm.CommitOffsets(ctx, group, offsets)
-	if err == nil {
-		err = resp.Error()
+	if g.Type == Share {
+		err = SetShareOffsets(ctx, client, g.Name, offsets)
+	} else {
+		resp, failed := kadm.NewClient(client).CommitOffsets(ctx, g.Name, offsets)
+		err = cmp.Or(failed, resp.Error())
 	}
 	if errors.Is(err, kerr.UnknownMemberID) {
-		return explained{cause: kerr.NonEmptyGroup, text: fmt.Sprintf("group %q now has members: stop them first", group)}
+		return explained{cause: kerr.NonEmptyGroup, text: fmt.Sprintf("group %q now has members: stop them first", g.Name)}
 	}
 	if err != nil {
-		return fmt.Errorf("commit offsets of group %q: %w", group, err)
+		return fmt.Errorf("commit offsets of group %q: %w", g.Name, err)
 	}
 	return nil
 }

@@ -62,7 +62,7 @@ func (b Brokers) AlterBroker(set map[string]string, c Change) (map[string]string
 	}
 	for _, name := range slices.Sorted(maps.Keys(next)) {
 		d, ok := Broker(name)
-		if !ok || d.ReadOnly {
+		if !ok || d.ReadOnly || ForShares(name) && !c.SetsShares() {
 			continue // set by another version, or by hand
 		}
 		if err := d.Check(next[name]); err != nil {
@@ -79,7 +79,7 @@ func (b Brokers) CheckBroker() error {
 	if number(low.Value) > number(high.Value) {
 		return invalid("conflict broker config setting group.min.session.timeout.ms (%s) > group.max.session.timeout.ms (%s)", low.Value, high.Value)
 	}
-	return b.checkTiming(nil)
+	return b.checkTiming(nil, GroupSessionTimeout, GroupHeartbeatInterval)
 }
 
 // With returns the layers with other values from one source.

@@ -87,7 +87,7 @@ func TestTopicValues(t *testing.T) {
 	check("flush.ms=1", "")
 	check("unclean.leader.election.enable=false", "")
 	invalid("unclean.leader.election.enable=true", "a replica without all acknowledged records never leads; see raftsman partition recover")
-	invalid("remote.storage.enable=true", "raftsman has no tiered storage: remove the setting, and choose a retention that fits the nodes' disks")
+	check("remote.storage.enable=true", "")
 	if _, err := Brokers(nil).AlterTopic(map[string]string{RemoteStorage: "true"}, Change{Ops: []Op{{Name: "retention.ms", Value: "5"}}}); err != nil {
 		t.Errorf("a topic that has %s from an earlier version: %v", RemoteStorage, err)
 	}

@@ -94,7 +94,7 @@ func Synonyms(topic string) []Synonym { return synonyms[topic] }
 var (
 	topicDefs   = index(topicTable)
 	topicNames  = slices.Sorted(maps.Keys(topicDefs))
-	brokerDefs  = index(slices.Concat(derived(), brokerTable, limitTable, consumerTable))
+	brokerDefs  = index(slices.Concat(derived(), brokerTable, limitTable, consumerTable, shareTable))
 	brokerNames = slices.Sorted(maps.Keys(brokerDefs))
 )
 

@@ -15,15 +15,17 @@ const (
 
 const inertAssignment = "assignments are computed at once, for all changes since the last write"
 
-var groupDefs = index([]Def{
+var groupDefs = index(slices.Concat(consumerGroupTable, shareMemberTable, shareDeliveryTable))
+
+var consumerGroupTable = []Def{
 	{Name: "consumer.assignment.interval.ms", Type: Int, Default: "0", valid: atLeast(0), Inert: inertAssignment, Doc: "The least time between two assignments."},
 	{Name: "consumer.assignor.offload.enable", Type: Boolean, Default: "false", Inert: inertAssignment, Doc: "Whether another thread computes assignments."},
 	{Name: GroupHeartbeatInterval, Type: Int, Default: "5000", valid: atLeast(1), Doc: "How often the members of a KIP-848 group send heartbeats."},
 	{Name: GroupSessionTimeout, Type: Int, Default: "45000", valid: atLeast(1), Doc: "How long a member of a KIP-848 group may be silent."},
-})
+}
 
 // consumerTable is what brokers have for KIP-848 groups.
-var consumerTable = append(groupDefaults(), []Def{
+var consumerTable = append(groupDefaults(consumerGroupTable), []Def{
 	{Name: "group.consumer.assignors", Type: List, Default: "uniform,range", valid: assignors, Doc: "The assignors that members may ask for. The first is the default."},
 	{Name: "group.consumer.max.heartbeat.interval.ms", Type: Int, Default: "15000", valid: atLeast(1), Doc: "The longest heartbeat interval of a KIP-848 group."},
 	{Name: "group.consumer.max.session.timeout.ms", Type: Int, Default: "60000", valid: atLeast(1), Doc: "The longest session timeout of a KIP-848 group."},
@@ -36,9 +38,9 @@ var consumerTable = append(groupDefaults(), []Def{
 		Doc: "How often regular expressions are resolved while topics and ACLs stay the same."},
 }...)
 
-func groupDefaults() (defs []Def) {
-	for _, d := range groupDefs {
-		defs = append(defs, *d)
+func groupDefaults(table []Def) (defs []Def) {
+	for _, d := range table {
+		defs = append(defs, d)
 		defs[len(defs)-1].Name = "group." + d.Name
 	}
 	return defs
@@ -66,23 +68,29 @@ func GroupNames() []string { return slices.Sorted(maps.Keys(groupDefs)) }
 
 // Group returns a known group configuration as it stands for a group with its own settings.
 func (b Brokers) Group(set map[string]string, name string) Entry {
-	e := Entry{Def: groupDefs[name]}
+	e := Entry{Def: groupDefs[name], Value: groupDefs[name].Default, Source: Default}
 	if v, own := set[name]; own && e.Def.Check(v) == nil {
 		e.Synonyms = []Value{{name, v, DynamicGroup}}
 	}
-	e.Synonyms = b.synonymValues(e.Synonyms, "group."+name)
-	e.Value, e.Source = e.Synonyms[0].Value, e.Synonyms[0].Source
+	if e.Synonyms = b.synonymValues(e.Synonyms, "group."+name); len(e.Synonyms) > 0 {
+		e.Value, e.Source = e.Synonyms[0].Value, e.Synonyms[0].Source
+	}
 	return e
 }
 
 // GroupTiming returns the session timeout and the heartbeat interval of a group in milliseconds.
 // They are brought within the brokers' bounds, which may have changed since they were set.
 func (b Brokers) GroupTiming(set map[string]string) (session, interval int64) {
-	bounded := func(name string) int64 {
-		low, high := b.boundsOf(name)
-		return max(min(number(b.Group(set, name).Value), number(high.Value)), number(low.Value))
-	}
-	session, interval = max(bounded(GroupSessionTimeout), 2), bounded(GroupHeartbeatInterval)
+	return b.timing(set, GroupSessionTimeout, GroupHeartbeatInterval)
+}
+
+func (b Brokers) bounded(set map[string]string, name string) int64 {
+	low, high := b.boundsOf(name)
+	return max(min(number(b.Group(set, name).Value), number(high.Value)), number(low.Value))
+}
+
+func (b Brokers) timing(set map[string]string, sessionName, intervalName string) (session, interval int64) {
+	session, interval = max(b.bounded(set, sessionName), 2), b.bounded(set, intervalName)
 	if interval >= session {
 		interval = session / 2
 	}
@@ -90,9 +98,9 @@ func (b Brokers) GroupTiming(set map[string]string) (session, interval int64) {
 }
 
 func (b Brokers) boundsOf(name string) (low, high Entry) {
-	rest := strings.TrimPrefix(name, "consumer.")
-	low, _ = b.Broker("group.consumer.min." + rest)
-	high, _ = b.Broker("group.consumer.max." + rest)
+	protocol, rest, _ := strings.Cut(name, ".")
+	low, _ = b.Broker("group." + protocol + ".min." + rest)
+	high, _ = b.Broker("group." + protocol + ".max." + rest)
 	return low, high
 }
 
@@ -104,27 +112,38 @@ func (b Brokers) AlterGroup(set map[string]string, c Change) (map[string]string,
 		return nil, err
 	}
 	for _, name := range GroupNames() {
-		if value, own := next[name]; own {
+		if value, own := next[name]; own && (!ForShares(name) || c.SetsShares()) {
 			if err := groupDefs[name].Check(value); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return next, b.checkTiming(next)
+	if err := b.checkShares(next); err != nil && c.SetsShares() {
+		return nil, err
+	}
+	return next, b.checkTiming(next, GroupSessionTimeout, GroupHeartbeatInterval)
 }
 
 // checkTiming checks the timing of a group, or with nil that of groups without their own.
-func (b Brokers) checkTiming(set map[string]string) error {
-	session, interval := b.Group(set, GroupSessionTimeout), b.Group(set, GroupHeartbeatInterval)
-	for _, e := range []Entry{session, interval} {
-		low, high := b.boundsOf(e.Def.Name)
+func (b Brokers) checkTiming(set map[string]string, sessionName, intervalName string) error {
+	if err := b.checkBounds(set, sessionName, intervalName); err != nil {
+		return err
+	}
+	session, interval := b.Group(set, sessionName), b.Group(set, intervalName)
+	if number(session.Value) <= number(interval.Value) {
+		return invalid("%s must be greater than %s", session.Synonyms[0].Name, interval.Synonyms[0].Name)
+	}
+	return nil
+}
+
+func (b Brokers) checkBounds(set map[string]string, names ...string) error {
+	for _, name := range names {
+		e := b.Group(set, name)
+		low, high := b.boundsOf(name)
 		if n := number(e.Value); n < number(low.Value) || n > number(high.Value) {
 			return invalid("%s must be in the range %s to %s inclusive (%s, %s), but is %s.",
 				e.Synonyms[0].Name, low.Value, high.Value, low.Def.Name, high.Def.Name, e.Value)
 		}
-	}
-	if number(session.Value) <= number(interval.Value) {
-		return invalid("%s must be greater than %s", session.Synonyms[0].Name, interval.Synonyms[0].Name)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ func TestAlterGroup(t *testing.T) {
 	f(GroupSessionTimeout, "9999", "must be in the range 10000 to 60000")
 	f(GroupHeartbeatInterval, "15001", "group.consumer.max.heartbeat.interval.ms")
 	f(GroupSessionTimeout, "soon", "Not a number")
-	f("share.auto.offset.reset", "earliest", "Unknown group config name")
+	f("streams.num.standby.replicas", "1", "Unknown group config name")
 
 	set := map[string]string{GroupSessionTimeout: "10000"}
 	if _, err := brokers.AlterGroup(set, Change{Ops: []Op{{Set, GroupHeartbeatInterval, "10000"}}}); err == nil {

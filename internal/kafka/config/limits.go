@@ -14,6 +14,7 @@ var limitTable = []Def{
 	{Name: "process.roles", Type: List, Default: "broker,controller", ReadOnly: true, Doc: "Every node is a broker, and can become the controller."},
 	{Name: "producer.id.expiration.ms", Type: Int, Default: "86400000", ReadOnly: true, Doc: "How long a partition remembers an idle producer, if memory allows."},
 	{Name: "queued.max.request.bytes", Type: Long, Default: "536870912", ReadOnly: true, Doc: "Memory for requests in flight (--kafka-max-request-memory)."},
+	{Name: RemoteSystem, Type: Boolean, Default: "false", ReadOnly: true, Doc: "Whether the node has tiered storage (--tiered-storage)."},
 	{Name: "replica.selector.class", Type: String, Unset: true, ReadOnly: true, Doc: "Kafka's equivalent of --replica-selector."},
 	{Name: "socket.request.max.bytes", Type: Int, Default: "104857600", ReadOnly: true, Doc: "The size of the largest Produce request."},
 	{Name: "transaction.partition.verification.enable", Type: Boolean, Default: "true", ReadOnly: true, Doc: "Whether a leader checks that a batch belongs to an open transaction."},

@@ -4,14 +4,10 @@ package config
 const (
 	inertFlush  = "every record is fsynced on a majority before it is acknowledged"
 	inertIndex  = "indexes are sized by the server"
-	inertRemote = "there is no tiered storage"
 	inertLevel  = "the server compresses at each codec's default level"
 	inertFormat = "all batches have the format of Kafka 0.11 and later"
 	inertFiles  = "files go when a snapshot no longer needs them"
 )
-
-// RemoteStorage can't be enabled. Topics and backups of earlier versions may have it, without effect.
-const RemoteStorage = "remote.storage.enable"
 
 // refuseTrue refuses to switch on what does not exist here.
 func refuseTrue(why string) func(string) string {
@@ -37,7 +33,7 @@ var topicTable = []Def{
 		Doc: "Level of zstd for compression.type=zstd."},
 	{Name: "delete.retention.ms", Type: Long, Default: "86400000", valid: atLeast(0),
 		Doc: "How long a tombstone stays in a compacted topic."},
-	{Name: "errors.deadletterqueue.group.enable", Type: Boolean, Default: "false", Inert: "there are no share groups",
+	{Name: DeadLetterOptIn, Type: Boolean, Default: "false",
 		Doc: "Whether share groups may use the topic as a dead-letter queue."},
 	{Name: "file.delete.delay.ms", Type: Long, Default: "60000", valid: atLeast(0), Inert: inertFiles,
 		Doc: "How long a file that was deleted stays."},
@@ -53,10 +49,10 @@ var topicTable = []Def{
 		Doc: "Overrides segment.bytes."},
 	{Name: "leader.replication.throttled.replicas", Type: List, valid: throttled,
 		Doc: "Replicas whose replication is throttled on the leader."},
-	{Name: "local.retention.bytes", Type: Long, Default: "-2", valid: atLeast(-2), Inert: inertRemote,
-		Doc: "Bytes of a partition kept locally beside tiered storage."},
-	{Name: "local.retention.ms", Type: Long, Default: "-2", valid: atLeast(-2), Inert: inertRemote,
-		Doc: "How long records are kept locally beside tiered storage."},
+	{Name: "local.retention.bytes", Type: Long, Default: "-2", valid: atLeast(-2),
+		Doc: "Bytes of a partition kept locally beside tiered storage; -2 follows retention.bytes."},
+	{Name: "local.retention.ms", Type: Long, Default: "-2", valid: atLeast(-2),
+		Doc: "How long records are kept locally beside tiered storage; -2 follows retention.ms."},
 	{Name: "max.compaction.lag.ms", Type: Long, Default: "9223372036854775807", valid: atLeast(1),
 		Doc: "How long a record may stay uncompacted."},
 	{Name: "max.decompressed.message.bytes", Type: Int, Default: "2147483639", valid: between(1, 2147483639),
@@ -85,17 +81,16 @@ var topicTable = []Def{
 		Doc: "Whether a new segment's file is preallocated."},
 	{Name: "raftsman.shared", Type: Boolean, Default: "true", Hidden: true,
 		Doc: "Whether the topic's new partitions may share raft groups with other partitions."},
-	{Name: "remote.copy.lag.bytes", Type: Long, Default: "-1", valid: atLeast(-1), Inert: inertRemote,
-		Doc: "How many bytes follow a segment before it is copied to tiered storage."},
-	{Name: "remote.copy.lag.ms", Type: Long, Default: "0", valid: atLeast(-1), Inert: inertRemote,
-		Doc: "How old a segment is before it is copied to tiered storage."},
-	{Name: "remote.log.copy.disable", Type: Boolean, Default: "false", Inert: inertRemote,
+	{Name: "remote.copy.lag.bytes", Type: Long, Default: "-1", valid: atLeast(-1),
+		Doc: "How many bytes follow a segment before it is copied to tiered storage; -1 follows local.retention.bytes."},
+	{Name: "remote.copy.lag.ms", Type: Long, Default: "0", valid: atLeast(-1),
+		Doc: "How old a segment is before it is copied to tiered storage; -1 follows local.retention.ms."},
+	{Name: "remote.log.copy.disable", Type: Boolean, Default: "false",
 		Doc: "Whether nothing more is copied to tiered storage."},
-	{Name: "remote.log.delete.on.disable", Type: Boolean, Default: "false", Inert: inertRemote,
+	{Name: DeleteOnDisable, Type: Boolean, Default: "false",
 		Doc: "Whether what is in tiered storage goes when that is switched off."},
 	{Name: RemoteStorage, Type: Boolean, Default: "false",
-		refuse: refuseTrue("raftsman has no tiered storage: remove the setting, and choose a retention that fits the nodes' disks"),
-		Doc:    "Whether the topic has tiered storage."},
+		Doc: "Whether the topic has tiered storage."},
 	{Name: "retention.bytes", Type: Long, Default: "-1",
 		Doc: "How large a partition becomes before its oldest segments are deleted; a negative value is no limit."},
 	{Name: "retention.ms", Type: Long, Default: "604800000", valid: atLeast(-1),

@@ -40,8 +40,7 @@ func reads(req kmsg.Request) bool {
 	case *kmsg.MetadataRequest, *kmsg.FindCoordinatorRequest, *kmsg.InitProducerIDRequest, *kmsg.DescribeClusterRequest,
 		*kmsg.DescribeQuorumRequest, *kmsg.DescribeConfigsRequest, *kmsg.ListPartitionReassignmentsRequest,
 		*kmsg.DescribeTopicPartitionsRequest, *kmsg.ListConfigResourcesRequest, *kmsg.DescribeACLsRequest,
-		*kmsg.DescribeClientQuotasRequest, *kmsg.DescribeUserSCRAMCredentialsRequest, *kmsg.UpdateFeaturesRequest,
-		*kmsg.ShareGroupHeartbeatRequest:
+		*kmsg.DescribeClientQuotasRequest, *kmsg.DescribeUserSCRAMCredentialsRequest, *kmsg.UpdateFeaturesRequest:
 		return true
 	}
 	return false

@@ -21,6 +21,7 @@
 //
 //	Produce                          produce.go, lanes.go   by leader, in lanes
 //	Fetch                            fetch.go, fetch_answer.go, pending_fetch.go   by leader, waiting at all
+//	ShareFetch, ShareAcknowledge     share.go, share_node.go   by leader, in sessions
 //	ListOffsets, OffsetForLeaderEpoch,
 //	DeleteRecords, DescribeProducers split.go     by leader
 //	groups                           groups.go    to the coordinator

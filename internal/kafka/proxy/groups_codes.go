@@ -3,6 +3,7 @@ package proxy
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,39 +12,62 @@ import (
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 )
 
-// routeOf is whose coordinator gets a request, on which link, and how long its answer may take.
-func routeOf(req kmsg.Request) (coordinated, class, time.Duration) {
-	if of, ok := transactionOf(req); ok {
-		return of, classTransaction, groupLimit
-	}
-	name, limit := groupOf(req)
-	return coordinated{ofGroup, name}, classGroup, limit
+// A coordinatorRoute says how a request about one group or transactional id is forwarded.
+type coordinatorRoute struct {
+	of     func(kmsg.Request) coordinated
+	class  class
+	code   codeReader
+	refuse func(kmsg.Request, *kerr.Error) kmsg.Response
 }
 
-// groupOf is the group that a request is about, and how long its answer may take.
-func groupOf(req kmsg.Request) (string, time.Duration) {
-	switch req := req.(type) {
-	case *kmsg.JoinGroupRequest:
-		return req.Group, time.Duration(max(req.SessionTimeoutMillis, req.RebalanceTimeoutMillis, 0))*time.Millisecond + joinLimit
-	case *kmsg.SyncGroupRequest:
-		return req.Group, syncLimit
-	case *kmsg.HeartbeatRequest:
-		return req.Group, groupLimit
-	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return req.Group, groupLimit
-	case *kmsg.LeaveGroupRequest:
-		return req.Group, groupLimit
-	case *kmsg.OffsetCommitRequest:
-		return req.Group, groupLimit
-	case *kmsg.OffsetDeleteRequest:
-		return req.Group, groupLimit
-	case *kmsg.OffsetFetchRequest:
-		if req.Version >= 8 && len(req.Groups) > 0 {
-			return req.Groups[0].Group, groupLimit
-		}
-		return req.Group, groupLimit
+// A codeReader finds the error in a response's body.
+type codeReader func(req kmsg.Request, body []byte) int16
+
+var coordinatorRoutes = map[kmsg.Key]coordinatorRoute{
+	kmsg.JoinGroup:               groupRoute(leadingCode(2), func(r *kmsg.JoinGroupRequest) string { return r.Group }),
+	kmsg.SyncGroup:               groupRoute(leadingCode(1), func(r *kmsg.SyncGroupRequest) string { return r.Group }),
+	kmsg.Heartbeat:               groupRoute(leadingCode(1), func(r *kmsg.HeartbeatRequest) string { return r.Group }),
+	kmsg.LeaveGroup:              groupRoute(leadingCode(1), func(r *kmsg.LeaveGroupRequest) string { return r.Group }),
+	kmsg.OffsetCommit:            groupRoute(offsetsCode, func(r *kmsg.OffsetCommitRequest) string { return r.Group }),
+	kmsg.OffsetDelete:            groupRoute(leadingCode(math.MaxInt16), func(r *kmsg.OffsetDeleteRequest) string { return r.Group }),
+	kmsg.ConsumerGroupHeartbeat:  groupRoute(leadingCode(0), func(r *kmsg.ConsumerGroupHeartbeatRequest) string { return r.Group }),
+	kmsg.ShareGroupHeartbeat:     groupRoute(leadingCode(0), func(r *kmsg.ShareGroupHeartbeatRequest) string { return r.GroupID }),
+	kmsg.AlterShareGroupOffsets:  shareOffsetsRoute(func(r *kmsg.AlterShareGroupOffsetsRequest) string { return r.GroupID }),
+	kmsg.DeleteShareGroupOffsets: shareOffsetsRoute(func(r *kmsg.DeleteShareGroupOffsetsRequest) string { return r.GroupID }),
+	kmsg.OffsetFetch:             groupRoute(offsetsCode, fetchedGroup),
+
+	kmsg.InitProducerID:     producerRoute(ofTransaction, func(r *kmsg.InitProducerIDRequest) string { return *r.TransactionalID }),
+	kmsg.AddPartitionsToTxn: producerRoute(ofTransaction, func(r *kmsg.AddPartitionsToTxnRequest) string { return r.TransactionalID }),
+	kmsg.AddOffsetsToTxn:    producerRoute(ofTransaction, func(r *kmsg.AddOffsetsToTxnRequest) string { return r.TransactionalID }),
+	kmsg.EndTxn:             producerRoute(ofTransaction, func(r *kmsg.EndTxnRequest) string { return r.TransactionalID }),
+	kmsg.TxnOffsetCommit:    producerRoute(ofGroup, func(r *kmsg.TxnOffsetCommitRequest) string { return r.Group }),
+}
+
+func groupRoute[Q kmsg.Request](code codeReader, name func(Q) string) coordinatorRoute {
+	return coordinatorRoute{func(r kmsg.Request) coordinated { return coordinated{ofGroup, name(r.(Q))} }, classGroup, code, group.Refuse}
+}
+
+func producerRoute[Q kmsg.Request](kind int8, name func(Q) string) coordinatorRoute {
+	return coordinatorRoute{func(r kmsg.Request) coordinated { return coordinated{kind, name(r.(Q))} }, classTransaction, transactionCode, refuseTransaction}
+}
+
+func fetchedGroup(req *kmsg.OffsetFetchRequest) string {
+	if req.Version >= 8 && len(req.Groups) > 0 {
+		return req.Groups[0].Group
 	}
-	panic("BUG: not a request of one group: " + kmsg.NameForKey(req.Key()))
+	return req.Group
+}
+
+// routeOf is whose coordinator gets a request, on which link, and how long its answer may take.
+func routeOf(req kmsg.Request) (coordinated, class, time.Duration) {
+	route, limit := coordinatorRoutes[kmsg.Key(req.Key())], groupLimit
+	switch req := req.(type) { // these two wait for other members
+	case *kmsg.JoinGroupRequest:
+		limit = time.Duration(max(req.SessionTimeoutMillis, req.RebalanceTimeoutMillis, 0))*time.Millisecond + joinLimit
+	case *kmsg.SyncGroupRequest:
+		limit = syncLimit
+	}
+	return route.of(req), route.class, limit
 }
 
 // movedGroup says whether a node means that it does not coordinate a group.
@@ -54,28 +78,21 @@ func movedGroup(code int16) bool {
 // groupCode is the error in a node's answer to a request about one group, or the
 // first one of a partition.
 func groupCode(req kmsg.Request, body []byte) int16 {
-	if _, ok := transactionOf(req); ok {
-		return transactionCode(req, body)
-	}
-	at := 0
-	switch req := req.(type) {
-	case *kmsg.JoinGroupRequest:
-		if req.Version >= 2 {
-			at = 4 // the throttle time is before it
-		}
-	case *kmsg.SyncGroupRequest, *kmsg.HeartbeatRequest, *kmsg.LeaveGroupRequest:
-		if req.GetVersion() >= 1 {
+	return coordinatorRoutes[kmsg.Key(req.Key())].code(req, body)
+}
+
+// leadingCode reads a code that begins the response, or follows the throttle time from a version on.
+func leadingCode(throttleFrom int16) codeReader {
+	return func(req kmsg.Request, body []byte) int16 {
+		at := 0
+		if req.GetVersion() >= throttleFrom {
 			at = 4
 		}
-	case *kmsg.ConsumerGroupHeartbeatRequest:
-		at = 4
-	case *kmsg.OffsetCommitRequest, *kmsg.OffsetFetchRequest:
-		return offsetsCode(req, body)
+		if len(body) < at+2 {
+			return 0
+		}
+		return int16(binary.BigEndian.Uint16(body[at:]))
 	}
-	if len(body) < at+2 {
-		return 0
-	}
-	return int16(binary.BigEndian.Uint16(body[at:]))
 }
 
 func offsetsCode(req kmsg.Request, body []byte) int16 {
@@ -112,10 +129,7 @@ func offsetsCode(req kmsg.Request, body []byte) int16 {
 
 // coordinatorRefusal is the error response to a request about one consumer group or transactional id.
 func coordinatorRefusal(req kmsg.Request, err *kerr.Error) kmsg.Response {
-	if _, ok := transactionOf(req); ok {
-		return refuseTransaction(req, err.Code)
-	}
-	return group.Refuse(req, err)
+	return coordinatorRoutes[kmsg.Key(req.Key())].refuse(req, err)
 }
 
 // coordinatorError is the Kafka error that a client gets when its coordinator could not be asked.

@@ -35,6 +35,8 @@ type script struct {
 	led []int32
 	// fetch answers Fetch requests, without s.mu.
 	fetch func(node int32, req *kmsg.FetchRequest) *kmsg.FetchResponse
+	// share answers ShareFetch requests, without s.mu; nil hangs up.
+	share func(node int32, req *kmsg.ShareFetchRequest) *kmsg.ShareFetchResponse
 	// before is called with each Produce request, without s.mu.
 	before func()
 	// write answers Produce requests instead, unless it is nil.
@@ -132,7 +134,7 @@ func (s *script) answer(node int32, req kmsg.Request) (kmsg.Response, bool) {
 	switch req := req.(type) {
 	case *kmsg.ApiVersionsRequest:
 		resp := kmsg.NewPtrApiVersionsResponse()
-		for _, r := range [][3]int16{{0, 0, s.most(node)}, {1, 0, 12}, {3, 0, 12}, {9, 0, 8}, {10, 0, 4}, {12, 0, 4}, {16, 0, 4}, {18, 0, 3}, {20, 0, 5}, {21, 0, 2}, {32, 0, 4}} {
+		for _, r := range [][3]int16{{0, 0, s.most(node)}, {1, 0, 12}, {3, 0, 12}, {9, 0, 8}, {10, 0, 4}, {12, 0, 4}, {16, 0, 4}, {18, 0, 3}, {20, 0, 5}, {21, 0, 2}, {32, 0, 4}, {78, 1, 2}} {
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: r[0], MinVersion: r[1], MaxVersion: r[2]})
 		}
 		return resp, true
@@ -177,6 +179,9 @@ func (s *script) answer(node int32, req kmsg.Request) (kmsg.Response, bool) {
 			return s.write(node, req), true
 		}
 		return s.produce(node, req)
+	case *kmsg.ShareFetchRequest:
+		resp := s.share(node, req)
+		return resp, resp != nil
 	case *kmsg.FetchRequest:
 		return s.fetch(node, req), true
 	case *kmsg.DeleteRecordsRequest, *kmsg.DeleteTopicsRequest:

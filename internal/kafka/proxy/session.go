@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,7 +14,7 @@ import (
 )
 
 // class keeps apart what must not wait for each other on the way to a node.
-type class uint8
+type class uint64
 
 const (
 	classProduce class = iota
@@ -21,7 +22,7 @@ const (
 	classFetch2
 	classGroup
 	classTransaction // does not wait behind a JoinGroup
-	classOther
+	classOther       // each share session has a class after this one
 )
 
 type linkKey struct {
@@ -44,6 +45,7 @@ type session struct {
 	lanes     lanes
 	standings standings
 	unknown   unknownTopics
+	shares    atomic.Uint64 // share sessions opened
 
 	mu     sync.Mutex
 	closed bool
@@ -73,11 +75,6 @@ func (s *session) Start(ctx context.Context, call *kafka.Call) {
 		s.go_(func() { s.deleteRecords(call, req) })
 	case *kmsg.DescribeProducersRequest:
 		s.go_(func() { s.describeProducers(call, req) })
-	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest, *kmsg.HeartbeatRequest, *kmsg.LeaveGroupRequest,
-		*kmsg.OffsetCommitRequest, *kmsg.OffsetDeleteRequest, *kmsg.ConsumerGroupHeartbeatRequest:
-		s.grouped(ctx, call)
-	case *kmsg.AddPartitionsToTxnRequest, *kmsg.AddOffsetsToTxnRequest, *kmsg.EndTxnRequest, *kmsg.TxnOffsetCommitRequest:
-		s.grouped(ctx, call)
 	case *kmsg.InitProducerIDRequest:
 		if req.TransactionalID != nil {
 			s.grouped(ctx, call)
@@ -100,6 +97,10 @@ func (s *session) Start(ctx context.Context, call *kafka.Call) {
 		s.go_(func() { s.describeGroups(call, req) })
 	case *kmsg.ConsumerGroupDescribeRequest:
 		s.go_(func() { s.describeConsumerGroups(call, req) })
+	case *kmsg.ShareGroupDescribeRequest:
+		s.go_(func() { s.describeShareGroups(call, req) })
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		s.go_(func() { s.describeShareOffsets(call, req) })
 	case *kmsg.DeleteGroupsRequest:
 		s.go_(func() { s.deleteGroups(call, req) })
 	case *kmsg.ListGroupsRequest:
@@ -125,6 +126,10 @@ func (s *session) Start(ctx context.Context, call *kafka.Call) {
 	case *kmsg.IncrementalAlterConfigsRequest:
 		s.incrementalAlterConfigs(ctx, call, req)
 	default:
+		if _, ok := coordinatorRoutes[kmsg.Key(req.Key())]; ok {
+			s.grouped(ctx, call)
+			return
+		}
 		s.anyNode(ctx, call, nil)
 	}
 }

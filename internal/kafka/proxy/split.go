@@ -216,7 +216,7 @@ func (s *session) listOffsets(call *kafka.Call, req *kmsg.ListOffsetsRequest) {
 	)
 	refused := kmsg.NewListOffsetsResponseTopicPartition()
 	refused.Offset, refused.Timestamp = -1, -1
-	split(s, call, req.Topics, splitLimit, false, form[*kmsg.ListOffsetsRequest, T, P, U, R]{
+	split(s, call, req.Topics, max(splitLimit, kafka.SearchTimeout(req)+answerSlack), false, form[*kmsg.ListOffsetsRequest, T, P, U, R]{
 		topic:   func(t *T) (string, *[]P) { return t.Topic, &t.Partitions },
 		index:   func(p *P) int32 { return p.Partition },
 		about:   func(t []T) *kmsg.ListOffsetsRequest { sub := *req; sub.Topics = t; return &sub },

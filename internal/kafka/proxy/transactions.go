@@ -11,23 +11,6 @@ import (
 // A producer's requests go to a coordinator as those of groups do (groups.go), and are never sent
 // twice: a repeated EndTxn could end the next transaction.
 
-// transactionOf returns whose coordinator gets a producer's request.
-func transactionOf(req kmsg.Request) (of coordinated, ok bool) {
-	switch req := req.(type) {
-	case *kmsg.InitProducerIDRequest:
-		return coordinated{ofTransaction, *req.TransactionalID}, true
-	case *kmsg.AddPartitionsToTxnRequest:
-		return coordinated{ofTransaction, req.TransactionalID}, true
-	case *kmsg.AddOffsetsToTxnRequest:
-		return coordinated{ofTransaction, req.TransactionalID}, true
-	case *kmsg.EndTxnRequest:
-		return coordinated{ofTransaction, req.TransactionalID}, true
-	case *kmsg.TxnOffsetCommitRequest:
-		return coordinated{ofGroup, req.Group}, true
-	}
-	return of, false
-}
-
 // transactionCode is groupCode for a producer's request.
 func transactionCode(req kmsg.Request, body []byte) int16 {
 	switch resp, _ := decode(req, body); resp := resp.(type) { // what can't be decoded is the client's to refuse
@@ -53,8 +36,9 @@ func transactionCode(req kmsg.Request, body []byte) int16 {
 	return 0
 }
 
-// refuseTransaction is the error response to a request that transactionOf accepts.
-func refuseTransaction(req kmsg.Request, code int16) kmsg.Response {
+// refuseTransaction is the error response to a producer's request.
+func refuseTransaction(req kmsg.Request, err *kerr.Error) kmsg.Response {
+	code := err.Code
 	switch req := req.(type) {
 	case *kmsg.InitProducerIDRequest:
 		return &kmsg.InitProducerIDResponse{ErrorCode: code, ProducerID: -1, ProducerEpoch: -1}

@@ -1,6 +1,7 @@
 package integrity
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -37,12 +39,14 @@ type verifyRequest struct {
 	Values *seglog.ValuesRequest `json:"values,omitempty"`
 	// Compacted asks for the last compaction that the replica has carried out durably.
 	Compacted bool `json:"compacted,omitempty"`
+	// Tiers asks for the state of tiered storage, which only a confirmed leader returns.
+	Tiers bool `json:"tiers,omitempty"`
 }
 
 // verifyReply is about one replica.
 type verifyReply struct {
 	Applied       uint64         `json:"applied,omitempty"` // raft index
-	Start         int64          `json:"start"`
+	Start         int64          `json:"start"`             // the local start
 	HighWatermark int64          `json:"high_watermark,omitempty"`
 	Digest        *seglog.Digest `json:"digest,omitempty"`
 	Damage        string         `json:"damage,omitempty"` // of the segment that was to be proved
@@ -50,7 +54,12 @@ type verifyReply struct {
 	Layout    *partition.Layout `json:"layout,omitempty"`
 	Values    *seglog.Values    `json:"values,omitempty"`
 	Compacted int64             `json:"compacted,omitempty"`
+
+	LogStart *int64        `json:"log_start,omitempty"` // only of a tiered partition
+	Tiers    *remote.State `json:"tiers,omitempty"`
 }
+
+func (r verifyReply) logStart() int64 { return *cmp.Or(r.LogStart, &r.Start) }
 
 // segmentRequest asks for part of a segment, or to have it mended.
 type segmentRequest struct {
@@ -157,6 +166,8 @@ func (in *Service) examine(r verifyRequest) (reply verifyReply, err error) {
 		}
 	case r.Compacted:
 		reply.Compacted, err = p.Compactor().Compacted()
+	case r.Tiers:
+		reply.Tiers = confirmedTiers(p)
 	case r.Prove != nil:
 		reply.Damage, err = p.Storage().Verify(*r.Prove)
 	default:
@@ -164,6 +175,9 @@ func (in *Service) examine(r verifyRequest) (reply verifyReply, err error) {
 		if at, err = p.Storage().Progress(); err == nil {
 			reply = verifyReply{Applied: at.Applied, Start: at.Start, HighWatermark: at.HighWatermark}
 		}
+	}
+	if p.Tier().Tiered() {
+		reply.LogStart = new(p.Tier().State().Start)
 	}
 	return reply, err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/replica/tiering"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -30,6 +31,7 @@ type Options struct {
 	Host     *replication.Host
 	Peers    *peers.Directory
 	Replicas *replica.Manager
+	Tiering  *tiering.Service
 	Logger   *slog.Logger
 	Now      func() time.Time
 	DiskFull func() bool

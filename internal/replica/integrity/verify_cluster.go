@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/replica/tiering"
 )
 
 const (
@@ -36,6 +37,7 @@ func (in *Service) Verify(ctx context.Context, options []byte, emit func(event a
 		return errVerifying
 	}
 	v := &clusterVerifier{in: in, opts: opts, pace: pace.Limiter{Rate: opts.Rate}, emit: emit, told: time.Now()}
+	v.objects = in.Tiering.NewVerifier(tiering.VerifyOptions{SkipData: opts.SkipObjectData, State: in.leaderTiers, Progress: v.countObjects})
 	err := v.run(ctx)
 	in.verifying.Unlock() // whoever hears of the end may ask again
 	if err != nil {
@@ -53,6 +55,10 @@ type clusterVerifier struct {
 	emit func(event any) error
 	so   VerifyProgress
 	told time.Time
+
+	objects  *tiering.Verifier
+	tiered   []string   // the topics with a tiered partition so far
+	counting sync.Mutex // guards so, told and emit while objects are downloaded
 }
 
 func (v *clusterVerifier) run(ctx context.Context) error {
@@ -91,6 +97,14 @@ func (v *clusterVerifier) run(ctx context.Context) error {
 			return err
 		}
 	}
+	if len(v.opts.Topics) == 0 {
+		return v.listUnnamed(ctx, "", "")
+	}
+	for _, topic := range v.tiered {
+		if err := v.listUnnamed(ctx, topic, view.Topics.Get(topic).ID); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -116,7 +130,13 @@ func (v *clusterVerifier) partition(ctx context.Context, view *cluster.View, tp 
 		c.replicas = append(c.replicas, &verified{Replica: r})
 	}
 	v.so.Replicas += len(c.replicas)
-	return c.run(ctx)
+	if err := c.run(ctx); err != nil || !c.tiered {
+		return err
+	}
+	if n := len(v.tiered); n == 0 || v.tiered[n-1] != tp.Topic {
+		v.tiered = append(v.tiered, tp.Topic)
+	}
+	return c.checkObjects(ctx)
 }
 
 // verified is a replica that is being compared.
@@ -150,6 +170,7 @@ func (c *comparison) askAll(ctx context.Context, request func(*verified) verifyR
 			})
 		}
 		wg.Wait()
+		c.tiered = c.tiered || slices.ContainsFunc(c.replicas, func(r *verified) bool { return r.reply.LogStart != nil })
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
@@ -191,23 +212,22 @@ func (c *comparison) incomplete(r cluster.Replica, reason string) error {
 // bound asks how far the replicas are, and waits a moment for those behind. The
 // range that all have applied begins at from and ends before to.
 func (c *comparison) bound(ctx context.Context) (from, to int64, err error) {
-	target, start, began := int64(-1), int64(0), time.Now()
+	target, start, logStart, began := int64(-1), int64(0), int64(0), time.Now()
+	startsEarlier := func(r *verified) bool { return r.reply.Start < start || r.reply.logStart() < logStart }
 	for {
 		if err := c.askAll(ctx, func(*verified) verifyRequest { return verifyRequest{} }); err != nil || len(c.replicas) == 0 {
 			return 0, 0, err
 		}
 		if target < 0 {
 			for _, r := range c.replicas {
-				target, start = max(target, r.reply.HighWatermark), max(start, r.reply.Start)
+				target, start, logStart = max(target, r.reply.HighWatermark), max(start, r.reply.Start), max(logStart, r.reply.logStart())
 			}
 		}
 		from, to = 0, target
-		least := c.replicas[0].reply.Start
 		for _, r := range c.replicas {
 			from, to = max(from, r.reply.Start), min(to, r.reply.HighWatermark)
-			least = min(least, r.reply.Start)
 		}
-		if to == target && least >= start {
+		if to == target && !slices.ContainsFunc(c.replicas, startsEarlier) {
 			return from, to, nil
 		}
 		if time.Since(began) > verifyPatience {
@@ -225,8 +245,11 @@ func (c *comparison) bound(ctx context.Context) (from, to int64, err error) {
 				"it has applied all before offset %d (raft index %d), others all before %d; only what it has was compared", hw, r.reply.Applied, target)))
 			continue // deletions may be among what it has not applied
 		}
-		starts = append(starts, fmt.Sprintf("%d on node %d", r.reply.Start, r.Node))
-		lacking = lacking || r.reply.Start < start
+		at := fmt.Sprintf("%d on node %d", r.reply.logStart(), r.Node)
+		if c.tiered {
+			at += fmt.Sprintf(" (local start %d)", r.reply.Start)
+		}
+		starts, lacking = append(starts, at), lacking || startsEarlier(r)
 	}
 	if lacking {
 		err = errors.Join(err, c.incomplete(cluster.Replica{}, fmt.Sprintf(

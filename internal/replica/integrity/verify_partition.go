@@ -18,6 +18,7 @@ type comparison struct {
 	topicID  string
 	replicas []*verified
 	decoded  int64 // the records below this offset were decoded
+	tiered   bool  // according to any replica
 }
 
 // run goes through the range that all replicas have, a chunk at a time.
@@ -39,7 +40,7 @@ func (c *comparison) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if start > from { // retention let go of what we wanted
+		if start > from { // retention or eviction has removed it
 			from = start
 			continue
 		}
@@ -96,7 +97,7 @@ func largest(all []compared) (bytes int64) {
 	return bytes
 }
 
-// digests asks all replicas for a range. start is the highest log start among
+// digests asks all replicas for a range. start is the highest local start among
 // them; if it is above from, nothing was compared.
 func (c *comparison) digests(ctx context.Context, from, to int64, cursors map[uint64]*seglog.Cursor, each bool) (all []compared, start int64, err error) {
 	err = c.askAll(ctx, func(r *verified) verifyRequest {

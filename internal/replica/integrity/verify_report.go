@@ -7,6 +7,8 @@ type VerifyOptions struct {
 	Rate int64 `json:"rate,omitempty"`
 	// Repair has the segments mended that a checksum proves damaged.
 	Repair bool `json:"repair,omitempty"`
+	// SkipObjectData checks only the indexes and lengths of segments in tiered storage.
+	SkipObjectData bool `json:"skip_object_data,omitempty"`
 }
 
 // VerifyEvent is one line of what a verification says: one field is set.
@@ -16,6 +18,7 @@ type VerifyEvent struct {
 	Incomplete *Incomplete     `json:"incomplete,omitempty"`
 	Done       *VerifyProgress `json:"done,omitempty"` // the last event
 	Error      string          `json:"error,omitempty"`
+	Unnamed    *UnnamedObject  `json:"unnamed,omitempty"`
 }
 
 // VerifyProgress counts what was verified so far.
@@ -25,6 +28,9 @@ type VerifyProgress struct {
 	Replicas   int   `json:"replicas"`
 	Batches    int64 `json:"batches"` // each once, not once for each replica
 	Bytes      int64 `json:"bytes"`   // read by all nodes together
+	// Objects were checked in tiered storage, and ObjectBytes were downloaded for that.
+	Objects     int64 `json:"objects,omitempty"`
+	ObjectBytes int64 `json:"object_bytes,omitempty"`
 }
 
 // Kinds of a Difference.
@@ -38,6 +44,10 @@ const (
 	// KindUnreadable: a batch is as its producer sent it, and consumers can't read its
 	// records. The one copy that was decoded says why.
 	KindUnreadable = "unreadable"
+	// KindObjectMissing and KindObjectCorrupt concern tiered storage. The one copy has no node, and its
+	// File is the object's name.
+	KindObjectMissing = "object-missing"
+	KindObjectCorrupt = "object-corrupt"
 )
 
 // Difference is one place where replicas differ, or one is damaged.
@@ -48,7 +58,8 @@ type Difference struct {
 	Offset    int64  `json:"offset"`      // of the first record concerned
 	Last      int64  `json:"last_offset"` // of the last one
 	Copies    []Copy `json:"copies"`
-	Repaired  bool   `json:"repaired"` // all damaged copies are whole again
+	Repaired  bool   `json:"repaired"`         // all damaged copies are whole again
+	Remedy    string `json:"remedy,omitempty"` // for an object
 }
 
 // States of a Copy.
@@ -74,11 +85,18 @@ type Copy struct {
 	Repair string `json:"repair,omitempty"`
 }
 
-// Incomplete is a replica that could not be verified, or not wholly.
+// Incomplete is a replica that could not be verified, or not wholly. For a failed listing of tiered
+// storage, Partition is -1, and Topic is empty unless topics were named.
 type Incomplete struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Node      int32  `json:"node,omitempty"`
 	Replica   uint64 `json:"replica,omitempty"`
 	Reason    string `json:"reason"`
+}
+
+// UnnamedObject is an object in tiered storage that no partition refers to. It is not a failure.
+type UnnamedObject struct {
+	Name  string `json:"name"`
+	Bytes int64  `json:"bytes"`
 }

@@ -115,7 +115,11 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Co
 		LateMS: m.Host.Net().Lateness().Milliseconds(), WriteMS: write.Milliseconds(), BacklogMS: m.Host.Backlog().Milliseconds(),
 	}
 	own.Blocked, own.OpenTransaction = m.Blocked(), m.oldestTransaction(now)
+	own.ScarceSpace = m.space.scarce.Load()
 	own.AmpleSpace = m.Full() && !m.walSpace.full.Load() && m.FreeBytes() > m.AmpleFree
+	own.Store = m.storeProblems(now)
+	own.Mirrors = m.MirrorProblems(now)
+	own.Shares = m.ShareProblems()
 	own.NotReady = m.Readiness() != nil
 	if m.EtcdState != nil {
 		ready, eligible, voters := m.EtcdState()

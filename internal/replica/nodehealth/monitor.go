@@ -11,8 +11,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/replica"
+	"github.com/raftsman/raftsman/internal/replica/tiering"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/watchdog"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -28,6 +30,7 @@ type Options struct {
 	MinFreeWAL       int64  // as MinFreeDisk, for WALDir
 	RecoveryFree     int64  // free bytes below which the coordinators stop writing
 	AmpleFree        int64  // free bytes above which a full node may still follow, however high MinFreeDisk is
+	Headroom         int64  // free bytes above MinFreeDisk below which space is scarce
 	SlowDiskRecovery time.Duration
 	SessionTTL       time.Duration
 	Registerer       prometheus.Registerer
@@ -40,6 +43,15 @@ type Options struct {
 	Changes  *peers.Notifier
 	Watchdog *watchdog.Watchdog
 	Logger   *slog.Logger
+
+	Tiering    *tiering.Service
+	StoreMeter *tiering.Meter
+	// PurgeFailure returns since when and why the objects of deleted topics cannot be removed.
+	PurgeFailure func() (time.Time, error)
+	// MirrorProblems is called once a second, from one goroutine. It must not block.
+	MirrorProblems func(now time.Time) []health.MirrorProblem
+	// ShareProblems is called in the same way.
+	ShareProblems func() *health.Shares
 
 	// OnFull and onSlow are called when the disk becomes so, and when that ends.
 	OnFull, OnSlow func(is bool)

@@ -27,6 +27,9 @@ type space struct {
 	full      atomic.Bool
 	fullNodes atomic.Pointer[[]int32] // according to etcd; nil if there are none
 	written   chan struct{}           // signals writes close to the threshold
+
+	scarce      atomic.Bool             // see Options.Headroom
+	scarceNodes atomic.Pointer[[]int32] // according to the peers' reports
 }
 
 const (
@@ -77,6 +80,7 @@ func (m *Monitor) watchSpace(ctx context.Context) {
 		case <-m.space.written:
 			_ = pace.Sleep(ctx, busySpaceCheck) // the loop looks at ctx
 		case <-tick.C:
+			m.findScarceNodes()
 			if m.Full() {
 				m.Reclaim()
 			}
@@ -95,6 +99,7 @@ func (m *Monitor) checkSpace() {
 		m.checkWALSpace()
 	}
 	changed := m.space.check(free, m.MinFreeDisk)
+	m.space.scarce.Store(m.FreeBytes()-m.Headroom < max(m.MinFreeDisk, 0))
 	m.Host.SetTight(m.Full())
 	if m.EtcdState != nil && free < datadir.EtcdFree {
 		m.Host.ReleaseReserve()
@@ -125,6 +130,16 @@ func (m *Monitor) findFullNodes() {
 	}
 }
 
+func (m *Monitor) findScarceNodes() {
+	var scarce []int32
+	for id, c := range m.slow.conditions(time.Now()) {
+		if c.ScarceSpace {
+			scarce = append(scarce, id)
+		}
+	}
+	m.space.scarceNodes.Store(&scarce)
+}
+
 // Space describes the disks of a partition's replicas to its leader here, before a write. It does not block.
 func (m *Monitor) Space(topic string, index int32) partition.Space {
 	full, free := m.Full(), m.FreeBytes()
@@ -134,10 +149,15 @@ func (m *Monitor) Space(topic string, index int32) partition.Space {
 		default:
 		}
 	}
-	s := partition.Space{Low: full, Exhausted: full && free < m.RecoveryFree}
+	s := partition.Space{Scarce: m.space.scarce.Load(), Low: full, Exhausted: full && free < m.RecoveryFree}
+	replicas := func() []cluster.Replica {
+		return m.Store.View().Assignments.Get(cluster.TopicPartition{Topic: topic, Partition: index}).Replicas
+	}
+	if others := m.space.scarceNodes.Load(); !s.Scarce && others != nil && len(*others) > 0 {
+		s.Scarce, _ = onFullNodes(replicas(), *others)
+	}
 	if others := m.space.fullNodes.Load(); others != nil {
-		replicas := m.Store.View().Assignments.Get(cluster.TopicPartition{Topic: topic, Partition: index}).Replicas
-		some, half := onFullNodes(replicas, *others)
+		some, half := onFullNodes(replicas(), *others)
 		s.Low, s.NoMajority = full || some, half
 	}
 	return s

@@ -65,7 +65,11 @@ func (p *Partition) Copies(bytes int) bool { return p.group.queue.copies(bytes) 
 
 // commit proposes one command, bypassing the queue, and waits until it is applied.
 func (p *Partition) commit(data []byte, k kind, arg ...int64) error {
-	f := p.Group().Propose(data, p.group.machine.encode([]item{{p: p, command: p.command(k, arg...), bytes: len(data)}}))
+	return p.commitCommand(p.command(k, arg...), data)
+}
+
+func (p *Partition) commitCommand(command, data []byte) error {
+	f := p.Group().Propose(data, p.group.machine.encode([]item{{p: p, command: command, bytes: len(data)}}))
 	if err := f.Error(); err != nil {
 		return proposeError(err)
 	}
@@ -89,15 +93,22 @@ type appender struct {
 type pending struct {
 	Write
 	done       func(AppendResult)
-	copies     int   // replicas that must store the write; 0 means a majority
-	resumed    bool  // an unknown producer may begin with this batch
-	appendTime int64 // Unix ms, set by stamp; 0 with CreateTime
+	command    []byte // if set, the write is an item of its own with this command, and Batch is its data
+	shares     bool   // command is only a share.Change, which joins others in one item
+	copies     int    // replicas that must store the write; 0 means a majority
+	resumed    bool   // an unknown producer may begin with this batch
+	appendTime int64  // Unix ms, set by stamp; 0 with CreateTime
 }
 
 func (a *appender) enqueue(it pending) (err error) {
 	s, g, q := a.p.currentSettings(), a.p.group, a.p.group.queue
+	if it.command == nil {
+		if err := a.p.Mirror().admit(&it.Write, s.Mirror); err != nil {
+			return err
+		}
+	}
 	var b record.Batch
-	if it.Marker == nil {
+	if it.Marker == nil && it.command == nil {
 		if b, err = a.check(&it.Write, &s); err != nil {
 			return err
 		}
@@ -141,6 +152,14 @@ func (a *appender) enqueue(it pending) (err error) {
 func (a *appender) commandFor(items []pending) []byte {
 	idempotent := func(it pending) bool { return record.Batch(it.Batch).ProducerID() >= 0 }
 	switch first := items[0]; {
+	case first.shares:
+		command := a.p.command(kindShares, int64(first.Term))
+		for i := range items {
+			command = append(command, items[i].command...)
+		}
+		return command
+	case first.command != nil:
+		return first.command
 	case slices.ContainsFunc(items, func(it pending) bool { return it.transactional() }):
 		c := command{kind: kindTransactions, time: a.p.cfg.Now().UnixMilli(), arg: [2]int64{int64(first.Term), int64(producers.AtZero)}}
 		if first.resumed {

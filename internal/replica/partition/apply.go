@@ -37,6 +37,9 @@ func (p *Partition) apply(l *raft.Log, c command, data []byte) (*outcome, error)
 	if p.state.refill != 0 && spec.flags&notWhileRestoring != 0 {
 		return &outcome{err: ErrRefilling}, nil
 	}
+	if p.state.mirror.open() && spec.flags&notWhileMirrored != 0 {
+		return &outcome{err: ErrMirrored}, nil
+	}
 	e := entry{command: c, data: data, term: l.Term}
 	if !l.AppendedAt.IsZero() {
 		e.logged = l.AppendedAt.UnixNano()
@@ -56,12 +59,14 @@ func (p *Partition) applySegmentBytes(e entry) (*outcome, error) {
 }
 
 func (p *Partition) applyLogStart(e entry) (*outcome, error) {
-	start := min(e.arg[0], p.log.State().Next)
-	p.log.SetStart(start)
-	p.state.epochs = p.state.epochs.trim(start)
-	p.state.transactions.Trim(start)
-	p.freeSoon(p.log)
+	p.raiseStart(e.arg[0])
 	return &outcome{}, nil
+}
+
+func (p *Partition) raiseStart(offset int64) {
+	start := min(offset, p.next)
+	p.setTiers(p.state.tiers.WithStart(start))
+	p.state.transactions.Trim(start)
 }
 
 func (p *Partition) applyReached(e entry) (*outcome, error) {
@@ -72,6 +77,7 @@ func (p *Partition) applyReached(e entry) (*outcome, error) {
 func (p *Partition) applyExpire(e entry) (*outcome, error) {
 	p.state.producers.Expire(e.arg[0], p.state.transactions.IsOpen)
 	p.state.transactions.Expire(e.arg[0], e.time)
+	p.state.shares.Expire(e.time)
 	return &outcome{}, nil
 }
 
@@ -82,6 +88,9 @@ func (p *Partition) applyRoll(e entry) (*outcome, error) {
 
 // applyCompact only records a compaction. The Compactor carries it out later.
 func (p *Partition) applyCompact(e entry) (*outcome, error) {
+	if p.state.tiers.Store != "" { // it would remove tombstones whose values are remote
+		return &outcome{}, nil
+	}
 	all := &p.state.compactions
 	all.seq++
 	next := Compaction{

@@ -19,7 +19,7 @@ func (p *Partition) applyBatches(e entry) (*outcome, error) {
 	case e.kind == kindResumedBatches:
 		start = producers.Anywhere
 	}
-	out := &outcome{logStart: p.log.Start(), logged: e.logged}
+	out := &outcome{logStart: p.state.tiers.Start, logged: e.logged}
 	out.batches = out.room[:0]
 	for rest := e.data; len(rest) > 0; {
 		b, after, err := record.NextBatch(rest)
@@ -87,7 +87,7 @@ func (p *Partition) applySteps(e entry) (*outcome, error) {
 	if term := uint64(e.arg[0]); term != 0 && term != e.term {
 		return &outcome{err: ErrOtherTerm}, nil
 	}
-	out := &outcome{batches: make([]batchOutcome, len(e.steps)), logStart: p.log.Start(), logged: e.logged}
+	out := &outcome{batches: make([]batchOutcome, len(e.steps)), logStart: p.state.tiers.Start, logged: e.logged}
 	rest := e.data
 	for i, s := range e.steps {
 		one := batchOutcome{base: -1, err: ErrRefilling}
@@ -98,7 +98,7 @@ func (p *Partition) applySteps(e entry) (*outcome, error) {
 			if err != nil {
 				return nil, err
 			}
-			if rest = after; p.state.refill == 0 {
+			if rest = after; !p.state.foreign() {
 				one = p.applyRecords(b, s.marker.Number, producers.Start(e.arg[1]), e)
 			}
 		}
@@ -114,9 +114,9 @@ func (p *Partition) applySteps(e entry) (*outcome, error) {
 }
 
 // applyMarker finishes a transaction, and stores its marker unless that is a repeat or the
-// partition is being restored from a backup.
+// partition is being restored or mirrored.
 func (p *Partition) applyMarker(m Marker, e entry) batchOutcome {
-	restoring := p.state.refill != 0
+	restoring := p.state.foreign()
 	if restoring && m.Number == 0 {
 		return batchOutcome{base: -1}
 	}

@@ -13,13 +13,15 @@ func (p *Partition) applyRefillBegin(e entry) (*outcome, error) {
 		return &outcome{}, nil
 	case p.state.refill != 0:
 		return &outcome{err: fmt.Errorf("%w, another one", ErrRefilling)}, nil
-	case p.next != 0 || p.log.Start() != 0:
-		return &outcome{err: fmt.Errorf("%w: its offsets go from %d to %d", ErrNotEmpty, p.log.Start(), p.next)}, nil
+	case p.next != 0 || p.state.tiers.Start != 0:
+		return &outcome{err: fmt.Errorf("%w: its offsets go from %d to %d", ErrNotEmpty, p.state.tiers.Start, p.next)}, nil
 	}
 	if err := p.log.Begin(offset); err != nil {
 		return nil, err
 	}
 	p.state.refill, p.next = token, offset
+	p.state.tiers = p.state.tiers.WithStart(offset)
+	p.state.shares.Trim(offset)
 	return &outcome{}, nil
 }
 
@@ -52,7 +54,7 @@ func (p *Partition) applyRefill(e entry) (*outcome, error) {
 // restoredNumber stands for the numbers of restored transactions, which a backup does not have.
 const restoredNumber = -1
 
-// fillOne stores a batch from a backup at its own offset, and tracks its transaction.
+// fillOne stores a batch from another cluster at its own offset, and tracks its transaction.
 func (p *Partition) fillOne(b record.Batch, e entry) error {
 	if m, ok := b.Marker(); ok && b.LastOffsetDelta() == 0 {
 		return p.appendMarker(m, b.BaseOffset(), b.MaxTimestamp(), e)
@@ -72,21 +74,28 @@ func (p *Partition) applyRefillEnd(e entry) (*outcome, error) {
 	switch {
 	case p.state.refill == 0:
 		return &outcome{err: ErrNoRefill}, nil
-	case next < p.next || start < p.log.Start() || start > next:
+	case next < p.next || start < p.state.tiers.Start || start > next:
 		return &outcome{err: fmt.Errorf("%w: end with offsets from %d to %d, where there are %d to %d",
-			ErrRefillData, start, next, p.log.Start(), p.next)}, nil
+			ErrRefillData, start, next, p.state.tiers.Start, p.next)}, nil
 	}
 	p.state.refill, p.state.refilled = 0, p.state.refill
 	p.log.Skip(next)
 	p.next = next
-	for _, t := range p.state.transactions.ListOpen() {
+	if _, err := p.abortOpen(e); err != nil {
+		return nil, err
+	}
+	p.setTiers(p.state.tiers.WithStart(start))
+	return &outcome{}, nil
+}
+
+// abortOpen aborts all open transactions, and returns their number.
+func (p *Partition) abortOpen(e entry) (int, error) {
+	open := p.state.transactions.ListOpen()
+	for _, t := range open {
 		abort := record.Marker{ProducerID: t.ProducerID, Epoch: t.Epoch, CoordinatorEpoch: -1}
 		if err := p.appendMarker(abort, p.next, e.time, e); err != nil {
-			return nil, err
+			return 0, err
 		}
 	}
-	p.log.SetStart(start)
-	p.state.epochs = p.state.epochs.trim(start)
-	p.freeSoon(p.log)
-	return &outcome{}, nil
+	return len(open), nil
 }

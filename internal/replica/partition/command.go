@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
 // DescribeEntry names the kind of an entry by its Extensions. It returns "" if neither a Solo nor a
@@ -15,10 +17,21 @@ func DescribeEntry(ext []byte) string {
 	if len(ext) < commandHead || ext[0] != commandVersion {
 		return ""
 	}
-	if _, err := decodeCommand(ext); err != nil {
+	c, err := decodeCommand(ext)
+	if err != nil {
 		return err.Error()
 	}
-	return kinds[ext[1]].name
+	return c.describe()
+}
+
+func (c command) describe() string {
+	if c.kind == kindShares {
+		return kinds[c.kind].name + ": " + share.DescribeChanges(c.payload)
+	}
+	if c.kind == kindRemote || c.kind == kindMirror {
+		return kinds[c.kind].name + " " + string(c.payload)
+	}
+	return kinds[c.kind].name
 }
 
 const (
@@ -28,10 +41,11 @@ const (
 
 // command is one change to a partition, as a raft entry carries it.
 type command struct {
-	kind  kind
-	time  int64    // ms since 1970, from the clock of the leader that proposed it
-	arg   [2]int64 // the arguments, which kinds.go lists for each kind
-	steps []step   // one step per write; kindTransactions only
+	kind    kind
+	time    int64    // ms since 1970, from the clock of the leader that proposed it
+	arg     [2]int64 // the arguments, which kinds.go lists for each kind
+	steps   []step   // one step per write; kindTransactions only
+	payload []byte   // of a kind with hasPayload
 }
 
 func (c command) encode() []byte {
@@ -45,7 +59,7 @@ func (c command) encode() []byte {
 	for _, s := range c.steps {
 		b = s.appendTo(b)
 	}
-	return b
+	return append(b, c.payload...)
 }
 
 func decodeCommand(ext []byte) (c command, err error) {
@@ -69,6 +83,9 @@ func decodeArguments(k kind, time int64, rest []byte) (c command, err error) {
 			return c, err
 		}
 		rest = rest[:8*n]
+	}
+	if kinds[k].flags&hasPayload != 0 && len(rest) > 8*n {
+		rest, c.payload = rest[:8*n], rest[8*n:]
 	}
 	if len(rest) != 8*n {
 		return c, fmt.Errorf("entry of kind %d has %d bytes of arguments, want %d", c.kind, len(rest), 8*n)

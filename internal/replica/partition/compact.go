@@ -125,6 +125,11 @@ func (c *Compactor) backlog() (log *seglog.Log, st seglog.State, pending []Compa
 	return log, st, c.p.state.compactions.pending(st.Compacted.Seq), nil
 }
 
+// goesFirst reports whether the log start should wait for the pending compactions.
+func (c *Compactor) goesFirst(pending []Compaction, now time.Time) bool {
+	return len(pending) > 0 && !c.stuck.Load() && now.Before(time.UnixMilli(pending[0].Time).Add(compactionFirst))
+}
+
 // freeSoon requests a snapshot if the log has obsolete files, which can be removed only once no
 // manifest names them.
 func (p *Partition) freeSoon(log *seglog.Log) {

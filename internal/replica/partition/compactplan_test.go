@@ -128,12 +128,13 @@ func TestManifestVersions(t *testing.T) {
 		}
 	}
 	for name, text := range map[string]string{
-		"refilled by nobody":   `{"version":3,"log":{"start":0,"next":5},"segment_bytes":100,"refill":-1}`,
-		"version 7":            `{"version":7,"log":{"start":0,"next":5},"segment_bytes":100}`,
-		"carried out before":   `{"version":2,"log":{"start":0,"next":5,"compacted":{"seq":2}},"compactions":[{"seq":2,"segment_bytes":9}],"compact_seq":2,"segment_bytes":100}`,
-		"not decided yet":      `{"version":2,"log":{"start":0,"next":5},"compactions":[{"seq":2,"segment_bytes":9}],"compact_seq":1,"segment_bytes":100}`,
-		"in another order":     `{"version":2,"log":{"start":0,"next":5},"compactions":[{"seq":2,"segment_bytes":9},{"seq":1,"segment_bytes":9}],"compact_seq":2,"segment_bytes":100}`,
-		"no room in a segment": `{"version":2,"log":{"start":0,"next":5},"compactions":[{"seq":1}],"compact_seq":2,"segment_bytes":100}`,
+		"refilled by nobody":    `{"version":3,"log":{"start":0,"next":5},"segment_bytes":100,"refill":-1}`,
+		"version 10":            `{"version":10,"log":{"start":0,"next":5},"segment_bytes":100}`,
+		"evicted, not uploaded": `{"version":7,"log":{"start":3,"next":5},"segment_bytes":100,"tiers":{"start":0,"local":3}}`,
+		"carried out before":    `{"version":2,"log":{"start":0,"next":5,"compacted":{"seq":2}},"compactions":[{"seq":2,"segment_bytes":9}],"compact_seq":2,"segment_bytes":100}`,
+		"not decided yet":       `{"version":2,"log":{"start":0,"next":5},"compactions":[{"seq":2,"segment_bytes":9}],"compact_seq":1,"segment_bytes":100}`,
+		"in another order":      `{"version":2,"log":{"start":0,"next":5},"compactions":[{"seq":2,"segment_bytes":9},{"seq":1,"segment_bytes":9}],"compact_seq":2,"segment_bytes":100}`,
+		"no room in a segment":  `{"version":2,"log":{"start":0,"next":5},"compactions":[{"seq":1}],"compact_seq":2,"segment_bytes":100}`,
 	} {
 		if _, err := DecodeManifest([]byte(text)); err == nil || !strings.HasPrefix(err.Error(), "manifest") {
 			t.Errorf("%s: error %v", name, err)

@@ -45,12 +45,16 @@ type Config struct {
 	Logger   *slog.Logger
 	// Producers bounds the idempotent producers of all partitions on the node. Nil: no limit.
 	Producers *budget.Budget
+	// Shares does the same for the state of share groups.
+	Shares *budget.Budget
 	// Now is the wall clock, for append times and retention.
 	Now func() time.Time
 	// Level returns the cluster's feature level. Nil stands for 0.
 	Level func() int
 	// Space, if not nil, describes the disks of a partition's replicas. It must not block.
 	Space func(topic string, index int32) Space
+	// Remote may be nil if the partition is never tiered.
+	Remote RemoteStorage
 	// MaintenanceInterval is how often the leader checks for due maintenance. The default is 5 s.
 	MaintenanceInterval time.Duration
 }
@@ -68,6 +72,8 @@ type Settings struct {
 	MinInSync       int           // min.insync.replicas
 
 	Compression record.Compression // compression.type
+	Remote      RemoteSettings
+	Mirror      MirrorSettings
 
 	// Internal marks a coordinator's topic, which is compacted as soon as possible while space is low.
 	Internal bool

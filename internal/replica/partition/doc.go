@@ -14,6 +14,9 @@
 //	Compactor   carries out compactions                                compact.go
 //	Storage     verifies and repairs segments                          storage.go, repair.go
 //	Restorer    fills an empty partition from a backup                 restore.go
+//	Tier        moves segments to tiered storage                       tier*.go
+//	Mirror      stores the batches of another cluster's partition      mirror.go
+//	Shares      stores what share groups have acknowledged             shares.go
 //
 // # The write path
 //
@@ -39,6 +42,8 @@
 //
 //	u8 1 (the next batch)       | i64 transaction number, or 0
 //	u8 2 (commit) or 3 (abort)  | i64 transaction number | i64 producer | i16 epoch | i32 coordinator epoch
+//
+// Kind 18 has a remote.Change instead, and kind 19 a MirrorStep, as JSON. Kind 20 has share.Changes.
 //
 // A Shard's entry can have commands for many partitions, each known by its slot:
 //
@@ -74,6 +79,8 @@
 //
 //   - A new leader serves no read before the epoch start of its term is applied: its high watermark
 //     may be lower than what clients have seen.
+//   - The log start is state.tiers.Start. The start of the seglog.Log is the local start, and a full
+//     follower raises it ahead of its entries, so apply must not read it.
 //   - An unknown producer must begin at sequence 0, or repeat its batch (producers.Refused).
 //     Otherwise the second of two batches in flight could be stored after the first was lost.
 //   - The segments are opened by the first Restore or, if raft has no snapshot, by the first entry.

@@ -19,6 +19,9 @@ import (
 // group connects a state machine to raft, and runs the proposer and the maintainer while the replica
 // leads.
 type group struct {
+	shareBytes  atomic.Int64              // the size of its partitions' share.States
+	confirmedAt atomic.Pointer[time.Time] // a majority has followed this leader since then
+
 	machine stateMachine
 	logger  *slog.Logger
 	cfg     *Config

@@ -24,6 +24,9 @@ const (
 	kindGracedCompact  kind = 15 // is kindCompact whose tombstones also wait for kindCompacted
 	kindCompacted      kind = 16 // (compaction, delete.retention.ms) records that all replicas have carried it out
 	kindTransactions   kind = 17 // (term or 0, producers.Start) stores batches and markers
+	kindRemote         kind = 18 // applies the remote.Change in its payload
+	kindMirror         kind = 19 // (term or 0) applies the MirrorStep in its payload, with the batches in the data
+	kindShares         kind = 20 // (term or 0) applies the share.Changes in its payload
 )
 
 type kindSpec struct {
@@ -37,31 +40,36 @@ type kindSpec struct {
 // The flags of a kindSpec.
 const (
 	notWhileRestoring = 1 << iota // refused during a restore from a backup
+	notWhileMirrored              // refused until the partition is promoted
 	soloOnly                      // concerns the whole raft group, so a Shard has its own entry for it
 	hasSteps                      // steps follow the arguments
+	hasPayload                    // bytes for the apply function follow the arguments
 )
 
 // kinds declares every kind that this program knows. Proposing does not check a kind's level: the
 // code that chooses the kind calls allows. Package admin checks the level for restores, and package
 // kafka for transactions. kindResumedBatches only follows a kind of its level or above.
 var kinds = append([]kindSpec{
-	kindBatches:        {"batches", 0, 0, notWhileRestoring, (*Partition).applyBatches},
+	kindBatches:        {"batches", 0, 0, notWhileRestoring | notWhileMirrored, (*Partition).applyBatches},
 	kindEpochStart:     {"epoch start", 0, 1, soloOnly, (*Partition).applyEpochStart},
 	kindLogStart:       {"log start", 0, 1, notWhileRestoring, (*Partition).applyLogStart},
 	kindReached:        {"reached", 0, 2, soloOnly, (*Partition).applyReached},
 	kindExpire:         {"expire", 0, 1, 0, (*Partition).applyExpire},
 	kindSegmentBytes:   {"segment bytes", 0, 1, 0, (*Partition).applySegmentBytes},
-	kindTermBatches:    {"term batches", 0, 1, notWhileRestoring, (*Partition).applyBatches},
+	kindTermBatches:    {"term batches", 0, 1, notWhileRestoring | notWhileMirrored, (*Partition).applyBatches},
 	kindRoll:           {"roll", 0, 1, 0, (*Partition).applyRoll},
 	kindCompact:        {"compact", 0, 2, notWhileRestoring, (*Partition).applyCompact},
-	kindRefillBegin:    {"refill begin", featurelevel.Refill, 2, 0, (*Partition).applyRefillBegin},
+	kindRefillBegin:    {"refill begin", featurelevel.Refill, 2, notWhileMirrored, (*Partition).applyRefillBegin},
 	kindRefill:         {"refill", featurelevel.Refill, 1, 0, (*Partition).applyRefill},
 	kindRefillEnd:      {"refill end", featurelevel.Refill, 2, 0, (*Partition).applyRefillEnd},
-	kindOrderedBatches: {"ordered batches", featurelevel.Integrity, 0, notWhileRestoring, (*Partition).applyBatches},
-	kindResumedBatches: {"resumed batches", featurelevel.Integrity, 0, notWhileRestoring, (*Partition).applyBatches},
+	kindOrderedBatches: {"ordered batches", featurelevel.Integrity, 0, notWhileRestoring | notWhileMirrored, (*Partition).applyBatches},
+	kindResumedBatches: {"resumed batches", featurelevel.Integrity, 0, notWhileRestoring | notWhileMirrored, (*Partition).applyBatches},
 	kindGracedCompact:  {"compact with grace", featurelevel.Integrity, 2, notWhileRestoring, (*Partition).applyCompact},
 	kindCompacted:      {"compacted", featurelevel.Integrity, 2, 0, (*Partition).applyCompacted},
 	kindTransactions:   {"transactions", featurelevel.Transactions, 2, hasSteps, (*Partition).applySteps},
+	kindRemote:         {"tiered storage", featurelevel.Tiering, 0, hasPayload, (*Partition).applyRemote},
+	kindMirror:         {"mirror", featurelevel.Mirrors, 1, hasPayload | notWhileRestoring, (*Partition).applyMirror},
+	kindShares:         {"share groups", featurelevel.ShareGroups, 1, hasPayload, (*Partition).applyShares},
 }, nextKinds...)
 
 // allows reports whether the cluster's feature level lets a leader propose a kind.

@@ -14,6 +14,9 @@ const (
 	// maintenancePhases spreads raft groups over the interval. Those of one phase run together, so
 	// a thousand idle ones wake the process only three times a second.
 	maintenancePhases = 16
+	// Rounds are scarceSpeedup times as frequent for scarceMemory after a tiered partition had to make
+	// room. Otherwise producers could fill a small disk between two of them.
+	scarceSpeedup, scarceMemory = 5, time.Minute
 	// producerExpiry is Kafka's producer.id.expiration.ms.
 	producerExpiry = 24 * time.Hour
 	// maxProducers bounds the producers that a partition remembers. Each takes up to 300 bytes of its manifest.
@@ -31,6 +34,7 @@ type maintainer struct {
 	group    *group
 	maxItems int           // the most items that fit in one entry
 	changed  chan struct{} // signals that stateMachine.changes may have entries
+	scarceAt time.Time     // when a tiered partition last had to make room
 }
 
 // run proposes the due maintenance entries once per interval, until ctx ends.
@@ -46,7 +50,9 @@ func (m *maintainer) run(ctx context.Context) {
 		case <-m.changed:
 		case <-next.C:
 			next.Reset(untilPhase(time.Now(), m.group.cfg.Replica, every))
-			due = m.due(ctx)
+			if due = m.due(ctx); time.Since(m.scarceAt) < scarceMemory {
+				next.Reset(untilPhase(time.Now(), m.group.cfg.Replica, every/scarceSpeedup))
+			}
 		}
 		for _, ext := range append(due, m.group.machine.changes()...) {
 			if err := m.group.opened().Propose(nil, ext).Error(); err != nil {
@@ -95,15 +101,21 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	p.appender.refused.Expire(now)
 	m.group.queue.mu.Unlock()
 	p.applyMu.Lock()
-	if p.log == nil || p.broken != nil || p.state.refill != 0 {
+	if p.log == nil || p.broken != nil {
 		p.applyMu.Unlock()
 		return nil
 	}
 	if size > 0 && size != p.state.segmentBytes {
 		due = append(due, p.command(kindSegmentBytes, size))
 	}
+	if step, ok := p.Mirror().transition(); ok {
+		due = append(due, p.Mirror().command(0, step))
+	}
+	if p.state.mirror.open() { // the log start is the source's
+		s.CleanupDelete = false
+	}
 	before := p.producerCutoff(now)
-	if t := &p.state.transactions; p.state.producers.Idle(before, t.IsOpen) || len(t.Expirable(before, now.UnixMilli())) > 0 {
+	if t := &p.state.transactions; p.state.producers.Idle(before, t.IsOpen) || len(t.Expirable(before, now.UnixMilli())) > 0 || p.state.shares.Expirable(now.UnixMilli()) {
 		due = append(due, p.command(kindExpire, before))
 	}
 	if base, ok := p.log.Active(); ok && (p.state.active.old(s, now) || space.sealsEarly(p.log, s, now.Sub(time.UnixMilli(p.state.active.since)))) {
@@ -111,14 +123,30 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	}
 	log, st := p.log, p.log.State()
 	pending := p.state.compactions.pending(st.Compacted.Seq)
-	stable := p.state.transactions.LastStable(st.Start, st.Next)
+	tiers, active, uploadLimit, restoring := p.state.tiers, p.state.active, p.state.uploadLimit(st), p.state.refill != 0
+	behind := st.Start > tiers.Local && !p.Tier().Leading() // the entries that explain the files are not applied yet
+	stable := p.state.transactions.LastStable(tiers.Start, st.Next)
 	busy := len(pending) > 0
-	waits := busy && !p.compactor.stuck.Load() && now.Before(time.UnixMilli(pending[0].Time).Add(compactionFirst))
+	waits := p.compactor.goesFirst(pending, now)
 	held := p.compactor.heldLocked(now)
-	stays := p.state.active.stays(s, now)
 	cutoff := p.state.graces.cutoff(now.UnixMilli())
 	p.applyMu.Unlock()
+	if behind {
+		return nil
+	}
 	fillTimestamps(st.Segments, log, now)
+	retained, tiering := st, [][]byte(nil)
+	if s.Remote.Enable || tiers.Store != "" || st.Start > tiers.Local {
+		layout := p.Tier().layout(log, st, tiers)
+		retained, tiering = layout.bothTiers(nil), p.Tier().plan(layout, active, uploadLimit)
+		if layout.copies && layout.lowSpace && bytesOf(st) >= smallSegment {
+			m.scarceAt = time.Now()
+		}
+	}
+	if restoring {
+		return tiering
+	}
+	due = append(due, tiering...)
 	for i, seg := range st.Segments {
 		if seg.DeleteHorizon > cutoff { // a compaction would not remove these tombstones yet
 			st.Segments[i].DeleteHorizon = 0
@@ -126,13 +154,13 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	}
 	// Replicas compact at different times, and would build different segments if the log start rose
 	// in between. The wait is bounded, so that a stuck compaction cannot keep a disk full.
-	if start := retain(st, s, now, stays); start > st.Start && !waits {
+	if start := retain(retained, s, now, active.stays(s, now)); start > retained.Start && !waits {
 		due = append(due, p.command(kindLogStart, start))
 	}
-	if space.Low && s.CleanupDelete && s.RetentionBytes == 0 && stable > st.Start && !waits {
+	if space.Low && s.CleanupDelete && s.RetentionBytes == 0 && stable > tiers.Start && !waits {
 		due = append(due, p.command(kindLogStart, stable)) // the active segment too, up to an open transaction
 	}
-	if upTo, ok := planCompaction(st, stable, s, now, log.FirstTimestamp); ok && !busy && !held {
+	if upTo, ok := planCompaction(st, stable, s, now, log.FirstTimestamp); ok && !busy && !held && tiers.Store == "" {
 		k := kindCompact
 		if p.cfg.allows(kindGracedCompact) {
 			k = kindGracedCompact

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/raftsman/raftsman/internal/replica/partition/producers"
+	"github.com/raftsman/raftsman/internal/replica/partition/remote"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
@@ -33,20 +35,32 @@ type Manifest struct {
 	Transactions *txnstate.Snapshot `json:"transactions,omitempty"`
 	// Seal is set if the partition has left its own raft group for a shard.
 	Seal *Seal `json:"seal,omitempty"`
+	// Tiers is nil if nothing is in tiered storage, and the log starts at Log.Start.
+	Tiers *remote.State `json:"tiers,omitempty"`
+	// Mirror is nil unless the partition is or was a copy of another cluster's.
+	Mirror *MirrorState `json:"mirror,omitempty"`
+	// Shares is the delivery state of share groups.
+	Shares share.State `json:"shares,omitzero"`
 }
 
 const (
 	// manifestVersion is the newest format. Version 2 added segment generations and compactions, 3 restores,
-	// 4 grace periods, 5 transactions and 6 seals. Manifest.versioned chooses the version to write.
-	manifestVersion = 6
+	// 4 grace periods, 5 transactions, 6 seals, 7 tiers, 8 mirrors and 9 share groups. See Manifest.versioned.
+	manifestVersion = 9
 	maxManifest     = 64 << 20 // bytes
 )
 
 // versioned sets the lowest version that can express the manifest.
 func (m Manifest) versioned() Manifest {
 	switch {
-	case m.Seal != nil:
+	case !m.Shares.IsZero():
 		m.Version = manifestVersion
+	case m.Mirror != nil:
+		m.Version = 8
+	case m.Tiers != nil:
+		m.Version = 7
+	case m.Seal != nil:
+		m.Version = 6
 	case m.Transactions != nil:
 		m.Version = 5
 	case len(m.Graces) > 0:
@@ -76,6 +90,12 @@ func (m Manifest) checked() (Manifest, error) {
 	if m.SegmentBytes <= 0 || m.Log.Start < 0 || m.Log.Next < m.Log.Start {
 		return m, fmt.Errorf("manifest: log start %d, next offset %d and segment bytes %d do not fit", m.Log.Start, m.Log.Next, m.SegmentBytes)
 	}
+	if err := m.tiers().Validate(m.Log.Next); err != nil {
+		return m, fmt.Errorf("manifest: %w", err)
+	}
+	if err := m.Shares.Validate(); err != nil {
+		return m, fmt.Errorf("manifest: %w", err)
+	}
 	if m.Seal != nil && m.Seal.Into < 1 {
 		return m, fmt.Errorf("manifest: the seal for shard %d does not fit", m.Seal.Into)
 	}
@@ -98,19 +118,30 @@ type state struct {
 	epochs       epochs
 	producers    *producers.State
 	transactions txnstate.State
+	tiers        remote.State
+	shares       share.State
 	reached      [2]int64
 	segmentBytes int64
 	active       active
 	compactions  compactions
 	graces       graces
-	refill       int64 // token of the backup that the partition is being filled from, or 0
-	refilled     int64 // token of the completed restore, or 0
+	refill       int64        // token of the backup that the partition is being filled from, or 0
+	refilled     int64        // token of the completed restore, or 0
+	mirror       *MirrorState // replaced, never changed; may be nil
 }
+
+// foreign reports whether the partition stores only batches of another cluster.
+func (s *state) foreign() bool { return s.refill != 0 || s.mirror.open() }
 
 // manifest returns the manifest for this state and a state of the log. The pending compactions are
 // derived from st, because a compaction may end at any time.
 func (s *state) manifest(st seglog.State) Manifest {
+	var tiers *remote.State
+	if s.tiers.Store != "" || s.tiers.Start != st.Start {
+		tiers = new(s.tiers)
+	}
 	return Manifest{
+		Tiers:        tiers,
 		Log:          st,
 		Epoch:        s.epoch,
 		Epochs:       s.epochs,
@@ -125,6 +156,8 @@ func (s *state) manifest(st seglog.State) Manifest {
 		Transactions: s.transactions.Snapshot(),
 		Refill:       s.refill,
 		Refilled:     s.refilled,
+		Mirror:       s.mirror,
+		Shares:       s.shares,
 	}.versioned()
 }
 
@@ -136,7 +169,17 @@ func (m Manifest) state() state {
 		compactions:  compactions{seq: m.CompactSeq, list: m.Compactions},
 		graces:       m.Graces,
 		transactions: txnstate.Restore(m.Transactions),
+		tiers:        m.tiers(),
 		refill:       m.Refill,
 		refilled:     m.Refilled,
+		mirror:       m.Mirror,
+		shares:       m.Shares,
 	}
+}
+
+func (m Manifest) tiers() remote.State {
+	if m.Tiers != nil {
+		return *m.Tiers
+	}
+	return remote.State{}.WithStart(m.Log.Start)
 }

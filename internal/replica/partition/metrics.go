@@ -1,11 +1,10 @@
 package partition
 
 import (
-	"encoding/binary"
-
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/metricset"
+	"github.com/raftsman/raftsman/internal/record"
 )
 
 // Metrics count the writes that a node commits as a leader. They are updated per item, not per record.
@@ -32,9 +31,6 @@ func NewMetrics(r prometheus.Registerer, places int) (*Metrics, error) {
 	return m, metricset.Register(r, append(m.topics.collectors(), m.seconds, m.records, m.bytes)...)
 }
 
-// recordsAt is the byte position of the record count in a batch of magic 2.
-const recordsAt = 57
-
 // countCommitted adds an item's stored batches to the metrics.
 func (a *appender) countCommitted(batches []pending, out *outcome) {
 	m := a.p.cfg.Metrics
@@ -43,8 +39,10 @@ func (a *appender) countCommitted(batches []pending, out *outcome) {
 	}
 	records, bytes := 0, 0
 	for i, it := range batches {
-		if b := out.batches[i]; b.err == nil && !b.duplicate && len(it.Batch) >= recordsAt+4 {
-			records += int(binary.BigEndian.Uint32(it.Batch[recordsAt:]))
+		if b := out.batches[i]; b.err == nil && !b.duplicate {
+			for rest := record.Batch(it.Batch); len(rest) > 0; rest = rest[rest.Size():] {
+				records += int(rest.NumRecords())
+			}
 			bytes += len(it.Batch)
 		}
 	}

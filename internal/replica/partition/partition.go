@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/raftsman/raftsman/internal/replica/partition/producers"
+	"github.com/raftsman/raftsman/internal/replica/partition/remote"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
 	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -18,6 +20,8 @@ type Offsets struct {
 	HighWatermark int64 // one after the last committed record
 	LastStable    int64 // no transaction is open below this offset
 	Epoch         int32 // leader epoch: the leader's raft term
+	// Downloads changes when a Fetch that was pending should be repeated.
+	Downloads uint32
 }
 
 // A Partition is one node's copy of a partition. Its Machine applies committed commands to it,
@@ -48,20 +52,27 @@ type Partition struct {
 	// producersRestored is set from the loading of a snapshot until its producers are counted.
 	producersRestored bool
 
+	// tierScheduled says that a pending upload may be this replica's own.
+	tierScheduled atomic.Bool
+
 	// mu guards what readers see. publish copies it from the state.
-	mu        sync.Mutex
-	log       *seglog.Log // written under applyMu and mu
-	offsets   Offsets
-	reached   [2]int64
-	history   epochs
-	openNow   map[int64]OpenTransaction // open transactions by producer id
-	aborted   txnstate.AbortIndex
-	restoring bool
-	leading   bool // raft leads here, and the epoch start of its term is applied
-	status    replication.Status
-	watchers  map[Watcher]struct{}
-	settings  atomic.Pointer[SharedSettings] // not guarded
-	closed    bool
+	mu          sync.Mutex
+	log         *seglog.Log // written under applyMu and mu
+	offsets     Offsets
+	tiers       remote.State
+	shares      share.State
+	firstStored int64 // the start of log, which a full disk can raise above tiers.Local
+	reached     [2]int64
+	history     epochs
+	openNow     map[int64]OpenTransaction // open transactions by producer id
+	aborted     txnstate.AbortIndex
+	restoring   bool
+	leading     bool // raft leads here, and the epoch start of its term is applied
+	status      replication.Status
+	watchers    map[Watcher]struct{}
+	settings    atomic.Pointer[SharedSettings] // not guarded
+	mirror      atomic.Pointer[MirrorState]    // written under mu
+	closed      bool
 	// producersSize is what the partition has added to Config.Producers.
 	producersSize int64
 }
@@ -129,14 +140,17 @@ func (p *Partition) publish() {
 	}
 	p.reached, p.restoring = p.state.reached, p.state.refill != 0
 	p.history = p.state.epochs
+	p.mirror.Store(p.state.mirror)
 	p.countProducersLocked()
+	p.publishSharesLocked(p.state.shares)
 	t := &p.state.transactions
 	p.aborted = t.Aborted()
 	if open, changed := t.ChangedOpen(); changed {
 		p.openNow = open
 	}
-	start := p.log.Start()
-	now := Offsets{Start: start, HighWatermark: p.next, LastStable: t.LastStable(start, p.next), Epoch: p.state.epoch}
+	p.tiers, p.firstStored = p.state.tiers, p.log.Start()
+	start := p.tiers.Start
+	now := Offsets{Start: start, HighWatermark: p.next, LastStable: t.LastStable(start, p.next), Epoch: p.state.epoch, Downloads: p.offsets.Downloads}
 	wake := now != p.offsets
 	p.offsets = now
 	p.leadingLocked()
@@ -190,6 +204,7 @@ func (p *Partition) stopServing() bool {
 	p.closed = true
 	p.cfg.Producers.Add(-p.producersSize)
 	p.producersSize = 0
+	p.publishSharesLocked(share.State{})
 	p.leadingLocked()
 	p.wakeLocked()
 	return open

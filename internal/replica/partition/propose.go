@@ -86,6 +86,9 @@ func (g *group) complete(f flight) (later []heldAnswer, linger time.Duration) {
 		}
 		return nil, 0
 	}
+	if g.shareBytes.Load() > 0 {
+		g.confirmedAt.Store(new(f.began))
+	}
 	took := time.Since(f.began)
 	g.opened().ObserveCommit(took)
 	linger = g.queue.linger(took)

@@ -71,7 +71,14 @@ func (q *Queue) pushLocked(p *Partition, it pending) {
 	if len(p.appender.queue) == 0 {
 		q.waiting = append(q.waiting, p)
 	}
-	p.appender.queue = append(p.appender.queue, it)
+	at := len(p.appender.queue)
+	for i := at; it.shares && i > 0; i-- { // between batches, each would need an entry of its own
+		if p.appender.queue[i-1].shares {
+			at = i
+			break
+		}
+	}
+	p.appender.queue = slices.Insert(p.appender.queue, at, it)
 	p.appender.queued += len(it.Batch)
 	q.queued += len(it.Batch)
 	q.batches++
@@ -147,10 +154,13 @@ func (q *Queue) take() []item {
 	q.taken = 0
 	items, room := make([]item, 0, len(q.waiting)), maxEntryBytes
 	for _, p := range q.waiting {
-		if len(items) > 0 && len(p.appender.queue[0].Batch) > room {
+		if len(items) > 0 && len(p.appender.queue[0].Batch)+len(p.appender.queue[0].command) > room {
 			break
 		}
 		n, bytes, steps := p.appender.nextItemLocked(room)
+		for i := range n {
+			room -= len(p.appender.queue[i].command)
+		}
 		items = append(items, item{p: p, batches: q.popLocked(p, n, bytes), bytes: bytes})
 		q.taken += n
 		room -= bytes + itemOverhead + steps*markerStepLen
@@ -172,7 +182,15 @@ func (a *appender) nextItemLocked(room int) (n, bytes, steps int) {
 		most = smallEntry
 	}
 	first, transactional := &a.queue[0], false
-	for n < min(len(a.queue), most) && (n == 0 || bytes+len(a.queue[n].Batch) <= room && a.queue[n].Term == first.Term && a.queue[n].resumed == first.resumed) {
+	if first.command != nil {
+		for n, room = 1, room-len(first.command); first.shares && n < len(a.queue) && a.queue[n].shares && a.queue[n].Term == first.Term; n++ {
+			if room -= len(a.queue[n].command); room < 0 {
+				break
+			}
+		}
+		return n, len(first.Batch), 0
+	}
+	for n < min(len(a.queue), most) && a.queue[n].command == nil && (n == 0 || bytes+len(a.queue[n].Batch) <= room && a.queue[n].Term == first.Term && a.queue[n].resumed == first.resumed) {
 		if a.queue[n].transactional() {
 			if most = min(most, maxSteps); n >= most {
 				break

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
@@ -33,12 +34,15 @@ type Fetched struct {
 	Data    seglog.Data
 	Offsets Offsets
 	Aborted []record.Aborted // the aborted transactions that overlap Data, in the order of their markers
+	// Pending says that Data is empty because it is being downloaded. A Watch of Offsets tells when to try again.
+	Pending bool
 }
 
-// Fetch reads batches.
+// Fetch reads batches. It never waits for tiered storage.
 func (p *Partition) Fetch(f Fetch) (got Fetched, err error) {
 	p.mu.Lock()
 	log, o, index, serves := p.log, p.offsets, p.aborted, p.leading
+	start, localStart := p.tiers.Start, p.tiers.Local
 	if f.Follower {
 		serves = !p.closed && p.log != nil && !p.status.Leading && p.status.Leader != 0 && !p.Sealed()
 	}
@@ -56,19 +60,30 @@ func (p *Partition) Fetch(f Fetch) (got Fetched, err error) {
 		return got, ErrNotLeader
 	case f.Offset > o.HighWatermark && f.Follower:
 		return got, ErrNotAvailable
-	case f.Offset < o.Start || f.Offset > o.HighWatermark:
+	case f.Offset < start || f.Offset > o.HighWatermark:
 		return got, ErrOutOfRange
 	case f.Offset >= limit || f.MaxBytes <= 0 && !f.MinOne:
 		return got, nil
+	case f.Offset < localStart:
+		got, err = p.cfg.Remote.Fetch(p.Tier(), f)
+		got.Offsets = o
 	case f.Committed && index.Last() >= f.Offset:
 		got.Data, got.Aborted, err = p.readWithAborted(log, index, f, limit)
 	default:
 		got.Data, err = log.Read(f.Offset, f.MaxBytes, f.MinOne, limit)
 	}
-	if errors.Is(err, seglog.ErrOutOfRange) {
-		err = ErrOutOfRange // the log start rose meanwhile
+	if !errors.Is(err, seglog.ErrOutOfRange) {
+		return got, err
 	}
-	return got, err
+	switch now := p.Tier().State(); {
+	case f.Offset < now.Start:
+		return got, ErrOutOfRange // the log start rose meanwhile
+	case f.Offset < now.Local:
+		return p.Fetch(f) // the segment was evicted meanwhile
+	case f.Follower:
+		return got, ErrNotLeader // a full disk has removed the segment early
+	}
+	return got, fmt.Errorf("%w: the segment of offset %d was removed before a recovery", ErrStorage, f.Offset)
 }
 
 // readWithAborted reads batches with their aborted transactions. It retries if a compaction ends
@@ -103,47 +118,6 @@ func (p *Partition) Closed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.closed
-}
-
-// OffsetForTimestamp returns the first record whose timestamp is at least ts
-// (ms), and its leader epoch; ok is false if there is none.
-func (p *Partition) OffsetForTimestamp(ts int64) (offset, timestamp int64, epoch int32, ok bool, err error) {
-	log, hw, history, err := p.reading()
-	if err != nil {
-		return 0, 0, 0, false, err
-	}
-	offset, timestamp, ok, err = log.OffsetForTimestamp(ts)
-	if err != nil || !ok || offset >= hw {
-		return 0, 0, 0, false, err
-	}
-	return offset, timestamp, history.at(offset), true, nil
-}
-
-// MaxTimestamp returns the record with the greatest timestamp (ms).
-func (p *Partition) MaxTimestamp() (offset, timestamp int64, epoch int32, ok bool, err error) {
-	log, hw, history, err := p.reading()
-	if err != nil {
-		return 0, 0, 0, false, err
-	}
-	offset, timestamp, ok, err = log.MaxTimestamp()
-	if err == nil && ok && offset >= hw { // a running ApplyBatch has appended the record, but not published it
-		p.applyMu.Lock()
-		_, hw, history, err = p.reading()
-		p.applyMu.Unlock()
-	}
-	if err != nil || !ok || offset >= hw {
-		return 0, 0, 0, false, err
-	}
-	return offset, timestamp, history.at(offset), true, nil
-}
-
-func (p *Partition) reading() (*seglog.Log, int64, epochs, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if !p.leading {
-		return nil, 0, nil, ErrNotLeader
-	}
-	return p.log, p.offsets.HighWatermark, p.history, nil
 }
 
 // EpochAt returns the leader epoch of an offset, or -1 if it is unknown.

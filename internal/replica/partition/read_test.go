@@ -71,7 +71,7 @@ func TestMaxTimestampWhileWritten(t *testing.T) {
 		p.next++
 		p.publish()
 	}
-	if offset, ts, epoch, ok, err := p.MaxTimestamp(); offset != 1 || ts != 2000 || epoch != 1 || !ok || err != nil {
+	if offset, ts, epoch, ok, err := p.MaxTimestamp(t.Context()); offset != 1 || ts != 2000 || epoch != 1 || !ok || err != nil {
 		t.Errorf("offset %d, timestamp %d, epoch %d, %t, %v", offset, ts, epoch, ok, err)
 	}
 }

@@ -20,8 +20,8 @@ func (a *appender) answerRepeats(items []pending) []pending {
 	var fresh []pending
 	var repeats []heldAnswer
 	for _, it := range items {
-		if base, ok := a.storedAt(it.Batch); ok && it.copies == 0 && it.Term == 0 {
-			repeats = append(repeats, heldAnswer{it, AppendResult{BaseOffset: base, LogStart: a.p.log.Start()}})
+		if base, ok := a.storedAt(it.Batch); ok && it.copies == 0 && it.Term == 0 && it.command == nil {
+			repeats = append(repeats, heldAnswer{it, AppendResult{BaseOffset: base, LogStart: a.p.state.tiers.Start}})
 		} else {
 			fresh = append(fresh, it)
 		}

@@ -54,6 +54,9 @@ func (r Restorer) Begin(token, offset int64) error {
 	if err := checkOffset(offset); err != nil {
 		return err
 	}
+	if r.p.Mirror().Active() {
+		return ErrMirrored
+	}
 	return r.propose(nil, kindRefillBegin, token, offset)
 }
 
@@ -66,6 +69,9 @@ func (r Restorer) Fill(token int64, data []byte, most int32) error {
 	if len(data) == 0 {
 		return fmt.Errorf("%w: there are none", ErrRefillData)
 	}
+	if r.p.space().NoMajority {
+		return errNoMajorityWithSpace
+	}
 	var entries [][]byte
 	begin, end := 0, 0 // bounds of the last entry in data
 	next := int64(0)
@@ -75,26 +81,8 @@ func (r Restorer) Fill(token int64, data []byte, most int32) error {
 		if b, rest, err = record.NextBatch(rest); err != nil {
 			return err
 		}
-		if err := b.ValidateStored(); err != nil {
+		if err := r.p.cfg.checkForeign(b, next, most); err != nil {
 			return err
-		}
-		if err := r.p.cfg.checkLevel(b); err != nil {
-			return err
-		}
-		if (b.Transactional() || b.Control()) && !r.p.cfg.allows(kindTransactions) {
-			return fmt.Errorf("%w: transactions need feature level %d: raftsman cluster level --raise", ErrInvalidRecord, featurelevel.Transactions)
-		}
-		if _, ok := b.Marker(); b.Control() && b.NumRecords() > 0 && (!ok || b.LastOffsetDelta() > 0) {
-			return fmt.Errorf("%w: the control batch at offset %d is no transaction marker", ErrInvalidRecord, b.BaseOffset())
-		}
-		if b.BaseOffset() < next || b.LastOffset() < b.BaseOffset() {
-			return fmt.Errorf("%w: a batch from %d to %d after offset %d", ErrRefillData, b.BaseOffset(), b.LastOffset(), next)
-		}
-		if err := checkOffset(b.LastOffset()); err != nil {
-			return err
-		}
-		if len(b) > int(most) {
-			return fmt.Errorf("%w: one has %d bytes, and the log of some node takes %d at most: raise --wal-file-size", ErrRefillData, len(b), most)
 		}
 		next = b.LastOffset() + 1
 		if end > begin && end+len(b)-begin > maxEntryBytes {
@@ -106,6 +94,33 @@ func (r Restorer) Fill(token int64, data []byte, most int32) error {
 		if err := r.propose(entry, kindRefill, token); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// checkForeign validates a batch of another cluster, which must begin at next or later and have at most
+// that many bytes.
+func (c *Config) checkForeign(b record.Batch, next int64, most int32) error {
+	if err := b.ValidateStored(); err != nil {
+		return err
+	}
+	if err := c.checkLevel(b); err != nil {
+		return err
+	}
+	if (b.Transactional() || b.Control()) && !c.allows(kindTransactions) {
+		return fmt.Errorf("%w: transactions need feature level %d: raftsman cluster level --raise", ErrInvalidRecord, featurelevel.Transactions)
+	}
+	if _, ok := b.Marker(); b.Control() && b.NumRecords() > 0 && (!ok || b.LastOffsetDelta() > 0) {
+		return fmt.Errorf("%w: the control batch at offset %d is no transaction marker", ErrInvalidRecord, b.BaseOffset())
+	}
+	if b.BaseOffset() < next || b.LastOffset() < b.BaseOffset() {
+		return fmt.Errorf("%w: a batch from %d to %d after offset %d", ErrRefillData, b.BaseOffset(), b.LastOffset(), next)
+	}
+	if err := checkOffset(b.LastOffset()); err != nil {
+		return err
+	}
+	if len(b) > int(most) {
+		return fmt.Errorf("%w: one has %d bytes, and the log of some node takes %d at most: raise --wal-file-size", ErrRefillData, len(b), most)
 	}
 	return nil
 }

@@ -188,7 +188,13 @@ func describeShardEntry(ext []byte) string {
 	case err != nil:
 		return err.Error()
 	case e.kind == shardItems:
-		return fmt.Sprintf("items: %d", len(e.items))
+		text := fmt.Appendf(nil, "items: %d", len(e.items))
+		for _, it := range e.items {
+			if kinds[it.command.kind].flags&hasPayload != 0 {
+				text = fmt.Appendf(text, "; slot %d: %s", it.slot, it.command.describe())
+			}
+		}
+		return string(text)
 	case e.kind == shardAdd:
 		return fmt.Sprintf("add partitions: %d", len(e.additions))
 	case e.kind == shardSeal:

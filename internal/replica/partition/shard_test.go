@@ -89,9 +89,11 @@ func (h *shardHistory) add() {
 
 func (h *shardHistory) command(slot uint32) (c command, data []byte) {
 	p, rnd := h.alone[slot], h.rnd
-	switch rnd.IntN(12) {
+	switch rnd.IntN(16) {
+	case 12, 13, 14, 15:
+		c = nextTierStep(p, rnd)
 	case 0:
-		c.kind, c.arg[0] = kindLogStart, p.log.Start()+rnd.Int64N(p.next-p.log.Start()+1)
+		c.kind, c.arg[0] = kindLogStart, p.state.tiers.Start+rnd.Int64N(p.next-p.state.tiers.Start+1)
 	case 1:
 		c.kind, c.arg[0] = kindExpire, 500
 	case 2:
@@ -322,6 +324,9 @@ func (r *shardReplica) check() {
 			continue
 		}
 		r.must((&replica{p: p, whole: alone}).check())
+		if got, want := p.state.tiers, alone.state.tiers; fmt.Sprint(got) != fmt.Sprint(want) {
+			r.fatalf("slot %d has the tiers %+v, alone %+v", slot, got, want)
+		}
 		if got, want := p.state.transactions.Snapshot(), alone.state.transactions.Snapshot(); fmt.Sprint(got) != fmt.Sprint(want) {
 			r.fatalf("slot %d has the transactions %+v, alone %+v", slot, got, want)
 		}

@@ -11,6 +11,8 @@ import (
 
 // Space describes the disks of a partition's replicas. The zero value means that all have room.
 type Space struct {
+	// Scarce: some replica's disk is filling up. Tiered partitions make room before it refuses records.
+	Scarce bool
 	// Low: some replica's disk is nearly full.
 	Low bool
 	// NoMajority: the replicas with room are no majority. More records would fill the others' disks
@@ -33,11 +35,11 @@ func (p *Partition) space() Space {
 	return p.cfg.Space(p.cfg.Topic, p.cfg.Index)
 }
 
-// admit refuses a write that would use up the space for recovery. Markers and the coordinators' tombstones
-// always pass: what exists bounds their number, and compaction needs them to free space.
+// admit refuses a write that would use up the space for recovery. Writes without records and the coordinators'
+// tombstones always pass: what exists bounds their number, and they are needed to free space.
 func (s Space) admit(w *Write) error {
 	switch fromCoordinator := w.Term != 0; {
-	case w.Marker != nil:
+	case len(w.Batch) == 0:
 	case !fromCoordinator && s.NoMajority:
 		return errNoMajorityWithSpace
 	case fromCoordinator && s.Exhausted && !onlyTombstones(w.Batch):

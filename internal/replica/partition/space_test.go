@@ -43,6 +43,14 @@ func TestSpaceAdmits(t *testing.T) {
 	}
 }
 
+func TestRestoreNeedsAMajorityWithSpace(t *testing.T) {
+	p := newTransactor(t).p
+	p.cfg.Space = func(string, int32) Space { return Space{Low: true, NoMajority: true} }
+	if err := p.Restorer().Fill(1, batchOf(t, 1), 1<<20); !errors.Is(err, errNoMajorityWithSpace) {
+		t.Error(err)
+	}
+}
+
 // lowOnSpace returns a partition with a nearly full replica, and a function that runs a round of maintenance
 // after some time.
 func lowOnSpace(t *testing.T, s Settings) (r *transactor, maintain func(after time.Duration)) {

@@ -16,7 +16,7 @@ type Storage struct{ p *Partition }
 // Progress is how much of a partition a node has applied.
 type Progress struct {
 	Applied       uint64 // index of the last applied entry
-	Start         int64  // first readable offset
+	Start         int64  // first offset in the local segments
 	HighWatermark int64  // one after the last record that was applied
 }
 
@@ -28,10 +28,10 @@ func (s Storage) Progress() (Progress, error) {
 	applied := s.p.Group().AppliedIndex()
 	s.p.mu.Lock()
 	defer s.p.mu.Unlock()
-	return Progress{Applied: applied, Start: s.p.offsets.Start, HighWatermark: s.p.offsets.HighWatermark}, nil
+	return Progress{Applied: applied, Start: s.p.firstStored, HighWatermark: s.p.offsets.HighWatermark}, nil
 }
 
-// Digest hashes a range below the high watermark, and returns the log start. The digest is empty if
+// Digest hashes a range below the high watermark, and returns the local start. The digest is empty if
 // the range begins below that.
 func (s Storage) Digest(r seglog.DigestRequest) (d seglog.Digest, start int64, err error) {
 	log, err := s.p.stored()

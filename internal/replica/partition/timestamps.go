@@ -14,7 +14,7 @@ func (a *appender) stamp(items []pending) {
 	}
 	now := a.p.cfg.Now().UnixMilli()
 	for i := range items {
-		if items[i].Marker != nil {
+		if items[i].Marker != nil || items[i].command != nil {
 			continue
 		}
 		record.Batch(items[i].Batch).SetMaxTimestamp(now, true)

@@ -47,7 +47,7 @@ func (p *Partition) OldestOpen() (oldest OpenTransaction, ok bool) {
 			oldest, ok = t, true
 		}
 	}
-	return oldest, ok && p.leading && !p.restoring
+	return oldest, ok && p.leading && !p.restoring && !p.mirror.Load().open()
 }
 
 // Outcomes returns the transactions that are open, and the aborted ones that the log still has.

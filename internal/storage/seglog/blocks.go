@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math/bits"
+	"slices"
 	"sync"
 )
 
@@ -64,4 +65,16 @@ func (v *view) detachIfSmall() {
 	own := bytes.Join(v.bufs, nil)
 	v.cut(v.pos, v.pos)
 	v.bufs, v.size = append(v.bufs, own), len(own)
+}
+
+// CopyData returns a Data with a copy of batches from elsewhere. next is the offset after them.
+func CopyData(batches []byte, next int64) Data {
+	v := newView(0)
+	for piece := range slices.Chunk(batches, blockBytes) {
+		c := newBlock(v.end(), len(piece))
+		v.add(c, v.end(), v.end()+int64(copy(c.buf, piece)))
+	}
+	v.next = next
+	v.detachIfSmall()
+	return Data{v}
 }

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"sync/atomic"
 
+	"github.com/raftsman/raftsman/internal/lru"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -23,15 +24,15 @@ func (h *handle) release() {
 }
 
 // newHandles bounds the files that a node keeps open for reading.
-func newHandles(bound int) *cache[*segment, *handle] {
-	return newCache[*segment](int64(max(bound, 1)),
+func newHandles(bound int) *lru.Cache[*segment, *handle] {
+	return lru.New[*segment](int64(max(bound, 1)),
 		func(h *handle) { h.refs.Add(1) }, func(h *handle) { h.release() })
 }
 
 // open returns a retained handle on the segment's file.
 func (s *segment) open() (*handle, error) {
 	handles := s.log.w.handles
-	if h, ok := handles.get(s); ok {
+	if h, ok := handles.Get(s); ok {
 		return h, nil
 	}
 	f, err := s.log.fs.Open(s.name)
@@ -41,7 +42,7 @@ func (s *segment) open() (*handle, error) {
 	vfs.AdviseSequential(f)
 	h := &handle{File: f}
 	h.refs.Store(1)
-	stored, added := handles.add(s, h, 1)
+	stored, added := handles.Add(s, h, 1)
 	if !added {
 		h.release()
 	}
@@ -49,7 +50,7 @@ func (s *segment) open() (*handle, error) {
 	late := s.gone || s.log.closed()
 	s.log.mu.Unlock()
 	if late { // or a removed file would stay open
-		handles.remove(s)
+		handles.Remove(s)
 	}
 	return stored, nil
 }

@@ -137,8 +137,8 @@ func checkEntries(entries []indexEntry, info SegmentInfo) error {
 // storeIndex writes the index of a sealed segment and caches it. It does not
 // matter much when that fails: it is made again from the segment.
 func (l *Log) storeIndex(s *segment, info SegmentInfo, entries []indexEntry) {
-	l.w.indexes.remove(s)
-	l.w.indexes.add(s, entries, int64(len(entries))*indexEntryLen+indexHeaderLen)
+	l.w.indexes.Remove(s)
+	l.w.indexes.Add(s, entries, int64(len(entries))*indexEntryLen+indexHeaderLen)
 	err := l.fs.Remove(s.indexPath())
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		err = l.writeIndex(s, encodeIndex(info, l.interval, entries))
@@ -162,12 +162,12 @@ func (l *Log) index(x extent) ([]indexEntry, error) {
 	if x.entries != nil {
 		return x.entries, nil
 	}
-	if entries, ok := l.w.indexes.get(x.seg); ok {
+	if entries, ok := l.w.indexes.Get(x.seg); ok {
 		return entries, nil
 	}
 	l.indexMu.Lock()
 	defer l.indexMu.Unlock()
-	if entries, ok := l.w.indexes.get(x.seg); ok {
+	if entries, ok := l.w.indexes.Get(x.seg); ok {
 		return entries, nil
 	}
 	l.mu.Lock()
@@ -178,7 +178,7 @@ func (l *Log) index(x extent) ([]indexEntry, error) {
 	}
 	entries, err := l.loadIndex(x.seg, info)
 	if err == nil {
-		l.w.indexes.add(x.seg, entries, int64(len(entries))*indexEntryLen+indexHeaderLen)
+		l.w.indexes.Add(x.seg, entries, int64(len(entries))*indexEntryLen+indexHeaderLen)
 		return entries, nil
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -209,7 +209,7 @@ func (l *Log) proveIndex(x extent, info SegmentInfo) error {
 	if _, err := l.loadIndex(x.seg, info); !errors.Is(err, errBadIndex) {
 		return nil
 	}
-	l.w.indexes.remove(x.seg)
+	l.w.indexes.Remove(x.seg)
 	_, err := l.index(x)
 	return err
 }

@@ -283,8 +283,8 @@ func (l *Log) Close() error {
 
 // forget drops what the node's caches hold of a segment.
 func (l *Log) forget(s *segment) {
-	l.w.handles.remove(s)
-	l.w.indexes.remove(s)
+	l.w.handles.Remove(s)
+	l.w.indexes.Remove(s)
 }
 
 // Start returns the log start offset.

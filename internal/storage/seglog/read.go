@@ -61,7 +61,7 @@ func (l *Log) locate(offset, limit int64) (x extent, from place, ok bool, err er
 	s := l.segs[i]
 	x, from = s.extentLocked(), place{pos: -1}
 	if x.entries == nil {
-		x.entries, _ = l.w.indexes.get(s)
+		x.entries, _ = l.w.indexes.Get(s)
 	}
 	if len(x.entries) > 0 {
 		e := byOffset(x.entries, s.base, max(offset, s.base))

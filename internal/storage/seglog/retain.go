@@ -167,6 +167,30 @@ func (p *Pin) Len(base int64) (bytes int64, ok bool) {
 	return x.end, ok
 }
 
+// Only releases all segments but the one that begins at base, and returns a reader of that.
+func (p *Pin) Only(base int64) (*io.SectionReader, error) {
+	x, ok := p.extent(base)
+	if !ok {
+		return nil, fmt.Errorf("segment %d is not pinned: %w", base, fs.ErrNotExist)
+	}
+	p.log.mu.Lock()
+	others := p.segs
+	delete(others, x.seg.segmentKey)
+	p.segs = map[segmentKey]extent{x.seg.segmentKey: x}
+	p.log.mu.Unlock()
+	return io.NewSectionReader(pinnedFile{p, x}, 0, x.end), p.log.unpin(maps.Values(others))
+}
+
+// pinnedFile has no buffer, so that a retry of an upload can read it beside the earlier attempt.
+type pinnedFile struct {
+	pin *Pin
+	x   extent
+}
+
+func (f pinnedFile) ReadAt(buf []byte, off int64) (int, error) {
+	return f.pin.readExtent(f.x, buf, off)
+}
+
 // keeps says whether the log has exactly this segment, sealed and durable, so
 // that its file can stay where it is. A nil Pin keeps nothing.
 func (p *Pin) keeps(info SegmentInfo) bool {

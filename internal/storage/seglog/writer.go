@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/lru"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -80,8 +81,8 @@ func (o *WriterOptions) setDefaults() {
 type Writer struct {
 	buffered bool
 	tails    *tails
-	handles  *cache[*segment, *handle]
-	indexes  *cache[*segment, []indexEntry]
+	handles  *lru.Cache[*segment, *handle]
+	indexes  *lru.Cache[*segment, []indexEntry]
 	tick     atomic.Int64 // counts halves of IdleAfter
 	written  atomic.Int64 // bytes handed to files
 	full     atomic.Bool  // the last write found no space
@@ -113,7 +114,7 @@ func NewWriter(opts WriterOptions) *Writer {
 	w.work.L = &w.mu
 	w.tails = newTails(opts.TailBytes, opts.ChunkBytes, w.relieve)
 	w.handles = newHandles(opts.OpenFiles)
-	w.indexes = newCache[*segment, []indexEntry](opts.IndexCacheBytes, nil, nil)
+	w.indexes = lru.New[*segment, []indexEntry](opts.IndexCacheBytes, nil, nil)
 	for range opts.Workers {
 		w.wg.Go(w.run)
 	}
@@ -133,8 +134,8 @@ func (w *Writer) Close() error {
 	w.mu.Unlock()
 	w.tails.close()
 	w.wg.Wait()
-	w.handles.removeIf(func(*segment) bool { return true })
-	w.indexes.removeIf(func(*segment) bool { return true })
+	w.handles.RemoveIf(func(*segment) bool { return true })
+	w.indexes.RemoveIf(func(*segment) bool { return true })
 	if w.batch != nil {
 		return w.batch.volume.Close()
 	}

@@ -32,6 +32,9 @@ func ReadCommitted(ctx context.Context, client *kgo.Client, node int32, topic st
 		p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, at, 256<<10
 		req := kmsg.NewPtrFetchRequest()
 		req.IsolationLevel, req.SessionEpoch, req.Rack = 1, -1, "nowhere" // followers serve only readers with a rack
+		if at < got.LastStable {                                          // it may have to be downloaded
+			req.MinBytes, req.MaxWaitMillis = 1, 5000
+		}
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: topics[topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 		resp, err := req.RequestWith(ctx, client.Broker(int(node)))
 		if err != nil {
@@ -46,7 +49,7 @@ func ReadCommitted(ctx context.Context, client *kgo.Client, node int32, topic st
 		switch {
 		case next >= got.LastStable:
 			return got, nil
-		case next == at:
+		case next == at && req.MinBytes > 0:
 			return got, fmt.Errorf("%s/%d has nothing at offset %d, below the last stable offset %d", topic, partition, at, got.LastStable)
 		}
 		at = next

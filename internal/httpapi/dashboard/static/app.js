@@ -10,15 +10,17 @@ import { group, groups } from "./groups.js";
 import { operations } from "./operations.js";
 import { transactions } from "./transactions.js";
 import { quotas } from "./quotas.js";
+import { mirror, mirrors } from "./mirrors.js";
 import { forgetPassword } from "./logout.js";
 
 await startSession();
 
-const clusterPages = { "": overview, nodes, node, partitions, operations, access, quotas };
+const clusterPages = { "": overview, nodes, node, partitions, operations, access, quotas, mirrors, mirror };
 const pages = { topics, topic, records, groups, group, transactions, ...(!session.restricted && clusterPages) };
 const tabs = [["", "Overview"], ["nodes", "Nodes"], ["topics", "Topics"], ["partitions", "Partitions"], ["groups", "Groups"], ["operations", "Operations"],
-  ["access", "Access"], ["quotas", "Quotas"], ["transactions", "Transactions"]].filter(([name]) => name in pages);
-const within = { node: "nodes", topic: "topics", records: "topics", group: "groups" };
+  ["access", "Access"], ["quotas", "Quotas"], ["transactions", "Transactions"], ["mirrors", "Mirrors"]].filter(([name]) => name in pages);
+const tabKeys = [..."1234567890"];
+const within = { node: "nodes", topic: "topics", records: "topics", group: "groups", mirror: "mirrors" };
 
 const $ = (id) => document.getElementById(id);
 const main = $("main");
@@ -74,7 +76,7 @@ addEventListener("click", (e) => {
   e.preventDefault();
   go(a.href);
 });
-$("nav").append(...tabs.map(([page, title], i) => h("a", { href: "/ui/" + page, "data-page": page, "aria-keyshortcuts": String(i + 1) }, title)));
+$("nav").append(...tabs.map(([page, title], i) => h("a", { href: "/ui/" + page, "data-page": page, "aria-keyshortcuts": tabKeys[i] }, title)));
 
 // What comes from the node.
 
@@ -171,7 +173,7 @@ setTheme(theme);
 
 // Keys.
 
-const keys = [["1 – " + tabs.length, "the pages, in their order"], ["/", "filter, or search"], ["j  k", "the next, the previous row"], ["[  ]", "the previous, the next hundred rows"], ["Enter", "open"], ["t", "colours"], ["?", "this list"], ["Esc", "close it, or leave the filter"]];
+const keys = [[tabs.length > 9 ? "1 – 9, 0" : "1 – " + tabs.length, "the pages, in their order"], ["/", "filter, or search"], ["j  k", "the next, the previous row"], ["[  ]", "the previous, the next hundred rows"], ["Enter", "open"], ["t", "colours"], ["?", "this list"], ["Esc", "close it, or leave the filter"]];
 $("keys").append(h("h2", { id: "keys-title" }, "Keys"), h("dl", {}, keys.map(([k, what]) => h("div", {}, h("dt", {}, h("kbd", {}, k)), h("dd", {}, what)))),
   h("button", { type: "button", onclick: () => $("keys").close() }, "Close"));
 $("help").addEventListener("click", () => $("keys").showModal());
@@ -186,7 +188,8 @@ addEventListener("keydown", (e) => {
     return;
   }
   const table = view && view.table;
-  if (e.key >= "1" && e.key <= String(tabs.length)) go("/ui/" + tabs[e.key - 1][0]);
+  const tab = tabs[tabKeys.indexOf(e.key)];
+  if (tab) go("/ui/" + tab[0]);
   else if (e.key === "?") $("keys").showModal();
   else if (e.key === "t") $("theme").click();
   else if (e.key === "/" && table) table.focus();

@@ -61,7 +61,7 @@ export function group(main, query) {
       { title: "Committed", num: true, value: (o) => o.committed, show: (o) => count(o.committed) },
       { title: "End", num: true, value: (o) => o.end, show: (o) => count(o.end) },
       { title: "Lag", num: true, value: (o) => o.lag, show: (o) => count(o.lag) },
-      { title: "Member", wide: true, value: (o) => o.member_id || null },
+      { title: "Member", wide: true, value: (o) => o.member_id || (o.members ? o.members + " assigned" : null) },
     ],
   });
   main.append(heading(name || "(no name)", action("Reset offsets", () => reset(name, poll.value ? poll.value.offsets : [])), action("Delete group", () => remove(name))),
@@ -71,6 +71,7 @@ export function group(main, query) {
     watched(live, p);
     put(about, JSON.stringify(g && { ...g, at: 0 }), () => [h("div", { class: "head" }, h("h2", {}, "Summary"), live), g && facts([
       ["State", stateBadge(g.state)], ["Coordinator", nodeLink(g.coordinator)], ["Type and assignor", [g.protocol_type, g.protocol].filter(Boolean).join("/") || "–"],
+      g.group_type === "share" && ["Committed", "the start offset; records above it may be acknowledged too"],
       ["Group protocol", g.group_type], ["Members", count(g.members.length)], ["Lag", count(g.offsets.reduce((sum, o) => sum + (o.lag || 0), 0))],
       g.offsets.some((o) => o.lag === null) && ["Lag unknown for", count(g.offsets.filter((o) => o.lag === null).length) + " partitions"],
     ])]);
@@ -83,7 +84,7 @@ export function group(main, query) {
 }
 
 /** @param {string} group */
-const remove = (group) => ask("Delete group " + group, "Delete", h("p", {}, "Its committed offsets are deleted. Consumers that use the name again start where their auto.offset.reset says."),
+const remove = (group) => ask("Delete group " + group, "Delete", h("p", {}, "Its committed offsets are deleted. Consumers that use the name again start where their auto.offset.reset says, or a share group's share.auto.offset.reset."),
   () => post("delete-group", { group }).then(() => go(href("groups"))));
 
 // reset shows what would change, and then applies exactly that.

@@ -4,12 +4,13 @@ import { Table } from "./table.js";
 import { asOf, cutNote, facts, markPartition, odd, partitionColumns, partitionFilter } from "./parts.js";
 import { heading, session } from "./forms.js";
 import { browseLink, createAction, deleteAction, emptyAction, growAction, moveAction, produceAction, settings } from "./topic-forms.js";
+import { tiersCard } from "./tiers.js";
 
 export const topicLink = (name) => link(href("topic", { name }), name);
 
 const bad = (n, kind) => (n ? badge(kind, count(n)) : "0");
 
-const countNote = () => h("p", { class: "dim" }, "Records are counted by offset, so a compacted or transactional topic holds fewer. Sizes are those of one replica.");
+const countNote = () => h("p", { class: "dim" }, "Records are counted by offset, so a compacted or transactional topic holds fewer. Sizes are those of one replica, without tiered storage.");
 
 const moveColumns = () => (session.read_only || session.restricted ? [] : [{ title: "Change", num: true, value: (p) => p.replicas.join(), show: moveAction }]);
 
@@ -18,7 +19,8 @@ export function topics(main) {
   const table = new Table({
     caption: "Topics", key: (t) => t.name, filter: (t) => t.name, empty: session.restricted ? "There are no topics that you may see." : "There are no topics yet.",
     columns: [
-      { title: "Topic", main: true, value: (t) => t.name, show: (t) => h("span", {}, topicLink(t.name), t.name.startsWith("__") && badge("plain", "internal")) },
+      { title: "Topic", main: true, value: (t) => t.name, sign: (t) => t.mirror_state,
+        show: (t) => h("span", {}, topicLink(t.name), t.mirror_state && badge("info", t.mirror_state), t.name.startsWith("__") && badge("plain", "internal")) },
       { title: "Records", num: true, class: "offsets", value: (t) => counts.get(t.name), show: (t) => count(counts.get(t.name)) },
       { title: "Partitions", num: true, wide: true, value: (t) => t.partitions, show: (t) => count(t.partitions) },
       { title: "Replicas", num: true, wide: true, value: (t) => t.replication_factor },
@@ -65,8 +67,9 @@ export function topic(main, query) {
   table.mark = markPartition;
   const card = h("section", { class: "card" }, h("div", { class: "head" }, h("h2", {}, "Partitions"), live), note, table.element, countNote());
   const config = settings(name), total = h("span", {}, "–"), speed = h("span", {}, "–"), readers = h("span", {}, "–");
+  const tiers = tiersCard();
   let configured = "";
-  main.append(heading(name, browseLink(name), produceAction(name), growAction(name), emptyAction(name), deleteAction(name)), about, card, config.element);
+  main.append(heading(name, browseLink(name), produceAction(name), growAction(name), emptyAction(name), deleteAction(name)), about, card, tiers.element, config.element);
   const groups = new Poll("/api/dashboard/groups", null, 10000, (p) => {
     const names = p.value ? p.value.groups.filter((g) => (g.topics || []).includes(name)).map((g) => g.group) : [];
     put(readers, JSON.stringify([names, Boolean(p.value)]), () => (names.length ? names.map((g, i) => [i > 0 && ", ", link(href("group", { name: g }), g)]) : p.value ? "none" : "–"));
@@ -81,6 +84,7 @@ export function topic(main, query) {
       text(total, count(!each.length || each.includes(null) ? null : each.reduce((a, b) => a + b)));
     }
     table.element.classList.toggle("stale-offsets", p.stale);
+    tiers.update(offsets, p.stale);
     put(note, more() + (offsets.cut || ""), () => [cutNote(more()), cutNote(offsets.cut)]);
     put(live, p.error + p.stale + Math.floor(p.stale ? p.age / 1000 : 0) + Boolean(p.value), () => asOf(p));
     table.draw();
@@ -94,6 +98,7 @@ export function topic(main, query) {
           ["Records", total], ["Partitions", count(t.partitions)], ["Replication factor", count(t.replication_factor)], ["Without a leader", bad(t.leaderless, "bad")],
           ["Under-replicated", bad(t.under_replicated, "warn")], ["Moving", bad(t.moving, "info")], ["Estimated size", bytes(t.bytes)],
           ["Records/s", speed], ["Consumer groups", readers], ["Id", h("code", {}, t.id)],
+          t.mirror_state && ["Mirror", badge("info", t.mirror_state + ", read-only")],
         ]),
       ] : h("p", { class: "none" }, "There is no topic of this name" + (session.principal ? " that you may see." : ".")));
       poll.paused = !t;

@@ -160,6 +160,9 @@ func (s *State) Close(m record.Marker, offset int64) {
 	}
 }
 
+// ForgetOpen drops the open transactions, whose batches are all below the log start.
+func (s *State) ForgetOpen() { s.open, s.changed = nil, true }
+
 // IsOpen reports whether a producer has an open transaction.
 func (s *State) IsOpen(producer int64) bool {
 	_, ok := s.open[producer]

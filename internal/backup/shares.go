@@ -1,0 +1,227 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+)
+
+func shareGroupsOf(groups []Group) []Group {
+	return slices.DeleteFunc(slices.Clone(groups), func(g Group) bool { return !g.Share })
+}
+
+// keepShareGroups takes the share groups from the plan before a cut. Start offsets are not part of
+// transactions, so commits need not wait while they are read.
+func (m *Manifest) keepShareGroups(earlier *Manifest) {
+	ids, same := make(map[string]bool), make(map[string]bool)
+	for _, t := range earlier.Topics {
+		ids[t.ID] = true
+	}
+	for _, t := range m.Topics {
+		same[t.Name] = ids[t.ID]
+	}
+	for _, g := range shareGroupsOf(earlier.Groups) {
+		if g.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(o Offset) bool { return !same[o.Topic] }); len(g.Offsets) > 0 {
+			m.Groups = append(m.Groups, g)
+		}
+	}
+}
+
+func namesOf(groups []Group) (names []string) {
+	for _, g := range groups {
+		names = append(names, g.Group)
+	}
+	return names
+}
+
+// shareOffsets reads start offsets. It waits for the leaders of the topics' partitions, which store them,
+// and after leaderWait leaves their errors in the result.
+func (s *source) shareOffsets(ctx context.Context, groups []string, topics map[string]int, leaderWait time.Duration) (map[string]clientutil.GroupOffsets, error) {
+	all, left, until := map[string]clientutil.GroupOffsets{}, slices.Clone(groups), time.Now().Add(min(leaderWait, patience/2))
+	return all, retry(ctx, func() (err error) {
+		maps.Copy(all, clientutil.ShareOffsets(ctx, s.adm, left))
+		left = slices.DeleteFunc(left, func(name string) bool {
+			failed := all[name].Err
+			for _, o := range all[name].At.Sorted() {
+				if o.Err != nil && int(o.Partition) < topics[o.Topic] && time.Now().Before(until) {
+					failed = kerr.LeaderNotAvailable
+				}
+			}
+			if failed != nil {
+				err = fmt.Errorf("get the offsets of share group %s: %w", name, failed)
+			}
+			return failed == nil
+		})
+		return err
+	})
+}
+
+func (s *source) groupConfigs(ctx context.Context, groups []string) (all map[string]clientutil.GroupConfig, err error) {
+	err = retry(ctx, func() error {
+		all = clientutil.GroupConfigs(ctx, s.client, groups)
+		for name, c := range all {
+			if c.Err != nil && !errors.Is(c.Err, kerr.GroupAuthorizationFailed) {
+				return fmt.Errorf("get the settings of group %s: %w", name, c.Err)
+			}
+		}
+		return nil
+	})
+	return all, err
+}
+
+// shareGroups adds the groups that have start offsets in the plan's topics. size has their partition counts.
+func (c *creator) shareGroups(ctx context.Context, m *Manifest, names []string, size map[string]int) error {
+	offsets, err := c.src.shareOffsets(ctx, names, size, c.opts.LeaderWait)
+	if err != nil {
+		return err
+	}
+	configs, err := c.src.groupConfigs(ctx, names)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		g := Group{Group: name, Share: true, Config: configs[name].Own}
+		for _, o := range offsets[name].At.Sorted() {
+			if int(o.Partition) >= size[o.Topic] {
+				continue
+			}
+			if o.Err != nil {
+				o.At = c.earlierStart(m, name, o.Topic, o.Partition)
+				c.opts.Note(fmt.Sprintf("the start offset of share group %s in %s/%d cannot be read, so a restore delivers from offset %d: %v", name, o.Topic, o.Partition, o.At, o.Err))
+			}
+			if o.At >= 0 {
+				g.Offsets = append(g.Offsets, Offset{Topic: o.Topic, Partition: o.Partition, Offset: o.At})
+			}
+		}
+		if len(g.Offsets) == 0 {
+			continue
+		}
+		if m.Groups = append(m.Groups, g); configs[name].Err != nil {
+			c.opts.Note(fmt.Sprintf("the settings of share group %s, such as its dead-letter topic, are left out: the user needs describe-configs on the group", name))
+		}
+	}
+	return nil
+}
+
+// shareConfigs adds the settings of the share groups that the plan lacks, such as those that were
+// configured before their first worker has started.
+func (c *creator) shareConfigs(ctx context.Context, m *Manifest, listed []string) error {
+	var names []string
+	err := retry(ctx, func() (err error) {
+		names, err = clientutil.ConfiguredGroups(ctx, c.src.client)
+		return err
+	})
+	if final(err) { // the server is too old, or the user lacks the permission
+		names = listed
+	} else if err != nil {
+		return fmt.Errorf("list the groups with settings: %w", err)
+	}
+	configs, err := c.src.groupConfigs(ctx, names)
+	for _, g := range m.Groups {
+		delete(configs, g.Group)
+	}
+	m.ShareConfigs = make(map[string]map[string]string)
+	for name, g := range configs {
+		if maps.DeleteFunc(g.Own, func(setting, _ string) bool { return !config.ForShares(setting) }); len(g.Own) > 0 {
+			m.ShareConfigs[name] = g.Own
+		}
+	}
+	if len(m.ShareConfigs) == 0 {
+		m.ShareConfigs = nil // as it is decoded
+	}
+	return err
+}
+
+// earlierStart returns a start offset from the last backup, or 0. Without one, a restored group could
+// skip the partition's records.
+func (c *creator) earlierStart(m *Manifest, group, topic string, index int32) int64 {
+	if c.last == nil {
+		return 0
+	}
+	was, _ := c.last.topic(m.Topics[slices.IndexFunc(m.Topics, func(t Topic) bool { return t.Name == topic })].ID)
+	for _, g := range c.last.Groups {
+		if !g.Share || g.Group != group {
+			continue
+		}
+		for _, o := range g.Offsets {
+			if o.Topic == was.Name && o.Partition == index {
+				return o.Offset
+			}
+		}
+	}
+	return 0
+}
+
+// checkGroupTypes refuses a group whose name belongs to the other kind of group in the cluster.
+func (r *restorer) checkGroupTypes(ctx context.Context, groups []Group) error {
+	listed, _ := r.src.adm.ListGroups(ctx) // a conflict that this misses fails the commit
+	typeOf := clientutil.GroupTypes(ctx, r.src.adm)
+	for _, g := range groups {
+		if _, exists := listed[g.Group]; exists && typeOf(g.Group) != "" && g.Share != (typeOf(g.Group) == clientutil.Share) {
+			return fmt.Errorf("group %s is a %s group in the cluster, but not in the backup: delete it, or use --no-groups", g.Group, typeOf(g.Group))
+		}
+	}
+	return nil
+}
+
+// shareConfigs restores Manifest.ShareConfigs. They belong to no topic, so a selection leaves them out.
+func (r *restorer) shareConfigs(ctx context.Context) error {
+	if r.opts.NoGroups || len(r.opts.Topics) > 0 {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.m.ShareConfigs)) {
+		if err := r.configureGroup(ctx, Group{Group: name, Config: r.m.ShareConfigs[name]}); err != nil {
+			return fmt.Errorf("restore the settings of group %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// configureGroup restores a group's settings. Those that it has in the cluster stay, unless groups are
+// overwritten. A refused setting does not keep the records from being restored.
+func (r *restorer) configureGroup(ctx context.Context, g Group) error {
+	if len(g.Config) == 0 {
+		return nil
+	}
+	have, err := r.src.groupConfigs(ctx, []string{g.Group})
+	if err != nil && !final(err) { // a cluster without group settings also refuses each one below
+		return err
+	}
+	values := make(map[string]*string)
+	for name, value := range g.Config {
+		if renamed, ok := r.opts.Rename[value]; ok && name == config.DeadLetterTopic {
+			value = renamed
+		}
+		if _, set := have[g.Group].Own[name]; !set || r.opts.OverwriteGroups {
+			values[name] = &value
+		}
+	}
+	if len(values) == 0 {
+		return nil
+	}
+	alter := func(values map[string]*string) error {
+		return retry(ctx, func() error {
+			return clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: g.Group}.Alter(ctx, r.src.client, values, false)
+		})
+	}
+	if err := alter(values); !final(err) { // some settings are only valid together
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if err := alter(map[string]*string{name: values[name]}); final(err) {
+			r.opts.Note(fmt.Sprintf("group %s is restored without %s=%s; set it with raftsman group config set before its members start: %v", g.Group, name, *values[name], err))
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,45 @@
+package broker
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+)
+
+// checkUnreserved refuses the automatic creation of a topic that a mirror may still create. Clients retry.
+func checkUnreserved(v *cluster.View, spec kafka.CreateTopicSpec) error {
+	if !spec.Automatic || v.MirrorLevel() != nil {
+		return nil
+	}
+	for name, m := range v.Mirrors {
+		if !m.Promoted && m.Matches(spec.Name) {
+			return kafka.Errorf(kerr.UnknownTopicOrPartition, "Topic %s matches mirror %s, so it is not created automatically: create it at the source, or explicitly here.", spec.Name, name)
+		}
+	}
+	return nil
+}
+
+// keepMirrored refuses a change that the topic's mirror would overwrite. If next replaces all settings, it
+// adds the mirror's settings that are left out.
+func keepMirrored(v *cluster.View, t cluster.Topic, replace bool, next map[string]string) error {
+	if !t.Mirror.Active() {
+		return nil
+	}
+	for _, name := range config.TopicNames() {
+		_, overridden := v.Mirrors[t.Mirror.Name].Config[name]
+		switch value, set := next[name]; {
+		case value == t.Config[name], !overridden && !config.Mirrored(name):
+		case replace && !set:
+			next[name] = t.Config[name]
+		case overridden:
+			return config.Invalid(fmt.Sprintf("Mirror %s sets %s: run raftsman mirror update %[1]s --config %[2]s=VALUE", t.Mirror.Name, name))
+		default:
+			return config.Invalid(fmt.Sprintf("Mirror %s copies %s: change it at the source, or run raftsman mirror update %[1]s --config %[2]s=VALUE", t.Mirror.Name, name))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,151 @@
+package kafkacmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+)
+
+const (
+	shareFetchRecords = 500
+	noFilter          = "skipped records would use up their deliveries; filter without a group"
+)
+
+// notWithShareGroup are the flags that --share-group refuses.
+var notWithShareGroup = []struct{ flag, why string }{
+	{"group", "choose one kind of group"},
+	{"partition", "the group assigns the partitions"},
+	{"until", "a group runs until it is interrupted; use --max to stop it"},
+	{"offset", "all members share one position; set it with raftsman group reset --share"},
+	{"isolation", "set the group's share.isolation.level with raftsman group config set"},
+	{"key", noFilter}, {"value", noFilter}, {"header", noFilter},
+}
+
+// runShare reads as a member of a share group until it is interrupted or has printed enough.
+func (c *ConsumeFlags) runShare(cmd *cobra.Command, topic string) error {
+	for _, not := range notWithShareGroup {
+		if cmd.Flags().Changed(not.flag) {
+			return exitcode.Invalid(fmt.Errorf("--%s with --share-group: %s", not.flag, not.why))
+		}
+	}
+	err := c.kafka.Admin(cmd, func(ctx context.Context, adm *kadm.Client) error {
+		if _, err := cmdutil.TopicMetadata(ctx, adm, topic); err != nil {
+			return err
+		}
+		g, err := knownGroup(ctx, adm, c.shareGroup)
+		if errors.Is(err, errNoGroup) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "note: share group %q is new; it starts at the end unless its share.auto.offset.reset is set\n", c.shareGroup)
+			return nil
+		} else if err == nil && g.Type != clientutil.Share {
+			return notShareGroup(g.Name)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	p := c.printing(cmd)
+	m := &shareMember{topic: topic, notes: cmd.ErrOrStderr(), print: func(r *kgo.Record) (bool, error) {
+		enough, err := p.record(cmd.Context(), r)
+		if failed := p.out.Flush(); failed != nil {
+			err = fmt.Errorf("write: %w", failed)
+		}
+		return enough, err
+	}}
+	opts := []kgo.Opt{
+		kgo.ConsumeTopics(topic), kgo.ShareGroup(c.shareGroup), kgo.WithHooks(m),
+		kgo.ShareAckCallback(m.acknowledged), kgo.FetchMaxWait(200 * time.Millisecond),
+	}
+	if c.max > 0 { // the nodes take turns, so an idle one must not wait long
+		opts = append(opts, kgo.MaxConcurrentFetches(1), kgo.FetchMaxWait(25*time.Millisecond),
+			kgo.ShareMaxRecords(int32(min(c.max, shareFetchRecords))), kgo.ShareMaxRecordsStrict())
+	}
+	client, err := c.kafka.Connect(cmd, opts...)
+	if err == nil {
+		defer client.Close() // which releases the records that were not accepted
+		err = m.run(cmd.Context())
+	}
+	return errors.Join(err, p.end())
+}
+
+// A shareMember prints records before they are polled, because a poll starts the next fetch. Records
+// that are fetched and not printed lose a delivery, so repeated commands could use all of them up.
+type shareMember struct {
+	client *kgo.Client
+	topic  string
+	print  func(*kgo.Record) (enough bool, err error)
+	failed atomic.Pointer[error] // of an acknowledgement, until it is reported
+
+	mu      sync.Mutex // held while a record is printed
+	notes   io.Writer
+	stopped bool
+	err     error // of printing
+}
+
+// OnNewClient implements kgo.HookNewClient.
+func (m *shareMember) OnNewClient(client *kgo.Client) { m.client = client }
+
+// OnFetchRecordBuffered implements kgo.HookFetchRecordBuffered.
+func (m *shareMember) OnFetchRecordBuffered(r *kgo.Record) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	status := kgo.AckRelease
+	if !m.stopped {
+		if m.stopped, m.err = m.print(r); m.err == nil {
+			status = kgo.AckAccept
+		}
+		if m.stopped = m.stopped || m.err != nil; m.stopped {
+			m.client.PauseFetchTopics(m.topic)
+		}
+	}
+	r.Ack(status)
+}
+
+// run polls until printing stops. It then waits for the acknowledgements, even after an interrupt.
+func (m *shareMember) run(ctx context.Context) (err error) {
+	for stopped := false; !stopped; {
+		if fetches := m.client.PollFetches(ctx); ctx.Err() == nil {
+			err = FetchError(fetches)
+		}
+		m.mu.Lock()
+		stopped = m.stopped || err != nil || ctx.Err() != nil
+		m.stopped, err = stopped, cmp.Or(m.err, err)
+		m.warn(nil)
+		m.mu.Unlock()
+	}
+	m.client.PauseFetchTopics(m.topic)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), groupCommitTimeout)
+	defer cancel()
+	m.warn(m.client.FlushAcks(ctx))
+	return err
+}
+
+// warn reports a failed acknowledgement, as after a change of leader.
+func (m *shareMember) warn(err error) {
+	if failed := m.failed.Swap(nil); failed != nil {
+		err = *failed
+	}
+	if err != nil {
+		output.Warnf(m.notes, "printed records may be delivered again, because their acknowledgement failed: %v", err)
+	}
+}
+
+func (m *shareMember) acknowledged(_ *kgo.Client, results kgo.ShareAckResults) {
+	if err := results.Error(); err != nil {
+		m.failed.Store(&err)
+	}
+}

@@ -1,0 +1,41 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/clitest"
+	"github.com/raftsman/raftsman/internal/testkit/testcluster"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/pkg/node"
+)
+
+func TestMirroredTopicBeforeAndAfterPromotion(t *testing.T) {
+	clitest.ClearEnv(t)
+	source := testcluster.Start(t, 1, nil).Brokers()[0]
+	target := testcluster.Start(t, 1, func(cfg *node.Config) { cfg.KafkaGatewayAddr = "127.0.0.1:0" }).Member(1).Node
+	t.Setenv("RAFTSMAN_HTTP", target.HTTPAddr())
+	await := func(line, want string) (out string) {
+		t.Helper()
+		testetcd.Await(t, line, func() error {
+			text, errs, _ := typed(t.Context(), line)
+			if out = strings.Join(strings.Fields(text), " "); !strings.Contains(out, want) {
+				return fmt.Errorf("no %q in %s%s", want, text, errs)
+			}
+			return nil
+		})
+		return out
+	}
+	expectLine(t, 0, "", "topic create orders -p 1 --brokers "+source)
+	expectLine(t, 0, "", "mirror create old --from "+source)
+	await("mirror status old", "partitions 1 copying")
+	await("topic describe orders", "mirrored read-only until promoted")
+	await("topic describe orders -o json --brokers "+target.KafkaGatewayAddr(), `"mirrored": true`)
+
+	expectLine(t, 0, "", "mirror promote old --force --timeout 3m")
+	await("mirror status old --partitions", "orders 0 1 promoted 0 0 0 - -")
+	if out := await("topic describe orders -o json", `"end": 0`); strings.Contains(out, "mirrored") {
+		t.Errorf("a promoted topic is described as %s", out)
+	}
+}

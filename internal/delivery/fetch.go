@@ -1,0 +1,153 @@
+package delivery
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
+)
+
+// A read is sized for the requested records by the last one, or by firstRecordBytes, plus readSlack.
+const firstRecordBytes, readSlack = 2 << 10, 32 << 10
+
+// A Fetch asks one partition for records.
+type Fetch struct {
+	share.Request
+	Group    string
+	MaxBytes int
+	MinOne   bool      // at least one batch, however large
+	Arrived  time.Time // when the node received the request
+	// Bell gets a value, without blocking, when another attempt may acquire more. Use one for a whole session.
+	Bell chan<- struct{}
+}
+
+// Acquired are records that a member now holds. The caller must send them, or release the member's records.
+type Acquired struct {
+	Ranges  []share.Range
+	Records int64
+	Alone   bool // the response should get no other records
+	// Pieces are the whole batches with those records, Bytes in all. They are valid until Release.
+	Pieces  [][]byte
+	Bytes   int
+	Release func() // nil if there are no records
+}
+
+// Acquire locks records for a member. It does not wait for new records or for tiered storage. It may wait
+// for a round trip, because a deposed leader would deliver what its successor has confirmed.
+func (s *Service) Acquire(p *partition.Partition, f Fetch) (Acquired, error) {
+	w, err := s.window(p, f.Group)
+	if err != nil {
+		return Acquired{}, err
+	}
+	settings := s.opts.Settings(f.Group)
+	w.waiters.add(f.Bell) // before the state is read, so that no change is missed
+	if _, ok, err := w.next(f, settings); !ok {
+		return Acquired{}, err
+	}
+	if err := p.Shares().Confirm(w.leaderEpoch, f.Arrived); err != nil {
+		return Acquired{}, err
+	}
+	w.reading.Lock()
+	defer w.reading.Unlock()
+	offset, ok, err := w.next(f, settings)
+	if !ok {
+		return Acquired{}, err
+	}
+	size := min(f.MaxRecords, settings.Window)*cmp.Or(w.recordBytes, firstRecordBytes) + readSlack
+	got, err := p.Fetch(partition.Fetch{Offset: offset, MaxBytes: int(min(int64(f.MaxBytes), size)), MinOne: f.MinOne, Committed: settings.Committed})
+	if errors.Is(err, partition.ErrOutOfRange) { // the log start has just risen, which rings the bell
+		return Acquired{}, nil
+	} else if err != nil || got.Data.Len() == 0 {
+		return Acquired{}, err
+	}
+	w.recordBytes = int64(got.Data.Len())/max(got.Data.Next()-offset, 1) + 1
+	acquired, skipped, err := w.take(f, settings, offset, got)
+	if len(skipped) > 0 {
+		w.commit(skipped)
+	}
+	if acquired.Records == 0 {
+		got.Data.Release()
+		return Acquired{}, err
+	}
+	p.CountRead(acquired.Bytes)
+	acquired.Release = got.Data.Release
+	if acquired.Bytes < got.Data.Len()/2 { // the caller counts only Bytes as response memory
+		acquired.Pieces, acquired.Release = [][]byte{bytes.Join(acquired.Pieces, nil)}, func() {}
+		got.Data.Release()
+	}
+	return acquired, nil
+}
+
+// next returns the offset to read, if there is one, and has the waiters woken when the log changes.
+func (w *window) next(f Fetch, s share.Settings) (offset int64, ok bool, err error) {
+	w.mu.Lock()
+	g, o, err := w.stateLocked()
+	if err == nil && g.Start != share.Unset {
+		a := w.locks.Acquire(g, s, f.Request, g.Start, w.p.Shares().Scarce(), f.Arrived)
+		offset, ok = a.Next()
+		w.p.Watch(&w.waiters, o, true)
+	}
+	w.mu.Unlock()
+	if err == nil && g.Start == share.Unset {
+		w.begin(s)
+	}
+	return offset, ok && offset < o.HighWatermark && (!s.Committed || offset < o.LastStable), err
+}
+
+// take locks the available records of a read at offset, and returns the ranges that have none to deliver.
+func (w *window) take(f Fetch, s share.Settings, offset int64, got partition.Fetched) (out Acquired, skipped share.Ranges, err error) {
+	aborted := record.NewAbortedSet(got.Aborted)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	g, _, err := w.stateLocked()
+	if err != nil {
+		return out, nil, err
+	}
+	a := w.locks.Acquire(g, s, f.Request, offset, w.p.Shares().Scarce(), time.Now())
+	batches := cursor{pieces: got.Data.Bytes()}
+	for more := true; more && len(batches.pieces) > 0; {
+		var taken bool
+		b := batches.header()
+		taken, more = a.Offer(b.BaseOffset(), b.LastOffset()+1, !b.Control() && b.NumRecords() > 0 && !aborted.Has(b))
+		batches.pass(int(b.Size()), taken)
+	}
+	return Acquired{Ranges: a.Acquired, Records: a.Records, Alone: a.Alone, Pieces: batches.kept, Bytes: batches.keptBytes}, a.Skipped, nil
+}
+
+// A cursor walks whole batches that are spread over pieces, and selects some without copying them.
+type cursor struct {
+	pieces    [][]byte
+	at        int // position in pieces[0]
+	kept      [][]byte
+	keptBytes int
+	adjoins   bool // the last of kept ends at the position
+	scratch   [record.BatchHeaderLen]byte
+}
+
+// header returns the next batch's header, which is valid until the next call.
+func (c *cursor) header() record.Batch {
+	n := copy(c.scratch[:], c.pieces[0][c.at:])
+	for i := 1; n < len(c.scratch); i++ {
+		n += copy(c.scratch[n:], c.pieces[i])
+	}
+	return c.scratch[:]
+}
+
+func (c *cursor) pass(bytes int, keep bool) {
+	for bytes > 0 {
+		n := min(bytes, len(c.pieces[0])-c.at)
+		if keep && !c.adjoins {
+			c.kept = append(c.kept, c.pieces[0][c.at:c.at])
+		}
+		if last := len(c.kept) - 1; keep {
+			c.kept[last], c.keptBytes = c.kept[last][:len(c.kept[last])+n], c.keptBytes+n
+		}
+		if bytes, c.at, c.adjoins = bytes-n, c.at+n, keep; c.at == len(c.pieces[0]) {
+			c.pieces, c.at, c.adjoins = c.pieces[1:], 0, false
+		}
+	}
+}

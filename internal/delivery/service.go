@@ -1,0 +1,179 @@
+// Package delivery hands the records of the partitions that a node leads to the members of share groups.
+//
+// A window has the locks of one group in one partition. It lives for one leader epoch and one state
+// epoch, so an election, a split or a reset releases its records. Every other change of a record's status
+// is committed to the partition's raft log before it takes effect.
+//
+// # Lock order
+//
+// window.reading, Service.mu, window.mu, the partition's locks, waiters.mu. Nothing is committed and no
+// caller's function is run under Service.mu or window.mu.
+package delivery
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
+)
+
+const (
+	sweepInterval = 200 * time.Millisecond // the precision of lock expiry
+	idleLife      = 30 * time.Second       // of a window without locks
+	searchTimeout = 30 * time.Second
+)
+
+// Options configure a Service.
+type Options struct {
+	// Settings is called for every request, and must be quick.
+	Settings func(group string) share.Settings
+	// OnArchiving is called when records begin to wait for a dead-letter topic. It must not block.
+	OnArchiving func(*partition.Partition)
+	Now         func() time.Time // the wall clock, for share.auto.offset.reset
+}
+
+// A Service serves all share groups on one node. Its errors are those of packages partition and share.
+type Service struct {
+	opts   Options
+	opened chan struct{} // signals a new window
+
+	mu      sync.RWMutex
+	windows map[string]map[*partition.Partition]*window // by group
+}
+
+// New returns a Service whose locks expire while Run runs.
+func New(opts Options) *Service {
+	return &Service{opts: opts, opened: make(chan struct{}, 1), windows: map[string]map[*partition.Partition]*window{}}
+}
+
+// Run expires locks and drops unused windows until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	var searches sync.WaitGroup
+	defer searches.Wait()
+	for pace.Sleep(ctx, sweepInterval) == nil {
+		all := s.all()
+		for _, w := range all {
+			if w.search.CompareAndSwap(true, false) {
+				searches.Go(func() { w.beginByDuration(ctx) })
+			}
+			if !w.expire() {
+				s.drop(w)
+			}
+		}
+		if len(all) == 0 {
+			select {
+			case <-s.opened:
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+func (s *Service) all() (all []*window) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, own := range s.windows {
+		all = slices.AppendSeq(all, maps.Values(own))
+	}
+	return all
+}
+
+// window returns a group's current window in a partition.
+func (s *Service) window(p *partition.Partition, group string) (*window, error) {
+	s.mu.RLock()
+	w := s.windows[group][p]
+	s.mu.RUnlock()
+	if w != nil && w.use() {
+		return w, nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if w = s.windows[group][p]; w != nil && w.use() {
+		return w, nil
+	} else if w != nil {
+		w.close()
+	}
+	g, o, err := stateOf(p, group)
+	if err != nil {
+		return nil, err
+	}
+	if s.windows[group] == nil {
+		s.windows[group] = map[*partition.Partition]*window{}
+	}
+	w = &window{opts: &s.opts, p: p, group: group, leaderEpoch: o.Epoch, stateEpoch: g.Epoch, usedAt: time.Now()}
+	s.windows[group][p] = w
+	ring(s.opened)
+	return w, nil
+}
+
+func (s *Service) drop(w *window) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if own := s.windows[w.group]; own[w.p] == w {
+		if delete(own, w.p); len(own) == 0 {
+			delete(s.windows, w.group)
+		}
+	}
+	w.close()
+}
+
+// Acknowledge applies all of a member's acknowledgements for a partition, or none. They take effect before
+// it returns. wait blocks until a majority has stored them or, for renewals alone, confirmed the leader.
+func (s *Service) Acknowledge(p *partition.Partition, group, member string, acks []share.Ack) (wait func() error) {
+	var changes share.Ranges
+	now := time.Now()
+	w, err := s.window(p, group)
+	if err == nil {
+		changes, err = w.acknowledge(member, acks, now)
+	}
+	switch {
+	case err != nil:
+		return func() error { return err }
+	case len(changes) == 0:
+		return func() error { return p.Shares().Confirm(w.leaderEpoch, now) }
+	}
+	result := w.commit(changes)
+	return func() error { return <-result }
+}
+
+// Release ends all deliveries to a member on this node, and waits until their records are available again.
+func (s *Service) Release(group, member string) {
+	s.mu.RLock()
+	windows := slices.Collect(maps.Values(s.windows[group]))
+	s.mu.RUnlock()
+	var results []<-chan error
+	settings := s.opts.Settings(group)
+	for _, w := range windows {
+		w.mu.Lock()
+		changes := w.locks.Release(settings, member)
+		w.mu.Unlock()
+		if len(changes) > 0 {
+			results = append(results, w.commit(changes))
+		}
+	}
+	for _, result := range results {
+		<-result // a failure drops the locks too
+	}
+}
+
+// Archived commits archiving ranges of g as done, once the dead-letter topic has their records.
+func (s *Service) Archived(p *partition.Partition, g *share.Group, ranges []share.Range) error {
+	c := share.Change{Op: share.Update, Group: g.Name, Epoch: g.Epoch, Start: share.Unset}
+	for _, r := range ranges {
+		c.Ranges = append(c.Ranges, share.Range{First: r.First, End: r.End, Status: share.Done})
+	}
+	result := make(chan error, 1)
+	p.Shares().Commit(0, c, func(err error) { result <- err })
+	err := <-result
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if w := s.windows[g.Name][p]; w != nil {
+		w.waiters.Ring()
+	}
+	return err
+}

@@ -1,0 +1,180 @@
+import { h, badge, count, href, link, put, rate, span } from "./dom.js";
+import { Poll } from "./store.js";
+import { Table } from "./table.js";
+import { asOf, facts, nodeLink } from "./parts.js";
+import { heading } from "./forms.js";
+import { topicLink } from "./topics.js";
+
+/**
+ * The documents of GET /mirrors. A null figure is unknown.
+ * @typedef {{name: string, state: string, partition_states: Record<string, number> | null, copied: number, lag: number | null,
+ *   last_known_lag: number | null, lag_seconds: number | null, missed?: number, late?: number, aborted_transactions?: number}} Summary
+ * @typedef {{topic: string, partition: number, leader: number, state: string, reason?: string}} Partition
+ * @typedef {{name: string, state: string, reason?: string}} Group
+ * @typedef {{severity: string, subject?: string, message: string}} Finding
+ * @typedef {Summary & {from: string[], patterns: string[] | null, source_error?: string, waiting?: string[],
+ *   offsets_per_second: number | null, seconds_left: number | null, topics: (Summary & {partitions?: Partition[]})[] | null,
+ *   groups: Group[] | null, findings: Finding[] | null}} Mirror
+ */
+/**
+ * @template Row
+ * @typedef {import("./table.js").Column<Row>} Column
+ */
+
+const pollEvery = 3000;
+
+/** @type {Record<string, string>} */
+const colours = { copying: "ok", ready: "ok", moved: "ok", promoted: "ok", stalled: "warn", paused: "warn", ahead: "warn", warning: "warn", halted: "bad", error: "bad" };
+
+/** @param {string} state */
+const colour = (state) => colours[state] || "info";
+
+/** @param {{state: string}} row */
+const stateBadge = ({ state }) => badge(colour(state), state);
+
+/** @param {Summary} s */
+const partitionStates = (s) => h("span", { class: "chips" },
+  Object.entries(s.partition_states || {}).map(([state, n]) => n > 0 && badge(colour(state), `${count(n)} ${state}`)));
+
+/** @param {Summary} s */
+function lag(s) {
+  if (s.state === "promoted") return "–";
+  if (s.lag === null) return s.last_known_lag === null ? "unknown" : `unknown (was ${count(s.last_known_lag)})`;
+  return count(s.lag) + (s.lag_seconds ? ` (${span(s.lag_seconds * 1000)})` : "");
+}
+
+/** @param {Summary} s */
+function percent(s) {
+  if (s.lag === null || s.state === "promoted") return null;
+  return s.lag ? Math.floor(100 * s.copied / (s.copied + s.lag)) : 100;
+}
+
+/** @param {Summary} s */
+function progress(s) {
+  const value = percent(s);
+  return value === null ? "–" : h("span", { class: "progress" }, h("progress", { max: 100, value, "aria-label": s.name }), ` ${value}%`);
+}
+
+/** @param {Mirror} m */
+function timeLeft(m) {
+  if (m.state === "promoted") return "–";
+  if (m.lag === 0) return "caught up";
+  return m.seconds_left === null ? "unknown" : `about ${span(m.seconds_left * 1000)}`;
+}
+
+/**
+ * @param {Mirror} m
+ * @returns {Finding[]}
+ */
+const findings = (m) => [
+  ...(m.source_error ? [{ severity: m.state === "promoted" ? "note" : "error", subject: "Source", message: m.source_error }] : []),
+  ...(m.waiting || []).map((message) => ({ severity: "waiting", subject: "Promotion", message })),
+  ...(m.findings || []),
+];
+
+/** @param {Mirror} m */
+const errors = (m) => findings(m).filter((f) => f.severity === "error").length;
+
+/** @type {Column<{state: string}>} */
+const stateColumn = { title: "State", value: (row) => row.state, show: stateBadge };
+
+/** @type {Column<Summary>[]} */
+const summaryColumns = [
+  { ...stateColumn, wide: true },
+  { title: "Partitions", value: (s) => JSON.stringify(s.partition_states), show: partitionStates },
+  { title: "Progress", class: "offsets", wide: true, value: percent, show: progress },
+  { title: "Lag in offsets", class: "offsets prose", num: true, value: (s) => s.lag, show: lag, sign: lag },
+];
+
+/**
+ * @template {{name: string, state: string}} Row
+ * @param {string} caption
+ * @param {string} empty
+ * @param {Column<Row>[]} columns
+ */
+const tableOf = (caption, empty, columns) => new Table({
+  caption, empty, columns, sort: null, controls: null,
+  key: (/** @type {Row} */ row) => row.name, filter: (/** @type {Row} */ row) => `${row.name} ${row.state}`,
+});
+
+/**
+ * @param {string} title
+ * @param {HTMLElement[]} content
+ */
+const card = (title, ...content) => h("section", { class: "card" }, h("h2", {}, title), content);
+
+/**
+ * The page that lists mirrors.
+ * @param {HTMLElement} main
+ */
+export function mirrors(main) {
+  const freshness = h("span"), table = tableOf("Mirrors", "There are no mirrors.", /** @type {Column<Mirror>[]} */ ([
+    { title: "Mirror", main: true, value: (m) => m.name, show: (m) => link(href("mirror", { name: m.name }), m.name) },
+    { title: "Source", wide: true, value: (m) => m.from.join(", ") },
+    ...summaryColumns,
+    { title: "Time left", class: "offsets", num: true, wide: true, value: (m) => m.seconds_left, show: timeLeft, sign: timeLeft },
+    { title: "Errors", num: true, value: errors, show: (m) => (errors(m) ? badge("bad", count(errors(m))) : "0") },
+  ]));
+  main.append(heading("Mirrors", freshness), h("section", { class: "card" }, table.element),
+    h("p", { class: "dim" }, "A mirror copies topics from another cluster at the same offsets. Manage mirrors with ", h("code", {}, "raftsman mirror"), "."));
+  const poll = new Poll("/mirrors", null, pollEvery, (/** @type {Poll} */ p) => {
+    put(freshness, p.error + p.age, () => asOf(p));
+    table.element.classList.toggle("stale-offsets", p.stale);
+    if (p.value) table.set(p.value.mirrors || []);
+  });
+  return { title: "Mirrors", table, update() {}, end: () => poll.end() };
+}
+
+/** @param {Mirror} m */
+const overview = (m) => facts([
+  ["State", stateBadge(m)], ["Source", m.from.join(", ")], ["Topics", m.patterns?.join(", ") || "all"], ["Partitions", partitionStates(m)],
+  ["Progress", progress(m)], ["Lag in offsets", lag(m)], ["Offsets/s", rate(m.offsets_per_second)], ["Time left", timeLeft(m)],
+  m.missed && ["Missed offsets", badge("warn", count(m.missed))], m.late && ["Late offsets at the source", badge("bad", count(m.late))],
+  m.aborted_transactions && ["Aborted transactions", count(m.aborted_transactions)],
+]);
+
+/** @param {Finding} f */
+const findingItem = (f) => h("li", { class: colour(f.severity) },
+  h("p", {}, badge(colour(f.severity), f.severity), " ", f.subject && h("b", {}, `${f.subject}: `), f.message));
+
+/**
+ * The page of one mirror.
+ * @param {HTMLElement} main
+ * @param {URLSearchParams} query
+ */
+export function mirror(main, query) {
+  const name = query.get("name") || "";
+  const topics = tableOf("Mirrored topics", "There are no mirrored topics.", /** @type {Column<Summary>[]} */ ([
+    { title: "Topic", main: true, value: (t) => t.name, show: (t) => topicLink(t.name) }, ...summaryColumns,
+  ]));
+  const stopped = tableOf("Halted and stalled partitions", "", /** @type {Column<Partition & {name: string}>[]} */ ([
+    { title: "Partition", main: true, value: (p) => p.name }, stateColumn,
+    { title: "Leader", wide: true, value: (p) => p.leader, show: (p) => nodeLink(p.leader) }, { title: "Reason", class: "prose", value: (p) => p.reason },
+  ]));
+  const groups = tableOf("Consumer groups", "No group's offsets are being copied.", /** @type {Column<Group>[]} */ ([
+    { title: "Group", main: true, value: (g) => g.name }, stateColumn, { title: "Reason", class: "prose", value: (g) => g.reason },
+  ]));
+  const freshness = h("span"), about = h("section", { class: "card" }), list = h("ul", { class: "findings" }), findingsCard = card("Findings", list);
+  const stoppedCard = card("Halted and stalled partitions", stopped.element, h("p", { class: "dim" },
+    "Stalled partitions are retried. Delete a halted topic to copy it again, or force its promotion to keep its records. Large topics list only some partitions."));
+  const cards = [about, stoppedCard, findingsCard, card("Topics", topics.element),
+    card("Consumer groups", groups.element, h("p", { class: "dim" }, "A group can move to this cluster once it is ready."))];
+  main.append(heading(`Mirror ${name}`, freshness));
+  const poll = new Poll(`/mirrors/${encodeURIComponent(name)}`, null, pollEvery, (/** @type {Poll} */ p) => {
+    put(freshness, p.error + p.age, () => asOf(p));
+    const /** @type {Mirror | null} */ m = p.value;
+    if (!m) return;
+    if (!about.isConnected) main.append(...cards);
+    const partitions = (m.topics || []).flatMap((t) => t.partitions || []).filter((each) => each.reason);
+    put(about, JSON.stringify(m), () => overview(m));
+    put(list, JSON.stringify(findings(m)), () => findings(m).map(findingItem));
+    findingsCard.hidden = !list.children.length;
+    stoppedCard.hidden = !partitions.length;
+    stopped.set(partitions.map((each) => ({ ...each, name: `${each.topic}/${each.partition}` })));
+    about.classList.toggle("stale", p.stale);
+    topics.element.classList.toggle("stale-offsets", p.stale);
+    topics.set(m.topics || []);
+    groups.set(m.groups || []);
+  });
+  return { title: `Mirror ${name}`, table: topics, update() {}, end: () => poll.end() };
+}

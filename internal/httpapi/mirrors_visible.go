@@ -1,0 +1,70 @@
+package httpapi
+
+import (
+	"net/http"
+	"regexp"
+	"strings"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+)
+
+const hiddenName = "(hidden)"
+
+var nameInText = regexp.MustCompile(`[A-Za-z0-9._-]*[A-Za-z0-9_-]`)
+
+// describer returns whether a request's caller may describe a resource.
+func describer(r *http.Request, opts Options) func(auth.Resource) bool {
+	caller, gate := auth.CallerOf(r.Context()), opts.Access.Gate
+	return func(of auth.Resource) bool { return gate.Super(&caller) || gate.Permits(&caller, auth.Describe, of) }
+}
+
+// visibleMirror leaves out the topics and groups that a caller may not describe, also where a message
+// names them. The totals still include them. It does not change the slices of all.
+func visibleMirror(all report.Mirror, may func(auth.Resource) bool) report.Mirror {
+	m, hidden, groups := all, make(map[string]bool), make(map[string]bool)
+	m.Topics, m.Groups, m.Findings, m.Patterns, m.Waiting = []report.Topic{}, []report.Group{}, []report.Finding{}, []string{}, nil
+	for _, t := range all.Topics {
+		if hidden[t.Name] = !may(auth.Topic(t.Name)); !hidden[t.Name] {
+			m.Topics = append(m.Topics, t)
+		}
+	}
+	for _, g := range all.Groups {
+		if groups[g.Name] = true; may(auth.Group(g.Name)) {
+			m.Groups = append(m.Groups, g)
+		} else if _, isTopic := hidden[g.Name]; !isTopic {
+			hidden[g.Name] = true
+		}
+	}
+	for _, f := range all.Findings {
+		subject := auth.Topic(f.Subject) // any unknown name may be that of a topic that was not copied
+		if groups[f.Subject] || strings.Contains(f.Code, "group") {
+			subject = auth.Group(f.Subject)
+		}
+		aboutUser := strings.HasPrefix(f.Code, "acl") || strings.HasPrefix(f.Code, "user-") // the route's right lists users too
+		if f.Subject == "" || aboutUser || !hidden[f.Subject] && may(subject) {
+			f.Message = maskNames(f.Message, hidden)
+			m.Findings = append(m.Findings, f)
+		}
+	}
+	for i := range m.Groups {
+		m.Groups[i].Reason = maskNames(m.Groups[i].Reason, hidden)
+	}
+	for _, text := range all.Waiting {
+		m.Waiting = append(m.Waiting, maskNames(text, hidden))
+	}
+	for _, pattern := range all.Patterns {
+		m.Patterns = append(m.Patterns, maskNames(pattern, hidden))
+	}
+	m.SourceError = maskNames(m.SourceError, hidden)
+	return m
+}
+
+func maskNames(text string, hidden map[string]bool) string {
+	return nameInText.ReplaceAllStringFunc(text, func(word string) string {
+		if hidden[word] {
+			return hiddenName
+		}
+		return word
+	})
+}

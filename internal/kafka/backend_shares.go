@@ -1,0 +1,20 @@
+package kafka
+
+import (
+	"time"
+
+	"github.com/raftsman/raftsman/internal/delivery"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
+)
+
+// Shares delivers records to share groups. The first three methods are those of [delivery.Service], for
+// the partitions of a [Backend] and with Kafka's error codes.
+type Shares interface {
+	Acquire(p Partition, f delivery.Fetch) (delivery.Acquired, error)
+	Acknowledge(p Partition, group, member string, acks []share.Ack) (wait func() error)
+	Release(group, member string)
+
+	LockDuration(group string) time.Duration
+	// MaxSessions is group.share.max.share.sessions.
+	MaxSessions() int
+}

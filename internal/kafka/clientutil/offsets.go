@@ -1,0 +1,98 @@
+package clientutil
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// GroupOffsets are a consumer group's committed offsets, or a share group's start offsets.
+type GroupOffsets struct {
+	// At has -1 where a share group has not fetched yet, and an error where the leader did not respond.
+	At  kadm.OffsetResponses
+	Err error
+
+	shares kadm.ShareOffsets // nil for a consumer group
+}
+
+// FetchOffsets returns the offsets of each of the groups.
+func FetchOffsets(ctx context.Context, adm *kadm.Client, names []string, typeOf func(group string) string) map[string]GroupOffsets {
+	var shares, others []string
+	for _, name := range names {
+		if typeOf(name) == Share {
+			shares = append(shares, name)
+		} else {
+			others = append(others, name)
+		}
+	}
+	committed := adm.FetchManyOffsets(ctx, others...)
+	all := ShareOffsets(ctx, adm, shares) // last, because a partition without a leader can use up the time
+	for _, name := range others {
+		g, answered := committed[name]
+		if !answered {
+			g.Err = kerr.CoordinatorNotAvailable
+		}
+		all[name] = GroupOffsets{At: g.Fetched, Err: cmp.Or(g.Err, g.Fetched.Error())}
+	}
+	return all
+}
+
+// Offsets returns the group's offsets, and their Err.
+func (g Group) Offsets(ctx context.Context, adm *kadm.Client) (GroupOffsets, error) {
+	var o GroupOffsets
+	if g.Type == Share {
+		o = ShareOffsets(ctx, adm, []string{g.Name})[g.Name]
+	} else if o.At, o.Err = adm.FetchOffsets(ctx, g.Name); o.Err == nil {
+		o.Err = o.At.Error()
+	}
+	return o, o.Err
+}
+
+// Positions returns, in order, the partitions in which the group has an offset or a member. AddLags
+// completes them.
+func (o GroupOffsets) Positions(members []Member) []Position {
+	if o.shares == nil {
+		return Positions(o.At, members)
+	}
+	all := []Position{}
+	for _, s := range o.shares.Sorted() {
+		p := Position{Topic: s.Topic, Partition: s.Partition, share: true, unstarted: s.Err == nil && s.StartOffset < 0}
+		if s.Err == nil && s.StartOffset >= 0 {
+			if p.Committed = &s.StartOffset; s.Lag >= 0 {
+				p.Lag = &s.Lag
+			}
+		}
+		for _, m := range members {
+			if _, assigned := slices.BinarySearch(m.Assigned[s.Topic], s.Partition); assigned {
+				p.Members++
+			}
+		}
+		all = append(all, p)
+	}
+	return all
+}
+
+// DeleteOffsets removes the group's offsets in some partitions. For a share group, it removes those of
+// their whole topics.
+func (g Group) DeleteOffsets(ctx context.Context, client *kgo.Client, partitions kadm.TopicsSet) error {
+	if g.Type == Share {
+		return deleteShareOffsets(ctx, client, g.Name, slices.Sorted(maps.Keys(partitions)))
+	}
+	resp, err := kadm.NewClient(client).DeleteOffsets(ctx, g.Name, partitions)
+	return cmp.Or(err, resp.Error())
+}
+
+// DeleteGroup deletes a group of any type with its offsets.
+func DeleteGroup(ctx context.Context, adm *kadm.Client, name string) error {
+	deleted, err := adm.DeleteGroup(ctx, name)
+	if err = cmp.Or(deleted.Err, err); errors.Is(err, kerr.PolicyViolation) { // older versions of the response have no message
+		return Explain(err, "records of the share group still wait for its dead-letter topic; see raftsman cluster health")
+	}
+	return err
+}

@@ -1,0 +1,131 @@
+package config
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
+)
+
+// The configurations of a share group. The numbers have a default and bounds on brokers, like GroupSessionTimeout.
+const (
+	ShareSessionTimeout    = "share.session.timeout.ms"
+	ShareHeartbeatInterval = "share.heartbeat.interval.ms"
+	ShareLockDuration      = "share.record.lock.duration.ms"
+	ShareDeliveryLimit     = "share.delivery.count.limit"
+	ShareWindow            = "share.partition.max.record.locks"
+	ShareOffsetReset       = "share.auto.offset.reset"
+	ShareIsolation         = "share.isolation.level"
+	ShareRenewal           = "share.renew.acknowledge.enable"
+)
+
+// The configurations of dead letters (KIP-1191).
+const (
+	DeadLetterTopic      = "errors.deadletterqueue.topic.name"                // of a group
+	DeadLetterCopy       = "errors.deadletterqueue.copy.record.enable"        // of a group
+	DeadLetterOptIn      = "errors.deadletterqueue.group.enable"              // of a topic
+	DeadLetterPrefix     = "errors.deadletterqueue.topic.name.prefix"         // of brokers
+	DeadLetterAutoCreate = "errors.deadletterqueue.auto.create.topics.enable" // of brokers
+)
+
+// shareMemberTable has the group configurations whose defaults on brokers allow the same values.
+var shareMemberTable = []Def{
+	{Name: "share.assignment.interval.ms", Type: Int, Default: "0", valid: atLeast(0), Inert: inertAssignment, Doc: "The least time between two assignments."},
+	{Name: "share.assignor.offload.enable", Type: Boolean, Default: "false", Inert: inertAssignment, Doc: "Whether another thread computes assignments."},
+	{Name: ShareHeartbeatInterval, Type: Int, Default: "5000", valid: atLeast(1), Doc: "How often the members of a share group send heartbeats."},
+	{Name: ShareSessionTimeout, Type: Int, Default: "45000", valid: atLeast(1), Doc: "How long a member of a share group may be silent."},
+}
+
+var shareDeliveryTable = []Def{
+	{Name: DeadLetterCopy, Type: Boolean, Default: "false", Doc: "Whether a dead letter has the record's key and value."},
+	{Name: DeadLetterTopic, Type: String, valid: notInternal, Doc: "The topic for rejected records and those that reach the delivery limit; empty: none."},
+	{Name: ShareOffsetReset, Type: String, Default: "latest", valid: offsetReset, Doc: "Where a new share group starts: earliest, latest or by_duration:PnDTnHnMn.nS."},
+	{Name: ShareDeliveryLimit, Type: Int, Default: "5", valid: atLeast(2), Doc: "How often a record is delivered at most."},
+	{Name: ShareIsolation, Type: String, Default: "read_uncommitted", valid: oneOf("read_committed", "read_uncommitted"),
+		Doc: "Whether records of open and aborted transactions are delivered."},
+	{Name: ShareWindow, Type: Int, Default: "2000", valid: atLeast(100), Doc: "How many offsets of a partition may be in flight."},
+	{Name: ShareLockDuration, Type: Int, Default: "30000", valid: atLeast(1000), Doc: "How long a member has to acknowledge a record."},
+	{Name: ShareRenewal, Type: Boolean, Default: "true", Doc: "Whether members may renew their locks."},
+}
+
+// shareTable is what brokers have for share groups.
+var shareTable = append(groupDefaults(shareMemberTable), []Def{
+	{Name: DeadLetterAutoCreate, Type: Boolean, Default: "false", Doc: "Whether a missing dead-letter topic is created."},
+	{Name: DeadLetterPrefix, Type: String, Default: "dlq.", Doc: "How the names of dead-letter topics must begin; empty: any name."},
+	{Name: "group.share.assignors", Type: List, Default: "simple", valid: oneOf("simple"), Doc: "The assignor of share groups."},
+	{Name: "group.share.delivery.count.limit", Type: Int, Default: "5", valid: between(2, 10), Doc: "The default delivery limit of a share group."},
+	{Name: "group.share.max.delivery.count.limit", Type: Int, Default: "10", valid: between(5, 25), Doc: "The highest delivery limit of a share group."},
+	{Name: "group.share.max.heartbeat.interval.ms", Type: Int, Default: "15000", valid: atLeast(1), Doc: "The longest heartbeat interval of a share group."},
+	{Name: "group.share.max.partition.max.record.locks", Type: Int, Default: "4000", valid: between(2000, 10_000), Doc: "The highest limit of a share group's offsets in flight."},
+	{Name: "group.share.max.record.lock.duration.ms", Type: Int, Default: "60000", valid: between(30_000, 3_600_000), Doc: "The longest lock duration of a share group."},
+	{Name: "group.share.max.session.timeout.ms", Type: Int, Default: "60000", valid: atLeast(1), Doc: "The longest session timeout of a share group."},
+	{Name: "group.share.max.share.sessions", Type: Int, Default: "2000", valid: atLeast(1), Doc: "Share sessions that a node may have."},
+	{Name: "group.share.max.size", Type: Int, Default: "200", valid: between(1, 1000), Doc: "Members that a share group may have."},
+	{Name: "group.share.min.delivery.count.limit", Type: Int, Default: "2", valid: between(2, 5), Doc: "The lowest delivery limit of a share group."},
+	{Name: "group.share.min.heartbeat.interval.ms", Type: Int, Default: "5000", valid: atLeast(1), Doc: "The shortest heartbeat interval of a share group."},
+	{Name: "group.share.min.partition.max.record.locks", Type: Int, Default: "100", valid: between(100, 2000), Doc: "The lowest limit of a share group's offsets in flight."},
+	{Name: "group.share.min.record.lock.duration.ms", Type: Int, Default: "15000", valid: between(1000, 30_000), Doc: "The shortest lock duration of a share group."},
+	{Name: "group.share.min.session.timeout.ms", Type: Int, Default: "45000", valid: atLeast(1), Doc: "The shortest session timeout of a share group."},
+	{Name: "group.share.partition.max.record.locks", Type: Int, Default: "2000", valid: between(100, 10_000), Doc: "The default limit of a share group's offsets in flight."},
+	{Name: "group.share.record.lock.duration.ms", Type: Int, Default: "30000", valid: between(1000, 3_600_000), Doc: "The default lock duration of a share group."},
+}...)
+
+func notInternal(topic string) error {
+	if strings.HasPrefix(topic, "__") {
+		return invalid("DLQ topic name must not start with '__'")
+	}
+	return nil
+}
+
+// ShareTiming is GroupTiming for a share group.
+func (b Brokers) ShareTiming(set map[string]string) (session, interval int64) {
+	return b.timing(set, ShareSessionTimeout, ShareHeartbeatInterval)
+}
+
+// ShareSettings returns the delivery settings of a group, within the brokers' bounds. Invalid values count
+// as not set, except the dead-letter topic: ignoring that would discard records.
+func (b Brokers) ShareSettings(set map[string]string) share.Settings {
+	value := func(name string) string { return strings.TrimSpace(b.Group(set, name).Value) }
+	s := share.Settings{
+		LockDuration:    time.Duration(b.bounded(set, ShareLockDuration)) * time.Millisecond,
+		DeliveryLimit:   int16(b.bounded(set, ShareDeliveryLimit)),
+		Window:          b.bounded(set, ShareWindow),
+		Committed:       value(ShareIsolation) == "read_committed",
+		NoRenewal:       !Bool(value(ShareRenewal)),
+		Earliest:        value(ShareOffsetReset) == "earliest",
+		DeadLetterTopic: strings.TrimSpace(set[DeadLetterTopic]),
+		CopyRecords:     Bool(value(DeadLetterCopy)),
+	}
+	s.ResetAge, s.ByDuration = resetAge(value(ShareOffsetReset))
+	return s
+}
+
+// ForShares reports whether a configuration of groups or brokers is one of share groups.
+func ForShares(name string) bool {
+	known := groupDefs[name] != nil || brokerDefs[name] != nil
+	return known && (strings.HasPrefix(strings.TrimPrefix(name, "group."), "share.") || strings.HasPrefix(name, "errors.deadletterqueue."))
+}
+
+// SetsShares reports whether a change of a group or of brokers sets a configuration of share groups.
+// Only such a change is refused because of them: earlier releases ignore them in etcd.
+func (c Change) SetsShares() bool {
+	return slices.ContainsFunc(c.Ops, func(op Op) bool { return op.Kind != Delete && ForShares(op.Name) })
+}
+
+// CheckShareDefaults refuses the brokers' configurations of share groups if they conflict.
+func (b Brokers) CheckShareDefaults() error {
+	sessions, _ := b.Broker("group.share.max.share.sessions")
+	members, _ := b.Broker("group.share.max.size")
+	if number(sessions.Value) < number(members.Value) {
+		return invalid("%s must be greater than or equal to %s", sessions.Def.Name, members.Def.Name)
+	}
+	return b.checkShares(nil)
+}
+
+func (b Brokers) checkShares(set map[string]string) error {
+	if err := b.checkBounds(set, ShareLockDuration, ShareDeliveryLimit, ShareWindow); err != nil {
+		return err
+	}
+	return b.checkTiming(set, ShareSessionTimeout, ShareHeartbeatInterval)
+}

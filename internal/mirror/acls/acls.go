@@ -1,0 +1,123 @@
+// Package acls copies the topic, group and transactional-id ACLs of a mirror's source.
+package acls
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/auth/audit"
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+)
+
+// Sync makes the mirror's ACLs follow the source's, if m asks for that and has the source's cluster
+// id. It calls record for each change.
+func Sync(ctx context.Context, client *kgo.Client, store *cluster.Store, name string, m cluster.Mirror, record func(audit.Event)) ([]report.Finding, error) {
+	if !m.ACLs || m.ClusterID == "" || scopeOf(store.View(), name, m).ended {
+		return nil, nil
+	}
+	listed, err := list(ctx, client, m)
+	if err != nil {
+		return explain(err)
+	}
+	v, origin := store.View(), cluster.ACLOrigin{Mirror: name, ClusterID: m.ClusterID}
+	m.Promote = cmp.Or(m.Promote, v.Mirrors[name].Promote) // it may have begun during the listing
+	p := newPlan(scopeOf(v, name, m), listed, v.MirroredACLs(origin))
+	findings := p.report(v)
+	for _, s := range p.steps() {
+		errs, rev := store.SetMirroredACLs(ctx, origin, s.acls, s.keep)
+		for i, a := range s.acls {
+			if errs[i] == nil {
+				record(event(name, a, s.keep))
+			}
+		}
+		if err = cmp.Or(errs...); err == nil {
+			_, err = store.WaitFor(ctx, func(v *cluster.View) bool { return v.Revision >= rev })
+		}
+		if err != nil {
+			return findings, fmt.Errorf("store the source's ACLs: %w", err)
+		}
+	}
+	return findings, nil
+}
+
+// Check changes nothing. It returns the findings that Sync would have, or for a mirror without ACLs,
+// that the source has some. The mirror need not exist.
+func Check(ctx context.Context, client *kgo.Client, v *cluster.View, name string, m cluster.Mirror) ([]report.Finding, error) {
+	listed, err := list(ctx, client, m)
+	switch {
+	case !m.ACLs && len(listed) == 0:
+		return nil, err
+	case !m.ACLs:
+		return []report.Finding{warning("acls-not-copied", "", "the source's ACLs (%d) are not copied: add --acls, or create ACLs here", len(listed))}, nil
+	case err != nil:
+		return explain(err)
+	}
+	return newPlan(scopeOf(v, name, m), listed, v.MirroredACLs(cluster.ACLOrigin{Mirror: name, ClusterID: m.ClusterID})).report(v), nil
+}
+
+// list returns all of the source's ACLs in order, or none.
+func list(ctx context.Context, client *kgo.Client, m cluster.Mirror) (all []auth.ACL, err error) {
+	shard := client.RequestSharded(ctx, &kmsg.DescribeACLsRequest{
+		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+	})[0]
+	if shard.Err != nil {
+		return nil, shard.Err
+	}
+	resp := shard.Resp.(*kmsg.DescribeACLsResponse)
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return nil, err
+	}
+	// The same broker must confirm the cluster id, because an address may lead to another cluster by now.
+	metadata, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, client.Broker(int(shard.Meta.NodeID)))
+	if err != nil {
+		return nil, err
+	}
+	if id := *cmp.Or(metadata.ClusterID, new("")); m.ClusterID != "" && id != m.ClusterID {
+		return nil, fmt.Errorf("the source has cluster id %q, not %q: correct the mirror's address", id, m.ClusterID)
+	}
+	for _, r := range resp.Resources {
+		for _, a := range r.ACLs {
+			all = append(all, auth.ACL{
+				Permission: auth.Permission(a.PermissionType), Principal: a.Principal, Host: a.Host, Operation: auth.Operation(a.Operation),
+				Type: auth.ResourceType(r.ResourceType), Name: r.ResourceName, Pattern: auth.Pattern(r.ResourcePatternType),
+			})
+		}
+	}
+	slices.SortFunc(all, auth.ACL.Compare)
+	return slices.Compact(all), nil
+}
+
+// explain turns the errors of a listing that need an operator into findings.
+func explain(err error) ([]report.Finding, error) {
+	switch {
+	case errors.Is(err, kerr.SecurityDisabled):
+		return []report.Finding{warning("acls-source-unsecured", "", "the source has no authorizer, so no ACL is copied or removed: create the ACLs that applications need here")}, nil
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		return []report.Finding{{
+			Severity: report.Error, Code: "acls-unreadable",
+			Message: "the source's ACLs cannot be listed, so neither they nor new topics are copied: allow the mirror's user to describe the source cluster, or use --acls=false",
+		}}, nil
+	}
+	return nil, fmt.Errorf("list the source's ACLs: %w", err)
+}
+
+func event(mirror string, a auth.ACL, created bool) audit.Event {
+	e := audit.Event{
+		Kind: audit.Change, Result: audit.OK, Principal: "Mirror:" + mirror, Entry: "mirror",
+		Request: kmsg.DeleteACLs.Name(), Resource: auth.Cluster().String(), Detail: a.String(),
+	}
+	if created {
+		e.Request = kmsg.CreateACLs.Name()
+	}
+	return e
+}

@@ -1,0 +1,228 @@
+package copier_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/testkit/testcluster"
+	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+)
+
+// scene is a mirror that has copied offsets 0 to 3 from a broker of its own, in two batches.
+type scene struct {
+	*broker
+	target *testcluster.Cluster
+}
+
+func (s scene) status() (p report.Partition, err error) {
+	resp, err := http.Get("http://" + s.target.Member(1).Node.HTTPAddr() + "/mirrors/" + s.topic + "?partitions=true")
+	if err != nil {
+		return p, err
+	}
+	defer resp.Body.Close()
+	var m report.Mirror
+	if err := json.NewDecoder(resp.Body).Decode(&m); err != nil || len(m.Topics) == 0 || len(m.Topics[0].Partitions) == 0 {
+		return p, fmt.Errorf("%s: %+v, %w", resp.Status, m, err)
+	}
+	return m.Topics[0].Partitions[0], nil
+}
+
+func (s scene) await(state report.State, start, end int64, reason string) (p report.Partition) {
+	s.t.Helper()
+	testetcd.Await(s.t, fmt.Sprintf("%s from %d to %d: %s", state, start, end, reason), func() (err error) {
+		if p, err = s.status(); err == nil && (p.State != state || p.Start != start || p.End != end || !strings.Contains(p.Reason, reason)) {
+			err = fmt.Errorf("%+v", p)
+		}
+		return err
+	})
+	if known := p.Lag != nil; known != (state == report.Copying) && state != report.Paused {
+		s.t.Errorf("the lag of a partition that is %s is known: %v", state, known)
+	}
+	return p
+}
+
+func (s scene) awaitLag(lag int64) {
+	s.t.Helper()
+	testetcd.Await(s.t, fmt.Sprint("a lag of ", lag), func() error {
+		p, err := s.status()
+		if err == nil && (p.Lag == nil || *p.Lag != lag) {
+			text, _ := json.Marshal(p)
+			err = fmt.Errorf("%s", text)
+		}
+		return err
+	})
+}
+
+// awaitFetches waits until the mirror has seen the source's log, and has stored what follows from it.
+func (s scene) awaitFetches() {
+	s.t.Helper()
+	s.change(func(l *sourceLog) { l.fetches = 0 })
+	testetcd.Eventually(s.t, "fetches", func() (many bool) { s.change(func(l *sourceLog) { many = l.fetches > 10 }); return many })
+}
+
+// put creates the scene's mirror, or changes some of its fields.
+func (s scene) put(value string) {
+	s.t.Helper()
+	if _, err := s.target.Etcd.Client(s.t).Put(s.t.Context(), "/raftsman/test/mirrors/"+s.topic, value); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// haltsOn makes a change, after which the mirror must keep its records and take no more.
+func (s scene) haltsOn(reason string, change func(*sourceLog)) {
+	s.t.Helper()
+	s.change(change)
+	s.await(report.Halted, 0, 4, reason)
+}
+
+// follows makes a change, after which the mirror must have the source's offsets.
+func (s scene) follows(change func(*sourceLog)) report.Partition {
+	s.t.Helper()
+	var start, end int64
+	s.change(func(l *sourceLog) { change(l); start, end = l.start, l.end })
+	return s.await(report.Copying, start, end, "")
+}
+
+// sourceChanges has the cases by name. Names with "compacted" get such a topic, and with "overdue" one
+// whose delete.retention.ms any lag exceeds.
+var sourceChanges = map[string]func(scene){
+	"election": func(s scene) { s.follows(func(l *sourceLog) { l.epoch++; l.add("e") }) },
+	"lagging-high-watermark": func(s scene) {
+		s.change(func(l *sourceLog) { l.epoch, l.unsettled = l.epoch+1, 2 })
+		s.awaitFetches()
+		s.follows(func(l *sourceLog) { l.unsettled = 0; l.add("e") })
+	},
+	"truncated": func(s scene) { s.haltsOn("truncated to offset 2", func(l *sourceLog) { l.epoch++; l.truncate(2) }) },
+	"truncated-and-grown": func(s scene) {
+		s.haltsOn("truncated to offset 2", func(l *sourceLog) { l.epoch++; l.truncate(2); l.add("x", "y"); l.add("z") })
+	},
+	"truncated-in-the-same-epoch": func(s scene) {
+		s.haltsOn("written again", func(l *sourceLog) { l.connection++; l.truncate(2); l.add("x", "y"); l.add("z") })
+	},
+	"compacted-and-replaced-by-an-older-epoch": func(s scene) {
+		s.haltsOn("leader epoch 3", func(l *sourceLog) { l.batches, l.epoch = nil, 2; l.add("x"); l.epoch = 4 })
+	},
+	"batch-spans-the-end": func(s scene) { s.haltsOn("spans offset 4", func(l *sourceLog) { l.truncate(2); l.add("x", "y", "z") }) },
+	"epoch-goes-back": func(s scene) {
+		s.haltsOn("went back", func(l *sourceLog) { l.epoch-- })
+		s.follows(func(l *sourceLog) { l.epoch++; l.add("e") })
+	},
+	"deleted":   func(s scene) { s.haltsOn("was deleted at", func(l *sourceLog) { l.topicID = [16]byte{} }) },
+	"recreated": func(s scene) { s.haltsOn("recreated", func(l *sourceLog) { l.topicID[0]++; l.add("x") }) },
+	"another-cluster": func(s scene) {
+		var right sourceLog
+		s.haltsOn("another cluster", func(l *sourceLog) {
+			right, *l = *l, sourceLog{clusterID: "other", topicID: [16]byte{2}, epoch: 3, connection: 1}
+		})
+		s.follows(func(l *sourceLog) { *l = right; l.add("e") })
+	},
+	"log-start": func(s scene) {
+		s.follows(func(l *sourceLog) { l.start = 1 })
+		s.follows(func(l *sourceLog) { l.start, l.epoch = 4, l.epoch+1 })
+		s.follows(func(l *sourceLog) { l.start, l.end = 10, 10 })
+		if p := s.follows(func(l *sourceLog) { l.start, l.end = 21, 20; l.add("below", "e") }); p.Missed != 16 {
+			s.t.Errorf("%d offsets are reported as missed, want 16", p.Missed)
+		}
+	},
+	"log-start-while-waiting": func(s scene) {
+		s.change(func(l *sourceLog) { l.crowded, l.start, l.end = true, 10, 10; l.add("e") })
+		s.awaitLag(1)
+	},
+	"election-while-waiting": func(s scene) {
+		s.change(func(l *sourceLog) { l.crowded = true; l.epoch++; l.add("e") })
+		s.awaitLag(1)
+	},
+	"truncated-above-the-copy": func(s scene) {
+		s.change(func(l *sourceLog) { l.crowded = true; l.add("e") })
+		s.awaitLag(1)
+		s.change(func(l *sourceLog) { l.crowded = false; l.epoch++; l.truncate(4) })
+		s.awaitLag(0)
+	},
+	"no-session": func(s scene) {
+		s.awaitFetches()
+		s.change(func(l *sourceLog) {
+			if l.immediate == 0 || l.immediate > 5 {
+				s.t.Errorf("%d fetches did not wait, want only those after records", l.immediate)
+			}
+		})
+	},
+	"rate-is-raised": func(s scene) {
+		s.put(`{"rate":1024,"paused":true}`)
+		s.await(report.Paused, 0, 4, "")
+		s.put(`{"paused":false}`)
+		s.change(func(l *sourceLog) { l.add(strings.Repeat("x", 500_000)) })
+		s.await(report.Stalled, 0, 5, "rate limit")
+		s.put(`{"rate":100000000}`)
+		s.follows(func(l *sourceLog) { l.add("e") })
+	},
+	"compacted-gaps": func(s scene) {
+		s.follows(func(l *sourceLog) { l.batches, l.end, l.epoch = l.batches[:1], 7, l.epoch+1; l.add("e") })
+		s.follows(func(l *sourceLog) { l.end += 5 })
+		s.follows(func(l *sourceLog) { l.epoch++; l.add("f") })
+	},
+	"compacted-overdue-gap":       func(s scene) { s.haltsOn("compacted offset 4", func(l *sourceLog) { l.end++; l.add("e") }) },
+	"compacted-overdue-final-gap": func(s scene) { s.haltsOn("compacted offset 4", func(l *sourceLog) { l.end++ }) },
+	"compacted-overdue-no-gap":    func(s scene) { s.follows(func(l *sourceLog) { l.add("e") }) },
+	"overdue-before-the-setting":  func(s scene) { s.haltsOn("compacted offset 4", func(l *sourceLog) { l.end++; l.add("e") }) },
+	"empty-responses": func(s scene) {
+		s.change(func(l *sourceLog) { l.withheld = true; l.add("e") })
+		s.await(report.Stalled, 0, 4, "sends no records")
+		s.follows(func(l *sourceLog) { l.withheld = false })
+	},
+	"compacted-and-remote": func(s scene) {
+		s.change(func(l *sourceLog) { l.withheld, l.localStart = true, 5; l.add("e") })
+		s.await(report.Stalled, 0, 4, "sends no records")
+	},
+	"corrupt": func(s scene) {
+		s.haltsOn("offset 4 cannot be stored: corrupt", func(l *sourceLog) { l.add("e")[65]++; l.add("f") })
+		s.follows(func(l *sourceLog) { l.batches[2][65]--; l.epoch++ })
+	},
+	"compacted-corrupt-length": func(s scene) { s.haltsOn("offset 4 is corrupt", func(l *sourceLog) { l.add("e")[9]++ }) },
+	"oversized":                func(s scene) { s.haltsOn("--wal-file-size", func(l *sourceLog) { l.add(strings.Repeat("x", 3<<20)) }) },
+	"old-format":               func(s scene) { s.haltsOn("before Kafka 0.11", func(l *sourceLog) { l.add("e")[16] = 1 }) },
+	"partial-last-batch": func(s scene) {
+		s.follows(func(l *sourceLog) {
+			for range 20 {
+				l.add(strings.Repeat("x", 300_000))
+			}
+		})
+	},
+}
+
+func startScene(t *testing.T, name string, target *testcluster.Cluster) scene {
+	s := scene{startBroker(t, name), target}
+	s.change(func(l *sourceLog) {
+		if l.config = map[string]string{"cleanup.policy": "delete"}; strings.Contains(name, "compacted") {
+			l.config["cleanup.policy"] = "compact"
+		}
+		if strings.Contains(name, "overdue") {
+			l.config["delete.retention.ms"] = "1"
+		}
+		l.add("a", "b")
+		l.add("c", "d")
+	})
+	s.put(fmt.Sprintf(`{"from":[%q],"topics":[%q]}`, s.addr, name))
+	testetcd.Eventually(t, "the first copy", func() bool { p, _ := s.status(); return p.Synced && p.End == 4 })
+	return s
+}
+
+func TestSourceChanges(t *testing.T) {
+	t.Parallel()
+	target := testcluster.Start(t, 1, nil)
+	etcd := target.Etcd.Client(t)
+	var wg sync.WaitGroup // the cases mostly wait, so they need not share the limit of parallel tests
+	for name, run := range sourceChanges {
+		wg.Go(func() {
+			t.Run(name, func(t *testing.T) {
+				defer etcd.Delete(t.Context(), "/raftsman/test/mirrors/"+name)
+				run(startScene(t, name, target))
+			})
+		})
+	}
+	wg.Wait()
+}

@@ -1,0 +1,235 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/mirror/acls"
+	"github.com/raftsman/raftsman/internal/mirror/offsets"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/mirror/source"
+	"github.com/raftsman/raftsman/internal/pace"
+)
+
+const (
+	roundTimeout = 2 * time.Minute
+	// freshFor is how long the source's ends determine the lag after the next round is due.
+	freshFor = 10 * time.Second
+)
+
+// A follower runs the controller's rounds for one mirror.
+type follower struct {
+	*term
+	name, id string
+	stop     context.CancelFunc
+	log      *slog.Logger
+
+	// These belong to run.
+	client  *kgo.Client // nil after a failure, so that the credentials are read again
+	offsets *offsets.Follower
+	still   stillness
+
+	// term.mu guards these.
+	observed   observation
+	freshUntil time.Time
+	meter      meter
+	opened     map[string]bool // see openedIn
+}
+
+// A round is one pass over a mirror's topics, groups and ACLs.
+type round struct {
+	*follower
+	view   *cluster.View // renewed after the round's own writes
+	mirror cluster.Mirror
+	writer cluster.MirrorWriter
+	source source.Cluster
+	result observation
+}
+
+// run starts over whenever the mirror's key changes, and interrupts requests to the source for that.
+func (f *follower) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		rev := f.opts.Store.View().Mirrors[f.name].ModRevision
+		ctx, cancel := context.WithCancel(ctx)
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			defer cancel()
+			_, _ = f.opts.Store.WaitFor(ctx, func(v *cluster.View) bool { return v.Mirrors[f.name].ModRevision != rev })
+		})
+		for ctx.Err() == nil {
+			rest := roundInterval
+			if v := f.opts.Store.View(); v.Mirrors[f.name].ID == f.id && v.Mirrors[f.name].ModRevision == rev {
+				rest = f.runRound(ctx, v)
+			}
+			_ = pace.Sleep(ctx, rest) // the loop looks at ctx
+		}
+		wg.Wait()
+		f.disconnect()
+		f.still = stillness{}
+		f.mu.Lock()
+		f.observed.Waiting = nil
+		f.mu.Unlock()
+	}
+}
+
+func (f *follower) disconnect() {
+	if f.client != nil {
+		f.client.Close()
+		f.client = nil
+	}
+}
+
+// runRound publishes the result of a round, and returns the pause before the next one.
+func (f *follower) runRound(ctx context.Context, v *cluster.View) time.Duration {
+	r, began := &round{follower: f, view: v, mirror: v.Mirrors[f.name], writer: f.fenced.Mirror(v, f.name)}, time.Now()
+	err := r.advance(ctx)
+	if ctx.Err() != nil {
+		return 0
+	}
+	if err != nil {
+		r.result.SourceError, r.result.Waiting = err.Error(), []string{"the source cannot be read; only a forced promotion works without it"}
+		f.disconnect()
+	}
+	size := 0
+	for _, t := range r.source.Topics {
+		size += int(t.Partitions)
+	}
+	rest := restAfter(time.Since(began), size+len(r.result.Groups))
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err != nil && f.observed.SourceError == "" {
+		f.log.Warn("cannot read a mirror's source", "err", err)
+	}
+	if err != nil || r.skipsSource() { // a forced promotion reports the last known lag
+		r.result.Ends = f.observed.Ends
+	} else {
+		f.freshUntil = time.Now().Add(rest + freshFor)
+	}
+	f.observed = r.result
+	return rest
+}
+
+// skipsSource reports whether a promotion is completed without the source.
+func (r *round) skipsSource() bool {
+	return r.mirror.Decided() || r.mirror.Promote != nil && r.mirror.Promote.Force
+}
+
+// advance does a round's work. It returns the source's errors, and reports the others as findings.
+func (r *round) advance(ctx context.Context) (err error) {
+	if r.settlePromotion(ctx); ctx.Err() != nil || r.skipsSource() {
+		return nil
+	}
+	if r.client == nil {
+		if r.client, err = r.connect(ctx, r.mirror); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	defer cancel()
+	if r.source, err = r.readSource(ctx); err != nil {
+		return err
+	}
+	if m := r.mirror; m.ClusterID == "" {
+		m.ClusterID = r.source.ID
+		r.put(ctx, m)
+		return nil
+	}
+	if r.mirror.Paused || r.mirror.Promoted {
+		r.result.Ends, r.result.Waiting = r.listEnds(ctx), []string{"the mirror is paused"}
+		r.report(r.planner().lateTopics(r.source)...)
+		return nil
+	}
+	r.syncTopics(ctx, r.syncACLs(ctx)) // a new topic's denials must precede its records
+	r.result.Ends = r.listEnds(ctx)
+	local := r.gather(ctx, r.view, r.name)
+	current := r.syncOffsets(ctx, local)
+	if r.mirror.Promote == nil {
+		return nil
+	}
+	return r.promoteIfComplete(ctx, local, current)
+}
+
+// readSource also covers the mirror's topics that its patterns no longer match, because they are still copied.
+func (r *round) readSource(ctx context.Context) (source.Cluster, error) {
+	m, read := r.mirror, source.Describe
+	m.Topics = slices.Clone(m.Topics)
+	for _, name := range r.view.MirrorTopics(r.name) {
+		if !r.mirror.Matches(name) {
+			m.Topics = append(m.Topics, name)
+		}
+		if t := r.view.Topics.Get(name).Mirror; t.Active() { // the mirror may have been created again
+			m.ClusterID = cmp.Or(m.ClusterID, t.ClusterID)
+		}
+	}
+	if m.Paused || m.Promoted || m.ClusterID == "" {
+		read = source.List
+	}
+	c, err := read(ctx, r.client, m)
+	if err != nil {
+		return c, err
+	}
+	return c, r.checkSource(c.ID, m.ClusterID)
+}
+
+// listEnds leaves out the topics for which the leaders' reports suffice.
+func (r *round) listEnds(ctx context.Context) source.Ends {
+	return source.ListEnds(ctx, r.client, slices.DeleteFunc(slices.Clone(r.source.Topics), func(t source.Topic) bool {
+		local := r.view.Topics.Get(t.Name).Mirror
+		return !copies(local, r.name, r.source.ID, t) || local.State == cluster.TopicMirrored && !r.mirror.Paused
+	}))
+}
+
+// syncACLs reports whether the source's ACLs are stored, or need not be.
+func (r *round) syncACLs(ctx context.Context) bool {
+	found, err := acls.Sync(ctx, r.client, r.opts.Store, r.name, r.mirror, r.opts.Audit)
+	if r.report(found...); err != nil {
+		r.report(finding(report.Warning, "acls-not-copied", "", "ACLs cannot be copied, so new topics wait: %v", err))
+		r.wait("ACLs cannot be copied: %v", err)
+	}
+	return err == nil && !slices.ContainsFunc(found, func(f report.Finding) bool { return f.Severity == report.Error })
+}
+
+// syncOffsets reports whether the groups' present offsets are stored.
+func (r *round) syncOffsets(ctx context.Context, local map[string][]report.Partition) bool {
+	res, err := r.offsets.Sync(ctx, r.client, r.view, r.opts.Replicas.Configs(r.view), r.name, reported(local))
+	r.result.Groups, r.result.GroupsRead = res.Groups, err == nil
+	if r.report(res.Findings...); err != nil {
+		r.report(finding(report.Warning, "offsets-not-copied", "", "group offsets cannot be copied: %v", err))
+	}
+	return err == nil && res.Current
+}
+
+// reported returns the partitions that have a leader.
+func reported(local map[string][]report.Partition) []report.Partition {
+	return slices.DeleteFunc(slices.Concat(slices.Collect(maps.Values(local))...), func(p report.Partition) bool { return p.Leader == noLeader })
+}
+
+func (r *round) report(found ...report.Finding) {
+	r.result.Findings = append(r.result.Findings, found...)
+}
+
+// put replaces the mirror's value, which ends the round.
+func (r *round) put(ctx context.Context, m cluster.Mirror) {
+	rev, err := r.writer.Put(ctx, m)
+	r.wrote(ctx, rev, err)
+}
+
+// wrote renews the view after a write, and reports the first failure.
+func (r *round) wrote(ctx context.Context, rev int64, errs ...error) {
+	if err := cmp.Or(errs...); err != nil {
+		if r.wait("the metadata cannot be changed: %v", err); !errors.Is(err, cluster.ErrConflict) {
+			r.report(finding(report.Warning, "metadata-not-written", "", "the controller retries a change: %v", err))
+		}
+	}
+	r.see(ctx, rev)
+	r.view = r.opts.Store.View()
+}

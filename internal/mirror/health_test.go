@@ -1,0 +1,78 @@
+package mirror
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/mirror/report"
+)
+
+// fixedCopies has partitions by mirror.
+type fixedCopies map[string][]report.Partition
+
+func (c fixedCopies) Mirrors() []string                         { return slices.Sorted(maps.Keys(c)) }
+func (c fixedCopies) Partitions(name string) []report.Partition { return slices.Clone(c[name]) }
+func (c fixedCopies) CopiedBytes(string) int64                  { return 100 }
+
+func copyingWithLag(offsets int64, seconds float64, synced bool) report.Partition {
+	return report.Partition{State: report.Copying, Lag: &offsets, LagSeconds: &seconds, Synced: synced}
+}
+
+func TestHealthOfPartition(t *testing.T) {
+	h, now := HealthCheck{Latest: func() []report.Mirror { return nil }}, time.Unix(1, 0)
+	f := func(after time.Duration, p report.Partition, want string) {
+		t.Helper()
+		p.Topic = "t"
+		h.Copies, now = fixedCopies{"m": {p}}, now.Add(after)
+		if got := fmt.Sprint(h.Problems(now, nil, nil)); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	stalled := report.Partition{State: report.Stalled, Reason: "refused"}
+	f(0, report.Partition{State: report.Starting}, "[]")
+	f(29*time.Second, stalled, "[]")
+	f(time.Second, stalled, "[{stalled m refused 30 0 [t/0] 0}]")
+	f(time.Second, report.Partition{State: report.Starting}, "[{stalled m the source has not responded 31 0 [t/0] 0}]")
+	f(0, copyingWithLag(7, 900, false), "[]")
+	f(0, stalled, "[]") // the grace period starts again
+	f(time.Hour, report.Partition{State: report.Paused}, "[]")
+	f(0, copyingWithLag(7, 300, true), "[]")
+	f(0, copyingWithLag(7, 301, true), "[{lagging m  301 7 [t/0] 0}]")
+	f(0, report.Partition{State: report.Halted, Reason: "truncated", Missed: 4}, "[{halted m truncated 0 0 [t/0] 0} {missed m  0 4 [t/0] 0}]")
+	f(0, report.Partition{State: report.Promoted, Missed: 4}, "[]")
+}
+
+func TestHealthOfController(t *testing.T) {
+	m := report.Mirror{Name: "m", SourceError: "refused", Findings: []report.Finding{
+		{Severity: report.Warning, Message: "skipped"}, {Severity: report.Error, Subject: "t", Message: "exists"},
+	}}
+	h, now := HealthCheck{Copies: fixedCopies{}, Latest: func() []report.Mirror { return []report.Mirror{m} }}, time.Unix(1, 0)
+	f := func(state string, late int64, want string) {
+		t.Helper()
+		m.State, m.Late, now = state, late, now.Add(time.Minute)
+		if got := fmt.Sprint(h.Problems(now, nil, nil)); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	f("running", 0, "[{incomplete m t: exists 0 0 [] 0}]")
+	f("promoting", 0, "[{incomplete m t: exists 0 0 [] 0} {unreachable m refused 60 0 [] 0}]")
+	f("paused", 0, "[]")
+	f("promoted", 3, "[{late m  0 3 [] 0}]")
+}
+
+func TestHealthReportIsBounded(t *testing.T) {
+	copies := fixedCopies{}
+	for i := range 100 {
+		copies[fmt.Sprint(i)] = slices.Repeat([]report.Partition{{Topic: "t", State: report.Halted, Reason: strings.Repeat("x", 5000)}}, 100)
+	}
+	h := HealthCheck{Copies: copies, Latest: func() []report.Mirror { return nil }}
+	problems := h.Problems(time.Now(), nil, nil)
+	if data, err := json.Marshal(problems); err != nil || len(data) > 4<<10 || len(problems[0].Partitions)+problems[0].More != 100 {
+		t.Errorf("got %s, %v", data, err)
+	}
+}

@@ -1,0 +1,70 @@
+package offsets
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+)
+
+// readShareGroups adds the start offsets of the listed share groups.
+func (r *round) readShareGroups(ctx context.Context, adm *kadm.Client, listed kadm.ListedGroups) {
+	for name, fetched := range clientutil.ShareOffsets(ctx, adm, clientutil.ShareGroups(listed)) {
+		g := sourceGroup{share: true, hasMembers: hasMembers(listed[name]), offsets: map[partition]position{}}
+		fetched.At.Each(func(o kadm.OffsetResponse) {
+			if o.At >= 0 {
+				g.offsets[partition{o.Topic, o.Partition}] = position{offset: o.At}
+			} else if r.mirrors(o.Topic) {
+				fetched.Err = cmp.Or(fetched.Err, o.Err)
+			}
+		})
+		if fetched.Err != nil {
+			r.incomplete = fmt.Errorf("share group %s: %w", name, fetched.Err)
+		} else if len(g.offsets) > 0 {
+			r.groups[name] = g
+		}
+	}
+}
+
+// checkShareGroups reports the share groups that would behave differently here. It drops them from the
+// round if this cluster cannot store them.
+func (r *round) checkShareGroups(ctx context.Context, client *kgo.Client, brokers config.Brokers) (all []report.Finding) {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(r.groups)), func(name string) bool { return !r.groups[name].share })
+	if len(names) > 0 && r.view.Level.Level < featurelevel.ShareGroups {
+		maps.DeleteFunc(r.groups, func(_ string, g sourceGroup) bool { return g.share })
+		return []report.Finding{warning("share-groups-need-level", fmt.Sprintf("share groups such as %s are not copied below feature level %d: run raftsman cluster level --raise", names[0], featurelevel.ShareGroups))}
+	}
+	configs := clientutil.GroupConfigs(ctx, client, names)
+	for _, name := range names {
+		if err := configs[name].Err; err != nil {
+			all = append(all, report.Finding{Severity: report.Note, Code: "group-settings-unreadable", Subject: name,
+				Message: fmt.Sprintf("the share group's settings cannot be compared; allow the mirror's user DescribeConfigs on it: %v", err)})
+		} else if other := differences(configs[name].Effective, r.view.GroupConfigs[name].Config, brokers); len(other) > 0 {
+			all = append(all, report.Finding{Severity: report.Warning, Code: "group-settings-differ", Subject: name,
+				Message: "the share group has other settings at the source; copy them with raftsman group config set: " + strings.Join(other, " ")})
+		}
+	}
+	return all
+}
+
+// differences lists, as NAME=VALUE, the source's share group settings that have another value here.
+func differences(source, own map[string]string, brokers config.Brokers) (all []string) {
+	for _, name := range config.GroupNames() {
+		there, known := source[name]
+		here := brokers.Group(own, name)
+		if known && here.Def.Inert == "" && config.ForShares(name) && there != here.Value {
+			all = append(all, name+"="+there)
+		}
+	}
+	return all
+}

@@ -1,0 +1,159 @@
+package offsets
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/coordinator"
+	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+)
+
+const (
+	groupsPerRequest = 1000
+	unknown          = -1 // an offset
+)
+
+type partition struct {
+	topic string
+	index int32
+}
+
+func (p partition) String() string { return fmt.Sprintf("%s/%d", p.topic, p.index) }
+
+func (p partition) compare(o partition) int {
+	return cmp.Or(cmp.Compare(p.topic, o.topic), cmp.Compare(p.index, o.index))
+}
+
+// position is a committed offset.
+type position struct {
+	offset   int64
+	metadata string
+	unstable bool // a transaction has a later one
+}
+
+type sourceGroup struct {
+	share      bool // the offsets are start offsets
+	hasMembers bool
+	offsets    map[partition]position
+}
+
+// A round is what one call of Sync knows about both clusters.
+type round struct {
+	name  string
+	view  *cluster.View
+	local map[partition]report.Partition
+
+	groups     map[string]sourceGroup // with the offsets of running and halted partitions
+	incomplete error                  // why groups may be missing
+	topicIDs   map[string]uuid.UUID   // at the source
+	running    map[partition]ends     // partitions that are being copied, or are about to be
+	halted     map[partition]bool
+}
+
+// read queries the source. The order matters: whatever a group wrote before it committed an offset
+// is then in the topics, and below their ends.
+func (r *round) read(ctx context.Context, client *kgo.Client) error {
+	r.readGroups(ctx, kadm.NewClient(client))
+	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, client) // of all topics, which creates none
+	if err != nil {
+		return fmt.Errorf("list the source's topics: %w", err)
+	}
+	if err := r.classify(metadata); err != nil || len(r.groups) == 0 {
+		return err
+	}
+	readEnds(ctx, client, r.running)
+	return ctx.Err()
+}
+
+// readGroups requests coordinators only for groups that exist, because that request would create the
+// source's offsets topic.
+func (r *round) readGroups(ctx context.Context, adm *kadm.Client) {
+	listed, err := adm.ListGroups(ctx)
+	r.groups, r.incomplete = map[string]sourceGroup{}, clientutil.FirstShardError(err)
+	for names := range slices.Chunk(listed.Groups(), groupsPerRequest) {
+		stable := adm.FetchManyOffsets(kadm.RequireStable(ctx), names...)
+		// A busy transactional application seldom has stable offsets. Its last committed ones are safe.
+		again := adm.FetchManyOffsets(ctx, slices.DeleteFunc(slices.Clone(names), func(name string) bool { return stable[name].Fetched.Ok() })...)
+		for _, name := range names {
+			fetched, ok := again[name]
+			if !ok {
+				fetched, ok = stable[name]
+			}
+			if !ok {
+				fetched.Err = kerr.CoordinatorNotAvailable
+			}
+			g := sourceGroup{hasMembers: hasMembers(listed[name]), offsets: map[partition]position{}}
+			fetched.Fetched.Each(func(o kadm.OffsetResponse) {
+				if o.Err == nil && o.At >= 0 {
+					g.offsets[partition{o.Topic, o.Partition}] = position{o.At, o.Metadata, stable[name].Fetched[o.Topic][o.Partition].Err != nil}
+				} else if o.Topic == "" || r.mirrors(o.Topic) {
+					fetched.Err = cmp.Or(fetched.Err, o.Err)
+				}
+			})
+			if fetched.Err == nil {
+				r.groups[name] = g
+			} else if !errors.Is(fetched.Err, kerr.GroupIDNotFound) { // a deleted group, or a share group
+				r.incomplete = fmt.Errorf("group %s: %w", name, fetched.Err)
+			}
+		}
+	}
+	r.readShareGroups(ctx, adm, listed)
+}
+
+func hasMembers(g kadm.ListedGroup) bool { return g.State != "Empty" && g.State != "Dead" }
+
+// mirrors reports whether a local topic is an unpromoted one of this mirror.
+func (r *round) mirrors(topic string) bool {
+	from := r.view.Topics.Get(topic).Mirror
+	return from.Active() && from.Name == r.name
+}
+
+// classify finds the running and the halted partitions, and drops the offsets of all others.
+func (r *round) classify(metadata *kmsg.MetadataResponse) error {
+	m, clusterID := r.view.Mirrors[r.name], *cmp.Or(metadata.ClusterID, new(""))
+	if m.ClusterID != "" && m.ClusterID != clusterID {
+		return fmt.Errorf("the source has cluster id %q, not %q: correct the mirror's address", clusterID, m.ClusterID)
+	}
+	r.topicIDs, r.running, r.halted = map[string]uuid.UUID{}, map[partition]ends{}, map[partition]bool{}
+	for _, t := range metadata.Topics {
+		name, id := *cmp.Or(t.Topic, new("")), uuid.UUID(t.TopicID)
+		here, exists := r.view.Topics.Lookup(name)
+		copied := r.mirrors(name) && here.Mirror.TopicID == id.String() && here.Mirror.ClusterID == clusterID
+		expected := !exists && !t.IsInternal && m.Matches(name) && m.Promote == nil && !m.Promoted
+		for _, one := range t.Partitions {
+			if p := (partition{name, one.Partition}); expected || copied && r.local[p].State != report.Halted && r.local[p].State != report.Promoted {
+				r.topicIDs[name], r.running[p] = id, ends{unknown, unknown, unknown}
+			}
+			if name == coordinator.OffsetsTopic && one.Leader < 0 {
+				r.incomplete = fmt.Errorf("%s/%d has no leader", name, one.Partition)
+			}
+		}
+	}
+	for p, local := range r.local {
+		if !r.runs(p) && r.mirrors(p.topic) && local.State != report.Promoted {
+			r.halted[p] = true
+		}
+	}
+	maps.DeleteFunc(r.groups, func(_ string, g sourceGroup) bool {
+		maps.DeleteFunc(g.offsets, func(p partition, _ position) bool { return !r.runs(p) && !r.halted[p] })
+		return len(g.offsets) == 0
+	})
+	return nil
+}
+
+func (r *round) runs(p partition) bool {
+	_, ok := r.running[p]
+	return ok
+}

@@ -1,0 +1,118 @@
+package offsets
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/raftsman/raftsman/internal/mirror/report"
+)
+
+// comparison sorts a group's partitions by how their local offsets relate to the source's.
+type comparison struct {
+	halted, unstable, behind, ahead []partition
+	absent                          []partition // those behind that have no local offset
+	started                         bool        // some offset is stored
+}
+
+func (r *round) compare(c commit, o outcome) (d comparison) {
+	stored := make(map[partition]int64, len(c.Offsets))
+	for i, e := range c.Offsets[:min(len(c.Offsets), len(o.Stored))] {
+		at := o.Stored[i]
+		if o.Code == 0 && !o.InUse {
+			at = max(at, e.Offset)
+		}
+		stored[partition{e.Topic, e.Partition}], d.started = at, d.started || at >= 0
+	}
+	offsets := r.groups[string(c.Group)].offsets
+	for _, p := range slices.SortedFunc(maps.Keys(offsets), partition.compare) {
+		want := offsets[p].offset
+		if end := r.running[p].final; end != unknown {
+			want = min(want, end)
+		}
+		switch at, ok := stored[p]; {
+		case r.halted[p]:
+			d.halted = append(d.halted, p)
+		case !ok || at < want:
+			if d.behind = append(d.behind, p); !ok || at < 0 {
+				d.absent = append(d.absent, p)
+			}
+		case offsets[p].unstable:
+			d.unstable = append(d.unstable, p)
+		case at > offsets[p].offset:
+			d.ahead = append(d.ahead, p)
+		}
+	}
+	return d
+}
+
+// status describes a group, and returns the partitions whose last offsets have yet to arrive.
+func (r *round) status(c commit, outcomes map[string]outcome, obstacle string) (g report.Group, missing []partition) {
+	g = report.Group{Name: string(c.Group), Share: c.Share, State: report.GroupWaiting}
+	o, ok := outcomes[g.Name]
+	if !ok {
+		o.Code = kerr.CoordinatorNotAvailable.Code
+	}
+	d, hasMembers := r.compare(c, o), r.groups[g.Name].hasMembers
+	switch {
+	case o.InUse && len(o.Stored) < len(c.Offsets):
+		g.Reason = "a group of another type has its name here: delete that group"
+	case o.InUse && len(d.absent) > 0: // the members may be dead ones from before a failover
+		g.State, g.Reason = report.GroupMoved, fmt.Sprintf("it has members here but no offset in %s, so a promotion waits: stop them until the group is ready", d.absent[0])
+		return g, d.absent
+	case o.InUse:
+		if g.State = report.GroupMoved; hasMembers {
+			g.Reason = "it also has members at the source, so records are processed twice"
+		} else if len(d.behind) > 0 {
+			g.Reason = fmt.Sprintf("its offset in %s is lower than at the source, so records may be processed twice", d.behind[0])
+		}
+		return g, nil
+	case o.Code != 0:
+		g.Reason = explain(o.Code)
+	case len(d.halted) > 0:
+		g.Reason = fmt.Sprintf("%s is halted, so its offset is not copied", d.halted[0])
+	case len(d.behind) > 0 && (!hasMembers || !d.started):
+		g.Reason = cmp.Or(obstacle, fmt.Sprintf("%s is not being copied yet", d.behind[0]))
+	case len(d.ahead) > 0:
+		g.State, g.Reason = report.GroupAhead, fmt.Sprintf("its offset in %s is higher here; to use the source's offsets, delete the group here", d.ahead[0])
+	case hasMembers:
+		g.State = report.GroupFollowing
+	case len(d.unstable) > 0:
+		g.Reason = fmt.Sprintf("an open transaction at the source has an offset for %s", d.unstable[0])
+	default:
+		g.State = report.GroupReady
+	}
+	return g, append(d.behind, d.unstable...)
+}
+
+func explain(code int16) string {
+	switch code {
+	case kerr.OffsetMetadataTooLarge.Code:
+		return "the metadata of an offset is too large: raise offset.metadata.max.bytes here"
+	case kerr.InvalidCommitOffsetSize.Code:
+		return "its coordinator here has no room for the offsets: delete unused groups, or give the nodes more memory"
+	case kerr.GroupMaxSizeReached.Code:
+		return "this cluster has no room for another share group: delete unused groups"
+	case kerr.InvalidGroupID.Code:
+		return "its name is too long for this cluster"
+	}
+	return fmt.Sprintf("its coordinator here is not ready (%s); if this lasts, see raftsman cluster health", kerr.TypedErrorForCode(code).Message)
+}
+
+func (r *round) findings() (all []report.Finding) {
+	if r.incomplete != nil {
+		all = append(all, warning("groups-unreadable", fmt.Sprintf("the offsets of some groups cannot be read; check the source's brokers, and that the mirror's user may describe groups: %v", r.incomplete)))
+	}
+	if len(r.halted) > 0 && len(r.groups) > 0 {
+		p := slices.MinFunc(slices.Collect(maps.Keys(r.halted)), partition.compare)
+		all = append(all, warning("offsets-ignore-halted", fmt.Sprintf("group offsets do not wait for halted partitions such as %s, so an application that writes there can be ahead of its copied output; delete the local topic to copy it again", p)))
+	}
+	return all
+}
+
+func warning(code, message string) report.Finding {
+	return report.Finding{Severity: report.Warning, Code: code, Message: message}
+}

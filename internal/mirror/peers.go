@@ -1,0 +1,197 @@
+package mirror
+
+import (
+	"bytes"
+	"compress/flate"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/raftnet"
+)
+
+const (
+	peerTimeout = 3 * time.Second
+	// maxMessage bounds a decompressed message. 100,000 halted partitions with the longest names fit.
+	maxMessage = 128 << 20
+)
+
+// A request is the message of peers.KindMirrorRequest.
+type request struct {
+	Observe string          `json:"observe,omitempty"` // asks the controller what it knows of this mirror
+	Probe   *cluster.Mirror `json:"probe,omitempty"`   // asks a node for the SourceError that it meets
+}
+
+// progress has the partitions that one node leads, by local topic id.
+type progress map[string][]report.Partition
+
+var compressors = sync.Pool{New: func() any {
+	w, _ := flate.NewWriter(nil, flate.BestSpeed) // the level is valid
+	return w
+}}
+
+// encode returns compressed JSON. Reports are repetitive, so 100,000 of them fit into one message.
+func encode(v any) ([]byte, error) {
+	var b bytes.Buffer
+	w := compressors.Get().(*flate.Writer)
+	defer compressors.Put(w)
+	w.Reset(&b)
+	err := errors.Join(json.NewEncoder(w).Encode(v), w.Close())
+	return b.Bytes(), err
+}
+
+func decode[T any](msg []byte) (v T, err error) {
+	err = json.NewDecoder(io.LimitReader(flate.NewReader(bytes.NewReader(msg)), maxMessage)).Decode(&v)
+	return v, err
+}
+
+func handler[Req, Resp any](serve func(Req) Resp) func(int32, []byte) ([]byte, error) {
+	return func(_ int32, msg []byte) ([]byte, error) {
+		req, err := decode[Req](msg)
+		if err != nil {
+			return nil, err
+		}
+		return encode(serve(req))
+	}
+}
+
+// call sends a request to a node. If that is this node, it calls serve instead.
+func call[Req, Resp any](ctx context.Context, s *Service, node int32, kind byte, req Req, serve func(Req) Resp) (resp Resp, _ error) {
+	if node == s.opts.Self {
+		return serve(req), nil
+	}
+	msg, err := encode(req)
+	if err == nil {
+		msg, err = s.opts.Net.Call(ctx, node, raftnet.Bulk, kind, msg)
+	}
+	if err != nil {
+		return resp, err
+	}
+	return decode[Resp](msg)
+}
+
+// onAllNodes runs f for all nodes at once, and returns the results in the order of their ids.
+func onAllNodes[T any](s *Service, f func(node int32) T) []T {
+	nodes := append(s.opts.Peers.Peers(), s.opts.Self)
+	slices.Sort(nodes)
+	results := make([]T, len(nodes))
+	var wg sync.WaitGroup
+	for i, node := range nodes {
+		wg.Go(func() { results[i] = f(node) })
+	}
+	wg.Wait()
+	return results
+}
+
+func (s *Service) localProgress(mirror string) progress {
+	v, led := s.opts.Store.View(), progress{}
+	for _, r := range s.opts.Copier.Partitions(mirror) {
+		// The copier may still describe a deleted topic of the same name.
+		id := v.Topics.Get(r.Topic).ID
+		if p, ok := s.opts.Replicas.Get(peers.PartitionID{TopicID: id, Index: r.Partition}); ok {
+			if now := p.Mirror().Progress(); r.End <= now.Offsets.HighWatermark && (now.Promoted || r.State != report.Promoted) {
+				led[id] = append(led[id], r)
+			}
+		}
+	}
+	return led
+}
+
+// gather returns every partition of a mirror's topics, by topic name and index.
+func (s *Service) gather(ctx context.Context, v *cluster.View, mirror string) map[string][]report.Partition {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	return mergeProgress(v, mirror, onAllNodes(s, func(node int32) progress {
+		led, _ := call(ctx, s, node, peers.KindMirrorProgress, mirror, s.localProgress) // its partitions count as unreported
+		return led
+	}))
+}
+
+// noLeader is the Leader of a partition that no node has reported.
+const noLeader = -1
+
+func mergeProgress(v *cluster.View, mirror string, nodes []progress) map[string][]report.Partition {
+	byName, byID := map[string][]report.Partition{}, progress{}
+	for _, name := range v.MirrorTopics(mirror) {
+		t := v.Topics.Get(name)
+		all := make([]report.Partition, t.Partitions)
+		for i := range all {
+			all[i] = report.Partition{Topic: name, Partition: int32(i), Leader: noLeader, State: report.Stalled, Reason: "no leader reports on it; see raftsman cluster health"}
+		}
+		byName[name], byID[t.ID] = all, all
+	}
+	for _, led := range nodes {
+		for id, reports := range led {
+			for _, r := range reports {
+				if all := byID[id]; r.Partition >= 0 && int(r.Partition) < len(all) && supersedes(r, all[r.Partition]) {
+					all[r.Partition] = r
+				}
+			}
+		}
+	}
+	return byName
+}
+
+// supersedes chooses between the reports of a leader and of a deposed one.
+func supersedes(r, other report.Partition) bool {
+	return other.Leader == noLeader || r.State == report.Promoted ||
+		other.State != report.Promoted && (r.End > other.End || r.End == other.End && r.State == report.Halted)
+}
+
+// respond returns nil for an observation unless this node is the controller.
+func (s *Service) respond(req request) *observation {
+	if req.Probe != nil {
+		o := new(observation)
+		if err := s.probe(context.Background(), *req.Probe); err != nil {
+			o.SourceError = err.Error()
+		}
+		return o
+	}
+	if t := s.term.Load(); t != nil {
+		return new(t.observation(req.Observe))
+	}
+	return nil
+}
+
+// observe asks the controller about a mirror.
+func (s *Service) observe(ctx context.Context, v *cluster.View, mirror string) observation {
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	if v.Winner != nil {
+		if o, err := call(ctx, s, v.Winner.Node, peers.KindMirrorRequest, request{Observe: mirror}, s.respond); err == nil && o != nil {
+			return *o
+		}
+	}
+	return observation{
+		Waiting: []string{"no controller responds"},
+		Findings: []report.Finding{finding(report.Warning, "no-controller", "",
+			"no controller responds: records are copied, but new topics, settings, group offsets and promotions wait; see raftsman cluster health")},
+	}
+}
+
+// CheckNodes reports the nodes that cannot read a mirror's credentials or use its source.
+func (s *Service) CheckNodes(ctx context.Context, m cluster.Mirror) []report.Finding {
+	if err := s.opts.Store.View().MirrorLevel(); err != nil { // older nodes do not know the request
+		return []report.Finding{finding(report.Error, "feature-level", "", "%v", err)}
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout+peerTimeout)
+	defer cancel()
+	return slices.Concat(onAllNodes(s, func(node int32) []report.Finding {
+		subject := fmt.Sprintf("node %d", node)
+		switch o, err := call(ctx, s, node, peers.KindMirrorRequest, request{Probe: &m}, s.respond); {
+		case err != nil || o == nil:
+			return []report.Finding{finding(report.Warning, "node-unchecked", subject, "the node does not respond, so its access to the source was not checked")}
+		case o.SourceError != "":
+			return []report.Finding{finding(report.Error, "node-cannot-copy", subject, "%s", o.SourceError)}
+		}
+		return nil
+	})...)
+}

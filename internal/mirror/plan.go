@@ -1,0 +1,154 @@
+package mirror
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/mirror/source"
+)
+
+// A planner compares a source with the local topics. It is pure.
+type planner struct {
+	view    *cluster.View
+	name    string
+	mirror  cluster.Mirror
+	brokers config.Brokers
+	store   func() error // says why no topic can become tiered
+}
+
+// A plan lists the source's topics that differ from the local ones.
+type plan struct {
+	create, update, unreadable []source.Topic
+	findings                   []report.Finding
+}
+
+// copies reports whether a mirror has created a local topic from this very topic of the source.
+func copies(local cluster.TopicMirror, mirror, clusterID string, t source.Topic) bool {
+	return local.Name == mirror && local.ClusterID == clusterID && local.TopicID == t.ID
+}
+
+func (p planner) plan(src source.Cluster) (out plan) {
+	note := func(severity report.Severity, code, subject, format string, args ...any) {
+		out.findings = append(out.findings, finding(severity, code, subject, format, args...))
+	}
+	taken, retired, skipped := map[string]string{}, p.retired(), map[string][]string{}
+	for name := range p.view.Topics.All() {
+		taken[strings.ReplaceAll(name, ".", "_")] = name
+	}
+	for _, t := range src.Topics {
+		local, exists := p.view.Topics.Lookup(t.Name)
+		switch other := taken[strings.ReplaceAll(t.Name, ".", "_")]; {
+		case exists && local.Mirror.Name != p.name:
+			note(report.Error, "topic-exists", t.Name, "a local topic has this name, so the source's is not copied: delete the local topic, or narrow the mirror's patterns")
+		case exists && !local.Mirror.Active(), !exists && !p.mirror.Matches(t.Name):
+		case !exists && other != "":
+			note(report.Error, "topic-collides", t.Name, "the name collides with the local topic %s ('.' and '_' count as one): delete that, or narrow the mirror's patterns", other)
+		case !exists && retired[t.Name]:
+			note(report.Note, "topic-deleted", t.Name, "the topic was promoted and then deleted here, so it is not copied for now: remove it from the mirror's patterns or from the source")
+		case t.Err != nil:
+			if out.unreadable = append(out.unreadable, t); !errors.Is(t.Err, source.ErrChanging) {
+				note(report.Error, "topic-unreadable", t.Name, "%v", t.Err)
+			}
+		case exists && !copies(local.Mirror, p.name, src.ID, t): // its partitions halt, and say why
+		default:
+			settings, found := p.settings(local, t)
+			if out.findings = append(out.findings, found...); !exists {
+				out.create = append(out.create, t)
+			} else if t.Partitions > local.Partitions || !maps.Equal(settings, local.Config) {
+				out.update = append(out.update, t)
+			}
+			for name := range t.Skipped {
+				if _, set := settings[name]; !set {
+					skipped[name] = append(skipped[name], t.Name)
+				}
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(skipped)) {
+		note(report.Note, "setting-skipped", name, "the source's value is not copied (topics: %d, such as %s): set it here if you need it", len(skipped[name]), skipped[name][0])
+	}
+	if len(src.Topics) == 0 {
+		note(report.Warning, "no-topics", "", "no topic of the source matches: check the mirror's patterns, and that its user may describe the topics")
+	}
+	return out
+}
+
+// retired returns the topics that were deleted after their promotion, for as long as their tombstones last.
+func (p planner) retired() map[string]bool {
+	names := map[string]bool{}
+	for _, tomb := range p.view.Deleted {
+		if tomb.PromotedBy == p.mirror.ID {
+			names[tomb.Topic] = true
+		}
+	}
+	return names
+}
+
+// lateTopics reports the source's topics that a promoted mirror lacks.
+func (p planner) lateTopics(src source.Cluster) (found []report.Finding) {
+	retired := p.retired()
+	for _, t := range src.Topics {
+		if _, exists := p.view.Topics.Lookup(t.Name); p.mirror.Promoted && !exists && !retired[t.Name] {
+			found = append(found, finding(report.Warning, "late-topic", t.Name, "the topic is only at the source, and the mirror is promoted: create another mirror to copy it"))
+		}
+	}
+	return found
+}
+
+// settings returns the next configuration of a local topic, which is zero if it is new.
+func (p planner) settings(local cluster.Topic, t source.Topic) (next map[string]string, found []report.Finding) {
+	next = map[string]string{}
+	maps.Copy(next, local.Config)
+	maps.DeleteFunc(next, func(name, _ string) bool { return config.Mirrored(name) })
+	maps.Copy(next, t.Config)
+	maps.Copy(next, p.mirror.Config)
+	warn := func(code, format string, args ...any) {
+		found = append(found, finding(report.Warning, code, t.Name, format, args...))
+	}
+	tiered := p.view.IsTiered(local)
+	if tiered && !config.Tiered(next) && !config.DiscardsRemote(next) {
+		next[config.RemoteStorage] = "true"
+		warn("stays-tiered", "disabling tiering deletes the records that are only in tiered storage: confirm that with %s=true", config.DeleteOnDisable)
+	}
+	switch policy := config.Items(next["cleanup.policy"]); {
+	case !config.Tiered(next):
+		if config.Tiered(t.Skipped) {
+			warn("source-tiered", "the topic is tiered at the source but not here, so all its records need local disk: set %s=true for the mirror or the topic", config.RemoteStorage)
+		}
+	case slices.Contains(policy, "compact") && tiered:
+		if next["cleanup.policy"] = "delete"; !slices.Contains(policy, "delete") { // no key may expire after the promotion
+			next["retention.ms"], next["retention.bytes"] = "-1", "-1"
+		}
+		warn("not-compacted", "the source's topic has become compacted, which a tiered topic cannot be: delete the local topic to copy it again")
+	case slices.Contains(policy, "compact"):
+		delete(next, config.RemoteStorage)
+	default:
+		p.fitLocalRetention(next)
+		err := cmp.Or(p.brokers.TieredConflicts(next)...)
+		if err == nil && !tiered && local.ID != "" { // a new topic waits for the store instead of filling the disks
+			err = p.store()
+		}
+		if err != nil && !tiered {
+			delete(next, config.RemoteStorage)
+			warn("not-tiered", "the topic cannot be tiered: %v", err)
+		}
+	}
+	return next, found
+}
+
+// fitLocalRetention limits the mirror's local retention, which is the same for all topics, to a topic's total retention.
+func (p planner) fitLocalRetention(next map[string]string) {
+	for _, name := range []string{"retention.ms", "retention.bytes"} {
+		value, set := p.mirror.Config["local."+name]
+		entry, _ := p.brokers.Topic(next, name)
+		if total, local := config.Number(entry.Value), config.Number(value); set && total >= 0 && (local == -1 || local > total) {
+			next["local."+name] = "-2"
+		}
+	}
+}

@@ -1,0 +1,188 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/mirror/source"
+)
+
+// stillFor is how long the source's ends must stand still before a promotion.
+const stillFor = 10 * time.Second
+
+// wantedState returns the state that an unpromoted topic should have.
+func wantedState(m cluster.Mirror, topic string) cluster.MirrorTopicState {
+	switch {
+	case m.Promote == nil:
+	case m.Decided() && m.Promote.Selects(topic):
+		return cluster.TopicPromoted
+	case m.Promote.Selects(topic), m.Promote.Next.Selects(topic):
+		return cluster.TopicPromoting
+	}
+	return cluster.TopicMirrored
+}
+
+// settlePromotion takes the steps of a promotion, or of its cancellation, that need no source.
+func (r *round) settlePromotion(ctx context.Context) {
+	m := r.mirror
+	if m.Promote != nil && m.Promote.Force && !m.Decided() {
+		r.decide(ctx)
+		return
+	}
+	var topics []cluster.TopicName
+	var states []cluster.MirrorTopicState
+	opened := r.openedTopics()
+	for _, name := range activeTopics(r.view, r.name) {
+		t, state := r.view.Topics.Get(name), wantedState(m, name)
+		if m.Promoted || opened[t.ID] { // etcd was restored from before the promotion
+			state = cluster.TopicPromoted
+		}
+		if state != t.Mirror.State {
+			topics, states = append(topics, cluster.TopicName{Name: name, ID: t.ID}), append(states, state)
+		}
+	}
+	errs, rev := r.writer.EditTopics(ctx, topics, func(i int, t *cluster.Topic) error {
+		t.Mirror.State = states[i]
+		return nil
+	})
+	r.wrote(ctx, rev, errs...)
+	if m.Decided() && !slices.ContainsFunc(activeTopics(r.view, r.name), m.Promote.Selects) {
+		r.log.Info("promoted mirrored topics", "patterns", m.Promote.Topics, "forced", m.Promote.Force)
+		if m.Promoted, m.Promote = len(m.Promote.Topics) == 0, m.Promote.Next; m.Promoted {
+			m.Promote = nil
+		}
+		r.put(ctx, m)
+	}
+}
+
+func (r *round) openedTopics() map[string]bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.opened
+}
+
+// openedIn returns the ids of the unpromoted topics that have a promoted partition.
+func openedIn(v *cluster.View, local map[string][]report.Partition) map[string]bool {
+	ids := map[string]bool{}
+	for name, partitions := range local {
+		if t := v.Topics.Get(name); t.Mirror.Active() && slices.ContainsFunc(partitions, func(p report.Partition) bool { return p.State == report.Promoted }) {
+			ids[t.ID] = true
+		}
+	}
+	return ids
+}
+
+func (r *round) decide(ctx context.Context) {
+	m := r.mirror
+	m.Promote = new(*m.Promote)
+	m.Promote.Decided = true
+	r.put(ctx, m)
+}
+
+// wait holds a promotion back for this round.
+func (r *round) wait(format string, args ...any) {
+	if len(r.result.Waiting) < maxListed {
+		r.result.Waiting = append(r.result.Waiting, fmt.Sprintf(format, args...))
+	}
+}
+
+// promoteIfComplete decides the promotion if nothing would be lost. offsetsCurrent is the result of syncOffsets.
+func (r *round) promoteIfComplete(ctx context.Context, local map[string][]report.Partition, offsetsCurrent bool) (err error) {
+	maps.DeleteFunc(local, func(topic string, _ []report.Partition) bool {
+		return !r.mirror.Promote.Selects(topic) || !r.view.Topics.Get(topic).Mirror.Active()
+	})
+	if !r.complete(local) {
+		return nil
+	}
+	if !offsetsCurrent {
+		r.wait("the groups' last offsets have not arrived; see the groups and findings in the status")
+		return nil
+	}
+	// Copying the offsets takes time, in which the source may have got topics or records.
+	if r.source, err = r.readSource(ctx); err != nil {
+		return err
+	}
+	r.waitForTopics(r.planner().plan(r.source))
+	if r.result.Ends = r.listEnds(ctx); r.complete(local) {
+		r.decide(ctx)
+	}
+	return nil
+}
+
+// complete reports whether the round has found nothing to wait for.
+func (r *round) complete(selected map[string][]report.Partition) bool {
+	ends := source.Ends{}
+	for topic := range selected {
+		ends[topic] = r.result.Ends[topic]
+	}
+	for _, reason := range obstacles(selected, ends) {
+		r.wait("%s", reason)
+	}
+	if r.still.observe(time.Now(), ends) < stillFor {
+		if r.still.moved != "" {
+			r.wait("the source must take no records for %v, and topic %s has changed: stop its producers", stillFor, r.still.moved)
+		} else {
+			r.wait("the source must take no records for %v", stillFor)
+		}
+	}
+	return len(r.result.Waiting) == 0
+}
+
+// obstacles says which partitions are not complete copies, the halted ones first.
+func obstacles(selected map[string][]report.Partition, ends source.Ends) []string {
+	var halted, others []string
+	for _, topic := range slices.Sorted(maps.Keys(selected)) {
+		for _, p := range selected[topic] {
+			list := &others
+			if p.State == report.Halted {
+				list = &halted
+			}
+			if why := obstacle(p, ends); why != "" && len(*list) < maxListed {
+				*list = append(*list, fmt.Sprintf("%s/%d %s", topic, p.Partition, why))
+			}
+		}
+	}
+	return append(halted, others...)
+}
+
+func obstacle(p report.Partition, ends source.Ends) string {
+	switch end, known := ends.Of(p.Topic, p.Partition); {
+	case p.State == report.Halted:
+		return "is halted: " + p.Reason + "; delete the local topic to copy it again, or force the promotion"
+	case p.State == report.Stalled:
+		return "is stalled: " + p.Reason
+	case p.State != report.Copying:
+		return "is " + string(p.State)
+	case !known:
+		return "has no known end at the source"
+	case p.End != end:
+		return fmt.Sprintf("ends at offset %d here and at %d at the source", p.End, end)
+	case p.OpenTransactions > 0:
+		return "has an open transaction: commit or abort it at the source, or wait for its timeout"
+	}
+	return ""
+}
+
+// stillness measures for how long a source's ends have not changed.
+type stillness struct {
+	ends  source.Ends
+	since time.Time
+	moved string // a topic of the last change
+}
+
+func (s *stillness) observe(now time.Time, ends source.Ends) time.Duration {
+	if s.since.IsZero() {
+		s.ends, s.since = ends, now
+	}
+	for _, topic := range slices.Sorted(maps.Keys(ends)) {
+		if !slices.Equal(ends[topic], s.ends[topic]) {
+			*s = stillness{ends, now, topic}
+		}
+	}
+	return now.Sub(s.since)
+}

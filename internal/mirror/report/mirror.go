@@ -1,0 +1,86 @@
+package report
+
+// Mirror is the status of one mirror. A null figure is unknown.
+type Mirror struct {
+	Name        string   `json:"name"`
+	From        []string `json:"from"`
+	Patterns    []string `json:"patterns"`
+	Credentials string   `json:"credentials,omitempty"`
+	ClusterID   string   `json:"source_cluster_id,omitempty"`
+	State       string   `json:"state"` // running, paused, promoting or promoted
+	// SourceError says why the controller cannot read the source.
+	SourceError string `json:"source_error,omitempty"`
+	// Waiting says what a promotion waits for.
+	Waiting []string `json:"waiting,omitempty"`
+
+	Summary
+	OffsetsPerSecond *float64 `json:"offsets_per_second"`
+	SecondsLeft      *float64 `json:"seconds_left"` // null unless the lag is 0 or falling
+
+	Topics   []Topic   `json:"topics"`
+	Groups   []Group   `json:"groups"`
+	Findings []Finding `json:"findings"`
+	// GroupsUnknown says that the source's groups were not read: it is unreachable, or the mirror is not copying.
+	GroupsUnknown bool `json:"groups_unknown,omitempty"`
+}
+
+// Summary adds up partitions.
+type Summary struct {
+	States       map[State]int `json:"partition_states"`
+	Copied       int64         `json:"copied"` // offsets in the local logs
+	Lag          *int64        `json:"lag"`    // null if that of any unpromoted partition is
+	LastKnownLag *int64        `json:"last_known_lag"`
+	LagSeconds   *float64      `json:"lag_seconds"`
+
+	Missed              int64 `json:"missed,omitempty"`
+	AbortedTransactions int   `json:"aborted_transactions,omitempty"`
+	// Late counts the offsets that the source has beyond the end of promoted partitions.
+	Late int64 `json:"late,omitempty"`
+}
+
+// Topic is the status of a topic that a mirror has created.
+type Topic struct {
+	Name  string `json:"name"`
+	State string `json:"state"` // mirrored, promoting or promoted
+	Summary
+	// Partitions has all of them on request, and otherwise some of those that need attention.
+	Partitions []Partition `json:"partitions,omitempty"`
+}
+
+// Group says whether a consumer or share group can move to this cluster.
+type Group struct {
+	Name   string     `json:"name"`
+	Share  bool       `json:"share,omitempty"`
+	State  GroupState `json:"state"`
+	Reason string     `json:"reason,omitempty"`
+}
+
+// GroupState compares a group's local offsets with those at the source.
+type GroupState string
+
+// The values of GroupState.
+const (
+	GroupReady     GroupState = "ready"     // it has no members at the source, and its last offsets have arrived
+	GroupFollowing GroupState = "following" // it has members at the source
+	GroupWaiting   GroupState = "waiting"   // its offsets wait for records, or could not be stored
+	GroupMoved     GroupState = "moved"     // it has members here
+	GroupAhead     GroupState = "ahead"     // an offset is higher here than at the source
+)
+
+// A Finding is something that does not carry over, or needs an operator.
+type Finding struct {
+	Severity Severity `json:"severity"`
+	Code     string   `json:"code"`
+	Subject  string   `json:"subject,omitempty"` // a topic, group, user or setting
+	Message  string   `json:"message"`           // the cause and the remedy
+}
+
+// Severity ranks findings.
+type Severity string
+
+// The values of Severity.
+const (
+	Error   Severity = "error"   // records cannot be copied
+	Warning Severity = "warning" // applications may behave differently after the move
+	Note    Severity = "note"
+)

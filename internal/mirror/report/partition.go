@@ -1,0 +1,40 @@
+// Package report has the JSON documents that describe mirrors to operators.
+package report
+
+// State is the condition of a mirrored partition.
+type State string
+
+// The values of State.
+const (
+	Copying  State = "copying"
+	Starting State = "starting" // a leader is checking its log against the source
+	Stalled  State = "stalled"  // copying fails, and is retried
+	Paused   State = "paused"
+	Halted   State = "halted" // copying could diverge from the source, so an operator must act
+	Promoted State = "promoted"
+)
+
+// Partition is the progress of one mirrored partition, as its leader knows it.
+type Partition struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Leader    int32  `json:"leader"`
+	State     State  `json:"state"`
+	Reason    string `json:"reason,omitempty"` // why it is stalled or halted
+
+	Start int64 `json:"start"`
+	End   int64 `json:"end"` // the offset after the last one that was copied
+	// SourceEnd is the highest end that the source was seen to have, or null before the first contact.
+	SourceEnd *int64 `json:"source_end"`
+	// Lag is the number of offsets to copy. It is null unless the source has just responded, and the
+	// local log was checked against it.
+	Lag *int64 `json:"lag"`
+	// LagSeconds is the time since the partition last had all of the source's records, or since its
+	// first copy began. It is null with Lag.
+	LagSeconds *float64 `json:"lag_seconds"`
+	Synced     bool     `json:"synced"` // the first copy is complete
+
+	Missed              int64 `json:"missed,omitempty"` // offsets that the source removed before they were copied
+	OpenTransactions    int   `json:"open_transactions,omitempty"`
+	AbortedTransactions int   `json:"aborted_transactions,omitempty"` // by the promotion
+}

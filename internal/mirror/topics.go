@@ -1,0 +1,97 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/mirror/source"
+)
+
+// syncTopics creates topics, adds partitions and copies settings. A promotion waits for a round in which
+// its topics need none of that.
+func (r *round) syncTopics(ctx context.Context, mayCreate bool) {
+	p := r.planner()
+	plan := p.plan(r.source)
+	r.report(plan.findings...)
+	r.waitForTopics(plan)
+	if len(plan.update) > 0 {
+		r.update(ctx, p, plan.update)
+	}
+	if len(plan.create) > 0 && mayCreate {
+		r.create(ctx, p, plan.create)
+	}
+}
+
+func (r *round) planner() planner {
+	r.view = r.opts.Store.View()
+	return planner{r.view, r.name, r.mirror, r.opts.Replicas.Configs(r.view), sync.OnceValue(r.view.StoreAgreed)}
+}
+
+func (r *round) waitForTopics(p plan) {
+	for _, t := range slices.Concat(p.create, p.update, p.unreadable) {
+		if r.mirror.Promote.Selects(t.Name) {
+			r.wait("topic %s does not have the source's partitions and settings yet", t.Name)
+		}
+	}
+}
+
+// create validates topics as a client's CreateTopics would, and writes them as the controller.
+func (r *round) create(ctx context.Context, p planner, topics []source.Topic) {
+	factor := cmp.Or(r.mirror.ReplicationFactor, r.opts.Broker.Defaults().ReplicationFactor)
+	specs := make([]kafka.CreateTopicSpec, len(topics))
+	for i, t := range topics {
+		settings, _ := p.settings(cluster.Topic{}, t)
+		specs[i] = kafka.CreateTopicSpec{Name: t.Name, Partitions: t.Partitions, ReplicationFactor: factor, Config: settings, ValidateOnly: true}
+	}
+	var valid []cluster.NewTopic
+	for i, checked := range r.opts.Broker.CreateTopics(ctx, specs) {
+		t := topics[i]
+		if r.failed("topic-not-created", t.Name, checked.Err); checked.Err == nil {
+			valid = append(valid, cluster.NewTopic{
+				Name: t.Name, Partitions: t.Partitions, ReplicationFactor: checked.ReplicationFactor, Config: specs[i].Config,
+				Mirror: cluster.TopicMirror{Name: r.name, ClusterID: r.source.ID, TopicID: t.ID, State: wantedState(r.mirror, t.Name)},
+			})
+		}
+	}
+	errs, rev := r.writer.CreateTopics(ctx, valid)
+	for i, err := range errs {
+		r.failed("topic-not-created", valid[i].Name, err)
+	}
+	r.wrote(ctx, rev)
+}
+
+func (r *round) update(ctx context.Context, p planner, topics []source.Topic) {
+	room, names := p.view.Capacity().TakeUnplaced(p.view), make([]cluster.TopicName, len(topics))
+	for i, t := range topics {
+		local := p.view.Topics.Get(t.Name)
+		if names[i] = (cluster.TopicName{Name: t.Name, ID: local.ID}); t.Partitions <= local.Partitions {
+			continue
+		}
+		if err := room.Take(int(t.Partitions-local.Partitions), int(local.ReplicationFactor)); err != nil {
+			r.failed("partitions-not-created", t.Name, err)
+			topics[i].Partitions = local.Partitions // the settings still follow
+		}
+	}
+	errs, rev := r.writer.EditTopics(ctx, names, func(i int, t *cluster.Topic) error {
+		next, _ := p.settings(*t, topics[i])
+		t.Config, t.TieringEpoch, t.Partitions = next, p.view.TieringEpoch(*t, next), max(t.Partitions, topics[i].Partitions)
+		return p.brokers.CheckTopic(next)
+	})
+	for i, err := range errs {
+		r.failed("topic-not-updated", names[i].Name, err)
+	}
+	r.wrote(ctx, rev)
+}
+
+// failed reports an error, unless it only shows that the view was old.
+func (r *round) failed(code, topic string, err error) {
+	if err != nil && !errors.Is(err, cluster.ErrConflict) && !errors.Is(err, cluster.ErrTopicUnknown) {
+		r.report(finding(report.Error, code, topic, "%v", err))
+	}
+}

@@ -1,0 +1,31 @@
+package nodehealth
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/replica/tiering"
+)
+
+func TestStoreProblemsAreBounded(t *testing.T) {
+	now, long := time.Now(), errors.New(strings.Repeat("x", 10_000))
+	var problems []tiering.Problem
+	for range 1000 {
+		for _, op := range []tiering.Operation{tiering.Uploading, tiering.Reading, tiering.Deleting} {
+			problems = append(problems, tiering.Problem{Operation: op, Err: long, Since: now.Add(-time.Minute)}, tiering.Problem{Operation: op, Err: long, Since: now})
+		}
+		problems = append(problems, tiering.Problem{Operation: tiering.Reading, Err: long, Lost: true, Since: now})
+	}
+	got, want := summarize(problems, now), []string{health.StoreUpload, health.StoreRead, health.StoreDelete, health.StoreLost}
+	if len(got) != len(want) {
+		t.Fatalf("%d entries, want %v", len(got), want)
+	}
+	for i, p := range got {
+		if p.Why != want[i] || len(p.Detail) != maxStoreDetail || len(p.Partitions) != maxStorePartitions || p.More != 1000-maxStorePartitions {
+			t.Errorf("%s: %d bytes, %d partitions and %d more", p.Why, len(p.Detail), len(p.Partitions), p.More)
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package partition
+
+import (
+	"fmt"
+	"time"
+	"unicode/utf8"
+
+	"github.com/raftsman/raftsman/internal/budget"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
+)
+
+// Limits of the share groups' state in one raft group, which its manifest must hold.
+const (
+	noNewShareGroups  = 12 << 20
+	noNewShareOffsets = 16 << 20
+	noShareGrowth     = 24 << 20 // offsets that were acquired earlier can still split into many ranges
+)
+
+var errShareState = fmt.Errorf("%w: the partition's shard holds too much state of share groups; delete unused groups", budget.ErrExceeded)
+
+// Shares reads and changes the replicated state of a partition's share groups.
+type Shares struct{ p *Partition }
+
+// Shares returns the partition's share groups.
+func (p *Partition) Shares() Shares { return Shares{p} }
+
+// State returns what this replica has applied. Clients may see it only if leading is true.
+func (s Shares) State() (state share.State, o Offsets, leading bool) {
+	s.p.mu.Lock()
+	defer s.p.mu.Unlock()
+	return s.p.shares, s.p.offsets, s.p.leading
+}
+
+// Scarce reports whether deliveries must avoid adding to the state.
+func (s Shares) Scarce() bool {
+	return s.p.group.shareBytes.Load() >= noNewShareOffsets || !s.p.cfg.Shares.Fits(-s.p.cfg.Shares.Reserve())
+}
+
+// Commit queues a change, also on a nearly full disk. An epoch other than 0 is the only leader epoch in
+// which it may be applied. Commit calls done once, on any goroutine, and State has the change by then.
+// done must not block. After ErrNotLeader the change may or may not be stored.
+func (s Shares) Commit(epoch int32, c share.Change, done func(error)) {
+	encoded := c.Append(nil)
+	err := s.admit(c, encoded)
+	if err == nil {
+		done = s.reserve(c, done)
+		err = s.p.appender.enqueue(pending{Write: Write{Term: uint64(epoch)}, command: encoded, shares: true, done: func(r AppendResult) { done(r.Err) }})
+	}
+	if err != nil {
+		done(err)
+	}
+}
+
+func (s Shares) admit(c share.Change, encoded []byte) error {
+	if !s.p.cfg.allows(kindShares) {
+		return ErrNotTaken // this node has not seen the feature level yet
+	}
+	if _, _, err := share.DecodeChange(encoded); err != nil || len(encoded) > maxEntryBytes || !utf8.ValidString(c.Group) {
+		return fmt.Errorf("%w: the share group's name or offset is invalid", ErrInvalidRecord)
+	}
+	state, _, _ := s.State()
+	switch g, used := state.Group(c.Group), s.p.group.shareBytes.Load(); {
+	case g == nil && c.Op != share.Update && c.Op != share.Delete:
+		if used >= noNewShareGroups {
+			return errShareState
+		}
+		return s.p.cfg.Shares.Admit((&share.Group{Name: c.Group}).Size(), budget.Creation)
+	case g != nil && used >= noShareGrowth && len(g.With(c.Start, c.Ranges).Ranges) > len(g.Ranges)+2:
+		return errShareState
+	}
+	return nil
+}
+
+// reserve counts a new group until its commit has ended. Otherwise admit would accept a whole burst.
+func (s Shares) reserve(c share.Change, done func(error)) func(error) {
+	if c.Op == share.Update || c.Op == share.Delete {
+		return done
+	}
+	if state, _, _ := s.State(); state.Group(c.Group) != nil {
+		return done
+	}
+	size := (&share.Group{Name: c.Group}).Size()
+	s.count(size)
+	return func(err error) {
+		s.count(-size)
+		done(err)
+	}
+}
+
+func (s Shares) count(bytes int64) {
+	s.p.cfg.Shares.Add(bytes)
+	s.p.group.shareBytes.Add(bytes)
+}
+
+// Confirm returns nil if this replica leads in the given epoch, and a majority has followed it after the
+// time since. That takes a round trip, unless an entry that was proposed since then has been committed.
+func (s Shares) Confirm(epoch int32, since time.Time) error {
+	if at := s.p.group.confirmedAt.Load(); at == nil || !at.After(since) {
+		began := time.Now()
+		if err := s.p.VerifyTerm(uint64(epoch)); err != nil {
+			return proposeError(err)
+		}
+		s.p.group.confirmedAt.Store(&began)
+	}
+	if o, leading := s.p.Offsets(); !leading || o.Epoch != epoch {
+		return ErrNotLeader
+	}
+	return nil
+}
+
+// applyShares applies the changes in the payload, each with an outcome of its own.
+func (p *Partition) applyShares(e entry) (*outcome, error) {
+	if term := uint64(e.arg[0]); term != 0 && term != e.term {
+		return &outcome{err: ErrOtherTerm}, nil
+	}
+	out := new(outcome)
+	out.batches = out.room[:0]
+	for rest := e.payload; len(rest) > 0; {
+		c, after, err := share.DecodeChange(rest)
+		if err != nil {
+			return nil, err
+		}
+		out.batches, rest = append(out.batches, batchOutcome{err: p.state.shares.Apply(c, p.state.tiers.Start, e.time)}), after
+	}
+	return out, nil
+}
+
+// publishSharesLocked shows a state to readers, and counts its memory.
+func (p *Partition) publishSharesLocked(next share.State) {
+	if p.closed {
+		next = share.State{}
+	}
+	if grown := next.Size() - p.shares.Size(); grown != 0 {
+		p.Shares().count(grown)
+	}
+	p.shares = next
+}

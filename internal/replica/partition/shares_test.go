@@ -1,0 +1,76 @@
+package partition
+
+import (
+	"encoding/json"
+	"errors"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/budget"
+	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/replica/partition/share"
+)
+
+func TestShareStateFollowsTheLog(t *testing.T) {
+	r := mirroring{newTransactor(t)}
+	r.apply(command{kind: kindBatches}, batchOf(t, 10))
+	create := share.Change{Op: share.Initialize, Group: "g", Epoch: share.Epoch{Term: 1}}
+	accept := share.Change{Op: share.Update, Group: "g", Epoch: create.Epoch, Ranges: share.Ranges{{First: 4, End: 6, Status: share.Done}}}
+	if err := r.try(create.Append(r.p.command(kindShares, 2)), nil); !errors.Is(err, ErrOtherTerm) {
+		t.Errorf("a change of another term: %v", err)
+	}
+	out := r.apply(command{kind: kindShares, payload: accept.Append(create.Append(accept.Append(nil)))}, nil)
+	if !errors.Is(out.batches[0].err, share.ErrNoState) || out.batches[2].err != nil {
+		t.Errorf("outcomes: %+v", out.batches)
+	}
+	r.restart()
+	r.apply(command{kind: kindLogStart, arg: [2]int64{4}}, nil)
+	if state, _, _ := r.p.Shares().State(); state.Group("g").Start != 6 {
+		t.Errorf("%+v, want the start 6", state.Group("g"))
+	}
+	if r.p.stopServing(); r.p.group.shareBytes.Load() != 0 {
+		t.Error("the state of a closed partition is still counted")
+	}
+}
+
+func TestAcknowledgementsShareAnItem(t *testing.T) {
+	p, q := queueOnly()
+	for _, term := range []uint64{1, 1, 1, 2} {
+		q.pushLocked(p, pending{Write: Write{Term: term}, command: []byte{1}, shares: true})
+		q.pushLocked(p, pending{Write: Write{Batch: make([]byte, 100)}})
+	}
+	for _, want := range []int{3, 1, 4} {
+		if got := len(takeBatches(q)); got != want {
+			t.Errorf("an item has %d writes, want %d", got, want)
+		}
+		q.entryDone()
+	}
+}
+
+// TestShareStateIsBounded acknowledges whole windows alternately, in 1,000 partitions of one shard.
+func TestShareStateIsBounded(t *testing.T) {
+	change := share.Change{Op: share.Update, Group: "g"}
+	for o := range int64(2000) {
+		change.Ranges = append(change.Ranges, share.Range{First: o, End: o + 1, Deliveries: 1, Status: share.Done * share.Status(o%2)})
+	}
+	shard, encoded, manifestBytes := new(group), change.Append(nil), 0
+	var last Shares
+	for range 1000 {
+		last = (&Partition{group: shard, cfg: Config{Level: func() int { return featurelevel.ShareGroups }}}).Shares()
+		state := share.State{Groups: []*share.Group{{Name: "g"}}}
+		last.p.publishSharesLocked(state)
+		if last.admit(change, encoded) == nil && state.Apply(change, 0, 0) == nil {
+			last.p.publishSharesLocked(state)
+		}
+		text, _ := json.Marshal(state)
+		manifestBytes += len(text)
+	}
+	if !last.Scarce() || manifestBytes > 5<<20 {
+		t.Errorf("the manifest has %d bytes; scarce: %v", manifestBytes, last.Scarce())
+	}
+	if create := (share.Change{Op: share.Initialize, Group: "new"}); !errors.Is(last.admit(create, create.Append(nil)), budget.ErrExceeded) {
+		t.Error("a new group is admitted")
+	}
+	if change.Ranges = change.Ranges[1:2]; last.admit(change, change.Append(nil)) != nil {
+		t.Error("a single acknowledgement is refused")
+	}
+}

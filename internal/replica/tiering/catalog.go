@@ -1,0 +1,148 @@
+package tiering
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"sort"
+	"strings"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/raftsman/raftsman/internal/lru"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition/remote"
+	"github.com/raftsman/raftsman/internal/storage/objstore"
+)
+
+// TopicPrefix returns the prefix of all objects of a topic.
+func TopicPrefix(clusterID, topicID string) string { return clusterID + "/" + topicID + "/" }
+
+const (
+	indexesAtOnce = 64
+	indexOverhead = 512 // bytes that a cached index takes beyond its encoding
+)
+
+// A catalog reads verified objects, and caches indexes.
+type catalog struct {
+	store     objstore.Store // may be nil
+	clusterID string
+	indexes   *lru.Cache[string, remote.Index]
+	limit     int64               // bytes of cached indexes, and of those being loaded
+	loading   *semaphore.Weighted // of limit
+}
+
+func newCatalog(store objstore.Store, clusterID string, bytes int64) *catalog {
+	return &catalog{store, clusterID, lru.New[string, remote.Index](bytes, nil, nil), bytes, semaphore.NewWeighted(bytes)}
+}
+
+// objects are those of one partition.
+type objects struct {
+	*catalog
+	prefix string
+}
+
+func (c *catalog) of(t partition.Tier) objects {
+	id := t.Identity()
+	return c.partition(id.TopicID, id.Index)
+}
+
+func (c *catalog) partition(topicID string, index int32) objects {
+	return objects{c, fmt.Sprintf("%s%d/", TopicPrefix(c.clusterID, topicID), index)}
+}
+
+// isLost reports whether the store has responded, and does not have the recorded bytes.
+func isLost(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, remote.ErrCorrupt) || errors.Is(err, objstore.ErrTooLong) || errors.Is(err, objstore.ErrTooShort)
+}
+
+// explain makes an error name its object.
+func (o objects) explain(name string, err error) error {
+	if err == nil || strings.Contains(err.Error(), name) {
+		return err
+	}
+	return fmt.Errorf("%s/%s%s: %w", o.store, o.prefix, name, err)
+}
+
+func (o objects) index(ctx context.Context, seg remote.Segment) (remote.Index, error) {
+	if x, ok := o.indexes.Get(o.prefix + seg.Index()); ok {
+		return x, nil
+	}
+	x, err := o.loadIndex(ctx, seg)
+	if err == nil {
+		o.remember(seg, x)
+	}
+	return x, err
+}
+
+func (o objects) remember(seg remote.Segment, x remote.Index) {
+	o.indexes.Add(o.prefix+seg.Index(), x, int64(seg.IndexBytes)+indexOverhead)
+}
+
+// loadIndex bypasses the cache.
+func (o objects) loadIndex(ctx context.Context, seg remote.Segment) (x remote.Index, err error) {
+	if o.store == nil {
+		return x, errNoStore
+	}
+	weight := min(max(int64(seg.IndexBytes), o.limit/indexesAtOnce), o.limit)
+	if err := o.loading.Acquire(ctx, weight); err != nil {
+		return x, err
+	}
+	defer o.loading.Release(weight)
+	b, err := o.store.Get(ctx, o.prefix+seg.Index(), int64(seg.IndexBytes))
+	if err == nil {
+		x, err = remote.DecodeIndex(seg, b)
+	}
+	return x, o.explain(seg.Index(), err)
+}
+
+// segments lists the segments of a run that are not recorded as deleted.
+func (o objects) segments(ctx context.Context, run remote.Run) ([]remote.Segment, error) {
+	newest := []remote.Segment{run.Previous, run.Newest}
+	if run.Oldest.Next >= run.Previous.Next {
+		return from(newest, run.Oldest.Next-1), nil
+	}
+	x, err := o.index(ctx, run.Newest)
+	if err == nil {
+		newest = newest[1:]
+	} else if isLost(err) {
+		x, err = o.index(ctx, run.Previous)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(from(x.Earlier, run.Oldest.Next-1), newest), nil
+}
+
+// spanning is a run, a segment or a chunk.
+type spanning interface{ Span() remote.Extent }
+
+// from drops the items that end at or before an offset.
+func from[T spanning](all []T, offset int64) []T {
+	return all[sort.Search(len(all), func(i int) bool { return all[i].Span().Next > offset }):]
+}
+
+// loadChunk downloads and verifies the chunk at a position in a segment.
+func (o objects) loadChunk(ctx context.Context, seg remote.Name, pos int64, c remote.Chunk) ([]byte, error) {
+	b := newBuffer(c.Bytes)
+	if err := o.store.ReadRange(ctx, o.prefix+seg.Log(), b, pos); err != nil {
+		return nil, o.explain(seg.Log(), err) // a cancelled call may still write to b
+	}
+	if crc := remote.Checksum(b); crc != c.CRC {
+		err := fmt.Errorf("%w: bytes %d to %d have crc32c %08x, expected %08x", remote.ErrCorrupt, pos, pos+c.Bytes, crc, c.CRC)
+		return nil, o.explain(seg.Log(), err)
+	}
+	return b, nil
+}
+
+func (o objects) remove(ctx context.Context, n remote.Name) error {
+	for _, name := range []string{n.Log(), n.Index()} {
+		if err := o.store.Delete(ctx, o.prefix+name); err != nil {
+			return o.explain(name, err)
+		}
+	}
+	o.indexes.Remove(o.prefix + n.Index())
+	return nil
+}

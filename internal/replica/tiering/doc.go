@@ -1,0 +1,29 @@
+// Package tiering moves sealed segments to an object store, reads them back, and deletes them. The
+// partition's raft log records what is remote (package remote), and no produce, election or start
+// waits for the store.
+//
+//	Service   runs the work that leaders schedule        service.go
+//	job       uploads and deletes for one partition      upload.go, delete.go
+//	catalog   finds and verifies objects                 catalog.go
+//	reader    serves fetches and searches from a cache   reader.go, cache.go, search.go
+//	Verifier  compares the store with the states         verify.go, verify_names.go
+//	Meter     measures requests, and finds hanging ones  meter.go
+//
+// # Upload
+//
+// The leader verifies a segment, commits Begin with a random id, writes both objects, checks that the
+// store is still the same, and commits Uploaded. A later Begin abandons the id, so a former leader
+// cannot record it. Eviction follows from the committed state alone.
+//
+// # Non-obvious
+//
+//   - An object is deleted only if committed state gives it up, never because no state names it. After
+//     a recovery it may be the only copy of acknowledged records.
+//   - Only the job that drew an id proposes Uploaded for it. Until it has, it may delete the objects.
+//   - An id is used again only for the same bytes, and never after a deletion, which may land late.
+//   - Chunks are cached by replica and offset, so a hit needs no index.
+//
+// # Lock order
+//
+// No lock of this package is held while a partition or the store is called.
+package tiering

@@ -1,0 +1,205 @@
+package tiering
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/pace"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition/remote"
+	"github.com/raftsman/raftsman/internal/storage/objstore"
+)
+
+// StoreIdentity tells stores apart by the id in their marker object.
+type StoreIdentity interface {
+	// ID returns the id that the store had when it last responded, or "". It does not block.
+	ID() string
+	// Shared returns the id if all nodes have registered the same one. It does not block.
+	Shared() (string, error)
+	// Verify reads the marker, and fails unless it has the id.
+	Verify(ctx context.Context, id string) error
+}
+
+// Options configure a Service.
+type Options struct {
+	// Store and Identity are nil on a node without tiered storage.
+	Store      objstore.Store
+	Identity   StoreIdentity
+	ClusterID  string
+	CacheBytes int64
+	Workers    int // partitions that upload or delete at a time
+	Logger     *slog.Logger
+	Now        func() time.Time
+}
+
+var errNoStore = errors.New("this node has no tiered storage: start it with the --tiered-storage of the other nodes")
+
+const (
+	retryMin, retryMax = time.Second, 15 * time.Second
+	// sweepInterval is how often retries, lost leaderships and the cache's deadlines are checked.
+	sweepInterval = 500 * time.Millisecond
+)
+
+// A Service is one node's partition.RemoteStorage.
+type Service struct {
+	*reader
+	opts Options
+	wake chan struct{}
+
+	mu      sync.Mutex
+	jobs    map[partition.Tier]*job
+	queue   []*job // ready to run, in order
+	running int
+}
+
+// A job lasts while a leader has work. One goroutine at a time runs its steps.
+type job struct {
+	*Service
+	tier    partition.Tier
+	attempt attempt
+	failed  bool // the last step did
+	backoff pace.Backoff
+
+	// Service.mu guards the fields below.
+	cancel  context.CancelFunc // of the running step, or nil
+	retryAt time.Time          // zero while it is queued or running
+}
+
+// New returns a Service, which works while Run runs.
+func New(o Options) *Service {
+	s := &Service{opts: o, wake: make(chan struct{}, 1), jobs: make(map[partition.Tier]*job)}
+	indexBytes := o.CacheBytes / 8
+	s.reader = newReader(newCatalog(o.Store, o.ClusterID, indexBytes), &problems{logger: o.Logger}, o.CacheBytes-indexBytes, s.signal)
+	return s
+}
+
+func (s *Service) signal() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// StoreID implements partition.RemoteStorage.
+func (s *Service) StoreID() string {
+	if s.opts.Store == nil {
+		return ""
+	}
+	return s.opts.Identity.ID()
+}
+
+// Schedule implements partition.RemoteStorage.
+func (s *Service) Schedule(t partition.Tier) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.jobs[t] == nil {
+		s.jobs[t] = &job{Service: s, tier: t, backoff: pace.Backoff{Min: retryMin, Max: retryMax}}
+		s.queue = append(s.queue, s.jobs[t])
+		s.signal()
+	}
+}
+
+// Run uploads, downloads and deletes until ctx ends.
+func (s *Service) Run(ctx context.Context) {
+	var work sync.WaitGroup
+	defer work.Wait()
+	var sweep <-chan time.Time // nil while there is nothing to sweep
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wake:
+			if sweep == nil {
+				sweep = time.After(sweepInterval)
+			}
+		case <-sweep:
+			s.recheckLosses()
+			s.dropDeleted()
+			if sweep = nil; s.sweepJobs()+s.sweepCache()+s.problems.sweep() > 0 {
+				sweep = time.After(sweepInterval)
+			}
+		}
+		s.startDownloads(ctx, &work)
+		s.startJobs(ctx, &work)
+	}
+}
+
+func (s *Service) startJobs(ctx context.Context, work *sync.WaitGroup) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for ; s.running < s.opts.Workers && len(s.queue) > 0; s.running++ {
+		j := s.queue[0]
+		s.queue[0], s.queue = nil, s.queue[1:]
+		leads, cancel := context.WithCancel(ctx)
+		j.cancel = cancel
+		work.Go(func() {
+			defer cancel()
+			more := j.step(leads)
+			if !j.tier.Leading() {
+				more, j.failed = false, false
+				j.withdraw(ctx)
+			}
+			s.finish(j, more)
+		})
+	}
+}
+
+// step uploads one segment and deletes some. Either goes on while the other fails.
+func (j *job) step(ctx context.Context) (progress bool) {
+	failed := false
+	for _, task := range []struct {
+		op  Operation
+		run func(context.Context) (bool, error)
+	}{{Uploading, j.upload}, {Deleting, j.delete}} {
+		if !j.tier.Leading() {
+			break
+		}
+		done, err := task.run(ctx)
+		progress, failed = progress || done && err == nil, failed || err != nil
+		if ctx.Err() == nil && !errors.Is(err, remote.ErrOutdated) && !errors.Is(err, partition.ErrNotLeader) && j.tier.Leading() {
+			j.problems.note(j.tier, task.op, 0, err)
+		}
+	}
+	j.failed = failed
+	return progress
+}
+
+func (s *Service) finish(j *job, more bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.running, j.cancel = s.running-1, nil
+	switch {
+	case more:
+		j.backoff.Reset()
+		s.queue = append(s.queue, j)
+	case j.failed:
+		j.retryAt = time.Now().Add(pace.Jitter(j.backoff.Next()))
+	default:
+		delete(s.jobs, j.tier)
+	}
+	s.signal()
+}
+
+// sweepJobs queues the due retries, stops the steps of former leaders, and returns the number of jobs.
+func (s *Service) sweepJobs() int {
+	running, now := make(map[partition.Tier]context.CancelFunc), time.Now()
+	s.mu.Lock()
+	count := len(s.jobs)
+	for _, j := range s.jobs {
+		if j.cancel != nil {
+			running[j.tier] = j.cancel
+		} else if !j.retryAt.IsZero() && !now.Before(j.retryAt) {
+			s.queue, j.retryAt = append(s.queue, j), time.Time{}
+		}
+	}
+	s.mu.Unlock()
+	for t, cancel := range running {
+		if !t.Leading() {
+			cancel()
+		}
+	}
+	return count
+}

@@ -1,0 +1,31 @@
+package node
+
+import (
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/mirror"
+	"github.com/raftsman/raftsman/internal/mirror/copier"
+	"github.com/raftsman/raftsman/internal/mirror/offsets"
+	"github.com/raftsman/raftsman/internal/mirror/source"
+)
+
+// openMirrors builds what copies topics from other clusters.
+func (n *Node) openMirrors() error {
+	sources := source.Connector{CredentialsDir: n.cfg.MirrorCredentialsDir, Dial: n.cfg.DialMirror}
+	n.copier = copier.New(copier.Options{
+		Self: n.ID(), Memory: n.cfg.memory().Mirrors(), Sources: sources, Store: n.store, Replicas: n.replicas,
+		DiskFull: n.monitor.Full, Logger: n.log, Now: n.now,
+	})
+	n.mirrors = mirror.New(mirror.Options{
+		Self: n.ID(), ClusterID: n.ClusterID(), Sources: sources, Store: n.store, Net: n.host.Net(), Peers: n.peers,
+		Replicas: n.replicas, Broker: n.broker, Copier: n.copier, Logger: n.log, Audit: n.gate.Record,
+		Offsets: offsets.New(offsets.Options{Self: n.ID(), Net: n.host.Net(), Store: n.store, Leaders: n.leaders, Groups: n.groups, Logger: n.log, Now: n.now}),
+	})
+	n.mirrorHealth = mirror.HealthCheck{Copies: n.copier, Latest: n.mirrors.Latest}
+	return n.metrics.Register(mirror.Collector{Copies: n.copier, Latest: n.mirrors.Latest})
+}
+
+func (n *Node) mirrorProblems(now time.Time) []health.MirrorProblem {
+	return n.mirrorHealth.Problems(now, n.store.View(), n.replicas.Partitions())
+}

@@ -1,0 +1,29 @@
+package node
+
+import (
+	"context"
+
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/delivery"
+	"github.com/raftsman/raftsman/internal/delivery/deadletter"
+	"github.com/raftsman/raftsman/internal/kafka"
+	"github.com/raftsman/raftsman/internal/replica/partition"
+)
+
+// openShares builds what delivers records to share groups, and writes their dead letters.
+func (n *Node) openShares() (err error) {
+	n.delivery = delivery.New(delivery.Options{Settings: n.shareSettings, OnArchiving: func(p *partition.Partition) { n.deadLetters.Notify(p) }, Now: n.now})
+	n.deadLetters, err = deadletter.New(deadletter.Options{
+		Self: n.ID(), Store: n.store, Net: n.host.Net(), Leaders: n.leaders, Replicas: n.replicas, Delivery: n.delivery, Budget: n.budgets.shares,
+		Settings: n.shareSettings, CreateTopic: n.createDeadLetterTopic, DiskFull: n.monitor.Full, Registerer: n.metrics, Logger: n.log, Now: n.now,
+	})
+	return err
+}
+
+func (n *Node) createDeadLetterTopic(ctx context.Context, name string, config map[string]string) error {
+	d := n.broker.Defaults()
+	spec := kafka.CreateTopicSpec{Name: name, Partitions: d.Partitions, ReplicationFactor: d.ReplicationFactor, Config: config, Automatic: true}
+	return n.broker.CreateTopics(ctx, []kafka.CreateTopicSpec{spec})[0].Err
+}
+
+func (n *Node) shareProblems() *health.Shares { return n.deadLetters.Condition() }
