@@ -68,7 +68,7 @@ func (c *cluster) createLasting() {
 		topics = append(topics, fmt.Sprint(lasting, i))
 	}
 	c.await("the lasting topic, ACLs and settings", func(ctx context.Context) error {
-		_, err := adm.CreateTopic(ctx, 3, 3, nil, lasting)
+		_, err := adm.CreateTopic(ctx, 3, 3, tiered, lasting)
 		return errors.Join(ignore(kerr.TopicAlreadyExists, err),
 			createACLs(ctx, adm, kadm.NewACLs().Allow("User:"+lasting).Topics(topics...).ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead)),
 			altered(adm.AlterBrokerConfigs(ctx, []kadm.AlterConfig{
@@ -148,5 +148,5 @@ func (c *cluster) measure(ctx context.Context, p *process) (u usage, err error) 
 		return nil, err
 	}
 	u.add(etcdInUse, "", status.DbSizeInUse)
-	return u, nil
+	return u, c.measureStore(u)
 }

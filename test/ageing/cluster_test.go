@@ -29,15 +29,20 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/child"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
 	"github.com/raftsman/raftsman/pkg/node"
+	"github.com/raftsman/raftsman/pkg/raftsmantest"
 )
 
 // cluster is three secured nodes with embedded etcd, each in its own process.
 type cluster struct {
 	t     *testing.T
 	nodes []*process
+	store string // the directory of tiered storage
 	admin profile.Profile
 	http  *http.Client
 	etcd  *clientv3.Client
+
+	source        *kgo.Client // of the cluster that mirrors copy, which runs in the test's process
+	sourceBrokers []string
 
 	ahead      time.Duration // of the nodes' clocks
 	rounds     int
@@ -52,7 +57,9 @@ type process struct {
 
 func startCluster(t *testing.T) *cluster {
 	transport := &http.Transport{MaxIdleConnsPerHost: roundsAtOnce}
-	c := &cluster{t: t, http: &http.Client{Transport: transport}}
+	c := &cluster{t: t, store: t.TempDir(), http: &http.Client{Transport: transport}}
+	source := raftsmantest.Start(t)
+	c.source, c.sourceBrokers = source.Client(t), source.Brokers()
 	first := c.addNode(node.Join{Bootstrap: true})
 	token, err := os.ReadFile(filepath.Join(first.Dir, "client", enroll.TokenFile))
 	c.check(err)
@@ -99,7 +106,7 @@ func (c *cluster) addNode(join node.Join) nodeSpec {
 	p := &process{
 		child.Process{Name: fmt.Sprint("node ", id), Args: []string{self}, Log: filepath.Join(dir, "log")},
 		nodeSpec{
-			ID: id, Dir: filepath.Join(dir, "data"), Join: join, Kafka: loopback(ports[0]), Gateway: loopback(ports[1]),
+			ID: id, Dir: filepath.Join(dir, "data"), Store: c.store, Join: join, Kafka: loopback(ports[0]), Gateway: loopback(ports[1]),
 			HTTP: loopback(ports[2]), Peer: loopback(ports[3]), Control: loopback(ports[4]),
 		},
 	}

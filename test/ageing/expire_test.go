@@ -39,13 +39,14 @@ func (c *cluster) expire() {
 
 func expired(ctx context.Context, adm *kadm.Client) error {
 	groups, groupsErr := adm.ListGroups(ctx)
+	delete(groups, lastingQueue)
 	ids, idsErr := adm.ListTransactions(ctx, nil, nil)
 	producers, producersErr := adm.DescribeProducers(ctx, kadm.TopicsSet{lasting: {0: {}, 1: {}, 2: {}}})
 	return errors.Join(groupsErr, idsErr, producersErr, expect(len(groups)+len(ids)+len(producers.SortedProducers()) == 0,
 		"%d groups, %d transactional ids and %d producers are left", len(groups), len(ids), len(producers.SortedProducers())))
 }
 
-// expireRecords lets time pass until retention and compaction have emptied all topics.
+// expireRecords lets time pass until retention and compaction have emptied all topics, in both tiers.
 func (c *cluster) expireRecords() {
 	const maxStored = 16 << 10 // compaction keeps the last batch of a partition
 	adm := c.connectAdmin()
@@ -57,7 +58,7 @@ func (c *cluster) expireRecords() {
 		for _, ofNode := range dirs {
 			stored += ofNode.Size()
 		}
-		return errors.Join(err, expect(stored <= maxStored, "%d bytes are left", stored))
+		return errors.Join(err, c.findSegments(), expect(stored <= maxStored, "%d bytes are left", stored))
 	})
 }
 

@@ -30,7 +30,7 @@ const walLimit = 16 << 20
 
 type nodeSpec struct {
 	ID                                  int32
-	Dir                                 string
+	Dir, Store                          string
 	Kafka, Gateway, HTTP, Peer, Control string // addresses
 	Join                                node.Join
 	Ahead                               time.Duration // of the node's clock
@@ -73,9 +73,10 @@ func runNode(encoded string) error {
 	defer ln.Close()
 	cfg := node.Config{
 		NodeID: spec.ID, DataDir: spec.Dir, HTTPAddr: spec.HTTP, PeerAddr: spec.Peer, KafkaGatewayAddr: spec.Gateway,
-		Listeners: []node.KafkaListener{{Name: node.DefaultListener, Addr: spec.Kafka}},
-		Security:  node.Security{Enabled: true, Audit: io.Discard},
-		Logger:    slog.New(slog.NewTextHandler(os.Stderr, nil)), Registerer: meter.registry,
+		Listeners:     []node.KafkaListener{{Name: node.DefaultListener, Addr: spec.Kafka}},
+		TieredStorage: spec.Store,
+		Security:      node.Security{Enabled: true, Audit: io.Discard},
+		Logger:        slog.New(slog.NewTextHandler(os.Stderr, nil)), Registerer: meter.registry,
 		Clock: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) },
 
 		// Small budgets fill early, and short intervals notice soon that the clock has advanced.

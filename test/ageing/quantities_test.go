@@ -30,6 +30,8 @@ const (
 	etcdValues    quantity = "etcd values, bytes"
 	etcdInUse     quantity = "etcd pages in use, bytes"
 	etcdDisk      quantity = "etcd files, bytes"
+	objects       quantity = "remote objects"
+	storeDirs     quantity = "directories of the store"
 	startRead     quantity = "read at the start, bytes"
 	startTime     quantity = "start time, ms"
 )
@@ -63,6 +65,8 @@ var bounds = []struct {
 	{etcdValues, growth(4 << 10)},
 	{etcdInUse, growth(256 << 10)},
 	{etcdDisk, ceiling(256 << 20)},
+	{objects, ceiling(1)},             // the marker
+	{storeDirs, growth(4)},            // those of the lasting topic
 	{startRead, growth(4 * walLimit)}, // includes etcd's log, which needs more beyond several hundred rounds
 	{startTime, nil},
 }

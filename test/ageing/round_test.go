@@ -26,28 +26,33 @@ const (
 // A round creates one of everything under a new name and uses it. Then it deletes it, or leaves it to expire.
 type round struct {
 	*cluster
-	adm    *kadm.Client
-	number int
-	name   string // of its user, client and replicated topic
-	solo   string // its topic with one replica
-	user   profile.Profile
-	names  atomic.Int64
-	err    atomic.Pointer[error] // of a step that failed; later steps are skipped
+	adm      *kadm.Client
+	number   int
+	name     string // of its user, client and replicated topic
+	solo     string // its topic with one replica
+	mirrored string // its mirror, and the topic and group that this copies
+	user     profile.Profile
+	names    atomic.Int64
+	err      atomic.Pointer[error] // of a step that failed; later steps are skipped
 }
 
 func (c *cluster) runRound(adm *kadm.Client, number int) error {
 	name := fmt.Sprintf("%s%06d", churnPrefix, number)
-	r := &round{cluster: c, adm: adm, number: number, name: name, solo: name + "-solo"}
+	r := &round{cluster: c, adm: adm, number: number, name: name, solo: name + "-solo", mirrored: name + "-mirrored"}
 	r.user = profile.Profile{CA: c.admin.CA, User: name, Password: "password of " + name}
 	acls := kadm.NewACLs().Allow("User:"+name).AllowHosts("*").Topics(name, lasting).Groups(name, lasting).TransactionalIDs(name).
 		ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kadm.OpAll)
 	r.createUser(acls)
 	r.createTopics()
+	r.createMirror()
 	r.produce()
 	r.consume()
 	r.useCoordinators()
+	r.useShareGroups()
+	r.readEvicted()
 	r.useHTTP()
 	r.operate()
+	r.endMirror()
 	r.deleteAll(acls)
 	if err := r.err.Load(); err != nil {
 		return *err
@@ -112,7 +117,7 @@ func (r *round) alterQuota(remove bool) {
 func (r *round) createTopics() {
 	for topic, replicas := range map[string]int16{r.name: 3, r.solo: 1} {
 		r.step("create a topic", 1, func(ctx context.Context) error {
-			_, err := r.adm.CreateTopic(ctx, 3, replicas, nil, topic)
+			_, err := r.adm.CreateTopic(ctx, 3, replicas, tiered, topic)
 			return ignore(kerr.TopicAlreadyExists, err)
 		})
 	}
@@ -238,7 +243,7 @@ func (r *round) operate() {
 }
 
 func (r *round) deleteAll(acls *kadm.ACLBuilder) {
-	for _, topic := range []string{r.name, r.solo} {
+	for _, topic := range []string{r.name, r.solo, r.mirrored} {
 		r.step("delete a topic", 1, func(ctx context.Context) error {
 			_, err := r.adm.DeleteTopic(ctx, topic)
 			return ignore(kerr.UnknownTopicOrPartition, err)

@@ -101,12 +101,14 @@ func absorbs(other, d Document) bool {
 	return covers(other, d) && (len(d.Fields) > 1 || len(other.Fields) == len(d.Fields))
 }
 
-// resembles reports whether other can be d after fields were removed or renamed.
+// resembles reports whether other can be d after fields were removed or renamed. A much larger
+// document that only shares common names, such as topic and partition, cannot.
 func resembles(d, other Document) bool {
 	if len(d.Fields) == 1 {
 		return len(other.Fields) <= 1
 	}
-	return 2*len(Lost(d.Fields, other.Fields)) <= len(d.Fields)
+	kept := len(d.Fields) - len(Lost(d.Fields, other.Fields))
+	return 2*kept >= len(d.Fields) && 3*kept >= len(other.Fields)
 }
 
 func distance(a, b Document) int { return len(Lost(a.Facts, b.Facts)) + len(Lost(b.Facts, a.Facts)) }

@@ -242,17 +242,22 @@ func (c *cluster) runApplication() {
 }
 
 func (c *cluster) checkPeak(when string) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.node(1).PID()))
+	peak := peakRSS(c.t, c.node(1).PID())
+	c.t.Logf("peak RSS %s: %d MiB", when, peak>>20)
+	if peak > budgetsMemory {
+		c.t.Error("that is above the memory limit")
+	}
+}
+
+func peakRSS(t *testing.T, pid int) int64 {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
-		c.t.Fatal(err)
+		t.Fatal(err)
 	}
 	_, rest, _ := strings.Cut(string(status), "VmHWM:")
 	var kib int64
 	if _, err := fmt.Sscan(rest, &kib); err != nil {
-		c.t.Fatal(err)
+		t.Fatal(err)
 	}
-	c.t.Logf("peak RSS %s: %d MiB", when, kib>>10)
-	if kib<<10 > budgetsMemory {
-		c.t.Error("that is above the memory limit")
-	}
+	return kib << 10
 }

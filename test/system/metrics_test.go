@@ -164,8 +164,13 @@ func (p *prometheus) series(query string) int {
 // the right one fires when a node dies, and it ends when the node is back.
 func TestPrometheus(t *testing.T) {
 	t.Parallel()
-	c := clusterSpec{nodes: 3, ttl: 3 * time.Second, etcdMembers: 3}.start(t)
+	store := []string{"--tiered-storage", t.TempDir()}
+	c := clusterSpec{nodes: 3, ttl: 3 * time.Second, etcdMembers: 3, flags: func(int) []string { return store }}.start(t)
 	c.create("numbers", 6)
+	if out, err := c.raftsman("topic", "create", "history", "--config", "remote.storage.enable=true"); err != nil {
+		t.Fatalf("create a tiered topic: %v\n%s", err, out)
+	}
+	c.mirrorNewSource()
 	s := startSteady(t, c, "metrics", 6)
 	p := c.startPrometheus()
 	waitFor(t, "acknowledgements", 20*time.Second, func() bool { return s.partitionsFrom(0) == 6 })

@@ -93,7 +93,7 @@ func (u *upgrade) checkNextFeatures(want bool) {
 		for id := 1; id <= 3; id++ {
 			// The exit code is ignored: the end of a log that is being written may look torn.
 			out, _ := u.cli(u.current, "debug", "wal", u.dataDir(id))
-			batches, notes := strings.Count(out, " batches"), strings.Count(out, "entry has kind 18")
+			batches, notes := strings.Count(out, " batches"), strings.Count(out, "entry has kind ")
 			if batches == 0 || notes > 0 != want {
 				return fmt.Errorf("node %d has %d entries with records and %d of the new kind, want some of the new kind: %v", id, batches, notes, want)
 			}

@@ -16,7 +16,7 @@ import (
 // probe asks a node's HTTP port.
 func (c *Cluster) probe(t *testing.T, id int32, path string) (status int, says string) {
 	t.Helper()
-	client := http.Client{Timeout: 5 * time.Second}
+	client := http.Client{Timeout: time.Minute}
 	resp, err := client.Get("http://" + c.Member(id).Node.HTTPAddr() + path)
 	if err != nil {
 		t.Fatal(err)

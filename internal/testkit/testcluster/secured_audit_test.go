@@ -69,6 +69,7 @@ func testAuditLog(t *testing.T, s *secured) {
 		kmsg.CreateTopics: true, kmsg.DeleteTopics: true, kmsg.CreatePartitions: true, kmsg.DeleteRecords: true, kmsg.AlterConfigs: true,
 		kmsg.IncrementalAlterConfigs: true, kmsg.DeleteGroups: true, kmsg.OffsetDelete: true, kmsg.ElectLeaders: true, kmsg.AlterPartitionAssignments: true,
 		kmsg.CreateACLs: true, kmsg.DeleteACLs: true, kmsg.AlterClientQuotas: true, kmsg.AlterUserSCRAMCredentials: true,
+		kmsg.AlterShareGroupOffsets: true, kmsg.DeleteShareGroupOffsets: true,
 	}
 	throughEach(t, s.kafkaDoors, func(t *testing.T, d door) {
 		user := newUser(t)

@@ -13,6 +13,7 @@ import (
 )
 
 // Deleting a topic also needs Describe on it, and changing its replicas also needs Alter on the cluster.
+// Setting a dead-letter topic also needs Write on it.
 func testSecondPermissions(t *testing.T, s *secured) {
 	topic, owner, hiddenFrom := s.unique(ordersTopic), s.userWith(t, onTopic(opAll)), s.userWith(t, onTopic(opAll))
 	id := s.createTopic(t, topic)
@@ -22,6 +23,8 @@ func testSecondPermissions(t *testing.T, s *secured) {
 		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "replication.factor", Value: new("2")}},
 	}}}
+	reader, writer := s.userWith(t, onGroup(opAll), onTopic(opRead)), s.userWith(t, onGroup(opAll), onTopic(opWrite))
+	const setting = "errors.deadletterqueue.topic.name"
 	throughEach(t, s.kafkaDoors, func(t *testing.T, d door) {
 		for _, named := range []kmsg.DeleteTopicsRequestTopic{{Topic: &topic}, {TopicID: id}} {
 			req := &kmsg.DeleteTopicsRequest{Version: 6, Topics: []kmsg.DeleteTopicsRequestTopic{named}}
@@ -29,6 +32,19 @@ func testSecondPermissions(t *testing.T, s *secured) {
 		}
 		wantErrors(t, "the owner", s.ask(t, owner, d, factor), kerr.ClusterAuthorizationFailed)
 		wantErrors(t, "the operator", s.ask(t, operator, d, factor))
+		for _, req := range []kmsg.Request{
+			&kmsg.IncrementalAlterConfigsRequest{ValidateOnly: true, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: readersGroup,
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: setting, Value: new(" " + topic)}},
+			}}},
+			&kmsg.AlterConfigsRequest{ValidateOnly: true, Resources: []kmsg.AlterConfigsRequestResource{{
+				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: readersGroup,
+				Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: setting, Value: &topic}},
+			}}},
+		} {
+			wantErrors(t, "a reader's dead-letter topic", s.ask(t, reader, d, req), kerr.TopicAuthorizationFailed)
+			wantErrors(t, "a writer's dead-letter topic", s.ask(t, writer, d, req))
+		}
 	})
 	throughEach(t, s.httpDoors, func(t *testing.T, d door) {
 		s.wantStatus(t, hiddenFrom, d.addrs[0], procedure("TopicService/DeleteTopic", `{"name":"`+topic+`"}`), http.StatusForbidden)

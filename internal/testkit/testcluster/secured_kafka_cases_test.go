@@ -20,6 +20,8 @@ type kafkaCase struct {
 	byID     int16 // the first version that names the topic by id alone; 0: none
 	// denial is the error for every need. Default: that of the resource's type.
 	denial error
+	// gatewayDenial replaces it where a gateway refuses without asking a node.
+	gatewayDenial error
 	// harmless are errors that an allowed request may get.
 	harmless []error
 }
@@ -34,7 +36,7 @@ const (
 func kafkaCases(t *testing.T) []kafkaCase {
 	credential := setCredential(t, "table", 1)
 	member := []error{kerr.UnknownMemberID}
-	return append(slices.Concat(configCases(), transactionCases()), []kafkaCase{
+	return append(slices.Concat(configCases(), shareSessionCases(), transactionCases()), []kafkaCase{
 		{needs: allOf(onTopic(opWrite)), from: 3, byID: 13, request: func(of subject) kmsg.Request {
 			req := produceTo(of.topic, "more")
 			req.Topics[0].TopicID = of.topicID
@@ -149,7 +151,20 @@ func kafkaCases(t *testing.T) []kafkaCase {
 			return &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}}
 		}},
 		{needs: allOf(onCluster(opAlter)), request: func(subject) kmsg.Request { return new(kmsg.UpdateFeaturesRequest) }},
-		{harmless: []error{kerr.UnsupportedVersion}, request: func(subject) kmsg.Request { return new(kmsg.ShareGroupHeartbeatRequest) }},
+		{needs: allOf(onGroup(opRead), onTopic(opDescribe)), harmless: []error{kerr.GroupIDNotFound}, request: func(of subject) kmsg.Request {
+			return &kmsg.ShareGroupHeartbeatRequest{GroupID: of.group, MemberID: "m", SubscribedTopicNames: []string{of.topic}}
+		}},
+		{needs: allOf(onGroup(opDescribe)), harmless: []error{kerr.GroupIDNotFound}, request: func(of subject) kmsg.Request {
+			return &kmsg.ShareGroupDescribeRequest{GroupIDs: []string{of.group}}
+		}},
+		{needs: allOf(onGroup(opDescribe), onTopic(opDescribe)), request: func(of subject) kmsg.Request {
+			return &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{
+				GroupID: of.group, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: of.topic, Partitions: []int32{0}}},
+			}}}
+		}},
+		{needs: allOf(onGroup(opRead), onTopic(opRead)), consumes: aGroupName, request: func(of subject) kmsg.Request { return shareResetOf(of.group, of.topic, 0) }},
+		{needs: allOf(onGroup(opDelete), onTopic(opRead)), harmless: []error{kerr.GroupIDNotFound},
+			request: func(of subject) kmsg.Request { return shareDeletionOf(of.group, of.topic) }},
 		{request: func(subject) kmsg.Request { return &kmsg.DescribeClusterRequest{EndpointType: 1} }},
 		{needs: allOf(onTopic(opRead)), request: func(of subject) kmsg.Request {
 			return &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: of.topic, Partitions: []int32{0}}}}

@@ -86,6 +86,9 @@ func (c kafkaCase) checkDenied(t *testing.T, s *secured, d door, versions []int1
 	disguise := strings.NewReplacer(absent.topic, of.topic, absent.group, of.group)
 	for _, r := range refused {
 		want, addrs := cmp.Or(c.denial, denialOf[r.lacks[0].kind]), d.addrs
+		if d.entry == "kafka-gateway" {
+			want = cmp.Or(c.gatewayDenial, want)
+		}
 		if len(c.needs) > 1 && r.lacks[0] == c.needs[1][0] && c.needs[0][0].kind == kmsg.ACLResourceTypeGroup {
 			// The group is allowed, so only its coordinator gets as far as the topic.
 			absent.group = of.group

@@ -88,6 +88,16 @@ var routeCases = []webCase{
 	{route: "PUT /log/level", body: `{"level":"error"}`, needs: alterCluster, nodeOnly: true},
 	{route: "POST /cluster/verify", body: `{"topics":["$TOPIC"]}`, needs: alterCluster, nodeOnly: true},
 
+	{route: "GET /mirrors", needs: describeCluster},
+	{route: "GET /mirrors/{name}", path: "/mirrors/none", needs: describeCluster, status: notFound},
+	{route: "POST /mirrors/{name}", path: "/mirrors/none", body: "{}", needs: alterCluster, status: malformed},
+	{route: "POST /mirrors/{name}/validate", path: "/mirrors/none/validate", body: "{}", needs: alterCluster, status: malformed},
+	{route: "POST /mirrors/{name}/update", path: "/mirrors/none/update", body: "{}", needs: alterCluster, status: notFound},
+	{route: "POST /mirrors/{name}/pause", path: "/mirrors/none/pause", body: "{}", needs: alterCluster, status: notFound},
+	{route: "POST /mirrors/{name}/resume", path: "/mirrors/none/resume", body: "{}", needs: alterCluster, status: notFound},
+	{route: "POST /mirrors/{name}/promote", path: "/mirrors/none/promote", body: "{}", needs: alterCluster, status: notFound},
+	{route: "POST /mirrors/{name}/delete", path: "/mirrors/none/delete", body: "{}", needs: alterCluster, status: notFound},
+
 	{route: "GET /cluster/view", superuser: true, nodeOnly: true},
 	{route: "GET /partition/recover", path: "/partition/recover?topic=$TOPIC&partition=0", superuser: true, nodeOnly: true},
 	{route: "POST /partition/recover", body: "[]", superuser: true, nodeOnly: true, status: malformed},

@@ -55,6 +55,7 @@ func TestSecuredCluster(t *testing.T) {
 		{"only gateways speak for others", testOnlyGatewaysSpeakForOthers},
 		{"host ACLs", testHostACLs},
 		{"revocation", testRevocation},
+		{"share sessions", testShareSessions},
 		{"fetch session of another principal", testFetchSessionOwner},
 		{"deleted user", testDeletedUser},
 		{"re-created user", testRecreatedUser},

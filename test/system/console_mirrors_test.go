@@ -1,0 +1,48 @@
+//go:build system
+
+package system
+
+import "testing"
+
+// mirrorNewSource starts another cluster with the topics orders and returns, and mirrors it as east.
+func (c *cluster) mirrorNewSource() (source *cluster) {
+	c.t.Helper()
+	source = startCluster(c.t, 1, steadyLease)
+	for _, topic := range []string{"orders", "returns"} {
+		source.create(topic, 2)
+		command(c.t, "a\nb\nc\n", "kcat", "-b", source.kafka[0], "-P", "-t", topic)
+	}
+	c.etcdctl("put", "/raftsman/default/mirrors/east", `{"from":["`+source.kafka[0]+`"]}`)
+	return source
+}
+
+func TestConsoleMirrors(t *testing.T) {
+	c := startCluster(t, 1, steadyLease)
+	c.create("taken", 1)
+	b, home := startBrowser(t), "http://"+c.http[0]
+	b.open(home + "/ui/topics")
+	b.press("0")
+	b.sees("main", "There are no mirrors.")
+
+	source := c.mirrorNewSource()
+	command(t, "", binary(t, "raftsman"), "group", "reset", "billing", "--topic", "orders", "--to", "end", "--execute", "--brokers", source.kafka[0])
+	b.sees("[data-key=east]", "4 copying")
+	b.sees("[data-key=east]", "caught up")
+	b.looks("mirrors")
+	b.press("3")
+	b.sees("[data-key=orders]", "mirrored")
+	b.open(home + "/ui/topic?name=orders")
+	b.sees("[data-fact=Mirror]", "read-only")
+
+	b.open(home + "/ui/mirror?name=east")
+	b.sees("[data-fact=Progress]", "100%")
+	b.sees("[data-key=billing]", "ready")
+	source.create("taken", 1)
+	b.sees(".findings", "taken")
+	source.etcdctl("put", "/raftsman/default/topics/returns", `{"delete":true}`)
+	b.sees("[data-key=returns]", "2 halted")
+	b.sees("[data-key='returns/0']", "deleted at the source")
+	b.sees("[data-fact='Lag in offsets']", "unknown")
+	b.looks("mirror")
+	b.clean()
+}
