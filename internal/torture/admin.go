@@ -176,7 +176,7 @@ func (r *run) placed(ctx context.Context) ([]health.Partition, error) {
 		return nil, err
 	}
 	for _, p := range all {
-		if strings.HasPrefix(p.Topic, r.topic) || p.Topic == offsetsTopic || p.Topic == stateTopic && r.has.transactions {
+		if strings.HasPrefix(p.Topic, r.topic) || p.Topic == r.deadLetters().topic || p.Topic == offsetsTopic || p.Topic == stateTopic && r.has.transactions {
 			ours = append(ours, p)
 		}
 	}
@@ -230,9 +230,22 @@ func (r *run) compare(ctx context.Context, repair bool) (found []node.Difference
 	if r.has.transactions {
 		topics = append(topics, stateTopic, r.inputTopic(), r.output().topic, r.compacted().topic)
 	}
-	body, err := json.Marshal(node.VerifyOptions{Topics: topics, Repair: repair})
+	if r.has.shareGroups {
+		topics = append(topics, r.deadLetters().topic)
+	}
+	err = r.verifyCluster(ctx, node.VerifyOptions{Topics: topics, Repair: repair}, func(e node.VerifyEvent) {
+		if e.Difference != nil && !e.Difference.Repaired {
+			found = append(found, *e.Difference)
+		}
+	})
+	return found, err
+}
+
+// verifyCluster does what cluster verify does, and passes its events to each.
+func (r *run) verifyCluster(ctx context.Context, opts node.VerifyOptions, each func(node.VerifyEvent)) error {
+	body, err := json.Marshal(opts)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	var resp *http.Response
 	for _, addr := range r.target.http() {
@@ -241,25 +254,22 @@ func (r *run) compare(ctx context.Context, repair bool) (found []node.Difference
 		}
 	}
 	if resp == nil {
-		return nil, errors.Join(err, errors.New("no node responds; see --http"))
+		return errors.Join(err, errors.New("no node responds; see --http"))
 	}
 	defer resp.Body.Close()
 	for lines := json.NewDecoder(resp.Body); ; {
 		var e node.VerifyEvent
 		if err := lines.Decode(&e); err != nil {
-			return nil, fmt.Errorf("the node's answer ended early: %w", err)
+			return fmt.Errorf("the node's answer ended early: %w", err)
 		}
-		switch {
+		switch each(e); {
 		case e.Error != "":
-			return nil, errors.New(e.Error)
-		case e.Difference != nil && e.Difference.Repaired:
-		case e.Difference != nil:
-			found = append(found, *e.Difference)
+			return errors.New(e.Error)
 		case e.Incomplete != nil:
 			_, _ = io.Copy(io.Discard, resp.Body) // until it has ended, the node would refuse the next attempt
-			return nil, fmt.Errorf("%w: %s/%d: %s", errIncomplete, e.Incomplete.Topic, e.Incomplete.Partition, e.Incomplete.Reason)
+			return fmt.Errorf("%w: %s/%d: %s", errIncomplete, e.Incomplete.Topic, e.Incomplete.Partition, e.Incomplete.Reason)
 		case e.Done != nil:
-			return found, nil
+			return nil
 		}
 	}
 }

@@ -20,6 +20,7 @@ import (
 type features struct {
 	transactions bool
 	newGroups    bool // KIP-848
+	shareGroups  bool // KIP-932, with dead letters
 }
 
 // prepareFeatures asks the cluster for its features, and creates the topics of transactions.
@@ -74,6 +75,7 @@ func (c *client) tune(ctx context.Context) {
 		{Name: "group.consumer.min.session.timeout.ms", Value: session},
 		{Name: "group.consumer.session.timeout.ms", Value: session},
 	})
+	_, _ = c.admin().AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: "group.share.min.record.lock.duration.ms", Value: new(fmt.Sprint(shortLock.Milliseconds()))}})
 }
 
 func (c *client) features(ctx context.Context) (has features, err error) {
@@ -88,6 +90,7 @@ func (c *client) features(ctx context.Context) (has features, err error) {
 	for _, f := range resp.FinalizedFeatures {
 		has.transactions = has.transactions || f.Name == "transaction.version" && f.MaxVersionLevel >= 2
 		has.newGroups = has.newGroups || f.Name == "group.version" && f.MaxVersionLevel >= 1
+		has.shareGroups = has.shareGroups || f.Name == "share.version" && f.MaxVersionLevel >= 2
 	}
 	if has.transactions {
 		if _, err = c.findCoordinator(ctx, txnCoordinator, c.run.topic); errors.Is(err, kerr.TransactionalIDAuthorizationFailed) {

@@ -13,6 +13,8 @@ type Given struct {
 	Dial    func(ctx context.Context, network, addr string) (net.Conn, error)
 	Size    int // nodes at the start
 	Faults  []Fault
+	// Gateways returns the addresses of Kafka gateways, like Brokers. It may be nil.
+	Gateways func() []string
 	// Site is needed for an operator.
 	Site Site
 	// Shut ends a node in order, so that its disk can be harmed; up starts it again.

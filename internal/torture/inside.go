@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/storage/objstore"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -23,14 +24,14 @@ type inside struct {
 	err    error // once done
 }
 
-func startInside(m *member, version string) (engine, error) {
+func startInside(m *member, version string, objects objstore.Store) (engine, error) {
 	cfg := node.Config{
 		NodeID: m.id, DataDir: m.dir, Cluster: clusterName, Rack: m.nodeRack, Version: version, MaxReplicas: m.maxReplicas,
 		Listeners: []node.KafkaListener{{Name: node.DefaultListener, Addr: m.kafka}}, HTTPAddr: m.web,
 		PeerAddr: m.peer, PeerAdvertise: m.advertise, SessionTTL: sessionTTL, LeaderReturnDelay: -1,
 		ReplicaSelector: node.ReadRack, SegmentBytes: segmentBytes, WAL: node.WAL{FileSize: walFileSize, SizeLimit: walSizeLimit},
 		ShardsPerNode: 1, MinFreeDisk: -1, DrainTimeout: 5 * time.Second, Logger: m.logger, FS: m.drive.Wrap(vfs.OS),
-		Groups: node.Groups{TopicPartitions: offsetsTopics, InitialRebalanceDelay: -1},
+		Groups: node.Groups{TopicPartitions: offsetsTopics, InitialRebalanceDelay: -1}, ObjectStore: objects,
 	}
 	cfg.Etcd.Endpoints = []string{m.etcd}
 	n, err := node.New(cfg)

@@ -20,6 +20,7 @@ import (
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/storage/objstore"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
 )
 
@@ -30,6 +31,7 @@ type LocalConfig struct {
 	Program string // a raftsman that each node is a process of; empty: nodes in this process
 	CLI     string // the raftsman that runs an operator's commands
 	Secure  bool   // from the start; it needs Program, and Linux
+	Tiered  bool   // with tiered storage in Dir
 	Version string
 	Logger  *slog.Logger // of nodes in this process
 }
@@ -50,6 +52,8 @@ type local struct {
 	keys    *clientv3.Client
 	etcdURL string // as the nodes reach it
 	lastID  int32
+	store   *Store         // may be nil
+	objects objstore.Store // the store as nodes in this process use it
 
 	// nodesMu lets clients read nodes while the nemesis changes it.
 	nodesMu sync.Mutex
@@ -98,6 +102,11 @@ func Local(ctx context.Context, cfg LocalConfig) (t Target, err error) {
 	if cfg.Secure && (cfg.Program == "" || !canFindDialer) {
 		return nil, errors.New("only a cluster of processes on Linux can be secured")
 	}
+	if cfg.Tiered {
+		if err := l.createStore(ctx); err != nil {
+			return nil, err
+		}
+	}
 	ports, err := freeport.Addrs(1 + 3*cfg.Nodes)
 	if err != nil {
 		return nil, err
@@ -140,6 +149,9 @@ func (l *local) startProcess(m *member) (engine, error) {
 	flags, err := l.securityFlags(m)
 	if err != nil {
 		return nil, err
+	}
+	if l.store != nil {
+		flags = append(flags, storeFlag, l.storePath())
 	}
 	runs, err := startProcess(m, flags...)
 	if err == nil {

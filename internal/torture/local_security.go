@@ -96,7 +96,8 @@ func (l *local) createUser(ctx context.Context) error {
 	for _, args := range [][]string{
 		{"user", "create", loadUser, "--client-dir", l.clientDir(loadUser)},
 		slices.Concat(allow, []string{"--topic", loadPrefix, "--operation", "read,write,create,delete"}),
-		slices.Concat(allow, []string{"--group", loadPrefix, "--operation", "read"}),
+		slices.Concat(allow, []string{"--topic", deadLetterPrefix + loadPrefix, "--operation", "read,write,create"}),
+		slices.Concat(allow, []string{"--group", loadPrefix, "--operation", "read,alter-configs"}),
 		slices.Concat(allow, []string{"--transactional-id", loadPrefix, "--operation", "write"}),
 	} {
 		if _, err := l.command(ctx, args...); err != nil {

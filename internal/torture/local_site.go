@@ -48,7 +48,7 @@ func (l *local) add(ports []string, rack string, maxReplicas int) (*member, erro
 		kafka: ports[0], web: ports[1], peer: ports[2], advertise: peer.addr(), logger: cfg.Logger.With("node", id), program: cfg.Program,
 		processLog: filepath.Join(cfg.Dir, fmt.Sprintf("node-%d.log", id)),
 	}
-	m.start = func() (engine, error) { return startInside(m, cfg.Version) }
+	m.start = func() (engine, error) { return startInside(m, cfg.Version, l.objects) }
 	if cfg.Program != "" {
 		m.start = func() (engine, error) { return l.startProcess(m) }
 	}

@@ -33,6 +33,9 @@ func (r *run) faults() []fault {
 	if t, ok := r.target.(degradable); ok && t.hardware() != nil {
 		all = append(all, r.lastingFaults(t)...)
 	}
+	if r.store != nil {
+		all = append(all, r.store.faults(10*time.Second+r.stretch(5*time.Second))...)
+	}
 	if len(r.target.http()) > 0 {
 		all = append(all, fault{name: "transfer", begin: r.transfer}, fault{name: "move", begin: r.move})
 	}
@@ -74,7 +77,7 @@ func (r *run) underFaults(ctx context.Context, d time.Duration, faults []fault, 
 	r.mu.Lock()
 	r.enough = over
 	r.mu.Unlock()
-	return errors.Join(r.nemesis(limited, faults, turn), ctx.Err())
+	return errors.Join(r.nemesis(limited, faults, turn), r.store.Heal(), ctx.Err())
 }
 
 // nemesis does faults, one after the other or two at a time, until ctx ends, and

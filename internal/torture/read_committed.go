@@ -90,7 +90,7 @@ func (c *client) finalCommitted(ctx context.Context, p partition) error {
 		case got.next >= got.high:
 			return nil
 		case got.next > next:
-			next = got.next
+			next, delay = got.next, pause
 			continue
 		case got.stable < got.high:
 			last = errUnstable

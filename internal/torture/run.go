@@ -68,6 +68,7 @@ type run struct {
 	Config
 	target   Target
 	operator Operator // may be nil
+	store    *Store   // may be nil
 	hist     *history.Writer
 	dialer   *dialer
 	web      *adminclient.Client
@@ -83,7 +84,9 @@ type run struct {
 	grace        context.Context // in which what was sent may end
 	probes       int             // so far; belongs to the nemesis
 	has          features        // set before the clients start
+	shareLock    time.Duration   // how long share groups lock records; set with has
 	keyed        atomic.Int64    // writes to the compacted topic
+	coldReads    atomic.Int64    // fetches that were served below the local start
 
 	mu      sync.Mutex
 	checker *check.Checker
@@ -162,7 +165,7 @@ func (r *run) saw(e history.Event) {
 		if len(e.Runs) > 0 {
 			delete(r.idle, op.Client)
 		}
-	case history.Commit:
+	case history.Commit, history.Acknowledge:
 		delete(r.idle, op.Group) // of members: one was given records
 	}
 }
@@ -180,7 +183,7 @@ func (r *run) phase(name string) {
 	r.now.Phase = name
 }
 
-func (r *run) all(ctx context.Context, faults []fault) error {
+func (r *run) all(ctx context.Context, faults []fault) (err error) {
 	stopProgress := r.show()
 	defer stopProgress()
 	main, err := r.client("main")
@@ -194,6 +197,22 @@ func (r *run) all(ctx context.Context, faults []fault) error {
 	}
 	if err := r.prepareFeatures(ctx, main); err != nil {
 		return err
+	}
+	if r.has.shareGroups {
+		if err := r.prepareShareGroups(ctx, main); err != nil {
+			return fmt.Errorf("configure the share groups: %w", err)
+		}
+	}
+	if r.operator != nil {
+		defer func() { err = errors.Join(err, r.operator.Close()) }()
+		if err := r.operator.Start(ctx); err != nil {
+			return err
+		}
+	}
+	var countSegments func() (uploaded, deleted int)
+	if r.store != nil {
+		countSegments = r.store.countSegments(ctx, r.stretch(time.Second))
+		defer countSegments()
 	}
 	if r.access != nil {
 		stopProbing, err := r.access.start(ctx)
@@ -249,9 +268,17 @@ func (r *run) all(ctx context.Context, faults []fault) error {
 			return err
 		}
 	}
+	for _, g := range r.shareGroups() {
+		if err := r.drainShareGroup(ctx, g); err != nil {
+			return err
+		}
+	}
 	r.phase("comparison")
 	if len(r.target.http()) == 0 {
 		return nil
+	}
+	if r.store != nil {
+		r.verifyObjects(ctx, countSegments)
 	}
 	return r.verify(ctx)
 }
@@ -294,6 +321,9 @@ func (r *run) expect() {
 	}
 	if r.has.newGroups {
 		r.idle[mixedGroup] = true
+	}
+	for _, g := range r.shareGroups() {
+		r.idle[g.name] = true
 	}
 	for i := range producersEach {
 		for _, kind := range []string{"plain", "stubborn", "franz", "reader"} {
@@ -397,6 +427,12 @@ func (r *run) work(ctx context.Context) (wait func() error) {
 	}
 	for i := 0; r.has.newGroups && i < r.mixedMembers(); i++ {
 		start(fmt.Sprint("mixed", i), r.member(mixedGroup))
+	}
+	if r.store != nil {
+		start("cold-reader", r.coldReader)
+	}
+	for i, g := range slices.Repeat(r.shareGroups(), producersEach) {
+		start(fmt.Sprint("worker", i), r.shareWork(g))
 	}
 	return func() error {
 		wg.Wait()

@@ -24,8 +24,18 @@ type Site interface {
 	Remove(Node)
 	// Etcd returns a client that no fault affects, and the cluster's name.
 	Etcd() (client *clientv3.Client, cluster string)
+	// Store returns the tiered storage, or nil.
+	Store() *Store
 	// Command runs the raftsman command line, and returns its standard output.
 	Command(ctx context.Context, args ...string) ([]byte, error)
+}
+
+// MirrorSite is a Site that can also run a source for mirrors.
+type MirrorSite interface {
+	// StartSource starts an empty cluster of one node, and returns its Kafka address. Faults do not affect it.
+	StartSource() (n Node, broker string, err error)
+	// RemoveSource stops that cluster and discards its data.
+	RemoveSource() error
 }
 
 // Node is a machine of a Site.
@@ -38,11 +48,15 @@ type Node interface {
 
 // Operator administers a cluster during a run. See package operator.
 type Operator interface {
+	// Start prepares the load's topics, before its clients start.
+	Start(ctx context.Context) error
 	// Actions are scheduled among the faults. They use ctx, which outlasts the time for faults, so that
 	// none stops in the middle of a disaster.
 	Actions(ctx context.Context) []Fault
 	// Finish checks the cluster after the last fault.
 	Finish(ctx context.Context)
+	// Close ends what the operator runs in the background.
+	Close() error
 }
 
 // Access is what a run gives its Operator.
@@ -65,6 +79,23 @@ func (a Access) Kafka(opts ...kgo.Opt) (*kgo.Client, error) {
 	}
 	return a.run.operatorProfile.Kafka(open, append(append(a.run.options("operator"), newestProtocol()), opts...)...)
 }
+
+// LoadTopics returns the load's topics that can be tiered.
+func (a Access) LoadTopics() []string {
+	if !a.run.has.transactions {
+		return []string{a.run.topic}
+	}
+	return []string{a.run.topic, a.run.inputTopic(), a.run.output().topic}
+}
+
+// HasShareGroups reports whether the cluster supports share groups.
+func (a Access) HasShareGroups() bool { return a.run.has.shareGroups }
+
+// ShareLock returns how long the load's share groups lock records.
+func (a Access) ShareLock() time.Duration { return a.run.shareLock }
+
+// Stretch scales a duration to the run's pace.
+func (a Access) Stretch(d time.Duration) time.Duration { return a.run.stretch(d) }
 
 // Get decodes a node's JSON response.
 func (a Access) Get(ctx context.Context, n Node, path string, out any) error {
@@ -104,6 +135,7 @@ func (r *run) startOperator(ctx context.Context) ([]fault, error) {
 		return r.target.dial(ctx, network, addr)
 	}
 	r.operator = r.NewOperator(Access{Site: t.site(), TopicPrefix: r.topic, Timeout: r.Recovery, run: r})
+	r.store = t.site().Store()
 	return asFaults(r.operator.Actions(ctx)), nil
 }
 

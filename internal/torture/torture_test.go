@@ -46,7 +46,8 @@ func TestTortureInProcess(t *testing.T) {
 		t.Errorf("%s at %s/%d, offset %d: %s", v.Kind, v.Topic, v.Partition, v.Offset, v.Text)
 	}
 	for _, kind := range []string{"produce ok", "produce failed", "read ok", "commit ok", "committed ok", "bounds ok", "recover ok", "verify ok",
-		"transaction ok", "transaction failed", "write-offset ok", "read-committed ok", "stable-offset ok", "own ok"} {
+		"transaction ok", "transaction failed", "write-offset ok", "read-committed ok", "stable-offset ok", "own ok",
+		"share-fetch ok", "share-acknowledge ok", "dead-letter ok", "share-drained ok"} {
 		if report.Operations[kind] == 0 {
 			t.Errorf("no %q among %v", kind, report.Operations)
 		}

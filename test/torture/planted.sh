@@ -2,7 +2,7 @@
 # Proves that `raftsman torture` finds bugs: for each patch in planted/, which puts one
 # plausible mistake into a copy of the code, nodes that are processes of the patched
 # binary are tortured by the unpatched one, with other seeds until it finds a violation.
-# Where a patch says so it is the simulation that must find it.
+# Where a patch says so it is the simulation that must find it, with the operator if it names that.
 #
 #   test/torture/planted.sh [NAME...]
 #
@@ -26,7 +26,9 @@ fi
 simulate() {
 	(cd "$work/tree" && go test -tags simulation -ldflags=-checklinkname=0 -c -o "$work/simulation.test" ./internal/torture/simulation)
 	mkdir -p "$work/tmp"
-	(cd "$work/tree/internal/torture/simulation" && TMPDIR=$work/tmp RAFTSMAN_SEED=1 RAFTSMAN_HOURS=10000 RAFTSMAN_OPERATOR=0 timeout "$limit" \
+	local operator
+	operator=$(grep -c '^Found by the simulation with the operator' "$patch" || true)
+	(cd "$work/tree/internal/torture/simulation" && TMPDIR=$work/tmp RAFTSMAN_SEED=1 RAFTSMAN_HOURS=10000 RAFTSMAN_OPERATOR=$operator timeout "$limit" \
 		"$work/simulation.test" -test.v -test.timeout 0 -test.run 'TestSimulation$') >"$work/out" 2>&1 || true
 	sed -nE 's/^ +simulation_test\.go:[0-9]+: ([a-z-]+) at .*/\1/p' "$work/out" | sort | uniq -c | awk '{printf "%s %s, ", $1, $2}'
 }

@@ -94,11 +94,11 @@ directory is removed after a valid run.` + tortureCodes,
 	flags.IntVar(&f.nodes, "nodes", 3, "number of nodes to start")
 	flags.IntVar(&f.Partitions, "partitions", 6, "partitions of the topic that is written to")
 	flags.IntVar(&f.Rate, "rate", 300, "approximate batches per second, of 1 to 5 records each")
-	flags.StringSliceVar(&f.Nemesis, "nemesis", nil, "faults to choose from, or none: restart, partition, one-way, flap, delay, loss, reset, etcd, lease, kill, pause (these two with --processes), wipe, bit-flip, truncate, rollback, node-down, node-cut-off, link-cut, mtu, far, starve (with --processes), disk-hang, slow-fsync, disk-cap (these three without), revoke-user (with --secure), transfer, move, disconnect, command (default: all that apply)")
+	flags.StringSliceVar(&f.Nemesis, "nemesis", nil, "faults to choose from, or none: restart, partition, one-way, flap, delay, loss, reset, etcd, lease, kill, pause (these two with --processes), wipe, bit-flip, truncate, rollback, node-down, node-cut-off, link-cut, mtu, far, starve (with --processes), disk-hang, slow-fsync, disk-cap (these three without), revoke-user (with --secure), store-down (with --operator), store-slow, store-hang, store-lost-reply, store-late, store-truncate, store-bit-flip (these six with --operator, without --processes), transfer, move, disconnect, command (default: all that apply)")
 	flags.StringVar(&f.NemesisCommand, "nemesis-command", "", "a fault of your own, run by sh with RAFTSMAN_FAULT=begin, later =end, and a number in RAFTSMAN_RANDOM")
 	flags.DurationVar(&f.Recovery, "recovery", 2*time.Minute, "how long the cluster may take to recover after the last fault")
 	flags.BoolVar(&f.FailFast, "fail-fast", false, "stop at the first violation")
-	flags.BoolVar(&f.operator, "operator", false, "also change topics and nodes, cause disasters and follow the manual; --nemesis can name these actions")
+	flags.BoolVar(&f.operator, "operator", false, "also tier topics, change topics and nodes, cause disasters and follow the manual; --nemesis can name these actions")
 	flags.BoolVar(&f.processes, "processes", false, "run each node as a process of this binary")
 	flags.BoolVar(&f.secure, "secure", false, "with --processes: run the cluster with TLS, logins and ACLs")
 	flags.BoolVar(&f.SecureWhileRunning, "secure-while-running", false, "with --processes: secure the cluster and rotate its CA under the load")
@@ -203,7 +203,7 @@ func (f *tortureFlags) against(cmd *cobra.Command, given bool, dir string) (repo
 		}
 		return torture.Run(ctx, f.Config, torture.Remote(brokers, http, n))
 	}
-	cfg := torture.LocalConfig{Nodes: f.nodes, Dir: dir, Secure: f.secure, Version: cmdutil.Version(), Logger: slog.New(slog.DiscardHandler)}
+	cfg := torture.LocalConfig{Nodes: f.nodes, Dir: dir, Secure: f.secure, Tiered: f.operator, Version: cmdutil.Version(), Logger: slog.New(slog.DiscardHandler)}
 	if log, err := os.Create(filepath.Join(dir, "nodes.log")); err == nil {
 		defer log.Close()
 		cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
@@ -304,10 +304,19 @@ func (v verdict) table(w io.Writer) {
 	if v.LateAnomalies > 0 {
 		output.Cells(w, "late-request anomalies", fmt.Sprintf("%d (no violations: transaction protocol 1, KAFKA-17754)", v.LateAnomalies))
 	}
+	if s := v.Shares; s != nil {
+		output.Cells(w, "share groups", fmt.Sprintf("%d records acquired, %d accepted, %d released, %d rejected, %d renewed, %d dead letters",
+			s.Acquired, s.Accepted, s.Released, s.Rejected, s.Renewed, s.DeadLetters))
+	}
 	if r := v.Requests; r != nil {
 		output.Cells(w, "requests with retries", r.Made)
 		output.Cells(w, "failed requests", r.Failed)
 		output.Cells(w, "slowest request", fmt.Sprintf("%.1f s", r.Slowest))
+	}
+	if t := v.Tiering; t != nil {
+		output.Cells(w, "remote segments", fmt.Sprintf("%d uploaded, %d deleted", t.Uploaded, t.Deleted))
+		output.Cells(w, "cold reads", t.ColdReads)
+		output.Cells(w, "objects", fmt.Sprintf("%d verified, %d unnamed", t.Verified, t.Unnamed))
 	}
 	if v.History != "" {
 		output.Cells(w, "history", v.History)

@@ -41,6 +41,10 @@ type Report struct {
 	// LateAnomalies counts the transactions that a delayed request tore or exposed. Version 1 of the
 	// transaction protocol cannot prevent that (KAFKA-17754), so they are no violations.
 	LateAnomalies int `json:"late_request_anomalies,omitempty"`
+	// Tiering is nil for a run without tiered storage.
+	Tiering *history.Tiering `json:"tiering,omitempty"`
+	// Shares is nil for a run without share groups.
+	Shares *Shares `json:"shares,omitempty"`
 }
 
 // Valid says that there is no violation.
@@ -61,6 +65,9 @@ type Checker struct {
 	faulted bool                 // a fault has begun
 	tenures map[string][]*tenure // by group
 	txns    transactions
+	queues  map[queueKey]*queue
+	// acquiring has, for each open history.Acquire, the records that were first confirmed since it began.
+	acquiring map[int64]map[queued]bool
 }
 
 type key struct {
@@ -91,6 +98,7 @@ func New() *Checker {
 		clients: make(map[string]*client), parts: make(map[key]*part), dropped: make(map[string]bool),
 		groups: make(map[groupKey]*committed), open: make(map[int64]*pending), watches: make(map[string]*watch),
 		tenures: make(map[string][]*tenure), txns: newTransactions(),
+		queues: make(map[queueKey]*queue), acquiring: make(map[int64]map[queued]bool),
 	}
 }
 
@@ -150,6 +158,8 @@ func (c *Checker) begin(e history.Event) {
 			c.dropped[e.Topic] = true
 		case history.Own:
 			c.beginOwn(op)
+		case history.Acquire:
+			c.acquiring[e.ID] = make(map[queued]bool)
 		}
 	}
 	if e.Op == history.Commit || e.Op == history.Committed {
@@ -163,6 +173,7 @@ func (c *Checker) begin(e history.Event) {
 func (c *Checker) end(op *pending, e history.Event) {
 	c.endRequest(op, e)
 	c.endTransactional(op, e)
+	c.endShared(op, e)
 	switch op.Op {
 	case history.Produce:
 		c.endProduce(op, e)
@@ -189,6 +200,12 @@ func (c *Checker) end(op *pending, e history.Event) {
 	case history.Recover:
 		if e.Is != history.OK {
 			c.violate("not-recovered", op, e.T, -1, "the cluster does not work again after the last fault: %s", e.Text)
+		}
+	case history.VerifyObjects:
+		if c.report.Tiering = e.Tiering; e.Differences > 0 {
+			c.violate("object-lost", op, e.T, -1, "%d objects are missing or corrupt: %s", e.Differences, e.Text)
+		} else if e.Is != history.OK {
+			c.violate("not-recovered", op, e.T, -1, "the objects cannot be verified: %s", e.Text)
 		}
 	case history.Verify:
 		if e.Is == history.Failed {
@@ -275,6 +292,7 @@ func (c *Checker) Finish() *Report {
 		c.finishPart(c.parts[k])
 	}
 	c.finishTransactions()
+	c.report.Unread = append(c.report.Unread, c.undrained()...)
 	slices.SortStableFunc(c.report.Violations, func(a, b Violation) int { return cmp.Compare(a.T, b.T) })
 	return &c.report
 }

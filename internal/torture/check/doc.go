@@ -33,7 +33,8 @@
 //     acknowledges within the bound that the history states for that time.
 //   - In a history with requests of applications: none fails before the first fault, no client
 //     is refused for its login, its ACLs or a certificate, and every step of an operator works.
-//   - In the end replicas are equal, and the cluster works again.
+//   - In the end replicas are equal, tiered storage has every object that they name, and
+//     the cluster works again.
 //
 // The offsets of a partition are no more than the appends that were begun, so that a
 // history can't make the checker allocate more than its own size.
@@ -53,6 +54,7 @@
 //   - Nothing is visible of a transaction that was aborted or refused, or has not asked to commit.
 //   - No transaction is both visible and absent, whether or not its client knows the outcome. In a
 //     compacted topic a record is not absent if a later one with its key may be committed.
+//   - An offset that was read is not out of range until its deletion is requested.
 //   - Nothing is absent of a transaction whose commit was acknowledged.
 //   - A transaction does not commit if it asks after a newer instance has got its transactional id.
 //   - Every visible input below its group's offset has an output in one committed transaction.
@@ -64,4 +66,13 @@
 //
 // The checker remembers the last 32,768 to 65,536 records of each such partition, and older ones
 // only until they have been read. It does not judge later reads of what it has forgotten.
+//
+// # Share groups
+//
+// Acquired records are judged like those of any read. In addition:
+//
+//   - In the end, every record that a reader has seen is dead-lettered, or was accepted in a request
+//     that was not refused. Only a request to delete the record excuses it.
+//   - No fetch acquires a record whose acceptance or rejection was confirmed before the fetch began.
+//   - A group with read_committed gets no record of an aborted or open transaction.
 package check

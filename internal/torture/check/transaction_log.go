@@ -20,6 +20,8 @@ type txnLog struct {
 	readTo   int64   // committed reads have covered all below
 	consumed int64   // a group has committed this offset in a transaction
 
+	visible offsetSet // what committed readers were shown, including forgotten writes
+
 	// The last final read, if there is one.
 	final        *pending
 	finalT       int64
@@ -45,7 +47,7 @@ type input struct {
 func (c *Checker) txnLog(topic string, partition int32) *txnLog {
 	k := key{topic, partition}
 	if c.txns.logs[k] == nil {
-		c.txns.logs[k] = &txnLog{key: k}
+		c.txns.logs[k] = &txnLog{key: k, visible: offsetSet{}}
 	}
 	return c.txns.logs[k]
 }
@@ -94,10 +96,13 @@ func (c *Checker) endWrite(op *pending, e history.Event) {
 
 // endReadCommitted compares the records of a read with the writes in the range that it covers.
 func (c *Checker) endReadCommitted(op *pending, e history.Event) {
+	l := c.txnLog(op.Topic, op.Partition)
 	if e.Out {
+		if start := c.part(op.Topic, op.Partition).startCeil; op.Offset >= start && op.Offset < l.readTo {
+			c.violate("out-of-range", op, e.T, op.Offset, "offset %d was refused as out of range, though log start is at most %d and all below %d was read", op.Offset, start, l.readTo)
+		}
 		return
 	}
-	l := c.txnLog(op.Topic, op.Partition)
 	shown := make(map[int64]bool)
 	for _, run := range e.Runs {
 		for i, rec := range run.Records {
@@ -135,6 +140,7 @@ func (c *Checker) shown(l *txnLog, op *pending, t, offset int64, rec history.Rec
 		c.anomaly(w.txn.id, violation("changed", op, t, offset, "offset %d holds %s, and was acknowledged for %s/%d", offset, rec, w.txn.client, w.n))
 	default:
 		w.visible = true
+		l.visible.add(offset)
 		c.present(w.txn, op, t, offset)
 	}
 }

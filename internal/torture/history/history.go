@@ -70,7 +70,18 @@ const (
 	Recover Kind = "recover"
 	// Verify compares the replicas: Differences.
 	Verify Kind = "verify"
+	// VerifyObjects checks the objects that partitions name in tiered storage: Differences, Tiering.
+	VerifyObjects Kind = "verify-objects"
 )
+
+// Tiering says how much a run has used tiered storage.
+type Tiering struct {
+	Uploaded  int `json:"segments_uploaded"`
+	Deleted   int `json:"segments_deleted"`
+	ColdReads int `json:"cold_reads"` // fetches that were served below the local start
+	Verified  int `json:"objects_verified"`
+	Unnamed   int `json:"objects_unnamed"` // late writes and recoveries leave such objects
+}
 
 // Control is the client of an Access that has valid credentials.
 const Control = "control"
@@ -135,6 +146,11 @@ type Event struct {
 	Differences int     `json:"differences,omitempty"`
 	Rule        string  `json:"rule,omitempty"` // that a failed Step has violated
 	Text        string  `json:"text,omitempty"` // for people: an error, a fault
+
+	Tiering *Tiering `json:"tiering,omitempty"`
+
+	Acks     *Acks           `json:"acks,omitempty"`
+	Acquired map[int32][]Run `json:"acquired,omitempty"` // by partition
 }
 
 // Run is records at consecutive offsets of one leader epoch.

@@ -24,6 +24,7 @@ func (o *operator) backUp(ctx context.Context) (err error) {
 	}
 	restored := o.newTopic(t.name + "-restored")
 	restored.partitions, restored.records, restored.deleting = t.partitions, maps.Clone(t.records), true
+	restored.starts = t.starts
 	if err := o.run(ctx, "backup", "restore", dir, "--no-groups", "--replication-factor", "3", "--rename", t.name+"="+restored.name); err != nil {
 		return err
 	}

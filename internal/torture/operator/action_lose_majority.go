@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -18,7 +19,7 @@ import (
 // loseMajority destroys two nodes, after a third has missed records and steps. The inspection
 // recovers the partitions, as health suggests.
 func (o *operator) loseMajority(ctx context.Context) error {
-	defer o.PauseLoad()()
+	defer o.beginDisaster(ctx)()
 	if err := o.await(ctx, o.findUnequalReplicas); err != nil {
 		return err
 	}
@@ -59,7 +60,7 @@ func (o *operator) noteSurvivors(ctx context.Context, t *topic, nodes []torture.
 }
 
 // findUnequalReplicas returns nil once no transaction can time out any more, and all replicas of each
-// partition have the same records.
+// partition have the same records and raft entries. Acknowledgements of share groups add only entries.
 func (o *operator) findUnequalReplicas(ctx context.Context) error {
 	client, err := o.Kafka()
 	if err != nil {
@@ -72,11 +73,11 @@ func (o *operator) findUnequalReplicas(ctx context.Context) error {
 	}
 	partitions, err := o.partitions(ctx, "")
 	for _, p := range partitions {
-		ends := map[int64]bool{}
+		ends := map[string]bool{}
 		for _, n := range o.Nodes() {
 			if slices.Contains(p.Replicas, n.ID()) {
 				s, failed := o.replicaState(ctx, n, p)
-				ends[s.HighWatermark], err = true, cmp.Or(err, failed)
+				ends[fmt.Sprintf("offset %d (entry %d)", s.HighWatermark, s.LastIndex)], err = true, cmp.Or(err, failed)
 			}
 		}
 		if len(ends) > 1 {
@@ -92,7 +93,7 @@ func (o *operator) replicaState(ctx context.Context, n torture.Node, p health.Pa
 }
 
 // recoverPartitions is the loop of docs/operations/recovery.md, for each combination of lost nodes.
-// It accepts an empty result only for a partition without records.
+// It accepts an empty result only for a partition without records, or one that a mirror copies again.
 func (o *operator) recoverPartitions(ctx context.Context) error {
 	partitions, err := o.partitions(ctx, "")
 	a, b := o.losses.nodes[0], o.losses.nodes[1]
@@ -101,7 +102,7 @@ func (o *operator) recoverPartitions(ctx context.Context) error {
 			continue
 		}
 		attempts := []string{fmt.Sprint(a, ",", b), fmt.Sprint(a), fmt.Sprint(b)}
-		if !o.ledger.hasRecords(p) {
+		if !o.ledger.hasRecords(p) || strings.HasPrefix(p.Topic, o.mirroredPrefix()) {
 			attempts = append(attempts, attempts[0]+" --survivor 0")
 		}
 		var first error

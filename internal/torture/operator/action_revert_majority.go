@@ -11,7 +11,7 @@ import (
 // revertMajority reverts the disks of two nodes to snapshots from before some steps. The inspection
 // accepts the rollback, as health suggests.
 func (o *operator) revertMajority(ctx context.Context) (err error) {
-	defer o.PauseLoad()()
+	defer o.beginDisaster(ctx)()
 	if err := o.await(ctx, o.findUnequalReplicas); err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ func (o *operator) deleteTopic(ctx context.Context) error {
 	return o.request(ctx, t)
 }
 
-// request creates or deletes a topic, if that is not confirmed yet.
+// request creates, deletes or untiers a topic, if that is not confirmed yet.
 func (o *operator) request(ctx context.Context, t *topic) (err error) {
 	switch {
 	case t.deleting:
@@ -50,8 +50,14 @@ func (o *operator) request(ctx context.Context, t *topic) (err error) {
 			delete(o.ledger.topics, t.name)
 			o.ledger.deleted = append(o.ledger.deleted, t.mark)
 		}
+	case t.untiering:
+		err = o.command(ctx, "topic alter %s -c remote.storage.enable=false -c remote.log.delete.on.disable=true", t.name)
 	case !t.exists:
-		err = o.command(ctx, "topic create %s -p %d -r 3 -c retention.ms=-1 -c raftsman.shared=%t --if-not-exists", t.name, t.partitions, o.rnd.IntN(3) > 0)
+		var tiering string
+		if o.Store() != nil && o.rnd.IntN(3) > 0 {
+			t.tiered, tiering = true, o.randomTiering()
+		}
+		err = o.command(ctx, "topic create %s -p %d -r 3 -c retention.ms=-1 -c raftsman.shared=%t --if-not-exists %s", t.name, t.partitions, o.rnd.IntN(3) > 0, tiering)
 		t.exists = err == nil
 	}
 	return err

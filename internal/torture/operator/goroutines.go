@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 )
@@ -25,6 +26,9 @@ func (o *operator) findLeftoverGoroutines(replicas int) error {
 	stacks, err := site.Goroutines()
 	if err != nil {
 		return err
+	}
+	if o.mirror == nil && strings.Contains(stacks, "copier.(*router).run(") {
+		return errors.New("a goroutine still copies for a deleted mirror")
 	}
 	for _, loop := range replicaLoops {
 		if n := strings.Count(stacks, loop+"("); n != replicas {

@@ -32,6 +32,10 @@ type topic struct {
 	survived map[int32]int64
 	exists   bool // its creation was confirmed
 	deleting bool // its deletion was requested, and is not confirmed
+
+	tiered    bool            // tiering was requested
+	untiering bool            // its end was requested, so the log starts may rise
+	starts    map[int32]int64 // the log starts after that
 }
 
 type position struct {
@@ -102,11 +106,10 @@ func (t *topic) acknowledge(at position, value string) error {
 func (o *operator) writeAndRead(ctx context.Context, t *topic, partitions int) error {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	client, err := o.Kafka(kgo.ConsumeTopics(t.name), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	client, err := o.producer(ctx, kgo.ConsumeTopics(t.name))
 	if err != nil {
 		return err
 	}
-	context.AfterFunc(ctx, client.Close) // a context does not end an idempotent produce
 	var records []*kgo.Record
 	for p := range int32(partitions) {
 		o.ledger.written++
@@ -121,11 +124,16 @@ func (o *operator) writeAndRead(ctx context.Context, t *topic, partitions int) e
 			return err
 		}
 	}
+	if t.untiering {
+		return nil // the inspection reads what is left
+	}
 	return t.readBack(ctx, client)
 }
 
 func (t *topic) readBack(ctx context.Context, client *kgo.Client) error {
-	for unread := maps.Clone(t.records); len(unread) > 0; {
+	unread := maps.Clone(t.records)
+	maps.DeleteFunc(unread, func(at position, _ string) bool { return at.offset < t.starts[at.partition] })
+	for len(unread) > 0 {
 		if ctx.Err() != nil {
 			return violates(recordsStay, fmt.Errorf("%d records of %s cannot be read: %.300s", len(unread), t.name, fmt.Sprint(unread)))
 		}

@@ -1,12 +1,14 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -35,6 +37,12 @@ var steps = append([]action{
 	{"submit-plan", (*operator).submitPlan},
 	{"cancel-plan", (*operator).cancelPlan},
 	{"drain-node", (*operator).drainNode},
+	{"tier-topic", (*operator).tierTopic},
+	{"pause-uploads", (*operator).pauseUploads},
+	{"untier-topic", (*operator).untierTopic},
+	{"join-share-group", (*operator).joinShareGroup},
+	{"reset-share-group", (*operator).resetShareGroup},
+	{"delete-share-group", (*operator).deleteShareGroup},
 }, merges...)
 
 var procedures = []action{
@@ -58,11 +66,33 @@ type operator struct {
 	factor      int            // the highest replication factor that was requested
 	losses      losses
 	failed      bool // after a violation the cluster's state is unknown
+
+	steps, procedures []action // those that the site supports
+
+	share *shareGroup // may be nil
+
+	sources    torture.MirrorSite // may be nil
+	mirror     *mirror            // may be nil
+	probing    sync.Mutex         // held during a probe of the mirror, and to prevent one
+	inDisaster bool
 }
 
 // New is a torture.Config.NewOperator.
 func New(a torture.Access) torture.Operator {
-	return &operator{Access: a, ledger: ledger{topics: map[string]*topic{}}, limited: map[int32]bool{}, missedAWeek: map[int32]bool{}, factor: 3}
+	o := &operator{Access: a, ledger: ledger{topics: map[string]*topic{}}, limited: map[int32]bool{}, missedAWeek: map[int32]bool{}, factor: 3}
+	o.steps, o.procedures = steps, procedures
+	if o.sources, _ = a.Site.(torture.MirrorSite); o.sources != nil {
+		o.steps, o.procedures = slices.Concat(steps, mirrorSteps), slices.Concat(procedures, mirrorProcedures)
+	}
+	return o
+}
+
+// Start implements torture.Operator.
+func (o *operator) Start(ctx context.Context) error {
+	if o.Store() == nil {
+		return nil
+	}
+	return o.tierLoad(ctx)
 }
 
 // Actions implements torture.Operator.
@@ -73,10 +103,10 @@ func (o *operator) Actions(ctx context.Context) (all []torture.Fault) {
 			return "by the operator", nil, run(ctx, a)
 		}})
 	}
-	for _, a := range steps {
+	for _, a := range o.steps {
 		add(a, false, o.step)
 	}
-	for _, a := range procedures {
+	for _, a := range o.procedures {
 		add(a, true, o.procedure)
 	}
 	return all
@@ -99,7 +129,7 @@ func (o *operator) step(ctx context.Context, a action) error {
 
 // someSteps takes a few random steps, and gives each some time to have an effect.
 func (o *operator) someSteps(ctx context.Context) {
-	for _, a := range shuffled(o.rnd, slices.Clone(steps))[:2+o.rnd.IntN(5)] {
+	for _, a := range shuffled(o.rnd, slices.Clone(o.steps))[:2+o.rnd.IntN(5)] {
 		if o.step(ctx, a) == nil {
 			_ = pace.Sleep(ctx, time.Duration(o.rnd.IntN(10000))*time.Millisecond) // the next step fails with ctx
 		}
@@ -126,14 +156,35 @@ func (o *operator) procedure(ctx context.Context, a action) error {
 	return nil
 }
 
+// beginDisaster pauses the load before committed entries may be lost. A mirror keeps running and must
+// copy them again, but it is not promoted or probed until end is called.
+func (o *operator) beginDisaster(ctx context.Context) (end func()) {
+	o.probing.Lock()
+	o.inDisaster = true
+	resume := o.PauseLoad()
+	// No request shows the locks of share groups, whose expiry may still write dead letters.
+	_ = pace.Sleep(ctx, o.ShareLock()) // the next step fails with ctx
+	return func() {
+		resume()
+		o.inDisaster = false
+		o.probing.Unlock()
+	}
+}
+
 // Finish implements torture.Operator.
 func (o *operator) Finish(ctx context.Context) {
 	if o.failed {
 		return
 	}
 	err := o.inspect(ctx)
+	if err == nil && o.mirror != nil {
+		err = cmp.Or(o.promoteMirror(ctx), o.inspect(ctx))
+	}
 	if err == nil {
 		err = violates(noLeftovers, o.await(ctx, o.findLeftovers))
+	}
+	if err == nil && o.Store() != nil {
+		err = violates(noLeftovers, o.await(ctx, o.findLeftoverObjects))
 	}
 	o.judge(ctx, "final inspection", err)
 }

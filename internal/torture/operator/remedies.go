@@ -27,6 +27,9 @@ func (o *operator) followRemedies(ctx context.Context) (err error) {
 			return err
 		}
 		for _, f := range report.Findings {
+			if f.Kind == "mirror-late-records" && o.mirror != nil && o.mirror.forced {
+				continue // the inspection deletes the mirror
+			}
 			// A step may fail, which health reports for an hour.
 			if f.Severity != health.Info && f.Kind != "operation-failed" || f.Kind == "node-drained" || f.Kind == "partitions-moving" {
 				err = errors.Join(err, fmt.Errorf("%s reports %s: %s (%s)", n, f.Kind, f.What, f.Do), o.follow(ctx, f, report.State))

@@ -26,8 +26,16 @@ const (
 	requestsHold rule = "request-ignored"
 	// Following the remedies that health prints leads to a healthy cluster.
 	remediesWork rule = "remedy-failed"
-	// No file, etcd key, raft group or goroutine belongs to something that was deleted.
+	// No file, object, etcd key, raft group or goroutine belongs to something that was deleted.
 	noLeftovers rule = "leftover"
+	// A copy has the source's records at the same offsets, or a prefix of them after a forced promotion.
+	mirrorsMatch rule = "mirror-differs"
+	// A mirror of an intact source catches up, and never halts.
+	mirrorsRun rule = "mirror-stopped"
+	// A mirrored topic refuses producers until its promotion.
+	mirrorsRefuse rule = "mirror-writable"
+	// A group's offset follows the source's, and is never ahead of its copied input or output.
+	offsetsFollow rule = "mirror-offset-wrong"
 )
 
 type violation struct {
@@ -43,11 +51,14 @@ func violates(r rule, err error) error {
 	return violation{r, err}
 }
 
-// inspect brings the cluster to rest and checks the rules. No fault may be active.
+// inspect brings the cluster to rest and checks the rules. No fault may be active, except the store's.
 func (o *operator) inspect(ctx context.Context) error {
+	if err := o.Store().Heal(); err != nil {
+		return err
+	}
 	began := time.Now()
 	err := o.await(ctx, func(ctx context.Context) error {
-		pending := o.repeatTopicRequests(ctx)
+		pending := cmp.Or(o.repeatTopicRequests(ctx), o.repeatMirrorRequests(ctx))
 		return cmp.Or(violates(remediesWork, o.followRemedies(ctx)), violates(operationsEnd, o.findRunning(ctx, began)), pending)
 	})
 	if err != nil {
@@ -55,11 +66,19 @@ func (o *operator) inspect(ctx context.Context) error {
 	}
 	o.losses = losses{}
 	for _, t := range o.ledger.live() {
+		if t.untiering {
+			if err := o.await(ctx, func(ctx context.Context) error { return o.finishUntiering(ctx, t) }); err != nil {
+				return violates(requestsHold, err)
+			}
+		}
 		if err := o.exercise(ctx, t); err != nil {
 			return err
 		}
 	}
-	return nil
+	if err := o.inspectShareGroup(ctx); err != nil {
+		return err
+	}
+	return o.inspectMirror(ctx)
 }
 
 // findRunning returns an error for each unfinished operation. After half the timeout it cancels

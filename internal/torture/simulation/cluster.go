@@ -42,6 +42,9 @@ type cluster struct {
 	tune func(*node.Config) // may be nil
 	last place              // of the newest node
 
+	store  *torture.Store // may be nil
+	source *member        // of mirrors; may be nil
+
 	// nodesMu lets clients read nodes while the nemesis changes it.
 	nodesMu sync.Mutex
 	nodes   []*member
@@ -109,6 +112,8 @@ func (m *member) start() error {
 		Logger:   logger(m.at), Registerer: prometheus.NewRegistry(),
 	}
 	cfg.Etcd.Endpoints, cfg.Etcd.Dial = []string{"http://" + etcdAddr}, cfg.Dial
+	cfg.DialMirror = cfg.Dial
+	cfg.KafkaGatewayAddr, cfg.DialForward = host+":9093", cfg.Dial
 	if m.c.tune != nil {
 		m.c.tune(&cfg)
 	}

@@ -21,7 +21,7 @@ func killed(r *rig, m *member) {
 	r.t.Cleanup(m.bury)
 }
 
-// TestFailoverTime checks the bounds in docs/performance.md.
+// TestFailoverTime checks the bounds in docs/guarantees.md.
 func TestFailoverTime(t *testing.T) {
 	silent := func(r *rig, m *member) { r.isolate(m, torture.Link{Cut: true}) }
 	const rate = 4 << 20 // of which the log gets half, so a batch of 1 MiB takes 500 ms

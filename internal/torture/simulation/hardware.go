@@ -24,7 +24,7 @@ func (c *cluster) SetDisk(m torture.Machine, d torture.DiskSpeed) error {
 // its disk are.
 func (c *cluster) Starve(machine torture.Machine, period time.Duration) (func() error, error) {
 	m := machine.(*member)
-	ways := []way{{m.at, etcdPlace}, {m.at, clientsPlace}}
+	ways := []way{{m.at, etcdPlace}, {m.at, clientsPlace}, {m.at, sourcePlace}}
 	for _, other := range c.nodes {
 		ways = append(ways, way{m.at, other.at})
 	}

@@ -18,6 +18,7 @@ type place int32
 
 const (
 	etcdPlace    place = 0
+	sourcePlace  place = 240 // the cluster that mirrors copy
 	clientsPlace place = 250
 )
 

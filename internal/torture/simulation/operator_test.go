@@ -22,3 +22,31 @@ func TestOperator(t *testing.T) {
 		})
 	}
 }
+
+// TestTiering runs the load on tiered topics while the store fails and leaders change.
+func TestTiering(t *testing.T) {
+	t.Setenv("RAFTSMAN_OPERATOR", "1")
+	t.Setenv("RAFTSMAN_NODES", "3")
+	t.Setenv("RAFTSMAN_FAULTS", "store-hang,store-late,store-bit-flip,transfer,restart,create-topic,untier-topic,back-up")
+	report := one(t, testseed.For(t), 10*time.Minute)
+	if t.Failed() {
+		return
+	}
+	if used := *report.Tiering; used.Deleted == 0 || used.ColdReads == 0 || used.Verified == 0 {
+		t.Errorf("the run has not exercised tiered storage: %+v", used)
+	}
+}
+
+// TestMirroring promotes mirrors with and without their source.
+func TestMirroring(t *testing.T) {
+	t.Setenv("RAFTSMAN_OPERATOR", "1")
+	t.Setenv("RAFTSMAN_NODES", "3")
+	for _, procedure := range []string{"migrate", "fail-over"} {
+		t.Run(procedure, func(t *testing.T) {
+			t.Setenv("RAFTSMAN_FAULTS", procedure)
+			if report := one(t, testseed.For(t), 90*time.Second); report != nil && report.Steps[procedure] == 0 {
+				t.Errorf("the operator did %v", report.Steps)
+			}
+		})
+	}
+}

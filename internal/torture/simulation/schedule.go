@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/storage/objstore"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/torture"
 	"github.com/raftsman/raftsman/internal/torture/check"
 	"github.com/raftsman/raftsman/internal/torture/history"
@@ -60,23 +62,32 @@ func schedule(ctx context.Context, seed uint64, length time.Duration, dir, histo
 	if err != nil {
 		return nil, err
 	}
+	var (
+		newOperator func(torture.Access) torture.Operator
+		store       *torture.Store
+		objects     objstore.Store
+	)
+	if os.Getenv("RAFTSMAN_OPERATOR") != "0" {
+		newOperator = operator.New
+		if store, objects, err = torture.NewStore(vfs.NewMem(), "/store"); err != nil {
+			return nil, err
+		}
+	}
 	c, err := start(nodes, seed, filepath.Join(dir, fmt.Sprint("etcd-", seed)), func(cfg *node.Config) {
 		cfg.ShardsPerNode = 1 // so that few partitions share groups
+		cfg.ObjectStore = objects
 	})
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, c.close()) }()
+	c.store = store
 	stopCounting := c.etcd.countSplits(ctx)
 	defer func() {
 		if splits, merges := stopCounting(); report != nil && report.Steps != nil {
 			report.Steps["finished splits"], report.Steps["finished merges"] = splits, merges
 		}
 	}()
-	var newOperator func(torture.Access) torture.Operator
-	if os.Getenv("RAFTSMAN_OPERATOR") != "0" {
-		newOperator = operator.New
-	}
 	return torture.Run(ctx, torture.Config{
 		Duration: length, Seed: seed, Partitions: partitions, Rate: rate, Stretch: stretch, NoZstd: true, Recovery: recovery,
 		History: historyFile, Header: history.Header{Seed: seed, Command: command(seed, length), Program: "simulation"},
@@ -98,7 +109,7 @@ func command(seed uint64, length time.Duration) string {
 // target is the cluster as torture sees it.
 func (c *cluster) target() torture.Target {
 	return &torture.Given{
-		Brokers: c.brokers, Size: len(c.nodes), Site: c,
+		Brokers: c.brokers, Gateways: c.gateways, Size: len(c.nodes), Site: c,
 		HTTP: c.http, Faults: c.faults(), Shut: c.shut, Machines: c.machines, Hardware: c, Died: c.died,
 		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			return c.net.dial(ctx, clientsPlace, addr)

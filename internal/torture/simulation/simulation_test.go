@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,6 +50,26 @@ func TestSimulation(t *testing.T) {
 			simulated.Hours(), records, observed, faults, time.Since(began).Seconds(), seed)
 		for name, n := range report.Steps {
 			actions[name] += n
+		}
+		for name, n := range report.Operations {
+			if strings.HasPrefix(name, "share-") {
+				actions[name] += n
+			}
+		}
+		if s := report.Shares; s != nil {
+			actions["shares: records acquired"] += s.Acquired
+			actions["shares: records accepted"] += s.Accepted
+			actions["shares: records released"] += s.Released
+			actions["shares: records rejected"] += s.Rejected
+			actions["shares: records renewed"] += s.Renewed
+			actions["shares: dead letters"] += s.DeadLetters
+		}
+		if t := report.Tiering; t != nil {
+			actions["tiering: segments uploaded"] += t.Uploaded
+			actions["tiering: segments deleted"] += t.Deleted
+			actions["tiering: cold reads"] += t.ColdReads
+			actions["tiering: objects verified"] += t.Verified
+			actions["tiering: objects unnamed"] += t.Unnamed
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(actions)) {

@@ -45,17 +45,23 @@ func (c *cluster) Remove(n torture.Node) {
 	c.nodes = slices.DeleteFunc(c.nodes, func(m *member) bool { return m == n })
 }
 
-func (c *cluster) brokers() (addrs []string) {
+func (c *cluster) brokers() []string  { return c.addrs(9092) }
+func (c *cluster) gateways() []string { return c.addrs(9093) }
+
+func (c *cluster) addrs(port int) (addrs []string) {
 	c.nodesMu.Lock()
 	defer c.nodesMu.Unlock()
 	for _, m := range c.nodes {
-		addrs = append(addrs, m.at.addr(9092).String())
+		addrs = append(addrs, m.at.addr(port).String())
 	}
 	return addrs
 }
 
 // Etcd implements torture.Site.
 func (c *cluster) Etcd() (*clientv3.Client, string) { return c.etcd.client, clusterName }
+
+// Store implements torture.Site.
+func (c *cluster) Store() *torture.Store { return c.store }
 
 // Command implements torture.Site. It closes the command's connections, as the end of a process would.
 func (c *cluster) Command(ctx context.Context, args ...string) ([]byte, error) {

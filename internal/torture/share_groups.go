@@ -1,0 +1,171 @@
+package torture
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/torture/history"
+)
+
+const deadLetterPrefix = "dlq."
+
+// Lock durations: the least that a cluster allows by default, and the least after client.tune.
+const usualLock, shortLock = 15 * time.Second, time.Second
+
+// A shareGroup consumes a topic that other clients write.
+type shareGroup struct {
+	name, topic string
+	via         history.Via
+	settings    []string // pairs of a name and a value
+}
+
+func (r *run) deadLetters() partition { return partition{deadLetterPrefix + r.topic, 0} }
+
+func (r *run) shareGroups() (all []shareGroup) {
+	if r.has.shareGroups {
+		all = append(all, shareGroup{r.topic + "-queue", r.topic, history.Leader, []string{"share.delivery.count.limit", "2"}})
+	}
+	if r.has.shareGroups && r.has.transactions {
+		all = append(all, shareGroup{r.topic + "-committed-queue", r.inputTopic(), history.Isolated, []string{"share.isolation.level", "read_committed"}})
+	}
+	return all
+}
+
+// prepareShareGroups configures the groups. It leaves them out if a user's own cluster refuses that.
+func (r *run) prepareShareGroups(ctx context.Context, c *client) error {
+	_, theirs := r.target.(*remote)
+	r.shareLock = min(r.stretch(shortLock), usualLock)
+	return r.until(ctx, startTime, func() error {
+		err := r.create(ctx, c, r.deadLetters().topic, 1, "errors.deadletterqueue.group.enable", "true")
+		if errors.Is(err, kerr.TopicAlreadyExists) {
+			err = nil
+		}
+		for _, g := range r.shareGroups() {
+			if err == nil {
+				err = c.configureGroup(ctx, g.name, append(g.settings, "share.auto.offset.reset", "earliest",
+					"share.record.lock.duration.ms", fmt.Sprint(r.shareLock.Milliseconds()), "errors.deadletterqueue.topic.name", r.deadLetters().topic))
+			}
+		}
+		switch code, _ := errors.AsType[*kerr.Error](err); {
+		case code == nil || code.Retriable:
+		case r.shareLock < usualLock:
+			r.shareLock = usualLock
+		case theirs:
+			r.Logger.Warn("running without share groups: the cluster or the user's ACLs do not allow their settings", "err", err)
+			r.has.shareGroups, err = false, nil
+		}
+		return err
+	})
+}
+
+func (c *client) configureGroup(ctx context.Context, group string, settings []string) error {
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}
+	for pair := range slices.Chunk(settings, 2) {
+		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: pair[0], Value: &pair[1]})
+	}
+	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
+	resp, err := req.RequestWith(ctx, c.kafka())
+	if err != nil {
+		return err
+	}
+	for _, result := range resp.Resources {
+		err = cmp.Or(err, kerr.ErrorForCode(result.ErrorCode))
+	}
+	return err
+}
+
+// drainShareGroup accepts the records that are left, and then reads the group's dead letters.
+func (r *run) drainShareGroup(ctx context.Context, g shareGroup) error {
+	w, err := r.newShareWorker("final-worker", g, rand.New(rand.NewPCG(r.Seed, 0)))
+	if err != nil {
+		return err
+	}
+	defer w.close()
+	w.acceptAll = true
+	var ends kadm.ListedOffsets
+	err = r.until(ctx, r.Recovery+r.shareLock, func() (err error) {
+		if ends, err = w.admin().ListEndOffsets(ctx, g.topic); err != nil || ends.Error() != nil {
+			return cmp.Or(err, ends.Error())
+		}
+		return cmp.Or(w.drain(ctx), w.findLag(ctx, ends))
+	})
+	w.leave(ctx)
+	if err == nil {
+		err = r.until(ctx, r.Recovery, func() error { return w.readDeadLetters(ctx) })
+	}
+	if err == nil {
+		for i := range int32(len(ends[g.topic])) {
+			r.hist.Note(history.Event{Op: history.Drained, Client: w.name, Group: g.name, Topic: g.topic, Partition: i})
+		}
+	} else if ctx.Err() == nil {
+		id := r.hist.Begin(history.Event{Op: history.Recover, Group: g.name, Topic: g.topic})
+		r.hist.End(id, history.Event{Is: history.Failed, Text: "the share group cannot be drained: " + text(err)})
+	}
+	return ctx.Err()
+}
+
+// drain fetches from each leader until a response is empty.
+func (w *shareWorker) drain(ctx context.Context) error {
+	const maxFetches = 1000 // in case the same records keep coming
+	err := w.prepare(ctx)
+	for _, s := range w.sessions {
+		for i := 0; err == nil && i < maxFetches && (i == 0 || len(s.held) > 0); i++ {
+			err = s.fetch(ctx)
+		}
+	}
+	if err != nil {
+		w.sessions = nil
+	}
+	return err
+}
+
+func (w *shareWorker) findLag(ctx context.Context, ends kadm.ListedOffsets) error {
+	groups, err := w.admin().DescribeShareGroupOffsets(ctx, w.group.name)
+	err = cmp.Or(err, groups.Error())
+	ends.Each(func(end kadm.ListedOffset) {
+		if at, _ := groups[w.group.name].Offsets.Lookup(end.Topic, end.Partition); at.StartOffset < end.Offset {
+			err = cmp.Or(err, at.Err, fmt.Errorf("partition %d is at offset %d of %d", end.Partition, at.StartOffset, end.Offset))
+		}
+	})
+	return err
+}
+
+func (w *shareWorker) readDeadLetters(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, w.run.Recovery)
+	defer cancel()
+	p := w.run.deadLetters()
+	c, err := w.run.client(w.name, kgo.ConsumeTopics(p.topic))
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	end, err := c.offset(ctx, p, latest)
+	for next := int64(0); err == nil && next < end; err = ctx.Err() {
+		for letter := range c.kafka().PollFetches(ctx).RecordsAll() {
+			next = letter.Offset + 1
+			e := history.Event{Op: history.DeadLetter, Client: w.name}
+			fields := map[string]any{"__dlq.errors.group": &e.Group, "__dlq.errors.topic": &e.Topic, "__dlq.errors.partition": &e.Partition, "__dlq.errors.offset": &e.Offset}
+			for _, h := range letter.Headers {
+				if field := fields[h.Key]; field != nil {
+					if _, err := fmt.Sscan(string(h.Value), field); err != nil {
+						return fmt.Errorf("header %s of dead letter %d: %w", h.Key, letter.Offset, err)
+					}
+				}
+			}
+			if e.Group == w.group.name {
+				c.hist.Note(e)
+			}
+		}
+	}
+	return err
+}
