@@ -126,6 +126,7 @@ prepare: ## install what lint and the system tests need, and start Docker; needs
 test-processes: prepare build build-next build-etcd build-releases ## test-system without test-clients
 	CGO_ENABLED=0 go -C deploy/tools tool -n nfpm >/dev/null
 	$(STATIC) -o /dev/null ./deploy/sbom
+	./test/install-minio.sh >/dev/null
 	./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 4 -timeout 25m -v ./test/system/...
 
 .PHONY: test-budgets
@@ -145,6 +146,10 @@ test-clients-all: ## every client in every test, Streams, Connect, Flink, Debezi
 	./test/system/prepare.sh postgresql
 	$(MAKE) --no-print-directory test-clients ARGS='-all $(if $(UPDATE),-update) $(ARGS)'
 
+.PHONY: test-mirror
+test-mirror: build build-etcd ## mirror Apache Kafka under kills, and move applications by the manual; needs a JDK, Maven and a C compiler
+	cd test/clients && ../failures.sh go test $(BUILD) $(IN_MEMORY) -vet=off -count=1 -timeout 40m -v -run '^TestMirror' . -all $(ARGS)
+
 .PHONY: test-differential
 test-differential: ## the same requests to Apache Kafka and to raftsman; needs Java, and Maven or KAFKA_JARS=DIR; UPDATE=1 records Kafka's responses
 	export KAFKA_JARS="$${KAFKA_JARS:-$$(./test/clients/java/jars.sh)}" && \
@@ -159,10 +164,10 @@ record-requests: prepare build build-etcd ## record what real clients send, for 
 simulate: ## clusters and their operator in simulated time; RAFTSMAN_HOURS=20 of them, from RAFTSMAN_SEED=1 on
 	$(TEST) -tags simulation -ldflags=-checklinkname=0 -v -timeout 0 ./internal/torture/simulation
 
-SOAK ?= test test-long ageing simulate torture torture-secure
+SOAK ?= test test-long test-mirror ageing simulate torture torture-secure
 
 .PHONY: soak
-soak: ## with a new seed: the quick and long tests, ageing, ten simulated hours and twenty minutes of torture; SOAK=test-system for other targets
+soak: ## with a new seed: the quick and long tests, mirrors of Kafka, ageing, ten simulated hours and twenty minutes of torture; SOAK=test-system for other targets
 	@export RAFTSMAN_SEED=$${RAFTSMAN_SEED:-$$((RANDOM << 15 | RANDOM))} RAFTSMAN_HOURS=$${RAFTSMAN_HOURS:-10}; \
 	echo "soak: RAFTSMAN_SEED=$$RAFTSMAN_SEED"; ./test/stages.sh $(SOAK)
 
@@ -217,6 +222,7 @@ bench-peers: build-bench ## raftsman beside a Kafka server in memory, for hours;
 
 .PHONY: test-bench
 test-bench: build-bench ## tests of the bench: its arithmetic, and a short round of each system; of Kafka with KAFKA_JARS=DIR
+	./test/install-minio.sh >/dev/null
 	cd test/bench && ../failures.sh go test -count=1 -timeout 10m -v ./...
 
 .PHONY: image

@@ -59,6 +59,7 @@ type cluster struct {
 	nodes []*process // node i+1
 	kafka []string
 	http  []string
+	etcd  string
 	adm   *kadm.Client // the test's own view, through franz-go
 	cl    *kgo.Client
 
@@ -76,6 +77,7 @@ func startNodes(t testing.TB, extra func(node int) []string) *cluster {
 	c := &cluster{t: t, dir: t.TempDir()}
 	p := ports(t, 2+3*3)
 	etcd := fmt.Sprintf("http://127.0.0.1:%d", p[0])
+	c.etcd = etcd
 	peer := fmt.Sprintf("http://127.0.0.1:%d", p[1])
 	c.spawn("etcd", binary(t, "etcd"), "--name", "e", "--data-dir", filepath.Join(c.dir, "etcd"),
 		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--listen-client-urls", etcd,
@@ -246,5 +248,13 @@ func waitFor(t testing.TB, what string, limit time.Duration, cond func() error) 
 	defer cancel()
 	if err := until(ctx, cond); err != nil {
 		t.Fatalf("waited %v for %s: %v", limit, what, err)
+	}
+}
+
+// check fails the test if any of the errors is not nil.
+func check(t testing.TB, errs ...error) {
+	t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
 	}
 }

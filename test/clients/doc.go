@@ -16,12 +16,15 @@
 //	security_test.go      every client with every way to log in, and with a wrong secret
 //	secured_test.go       its cluster, users and ACLs; issuer_test.go: its token issuer
 //	tools_test.go         Kafka's command-line tools
+//	share_test.go         share groups: franz-go's own tests, Java, Python, Kafka's tools and docs/queues.md
 //	streams_test.go       Kafka Streams with exactly_once_v2, also while nodes and instances are killed
 //	connect_test.go       distributed Kafka Connect with an exactly-once source
-//	mirror_test.go        MirrorMaker 2 from Apache Kafka, configured as in docs/operations/migration.md
+//	mirrormaker_test.go   MirrorMaker 2 from Apache Kafka, configured as in docs/operations/mirrormaker.md
 //	flink_test.go         Flink with an exactly-once sink
 //	debezium_test.go      Debezium, capturing a PostgreSQL table
 //	follow_test.go        the committed readers that check those five
+//	mirror_*_test.go      mirrors of Apache Kafka and a standby, by the manual's commands (make test-mirror)
+//	kafka_test.go         Apache Kafka as processes; manual_test.go: the manual's commands
 //	record_test.go        what the clients send, kept for the fuzzer (make record-requests)
 //
 // `make test-clients` runs a short selection, since a JVM for each job is expensive.

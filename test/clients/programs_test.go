@@ -25,6 +25,7 @@ var (
 	debeziumJars  = fetched("java/jars.sh", "debezium")
 	jsModules     = fetched("./modules.sh", "js")
 	pythonModules = fetched("./modules.sh", "python")
+	schemaModules = fetched("./modules.sh", "schemas") // with a current confluent-kafka
 )
 
 // The class paths of the Java programs. Each is compiled on first use.

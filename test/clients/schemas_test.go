@@ -12,7 +12,7 @@ import (
 
 // TestSchemas exchanges records between Confluent's Python serializers and the command line.
 func TestSchemas(t *testing.T) {
-	modules := need(t, fetched("./modules.sh", "schemas"))
+	modules := need(t, schemaModules)
 	c := startCluster(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

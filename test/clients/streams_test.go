@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -24,6 +25,7 @@ type wordCount struct {
 	instances []*process
 	counts    *follower
 	written   int
+	settings  []string // NAME=VALUE
 }
 
 // startWordCount starts the application, and checks that each word's counts go up from 1 by 1.
@@ -36,11 +38,31 @@ func startWordCount(t *testing.T, instances int) *wordCount {
 		}
 	}
 	for i := range instances {
-		name := fmt.Sprint("streams-", i+1)
-		w.instances = append(w.instances, w.spawn(name, java(need(t, streamsPath), "Count", strings.Join(w.kafka, ","), filepath.Join(w.dir, name))...))
+		w.startInstance(filepath.Join(w.dir, fmt.Sprint("streams-", i+1)))
 	}
+	w.followCounts()
+	return w
+}
+
+func (w *wordCount) startInstance(stateDir string) {
+	w.t.Helper()
+	args := java(need(w.t, streamsPath), "Count", strings.Join(w.kafka, ","), stateDir)
+	w.instances = append(w.instances, w.spawn(filepath.Base(stateDir), append(args, w.settings...)...))
+}
+
+// stopInstances shuts the application down cleanly.
+func (w *wordCount) stopInstances() {
+	w.t.Helper()
+	for _, p := range w.instances {
+		check(w.t, p.Signal(syscall.SIGTERM))
+		<-p.Done()
+	}
+	w.instances = nil
+}
+
+func (w *wordCount) followCounts() {
 	last := map[string]int{}
-	w.counts = follow(t, w.kafka, "counts", func(r *kgo.Record) error {
+	w.counts = follow(w.t, w.kafka, "counts", func(r *kgo.Record) error {
 		word := string(r.Key)
 		n, err := number(r)
 		if err == nil && n != last[word]+1 {
@@ -49,7 +71,6 @@ func startWordCount(t *testing.T, instances int) *wordCount {
 		last[word] = n
 		return err
 	})
-	return w
 }
 
 // write writes n more words, each in turn and to every partition.

@@ -19,6 +19,7 @@ import (
 // toolClasses are the main classes of Kafka's scripts, below org.apache.kafka.tools.
 var toolClasses = map[string]string{
 	"kafka-topics":           "TopicCommand",
+	"kafka-acls":             "AclCommand",
 	"kafka-configs":          "ConfigCommand",
 	"kafka-consumer-groups":  "consumer.group.ConsumerGroupCommand",
 	"kafka-transactions":     "TransactionsCommand",
@@ -26,6 +27,9 @@ var toolClasses = map[string]string{
 	"kafka-console-consumer": "consumer.ConsoleConsumer",
 	"kafka-get-offsets":      "GetOffsetShell",
 	"kafka-features":         "FeatureCommand",
+
+	"kafka-share-groups":           "consumer.group.ShareGroupCommand",
+	"kafka-console-share-consumer": "consumer.ConsoleShareConsumer",
 }
 
 // tools is a JVM that runs Kafka's command-line tools: java/tools/Tools.java.
@@ -45,7 +49,7 @@ type toolResult struct {
 func startTools(t *testing.T, brokers []string) *tools {
 	t.Helper()
 	args := java(need(t, toolsPath), "Tools")
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute)
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	t.Cleanup(cancel)
 	k := &tools{t: t, brokers: brokers}

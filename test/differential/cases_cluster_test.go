@@ -65,7 +65,6 @@ func replicaCases(s *session) {
 // unsupportedCases ask for what Kafka has and raftsman lacks, through APIs that both have.
 func unsupportedCases(s *session) {
 	s.ask("a share group's partition", "FindCoordinator 6 {CoordinatorType: 2, CoordinatorKeys: invalid}")
-	s.ask("a member", "ShareGroupHeartbeat 1 {GroupID: @g, MemberID: m, SubscribedTopicNames: @none}")
 	s.ask("streams groups", "ListGroups 5 {TypesFilter: streams}")
 	s.ask("a logger", describeConfigs("4", loggerResource, "'1'", "what", ""))
 	s.ask("a logger", alterConfigs("1", loggerResource, "'1'", configs("what=INFO")))

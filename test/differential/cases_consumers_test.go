@@ -146,7 +146,7 @@ func groupConfigCases(s *session) {
 	s.ask("an empty name", describeConfigs("4", groupResource, "''", "null", ""))
 	s.ask("an empty name", alterConfigs("1", groupResource, "''", configs("consumer.session.timeout.ms=50000")))
 	for setting := range strings.FieldsSeq(`consumer.session.timeout.ms=50000 consumer.session.timeout.ms=1000 consumer.session.timeout.ms=61000
-		consumer.heartbeat.interval.ms=100 consumer.heartbeat.interval.ms=x share.auto.offset.reset=earliest what=1`) {
+		consumer.heartbeat.interval.ms=100 consumer.heartbeat.interval.ms=x streams.num.standby.replicas=1 what=1`) {
 		s.trySetting(groupResource, "@g", setting)
 	}
 	s.must(alterConfigs("1", groupResource, "@g", configs("consumer.heartbeat.interval.ms=6000")))

@@ -21,6 +21,9 @@ const (
 	manualFile      = "../../docs/reference/kafka.md"
 )
 
+// exclusive names the scenario that runs alone, before the others.
+const exclusive = "share-capacity"
+
 // scenarios run at the same time, each with names of its own.
 var scenarios = func() map[string]func(*session) {
 	all := map[string]func(*session){
@@ -33,6 +36,10 @@ var scenarios = func() map[string]func(*session) {
 		"commits": commitCases, "classic": classicGroupCases, "rebalance": rebalanceCases, "static": staticMemberCases,
 		"consumers": consumerGroupCases, "heartbeats": heartbeatErrorCases, "instances": staticConsumerCases, "migration": migrationCases, "group-configs": groupConfigCases,
 		"init": initCases, "txn-errors": transactionErrorCases, "txn-admin": transactionAdminCases, "markers": markerCases,
+		"share-members": shareMemberCases, "share-types": groupTypeCases, "share-offsets": shareOffsetCases, "share-configs": shareConfigCases,
+		"share-sessions": shareSessionCases, "share-acquire": acquisitionCases, "share-acks": acknowledgementCases, "share-locks": renewalCases,
+		"share-limit": redeliveryCases, "share-window": windowCases, "share-isolation": shareIsolationCases, "share-start": shareStartCases, "share-letters": deadLetterCases,
+		exclusive: shareCapacityCases,
 	}
 	for _, p := range protocols {
 		all[p.name+"-reads"], all[p.name+"-offsets"] = p.readCases, p.offsetCases
@@ -55,7 +62,9 @@ func run(t *testing.T, to target) map[string][]result {
 	t.Run("scenario", func(t *testing.T) {
 		for name, scenario := range scenarios {
 			t.Run(name, func(t *testing.T) {
-				t.Parallel()
+				if name != exclusive {
+					t.Parallel()
+				}
 				s := newSession(t, to, name)
 				defer func() {
 					mu.Lock()
@@ -130,7 +139,9 @@ func startRaftsman(t *testing.T) target {
 		cfg.AutoCreateTopics, cfg.Groups.TopicPartitions = false, 2
 		cfg.Security = node.Security{Enabled: true, Bootstrap: true, AllowPlaintext: true, SuperUsers: []string{"User:ANONYMOUS"}}
 	})
-	return target{addr: c.Brokers()[0]}
+	to := target{addr: c.Brokers()[0]}
+	newSession(t, to, "start").must(alterConfigs("1", brokerResource, "'1'", configs(shareLimits...)))
+	return to
 }
 
 // TestRaftsman compares raftsman's responses with those that Kafka gave.

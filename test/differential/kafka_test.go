@@ -90,7 +90,10 @@ func startKafka(t *testing.T) string {
 		"group.consumer.assignor.offload.enable=false",
 		"transaction.state.log.num.partitions=2", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1",
 		"transaction.abort.timed.out.transaction.cleanup.interval.ms=100",
+		"share.coordinator.state.topic.num.partitions=2", "share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1",
+		"group.share.assignment.interval.ms=0", "group.share.assignor.offload.enable=false",
 	}
+	settings = append(settings, shareLimits...)
 	if err := os.WriteFile(file, []byte(strings.Join(settings, "\n")), 0o644); err != nil {
 		t.Fatal(err)
 	}

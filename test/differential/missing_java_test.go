@@ -20,9 +20,6 @@ func TestJavaIsToldWhatIsMissing(t *testing.T) {
 		t.Fatalf("%v: %s", err, &log)
 	}
 	for feature, outcome := range map[string]string{
-		"share consumer":          "UnsupportedVersionException: .*(?i:share)",
-		"describe share groups":   "UnsupportedVersionException: .*SHARE_GROUP",
-		"share offsets":           "UnsupportedVersionException: .*SHARE_GROUP",
 		"streams group":           "UnsupportedVersionException: .*STREAMS group protocol",
 		"describe streams groups": "UnsupportedVersionException: .*STREAMS_GROUP",
 		"create token":            "UnsupportedVersionException: .*DELEGATION_TOKEN",
@@ -33,7 +30,7 @@ func TestJavaIsToldWhatIsMissing(t *testing.T) {
 		"telemetry":               "returned null",
 		"metrics subscription":    "InvalidRequestException: .*no client telemetry",
 		"logger":                  "InvalidRequestException: .*no broker loggers",
-		"share configuration":     "InvalidConfigurationException: Unknown group config",
+		"streams configuration":   "InvalidConfigurationException: Unknown group config",
 		"tiered storage":          "InvalidConfigurationException: .*no tiered storage",
 		"controllers":             "MismatchedEndpointTypeException: .*no KRaft controllers",
 		"enable a feature":        "InvalidUpdateVersionException: .*raftsman cluster level",

@@ -22,16 +22,16 @@ func setOf(words string) map[string]bool {
 
 var (
 	// ignored fields are for people, or depend on the machine.
-	ignored = setOf("Version UnknownTags ThrottleMillis ErrorMessage Documentation Host Port ClientHost ClusterID Dir Size")
+	ignored = setOf("Version UnknownTags ThrottleMillis ErrorMessage AcknowledgeErrorMessage Documentation Host Port ClientHost ClusterID Dir Size")
 	// besideError are the fields that a client still reads when their struct has an error.
-	besideError = setOf("ErrorCode ErrorRecords Topic TopicID Partition Group Key MemberID InstanceID TransactionalID ResourceName User Feature")
+	besideError = setOf("ErrorCode AcknowledgeErrorCode ErrorRecords Topic TopicID Partition Group GroupID Key MemberID InstanceID TransactionalID ResourceName User Feature")
 	// always are the fields whose default is a value like any other.
 	always = setOf("Partition ProducerID CoordinatorEpoch")
 	// opaque fields have numbers of which only the presence matters.
 	opaque = setOf("LeaderEpoch CoordinatorEpoch FinalizedFeaturesEpoch LastFetchTimestamp LastCaughtUpTimestamp TotalBytes UsableBytes")
 	times  = setOf("Timestamp LastTimestamp StartTimestamp LogAppendTime")
 	// ordered lists are matched with the request by position.
-	ordered = setOf("CreateACLsResponseResult DeleteACLsResponseResult DescribeConfigsResponseResourceConfigConfigSynonym")
+	ordered = setOf("CreateACLsResponseResult DeleteACLsResponseResult DescribeConfigsResponseResourceConfigConfigSynonym ShareFetchResponseTopicPartitionAcquiredRecord")
 )
 
 // render writes what a client acts on in a struct of a response. It leaves out fields that have
@@ -65,10 +65,15 @@ func (s *session) renderValue(name string, v reflect.Value, hide map[string]bool
 	case [16]byte:
 		return "#" + cmp.Or(s.topicNames[value], "id")
 	case []byte:
-		if name == "RecordBatches" {
+		if name == "RecordBatches" || name == "Records" {
 			return s.renderBatches(value)
 		}
 		return string(value)
+	case kmsg.ShareFetchResponseTopicPartitionAcquiredRecord:
+		return fmt.Sprintf("%d-%dx%d", value.FirstOffset, value.LastOffset, value.DeliveryCount)
+	case kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition:
+		value.LeaderEpoch = 0 // Kafka's first epoch cannot be told from none
+		v = reflect.ValueOf(value)
 	case string:
 		if value != "" && (name == "MemberID" || name == "LeaderID") {
 			return s.alias("m", value)
@@ -116,7 +121,7 @@ func (s *session) renderNumber(name string, n int64) string {
 	case n < 0:
 	case name == "ProducerID":
 		return s.alias("p", fmt.Sprint(n))
-	case name == "MemberEpoch", name == "Epoch", name == "AssignmentEpoch":
+	case name == "MemberEpoch", name == "Epoch", name == "GroupEpoch", name == "AssignmentEpoch":
 		return s.alias("e", fmt.Sprint(n))
 	case name == "SessionID":
 		return s.alias("s", fmt.Sprint(n))

@@ -2,7 +2,6 @@ import java.time.Duration;
 import java.util.*;
 import java.util.concurrent.*;
 import org.apache.kafka.clients.admin.*;
-import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.common.*;
 import org.apache.kafka.common.config.ConfigResource;
@@ -19,9 +18,6 @@ public class Missing {
         Admin admin = Admin.create(settings());
         admin.createTopics(List.of(new NewTopic("java", 1, (short) 1))).all().get();
         Map<String, Callable<Object>> all = new LinkedHashMap<>();
-        all.put("share consumer", Missing::shareConsumer);
-        all.put("describe share groups", () -> admin.describeShareGroups(List.of("s")).all().get());
-        all.put("share offsets", () -> admin.listShareGroupOffsets(Map.of("s", new ListShareGroupOffsetsSpec())).all().get());
         all.put("streams group", () -> streams(args[1]));
         all.put("describe streams groups", () -> admin.describeStreamsGroups(List.of("s")).all().get());
         all.put("create token", () -> admin.createDelegationToken().delegationToken().get());
@@ -29,14 +25,14 @@ public class Missing {
         all.put("telemetry", () -> new KafkaProducer<>(settings(), new StringSerializer(), new StringSerializer()).clientInstanceId(Duration.ofMinutes(1)));
         all.put("metrics subscription", () -> set(admin, ConfigResource.Type.CLIENT_METRICS, "m", "interval.ms", "60000"));
         all.put("logger", () -> set(admin, ConfigResource.Type.BROKER_LOGGER, "1", "root", "DEBUG"));
-        all.put("share configuration", () -> set(admin, ConfigResource.Type.GROUP, "s", "share.auto.offset.reset", "earliest"));
+        all.put("streams configuration", () -> set(admin, ConfigResource.Type.GROUP, "s", "streams.num.standby.replicas", "1"));
         all.put("tiered storage", () -> set(admin, ConfigResource.Type.TOPIC, "java", "remote.storage.enable", "true"));
         all.put("add voter", () -> admin.addRaftVoter(2, Uuid.randomUuid(), Set.of(new RaftVoterEndpoint("C", "localhost", 1))).all().get());
         all.put("remove voter", () -> admin.removeRaftVoter(2, Uuid.randomUuid()).all().get());
         all.put("unregister broker", () -> admin.unregisterBroker(2).all().get());
         all.put("controllers", Missing::controllers);
         all.put("enable a feature", () -> admin.updateFeatures(
-            Map.of("share.version", new FeatureUpdate((short) 1, FeatureUpdate.UpgradeType.UPGRADE)), new UpdateFeaturesOptions()).all().get());
+            Map.of("streams.version", new FeatureUpdate((short) 1, FeatureUpdate.UpgradeType.UPGRADE)), new UpdateFeaturesOptions()).all().get());
 
         ExecutorService pool = Executors.newCachedThreadPool();
         Iterator<Future<Object>> results = pool.invokeAll(all.values(), 2, TimeUnit.MINUTES).iterator();
@@ -72,14 +68,6 @@ public class Missing {
     static Object set(Admin admin, ConfigResource.Type type, String resource, String name, String value) throws Exception {
         var change = new AlterConfigOp(new ConfigEntry(name, value), AlterConfigOp.OpType.SET);
         return admin.incrementalAlterConfigs(Map.of(new ConfigResource(type, resource), List.of(change))).all().get();
-    }
-
-    static Object shareConsumer() {
-        var consumer = new KafkaShareConsumer<>(settings("group.id", "share"), new StringDeserializer(), new StringDeserializer());
-        consumer.subscribe(List.of("java"));
-        while (true) {
-            consumer.poll(Duration.ofSeconds(1));
-        }
     }
 
     static Object controllers() throws Exception {

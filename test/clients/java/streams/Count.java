@@ -1,3 +1,4 @@
+import java.time.Duration;
 import java.util.Properties;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.KafkaStreams;
@@ -11,7 +12,8 @@ import org.apache.kafka.streams.kstream.Materialized;
  * repartition topic and a RocksDB store with a changelog. Without a cache it writes every count to
  * the topic "counts": 1, 2, 3 and so on for each word.
  *
- * <p>Arguments: the brokers, and a directory for the state. An uncaught exception ends the process.
+ * <p>Arguments: the brokers, a directory for the state, and any settings as NAME=VALUE.
+ * An uncaught exception ends the process.
  */
 public final class Count {
     public static void main(String[] args) {
@@ -25,6 +27,10 @@ public final class Count {
         settings.put("statestore.cache.max.bytes", 0);
         settings.put("session.timeout.ms", 6000);
         settings.put("heartbeat.interval.ms", 1000);
+        for (int i = 2; i < args.length; i++) {
+            var setting = args[i].split("=", 2);
+            settings.put(setting[0], setting[1]);
+        }
 
         var builder = new StreamsBuilder();
         builder.<String, String>stream("words")
@@ -39,6 +45,7 @@ public final class Count {
             Runtime.getRuntime().halt(1);
             return StreamThreadExceptionResponse.SHUTDOWN_CLIENT;
         });
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> streams.close(Duration.ofMinutes(2))));
         streams.start();
     }
 }

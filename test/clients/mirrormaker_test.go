@@ -3,9 +3,6 @@ package clients
 import (
 	"fmt"
 	"maps"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,49 +15,10 @@ import (
 	"github.com/raftsman/raftsman/test/clients/agent"
 )
 
-const kafkaSettings = `
-process.roles=broker,controller
-node.id=1
-listeners=PLAINTEXT://127.0.0.1:%[1]d,CONTROLLER://127.0.0.1:%[2]d
-controller.listener.names=CONTROLLER
-controller.quorum.voters=1@127.0.0.1:%[2]d
-log.dirs=%[3]s
-offsets.topic.replication.factor=1
-offsets.topic.num.partitions=1
-transaction.state.log.replication.factor=1
-transaction.state.log.min.isr=1
-transaction.state.log.num.partitions=1
-log.cleaner.dedupe.buffer.size=2000000
-`
-
-// startKafka starts one broker of Apache Kafka, and returns it as a cluster without nodes.
-func startKafka(t *testing.T) *cluster {
-	t.Helper()
-	p := ports(t, 2)
-	c := &cluster{t: t, dir: t.TempDir(), kafka: []string{fmt.Sprint("127.0.0.1:", p[0])}}
-	settings := c.writeFile("kafka.properties", fmt.Sprintf(kafkaSettings, p[0], p[1], filepath.Join(c.dir, "data")))
-	format := java(need(t, kafkaJars)+"/*", "kafka.tools.StorageTool", "format", "--cluster-id", "bWlycm9yLXNvdXJjZS0wMQ", "--config", settings)
-	if out, err := exec.CommandContext(t.Context(), format[0], format[1:]...).CombinedOutput(); err != nil {
-		t.Fatalf("format Kafka's storage: %v: %s", err, out)
-	}
-	broker := c.spawn("kafka", java(need(t, kafkaJars)+"/*", "kafka.Kafka", settings)...)
-	c.openClients()
-	waitFor(t, "Kafka", 3*time.Minute, func() error {
-		broker.mustRun()
-		return c.cl.Ping(t.Context())
-	})
-	return c
-}
-
-// mirrorSettings returns the configuration in the manual's page on migration, with the clusters' addresses.
+// mirrorSettings returns the configuration in the manual's page on MirrorMaker, with the clusters' addresses.
 func mirrorSettings(t *testing.T, kafka, raftsman *cluster) string {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "operations", "migration.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, settings, _ := strings.Cut(string(page), "```properties\n")
-	settings, _, _ = strings.Cut(settings, "```")
+	settings := readPage(t, "operations/mirrormaker.md").block("properties")
 	for name, c := range map[string]*cluster{"kafka": kafka, "raftsman": raftsman} {
 		address := regexp.MustCompile(`(?m)^(` + name + `\.bootstrap\.servers *= *).*`)
 		if !address.MatchString(settings) {
