@@ -47,7 +47,7 @@ func drawChart(all summaries) (string, error) {
 		own, kafka := rates[0], rates[1]
 		_, paced := all.figure(workload, "raftsman", "sent", false)
 		_, disturbed := all.figure(workload, "raftsman", "kept", false)
-		if own == 0 || kafka == 0 || paced || disturbed {
+		if own == 0 || kafka == 0 || paced || strings.HasPrefix(workload, "paced:") || disturbed {
 			continue
 		}
 		text(12, y, workload)

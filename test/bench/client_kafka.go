@@ -24,11 +24,13 @@ var codecs = map[string]kgo.CompressionCodec{"none": kgo.NoCompression(), "gzip"
 // Its methods may be called concurrently.
 type kafkaClient struct {
 	addrs    []string
+	topic    string
 	tls      *tls.Config // nil for plaintext
 	replicas int16
 	first    int32 // id of the first broker
 	maxBatch int32 // bytes; 0: as topics and producers have it by default
 	codec    kgo.CompressionCodec
+	tiered   bool // the store keeps what the nodes do not retain
 	cl       *kgo.Client
 	adm      *kadm.Client
 
@@ -37,7 +39,7 @@ type kafkaClient struct {
 }
 
 func newKafkaClient(addrs []string, first int32, secure *tls.Config) (k *kafkaClient, err error) {
-	k = &kafkaClient{addrs: addrs, tls: secure, replicas: int16(len(addrs)), first: first}
+	k = &kafkaClient{addrs: addrs, topic: topic, tls: secure, replicas: int16(len(addrs)), first: first}
 	if k.cl, err = k.dial(); err != nil {
 		return nil, err
 	}
@@ -100,16 +102,20 @@ func (k *kafkaClient) create(ctx context.Context, partitions int, retain int64) 
 		"retention.bytes": kadm.StringPtr(strconv.FormatInt(share, 10)),
 		"segment.bytes":   kadm.StringPtr(strconv.FormatInt(segment, 10)),
 	}
+	if k.tiered {
+		settings["remote.storage.enable"], settings["local.retention.bytes"] = new("true"), settings["retention.bytes"]
+		delete(settings, "retention.bytes")
+	}
 	if k.maxBatch > 0 {
 		settings["max.message.bytes"] = kadm.StringPtr(strconv.Itoa(int(k.maxBatch)))
 	}
-	if _, err := k.adm.CreateTopic(ctx, int32(min(partitions, createAtOnce)), k.replicas, settings, topic); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("create topic %s: %w", topic, err)
+	if _, err := k.adm.CreateTopic(ctx, int32(min(partitions, createAtOnce)), k.replicas, settings, k.topic); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		return fmt.Errorf("create topic %s: %w", k.topic, err)
 	}
 	for have := createAtOnce; have < partitions; have += createAtOnce {
-		added, err := k.adm.UpdatePartitions(ctx, min(partitions, have+createAtOnce), topic)
+		added, err := k.adm.UpdatePartitions(ctx, min(partitions, have+createAtOnce), k.topic)
 		if err = errors.Join(err, added.Error()); err != nil && !errors.Is(err, kerr.InvalidPartitions) { // an earlier try has added them
-			return fmt.Errorf("add partitions to %s: %w", topic, err)
+			return fmt.Errorf("add partitions to %s: %w", k.topic, err)
 		}
 	}
 	return nil
@@ -119,7 +125,7 @@ func (k *kafkaClient) create(ctx context.Context, partitions int, retain int64) 
 func (k *kafkaClient) metadata(ctx context.Context) ([]kmsg.MetadataResponseTopicPartition, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	t := kmsg.NewMetadataRequestTopic()
-	t.Topic = kmsg.StringPtr(topic)
+	t.Topic = kmsg.StringPtr(k.topic)
 	req.Topics = append(req.Topics, t)
 	resp, err := req.RequestWith(ctx, k.cl)
 	if err != nil {
@@ -152,7 +158,7 @@ func (k *kafkaClient) leaders(ctx context.Context) ([]int, error) {
 		leaders[p.Partition] = int(p.Leader - k.first)
 	}
 	// A leader that is known may not be ready: one that answers this has committed in its term.
-	ends, err := k.adm.ListEndOffsets(ctx, topic)
+	ends, err := k.adm.ListEndOffsets(ctx, k.topic)
 	if err != nil {
 		return nil, err
 	}
@@ -165,14 +171,14 @@ func (k *kafkaClient) offsets(ctx context.Context, partition int) (start, end in
 	if err != nil {
 		return 0, 0, err
 	}
-	s, _ := first.Lookup(topic, int32(partition))
-	e, _ := last.Lookup(topic, int32(partition))
+	s, _ := first.Lookup(k.topic, int32(partition))
+	e, _ := last.Lookup(k.topic, int32(partition))
 	return s.Offset, e.Offset, errors.Join(s.Err, e.Err)
 }
 
 func (k *kafkaClient) listOffsets(ctx context.Context) (first, last kadm.ListedOffsets, err error) {
-	if first, err = k.adm.ListStartOffsets(ctx, topic); err == nil {
-		last, err = k.adm.ListEndOffsets(ctx, topic)
+	if first, err = k.adm.ListStartOffsets(ctx, k.topic); err == nil {
+		last, err = k.adm.ListEndOffsets(ctx, k.topic)
 	}
 	return first, last, err
 }
@@ -184,8 +190,8 @@ func (k *kafkaClient) bounds(ctx context.Context, partitions int) (start, end []
 		return nil, nil, err
 	}
 	for p := range int32(partitions) {
-		s, _ := first.Lookup(topic, p)
-		e, _ := last.Lookup(topic, p)
+		s, _ := first.Lookup(k.topic, p)
+		e, _ := last.Lookup(k.topic, p)
 		if err := errors.Join(s.Err, e.Err); err != nil {
 			return nil, nil, fmt.Errorf("partition %d: %w", p, err)
 		}
@@ -251,7 +257,7 @@ func (k *kafkaClient) consumeAll(ctx context.Context, partitions int, f func(par
 }
 
 func (k *kafkaClient) consumeFrom(ctx context.Context, from map[int32]kgo.Offset, f func(*kgo.Record) bool) error {
-	cl, err := k.dial(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}))
+	cl, err := k.dial(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{k.topic: from}))
 	if err != nil {
 		return err
 	}

@@ -25,6 +25,9 @@ type config struct {
 	bin, dir, out  string
 	base, released string
 	kafkaJars      string
+	connectJars    string
+	minio          string
+	storeDelay     time.Duration
 	jvmWarm        time.Duration
 	compression    string
 	raftsmanFlags  []string
@@ -45,9 +48,12 @@ type config struct {
 
 func (cfg *config) bind(f *flag.FlagSet) {
 	f.StringVar(&cfg.workloads, "workloads", defaultWorkloads, "what to measure, by comma; name:N is a workload with N partitions, and name@a+b measures only those of -systems\n"+workloadHelp())
-	f.StringVar(&cfg.systemNames, "systems", allSystems(), "what is measured, by comma; also base, with -base, released, with -released, and kafka, kafka-flush and kafka-secure, with -kafka-jars")
+	f.StringVar(&cfg.systemNames, "systems", allSystems(), "what is measured, by comma; also base, with -base, released, with -released, raftsman-tiered, with -minio, mirrormaker, with -connect-jars, and kafka, kafka-flush and kafka-secure, with -kafka-jars")
 	f.StringVar(&cfg.kafkaJars, "kafka-jars", "", "directory with the jars of Apache Kafka, such as libs of a release; java must be on the PATH")
-	f.DurationVar(&cfg.jvmWarm, "jvm-warm", 3*time.Minute, "how long Kafka warms up at least, so that its JVM has compiled it; it goes on while its rate rises")
+	f.StringVar(&cfg.connectJars, "connect-jars", "", "directory with the jars of Kafka Connect and MirrorMaker 2, for the system "+mirrorMaker)
+	f.DurationVar(&cfg.jvmWarm, "jvm-warm", 3*time.Minute, "how long Kafka warms up at least, so that its JVM has compiled it; it goes on while its rate rises. MirrorMaker warms up this long for each backlog")
+	f.StringVar(&cfg.minio, "minio", "", "the MinIO program, for the system "+tiered+"; test/install-minio.sh installs it and prints its path")
+	f.DurationVar(&cfg.storeDelay, "store-delay", 50*time.Millisecond, "time added to each request to MinIO")
 	f.StringVar(&cfg.base, "base", "", "another raftsman program, such as the one before a change, to measure as the system "+baseSystem)
 	f.StringVar(&cfg.released, "released", "", "the released raftsman program, to measure as the system "+released+"; make build-releases builds it")
 	f.StringVar(&cfg.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd, for the systems raftsman and "+baseSystem+"; consecutive messages overlap, so batches compress well")
@@ -68,11 +74,11 @@ func (cfg *config) bind(f *flag.FlagSet) {
 	f.IntVar(&cfg.size, "size", 1024, "bytes of a message, which can't be compressed")
 	f.IntVar(&cfg.window, "window", 1024, "messages outstanding, all partitions together (pipelined, failover, soak)")
 	f.IntVar(&cfg.clients, "clients", 16, "producers with connections of their own, at most one a partition (pipelined, failover, soak)")
-	f.Int64Var(&cfg.readBytes, "read-bytes", 1<<30, "bytes to read, all partitions together (read-warm, read-cold, beside-read)")
+	f.Int64Var(&cfg.readBytes, "read-bytes", 1<<30, "bytes to read, all partitions together (read-warm, read-cold, read-remote, beside-read, share, mirror)")
 	f.IntVar(&cfg.readBatch, "read-batch", 16, "messages in each batch of -read-bytes")
 	f.IntVar(&cfg.readers, "readers", 4, "consumers that share the partitions to read -read-bytes")
 	f.IntVar(&cfg.consumers, "consumers", 1000, "consumers, dealt out to the partitions (tail)")
-	f.IntVar(&cfg.rate, "rate", 10_000, "messages sent a second, all partitions together (tail, consumers, fan-out, beside-read)")
+	f.IntVar(&cfg.rate, "rate", 10_000, "messages sent a second, all partitions together (paced, tail, consumers, fan-out, beside-read)")
 	f.IntVar(&cfg.connections, "connections", 100, "producers with one message outstanding (connections)")
 	f.IntVar(&cfg.kills, "kills", 10, "leaders killed in a round (failover)")
 	f.DurationVar(&cfg.settle, "settle", 15*time.Second, "how long nothing is done before idleness is measured (idle)")
@@ -82,7 +88,7 @@ func (cfg *config) bind(f *flag.FlagSet) {
 func allSystems() string {
 	var names []string
 	for _, s := range systems {
-		if s.program == nil && !s.jvm() {
+		if s.program == nil && !s.jvm() && s.name != tiered && s.name != mirrorMaker {
 			names = append(names, s.name)
 		}
 	}
@@ -106,6 +112,9 @@ func (cfg *config) check() (remove func(), err error) {
 		if systems[i].jvm() && cfg.kafkaJars == "" {
 			return remove, fmt.Errorf("-systems: %s needs -kafka-jars, the directory with Kafka's jars", name)
 		}
+		if name == tiered && cfg.minio == "" {
+			return remove, fmt.Errorf("-systems: %s needs -minio, the path that test/install-minio.sh prints", name)
+		}
 		if cfg.compression != "none" && name != baseSystem && name != "raftsman" {
 			return remove, fmt.Errorf("-compression: %s is measured without compression; use -systems raftsman,%s", name, baseSystem)
 		}
@@ -115,6 +124,9 @@ func (cfg *config) check() (remove func(), err error) {
 		w, err := choose(name)
 		if err != nil {
 			return remove, fmt.Errorf("-workloads: %w", err)
+		}
+		if w.mirrors && cfg.kafkaJars == "" {
+			return remove, fmt.Errorf("-workloads: %s needs -kafka-jars, the directory with Kafka's jars", name)
 		}
 		for _, only := range w.only {
 			if !slices.Contains(strings.Split(cfg.systemNames, ","), only) {

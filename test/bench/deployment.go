@@ -16,6 +16,8 @@ type deployment struct {
 	client  *kafkaClient
 	warmth  warmth
 	flushes bool // see setFlushing
+
+	migration *migration // nil outside the workload mirror
 }
 
 func deploy(ctx context.Context, cfg *config, s *system, ownDisk bool) (*deployment, error) {
@@ -49,13 +51,17 @@ func (d *deployment) remove() {
 	_ = os.RemoveAll(d.ps.dir) // it is scratch
 }
 
-// empty deletes the topic of Kafka's brokers, and waits until its files are gone.
+// empty deletes the topic, and waits until its files are gone.
 func (d *deployment) empty(ctx context.Context) error {
-	if _, err := d.client.adm.DeleteTopic(ctx, topic); err != nil {
+	if _, err := d.client.adm.DeleteTopic(ctx, d.client.topic); err != nil {
 		return err
 	}
+	pattern := topic + "-*" // Kafka's partitions
+	if d.migration != nil {
+		pattern = "partitions/*/*/log" // those in raftsman's shards
+	}
 	return d.ps.until(ctx, "the topic's deletion", 5*time.Minute, func(context.Context) error {
-		left, err := filepath.Glob(filepath.Join(d.ps.dir, "*", topic+"-*"))
+		left, err := filepath.Glob(filepath.Join(d.ps.dir, "*", pattern))
 		if err == nil && len(left) > 0 {
 			err = fmt.Errorf("%d directories are left", len(left))
 		}
@@ -64,14 +70,22 @@ func (d *deployment) empty(ctx context.Context) error {
 }
 
 // standby holds Kafka's brokers between their rounds, idle and empty, because a JVM takes minutes
-// to warm up. The key is system.brokers. A nil standby keeps nothing.
+// to warm up. The key is standbyKey. A nil standby keeps nothing.
 type standby map[string]*deployment
+
+// standbyKey is equal for rounds that share their processes, and "" for the others.
+func standbyKey(w *choice, s *system) string {
+	if w.mirrors {
+		return mirrorWorkload
+	}
+	return s.brokers
+}
 
 // take returns a started system without partitions. The caller ends its use with release.
 func (kept standby) take(ctx context.Context, cfg *config, w *choice, s *system) (*deployment, error) {
 	defer syscall.Sync() // the last round's writes and deletions must not slow this one down
-	if d := kept[s.brokers]; d != nil && !w.fresh {
-		delete(kept, s.brokers)
+	if d := kept[standbyKey(w, s)]; d != nil && !w.fresh {
+		delete(kept, standbyKey(w, s))
 		return d, nil
 	}
 	return deploy(ctx, cfg, s, w.ownDisk)
@@ -79,10 +93,10 @@ func (kept standby) take(ctx context.Context, cfg *config, w *choice, s *system)
 
 // release keeps a deployment for its next round, or removes it.
 func (kept standby) release(ctx context.Context, d *deployment, w *choice, s *system, failed bool) {
-	if kept != nil && s.jvm() && !w.fresh && !failed {
+	if kept != nil && standbyKey(w, s) != "" && !w.fresh && !failed {
 		err := d.empty(ctx)
 		if err == nil {
-			kept[s.brokers] = d
+			kept[standbyKey(w, s)] = d
 			return
 		}
 		fmt.Fprintf(os.Stderr, "%s is started again for its next round: %v\n", s.name, err)

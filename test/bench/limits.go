@@ -54,6 +54,9 @@ var limits = []limit{
 	{workload: "transaction:4", figure: "rate", than: kafkaFlush, bound: 1.5},
 	{workload: "transactions:4", figure: "rate", than: kafkaFlush, bound: 1.5},
 
+	{workload: "share:1", figure: "rate", than: kafkaDefault, bound: 1},
+	{workload: "share:32", figure: "rate", than: kafkaDefault, bound: 1},
+
 	{workload: "read-warm:1", figure: "rate", than: inMemory, bound: 1},
 	{workload: "read-warm:16", figure: "rate", than: kafkaDefault, bound: 0.9},
 	{workload: "read-warm:1000", figure: "rate", than: kafkaDefault, bound: 0.9},
@@ -69,6 +72,13 @@ var limits = []limit{
 
 	{workload: "rebuild:16", figure: "of_copy", bound: 0.5},
 	{workload: "rebuild:1000", figure: "of_copy", bound: 0.5},
+
+	{workload: "replace-10x:4", of: tiered, figure: "rebuild_s", than: "replace:4", most: true, bound: 1.5},
+	{workload: "read-remote:1", of: tiered, figure: "of_sequential", bound: 0.5},
+	{workload: "read-remote:1", of: tiered, figure: "of_parallel", bound: 0.5},
+
+	{workload: "mirror:16", figure: "rate", than: mirrorMaker, bound: 2},
+	{workload: "mirror:1000", figure: "rate", than: mirrorMaker, bound: 2},
 
 	{workload: "idle:1000", figure: "node_cores", most: true, bound: 0.03},
 	{workload: "idle:10000", figure: "node_goroutines", most: true, bound: 999},
@@ -114,7 +124,7 @@ func (l limit) judge(all summaries) (reached float64, met bool) {
 	if l.than != "" {
 		than, ok := all.figure(l.workload, l.than, l.figure, l.worst)
 		if _, own := all[l.than]; own {
-			than, ok = all.figure(l.than, "raftsman", l.figure, l.worst)
+			than, ok = all.figure(l.than, l.system(), l.figure, l.worst)
 		}
 		if !ok || than == 0 {
 			return math.NaN(), false

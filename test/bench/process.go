@@ -37,14 +37,16 @@ func (p *process) resident() (float64, error) {
 
 // processes are those of one system.
 type processes struct {
-	dir string // its data and logs
-	all []*process
+	dir   string // its data and logs
+	all   []*process
+	env   []string    // added to the environment of new processes
+	store *storeProxy // nil without tiered storage
 }
 
 // spawn starts a process that is stopped with the others.
 func (ps *processes) spawn(role, name string, args ...string) error {
 	// The load generator's limits for Go's runtime must not apply to the servers.
-	env := slices.DeleteFunc(child.Environ(), func(v string) bool {
+	env := slices.DeleteFunc(child.Environ(ps.env...), func(v string) bool {
 		return strings.HasPrefix(v, "GOMEMLIMIT=") || strings.HasPrefix(v, "GOGC=")
 	})
 	p := &process{role: role, Process: child.Process{Name: name, Args: args, Log: filepath.Join(ps.dir, name+".log"), Env: env}}
@@ -59,6 +61,9 @@ func (ps *processes) spawn(role, name string, args ...string) error {
 func (ps *processes) stop() {
 	for _, p := range ps.all {
 		p.Kill()
+	}
+	if ps.store != nil {
+		ps.store.Close()
 	}
 }
 

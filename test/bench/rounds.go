@@ -19,6 +19,7 @@ type env struct {
 	kept       standby
 	workload   string
 	partitions int
+	workers    int
 	ledgers    []*ledger // by partition
 	used       usage     // in the spans that count
 	committed  uint64    // records in transactions, which the ledgers do not have
@@ -68,7 +69,7 @@ func turns(cfg *config) []turn {
 	for _, w := range cfg.chosen {
 		for n := range cfg.roundsOf(w) {
 			for _, s := range cfg.systems {
-				if !(w.onDisk && s.inMemory) && (w.only == nil || slices.Contains(w.only, s.name)) {
+				if w.suits(s) && (w.only == nil || slices.Contains(w.only, s.name)) {
 					all = append(all, turn{n + 1, w, s})
 				}
 			}
@@ -118,12 +119,17 @@ func oneRound(ctx context.Context, cfg *config, kept standby, w *choice, s *syst
 		}
 	}
 	e := &env{deployment: d, kept: kept, cfg: cfg, system: s, workload: w.String(), partitions: w.partitions}
-	for range w.partitions {
+	if w.workers {
+		e.partitions, e.workers = 1, w.partitions
+	}
+	for range e.partitions {
 		e.ledgers = append(e.ledgers, &ledger{})
 	}
 	creating := time.Now()
-	if err := e.create(ctx); err != nil {
-		return failed(err)
+	if !w.mirrors {
+		if err := e.create(ctx); err != nil {
+			return failed(err)
+		}
 	}
 	created := time.Since(creating)
 	runtime.GC() // what earlier rounds left is not this one's
@@ -135,7 +141,9 @@ func oneRound(ctx context.Context, cfg *config, kept standby, w *choice, s *syst
 		}
 		return failed(err)
 	}
-	r.Figures["create_s"] = created.Seconds()
+	if !w.mirrors {
+		r.Figures["create_s"] = created.Seconds()
+	}
 	if r.Verdict, err = verify(ctx, e); err != nil {
 		return failed(fmt.Errorf("read back: %w", err))
 	}

@@ -30,6 +30,7 @@ func (s *system) jvm() bool { return s.brokers != "" }
 
 var systems = append([]system{
 	{name: "raftsman", start: startRaftsman, version: raftsmanVersion},
+	{name: tiered, start: startTiered, version: raftsmanVersion},
 	otherBuild(baseSystem, func(cfg *config) string { return cfg.base }),
 	otherBuild(released, func(cfg *config) string { return cfg.released }),
 	securedRaftsman(secured, 10),
@@ -37,6 +38,7 @@ var systems = append([]system{
 	apacheKafka(kafkaDefault, 0, false),
 	apacheKafka(kafkaFlush, 0, true),
 	apacheKafka("kafka-secure", 10, false),
+	{name: mirrorMaker, start: startRaftsman, version: mirrorMakerVersion},
 	{name: "kfake", start: startKfake, version: kfakeVersion, inMemory: true},
 }, withC...)
 

@@ -23,7 +23,7 @@ var jvmFlags = []string{"-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMilli
 func apacheKafka(name string, acls int, flushes bool) system {
 	return system{name: name, version: kafkaVersion, brokers: fmt.Sprint(acls, " ACLs"), flushes: flushes,
 		start: func(ctx context.Context, cfg *config, ps *processes) (*kafkaClient, error) {
-			return startKafka(ctx, cfg, ps, acls)
+			return startKafka(ctx, cfg, ps, 3, acls)
 		}}
 }
 
@@ -47,15 +47,15 @@ func setFlushing(ctx context.Context, d *deployment, on bool) error {
 	return nil
 }
 
-func startKafka(ctx context.Context, cfg *config, ps *processes, acls int) (*kafkaClient, error) {
-	ports, err := freePorts(2 * 3)
+func startKafka(ctx context.Context, cfg *config, ps *processes, brokers, acls int) (*kafkaClient, error) {
+	ports, err := freePorts(2 * brokers)
 	if err != nil {
 		return nil, err
 	}
 	var addrs, voters []string
-	for i := range 3 {
+	for i := range brokers {
 		addrs = append(addrs, fmt.Sprintf("127.0.0.1:%d", ports[i]))
-		voters = append(voters, fmt.Sprintf("%d@127.0.0.1:%d", i+1, ports[3+i]))
+		voters = append(voters, fmt.Sprintf("%d@127.0.0.1:%d", i+1, ports[brokers+i]))
 	}
 	var certs *certificates
 	if acls > 0 {
@@ -63,13 +63,13 @@ func startKafka(ctx context.Context, cfg *config, ps *processes, acls int) (*kaf
 			return nil, err
 		}
 	}
-	for i := range 3 {
+	for i := range brokers {
 		name := fmt.Sprintf("node-%d", i+1)
 		lines := slices.Concat([]string{
 			"process.roles=broker,controller", fmt.Sprint("node.id=", i+1), "controller.quorum.voters=" + strings.Join(voters, ","),
-			fmt.Sprintf("listeners=BROKER://%s,CONTROLLER://127.0.0.1:%d", addrs[i], ports[3+i]),
+			fmt.Sprintf("listeners=BROKER://%s,CONTROLLER://127.0.0.1:%d", addrs[i], ports[brokers+i]),
 			"controller.listener.names=CONTROLLER", "inter.broker.listener.name=BROKER", "log.dirs=" + filepath.Join(ps.dir, name),
-			"min.insync.replicas=2", "auto.create.topics.enable=false",
+			fmt.Sprint("min.insync.replicas=", min(2, brokers)), "auto.create.topics.enable=false",
 			// Retention must keep up, or a warm-up of minutes fills the disk.
 			"log.retention.check.interval.ms=5000", "log.initial.task.delay.ms=0", "log.segment.delete.delay.ms=1000",
 		}, kafkaSecurity(certs, i))

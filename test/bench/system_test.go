@@ -31,7 +31,13 @@ func short(t *testing.T, system, workload string) *config {
 			t.Fatalf("%v: run these tests with `make test-bench`", err)
 		}
 	}
-	cfg, err := configured(t, "-bin", bin, "-systems", system, "-workloads", workload, "-round", "500ms", "-warm", "100ms",
+	var minio string
+	if system == tiered {
+		if minio, err = output(t.Context(), "../install-minio.sh"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cfg, err := configured(t, "-bin", bin, "-minio", minio, "-systems", system, "-workloads", workload, "-round", "500ms", "-warm", "100ms",
 		"-kafka-jars", os.Getenv("KAFKA_JARS"), "-jvm-warm", "5s", "-read-bytes", "16777216",
 		"-retain", "1073741824", // so that nothing of it is removed
 		"-out", filepath.Join(t.TempDir(), "out.jsonl"))
@@ -46,7 +52,7 @@ func short(t *testing.T, system, workload string) *config {
 func TestSystems(t *testing.T) {
 	for i := range systems {
 		s := &systems[i]
-		if s.program != nil {
+		if s.program != nil || s.name == mirrorMaker {
 			continue // the same code as raftsman, with another program
 		}
 		t.Run(s.name, func(t *testing.T) {
@@ -90,6 +96,39 @@ func TestWorkloadsOfManyPartitions(t *testing.T) {
 				t.Errorf("%+v", r.Figures)
 			}
 		})
+	}
+}
+
+func TestTieredWorkloads(t *testing.T) {
+	for workload, figure := range map[string]string{"read-remote": "read_gets_gib", "replace": "rebuild_s"} {
+		t.Run(workload, func(t *testing.T) {
+			cfg := short(t, tiered, workload)
+			if r := oneRound(t.Context(), cfg, nil, cfg.chosen[0], cfg.systems[0]); r.Error != "" || r.Verdict.Read != r.Verdict.Acked || r.Figures[figure] <= 0 {
+				t.Errorf("%+v", r)
+			}
+		})
+	}
+}
+
+func TestShare(t *testing.T) {
+	cfg := short(t, "raftsman", "share:3")
+	if r := oneRound(t.Context(), cfg, nil, cfg.chosen[0], cfg.systems[0]); r.Error != "" || r.Verdict.Read != 16<<10 || r.Figures["rate"] <= 0 {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestMirror(t *testing.T) {
+	if os.Getenv("KAFKA_JARS") == "" || os.Getenv("CONNECT_JARS") == "" {
+		t.Skip("set KAFKA_JARS and CONNECT_JARS to the directories with the jars of Kafka and MirrorMaker")
+	}
+	cfg := short(t, "raftsman,"+mirrorMaker, mirrorWorkload)
+	cfg.connectJars, cfg.readBytes = os.Getenv("CONNECT_JARS"), 256<<20
+	kept := make(standby)
+	defer kept.remove()
+	for _, s := range cfg.systems {
+		if r := oneRound(t.Context(), cfg, kept, cfg.chosen[0], s); r.Error != "" || r.Verdict.Read != 256<<10 || r.Figures["target_us"] <= 0 {
+			t.Errorf("%+v", r)
+		}
 	}
 }
 

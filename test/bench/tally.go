@@ -14,6 +14,7 @@ import (
 type tally struct {
 	epochs                     map[int32]int32 // by partition
 	records, entries, requests float64         // 0 without raftsman's metrics
+	uploaded                   int64           // bytes, to tiered storage
 }
 
 func (e *env) tally(ctx context.Context) (t tally, err error) {
@@ -24,6 +25,9 @@ func (e *env) tally(ctx context.Context) (t tally, err error) {
 	t.epochs = make(map[int32]int32, len(partitions))
 	for _, p := range partitions {
 		t.epochs[p.Partition] = p.LeaderEpoch
+	}
+	if e.ps.store != nil {
+		t.uploaded = e.ps.store.uploaded.Load()
 	}
 	for _, p := range e.ps.nodes() {
 		if p.metrics == "" {

@@ -24,7 +24,7 @@ func readCold(ctx context.Context, e *env) (figures, error) {
 // readPasses writes a backlog and reads it repeatedly for a round. The figure "rate.first" is that of
 // the pass right after writing, which finds in the page cache only what the writes left there.
 func readPasses(ctx context.Context, e *env, beforePass func() error) (figures, error) {
-	b, err := writeBacklog(ctx, e)
+	b, err := writeBacklog(ctx, e, e.cfg.readBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func readPasses(ctx context.Context, e *env, beforePass func() error) (figures, 
 
 // besideRead measures producers at -rate, alone and while a backlog is read at full speed.
 func besideRead(ctx context.Context, e *env) (figures, error) {
-	b, err := writeBacklog(ctx, e)
+	b, err := writeBacklog(ctx, e, e.cfg.readBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -85,11 +85,11 @@ func backlogID(partition int32, seq uint64) uint64 { return identity(1<<20+int(p
 // flushBytes is about how much writeBacklog buffers.
 const flushBytes = 32 << 20
 
-// writeBacklog writes -read-bytes in batches of -read-batch records. It sends only full batches,
+// writeBacklog writes so many bytes in batches of -read-batch records. It sends only full batches,
 // so that all systems store the same ones, however fast they write.
-func writeBacklog(ctx context.Context, e *env) (*storedBacklog, error) {
+func writeBacklog(ctx context.Context, e *env, bytes int64) (*storedBacklog, error) {
 	size, batch := e.cfg.size, max(1, min(e.cfg.readBatch, usualSize/(e.cfg.size+recordOverhead)))
-	b := &storedBacklog{env: e, each: max(1, uint64(e.cfg.readBytes)/uint64(size*e.partitions))}
+	b := &storedBacklog{env: e, each: max(1, uint64(bytes)/uint64(size*e.partitions))}
 	cl, err := e.client.dial(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(e.client.codec), kgo.ManualFlushing(),
 		kgo.MaxBufferedRecords(1<<30), kgo.ProducerBatchMaxBytes(int32(batch*(size+recordOverhead)+batchOverhead)))
 	if err != nil {
@@ -106,7 +106,7 @@ func writeBacklog(ctx context.Context, e *env) (*storedBacklog, error) {
 			for seq := from; seq < min(from+step, b.each); seq++ {
 				id, value := backlogID(p, seq), make([]byte, size)
 				fill(value, id, now)
-				cl.Produce(ctx, &kgo.Record{Topic: topic, Partition: p, Value: value, Timestamp: now}, func(r *kgo.Record, err error) {
+				cl.Produce(ctx, &kgo.Record{Topic: e.client.topic, Partition: p, Value: value, Timestamp: now}, func(r *kgo.Record, err error) {
 					if err != nil {
 						failed.Store(new(err))
 						return
@@ -153,10 +153,12 @@ func (b *storedBacklog) readRepeatedly(ctx context.Context) error {
 }
 
 // read reads the backlog once, with -readers new clients that share the partitions.
-func (b *storedBacklog) read(ctx context.Context) error {
+func (b *storedBacklog) read(ctx context.Context) error { return b.readWith(ctx, b.env.cfg.readers) }
+
+func (b *storedBacklog) readWith(ctx context.Context, readers int) error {
 	ctx, cancel := context.WithTimeout(ctx, backlogTimeout)
 	defer cancel()
-	shares := deal(b.env.partitions, b.env.cfg.readers)
+	shares := deal(b.env.partitions, readers)
 	errs := make([]error, len(shares))
 	var wg sync.WaitGroup
 	for i, share := range shares {

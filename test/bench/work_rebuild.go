@@ -80,9 +80,13 @@ func stopFilledNode(ctx context.Context, e *env) (r replacement, err error) {
 	if e.system.jvm() {
 		return r, errors.New("only raftsman's nodes are rebuilt: append @raftsman to the workload")
 	}
-	if _, err := writeBacklog(ctx, e); err != nil {
+	if _, err := writeBacklog(ctx, e, e.cfg.readBytes); err != nil {
 		return r, err
 	}
+	return stopLastNode(ctx, e)
+}
+
+func stopLastNode(ctx context.Context, e *env) (r replacement, err error) {
 	if _, err := e.settled(ctx, rebuildTimeout); err != nil {
 		return r, err
 	}
@@ -103,22 +107,23 @@ func stopFilledNode(ctx context.Context, e *env) (r replacement, err error) {
 	return r, err
 }
 
-func (r replacement) eachSegment(f func(path string) error) error {
-	return filepath.WalkDir(r.dir, func(path string, _ fs.DirEntry, err error) error {
+func eachSegment(dir string, f func(path string, bytes int64) error) error {
+	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".log" || filepath.Base(filepath.Dir(path)) == "staged" {
 			return err
 		}
-		return f(path)
+		info, err := entry.Info()
+		if err != nil {
+			return err
+		}
+		return f(path, info.Size())
 	})
 }
 
 func (r replacement) segmentBytes() (bytes int64, err error) {
-	err = r.eachSegment(func(path string) error {
-		info, err := os.Stat(path)
-		if err == nil {
-			bytes += info.Size()
-		}
-		return err
+	err = eachSegment(r.dir, func(_ string, size int64) error {
+		bytes += size
+		return nil
 	})
 	return bytes, err
 }
@@ -128,7 +133,7 @@ func (r replacement) timeCopy() (time.Duration, error) {
 	target := r.dir + "-copy"
 	syscall.Sync()
 	began := time.Now()
-	err := r.eachSegment(func(path string) error { return copyDurably(path, target+path[len(r.dir):]) })
+	err := eachSegment(r.dir, func(path string, _ int64) error { return copyDurably(path, target+path[len(r.dir):]) })
 	took := time.Since(began)
 	return took, errors.Join(err, os.RemoveAll(target))
 }

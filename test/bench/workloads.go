@@ -18,12 +18,16 @@ type workload struct {
 	onDisk     bool // says nothing of a system in memory
 	once       bool // one long round
 	root       bool
+	tiered     bool // only for the system with tiered storage
+	mirrors    bool // creates its own topic, and uses the same processes in all rounds
+	workers    bool // has one partition, and its number is that of env.workers
 	ownDisk    bool // env.disk
 	fresh      bool // needs processes of its own: it kills them, or leaves more than its topic
 }
 
 var workloads = []workload{
 	{name: "pipelined", partitions: 1, run: pipelined, help: "-window messages outstanding, as many as go through"},
+	{name: "paced", partitions: 16, run: paced, help: "latency of producers at -rate, with 5 ms of linger"},
 	{name: "keyed", partitions: 1000, run: keyed, help: "four producers with 5 ms of linger and 4,096 keyed messages outstanding"},
 	{name: "requests", partitions: 1000, run: largeRequests, help: "requests of 333 batches with one message each, from a client that takes little CPU"},
 	{name: "single", partitions: 1, run: single, help: "one message at a time"},
@@ -32,10 +36,12 @@ var workloads = []workload{
 	{name: "transactions", partitions: 4, run: transacting(32), help: "the same with 32 producers"},
 	{name: "read-warm", partitions: 1, run: readWarm, help: "catch-up reads of -read-bytes from the page cache"},
 	{name: "read-cold", partitions: 1, run: readCold, onDisk: true, root: true, help: "the same, with the page cache dropped before each; needs root"},
+	{name: "read-remote", partitions: 1, run: readRemote, tiered: true, help: "one consumer of -read-bytes in tiered storage; compared with downloading the objects, one and eight at a time"},
 	{name: "beside-read", partitions: 16, run: besideRead, help: "latency of producers at -rate, alone and while -read-bytes are read at full speed"},
 	{name: "fan-out", partitions: 16, run: fanOut, help: "ten consumers each read all partitions; -rate messages a second, with 5 ms of linger"},
 	{name: "tail", partitions: 1000, run: tailing, help: "-consumers at the end of the partitions, -rate messages a second"},
 	{name: "consumers", partitions: 1000, run: fewConsumers, help: "ten consumers share the partitions; -rate messages a second, with 5 ms of linger"},
+	{name: "share", partitions: 1, run: sharing, workers: true, onDisk: true, help: "N members of a share group accept -read-bytes from one partition; confirmed records a second"},
 	{name: "failover", partitions: 1, run: failover, fresh: true, onDisk: true, help: "the leader of partition 0 killed under load, -kills times"},
 	{name: "election", partitions: 1, run: election, fresh: true, onDisk: true, help: "failover with a client that does not back off: the servers' part of the gap"},
 	{name: "far-behind", partitions: 1, run: farBehind, onDisk: true, root: true, help: "pipelined, then beside a consumer that reads from the disk; needs root"},
@@ -44,6 +50,9 @@ var workloads = []workload{
 	{name: "beside-create", partitions: 24, run: besideCreation, fresh: true, help: "the same while 1,000 partitions are created"},
 	{name: "rebuild", partitions: 16, run: rebuild, fresh: true, onDisk: true, help: "a node with -read-bytes restarts with an empty disk; compared with copying its segments"},
 	{name: "beside-rebuild", partitions: 16, run: besideRebuild, fresh: true, onDisk: true, help: "latency during such a rebuild, of one message at a time per partition with 5 ms of linger"},
+	{name: "replace", partitions: 4, run: replacing(1), tiered: true, help: "a rebuild with a history of -read-bytes in tiered storage, half of which is also local"},
+	{name: "replace-10x", partitions: 4, run: replacing(10), tiered: true, help: "the same with ten times the history, and the same local bytes"},
+	{name: mirrorWorkload, partitions: 16, run: mirroring, mirrors: true, help: "a copy of -read-bytes from one Kafka broker; for the systems raftsman and mirrormaker"},
 	{name: "power", partitions: 1, run: powerCut, fresh: true, onDisk: true, root: true, ownDisk: true, help: "pipelined on a disk that then loses its power; fails if anything is lost; needs root"},
 	{name: "idle", partitions: 1000, run: idle, fresh: true, onDisk: true, help: "what partitions cost that nobody uses"},
 	{name: "alter", partitions: 2000, run: alter, fresh: true, onDisk: true, help: "the nodes' CPU time and disk writes for changing a setting of the topic"},
@@ -73,6 +82,14 @@ type choice struct {
 // String is the workload's name in results and limits.
 func (c *choice) String() string { return fmt.Sprintf("%s:%d", c.name, c.partitions) }
 
+// suits reports whether the workload can run on a system.
+func (w *workload) suits(s *system) bool {
+	if w.mirrors {
+		return s.name == "raftsman" || s.name == mirrorMaker
+	}
+	return s.name != mirrorMaker && !(w.onDisk && s.inMemory)
+}
+
 // maxPartitions is what a run may ask of a system.
 const maxPartitions = 20_000
 
@@ -85,7 +102,9 @@ func choose(text string) (*choice, error) {
 			continue
 		}
 		c := &choice{workload: w, partitions: w.partitions}
-		if limited {
+		if w.tiered {
+			c.only = []string{tiered}
+		} else if limited {
 			c.only = strings.Split(only, "+")
 		}
 		if given {
@@ -145,6 +164,9 @@ func (e *env) steady(ctx context.Context, l *load) (figures, error) {
 	}
 	after, err := e.tally(ctx)
 	after.since(before, f)
+	if e.ps.store != nil { // well below 1, the uploads fall behind
+		f["uploaded"] = float64(after.uploaded-before.uploaded) / float64(n*uint64(e.cfg.size))
+	}
 	return f, err
 }
 
@@ -176,6 +198,14 @@ const linger = 5 * time.Millisecond
 
 func keyed(ctx context.Context, e *env) (figures, error) {
 	return e.loaded(ctx, loading{lanes: 4, window: 4096, clients: 4, keyed: true, linger: linger})
+}
+
+func paced(ctx context.Context, e *env) (figures, error) {
+	l, err := startSteady(ctx, e, loading{clients: 4, linger: linger})
+	if err != nil {
+		return nil, err
+	}
+	return e.finished(ctx, l)
 }
 
 func single(ctx context.Context, e *env) (figures, error) {
