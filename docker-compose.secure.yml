@@ -36,6 +36,12 @@ x-settings: &settings
   RAFTSMAN_GATEWAY_SECRET_FILE: /gateway/secret
   RAFTSMAN_HTTP_ADDR: 0.0.0.0:8080
   RAFTSMAN_HTTP_ADVERTISE: auto
+  # Tiered storage is off while TIERED_STORAGE is empty.
+  RAFTSMAN_TIERED_STORAGE: ${TIERED_STORAGE:-}
+  RAFTSMAN_S3_ENDPOINT: ${S3_ENDPOINT:-}
+  RAFTSMAN_S3_REGION: ${S3_REGION:-}
+  AWS_ACCESS_KEY_ID: ${S3_ACCESS_KEY_ID:-}
+  AWS_SECRET_ACCESS_KEY: ${S3_SECRET_ACCESS_KEY:-}
 
 services:
   # Creates the secrets with which the gateway and the nodes get their certificates, if they do not

@@ -73,6 +73,12 @@ services:
     stop_grace_period: 45s
     environment:
       GOMEMLIMIT: ${WORKER_GOMEMLIMIT:-} # by default it follows the container's memory limit
+      # Tiered storage is off while TIERED_STORAGE is empty.
+      RAFTSMAN_TIERED_STORAGE: ${TIERED_STORAGE:-}
+      RAFTSMAN_S3_ENDPOINT: ${S3_ENDPOINT:-}
+      RAFTSMAN_S3_REGION: ${S3_REGION:-}
+      AWS_ACCESS_KEY_ID: ${S3_ACCESS_KEY_ID:-}
+      AWS_SECRET_ACCESS_KEY: ${S3_SECRET_ACCESS_KEY:-}
     command:
       - serve
       - --data-dir=/var/lib/raftsman

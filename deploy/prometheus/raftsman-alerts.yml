@@ -271,7 +271,7 @@ groups:
   - name: raftsman-consumers
     rules:
       - alert: RaftsmanConsumerBehind
-        expr: 'max by (job, group, topic) (raftsman_group_lag_seconds and raftsman_group_active{group!~"console-consumer-.*"} == 1) > 900'
+        expr: 'max by (job, group, topic) (raftsman_group_lag_seconds and raftsman_group_active{group!~"console-consumer-.*|console-share-consumer"} == 1) > 900'
         for: 10m
         labels:
           severity: warning
@@ -280,7 +280,7 @@ groups:
           description: 'Its consumers are stopped, stuck or too slow.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanconsumerbehind
       - alert: RaftsmanConsumerLagGrowing
-        expr: 'max by (job, group, topic) (raftsman_group_lag_records and raftsman_group_active{group!~"console-consumer-.*"} == 1) > 100000 > max by (job, group, topic) (raftsman_group_lag_records offset 10m)'
+        expr: 'max by (job, group, topic) (raftsman_group_lag_records and raftsman_group_active{group!~"console-consumer-.*|console-share-consumer"} == 1) > 100000 > max by (job, group, topic) (raftsman_group_lag_records offset 10m)'
         for: 30m
         labels:
           severity: warning
@@ -288,6 +288,119 @@ groups:
           summary: 'Group {{ $labels.group }} is {{ $value | humanize }} records behind in {{ $labels.topic }}'
           description: 'The lag has grown for 30 minutes. Retention may remove records that the group has not read.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanconsumerlaggrowing
+      - alert: RaftsmanDeadLettersBlocked
+        expr: 'max by (job) (raftsman_dead_letters_blocked_groups) > 0'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A share group in {{ $labels.job }} cannot write its dead letters'
+          description: 'The group stalls until they are written. raftsman cluster health gives the cause.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmandeadlettersblocked
+  - name: raftsman-tiered-storage
+    rules:
+      - alert: RaftsmanTieredStorageFailing
+        expr: 'sum by (job, operation) (raftsman_tiered_failing_partitions) > 0'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $value }} partitions of {{ $labels.job }} cannot {{ $labels.operation }} objects in tiered storage'
+          description: 'raftsman cluster health names the store and the cause. Producers and readers of local records continue.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmantieredstoragefailing
+      - alert: RaftsmanTieredRequestErrors
+        expr: 'sum by (job, operation) (rate(raftsman_tiered_request_errors_total[5m])) / sum by (job, operation) (rate(raftsman_tiered_requests_total[5m])) > 0.1'
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the {{ $labels.operation }} requests of {{ $labels.job }} to tiered storage fail'
+          description: 'The nodes retry, and their logs have the cause.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmantieredrequesterrors
+      - alert: RaftsmanTieredUploadsBehind
+        expr: 'max by (job, topic) (raftsman_topic_tiered_upload_lag_seconds) > 900'
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Uploads of {{ $labels.topic }} in {{ $labels.job }} are {{ $value | humanizeDuration }} behind'
+          description: 'Segments stay on the nodes until they are uploaded, so the disks can fill.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmantiereduploadsbehind
+      - alert: RaftsmanTieredObjectCorrupt
+        expr: 'raftsman_tiered_corrupt_partitions > 0'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} found a missing or corrupt object in tiered storage'
+          description: 'Consumers stop at its offsets. raftsman cluster verify names the objects and the remedy.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmantieredobjectcorrupt
+  - name: raftsman-mirrors
+    rules:
+      - alert: RaftsmanMirrorHalted
+        expr: 'sum by (job, mirror) (raftsman_mirror_partitions{state="halted"}) > 0'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $value }} partitions of mirror {{ $labels.mirror }} in {{ $labels.job }} have halted'
+          description: 'They stay readable, but get no new records. raftsman mirror status gives the reason.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanmirrorhalted
+      - alert: RaftsmanMirrorStalled
+        expr: 'sum by (job, mirror) (raftsman_mirror_partitions{state=~"stalled|starting"}) > 0'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $value }} partitions of mirror {{ $labels.mirror }} in {{ $labels.job }} are not being copied'
+          description: 'Their lag is unknown. raftsman cluster health gives the cause.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanmirrorstalled
+      - alert: RaftsmanMirrorLagging
+        expr: 'max by (job, mirror) (raftsman_mirror_lag_seconds{phase="following"}) > 300'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} in {{ $labels.job }} is {{ $value | humanizeDuration }} behind'
+          description: 'A forced promotion would lose the records of that time.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanmirrorlagging
+      - alert: RaftsmanMirrorPaused
+        expr: 'sum by (job, mirror) (raftsman_mirror_partitions{state="paused"}) > 0'
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} in {{ $labels.job }} has been paused for an hour'
+          description: 'The source may remove records before they are copied.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanmirrorpaused
+      - alert: RaftsmanMirrorIncomplete
+        expr: 'max by (job, mirror) (raftsman_mirror_errors) > 0'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} in {{ $labels.job }} cannot copy everything'
+          description: 'The controller cannot read the source or mirror a topic. raftsman mirror status gives the cause.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanmirrorincomplete
+      # A partition's count moves with its leader, so increase() would fire after elections.
+      - alert: RaftsmanMirrorMissedOffsets
+        expr: 'sum by (job, mirror) (raftsman_mirror_missed_offsets) - (max_over_time(sum by (job, mirror) (raftsman_mirror_missed_offsets)[30m:1m] offset 30m) or 0 * sum by (job, mirror) (raftsman_mirror_missed_offsets)) > 0'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} in {{ $labels.job }} has missed {{ $value | humanize }} offsets'
+          description: 'The source removed them before they were copied.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanmirrormissedoffsets
+      - alert: RaftsmanMirrorLateRecords
+        expr: 'max by (job, mirror) (raftsman_mirror_late_offsets) > 0'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The source of mirror {{ $labels.mirror }} in {{ $labels.job }} has {{ $value | humanize }} offsets that promoted topics lack'
+          description: 'A producer may still write to the source. These records are not copied.'
+          runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanmirrorlaterecords
   - name: raftsman-security
     rules:
       # The second half of both expressions is for release 0.2.0, which has no metrics for each file.

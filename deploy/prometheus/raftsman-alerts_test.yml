@@ -619,6 +619,113 @@ tests:
             value: 1
           - labels: '{alertname="RaftsmanConsumerLagGrowing",group="slow"}'
             value: 1
+  # Tiered storage fails in one cluster. The other has only brief trouble.
+  - interval: 1m
+    input_series:
+      - series: 'raftsman_tiered_failing_partitions{job="raftsman",instance="n1:8080",operation="upload"}'
+        values: '3x40'
+      - series: 'raftsman_tiered_failing_partitions{job="raftsman-b",instance="b1:8080",operation="upload"}'
+        values: '0x30 3x3 0x5'
+      - series: 'raftsman_tiered_requests_total{job="raftsman",instance="n1:8080",operation="put"}'
+        values: '0+100x40'
+      - series: 'raftsman_tiered_requests_total{job="raftsman-b",instance="b1:8080",operation="put"}'
+        values: '0+100x40'
+      - series: 'raftsman_tiered_request_errors_total{job="raftsman",instance="n1:8080",operation="put"}'
+        values: '0+50x40'
+      - series: 'raftsman_tiered_request_errors_total{job="raftsman-b",instance="b1:8080",operation="put"}'
+        values: '0+1x40'
+      - series: 'raftsman_topic_tiered_upload_lag_seconds{job="raftsman",instance="n1:8080",topic="orders"}'
+        values: '0+60x40'
+      - series: 'raftsman_topic_tiered_upload_lag_seconds{job="raftsman-b",instance="b1:8080",topic="orders"}'
+        values: '0x32 90000x2 0x4'
+      - series: 'raftsman_tiered_corrupt_partitions{job="raftsman",instance="n1:8080"}'
+        values: '1x40'
+      - series: 'raftsman_tiered_corrupt_partitions{job="raftsman-b",instance="b1:8080"}'
+        values: '0x40'
+    promql_expr_test:
+      - eval_time: 34m
+        expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanTieredStorageFailing",job="raftsman"}'
+            value: 1
+          - labels: '{alertname="RaftsmanTieredRequestErrors",job="raftsman"}'
+            value: 1
+          - labels: '{alertname="RaftsmanTieredUploadsBehind",job="raftsman"}'
+            value: 1
+          - labels: '{alertname="RaftsmanTieredObjectCorrupt",job="raftsman"}'
+            value: 1
+  # The mirror "fine" has a short stall and pause, a long first copy, and old missed offsets that change their leader.
+  - interval: 1m
+    input_series:
+      - series: 'raftsman_mirror_partitions{job="raftsman",instance="n1:8080",mirror="bad",state="halted"}'
+        values: '1x70'
+      - series: 'raftsman_mirror_partitions{job="raftsman",instance="n1:8080",mirror="bad",state="stalled"}'
+        values: '2x70'
+      - series: 'raftsman_mirror_partitions{job="raftsman",instance="n1:8080",mirror="bad",state="paused"}'
+        values: '2x70'
+      - series: 'raftsman_mirror_lag_seconds{job="raftsman",instance="n1:8080",mirror="bad",phase="following"}'
+        values: '0+30x70'
+      - series: 'raftsman_mirror_errors{job="raftsman",instance="n1:8080",mirror="bad"}'
+        values: '1x70'
+      - series: 'raftsman_mirror_late_offsets{job="raftsman",instance="n1:8080",mirror="bad"}'
+        values: '5x70'
+      - series: 'raftsman_mirror_missed_offsets{job="raftsman",instance="n1:8080",mirror="bad"}'
+        values: '10x55 40x14'
+      - series: 'raftsman_mirror_missed_offsets{job="raftsman",instance="n1:8080",mirror="new"}'
+        values: '_x55 40x15'
+      - series: 'raftsman_mirror_partitions{job="raftsman",instance="n1:8080",mirror="fine",state="halted"}'
+        values: '0x70'
+      - series: 'raftsman_mirror_partitions{job="raftsman",instance="n1:8080",mirror="fine",state="stalled"}'
+        values: '0x67 2x2'
+      - series: 'raftsman_mirror_partitions{job="raftsman",instance="n1:8080",mirror="fine",state="paused"}'
+        values: '0x40 2x29'
+      - series: 'raftsman_mirror_lag_seconds{job="raftsman",instance="n1:8080",mirror="fine",phase="first_copy"}'
+        values: '0+60x70'
+      - series: 'raftsman_mirror_lag_seconds{job="raftsman",instance="n1:8080",mirror="fine",phase="following"}'
+        values: '2x70'
+      - series: 'raftsman_mirror_errors{job="raftsman",instance="n1:8080",mirror="fine"}'
+        values: '0x70'
+      - series: 'raftsman_mirror_late_offsets{job="raftsman",instance="n1:8080",mirror="fine"}'
+        values: '0x70'
+      - series: 'raftsman_mirror_missed_offsets{job="raftsman",instance="n1:8080",mirror="fine"}'
+        values: '40x55 0x14'
+      - series: 'raftsman_mirror_missed_offsets{job="raftsman",instance="n2:8080",mirror="fine"}'
+        values: '0x54 40x15'
+    promql_expr_test:
+      - eval_time: 70m
+        expr: count by (alertname, mirror) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanMirrorHalted",mirror="bad"}'
+            value: 1
+          - labels: '{alertname="RaftsmanMirrorStalled",mirror="bad"}'
+            value: 1
+          - labels: '{alertname="RaftsmanMirrorLagging",mirror="bad"}'
+            value: 1
+          - labels: '{alertname="RaftsmanMirrorPaused",mirror="bad"}'
+            value: 1
+          - labels: '{alertname="RaftsmanMirrorIncomplete",mirror="bad"}'
+            value: 1
+          - labels: '{alertname="RaftsmanMirrorMissedOffsets",mirror="bad"}'
+            value: 1
+          - labels: '{alertname="RaftsmanMirrorLateRecords",mirror="bad"}'
+            value: 1
+          - labels: '{alertname="RaftsmanMirrorMissedOffsets",mirror="new"}'
+            value: 1
+  # Blocked dead letters move with their partition's leader.
+  - interval: 1m
+    input_series:
+      - series: 'raftsman_dead_letters_blocked_groups{job="raftsman",instance="n1:8080"}'
+        values: '1x3 0x3'
+      - series: 'raftsman_dead_letters_blocked_groups{job="raftsman",instance="n2:8080"}'
+        values: '0x3 1x3'
+      - series: 'raftsman_dead_letters_blocked_groups{job="fine",instance="n3:8080"}'
+        values: '0x4 1x2'
+    promql_expr_test:
+      - eval_time: 7m
+        expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - labels: '{alertname="RaftsmanDeadLettersBlocked",job="raftsman"}'
+            value: 1
   # What people read.
   - interval: 1m
     input_series:

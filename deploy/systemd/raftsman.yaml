@@ -25,4 +25,12 @@ etcd-endpoints: [http://127.0.0.1:2379]
 # Without node-id etcd hands out the next free number, and the data directory keeps it.
 #node-id: 1
 
+# Tiered storage, the same on all nodes. Put AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY into
+# /etc/default/raftsman, with mode 0600. A shared directory needs ReadWritePaths= instead.
+#tiered-storage: s3://BUCKET/PREFIX
+
+# Credentials for the sources of mirrors, the same on all nodes. Create the directory with
+# install -d -m 0750 -g raftsman /etc/raftsman/mirrors
+#mirror-credentials-dir: /etc/raftsman/mirrors
+
 log-level: info

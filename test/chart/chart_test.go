@@ -122,10 +122,15 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"gateway.host=kafka:9092":    "host",
 		"patches.statefulset.a=b":    "statefulset",
 
+		"tieredStorage.url=history":                                "url",
+		"tieredStorage.url=s3://key:secret@history":                "url",
+		"tieredStorage.existingSecret=keys":                        "set tieredStorage.url",
 		"racks.enabled=true,config.rack=a":                         "would override",
 		"prometheus.podMonitor.enabled=true":                       "also set prometheus.enabled",
 		"etcd.endpoints={http://etcd:2379},etcd.user=a":            "etcd.passwordSecret",
 		"gateway.enabled=true,gateway.host=a,tls.existingSecret=b": "set gateway.tlsSecret",
+
+		"mirrors.credentialsSecret=a,config.mirror-credentials-dir=/b": "remove one of them",
 	} {
 		out, err := exec.Command(helm, "template", chartDir, "--set", set).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {
@@ -201,5 +206,46 @@ func TestValuesAndPatchesMerge(t *testing.T) {
 		if !strings.Contains(container, want) {
 			t.Errorf("no %s in %s", want, container)
 		}
+	}
+}
+
+func TestOnlyNodesGetTheBucket(t *testing.T) {
+	resources := render(t, "raftsman", append(allFeatures, "--values=testdata/tiered.yaml")...)
+	for owner, texts := range map[string][]string{
+		"ServiceAccount/raftsman": {"role-arn:bucket-role"},
+		"StatefulSet/raftsman": {
+			"--tiered-storage=s3://history/raftsman", "--s3-endpoint=https://127.0.0.1:9000", "--s3-region=north",
+			"key:AWS_ACCESS_KEY_ID name:bucket-keys", "key:AWS_SECRET_ACCESS_KEY name:bucket-keys",
+			"name:AWS_CA_BUNDLE value:/etc/raftsman/s3/ca.crt", "path:s3/ca.crt]] name:bucket-ca",
+		},
+	} {
+		for id, resource := range resources {
+			for _, text := range texts {
+				if has := strings.Contains(fmt.Sprint(resource), text); has != (id == owner) {
+					t.Errorf("%s has %q: %t", id, text, has)
+				}
+			}
+		}
+	}
+	// helm upgrade --reuse-values lacks the values that are new.
+	if id := "StatefulSet/raftsman"; !reflect.DeepEqual(render(t, "raftsman")[id], render(t, "raftsman", "--set=tieredStorage=null")[id]) {
+		t.Error("the defaults of tieredStorage change the nodes")
+	}
+}
+
+func TestOnlyNodesGetMirrorCredentials(t *testing.T) {
+	const nodes = "StatefulSet/raftsman"
+	for id, resource := range render(t, "raftsman", append(allFeatures, "--values=testdata/mirrors.yaml")...) {
+		for _, text := range []string{
+			"--mirror-credentials-dir=/etc/raftsman-mirrors", "mountPath:/etc/raftsman-mirrors name:mirrors readOnly:true",
+			"name:mirrors secret:map[optional:true secretName:source-logins]",
+		} {
+			if has := strings.Contains(fmt.Sprint(resource), text); has != (id == nodes) {
+				t.Errorf("%s contains %q: %v", id, text, has)
+			}
+		}
+	}
+	if !reflect.DeepEqual(render(t, "raftsman")[nodes], render(t, "raftsman", "--set=mirrors=null")[nodes]) {
+		t.Error("the defaults of mirrors change the nodes")
 	}
 }

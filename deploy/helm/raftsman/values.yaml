@@ -19,6 +19,18 @@ storage:
   walSize: "" # of a second volume for the write-ahead log, such as 5Gi; default: none
   walClassName: "" # default: className
 
+# The store of topics with remote.storage.enable=true. See docs/operations/tiered-storage.md.
+tieredStorage:
+  url: "" # s3://BUCKET/PREFIX, or the path of a ReadWriteMany volume that you mount with a patch
+  endpoint: "" # http://HOST:PORT or https://HOST; default: Amazon S3
+  region: ""
+  existingSecret: "" # a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+  serviceAccountAnnotations: {} # a role instead of keys, such as eks.amazonaws.com/role-arn
+  caSecret: "" # a Secret with ca.crt, for a store with a private CA
+
+mirrors:
+  credentialsSecret: "" # a Secret with NAME.yaml for each `mirror create --credentials NAME`, and the files that it names
+
 # A node sizes its caches and budgets by the memory limit.
 resources:
   requests: {cpu: 100m, memory: 512Mi}

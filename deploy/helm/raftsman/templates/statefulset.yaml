@@ -1,6 +1,8 @@
 {{- include "raftsman.resource" (list . "statefulSet") }}
 {{- include "raftsman.resource" (list . "podDisruptionBudget") }}
-{{- include "raftsman.resource" (list . "serviceAccount" (dict "name" (include "raftsman.name" .))) }}
+{{- $account := dict "name" (include "raftsman.name" .) }}
+{{- with (.Values.tieredStorage).serviceAccountAnnotations }}{{ $_ := set $account "annotations" . }}{{ end }}
+{{- include "raftsman.resource" (list . "serviceAccount" $account) }}
 
 {{- define "raftsman.statefulSet" -}}
 {{- $name := include "raftsman.name" . }}
@@ -82,6 +84,13 @@ spec:
             - {name: RAFTSMAN_WAL_DIR, value: /var/lib/raftsman-wal/data}
             {{- end }}
             - {name: RAFTSMAN_PROFILE_FILE, value: /etc/raftsman/profile.yaml}
+            {{- with (.Values.tieredStorage).existingSecret }}
+            - {name: AWS_ACCESS_KEY_ID, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: AWS_ACCESS_KEY_ID}}}
+            - {name: AWS_SECRET_ACCESS_KEY, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: AWS_SECRET_ACCESS_KEY}}}
+            {{- end }}
+            {{- if (.Values.tieredStorage).caSecret }}
+            - {name: AWS_CA_BUNDLE, value: /etc/raftsman/s3/ca.crt}
+            {{- end }}
           ports:
             - {name: kafka, containerPort: 9092}
             - {name: https, containerPort: 8080}
@@ -112,6 +121,9 @@ spec:
             - {name: tmp, mountPath: /tmp}
             {{- if .Values.tls.existingSecret }}
             - {name: tls, mountPath: /etc/raftsman-tls, readOnly: true}
+            {{- end }}
+            {{- if (.Values.mirrors).credentialsSecret }}
+            - {name: mirrors, mountPath: /etc/raftsman-mirrors, readOnly: true}
             {{- end }}
       volumes:
         {{- include "raftsman.nodeVolumes" . | nindent 8 }}
@@ -157,6 +169,18 @@ spec:
 - {{ print "--etcd-user=" . | quote }}
 - --etcd-password-file=/etc/raftsman/etcd/password
 {{- end }}
+{{- with (.Values.tieredStorage).url }}
+- {{ print "--tiered-storage=" . | quote }}
+{{- end }}
+{{- with (.Values.tieredStorage).endpoint }}
+- {{ print "--s3-endpoint=" . | quote }}
+{{- end }}
+{{- with (.Values.tieredStorage).region }}
+- {{ print "--s3-region=" . | quote }}
+{{- end }}
+{{- if (.Values.mirrors).credentialsSecret }}
+- --mirror-credentials-dir=/etc/raftsman-mirrors
+{{- end }}
 {{- if .Values.racks.enabled }}
 - --config=/tmp/rack.yaml
 {{- end }}
@@ -189,8 +213,15 @@ spec:
       {{- with .Values.etcd.passwordSecret }}
       - {{ include "raftsman.secretFiles" (list . "etcd/" "password") }}
       {{- end }}
+      {{- with (.Values.tieredStorage).caSecret }}
+      - {{ include "raftsman.secretFiles" (list . "s3/" "ca.crt") }}
+      {{- end }}
 {{- with .Values.tls.existingSecret }}
 - {name: tls, secret: {secretName: {{ quote . }}}}
+{{- end }}
+{{- /* Optional, so that pods still start after the Secret is deleted with its mirror. */}}
+{{- with (.Values.mirrors).credentialsSecret }}
+- {name: mirrors, secret: {secretName: {{ quote . }}, optional: true}}
 {{- end }}
 {{- if .Values.racks.enabled }}
 {{ include "raftsman.rackVolume" . }}

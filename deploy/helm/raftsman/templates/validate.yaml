@@ -18,11 +18,19 @@
 {{- if and .racks.enabled (or (.config).rack (.config).config) }}
 {{- fail "config.rack and config.config would override racks.enabled: remove them" }}
 {{- end }}
+{{- if and (.mirrors).credentialsSecret (hasKey (.config | default dict) "mirror-credentials-dir") }}
+{{- fail "config.mirror-credentials-dir conflicts with mirrors.credentialsSecret: remove one of them" }}
+{{- end }}
+{{- with .tieredStorage }}
+{{- if and (not (hasPrefix "s3://" (.url | default ""))) (or .endpoint .region .existingSecret .serviceAccountAnnotations .caSecret) }}
+{{- fail "the values under tieredStorage are for a bucket: set tieredStorage.url to s3://BUCKET/PREFIX, or remove them" }}
+{{- end }}
+{{- end }}
 
 {{- $reserved := list "addr" "admin-password-file" "advertise" "bootstrap" "cluster" "data-dir" "discover"
   "etcd-endpoints" "gateway-secret-file" "http-addr" "http-advertise" "join" "join-secret-file" "join-token"
   "join-token-file" "kafka-addr" "kafka-advertise" "node-id" "node-ordinal" "peer-addr" "peer-advertise"
-  "secure" "seeds" "tls-ca" "tls-cert" "tls-key" "wal-dir" }}
+  "s3-endpoint" "s3-region" "secure" "seeds" "tiered-storage" "tls-ca" "tls-cert" "tls-key" "wal-dir" }}
 {{- range $where, $flags := dict "config" .config "gateway.config" .gateway.config }}
 {{- range $flag, $_ := $flags }}
 {{- if has $flag $reserved }}

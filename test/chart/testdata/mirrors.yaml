@@ -1,0 +1,2 @@
+mirrors:
+  credentialsSecret: source-logins
