@@ -143,10 +143,7 @@ func (c *client) initSession(ctx context.Context) (*session, error) {
 
 // franz is franz-go's idempotent producer, with several requests in flight.
 func (r *run) franz(ctx context.Context, name string, rnd *rand.Rand) error {
-	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
-	if r.NoZstd {
-		codecs = codecs[:2]
-	}
+	codecs := append([]kgo.CompressionCodec{kgo.NoCompression()}, r.Codecs...)
 	codec := codecs[rnd.IntN(len(codecs))]
 	w := writer{client: &client{name: name, hist: r.hist}, once: true}
 	for ctx.Err() == nil {

@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/internal/profile"
 	"github.com/raftsman/raftsman/internal/torture/check"
@@ -30,9 +32,8 @@ type Config struct {
 	// Stretch makes all pauses of clients, and those between faults, so many times as
 	// long; 0 is 1.
 	Stretch int
-	// NoZstd leaves out a codec whose coders franz-go ends by finalizers: they run outside
-	// of a bubble of synctest.
-	NoZstd   bool
+	// Codecs are those of the producers that compress. The default is LZ4 and zstd.
+	Codecs   []kgo.CompressionCodec
 	Nemesis  []string      // names of faults; empty: all that the target can do
 	Recovery time.Duration // how long the cluster may take to be well after the last fault
 	// NemesisCommand is a fault of the user's own; see run.command.
@@ -101,6 +102,9 @@ type run struct {
 // Run runs the workload and the faults against a target, and returns the verdict.
 // An error means that there is none.
 func Run(ctx context.Context, cfg Config, t Target) (*check.Report, error) {
+	if len(cfg.Codecs) == 0 {
+		cfg.Codecs = []kgo.CompressionCodec{kgo.Lz4Compression(), kgo.ZstdCompression()}
+	}
 	r := &run{Config: cfg, target: t, partitions: cfg.Partitions, began: time.Now(), checker: check.New(), pending: make(map[int64]history.Event),
 		dialer: &dialer{dial: t.dial, conns: make(map[net.Conn]bool)}}
 	if err := r.logIn(); err != nil {

@@ -35,10 +35,10 @@ func TestTortureInProcess(t *testing.T) {
 	}()
 	path := filepath.Join(t.TempDir(), "history.jsonl")
 	var shown bytes.Buffer
-	report, err := Run(t.Context(), Config{
-		Duration: 8 * time.Second, Seed: testseed.For(t), Partitions: 3, Rate: loadRate(), Recovery: 90 * time.Second, History: path, Logger: slog.New(slog.DiscardHandler),
+	report, err := Run(t.Context(), lighterUnderRace(Config{
+		Duration: 8 * time.Second, Seed: testseed.For(t), Partitions: 3, Rate: 100, Recovery: 90 * time.Second, History: path, Logger: slog.New(slog.DiscardHandler),
 		Progress: func(p Progress) { shown.Reset(); shown.WriteString(p.String()) },
-	}, cluster)
+	}), cluster)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,13 +75,14 @@ func TestTortureInProcess(t *testing.T) {
 	t.Logf("%d records, %d observed, %d faults", report.Records, report.Observed, report.Faults)
 }
 
-// loadRate is lower under the race detector, where the full load takes two cores and keeps the nodes
-// from renewing their short leases.
-func loadRate() int {
+// lighterUnderRace reduces the load under the race detector, where it would keep the nodes from
+// renewing their short leases. LZ4 costs most: sync.Pool drops items at random there, and each new
+// 4 MiB block needs fresh shadow memory.
+func lighterUnderRace(cfg Config) Config {
 	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		return 40
+		cfg.Rate, cfg.Codecs = 40, []kgo.CompressionCodec{kgo.SnappyCompression()}
 	}
-	return 100
+	return cfg
 }
 
 func TestChooseFaults(t *testing.T) {

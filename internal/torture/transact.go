@@ -175,7 +175,7 @@ func (r *run) franzTransact(ctx context.Context, name string, rnd *rand.Rand) er
 	for ctx.Err() == nil {
 		k, l, err := r.newClient(append(r.options(name), newestProtocol(),
 			kgo.TransactionalID(r.topic+"-"+name), kgo.TransactionTimeout(r.txnTimeout(false)), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-			kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.ProduceRequestTimeout(requestTimeout), kgo.RetryTimeout(retryTime))...)
+			kgo.ProducerBatchCompression(r.Codecs[0]), kgo.ProduceRequestTimeout(requestTimeout), kgo.RetryTimeout(retryTime))...)
 		if err != nil {
 			return err
 		}

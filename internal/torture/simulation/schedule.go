@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/raftsman/raftsman/internal/storage/objstore"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/torture"
@@ -89,7 +91,8 @@ func schedule(ctx context.Context, seed uint64, length time.Duration, dir, histo
 		}
 	}()
 	return torture.Run(ctx, torture.Config{
-		Duration: length, Seed: seed, Partitions: partitions, Rate: rate, Stretch: stretch, NoZstd: true, Recovery: recovery,
+		Duration: length, Seed: seed, Partitions: partitions, Rate: rate, Stretch: stretch, Recovery: recovery,
+		Codecs:  []kgo.CompressionCodec{kgo.Lz4Compression()}, // franz-go closes zstd coders in finalizers, outside the synctest bubble
 		History: historyFile, Header: history.Header{Seed: seed, Command: command(seed, length), Program: "simulation"},
 		Nemesis: wanted(), Logger: slog.New(slog.DiscardHandler), FailFast: true, NewOperator: newOperator,
 	}, c.target())
