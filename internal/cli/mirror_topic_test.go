@@ -13,7 +13,8 @@ import (
 
 func TestMirroredTopicBeforeAndAfterPromotion(t *testing.T) {
 	clitest.ClearEnv(t)
-	source := testcluster.Start(t, 1, nil).Brokers()[0]
+	old := testcluster.Start(t, 1, nil)
+	source := old.Brokers()[0]
 	target := testcluster.Start(t, 1, func(cfg *node.Config) { cfg.KafkaGatewayAddr = "127.0.0.1:0" }).Member(1).Node
 	t.Setenv("RAFTSMAN_HTTP", target.HTTPAddr())
 	await := func(line, want string) (out string) {
@@ -33,7 +34,16 @@ func TestMirroredTopicBeforeAndAfterPromotion(t *testing.T) {
 	await("topic describe orders", "mirrored read-only until promoted")
 	await("topic describe orders -o json --brokers "+target.KafkaGatewayAddr(), `"mirrored": true`)
 
-	expectLine(t, 0, "", "mirror promote old --force --timeout 3m")
+	// The settings of a share group that has not started are still known after the source has failed.
+	const setting = "share.auto.offset.reset=earliest"
+	expectLine(t, 0, "", "group config set later "+setting+" --brokers "+source)
+	await("mirror status old", setting)
+	old.Stop(1)
+	expectLine(t, 0, "", "mirror promote old --force --timeout 3m", setting)
+	await("mirror status old -o json", `"source_error": "`)
+	await("mirror status old", setting)
+	expectLine(t, 0, "", "group config set later "+setting)
+	await("mirror status old -o json", `"findings": []`)
 	await("mirror status old --partitions", "orders 0 1 promoted 0 0 0 - -")
 	if out := await("topic describe orders -o json", `"end": 0`); strings.Contains(out, "mirrored") {
 		t.Errorf("a promoted topic is described as %s", out)

@@ -99,6 +99,7 @@ func (f *follower) runRound(ctx context.Context, v *cluster.View) time.Duration 
 		r.result.SourceError, r.result.Waiting = err.Error(), []string{"the source cannot be read; only a forced promotion works without it"}
 		f.disconnect()
 	}
+	r.report(f.offsets.CompareSettings(r.view, f.opts.Replicas.Configs(r.view))...)
 	size := 0
 	for _, t := range r.source.Topics {
 		size += int(t.Partitions)
@@ -200,7 +201,7 @@ func (r *round) syncACLs(ctx context.Context) bool {
 
 // syncOffsets reports whether the groups' present offsets are stored.
 func (r *round) syncOffsets(ctx context.Context, local map[string][]report.Partition) bool {
-	res, err := r.offsets.Sync(ctx, r.client, r.view, r.opts.Replicas.Configs(r.view), r.name, reported(local))
+	res, err := r.offsets.Sync(ctx, r.client, r.view, r.name, reported(local))
 	r.result.Groups, r.result.GroupsRead = res.Groups, err == nil
 	if r.report(res.Findings...); err != nil {
 		r.report(finding(report.Warning, "offsets-not-copied", "", "group offsets cannot be copied: %v", err))

@@ -88,9 +88,14 @@ interruption.`,
 }
 
 func (p *promotion) run(cmd *cobra.Command) error {
-	_, before, err := p.look(cmd)
+	m, before, err := p.look(cmd)
 	if err != nil {
 		return err
+	}
+	for _, f := range m.Findings {
+		if f.Code == report.GroupSettingsDiffer {
+			output.Warnf(cmd.ErrOrStderr(), "group %q: %s", f.Subject, f.Message)
+		}
 	}
 	if p.wish.Force {
 		output.Warnf(cmd.ErrOrStderr(), "a forced promotion loses what was not copied, and transactions across partitions may be incomplete; last known lag: %s", number(before.LastKnownLag))

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 )
 
@@ -26,6 +25,9 @@ type Follower struct {
 	reached *snapshot // the latest whose records are copied
 	// pending is kept until it is reached. Under constant lag, the latest snapshot never is.
 	pending *snapshot
+
+	settings  map[string]map[string]string // of the source's share groups
+	listAfter time.Time                    // see configuredGroups
 }
 
 // NewFollower returns a Follower, which the caller keeps from round to round.
@@ -41,7 +43,7 @@ type Result struct {
 }
 
 // Sync runs one round. local has the reports of the mirror's partitions.
-func (f *Follower) Sync(ctx context.Context, client *kgo.Client, v *cluster.View, brokers config.Brokers, mirror string, local []report.Partition) (Result, error) {
+func (f *Follower) Sync(ctx context.Context, client *kgo.Client, v *cluster.View, mirror string, local []report.Partition) (Result, error) {
 	r := &round{name: mirror, view: v, local: make(map[partition]report.Partition, len(local))}
 	for _, p := range local {
 		r.local[partition{p.Topic, p.Partition}] = p
@@ -49,7 +51,7 @@ func (f *Follower) Sync(ctx context.Context, client *kgo.Client, v *cluster.View
 	if err := r.read(ctx, client); err != nil {
 		return Result{}, err
 	}
-	findings := r.checkShareGroups(ctx, client, brokers)
+	findings := f.checkShareGroups(ctx, client, r)
 	result := f.store(ctx, r)
 	result.Findings = append(result.Findings, findings...)
 	return result, nil

@@ -3,19 +3,25 @@ package offsets
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 )
+
+const refusalPause = 10 * time.Minute
 
 // readShareGroups adds the start offsets of the listed share groups.
 func (r *round) readShareGroups(ctx context.Context, adm *kadm.Client, listed kadm.ListedGroups) {
@@ -36,21 +42,54 @@ func (r *round) readShareGroups(ctx context.Context, adm *kadm.Client, listed ka
 	}
 }
 
-// checkShareGroups reports the share groups that would behave differently here. It drops them from the
+// checkShareGroups reads the settings of the source's share groups. It drops the groups from the
 // round if this cluster cannot store them.
-func (r *round) checkShareGroups(ctx context.Context, client *kgo.Client, brokers config.Brokers) (all []report.Finding) {
+func (f *Follower) checkShareGroups(ctx context.Context, client *kgo.Client, r *round) (all []report.Finding) {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(r.groups)), func(name string) bool { return !r.groups[name].share })
 	if len(names) > 0 && r.view.Level.Level < featurelevel.ShareGroups {
 		maps.DeleteFunc(r.groups, func(_ string, g sourceGroup) bool { return g.share })
 		return []report.Finding{warning("share-groups-need-level", fmt.Sprintf("share groups such as %s are not copied below feature level %d: run raftsman cluster level --raise", names[0], featurelevel.ShareGroups))}
 	}
+	configured, err := f.configuredGroups(ctx, client)
+	names = append(names, slices.DeleteFunc(configured, func(name string) bool { return r.started[name] })...)
 	configs := clientutil.GroupConfigs(ctx, client, names)
+	settings := map[string]map[string]string{}
+	if err != nil || r.incomplete != nil {
+		maps.Copy(settings, f.settings)
+	}
 	for _, name := range names {
-		if err := configs[name].Err; err != nil {
-			all = append(all, report.Finding{Severity: report.Note, Code: "group-settings-unreadable", Subject: name,
-				Message: fmt.Sprintf("the share group's settings cannot be compared; allow the mirror's user DescribeConfigs on it: %v", err)})
-		} else if other := differences(configs[name].Effective, r.view.GroupConfigs[name].Config, brokers); len(other) > 0 {
-			all = append(all, report.Finding{Severity: report.Warning, Code: "group-settings-differ", Subject: name,
+		switch c := configs[name]; {
+		case c.Err != nil:
+			if settings[name] = f.settings[name]; r.started[name] {
+				all = append(all, report.Finding{Severity: report.Note, Code: "group-settings-unreadable", Subject: name,
+					Message: fmt.Sprintf("the share group's settings cannot be compared; allow the mirror's user DescribeConfigs on it: %v", c.Err)})
+			}
+		case r.started[name] || slices.ContainsFunc(slices.Collect(maps.Keys(c.Own)), config.ForShares):
+			settings[name] = c.Effective
+		}
+	}
+	f.settings = settings
+	return all
+}
+
+// configuredGroups lists none if the source refuses. It then pauses, to keep denials out of the source's log.
+func (f *Follower) configuredGroups(ctx context.Context, client *kgo.Client) ([]string, error) {
+	if f.now().Before(f.listAfter) {
+		return nil, nil
+	}
+	names, err := clientutil.ConfiguredGroups(ctx, client)
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.UnsupportedVersion) {
+		f.listAfter, err = f.now().Add(refusalPause), nil
+	}
+	return names, err
+}
+
+// CompareSettings reports the share groups that would behave differently here. It uses the source's
+// last known settings, because they matter most once the source has failed.
+func (f *Follower) CompareSettings(v *cluster.View, brokers config.Brokers) (all []report.Finding) {
+	for _, name := range slices.Sorted(maps.Keys(f.settings)) {
+		if other := differences(f.settings[name], v.GroupConfigs[name].Config, brokers); len(other) > 0 {
+			all = append(all, report.Finding{Severity: report.Warning, Code: report.GroupSettingsDiffer, Subject: name,
 				Message: "the share group has other settings at the source; copy them with raftsman group config set: " + strings.Join(other, " ")})
 		}
 	}

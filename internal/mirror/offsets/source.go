@@ -56,6 +56,7 @@ type round struct {
 	local map[partition]report.Partition
 
 	groups     map[string]sourceGroup // with the offsets of running and halted partitions
+	started    map[string]bool        // groups with offsets in any topic
 	incomplete error                  // why groups may be missing
 	topicIDs   map[string]uuid.UUID   // at the source
 	running    map[partition]ends     // partitions that are being copied, or are about to be
@@ -146,7 +147,9 @@ func (r *round) classify(metadata *kmsg.MetadataResponse) error {
 			r.halted[p] = true
 		}
 	}
-	maps.DeleteFunc(r.groups, func(_ string, g sourceGroup) bool {
+	r.started = map[string]bool{}
+	maps.DeleteFunc(r.groups, func(name string, g sourceGroup) bool {
+		r.started[name] = len(g.offsets) > 0
 		maps.DeleteFunc(g.offsets, func(p partition, _ position) bool { return !r.runs(p) && !r.halted[p] })
 		return len(g.offsets) == 0
 	})

@@ -75,6 +75,9 @@ type Finding struct {
 	Message  string   `json:"message"`           // the cause and the remedy
 }
 
+// GroupSettingsDiffer is the code of a Finding that a promotion repeats.
+const GroupSettingsDiffer = "group-settings-differ"
+
 // Severity ranks findings.
 type Severity string
 
