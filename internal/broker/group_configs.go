@@ -49,13 +49,14 @@ func (b *Broker) alterGroup(ctx context.Context, c kafka.ConfigChange, validateO
 		return b.alterError(err)
 	}
 	rev, err := b.Store.EditGroupConfig(ctx, c.Resource.Name, alter)
-	if err != nil || !c.SetsShares() {
+	forShares := slices.ContainsFunc(c.Ops, func(op config.Op) bool { return config.ForShares(op.Name) })
+	if err != nil || !forShares || v.Level.Level < featurelevel.ShareGroups {
 		b.see(ctx, rev)
 		return b.alterError(err)
 	}
 	// A leader with the old settings would skip records for good: at a first fetch, or as dead letters.
 	if err := b.Revisions.Await(ctx, rev); err != nil {
-		return kafka.Errorf(kerr.RequestTimedOut, "the settings are stored, but %v and still uses the old ones: see raftsman cluster health, and then set them again", err)
+		return kafka.Errorf(kerr.RequestTimedOut, "the settings are stored, but %v and still uses the old ones: see raftsman cluster health, and then repeat the change", err)
 	}
 	return nil
 }

@@ -28,26 +28,26 @@ func TestShareSettingsReachEveryNode(t *testing.T) {
 		}
 	})
 	client := c.Client()
-	set := func(topic string) error {
+	set := func(topic *string) error {
 		group := clientutil.ConfigResource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: "g"}
-		return group.Alter(t.Context(), client.Broker(1), map[string]*string{config.DeadLetterTopic: &topic}, false)
+		return group.Alter(t.Context(), client.Broker(1), map[string]*string{config.DeadLetterTopic: topic}, false)
 	}
 	c.awaitHealthy(t, 1)
 	slow.Delay(200*time.Millisecond, 300*time.Millisecond)
-	testetcd.Await(t, "the change", func() error { return set("dlq.a") })
+	testetcd.Await(t, "the change", func() error { return set(new("dlq.a")) })
 	if got := clientutil.GroupConfigs(t.Context(), client.Broker(2), []string{"g"})["g"]; got.Own[config.DeadLetterTopic] != "dlq.a" {
 		t.Errorf("node 2 has %v, %v", got.Own, got.Err)
 	}
 
 	relay.Close()
-	for range 2 { // the second request changes nothing
+	for _, topic := range []*string{new("dlq.b"), new("dlq.b"), nil} { // the second request changes nothing
 		testetcd.Await(t, "the failure", func() error {
-			if err := set("dlq.b"); !errors.Is(err, kerr.RequestTimedOut) || !strings.Contains(err.Error(), "node 2") {
+			if err := set(topic); !errors.Is(err, kerr.RequestTimedOut) || !strings.Contains(err.Error(), "node 2") {
 				return fmt.Errorf("got %v", err)
 			}
 			return nil
 		})
 	}
 	c.Stop(2)
-	testetcd.Await(t, "the change without node 2", func() error { return set("dlq.b") })
+	testetcd.Await(t, "the change without node 2", func() error { return set(new("dlq.b")) })
 }
