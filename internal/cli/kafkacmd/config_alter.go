@@ -40,8 +40,8 @@ func (c *configFlags) alterCommand(parse func([]string) (map[string]*string, err
 		}
 		return c.kafka.AdminWith(cmd, nil, func(ctx context.Context, adm *kadm.Client, client *kgo.Client) error {
 			if c.ofGroup {
-				groups, _ := adm.ListGroups(ctx) // without them nothing is suggested
-				if meant := suggest.Misspelt(resource.Name, groups.Groups()); meant != "" && !slices.Contains(groups.Groups(), resource.Name) {
+				groups := groupsToSuggest(ctx, adm)
+				if meant := suggest.Misspelt(resource.Name, groups); meant != "" && !slices.Contains(groups, resource.Name) {
 					output.Warnf(cmd.ErrOrStderr(), "group %q does not exist yet; did you mean %q?", resource.Name, meant)
 				}
 			} else if _, err := c.nodes(ctx, cmd, adm); err != nil {

@@ -101,11 +101,18 @@ var errNoGroup = errors.New("does not exist")
 
 // unknownGroup says that there is no such group, and which one may be meant.
 func unknownGroup(ctx context.Context, adm *kadm.Client, name string) error {
-	all, _ := adm.ListGroups(ctx) // without them nothing is suggested
-	if near := suggest.NearestName(name, all.Groups()); near != "" {
+	if near := suggest.NearestName(name, groupsToSuggest(ctx, adm)); near != "" {
 		return exitcode.Refusef("group %q %w; did you mean %q? raftsman group list shows all", name, errNoGroup, near)
 	}
 	return exitcode.Refusef("group %q %w; raftsman group list shows all", name, errNoGroup)
+}
+
+// groupsToSuggest lists the groups of the nodes that respond, and leaves time for the command's work.
+func groupsToSuggest(ctx context.Context, adm *kadm.Client) []string {
+	ctx, cancel := context.WithTimeout(ctx, cmdutil.BrokerTimeout)
+	defer cancel()
+	listed, _ := adm.ListGroups(ctx) // a suggestion is optional
+	return listed.Groups()
 }
 
 func hasMembers(name string) error {

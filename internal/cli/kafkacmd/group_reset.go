@@ -167,8 +167,7 @@ func planReset(ctx context.Context, adm *kadm.Client, g clientutil.Group, to cli
 // noteNewGroup warns if the name of a new group looks like a misspelling of another's.
 func noteNewGroup(ctx context.Context, adm *kadm.Client, name string, notes io.Writer) {
 	fmt.Fprintf(notes, "note: group %q does not exist yet; these are its initial offsets\n", name)
-	all, _ := adm.ListGroups(ctx) // without them there is nothing to compare
-	if meant := suggest.Misspelt(name, all.Groups()); meant != "" {
+	if meant := suggest.Misspelt(name, groupsToSuggest(ctx, adm)); meant != "" {
 		output.Warnf(notes, "group %q is new; did you mean %q? --create silences this warning", name, meant)
 	}
 }
