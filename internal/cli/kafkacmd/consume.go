@@ -61,7 +61,8 @@ or a file gets every byte.
 
 With --share-group the command takes records from a queue. It accepts each record after
 printing it, and releases those that it has not printed. The group's settings decide where
-it starts and what it sees of transactions.
+it starts and what it sees of transactions. It waits for records indefinitely, unless you
+give --timeout. Use --max instead of piping to head: a record in a pipe counts as printed.
 
 Formats:
   value       the value and a newline

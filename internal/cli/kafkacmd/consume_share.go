@@ -6,8 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
+	"os"
+	"os/signal"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -46,19 +50,26 @@ func (c *ConsumeFlags) runShare(cmd *cobra.Command, topic string) error {
 		if _, err := cmdutil.TopicMetadata(ctx, adm, topic); err != nil {
 			return err
 		}
-		g, err := knownGroup(ctx, adm, c.shareGroup)
-		if errors.Is(err, errNoGroup) {
+		switch g, err := knownGroup(ctx, adm, c.shareGroup); {
+		case errors.Is(err, errNoGroup):
 			fmt.Fprintf(cmd.ErrOrStderr(), "note: share group %q is new; it starts at the end unless its share.auto.offset.reset is set\n", c.shareGroup)
-			return nil
-		} else if err == nil && g.Type != clientutil.Share {
+		case errors.Is(err, os.ErrDeadlineExceeded): // the member waits for the next coordinator
+		case err != nil:
+			return err
+		case g.Type != clientutil.Share:
 			return notShareGroup(g.Name)
 		}
-		return err
+		return nil
 	})
 	if err != nil {
 		return err
 	}
+	// A member that a signal kills keeps its partitions until its session expires.
+	brokenPipe := make(chan os.Signal, 1)
+	signal.Notify(brokenPipe, syscall.SIGPIPE)
+	defer signal.Stop(brokenPipe)
 	p := c.printing(cmd)
+	p.out.Reset(interruptible{cmd.OutOrStdout(), cmd.Context().Done()})
 	m := &shareMember{topic: topic, notes: cmd.ErrOrStderr(), print: func(r *kgo.Record) (bool, error) {
 		enough, err := p.record(cmd.Context(), r)
 		if failed := p.out.Flush(); failed != nil {
@@ -66,6 +77,9 @@ func (c *ConsumeFlags) runShare(cmd *cobra.Command, topic string) error {
 		}
 		return enough, err
 	}}
+	if cmd.Flags().Changed("timeout") && !c.follow {
+		m.timeout = c.Timeout
+	}
 	opts := []kgo.Opt{
 		kgo.ConsumeTopics(topic), kgo.ShareGroup(c.shareGroup), kgo.WithHooks(m),
 		kgo.ShareAckCallback(m.acknowledged), kgo.FetchMaxWait(200 * time.Millisecond),
@@ -79,20 +93,50 @@ func (c *ConsumeFlags) runShare(cmd *cobra.Command, topic string) error {
 		defer client.Close() // which releases the records that were not accepted
 		err = m.run(cmd.Context())
 	}
-	return errors.Join(err, p.end())
+	return cmp.Or(err, p.end())
+}
+
+// interruptible abandons a write that stays blocked after an interrupt. That write keeps its buffer,
+// which bufio.Writer does not touch after an error.
+type interruptible struct {
+	w         io.Writer
+	interrupt <-chan struct{}
+}
+
+func (i interruptible) Write(b []byte) (int, error) {
+	var n int
+	written := make(chan error, 1)
+	go func() {
+		var err error
+		n, err = i.w.Write(b)
+		written <- err
+	}()
+	var late <-chan time.Time
+	for interrupt := i.interrupt; ; {
+		select {
+		case err := <-written:
+			return n, err
+		case <-interrupt:
+			interrupt, late = nil, time.After(time.Second)
+		case <-late:
+			return 0, errors.New("interrupted while the output was blocked")
+		}
+	}
 }
 
 // A shareMember prints records before they are polled, because a poll starts the next fetch. Records
 // that are fetched and not printed lose a delivery, so repeated commands could use all of them up.
 type shareMember struct {
-	client *kgo.Client
-	topic  string
-	print  func(*kgo.Record) (enough bool, err error)
-	failed atomic.Pointer[error] // of an acknowledgement, until it is reported
+	client  *kgo.Client
+	topic   string
+	timeout time.Duration // for the next record; 0 is none
+	print   func(*kgo.Record) (enough bool, err error)
+	failed  atomic.Pointer[error] // of an acknowledgement, until it is reported
 
 	mu      sync.Mutex // held while a record is printed
 	notes   io.Writer
 	stopped bool
+	busy    bool  // a record has arrived since the last poll ended
 	err     error // of printing
 }
 
@@ -103,6 +147,7 @@ func (m *shareMember) OnNewClient(client *kgo.Client) { m.client = client }
 func (m *shareMember) OnFetchRecordBuffered(r *kgo.Record) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.busy = true
 	status := kgo.AckRelease
 	if !m.stopped {
 		if m.stopped, m.err = m.print(r); m.err == nil {
@@ -118,12 +163,17 @@ func (m *shareMember) OnFetchRecordBuffered(r *kgo.Record) {
 // run polls until printing stops. It then waits for the acknowledgements, even after an interrupt.
 func (m *shareMember) run(ctx context.Context) (err error) {
 	for stopped := false; !stopped; {
-		if fetches := m.client.PollFetches(ctx); ctx.Err() == nil {
+		wait, cancel := context.WithTimeout(ctx, cmp.Or(m.timeout, math.MaxInt64))
+		if fetches := m.client.PollFetches(wait); ctx.Err() == nil {
 			err = FetchError(fetches)
 		}
+		cancel()
 		m.mu.Lock()
+		if !m.busy && ctx.Err() == nil && errors.Is(wait.Err(), context.DeadlineExceeded) {
+			err = cmp.Or(err, fmt.Errorf("no record within --timeout %s; raftsman group describe shows whether any are left", m.timeout))
+		}
 		stopped = m.stopped || err != nil || ctx.Err() != nil
-		m.stopped, err = stopped, cmp.Or(m.err, err)
+		m.busy, m.stopped, err = false, stopped, cmp.Or(m.err, err)
 		m.warn(nil)
 		m.mu.Unlock()
 	}
