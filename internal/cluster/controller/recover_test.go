@@ -109,4 +109,11 @@ func TestRecoverAvoidsFullNodes(t *testing.T) {
 	view.Wishes[4] = cluster.NodeWish{State: cluster.WishDrained}
 	delete(view.Nodes, 3)
 	expect(4, "the partition would otherwise lack a replica")
+
+	view.Nodes[3] = cluster.Node{Node: 3, State: cluster.StateDraining, MaxReplicas: 1}
+	view.Wishes[3] = view.Wishes[4]
+	delete(view.Nodes, 4)
+	if c, err := Recover(view, view.RaftGroupOf(tp), cluster.Recovery{From: 1}, cluster.Node{}); err != nil || len(c.RaftGroup.Replicas) != 1 {
+		t.Errorf("%s, %v; want no replica on a drained node that could not open it", c, err)
+	}
 }

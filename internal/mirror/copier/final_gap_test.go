@@ -16,6 +16,6 @@ func TestTruncationInsideFinalGap(t *testing.T) {
 	s.follows(func(l *sourceLog) { l.end = 4; l.add("e", "f"); l.epoch++; l.add("g") })
 
 	s.follows(func(l *sourceLog) { l.end = 10 })
-	s.change(func(l *sourceLog) { l.epoch++; l.truncate(8); l.add("x", "y"); l.add("z") })
-	s.await(report.Halted, 0, 10, "truncated to offset 8")
+	s.change(func(l *sourceLog) { l.epoch++; l.truncate(9); l.add("x"); l.add("z") })
+	s.await(report.Halted, 0, 10, "truncated to offset 9")
 }
