@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
@@ -50,7 +51,7 @@ func TestShareScripts(t *testing.T) {
 
 	t.Run("an interrupt ends a blocked write", func(t *testing.T) {
 		expectLine(t, 0, "", "group reset blocked --share --topic jobs --to start --execute")
-		ctx, interrupt := context.WithCancel(t.Context())
+		ctx, interrupt := context.WithTimeout(t.Context(), 2*time.Minute)
 		r, w := io.Pipe()
 		defer r.Close()
 		go func() {

@@ -63,6 +63,8 @@ With --share-group the command takes records from a queue. It accepts each recor
 printing it, and releases those that it has not printed. The group's settings decide where
 it starts and what it sees of transactions. It waits for records indefinitely, unless you
 give --timeout. Use --max instead of piping to head: a record in a pipe counts as printed.
+Each release counts towards the delivery limit, so repeated failures to print discard
+records unless the group has a dead-letter topic.
 
 Formats:
   value       the value and a newline

@@ -90,7 +90,7 @@ func (f *Follower) CompareSettings(v *cluster.View, brokers config.Brokers) (all
 	for _, name := range slices.Sorted(maps.Keys(f.settings)) {
 		if other := differences(f.settings[name], v.GroupConfigs[name].Config, brokers); len(other) > 0 {
 			all = append(all, report.Finding{Severity: report.Warning, Code: report.GroupSettingsDiffer, Subject: name,
-				Message: "the share group has other settings at the source; copy them with raftsman group config set: " + strings.Join(other, " ")})
+				Message: "the share group had other settings at the source when offsets were last copied; unless that is intended, copy them with raftsman group config set: " + strings.Join(other, " ")})
 		}
 	}
 	return all
