@@ -4,7 +4,9 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/mirror/offsets"
 	"github.com/raftsman/raftsman/internal/mirror/source"
+	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/pkg/election"
 )
@@ -17,8 +19,9 @@ func TestForcedRoundKeepsTheLastKnownEnds(t *testing.T) {
 	}
 	defer store.Close()
 	f := &follower{
-		term:     &term{Service: &Service{opts: Options{Store: store}}, fenced: store.Fenced(election.Token{})},
+		term:     &term{Service: &Service{opts: Options{Store: store, Replicas: new(replica.Manager)}}, fenced: store.Fenced(election.Token{})},
 		name:     "m",
+		offsets:  new(offsets.Follower),
 		observed: observation{Ends: source.Ends{"a": {9}}},
 	}
 	v := viewWith(1)
