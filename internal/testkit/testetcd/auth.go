@@ -24,7 +24,7 @@ func (s *Server) Protect(t testing.TB) (c *clientv3.Client, expire func()) {
 	}
 	cfg := ClientConfig(s.Endpoint())
 	cfg.Username, cfg.Password = user, password
-	cfg.DialTimeout = time.Minute // etcd takes its time over a password, above all under the race detector
+	cfg.DialTimeout = time.Minute
 	c, err := clientv3.New(cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -153,6 +153,7 @@ func (s *Server) launch() error {
 	cfg.TickMs = 10
 	cfg.ElectionMs = s.electionMs
 	cfg.UnsafeNoFsync = true
+	cfg.BcryptCost = 4 // the lowest: under the race detector, a login at the default cost outlasts a request
 	cfg.GRPCKeepAliveMinTime = 100 * time.Millisecond
 	cfg.ListenClientUrls = []url.URL{s.innerURL}
 	cfg.AdvertiseClientUrls = []url.URL{s.clientURL}
