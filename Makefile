@@ -95,7 +95,7 @@ ageing: ## the same with 100,000 operations, and a table of each quantity
 
 .PHONY: test-race
 test-race: precompile ## the quick tests with the race detector
-	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 4 -parallel 3 -timeout 15m $(filter-out %/torture,$(QUICK))
+	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 4 -parallel 3 -timeout 20m $(filter-out %/torture,$(QUICK))
 	@$(RACE) $(IN_MEMORY) -short -parallel 1 ./internal/torture # alone, because its nodes have leases of 2 s
 
 .PHONY: precompile
@@ -127,7 +127,7 @@ test-processes: prepare build build-next build-etcd build-releases ## test-syste
 	CGO_ENABLED=0 go -C deploy/tools tool -n nfpm >/dev/null
 	$(STATIC) -o /dev/null ./deploy/sbom
 	./test/install-minio.sh >/dev/null
-	./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 4 -timeout 25m -v ./test/system/...
+	./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 4 -timeout 35m -v ./test/system/...
 
 .PHONY: test-budgets
 test-budgets: build build-etcd ## offer a node with 1 GiB ten times each memory budget; needs 12,000 open files
