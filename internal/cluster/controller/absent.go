@@ -14,13 +14,13 @@ type standIn struct {
 	incarnation string
 }
 
-// standIns returns those that partitions with so many replicas need beside the ready nodes. ok
+// standIns returns those that a topic's new partitions need beside the ready nodes. ok
 // is false if there are too few, or if no majority would be up.
-func (w *world) standIns(factor int) (chosen []standIn, ok bool) {
+func (w *world) standIns(partitions, factor int) (chosen []standIn, ok bool) {
 	if factor <= len(w.takers) {
 		return nil, true
 	}
-	incarnations := make(map[int32]string)
+	incarnations, limits := make(map[int32]string), make(map[int32]int)
 	w.eachPlacement(func(p *cluster.Placement) {
 		for _, r := range p.Replicas {
 			incarnations[r.Node] = r.Incarnation
@@ -28,11 +28,11 @@ func (w *world) standIns(factor int) (chosen []standIn, ok bool) {
 	})
 	if w.facts.Met != nil {
 		for _, n := range w.facts.Met() {
-			incarnations[n.Node] = n.Incarnation
+			incarnations[n.Node], limits[n.Node] = n.Incarnation, n.MaxReplicas
 		}
 	}
 	for id, n := range w.view.Nodes {
-		incarnations[id] = n.Incarnation
+		incarnations[id], limits[id] = n.Incarnation, n.MaxReplicas
 	}
 	for id, incarnation := range incarnations {
 		if n := cmp.Or(w.nodes[id], &node{id: id}); !n.takes() && n.wish != cluster.WishDecommissioned {
@@ -46,7 +46,11 @@ func (w *world) standIns(factor int) (chosen []standIn, ok bool) {
 		} else if s.state == cluster.StateFull {
 			trouble = 1
 		}
-		return []int{trouble, -min(s.replicas, 1), int(s.id)}
+		var unopened, excess int // replicas
+		if limit := limits[s.id]; limit > 0 {
+			unopened, excess = max(s.replicas+partitions-cluster.Overcommit*limit, 0), max(s.replicas+partitions-limit, 0)
+		}
+		return []int{unopened, trouble, excess, -min(s.replicas, 1), int(s.id)}
 	}
 	slices.SortFunc(chosen, func(a, b standIn) int { return slices.Compare(rank(a), rank(b)) })
 	if len(w.takers) == 0 || len(w.takers)+len(chosen) < factor {

@@ -28,7 +28,7 @@ func place(w *world) {
 				continue
 			}
 		}
-		standIns := sync.OnceValues(func() ([]standIn, bool) { return w.standIns(factor) })
+		standIns := sync.OnceValues(func() ([]standIn, bool) { return w.standIns(int(topic.Partitions-ever), factor) })
 		for index := range topic.Partitions {
 			tp := cluster.TopicPartition{Topic: name, Partition: index}
 			if a := w.find(tp); len(a.Replicas) > 0 {
@@ -71,6 +71,9 @@ func place(w *world) {
 			if chosen == nil {
 				w.blocked(whole, "too many ready nodes have as many replicas as their --max-replicas allows")
 				break
+			}
+			for _, other := range others {
+				other.replicas++
 			}
 			placed, absent = append(placed, chosen), append(absent, others)
 			w.changes = append(w.changes, Change{

@@ -184,6 +184,7 @@ func (s *sharing) create(leader *node, factor int, others []standIn) *openShard 
 		n.rack.replicas++
 	}
 	for _, other := range others {
+		other.replicas++
 		nodes, a.Replicas = append(nodes, other.node), append(a.Replicas, cluster.Replica{Node: other.id, Incarnation: other.incarnation})
 	}
 	leader.leads++

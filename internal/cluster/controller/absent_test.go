@@ -1,0 +1,38 @@
+package controller
+
+import (
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+)
+
+func TestStandInsRespectTheReplicaLimit(t *testing.T) {
+	for _, c := range []struct {
+		name, prefix string // internal topics share no shards
+		away         []int32
+		most         int
+	}{
+		{"drained", "t", nil, 6},
+		{"drained, without shards", "__t", nil, 6},
+		{"the large node is away", "t", []int32{4}, 6 * cluster.Overcommit},
+		{"both are away", "t", []int32{3, 4}, 6},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			m := newShardModel(t, 0)
+			m.addNodes("a/0 b/0 c/6 d/0")
+			met := []cluster.Node{m.Nodes[3], m.Nodes[4]}
+			m.facts.Met = func() []cluster.Node { return met }
+			m.Wishes = map[int32]cluster.NodeWish{3: {State: cluster.WishDrained}, 4: {State: cluster.WishDrained}}
+			for _, id := range c.away {
+				delete(m.Nodes, id)
+			}
+			for i := range 8 {
+				m.say("topic %s%d id=t%[2]d partitions=2 rf=3", c.prefix, i)
+			}
+			m.settle()
+			if replicas, _ := m.counts(); m.Assignments.Len() != 16 || replicas[3] > c.most {
+				t.Errorf("%d of 16 partitions are placed: %v; want at most %d on node 3", m.Assignments.Len(), replicas, c.most)
+			}
+		})
+	}
+}
