@@ -29,7 +29,10 @@ func (w *world) calm() bool {
 // balance moves replicas from full nodes to empty ones. It spreads each raft group over the racks,
 // then evens out partitions per node, then bytes. It tolerates a difference of one partition.
 func balance(w *world) {
-	if !w.calm() || w.budget <= 0 || len(w.takers) < 2 {
+	if !w.calm() {
+		return
+	}
+	if w.moveUnopened(); w.budget <= 0 || len(w.takers) < 2 {
 		return
 	}
 	defer w.narrowTakers((*node).wantsReplicas)()

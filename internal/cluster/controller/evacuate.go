@@ -49,7 +49,7 @@ func evacuate(w *world) {
 	slices.SortStableFunc(tasks, func(a, b task) int { return cmp.Compare(a.live, b.live) })
 	for _, t := range tasks {
 		// A repair that is blocked may stay so for as long as the node is down.
-		if w.rehome(t.g, t.index); !t.g.blocked || !t.g.nodes[t.index].away {
+		if w.rehome(t.g, t.index, t.g.nodes[t.index].leaving); !t.g.blocked || !t.g.nodes[t.index].away {
 			w.pending = true
 		}
 	}
@@ -87,13 +87,13 @@ func (w *world) findLeaving() (some bool) {
 	return some
 }
 
-// rehome moves one replica off a leaving node. A raft group first completes its current change, unless
+// rehome moves one replica off its node. A raft group first completes its current change, unless
 // that change waits for this very replica.
-func (w *world) rehome(g *raftGroup, index int) {
+func (w *world) rehome(g *raftGroup, index int, reason string) {
 	from, lost := g.nodes[index], g.Replicas[index]
 	late := !g.settled()
 	if why := w.unsafe(g, g.Replicas); g.leader == nil && why != "" {
-		w.blockedGroup(g, from.leaving+", and "+why)
+		w.blockedGroup(g, reason+", and "+why)
 		return
 	}
 	if late && (g.leader == nil || !g.seen || len(g.Former) == 0 || hasID(g.Former, lost.ID)) {
@@ -118,7 +118,7 @@ func (w *world) rehome(g *raftGroup, index int) {
 			if len(w.takers) >= len(g.nodes) {
 				why = "every ready node already has a replica of the partition, is still removing one, or has no room for one"
 			}
-			w.blockedGroup(g, fmt.Sprintf("%s, and its replicas have nowhere to go: %s", from.leaving, why))
+			w.blockedGroup(g, fmt.Sprintf("%s, and its replicas have nowhere to go: %s", reason, why))
 			return
 		}
 		next = cluster.Replica{Node: to.id, Incarnation: to.incarnation}
@@ -126,7 +126,7 @@ func (w *world) rehome(g *raftGroup, index int) {
 	replicas := slices.Clone(g.Replicas)
 	replicas[index] = next
 	if why := w.unsafe(g, replicas); why != "" {
-		w.blockedGroup(g, from.leaving+", and "+why)
+		w.blockedGroup(g, reason+", and "+why)
 		return
 	}
 	if !late {
@@ -140,7 +140,7 @@ func (w *world) rehome(g *raftGroup, index int) {
 		*places--
 	}
 	w.lead(g, replicas, index)
-	w.replace(g, replicas, from.leaving)
+	w.replace(g, replicas, reason)
 	w.shift(g, from, to)
 }
 
