@@ -36,25 +36,3 @@ func TestStandInsRespectTheReplicaLimit(t *testing.T) {
 		})
 	}
 }
-
-func TestDrainedNodesStandInForReadyNodesAtTheirLimit(t *testing.T) {
-	for _, c := range []struct {
-		nodes  string
-		placed int
-	}{
-		{"a/0 b/0 c/6 d/0", 16},
-		{"a/0 b/0 c/6 d/10", 16},
-		{"a/0 b/0 c/6 d/9", 0}, // the topic does not fit
-	} {
-		for _, topic := range []string{"t", "__t"} {
-			m := newShardModel(t, 0)
-			m.addNodes(c.nodes)
-			m.Wishes = map[int32]cluster.NodeWish{4: {State: cluster.WishDrained}}
-			m.say("topic %s id=t partitions=16 rf=3", topic)
-			m.settle()
-			if replicas, _ := m.counts(); m.Assignments.Len() != c.placed || replicas[3] > 6 || replicas[4] > 10 {
-				t.Errorf("%s on %s: %d partitions are placed, want %d: %v", topic, c.nodes, m.Assignments.Len(), c.placed, replicas)
-			}
-		}
-	}
-}

@@ -32,7 +32,7 @@ func balance(w *world) {
 	if !w.calm() {
 		return
 	}
-	if w.moveUnopened(); w.budget <= 0 || len(w.takers) < 2 {
+	if w.moveUnopened(); w.pending || w.budget <= 0 || len(w.takers) < 2 {
 		return
 	}
 	defer w.narrowTakers((*node).wantsReplicas)()

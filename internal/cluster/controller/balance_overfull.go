@@ -8,6 +8,7 @@ import (
 // moveUnopened moves the replicas that are out of sync on a node with more replicas than it can open.
 // They would never catch up there, and the rest of the balancer moves only raft groups that are in sync.
 func (w *world) moveUnopened() {
+	defer w.splitToFit()
 	for _, n := range w.order {
 		for _, g := range w.groups {
 			if n.opens(0) || w.budget <= 0 {

@@ -14,7 +14,7 @@ func place(w *world) {
 	var placed [][]*node   // of the Place changes, in order
 	var absent [][]standIn // the same
 	first, room := len(w.changes), sync.OnceValue(w.view.Capacity)
-	shared, candidates := newSharing(w), sync.OnceValue(w.findStandIns)
+	shared := newSharing(w)
 	for _, name := range w.view.TopicNames() {
 		topic := w.view.Topics.Get(name)
 		if _, broken := w.view.Broken["topics/"+name]; broken {
@@ -28,6 +28,7 @@ func place(w *world) {
 				continue
 			}
 		}
+		standIns := sync.OnceValues(func() ([]standIn, bool) { return w.standIns(int(topic.Partitions-ever), factor) })
 		for index := range topic.Partitions {
 			tp := cluster.TopicPartition{Topic: name, Partition: index}
 			if a := w.find(tp); len(a.Replicas) > 0 {
@@ -55,7 +56,7 @@ func place(w *world) {
 				}
 				continue
 			}
-			others, ok := w.standIns(candidates, factor)
+			others, ok := standIns()
 			if !ok {
 				w.blocked(whole, fmt.Sprintf("%d replicas need as many ready nodes, there are %d", factor, len(w.takers)))
 				break
@@ -147,20 +148,16 @@ func asWanted(want []int32, replicas []cluster.Replica) bool {
 	return true
 }
 
-// roomyTakers counts the ready nodes that have room for another replica.
-func (w *world) roomyTakers() (n int) {
-	for _, taker := range w.takers {
-		if taker.holds(1, 0) {
-			n++
-		}
-	}
-	return n
-}
-
 // choose picks n nodes for a partition and counts it for them. The first is
 // the preferred leader. It returns nil if too few have room.
 func (w *world) choose(n int) []*node {
-	if w.roomyTakers() < n {
+	roomy := 0
+	for _, taker := range w.takers {
+		if taker.holds(1, 0) {
+			roomy++
+		}
+	}
+	if roomy < n {
 		return nil
 	}
 	chosen := make([]*node, 0, n)

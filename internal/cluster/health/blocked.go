@@ -16,7 +16,7 @@ var blockedKinds = []struct {
 	{BlockedStopped, "replicas-stopped", Broken, "%s can't apply committed entries on %s",
 		"correct the cause and restart these nodes, or delete the topic; other partitions are not affected"},
 	{BlockedUnopened, "replicas-not-opened", Broken, "%s would not fit the memory of %s",
-		"delete the topic, or give the nodes more memory or a higher --max-replicas"},
+		"delete the topic, add nodes, or give the nodes more memory or a higher --max-replicas"},
 	{BlockedShardUnopened, "shards-not-opened", Degraded, "%s: replicas on %s stay closed, because their shards also hold a topic that would not fit the memory",
 		"follow the remedy of replicas-not-opened; the shards then open by themselves"},
 	{BlockedStalled, "partitions-stalled", Broken, "%s: the leader on %s commits nothing",
