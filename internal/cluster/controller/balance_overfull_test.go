@@ -36,15 +36,15 @@ func TestUnopenedShardIsSplitToFit(t *testing.T) {
 	m := newShardModel(t, 3)
 	m.say("topic t id=t partitions=120 rf=3")
 	m.settle()
-	m.setLimit(3, 55)
+	m.setLimit(3, 56)
 	m.lagging = []int32{3}
-	m.addNodes("a/9 a/9")
-	for range 5 {
+	m.addNodes("a/9")
+	for range 2 {
 		m.settle()
 		m.say("wait 60") // a split waits a while for replicas that lag
 	}
-	if replicas, _ := m.counts(); replicas[3] > 110 || replicas[4] > 9 || replicas[5] > 9 {
-		t.Errorf("replicas by node: %v", replicas)
+	if replicas, _ := m.counts(); replicas[3] > 112 || replicas[4] > 9 {
+		t.Errorf("replicas by node after one split: %v", replicas)
 	}
 }
 

@@ -20,10 +20,10 @@ func (w *world) destination(g *raftGroup, taken []*node, here []int) *node {
 	return to
 }
 
-// splitToFit splits off the part of a misfit that can move. It waits for other moves and splits, which
-// may need the same room.
+// splitToFit splits off the part of a misfit that cannot move. Older shards move first, so that part
+// does not take the room. It waits for other moves and splits, which may need the same room.
 func (w *world) splitToFit() {
 	if g := w.misfit.shard; g != nil && w.budget == w.facts.Moves && !slices.ContainsFunc(w.shards, func(g *raftGroup) bool { return g.inSplit }) {
-		w.split(g, g.partitions[:w.misfit.fit], "no node has room for all of them")
+		w.split(g, g.partitions[w.misfit.fit:], "no node has room for all of them")
 	}
 }
