@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -55,10 +56,14 @@ func (c *cluster) expireRecords() {
 		c.advanceClocks()
 		dirs, err := adm.DescribeAllLogDirs(ctx, nil)
 		var stored int64
+		sizes := make(map[string][]int64)
 		for _, ofNode := range dirs {
-			stored += ofNode.Size()
+			ofNode.EachPartition(func(p kadm.DescribedLogDirPartition) {
+				name := fmt.Sprint(p.Topic, "/", p.Partition)
+				stored, sizes[name] = stored+p.Size, append(sizes[name], p.Size)
+			})
 		}
-		return errors.Join(err, c.findSegments(), expect(stored <= maxStored, "%d bytes are left", stored))
+		return errors.Join(err, c.findSegments(), expect(stored <= maxStored, "%d bytes are left: %v", stored, sizes))
 	})
 }
 

@@ -51,6 +51,7 @@ type Compactor struct {
 	p       *Partition
 	stuck   atomic.Bool          // the last Compact failed
 	durable atomic.Int64         // the last compaction that a durable manifest includes
+	waited  atomic.Int64         // rounds of maintenance in which a replica had not compacted yet
 	holds   map[string]time.Time // expiry by token; guarded by p.applyMu
 }
 

@@ -87,7 +87,12 @@ func (c *Compactor) Compacted() (seq int64, err error) {
 // askCompactedTimeout bounds all calls of Config.AskCompacted in one round of maintenance.
 const askCompactedTimeout = 2 * time.Second
 
-// confirmation returns a kindCompacted command for what all replicas have newly carried out, or nil.
+// repeatConfirmationAfter is after how many rounds of waiting the leader confirms again what is already
+// confirmed. A compaction becomes durable with a snapshot, and raft takes none on a restarted replica
+// until it has applied an entry. An idle partition would get no other.
+const repeatConfirmationAfter = 12
+
+// confirmation returns a kindCompacted command for what all replicas have carried out, or nil.
 // An unreachable replica delays it until it returns or is replaced.
 func (c *Compactor) confirmation(ctx context.Context) []byte {
 	c.p.applyMu.Lock()
@@ -105,8 +110,9 @@ func (c *Compactor) confirmation(ctx context.Context) []byte {
 			done = min(done, theirs)
 		}
 	}
-	if err != nil || done < wanted {
+	if err != nil || done < wanted && c.waited.Add(1) < repeatConfirmationAfter {
 		return nil
 	}
+	c.waited.Store(0)
 	return c.p.command(kindCompacted, done, c.p.currentSettings().DeleteRetention.Milliseconds())
 }
