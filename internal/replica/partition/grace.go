@@ -87,8 +87,8 @@ func (c *Compactor) Compacted() (seq int64, err error) {
 // askCompactedTimeout bounds all calls of Config.AskCompacted in one round of maintenance.
 const askCompactedTimeout = 2 * time.Second
 
-// repeatConfirmationAfter is after how many rounds of waiting the leader confirms again what is already
-// confirmed. A compaction becomes durable with a snapshot, and raft takes none on a restarted replica
+// repeatConfirmationAfter is after how many rounds of waiting the leader writes an entry that confirms
+// nothing. A compaction becomes durable with a snapshot, and raft takes none on a restarted replica
 // until it has applied an entry. An idle partition would get no other.
 const repeatConfirmationAfter = 12
 
