@@ -42,11 +42,11 @@ type degradable interface {
 // siege is one lasting fault.
 type siege struct {
 	*run
-	hw    Hardware
-	rnd   *rand.Rand
-	nodes []Machine     // in random order
-	fsync time.Duration // the slowest of the disks that must work
-	undo  []func() error
+	hw     Hardware
+	rnd    *rand.Rand
+	nodes  []Machine // in random order
+	delays delays
+	undo   []func() error
 }
 
 func (r *run) lastingFaults(t degradable) (all []fault) {
@@ -74,11 +74,11 @@ func (r *run) lastingFaults(t degradable) (all []fault) {
 			rnd.Shuffle(len(s.nodes), func(i, j int) { s.nodes[i], s.nodes[j] = s.nodes[j], s.nodes[i] })
 			what, err := f.begin(s)
 			if err == nil {
-				err = r.probe(ctx, s.fsync)
+				err = r.probe(ctx, s.delays)
 			}
 			if err == nil && f.general && rnd.IntN(2) == 0 {
 				what += ", and then the loss " + s.isolate(Link{Cut: true})
-				err = r.probe(ctx, s.fsync)
+				err = r.probe(ctx, s.delays)
 			}
 			if err != nil {
 				return "", nil, errors.Join(err, s.end())
@@ -139,6 +139,9 @@ func (s *siege) diskHang() (string, error) {
 
 func (s *siege) starve() (string, error) {
 	period := time.Duration(200+s.rnd.IntN(1300)) * time.Millisecond
+	if s.login.Load().profile.User != "" {
+		s.delays.login = loginRoundTrips * period
+	}
 	end, err := s.hw.Starve(s.nodes[0], period)
 	if err == nil {
 		s.undo = append(s.undo, end)
@@ -157,8 +160,8 @@ func (s *siege) far() (string, error) {
 }
 
 func (s *siege) slowFsync() (string, error) {
-	s.fsync = time.Duration(300+s.rnd.IntN(1201)) * time.Millisecond
-	return fmt.Sprintf("of %s on all nodes", s.fsync), s.disks(s.nodes, DiskSpeed{Fsync: s.fsync})
+	s.delays.fsync = time.Duration(300+s.rnd.IntN(1201)) * time.Millisecond
+	return fmt.Sprintf("of %s on all nodes", s.delays.fsync), s.disks(s.nodes, DiskSpeed{Fsync: s.delays.fsync})
 }
 
 func (s *siege) diskCap() (string, error) {

@@ -23,27 +23,36 @@ const (
 	// probeRecords make a batch larger than probeMTU.
 	probeRecords = 16
 	probeMTU     = 1200
+
+	// loginRoundTrips precede a connection's first request: two for TLS, ApiVersions, and three for SCRAM.
+	loginRoundTrips = 6
 )
 
+// delays are what a fault adds to the time that a probe needs.
+type delays struct {
+	fsync time.Duration // of the slowest of the disks that must work
+	login time.Duration // at the slowest node
+}
+
 // probe writes to every partition for a while, and notes that each must acknowledge in time.
-func (r *run) probe(ctx context.Context, fsync time.Duration) error {
+func (r *run) probe(ctx context.Context, d delays) error {
 	r.probes++
 	var all errgroup.Group
 	for i := range int32(r.partitions) {
 		name := fmt.Sprintf("probe%d-%d", r.probes, i)
-		all.Go(func() error { return r.probeOne(ctx, name, partition{r.topic, i}, fsync) })
+		all.Go(func() error { return r.probeOne(ctx, name, partition{r.topic, i}, d) })
 	}
 	return all.Wait()
 }
 
-func (r *run) probeOne(ctx context.Context, name string, p partition, fsync time.Duration) error {
+func (r *run) probeOne(ctx context.Context, name string, p partition, d delays) error {
 	c, err := r.client(name)
 	if err != nil {
 		return err
 	}
 	defer c.close()
-	c.appendTimeout += 6 * fsync
-	bound := serveBase + serveFsyncs*fsync
+	c.appendTimeout += 6*d.fsync + d.login
+	bound := serveBase + serveFsyncs*d.fsync + d.login
 	id := r.hist.Begin(history.Event{Op: history.Serve, Client: name, Topic: p.topic, Partition: p.index, Millis: bound.Milliseconds()})
 	w := writer{client: c}
 	began := time.Now()
