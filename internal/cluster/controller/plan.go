@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/invariants"
 )
 
 // Change is a decision of the winner.
@@ -72,6 +73,11 @@ func plan(view *cluster.View, facts Facts) (changes []Change, balanced bool) {
 	balanceLeaders(w)
 	if balanced = w.calm() && w.moving == 0 && len(w.changes) == before; balanced && !w.hasOutage() {
 		mergeSurplus(w)
+	}
+	if invariants.Enabled {
+		if err := checkPlan(view, w.changes); err != nil {
+			invariants.Violated("plan for revision %d: %v", view.Revision, err)
+		}
 	}
 	return w.changes, balanced
 }

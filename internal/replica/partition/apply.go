@@ -1,6 +1,10 @@
 package partition
 
-import "github.com/hashicorp/raft"
+import (
+	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/invariants"
+)
 
 // outcome is the result of applying one command.
 type outcome struct {
@@ -43,6 +47,9 @@ func (p *Partition) apply(l *raft.Log, c command, data []byte) (*outcome, error)
 	e := entry{command: c, data: data, term: l.Term}
 	if !l.AppendedAt.IsZero() {
 		e.logged = l.AppendedAt.UnixNano()
+	}
+	if invariants.Enabled {
+		return p.applyChecked(e)
 	}
 	return spec.apply(p, e)
 }

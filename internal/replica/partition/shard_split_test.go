@@ -208,7 +208,7 @@ func (m *splitModel) seal(s *splitSource) {
 			m.t.Cleanup(func() { _ = p.log.Close() })
 		}
 	}
-	s.commit(encodeSeal(10, split), nil, nil)
+	s.commit(encodeSeal(s.now, split), nil, nil)
 }
 
 // begin opens a node's replica of the new shard: with the sealed partitions, or empty if the split has ended.
@@ -392,12 +392,11 @@ func (m *splitModel) settle() {
 
 func TestSplitModel(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(90)
+	seeds := 90
 	if testing.Short() {
 		seeds = 10
 	}
-	first := testseed.For(t)
-	for seed := first; seed < first+seeds; seed++ {
+	for seed := range testseed.Each(t, seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			if found := newSplitModel(t, seed, "").run(); found != "" {

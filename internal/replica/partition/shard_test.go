@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -19,31 +20,36 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftsman/raftsman/internal/replica/partition/producers"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // shardHistory is a shard's committed log, with a Solo per partition that applies the same commands.
 type shardHistory struct {
+	workload
 	t            *testing.T
-	rnd          *rand.Rand
 	writer       *seglog.Writer
 	log          []*raft.Log
 	outcomes     [][]*outcome
-	term         uint64
 	alone        map[uint32]*Partition
-	sequences    map[[2]int64]int32 // by slot and producer
-	first, slots uint32             // the slots above first are used, up to slots
+	reached      [2]int64
+	compacts     map[int]uint32  // by entry index, the slot whose pending compactions are carried out after it
+	ineffective  map[kind]string // the names of the kinds that have changed no state yet
+	first, slots uint32          // the slots above first are used, up to slots
 	deleted      map[string]bool
-	txn          int64
 	only         []uint32 // if set, the slots that get commands, and none is added
 	fatalf       func(format string, args ...any)
 }
 
 func newShardHistory(t *testing.T, seed uint64) *shardHistory {
-	h := &shardHistory{t: t, rnd: rand.New(rand.NewPCG(seed, 2)), writer: seglog.NewWriter(seglog.WriterOptions{}),
-		alone: map[uint32]*Partition{}, sequences: map[[2]int64]int32{}, deleted: map[string]bool{}, fatalf: t.Fatalf}
+	h := &shardHistory{t: t, workload: newWorkload(rand.New(rand.NewPCG(seed, 2))), writer: seglog.NewWriter(seglog.WriterOptions{}),
+		alone: map[uint32]*Partition{}, compacts: map[int]uint32{}, ineffective: map[kind]string{}, deleted: map[string]bool{}, fatalf: t.Fatalf}
+	for _, k := range modelKinds() {
+		if h.ineffective[k] = kinds[k].name; generators[k] == nil && shardGenerators[k] == nil {
+			t.Fatalf("the kind %q has no generator: add one to workload_test.go", kinds[k].name)
+		}
+	}
 	t.Cleanup(func() {
 		for _, p := range h.alone {
 			_ = p.log.Close()
@@ -62,16 +68,47 @@ func (h *shardHistory) commit(ext, data []byte, outcomes []*outcome) {
 }
 
 func (h *shardHistory) applyAlone(p *Partition, c command, data []byte) *outcome {
-	c.time = 10
-	return solo(p).apply(&raft.Log{Term: h.term, Data: data, Extensions: c.encode()})
+	c.time = h.now
+	if h.ineffective[c.kind] != "" && p.log != nil {
+		defer func(before string) {
+			if describe(p) != before {
+				delete(h.ineffective, c.kind)
+			}
+		}(describe(p))
+	}
+	return solo(p).ApplyBatch([]*raft.Log{{Term: h.term, Data: data, Extensions: c.encode()}})[0].(*outcome)
+}
+
+// rounds yields n times, and then until every kind of command has taken effect.
+func (h *shardHistory) rounds(n int) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for i := 0; (i < n || len(h.ineffective) > 0) && yield(i); i++ {
+			if i == 20*n {
+				h.fatalf("these kinds never take effect: %v", h.ineffective)
+			}
+		}
+	}
+}
+
+// shardGenerators commit a shard's entries for the kinds that are soloOnly.
+var shardGenerators = map[kind]func(*shardHistory){kindEpochStart: (*shardHistory).elect, kindReached: (*shardHistory).reach}
+
+func (h *shardHistory) reach() {
+	next := [2]int64{h.near(h.reached[0]), h.rnd.Int64N(100)}
+	if slices.Compare(next[:], h.reached[:]) > 0 {
+		h.reached = next
+		delete(h.ineffective, kindReached)
+	}
+	h.commit(encodeReached(h.now, next[0], next[1]), nil, nil)
 }
 
 func (h *shardHistory) elect() {
 	h.term++
+	h.now -= h.duration() // the new leader's clock may be behind
 	for _, p := range h.alone {
 		h.applyAlone(p, command{kind: kindEpochStart, arg: [2]int64{p.state.segmentBytes}}, nil)
 	}
-	h.commit(shardHead(shardEpochStart, 10, 0), nil, nil)
+	h.commit(shardHead(shardEpochStart, h.now, 0), nil, nil)
 }
 
 // add commits a new partition. It also names a used slot, as a leader with a stale view does.
@@ -79,61 +116,29 @@ func (h *shardHistory) add() {
 	h.slots++
 	p := machine(vfs.NewMem(), h.writer)
 	h.alone[h.slots] = p
-	h.applyAlone(p, command{kind: kindEpochStart, arg: [2]int64{400}}, nil)
+	h.applyAlone(p, command{kind: kindEpochStart, arg: [2]int64{h.segmentBytes}}, nil)
 	var additions []Addition
 	for _, slot := range []uint32{h.slots, h.first + 1 + h.rnd.Uint32N(h.slots-h.first)} {
-		additions = append(additions, Addition{Identity{slot, topicOf(slot), topicOf(slot), int32(slot % 2)}, 400})
+		additions = append(additions, Addition{Identity{slot, topicOf(slot), topicOf(slot), int32(slot % 2)}, h.segmentBytes})
 	}
-	h.commit(encodeAdditions(10, additions), nil, nil)
+	h.commit(encodeAdditions(h.now, additions), nil, nil)
 }
 
-func (h *shardHistory) command(slot uint32) (c command, data []byte) {
-	p, rnd := h.alone[slot], h.rnd
-	switch rnd.IntN(16) {
-	case 12, 13, 14, 15:
-		c = nextTierStep(p, rnd)
-	case 0:
-		c.kind, c.arg[0] = kindLogStart, p.state.tiers.Start+rnd.Int64N(p.next-p.state.tiers.Start+1)
-	case 1:
-		c.kind, c.arg[0] = kindExpire, 500
-	case 2:
-		c.kind = kindRoll
-		c.arg[0], _ = p.log.Active()
-	case 3:
-		c.kind, c.arg[0] = kindSegmentBytes, 200+rnd.Int64N(600)
-	case 4:
-		c.kind, c.arg[0], data = kindTermBatches, int64(h.term)-rnd.Int64N(2), batchOf(h.t, 2)
-	case 5:
-		c.kind, data = kindBatches, slices.Concat(batchOf(h.t, 1+rnd.IntN(50)), batchOf(h.t, 1))
-	case 6: // a batch of a transaction that may have ended
-		c.kind, c.arg[1], data = kindTransactions, int64(producers.Anywhere), fromProducer(h.t, 7, h.sequence(slot, 7))
-		c.steps = []step{{op: stepBatch, marker: Marker{Transaction: Transaction{Number: 1 + h.txn - rnd.Int64N(min(h.txn, 1)+1)}}}}
-	case 7:
-		h.txn++
-		c.kind, c.steps = kindTransactions, []step{{op: stepCommit + stepOp(rnd.IntN(2)), marker: Marker{Transaction: txn(7, 0, h.txn)}}}
-	default:
-		id := rnd.Int64N(3)
-		c.kind, data = kindOrderedBatches, fromProducer(h.t, id, h.sequence(slot, id))
+// compact carries out a partition's pending compactions.
+func (h *shardHistory) compact(p *Partition) (err error) {
+	for more := p != nil; more && err == nil; {
+		_, more, err = p.compactor.Compact(h.t.Context(), CompactLimits{Memory: 1 << 20})
 	}
-	return c, data
-}
-
-// sequence usually returns a producer's next sequence number, and sometimes a repeat or a gap.
-func (h *shardHistory) sequence(slot uint32, producer int64) int32 {
-	key := [2]int64{int64(slot), producer}
-	if h.rnd.IntN(4) == 0 {
-		return max(h.sequences[key]-2+h.rnd.Int32N(4), 0)
-	}
-	h.sequences[key]++
-	return h.sequences[key] - 1
+	return err
 }
 
 func (h *shardHistory) grow(entries int) {
 	for range entries {
-		switch n := h.rnd.IntN(20); {
-		case n == 0:
-			h.elect()
-		case h.only == nil && (n == 1 || h.slots == 0):
+		h.now += h.rnd.Int64N(h.tick)
+		switch k := oneOf(h.rnd, modelKinds()...); {
+		case shardGenerators[k] != nil:
+			shardGenerators[k](h)
+		case h.only == nil && (h.oneIn(18) || h.slots == 0):
 			h.add()
 		default:
 			var items []item
@@ -150,11 +155,17 @@ func (h *shardHistory) grow(entries int) {
 					outcomes = append(outcomes, void)
 					continue
 				}
-				c, batches := h.command(slot)
+				c, batches := h.command(h.alone[slot])
 				items, data = append(items, item{p: &Partition{slot: slot}, command: c.encode(), bytes: len(batches)}), append(data, batches...)
 				outcomes = append(outcomes, h.applyAlone(h.alone[slot], c, batches))
 			}
-			h.commit(encodeItems(10, items), data, outcomes)
+			h.commit(encodeItems(h.now, items), data, outcomes)
+			if slot := items[0].p.slot; h.alone[slot] != nil && h.oneIn(2) {
+				h.compacts[len(h.log)] = slot
+				if err := h.compact(h.alone[slot]); err != nil {
+					h.fatalf("after %d entries: %v", len(h.log), err)
+				}
+			}
 		}
 	}
 }
@@ -207,7 +218,7 @@ type shardReplica struct {
 }
 
 func (h *shardHistory) replica() *shardReplica {
-	r := &shardReplica{shardHistory: h, disk: &disk{mem: vfs.NewMem()}, number: 9, dir: "/s", adjust: func(*ShardConfig) {}}
+	r := &shardReplica{shardHistory: h, disk: &disk{mem: vfs.NewMem(), noLinks: h.oneIn(4)}, number: 9, dir: "/s", adjust: func(*ShardConfig) {}}
 	r.must(errors.Join(r.mem.MkdirAll("/s"), r.mem.SyncDir("/")))
 	r.open()
 	h.t.Cleanup(r.powerOff)
@@ -294,11 +305,23 @@ func (j *journal) SyncDir(dir string) error {
 	return err
 }
 
-// applyUpTo applies entries, and compares each outcome with the Solo's.
+// applyUpTo applies entries. It compacts where the Solos did, so that the segments stay comparable.
 func (r *shardReplica) applyUpTo(index int) {
 	r.t.Helper()
 	from := int(r.shard.applied.Load())
-	for i, response := range r.shard.ApplyBatch(r.log[from:max(from, index)]) {
+	for to := from + 1; to <= index; to++ {
+		if slot := r.compacts[to]; slot != 0 || to == index {
+			r.applyBatch(from, to)
+			r.must(r.compact(r.shard.partitions.Load().bySlot[slot]))
+			from = to
+		}
+	}
+}
+
+// applyBatch compares each outcome with the Solo's.
+func (r *shardReplica) applyBatch(from, to int) {
+	r.t.Helper()
+	for i, response := range r.shard.ApplyBatch(r.log[from:to]) {
 		e, _ := decodeShardEntry(r.log[from+i].Extensions, nil)
 		for j, want := range r.outcomes[from+i] {
 			got := outcomeOf(response, j)
@@ -324,13 +347,17 @@ func (r *shardReplica) check() {
 			continue
 		}
 		r.must((&replica{p: p, whole: alone}).check())
-		if got, want := p.state.tiers, alone.state.tiers; fmt.Sprint(got) != fmt.Sprint(want) {
-			r.fatalf("slot %d has the tiers %+v, alone %+v", slot, got, want)
-		}
-		if got, want := p.state.transactions.Snapshot(), alone.state.transactions.Snapshot(); fmt.Sprint(got) != fmt.Sprint(want) {
-			r.fatalf("slot %d has the transactions %+v, alone %+v", slot, got, want)
+		if got, want := published(p), published(alone); got != want {
+			r.fatalf("slot %d shows its readers\n%s\nand alone\n%s", slot, got, want)
 		}
 	}
+	if epoch, generation := r.shard.Reached(); [2]int64{epoch, generation} != r.reached {
+		r.fatalf("the shard has reached %d.%d, want %v", epoch, generation, r.reached)
+	}
+}
+
+func published(p *Partition) string {
+	return fmt.Sprint(p.Mirror().Progress(), p.tiers, p.shares.Size(), p.firstStored, p.history, p.openNow, p.aborted, p.restoring)
 }
 
 func (r *shardReplica) snapshot(meanwhile func()) (manifest []byte, ok bool) {
@@ -353,11 +380,11 @@ func (r *shardReplica) removeDeleted() {
 // the power is cut in an addition, a deletion or a snapshot, and even if tombstones are forgotten.
 func TestShardModel(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(6) {
+	for seed := range testseed.Each(t, 6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			r, stored := newShardHistory(t, seed).replica(), 0
-			for range 80 {
+			for range r.rounds(80) {
 				r.grow(1 + r.rnd.IntN(8))
 				r.check()
 				if r.blind = false; r.rnd.IntN(6) == 0 {
@@ -414,12 +441,12 @@ func (r *shardReplica) install(leader *shardReplica, manifest []byte) (fetched i
 // TestShardCatchUpModel cuts a follower's power while it stages and installs manifests.
 func TestShardCatchUpModel(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(6) {
+	for seed := range testseed.Each(t, 6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			h := newShardHistory(t, seed)
 			leader, follower := h.replica(), h.replica()
-			for range 50 {
+			for range h.rounds(50) {
 				h.grow(h.rnd.IntN(6))
 				follower.applyUpTo(len(h.log))
 				h.grow(1 + h.rnd.IntN(8))
@@ -451,10 +478,18 @@ func TestShardFetchesWhatIsMissing(t *testing.T) {
 	t.Parallel()
 	h := newShardHistory(t, 1)
 	leader, follower := h.replica(), h.replica()
-	h.grow(500)
+	h.add()
+	h.only = []uint32{1}
+	for h.grow(100); h.alone[1].state.foreign(); {
+		h.grow(1)
+	}
+	for h.only = nil; h.slots < 9; { // only the last eight get commands
+		h.add()
+	}
+	h.grow(400)
 	follower.check()
 	c, data := command{kind: kindBatches}, batchOf(t, 3)
-	h.commit(encodeItems(10, []item{{p: &Partition{slot: 1}, command: c.encode(), bytes: len(data)}}), data, []*outcome{h.applyAlone(h.alone[1], c, data)})
+	h.commit(encodeItems(h.now, []item{{p: &Partition{slot: 1}, command: c.encode(), bytes: len(data)}}), data, []*outcome{h.applyAlone(h.alone[1], c, data)})
 	leader.check()
 	manifest, _ := leader.snapshot(func() {})
 	if err := follower.shard.Staged(manifest); !errors.Is(err, seglog.ErrNotStaged) {
@@ -481,7 +516,7 @@ func TestShardStagesEndsOnly(t *testing.T) {
 	}
 	each := func(c command, data []byte) {
 		for slot := uint32(1); slot <= h.slots; slot++ {
-			h.commit(encodeItems(10, []item{{p: &Partition{slot: slot}, command: c.encode(), bytes: len(data)}}), data, []*outcome{h.applyAlone(h.alone[slot], c, data)})
+			h.commit(encodeItems(h.now, []item{{p: &Partition{slot: slot}, command: c.encode(), bytes: len(data)}}), data, []*outcome{h.applyAlone(h.alone[slot], c, data)})
 		}
 	}
 	each(command{kind: kindSegmentBytes, arg: [2]int64{1 << 20}}, nil)
@@ -518,12 +553,14 @@ func TestShardStopsAsAWhole(t *testing.T) {
 	t.Parallel()
 	r := newShardHistory(t, 1).replica()
 	r.grow(50)
+	r.add()
+	r.add()
 	r.check()
 	entry := func(slot uint32, data []byte) *raft.Log {
 		return &raft.Log{Type: raft.LogCommand, Term: r.term, Data: data,
 			Extensions: encodeItems(10, []item{{p: &Partition{slot: slot}, command: command{kind: kindBatches}.encode(), bytes: len(data)}})}
 	}
-	for i, response := range r.shard.ApplyBatch([]*raft.Log{entry(1, []byte("no batch")), entry(2, batchOf(t, 1))}) {
+	for i, response := range r.shard.ApplyBatch([]*raft.Log{entry(r.slots-1, []byte("no batch")), entry(r.slots, batchOf(t, 1))}) {
 		if err := outcomeOf(response, 0).err; !errors.Is(err, ErrStorage) {
 			t.Errorf("entry %d: %v", i, err)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/invariants"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -64,7 +65,11 @@ func (p *Partition) capture(into *snapshot) (Manifest, error) {
 	}
 	st := p.log.State()
 	into.partitions, into.goals = append(into.partitions, p), append(into.goals, seglog.Goal{Log: p.log, State: st})
-	return p.state.manifest(st), nil
+	m := p.state.manifest(st)
+	if invariants.Enabled {
+		p.assert("snapshot", p.checkManifest(m))
+	}
+	return m, nil
 }
 
 // pinFor pins the segments of a manifest, for a follower to fetch.
@@ -96,6 +101,9 @@ func (p *Partition) install(m Manifest) error {
 			p.broken = err // not logged here: the node reports it and reopens the replica
 		}
 		return err
+	}
+	if invariants.Enabled {
+		p.assert("install", p.checkManifest(m))
 	}
 	p.publish()
 	return nil

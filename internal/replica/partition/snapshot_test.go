@@ -18,7 +18,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition/producers"
+	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
@@ -129,28 +131,37 @@ func (r *replica) crash(rnd *rand.Rand) {
 	r.mem.Crash(rnd)
 }
 
+// describe prints a partition's log and every field of its state. It avoids the manifest, which may
+// have lost one.
+func describe(p *Partition) string {
+	s := p.state
+	if _, ok := p.log.Active(); !ok {
+		s.active = active{}
+	}
+	s.compactions.list = s.compactions.pending(p.log.Compacted().Seq)
+	indirect := fmt.Sprint(s.producers.Expired(), s.producers.Snapshot(), s.transactions.Snapshot(), s.mirror)
+	for _, g := range s.shares.Groups {
+		indirect += fmt.Sprint(g)
+	}
+	s.producers, s.transactions, s.mirror, s.shares.Groups = nil, txnstate.State{}, nil, nil
+	return fmt.Sprintf("%+v %+v %s", p.log.State(), s, indirect)
+}
+
 // check compares the replica's state with the reference's, and reads all records.
 func (r *replica) check() error {
-	var states [2]string
-	for i, p := range []*Partition{r.p, r.whole} {
-		s, since := &p.state, p.state.active.since
-		if _, ok := p.log.Active(); !ok {
-			since = 0 // the active segment is gone
-		}
-		if next := p.log.State().Next; next != p.next {
-			return fmt.Errorf("its log ends at %d, and it goes on at %d", next, p.next)
-		}
-		states[i] = fmt.Sprintf("log %+v, epoch %d, epochs %v, reached %v, segments of %d since %d, compactions %d %v, refill %d, expired %d, producers %v",
-			p.log.State(), s.epoch, s.epochs, s.reached, s.segmentBytes, since,
-			s.compactions.seq, s.compactions.pending(p.log.Compacted().Seq), s.refill, s.producers.Expired(), s.producers.Snapshot())
+	if got, want := describe(r.p), describe(r.whole); got != want {
+		return fmt.Errorf("its state is\n%s\nand without a restart\n%s", got, want)
 	}
-	if states[0] != states[1] {
-		return fmt.Errorf("its state is\n%s\nand without a restart\n%s", states[0], states[1])
+	if err := r.p.checkManifest(r.p.state.manifest(r.p.log.State())); err != nil {
+		return err
 	}
 	for at := r.p.log.Start(); at < r.p.next; at++ {
 		data, err := r.p.log.Read(at, 1, true, r.p.next)
 		if err != nil {
 			return fmt.Errorf("read offset %d: %w", at, err)
+		}
+		if b, _, err := record.NextBatch(bytes.Join(data.Bytes(), nil)); err == nil {
+			at = max(at, b.LastOffset())
 		}
 		data.Release()
 	}

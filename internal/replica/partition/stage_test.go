@@ -374,6 +374,7 @@ func TestFailedInstallKeepsStagedFiles(t *testing.T) {
 // however many rounds it took.
 func TestShardTransferPinsUntilOvertaken(t *testing.T) {
 	h := newShardHistory(t, 1)
+	h.segmentBytes = 400
 	h.add()
 	leader, follower := h.replica(), h.replica()
 	commit := func(c command, data []byte) {

@@ -3,7 +3,6 @@ package partition
 import (
 	"encoding/json"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -18,26 +17,6 @@ import (
 func remoteCommand(c remote.Change) command {
 	payload, _ := json.Marshal(c)
 	return command{kind: kindRemote, payload: payload}
-}
-
-// nextTierStep returns a plausible step of tiering, so that the models crash, elect and split between any two.
-func nextTierStep(p *Partition, rnd *rand.Rand) command {
-	s, c := p.state.tiers, remote.Change{}
-	switch n := rnd.IntN(12); {
-	case n == 0:
-		c.Discard = true
-	case n > 2 && s.Pending.ID != 0 && p.next > s.Pending.Base:
-		c.Uploaded = &remote.Uploaded{Segment: remote.Segment{Name: s.Pending, Extent: remote.Extent{Next: p.next, Bytes: 100}}}
-	case n > 2 && s.End() > s.Local:
-		c.Evict = &remote.Evict{Offset: s.End(), MaxTimestamp: 10}
-	case n > 2 && len(s.Runs) > 0 && s.Obsolete(s.Runs[0].Extent):
-		c.Deleted = &remote.Deleted{Run: s.Runs[0].Newest.Name}
-	case n > 6 && len(s.Abandoned) > 0:
-		c.Forget = &s.Abandoned[0].Name
-	default:
-		c.Begin = &remote.Begin{Name: remote.Name{Base: s.End(), ID: rnd.Uint64()}, Store: "a"}
-	}
-	return remoteCommand(c)
 }
 
 func TestUploadAndEvictionAreDue(t *testing.T) {
@@ -157,6 +136,8 @@ func TestFullShardOfTiersFits(t *testing.T) {
 
 	extent := remote.Extent{Next: large, Bytes: 1 << 28, MaxTimestamp: large}
 	seg := remote.Segment{Name: remote.Name{Base: large, ID: 1 << 63}, Extent: extent, IndexBytes: 1 << 16, IndexCRC: 1 << 31}
+	p.log.Skip(extent.Next)
+	p.next = extent.Next
 	p.state.tiers = remote.State{Store: "a", Pending: seg.Name, Runs: slices.Repeat([]remote.Run{{Extent: extent, Newest: seg, Previous: seg, Oldest: extent}}, 4)}
 	manifest := partitions * len(persist(t, p))
 	if t.Logf("a round of maintenance has %d bytes, and the manifest %d", entry, manifest); entry > maxEntryBytes || manifest > splitAt*3/4 {

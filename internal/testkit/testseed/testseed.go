@@ -3,6 +3,7 @@
 package testseed
 
 import (
+	"iter"
 	"os"
 	"strconv"
 	"testing"
@@ -21,6 +22,19 @@ func For(t testing.TB) uint64 {
 func Range(t testing.TB, n int) (first uint64, count int) {
 	t.Helper()
 	return For(t), int(number(t, "RAFTSMAN_CASES", uint64(n)))
+}
+
+// Each yields the seeds of Range.
+func Each(t testing.TB, n int) iter.Seq[uint64] {
+	t.Helper()
+	first, count := Range(t, n)
+	return func(yield func(uint64) bool) {
+		for i := range uint64(count) {
+			if !yield(first + i) {
+				return
+			}
+		}
+	}
 }
 
 func number(t testing.TB, variable string, fallback uint64) uint64 {
