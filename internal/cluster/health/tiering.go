@@ -19,11 +19,12 @@ type StoreProblem struct {
 	More       int      `json:"more,omitempty"`       // partitions that are not listed
 }
 
-// Values of StoreProblem.Why. The first three are those of tiering.Operation.
+// Values of StoreProblem.Why. The first four are those of tiering.Operation.
 const (
 	StoreUpload  = "upload"
 	StoreRead    = "read"
 	StoreDelete  = "delete"
+	StoreEvict   = "evict"
 	StoreLost    = "lost"
 	StoreHanging = "hanging"
 )
@@ -42,6 +43,8 @@ var storeKinds = []struct {
 		"check the store, its free space and the permission to write; until uploads resume, records stay on the nodes and their disks fill"},
 	{StoreDelete, "tiered-deletes-failing", Degraded, "%s cannot delete from tiered storage",
 		"check the store, its object locks and the permission to delete; until deletions resume, expired records stay in the store"},
+	{StoreEvict, "tiered-evictions-failing", Degraded, "%s cannot confirm that tiered storage has the uploaded segments",
+		"check that the store exists, the network to it and the permission to read; until then, records stay on the nodes and their disks fill"},
 	{StoreHanging, "tiered-store-hanging", Degraded, "a request of %s to tiered storage makes no progress",
 		"check the store and the network to it, or the directory's mount; until uploads resume, records stay on the nodes and their disks fill"},
 }

@@ -54,6 +54,8 @@ type Partition struct {
 
 	// tierScheduled says that a pending upload may be this replica's own.
 	tierScheduled atomic.Bool
+	// dueEviction is the decision of the last round of maintenance, or nil.
+	dueEviction atomic.Pointer[dueEviction]
 
 	// mu guards what readers see. publish copies it from the state.
 	mu          sync.Mutex

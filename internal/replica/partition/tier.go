@@ -17,7 +17,7 @@ import (
 type RemoteStorage interface {
 	// StoreID returns the id that the store had when it last responded, or "".
 	StoreID() string
-	// Schedule has a leader's due uploads and deletions carried out.
+	// Schedule has a leader's due uploads, evictions and deletions carried out.
 	Schedule(Tier)
 	// Fetch reads below the local start. If the result is Pending, a call of Tier.Downloaded follows.
 	Fetch(Tier, Fetch) (Fetched, error)

@@ -100,6 +100,21 @@ func (l tierLayout) eviction() *remote.Evict {
 	return &e
 }
 
+// A dueEviction holds for as long as the settings that it follows from.
+type dueEviction struct {
+	remote.Evict
+	settings RemoteSettings
+}
+
+// DueEviction returns what local retention last gave up, which may be evicted already. The caller may
+// commit it only as far as it has just found the records in the store.
+func (t Tier) DueEviction() (e remote.Evict, due bool) {
+	if d := t.p.dueEviction.Load(); d != nil && d.settings == t.p.currentSettings().Remote {
+		return d.Evict, true
+	}
+	return e, false
+}
+
 // rolls reports whether the active segment is all that is left locally, and is due to leave too.
 func (l tierLayout) rolls(a active) bool {
 	if len(l.log.Segments) != 1 || l.log.Sealed {
@@ -164,18 +179,20 @@ func (t Tier) plan(l tierLayout, a active, uploadLimit int64) (due [][]byte) {
 	if p.cfg.Remote == nil {
 		return due
 	}
+	var evicts *dueEviction
 	if l.copies {
 		store := p.cfg.Remote.StoreID()
 		if e := l.eviction(); e != nil && store == s.Store {
 			e.Urgent = l.lowSpace
-			due = append(due, t.command(remote.Change{Evict: e}))
+			evicts = &dueEviction{*e, l.settings.Remote}
 		}
 		if store != "" && l.rolls(a) {
 			due = append(due, p.command(kindRoll, l.log.Segments[0].Base))
 		}
 	}
+	p.dueEviction.Store(evicts)
 	_, uploads := l.nextUpload(uploadLimit)
-	if uploads || s.Pending.ID != 0 || len(s.Abandoned) > 0 || len(s.Runs) > 0 && s.Obsolete(s.Runs[0].Oldest) {
+	if uploads || evicts != nil || s.Pending.ID != 0 || len(s.Abandoned) > 0 || len(s.Runs) > 0 && s.Obsolete(s.Runs[0].Oldest) {
 		p.tierScheduled.Store(true)
 		p.cfg.Remote.Schedule(t)
 	}

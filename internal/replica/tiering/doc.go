@@ -3,7 +3,7 @@
 // waits for the store.
 //
 //	Service   runs the work that leaders schedule        service.go
-//	job       uploads and deletes for one partition      upload.go, delete.go
+//	job       does one partition's work in the store     upload.go, evict.go, delete.go
 //	catalog   finds and verifies objects                 catalog.go
 //	reader    serves fetches and searches from a cache   reader.go, cache.go, search.go
 //	Verifier  compares the store with the states         verify.go, verify_names.go
@@ -13,7 +13,12 @@
 //
 // The leader verifies a segment, commits Begin with a random id, writes both objects, checks that the
 // store is still the same, and commits Uploaded. A later Begin abandons the id, so a former leader
-// cannot record it. Eviction follows from the committed state alone.
+// cannot record it.
+//
+// # Eviction
+//
+// The partition decides what is due. The job probes those objects and the marker, without any cache,
+// and at once commits Evict for the segments before the first miss. No result is kept for later.
 //
 // # Non-obvious
 //

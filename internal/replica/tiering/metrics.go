@@ -31,7 +31,7 @@ func (s *Service) Collector(tiers iter.Seq[partition.Tier], label func(topic str
 		lagBytes:   desc("topic_tiered_upload_lag_bytes", "Bytes of the sealed segments that are due for upload, in the partitions led here.", "topic"),
 		lagSeconds: desc("topic_tiered_upload_lag_seconds", "Time since the oldest of those segments was last written, less remote.copy.lag.ms; 0 if there is none.", "topic"),
 		cache:      desc("tiered_cache_bytes", "Memory of the batches that are cached or being downloaded from tiered storage."),
-		failing:    desc("tiered_failing_partitions", "Partitions whose last upload, read or delete on this node failed.", "operation"),
+		failing:    desc("tiered_failing_partitions", "Partitions whose last upload, eviction, read or delete on this node failed.", "operation"),
 		lost:       desc("tiered_corrupt_partitions", "Partitions in which this node has met a missing or corrupt object within an hour."),
 	}
 }
@@ -56,7 +56,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	if c.service.opts.Store == nil && len(problems) == 0 {
 		return
 	}
-	failing, lost := map[Operation]int{Uploading: 0, Reading: 0, Deleting: 0}, make(map[partition.Identity]bool)
+	failing, lost := map[Operation]int{Uploading: 0, Reading: 0, Deleting: 0, Evicting: 0}, make(map[partition.Identity]bool)
 	for _, p := range problems {
 		if p.Lost {
 			lost[p.Partition] = true

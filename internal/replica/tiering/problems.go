@@ -19,6 +19,7 @@ const (
 	Uploading Operation = "upload"
 	Reading   Operation = "read"
 	Deleting  Operation = "delete"
+	Evicting  Operation = "evict"
 )
 
 // A Problem is an operation that keeps failing for a partition.

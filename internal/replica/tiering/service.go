@@ -30,7 +30,7 @@ type Options struct {
 	Identity   StoreIdentity
 	ClusterID  string
 	CacheBytes int64
-	Workers    int // partitions that upload or delete at a time
+	Workers    int // partitions that upload, evict or delete at a time
 	Logger     *slog.Logger
 	Now        func() time.Time
 }
@@ -147,13 +147,13 @@ func (s *Service) startJobs(ctx context.Context, work *sync.WaitGroup) {
 	}
 }
 
-// step uploads one segment and deletes some. Either goes on while the other fails.
+// step evicts some segments, uploads one and deletes some. Each goes on while the others fail.
 func (j *job) step(ctx context.Context) (progress bool) {
 	failed := false
 	for _, task := range []struct {
 		op  Operation
 		run func(context.Context) (bool, error)
-	}{{Uploading, j.upload}, {Deleting, j.delete}} {
+	}{{Evicting, j.evict}, {Uploading, j.upload}, {Deleting, j.delete}} {
 		if !j.tier.Leading() {
 			break
 		}

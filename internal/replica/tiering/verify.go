@@ -199,7 +199,7 @@ func (p *inventory) checkSegment(ctx context.Context, seg remote.Segment) (suspe
 	} else if err != nil {
 		return nil, err
 	}
-	if err = retry(ctx, func() error { return p.checkLength(ctx, seg) }); isLost(err) {
+	if err = retry(ctx, func() error { return p.objects.checkLength(ctx, seg) }); isLost(err) {
 		suspects, err = append(suspects, p.loss(seg, seg.Log(), err)), nil
 	} else if err == nil && !p.SkipData {
 		var corrupt *Loss
@@ -214,8 +214,8 @@ func (p *inventory) checkSegment(ctx context.Context, seg remote.Segment) (suspe
 }
 
 // checkLength reads the last byte, and the one after it.
-func (p *inventory) checkLength(ctx context.Context, seg remote.Segment) error {
-	o, one := p.objects, make([]byte, 1)
+func (o objects) checkLength(ctx context.Context, seg remote.Segment) error {
+	one := make([]byte, 1)
 	err := o.store.ReadRange(ctx, o.prefix+seg.Log(), one, seg.Bytes-1)
 	if err == nil {
 		if err = o.store.ReadRange(ctx, o.prefix+seg.Log(), one, seg.Bytes); errors.Is(err, objstore.ErrTooShort) {

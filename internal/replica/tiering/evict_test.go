@@ -1,0 +1,119 @@
+package tiering
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition/remote"
+)
+
+// uploadFive returns five uploaded segments of eight records, which are still local.
+func (r *rig) uploadFive() []remote.Segment {
+	r.configure(func(s *partition.Settings) { s.Remote.LocalBytes = -1 })
+	r.produce(21, 150)
+	r.await("the uploads", func() bool { return r.state().End() == 40 })
+	return r.segments()
+}
+
+// evictOnly makes all uploaded segments due, and expects their eviction to stop with a problem.
+func (r *rig) evictOnly(local int64, lost bool) {
+	r.t.Helper()
+	r.configure(func(s *partition.Settings) { s.Remote.LocalBytes = 1 })
+	r.await("a problem", func() bool { return len(r.service.Problems()) > 0 })
+	if p := r.service.Problems()[0]; r.state().Local != local || p.Lost != lost || p.Operation != "evict" {
+		r.t.Fatalf("the local log starts at %d, want %d; problem %+v", r.state().Local, local, p)
+	}
+	r.readAll(500)
+}
+
+func (r *rig) evictRest() {
+	r.t.Helper()
+	r.settle()
+	r.await("the problem to end", func() bool { return len(r.service.Problems()) == 0 })
+	r.readAll(500)
+}
+
+func TestEvictionStopsAtLostObject(t *testing.T) {
+	for name, c := range map[string]struct {
+		object   func(remote.Name) string
+		segments []int
+		change   func([]byte) []byte // nil deletes the object
+		local    int64
+	}{
+		"first data":     {remote.Name.Log, []int{0}, nil, 0},
+		"later data":     {remote.Name.Log, []int{2}, nil, 16},
+		"last data":      {remote.Name.Log, []int{4}, nil, 32},
+		"truncated data": {remote.Name.Log, []int{1}, func(b []byte) []byte { return b[:len(b)-1] }, 8},
+		"index":          {remote.Name.Index, []int{1}, nil, 8},
+		"corrupt index":  {remote.Name.Index, []int{1}, func(b []byte) []byte { return make([]byte, len(b)) }, 8},
+		"list of a run":  {remote.Name.Index, []int{3, 4}, nil, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRig(t, func(t *testing.T, r *rig) {
+				ctx, store, saved := t.Context(), r.store.Store, map[string][]byte{}
+				for i, seg := range r.uploadFive() {
+					if object := rigPrefix + c.object(seg.Name); slices.Contains(c.segments, i) {
+						b, err := store.Get(ctx, object, 1<<20)
+						r.must(err)
+						r.must(store.Delete(ctx, object))
+						if saved[object] = b; c.change != nil {
+							r.must(store.Put(ctx, object, c.change(b)))
+						}
+					}
+				}
+				r.evictOnly(c.local, true)
+				for object, b := range saved {
+					r.must(store.Put(ctx, object, b))
+				}
+				r.evictRest()
+			})
+		})
+	}
+}
+
+// The node still has the store's id from an earlier response.
+func TestEvictionWaitsForTheStore(t *testing.T) {
+	onMarker := func(h hook) hook {
+		return func(ctx context.Context, op, name string, do func() error) error {
+			if op == "marker" {
+				return h(ctx, op, name, do)
+			}
+			return do()
+		}
+	}
+	late := func(_ context.Context, _, _ string, do func() error) error {
+		time.Sleep(time.Minute)
+		return do()
+	}
+	for name, fault := range map[string]hook{"no bucket": outage, "no marker": onMarker(outage), "old evidence": onMarker(late)} {
+		t.Run(name, func(t *testing.T) {
+			withRig(t, func(_ *testing.T, r *rig) {
+				r.uploadFive()
+				r.store.set("a", fault)
+				r.evictOnly(0, false)
+				r.store.set("a", nil)
+				r.evictRest()
+			})
+		})
+	}
+}
+
+func TestEvictionYieldsToNewSettings(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.uploadFive()
+		r.store.set("a", func(_ context.Context, op, _ string, do func() error) error {
+			if op == "marker" {
+				r.configure(func(s *partition.Settings) { s.Remote.CopyDisable = true })
+			}
+			return do()
+		})
+		r.configure(func(s *partition.Settings) { s.Remote.LocalBytes = 1 })
+		r.await("the probe to end", func() bool { return r.store.count("marker") > 0 && r.service.sweepJobs() == 0 })
+		if local := r.state().Local; local != 0 {
+			t.Errorf("the local log starts at %d, although eviction was turned off", local)
+		}
+	})
+}
