@@ -23,6 +23,15 @@ func (b *Broker) Shares(service *delivery.Service, settings func(group string) s
 	return shareDelivery{b, service, settings}
 }
 
+func (d shareDelivery) Begin(p kafka.Partition, group string) (bool, error) {
+	local, open := p.(localPartition)
+	if !open {
+		return false, kerr.NotLeaderForPartition
+	}
+	begun, err := d.service.Begin(local.p, group)
+	return begun, kafkaError(err)
+}
+
 func (d shareDelivery) Acquire(p kafka.Partition, f delivery.Fetch) (delivery.Acquired, error) {
 	local, open := p.(localPartition)
 	if !open {

@@ -36,6 +36,19 @@ type Acquired struct {
 	Release func() // nil if there are no records
 }
 
+// Begin reports whether a group has a start offset in a partition. If not, it has one chosen by
+// share.auto.offset.reset, and does not wait for that to be stored.
+func (s *Service) Begin(p *partition.Partition, group string) (begun bool, err error) {
+	if g, _, err := stateOf(p, group); err != nil || g.Start != share.Unset {
+		return err == nil, err
+	}
+	w, err := s.window(p, group)
+	if err == nil {
+		w.begin(s.opts.Settings(group))
+	}
+	return false, err
+}
+
 // Acquire locks records for a member. It does not wait for new records or for tiered storage. It may wait
 // for a round trip, because a deposed leader would deliver what its successor has confirmed.
 func (s *Service) Acquire(p *partition.Partition, f Fetch) (Acquired, error) {

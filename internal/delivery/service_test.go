@@ -245,3 +245,19 @@ func TestBurstOfNewGroupsIsBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestBeginFixesTheStart(t *testing.T) {
+	r := newRig(t, nil)
+	r.write(partition.Write{Batch: batchOf(2, 1)})
+	r.reset(share.Unset)
+	for _, want := range []bool{false, true} {
+		if begun, err := r.service.Begin(r.p, "g"); begun != want || err != nil {
+			t.Fatalf("begun %v, want %v: %v", begun, want, err)
+		}
+		r.write(partition.Write{Batch: batchOf(1, 1)})
+	}
+	r.expect(2, 3)
+	if _, err := r.service.Begin(r.p, "other"); !errors.Is(err, share.ErrNoState) {
+		t.Errorf("a group without state: %v", err)
+	}
+}

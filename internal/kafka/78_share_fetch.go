@@ -37,6 +37,8 @@ type ShareCall struct {
 	// Request asks for no records if it stands for a ShareAcknowledge, or closes the session.
 	Request *kmsg.ShareFetchRequest
 	Acks    map[SharePartition][]share.Ack
+	// Adds says that the request has added a partition to the session.
+	Adds bool
 	// Superseded is closed when the session's next request arrives, which ends the wait for records.
 	Superseded chan struct{}
 
@@ -137,6 +139,9 @@ func (c *ShareCall) serve(ctx context.Context) error {
 		return c.forward(ctx)
 	}
 	c.LockMillis = int32(c.s.opts.Shares.LockDuration(c.session.group).Milliseconds())
+	if c.isFetch() && c.Request.ShareSessionEpoch != sessionFinal {
+		c.begin()
+	}
 	c.acknowledge()
 	if c.Request.MaxRecords > 0 || c.MaxWait() > 0 {
 		c.fetch(ctx)

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/auth"
@@ -11,6 +12,25 @@ import (
 
 // ShareErrorBackoff delays a response that has errors and no records, because clients fetch again at once.
 const ShareErrorBackoff = 250 * time.Millisecond
+
+// begin fixes the group's start in the session's new partitions. That cannot wait for their turn in
+// acquire: with share.auto.offset.reset=latest, the records that arrive until then would be skipped.
+//
+// The client learns of a failure at once, because it may have to find another leader. Only a request that
+// just acknowledges or watches gets no such error.
+func (c *ShareCall) begin() {
+	reports := c.Request.MaxRecords > 0 || c.MaxWait() == 0 && len(c.Acks) == 0
+	c.session.fresh = slices.DeleteFunc(c.session.fresh, func(p SharePartition) (begun bool) {
+		part, err := c.lookup(p)
+		if err == nil {
+			begun, err = c.s.opts.Shares.Begin(part, c.session.group)
+		}
+		if err != nil && reports {
+			c.Result(p).Err = err
+		}
+		return begun
+	})
+}
 
 // fetch waits until it has acquired records. It does not wait for MinBytes, because their locks run.
 //

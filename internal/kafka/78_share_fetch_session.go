@@ -32,7 +32,8 @@ type shareSession struct {
 	// These belong to the current turn.
 	order []SharePartition
 	has   map[SharePartition]bool
-	first int // where in order the next fetch begins
+	fresh []SharePartition // those of order in which the group may have no start offset yet
+	first int              // where in order the next fetch begins
 	bytes int64
 	held  heldRecords
 	bell  chan struct{}
@@ -186,6 +187,7 @@ func (s *shareSession) update(c *ShareCall) error {
 		for _, rp := range t.Partitions {
 			if p := (SharePartition{t.TopicID, rp.Partition}); !s.has[p] {
 				s.has[p], s.order = true, append(s.order, p)
+				s.fresh, c.Adds = append(s.fresh, p), true
 				c.Result(p)
 			}
 		}
@@ -209,6 +211,7 @@ func (s *shareSession) update(c *ShareCall) error {
 // keep replaces the partitions. It allocates, because neither a map nor a slice shrinks.
 func (s *shareSession) keep(partitions []SharePartition) {
 	s.order, s.has = append([]SharePartition(nil), partitions...), make(map[SharePartition]bool, len(partitions))
+	s.fresh = slices.Clone(s.order)
 	for _, p := range partitions {
 		s.has[p] = true
 	}

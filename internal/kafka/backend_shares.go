@@ -7,9 +7,10 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 )
 
-// Shares delivers records to share groups. The first three methods are those of [delivery.Service], for
+// Shares delivers records to share groups. The first four methods are those of [delivery.Service], for
 // the partitions of a [Backend] and with Kafka's error codes.
 type Shares interface {
+	Begin(p Partition, group string) (begun bool, err error)
 	Acquire(p Partition, f delivery.Fetch) (delivery.Acquired, error)
 	Acknowledge(p Partition, group, member string, acks []share.Ack) (wait func() error)
 	Release(group, member string)

@@ -23,6 +23,11 @@ type endlessShares struct {
 	releasing          chan struct{} // if set, Release waits for it
 }
 
+func (*endlessShares) Begin(p Partition, _ string) (bool, error) {
+	_, err := leading(p, -1)
+	return err == nil, err
+}
+
 func (e *endlessShares) Acquire(p Partition, f delivery.Fetch) (delivery.Acquired, error) {
 	e.attempts.Add(1)
 	if _, err := leading(p, -1); err != nil || e.empty.Load() || !f.MinOne && f.MaxBytes < 4 {

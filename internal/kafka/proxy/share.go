@@ -20,6 +20,9 @@ import (
 // node that has none it leaves a watch: a request for no records, which returns when there may be some.
 // A watch that returns late counts for the client's next fetch.
 //
+// A node fixes a group's start in a partition when a session first names it. So new partitions are
+// announced to their leaders at once, in a request for no records.
+//
 // Acknowledgements are sent once, and succeed only if their node says so.
 
 // shareRetry is the pause before a missing leader or a failed node is tried again.
@@ -56,10 +59,11 @@ type shareOp struct {
 	*shareSession
 	call *kafka.ShareCall
 
-	wanted    map[int32][]kafka.SharePartition // the partitions to fetch, by leader
-	errs      map[kafka.SharePartition]error   // of the latest attempt to fetch each
-	delivered bool
-	refusal   error // of the whole request
+	wanted     map[int32][]kafka.SharePartition // the partitions to fetch, by leader
+	errs       map[kafka.SharePartition]error   // of the latest attempt to fetch each
+	uninformed []int32                          // leaders that may not have begun a partition, and that the fetch may not reach
+	delivered  bool
+	refusal    error // of the whole request
 }
 
 func (ss *shareSession) Serve(ctx context.Context, call *kafka.ShareCall) error {
@@ -71,10 +75,10 @@ func (ss *shareSession) Serve(ctx context.Context, call *kafka.ShareCall) error 
 		}
 	}
 	due := op.plan(ctx)
-	if home, ok := ss.s.g.view.home(); ok && opens && len(due) == 0 { // only a node can authorize the group
-		op.start(ctx, home, nil, false)()
+	if home, ok := ss.s.g.view.home(); ok && opens && len(op.wanted) == 0 { // only a node can authorize the group
+		op.start(ctx, home, nil, onlyAcks)()
 	}
-	for due = op.acknowledge(ctx, due); op.fetch(ctx, due) && op.wait(ctx, began); {
+	for due = op.acknowledge(ctx, due); op.fetch(ctx, op.announce(ctx, due)) && op.wait(ctx, began); {
 		due = op.plan(ctx)
 	}
 	if op.refusal != nil && !op.delivered {
@@ -89,18 +93,39 @@ func (ss *shareSession) Serve(ctx context.Context, call *kafka.ShareCall) error 
 
 // plan finds the leaders, and returns those that may have records, in rotating order.
 func (op *shareOp) plan(ctx context.Context) (due []int32) {
-	if op.call.Request.MaxRecords <= 0 {
+	fetches := op.call.Request.MaxRecords > 0
+	if !fetches && !op.call.Adds {
 		return nil
 	}
 	op.wanted = op.route(ctx, op.call.Partitions(), func(p kafka.SharePartition, err error) { op.errs[p] = err })
 	for id, partitions := range op.wanted {
-		if n := op.nodes[id]; n == nil || !n.watches(partitions) {
+		if n := op.nodes[id]; fetches && (n == nil || !n.watches(partitions)) {
 			due = append(due, id)
 		}
 	}
 	slices.Sort(due)
 	next, _ := slices.BinarySearch(due, op.served+1)
-	return slices.Concat(due[next:], due[:next])
+	due = slices.Concat(due[next:], due[:next])
+	op.uninformed = nil
+	for id, partitions := range op.wanted {
+		n, turn := op.nodes[id], slices.Index(due, id)
+		if (turn > 0 || !fetches) && (n == nil || n.failed || !slices.Equal(n.fetched, partitions)) {
+			op.uninformed = append(op.uninformed, id)
+		}
+	}
+	return due
+}
+
+// announce sends the uninformed nodes their partitions. It returns the nodes that are still due.
+func (op *shareOp) announce(ctx context.Context, due []int32) []int32 {
+	var waits []func()
+	for _, id := range op.uninformed {
+		waits = append(waits, op.start(ctx, id, nil, withPartitions))
+	}
+	for _, wait := range waits {
+		wait()
+	}
+	return slices.DeleteFunc(due, func(id int32) bool { return op.nodes[id] == nil && slices.Contains(op.uninformed, id) })
 }
 
 func partOf(p kafka.SharePartition) part { return part{topicKey{id: p.TopicID}, p.Index} }
@@ -135,7 +160,8 @@ func (op *shareOp) route(ctx context.Context, all []kafka.SharePartition, failed
 }
 
 // acknowledge sends all acknowledgements at once, and waits for their results. Those for the first node
-// that is due travel with its fetch. It returns the nodes that are still due.
+// that is due travel with its fetch, unless its records would then wait for announce. It returns the
+// nodes that are still due.
 func (op *shareOp) acknowledge(ctx context.Context, due []int32) []int32 {
 	byNode := op.route(ctx, slices.Collect(maps.Keys(op.call.Acks)), func(p kafka.SharePartition, err error) { op.call.Result(p).AckErr = err })
 	var waits []func()
@@ -146,11 +172,11 @@ func (op *shareOp) acknowledge(ctx context.Context, due []int32) []int32 {
 	}
 	rest := due
 	for id, acked := range byNode {
-		fetches := len(due) > 0 && due[0] == id
-		if fetches {
-			rest = due[1:]
+		content := onlyAcks
+		if len(due) > 0 && due[0] == id && len(op.uninformed) == 0 {
+			content, rest = withFetch, due[1:]
 		}
-		waits = append(waits, op.start(ctx, id, acked, fetches))
+		waits = append(waits, op.start(ctx, id, acked, content))
 	}
 	for _, wait := range waits {
 		wait()
@@ -164,7 +190,7 @@ func (op *shareOp) fetch(ctx context.Context, due []int32) bool {
 		if len(due) == 0 {
 			return true
 		}
-		op.start(ctx, due[0], nil, true)()
+		op.start(ctx, due[0], nil, withFetch)()
 	}
 	return false
 }

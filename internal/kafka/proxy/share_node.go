@@ -19,7 +19,7 @@ type shareNode struct {
 	link     *link
 	epoch    int32 // of the next request
 	has      map[kafka.SharePartition]bool
-	fetched  []kafka.SharePartition // by the last fetch
+	fetched  []kafka.SharePartition // by the last fetch or announcement
 	failed   bool                   // one of those had an error
 	watch    chan struct{}          // closed when the watch has returned; nil if there is none
 	throttle time.Duration          // by which the node may delay the next request
@@ -112,8 +112,17 @@ func (op *shareOp) ask(ctx context.Context, n *shareNode, req *kmsg.ShareFetchRe
 	}
 }
 
-// start sends a node some partitions' acknowledgements, and perhaps a fetch. wait takes the results.
-func (op *shareOp) start(ctx context.Context, id int32, acked []kafka.SharePartition, fetches bool) (wait func()) {
+// shareContent is what a request to a node has besides acknowledgements.
+type shareContent int
+
+const (
+	onlyAcks       shareContent = iota
+	withPartitions              // the wanted partitions
+	withFetch                   // those, and a request for their records
+)
+
+// start sends a node some partitions' acknowledgements, and perhaps more. wait takes the results.
+func (op *shareOp) start(ctx context.Context, id int32, acked []kafka.SharePartition, content shareContent) (wait func()) {
 	n, err := op.open(ctx, id)
 	if err != nil {
 		return func() { op.fail(id, acked, err) }
@@ -123,9 +132,11 @@ func (op *shareOp) start(ctx context.Context, id int32, acked []kafka.ShareParti
 		req.ShareSessionEpoch = shareCloses
 	}
 	op.addAcks(n, req, acked)
-	if fetches {
+	if content == withFetch {
 		req.MaxBytes = min(from.MaxBytes, op.s.g.answers.share())
 		req.MaxRecords, req.BatchSize, req.ShareAcquireMode = from.MaxRecords, from.BatchSize, from.ShareAcquireMode
+	}
+	if content != onlyAcks {
 		n.setPartitions(req, op.wanted[id])
 		for _, p := range n.fetched {
 			delete(op.errs, p)
@@ -135,7 +146,7 @@ func (op *shareOp) start(ctx context.Context, id int32, acked []kafka.ShareParti
 	return func() {
 		if r := reply(); r.err != nil {
 			op.fail(id, acked, r.err)
-		} else if op.take(n, r, acked); fetches && !op.delivered && op.call.MaxWait() > 0 {
+		} else if op.take(n, r, acked); content == withFetch && !op.delivered && op.call.MaxWait() > 0 {
 			op.leaveWatch(n)
 		}
 	}
@@ -174,7 +185,7 @@ func (n *shareNode) setPartitions(req *kmsg.ShareFetchRequest, wanted []kafka.Sh
 			req.ForgottenTopicsData = append(req.ForgottenTopicsData, kmsg.ShareFetchRequestForgottenTopicsData{TopicID: p.TopicID, Partitions: []int32{p.Index}})
 		}
 	}
-	n.has, n.fetched, n.failed = keep, wanted, false
+	n.has, n.fetched, n.failed, n.watch = keep, wanted, false, nil
 }
 
 func (op *shareOp) leaveWatch(n *shareNode) {

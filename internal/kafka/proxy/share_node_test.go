@@ -85,3 +85,23 @@ func TestShareCoordinatorRefusals(t *testing.T) {
 		}
 	}
 }
+
+// Node 1 fills the response, or the client asks for no records. Node 2 learns of its partition all the same.
+func TestShareFetchAnnouncesPartitions(t *testing.T) {
+	for maxRecords := range int32(2) {
+		var named [3]atomic.Int32
+		p, req := sharing(t, func(node int32, req *kmsg.ShareFetchRequest) *kmsg.ShareFetchResponse {
+			if named[node].Add(int32(len(req.Topics))); req.MaxRecords == 0 {
+				return new(kmsg.ShareFetchResponse)
+			}
+			if named[2].Load() == 0 {
+				t.Error("records are acquired before the announcement")
+			}
+			return shareResponse(kmsg.ShareFetchResponseTopicPartition{Records: []byte{1}, AcquiredRecords: make([]kmsg.ShareFetchResponseTopicPartitionAcquiredRecord, 1)})
+		})
+		req.MaxRecords = maxRecords
+		if p.ask(req); named[1].Load() != 1 || named[2].Load() != 1 {
+			t.Errorf("a fetch of %d records names the partitions %d and %d times", maxRecords, named[1].Load(), named[2].Load())
+		}
+	}
+}
