@@ -149,7 +149,7 @@ func (r *round) advance(ctx context.Context) (err error) {
 		r.report(r.planner().lateTopics(r.source)...)
 		return nil
 	}
-	r.syncTopics(ctx, r.syncACLs(ctx)) // a new topic's denials must precede its records
+	r.syncTopics(ctx)
 	r.result.Ends = r.listEnds(ctx)
 	local := r.gather(ctx, r.view, r.name)
 	current := r.syncOffsets(ctx, local)
@@ -189,14 +189,28 @@ func (r *round) listEnds(ctx context.Context) source.Ends {
 	}))
 }
 
-// syncACLs reports whether the source's ACLs are stored, or need not be.
-func (r *round) syncACLs(ctx context.Context) bool {
-	found, err := acls.Sync(ctx, r.client, r.opts.Store, r.name, r.mirror, r.opts.Audit)
+// syncACLs copies the source's ACLs, and returns the new topics that have all of their denials here.
+func (r *round) syncACLs(ctx context.Context, arriving []source.Topic) []source.Topic {
+	var names []string
+	for _, t := range arriving {
+		names = append(names, t.Name)
+	}
+	found, err := acls.Sync(ctx, r.client, r.opts.Store, r.name, r.mirror, names, r.opts.Audit)
 	if r.report(found...); err != nil {
 		r.report(finding(report.Warning, "acls-not-copied", "", "ACLs cannot be copied, so new topics wait: %v", err))
 		r.wait("ACLs cannot be copied: %v", err)
+		return nil
 	}
-	return err == nil && !slices.ContainsFunc(found, func(f report.Finding) bool { return f.Severity == report.Error })
+	waits := map[string]bool{}
+	for _, f := range found {
+		if f.Severity != report.Error {
+			continue
+		}
+		if waits[f.Subject] = true; f.Subject != "" && r.mirror.Promote.Selects(f.Subject) {
+			r.wait("topic %s: %s", f.Subject, f.Message)
+		}
+	}
+	return slices.DeleteFunc(arriving, func(t source.Topic) bool { return waits[""] || waits[t.Name] })
 }
 
 // syncOffsets reports whether the groups' present offsets are stored.

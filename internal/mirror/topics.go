@@ -13,9 +13,9 @@ import (
 	"github.com/raftsman/raftsman/internal/mirror/source"
 )
 
-// syncTopics creates topics, adds partitions and copies settings. A promotion waits for a round in which
-// its topics need none of that.
-func (r *round) syncTopics(ctx context.Context, mayCreate bool) {
+// syncTopics creates topics, adds partitions and copies settings and ACLs. A promotion waits for a round
+// in which its topics need none of that.
+func (r *round) syncTopics(ctx context.Context) {
 	p := r.planner()
 	plan := p.plan(r.source)
 	r.report(plan.findings...)
@@ -23,8 +23,8 @@ func (r *round) syncTopics(ctx context.Context, mayCreate bool) {
 	if len(plan.update) > 0 {
 		r.update(ctx, p, plan.update)
 	}
-	if len(plan.create) > 0 && mayCreate {
-		r.create(ctx, p, plan.create)
+	if protected := r.syncACLs(ctx, plan.create); len(protected) > 0 {
+		r.create(ctx, p, protected)
 	}
 }
 

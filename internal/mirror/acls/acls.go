@@ -20,8 +20,11 @@ import (
 
 // Sync makes the mirror's ACLs follow the source's, if m asks for that and has the source's cluster
 // id. It calls record for each change.
-func Sync(ctx context.Context, client *kgo.Client, store *cluster.Store, name string, m cluster.Mirror, record func(audit.Event)) ([]report.Finding, error) {
-	if !m.ACLs || m.ClusterID == "" || scopeOf(store.View(), name, m).ended {
+//
+// arriving are the topics that the caller wants to create next. It must create none after an error, or
+// after a finding of that severity without a subject. With a subject, only that topic must wait.
+func Sync(ctx context.Context, client *kgo.Client, store *cluster.Store, name string, m cluster.Mirror, arriving []string, record func(audit.Event)) ([]report.Finding, error) {
+	if !m.ACLs || m.ClusterID == "" || len(arriving) == 0 && scopeOf(store.View(), name, m).ended {
 		return nil, nil
 	}
 	listed, err := list(ctx, client, m)
@@ -30,7 +33,9 @@ func Sync(ctx context.Context, client *kgo.Client, store *cluster.Store, name st
 	}
 	v, origin := store.View(), cluster.ACLOrigin{Mirror: name, ClusterID: m.ClusterID}
 	m.Promote = cmp.Or(m.Promote, v.Mirrors[name].Promote) // it may have begun during the listing
-	p := newPlan(scopeOf(v, name, m), listed, v.MirroredACLs(origin))
+	topics := scopeOf(v, name, m)
+	topics.arriving = slices.Sorted(slices.Values(arriving))
+	p := newPlan(topics, listed, v.MirroredACLs(origin))
 	findings := p.report(v)
 	for _, s := range p.steps() {
 		errs, rev := store.SetMirroredACLs(ctx, origin, s.acls, s.keep)
@@ -46,7 +51,11 @@ func Sync(ctx context.Context, client *kgo.Client, store *cluster.Store, name st
 			return findings, fmt.Errorf("store the source's ACLs: %w", err)
 		}
 	}
-	return findings, nil
+	var local []auth.ACL
+	if policy := store.View().Policy(); policy != nil && len(arriving) > 0 {
+		local = policy.ACLs(auth.Filter{Permission: auth.AnyPermission, Operation: auth.AnyOperation, Type: auth.TopicType, Pattern: auth.AnyPattern})
+	}
+	return append(findings, p.unprotected(local)...), nil
 }
 
 // Check changes nothing. It returns the findings that Sync would have, or for a mirror without ACLs,

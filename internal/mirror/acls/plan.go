@@ -19,6 +19,7 @@ const maxFindings = 100
 type plan struct {
 	scope
 	have, want map[auth.ACL]bool
+	lost       []auth.ACL // the denies that cannot be copied
 	findings   []report.Finding
 	counts     map[string]int // of findings, by code
 }
@@ -26,7 +27,7 @@ type plan struct {
 // newPlan takes a complete listing of the source's ACLs.
 func newPlan(s scope, listed []auth.ACL, have map[auth.ACL]bool) *plan {
 	p := &plan{scope: s, have: have, want: map[auth.ACL]bool{}, counts: map[string]int{}}
-	var allows, denies, lost []auth.ACL
+	var allows, denies []auth.ACL
 	others := 0
 	for _, a := range listed {
 		switch err := representable(a); {
@@ -34,7 +35,7 @@ func newPlan(s scope, listed []auth.ACL, have map[auth.ACL]bool) *plan {
 			others++
 		case err != nil || a.Permission == auth.Deny && s.frozen(a) && !have[a]:
 			if a.Permission != auth.Allow {
-				lost = append(lost, a)
+				p.lost = append(p.lost, a)
 			}
 			if err != nil && s.concerns(a) {
 				p.add(warning("acl-unsupported", a.Principal, "the ACL (%s) is not copied: %v; replace it at the source, or create an equivalent here", a, err))
@@ -49,7 +50,7 @@ func newPlan(s scope, listed []auth.ACL, have map[auth.ACL]bool) *plan {
 		p.add(note("acls-cluster", "ACLs on the cluster, on users and on delegation tokens (%d) are never copied: create those that you need here", others))
 	}
 	for _, a := range allows {
-		p.allow(a, lost)
+		p.allow(a)
 	}
 	granted := slices.Collect(maps.Keys(p.want))
 	for _, a := range denies {
@@ -72,11 +73,11 @@ func firstOverlap(a auth.ACL, others []auth.ACL) int {
 	return slices.IndexFunc(others, func(b auth.ACL) bool { return overlap(a, b) })
 }
 
-// allow keeps an allow, unless it would grant more here than at the source. lost are the denies that
-// cannot be copied. An allow for a promoted topic is never added, but its warning stays.
-func (p *plan) allow(a auth.ACL, lost []auth.ACL) {
-	if i := firstOverlap(a, lost); i >= 0 && (!p.have[a] || !p.frozen(a) && !p.frozen(lost[i])) {
-		p.add(warning("acl-withheld", a.Principal, "the ACL (%s) is not copied, because the ACL (%s) restricts it and cannot be copied: create suitable ACLs here", a, lost[i]))
+// allow keeps an allow, unless it would grant more here than at the source. An allow for a promoted
+// topic is never added, but its warning stays.
+func (p *plan) allow(a auth.ACL) {
+	if i := firstOverlap(a, p.lost); i >= 0 && (!p.have[a] || !p.frozen(a) && !p.frozen(p.lost[i])) {
+		p.add(warning("acl-withheld", a.Principal, "the ACL (%s) is not copied, because the ACL (%s) restricts it and cannot be copied: create suitable ACLs here", a, p.lost[i]))
 	} else if topic := firstCovered(a, p.foreign); topic != "" && !p.have[a] {
 		p.add(warning("acl-withheld", a.Principal, "the ACL (%s) is not copied, because it would grant access to topic %s, which is not part of this mirror: create it or a narrower ACL here (with --acl-allow-unnamed, a topic without ACLs is open to all)", a, topic))
 	} else if p.have[a] || !p.frozen(a) {

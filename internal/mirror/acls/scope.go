@@ -11,11 +11,13 @@ import (
 // scope has the local topics by their relation to a mirror, each list in order.
 //
 // From the start of a topic's promotion, its ACLs no longer follow. Operators then revoke write
-// permission at the source, which must not lock the producers out here.
+// permission at the source, which must not lock the producers out here. A topic that arrives
+// later still gets its own ACLs first.
 type scope struct {
 	mirror                      cluster.Mirror
 	mirrored, promoted, foreign []string
-	ended                       bool // all topics are promoted, or being promoted
+	arriving                    []string // about to be created
+	ended                       bool     // all topics are promoted, or being promoted
 }
 
 func scopeOf(v *cluster.View, name string, m cluster.Mirror) scope {
@@ -39,13 +41,15 @@ func scopeOf(v *cluster.View, name string, m cluster.Mirror) scope {
 }
 
 // frozen reports whether an ACL must be neither added nor removed.
-func (s scope) frozen(a auth.ACL) bool { return s.ended || firstCovered(a, s.promoted) != "" }
+func (s scope) frozen(a auth.ACL) bool {
+	return s.ended && firstCovered(a, s.arriving) == "" || firstCovered(a, s.promoted) != ""
+}
 
 // concerns reports whether an ACL can apply to something that the mirror copies, now or later.
 func (s scope) concerns(a auth.ACL) bool {
 	name, prefixed := namesOf(a)
 	switch {
-	case a.Type != auth.TopicType || firstCovered(a, s.mirrored) != "":
+	case a.Type != auth.TopicType || firstCovered(a, s.mirrored) != "" || firstCovered(a, s.arriving) != "":
 		return true
 	case !prefixed:
 		return s.mirror.Matches(name) && firstCovered(a, s.foreign) == ""
