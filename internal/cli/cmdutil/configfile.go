@@ -24,6 +24,8 @@ type fileValue struct {
 	empty  bool // the key has no value, which is not the same as "" or []
 }
 
+func (v fileValue) origin(file string) string { return fmt.Sprintf("file %s line %d", file, v.line) }
+
 // readConfigFile reads a flat YAML file: keys with a value or a list of values.
 // A missing file is an error only if it was asked for. All that is wrong is
 // reported at once, with its line.

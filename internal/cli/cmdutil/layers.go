@@ -43,10 +43,13 @@ func (l *Layers) AddFile(file string, ignored IgnoreFunc) error {
 	errs := []error{err}
 	for _, f := range l.unset {
 		value, found := values[f.Name]
+		origin := value.origin(file)
+		if value.empty && ignored(f.Name) == "" {
+			markBlank(f, origin)
+		}
 		if !found || value.empty {
 			continue
 		}
-		origin := fmt.Sprintf("file %s line %d", file, value.line)
 		if reason := ignored(f.Name); reason != "" {
 			output.Warnf(l.stderr, "%s: %s is ignored: %s", origin, f.Name, reason)
 			continue

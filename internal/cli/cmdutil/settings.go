@@ -73,7 +73,7 @@ func LayerSettings(cmd *cobra.Command, file string, explicit bool, skip ...strin
 			from[f.Name] = "environment " + env
 			err = setFlag(f, variable(env))
 		case isInFile && !inFile.empty:
-			from[f.Name] = fmt.Sprintf("file %s line %d", file, inFile.line)
+			from[f.Name] = inFile.origin(file)
 			err = setFromFile(f, inFile)
 		case borrowed != "" && variable(borrowed) != "":
 			from[f.Name] = "environment " + borrowed
@@ -84,6 +84,7 @@ func LayerSettings(cmd *cobra.Command, file string, explicit bool, skip ...strin
 				output.Warnf(cmd.ErrOrStderr(), "file %s line %d: key %q has no value, so its default applies: %s", file, inFile.line, inFile.key, f.DefValue)
 			}
 		}
+		markIfBlank(f, from[f.Name], file, inFile)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%s: %s: %w", from[f.Name], f.Name, err))
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/localcluster"
@@ -97,6 +98,9 @@ func (d *devFlags) load(stderr io.Writer) (opts localcluster.Options, err error)
 		if err := layers.AddFile(d.node.configFile, ignoredInFile); err != nil {
 			return opts, err
 		}
+	}
+	if err := blanks(d.settings, securesNode, leavesSecurityOff); err != nil {
+		return opts, exitcode.Invalid(err)
 	}
 	if d.node.cfg.Security.AdminPassword, err = d.node.security.adminPassword(d.firstNodeDir()); err != nil {
 		return opts, err

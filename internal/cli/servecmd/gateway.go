@@ -108,6 +108,10 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	warnOfBlanks(cmd)
+	if err := g.checkBlanks(cmd.Flags()); err != nil {
+		return exitcode.Invalid(err)
+	}
 	log, err := cmdutil.NewProcessLogger(g.etcd.logLevel, g.etcd.logFormat)
 	if err != nil {
 		return exitcode.Invalid(err)

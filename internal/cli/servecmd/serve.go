@@ -180,7 +180,8 @@ func (n *nodeFlags) load(cmd *cobra.Command) (cmdutil.Origins, error) {
 	cmdutil.ChooseEtcd(&n.cfg.Etcd, from)
 	n.security.apply(&n.cfg.Security)
 	secured := n.cfg.Security.Enabled || n.cfg.Security.Cert != "" || n.cfg.DataDir != "" && enroll.DirOf(n.cfg.DataDir).RequiresSecurity()
-	if err := errors.Join(n.join.check(from, secured, n.security.joins()), n.applyOrdinal()); err != nil {
+	warnOfBlanks(cmd)
+	if err := errors.Join(n.checkBlanks(cmd.Flags(), secured), n.join.check(from, secured, n.security.joins()), n.applyOrdinal()); err != nil {
 		return nil, exitcode.Invalid(err)
 	}
 	return from, n.complete()

@@ -41,7 +41,10 @@ func ClearEnv(t *testing.T) {
 	for _, kv := range os.Environ() {
 		name, _, _ := strings.Cut(kv, "=")
 		if strings.HasPrefix(name, "RAFTSMAN_") || strings.HasPrefix(name, "ETCDCTL_") {
-			t.Setenv(name, "")
+			t.Setenv(name, "") // restores it after the test
+			if err := os.Unsetenv(name); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
 }
