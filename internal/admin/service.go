@@ -142,7 +142,7 @@ func (o *Service) change(ctx context.Context, err error, seen func(*cluster.View
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, broker.SeeWait)
+	ctx, cancel := context.WithTimeout(ctx, cluster.CatchUpWait)
 	defer cancel()
 	_, _ = o.Store.WaitFor(ctx, seen)
 	return nil

@@ -142,7 +142,7 @@ func (b *Broker) AlterConfigs(ctx context.Context, changes []kafka.ConfigChange,
 	for j, i := range at {
 		errs[i] = b.alterError(stored[j])
 	}
-	b.see(ctx, rev)
+	b.Store.CatchUp(ctx, rev)
 	return errs
 }
 
@@ -197,7 +197,7 @@ func (b *Broker) alterBroker(ctx context.Context, c kafka.ConfigChange, validate
 		return b.alterBrokerError(err)
 	}
 	rev, err := b.Store.EditBrokerConfig(ctx, node, alter)
-	b.see(ctx, rev)
+	b.Store.CatchUp(ctx, rev)
 	return b.alterBrokerError(err)
 }
 

@@ -51,7 +51,7 @@ func (b *Broker) alterGroup(ctx context.Context, c kafka.ConfigChange, validateO
 	rev, err := b.Store.EditGroupConfig(ctx, c.Resource.Name, alter)
 	forShares := slices.ContainsFunc(c.Ops, func(op config.Op) bool { return config.ForShares(op.Name) })
 	if err != nil || !forShares || v.Level.Level < featurelevel.ShareGroups {
-		b.see(ctx, rev)
+		b.Store.CatchUp(ctx, rev)
 		return b.alterError(err)
 	}
 	// A leader with the old settings would skip records for good: at a first fetch, or as dead letters.

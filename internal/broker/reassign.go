@@ -113,7 +113,7 @@ func (b *Broker) Reassign(ctx context.Context, wanted []kafka.Reassignment) []er
 			}
 		}
 	}
-	b.see(ctx, rev)
+	b.Store.CatchUp(ctx, rev)
 	if len(begin) > 0 {
 		b.begun(ctx, begin, func(j int, op cluster.Op) {
 			if op.State == cluster.OpRefused && errs[at[j]] == nil {
@@ -144,7 +144,7 @@ func (b *Broker) settleCancellations(ctx context.Context, ops []cluster.NewOp) {
 	if len(late) == 0 {
 		return
 	}
-	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), SeeWait)
+	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), cluster.CatchUpWait)
 	defer cancel()
 	_, _ = b.Store.WithdrawCancellations(ctx, late) // cancelError reads the outcome from the view
 	_, _ = b.Store.WaitFor(ctx, func(v *cluster.View) bool {
@@ -175,7 +175,7 @@ func hasReplicas(a cluster.Assignment, nodes []int32) bool {
 // begun waits until the winner has looked at operations, for a while: it may be
 // away, and they are asked for all the same.
 func (b *Broker) begun(ctx context.Context, ops []cluster.NewOp, result func(i int, op cluster.Op)) {
-	ctx, cancel := context.WithTimeout(ctx, SeeWait)
+	ctx, cancel := context.WithTimeout(ctx, cluster.CatchUpWait)
 	defer cancel()
 	_, _ = b.Store.WaitFor(ctx, func(v *cluster.View) bool {
 		return !slices.ContainsFunc(ops, func(o cluster.NewOp) bool {
@@ -257,7 +257,7 @@ func (b *Broker) ElectLeaders(ctx context.Context, partitions []kafka.TopicParti
 			errs[at[j]] = b.clusterError(err)
 		}
 	}
-	b.see(ctx, rev)
+	b.Store.CatchUp(ctx, rev)
 	b.ended(ctx, begin)
 	v = b.Store.View()
 	ctx, cancel := context.WithTimeout(ctx, leaderNews)

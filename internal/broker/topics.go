@@ -50,7 +50,7 @@ func (b *Broker) CreateTopics(ctx context.Context, specs []kafka.CreateTopicSpec
 			}
 		}
 	}
-	b.see(ctx, rev)
+	b.Store.CatchUp(ctx, rev)
 	return made
 }
 
@@ -162,17 +162,6 @@ func (b *Broker) created(t cluster.NewTopic, err error) kafka.CreatedTopic {
 	return kafka.CreatedTopic{ReplicationFactor: t.ReplicationFactor, Configs: b.topicEntries(b.Store.View(), t.Config)}
 }
 
-// see waits until this node's view contains a change, so that whoever made it
-// finds it here. That it is not seen in time is no error: it is in etcd.
-func (b *Broker) see(ctx context.Context, rev int64) {
-	if rev == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, SeeWait)
-	defer cancel()
-	_, _ = b.Store.WaitFor(ctx, func(v *cluster.View) bool { return v.Revision >= rev })
-}
-
 // registerWait is how long a new topic waits for nodes that are there and not
 // registered yet.
 const registerWait = 5 * time.Second
@@ -199,7 +188,7 @@ func (b *Broker) DeleteTopics(ctx context.Context, topics []kafka.TopicInfo) []e
 		names[i] = cluster.TopicName{Name: t.Name, ID: uuid.UUID(t.ID).String()}
 	}
 	errs, rev := b.Store.DeleteTopics(ctx, names)
-	b.see(ctx, rev)
+	b.Store.CatchUp(ctx, rev)
 	return b.clusterErrors(errs)
 }
 
@@ -238,7 +227,7 @@ func (b *Broker) CreatePartitions(ctx context.Context, specs []kafka.CreateParti
 	for j, i := range at {
 		errs[i] = b.clusterError(stored[j])
 	}
-	b.see(ctx, rev)
+	b.Store.CatchUp(ctx, rev)
 	return errs
 }
 
@@ -272,6 +261,3 @@ func (b *Broker) InitProducerID(ctx context.Context) (int64, error) {
 	}
 	return id, nil
 }
-
-// SeeWait is how long a response waits until this node sees a change itself.
-const SeeWait = 2 * time.Second

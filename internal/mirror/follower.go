@@ -245,6 +245,6 @@ func (r *round) wrote(ctx context.Context, rev int64, errs ...error) {
 			r.report(finding(report.Warning, "metadata-not-written", "", "the controller retries a change: %v", err))
 		}
 	}
-	r.see(ctx, rev)
+	r.opts.Store.CatchUp(ctx, rev)
 	r.view = r.opts.Store.View()
 }

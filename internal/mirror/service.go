@@ -130,17 +130,12 @@ func (s *Service) changed(ctx context.Context, verb, name string, rev int64, err
 	if err != nil {
 		return fmt.Errorf("%s mirror %s: %w", verb, name, err)
 	}
-	s.see(ctx, rev)
+	s.opts.Store.CatchUp(ctx, rev)
 	return nil
 }
 
-// see waits briefly until this node's view contains a revision.
-func (s *Service) see(ctx context.Context, rev int64) {
-	s.await(ctx, func(v *cluster.View) bool { return v.Revision >= rev })
-}
-
 func (s *Service) await(ctx context.Context, cond func(*cluster.View) bool) {
-	ctx, cancel := context.WithTimeout(ctx, broker.SeeWait)
+	ctx, cancel := context.WithTimeout(ctx, cluster.CatchUpWait)
 	defer cancel()
 	_, _ = s.opts.Store.WaitFor(ctx, cond) // writes compare revisions, so an older view is harmless
 }

@@ -106,7 +106,7 @@ func (s *Service) create(ctx context.Context, known cluster.TieredStorage) error
 func (s *Service) record(ctx context.Context, next cluster.TieredStorage) error {
 	rev, err := s.opts.Metadata.Fenced(s.leadership.Load().Token).PutTieredStorage(ctx, next)
 	if err == nil {
-		_, err = s.opts.Metadata.WaitFor(ctx, func(v *cluster.View) bool { return v.Revision >= rev })
+		err = s.opts.Metadata.AwaitRevision(ctx, rev)
 	}
 	return err
 }

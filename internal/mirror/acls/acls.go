@@ -45,7 +45,7 @@ func Sync(ctx context.Context, client *kgo.Client, store *cluster.Store, name st
 			}
 		}
 		if err = cmp.Or(errs...); err == nil {
-			_, err = store.WaitFor(ctx, func(v *cluster.View) bool { return v.Revision >= rev })
+			err = store.AwaitRevision(ctx, rev)
 		}
 		if err != nil {
 			return findings, fmt.Errorf("store the source's ACLs: %w", err)

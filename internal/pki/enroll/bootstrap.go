@@ -53,7 +53,7 @@ func (s *Service) bootstrap(ctx context.Context) (*JoinToken, error) {
 	} else if err != nil && !errors.Is(err, cluster.ErrSecured) {
 		return nil, err
 	}
-	if _, err := s.Store.WaitFor(ctx, func(v *cluster.View) bool { return v.Revision >= rev }); err != nil {
+	if err := s.Store.AwaitRevision(ctx, rev); err != nil {
 		return nil, err
 	}
 	s.creds.Logger.Info("secured the cluster, and created its administrator", "user", s.adminName(), "settings", s.ClientDir)

@@ -190,7 +190,7 @@ func (s *Service) advance(ctx context.Context, path string, step Step, next func
 		}
 		wait, cancel := context.WithTimeout(ctx, requestTimeout/2)
 		defer cancel()
-		_, _ = s.Store.WaitFor(wait, func(v *cluster.View) bool { return v.Revision >= rev }) // it is in etcd either way
+		_ = s.Store.AwaitRevision(wait, rev) // it is in etcd either way
 		status.Generation, status.Fingerprint, status.Rotating = record.Generation, record.Fingerprint, record.Rotating
 		return status, s.adoptNext(record)
 	})

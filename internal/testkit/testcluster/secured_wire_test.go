@@ -222,7 +222,7 @@ func (s *secured) awaitNodes(t *testing.T, req kmsg.Request, ok func(kmsg.Respon
 }
 
 // change is administer for a request that alters the response to describe, and waits until all nodes
-// give the same new response. After broker.SeeWait, even the node that made the change may not show it yet.
+// give the same new response. After cluster.CatchUpWait, even the node that made the change may not show it yet.
 func (s *secured) change(t *testing.T, req, describe kmsg.Request) {
 	t.Helper()
 	askFirst := func() kmsg.Response { return s.wire(t, "admin", s.Brokers()[0]).ask(t, describe) }
