@@ -18,9 +18,5 @@ func (o *Service) CreateOps(ctx context.Context, ops []cluster.NewOp) error {
 	if len(ops) == 0 {
 		return nil
 	}
-	errs, _ := o.Store.CreateOps(ctx, ops)
-	return o.change(ctx, cmp.Or(errs...), func(v *cluster.View) bool {
-		_, ok := v.Ops[ops[len(ops)-1].ID]
-		return ok
-	})
+	return cmp.Or(o.Store.CreateOps(ctx, ops)...)
 }

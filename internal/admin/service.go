@@ -117,10 +117,7 @@ func (o *Service) input(s health.Snapshot) *health.Input {
 
 // CreateOp implements httpapi.Operator.
 func (o *Service) CreateOp(ctx context.Context, id string, op cluster.Op) error {
-	return o.change(ctx, o.Store.CreateOp(ctx, id, op), func(v *cluster.View) bool {
-		_, ok := v.Ops[id]
-		return ok
-	})
+	return o.Store.CreateOp(ctx, id, op)
 }
 
 // CancelOp implements httpapi.Operator.

@@ -105,15 +105,13 @@ func (b *Broker) Reassign(ctx context.Context, wanted []kafka.Reassignment) []er
 		}
 	}
 	if len(begin) > 0 {
-		begun, done := b.Store.CreateOps(ctx, begin)
-		rev = max(rev, done)
-		for j, err := range begun {
+		for j, err := range b.Store.CreateOps(ctx, begin) {
 			if err != nil {
 				errs[at[j]] = b.opError(err)
 			}
 		}
 	}
-	b.Store.CatchUp(ctx, rev)
+	b.Store.CatchUp(ctx, rev) // of the cancellations
 	if len(begin) > 0 {
 		b.begun(ctx, begin, func(j int, op cluster.Op) {
 			if op.State == cluster.OpRefused && errs[at[j]] == nil {
@@ -251,13 +249,11 @@ func (b *Broker) ElectLeaders(ctx context.Context, partitions []kafka.TopicParti
 	if len(begin) == 0 {
 		return errs
 	}
-	asked, rev := b.Store.CreateOps(ctx, begin)
-	for j, err := range asked {
+	for j, err := range b.Store.CreateOps(ctx, begin) {
 		if err != nil {
 			errs[at[j]] = b.clusterError(err)
 		}
 	}
-	b.Store.CatchUp(ctx, rev)
 	b.ended(ctx, begin)
 	v = b.Store.View()
 	ctx, cancel := context.WithTimeout(ctx, leaderNews)

@@ -223,14 +223,13 @@ type NewOp struct {
 
 // CreateOp asks for one operation; see CreateOps.
 func (s *Store) CreateOp(ctx context.Context, id string, op Op) error {
-	errs, _ := s.CreateOps(ctx, []NewOp{{id, op}})
-	return errs[0]
+	return s.CreateOps(ctx, []NewOp{{id, op}})[0]
 }
 
-// CreateOps asks for operations, and returns the errors in their order and the
-// revision from which on a view contains them. Errors: what Sensible says,
+// CreateOps asks for operations, waits as CatchUp does, and returns the errors
+// in their order. Errors: what Sensible says,
 // ErrOpExists, ErrFrozen, ErrUnavailable.
-func (s *Store) CreateOps(ctx context.Context, ops []NewOp) ([]error, int64) {
+func (s *Store) CreateOps(ctx context.Context, ops []NewOp) []error {
 	errs, edits, at := make([]error, len(ops)), make([]edit, 0, len(ops)), make([]int, 0, len(ops))
 	now := s.now()
 	for i, n := range ops {
@@ -252,13 +251,13 @@ func (s *Store) CreateOps(ctx context.Context, ops []NewOp) ([]error, int64) {
 			return []clientv3.Op{clientv3.OpPut(key, string(value))}, err
 		}}), append(at, i)
 	}
-	rev := s.many(ctx, edits, nil)
+	s.CatchUp(ctx, s.many(ctx, edits, nil))
 	for j, i := range at {
 		if err := edits[j].err; err != nil {
 			errs[i] = fmt.Errorf("ask for %s %s: %w", ops[i].Op.Kind, ops[i].ID, err)
 		}
 	}
-	return errs, rev
+	return errs
 }
 
 // CancelOp asks the winner to stop one operation; see CancelOps.

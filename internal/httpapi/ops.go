@@ -21,8 +21,7 @@ import (
 // change something return when this node sees the change, or soon after; their
 // errors are those of cluster.Store.
 type Operator interface {
-	// View is the metadata as the node knows it. It must not block.
-	View() *cluster.View
+	OpStore
 	// Snapshot is that, with what the nodes say of each other. It must not block.
 	Snapshot() health.Snapshot
 	// Health says what is wrong. It must not block.
@@ -33,7 +32,6 @@ type Operator interface {
 	PlanResize(size int32) (health.Resize, error)
 	// CreateOps submits operations in as few etcd transactions as possible.
 	CreateOps(ctx context.Context, ops []cluster.NewOp) error
-	CreateOp(ctx context.Context, id string, op cluster.Op) error
 	CancelOp(ctx context.Context, id string) error
 	SetRebalance(ctx context.Context, paused bool) error
 }
@@ -176,24 +174,7 @@ func create(r *http.Request, o Operator) (any, error) {
 		Kind: req.Kind, Node: req.Node, Topic: req.Topic, Partition: req.Partition, Replicas: req.Replicas, Force: req.Force,
 		ReplicationFactor: req.ReplicationFactor, Shard: req.Shard, Shards: req.Shards, AllTopics: req.AllTopics,
 	}
-	if err := op.Sensible(); err != nil {
-		return nil, refusal(http.StatusBadRequest, err.Error(), "see docs/reference/etcd-keys.md for the fields of each kind")
-	}
-	id := req.ID
-	if id == "" {
-		id = NewOpID(op)
-	}
-	if err := cluster.ValidateOpID(id); err != nil {
-		return nil, refusal(http.StatusBadRequest, err.Error(), `omit "id" to have one generated`)
-	}
-	if err := o.CreateOp(r.Context(), id, op); err != nil {
-		return nil, err
-	}
-	if seen, ok := o.View().Ops[id]; ok {
-		return Operation{id, seen}, nil
-	}
-	op.State = cluster.OpPending
-	return Operation{id, op}, nil
+	return Submit(r.Context(), o, req.ID, op)
 }
 
 func cancel(r *http.Request, o Operator) (any, error) {

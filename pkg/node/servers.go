@@ -187,8 +187,8 @@ func (n *Node) openDashboard() error {
 		},
 		Connect: n.kafka.Connect, AllowActions: n.cfg.HTTPAllowActions, Schemas: schemas,
 		Submit: func(ctx context.Context, op cluster.Op) (string, error) {
-			id := httpapi.NewOpID(op)
-			return id, n.admin.CreateOp(ctx, id, op)
+			submitted, err := httpapi.Submit(ctx, n.admin, "", op)
+			return submitted.ID, err
 		},
 		Gate: n.gate, Quotas: n.quotas, Dial: n.dialNodes(n.cfg.DialForward), Known: n.hosts(), Gatherer: gatherer(n.cfg.Registerer), Now: n.now, Logger: n.log,
 	})

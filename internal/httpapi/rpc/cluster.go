@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -124,22 +125,19 @@ func (h nodes) DecommissionNode(ctx context.Context, req *connect.Request[v1.Dec
 	return connect.NewResponse(&v1.DecommissionNodeResponse{Operation: op}), nil
 }
 
-// operate writes an operator's wish.
+// operate submits an operation on a node. This API reports an unknown node at once, whereas the others
+// leave that to the controller.
 func (g *Gateway) operate(ctx context.Context, op cluster.Op) (*v1.Operation, error) {
-	if err := op.Sensible(); err != nil {
-		return nil, refuse(connect.CodeInvalidArgument, "%v", err)
-	}
-	if s := g.backend.Snapshot(); !slices.ContainsFunc(s.Nodes, func(n health.Node) bool { return n.Node.Node == op.Node }) {
+	if op.Node > 0 && !slices.ContainsFunc(g.backend.Snapshot().Nodes, func(n health.Node) bool { return n.Node.Node == op.Node }) {
 		return nil, errNoNode(op.Node)
 	}
-	id := httpapi.NewOpID(op)
-	if err := g.backend.CreateOp(ctx, id, op); err != nil {
+	submitted, err := httpapi.Submit(ctx, g.backend, "", op)
+	if invalid, ok := errors.AsType[*httpapi.Error](err); ok {
+		return nil, refuse(connect.CodeInvalidArgument, "%s", invalid.Text)
+	} else if err != nil {
 		return nil, err
 	}
-	if seen, ok := g.backend.View().Ops[id]; ok {
-		op = seen
-	}
-	return operation(id, &op), nil
+	return operation(submitted.ID, &submitted.Op), nil
 }
 
 // operations implements the OperationService.
