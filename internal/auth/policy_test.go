@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 const alice = "User:alice"
@@ -58,7 +59,7 @@ func TestRandomACLsAgainstAModel(t *testing.T) {
 	}
 	ops := []auth.Operation{auth.Read, auth.Write, auth.Describe, auth.DescribeConfigs, auth.AlterConfigs}
 	verdicts := map[bool]int{}
-	for seed := range uint64(2000) {
+	for seed := range testseed.Each(t, 2000) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		acls := make([]auth.ACL, rng.IntN(30))
 		for i := range acls {

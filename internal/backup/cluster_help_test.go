@@ -20,6 +20,7 @@ import (
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -188,7 +189,7 @@ func fails(n int) func() error {
 // until repeats what is interrupted at random points until it gets through.
 func until(t *testing.T, place *watched, what string, do func() error) (interruptions int) {
 	t.Helper()
-	r := rand.New(rand.NewPCG(7, 7))
+	r := rand.New(rand.NewPCG(testseed.For(t), 7))
 	defer place.setFail(nil)
 	for limit := 1; ; limit += 2 + r.IntN(8) {
 		place.setFail(fails(limit))

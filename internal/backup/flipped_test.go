@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // testFlipped flips bytes at random places: a restore is refused and says where, and
@@ -17,7 +18,7 @@ import (
 func testFlipped(t *testing.T, place *watched, source *kgo.Client, into *testcluster.Cluster, m Manifest) {
 	ctx := t.Context()
 	client := into.Client()
-	r := rand.New(rand.NewPCG(3, 4))
+	r := rand.New(rand.NewPCG(testseed.For(t), 4))
 	var objects []string
 	err := place.List(ctx, "", func(name string, _ int64) error {
 		if strings.HasPrefix(name, "backups/"+m.ID) && !strings.Contains(name, "/plan-") || strings.HasPrefix(name, "data/") && strings.Contains(name, m.Topics[2].ID) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestFlippedByte flips bytes of an object: each is refused, and the place that is
@@ -22,7 +23,7 @@ func TestFlippedByte(t *testing.T) {
 	if err := o.verify("x", part, data); err != nil {
 		t.Fatal(err)
 	}
-	r := rand.New(rand.NewPCG(1, 2))
+	r := rand.New(rand.NewPCG(testseed.For(t), 2))
 	for i := range 400 {
 		at := r.IntN(len(data))
 		if i < 61 { // every byte of a header

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // sessionClient asks incremental fetches.
@@ -428,7 +430,7 @@ func (m *sessionModel) answer(look func(key string) (hw, start int64, code *kerr
 // Random adds, changes, forgets, wrong epochs, appends, log starts, leaders and
 // topics against the model.
 func TestFetchSessionModel(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testseed.Each(t, 20) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		r := newRig(t, nil)
 		topics := []string{"a", "b", "n"} // there is no n

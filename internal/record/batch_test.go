@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/record/recordtest"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 func TestValidate(t *testing.T) {
@@ -75,7 +76,7 @@ func TestNextBatch(t *testing.T) {
 }
 
 func TestRecordsOfEveryCodec(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
+	r := rand.New(rand.NewPCG(testseed.For(t), 2))
 	for _, codec := range []int{0, 1, 2, 3, 4, recordtest.XerialSnappy} {
 		for range 20 {
 			recs := recordtest.Random(r, 50, 200, 1000)

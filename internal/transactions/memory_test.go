@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 func (w *world) electWithBudget(size int64) {
@@ -57,7 +58,7 @@ func TestBudgetRefusesOnlyNewIDs(t *testing.T) {
 func TestBudgetDoesNotDrift(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.electWithBudget(5000)
-		r := rand.New(rand.NewPCG(1, 0))
+		r := rand.New(rand.NewPCG(testseed.For(t), 0))
 		for step := range 1000 {
 			switch r.IntN(20) {
 			case 0:

@@ -13,11 +13,12 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestLatencies compares with the sorted values themselves.
 func TestLatencies(t *testing.T) {
-	rnd := rand.New(rand.NewPCG(5, 6))
+	rnd := rand.New(rand.NewPCG(testseed.For(t), 6))
 	m := newMeter()
 	var all []float64
 	for range 20_000 {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 func TestParseTopicConfig(t *testing.T) {
@@ -153,7 +154,7 @@ func TestPrinters(t *testing.T) {
 // TestJSONRoundTrips: whatever the bytes are, produce reads back what consume has
 // written.
 func TestJSONRoundTrips(t *testing.T) {
-	rnd := rand.New(rand.NewPCG(1, 2))
+	rnd := rand.New(rand.NewPCG(testseed.For(t), 2))
 	values := [][]byte{nil, {}, []byte("text"), []byte("<\u2028>"), {0xff}, {0}}
 	for range 200 {
 		v := make([]byte, rnd.IntN(20))

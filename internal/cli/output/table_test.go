@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 	"text/tabwriter"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestLayoutIsTabwriters where there is room: scripts have read its tables.
 func TestLayoutIsTabwriters(t *testing.T) {
-	rnd := rand.New(rand.NewPCG(3, 4))
+	rnd := rand.New(rand.NewPCG(testseed.For(t), 4))
 	for range 500 {
 		var in strings.Builder
 		for range rnd.IntN(8) {

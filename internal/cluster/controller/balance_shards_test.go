@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // addNodes adds a node for each RACK/MAX-REPLICAS.
@@ -95,7 +96,7 @@ func TestOnlyNewShardsGetPartitionsWithoutLeader(t *testing.T) {
 
 // settle fails if splits and merges undo each other.
 func TestSplitsAndMergesReachAFixedPoint(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range testseed.Each(t, 10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m, rnd := newShardModel(t, 0), rand.New(rand.NewPCG(seed, 0))
 			m.Level.Level, m.facts.ShardsPerNode = featurelevel.Merges, 1+rnd.IntN(4)

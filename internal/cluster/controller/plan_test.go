@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 var update = flag.Bool("update", false, "rewrite testdata with what Plan does now")
@@ -90,7 +91,7 @@ func settle(t *testing.T, m *model) (blocked []Change) {
 
 // A fresh cluster, with as many nodes in each rack: everything within one.
 func TestFreshClustersAreBalanced(t *testing.T) {
-	for seed := range uint64(400) {
+	for seed := range testseed.Each(t, 400) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		m := newModel()
 		racks, size := 1+rng.IntN(4), 1+rng.IntN(4)
@@ -117,7 +118,7 @@ func TestFreshClustersAreBalanced(t *testing.T) {
 
 // Whatever has happened before, planning comes to an end and keeps the rules.
 func TestAnyViewSettles(t *testing.T) {
-	for seed := range uint64(400) {
+	for seed := range testseed.Each(t, 400) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		m := newModel()
 		nodes, inc, topics := 1+rng.IntN(8), 0, 0
@@ -223,7 +224,7 @@ func checkRacks(t testing.TB, m *model) {
 }
 
 func TestUnevenRacksAreSpread(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range testseed.Each(t, 200) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		m := newModel()
 		nodes := 2 + rng.IntN(9)

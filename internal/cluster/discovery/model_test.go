@@ -2,21 +2,18 @@ package discovery
 
 import (
 	"container/heap"
-	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // The model runs candidates on a network that loses, delays and doubles, and stops,
 // kills and restarts them at any point: in the middle of making a cluster, between
 // the last look and the opening. What it does not do is what nothing can bear:
 // docs/adr/0014.
-
-var modelSeed = flag.Uint64("model.seed", 0, "run this seed of the model alone, and say what happens")
 
 type event struct {
 	at time.Duration
@@ -234,7 +231,7 @@ func runModel(t *testing.T, seed uint64, loud bool) {
 		w.now = e.at
 		e.do()
 		if w.opened > 1 {
-			t.Fatalf("seed %d: two clusters after %v; see -model.seed", seed, w.now)
+			t.Fatalf("seed %d: two clusters after %v; run it with RAFTSMAN_SEED and RAFTSMAN_CASES=1", seed, w.now)
 		}
 		done := w.opened == 1
 		for _, n := range w.nodes {
@@ -247,20 +244,13 @@ func runModel(t *testing.T, seed uint64, loud bool) {
 	if oneWay && w.opened == 0 {
 		return
 	}
-	t.Fatalf("seed %d: after %v there are %d clusters; see -model.seed", seed, w.now, w.opened)
+	t.Fatalf("seed %d: after %v there are %d clusters; run it with RAFTSMAN_SEED and RAFTSMAN_CASES=1", seed, w.now, w.opened)
 }
 
-// TestOneFirstNode runs the model with many seeds; RAFTSMAN_REPEAT multiplies them.
+// TestOneFirstNode runs the model with many seeds. With only one, it logs what happens.
 func TestOneFirstNode(t *testing.T) {
-	if *modelSeed != 0 {
-		runModel(t, *modelSeed, true)
-		return
-	}
-	seeds := uint64(600)
-	if m, err := strconv.ParseUint(os.Getenv("RAFTSMAN_REPEAT"), 10, 32); err == nil && m > 0 {
-		seeds *= m
-	}
-	for seed := range seeds {
-		runModel(t, seed+1, false)
+	first, n := testseed.Range(t, 600)
+	for seed := first; seed < first+uint64(n); seed++ {
+		runModel(t, seed, n == 1)
 	}
 }

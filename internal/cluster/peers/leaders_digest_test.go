@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // handlerTable is a Transport that only records its handlers.
@@ -68,7 +70,7 @@ func (p *leaderPair) checkSettled(t *testing.T, partitions int32) {
 
 func TestDigestRepairsLostMessages(t *testing.T) {
 	const partitions = 8
-	for seed := range uint64(200) {
+	for seed := range testseed.Each(t, 200) {
 		p, rnd := newLeaderPair(t), rand.New(rand.NewPCG(seed, 0))
 		p.lose = func() bool { return rnd.IntN(3) == 0 }
 		for term := range uint64(40) {

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // shared is a group whose members all subscribe to all topics.
@@ -150,7 +152,7 @@ func sticky(g Group, result [][]Partition) error {
 }
 
 func TestRandomGroups(t *testing.T) {
-	for seed := range uint64(3000) {
+	for seed := range testseed.Each(t, 3000) {
 		g := randomGroup(rand.New(rand.NewPCG(seed, 0)), 1+int(seed%6))
 		result := Uniform(g)
 		errs := []error{complete(g, Range(g)), complete(g, result), balanced(g, result)}

@@ -5,10 +5,12 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 func TestShareIsBalancedAndSticky(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(testseed.For(t), 2))
 	for range 200 {
 		var last [][]int
 		partitions := 1 + random.IntN(12)

@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestConsumerModel runs clients of both protocols in one group. They come, go, crash and change
@@ -21,10 +23,9 @@ import (
 // clients, and the group must converge when the faults end.
 func TestConsumerModel(t *testing.T) {
 	var total Stats
-	for seed := uint64(1); seed <= uint64(*seeds); seed++ {
-		if *onlySeed != 0 && seed != *onlySeed {
-			continue
-		}
+	const cases = 150
+	first, n := testseed.Range(t, cases)
+	for seed := first; seed < first+uint64(n); seed++ {
 		s := newSim(t, seed)
 		s.run()
 		total.Upgrades, total.Downgrades = total.Upgrades+s.upgrades+s.last.Upgrades, total.Downgrades+s.downgrades+s.last.Downgrades
@@ -35,7 +36,7 @@ func TestConsumerModel(t *testing.T) {
 			}
 		}
 	}
-	if *onlySeed == 0 && min(total.Upgrades, total.Downgrades) < uint64(*seeds) {
+	if n >= cases && min(total.Upgrades, total.Downgrades) < uint64(n) {
 		t.Errorf("only %d upgrades and %d downgrades", total.Upgrades, total.Downgrades)
 	}
 }
@@ -86,7 +87,7 @@ func newSim(t *testing.T, seed uint64) *sim {
 
 func (s *sim) fatalf(format string, args ...any) {
 	s.t.Helper()
-	s.t.Fatalf("-seed %d: %s", s.seed, fmt.Sprintf(format, args...))
+	s.t.Fatalf("RAFTSMAN_SEED=%d: %s", s.seed, fmt.Sprintf(format, args...))
 }
 
 func (s *sim) unique(prefix string) string {

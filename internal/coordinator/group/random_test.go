@@ -3,7 +3,6 @@ package group
 import (
 	"crypto/sha256"
 	"errors"
-	"flag"
 	"fmt"
 	"hash"
 	"math/rand/v2"
@@ -12,38 +11,29 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-var (
-	seeds    = flag.Int("seeds", 150, "random sequences of events to try")
-	onlySeed = flag.Uint64("seed", 0, "try this one alone")
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestRandom plays random events of many clients, with writes that come late, in
 // any order or not at all, and coordinators that are lost with writes in flight,
 // and checks what must hold whatever happens. It prints the seed of what fails.
 func TestRandom(t *testing.T) {
-	for seed := uint64(1); seed <= uint64(*seeds); seed++ {
-		if *onlySeed != 0 {
-			seed = *onlySeed
-		}
+	for seed := range testseed.Each(t, 150) {
 		w := newWorld(t, seed)
 		for range 400 {
 			w.step()
 		}
 		w.quiet()
 		if t.Failed() {
-			t.Fatalf("again with -run TestRandom -seed %d", seed)
-		}
-		if *onlySeed != 0 {
-			return
+			t.Fatalf("again with RAFTSMAN_SEED=%d RAFTSMAN_CASES=1", seed)
 		}
 	}
 }
 
 // TestDeterminism: the same events lead to the same effects, byte for byte.
 func TestDeterminism(t *testing.T) {
-	for seed := uint64(1); seed <= 20; seed++ {
+	for seed := range testseed.Each(t, 20) {
 		var seen [2]string
 		for i := range seen {
 			w := newWorld(t, seed)

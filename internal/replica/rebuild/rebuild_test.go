@@ -24,6 +24,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -34,7 +35,7 @@ import (
 func TestSetAsideCrashes(t *testing.T) {
 	moved, stayed := 0, 0
 	for op := int64(1); ; op++ {
-		for seed := range uint64(5) {
+		for seed := range testseed.Each(t, 5) {
 			fsys, was := usedDir(t)
 			d := mustOpenDir(t, fsys)
 			fsys.ArmCrash(op)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/storage/manifest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -174,7 +175,7 @@ func TestDamagedIdentity(t *testing.T) {
 // A node whose disk is new to the others after a power loss is rebuilt; two at once
 // would cost the partitions their majority.
 func TestNewDataDirOutlivesPowerLoss(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testseed.Each(t, 20) {
 		disk := vfs.NewMem()
 		d, err := Open(disk, "/var/lib/raftsman", "wal")
 		if err != nil {

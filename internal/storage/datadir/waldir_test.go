@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/storage/wal"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -62,6 +63,7 @@ func runNode(fsys vfs.FS, dir, walDir string, want, next uint64, running func(*D
 // after a power loss, after a partial one, and after the death of the process alone.
 func eachCrash(t *testing.T, base *vfs.Mem, action func(vfs.FS) error, check func(*vfs.Mem) error) {
 	t.Helper()
+	seed := testseed.For(t)
 	for step := int64(0); ; step++ {
 		mem := base.Image(nil)
 		var count atomic.Int64
@@ -75,7 +77,7 @@ func eachCrash(t *testing.T, base *vfs.Mem, action func(vfs.FS) error, check fun
 			}
 			return nil
 		}))
-		for i, left := range []*vfs.Mem{mem.Image(nil), mem.Image(rand.New(rand.NewPCG(uint64(step), 0))), mem} {
+		for i, left := range []*vfs.Mem{mem.Image(nil), mem.Image(rand.New(rand.NewPCG(seed, uint64(step)))), mem} {
 			if err := check(left); err != nil {
 				t.Fatalf("crash %d at step %d: %v", i, step, err)
 			}

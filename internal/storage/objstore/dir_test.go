@@ -16,13 +16,14 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestDirCrashes loses power at each step of an upload.
 func TestDirCrashes(t *testing.T) {
 	const name = "cluster/topic/0/a"
 	ctx, data := t.Context(), random(2000)
-	for seed := range uint64(400) {
+	for seed := range testseed.Each(t, 400) {
 		disk := vfs.NewMem()
 		s := Dir(disk, "/mnt/store")
 		disk.ArmCrash(1 + int64(seed/2%10))

@@ -141,7 +141,7 @@ func TestVolumeFails(t *testing.T) {
 	defer func() { closeAll(w, logs) }()
 	var wg sync.WaitGroup
 	var failed, told atomic.Int64
-	r := rand.New(rand.NewPCG(1, 1))
+	r := rand.New(rand.NewPCG(testseed.For(t), 1))
 	for _, l := range logs {
 		l.onFatal = func(error) { told.Add(1) }
 		if err := appendSome(t, l, r); err != nil {

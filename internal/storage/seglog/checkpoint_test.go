@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // countingFS counts the bytes that are read from segments.
@@ -51,7 +52,7 @@ func TestOpenFromCheckpoint(t *testing.T) {
 	var read atomic.Int64
 	fsys := countingFS{dirs(t), &read}
 	opts := Options{FS: fsys, Dir: "p", Writer: testWriter(t, WriterOptions{}), SegmentBytes: 1 << 30}
-	l, m, r := mustOpen(t, opts, State{}), new(model), rand.New(rand.NewPCG(1, 2))
+	l, m, r := mustOpen(t, opts, State{}), new(model), rand.New(rand.NewPCG(testseed.For(t), 2))
 	for range 4 {
 		for bytes := 0; bytes < 3<<19; {
 			b, recs := randomBatch(t, r, recordtest.None, 8, 4<<10, 1000)

@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // fill appends n batches and returns the model of them.
@@ -38,7 +39,7 @@ func TestOnDisk(t *testing.T) {
 	w := testWriter(t, WriterOptions{TailBytes: 1 << 20, ChunkBytes: 128 << 10})
 	opts := Options{FS: vfs.OS, Dir: dir + "/p", Writer: w, SegmentBytes: 300_000}
 	l := mustOpen(t, opts, State{})
-	r := rand.New(rand.NewPCG(3, 3))
+	r := rand.New(rand.NewPCG(testseed.For(t), 3))
 	m := &model{}
 	for range 60 {
 		b, recs := randomBatch(t, r, 0, 20, 4_000, 1000)
@@ -193,13 +194,14 @@ func TestIndexRebuilt(t *testing.T) {
 
 // TestCrashAtEveryOperation: whatever SyncTo has returned for can be opened.
 func TestCrashAtEveryOperation(t *testing.T) {
+	seed := testseed.For(t)
 	w := tinyWriter(t)
 	for n := int64(1); ; n++ {
 		mem := vfs.NewMem()
 		opts := Options{FS: mem, Dir: "d", Writer: w, SegmentBytes: 3000}
 		l := mustOpen(t, opts, State{})
 		mem.ArmCrash(n)
-		r := rand.New(rand.NewPCG(uint64(n), 1))
+		r := rand.New(rand.NewPCG(seed, uint64(n)))
 		m, st, count := &model{}, State{}, 0
 		for i := range 40 {
 			b, recs := randomBatch(t, r, 0, 5, 300, 1000)
@@ -317,13 +319,14 @@ func TestCloseWaitsForRemovals(t *testing.T) {
 
 // TestConcurrent has readers, an appender, retention and syncs at once.
 func TestConcurrent(t *testing.T) {
+	seed := testseed.For(t)
 	mem, w := vfs.NewMem(), tinyWriter(t)
 	l := mustOpen(t, Options{FS: mem, Dir: "d", Writer: w, SegmentBytes: 20_000, IndexInterval: 500}, State{})
 	stop := make(chan struct{})
 	var wg, readers sync.WaitGroup
 	wg.Go(func() {
 		defer close(stop)
-		r := rand.New(rand.NewPCG(1, 1))
+		r := rand.New(rand.NewPCG(seed, 1))
 		next := int64(0)
 		deadline := time.Now().Add(1500 * time.Millisecond)
 		for time.Now().Before(deadline) {
@@ -356,7 +359,7 @@ func TestConcurrent(t *testing.T) {
 	})
 	for i := range 4 {
 		readers.Go(func() {
-			r := rand.New(rand.NewPCG(uint64(i), 2))
+			r := rand.New(rand.NewPCG(seed, uint64(i)))
 			at := int64(0)
 			for {
 				select {

@@ -11,6 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // model is a log as a list of batches.
@@ -159,7 +160,7 @@ type durable struct {
 // TestModel drives a log and the model through the same random operations,
 // with crashes that keep a random part of what was not synced.
 func TestModel(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range testseed.Each(t, 12) {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			t.Parallel()
 			testModel(t, seed)

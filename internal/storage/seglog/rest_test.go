@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // TestFilesAreClosedBetweenWrites: while too many are open a log has none between its
 // writes, and what was in them is durable once SyncTo says so, on a volume that is synced as
 // a whole, on another one and without any.
 func TestFilesAreClosedBetweenWrites(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testseed.Each(t, 20) {
 		kind := []string{"one by one", "as a whole", "another volume"}[seed%3]
 		m := vfs.NewMem()
 		if err := errors.Join(m.MkdirAll("/data/p"), m.SyncDir("/"), m.SyncDir("/data")); err != nil {

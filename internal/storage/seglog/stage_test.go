@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // source is a log to catch up with, in a file system of its own.
@@ -145,7 +146,7 @@ func TestStageHalfCrashes(t *testing.T) {
 	pin := src.Pin()
 	defer pin.Close()
 	st := pin.State()
-	for seed := range uint64(60) {
+	for seed := range testseed.Each(t, 60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			mem := dirs(t)
 			r := rand.New(rand.NewPCG(seed, 5))

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 func createUncached(t *testing.T, size int64) (f File, name string) {
@@ -44,7 +46,7 @@ func randomBytes(r *rand.Rand, n int64) (bufs [][]byte) {
 func TestUncachedIsAFile(t *testing.T) {
 	const size = 3 * directBytes
 	f, name := createUncached(t, size)
-	r := rand.New(rand.NewPCG(1, 2))
+	r := rand.New(rand.NewPCG(testseed.For(t), 2))
 	want, got := make([]byte, size), make([]byte, size)
 	var end int64
 	for step := range 400 {

@@ -106,7 +106,7 @@ func TestMissingAtTheEnds(t *testing.T) {
 // TestBoundsDamaged: one slot may be torn; without the file, or with both slots
 // damaged, a log is refused, and so are another node's bounds.
 func TestBoundsDamaged(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 2))
+	r := rand.New(rand.NewPCG(testseed.For(t), 2))
 	m, opts := turned(t, r)
 	must(t, open(t, opts).Close())
 	bounds := vfs.Join(opts.Dir, boundsName)
@@ -137,7 +137,7 @@ func TestBoundsDamaged(t *testing.T) {
 
 // TestFirstVersionIsTakenOver: a log without bounds gets them.
 func TestFirstVersionIsTakenOver(t *testing.T) {
-	m, opts := turned(t, rand.New(rand.NewPCG(3, 4)))
+	m, opts := turned(t, rand.New(rand.NewPCG(testseed.For(t), 4)))
 	must(t, open(t, opts).Close())
 	for _, name := range logNames(t, m, opts.Dir) {
 		f, err := m.OpenWrite(name)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 func TestReopen(t *testing.T) {
@@ -238,7 +239,7 @@ func TestTornTail(t *testing.T) {
 func TestFlipsAreFound(t *testing.T) {
 	m, last, batches := build(t)
 	opts := small(m)
-	r := rand.New(rand.NewPCG(1, 1))
+	r := rand.New(rand.NewPCG(testseed.For(t), 1))
 	names, err := m.List(opts.Dir)
 	must(t, err)
 	for _, name := range names {

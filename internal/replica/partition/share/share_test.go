@@ -9,6 +9,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // cell is the model of one offset.
@@ -183,7 +185,7 @@ func (m *model) compare() {
 }
 
 func TestDeliveryModel(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range testseed.Each(t, 40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &model{T: t, rnd: rand.New(rand.NewPCG(seed, 0)), state: State{Groups: []*Group{{Name: "g"}}}}
 			m.settings = Settings{LockDuration: 2 * time.Second, DeliveryLimit: 3 + int16(seed%3), Window: 20, DeadLetterTopic: "d"[:seed%2]}
