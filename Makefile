@@ -183,8 +183,12 @@ fuzz: ## each fuzz target for FUZZTIME (30s); prints the hours
 fuzz-planted: ## plant known bugs in copies of the code; the fuzz targets must find each
 	@./test/fuzz/planted.sh
 
+.PHONY: mutants
+mutants: ## plant one-line bugs in the lines changed since main, and list those that no test finds: [ARGS='-n 100 -seed 7']
+	@CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -tags=invariants $(SIMULATED) -short" go run ./test/mutants $(ARGS)
+
 .PHONY: mutations
-mutations: ## plant bugs in copies of the code; the tests of its packages must find each
+mutations: ## plant design faults in copies of the code; the tests of its packages must find each
 	@./test/mutations/run.sh
 
 TORTURE ?= --processes --operator --duration 10m $(if $(RAFTSMAN_SEED),--seed $(RAFTSMAN_SEED))

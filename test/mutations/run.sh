@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Proves that the tests find bugs: each patch here puts one plausible mistake into a
 # copy of the code, and the test that it names must fail. What it means to a user is
-# in the patch's first lines.
+# in the patch's first lines. Add no patch for a change that `make mutants` can make.
 #
 #   test/mutations/run.sh [NAME...]   NAME is a patch or a directory of them
 #   test/mutations/run.sh FILE...     patches from elsewhere. Where one names no test, all
