@@ -46,6 +46,7 @@ type batch struct {
 func (f *Fenced) Apply(ctx context.Context, changes []Change) (rev int64, err error) {
 	var counter int64 // mod revision of replica-ids, as this call has left it
 	known := false
+	var reserved uint64          // highest replica id that this call has reserved
 	topics := map[string]int64{} // mod revisions, as this call has left them
 	for len(changes) > 0 {
 		b := batch{topics: map[string]*Topic{}}
@@ -70,6 +71,9 @@ func (f *Fenced) Apply(ctx context.Context, changes []Change) (rev int64, err er
 		if err := f.putTopics(&b, topics); err != nil {
 			return rev, err
 		}
+		if b.maxID > 0 { // changes are not ordered by their ids, and the counter must never fall
+			b.maxID = max(b.maxID, reserved)
+		}
 		done, err := f.commit(ctx, b, counter)
 		if err != nil {
 			return rev, err
@@ -79,7 +83,7 @@ func (f *Fenced) Apply(ctx context.Context, changes []Change) (rev int64, err er
 			topics[name] = done
 		}
 		if b.maxID > 0 {
-			counter = done
+			counter, reserved = done, b.maxID
 		}
 	}
 	return rev, nil

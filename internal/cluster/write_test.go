@@ -361,3 +361,29 @@ func TestKeysAreWhatTheDesignSays(t *testing.T) {
 		}
 	}
 }
+
+// A plan with moves and splits does not write its replica ids in order. A falling counter would
+// look like a rollback of etcd, and freeze the cluster.
+func TestReplicaIDCounterNeverFalls(t *testing.T) {
+	t.Parallel()
+	c := testetcd.Start(t).Client(t)
+	s := made(t, c, "")
+	const n = 400 // several transactions
+	topic, err := s.CreateTopic(t.Context(), "t", n, 1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, l := win(t, c, s.Store, 1)
+	var changes []cluster.Change
+	for p := range int32(n) {
+		changes = append(changes, placement(topic, "t", p, uint64(n-p), 0))
+	}
+	rev, err := s.Fenced(l.Token).Apply(t.Context(), changes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := s.sees(t, "the assignments", func(v *cluster.View) bool { return v.Revision >= rev || v.Frozen != "" })
+	if v.ReplicaIDs.Next != n+1 || v.Frozen != "" {
+		t.Errorf("the next replica id is %d, want %d; frozen: %q", v.ReplicaIDs.Next, n+1, v.Frozen)
+	}
+}
