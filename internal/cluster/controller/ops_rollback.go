@@ -20,11 +20,18 @@ func (o *operator) acceptRollback(op *cluster.Op) {
 		o.end(op, cluster.OpRefused, "no node is recovering from a rollback")
 	case !op.Force:
 		o.end(op, cluster.OpRefused, `acknowledged records may be lost (--force or "force":true accepts that)`)
+	case slices.ContainsFunc(slices.Concat(o.changes, o.changed), o.rewritesSplitShard):
+		o.wait(op, "a shard is being changed for another reason") // etcd refuses to write its key twice
 	default:
 		op.Started = o.time()
 		o.seedStateless()
 		o.end(op, cluster.OpDone, fmt.Sprintf("the partitions on nodes %v resume from their longest logs", nodes))
 	}
+}
+
+func (w *world) rewritesSplitShard(c Change) bool {
+	g := w.shard(c.RaftGroup.ID.Shard())
+	return c.Kind == cluster.Replace && g != nil && g.inSplit
 }
 
 // seedStateless recovers each shard whose disks were all reverted to before its split or merge. It has no

@@ -57,15 +57,21 @@ func (m *shardModel) tell() {
 func (m *shardModel) step() bool {
 	m.t.Helper()
 	m.tell()
+	return m.act()
+}
+
+// act is step with the status that the nodes have last reported.
+func (m *shardModel) act() bool {
+	m.t.Helper()
 	changes := slices.DeleteFunc(Plan(&m.View, m.facts), func(c Change) bool { return c.Kind == cluster.Blocked })
-	written, counter := map[string]bool{}, m.ReplicaIDs.ModRevision
+	if err := checkPlan(&m.View, changes); err != nil {
+		m.t.Fatal(err)
+	}
+	counter := m.ReplicaIDs.ModRevision
 	var others []Change
 	for _, c := range changes {
-		id, key := c.RaftGroup.ID, fmt.Sprint(c.TP, c.RaftGroup.ID)
-		if c.Placement() != nil && written[key] {
-			m.t.Fatalf("%s: the key is written twice", c)
-		}
-		if written[key] = true; !id.IsShard() {
+		id := c.RaftGroup.ID
+		if !id.IsShard() {
 			c.CounterRevision = counter
 			others = append(others, c)
 			continue
