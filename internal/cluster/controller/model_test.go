@@ -69,6 +69,9 @@ func (m *model) apply(changes []Change) error {
 			m.Assignments.Set(c.TP, a)
 		case cluster.Enlarge:
 			t := m.Topics.Get(c.TP.Topic)
+			if t.ModRevision == m.Revision && t.ReplicationFactor == c.Topic.ReplicationFactor {
+				continue // two operations ask for the same, and cluster.Fenced merges them
+			}
 			if t.ModRevision != c.Topic.ModRevision || t.ReplicationFactor == c.Topic.ReplicationFactor {
 				return fmt.Errorf("%s: it has %d", c, t.ReplicationFactor)
 			}

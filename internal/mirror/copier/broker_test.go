@@ -28,7 +28,9 @@ type sourceLog struct {
 	crowded     bool  // the same, and probes are throttled: the partition waits for its turn
 	servedBelow int64 // fetches below this offset are not crowded out
 	localStart  int64
-	connection  int // raising it breaks all connections
+	listError   int16 // the error code of ListOffsets
+	epochError  int16 // the error code of OffsetForLeaderEpoch
+	connection  int   // raising it breaks all connections
 	fetches     int
 	immediate   int // fetches that ask not to wait
 }
@@ -127,7 +129,7 @@ func (b *broker) respond(request kmsg.Request) kmsg.Response {
 		}
 	case *kmsg.ListOffsetsResponse:
 		offset := map[int64]int64{-1: l.end - l.unsettled, -2: l.start, -4: l.localStart}[request.(*kmsg.ListOffsetsRequest).Topics[0].Partitions[0].Timestamp]
-		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: b.topic, Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: offset}}}}
+		resp.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: b.topic, Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: offset, ErrorCode: l.listError}}}}
 	case *kmsg.OffsetForLeaderEpochResponse:
 		end := l.epochEnd(request.(*kmsg.OffsetForLeaderEpochRequest).Topics[0].Partitions[0].LeaderEpoch)
 		resp.Topics = []kmsg.OffsetForLeaderEpochResponseTopic{{Topic: b.topic, Partitions: []kmsg.OffsetForLeaderEpochResponseTopicPartition{end}}}
@@ -164,7 +166,7 @@ func (b *broker) describe(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse
 }
 
 func (l *sourceLog) epochEnd(epoch int32) kmsg.OffsetForLeaderEpochResponseTopicPartition {
-	found := kmsg.OffsetForLeaderEpochResponseTopicPartition{LeaderEpoch: epoch, EndOffset: l.end}
+	found := kmsg.OffsetForLeaderEpochResponseTopicPartition{LeaderEpoch: epoch, EndOffset: l.end, ErrorCode: l.epochError}
 	for _, b := range l.batches {
 		if b.LeaderEpoch() > epoch {
 			found.EndOffset = b.BaseOffset()

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
@@ -98,6 +100,16 @@ var sourceChanges = map[string]func(scene){
 		s.follows(func(l *sourceLog) { l.unsettled = 0; l.add("e") })
 	},
 	"truncated": func(s scene) { s.haltsOn("truncated to offset 2", func(l *sourceLog) { l.epoch++; l.truncate(2) }) },
+	"log-start-is-denied": func(s scene) {
+		s.change(func(l *sourceLog) { l.listError = kerr.TopicAuthorizationFailed.Code; l.epoch++; l.add("e") })
+		s.await(report.Stalled, 0, 4, "denies access")
+		s.follows(func(l *sourceLog) { l.listError = 0 })
+	},
+	"epoch-end-fails": func(s scene) {
+		s.change(func(l *sourceLog) { l.epochError = kerr.UnknownServerError.Code; l.epoch++; l.add("e") })
+		s.await(report.Stalled, 0, 4, kerr.UnknownServerError.Message)
+		s.follows(func(l *sourceLog) { l.epochError = 0 })
+	},
 	"truncated-and-grown": func(s scene) {
 		s.haltsOn("truncated to offset 2", func(l *sourceLog) { l.epoch++; l.truncate(2); l.add("x", "y"); l.add("z") })
 	},

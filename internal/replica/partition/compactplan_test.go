@@ -2,7 +2,6 @@ package partition
 
 import (
 	"math"
-	"strings"
 	"testing"
 	"time"
 
@@ -102,42 +101,6 @@ func TestNewActiveStays(t *testing.T) {
 	} {
 		if got := (&active{since: c.since}).stays(Settings{RetentionTime: c.retention}, now); got != c.stays {
 			t.Errorf("since %d, retention %v: %t", c.since, c.retention, got)
-		}
-	}
-}
-
-// TestManifestVersions: a manifest that has nothing of compaction can be read by
-// programs that do not know it.
-func TestManifestVersions(t *testing.T) {
-	for _, c := range []struct {
-		m    Manifest
-		want int
-	}{
-		{Manifest{}, 1},
-		{Manifest{ActiveSince: 5}, 1},
-		{Manifest{CompactSeq: 1}, 2},
-		{Manifest{Log: seglog.State{Sealed: true}}, 2},
-		{Manifest{Log: seglog.State{Segments: []seglog.SegmentInfo{{Generation: 1}}}}, 2},
-		{Manifest{Log: seglog.State{Compacted: seglog.Compacted{Seq: 1}}}, 2},
-		{Manifest{Refill: 5}, 3},
-		{Manifest{Seal: new(Seal)}, 6},
-		{Manifest{Refill: 5, CompactSeq: 1}, 3},
-	} {
-		if got := c.m.versioned().Version; got != c.want {
-			t.Errorf("%+v has version %d, want %d", c.m, got, c.want)
-		}
-	}
-	for name, text := range map[string]string{
-		"refilled by nobody":    `{"version":3,"log":{"start":0,"next":5},"segment_bytes":100,"refill":-1}`,
-		"version 10":            `{"version":10,"log":{"start":0,"next":5},"segment_bytes":100}`,
-		"evicted, not uploaded": `{"version":7,"log":{"start":3,"next":5},"segment_bytes":100,"tiers":{"start":0,"local":3}}`,
-		"carried out before":    `{"version":2,"log":{"start":0,"next":5,"compacted":{"seq":2}},"compactions":[{"seq":2,"segment_bytes":9}],"compact_seq":2,"segment_bytes":100}`,
-		"not decided yet":       `{"version":2,"log":{"start":0,"next":5},"compactions":[{"seq":2,"segment_bytes":9}],"compact_seq":1,"segment_bytes":100}`,
-		"in another order":      `{"version":2,"log":{"start":0,"next":5},"compactions":[{"seq":2,"segment_bytes":9},{"seq":1,"segment_bytes":9}],"compact_seq":2,"segment_bytes":100}`,
-		"no room in a segment":  `{"version":2,"log":{"start":0,"next":5},"compactions":[{"seq":1}],"compact_seq":2,"segment_bytes":100}`,
-	} {
-		if _, err := DecodeManifest([]byte(text)); err == nil || !strings.HasPrefix(err.Error(), "manifest") {
-			t.Errorf("%s: error %v", name, err)
 		}
 	}
 }

@@ -33,3 +33,19 @@ func TestSynced(t *testing.T) {
 	check(100, -1)
 	check(5881, 5890)
 }
+
+func TestCommitTimes(t *testing.T) {
+	var l Log
+	second := func(n int64) time.Time { return time.Unix(n, 0) }
+	for i := range int64(600) { // more than the ring holds
+		l.commits.note(second(i), time.Duration(i%5))
+	}
+	for since, want := range map[int64]Latency{0: {512, 2}, 592: {7, 3}, 599: {}} {
+		if got := l.Latency(second(since)); got != want {
+			t.Errorf("since %d: got %v, want %v", since, got, want)
+		}
+	}
+	if got := l.Recent(second(597)); got != [3]time.Duration{0, 3, 4} {
+		t.Errorf("the last two took %v", got)
+	}
+}

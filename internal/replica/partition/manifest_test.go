@@ -1,0 +1,52 @@
+package partition
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// Each manifest has the lowest version that can express it, so that older nodes refuse exactly those
+// from which they would lose state.
+func TestManifestVersions(t *testing.T) {
+	const invalid = 0
+	f := func(fields string, want int) {
+		t.Helper()
+		m, err := DecodeManifest(fmt.Appendf(nil, `{"version":9,"segment_bytes":1,%s}`, fields))
+		if got := m.versioned().Version; strings.HasPrefix(fmt.Sprint(err), "manifest") != (want == invalid) || want != invalid && (err != nil || got != want) {
+			t.Errorf("got version %d and %v, want %d", got, err, want)
+		}
+	}
+	f(`"version":1,"active_since":5`, 1)
+	f(`"log":{"sealed":true}`, 2)
+	f(`"log":{"compacted":{"seq":1}}`, 2)
+	f(`"log":{"segments":[{"generation":1}]}`, 2)
+	f(`"compact_seq":1,"compactions":[{"seq":1,"segment_bytes":1}]`, 2)
+	f(`"refill":1,"compact_seq":1`, 3)
+	f(`"graces":[{}]`, 4)
+	f(`"transactions":{}`, 5)
+	f(`"seal":{"into":1}`, 6)
+	f(`"tiers":{}`, 7)
+	f(`"mirror":{}`, 8)
+	f(`"shares":{"groups":[{"name":"a","start":-1},{"name":"b"}]}`, 9)
+
+	f(`"version":0`, invalid)
+	f(`"version":10`, invalid)
+	f(`"segment_bytes":0`, invalid)
+	f(`"log":{"start":-1}`, invalid)
+	f(`"log":{"start":1},"tiers":{}`, invalid)
+	f(`"refill":-1`, invalid)
+	f(`"seal":{}`, invalid)
+	f(`"tiers":{"start":-1,"local":-1}`, invalid)
+	f(`"tiers":{"local":-1}`, invalid)
+	f(`"tiers":{"local":1}`, invalid)
+	f(`"tiers":{"runs":[{"next":1}]}`, invalid)
+	f(`"shares":{"groups":[null]}`, invalid)
+	f(`"shares":{"groups":[{"start":-2}]}`, invalid)
+	f(`"shares":{"groups":[{"name":"a"},{"name":"a"}]}`, invalid)
+	f(`"compactions":[{"seq":1,"segment_bytes":1}]`, invalid)
+	f(`"compact_seq":1,"compactions":[{"seq":1,"segment_bytes":1}],"log":{"compacted":{"seq":1}}`, invalid)
+	f(`"compact_seq":1,"compactions":[{"seq":1}]`, invalid)
+	f(`"compact_seq":1,"compactions":[{"seq":1,"segment_bytes":1,"up_to":-1}]`, invalid)
+	f(`"compact_seq":1,"compactions":[{"seq":1,"segment_bytes":1},{"seq":1,"segment_bytes":1}]`, invalid)
+}

@@ -1,0 +1,110 @@
+package replication
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/hashicorp/raft"
+)
+
+// rollBack shows a node a later state of its disk than it has, and reopens its replica.
+func (h *hosts) rollBack(id int32) {
+	h.t.Helper()
+	host := h.up[id]
+	if err := host.DetectRollbacks(); err != nil {
+		h.t.Fatal(err)
+	}
+	claim, _ := host.DiskClaim()
+	for _, want := range []error{nil, ErrRolledBack} {
+		if host.CheckDisk("test", []DiskClaim{claim}); !errors.Is(h.group[id].Halted(), want) {
+			h.t.Fatalf("the replica has halted with %v, want %v", h.group[id].Halted(), want)
+		}
+		claim.Position += 1 << 40
+	}
+	h.open(id)
+}
+
+// wantIsolated runs a whole round of inquiry, which must not help the replica.
+func (h *hosts) wantIsolated(id int32) {
+	h.t.Helper()
+	g := h.group[id]
+	if (&inquirer{host: h.up[id]}).round(h.t.Context(), []*Group{g}); !g.isolated() {
+		h.t.Fatalf("the replica on node %d is not isolated", id)
+	}
+}
+
+func (h *hosts) awaitRecovery(id int32) {
+	h.t.Helper()
+	eventually(h.t, "recovery", func() bool { return !h.group[id].RolledBack() })
+}
+
+func TestRolledBackReplicaWaitsForAllVoters(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, StoreWAL, 3)
+	h.openAll(3)
+	h.propose("a")
+	h.wantAll([]string{"a"})
+	h.stop(3)
+	h.rollBack(1)
+	h.wantIsolated(1)
+	h.start(3)
+	h.open(3)
+	h.awaitRecovery(1)
+	h.propose("b")
+	h.wantAll([]string{"a", "b"})
+
+	h.stop(3)
+	h.stop(1)
+	h.start(1)
+	if h.open(1); h.group[1].RolledBack() {
+		t.Error("a restart has forgotten the recovery")
+	}
+}
+
+func TestRolledBackMajorityWaitsForConsent(t *testing.T) {
+	t.Parallel()
+	h := startHosts(t, StoreWAL, 3)
+	h.openAll(3)
+	h.propose("a")
+	h.wantAll([]string{"a"})
+	h.stop(3)
+	h.rollBack(1)
+	h.rollBack(2)
+	h.start(3)
+	h.open(3)
+	eventually(t, "answers", func() bool { return len(h.up[1].inquirer.ask(t.Context(), []uint64{10, 20, 30})) == 2 })
+	h.wantIsolated(1)
+	rollback, _ := h.up[1].Rollback()
+	h.up[1].AcceptLoss(rollback)
+	h.awaitRecovery(1)
+	h.awaitRecovery(2)
+	h.propose("b")
+	h.wantAll([]string{"a", "b"})
+	if term := h.group[2].raft.CurrentTerm(); term <= TermGap {
+		t.Errorf("the term is %d, which the voters may have used and forgotten", term)
+	}
+}
+
+func TestQuarantineAdmits(t *testing.T) {
+	g := &Group{quarantine: new(quarantine)}
+	q := g.quarantine
+	f := func(cmd any, want bool) {
+		t.Helper()
+		if q.admits(cmd) != want {
+			t.Errorf("%T%+[1]v: want %t", cmd, want)
+		}
+	}
+	f(new(raft.AppendEntriesRequest), false)
+	q.floor.Store(&floor{end: position{11, 3}})
+	if err := errors.Join(g.setFloor(floor{end: position{10, 3}}, 3), g.setFloor(floor{end: position{12, 3}}, 3)); err != nil { // it only falls
+		t.Fatal(err)
+	}
+	f(new(raft.AppendEntriesRequest), true)
+	f(new(raft.TimeoutNowRequest), false)
+	for end, want := range map[position]bool{{10, 3}: true, {1, 4}: true, {9, 3}: false, {99, 2}: false} {
+		f(&raft.RequestVoteRequest{LastLogIndex: end.index, LastLogTerm: end.term}, want)
+		f(&raft.RequestPreVoteRequest{LastLogIndex: end.index, LastLogTerm: end.term}, want)
+	}
+	q.over.Store(true)
+	f(new(raft.TimeoutNowRequest), true)
+}
