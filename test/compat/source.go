@@ -1,18 +1,13 @@
 package compat
 
 import (
-	"errors"
 	"fmt"
 	"go/ast"
 	"go/token"
 	"go/types"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-
-	"golang.org/x/tools/go/packages"
 )
 
 // Source is the type-checked product code of one version: the public packages, the
@@ -25,58 +20,6 @@ type Source struct {
 	files  []*ast.File
 	info   *types.Info // of all files
 	flow   *flow
-}
-
-// LoadSource loads the module in dir.
-func LoadSource(dir string) (*Source, error) {
-	dir, err := filepath.Abs(dir)
-	if err != nil {
-		return nil, err
-	}
-	cfg := &packages.Config{
-		Mode: packages.NeedName | packages.NeedImports | packages.NeedModule | packages.NeedTypes | packages.NeedSyntax | packages.NeedTypesInfo,
-		Dir:  dir,
-		// With the settings of `make build`, dependencies come from the build cache.
-		Env:        append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off"),
-		BuildFlags: []string{"-trimpath", "-buildvcs=false"},
-	}
-	all, err := packages.Load(cfg, "./api/...", "./cmd/...", "./internal/...", "./pkg/...")
-	if err != nil {
-		return nil, fmt.Errorf("load %s: %w", dir, err)
-	}
-	if len(all) == 0 || all[0].Module == nil {
-		return nil, fmt.Errorf("load %s: found no packages of a module", dir)
-	}
-	s := newSource(all[0].Module.Path, dir, all[0].Fset)
-	unvisited := make(map[string]*packages.Package)
-	for _, p := range all {
-		unvisited[p.PkgPath] = p
-	}
-	var visit func(path string)
-	visit = func(path string) {
-		p := unvisited[path]
-		if p == nil {
-			return
-		}
-		delete(unvisited, path)
-		for _, e := range p.Errors {
-			err = errors.Join(err, e)
-		}
-		s.add(p.Types, p.Syntax, p.TypesInfo)
-		for imported := range p.Imports {
-			visit(imported)
-		}
-	}
-	for _, p := range all {
-		if s.isPublic(p.Types) || strings.HasPrefix(p.PkgPath, s.module+"/cmd/") {
-			visit(p.PkgPath)
-		}
-	}
-	if err != nil {
-		return nil, fmt.Errorf("load %s: %w", dir, err)
-	}
-	s.index()
-	return s, nil
 }
 
 func newSource(module, dir string, fset *token.FileSet) *Source {
