@@ -23,13 +23,15 @@ import (
 
 // actions are the cases that are not lines of bash. Each adds what it observes to seen.
 var actions = map[string]func(c *cluster, ctx context.Context, seen object) error{
-	"@request every route":  (*cluster).probe,
-	"@scrape metrics":       (*cluster).scrape,
-	"@read background keys": (*cluster).readBackgroundKeys,
-	"@read etcd history":    (*cluster).readHistory,
-	"@configure brokers":    (*cluster).configureBrokers,
-	"@begin a transaction":  (*cluster).beginTransaction,
-	"@stop node 3":          (*cluster).stopNode,
+	"@request every route":     (*cluster).probe,
+	"@scrape metrics":          (*cluster).scrape,
+	"@read background keys":    (*cluster).readBackgroundKeys,
+	"@read etcd history":       (*cluster).readHistory,
+	"@configure brokers":       (*cluster).configureBrokers,
+	"@begin a transaction":     (*cluster).beginTransaction,
+	"@stop node 3":             (*cluster).stopNode,
+	"@start a source":          (*cluster).startSource,
+	"@start a schema registry": (*cluster).startRegistry,
 }
 
 const operationID = "transfer-1"
@@ -226,7 +228,7 @@ func (c *cluster) beginTransaction(ctx context.Context, _ object) error {
 	return client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("uncommitted")}).FirstErr()
 }
 
-// configureBrokers sets a dynamic configuration for all nodes and for one. No command does.
+// configureBrokers sets a dynamic configuration for all nodes and for one. Releases before 0.3.0 have no command for it.
 func (c *cluster) configureBrokers(ctx context.Context, _ object) error {
 	client, err := c.kafka()
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,13 +30,15 @@ type cluster struct {
 	secured bool
 	dir     string   // working directory of the cases; holds all data and logs
 	env     []string // of the cases
+	flags   string   // of the nodes, beside nodeFlags
 	routes  []Route  // of the release that is being compared
 
-	began   time.Time
-	addrs   map[string]string // by placeholder, such as "http1"
-	servers map[string]*child.Process
-	nodes   int // nodes 1 to this are running
-	etcd    *clientv3.Client
+	began    time.Time
+	addrs    map[string]string // by placeholder, such as "http1"
+	servers  map[string]*child.Process
+	nodes    int // nodes 1 to this are running
+	etcd     *clientv3.Client
+	registry *httptest.Server
 
 	keys  map[string]string // etcd after the previous case
 	ends  map[string]int64  // end offsets after the previous case, by topic ID and partition
@@ -67,7 +70,7 @@ func (c *cluster) start(ctx context.Context) (err error) {
 	}
 	serve := func(id int, flags string) error {
 		return c.startServer(fmt.Sprint("node", id), c.version.binary, fmt.Sprintf("serve --config raftsman.yaml --etcd-endpoints http://{etcd} "+
-			"--node-id %[1]d --data-dir node%[1]d --kafka-addr {kafka%[1]d} --http-addr {http%[1]d} --peer-addr {peer%[1]d} %s", id, flags))
+			"--node-id %[1]d --data-dir node%[1]d --kafka-addr {kafka%[1]d} --http-addr {http%[1]d} --peer-addr {peer%[1]d} %s %s", id, c.flags, flags))
 	}
 	if c.secured {
 		c.nodes = 1
@@ -96,12 +99,15 @@ func (c *cluster) start(ctx context.Context) (err error) {
 		return err
 	}
 	return errors.Join(c.awaitOK(ctx, "gateway", "http://{gateway-http}/readyz"), c.awaitOK(ctx, "gateway", "http://{gateway-http}/nodes"),
-		c.awaitStatus(ctx), c.awaitCoordinator(ctx))
+		c.awaitStatus(ctx), c.awaitCoordinator(ctx, "kafka1"))
 }
 
 func (c *cluster) close() {
 	if c.etcd != nil {
 		c.etcd.Close()
+	}
+	if c.registry != nil {
+		c.registry.Close()
 	}
 	for _, s := range c.servers {
 		s.Kill()
@@ -110,7 +116,7 @@ func (c *cluster) close() {
 
 // chooseAddresses reserves the ports. Nothing listens on those called spare.
 func (c *cluster) chooseAddresses() error {
-	names := strings.Fields("etcd etcd-peer gateway-kafka gateway-http kafka1 kafka2 kafka3 http1 http2 http3 peer1 peer2 peer3 spare1 spare2 spare3")
+	names := strings.Fields("etcd etcd-peer gateway-kafka gateway-http kafka1 kafka2 kafka3 http1 http2 http3 peer1 peer2 peer3 source registry spare1 spare2 spare3")
 	ports, err := freeport.Find(len(names))
 	c.addrs = make(map[string]string)
 	for i, port := range ports {

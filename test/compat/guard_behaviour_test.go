@@ -32,7 +32,13 @@ func TestBehaviour(t *testing.T) {
 }
 
 // scripts are the files in testdata.
-var scripts = []string{"examples", "commands", "http", "secured"}
+var scripts = []string{"examples", "commands", "http", "secured", "records", "mirrors"}
+
+// scriptFlags are further flags of the nodes in a script.
+var scriptFlags = map[string]string{
+	"records": "--tiered-storage tiers --schema-registry http://{registry}",
+	"mirrors": "--mirror-credentials-dir .",
+}
 
 // switches are the variables with which the working tree's commands behave like a release
 // that a later one contradicts.
@@ -48,7 +54,7 @@ func compareScript(t *testing.T, name string, release, current *version) {
 		t.Fatal(err)
 	}
 	newCluster := func(v *version, env []string) *cluster {
-		return &cluster{version: v, env: env, secured: name == "secured", dir: t.TempDir(), routes: routes}
+		return &cluster{version: v, env: env, flags: scriptFlags[name], secured: name == "secured", dir: t.TempDir(), routes: routes}
 	}
 	old, tree := newCluster(release, nil), newCluster(current, slices.Clone(switches[release.name]))
 	var before []result

@@ -13,7 +13,7 @@ const (
 )
 
 func TestExportedAPI(t *testing.T) {
-	eachRelease(t, func(t *testing.T, release, current *version) {
+	eachSource(t, func(t *testing.T, release, current *version) {
 		changes, names := IncompatibleChanges(release.source(t), current.source(t))
 		requireAtLeast(t, release, 150, names, "exported names")
 		reportLost(t, release, changes, "Restore the declaration, as an alias or a wrapper if it has moved.")
@@ -29,7 +29,7 @@ func TestProtoSchema(t *testing.T) {
 }
 
 func TestDeclaredJSON(t *testing.T) {
-	eachRelease(t, func(t *testing.T, release, current *version) {
+	eachSource(t, func(t *testing.T, release, current *version) {
 		released := release.source(t).Documents()
 		requireAtLeast(t, release, 120, len(released), "JSON objects")
 		fields := 0
@@ -70,7 +70,7 @@ func compareArguments(t *testing.T, what string, least int, functions ...string)
 }
 
 func compareSources(t *testing.T, extract func(*Source) (Facts, error), least int, what, remedy string) {
-	eachRelease(t, func(t *testing.T, release, current *version) {
+	eachSource(t, func(t *testing.T, release, current *version) {
 		released, err := extract(release.source(t))
 		if err != nil {
 			t.Fatalf("release %s: %v", release.name, err)

@@ -22,6 +22,7 @@ import (
 // TestReleasedBackupOfColdRecords: releases take certain empty responses for a partition's end, so a node
 // must not give those while it downloads.
 func TestReleasedBackupOfColdRecords(t *testing.T) {
+	t.Parallel()
 	eachRelease(t, func(t *testing.T, release, _ *version) {
 		t.Parallel()
 		const records = 4 // each fills a segment

@@ -14,9 +14,9 @@ import (
 
 // skipped are the examples that cannot run here.
 var skipped = []struct{ pattern, reason string }{
-	{`^(\w+=\S+ )*(go|make|bin/bench|\./deploy/\S+|docker|docker-compose) `, "builds the project or needs containers"},
-	{`^(sudo|dpkg|systemctl|cd|cp|mv|rm|cat|sed|chown|kill|\.) |/etc/default/|--unit `, "administers the machine"},
-	{`\b(kcat|grpcurl|openssl|kafka-configs\.sh|connect-mirror-maker\.sh) `, "needs another project's tool"},
+	{`^(\w+=\S+ )*(go|make|bin/bench|\./deploy/\S+|test/\S+|docker|docker-compose) `, "builds the project or needs containers"},
+	{`^(sudo|dpkg|systemctl|cd|cp|mv|rm|cat|sed|chown|chgrp|kill|\.) |/etc/default/|>>/etc/|--unit `, "administers the machine"},
+	{`\b(kcat|grpcurl|openssl|kafka-\w+\.sh|connect-mirror-maker\.sh) `, "needs another project's tool"},
 	{`^(bin/)?etcd(utl)? |etcdctl (--endpoints \S+ )?(user|role|auth|member|endpoint|compact|defrag|alarm|snapshot|lease|del /what)`, "administers etcd itself"},
 	{`^(export|unset) `, "points the reader's shell at a cluster"},
 	{`^for `, "starts or restarts servers in a loop"},
@@ -24,12 +24,21 @@ var skipped = []struct{ pattern, reason string }{
 	{`raftsman (dev|gateway)\b`, "listens on fixed ports; the scripts start both on their own ports"},
 	{`raftsman torture --`, "injects random faults for minutes"},
 	{`--s3-endpoint`, "needs an S3 server"},
+	{`raftsman kubernetes `, "needs a Kubernetes API server"},
 }
 
 // rewrites fit the other examples to the test's cluster. They apply in order.
 var rewrites = []struct{ pattern, replacement string }{
 	// Addresses and files become the cluster's own.
 	{`bin/raftsman`, "raftsman"},
+	{`(mirror create .*--from) \S+`, "$1 {source}"},
+	{`"from":\[[^]]*\]`, `"from":["{source}"]`},
+	{`--schema-registry \S+`, "--schema-registry http://{registry}"},
+	{`--value-schema \S+`, "$0 --schema-registry http://{registry}"},
+	{`--nodes \$RAFTSMAN_HTTP`, "--nodes {http1},{http2},{http3}"},
+	{`--seeds \S+`, "--seeds {http1},{http2},{http3}"},
+	{`~/admin/profile`, "client/profile"},
+	{`(restore-security .*--data-dir) \S+`, "$1 restored"},
 	{`[\w.]+:(808\d|28181)\b`, "{http1}"},
 	{`[\w.]+:9[01]9\d\b`, "{kafka1}"},
 	{`[\w.]+:2379\b`, "{etcd}"},
@@ -47,6 +56,7 @@ var rewrites = []struct{ pattern, replacement string }{
 	{`raftsman serve (.*)`, "raftsman config print $1 -o json"},
 	// Commands that would run for long end early, and short timeouts become long.
 	{` --(watch|follow)\b`, ""},
+	{`(cluster health) --wait \S+`, "$1"},
 	{`consume orders --group orders-billing$`, "$0 --max 1"},
 	{`(bench (produce|failover)) orders`, "$1"},
 	{`bench produce.*`, "$0 --records 10"},
@@ -68,9 +78,15 @@ var rewrites = []struct{ pattern, replacement string }{
 	{`raftsman group delete \S+`, "raftsman group reset unused --to start --topic orders --execute && raftsman group delete unused"},
 	{`(backup restore backups)( --id|$)`, "$1 orders --rename orders=orders{n} --no-groups$2"},
 	{`--dir \./billing`, "$0-certificate"},
+	{`(create-secret \S+)`, "$1{n}"},
+	{`raftsman group delete-offsets \S+`, "raftsman group reset unused{n} --to start --topic orders --execute && raftsman group delete-offsets unused{n}"},
+	// All mirrors are one. Its status is compared where a script has waited for it to settle.
+	{`(mirror \w+ |credentials[ ":]+)(kafka|east|west|primary)\b`, "${1}old"},
+	{`mirror status.* -o json`, "$0 | jq .name"},
 	// IDs and times become ones that exist, and that do not depend on today's date.
 	{`--id \d{8}T\S+`, `--id "$$(newest_backup)"`},
 	{`20\d\d-11-21T`, "2020-11-21T"},
+	{`shard merge 4 19`, "shard merge $$(mergeable_shards)"},
 	{`(shard \w+) 4`, "$1 $$(first_shard)"},
 	{`shard (move|transfer) .*`, "$0 --id shard-$1"},
 	{`1,4,5|1,2,4`, "3,1,2"},

@@ -23,6 +23,8 @@ var (
 	// backgroundKey matches the keys that nodes write at times of their own.
 	backgroundKey = regexp.MustCompile(`^/\w+/default/((nodes|leader|status|status-pages|disks|shards|deleted)/|\w+-ids$|security(-enforced)?$)`)
 	ended         = regexp.MustCompile(`"state":"(done|refused|failed|cancelled)"`)
+	mirrorRequest = regexp.MustCompile(`"(promote|delete)":`)
+	withUnit      = regexp.MustCompile(`":"\d+([smhd]|[KMG]iB)"`) // which the controller converts
 )
 
 // etcdChanges waits until the controller has finished what the last case began and every
@@ -79,6 +81,10 @@ func unfinished(keys map[string]string) error {
 			done = ended.MatchString(value)
 		case "assignments":
 			done = keys["topics/"+parts[1]] != ""
+		case "mirrors":
+			done = strings.Contains(value, `"mirror_id"`) && strings.Contains(value, `"cluster_id"`) && !mirrorRequest.MatchString(value)
+		case "config":
+			done = !withUnit.MatchString(value)
 		case "topics":
 			var topic struct{ Partitions, Placed int }
 			done = json.Unmarshal([]byte(value), &topic) == nil && topic.Placed > 0 && topic.Placed == topic.Partitions
@@ -164,8 +170,8 @@ func (c *cluster) awaitFollowers(ctx context.Context) error {
 
 // awaitCoordinator has the topic of the groups created, which on a slow machine takes
 // longer than a command waits.
-func (c *cluster) awaitCoordinator(ctx context.Context) error {
-	client, err := c.kafka()
+func (c *cluster) awaitCoordinator(ctx context.Context, broker string) error {
+	client, err := c.kafka(kgo.SeedBrokers(c.addrs[broker]))
 	if err != nil {
 		return err
 	}

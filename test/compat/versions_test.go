@@ -8,13 +8,15 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/raftsman/raftsman/test/compat/releases"
 )
 
 // version is a release or the working tree.
 type version struct {
 	name    string
 	dir     string
-	binary  string
+	binary  string   // empty if RAFTSMAN_RELEASES leaves the release out
 	outputs sync.Map // of runOnce
 	load    func() (*Source, error)
 }
@@ -38,34 +40,44 @@ var versions = sync.OnceValues(func() ([]*version, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, err := os.ReadFile("releases.txt")
+	list, err := releases.List(top)
 	all := []*version{newVersion("the working tree", top, filepath.Join(top, "bin", "raftsman"))}
-	for line := range strings.Lines(string(list)) {
-		line, _, _ = strings.Cut(line, "#")
-		if words := strings.Fields(line); len(words) > 0 {
-			dir := filepath.Join(top, ".cache", "releases", words[0])
-			all = append(all, newVersion(words[0], filepath.Join(dir, "src"), filepath.Join(dir, "raftsman")))
-		}
+	for _, r := range list {
+		all = append(all, newVersion(r.Commit, r.Source, r.Binary))
 	}
 	return all, err
 })
 
-// eachRelease runs a guard as one subtest for each release.
-func eachRelease(t *testing.T, guard func(t *testing.T, release, current *version)) {
+// eachSource runs a guard that needs no binary as one subtest for each release.
+func eachSource(t *testing.T, guard func(t *testing.T, release, current *version)) {
 	all, err := versions()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(all) < 2 {
-		t.Fatal("releases.txt lists no release")
-	}
-	for _, v := range all {
-		if _, err := os.Stat(v.binary); err != nil {
-			t.Fatalf("%s is not built, run `make test-compat`: %v", v.name, err)
-		}
-	}
 	for _, release := range all[1:] {
-		t.Run(release.name, func(t *testing.T) { guard(t, release, all[0]) })
+		t.Run(release.name, func(t *testing.T) {
+			requireBuilt(t, release.dir)
+			guard(t, release, all[0])
+		})
+	}
+}
+
+// eachRelease runs a guard as one subtest for each release that RAFTSMAN_RELEASES selects.
+func eachRelease(t *testing.T, guard func(t *testing.T, release, current *version)) {
+	eachSource(t, func(t *testing.T, release, current *version) {
+		if release.binary == "" {
+			t.Skip("RAFTSMAN_RELEASES leaves this release out")
+		}
+		requireBuilt(t, release.binary)
+		requireBuilt(t, current.binary)
+		guard(t, release, current)
+	})
+}
+
+func requireBuilt(t *testing.T, path string) {
+	t.Helper()
+	if _, err := os.Stat(path); err != nil {
+		t.Fatalf("%v: run `make test-compat`", err)
 	}
 }
 

@@ -55,6 +55,24 @@ func (e embeddedUpgrade) checkIssuing() {
 	e.checkEnforced("a new client certificate", e.clientProfile("renewed"), e.kafka)
 }
 
+// checkSecurityBackup has the release back up its users, ACLs and CA, and bin/raftsman restore them
+// into a new cluster, which the release's clients must be able to use.
+func (e embeddedUpgrade) checkSecurityBackup() {
+	e.t.Helper()
+	dir, key := filepath.Join(e.dir, "backup"), filepath.Join(e.dir, "backup.key")
+	e.admin("backup", "keygen", key)
+	e.retry("backup", "create", dir, "--key-file", key, "--security")
+	restored := embeddedUpgrade{newSite(e.t, 1), true}
+	restored.node(1).Name = "restored"
+	restored.admin("backup", "restore-security", dir, "--key-file", key, "--data-dir", restored.data(1))
+	restored.up(1, append(loopbackDiscovery(e.t), "--bootstrap", "--secure", "--super-users", "User:admin;User:restore-admin")...)
+	restored.retry("backup", "restore", dir, "--key-file", key, "--replication-factor", "1")
+	for _, client := range []string{"alice", "billing"} {
+		restored.checkEnforced(client+" in a restored cluster", e.clientProfile(client), restored.kafka)
+	}
+	restored.node(1).kill()
+}
+
 func (e embeddedUpgrade) clientProfile(dir string) profile.Profile {
 	e.t.Helper()
 	p, err := profile.Read(filepath.Join(e.dir, dir, profile.FileName))

@@ -20,14 +20,11 @@ import (
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
-// firstRelease stored batches without reading their records.
-const firstRelease = "fa460aa"
-
 // TestUpgradeWithBadBatches: malformed batches that a release acknowledged stay on every
 // replica and in backups, byte for byte, and `cluster verify` lists them.
 func TestUpgradeWithBadBatches(t *testing.T) {
 	t.Parallel()
-	u := startUpgrade(t, findRelease(t, firstRelease), "wal")
+	u := startUpgrade(t, findRelease(t, listReleases(t)[0]), "wal") // it stored batches without reading their records
 	u.createTopic(u.released, "bad", 1)
 	u.awaitInSync()
 	batches := [][]byte{

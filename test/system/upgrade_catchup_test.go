@@ -27,6 +27,7 @@ func testCatchUpAcrossVersions(t *testing.T, r releasedBinary) {
 	u.stopAll(syscall.SIGKILL)
 	u.startAll()
 	u.commitOpenTransactions()
+	u.finishLevel6()
 	u.checkIntact("after SIGKILL")
 	u.checkClusterVerify()
 }
@@ -34,7 +35,7 @@ func testCatchUpAcrossVersions(t *testing.T, r releasedBinary) {
 // catchUp stops a node until the others, which run sender, have dropped the entries that it
 // needs. The node returns with receiver, and must install a snapshot of each raft group of
 // the test's topics. Transfers of internal topics are not asserted.
-// By then its segments have been extended, followed by others, compacted and deleted.
+// By then its segments have been extended, followed by others, compacted, evicted and deleted.
 func (u *upgrade) catchUp(id int, receiver, sender string) {
 	u.t.Helper()
 	u.stop(id)
@@ -45,6 +46,10 @@ func (u *upgrade) catchUp(id int, receiver, sender string) {
 	u.produce(expiredLog, kgo.NoCompression(), u.batches(1, time.Hour)...)
 	u.produce(trimmedLog, kgo.NoCompression(), u.batches(3, time.Hour)...)
 	u.trim(u.want.logs[trimmedLog].end - 25)
+	u.writeLevel6()
+	if u.hasLevel6() {
+		u.evictUploaded()
+	}
 	u.checkRecords("while a node is down")
 	u.noteProducers()
 	// A node chooses how many entries to keep before a snapshot, and drops the others after

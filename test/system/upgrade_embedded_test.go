@@ -30,6 +30,9 @@ func testEmbeddedEtcdUpgrade(t *testing.T, r releasedBinary) {
 		e.writeAccess()
 		e.checkAccess("on the release")
 	}
+	if r.level >= featurelevel.Merges {
+		e.checkSecurityBackup()
+	}
 	want := e.identity()
 	check := func(when string) {
 		t.Helper()
@@ -67,14 +70,18 @@ func testEmbeddedEtcdUpgrade(t *testing.T, r releasedBinary) {
 	check("with one node back on the release")
 }
 
+// loopbackDiscovery returns flags that keep discovery on loopback, on a new port.
+func loopbackDiscovery(t *testing.T) []string {
+	return []string{"--discover-interface", "lo", "--discover-group", fmt.Sprint("239.255.77.77:", ports(t, 1)[0]), "--discover-timeout", "1s"}
+}
+
 func (e embeddedUpgrade) bootstrap(program string) {
 	e.t.Helper()
 	e.program = program
-	// Discovery stays on loopback, on a port of this test.
-	discovery := []string{"--discover-interface", "lo", "--discover-group", fmt.Sprint("239.255.77.77:", ports(e.t, 1)[0]), "--discover-timeout", "1s"}
+	discovery := loopbackDiscovery(e.t)
 	for i, args := range e.serve {
 		args[0] = program
-		e.serve[i] = append(append(args, discovery...), "--rebuild-damaged=false")
+		e.serve[i] = append(append(args, discovery...), "--rebuild-damaged=false", "--offsets-topic-partitions", "1")
 	}
 	scheme, join := "http", []string{"--join", e.http[0]}
 	if e.secured {

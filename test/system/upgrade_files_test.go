@@ -36,6 +36,19 @@ type debugManifest struct {
 		Start, Next int64
 		Compacted   struct{ Seq int64 }
 	}
+	Tiers  *struct{ Start, Local int64 }
+	Mirror *struct{ Promoted bool }
+	Shares struct {
+		Groups []struct{ Name, Ranges string }
+	}
+}
+
+// start is the partition's first offset in either tier.
+func (m *debugManifest) start() int64 {
+	if m.Tiers != nil {
+		return m.Tiers.Start
+	}
+	return m.Log.Start
 }
 
 // debugItems runs a debug command on a node's data directory. The exit code is ignored:
@@ -77,7 +90,7 @@ func (u *upgrade) snapshotsCover(program string, partitions ...place) error {
 			if m == nil {
 				return fmt.Errorf("node %d has no snapshot of %v", id, at)
 			}
-			if want := u.want.logs[at]; m.Log.Start != want.start || m.Log.Next < max(want.end, 1) || at == compactedLog && m.Log.Compacted.Seq == 0 {
+			if want := u.want.logs[at]; m.start() != want.start || m.Log.Next < max(want.end, 1) || at == compactedLog && m.Log.Compacted.Seq == 0 {
 				return fmt.Errorf("the snapshot of %v on node %d is too old: %+v", at, id, m.Log)
 			}
 		}
@@ -116,7 +129,7 @@ func (u *upgrade) checkLogTail() {
 	groups := u.raftGroups()
 	for id := 1; id <= 3; id++ {
 		all := u.snapshots(u.released, id)
-		for _, at := range append(u.transactionLogs(), plainLog, plainLog1) {
+		for _, at := range slices.Concat(u.transactionLogs(), level6Logs, []place{plainLog, plainLog1}) {
 			if m := all[at.String()].Manifest; m != nil && m.Log.Next >= u.want.logs[at].end && groups[at] != groups[compactedLog] {
 				u.t.Fatalf("node %d has a snapshot of all of %v, so the upgrade would not replay the raft log", id, at)
 			}

@@ -24,12 +24,17 @@ import (
 // upgradeTimeout bounds each wait. Only a failing test waits that long.
 const upgradeTimeout = 2 * time.Minute
 
+// walDirNode has its WAL outside the data directory, if the release supports that.
+const walDirNode = 2
+
 // upgrade is a cluster of three nodes that change their version.
 type upgrade struct {
 	*cluster
 	upgradeTraffic
-	released, current, next string // programs
-	store                   string // --raft-store
+	released, current, next string   // programs
+	store                   string   // --raft-store
+	tierDir, walDir         string   // --tiered-storage, and --wal-dir of walDirNode
+	source                  *upgrade // what the mirrors copy
 	releasedLevel           int
 	down                    int  // the node that the test keeps stopped, or 0
 	mayFetch                bool // a snapshot transfer does not count as a repair
@@ -44,7 +49,8 @@ type upgrade struct {
 // that a fetch can address any replica. The small WAL limit forces snapshots.
 func startUpgrade(t *testing.T, r releasedBinary, store string) *upgrade {
 	t.Helper()
-	u := &upgrade{released: r.program, releasedLevel: r.level, current: binary(t, "raftsman"), next: binary(t, "raftsman-next"), store: store, began: time.Now()}
+	u := &upgrade{released: r.program, releasedLevel: r.level, current: binary(t, "raftsman"), store: store, began: time.Now()}
+	u.tierDir, u.walDir = t.TempDir(), t.TempDir()
 	u.cluster = clusterSpec{nodes: 3, ttl: 10 * time.Second, program: r.program, flags: func(id int) []string {
 		flags := []string{
 			"--raft-store", store, "--rebuild-damaged=false", "--auto-create-topics=false",
@@ -54,6 +60,12 @@ func startUpgrade(t *testing.T, r releasedBinary, store string) *upgrade {
 		}
 		if u.sharded() {
 			flags = append(flags, "--shards-per-node", "1")
+		}
+		if u.hasLevel6() {
+			flags = append(flags, "--tiered-storage", u.tierDir)
+			if store == "wal" && id == walDirNode {
+				flags = append(flags, "--wal-dir", u.walDir)
+			}
 		}
 		return flags
 	}}.start(t)
@@ -67,7 +79,7 @@ func upgradeRack(id int) string { return fmt.Sprintf("rack-%d", id) }
 
 // liveNodes lists the nodes other than u.down.
 func (u *upgrade) liveNodes() []int {
-	return slices.DeleteFunc([]int{1, 2, 3}, func(id int) bool { return id == u.down })
+	return slices.DeleteFunc([]int{1, 2, 3}[:len(u.nodes)], func(id int) bool { return id == u.down })
 }
 
 // step logs progress with the time since the start.

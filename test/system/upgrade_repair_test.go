@@ -3,11 +3,11 @@
 package system
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"syscall"
 )
@@ -18,35 +18,47 @@ var repairMessage = regexp.MustCompile(`msg="[^"]*(damaged|corrupt|mended|repair
 	`can't be (read|opened)|cannot (read|load)|unreadable|can't apply|does not decode|invalid|malformed|lost or rolled back|` +
 	`makes no sense|does not hold what it held)`)
 
+// sourceMessage is in the messages about a mirror's slow source, which repairMessage also matches.
+const sourceMessage = "a mirror's source"
+
 // fetchMessage is what a follower logs when a snapshot transfer begins.
 const fetchMessage = `msg="fetching segments from the leader"`
 
-// checkCopyWithoutEtcd kills the cluster and starts bin/raftsman on a copy of all three
-// data directories while etcd is down. Then the release's files are the only source of
+// checkCopyWithoutEtcd kills the cluster and starts bin/raftsman on a copy of all its
+// directories while etcd is down. Then the release's files are the only source of
 // data: in a rolling upgrade, raft and etcd would silently resupply a log tail or a
 // metadata file that the new binary has discarded. Afterwards etcd and the nodes are
 // stopped; the nodes' next start runs the release on the original directories.
 func (u *upgrade) checkCopyWithoutEtcd() {
 	u.t.Helper()
+	if u.hasLevel6() {
+		u.writeViewChanges()
+	}
 	u.stopAll(syscall.SIGKILL)
 	u.killEtcd()
 	if u.store == "wal" { // without a snapshot no index is certain to be on disk
 		u.checkIndexes()
 	}
-	var original [][]string
-	for i, p := range u.nodes {
-		dir := filepath.Join(u.dir, "copy-of-"+p.Name)
-		if err := os.CopyFS(dir, os.DirFS(u.dataDir(i+1))); err != nil {
+	// The copies take the originals' paths, because a data directory names its WAL directory.
+	dirs := []string{u.dataDir(1), u.dataDir(2), u.dataDir(3), u.walDir, u.tierDir}
+	for _, dir := range dirs {
+		if err := errors.Join(os.Rename(dir, dir+".original"), os.CopyFS(dir, os.DirFS(dir+".original"))); err != nil {
 			u.t.Fatal(err)
 		}
-		original = append(original, p.Args)
-		p.Args = slices.Concat([]string{u.current}, p.Args[1:], []string{"--data-dir", dir})
+	}
+	for _, p := range u.nodes {
+		p.Args[0] = u.current
 	}
 	u.startAll()
 	u.checkIntact("in a copy of the release's files, without etcd")
 	u.stopAll(syscall.SIGKILL)
-	for i, p := range u.nodes {
-		p.Args = original[i]
+	for _, dir := range dirs {
+		if err := errors.Join(os.RemoveAll(dir), os.Rename(dir+".original", dir)); err != nil {
+			u.t.Fatal(err)
+		}
+	}
+	for _, p := range u.nodes {
+		p.Args[0] = u.released
 	}
 }
 
@@ -59,7 +71,7 @@ func (u *upgrade) checkLogsForRepairs() {
 		text := p.Output()[start:]
 		text = text[:strings.LastIndexByte(text, '\n')+1]
 		for line := range strings.Lines(text) {
-			if repairMessage.MatchString(line) || !u.mayFetch && strings.Contains(line, fetchMessage) {
+			if repairMessage.MatchString(line) && !strings.Contains(line, sourceMessage) || !u.mayFetch && strings.Contains(line, fetchMessage) {
 				u.t.Fatalf("%s (%s) could not use what it had stored:\n%s", p.Name, u.version(p), line)
 			}
 		}

@@ -5,6 +5,7 @@ package system
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
@@ -70,6 +71,27 @@ func (u *upgrade) splitWithRelease() {
 		u.t.Fatalf("%v has no raft group of its own: %v", soloLog, groups)
 	}
 	u.step("%v still shares its shard", u.sharingLog())
+}
+
+// mergeWithRelease gives each partition a shard of its own, and merges those.
+func (u *upgrade) mergeWithRelease(partitions []place) {
+	u.t.Helper()
+	var shards []string
+	for _, at := range partitions {
+		u.split(u.released, at)
+		shard := strings.TrimPrefix(u.raftGroups()[at], "shard ")
+		u.retryCLI(u.released, "shard", "move", shard, "--to", "1,2,3") // a merge needs one preferred leader
+		shards = append(shards, shard)
+	}
+	u.retryCLI(u.released, append([]string{"shard", "merge", "--id", "by-the-release"}, shards...)...)
+	u.awaitInSync()
+	groups := u.raftGroups()
+	for at, group := range groups {
+		if (group == groups[partitions[0]]) != slices.Contains(partitions, at) {
+			u.t.Fatalf("no shard has exactly the partitions %v: %v", partitions, groups)
+		}
+	}
+	u.step("the shards %v are merged into %s", shards, groups[partitions[0]])
 }
 
 // sharingLog returns a partition with transactions whose shard has other partitions.

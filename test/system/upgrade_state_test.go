@@ -11,19 +11,23 @@ import (
 )
 
 // storedState is what a cluster must hold. The test derives it from what it sent;
-// only the ids, lastBatches, raftGroups and consumerGroup come from the cluster.
+// only the ids, lastBatches, raftGroups, consumerGroup and the configurations of mirrored
+// topics come from the cluster.
 type storedState struct {
-	topics        map[string]storedTopic
-	deleted       []string // topics
-	logs          map[place]storedLog
-	offsets       map[groupPartition]storedOffset
-	brokerConfigs map[int]map[string]string // dynamic configurations, by node
-	clusterID     string
-	lastBatches   map[int64][]byte // the last batch of each producer of plainLog, by producer id
-	replicaDirs   []string
-	raftGroups    map[place]string
-	transactions  []*storedTransaction
-	consumerGroup *kmsg.ConsumerGroupDescribeResponseGroup // nil without KIP-848
+	topics            map[string]storedTopic
+	deleted           []string // topics
+	logs              map[place]storedLog
+	offsets           map[groupPartition]storedOffset
+	brokerConfigs     map[int]map[string]string // dynamic configurations, by node
+	clusterID         string
+	lastBatches       map[int64][]byte // the last batch of each producer of plainLog, by producer id
+	replicaDirs       []string
+	raftGroups        map[place]string
+	transactions      []*storedTransaction
+	consumerGroup     *kmsg.ConsumerGroupDescribeResponseGroup // nil without KIP-848
+	shareGroups       map[string]storedShareGroup
+	mirrors           map[place]string // the state of the partition's mirror
+	uploaded, evicted int64            // tieredLog has at least the offsets below these in the store, and only there
 }
 
 type storedTopic struct {
@@ -54,7 +58,10 @@ type storedOffset struct {
 }
 
 func newStoredState() storedState {
-	return storedState{topics: map[string]storedTopic{}, logs: map[place]storedLog{}, offsets: map[groupPartition]storedOffset{}}
+	return storedState{
+		topics: map[string]storedTopic{}, logs: map[place]storedLog{}, offsets: map[groupPartition]storedOffset{},
+		shareGroups: map[string]storedShareGroup{}, mirrors: map[place]string{},
+	}
 }
 
 // trim moves the start of a log.

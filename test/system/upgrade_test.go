@@ -5,13 +5,12 @@ package system
 import (
 	"encoding/json"
 	"os"
-	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/test/compat/releases"
 )
 
 // TestUpgradeFromRelease checks, for each commit in test/compat/releases.txt, that
@@ -19,12 +18,11 @@ import (
 // after an upgrade to the working tree. A release's feature level decides what it writes.
 func TestUpgradeFromRelease(t *testing.T) {
 	t.Parallel()
-	commits := releasedCommits(t)
-	for i, commit := range commits {
-		t.Run(commit, func(t *testing.T) {
+	for _, release := range listReleases(t) {
+		t.Run(release.Commit, func(t *testing.T) {
 			t.Parallel()
-			r := findRelease(t, commit)
-			t.Run("wal", func(t *testing.T) { testRollingUpgrade(t, r, i == len(commits)-1) })
+			r := findRelease(t, release)
+			t.Run("wal", func(t *testing.T) { testRollingUpgrade(t, r) })
 			t.Run("boltdb", func(t *testing.T) { testBoltDBUpgrade(t, r) })
 			t.Run("catch-up", func(t *testing.T) { testCatchUpAcrossVersions(t, r) })
 			t.Run("embedded-etcd", func(t *testing.T) { testEmbeddedEtcdUpgrade(t, r) })
@@ -37,11 +35,11 @@ func TestUpgradeFromRelease(t *testing.T) {
 // and the feature level is raised. Finally all nodes are killed and started again. No node
 // may repair data, or refetch it before the raise: that would hide a format that the new binary
 // cannot read (upgrade_repair_test.go).
-func testRollingUpgrade(t *testing.T, r releasedBinary, newest bool) {
+func testRollingUpgrade(t *testing.T, r releasedBinary) {
 	t.Parallel()
 	u := startUpgrade(t, r, "wal")
 	u.writeWithRelease()
-	u.backUp()
+	u.backUp(u.released)
 	backedUp := u.want.logs[plainLog1].end
 	u.writeLogTail()
 	backup := u.backUpIncrementally(backedUp)
@@ -60,17 +58,18 @@ func testRollingUpgrade(t *testing.T, r releasedBinary, newest bool) {
 	u.allowMerges()
 	u.raise(r.level, featurelevel.Known, u.released, u.current)
 	u.commitOpenTransactions()
+	u.finishLevel6()
 	u.restoreBackup(backup)
 	u.checkSideBySide()
 	u.mergeAll()
-	level := featurelevel.Known
-	if newest { // this step does not depend on the release
-		u.upgradeToNext()
-		level++
-	}
+	u.finishWithKill(featurelevel.Known)
+}
 
+// finishWithKill kills and starts all nodes under load, and checks everything for the last time.
+func (u *upgrade) finishWithKill(level int) {
+	u.t.Helper()
 	// kcat may wait 10 s before it reconnects, so only franz-go runs through the kill.
-	u.kcat.finish(t, u.kafka)
+	u.kcat.finish(u.t, u.kafka)
 	u.stopAll(syscall.SIGKILL)
 	u.startAll()
 	u.awaitTraffic()
@@ -80,16 +79,22 @@ func testRollingUpgrade(t *testing.T, r releasedBinary, newest bool) {
 	u.awaitLevel(level, level)
 }
 
-// upgradeToNext repeats the upgrade with bin/raftsman-next, whose feature level is always
-// one higher than that of bin/raftsman.
-func (u *upgrade) upgradeToNext() {
-	u.t.Helper()
+// TestUpgradeToNext upgrades from bin/raftsman to bin/raftsman-next, whose feature level is
+// always one higher.
+func TestUpgradeToNext(t *testing.T) {
+	t.Parallel()
+	u := startUpgrade(t, releasedBinary{binary(t, "raftsman"), featurelevel.Known}, "wal")
+	u.next = binary(t, "raftsman-next")
+	u.writeWithRelease()
+	u.writeLogTail()
+	u.startTraffic()
 	u.rollForward(featurelevel.Known, featurelevel.Known+1, u.next)
 	u.roll(u.current)
 	u.roll(u.next)
 	u.checkNextFeatures(false)
 	u.raise(featurelevel.Known, featurelevel.Known+1, u.current, u.next)
 	u.checkNextFeatures(true)
+	u.finishWithKill(featurelevel.Known + 1)
 }
 
 // testBoltDBUpgrade covers what differs with --raft-store boltdb: bin/raftsman must
@@ -123,23 +128,13 @@ func (u *upgrade) roll(program string) {
 	}
 }
 
-// releasedCommits reads test/compat/releases.txt.
-func releasedCommits(t *testing.T) (commits []string) {
+func listReleases(t *testing.T) []releases.Release {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "compat", "releases.txt"))
+	all, err := releases.List("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for line := range strings.Lines(string(text)) {
-		line, _, _ = strings.Cut(line, "#")
-		if fields := strings.Fields(line); len(fields) > 0 {
-			commits = append(commits, fields[0])
-		}
-	}
-	if len(commits) == 0 {
-		t.Fatal("test/compat/releases.txt lists no commit")
-	}
-	return commits
+	return all
 }
 
 // releasedBinary is the program of a release, and the highest feature level that it supports.
@@ -150,20 +145,20 @@ type releasedBinary struct {
 
 // findRelease returns what test/compat/build.sh has built for a commit. It starts one node
 // to learn the feature level, because a new cluster has the highest.
-func findRelease(t *testing.T, commit string) releasedBinary {
+func findRelease(t *testing.T, release releases.Release) releasedBinary {
 	t.Helper()
-	path, err := filepath.Abs(filepath.Join("..", "..", ".cache", "releases", commit, "raftsman"))
-	if err != nil {
-		t.Fatal(err)
+	path := release.Binary
+	if path == "" {
+		t.Skip("RAFTSMAN_RELEASES leaves this release out")
 	}
 	if _, err := os.Stat(path); err != nil {
-		t.Fatalf("%s is missing: run test/compat/build.sh", path)
+		t.Fatalf("%s is missing: run `make build-releases`", path)
 	}
 	c := clusterSpec{nodes: 1, ttl: 30 * time.Second, program: path}.start(t)
 	var report featurelevel.Report
 	out := command(t, "", path, "cluster", "level", "--http", c.http[0], "-o", "json")
 	if err := json.Unmarshal(out, &report); err != nil || report.Level < 1 {
-		t.Fatalf("%s reports no feature level: %v\n%s", commit, err, out)
+		t.Fatalf("%s reports no feature level: %v\n%s", release.Commit, err, out)
 	}
 	c.node(1).kill()
 	c.killEtcd()

@@ -59,6 +59,9 @@ func (u *upgrade) writeWithRelease() {
 	u.writeGroups()
 	u.writeConsumerGroup()
 	u.writeTransactions()
+	if u.hasLevel6() {
+		u.createLevel6()
+	}
 	u.checkRecords("compaction and retention on the release")
 	u.deleteTopic("deleted")
 	if u.sharded() {
@@ -86,8 +89,12 @@ func (u *upgrade) writeLogTail() {
 	}
 	u.commit("billing", plainLog1, 811, "only in the raft log")
 	u.writeTransactions()
+	u.writeLevel6()
 	u.checkRecords("the release's raft log")
 	u.checkLogTail()
+	if u.hasLevel6() && u.store == "wal" {
+		u.checkLevel6Files()
+	}
 	u.noteProducers()
 	u.noteReleasedState()
 	u.step("the release has written its data")
@@ -100,8 +107,9 @@ func (u *upgrade) writeWithCurrent() {
 	u.createStored(u.current, "added", 1, "retention.bytes=1000000000")
 	u.produce(place{"added", 0}, kgo.ZstdCompression(), u.batches(2, time.Hour)...)
 	u.commit("billing", place{"added", 0}, 7, "written before the rollback")
-	u.writeTransactions()
 	u.trim(405)
+	u.writeTransactions()
+	u.writeLevel6()
 	u.eventually("a snapshot by bin/raftsman", func() error { return u.snapshotsCover(u.current, trimmedLog) })
 }
 
@@ -169,10 +177,15 @@ func oversizedBatch(bytes int) []*kgo.Record {
 	return []*kgo.Record{{Key: []byte(rand.Text()), Value: make([]byte, bytes), Timestamp: time.Now().Add(-time.Hour)}}
 }
 
-// produce writes batches with a new idempotent producer and adds them to u.want.
+// produce writes batches with a new idempotent producer and adds them to u.want. Those of a
+// mirrored partition go to the source.
 func (u *upgrade) produce(at place, codec kgo.CompressionCodec, batches ...[]*kgo.Record) {
 	u.t.Helper()
-	client := u.producer(kgo.ProducerBatchCompression(codec))
+	to := u
+	if u.want.mirrors[at] == mirrorRunning {
+		to = u.source
+	}
+	client := to.producer(kgo.ProducerBatchCompression(codec))
 	defer client.Close()
 	u.produceWith(client, at, batches...)
 }
@@ -304,6 +317,11 @@ func (u *upgrade) setBrokerConfigs() {
 	if u.releasedLevel >= featurelevel.Transactions {
 		all["transaction.state.log.num.partitions"] = "1"
 		for _, name := range []string{"transaction.max.timeout.ms", "group.consumer.max.session.timeout.ms", "group.consumer.session.timeout.ms"} {
+			all[name] = fmt.Sprint(beyondTheTest.Milliseconds())
+		}
+	}
+	if u.hasLevel6() {
+		for _, name := range []string{"group.share.max.session.timeout.ms", "group.share.session.timeout.ms"} {
 			all[name] = fmt.Sprint(beyondTheTest.Milliseconds())
 		}
 	}

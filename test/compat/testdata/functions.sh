@@ -42,6 +42,19 @@ await() {
 	done
 }
 
+# await_metrics NAME... waits until some node exports each raftsman_NAME.
+await_metrics() {
+	local name nodes
+	mapfile -t nodes < <(get nodes/ --prefix | jq -r '"http://\(.http)/metrics"')
+	for name; do
+		until grep -qs "^# TYPE raftsman_$name " scraped; do
+			echo "waiting for raftsman_$name" >&2
+			sleep 0.5
+			command curl --silent --show-error "${nodes[@]}" >scraped || return
+		done
+	done
+}
+
 # compressible prints the value for which the guard also compares the codec.
 compressible() { printf '%0200d\n' 0; }
 
@@ -64,3 +77,12 @@ port() { echo "${1##*:}"; }
 newest_backup() { raftsman backup list backups -o json | grep -oE '[0-9]{8}T[0-9.]+Z' | sort | sed -n '$p'; }
 
 first_shard() { raftsman shard list -o json | jq '.[0].shard'; }
+
+# mergeable_shards gives the shards of two topics one preferred leader, and prints their numbers.
+mergeable_shards() {
+	local topic shard
+	for topic in orders jobs; do
+		shard=$(get "assignments/$topic/0" | jq .shard)
+		raftsman shard move "$shard" --to 1,2,3 --id "move-$topic" >&2 && echo "$shard"
+	done
+}
