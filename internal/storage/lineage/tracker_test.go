@@ -137,3 +137,46 @@ func FuzzFile(f *testing.F) {
 		}
 	})
 }
+
+// A store without a position of its own counts its writes in the tracker's file.
+func TestCountedPosition(t *testing.T) {
+	open := func(d *disk) *Tracker {
+		tracker, err := Open(Options{FS: d.fs, Dir: "/d", Identity: identity.Identity{Incarnation: "i"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return tracker
+	}
+	d := newDisk(t)
+	tracker := open(d)
+	save := func(writes bool) {
+		t.Helper()
+		before := d.fs.Ops()
+		if err := tracker.Save(); err != nil || (d.fs.Ops() > before) != writes {
+			t.Fatalf("%d disk operations: %v", d.fs.Ops()-before, err)
+		}
+	}
+	save(false) // the cluster does not use marks yet
+	tracker.Announce()
+	save(true)
+	tracker.Announce()
+	save(false)
+	old := d.copy()
+	tracker.Wrote()
+	save(true)
+	if seen := claim(t, tracker); !lost(open(old), seen) || lost(open(d), seen) {
+		t.Errorf("only the older copy should lack %+v", seen)
+	}
+}
+
+func TestFirstNewReplicaIsSetOncePerRollback(t *testing.T) {
+	tracker := newDisk(t).start(t)
+	tracker.RollBack(claim(t, tracker)[0].Mark)
+	id, _ := tracker.Rollback()
+	tracker.SetFirstNew(id+1, 5)
+	tracker.SetFirstNew(id, 6)
+	tracker.SetFirstNew(id, 7)
+	if _, first := tracker.Rollback(); first != 6 {
+		t.Errorf("the first new replica is %d, want 6", first)
+	}
+}

@@ -148,3 +148,27 @@ func FuzzScan(f *testing.F) {
 		}
 	})
 }
+
+func TestCorruptIndexIsRefused(t *testing.T) {
+	refused := func(s Segment, b []byte, corrupt bool) {
+		t.Helper()
+		if _, err := DecodeIndex(s, b); err == nil || errors.Is(err, ErrCorrupt) != corrupt {
+			t.Errorf("%x: %v", b, err)
+		}
+	}
+	good := sampleIndex.Encode()
+	for i := range good {
+		flipped := slices.Clone(good)
+		flipped[i] ^= 1
+		if refused(segmentOf(good), flipped, true); i < headerLen {
+			refused(segmentOf(flipped), flipped, i >= len(indexFormat))
+		}
+	}
+	for _, extents := range [][]Extent{{{8, 100, 0}}, {{9, 99, 0}}, {{9, 50, 0}, {9, 50, 0}}, {{5, 0, 0}, {9, 100, 0}}, {{1, math.MaxInt64, 0}, {2, math.MaxInt64, 0}, {9, 102, 0}}} {
+		var x Index
+		for _, e := range extents {
+			x.Chunks = append(x.Chunks, Chunk{Extent: e})
+		}
+		refused(segmentOf(x.Encode()), x.Encode(), true)
+	}
+}
