@@ -19,6 +19,7 @@
 //
 // The partition decides what is due. The job probes those objects and the marker, without any cache,
 // and at once commits Evict for the segments before the first miss. No result is kept for later.
+// Evictions have their own jobs and workers, and run beside the partition's uploads and deletions.
 //
 // # Non-obvious
 //

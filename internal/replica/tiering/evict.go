@@ -28,6 +28,9 @@ func (j *job) evict(ctx context.Context) (found bool, err error) {
 		return false, nil
 	}
 	if e.Offset, err = j.probe(ctx, state, e.Offset); err != nil {
+		if now := j.tier.State(); e.Offset < now.Local || e.Offset >= now.End() {
+			return true, remote.ErrOutdated // the object was given up, and perhaps deleted, during the probe
+		}
 		err = fmt.Errorf("the records from offset %d on stay on the nodes: %w", e.Offset, err)
 	}
 	if _, due = j.tier.DueEviction(); due && e.Offset > state.Local {

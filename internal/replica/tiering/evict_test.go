@@ -117,3 +117,49 @@ func TestEvictionYieldsToNewSettings(t *testing.T) {
 		}
 	})
 }
+
+// The upload occupies both its partition and the only worker.
+func TestEvictionWaitsForNoUpload(t *testing.T) {
+	withRig(t, func(_ *testing.T, r *rig) {
+		r.uploadFive()
+		r.store.set("a", func(ctx context.Context, op, _ string, do func() error) error {
+			if op == "put" {
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			return do()
+		})
+		r.produce(4, 150)
+		r.await("an upload", func() bool { return r.store.count("put") > 0 })
+		r.configure(func(s *partition.Settings) { s.Remote.LocalBytes = 1 })
+		r.await("the eviction", func() bool { return r.state().Local == 40 })
+		r.readAll(500)
+	})
+}
+
+func TestDeletionDuringProbeIsNoLoss(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.uploadFive()
+		deleted := make(chan struct{})
+		r.store.set("a", func(ctx context.Context, op, _ string, do func() error) error {
+			if op == "range" {
+				select {
+				case <-deleted:
+				case <-ctx.Done():
+				}
+			}
+			return do()
+		})
+		r.configure(func(s *partition.Settings) { s.Remote.LocalBytes = 1 })
+		r.await("the probe", func() bool { return r.store.count("range") > 0 })
+		r.deleteRecords(8)
+		r.await("the deletion", func() bool { return r.state().Runs[0].Oldest.Next == 16 })
+		close(deleted)
+		r.await("the eviction", func() bool {
+			if problems := r.service.Problems(); len(problems) > 0 {
+				t.Fatal(problems)
+			}
+			return r.state().Local == 40
+		})
+	})
+}

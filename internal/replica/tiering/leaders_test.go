@@ -41,7 +41,7 @@ func TestFormerLeaderKeepsRecordedUpload(t *testing.T) {
 		r.await("the job to end", func() bool {
 			r.service.mu.Lock()
 			defer r.service.mu.Unlock()
-			return r.service.jobs[r.p.Tier()] == nil
+			return len(r.service.jobs) == 0
 		})
 		r.store.set("a", nil)
 		r.restart()

@@ -30,7 +30,7 @@ type Options struct {
 	Identity   StoreIdentity
 	ClusterID  string
 	CacheBytes int64
-	Workers    int // partitions that upload, evict or delete at a time
+	Workers    int // partitions that upload or delete at a time; as many again can evict
 	Logger     *slog.Logger
 	Now        func() time.Time
 }
@@ -49,16 +49,37 @@ type Service struct {
 	opts Options
 	wake chan struct{}
 
-	mu      sync.Mutex
-	jobs    map[partition.Tier]*job
+	// Evictions have their own pool, so that freeing disk space never waits for an upload.
+	pools []*pool
+
+	mu   sync.Mutex
+	jobs map[jobKey]*job
+}
+
+// A pool runs some of the tasks for all partitions, with its own workers.
+type pool struct {
+	tasks []task
+
+	// Service.mu guards the fields below.
 	queue   []*job // ready to run, in order
 	running int
 }
 
-// A job lasts while a leader has work. One goroutine at a time runs its steps.
+// A task does a bounded part of an operation, and reports whether any of it was due.
+type task struct {
+	op  Operation
+	run func(*job, context.Context) (bool, error)
+}
+
+type jobKey struct {
+	tier partition.Tier
+	pool *pool
+}
+
+// A job lasts while a leader has work for a pool. One goroutine at a time runs its steps.
 type job struct {
 	*Service
-	tier    partition.Tier
+	jobKey
 	attempt attempt
 	failed  bool // the last step did
 	backoff pace.Backoff
@@ -70,7 +91,11 @@ type job struct {
 
 // New returns a Service, which works while Run runs.
 func New(o Options) *Service {
-	s := &Service{opts: o, wake: make(chan struct{}, 1), jobs: make(map[partition.Tier]*job)}
+	s := &Service{opts: o, wake: make(chan struct{}, 1), jobs: make(map[jobKey]*job)}
+	s.pools = []*pool{
+		{tasks: []task{{Evicting, (*job).evict}}},
+		{tasks: []task{{Uploading, (*job).upload}, {Deleting, (*job).delete}}},
+	}
 	indexBytes := o.CacheBytes / 8
 	s.reader = newReader(newCatalog(o.Store, o.ClusterID, indexBytes), &problems{logger: o.Logger}, o.CacheBytes-indexBytes, s.signal)
 	return s
@@ -95,10 +120,12 @@ func (s *Service) StoreID() string {
 func (s *Service) Schedule(t partition.Tier) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.jobs[t] == nil {
-		s.jobs[t] = &job{Service: s, tier: t, backoff: pace.Backoff{Min: retryMin, Max: retryMax}}
-		s.queue = append(s.queue, s.jobs[t])
-		s.signal()
+	for _, p := range s.pools {
+		if key := (jobKey{t, p}); s.jobs[key] == nil {
+			s.jobs[key] = &job{Service: s, jobKey: key, backoff: pace.Backoff{Min: retryMin, Max: retryMax}}
+			p.queue = append(p.queue, s.jobs[key])
+			s.signal()
+		}
 	}
 }
 
@@ -123,16 +150,18 @@ func (s *Service) Run(ctx context.Context) {
 			}
 		}
 		s.startDownloads(ctx, &work)
-		s.startJobs(ctx, &work)
+		for _, p := range s.pools {
+			s.startJobs(ctx, p, &work)
+		}
 	}
 }
 
-func (s *Service) startJobs(ctx context.Context, work *sync.WaitGroup) {
+func (s *Service) startJobs(ctx context.Context, p *pool, work *sync.WaitGroup) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for ; s.running < s.opts.Workers && len(s.queue) > 0; s.running++ {
-		j := s.queue[0]
-		s.queue[0], s.queue = nil, s.queue[1:]
+	for ; p.running < s.opts.Workers && len(p.queue) > 0; p.running++ {
+		j := p.queue[0]
+		p.queue[0], p.queue = nil, p.queue[1:]
 		leads, cancel := context.WithCancel(ctx)
 		j.cancel = cancel
 		work.Go(func() {
@@ -147,17 +176,14 @@ func (s *Service) startJobs(ctx context.Context, work *sync.WaitGroup) {
 	}
 }
 
-// step evicts some segments, uploads one and deletes some. Each goes on while the others fail.
+// step runs the pool's tasks once. Each goes on while the others fail.
 func (j *job) step(ctx context.Context) (progress bool) {
 	failed := false
-	for _, task := range []struct {
-		op  Operation
-		run func(context.Context) (bool, error)
-	}{{Evicting, j.evict}, {Uploading, j.upload}, {Deleting, j.delete}} {
+	for _, task := range j.pool.tasks {
 		if !j.tier.Leading() {
 			break
 		}
-		done, err := task.run(ctx)
+		done, err := task.run(j, ctx)
 		progress, failed = progress || done && err == nil, failed || err != nil
 		if ctx.Err() == nil && !errors.Is(err, remote.ErrOutdated) && !errors.Is(err, partition.ErrNotLeader) && j.tier.Leading() {
 			j.problems.note(j.tier, task.op, 0, err)
@@ -170,34 +196,34 @@ func (j *job) step(ctx context.Context) (progress bool) {
 func (s *Service) finish(j *job, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.running, j.cancel = s.running-1, nil
+	j.pool.running, j.cancel = j.pool.running-1, nil
 	switch {
 	case more:
 		j.backoff.Reset()
-		s.queue = append(s.queue, j)
+		j.pool.queue = append(j.pool.queue, j)
 	case j.failed:
 		j.retryAt = time.Now().Add(pace.Jitter(j.backoff.Next()))
 	default:
-		delete(s.jobs, j.tier)
+		delete(s.jobs, j.jobKey)
 	}
 	s.signal()
 }
 
 // sweepJobs queues the due retries, stops the steps of former leaders, and returns the number of jobs.
 func (s *Service) sweepJobs() int {
-	running, now := make(map[partition.Tier]context.CancelFunc), time.Now()
+	running, now := make(map[*job]context.CancelFunc), time.Now()
 	s.mu.Lock()
 	count := len(s.jobs)
 	for _, j := range s.jobs {
 		if j.cancel != nil {
-			running[j.tier] = j.cancel
+			running[j] = j.cancel
 		} else if !j.retryAt.IsZero() && !now.Before(j.retryAt) {
-			s.queue, j.retryAt = append(s.queue, j), time.Time{}
+			j.pool.queue, j.retryAt = append(j.pool.queue, j), time.Time{}
 		}
 	}
 	s.mu.Unlock()
-	for t, cancel := range running {
-		if !t.Leading() {
+	for j, cancel := range running {
+		if !j.tier.Leading() {
 			cancel()
 		}
 	}
