@@ -44,7 +44,8 @@ var storeKinds = []struct {
 	{StoreDelete, "tiered-deletes-failing", Degraded, "%s cannot delete from tiered storage",
 		"check the store, its object locks and the permission to delete; until deletions resume, expired records stay in the store"},
 	{StoreEvict, "tiered-evictions-failing", Degraded, "%s cannot confirm that tiered storage has the uploaded segments",
-		"check that the store exists, the network to it and the permission to read; until then, records stay on the nodes and their disks fill"},
+		"check that the store exists, the network to it and the permission to read; restore missing or corrupt objects from a version or copy of the store or, " +
+			"if none of the topic's records are only in the store, disable its tiering and enable it again; until then, the records stay readable on the nodes and their disks fill"},
 	{StoreHanging, "tiered-store-hanging", Degraded, "a request of %s to tiered storage makes no progress",
 		"check the store and the network to it, or the directory's mount; until uploads resume, records stay on the nodes and their disks fill"},
 }

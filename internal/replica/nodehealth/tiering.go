@@ -31,7 +31,7 @@ func (m *Monitor) storeProblems(now time.Time) []health.StoreProblem {
 func summarize(problems []tiering.Problem, now time.Time) (all []health.StoreProblem) {
 	for _, p := range problems {
 		why, age := string(p.Operation), now.Sub(p.Since)
-		if p.Lost {
+		if p.Lost && p.Operation != tiering.Evicting { // a failed eviction leaves the records on the nodes
 			why = health.StoreLost
 		} else if age < storeFailsAfter {
 			continue

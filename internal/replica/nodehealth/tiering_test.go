@@ -29,3 +29,11 @@ func TestStoreProblemsAreBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingCopyOfLocalRecordsIsNoLoss(t *testing.T) {
+	now := time.Now()
+	got := summarize([]tiering.Problem{{Operation: tiering.Evicting, Err: errors.New("missing"), Lost: true, Since: now.Add(-time.Minute)}}, now)
+	if len(got) != 1 || got[0].Why != health.StoreEvict {
+		t.Errorf("got %+v, want a failing eviction", got)
+	}
+}
