@@ -30,11 +30,12 @@ func (s *Store) Fenced(token election.Token) *Fenced { return &Fenced{s, token, 
 
 // batch is one transaction in the making.
 type batch struct {
-	cmps   []clientv3.Cmp
-	ops    []clientv3.Op
-	bytes  int
-	topics map[string]*Topic // with partitions that are placed, or that get more replicas
-	maxID  uint64            // highest new replica id, 0: none
+	cmps    []clientv3.Cmp
+	ops     []clientv3.Op
+	bytes   int
+	topics  map[string]*Topic // with partitions that are placed, or that get more replicas
+	written map[string]Topic  // by the plan's earlier transactions
+	maxID   uint64            // highest new replica id, 0: none
 }
 
 // Apply writes changes in order, in as few transactions as etcd allows; what
@@ -46,10 +47,10 @@ type batch struct {
 func (f *Fenced) Apply(ctx context.Context, changes []Change) (rev int64, err error) {
 	var counter int64 // mod revision of replica-ids, as this call has left it
 	known := false
-	var reserved uint64          // highest replica id that this call has reserved
-	topics := map[string]int64{} // mod revisions, as this call has left them
+	var reserved uint64           // highest replica id that this call has reserved
+	written := map[string]Topic{} // as this call has left them
 	for len(changes) > 0 {
-		b := batch{topics: map[string]*Topic{}}
+		b := batch{topics: map[string]*Topic{}, written: written}
 		n := 0
 		for _, c := range changes {
 			if c.NewIDs > 0 && !known {
@@ -68,7 +69,7 @@ func (f *Fenced) Apply(ctx context.Context, changes []Change) (rev int64, err er
 		if len(b.ops) == 0 && len(b.topics) == 0 {
 			continue
 		}
-		if err := f.putTopics(&b, topics); err != nil {
+		if err := f.putTopics(&b); err != nil {
 			return rev, err
 		}
 		if b.maxID > 0 { // changes are not ordered by their ids, and the counter must never fall
@@ -79,8 +80,9 @@ func (f *Fenced) Apply(ctx context.Context, changes []Change) (rev int64, err er
 			return rev, err
 		}
 		rev = done
-		for name := range b.topics {
-			topics[name] = done
+		for name, t := range b.topics {
+			t.ModRevision = done
+			written[name] = *t
 		}
 		if b.maxID > 0 {
 			counter, reserved = done, b.maxID

@@ -15,8 +15,11 @@ func (b *batch) place(c Change) {
 func (b *batch) topic(c Change) *Topic {
 	t := b.topics[c.TP.Topic]
 	if t == nil {
-		t = &Topic{}
-		*t = c.Topic
+		last, ok := b.written[c.TP.Topic]
+		if !ok {
+			last = c.Topic
+		}
+		t = &last
 		b.topics[c.TP.Topic] = t
 	}
 	return t
@@ -24,14 +27,10 @@ func (b *batch) topic(c Change) *Topic {
 
 // putTopics writes the batch's topics, on the condition that they are as they were
 // decided on, or as this call has left them.
-func (f *Fenced) putTopics(b *batch, left map[string]int64) error {
+func (f *Fenced) putTopics(b *batch) error {
 	for _, name := range slices.Sorted(maps.Keys(b.topics)) {
 		t := b.topics[name]
-		rev, again := left[name]
-		if !again {
-			rev = t.ModRevision
-		}
-		if err := b.put(f.s.keys.Topic(name), rev, t); err != nil {
+		if err := b.put(f.s.keys.Topic(name), t.ModRevision, t); err != nil {
 			return err
 		}
 	}

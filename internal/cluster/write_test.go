@@ -233,6 +233,37 @@ func placement(topic cluster.Topic, name string, p int32, id uint64, counter int
 		Topic: topic, CounterRevision: counter, NewIDs: 1}
 }
 
+func TestPlanKeepsItsEarlierWritesToATopic(t *testing.T) {
+	t.Parallel()
+	c := testetcd.Start(t).Client(t)
+	s := made(t, c, "")
+	_, l := win(t, c, s.Store, 1)
+	const n = 130 // more than one transaction takes
+	var changes, enlarge []cluster.Change
+	names := []string{"enlarged-last", "enlarged-first"}
+	for _, name := range names {
+		topic, err := s.CreateTopic(t.Context(), name, n, 1, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for p := range int32(n) {
+			changes = append(changes, placement(topic, name, p, uint64(len(changes))+1, 0))
+		}
+		topic.ReplicationFactor = 2
+		enlarge = append(enlarge, cluster.Change{Kind: cluster.Enlarge, TP: cluster.TopicPartition{Topic: name, Partition: -1}, Topic: topic})
+	}
+	rev, err := s.Fenced(l.Token).Apply(t.Context(), slices.Concat(enlarge[1:], changes, enlarge[:1]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := s.sees(t, "the plan", func(v *cluster.View) bool { return v.Revision >= rev })
+	for _, name := range names {
+		if got := v.Topics.Get(name); got.ReplicationFactor != 2 || got.Placed != n {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
 func TestFencedWrites(t *testing.T) {
 	t.Parallel()
 	c := testetcd.Start(t).Client(t)
