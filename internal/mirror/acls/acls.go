@@ -52,10 +52,10 @@ func Sync(ctx context.Context, client *kgo.Client, store *cluster.Store, name st
 		}
 	}
 	var local []auth.ACL
-	if policy := store.View().Policy(); policy != nil && len(arriving) > 0 {
+	if policy := store.View().Policy(); policy != nil && len(p.lost)+len(p.revoked) > 0 {
 		local = policy.ACLs(auth.Filter{Permission: auth.AnyPermission, Operation: auth.AnyOperation, Type: auth.TopicType, Pattern: auth.AnyPattern})
 	}
-	return append(findings, p.unprotected(local)...), nil
+	return slices.Concat(findings, p.unprotected(local), p.exposed(local)), nil
 }
 
 // Check changes nothing. It returns the findings that Sync would have, or for a mirror without ACLs,

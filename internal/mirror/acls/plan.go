@@ -20,6 +20,8 @@ type plan struct {
 	scope
 	have, want map[auth.ACL]bool
 	lost       []auth.ACL // the denies that cannot be copied
+	allows     []auth.ACL // of the source, copied or not
+	revoked    []auth.ACL // the allows that stay only for promoted topics
 	findings   []report.Finding
 	counts     map[string]int // of findings, by code
 }
@@ -27,7 +29,7 @@ type plan struct {
 // newPlan takes a complete listing of the source's ACLs.
 func newPlan(s scope, listed []auth.ACL, have map[auth.ACL]bool) *plan {
 	p := &plan{scope: s, have: have, want: map[auth.ACL]bool{}, counts: map[string]int{}}
-	var allows, denies []auth.ACL
+	var denies []auth.ACL
 	others := 0
 	for _, a := range listed {
 		switch err := representable(a); {
@@ -43,13 +45,13 @@ func newPlan(s scope, listed []auth.ACL, have map[auth.ACL]bool) *plan {
 		case a.Permission == auth.Deny:
 			denies = append(denies, a)
 		case have[a] || s.concerns(a):
-			allows = append(allows, a)
+			p.allows = append(p.allows, a)
 		}
 	}
 	if others > 0 {
 		p.add(note("acls-cluster", "ACLs on the cluster, on users and on delegation tokens (%d) are never copied: create those that you need here", others))
 	}
-	for _, a := range allows {
+	for _, a := range p.allows {
 		p.allow(a)
 	}
 	granted := slices.Collect(maps.Keys(p.want))
@@ -94,14 +96,14 @@ func (p *plan) keep(a auth.ACL) {
 
 // keepFrozen keeps the ACLs of promoted topics. An allow that only stays for this reason keeps its denies.
 func (p *plan) keepFrozen() {
-	var revoked []auth.ACL
 	for a := range p.have {
 		if a.Permission == auth.Allow && !p.want[a] && p.frozen(a) {
-			revoked = append(revoked, a)
+			p.revoked = append(p.revoked, a)
 		}
 	}
+	slices.SortFunc(p.revoked, auth.ACL.Compare)
 	for a := range p.have {
-		if p.frozen(a) || a.Permission == auth.Deny && firstOverlap(a, revoked) >= 0 {
+		if p.frozen(a) || a.Permission == auth.Deny && firstOverlap(a, p.revoked) >= 0 {
 			p.want[a] = true
 		}
 	}
