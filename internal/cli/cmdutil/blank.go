@@ -28,8 +28,10 @@ func markIfBlank(f *pflag.Flag, origin, file string, inFile fileValue) {
 		}
 		return
 	}
-	if _, set := os.LookupEnv(environment(f.Name)); set {
-		markBlank(f, "environment "+environment(f.Name))
+	for _, name := range []string{environment(f.Name), Fallbacks[f.Name]} {
+		if _, set := os.LookupEnv(name); set {
+			markBlank(f, "environment "+name)
+		}
 	}
 	if inFile.empty {
 		markBlank(f, inFile.origin(file))

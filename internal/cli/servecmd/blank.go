@@ -17,7 +17,7 @@ const (
 	securesNode    settingPatterns = "secure tls-cert tls-key tls-ca join-token join-token-file join-secret-file"
 	securesGateway settingPatterns = "tls-cert tls-key tls-ca gateway-secret-file"
 	// restricts have a default that may be less strict than the intended value.
-	restricts settingPatterns = "deny-file oauth-ca etcd-cacert etcd-cert etcd-user"
+	restricts settingPatterns = "deny-file oauth-ca etcd-cacert etcd-cert etcd-user tls-public-cert tls-public-key tls-client-ca audit-log admin-password-file"
 )
 
 // blanks returns an error for each of the settings that was named without a value.
@@ -32,19 +32,28 @@ func blanks(flags *pflag.FlagSet, names settingPatterns, effect string) (err err
 
 const leavesSecurityOff = "which would leave security off"
 
-func warnOfBlanks(cmd *cobra.Command) {
-	if err := blanks(cmd.Flags(), restricts, "so it is ignored"); err != nil {
+func warnOfBlanks(cmd *cobra.Command, names settingPatterns) {
+	if err := blanks(cmd.Flags(), names, "so it is ignored"); err != nil {
 		output.Warnf(cmd.ErrOrStderr(), "%v", err)
 	}
 }
 
 // checkBlanks refuses the blank settings that leave a node open. An explicit secure=false shows that this is intended.
-func (n *nodeFlags) checkBlanks(flags *pflag.FlagSet, secured bool) (err error) {
-	if !secured && n.from["secure"] == "default" {
+func (n *nodeFlags) checkBlanks(cmd *cobra.Command, secured bool) (err error) {
+	flags := cmd.Flags()
+	intended := n.from["secure"] != "default" && flags.Lookup("secure").Value.String() == "false"
+	if !secured && !intended {
 		err = blanks(flags, securesNode, leavesSecurityOff)
 	}
 	if n.join.discover || n.join.discoverable || n.join.join != "" && !secured {
-		err = errors.Join(err, blanks(flags, "cluster-secret-file", "which would leave discovery unsigned"))
+		if intended {
+			warnOfBlanks(cmd, "cluster-secret-file")
+		} else {
+			err = errors.Join(err, blanks(flags, "cluster-secret-file", "which would leave discovery unsigned"))
+		}
+	}
+	if err != nil && !secured {
+		return fmt.Errorf("%w; to run without security, set --secure=false", err)
 	}
 	return err
 }

@@ -62,6 +62,42 @@ func TestHarmlessBlankSettingIsAccepted(t *testing.T) {
 	f("join-token: t")
 }
 
+func TestRefusalOfBlankNamesSecureFalse(t *testing.T) {
+	clitest.ClearEnv(t)
+	for _, file := range []string{"tls-cert:", "cluster-secret-file:"} {
+		_, _, err := settingsFor(t, file, "--discover")
+		wantText(t, err, "--secure=false")
+	}
+}
+
+func TestBlankSettingWarns(t *testing.T) {
+	clitest.ClearEnv(t)
+	f := func(want string, args ...string) {
+		t.Helper()
+		n, cmd, stderr := new(nodeFlags), new(cobra.Command), new(strings.Builder)
+		n.bind(cmd.Flags())
+		n.configFile = os.DevNull
+		cmd.SetErr(stderr)
+		if err := cmd.ParseFlags(args); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := n.load(cmd); err != nil {
+			t.Error(err)
+		}
+		wantText(t, stderr, want)
+	}
+	for _, mode := range []string{"--join=127.0.0.1:1", "--discover", "--discoverable"} {
+		f("cluster-secret-file has no value", mode, "--secure=false", "--cluster-secret-file=")
+	}
+	for _, name := range strings.Fields("tls-public-cert tls-public-key tls-client-ca audit-log admin-password-file") {
+		f(name+" has no value", "--"+name+"=")
+	}
+	for _, name := range strings.Fields("RAFTSMAN_CONFIG ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_USER") {
+		t.Setenv(name, "")
+		f(name)
+	}
+}
+
 func TestGatewayRefusesBlankSecuritySetting(t *testing.T) {
 	for _, name := range strings.Fields("tls-cert tls-key tls-ca gateway-secret-file") {
 		t.Run(name, func(t *testing.T) {

@@ -108,7 +108,7 @@ func (g *gatewayFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	warnOfBlanks(cmd)
+	warnOfBlanks(cmd, restricts)
 	if err := g.checkBlanks(cmd.Flags()); err != nil {
 		return exitcode.Invalid(err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/flagvalue"
+	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/schema"
 	"github.com/raftsman/raftsman/internal/textio"
@@ -169,8 +170,11 @@ func (n *nodeFlags) bindLog(f *pflag.FlagSet) {
 // load layers the settings and fills in the configuration.
 func (n *nodeFlags) load(cmd *cobra.Command) (cmdutil.Origins, error) {
 	file, explicit := n.configFile, cmd.Flags().Changed("config")
-	if env := cmdutil.TrimLineEnd(os.Getenv("RAFTSMAN_CONFIG")); env != "" && !explicit {
+	env, named := os.LookupEnv("RAFTSMAN_CONFIG")
+	if env = cmdutil.TrimLineEnd(env); env != "" && !explicit {
 		file, explicit = textio.ExpandHome(env), true
+	} else if named && !explicit {
+		output.Warnf(cmd.ErrOrStderr(), "environment RAFTSMAN_CONFIG has no value, so its default applies: %s", file)
 	}
 	from, err := cmdutil.LayerSettings(cmd, file, explicit, "config", "output")
 	if err != nil {
@@ -180,8 +184,8 @@ func (n *nodeFlags) load(cmd *cobra.Command) (cmdutil.Origins, error) {
 	cmdutil.ChooseEtcd(&n.cfg.Etcd, from)
 	n.security.apply(&n.cfg.Security)
 	secured := n.cfg.Security.Enabled || n.cfg.Security.Cert != "" || n.cfg.DataDir != "" && enroll.DirOf(n.cfg.DataDir).RequiresSecurity()
-	warnOfBlanks(cmd)
-	if err := errors.Join(n.checkBlanks(cmd.Flags(), secured), n.join.check(from, secured, n.security.joins()), n.applyOrdinal()); err != nil {
+	warnOfBlanks(cmd, restricts)
+	if err := errors.Join(n.checkBlanks(cmd, secured), n.join.check(from, secured, n.security.joins()), n.applyOrdinal()); err != nil {
 		return nil, exitcode.Invalid(err)
 	}
 	return from, n.complete()
