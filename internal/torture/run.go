@@ -36,6 +36,8 @@ type Config struct {
 	Codecs   []kgo.CompressionCodec
 	Nemesis  []string      // names of faults; empty: all that the target can do
 	Recovery time.Duration // how long the cluster may take to be well after the last fault
+	// Omit removes faults from the choice if Nemesis is empty. It may be nil.
+	Omit func(name string) bool
 	// NemesisCommand is a fault of the user's own; see run.command.
 	NemesisCommand string
 	History        string         // a file that does not exist yet
@@ -123,6 +125,9 @@ func Run(ctx context.Context, cfg Config, t Target) (*check.Report, error) {
 	faults, err := choose(append(r.faults(), actions...), cfg.Nemesis)
 	if err != nil {
 		return nil, err
+	}
+	if len(cfg.Nemesis) == 0 && cfg.Omit != nil {
+		faults = slices.DeleteFunc(faults, func(f fault) bool { return cfg.Omit(f.name) })
 	}
 	if r.hist, err = history.New(cfg.History, cfg.Header, r.saw); err != nil {
 		return nil, err

@@ -29,7 +29,8 @@ build() {
 	if [ "$kind" = torture ]; then
 		go build -C "$top" -trimpath -ldflags "-X main.buildVersion=$(<build)" -o "$dir/program.new" ./cmd/raftsman
 	else
-		go test -C "$top" -c -trimpath -vet=off -tags simulation -ldflags=-checklinkname=0 -o "$dir/program.new" ./internal/torture/simulation
+		overlay=$(go run -C "$top" ./internal/testkit/simgo)
+		go test -C "$top" -c -trimpath -vet=off ${overlay:+"$overlay"} -tags invariants,simulation -ldflags=-checklinkname=0 -o "$dir/program.new" ./internal/torture/simulation
 	fi
 	mv program.new program
 }
@@ -40,9 +41,8 @@ torture() {
 	./program torture --processes --duration 10m --recovery 10m --rate 60 --nodes $((3 + $1 % 2 * 2)) --seed "$1" --dir "$1.dir" --quiet -o json
 }
 
-# One thread is the cheapest: hardly ever are two goroutines ready in the same nanosecond.
 simulation() {
-	TMPDIR=$PWD/$1.dir RAFTSMAN_SEED=$1 RAFTSMAN_HOURS=10 GOMAXPROCS=${GOMAXPROCS:-1} GOGC=${GOGC:-200} \
+	TMPDIR=$PWD/$1.dir RAFTSMAN_SEED=$1 RAFTSMAN_HOURS=10 \
 		GODEBUG=gcshrinkstackoff=1,madvdontneed=0 ./program -test.run '^TestSimulation$' -test.timeout 2h
 }
 

@@ -24,13 +24,14 @@ fi
 
 # simulate runs the patched copy's simulation until it finds a violation, which it prints.
 simulate() {
-	(cd "$work/tree" && go test -tags simulation -ldflags=-checklinkname=0 -c -o "$work/simulation.test" ./internal/torture/simulation)
+	(cd "$work/tree" && overlay=$(go run ./internal/testkit/simgo) &&
+		go test ${overlay:+"$overlay"} -tags invariants,simulation -ldflags=-checklinkname=0 -c -o "$work/simulation.test" ./internal/torture/simulation)
 	mkdir -p "$work/tmp"
 	local operator
 	operator=$(grep -c '^Found by the simulation with the operator' "$patch" || true)
 	(cd "$work/tree/internal/torture/simulation" && TMPDIR=$work/tmp RAFTSMAN_SEED=1 RAFTSMAN_HOURS=10000 RAFTSMAN_OPERATOR=$operator timeout "$limit" \
 		"$work/simulation.test" -test.v -test.timeout 0 -test.run 'TestSimulation$') >"$work/out" 2>&1 || true
-	sed -nE 's/^ +simulation_test\.go:[0-9]+: ([a-z-]+) at .*/\1/p' "$work/out" | sort | uniq -c | awk '{printf "%s %s, ", $1, $2}'
+	sed -nE 's/^ +run_test\.go:[0-9]+: ([a-z-]+) at .*/\1/p' "$work/out" | sort | uniq -c | awk '{printf "%s %s, ", $1, $2}'
 }
 
 missed=0 n=0

@@ -6,10 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
+	"io"
 	"math/rand/v2"
 	"net"
-	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +16,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/simnet"
+	"github.com/raftsman/raftsman/internal/testkit/simtest"
 	"github.com/raftsman/raftsman/internal/torture"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -35,12 +36,19 @@ const (
 	dataDir     = "/data"
 )
 
-// cluster is an etcd and its nodes, in one bubble.
+// The hosts that are not nodes. A node's host is its id.
+const (
+	etcdHost    simnet.Host = 0
+	sourceHost  simnet.Host = 240 // the cluster that mirrors copy
+	clientsHost simnet.Host = 250
+)
+
+// cluster is an etcd and its nodes.
 type cluster struct {
-	net  *network
+	net  *simnet.Network
 	etcd *etcd
 	tune func(*node.Config) // may be nil
-	last place              // of the newest node
+	last simnet.Host        // of the newest node
 
 	store  *torture.Store // may be nil
 	source *member        // of mirrors; may be nil
@@ -53,7 +61,7 @@ type cluster struct {
 // member is a node, running or not.
 type member struct {
 	c     *cluster
-	at    place
+	at    simnet.Host
 	disk  *vfs.Mem
 	left  *vfs.Mem // what a power loss has left of it
 	drive torture.Drive
@@ -73,7 +81,7 @@ type running struct {
 }
 
 func start(nodes int, seed uint64, dir string, tune func(*node.Config)) (*cluster, error) {
-	c := &cluster{net: newNetwork(seed), tune: tune}
+	c := &cluster{net: simnet.New(seed), tune: tune}
 	var err error
 	if c.etcd, err = startEtcd(c.net, dir); err != nil {
 		return nil, err
@@ -97,19 +105,20 @@ func (m *member) onDisk(op vfs.Op, _ string) error {
 }
 
 func (m *member) start() error {
-	host := m.at.addr(0).IP.String()
+	host := m.at.Addr(0).IP.String()
 	cfg := node.Config{
 		NodeID: int32(m.at), DataDir: dataDir, Cluster: clusterName, Rack: m.rack, MaxReplicas: m.maxReplicas,
 		Listeners: []node.KafkaListener{{Name: node.DefaultListener, Addr: host + ":9092"}}, HTTPAddr: host + ":8080", PeerAddr: host + ":7070",
 		SessionTTL: sessionTTL, ReplicaRebuildDelay: rebuildDelay, LeaderReturnDelay: -1, ReplicaSelector: node.ReadRack,
 		SegmentBytes: segmentBytes, WAL: node.WAL{FileSize: walFileSize, SizeLimit: walSizeLimit}, MinFreeDisk: walSizeLimit,
+		MemoryLimit:  8 << 30, // the default depends on the machine
 		DrainTimeout: 5 * time.Second, Groups: node.Groups{TopicPartitions: 4, InitialRebalanceDelay: -1},
 		FS:       vfs.NewFail(m.drive.Wrap(m.disk), m.onDisk),
-		Dial:     func(ctx context.Context, addr string) (net.Conn, error) { return m.c.net.dial(ctx, m.at, addr) },
-		DialHTTP: func(ctx context.Context, addr string) (net.Conn, error) { return m.c.net.dial(ctx, m.at, addr) },
-		Listen:   m.c.net.listen(m.at),
+		Dial:     func(ctx context.Context, addr string) (net.Conn, error) { return m.c.net.Dial(ctx, m.at, addr) },
+		DialHTTP: func(ctx context.Context, addr string) (net.Conn, error) { return m.c.net.Dial(ctx, m.at, addr) },
+		Listen:   m.c.net.Listen,
 		Clock:    func() time.Time { return time.Now().Add(time.Duration(m.clock.Load())) },
-		Logger:   logger(m.at), Registerer: prometheus.NewRegistry(),
+		Logger:   simtest.Logger(io.Discard).With("at", m.at), Registerer: prometheus.NewRegistry(),
 	}
 	cfg.Etcd.Endpoints, cfg.Etcd.Dial = []string{"http://" + etcdAddr}, cfg.Dial
 	cfg.DialMirror = cfg.Dial
@@ -129,18 +138,6 @@ func (m *member) start() error {
 		r.err = n.Run(ctx)
 	}()
 	return nil
-}
-
-// logger writes to stderr when RAFTSMAN_TEST_LOG is set.
-func logger(at place) *slog.Logger {
-	if os.Getenv("RAFTSMAN_TEST_LOG") == "" {
-		return slog.New(slog.DiscardHandler)
-	}
-	level := slog.LevelInfo
-	if os.Getenv("RAFTSMAN_TEST_LOG") == "debug" {
-		level = slog.LevelDebug
-	}
-	return slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})).With("at", at)
 }
 
 // stop ends a node in order.
@@ -173,7 +170,7 @@ func (m *member) stopOrKill(rnd *rand.Rand) error {
 // powerOff takes the power from a node: what its disk had not synced is lost, or torn as
 // rnd decides. The others hear nothing of it until the node is started again.
 func (m *member) powerOff(rnd *rand.Rand) {
-	m.c.net.power(m.at, false)
+	m.c.net.Power(m.at, false)
 	m.left = m.disk.Image(rnd)
 }
 
@@ -205,7 +202,7 @@ func (m *member) bury() {
 
 // revive starts a node that is down.
 func (m *member) revive() error {
-	m.c.net.power(m.at, true)
+	m.c.net.Power(m.at, true)
 	return m.start()
 }
 

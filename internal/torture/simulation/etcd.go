@@ -17,6 +17,8 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3rpc"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
+
+	"github.com/raftsman/raftsman/internal/testkit/simnet"
 )
 
 const etcdAddr = "10.0.0.0:2379"
@@ -30,7 +32,7 @@ type etcd struct {
 	client *clientv3.Client // straight to the server
 }
 
-func startEtcd(n *network, dir string) (*etcd, error) {
+func startEtcd(n *simnet.Network, dir string) (*etcd, error) {
 	url := types.MustNewURLs([]string{"http://" + etcdAddr})
 	d := embed.NewConfig()
 	s, err := etcdserver.NewServer(config.ServerConfig{
@@ -49,7 +51,7 @@ func startEtcd(n *network, dir string) (*etcd, error) {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
 	s.Start()
-	ln, err := n.listen(etcdPlace)("tcp", etcdAddr)
+	ln, err := n.Listen("tcp", etcdAddr)
 	if err != nil {
 		s.Stop()
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 	"github.com/raftsman/raftsman/internal/torture"
 )
 
@@ -16,8 +17,8 @@ const ms = time.Millisecond
 
 // killed ends a node's process.
 func killed(r *rig, m *member) {
-	m.powerOff(rand.New(rand.NewPCG(1, 1)))
-	r.net.refuse(m.at)
+	m.powerOff(rand.New(rand.NewPCG(testseed.For(r.t), 1)))
+	r.net.Refuse(m.at)
 	r.t.Cleanup(m.bury)
 }
 

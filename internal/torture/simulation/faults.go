@@ -14,6 +14,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/raftsman/raftsman/internal/testkit/simnet"
 	"github.com/raftsman/raftsman/internal/torture"
 )
 
@@ -127,7 +128,7 @@ func (c *cluster) shut(rnd *rand.Rand) (torture.Disk, string, func() error, erro
 }
 
 // side chooses ways from some nodes to the others.
-func (c *cluster) side(rnd *rand.Rand) (out, both []way, what string) {
+func (c *cluster) side(rnd *rand.Rand) (out, both []simnet.Route, what string) {
 	perm := rnd.Perm(len(c.nodes))
 	k := 1 + rnd.IntN(max(len(perm)/2, 1))
 	var a, b []*member
@@ -143,24 +144,24 @@ func (c *cluster) side(rnd *rand.Rand) (out, both []way, what string) {
 	}
 	for _, x := range a {
 		for _, y := range b {
-			w := way{x.at, y.at}
-			out, both = append(out, w), append(both, w, w.back())
+			w := x.at.To(y.at)
+			out, both = append(out, w), append(both, w, w.Back())
 		}
 	}
 	return out, both, fmt.Sprintf("%s and %s", names(a), names(b))
 }
 
 // rules sets a rule, and takes it away.
-func (c *cluster) rules(r rule, ways []way, what string) (string, func() error, error) {
-	c.net.set(r, ways...)
-	return what, func() error { c.net.set(rule{}, ways...); return nil }, nil
+func (c *cluster) rules(r simnet.Rule, ways []simnet.Route, what string) (string, func() error, error) {
+	c.net.Set(r, ways...)
+	return what, func() error { c.net.Set(simnet.Rule{}, ways...); return nil }, nil
 }
 
 // breaks resets the connections of ways, in either direction.
-func (c *cluster) breaks(ways []way) int {
-	return c.net.reset(func(w way) bool {
+func (c *cluster) breaks(ways []simnet.Route) int {
+	return c.net.Reset(func(w simnet.Route) bool {
 		for _, x := range ways {
-			if w == x || w == x.back() {
+			if w == x || w == x.Back() {
 				return true
 			}
 		}
@@ -173,24 +174,24 @@ func (c *cluster) partition(_ context.Context, rnd *rand.Rand) (string, func() e
 	if rnd.IntN(2) == 0 {
 		c.breaks(both)
 	}
-	return c.rules(rule{held: true}, both, "between "+what)
+	return c.rules(simnet.Rule{Held: true}, both, "between "+what)
 }
 
 func (c *cluster) oneWay(_ context.Context, rnd *rand.Rand) (string, func() error, error) {
 	out, _, what := c.side(rnd)
-	return c.rules(rule{held: true}, out, "between "+what+", to the latter")
+	return c.rules(simnet.Rule{Held: true}, out, "between "+what+", to the latter")
 }
 
 func (c *cluster) delay(_ context.Context, rnd *rand.Rand) (string, func() error, error) {
 	_, both, what := c.side(rnd)
 	d := time.Duration(1+rnd.IntN(300)) * time.Millisecond
-	return c.rules(rule{delay: d}, both, fmt.Sprintf("of %s between %s", d, what))
+	return c.rules(simnet.Rule{Delay: d}, both, fmt.Sprintf("of %s between %s", d, what))
 }
 
 func (c *cluster) loss(_ context.Context, rnd *rand.Rand) (string, func() error, error) {
 	_, both, what := c.side(rnd)
 	percent := 1 + rnd.IntN(40)
-	return c.rules(rule{loss: float64(percent) / 100}, both, fmt.Sprintf("of %d %% between %s", percent, what))
+	return c.rules(simnet.Rule{Loss: float64(percent) / 100}, both, fmt.Sprintf("of %d %% between %s", percent, what))
 }
 
 func (c *cluster) reset(_ context.Context, rnd *rand.Rand) (string, func() error, error) {
@@ -207,9 +208,9 @@ func (c *cluster) flap(_ context.Context, rnd *rand.Rand) (string, func() error,
 	wg.Go(func() {
 		tick := time.NewTicker(every)
 		defer tick.Stop()
-		defer c.net.set(rule{}, both...)
+		defer c.net.Set(simnet.Rule{}, both...)
 		for cut := true; ; cut = !cut {
-			c.net.set(rule{held: cut}, both...)
+			c.net.Set(simnet.Rule{Held: cut}, both...)
 			if cut {
 				c.breaks(both)
 			}
@@ -284,18 +285,18 @@ func (c *cluster) etcdAway(_ context.Context, rnd *rand.Rand) (string, func() er
 	if rnd.IntN(3) == 0 {
 		nodes = c.some(rnd)
 	}
-	var ways []way
+	var ways []simnet.Route
 	for _, m := range nodes {
-		w := way{m.at, etcdPlace}
-		ways = append(ways, w, w.back())
+		w := m.at.To(etcdHost)
+		ways = append(ways, w, w.Back())
 	}
 	switch rnd.IntN(3) {
 	case 0:
-		return c.rules(rule{delay: time.Duration(50+rnd.IntN(1000)) * time.Millisecond}, ways, "slow for "+names(nodes))
+		return c.rules(simnet.Rule{Delay: time.Duration(50+rnd.IntN(1000)) * time.Millisecond}, ways, "slow for "+names(nodes))
 	case 1:
 		c.breaks(ways)
 	}
-	return c.rules(rule{held: true}, ways, "away for "+names(nodes))
+	return c.rules(simnet.Rule{Held: true}, ways, "away for "+names(nodes))
 }
 
 // revoke revokes leases.

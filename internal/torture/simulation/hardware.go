@@ -5,13 +5,14 @@ package simulation
 import (
 	"time"
 
+	"github.com/raftsman/raftsman/internal/testkit/simnet"
 	"github.com/raftsman/raftsman/internal/torture"
 )
 
 // SetLink implements torture.Hardware.
 func (c *cluster) SetLink(a, b torture.Machine, l torture.Link) {
-	w := way{a.(*member).at, b.(*member).at}
-	c.net.set(rule{held: l.Cut, delay: l.Delay, mtu: l.MTU}, w, w.back())
+	w := a.(*member).at.To(b.(*member).at)
+	c.net.Set(simnet.Rule{Held: l.Cut, Delay: l.Delay, MTU: l.MTU}, w, w.Back())
 }
 
 // SetDisk implements torture.Hardware.
@@ -24,16 +25,16 @@ func (c *cluster) SetDisk(m torture.Machine, d torture.DiskSpeed) error {
 // its disk are.
 func (c *cluster) Starve(machine torture.Machine, period time.Duration) (func() error, error) {
 	m := machine.(*member)
-	ways := []way{{m.at, etcdPlace}, {m.at, clientsPlace}, {m.at, sourcePlace}}
+	ways := []simnet.Route{m.at.To(etcdHost), m.at.To(clientsHost), m.at.To(sourceHost)}
 	for _, other := range c.nodes {
-		ways = append(ways, way{m.at, other.at})
+		ways = append(ways, m.at.To(other.at))
 	}
 	for _, w := range ways {
-		ways = append(ways, w.back())
+		ways = append(ways, w.Back())
 	}
 	set := func(stopped bool) func() error {
 		return func() error {
-			c.net.set(rule{held: stopped}, ways...)
+			c.net.Set(simnet.Rule{Held: stopped}, ways...)
 			m.drive.Set(torture.DiskSpeed{Hangs: stopped})
 			return nil
 		}

@@ -21,6 +21,8 @@ import (
 
 	metadata "github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/testkit/simnet"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -35,16 +37,16 @@ const idleRound = 21 * time.Second
 // measureIdle counts what the nodes send and receive in one round.
 func (r *rig) measureIdle() (t traffic) {
 	revision := r.etcd.server.KV().Rev()
-	r.net.takeWritten()
+	r.net.TakeWritten()
 	time.Sleep(idleRound)
-	for w, bytes := range r.net.takeWritten() {
+	for w, bytes := range r.net.TakeWritten() {
 		rate := float64(bytes) / idleRound.Seconds() / float64(len(r.nodes))
 		switch {
-		case w.from == etcdPlace:
+		case w.From == etcdHost:
 			t.fromEtcd += rate
-		case w.to == etcdPlace:
+		case w.To == etcdHost:
 			t.toEtcd += rate
-		case w.from != clientsPlace && w.to != clientsPlace:
+		case w.From != clientsHost && w.To != clientsHost:
 			t.fromPeers += rate
 		}
 	}
@@ -74,7 +76,7 @@ func TestIdleTrafficIgnoresPartitions(t *testing.T) {
 		if _, err := kadm.NewClient(r.admin).DeleteTopic(r.t.Context(), "deleted"); err != nil {
 			r.t.Fatal(err)
 		}
-		if err := errors.Join(r.nodes[0].Halt(true, rand.New(rand.NewPCG(1, 1))), r.nodes[0].Start()); err != nil {
+		if err := errors.Join(r.nodes[0].Halt(true, rand.New(rand.NewPCG(testseed.For(r.t), 1))), r.nodes[0].Start()); err != nil {
 			r.t.Fatal(err)
 		}
 		<-r.nodes[0].runs.node.Ready()
@@ -101,7 +103,7 @@ func BenchmarkIdle(b *testing.B) {
 	for _, nodes := range []int{3, 10, 30} {
 		b.Run(fmt.Sprint("nodes=", nodes), func(b *testing.B) {
 			dir := b.TempDir()
-			runtime.GC() // see one
+			runtime.GC() // see inSimulatedTime
 			runtime.GC()
 			runInBubble(func() { benchmarkIdle(b, dir, nodes) })
 		})
@@ -113,11 +115,11 @@ func benchmarkIdle(b *testing.B, dir string, nodes int) {
 	tb := &bubbleBenchmark{B: b, ctx: ctx}
 	defer tb.cleanUp()
 	defer cancel()
-	r := newRig(tb, dir, nodes, featurelevel.Shards, func(cfg *node.Config) { cfg.MemoryLimit, cfg.Rack = 8<<30, "" })
+	r := newRig(tb, dir, nodes, featurelevel.Shards, func(cfg *node.Config) { cfg.Rack = "" })
 	// Stopping in order would transfer each leadership many times.
 	defer func() {
 		for _, m := range r.nodes {
-			r.net.power(m.at, false)
+			r.net.Power(m.at, false)
 			m.runs.stop()
 			m.runs.node.Hurry()
 		}
@@ -157,7 +159,7 @@ func benchmarkIdle(b *testing.B, dir string, nodes int) {
 // makes the nodes load them at once: work takes no simulated time, so the nodes would otherwise react to
 // each of the controller's hundreds of transactions separately.
 func (r *rig) fillShards(each int32) {
-	r.net.reset(func(w way) bool { return w.to == etcdPlace })
+	r.net.Reset(func(w simnet.Route) bool { return w.To == etcdHost })
 	var t metadata.Topic
 	r.get("topics/"+topic, &t)
 	for first := range t.Partitions {

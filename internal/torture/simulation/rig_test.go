@@ -8,10 +8,8 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"runtime"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -21,6 +19,7 @@ import (
 	metadata "github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 	"github.com/raftsman/raftsman/internal/torture"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -44,9 +43,7 @@ func simulated(t *testing.T, partitions int32, test func(*rig), tunes ...func(*n
 
 func simulatedAtLevel(t *testing.T, level int, partitions int32, test func(*rig), tunes ...func(*node.Config)) {
 	dir := t.TempDir()
-	runtime.GC() // see one
-	runtime.GC()
-	synctest.Test(t, func(t *testing.T) {
+	inSimulatedTime(t, func(t *testing.T) {
 		r := newRig(t, dir, 3, level, func(cfg *node.Config) {
 			// The tiny files of a schedule would cost several fsyncs for every batch.
 			cfg.WAL, cfg.SegmentBytes = node.WAL{FileSize: 16 << 20, SizeLimit: 256 << 20}, 64<<20
@@ -62,7 +59,7 @@ func simulatedAtLevel(t *testing.T, level int, partitions int32, test func(*rig)
 
 // newRig starts a cluster at a feature level, in the caller's bubble.
 func newRig(t testing.TB, dir string, nodes, level int, tune func(*node.Config)) *rig {
-	c, err := start(0, 1, dir, tune)
+	c, err := start(0, testseed.For(t), dir, tune)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,13 +117,13 @@ func (r *rig) heal() {
 func (r *rig) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	return r.net.dial(ctx, clientsPlace, addr)
+	return r.net.Dial(ctx, clientsHost, addr)
 }
 
 func (r *rig) client(opts ...kgo.Opt) *kgo.Client {
 	var seeds []string
 	for _, m := range r.nodes {
-		seeds = append(seeds, m.at.addr(9092).String())
+		seeds = append(seeds, m.at.Addr(9092).String())
 	}
 	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.Dialer(r.dial), kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.DisableClientMetrics())...)
@@ -209,7 +206,7 @@ func (r *rig) awaitAcknowledgement(acknowledged <-chan struct{}) {
 
 func (r *rig) health(via *member) (report health.Report) {
 	transport := &http.Transport{DialContext: r.dial, DisableKeepAlives: true}
-	resp, err := (&http.Client{Transport: transport}).Get("http://" + via.at.addr(8080).String() + "/health.json")
+	resp, err := (&http.Client{Transport: transport}).Get("http://" + via.at.Addr(8080).String() + "/health.json")
 	if err != nil {
 		r.t.Fatal(err)
 	}

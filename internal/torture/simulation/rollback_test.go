@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
 // Both nodes of a move are reverted to before they had their replicas. The new replica needs a response
@@ -26,7 +27,7 @@ func TestRollbackDuringMove(t *testing.T) {
 		}
 		must(r.Add("r4", 0))
 		must(r.Add("r5", 0))
-		from, to, rnd := r.nodes[3], r.nodes[4], rand.New(rand.NewPCG(1, 0))
+		from, to, rnd := r.nodes[3], r.nodes[4], rand.New(rand.NewPCG(testseed.For(r.t), 0))
 		<-from.runs.node.Ready()
 		<-to.runs.node.Ready()
 		r.awaitHealthy()

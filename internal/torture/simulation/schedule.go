@@ -54,7 +54,7 @@ func setting(name string, otherwise int) (int, error) {
 }
 
 // schedule runs a cluster for so long, with the clients and the faults that a seed
-// chooses, heals it and judges what the clients have seen. To be called in a bubble.
+// chooses, heals it and judges what the clients have seen. It needs simulated time.
 func schedule(ctx context.Context, seed uint64, length time.Duration, dir, historyFile string) (report *check.Report, err error) {
 	nodes, err := size(seed)
 	if err != nil {
@@ -75,8 +75,9 @@ func schedule(ctx context.Context, seed uint64, length time.Duration, dir, histo
 			return nil, err
 		}
 	}
+	v := newVariant(seed)
 	c, err := start(nodes, seed, filepath.Join(dir, fmt.Sprint("etcd-", seed)), func(cfg *node.Config) {
-		cfg.ShardsPerNode = 1 // so that few partitions share groups
+		v.apply(cfg)
 		cfg.ObjectStore = objects
 	})
 	if err != nil {
@@ -94,7 +95,7 @@ func schedule(ctx context.Context, seed uint64, length time.Duration, dir, histo
 		Duration: length, Seed: seed, Partitions: partitions, Rate: rate, Stretch: stretch, Recovery: recovery,
 		Codecs:  []kgo.CompressionCodec{kgo.Lz4Compression()}, // franz-go closes zstd coders in finalizers, outside the synctest bubble
 		History: historyFile, Header: history.Header{Seed: seed, Command: command(seed, length), Program: "simulation"},
-		Nemesis: wanted(), Logger: slog.New(slog.DiscardHandler), FailFast: true, NewOperator: newOperator,
+		Nemesis: wanted(), Omit: v.omits, Logger: slog.New(slog.DiscardHandler), FailFast: true, NewOperator: newOperator,
 	}, c.target())
 }
 
@@ -106,7 +107,7 @@ func command(seed uint64, length time.Duration) string {
 			settings += name + "=" + v + " "
 		}
 	}
-	return fmt.Sprintf("%sRAFTSMAN_SEED=%d RAFTSMAN_HOURS=%.3g make simulate", settings, seed, length.Hours())
+	return fmt.Sprintf("%sRAFTSMAN_SEED=%d RAFTSMAN_HOURS=%.5g make simulate", settings, seed, length.Hours())
 }
 
 // target is the cluster as torture sees it.
@@ -115,7 +116,7 @@ func (c *cluster) target() torture.Target {
 		Brokers: c.brokers, Gateways: c.gateways, Size: len(c.nodes), Site: c,
 		HTTP: c.http, Faults: c.faults(), Shut: c.shut, Machines: c.machines, Hardware: c, Died: c.died,
 		Dial: func(ctx context.Context, _, addr string) (net.Conn, error) {
-			return c.net.dial(ctx, clientsPlace, addr)
+			return c.net.Dial(ctx, clientsHost, addr)
 		},
 	}
 }

@@ -39,7 +39,7 @@ func (c *cluster) Add(rack string, maxReplicas int) (torture.Node, error) {
 
 // Remove implements torture.Site.
 func (c *cluster) Remove(n torture.Node) {
-	c.net.refuse(n.(*member).at)
+	c.net.Refuse(n.(*member).at)
 	c.nodesMu.Lock()
 	defer c.nodesMu.Unlock()
 	c.nodes = slices.DeleteFunc(c.nodes, func(m *member) bool { return m == n })
@@ -52,7 +52,7 @@ func (c *cluster) addrs(port int) (addrs []string) {
 	c.nodesMu.Lock()
 	defer c.nodesMu.Unlock()
 	for _, m := range c.nodes {
-		addrs = append(addrs, m.at.addr(port).String())
+		addrs = append(addrs, m.at.Addr(port).String())
 	}
 	return addrs
 }
@@ -71,7 +71,7 @@ func (c *cluster) Command(ctx context.Context, args ...string) ([]byte, error) {
 	err := cli.Execute(process, args, &out, io.Discard, func(ctx context.Context, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		conn, err := c.net.dial(ctx, clientsPlace, addr)
+		conn, err := c.net.Dial(ctx, clientsHost, addr)
 		if err == nil {
 			context.AfterFunc(process, func() { conn.Close() })
 		}
@@ -88,5 +88,5 @@ func (c *cluster) Goroutines() (string, error) {
 }
 
 func (m *member) ID() int32          { return int32(m.at) }
-func (m *member) HTTPAddr() string   { return m.at.addr(8080).String() }
+func (m *member) HTTPAddr() string   { return m.at.Addr(8080).String() }
 func (m *member) Disk() torture.Disk { return torture.Disk{FS: m.disk, Dir: dataDir} }

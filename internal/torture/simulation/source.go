@@ -21,8 +21,8 @@ func (c *cluster) StartSource() (torture.Node, string, error) {
 	other := &cluster{net: c.net, tune: func(cfg *node.Config) {
 		cfg.Cluster, cfg.ShardsPerNode, cfg.Groups.TopicPartitions = sourceName, 1, 1
 	}}
-	c.source = &member{c: other, at: sourcePlace, disk: vfs.NewMem()}
-	return c.source, sourcePlace.addr(9092).String(), c.source.revive()
+	c.source = &member{c: other, at: sourceHost, disk: vfs.NewMem()}
+	return c.source, sourceHost.Addr(9092).String(), c.source.revive()
 }
 
 // RemoveSource implements torture.MirrorSite.

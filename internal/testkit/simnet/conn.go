@@ -1,6 +1,4 @@
-//go:build simulation
-
-package simulation
+package simnet
 
 import (
 	"io"
@@ -18,11 +16,12 @@ const window = 256 << 10
 // stream is one direction of a connection. Everything of it is guarded by the
 // network's lock.
 type stream struct {
-	way    way
+	route  Route
 	parts  []part
 	size   int
 	last   time.Time // when the last part arrives: order is kept
 	ended  bool      // the writer has closed
+	reset  bool      // it has closed with a reset, which follows its data
 	gone   bool      // the reader has closed
 	broken bool
 
@@ -46,8 +45,8 @@ type side struct {
 	alarm    time.Time // when the timer goes off; zero: it does not
 }
 
-func newStream(n *network, w way) *stream {
-	s := &stream{way: w}
+func newStream(n *Network, w Route) *stream {
+	s := &stream{route: w}
 	s.read.turned.L, s.write.turned.L = &n.mu, &n.mu
 	return s
 }
@@ -91,11 +90,13 @@ func (s *side) over() bool { return !s.deadline.IsZero() && !time.Now().Before(s
 
 // conn is one end of a connection.
 type conn struct {
-	n                     *network
-	local, remote         place
+	n                     *Network
+	local, remote         Host
 	localAddr, remoteAddr *net.TCPAddr
 	in, out               *stream
 	closed                bool
+	resetOnClose          bool
+	writing               sync.Mutex // keeps a write whole while it waits for the window
 }
 
 func (c *conn) LocalAddr() net.Addr  { return c.localAddr }
@@ -120,11 +121,13 @@ func (c *conn) Read(p []byte) (int, error) {
 			return 0, c.failed("read", os.ErrDeadlineExceeded)
 		case len(p) == 0:
 			return 0, nil
-		case c.n.cutLocked(s.way), len(s.parts) > 0 && c.n.tooLargeLocked(s.way, len(s.parts[0].b)):
+		case c.n.cutLocked(s.route), len(s.parts) > 0 && c.n.tooLargeLocked(s.route, len(s.parts[0].b)):
 		case len(s.parts) > 0:
 			if due = s.parts[0].due; !due.After(time.Now()) {
 				return s.take(p, c.n), nil
 			}
+		case s.reset:
+			return 0, c.failed("read", syscall.ECONNRESET)
 		case s.ended:
 			return 0, io.EOF
 		}
@@ -133,9 +136,9 @@ func (c *conn) Read(p []byte) (int, error) {
 }
 
 // take reads what has arrived.
-func (s *stream) take(p []byte, net *network) (n int) {
+func (s *stream) take(p []byte, net *Network) (n int) {
 	now := time.Now()
-	for n < len(p) && len(s.parts) > 0 && !s.parts[0].due.After(now) && !net.tooLargeLocked(s.way, len(s.parts[0].b)) {
+	for n < len(p) && len(s.parts) > 0 && !s.parts[0].due.After(now) && !net.tooLargeLocked(s.route, len(s.parts[0].b)) {
 		k := copy(p[n:], s.parts[0].b)
 		n += k
 		if s.parts[0].b = s.parts[0].b[k:]; len(s.parts[0].b) == 0 {
@@ -150,6 +153,8 @@ func (s *stream) take(p []byte, net *network) (n int) {
 }
 
 func (c *conn) Write(p []byte) (n int, err error) {
+	c.writing.Lock()
+	defer c.writing.Unlock()
 	c.n.mu.Lock()
 	defer c.n.mu.Unlock()
 	s := c.out
@@ -157,7 +162,7 @@ func (c *conn) Write(p []byte) (n int, err error) {
 		switch {
 		case c.closed:
 			return n, c.failed("write", net.ErrClosed)
-		case s.broken || s.gone && !c.n.cutLocked(s.way):
+		case s.broken || s.ended || s.gone && !c.n.cutLocked(s.route):
 			return n, c.failed("write", syscall.EPIPE)
 		case s.write.over():
 			return n, c.failed("write", os.ErrDeadlineExceeded)
@@ -165,14 +170,14 @@ func (c *conn) Write(p []byte) (n int, err error) {
 			return n, nil
 		case s.size < window:
 			k := min(len(p), window-s.size)
-			due := c.n.due(s.way)
+			due := c.n.due(s.route)
 			if due.Before(s.last) {
 				due = s.last
 			}
 			s.last = due
 			s.parts = append(s.parts, part{append([]byte(nil), p[:k]...), due})
 			s.size += k
-			c.n.written[s.way] += k
+			c.n.written[s.route] += k
 			p, n = p[k:], n+k
 			s.read.wakeAt(due)
 			continue
@@ -189,8 +194,25 @@ func (c *conn) Close() error {
 		return c.failed("close", net.ErrClosed)
 	}
 	c.closed = true
-	c.out.ended, c.in.gone = true, true
+	c.out.ended, c.out.reset, c.in.gone = true, c.resetOnClose, true
 	c.wakeLocked()
+	return nil
+}
+
+// CloseWrite is that of net.TCPConn.
+func (c *conn) CloseWrite() error {
+	c.n.mu.Lock()
+	defer c.n.mu.Unlock()
+	c.out.ended = true
+	c.out.wake()
+	return nil
+}
+
+// SetLinger is that of net.TCPConn: after 0, Close resets the connection.
+func (c *conn) SetLinger(seconds int) error {
+	c.n.mu.Lock()
+	defer c.n.mu.Unlock()
+	c.resetOnClose = seconds == 0
 	return nil
 }
 

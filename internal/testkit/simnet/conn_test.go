@@ -1,6 +1,4 @@
-//go:build simulation
-
-package simulation
+package simnet
 
 import (
 	"context"
@@ -15,15 +13,15 @@ import (
 	"time"
 )
 
-// pair is a connection from place 1 to place 2.
-func pair(t *testing.T, n *network) (client, server net.Conn) {
+// pair is a connection from host 1 to host 2.
+func pair(t *testing.T, n *Network) (client, server net.Conn) {
 	t.Helper()
-	ln, err := n.listen(2)("tcp", "10.0.0.2:1")
+	ln, err := n.Listen("tcp", "10.0.0.2:1")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer ln.Close()
-	if client, err = n.dial(t.Context(), 1, "10.0.0.2:1"); err != nil {
+	if client, err = n.Dial(t.Context(), 1, "10.0.0.2:1"); err != nil {
 		t.Fatal(err)
 	}
 	if server, err = ln.Accept(); err != nil {
@@ -36,7 +34,7 @@ func pair(t *testing.T, n *network) (client, server net.Conn) {
 // larger than the window, and then the end.
 func TestConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		client, server := pair(t, newNetwork(1))
+		client, server := pair(t, New(1))
 		text := strings.Repeat("0123456789abcdef", window/8)
 		go func() {
 			io.WriteString(client, text[:5])
@@ -60,9 +58,9 @@ func TestConnection(t *testing.T) {
 // want to, and broken connections say so at both ends.
 func TestRules(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := newNetwork(1)
+		n := New(1)
 		client, server := pair(t, n)
-		n.set(rule{held: true}, way{1, 2})
+		n.Set(Rule{Held: true}, Route{1, 2})
 		if _, err := client.Write([]byte("x")); err != nil {
 			t.Fatal(err)
 		}
@@ -73,19 +71,19 @@ func TestRules(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := n.dial(ctx, 1, "10.0.0.2:1"); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := n.Dial(ctx, 1, "10.0.0.2:1"); !errors.Is(err, context.DeadlineExceeded) {
 			t.Error("a dial over a way that is cut:", err)
 		}
 		server.SetReadDeadline(time.Time{})
-		time.AfterFunc(time.Hour, func() { n.set(rule{}, way{1, 2}) })
+		time.AfterFunc(time.Hour, func() { n.Set(Rule{}, Route{1, 2}) })
 		began := time.Now()
 		if k, err := server.Read(b); k != 1 || err != nil || time.Since(began) != time.Hour {
 			t.Error(k, err, time.Since(began))
 		}
-		if _, err := n.dial(t.Context(), 1, "10.0.0.2:1"); !errors.Is(err, syscall.ECONNREFUSED) {
+		if _, err := n.Dial(t.Context(), 1, "10.0.0.2:1"); !errors.Is(err, syscall.ECONNREFUSED) {
 			t.Error("a dial to nobody:", err)
 		}
-		time.AfterFunc(time.Hour, func() { n.power(2, false); n.power(2, true) })
+		time.AfterFunc(time.Hour, func() { n.Power(2, false); n.Power(2, true) })
 		for _, c := range []net.Conn{client, server} {
 			if _, err := c.Read(b); !errors.Is(err, syscall.ECONNRESET) {
 				t.Error("a read from a host that has lost its power:", err)

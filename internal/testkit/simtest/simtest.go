@@ -1,0 +1,93 @@
+// Package simtest runs each test of a package as a simulation: in a process of its own, in which time and TCP
+// are simulated and a seed decides the order of goroutines and every random number. Files are real.
+// A package opts in with
+//
+//	func TestMain(m *testing.M) { simtest.Main(m) }
+//
+// Simulations need the overlay of simgo, which `make test` uses. Without it, or with RAFTSMAN_DRIVER=tcp,
+// the same tests run in real time over TCP. So does a test that calls RealTime, starts a process, listens
+// on another protocol than TCP or uses testing/synctest.
+package simtest
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"runtime"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/simnet"
+)
+
+// The interface of the overlay.
+const (
+	seedVariable = "SIMGO_SEED"
+	exitRefused  = 77
+)
+
+type (
+	testLister      interface{ Tests() []testing.InternalTest }
+	networkReplacer interface {
+		Simulate(func(context.Context, string) (net.Conn, error), func(string, string) (net.Listener, error)) error
+	}
+)
+
+const driverVariable = "RAFTSMAN_DRIVER"
+
+var active = Available() && os.Getenv(seedVariable) != ""
+
+// Available reports whether this binary was built with the overlay.
+func Available() bool {
+	_, ok := any(net.Dialer{}).(networkReplacer)
+	return ok
+}
+
+// Active reports whether this process is a simulation.
+func Active() bool { return active }
+
+// RealTime makes the calling test start again in real time, over TCP. Call it first, and say why in a comment.
+func RealTime() {
+	if active {
+		os.Exit(exitRefused)
+	}
+}
+
+// Main runs the tests, and returns the exit code like m.Run. The tests named in direct stay in this process.
+func Main(m *testing.M, direct ...string) int {
+	if err := prepare(m, direct); err != nil {
+		fmt.Fprintln(os.Stderr, "simtest:", err)
+		os.Exit(2)
+	}
+	return m.Run()
+}
+
+func prepare(m *testing.M, direct []string) error {
+	switch driver := os.Getenv(driverVariable); {
+	case driver != "" && driver != "simulated" && driver != "tcp":
+		return fmt.Errorf("%s=%s: use simulated or tcp", driverVariable, driver)
+	case active:
+		network := simnet.New(rand.Uint64())
+		return any(net.Dialer{}).(networkReplacer).Simulate(func(ctx context.Context, addr string) (net.Conn, error) {
+			return network.Dial(ctx, simnet.Loopback, addr)
+		}, network.Listen)
+	case driver == "simulated" && !Available():
+		return fmt.Errorf("%s=simulated needs the overlay of internal/testkit/simgo: use `make test`, with a Go that it fits", driverVariable)
+	case driver != "tcp" && Available():
+		tests := any(m).(testLister).Tests()
+		for i := range tests {
+			if !slices.Contains(direct, tests[i].Name) {
+				tests[i].F = delegate
+			}
+		}
+		// A simulation never waits, so more of them than cores would only slow other packages' tests.
+		flag.Parse()
+		parallel := flag.Lookup("test.parallel").Value.(flag.Getter)
+		return parallel.Set(strconv.Itoa(min(parallel.Get().(int), runtime.GOMAXPROCS(0))))
+	}
+	return nil
+}
