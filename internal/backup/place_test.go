@@ -16,6 +16,7 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"github.com/raftsman/raftsman/internal/storage/objstore"
+	"github.com/raftsman/raftsman/internal/testkit/simtest"
 )
 
 // TestMain sets the S3 credentials once, since parallel tests cannot use t.Setenv.
@@ -23,7 +24,7 @@ func TestMain(m *testing.M) {
 	if err := errors.Join(os.Setenv("AWS_ACCESS_KEY_ID", "someone"), os.Setenv("AWS_SECRET_ACCESS_KEY", "something"), os.Setenv("AWS_EC2_METADATA_DISABLED", "true")); err != nil {
 		log.Fatal(err)
 	}
-	m.Run()
+	simtest.Main(m)
 }
 
 // s3Server is an S3 store in this process, with a bucket.

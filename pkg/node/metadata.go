@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -20,7 +21,8 @@ import (
 type metadata struct {
 	etcd      *etcdclient.Client
 	store     *cluster.Store
-	hadView   bool // view.json was there: the others know this node
+	applied   atomic.Int64 // the revision of the last view that reconcile has acted on
+	hadView   bool         // view.json was there: the others know this node
 	guard     *registration.Guard
 	rebuilder *rebuild.Rebuilder
 }

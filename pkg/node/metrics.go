@@ -20,7 +20,7 @@ type nodeMetrics struct {
 	build, info, clock                              *prometheus.Desc
 	ready, draining                                 *prometheus.Desc
 	winner, winnerKnown, terms                      *prometheus.Desc
-	etcdConnected, etcdSession, frozen              *prometheus.Desc
+	etcdConnected, etcdSession, frozen, applied     *prometheus.Desc
 	nodes, retired, topics, partitions, offline     *prometheus.Desc
 	replicas, led, underReplicated, moving, segment *prometheus.Desc
 	topicSegment                                    *prometheus.Desc
@@ -45,6 +45,7 @@ func newNodeMetrics(n *Node) *nodeMetrics {
 		terms:           desc("winner_terms_total", "Times that this node became the controller."),
 		etcdConnected:   desc("etcd_connected", "1 while this node reaches etcd."),
 		etcdSession:     desc("etcd_session", "1 while this node has a lease in etcd, and is registered."),
+		applied:         desc("metadata_applied_revision", "The newest etcd revision that this node has acted on."),
 		frozen:          desc("metadata_frozen", "1 while metadata changes are frozen because etcd lost or rolled back its data."),
 		nodes:           desc("nodes", "Nodes that respond to this node's pings (up, including itself) and that do not (down), without retired ones.", "state"),
 		retired:         desc("node_retired", "1 for each node that was decommissioned, holds nothing and is not registered: nothing is expected of it.", "node"),
@@ -70,7 +71,7 @@ func newNodeMetrics(n *Node) *nodeMetrics {
 // Describe implements prometheus.Collector.
 func (m *nodeMetrics) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		m.build, m.info, m.clock, m.ready, m.draining, m.winner, m.winnerKnown, m.terms, m.etcdConnected, m.etcdSession, m.frozen,
+		m.build, m.info, m.clock, m.ready, m.draining, m.winner, m.winnerKnown, m.terms, m.etcdConnected, m.etcdSession, m.frozen, m.applied,
 		m.nodes, m.retired, m.topics, m.partitions, m.offline, m.replicas, m.led, m.underReplicated, m.moving, m.segment, m.topicSegment,
 		m.lagSeconds, m.lagEntries, m.stuck, m.minFree, m.operations, m.shards, m.splits,
 	} {
@@ -102,6 +103,7 @@ func (m *nodeMetrics) Collect(ch chan<- prometheus.Metric) {
 	flag(m.etcdConnected, n.store.Connected())
 	flag(m.etcdSession, n.registrar.Leased())
 	flag(m.frozen, v.Frozen != "")
+	gauge(m.applied, float64(n.applied.Load()))
 
 	up, down, retired := 1, 0, registration.RetiredNodes(v)
 	for id := range retired {

@@ -37,6 +37,7 @@ func (n *Node) reconcile(ctx context.Context) {
 				n.forgetLeaders(last, v)
 			}
 			last = v
+			n.applied.Store(v.Revision)
 		}
 		select {
 		case <-ctx.Done():

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testseed"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -32,7 +33,7 @@ type updates struct {
 
 // run writes until stop is closed, and waits for all answers.
 func (u *updates) run(t *testing.T, stop <-chan struct{}) {
-	r := rand.New(rand.NewPCG(1, 2))
+	r := rand.New(rand.NewPCG(testseed.For(t), 2))
 	flying := make(chan struct{}, 200)
 	for i := 0; ; i++ {
 		select {

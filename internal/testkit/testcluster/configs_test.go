@@ -101,10 +101,10 @@ func TestAlteredConfigsTakeEffect(t *testing.T) {
 		t.Fatal(err)
 	}
 	testetcd.Eventually(t, "the topic's limit to count", refused)
-	testetcd.Eventually(t, "every node to know it", func() bool {
-		got := configOf(t, adm, "t", "max.message.bytes")
-		return got.Source.String() == "DYNAMIC_TOPIC_CONFIG" && *got.Value == "1000"
-	})
+	c.Sync()
+	if got := configOf(t, adm, "t", "max.message.bytes"); got.Source.String() != "DYNAMIC_TOPIC_CONFIG" || *got.Value != "1000" {
+		t.Errorf("got %+v", got)
+	}
 	if err := set(t.Context(), adm, "t", "max.message.bytes", ""); err != nil {
 		t.Fatal(err)
 	}
@@ -112,10 +112,10 @@ func TestAlteredConfigsTakeEffect(t *testing.T) {
 
 	setAll(t, adm, "message.max.bytes", "1001")
 	testetcd.Eventually(t, "the brokers' limit to count", refused)
-	testetcd.Eventually(t, "every node to know it", func() bool {
-		got := configOf(t, adm, "t", "max.message.bytes")
-		return got.Source.String() == "DYNAMIC_DEFAULT_BROKER_CONFIG" && *got.Value == "1001" && got.Synonyms[0].Key == "message.max.bytes"
-	})
+	c.Sync()
+	if got := configOf(t, adm, "t", "max.message.bytes"); got.Source.String() != "DYNAMIC_DEFAULT_BROKER_CONFIG" || *got.Value != "1001" || got.Synonyms[0].Key != "message.max.bytes" {
+		t.Errorf("got %+v", got)
+	}
 	setAll(t, adm, "message.max.bytes", "")
 	testetcd.Eventually(t, "the brokers' limit to be gone", taken)
 

@@ -2,11 +2,12 @@ package testcluster
 
 import (
 	"log/slog"
-	"os"
 	"regexp"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/simtest"
 )
 
 // keptLines is how many of the last log lines a failed test prints.
@@ -15,22 +16,15 @@ const keptLines = 400
 var panicMessage = regexp.MustCompile(`level=\S+ msg=("[^"]*|\S*)panic`)
 
 // Logger returns a logger whose last lines are printed if the test fails. A message about a
-// recovered panic fails the test. With RAFTSMAN_TEST_LOG=1 or =debug, all lines go to standard
-// error at once.
+// recovered panic fails the test. See simtest.Logger for RAFTSMAN_TEST_LOG.
 func Logger(t testing.TB) *slog.Logger {
-	mode, level := os.Getenv("RAFTSMAN_TEST_LOG"), slog.LevelInfo
-	if mode == "debug" {
-		level = slog.LevelDebug
-	}
-	buffer := &logBuffer{echo: mode != ""}
+	buffer := &logBuffer{}
 	t.Cleanup(func() { buffer.report(t) })
-	return slog.New(slog.NewTextHandler(buffer, &slog.HandlerOptions{Level: level}))
+	return simtest.Logger(buffer)
 }
 
 // logBuffer takes one line in each Write.
 type logBuffer struct {
-	echo bool
-
 	mu       sync.Mutex
 	lines    []string
 	panicked string // the first such line
@@ -42,9 +36,6 @@ func (b *logBuffer) Write(p []byte) (int, error) {
 	defer b.mu.Unlock()
 	if b.panicked == "" && strings.Contains(line, "panic") && panicMessage.MatchString(line) {
 		b.panicked = line
-	}
-	if b.echo {
-		return os.Stderr.Write(p)
 	}
 	if b.lines = append(b.lines, line); len(b.lines) > keptLines {
 		b.lines = b.lines[1:]

@@ -128,12 +128,7 @@ func TestTopicIsRecreatedDuringUploads(t *testing.T) {
 	s.createTiered("t", 2)
 	s.store.Heal()
 	s.awaitPurged(old)
-	for id := range s.nodes {
-		testetcd.Eventually(t, "each node to know of the deletion", func() bool {
-			_, dump := s.probe(t, id, "/cluster/view")
-			return strings.Contains(dump, "deleted/"+old)
-		})
-	}
+	s.Sync()
 	s.client = s.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	s.writeCold("t", 2)
 	s.read("t")

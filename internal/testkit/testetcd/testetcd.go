@@ -18,6 +18,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
+	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
@@ -29,6 +30,9 @@ const (
 	readyTimeout  = 30 * time.Second
 	startAttempts = 10
 )
+
+// etcd preallocates two log files, by default of 64 MB each, which a file system in memory fills with zeros.
+func init() { wal.SegmentSizeBytes = 2 << 20 }
 
 // Server is one member. Its methods are for one goroutine at a time.
 type Server struct {
