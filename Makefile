@@ -14,8 +14,11 @@ export GOFLAGS := $(OWN_GOFLAGS) -trimpath '-gcflags=all=-dwarf=false -c=1'
 BUILD       := -toolexec 'nice -n 19 env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=768MiB'
 IN_MEMORY    = -exec 'env TMPDIR=$(shell ./test/tmpdir.sh)'
 STATIC      := CGO_ENABLED=0 go build $(BUILD) -ldflags '$(LDFLAGS)'
-TEST        := CGO_ENABLED=0 go test $(BUILD) -vet=off -count=1
-RACE        := CGO_ENABLED=1 go test $(BUILD) -vet=off -count=1 -race
+TEST        := CGO_ENABLED=0 go test $(BUILD) -vet=off -count=1 $(VERBOSE)
+RACE        := CGO_ENABLED=1 go test $(BUILD) -vet=off -count=1 $(VERBOSE) -race -tags invariants
+# The flags for simulated time. See docs/adr/0028-simulation.md.
+SIMULATED    = $(shell CGO_ENABLED=0 GOFLAGS="$(GOFLAGS)" go run ./internal/testkit/simgo) -tags=invariants,simulation -ldflags=-checklinkname=0
+SIMULATION   = $(TEST) $(SIMULATED) -v -timeout 0 ./internal/torture/simulation
 ETCD_IMAGE_OFFICIAL := gcr.io/etcd-development/etcd:v3.6.16
 FUZZTIME    ?= 30s
 # Packages with files for the build tag next: see internal/featurelevel.
@@ -51,8 +54,12 @@ proto: ## make the Go code of api/raftsman/v1/*.proto, with nothing but Go
 	go generate ./api/...
 
 .PHONY: test
-test: ## the quick tests, with real clusters in one process; needs only Go
-	@$(TEST) $(IN_MEMORY) -short -p 4 -parallel 8 $(QUICK)
+test: ## the quick tests, with clusters in simulated time; needs only Go; PKG=./internal/cli RUN=TestName for some
+	@$(TEST) $(SIMULATED) $(IN_MEMORY) -short -p 4 -parallel 8 -timeout 20m -run '$(value RUN)' $(or $(PKG),$(QUICK)) $(ARGS)
+
+.PHONY: test-tcp
+test-tcp: ## the same in real time over TCP, with an unchanged Go
+	@$(TEST) -tags invariants $(IN_MEMORY) -short -p 4 -parallel 8 -timeout 20m -run '$(value RUN)' $(or $(PKG),$(QUICK)) $(ARGS)
 
 .PHONY: check
 check: lint build-macos test-examples test-long test-simulation test-race ## lint, the macOS builds, the examples, long tests, a short simulation, the race detector; needs a C compiler
@@ -82,8 +89,8 @@ build-macos: ## cross-compile bin/raftsman-darwin-arm64 and -amd64
 	for arch in arm64 amd64; do GOOS=darwin GOARCH=$$arch $(STATIC) -o bin/raftsman-darwin-$$arch ./cmd/raftsman || exit; done
 
 .PHONY: test-simulation
-test-simulation: ## one simulated hour of faults from a fixed seed, without the operator
-	RAFTSMAN_HOURS=1 RAFTSMAN_OPERATOR=0 $(MAKE) --no-print-directory simulate
+test-simulation: ## scenarios in simulated time, and half an hour of faults with the operator, which must replay
+	RAFTSMAN_HOURS=0.5 $(SIMULATION) -timeout 20m -skip '^TestSimulation$$'
 
 .PHONY: test-ageing
 test-ageing: ## churn a cluster for 20 rounds; its use of memory, files and etcd must level off; needs Linux
@@ -98,9 +105,13 @@ test-race: precompile ## the quick tests with the race detector
 	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 4 -parallel 3 -timeout 20m $(filter-out %/torture,$(QUICK))
 	@$(RACE) $(IN_MEMORY) -short -parallel 1 ./internal/torture # alone, because its nodes have leases of 2 s
 
+.PHONY: test-race-core
+test-race-core: ## the race detector on storage, replication and partitions
+	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 3 -parallel 3 ./pkg/replication ./internal/replica/partition/... $(addprefix ./internal/storage/,wal seglog manifest vfs)
+
 .PHONY: precompile
 precompile: ## fill the build cache for test-race
-	@CGO_ENABLED=1 go list $(BUILD) -race -export -test -deps $(QUICK) >/dev/null
+	@CGO_ENABLED=1 go list $(BUILD) -race -tags invariants -export -test -deps $(QUICK) >/dev/null
 
 .PHONY: build-releases
 build-releases: ## build the commits in test/compat/releases.txt from git history
@@ -117,6 +128,13 @@ compat-planted: build build-next build-etcd build-releases ## break compatibilit
 .PHONY: test-system
 test-system: test-processes test-clients ## tests with real processes, clients and containers; needs root
 
+SMOKE := README|Compose|UpgradeFromRelease|LeaderKilled|PowerLoss|RollingRestart|EtcdctlManual|ThreeMachinesOneCommand|SecuredFromTheStart|WithoutEtcd
+
+.PHONY: test-smoke
+test-smoke: ## ten system tests, and the Java and librdkafka clients; needs root
+	$(MAKE) --no-print-directory test-processes RUN='^Test($(SMOKE))$$'
+	$(MAKE) --no-print-directory test-clients RUN='^TestMatrix$$/alone/^(java-4|librdkafka)$$'
+
 .PHONY: prepare
 prepare: ## install what lint and the system tests need, and start Docker; needs root on Debian
 	./test/system/prepare.sh
@@ -124,10 +142,12 @@ prepare: ## install what lint and the system tests need, and start Docker; needs
 # The tools that the test of packages runs are compiled first, and not beside running clusters.
 .PHONY: test-processes
 test-processes: prepare build build-next build-etcd build-releases ## test-system without test-clients
+ifndef RUN
 	CGO_ENABLED=0 go -C deploy/tools tool -n nfpm >/dev/null
 	$(STATIC) -o /dev/null ./deploy/sbom
 	./test/install-minio.sh >/dev/null
-	./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 4 -timeout 35m -v ./test/system/...
+endif
+	./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 4 -timeout 35m -v -run '$(value RUN)' ./test/system/...
 
 .PHONY: test-budgets
 test-budgets: build build-etcd ## offer a node with 1 GiB ten times each memory budget; needs 12,000 open files
@@ -139,7 +159,7 @@ test-kubernetes: build ## the Helm chart on a real Kubernetes; needs root, cgrou
 
 .PHONY: test-clients
 test-clients: prepare build build-etcd ## real clients against three nodes; needs root and a C compiler; RAFTSMAN_MINUTES=10: for longer
-	cd test/clients && ../failures.sh go test $(BUILD) $(IN_MEMORY) -vet=off -count=1 -parallel 10 -timeout 40m -v . $(ARGS)
+	cd test/clients && ../failures.sh go test $(BUILD) $(IN_MEMORY) -vet=off -count=1 -parallel 10 -timeout 40m -v -run '$(value RUN)' . $(ARGS)
 
 .PHONY: test-clients-all
 test-clients-all: ## every client in every test, Streams, Connect, Flink, Debezium and MirrorMaker 2; UPDATE=1 writes the manual's table
@@ -162,18 +182,23 @@ record-requests: prepare build build-etcd ## record what real clients send, for 
 
 .PHONY: simulate
 simulate: ## clusters and their operator in simulated time; RAFTSMAN_HOURS=20 of them, from RAFTSMAN_SEED=1 on
-	$(TEST) -tags simulation -ldflags=-checklinkname=0 -v -timeout 0 ./internal/torture/simulation
+	$(SIMULATION) -run '^TestSimulation$$'
 
-SOAK ?= test test-long test-mirror ageing simulate torture torture-secure
+.PHONY: replay
+replay: ## simulate RAFTSMAN_SEED twice for RAFTSMAN_HOURS; the histories must be identical
+	RAFTSMAN_DRIVER=simulated $(SIMULATION) -run '^TestReplay$$'
+
+# The second tier. The first is .ci/run.
+SOAK ?= prepare test test-tcp test-long test-race test-examples build-macos test-compat test-processes test-budgets test-clients-all \
+	test-differential test-bench test-kubernetes ageing test-simulation simulate torture torture-secure
 
 .PHONY: soak
-soak: ## with a new seed: the quick and long tests, mirrors of Kafka, ageing, ten simulated hours and twenty minutes of torture; SOAK=test-system for other targets
-	@export RAFTSMAN_SEED=$${RAFTSMAN_SEED:-$$((RANDOM << 15 | RANDOM))} RAFTSMAN_HOURS=$${RAFTSMAN_HOURS:-10}; \
-	echo "soak: RAFTSMAN_SEED=$$RAFTSMAN_SEED"; ./test/stages.sh $(SOAK)
+soak: ## every other test, with a new seed; takes hours, needs root and can be resumed; SOAK=simulate or SKIP=test-kubernetes chooses stages
+	@./test/soak.sh $(filter-out $(SKIP),$(SOAK))
 
 .PHONY: stress
 stress: ## repeat tests 30 times under CPU load: PKG=./internal/cluster RUN=TestName [COUNT=30] [TAGS=system]
-	@RUN='$(value RUN)' ./test/stress.sh $(ARGS)
+	@RUN='$(value RUN)' FLAGS='$(if $(filter-out simulation,$(TAGS)),-tags=$(TAGS),$(SIMULATED))' ./test/stress.sh $(ARGS)
 
 .PHONY: fuzz
 fuzz: ## each fuzz target for FUZZTIME (30s); prints the hours

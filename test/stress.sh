@@ -15,8 +15,9 @@ work=$(mktemp -d) load=()
 trap 'kill "${load[@]}" 2>/dev/null || true; rm -rf "$work"' EXIT
 tmp=$(./test/tmpdir.sh)
 cd "$PKG"
-CGO_ENABLED=${CGO_ENABLED:-0} go test -c -vet=off -tags "${TAGS:-}" -ldflags=-checklinkname=0 -o "$work/test" .
-[ -x "$work/test" ] || fail "$PKG has no tests; some need TAGS=system, compat or simulation"
+read -ra flags <<<"${FLAGS:--tags=${TAGS:-}}"
+CGO_ENABLED=${CGO_ENABLED:-0} go test -c -vet=off "${flags[@]}" -o "$work/test" .
+[ -x "$work/test" ] || fail "$PKG has no tests; some need TAGS=system or compat"
 
 for _ in $(seq $((2 * $(getconf _NPROCESSORS_ONLN)))); do
 	(while kill -0 $$ 2>/dev/null; do :; done) &

@@ -8,12 +8,17 @@ permissions:
 jobs:
   soak:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 360
+    # The system tests need root on Debian, and start their own Docker daemon.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init --shm-size 8g --volume /var/lib/docker
+      env: # the checkout belongs to another user
+        GIT_CONFIG_COUNT: 1
+        GIT_CONFIG_KEY_0: safe.directory
+        GIT_CONFIG_VALUE_0: "*"
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # earlier releases and the version come from git history
-      - uses: actions/setup-go@v5
-        with:
-          go-version-file: go.mod
-      - run: make soak
+      - run: make soak SKIP=test-kubernetes # it needs cgroup v1
