@@ -12,7 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/nodehealth"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestRecoverable: what an operator says against what the survivor's node sees.
@@ -86,7 +86,7 @@ func TestReturnedNodeIsNotGivenUp(t *testing.T) {
 	for _, id := range []int32{returns, lost} {
 		put(store.Keys().Assignment(cluster.TopicPartition{Topic: "t", Partition: id}), cluster.Assignment{TopicID: "T", Placement: cluster.Placement{Epoch: 1, Generation: 1, Replicas: []cluster.Replica{{Node: id, ID: uint64(id), Incarnation: "i"}}}})
 	}
-	testetcd.Eventually(t, "the assignments", func() bool { return store.Connected() && store.View().Assignments.Len() == 2 })
+	testwait.True(t, "the assignments", func() bool { return store.Connected() && store.View().Assignments.Len() == 2 })
 	directory, none := peers.NewDirectory(peers.Options{Self: 1}), new(replica.Manager)
 	n := New(Options{
 		Self: 1, Store: store, Peers: directory, Replicas: none, Logger: slog.New(slog.DiscardHandler),

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // A bank has tellers, each with its own accounts, group and topic of orders. In one transaction a
@@ -121,7 +121,7 @@ func (b *bank) work(ctx context.Context, session *kgo.GroupTransactSession, tell
 func (b *bank) await(t *testing.T, more int64) {
 	for i := range b.commits {
 		want := b.commits[i].Load() + more
-		testetcd.Eventually(t, "commits", func() bool { return b.commits[i].Load() >= want || t.Failed() })
+		testwait.True(t, "commits", func() bool { return b.commits[i].Load() >= want || t.Failed() })
 	}
 }
 
@@ -130,7 +130,7 @@ func readDecided(t *testing.T, client *kgo.Client, topic string, partitions int3
 	t.Helper()
 	for p := range partitions {
 		var got testcluster.Committed
-		testetcd.Eventually(t, "the topic "+topic, func() (ok bool) {
+		testwait.True(t, "the topic "+topic, func() (ok bool) {
 			var err error
 			got, err = testcluster.ReadCommitted(t.Context(), client, 1, topic, p)
 			return err == nil

@@ -19,8 +19,8 @@ import (
 
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -59,7 +59,7 @@ func create(t *testing.T, adm *kadm.Client, topic string, partitions int32, conf
 	if _, err := adm.CreateTopic(t.Context(), partitions, 3, set, topic); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "all nodes to know the topic", func() bool {
+	testwait.True(t, "all nodes to know the topic", func() bool {
 		for range 6 { // the client asks three addresses and three nodes in turn
 			if topics, err := adm.ListTopics(kadm.WithAuthorizedOps(t.Context())); err != nil || !topics.Has(topic) {
 				return false

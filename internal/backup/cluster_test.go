@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestBackupAndRestore backs a cluster up while it is written to, with interruptions,
@@ -123,7 +123,7 @@ func TestBackupAndRestore(t *testing.T) {
 // compactedOnce waits until compaction has left gaps, and then has it rest.
 func compactedOnce(t *testing.T, client *kgo.Client, adm *kadm.Client) {
 	t.Helper()
-	testetcd.Eventually(t, "a compaction", func() bool {
+	testwait.True(t, "a compaction", func() bool {
 		all := read(t, client, "compacted", nil)
 		return len(all) == 1 && all[0].end == 400 && all[0].records < 200
 	})
@@ -369,7 +369,7 @@ func testNoLongerCompacted(t *testing.T, client *kgo.Client) {
 	}
 	all := backup()
 	alter("min.compaction.lag.ms", "0")
-	testetcd.Eventually(t, "a compaction", func() bool { return read(t, client, "changing", nil)[0].records < 50 })
+	testwait.True(t, "a compaction", func() bool { return read(t, client, "changing", nil)[0].records < 50 })
 	alter("cleanup.policy", "delete")
 	if rest := backup(); rest > all/2 {
 		t.Errorf("%d bytes were backed up, and %d after most of them were removed", all, rest)

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -98,7 +98,7 @@ func TestCompactedMeanwhile(t *testing.T) {
 	}
 	place.setFail(nil)
 	put("2")
-	testetcd.Eventually(t, "the first record to be removed", func() bool { return read(t, client, "table", nil)[0].records == 1 })
+	testwait.True(t, "the first record to be removed", func() bool { return read(t, client, "table", nil)[0].records == 1 })
 	m, err := Create(ctx, place, client, CreateOptions{})
 	if err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -31,7 +31,7 @@ func TestGroupsWithoutCoordinator(t *testing.T) {
 	for i := range 20 {
 		name := fmt.Sprintf("group-%02d", i)
 		want = append(want, name)
-		testetcd.Eventually(t, "a commit", func() bool { return adm.CommitAllOffsets(ctx, name, offsets) == nil })
+		testwait.True(t, "a commit", func() bool { return adm.CommitAllOffsets(ctx, name, offsets) == nil })
 	}
 	backup := creator{src: newSource(client), opts: CreateOptions{LeaderWait: patience}}
 	groups := func(ctx context.Context) (names []string, err error) {
@@ -43,7 +43,7 @@ func TestGroupsWithoutCoordinator(t *testing.T) {
 		return names, err
 	}
 	c.Stop(2)
-	testetcd.Eventually(t, "partitions without a leader", func() bool {
+	testwait.True(t, "partitions without a leader", func() bool {
 		topics, err := adm.ListTopics(ctx, "__consumer_offsets")
 		return err == nil && slices.ContainsFunc(topics["__consumer_offsets"].Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return p.Leader < 0 })
 	})

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestMirroredTopic backs a topic up during its first copy, and then with an open transaction of the source.
@@ -40,7 +40,7 @@ func TestMirroredTopic(t *testing.T) {
 		t.Helper()
 		_, err := etcd.Put(ctx, "/raftsman/test/mirrors/m", fmt.Sprintf(`{"from":[%q],"rate":%d}`, origin.Brokers()[0], rate))
 		must(err)
-		testetcd.Eventually(t, "the copy", func() bool {
+		testwait.True(t, "the copy", func() bool {
 			ends, _ := adm.ListEndOffsets(kadm.WithAuthorizedOps(ctx), "a")
 			return ends["a"][0].Offset >= copied
 		})

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -34,7 +34,7 @@ func TestBackupWithoutSomeLeaders(t *testing.T) {
 			offsets.Add(kadm.Offset{Topic: "t", Partition: p, At: end, LeaderEpoch: -1})
 		}
 		for _, g := range groups {
-			testetcd.Eventually(t, "a commit", func() bool { return adm.CommitAllOffsets(ctx, g, offsets) == nil })
+			testwait.True(t, "a commit", func() bool { return adm.CommitAllOffsets(ctx, g, offsets) == nil })
 		}
 	}
 	place, err := Open(t.TempDir(), S3Options{})

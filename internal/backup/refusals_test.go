@@ -14,7 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // testRefusals fills a partition with gaps at its beginning, in its midst and at its
@@ -72,7 +72,7 @@ func testRefusals(t *testing.T, c *testcluster.Cluster) {
 	trim := make(kadm.Offsets)
 	trim.Add(kadm.Offset{Topic: "gaps", Partition: 0, At: 160})
 	deleted, err := kadm.NewClient(client).DeleteRecords(ctx, trim)
-	testetcd.Await(t, "the client to find the leader", func() error {
+	testwait.For(t, "the client to find the leader", func() error {
 		if err != nil {
 			deleted, err = kadm.NewClient(client).DeleteRecords(ctx, trim)
 		}
@@ -136,7 +136,7 @@ func testRefusals(t *testing.T, c *testcluster.Cluster) {
 	if err != nil || status != http.StatusUnsupportedMediaType {
 		t.Errorf("as a web page may send it: %d, %v", status, err)
 	}
-	testetcd.Await(t, "a partition of the groups' topic", func() error {
+	testwait.For(t, "a partition of the groups' topic", func() error {
 		_, err := tgt.stateAt(ctx, "", "__consumer_offsets", 0)
 		return err
 	})

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 func TestShareGroupsInACutAndWithoutALeader(t *testing.T) {
@@ -28,7 +28,7 @@ func TestShareGroupsInACutAndWithoutALeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	starts := kadm.Offsets{"t": {0: {At: 1}, 1: {At: 1}, 2: {At: 1}}}
-	testetcd.Await(t, "the share group", func() error { return clientutil.SetShareOffsets(ctx, client, "q", starts) })
+	testwait.For(t, "the share group", func() error { return clientutil.SetShareOffsets(ctx, client, "q", starts) })
 	backUp := func(wait time.Duration) Manifest {
 		t.Helper()
 		m, err := Create(ctx, place, c.Client(), CreateOptions{LeaderWait: wait})

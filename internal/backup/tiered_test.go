@@ -21,7 +21,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -50,7 +50,7 @@ func writeBatches(t *testing.T, client *kgo.Client, n, bytes int) {
 
 func awaitLocalStart(t *testing.T, client *kgo.Client, topic string, least int64) {
 	t.Helper()
-	testetcd.Eventually(t, fmt.Sprint("the local start to reach ", least), func() bool {
+	testwait.True(t, fmt.Sprint("the local start to reach ", least), func() bool {
 		start, err := newSource(client).listOffset(t.Context(), topic, 0, listEarliestLocal)
 		return err == nil && start >= least
 	})

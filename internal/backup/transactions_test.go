@@ -15,7 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -111,7 +111,7 @@ func TestCompactionAndTheCut(t *testing.T) {
 	loseHold := func(m Manifest) {
 		src := newSource(client)
 		write()
-		testetcd.Eventually(t, "a compaction", func() bool {
+		testwait.True(t, "a compaction", func() bool {
 			led, _ := src.holdCompactionEverywhere(ctx, compactionHold(m.ID, 0, partitionIDs(m.Topics)))
 			return led[m.Topics[0].partitionID(0)].Compactions > m.Topics[0].Partitions[0].Compactions
 		})
@@ -128,7 +128,7 @@ func TestCompactionAndTheCut(t *testing.T) {
 	opts := CreateOptions{Topics: []string{"a", "b"}, LeaderWait: time.Minute}
 	var offsets kadm.Offsets
 	offsets.AddOffset("a", 0, 0, -1)
-	testetcd.Eventually(t, "a commit", func() bool { return adm.CommitAllOffsets(ctx, "g", offsets) == nil })
+	testwait.True(t, "a commit", func() bool { return adm.CommitAllOffsets(ctx, "g", offsets) == nil })
 	write()
 	var atomic Manifest
 	for _, lost := range []bool{false, true} {

@@ -11,14 +11,14 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 func TestShareSettingsNeedTheirLevel(t *testing.T) {
 	store, put := fixture.OwnStore(t)
 	raise := func(level int) {
 		put(store.Keys().Level(), cluster.Level{Level: level})
-		testetcd.Eventually(t, "the level", func() bool { return store.View().Level.Level == level })
+		testwait.True(t, "the level", func() bool { return store.View().Level.Level == level })
 	}
 	f := func(resource int8, kind config.OpKind, name string, want error) {
 		t.Helper()

@@ -21,7 +21,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -115,7 +115,7 @@ func TestUnsureBatchIsStoredOnce(t *testing.T) {
 	p := opened.Partition()
 
 	<-elected
-	testetcd.Eventually(t, "the replica to lead", func() bool { _, leads := p.Offsets(); return leads })
+	testwait.True(t, "the replica to lead", func() bool { _, leads := p.Offsets(); return leads })
 	for len(elected) > 0 {
 		<-elected
 	}
@@ -126,7 +126,7 @@ func TestUnsureBatchIsStoredOnce(t *testing.T) {
 		t.Errorf("the producer is told: %v", err)
 	}
 	var o partition.Offsets
-	testetcd.Eventually(t, "the replica to lead", func() (leads bool) { o, leads = p.Offsets(); return leads })
+	testwait.True(t, "the replica to lead", func() (leads bool) { o, leads = p.Offsets(); return leads })
 	if o.HighWatermark != 1 {
 		t.Errorf("the record is there %d times", o.HighWatermark)
 	}
@@ -179,13 +179,13 @@ func TestResumedWriteNeedsNoFlush(t *testing.T) {
 	}
 	defer shard.Close()
 	shard.Want([]partition.Addition{{Identity: partition.Identity{Slot: 1, TopicID: "T", Topic: "t"}, SegmentBytes: 1 << 20}})
-	testetcd.Eventually(t, "the partition to be added", func() bool { return len(shard.Partitions()) == 1 })
+	testwait.True(t, "the partition to be added", func() bool { return len(shard.Partitions()) == 1 })
 	p := shard.Partitions()[0]
 	p.SetSettings(partition.Settings{SegmentBytes: 1 << 20, MaxMessageBytes: 1 << 16})
 
 	result := make(chan error, 1)
 	localPartition{p: p}.resume(kafka.Write{Batch: fuzzBatch(1, 10)}, func(r kafka.AppendResult) { result <- r.Err })
-	testetcd.Eventually(t, "the write's result", func() bool { return len(result) == 1 })
+	testwait.True(t, "the write's result", func() bool { return len(result) == 1 })
 	if err := <-result; err != nil {
 		t.Error(err)
 	}

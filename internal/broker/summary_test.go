@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestSummaryFollowsTheView: a topic that was created again has its new id and configuration at once.
@@ -35,7 +35,7 @@ func TestSummaryFollowsSettings(t *testing.T) {
 	b, id := bareBroker(store), uuid.NewString()
 	for _, retention := range []string{"1000", "2000"} {
 		put(store.Keys().Topic("t"), cluster.Topic{ID: id, Partitions: 1, ReplicationFactor: 1, Config: map[string]string{"retention.ms": retention}})
-		testetcd.Eventually(t, "the setting", func() bool { return store.View().Topics.Get("t").Config["retention.ms"] == retention })
+		testwait.True(t, "the setting", func() bool { return store.View().Topics.Get("t").Config["retention.ms"] == retention })
 		if got, _ := b.TopicSummary("t"); got.Config["retention.ms"] != retention {
 			t.Errorf("got %v, want a retention of %s", got.Config, retention)
 		}

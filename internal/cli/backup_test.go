@@ -22,7 +22,7 @@ import (
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // madeBackup is a backup of one batch in a directory, as docs/reference/formats.md has it.
@@ -126,7 +126,7 @@ func TestBackupLacksRestored(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	testetcd.Eventually(t, "a leader that begins a restore", func() bool {
+	testwait.True(t, "a leader that begins a restore", func() bool {
 		resp, err := http.Post("http://"+c.Member(1).Node.HTTPAddr()+"/partition/refill/begin", "application/json", strings.NewReader(`{"topic":"half","partition":0,"token":5,"offset":0}`))
 		if err != nil {
 			t.Fatal(err)

@@ -16,7 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -32,7 +32,7 @@ func TestBackupAndDebugShowTransactions(t *testing.T) {
 	if err := errors.Join(begin(), p.EndTransaction(ctx, kgo.TryCommit), begin(), p.EndTransaction(ctx, kgo.TryAbort), begin()); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "both markers", func() bool {
+	testwait.True(t, "both markers", func() bool {
 		ends, err := kadm.NewClient(p).ListEndOffsets(ctx, "orders")
 		return err == nil && ends["orders"][0].Offset == 5
 	})
@@ -72,7 +72,7 @@ func TestBackupAndDebugShowTransactions(t *testing.T) {
 		t.Errorf("the write-ahead log shows no transactions:\n%s", out)
 	}
 	filler := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
-	testetcd.Eventually(t, "the write-ahead log to fill, so that a manifest is written", func() bool {
+	testwait.True(t, "the write-ahead log to fill, so that a manifest is written", func() bool {
 		err := filler.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: make([]byte, 500<<10)}).FirstErr()
 		out, _, _ := typed(ctx, "debug manifest --topic orders "+data)
 		return err == nil && strings.Contains(out, "next offset")

@@ -18,7 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -327,7 +327,7 @@ func mergeShapes(a, b any) any {
 // nextReplica is a replica of orders/0 that can be its next leader.
 func nextReplica(t *testing.T) (next, shard string) {
 	t.Helper()
-	testetcd.Eventually(t, "a replica that can lead", func() bool {
+	testwait.True(t, "a replica that can lead", func() bool {
 		out, err := execute(t, "partition", "list", "--topic", "orders", "-o", "json")
 		if err != nil {
 			t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -37,7 +37,7 @@ func TestClusterResize(t *testing.T) {
 		return list
 	}
 	expectCommand(t, "topic create orders -p 4 -r 2", 0, "created")
-	testetcd.Eventually(t, "node 1 to see all nodes and the topic", func() bool {
+	testwait.True(t, "node 1 to see all nodes and the topic", func() bool {
 		out, _, _ := typed(t.Context(), "cluster resize 2 --dry-run")
 		return strings.Contains(out, "3,4") && strings.Contains(out, "replica")
 	})
@@ -52,7 +52,7 @@ func TestClusterResize(t *testing.T) {
 		}
 	}
 	expectCommand(t, "cluster resize 2 --timeout 3m", 0, "readmit - decommission -")
-	testetcd.Eventually(t, "health to name the decommissioned node", func() bool {
+	testwait.True(t, "health to name the decommissioned node", func() bool {
 		out, _, _ := typed(t.Context(), "cluster health -o json")
 		return strings.Contains(out, "node 4 is decommissioned")
 	})
@@ -61,7 +61,7 @@ func TestClusterResize(t *testing.T) {
 	expectCommand(t, "cluster resize 5 --timeout 3m", 0, "readmit 3,4")
 	c.Restart(4)
 	expectCommand(t, "cluster check --nodes "+c.Member(3).Node.HTTPAddr()+","+c.Member(4).Node.HTTPAddr(), 0, "nodes 1,2,3,4")
-	testetcd.Eventually(t, "the check's topic to be gone", func() bool { return len(partitions()) == 4 })
+	testwait.True(t, "the check's topic to be gone", func() bool { return len(partitions()) == 4 })
 }
 
 func TestClusterCheckFails(t *testing.T) {

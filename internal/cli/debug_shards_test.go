@@ -13,7 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -26,7 +26,7 @@ func TestDebugFindsPartitionsInShards(t *testing.T) {
 	next, shard := nextReplica(t)
 	var fruit []health.Partition
 	i := -1
-	testetcd.Eventually(t, "a partition in the shard of orders/0", func() bool {
+	testwait.True(t, "a partition in the shard of orders/0", func() bool {
 		out, _ := execute(t, "partition", "list", "--topic", "fruit", "-o", "json")
 		if json.Unmarshal([]byte(out), &fruit) == nil {
 			i = slices.IndexFunc(fruit, func(p health.Partition) bool { return fmt.Sprint(p.Shard) == shard && p.Leader > 0 })
@@ -37,7 +37,7 @@ func TestDebugFindsPartitionsInShards(t *testing.T) {
 	expectLine(t, 0, "apple\n", fmt.Sprint("produce fruit -p ", fruit[i].Partition))
 	expectLine(t, 0, "hammer\n", "produce orders -p 0")
 	expectLine(t, 0, "", "partition transfer orders/0 --to "+next) // the split writes manifests
-	testetcd.Eventually(t, "the shard's manifest", func() bool {
+	testwait.True(t, "the shard's manifest", func() bool {
 		out, _ := execute(t, "debug", "manifest", dir)
 		return strings.Contains(out, name)
 	})

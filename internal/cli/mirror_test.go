@@ -11,7 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/profile"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -44,7 +44,7 @@ func TestCommandsOfMirrors(t *testing.T) {
 	}
 	awaitStatus := func(flags, want string) {
 		t.Helper()
-		testetcd.Eventually(t, want, func() bool {
+		testwait.True(t, want, func() bool {
 			out, _, _ := typed(t.Context(), "mirror status old"+flags)
 			return strings.Contains(strings.Join(strings.Fields(out), " "), want)
 		})

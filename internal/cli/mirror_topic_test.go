@@ -7,7 +7,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -19,7 +19,7 @@ func TestMirroredTopicBeforeAndAfterPromotion(t *testing.T) {
 	t.Setenv("RAFTSMAN_HTTP", target.HTTPAddr())
 	await := func(line, want string) (out string) {
 		t.Helper()
-		testetcd.Await(t, line, func() error {
+		testwait.For(t, line, func() error {
 			text, errs, _ := typed(t.Context(), line)
 			if out = strings.Join(strings.Fields(text), " "); !strings.Contains(out, want) {
 				return fmt.Errorf("no %q in %s%s", want, text, errs)

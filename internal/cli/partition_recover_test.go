@@ -9,7 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestRecoverWithoutSurvivor: a partition of which nothing is left begins anew empty, and
@@ -22,7 +22,7 @@ func TestRecoverWithoutSurvivor(t *testing.T) {
 		t.Fatal(err)
 	}
 	lost := int32(-1)
-	testetcd.Eventually(t, "a partition on node 2", func() bool {
+	testwait.True(t, "a partition on node 2", func() bool {
 		topics, err := adm.ListTopics(t.Context(), "orders")
 		if err != nil {
 			return false
@@ -44,12 +44,12 @@ func TestRecoverWithoutSurvivor(t *testing.T) {
 		"--destroyed 2": fmt.Sprintf("Type this (orders/%d empty)", lost),
 		"--destroyed 2 --yes-i-know-data-may-be-lost": "confirm that with --survivor 0",
 	} {
-		testetcd.Eventually(t, flags+" to be refused: "+says, func() bool { // once the lost leader is forgotten
+		testwait.True(t, flags+" to be refused: "+says, func() bool { // once the lost leader is forgotten
 			said, code := recover(flags)
 			return code != 0 && strings.Contains(said, says)
 		})
 	}
-	testetcd.Eventually(t, "the partition to begin anew", func() bool { // once the node's lease has run out
+	testwait.True(t, "the partition to begin anew", func() bool { // once the node's lease has run out
 		said, code := recover("--destroyed 2 --survivor 0 --yes-i-know-data-may-be-lost")
 		return code == 0 && strings.Contains(said, "was recovered: node 1 leads")
 	})

@@ -12,7 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestShareGroups follows one queue through the commands, the console, the RPCs, the metrics and a backup.
@@ -24,7 +24,7 @@ func TestShareGroups(t *testing.T) {
 	t.Setenv("RAFTSMAN_HTTP", addr)
 	responds := func(path, body, want string) {
 		t.Helper()
-		testetcd.Await(t, path+" to have "+want, func() error { return responseHas("http://"+addr+path, body, want) })
+		testwait.For(t, path+" to have "+want, func() error { return responseHas("http://"+addr+path, body, want) })
 	}
 	// A consumer that exits during a fetch closes its connection, and does not wait for the release of its records.
 	awaitRelease := func() { t.Helper(); responds("/metrics", "", "raftsman_kafka_share_sessions0") }

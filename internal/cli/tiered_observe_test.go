@@ -14,7 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -25,7 +25,7 @@ func TestCommandsShowTiers(t *testing.T) {
 		cfg.DataDir, cfg.TieredStorage, cfg.UpkeepInterval, cfg.KafkaGatewayAddr = data, store, 50*time.Millisecond, "127.0.0.1:0"
 	})
 	client := c.Client(kgo.DefaultProduceTopic("orders"), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	testetcd.Await(t, "a tiered topic", func() error {
+	testwait.For(t, "a tiered topic", func() error {
 		_, err := kadm.NewClient(client).CreateTopic(ctx, 1, 1, map[string]*string{
 			"remote.storage.enable": new("true"), "local.retention.bytes": new("1"), "segment.bytes": new("16384"),
 		}, "orders")
@@ -47,7 +47,7 @@ func TestCommandsShowTiers(t *testing.T) {
 			}
 		}
 	}
-	testetcd.Await(t, "the eviction", func() error {
+	testwait.For(t, "the eviction", func() error {
 		var d struct {
 			Details [1]struct{ Tiers clientutil.PartitionTiers } `json:"partition_details"`
 		}
@@ -59,7 +59,7 @@ func TestCommandsShowTiers(t *testing.T) {
 	})
 	want("topic describe orders"+gateway, 0, "local size 10 KiB remote size 40 KiB upload lag none", "0 5 4 10 KiB 40 KiB none")
 	want("cluster verify --skip-object-data"+web, 0, "objects 8 (indexes and lengths only)")
-	testetcd.Await(t, "a manifest with the eviction", func() error {
+	testwait.For(t, "a manifest with the eviction", func() error {
 		out, errs, _ := typed(ctx, "debug manifest --topic orders "+data)
 		for _, text := range []string{"log start 0, next offset 5", "local start 4, remote end 4", "remote segments listed in 00000000000000000003-"} {
 			if !strings.Contains(out, text) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestOldViewsAreFreed replaces views by changes and by a reload.
@@ -25,11 +26,11 @@ func TestOldViewsAreFreed(t *testing.T) {
 	}
 	old = append(old, weak.Make(s.View()))
 	etcd.Cut()
-	testetcd.Eventually(t, "the store to lose etcd", func() bool { return !s.Connected() })
+	testwait.True(t, "the store to lose etcd", func() bool { return !s.Connected() })
 	etcd.Mend(t)
 	s.sees(t, "the reload", func(v *cluster.View) bool { return v.Loaded == v.Revision })
 
-	testetcd.Eventually(t, "all earlier views to be collected", func() bool {
+	testwait.True(t, "all earlier views to be collected", func() bool {
 		runtime.GC()
 		return !slices.ContainsFunc(old, func(v weak.Pointer[cluster.View]) bool { return v.Value() != nil })
 	})

@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/election"
 )
 
@@ -159,4 +159,4 @@ func topics(n int) func(*cluster.View) bool {
 	return func(v *cluster.View) bool { return v.Topics.Len() == n }
 }
 
-var eventually = testetcd.Eventually
+var eventually = testwait.True

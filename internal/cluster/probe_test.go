@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestLateProbeReportsNothing: a probe reads an invalid meta key, and the watch delivers
@@ -40,7 +41,7 @@ func TestLateProbeReportsNothing(t *testing.T) {
 	put(t, operator, "meta", string(valid.Kvs[0].Value))
 	s.sees(t, "the repaired key", func(v *cluster.View) bool { return len(v.Broken) == 0 })
 	close(release)
-	testetcd.Eventually(t, "the next probe", func() bool { return probes.Load() > holdAt.Load() })
+	testwait.True(t, "the next probe", func() bool { return probes.Load() > holdAt.Load() })
 	if n := s.logs.count("invalid value in etcd"); n != 1 {
 		t.Errorf("the invalid key was reported %d times, want once", n)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/coordinator/group"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // start runs a coordinator until the test ends, or stop is called.
@@ -51,7 +52,7 @@ func startCommitted(t testing.TB, l Log) (c *Coordinator, stop func()) {
 
 func serves(t testing.TB, c *Coordinator) {
 	t.Helper()
-	eventually(t, "the coordinator serves", func() bool {
+	testwait.True(t, "the coordinator serves", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return c.state == serving
@@ -159,7 +160,7 @@ func TestCommitsShareBatches(t *testing.T) {
 	serves(t, c)
 	l.set(func() { l.hold = true })
 	all := []*asked{ask(c, commit("g", 0))}
-	eventually(t, "the first batch is on its way", func() bool { return l.heldCount() == 1 })
+	testwait.True(t, "the first batch is on its way", func() bool { return l.heldCount() == 1 })
 	c.mu.Lock() // the coordinator can't take any before all are there
 	const n = 500
 	for i := range n {
@@ -170,7 +171,7 @@ func TestCommitsShareBatches(t *testing.T) {
 	}
 	c.poke()
 	c.mu.Unlock()
-	eventually(t, "the second batch is on its way", func() bool { return l.heldCount() >= 2 })
+	testwait.True(t, "the second batch is on its way", func() bool { return l.heldCount() >= 2 })
 	l.release()
 	for _, a := range all {
 		if err := commitCode(t, a); err != nil {
@@ -191,7 +192,7 @@ func TestReadsAreVerified(t *testing.T) {
 	gate := make(chan struct{})
 	l.set(func() { l.gate = gate })
 	first := ask(c, fetch("g"))
-	eventually(t, "a confirmation is under way", func() bool { return l.verifyCount() == 1 })
+	testwait.True(t, "a confirmation is under way", func() bool { return l.verifyCount() == 1 })
 	var more []*asked
 	for range 100 {
 		more = append(more, ask(c, fetch("g")))
@@ -247,7 +248,7 @@ func TestStates(t *testing.T) {
 	if err := commitCode(t, ask(c, commit("g", 1))); err != kerr.NotCoordinator {
 		t.Errorf("deposed: %v", err)
 	}
-	eventually(t, "the coordinator is over", func() bool {
+	testwait.True(t, "the coordinator is over", func() bool {
 		return errors.Is(ask(c, fetch("g")).wait(t).err, kerr.NotCoordinator)
 	})
 	if l.batches() != 0 {
@@ -285,7 +286,7 @@ func TestDoubtReloads(t *testing.T) {
 		l.fail = nil
 		l.put(append([]byte(nil), l.bytes[l.starts[len(l.starts)-1]:]...))
 	})
-	eventually(t, "a new machine serves", func() bool {
+	testwait.True(t, "a new machine serves", func() bool {
 		a := ask(c, fetch("g")).wait(t)
 		return a.err == nil && committed(t, a) == 1
 	})
@@ -335,7 +336,7 @@ func TestWaitingIsBounded(t *testing.T) {
 			t.Errorf("request %d: %v", 10+i, a.err)
 		}
 	}
-	eventually(t, "what was taken is on its way", func() bool { return l.heldCount() > 0 })
+	testwait.True(t, "what was taken is on its way", func() bool { return l.heldCount() > 0 })
 	l.release()
 	for _, a := range all[:10] {
 		if err := commitCode(t, a); err != nil {
@@ -349,8 +350,8 @@ func TestRemoveTopic(t *testing.T) {
 	l := newMemLog()
 	c, stop := startCommitted(t, l)
 	c.RemoveTopic(group.DeletedTopic{Name: "t", At: time.Now()})
-	eventually(t, "the offset is gone", func() bool { return committed(t, ask(c, fetch("g"))) == -1 })
-	eventually(t, "that is in the log", func() bool { return l.batches() == 2 })
+	testwait.True(t, "the offset is gone", func() bool { return committed(t, ask(c, fetch("g"))) == -1 })
+	testwait.True(t, "that is in the log", func() bool { return l.batches() == 2 })
 	stop()
 	c, _ = start(t, options(l))
 	serves(t, c)
@@ -366,12 +367,12 @@ func TestRemoveTopicInDoubt(t *testing.T) {
 	c, _ := startCommitted(t, l)
 	l.set(func() { l.hold = true })
 	c.RemoveTopic(group.DeletedTopic{Name: "t", At: time.Now()})
-	eventually(t, "the tombstone is on its way", func() bool { return l.heldCount() == 1 })
+	testwait.True(t, "the tombstone is on its way", func() bool { return l.heldCount() == 1 })
 	l.set(func() { l.fail = partition.ErrNotLeader })
 	l.release()
 	l.set(func() { l.fail = nil })
 	var a *asked
-	eventually(t, "a new machine serves", func() bool {
+	testwait.True(t, "a new machine serves", func() bool {
 		a = ask(c, fetch("g")).wait(t)
 		return a.err == nil
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/replicatest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -128,7 +129,7 @@ func TestManagerHandsOffSessions(t *testing.T) {
 	replicas, p := replicatest.LeadingManager(t)
 	store, put := fixture.OwnStore(t)
 	put(store.Keys().Topic(OffsetsTopic), cluster.Topic{ID: "T", Partitions: 1, ReplicationFactor: 1})
-	eventually(t, "the offsets topic", func() bool { return store.View().Topics.Get(OffsetsTopic).ID == "T" })
+	testwait.True(t, "the offsets topic", func() bool { return store.View().Topics.Get(OffsetsTopic).ID == "T" })
 	g, err := NewManager(ManagerOptions{
 		Self: 1, Registerer: prometheus.NewRegistry(), Store: store, Host: host, Replicas: replicas, Changes: new(peers.Notifier), Logger: quiet, Now: time.Now,
 		Leaders: peers.NewLeaders(1, fixture.SingleNode{}.Peers, nil, func([]peers.PartitionID) {}, quiet),

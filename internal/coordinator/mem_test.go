@@ -215,20 +215,6 @@ func (a *asked) answered() bool {
 	}
 }
 
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(time.Minute)
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatal("never:", what)
-		}
-	}
-}
-
 func options(l Log) Options {
 	n := 0
 	return Options{

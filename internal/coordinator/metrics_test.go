@@ -13,6 +13,8 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // join is a JoinGroup of a version that needs no member id first, with some bytes
@@ -97,7 +99,7 @@ func TestMetrics(t *testing.T) {
 	if _, err := synced(t, c, "h", "", 1); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the round is over", func() bool { return value(m.groups.WithLabelValues("Stable")) == 1 && value(m.durations) == 1 })
+	testwait.True(t, "the round is over", func() bool { return value(m.groups.WithLabelValues("Stable")) == 1 && value(m.durations) == 1 })
 	scrape(t, reg, `
 		raftsman_group_coordinators{serving} 1
 		raftsman_groups{Empty} 1
@@ -117,7 +119,7 @@ func TestMetrics(t *testing.T) {
 	opts.Term = 2
 	c, stop = start(t, opts)
 	serves(t, c)
-	eventually(t, "the groups were loaded", func() bool { return value(m.groups.WithLabelValues("Stable")) == 1 })
+	testwait.True(t, "the groups were loaded", func() bool { return value(m.groups.WithLabelValues("Stable")) == 1 })
 	if n := value(m.commits); n != 1 {
 		t.Errorf("%v commits", n)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // announce opens a connection that promises a Produce of size bytes and sends
@@ -54,7 +55,7 @@ func TestManyAnnouncements(t *testing.T) {
 	for range conns {
 		r.announce(100 << 20)
 	}
-	eventually(t, "all but two wait", func() bool {
+	testwait.True(t, "all but two wait", func() bool {
 		r.srv.requests.mu.Lock()
 		defer r.srv.requests.mu.Unlock()
 		return len(r.srv.requests.waiting) == conns-2
@@ -110,7 +111,7 @@ func TestSlowHoldersAreCutOff(t *testing.T) {
 	for range 4 {
 		r.announce(8 << 20)
 	}
-	eventually(t, "memory is taken", func() bool { used, _ := r.srv.requests.inUse(); return used == 8<<20 })
+	testwait.True(t, "memory is taken", func() bool { used, _ := r.srv.requests.inUse(); return used == 8<<20 })
 	c := r.dial()
 	resp := ask[*kmsg.ProduceResponse](c, produceReq("t", [16]byte{}, 0, -1, testBatch(2<<20)), 9)
 	if code := resp.Topics[0].Partitions[0].ErrorCode; code != 0 {
@@ -139,7 +140,7 @@ func TestLargeRequestsTakeTurns(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	eventually(t, "all memory is given back", func() bool { used, _ := r.srv.requests.inUse(); return used == 0 })
+	testwait.True(t, "all memory is given back", func() bool { used, _ := r.srv.requests.inUse(); return used == 0 })
 	if _, peak := r.srv.requests.inUse(); peak > limit {
 		t.Errorf("peak %d, limit %d", peak, limit)
 	}
@@ -154,14 +155,14 @@ func TestBatchesUnderWayAreCounted(t *testing.T) {
 	p.setHold()
 	c := r.dial()
 	c.write(frameOf(produceReq("t", [16]byte{}, 0, -1, testBatch(500_000)), 9, 1))
-	eventually(t, "the batch is handed over", func() bool { return p.heldCount() == 1 })
+	testwait.True(t, "the batch is handed over", func() bool { return p.heldCount() == 1 })
 	c.nc.Close()
-	eventually(t, "the connection has ended", func() bool { return len(r.srv.open()) == 0 })
+	testwait.True(t, "the connection has ended", func() bool { return len(r.srv.open()) == 0 })
 	if used, _ := r.srv.requests.inUse(); used < 500_000 {
 		t.Fatalf("%d bytes are counted while a batch of 500,000 is under way", used)
 	}
 	p.commit()
-	eventually(t, "it is given back", func() bool { used, _ := r.srv.requests.inUse(); return used == 0 })
+	testwait.True(t, "it is given back", func() bool { used, _ := r.srv.requests.inUse(); return used == 0 })
 }
 
 // keepingBackend has one partition, which keeps batches as it gets them, as the log does.
@@ -219,10 +220,10 @@ func TestWaitersLeave(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	gone := make(chan bool)
 	go func() { _, ok := b.acquire(ctx, nil, 10); gone <- ok }()
-	eventually(t, "one waits", b.contended)
+	testwait.True(t, "one waits", b.contended)
 	got := make(chan bool)
 	go func() { _, ok := b.acquire(t.Context(), nil, 2); got <- ok }()
-	eventually(t, "two wait", func() bool { b.mu.Lock(); defer b.mu.Unlock(); return len(b.waiting) == 2 })
+	testwait.True(t, "two wait", func() bool { b.mu.Lock(); defer b.mu.Unlock(); return len(b.waiting) == 2 })
 	cancel()
 	if <-gone {
 		t.Fatal("granted after it was cancelled")
@@ -266,7 +267,7 @@ func TestSlowFetchers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "all fetches have arrived", func() bool {
+	testwait.True(t, "all fetches have arrived", func() bool {
 		return p.lentCount() >= conns/8
 	})
 	// A client that reads gets everything, if in small pieces.
@@ -312,7 +313,7 @@ func TestStalledFetchers(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			eventually(t, "all have looked", func() bool { return p.lentCount() >= stalled })
+			testwait.True(t, "all have looked", func() bool { return p.lentCount() >= stalled })
 			req.MaxWaitMillis = 10
 			if resp := ask[*kmsg.FetchResponse](r.dial(), req, 12); len(resp.Topics[0].Partitions[0].RecordBatches) == 0 {
 				used, _ := r.srv.outgoing.inUse()
@@ -357,7 +358,7 @@ func TestOneLineEach(t *testing.T) {
 			if got, _ := io.ReadAll(nc); len(got) != 0 {
 				t.Errorf("answered %q", got)
 			}
-			eventually(t, "the line", func() bool { return strings.Contains(r.logs.String(), "\n") })
+			testwait.True(t, "the line", func() bool { return strings.Contains(r.logs.String(), "\n") })
 			line := r.logs.String()
 			if strings.Count(line, "\n") != 1 || !strings.Contains(line, tc.want) || !strings.Contains(line, nc.LocalAddr().String()) {
 				t.Errorf("logged %s, want one line with %q and the peer", line, tc.want)
@@ -379,7 +380,7 @@ func TestScannerIsQuiet(t *testing.T) {
 		io.ReadAll(nc)
 		nc.Close()
 	}
-	eventually(t, "all have ended", func() bool { return len(r.srv.open()) == 0 })
+	testwait.True(t, "all have ended", func() bool { return len(r.srv.open()) == 0 })
 	if got := strings.Count(r.logs.String(), "\n"); got != 1 {
 		t.Errorf("%d lines for 50 bad connections", got)
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // Requests start in order and are answered in order, whatever commits first.
@@ -27,7 +29,7 @@ func TestPipelining(t *testing.T) {
 	for _, req := range reqs {
 		c.send(req, 9-min(9, 9*req.Key()))
 	}
-	eventually(t, "all produces have started", func() bool { return slow.heldCount() == 25 })
+	testwait.True(t, "all produces have started", func() bool { return slow.heldCount() == 25 })
 	slow.commit()
 	next := [2]int64{}
 	for i, req := range reqs {
@@ -88,7 +90,7 @@ func TestBadFrames(t *testing.T) {
 	}
 	ask[*kmsg.ApiVersionsResponse](good, kmsg.NewPtrApiVersionsRequest(), 0)
 	// A connection logs after it was closed; only the good one is left then.
-	eventually(t, "the bad connections have ended", func() bool { return len(r.srv.open()) == 1 })
+	testwait.True(t, "the bad connections have ended", func() bool { return len(r.srv.open()) == 1 })
 	if n := strings.Count(r.logs.String(), "bad request"); n != 1 {
 		t.Errorf("%d lines in the log, want 1:\n%s", n, r.logs)
 	}
@@ -119,7 +121,7 @@ func TestBackPressureCount(t *testing.T) {
 	for range 10 {
 		c.send(produceReq("t", [16]byte{}, 0, -1, testBatch(10)), 9)
 	}
-	eventually(t, "four have started", func() bool { return p.heldCount() == 4 })
+	testwait.True(t, "four have started", func() bool { return p.heldCount() == 4 })
 	p.commit()
 	for i := range 10 {
 		if correlation, _ := c.frame(); correlation != int32(i+1) {
@@ -140,7 +142,7 @@ func TestBackPressureBytes(t *testing.T) {
 		all = append(all, frameOf(produceReq("t", [16]byte{}, 0, -1, testBatch(batch)), 9, int32(i+1))...)
 	}
 	go c.nc.Write(all)
-	eventually(t, "two have started", func() bool { return p.heldCount() == 2 })
+	testwait.True(t, "two have started", func() bool { return p.heldCount() == 2 })
 	p.commit()
 	for i := range 10 {
 		if correlation, _ := c.frame(); correlation != int32(i+1) {
@@ -167,12 +169,12 @@ func TestSlowReader(t *testing.T) {
 	for range 100 {
 		c.send(fetchReq("t", [16]byte{}, 0, 0), 11)
 	}
-	eventually(t, "the server stops reading", func() bool { return p.outstanding() >= 3 })
+	testwait.True(t, "the server stops reading", func() bool { return p.outstanding() >= 3 })
 	if n := p.outstanding(); n > 4 { // as many as fit, and the one that went over
 		t.Errorf("%d responses are pinned", n)
 	}
 	c.nc.Close()
-	eventually(t, "all data is released", func() bool { return p.outstanding() == 0 })
+	testwait.True(t, "all data is released", func() bool { return p.outstanding() == 0 })
 }
 
 // Close answers what is pending, parked fetches at once, and takes no more.
@@ -186,8 +188,8 @@ func TestCloseDrains(t *testing.T) {
 	fetch.MaxWaitMillis = 60_000
 	writer.send(produce, 9)
 	reader.send(fetch, 11)
-	eventually(t, "produce has started", func() bool { return p.heldCount() == 1 })
-	eventually(t, "fetch is parked", func() bool { return p.lentCount() > 0 })
+	testwait.True(t, "produce has started", func() bool { return p.heldCount() == 1 })
+	testwait.True(t, "fetch is parked", func() bool { return p.lentCount() > 0 })
 	closed := make(chan struct{})
 	go func() { r.srv.Close(); close(closed) }()
 	reader.receive(fetch, 1)
@@ -212,7 +214,7 @@ func TestCloseGivesUp(t *testing.T) {
 	p.setHold()
 	c := r.dial()
 	c.send(produceReq("t", [16]byte{}, 0, -1, testBatch(10)), 9)
-	eventually(t, "produce has started", func() bool { return p.heldCount() == 1 })
+	testwait.True(t, "produce has started", func() bool { return p.heldCount() == 1 })
 	r.srv.Close()
 	c.closed()
 	p.commit()
@@ -325,7 +327,7 @@ func TestClosedBeforeTheFirstAnswer(t *testing.T) {
 				r := newRig(t, nil)
 				r.back.mustCreate("t", 1)
 				c := r.dial()
-				eventually(t, "the connection is served", func() bool { return len(r.srv.open()) == 1 })
+				testwait.True(t, "the connection is served", func() bool { return len(r.srv.open()) == 1 })
 				start.ask(c)
 				end(r.srv)
 				c.nc.SetReadDeadline(time.Now().Add(patience))

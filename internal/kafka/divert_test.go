@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestDivert: what waits for a commit on a partition that is led elsewhere by now
@@ -25,7 +27,7 @@ func TestDivert(t *testing.T) {
 	two.Partition, two.Records = 1, testBatch(100)
 	req.Topics[0].Partitions = append(req.Topics[0].Partitions, two)
 	id := c.send(req, 10)
-	eventually(t, "both batches to wait", func() bool { return r.back.part("t", 0).heldCount() == 1 && r.back.part("t", 1).heldCount() == 1 })
+	testwait.True(t, "both batches to wait", func() bool { return r.back.part("t", 0).heldCount() == 1 && r.back.part("t", 1).heldCount() == 1 })
 	r.back.setLeader("t", 0, 2, 7)
 	elsewhere := func(topic string, index int32) bool { return topic == "t" && index == 0 }
 	r.srv.Divert(elsewhere)

@@ -189,21 +189,6 @@ func (c *rawClient) closed() {
 	}
 }
 
-// eventually waits for a condition.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(patience)
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatal("never:", what)
-		}
-	}
-}
-
 // testBatch is a record batch of one record with a value of size bytes.
 func testBatch(size int) []byte {
 	rec := kmsg.NewRecord()

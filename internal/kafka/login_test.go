@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 var aliceLogin = scram.Auth{User: "alice", Pass: alicePassword}
@@ -186,7 +187,7 @@ func TestTimeBeforeLoginIsBounded(t *testing.T) {
 	r.refused()
 	// Requests that need no login do not prolong it.
 	chatty := r.dial()
-	eventually(t, "the connection ends", func() bool {
+	testwait.True(t, "the connection ends", func() bool {
 		_, err := chatty.nc.Write(frameOf(kmsg.NewPtrApiVersionsRequest(), 0, 1))
 		return err != nil
 	})
@@ -205,7 +206,7 @@ func TestConnectionsBeforeLoginAreBounded(t *testing.T) {
 		return c
 	}
 	waitFor := func(open int) {
-		eventually(t, "a connection has ended", func() bool { return len(r.srv.open()) == open })
+		testwait.True(t, "a connection has ended", func() bool { return len(r.srv.open()) == open })
 	}
 	first, second := stranger(), stranger()
 	r.refused()

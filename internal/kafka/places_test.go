@@ -8,11 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/budget"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // age makes a connection that the server waits for look stalled, once there is one.
 func (r *rig) age() {
-	eventually(r.t, "a connection is awaited", func() bool {
+	testwait.True(r.t, "a connection is awaited", func() bool {
 		for _, c := range r.srv.open() {
 			if c.awaited.Load() != 0 {
 				c.awaited.Store(-int64(time.Hour))
@@ -37,7 +38,7 @@ func TestStalledConnectionGivesWay(t *testing.T) {
 	served(r.dial()).nc.Close()
 	stalled.closed()
 	served(idle).nc.Close()
-	eventually(t, "the budget is free", func() bool { return b.Used() == 0 })
+	testwait.True(t, "the budget is free", func() bool { return b.Used() == 0 })
 }
 
 func TestStalledLoginGivesWay(t *testing.T) {
@@ -59,7 +60,7 @@ func TestCompleteRequestsPassStalledOnes(t *testing.T) {
 	r.back.mustCreate("t", 1)
 	r.announce(8 << 20)
 	r.announce(8 << 20)
-	eventually(t, "one has all memory, and the other waits", r.srv.requests.contended)
+	testwait.True(t, "one has all memory, and the other waits", r.srv.requests.contended)
 	r.srv.requests.mu.Lock()
 	r.srv.requests.waiting[0].since = time.Now().Add(-time.Hour)
 	r.srv.requests.mu.Unlock()
@@ -70,7 +71,7 @@ func TestCompleteRequestsPassStalledOnes(t *testing.T) {
 		wantCode(t, "produce", resp.Topics[0].Partitions[0].ErrorCode, nil)
 	}
 	stalled.Close()
-	eventually(t, "the bypass is free", func() bool {
+	testwait.True(t, "the bypass is free", func() bool {
 		used, _ := r.srv.bypass.produce.inUse()
 		return used == 0 && r.srv.bypass.reading.Load() == 0
 	})
@@ -83,7 +84,7 @@ func TestSlowRequestKeepsItsPlace(t *testing.T) {
 	if _, err := slow.Write(make([]byte, minProgress)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the bytes are read", func() bool { return r.srv.open()[0].awaited.Load() > 0 })
+	testwait.True(t, "the bytes are read", func() bool { return r.srv.open()[0].awaited.Load() > 0 })
 	r.refused()
 }
 

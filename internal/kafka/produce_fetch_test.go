@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // What Produce refuses, and that a refused batch changes nothing.
@@ -114,7 +116,7 @@ func parkedFetch(t *testing.T, r *rig, req *kmsg.FetchRequest) *rawClient {
 	before := p.lentCount()
 	c := r.dial()
 	c.send(req, 11)
-	eventually(t, "fetch has looked", func() bool { return p.lentCount() > before && p.outstanding() == 0 })
+	testwait.True(t, "fetch has looked", func() bool { return p.lentCount() > before && p.outstanding() == 0 })
 	return c
 }
 
@@ -239,7 +241,7 @@ func TestFetchParksAside(t *testing.T) {
 	gone := fetchReq("t", [16]byte{}, 1, 0)
 	gone.MaxWaitMillis = 60_000
 	parkedFetch(t, r, gone).nc.Close()
-	eventually(t, "its connection has ended", func() bool { return len(r.srv.open()) == 1 })
+	testwait.True(t, "its connection has ended", func() bool { return len(r.srv.open()) == 1 })
 }
 
 func TestFetchByteLimits(t *testing.T) {
@@ -282,7 +284,7 @@ func TestFetchByteLimits(t *testing.T) {
 		}
 	}
 	for i := range 4 {
-		eventually(t, "released", func() bool { return r.back.part("t", i).outstanding() == 0 })
+		testwait.True(t, "released", func() bool { return r.back.part("t", i).outstanding() == 0 })
 	}
 }
 

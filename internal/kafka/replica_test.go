@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // setInSync gives a partition an in-sync set.
@@ -152,13 +154,13 @@ func TestFollowerFetchWaits(t *testing.T) {
 	roam := func(q *kmsg.FetchRequest) { q.Rack, q.MaxWaitMillis = "b", 60_000 }
 	answer := make(chan *kmsg.FetchResponse, 1)
 	go func() { answer <- s.fetch(readTopic("t", info.ID, 1, 0), nil, roam) }()
-	eventually(t, "the fetch waits", func() bool { return p.watched() == 1 })
+	testwait.True(t, "the fetch waits", func() bool { return p.watched() == 1 })
 	p.follow(testBatch(10))
 	p.follow(testBatch(10))
 	got := (<-answer).Topics[0].Partitions[0]
 	wantCode(t, "known by now", got.ErrorCode, nil)
 	go func() { answer <- s.fetch(readTopic("t", info.ID, 2, 0), nil, roam) }()
-	eventually(t, "the fetch waits again", func() bool { return p.watched() == 1 })
+	testwait.True(t, "the fetch waits again", func() bool { return p.watched() == 1 })
 	p.mu.Lock()
 	p.follows = false
 	p.wakeLocked()

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // sessionClient asks incremental fetches.
@@ -141,7 +142,7 @@ func TestFetchSessionLife(t *testing.T) {
 		s.id, s.epoch = id, epoch+2
 		want("it has ended", s.fetch(nil, nil, nil), kerr.FetchSessionIDNotFound)
 		for i := range 3 {
-			eventually(t, "nobody watches", func() bool { return r.back.part("t", i).watched() == 0 })
+			testwait.True(t, "nobody watches", func() bool { return r.back.part("t", i).watched() == 0 })
 		}
 	}
 }
@@ -262,7 +263,7 @@ func TestFetchSessionParks(t *testing.T) {
 		go func() {
 			done <- summary(r, s.fetch(nil, nil, func(q *kmsg.FetchRequest) { q.MaxWaitMillis = 60_000 }))
 		}()
-		eventually(t, "the fetch waits", func() bool { return r.back.part("t", i).watched() == 1 })
+		testwait.True(t, "the fetch waits", func() bool { return r.back.part("t", i).watched() == 1 })
 		r.back.part("t", i).add(testBatch(10))
 		if got := <-done; len(got) != 1 || got[0] != fmt.Sprintf("t/%d %d", i, len(testBatch(10))) {
 			t.Fatalf("round %d: %q", round, got)
@@ -288,7 +289,7 @@ func TestFetchSessionPipelined(t *testing.T) {
 		reqs[i].MinBytes, reqs[i].MaxWaitMillis, reqs[i].SessionID, reqs[i].SessionEpoch = 1, 60_000, s.id, s.epoch+int32(i)
 		s.c.send(reqs[i], 12)
 	}
-	eventually(t, "the first one waits", func() bool { return r.back.part("t", 0).watched() == 1 })
+	testwait.True(t, "the first one waits", func() bool { return r.back.part("t", 0).watched() == 1 })
 	r.back.part("t", 0).add(testBatch(10))
 	for i := range reqs {
 		resp, _ := s.c.receive(reqs[i], int32(2+i))
@@ -355,7 +356,7 @@ func TestAbandonedFetchSessionExpires(t *testing.T) {
 	}
 	wantCode(t, "the oldest session", clients[0].fetch(nil, nil, nil).ErrorCode, kerr.FetchSessionIDNotFound)
 	wantCode(t, "a younger session", clients[1].fetch(nil, nil, nil).ErrorCode, nil)
-	eventually(t, "the expired session's watch ends", func() bool { return r.back.part("t", 0).watched() == 0 })
+	testwait.True(t, "the expired session's watch ends", func() bool { return r.back.part("t", 0).watched() == 0 })
 }
 
 // What sessions keep is bounded: one that would grow too large ends, and its
@@ -397,7 +398,7 @@ func TestFetchSessionShrinks(t *testing.T) {
 	}
 	f.token <- struct{}{}
 	r.srv.sessions.remove(big.id)
-	eventually(t, "nobody watches", func() bool { return r.back.part("wide", 0).watched() == 0 })
+	testwait.True(t, "nobody watches", func() bool { return r.back.part("wide", 0).watched() == 0 })
 }
 
 // sessionModel is what a session must answer, straightforwardly: all partitions

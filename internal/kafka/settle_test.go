@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // startElecting makes a rig with a topic "t" whose partition 0 has an election under way.
@@ -77,7 +79,7 @@ func TestReadsWaitForElections(t *testing.T) {
 				l, client := leaderReads(topicID(r, "t"))[i], r.dial()
 				id := client.send(l.req, l.version)
 				if c.wait == time.Hour {
-					eventually(t, l.name+" waits", func() bool { return r.back.part("t", 0).watched() == 1 })
+					testwait.True(t, l.name+" waits", func() bool { return r.back.part("t", 0).watched() == 1 })
 				}
 				c.then(r)
 				resp, _ := client.receive(l.req, id)
@@ -85,7 +87,7 @@ func TestReadsWaitForElections(t *testing.T) {
 				if f, ok := resp.(*kmsg.FetchResponse); ok && len(f.Topics[0].Partitions[0].RecordBatches) == 0 {
 					t.Error("the other partition's records are missing")
 				}
-				eventually(t, l.name+" watches no more", func() bool { return r.back.part("t", 0).watched() == 0 })
+				testwait.True(t, l.name+" watches no more", func() bool { return r.back.part("t", 0).watched() == 0 })
 			}
 		})
 	}
@@ -99,9 +101,9 @@ func TestFetchWaitsForElectionBeyondMaxWait(t *testing.T) {
 	req := fetchReq("t", topicID(r, "t"), 1, 0)
 	req.MaxWaitMillis = 1
 	id := c.send(req, 13)
-	eventually(t, "the fetch waits", func() bool { return r.back.part("t", 0).watched() == 1 })
+	testwait.True(t, "the fetch waits", func() bool { return r.back.part("t", 0).watched() == 1 })
 	r.back.part("t", 0).setStart(1, 1) // something else changes: it goes on waiting
-	eventually(t, "the fetch waits on", func() bool { return r.back.part("t", 0).watched() == 1 })
+	testwait.True(t, "the fetch waits on", func() bool { return r.back.part("t", 0).watched() == 1 })
 	r.back.setLeader("t", 0, 1, 4)
 	resp, _ := c.receive(req, id)
 	p := resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
@@ -111,9 +113,9 @@ func TestFetchWaitsForElectionBeyondMaxWait(t *testing.T) {
 	}
 	r.back.part("t", 0).setElecting(false)
 	c.send(req, 13)
-	eventually(t, "the fetch waits", func() bool { return r.back.part("t", 0).watched() == 1 })
+	testwait.True(t, "the fetch waits", func() bool { return r.back.part("t", 0).watched() == 1 })
 	c.nc.Close()
-	eventually(t, "the watch ends", func() bool { return r.back.part("t", 0).watched() == 0 })
+	testwait.True(t, "the watch ends", func() bool { return r.back.part("t", 0).watched() == 0 })
 }
 
 // A session's partition that is waited for is told of when it serves.
@@ -123,7 +125,7 @@ func TestSessionWaitsForElection(t *testing.T) {
 	req := fetchReq("t", topicID(r, "t"), 0, 0, 1)
 	req.SessionEpoch = sessionInitial
 	id := c.send(req, 13)
-	eventually(t, "the fetch waits", func() bool { return r.back.part("t", 0).watched() == 1 })
+	testwait.True(t, "the fetch waits", func() bool { return r.back.part("t", 0).watched() == 1 })
 	r.back.setLeader("t", 0, 1, 4)
 	got, _ := c.receive(req, id)
 	resp := got.(*kmsg.FetchResponse)
@@ -145,7 +147,7 @@ func TestSessionWaitsForElection(t *testing.T) {
 	next.Topics = append(next.Topics, topic)
 	r.back.part("t", 0).setElecting(false)
 	id = c.send(next, 13)
-	eventually(t, "the second fetch waits", func() bool { return r.back.part("t", 0).watched() == 1 })
+	testwait.True(t, "the second fetch waits", func() bool { return r.back.part("t", 0).watched() == 1 })
 	r.back.setLeader("t", 0, 2, 5)
 	got, _ = c.receive(next, id)
 	resp = got.(*kmsg.FetchResponse)
@@ -166,7 +168,7 @@ func TestFetchRestsBesideRefusedPartition(t *testing.T) {
 		c := r.dial()
 		req := fetchReq("t", topicID(r, "t"), 0, 1, 0)
 		id := c.send(req, 13)
-		eventually(t, "the fetch waits", func() bool { return r.back.part("t", 0).watched() == 1 })
+		testwait.True(t, "the fetch waits", func() bool { return r.back.part("t", 0).watched() == 1 })
 		r.back.setLeader("t", 0, 1, 4)
 		resp, _ := c.receive(req, id)
 		parts := resp.(*kmsg.FetchResponse).Topics[0].Partitions

@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/delivery"
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // endlessShares has two records in every partition for every fetch.
@@ -128,7 +129,7 @@ func TestShareSessionRefusals(t *testing.T) {
 	step("closed", shareFetchReq("a", -1, id), kerr.ShareSessionNotFound)
 	step("third with room", shareFetchReq("c", 0, id), nil)
 	c.nc.Close()
-	eventually(t, "the sessions to end", func() bool { return r.srv.shareSessions.count() == 0 && r.srv.shareSessions.bytes.Load() == 0 })
+	testwait.True(t, "the sessions to end", func() bool { return r.srv.shareSessions.count() == 0 && r.srv.shareSessions.bytes.Load() == 0 })
 }
 
 func TestShareFetchLimitsAndRotation(t *testing.T) {
@@ -167,19 +168,19 @@ func TestShareSessionOutlivesOldConnection(t *testing.T) {
 	first.shareFetch(open)
 	second.shareFetch(open)
 	first.nc.Close()
-	eventually(t, "the first connection to end", func() bool { return len(r.srv.open()) == 1 })
+	testwait.True(t, "the first connection to end", func() bool { return len(r.srv.open()) == 1 })
 
 	parked := shareFetchReq("m", 1, topicID(r, "t"))
 	parked.MaxWaitMillis = 300_000
 	second.send(parked, 2)
-	eventually(t, "the fetch to park", func() bool { return shares.attempts.Load() == 3 })
+	testwait.True(t, "the fetch to park", func() bool { return shares.attempts.Load() == 3 })
 	second.nc.Close()
-	eventually(t, "the release", func() bool { return shares.releases.Load() == 1 })
+	testwait.True(t, "the release", func() bool { return shares.releases.Load() == 1 })
 
 	// The next session acquires nothing until that release has ended.
 	third := r.dial()
 	sent := third.send(open, 2)
-	eventually(t, "the session to open again", func() bool {
+	testwait.True(t, "the session to open again", func() bool {
 		return r.dial().shareFetch(shareFetchReq("m", 9, [16]byte{})).ErrorCode == kerr.InvalidShareSessionEpoch.Code
 	})
 	if shares.attempts.Load() != 3 {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // setCold changes the result of reads at an offset, as the start or the end of a download does.
@@ -59,7 +61,7 @@ func TestColdFetchWakesOnDownload(t *testing.T) {
 			req.SessionID, req.SessionEpoch, req.Topics = s.id, s.epoch, nil
 		}
 		id := c.send(req, 12)
-		eventually(t, "the fetch to park", func() bool { return cold.watched() == 1 })
+		testwait.True(t, "the fetch to park", func() bool { return cold.watched() == 1 })
 		cold.setCold(1, nil)
 		resp, _ := c.receive(req, id)
 		wantBatches(t, resp, 1)
@@ -134,7 +136,7 @@ func TestRemoteSearches(t *testing.T) {
 	}
 	awaitSearches := func(want int32) {
 		t.Helper()
-		eventually(t, fmt.Sprint(want, " searches"), func() bool {
+		testwait.True(t, fmt.Sprint(want, " searches"), func() bool {
 			var n int32
 			for i := range partitions {
 				n += r.back.part("t", i).searching.Load()

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 func metadataReq(auto bool, names ...string) *kmsg.MetadataRequest {
@@ -112,7 +114,7 @@ func TestAutoCreateWithoutLeaders(t *testing.T) {
 	r.back.leaderOf = func(string, int32) int32 { return -1 }
 	client := r.dial()
 	ask[*kmsg.MetadataResponse](client, metadataReq(true, "x"), 9)
-	eventually(t, "topic is created", func() bool { _, ok := r.back.Topic("x"); return ok })
+	testwait.True(t, "topic is created", func() bool { _, ok := r.back.Topic("x"); return ok })
 	got := ask[*kmsg.MetadataResponse](client, metadataReq(true, "x"), 9).Topics[0]
 	wantCode(t, "topic", got.ErrorCode, nil)
 	for _, p := range got.Partitions {
@@ -179,7 +181,7 @@ func TestAutoCreateBounds(t *testing.T) {
 		wantCode(t, *topic.Topic, topic.ErrorCode, kerr.UnknownTopicOrPartition)
 	}
 	release()
-	eventually(t, "topics are created", func() bool { return len(r.back.Topics()) == maxAutoCreate })
+	testwait.True(t, "topics are created", func() bool { return len(r.back.Topics()) == maxAutoCreate })
 	r.back.holdCreations() // for ever
 	ask[*kmsg.MetadataResponse](client, metadataReq(true, "y"), 9)
 }
@@ -204,7 +206,7 @@ func TestCreateWaitsForLeaders(t *testing.T) {
 	create.ValidateOnly = false
 	for i, req := range []kmsg.Request{create, grow} {
 		c.send(req, 2)
-		eventually(t, "partition is created", func() bool {
+		testwait.True(t, "partition is created", func() bool {
 			info, _ := r.back.Topic("x")
 			return len(info.Partitions) == i+1
 		})

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // A group of one member, made by requests of one version each.
@@ -389,7 +391,7 @@ func TestWaitingJoin(t *testing.T) {
 	beat := kmsg.NewPtrHeartbeatRequest()
 	beat.Group, beat.MemberID = "other", "m"
 	second := c.send(beat, 3)
-	eventually(t, "the second request is with the coordinator", func() bool {
+	testwait.True(t, "the second request is with the coordinator", func() bool {
 		r.back.memGroups.mu.Lock()
 		defer r.back.memGroups.mu.Unlock()
 		n := len(r.back.memGroups.requests)

@@ -13,7 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -74,7 +74,7 @@ func TestForcedPromotionInterruptsTheSource(t *testing.T) {
 	dst.post("a/pause", "", `"paused"`) // only the controller still sends requests
 	dst.status("a", `{"paused":1},"copied":1,"lag":0,`)
 	relay.Turn(testcluster.Swallow, testcluster.Open, 0)
-	testetcd.Eventually(t, "a request to hang", func() bool { return relay.Swallowed() > 0 })
+	testwait.True(t, "a request to hang", func() bool { return relay.Swallowed() > 0 })
 	dst.post("a/promote", `{"force":true}`, `"promoting"`)
 	// A request that had run into its timeout would have put source_error between these fields.
 	dst.status("a", src.Member(1).Node.ClusterID()+`",`+promoted(1))
@@ -104,7 +104,7 @@ func TestPromotionSurvivesFaults(t *testing.T) {
 
 	// The leader misses the promotion, and still reaches the source.
 	var status report.Mirror
-	testetcd.Eventually(t, "a leader", func() bool {
+	testwait.True(t, "a leader", func() bool {
 		dst.must(nil, json.Unmarshal([]byte(dst.request(http.MethodGet, "/mirrors/a?partitions=true", "")), &status))
 		return status.Lag != nil
 	})
@@ -137,7 +137,7 @@ func TestPromotionSurvivesFaults(t *testing.T) {
 	}
 	var evidence []cluster.Evidence
 	for dst.asked = range toEtcd {
-		testetcd.Eventually(t, "the freeze", func() bool {
+		testwait.True(t, "the freeze", func() bool {
 			return strings.Contains(dst.request(http.MethodGet, "/metrics", ""), "raftsman_metadata_frozen 1")
 		})
 		evidence = append(evidence, dst.evidence())

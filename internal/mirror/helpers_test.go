@@ -14,7 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -120,7 +120,7 @@ func (s *site) post(path, body, want string) {
 // status waits until a mirror's status contains all texts.
 func (s *site) status(name string, want ...string) {
 	s.t.Helper()
-	testetcd.Await(s.t, "the status", func() error {
+	testwait.For(s.t, "the status", func() error {
 		return contains(s.request(http.MethodGet, "/mirrors/"+name+"?partitions=true", ""), want...)
 	})
 }
@@ -128,7 +128,7 @@ func (s *site) status(name string, want ...string) {
 // key waits until a key's value contains all texts.
 func (s *site) key(key string, want ...string) {
 	s.t.Helper()
-	testetcd.Await(s.t, key, func() error { return contains(s.get(key), want...) })
+	testwait.For(s.t, key, func() error { return contains(s.get(key), want...) })
 }
 
 func contains(got any, want ...string) error {

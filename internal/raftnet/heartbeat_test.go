@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
+
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 func counted(t *testing.T, c prometheus.Counter) float64 {
@@ -45,7 +47,7 @@ func TestHeartbeatsShareFrames(t *testing.T) {
 	errs := make([]error, groups)
 	resps := make([]raft.AppendEntriesResponse, groups)
 	// A busy machine may need more than beatPatience for one of them: then all go again.
-	poll(time.Minute, func() bool {
+	testwait.Within(time.Minute).Holds(func() bool {
 		before := counted(t, a.metrics.class(Control).sentFrames)
 		var wg sync.WaitGroup
 		for i, s := range senders {

@@ -21,6 +21,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/storage/identity"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // directory is a Resolver: replica 1203 is group 12 on node 3.
@@ -72,7 +73,7 @@ func newDirectory(t testing.TB) *directory {
 	t.Helper()
 	t.Cleanup(func() {
 		var left []string
-		if !poll(5*time.Second, func() bool { left = ours(); return len(left) == 0 }) {
+		if !testwait.Within(5 * time.Second).Holds(func() bool { left = ours(); return len(left) == 0 }) {
 			t.Errorf("%d goroutines are left, the first:\n%s", len(left), left[0])
 		}
 	})
@@ -161,27 +162,6 @@ func pair(t testing.TB, change func(*Options)) (d *directory, a, b *Net, ta, tb 
 func waitUp(t testing.TB, n *Net, node int32) {
 	t.Helper()
 	waitFor(t, fmt.Sprintf("node %d up", node), func() bool { return n.Alive(node) })
-}
-
-func poll(most time.Duration, ok func() bool) bool {
-	deadline := time.Now().Add(most)
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		if time.Now().After(deadline) {
-			return false
-		}
-		<-tick.C
-	}
-	return true
-}
-
-func waitFor(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	if !poll(10*time.Second, ok) {
-		buf := make([]byte, 1<<20)
-		t.Fatalf("not in time: %s\n%s", what, buf[:runtime.Stack(buf, true)])
-	}
 }
 
 // within fails the test if f does not return in time.
@@ -429,3 +409,5 @@ func leaderOf(members []*member) *member {
 	}
 	return nil
 }
+
+var waitFor = testwait.Within(10 * time.Second).True

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 const testHeartbeat = 300 * time.Millisecond
@@ -75,7 +76,7 @@ func applySome(t *testing.T, members []*member, count int) (done int) {
 
 func waitSame(t *testing.T, members []*member, most time.Duration) {
 	t.Helper()
-	if !poll(most, func() bool {
+	if !testwait.Within(most).Holds(func() bool {
 		n, sum := members[0].fsm.state()
 		for _, m := range members[1:] {
 			if n2, sum2 := m.fsm.state(); n != n2 || sum != sum2 {

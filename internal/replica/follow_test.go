@@ -12,8 +12,8 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -62,7 +62,7 @@ func TestFollowEqualsFullScan(t *testing.T) {
 			put(keys.Topic(name), topic)
 		}
 		put(keys.ProducerIDs(), cluster.Counter{Next: int64(step)}) // marks the end of the step
-		testetcd.Eventually(t, fmt.Sprint("the partitions of step ", step), func() bool {
+		testwait.True(t, fmt.Sprint("the partitions of step ", step), func() bool {
 			v := store.View()
 			if full := rescan.Swap(false); full && r.Reconcile(t.Context(), v) || !full && r.Follow(t.Context(), last, v) {
 				rescan.Store(true)

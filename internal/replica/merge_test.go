@@ -6,7 +6,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/replica/partition"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -53,7 +53,7 @@ func (m *merging) merge() {
 	v, g := viewOf(before), inShard(100, 1).Shards[100]
 	g.Split = &cluster.Split{Partitions: []cluster.SplitPartition{{Slot: 1, TopicID: "T", Topic: "t"}}}
 	v.Shards = map[int32]cluster.RaftGroup{100: g}
-	testetcd.Eventually(m.t, "the new shard to open", func() bool {
+	testwait.True(m.t, "the new shard to open", func() bool {
 		m.show(v)
 		return len(m.r.openOf(g.ID)) > 0
 	})

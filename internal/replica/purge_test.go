@@ -13,7 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -50,7 +50,7 @@ func newTwoTopics(t *testing.T) *twoTopics {
 	for tp := range v.Assignments.All() {
 		appendBatches(t, n.await(peers.PartitionID{TopicID: tp.Topic, Index: tp.Partition}), 30)
 	}
-	testetcd.Eventually(t, "segment files", func() bool { return len(n.storedSlots()) == 4 })
+	testwait.True(t, "segment files", func() bool { return len(n.storedSlots()) == 4 })
 	return n
 }
 
@@ -65,7 +65,7 @@ func (n *twoTopics) reconcile() { n.r.Reconcile(n.t.Context(), n.view.Load()) }
 
 // await reconciles until the node serves a partition.
 func (n *twoTopics) await(id peers.PartitionID) (p *partition.Partition) {
-	testetcd.Eventually(n.t, "the partition's leader", func() (ok bool) {
+	testwait.True(n.t, "the partition's leader", func() (ok bool) {
 		n.reconcile()
 		if p, ok = n.r.Get(id); ok {
 			_, ok = p.Offsets()
@@ -177,7 +177,7 @@ func TestMissedDeletionNeedsConfirmation(t *testing.T) {
 		late.wantSlots(1, 2, 3, 4)
 
 		peer.dropBig(false) // the tombstone has expired
-		testetcd.Eventually(t, "the removal", func() bool { ask(); return len(late.storedSlots()) < 4 })
+		testwait.True(t, "the removal", func() bool { ask(); return len(late.storedSlots()) < 4 })
 		late.wantSlots(1)
 	}
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -116,7 +116,7 @@ func viewOf(a cluster.Assignment) *cluster.View {
 func (l *lone) lead(t *testing.T) *partition.Partition {
 	t.Helper()
 	var p *partition.Partition
-	testetcd.Eventually(t, "the replica to lead", func() bool {
+	testwait.True(t, "the replica to lead", func() bool {
 		var ok bool
 		if p, ok = l.r.Get(lonePartition); !ok {
 			return false
@@ -236,7 +236,7 @@ func TestRecoveryOfBeforeARestore(t *testing.T) {
 	a := before
 	a.Epoch, a.Generation = 2, 3
 	put(store.Keys().Assignment(cluster.TopicPartition{Topic: "t"}), a)
-	testetcd.Eventually(t, "the assignment", func() bool { return store.View().Topics.Len()+store.View().Assignments.Len() == 2 })
+	testwait.True(t, "the assignment", func() bool { return store.View().Topics.Len()+store.View().Assignments.Len() == 2 })
 	for told, want := range map[[2]int64]bool{{1, 9}: false, {2, 3}: false, {2, 4}: true, {3, 1}: true} {
 		n := &Reporter{ReporterOptions{Store: store, Rescan: func() {}, Replicas: &Manager{
 			onDisk: map[uint64]replicaFile{71: {Topic: "t", TopicID: "T", Replica: 71}}, abandoned: make(map[uint64]uint64)}}}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -68,7 +68,7 @@ func TestMemberAgainIsNotFreed(t *testing.T) {
 	l, mem, p := newLeader(t)
 	group := p.Group()
 	group.SetTarget(replication.Target{Epoch: 1, Generation: 2, Replicas: []uint64{71, 72}})
-	testetcd.Eventually(t, "replica 72 to be a member", func() bool { _, learners := group.Members(); return len(learners) == 1 })
+	testwait.True(t, "replica 72 to be a member", func() bool { _, learners := group.Members(); return len(learners) == 1 })
 	again := replicaFile{Topic: "t", TopicID: "T", Replica: 72}
 	if err := errors.Join(l.r.writeReplicaFile(again), l.r.openUnassigned(viewOf(before), loneGroup, 72)); err != nil {
 		t.Fatal(err)

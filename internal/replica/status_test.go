@@ -8,7 +8,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -38,7 +38,7 @@ func TestStatusWhileOpened(t *testing.T) {
 		t.Error("the partition counts as settled while its replica is being opened")
 	}
 	l.r.Reconcile(t.Context(), viewOf(before))
-	testetcd.Eventually(t, "the group to have its members", func() bool { return !moving() })
+	testwait.True(t, "the group to have its members", func() bool { return !moving() })
 }
 
 func TestShardDoesNotAnnounceAPartitionThatLeft(t *testing.T) {

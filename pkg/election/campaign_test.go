@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/election"
 )
 
@@ -213,7 +214,7 @@ func TestLeaseLostDuringACampaign(t *testing.T) {
 		failed <- err
 	}()
 	key := fmt.Sprintf("%s/%x", leader, int64(s.Lease()))
-	testetcd.Eventually(t, "a second candidate", func() bool { _, ok := value(t, c, key); return ok })
+	testwait.True(t, "a second candidate", func() bool { _, ok := value(t, c, key); return ok })
 
 	// With the lease the candidate's key goes, and then the winner's: the
 	// library's own campaign takes that for a victory.
@@ -258,7 +259,7 @@ func TestCancelledCampaignLeavesNoCandidate(t *testing.T) {
 			_, err := election.Campaign(ctx, s, leader, []byte("b"))
 			failed <- err
 		}()
-		testetcd.Eventually(t, "a second candidate", func() bool { _, ok := value(t, c, key); return ok })
+		testwait.True(t, "a second candidate", func() bool { _, ok := value(t, c, key); return ok })
 		kv.away.Store(away)
 		cancel()
 		if err := <-failed; !errors.Is(err, context.Canceled) {
@@ -330,7 +331,7 @@ func TestCandidateAtAnIsolatedMemberWins(t *testing.T) {
 	}
 
 	servers[0].Isolate(servers[1:]...)
-	testetcd.Eventually(t, "the winner's resignation", func() bool { return winner.Resign(t.Context()) == nil })
+	testwait.True(t, "the winner's resignation", func() bool { return winner.Resign(t.Context()) == nil })
 	if l := <-won; l == nil {
 		t.Fatal("nobody wins")
 	} else if was := before.Kvs[0].CreateRevision; l.Token.CreateRevision != was {
@@ -385,7 +386,7 @@ func TestElectionOverThreeMembers(t *testing.T) {
 	renewals := func(what string) {
 		t.Helper()
 		before := s.Deadline()
-		testetcd.Eventually(t, what, func() bool { return s.Deadline().Sub(before) > s.TTL()/2 })
+		testwait.True(t, what, func() bool { return s.Deadline().Sub(before) > s.TTL()/2 })
 		if !l.Valid() {
 			t.Fatalf("leadership lost: %v", l.Err())
 		}

@@ -6,6 +6,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/election"
 )
 
@@ -29,7 +30,7 @@ func TestKeysWithoutALease(t *testing.T) {
 	a.leads(t)
 	gone(t, c, leader+"/1")
 	b := runMember(t, c, "b", unleased)
-	testetcd.Eventually(t, "two candidates", func() bool {
+	testwait.True(t, "two candidates", func() bool {
 		resp, err := c.Get(t.Context(), leader+"/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 		return err == nil && resp.Count == 2
 	})
@@ -40,14 +41,14 @@ func TestKeysWithoutALease(t *testing.T) {
 	}
 	first := resp.Kvs[0]
 	put(string(first.Key))
-	testetcd.Eventually(t, "another winner's key under a lease", func() bool {
+	testwait.True(t, "another winner's key under a lease", func() bool {
 		resp, err := c.Get(t.Context(), leader+"/", clientv3.WithFirstCreate()...)
 		return err == nil && len(resp.Kvs) == 1 && resp.Kvs[0].Lease != 0 && resp.Kvs[0].CreateRevision != first.CreateRevision
 	})
-	testetcd.Eventually(t, "one of them leads", func() bool { return a.leading.Load()+b.leading.Load() == 1 })
+	testwait.True(t, "one of them leads", func() bool { return a.leading.Load()+b.leading.Load() == 1 })
 
 	put("/test/nodes/a")
-	testetcd.Eventually(t, "the registration under a lease again", func() bool {
+	testwait.True(t, "the registration under a lease again", func() bool {
 		resp, err := c.Get(t.Context(), "/test/nodes/a")
 		return err == nil && len(resp.Kvs) == 1 && resp.Kvs[0].Lease == a.lease.Load() && string(resp.Kvs[0].Value) == "a"
 	})

@@ -10,7 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/election"
 )
 
@@ -83,7 +83,7 @@ func value(t testing.TB, c *clientv3.Client, key string) (string, bool) {
 
 func gone(t testing.TB, c *clientv3.Client, key string) {
 	t.Helper()
-	testetcd.Eventually(t, key+" is gone", func() bool {
+	testwait.True(t, key+" is gone", func() bool {
 		_, ok := value(t, c, key)
 		return !ok
 	})

@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/election"
 )
 
@@ -55,7 +56,7 @@ func runMember(t *testing.T, c *clientv3.Client, name string, change func(*elect
 
 func (m *member) leads(t *testing.T) {
 	t.Helper()
-	testetcd.Eventually(t, "leading", func() bool { return m.leading.Load() == 1 })
+	testwait.True(t, "leading", func() bool { return m.leading.Load() == 1 })
 }
 
 func TestRunSurvivesEtcdBeingAway(t *testing.T) {
@@ -67,7 +68,7 @@ func TestRunSurvivesEtcdBeingAway(t *testing.T) {
 	m.leads(t)
 	before := m.sessions.Load()
 	e.Stop()
-	testetcd.Eventually(t, "the leadership ends with its session", func() bool { return m.leading.Load() == 0 })
+	testwait.True(t, "the leadership ends with its session", func() bool { return m.leading.Load() == 0 })
 	e.Restart(t)
 	m.leads(t)
 	if v, _ := value(t, c, "/test/nodes/a"); v != "a" || m.sessions.Load() <= before {
@@ -91,7 +92,7 @@ func TestRunBeginsAgainAfterARevokedLease(t *testing.T) {
 	if _, err := c.Revoke(t.Context(), old); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "another session that leads", func() bool {
+	testwait.True(t, "another session that leads", func() bool {
 		return m.lease.Load() != int64(old) && m.leading.Load() == 1
 	})
 }
@@ -106,7 +107,7 @@ func TestRunWithoutItsElectionKey(t *testing.T) {
 	if _, err := c.Delete(t.Context(), leader+"/", clientv3.WithPrefix()); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "another term", func() bool { return m.terms.Load() == 2 && m.leading.Load() == 1 })
+	testwait.True(t, "another term", func() bool { return m.terms.Load() == 2 && m.leading.Load() == 1 })
 	if m.sessions.Load() != 1 {
 		t.Fatal("that took a new session")
 	}
@@ -120,7 +121,7 @@ func TestRunWritesADeletedRegistrationAgain(t *testing.T) {
 	if _, err := c.Delete(t.Context(), "/test/nodes/a"); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "registered again", func() bool { _, ok := value(t, c, "/test/nodes/a"); return ok })
+	testwait.True(t, "registered again", func() bool { _, ok := value(t, c, "/test/nodes/a"); return ok })
 	if m.sessions.Load() != 1 {
 		t.Fatal("that took a new session")
 	}
@@ -132,7 +133,7 @@ func TestRunHandsOver(t *testing.T) {
 	a := runMember(t, c, "a", nil)
 	a.leads(t)
 	b := runMember(t, c, "b", nil)
-	testetcd.Eventually(t, "b is registered", func() bool { _, ok := value(t, c, "/test/nodes/b"); return ok })
+	testwait.True(t, "b is registered", func() bool { _, ok := value(t, c, "/test/nodes/b"); return ok })
 	a.stop()
 	b.leads(t)
 	if a.leading.Load() != 0 {

@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/election"
 )
 
@@ -21,7 +22,7 @@ func TestSessionOutlivesItsTTL(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := s.Deadline()
-	testetcd.Eventually(t, "three TTLs of renewals", func() bool { return s.Deadline().Sub(first) > 3*s.TTL() })
+	testwait.True(t, "three TTLs of renewals", func() bool { return s.Deadline().Sub(first) > 3*s.TTL() })
 	if v, _ := value(t, c, "/n/1"); v != "one" || !s.Valid() {
 		t.Fatalf("registered %q, valid %v", v, s.Valid())
 	}
@@ -94,7 +95,7 @@ func TestAnswerAfterTheDeadlineResurrectsNothing(t *testing.T) {
 	before := s.Deadline()
 
 	clock.Advance(11 * time.Second) // a renewal is due
-	testetcd.Eventually(t, "a renewal", func() bool { clock.Fire(); return s.Deadline().After(before) })
+	testwait.True(t, "a renewal", func() bool { clock.Fire(); return s.Deadline().After(before) })
 	if want := clock.Now().Add(30 * time.Second); !s.Deadline().Equal(want) {
 		t.Fatalf("deadline %s, want %s: counted from before it was sent", s.Deadline(), want)
 	}
@@ -171,7 +172,7 @@ func TestSessionSurvivesARestartOfEtcd(t *testing.T) {
 	e.Stop()
 	e.Restart(t)
 	before := s.Deadline()
-	testetcd.Eventually(t, "a renewal after the restart", func() bool { return s.Deadline().After(before) })
+	testwait.True(t, "a renewal after the restart", func() bool { return s.Deadline().After(before) })
 	if !l.Valid() {
 		t.Fatalf("leadership lost: %v", l.Err())
 	}
@@ -209,7 +210,7 @@ func TestLeaseCountsFromTheRequest(t *testing.T) {
 	before := s.Deadline()
 	clock.Advance(time.Second) // a renewal is due
 	asked = clock.Now()
-	testetcd.Eventually(t, "a renewal", func() bool { clock.Fire(); return s.Deadline().After(before) })
+	testwait.True(t, "a renewal", func() bool { clock.Fire(); return s.Deadline().After(before) })
 	if want := asked.Add(30 * time.Second); !s.Deadline().Equal(want) {
 		t.Errorf("a renewal that was asked for 9 s ago lasts for %s", s.Deadline().Sub(clock.Now()))
 	}

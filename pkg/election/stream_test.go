@@ -9,6 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // Not parallel: it counts the streams of the whole process.
@@ -33,5 +34,5 @@ func TestStreamsOfWatchesDoNotPileUp(t *testing.T) {
 		c.Watch(OwnStream(ctx, "test"), "x", clientv3.WithRev(1))
 		cancel()
 	}
-	testetcd.Eventually(t, "no stream without a watch", func() bool { return streams() <= before })
+	testwait.True(t, "no stream without a watch", func() bool { return streams() <= before })
 }

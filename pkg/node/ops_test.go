@@ -14,7 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // call makes a request to a node and decodes the answer.
@@ -71,7 +71,7 @@ func TestOperatorsSeeAndAsk(t *testing.T) {
 	c := testcluster.Start(t, 3, nil)
 	etcd := c.Etcd.Client(t)
 	createOrders(t, c)
-	testetcd.Eventually(t, "a healthy cluster, seen by all", func() bool {
+	testwait.True(t, "a healthy cluster, seen by all", func() bool {
 		for id := int32(1); id <= 3; id++ {
 			if r := report(t, c, id); r.State != health.Healthy || r.Nodes != 3 || r.Partitions != 3 {
 				return false
@@ -80,7 +80,7 @@ func TestOperatorsSeeAndAsk(t *testing.T) {
 		return true
 	})
 	var partitions []health.Partition
-	testetcd.Eventually(t, "partitions that are led and in sync", func() bool {
+	testwait.True(t, "partitions that are led and in sync", func() bool {
 		_, partitions = call[[]health.Partition](t, c, 2, "GET", "/partitions?topic=orders", "")
 		return !slices.ContainsFunc(partitions, func(p health.Partition) bool {
 			return p.Leader < 1 || p.Term < 1 || len(p.Replicas) != 3 || len(p.InSync) != 3
@@ -119,7 +119,7 @@ func TestOperatorsSeeAndAsk(t *testing.T) {
 	if _, err := etcd.Put(t.Context(), "/raftsman/test/ops/by-hand", `{"kind":"transfer","topic":"orders","partition":2,"node":3}`); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "the operation put by hand", func() bool {
+	testwait.True(t, "the operation put by hand", func() bool {
 		_, ops := call[[]httpapi.Operation](t, c, 3, "GET", "/ops", "")
 		return len(ops) == 2 && ops[1].ID == "by-hand" && ops[1].Partition == 2
 	})
@@ -130,12 +130,12 @@ func TestOperatorsSeeAndAsk(t *testing.T) {
 	if _, s := call[httpapi.Switch](t, c, 1, "GET", "/rebalance", ""); s.Paused == nil || !*s.Paused {
 		t.Error("it is not paused")
 	}
-	testetcd.Eventually(t, "the finding about it", func() bool { return finds(report(t, c, 2), "rebalance-paused") })
+	testwait.True(t, "the finding about it", func() bool { return finds(report(t, c, 2), "rebalance-paused") })
 	// What an operator asks for is done all the same.
 	_, partitions = call[[]health.Partition](t, c, 2, "GET", "/partitions?topic=orders", "")
 	to := partitions[0].Leader%3 + 1
 	_, asked := call[httpapi.Operation](t, c, 1, "POST", "/ops", fmt.Sprintf(`{"kind":"transfer","topic":"orders","partition":0,"node":%d}`, to))
-	testetcd.Eventually(t, "the transfer while paused", func() bool {
+	testwait.True(t, "the transfer while paused", func() bool {
 		_, op := call[httpapi.Operation](t, c, 1, "GET", "/ops/"+asked.ID, "")
 		if op.State == cluster.OpRefused {
 			t.Fatal(op.Reason)
@@ -152,18 +152,18 @@ func TestHealthFollowsTheCluster(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, 3, nil)
 	createOrders(t, c)
-	testetcd.Eventually(t, "all to be well", func() bool { r := report(t, c, 1); return r.State == health.Healthy && r.Partitions == 3 })
+	testwait.True(t, "all to be well", func() bool { r := report(t, c, 1); return r.State == health.Healthy && r.Partitions == 3 })
 	c.Stop(3)
-	testetcd.Eventually(t, "the lost node to be named", func() bool {
+	testwait.True(t, "the lost node to be named", func() bool {
 		r := report(t, c, 1)
 		i := slices.IndexFunc(r.Findings, func(f health.Finding) bool { return f.Kind == "node-away" })
 		return i >= 0 && slices.Equal(r.Findings[i].Nodes, []int32{3}) && r.Findings[i].Since != nil && r.State == health.Degraded
 	})
 	c.Restart(3)
-	testetcd.Eventually(t, "all to be well", func() bool { return report(t, c, 1).State == health.Healthy })
+	testwait.True(t, "all to be well", func() bool { return report(t, c, 1).State == health.Healthy })
 
 	c.Etcd.Stop()
-	testetcd.Eventually(t, "the lost etcd to be named", func() bool {
+	testwait.True(t, "the lost etcd to be named", func() bool {
 		r := report(t, c, 2)
 		return finds(r, "etcd-away") && r.State == health.Degraded
 	})

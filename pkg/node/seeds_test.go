@@ -22,6 +22,7 @@ import (
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -83,7 +84,7 @@ func (s *seededNode) await(method, path, body, want string) {
 		client = adminclient.Secured(dial.TCP(0), &tls.Config{InsecureSkipVerify: true}, func() (string, error) { return login.Header.Get("Authorization"), nil })
 	}
 	defer client.Close()
-	testetcd.Await(s.t, fmt.Sprintf("%q in %s of node %d", want, path, s.cfg.NodeID), func() error {
+	testwait.For(s.t, fmt.Sprintf("%q in %s of node %d", want, path, s.cfg.NodeID), func() error {
 		resp, err := client.Do(s.t.Context(), adminclient.Request{Method: method, Addr: s.cfg.HTTPAddr, Path: path, Body: []byte(body)}, 1<<20)
 		if got := resp.Status + string(resp.Body); !strings.Contains(got, want) {
 			return fmt.Errorf("%s, %v", got, err)
@@ -207,13 +208,13 @@ func TestSecretsReplaceCertificatesOfARetiredCA(t *testing.T) {
 
 	first.await("POST", enroll.PathRotate, `{"force":true}`, "200 OK")
 	first.await("POST", enroll.PathRetire, `{"force":true}`, "200 OK")
-	testetcd.Eventually(t, "the new certificate", func() bool { return gateway.Ask(ctx)[0].Generation == 3 })
+	testwait.True(t, "the new certificate", func() bool { return gateway.Ask(ctx)[0].Generation == 3 })
 	current, err := seed.FetchCA(ctx, first.cfg.HTTPAddr, secrets.JoinSecretFile)
 	noError(t, err)
 	noError(t, gateway.Enroll(ctx))
 	away.start()
 	for _, dir := range []enroll.Dir{gateway.Dir, enroll.DirOf(away.cfg.DataDir)} {
-		testetcd.Eventually(t, "the new CA in "+dir.Bundle(), func() bool {
+		testwait.True(t, "the new CA in "+dir.Bundle(), func() bool {
 			text, _ := os.ReadFile(dir.Bundle())
 			return string(text) == string(current)
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // durableList is a list that notes whether an entry came to it that its node's disk
@@ -92,9 +93,9 @@ func TestNothingComesOfWhatIsAhead(t *testing.T) {
 		for i := 0; i < 3 && committed; i++ {
 			last := leader.LastIndex()
 			futures = append(futures, leader.Propose([]byte(fmt.Sprint(round, i)), nil))
-			committed = soon(func() bool { return leader.raft.CommitIndex() > last })
+			committed = testwait.Within(2 * time.Second).Holds(func() bool { return leader.raft.CommitIndex() > last })
 		}
-		committed = committed && soon(func() bool {
+		committed = committed && testwait.Within(2*time.Second).Holds(func() bool {
 			for n := range h.group {
 				if f, _ := leader.trans.Follower(uint64(n) * 10); n != id && f.Match < leader.LastIndex() {
 					return false
@@ -145,21 +146,6 @@ func TestNothingComesOfWhatIsAhead(t *testing.T) {
 			counted++
 		}
 	}
-}
-
-// soon says whether something comes about within two seconds.
-func soon(cond func() bool) bool {
-	end := time.After(2 * time.Second)
-	poll := time.NewTicker(time.Millisecond)
-	defer poll.Stop()
-	for !cond() {
-		select {
-		case <-end:
-			return false
-		case <-poll.C:
-		}
-	}
-	return true
 }
 
 // TestNoSnapshotAfterALostWrite: when the log's disk fails, entries may be committed that

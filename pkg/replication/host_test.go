@@ -22,6 +22,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/storage/manifest"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // list is a state machine: the entries that it was given.
@@ -225,20 +226,6 @@ func (h *hosts) stop(id int32) {
 	}
 	delete(h.up, id)
 	delete(h.group, id)
-}
-
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	deadline := time.After(30 * time.Second)
-	poll := time.NewTicker(2 * time.Millisecond)
-	defer poll.Stop()
-	for !cond() {
-		select {
-		case <-deadline:
-			t.Fatalf("no %s within 30 s", what)
-		case <-poll.C:
-		}
-	}
 }
 
 func (h *hosts) leader() (id int32) {
@@ -517,3 +504,5 @@ func TestLostManifestIsNoticed(t *testing.T) {
 		t.Errorf("with RefuseLost: %v; want where the manifest should be", err)
 	}
 }
+
+var eventually = testwait.Within(30 * time.Second).True

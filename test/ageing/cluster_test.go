@@ -194,7 +194,7 @@ const (
 	retryTimeout   = 2 * time.Minute
 )
 
-// retry repeats an attempt until it succeeds. Unlike testetcd.Await, any goroutine may call it.
+// retry repeats an attempt until it succeeds. Unlike testwait.For, any goroutine may call it.
 func retry(ctx context.Context, what string, attempt func(context.Context) error) error {
 	for began := time.Now(); ; {
 		limited, cancel := context.WithTimeout(ctx, attemptTimeout)

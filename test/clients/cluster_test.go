@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/testkit/child"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/test/clients/agent"
 )
 
@@ -223,23 +225,14 @@ func ports(t testing.TB, n int) []int {
 // until repeats cond until it has no error or says ErrNone; when the context ends
 // it returns the last error.
 func until(ctx context.Context, cond func() error) error {
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
 	var last error
-	for {
-		err := cond()
-		if err == nil || errors.Is(err, agent.ErrNone) {
-			return err
+	err := testwait.Wait{Limit: time.Hour, Costly: true}.Poll(ctx, func() error {
+		if last = cond(); errors.Is(last, agent.ErrNone) {
+			return nil
 		}
-		if last == nil || ctx.Err() == nil {
-			last = err
-		}
-		select {
-		case <-ctx.Done():
-			return last
-		case <-tick.C:
-		}
-	}
+		return last
+	})
+	return cmp.Or(err, last)
 }
 
 func waitFor(t testing.TB, what string, limit time.Duration, cond func() error) {

@@ -15,7 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -47,7 +47,7 @@ func TestReleasedBackupOfColdRecords(t *testing.T) {
 				rand.Read(value)
 				must(client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: value, Timestamp: timestamp}).First())
 			}
-			testetcd.Eventually(t, "all records to leave the disk", func() bool {
+			testwait.True(t, "all records to leave the disk", func() bool {
 				starts, _ := admin.ListLocalLogStartOffsets(ctx, topic)
 				return starts[topic][0].Offset == records
 			})

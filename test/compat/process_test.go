@@ -5,7 +5,6 @@ package compat
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // timeout bounds each command, request and wait. Only a failure reaches it.
@@ -78,23 +78,8 @@ func (c *cluster) awaitServer(ctx context.Context, name, what string, condition 
 
 // await polls until condition returns nil.
 func await(ctx context.Context, what string, condition func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	var last error
-	for {
-		err := condition()
-		if err == nil {
-			return nil
-		}
-		if last == nil || ctx.Err() == nil {
-			last = err
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("wait for %s: %w", what, errors.Join(last, context.Cause(ctx)))
-		}
+	if err := (testwait.Wait{Limit: timeout, Costly: true}).Poll(ctx, condition); err != nil {
+		return fmt.Errorf("wait for %s: %w", what, err)
 	}
+	return nil
 }

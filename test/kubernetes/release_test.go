@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 const (
@@ -160,17 +162,11 @@ func (r *release) run(stdin, program string, args ...string) (string, error) {
 // await repeats an attempt of at most 10 s until it succeeds.
 func (r *release) await(what string, attempt func(context.Context) error) {
 	r.t.Helper()
-	for began := time.Now(); ; <-time.After(time.Second) {
+	testwait.Wait{Limit: timeout, Costly: true}.For(r.t, what, func() error {
 		ctx, cancel := context.WithTimeout(r.t.Context(), 10*time.Second)
-		err := attempt(ctx)
-		cancel()
-		if err == nil {
-			return
-		}
-		if time.Since(began) > timeout {
-			r.t.Fatalf("waited %v for %s: %v", timeout, what, err)
-		}
-	}
+		defer cancel()
+		return attempt(ctx)
+	})
 }
 
 func (r *release) must(err error) {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/testkit/child"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // binary is a program that `make test-system` has built.
@@ -329,21 +330,9 @@ func (c *cluster) leader(topic string, partition int) int {
 	return leaderIn(out, partition)
 }
 
-// waitFor polls until cond holds. Many conditions start a process, so the pause grows
-// with the time that cond takes: polling must leave the CPU to the cluster.
 func waitFor(t *testing.T, what string, limit time.Duration, cond func() bool) {
 	t.Helper()
-	deadline := time.Now().Add(limit)
-	for {
-		began := time.Now()
-		if cond() {
-			return
-		}
-		if began.After(deadline) {
-			t.Fatalf("waited %v for %s", limit, what)
-		}
-		<-time.After(min(10*time.Millisecond+4*time.Since(began), 500*time.Millisecond))
-	}
+	testwait.Wait{Limit: limit, Costly: true}.True(t, what, cond)
 }
 
 // command runs a program with input and returns its output.

@@ -26,6 +26,7 @@ import (
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/profile"
 	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // site is machines whose nodes are started one by one, each time with other flags. Machine 1
@@ -182,13 +183,7 @@ func (s *site) admin(args ...string) string {
 // until repeats an attempt until it succeeds.
 func (s *site) until(what string, attempt func() error) {
 	s.t.Helper()
-	var last error
-	defer func() {
-		if last != nil {
-			s.t.Log(last)
-		}
-	}()
-	waitFor(s.t, what, 90*time.Second, func() bool { last = attempt(); return last == nil })
+	testwait.Wait{Limit: 90 * time.Second, Costly: true}.For(s.t, what, attempt)
 }
 
 // works changes the metadata, writes a record, and reads all that were written so far.

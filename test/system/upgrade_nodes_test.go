@@ -19,6 +19,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // upgradeTimeout bounds each wait. Only a failing test waits that long.
@@ -92,21 +93,19 @@ func (u *upgrade) step(format string, args ...any) {
 // repair, so all nodes but u.down must have been started.
 func (u *upgrade) eventually(what string, try func() error) {
 	u.t.Helper()
-	deadline := time.Now().Add(upgradeTimeout)
-	poll := time.NewTicker(50 * time.Millisecond)
-	defer poll.Stop()
-	for err := try(); err != nil; err = try() {
+	testwait.Wait{Limit: upgradeTimeout, Costly: true}.For(u.t, what, func() error {
+		err := try()
+		if err == nil {
+			return nil
+		}
 		for _, id := range u.liveNodes() {
 			if p := u.node(id); p.Exited() {
 				u.t.Fatalf("%s: %s (%s) ended with %v: %s", what, p.Name, u.version(p), p.State(), lastLine(p.Output()))
 			}
 		}
 		u.checkLogsForRepairs()
-		if time.Now().After(deadline) {
-			u.t.Fatalf("%s: still failing after %v: %v", what, upgradeTimeout, err)
-		}
-		<-poll.C
-	}
+		return err
+	})
 }
 
 func (u *upgrade) version(p *process) string {

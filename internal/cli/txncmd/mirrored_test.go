@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 func TestMirroredTransaction(t *testing.T) {
@@ -23,7 +23,7 @@ func TestMirroredTransaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	var open []openTransaction
-	testetcd.Eventually(t, "the copied transaction", func() bool {
+	testwait.True(t, "the copied transaction", func() bool {
 		open, _ = openIn(kadm.WithAuthorizedOps(ctx), adm, "a")
 		return len(open) == 1
 	})

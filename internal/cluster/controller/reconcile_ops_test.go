@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/controller"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // obey plays the nodes: each partition is led by its first replica on a live
@@ -183,9 +184,9 @@ func TestNodeThatReturnsKeepsItsReplicas(t *testing.T) {
 	if _, err := c.Delete(t.Context(), n.store.Keys().Node(4)); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "it was noticed", func() bool { return n.logs.has("a node that holds replicas is down") })
+	testwait.True(t, "it was noticed", func() bool { return n.logs.has("a node that holds replicas is down") })
 	register(t, c, n, 4, "i4")
-	testetcd.Eventually(t, "its return was noticed", func() bool { return n.logs.has("a node is back") })
+	testwait.True(t, "its return was noticed", func() bool { return n.logs.has("a node is back") })
 	for tp, a := range n.store.View().Assignments.All() {
 		if !reflect.DeepEqual(a, before.Assignments.Get(tp)) {
 			t.Errorf("%s was changed: %+v", tp, a)

@@ -15,6 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/controller"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/election"
 )
 
@@ -129,7 +130,7 @@ func TestTermOfAWinner(t *testing.T) {
 	if _, err := n.store.CreateTopic(t.Context(), "t", 100, 3, nil); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "blocked is said", func() bool { return n.logs.has("3 replicas need as many ready nodes") })
+	testwait.True(t, "blocked is said", func() bool { return n.logs.has("3 replicas need as many ready nodes") })
 	register(t, c, n, 2, "i2")
 	register(t, c, n, 3, "i3")
 	v := n.sees(t, "every partition placed", assignments(100))
@@ -153,9 +154,9 @@ func TestTermOfAWinner(t *testing.T) {
 
 	// etcd goes and comes back: a term outlives that.
 	e.Stop()
-	testetcd.Eventually(t, "disconnected", func() bool { return !n.store.Connected() })
+	testwait.True(t, "disconnected", func() bool { return !n.store.Connected() })
 	e.Restart(t)
-	testetcd.Eventually(t, "connected", n.store.Connected)
+	testwait.True(t, "connected", n.store.Connected)
 	if err := n.store.CreatePartitions(t.Context(), "t", 101); err != nil {
 		t.Fatal(err)
 	}

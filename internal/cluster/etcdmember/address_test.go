@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestAddressOfAnother: a node that was given the address of another one leaves that one's
@@ -22,7 +22,7 @@ func TestAddressOfAnother(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cli.Close()
-	testetcd.Eventually(t, "a member with a name", func() bool {
+	testwait.True(t, "a member with a name", func() bool {
 		if !other.running() {
 			_, _ = other.upkeep(t.Context(), cli)
 		}
@@ -81,7 +81,7 @@ func TestOnlyMemberAtAnotherAddress(t *testing.T) {
 		t.Fatalf("it looks for etcd at %v", r.Endpoints)
 	}
 	o.run(t)
-	testetcd.Eventually(t, "etcd to know the new address", func() bool {
+	testwait.True(t, "etcd to know the new address", func() bool {
 		cli, err := o.client()
 		if err != nil {
 			t.Fatal(err)
@@ -127,7 +127,7 @@ func TestAnotherEtcd(t *testing.T) {
 	}
 
 	cli.SetEndpoints(known...)
-	testetcd.Eventually(t, "the node to go on with its own etcd", func() bool {
+	testwait.True(t, "the node to go on with its own etcd", func() bool {
 		_, err := client.upkeep(t.Context(), cli)
 		now, _ := client.Record()
 		return err == nil && len(now.Endpoints) == 2 && !slices.Contains(now.Endpoints, other.clientURLText()) && len(cli.Endpoints()) == 2
@@ -153,7 +153,7 @@ func TestMemberMovesToAName(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cli.Close()
-	testetcd.Eventually(t, "the name in both URLs", func() bool {
+	testwait.True(t, "the name in both URLs", func() bool {
 		list, err := cli.MemberList(t.Context())
 		return err == nil && strings.Contains(list.Members[0].PeerURLs[0], "//localhost:") && strings.Contains(list.Members[0].ClientURLs[0], "//localhost:")
 	})

@@ -3,7 +3,7 @@ package etcdmember
 import (
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestKilledWhileJoining: a node that ends between the first file of its member and the
@@ -19,7 +19,7 @@ func TestKilledWhileJoining(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cli.Close()
-	testetcd.Eventually(t, "the node to be added", func() bool { _, err := o.upkeep(t.Context(), cli); return err == nil && o.running() })
+	testwait.True(t, "the node to be added", func() bool { _, err := o.upkeep(t.Context(), cli); return err == nil && o.running() })
 	o.etcd.Server.HardStop()
 	o.close(t)
 	o.open(t)
@@ -30,5 +30,5 @@ func TestKilledWhileJoining(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.run(t)
-	testetcd.Eventually(t, "the node to be a member", func() bool { v, all := a.members(t); return v == 2 && all == 2 })
+	testwait.True(t, "the node to be a member", func() bool { v, all := a.members(t); return v == 2 && all == 2 })
 }

@@ -20,7 +20,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // one is a node's membership in a test.
@@ -133,7 +133,7 @@ func three(t *testing.T) []*one {
 		o.join(t, a)
 		nodes = append(nodes, o)
 	}
-	testetcd.Eventually(t, "three members", func() bool { v, _ := a.members(t); return v == 3 })
+	testwait.True(t, "three members", func() bool { v, _ := a.members(t); return v == 3 })
 	return nodes
 }
 
@@ -171,8 +171,8 @@ func TestTheNextTwoExtendEtcd(t *testing.T) {
 		nodes = append(nodes, o)
 	}
 	three := func() bool { v, all := a.members(t); return v == 3 && all == 3 }
-	testetcd.Eventually(t, "three members with a vote", three)
-	testetcd.Eventually(t, "all to know them", func() bool {
+	testwait.True(t, "three members with a vote", three)
+	testwait.True(t, "all to know them", func() bool {
 		for _, o := range nodes {
 			if r, _ := o.Record(); len(r.Endpoints) != 3 {
 				return false
@@ -202,7 +202,7 @@ func TestTheNextTwoExtendEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 	last.run(t)
-	testetcd.Eventually(t, "the restarted one to answer", func() bool { v, _ := last.members(t); return v == 3 })
+	testwait.True(t, "the restarted one to answer", func() bool { v, _ := last.members(t); return v == 3 })
 	if r, _ := last.Record(); r.Member != before.Member {
 		t.Errorf("it was member %s and is %s", before.Member, r.Member)
 	}
@@ -214,7 +214,7 @@ func TestTheNextTwoExtendEtcd(t *testing.T) {
 	for _, o := range nodes {
 		o.gone.Store(&[]string{r.Member})
 	}
-	testetcd.Eventually(t, "the client to take the place of the decommissioned one", func() bool {
+	testwait.True(t, "the client to take the place of the decommissioned one", func() bool {
 		now, _ := left.Record()
 		if now.Member != "" || left.dir.hasEtcd() {
 			return false
@@ -240,7 +240,7 @@ func TestTheNextTwoExtendEtcd(t *testing.T) {
 		t.Fatal(err)
 	}
 	last.run(t)
-	testetcd.Eventually(t, "the node to be a member again", func() bool {
+	testwait.True(t, "the node to be a member again", func() bool {
 		r, _ := last.Record()
 		v, all := last.members(t)
 		return v == 3 && all == 3 && r.Member != "" && r.Member != before.Member
@@ -259,7 +259,7 @@ func TestEmptyDirectory(t *testing.T) {
 	for _, moved := range []bool{false, true} {
 		gone := nodes[2]
 		before, _ := gone.Record()
-		testetcd.Eventually(t, "its name to be kept", func() bool {
+		testwait.True(t, "its name to be kept", func() bool {
 			cli, err := a.client()
 			if err != nil {
 				t.Fatal(err)
@@ -277,7 +277,7 @@ func TestEmptyDirectory(t *testing.T) {
 		}
 		again.id.Store(3)
 		again.join(t, a)
-		testetcd.Eventually(t, "the node to be a member again", func() bool {
+		testwait.True(t, "the node to be a member again", func() bool {
 			r, _ := again.Record()
 			v, all := a.members(t)
 			return v == 3 && all == 3 && r.Member != "" && r.Member != before.Member
@@ -338,20 +338,20 @@ func TestRemovedWhileDown(t *testing.T) {
 	}
 	defer cli.Close()
 	o.id.Store(3)
-	testetcd.Eventually(t, "etcd to record the node's member", func() bool { return o.remember(t.Context(), cli) == nil })
+	testwait.True(t, "etcd to record the node's member", func() bool { return o.remember(t.Context(), cli) == nil })
 	o.close(t)
 	nodes[0].remove(t, before.Member, nodes[0])
 	o.open(t)
 	if _, ok := o.ask(t.Context(), nodes[0].clientURLText(), "of-another-etcd"); ok {
 		t.Error("etcd confirms the removal of a member that it never had")
 	}
-	testetcd.Eventually(t, "a start at which the others respond in time", func() bool {
+	testwait.True(t, "a start at which the others respond in time", func() bool {
 		o.close(t)
 		o.open(t)
 		return o.Restart(t.Context()) == nil && !o.running()
 	})
 	o.run(t)
-	testetcd.Eventually(t, "the node to get a new member", func() bool {
+	testwait.True(t, "the node to get a new member", func() bool {
 		r, _ := o.Record()
 		v, _ := nodes[0].members(t)
 		return v == 3 && r.Member != "" && r.Member != before.Member
@@ -370,7 +370,7 @@ func (o *one) remove(t *testing.T, name string, via *one) {
 		return cli
 	}
 	own, asked := connect(o), connect(via)
-	testetcd.Eventually(t, "etcd to let go of a member", func() bool { // not before they all have been connected for 5 s
+	testwait.True(t, "etcd to let go of a member", func() bool { // not before they all have been connected for 5 s
 		ctx, cancel := context.WithTimeout(t.Context(), requestTimeout)
 		defer cancel()
 		list, err := own.MemberList(ctx)
@@ -399,7 +399,7 @@ func TestCopy(t *testing.T) {
 	if err := a.Restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "the original to answer", func() bool { v, _ := a.members(t); return v == 1 })
+	testwait.True(t, "the original to answer", func() bool { v, _ := a.members(t); return v == 1 })
 	second := newOne(t, dir)
 	for _, what := range []string{"all", "all but etcd's data"} {
 		if err := second.Restart(t.Context()); err == nil || !strings.Contains(err.Error(), "is a copy") || second.running() {
@@ -523,7 +523,7 @@ func TestRefusedRemoval(t *testing.T) {
 	}
 	nodes[2].close(t) // etcd needs the other one until this one is removed
 	a.gone.Store(&names)
-	testetcd.Eventually(t, "both to be removed", func() bool { v, all := a.members(t); return v == 1 && all == 1 })
+	testwait.True(t, "both to be removed", func() bool { v, all := a.members(t); return v == 1 && all == 1 })
 }
 
 // TestEndedWhileTheMemberStops: a node that is ended before it has heard why its member has
@@ -566,7 +566,7 @@ func TestStopWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	a, b := first(t), newOne(t, t.TempDir())
 	b.join(t, a)
-	testetcd.Eventually(t, "two voters", func() bool {
+	testwait.True(t, "two voters", func() bool {
 		ready, _, voters := a.State()
 		return ready && len(voters) == 2
 	})
@@ -584,5 +584,5 @@ func TestStopWithoutQuorum(t *testing.T) {
 		a.Membership.stop()
 		stopped.Store(true)
 	}()
-	testetcd.Eventually(t, "the member to stop", stopped.Load)
+	testwait.True(t, "the member to stop", stopped.Load)
 }

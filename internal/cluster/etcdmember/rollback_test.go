@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // restart starts the member of a closed node again, if it still has one.
@@ -36,7 +36,7 @@ func TestRolledBackMemberIsReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer cli.Close()
-	testetcd.Eventually(t, "the restart to be witnessed", func() bool {
+	testwait.True(t, "the restart to be witnessed", func() bool {
 		got, err := cli.Get(t.Context(), c.startsKey(before.Member))
 		return err == nil && len(got.Kvs) == 1
 	})
@@ -67,7 +67,7 @@ func TestRolledBackMemberIsReplaced(t *testing.T) {
 	if testing.Short() {
 		return // etcd lets members change only some seconds after one has gone
 	}
-	testetcd.Eventually(t, "a new member in its place", func() bool {
+	testwait.True(t, "a new member in its place", func() bool {
 		r, _ := c.Record()
 		haveVote, all := a.members(t)
 		return r.Member != "" && haveVote == 3 && all == 3

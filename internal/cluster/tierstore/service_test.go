@@ -17,6 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/election"
 )
 
@@ -44,7 +45,7 @@ func newRig(t *testing.T) *rig {
 	t.Cleanup(func() { session.Close(context.Background()) })
 	r.leadership, err = election.Campaign(t.Context(), session, r.metadata.Keys().Election(), []byte(`{"node":1}`))
 	r.must(err)
-	testetcd.Eventually(t, "the controller", func() bool { return r.metadata.View().Winner != nil })
+	testwait.True(t, "the controller", func() bool { return r.metadata.View().Winner != nil })
 	return r
 }
 
@@ -65,7 +66,7 @@ func (r *rig) set(key string, value any) {
 	}
 	resp, err := r.etcd.Txn(r.Context()).Then(op).Commit()
 	r.must(err)
-	testetcd.Eventually(r, key, func() bool { return r.metadata.View().Revision >= resp.Header.Revision })
+	testwait.True(r, key, func() bool { return r.metadata.View().Revision >= resp.Header.Revision })
 }
 
 func newStore() *faulty.Store { return faulty.Wrap(objstore.Dir(vfs.NewMem(), "/store")) }

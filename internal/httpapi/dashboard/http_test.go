@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // serve runs a dashboard behind a real server.
@@ -132,10 +132,10 @@ func TestWatchersThatGoAreForgotten(t *testing.T) {
 		defer d.hub.mu.Unlock()
 		return len(d.hub.watchers)
 	}
-	testetcd.Eventually(t, "one to watch", func() bool { return watchers() == 1 })
+	testwait.True(t, "one to watch", func() bool { return watchers() == 1 })
 	cancel()
 	resp.Body.Close()
-	testetcd.Eventually(t, "nobody to watch", func() bool { return watchers() == 0 })
+	testwait.True(t, "nobody to watch", func() bool { return watchers() == 0 })
 }
 
 func TestState(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/record"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // Many small objects take much memory: they are refused before they are made.
@@ -144,7 +144,7 @@ func TestDecodeWithoutMemory(t *testing.T) {
 		_, err := decodeWith(t.Context(), batchOf(8<<20), large)
 		done <- err
 	}()
-	testetcd.Eventually(t, "the reader to wait", func() bool { return large.waiting.Load() > 0 })
+	testwait.True(t, "the reader to wait", func() bool { return large.waiting.Load() > 0 })
 	other.release()
 	if err := <-done; err != nil {
 		t.Error(err)

@@ -14,7 +14,7 @@ import (
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -37,7 +37,7 @@ func TestSilentGateway(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "all replicas of "+created.Msg.TopicId+" to be in sync", func() bool {
+	testwait.True(t, "all replicas of "+created.Msg.TopicId+" to be in sync", func() bool {
 		d, err := first.DescribeTopic(context.Background(), connect.NewRequest(&v1.DescribeTopicRequest{Name: "t"}))
 		return err == nil && d.Msg.Topic.Leaderless == 0 && d.Msg.Topic.UnderReplicated == 0
 	})
@@ -103,7 +103,7 @@ func TestNodesGoInTurn(t *testing.T) {
 	goesOn := func(what string) {
 		t.Helper()
 		from := written.Load() + 50
-		testetcd.Eventually(t, what, func() bool {
+		testwait.True(t, what, func() bool {
 			select {
 			case err := <-writer:
 				t.Fatalf("%s: the writer ended: %v", what, err)
@@ -134,19 +134,19 @@ func TestNodesGoInTurn(t *testing.T) {
 				c.Network.Heal(id, other)
 			}
 		}
-		testetcd.Eventually(t, fmt.Sprintf("node %d to be back", id), whole)
+		testwait.True(t, fmt.Sprintf("node %d to be back", id), whole)
 		if id == 2 { // once in order: it closes its ports
 			c.Stop(id)
 			goesOn(fmt.Sprintf("records to go through without node %d, which was stopped", id))
 			c.Restart(id)
-			testetcd.Eventually(t, fmt.Sprintf("node %d to be back", id), whole)
+			testwait.True(t, fmt.Sprintf("node %d to be back", id), whole)
 		}
 	}
 	close(stop)
 	if err := <-writer; err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "everything to be read", func() bool { return read.Load() == written.Load() })
+	testwait.True(t, "everything to be read", func() bool { return read.Load() == written.Load() })
 	t.Logf("%d records", written.Load())
 
 	c.Stop(away)

@@ -18,7 +18,7 @@ import (
 	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
 	"github.com/raftsman/raftsman/internal/httpapi/rpc"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // h2c is a client that speaks HTTP/2 without TLS, as gRPC's do.
@@ -81,7 +81,7 @@ func post(t testing.TB, addr, method, body string, header ...string) (int, http.
 func outside(t testing.TB, c clients, topic string, nodes int32) int32 {
 	t.Helper()
 	found := int32(0)
-	testetcd.Eventually(t, "all partitions to have leaders", func() bool {
+	testwait.True(t, "all partitions to have leaders", func() bool {
 		d, err := c.DescribeTopic(context.Background(), connect.NewRequest(&v1.DescribeTopicRequest{Name: topic}))
 		if err != nil || d.Msg.Topic.Leaderless > 0 || d.Msg.Topic.UnderReplicated > 0 {
 			return false
@@ -187,7 +187,7 @@ func TestGateway(t *testing.T) {
 	t.Run("InTurn", func(t *testing.T) {
 		// The node was restarted a moment ago, and may not have met all replicas again.
 		cl := dial(t, addr)
-		testetcd.Eventually(t, "reads to be answered by all three replicas in turn", func() bool {
+		testwait.True(t, "reads to be answered by all three replicas in turn", func() bool {
 			by := make(map[string]int)
 			for range 9 {
 				resp, err := cl.Fetch(ctx, connect.NewRequest(&v1.FetchRequest{Topic: "orders", MaxRecords: 1}))

@@ -13,7 +13,7 @@ import (
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // isolation reads interleaved transactions from the replicas, from a node without one, and
@@ -42,7 +42,7 @@ func isolation(t *testing.T, c *testcluster.Cluster) {
 	}
 	end := func(p *kgo.Client, how kgo.TransactionEndTry, marker int64) {
 		must(p.EndTransaction(ctx, how))
-		testetcd.Eventually(t, "the marker", func() bool { return offsets(first, 0, nil).End == marker+1 })
+		testwait.True(t, "the marker", func() bool { return offsets(first, 0, nil).End == marker+1 })
 	}
 	p, q := producer("p"), producer("q")
 	begin(p, "0 aborted")
@@ -69,7 +69,7 @@ func isolation(t *testing.T, c *testcluster.Cluster) {
 			{From: &v1.Position_Edge{Edge: v1.Edge_EDGE_END}},
 			{From: &v1.Position_Time{Time: timestamppb.New(late.AsTime().Add(time.Hour))}},
 		} {
-			testetcd.Eventually(t, "a replica that has the last marker", func() bool {
+			testwait.True(t, "a replica that has the last marker", func() bool {
 				resp, err := cl.Fetch(ctx, connect.NewRequest(&v1.FetchRequest{Topic: topic, Position: from, Isolation: committed, MaxWait: durationpb.New(0)}))
 				if must(err); len(resp.Msg.Records) > 0 || resp.Msg.Next[0] > 7 || resp.Msg.Ends[0] > 7 {
 					t.Fatalf("%s, from %v: %v", name, from, resp.Msg)

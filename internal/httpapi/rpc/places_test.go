@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // serveOne admits one request of each kind at a time.
@@ -58,7 +58,7 @@ func TestStalledRequestLosesItsPlace(t *testing.T) {
 				stall(t, srv, path, body)
 				checks = append(checks, func() {
 					<-inside
-					testetcd.Eventually(t, "a place for "+path+" beside the body "+body, func() bool {
+					testwait.True(t, "a place for "+path+" beside the body "+body, func() bool {
 						resp, err := srv.Client().Get(srv.URL + path)
 						return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 					})

@@ -14,7 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/rpc"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // proxy starts what `raftsman gateway` has on its HTTP address.
@@ -47,7 +47,7 @@ func proxy(t *testing.T, seed string) string {
 			}
 		}
 	})
-	testetcd.Eventually(t, "the proxy to find a node", func() bool { return p.Ready() == nil })
+	testwait.True(t, "the proxy to find a node", func() bool { return p.Ready() == nil })
 	return ln.Addr().String()
 }
 

@@ -24,7 +24,7 @@ import (
 	"github.com/raftsman/raftsman/api/raftsman/v1/raftsmanv1connect"
 	"github.com/raftsman/raftsman/internal/httpapi/rpc"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // code is what an error says.
@@ -70,7 +70,7 @@ func create(t testing.TB, c clients, topic string, partitions int32) {
 	if _, err := c.CreateTopic(t.Context(), connect.NewRequest(&v1.CreateTopicRequest{Name: topic, Partitions: partitions, ReplicationFactor: 3})); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "leaders of "+topic, func() bool {
+	testwait.True(t, "leaders of "+topic, func() bool {
 		d, err := c.DescribeTopic(context.Background(), connect.NewRequest(&v1.DescribeTopicRequest{Name: topic}))
 		return err == nil && d.Msg.Topic.Leaderless == 0
 	})
@@ -165,7 +165,7 @@ func topics(t *testing.T, c clients) {
 	if _, err := c.DeleteTopic(ctx, connect.NewRequest(&v1.DeleteTopicRequest{Name: "things"})); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "the topic to be gone", func() bool { return !slices.Contains(names(), "things") })
+	testwait.True(t, "the topic to be gone", func() bool { return !slices.Contains(names(), "things") })
 	if _, err := c.DescribeTopic(ctx, connect.NewRequest(&v1.DescribeTopicRequest{Name: "things"})); code(err) != connect.CodeNotFound {
 		t.Errorf("described after its end: %v", err)
 	}
@@ -250,7 +250,7 @@ func operators(t *testing.T, c clients, node int32) {
 		}
 		return op.Msg.Operation.State
 	}
-	testetcd.Eventually(t, "the node to be drained", func() bool { return state() == "done" })
+	testwait.True(t, "the node to be drained", func() bool { return state() == "done" })
 	d, err := c.DescribeNode(ctx, connect.NewRequest(&v1.DescribeNodeRequest{Node: node}))
 	if err != nil || d.Msg.Node.Wish != "drained" || !d.Msg.Node.Alive {
 		t.Errorf("described %v, %v", d, err)
@@ -260,7 +260,7 @@ func operators(t *testing.T, c clients, node int32) {
 		t.Fatal(err)
 	}
 	id = undrained.Msg.Operation.Id
-	testetcd.Eventually(t, "the node to be in service", func() bool { return state() == "done" })
+	testwait.True(t, "the node to be in service", func() bool { return state() == "done" })
 	l, err := c.ListOperations(ctx, connect.NewRequest(&v1.ListOperationsRequest{}))
 	if err != nil || len(l.Msg.Operations) < 2 {
 		t.Errorf("operations %v, %v", l, err)

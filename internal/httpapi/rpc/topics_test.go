@@ -7,7 +7,7 @@ import (
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -38,7 +38,7 @@ func TestTopicsThoughAnswersAreLost(t *testing.T) {
 		r.Turn(testcluster.Open, testcluster.Swallow, 0)
 		done := make(chan error, 1)
 		go func() { done <- ask() }()
-		testetcd.Eventually(t, what+": an answer, or one that is lost", func() bool { return len(done) > 0 || r.Swallowed() > before })
+		testwait.True(t, what+": an answer, or one that is lost", func() bool { return len(done) > 0 || r.Swallowed() > before })
 		r.Turn(testcluster.Open, testcluster.Open, 0)
 		r.Drop()
 		if err := <-done; err != nil {

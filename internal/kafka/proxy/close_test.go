@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // Producers write with acks=0 and close at once. One of them has a batch refused, and one
@@ -48,7 +48,7 @@ func TestProducersThatCloseAtOnce(t *testing.T) {
 			}
 			conn.Close()
 		}
-		testetcd.Eventually(t, "all records through the "+topic, func() bool {
+		testwait.True(t, "all records through the "+topic, func() bool {
 			ends, err := adm.ListEndOffsets(t.Context(), topic)
 			return err == nil && ends[topic][0].Offset == int64(len(firsts)*each)
 		})

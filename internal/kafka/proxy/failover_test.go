@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // Nodes behind a gateway go and come back in turn: what an idempotent producer was
@@ -85,10 +85,10 @@ func TestNodesGoInTurn(t *testing.T) {
 	}
 	for id := int32(1); id <= 3; id++ {
 		before := sum()
-		testetcd.Eventually(t, "records to go through", func() bool { return sum() > before+300 })
+		testwait.True(t, "records to go through", func() bool { return sum() > before+300 })
 		c.Stop(id)
 		before = sum()
-		testetcd.Eventually(t, fmt.Sprintf("records to go through without node %d", id), func() bool { return sum() > before+300 })
+		testwait.True(t, fmt.Sprintf("records to go through without node %d", id), func() bool { return sum() > before+300 })
 		c.Restart(id)
 	}
 	close(stop)
@@ -97,7 +97,7 @@ func TestNodesGoInTurn(t *testing.T) {
 		t.Fatal(err)
 	}
 	total := sum()
-	testetcd.Eventually(t, "the group to have seen everything", func() bool {
+	testwait.True(t, "the group to have seen everything", func() bool {
 		mu.Lock()
 		defer mu.Unlock()
 		return int64(len(seen)) == total

@@ -11,7 +11,7 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/kafka/proxy"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // gateway starts a gateway for a cluster and returns its address.
@@ -42,7 +42,7 @@ func gateway(t testing.TB, c *testcluster.Cluster, tune func(*proxy.Options)) (s
 			t.Errorf("the gateway ended with %v", err)
 		}
 	})
-	testetcd.Eventually(t, "the gateway to find the nodes", func() bool { return g.Ready() == nil })
+	testwait.True(t, "the gateway to find the nodes", func() bool { return g.Ready() == nil })
 	return ln.Addr().String(), g
 }
 

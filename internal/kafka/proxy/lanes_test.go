@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // script is a cluster of two nodes with one partition, as far as a producer sees
@@ -253,7 +253,7 @@ type producer struct {
 func (s *script) producer() *producer {
 	s.t.Helper()
 	g, addr := s.gateway()
-	testetcd.Eventually(s.t, "both nodes", func() bool { return len(g.view.up()) == 2 })
+	testwait.True(s.t, "both nodes", func() bool { return len(g.view.up()) == 2 })
 	return s.connect(g, addr)
 }
 
@@ -455,7 +455,7 @@ func TestRequestsMoveInOrder(t *testing.T) {
 	p := s.producer()
 	p.sendTo(10, 7, 0, 0)
 	p.sendTo(10, 7, 1, 1, 0)
-	testetcd.Eventually(t, "both requests to be under way", func() bool {
+	testwait.True(t, "both requests to be under way", func() bool {
 		p.g.mu.Lock()
 		defer p.g.mu.Unlock()
 		for client := range p.g.sessions {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // A listing includes a live node that the gateway has not reached yet.
@@ -27,7 +27,7 @@ func TestListingWaitsForListedNode(t *testing.T) {
 		return new(net.Dialer).DialContext(ctx, "tcp", addr)
 	}
 	g, addr := s.gateway()
-	testetcd.Eventually(t, "node 1", func() bool { return len(g.view.up()) == 1 })
+	testwait.True(t, "node 1", func() bool { return len(g.view.up()) == 1 })
 	client := s.connect(g, addr)
 	asking.Store(true)
 	resp := client.ask(&kmsg.ListGroupsRequest{Version: 2}).(*kmsg.ListGroupsResponse)
@@ -45,5 +45,5 @@ func TestListingDoesNotWaitForStoppedNode(t *testing.T) {
 	s := newScript(t)
 	s.ln[1].Close()
 	g, _ := s.gateway()
-	testetcd.Eventually(t, "node 2 to count as stopped", func() bool { return len(g.view.up()) == 1 && !g.view.missesListed() })
+	testwait.True(t, "node 2 to count as stopped", func() bool { return len(g.view.up()) == 1 && !g.view.missesListed() })
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // A group's coordinator moves. A client asks for it in an old version, or asks another
@@ -128,12 +128,12 @@ func TestAnotherNodeAtTheAddress(t *testing.T) {
 		return d.DialContext(ctx, "tcp", addr)
 	}
 	g, _ := s.gateway()
-	testetcd.Eventually(t, "node 2's address to be tried", func() bool { return dials.Load() >= 3 })
+	testwait.True(t, "node 2's address to be tried", func() bool { return dials.Load() >= 3 })
 	if up := g.view.up(); !slices.Equal(up, []int32{1}) {
 		t.Errorf("nodes %v are there", up)
 	}
 	swapped.Store(false)
-	testetcd.Eventually(t, "node 2", func() bool { return slices.Equal(g.view.up(), []int32{1, 2}) })
+	testwait.True(t, "node 2", func() bool { return slices.Equal(g.view.up(), []int32{1, 2}) })
 }
 
 // A node that comes with fewer versions than the client was told ends the connection:
@@ -236,7 +236,7 @@ func TestRefusedTopic(t *testing.T) {
 // A gateway that has asked for more than an int32 counts goes on.
 func TestManyLookups(t *testing.T) {
 	g, _ := newScript(t).gateway()
-	testetcd.Eventually(t, "both nodes", func() bool { return len(g.view.up()) == 2 })
+	testwait.True(t, "both nodes", func() bool { return len(g.view.up()) == 2 })
 	g.view.mu.Lock()
 	g.view.turn = math.MaxInt32
 	g.view.mu.Unlock()
@@ -250,11 +250,11 @@ func TestManyLookups(t *testing.T) {
 // A gateway that finds another cluster in the place of its own says so.
 func TestAnotherCluster(t *testing.T) {
 	g, _ := newScript(t).gateway()
-	testetcd.Eventually(t, "a node", func() bool { return g.Ready() == nil })
+	testwait.True(t, "a node", func() bool { return g.Ready() == nil })
 	g.view.mu.Lock()
 	g.view.cluster = "former"
 	g.view.mu.Unlock()
-	testetcd.Eventually(t, "the nodes to be refused", func() bool {
+	testwait.True(t, "the nodes to be refused", func() bool {
 		err := g.Ready()
 		return err != nil && strings.Contains(err.Error(), "restart the gateway")
 	})

@@ -14,14 +14,14 @@ import (
 
 	"github.com/raftsman/raftsman/internal/kafka/proxy"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // led waits until all partitions of a topic have leaders.
 func led(t testing.TB, adm *kadm.Client, topic string, n int) {
 	t.Helper()
-	testetcd.Eventually(t, "the partitions to be led", func() bool {
+	testwait.True(t, "the partitions to be led", func() bool {
 		ts, err := adm.ListTopics(t.Context(), topic)
 		if err != nil {
 			t.Fatal(err)
@@ -116,7 +116,7 @@ func TestGroup(t *testing.T) {
 	a := through(t, addr, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 	b := through(t, addr, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
 	seen := make(map[string]bool)
-	testetcd.Eventually(t, "the group to have seen everything", func() bool {
+	testwait.True(t, "the group to have seen everything", func() bool {
 		for _, one := range []*kgo.Client{a, b} {
 			pctx, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
 			fs := one.PollFetches(pctx)
@@ -129,7 +129,7 @@ func TestGroup(t *testing.T) {
 		return len(seen) == n
 	})
 	// One of the two can have read everything before the other one joined.
-	testetcd.Eventually(t, "both members to have their share", func() bool {
+	testwait.True(t, "both members to have their share", func() bool {
 		groups, err := adm.DescribeGroups(ctx, "g")
 		return err == nil && groups["g"].Err == nil && groups["g"].State == "Stable" && len(groups["g"].Members) == 2
 	})
@@ -143,7 +143,7 @@ func TestGroup(t *testing.T) {
 	}
 	a.Close()
 	b.Close()
-	testetcd.Eventually(t, "the group to be empty", func() bool {
+	testwait.True(t, "the group to be empty", func() bool {
 		deleted, err := adm.DeleteGroups(ctx, "g")
 		return err == nil && deleted["g"].Err == nil
 	})
@@ -168,7 +168,7 @@ func TestAdministration(t *testing.T) {
 		}
 	}
 	var resp *kmsg.DescribeLogDirsResponse
-	testetcd.Eventually(t, "all replicas to be open", func() bool {
+	testwait.True(t, "all replicas to be open", func() bool {
 		var err error
 		if resp, err = kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, client); err != nil {
 			t.Fatal(err)
@@ -267,7 +267,7 @@ func TestOnANode(t *testing.T) {
 	client := through(t, c.Member(2).Node.KafkaGatewayAddr())
 	adm := kadm.NewClient(client)
 	ctx := t.Context()
-	testetcd.Eventually(t, "the topic", func() bool {
+	testwait.True(t, "the topic", func() bool {
 		made, err := adm.CreateTopic(ctx, 6, 3, nil, "t")
 		return err == nil && made.Err == nil
 	})

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // A share consumer reads from three leaders, and then from two. The gateway wastes no delivery.
@@ -31,7 +31,7 @@ func TestShareGroup(t *testing.T) {
 	for p := range int32(partitions) {
 		start.Topics[0].Partitions = append(start.Topics[0].Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: p})
 	}
-	testetcd.Eventually(t, "the group to start at 0", func() bool {
+	testwait.True(t, "the group to start at 0", func() bool {
 		resp, err := start.RequestWith(ctx, client)
 		return err == nil && resp.ErrorCode == 0
 	})
@@ -45,7 +45,7 @@ func TestShareGroup(t *testing.T) {
 		if err := client.ProduceSync(ctx, all...).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
-		testetcd.Await(t, "all records to be accepted", func() error {
+		testwait.For(t, "all records to be accepted", func() error {
 			brief, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 			defer cancel()
 			got := consumer.PollFetches(brief).Records()

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // Every node, and a gateway, gives the details that Kafka's tools and clients look for.
@@ -42,11 +42,11 @@ func TestDetailsFromEveryBroker(t *testing.T) {
 			resp := ask(req).(*kmsg.FetchResponse)
 			return resp.Topics[0].Partitions[0], resp.Brokers
 		}
-		testetcd.Eventually(t, addr+" to serve a debugging consumer", func() bool {
+		testwait.True(t, addr+" to serve a debugging consumer", func() bool {
 			p, _ := fetch(-2, -1)
 			return p.HighWatermark == 1 && len(p.RecordBatches) > 0
 		})
-		testetcd.Eventually(t, addr+" to name the leader to a fenced consumer", func() bool {
+		testwait.True(t, addr+" to name the leader to a fenced consumer", func() bool {
 			m := ask(&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}}).(*kmsg.MetadataResponse)
 			want := m.Topics[0].Partitions[0]
 			p, named := fetch(-1, 0)
@@ -55,11 +55,11 @@ func TestDetailsFromEveryBroker(t *testing.T) {
 				return b.NodeID == want.Leader && b.Host == named[0].Host && b.Port == named[0].Port
 			})
 		})
-		testetcd.Eventually(t, addr+" to give the size of a volume", func() bool {
+		testwait.True(t, addr+" to give the size of a volume", func() bool {
 			dirs := ask(kmsg.NewPtrDescribeLogDirsRequest()).(*kmsg.DescribeLogDirsResponse).Dirs
 			return len(dirs) > 0 && dirs[0].UsableBytes > 0 && dirs[0].TotalBytes >= dirs[0].UsableBytes
 		})
-		testetcd.Eventually(t, addr+" to have a metadata.version", func() bool {
+		testwait.True(t, addr+" to have a metadata.version", func() bool {
 			versions := ask(&kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}).(*kmsg.ApiVersionsResponse)
 			return slices.ContainsFunc(versions.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool { return f.Name == "metadata.version" })
 		})

@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -40,7 +41,7 @@ func newStore(t *testing.T, etcd *testetcd.Server, name string) *cluster.Store {
 	done := make(chan error)
 	go func() { done <- s.Run(t.Context()) }()
 	t.Cleanup(func() { must(t, <-done, s.Close()) })
-	testetcd.Await(t, "the feature level", func() error { return s.View().MirrorLevel() })
+	testwait.For(t, "the feature level", func() error { return s.View().MirrorLevel() })
 	return s
 }
 
@@ -96,7 +97,7 @@ func TestSync(t *testing.T) {
 	access, err := store.View().Access()
 	store = newStore(t, source.Etcd, "restored")
 	must(t, err, store.RestoreAccess(ctx, 1, cluster.SecurityRestored{Backup: "b"}, access))
-	testetcd.Eventually(t, "the restored ACLs", func() bool { return len(inForce()) == 2 })
+	testwait.True(t, "the restored ACLs", func() bool { return len(inForce()) == 2 })
 
 	_, err = kadm.NewClient(client).DeleteACLs(ctx, grants)
 	must(t, err)

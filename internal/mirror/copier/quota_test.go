@@ -10,7 +10,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // Idle partitions keep a known lag while another uses up the source's quota, in its session or not.
@@ -42,7 +42,7 @@ func TestSourceQuota(t *testing.T) {
 		idle = append(idle, s)
 	}
 	copies := kadm.NewClient(target.Client())
-	testetcd.Eventually(t, "the copy", func() bool {
+	testwait.True(t, "the copy", func() bool {
 		ends, _ := copies.ListEndOffsets(t.Context(), "busy")
 		return ends["busy"][0].Offset >= 20
 	})

@@ -12,7 +12,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // scene is a mirror that has copied offsets 0 to 3 from a broker of its own, in two batches.
@@ -36,7 +36,7 @@ func (s scene) status() (p report.Partition, err error) {
 
 func (s scene) await(state report.State, start, end int64, reason string) (p report.Partition) {
 	s.t.Helper()
-	testetcd.Await(s.t, fmt.Sprintf("%s from %d to %d: %s", state, start, end, reason), func() (err error) {
+	testwait.For(s.t, fmt.Sprintf("%s from %d to %d: %s", state, start, end, reason), func() (err error) {
 		if p, err = s.status(); err == nil && (p.State != state || p.Start != start || p.End != end || !strings.Contains(p.Reason, reason)) {
 			err = fmt.Errorf("%+v", p)
 		}
@@ -50,7 +50,7 @@ func (s scene) await(state report.State, start, end int64, reason string) (p rep
 
 func (s scene) awaitLag(lag int64) {
 	s.t.Helper()
-	testetcd.Await(s.t, fmt.Sprint("a lag of ", lag), func() error {
+	testwait.For(s.t, fmt.Sprint("a lag of ", lag), func() error {
 		p, err := s.status()
 		if err == nil && (p.Lag == nil || *p.Lag != lag) {
 			text, _ := json.Marshal(p)
@@ -64,7 +64,7 @@ func (s scene) awaitLag(lag int64) {
 func (s scene) awaitFetches() {
 	s.t.Helper()
 	s.change(func(l *sourceLog) { l.fetches = 0 })
-	testetcd.Eventually(s.t, "fetches", func() (many bool) { s.change(func(l *sourceLog) { many = l.fetches > 10 }); return many })
+	testwait.True(s.t, "fetches", func() (many bool) { s.change(func(l *sourceLog) { many = l.fetches > 10 }); return many })
 }
 
 // put creates the scene's mirror, or changes some of its fields.
@@ -219,7 +219,7 @@ func startScene(t *testing.T, name string, target *testcluster.Cluster) scene {
 		l.add("c", "d")
 	})
 	s.put(fmt.Sprintf(`{"from":[%q],"topics":[%q]}`, s.addr, name))
-	testetcd.Eventually(t, "the first copy", func() bool { p, _ := s.status(); return p.Synced && p.End == 4 })
+	testwait.True(t, "the first copy", func() bool { p, _ := s.status(); return p.Synced && p.End == 4 })
 	return s
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -62,7 +62,7 @@ func TestFullDiskFollowsOnlyTheLogStart(t *testing.T) {
 	s := startScene(t, "full", testcluster.Start(t, 1, func(cfg *node.Config) { cfg.FS, cfg.MinFreeDisk = disk, 1<<30 }))
 	disk.full.Store(true)
 	var p report.Partition
-	testetcd.Eventually(t, "the full disk to stop the copy", func() bool {
+	testwait.True(t, "the full disk to stop the copy", func() bool {
 		p, _ = s.status()
 		s.change(func(l *sourceLog) {
 			if p.End == l.end { // otherwise an earlier record could be committed after the stall is reported

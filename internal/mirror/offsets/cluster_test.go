@@ -19,7 +19,7 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -31,7 +31,7 @@ func must(t *testing.T, errs ...error) {
 
 func awaitStatus(t *testing.T, c *testcluster.Cluster, what string, cond func(report.Mirror) bool) {
 	t.Helper()
-	testetcd.Await(t, what, func() error {
+	testwait.For(t, what, func() error {
 		resp, err := http.Get("http://" + c.Member(1).Node.HTTPAddr() + "/mirrors/m")
 		if err != nil {
 			return err

@@ -23,8 +23,8 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -186,7 +186,7 @@ func TestSpared(t *testing.T) {
 	}
 	put(store.Keys().Assignment(cluster.TopicPartition{Topic: "t"}), a)
 	lead(5)
-	testetcd.Eventually(t, "the others to have all of it", func() bool {
+	testwait.True(t, "the others to have all of it", func() bool {
 		from, err := controller.Without(store.View(), 7)
 		return store.Connected() && err == nil && len(from) == 2
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -54,7 +54,7 @@ func LeadingManager(t *testing.T) (*replica.Manager, *partition.Partition) {
 	if !open {
 		t.Fatal("the replica is not open")
 	}
-	testetcd.Eventually(t, "the replica to lead", func() bool { _, leads := p.Offsets(); return leads })
+	testwait.True(t, "the replica to lead", func() bool { _, leads := p.Offsets(); return leads })
 	return r, p
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -205,10 +206,8 @@ func (r *rig) configure(change func(*partition.Settings)) {
 
 func (r *rig) await(what string, done func() bool) {
 	r.t.Helper()
-	for limit := time.Now().Add(10 * time.Minute); !done(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(limit) {
-			r.t.Fatalf("waiting for %s: state %+v, problems %v", what, r.state(), r.service.Problems())
-		}
+	if !testwait.Within(10 * time.Minute).Holds(done) {
+		r.t.Fatalf("waiting for %s: state %+v, problems %v", what, r.state(), r.service.Problems())
 	}
 }
 

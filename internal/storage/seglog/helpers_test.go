@@ -10,6 +10,7 @@ import (
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // Positions of the batch header fields that tests corrupt.
@@ -63,20 +64,6 @@ func flat(d Data) []byte {
 	return bytes.Join(d.Bytes(), nil)
 }
 
-// eventually waits for a condition.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(10 * time.Second)
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("not in 10 s: %s", what)
-		}
-		<-tick.C
-	}
-}
-
 func readFileOf(t testing.TB, fsys vfs.FS, name string) []byte {
 	t.Helper()
 	f, err := fsys.Open(name)
@@ -106,3 +93,5 @@ func wantDamage(t testing.TB, err error) *DamageError {
 
 func logName(base int64) string   { return segmentKey{base: base}.fileName(logSuffix) }
 func indexName(base int64) string { return segmentKey{base: base}.fileName(indexSuffix) }
+
+var eventually = testwait.Within(10 * time.Second).True

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 var self = identity.Identity{ClusterID: "6f1d0f0c-32d1-4d7e-a1a8-5b1f6d6e4c11", NodeID: 1, Incarnation: "0b0a4f7e-7a55-4d5f-9a43-6a4c1d5f1e22"}
@@ -95,20 +96,6 @@ func wantEntry(t testing.TB, s raft.LogStore, want *raft.Log) {
 	}
 }
 
-// until waits for a condition that the log's goroutines bring about.
-func until(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	tick, deadline := time.NewTicker(time.Millisecond), time.After(10*time.Second)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("timeout: %s", what)
-		}
-	}
-}
-
 // flip changes one byte of a file, durably.
 func flip(t testing.TB, fsys vfs.FS, name string, off int64) {
 	t.Helper()
@@ -134,3 +121,5 @@ func frames(t testing.TB, fsys vfs.FS, dir string) (all []Frame) {
 	}))
 	return all
 }
+
+var until = testwait.Within(10 * time.Second).True

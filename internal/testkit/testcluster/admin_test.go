@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // detail is a topic's first partition as a client sees it.
@@ -66,16 +66,16 @@ func TestDeleteRecordsSurvivesFailover(t *testing.T) {
 	}
 	leader := func() (id int32) {
 		t.Helper()
-		testetcd.Eventually(t, "a leader", func() bool { id = detail(t, adm, "t").Leader; return id > 0 })
+		testwait.True(t, "a leader", func() bool { id = detail(t, adm, "t").Leader; return id > 0 })
 		return id
 	}
 	old := leader()
 	c.Stop(old)
-	testetcd.Eventually(t, "another leader", func() bool { l := detail(t, adm, "t").Leader; return l > 0 && l != old })
+	testwait.True(t, "another leader", func() bool { l := detail(t, adm, "t").Leader; return l > 0 && l != old })
 	start := func() int64 {
 		t.Helper()
 		var at kadm.ListedOffset
-		testetcd.Eventually(t, "the log start", func() bool {
+		testwait.True(t, "the log start", func() bool {
 			offsets, err := adm.ListStartOffsets(ctx, "t")
 			var ok bool
 			at, ok = offsets.Lookup("t", 0)
@@ -102,7 +102,7 @@ func TestDeleteRecordsSurvivesFailover(t *testing.T) {
 	if err := client.ProduceSync(ctx, &kgo.Record{Topic: "t", Key: []byte("k"), Value: []byte("v")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "the policy to count", func() bool {
+	testwait.True(t, "the policy to count", func() bool {
 		return errors.Is(del(20).Err, kerr.PolicyViolation) || errors.Is(del(-1).Err, kerr.PolicyViolation)
 	})
 }
@@ -150,7 +150,7 @@ func TestReassignment(t *testing.T) {
 		if err := reassign(want...); err != nil {
 			t.Fatal(want, err)
 		}
-		testetcd.Eventually(t, "the reassignment to be done", func() bool {
+		testwait.True(t, "the reassignment to be done", func() bool {
 			var s kadm.TopicsSet
 			s.Add("t", 0)
 			list, err := adm.ListPartitionReassignments(ctx, s)
@@ -160,7 +160,7 @@ func TestReassignment(t *testing.T) {
 			return len(list) == 0
 		})
 		m.settled(tp)
-		testetcd.Eventually(t, "metadata to tell so", func() bool { return slices.Equal(detail(t, adm, "t").Replicas, want) })
+		testwait.True(t, "metadata to tell so", func() bool { return slices.Equal(detail(t, adm, "t").Replicas, want) })
 	}
 	fresh(t, "after the moves", all)
 	c.finish(t, all)
@@ -269,7 +269,7 @@ func TestElectPreferredLeaders(t *testing.T) {
 	m.await("the placement", func(v *cluster.View) bool {
 		return len(v.Assignments.Get(cluster.TopicPartition{Topic: "t"}).Replicas) == 3
 	})
-	testetcd.Eventually(t, "node 1 to lead", func() bool { return detail(t, adm, "t").Leader == 1 })
+	testwait.True(t, "node 1 to lead", func() bool { return detail(t, adm, "t").Leader == 1 })
 	elect := func(how kadm.ElectLeadersHow) error {
 		var s kadm.TopicsSet
 		s.Add("t", 0)
@@ -279,7 +279,7 @@ func TestElectPreferredLeaders(t *testing.T) {
 		}
 		return rs["t"][0].Err
 	}
-	testetcd.Eventually(t, "the winner to know that it leads", func() bool {
+	testwait.True(t, "the winner to know that it leads", func() bool {
 		return errors.Is(elect(kadm.ElectPreferredReplica), kerr.ElectionNotNeeded)
 	})
 	if err := elect(kadm.ElectLiveReplica); !errors.Is(err, kerr.ElectionNotNeeded) {
@@ -289,25 +289,25 @@ func TestElectPreferredLeaders(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Stop(1)
-	testetcd.Eventually(t, "another leader", func() bool { l := detail(t, adm, "t").Leader; return l == 2 || l == 3 })
+	testwait.True(t, "another leader", func() bool { l := detail(t, adm, "t").Leader; return l == 2 || l == 3 })
 	if err := elect(kadm.ElectPreferredReplica); !errors.Is(err, kerr.PreferredLeaderNotAvailable) {
 		t.Error(err)
 	}
 	c.Restart(1)
-	testetcd.Eventually(t, "the election", func() bool {
+	testwait.True(t, "the election", func() bool {
 		err := elect(kadm.ElectPreferredReplica)
 		if err != nil && !errors.Is(err, kerr.PreferredLeaderNotAvailable) && !errors.Is(err, kerr.RequestTimedOut) && !errors.Is(err, kerr.ElectionNotNeeded) {
 			t.Fatal(err)
 		}
 		return err == nil || errors.Is(err, kerr.ElectionNotNeeded)
 	})
-	testetcd.Eventually(t, "node 1 to lead", func() bool { return detail(t, adm, "t").Leader == 1 })
+	testwait.True(t, "node 1 to lead", func() bool { return detail(t, adm, "t").Leader == 1 })
 }
 
 // led waits until all partitions of a topic have leaders.
 func led(t *testing.T, adm *kadm.Client, topic string) {
 	t.Helper()
-	testetcd.Eventually(t, "the partitions to be led", func() bool {
+	testwait.True(t, "the partitions to be led", func() bool {
 		ts, err := adm.ListTopics(t.Context(), topic)
 		if err != nil {
 			t.Fatal(err)
@@ -404,12 +404,12 @@ func TestCancelledReassignment(t *testing.T) {
 	if err := ask([]int32{4, 2, 3}); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "the reassignment to be listed", func() bool {
+	testwait.True(t, "the reassignment to be listed", func() bool {
 		got := list()["t"][0]
 		return slices.Equal(got.AddingReplicas, []int32{4}) && slices.Equal(got.RemovingReplicas, []int32{1}) && slices.Equal(got.Replicas, []int32{4, 2, 3, 1})
 	})
-	testetcd.Eventually(t, "it to have begun", func() bool { return len(m.store.View().Assignments.Get(tp).Former) > 0 })
-	testetcd.Eventually(t, "metadata to tell the old replicas and the new one", func() bool {
+	testwait.True(t, "it to have begun", func() bool { return len(m.store.View().Assignments.Get(tp).Former) > 0 })
+	testwait.True(t, "metadata to tell the old replicas and the new one", func() bool {
 		p := detail(t, adm, "t")
 		return slices.Equal(p.Replicas, []int32{4, 2, 3, 1}) && !slices.Contains(p.ISR, 4)
 	})
@@ -454,7 +454,7 @@ func TestTopicCreatedByAsking(t *testing.T) {
 		return resp.(*kmsg.MetadataResponse).Topics[0]
 	}
 	var got kmsg.MetadataResponseTopic
-	testetcd.Eventually(t, "an answer sooner than a node gives up waiting", func() bool {
+	testwait.True(t, "an answer sooner than a node gives up waiting", func() bool {
 		began := time.Now()
 		got = ask(true)
 		return time.Since(began) < 3*time.Second // kafka.Limits.MetadataWait
@@ -465,9 +465,9 @@ func TestTopicCreatedByAsking(t *testing.T) {
 	if _, err := kadm.NewClient(client).DeleteTopic(t.Context(), "t"); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "the topic is gone", func() bool { return ask(false).ErrorCode == kerr.UnknownTopicOrPartition.Code })
+	testwait.True(t, "the topic is gone", func() bool { return ask(false).ErrorCode == kerr.UnknownTopicOrPartition.Code })
 	if got := ask(true); got.ErrorCode != kerr.UnknownTopicOrPartition.Code {
 		t.Errorf("deleted: %+v", got)
 	}
-	testetcd.Eventually(t, "another topic", func() bool { return ask(false).ErrorCode == 0 })
+	testwait.True(t, "another topic", func() bool { return ask(false).ErrorCode == 0 })
 }

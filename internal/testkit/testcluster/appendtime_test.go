@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 func text(s string) *string { return &s }
@@ -113,6 +113,6 @@ func TestAppendTimeIsTold(t *testing.T) {
 		if got.ErrorCode != 0 || got.BaseOffset != 0 || first < begin || got.LogAppendTime != first {
 			t.Errorf("copy %d: %+v, written after %d, the first one at %d", copies, got, begin, first)
 		}
-		testetcd.Eventually(t, "the clock has gone on", func() bool { return time.Now().UnixMilli() > first })
+		testwait.True(t, "the clock has gone on", func() bool { return time.Now().UnixMilli() > first })
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/record"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // Batch encodes an uncompressed batch of values. change, which may be nil, can alter it
@@ -53,7 +53,7 @@ func (c *Cluster) Plant(topic string, batches ...[]byte) {
 		{"batches?partition=0&token=1&topic=" + topic, httpapi.FillType, string(slices.Concat(batches...))},
 		{"end", "application/json", fmt.Sprintf(`{"topic":%q,"token":1,"next":%d}`, topic, next)},
 	} {
-		testetcd.Eventually(c.t, "the leader to take "+step.path, func() bool {
+		testwait.True(c.t, "the leader to take "+step.path, func() bool {
 			for _, m := range c.nodes {
 				resp, err := http.Post("http://"+m.Node.HTTPAddr()+"/partition/refill/"+step.path, step.contentType, bytes.NewReader([]byte(step.body)))
 				if err != nil {

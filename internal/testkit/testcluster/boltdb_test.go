@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -45,7 +45,7 @@ func TestLostBoltFile(t *testing.T) {
 	}
 	rename("", ".away")
 	c.launch(1)
-	testetcd.Eventually(t, "the replica to be refused", refused.Load)
+	testwait.True(t, "the replica to be refused", refused.Load)
 	c.Stop(1)
 	rename(".away", "")
 	c.Restart(1)

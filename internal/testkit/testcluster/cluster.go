@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -63,7 +64,7 @@ func Start(t testing.TB, n int, tune func(*node.Config)) *Cluster {
 	for id := int32(1); id <= int32(n); id++ {
 		c.waitReady(id)
 	}
-	testetcd.Await(t, "all nodes to know each other", func() error {
+	testwait.For(t, "all nodes to know each other", func() error {
 		for id, m := range c.nodes {
 			if !m.Node.Reaches(n) {
 				return fmt.Errorf("node %d lacks a peer or the controller: %s", id, m.Node.Status())

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -111,7 +111,7 @@ func TestLeaderStops(t *testing.T) {
 	go func() { acked <- numbers(t, client, "numbers", stop) }()
 	for range 4 {
 		var id int32
-		testetcd.Eventually(t, "a leader", func() bool {
+		testwait.True(t, "a leader", func() bool {
 			id = leaderOf(c, client, "numbers")
 			return id > 0
 		})
@@ -146,7 +146,7 @@ func TestFormerLeaderDeniesNothing(t *testing.T) {
 	for _, id := range others {
 		c.Network.Cut(old, id)
 	}
-	testetcd.Eventually(t, "another leader", func() bool {
+	testwait.True(t, "another leader", func() bool {
 		id := leaderOf(c, client, "moved")
 		return id > 0 && id != old
 	})

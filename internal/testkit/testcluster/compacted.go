@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -42,7 +42,7 @@ func StartCompacted(t testing.TB) (*Cluster, *kgo.Client) {
 			t.Fatal(err)
 		}
 	}
-	testetcd.Eventually(t, "the last records to be removed", func() bool {
+	testwait.True(t, "the last records to be removed", func() bool {
 		latest, err := adm.ListMaxTimestampOffsets(t.Context(), "table")
 		for _, o := range latest["table"] {
 			if o.Err != nil || o.Offset != 0 {

@@ -7,6 +7,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestCompactedUnderWatches: every watch of three nodes breaks off, and what they
@@ -34,7 +35,7 @@ func TestCompactedUnderWatches(t *testing.T) {
 		}
 		return out
 	}
-	testetcd.Eventually(t, "three candidates", func() bool {
+	testwait.True(t, "three candidates", func() bool {
 		resp, err := direct.Get(t.Context(), "/raftsman/test/leader/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 		return err == nil && resp.Count == 3
 	})

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -47,18 +47,18 @@ func TestDamageThatOthersCompactedAway(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	testetcd.Eventually(t, "segments in files", func() bool { return len(c.logFiles(slow)) > 8 })
+	testwait.True(t, "segments in files", func() bool { return len(c.logFiles(slow)) > 8 })
 	bad := c.logFiles(slow)[6]
 	flipBit(t, bad, 500_000, 3)
 	// Another leader looks whether something is to be compacted.
 	leader := leaderOf(c, client, "table")
 	c.Stop(leader)
 	c.Restart(leader)
-	testetcd.Eventually(t, "the others to have compacted", func() bool {
+	testwait.True(t, "the others to have compacted", func() bool {
 		return !slices.ContainsFunc([]int32{1, 2}, func(id int32) bool {
 			return slices.ContainsFunc(c.logFiles(id), func(name string) bool { return filepath.Base(name) == filepath.Base(bad) })
 		})
 	})
-	testetcd.Eventually(t, "the damaged segment to be replaced", func() bool { return !slices.Contains(c.logFiles(slow), bad) })
+	testwait.True(t, "the damaged segment to be replaced", func() bool { return !slices.Contains(c.logFiles(slow), bad) })
 	verifyClean(t, c)
 }

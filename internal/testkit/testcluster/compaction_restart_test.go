@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -29,7 +29,7 @@ func TestTombstonesExpireOnAnIdlePartitionAfterARestart(t *testing.T) {
 	mustSucceed(t, err)
 	c.create(t, adm, "filler", 1)
 	awaitSize := func(what string, most int64) {
-		testetcd.Await(t, what, func() error {
+		testwait.For(t, what, func() error {
 			dirs, err := adm.DescribeBrokerLogDirs(t.Context(), 1, nil)
 			if p, ok := dirs.LookupPartition("table", 0); err == nil && (!ok || p.Size == 0 || p.Size > most) {
 				return fmt.Errorf("the partition has %d bytes", p.Size)

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -136,11 +136,11 @@ func TestCompactionUnderFailovers(t *testing.T) {
 	}()
 	for range 3 {
 		had := count()
-		testetcd.Eventually(t, "updates", func() bool { return count() > had+2000 })
+		testwait.True(t, "updates", func() bool { return count() > had+2000 })
 		leader := leaderOf(c, client, "table")
 		c.Stop(leader)
 		had = count()
-		testetcd.Eventually(t, "updates without a node", func() bool { return count() > had+2000 })
+		testwait.True(t, "updates without a node", func() bool { return count() > had+2000 })
 		c.Restart(leader)
 		noDifference(t, c) // while all three compact, each at its own time
 	}
@@ -151,9 +151,9 @@ func TestCompactionUnderFailovers(t *testing.T) {
 		t.Fatal(err)
 	}
 	u.last["end"] = "here"
-	testetcd.Eventually(t, "all replicas to have the same files", func() bool { return same(c.segments(1), c.segments(2), c.segments(3)) })
-	testetcd.Eventually(t, "little to be left", func() bool { return u.check(t, c) < 600 })
-	testetcd.Eventually(t, "all replicas to have the same compacted files", func() bool {
+	testwait.True(t, "all replicas to have the same files", func() bool { return same(c.segments(1), c.segments(2), c.segments(3)) })
+	testwait.True(t, "little to be left", func() bool { return u.check(t, c) < 600 })
+	testwait.True(t, "all replicas to have the same compacted files", func() bool {
 		first := c.segments(1)
 		compacted := slices.ContainsFunc(slices.Collect(maps.Keys(first)), func(name string) bool { return strings.Contains(filepath.Base(name), "-") })
 		return compacted && same(first, c.segments(2), c.segments(3))

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -20,7 +20,7 @@ import (
 func configOf(t *testing.T, adm *kadm.Client, topic, name string) (c kadm.Config) {
 	t.Helper()
 	var rs kadm.ResourceConfigs
-	testetcd.Await(t, "the node that is asked to know the topic", func() error {
+	testwait.For(t, "the node that is asked to know the topic", func() error {
 		var err error
 		if rs, err = adm.DescribeTopicConfigs(t.Context(), topic); err == nil {
 			err = rs[0].Err
@@ -95,12 +95,12 @@ func TestAlteredConfigsTakeEffect(t *testing.T) {
 		}
 		return err == nil
 	}
-	testetcd.Eventually(t, "records of 2000 bytes to be taken", taken)
+	testwait.True(t, "records of 2000 bytes to be taken", taken)
 
 	if err := set(t.Context(), adm, "t", "max.message.bytes", "1000"); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "the topic's limit to count", refused)
+	testwait.True(t, "the topic's limit to count", refused)
 	c.Sync()
 	if got := configOf(t, adm, "t", "max.message.bytes"); got.Source.String() != "DYNAMIC_TOPIC_CONFIG" || *got.Value != "1000" {
 		t.Errorf("got %+v", got)
@@ -108,22 +108,22 @@ func TestAlteredConfigsTakeEffect(t *testing.T) {
 	if err := set(t.Context(), adm, "t", "max.message.bytes", ""); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "the topic's limit to be gone", taken)
+	testwait.True(t, "the topic's limit to be gone", taken)
 
 	setAll(t, adm, "message.max.bytes", "1001")
-	testetcd.Eventually(t, "the brokers' limit to count", refused)
+	testwait.True(t, "the brokers' limit to count", refused)
 	c.Sync()
 	if got := configOf(t, adm, "t", "max.message.bytes"); got.Source.String() != "DYNAMIC_DEFAULT_BROKER_CONFIG" || *got.Value != "1001" || got.Synonyms[0].Key != "message.max.bytes" {
 		t.Errorf("got %+v", got)
 	}
 	setAll(t, adm, "message.max.bytes", "")
-	testetcd.Eventually(t, "the brokers' limit to be gone", taken)
+	testwait.True(t, "the brokers' limit to be gone", taken)
 
 	// Retention of a running partition: everything is older than a millisecond.
 	if err := set(t.Context(), adm, "t", "retention.ms", "1"); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "the log start to rise", func() bool {
+	testwait.True(t, "the log start to rise", func() bool {
 		start, err := adm.ListStartOffsets(t.Context(), "t")
 		if err != nil {
 			t.Fatal(err)
@@ -154,7 +154,7 @@ func TestConcurrentAltersAreAllKept(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	testetcd.Eventually(t, "all changes", func() bool {
+	testwait.True(t, "all changes", func() bool {
 		for name, value := range wanted {
 			if *configOf(t, adm, "t", name).Value != value {
 				return false
@@ -250,7 +250,7 @@ func TestBrokerConfigs(t *testing.T) {
 		return kadm.Config{}, false
 	}
 	for node := int32(1); node <= 3; node++ {
-		testetcd.Eventually(t, "the nodes to know the defaults", func() bool {
+		testwait.True(t, "the nodes to know the defaults", func() bool {
 			p, _ := value(node, "num.partitions")
 			r, _ := value(node, "log.cleanup.policy")
 			h, _ := value(node, "log.retention.hours")
@@ -284,7 +284,7 @@ func TestBrokerConfigs(t *testing.T) {
 	}
 	// Auto-creation is switched off while nodes run.
 	setAll(t, adm, "auto.create.topics.enable", "false")
-	testetcd.Eventually(t, "no topic to be made by asking", func() bool {
+	testwait.True(t, "no topic to be made by asking", func() bool {
 		name := fmt.Sprint("auto-", time.Now().UnixNano())
 		err := client.ProduceSync(ctx, &kgo.Record{Topic: name, Value: []byte("v")}).FirstErr()
 		return errors.Is(err, kerr.UnknownTopicOrPartition)
@@ -299,7 +299,7 @@ func TestAlterWithoutEtcd(t *testing.T) {
 	if _, err := adm.CreateTopic(t.Context(), 1, 1, nil, "t"); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "the topic", func() bool { _, err := adm.DescribeTopicConfigs(t.Context(), "t"); return err == nil })
+	testwait.True(t, "the topic", func() bool { _, err := adm.DescribeTopicConfigs(t.Context(), "t"); return err == nil })
 	c.Etcd.Stop()
 	if err := set(t.Context(), adm, "t", "retention.ms", "1"); !errors.Is(err, kerr.RequestTimedOut) {
 		t.Error(err)
@@ -322,7 +322,7 @@ func TestRetentionRaisedWhileAway(t *testing.T) {
 	fill(t, client, "t", 0, 1)
 	keep := func(ms string) {
 		t.Helper()
-		testetcd.Eventually(t, "another retention", func() bool { return set(t.Context(), adm, "t", "retention.ms", ms) == nil })
+		testwait.True(t, "another retention", func() bool { return set(t.Context(), adm, "t", "retention.ms", ms) == nil })
 	}
 	away := leaderOf(c, client, "t")
 	other := 3 - away

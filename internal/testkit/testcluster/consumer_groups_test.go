@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -39,7 +39,7 @@ func (c *Cluster) quickHeartbeats(t *testing.T) {
 	if err := alterConfig(t, client, brokerConfig, "", "group.consumer.min.heartbeat.interval.ms", "100"); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "the group's configuration", func() bool {
+	testwait.True(t, "the group's configuration", func() bool {
 		return alterConfig(t, client, groupConfig, "g", "consumer.heartbeat.interval.ms", "100") == nil
 	})
 }
@@ -47,7 +47,7 @@ func (c *Cluster) quickHeartbeats(t *testing.T) {
 // awaitGroup waits until group g is stable, with a type and so many members.
 func awaitGroup(t *testing.T, adm *kadm.Client, groupType string, members int) {
 	t.Helper()
-	testetcd.Await(t, "a stable "+groupType+" group", func() error {
+	testwait.For(t, "a stable "+groupType+" group", func() error {
 		all, err := clientutil.DescribeGroups(t.Context(), adm, "g")
 		if g := all["g"]; g.Type != groupType || g.State != "Stable" || len(g.Members) != members {
 			return errors.Join(err, fmt.Errorf("type %q, state %q, %d of %d members", g.Type, g.State, len(g.Members), members))
@@ -64,7 +64,7 @@ func TestConsumerProtocol(t *testing.T) {
 	adm := c.admin(t)
 	c.quickHeartbeats(t)
 	var first int32
-	testetcd.Eventually(t, "a coordinator", func() bool { first = coordinator(t.Context(), adm); return first > 0 })
+	testwait.True(t, "a coordinator", func() bool { first = coordinator(t.Context(), adm); return first > 0 })
 	gateway := kgo.SeedBrokers(c.Member(first%3 + 1).Node.KafkaGatewayAddr())
 
 	c.create(t, adm, "orders", 4)
@@ -77,14 +77,14 @@ func TestConsumerProtocol(t *testing.T) {
 	share(t, 6, a, b)
 	awaitGroup(t, kadm.NewClient(c.Client(gateway)), clientutil.Consumer, 2)
 	c.write(t, "orders", 0, 60, 6)
-	testetcd.Eventually(t, "all is committed", func() bool { return c.committed(t, "orders") == 60 })
+	testwait.True(t, "all is committed", func() bool { return c.committed(t, "orders") == 60 })
 
 	_, lost := a.counts()
 	c.Etcd.Cut()
 	c.Stop(first)
 	c.write(t, "orders", 60, 60, 6)
 	read(t, 120, a, b)
-	testetcd.Eventually(t, "all is committed", func() bool { return c.committed(t, "orders") == 120 })
+	testwait.True(t, "all is committed", func() bool { return c.committed(t, "orders") == 120 })
 	b.stop()
 	share(t, 6, a)
 	if _, now := a.counts(); now != lost {
@@ -115,7 +115,7 @@ func TestGroupMigrates(t *testing.T) {
 		members = append(members, c.join(t, "next", "orders", step.option))
 		c.write(t, "orders", 600*i, 600, 6)
 		share(t, 6, members[i:]...)
-		testetcd.Eventually(t, "all is committed", func() bool { return c.committed(t, "orders") == int64(600*(i+1)) })
+		testwait.True(t, "all is committed", func() bool { return c.committed(t, "orders") == int64(600*(i+1)) })
 		members[i].stop()
 		awaitGroup(t, adm, step.groupType, 2)
 		share(t, 6, members[i+1:]...)
@@ -171,7 +171,7 @@ func testConsumerProtocolHidesTopics(t *testing.T, s *secured) {
 	describe := &kmsg.ConsumerGroupDescribeRequest{Groups: []string{readersGroup}}
 	defer s.administer(t, &kmsg.LeaveGroupRequest{Version: 3, Group: readersGroup, Members: []kmsg.LeaveGroupRequestMember{{MemberID: user}, {MemberID: "admin"}}})
 
-	testetcd.Eventually(t, "the superuser is assigned the topic", func() bool { return len(heartbeat("admin", hiddenTopic).Assignment.Topics) == 1 })
+	testwait.True(t, "the superuser is assigned the topic", func() bool { return len(heartbeat("admin", hiddenTopic).Assignment.Topics) == 1 })
 	wantErrors(t, "describe", s.ask(t, user, d, describe), kerr.TopicAuthorizationFailed)
 	heartbeat("admin", "nothing")
 	heartbeat(user, ".*")

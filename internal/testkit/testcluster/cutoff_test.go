@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -189,7 +189,7 @@ func cutOff(t *testing.T, c *Cluster, m *mesh, topic string, leader int32, how s
 	all := append(append([]*writer(nil), stuck...), free...)
 	r := c.reader(p, topic, led)
 	fresh(t, "before the cut", all)
-	testetcd.Eventually(t, "records to be read", func() bool { return r.count() > 10 })
+	testwait.True(t, "records to be read", func() bool { return r.count() > 10 })
 
 	for id := int32(1); id <= 3; id++ {
 		if id != leader {
@@ -211,7 +211,7 @@ func cutOff(t *testing.T, c *Cluster, m *mesh, topic string, leader int32, how s
 	fresh(t, "after healing", all)
 	c.finish(t, all)
 	r.check(t, c.readAll(t, topic, led))
-	testetcd.Eventually(t, "all nodes to know each other", func() bool {
+	testwait.True(t, "all nodes to know each other", func() bool {
 		return c.Member(1).Node.Reaches(3) && c.Member(2).Node.Reaches(3) && c.Member(3).Node.Reaches(3)
 	})
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -50,7 +50,7 @@ func TestReadBeforeDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	fill(t, client, "v", 0, 60)
-	testetcd.Eventually(t, "sealed segments", func() bool { return len(c.logFiles(1)) > 2 })
+	testwait.True(t, "sealed segments", func() bool { return len(c.logFiles(1)) > 2 })
 	c.Stop(1)
 	name := c.logFiles(1)[0]
 	whole := []byte(fileBytes(t, name))
@@ -61,7 +61,7 @@ func TestReadBeforeDamage(t *testing.T) {
 	const bad = 5
 	flipBit(t, name, ends[bad]+1000, 3)
 	c.Restart(1)
-	testetcd.Eventually(t, "a leader", func() bool { return leaderOf(c, client, "v") == 1 })
+	testwait.True(t, "a leader", func() bool { return leaderOf(c, client, "v") == 1 })
 	if got := fetchAt(t, client, 1, "v", 0); got.ErrorCode != 0 || !bytes.Equal(got.RecordBatches, whole[:ends[bad]]) {
 		t.Errorf("from the start: code %d, %d bytes, the damaged batch begins at %d", got.ErrorCode, len(got.RecordBatches), ends[bad])
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi/dashboard"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // board asks a node's dashboard, and returns the status.
@@ -46,7 +46,7 @@ func board(t *testing.T, m *Member, path string, into any) int {
 // group's coordinator does not tell just now is null.
 func whole[T any](t *testing.T, m *Member, path string, known func(T) bool) (answer T, code int) {
 	t.Helper()
-	testetcd.Eventually(t, "all of "+path, func() bool {
+	testwait.True(t, "all of "+path, func() bool {
 		var now T
 		code = board(t, m, path, &now)
 		answer = now
@@ -128,7 +128,7 @@ func TestDashboard(t *testing.T) {
 	}
 	stored := 0.0
 	c.Stop(3)
-	testetcd.Eventually(t, "the node to be away and the others' figures to be there", func() bool {
+	testwait.True(t, "the node to be away and the others' figures to be there", func() bool {
 		if board(t, c.Member(1), "state", &s) != 200 || s.Set["load/2"] == nil {
 			return false
 		}

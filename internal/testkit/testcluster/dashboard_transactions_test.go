@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/httpapi/dashboard"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestDashboardTailOfTransactions: the tail looks past markers and aborted records.
@@ -23,7 +23,7 @@ func TestDashboardTailOfTransactions(t *testing.T) {
 	r.begin(p, "last stable")
 	r.begin(other, "open")
 	r.end(p, kgo.TryAbort)
-	testetcd.Eventually(t, "the last markers", func() bool { return r.unstable() == 3*2 })
+	testwait.True(t, "the last markers", func() bool { return r.unstable() == 3*2 })
 	for query, want := range map[string][]string{
 		"partition=0&count=2": {"open", "last stable"},
 		"partition=0":         {"open", "last stable", "aborted", "second", "first"},

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/kafka/config"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // letterQueue is a topic and a share group of one name. Its dead-letter topic is "dlq." and that name.
@@ -42,7 +42,7 @@ func (s *tiered) letterQueue(name string, copies bool) letterQueue {
 		config.ShareOffsetReset: "earliest", config.ShareDeliveryLimit: "2", config.ShareHeartbeatInterval: "100",
 	})
 	for id := range s.nodes {
-		testetcd.Eventually(s.t, "the group's settings", func() bool {
+		testwait.True(s.t, "the group's settings", func() bool {
 			req := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{
 				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name, ConfigNames: []string{config.DeadLetterTopic},
 			}}}
@@ -50,7 +50,7 @@ func (s *tiered) letterQueue(name string, copies bool) letterQueue {
 			return err == nil && *resp.Resources[0].Configs[0].Value != ""
 		})
 	}
-	testetcd.Eventually(s.t, "the preferred leaders", func() bool {
+	testwait.True(s.t, "the preferred leaders", func() bool {
 		topics, err := s.admin.ListTopics(s.t.Context(), name)
 		return err == nil && topics.Error() == nil && !slices.ContainsFunc(topics[name].Partitions.Sorted(), func(p kadm.PartitionDetail) bool {
 			return slices.Index(p.Replicas, p.Leader) != 0
@@ -138,7 +138,7 @@ func (s *tiered) filledLetterQueue(name string, partitions int32, each int, copi
 
 func (s *tiered) awaitLetters(metric string, want float64) {
 	s.t.Helper()
-	testetcd.Eventually(s.t, fmt.Sprint(metric, " to be ", want), func() bool { return s.total("raftsman_dead_letters_"+metric) == want })
+	testwait.True(s.t, fmt.Sprint(metric, " to be ", want), func() bool { return s.total("raftsman_dead_letters_"+metric) == want })
 }
 
 func TestDeadLetters(t *testing.T) {

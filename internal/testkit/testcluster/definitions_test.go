@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -40,7 +40,7 @@ func TestDefinitionsFromKafka(t *testing.T) {
 		t.Errorf("a name that would collide: %+v, %v", made, err)
 	}
 	var found kadm.FindCoordinatorResponse
-	testetcd.Eventually(t, "the offsets topic to get a leader", func() bool {
+	testwait.True(t, "the offsets topic to get a leader", func() bool {
 		found = adm.FindGroupCoordinators(ctx, "g")["g"]
 		return !errors.Is(found.Err, kerr.CoordinatorNotAvailable)
 	})

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // readNow asks the node that Metadata names for the end of partition 0, and for its
@@ -115,7 +115,7 @@ func TestReadThroughHandovers(t *testing.T) {
 	for range 3 {
 		write()
 		var old int32
-		testetcd.Eventually(t, "a leader", func() bool { old = detail(t, adm, "numbers").Leader; return old > 0 })
+		testwait.True(t, "a leader", func() bool { old = detail(t, adm, "numbers").Leader; return old > 0 })
 		c.Stop(old)
 		write()
 		c.Restart(old)

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -24,7 +24,7 @@ func TestEtcdAway(t *testing.T) {
 	client := c.Client(kgo.ProducerLinger(0))
 	fill(t, client, "numbers", 0, 10)
 	c.Etcd.Stop()
-	testetcd.Eventually(t, "the end of all sessions", func() bool {
+	testwait.True(t, "the end of all sessions", func() bool {
 		for id := int32(1); id <= 3; id++ {
 			if c.Member(id).Node.Registered() {
 				return false
@@ -76,7 +76,7 @@ func TestCreateTopicWhileLeaseIsExpired(t *testing.T) {
 	fill(t, client, "before", 0, 1)
 	c.Stop(3)
 	relay.Turn(Held, Held, 0)
-	testetcd.Eventually(t, "only node 1 to be registered", func() bool {
+	testwait.True(t, "only node 1 to be registered", func() bool {
 		resp, err := etcd.Get(t.Context(), "/raftsman/test/nodes/", clientv3.WithPrefix())
 		return err == nil && resp.Count == 1
 	})
@@ -89,7 +89,7 @@ func TestCreateTopicWhileLeaseIsExpired(t *testing.T) {
 		return kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	}
 	await := func(what string, validateOnly bool, want error) {
-		testetcd.Eventually(t, what, func() bool {
+		testwait.True(t, what, func() bool {
 			err := create(validateOnly)
 			if err != nil && !errors.Is(err, kerr.RequestTimedOut) {
 				t.Fatalf("creating a topic: %v", err)

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -34,7 +34,7 @@ func TestStartWithoutDNS(t *testing.T) {
 	c.Restart(1)
 	relays[0].Close()
 	dns.names(t, relays[1])
-	testetcd.Eventually(t, "the node to reach etcd where DNS says that it is now", c.Member(1).Node.Registered)
+	testwait.True(t, "the node to reach etcd where DNS says that it is now", c.Member(1).Node.Registered)
 }
 
 func relayTo(t *testing.T, endpoint string) *Relay {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -80,10 +80,10 @@ func TestFrozenPair(t *testing.T) {
 		d[pair[0]].Freeze()
 		d[pair[1]].Freeze()
 		s := silent(all)
-		testetcd.Eventually(t, "fsyncs to hang", func() bool { return d[pair[0]].Held() > 0 && d[pair[1]].Held() > 0 })
+		testwait.True(t, "fsyncs to hang", func() bool { return d[pair[0]].Held() > 0 && d[pair[1]].Held() > 0 })
 		pass(t, time.Second)
 		s.check(t, fmt.Sprint("in the first second with nodes ", pair, " frozen"))
-		testetcd.Eventually(t, "the nodes to be taken for dead", func() bool {
+		testwait.True(t, "the nodes to be taken for dead", func() bool {
 			return !c.Member(pair[0]).Node.Registered() && !c.Member(pair[1]).Node.Registered()
 		})
 		pass(t, 2*time.Second)
@@ -92,7 +92,7 @@ func TestFrozenPair(t *testing.T) {
 		d[pair[1]].Thaw()
 		fresh(t, "after the thaw", all)
 		c.finish(t, all)
-		testetcd.Eventually(t, "all nodes to be back", func() bool {
+		testwait.True(t, "all nodes to be back", func() bool {
 			return c.Member(1).Node.Registered() && c.Member(2).Node.Registered() && c.Member(3).Node.Registered()
 		})
 	}
@@ -108,7 +108,7 @@ func TestFrozenOne(t *testing.T) {
 	for id := int32(1); id <= 3; id++ {
 		fresh(t, "before the freeze", all)
 		d[id].Freeze()
-		testetcd.Eventually(t, "an fsync to hang", func() bool { return d[id].Held() > 0 })
+		testwait.True(t, "an fsync to hang", func() bool { return d[id].Held() > 0 })
 		if id == 1 { // later the leaders are elsewhere
 			var others []*writer
 			for _, w := range all {
@@ -155,10 +155,10 @@ func TestFrozenRolling(t *testing.T) {
 		two := one%3 + 1
 		fresh(t, "before the freeze", all)
 		d[one].FreezeFrom(m.match)
-		testetcd.Eventually(t, m.name, d[one].Frozen)
+		testwait.True(t, m.name, d[one].Frozen)
 		d[two].Freeze()
 		s := silent(all)
-		testetcd.Eventually(t, "fsyncs to hang", func() bool { return d[one].Held() > 0 && d[two].Held() > 0 })
+		testwait.True(t, "fsyncs to hang", func() bool { return d[one].Held() > 0 && d[two].Held() > 0 })
 		pass(t, time.Duration(1000+rnd.IntN(4000))*time.Millisecond)
 		s.check(t, m.name)
 		t.Logf("node %d frozen as %s, node %d with it", one, m.name, two)

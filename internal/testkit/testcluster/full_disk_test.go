@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -51,14 +51,14 @@ func TestRecoveryOfAFullDisk(t *testing.T) {
 	record, metadata := string(valueOf("orders", 0, 0)), "metadata of the commit"
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: "orders", At: 1, LeaderEpoch: -1, Metadata: metadata})
-	testetcd.Eventually(t, "a commit", func() bool { return s.admin.CommitAllOffsets(t.Context(), "billing", offsets) == nil })
-	testetcd.Eventually(t, "segments on disk", func() bool { return stores(record) && stores(metadata) })
+	testwait.True(t, "a commit", func() bool { return s.admin.CommitAllOffsets(t.Context(), "billing", offsets) == nil })
+	testwait.True(t, "segments on disk", func() bool { return stores(record) && stores(metadata) })
 
 	disk.full.Store(true)
 	_, err = s.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "retention.bytes", Value: new("0")}}, "orders")
 	mustSucceed(t, err)
-	testetcd.Eventually(t, "the record to go", func() bool { return !stores(record) })
+	testwait.True(t, "the record to go", func() bool { return !stores(record) })
 	_, err = s.admin.DeleteGroup(t.Context(), "billing")
 	mustSucceed(t, err)
-	testetcd.Eventually(t, "the commit to go", func() bool { return !stores(metadata) })
+	testwait.True(t, "the commit to go", func() bool { return !stores(metadata) })
 }

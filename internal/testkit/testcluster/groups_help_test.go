@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // member is a consumer in a group: it reads, then commits what it has read.
@@ -126,7 +126,7 @@ func (m *member) counts() (gained, lost int) {
 // as many as another or one more.
 func share(t *testing.T, partitions int, members ...*member) {
 	t.Helper()
-	testetcd.Eventually(t, "the members share the partitions", func() bool {
+	testwait.True(t, "the members share the partitions", func() bool {
 		all := make(map[int32]bool)
 		for _, m := range members {
 			ps := m.partitions()
@@ -164,7 +164,7 @@ func (c *Cluster) write(t *testing.T, topic string, from, n, partitions int) {
 // read waits until the members have read all values below n.
 func read(t *testing.T, n int, members ...*member) {
 	t.Helper()
-	testetcd.Eventually(t, fmt.Sprintf("all %d records are read", n), func() bool {
+	testwait.True(t, fmt.Sprintf("all %d records are read", n), func() bool {
 		seen := make(map[string]bool)
 		for _, m := range members {
 			m.mu.Lock()

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -24,7 +24,7 @@ func TestOffsetsTopicGrows(t *testing.T) {
 	c := Start(t, 1, nil)
 	adm := c.admin(t)
 	c.create(t, adm, "orders", 1)
-	testetcd.Eventually(t, "a commit", func() bool { return commit(t.Context(), adm, "orders", 42) == nil })
+	testwait.True(t, "a commit", func() bool { return commit(t.Context(), adm, "orders", 42) == nil })
 	view := c.metadata(t)
 	view.await("the topic", func(v *cluster.View) bool { return v.Topics.Get("__consumer_offsets").ReplicationFactor == 1 })
 	c.launch(2)
@@ -45,7 +45,7 @@ func TestOffsetsTopicGrows(t *testing.T) {
 		t.Errorf("another topic has %d replicas", n)
 	}
 	c.Stop(1)
-	testetcd.Eventually(t, "the offset", func() bool {
+	testwait.True(t, "the offset", func() bool {
 		client, err := kgo.NewClient(kgo.SeedBrokers(c.Brokers()[1:]...))
 		if err != nil {
 			t.Fatal(err)
@@ -70,7 +70,7 @@ func TestOffsetsOfDeletedTopics(t *testing.T) {
 	store := c.metadata(t).store
 	for _, topic := range []string{"heard", "missed"} {
 		c.create(t, adm, topic, 1)
-		testetcd.Eventually(t, "a commit", func() bool { return commit(t.Context(), adm, topic, 42) == nil })
+		testwait.True(t, "a commit", func() bool { return commit(t.Context(), adm, topic, 42) == nil })
 		if topic == "missed" {
 			c.Stop(1)
 		}
@@ -81,13 +81,13 @@ func TestOffsetsOfDeletedTopics(t *testing.T) {
 			c.Restart(1)
 		}
 		c.create(t, adm, topic, 1)
-		testetcd.Eventually(t, "the offset of "+topic+" to go", func() bool { return c.committed(t, topic) == 0 })
+		testwait.True(t, "the offset of "+topic+" to go", func() bool { return c.committed(t, topic) == 0 })
 		if topic == "heard" {
-			testetcd.Eventually(t, "another commit", func() bool { return commit(t.Context(), byName, topic, 7) == nil })
+			testwait.True(t, "another commit", func() bool { return commit(t.Context(), byName, topic, 7) == nil })
 		}
 	}
 	var again int64
-	testetcd.Eventually(t, "the coordinator", func() bool { again = c.committed(t, "heard"); return again >= 0 })
+	testwait.True(t, "the coordinator", func() bool { again = c.committed(t, "heard"); return again >= 0 })
 	if again != 7 {
 		t.Errorf("of the next topic offset 7 was committed, and %d is left", again)
 	}
@@ -101,10 +101,10 @@ func TestOffsetsOutliveRetention(t *testing.T) {
 	adm := c.admin(t)
 	setAll(t, adm, "log.retention.ms", "1")
 	c.create(t, adm, "orders", 1)
-	testetcd.Eventually(t, "a commit", func() bool { return commit(t.Context(), adm, "orders", 42) == nil })
+	testwait.True(t, "a commit", func() bool { return commit(t.Context(), adm, "orders", 42) == nil })
 	for n := range 4 { // each time all partitions had an upkeep
 		c.write(t, "orders", n, 1, 1)
-		testetcd.Eventually(t, "the record to be deleted", func() bool {
+		testwait.True(t, "the record to be deleted", func() bool {
 			start, err := adm.ListStartOffsets(t.Context(), "orders")
 			return err == nil && start["orders"][0].Offset == int64(n+1)
 		})
@@ -112,7 +112,7 @@ func TestOffsetsOutliveRetention(t *testing.T) {
 	c.Stop(1)
 	c.Restart(1)
 	var sum int64
-	testetcd.Eventually(t, "a coordinator's answer", func() bool {
+	testwait.True(t, "a coordinator's answer", func() bool {
 		sum = c.committed(t, "orders")
 		return sum >= 0
 	})
@@ -165,14 +165,14 @@ func TestGroupSettingsAltered(t *testing.T) {
 		}
 		return kerr.ErrorForCode(resp.ErrorCode)
 	}
-	testetcd.Eventually(t, "a coordinator", func() bool { return errors.Is(join("s", 7*time.Second), kerr.MemberIDRequired) })
+	testwait.True(t, "a coordinator", func() bool { return errors.Is(join("s", 7*time.Second), kerr.MemberIDRequired) })
 	if err := join("s", 3*time.Second); !errors.Is(err, kerr.InvalidSessionTimeout) {
 		t.Errorf("a session of 3 s by default: %v", err)
 	}
 	if err := alter(change("group.min.session.timeout.ms", "1000"), change("group.max.session.timeout.ms", "5000"), change("group.max.size", "1")); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "sessions of 3 s, and none of 7 s", func() bool {
+	testwait.True(t, "sessions of 3 s, and none of 7 s", func() bool {
 		return errors.Is(join("s", 3*time.Second), kerr.MemberIDRequired) && errors.Is(join("s", 7*time.Second), kerr.InvalidSessionTimeout)
 	})
 	for _, bad := range []kadm.AlterConfig{

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -24,7 +24,7 @@ func TestGroupShares(t *testing.T) {
 	a, b := c.join(t, "a", "orders"), c.join(t, "b", "orders")
 	share(t, 6, a, b)
 	read(t, 600, a, b)
-	testetcd.Eventually(t, "all is committed", func() bool { return c.committed(t, "orders") == 600 })
+	testwait.True(t, "all is committed", func() bool { return c.committed(t, "orders") == 600 })
 
 	described, err := adm.DescribeGroups(t.Context(), "g")
 	if err != nil || described.Error() != nil {
@@ -48,7 +48,7 @@ func TestGroupShares(t *testing.T) {
 	c.write(t, "orders", 600, 60, 6)
 	read(t, 660, a, b)
 	b.stop()
-	testetcd.Eventually(t, "the group is empty", func() bool {
+	testwait.True(t, "the group is empty", func() bool {
 		listed, err := adm.ListGroups(t.Context())
 		return err == nil && listed["g"].State == "Empty"
 	})
@@ -56,7 +56,7 @@ func TestGroupShares(t *testing.T) {
 		t.Fatal(err, resp.Err)
 	}
 	var sum int64
-	testetcd.Eventually(t, "a coordinator's answer", func() bool {
+	testwait.True(t, "a coordinator's answer", func() bool {
 		sum = c.committed(t, "orders")
 		return sum >= 0
 	})
@@ -78,7 +78,7 @@ func TestStaticMember(t *testing.T) {
 	gained, lost := a.counts()
 	b.stop()
 	b = c.join(t, "b", "orders", kgo.InstanceID("ib"))
-	testetcd.Eventually(t, "the member has its partitions back", func() bool { return slices.Equal(b.partitions(), had) })
+	testwait.True(t, "the member has its partitions back", func() bool { return slices.Equal(b.partitions(), had) })
 	c.write(t, "orders", 0, 100, 4)
 	read(t, 100, a, b)
 	if g, l := a.counts(); g != gained || l != lost {
@@ -131,16 +131,16 @@ func TestCoordinatorStops(t *testing.T) {
 	}
 	for range 3 {
 		var id int32
-		testetcd.Eventually(t, "a coordinator", func() bool {
+		testwait.True(t, "a coordinator", func() bool {
 			id = coordinator(t.Context(), adm)
 			return id > 0
 		})
 		c.write(t, "orders", n, 100, 4)
 		n += 100
-		testetcd.Eventually(t, "something is committed", func() bool { return look() > int64(n-100) })
+		testwait.True(t, "something is committed", func() bool { return look() > int64(n-100) })
 		c.Stop(id)
 		read(t, n, a, b)
-		testetcd.Eventually(t, "all is committed", func() bool { return look() == int64(n) })
+		testwait.True(t, "all is committed", func() bool { return look() == int64(n) })
 		c.Restart(id)
 	}
 }
@@ -154,7 +154,7 @@ func TestOffsetsSurviveRestart(t *testing.T) {
 	c.write(t, "orders", 0, 100, 4)
 	a := c.join(t, "a", "orders")
 	read(t, 100, a)
-	testetcd.Eventually(t, "all is committed", func() bool { return c.committed(t, "orders") == 100 })
+	testwait.True(t, "all is committed", func() bool { return c.committed(t, "orders") == 100 })
 	a.stop()
 	for id := int32(1); id <= 3; id++ {
 		c.Stop(id)
@@ -165,7 +165,7 @@ func TestOffsetsSurviveRestart(t *testing.T) {
 	for id := int32(1); id <= 3; id++ {
 		c.waitReady(id)
 	}
-	testetcd.Eventually(t, "the offsets are there", func() bool {
+	testwait.True(t, "the offsets are there", func() bool {
 		sum := c.committed(t, "orders")
 		if sum >= 0 && sum != 100 {
 			t.Fatalf("offsets of %d in all, want 100", sum)
@@ -174,7 +174,7 @@ func TestOffsetsSurviveRestart(t *testing.T) {
 	})
 	c.write(t, "orders", 100, 10, 4)
 	b := c.join(t, "b", "orders")
-	testetcd.Eventually(t, "the new records are read", func() bool { return c.committed(t, "orders") == 110 })
+	testwait.True(t, "the new records are read", func() bool { return c.committed(t, "orders") == 110 })
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.seen) != 10 {
@@ -189,7 +189,7 @@ func TestStaleCoordinator(t *testing.T) {
 	c := Start(t, 3, nil)
 	adm := c.admin(t)
 	c.create(t, adm, "orders", 1)
-	testetcd.Eventually(t, "a first commit", func() bool { return commit(t.Context(), adm, "orders", 1) == nil })
+	testwait.True(t, "a first commit", func() bool { return commit(t.Context(), adm, "orders", 1) == nil })
 	old := coordinator(t.Context(), adm)
 	for id := int32(1); id <= 3; id++ {
 		if id != old {
@@ -200,7 +200,7 @@ func TestStaleCoordinator(t *testing.T) {
 	others := slices.DeleteFunc(c.Brokers(), func(addr string) bool { return addr == c.Member(old).Node.KafkaAddr() })
 	beyond := kadm.NewClient(c.Client(kgo.SeedBrokers(others...)))
 	committed := int64(1)
-	testetcd.Eventually(t, "a commit with another coordinator", func() bool {
+	testwait.True(t, "a commit with another coordinator", func() bool {
 		at := coordinator(t.Context(), beyond)
 		if at == 0 || at == old {
 			return false
@@ -235,7 +235,7 @@ func TestStaleCoordinator(t *testing.T) {
 	for id := int32(1); id <= 3; id++ {
 		c.Network.Heal(old, id)
 	}
-	testetcd.Eventually(t, "the offset is told by all", func() bool { return c.committed(t, "orders") == 2 })
+	testwait.True(t, "the offset is told by all", func() bool { return c.committed(t, "orders") == 2 })
 }
 
 // TestGroupsWithoutEtcd: groups that are there go on.
@@ -251,5 +251,5 @@ func TestGroupsWithoutEtcd(t *testing.T) {
 	share(t, 4, a, b)
 	c.write(t, "orders", 0, 100, 4)
 	read(t, 100, a, b)
-	testetcd.Eventually(t, "all is committed", func() bool { return c.committed(t, "orders") == 100 })
+	testwait.True(t, "all is committed", func() bool { return c.committed(t, "orders") == 100 })
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -81,7 +82,7 @@ func TestSecondProcess(t *testing.T) {
 	before := m.store.View().Nodes
 	for id := int32(1); id <= 3; id++ {
 		// A copy relies on this when etcd is slow or away.
-		testetcd.Eventually(t, "the node to have saved its address", func() bool {
+		testwait.True(t, "the node to have saved its address", func() bool {
 			view, err := os.ReadFile(filepath.Join(c.dataDir(id), "view.json"))
 			return err == nil && strings.Contains(string(view), c.Member(id).Node.PeerAddr())
 		})
@@ -212,7 +213,7 @@ func TestOtherAddresses(t *testing.T) {
 			})
 			// A client whose leaders stay has no reason to look, and would lose all its addresses.
 			for _, w := range all {
-				testetcd.Eventually(t, "each client to learn the new address", func() bool {
+				testwait.True(t, "each client to learn the new address", func() bool {
 					resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), w.client)
 					return err == nil && slices.ContainsFunc(resp.Brokers, func(b kmsg.MetadataResponseBroker) bool {
 						return fmt.Sprint(b.Host, ":", b.Port) == c.Member(id).Node.KafkaAddr()

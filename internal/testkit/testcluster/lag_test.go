@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestLagMetrics has in each partition two committed records, three and two hours old, a marker, an
@@ -46,14 +46,14 @@ func TestLagMetrics(t *testing.T) {
 		for p := range int32(3) {
 			offsets.AddOffset("t", p, g.offset, -1)
 		}
-		testetcd.Await(t, "a commit", func() error { return admin.CommitAllOffsets(t.Context(), name, offsets) })
+		testwait.For(t, "a commit", func() error { return admin.CommitAllOffsets(t.Context(), name, offsets) })
 	}
 	for name, g := range groups {
 		value := func(metric string) int64 {
 			series := fmt.Sprintf(`raftsman_group_%s{group=%q,topic="t"}`, metric, name)
 			return int64(max(c.metric(t, 1, series), c.metric(t, 2, series), c.metric(t, 3, series)))
 		}
-		testetcd.Await(t, "the lag of "+name, func() error {
+		testwait.For(t, "the lag of "+name, func() error {
 			if records, seconds := value("lag_records"), value("lag_seconds"); records != g.records || seconds/3600 != g.hours || g.hours == 0 && seconds != 0 || value("active") != 1 {
 				return fmt.Errorf("%d records and %d s, want %+v", records, seconds, g)
 			}

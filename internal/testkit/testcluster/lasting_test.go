@@ -17,7 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/storage/wal"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -107,7 +107,7 @@ func (c *Cluster) appendUnknownEntry(t *testing.T, id int32) {
 
 func (c *Cluster) awaitHealthy(t *testing.T, id int32) {
 	t.Helper()
-	testetcd.Await(t, "a healthy cluster", func() error { return wantText(c.read(t, id, "/health.json"), `"state": "healthy"`) })
+	testwait.For(t, "a healthy cluster", func() error { return wantText(c.read(t, id, "/health.json"), `"state": "healthy"`) })
 }
 
 func wantText(got, want string) error {
@@ -149,11 +149,11 @@ func TestTopicsWhileANodeIsAway(t *testing.T) {
 	if err := m.store.CreateOp(t.Context(), "drain", cluster.Op{Kind: cluster.OpDrain, Node: 3}); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "the drain", func() bool { return m.store.View().Ops["drain"].State == cluster.OpDone })
+	testwait.True(t, "the drain", func() bool { return m.store.View().Ops["drain"].State == cluster.OpDone })
 	c.create(t, adm, "drained", 2)
 	c.write(t, "drained", 0, 4, 2)
 	c.Stop(3)
-	testetcd.Eventually(t, "the registration to go", func() bool { return len(m.store.View().Nodes) == 2 })
+	testwait.True(t, "the registration to go", func() bool { return len(m.store.View().Nodes) == 2 })
 	c.create(t, adm, "down", 2)
 	c.write(t, "down", 0, 4, 2)
 	c.Restart(3)
@@ -179,7 +179,7 @@ func TestReplicationFactorChanges(t *testing.T) {
 		if err := set(t.Context(), adm, "numbers", "replication.factor", strconv.Itoa(factor)); err != nil {
 			t.Fatal(err)
 		}
-		testetcd.Eventually(t, "the new replicas", func() bool {
+		testwait.True(t, "the new replicas", func() bool {
 			p := detail(t, adm, "numbers")
 			return len(p.Replicas) == factor && len(p.ISR) == factor
 		})
@@ -188,7 +188,7 @@ func TestReplicationFactorChanges(t *testing.T) {
 
 	setAll(t, adm, "raise.two.replicas.enable", "true")
 	n := 0
-	testetcd.Eventually(t, "three replicas in place of two", func() bool {
+	testwait.True(t, "three replicas in place of two", func() bool {
 		n++
 		made, err := adm.CreateTopic(t.Context(), 1, 2, nil, fmt.Sprint("raised", n))
 		return err == nil && made.ReplicationFactor == 3

@@ -15,14 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
 // survivor asks a node for its replica of partition 0.
 func (c *Cluster) survivor(t *testing.T, id int32, topic string) (s node.SurvivorState) {
 	t.Helper()
-	testetcd.Eventually(t, "the node to finish its start", func() bool {
+	testwait.True(t, "the node to finish its start", func() bool {
 		status, _ := c.probe(t, id, "/seed") // unlike /readyz, it needs no other node
 		return status != http.StatusServiceUnavailable
 	})
@@ -65,7 +65,7 @@ func (c *Cluster) recover(t *testing.T, id int32, topic string, destroyed ...int
 func (c *Cluster) inSync(t *testing.T, topic string, n int) (leader int32) {
 	t.Helper()
 	adm := kadm.NewClient(c.Client())
-	testetcd.Eventually(t, fmt.Sprintf("%d replicas of %s in sync", n, topic), func() bool {
+	testwait.True(t, fmt.Sprintf("%d replicas of %s in sync", n, topic), func() bool {
 		topics, err := adm.ListTopics(t.Context(), topic)
 		if err != nil || len(topics[topic].Partitions) == 0 {
 			return false
@@ -112,7 +112,7 @@ func loseMajority(t *testing.T, tune func(*node.Config), n int) *Cluster {
 		c.launch(id)
 		c.waitReady(id)
 	}
-	testetcd.Eventually(t, "the lost leader to be forgotten", func() bool { return c.survivor(t, 1, "numbers").Leader == 0 })
+	testwait.True(t, "the lost leader to be forgotten", func() bool { return c.survivor(t, 1, "numbers").Leader == 0 })
 	return c
 }
 
@@ -148,7 +148,7 @@ func TestLostMajority(t *testing.T) {
 				}
 			}
 			before := c.survivor(t, 1, "numbers")
-			testetcd.Eventually(t, "the recovery to be taken", func() bool {
+			testwait.True(t, "the recovery to be taken", func() bool {
 				refused := c.recover(t, 1, "numbers", 2, 3) // the lost nodes' leases run out
 				return refused == ""
 			})
@@ -164,7 +164,7 @@ func TestLostMajority(t *testing.T) {
 			c.launch(3)
 			for _, id := range []int32{2, 3} {
 				c.waitReady(id)
-				testetcd.Eventually(t, fmt.Sprint("node ", id, " to set its replica aside"), func() bool { return len(c.aside(t, id)) == 1 })
+				testwait.True(t, fmt.Sprint("node ", id, " to set its replica aside"), func() bool { return len(c.aside(t, id)) == 1 })
 				if got := c.survivor(t, id, "numbers"); got.Replica != 0 {
 					t.Errorf("node %d opened replica %d", id, got.Replica)
 				}
@@ -190,13 +190,13 @@ func TestLostMajorityReturnsWithoutEtcd(t *testing.T) {
 	long(t)
 	t.Parallel()
 	c := loseMajority(t, nil, 100)
-	testetcd.Eventually(t, "the recovery to be taken", func() bool { return c.recover(t, 1, "numbers", 2, 3) == "" })
+	testwait.True(t, "the recovery to be taken", func() bool { return c.recover(t, 1, "numbers", 2, 3) == "" })
 	c.inSync(t, "numbers", 3)
 	c.Etcd.Cut()
 	c.launch(2)
 	c.launch(3)
 	for _, id := range []int32{2, 3} {
-		testetcd.Eventually(t, fmt.Sprint("node ", id, " to set its replica aside"), func() bool { return len(c.aside(t, id)) == 1 })
+		testwait.True(t, fmt.Sprint("node ", id, " to set its replica aside"), func() bool { return len(c.aside(t, id)) == 1 })
 	}
 	produceMore(t, c, "numbers", 100, 200)
 	checkNumbers(t, consume(t, c, "numbers", 200), 200)
@@ -212,7 +212,7 @@ func TestLostMajorityReturnsUnseen(t *testing.T) {
 	long(t)
 	t.Parallel()
 	c := loseMajority(t, nil, 100)
-	testetcd.Eventually(t, "the recovery to be taken", func() bool { return c.recover(t, 1, "numbers", 2, 3) == "" })
+	testwait.True(t, "the recovery to be taken", func() bool { return c.recover(t, 1, "numbers", 2, 3) == "" })
 	c.inSync(t, "numbers", 3)
 	c.Etcd.Cut()
 	apart := func(do func(a, b int32)) {
@@ -226,15 +226,15 @@ func TestLostMajorityReturnsUnseen(t *testing.T) {
 	c.launch(2)
 	c.launch(3)
 	c.waitReady(2)
-	testetcd.Eventually(t, "the lost nodes to elect a leader", func() bool {
+	testwait.True(t, "the lost nodes to elect a leader", func() bool {
 		l := c.survivor(t, 2, "numbers").Leader
 		return l == 2 || l == 3
 	})
 	apart(c.Network.Heal)
 	for _, id := range []int32{2, 3} {
-		testetcd.Eventually(t, fmt.Sprint("node ", id, " to set its replica aside"), func() bool { return len(c.aside(t, id)) == 1 })
+		testwait.True(t, fmt.Sprint("node ", id, " to set its replica aside"), func() bool { return len(c.aside(t, id)) == 1 })
 	}
-	testetcd.Eventually(t, "the new group's leader", func() bool {
+	testwait.True(t, "the new group's leader", func() bool {
 		l := c.survivor(t, 4, "numbers").Leader
 		return slices.Contains([]int32{1, 4, 5}, l)
 	})
@@ -258,7 +258,7 @@ func TestAllReplicasLost(t *testing.T) {
 		t.Helper()
 		var offsets kadm.Offsets
 		offsets.AddOffset("numbers", 0, at, -1)
-		testetcd.Eventually(t, "the commit", func() bool { // kadm asks a dead node first, and gives up
+		testwait.True(t, "the commit", func() bool { // kadm asks a dead node first, and gives up
 			return adm.CommitAllOffsets(t.Context(), "g", offsets) == nil
 		})
 	}
@@ -278,11 +278,11 @@ func TestAllReplicasLost(t *testing.T) {
 		c.Stop(id)
 	}
 	for _, topic := range topics {
-		testetcd.Eventually(t, "the lost leader to be forgotten", func() bool { return c.survivor(t, left, topic).Leader == 0 })
+		testwait.True(t, "the lost leader to be forgotten", func() bool { return c.survivor(t, left, topic).Leader == 0 })
 		if refused := c.recover(t, left, topic); !strings.Contains(refused, "not named as destroyed") {
 			t.Errorf("%s, nobody named: it answers %q", topic, refused)
 		}
-		testetcd.Eventually(t, "the new beginning to be taken", func() bool { return c.recover(t, left, topic, home[topic]) == "" })
+		testwait.True(t, "the new beginning to be taken", func() bool { return c.recover(t, left, topic, home[topic]) == "" })
 		if leader := c.inSync(t, topic, 1); leader != left {
 			t.Errorf("node %d leads %s", leader, topic)
 		}
@@ -298,7 +298,7 @@ func TestAllReplicasLost(t *testing.T) {
 		}
 	}
 	for _, topic := range topics {
-		testetcd.Eventually(t, "the old replicas to be set aside", func() bool { return len(c.aside(t, home[topic])) > 0 })
+		testwait.True(t, "the old replicas to be set aside", func() bool { return len(c.aside(t, home[topic])) > 0 })
 	}
 	checkNumbers(t, consume(t, c, "numbers", 50), 50)
 	if sum := c.committed(t, "numbers"); sum != 50 {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestMayStopAndStartup follows a restart with the two routes that an orchestrator uses.
@@ -20,7 +20,7 @@ func TestMayStopAndStartup(t *testing.T) {
 	}
 	await := func(node int32, path string, status int, text string) {
 		t.Helper()
-		testetcd.Eventually(t, path+": "+text, func() bool {
+		testwait.True(t, path+": "+text, func() bool {
 			got, says := c.probe(t, node, path)
 			return got == status && strings.Contains(says, text)
 		})

@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -44,7 +44,7 @@ func (s *sharded) bounds(topic string) (all []int64, err error) {
 
 func (s *sharded) awaitBoundsOf(source *sharded, topic string) {
 	s.t.Helper()
-	testetcd.Await(s.t, "the copy of "+topic, func() error {
+	testwait.For(s.t, "the copy of "+topic, func() error {
 		want, err := source.bounds(topic)
 		got, err2 := s.bounds(topic)
 		if err = errors.Join(err, err2); err == nil && !slices.Equal(got, want) {
@@ -132,7 +132,7 @@ func TestMirrorChain(t *testing.T) {
 	}
 	c.copyFrom(b.sharded, `,"promote":{"force":true}`)
 	var offset int64
-	testetcd.Await(t, "the promotion", func() error {
+	testwait.For(t, "the promotion", func() error {
 		if offset, err = c.produceBatch("plain", 1, twin); err == nil {
 			_, err = c.produceBatch("txn", 0, Batch(nil, "after"))
 		}

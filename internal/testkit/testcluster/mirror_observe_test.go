@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 func TestOperatorSeesMirror(t *testing.T) {
@@ -39,7 +39,7 @@ func TestOperatorSeesMirror(t *testing.T) {
 	awaitMetric := func(series string, want float64) { // the highest of the nodes; -1 is absent
 		t.Helper()
 		series = "raftsman_mirror_" + series
-		testetcd.Eventually(t, series, func() bool {
+		testwait.True(t, series, func() bool {
 			return max(c.metric(t, 1, series), c.metric(t, 2, series), c.metric(t, 3, series)) == want
 		})
 	}
@@ -72,7 +72,7 @@ func TestOperatorSeesMirror(t *testing.T) {
 	c.Stop(3)
 	c.Restart(3)
 	for _, path := range []string{"/readyz", "/startupz", "/nodes/1/may-stop"} {
-		testetcd.Eventually(t, path, func() bool {
+		testwait.True(t, path, func() bool {
 			status, _ := c.probe(t, 3, path)
 			return status == http.StatusOK
 		})
@@ -100,7 +100,7 @@ func TestOperatorSeesMirror(t *testing.T) {
 	}
 	everyNodeFinds("mirror-orphaned", base+"topics/orders")
 	putTopic(cluster.TopicPromoted)
-	testetcd.Await(t, "the topic to be writable", func() error { return write(local, "orders") })
+	testwait.For(t, "the topic to be writable", func() error { return write(local, "orders") })
 
 	t.Log("The source is written to after a promotion.")
 	remove(local, "taken")
@@ -110,6 +110,6 @@ func TestOperatorSeesMirror(t *testing.T) {
 	mustSucceed(t, write(source, "taken"))
 	everyNodeFinds("mirror-late-records", "1 offset")
 	put("mirrors/east", `{"delete":true}`)
-	testetcd.Eventually(t, "the findings to clear", func() bool { return !strings.Contains(c.read(t, 1, "/health.json"), `"mirror-`) })
+	testwait.True(t, "the findings to clear", func() bool { return !strings.Contains(c.read(t, 1, "/health.json"), `"mirror-`) })
 	awaitMetric(`copied_bytes_total{mirror="east"}`, -1)
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/election"
 )
 
@@ -150,5 +150,5 @@ func (c *Cluster) holds(node int32, replica uint64) bool {
 
 func (c *Cluster) awaitFreed(t *testing.T, node int32, replica uint64) {
 	t.Helper()
-	testetcd.Eventually(t, fmt.Sprintf("replica %d on node %d to be freed", replica, node), func() bool { return !c.holds(node, replica) })
+	testwait.True(t, fmt.Sprintf("replica %d on node %d to be freed", replica, node), func() bool { return !c.holds(node, replica) })
 }

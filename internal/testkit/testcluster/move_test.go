@@ -15,7 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/httpapi/dashboard"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -121,7 +121,7 @@ func TestAbandonedMove(t *testing.T) {
 	}
 	gone := cluster.Replica{Node: 4, ID: uint64(v.ReplicaIDs.Next), Incarnation: "stopped"}
 	m.assignTo(tp, []cluster.Replica{first.Replicas[0], first.Replicas[1], gone}, 1)
-	testetcd.Eventually(t, "the leader to have begun", func() bool {
+	testwait.True(t, "the leader to have begun", func() bool {
 		leader, settled := leaderIn(m.store.View(), tp)
 		return leader > 0 && !settled
 	})
@@ -233,7 +233,7 @@ func TestStopHandsOver(t *testing.T) {
 	stop := func(id int32) {
 		t.Helper()
 		// A drain does not wait long for replicas that are behind.
-		testetcd.Eventually(t, "the other nodes to keep up", func() bool {
+		testwait.True(t, "the other nodes to keep up", func() bool {
 			var f dashboard.Figures
 			board(t, c.Member(id), "figures", &f)
 			for _, lag := range f.Lags {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -26,7 +26,7 @@ func TestUnopenedReplicasMoveToNodesWithRoom(t *testing.T) {
 			limits[4] = 1
 			c.Stop(4)
 			c.Restart(4)
-			testetcd.Await(t, "node 4 to have no more than it can open", func() error {
+			testwait.For(t, "node 4 to have no more than it can open", func() error {
 				if n := m.store.View().Assignments.ReplicasOn(4); n > cluster.Overcommit {
 					return fmt.Errorf("it has %d replicas", n)
 				}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // probe asks a node's HTTP port.
@@ -68,7 +68,7 @@ func TestProbesAndGauges(t *testing.T) {
 		}
 		return all
 	}
-	testetcd.Eventually(t, "the gauges to show three nodes and a partition", func() bool {
+	testwait.True(t, "the gauges to show three nodes and a partition", func() bool {
 		return sum("raftsman_winner") == 1 && sum("raftsman_winner_known") == 3 && sum("raftsman_etcd_session") == 3 &&
 			sum("raftsman_partitions") == 3 && sum("raftsman_partitions_led") == 1 && sum("raftsman_replicas") == 3 &&
 			sum("raftsman_partitions_offline") == 0 && sum("raftsman_partitions_under_replicated") == 0 &&
@@ -101,7 +101,7 @@ func TestProbesAndGauges(t *testing.T) {
 		t.Errorf("%d nodes say that they are the winner", winners)
 	}
 	for id := int32(1); id <= 3; id++ {
-		testetcd.Eventually(t, fmt.Sprint("node ", id, " to be a replica without lag"), func() bool {
+		testwait.True(t, fmt.Sprint("node ", id, " to be a replica without lag"), func() bool {
 			status, says := c.probe(t, id, "/replica?lag=1s")
 			return status == http.StatusOK && strings.HasPrefix(says, "1 replicas")
 		})
@@ -110,25 +110,25 @@ func TestProbesAndGauges(t *testing.T) {
 	follower, other := leader%3+1, (leader+1)%3+1
 	c.Network.Cut(leader, follower)
 	c.Network.Cut(other, follower)
-	testetcd.Eventually(t, "a node that is cut off to know no lag", func() bool {
+	testwait.True(t, "a node that is cut off to know no lag", func() bool {
 		status, says := c.probe(t, follower, "/replica?lag=10s")
 		return status == http.StatusServiceUnavailable && strings.Contains(says, "lag is not known")
 	})
 	write()
-	testetcd.Eventually(t, "the leader to see it behind", func() bool {
+	testwait.True(t, "the leader to see it behind", func() bool {
 		return c.metric(t, leader, fmt.Sprintf(`raftsman_follower_lag_seconds{node="%d"}`, follower)) > 1 &&
 			c.metric(t, leader, fmt.Sprintf(`raftsman_follower_lag_entries{node="%d"}`, follower)) >= 1 &&
 			c.metric(t, leader, "raftsman_partitions_under_replicated") == 1
 	})
 	c.Network.Heal(leader, follower)
 	c.Network.Heal(other, follower)
-	testetcd.Eventually(t, "the lag to be gone", func() bool {
+	testwait.True(t, "the lag to be gone", func() bool {
 		status, _ := c.probe(t, follower, "/replica?lag=1s")
 		return status == http.StatusOK && c.metric(t, leader, "raftsman_partitions_under_replicated") == 0
 	})
 
 	c.Stop(leader)
-	testetcd.Eventually(t, "the others to lead, and to have measured that", func() bool {
+	testwait.True(t, "the others to lead, and to have measured that", func() bool {
 		measured := c.metric(t, follower, "raftsman_leaderships_gained_total") + c.metric(t, other, "raftsman_leaderships_gained_total")
 		return measured >= 1 && c.metric(t, follower, "raftsman_partitions_offline") == 0
 	})

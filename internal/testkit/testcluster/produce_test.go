@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -91,7 +91,7 @@ func TestUnknownProducers(t *testing.T) {
 	p := c.rawProducer(t, "t", map[string]*string{"max.message.bytes": text("1000")})
 	p.want("a producer that ends", sequenced(900, 0, "once"), nil, 0)
 	ahead.Store(int64(25 * time.Hour))
-	testetcd.Eventually(t, "the producer to expire", func() bool {
+	testwait.True(t, "the producer to expire", func() bool {
 		known, err := kadm.NewClient(p.client).DescribeProducers(t.Context(), kadm.TopicsSet{"t": {0: {}}})
 		return err == nil && len(known["t"].Partitions[0].ActiveProducers) == 0
 	})

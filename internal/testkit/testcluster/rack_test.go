@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -78,7 +78,7 @@ func TestRackReader(t *testing.T) {
 	produce(20, 40)
 	read(40)
 	c.Restart(follower)
-	testetcd.Eventually(t, "the follower serves its rack again", func() bool {
+	testwait.True(t, "the follower serves its rack again", func() bool {
 		before := sources.of(follower)
 		produce(len(values), len(values)+1)
 		read(len(values) + 1)

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // reassign sends node 1 one target for partitions of topic "a", and returns their errors.
@@ -59,7 +59,7 @@ func startStalledMove(t *testing.T) (s *sharded, partitions []int32) {
 		s.Network.Cut(4, other)
 	}
 	mustSucceed(t, s.reassign([]int32{1, 2, 4}, partitions...))
-	testetcd.Eventually(t, "the move to begin", func() bool { return len(s.keys("assignments/a/0")[0].Former) > 0 })
+	testwait.True(t, "the move to begin", func() bool { return len(s.keys("assignments/a/0")[0].Former) > 0 })
 	return s, partitions
 }
 
@@ -83,7 +83,7 @@ func TestCancellationTakesEffect(t *testing.T) {
 	if n := s.reassigning(); n != 0 {
 		t.Errorf("%d cancelled moves are listed", n)
 	}
-	testetcd.Eventually(t, "the former replicas", func() bool {
+	testwait.True(t, "the former replicas", func() bool {
 		return !slices.ContainsFunc(s.keys("assignments/a/0")[0].Replicas, func(r cluster.Replica) bool { return r.Node == 4 })
 	})
 }
@@ -93,7 +93,7 @@ func TestFailedCancellationIsWithdrawn(t *testing.T) {
 	t.Parallel()
 	s, partitions := startStalledMove(t)
 	s.Stop(3)
-	testetcd.Eventually(t, "node 3 to be down", func() bool { return len(valuesOf[cluster.Node](s, "nodes/3")) == 0 })
+	testwait.True(t, "node 3 to be down", func() bool { return len(valuesOf[cluster.Node](s, "nodes/3")) == 0 })
 	if err := s.reassign(nil, 0); !errors.Is(err, kerr.ReassignmentInProgress) || s.reassigning() != len(partitions) {
 		t.Fatalf("%v, and %d of %v are listed", err, s.reassigning(), partitions)
 	}
@@ -107,7 +107,7 @@ func TestLogDirOfWaitingReplica(t *testing.T) {
 	s := startSharded(t, 2)
 	_, err := assigned("a", []int32{2}, []int32{2}).RequestWith(t.Context(), s.client.Broker(1))
 	mustSucceed(t, err)
-	testetcd.Eventually(t, "the placement", func() bool { return len(s.keys("assignments/a/")) == 2 })
+	testwait.True(t, "the placement", func() bool { return len(s.keys("assignments/a/")) == 2 })
 	s.Stop(2) // without a leader, the move cannot begin
 	mustSucceed(t, s.reassign([]int32{1}, 0))
 	dirs, err := s.admin.DescribeBrokerLogDirs(t.Context(), 1, nil)
@@ -129,7 +129,7 @@ func TestPlanPinsPartitionInPlace(t *testing.T) {
 	if n := s.reassigning(); n != 0 {
 		t.Errorf("%d moves are listed", n)
 	}
-	testetcd.Eventually(t, "a finished move", func() bool {
+	testwait.True(t, "a finished move", func() bool {
 		ops := valuesOf[cluster.Op](s, "ops/reassign-")
 		return len(ops) == 1 && ops[0].State == cluster.OpDone
 	})

@@ -16,7 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/storage/wal"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -122,15 +122,15 @@ func TestKeptGoesFromFullDisk(t *testing.T) {
 	}
 	c.Stop(1)
 	c.Stop(3)
-	testetcd.Eventually(t, "the partitions to lose their leaders", func() bool { return c.survivor(t, 2, "kept").Leader == 0 })
+	testwait.True(t, "the partitions to lose their leaders", func() bool { return c.survivor(t, 2, "kept").Leader == 0 })
 	disk.full.Store(true)
-	testetcd.Eventually(t, "the full disk to be seen", func() bool { return disk.looks.Load() > 1 })
+	testwait.True(t, "the full disk to be seen", func() bool { return disk.looks.Load() > 1 })
 	if gone() {
 		t.Error("the kept data went, and partitions may need it")
 	}
 	c.Restart(1)
 	c.Restart(3)
-	testetcd.Eventually(t, "the kept data to go", gone)
+	testwait.True(t, "the kept data to go", gone)
 	if _, err := os.Stat(aside); err != nil {
 		t.Error(err)
 	}

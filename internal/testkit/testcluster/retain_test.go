@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -85,7 +85,7 @@ func TestCatchUpBySegments(t *testing.T) {
 	fill(t, client, "big", 20, 800) // 50 MiB
 	c.Restart(away)
 	fill(t, client, "big", 820, 10)
-	testetcd.Eventually(t, "the follower to have caught up", func() bool {
+	testwait.True(t, "the follower to have caught up", func() bool {
 		want := c.segments(leader)
 		got := c.segments(away)
 		// The last segments are written in the background, at their own pace.
@@ -102,7 +102,7 @@ func TestCatchUpBySegments(t *testing.T) {
 	}
 	// It can lead: everything is there.
 	c.Stop(leader)
-	testetcd.Eventually(t, "another leader", func() bool {
+	testwait.True(t, "another leader", func() bool {
 		id := leaderOf(c, client, "big")
 		return id > 0 && id != leader
 	})
@@ -141,7 +141,7 @@ func TestRetentionAndDelete(t *testing.T) {
 		t.Fatal(err)
 	}
 	fill(t, client, "short", 0, 160) // 10 MiB
-	testetcd.Eventually(t, "the log start to rise", func() bool {
+	testwait.True(t, "the log start to rise", func() bool {
 		offsets, err := adm.ListStartOffsets(t.Context(), "short")
 		o, ok := offsets.Lookup("short", 0)
 		return err == nil && ok && o.Offset > 90
@@ -165,13 +165,13 @@ func TestRetentionAndDelete(t *testing.T) {
 	gone := func(id int32) func() bool {
 		return func() bool { return len(c.replicaDirs(id)) == 0 }
 	}
-	testetcd.Eventually(t, "removal at node 1", gone(1))
-	testetcd.Eventually(t, "removal at node 2", gone(2))
+	testwait.True(t, "removal at node 1", gone(1))
+	testwait.True(t, "removal at node 2", gone(2))
 	if len(c.replicaDirs(3)) != 1 {
 		t.Fatal("a node that is away has removed its replica")
 	}
 	c.Restart(3)
-	testetcd.Eventually(t, "removal at node 3", gone(3))
+	testwait.True(t, "removal at node 3", gone(3))
 	// The name is free again, and a new topic begins at 0.
 	fill(t, client, "again", 0, 1)
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/health"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -49,7 +49,7 @@ func (c *Cluster) snapshot(t *testing.T, id int32) (revert func()) {
 // awaitFinding waits until a node's health has a finding of a kind that says some words.
 func (c *Cluster) awaitFinding(t *testing.T, id int32, kind, words string) {
 	t.Helper()
-	testetcd.Await(t, kind+": "+words, func() error {
+	testwait.For(t, kind+": "+words, func() error {
 		var report health.Report
 		if err := json.Unmarshal([]byte(c.read(t, id, "/health.json")), &report); err != nil {
 			t.Fatal(err)
@@ -100,7 +100,7 @@ func TestRolledBackNodeMakesNoMajority(t *testing.T) {
 			}
 			c.Restart(3)
 			c.launch(2)
-			testetcd.Eventually(t, "node 2 to say why it is not ready", func() bool {
+			testwait.True(t, "node 2 to say why it is not ready", func() bool {
 				status, says := c.probe(t, 2, "/readyz")
 				return status != http.StatusOK && strings.Contains(says, "rolled back")
 			})
@@ -157,7 +157,7 @@ func TestRollbackFoundLate(t *testing.T) {
 	c.Restart(2)
 	c.Stop(1)
 	c.Network.Heal(2, 3)
-	testetcd.Eventually(t, "node 2 to notice", func() bool {
+	testwait.True(t, "node 2 to notice", func() bool {
 		_, says := c.probe(t, 2, "/readyz")
 		return strings.Contains(says, "rolled back")
 	})
@@ -210,7 +210,7 @@ func TestRolledBackBesideDestroyed(t *testing.T) {
 	revert()
 	c.launch(2)
 	c.awaitFinding(t, 1, "partitions-without-majority", "raftsman partition recover")
-	testetcd.Eventually(t, "the recovery to be accepted", func() bool { return c.recover(t, 1, "numbers", 3) == "" })
+	testwait.True(t, "the recovery to be accepted", func() bool { return c.recover(t, 1, "numbers", 3) == "" })
 	checkNumbers(t, consume(t, c, "numbers", 200), 200)
 }
 

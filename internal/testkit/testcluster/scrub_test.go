@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -29,12 +29,12 @@ func TestScrub(t *testing.T) {
 	fill(t, client, "v", 0, 80)
 	for id := range int32(3) {
 		id++
-		testetcd.Eventually(t, "sealed segments", func() bool { return len(c.logFiles(id)) > 3 })
+		testwait.True(t, "sealed segments", func() bool { return len(c.logFiles(id)) > 3 })
 		for i, name := range c.logFiles(id)[:2] {
 			whole := fileBytes(t, name)
 			// The offset at the batch's beginning is in no checksum but the segment's.
 			flipBit(t, name, []int64{3, 500_000}[i], 3)
-			testetcd.Eventually(t, "the segment to be mended", func() bool {
+			testwait.True(t, "the segment to be mended", func() bool {
 				now, err := os.ReadFile(name) // absent for a moment while the repair replaces it
 				return err == nil && string(now) == whole
 			})

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // auditLog has the lines of all nodes.
@@ -37,7 +37,7 @@ func (l *auditLog) String() string {
 func (l *auditLog) await(t *testing.T, user string, fields ...string) {
 	t.Helper()
 	principal := `"principal":"User:` + user + `"`
-	testetcd.Eventually(t, fmt.Sprintf("an audit line with %s and %q", principal, fields), func() bool {
+	testwait.True(t, fmt.Sprintf("an audit line with %s and %q", principal, fields), func() bool {
 		for text := range strings.Lines(l.String()) {
 			if !strings.Contains(text, principal) {
 				continue

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/raftsman/raftsman/internal/pki"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 func passwordMechanisms(user, password string) []sasl.Mechanism {
@@ -288,7 +288,7 @@ func testAcksZeroOverTLS(t *testing.T, s *secured) {
 			mustSucceed(t, w.send(unacknowledged))
 		}
 		mustSucceed(t, w.Close())
-		testetcd.Eventually(t, "all batches to be stored", func() bool { return s.endOf(t, ordersTopic) >= end+batches })
+		testwait.True(t, "all batches to be stored", func() bool { return s.endOf(t, ordersTopic) >= end+batches })
 		if got := s.endOf(t, ordersTopic) - end; got != batches {
 			t.Errorf("%d records were stored, want %d", got, batches)
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // needs are what a request requires: one permit of each list. They are written from Kafka's
@@ -161,7 +161,7 @@ func (s *secured) unchangedBy(t *testing.T, of subject, run func()) {
 		start := s.administer(t, offsetOf(of.topic, -2)).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset
 		committed := s.administer(t, &kmsg.OffsetFetchRequest{Version: 7, Group: of.group})
 		var groups []string
-		testetcd.Eventually(t, "the existing groups to be listed", func() bool { // a list may be incomplete just after the start
+		testwait.True(t, "the existing groups to be listed", func() bool { // a list may be incomplete just after the start
 			resp := s.ask(t, "admin", s.kafkaDoors[1], &kmsg.ListGroupsRequest{Version: 4}).(*kmsg.ListGroupsResponse)
 			groups = namesOf(resp.Groups, func(g kmsg.ListGroupsResponseGroup) string { return g.Group })
 			return slices.Contains(groups, readersGroup) && slices.Contains(groups, of.group)

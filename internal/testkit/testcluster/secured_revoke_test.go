@@ -15,7 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/pki"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 const afterRevocation = "written after the revocation"
@@ -203,7 +203,7 @@ func testEnforcementWithoutEtcd(t *testing.T, s *secured) {
 	check := func(t *testing.T, kafkaAddr, httpAddr string) {
 		t.Helper()
 		w := s.loggedIn(t, kafkaAddr, login)
-		testetcd.Eventually(t, "an allowed request", func() bool { return errorsIn(w.ask(t, metadataOf(ordersTopic))) == nil })
+		testwait.True(t, "an allowed request", func() bool { return errorsIn(w.ask(t, metadataOf(ordersTopic))) == nil })
 		wantErrors(t, "denied", w.ask(t, produceTo(ordersTopic, "denied")), kerr.TopicAuthorizationFailed)
 		wantErrors(t, "revoked", dialWire(t, kafkaAddr, s.tlsOf(t, revoked), nil).ask(t, metadataOf(ordersTopic)), kerr.TopicAuthorizationFailed)
 		dialWire(t, kafkaAddr, s.tlsOf(t, ""), nil).wantClosed(t, metadataOf(ordersTopic))

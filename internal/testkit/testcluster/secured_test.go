@@ -30,7 +30,7 @@ import (
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 	"github.com/raftsman/raftsman/internal/testkit/freeport"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -247,7 +247,7 @@ func (s *secured) startGateway(t *testing.T, httpNodes []string) (kafkaAddr, htt
 		})
 	}
 	t.Cleanup(running.Wait)
-	testetcd.Eventually(t, "the gateway to reach the nodes", func() bool { return kg.Ready() == nil && web.Ready() == nil })
+	testwait.True(t, "the gateway to reach the nodes", func() bool { return kg.Ready() == nil && web.Ready() == nil })
 	return ln.Addr().String(), httpLn.Addr().String()
 }
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // webCall is an HTTP request to a secured port.
@@ -115,7 +115,7 @@ func (s *secured) wantStatus(t *testing.T, user, addr string, c webCall, want in
 // awaitBody repeats a call until its body has a text, because some answers are shared for a moment.
 func (s *secured) awaitBody(t *testing.T, user, addr string, c webCall, text string) (body string) {
 	t.Helper()
-	testetcd.Await(t, c.path, func() error {
+	testwait.For(t, c.path, func() error {
 		_, body = c.do(t, s.web(t, user), addr)
 		return wantText(body, text)
 	})

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // wire is a Kafka connection that neither routes nor retries.
@@ -183,7 +183,7 @@ func misdirected(resp kmsg.Response) bool {
 // route asks the addresses of a door in turn, until one is responsible, and returns that too.
 func (s *secured) route(t *testing.T, user string, d door, req kmsg.Request) (resp kmsg.Response, addr string) {
 	t.Helper()
-	testetcd.Eventually(t, "a node that is responsible for "+kmsg.NameForKey(req.Key()), func() bool {
+	testwait.True(t, "a node that is responsible for "+kmsg.NameForKey(req.Key()), func() bool {
 		return slices.ContainsFunc(d.addrs, func(at string) bool {
 			resp, addr = s.wire(t, user, at).ask(t, req), at
 			return !misdirected(resp)
@@ -212,7 +212,7 @@ func (s *secured) administer(t *testing.T, req kmsg.Request) kmsg.Response {
 func (s *secured) awaitNodes(t *testing.T, req kmsg.Request, ok func(kmsg.Response) bool) {
 	t.Helper()
 	for _, addr := range s.Brokers() {
-		testetcd.Await(t, "all nodes to agree about "+kmsg.NameForKey(req.Key()), func() error {
+		testwait.For(t, "all nodes to agree about "+kmsg.NameForKey(req.Key()), func() error {
 			if resp := s.wire(t, "admin", addr).ask(t, req); !ok(resp) {
 				return fmt.Errorf("%s responds with %+v", addr, resp)
 			}

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestSmallSegments: a topic that wants a segment for each batch gets some hundred,
@@ -39,7 +39,7 @@ func TestSmallSegments(t *testing.T) {
 	if n < 256 || n > 600 {
 		t.Errorf("%d segments of %d batches", n, writers*each)
 	}
-	testetcd.Eventually(t, "all replicas to have the same files", func() bool { return same(c.segments(1), c.segments(2), c.segments(3)) })
+	testwait.True(t, "all replicas to have the same files", func() bool { return same(c.segments(1), c.segments(2), c.segments(3)) })
 	if got := configOf(t, adm, "t", "segment.bytes"); *got.Value != "14" {
 		t.Errorf("%+v", got)
 	}

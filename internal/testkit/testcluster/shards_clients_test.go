@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // described is what one node's Metadata says about a/0. Its leader is -1 if the node names none.
@@ -38,7 +38,7 @@ func TestClientStateSurvivesASplit(t *testing.T) {
 	lead := func(op string) {
 		s.mustOperate(op, fmt.Sprintf(`{"kind":"transfer","shard":%d,"node":%d}`, s.assignment("a", 0).Shard, leader))
 		for id := range s.nodes {
-			testetcd.Eventually(t, "all nodes to name the leader", func() bool { return s.described(id).Leader == leader })
+			testwait.True(t, "all nodes to name the leader", func() bool { return s.described(id).Leader == leader })
 		}
 	}
 	s.write("a", 1)
@@ -67,13 +67,13 @@ func TestClientStateSurvivesASplit(t *testing.T) {
 	fetch()
 
 	s.planSplit(source)
-	testetcd.Eventually(t, "the split to end", func() bool {
+	testwait.True(t, "the split to end", func() bool {
 		return s.assignment("a", 0).Shard == 1000 && valuesOf[cluster.RaftGroup](s, "shards/1000")[0].Split == nil
 	})
 	lead("after")
 	producer.want("the first batch again", first, nil, 1)
 	producer.want("the next batch", sequenced(900, 2, "after it"), nil, 3)
-	testetcd.Eventually(t, "the session to get the next batch", func() bool { return bytes.Contains(fetch(), []byte("after it")) })
+	testwait.True(t, "the session to get the next batch", func() bool { return bytes.Contains(fetch(), []byte("after it")) })
 
 	var ask kadm.OffsetForLeaderEpochRequest
 	ask.Add("a", 0, epoch)
@@ -113,7 +113,7 @@ func TestEpochsOfANodeThatMissedASplit(t *testing.T) {
 	s.mustOperate("back", fmt.Sprintf(`{"kind":"transfer","shard":%d,"node":%d}`, source.Shard, away))
 	s.write("a", 1)
 	stop()
-	testetcd.Eventually(t, "the node to name the new shard's leader and epoch", func() bool {
+	testwait.True(t, "the node to name the new shard's leader and epoch", func() bool {
 		ask()
 		here := s.described(away)
 		return here.Leader > 0 && len(epochs) > 0 && epochs[len(epochs)-1] == s.described(here.Leader).LeaderEpoch

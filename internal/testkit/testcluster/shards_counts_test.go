@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -18,7 +18,7 @@ func TestRequestMakesOneEntryPerShard(t *testing.T) {
 	s.create("a", 600)
 	s.write("a", 1)
 	batches := kmsg.ProduceRequestTopic{Topic: "a"}
-	testetcd.Eventually(t, "the preferred leaders", func() bool {
+	testwait.True(t, "the preferred leaders", func() bool {
 		topics, err := s.admin.ListTopics(t.Context(), "a")
 		batches.TopicID, batches.Partitions = topics["a"].ID, nil
 		for _, p := range topics["a"].Partitions {
@@ -60,5 +60,5 @@ func TestGoroutinesDoNotGrowWithPartitions(t *testing.T) {
 		s.inSync("many", id)
 	}
 	const connections = 50 // what those that were opened meanwhile may take
-	testetcd.Eventually(t, "as few goroutines as with three partitions", func() bool { return runtime.NumGoroutine() <= before+connections })
+	testwait.True(t, "as few goroutines as with three partitions", func() bool { return runtime.NumGoroutine() <= before+connections })
 }

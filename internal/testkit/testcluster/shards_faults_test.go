@@ -15,7 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -54,7 +54,7 @@ func TestShardCatchesUpUnderLoad(t *testing.T) {
 		if done > mostWrites {
 			t.Fatalf("node 3 is not in sync after %d writes to each partition", done)
 		}
-		testetcd.Eventually(t, "the next write", func() bool { return writes.Load() > done })
+		testwait.True(t, "the next write", func() bool { return writes.Load() > done })
 	}
 	stop()
 	t.Logf("node 3 was in sync after %d writes to each partition", writes.Load())
@@ -94,14 +94,14 @@ func TestShardDeletesOnAFullDisk(t *testing.T) {
 		}
 		return replicas
 	}
-	testetcd.Eventually(t, "segments on disk", func() bool { return withFiles() == 9 })
+	testwait.True(t, "segments on disk", func() bool { return withFiles() == 9 })
 	full.Store(true)
 	s.write("a", 50)
 	s.write("b", 50)
-	testetcd.Eventually(t, "writes to fail", func() bool { return refused.Load() > 0 })
+	testwait.True(t, "writes to fail", func() bool { return refused.Load() > 0 })
 	_, err := s.admin.DeleteTopic(t.Context(), "a")
 	mustSucceed(t, err)
-	testetcd.Eventually(t, "the files of a to go", func() bool { return withFiles() == 0 })
+	testwait.True(t, "the files of a to go", func() bool { return withFiles() == 0 })
 	full.Store(false)
 	for id := int32(1); id <= 3; id++ {
 		s.Stop(id)
@@ -133,8 +133,8 @@ func TestRecoverWithoutAnAddition(t *testing.T) {
 	if neighbour < 0 {
 		t.Fatal("b/0 has a shard to itself")
 	}
-	testetcd.Eventually(t, "the recovery", func() bool { return s.recover(t, 1, "b", 2, 3) == "" })
-	testetcd.Eventually(t, "both partitions to be served", func() bool {
+	testwait.True(t, "the recovery", func() bool { return s.recover(t, 1, "b", 2, 3) == "" })
+	testwait.True(t, "both partitions to be served", func() bool {
 		ask := kmsg.NewPtrListOffsetsRequest()
 		for topic, partition := range map[string]int{"a": neighbour, "b": 0} {
 			end := kmsg.ListOffsetsRequestTopicPartition{Partition: int32(partition), CurrentLeaderEpoch: -1, Timestamp: -1}
@@ -152,7 +152,7 @@ func (s *sharded) restoreMetadata(keys cluster.Keys) {
 	s.t.Helper()
 	evidence := make([]cluster.Evidence, len(s.nodes))
 	for i := range evidence {
-		testetcd.Eventually(s.t, "a node to notice the loss", func() bool {
+		testwait.True(s.t, "a node to notice the loss", func() bool {
 			return s.metric(s.t, int32(i+1), "raftsman_metadata_frozen") == 1
 		})
 		_, dump := s.probe(s.t, int32(i+1), "/cluster/view")
@@ -209,11 +209,11 @@ func loseEtcdInASplit(t *testing.T, step string, rollBack bool) {
 		s.write("a", 5)
 	case "ended":
 		s.planSplit(source)
-		testetcd.Eventually(t, "the split to end", ended)
+		testwait.True(t, "the split to end", ended)
 		s.write("a", 5)
 	}
 	for id := range s.nodes {
-		testetcd.Eventually(t, "the nodes to know the new shard", func() bool {
+		testwait.True(t, "the nodes to know the new shard", func() bool {
 			_, dump := s.probe(t, id, "/cluster/view")
 			return strings.Contains(dump, "shards/1000")
 		})
@@ -231,7 +231,7 @@ func loseEtcdInASplit(t *testing.T, step string, rollBack bool) {
 	birth.hold()
 	s.write("a", 5)
 	s.restoreMetadata(m.store.Keys())
-	testetcd.Eventually(t, "the split to end", ended)
+	testwait.True(t, "the split to end", ended)
 	s.write("a", 5)
 	s.read("a")
 }
@@ -261,6 +261,6 @@ func (h *heldBirth) hold(nodes ...int32) {
 func (h *heldBirth) await(t *testing.T, nodes ...int32) {
 	t.Helper()
 	for _, id := range nodes {
-		testetcd.Eventually(t, fmt.Sprintf("node %d to link segments", id), h.reached[id].Load)
+		testwait.True(t, fmt.Sprintf("node %d to link segments", id), h.reached[id].Load)
 	}
 }

@@ -9,12 +9,12 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 func (s *sharded) awaitCopies(node int32, want int) {
 	s.t.Helper()
-	testetcd.Eventually(s.t, fmt.Sprint(want, " earlier copies"), func() bool {
+	testwait.True(s.t, fmt.Sprint(want, " earlier copies"), func() bool {
 		copies, _ := os.ReadDir(filepath.Join(s.dataDir(node), "partitions", "copies"))
 		return len(copies) == want
 	})
@@ -59,7 +59,7 @@ func TestSurvivorOfAMerge(t *testing.T) {
 // recoverShard recovers a topic's first partition without nodes 1 and 2, once the node knows of its shard.
 func (s *sharded) recoverShard(node int32, topic string, shard int32) {
 	s.t.Helper()
-	testetcd.Eventually(s.t, "the recovery to be accepted", func() bool {
+	testwait.True(s.t, "the recovery to be accepted", func() bool {
 		state := s.survivor(s.t, node, topic)
 		return state.Shard == shard && state.Replica != 0 && s.recover(s.t, node, topic, 1, 2) == ""
 	})

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // createAlone creates a topic whose partitions have their own raft groups, and may join shards.
@@ -85,7 +85,7 @@ func (s *sharded) planMerge(a, old cluster.Assignment) {
 
 func (s *sharded) awaitMerged() {
 	s.t.Helper()
-	testetcd.Eventually(s.t, "the merge to end, and its source to be removed", func() bool {
+	testwait.True(s.t, "the merge to end, and its source to be removed", func() bool {
 		shards := valuesOf[cluster.RaftGroup](s, "shards/")
 		return len(shards) == 1 && shards[0].Split == nil
 	})
@@ -107,7 +107,7 @@ func startMergeable(t *testing.T) *sharded {
 // awaitApplied waits until a node has all records of a topic's first partition.
 func (s *sharded) awaitApplied(node int32, topic string) {
 	s.t.Helper()
-	testetcd.Eventually(s.t, "the node to have all records", func() bool { return s.survivor(s.t, node, topic).HighWatermark == int64(s.written[topic][0]) })
+	testwait.True(s.t, "the node to have all records", func() bool { return s.survivor(s.t, node, topic).HighWatermark == int64(s.written[topic][0]) })
 }
 
 // TestMergeGoesOnWithoutEtcd: a node that has never seen the new shard's key makes its majority.
@@ -120,7 +120,7 @@ func TestMergeGoesOnWithoutEtcd(t *testing.T) {
 	s.put("assignments/old/0", "held")
 	s.planMerge(a, old)
 	begun := func(node int32) {
-		testetcd.Eventually(t, "the new shard to begin", func() bool {
+		testwait.True(t, "the new shard to begin", func() bool {
 			return slices.ContainsFunc([]uint64{1000, 1001, 1002}, func(id uint64) bool { return s.holds(node, id) })
 		})
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 func (s *sharded) assignment(topic string, partition int) cluster.Assignment {
@@ -119,7 +119,7 @@ func TestSplitUnderLoad(t *testing.T) {
 			}
 		})
 	}
-	testetcd.Eventually(t, "the source to let go", func() bool { return len(s.segments(1, before))+len(s.segments(2, before)) == 0 })
+	testwait.True(t, "the source to let go", func() bool { return len(s.segments(1, before))+len(s.segments(2, before)) == 0 })
 }
 
 // TestSplitWithoutOneNode: a node that misses a split catches up, and the partition then survives another one.
@@ -181,7 +181,7 @@ func TestReassignmentsShareASplit(t *testing.T) {
 	results, err := s.admin.AlterPartitionAssignments(t.Context(), req)
 	mustSucceed(t, err)
 	mustSucceed(t, results.Error())
-	testetcd.Eventually(t, "the moves to end", func() bool {
+	testwait.True(t, "the moves to end", func() bool {
 		moving, err := s.admin.ListPartitionReassignments(t.Context(), kadm.TopicsSet{"a": {0: {}, 1: {}, 2: {}, 3: {}, 4: {}, 5: {}, 6: {}, 7: {}, 8: {}}})
 		return err == nil && len(moving) == 0
 	})
@@ -234,7 +234,7 @@ func (s *sharded) holdSplit(nodes ...int32) (release func()) {
 	member := s.assignment("a", 0)
 	s.put("assignments/a/0", "held")
 	for _, r := range s.planSplit(member).Replicas {
-		testetcd.Eventually(s.t, "the new shard to begin", func() bool { return !slices.Contains(nodes, r.Node) || s.holds(r.Node, r.ID) })
+		testwait.True(s.t, "the new shard to begin", func() bool { return !slices.Contains(nodes, r.Node) || s.holds(r.Node, r.ID) })
 	}
 	return func() { s.put("assignments/a/0", member) }
 }
@@ -250,13 +250,13 @@ func TestSplitGoesOnWithoutEtcd(t *testing.T) {
 	s.write("a", 5)
 	s.Etcd.Cut()
 	s.launch(3)
-	testetcd.Eventually(t, "node 3 to begin the new shard", func() bool { return s.holds(3, 1000) || s.holds(3, 1001) || s.holds(3, 1002) })
+	testwait.True(t, "node 3 to begin the new shard", func() bool { return s.holds(3, 1000) || s.holds(3, 1001) || s.holds(3, 1002) })
 	s.Stop(2)
 	s.write("a", 5)
 	s.Etcd.Mend(t)
 	s.Restart(2)
 	release()
-	testetcd.Eventually(t, "the split to end", func() bool { return valuesOf[cluster.RaftGroup](s, "shards/1000")[0].Split == nil })
+	testwait.True(t, "the split to end", func() bool { return valuesOf[cluster.RaftGroup](s, "shards/1000")[0].Split == nil })
 	s.read("a")
 }
 
@@ -294,7 +294,7 @@ func TestRecoverInASplit(t *testing.T) {
 				s.Restart(1)
 			}
 			release()
-			testetcd.Eventually(t, "a/0 to be recovered in its new shard", func() bool {
+			testwait.True(t, "a/0 to be recovered in its new shard", func() bool {
 				s.recover(t, 1, "a", 2, 3) // refused until the nodes are known to be gone
 				return valuesOf[cluster.RaftGroup](s, "shards/1000")[0].Split == nil && s.survivor(t, 1, "a").Leader == 1
 			})

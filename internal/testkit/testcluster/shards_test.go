@@ -16,7 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/internal/textio"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -113,7 +113,7 @@ func (s *sharded) operate(id, op string) (done cluster.Op) {
 	key := "/raftsman/test/ops/" + id
 	_, err := s.etcd.Put(s.t.Context(), key, op)
 	mustSucceed(s.t, err)
-	testetcd.Eventually(s.t, op, func() bool {
+	testwait.True(s.t, op, func() bool {
 		resp, err := s.etcd.Get(s.t.Context(), key)
 		return err == nil && textio.Unmarshal(resp.Kvs[0].Value, &done) == nil && done.State.Final()
 	})
@@ -123,7 +123,7 @@ func (s *sharded) operate(id, op string) (done cluster.Op) {
 // inSync waits until a node has all of a topic.
 func (s *sharded) inSync(topic string, id int32) {
 	s.t.Helper()
-	testetcd.Await(s.t, fmt.Sprintf("node %d to have %s", id, topic), func() error { return s.holdsRecords(topic, id, s.written[topic]) })
+	testwait.For(s.t, fmt.Sprintf("node %d to have %s", id, topic), func() error { return s.holdsRecords(topic, id, s.written[topic]) })
 }
 
 // holdsRecords asks a node whether it stores at least so many records of each partition.
@@ -187,7 +187,7 @@ func TestShardsServeAndSurvive(t *testing.T) {
 	s.Restart(3)
 	s.inSync("a", 3)
 	s.inSync("c", 3)
-	testetcd.Eventually(t, "the files of b to go", func() bool {
+	testwait.True(t, "the files of b to go", func() bool {
 		return !slices.ContainsFunc(doomed, func(a cluster.Assignment) bool {
 			return len(s.segments(1, a))+len(s.segments(2, a))+len(s.segments(3, a)) > 0
 		})
@@ -197,7 +197,7 @@ func TestShardsServeAndSurvive(t *testing.T) {
 	all := s.keys("assignments/a/")
 	all = slices.DeleteFunc(all, func(a cluster.Assignment) bool { return a.Shard != all[0].Shard })
 	for id := int32(1); id <= 3; id++ {
-		testetcd.Eventually(t, "segments on disk", func() bool { return len(s.segments(id, all[id])) > 0 })
+		testwait.True(t, "segments on disk", func() bool { return len(s.segments(id, all[id])) > 0 })
 		s.Stop(id)
 	}
 	for id := int32(1); id <= 3; id++ {
@@ -210,7 +210,7 @@ func TestShardsServeAndSurvive(t *testing.T) {
 
 	_, err = s.admin.DeleteTopics(t.Context(), "a", "c")
 	mustSucceed(t, err)
-	testetcd.Eventually(t, "the empty shards to go", func() bool {
+	testwait.True(t, "the empty shards to go", func() bool {
 		dirs, _ := filepath.Glob(filepath.Join(s.dir, "*", "partitions", "*", "replica.json"))
 		return len(s.keys("shards/")) == 0 && len(dirs) == 0
 	})
@@ -225,11 +225,11 @@ func TestShardDeletesWithoutAMajority(t *testing.T) {
 	s.write("a", 100)
 	s.write("b", 1)
 	doomed := s.assignment("a", 0)
-	testetcd.Eventually(t, "segments on disk", func() bool { return len(s.segments(1, doomed)) > 0 })
+	testwait.True(t, "segments on disk", func() bool { return len(s.segments(1, doomed)) > 0 })
 	s.Stop(2)
 	s.Stop(3)
 	mustSucceed(t, s.metadata(t).store.DeleteTopic(t.Context(), "a"))
-	testetcd.Eventually(t, "the files of a to go", func() bool { return len(s.segments(1, doomed)) == 0 })
+	testwait.True(t, "the files of a to go", func() bool { return len(s.segments(1, doomed)) == 0 })
 	s.launch(2)
 	s.Restart(3)
 	s.write("b", 1)
@@ -244,7 +244,7 @@ func TestShardsMoveAsAWhole(t *testing.T) {
 	if op := s.operate("leave", `{"kind":"decommission","node":4}`); op.State != cluster.OpDone {
 		t.Fatalf("%+v", op)
 	}
-	testetcd.Eventually(t, "the partitions' keys to follow, and node 4 to be empty", func() bool {
+	testwait.True(t, "the partitions' keys to follow, and node 4 to be empty", func() bool {
 		dirs, _ := filepath.Glob(filepath.Join(s.dir, "4", "partitions", "*", "replica.json"))
 		return len(dirs) == 0 && !slices.ContainsFunc(s.keys("assignments/"), func(a cluster.Assignment) bool {
 			return slices.ContainsFunc(a.Replicas, func(r cluster.Replica) bool { return r.Node == 4 })

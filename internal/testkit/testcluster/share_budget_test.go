@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -19,7 +19,7 @@ func TestShareStateAboveBudget(t *testing.T) {
 	_, err := kadm.NewClient(c.Client()).CreateTopic(t.Context(), 40, 1, nil, "t")
 	mustSucceed(t, err)
 	member := c.Client(kgo.ShareGroup(strings.Repeat("g", 16_000)), kgo.ConsumeTopics("t"))
-	testetcd.Eventually(t, "the group's state", func() bool { return c.metric(t, 1, `raftsman_budget_used_bytes{budget="shares"}`) > 1_280_000 })
+	testwait.True(t, "the group's state", func() bool { return c.metric(t, 1, `raftsman_budget_used_bytes{budget="shares"}`) > 1_280_000 })
 	member.Close()
 	c.Stop(1)
 	size = 1 << 20

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 func shareResetOf(group, topic string, starts ...int64) *kmsg.AlterShareGroupOffsetsRequest {
@@ -33,7 +33,7 @@ func TestShareGroupCoordination(t *testing.T) {
 	adm, running := kadm.NewClient(client), []int{1, 2, 3}
 	ask := func(req kmsg.Request, want ...error) (resp kmsg.Response) {
 		t.Helper()
-		testetcd.Await(t, kmsg.NameForKey(req.Key()), func() (err error) {
+		testwait.For(t, kmsg.NameForKey(req.Key()), func() (err error) {
 			for _, node := range running {
 				if resp, err = client.Broker(node).Request(t.Context(), req); err == nil && !misdirected(resp) {
 					return nil
@@ -49,7 +49,7 @@ func TestShareGroupCoordination(t *testing.T) {
 	}
 	assigned := func(group string, n int) {
 		t.Helper()
-		testetcd.Eventually(t, "an assignment", func() bool {
+		testwait.True(t, "an assignment", func() bool {
 			a := ask(heartbeat(group, 0)).(*kmsg.ShareGroupHeartbeatResponse).Assignment
 			return a != nil && len(a.TopicPartitions) == 1 && len(a.TopicPartitions[0].Partitions) == n
 		})
@@ -87,7 +87,7 @@ func TestShareGroupCoordination(t *testing.T) {
 	mustSucceed(t, err)
 	assigned(name, 3)
 	for _, node := range running {
-		testetcd.Eventually(t, "each node to know the partitions and their replicas", func() bool {
+		testwait.True(t, "each node to know the partitions and their replicas", func() bool {
 			resp, err := metadataOf("t").RequestWith(t.Context(), client.Broker(node))
 			return err == nil && len(resp.Topics[0].Partitions) == 3 && len(resp.Topics[0].Partitions[2].Replicas) == 3
 		})
@@ -114,7 +114,7 @@ func TestShareGroupCoordination(t *testing.T) {
 	}
 	ask(shareResetOf("late", "t", 0), kerr.GroupMaxSizeReached)
 	assigned("late", 2)
-	testetcd.Eventually(t, "the reason for a refusal", func() bool { return strings.Contains(described("late"), "100 share groups") })
+	testwait.True(t, "the reason for a refusal", func() bool { return strings.Contains(described("late"), "100 share groups") })
 
 	ask(shareDeletionOf(name, "t"))
 	ask(shareDeletionOf(name, "t"), kerr.UnknownTopicOrPartition)

@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -34,14 +35,14 @@ func TestShareSettingsReachEveryNode(t *testing.T) {
 	}
 	c.awaitHealthy(t, 1)
 	slow.Delay(200*time.Millisecond, 300*time.Millisecond)
-	testetcd.Await(t, "the change", func() error { return set(new("dlq.a")) })
+	testwait.For(t, "the change", func() error { return set(new("dlq.a")) })
 	if got := clientutil.GroupConfigs(t.Context(), client.Broker(2), []string{"g"})["g"]; got.Own[config.DeadLetterTopic] != "dlq.a" {
 		t.Errorf("node 2 has %v, %v", got.Own, got.Err)
 	}
 
 	relay.Close()
 	for _, topic := range []*string{new("dlq.b"), new("dlq.b"), nil} { // the second request changes nothing
-		testetcd.Await(t, "the failure", func() error {
+		testwait.For(t, "the failure", func() error {
 			if err := set(topic); !errors.Is(err, kerr.RequestTimedOut) || !strings.Contains(err.Error(), "node 2") {
 				return fmt.Errorf("got %v", err)
 			}
@@ -49,5 +50,5 @@ func TestShareSettingsReachEveryNode(t *testing.T) {
 		})
 	}
 	c.Stop(2)
-	testetcd.Await(t, "the change without node 2", func() error { return set(new("dlq.b")) })
+	testwait.For(t, "the change without node 2", func() error { return set(new("dlq.b")) })
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	sharestate "github.com/raftsman/raftsman/internal/replica/partition/share"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -28,7 +28,7 @@ func (s *sharded) probeState(topic string) stateProbe {
 		{Topic: topic, Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1)},
 	}}
 	p := stateProbe{sharded: s, topic: topic}
-	testetcd.Await(s.t, "the group's start", func() error {
+	testwait.For(s.t, "the group's start", func() error {
 		// kgo would send every attempt to the first coordinator. A description makes it find the current one.
 		_, _ = s.admin.DescribeShareGroups(s.t.Context(), "g")
 		resp, err := req.RequestWith(s.t.Context(), s.client)
@@ -72,7 +72,7 @@ func (p stateProbe) visit(at int32, accept ...int64) (acquired []int64, err erro
 // may lack them, because an acknowledgement that fails in a change of leader can still be stored.
 func (p stateProbe) take(nodes []int32, accept ...int64) (acquired []int64) {
 	p.t.Helper()
-	testetcd.Await(p.t, "records", func() (err error) {
+	testwait.For(p.t, "records", func() (err error) {
 		for _, id := range nodes {
 			var got []int64
 			if got, err = p.visit(id, accept...); len(acquired) == 0 {

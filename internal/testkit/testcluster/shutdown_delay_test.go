@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -26,7 +26,7 @@ func TestStoppingNodeRedirectsClients(t *testing.T) {
 
 	c.Member(1).cancel()
 	for partition := range int32(3) {
-		testetcd.Await(t, "node 1 to name another leader", func() error {
+		testwait.For(t, "node 1 to name another leader", func() error {
 			request := produceTo("orders", "record")
 			request.Topics[0].Partitions[0].Partition = partition
 			response := dialWire(t, c.Brokers()[0], nil, nil).ask(t, request).(*kmsg.ProduceResponse)

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -45,7 +45,7 @@ func TestResponsesSwallowed(t *testing.T) {
 	fresh(t, "before", all)
 	for range rounds {
 		partition := rnd.IntN(3)
-		testetcd.Eventually(t, "a leader", func() bool {
+		testwait.True(t, "a leader", func() bool {
 			leaders = c.leaders(adm, "numbers", 3)
 			return leaders[partition] > 0
 		})
@@ -54,13 +54,13 @@ func TestResponsesSwallowed(t *testing.T) {
 		lost := r.Swallowed()
 		spare := rnd.IntN(2) * rnd.IntN(300)
 		r.Turn(Open, Swallow, spare)
-		testetcd.Eventually(t, "responses to be lost", func() bool { return r.Swallowed() > lost+rnd.IntN(3)*200 })
+		testwait.True(t, "responses to be lost", func() bool { return r.Swallowed() > lost+rnd.IntN(3)*200 })
 		what := []string{"connections break", "connections break, then the leader stops", "the leader stops"}[rnd.IntN(3)]
 		t.Logf("node %d: %d bytes pass, then no response; %s", id, spare, what)
 		if what != "the leader stops" {
 			r.Drop() // the clients come again, to the same leader, and hear nothing again
 			lost = r.Swallowed()
-			testetcd.Eventually(t, "more responses to be lost", func() bool { return r.Swallowed() > lost })
+			testwait.True(t, "more responses to be lost", func() bool { return r.Swallowed() > lost })
 		}
 		if what != "connections break" {
 			c.Stop(id)
@@ -97,7 +97,7 @@ func TestInitProducerIDSwallowed(t *testing.T) {
 			lost += r.Swallowed()
 		}
 		begin(all, 2*time.Millisecond)
-		testetcd.Eventually(t, "responses to be lost", func() bool {
+		testwait.True(t, "responses to be lost", func() bool {
 			return relays[1].Swallowed()+relays[2].Swallowed()+relays[3].Swallowed() > lost
 		})
 		for _, r := range relays[1:] {

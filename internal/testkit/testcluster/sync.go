@@ -9,6 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // Sync returns once each running node that reaches etcd has acted on every change that etcd had at the call.
@@ -21,7 +22,7 @@ func (c *Cluster) Sync() {
 	}
 	for id, m := range c.nodes {
 		if m.cancel != nil {
-			testetcd.Await(c.t, fmt.Sprintf("node %d to apply revision %d", id, revision), func() error { return m.applied(revision) })
+			testwait.For(c.t, fmt.Sprintf("node %d to apply revision %d", id, revision), func() error { return m.applied(revision) })
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // The special timestamps of ListOffsets.
@@ -23,7 +23,7 @@ const atLogStart, atMaxTimestamp, atLocalStart, atLastRemote, atNextUpload = -2,
 // offsetAt returns the result of ListOffsets for partition 0.
 func (s *tiered) offsetAt(topic string, timestamp int64) (offset int64) {
 	s.t.Helper()
-	testetcd.Await(s.t, "ListOffsets", func() error {
+	testwait.For(s.t, "ListOffsets", func() error {
 		resp, err := offsetOf(topic, timestamp).RequestWith(s.t.Context(), s.client)
 		if err != nil {
 			return err
@@ -88,7 +88,7 @@ func TestTieredMovingBoundary(t *testing.T) {
 	check := func() {
 		for id := range int32(3) {
 			var got Committed
-			testetcd.Await(t, "a replica to serve all records", func() (err error) {
+			testwait.For(t, "a replica to serve all records", func() (err error) {
 				if got, err = ReadCommitted(t.Context(), s.client, id+1, "t", 0); err == nil && got.LastStable <= slices.Max(visible) {
 					err = fmt.Errorf("it ends at %d", got.LastStable)
 				}
@@ -114,7 +114,7 @@ func TestTieredMovingBoundary(t *testing.T) {
 	s.awaitEvicted("t", latest+1)
 	check()
 	s.wantOffsetAt("t", atLogStart, 0)
-	testetcd.Eventually(t, "the tiers to meet", func() bool {
+	testwait.True(t, "the tiers to meet", func() bool {
 		local := s.offsetAt("t", atLocalStart)
 		return s.offsetAt("t", atLastRemote) == local-1 && s.offsetAt("t", atNextUpload) == local
 	})
@@ -138,7 +138,7 @@ func TestTieredDeletion(t *testing.T) {
 	s.awaitEvicted("t", 16)
 	awaitStart := func(topic string, start, segments int) {
 		t.Helper()
-		testetcd.Await(t, fmt.Sprint("the log to start at ", start), func() error {
+		testwait.For(t, fmt.Sprint("the log to start at ", start), func() error {
 			if got, objects := s.offsetAt(topic, atLogStart), len(s.objects(topic, "")); got != int64(start) || segments >= 0 && objects != 2*segments {
 				return fmt.Errorf("it starts at %d, with %d objects", got, objects)
 			}
@@ -213,7 +213,7 @@ func TestTieredMoveCopiesLocalBytes(t *testing.T) {
 	}
 	s.writeCold("a", 0)
 	// A new replica gets the last snapshot and the entries since. Evicted files go once a snapshot omits them.
-	testetcd.Eventually(t, "the evicted segments to be removed", func() bool {
+	testwait.True(t, "the evicted segments to be removed", func() bool {
 		a := s.assignment("a", 0)
 		return !slices.ContainsFunc(a.Replicas, func(r cluster.Replica) bool { return len(s.segments(r.Node, a)) > 2 })
 	})
@@ -223,7 +223,7 @@ func TestTieredMoveCopiesLocalBytes(t *testing.T) {
 	}
 	before := received()
 	mustSucceed(t, s.reassign([]int32{target, replicas[0].Node, replicas[1].Node}, 0))
-	testetcd.Eventually(t, "the move to end", func() bool {
+	testwait.True(t, "the move to end", func() bool {
 		p := detail(t, s.admin, "a")
 		return slices.Contains(p.ISR, target) && len(p.Replicas) == 3
 	})

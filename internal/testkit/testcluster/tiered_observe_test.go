@@ -17,7 +17,7 @@ import (
 	"github.com/raftsman/raftsman/internal/httpapi/dashboard"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -71,13 +71,13 @@ func TestOperatorSeesStoreOutage(t *testing.T) {
 		`raftsman_topic_tiered_upload_lag_bytes{topic="t"}`, `raftsman_topic_tiered_upload_lag_seconds{topic="t"}`, `raftsman_topic_tiered_local_bytes{topic="t"}`,
 		`raftsman_tiered_failing_partitions{operation="upload"}`, `raftsman_tiered_request_errors_total{operation="get"}`,
 	} {
-		testetcd.Eventually(t, series, func() bool { return s.total(series) > 0 })
+		testwait.True(t, series, func() bool { return s.total(series) > 0 })
 	}
 	console := func(topic string) (o dashboard.Offsets) {
 		board(t, s.Member(2), "offsets?topic="+topic, &o)
 		return o
 	}
-	testetcd.Eventually(t, "the lag in the console", func() bool {
+	testwait.True(t, "the lag in the console", func() bool {
 		o := console("t")
 		return len(o.PartitionTiers) == 3 && o.Tiers.LagBytes > 0 && o.Tiers.LagSeconds > 0
 	})
@@ -88,14 +88,14 @@ func TestOperatorSeesStoreOutage(t *testing.T) {
 	s.Stop(3)
 	s.Restart(3)
 	for _, path := range []string{"/readyz", "/startupz", "/nodes/1/may-stop"} {
-		testetcd.Eventually(t, path+" during the outage", func() bool {
+		testwait.True(t, path+" during the outage", func() bool {
 			status, _ := s.probe(t, 3, path)
 			return status == http.StatusOK
 		})
 	}
 
 	s.store.Heal()
-	testetcd.Eventually(t, "the console and the metrics to agree with the store", func() bool {
+	testwait.True(t, "the console and the metrics to agree with the store", func() bool {
 		var stored int64
 		for _, path := range s.objects("t", ".log") {
 			if info, err := os.Stat(path); err == nil {
@@ -105,7 +105,7 @@ func TestOperatorSeesStoreOutage(t *testing.T) {
 		o := console("t").Tiers
 		return o != nil && o.LagBytes == 0 && o.RemoteBytes == stored && s.total(`raftsman_topic_tiered_remote_bytes{topic="t"}`) == float64(stored)
 	})
-	testetcd.Eventually(t, "the findings to clear", func() bool {
+	testwait.True(t, "the findings to clear", func() bool {
 		report := s.Cluster.read(t, 1, "/health.json")
 		return !strings.Contains(report, "tiered-uploads") && !strings.Contains(report, "tiered-deletes") && !strings.Contains(report, "tiered-store")
 	})
@@ -183,14 +183,14 @@ func TestVerifyComparesTieredLogStarts(t *testing.T) {
 	s.createTiered("t", 1)
 	s.writeCold("t", 3)
 	s.mustBeClean(1)
-	testetcd.Eventually(t, "node 3 to remove a segment, which follows its manifest", func() bool {
+	testwait.True(t, "node 3 to remove a segment, which follows its manifest", func() bool {
 		files := s.logFiles(3)
 		return len(files) > 0 && filepath.Base(files[0]) != fmt.Sprintf("%020d.log", 0)
 	})
 	s.Stop(3)
 	mustSucceed(t, s.editManifest(3, func(m *partition.Manifest) error { m.Tiers.Start = 1; return nil }))
 	s.Restart(3)
-	testetcd.Await(t, "a verification that says so", func() error {
+	testwait.For(t, "a verification that says so", func() error {
 		return wantText(fmt.Sprint(s.mustVerify(1, node.VerifyOptions{}).incomplete), " 1 on node 3 (local start")
 	})
 }

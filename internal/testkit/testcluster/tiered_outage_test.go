@@ -16,7 +16,7 @@ import (
 
 	v1 "github.com/raftsman/raftsman/api/raftsman/v1"
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // TestTieredStoreFaults: readers of history get a retriable error and keep their position, and
@@ -54,14 +54,14 @@ func TestTieredStoreFaults(t *testing.T) {
 					t.Errorf("the newest record over HTTP: %v", resp.Msg)
 				}
 			}
-			testetcd.Eventually(t, "KAFKA_STORAGE_ERROR", func() bool {
+			testwait.True(t, "KAFKA_STORAGE_ERROR", func() bool {
 				p := fetchAt(t, s.client, detail(t, s.admin, "t").Leader, "t", 0)
 				if len(p.RecordBatches) > 0 || p.ErrorCode == kerr.OffsetOutOfRange.Code {
 					t.Fatalf("%d bytes and error %d from a broken store", len(p.RecordBatches), p.ErrorCode)
 				}
 				return p.ErrorCode == kerr.KafkaStorageError.Code
 			})
-			testetcd.Eventually(t, "a search by time to fail", func() bool {
+			testwait.True(t, "a search by time to fail", func() bool {
 				listed, _ := kadm.NewClient(s.Client(kgo.RequestRetries(0))).ListOffsetsAfterMilli(t.Context(), 1, "t")
 				return errors.Is(listed.Error(), kerr.KafkaStorageError)
 			})

@@ -26,7 +26,7 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/kafka/proxy"
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -100,7 +100,7 @@ func (s *tiered) startKafkaGateway() string {
 		}
 	})
 	s.t.Cleanup(running.Wait)
-	testetcd.Await(s.t, "the gateway to reach the nodes", g.Ready)
+	testwait.For(s.t, "the gateway to reach the nodes", g.Ready)
 	return ln.Addr().String()
 }
 
@@ -170,7 +170,7 @@ func TestTieredReaders(t *testing.T) {
 		t.Errorf("the console's search ends with %+v", event)
 	}
 	var tail dashboard.Tail
-	testetcd.Eventually(t, "the console's latest records", func() bool {
+	testwait.True(t, "the console's latest records", func() bool {
 		tail = dashboard.Tail{}
 		return board(t, s.Member(1), "records?topic=tail&count=50", &tail) == http.StatusOK && tail.Cut == ""
 	})
@@ -203,12 +203,12 @@ func TestTieredLag(t *testing.T) {
 	s.store.Set(faulty.Faults{Ops: faulty.Read, Suffix: ".log", Hang: true})
 	var offsets kadm.Offsets
 	offsets.AddOffset("t", 0, 0, -1)
-	testetcd.Await(t, "a commit", func() error { return s.admin.CommitAllOffsets(t.Context(), "g", offsets) })
+	testwait.For(t, "a commit", func() error { return s.admin.CommitAllOffsets(t.Context(), "g", offsets) })
 	hours := func() int { return int(s.metric(t, 1, `raftsman_group_lag_seconds{group="g",topic="t"}`) / 3600) }
-	testetcd.Eventually(t, "the lag in records", func() bool { return s.metric(t, 1, `raftsman_group_lag_records{group="g",topic="t"}`) == 64 })
+	testwait.True(t, "the lag in records", func() bool { return s.metric(t, 1, `raftsman_group_lag_records{group="g",topic="t"}`) == 64 })
 	if got := hours(); got != 2 {
 		t.Errorf("the lag is %d hours without the store, want the lower bound of 2", got)
 	}
 	s.store.Heal()
-	testetcd.Eventually(t, "the exact lag", func() bool { return hours() == 5 })
+	testwait.True(t, "the exact lag", func() bool { return hours() == 5 })
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -19,7 +19,7 @@ func TestTieredFullShard(t *testing.T) {
 		t.Helper()
 		for have := len(s.objects("t", ".log")); have != want; { // a slow disk needs longer than one wait
 			before := have
-			testetcd.Eventually(t, fmt.Sprintf("%d remote segments to become %d", have, want), func() bool {
+			testwait.True(t, fmt.Sprintf("%d remote segments to become %d", have, want), func() bool {
 				have = len(s.objects("t", ".log"))
 				return have == want || max(have-before, before-have) >= partitions/4
 			})

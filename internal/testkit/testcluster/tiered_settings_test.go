@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -79,7 +79,7 @@ func TestTieredSettingsAreValidated(t *testing.T) {
 		mustSucceed(t, alterResult(s.admin.AlterTopicConfigsState(ctx, configChanges(settings), "plain")))
 		refused(s.alterSettings("plain", enableTiering), want)
 	}
-	testetcd.Await(t, "the offsets topic", func() error { return s.admin.FindGroupCoordinators(ctx, "g").Error() })
+	testwait.For(t, "the offsets topic", func() error { return s.admin.FindGroupCoordinators(ctx, "g").Error() })
 	refused(s.alterSettings("__consumer_offsets", enableTiering+"cleanup.policy=delete"), "internal")
 	if err := alterResult(s.admin.AlterBrokerConfigs(ctx, configChanges("log.cleanup.policy=compact"))); !strings.Contains(fmt.Sprint(err), "tiered topic t ") {
 		t.Errorf("compaction by default: %v", err)
@@ -100,13 +100,13 @@ func TestIneffectiveTieringStaysAlterable(t *testing.T) {
 	s := startSharded(t, 1, func(cfg *node.Config) { cfg.TieredStorage = store })
 	for _, topic := range []string{"a", "b"} {
 		s.putKey("topics/"+topic, `{"partitions":1,"replication_factor":1,"config":{"remote.storage.enable":true}}`)
-		testetcd.Await(t, "the topic", func() error { return s.alterSettings(topic, "cleanup.policy=compact") })
+		testwait.For(t, "the topic", func() error { return s.alterSettings(topic, "cleanup.policy=compact") })
 	}
 	mustSucceed(t, s.alterSettings("a", "remote.storage.enable="))
 	s.Stop(1)
 	store = t.TempDir()
 	s.Restart(1)
-	testetcd.Await(t, "the store", func() error { return s.alterSettings("a", enableTiering+"cleanup.policy=delete") })
+	testwait.For(t, "the store", func() error { return s.alterSettings("a", enableTiering+"cleanup.policy=delete") })
 	mustSucceed(t, s.alterSettings("b", "retention.ms=5"))
 }
 
@@ -120,14 +120,14 @@ func TestTieringIsDisabledAndEnabledAgain(t *testing.T) {
 	mustSucceed(t, err)
 	first := s.written["t"][0] - 2*segmentRecords
 	logStart := func() (offset int) {
-		testetcd.Await(t, "the log start", func() error {
+		testwait.For(t, "the log start", func() error {
 			starts, err := s.admin.ListStartOffsets(t.Context(), "t")
 			offset = int(starts["t"][0].Offset)
 			return errors.Join(err, starts.Error())
 		})
 		return offset
 	}
-	testetcd.Eventually(t, "the objects to go", func() bool { return len(s.objects("t", "")) == 0 })
+	testwait.True(t, "the objects to go", func() bool { return len(s.objects("t", "")) == 0 })
 	start := logStart()
 	if start < first || start >= s.written["t"][0] {
 		t.Fatalf("the log starts at %d of %d", start, s.written["t"][0])
@@ -137,7 +137,7 @@ func TestTieringIsDisabledAndEnabledAgain(t *testing.T) {
 
 	// A leader with the earlier settings, such as one that etcd does not reach, discards nothing.
 	s.putKey("topics/t", strings.Replace(string(disabled), `"config":{`, `"config":{"retention.bytes":"65000",`, 1))
-	testetcd.Eventually(t, "retention under those settings", func() bool { return logStart() > start })
+	testwait.True(t, "retention under those settings", func() bool { return logStart() > start })
 	// Retention takes several steps, so the log start may still rise.
 	if left := s.recordsUpTo("t", string(valueOf("t", 0, s.written["t"][0]-1)), kgo.ReadUncommitted()); len(left) < 3*segmentRecords {
 		t.Fatalf("%d records are left from offset %d", len(left), logStart())

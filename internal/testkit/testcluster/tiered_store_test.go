@@ -13,13 +13,13 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
 func (s *tiered) awaitPurged(topicID string) {
 	s.t.Helper()
-	testetcd.Eventually(s.t, "the deleted topic's objects to go", func() bool {
+	testwait.True(s.t, "the deleted topic's objects to go", func() bool {
 		left, err := filepath.Glob(filepath.Join(s.storeDir, "*", topicID, "*", "[0-9]*"))
 		return err == nil && len(left) == 0
 	})
@@ -40,7 +40,7 @@ func TestNodeWithAnotherStoreLosesNothing(t *testing.T) {
 	s.Stop(3)
 	private = t.TempDir()
 	s.Restart(3)
-	testetcd.Eventually(t, "node 3 to be named", func() bool {
+	testwait.True(t, "node 3 to be named", func() bool {
 		return strings.Contains(fmt.Sprint(alterResult(s.admin.ValidateAlterTopicConfigs(t.Context(), configChanges(enableTiering), "plain"))), "node 3: the marker")
 	})
 	for _, topic := range []string{"t", "empty"} {
@@ -49,12 +49,12 @@ func TestNodeWithAnotherStoreLosesNothing(t *testing.T) {
 			s.write(topic, segmentRecords)
 		}
 	}
-	testetcd.Eventually(t, "the other leaders to upload", func() bool { return len(s.objects("empty", ".log")) >= 3 })
+	testwait.True(t, "the other leaders to upload", func() bool { return len(s.objects("empty", ".log")) >= 3 })
 	s.Stop(3)
 	if files, err := os.ReadDir(private); err != nil || len(files) > 0 {
 		t.Errorf("the other directory has %v: %v", files, err)
 	}
-	testetcd.Await(t, "a dead node not to block tiering", func() error { return s.alterSettings("plain", enableTiering) })
+	testwait.For(t, "a dead node not to block tiering", func() error { return s.alterSettings("plain", enableTiering) })
 	for _, topic := range []string{"t", "empty"} {
 		s.writeCold(topic, 1)
 		s.read(topic)
@@ -70,7 +70,7 @@ func TestTieringOutlivesEtcd(t *testing.T) {
 	s.Etcd.Stop()
 	s.writeCold("t", 1)
 	s.Etcd.Restart(t)
-	testetcd.Await(t, "etcd to be emptied", func() error {
+	testwait.For(t, "etcd to be emptied", func() error {
 		_, err := s.etcd.Delete(t.Context(), "/raftsman/", clientv3.WithPrefix())
 		return err
 	})
@@ -102,7 +102,7 @@ func TestRecoveredShardKeepsAllObjects(t *testing.T) {
 	s.Stop(3)
 	objects := slices.DeleteFunc(s.objects("t", ".log"), func(path string) bool { return filepath.Base(path) < fmt.Sprintf("%020d", survived) })
 	s.launch(1)
-	testetcd.Eventually(t, "the recovery", func() bool { return s.recover(t, 1, "t", 2, 3) == "" })
+	testwait.True(t, "the recovery", func() bool { return s.recover(t, 1, "t", 2, 3) == "" })
 	s.written["t"][0] = survived
 	s.client = s.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	s.writeCold("t", 3)
@@ -122,7 +122,7 @@ func TestTopicIsRecreatedDuringUploads(t *testing.T) {
 	s.store.Set(faulty.Faults{Ops: faulty.Write, Suffix: ".log", Hang: true})
 	s.write("t", segmentRecords)
 	s.write("t", segmentRecords)
-	testetcd.Eventually(t, "an upload", func() bool { return s.store.Counts().Hanging > 0 })
+	testwait.True(t, "an upload", func() bool { return s.store.Counts().Hanging > 0 })
 	_, err := s.admin.DeleteTopic(t.Context(), "t")
 	mustSucceed(t, err)
 	s.createTiered("t", 2)
@@ -154,7 +154,7 @@ func TestPurgeOutlastsAControllerAndAnOutage(t *testing.T) {
 	s.Restart(v.Winner.Node) // without the store
 	kept := func() bool {
 		s.putKey("deleted/plain", `{"topic":"plain","deleted":"2020-01-01T00:00:00Z"}`)
-		testetcd.Eventually(t, "the controller to drop old tombstones", func() bool { return len(valuesOf[cluster.Tombstone](s.sharded, "deleted/plain")) == 0 })
+		testwait.True(t, "the controller to drop old tombstones", func() bool { return len(valuesOf[cluster.Tombstone](s.sharded, "deleted/plain")) == 0 })
 		return len(valuesOf[cluster.Tombstone](s.sharded, "deleted/"+id)) > 0
 	}
 	if !kept() {
@@ -162,5 +162,5 @@ func TestPurgeOutlastsAControllerAndAnOutage(t *testing.T) {
 	}
 	s.store.Heal()
 	s.awaitPurged(id)
-	testetcd.Eventually(t, "the tombstone to go", func() bool { return !kept() })
+	testwait.True(t, "the tombstone to go", func() bool { return !kept() })
 }

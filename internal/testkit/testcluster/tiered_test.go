@@ -13,7 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/objstore"
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -48,7 +48,7 @@ func (s *tiered) createTiered(topic string, partitions int32, settings ...string
 		name, value, _ := strings.Cut(setting, "=")
 		config[name] = &value
 	}
-	testetcd.Await(s.t, "all nodes to have the store", func() error {
+	testwait.For(s.t, "all nodes to have the store", func() error {
 		_, err := s.admin.CreateTopic(s.t.Context(), partitions, int16(min(len(s.nodes), 3)), config, topic)
 		return err
 	})
@@ -68,7 +68,7 @@ func (s *tiered) writeCold(topic string, segments int) {
 // awaitEvicted waits until each partition's local start has reached an offset.
 func (s *tiered) awaitEvicted(topic string, offset int64) {
 	s.t.Helper()
-	testetcd.Await(s.t, fmt.Sprintf("the local start of %s to reach %d", topic, offset), func() error {
+	testwait.For(s.t, fmt.Sprintf("the local start of %s to reach %d", topic, offset), func() error {
 		starts, err := s.admin.ListLocalLogStartOffsets(s.t.Context(), topic)
 		starts.Each(func(o kadm.ListedOffset) {
 			if o.Offset < offset {

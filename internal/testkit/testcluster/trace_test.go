@@ -19,7 +19,7 @@ import (
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/grpc"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -84,7 +84,7 @@ func startCollector(t *testing.T) (*spans, string) {
 // outermost first. Those of before are left out.
 func (s *spans) path(t *testing.T, known int, names ...string) (found []received) {
 	t.Helper()
-	testetcd.Eventually(t, "the spans "+strings.Join(names, " > "), func() bool {
+	testwait.True(t, "the spans "+strings.Join(names, " > "), func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for _, span := range s.all[known:] {
@@ -126,7 +126,7 @@ func TestTraces(t *testing.T) {
 		t.Fatal(err)
 	}
 	var leader int32
-	testetcd.Eventually(t, "a leader", func() bool { leader = detail(t, adm, "t").Leader; return leader > 0 })
+	testwait.True(t, "a leader", func() bool { leader = detail(t, adm, "t").Leader; return leader > 0 })
 	other := c.Member(leader%3 + 1).Node
 	here, there := fmt.Sprint(other.ID()), fmt.Sprint(leader)
 

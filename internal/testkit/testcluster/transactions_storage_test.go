@@ -15,7 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/record"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -80,7 +80,7 @@ func (s *storing) churn(each int) {
 func (s *storing) check(when, topic string, stable int64) (got Committed) {
 	s.Helper()
 	for id := int32(1); id <= 3; id++ {
-		testetcd.Eventually(s.T, fmt.Sprintf("%s on node %d %s", topic, id, when), func() bool {
+		testwait.True(s.T, fmt.Sprintf("%s on node %d %s", topic, id, when), func() bool {
 			ends, err := kadm.NewClient(s.client).ListEndOffsets(s.Context(), topic)
 			end := ends[topic][0].Offset
 			if err == nil {
@@ -194,7 +194,7 @@ func TestTransactionsInStorage(t *testing.T) {
 	}
 	oldest := s.files(2, "table")[0]
 	s.set("table", "min.compaction.lag.ms", "0")
-	testetcd.Eventually(t, "compactions", func() bool {
+	testwait.True(t, "compactions", func() bool {
 		return !slices.Contains(s.files(2, "table"), oldest) && filepath.Base(s.files(away, "table")[0]) != filepath.Base(oldest)
 	})
 	checkBoth("after a compaction")
@@ -210,7 +210,7 @@ func TestTransactionsInStorage(t *testing.T) {
 	deleteBelow(300) // inside the straddling transaction, and others
 	s.check("after DeleteRecords", "log", opened[0].Offset)
 	s.set("log", "retention.bytes", "2000000")
-	testetcd.Eventually(t, "retention", func() bool {
+	testwait.True(t, "retention", func() bool {
 		starts, err := adm.ListStartOffsets(t.Context(), "log")
 		return err == nil && starts["log"][0].Offset > 300
 	})

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -128,7 +128,7 @@ func (r transacting) commitOffset(p *kgo.Client, offset int64) {
 
 func (r transacting) awaitOffset(want int64) {
 	r.Helper()
-	testetcd.Await(r.T, fmt.Sprint("the stable offset ", want), func() error {
+	testwait.For(r.T, fmt.Sprint("the stable offset ", want), func() error {
 		got, err := r.offset()
 		if err == nil && got != want {
 			r.Fatalf("the stable offset is %d, want %d", got, want)
@@ -175,7 +175,7 @@ func TestTransactions(t *testing.T) {
 			}
 
 			r.begin(r.producer(kgo.TransactionTimeout(time.Second)), "timed out")
-			testetcd.Eventually(t, "the timeout", func() bool { return r.unstable() == 0 })
+			testwait.True(t, "the timeout", func() bool { return r.unstable() == 0 })
 			r.abortByHand()
 			r.run(r.producer(), "last", kgo.TryCommit)
 			r.want(kgo.ReadCommitted(), "first", "second", "third", "last")
@@ -244,7 +244,7 @@ func TestTopicIsReplacedInATransaction(t *testing.T) {
 	c.create(t, r.adm, "t", 3)
 	r.end(p, kgo.TryCommit)
 	r.run(r.producer(), "new", kgo.TryCommit)
-	testetcd.Eventually(t, "one record and its marker", func() bool {
+	testwait.True(t, "one record and its marker", func() bool {
 		ends, err := r.adm.ListCommittedOffsets(t.Context(), "t")
 		return err == nil && ends["t"][0].Offset == 2
 	})

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -74,7 +74,7 @@ func (m *mixed) wantStartRefused(id int32) {
 func (m *mixed) awaitRecord(enforced bool) {
 	m.t.Helper()
 	etcd := m.Etcd.Client(m.t)
-	testetcd.Await(m.t, "the record in etcd", func() error {
+	testwait.For(m.t, "the record in etcd", func() error {
 		resp, err := etcd.Get(m.t.Context(), "/raftsman/test/security-enforced")
 		if err == nil && (resp.Count == 0 || string(resp.Kvs[0].Value) != fmt.Sprint(enforced)) {
 			return fmt.Errorf("got %v, want %v", resp.Kvs, enforced)

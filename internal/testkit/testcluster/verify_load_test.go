@@ -23,7 +23,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/manifest"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -95,7 +95,7 @@ func TestVerifyUnderLoad(t *testing.T) {
 	if o, ok := starts.Lookup("busy", 0); err != nil || !ok || o.Offset == 0 {
 		t.Errorf("retention has removed nothing: %+v, %v", o, err)
 	}
-	testetcd.Eventually(t, "a verification without gaps", func() bool {
+	testwait.True(t, "a verification without gaps", func() bool {
 		v, err := c.verify(1, node.VerifyOptions{})
 		if len(v.differences) > 0 {
 			t.Fatalf("differences: %+v", v.differences)
@@ -118,7 +118,7 @@ func TestDivergence(t *testing.T) {
 	forged := fileBytes(t, name)
 	c.Restart(id)
 	var v verdict
-	testetcd.Eventually(t, "a complete verification", func() bool {
+	testwait.True(t, "a complete verification", func() bool {
 		var err error
 		v, err = c.verify(id, node.VerifyOptions{Repair: true})
 		return err == nil && len(v.incomplete) == 0
@@ -167,7 +167,7 @@ func TestLostBeginning(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Restart(id)
-	testetcd.Eventually(t, "a verification that says so", func() bool {
+	testwait.True(t, "a verification that says so", func() bool {
 		v, err := c.verify(1+r.Int32N(3), node.VerifyOptions{})
 		if len(v.differences) > 0 {
 			t.Fatalf("found %+v", v.differences)

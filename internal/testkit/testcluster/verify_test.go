@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -144,7 +144,7 @@ func verifiable(t *testing.T, records int) (*Cluster, *kgo.Client) {
 		t.Fatal(err)
 	}
 	fill(t, client, "v", 0, records)
-	testetcd.Eventually(t, "all segments to be in files", func() bool {
+	testwait.True(t, "all segments to be in files", func() bool {
 		var total [4]int64
 		for id := int32(1); id <= 3; id++ {
 			for _, name := range c.logFiles(id) {
@@ -234,7 +234,7 @@ func TestNoWholeCopy(t *testing.T) {
 			return err == nil && len(topics["v"].Partitions[0].ISR) == n
 		}
 	}
-	testetcd.Eventually(t, "all replicas to be in sync", inSync(3))
+	testwait.True(t, "all replicas to be in sync", inSync(3))
 	var files, damaged [4]string
 	before := ""
 	for id := int32(1); id <= 3; id++ {
@@ -255,11 +255,11 @@ func TestNoWholeCopy(t *testing.T) {
 			t.Errorf("node %d: repair says %q", id, at.Repair)
 		}
 	}
-	testetcd.Eventually(t, "no replica but the leader to be shown as in sync", inSync(1))
+	testwait.True(t, "no replica but the leader to be shown as in sync", inSync(1))
 	if err := os.WriteFile(files[2], []byte(before), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "all replicas to be in sync again", inSync(3))
+	testwait.True(t, "all replicas to be in sync again", inSync(3))
 	for id := int32(1); id <= 3; id++ {
 		if fileBytes(t, files[id]) != before {
 			t.Errorf("the file of node %d is not what it was", id)
@@ -283,7 +283,7 @@ func TestDamagedAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	fill(t, client, "v", 0, 30)
-	testetcd.Eventually(t, "a second segment", func() bool { return len(c.logFiles(1)) > 1 })
+	testwait.True(t, "a second segment", func() bool { return len(c.logFiles(1)) > 1 })
 	name := c.logFiles(1)[0]
 	c.mustBeClean(1)
 	flipBit(t, name, 1000, 1)
@@ -294,7 +294,7 @@ func TestDamagedAlone(t *testing.T) {
 		t.Errorf("%v damaged segments", n)
 	}
 	flipBit(t, name, 1000, 1)
-	testetcd.Eventually(t, "the damage to be forgotten", func() bool { return c.metric(t, 1, "raftsman_segments_damaged") == 0 })
+	testwait.True(t, "the damage to be forgotten", func() bool { return c.metric(t, 1, "raftsman_segments_damaged") == 0 })
 }
 
 // TestDamagedAndLetGo: a node comes back without a segment that the others have
@@ -319,13 +319,13 @@ func TestDamagedAndLetGo(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			testetcd.Eventually(t, "the others to remove the segment", func() bool {
+			testwait.True(t, "the others to remove the segment", func() bool {
 				fill(t, client, "v", 120, 10) // files go when a newer manifest does not name them
 				_, err := os.Stat(other)
 				return err != nil
 			})
 			c.Restart(id)
-			testetcd.Eventually(t, "the replica to follow", func() bool {
+			testwait.True(t, "the replica to follow", func() bool {
 				v, err := c.verify(id, node.VerifyOptions{})
 				return err == nil && len(v.differences) == 0 && len(v.incomplete) == 0 && v.done.Batches > 0
 			})
@@ -355,7 +355,7 @@ func TestDamagedAtOpen(t *testing.T) {
 	}
 	c.Restart(id)
 	fill(t, client, "v", 30, 1) // goes on meanwhile
-	testetcd.Eventually(t, "the replica to be mended", func() bool {
+	testwait.True(t, "the replica to be mended", func() bool {
 		v, err := c.verify(id, node.VerifyOptions{})
 		return err == nil && len(v.differences) == 0 && len(v.incomplete) == 0
 	})

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -51,7 +51,7 @@ func TestWALDir(t *testing.T) {
 	checkNumbers(t, consume(t, c, "numbers", len(places)), len(places))
 	for _, full := range []bool{true, false} {
 		disk.full.Store(full)
-		testetcd.Eventually(t, "readiness to follow the log's disk", func() bool {
+		testwait.True(t, "readiness to follow the log's disk", func() bool {
 			return strings.Contains(c.Member(1).Node.Status(), "--wal-dir is nearly full") == full
 		})
 	}

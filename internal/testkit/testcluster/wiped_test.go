@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/raftsman/raftsman/internal/cluster"
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -220,12 +220,12 @@ func TestTwoOfThreeWiped(t *testing.T) {
 			}
 			c.Restart(id)
 		}
-		testetcd.Eventually(t, "the winner to say what is wrong", func() bool {
+		testwait.True(t, "the winner to say what is wrong", func() bool {
 			return slices.ContainsFunc(logs.lines("msg=blocked")[blocked:], func(line string) bool {
 				return strings.Contains(line, "was wiped and only 1 of 3 replicas are left on live nodes")
 			})
 		})
-		testetcd.Eventually(t, "the health report to say it", func() bool {
+		testwait.True(t, "the health report to say it", func() bool {
 			return strings.Contains(c.read(t, survivor, "/health.json"), "came back with an empty data directory")
 		})
 		pass(t, time.Duration(500+rnd.IntN(1500))*time.Millisecond)

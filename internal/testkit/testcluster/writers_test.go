@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // writer produces 0, 1, 2, … to one partition at a steady pace, whatever
@@ -183,7 +183,7 @@ func fresh(t *testing.T, what string, all []*writer) {
 			t.Logf("without an acknowledgement %s: %s", what, strings.Join(waiting, ", "))
 		}
 	}()
-	testetcd.Eventually(t, "acknowledgements to each producer "+what, func() bool {
+	testwait.True(t, "acknowledgements to each producer "+what, func() bool {
 		waiting = waiting[:0]
 		for i, w := range all {
 			if w.ackedFrom(from[i]) == 0 {
@@ -263,7 +263,7 @@ func (c *Cluster) readAll(t *testing.T, topic string, partition int32) map[strin
 	t.Helper()
 	client := c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))
 	var end kadm.ListedOffset
-	testetcd.Eventually(t, fmt.Sprintf("the end of partition %d", partition), func() bool {
+	testwait.True(t, fmt.Sprintf("the end of partition %d", partition), func() bool {
 		ends, err := kadm.NewClient(client).ListEndOffsets(t.Context(), topic)
 		var ok bool
 		end, ok = ends.Lookup(topic, partition)
@@ -329,7 +329,7 @@ func (c *Cluster) spread(t *testing.T, topic string, n int32) (leaders []int32) 
 	if _, err := adm.CreateTopic(t.Context(), n, 3, nil, topic); err != nil {
 		t.Fatal(err)
 	}
-	testetcd.Eventually(t, "a leader at each node", func() bool {
+	testwait.True(t, "a leader at each node", func() bool {
 		leaders = c.leaders(adm, topic, n)
 		led := make(map[int32]bool)
 		for _, id := range leaders {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 func TestKeepsDataAndAddressOverRestart(t *testing.T) {
@@ -33,7 +34,7 @@ func TestThreeMembersSurviveOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	servers[0].Stop()
-	testetcd.Await(t, "a write through the two that are left", func() error {
+	testwait.For(t, "a write through the two that are left", func() error {
 		_, err := c.Put(t.Context(), "k", "w")
 		return err
 	})

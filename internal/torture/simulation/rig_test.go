@@ -20,6 +20,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/internal/torture"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -138,12 +139,7 @@ func (r *rig) client(opts ...kgo.Opt) *kgo.Client {
 func (r *rig) await(what string, holds func() bool) time.Duration {
 	r.t.Helper()
 	began := time.Now()
-	for !holds() {
-		if time.Since(began) > 2*time.Minute {
-			r.t.Fatalf("waited in vain: %s", what)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
+	testwait.Within(2*time.Minute).True(r.t, what, holds)
 	return time.Since(began)
 }
 
