@@ -210,7 +210,7 @@ fuzz-planted: ## plant known bugs in copies of the code; the fuzz targets must f
 
 .PHONY: mutants
 mutants: ## plant one-line bugs in the lines changed since main, and list those that no test finds: [ARGS='-n 100 -seed 7']
-	@CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -tags=invariants $(SIMULATED) -short" go run ./test/mutants $(ARGS)
+	@CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) $(SIMULATED) -short" go run ./test/mutants $(ARGS)
 
 .PHONY: mutations
 mutations: ## plant design faults in copies of the code; the tests of its packages must find each

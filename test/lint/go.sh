@@ -22,7 +22,7 @@ unformatted=$(gofmt -l api cmd deploy internal pkg test)
 [ -z "$unformatted" ] || fail "gofmt would change:" "$unformatted"
 
 unknown=$(grep -rh --include='*.go' '^//go:build' api cmd deploy internal pkg test | grep -oE '[a-z][a-z0-9_.]*' |
-	grep -vxE "go|build|${tags//,/|}|next|linux|race|cgo" | sort -u || true)
+	grep -vxE "go|build|${tags//,/|}|next|invariants|linux|race|cgo" | sort -u || true)
 [ -z "$unknown" ] || fail "test/lint/go.sh does not cover these build tags; add them there:" "$unknown"
 
 staticcheck=$(go tool -n staticcheck)
@@ -30,6 +30,12 @@ lint -tags "$tags" ./...
 
 mapfile -t next < <(grep -rl --include='*.go' '^//go:build next' ./cmd ./internal ./pkg | xargs -n1 dirname | sort -u)
 lint -tags next "${next[@]}"
+
+lint -tags invariants ./internal/invariants
+
+# The files that the simulation adds to the standard library compile only there.
+overlay=$(go run ./internal/testkit/simgo)
+[ -z "$overlay" ] || go vet "$overlay" runtime internal/runtime/maps internal/poll net testing
 
 # Go ignores the constraints of files that are named one by one. That checks the code for
 # other systems without compiling all dependencies for another system.
