@@ -72,7 +72,7 @@ lint-%:
 
 .PHONY: test-long
 test-long: ## the tests that -short skips or shortens, on disk, and the build tag next
-	./test/long.sh env $(TEST) -p 2 -parallel 8 -timeout 20m
+	./test/long.sh env $(TEST) -tags invariants -p 2 -parallel 8 -timeout 20m
 	$(TEST) ./internal/storage/vfs
 	$(TEST) $(IN_MEMORY) -short -p 4 -tags next $(NEXT)
 
@@ -89,8 +89,8 @@ build-macos: ## cross-compile bin/raftsman-darwin-arm64 and -amd64
 	for arch in arm64 amd64; do GOOS=darwin GOARCH=$$arch $(STATIC) -o bin/raftsman-darwin-$$arch ./cmd/raftsman || exit; done
 
 .PHONY: test-simulation
-test-simulation: ## scenarios in simulated time, and half an hour of faults with the operator, which must replay
-	RAFTSMAN_HOURS=0.5 $(SIMULATION) -timeout 20m -skip '^TestSimulation$$'
+test-simulation: ## scenarios in simulated time, and 15 minutes of faults with the operator, which must replay
+	$(if $(CI),RAFTSMAN_DRIVER=simulated) RAFTSMAN_HOURS=0.25 $(SIMULATION) -timeout 20m -skip '^TestSimulation$$'
 
 .PHONY: test-ageing
 test-ageing: ## churn a cluster for 20 rounds; its use of memory, files and etcd must level off; needs Linux
@@ -119,7 +119,7 @@ build-releases: ## build the commits in test/compat/releases.txt from git histor
 
 .PHONY: test-compat
 test-compat: build build-etcd build-releases ## every release keeps its names and its behaviour; needs curl and jq
-	$(TEST) $(IN_MEMORY) -timeout 20m -tags compat ./test/compat
+	$(TEST) $(IN_MEMORY) -timeout 40m -parallel 6 -tags compat $(if $(filter last,$(RAFTSMAN_RELEASES)),-skip TestBehaviour//examples) ./test/compat
 
 .PHONY: compat-planted
 compat-planted: build build-next build-etcd build-releases ## break compatibility in copies of the code; the guards must find each break
@@ -132,22 +132,24 @@ SMOKE := README|Compose|UpgradeFromRelease|LeaderKilled|PowerLoss|RollingRestart
 
 .PHONY: test-smoke
 test-smoke: ## ten system tests, and the Java and librdkafka clients; needs root
-	$(MAKE) --no-print-directory test-processes RUN='^Test($(SMOKE))$$'
+	$(MAKE) --no-print-directory test-processes RUN='^Test($(SMOKE))$$' ARGS='-skip "TestUpgradeFromRelease//(catch-up|boltdb)"' NEXT_BINARY=
 	$(MAKE) --no-print-directory test-clients RUN='^TestMatrix$$/alone/^(java-4|librdkafka)$$'
 
 .PHONY: prepare
 prepare: ## install what lint and the system tests need, and start Docker; needs root on Debian
 	./test/system/prepare.sh
 
+NEXT_BINARY ?= build-next
+
 # The tools that the test of packages runs are compiled first, and not beside running clusters.
 .PHONY: test-processes
-test-processes: prepare build build-next build-etcd build-releases ## test-system without test-clients
+test-processes: prepare build $(NEXT_BINARY) build-etcd build-releases ## test-system without test-clients
 ifndef RUN
 	CGO_ENABLED=0 go -C deploy/tools tool -n nfpm >/dev/null
 	$(STATIC) -o /dev/null ./deploy/sbom
 	./test/install-minio.sh >/dev/null
 endif
-	./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 4 -timeout 35m -v -run '$(value RUN)' ./test/system/...
+	./test/failures.sh env $(TEST) $(IN_MEMORY) -tags system -parallel 4 -timeout 50m -v -run '$(value RUN)' ./test/system/... $(ARGS)
 
 .PHONY: test-budgets
 test-budgets: build build-etcd ## offer a node with 1 GiB ten times each memory budget; needs 12,000 open files

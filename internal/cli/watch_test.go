@@ -19,6 +19,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
+	"github.com/raftsman/raftsman/internal/testkit/simtest"
 )
 
 // watchedAPI answers GET /ops with a state after the other, and ends the command
@@ -94,6 +95,7 @@ func TestWatchPrintsADocumentPerChange(t *testing.T) {
 // terminal opens a pseudo-terminal: what is written to tty is read from the other
 // end.
 func terminal(t *testing.T, columns, lines uint16) (tty, screen *os.File) {
+	simtest.RealTime() // reads from a terminal block in the kernel
 	t.Helper()
 	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
 	if err != nil {

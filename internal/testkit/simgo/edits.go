@@ -17,6 +17,10 @@ var edits = map[string][]edit{
 	},
 	"runtime/coro.go": {before("coroswitch_m(", "gogo(&gnext.sched)", "simSwitch(gnext)")},
 	"runtime/sema.go": {enter("internal_sync_nanotime(", "if sim.bubble != nil { return sim.bubble.now }")},
+	"runtime/time.go": {
+		replace("cheaprand()", "simRandn(1<<31)"),
+		replace("return sec, nsec, 0", "if bubble == sim.bubble { mono = bubble.now }; return sec, nsec, mono"),
+	},
 	"runtime/synctest.go": {
 		enter("synctestRun(", "SimRefuse()"),
 		enter("(bubble *synctestBubble) changegstatus(", "if bubble == sim.bubble { return }"),
@@ -36,7 +40,6 @@ var edits = map[string][]edit{
 		replace("\tblockTimerChan(c)", ""),
 		before("selectgo(", "nextp = &gp.waiting", "for _, i := range pollorder { if c := scases[i].c; c.timer != nil { blockTimerChan(c) } }"),
 	},
-	"runtime/time.go":                 {replace("cheaprand()", "simRandn(1<<31)")},
 	"crypto/internal/sysrand/rand.go": {importRuntime, enter("Read(", "if simruntime.SimFill(b) { return }")},
 
 	// The order of maps.
@@ -56,9 +59,14 @@ var edits = map[string][]edit{
 	"internal/poll/fd_unix.go": {stampFile("Write"), stampFile("Pwrite")},
 	"runtime/pprof/pprof.go":   {enter("StartCPUProfile(", `if runtime.Simulated() { return fmt.Errorf("a simulation cannot be profiled") }`)},
 	"runtime/trace/trace.go":   {importRuntime, enter("Start(", "if simruntime.Simulated() { return io.ErrNoProgress }")},
-	"os/exec.go":               {enter("StartProcess(", "runtime.SimRefuse()")},
-	"os/signal/signal.go":      {importRuntime, enter("Notify(", "if simruntime.Simulated() { return }")},
-	"net/sock_posix.go":        {enter("socket(", "if simDial != nil { return simSocket(ctx, net, laddr, raddr) }")},
+	"os/exec.go": {
+		enter("StartProcess(", "runtime.SimRefuse()"),
+		replace("return syscall.Getpid()", "if runtime.Simulated() { return 1 << 30 }; $0"), // no process has this id
+	},
+	"os/sys.go":           {importRuntime, enter("Hostname(", `if simruntime.Simulated() { return "simulated", nil }`)},
+	"testing/testing.go":  {enter("(c *common) Fail(", "runtime.SimFailed()")},
+	"os/signal/signal.go": {importRuntime, enter("Notify(", "if simruntime.Simulated() { return }")},
+	"net/sock_posix.go":   {enter("socket(", "if simDial != nil { return simSocket(ctx, net, laddr, raddr) }")},
 	"net/fd_posix.go": {
 		replace("pfd poll.FD", "pfd poll.FD; sim *simFD"),
 		redirect("Close", ""), redirect("shutdown", "how"), redirect("Read", "p"), redirect("Write", "p"),

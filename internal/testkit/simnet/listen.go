@@ -62,6 +62,11 @@ func (n *Network) Listen(_, addr string) (net.Listener, error) {
 
 // Dial connects a host to an address. It waits while the route is cut in either direction.
 func (n *Network) Dial(ctx context.Context, from Host, addr string) (net.Conn, error) {
+	return n.DialFrom(ctx, from.Addr(0).IP, addr)
+}
+
+// DialFrom is Dial with a source address.
+func (n *Network) DialFrom(ctx context.Context, from net.IP, addr string) (net.Conn, error) {
 	to, err := resolve(addr)
 	if err != nil {
 		return nil, err
@@ -75,7 +80,7 @@ func (n *Network) Dial(ctx context.Context, from Host, addr string) (net.Conn, e
 		n.turned.Broadcast()
 	})
 	defer stop()
-	w := from.To(hostOf(to.IP))
+	w := hostOf(from).To(hostOf(to.IP))
 	for ctx.Err() == nil && !n.refusing[w.To] && (n.cutLocked(w) || n.cutLocked(w.Back())) {
 		n.turned.Wait()
 	}
@@ -88,7 +93,7 @@ func (n *Network) Dial(ctx context.Context, from Host, addr string) (net.Conn, e
 		return nil, failed(os.NewSyscallError("connect", syscall.ECONNREFUSED))
 	}
 	there, back := newStream(n, w), newStream(n, w.Back())
-	dialled := &conn{n: n, local: w.From, remote: w.To, localAddr: from.Addr(n.ephemeralLocked()), remoteAddr: to, in: back, out: there}
+	dialled := &conn{n: n, local: w.From, remote: w.To, localAddr: &net.TCPAddr{IP: from, Port: n.ephemeralLocked()}, remoteAddr: to, in: back, out: there}
 	accepted := &conn{n: n, local: w.To, remote: w.From, localAddr: to, remoteAddr: dialled.localAddr, in: there, out: back}
 	n.conns[dialled], n.conns[accepted] = true, true
 	l.backlog = append(l.backlog, accepted)

@@ -11,14 +11,11 @@ import (
 // Host is a machine on the network, with the address 10.0.0.Host.
 type Host int32
 
-// Loopback is the host of all other addresses.
-const Loopback Host = -1
+// loopback is the host of all other addresses.
+const loopback Host = -1
 
 // Addr returns the address of one of the host's ports.
 func (h Host) Addr(port int) *net.TCPAddr {
-	if h == Loopback {
-		return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}
-	}
 	return &net.TCPAddr{IP: net.IPv4(10, 0, 0, byte(h)), Port: port}
 }
 
@@ -26,7 +23,7 @@ func hostOf(ip net.IP) Host {
 	if v4 := ip.To4(); v4 != nil && [3]byte(v4) == [3]byte{10, 0, 0} {
 		return Host(v4[3])
 	}
-	return Loopback
+	return loopback
 }
 
 // To returns the route to another host.

@@ -7,13 +7,18 @@ import (
 	"os"
 )
 
+const logVariable = "RAFTSMAN_TEST_LOG"
+
+// logMode is read before a test can clear the environment.
+var logMode = os.Getenv(logVariable)
+
 // Logger returns a logger that writes each line above the debug level to w, in one call. With
 // RAFTSMAN_TEST_LOG=1 those lines also go to standard error, and with RAFTSMAN_TEST_LOG=debug all do.
 //
 // The variable does not change a simulation. There every line is formatted, printed or not, because
 // formatting takes locks and so affects the order of goroutines.
 func Logger(w io.Writer) *slog.Logger {
-	f, level := logFilter{w, os.Getenv("RAFTSMAN_TEST_LOG")}, slog.LevelInfo
+	f, level := logFilter{w, logMode}, slog.LevelInfo
 	if active || f.mode == "debug" {
 		level = slog.LevelDebug
 	}

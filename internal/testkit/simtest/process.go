@@ -13,6 +13,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -24,7 +25,7 @@ import (
 type Simulation struct {
 	Test    string // a pattern for -test.run
 	Seed    uint64
-	Timeout time.Duration // in simulated time
+	Timeout time.Duration // in simulated time; a sixth of it in real time ends a simulation that spins
 	Env     []string      // added to this process's
 }
 
@@ -46,49 +47,60 @@ func (s Simulation) Run(output io.Writer) (err error) {
 	}
 	cmd := command(s.Test, s.Timeout, output, append([]string{
 		fmt.Sprint(seedVariable, "=", s.Seed), fmt.Sprint("RAFTSMAN_SEED=", s.Seed), "TMPDIR=" + tmp, "TZ=UTC", "GOMAXPROCS=1", "GOGC=200",
+		logVariable + "=" + logMode,                                  // always defined, because some tests walk the environment
 		"GRPC_GO_EXPERIMENTAL_HTTP_FRAMER_READ_BUFFER_POOLING=false", // or gRPC reads from the socket's descriptor
 	}, s.Env...)...)
 	cmd.ExtraFiles = []*os.File{dir}
-	return run(cmd)
+	return run(cmd, s.Timeout/6)
 }
 
 // passedOn matches the flags of package testing that a child gets from its parent. It also gets the tests' own flags.
 var passedOn = regexp.MustCompile(`^test\.(short|skip|failfast|gocoverdir)$`)
 
 func command(pattern string, timeout time.Duration, output io.Writer, env ...string) *exec.Cmd {
-	cmd := exec.Command(os.Args[0], "-test.run="+pattern, "-test.timeout="+timeout.String(), "-test.v", "-test.parallel=4")
+	cmd := exec.Command(os.Args[0], "-test.run="+pattern, "-test.timeout="+timeout.String(), "-test.v", "-test.paniconexit0", "-test.parallel=4")
 	flag.Visit(func(f *flag.Flag) {
 		if !strings.HasPrefix(f.Name, "test.") || passedOn.MatchString(f.Name) {
 			cmd.Args = append(cmd.Args, "-"+f.Name+"="+f.Value.String())
 		}
 	})
-	cmd.Env, cmd.Stdout, cmd.Stderr = slices.Concat(os.Environ(), env), output, output
+	inherited := slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "ETCDCTL_") })
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(inherited, env...), output, output
 	return cmd
 }
 
-func run(cmd *exec.Cmd) error {
+// run makes the process print its goroutines and exit after a limit.
+func run(cmd *exec.Cmd, limit time.Duration) error {
 	if err := child.Start(cmd); err != nil {
 		return err
 	}
+	defer time.AfterFunc(limit, func() { cmd.Process.Signal(syscall.SIGQUIT) }).Stop()
 	return cmd.Wait()
 }
 
 // progress matches the lines that -test.v adds for its own bookkeeping.
 var progress = regexp.MustCompile(`(?m)^(=== (RUN|PAUSE|CONT|NAME) .*|PASS|FAIL|coverage: .*)\n`)
 
+// group matches the part of a pattern's element that is in parentheses.
+var group = regexp.MustCompile(`\([^/]*\)`)
+
 // delegate takes the place of each test, and reports the result of that test's own process.
 func delegate(t *testing.T) {
 	t.Parallel()
 	s := Simulation{Test: "^" + t.Name() + "$", Seed: testseed.For(t), Timeout: time.Hour}
-	if _, subtests, ok := strings.Cut(flag.Lookup("test.run").Value.String(), "/"); ok {
+	pattern := flag.Lookup("test.run").Value.String()
+	if _, subtests, ok := strings.Cut(pattern, "/"); ok {
+		if strings.Contains(group.ReplaceAllString(pattern, ""), "|") {
+			t.Fatalf("-run %s: with subtests, put alternatives in parentheses, as in (TestA|TestB)/(x|y)", pattern)
+		}
 		s.Test += "/" + subtests
 	}
 	var output bytes.Buffer
 	err := s.Run(&output)
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == exitRefused {
-		t.Log("this test runs in real time")
+		t.Log("this test runs in real time, where a seed does not fix the timing")
 		output.Reset()
-		err = run(command(s.Test, 10*time.Minute, &output, driverVariable+"=tcp"))
+		err = run(command(s.Test, 0, &output, realTimeVariable+"=1"), 10*time.Minute)
 	}
 	t.Output().Write(progress.ReplaceAll(output.Bytes(), nil))
 	if err != nil {
@@ -109,6 +121,12 @@ func (s Simulation) makeCommand() string {
 		}
 	}
 	command := fmt.Sprintf("RAFTSMAN_SEED=%d make test PKG=.%s RUN='%s'", s.Seed, strings.TrimPrefix(dir, root), s.Test)
+	for _, variable := range os.Environ() {
+		name, value, _ := strings.Cut(variable, "=")
+		if name != "RAFTSMAN_SEED" && strings.HasPrefix(name, "RAFTSMAN_") {
+			command = fmt.Sprintf("%s=%q %s", name, value, command)
+		}
+	}
 	if !testing.Short() {
 		command += " ARGS=-short=false"
 	}

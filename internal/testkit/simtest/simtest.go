@@ -5,8 +5,8 @@
 //	func TestMain(m *testing.M) { simtest.Main(m) }
 //
 // Simulations need the overlay of simgo, which `make test` uses. Without it, or with RAFTSMAN_DRIVER=tcp,
-// the same tests run in real time over TCP. So does a test that calls RealTime, starts a process, listens
-// on another protocol than TCP or uses testing/synctest.
+// the same tests run in real time over TCP. So does a test that calls RealTime, starts a process, waits for
+// a pipe, or uses UDP or testing/synctest.
 package simtest
 
 import (
@@ -33,11 +33,15 @@ const (
 type (
 	testLister      interface{ Tests() []testing.InternalTest }
 	networkReplacer interface {
-		Simulate(func(context.Context, string) (net.Conn, error), func(string, string) (net.Listener, error)) error
+		Simulate(func(context.Context, net.IP, string) (net.Conn, error), func(string, string) (net.Listener, error)) error
 	}
 )
 
-const driverVariable = "RAFTSMAN_DRIVER"
+const (
+	driverVariable = "RAFTSMAN_DRIVER"
+	// realTimeVariable also reaches the copies of this binary that a test starts after it has cleared raftsman's variables.
+	realTimeVariable = "SIMTEST_REAL_TIME"
+)
 
 var active = Available() && os.Getenv(seedVariable) != ""
 
@@ -72,12 +76,12 @@ func prepare(m *testing.M, direct []string) error {
 		return fmt.Errorf("%s=%s: use simulated or tcp", driverVariable, driver)
 	case active:
 		network := simnet.New(rand.Uint64())
-		return any(net.Dialer{}).(networkReplacer).Simulate(func(ctx context.Context, addr string) (net.Conn, error) {
-			return network.Dial(ctx, simnet.Loopback, addr)
-		}, network.Listen)
+		return any(net.Dialer{}).(networkReplacer).Simulate(network.DialFrom, network.Listen)
+	case driver == "tcp" || os.Getenv(realTimeVariable) != "":
+		return os.Setenv(realTimeVariable, "1")
 	case driver == "simulated" && !Available():
 		return fmt.Errorf("%s=simulated needs the overlay of internal/testkit/simgo: use `make test`, with a Go that it fits", driverVariable)
-	case driver != "tcp" && Available():
+	case Available():
 		tests := any(m).(testLister).Tests()
 		for i := range tests {
 			if !slices.Contains(direct, tests[i].Name) {

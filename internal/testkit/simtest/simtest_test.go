@@ -100,7 +100,7 @@ func TestSubjectChance(t *testing.T) {
 				case <-time.After(time.Second):
 				}
 				pooled := pool.Get().(*int)
-				note(worker, *pooled, cryptorand.Text(), os.Remove(filepath.Join(dir, "missing")))
+				note(worker, *pooled, cryptorand.Text(), os.Getpid(), os.Remove(filepath.Join(dir, "missing")))
 				pool.Put(pooled)
 				select {
 				case <-closed:
@@ -174,9 +174,9 @@ func TestSubjectLostUpdate(t *testing.T) {
 
 func TestFailureIsReported(t *testing.T) {
 	needOverlay(t)
-	for _, kind := range []string{"error", "panic", "hang", "real-time"} {
+	for _, kind := range []string{"error", "panic", "hang", "real-time", "exit", "error-before-refusal"} {
 		var out strings.Builder
-		err := run(command("^TestSubjectFails$", time.Minute, &out, "SIMTEST_SUBJECT="+kind, "RAFTSMAN_SEED=7", driverVariable+"="))
+		err := run(command("^TestSubjectFails$", time.Minute, &out, "SIMTEST_SUBJECT="+kind, "RAFTSMAN_SEED=7", driverVariable+"=", realTimeVariable+"="), time.Minute)
 		for _, want := range []string{"failing by " + kind, "RAFTSMAN_SEED=7 make test PKG=./internal/testkit/simtest RUN='^TestSubjectFails$'"} {
 			if err == nil || !strings.Contains(out.String(), want) {
 				t.Errorf("want a failure with %q; got %v: %s", want, err, &out)
@@ -194,6 +194,14 @@ func TestSubjectFails(t *testing.T) {
 		panic(kind)
 	case "hang":
 		select {}
+	case "exit":
+		os.Exit(0)
+	case "error-before-refusal":
+		if Active() {
+			t.Fail()
+		}
+		t.Log(exec.Command("true").Run())
+		return
 	case "real-time":
 		RealTime()
 	}
@@ -202,6 +210,18 @@ func TestSubjectFails(t *testing.T) {
 
 func TestProcessNeedsRealTime(t *testing.T) {
 	if err := exec.Command("true").Run(); err != nil || Active() {
+		t.Errorf("%v; simulated: %t", err, Active())
+	}
+}
+
+func TestPipeNeedsRealTime(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	time.AfterFunc(10*time.Millisecond, func() { w.Close() })
+	if _, err := io.ReadAll(r); err != nil || Active() {
 		t.Errorf("%v; simulated: %t", err, Active())
 	}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	simDial   func(ctx context.Context, addr string) (Conn, error)
+	simDial   func(ctx context.Context, from IP, addr string) (Conn, error)
 	simListen func(network, addr string) (Listener, error)
 	// simOptions is a real socket that is never connected. It receives the options of all simulated ones.
 	simOptions int
@@ -16,7 +16,7 @@ var (
 
 // Simulate replaces the kernel's TCP for the whole process. Callers of Dial and Listen still get a TCPConn
 // and a TCPListener, which etcd insists on. It is a method so that code can look for it at run time.
-func (Dialer) Simulate(dial func(context.Context, string) (Conn, error), listen func(string, string) (Listener, error)) (err error) {
+func (Dialer) Simulate(dial func(context.Context, IP, string) (Conn, error), listen func(string, string) (Listener, error)) (err error) {
 	simDial, simListen = dial, listen
 	simOptions, err = sysSocket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	return err
@@ -42,14 +42,19 @@ type simFD struct {
 func simSocket(ctx context.Context, network string, laddr, raddr sockaddr) (*netFD, error) {
 	switch tcp := network == "tcp" || network == "tcp4" || network == "tcp6"; {
 	case tcp && raddr != nil:
-		return simConnected(simDial(ctx, raddr.String()))
+		from := IPv4(127, 0, 0, 1)
+		if local, _ := laddr.(*TCPAddr); !local.isWildcard() {
+			from = local.IP
+		}
+		return simConnected(simDial(ctx, from, raddr.String()))
 	case tcp:
 		ln, err := simListen(network, laddr.String())
 		if err != nil {
 			return nil, simCause(err)
 		}
 		return (&simFD{listener: ln.(simListener)}).open(ln.Addr(), nil)
-	case raddr == nil:
+	}
+	if to, _ := raddr.(*UDPAddr); to == nil || to.Port != 53 { // a simulation has no name server
 		runtime.SimRefuse()
 	}
 	return nil, syscall.ENETUNREACH

@@ -15,6 +15,7 @@ var sim struct {
 	bubble *synctestBubble // nil: this process is no simulation
 	holder guintptr
 	turns  uint64
+	failed bool   // a test has failed
 	queued uint64 // the used length of simQueue
 
 	yieldOdds uint64 // one in so many locks ends the turn
@@ -63,10 +64,17 @@ func Simulated() bool { return sim.bubble != nil }
 
 // SimRefuse ends a simulation that tries something impossible in simulated time.
 func SimRefuse() {
-	if sim.bubble != nil {
+	switch {
+	case sim.bubble == nil:
+	case sim.failed:
+		exit(1)
+	default:
 		exit(simRefused)
 	}
 }
+
+// SimFailed keeps a later refusal from hiding a test's failure.
+func SimFailed() { sim.failed = true }
 
 // simulated reports whether the caller works for the simulated program. The collector takes a goroutine
 // out of its bubble while it borrows it.
@@ -90,6 +98,8 @@ func simParked(gp *g) {
 	}
 	if why := gp.waitreason; why.isIdleInSynctest() || why.isMutexWait() || why == waitReasonSyncWaitGroupWait {
 		simEndTurn(gp)
+	} else if why == waitReasonIOWait {
+		SimRefuse() // a pipe or a terminal, whose other end may need a turn
 	}
 }
 
