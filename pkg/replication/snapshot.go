@@ -213,8 +213,7 @@ func (h *Host) dueSnapshots() []*Group {
 	groups := h.Groups()
 	base, pinning := h.snapshotLimit(len(groups), weightOf(groups))
 	for _, g := range groups {
-		s, ok := g.store.(sized)
-		if !ok || g.raft == nil || g.Stopped() != nil {
+		if g.raft == nil || g.Stopped() != nil {
 			continue
 		}
 		limit := base
@@ -224,7 +223,11 @@ func (h *Host) dueSnapshots() []*Group {
 		if g.sending(time.Now()) {
 			limit *= stagingFactor
 		}
-		if _, bytes := s.Size(); bytes > limit || g.replica == pinning || g.wanted.due(time.Now(), pause) {
+		var bytes int64 // raft itself limits the other stores, by their number of entries
+		if s, ok := g.store.(sized); ok {
+			_, bytes = s.Size()
+		}
+		if bytes > limit || g.replica == pinning || g.wanted.due(time.Now(), pause) {
 			due = append(due, item{g, bytes})
 		}
 	}

@@ -45,7 +45,7 @@ func (u *upgrade) evictUploaded() {
 func (u *upgrade) awaitEviction() {
 	u.t.Helper()
 	u.checkTiers("eviction")
-	if u.store == "boltdb" { // the files stay until a snapshot, and it takes none of so few entries
+	if u.store == "boltdb" { // 0.3.0 keeps the files until a snapshot, and takes none of so few entries
 		return
 	}
 	for _, id := range u.liveNodes() {

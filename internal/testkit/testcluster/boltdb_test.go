@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
@@ -50,4 +51,24 @@ func TestLostBoltFile(t *testing.T) {
 	rename(".away", "")
 	c.Restart(1)
 	checkNumbers(t, consume(t, c, "numbers", 1), 1)
+}
+
+func TestRetentionFreesSpaceWithBolt(t *testing.T) {
+	t.Parallel()
+	c := Start(t, 1, func(cfg *node.Config) { cfg.RaftStore = node.RaftStoreBoltDB })
+	client := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	admin := kadm.NewClient(client)
+	_, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"segment.bytes": new("1048576")}, "short")
+	mustSucceed(t, err)
+	fill(t, client, "short", 0, 64) // 4 MiB
+	var segments []string
+	testwait.True(t, "three segment files", func() bool {
+		segments, _ = filepath.Glob(filepath.Join(c.dataDir(1), "partitions", "*", "*.log"))
+		return len(segments) >= 3
+	})
+	mustSucceed(t, set(t.Context(), admin, "short", "retention.bytes", "1"))
+	testwait.True(t, "the removal of "+segments[0], func() bool {
+		_, err := os.Stat(segments[0])
+		return os.IsNotExist(err)
+	})
 }
