@@ -334,7 +334,10 @@ func (m *splitModel) step(n, peer *splitNode) {
 // run returns the first violation, or nothing.
 func (m *splitModel) run() (found violation) {
 	defer func() {
-		if p := recover(); p != nil {
+		p := recover()
+		if text, _ := p.(string); strings.HasPrefix(text, "BUG: invariant") { // an omitted rule may break one first
+			found = violation(text)
+		} else if p != nil {
 			var ok bool
 			if found, ok = p.(violation); !ok {
 				panic(p)

@@ -61,9 +61,11 @@ func TestRetentionFreesSpaceWithBolt(t *testing.T) {
 	_, err := admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"segment.bytes": new("1048576")}, "short")
 	mustSucceed(t, err)
 	fill(t, client, "short", 0, 64) // 4 MiB
+	c.Stop(1)                       // which writes the segments
+	c.Restart(1)
 	var segments []string
 	testwait.True(t, "three segment files", func() bool {
-		segments, _ = filepath.Glob(filepath.Join(c.dataDir(1), "partitions", "*", "*.log"))
+		segments, _ = filepath.Glob(filepath.Join(c.dataDir(1), "partitions", "*", "log", "*.log"))
 		return len(segments) >= 3
 	})
 	mustSucceed(t, set(t.Context(), admin, "short", "retention.bytes", "1"))

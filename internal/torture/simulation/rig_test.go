@@ -70,7 +70,7 @@ func newRig(t testing.TB, dir string, nodes, level int, tune func(*node.Config))
 		if err := c.close(); err != nil {
 			t.Error(err)
 		}
-		time.Sleep(time.Hour) // so that goroutines end which wait for a timer
+		time.Sleep(2 * time.Minute) // so that goroutines end which wait for a timer
 	})
 	if level < featurelevel.Known {
 		r.put("meta", metadata.Meta{ClusterID: "00000000-0000-4000-8000-000000000001", Epoch: 1, Format: metadata.FormatVersion, Created: time.Now()})
