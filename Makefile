@@ -30,7 +30,7 @@ QUICK        = $(addprefix ./,internal/storage/wal internal/raftnet internal/sto
 	$(filter-out %/api/protogen %/test/compat,$(shell go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...))
 # Models and sweeps over many inputs that use their subject from one goroutine. The race
 # detector makes them ten times slower, and other tests cover their code with it.
-SWEEPS      := ^Test(.*Model|Graft|CompactCrashes|Memory|Edits|ReadBehindDamage|BatchTornAtEverySector|TornStaysTorn|WriteAmplification|MissingAtTheEnds|SameAsBolt)$$
+SWEEPS      := ^Test(.*Model|SplitModelNeedsEachRule|Graft|CompactCrashes|Memory|Edits|ReadBehindDamage|BatchTornAtEverySector|TornStaysTorn|WriteAmplification|MissingAtTheEnds|SameAsBolt)$$
 
 .PHONY: help
 help: ## print this list
@@ -106,8 +106,8 @@ test-race: precompile ## the quick tests with the race detector
 	@$(RACE) $(IN_MEMORY) -short -parallel 1 ./internal/torture # alone, because its nodes have leases of 2 s
 
 .PHONY: test-race-core
-test-race-core: ## the race detector on storage, replication and partitions
-	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 3 -parallel 3 ./pkg/replication ./internal/replica/partition/... $(addprefix ./internal/storage/,wal seglog manifest vfs)
+test-race-core: ## the race detector on storage, replication, partitions and tiering
+	@$(RACE) $(IN_MEMORY) -short -skip '$(SWEEPS)' -p 3 -parallel 3 ./pkg/replication ./internal/replica/partition/... ./internal/replica/tiering $(addprefix ./internal/storage/,wal seglog manifest vfs)
 
 .PHONY: precompile
 precompile: ## fill the build cache for test-race
