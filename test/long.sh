@@ -4,7 +4,7 @@
 #   test/long.sh go test [FLAG...]
 set -euo pipefail
 cd "$(dirname "$0")/.."
-found=$(find ./api ./cmd ./deploy ./internal ./pkg -name '*_test.go' -exec awk '
+found=$(find ./api ./cmd ./deploy ./internal ./pkg ./test/mutants -name '*_test.go' -exec awk '
 	/^func / {name = $2; sub(/\(.*/, "", name)}
 	/^\t.*(testing\.Short\(\))|^\t+long\(t\)/ && name != "long" {
 		if (name !~ /^Test/) {
