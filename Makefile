@@ -184,7 +184,7 @@ record-requests: prepare build build-etcd ## record what real clients send, for 
 
 .PHONY: simulate
 simulate: ## clusters and their operator in simulated time; RAFTSMAN_HOURS=20 of them, from RAFTSMAN_SEED=1 on
-	$(SIMULATION) -run '^TestSimulation$$'
+	$(SIMULATION) -run '^TestSimulation$$' $(ARGS)
 
 .PHONY: replay
 replay: ## simulate RAFTSMAN_SEED twice for RAFTSMAN_HOURS; the histories must be identical
@@ -212,7 +212,7 @@ fuzz-planted: ## plant known bugs in copies of the code; the fuzz targets must f
 
 .PHONY: mutants
 mutants: ## plant one-line bugs in the lines changed since main, and list those that no test finds: [ARGS='-n 100 -seed 7']
-	@CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) $(SIMULATED) -short" go run ./test/mutants $(ARGS)
+	@CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) $(SIMULATED)" TMPDIR=$(shell ./test/tmpdir.sh) go run ./test/mutants $(ARGS)
 
 .PHONY: mutations
 mutations: ## plant design faults in copies of the code; the tests of its packages must find each

@@ -4,11 +4,12 @@
 //	go run ./test/mutants -n 100 -seed 7 [PACKAGE...]   a sample of whole packages
 //	go run ./test/mutants -only ID[,ID...]              mutants that an earlier run has printed
 //
-// It changes no source file: each mutant reaches the compiler through go test -overlay. It exits with
-// 1 if too many mutants survive, and with 2 if it could not test them.
+// It changes no source file: all mutants reach the compiler at once through go test -overlay, each behind a switch.
+// It exits with 1 if too many mutants survive, and with 2 if it could not test them.
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -16,6 +17,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -23,15 +25,15 @@ import (
 )
 
 type options struct {
-	base, only, kinds, also, journal string
-	packages                         []string
-	count, allow, memory             int
-	seed                             uint64
-	timeout                          time.Duration
-	list                             bool
+	base, only, kinds, also, tests string
+	packages                       []string
+	count, allow, memory, parallel int
+	seed                           uint64
+	timeout                        time.Duration
+	list, reach                    bool
 }
 
-var errSurvivors = errors.New("too many mutants survived: add a test for each one that changes behaviour")
+var errSurvivors = errors.New("too many mutants survived: add a test for each one that changes behaviour, and try it with -only ID")
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
@@ -54,11 +56,13 @@ func parse(args []string) (o options) {
 	f.StringVar(&o.only, "only", "", "comma-separated ids of the mutants to test")
 	f.StringVar(&o.kinds, "kinds", allKinds, "comma-separated kinds of mutants")
 	f.StringVar(&o.also, "also", "", "comma-separated packages whose tests run if a mutant survives those of its own package")
-	f.StringVar(&o.journal, "journal", "", "file that records results, so that a later run resumes")
+	f.IntVar(&o.parallel, "parallel", 2*runtime.GOMAXPROCS(0), "number of tests that run at a time")
 	f.IntVar(&o.allow, "allow", 0, "number of mutants that may survive")
 	f.IntVar(&o.memory, "memory", 8, "GiB that a test process may allocate; 0 is no limit")
-	f.DurationVar(&o.timeout, "timeout", 0, "limit for a package's tests with a mutant (default: 30s plus four times the unmutated run)")
+	f.DurationVar(&o.timeout, "timeout", 30*time.Second, "limit for a test with a mutant, on top of five times its usual duration")
 	f.BoolVar(&o.list, "list", false, "print the mutants and run nothing")
+	f.BoolVar(&o.reach, "reach", false, "only print the mutants that no test reaches, which takes one run of the tests")
+	f.StringVar(&o.tests, "run", ".", "use only the tests that match this regular expression")
 	_ = f.Parse(args) // it exits on an error
 	if o.packages = f.Args(); o.base == "" && o.count == 0 && o.only == "" {
 		o.base = "main"
@@ -77,52 +81,59 @@ func run(ctx context.Context, o options, out io.Writer) error {
 	if o.count <= 0 || o.count > len(mutants) {
 		o.count = len(mutants)
 	}
+	mutants = mutants[:o.count]
+	slices.SortFunc(mutants, func(a, b mutant) int { return cmp.Or(strings.Compare(a.file, b.file), a.from-b.from) })
 	if o.list {
-		for _, m := range mutants[:o.count] {
+		for _, m := range mutants {
 			fmt.Fprintln(out, m.diff())
 		}
 		return nil
 	}
-	t, err := newTester(o)
+	also, err := goList("{{.Dir}}", split(o.also))
 	if err != nil {
 		return err
 	}
-	var survivors []mutant
+	tmp, err := os.MkdirTemp("", "mutants")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(tmp)
+	t, err := newTester(o, mutants, tmp, out)
+	if err != nil {
+		return err
+	}
+	if err := t.testOwn(ctx); err != nil {
+		return err
+	}
+	for _, dir := range also {
+		fmt.Fprintf(out, "%d are left for %s\n", len(t.survivors()), dir)
+		if err := t.testWith(ctx, dir); err != nil {
+			return err
+		}
+	}
+	return report(t, out)
+}
+
+func report(t *tester, out io.Writer) error {
 	tally := map[verdict]int{}
-	for i, m := range mutants {
-		if i-tally[uncompiled] == o.count {
-			break
-		}
-		r, err := t.judge(ctx, m)
-		if err != nil {
-			return fmt.Errorf("%s: %w", m.id, err)
-		}
-		fmt.Fprintf(out, "%-16s %s %s\n", r.Verdict, m.id, r.By)
-		if tally[r.Verdict]++; r.Verdict == survived {
-			survivors = append(survivors, m)
+	for i, v := range t.verdicts {
+		if tally[v]++; v == unreached || v == survived && !t.opts.reach {
+			fmt.Fprintf(out, "%s: %s\n", v, t.mutants[i].diff())
 		}
 	}
-	slices.SortFunc(survivors, func(a, b mutant) int { return strings.Compare(a.id, b.id) })
-	for _, m := range survivors {
-		fmt.Fprintf(out, "\n%s\n\t%s\n", m.diff(), o.repeat(m))
+	survivors := tally[survived] + tally[unreached]
+	if t.opts.reach {
+		survivors = tally[unreached]
+		fmt.Fprintf(out, "no test reached %d of %d\n", survivors, len(t.mutants))
+	} else {
+		fmt.Fprintf(out, "%d of %d survived, and no test reached %d of them; %d failed a test and %d timed out\n",
+			survivors, len(t.mutants), tally[unreached], tally[killed], tally[timedOut])
 	}
-	fmt.Fprintf(out, "\n%d of %d survived; %d failed a test and %d timed out; %d more did not compile\n",
-		len(survivors), len(survivors)+tally[killed]+tally[timedOut], tally[killed], tally[timedOut], tally[uncompiled])
-	if len(survivors) > o.allow {
+	if len(t.broken) > 0 {
+		return fmt.Errorf("fix the tests that fail without mutants, which were left out: %s", strings.Join(t.broken, ", "))
+	}
+	if survivors > t.opts.allow {
 		return errSurvivors
 	}
 	return nil
-}
-
-// repeat returns the shell command that tests one mutant again.
-func (o options) repeat(m mutant) (command string) {
-	for _, name := range []string{"CGO_ENABLED", "GOFLAGS", "RAFTSMAN_SEED", "RAFTSMAN_CASES"} {
-		if value := os.Getenv(name); value != "" {
-			command += fmt.Sprintf("%s=%q ", name, value)
-		}
-	}
-	if command += "go run ./test/mutants -only " + m.id; o.also != "" {
-		command += " -also " + strings.Join(split(o.also), ",")
-	}
-	return command
 }

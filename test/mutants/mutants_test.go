@@ -16,16 +16,17 @@ func TestKinds(t *testing.T) {
 		mutants, err := mutantsOf("a.go", []byte("package a\nfunc f() {\n"+code+"\n}"))
 		var got []string
 		for _, m := range mutants {
-			got = append(got, string(m.lineOf(m.apply())))
+			got = append(got, m.lineWith(m.text))
 		}
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("got %q, %v, want %q", got, err, want)
 		}
 	}
 	f("return a < b", "return a <= b")
-	f("return a && b", "return a || b", "return (true || a) && b", "return a && (true || b)")
-	f("return err != nil || b", "return err != nil && b", "return err != nil || (false && b)")
-	f("if a { return }", "if !(a) { return }", "if false && (a) { return }")
+	f("return a && b", "return (a || b)", "return (a || true) && b", "return a && (b || true)")
+	f("return err != nil || b", "return (err != nil && b)", "return err != nil || (b && false)")
+	f("if a { return }", "if !(a) { return }", "if (a) && false { return }")
+	f("const a = 1 < 2")
 	f("a++", "if false { a++ }")
 	f("switch { default: g() }", "switch { default: if false { g() } }")
 	f("a := 1")
@@ -83,7 +84,7 @@ func TestDraw(t *testing.T) {
 
 func TestVerdicts(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it links nine test binaries")
+		t.Skip("it links seven test binaries")
 	}
 	inModule(t)
 	root := os.Getenv("PWD")
@@ -97,7 +98,7 @@ Own = true
 Other = true
 Untested = true
 }
-func f() int { (panic)(0) }
+func Unused() { Own = false }
 func Finish() { Done = true }
 `)
 	const test = "//go:build chosen\npackage a_test\nimport (\"m/a\"; \"testing\")\nfunc Test%s(t *testing.T) { for a.Finish(); !a.Done; {}; if !a.%[1]s { t.Fail() } }"
@@ -106,20 +107,54 @@ func Finish() { Done = true }
 	f := func(args string, want ...string) {
 		t.Helper()
 		var out strings.Builder
-		err := run(t.Context(), parse(strings.Fields("-journal journal "+args)), &out)
+		err := run(t.Context(), parse(strings.Fields(args)), &out)
 		for _, text := range want {
 			if got := fmt.Sprintln(out.String(), err); !strings.Contains(got, text) {
 				t.Errorf("%q is not in:\n%s", text, got)
 			}
 		}
 	}
-	const three = "-n 3 -also ./b -only a/a.go:8:16:drop,a/a.go:4:1:drop,a/a.go:5:1:drop,a/a.go:6:1:drop,a/a.go:9:17:drop"
-	f(three, "4:1:drop a --- FAIL: TestOwn", "5:1:drop b --- FAIL: TestOther", "-only a/a.go:6:1:drop -also ./b\n",
-		"1 of 3 survived; 2 failed a test and 0 timed out; 1 more did not compile", errSurvivors.Error())
-	f("-timeout 100ms -only a/a.go:9:17:drop", "0 of 1 survived; 0 failed a test and 1 timed out", "<nil>")
+	const four = "-also ./b -only a/a.go:8:17:drop,a/a.go:4:1:drop,a/a.go:5:1:drop,a/a.go:6:1:drop"
+	f(four, "4:1:drop by a TestOwn", "5:1:drop by b TestOther", "survived: a/a.go:6:1:drop", "not reached: a/a.go:8:17:drop",
+		"2 of 4 survived, and no test reached 1 of them; 2 failed a test and 0 timed out", errSurvivors.Error())
+	f("-reach -run Own "+four, "not reached: a/a.go:8:17:drop", "no test reached 1 of 4")
+	f("-timeout 100ms -only a/a.go:9:17:drop", "0 of 1 survived", "0 failed a test and 1 timed out", "<nil>")
+	f("-allow 1 -only a/a.go:6:1:drop", "1 of 1 survived", "<nil>")
 
-	write(t, "a/broken.s", "no test can run with this file")
-	f("-allow 1 "+three, "1 of 3 survived", "<nil>")
-	write(t, "a/new_test.go", "package a")
-	f(three, "the unmutated tests of a fail")
+	write(t, "a/a_test.go", "package a\nimport \"testing\"\nfunc TestBroken(t *testing.T) { t.Fail() }")
+	f("-allow 1 -only a/a.go:4:1:drop", "1 of 1 survived", "were left out: a TestBroken")
+}
+
+// TestSwitchesActAsPrinted compares each switch with the change that is printed for it, for all inputs.
+func TestSwitchesActAsPrinted(t *testing.T) {
+	inModule(t)
+	const body = "if a<b&&b>=c&&a!=1 || c<=a || !(b>1 || a==c) { r++ }; return r"
+	const function = "func(a, b, c int) (r int) {\n%s\n}"
+	mutants, err := mutantsOf("f.go", fmt.Appendf(nil, "package main\nvar f = "+function, body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, src := range plant(mutants) {
+		write(t, name, string(src))
+	}
+	var printed string
+	for _, m := range mutants {
+		printed += fmt.Sprintf(function+",", m.lineWith(m.text))
+	}
+	write(t, "main.go", `package main
+import "fmt"
+var printed = []func(a, b, c int) int{`+printed+fmt.Sprintf(function, body)+`}
+func main() {
+	for i, g := range printed {
+		mutantSwitches = make([]mutantSwitch, len(printed))
+		mutantSwitches[i].on = true
+		for n := range 64 {
+			if f(n%4, n/4%4, n/16) != g(n%4, n/4%4, n/16) { fmt.Println("mutant", i, "differs for", n) }
+		}
+	}
+	fmt.Println(len(printed)-1, "compared")
+}`)
+	if got, err := output("go", "run", "."); err != nil || !slices.Equal(got, []string{"19 compared"}) {
+		t.Errorf("%q, %v", got, err)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"go/token"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 const allKinds = "negate,boundary,logic,drop,operand,guard"
@@ -19,47 +20,56 @@ var (
 	locking    = regexp.MustCompile(`\.R?(Lock|Unlock)$|^panic$`)
 	plainError = regexp.MustCompile(`^\w*[eE]rr [!=]= nil$`)
 
-	boundaries = map[token.Token]string{token.LSS: "<=", token.LEQ: "<", token.GTR: ">=", token.GEQ: ">"}
+	boundaries = map[token.Token]struct{ swapped, call string }{
+		token.LSS: {"<=", "MutantLess(#, false, "},
+		token.LEQ: {"<", "MutantLess(#, true, "},
+		token.GTR: {">=", "MutantGreater(#, false, "},
+		token.GEQ: {">", "MutantGreater(#, true, "},
+	}
 )
 
-// A mutant replaces src[from:to], which lies within one line, with text.
+// A mutant acts as if src[from:to] were text. Its edits put that change behind a switch.
 type mutant struct {
-	id               string // file:line:column:kind
-	file, kind, text string
-	src              []byte
-	line, from, to   int
+	id                    string // file:line:column:kind
+	file, pkg, kind, text string
+	src                   []byte
+	line, from, to        int
+	edits                 []edit
 }
 
-func (m mutant) apply() []byte { return slices.Concat(m.src[:m.from], []byte(m.text), m.src[m.to:]) }
-
-func (m mutant) lineOf(src []byte) []byte {
-	return bytes.TrimSpace(bytes.Split(src, []byte("\n"))[m.line-1])
+// lineWith returns the mutant's line, with text in the place of the original.
+func (m mutant) lineWith(text string) string {
+	after, _, _ := bytes.Cut(m.src[m.to:], []byte("\n"))
+	return strings.TrimSpace(string(m.src[bytes.LastIndexByte(m.src[:m.from], '\n')+1:m.from]) + text + string(after))
 }
 
 func (m mutant) diff() string {
-	return fmt.Sprintf("%s\n\t- %s\n\t+ %s", m.id, m.lineOf(m.src), m.lineOf(m.apply()))
+	return fmt.Sprintf("%s\n\t- %s\n\t+ %s", m.id, m.lineWith(string(m.src[m.from:m.to])), m.lineWith(m.text))
 }
 
-// mutantsOf returns every mutant of a file. They disable code instead of removing it, so that its
-// variables and imports stay in use.
+// mutantsOf returns every mutant of a file.
 func mutantsOf(name string, src []byte) ([]mutant, error) {
 	u := mutator{fset: token.NewFileSet(), src: src}
 	file, err := parser.ParseFile(u.fset, name, src, parser.ParseComments)
 	if err != nil || ast.IsGenerated(file) {
 		return nil, err
 	}
+	u.pkg = file.Name.Name
 	ast.Inspect(file, u.visit)
 	return u.mutants, nil
 }
 
 type mutator struct {
 	fset    *token.FileSet
+	pkg     string
 	src     []byte
-	mutants []mutant
+	mutants []mutant // each comes before those inside it
 }
 
 func (u *mutator) visit(n ast.Node) bool {
 	switch n := n.(type) {
+	case *ast.GenDecl:
+		return n.Tok == token.VAR
 	case *ast.FuncDecl:
 		return !slices.Contains([]string{"String", "Error", "LogValue"}, n.Name.Name)
 	case *ast.CallExpr:
@@ -70,8 +80,8 @@ func (u *mutator) visit(n ast.Node) bool {
 			return false
 		}
 		if !plainError.MatchString(u.text(n.Cond)) {
-			u.wrap("negate", n.Cond, "!(%s)")
-			u.wrap("guard", n.Cond, "false && (%s)")
+			u.wrap("negate", n.Cond, "!(%s)", "(", ") != MutantOn(#)")
+			u.wrap("guard", n.Cond, "(%s) && false", "(", ") && !MutantOn(#)")
 		}
 	case *ast.BinaryExpr:
 		u.binary(n)
@@ -86,21 +96,25 @@ func (u *mutator) visit(n ast.Node) bool {
 }
 
 func (u *mutator) binary(n *ast.BinaryExpr) {
-	end := n.OpPos + token.Pos(len(n.Op.String()))
-	if op, ok := boundaries[n.Op]; ok {
-		u.add("boundary", n.OpPos, end, op)
+	x, y := u.text(n.X), u.text(n.Y)
+	if b, ok := boundaries[n.Op]; ok {
+		u.swap("boundary", n, x+" "+b.swapped+" "+y, b.call, ",", ")")
 	}
 	if !logical(n) {
 		return
 	}
-	opposite, neutral := "||", "(true || %s)"
+	opposite, ignored, ignore := "||", "(%s || true)", " || MutantOn(#))"
 	if n.Op == token.LOR {
-		opposite, neutral = "&&", "(false && %s)"
+		opposite, ignored, ignore = "&&", "(%s && false)", " && !MutantOn(#))"
 	}
-	u.add("logic", n.OpPos, end, opposite)
+	if logical(n.X) {
+		x = "(" + x + ")"
+	}
+	// By De Morgan's laws, inverting both operands and the result swaps "and" and "or".
+	u.swap("logic", n, "("+x+" "+opposite+" "+y+")", "(((", ") != MutantOn(#) "+n.Op.String()+" (", ") != MutantOn(#)) != MutantOn(#))")
 	for _, operand := range []ast.Expr{n.X, n.Y} {
 		if !logical(operand) && !plainError.MatchString(u.text(operand)) {
-			u.wrap("operand", operand, neutral)
+			u.wrap("operand", operand, ignored, "(", ignore)
 		}
 	}
 }
@@ -113,7 +127,7 @@ func logical(e ast.Expr) bool {
 func (u *mutator) drop(body []ast.Stmt) {
 	for _, s := range body {
 		if t := u.target(s); t != "" && u.acts(s) && !locking.MatchString(t) {
-			u.wrap("drop", s, "if false { %s }")
+			u.wrap("drop", s, "if false { %s }", "if !MutantOn(#) { ", " }")
 		}
 	}
 }
@@ -137,16 +151,25 @@ func (u *mutator) target(s ast.Stmt) string {
 
 func (u *mutator) acts(s ast.Stmt) bool { return !reporting.MatchString(u.target(s)) }
 
-func (u *mutator) text(n ast.Node) string {
-	return string(u.src[u.fset.Position(n.Pos()).Offset:u.fset.Position(n.End()).Offset])
-}
+func (u *mutator) offset(p token.Pos) int { return u.fset.Position(p).Offset }
 
-func (u *mutator) wrap(kind string, n ast.Node, format string) {
-	u.add(kind, n.Pos(), n.End(), fmt.Sprintf(format, u.text(n)))
-}
+func (u *mutator) text(n ast.Node) string { return string(u.src[u.offset(n.Pos()):u.offset(n.End())]) }
 
-func (u *mutator) add(kind string, from, to token.Pos, text string) {
-	if a, b := u.fset.Position(from), u.fset.Position(to); a.Line == b.Line {
-		u.mutants = append(u.mutants, mutant{a.String() + ":" + kind, a.Filename, kind, text, u.src, a.Line, a.Offset, b.Offset})
+// wrap adds a mutant that surrounds a node of one line.
+func (u *mutator) wrap(kind string, n ast.Node, format, before, after string) {
+	if text := u.text(n); !strings.Contains(text, "\n") {
+		u.add(kind, n.Pos(), n, fmt.Sprintf(format, text), before, after)
 	}
+}
+
+// swap adds a mutant that also replaces an operator.
+func (u *mutator) swap(kind string, n *ast.BinaryExpr, text, before, between, after string) {
+	op := u.offset(n.OpPos)
+	u.add(kind, n.OpPos, n, text, before, after, edit{op, op + len(n.Op.String()), 0, between})
+}
+
+func (u *mutator) add(kind string, pos token.Pos, n ast.Node, text, before, after string, edits ...edit) {
+	at, from, to, rank := u.fset.Position(pos), u.offset(n.Pos()), u.offset(n.End()), len(u.mutants)+1
+	edits = append(edits, edit{from, from, rank, before}, edit{to, to, -rank, after})
+	u.mutants = append(u.mutants, mutant{at.String() + ":" + kind, at.Filename, u.pkg, kind, text, u.src, at.Line, from, to, edits})
 }

@@ -1,173 +1,158 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
+	"io"
 	"path/filepath"
-	"regexp"
-	"strings"
-	"syscall"
-	"time"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
 )
 
 type verdict string
 
 const (
-	survived   verdict = "SURVIVED"
-	killed     verdict = "killed"
-	timedOut   verdict = "timed out"
-	uncompiled verdict = "does not compile"
+	unreached verdict = "not reached"
+	survived  verdict = "survived"
+	killed    verdict = "killed"
+	timedOut  verdict = "timed out"
 )
 
-type result struct {
-	Verdict verdict `json:"verdict"`
-	By      string  `json:"by,omitempty"` // the failure, so that a reader can recognise a flaky test
-}
+func (v verdict) found() bool { return v == killed || v == timedOut }
 
-const unmutatedTimeout = 30 * time.Minute
-
-var (
-	failure      = regexp.MustCompile(`(?m)^(--- FAIL: \S+|panic: .{0,80}|fatal error: .{0,80})`)
-	compileError = regexp.MustCompile(`(?m)^\S+\.go:\d+:\d+: `)
-	overlayFlag  = regexp.MustCompile(`-overlay=([^\s'"]+)`)
-	summary      = regexp.MustCompile(`(?m)^(?:ok  |FAIL)\t\S+\t([\d.]+s)`)
-)
-
-// A tester runs the tests of packages, which it knows by their directories.
+// A tester tries each mutant with the tests that reach it. It knows mutants by their indexes, and packages by their directories.
 type tester struct {
-	opts    options
-	also    []string
-	journal journal
-	limits  map[string]time.Duration // of the packages whose unmutated tests have passed
+	opts         options
+	mutants      []mutant
+	tmp, overlay string
+	suites       map[string]*suite
+	broken       []string // tests that fail without mutants
+
+	mu       sync.Mutex
+	out      io.Writer
+	verdicts []verdict
 }
 
-func newTester(o options) (t *tester, err error) {
-	t = &tester{opts: o, limits: map[string]time.Duration{}}
-	if t.also, err = goList("{{.Dir}}", split(o.also)); err == nil {
-		t.journal, err = openJournal(o.journal)
-	}
+func newTester(o options, mutants []mutant, tmp string, out io.Writer) (t *tester, err error) {
+	t = &tester{opts: o, mutants: mutants, tmp: tmp, suites: map[string]*suite{}, out: out, verdicts: slices.Repeat([]verdict{unreached}, len(mutants))}
+	t.overlay, err = writeOverlay(tmp, plant(mutants))
 	return t, err
 }
 
-// judge runs the tests of the mutant's own package, and then the others until one fails.
-func (t *tester) judge(ctx context.Context, m mutant) (result, error) {
-	own := filepath.Dir(m.file)
-	r, err := t.try(ctx, own, m)
-	for _, dir := range t.also {
-		if err == nil && r.Verdict == survived && dir != own {
-			r, err = t.try(ctx, dir, m)
+// testOwn tries each mutant alone, with the tests of its own package.
+func (t *tester) testOwn(ctx context.Context) error {
+	for _, m := range t.mutants {
+		dir := filepath.Dir(m.file)
+		if t.suites[dir] != nil {
+			continue
 		}
-	}
-	return r, err
-}
-
-func (t *tester) try(ctx context.Context, dir string, m mutant) (r result, err error) {
-	key, err := journalKey(m, dir, fmt.Sprint(os.Getenv("GOFLAGS"), os.Getenv("RAFTSMAN_SEED"), t.opts.timeout, t.opts.memory))
-	if known, ok := t.journal.results[key]; ok || err != nil {
-		return known, err
-	}
-	limit, err := t.limit(ctx, dir)
-	if err != nil {
-		return r, err
-	}
-	switch out, err := t.goTest(ctx, dir, limit, &m); {
-	case ctx.Err() != nil:
-		return r, context.Cause(ctx)
-	case err == nil:
-		r.Verdict = survived
-	case strings.Contains(out, "panic: test timed out") || strings.Contains(out, "*** Test killed"):
-		r = result{timedOut, dir}
-	case summary.MatchString(out):
-		r = result{killed, dir + " " + failure.FindString(out)}
-	case compileError.MatchString(out):
-		r.Verdict = uncompiled
-	default:
-		return r, fmt.Errorf("the tests of %s did not run: %w\n%s", dir, err, out)
-	}
-	return r, t.journal.add(key, r)
-}
-
-// limit returns how long a package's tests may take. The first call checks that they pass unmutated.
-func (t *tester) limit(ctx context.Context, dir string) (time.Duration, error) {
-	if t.limits[dir] == 0 {
-		out, err := t.goTest(ctx, dir, unmutatedTimeout, nil)
+		s, err := t.suite(ctx, dir)
 		if err != nil {
-			return 0, cmp.Or(context.Cause(ctx), fmt.Errorf("the unmutated tests of %s fail; fix them first: %w\n%s", dir, err, out))
+			return err
 		}
-		var took time.Duration
-		if m := summary.FindStringSubmatch(out); m != nil {
-			took, _ = time.ParseDuration(m[1])
-		}
-		t.limits[dir] = cmp.Or(t.opts.timeout, 30*time.Second+4*took)
-	}
-	return t.limits[dir], nil
-}
-
-// goTest runs a package's tests, with m unless it is nil. The limit excludes compiling. It removes the
-// processes and temporary files that a crashed test leaves.
-func (t *tester) goTest(ctx context.Context, dir string, limit time.Duration, m *mutant) (string, error) {
-	tmp, err := os.MkdirTemp("", "mutant")
-	if err != nil {
-		return "", err
-	}
-	defer os.RemoveAll(tmp)
-	// Without a package argument, go test streams the output instead of keeping it in memory.
-	args := []string{"test", "-failfast", "-vet=off", "-count=1", "-timeout=" + limit.String()}
-	if t.opts.memory > 0 {
-		args = append(args, fmt.Sprintf(`-exec=sh -c 'ulimit -d %d; exec "$@"' sh`, t.opts.memory<<20))
-	}
-	if m != nil {
-		overlay, err := writeOverlay(tmp, *m)
+		own := slices.DeleteFunc(t.survivors(), func(i int) bool { return filepath.Dir(t.mutants[i].file) != dir })
+		err = inParallel(t.opts.parallel, own, func(i int) error {
+			for _, test := range s.tests {
+				if err := t.try(ctx, s, test, []int{i}); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
 		if err != nil {
-			return "", err
+			return err
 		}
-		args = append(args, "-overlay="+overlay)
 	}
-	var out tail
-	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &out
-	cmd.Env, cmd.SysProcAttr, cmd.WaitDelay = append(cmd.Environ(), "TMPDIR="+tmp), &syscall.SysProcAttr{Setpgid: true}, time.Second
-	if err := cmd.Start(); err != nil {
-		return "", err
-	}
-	if err = cmd.Wait(); errors.Is(err, exec.ErrWaitDelay) {
-		err = nil // the tests passed, and left a process behind
-	}
-	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // usually none is left
-	return string(out), err
+	return nil
 }
 
-// writeOverlay adds a mutant to the overlay in GOFLAGS, if there is one. The go command takes only one.
-func writeOverlay(dir string, m mutant) (string, error) {
-	overlay := struct{ Replace map[string]string }{map[string]string{}}
-	if given := overlayFlag.FindStringSubmatch(os.Getenv("GOFLAGS")); given != nil {
-		text, err := os.ReadFile(given[1])
-		if err = cmp.Or(err, json.Unmarshal(text, &overlay)); err != nil {
-			return "", fmt.Errorf("the overlay in GOFLAGS: %w", err)
-		}
+// testWith tries the survivors of other packages with a package's tests. Few of those fail, so it begins with all survivors at once.
+func (t *tester) testWith(ctx context.Context, dir string) error {
+	others := slices.DeleteFunc(t.survivors(), func(i int) bool { return filepath.Dir(t.mutants[i].file) == dir })
+	if len(others) == 0 {
+		return nil
 	}
-	source, path := filepath.Join(dir, "mutant.go"), filepath.Join(dir, "overlay.json")
-	original, err := filepath.Abs(m.file)
+	s, err := t.suite(ctx, dir)
 	if err != nil {
-		return "", err
+		return err
 	}
-	overlay.Replace[original] = source
-	text, err := json.Marshal(overlay)
-	return path, errors.Join(err, os.WriteFile(source, m.apply(), 0o600), os.WriteFile(path, text, 0o600))
+	return inParallel(t.opts.parallel, s.tests, func(test *test) error { return t.try(ctx, s, test, others) })
 }
 
-// tail keeps the last maxOutput bytes that are written to it.
-type tail []byte
+func (t *tester) suite(ctx context.Context, dir string) (*suite, error) {
+	if s := t.suites[dir]; s != nil {
+		return s, nil
+	}
+	s, err := buildSuite(ctx, t.opts, dir, t.tmp, t.overlay)
+	if err != nil {
+		return nil, err
+	}
+	for _, test := range s.tests {
+		if test.err != nil {
+			fmt.Fprintf(t.out, "%s %s fails without mutants: %v\n%s\n", dir, test.name, test.err, test.output)
+			t.broken, test.reached = append(t.broken, dir+" "+test.name), nil
+		}
+	}
+	t.suites[dir] = s
+	return s, nil
+}
 
-const maxOutput = 16 << 20
+// try runs a test with those of the mutants that it reaches. A mutant is found only if the test fails with it alone.
+func (t *tester) try(ctx context.Context, s *suite, test *test, mutants []int) error {
+	if mutants = t.claim(test, mutants); len(mutants) == 0 || t.opts.reach {
+		return nil
+	}
+	o, err := s.try(ctx, test, mutants)
+	if err != nil || o.err == nil {
+		return err
+	}
+	if half := len(mutants) / 2; half > 0 {
+		if err := t.try(ctx, s, test, mutants[:half]); err != nil {
+			return err
+		}
+		return t.try(ctx, s, test, mutants[half:])
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if v := &t.verdicts[mutants[0]]; !v.found() {
+		if *v = killed; errors.Is(o.err, context.DeadlineExceeded) {
+			*v = timedOut
+		}
+		fmt.Fprintf(t.out, "%-9s %s by %s %s\n", *v, t.mutants[mutants[0]].id, s.dir, test.name)
+	}
+	return nil
+}
 
-func (t *tail) Write(p []byte) (int, error) {
-	*t = append(*t, p...)
-	*t = (*t)[max(len(*t)-maxOutput, 0):]
-	return len(p), nil
+// claim returns the mutants that a test reaches and no test has found, and marks them as reached.
+func (t *tester) claim(test *test, mutants []int) (reached []int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, i := range mutants {
+		if _, ok := slices.BinarySearch(test.reached, i); ok && !t.verdicts[i].found() {
+			t.verdicts[i], reached = survived, append(reached, i)
+		}
+	}
+	return reached
+}
+
+// survivors must not be called while tests run.
+func (t *tester) survivors() (all []int) {
+	for i, v := range t.verdicts {
+		if !v.found() {
+			all = append(all, i)
+		}
+	}
+	return all
+}
+
+func inParallel[T any](limit int, items []T, do func(T) error) error {
+	var g errgroup.Group
+	g.SetLimit(max(limit, 1))
+	for _, item := range items {
+		g.Go(func() error { return do(item) })
+	}
+	return g.Wait()
 }
