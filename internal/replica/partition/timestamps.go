@@ -44,7 +44,7 @@ func (a *appender) appendTimeOf(it pending, b batchOutcome) int64 {
 	for _, piece := range data.Bytes() {
 		n += copy(head[n:], piece)
 	}
-	if first := record.Batch(head[:]); n == len(head) && first.LogAppendTime() {
+	if first := record.Batch(head[:]); n == len(head) && first.BaseOffset() == b.base && first.LogAppendTime() {
 		return first.MaxTimestamp()
 	}
 	return -1
