@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -134,4 +135,66 @@ func TestEntryCopiesSmallBatch(t *testing.T) {
 	if copies := p.Copies(len(batch)); !copies || string(data) != "batch" {
 		t.Errorf("Copies is %t, and the entry has %q", copies, data)
 	}
+}
+
+func TestQueueIsBounded(t *testing.T) {
+	e := expect{t}
+	p, q := queueOnly()
+	q.accept(true)
+	enqueue := func(w Write) error { return p.appender.enqueue(pending{Write: w, done: func(AppendResult) {}}) }
+	marker := Write{Marker: new(Marker), More: true}
+	for queued, want := range map[[2]int]error{{maxQueued, maxQueuedInAll}: nil, {maxQueued + 1, 0}: ErrBusy, {0, maxQueuedInAll + 1}: ErrBusy} {
+		p.appender.queued, q.queued = queued[0], queued[1]
+		e.prints(want, want == nil)(enqueue(marker), drain(q.ready)) // a full entry waits for no Flush
+	}
+	p.appender.queued, q.queued = 0, 0
+	e.prints(nil, false)(enqueue(marker), drain(q.ready))
+	e.prints(true, true)(p.Append(marker, func(AppendResult) {}) == nil, drain(q.ready)) // nor does a Solo's
+	q.accept(false)
+	q.accept(true)
+	p.cfg.Space = func(string, int32) Space { return Space{NoMajority: true} }
+	e.is(enqueue(Write{Batch: batchOf(t, 1)}), ErrStorage)
+	e.prints(nil, 1)(enqueue(marker), len(takeBatches(q)))
+}
+
+func TestWritesThatShareAnItem(t *testing.T) {
+	f := func(segmentBytes int64, want string, writes ...[]pending) {
+		t.Helper()
+		p, q := queueOnly()
+		p.appender.proposedSize.Store(segmentBytes)
+		for _, it := range slices.Concat(writes...) {
+			q.pushLocked(p, it)
+		}
+		var got []int
+		for ; q.batches > 0; q.entryDone() {
+			got = append(got, len(takeBatches(q)))
+		}
+		expect{t}.prints(want)(got)
+	}
+	plain, marker, own := []pending{{}}, []pending{{Write: Write{Marker: new(Marker)}}}, []pending{{command: []byte{1}}}
+	half := make([]byte, maxEntryBytes/2)
+	acks := []pending{{command: half, shares: true}}
+	f(smallSegment, "[300]", slices.Repeat(plain, 300))
+	f(smallSegment-1, "[256 44]", slices.Repeat(plain, 300))
+	f(smallSegment, "[256 45]", marker, slices.Repeat(plain, 300))
+	f(smallSegment, "[256 1]", slices.Repeat(plain, maxSteps), marker)
+	f(smallSegment, "[1 2 1]", plain, []pending{{resumed: true}, {resumed: true}}, plain)
+	f(smallSegment, "[1 1 1 1 1]", plain, own, own, acks, own)
+	f(smallSegment, "[2 1]", acks, acks, acks)
+	f(smallSegment, "[2 1]", slices.Repeat([]pending{{Write: Write{Batch: half}}}, 3))
+
+	for _, it := range []pending{acks[0], {Write: Write{Batch: half}}} {
+		p, q := queueOnly()
+		q.pushLocked(p, it)
+		q.pushLocked(new(Partition), it)
+		expect{t}.prints(1)(len(q.take()))
+	}
+}
+
+func TestBatchKindFollowsFeatureLevel(t *testing.T) {
+	p := checker(time.Now())
+	kindOf := func(b []byte) kind { return kind(p.appender.commandFor([]pending{{Write: Write{Batch: b}}})[1]) }
+	expect{t}.prints(kindBatches, kindOrderedBatches)(kindOf(batchOf(t, 1)), kindOf(fromProducer(t, 0, 0)))
+	p.cfg.Level = nil
+	expect{t}.prints(kindBatches)(kindOf(fromProducer(t, 0, 0)))
 }

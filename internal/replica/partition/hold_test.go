@@ -3,6 +3,7 @@ package partition
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 )
 
 // TestHold: nothing is taken from the queue while it is held, hold waits for what
@@ -47,4 +48,25 @@ func TestRefusedLeavesRoom(t *testing.T) {
 	if p.appender.queued != 0 || q.queued != 0 {
 		t.Errorf("%d bytes wait in an empty queue", p.appender.queued)
 	}
+}
+
+func TestHoldWaitsForEveryEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, q := queueOnly()
+		for range 2 {
+			q.inFlight = 2
+			held := make(chan func(), 2)
+			for range 2 {
+				go func() { held <- q.hold(t.Context()) }()
+			}
+			for range 2 {
+				synctest.Wait()
+				expect{t}.prints(0)(len(held))
+				q.entryDone()
+			}
+			(<-held)()
+			(<-held)()
+			expect{t}.prints(true)(drain(q.ready))
+		}
+	})
 }

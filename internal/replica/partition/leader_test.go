@@ -1,15 +1,16 @@
 package partition
 
 import (
-	"errors"
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/replica/partition/share"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -17,7 +18,7 @@ import (
 
 // soleLeader is the first of two partitions in a shard that has one replica, with real raft.
 type soleLeader struct {
-	*testing.T
+	expect
 	p       *Partition
 	shard   *Shard
 	epoch   int32
@@ -28,7 +29,7 @@ type soleLeader struct {
 
 func newSoleLeader(t *testing.T) *soleLeader {
 	t.Parallel()
-	l, cfg := &soleLeader{T: t, changed: make(chan struct{}, 1)}, aloneOn(t, vfs.NewMem())
+	l, cfg := &soleLeader{expect: expect{t}, changed: make(chan struct{}, 1)}, aloneOn(t, vfs.NewMem())
 	l.level.Store(featurelevel.Known)
 	cfg.Level, cfg.Now = func() int { return int(l.level.Load()) }, func() time.Time { return time.UnixMilli(l.now.Load()) }
 	cfg.Index, cfg.OnChange = 9, func() { signal(l.changed) }
@@ -55,23 +56,6 @@ func (l *soleLeader) await(done func() bool) {
 	}
 }
 
-func (l *soleLeader) is(got, want error) {
-	l.Helper()
-	if !errors.Is(got, want) {
-		l.Fatalf("got %v, want %v", got, want)
-	}
-}
-
-// prints returns a function that compares its arguments, as fmt.Sprint formats them, with want.
-func (l *soleLeader) prints(want ...any) func(got ...any) {
-	return func(got ...any) {
-		l.Helper()
-		if fmt.Sprint(got...) != fmt.Sprint(want...) {
-			l.Errorf("got %v, want %v", got, want)
-		}
-	}
-}
-
 func resultOf[T any](start func(done func(T))) T {
 	result := make(chan T, 1)
 	start(func(v T) { result <- v })
@@ -79,7 +63,7 @@ func resultOf[T any](start func(done func(T))) T {
 }
 
 func (l *soleLeader) append(batch []byte) AppendResult {
-	return resultOf(func(done func(AppendResult)) { l.p.Append(Write{Batch: batch, All: true}, done) })
+	return appendTo(l.p, Write{Batch: batch, All: true})
 }
 
 func TestLeaderRestores(t *testing.T) {
@@ -265,4 +249,110 @@ func TestHoldsDelayCompaction(t *testing.T) {
 	r.p.compactor.Hold("a", time.Hour)
 	r.p.compactor.Hold("a", 0)
 	due(maxCompactionLease, 1)
+}
+
+func appendTo(p *Partition, w Write) AppendResult {
+	return resultOf(func(done func(AppendResult)) { p.Append(w, done) })
+}
+
+func TestLeaderFlushesGatheredWrites(t *testing.T) {
+	l, results := newSoleLeader(t), make(chan AppendResult, 2)
+	var unflushed *Queue
+	for _, p := range l.shard.Partitions() {
+		unflushed = p.Append(Write{Batch: batchOf(t, 1), More: true}, func(r AppendResult) { results <- r })
+	}
+	unflushed.Flush()
+	for range 2 {
+		r := <-results
+		l.prints(0, nil, true)(r.BaseOffset, r.Err, r.Logged > 0)
+	}
+}
+
+func TestLeaderStoresTransactions(t *testing.T) {
+	l := newSoleLeader(t)
+	l.now.Store(5)
+	l.p.SetSettings(Settings{SegmentBytes: 1, LogAppendTime: true})
+	write := func(id int64, sequence int32, term int32) error {
+		b := record.Batch(fromProducer(t, id, sequence))
+		b.SetTransactional()
+		return appendTo(l.p, Write{Batch: b, Number: 3, Term: uint64(term)}).Err
+	}
+	l.is(write(1, 7, 0), ErrUnknownProducer)
+	l.is(write(1, 7, 0), nil)
+	l.is(write(2, -1, l.epoch+1), ErrOtherTerm)
+	l.is(write(2, -1, l.epoch), nil) // a coordinator's batches have no sequence, and are never duplicates
+	l.is(write(2, -1, l.epoch), nil)
+	l.prints(3, 3, 0)(l.p.log.Segments(), l.p.OpenNumber(1, 0), l.p.OpenNumber(1, 1))
+	for range 20 { // in any order of the map
+		l.prints(OpenTransaction{Transaction: txn(1, 0, 3), Since: 5}, true)(l.p.OldestOpen())
+	}
+	l.prints([]Producer{{1, 0, 7, 5, -1, 0}, {2, 0, -1, 5, -1, 1}}, nil)(l.p.Producers())
+	l.now.Store(6)
+	r := appendTo(l.p, Write{Marker: &Marker{Transaction: txn(1, 1, 3), Commit: true, CoordinatorEpoch: 9}})
+	l.prints(3, Committed, -1)(r.BaseOffset, r.Ended, r.AppendTime)
+	l.prints([]Producer{{1, 1, -1, 6, 9, -1}, {2, 0, -1, 5, -1, 1}}, nil)(l.p.Producers())
+	l.prints(-1)(l.append(fromProducer(t, 1, 0)).AppendTime) // it is fenced
+	l.is(l.shard.Close(), nil)
+	l.prints(OpenTransaction{Transaction: txn(2, 0, 3), First: 1, Since: 5}, false)(l.p.OldestOpen())
+	l.prints(0, ErrNotLeader)(l.p.OpenNumber(2, 0), errOf(l.p.Producers()))
+}
+
+func TestSlowLeaderProposesOnlyNewBatches(t *testing.T) {
+	l := newSoleLeader(t)
+	l.p.SetSettings(Settings{SegmentBytes: 1 << 20, LogAppendTime: true})
+	l.now.Store(1)
+	l.is(l.append(fromProducer(t, 1, 0)).Err, nil)
+	for _, sequences := range [][]int32{{0}, {0}, {0, 1}} {
+		release, results := l.p.group.queue.hold(t.Context()), make(chan AppendResult, 2)
+		l.now.Store(2)
+		l.p.group.commitsSlowly.Store(true)
+		for _, sequence := range sequences {
+			l.p.Append(Write{Batch: fromProducer(t, 1, sequence)}, func(r AppendResult) { results <- r })
+		}
+		release()
+		for _, sequence := range sequences {
+			r := <-results
+			l.prints(sequence, sequence+1, nil)(r.BaseOffset, r.AppendTime, r.Err)
+		}
+	}
+}
+
+func TestRepeatOfACompactedBatchHasNoAppendTime(t *testing.T) {
+	r := newTransactor(t)
+	for _, at := range []int64{100, 200} {
+		var b record.Builder
+		b.Add(0, []byte("key"), []byte("value"))
+		batch := b.Batch()
+		batch.SetMaxTimestamp(at, true)
+		r.apply(command{kind: kindBatches}, batch)
+	}
+	r.compact()
+	r.apply(command{kind: kindBatches}, timed(5, 5, 5)) // with CreateTime
+	for base, want := range []int64{-1, 200, -1} {
+		r.prints(want)(r.p.appender.appendTimeOf(pending{appendTime: 300}, batchOutcome{base: int64(base), duplicate: true}))
+	}
+}
+
+func TestLeaderRestoresInEntriesThatFitTheLog(t *testing.T) {
+	l, data := newSoleLeader(t), []byte(nil)
+	l.is(l.p.Restorer().Begin(7, 0), nil)
+	for offset, size := range []int{maxEntryBytes, maxEntryBytes / 3, maxEntryBytes / 3, maxEntryBytes / 2} {
+		batch := record.Batch(recordtest.Encode(t, 0, []recordtest.Record{{Value: make([]byte, size)}}))
+		batch.SetBaseOffset(int64(offset))
+		data = append(data, batch...)
+	}
+	before := l.p.Group().LastIndex()
+	l.is(l.p.Restorer().Fill(7, data, 1<<20), nil)
+	entries := slices.DeleteFunc(slices.Collect(l.p.Group().LogAfter(before)), func(l *raft.Log) bool { return len(l.Data) == 0 })
+	l.prints(3, len(data), ErrRefilling)(len(entries), l.p.Size(), errOf(l.p.Producers()))
+}
+
+func TestLeaderStopsAtAnInvalidEntry(t *testing.T) {
+	l := newSoleLeader(t)
+	l.is(l.p.commit([]byte("no batch"), kindBatches), ErrStorage)
+	l.is(l.shard.Group().Stopped(), ErrStorage)
+	l.is(errOf(l.p.Storage().Progress()), ErrStorage)
+	l.p.group.queue.accept(false)
+	l.is(l.append(batchOf(t, 1)).Err, ErrStorage)
+	l.prints(false)(l.shard.HasRemoved(nil))
 }

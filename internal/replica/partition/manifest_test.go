@@ -50,3 +50,18 @@ func TestManifestVersions(t *testing.T) {
 	f(`"compact_seq":1,"compactions":[{"seq":1,"segment_bytes":1,"up_to":-1}]`, invalid)
 	f(`"compact_seq":1,"compactions":[{"seq":1,"segment_bytes":1},{"seq":1,"segment_bytes":1}]`, invalid)
 }
+
+func TestShardManifestIsChecked(t *testing.T) {
+	const member = `{"slot":2,"manifest":{"version":1,"segment_bytes":1}}`
+	for fields, valid := range map[string]bool{
+		`"members":[` + member + `],"seals":[{"into":1,"members":[{"slot":2}]}]`: true,
+
+		`"version":102`: false, `"used":[[0,1]]`: false, `"used":[[2,1]]`: false, `"used":[[1,2],[2,3]]`: false,
+		`"used":[],"members":[` + member + `]`: false, `"members":[` + member + `,` + member + `]`: false, `"members":[{"slot":2}]`: false,
+		`"seals":[{"members":[{"slot":2}]}]`: false, `"seals":[{"into":1,"members":[{"slot":2},{"slot":2}]}]`: false,
+	} {
+		if _, err := DecodeShardManifest(fmt.Appendf(nil, `{"version":101,"used":[[2,2]],%s}`, fields)); (err == nil) != valid {
+			t.Errorf("%s: %v", fields, err)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/pkg/replication"
 )
 
 // mirroring is a partition that has begun to mirror.
@@ -132,4 +133,28 @@ func TestOutdatedSettingsCloseNoPartition(t *testing.T) {
 	if !errors.Is(batch, ErrMirrored) || !errors.Is(marker, ErrPromoting) {
 		t.Errorf("a batch gets %v, and a marker %v", batch, marker)
 	}
+}
+
+func TestMirrorKeepsTheSourcePosition(t *testing.T) {
+	r := newMirroring(t)
+	r.want(nil, MirrorStep{SourcePosition: SourcePosition{9, 1, 5, true}}, foreign(0, 1, true))
+	r.want(nil, MirrorStep{From: 1, Start: 1, GapEnd: 1, SourcePosition: SourcePosition{8, 2, 4, false}})
+	r.want(ErrMirrorStale, MirrorStep{From: 1, Begin: "other"})
+	r.prints(MirrorState{Source: "source", Last: MirroredBatchOf(foreign(0, 1, true)), SourcePosition: SourcePosition{9, 2, 5, true}})(r.p.Mirror().Progress().MirrorState)
+	_, hangs := r.p.OldestOpen()
+	r.prints(false, batchOutcome{base: -1}, nil)(hangs, r.end(txn(7, 5, 0), false), r.p.Mirror().admit(&Write{Marker: new(Marker)}, MirrorSettings{}))
+	for size, want := range map[int64]int{smallSegment: 300, smallSegment - 1: smallEntry} {
+		r.apply(command{kind: kindSegmentBytes, arg: [2]int64{size}}, nil)
+		first, _, last := r.p.Mirror().Cut(slices.Repeat(foreign(0, 1, false), 300))
+		r.prints(want)(len(first) / int(last.Bytes))
+	}
+	r.p.setStatus(replication.Status{})
+	r.is(r.p.Mirror().admit(&Write{}, MirrorSettings{}), ErrNotLeader)
+
+	// A partition that was never mirrored keeps its own transactions.
+	r = mirroring{newTransactor(t)}
+	r.want(ErrMirrorStale, MirrorStep{})
+	r.is(r.write(txn(1, 0, 1), "k", "v"), nil)
+	r.want(nil, MirrorStep{Promote: true})
+	r.prints(true, 1)(r.p.Mirror().Progress().Promoted, r.p.OpenNumber(1, 0))
 }

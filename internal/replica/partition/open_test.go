@@ -16,23 +16,37 @@ import (
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
-// alone resolves the replicas of a single node.
-type alone struct{ addr string }
+// nodes has a listener for each node, from 1 on. Each node has the replica with its own id.
+type nodes []net.Listener
 
-func (alone) NodeOf(uint64) (int32, bool)     { return 1, true }
-func (a alone) PeerAddr(int32) (string, bool) { return a.addr, true }
-func (alone) Peers() []int32                  { return []int32{1} }
+func (nodes) NodeOf(replica uint64) (int32, bool) { return int32(replica), true }
+func (n nodes) Peers() []int32                    { return []int32{1, 2, 3}[:len(n)] }
+func (n nodes) PeerAddr(node int32) (string, bool) {
+	if int(node) > len(n) {
+		return "", false
+	}
+	return n[node-1].Addr().String(), true
+}
+
+func listen(t *testing.T, count int) (n nodes) {
+	for range count {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		expect{t}.is(err, nil)
+		n = append(n, ln)
+	}
+	return n
+}
 
 // aloneOn configures the only replica of a partition.
-func aloneOn(t *testing.T, disk vfs.FS) Config {
+func aloneOn(t *testing.T, disk vfs.FS) Config { return listen(t, 1).start(t, 1, disk) }
+
+// start starts a node, and configures its replica of a partition.
+func (n nodes) start(t *testing.T, node int32, disk vfs.FS) Config {
 	t.Helper()
 	quiet := slog.New(slog.DiscardHandler)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	host, err := replication.Open(replication.Config{Dir: "/data", FS: disk, ClusterID: "c", NodeID: 1, Incarnation: "i", Store: replication.StoreWAL,
-		Listener: ln, Resolver: alone{ln.Addr().String()}, Logger: quiet, WALFileSize: 4 << 20, WALSizeLimit: 32 << 20})
+	expect{t}.is(errors.Join(disk.MkdirAll("/data"), disk.SyncDir("/")), nil)
+	host, err := replication.Open(replication.Config{Dir: "/data", FS: disk, ClusterID: "c", NodeID: node, Incarnation: "i", Store: replication.StoreWAL,
+		Listener: n[node-1], Resolver: n, Logger: quiet, WALFileSize: 4 << 20, WALSizeLimit: 32 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +58,7 @@ func aloneOn(t *testing.T, disk vfs.FS) Config {
 	if err := host.Start(); err != nil {
 		t.Fatal(err)
 	}
-	return Config{Topic: "t", Replica: 1, Initial: []uint64{1}, Dir: "/data/p", Host: host, Logger: quiet, Now: time.Now,
+	return Config{Topic: "t", Replica: uint64(node), Initial: []uint64{1, 2, 3}[:len(n)], Dir: "/data/p", Host: host, Logger: quiet, Now: time.Now,
 		Segments: seglog.Options{FS: disk, Writer: w, Logger: quiet}, Settings: Settings{SegmentBytes: 1 << 20, MaxMessageBytes: 1 << 20}}
 }
 
@@ -167,4 +181,10 @@ func TestCompactionFreesSpaceMeanwhile(t *testing.T) {
 	if !ok || err != nil || !freed {
 		t.Errorf("compacted %t, freed space meanwhile %t, %v", ok, freed, err)
 	}
+}
+
+func (e expect) openSolo(cfg Config) *Partition {
+	s := valueOf(OpenSolo(cfg))
+	e.Cleanup(func() { e.is(s.Close(), nil) })
+	return s.Partition()
 }

@@ -75,3 +75,24 @@ func TestMaxTimestampWhileWritten(t *testing.T) {
 		t.Errorf("offset %d, timestamp %d, epoch %d, %t, %v", offset, ts, epoch, ok, err)
 	}
 }
+
+func TestWhoServesFetches(t *testing.T) {
+	f := func(want error, status replication.Status, change func(*Partition)) {
+		t.Helper()
+		r := newTransactor(t)
+		r.apply(command{kind: kindBatches}, timed(5, 5, 5))
+		r.prints(ErrOutOfRange, nil)(errOf(r.p.Read(2, 1, true)), errOf(r.p.Read(1, 1, true)))
+		got := valueOf(r.p.Fetch(Fetch{MaxBytes: 1000}))
+		r.prints(r.p.Size(), Offsets{HighWatermark: 1, LastStable: 1, Epoch: 1})(got.Data.Len(), got.Offsets)
+		got.Data.Release()
+		r.p.setStatus(status)
+		change(r.p)
+		r.is(errOf(r.p.Fetch(Fetch{Follower: true})), want)
+	}
+	follows := replication.Status{Leader: 2}
+	f(nil, follows, func(*Partition) {})
+	f(ErrNotLeader, replication.Status{}, func(*Partition) {})
+	f(ErrNotLeader, replication.Status{Leader: 1, Leading: true, Term: 2}, func(*Partition) {})
+	f(ErrNotLeader, follows, func(p *Partition) { p.stopServing() })
+	f(ErrNotLeader, follows, func(p *Partition) { p.sealedFor.Store(1) })
+}

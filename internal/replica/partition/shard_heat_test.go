@@ -1,6 +1,9 @@
 package partition
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestHeat(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -21,4 +24,24 @@ func TestHeat(t *testing.T) {
 			t.Errorf("%s: hot for %d ms more", name, h.until.Load()-now)
 		}
 	}
+}
+
+func TestShardReportsItsLoad(t *testing.T) {
+	e, r := expect{t}, newSmallShard(t)
+	s, batch := r.shard, len(batchOf(t, 1))
+	s.cfg.Now = func() time.Time { return time.UnixMilli(r.now) }
+	s.warm(r.now, 60*busyRate-3*batch)
+	e.prints(false)(s.Busy())
+	r.write(1)
+	for _, p := range s.Partitions() {
+		p.heat.add(r.now, 60*hotRate)
+	}
+	e.prints(true, "[]")(s.Busy(), s.Hot())
+	r.now += hotWindow.Milliseconds()
+	r.write(1)
+	r.write(2)
+	r.apply(encodeSeal(0, Split{Into: 10, Partitions: []Identity{identityOf(2)}}), nil)
+	e.prints(true, "[1]")(s.Busy(), s.Hot())
+	r.now += 2 * hotWindow.Milliseconds()
+	e.prints(false, "[]")(s.Busy(), s.Hot())
 }

@@ -3,6 +3,7 @@ package partition
 import (
 	"encoding/json"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/budget"
@@ -73,4 +74,30 @@ func TestShareStateIsBounded(t *testing.T) {
 	if change.Ranges = change.Ranges[1:2]; last.admit(change, change.Append(nil)) != nil {
 		t.Error("a single acknowledgement is refused")
 	}
+}
+
+func TestNewShareGroupsCountWhileTheyAreQueued(t *testing.T) {
+	r, size := newTransactor(t), (&share.Group{Name: "a"}).Size()
+	b := budget.New("shares", "--flag", 2*size, r.p.logger)
+	r.p.cfg.Shares, r.p.cfg.Level = b, func() int { return featurelevel.ShareGroups }
+	r.apply(command{kind: kindShares, payload: share.Change{Op: share.Initialize, Group: "a", Epoch: share.Epoch{Term: 1}}.Append(nil)}, nil)
+	r.p.group.queue.accept(true)
+	queue := func(op share.Op, group string) (err error) {
+		r.p.Shares().Commit(0, share.Change{Op: op, Group: group}, func(result error) { err = result })
+		return err
+	}
+	r.is(errors.Join(queue(share.Initialize, "b"), queue(share.Reset, "a"), queue(share.Update, "c"), queue(share.Delete, "c")), nil)
+	r.is(queue(share.Initialize, "c"), budget.ErrExceeded)
+	r.is(queue(0, "a"), ErrInvalidRecord)
+	r.is(queue(share.Delete, strings.Repeat("a", maxEntryBytes)), ErrInvalidRecord)
+	r.prints(2*size, false)(b.Used(), r.p.Shares().Scarce())
+	b.SetShare(0.5)
+	r.prints(true)(r.p.Shares().Scarce())
+	r.p.group.queue.accept(false)
+	r.prints(size)(b.Used())
+
+	// A closed partition counts nothing, whatever it still applies.
+	r.p.cfg.Producers = b
+	r.p.stopServing()
+	r.prints(nil, 0)(r.write(txn(1, 0, 0), "k", "v"), b.Used())
 }

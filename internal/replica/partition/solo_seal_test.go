@@ -4,12 +4,16 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -60,5 +64,57 @@ func TestSealedSolo(t *testing.T) {
 	check(restarted, log[3:], nil)
 	if err := restarted.p.closeLog(); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestSoloLeaderSeals(t *testing.T) {
+	e, cfg, changed := expect{t}, aloneOn(t, vfs.NewMem()), make(chan struct{}, 1)
+	var announced atomic.Bool
+	cfg.OnChange, cfg.OnStatus = func() { signal(changed) }, func(s replication.Status) { announced.Store(s.Leading) }
+	cfg.Level, cfg.Term, cfg.MaintenanceInterval = func() int { return featurelevel.Merges }, 40, 1000*time.Hour
+	p := e.openSolo(cfg)
+	s, term := solo(p), leads(t, p)
+	handOff := func(shard int32) error {
+		return s.HandOff(&Founding{FS: cfg.Segments.FS, Dir: "/t", Shard: shard}, map[uint32]uint32{0: 1})
+	}
+	testwait.True(t, "the announcement", announced.Load)
+	e.prints(nil, true, "[]", ErrNotSealed)(appendTo(p, Write{Batch: batchOf(t, 1)}).Err, term > 40, s.Seals(), handOff(10))
+	s.WantSealed([]Split{{Into: 10, Plan: []byte{7}}})
+	testwait.True(t, "the seal", func() bool { return len(changed) > 0 && !announced.Load() })
+	e.is(errors.Join(s.Group().Propose(nil, encodeSeal(0, Split{Into: 11})).Error(), s.Group().Propose(s.EncodeReached(1, 2)).Error()), nil)
+	e.prints(1, 2)(s.Reached())
+	e.prints(Split{Into: 10, Plan: []byte{7}}, 0, false, true)(s.Seals()[0].Split, len(s.changes()), p.Tier().Leading(), p.log.State().Sealed)
+	e.prints(nil, ErrNotSealed, nil)(s.Group().Snapshot(), handOff(11), handOff(10))
+	e.prints(6)(valueOf(DecodeManifest(persist(t, p))).Version)
+	s.stageMu.Lock()
+	e.prints(ErrStaging)(handOff(10))
+	s.stageMu.Unlock()
+
+	cfg.Topic = "__consumer_offsets"
+	old := solo(machine(nil, nil))
+	old.WantSealed([]Split{{Into: 10}})
+	old.WantSealed(nil)
+	e.prints(true, false, false, 0)(s.CanSplit(), newSolo(cfg).CanSplit(), old.CanSplit(), len(old.changes()))
+}
+
+// A new leader announces a partition at once if its log has no unapplied seal, and else when its term has begun.
+func TestLeaderAnnouncesOnceItKnowsTheSeals(t *testing.T) {
+	for _, known := range []bool{false, true} {
+		e, r, p := expect{t}, newSmallShard(t), newTransactor(t).p
+		var announced bool
+		p.cfg.OnStatus = func(s replication.Status) { announced = s.Leading }
+		p.group.entriesAfter = func(uint64, int) ([]*raft.Log, bool) {
+			return []*raft.Log{{}, {Extensions: p.command(kindExpire)}, r.log[0]}, known
+		}
+		r.shard.group.entriesAfter = p.group.entriesAfter
+		solo(p).onStatus(replication.Status{Leading: true, Term: 2})
+		r.shard.onStatus(replication.Status{Leading: true, Term: 2})
+		e.prints(known, known, true)(announced, r.announced[1], r.announced[0])
+		solo(p).ApplyBatch([]*raft.Log{{Type: raft.LogConfiguration}, {Term: 2, Extensions: solo(p).epochStart()}})
+		r.shard.ApplyBatch([]*raft.Log{{Type: raft.LogConfiguration}, {Term: 2, Extensions: r.shard.epochStart()}})
+		e.prints(true, true)(announced, r.announced[1])
+		solo(p).onStatus(replication.Status{Term: 3})
+		r.shard.onStatus(replication.Status{Term: 3})
+		e.prints(false, false)(announced, r.announced[1])
 	}
 }

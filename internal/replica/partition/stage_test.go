@@ -2,10 +2,12 @@ package partition
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"io/fs"
 	"log/slog"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -408,5 +410,54 @@ func TestShardTransferPinsUntilOvertaken(t *testing.T) {
 	catchUp(follower)
 	if _, err := follower.mem.Stat(first); err == nil {
 		t.Error("an obsolete segment outlives the transfer")
+	}
+}
+
+func TestShardTransferReportsProgress(t *testing.T) {
+	e, leader := expect{t}, newSmallShard(t)
+	follower := leader.replica()
+	for range 2 { // first it stages whole segments, and then it extends them in place
+		leader.write(1)
+		manifest, _ := leader.snapshot(func() {})
+		src, reports := valueOf(leader.shard.Source(manifest)), []int64(nil)
+		cancelled, cancel := context.WithCancel(t.Context())
+		cancel()
+		e.is(follower.shard.Stage(cancelled, manifest, src.ReadAt, noProgress), context.Canceled)
+		e.is(follower.shard.Staged(manifest), seglog.ErrNotStaged)
+		e.is(follower.shard.Stage(t.Context(), manifest, src.ReadAt, func(done, total int64) { reports = append(reports, done); e.prints(leader.shard.Size())(total) }), nil)
+		reports = slices.DeleteFunc(slices.Compact(reports), func(done int64) bool { return done == 0 })
+		e.prints(true, true, leader.shard.Size(), nil)(slices.IsSorted(reports), len(reports) > 1, slices.Max(reports), src.Close())
+		e.prints(0, true)(follower.install(leader.shardReplica, manifest))
+	}
+
+	// A source holds the segments that retention has given up, until it is closed.
+	src, p := valueOf(leader.shard.Source(leader.stored())), leader.shard.Partitions()[0]
+	size := p.Size()
+	leader.apply(encodeItems(0, []item{{p: p, command: p.command(kindLogStart, p.next)}}), nil)
+	leader.snapshot(func() {})
+	e.prints(size, nil, "[]")(src.Held(), src.Close(), valueOf(leader.mem.List(logDir(p.Dir()))))
+}
+
+func TestShardCatchesUpFromItsCopies(t *testing.T) {
+	leader := newSmallShard(t)
+	follower := leader.replica()
+	manifest, _ := leader.snapshot(func() {})
+	follower.install(leader.shardReplica, manifest)
+	n := &splitNode{sources: []*shardReplica{follower}, logged: []int{0}}
+	n.keep(0, func(Identity) bool { return true })
+	n.next = &shardReplica{shardHistory: leader.shardHistory, disk: follower.disk, number: 9, dir: "/t", adjust: func(c *ShardConfig) { c.Earlier = n.earlier }}
+	n.next.restore()
+	defer n.next.shard.group.closeLogs()
+	expect{t}.prints(0, true)(n.next.install(leader.shardReplica, manifest))
+}
+
+func TestUnfinishedStagingExpires(t *testing.T) {
+	leader, r := newTransactor(t), newTransactor(t)
+	leader.apply(command{kind: kindBatches}, batchOf(t, 1))
+	stageFrom(t, leader.p, r.p)
+	for i, want := range []error{nil, fs.ErrNotExist} {
+		r.p.cfg.Now = func() time.Time { return time.Time{}.Add(maxStagedAge + time.Duration(i-1)) }
+		persist(t, r.p)
+		r.is(errOf(r.p.cfg.Segments.FS.Stat(stagedDir(r.p.Dir()))), want)
 	}
 }

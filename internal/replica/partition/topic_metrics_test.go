@@ -3,9 +3,12 @@ package partition
 import (
 	"fmt"
 	"maps"
+	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // A limited number of topics have their own series, and the series of the others never decreases.
@@ -55,4 +58,24 @@ func TestTopicsHavePlaces(t *testing.T) {
 	if label := none.TopicLabel("t"); label != "" || len(series()) != 0 {
 		t.Errorf("without places it is counted as %q", label)
 	}
+}
+
+func TestOnlyStoredBatchesAreCounted(t *testing.T) {
+	e, cfg, registry := expect{t}, aloneOn(t, vfs.NewMem()), prometheus.NewRegistry()
+	cfg.Metrics = valueOf(NewMetrics(registry, 1))
+	p := e.openSolo(cfg)
+	leads(t, p)
+	for _, b := range [][]byte{batchOf(t, 2), fromProducer(t, 1, 0), fromProducer(t, 1, 0), fromProducer(t, 1, 5)} {
+		appendTo(p, Write{Batch: b})
+	}
+	p.CountRead(7)
+	machine(nil, nil).CountRead(1)
+	got := map[string]float64{}
+	for _, f := range valueOf(registry.Gather()) {
+		got[strings.TrimPrefix(f.GetName(), "raftsman_")] = f.Metric[0].GetCounter().GetValue() + float64(f.Metric[0].GetHistogram().GetSampleCount())
+	}
+	e.prints(3, 3, p.Size(), p.Size())(got["committed_records_total"], got["topic_committed_records_total"], got["committed_bytes_total"], got["topic_committed_bytes_total"])
+	e.prints(7, true)(got["topic_read_bytes_total"], got["commit_seconds"] > 0)
+	cfg.Metrics.ForgetTopics(func(string) bool { return false })
+	e.prints(3)(len(valueOf(registry.Gather())))
 }

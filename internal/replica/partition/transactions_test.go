@@ -26,7 +26,7 @@ func txn(producer int64, epoch int16, number int64) Transaction {
 
 // transactor applies entries with transactions to a state machine that serves reads.
 type transactor struct {
-	*testing.T
+	expect
 	p         *Partition
 	sequences map[[2]int64]int32 // by producer and epoch
 	now       int64
@@ -35,7 +35,7 @@ type transactor struct {
 func newTransactor(t *testing.T) *transactor {
 	w := seglog.NewWriter(seglog.WriterOptions{})
 	t.Cleanup(func() { w.Close() })
-	r := &transactor{T: t, p: openMachine(t, w), sequences: make(map[[2]int64]int32), now: 1000}
+	r := &transactor{expect: expect{t}, p: openMachine(t, w), sequences: make(map[[2]int64]int32), now: 1000}
 	r.p.status.Leading, r.p.status.Term = true, 1
 	r.apply(command{kind: kindEpochStart, arg: [2]int64{2000}}, nil)
 	return r

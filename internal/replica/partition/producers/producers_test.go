@@ -2,6 +2,7 @@ package producers
 
 import (
 	"errors"
+	"maps"
 	"math"
 	"reflect"
 	"testing"
@@ -88,5 +89,25 @@ func TestExpiredProducerMayGoOn(t *testing.T) {
 	}
 	if base, duplicate, err := s.Check(Batch{2, 0, 10, 19}, AnywhereIfExpired); base != 30 || !duplicate || err != nil {
 		t.Errorf("the batch that is stored is sent again: base %d, duplicate %t, %v", base, duplicate, err)
+	}
+}
+
+func TestOldestProducersExpire(t *testing.T) {
+	s, needed := New(), func(id int64) bool { return id == 0 }
+	for id := range int64(20) {
+		s.Store(Batch{ID: id}, 0, 100+id)
+	}
+	if s.Cutoff(20) != 0 || s.Cutoff(17) != 103 || s.Idle(101, needed) || !s.Idle(102, needed) {
+		t.Errorf("cutoffs %d and %d, idle %t and %t", s.Cutoff(20), s.Cutoff(17), s.Idle(101, needed), s.Idle(102, needed))
+	}
+	s.Expire(103, needed)
+	if left := maps.Collect(s.Newest); len(left) != 18 || left[Batch{}] != 100 || s.Snapshot()[1].ID != 3 || s.Expired() != 2 {
+		t.Errorf("left: %v", left)
+	}
+	for start, want := range map[Start]error{AtZero: ErrUnknown, Anywhere: nil, AnywhereIfExpired: ErrOutOfOrder} {
+		_, _, first := s.Check(Batch{ID: 99}, start)
+		if _, _, later := s.Check(Batch{ID: 99, First: 1}, start); first != nil || !errors.Is(later, want) {
+			t.Errorf("start %d: a new producer's first batch gets %v, and a later one %v", start, first, later)
+		}
 	}
 }

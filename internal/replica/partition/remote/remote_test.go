@@ -172,3 +172,19 @@ func TestCorruptIndexIsRefused(t *testing.T) {
 		refused(segmentOf(x.Encode()), x.Encode(), true)
 	}
 }
+
+func TestScanRefusesAnyCorruption(t *testing.T) {
+	good := slices.Concat(batchAt(1, 10), batchAt(2, 10))
+	for i := 1; i < len(good); i++ {
+		flipped := slices.Clone(good)
+		flipped[i] ^= 0x40
+		for _, file := range [][]byte{flipped, good[:i]} {
+			if _, err := Scan(io.NewSectionReader(bytes.NewReader(file), 0, int64(len(file))), Checksum(good), 0); !errors.Is(err, ErrCorrupt) {
+				t.Errorf("byte %d: %v", i, err)
+			}
+		}
+	}
+	if c, err := scan(slices.Concat(good, record.Empty(5)), 3); err != nil || c.Data.Size() != record.BatchHeaderLen {
+		t.Errorf("a batch without records: %+v, %v", c, err)
+	}
+}

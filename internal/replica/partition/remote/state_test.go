@@ -64,3 +64,15 @@ func TestLifeOfUploads(t *testing.T) {
 	want = s
 	do(begin(Name{15, 99}), nil)
 }
+
+func TestOffsetsMustBeInOrder(t *testing.T) {
+	runs := []Run{{Extent: Extent{Next: 5}}}
+	for _, s := range []State{{Start: -1, Local: -1}, {Start: 1}, {Local: 6, Runs: runs}, {Start: 6, Local: 6}} {
+		if s.Validate(5) == nil {
+			t.Errorf("%+v is accepted", s)
+		}
+	}
+	if err := applied(t, State{Runs: runs}, Change{Evict: &Evict{Offset: 5}}).Validate(5); err != nil {
+		t.Error(err)
+	}
+}
