@@ -76,19 +76,11 @@ func TestEvictionStopsAtLostObject(t *testing.T) {
 
 // The node still has the store's id from an earlier response.
 func TestEvictionWaitsForTheStore(t *testing.T) {
-	onMarker := func(h hook) hook {
-		return func(ctx context.Context, op, name string, do func() error) error {
-			if op == "marker" {
-				return h(ctx, op, name, do)
-			}
-			return do()
-		}
-	}
 	late := func(_ context.Context, _, _ string, do func() error) error {
 		time.Sleep(time.Minute)
 		return do()
 	}
-	for name, fault := range map[string]hook{"no bucket": outage, "no marker": onMarker(outage), "old evidence": onMarker(late)} {
+	for name, fault := range map[string]hook{"no bucket": outage, "no marker": only("marker", outage), "old evidence": only("marker", late)} {
 		t.Run(name, func(t *testing.T) {
 			withRig(t, func(_ *testing.T, r *rig) {
 				r.uploadFive()

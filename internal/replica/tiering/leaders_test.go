@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 )
 
 func TestOutdatedSettingsDiscardNothing(t *testing.T) {
@@ -98,4 +99,36 @@ func TestRecoveryKeepsTheOnlyCopy(t *testing.T) {
 			r.readAll(500)
 		})
 	}
+}
+
+func TestFormerLeaderWithdrawsItsUpload(t *testing.T) {
+	for _, stall := range []hook{hang, latency(time.Minute)} {
+		withRig(t, func(t *testing.T, r *rig) {
+			r.store.set("a", only("marker", stall))
+			r.produce(5, 150)
+			r.await("both objects", func() bool { return r.store.count("marker") > 0 })
+			r.must(r.p.Machine().Close())
+			r.await("the job to end", func() bool { return r.service.sweepJobs() == 0 })
+			prints(t, 2)(r.store.count("delete"))
+			r.checkObjects()
+		})
+	}
+}
+
+func TestAbandonedUploadsAreDeleted(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.store.set("a", only("delete", outage))
+		for id := range uint64(remote.MaxAbandoned) {
+			r.must(r.p.Tier().Commit(remote.Change{Begin: &remote.Begin{Name: remote.Name{ID: id + 1}, Store: "a"}}))
+		}
+		r.await("a deletion", func() bool { return r.store.count("delete") > 0 })
+		r.produce(5, 150)
+		r.await("the upload to fail too", func() bool { return len(r.service.Problems()) == 2 })
+
+		// One makes room at once. The others wait for late writes.
+		r.store.set("a", nil)
+		time.Sleep(time.Until(time.UnixMilli(r.state().Abandoned[0].Since)) + abandonedDelay - time.Second)
+		prints(t, remote.MaxAbandoned-1, 8)(len(r.state().Abandoned), r.state().End())
+		r.settle()
+	})
 }

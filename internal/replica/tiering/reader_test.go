@@ -7,10 +7,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
+	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
 func latency(d time.Duration) hook {
@@ -193,6 +195,106 @@ func TestScanReusesMemory(t *testing.T) {
 		r.readAll(1 << 20)
 		if used := r.service.CacheBytes(); used > keepBehind || string(held) != want {
 			t.Errorf("%d bytes are cached; a chunk in use has changed: %t", used, string(held) != want)
+		}
+	})
+}
+
+// Simulated time passes only while everything waits, so a missing wake-up shows as a delay.
+func TestReadersWaitOnlyForTheStore(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		r := newRig(t, 1000, minCharge/7*9) // the cache holds one chunk
+		r.produce(13, 150)
+		r.settle()
+		r.store.set("a", only("range", latency(time.Millisecond)))
+		began := time.Now()
+		r.checkSearch(0)
+		var all sync.WaitGroup
+		for _, offset := range []int64{8, 16} {
+			all.Go(func() { prints(t, offset+8, nil)(r.read(offset, 1000)) })
+		}
+		all.Wait()
+		prints(t, 3*time.Millisecond, minCharge)(time.Since(began), r.service.CacheBytes())
+
+		size := len(r.batches[0])
+		prints(t, 4, nil)(r.read(1, 2*size))
+		got, err := r.p.Fetch(partition.Fetch{Offset: 2, MaxBytes: size - 1})
+		prints(t, seglog.Data{}, false, nil)(got.Data, got.Pending, err)
+		all.Go(func() { prints(t, 16, nil)(r.read(8, 1000)) })
+		synctest.Wait() // it waits for the memory of the partly read chunk
+		prints(t, 8, nil)(r.read(4, 1000))
+		all.Wait()
+		prints(t, 5*time.Millisecond)(time.Since(began))
+
+		time.Sleep(chunkLife - time.Second)
+		prints(t, minCharge)(r.service.CacheBytes())
+		r.must(r.p.Machine().Close())
+		time.Sleep(sweepInterval + 1)
+		prints(t, 0)(r.service.CacheBytes())
+	})
+}
+
+func TestReadAheadGrowsWithWhatWasRead(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.produce(4*12+1, 150)
+		r.settle()
+		r.store.set("a", nil)
+		for offset, chunks := range []int{2, 3, 4, 5, 7, 8, 9, 10, 12, 12} { // four batches ahead for each one read
+			_, err := r.read(2*int64(offset), 1)
+			synctest.Wait()
+			prints(t, nil, chunks, chunks*minCharge, chunks)(err, r.store.count("range"), r.service.CacheBytes(), r.service.sweepCache())
+		}
+	})
+}
+
+func TestFailedDownloadIsRepeatedAfterAPause(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.produce(9, 150)
+		r.settle()
+		r.store.set("a", outage)
+		read := func(after time.Duration, downloads int) {
+			t.Helper()
+			time.Sleep(after)
+			_, err := r.read(0, 1)
+			prints(t, true, downloads, 0)(errors.Is(err, partition.ErrStorage), r.store.count("range"), r.service.CacheBytes())
+		}
+		read(0, 1)
+		read(failureLife-1, 1)
+		read(1, 2)
+
+		// A reader that returns late still gets its error. Without a reader, nothing is repeated.
+		time.Sleep(failureLife)
+		got, _ := r.p.Fetch(partition.Fetch{MinOne: true})
+		read(leaseMax/2, 3)
+		time.Sleep(outageLife)
+		prints(t, true, 3, 0)(got.Pending, r.store.count("range"), r.service.sweepCache())
+	})
+}
+
+func TestReadsOvertakenByTheLogStart(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.produce(9, 150)
+		r.settle()
+		r.restart()
+		tier := r.p.Tier()
+		for _, op := range []string{"get", "range"} { // a client's timeout is no problem of the store
+			r.store.set("a", only(op, latency(time.Second)))
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			_, _, err := r.service.FindTimestamp(ctx, tier, 0)
+			cancel()
+			prints(t, true, "[]")(errors.Is(err, context.DeadlineExceeded), r.service.Problems())
+		}
+		found := make(chan int64)
+		go func() {
+			offset, _, _ := r.service.FindTimestamp(t.Context(), tier, 0)
+			found <- offset
+		}()
+		synctest.Wait()
+		r.deleteRecords(9)
+		r.service.Schedule(tier)
+		prints(t, 9, "[]")(<-found, r.service.Problems())
+		for _, offset := range []int64{8, 16} {
+			_, err := r.service.catalog.of(tier).locate(t.Context(), r.state(), offset)
+			prints(t, partition.ErrOutOfRange)(err)
 		}
 	})
 }

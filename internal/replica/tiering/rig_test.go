@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/md5"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"maps"
@@ -331,3 +332,25 @@ func (r *rig) checkObjects() {
 		r.t.Fatalf("the store has %v, want %v; %d bytes are recorded, want %d", have, want, r.state().Bytes(), total)
 	}
 }
+
+// prints returns a function that compares its arguments, as fmt.Sprintln formats them, with want.
+func prints(t *testing.T, want ...any) func(got ...any) {
+	return func(got ...any) {
+		t.Helper()
+		if fmt.Sprintln(got...) != fmt.Sprintln(want...) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}
+
+// only applies a hook to one kind of request.
+func only(kind string, h hook) hook {
+	return func(ctx context.Context, op, name string, do func() error) error {
+		if op == kind {
+			return h(ctx, op, name, do)
+		}
+		return do()
+	}
+}
+
+func hang(ctx context.Context, _, _ string, _ func() error) error { <-ctx.Done(); return ctx.Err() }

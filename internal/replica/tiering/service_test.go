@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/record"
@@ -306,5 +307,45 @@ func TestCorruptLocalSegmentIsNotUploaded(t *testing.T) {
 		if r.await("a report", func() bool { return len(r.corrupt) > 0 }); r.store.count("put") > 0 {
 			t.Error("it was uploaded")
 		}
+	})
+}
+
+func TestOutageCostsFewRequests(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		for _, down := range []time.Duration{10 * retryMax, 0} {
+			r.store.set("a", outage)
+			r.produce(41, 150)
+			r.await("a problem", func() bool { return len(r.service.Problems()) > 0 })
+			name := r.state().Pending
+			prints(t, true)(strings.Contains(r.service.Problems()[0].Err.Error(), name.Index()))
+			time.Sleep(down)
+			prints(t, 1, true)(r.store.count("put"), r.store.count("marker") < 30)
+
+			// The upload resumes under its name, and the others follow without a pause.
+			r.store.set("a", nil)
+			r.await("the upload", func() bool { return r.state().End() > name.Base })
+			synctest.Wait()
+			prints(t, 0, "[]", name)(r.p.Tier().Status().LagBytes, r.state().Abandoned, from(r.segments(), name.Base)[0].Name)
+			r.settle()
+			r.await("the jobs to end", func() bool { return r.service.sweepJobs() == 0 })
+		}
+	})
+}
+
+func TestRunWithoutItsList(t *testing.T) {
+	withVerification(t, func(t *testing.T, v *verification, s []remote.Segment) {
+		for _, seg := range s[len(s)-2:] {
+			v.spoil(seg.Index(), nil)
+		}
+		v.restart()
+		v.produce(4, 900)
+		v.settle()
+		v.deleteRecords(s[0].Next)
+		v.await("a problem", func() bool { return len(v.service.Problems()) > 0 })
+		prints(t, 2, Deleting, 0)(len(v.state().Runs), v.service.Problems()[0].Operation, v.store.count("delete"))
+		v.deleteRecords(s[len(s)-1].Next)
+		v.settle()
+		prints(t, 1, 4)(len(v.state().Runs), v.store.count("delete"))
+		v.readAll(1 << 20)
 	})
 }

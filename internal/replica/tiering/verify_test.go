@@ -240,3 +240,56 @@ func TestVerifyListsUnnamedObjects(t *testing.T) {
 		v.wantUnnamed(want...)
 	})
 }
+
+func TestVerifyReportsWhatIsStillNeeded(t *testing.T) {
+	withVerification(t, func(t *testing.T, v *verification, s []remote.Segment) {
+		state := v.state()
+		state.Start, state.Local = s[1].Base+1, s[2].Base
+		v.State = func(context.Context, string, int32) (remote.State, error) { return state, nil }
+		for _, seg := range s[:3] {
+			v.spoil(seg.Log(), nil)
+		}
+		var got []any
+		v.must(v.Check(t.Context(), "t", 0, func(l Loss) error { got = append(got, l.First, l.Local); return nil }))
+		prints(t, state.Start, false, state.Local, true, 2*(len(s)-1))(append(got, v.checked.Load())...)
+
+		// An outage is remembered for a while, and only for its store.
+		f := func(store string, fails bool, probes int) {
+			t.Helper()
+			v.store.set("a", nil)
+			state.Store = store
+			_, err := v.losses()
+			prints(t, fails, probes)(err != nil, v.store.count("marker"))
+		}
+		f("b", true, verifyTries)
+		f("b", true, 0)
+		prints(t, true)(v.Unnamed(t.Context(), "", nil) != nil)
+		time.Sleep(verifyOutage + 1)
+		f("b", true, verifyTries)
+		f("a", false, 3)
+		state.Discarded = true
+		f("b", false, 0)
+	})
+}
+
+func TestVerifyResumesItsListing(t *testing.T) {
+	withVerification(t, func(t *testing.T, v *verification, s []remote.Segment) {
+		want := []string{rigPrefix + "copy/" + s[0].Log(), "c/t/1/" + s[0].Log(), "c/t/x/" + s[0].Log()}
+		for _, object := range append(want, "c/other/0/"+s[0].Log()) {
+			v.must(v.store.Put(t.Context(), object, nil))
+		}
+		v.State = func(_ context.Context, _ string, index int32) (remote.State, error) {
+			return []remote.State{v.state(), {}}[index], nil
+		}
+		list := func() (got []string, err error) {
+			err = v.Unnamed(t.Context(), "t", func(object string, _ int64) error { got = append(got, object); return nil })
+			return got, err
+		}
+		v.store.set("a", only("get", outage))
+		got, err := list()
+		prints(t, "[]", true)(got, err != nil)
+		v.store.set("a", only("range", func(context.Context, string, string, func() error) error { v.store.set("a", nil); return errOutage }))
+		prints(t, want, nil)(list())
+		prints(t, 1)(v.store.count("range"))
+	})
+}
