@@ -27,13 +27,15 @@ import (
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/profile"
 	"github.com/raftsman/raftsman/internal/testkit/child"
-	"github.com/raftsman/raftsman/internal/testkit/freeport"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 	"github.com/raftsman/raftsman/pkg/raftsmantest"
 )
 
 // cluster is three secured nodes with embedded etcd, each in its own process.
 type cluster struct {
+	*harness.Processes
 	t     *testing.T
 	nodes []*process
 	store string // the directory of tiered storage
@@ -51,13 +53,14 @@ type cluster struct {
 }
 
 type process struct {
-	child.Process
+	*harness.Process
 	spec nodeSpec
 }
 
 func startCluster(t *testing.T) *cluster {
 	transport := &http.Transport{MaxIdleConnsPerHost: roundsAtOnce}
-	c := &cluster{t: t, store: t.TempDir(), http: &http.Client{Transport: transport}}
+	c := &cluster{Processes: harness.NewProcesses(t), t: t, store: t.TempDir(), http: &http.Client{Transport: transport}}
+	c.Launch, c.WaitReady = c.launch, func(id int) { c.setClock(c.nodes[id-1]) }
 	source := raftsmantest.Start(t)
 	c.source, c.sourceBrokers = source.Client(t), source.Brokers()
 	first := c.addNode(node.Join{Bootstrap: true})
@@ -97,50 +100,41 @@ func (c *cluster) awaitEtcdVoters() {
 func loopback(port int) string { return fmt.Sprint("127.0.0.1:", port) }
 
 func (c *cluster) addNode(join node.Join) nodeSpec {
-	ports, err := freeport.Find(7)
-	c.check(err)
 	self, err := os.Executable()
 	c.check(err)
-	join.EtcdClientPort, join.EtcdPeerPort = ports[5], ports[6]
-	id, dir := int32(len(c.nodes)+1), c.t.TempDir()
-	p := &process{
-		child.Process{Name: fmt.Sprint("node ", id), Args: []string{self}, Log: filepath.Join(dir, "log")},
-		nodeSpec{
-			ID: id, Dir: filepath.Join(dir, "data"), Store: c.store, Join: join, Kafka: loopback(ports[0]), Gateway: loopback(ports[1]),
-			HTTP: loopback(ports[2]), Peer: loopback(ports[3]), Control: loopback(ports[4]),
-		},
+	id, ports := len(c.nodes)+1, harness.Ports(c.t, 4)
+	c.Reserve(id)
+	join.EtcdClientPort, join.EtcdPeerPort = ports[0], ports[1]
+	spec := nodeSpec{
+		ID: int32(id), Dir: c.DataDir(id), Store: c.store, Join: join,
+		Kafka: c.Kafka[id-1], HTTP: c.HTTP[id-1], Peer: c.Peer[id-1], Gateway: loopback(ports[2]), Control: loopback(ports[3]),
 	}
-	c.nodes = append(c.nodes, p)
-	c.t.Cleanup(func() {
-		if p.Kill(); c.t.Failed() {
-			c.t.Logf("the log of %s ends with:\n%s", p.Name, p.Tail(3000))
-		}
-	})
-	c.start(p)
-	return p.spec
+	c.Nodes = append(c.Nodes, c.NewProcess(fmt.Sprint("node ", id), self))
+	c.nodes = append(c.nodes, &process{c.Node(id), spec})
+	c.Restart(id)
+	return spec
 }
 
-// start returns when the node is ready.
-func (c *cluster) start(p *process) {
+func (c *cluster) launch(id int) {
+	p := c.nodes[id-1]
 	p.spec.Ahead = c.ahead
 	spec, err := json.Marshal(p.spec)
 	c.check(err)
 	p.Env = child.Environ(specVariable+"="+string(spec), "GOMAXPROCS=1")
-	c.check(p.Start())
-	c.setClock(p)
+	p.MustStart()
 }
 
 func (c *cluster) restart(p *process, sig syscall.Signal) {
 	c.awaitEtcdVoters()
-	c.check(p.Signal(sig))
+	p.MustSignal(sig)
 	<-p.Done()
-	c.start(p)
+	c.Restart(int(p.spec.ID))
 	c.restarts++
 }
 
 func (c *cluster) setClock(p *process) {
 	c.await(p.Name+" to respond", func(ctx context.Context) error {
-		c.check(p.Err())
+		p.MustRun()
 		return c.request(ctx, profile.Profile{}, "http://"+p.spec.Control+"/clock", c.ahead, nil)
 	})
 }
@@ -196,18 +190,15 @@ const (
 
 // retry repeats an attempt until it succeeds. Unlike testwait.For, any goroutine may call it.
 func retry(ctx context.Context, what string, attempt func(context.Context) error) error {
-	for began := time.Now(); ; {
+	err := testwait.Wait{Limit: retryTimeout, Costly: true}.Poll(ctx, func() error {
 		limited, cancel := context.WithTimeout(ctx, attemptTimeout)
-		err := attempt(limited)
-		cancel()
-		if err == nil {
-			return nil
-		}
-		if time.Since(began) > retryTimeout {
-			return fmt.Errorf("%s: %w", what, err)
-		}
-		<-time.After(retryPause + time.Since(began)/10)
+		defer cancel()
+		return attempt(limited)
+	})
+	if err != nil {
+		return fmt.Errorf("%s: %w", what, err)
 	}
+	return nil
 }
 
 func (c *cluster) await(what string, cond func(context.Context) error) {

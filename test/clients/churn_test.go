@@ -195,10 +195,9 @@ func (ch *churn) killCoordinator() {
 		ch.t.Fatal(err)
 	}
 	id := g.coordinator
-	ch.nodes[id-1].Kill()
+	ch.Nodes[id-1].Kill()
 	ch.settle(fmt.Sprintf("killed node %d, the coordinator", id), rebalanceLimit)
-	ch.nodes[id-1].start()
-	ch.waitReady(id)
+	ch.Restart(id)
 	ch.settle(fmt.Sprintf("node %d is back", id), rebalanceLimit)
 }
 

@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -16,56 +16,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/testkit/child"
-	"github.com/raftsman/raftsman/internal/testkit/freeport"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/test/clients/agent"
 )
 
-// process is a child process of a test.
-type process struct {
-	child.Process
-	t testing.TB
-}
-
-func (p *process) start() {
-	p.t.Helper()
-	if err := p.Start(); err != nil {
-		p.t.Fatal(err)
-	}
-}
-
-// mustRun fails the test if the process has ended.
-func (p *process) mustRun() {
-	p.t.Helper()
-	if p.Exited() {
-		p.t.Fatalf("%s has ended", p.Name)
-	}
-}
-
-func binary(t testing.TB, name string) string {
-	t.Helper()
-	path, err := filepath.Abs(filepath.Join("..", "..", "bin", name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := os.Stat(path); err != nil {
-		t.Fatalf("%s is missing: run these tests with `make test-clients`", path)
-	}
-	return path
-}
-
 // cluster is three nodes and an etcd.
 type cluster struct {
-	t     testing.TB
-	dir   string
-	nodes []*process // node i+1
-	kafka []string
-	http  []string
-	etcd  string
-	adm   *kadm.Client // the test's own view, through franz-go
-	cl    *kgo.Client
+	*harness.Processes
+	t   testing.TB
+	adm *kadm.Client // the test's own view, through franz-go
+	cl  *kgo.Client
 
 	gateway string // its Kafka address, after startGateway
+}
+
+var anyPanic = regexp.MustCompile(`(?s)panic.*`)
+
+// newCluster returns a cluster without nodes or etcd.
+func newCluster(t testing.TB) *cluster {
+	c := &cluster{Processes: harness.NewProcesses(t), t: t}
+	c.FindPanic, c.ReadyLimit = anyPanic.FindString, time.Minute
+	if _, measured := t.(*testing.B); measured {
+		c.Env = child.Environ()
+	}
+	return c
 }
 
 func startCluster(t testing.TB, extra ...string) *cluster {
@@ -76,26 +51,12 @@ func startCluster(t testing.TB, extra ...string) *cluster {
 // startNodes starts a cluster in which nodes 0 to 2 get flags of their own.
 func startNodes(t testing.TB, extra func(node int) []string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, dir: t.TempDir()}
-	p := ports(t, 2+3*3)
-	etcd := fmt.Sprintf("http://127.0.0.1:%d", p[0])
-	c.etcd = etcd
-	peer := fmt.Sprintf("http://127.0.0.1:%d", p[1])
-	c.spawn("etcd", binary(t, "etcd"), "--name", "e", "--data-dir", filepath.Join(c.dir, "etcd"),
-		"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--listen-client-urls", etcd,
-		"--advertise-client-urls", etcd, "--initial-cluster", "e="+peer, "--logger", "zap", "--log-level", "error")
+	c := newCluster(t)
+	c.SpawnEtcd(1, "http")
 	for i := range 3 {
-		kafka, http, peer := p[2+3*i], p[3+3*i], p[4+3*i]
-		c.kafka = append(c.kafka, fmt.Sprintf("127.0.0.1:%d", kafka))
-		c.http = append(c.http, fmt.Sprintf("127.0.0.1:%d", http))
-		c.nodes = append(c.nodes, c.spawn(fmt.Sprintf("node-%d", i+1), append([]string{binary(t, "raftsman"), "serve",
-			"--node-id", fmt.Sprint(i + 1), "--data-dir", filepath.Join(c.dir, fmt.Sprintf("node-%d", i+1)),
-			"--etcd-endpoints", etcd, "--kafka-addr", c.kafka[i], "--http-addr", c.http[i],
-			"--peer-addr", fmt.Sprintf("127.0.0.1:%d", peer), "--group-initial-rebalance-delay", "500ms"}, extra(i)...)...))
+		c.AddNode(harness.Binary(t, "raftsman"), c.DataDir(i+1), append([]string{"--group-initial-rebalance-delay", "500ms"}, extra(i)...)...)
 	}
-	for i := range 3 {
-		c.waitReady(i + 1)
-	}
+	c.StartAll()
 	c.openClients()
 	waitFor(t, "three brokers", 30*time.Second, func() error {
 		m, err := c.adm.BrokerMetadata(kadm.WithAuthorizedOps(t.Context())) // else the client tells what it heard first
@@ -118,70 +79,23 @@ func ownOptions(brokers []string) []kgo.Opt {
 // openClients makes the test's own clients.
 func (c *cluster) openClients() {
 	c.t.Helper()
-	cl, err := kgo.NewClient(ownOptions(c.kafka)...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(cl.Close)
-	c.cl, c.adm = cl, kadm.NewClient(cl)
+	c.cl = c.Client(ownOptions(c.Kafka)...)
+	c.adm = kadm.NewClient(c.cl)
 }
 
 func (c *cluster) startGateway() {
 	c.t.Helper()
-	p := ports(c.t, 2)
-	c.gateway = fmt.Sprint("127.0.0.1:", p[0])
-	probes := fmt.Sprint("127.0.0.1:", p[1])
-	c.spawn("gateway", binary(c.t, "raftsman"), "gateway", "--nodes", strings.Join(c.kafka, ","), "--addr", c.gateway, "--http-addr", probes)
-	c.awaitProbe("the gateway", probes)
+	c.gateway = c.StartGateway("--nodes", strings.Join(c.Kafka, ","))
 }
 
 // writeFile writes a file in the cluster's directory, and returns its path.
 func (c *cluster) writeFile(name, text string) string {
 	c.t.Helper()
-	path := filepath.Join(c.dir, name)
+	path := filepath.Join(c.Dir, name)
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		c.t.Fatal(err)
 	}
 	return path
-}
-
-func (c *cluster) spawn(name string, args ...string) *process {
-	c.t.Helper()
-	p := &process{child.Process{Name: name, Args: args, Log: filepath.Join(c.dir, name+".log"), Env: child.Environ()}, c.t}
-	if _, measured := c.t.(*testing.B); !measured {
-		p.Env = append(p.Env, "GOMAXPROCS=1") // several clusters share the cores
-	}
-	p.start()
-	c.t.Cleanup(func() {
-		p.Kill()
-		if _, after, found := strings.Cut(p.Output(), "panic"); found && name != "etcd" {
-			c.t.Errorf("%s logged a panic%.2000s", name, after)
-		}
-		if c.t.Failed() && name != "etcd" {
-			c.t.Logf("%s wrote at last:\n%s", name, p.Tail(4000))
-		}
-	})
-	return p
-}
-
-func (c *cluster) waitReady(id int) {
-	c.t.Helper()
-	c.awaitProbe(fmt.Sprint("node ", id), c.http[id-1])
-}
-
-func (c *cluster) awaitProbe(who, address string) {
-	c.t.Helper()
-	waitFor(c.t, who+" to be ready", 60*time.Second, func() error {
-		client := http.Client{Timeout: time.Second}
-		resp, err := client.Get("http://" + address + "/readyz")
-		if err == nil {
-			resp.Body.Close()
-			if resp.StatusCode != http.StatusOK {
-				err = fmt.Errorf("status %d", resp.StatusCode)
-			}
-		}
-		return err
-	})
 }
 
 // create creates a topic of three replicas and waits until all partitions have a
@@ -208,18 +122,9 @@ func (c *cluster) killLeader(topic string) {
 		if leader < 1 {
 			return errors.Join(errors.New("no leader"), err)
 		}
-		c.nodes[leader-1].Kill()
+		c.Nodes[leader-1].Kill()
 		return nil
 	})
-}
-
-func ports(t testing.TB, n int) []int {
-	t.Helper()
-	out, err := freeport.Find(n)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
 }
 
 // until repeats cond until it has no error or says ErrNone; when the context ends

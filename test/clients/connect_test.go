@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 const workerSettings = `
@@ -40,12 +42,12 @@ func TestConnect(t *testing.T) {
 	if err := c.create(t.Context(), "lines", 1); err != nil {
 		t.Fatal(err)
 	}
-	workers := map[string]*process{}
+	workers := map[string]*harness.Process{}
 	var rest string
-	for i, port := range ports(t, 2) {
+	for i, port := range harness.Ports(t, 2) {
 		rest = fmt.Sprint("127.0.0.1:", port)
-		settings := c.writeFile(fmt.Sprintf("worker-%d.properties", i), fmt.Sprintf(workerSettings, strings.Join(c.kafka, ","), rest))
-		workers[rest] = c.spawn(fmt.Sprint("worker-", i), java(need(t, connectJars)+"/*", "org.apache.kafka.connect.cli.ConnectDistributed", settings)...)
+		settings := c.writeFile(fmt.Sprintf("worker-%d.properties", i), fmt.Sprintf(workerSettings, strings.Join(c.Kafka, ","), rest))
+		workers[rest] = c.Spawn(fmt.Sprint("worker-", i), java(need(t, connectJars)+"/*", "org.apache.kafka.connect.cli.ConnectDistributed", settings)...)
 	}
 	for address := range workers {
 		waitFor(t, "worker "+address, 3*time.Minute, func() error { return callWorker(address, "GET", "/health", nil, nil) })
@@ -66,7 +68,7 @@ func TestConnect(t *testing.T) {
 			written++
 		}
 	}
-	copied := follow(t, c.kafka, "lines", consecutive())
+	copied := follow(t, c.Kafka, "lines", consecutive())
 	owner := runConnector(t, rest, "source", map[string]string{
 		"connector.class": "FileStreamSource", "file": source, "topic": "lines", "exactly.once.support": "required", "batch.size": "100",
 	})
@@ -78,16 +80,16 @@ func TestConnect(t *testing.T) {
 	for rest = range workers {
 		grow()
 		copied.await(written-lines+1, workers[rest])
-		c.nodes[0].Kill()
+		c.Nodes[0].Kill()
 		t.Logf("killed node 1 at %d of %d lines", copied.seen(), written)
 		grow()
 		copied.await(written, workers[rest])
 	}
-	if n := len(readStable(t, c.kafka, "lines")); n != written {
+	if n := len(readStable(t, c.Kafka, "lines")); n != written {
 		t.Fatalf("the topic has %d lines, want %d", n, written)
 	}
 
-	sink := filepath.Join(c.dir, "sink.txt")
+	sink := filepath.Join(c.Dir, "sink.txt")
 	runConnector(t, rest, "sink", map[string]string{"connector.class": "FileStreamSink", "file": sink, "topics": "lines"})
 	want, err := os.ReadFile(source)
 	if err != nil {

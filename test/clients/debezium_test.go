@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // TestDebezium has Debezium capture a PostgreSQL table: a snapshot, then changes, and further
@@ -25,11 +27,11 @@ func TestDebezium(t *testing.T) {
 	port, sql := c.startPostgres()
 	sql("create table orders (id int primary key, status text); insert into orders values (1, 'new')")
 
-	rest := fmt.Sprint("127.0.0.1:", ports(t, 1)[0])
-	settings := c.writeFile("worker.properties", fmt.Sprintf(workerSettings, strings.Join(c.kafka, ","), rest))
-	worker := c.spawn("worker", java(jars+"/*", "org.apache.kafka.connect.cli.ConnectDistributed", settings)...)
+	rest := fmt.Sprint("127.0.0.1:", harness.Ports(t, 1)[0])
+	settings := c.writeFile("worker.properties", fmt.Sprintf(workerSettings, strings.Join(c.Kafka, ","), rest))
+	worker := c.Spawn("worker", java(jars+"/*", "org.apache.kafka.connect.cli.ConnectDistributed", settings)...)
 	waitFor(t, "the worker", 3*time.Minute, func() error {
-		worker.mustRun()
+		worker.MustRun()
 		return callWorker(rest, "GET", "/health", nil, nil)
 	})
 	runConnector(t, rest, "shop", map[string]string{
@@ -38,7 +40,7 @@ func TestDebezium(t *testing.T) {
 		"topic.prefix": "shop", "topic.creation.default.partitions": "1", "topic.creation.default.replication.factor": "3",
 		"value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable": "false",
 	})
-	changes := follow(t, c.kafka, topic, func(*kgo.Record) error { return nil })
+	changes := follow(t, c.Kafka, topic, func(*kgo.Record) error { return nil })
 	changes.await(1, worker)
 	sql("insert into orders values (2, 'new'); update orders set status = 'paid' where id = 1")
 	changes.await(3, worker)
@@ -47,7 +49,7 @@ func TestDebezium(t *testing.T) {
 	changes.await(5, worker)
 
 	var got []string
-	for _, r := range readStable(t, c.kafka, topic) {
+	for _, r := range readStable(t, c.Kafka, topic) {
 		var change struct {
 			Op    string
 			After struct{ Status string }
@@ -94,8 +96,8 @@ func (c *cluster) startPostgres() (port string, sql func(string)) {
 	must(run("chown", "postgres", dir))
 	must(run(command("initdb", "--auth=trust", "--no-sync", "--no-locale", "--encoding=UTF8", dir)...))
 
-	port = fmt.Sprint(ports(t, 1)[0])
-	server := c.spawn("postgres", command("postgres", "-D", dir, "-k", dir, "-h", "127.0.0.1", "-p", port, "--wal_level=logical", "--fsync=off")...)
+	port = fmt.Sprint(harness.Ports(t, 1)[0])
+	server := c.Spawn("postgres", command("postgres", "-D", dir, "-k", dir, "-h", "127.0.0.1", "-p", port, "--wal_level=logical", "--fsync=off")...)
 	t.Cleanup(func() {
 		_ = server.Signal(syscall.SIGQUIT) // unlike a kill, this frees its shared memory
 		<-server.Done()

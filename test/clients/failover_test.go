@@ -61,11 +61,10 @@ func failover(t *testing.T, c *cluster) map[string]*outcome {
 			return err
 		})
 	}
-	for id := range c.nodes {
-		c.nodes[id].Kill()
+	for id := range c.Nodes {
+		c.Nodes[id].Kill()
 		pass(t, 4*time.Second) // an outage to live with: others lead and coordinate
-		c.nodes[id].start()
-		c.waitReady(id + 1)
+		c.Restart(id + 1)
 		pass(t, 2*time.Second)
 	}
 	var wg sync.WaitGroup

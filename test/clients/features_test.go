@@ -24,7 +24,7 @@ type trial struct {
 }
 
 func (tr trial) job(op string) agent.Job {
-	j := agent.Job{Op: op, Brokers: tr.kafka, Topic: tr.topic, Group: tr.group, Count: 1, Session: sessionTimeout, Assignor: tr.assignor}
+	j := agent.Job{Op: op, Brokers: tr.Kafka, Topic: tr.topic, Group: tr.group, Count: 1, Session: sessionTimeout, Assignor: tr.assignor}
 	if tr.brokers != nil {
 		j.Brokers = tr.brokers
 	}
@@ -41,7 +41,7 @@ func (tr trial) read(ctx context.Context, n int) ([]*kgo.Record, error) {
 }
 
 func (tr trial) readPartition(ctx context.Context, partition int32, n int, opts ...kgo.Opt) ([]*kgo.Record, error) {
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(tr.kafka...), kgo.FetchMaxPartitionBytes(8<<20), kgo.ConsumePartitions(
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(tr.Kafka...), kgo.FetchMaxPartitionBytes(8<<20), kgo.ConsumePartitions(
 		map[string]map[int32]kgo.Offset{tr.topic: {partition: kgo.NewOffset().AtStart()}}))...)
 	if err != nil {
 		return nil, err

@@ -20,8 +20,8 @@ func TestFlink(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	job := c.spawn("flink", java(path, "Copy", strings.Join(c.kafka, ","), fmt.Sprint(2*round-1))...)
-	copied := follow(t, c.kafka, "copies", consecutive())
+	job := c.Spawn("flink", java(path, "Copy", strings.Join(c.Kafka, ","), fmt.Sprint(2*round-1))...)
+	copied := follow(t, c.Kafka, "copies", consecutive())
 	written := 0
 	write := func() {
 		var records []*kgo.Record
@@ -44,9 +44,9 @@ func TestFlink(t *testing.T) {
 	c.killLeader("copies")
 	write()
 	copied.await(written, job)
-	if n := len(readStable(t, c.kafka, "copies")); n != written {
+	if n := len(readStable(t, c.Kafka, "copies")); n != written {
 		t.Fatalf("%d copies of %d records", n, written)
 	}
-	stored := len(readStable(t, c.kafka, "copies", kgo.FetchIsolationLevel(kgo.ReadUncommitted())))
+	stored := len(readStable(t, c.Kafka, "copies", kgo.FetchIsolationLevel(kgo.ReadUncommitted())))
 	t.Logf("%d records committed, %d aborted", written, stored-written)
 }

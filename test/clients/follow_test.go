@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // follower reads a topic with read_committed until the test ends, and checks each record.
@@ -75,13 +77,13 @@ func (f *follower) seen() int {
 }
 
 // await waits for n records in all. It fails the test if one of the writers ends first.
-func (f *follower) await(n int, writers ...*process) {
+func (f *follower) await(n int, writers ...*harness.Process) {
 	f.t.Helper()
 	ctx, cancel := context.WithTimeout(f.t.Context(), 5*time.Minute)
 	defer cancel()
 	for f.seen() < n {
 		for _, w := range writers {
-			w.mustRun()
+			w.MustRun()
 		}
 		if ctx.Err() != nil {
 			f.t.Fatalf("waited 5 minutes for %d records, and have %d", n, f.seen())

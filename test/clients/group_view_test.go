@@ -29,7 +29,7 @@ type memberView struct {
 // coordinates it is in the way.
 func (tr trial) described(ctx context.Context) (groupView, error) {
 	var errs []error
-	for node := 1; node <= len(tr.nodes); node++ {
+	for node := 1; node <= len(tr.Nodes); node++ {
 		g, err := tr.describedBy(ctx, node)
 		if err == nil {
 			return g, nil

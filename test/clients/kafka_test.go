@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 const kafkaSettings = `
@@ -67,7 +69,7 @@ func startSecuredKafka(t *testing.T) (c *cluster, addrs []string, ca []byte) {
 	keystore := filepath.Join(t.TempDir(), "broker.pem")
 	check(t, os.WriteFile(keystore, append(key, ca...), 0o600))
 	var settings []string
-	for i, port := range ports(t, 3) {
+	for i, port := range harness.Ports(t, 3) {
 		addrs = append(addrs, fmt.Sprint("127.0.0.1:", port))
 		settings = append(settings, fmt.Sprintf(kafkaSecurity, addrs[i], keystore))
 	}
@@ -78,21 +80,21 @@ func startSecuredKafka(t *testing.T) (c *cluster, addrs []string, ca []byte) {
 func startBrokers(t *testing.T, extra ...string) *cluster {
 	t.Helper()
 	n, jars := len(extra), need(t, kafkaJars)+"/*"
-	c, p := &cluster{t: t, dir: t.TempDir()}, ports(t, 2*n)
+	c, p := newCluster(t), harness.Ports(t, 2*n)
 	var voters []string
 	for i := range n {
-		c.kafka = append(c.kafka, fmt.Sprint("127.0.0.1:", p[i]))
+		c.Kafka = append(c.Kafka, fmt.Sprint("127.0.0.1:", p[i]))
 		voters = append(voters, fmt.Sprintf("%d@127.0.0.1:%d", i+1, p[n+i]))
 	}
 	for i := range n {
 		name := fmt.Sprint("kafka-", i+1)
 		settings := c.writeFile(name+".properties",
-			fmt.Sprintf(kafkaSettings, i+1, strings.Join(voters, ","), filepath.Join(c.dir, name), n, c.kafka[i], p[n+i])+extra[i])
+			fmt.Sprintf(kafkaSettings, i+1, strings.Join(voters, ","), filepath.Join(c.Dir, name), n, c.Kafka[i], p[n+i])+extra[i])
 		format := java(jars, "kafka.tools.StorageTool", "format", "--cluster-id", "bWlycm9yLXNvdXJjZS0wMQ", "--config", settings)
 		if out, err := exec.CommandContext(t.Context(), format[0], format[1:]...).CombinedOutput(); err != nil {
 			t.Fatalf("format Kafka's storage: %v: %s", err, out)
 		}
-		c.nodes = append(c.nodes, c.spawn(name, java(jars, "kafka.Kafka", settings)...))
+		c.Nodes = append(c.Nodes, c.Spawn(name, java(jars, "kafka.Kafka", settings)...))
 	}
 	c.openClients()
 	c.awaitInSync()
@@ -103,8 +105,8 @@ func startBrokers(t *testing.T, extra ...string) *cluster {
 func (c *cluster) awaitInSync() {
 	c.t.Helper()
 	for i, broker := range c.cl.SeedBrokers() {
-		eventually(c.t, c.nodes[i].Name, func() error {
-			c.nodes[i].mustRun()
+		eventually(c.t, c.Nodes[i].Name, func() error {
+			c.Nodes[i].MustRun()
 			m, err := kmsg.NewPtrMetadataRequest().RequestWith(c.t.Context(), broker)
 			if err != nil {
 				return err
@@ -116,7 +118,7 @@ func (c *cluster) awaitInSync() {
 					}
 				}
 			}
-			return equal("the number of brokers", len(m.Brokers), len(c.nodes))
+			return equal("the number of brokers", len(m.Brokers), len(c.Nodes))
 		})
 	}
 }

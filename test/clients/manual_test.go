@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // A page is a page of the manual, with the test's addresses in place of its examples.
@@ -65,10 +67,10 @@ func (c *cluster) shell(line string) (string, error) {
 	defer cancel()
 	var stderr output
 	cmd := exec.CommandContext(ctx, "sh", "-c", "exec "+line)
-	cmd.Dir, cmd.Stderr = c.dir, &stderr
+	cmd.Dir, cmd.Stderr = c.Dir, &stderr
 	cmd.Env = []string{
-		"PATH=" + filepath.Dir(binary(c.t, "raftsman")), "HOME=" + c.dir, "ETCDCTL_ENDPOINTS=" + c.etcd,
-		"RAFTSMAN_BROKERS=" + strings.Join(c.kafka, ","), "RAFTSMAN_HTTP=" + strings.Join(c.http, ","),
+		"PATH=" + filepath.Dir(harness.Binary(c.t, "raftsman")), "HOME=" + c.Dir, "ETCDCTL_ENDPOINTS=" + strings.Join(c.EtcdURL, ","),
+		"RAFTSMAN_BROKERS=" + strings.Join(c.Kafka, ","), "RAFTSMAN_HTTP=" + strings.Join(c.HTTP, ","),
 	}
 	out, err := cmd.Output()
 	if err != nil {

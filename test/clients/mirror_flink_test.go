@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // TestMirrorFlink follows the manual to move a job with an exactly-once sink. Its savepoint has Kafka's
@@ -14,12 +16,12 @@ func TestMirrorFlink(t *testing.T) {
 	onlyWithAll(t)
 	path := need(t, flinkPath)
 	l := link{t, "kafka", startKafka(t), startCluster(t)}
-	manual := readPage(t, "operations/migration.md", "kafka-1:9092", l.from.kafka[0])
+	manual := readPage(t, "operations/migration.md", "kafka-1:9092", l.from.Kafka[0])
 	l.from.newTopic("numbers", 1)
 	l.from.newTopic("copies", 1)
 	written := 0
 	write := func(c *cluster) {
-		cl, err := kgo.NewClient(append(ownOptions(c.kafka), kgo.TransactionalID("numbers"))...)
+		cl, err := kgo.NewClient(append(ownOptions(c.Kafka), kgo.TransactionalID("numbers"))...)
 		check(t, err)
 		defer cl.Close()
 		var records []*kgo.Record
@@ -29,10 +31,10 @@ func TestMirrorFlink(t *testing.T) {
 		}
 		check(t, cl.BeginTransaction(), cl.ProduceSync(t.Context(), records...).FirstErr(), cl.EndTransaction(t.Context(), kgo.TryCommit))
 	}
-	runJob := func(c *cluster, sink string) *process {
-		job := c.spawn("flink", java(path, "Copy", strings.Join(c.kafka, ","), "never", sink, l.from.dir)...)
+	runJob := func(c *cluster, sink string) *harness.Process {
+		job := c.Spawn("flink", java(path, "Copy", strings.Join(c.Kafka, ","), "never", sink, l.from.Dir)...)
 		write(c)
-		follow(t, c.kafka, "copies", consecutive()).await(written, job)
+		follow(t, c.Kafka, "copies", consecutive()).await(written, job)
 		return job
 	}
 
@@ -45,5 +47,5 @@ func TestMirrorFlink(t *testing.T) {
 	write(l.from)
 	manual.run(l.to, "raftsman mirror promote kafka")
 	runJob(l.to, "to-raftsman")
-	check(t, equal("the number of copies", len(readStable(t, l.to.kafka, "copies")), written))
+	check(t, equal("the number of copies", len(readStable(t, l.to.Kafka, "copies")), written))
 }

@@ -72,7 +72,7 @@ func (c *cluster) newTopic(topic string, partitions int32, settings ...string) {
 // produce writes n records with unique keys. It uses a new client, which remembers no earlier topic of that name.
 func (c *cluster) produce(topic string, partition int32, n int) {
 	c.t.Helper()
-	cl, err := kgo.NewClient(append(ownOptions(c.kafka), kgo.UnknownTopicRetries(-1), kgo.RecordDeliveryTimeout(longWait))...)
+	cl, err := kgo.NewClient(append(ownOptions(c.Kafka), kgo.UnknownTopicRetries(-1), kgo.RecordDeliveryTimeout(longWait))...)
 	check(c.t, err)
 	defer cl.Close()
 	var records []*kgo.Record
@@ -98,7 +98,7 @@ func (c *cluster) ends(topics ...string) map[string]int64 {
 // contents describes each record that a reader of a topic gets, by partition and offset.
 func (c *cluster) contents(topic string, level kgo.IsolationLevel) (lines []string) {
 	c.t.Helper()
-	for _, r := range readStable(c.t, c.kafka, topic, kgo.FetchIsolationLevel(level)) {
+	for _, r := range readStable(c.t, c.Kafka, topic, kgo.FetchIsolationLevel(level)) {
 		lines = append(lines, fmt.Sprintf("%d/%09d %q=%q null=%t %q at %d (type %d) by %d",
 			r.Partition, r.Offset, r.Key, r.Value, r.Value == nil, r.Headers, r.Timestamp.UnixMilli(), r.Attrs.TimestampType(), r.ProducerID))
 	}

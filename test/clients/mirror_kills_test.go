@@ -55,7 +55,7 @@ func (l link) startLoad() (stop func()) {
 	stopFirst, stopSecond := l.startTransactions("first"), l.startTransactions("second")
 	for _, topic := range compactedTopics {
 		eventually(l.t, "Kafka to compact "+topic, func() error {
-			records := readStable(l.t, l.from.kafka, topic, kgo.FetchIsolationLevel(kgo.ReadUncommitted()))
+			records := readStable(l.t, l.from.Kafka, topic, kgo.FetchIsolationLevel(kgo.ReadUncommitted()))
 			if len(records) == 0 || slices.ContainsFunc(records, func(r *kgo.Record) bool { return r.Offset == 0 }) {
 				return errors.New("offset 0 has not been removed")
 			}
@@ -78,7 +78,7 @@ func (l link) startTransactions(id string) (stop func()) {
 	ctx, round := l.t.Context(), 0
 	return repeat(l.t, func() (err error) {
 		if round++; cl == nil {
-			cl, err = kgo.NewClient(append(ownOptions(l.from.kafka), kgo.TransactionalID(id), kgo.TransactionTimeout(time.Minute),
+			cl, err = kgo.NewClient(append(ownOptions(l.from.Kafka), kgo.TransactionalID(id), kgo.TransactionTimeout(time.Minute),
 				kgo.ProducerBatchCompression(kgo.ZstdCompression()))...)
 		}
 		if err == nil && (cl.BeginTransaction() != nil ||
@@ -108,21 +108,21 @@ func (l link) awaitProgress() {
 // killInTurn kills each broker together with a node, and then all nodes at once.
 func (l link) killInTurn() {
 	l.awaitProgress()
-	for i, broker := range l.from.nodes {
+	for i, broker := range l.from.Nodes {
 		broker.Kill()
-		l.to.nodes[i].Kill()
+		l.to.Nodes[i].Kill()
 		l.awaitProgress()
 		l.t.Logf("copying continues without broker and node %d", i+1)
-		broker.start()
-		l.to.nodes[i].start()
+		broker.MustStart()
+		l.to.Nodes[i].MustStart()
 		l.from.awaitInSync()
-		l.to.waitReady(i + 1)
+		l.to.WaitReady(i + 1)
 	}
-	for _, node := range l.to.nodes {
+	for _, node := range l.to.Nodes {
 		node.Kill()
 	}
-	for _, node := range l.to.nodes {
-		node.start()
+	for _, node := range l.to.Nodes {
+		node.MustStart()
 	}
 	l.awaitProgress()
 }

@@ -23,7 +23,7 @@ const orderPartitions = 3
 // Streams application from Kafka. Each stops with input left to process.
 func TestMirrorMove(t *testing.T) {
 	l := link{t, "kafka", startKafka(t), startCluster(t)}
-	manual := readPage(t, "operations/migration.md", "kafka-1:9092", l.from.kafka[0])
+	manual := readPage(t, "operations/migration.md", "kafka-1:9092", l.from.Kafka[0])
 	l.from.newTopic("orders", orderPartitions)
 	l.from.newTopic("words", wordPartitions)
 	l.from.newTopic("counts", wordPartitions)

@@ -55,7 +55,7 @@ func TestMirrorSecuredKafka(t *testing.T) {
 
 func startSecuredLink(t *testing.T) securedLink {
 	from, addrs, ca := startSecuredKafka(t)
-	l := securedLink{credentials: t.TempDir(), tools: startTools(t, from.kafka)}
+	l := securedLink{credentials: t.TempDir(), tools: startTools(t, from.Kafka)}
 	l.link = link{t, "kafka", from, startCluster(t, "--mirror-credentials-dir", l.credentials)}
 	l.manual = readPage(t, "reference/mirrors.md", "kafka-1:9093", addrs[0], "kafka-2:9093", addrs[1])
 	l.writeCredentials("kafka.yaml", l.manual.block("yaml"))
@@ -175,7 +175,7 @@ func (l securedLink) recreateTopic() {
 // truncateTopic has Kafka elect a replica that lacks copied records, and write past the copy's end.
 func (l securedLink) truncateTopic() {
 	const topic = "truncated"
-	leader, follower := l.from.nodes[0], l.from.nodes[1]
+	leader, follower := l.from.Nodes[0], l.from.Nodes[1]
 	l.tools.does("kafka-topics --create --topic truncated --replica-assignment 1:2 --config unclean.leader.election.enable=true")
 	l.from.produce(topic, 0, 10)
 	follower.Kill()
@@ -184,7 +184,7 @@ func (l securedLink) truncateTopic() {
 	copied := l.to.contents(topic, kgo.ReadUncommitted())
 	l.whilePaused(func() {
 		leader.Kill()
-		follower.start()
+		follower.MustStart()
 		check(l.t, equal("the end after the election", l.from.ends(topic)[topic+"/0"], 10))
 		for range 3 { // one batch begins exactly at the copy's end
 			l.from.produce(topic, 0, 10)
@@ -202,7 +202,7 @@ func (l securedLink) searchForPasswords() {
 	_, err := l.to.shell("raftsman debug bundle --file bundle.tar.gz --config raftsman.yaml --log node-1.log")
 	check(l.t, err)
 	mentioned := map[string]bool{}
-	files := os.DirFS(l.to.dir)
+	files := os.DirFS(l.to.Dir)
 	check(l.t, fs.WalkDir(files, ".", func(name string, _ fs.DirEntry, _ error) error {
 		data, _ := fs.ReadFile(files, name) // it may be a directory, or just removed
 		if name == "bundle.tar.gz" {
@@ -219,7 +219,7 @@ func (l securedLink) searchForPasswords() {
 		}
 		return nil
 	}))
-	if !mentioned["etcd"] || !mentioned["bundle.tar.gz"] || !mentioned["node-1.log"] && !mentioned["node-2.log"] {
+	if !mentioned["etcd-0"] || !mentioned["bundle.tar.gz"] || !mentioned["node-1.log"] && !mentioned["node-2.log"] {
 		l.t.Errorf("the search proves nothing: it found the mirror only in %v", mentioned)
 	}
 }

@@ -12,7 +12,7 @@ func TestMirrorStandby(t *testing.T) {
 	onlyWithAll(t)
 	east, west := startCluster(t), startCluster(t)
 	manual := readPage(t, "operations/standby.md",
-		"east-1:9092", east.kafka[0], "east-2:9092", east.kafka[1], "west-1:9092", west.kafka[0], "west-2:9092", west.kafka[1])
+		"east-1:9092", east.Kafka[0], "east-2:9092", east.Kafka[1], "west-1:9092", west.Kafka[0], "west-2:9092", west.Kafka[1])
 	var orders orderWriter
 	group := &movingGroup{client: "franz-go"}
 	consume := func(c *cluster) {
@@ -32,7 +32,7 @@ func TestMirrorStandby(t *testing.T) {
 	out.await("the pause", allPaused)
 	const lost = 5
 	east.produce("orders", 0, lost)
-	for _, node := range east.nodes {
+	for _, node := range east.Nodes {
 		node.Kill()
 	}
 	_, err = west.shell("raftsman mirror resume east")
@@ -41,8 +41,8 @@ func TestMirrorStandby(t *testing.T) {
 	manual.run(west, "raftsman mirror promote east --force")
 	consume(west)
 
-	for _, node := range east.nodes {
-		node.start()
+	for _, node := range east.Nodes {
+		node.MustStart()
 	}
 	out.await("the lost records", func(m report.Mirror) bool { return m.Late == lost })
 	if status, err := manual.try(west, "raftsman mirror status east --partitions"); err == nil || !strings.Contains(status, "late") {

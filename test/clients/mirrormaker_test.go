@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 	"github.com/raftsman/raftsman/test/clients/agent"
 )
 
@@ -24,9 +25,9 @@ func mirrorSettings(t *testing.T, kafka, raftsman *cluster) string {
 		if !address.MatchString(settings) {
 			t.Fatalf("the page's configuration has no %s.bootstrap.servers", name)
 		}
-		settings = address.ReplaceAllString(settings, "${1}"+strings.Join(c.kafka, ","))
+		settings = address.ReplaceAllString(settings, "${1}"+strings.Join(c.Kafka, ","))
 	}
-	return settings + fmt.Sprintf("listeners = http://127.0.0.1:%d\n", ports(t, 1)[0])
+	return settings + fmt.Sprintf("listeners = http://127.0.0.1:%d\n", harness.Ports(t, 1)[0])
 }
 
 // TestMigration follows the manual to move a topic and two groups from Kafka to raftsman with
@@ -68,9 +69,9 @@ func TestMigration(t *testing.T) {
 		must(nil, from.adm.CommitAllOffsets(ctx, group, offsetsAt(deleted)))
 	}
 
-	mirror := to.spawn("mirror-maker", java(need(t, connectJars)+"/*", "org.apache.kafka.connect.mirror.MirrorMaker",
+	mirror := to.Spawn("mirror-maker", java(need(t, connectJars)+"/*", "org.apache.kafka.connect.mirror.MirrorMaker",
 		to.writeFile("mirror.properties", mirrorSettings(t, from.cluster, to.cluster)))...)
-	copied := follow(t, to.kafka, to.topic, func(*kgo.Record) error { return nil })
+	copied := follow(t, to.Kafka, to.topic, func(*kgo.Record) error { return nil })
 	copied.await(1, mirror)
 	write()
 	end := int64(written + 4) // two transactions have a record and a marker each
@@ -79,10 +80,10 @@ func TestMigration(t *testing.T) {
 	kept := written - deleted + 1
 	copied.await(partitions*kept, mirror)
 
-	copies := readStable(t, to.kafka, to.topic)
-	sameRecords(t, readStable(t, from.kafka, from.topic), copies)
+	copies := readStable(t, to.Kafka, to.topic)
+	sameRecords(t, readStable(t, from.Kafka, from.topic), copies)
 	waitFor(t, "the groups' offsets", 3*time.Minute, func() error {
-		mirror.mustRun()
+		mirror.MustRun()
 		if err := to.unread(copies, "current", 0, 0); err != nil {
 			return err
 		}

@@ -20,6 +20,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 var record = flag.Bool("record", false, "record the clients' requests for the fuzzer")
@@ -43,7 +45,7 @@ func TestRecord(t *testing.T) {
 		t.Skip("records requests when told to: make record-requests")
 	}
 	rec := &recorder{kept: map[string][]byte{}, brokers: map[string][]string{}}
-	inner := ports(t, 3*len(clientNames))
+	inner := harness.Ports(t, 3*len(clientNames))
 	c := startNodes(t, func(node int) []string {
 		extra := []string{"--auto-create-topics"}
 		for i, client := range clientNames {

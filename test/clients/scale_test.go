@@ -37,12 +37,12 @@ type scaleAdmin interface {
 func TestScale(t *testing.T) {
 	topics, groups := names("topic", "RAFTSMAN_TOPICS", 200), names("group", "RAFTSMAN_GROUPS", 100)
 	c := startCluster(t)
-	rd, err := kafka.NewAdminClient(&kafka.ConfigMap{"bootstrap.servers": c.kafka[0]})
+	rd, err := kafka.NewAdminClient(&kafka.ConfigMap{"bootstrap.servers": c.Kafka[0]})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(rd.Close)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.MetadataMinAge(100*time.Millisecond))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Kafka...), kgo.MetadataMinAge(100*time.Millisecond))
 	if err != nil {
 		t.Fatal(err)
 	}

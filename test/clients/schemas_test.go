@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 	"github.com/raftsman/raftsman/internal/testkit/testregistry"
 )
 
@@ -21,7 +22,7 @@ func TestSchemas(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	cmd := exec.CommandContext(ctx, "/usr/bin/python3", "schemas/exchange.py", binary(t, "raftsman"), c.kafka[0], testregistry.Start(t).URL)
+	cmd := exec.CommandContext(ctx, "/usr/bin/python3", "schemas/exchange.py", harness.Binary(t, "raftsman"), c.Kafka[0], testregistry.Start(t).URL)
 	cmd.Env = append(child.Environ(), "PYTHONPATH="+modules)
 	if said, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, said)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 	"github.com/raftsman/raftsman/test/clients/agent"
 )
 
@@ -37,13 +38,13 @@ type secured struct {
 
 func startSecured(t testing.TB) secured {
 	t.Helper()
-	s := secured{cluster: &cluster{t: t, dir: t.TempDir()}, issuer: startIssuer(t)}
+	s := secured{cluster: newCluster(t), issuer: startIssuer(t)}
 	port := adjacentPorts(t, 8)
-	dev := s.spawn("dev", binary(t, "raftsman"), "dev", "--secure", "--data-dir", s.dir, "--super-users", "User:admin;User:CN=test",
+	dev := s.Spawn("dev", harness.Binary(t, "raftsman"), "dev", "--secure", "--data-dir", s.Dir, "--super-users", "User:admin;User:CN=test",
 		"--kafka-port", fmt.Sprint(port), "--http-port", fmt.Sprint(port+3), "--etcd-port", fmt.Sprint(port+6),
 		"--oauth-jwks-url", s.issuer.url, "--oauth-issuer", s.issuer.url, "--oauth-audience", audience)
 	for i := range 3 {
-		s.kafka = append(s.kafka, fmt.Sprint("127.0.0.1:", port+i))
+		s.Kafka = append(s.Kafka, fmt.Sprint("127.0.0.1:", port+i))
 	}
 	waitFor(t, "raftsman dev", 90*time.Second, func() error {
 		if out, _ := os.ReadFile(dev.Log); !strings.Contains("\n"+string(out), "\nready") {
@@ -52,9 +53,9 @@ func startSecured(t testing.TB) secured {
 		return nil
 	})
 	for _, user := range []string{"test", writer, reader} {
-		s.command("", "security", "certificate", user, "--dir", filepath.Join(s.dir, user))
+		s.command("", "security", "certificate", user, "--dir", filepath.Join(s.Dir, user))
 	}
-	s.cl = s.connect(s.login(certificate, "test"), s.kafka...)
+	s.cl = s.connect(s.login(certificate, "test"), s.Kafka...)
 	s.adm = kadm.NewClient(s.cl)
 
 	s.command(password, "user", "create", writer, "--password-stdin")
@@ -62,7 +63,7 @@ func startSecured(t testing.TB) secured {
 	s.allow(writer, "write", "--topic")
 	s.allow(reader, "read", "--topic")
 	s.allow(reader, "read", "--group")
-	for _, node := range s.kafka {
+	for _, node := range s.Kafka {
 		adm := kadm.NewClient(s.connect(s.login(agent.ScramSHA512, reader), node))
 		waitFor(t, "the last ACL on "+node, time.Minute, func() error {
 			return adm.FindGroupCoordinators(t.Context(), granted).Error()
@@ -80,8 +81,8 @@ func (s secured) allow(user, operation, resourceFlag string) {
 // command runs raftsman as the administrator.
 func (s secured) command(stdin string, args ...string) {
 	s.t.Helper()
-	cmd := exec.CommandContext(s.t.Context(), binary(s.t, "raftsman"), args...)
-	cmd.Env = child.Environ("RAFTSMAN_PROFILE_FILE=" + filepath.Join(s.dir, "client", "profile.yaml"))
+	cmd := exec.CommandContext(s.t.Context(), harness.Binary(s.t, "raftsman"), args...)
+	cmd.Env = child.Environ("RAFTSMAN_PROFILE_FILE=" + filepath.Join(s.Dir, "client", "profile.yaml"))
 	cmd.Stdin = strings.NewReader(stdin)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		s.t.Fatalf("raftsman %s: %v: %s", strings.Join(args, " "), err, out)
@@ -90,10 +91,10 @@ func (s secured) command(stdin string, args ...string) {
 
 // login returns the user's valid login with a SASL mechanism or a certificate.
 func (s secured) login(mechanism, user string) agent.Login {
-	ca := filepath.Join(s.dir, "client", "ca.pem")
+	ca := filepath.Join(s.Dir, "client", "ca.pem")
 	switch mechanism {
 	case certificate:
-		return agent.Login{CA: ca, Cert: filepath.Join(s.dir, user, "cert.pem")}
+		return agent.Login{CA: ca, Cert: filepath.Join(s.Dir, user, "cert.pem")}
 	case agent.OAuthBearer:
 		return agent.Login{CA: ca, Mechanism: mechanism, User: user, Secret: s.issuer.token(user, time.Hour)}
 	}
@@ -124,7 +125,7 @@ func adjacentPorts(t testing.TB, n int) int {
 		return true
 	}
 	for range 100 {
-		if first := ports(t, 1)[0]; free(first) {
+		if first := harness.Ports(t, 1)[0]; free(first) {
 			return first
 		}
 	}

@@ -18,7 +18,7 @@ import (
 
 // eachRoute runs a test against the nodes and against the gateway, in parallel. name is free for a topic and a group.
 func (c *cluster) eachRoute(t *testing.T, client string, shortViaGateway bool, test func(t *testing.T, brokers, name string)) {
-	for route, brokers := range map[string]string{"direct": strings.Join(c.kafka, ","), "gateway": c.gateway} {
+	for route, brokers := range map[string]string{"direct": strings.Join(c.Kafka, ","), "gateway": c.gateway} {
 		t.Run(client+"-"+route, func(t *testing.T) {
 			if route == "gateway" && !shortViaGateway {
 				onlyWithAll(t)
@@ -168,7 +168,7 @@ func TestShareManual(t *testing.T) {
 
 	ctx, cancel := context.WithTimeout(t.Context(), longWait)
 	defer cancel()
-	worker, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.MaxConcurrentFetches(0))
+	worker, err := kgo.NewClient(kgo.SeedBrokers(c.Kafka...), kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"), kgo.MaxConcurrentFetches(0))
 	check(t, err)
 	err = worker.PollFetches(ctx).Err()
 	worker.MarkAcks(kgo.AckReject)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 const (
@@ -22,7 +24,7 @@ const (
 // wordCount is a run of java/streams/Count.java.
 type wordCount struct {
 	*cluster
-	instances []*process
+	instances []*harness.Process
 	counts    *follower
 	written   int
 	settings  []string // NAME=VALUE
@@ -38,7 +40,7 @@ func startWordCount(t *testing.T, instances int) *wordCount {
 		}
 	}
 	for i := range instances {
-		w.startInstance(filepath.Join(w.dir, fmt.Sprint("streams-", i+1)))
+		w.startInstance(filepath.Join(w.Dir, fmt.Sprint("streams-", i+1)))
 	}
 	w.followCounts()
 	return w
@@ -46,8 +48,8 @@ func startWordCount(t *testing.T, instances int) *wordCount {
 
 func (w *wordCount) startInstance(stateDir string) {
 	w.t.Helper()
-	args := java(need(w.t, streamsPath), "Count", strings.Join(w.kafka, ","), stateDir)
-	w.instances = append(w.instances, w.spawn(filepath.Base(stateDir), append(args, w.settings...)...))
+	args := java(need(w.t, streamsPath), "Count", strings.Join(w.Kafka, ","), stateDir)
+	w.instances = append(w.instances, w.Spawn(filepath.Base(stateDir), append(args, w.settings...)...))
 }
 
 // stopInstances shuts the application down cleanly.
@@ -62,7 +64,7 @@ func (w *wordCount) stopInstances() {
 
 func (w *wordCount) followCounts() {
 	last := map[string]int{}
-	w.counts = follow(w.t, w.kafka, "counts", func(r *kgo.Record) error {
+	w.counts = follow(w.t, w.Kafka, "counts", func(r *kgo.Record) error {
 		word := string(r.Key)
 		n, err := number(r)
 		if err == nil && n != last[word]+1 {
@@ -123,7 +125,7 @@ func (w *wordCount) finish() {
 		return err
 	})
 	totals := map[string]int{}
-	for _, r := range readStable(w.t, w.kafka, "counts") {
+	for _, r := range readStable(w.t, w.Kafka, "counts") {
 		totals[string(r.Key)]++
 	}
 	for i := range distinctWords {
@@ -153,15 +155,15 @@ func TestStreamsThroughKills(t *testing.T) {
 	w := startWordCount(t, 2)
 	began := time.Now()
 	for round := range rounds {
-		victims := []*process{w.nodes[round/2%len(w.nodes)]}
+		victims := []*harness.Process{w.Nodes[round/2%len(w.Nodes)]}
 		if round%2 == 1 {
-			victims = []*process{w.instances[round/2%len(w.instances)]}
+			victims = []*harness.Process{w.instances[round/2%len(w.instances)]}
 		}
 		w.write(half)
 		w.counts.await(w.written-half+1, w.instances...)
 		w.awaitOpenTransaction()
 		if round == rounds-1 {
-			victims = slices.Concat(w.nodes, w.instances)
+			victims = slices.Concat(w.Nodes, w.instances)
 		}
 		for _, v := range victims {
 			v.Kill()
@@ -169,17 +171,17 @@ func TestStreamsThroughKills(t *testing.T) {
 		}
 		if len(victims) == 1 {
 			w.write(half)
-			w.counts.await(w.written-half+1, slices.DeleteFunc(slices.Clone(w.instances), func(p *process) bool { return p == victims[0] })...)
+			w.counts.await(w.written-half+1, slices.DeleteFunc(slices.Clone(w.instances), func(p *harness.Process) bool { return p == victims[0] })...)
 		}
 		for _, v := range victims {
-			v.start()
+			v.MustStart()
 		}
-		for i := range w.nodes {
-			w.waitReady(i + 1)
+		for i := range w.Nodes {
+			w.WaitReady(i + 1)
 		}
 	}
 	w.write(half)
 	w.finish()
-	stored := len(readStable(t, w.kafka, "counts", kgo.FetchIsolationLevel(kgo.ReadUncommitted())))
+	stored := len(readStable(t, w.Kafka, "counts", kgo.FetchIsolationLevel(kgo.ReadUncommitted())))
 	t.Logf("%4.0f s: %d words written, %d counts committed, %d aborted", time.Since(began).Seconds(), w.written, w.counts.seen(), stored-w.counts.seen())
 }

@@ -129,7 +129,7 @@ func (k *tools) shows(line string, patterns ...string) {
 func TestTools(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	k := startTools(t, c.kafka)
+	k := startTools(t, c.Kafka)
 	k.does("kafka-features describe", `metadata.version\s.*FinalizedVersionLevel: 4.0-IV3`)
 	useTopics(k)
 	useConfigs(k)
@@ -215,8 +215,8 @@ func TestReplicaVerification(t *testing.T) {
 	if err := c.cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	for name, broker := range map[string]string{"direct": c.kafka[0], "through-gateway": c.gateway} {
-		tool := c.spawn(name, java(need(t, kafkaJars)+"/*", "org.apache.kafka.tools.ReplicaVerificationTool",
+	for name, broker := range map[string]string{"direct": c.Kafka[0], "through-gateway": c.gateway} {
+		tool := c.Spawn(name, java(need(t, kafkaJars)+"/*", "org.apache.kafka.tools.ReplicaVerificationTool",
 			"--broker-list", broker, "--topics-include", "orders", "--time", "-2", "--report-interval-ms", "100")...)
 		waitFor(t, "a report", time.Minute, func() error {
 			return toolResult{Output: tool.Tail(2000)}.check(0, "max lag is 0 for partition orders-0 at offset 1 ")

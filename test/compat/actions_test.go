@@ -205,7 +205,7 @@ func (c *cluster) addValue(seen object, key, value []byte) {
 }
 
 func (c *cluster) stopNode(ctx context.Context, seen object) error {
-	node := c.servers["node3"]
+	node := c.Node(3)
 	defer context.AfterFunc(ctx, node.Kill)()
 	if err := node.Signal(syscall.SIGTERM); err != nil {
 		return errors.Join(err, node.Err())

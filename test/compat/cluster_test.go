@@ -14,29 +14,31 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"github.com/raftsman/raftsman/internal/testkit/child"
-	"github.com/raftsman/raftsman/internal/testkit/freeport"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // cluster is an etcd with three nodes and a gateway of one version, or with one secured node.
 type cluster struct {
+	*harness.Processes // its Dir is also the working directory of the cases
+
 	version *version
 	secured bool
-	dir     string   // working directory of the cases; holds all data and logs
 	env     []string // of the cases
 	flags   string   // of the nodes, beside nodeFlags
 	routes  []Route  // of the release that is being compared
 
 	began    time.Time
-	addrs    map[string]string // by placeholder, such as "http1"
-	servers  map[string]*child.Process
-	nodes    int // nodes 1 to this are running
+	addrs    map[string]string  // by placeholder, such as "http1"
+	others   []*harness.Process // the gateway and the source
+	nodes    int                // nodes 1 to this are running
 	etcd     *clientv3.Client
 	registry *httptest.Server
 
@@ -50,55 +52,57 @@ type cluster struct {
 const nodeFlags = "--session-ttl 10m --leader-lease 30s --log-level debug --pprof --min-free-disk -1 " +
 	"--wal-file-size 4194304 --offsets-topic-partitions 2 --group-initial-rebalance-delay 1ms --leader-return-delay 1ms"
 
-// start returns when all servers are ready. Call close even if it fails.
+// prepare chooses the addresses and starts etcd. Nothing listens on the addresses called spare.
+// The servers see none of the caller's environment.
+func (c *cluster) prepare(t *testing.T, findPanic func(string) string) {
+	c.began, c.nodes, c.Processes = time.Now(), 3, harness.NewProcesses(t)
+	c.WorkDir, c.Env, c.FindPanic = c.Dir, []string{"NO_COLOR=1", "GOMAXPROCS=1"}, findPanic
+	c.SpawnEtcd(1, "http", "--unsafe-no-fsync")
+	c.addrs = map[string]string{"etcd": strings.TrimPrefix(c.EtcdURL[0], "http://"), "etcd-peer": strings.TrimPrefix(c.EtcdPeerURL[0], "http://")}
+	for name := range strings.FieldsSeq("gateway-kafka gateway-http source registry spare1 spare2 spare3") {
+		c.addrs[name] = harness.Addrs(t, 1)[0]
+	}
+	flags := "--config raftsman.yaml " + c.expand(c.flags) + " " + nodeFlags
+	if c.secured {
+		c.nodes, flags = 1, flags+" --secure --bootstrap --client-dir client"
+	}
+	for i, id := range []string{"1", "2", "3"} {
+		c.AddNode(c.version.binary, "node"+id, strings.Fields(flags)...)
+		c.addrs["kafka"+id], c.addrs["http"+id], c.addrs["peer"+id] = c.Kafka[i], c.HTTP[i], c.Peer[i]
+	}
+}
+
+// start returns when all servers are ready. Any goroutine may call it. Call close even if it fails.
 func (c *cluster) start(ctx context.Context) (err error) {
-	c.began, c.nodes = time.Now(), 3
-	c.servers, c.ends, c.fresh = map[string]*child.Process{}, map[string]int64{}, map[string]int64{}
-	if err := errors.Join(c.chooseAddresses(), c.prepareShell()); err != nil {
-		return err
-	}
-	if err := c.startServer("etcd", filepath.Join(c.dir, "bin", "etcd"), "--data-dir etcd --unsafe-no-fsync --log-level error "+
-		"--listen-client-urls http://{etcd} --advertise-client-urls http://{etcd} --listen-peer-urls http://{etcd-peer} "+
-		"--initial-advertise-peer-urls http://{etcd-peer} --initial-cluster default=http://{etcd-peer}"); err != nil {
-		return err
-	}
-	if err := c.awaitOK(ctx, "etcd", "http://{etcd}/health"); err != nil {
+	c.ends, c.fresh = map[string]int64{}, map[string]int64{}
+	if err := errors.Join(c.prepareShell(), c.awaitOK(ctx, c.Etcds[0], "http://{etcd}/health")); err != nil {
 		return err
 	}
 	if c.etcd, err = clientv3.New(clientv3.Config{Endpoints: []string{c.addrs["etcd"]}, Logger: zap.NewNop()}); err != nil {
 		return err
 	}
-	serve := func(id int, flags string) error {
-		return c.startServer(fmt.Sprint("node", id), c.version.binary, fmt.Sprintf("serve --config raftsman.yaml --etcd-endpoints http://{etcd} "+
-			"--node-id %[1]d --data-dir node%[1]d --kafka-addr {kafka%[1]d} --http-addr {http%[1]d} --peer-addr {peer%[1]d} %s %s", id, c.flags, flags))
+	if err := c.Node(1).Start(); err != nil { // alone at first, so that it becomes the controller
+		return err
 	}
 	if c.secured {
-		c.nodes = 1
-		if err := serve(1, nodeFlags+" --secure --bootstrap --client-dir client"); err != nil {
-			return err
-		}
 		return c.awaitSecured(ctx)
 	}
-	if err := serve(1, nodeFlags); err != nil { // alone at first, so that it becomes the controller
+	if err := c.awaitOK(ctx, c.Node(1), "http://{http1}/leader"); err != nil {
 		return err
 	}
-	if err := c.awaitOK(ctx, "node1", "http://{http1}/leader"); err != nil {
+	if err := errors.Join(c.Node(2).Start(), c.Node(3).Start()); err != nil {
 		return err
-	}
-	for id := 2; id <= c.nodes; id++ {
-		if err := serve(id, nodeFlags); err != nil {
-			return err
-		}
 	}
 	for id := 1; id <= c.nodes; id++ {
-		if err := c.awaitOK(ctx, fmt.Sprint("node", id), fmt.Sprintf("http://{http%d}/readyz", id)); err != nil {
+		if err := c.awaitOK(ctx, c.Node(id), fmt.Sprintf("http://{http%d}/readyz", id)); err != nil {
 			return err
 		}
 	}
-	if err := c.startServer("gateway", c.version.binary, "gateway --pprof --log-level debug --etcd-endpoints http://{etcd} --addr {gateway-kafka} --http-addr {gateway-http}"); err != nil {
+	gateway, err := c.startServer("gateway", "gateway --pprof --log-level debug --etcd-endpoints http://{etcd} --addr {gateway-kafka} --http-addr {gateway-http}")
+	if err != nil {
 		return err
 	}
-	return errors.Join(c.awaitOK(ctx, "gateway", "http://{gateway-http}/readyz"), c.awaitOK(ctx, "gateway", "http://{gateway-http}/nodes"),
+	return errors.Join(c.awaitOK(ctx, gateway, "http://{gateway-http}/readyz"), c.awaitOK(ctx, gateway, "http://{gateway-http}/nodes"),
 		c.awaitStatus(ctx), c.awaitCoordinator(ctx, "kafka1"))
 }
 
@@ -109,20 +113,9 @@ func (c *cluster) close() {
 	if c.registry != nil {
 		c.registry.Close()
 	}
-	for _, s := range c.servers {
+	for _, s := range slices.Concat(c.others, c.Nodes, c.Etcds) {
 		s.Kill()
 	}
-}
-
-// chooseAddresses reserves the ports. Nothing listens on those called spare.
-func (c *cluster) chooseAddresses() error {
-	names := strings.Fields("etcd etcd-peer gateway-kafka gateway-http kafka1 kafka2 kafka3 http1 http2 http3 peer1 peer2 peer3 source registry spare1 spare2 spare3")
-	ports, err := freeport.Find(len(names))
-	c.addrs = make(map[string]string)
-	for i, port := range ports {
-		c.addrs[names[i]] = fmt.Sprint("127.0.0.1:", port)
-	}
-	return err
 }
 
 // expand replaces placeholders such as {http1} with addresses.
@@ -136,15 +129,15 @@ func (c *cluster) expand(text string) string {
 // prepareShell gives the cases a PATH of a few programs, and variables that replace every
 // default address and file with the cluster's own.
 func (c *cluster) prepareShell() error {
-	bin := filepath.Join(c.dir, "bin")
+	bin := filepath.Join(c.Dir, "bin")
 	functions, err := filepath.Abs("testdata/functions.sh")
-	err = errors.Join(err, os.Mkdir(bin, 0o700), os.WriteFile(filepath.Join(c.dir, "raftsman.yaml"), []byte("cluster: default\n"), 0o600))
+	err = errors.Join(err, os.Mkdir(bin, 0o700), os.WriteFile(filepath.Join(c.Dir, "raftsman.yaml"), []byte("cluster: default\n"), 0o600))
 	for _, name := range append(strings.Fields("../../bin/etcd ../../bin/etcdctl cat cp curl cut grep jq ls mv sed seq sleep sort uniq"), c.version.binary) {
 		path, lookErr := exec.LookPath(name)
 		path, absErr := filepath.Abs(path)
 		err = errors.Join(err, lookErr, absErr, os.Symlink(path, filepath.Join(bin, filepath.Base(name))))
 	}
-	c.env = append(c.env, "PATH="+bin, "HOME="+c.dir, "TMPDIR="+c.dir, "TZ=UTC", "BASH_ENV="+functions, "RAFTSMAN_CONFIG=raftsman.yaml",
+	c.env = append(c.env, "PATH="+bin, "HOME="+c.Dir, "TMPDIR="+c.Dir, "TZ=UTC", "BASH_ENV="+functions, "RAFTSMAN_CONFIG=raftsman.yaml",
 		"RAFTSMAN_BROKERS="+c.addrs["kafka1"], "RAFTSMAN_HTTP="+c.addrs["http1"], "ETCDCTL_ENDPOINTS=http://"+c.addrs["etcd"],
 		"ETCDCTL_DIAL_TIMEOUT=1m", "ETCDCTL_COMMAND_TIMEOUT=1m")
 	if c.secured {
@@ -155,8 +148,8 @@ func (c *cluster) prepareShell() error {
 
 // awaitOK waits for a server to stop reporting that it is unavailable. It accepts 404, so
 // that a lost route is reported as a difference and not as a timeout.
-func (c *cluster) awaitOK(ctx context.Context, name, url string) error {
-	return c.awaitServer(ctx, name, url, func() error {
+func (c *cluster) awaitOK(ctx context.Context, server *harness.Process, url string) error {
+	return awaitServer(ctx, server, url, func() error {
 		r, err := c.request(ctx, http.MethodGet, url, "")
 		if err == nil && r.status >= 500 {
 			err = fmt.Errorf("status %d: %s", r.status, r.body)
@@ -166,21 +159,21 @@ func (c *cluster) awaitOK(ctx context.Context, name, url string) error {
 }
 
 func (c *cluster) awaitSecured(ctx context.Context) error {
-	err := c.awaitServer(ctx, "node1", "the administrator's login", func() error {
-		_, err := c.version.run(ctx, nil, "user", "list", "--brokers", c.addrs["kafka1"], "--profile-file", filepath.Join(c.dir, "client", "profile.yaml"))
+	err := awaitServer(ctx, c.Node(1), "the administrator's login", func() error {
+		_, err := c.version.run(ctx, nil, "user", "list", "--brokers", c.addrs["kafka1"], "--profile-file", filepath.Join(c.Dir, "client", "profile.yaml"))
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	return c.awaitOK(ctx, "node1", "http://{http1}/readyz")
+	return c.awaitOK(ctx, c.Node(1), "http://{http1}/readyz")
 }
 
 // logIn makes a request the administrator's. It reads the CA each time, because a case
 // may have rotated it.
 func (c *cluster) logIn(req *http.Request, transport *http.Transport) error {
-	ca, err := os.ReadFile(filepath.Join(c.dir, "client", "ca.pem"))
-	settings, readErr := os.ReadFile(filepath.Join(c.dir, "client", "librdkafka.conf"))
+	ca, err := os.ReadFile(filepath.Join(c.Dir, "client", "ca.pem"))
+	settings, readErr := os.ReadFile(filepath.Join(c.Dir, "client", "librdkafka.conf"))
 	_, password, _ := strings.Cut(string(settings), "sasl.password=")
 	password, _, _ = strings.Cut(password, "\n")
 	req.URL.Scheme = "https"
@@ -193,7 +186,7 @@ func (c *cluster) logIn(req *http.Request, transport *http.Transport) error {
 // checkIdentity fails unless commands that name no address reach this cluster.
 func (c *cluster) checkIdentity(ctx context.Context) error {
 	r, err := c.shell(ctx, fmt.Sprintf(`{ raftsman cluster status -o json && etcdctl get --prefix / --print-value-only; } |
-		jq -es '(.[0].cluster_id // "none") as $id | .[1:] | map(objects) | any(.pid == %d) and any(.cluster_id == $id)'`, c.servers["node1"].PID()))
+		jq -es '(.[0].cluster_id // "none") as $id | .[1:] | map(objects) | any(.pid == %d) and any(.cluster_id == $id)'`, c.Node(1).PID()))
 	if err == nil && r.failed {
 		err = fmt.Errorf("commands do not reach the test's own cluster: %s", r.stderr)
 	}
@@ -201,15 +194,3 @@ func (c *cluster) checkIdentity(ctx context.Context) error {
 }
 
 var panicText = regexp.MustCompile(`(panic|fatal error:|BUG:).*`)
-
-// panics returns the panics in the servers' logs, recovered or not.
-func (c *cluster) panics() (err error) {
-	for name, s := range c.servers {
-		log, readErr := os.ReadFile(s.Log)
-		err = errors.Join(err, readErr)
-		if text := panicText.Find(log); text != nil {
-			err = errors.Join(err, fmt.Errorf("%s logged a panic: %.2000s", name, text))
-		}
-	}
-	return err
-}

@@ -54,9 +54,11 @@ func compareScript(t *testing.T, name string, release, current *version) {
 		t.Fatal(err)
 	}
 	newCluster := func(v *version, env []string) *cluster {
-		return &cluster{version: v, env: env, flags: scriptFlags[name], secured: name == "secured", dir: t.TempDir(), routes: routes}
+		return &cluster{version: v, env: env, flags: scriptFlags[name], secured: name == "secured", routes: routes}
 	}
 	old, tree := newCluster(release, nil), newCluster(current, slices.Clone(switches[release.name]))
+	old.prepare(t, nil) // a release cannot be fixed
+	tree.prepare(t, panicText.FindString)
 	var before []result
 	var wg sync.WaitGroup
 	wg.Go(func() { before, err = old.play(t.Context(), steps) })
@@ -65,8 +67,8 @@ func compareScript(t *testing.T, name string, release, current *version) {
 	if err != nil {
 		t.Errorf("release %s: %v", release.name, err)
 	}
-	if err := errors.Join(treeErr, tree.panics()); err != nil {
-		t.Errorf("the working tree: %v", err)
+	if treeErr != nil {
+		t.Errorf("the working tree: %v", treeErr)
 	}
 	checkCases(t, steps, before)
 

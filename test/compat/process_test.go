@@ -7,13 +7,12 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
-	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
@@ -54,31 +53,26 @@ func (v *version) runOnce(args ...string) ([]byte, error) {
 	return once.(func() ([]byte, error))()
 }
 
-// startServer runs a program in the cluster's directory, with none of the caller's environment and
-// its output in NAME.log. Placeholders in args are expanded.
-func (c *cluster) startServer(name, binary, args string) error {
-	c.servers[name] = &child.Process{
-		Name: name, Args: append([]string{binary}, strings.Fields(c.expand(args))...),
-		Dir: c.dir, Log: filepath.Join(c.dir, name+".log"), Env: []string{"NO_COLOR=1", "GOMAXPROCS=1"},
-	}
-	return c.servers[name].Start()
+// startServer starts the cluster's version of raftsman. Placeholders in args are expanded.
+func (c *cluster) startServer(name, args string) (*harness.Process, error) {
+	p := c.NewProcess(name, append([]string{c.version.binary}, strings.Fields(c.expand(args))...)...)
+	c.others = append(c.others, p)
+	return p, p.Start()
 }
 
-// awaitServer is await that fails at once if the named server has exited.
-func (c *cluster) awaitServer(ctx context.Context, name, what string, condition func() error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	return await(ctx, what, func() error {
-		if err := c.servers[name].Err(); err != nil {
-			cancel(err)
-		}
-		return condition()
-	})
+var polling = testwait.Wait{Limit: timeout, Costly: true}
+
+// awaitServer is await that fails at once if the server has exited.
+func awaitServer(ctx context.Context, server *harness.Process, what string, condition func() error) error {
+	if err := server.Await(ctx, polling, condition); err != nil {
+		return fmt.Errorf("wait for %s: %w", what, err)
+	}
+	return nil
 }
 
 // await polls until condition returns nil.
 func await(ctx context.Context, what string, condition func() error) error {
-	if err := (testwait.Wait{Limit: timeout, Costly: true}).Poll(ctx, condition); err != nil {
+	if err := polling.Poll(ctx, condition); err != nil {
 		return fmt.Errorf("wait for %s: %w", what, err)
 	}
 	return nil

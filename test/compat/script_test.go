@@ -127,7 +127,7 @@ func (c *cluster) runCase(ctx context.Context, line string) (r result, err error
 func (c *cluster) shell(ctx context.Context, line string) (result, error) {
 	var stdout, stderr bytes.Buffer
 	cmd := newProcess(ctx, "bash", slices.Concat(c.env, shortLived), "--norc", "-o", "pipefail", "-c", c.expand(line))
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr.Setpgid = c.dir, &stdout, &stderr, true
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr.Setpgid = c.Dir, &stdout, &stderr, true
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	err := cmd.Run()
 	if ctx.Err() != nil || err != nil && !errors.As(err, new(*exec.ExitError)) || strings.Contains(stderr.String(), "command not found") {
@@ -174,7 +174,7 @@ func (c *cluster) normalize(text string) string {
 	for name, addr := range c.addrs {
 		text = strings.ReplaceAll(text, addr, "{"+name+"}")
 	}
-	text = timestamp.ReplaceAllStringFunc(strings.ReplaceAll(text, c.dir, "{dir}"), func(s string) string {
+	text = timestamp.ReplaceAllStringFunc(strings.ReplaceAll(text, c.Dir, "{dir}"), func(s string) string {
 		if at, err := time.Parse(time.RFC3339, s); err == nil && at.After(c.began.Add(-time.Second)) && at.Before(time.Now().Add(time.Second)) {
 			return "{now}"
 		}

@@ -17,14 +17,14 @@ import (
 // startSource starts an empty cluster at {source} for mirrors to copy, and writes its credentials as "old".
 func (c *cluster) startSource(ctx context.Context, _ object) error {
 	_, port, err := net.SplitHostPort(c.addrs["source"])
-	err = errors.Join(err, os.WriteFile(filepath.Join(c.dir, "old.yaml"), []byte(c.expand("brokers: {source}\n")), 0o600),
-		c.startServer("source", c.version.binary, "dev --nodes 1 --data-dir source --addresses-file source.json --http-port 0 --etcd-port 0 "+
-			"--kafka-port "+port+" "+nodeFlags))
+	source, startErr := c.startServer("source", "dev --nodes 1 --data-dir source --addresses-file source.json --http-port 0 --etcd-port 0 "+
+		"--kafka-port "+port+" "+nodeFlags)
+	err = errors.Join(err, startErr, os.WriteFile(filepath.Join(c.Dir, "old.yaml"), []byte(c.expand("brokers: {source}\n")), 0o600))
 	if err != nil {
 		return err
 	}
-	err = c.awaitServer(ctx, "source", "the source's addresses", func() error {
-		_, err := os.Stat(filepath.Join(c.dir, "source.json"))
+	err = awaitServer(ctx, source, "the source's addresses", func() error {
+		_, err := os.Stat(filepath.Join(c.Dir, "source.json"))
 		return err
 	})
 	if err != nil {

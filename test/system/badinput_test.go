@@ -63,10 +63,10 @@ func TestBadInput(t *testing.T) {
 	c := startCluster(t, 1, 10*time.Second, "--default-replication-factor=1",
 		fmt.Sprint("--kafka-max-request-memory=", memory), fmt.Sprint("--kafka-max-response-memory=", memory))
 	c.create("t", 1)
-	pid := c.nodes[0].PID()
+	pid := c.Nodes[0].PID()
 
 	for i, b := range bad {
-		nc := stranger(t, i+1, c.kafka[0])
+		nc := stranger(t, i+1, c.Kafka[0])
 		if _, err := io.WriteString(nc, b.send); err != nil {
 			t.Fatal(err)
 		}
@@ -76,24 +76,24 @@ func TestBadInput(t *testing.T) {
 			t.Errorf("%s was answered with %x", b.name, got)
 		}
 		from := fmt.Sprintf("remote=127.1.0.%d:", i+1)
-		waitFor(t, "the line about "+b.name, 10*time.Second, func() bool { return strings.Contains(c.nodes[0].Output(), from) })
-		for _, line := range linesWith(c.nodes[0].Output(), from) {
+		waitFor(t, "the line about "+b.name, 10*time.Second, func() bool { return strings.Contains(c.Nodes[0].Output(), from) })
+		for _, line := range linesWith(c.Nodes[0].Output(), from) {
 			if !strings.Contains(line, b.says) {
 				t.Errorf("%s: no %q in %s", b.name, b.says, line)
 			}
 		}
-		if n := len(linesWith(c.nodes[0].Output(), from)); n != 1 {
+		if n := len(linesWith(c.Nodes[0].Output(), from)); n != 1 {
 			t.Errorf("%s: %d lines, want 1", b.name, n)
 		}
 	}
 	// A scanner is one line, whatever it tries.
 	for range 200 {
-		nc := stranger(t, 500, c.kafka[0])
+		nc := stranger(t, 500, c.Kafka[0])
 		_, _ = nc.Write(bytes.Repeat([]byte{0xaa}, 100))
 		_ = nc.SetReadDeadline(time.Now().Add(20 * time.Second))
 		_, _ = io.ReadAll(nc)
 	}
-	if n := len(linesWith(c.nodes[0].Output(), "remote=127.1.1.244:")); n != 1 {
+	if n := len(linesWith(c.Nodes[0].Output(), "remote=127.1.1.244:")); n != 1 {
 		t.Errorf("a scanner made %d lines", n)
 	}
 
@@ -103,7 +103,7 @@ func TestBadInput(t *testing.T) {
 	before := rss(t, pid)
 	t.Run("announcements", func(t *testing.T) {
 		for i := range 2000 {
-			nc := stranger(t, 600+i, c.kafka[0])
+			nc := stranger(t, 600+i, c.Kafka[0])
 			// A Produce of 100 MiB, less what follows it.
 			if _, err := nc.Write([]byte{6, 0x40, 0, 0, 0, 0, 0, 9}); err != nil {
 				t.Fatal(err)
@@ -124,7 +124,7 @@ func TestBadInput(t *testing.T) {
 		fill(t, c, 60)
 		before := rss(t, pid)
 		for i := range 500 {
-			nc := stranger(t, 3000+i, c.kafka[0])
+			nc := stranger(t, 3000+i, c.Kafka[0])
 			_ = nc.SetReadBuffer(4 << 10)
 			// Sockets take the first answers; the rest is held.
 			if _, err := nc.Write(bytes.Repeat(fetch50(int32(i)), 16)); err != nil {
@@ -148,7 +148,7 @@ func TestBadInput(t *testing.T) {
 		return gauge(t, c, "raftsman_kafka_request_memory_bytes") == 0 && gauge(t, c, "raftsman_kafka_response_memory_bytes") == 0
 	})
 	realClients(t, c, "at the end")
-	if strings.Contains(c.nodes[0].Output(), "panic") {
+	if strings.Contains(c.Nodes[0].Output(), "panic") {
 		t.Error("the node panicked")
 	}
 }
@@ -179,7 +179,7 @@ func rss(t *testing.T, pid int) int64 {
 
 func gauge(t *testing.T, c *cluster, name string) int64 {
 	t.Helper()
-	resp, err := http.Get("http://" + c.http[0] + "/metrics")
+	resp, err := http.Get("http://" + c.HTTP[0] + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -202,16 +202,13 @@ func gauge(t *testing.T, c *cluster, name string) int64 {
 // realClients writes and reads with kcat and with franz-go.
 func realClients(t *testing.T, c *cluster, value string) {
 	t.Helper()
-	command(t, value+"\n", "kcat", "-b", c.kafka[0], "-P", "-t", "t", "-p", "0")
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.DefaultProduceTopic("t"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	command(t, value+"\n", "kcat", "-b", c.Kafka[0], "-P", "-t", "t", "-p", "0")
+	client := c.Client(kgo.DefaultProduceTopic("t"))
 	defer client.Close()
 	if err := client.ProduceSync(t.Context(), kgo.StringRecord(value+", franz-go")).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	got := string(command(t, "", "kcat", "-b", c.kafka[0], "-C", "-t", "t", "-o", "-2", "-e", "-q"))
+	got := string(command(t, "", "kcat", "-b", c.Kafka[0], "-C", "-t", "t", "-o", "-2", "-e", "-q"))
 	if want := value + "\n" + value + ", franz-go\n"; got != want {
 		t.Errorf("read %q, want %q", got, want)
 	}
@@ -220,19 +217,16 @@ func realClients(t *testing.T, c *cluster, value string) {
 // small asks what a client asks first, while memory is short.
 func small(t *testing.T, c *cluster) {
 	t.Helper()
-	if out := string(command(t, "", "kcat", "-b", c.kafka[0], "-L", "-t", "t")); !strings.Contains(out, `topic "t"`) {
+	if out := string(command(t, "", "kcat", "-b", c.Kafka[0], "-L", "-t", "t")); !strings.Contains(out, `topic "t"`) {
 		t.Errorf("metadata: %s", out)
 	}
-	command(t, "while memory is short\n", "kcat", "-b", c.kafka[0], "-P", "-t", "t", "-p", "0")
+	command(t, "while memory is short\n", "kcat", "-b", c.Kafka[0], "-P", "-t", "t", "-p", "0")
 }
 
 // fill makes the topic so many MiB long.
 func fill(t *testing.T, c *cluster, mib int) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := c.Client(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	defer client.Close()
 	value := bytes.Repeat([]byte("0123456789abcdef"), 512<<10/16)
 	for range 2 * mib {
@@ -341,7 +335,7 @@ func badBatches(t *testing.T, c *cluster) {
 		rt.Partitions = append(rt.Partitions, rp)
 		req.Topics = append(req.Topics, rt)
 		req.Version = 9
-		nc := stranger(t, 400, c.kafka[0])
+		nc := stranger(t, 400, c.Kafka[0])
 		if _, err := nc.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)); err != nil {
 			t.Fatal(err)
 		}

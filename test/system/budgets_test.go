@@ -72,9 +72,8 @@ func TestBudgets(t *testing.T) {
 			offer(c)
 			c.runApplication()
 			c.checkPeak("after the flood")
-			c.node(1).kill()
-			c.node(1).start()
-			c.waitReady(1)
+			c.Node(1).MustKill()
+			c.Restart(1)
 			c.runApplication()
 			c.checkPeak("after a restart")
 		})
@@ -95,7 +94,7 @@ func TestBudgets(t *testing.T) {
 
 // offer sends so many times the requests that came before the first refusal.
 func (f budgetFlood) offer(c *cluster, times int) {
-	nc, err := net.Dial("tcp", c.kafka[0])
+	nc, err := net.Dial("tcp", c.Kafka[0])
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -122,7 +121,7 @@ func (f budgetFlood) offer(c *cluster, times int) {
 				fitted = sent
 			}
 		}
-		if fitted == 0 && rss(c.t, c.node(1).PID()) > budgetsMemory {
+		if fitted == 0 && rss(c.t, c.Node(1).PID()) > budgetsMemory {
 			c.t.Fatalf("the node exceeds its memory limit, and has refused none of %d requests", sent)
 		}
 	}
@@ -199,7 +198,7 @@ func (c *cluster) floodConnections(count int) {
 		if old := open[i%len(open)]; old != nil {
 			old.Close()
 		}
-		nc, err := net.Dial("tcp", c.kafka[0])
+		nc, err := net.Dial("tcp", c.Kafka[0])
 		if err != nil {
 			continue // refused
 		}
@@ -223,7 +222,7 @@ func (c *cluster) runApplication() {
 	}
 	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
 	defer cancel()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.TransactionalID("app"), kgo.ConsumerGroup("app"), kgo.ConsumeTopics("app"),
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.Kafka...), kgo.TransactionalID("app"), kgo.ConsumerGroup("app"), kgo.ConsumeTopics("app"),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	must(err)
 	defer client.Close()
@@ -242,7 +241,7 @@ func (c *cluster) runApplication() {
 }
 
 func (c *cluster) checkPeak(when string) {
-	peak := peakRSS(c.t, c.node(1).PID())
+	peak := peakRSS(c.t, c.Node(1).PID())
 	c.t.Logf("peak RSS %s: %d MiB", when, peak>>20)
 	if peak > budgetsMemory {
 		c.t.Error("that is above the memory limit")

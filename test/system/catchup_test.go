@@ -62,9 +62,8 @@ func (u *catchUpRun) kill(id int) {
 		u.t.Fatal("the partition has no leader to kill")
 	}
 	u.t.Logf("killing node %d", id)
-	u.c.node(id).kill()
-	u.c.node(id).start()
-	u.c.waitReady(id)
+	u.c.Node(id).MustKill()
+	u.c.Restart(id)
 }
 
 // walFlags are the log's limit and file size: the defaults with 2 GiB or more,
@@ -97,17 +96,17 @@ func (test catchUp) run(t *testing.T) {
 	t.Logf("big is on %v led by %d, away %v, dead %v; small/%d trickles, small/%d loses its quorum", c.replicasOf("big", 0), c.leader("big", 0), u.away, u.dead, trickling, tail)
 
 	size := watchSize(c, limit)
-	trickle := startPaced(t, c.kafka, "small", trickling, 100, 100*time.Millisecond)
-	lost := startPaced(t, c.kafka, "small", tail, 64<<10, time.Millisecond)
+	trickle := startPaced(t, c.Kafka, "small", trickling, 100, 100*time.Millisecond)
+	lost := startPaced(t, c.Kafka, "small", tail, 64<<10, time.Millisecond)
 	waitFor(t, "records of the other partitions", 20*time.Second, func() bool { return trickle.acked() > 2 && lost.acked() > 20 })
 	for _, id := range append(slices.Clone(u.away), u.dead...) {
-		c.node(id).signal(syscall.SIGKILL)
+		c.Node(id).MustSignal(syscall.SIGKILL)
 	}
 	for _, id := range append(slices.Clone(u.away), u.dead...) {
-		<-c.node(id).Done()
+		<-c.Node(id).Done()
 	}
 	// What was produced to a partition without a quorum stays uncommitted.
-	b := startBulk(t, c.kafka, "big", 0)
+	b := startBulk(t, c.Kafka, "big", 0)
 	began := time.Now()
 	b.write(bytes)
 	t.Logf("wrote %d MiB in %v", bytes>>20, time.Since(began).Round(time.Millisecond))
@@ -122,7 +121,7 @@ func (test catchUp) run(t *testing.T) {
 	}
 	began = time.Now()
 	for _, id := range u.away {
-		c.node(id).start()
+		c.Node(id).MustStart()
 	}
 	first := u.away[0]
 	var done, total float64
@@ -137,7 +136,7 @@ func (test catchUp) run(t *testing.T) {
 	t.Logf("%.0f of %.0f bytes staged at node %d after %v", done, total, first, time.Since(began).Round(time.Millisecond))
 	test.harm(u)
 	for _, id := range u.away {
-		c.waitReady(id)
+		c.WaitReady(id)
 		waitFor(t, fmt.Sprintf("node %d to have caught up", id), 5*time.Minute, func() bool {
 			size, _, staged := c.segmentsOf("big", id, io.Discard)
 			return size >= bytes && !staged
@@ -158,7 +157,7 @@ func (test catchUp) run(t *testing.T) {
 	}
 	c.compareSegments("big", b.sentBytes())
 	u.lead(first)
-	b.verify(t, c.kafka)
+	b.verify(t, c.Kafka)
 	size.report(t)
 }
 
@@ -226,11 +225,10 @@ func (u *catchUpRun) lead(id int) {
 		if len(down) == spare {
 			back := down[0]
 			down = down[1:]
-			u.c.node(back).start()
-			u.c.waitReady(back)
+			u.c.Restart(back)
 			waitFor(u.t, "the former leader to be in sync", time.Minute, func() bool { return u.c.inSync("big", 0, back) })
 		}
-		u.c.node(leader).kill()
+		u.c.Node(leader).MustKill()
 		down = append(down, leader)
 	}
 	u.t.Errorf("node %d never led, though ten leaders were killed", id)

@@ -35,12 +35,8 @@ type table struct {
 
 func (c *cluster) table() *table {
 	c.t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.MaxBufferedRecords(20_000), kgo.MetadataMinAge(50*time.Millisecond),
+	client := c.Client(kgo.MaxBufferedRecords(20_000), kgo.MetadataMinAge(50*time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(client.Close)
 	config := map[string]*string{}
 	for k, v := range map[string]string{
 		"cleanup.policy": "compact", "segment.bytes": "1048576", "min.cleanable.dirty.ratio": "0.05",
@@ -105,10 +101,7 @@ func (b *table) live() (values map[string]string, bytes int64) {
 func (b *table) check(who string) {
 	t := b.c.t
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(b.c.kafka...), kgo.ConsumeTopics("table"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	client := b.c.Client(kgo.ConsumeTopics("table"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	defer client.Close()
 	want, _ := b.live()
 	got := make(map[string]string)
@@ -150,7 +143,7 @@ func (b *table) check(who string) {
 
 // segmentBytes is what a node's segments take.
 func (c *cluster) segmentBytes(id int) (bytes int64) {
-	files, err := filepath.Glob(filepath.Join(c.dir, fmt.Sprintf("node-%d", id), "partitions", "*", "*", "log", "*.log"))
+	files, err := filepath.Glob(filepath.Join(c.Dir, fmt.Sprintf("node-%d", id), "partitions", "*", "*", "log", "*.log"))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -192,9 +185,8 @@ func TestCompactionKilled(t *testing.T) {
 			}
 			return time.Now().After(until)
 		})
-		c.node(id).kill()
-		c.node(id).start()
-		c.waitReady(id)
+		c.Node(id).MustKill()
+		c.Restart(id)
 	}
 	select {
 	case <-written:
@@ -220,7 +212,7 @@ func TestCompactionKilled(t *testing.T) {
 		if c.leader("table", 0) != id {
 			// A replica may be behind for longer than a transfer waits for it.
 			waitFor(t, fmt.Sprintf("a transfer to node %d", id), time.Minute, func() bool {
-				out, err := c.raftsman("partition", "transfer", "table/0", "--to", fmt.Sprint(id), "--http", c.http[0])
+				out, err := c.raftsman("partition", "transfer", "table/0", "--to", fmt.Sprint(id), "--http", c.HTTP[0])
 				if err != nil {
 					t.Logf("transfer to node %d: %v\n%s", id, err, out)
 				}

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 const (
@@ -35,7 +37,7 @@ var impatient = []kgo.Opt{kgo.DialTimeout(time.Second), kgo.ProduceRequestTimeou
 func (c *composeCluster) faults() {
 	t := c.t
 	brokers := strings.Split(c.brokers(), ",")
-	command(t, "", binary(t, "raftsman"), "topic", "create", "faults", "--partitions", fmt.Sprint(faultPartitions), "--brokers", c.brokers())
+	command(t, "", harness.Binary(t, "raftsman"), "topic", "create", "faults", "--partitions", fmt.Sprint(faultPartitions), "--brokers", c.brokers())
 	began := time.Now()
 	loads := startLoads(t, brokers, "faults", faultPartitions, impatient...)
 	acked := func(what string) {
@@ -175,7 +177,7 @@ func (c *composeCluster) shrink() {
 
 func (c *composeCluster) decommission(node int) {
 	c.t.Helper()
-	c.run(2*time.Minute, binary(c.t, "raftsman"), "node", "decommission", fmt.Sprint(node), "--yes", "--timeout", "100s", "--http", c.httpOfWorkers())
+	c.run(2*time.Minute, harness.Binary(c.t, "raftsman"), "node", "decommission", fmt.Sprint(node), "--yes", "--timeout", "100s", "--http", c.httpOfWorkers())
 }
 
 func (c *composeCluster) docker(args ...string) []byte {
@@ -214,7 +216,7 @@ func (c *composeCluster) waitHealth() {
 		}
 	}()
 	waitFor(c.t, "a healthy cluster", 90*time.Second, func() bool {
-		out, err := c.output(time.Minute, binary(c.t, "raftsman"), "cluster", "health", "--http", c.httpOfWorkers())
+		out, err := c.output(time.Minute, harness.Binary(c.t, "raftsman"), "cluster", "health", "--http", c.httpOfWorkers())
 		said = fmt.Sprintf("%s%v", out, err)
 		return err == nil
 	})

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // TestComposeSecure starts docker-compose.secure.yml by its one command, and uses the settings
@@ -20,8 +21,8 @@ import (
 func TestComposeSecure(t *testing.T) {
 	t.Parallel()
 	const project, image = "raftsman-test-secure", "raftsman-test-secure:dev"
-	root, client, port := filepath.Join("..", ".."), filepath.Join(t.TempDir(), "client settings"), ports(t, 2)
-	mustRun(t, 3*time.Minute, "docker", "build", "-q", "-t", image, "-f", filepath.Join(root, "deploy", "Dockerfile.binary"), filepath.Dir(binary(t, "raftsman")))
+	root, client, port := filepath.Join("..", ".."), filepath.Join(t.TempDir(), "client settings"), harness.Ports(t, 2)
+	mustRun(t, 3*time.Minute, "docker", "build", "-q", "-t", image, "-f", filepath.Join(root, "deploy", "Dockerfile.binary"), filepath.Dir(harness.Binary(t, "raftsman")))
 	env := []string{
 		"env", "COMPOSE_PROJECT_NAME=" + project, "RAFTSMAN_IMAGE=" + image, "SUBNET=10.199.92", "CLIENT_DIR=" + client,
 		"KAFKA_PORT=" + strconv.Itoa(port[0]), "HTTP_PORT=" + strconv.Itoa(port[1]),
@@ -39,7 +40,7 @@ func TestComposeSecure(t *testing.T) {
 	})
 	profileFile := filepath.Join(client, profile.FileName)
 	admin := func(args ...string) (string, error) {
-		return tryRun(time.Minute, append([]string{binary(t, "raftsman"), "--profile-file", profileFile}, args...)...)
+		return tryRun(time.Minute, append([]string{harness.Binary(t, "raftsman"), "--profile-file", profileFile}, args...)...)
 	}
 	kcat := func(stdin string, args ...string) string {
 		t.Helper()
@@ -50,7 +51,7 @@ func TestComposeSecure(t *testing.T) {
 		t.Helper()
 		waitFor(t, "three secured nodes and etcd members "+when, 2*time.Minute, func() bool {
 			status, _ := admin("security", "status")
-			members, _ := tryRun(20*time.Second, "sh", "-c", `. "$0" && exec "$1" member list`, filepath.Join(client, "etcdctl.env"), binary(t, "etcdctl"))
+			members, _ := tryRun(20*time.Second, "sh", "-c", `. "$0" && exec "$1" member list`, filepath.Join(client, "etcdctl.env"), harness.Binary(t, "etcdctl"))
 			_, unhealthy := admin("cluster", "health")
 			return strings.Count(status, "enforced") == 3 && strings.Count(members, ", started") == 3 && strings.Count(members, ", false") == 3 && unhealthy == nil
 		})

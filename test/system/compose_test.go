@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 const (
@@ -73,7 +75,7 @@ func TestCompose(t *testing.T) {
 		t.Errorf("%d bytes came back through the gateway of %d", len(got), len(first))
 	}
 
-	if got := string(c.run(time.Minute, binary(t, "raftsman"), "healthcheck", "--http", "127.0.0.1:"+composeHTTP)); got != "ready\n" {
+	if got := string(c.run(time.Minute, harness.Binary(t, "raftsman"), "healthcheck", "--http", "127.0.0.1:"+composeHTTP)); got != "ready\n" {
 		t.Errorf("the gateway's HTTP says %q", got)
 	}
 	c.prometheus(3)
@@ -301,7 +303,7 @@ func (c *composeCluster) nodes() map[int]string {
 // leader is the node that leads partition 0 of a topic, 0 for none.
 func (c *composeCluster) leader(topic string) int {
 	c.t.Helper()
-	out, err := c.output(time.Minute, binary(c.t, "raftsman"), "topic", "describe", topic, "-o", "json", "--brokers", c.brokers())
+	out, err := c.output(time.Minute, harness.Binary(c.t, "raftsman"), "topic", "describe", topic, "-o", "json", "--brokers", c.brokers())
 	if err != nil {
 		return 0
 	}

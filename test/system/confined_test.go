@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // confined is a cluster of three nodes with default settings. Each has a small volume and a container,
@@ -23,45 +26,36 @@ func confinedName(id int) string { return fmt.Sprintf("%s-%d", confinedImage, id
 func startConfined(t *testing.T, volume, memory int64, env, flags []string) confined {
 	t.Helper()
 	t.Setenv("TMPDIR", diskTemp) // a volume in memory would count against the limit
-	c := confined{&cluster{t: t, dir: t.TempDir(), measured: true}}
+	c := confined{newCluster(t)}
+	c.Env = child.Environ()
 	disks := []*disk{newDisk(t, volume, ""), newDisk(t, volume, ""), newDisk(t, volume, "")}
 	remove := func() { // they may not exist
 		_, _ = tryRun(time.Minute, "docker", "rm", "--force", confinedName(1), confinedName(2), confinedName(3))
 		_, _ = tryRun(time.Minute, "docker", "rmi", confinedImage)
 	}
 	remove() // of a run that was killed
-	t.Cleanup(func() {
-		remove()
-		for _, p := range slices.Concat(c.nodes, c.etcds) {
-			if p.cleanUp(); t.Failed() {
-				t.Logf("the last output of %s:\n%s", p.Name, p.Tail(6000))
-			}
-		}
-	})
+	t.Cleanup(remove)
 	emptyArchive := strings.Repeat("\x00", 1024)
 	command(t, emptyArchive, "docker", "import", "-", confinedImage)
-	c.spawnEtcd(clusterSpec{})
+	c.SpawnEtcd(1, "http")
 	for i, d := range disks {
-		p := ports(t, 3)
-		c.kafka, c.http = append(c.kafka, fmt.Sprint("127.0.0.1:", p[0])), append(c.http, fmt.Sprint("127.0.0.1:", p[1]))
 		args := []string{"docker", "run", "--rm", "--name", confinedName(i + 1), "--network", "host",
 			"--memory", fmt.Sprint(memory), "--memory-swap", fmt.Sprint(memory),
-			"--volume", binary(t, "raftsman") + ":/raftsman:ro", "--volume", d.dir + ":/volume"}
+			"--volume", harness.Binary(t, "raftsman") + ":/raftsman:ro", "--volume", d.dir + ":/volume"}
 		for _, variable := range env {
 			args = append(args, "--env", variable)
 		}
-		args = append(args, confinedImage, "/raftsman", "serve", "--node-id", fmt.Sprint(i+1), "--data-dir", "/volume/data",
-			"--kafka-addr", c.kafka[i], "--http-addr", c.http[i], "--peer-addr", fmt.Sprint("127.0.0.1:", p[2]), "--etcd-endpoints", c.etcdURL[0])
-		c.nodes = append(c.nodes, c.spawn(fmt.Sprint("node-", i+1), append(args, flags...)...))
+		p := c.AddNode("/raftsman", "/volume/data", flags...)
+		p.Args = slices.Concat(args, []string{confinedImage}, p.Args)
 	}
-	for id := 1; id <= len(c.nodes); id++ {
-		c.waitReady(id)
+	c.StartAll()
+	for id := 1; id <= len(c.Nodes); id++ {
 		if limit := c.inspect(id, ".HostConfig.Memory"); limit != memory {
 			t.Fatalf("Docker cannot limit memory here: node %d has the limit %d", id, limit)
 		}
 	}
 	waitFor(t, "all nodes to see each other registered", time.Minute, func() bool {
-		return c.each(func(i clusterInfo) bool { return len(i.Nodes) == len(c.nodes) })
+		return c.each(func(i clusterInfo) bool { return len(i.Nodes) == len(c.Nodes) })
 	})
 	return c
 }
@@ -80,7 +74,7 @@ func (c confined) kill(id int) {
 	c.t.Helper()
 	c.logPeaks(fmt.Sprintf("before node %d is killed", id))
 	mustRun(c.t, time.Minute, "docker", "kill", confinedName(id))
-	<-c.node(id).Done()
+	<-c.Node(id).Done()
 }
 
 // logPeaks logs each node's peak memory since its start. It fails if a node has ended, as one does
@@ -89,7 +83,7 @@ func (c confined) logPeaks(when string) {
 	c.t.Helper()
 	c.running()
 	var peaks []int64
-	for id := 1; id <= len(c.nodes); id++ {
+	for id := 1; id <= len(c.Nodes); id++ {
 		peaks = append(peaks, peakRSS(c.t, int(c.inspect(id, ".State.Pid")))/mebi)
 	}
 	c.t.Logf("peak RSS %s: %d MiB", when, peaks)

@@ -2,7 +2,11 @@
 
 package system
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
+)
 
 // mirrorNewSource starts another cluster with the topics orders and returns, and mirrors it as east.
 func (c *cluster) mirrorNewSource() (source *cluster) {
@@ -10,22 +14,22 @@ func (c *cluster) mirrorNewSource() (source *cluster) {
 	source = startCluster(c.t, 1, steadyLease)
 	for _, topic := range []string{"orders", "returns"} {
 		source.create(topic, 2)
-		command(c.t, "a\nb\nc\n", "kcat", "-b", source.kafka[0], "-P", "-t", topic)
+		command(c.t, "a\nb\nc\n", "kcat", "-b", source.Kafka[0], "-P", "-t", topic)
 	}
-	c.etcdctl("put", "/raftsman/default/mirrors/east", `{"from":["`+source.kafka[0]+`"]}`)
+	c.etcdctl("put", "/raftsman/default/mirrors/east", `{"from":["`+source.Kafka[0]+`"]}`)
 	return source
 }
 
 func TestConsoleMirrors(t *testing.T) {
 	c := startCluster(t, 1, steadyLease)
 	c.create("taken", 1)
-	b, home := startBrowser(t), "http://"+c.http[0]
+	b, home := startBrowser(t), "http://"+c.HTTP[0]
 	b.open(home + "/ui/topics")
 	b.press("0")
 	b.sees("main", "There are no mirrors.")
 
 	source := c.mirrorNewSource()
-	command(t, "", binary(t, "raftsman"), "group", "reset", "billing", "--topic", "orders", "--to", "end", "--execute", "--brokers", source.kafka[0])
+	command(t, "", harness.Binary(t, "raftsman"), "group", "reset", "billing", "--topic", "orders", "--to", "end", "--execute", "--brokers", source.Kafka[0])
 	b.sees("[data-key=east]", "4 copying")
 	b.sees("[data-key=east]", "caught up")
 	b.looks("mirrors")

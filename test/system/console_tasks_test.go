@@ -153,7 +153,7 @@ func browsesOneTopic(s *site, b *browser, home string) {
 	s.admin("acl", "create", "--allow", "User:reader", "--topic", "copies", "--operation", "read")
 	// The browser caches a password in an address as it caches one from its prompt.
 	b.run(chromedp.Navigate("about:blank"), network.SetExtraHTTPHeaders(network.Headers{}),
-		chromedp.Navigate("https://reader:"+viewerPassword+"@"+s.http[0]+"/whoami"))
+		chromedp.Navigate("https://reader:"+viewerPassword+"@"+s.HTTP[0]+"/whoami"))
 	b.open(home + "/")
 	b.sees("[data-key=copies] [data-title=Records]", "250")
 	if page := eval[string](b, "document.body.innerText"); regexp.MustCompile(`orders|Nodes|Access|etcd`).MatchString(page) {
@@ -175,10 +175,7 @@ func browsesOneTopic(s *site, b *browser, home string) {
 
 // abortsAndMoves has the actions that need a producer or a second node.
 func abortsAndMoves(t *testing.T, c *cluster, b *browser, home string) {
-	producer, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.TransactionalID("billing-0"), kgo.TransactionTimeout(10*time.Minute))
-	if err != nil {
-		t.Fatal(err)
-	}
+	producer := c.Client(kgo.TransactionalID("billing-0"), kgo.TransactionTimeout(10*time.Minute))
 	defer producer.Close()
 	if err := errors.Join(producer.BeginTransaction(), producer.ProduceSync(t.Context(), &kgo.Record{Topic: "numbers"}).FirstErr()); err != nil {
 		t.Fatal(err)

@@ -25,7 +25,7 @@ func TestConsole(t *testing.T) {
 	for i := range 1_000_000 {
 		fmt.Fprintf(&lines, "order-%d {\"order\":%[1]d,\"id\":9007199254740993,\"items\":[{\"sku\":\"a-%d\"}]}\n", i, i%97)
 	}
-	b, home := startBrowser(t), "https://"+s.http[0]
+	b, home := startBrowser(t), "https://"+s.HTTP[0]
 	b.run(security.SetIgnoreCertificateErrors(true), network.Enable())
 	b.size(1280, 720, "light")
 	b.logIn(s.adminProfile().User, s.adminProfile().Password)

@@ -18,6 +18,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // change writes to a file what edit makes of it.
@@ -158,7 +160,7 @@ var damages = []damage{
 // firstFrame finds where the first frame of a log file is.
 func firstFrame(t *testing.T, name string) int {
 	t.Helper()
-	out := command(t, "", binary(t, "raftsman"), "debug", "wal", "-o", "json", name)
+	out := command(t, "", harness.Binary(t, "raftsman"), "debug", "wal", "-o", "json", name)
 	var frame struct {
 		Kind   string
 		Offset int
@@ -176,16 +178,16 @@ func loaded(t *testing.T) (*cluster, *spread) {
 	seed, _ := seeded(t)
 	c := startCluster(t, 3, steadyLease, "--wal-file-size", "4194304", "--wal-size-limit", "33554432", "--segment-bytes", "262144")
 	c.create("numbers", 2)
-	load := startSpread(t, c.kafka, seed)
+	load := startSpread(t, c.Kafka, seed)
 	load.add("numbers", 2, false, false)
 	waitFor(t, "enough records", time.Minute, func() bool {
 		return load.acknowledged() > 9000 && c.fewestSegments() >= 3
 	})
 	load.finish(t)
-	for _, p := range c.nodes {
-		p.signal(syscall.SIGTERM)
+	for _, p := range c.Nodes {
+		p.MustSignal(syscall.SIGTERM)
 	}
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes {
 		<-p.Done()
 	}
 	return c, load
@@ -195,8 +197,8 @@ func loaded(t *testing.T) (*cluster, *spread) {
 // the last are full.
 func (c *cluster) fewestSegments() int {
 	fewest := 1 << 30
-	for id := range c.nodes {
-		logs, err := filepath.Glob(filepath.Join(c.dataDir(id+1), "partitions", "*", "*", "log"))
+	for id := range c.Nodes {
+		logs, err := filepath.Glob(filepath.Join(c.DataDir(id+1), "partitions", "*", "*", "log"))
 		if err != nil || len(logs) == 0 {
 			return 0
 		}
@@ -216,20 +218,20 @@ func (c *cluster) fewestSegments() int {
 func TestDamagedFiles(t *testing.T) {
 	t.Parallel()
 	c, load := loaded(t)
-	dir, whole := c.dataDir(2), c.dataDir(2)+".whole"
+	dir, whole := c.DataDir(2), c.DataDir(2)+".whole"
 	command(t, "", "cp", "-a", dir, whole)
-	c.node(2).Args = append(c.node(2).Args, "--rebuild-damaged=false")
+	c.Node(2).Args = append(c.Node(2).Args, "--rebuild-damaged=false")
 	for _, d := range damages {
 		t.Run(d.name, func(t *testing.T) {
 			if err := os.RemoveAll(dir); err != nil {
 				t.Fatal(err)
 			}
 			command(t, "", "cp", "-a", whole, dir)
-			says := d.do(t, dir, c.dataDir(3))
-			n := c.node(2)
+			says := d.do(t, dir, c.DataDir(3))
+			n := c.Node(2)
 			before := len(n.Output())
-			n.start()
-			defer n.cleanUp()
+			n.MustStart()
+			defer n.Close()
 			said := func() string { return n.Output()[before:] }
 			if d.runs {
 				waitFor(t, "the node to say it", 30*time.Second, func() bool { return missing(said(), says) == "" })
@@ -255,13 +257,8 @@ func TestDamagedFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	command(t, "", "cp", "-a", whole, dir)
-	for id := 1; id <= 3; id++ {
-		c.node(id).start()
-	}
-	for id := 1; id <= 3; id++ {
-		c.waitReady(id)
-	}
-	load.verify(t, c.kafka)
+	c.StartAll()
+	load.verify(t, c.Kafka)
 }
 
 // missing returns the first of texts that is not in s.
@@ -283,16 +280,13 @@ func TestDamagedSegmentRead(t *testing.T) {
 	at := 100_000
 	for id := 1; id <= 3; id++ {
 		change(t, filesOf(t, c.dirsOf("numbers", 0, id)[0], "log", "*.log")[1], flipped(at))
-		c.node(id).start()
+		c.Node(id).MustStart()
 	}
 	for id := 1; id <= 3; id++ {
-		c.waitReady(id)
+		c.WaitReady(id)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.KeepRetryableFetchErrors(),
+	client := c.Client(kgo.KeepRetryableFetchErrors(),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"numbers": {0: kgo.NewOffset().AtStart()}}))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -315,7 +309,7 @@ func TestDamagedSegmentRead(t *testing.T) {
 	if refused == 0 || next == 0 {
 		t.Fatalf("read %d records, refused %d times; want some of both", next, refused)
 	}
-	leader := c.node(c.leader("numbers", 0))
+	leader := c.Node(c.leader("numbers", 0))
 	var told []string
 	for line := range strings.Lines(leader.Output()) {
 		if strings.Contains(line, "a segment is corrupt") {

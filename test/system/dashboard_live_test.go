@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // keyboard reaches everything without a mouse.
@@ -132,15 +134,14 @@ func inert(t *testing.T, b *browser, home string) {
 
 // nodeKilled: while one watches, a node is killed; the page says so by itself.
 func nodeKilled(t *testing.T, c *cluster, b *browser) {
-	b.open("http://" + c.http[0] + "/ui/")
+	b.open("http://" + c.HTTP[0] + "/ui/")
 	b.until("node 3's figures", `document.querySelector('tr[data-key="3"] [data-title="Records/s"]').dataset.value`, 10*time.Second)
 	eval[any](b, "void (window.loaded = true)")
-	c.node(3).kill()
+	c.Node(3).MustKill()
 	killed := time.Now()
 	known := make(chan time.Duration, 1)
 	go func() {
-		for !strings.Contains(c.page(1, "/health.json"), "node 3 is down") && time.Since(killed) < time.Minute {
-		}
+		testwait.Within(time.Minute).Holds(func() bool { return strings.Contains(c.page(1, "/health.json"), "node 3 is down") })
 		known <- time.Since(killed)
 	}()
 	b.until("node 3 to be shown as away", `document.querySelector('tr[data-key="3"] [data-title=State]').textContent.startsWith("down")`, time.Minute)
@@ -153,22 +154,21 @@ func nodeKilled(t *testing.T, c *cluster, b *browser) {
 		t.Error("the page was loaded anew")
 	}
 	b.shoot("node-killed-1280-light")
-	b.run(chromedp.Navigate("http://" + c.http[0] + "/ui/partitions?odd=1"))
+	b.run(chromedp.Navigate("http://" + c.HTTP[0] + "/ui/partitions?odd=1"))
 	b.until("partitions that lack a replica", `document.querySelector(".chip.bad")`, 20*time.Second)
 	b.size(390, 900, "dark")
 	b.shoot("node-killed-partitions-390-dark")
 	b.size(1280, 900, "light")
-	c.node(3).start()
-	c.waitReady(3)
+	c.Restart(3)
 	b.until("nothing to be away", `!document.querySelector(".chip.bad")`, time.Minute)
 }
 
 // served: the node that serves the page is lost, and comes back.
 func served(t *testing.T, c *cluster, b *browser) {
-	b.open("http://" + c.http[0] + "/ui/")
+	b.open("http://" + c.HTTP[0] + "/ui/")
 	eval[any](b, "void (window.loaded = true)")
 	b.clean()
-	c.node(1).kill()
+	c.Node(1).MustKill()
 	killed := time.Now()
 	b.until("the page to say that it is stale", `document.documentElement.dataset.link === "lost" && !document.querySelector("#banner").hidden`, 10*time.Second)
 	t.Logf("the serving node killed: the page says so after %v", time.Since(killed).Round(time.Millisecond))
@@ -185,11 +185,10 @@ func served(t *testing.T, c *cluster, b *browser) {
 		t.Errorf("the banner says %q", text)
 	}
 	other := eval[string](b, `document.querySelector("#banner a").href`)
-	if !slices.ContainsFunc(c.http[1:], func(addr string) bool { return other == "http://"+addr+"/ui/" }) {
+	if !slices.ContainsFunc(c.HTTP[1:], func(addr string) bool { return other == "http://"+addr+"/ui/" }) {
 		t.Errorf("the banner leads to %q", other)
 	}
-	c.node(1).start()
-	c.waitReady(1)
+	c.Restart(1)
 	b.until("the page to be live again", live, 30*time.Second)
 	if !eval[bool](b, `window.loaded === true && document.querySelector("#banner").hidden`) {
 		t.Error("the page was loaded anew, or still says that it is stale")

@@ -31,7 +31,7 @@ func TestDashboard(t *testing.T) {
 	admin, _ := c.dashboardData(t)
 	s := startSteady(t, c, "dashboard", 6)
 	b := startBrowser(t)
-	home := "http://" + c.http[0]
+	home := "http://" + c.HTTP[0]
 
 	b.size(1280, 900, "light")
 	waitFor(t, "a history", time.Minute, func() bool { return strings.Count(c.page(1, "/api/dashboard/history"), `"time"`) > 2 })
@@ -55,11 +55,7 @@ func TestDashboard(t *testing.T) {
 // dashboardData makes topics, records, a group with a member, and an operation.
 func (c *cluster) dashboardData(t *testing.T) (*kadm.Client, *kgo.Client) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond), kgo.UnknownTopicRetries(-1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(client.Close)
+	client := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond), kgo.UnknownTopicRetries(-1))
 	admin := kadm.NewClient(client)
 	for _, topic := range []struct {
 		name       string
@@ -81,12 +77,8 @@ func (c *cluster) dashboardData(t *testing.T) (*kadm.Client, *kgo.Client) {
 	if err := client.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	member, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("numbers"), kgo.DisableAutoCommit(), kgo.ClientID("billing-1"),
+	member := c.Client(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("numbers"), kgo.DisableAutoCommit(), kgo.ClientID("billing-1"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.MaxBufferedRecords(100))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(member.Close)
 	if err := member.CommitRecords(t.Context(), member.PollRecords(t.Context(), 100).Records()...); err != nil {
 		t.Fatal(err)
 	}
@@ -133,14 +125,14 @@ func numbers(t *testing.T, c *cluster, b *browser, admin *kadm.Client) {
 	ask := func(into any, args ...string) {
 		t.Helper()
 		if args[0] != "topic" && args[0] != "group" {
-			args = append(args, "--http", c.http[0])
+			args = append(args, "--http", c.HTTP[0])
 		}
 		out, err := c.raftsman(append(args, "-o", "json")...)
 		if err != nil || json.Unmarshal([]byte(out), into) != nil {
 			t.Fatalf("raftsman %v: %v\n%s", args, err, out)
 		}
 	}
-	home := "http://" + c.http[0]
+	home := "http://" + c.HTTP[0]
 	tile := func(name string) string {
 		return strings.ReplaceAll(eval[string](b, fmt.Sprintf("document.querySelector('[data-tile=%q]').textContent", name)), ",", "")
 	}

@@ -13,6 +13,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // TestDev starts `raftsman dev`, sends 100,000 lines through kcat with each
@@ -21,12 +24,12 @@ func TestDev(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	base := consecutivePorts(t, 7)
-	p1 := newProcess(t, dir, "dev",
-		binary(t, "raftsman"), "dev", "--kafka-port", fmt.Sprint(base), "--http-port", fmt.Sprint(base+3), "--etcd-port", fmt.Sprint(base+6),
+	p1 := harness.NewProcesses(t).NewProcess("dev",
+		harness.Binary(t, "raftsman"), "dev", "--kafka-port", fmt.Sprint(base), "--http-port", fmt.Sprint(base+3), "--etcd-port", fmt.Sprint(base+6),
 	)
+	p1.Env = child.Environ()
 	began := time.Now()
-	p1.start()
-	t.Cleanup(p1.cleanUp)
+	p1.MustStart()
 	waitFor(t, "the ready line", 15*time.Second, func() bool { return strings.Contains(p1.Output(), "ready in") })
 	t.Logf("ready after %v: %s", time.Since(began).Round(time.Millisecond), strings.TrimSpace(p1.Output()))
 
@@ -57,7 +60,7 @@ func TestDev(t *testing.T) {
 		}
 	}
 
-	p1.signal(syscall.SIGINT)
+	p1.MustSignal(syscall.SIGINT)
 	select {
 	case <-p1.Done():
 		if code := p1.State().ExitCode(); code != 0 {
@@ -72,7 +75,7 @@ func TestDev(t *testing.T) {
 func consecutivePorts(t *testing.T, n int) int {
 	t.Helper()
 	for {
-		p := ports(t, n)
+		p := harness.Ports(t, n)
 		if slices.IsSorted(p) && p[n-1]-p[0] == n-1 {
 			return p[0]
 		}

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
@@ -33,31 +34,18 @@ type lan struct {
 // newLAN makes n machines without a node.
 func newLAN(t *testing.T, n int) *lan {
 	t.Helper()
-	c := &cluster{t: t, dir: t.TempDir()}
-	l := &lan{cluster: c}
-	l.lab = newLab(t, n, func() {
-		for _, p := range c.nodes {
-			if p.Started() {
-				_ = p.Signal(syscall.SIGCONT)
-				p.cleanUp()
-			}
-		}
-		if t.Failed() {
-			for _, p := range c.nodes {
-				t.Logf("%s wrote at last:\n%s", p.Name, p.Tail(6000))
-			}
-		}
-	})
+	c := newCluster(t)
+	l := &lan{cluster: c, lab: newLab(t, n)}
 	for id := 1; id <= n; id++ {
-		c.kafka = append(c.kafka, l.lab.ip(id)+":9092")
-		c.http = append(c.http, l.lab.ip(id)+":8080")
-		c.etcdURL = append(c.etcdURL, "http://"+l.lab.ip(id)+":2379")
-		dir := filepath.Join(c.dir, fmt.Sprintf("machine-%d", id))
+		c.Kafka = append(c.Kafka, l.lab.ip(id)+":9092")
+		c.HTTP = append(c.HTTP, l.lab.ip(id)+":8080")
+		c.EtcdURL = append(c.EtcdURL, "http://"+l.lab.ip(id)+":2379")
+		dir := filepath.Join(c.Dir, fmt.Sprintf("machine-%d", id))
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		c.nodes = append(c.nodes, newProcess(t, c.dir, fmt.Sprintf("machine-%d", id)))
-		c.node(id).Dir = dir
+		c.Nodes = append(c.Nodes, c.NewProcess(fmt.Sprintf("machine-%d", id)))
+		c.Node(id).Dir, c.Node(id).Env = dir, child.Environ()
 	}
 	return l
 }
@@ -65,9 +53,9 @@ func newLAN(t *testing.T, n int) *lan {
 // run starts a node on a machine; the command is the same wherever it runs.
 func (l *lan) run(id int, args ...string) {
 	l.t.Helper()
-	p := l.node(id)
-	p.Args = append([]string{"ip", "netns", "exec", l.lab.ns(id), binary(l.t, "raftsman"), "serve", "--data-dir", "data"}, args...)
-	p.start()
+	p := l.Node(id)
+	p.Args = append([]string{"ip", "netns", "exec", l.lab.ns(id), harness.Binary(l.t, "raftsman"), "serve", "--data-dir", "data"}, args...)
+	p.MustStart()
 }
 
 // state is what a node says in /cluster.json.
@@ -88,7 +76,7 @@ type lanState struct {
 
 func (l *lan) state(id int) (s lanState, err error) {
 	client := http.Client{Timeout: time.Second}
-	resp, err := client.Get("http://" + l.http[id-1] + "/cluster.json")
+	resp, err := client.Get("http://" + l.HTTP[id-1] + "/cluster.json")
 	if err != nil {
 		return s, err
 	}
@@ -100,7 +88,7 @@ func (l *lan) state(id int) (s lanState, err error) {
 func (l *lan) members(id int) (voters, all int) {
 	ctx, cancel := context.WithTimeout(l.t.Context(), 3*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, binary(l.t, "etcdctl"), "--endpoints", l.etcdURL[id-1], "member", "list", "-w", "json")
+	cmd := exec.CommandContext(ctx, harness.Binary(l.t, "etcdctl"), "--endpoints", l.EtcdURL[id-1], "member", "list", "-w", "json")
 	cmd.Env = append(os.Environ(), "ETCDCTL_API=3")
 	out, err := cmd.Output()
 	if err != nil {
@@ -170,7 +158,7 @@ func (l *lan) disturb(n int, longest time.Duration) (calm func()) {
 	stop := make(chan struct{})
 	var all sync.WaitGroup
 	for id := 1; id <= n; id++ {
-		p, rnd := l.node(id), rand.New(rand.NewPCG(testseed.For(l.t), uint64(id)))
+		p, rnd := l.Node(id), rand.New(rand.NewPCG(testseed.For(l.t), uint64(id)))
 		all.Go(func() {
 			wait := func(d time.Duration) bool {
 				select {
@@ -225,15 +213,7 @@ func TestThreeMachinesOneCommand(t *testing.T) {
 	}
 }
 
-func (l *lan) serves(id int) bool {
-	client := http.Client{Timeout: time.Second}
-	resp, err := client.Get("http://" + l.http[id-1] + "/readyz")
-	if err != nil {
-		return false
-	}
-	resp.Body.Close()
-	return resp.StatusCode == http.StatusOK
-}
+func (l *lan) serves(id int) bool { return harness.Probe(l.HTTP[id-1]) == nil }
 
 // TestLANClusterLosesAnyOne lets a fourth node join through the second, and kills
 // each of the first three in turn: records are written and read and topics are made
@@ -250,11 +230,11 @@ func TestLANClusterLosesAnyOne(t *testing.T) {
 		l.run(id, "--discover", "--bootstrap", "--cluster-secret-file", secret)
 	}
 	clusterID := l.awaitOne(3)
-	l.run(4, "--join", l.http[1], "--cluster-secret-file", secret)
+	l.run(4, "--join", l.HTTP[1], "--cluster-secret-file", secret)
 	if id := l.awaitOne(4); id != clusterID {
 		t.Fatalf("the fourth made it cluster %s, it was %s", id, clusterID)
 	}
-	if _, err := os.Stat(filepath.Join(l.node(4).Dir, "data", "etcd")); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(l.Node(4).Dir, "data", "etcd")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the fourth has a member of etcd: %v", err)
 	}
 	l.create("before", 3)
@@ -263,7 +243,7 @@ func TestLANClusterLosesAnyOne(t *testing.T) {
 			_, err := l.raftsman("node", "may-stop", fmt.Sprint(id), "--ignore-permanent")
 			return err == nil
 		})
-		l.node(id).kill()
+		l.Node(id).MustKill()
 		waitFor(t, "etcd to need node 1 or 2", time.Minute, func() bool {
 			first, _ := l.raftsman("node", "may-stop", "1")
 			second, _ := l.raftsman("node", "may-stop", "2")
@@ -288,18 +268,18 @@ func TestLANClusterLosesAnyOne(t *testing.T) {
 				t.Errorf("without machine %d: consume %s: %v\n%s", id, to, err, out)
 			}
 		}
-		l.node(id).start()
+		l.Node(id).MustStart()
 		waitFor(t, "the killed node to serve again", time.Minute, func() bool { return l.serves(id) })
 		if again := l.awaitOne(4); again != clusterID {
 			t.Fatalf("after a restart it is cluster %s, it was %s", again, clusterID)
 		}
 	}
 	// All at once: they come back without anybody to ask.
-	for _, p := range l.nodes {
-		p.kill()
+	for _, p := range l.Nodes {
+		p.MustKill()
 	}
-	for _, p := range l.nodes {
-		p.start()
+	for _, p := range l.Nodes {
+		p.MustStart()
 	}
 	if again := l.awaitOne(4); again != clusterID {
 		t.Fatalf("after all were killed it is cluster %s, it was %s", again, clusterID)
@@ -315,11 +295,11 @@ func (l *lan) retires(id int) {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	if out, err := l.raftsman("node", "decommission", fmt.Sprint(s.Self.Node), "--yes", "--http", l.http[0]); err != nil {
+	if out, err := l.raftsman("node", "decommission", fmt.Sprint(s.Self.Node), "--yes", "--http", l.HTTP[0]); err != nil {
 		l.t.Fatalf("%v\n%s", err, out)
 	}
 	has := func(id int) bool {
-		_, err := os.Stat(filepath.Join(l.node(id).Dir, "data", "etcd"))
+		_, err := os.Stat(filepath.Join(l.Node(id).Dir, "data", "etcd"))
 		return err == nil
 	}
 	waitFor(l.t, "machine 4 to take a place in etcd", time.Minute, func() bool {
@@ -341,20 +321,20 @@ func TestNewDiskAndCopy(t *testing.T) {
 		run(id, id)
 	}
 	clusterID := l.awaitOne(3)
-	l.node(3).kill()
-	if err := os.RemoveAll(filepath.Join(l.node(3).Dir, "data")); err != nil {
+	l.Node(3).MustKill()
+	if err := os.RemoveAll(filepath.Join(l.Node(3).Dir, "data")); err != nil {
 		t.Fatal(err)
 	}
 	run(3, 3)
 	if id := l.awaitOne(3); id != clusterID {
 		t.Fatalf("it is cluster %s, it was %s", id, clusterID)
 	}
-	if out, err := exec.Command("cp", "-r", filepath.Join(l.node(2).Dir, "data"), l.node(4).Dir).CombinedOutput(); err != nil {
+	if out, err := exec.Command("cp", "-r", filepath.Join(l.Node(2).Dir, "data"), l.Node(4).Dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	run(4, 2)
-	<-l.node(4).Done()
-	if out := l.node(4).Output(); !strings.Contains(out, "is a copy: its etcd member") {
+	<-l.Node(4).Done()
+	if out := l.Node(4).Output(); !strings.Contains(out, "is a copy: its etcd member") {
 		t.Error(out)
 	}
 }
@@ -365,16 +345,15 @@ func TestNewDiskAndCopy(t *testing.T) {
 func TestFoundBesideAnEtcd(t *testing.T) {
 	t.Parallel()
 	l := newLAN(t, 3)
-	client, peer := l.etcdURL[0], "http://"+l.lab.ip(1)+":2380"
-	e := l.spawn("etcd", "ip", "netns", "exec", l.lab.ns(1), binary(t, "etcd"), "--name", "e", "--data-dir", filepath.Join(t.TempDir(), "etcd"),
+	client, peer := l.EtcdURL[0], "http://"+l.lab.ip(1)+":2380"
+	l.Spawn("etcd", "ip", "netns", "exec", l.lab.ns(1), harness.Binary(t, "etcd"), "--name", "e", "--data-dir", filepath.Join(t.TempDir(), "etcd"),
 		"--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer,
 		"--initial-advertise-peer-urls", peer, "--initial-cluster", "e="+peer)
-	t.Cleanup(e.cleanUp)
 	ip := l.lab.ip(1)
 	l.run(1, "--etcd-endpoints", client, "--discoverable", "--kafka-addr", ip+":9092", "--http-addr", ip+":8080", "--peer-addr", ip+":7070")
 	waitFor(t, "the first node to serve", time.Minute, func() bool { return l.serves(1) })
 	l.run(2, "--discover")
-	l.run(3, "--join", l.http[0])
+	l.run(3, "--join", l.HTTP[0])
 	one := func() bool {
 		for id := 1; id <= 3; id++ {
 			s, err := l.state(id)
@@ -386,10 +365,10 @@ func TestFoundBesideAnEtcd(t *testing.T) {
 	}
 	waitFor(t, "one cluster beside the etcd", time.Minute, one)
 	for id := 2; id <= 3; id++ {
-		l.node(id).kill()
+		l.Node(id).MustKill()
 		l.run(id)
 		waitFor(t, "the restarted node to serve", time.Minute, func() bool { return l.serves(id) })
-		if _, err := os.Stat(filepath.Join(l.node(id).Dir, "data", "etcd")); !errors.Is(err, os.ErrNotExist) {
+		if _, err := os.Stat(filepath.Join(l.Node(id).Dir, "data", "etcd")); !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("machine %d runs an etcd: %v", id, err)
 		}
 	}
@@ -401,8 +380,8 @@ func TestFoundBesideAnEtcd(t *testing.T) {
 func (l *lan) produceOne(topic, record string) error {
 	ctx, cancel := context.WithTimeout(l.t.Context(), 30*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, binary(l.t, "raftsman"), "produce", topic)
-	cmd.Env = child.Environ("RAFTSMAN_BROKERS=" + strings.Join(l.kafka, ","))
+	cmd := exec.CommandContext(ctx, harness.Binary(l.t, "raftsman"), "produce", topic)
+	cmd.Env = child.Environ("RAFTSMAN_BROKERS=" + strings.Join(l.Kafka, ","))
 	cmd.Stdin = strings.NewReader(record + "\n")
 	return cmd.Run()
 }
@@ -412,15 +391,15 @@ func TestNobodyOnTheLAN(t *testing.T) {
 	t.Parallel()
 	l := newLAN(t, 2)
 	l.run(1, "--discover", "--discover-timeout", "2s")
-	<-l.node(1).Done()
-	out := l.node(1).Output()
-	if code := l.node(1).State().ExitCode(); code != 1 || !strings.Contains(out, "no node responded on 239.255.77.77:7077 (interface eth0)") || !strings.Contains(out, "--bootstrap") {
+	<-l.Node(1).Done()
+	out := l.Node(1).Output()
+	if code := l.Node(1).State().ExitCode(); code != 1 || !strings.Contains(out, "no node responded on 239.255.77.77:7077 (interface eth0)") || !strings.Contains(out, "--bootstrap") {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
-	l.run(2, "--join", l.http[0], "--discover-timeout", "2s")
-	<-l.node(2).Done()
-	out = l.node(2).Output()
-	if code := l.node(2).State().ExitCode(); code != 1 || !strings.Contains(out, "did not respond for") {
+	l.run(2, "--join", l.HTTP[0], "--discover-timeout", "2s")
+	<-l.Node(2).Done()
+	out = l.Node(2).Output()
+	if code := l.Node(2).State().ExitCode(); code != 1 || !strings.Contains(out, "did not respond for") {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
 }
@@ -462,13 +441,13 @@ func TestTwoClustersMeet(t *testing.T) {
 		return true
 	})
 	for id := 1; id <= 2; id++ {
-		if !strings.Contains(l.node(id).Output(), "another cluster of the same name is on this network") {
+		if !strings.Contains(l.Node(id).Output(), "another cluster of the same name is on this network") {
 			t.Errorf("machine %d does not say that there are two", id)
 		}
 	}
 	l.run(3, "--discover", "--bootstrap", "--discover-timeout", "2s")
-	<-l.node(3).Done()
-	if out := l.node(3).Output(); !strings.Contains(out, "there are several clusters named \"default\"") || !strings.Contains(out, "--join") {
+	<-l.Node(3).Done()
+	if out := l.Node(3).Output(); !strings.Contains(out, "there are several clusters named \"default\"") || !strings.Contains(out, "--join") {
 		t.Error(out)
 	}
 }
@@ -495,16 +474,16 @@ func TestNetworkComesLate(t *testing.T) {
 	l.ip(1, "addr", "add", "172.17.0.1/16", "dev", "docker0")
 	waits := func(times int) {
 		t.Helper()
-		waitFor(t, "the node to wait", time.Minute, func() bool { return strings.Count(l.node(1).Output(), "waiting for the network") == times })
+		waitFor(t, "the node to wait", time.Minute, func() bool { return strings.Count(l.Node(1).Output(), "waiting for the network") == times })
 		l.ip(1, "addr", "add", own, "dev", "eth0")
 		waitFor(t, "the node to serve where the others are", time.Minute, func() bool { return l.serves(1) })
 	}
 	l.run(1, "--discover", "--bootstrap", "--discover-timeout", "2s")
 	waits(1)
-	l.node(1).kill()
+	l.Node(1).MustKill()
 	l.ip(1, "addr", "del", own, "dev", "eth0")
 	l.ip(1, "addr", "add", "172.17.0.2/16", "dev", "eth1")
-	l.node(1).start()
+	l.Node(1).MustStart()
 	waits(2)
 }
 
@@ -535,13 +514,12 @@ func TestOnlyNodeMoves(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l.node(1).signal(syscall.SIGTERM)
-	<-l.node(1).Done()
+	l.Stop(1)
 	l.ip(1, "addr", "del", l.lab.ip(1)+"/24", "dev", "eth0")
 	l.ip(1, "addr", "add", l.lab.ip(9)+"/24", "dev", "eth0")
 	l.ip(1, "route", "add", "default", "dev", "eth0")
-	l.http[0], l.kafka[0] = l.lab.ip(9)+":8080", l.lab.ip(9)+":9092"
-	l.node(1).start()
+	l.HTTP[0], l.Kafka[0] = l.lab.ip(9)+":8080", l.lab.ip(9)+":9092"
+	l.Node(1).MustStart()
 	waitFor(t, "a topic to be made, which takes etcd", time.Minute, func() bool {
 		out, err := l.raftsman("topic", "create", "lines")
 		return err == nil || strings.Contains(out, "TOPIC_ALREADY_EXISTS")

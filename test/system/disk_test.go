@@ -49,7 +49,7 @@ func (d *disk) unfill() {
 // page reads a page of a node's HTTP server.
 func (c *cluster) page(id int, path string) string {
 	client := http.Client{Timeout: 2 * time.Second}
-	resp, err := client.Get("http://" + c.http[id-1] + path)
+	resp, err := client.Get("http://" + c.HTTP[id-1] + path)
 	if err != nil {
 		return ""
 	}
@@ -66,14 +66,14 @@ func (c *cluster) nearlyFull(id int) {
 	waitFor(c.t, "a node to say that its disk is nearly full", 20*time.Second, func() bool {
 		return strings.Contains(c.page(id, "/readyz"), "nearly full") && strings.Contains(c.page(id, "/metrics"), "\nraftsman_disk_full 1")
 	})
-	if n := strings.Count(c.node(id).Output(), "the disk is nearly full"); n != 1 {
+	if n := strings.Count(c.Node(id).Output(), "the disk is nearly full"); n != 1 {
 		c.t.Errorf("node %d logged %d times that its disk is nearly full", id, n)
 	}
 }
 
 func (c *cluster) running() {
 	c.t.Helper()
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes {
 		if p.Exited() {
 			c.t.Fatalf("%s ended: %v", p.Name, p.State())
 		}
@@ -91,7 +91,7 @@ func TestDisksFull(t *testing.T) {
 	seed, _ := seeded(t)
 	c, disks := onDisks(t, 400*mebi, plain, smallDisk...)
 	c.create("wide", 4)
-	load := startSpread(t, c.kafka, seed)
+	load := startSpread(t, c.Kafka, seed)
 	load.add("wide", 4, false, false)
 	waitFor(t, "acknowledgements", 30*time.Second, func() bool { return load.acknowledged() > 2000 })
 	for _, d := range disks {
@@ -103,7 +103,7 @@ func TestDisksFull(t *testing.T) {
 	pass(t, time.Second) // answers on their way arrive
 	before := load.acknowledged()
 	leader := c.leader("wide", 0)
-	direct := startDirect(t, c.kafka[leader-1], "wide", 0)
+	direct := startDirect(t, c.Kafka[leader-1], "wide", 0)
 	pass(t, 3*time.Second)
 	waitFor(t, "KAFKA_STORAGE_ERROR from the leader", time.Minute, func() bool { return direct.refusedWith(kerr.KafkaStorageError) })
 	refused, acked := direct.finish()
@@ -118,7 +118,7 @@ func TestDisksFull(t *testing.T) {
 	}
 	pass(t, 2*time.Second)
 	c.running()
-	c.node(leader).kill()
+	c.Node(leader).MustKill()
 	waitFor(t, "another leader, elected on full disks", 20*time.Second, func() bool {
 		now := c.leader("wide", 0)
 		return now != 0 && now != leader
@@ -126,7 +126,7 @@ func TestDisksFull(t *testing.T) {
 	if n := c.count("wide"); n < before {
 		t.Errorf("read %d records from full disks, %d were acknowledged", n, before)
 	}
-	c.node(leader).start()
+	c.Node(leader).MustStart()
 	waitFor(t, "a node to come back on a full disk", 30*time.Second, func() bool { return strings.Contains(c.page(leader, "/readyz"), "nearly full") })
 	c.running()
 
@@ -135,18 +135,18 @@ func TestDisksFull(t *testing.T) {
 		d.unfill()
 	}
 	for id := 1; id <= 3; id++ {
-		c.waitReady(id)
+		c.WaitReady(id)
 	}
 	waitFor(t, "acknowledgements", 30*time.Second, func() bool { return load.acknowledged() > before+1000 })
 	t.Logf("space again: ready and 1000 acknowledgements after %v", time.Since(at).Round(time.Millisecond))
 	load.finish(t)
-	load.verify(t, c.kafka)
+	load.verify(t, c.Kafka)
 }
 
 // count reads a topic from the start until nothing comes any more.
 func (c *cluster) count(topic string) int {
 	c.t.Helper()
-	out := command(c.t, "", "kcat", "-C", "-b", strings.Join(c.kafka, ","), "-t", topic, "-o", "beginning", "-e", "-q", "-f", "%o\n")
+	out := command(c.t, "", "kcat", "-C", "-b", strings.Join(c.Kafka, ","), "-t", topic, "-o", "beginning", "-e", "-q", "-f", "%o\n")
 	return strings.Count(string(out), "\n")
 }
 
@@ -160,7 +160,7 @@ func TestOneDiskFull(t *testing.T) {
 	c, disks := onDisks(t, 400*mebi, plain, smallDisk...)
 	c.create("numbers", 1)
 	c.create("more", 2)
-	l := startLoad(t, c.kafka, "numbers")
+	l := startLoad(t, c.Kafka, "numbers")
 	waitFor(t, "acknowledgements", 30*time.Second, func() bool { return l.ackedSince(time.Time{}) > 500 })
 	full := c.leader("numbers", 0)
 	at := time.Now()
@@ -176,7 +176,7 @@ func TestOneDiskFull(t *testing.T) {
 
 	// Now without any space: it can't follow for long, and must not matter.
 	disks[full-1].fill(0)
-	more := startSpread(t, c.kafka, 1)
+	more := startSpread(t, c.Kafka, 1)
 	more.add("more", 2, false, false)
 	waitFor(t, "acknowledgements of more than the full node can take", time.Minute, func() bool { return more.acknowledged() > 20000 })
 	c.running()
@@ -187,12 +187,12 @@ func TestOneDiskFull(t *testing.T) {
 	more.finish(t)
 	freed := time.Now()
 	disks[full-1].unfill()
-	c.waitReady(full)
+	c.WaitReady(full)
 	waitFor(t, "the node to be in sync", time.Minute, func() bool { return c.allInSync("numbers", 3) && c.allInSync("more", 3) })
 	t.Logf("space again: ready and in sync after %v", time.Since(freed).Round(time.Millisecond))
 	l.finish(t)
 	other := full%3 + 1 // reads must be served with the help of the node that was full
-	c.node(other).kill()
-	l.verify(t, c.kafka)
-	more.verify(t, c.kafka)
+	c.Node(other).MustKill()
+	l.verify(t, c.Kafka)
+	more.verify(t, c.Kafka)
 }

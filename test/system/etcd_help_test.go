@@ -20,6 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 func contextOf(t *testing.T, limit time.Duration) (context.Context, context.CancelFunc) {
@@ -28,7 +30,7 @@ func contextOf(t *testing.T, limit time.Duration) (context.Context, context.Canc
 
 // ask sends one request to one node and nobody else.
 func ask[R kmsg.Response](c *cluster, node int, req kmsg.Request) (resp R, err error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.kafka[node-1]), kgo.DialTimeout(2*time.Second))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.Kafka[node-1]), kgo.DialTimeout(2*time.Second))
 	if err != nil {
 		return resp, err
 	}
@@ -68,7 +70,7 @@ func (c *cluster) awaitLeaders(topic string, from time.Time, old int) map[int]ti
 		took  = map[int]time.Duration{}
 		named = map[int]int{}
 	)
-	for id := range len(c.nodes) {
+	for id := range len(c.Nodes) {
 		if id+1 == old {
 			continue
 		}
@@ -84,7 +86,7 @@ func (c *cluster) awaitLeaders(topic string, from time.Time, old int) map[int]ti
 		})
 	}
 	wg.Wait()
-	if len(took) != len(c.nodes)-1 {
+	if len(took) != len(c.Nodes)-1 {
 		c.t.Errorf("only nodes %v name a new leader within 30s", slices.Sorted(maps.Keys(took)))
 	}
 	leaders := map[int]bool{}
@@ -133,7 +135,7 @@ func (c *cluster) withoutReplica(topic string) int {
 	for _, r := range a.Replicas {
 		has[r.Node] = true
 	}
-	for id := range len(c.nodes) {
+	for id := range len(c.Nodes) {
 		if !has[id+1] {
 			return id + 1
 		}
@@ -146,7 +148,7 @@ func (c *cluster) withoutReplica(topic string) int {
 func (c *cluster) winnerOrNone() (id int) {
 	ctx, cancel := contextOf(c.t, 5*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, binary(c.t, "etcdctl"), "--endpoints", strings.Join(c.etcdURL, ","), "get", "--prefix",
+	cmd := exec.CommandContext(ctx, harness.Binary(c.t, "etcdctl"), "--endpoints", strings.Join(c.EtcdURL, ","), "get", "--prefix",
 		"/raftsman/default/leader/", "--sort-by", "CREATE", "--order", "ASCEND", "--limit", "1", "--print-value-only")
 	cmd.Env = append(os.Environ(), "ETCDCTL_API=3")
 	out, err := cmd.Output()
@@ -184,7 +186,7 @@ func (i *takenIDs) take(nodes ...int) (lowest int64) {
 
 func (i *takenIDs) takeMany(node, n int) (lowest int64) {
 	i.t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(i.c.kafka[node-1]), kgo.DialTimeout(2*time.Second))
+	client, err := kgo.NewClient(kgo.SeedBrokers(i.c.Kafka[node-1]), kgo.DialTimeout(2*time.Second))
 	if err != nil {
 		i.t.Fatal(err)
 	}

@@ -18,19 +18,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// etcdDir is where a member of etcd keeps its data.
-func (c *cluster) etcdDir(i int) string { return filepath.Join(c.dir, fmt.Sprintf("etcd-%d", i)) }
-
 // backUpEtcd copies the data of all members while they are stopped.
 func (c *cluster) backUpEtcd() (dir string) {
 	c.t.Helper()
 	dir = c.t.TempDir()
-	for _, p := range c.etcds {
-		p.signal(syscall.SIGTERM)
+	for _, p := range c.Etcds {
+		p.MustSignal(syscall.SIGTERM)
 	}
-	for i, p := range c.etcds {
+	for i, p := range c.Etcds {
 		<-p.Done()
-		if err := os.CopyFS(filepath.Join(dir, fmt.Sprint(i)), os.DirFS(c.etcdDir(i))); err != nil {
+		if err := os.CopyFS(filepath.Join(dir, fmt.Sprint(i)), os.DirFS(c.EtcdDir(i))); err != nil {
 			c.t.Fatal(err)
 		}
 	}
@@ -59,9 +56,9 @@ func (c *cluster) createPatiently(topic string, args ...string) {
 func (c *cluster) awaitChanges() {
 	c.t.Helper()
 	waitFor(c.t, "every node to see all of them registered", 30*time.Second, func() bool {
-		return c.each(func(i clusterInfo) bool { return len(i.Nodes) == len(c.nodes) })
+		return c.each(func(i clusterInfo) bool { return len(i.Nodes) == len(c.Nodes) })
 	})
-	for id := range c.nodes {
+	for id := range c.Nodes {
 		waitFor(c.t, fmt.Sprintf("node %d to accept changes", id+1), 30*time.Second, func() bool {
 			message, code := c.tryCreate(id+1, "probe")
 			if code != nil && !retriable(code) && !errors.Is(code, kerr.TopicAlreadyExists) {
@@ -75,14 +72,14 @@ func (c *cluster) awaitChanges() {
 // replaceEtcd puts a backup, or nothing, in the place of etcd's data.
 func (c *cluster) replaceEtcd(backup string) {
 	c.t.Helper()
-	for i := range c.etcds {
-		if err := os.RemoveAll(c.etcdDir(i)); err != nil {
+	for i := range c.Etcds {
+		if err := os.RemoveAll(c.EtcdDir(i)); err != nil {
 			c.t.Fatal(err)
 		}
 		if backup == "" {
 			continue
 		}
-		if err := os.CopyFS(c.etcdDir(i), os.DirFS(filepath.Join(backup, fmt.Sprint(i)))); err != nil {
+		if err := os.CopyFS(c.EtcdDir(i), os.DirFS(filepath.Join(backup, fmt.Sprint(i)))); err != nil {
 			c.t.Fatal(err)
 		}
 	}
@@ -99,7 +96,7 @@ type clusterInfo struct {
 
 func (c *cluster) info(node int) (i clusterInfo, err error) {
 	client := http.Client{Timeout: 2 * time.Second}
-	resp, err := client.Get("http://" + c.http[node-1] + "/cluster.json")
+	resp, err := client.Get("http://" + c.HTTP[node-1] + "/cluster.json")
 	if err != nil {
 		return i, err
 	}
@@ -110,17 +107,9 @@ func (c *cluster) info(node int) (i clusterInfo, err error) {
 // addNode starts one more node, with further flags.
 func (c *cluster) addNode(flags ...string) (id int) {
 	c.t.Helper()
-	p := ports(c.t, 3)
-	id = len(c.nodes) + 1
-	args := slices.Clone(c.nodes[0].Args)
-	set := func(flag, value string) { args[slices.Index(args, flag)+1] = value }
-	c.kafka, c.http = append(c.kafka, fmt.Sprintf("127.0.0.1:%d", p[0])), append(c.http, fmt.Sprintf("127.0.0.1:%d", p[1]))
-	set("--kafka-addr", c.kafka[id-1])
-	set("--http-addr", c.http[id-1])
-	set("--peer-addr", fmt.Sprintf("127.0.0.1:%d", p[2]))
-	set("--node-id", fmt.Sprint(id))
-	set("--data-dir", filepath.Join(c.dir, fmt.Sprintf("node-%d", id)))
-	c.nodes = append(c.nodes, c.spawn(fmt.Sprintf("node-%d", id), append(args, flags...)...))
+	id, first := len(c.Nodes)+1, c.Node(1).Args
+	inherited := first[slices.Index(first, "--peer-addr")+2:]
+	c.AddNode(first[0], c.DataDir(id), slices.Concat(inherited, flags)...).MustStart()
 	return id
 }
 
@@ -146,7 +135,7 @@ func loseEtcd(t *testing.T, backup, afresh bool) {
 	c.createWith("first", "--replication-factor", "3")
 	c.createWith("first-aside", "--partitions", "4", "--replication-factor", "3")
 	c.createWith("doomed", "--replication-factor", "3")
-	first := startLoad(t, c.kafka, "first")
+	first := startLoad(t, c.Kafka, "first")
 	ids.take(1, 2, 3)
 	kept := ""
 	if backup {
@@ -154,7 +143,7 @@ func loseEtcd(t *testing.T, backup, afresh bool) {
 	}
 	c.createPatiently("second", "--replication-factor", "2")
 	c.createPatiently("second-aside", "--partitions", "4", "--replication-factor", "2")
-	second := startLoad(t, c.kafka, "second")
+	second := startLoad(t, c.Kafka, "second")
 	if out, err := c.raftsman("topic", "delete", "doomed"); err != nil {
 		t.Fatalf("delete: %v\n%s", err, out)
 	}
@@ -171,15 +160,15 @@ func loseEtcd(t *testing.T, backup, afresh bool) {
 	at := time.Now()
 	c.killEtcd()
 	if afresh {
-		for _, p := range c.nodes {
-			p.kill()
+		for _, p := range c.Nodes {
+			p.MustKill()
 		}
 	}
 	marks := c.marks()
 	c.replaceEtcd(kept)
 	if afresh {
-		for _, p := range c.nodes {
-			p.start()
+		for _, p := range c.Nodes {
+			p.MustStart()
 		}
 	}
 	waitFor(t, "all nodes to be frozen", 60*time.Second, func() bool {
@@ -189,14 +178,14 @@ func loseEtcd(t *testing.T, backup, afresh bool) {
 	c.frozenButServing(ids, first, second)
 	c.toldOnce(marks)
 	t.Logf("longest time without an acknowledgement since: first %v, second %v", first.longestGap(at).Round(time.Millisecond), second.longestGap(at).Round(time.Millisecond))
-	c.restore(backup && afresh, c.http...)
+	c.restore(backup && afresh, c.HTTP...)
 
 	c.createWith("after", "--replication-factor", "3")
 	if c.topicExists("doomed") {
 		t.Error("a deleted topic is back")
 	}
 	joined := c.addNode()
-	c.waitReady(joined)
+	c.WaitReady(joined)
 	highest := ids.last
 	if lowest := ids.takeMany(joined, 3); lowest <= highest {
 		t.Errorf("the new node hands out producer id %d, and %d was given out before", lowest, highest)
@@ -206,7 +195,7 @@ func loseEtcd(t *testing.T, backup, afresh bool) {
 	for _, l := range []*load{first, second} {
 		l.goesOn(t)
 		l.finish(t)
-		l.verify(t, c.kafka)
+		l.verify(t, c.Kafka)
 	}
 	ids.verify()
 }
@@ -223,24 +212,23 @@ func TestRestoreFindsUnlistedNode(t *testing.T) {
 			return err == nil && ok(i)
 		})
 	}
-	c.node(2).signal(syscall.SIGTERM)
-	<-c.node(2).Done()
+	c.Stop(2)
 	sees("node 1 to be alone", func(i clusterInfo) bool { return len(i.Nodes) == 1 })
 	c.etcdctl("del", "/raftsman/default/replica-ids")
 	sees("node 1 to freeze", func(i clusterInfo) bool { return i.Frozen != "" })
-	c.node(2).start()
+	c.Node(2).MustStart()
 	waitFor(t, "node 2 to register", time.Minute, func() bool {
 		_, err := c.info(2)
 		return err == nil && c.etcdctl("get", "/raftsman/default/nodes/2") != ""
 	})
-	c.restore(false, c.http[0])
+	c.restore(false, c.HTTP[0])
 }
 
 // awaitSavedTombstone waits until every node's copy of the metadata on disk has a deleted
 // topic. Nodes save that copy shortly after a change, and a killed node starts from it.
 func (c *cluster) awaitSavedTombstone() {
 	c.t.Helper()
-	for id := 1; id <= len(c.nodes); id++ {
+	for id := 1; id <= len(c.Nodes); id++ {
 		waitFor(c.t, fmt.Sprintf("node %d to save its metadata", id), 30*time.Second, func() bool {
 			saved, err := os.ReadFile(c.viewFile(id))
 			return err == nil && strings.Contains(string(saved), `"deleted/`)
@@ -250,7 +238,7 @@ func (c *cluster) awaitSavedTombstone() {
 
 // each says whether all nodes' cluster.json satisfies cond.
 func (c *cluster) each(cond func(clusterInfo) bool) bool {
-	for id := range c.nodes {
+	for id := range c.Nodes {
 		i, err := c.info(id + 1)
 		if err != nil || !cond(i) {
 			return false
@@ -261,7 +249,7 @@ func (c *cluster) each(cond func(clusterInfo) bool) bool {
 
 // marks is how much each node has logged.
 func (c *cluster) marks() (at []int) {
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes {
 		at = append(at, len(p.Output()))
 	}
 	return at
@@ -270,7 +258,7 @@ func (c *cluster) marks() (at []int) {
 // toldOnce: each node has said what to do exactly once, at error level.
 func (c *cluster) toldOnce(marks []int) {
 	c.t.Helper()
-	for i, p := range c.nodes {
+	for i, p := range c.Nodes {
 		var said []string
 		for line := range strings.SplitSeq(p.Output()[marks[i]:], "\n") {
 			if strings.Contains(line, "restore-metadata") {
@@ -293,8 +281,8 @@ func (c *cluster) frozenButServing(ids *takenIDs, loads ...*load) {
 	for _, l := range loads {
 		l.goesOn(c.t)
 	}
-	for id := range c.nodes {
-		c.waitReady(id + 1)
+	for id := range c.Nodes {
+		c.WaitReady(id + 1)
 		c.newClients(id+1, "first-aside")
 		c.newClients(id+1, "second-aside")
 		ids.take(id + 1)
@@ -330,12 +318,11 @@ func (c *cluster) restore(oneStopped bool, addrs ...string) {
 		c.t.Errorf("it wrote without being asked to: %v\n%s", err, out)
 	}
 	if oneStopped {
-		c.node(3).signal(syscall.SIGTERM)
-		<-c.node(3).Done()
+		c.Stop(3)
 		if out, err := c.raftsman(append(args, "--yes")...); err == nil || !strings.Contains(out, "the views of nodes 3 are missing") {
 			c.t.Errorf("it went on without node 3: %v\n%s", err, out)
 		}
-		args = append(args, "--data-dir", filepath.Join(c.dir, "node-3"))
+		args = append(args, "--data-dir", filepath.Join(c.Dir, "node-3"))
 	}
 	before := c.keys()
 	out, err := c.raftsman(append(args, "--dry-run")...)
@@ -360,18 +347,17 @@ func (c *cluster) restore(oneStopped bool, addrs ...string) {
 		c.t.Errorf("result %+v, %v\n%s", result, err, out)
 	}
 	if oneStopped {
-		c.node(3).start()
-		c.waitReady(3)
+		c.Restart(3)
 	}
 	waitFor(c.t, "all nodes to thaw", 30*time.Second, func() bool {
 		return c.each(func(i clusterInfo) bool { return i.Frozen == "" && i.Epoch == result.Epoch })
 	})
 	waitFor(c.t, "a controller", 30*time.Second, func() bool { return c.winnerOrNone() > 0 })
 	waitFor(c.t, "all nodes to be registered", 30*time.Second, func() bool {
-		return strings.Count(c.etcdctl("get", "--prefix", "--keys-only", "/raftsman/default/nodes/"), "/nodes/") == len(c.nodes)
+		return strings.Count(c.etcdctl("get", "--prefix", "--keys-only", "/raftsman/default/nodes/"), "/nodes/") == len(c.Nodes)
 	})
 	c.awaitChanges()
-	if out, err := c.raftsman("cluster", "restore-metadata", "--http", c.http[0], "--yes"); err == nil || !strings.Contains(out, "there is nothing to restore") {
+	if out, err := c.raftsman("cluster", "restore-metadata", "--http", c.HTTP[0], "--yes"); err == nil || !strings.Contains(out, "there is nothing to restore") {
 		c.t.Errorf("a second restore of a well etcd: %v\n%s", err, out)
 	}
 }

@@ -29,14 +29,14 @@ func sessionTTL(t *testing.T) time.Duration {
 }
 
 func (c *cluster) killEtcd() {
-	for _, p := range c.etcds {
-		p.kill()
+	for _, p := range c.Etcds {
+		p.MustKill()
 	}
 }
 
 func (c *cluster) startEtcd() {
-	for _, p := range c.etcds {
-		p.start()
+	for _, p := range c.Etcds {
+		p.MustStart()
 	}
 }
 
@@ -53,8 +53,8 @@ func TestWithoutEtcd(t *testing.T) {
 	t.Logf("node %d has no replica of the topic, its lease's life is %v", aside, ttl)
 	ids := newIDs(t, c)
 	ids.take(1, 2, 3, 4)
-	l := startLoad(t, c.kafka, "numbers")
-	r := startReading(t, c.kafka, "numbers")
+	l := startLoad(t, c.Kafka, "numbers")
+	r := startReading(t, c.Kafka, "numbers")
 	waitFor(t, "acknowledgements", 20*time.Second, func() bool { return l.ackedSince(time.Time{}) > 500 })
 
 	c.killEtcd()
@@ -68,15 +68,14 @@ func TestWithoutEtcd(t *testing.T) {
 
 	old := c.leader("numbers", 0)
 	at = time.Now()
-	c.node(old).kill()
+	c.Node(old).MustKill()
 	found := c.awaitLeaders("numbers", at, old)
 	waitFor(t, "acknowledgements after the kill", 30*time.Second, func() bool { return l.ackedSince(at.Add(50*time.Millisecond)) > 200 })
 	t.Logf("leader (node %d) killed: longest time without an acknowledgement %v; the nodes named another leader after %v (wanted: 2s)",
 		old, l.longestGap(at).Round(time.Millisecond), found)
 
 	at = time.Now()
-	c.node(old).start()
-	c.waitReady(old)
+	c.Restart(old)
 	t.Logf("node %d, started without etcd, was ready after %v", old, time.Since(at).Round(time.Millisecond))
 	c.newClients(old, "side")
 	ids.take(old)
@@ -85,8 +84,8 @@ func TestWithoutEtcd(t *testing.T) {
 		at = time.Now()
 		c.restartAll(sig)
 		begun := time.Now()
-		for id := range c.nodes {
-			c.waitReady(id + 1)
+		for id := range c.Nodes {
+			c.WaitReady(id + 1)
 		}
 		ready := time.Since(begun)
 		waitFor(t, "acknowledgements after the restart", 60*time.Second, func() bool { return l.ackedSince(begun) > 100 })
@@ -98,7 +97,7 @@ func TestWithoutEtcd(t *testing.T) {
 	}
 	l.goesOn(t)
 	r.goesOn(t, l)
-	for id := range c.nodes {
+	for id := range c.Nodes {
 		message, code := c.tryCreate(id+1, "meanwhile")
 		if !retriable(code) || message == "" {
 			t.Errorf("node %d answers the wish for a new topic with %v %q, not with a retriable error", id+1, code, message)
@@ -124,20 +123,20 @@ func TestWithoutEtcd(t *testing.T) {
 		return code == nil
 	})
 	t.Logf("a topic could be created %v after all nodes were registered", time.Since(at).Round(time.Millisecond))
-	for id := range c.nodes {
+	for id := range c.Nodes {
 		waitFor(t, "node "+strconv.Itoa(id+1)+" to follow etcd", 30*time.Second, func() bool {
 			i, err := c.info(id + 1)
 			return err == nil && i.Source == "etcd"
 		})
 	}
 	c.createWith("after", "--replication-factor", "3")
-	if out, err := c.raftsman("cluster", "status", "--http", c.http[0]); err != nil || strings.Contains(out, "frozen") {
+	if out, err := c.raftsman("cluster", "status", "--http", c.HTTP[0]); err != nil || strings.Contains(out, "frozen") {
 		t.Errorf("cluster status: %v\n%s", err, out)
 	}
 	ids.take(1, 2, 3, 4)
 	l.finish(t)
 	r.finish(t, l)
-	l.verify(t, c.kafka)
+	l.verify(t, c.Kafka)
 	ids.verify()
 }
 
@@ -167,14 +166,14 @@ func (l *load) firstAfter(at time.Time) time.Time {
 
 // restartAll stops all nodes and starts them again.
 func (c *cluster) restartAll(sig syscall.Signal) {
-	for _, p := range c.nodes {
-		p.signal(sig)
+	for _, p := range c.Nodes {
+		p.MustSignal(sig)
 	}
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes {
 		<-p.Done()
 	}
-	for _, p := range c.nodes {
-		p.start()
+	for _, p := range c.Nodes {
+		p.MustStart()
 	}
 }
 
@@ -194,7 +193,7 @@ func (c *cluster) writeAndRead(via int, topic, name string, opts ...kgo.Opt) {
 	ctx, cancel := contextOf(c.t, 30*time.Second)
 	defer cancel()
 	at := time.Now()
-	p, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.kafka[via-1]), kgo.DefaultProduceTopic(topic),
+	p, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.Kafka[via-1]), kgo.DefaultProduceTopic(topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(250*time.Millisecond))...)
 	if err != nil {
 		c.t.Fatal(err)
@@ -212,7 +211,7 @@ func (c *cluster) writeAndRead(via int, topic, name string, opts ...kgo.Opt) {
 		}
 		offsets[res.Record.Partition] = kgo.NewOffset().At(res.Record.Offset)
 	}
-	reader, err := kgo.NewClient(kgo.SeedBrokers(c.kafka[via-1]), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: offsets}))
+	reader, err := kgo.NewClient(kgo.SeedBrokers(c.Kafka[via-1]), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: offsets}))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -239,10 +238,10 @@ func TestStoppedInOrder(t *testing.T) {
 	c := startCluster(t, 3, sessionTTL(t))
 	c.createWith("numbers", "--replication-factor", "3")
 	c.createWith("side", "--partitions", "4", "--replication-factor", "2")
-	l := startLoad(t, c.kafka, "numbers")
+	l := startLoad(t, c.Kafka, "numbers")
 	l.goesOn(t)
-	for i, p := range c.nodes {
-		p.signal(syscall.SIGTERM)
+	for i, p := range c.Nodes {
+		p.MustSignal(syscall.SIGTERM)
 		<-p.Done()
 		if i < 2 {
 			waitFor(t, "the next node to see it go", 20*time.Second, func() bool {
@@ -252,20 +251,20 @@ func TestStoppedInOrder(t *testing.T) {
 		}
 	}
 	c.killEtcd()
-	for _, p := range c.nodes {
-		p.start()
+	for _, p := range c.Nodes {
+		p.MustStart()
 	}
 	begun := time.Now()
 	waitFor(t, "acknowledgements after the start", 60*time.Second, func() bool { return l.ackedSince(begun) > 100 })
 	t.Logf("first acknowledgement %v after the last start", l.firstAfter(begun).Sub(begun).Round(time.Millisecond))
-	for id := range c.nodes {
-		c.waitReady(id + 1)
+	for id := range c.Nodes {
+		c.WaitReady(id + 1)
 		c.newClients(id+1, "side")
 	}
 	l.finish(t)
-	l.verify(t, c.kafka)
+	l.verify(t, c.Kafka)
 }
 
 func (c *cluster) viewFile(node int) string {
-	return filepath.Join(c.dir, "node-"+strconv.Itoa(node), "view.json")
+	return filepath.Join(c.Dir, "node-"+strconv.Itoa(node), "view.json")
 }

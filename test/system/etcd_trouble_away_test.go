@@ -20,7 +20,7 @@ func TestEtcdSlow(t *testing.T) {
 	var slow *testetcd.Slow
 	x := newTrouble(t, clusterSpec{
 		nodes: 3, ttl: 10 * time.Second,
-		etcdStarted: func(c *cluster) { slow = testetcd.NewSlow(t, c.etcdURL[0]) },
+		etcdStarted: func(c *cluster) { slow = testetcd.NewSlow(t, c.EtcdURL[0]) },
 		flags:       func(int) []string { return []string{"--etcd-endpoints", slow.URL()} },
 	}.start(t))
 	before := x.placement()
@@ -44,19 +44,19 @@ func TestEtcdWithoutLeader(t *testing.T) {
 	x := newTrouble(t, clusterSpec{nodes: 3, ttl: sessionTTL(t), etcdMembers: 3}.start(t))
 	for _, how := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGKILL} {
 		x.begin()
-		for _, p := range x.etcds[:2] {
-			p.signal(how)
+		for _, p := range x.Etcds[:2] {
+			p.MustSignal(how)
 		}
 		x.hasLogged("etcd is unreachable")
 		x.endures(4 * x.ttl)
 		x.changes(1, "meanwhile-"+how.String()[:4])
 		x.changes(2, "meanwhile-"+how.String()[:4])
-		for _, p := range x.etcds[:2] {
+		for _, p := range x.Etcds[:2] {
 			if how == syscall.SIGSTOP {
-				p.signal(syscall.SIGCONT)
+				p.MustSignal(syscall.SIGCONT)
 			} else {
 				<-p.Done()
-				p.start()
+				p.MustStart()
 			}
 		}
 		waitFor(t, "a controller", 60*time.Second, func() bool { return x.winnerOrNone() > 0 })
@@ -86,9 +86,8 @@ func TestEtcdOutOfSpace(t *testing.T) {
 	x.revokeLease(2)
 	x.endures(2 * x.ttl)
 	x.changes(2, "meanwhile")
-	x.node(3).kill() // and one that starts does not either
-	x.node(3).start()
-	x.waitReady(3)
+	x.Node(3).MustKill() // and one that starts does not either
+	x.Restart(3)
 	x.endures(2 * x.ttl)
 
 	x.etcdctl("del", "/foreign")

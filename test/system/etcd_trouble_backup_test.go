@@ -38,38 +38,33 @@ func TestEtcdSnapshot(t *testing.T) {
 	t.Parallel()
 	tool := snapshotRestorer(t)
 	x := newTrouble(t, startCluster(t, 3, sessionTTL(t)))
-	file := filepath.Join(x.dir, "backup.db")
+	file := filepath.Join(x.Dir, "backup.db")
 	ids := newIDs(t, x.cluster)
 	ids.take(1, 2, 3)
 	x.etcdctl("snapshot", "save", file)
 	x.createWith("late", "--replication-factor", "3")
 	ids.takeMany(2, 11_000)
-	late := startLoad(t, x.kafka, "late")
+	late := startLoad(t, x.Kafka, "late")
 	late.goesOn(t)
 	keys := x.keys()
 	x.begin()
-	etcd := x.etcds[0]
-	etcd.signal(syscall.SIGKILL)
+	etcd := x.Etcds[0]
+	etcd.MustSignal(syscall.SIGKILL)
 	<-etcd.Done()
-	if err := os.RemoveAll(x.etcdDir(0)); err != nil {
+	if err := os.RemoveAll(x.EtcdDir(0)); err != nil {
 		t.Fatal(err)
 	}
 	flags := map[string]string{}
 	for i, arg := range etcd.Args[:len(etcd.Args)-1] {
 		flags[arg] = etcd.Args[i+1]
 	}
-	cmd := exec.Command(tool, "snapshot", "restore", file, "--data-dir", x.etcdDir(0), "--name", "e0",
+	cmd := exec.Command(tool, "snapshot", "restore", file, "--data-dir", x.EtcdDir(0), "--name", "e0",
 		"--initial-cluster", flags["--initial-cluster"], "--initial-advertise-peer-urls", flags["--initial-advertise-peer-urls"])
 	cmd.Env = append(os.Environ(), "ETCDCTL_API=3")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("restore the snapshot: %v\n%s", err, out)
 	}
-	etcd.start()
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("etcd wrote: %s", etcd.Output())
-		}
-	})
+	etcd.MustStart()
 	waitFor(t, "all nodes to be frozen", 60*time.Second, func() bool {
 		return x.each(func(i clusterInfo) bool { return i.Frozen != "" })
 	})
@@ -83,13 +78,13 @@ func TestEtcdSnapshot(t *testing.T) {
 	}
 	x.toldOnce(x.marks)
 
-	out, err := x.raftsman("cluster", "restore-metadata", "--http", strings.Join(x.http, ","), "--yes")
+	out, err := x.raftsman("cluster", "restore-metadata", "--http", strings.Join(x.HTTP, ","), "--yes")
 	if err != nil {
 		t.Fatalf("restore: %v\n%s", err, out)
 	}
 	t.Log(out)
 	x.mended("after")
-	for id := range x.nodes {
+	for id := range x.Nodes {
 		if i, err := x.info(id + 1); err != nil || i.Epoch != 2 {
 			t.Errorf("node %d is at epoch %d, %v", id+1, i.Epoch, err)
 		}
@@ -102,7 +97,7 @@ func TestEtcdSnapshot(t *testing.T) {
 	}
 	highest := ids.last
 	joined := x.addNode()
-	x.waitReady(joined)
+	x.WaitReady(joined)
 	if lowest := ids.takeMany(joined, 3); lowest <= highest {
 		t.Errorf("producer id %d was handed out after %d", lowest, highest)
 	}

@@ -29,7 +29,7 @@ func newTrouble(t *testing.T, c *cluster) *trouble {
 	x := &trouble{cluster: c, t: t}
 	c.createWith("numbers", "--replication-factor", "3")
 	c.createWith("side", "--partitions", "4", "--replication-factor", "3")
-	x.load, x.read = startLoad(t, c.kafka, "numbers"), startReading(t, c.kafka, "numbers")
+	x.load, x.read = startLoad(t, c.Kafka, "numbers"), startReading(t, c.Kafka, "numbers")
 	x.load.goesOn(t)
 	x.read.goesOn(t, x.load)
 	x.begin()
@@ -44,7 +44,7 @@ func (x *trouble) serves() {
 	x.t.Helper()
 	x.load.goesOn(x.t)
 	x.read.goesOn(x.t, x.load)
-	for id := range x.nodes {
+	for id := range x.Nodes {
 		x.newClients(id+1, "side")
 	}
 }
@@ -71,7 +71,7 @@ func (x *trouble) changes(node int, topic string) {
 // mended checks that topics can be created again.
 func (x *trouble) mended(topic string) {
 	x.t.Helper()
-	for id := range x.nodes {
+	for id := range x.Nodes {
 		waitFor(x.t, fmt.Sprintf("node %d to create a topic", id+1), 60*time.Second, func() bool {
 			message, code := x.tryCreate(id+1, topic)
 			if code != nil && !retriable(code) && !errors.Is(code, kerr.TopicAlreadyExists) {
@@ -90,7 +90,7 @@ func (x *trouble) finish() {
 	x.t.Logf("longest time without an acknowledgement: %v", x.load.longestGap(x.since).Round(time.Millisecond))
 	x.load.finish(x.t)
 	x.read.finish(x.t, x.load)
-	x.load.verify(x.t, x.kafka)
+	x.load.verify(x.t, x.Kafka)
 }
 
 var logMessage = regexp.MustCompile(`level=(WARN|ERROR) msg=("(?:[^"\\]|\\.)*"|\S+)`)
@@ -99,7 +99,7 @@ var logMessage = regexp.MustCompile(`level=(WARN|ERROR) msg=("(?:[^"\\]|\\.)*"|\
 // often than most. It returns what each said since the beginning.
 func (x *trouble) quiet(most int) (said []string) {
 	x.t.Helper()
-	for i, p := range x.nodes[:len(x.marks)] {
+	for i, p := range x.Nodes[:len(x.marks)] {
 		out := p.Output()[x.marks[i]:]
 		said = append(said, out)
 		times := map[string]int{}
@@ -121,7 +121,7 @@ func (x *trouble) quiet(most int) (said []string) {
 // once checks that each node has said something exactly once since the beginning.
 func (x *trouble) once(what ...string) {
 	x.t.Helper()
-	for i, p := range x.nodes {
+	for i, p := range x.Nodes {
 		n := 0
 		for line := range strings.SplitSeq(p.Output()[x.marks[i]:], "\n") {
 			if !slices.ContainsFunc(what, func(s string) bool { return !strings.Contains(line, s) }) {
@@ -171,7 +171,7 @@ func (x *trouble) value(key string) string {
 // hasLogged waits until every node has said something since the beginning.
 func (x *trouble) hasLogged(what string) {
 	x.t.Helper()
-	for i, p := range x.nodes {
+	for i, p := range x.Nodes {
 		waitFor(x.t, fmt.Sprintf("%s to say %q", p.Name, what), 30*time.Second, func() bool {
 			return strings.Contains(p.Output()[x.marks[i]:], what)
 		})

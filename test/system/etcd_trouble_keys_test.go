@@ -135,9 +135,8 @@ func TestKeysDeletedByHand(t *testing.T) {
 		b, err := os.ReadFile(x.viewFile(1))
 		return err == nil && strings.Count(string(b), `"gone":true`) == len(lost)
 	})
-	x.node(1).kill() // and it starts with what it has on disk
-	x.node(1).start()
-	x.waitReady(1)
+	x.Node(1).MustKill() // and it starts with what it has on disk
+	x.Restart(1)
 	x.serves()
 	x.begin()
 	winner := x.winner()
@@ -145,13 +144,13 @@ func TestKeysDeletedByHand(t *testing.T) {
 	waitFor(t, "another winner", 30*time.Second, func() bool { w := x.winnerOrNone(); return w > 0 && w != winner })
 	x.mended("another-winner")
 	joined := x.addNode() // one that has never seen the keys
-	x.waitReady(joined)
+	x.WaitReady(joined)
 	for w := x.winner(); w != joined; w = x.winner() {
 		x.revokeLease(w)
 		waitFor(t, "another winner", 30*time.Second, func() bool { n := x.winnerOrNone(); return n > 0 && n != w })
 	}
 	waitFor(t, "the new winner to say what it does not place", 30*time.Second, func() bool {
-		return strings.Contains(x.node(joined).Output(), "a partition is never re-created")
+		return strings.Contains(x.Node(joined).Output(), "a partition is never re-created")
 	})
 	for _, key := range lost {
 		if now := x.value(key); now != "" {
@@ -160,7 +159,7 @@ func TestKeysDeletedByHand(t *testing.T) {
 	}
 	x.load.goesOn(t)
 
-	out, err := x.raftsman("cluster", "restore-metadata", "--http", strings.Join(x.http, ","), "--yes")
+	out, err := x.raftsman("cluster", "restore-metadata", "--http", strings.Join(x.HTTP, ","), "--yes")
 	if err != nil {
 		t.Fatalf("restore: %v\n%s", err, out)
 	}

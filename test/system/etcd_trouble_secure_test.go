@@ -80,12 +80,12 @@ func (a *authority) issue(name string, left time.Duration) (certFile, keyFile st
 // about it.
 func (x *trouble) addWrong(want []string, flags ...string) {
 	x.t.Helper()
-	n := len(x.nodes)
-	if err := os.Remove(filepath.Join(x.dir, fmt.Sprintf("node-%d.log", n+1))); err != nil && !os.IsNotExist(err) {
+	n := len(x.Nodes)
+	if err := os.Remove(filepath.Join(x.Dir, fmt.Sprintf("node-%d.log", n+1))); err != nil && !os.IsNotExist(err) {
 		x.t.Fatal(err)
 	}
 	id := x.addNode(flags...)
-	p := x.node(id)
+	p := x.Node(id)
 	waitFor(x.t, fmt.Sprintf("node %d to say %q", id, want), 30*time.Second, func() bool {
 		return !slices.ContainsFunc(want, func(s string) bool { return !strings.Contains(p.Output(), s) })
 	})
@@ -94,8 +94,8 @@ func (x *trouble) addWrong(want []string, flags ...string) {
 			x.t.Log(line)
 		}
 	}
-	p.cleanUp()
-	x.nodes, x.kafka, x.http = x.nodes[:n], x.kafka[:n], x.http[:n]
+	p.Close()
+	x.Nodes, x.Kafka, x.HTTP, x.Peer = x.Nodes[:n], x.Kafka[:n], x.HTTP[:n], x.Peer[:n]
 }
 
 // TestEtcdTLS runs with an etcd that wants certificates of its clients.
@@ -122,19 +122,19 @@ func TestEtcdTLS(t *testing.T) {
 
 	// etcd's own certificate runs out.
 	x.begin()
-	etcd := x.etcds[0]
-	etcd.kill()
+	etcd := x.Etcds[0]
+	etcd.MustKill()
 	oldCert, oldKey := ca.issue("old-server", -time.Minute)
 	good := etcd.Args
 	etcd.Args = slices.Clone(good)
 	etcd.Args[slices.Index(etcd.Args, serverCert)], etcd.Args[slices.Index(etcd.Args, serverKey)] = oldCert, oldKey
-	etcd.start()
+	etcd.MustStart()
 	x.hasLogged("TLS with etcd failed")
 	x.endures(3 * x.ttl)
 	x.changes(1, "meanwhile")
-	etcd.kill()
+	etcd.MustKill()
 	etcd.Args = good
-	etcd.start()
+	etcd.MustStart()
 	x.mended("after")
 	x.once("TLS with etcd failed", "has expired")
 	x.quiet(8)
@@ -154,7 +154,7 @@ func TestEtcdUsers(t *testing.T) {
 		etcdFlags:    []string{"--auth-token-ttl", "1", "--bcrypt-cost", "4"},
 		etcdctlFlags: []string{"--user", "root:topsecret"},
 		etcdStarted: func(c *cluster) {
-			ctl := &cluster{t: t, etcdURL: c.etcdURL} // without credentials: there is no user yet
+			ctl := &cluster{Processes: c.Processes, t: t} // without credentials: there is no user yet
 			waitFor(t, "etcd", 30*time.Second, func() bool { return strings.Contains(ctl.tryEtcdctl("", "endpoint", "health"), "is healthy") })
 			for _, args := range [][]string{ // as in docs/operations/security.md
 				{"user", "add", "root:topsecret"},
@@ -176,7 +176,7 @@ func TestEtcdUsers(t *testing.T) {
 	x.endures(x.ttl)
 	x.quiet(6)
 
-	out, _ := x.raftsman("cluster", "restore-metadata", "--dry-run", "--http", x.http[0], "--etcd-user", "raftsman", "--etcd-password-file", password)
+	out, _ := x.raftsman("cluster", "restore-metadata", "--dry-run", "--http", x.HTTP[0], "--etcd-user", "raftsman", "--etcd-password-file", password)
 	if !strings.Contains(out, "there is nothing to restore") {
 		t.Errorf("restore-metadata with the nodes' user: %s", out)
 	}
@@ -216,12 +216,11 @@ func TestEtcdUsers(t *testing.T) {
 	}
 
 	// All nodes start while etcd is away, user and all.
-	x.etcds[0].kill()
-	x.node(1).kill()
-	x.node(1).start()
-	x.waitReady(1)
+	x.Etcds[0].MustKill()
+	x.Node(1).MustKill()
+	x.Restart(1)
 	x.serves()
-	x.etcds[0].start()
+	x.Etcds[0].MustStart()
 	x.mended("last")
 	x.finish()
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/profile"
 	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // TestEtcdctlManual runs each command of the manual's page, and waits for its effect.
@@ -54,7 +55,7 @@ func TestEtcdctlManual(t *testing.T) {
 				}
 			}
 			sh := exec.CommandContext(t.Context(), "sh", "-ec", strings.Join(append(prelude, command), "\n"))
-			sh.Env = child.Environ("ETCDCTL_ENDPOINTS="+c.etcdURL[0], "PATH="+filepath.Dir(binary(t, "etcdctl"))+":"+os.Getenv("PATH"))
+			sh.Env = child.Environ("ETCDCTL_ENDPOINTS="+c.EtcdURL[0], "PATH="+filepath.Dir(harness.Binary(t, "etcdctl"))+":"+os.Getenv("PATH"))
 			if out, err := sh.CombinedOutput(); err != nil {
 				t.Fatalf("%s: %v\n%s", command, err, out)
 			}
@@ -91,13 +92,13 @@ func TestEtcdctlManual(t *testing.T) {
 	c.etcdctl("put", "/raftsman/default/ops/typo", `{"kind":"transfer","topic":"typed","partiton":1,"node":3}`)
 	shows("ops describe typo", "refused", `did you mean "partition"`)
 
-	c.node(4).kill()
+	c.Node(4).MustKill()
 	waitFor(t, "node 4 to lose its registration", time.Minute, func() bool {
 		return c.etcdctl("get", "--keys-only", "/raftsman/default/nodes/4") == ""
 	})
 	shows("cluster status", "away")
-	for _, etcd := range c.etcds {
-		etcd.kill()
+	for _, etcd := range c.Etcds {
+		etcd.MustKill()
 	}
 	shows("cluster status", "unreachable")
 }
@@ -107,13 +108,13 @@ func TestProbesWithoutEtcd(t *testing.T) {
 	s := newSite(t, 1)
 	s.launch(1, "--etcd-endpoints", "http://"+s.etcdClient[0])
 	s.until("an answer to /readyz", func() error {
-		status, body, err := getAs(t, profile.Profile{}, "http://"+s.http[0]+"/readyz")
+		status, body, err := getAs(t, profile.Profile{}, "http://"+s.HTTP[0]+"/readyz")
 		if err == nil && (status != http.StatusServiceUnavailable || !strings.Contains(body, "waiting for etcd")) {
 			t.Fatalf("%d %s", status, body)
 		}
 		return err
 	})
-	if status, _, err := getAs(t, profile.Profile{}, "http://"+s.http[0]+"/healthz"); status != http.StatusOK {
+	if status, _, err := getAs(t, profile.Profile{}, "http://"+s.HTTP[0]+"/healthz"); status != http.StatusOK {
 		t.Errorf("/healthz: %d, %v", status, err)
 	}
 }

@@ -48,7 +48,7 @@ func TestLeaderKilled(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 10*time.Second)
 	c.create("numbers", 1)
-	l := startLoad(t, c.kafka, "numbers")
+	l := startLoad(t, c.Kafka, "numbers")
 	waitFor(t, "acknowledgements", 10*time.Second, func() bool { return l.ackedSince(time.Time{}) > 200 })
 	var gaps []time.Duration
 	for i := range repetitions(10) {
@@ -58,20 +58,20 @@ func TestLeaderKilled(t *testing.T) {
 			return leader > 0
 		})
 		at := time.Now()
-		c.node(leader).kill()
-		c.node(leader).start()
+		c.Node(leader).MustKill()
+		c.Node(leader).MustStart()
 		waitFor(t, "acknowledgements after the kill", 30*time.Second, func() bool {
 			return l.ackedSince(at.Add(50*time.Millisecond)) > 500
 		})
 		gaps = append(gaps, l.longestGap(at))
 		t.Logf("kill %d: node %d, longest time without an acknowledgement %v", i+1, leader, gaps[i].Round(time.Millisecond))
-		c.waitReady(leader)
+		c.WaitReady(leader)
 		if gaps[i] > time.Second {
 			c.logSince(at)
 		}
 	}
 	l.finish(t)
-	l.verify(t, c.kafka)
+	l.verify(t, c.Kafka)
 	t.Logf("median of the longest times without an acknowledgement: %v", median(gaps).Round(time.Millisecond))
 }
 
@@ -79,7 +79,7 @@ func TestLeaderKilled(t *testing.T) {
 func (c *cluster) logSince(at time.Time) {
 	c.t.Helper()
 	from := "time=" + at.UTC().Format("2006-01-02T15:04:05.000")
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes {
 		for _, line := range strings.Split(p.Output(), "\n") {
 			if line > from {
 				c.t.Log(p.Name, line)
@@ -95,7 +95,7 @@ func TestWinnerKilled(t *testing.T) {
 	ttl := 5 * time.Second
 	c := startCluster(t, 3, ttl)
 	old := c.winner()
-	c.node(old).kill()
+	c.Node(old).MustKill()
 	at := time.Now()
 	waitFor(t, "another winner", 10*ttl, func() bool { w := c.winner(); return w > 0 && w != old })
 	t.Logf("node %d won %v after node %d was killed (wanted: within %v)", c.winner(), time.Since(at).Round(time.Millisecond), old, ttl+2*time.Second)
@@ -121,9 +121,9 @@ func TestWinnerPaused(t *testing.T) {
 	c := startCluster(t, 3, ttl)
 	old := c.winner()
 	waitFor(t, "the controller to know it", 20*time.Second, func() bool {
-		return strings.Contains(c.node(old).Output(), "this node is the controller")
+		return strings.Contains(c.Node(old).Output(), "this node is the controller")
 	})
-	c.node(old).signal(syscall.SIGSTOP)
+	c.Node(old).MustSignal(syscall.SIGSTOP)
 	at := time.Now()
 	waitFor(t, "another winner", 10*ttl, func() bool { w := c.winner(); return w > 0 && w != old })
 	// A topic whose placement the paused winner has not seen; it would place it
@@ -131,18 +131,18 @@ func TestWinnerPaused(t *testing.T) {
 	c.createWith("meanwhile", "--replication-factor", "2")
 	before := c.etcdctl("get", "--prefix", "/raftsman/default/assignments/")
 	waitFor(t, "twice the lease's life", 10*ttl, func() bool { return time.Since(at) > 2*ttl })
-	c.node(old).signal(syscall.SIGCONT)
+	c.Node(old).MustSignal(syscall.SIGCONT)
 	waitFor(t, "the old winner to be a candidate again", 20*time.Second, func() bool {
 		return strings.Contains(c.etcdctl("get", "--prefix", "/raftsman/default/leader/"), fmt.Sprintf(`{"node":%d,`, old)) && c.winner() != old
 	})
-	c.waitReady(old)
+	c.WaitReady(old)
 	waitFor(t, "the refused transaction", 20*time.Second, func() bool {
-		return strings.Contains(c.node(old).Output(), "transaction refused")
+		return strings.Contains(c.Node(old).Output(), "transaction refused")
 	})
 	if after := c.etcdctl("get", "--prefix", "/raftsman/default/assignments/"); after != before {
 		t.Errorf("assignments changed:\n%s\nwas\n%s", after, before)
 	}
-	for _, line := range strings.Split(c.node(old).Output(), "\n") {
+	for _, line := range strings.Split(c.Node(old).Output(), "\n") {
 		if strings.Contains(line, "controller") {
 			t.Log(line)
 		}

@@ -19,13 +19,12 @@ import (
 	"time"
 )
 
-func (c *cluster) dataDir(id int) string { return filepath.Join(c.dir, fmt.Sprintf("node-%d", id)) }
-func (c *cluster) walDir(id int) string  { return filepath.Join(c.dataDir(id), "wal") }
+func (c *cluster) walDir(id int) string { return filepath.Join(c.DataDir(id), "wal") }
 
 // metric is the sum of a node's series of that name; 0 when it does not answer.
 func (c *cluster) metric(id int, name string) (sum float64) {
 	client := http.Client{Timeout: time.Second}
-	resp, err := client.Get("http://" + c.http[id-1] + "/metrics")
+	resp, err := client.Get("http://" + c.HTTP[id-1] + "/metrics")
 	if err != nil {
 		return 0
 	}
@@ -126,7 +125,7 @@ func (c *cluster) dirsOf(topic string, partition, id int) (dirs []string) {
 	if a.Shard != 0 {
 		topic, partition, slot = "#shard", a.Shard, fmt.Sprint(a.Slot)
 	}
-	files, _ := filepath.Glob(filepath.Join(c.dataDir(id), "partitions", "*", "replica.json"))
+	files, _ := filepath.Glob(filepath.Join(c.DataDir(id), "partitions", "*", "replica.json"))
 	for _, name := range files {
 		b, _ := os.ReadFile(name) // it may be gone
 		if strings.Contains(string(b), fmt.Sprintf(`"topic":%q`, topic)) && strings.Contains(string(b), fmt.Sprintf(`"partition":%d,`, partition)) {
@@ -194,7 +193,7 @@ func watchSize(c *cluster, limit int64) *sizeWatch {
 				return
 			case <-tick.C:
 			}
-			for id := range c.nodes {
+			for id := range c.Nodes {
 				w.sample(c, id+1, n%16 == 0)
 			}
 		}

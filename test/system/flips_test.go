@@ -25,6 +25,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // fileKind is a kind of files in a data directory.
@@ -148,7 +149,7 @@ func (f *flips) choose(dir string) flip {
 // reads is what a command of raftsman debug says of files.
 func reads(t *testing.T, args ...string) (out string, sound bool) {
 	t.Helper()
-	cmd := exec.Command(binary(t, "raftsman"), append([]string{"debug"}, append(args, "-o", "json")...)...)
+	cmd := exec.Command(harness.Binary(t, "raftsman"), append([]string{"debug"}, append(args, "-o", "json")...)...)
 	cmd.Env = child.Environ()
 	b, err := cmd.Output()
 	return string(b), err == nil
@@ -327,7 +328,7 @@ func (f *flips) flipStopped(dir string, most int) (all []flip) {
 func (f *flips) free(id int) {
 	f.t.Helper()
 	noted := func() bool {
-		notes, _ := filepath.Glob(filepath.Join(f.c.dataDir(id), "partitions", "*.freed"))
+		notes, _ := filepath.Glob(filepath.Join(f.c.DataDir(id), "partitions", "*.freed"))
 		return len(notes) > 0
 	}
 	if noted() {
@@ -337,7 +338,7 @@ func (f *flips) free(id int) {
 		waitFor(f.t, "three replicas of moved", time.Minute, func() bool { return f.c.threeInSync("moved", 1) })
 	}
 	move := func(to string) {
-		if out, err := f.c.raftsman("partition", "move", "moved/0", "--to", to, "--force", "--http", strings.Join(f.c.http, ",")); err != nil {
+		if out, err := f.c.raftsman("partition", "move", "moved/0", "--to", to, "--force", "--http", strings.Join(f.c.HTTP, ",")); err != nil {
 			f.t.Fatalf("move to %s: %v\n%s", to, err, out)
 		}
 	}
@@ -354,14 +355,14 @@ func (f *flips) round(most int) int {
 	f.t.Helper()
 	id := 1 + f.rnd.IntN(3)
 	f.free(id)
-	n, dir := f.c.node(id), f.c.dataDir(id)
+	n, dir := f.c.Node(id), f.c.DataDir(id)
 	before, began := len(n.Output()), time.Now()
 	var all []flip
 	running := f.rnd.IntN(3) == 0
 	if running {
 		all = f.flipRunning(dir)
 	}
-	n.signal([]syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}[f.rnd.IntN(2)])
+	n.MustSignal([]syscall.Signal{syscall.SIGTERM, syscall.SIGKILL}[f.rnd.IntN(2)])
 	<-n.Done()
 	if running {
 		for i := range all {
@@ -370,7 +371,7 @@ func (f *flips) round(most int) int {
 	} else {
 		all = f.flipStopped(dir, most)
 	}
-	n.start()
+	n.MustStart()
 	var said []string
 	for _, x := range all {
 		f.done[x.kind.name]++
@@ -386,7 +387,7 @@ func (f *flips) round(most int) int {
 	if n.Exited() {
 		f.t.Fatalf("node %d did not start again: %s", id, lastLine(n.Output()))
 	}
-	f.c.waitReady(id)
+	f.c.WaitReady(id)
 	var found strings.Builder
 	var last string
 	waitFor(f.t, "the cluster to be whole", 3*time.Minute, func() bool {
@@ -409,7 +410,7 @@ func (f *flips) round(most int) int {
 			f.t.Errorf("nobody has said that %s was damaged; verify: %s", file, last)
 		}
 	}
-	for _, p := range append(f.c.nodes, f.c.etcds...) {
+	for _, p := range append(f.c.Nodes, f.c.Etcds...) {
 		if p.Exited() {
 			f.t.Fatalf("%s has ended: %s", p.Name, lastLine(p.Output()))
 		}
@@ -443,7 +444,7 @@ func reread(ctx context.Context, t *testing.T, c *cluster, rnd *rand.Rand, loads
 	for ctx.Err() == nil {
 		b := loads[rnd.IntN(len(loads))]
 		from := rnd.Int64N(int64(max(b.acked(), 1)))
-		client, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.FetchMaxBytes(1<<20),
+		client, err := kgo.NewClient(kgo.SeedBrokers(c.Kafka...), kgo.FetchMaxBytes(1<<20),
 			kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{b.topic: {b.partition: kgo.NewOffset().At(from)}}))
 		if err != nil {
 			t.Error(err)
@@ -479,7 +480,7 @@ func TestBitFlips(t *testing.T) {
 	c.create("moved", 1)
 	var loads []*bulk
 	for i := range 2 {
-		b := newBulk(t, c.kafka, "flips", i, func(n uint64) int { return int(n * 2654435761 % 3000) })
+		b := newBulk(t, c.Kafka, "flips", i, func(n uint64) int { return int(n * 2654435761 % 3000) })
 		b.write(3 << 20)
 		b.pace(20_000)
 		loads = append(loads, b)
@@ -500,7 +501,7 @@ func TestBitFlips(t *testing.T) {
 	records := <-read
 	for _, b := range loads {
 		b.finish(t)
-		b.verify(t, c.kafka)
+		b.verify(t, c.Kafka)
 	}
 	t.Logf("%d bits in %d rounds, %.1f a minute; %d records read meanwhile", flipped, rounds, float64(flipped)/took.Minutes(), records)
 	for _, k := range fileKinds {

@@ -42,7 +42,7 @@ func TestFrozenLeader(t *testing.T) {
 	c, disks := onDisks(t, 1<<30, plain)
 	c.create("numbers", 1)
 	c.create("others", 3)
-	l := startLoad(t, c.kafka, "numbers")
+	l := startLoad(t, c.Kafka, "numbers")
 	waitFor(t, "acknowledgements", 20*time.Second, func() bool { return l.ackedSince(time.Time{}) > 500 })
 	var gaps []time.Duration
 	for round := range repetitions(2) {
@@ -57,7 +57,7 @@ func TestFrozenLeader(t *testing.T) {
 		if other == 3 && round == 0 {
 			t.Fatalf("node %d leads no partition of a topic with three", old)
 		}
-		direct := startDirect(t, c.kafka[old-1], "others", int32(other))
+		direct := startDirect(t, c.Kafka[old-1], "others", int32(other))
 		waitFor(t, "answers of the leader itself", 20*time.Second, func() bool { return other == 3 || direct.acked.Load() > 5 })
 		at := time.Now()
 		disks[old-1].freeze()
@@ -83,14 +83,14 @@ func TestFrozenLeader(t *testing.T) {
 		}
 		thawed := time.Now()
 		disks[old-1].unfreeze()
-		c.waitReady(old)
+		c.WaitReady(old)
 		waitFor(t, "the thawed node to be registered and in sync", 30*time.Second, func() bool { return c.registered(old) && c.allInSync("numbers", 3) })
 		t.Logf("thawed: registered and in sync after %v", time.Since(thawed).Round(time.Millisecond))
 	}
 	l.finish(t)
-	l.verify(t, c.kafka)
+	l.verify(t, c.Kafka)
 	for id := 1; id <= 3; id++ {
-		if n := strings.Count(c.node(id).Output(), "corrupt"); n > 0 {
+		if n := strings.Count(c.Node(id).Output(), "corrupt"); n > 0 {
 			t.Errorf("node %d speaks of damage %d times", id, n)
 		}
 	}
@@ -104,7 +104,7 @@ func TestFrozenFollower(t *testing.T) {
 	}
 	c, disks := onDisks(t, 1<<30, plain)
 	c.create("numbers", 1)
-	l := startLoad(t, c.kafka, "numbers")
+	l := startLoad(t, c.Kafka, "numbers")
 	waitFor(t, "acknowledgements", 20*time.Second, func() bool { return l.ackedSince(time.Time{}) > 500 })
 	follower := c.leader("numbers", 0)%3 + 1
 	at := time.Now()
@@ -114,10 +114,10 @@ func TestFrozenFollower(t *testing.T) {
 	n := l.ackedSince(at)
 	t.Logf("%d acknowledgements in %v with node %d frozen, longest time without one %v", n, time.Since(at).Round(time.Millisecond), follower, l.longestGap(at).Round(time.Millisecond))
 	disks[follower-1].unfreeze()
-	c.waitReady(follower)
+	c.WaitReady(follower)
 	waitFor(t, "the follower to be in sync", 30*time.Second, func() bool { return c.allInSync("numbers", 3) })
 	l.finish(t)
-	l.verify(t, c.kafka)
+	l.verify(t, c.Kafka)
 }
 
 // TestFrozenMajority freezes two of three file systems: nothing is acknowledged
@@ -129,7 +129,7 @@ func TestFrozenMajority(t *testing.T) {
 	}
 	c, disks := onDisks(t, 1<<30, plain)
 	c.create("numbers", 1)
-	l := startLoad(t, c.kafka, "numbers")
+	l := startLoad(t, c.Kafka, "numbers")
 	waitFor(t, "acknowledgements", 20*time.Second, func() bool { return l.ackedSince(time.Time{}) > 500 })
 	leader := c.leader("numbers", 0)
 	for _, ids := range [][2]int{{leader%3 + 1, (leader+1)%3 + 1}, {leader, leader%3 + 1}} {
@@ -148,11 +148,11 @@ func TestFrozenMajority(t *testing.T) {
 		waitFor(t, "acknowledgements after the thaw", time.Minute, func() bool { return l.ackedSince(thawed) > 200 })
 		t.Logf("nodes %v frozen for %v: no acknowledgement; first after the thaw within %v", ids, time.Since(from).Round(time.Second), l.longestGap(thawed).Round(time.Millisecond))
 		for id := 1; id <= 3; id++ {
-			c.waitReady(id)
+			c.WaitReady(id)
 		}
 	}
 	l.finish(t)
-	l.verify(t, c.kafka)
+	l.verify(t, c.Kafka)
 }
 
 // registered says whether a node has its key in etcd.
@@ -162,10 +162,7 @@ func (c *cluster) registered(id int) bool {
 
 // allInSync says whether a topic's partition 0 has so many replicas in sync.
 func (c *cluster) allInSync(topic string, n int) bool {
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...))
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	client := c.Client()
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Second)
 	defer cancel()

@@ -40,7 +40,7 @@ func (c *cluster) trace(t *testing.T, id int, args ...string) (s *strace) {
 			s.stop()
 		}
 		s = c.startStrace(t, id, args...)
-		return allThreadsTraced(c.node(id).PID())
+		return allThreadsTraced(c.Node(id).PID())
 	})
 	return s
 }
@@ -57,8 +57,8 @@ func allThreadsTraced(pid int) bool {
 
 func (c *cluster) startStrace(t *testing.T, id int, args ...string) *strace {
 	t.Helper()
-	s := &strace{out: fmt.Sprintf("%s/strace-%d-%d", c.dir, id, time.Now().UnixNano()), done: make(chan error, 1)}
-	args = append([]string{"-f", "-o", s.out, "-p", fmt.Sprint(c.node(id).PID())}, args...)
+	s := &strace{out: fmt.Sprintf("%s/strace-%d-%d", c.Dir, id, time.Now().UnixNano()), done: make(chan error, 1)}
+	args = append([]string{"-f", "-o", s.out, "-p", fmt.Sprint(c.Node(id).PID())}, args...)
 	s.cmd = exec.Command("strace", args...)
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	stderr, err := s.cmd.StderrPipe()
@@ -126,7 +126,7 @@ func (s *strace) calls(t *testing.T) (n int) {
 func (c *cluster) parts(t *testing.T, name, label string) map[string]float64 {
 	t.Helper()
 	sum := make(map[string]float64)
-	for id := range c.nodes {
+	for id := range c.Nodes {
 		for _, line := range c.metricLines(t, id+1, name+"{") {
 			labels, value, _ := strings.Cut(line, "} ")
 			_, rest, ok := strings.Cut(labels, label+`="`)
@@ -144,7 +144,7 @@ func (c *cluster) parts(t *testing.T, name, label string) map[string]float64 {
 // metricLines returns the lines of a node's /metrics that begin with prefix.
 func (c *cluster) metricLines(t *testing.T, id int, prefix string) (lines []string) {
 	t.Helper()
-	resp, err := http.Get("http://" + c.http[id-1] + "/metrics")
+	resp, err := http.Get("http://" + c.HTTP[id-1] + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -187,8 +187,8 @@ func (r syncRates) and(o syncRates) syncRates {
 // oldestLogs sums the numbers of the nodes' oldest log files.
 func (c *cluster) oldestLogs(t *testing.T) (sum int) {
 	t.Helper()
-	for id := range c.nodes {
-		name := filepath.Base(filesOf(t, c.dataDir(id+1), "wal", "*.wal")[0])
+	for id := range c.Nodes {
+		name := filepath.Base(filesOf(t, c.DataDir(id+1), "wal", "*.wal")[0])
 		n, err := strconv.ParseInt(strings.TrimSuffix(name, ".wal"), 16, 64)
 		if err != nil {
 			t.Fatal(err)
@@ -212,11 +212,8 @@ type syncLoad struct {
 // measureSyncs loads a topic's partitions in turn, and counts for a while.
 func (c *cluster) measureSyncs(t *testing.T, topic string, partitions int, load syncLoad) syncRates {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	client := c.Client(kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerLinger(0), kgo.MaxBufferedRecords(20000), kgo.ProducerBatchCompression(kgo.NoCompression()))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer client.Close()
 	var acked, failed atomic.Int64
 	value := make([]byte, 1024)
@@ -261,7 +258,7 @@ func (c *cluster) measureSyncs(t *testing.T, topic string, partitions int, load 
 	waitFor(t, "the load", 5*time.Minute, func() bool { return acked.Load() > from+load.warm })
 
 	var tracers []*strace
-	for id := range c.nodes {
+	for id := range c.Nodes {
 		tracers = append(tracers, c.trace(t, id+1, "-c", "-e", "trace="+syncCalls))
 	}
 	before := c.parts(t, "raftsman_disk_syncs_total", "part")

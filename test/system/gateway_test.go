@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,30 +15,6 @@ import (
 	"testing"
 	"time"
 )
-
-// startGateway starts `raftsman gateway` and waits until it serves.
-func (c *cluster) startGateway(args ...string) (kafka string) {
-	c.t.Helper()
-	p := ports(c.t, 2)
-	kafka, web := fmt.Sprintf("127.0.0.1:%d", p[0]), fmt.Sprintf("127.0.0.1:%d", p[1])
-	g := c.spawn("gateway", append([]string{binary(c.t, "raftsman"), "gateway", "--addr", kafka, "--http-addr", web}, args...)...)
-	c.t.Cleanup(func() {
-		g.cleanUp()
-		if c.t.Failed() {
-			c.t.Logf("the gateway wrote at last:\n%s", g.Tail(6000))
-		}
-	})
-	waitFor(c.t, "the gateway to be ready", 30*time.Second, func() bool {
-		client := http.Client{Timeout: time.Second}
-		resp, err := client.Get("http://" + web + "/readyz")
-		if err != nil {
-			return false
-		}
-		resp.Body.Close()
-		return resp.StatusCode == http.StatusOK
-	})
-	return kafka
-}
 
 // feeder writes numbered lines to an idempotent kcat producer of one partition.
 type feeder struct {
@@ -121,7 +96,7 @@ func TestGatewayThroughKills(t *testing.T) {
 	c := startCluster(t, 3, 5*time.Second, "--group-initial-rebalance-delay", "0")
 	const partitions = 4
 	c.create("lines", partitions)
-	gateway := c.startGateway("--etcd-endpoints", strings.Join(c.etcdURL, ","))
+	gateway := c.StartGateway("--etcd-endpoints", strings.Join(c.EtcdURL, ","))
 	dir := t.TempDir()
 	var members []*exec.Cmd
 	var files []string
@@ -168,22 +143,22 @@ func TestGatewayThroughKills(t *testing.T) {
 	for id := 1; id <= 3; id++ {
 		// The second one is the gateway's home node: the first has just come back.
 		if id == 2 {
-			c.node(id).signal(syscall.SIGSTOP)
+			c.Node(id).MustSignal(syscall.SIGSTOP)
 			goesOn(fmt.Sprintf("while node %d is stopped", id))
-			c.node(id).signal(syscall.SIGCONT)
+			c.Node(id).MustSignal(syscall.SIGCONT)
 		} else {
-			c.node(id).kill()
+			c.Node(id).MustKill()
 			goesOn(fmt.Sprintf("without node %d", id))
-			c.node(id).start()
+			c.Node(id).MustStart()
 		}
-		c.waitReady(id)
+		c.WaitReady(id)
 		goesOn(fmt.Sprintf("with node %d back", id))
 	}
 	want := 0
 	for p, f := range feeders {
 		n := f.finish(t)
 		want += int(n)
-		out := command(t, "", "kcat", "-b", c.kafka[0], "-C", "-t", "lines", "-p", fmt.Sprint(p), "-e", "-q", "-f", "%s\n")
+		out := command(t, "", "kcat", "-b", c.Kafka[0], "-C", "-t", "lines", "-p", fmt.Sprint(p), "-e", "-q", "-f", "%s\n")
 		got := strings.Fields(string(out))
 		if len(got) != int(n) {
 			t.Errorf("partition %d has %d records of %d lines", p, len(got), n)
@@ -215,10 +190,10 @@ func TestGatewayWithoutEtcd(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 5*time.Second)
 	c.create("lines", 3)
-	for _, e := range c.etcds {
-		e.kill()
+	for _, e := range c.Etcds {
+		e.MustKill()
 	}
-	gateway := c.startGateway("--nodes", c.kafka[1], "--etcd-endpoints", strings.Join(c.etcdURL, ","))
+	gateway := c.StartGateway("--nodes", c.Kafka[1], "--etcd-endpoints", strings.Join(c.EtcdURL, ","))
 	var in strings.Builder
 	for i := range 300 {
 		fmt.Fprintf(&in, "%d:%d\n", i, i)

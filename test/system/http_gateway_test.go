@@ -39,7 +39,7 @@ func TestHTTPGatewayThroughKills(t *testing.T) {
 	c := startCluster(t, 4, 5*time.Second)
 	c.create("lines", 1)
 	away := c.withoutReplica("lines")
-	addr := c.http[away-1]
+	addr := c.HTTP[away-1]
 
 	var written, read atomic.Int64
 	answered := make(map[string]int) // by nodes; the writer's until it has ended
@@ -107,14 +107,13 @@ func TestHTTPGatewayThroughKills(t *testing.T) {
 		if id == away {
 			continue
 		}
-		c.node(id).kill()
+		c.Node(id).MustKill()
 		goesOn(fmt.Sprintf("lines to go through without node %d", id))
-		c.node(id).start()
-		c.waitReady(id)
+		c.Restart(id)
 		waitFor(t, fmt.Sprintf("node %d to be in sync", id), time.Minute, func() bool { return c.inSync("lines", 0, id) })
 	}
 	at := written.Load()
-	c.node(away).kill()
+	c.Node(away).MustKill()
 	if err := <-writer; err == nil || !strings.Contains(err.Error(), "curl:") {
 		t.Errorf("curl on the killed node: %v", err)
 	}
@@ -126,7 +125,7 @@ func TestHTTPGatewayThroughKills(t *testing.T) {
 	}
 	// Through another node: what was acknowledged is there, and at most the one that
 	// was in flight besides.
-	stream, err := recordsOf(t, c.http[away%4]).Consume(t.Context(), connect.NewRequest(&v1.ConsumeRequest{Topic: "lines", Text: true, UntilEnd: true}))
+	stream, err := recordsOf(t, c.HTTP[away%4]).Consume(t.Context(), connect.NewRequest(&v1.ConsumeRequest{Topic: "lines", Text: true, UntilEnd: true}))
 	if err != nil {
 		t.Fatal(err)
 	}

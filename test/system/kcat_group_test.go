@@ -41,7 +41,7 @@ func TestKcatGroupThroughKills(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, 10*time.Second, "--group-initial-rebalance-delay", "0")
 	c.create("lines", 4)
-	brokers := strings.Join(c.kafka, ",")
+	brokers := strings.Join(c.Kafka, ",")
 	dir := t.TempDir()
 	var members []*exec.Cmd
 	complaints := make([]bytes.Buffer, 2)
@@ -107,9 +107,8 @@ func TestKcatGroupThroughKills(t *testing.T) {
 			return ok
 		})
 		if round < 3 {
-			c.node(g.Coordinator).kill()
-			c.node(g.Coordinator).start()
-			c.waitReady(g.Coordinator)
+			c.Node(g.Coordinator).MustKill()
+			c.Restart(g.Coordinator)
 		}
 	}
 	waitFor(t, "all lines to be read and committed", time.Minute, func() bool {

@@ -58,7 +58,7 @@ func newTrimmed(c *cluster) *trimmed {
 }
 
 func (x *trimmed) client(opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(x.c.kafka...), kgo.MetadataMinAge(50*time.Millisecond),
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(x.c.Kafka...), kgo.MetadataMinAge(50*time.Millisecond),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(16<<10), kgo.MaxBufferedRecords(2000),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }))...)
 	if err != nil {
@@ -252,11 +252,10 @@ func TestLogStart(t *testing.T) {
 			return x.count() >= had+5000 && moved >= len(now)/2 && moved > 0
 		})
 		id := 1 + rnd.IntN(3)
-		c.node(id).kill()
+		c.Node(id).MustKill()
 		had = x.count()
 		waitFor(t, "records without the node", time.Minute, func() bool { return x.count() >= had+1000 })
-		c.node(id).start()
-		c.waitReady(id)
+		c.Restart(id)
 	}
 	stopWriting()
 	writers.Wait()
@@ -276,7 +275,7 @@ func TestLogStart(t *testing.T) {
 				continue
 			}
 			waitFor(t, fmt.Sprintf("a transfer of %v to node %d", at, id), time.Minute, func() bool {
-				_, err := c.raftsman("partition", "transfer", at.String(), "--to", fmt.Sprint(id), "--http", c.http[0])
+				_, err := c.raftsman("partition", "transfer", at.String(), "--to", fmt.Sprint(id), "--http", c.HTTP[0])
 				return err == nil && c.leader(at.topic, int(at.partition)) == id
 			})
 		}

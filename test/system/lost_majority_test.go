@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
@@ -68,7 +69,7 @@ func TestLostMajority(t *testing.T) {
 		t.Fatalf("create: %v\n%s", err, out)
 	}
 	waitFor(t, "a leader", 20*time.Second, func() bool { return c.leader("numbers", 0) > 0 })
-	brokers := strings.Join(c.kafka, ",")
+	brokers := strings.Join(c.Kafka, ",")
 	have := 4000
 	command(t, lines(0, have), "kcat", "-b", brokers, "-P", "-t", "numbers", "-p", "0", "-X", "enable.idempotence=true", "-X", "acks=all", "-q")
 	check := func(what string) {
@@ -84,11 +85,11 @@ func TestLostMajority(t *testing.T) {
 		nodes = slices.DeleteFunc(nodes, func(n int) bool { return n == leader })
 		survivor, lost := nodes[0], []int{leader, nodes[1]}
 		for _, id := range lost {
-			c.node(id).kill()
+			c.Node(id).MustKill()
 		}
 		names := fmt.Sprintf("%d,%d", lost[0], lost[1])
 		recover := func(args ...string) (string, error) {
-			return c.raftsman(append([]string{"partition", "recover", "numbers", "0", "--http", c.http[survivor-1]}, args...)...)
+			return c.raftsman(append([]string{"partition", "recover", "numbers", "0", "--http", c.HTTP[survivor-1]}, args...)...)
 		}
 		waitFor(t, "the leader to be forgotten", 20*time.Second, func() bool {
 			out, err := recover()
@@ -105,7 +106,7 @@ func TestLostMajority(t *testing.T) {
 
 		// The survivor's node dies while it acts, or soon after.
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		cmd := exec.CommandContext(ctx, binary(t, "raftsman"), "partition", "recover", "numbers", "0", "--http", c.http[survivor-1],
+		cmd := exec.CommandContext(ctx, harness.Binary(t, "raftsman"), "partition", "recover", "numbers", "0", "--http", c.HTTP[survivor-1],
 			"--destroyed", names, "--yes-i-know-data-may-be-lost")
 		cmd.Env = child.Environ()
 		if err := child.Start(cmd); err != nil {
@@ -113,12 +114,11 @@ func TestLostMajority(t *testing.T) {
 		}
 		kill := time.NewTimer(time.Duration(5+rnd.IntN(95)) * time.Millisecond)
 		<-kill.C
-		c.node(survivor).kill()
+		c.Node(survivor).MustKill()
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 		cancel()
-		c.node(survivor).start()
-		c.waitReady(survivor)
+		c.Restart(survivor)
 		decided, _ := c.placed("numbers")
 		if decided.Generation == before.Generation { // it died before it had decided
 			waitFor(t, "the recovery", time.Minute, func() bool {
@@ -141,17 +141,17 @@ func TestLostMajority(t *testing.T) {
 		have += 500
 
 		for _, id := range lost {
-			c.node(id).start()
+			c.Node(id).MustStart()
 		}
 		for _, id := range lost {
-			c.waitReady(id)
+			c.WaitReady(id)
 			var was uint64
 			for _, r := range before.Replicas {
 				if r.Node == id {
 					was = r.ID
 				}
 			}
-			aside := filepath.Join(c.dir, fmt.Sprintf("node-%d", id), "partitions", fmt.Sprintf("%d.set-aside", was))
+			aside := filepath.Join(c.Dir, fmt.Sprintf("node-%d", id), "partitions", fmt.Sprintf("%d.set-aside", was))
 			waitFor(t, fmt.Sprintf("node %d to set replica %d aside", id, was), 20*time.Second, func() bool { _, err := os.Stat(aside); return err == nil })
 		}
 		check("after the lost ones returned")

@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 const rulesDir = "../../deploy/prometheus"
@@ -79,8 +81,8 @@ func (c *cluster) startPrometheus() *prometheus {
 	if quick == string(rules) {
 		c.t.Fatal("RaftsmanNodeDown is not what it was")
 	}
-	quoted := make([]string, len(c.http))
-	for i, addr := range c.http {
+	quoted := make([]string, len(c.HTTP))
+	for i, addr := range c.HTTP {
 		quoted[i] = fmt.Sprintf("%q", addr)
 	}
 	config := fmt.Sprintf(`
@@ -91,19 +93,13 @@ scrape_configs:
     static_configs: [{targets: [%s]}]
 `, strings.Join(quoted, ", "))
 	for name, content := range map[string]string{"rules.yml": quick, "prometheus.yml": config} {
-		if err := os.WriteFile(filepath.Join(c.dir, name), []byte(content), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(c.Dir, name), []byte(content), 0o644); err != nil {
 			c.t.Fatal(err)
 		}
 	}
-	addr := fmt.Sprintf("127.0.0.1:%d", ports(c.t, 1)[0])
-	p := c.spawn("prometheus", "prometheus", "--config.file", filepath.Join(c.dir, "prometheus.yml"),
-		"--storage.tsdb.path", filepath.Join(c.dir, "tsdb"), "--web.listen-address", addr, "--log.level", "warn")
-	c.t.Cleanup(func() {
-		p.cleanUp()
-		if c.t.Failed() {
-			c.t.Logf("prometheus wrote:\n%s", p.Output())
-		}
-	})
+	addr := fmt.Sprintf("127.0.0.1:%d", harness.Ports(c.t, 1)[0])
+	c.Spawn("prometheus", "prometheus", "--config.file", filepath.Join(c.Dir, "prometheus.yml"),
+		"--storage.tsdb.path", filepath.Join(c.Dir, "tsdb"), "--web.listen-address", addr, "--log.level", "warn")
 	return &prometheus{c.t, "http://" + addr}
 }
 
@@ -174,7 +170,7 @@ func TestPrometheus(t *testing.T) {
 	s := startSteady(t, c, "metrics", 6)
 	p := c.startPrometheus()
 	waitFor(t, "acknowledgements", 20*time.Second, func() bool { return s.partitionsFrom(0) == 6 })
-	command(t, "", "kcat", "-b", c.kafka[0], "-C", "-t", "numbers", "-o", "beginning", "-c", "10", "-q")
+	command(t, "", "kcat", "-b", c.Kafka[0], "-C", "-t", "numbers", "-o", "beginning", "-c", "10", "-q")
 	for id := 1; id <= 3; id++ {
 		promtool(t, c.page(id, "/metrics"), "check", "metrics")
 		if page := c.page(id, "/metrics"); strings.Count(page, "\n") > 2500 {
@@ -194,22 +190,21 @@ func TestPrometheus(t *testing.T) {
 		waitFor(t, "replicas without lag", 20*time.Second, func() bool { return c.status(id, "/replica?lag=5s") == 200 })
 	}
 
-	c.node(winner).kill()
-	want := []string{"RaftsmanNodeDown " + c.http[winner-1]}
+	c.Node(winner).MustKill()
+	want := []string{"RaftsmanNodeDown " + c.HTTP[winner-1]}
 	waitFor(t, "the alert of a node that died", 30*time.Second, func() bool { return slices.Equal(p.firing(), want) })
 	other := winner%3 + 1
 	waitFor(t, "another winner", 30*time.Second, func() bool { return c.status(other, "/leader")+c.status(other%3+1, "/leader") == 200+503 })
 	if got := p.firing(); !slices.Equal(got, want) {
 		t.Errorf("these fire: %q, want %q", got, want)
 	}
-	c.node(winner).start()
-	c.waitReady(winner)
+	c.Restart(winner)
 	waitFor(t, "no alert to fire again", 30*time.Second, func() bool { return len(p.firing()) == 0 })
 	waitFor(t, "the restarted node's replicas to have no lag", 30*time.Second, func() bool { return c.status(winner, "/replica?lag=5s") == 200 })
 	c.trouble()
-	c.etcds[0].signal(syscall.SIGSTOP)
+	c.Etcds[0].MustSignal(syscall.SIGSTOP)
 	p.shown()
-	c.etcds[0].signal(syscall.SIGCONT)
+	c.Etcds[0].MustSignal(syscall.SIGCONT)
 	s.halt()
 }
 
@@ -238,8 +233,8 @@ func (p *prometheus) shown(but ...string) {
 // protocol.
 func (c *cluster) trouble() {
 	c.t.Helper()
-	command(c.t, "", "kcat", "-b", c.kafka[0], "-C", "-t", "numbers", "-p", "0", "-o", "99999999", "-X", "auto.offset.reset=earliest", "-c", "1", "-q")
-	resp, err := http.Get("http://" + c.kafka[0])
+	command(c.t, "", "kcat", "-b", c.Kafka[0], "-C", "-t", "numbers", "-p", "0", "-o", "99999999", "-X", "auto.offset.reset=earliest", "-c", "1", "-q")
+	resp, err := http.Get("http://" + c.Kafka[0])
 	if err == nil {
 		resp.Body.Close()
 		c.t.Errorf("the Kafka port answers HTTP with %s", resp.Status)
@@ -249,7 +244,7 @@ func (c *cluster) trouble() {
 // status of a page of a node's HTTP server, 0 without an answer.
 func (c *cluster) status(id int, path string) int {
 	client := http.Client{Timeout: 2 * time.Second}
-	resp, err := client.Get("http://" + c.http[id-1] + path)
+	resp, err := client.Get("http://" + c.HTTP[id-1] + path)
 	if err != nil {
 		return 0
 	}
@@ -263,13 +258,13 @@ func TestRequestLog(t *testing.T) {
 	t.Parallel()
 	c := startClusterWith(t, 1, steadyLease, func(int) []string { return []string{"--log-requests", "--log-format", "json"} })
 	c.create("logs", 1)
-	command(t, "hello\n", "kcat", "-b", c.kafka[0], "-P", "-t", "logs")
+	command(t, "hello\n", "kcat", "-b", c.Kafka[0], "-P", "-t", "logs")
 	waitFor(t, "a logged Produce", 10*time.Second, func() bool {
-		return strings.Contains(c.node(1).Output(), `"msg":"request","api":"Produce"`)
+		return strings.Contains(c.Node(1).Output(), `"msg":"request","api":"Produce"`)
 	})
 	change := func(level string) {
 		t.Helper()
-		req, err := http.NewRequestWithContext(t.Context(), "PUT", "http://"+c.http[0]+"/log/level", strings.NewReader(`{"level":"`+level+`"}`))
+		req, err := http.NewRequestWithContext(t.Context(), "PUT", "http://"+c.HTTP[0]+"/log/level", strings.NewReader(`{"level":"`+level+`"}`))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -284,15 +279,15 @@ func TestRequestLog(t *testing.T) {
 		}
 	}
 	change("error")
-	before := c.node(1).Output()
-	command(t, "hello\n", "kcat", "-b", c.kafka[0], "-P", "-t", "logs")
-	if more := strings.TrimPrefix(c.node(1).Output(), before); strings.Contains(more, `"level":"INFO"`) && strings.Contains(more, `"api":"Produce"`) {
+	before := c.Node(1).Output()
+	command(t, "hello\n", "kcat", "-b", c.Kafka[0], "-P", "-t", "logs")
+	if more := strings.TrimPrefix(c.Node(1).Output(), before); strings.Contains(more, `"level":"INFO"`) && strings.Contains(more, `"api":"Produce"`) {
 		t.Errorf("at level error it logged %s", more)
 	}
 	change("debug")
 	c.raftsman("topic", "create", "more")
-	waitFor(t, "messages at debug level", 10*time.Second, func() bool { return strings.Contains(c.node(1).Output(), `"level":"DEBUG"`) })
-	for line := range bytes.Lines([]byte(c.node(1).Output())) {
+	waitFor(t, "messages at debug level", 10*time.Second, func() bool { return strings.Contains(c.Node(1).Output(), `"level":"DEBUG"`) })
+	for line := range bytes.Lines([]byte(c.Node(1).Output())) {
 		if !json.Valid(line) {
 			t.Errorf("not JSON: %s", line)
 		}

@@ -41,23 +41,23 @@ func (l *lab) run(args ...string) {
 // startLab moves a cluster's nodes into namespaces. Clients and etcd are at .254.
 func startLab(t *testing.T, c *cluster) *lab {
 	t.Helper()
-	l := newLab(t, len(c.nodes), func() {
-		for _, p := range c.nodes {
-			p.cleanUp()
+	l := newLab(t, len(c.Nodes))
+	t.Cleanup(func() { // before their namespaces are removed
+		for _, p := range c.Nodes {
+			p.Kill()
 		}
 	})
 	l.move(c)
 	return l
 }
 
-// newLab makes namespaces 1 to nodes. before is called before they are removed.
-func newLab(t *testing.T, nodes int, before func()) *lab {
+// newLab makes namespaces 1 to nodes.
+func newLab(t *testing.T, nodes int) *lab {
 	t.Helper()
 	n, pid := labs.Add(1), os.Getpid()
 	l := &lab{t: t, prefix: fmt.Sprintf("rm%d-%d", pid%10000, n), subnet: fmt.Sprintf("10.%d.%d", 200+n%50, pid%250)}
 	sw := l.prefix + "-sw"
 	t.Cleanup(func() {
-		before()
 		for id := range nodes {
 			_ = exec.Command("ip", "netns", "del", l.ns(id+1)).Run()
 		}
@@ -88,42 +88,42 @@ func newLab(t *testing.T, nodes int, before func()) *lab {
 // move restarts etcd and the nodes at their new addresses.
 func (l *lab) move(c *cluster) {
 	l.t.Helper()
-	for i, p := range c.etcds {
-		p.kill()
+	for i, p := range c.Etcds {
+		p.MustKill()
 		for j, a := range p.Args {
 			if a == "--listen-client-urls" || a == "--advertise-client-urls" {
 				p.Args[j+1] = strings.ReplaceAll(p.Args[j+1], "127.0.0.1", l.ip(254))
 			}
 		}
-		c.etcdURL[i] = strings.ReplaceAll(c.etcdURL[i], "127.0.0.1", l.ip(254))
-		p.start()
+		c.EtcdURL[i] = strings.ReplaceAll(c.EtcdURL[i], "127.0.0.1", l.ip(254))
+		p.MustStart()
 	}
-	for i, p := range c.nodes {
-		p.kill()
+	for i, p := range c.Nodes {
+		p.MustKill()
 		for j, a := range p.Args {
 			switch a {
 			case "--etcd-endpoints":
-				p.Args[j+1] = strings.Join(c.etcdURL, ",")
+				p.Args[j+1] = strings.Join(c.EtcdURL, ",")
 			case "--kafka-addr", "--http-addr", "--peer-addr":
 				p.Args[j+1] = strings.ReplaceAll(p.Args[j+1], "127.0.0.1", l.ip(i+1))
 			}
 		}
 		p.Args = append([]string{"ip", "netns", "exec", l.ns(i + 1)}, p.Args...)
-		c.kafka[i] = strings.ReplaceAll(c.kafka[i], "127.0.0.1", l.ip(i+1))
-		c.http[i] = strings.ReplaceAll(c.http[i], "127.0.0.1", l.ip(i+1))
-		p.start()
+		c.Kafka[i] = strings.ReplaceAll(c.Kafka[i], "127.0.0.1", l.ip(i+1))
+		c.HTTP[i] = strings.ReplaceAll(c.HTTP[i], "127.0.0.1", l.ip(i+1))
+		p.MustStart()
 	}
 	waitFor(l.t, "all nodes to be registered where they are now", 40*time.Second, func() bool {
 		out := c.etcdctl("get", "--prefix", "/raftsman/default/nodes/")
-		for _, addr := range c.kafka {
+		for _, addr := range c.Kafka {
 			if !strings.Contains(out, addr) {
 				return false
 			}
 		}
 		return true
 	})
-	for i := range c.nodes {
-		c.waitReady(i + 1)
+	for i := range c.Nodes {
+		c.WaitReady(i + 1)
 	}
 }
 
@@ -202,7 +202,7 @@ func TestLeaderCutOff(t *testing.T) {
 		way := ways[round%len(ways)]
 		var leader int
 		waitFor(t, "a leader", 30*time.Second, func() bool { leader = c.leader("numbers", 0); return leader > 0 })
-		p := &pin{addr: c.kafka[leader-1]}
+		p := &pin{addr: c.Kafka[leader-1]}
 		here := startSteady(t, c, fmt.Sprint("pinned", round), 1, kgo.Dialer(p.dial), kgo.DisableIdempotentWrite(),
 			kgo.RequiredAcks([]kgo.Acks{kgo.AllISRAcks(), kgo.LeaderAck()}[round%2]))
 		stuck = append(stuck, here)

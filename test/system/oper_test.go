@@ -16,7 +16,7 @@ import (
 // printed and its exit code.
 func (c *cluster) operator(args ...string) (out string, code int) {
 	c.t.Helper()
-	out, err := c.raftsman(append(args, "--http", strings.Join(c.http, ","))...)
+	out, err := c.raftsman(append(args, "--http", strings.Join(c.HTTP, ","))...)
 	var exit *exec.ExitError
 	switch {
 	case err == nil:
@@ -58,7 +58,7 @@ func TestOperator(t *testing.T) {
 	}
 
 	// A node is lost: everything is served, and the screen says what to do.
-	c.node(3).kill()
+	c.Node(3).MustKill()
 	t.Log(c.healthy(1, "node 3 is down: 6 partitions missing a replica", "start it again"))
 	if out, code := c.operator("node", "list"); code != 0 || !strings.Contains(out, "away") {
 		t.Errorf("node list: exit code %d\n%s", code, out)
@@ -67,10 +67,10 @@ func TestOperator(t *testing.T) {
 		t.Errorf("partition list: exit code %d\n%s", code, out)
 	}
 	// Two are lost: nothing can be written.
-	c.node(2).kill()
+	c.Node(2).MustKill()
 	t.Log(c.healthy(3, "6 partitions without a majority", "start nodes 2 and 3 again"))
-	c.node(2).start()
-	c.node(3).start()
+	c.Node(2).MustStart()
+	c.Node(3).MustStart()
 	c.healthy(0)
 
 	// The balancer's switch, by command and by etcdctl.
@@ -86,17 +86,17 @@ func TestOperator(t *testing.T) {
 	c.healthy(0)
 
 	// Without etcd data is served on, and operations are answered in time.
-	for _, e := range c.etcds {
-		e.kill()
+	for _, e := range c.Etcds {
+		e.MustKill()
 	}
 	t.Log(c.healthy(1, "can't reach etcd"))
 	if out, code := c.operator("node", "drain", "2"); code != 1 || !strings.Contains(out, "retry") {
 		t.Errorf("drain without etcd: exit code %d\n%s", code, out)
 	}
-	for _, n := range c.nodes {
-		n.kill()
+	for _, n := range c.Nodes {
+		n.MustKill()
 	}
-	if out, code := c.operator("cluster", "health"); code != 5 || !strings.Contains(out, c.http[0]) || !strings.Contains(out, c.http[2]) {
+	if out, code := c.operator("cluster", "health"); code != 5 || !strings.Contains(out, c.HTTP[0]) || !strings.Contains(out, c.HTTP[2]) {
 		t.Errorf("no node answers: exit code %d\n%s", code, out)
 	}
 }

@@ -39,7 +39,7 @@ func (p ledPartition) String() string {
 // partitions is what one node knows of all partitions, nil if it does not answer.
 func (c *cluster) partitions(node int) map[place]ledPartition {
 	client := http.Client{Timeout: 2 * time.Second}
-	resp, err := client.Get("http://" + c.http[node-1] + "/partitions")
+	resp, err := client.Get("http://" + c.HTTP[node-1] + "/partitions")
 	if err != nil {
 		return nil
 	}
@@ -58,7 +58,7 @@ func (c *cluster) partitions(node int) map[place]ledPartition {
 // isReady says whether a node says so.
 func (c *cluster) isReady(node int) bool {
 	client := http.Client{Timeout: 2 * time.Second}
-	resp, err := client.Get("http://" + c.http[node-1] + "/readyz")
+	resp, err := client.Get("http://" + c.HTTP[node-1] + "/readyz")
 	if err != nil {
 		return false
 	}
@@ -69,7 +69,7 @@ func (c *cluster) isReady(node int) bool {
 // agreed is what all nodes say alike of all partitions, or why the cluster has
 // not recovered yet.
 func (c *cluster) agreed() (all map[place]ledPartition, why string) {
-	for id := range len(c.nodes) {
+	for id := range len(c.Nodes) {
 		if !c.isReady(id + 1) {
 			return nil, fmt.Sprintf("node %d is not ready", id+1)
 		}
@@ -96,7 +96,7 @@ func (x *pausing) registeredAll() (why string) {
 	defer cancel()
 	for _, dir := range []string{"nodes/", "leader/"} {
 		got, err := x.etcd.Get(ctx, keyBase+dir, clientv3.WithPrefix(), clientv3.WithCountOnly())
-		if err != nil || got.Count != int64(len(x.nodes)) {
+		if err != nil || got.Count != int64(len(x.Nodes)) {
 			return fmt.Sprintf("etcd holds not all of %s: %v, %v", dir, got, err)
 		}
 	}

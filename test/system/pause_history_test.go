@@ -36,7 +36,7 @@ type history struct {
 func etcdClient(t *testing.T, c *cluster) *clientv3.Client {
 	t.Helper()
 	client, err := clientv3.New(clientv3.Config{
-		Endpoints: c.etcdURL, DialTimeout: 2 * time.Second, DialKeepAliveTime: time.Second, DialKeepAliveTimeout: time.Second, Logger: zap.NewNop(),
+		Endpoints: c.EtcdURL, DialTimeout: 2 * time.Second, DialKeepAliveTime: time.Second, DialKeepAliveTimeout: time.Second, Logger: zap.NewNop(),
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -48,7 +48,7 @@ func TestPaused(t *testing.T) {
 		x.round(planPause(seed, n))
 		if n%25 == 0 {
 			for _, l := range x.loads {
-				l.look(t, x.kafka)
+				l.look(t, x.Kafka)
 			}
 		}
 		if t.Failed() {
@@ -56,14 +56,14 @@ func TestPaused(t *testing.T) {
 		}
 	}
 	for _, l := range x.loads {
-		l.look(t, x.kafka)
+		l.look(t, x.Kafka)
 	}
 	v, code, stderr := x.verify(1, "--quiet")
 	if code != 0 {
 		t.Errorf("cluster verify: exit code %d, %+v\n%s", code, v, stderr)
 	}
 	refused, empty := 0, 0
-	for _, p := range x.nodes {
+	for _, p := range x.Nodes {
 		for line := range strings.SplitSeq(p.Output(), "\n") {
 			if strings.Contains(line, "transaction refused: this node is no longer the controller") {
 				refused++
@@ -88,8 +88,8 @@ func newPausing(t *testing.T, seed uint64) *pausing {
 	// Leaderships move for no order's sake: one that moves was lost.
 	c.etcdctl("put", keyBase+"config/rebalance", `{"paused":true}`)
 	x.loads = []*steadySpread{
-		startSteadySpread(t, c.kafka, seed, trios, trioPartitions),
-		startSteadySpread(t, c.kafka, seed+1, pairs, pairPartitions),
+		startSteadySpread(t, c.Kafka, seed, trios, trioPartitions),
+		startSteadySpread(t, c.Kafka, seed+1, pairs, pairPartitions),
 	}
 	x.settle(0, 0)
 	return x
@@ -142,10 +142,10 @@ func (x *pausing) pauses(r pauseRound) (touched map[int]string, steps []step) {
 			x.tally["two roles at one node"]++
 			continue
 		}
-		p := x.node(node)
+		p := x.Node(node)
 		touched[node] = v.role
 		x.tally[v.role]++
-		steps = append(steps, step{v.at, func() { p.signal(syscall.SIGSTOP) }}, step{v.at + v.length, func() { p.signal(syscall.SIGCONT) }})
+		steps = append(steps, step{v.at, func() { p.MustSignal(syscall.SIGSTOP) }}, step{v.at + v.length, func() { p.MustSignal(syscall.SIGCONT) }})
 	}
 	return touched, steps
 }
@@ -191,18 +191,18 @@ func (x *pausing) faults(r pauseRound, touched map[int]string) (steps []step, re
 		return steps, revoked
 	}
 	close(revoked)
-	member := x.etcds[o.target]
+	member := x.Etcds[o.target]
 	switch o.kind {
 	case etcdPaused:
-		begin(func() { member.signal(syscall.SIGSTOP) })
-		end(func() { member.signal(syscall.SIGCONT) })
+		begin(func() { member.MustSignal(syscall.SIGSTOP) })
+		end(func() { member.MustSignal(syscall.SIGCONT) })
 	case etcdKilled:
-		begin(member.kill)
-		end(member.start)
+		begin(member.MustKill)
+		end(member.MustStart)
 	case allEtcdPaused:
-		for _, e := range x.etcds {
-			begin(func() { e.signal(syscall.SIGSTOP) })
-			end(func() { e.signal(syscall.SIGCONT) })
+		for _, e := range x.Etcds {
+			begin(func() { e.MustSignal(syscall.SIGSTOP) })
+			end(func() { e.MustSignal(syscall.SIGCONT) })
 		}
 	case cutBoth:
 		cut(func(id int) { x.lab.cut(id, 3, true, true) })
@@ -212,7 +212,7 @@ func (x *pausing) faults(r pauseRound, touched map[int]string) (steps []step, re
 		cut(func(id int) { x.lab.cut(id, 3, false, true) })
 	case cutEtcd:
 		cut(func(id int) {
-			for _, url := range x.etcdURL {
+			for _, url := range x.EtcdURL {
 				x.lab.nft(id, "add rule inet fault out tcp dport "+url[strings.LastIndex(url, ":")+1:]+" drop")
 			}
 		})

@@ -147,7 +147,7 @@ func (c *cluster) awaitLayout(what string, limit time.Duration, cond func(layout
 
 // partitionBytes is what a node's partitions hold on disk.
 func (c *cluster) partitionBytes(id int) (sum int64) {
-	_ = filepath.WalkDir(filepath.Join(c.dataDir(id), "partitions"), func(_ string, d fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(filepath.Join(c.DataDir(id), "partitions"), func(_ string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return nil // gone meanwhile
 		}

@@ -17,7 +17,7 @@ func startPlaced(t *testing.T, nodes, partitions, bytes int, extra ...string) (*
 	seed := testseed.For(t)
 	c := startCluster(t, nodes, 10*time.Second, extra...)
 	c.create("placed", partitions)
-	s := startSpread(t, c.kafka, seed)
+	s := startSpread(t, c.Kafka, seed)
 	s.add("placed", partitions, false, false)
 	s.fill(t, bytes)
 	return c, s
@@ -36,8 +36,8 @@ func TestNodesJoin(t *testing.T) {
 	c.etcdctl("put", "/raftsman/default/config/rebalance", `{"paused":true}`) // or the first would be sent a quarter
 	c.addNode()
 	c.addNode()
-	c.waitReady(4)
-	c.waitReady(5)
+	c.WaitReady(4)
+	c.WaitReady(5)
 	c.etcdctl("del", "/raftsman/default/config/rebalance")
 	after, took := c.awaitLayout("fifths", 10*time.Minute, func(l layout) bool { return l.whole() && l.level(1, 2, 3, 4, 5) })
 	var sizes []int64
@@ -62,7 +62,7 @@ func TestNodesJoin(t *testing.T) {
 		return slices.Max(sizes) <= fair+fair/10+2 && slices.Min(sizes) >= fair-fair/10-2
 	})
 	t.Logf("MiB on disk %v", sizes)
-	s.verify(t, c.kafka)
+	s.verify(t, c.Kafka)
 }
 
 // TestDecommission empties one of five nodes under load, by the command line and
@@ -78,7 +78,7 @@ func TestDecommission(t *testing.T) {
 			if by == "etcdctl" {
 				c.etcdctl("put", "/raftsman/default/ops/"+id, `{"kind":"decommission","node":5}`)
 			} else {
-				out, err := c.raftsman("node", "decommission", "5", "--yes", "--no-wait", "--http", c.http[0])
+				out, err := c.raftsman("node", "decommission", "5", "--yes", "--no-wait", "--http", c.HTTP[0])
 				if err != nil {
 					t.Fatalf("%v\n%s", err, out)
 				}
@@ -99,9 +99,9 @@ func TestDecommission(t *testing.T) {
 				t.Errorf("%d replicas were moved, node 5 had %d", after.moved(before), before.replicas[5])
 			}
 			waitFor(t, "freed space", 2*time.Minute, func() bool { return c.partitionBytes(5) < 1<<20 })
-			c.node(5).kill()
+			c.Node(5).MustKill()
 			s.finish(t)
-			s.verify(t, c.kafka)
+			s.verify(t, c.Kafka)
 		})
 	}
 }
@@ -113,7 +113,7 @@ func TestNodeGone(t *testing.T) {
 	partitions := fromEnv("RAFTSMAN_PARTITIONS", 40)
 	c, s := startPlaced(t, 5, partitions, partitionSize(), "--replica-rebuild-delay", "10s")
 	c.awaitLayout("all in its place", 2*time.Minute, func(l layout) bool { return l.whole() && l.level(1, 2, 3, 4, 5) })
-	c.node(3).kill()
+	c.Node(3).MustKill()
 	killed := time.Now()
 	after, _ := c.awaitLayout("three replicas of everything", 10*time.Minute, func(l layout) bool { return l.whole() && l.level(1, 2, 4, 5) })
 	for p, rs := range after.assigned {
@@ -123,7 +123,7 @@ func TestNodeGone(t *testing.T) {
 	}
 	t.Logf("rebuilt and level %v after the kill: %v", time.Since(killed).Round(100*time.Millisecond), after)
 	s.finish(t)
-	s.verify(t, c.kafka)
+	s.verify(t, c.Kafka)
 }
 
 // TestRacks: every partition has a replica in each of three racks, and all take
@@ -144,14 +144,14 @@ func TestRacks(t *testing.T) {
 			t.Errorf("%v is in racks %v: %v", p, in, rs)
 		}
 	}
-	s := startSpread(t, c.kafka, testseed.For(t))
+	s := startSpread(t, c.Kafka, testseed.For(t))
 	s.add("racked", partitions, false, false)
 	s.writeAll()
 	waitFor(t, "a record in each partition", time.Minute, func() bool { return s.everywhere(0) })
 	for phase, rack := range []string{"b"} {
 		for id, r := range racks {
 			if r == rack {
-				c.node(id + 1).kill()
+				c.Node(id + 1).MustKill()
 			}
 		}
 		at := time.Now()
@@ -161,5 +161,5 @@ func TestRacks(t *testing.T) {
 		t.Logf("rack %s killed: each of %d partitions took a record after %v", rack, partitions, time.Since(at).Round(time.Millisecond))
 	}
 	s.finish(t)
-	s.verify(t, c.kafka)
+	s.verify(t, c.Kafka)
 }

@@ -67,7 +67,7 @@ func TestPowerLoss(t *testing.T) {
 	// that begin and go are under way at any time.
 	c, disks := onDisks(t, 6<<30, options, "--wal-file-size", "4194304", "--wal-size-limit", "33554432", "--segment-bytes", "262144")
 	p := &power{T: t, c: c, disks: disks, rnd: rnd}
-	p.load = startSpread(t, c.kafka, seed)
+	p.load = startSpread(t, c.Kafka, seed)
 	p.topic("wide", 16, false, false)
 	p.topic("short", 3, false, true, "--config", "retention.bytes=600000")
 	p.topic("idle", 4, true, false)
@@ -97,7 +97,7 @@ func TestPowerLoss(t *testing.T) {
 		p.round(round+1, v.name, v.do)
 	}
 	p.load.finish(t)
-	p.load.verify(t, c.kafka)
+	p.load.verify(t, c.Kafka)
 	p.verifyWithout()
 	p.checkCoverage()
 }
@@ -123,7 +123,7 @@ func (p *power) round(n int, name string, harm func() string) {
 	up := time.Since(at)
 	created := stop()
 	for id := 1; id <= 3; id++ {
-		p.c.waitReady(id)
+		p.c.WaitReady(id)
 	}
 	for _, topic := range created {
 		waitFor(p.T, "a leader of "+topic, 20*time.Second, func() bool { return p.c.leader(topic, 0) > 0 })
@@ -197,7 +197,7 @@ func (p *power) off(kill bool, ids ...int) {
 		if kill {
 			wg.Go(func() {
 				<-begin
-				_ = p.c.node(id).Signal(syscall.SIGKILL) // it may have ended by itself
+				_ = p.c.Node(id).Signal(syscall.SIGKILL) // it may have ended by itself
 			})
 		}
 	}
@@ -216,7 +216,7 @@ func (p *power) ends(killed bool, ids ...int) string {
 	at := time.Now()
 	var how []string
 	for _, id := range ids {
-		n := p.c.node(id)
+		n := p.c.Node(id)
 		select {
 		case <-n.Done():
 		case <-time.After(time.Minute):
@@ -249,7 +249,7 @@ func (p *power) on(ids ...int) {
 		p.disks[id-1].remount()
 	}
 	for _, id := range ids {
-		p.c.node(id).start()
+		p.c.Node(id).MustStart()
 	}
 }
 
@@ -309,15 +309,14 @@ func (p *power) twice(ids ...int) string {
 func (p *power) verifyWithout() {
 	p.Helper()
 	for id := 1; id <= 3; id++ {
-		p.c.node(id).kill()
-		p.load.verify(p.T, p.c.kafka)
+		p.c.Node(id).MustKill()
+		p.load.verify(p.T, p.c.Kafka)
 		for other := 1; other <= 3; other++ {
-			if n := p.c.node(other); other != id && n.Exited() {
+			if n := p.c.Node(other); other != id && n.Exited() {
 				p.Fatalf("%s ended by itself: %v", n.Name, n.State())
 			}
 		}
-		p.c.node(id).start()
-		p.c.waitReady(id)
+		p.c.Restart(id)
 	}
 }
 

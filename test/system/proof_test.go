@@ -88,7 +88,7 @@ type steady struct {
 
 func startSteady(t *testing.T, c *cluster, name string, partitions int, opts ...kgo.Opt) *steady {
 	t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.kafka...), kgo.DefaultProduceTopic("numbers"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.Kafka...), kgo.DefaultProduceTopic("numbers"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerLinger(0), kgo.MaxBufferedRecords(1 << 16), kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.ProduceRequestTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(3 * time.Second)}, opts...)...)
 	if err != nil {
@@ -180,7 +180,7 @@ func finishSteady(t *testing.T, c *cluster, all []*steady) {
 		}
 		cancel()
 	}
-	out := command(t, "", "kcat", "-b", strings.Join(c.kafka, ","), "-C", "-t", "numbers", "-e", "-q", "-o", "beginning")
+	out := command(t, "", "kcat", "-b", strings.Join(c.Kafka, ","), "-C", "-t", "numbers", "-e", "-q", "-o", "beginning")
 	for _, s := range all {
 		s.verify(t, out)
 	}
@@ -217,19 +217,19 @@ func (s *steady) verify(t *testing.T, out []byte) {
 // clients of it.
 func (c *cluster) relayed(t *testing.T) (relays []*testcluster.Relay, addrs []string) {
 	t.Helper()
-	for i, p := range c.nodes {
-		r, err := testcluster.NewRelay(c.kafka[i])
+	for i, p := range c.Nodes {
+		r, err := testcluster.NewRelay(c.Kafka[i])
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(r.Close)
 		relays, addrs = append(relays, r), append(addrs, r.Addr())
-		p.kill()
+		p.MustKill()
 		p.Args = append(p.Args, "--kafka-advertise", r.Addr())
-		p.start()
+		p.MustStart()
 	}
-	for i := range c.nodes {
-		c.waitReady(i + 1)
+	for i := range c.Nodes {
+		c.WaitReady(i + 1)
 	}
 	return relays, addrs
 }
@@ -268,11 +268,10 @@ func TestResponsesSwallowedThenKilled(t *testing.T) {
 			r.Drop()
 			waitFor(t, "more lost responses", 30*time.Second, func() bool { return r.Swallowed() > lost })
 		}
-		c.node(leader).kill()
+		c.Node(leader).MustKill()
 		r.Turn(testcluster.Open, testcluster.Open, 0)
 		r.Drop()
-		c.node(leader).start()
-		c.waitReady(leader)
+		c.Restart(leader)
 		t.Logf("round %d: node %d, leader of %s, killed after %d bytes and then no response", i+1, leader, topic, spare)
 	}
 	k.finish(t, c)
@@ -334,7 +333,7 @@ func (k *kcat) finish(t *testing.T, c *cluster) {
 	if err := k.cmd.Wait(); err != nil {
 		t.Fatalf("kcat: %v\n%s", err, k.complaints.String())
 	}
-	got := command(t, "", "kcat", "-b", strings.Join(c.kafka, ","), "-C", "-t", "lines", "-e", "-q")
+	got := command(t, "", "kcat", "-b", strings.Join(c.Kafka, ","), "-C", "-t", "lines", "-e", "-q")
 	if !bytes.Equal(got, k.want.Bytes()) {
 		gotLines, wantLines := bytes.Split(got, []byte("\n")), bytes.Split(k.want.Bytes(), []byte("\n"))
 		for i := range min(len(gotLines), len(wantLines)) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // TestREADME runs the README's commands in a copy of the repository, and compares their output
@@ -30,11 +31,11 @@ func TestREADME(t *testing.T) {
 	}
 
 	steps := consoleSteps(t, filepath.Join(dir, "README.md"))
-	server := newProcess(t, dir, "dev", shell(steps[0].command)...)
+	server := harness.NewProcesses(t).NewProcess("dev", shell(steps[0].command)...)
 	server.Dir, server.Env = dir, child.Environ("TMPDIR="+t.TempDir())
-	server.start()
+	server.MustStart()
 	t.Cleanup(func() {
-		server.cleanUp()
+		server.Kill()
 		waitFor(t, "its children to end", time.Minute, func() bool {
 			pids, err := exec.Command("ip", "netns", "pids", ns).Output()
 			return err == nil && len(pids) == 0

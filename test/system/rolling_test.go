@@ -37,8 +37,8 @@ func TestRollingRestart(t *testing.T) {
 	c := startCluster(t, 3, 10*time.Second, flags...)
 	c.create("rolling", rollingPartitions)
 	c.create("lines", 1)
-	loads := startLoads(t, c.kafka, "rolling", rollingPartitions, opts...)
-	k := startKcatLoad(t, c.kafka, "lines")
+	loads := startLoads(t, c.Kafka, "rolling", rollingPartitions, opts...)
+	k := startKcatLoad(t, c.Kafka, "lines")
 	waitFor(t, "acknowledgements", 20*time.Second, func() bool { return each(loads, func(l *load) bool { return l.ackedSince(time.Time{}) > 200 }) })
 	c.waitPreferred("rolling", rollingPartitions)
 	quiet := time.Now()
@@ -48,12 +48,12 @@ func TestRollingRestart(t *testing.T) {
 	for range repetitions(1) {
 		for id := 1; id <= 3; id++ {
 			at := time.Now()
-			p := c.node(id)
-			p.signal(syscall.SIGTERM)
+			p := c.Node(id)
+			p.MustSignal(syscall.SIGTERM)
 			waitFor(t, "the node to stop", 60*time.Second, p.Exited)
 			ended := time.Now()
-			p.start()
-			c.waitReady(id)
+			p.MustStart()
+			c.WaitReady(id)
 			waitFor(t, "acknowledgements after the restart", 30*time.Second, func() bool {
 				return each(loads, func(l *load) bool { return l.ackedSince(ended) > 200 })
 			})
@@ -82,9 +82,9 @@ func TestRollingRestart(t *testing.T) {
 	}
 	finishAll(t, loads...)
 	for _, l := range loads {
-		l.verify(t, c.kafka)
+		l.verify(t, c.Kafka)
 	}
-	k.finish(t, c.kafka)
+	k.finish(t, c.Kafka)
 	t.Logf("median of the longest times without an acknowledgement: %v at stops, %v at returns (wanted: at most 200ms)",
 		median(stops).Round(time.Millisecond), median(returns).Round(time.Millisecond))
 	// A stop that hands nothing over costs a second and more: raft's own ways.

@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // count is a number that the environment may set, for larger runs.
@@ -39,12 +41,9 @@ func TestManyPartitions(t *testing.T) {
 	n := count(t, "RAFTSMAN_PARTITIONS", 300)
 	c := startCluster(t, 3, 10*time.Second)
 
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.kafka...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	cl := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MetadataMinAge(50*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }),
 		kgo.RecordDeliveryTimeout(5*time.Minute), kgo.ProducerLinger(0))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer cl.Close()
 
 	limit := time.Minute + time.Duration(n)*10*time.Millisecond
@@ -67,12 +66,11 @@ func TestManyPartitions(t *testing.T) {
 
 	for round := range repetitions(2) {
 		victim := 1 + round%3
-		c.node(victim).kill()
+		c.Node(victim).MustKill()
 		at := time.Now()
 		slowest := writeEach(t, cl, "many", n, limit)
 		t.Logf("node %d killed: each of %d partitions took a record after %v (slowest %d; wanted: 1s)", victim, n, time.Since(at).Round(time.Millisecond), slowest)
-		c.node(victim).start()
-		c.waitReady(victim)
+		c.Restart(victim)
 		writeEach(t, cl, "many", n, limit)
 	}
 }
@@ -111,19 +109,19 @@ func writeEach(t *testing.T, cl *kgo.Client, topic string, n int, limit time.Dur
 func (c *cluster) settle(t *testing.T) string {
 	t.Helper()
 	window := 10 * time.Second
-	best := make([]float64, len(c.nodes))
+	best := make([]float64, len(c.Nodes))
 	for range 3 {
-		before := make([]time.Duration, len(c.nodes))
-		for i, p := range c.nodes {
-			before[i] = p.cpu(t)
+		before := make([]time.Duration, len(c.Nodes))
+		for i, p := range c.Nodes {
+			before[i] = cpuTime(t, p)
 		}
 		began := time.Now()
 		select {
 		case <-time.After(window):
 		case <-t.Context().Done():
 		}
-		for i, p := range c.nodes {
-			used := (p.cpu(t) - before[i]).Seconds() / time.Since(began).Seconds()
+		for i, p := range c.Nodes {
+			used := (cpuTime(t, p) - before[i]).Seconds() / time.Since(began).Seconds()
 			if best[i] == 0 || used < best[i] {
 				best[i] = used
 			}
@@ -136,8 +134,8 @@ func (c *cluster) settle(t *testing.T) string {
 	return strings.Join(out, ", ")
 }
 
-// cpu is the time that a process has used, by all its threads.
-func (p *process) cpu(t *testing.T) time.Duration {
+// cpuTime is the time that a process has used, by all its threads.
+func cpuTime(t *testing.T, p *harness.Process) time.Duration {
 	t.Helper()
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
 	if err != nil {

@@ -28,6 +28,7 @@ import (
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // traceText is an OpenTelemetry collector that keeps all it gets as text.
@@ -131,7 +132,7 @@ func TestNoSecretIsShown(t *testing.T) {
 
 func showsNoSecret(t *testing.T, ownEtcd bool) {
 	s, hidden := newSite(t, 3), secrets{t, map[string]string{}} // machine 3 runs the gateway
-	in := func(name string) string { return filepath.Join(s.dir, name) }
+	in := func(name string) string { return filepath.Join(s.Dir, name) }
 	traces, endpoint := startTraceText(t)
 	public, issuer, _ := ed25519.GenerateKey(nil) // the system's randomness does not fail
 	_, forger, _ := ed25519.GenerateKey(nil)
@@ -141,17 +142,17 @@ func showsNoSecret(t *testing.T, ownEtcd bool) {
 	etcdctl := s.adminEtcdctl
 	if ownEtcd {
 		password := hidden.add("etcd's password", rand.Text())
-		s.spawnEtcd(clusterSpec{etcdFlags: []string{"--bcrypt-cost", "4"}})
+		s.SpawnEtcd(1, "http", "--bcrypt-cost", "4")
 		waitFor(t, "etcd", time.Minute, func() bool { return strings.Contains(s.tryEtcdctl("", "endpoint", "health"), "is healthy") })
 		s.etcdctl("user", "add", "root:"+password)
 		s.etcdctl("auth", "enable")
-		settings += "etcd-endpoints: [" + s.etcdURL[0] + "]\netcd-user: root:" + password + "\n"
+		settings += "etcd-endpoints: [" + s.EtcdURL[0] + "]\netcd-user: root:" + password + "\n"
 		etcdctl = func(args ...string) (string, error) {
 			return s.etcdctl(append(args, "--user", "root:"+password)...), nil
 		}
 	}
 	// Under systemd, standard output is a log too.
-	s.node(1).Env = append(s.node(1).Env, "JOURNAL_STREAM=1:1")
+	s.Node(1).Env = append(s.Node(1).Env, "JOURNAL_STREAM=1:1")
 	s.up(1, append(talkative, "--bootstrap", "--config", writeText(t, in("first.yaml"), settings))...)
 	hidden.add("the administrator's password", s.adminProfile().Password)
 	addToken := func(token string) string { // its beginning is the CA's fingerprint
@@ -162,7 +163,7 @@ func showsNoSecret(t *testing.T, ownEtcd bool) {
 	addToken(readText(t, s.data(1, "client", enroll.TokenFile)))
 	token := addToken(s.admin("security", "join-token"))
 	joining := func(token string) string {
-		return writeText(t, in("second.yaml"), settings+"join: "+s.http[0]+"\njoin-token: "+token+"\n")
+		return writeText(t, in("second.yaml"), settings+"join: "+s.HTTP[0]+"\njoin-token: "+token+"\n")
 	}
 	s.refuses(2, "join token", append(talkative, "--config", joining(addToken(token[:len(token)-16]+rand.Text()[:16])))...)
 	config := joining(token)
@@ -170,7 +171,7 @@ func showsNoSecret(t *testing.T, ownEtcd bool) {
 
 	s.admin("security", "certificate", "edge", "--gateway", "--hosts", "127.0.0.1", "--dir", in("edge"))
 	s.serve[2] = []string{
-		binary(t, "raftsman"), "gateway", "--nodes", s.kafka[0], "--http-nodes", s.http[0], "--addr", s.kafka[2], "--http-addr", s.http[2],
+		harness.Binary(t, "raftsman"), "gateway", "--nodes", s.Kafka[0], "--http-nodes", s.HTTP[0], "--addr", s.Kafka[2], "--http-addr", s.HTTP[2],
 		"--tls-cert", in("edge/cert.pem"), "--tls-key", in("edge/cert.pem"), "--tls-ca", in("edge/ca.pem"),
 	}
 	s.up(3, talkative...)
@@ -205,16 +206,16 @@ func showsNoSecret(t *testing.T, ownEtcd bool) {
 	}
 	for _, at := range []int{0, 2} {
 		for i, p := range append(right, refused...) {
-			p.CA, p.Brokers = s.adminProfile().CA, []string{s.kafka[at]}
+			p.CA, p.Brokers = s.adminProfile().CA, []string{s.Kafka[at]}
 			s.until(fmt.Sprintf("login %d at machine %d", i, at+1), func() error { // a node learns of a new user shortly
-				status, _, _ := getAs(t, p, "https://"+s.http[at]+"/nodes")
-				if err := pingAs(t, p, s.kafka[at]); (err == nil) != (i < len(right)) || (status == http.StatusOK) != (i < len(right)) {
+				status, _, _ := getAs(t, p, "https://"+s.HTTP[at]+"/nodes")
+				if err := pingAs(t, p, s.Kafka[at]); (err == nil) != (i < len(right)) || (status == http.StatusOK) != (i < len(right)) {
 					return fmt.Errorf("HTTP status %d, Kafka: %v", status, err)
 				}
 				return nil
 			})
 			if i < len(right) {
-				s.produceAs(p, s.http[at])
+				s.produceAs(p, s.HTTP[at])
 			}
 		}
 	}
@@ -231,23 +232,23 @@ func showsNoSecret(t *testing.T, ownEtcd bool) {
 	}
 
 	for id := range 3 {
-		_, metrics, _ := getAs(t, s.adminProfile(), "https://"+s.http[id]+"/metrics")
+		_, metrics, _ := getAs(t, s.adminProfile(), "https://"+s.HTTP[id]+"/metrics")
 		hidden.absentFrom("/metrics", metrics, "raftsman_tls_certificate_expiry_seconds")
 	}
 	for _, format := range []string{"table", "json", "yaml"} {
 		hidden.absentFrom("config print", s.admin("config", "print", "--config", config, "-o", format), "join-token", "etcd-user")
 	}
-	command(t, "", "env", "RAFTSMAN_JOIN_TOKEN="+token, "RAFTSMAN_PROFILE_FILE="+s.data(1, "client", profile.FileName), binary(t, "raftsman"),
-		"debug", "bundle", "--file", in("bundle.tar.gz"), "--config", config, "--log", s.node(1).Log, "--log", s.data(1, "audit.log"),
+	command(t, "", "env", "RAFTSMAN_JOIN_TOKEN="+token, "RAFTSMAN_PROFILE_FILE="+s.data(1, "client", profile.FileName), harness.Binary(t, "raftsman"),
+		"debug", "bundle", "--file", in("bundle.tar.gz"), "--config", config, "--log", s.Node(1).Log, "--log", s.data(1, "audit.log"),
 		// An operator's slip must not leak either.
 		"--log", s.data(1, "security", "authority.json"), "--log", s.data(1, "client", profile.FileName), "--log", writeText(t, in("users.json"), users))
 	hidden.absentFrom("the debug bundle", string(command(t, "", "tar", "-xzOf", in("bundle.tar.gz"))), "RAFTSMAN_JOIN_TOKEN", "join-token:", "goroutine ", "raftsman_logins_total")
 
 	for id := 3; id >= 1; id-- { // they flush their traces and audit logs
-		s.stop(id)
-		hidden.absentFrom(s.node(id).Name+"'s log", s.node(id).Output(), "level=INFO")
+		s.Stop(id)
+		hidden.absentFrom(s.Node(id).Name+"'s log", s.Node(id).Output(), "level=INFO")
 	}
-	hidden.absentFrom("the first log", s.node(1).Output(), "level=DEBUG", "--join-token-file")
+	hidden.absentFrom("the first log", s.Node(1).Output(), "level=DEBUG", "--join-token-file")
 	hidden.absentFrom("the audit log", readText(t, s.data(1, "audit.log"))+readText(t, s.data(2, "audit.log")),
 		`"result":"failed"`, `"result":"ok"`, auth.Plain, auth.ScramSHA256, auth.ScramSHA512, "OAUTHBEARER")
 	hidden.absentFrom("the traces", traces.String(), "traced")

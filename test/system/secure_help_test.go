@@ -15,7 +15,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -26,6 +25,7 @@ import (
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/profile"
 	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
@@ -33,37 +33,25 @@ import (
 // secures the cluster, and has the administrator's settings.
 type site struct {
 	*cluster
-	serve                      [][]string // of each machine: the command without the flags that change
-	peer, etcdClient, etcdPeer []string
-	written                    []string // to the topic "lines"
-	program                    string   // of the administrator's commands; default bin/raftsman
+	serve                [][]string // of each machine: the command without the flags that change
+	etcdClient, etcdPeer []string
+	written              []string // to the topic "lines"
+	program              string   // of the administrator's commands; default bin/raftsman
 }
 
 // newSite makes n machines on loopback, without a node.
 func newSite(t *testing.T, n int) *site {
 	t.Helper()
-	s := &site{cluster: &cluster{t: t, dir: t.TempDir()}}
-	t.Cleanup(func() {
-		for _, p := range slices.Concat(s.nodes, s.etcds) {
-			if !p.Started() {
-				continue
-			}
-			p.cleanUp()
-			if t.Failed() {
-				t.Logf("%s wrote at last:\n%s", p.Name, p.Tail(6000))
-			}
-		}
-	})
+	s := &site{cluster: newCluster(t)}
+	s.WaitReady = s.awaitHealthcheck
+	s.Reserve(n)
 	for id := 1; id <= n; id++ {
-		p, name := ports(t, 5), fmt.Sprintf("machine-%d", id)
-		at := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", p[i]) }
-		s.kafka, s.http, s.peer, s.etcdPeer = append(s.kafka, at(0)), append(s.http, at(1)), append(s.peer, at(2)), append(s.etcdPeer, at(4))
-		s.etcdClient = append(s.etcdClient, at(3))
-		s.nodes = append(s.nodes, newProcess(t, s.dir, name))
-		s.node(id).Env = child.Environ("GOMAXPROCS=1")
+		p := harness.Ports(t, 2)
+		s.etcdClient, s.etcdPeer = append(s.etcdClient, fmt.Sprint("127.0.0.1:", p[0])), append(s.etcdPeer, fmt.Sprint("127.0.0.1:", p[1]))
+		s.Nodes = append(s.Nodes, s.NewProcess(fmt.Sprint("machine-", id)))
 		s.serve = append(s.serve, []string{
-			binary(t, "raftsman"), "serve", "--data-dir", s.data(id), "--wal-file-size", walFileSize,
-			"--kafka-addr", at(0), "--http-addr", at(1), "--peer-addr", at(2), "--etcd-client-port", fmt.Sprint(p[3]), "--etcd-peer-port", fmt.Sprint(p[4]),
+			harness.Binary(t, "raftsman"), "serve", "--data-dir", s.data(id), "--wal-file-size", walFileSize,
+			"--kafka-addr", s.Kafka[id-1], "--http-addr", s.HTTP[id-1], "--peer-addr", s.Peer[id-1], "--etcd-client-port", fmt.Sprint(p[0]), "--etcd-peer-port", fmt.Sprint(p[1]),
 		})
 	}
 	return s
@@ -74,12 +62,13 @@ func newLANSite(t *testing.T, n int) *site {
 	t.Helper()
 	l := newLAN(t, n)
 	s := &site{cluster: l.cluster}
+	s.WaitReady = s.awaitHealthcheck
 	for id := 1; id <= n; id++ {
-		s.node(id).Env = child.Environ("GOMAXPROCS=1")
-		s.peer, s.etcdPeer = append(s.peer, l.lab.ip(id)+":7070"), append(s.etcdPeer, l.lab.ip(id)+":2380")
+		s.Node(id).Env = child.Environ("GOMAXPROCS=1")
+		s.Peer, s.etcdPeer = append(s.Peer, l.lab.ip(id)+":7070"), append(s.etcdPeer, l.lab.ip(id)+":2380")
 		s.etcdClient = append(s.etcdClient, l.lab.ip(id)+":2379")
 		s.serve = append(s.serve, []string{
-			"ip", "netns", "exec", l.lab.ns(id), binary(t, "raftsman"), "serve", "--data-dir", s.data(id), "--wal-file-size", walFileSize,
+			"ip", "netns", "exec", l.lab.ns(id), harness.Binary(t, "raftsman"), "serve", "--data-dir", s.data(id), "--wal-file-size", walFileSize,
 		})
 	}
 	return s
@@ -87,44 +76,36 @@ func newLANSite(t *testing.T, n int) *site {
 
 // data names a machine's data directory, or a file in it.
 func (s *site) data(id int, file ...string) string {
-	return filepath.Join(append([]string{s.dir, fmt.Sprintf("machine-%d", id), "data"}, file...)...)
+	return filepath.Join(append([]string{s.Dir, fmt.Sprintf("machine-%d", id), "data"}, file...)...)
 }
 
 func (s *site) launch(id int, flags ...string) {
 	s.t.Helper()
-	s.node(id).Args = slices.Concat(s.serve[id-1], flags)
-	s.node(id).start()
+	s.Node(id).Args = slices.Concat(s.serve[id-1], flags)
+	s.Node(id).MustStart()
 }
 
 // up starts a node and waits until it serves.
 func (s *site) up(id int, flags ...string) {
 	s.t.Helper()
 	s.launch(id, flags...)
-	s.waitReady(id)
+	s.WaitReady(id)
 }
 
-// waitReady asks with or without TLS, as the node requires.
-func (s *site) waitReady(id int) {
+// awaitHealthcheck asks with or without TLS, as the node requires.
+func (s *site) awaitHealthcheck(id int) {
 	s.t.Helper()
 	s.until(fmt.Sprintf("machine %d to be ready", id), func() error {
-		if s.node(id).Exited() {
-			s.t.Fatalf("the node on machine %d has ended", id)
-		}
-		_, err := tryRun(20*time.Second, binary(s.t, "raftsman"), "healthcheck", "--http", s.http[id-1])
+		s.Node(id).MustRun()
+		_, err := tryRun(20*time.Second, harness.Binary(s.t, "raftsman"), "healthcheck", "--http", s.HTTP[id-1])
 		return err
 	})
-}
-
-func (s *site) stop(id int) {
-	s.t.Helper()
-	s.node(id).signal(syscall.SIGTERM)
-	<-s.node(id).Done()
 }
 
 // refuses starts a node that must end, and say why.
 func (s *site) refuses(id int, says string, flags ...string) {
 	s.t.Helper()
-	p := s.node(id)
+	p := s.Node(id)
 	before := len(p.Output())
 	s.launch(id, flags...)
 	select {
@@ -139,21 +120,21 @@ func (s *site) refuses(id int, says string, flags ...string) {
 
 func (s *site) awaitLog(id int, text string) {
 	s.t.Helper()
-	waitFor(s.t, fmt.Sprintf("machine %d to log %q", id, text), time.Minute, func() bool { return strings.Contains(s.node(id).Output(), text) })
+	waitFor(s.t, fmt.Sprintf("machine %d to log %q", id, text), time.Minute, func() bool { return strings.Contains(s.Node(id).Output(), text) })
 }
 
 // joining are the flags with which a node gets its certificate through another.
 func (s *site) joining(via int, more ...string) []string {
 	s.t.Helper()
-	return append([]string{"--join", s.http[via-1], "--join-token", strings.TrimSpace(s.admin("security", "join-token"))}, more...)
+	return append([]string{"--join", s.HTTP[via-1], "--join-token", strings.TrimSpace(s.admin("security", "join-token"))}, more...)
 }
 
 // try runs a command as the administrator, and returns its standard output.
 func (s *site) try(stdin string, args ...string) (string, error) {
 	ctx, cancel := contextOf(s.t, 3*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, cmp.Or(s.program, binary(s.t, "raftsman")), args...)
-	cmd.Env = child.Environ("RAFTSMAN_BROKERS="+strings.Join(s.kafka, ","), "RAFTSMAN_HTTP="+strings.Join(s.http, ","))
+	cmd := exec.CommandContext(ctx, cmp.Or(s.program, harness.Binary(s.t, "raftsman")), args...)
+	cmd.Env = child.Environ("RAFTSMAN_BROKERS="+strings.Join(s.Kafka, ","), "RAFTSMAN_HTTP="+strings.Join(s.HTTP, ","))
 	if name := s.data(1, "client", profile.FileName); fileExists(name) {
 		cmd.Env = append(cmd.Env, "RAFTSMAN_PROFILE_FILE="+name)
 	}
@@ -230,7 +211,7 @@ func enforces(s enroll.Status, n enroll.NodeStatus) bool {
 func (s *site) awaitHolders(want ...int) {
 	s.t.Helper()
 	waitFor(s.t, fmt.Sprintf("machines %v to hold the CA's key", want), time.Minute, func() bool {
-		for id := 1; id <= len(s.nodes); id++ {
+		for id := 1; id <= len(s.Nodes); id++ {
 			if fileExists(s.data(id, "security", "authority.json")) != slices.Contains(want, id) {
 				return false
 			}
@@ -241,7 +222,7 @@ func (s *site) awaitHolders(want ...int) {
 
 // adminEtcdctl runs etcdctl with the settings that the first node wrote.
 func (s *site) adminEtcdctl(args ...string) (string, error) {
-	return tryRun(20*time.Second, append([]string{"sh", "-c", `. "$0" && exec "$@"`, s.data(1, "client", "etcdctl.env"), binary(s.t, "etcdctl")}, args...)...)
+	return tryRun(20*time.Second, append([]string{"sh", "-c", `. "$0" && exec "$@"`, s.data(1, "client", "etcdctl.env"), harness.Binary(s.t, "etcdctl")}, args...)...)
 }
 
 // awaitMembers waits until etcd's members are voters on these machines, and have only URLs of one scheme.

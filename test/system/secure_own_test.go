@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/profile"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // opensslCA is a directory in which the manual's openssl commands run.
@@ -49,8 +50,8 @@ func TestOwnCertificates(t *testing.T) {
 		t.Skip("openssl is not installed")
 	}
 	s, first, second := newSite(t, 3), newOpensslCA(t), newOpensslCA(t)
-	file := func(id int, suffix string) string { return filepath.Join(s.dir, fmt.Sprint("node-", id, suffix)) }
-	bundle := writeText(t, filepath.Join(s.dir, "ca.pem"), first.text("ca.pem"))
+	file := func(id int, suffix string) string { return filepath.Join(s.Dir, fmt.Sprint("node-", id, suffix)) }
+	bundle := writeText(t, filepath.Join(s.Dir, "ca.pem"), first.text("ca.pem"))
 	install := func(ca *opensslCA, id int, replace ...string) {
 		cert, key := ca.issue(id, replace...)
 		writeText(t, file(id, ".pem"), cert)
@@ -59,7 +60,7 @@ func TestOwnCertificates(t *testing.T) {
 	flags := func(id int, more ...string) []string {
 		return append(more, "--tls-cert", file(id, ".pem"), "--tls-key", file(id, ".key"), "--tls-ca", bundle)
 	}
-	join := []string{"--join", s.http[0]}
+	join := []string{"--join", s.HTTP[0]}
 	const etcdName = ",DNS:etcd.default.raftsman.internal"
 
 	install(first, 1)
@@ -72,11 +73,11 @@ func TestOwnCertificates(t *testing.T) {
 	}
 	pair := func(name string, ca *opensslCA, id int, replace ...string) string {
 		cert, key := ca.issue(id, replace...)
-		return writeText(t, filepath.Join(s.dir, name), cert+key)
+		return writeText(t, filepath.Join(s.Dir, name), cert+key)
 	}
 	oldNode, newNode := pair("old.pem", first, 2), pair("new.pem", second, 2)
 	s.awaitMembers(func(args ...string) (string, error) {
-		etcdctl := []string{binary(t, "etcdctl"), "--endpoints", "https://" + s.etcdClient[0], "--cacert", bundle, "--cert", oldNode, "--key", oldNode}
+		etcdctl := []string{harness.Binary(t, "etcdctl"), "--endpoints", "https://" + s.etcdClient[0], "--cacert", bundle, "--cert", oldNode, "--key", oldNode}
 		return tryRun(20*time.Second, append(etcdctl, args...)...)
 	}, "https", 1, 2, 3)
 	s.awaitNodes("three secured nodes", 3, enforces)
@@ -91,7 +92,7 @@ func TestOwnCertificates(t *testing.T) {
 		t.Helper()
 		s.until(what, func() error {
 			for id := range 3 {
-				for _, url := range []string{s.http[id] + "/nodes", s.etcdClient[id] + "/version", s.etcdPeer[id] + "/version"} {
+				for _, url := range []string{s.HTTP[id] + "/nodes", s.etcdClient[id] + "/version", s.etcdPeer[id] + "/version"} {
 					for _, cert := range []string{admitted, refused} {
 						status, _, err := getAs(t, profile.Profile{CA: trust, Cert: cert, Key: cert}, "https://"+url)
 						if (status == http.StatusOK) != (cert == admitted) {
@@ -115,6 +116,6 @@ func TestOwnCertificates(t *testing.T) {
 	s.awaitNodes("three nodes with the new CA", 3, enforces)
 	s.works("with the second CA")
 
-	s.stop(2)
+	s.Stop(2)
 	s.refuses(2, "give --tls-cert, --tls-key and --tls-ca at every start")
 }

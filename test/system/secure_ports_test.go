@@ -44,7 +44,7 @@ func (s *site) plaintextPorts(id int) (open []string) {
 		return status == http.StatusOK
 	}
 	for name, ok := range map[string]bool{
-		"kafka": answers(s.kafka[id-1], apiVersions), "peer": answers(s.peer[id-1], hello), "http": serves("http://" + s.http[id-1] + "/healthz"),
+		"kafka": answers(s.Kafka[id-1], apiVersions), "peer": answers(s.Peer[id-1], hello), "http": serves("http://" + s.HTTP[id-1] + "/healthz"),
 		"etcd client": serves("http://" + s.etcdClient[id-1] + "/version"), "etcd peer": serves("http://" + s.etcdPeer[id-1] + "/version"),
 	} {
 		if ok {
@@ -67,7 +67,7 @@ func (s *site) refusesPlaintext(id int) {
 // refusesStrangers checks machine 1 of a cluster with the built-in CA.
 func (s *site) refusesStrangers() {
 	s.t.Helper()
-	dir := filepath.Join(s.dir, "bob")
+	dir := filepath.Join(s.Dir, "bob")
 	s.admin("security", "certificate", "bob", "--dir", dir)
 	s.admitsOnly(filepath.Join(dir, "cert.pem"), s.data(2, "security", "node.pem"))
 }
@@ -94,19 +94,19 @@ func (s *site) admitsOnly(client, node string) {
 	}
 	for _, cert := range []string{"", foreign.KeyPair(), client, node} {
 		p := profile.Profile{CA: s.adminProfile().CA, Cert: cert, Key: cert}
-		for _, url := range []string{s.etcdClient[0] + "/version", s.etcdPeer[0] + "/version", s.http[0] + "/nodes"} {
+		for _, url := range []string{s.etcdClient[0] + "/version", s.etcdPeer[0] + "/version", s.HTTP[0] + "/nodes"} {
 			if status, _, err := getAs(t, p, "https://"+url); (status == http.StatusOK) != (cert == node) {
 				t.Errorf("with the certificate %q at %s: %d, %v", cert, url, status, err)
 			}
 		}
-		if err := pingAs(t, p, s.kafka[0]); (err == nil) != (cert == client || cert == node) {
+		if err := pingAs(t, p, s.Kafka[0]); (err == nil) != (cert == client || cert == node) {
 			t.Errorf("with the certificate %q at the Kafka port: %v", cert, err)
 		}
 		if cert == node {
 			continue
 		}
 		// With TLS 1.3 a client learns of the refusal at its first read.
-		conn, err := tls.Dial("tcp", s.peer[0], tlsOf(t, p))
+		conn, err := tls.Dial("tcp", s.Peer[0], tlsOf(t, p))
 		if err == nil {
 			_ = conn.SetDeadline(time.Now().Add(30 * time.Second))
 			_, err = conn.Read(make([]byte, 1))

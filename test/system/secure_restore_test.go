@@ -34,11 +34,11 @@ func TestRestoreSecuredCluster(t *testing.T) {
 			t.Skip("openssl is not installed")
 		}
 		d := &disaster{site: newSite(t, 2), safe: t.TempDir(), ca: newOpensslCA(t)}
-		d.spawnEtcd(clusterSpec{})
+		d.SpawnEtcd(1, "http")
 		for id := 1; id <= 2; id++ {
 			cert, key := d.ca.issue(id)
 			pair := writeText(t, d.file(fmt.Sprint("node-", id, ".pem")), cert+key)
-			d.serve[id-1] = append(d.serve[id-1], "--etcd-endpoints", d.etcdURL[0], "--tls-cert", pair, "--tls-key", pair, "--tls-ca", filepath.Join(d.ca.dir, "ca.pem"))
+			d.serve[id-1] = append(d.serve[id-1], "--etcd-endpoints", d.EtcdURL[0], "--tls-cert", pair, "--tls-key", pair, "--tls-ca", filepath.Join(d.ca.dir, "ca.pem"))
 		}
 		d.run()
 	})
@@ -139,7 +139,7 @@ func (d *disaster) populate() {
 	}
 	cert, key := d.ca.issue(0, "URI:raftsman://default/node/1,", "")
 	pair := writeText(d.t, d.file("billing/cert.pem"), cert+key)
-	p := profile.Profile{Brokers: d.kafka, HTTP: d.http, CA: filepath.Join(d.ca.dir, "ca.pem"), Cert: pair, Key: pair}
+	p := profile.Profile{Brokers: d.Kafka, HTTP: d.HTTP, CA: filepath.Join(d.ca.dir, "ca.pem"), Cert: pair, Key: pair}
 	if err := p.WriteDir(d.file("billing")); err != nil {
 		d.t.Fatal(err)
 	}
@@ -151,7 +151,7 @@ func (d *disaster) checkLogins(id int) error {
 		if err != nil {
 			return err
 		}
-		status, body, err := getAs(d.t, p, "https://"+d.http[id-1]+"/whoami")
+		status, body, err := getAs(d.t, p, "https://"+d.HTTP[id-1]+"/whoami")
 		if err != nil || (client == "revoked") != (status == http.StatusUnauthorized) || client != "revoked" && status != http.StatusOK {
 			return fmt.Errorf("%s at node %d: %d %s %v", client, id, status, body, err)
 		}
@@ -173,14 +173,14 @@ func (d *disaster) awaitAudit(request string) {
 
 func (d *disaster) destroy() {
 	for id := 1; id <= 2; id++ {
-		d.node(id).kill()
-		<-d.node(id).Done()
+		d.Node(id).MustKill()
+		<-d.Node(id).Done()
 		if err := os.RemoveAll(d.data(id)); err != nil {
 			d.t.Fatal(err)
 		}
 	}
 	if d.ca != nil {
-		d.etcds[0].kill()
+		d.Etcds[0].MustKill()
 		d.replaceEtcd("")
 	}
 }

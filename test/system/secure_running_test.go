@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/pki/enroll"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // TestSecureARunningCluster secures three nodes and their embedded etcd by two rolling restarts.
@@ -15,29 +16,29 @@ func TestSecureARunningCluster(t *testing.T) {
 	t.Parallel()
 	s := newLANSite(t, 3)
 	plainEtcdctl := func(args ...string) (string, error) {
-		return tryRun(20*time.Second, append([]string{binary(t, "etcdctl"), "--endpoints", s.etcdURL[0]}, args...)...)
+		return tryRun(20*time.Second, append([]string{harness.Binary(t, "etcdctl"), "--endpoints", s.EtcdURL[0]}, args...)...)
 	}
 	s.up(1, "--discover", "--bootstrap", "--discover-timeout", "1s")
-	s.up(2, "--join", s.http[0])
-	s.up(3, "--join", s.http[0])
+	s.up(2, "--join", s.HTTP[0])
+	s.up(3, "--join", s.HTTP[0])
 	s.awaitMembers(plainEtcdctl, "http", 1, 2, 3)
 	s.awaitLog(1, exposedWarning)
 	s.works("without security")
 
-	s.stop(1)
+	s.Stop(1)
 	s.refuses(1, "add --allow-plaintext until every node is secured", "--secure", "--bootstrap")
 	lenient := []string{"--secure", "--allow-plaintext", "--acl-report-only"}
 	s.up(1, append(lenient, "--bootstrap")...)
 	for id := 2; id <= 3; id++ {
 		flags := s.joining(1, lenient...)
-		s.stop(id)
+		s.Stop(id)
 		s.up(id, flags...)
 	}
 	s.awaitNodes("three lenient nodes", 3, func(_ enroll.Status, n enroll.NodeStatus) bool { return n.Secured && n.Plaintext && n.ReportOnly })
 	s.works("after the first rolling restart")
 	s.awaitLog(2, "declined TLS on the peer port")
 	for _, noise := range []string{"does not speak raftsman's node protocol", "Server closed"} {
-		if strings.Contains(s.node(2).Output(), noise) {
+		if strings.Contains(s.Node(2).Output(), noise) {
 			t.Errorf("a node warns of %q, although nothing is wrong", noise)
 		}
 	}
@@ -49,7 +50,7 @@ func TestSecureARunningCluster(t *testing.T) {
 	}
 
 	for id := 1; id <= 3; id++ {
-		s.stop(id)
+		s.Stop(id)
 		s.up(id)
 	}
 	s.awaitNodes("three strict nodes", 3, enforces)
@@ -74,7 +75,7 @@ func TestRotateCA(t *testing.T) {
 	s.works("at first")
 	first := readText(t, s.data(1, "client", "ca.pem"))
 
-	s.stop(3)
+	s.Stop(3)
 	if _, err := s.try("", "security", "rotate-ca"); err == nil || !strings.Contains(err.Error(), "nodes [3] are down") {
 		t.Fatalf("a rotation without a node: %v", err)
 	}
@@ -90,12 +91,12 @@ func TestRotateCA(t *testing.T) {
 		}
 	}
 
-	s.stop(3)
+	s.Stop(3)
 	s.admin("security", "rotate-ca", "--force")
 	s.admin("security", "retire-ca", "--force")
 	s.up(3, s.joining(1)...)
 	s.awaitNodes("the returned node to have a new certificate", 3, enforces)
 	s.awaitHolders(1, 2, 3)
-	s.stop(2) // etcd and the topic now need machine 3
+	s.Stop(2) // etcd and the topic now need machine 3
 	s.works("with the third CA")
 }

@@ -22,14 +22,14 @@ func TestSecuredFromTheStart(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 4)
 	s.up(1, "--bootstrap", "--secure")
-	printed := regexp.MustCompile(`raftsman serve --data-dir DIR (--join \S+ --join-token \S+)`).FindStringSubmatch(s.node(1).Output())
+	printed := regexp.MustCompile(`raftsman serve --data-dir DIR (--join \S+ --join-token \S+)`).FindStringSubmatch(s.Node(1).Output())
 	if printed == nil {
 		t.Fatal("the first node does not print how to add another")
 	}
 	join := strings.Fields(printed[1])
 	s.refusesBadTokens(2, join[3])
 	s.up(2, join...)
-	s.up(3, "--join", s.http[1], "--join-token-file", s.data(1, "client", enroll.TokenFile))
+	s.up(3, "--join", s.HTTP[1], "--join-token-file", s.data(1, "client", enroll.TokenFile))
 	s.awaitMembers(s.adminEtcdctl, "https", 1, 2, 3)
 	s.awaitHolders(1, 2, 3)
 	s.up(4, join...)
@@ -39,25 +39,25 @@ func TestSecuredFromTheStart(t *testing.T) {
 	s.refusesStrangers()
 	s.runsTools()
 
-	for _, p := range s.nodes {
-		p.kill()
+	for _, p := range s.Nodes {
+		p.MustKill()
 	}
-	s.node(1).start()
-	s.node(2).start()
+	s.Node(1).MustStart()
+	s.Node(2).MustStart()
 	s.launch(3)
 	s.launch(4)
 	for id := 1; id <= 4; id++ {
-		s.waitReady(id)
+		s.WaitReady(id)
 	}
 	s.works("after all were killed")
 	for id := 1; id <= 4; id++ {
 		s.refusesPlaintext(id)
 	}
-	if n := strings.Count(s.node(1).Output(), "--join-token"); n != 1 {
+	if n := strings.Count(s.Node(1).Output(), "--join-token"); n != 1 {
 		t.Errorf("the first node printed %d tokens in two starts", n)
 	}
 
-	s.node(3).kill()
+	s.Node(3).MustKill()
 	if err := os.RemoveAll(s.data(3)); err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func TestSecuredFromTheStart(t *testing.T) {
 	s.admin("node", "decommission", "2", "--yes")
 	s.awaitMembers(s.adminEtcdctl, "https", 1, 3, 4)
 	s.awaitHolders(1, 2, 3, 4)
-	s.stop(2)
+	s.Stop(2)
 	s.works("after a holder of the CA was decommissioned")
 }
 
@@ -88,7 +88,7 @@ func (s *site) refusesBadTokens(id int, good string) {
 	}
 	f := func(says, token string, more ...string) {
 		s.t.Helper()
-		s.refuses(id, says, append([]string{"--join", s.http[0], "--join-token", token}, more...)...)
+		s.refuses(id, says, append([]string{"--join", s.HTTP[0], "--join-token", token}, more...)...)
 	}
 	f("malformed or incomplete; raftsman security join-token makes one", good[:60])
 	f("not from this cluster's current CA: raftsman security join-token", good[:len(good)-8]+expired[len(good)-8:])
@@ -96,7 +96,7 @@ func (s *site) refusesBadTokens(id int, good string) {
 	f("check --cluster", good, "--cluster", "other")
 	waitFor(s.t, "a token to expire", time.Minute, func() bool { return time.Now().After(parsed.Expires) })
 	f("the join token expired at", expired)
-	s.refuses(id, "the cluster is secured: give this node --join-token", "--join", s.http[0])
+	s.refuses(id, "the cluster is secured: give this node --join-token", "--join", s.HTTP[0])
 	s.refuses(id, "--join-token needs --join", "--join-token", good)
 	s.refuses(id, "give --join and --join-token", "--secure")
 }
@@ -104,7 +104,7 @@ func (s *site) refusesBadTokens(id int, good string) {
 // runsTools runs the commands that make connections of their own, with only the profile.
 func (s *site) runsTools() {
 	s.t.Helper()
-	place := filepath.Join(s.dir, "backup")
+	place := filepath.Join(s.Dir, "backup")
 	s.admin("backup", "create", place, "lines")
 	s.admin("backup", "restore", place, "--rename", "lines=restored")
 	if got, want := s.admin("consume", "restored"), s.admin("consume", "lines"); got != want {
@@ -120,19 +120,19 @@ func (s *site) runsTools() {
 func TestSecuredWithOwnEtcd(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 2)
-	s.spawnEtcd(clusterSpec{})
-	etcd := []string{"--etcd-endpoints", s.etcdURL[0]}
+	s.SpawnEtcd(1, "http")
+	etcd := []string{"--etcd-endpoints", s.EtcdURL[0]}
 	first := append([]string{"--bootstrap", "--secure"}, etcd...)
 	s.up(1, first...)
 	s.refuses(2, "node 1 has secured this cluster already: instead of --bootstrap give --join and --join-token", first...)
 	s.up(2, s.joining(1, etcd...)...)
 	s.awaitHolders(1, 2)
 	s.works("at first")
-	s.stop(2)
+	s.Stop(2)
 	s.up(2, etcd...)
 	s.refusesPlaintext(2)
 
-	s.etcds[0].kill()
+	s.Etcds[0].MustKill()
 	s.replaceEtcd("")
 	s.until("the metadata to be restored", func() error {
 		_, err := s.try("", "cluster", "restore-metadata", "--yes")
@@ -151,24 +151,24 @@ func TestSecuredWithOwnEtcd(t *testing.T) {
 func TestDecommissionAllHoldersOfTheCA(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 4)
-	s.spawnEtcd(clusterSpec{})
-	etcd := []string{"--etcd-endpoints", s.etcdURL[0]}
+	s.SpawnEtcd(1, "http")
+	etcd := []string{"--etcd-endpoints", s.EtcdURL[0]}
 	s.up(1, append(etcd, "--bootstrap", "--secure")...)
 	s.up(2, s.joining(1, etcd...)...)
 	s.up(3, s.joining(1, etcd...)...)
 	s.awaitHolders(1, 2, 3)
 	s.up(4, s.joining(1, etcd...)...)
 
-	s.node(4).signal(syscall.SIGSTOP) // so that it misses the steps in between
+	s.Node(4).MustSignal(syscall.SIGSTOP) // so that it misses the steps in between
 	for _, id := range []string{"1", "2", "3"} {
 		s.admin("node", "decommission", id, "--yes", "--force", "--no-wait")
 	}
-	s.node(4).signal(syscall.SIGCONT)
+	s.Node(4).MustSignal(syscall.SIGCONT)
 	s.awaitHolders(1, 2, 3, 4)
 	for id := 1; id <= 3; id++ {
-		s.node(id).kill()
+		s.Node(id).MustKill()
 	}
-	s.admin("security", "join-token", "--http", s.http[3])
+	s.admin("security", "join-token", "--http", s.HTTP[3])
 }
 
 // TestSecuredByDiscovery: nodes with no address flags find a secured cluster on the network.
@@ -184,7 +184,7 @@ func TestSecuredByDiscovery(t *testing.T) {
 	if _, err := os.Stat(s.data(2, "client")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the second node has an administrator's settings: %v", err)
 	}
-	if strings.Contains(s.node(1).Output(), exposedWarning) {
+	if strings.Contains(s.Node(1).Output(), exposedWarning) {
 		t.Error("a secured node warns that it is not")
 	}
 }

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 const vmPartitions = 6
@@ -51,7 +53,7 @@ func TestSystemd(t *testing.T) {
 	securedUnits(t, vms)
 	done("secured nodes served")
 	for _, v := range vms {
-		v.copy(binary(t, "etcd"), "/usr/local/bin/etcd")
+		v.copy(harness.Binary(t, "etcd"), "/usr/local/bin/etcd")
 		v.run("sh", "-ec", `cd /usr/share/doc/raftsman/examples && cp etcd.service /etc/systemd/system/
 			sed '/^ETCD_INITIAL_CLUSTER=/!s/vm1/'"$(hostname)"'/' etcd.default >/etc/default/etcd
 			systemctl daemon-reload && systemctl enable --now --no-block etcd`)
@@ -121,7 +123,7 @@ func release(t *testing.T) (deb string, rpms []string) {
 		}
 		return b
 	}
-	build := []string{"env", "SNAPSHOT=1", "PACKAGE_VERSION=0.0.0-test", "ARCHS=" + runtime.GOARCH, "MACOS_ARCHS=", "PREBUILT=" + binary(t, "raftsman")}
+	build := []string{"env", "SNAPSHOT=1", "PACKAGE_VERSION=0.0.0-test", "ARCHS=" + runtime.GOARCH, "MACOS_ARCHS=", "PREBUILT=" + harness.Binary(t, "raftsman")}
 	mustRun(t, 10*time.Minute, append(build, filepath.Join(root, "deploy", "release.sh"))...)
 	first := one()
 	mustRun(t, time.Minute, "sh", "-ec", `cd ../../dist

@@ -74,7 +74,7 @@ func (c tieredCluster) withKills(what string, run tieredPass) {
 		waitFor(c.t, "a leader", time.Minute, func() bool { victim = c.leader(tieredTopic, 0); return victim > 0 })
 		c.kill(victim)
 	}
-	restart := func() { c.node(victim).start() }
+	restart := func() { c.Node(victim).MustStart() }
 	// MinIO's outage has more records before the next step than the volumes or the caches can hold.
 	const tenth = tieredRecords / 10
 	steps := map[int64]func(){1 * tenth: killLeader, 2 * tenth: restart, 3 * tenth: c.interruptStore, 7 * tenth: killLeader, 8 * tenth: restart}
@@ -104,7 +104,7 @@ func (c tieredCluster) withKills(what string, run tieredPass) {
 		c.t.Fatalf("%d of %d records were %s: %v", records.Load(), tieredRecords, what, err)
 	}
 	c.t.Logf("all %s after %v", what, time.Since(began).Round(time.Second))
-	c.waitReady(victim)
+	c.WaitReady(victim)
 }
 
 // interruptStore kills MinIO, and starts it again when a node has missed it.
@@ -118,7 +118,7 @@ func (c tieredCluster) interruptStore() {
 }
 
 func (c tieredCluster) storeErrors() (n int) {
-	for _, p := range c.nodes {
+	for _, p := range c.Nodes {
 		n += strings.Count(p.Output(), "a request to tiered storage failed")
 	}
 	return n
@@ -130,7 +130,7 @@ func tieredValue(partition int32, offset int64) []byte {
 
 // dial returns a client that retries within a second, to keep the test short.
 func (c tieredCluster) dial(opts ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(opts, kgo.SeedBrokers(c.kafka...), kgo.MetadataMinAge(250*time.Millisecond),
+	return kgo.NewClient(append(opts, kgo.SeedBrokers(c.Kafka...), kgo.MetadataMinAge(250*time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 250 * time.Millisecond }))...)
 }
 

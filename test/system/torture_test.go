@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
@@ -39,7 +40,7 @@ func torture(t *testing.T, args ...string) (tortured, int) {
 // startTorture returns what waits for its end.
 func startTorture(t *testing.T, args ...string) func() (tortured, int) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), binary(t, "raftsman"), append([]string{"torture"}, args...)...)
+	cmd := exec.CommandContext(t.Context(), harness.Binary(t, "raftsman"), append([]string{"torture"}, args...)...)
 	cmd.Env = child.Environ("TMPDIR=" + diskTemp)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = 20 * time.Second
@@ -125,7 +126,7 @@ func TestTortureRunning(t *testing.T) {
 	c := startCluster(t, 3, steadyLease)
 	dir := t.TempDir()
 	touch := "touch " + dir + "/$RAFTSMAN_FAULT"
-	v, code := torture(t, "--brokers", strings.Join(c.kafka, ","), "--http", strings.Join(c.http, ","), "--nemesis", "transfer,move,disconnect,command",
+	v, code := torture(t, "--brokers", strings.Join(c.Kafka, ","), "--http", strings.Join(c.HTTP, ","), "--nemesis", "transfer,move,disconnect,command",
 		"--nemesis-command", touch, "--seed", "2", "--duration", "15s", "--partitions", "4", "--rate", "150", "--quiet", "-o", "json", "--dir", filepath.Join(dir, "run"))
 	v.valid(t, code)
 	for _, which := range []string{"begin", "end"} {

@@ -21,8 +21,8 @@ import (
 // writeAccess creates a user, a client certificate, ACLs and quotas.
 func (e embeddedUpgrade) writeAccess() {
 	e.t.Helper()
-	e.admin("user", "create", "alice", "--client-dir", filepath.Join(e.dir, "alice"))
-	e.retry("security", "certificate", "billing", "--dir", filepath.Join(e.dir, "billing"))
+	e.admin("user", "create", "alice", "--client-dir", filepath.Join(e.Dir, "alice"))
+	e.retry("security", "certificate", "billing", "--dir", filepath.Join(e.Dir, "billing"))
 	e.retry("acl", "create", "--allow", "User:alice", "--allow", "User:CN=billing", "--topic", "line", "--prefixed", "--operation", "read", "--host", "127.0.0.0/8")
 	e.retry("acl", "create", "--deny", "User:*", "--topic", "lines-denied", "--operation", "all")
 	e.retry("quota", "set", "--user", "alice", "--producer-byte-rate", "1000000")
@@ -43,39 +43,39 @@ func (e embeddedUpgrade) checkAccess(when string) {
 		"[alice <nil> map[producer_byte_rate:1e+06]]")
 	alice := e.clientProfile("alice")
 	for _, alice.Mechanism = range []string{"SCRAM-SHA-256", "SCRAM-SHA-512"} {
-		e.checkEnforced(alice.Mechanism+" "+when, alice, e.kafka)
+		e.checkEnforced(alice.Mechanism+" "+when, alice, e.Kafka)
 	}
-	e.checkEnforced("the release's client certificate "+when, e.clientProfile("billing"), e.kafka)
+	e.checkEnforced("the release's client certificate "+when, e.clientProfile("billing"), e.Kafka)
 }
 
 // checkIssuing checks that the release's CA still signs certificates that the nodes accept.
 func (e embeddedUpgrade) checkIssuing() {
 	e.t.Helper()
-	e.retry("security", "certificate", "billing", "--dir", filepath.Join(e.dir, "renewed"))
-	e.checkEnforced("a new client certificate", e.clientProfile("renewed"), e.kafka)
+	e.retry("security", "certificate", "billing", "--dir", filepath.Join(e.Dir, "renewed"))
+	e.checkEnforced("a new client certificate", e.clientProfile("renewed"), e.Kafka)
 }
 
 // checkSecurityBackup has the release back up its users, ACLs and CA, and bin/raftsman restore them
 // into a new cluster, which the release's clients must be able to use.
 func (e embeddedUpgrade) checkSecurityBackup() {
 	e.t.Helper()
-	dir, key := filepath.Join(e.dir, "backup"), filepath.Join(e.dir, "backup.key")
+	dir, key := filepath.Join(e.Dir, "backup"), filepath.Join(e.Dir, "backup.key")
 	e.admin("backup", "keygen", key)
 	e.retry("backup", "create", dir, "--key-file", key, "--security")
 	restored := embeddedUpgrade{newSite(e.t, 1), true}
-	restored.node(1).Name = "restored"
+	restored.Node(1).Name = "restored"
 	restored.admin("backup", "restore-security", dir, "--key-file", key, "--data-dir", restored.data(1))
 	restored.up(1, append(loopbackDiscovery(e.t), "--bootstrap", "--secure", "--super-users", "User:admin;User:restore-admin")...)
 	restored.retry("backup", "restore", dir, "--key-file", key, "--replication-factor", "1")
 	for _, client := range []string{"alice", "billing"} {
-		restored.checkEnforced(client+" in a restored cluster", e.clientProfile(client), restored.kafka)
+		restored.checkEnforced(client+" in a restored cluster", e.clientProfile(client), restored.Kafka)
 	}
-	restored.node(1).kill()
+	restored.Node(1).MustKill()
 }
 
 func (e embeddedUpgrade) clientProfile(dir string) profile.Profile {
 	e.t.Helper()
-	p, err := profile.Read(filepath.Join(e.dir, dir, profile.FileName))
+	p, err := profile.Read(filepath.Join(e.Dir, dir, profile.FileName))
 	if err != nil {
 		e.t.Fatal(err)
 	}

@@ -19,12 +19,12 @@ const restoredPrefix = "restored-"
 // and is encrypted if the release supports that.
 func (u *upgrade) backupLocations() (all [][]string) {
 	if u.hasLevel6() {
-		all = append(all, []string{filepath.Join(u.dir, "encrypted"), "--key-file", u.backupKey()})
+		all = append(all, []string{filepath.Join(u.Dir, "encrypted"), "--key-file", u.backupKey()})
 	}
-	return append(all, []string{filepath.Join(u.dir, "backup")})
+	return append(all, []string{filepath.Join(u.Dir, "backup")})
 }
 
-func (u *upgrade) backupKey() string { return filepath.Join(u.dir, "backup.key") }
+func (u *upgrade) backupKey() string { return filepath.Join(u.Dir, "backup.key") }
 
 // backUp has a program back up the checked topics, in several objects a partition.
 func (u *upgrade) backUp(program string) {

@@ -38,11 +38,11 @@ func TestUpgradeWithBadBatches(t *testing.T) {
 			t.Fatalf("the release refuses a batch: %v", err)
 		}
 	}
-	backup := filepath.Join(u.dir, "backup")
+	backup := filepath.Join(u.Dir, "backup")
 	u.retryCLI(u.released, "backup", "create", backup, "--quiet")
 
 	u.stopAll(syscall.SIGKILL)
-	for _, p := range u.nodes {
+	for _, p := range u.Nodes {
 		p.Args[0] = u.current
 	}
 	u.startAll()

@@ -58,12 +58,12 @@ func (u *upgrade) catchUp(id int, receiver, sender string) {
 	missed := maps.Clone(u.want.logs)
 	u.forceSnapshots(sender)
 
-	before := len(u.node(id).Output())
+	before := len(u.Node(id).Output())
 	u.down = 0
 	u.restart(id, receiver)
-	when := "after a snapshot transfer to " + u.version(u.node(id))
+	when := "after a snapshot transfer to " + u.version(u.Node(id))
 	u.checkIntact(when)
-	logged, installed := u.node(id).Output()[before:], u.snapshots(receiver, id)
+	logged, installed := u.Node(id).Output()[before:], u.snapshots(receiver, id)
 	for at, group := range u.raftGroups() {
 		if !regexp.MustCompile(fetchMessage + `.* partition="?` + group + `"? `).MatchString(logged) {
 			u.t.Fatalf("%s: node %d did not log a transfer for %s", when, id, group)

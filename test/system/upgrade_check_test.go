@@ -64,7 +64,7 @@ func (u *upgrade) checkLog(when string, at place, isolation int8, want storedLog
 // nodeClient returns a client whose only seed broker is one node. Its requests name
 // topics, which later versions of Produce and Fetch replace with ids.
 func (u *upgrade) nodeClient(id int) (*kgo.Client, error) {
-	return kgo.NewClient(kgo.SeedBrokers(u.kafka[id-1]), kgo.MaxVersions(kversion.V3_0_0()))
+	return kgo.NewClient(kgo.SeedBrokers(u.Kafka[id-1]), kgo.MaxVersions(kversion.V3_0_0()))
 }
 
 // readReplica reads one node's replica, leader or follower, from an offset to its high

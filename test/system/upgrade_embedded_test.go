@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // embeddedUpgrade is a cluster of three nodes that run etcd themselves.
@@ -45,26 +46,26 @@ func testEmbeddedEtcdUpgrade(t *testing.T, r releasedBinary) {
 		}
 	}
 
-	for _, p := range e.nodes {
-		p.kill()
+	for _, p := range e.Nodes {
+		p.MustKill()
 	}
-	e.program = binary(t, "raftsman")
+	e.program = harness.Binary(t, "raftsman")
 	for id := 1; id <= 3; id++ {
 		e.serve[id-1][0] = e.program
 		e.launch(id)
 		if id == 1 && e.secured { // etcd has no quorum yet, so the node depends on its own copy
-			e.checkEnforced("one node without etcd", e.clientProfile("alice"), e.kafka[:1])
+			e.checkEnforced("one node without etcd", e.clientProfile("alice"), e.Kafka[:1])
 		}
 	}
 	for id := 1; id <= 3; id++ {
-		e.waitReady(id)
+		e.WaitReady(id)
 	}
 	check("after the upgrade")
 	if e.secured {
 		e.checkIssuing()
 	}
 
-	e.stop(1)
+	e.Stop(1)
 	e.serve[0][0] = r.program
 	e.up(1)
 	check("with one node back on the release")
@@ -72,7 +73,7 @@ func testEmbeddedEtcdUpgrade(t *testing.T, r releasedBinary) {
 
 // loopbackDiscovery returns flags that keep discovery on loopback, on a new port.
 func loopbackDiscovery(t *testing.T) []string {
-	return []string{"--discover-interface", "lo", "--discover-group", fmt.Sprint("239.255.77.77:", ports(t, 1)[0]), "--discover-timeout", "1s"}
+	return []string{"--discover-interface", "lo", "--discover-group", fmt.Sprint("239.255.77.77:", harness.Ports(t, 1)[0]), "--discover-timeout", "1s"}
 }
 
 func (e embeddedUpgrade) bootstrap(program string) {
@@ -83,7 +84,7 @@ func (e embeddedUpgrade) bootstrap(program string) {
 		args[0] = program
 		e.serve[i] = append(append(args, discovery...), "--rebuild-damaged=false", "--offsets-topic-partitions", "1")
 	}
-	scheme, join := "http", []string{"--join", e.http[0]}
+	scheme, join := "http", []string{"--join", e.HTTP[0]}
 	if e.secured {
 		e.up(1, "--bootstrap", "--secure")
 		scheme, join = "https", e.joining(1)
@@ -102,7 +103,7 @@ func (e embeddedUpgrade) embeddedEtcdctl(args ...string) (string, error) {
 	if e.secured {
 		return e.adminEtcdctl(args...)
 	}
-	return tryRun(20*time.Second, append([]string{binary(e.t, "etcdctl"), "--endpoints", strings.Join(e.etcdClient, ",")}, args...)...)
+	return tryRun(20*time.Second, append([]string{harness.Binary(e.t, "etcdctl"), "--endpoints", strings.Join(e.etcdClient, ",")}, args...)...)
 }
 
 // identity describes what would change if etcd, one of its members or the CA were created again.

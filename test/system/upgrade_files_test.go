@@ -54,7 +54,7 @@ func (m *debugManifest) start() int64 {
 // debugItems runs a debug command on a node's data directory. The exit code is ignored:
 // a file that is being written may look torn.
 func (u *upgrade) debugItems(program string, id int, args ...string) (items []debugItem) {
-	out, _ := u.cli(program, append(append([]string{"debug"}, args...), "-o", "json", u.dataDir(id))...)
+	out, _ := u.cli(program, append(append([]string{"debug"}, args...), "-o", "json", u.DataDir(id))...)
 	for line := range strings.Lines(out) {
 		var item debugItem
 		if json.Unmarshal([]byte(line), &item) == nil {
@@ -166,10 +166,10 @@ func (u *upgrade) noteReleasedState() {
 		all := u.snapshots(u.released, id)
 		for at := range u.want.logs {
 			if item, ok := all[at.String()]; ok {
-				u.want.replicaDirs = append(u.want.replicaDirs, filepath.Join(u.dataDir(id), "partitions", fmt.Sprint(item.Group)))
+				u.want.replicaDirs = append(u.want.replicaDirs, filepath.Join(u.DataDir(id), "partitions", fmt.Sprint(item.Group)))
 			}
 		}
-		u.logStart = append(u.logStart, len(u.node(id).Output()))
+		u.logStart = append(u.logStart, len(u.Node(id).Output()))
 	}
 }
 

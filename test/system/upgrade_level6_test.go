@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // hasLevel6 reports whether the release has tiered storage, mirrors, share groups, merges, change
@@ -96,7 +97,7 @@ func (u *upgrade) checkLevel6Files() {
 			u.t.Fatalf("the snapshot on node %d has acknowledgements of %d of %d share groups, want some", id, groups, len(u.want.shareGroups))
 		}
 	}
-	if files, _ := filepath.Glob(filepath.Join(u.walDir, "wal", "*.wal")); len(files) == 0 || fileExists(filepath.Join(u.dataDir(walDirNode), "wal")) {
+	if files, _ := filepath.Glob(filepath.Join(u.walDir, "wal", "*.wal")); len(files) == 0 || fileExists(filepath.Join(u.DataDir(walDirNode), "wal")) {
 		u.t.Fatalf("the WAL of node %d is not in %s alone", walDirNode, u.walDir)
 	}
 }
@@ -110,12 +111,12 @@ func (u *upgrade) writeViewChanges() {
 		for j := range 100 {
 			fmt.Fprintf(&puts, "put %squotas/clients/unused-%d-%d %q\n", keyBase, i, j, `{"producer_byte_rate":1024}`)
 		}
-		command(u.t, "\n"+puts.String()+"\n\n", binary(u.t, "etcdctl"), "--endpoints", u.etcdURL[0], "--command-timeout", upgradeTimeout.String(), "txn")
+		command(u.t, "\n"+puts.String()+"\n\n", harness.Binary(u.t, "etcdctl"), "--endpoints", u.EtcdURL[0], "--command-timeout", upgradeTimeout.String(), "txn")
 	}
 	value := int64(987654321000)
 	nodesWith := func(pattern string) (n int) {
 		for id := 1; id <= 3; id++ {
-			files, _ := filepath.Glob(filepath.Join(u.dataDir(id), pattern))
+			files, _ := filepath.Glob(filepath.Join(u.DataDir(id), pattern))
 			if slices.ContainsFunc(files, func(name string) bool {
 				data, _ := os.ReadFile(name)
 				return bytes.Contains(data, fmt.Append(nil, value))

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // tryLevels returns the report of `cluster level` if all three nodes are registered.
@@ -64,11 +65,11 @@ func (u *upgrade) raise(from, to int, older, newer string) {
 	if from == to {
 		return
 	}
-	p := u.node(1)
+	p := u.Node(1)
 	u.stop(1)
 	before := len(p.Output())
 	p.Args[0] = older
-	p.start()
+	p.MustStart()
 	waitFor(u.t, "the older version to exit", upgradeTimeout, p.Exited)
 	out := p.Output()[before:]
 	if p.State().ExitCode() == 0 || !strings.Contains(out, "run that version or a newer one on this node") {
@@ -82,7 +83,7 @@ func (u *upgrade) raise(from, to int, older, newer string) {
 func (u *upgrade) checkNextFeatures(want bool) {
 	u.t.Helper()
 	check := func() error {
-		handshake := slices.ContainsFunc(u.nodes, func(p *process) bool { return strings.Contains(p.Output(), "a peer tells the cluster's level") })
+		handshake := slices.ContainsFunc(u.Nodes, func(p *harness.Process) bool { return strings.Contains(p.Output(), "a peer tells the cluster's level") })
 		if handshake != want {
 			return fmt.Errorf("new handshake field in use: %v, want %v", handshake, want)
 		}
@@ -92,7 +93,7 @@ func (u *upgrade) checkNextFeatures(want bool) {
 		}
 		for id := 1; id <= 3; id++ {
 			// The exit code is ignored: the end of a log that is being written may look torn.
-			out, _ := u.cli(u.current, "debug", "wal", u.dataDir(id))
+			out, _ := u.cli(u.current, "debug", "wal", u.DataDir(id))
 			batches, notes := strings.Count(out, " batches"), strings.Count(out, "entry has kind ")
 			if batches == 0 || notes > 0 != want {
 				return fmt.Errorf("node %d has %d entries with records and %d of the new kind, want some of the new kind: %v", id, batches, notes, want)

@@ -41,13 +41,13 @@ func (u *upgrade) createMirrors() {
 	u.source.cluster = clusterSpec{nodes: 1, ttl: steadyLease, program: u.released, flags: func(int) []string {
 		return []string{"--offsets-topic-partitions", "1"}
 	}}.start(u.t)
-	u.source.node(1).Name = "source"
+	u.source.Node(1).Name = "source"
 	for _, at := range []place{mirroredLog, promotedLog} {
 		u.source.retryCLI(u.released, "topic", "create", at.topic, "--if-not-exists", "--partitions", "1", "--replication-factor", "1")
 		u.want.mirrors[at] = mirrorRunning
 		u.produce(at, kgo.ZstdCompression(), u.batches(3, time.Hour)...)
 		u.eventually("a mirror of "+at.topic, func() error {
-			out, err := u.cli(u.released, "mirror", "create", at.topic, "--from", u.source.kafka[0], "--topics", at.topic, "--replication-factor", "3")
+			out, err := u.cli(u.released, "mirror", "create", at.topic, "--from", u.source.Kafka[0], "--topics", at.topic, "--replication-factor", "3")
 			if err != nil && !strings.Contains(out, "mirror exists") {
 				return fmt.Errorf("%w\n%s", err, out)
 			}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
@@ -50,7 +51,7 @@ type upgrade struct {
 // that a fetch can address any replica. The small WAL limit forces snapshots.
 func startUpgrade(t *testing.T, r releasedBinary, store string) *upgrade {
 	t.Helper()
-	u := &upgrade{released: r.program, releasedLevel: r.level, current: binary(t, "raftsman"), store: store, began: time.Now()}
+	u := &upgrade{released: r.program, releasedLevel: r.level, current: harness.Binary(t, "raftsman"), store: store, began: time.Now()}
 	u.tierDir, u.walDir = t.TempDir(), t.TempDir()
 	u.cluster = clusterSpec{nodes: 3, ttl: 10 * time.Second, program: r.program, flags: func(id int) []string {
 		flags := []string{
@@ -80,7 +81,7 @@ func upgradeRack(id int) string { return fmt.Sprintf("rack-%d", id) }
 
 // liveNodes lists the nodes other than u.down.
 func (u *upgrade) liveNodes() []int {
-	return slices.DeleteFunc([]int{1, 2, 3}[:len(u.nodes)], func(id int) bool { return id == u.down })
+	return slices.DeleteFunc([]int{1, 2, 3}[:len(u.Nodes)], func(id int) bool { return id == u.down })
 }
 
 // step logs progress with the time since the start.
@@ -99,7 +100,7 @@ func (u *upgrade) eventually(what string, try func() error) {
 			return nil
 		}
 		for _, id := range u.liveNodes() {
-			if p := u.node(id); p.Exited() {
+			if p := u.Node(id); p.Exited() {
 				u.t.Fatalf("%s: %s (%s) ended with %v: %s", what, p.Name, u.version(p), p.State(), lastLine(p.Output()))
 			}
 		}
@@ -108,7 +109,7 @@ func (u *upgrade) eventually(what string, try func() error) {
 	})
 }
 
-func (u *upgrade) version(p *process) string {
+func (u *upgrade) version(p *harness.Process) string {
 	return map[string]string{u.released: "the release", u.current: "bin/raftsman", u.next: "bin/raftsman-next"}[p.Args[0]]
 }
 
@@ -118,7 +119,7 @@ func (u *upgrade) cli(program string, args ...string) (string, error) {
 	ctx, cancel := contextOf(u.t, upgradeTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Env = child.Environ("RAFTSMAN_BROKERS="+strings.Join(u.kafka, ","), "RAFTSMAN_HTTP="+strings.Join(u.http, ","))
+	cmd.Env = child.Environ("RAFTSMAN_BROKERS="+strings.Join(u.Kafka, ","), "RAFTSMAN_HTTP="+strings.Join(u.HTTP, ","))
 	out, err := cmd.Output()
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
 		out = append(out, exit.Stderr...)
@@ -146,7 +147,7 @@ var upgradeClientOpts = []kgo.Opt{
 // client returns a client that the caller must close.
 func (u *upgrade) client(opts ...kgo.Opt) *kgo.Client {
 	u.t.Helper()
-	client, err := kgo.NewClient(append(append(opts, kgo.SeedBrokers(u.kafka...)), upgradeClientOpts...)...)
+	client, err := kgo.NewClient(append(append(opts, kgo.SeedBrokers(u.Kafka...)), upgradeClientOpts...)...)
 	if err != nil {
 		u.t.Fatal(err)
 	}
@@ -169,10 +170,10 @@ func (u *upgrade) admin(what string, try func(context.Context, *kadm.Client) err
 // cluster has recovered.
 func (u *upgrade) restart(id int, program string) {
 	u.t.Helper()
-	p := u.node(id)
+	p := u.Node(id)
 	u.stop(id)
 	p.Args[0] = program
-	p.start()
+	p.MustStart()
 	u.awaitInSync()
 	if u.loads != nil {
 		u.awaitTraffic()
@@ -182,12 +183,12 @@ func (u *upgrade) restart(id int, program string) {
 
 func (u *upgrade) stop(id int) {
 	u.t.Helper()
-	p := u.node(id)
+	p := u.Node(id)
 	if p.Exited() {
 		return
 	}
 	u.checkNoRepairs(id)
-	p.signal(syscall.SIGTERM)
+	p.MustSignal(syscall.SIGTERM)
 	waitFor(u.t, p.Name+" to stop", upgradeTimeout, p.Exited)
 }
 
@@ -196,21 +197,21 @@ func (u *upgrade) stopAll(sig syscall.Signal) {
 	for id := 1; id <= 3; id++ {
 		u.checkNoRepairs(id)
 	}
-	for _, p := range u.nodes {
-		p.signal(sig)
+	for _, p := range u.Nodes {
+		p.MustSignal(sig)
 	}
-	for _, p := range u.nodes {
+	for _, p := range u.Nodes {
 		waitFor(u.t, p.Name+" to stop", upgradeTimeout, p.Exited)
 	}
 }
 
 func (u *upgrade) startAll() {
 	u.t.Helper()
-	for _, p := range u.nodes {
-		p.start()
+	for _, p := range u.Nodes {
+		p.MustStart()
 	}
 	u.awaitInSync()
-	u.step("all nodes started with %s", u.version(u.node(1)))
+	u.step("all nodes started with %s", u.version(u.Node(1)))
 }
 
 // awaitInSync waits until every node is ready and knows a leader and three in-sync

@@ -40,13 +40,13 @@ func (u *upgrade) checkCopyWithoutEtcd() {
 		u.checkIndexes()
 	}
 	// The copies take the originals' paths, because a data directory names its WAL directory.
-	dirs := []string{u.dataDir(1), u.dataDir(2), u.dataDir(3), u.walDir, u.tierDir}
+	dirs := []string{u.DataDir(1), u.DataDir(2), u.DataDir(3), u.walDir, u.tierDir}
 	for _, dir := range dirs {
 		if err := errors.Join(os.Rename(dir, dir+".original"), os.CopyFS(dir, os.DirFS(dir+".original"))); err != nil {
 			u.t.Fatal(err)
 		}
 	}
-	for _, p := range u.nodes {
+	for _, p := range u.Nodes {
 		p.Args[0] = u.current
 	}
 	u.startAll()
@@ -57,7 +57,7 @@ func (u *upgrade) checkCopyWithoutEtcd() {
 			u.t.Fatal(err)
 		}
 	}
-	for _, p := range u.nodes {
+	for _, p := range u.Nodes {
 		p.Args[0] = u.released
 	}
 }
@@ -67,7 +67,7 @@ func (u *upgrade) checkCopyWithoutEtcd() {
 func (u *upgrade) checkLogsForRepairs() {
 	u.t.Helper()
 	for i, start := range u.logStart {
-		p := u.nodes[i]
+		p := u.Nodes[i]
 		text := p.Output()[start:]
 		text = text[:strings.LastIndexByte(text, '\n')+1]
 		for line := range strings.Lines(text) {
@@ -93,7 +93,7 @@ func (u *upgrade) checkNoRepairs(id int) {
 		}
 	}
 	for _, pattern := range []string{"damaged-*", "*.damaged", "rebuilding.json", "partitions/*.set-aside", "partitions/*/damaged", "partitions/*/*/damaged"} {
-		if found, _ := filepath.Glob(filepath.Join(u.dataDir(id), pattern)); len(found) > 0 {
+		if found, _ := filepath.Glob(filepath.Join(u.DataDir(id), pattern)); len(found) > 0 {
 			u.t.Fatalf("node %d has quarantined files: %v", id, found)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 	"github.com/raftsman/raftsman/test/compat/releases"
 )
 
@@ -69,7 +70,7 @@ func testRollingUpgrade(t *testing.T, r releasedBinary) {
 func (u *upgrade) finishWithKill(level int) {
 	u.t.Helper()
 	// kcat may wait 10 s before it reconnects, so only franz-go runs through the kill.
-	u.kcat.finish(u.t, u.kafka)
+	u.kcat.finish(u.t, u.Kafka)
 	u.stopAll(syscall.SIGKILL)
 	u.startAll()
 	u.awaitTraffic()
@@ -83,8 +84,8 @@ func (u *upgrade) finishWithKill(level int) {
 // always one higher.
 func TestUpgradeToNext(t *testing.T) {
 	t.Parallel()
-	u := startUpgrade(t, releasedBinary{binary(t, "raftsman"), featurelevel.Known}, "wal")
-	u.next = binary(t, "raftsman-next")
+	u := startUpgrade(t, releasedBinary{harness.Binary(t, "raftsman"), featurelevel.Known}, "wal")
+	u.next = harness.Binary(t, "raftsman-next")
 	u.writeWithRelease()
 	u.writeLogTail()
 	u.startTraffic()
@@ -156,11 +157,11 @@ func findRelease(t *testing.T, release releases.Release) releasedBinary {
 	}
 	c := clusterSpec{nodes: 1, ttl: 30 * time.Second, program: path}.start(t)
 	var report featurelevel.Report
-	out := command(t, "", path, "cluster", "level", "--http", c.http[0], "-o", "json")
+	out := command(t, "", path, "cluster", "level", "--http", c.HTTP[0], "-o", "json")
 	if err := json.Unmarshal(out, &report); err != nil || report.Level < 1 {
 		t.Fatalf("%s reports no feature level: %v\n%s", release.Commit, err, out)
 	}
-	c.node(1).kill()
+	c.Node(1).MustKill()
 	c.killEtcd()
 	return releasedBinary{path, report.Level}
 }

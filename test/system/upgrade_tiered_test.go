@@ -51,7 +51,7 @@ func (u *upgrade) awaitEviction() {
 	for _, id := range u.liveNodes() {
 		u.eventually(fmt.Sprintf("node %d to remove evicted segments", id), func() error {
 			err := fmt.Errorf("found no segment of %v", tieredLog)
-			for _, item := range u.debugItems(u.node(id).Args[0], id, "segment", "--summary", "--topic", tieredLog.String()) {
+			for _, item := range u.debugItems(u.Node(id).Args[0], id, "segment", "--summary", "--topic", tieredLog.String()) {
 				var base int64
 				if _, scanErr := fmt.Sscanf(filepath.Base(item.File), "%d", &base); scanErr != nil {
 					continue

@@ -79,7 +79,7 @@ func (u *upgrade) writeLogTail() {
 	// With the default WAL limit nothing forces further snapshots, so the rest stays in
 	// the WAL, and a restarted follower never has a reason to fetch segments.
 	u.stopAll(syscall.SIGKILL)
-	for _, p := range u.nodes {
+	for _, p := range u.Nodes {
 		p.Args = append(p.Args, "--wal-size-limit", fmt.Sprint(1<<30))
 	}
 	u.startAll()

@@ -11,11 +11,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/testkit/child"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
 
 // verified is the JSON of cluster verify.
@@ -46,7 +46,7 @@ type verified struct {
 // verify runs cluster verify at a node.
 func (c *cluster) verify(id int, args ...string) (v verified, code int, stderr string) {
 	c.t.Helper()
-	cmd := exec.Command(binary(c.t, "raftsman"), append([]string{"cluster", "verify", "--http", c.http[id-1], "-o", "json"}, args...)...)
+	cmd := exec.Command(harness.Binary(c.t, "raftsman"), append([]string{"cluster", "verify", "--http", c.HTTP[id-1], "-o", "json"}, args...)...)
 	cmd.Env = child.Environ()
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
@@ -74,19 +74,19 @@ func TestClusterVerify(t *testing.T) {
 	t.Parallel()
 	c, load := loaded(t)
 	for id := 1; id <= 3; id++ {
-		c.node(id).Args = append(c.node(id).Args, "--scrub-rate", "0") // nobody else finds it
-		c.node(id).start()
+		c.Node(id).Args = append(c.Node(id).Args, "--scrub-rate", "0") // nobody else finds it
+		c.Node(id).MustStart()
 	}
 	for id := 1; id <= 3; id++ {
-		c.waitReady(id)
+		c.WaitReady(id)
 	}
 	waitFor(t, "a clean verification", time.Minute, func() bool { return c.whole(1) })
 	_, r := seeded(t)
 	c.create("busy", 1)
-	busy := startPaced(t, c.kafka, "busy", 0, 1000, time.Millisecond) // verified under load from here on
+	busy := startPaced(t, c.Kafka, "busy", 0, 1000, time.Millisecond) // verified under load from here on
 	for range 5 {
 		id := 1 + r.IntN(3)
-		files := filesOf(t, c.dataDir(id), "partitions", "*", "*", "log", "*.log")
+		files := filesOf(t, c.DataDir(id), "partitions", "*", "*", "log", "*.log")
 		name := files[r.IntN(len(files))]
 		if _, err := os.Stat(strings.TrimSuffix(name, ".log") + ".index"); err != nil {
 			continue // the active segment is being written
@@ -124,8 +124,7 @@ func TestClusterVerify(t *testing.T) {
 		}
 	}
 	busy.finish(t)
-	c.node(3).signal(syscall.SIGTERM)
-	<-c.node(3).Done()
+	c.Stop(3)
 	v, code, stderr := c.verify(1, "--quiet")
 	if code != 4 || len(v.Incomplete) == 0 || v.Incomplete[0].Node != 3 || v.Complete || len(v.Differences) > 0 {
 		t.Errorf("with a node away: exit code %d, %+v, %s", code, v, stderr)
@@ -139,10 +138,9 @@ func TestClusterVerify(t *testing.T) {
 	if _, code, _ := c.verify(1, "--rate", "-1"); code != 2 {
 		t.Errorf("a rate that makes no sense: exit code %d", code)
 	}
-	c.node(3).start()
-	c.waitReady(3)
+	c.Restart(3)
 	waitFor(t, "a clean verification", time.Minute, func() bool { return c.whole(3) })
-	load.verify(t, c.kafka)
+	load.verify(t, c.Kafka)
 }
 
 // TestDamagedReplicaIsMended: a node that is started with damaged segments mends
@@ -150,7 +148,7 @@ func TestClusterVerify(t *testing.T) {
 func TestDamagedReplicaIsMended(t *testing.T) {
 	t.Parallel()
 	c, load := loaded(t)
-	dir := c.dataDir(2)
+	dir := c.DataDir(2)
 	var removed []string
 	want := make(map[string]string)
 	for _, replica := range filesOf(t, dir, "partitions", "*", "*", "log") {
@@ -164,19 +162,14 @@ func TestDamagedReplicaIsMended(t *testing.T) {
 		change(t, files[1], func(b []byte) []byte { return b[:len(b)-9] })
 		removed = append(removed, files[0])
 	}
-	for id := 1; id <= 3; id++ {
-		c.node(id).start()
-	}
-	for id := 1; id <= 3; id++ {
-		c.waitReady(id)
-	}
+	c.StartAll()
 	waitFor(t, "a clean verification", time.Minute, func() bool { return c.whole(2) })
 	for name, sum := range want {
 		if hash(t, name) != sum {
 			t.Errorf("%s is not what it was", name)
 		}
 	}
-	said := c.node(2).Output()
+	said := c.Node(2).Output()
 	for _, name := range removed {
 		if m := missing(said, []string{"replica can't be opened", "repaired a corrupt segment", name, "the file is missing"}); m != "" {
 			t.Errorf("the node did not say %q", m)
@@ -186,7 +179,7 @@ func TestDamagedReplicaIsMended(t *testing.T) {
 			t.Errorf("set aside in %s: %q, want the one that was cut short", aside, files)
 		}
 	}
-	load.verify(t, c.kafka)
+	load.verify(t, c.Kafka)
 }
 
 func hash(t *testing.T, name string) string {

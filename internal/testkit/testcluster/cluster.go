@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/raftsman/raftsman/internal/testkit/freeport"
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
@@ -33,6 +33,7 @@ func ShortLease(cfg *node.Config) { cfg.SessionTTL = 4 * time.Second }
 
 // Cluster is an etcd and some nodes.
 type Cluster struct {
+	*harness.Cluster[int32]
 	Etcd    *testetcd.Server
 	Network *Network
 
@@ -56,14 +57,15 @@ type Member struct {
 func Start(t testing.TB, n int, tune func(*node.Config)) *Cluster {
 	t.Helper()
 	c := &Cluster{Etcd: testetcd.Start(t), Network: newNetwork(), t: t, log: Logger(t), dir: t.TempDir(), nodes: make(map[int32]*Member), tune: tune}
+	c.Cluster = harness.New(t, harness.Driver[int32]{Launch: c.launch, WaitReady: c.waitReady, Stop: c.stopNode})
+	c.ClientOptions = []kgo.Opt{
+		kgo.AllowAutoTopicCreation(), kgo.MetadataMinAge(50 * time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
+	}
 	t.Cleanup(c.stopAll)
 	t.Cleanup(func() { c.Etcd.Resume(t) }) // first, or each node waits to revoke its lease
-	for id := int32(1); id <= int32(n); id++ {
-		c.launch(id)
-	}
-	for id := int32(1); id <= int32(n); id++ {
-		c.waitReady(id)
-	}
+	c.Reserve(int32(n))
+	c.StartAll()
 	testwait.For(t, "all nodes to know each other", func() error {
 		for id, m := range c.nodes {
 			if !m.Node.Reaches(n) {
@@ -77,21 +79,12 @@ func Start(t testing.TB, n int, tune func(*node.Config)) *Cluster {
 
 func (c *Cluster) launch(id int32) {
 	c.t.Helper()
-	var addrs []string
-	if m := c.nodes[id]; m != nil {
-		// The same as before: clients know them.
-		addrs = []string{m.cfg.Listeners[0].Addr, m.cfg.HTTPAddr, m.cfg.PeerAddr}
-	} else {
-		var err error
-		if addrs, err = freeport.Addrs(3); err != nil {
-			c.t.Fatal(err)
-		}
-	}
+	c.Reserve(id)
 	log := c.log.With("at", id)
 	cfg := node.Config{
 		NodeID: id, DataDir: filepath.Join(c.dir, fmt.Sprint(id)), Cluster: "test",
-		Listeners: []node.KafkaListener{{Name: "default", Addr: addrs[0]}},
-		HTTPAddr:  addrs[1], PeerAddr: addrs[2],
+		Listeners: []node.KafkaListener{{Name: "default", Addr: c.Kafka[id-1]}},
+		HTTPAddr:  c.HTTP[id-1], PeerAddr: c.Peer[id-1],
 		SessionTTL: sessionTTL, DrainTimeout: stopLimit, AutoCreateTopics: true, LeaderReturnDelay: -1,
 		Groups:    node.Groups{TopicPartitions: 8, InitialRebalanceDelay: -1},
 		WAL:       node.WAL{FileSize: walFileSize},
@@ -111,6 +104,7 @@ func (c *Cluster) launch(id int32) {
 		c.t.Fatalf("node %d: %v", id, err)
 	}
 	cfg.Listeners[0].Addr, cfg.PeerAddr, cfg.HTTPAddr = n.KafkaAddr(), n.PeerAddr(), n.HTTPAddr()
+	c.Kafka[id-1], c.Peer[id-1], c.HTTP[id-1] = n.KafkaAddr(), n.PeerAddr(), n.HTTPAddr()
 	c.Network.name(n.PeerAddr(), id)
 	ctx, cancel := context.WithCancel(context.Background())
 	m := &Member{Node: n, cancel: cancel, done: make(chan error, 1), cfg: cfg}
@@ -143,8 +137,7 @@ func (c *Cluster) Member(id int32) *Member { return c.nodes[id] }
 // that can't fails.
 const stopLimit = 2 * time.Minute
 
-// Stop stops a node in order.
-func (c *Cluster) Stop(id int32) {
+func (c *Cluster) stopNode(id int32) {
 	c.t.Helper()
 	m := c.nodes[id]
 	if m == nil {
@@ -165,38 +158,8 @@ func (c *Cluster) Stop(id int32) {
 	}
 }
 
-// Restart starts a stopped node at its former addresses.
-func (c *Cluster) Restart(id int32) {
-	c.t.Helper()
-	c.launch(id)
-	c.waitReady(id)
-}
-
 func (c *Cluster) stopAll() {
 	for id := range c.nodes {
 		c.Stop(id)
 	}
-}
-
-// Brokers returns the Kafka addresses of all nodes.
-func (c *Cluster) Brokers() []string {
-	var addrs []string
-	for id := int32(1); id <= int32(len(c.nodes)); id++ {
-		addrs = append(addrs, c.nodes[id].cfg.Listeners[0].Addr)
-	}
-	return addrs
-}
-
-// Client makes a Kafka client of the whole cluster.
-func (c *Cluster) Client(opts ...kgo.Opt) *kgo.Client {
-	c.t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(c.Brokers()...), kgo.AllowAutoTopicCreation(), kgo.MetadataMinAge(50 * time.Millisecond),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
-	}, opts...)...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.t.Cleanup(client.Close)
-	return client
 }

@@ -198,10 +198,9 @@ func TestOtherAddresses(t *testing.T) {
 			c.Stop(id)
 		}
 		for _, id := range ids {
-			cfg := &c.Member(id).cfg
-			cfg.PeerAddr, cfg.HTTPAddr = "127.0.0.1:0", "127.0.0.1:0"
+			c.Peer[id-1], c.HTTP[id-1] = "127.0.0.1:0", "127.0.0.1:0"
 			if len(ids) == 1 {
-				cfg.Listeners[0].Addr = "127.0.0.1:0" // clients know two others
+				c.Kafka[id-1] = "127.0.0.1:0" // clients know two others
 			}
 			c.launch(id)
 		}

@@ -2,18 +2,16 @@ package testcluster
 
 import (
 	"log/slog"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/testkit/harness"
 	"github.com/raftsman/raftsman/internal/testkit/simtest"
 )
 
 // keptLines is how many of the last log lines a failed test prints.
 const keptLines = 400
-
-var panicMessage = regexp.MustCompile(`level=\S+ msg=("[^"]*|\S*)panic`)
 
 // Logger returns a logger whose last lines are printed if the test fails. A message about a
 // recovered panic fails the test. See simtest.Logger for RAFTSMAN_TEST_LOG.
@@ -34,8 +32,8 @@ func (b *logBuffer) Write(p []byte) (int, error) {
 	line := string(p)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.panicked == "" && strings.Contains(line, "panic") && panicMessage.MatchString(line) {
-		b.panicked = line
+	if b.panicked == "" {
+		b.panicked = harness.FindPanic(line)
 	}
 	if b.lines = append(b.lines, line); len(b.lines) > keptLines {
 		b.lines = b.lines[1:]
