@@ -1,7 +1,9 @@
 package mirror
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/mirror/offsets"
@@ -29,5 +31,33 @@ func TestForcedRoundKeepsTheLastKnownEnds(t *testing.T) {
 	f.runRound(t.Context(), v)
 	if end, _ := f.observed.Ends.Of("a", 0); end != 9 || !f.freshUntil.IsZero() {
 		t.Errorf("the source's end is %d, fresh until %v; want 9, and not fresh", end, f.freshUntil)
+	}
+}
+
+func TestOldViewsAreNoFindings(t *testing.T) {
+	for err, want := range map[error]int{nil: 0, cluster.ErrConflict: 0, cluster.ErrTopicUnknown: 0, context.DeadlineExceeded: 1} {
+		var r round
+		if r.failed("code", "a", err); len(r.result.Findings) != want {
+			t.Errorf("%v: %v", err, r.result.Findings)
+		}
+	}
+}
+
+func TestObservationEndsWithItsMirror(t *testing.T) {
+	stopped := false
+	f := &follower{id: "M", stop: func() { stopped = true }, meter: meter{samples: []sample{{1, 2, 3}}}}
+	term := &term{followers: map[string]*follower{"m": f}}
+	check := func(left time.Duration, sourceError string, fresh bool) {
+		t.Helper()
+		f.freshUntil, f.observed.SourceError = time.Now().Add(left), sourceError
+		if o := term.observation("m"); o.Fresh != fresh || o.Gain != 3 {
+			t.Errorf("got %+v", o)
+		}
+	}
+	check(time.Hour, "", true)
+	check(time.Hour, "down", false)
+	check(0, "", false)
+	if term.supervise(t.Context(), nil, new(cluster.View)); !stopped || term.observation("m").Rate != nil {
+		t.Error("a deleted mirror is still followed")
 	}
 }

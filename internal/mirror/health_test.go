@@ -63,6 +63,9 @@ func TestHealthOfController(t *testing.T) {
 	f("promoting", 0, "[{incomplete m t: exists 0 0 [] 0} {unreachable m refused 60 0 [] 0}]")
 	f("paused", 0, "[]")
 	f("promoted", 3, "[{late m  0 3 [] 0}]")
+	m.SourceError, m.Findings = "", nil
+	f("running", 0, "[]")
+	f("running", 0, "[]")
 }
 
 func TestHealthReportIsBounded(t *testing.T) {
@@ -72,7 +75,7 @@ func TestHealthReportIsBounded(t *testing.T) {
 	}
 	h := HealthCheck{Copies: copies, Latest: func() []report.Mirror { return nil }}
 	problems := h.Problems(time.Now(), nil, nil)
-	if data, err := json.Marshal(problems); err != nil || len(data) > 4<<10 || len(problems[0].Partitions)+problems[0].More != 100 {
+	if data, err := json.Marshal(problems); err != nil || len(data) > 4<<10 || len(problems) != maxProblemsPerKind || len(problems[0].Partitions) != maxProblemPartitions || maxProblemPartitions+problems[0].More != 100 {
 		t.Errorf("got %s, %v", data, err)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/mirror/source"
 )
 
@@ -26,7 +27,7 @@ func pairs(text string) map[string]string {
 func TestPlan(t *testing.T) {
 	p := planner{name: "m", mirror: cluster.Mirror{ID: "M"}, view: &cluster.View{
 		Topics:  cluster.TopicMapOf(map[string]cluster.Topic{"a": localTopic(cluster.TopicMirrored, 2), "done": localTopic(cluster.TopicPromoted, 2), "own.1": {ID: "O"}}),
-		Deleted: map[string]cluster.Tombstone{"1": {Topic: "retired", PromotedBy: "M"}, "2": {Topic: "again"}, "3": {Topic: "again", PromotedBy: "earlier"}},
+		Deleted: map[string]cluster.Tombstone{"1": {Topic: "retired", PromotedBy: "M"}, "2": {Topic: "again"}, "4": {Topic: "a", PromotedBy: "M"}, "3": {Topic: "again", PromotedBy: "earlier"}},
 	}}
 	f := func(clusterID string, topic source.Topic, want string) {
 		t.Helper()
@@ -47,6 +48,7 @@ func TestPlan(t *testing.T) {
 	f("C", source.Topic{Name: "new", Err: errors.New("denied")}, "wait topic-unreadable")
 	f("C", source.Topic{Name: "new", Err: source.ErrChanging}, "wait ")
 	f("C", source.Topic{Name: "a", ID: "S", Partitions: 1}, "")
+	f("C", source.Topic{Name: "a", ID: "S", Partitions: 2}, "")
 	f("C", source.Topic{Name: "a", ID: "S", Partitions: 3}, "update")
 	f("C", source.Topic{Name: "a", ID: "S", Config: pairs("retention.ms=1")}, "update")
 	f("C", source.Topic{Name: "a", ID: "S", Skipped: pairs("flush.ms=1")}, "setting-skipped")
@@ -77,9 +79,31 @@ func TestSettings(t *testing.T) {
 	f("", "retention.ms=5", tiered+"local.retention.ms=9", tiered+"retention.ms=5 local.retention.ms=-2", "")
 	f(tiered, "cleanup.policy=compact retention.ms=5", "", tiered+"cleanup.policy=delete retention.ms=-1 retention.bytes=-1", "not-compacted")
 	f(tiered, "", "remote.storage.enable=false", tiered, "stays-tiered")
+	f("retention.ms=1", "", "", "", "")
+	f("", "retention.ms=0", tiered+"local.retention.ms=-1", tiered+"retention.ms=0 local.retention.ms=-2", "")
+	f("", "retention.ms=9", tiered+"local.retention.ms=9", tiered+"retention.ms=9 local.retention.ms=9", "")
+	f("", "retention.ms=-1", tiered+"local.retention.ms=9", tiered+"retention.ms=-1 local.retention.ms=9", "")
+	f("local.retention.ms=9", "retention.ms=5", tiered, "retention.ms=5 local.retention.ms=9", "not-tiered")
+	f(tiered+"local.retention.ms=9", "retention.ms=5", "", tiered+"retention.ms=5 local.retention.ms=9", "")
+	f(tiered, "cleanup.policy=compact,delete retention.ms=5", "", tiered+"cleanup.policy=delete retention.ms=5", "not-compacted")
+	const discard = "remote.storage.enable=false " + config.DeleteOnDisable + "=true"
+	f(tiered, "", discard, discard, "")
 	storeErr = errors.New("no store")
 	f("", "", tiered, "", "not-tiered")
 	f(tiered, "", tiered, tiered, "")
 	skipped = tiered
 	f("", "", "", "", "source-tiered")
+}
+
+func TestTopicsThatAreNotCopied(t *testing.T) {
+	p := planner{name: "m", mirror: cluster.Mirror{ID: "M", Topics: []string{"a"}}, view: viewWith(1)}
+	p.view.Deleted = map[string]cluster.Tombstone{"1": {Topic: "retired", PromotedBy: "M"}}
+	src := source.Cluster{Topics: []source.Topic{{Name: "a"}, {Name: "new"}, {Name: "retired"}}}
+	if len(p.plan(src).create)+len(p.lateTopics(src)) > 0 || codes(p.plan(source.Cluster{}).findings) != "no-topics" {
+		t.Errorf("got %+v and %v", p.plan(src), p.lateTopics(src))
+	}
+	p.mirror.Promoted = true
+	if late := p.lateTopics(src); len(late) != 1 || late[0].Subject != "new" {
+		t.Errorf("got %v", late)
+	}
 }

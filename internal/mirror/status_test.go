@@ -2,6 +2,8 @@ package mirror
 
 import (
 	"encoding/json"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -37,6 +39,7 @@ func TestStatusFigures(t *testing.T) {
 	f("[null,null,null,0]", 1, observation{}, progress{"deleted": {copying(5, 0)}})
 	f("[8,8,4,0]", 1, observation{Gain: 2}, progress{"L": {copying(7, 8)}}, progress{"L": {copying(5, 0)}})
 	f("[8,8,null,0]", 1, observation{Gain: -2}, progress{"L": {copying(5, 8)}})
+	f("[8,8,null,0]", 1, observation{}, progress{"L": {copying(5, 8)}})
 	f("[4,4,null,0]", 1, observation{Ends: source.Ends{"a": {9}}, Fresh: true}, paused)
 	f("[null,4,null,0]", 1, observation{Ends: source.Ends{"a": {9}}}, paused)
 	f("[null,null,null,0]", 1, observation{Ends: source.Ends{"a": {3}}, Fresh: true}, paused)
@@ -118,4 +121,75 @@ func FuzzProgress(f *testing.F) {
 			t.Fatalf("got %+v", r)
 		}
 	})
+}
+
+func TestStateOfAMirror(t *testing.T) {
+	f := func(m cluster.Mirror, flaw string, local progress, want string) {
+		t.Helper()
+		v := viewWith(1)
+		v.Mirrors["m"], v.Broken = m, map[string]string{cluster.Keys{}.Mirror("m"): flaw}
+		r := describe(v, "m", local, observation{Gain: 1, Ends: source.Ends{"a": {9}}}, false)
+		if got := fmt.Sprint(r.State, " ", r.Lag != nil, r.SecondsLeft != nil, " ", codes(r.Findings)); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	lagging := progress{"a": {copying(1, 1)}}
+	f(cluster.Mirror{ID: "M", Refused: "why"}, "", lagging, "running true true put-refused")
+	f(cluster.Mirror{ID: "M", Paused: true}, "", lagging, "paused true false ")
+	f(cluster.Mirror{}, "", nil, "paused false false key-missing")
+	f(cluster.Mirror{}, "why", nil, "paused false false key-invalid")
+	f(cluster.Mirror{Promoted: true, ID: "M"}, "", nil, "promoted true true ")
+	f(cluster.Mirror{Promoted: true, ID: "M"}, "", progress{"a": {{State: report.Promoted}}}, "promoted true true late-records")
+}
+
+func codes(found []report.Finding) (all string) {
+	for _, f := range found {
+		all += f.Code
+	}
+	return all
+}
+
+func TestShortStatusOfATopic(t *testing.T) {
+	f := func(state cluster.MirrorTopicState, want string, local ...report.Partition) {
+		t.Helper()
+		r := describeTopic("a", cluster.TopicMirror{Name: "m", State: state}, local, observation{Ends: source.Ends{"a": {5, 2, -1}}}, false)
+		if got, _ := json.Marshal([]any{len(r.Partitions), r.Missed, r.AbortedTransactions, r.Late, r.LastKnownLag, r.LagSeconds}); string(got) != want {
+			t.Errorf("listed, missed, aborted, late, last known lag and its seconds are %s, want %s", got, want)
+		}
+	}
+	stalled, halted, trimmed := report.Partition{State: report.Stalled, Reason: "why"}, report.Partition{State: report.Halted, Reason: "why"}, copyingWithLag(1, 8, true)
+	trimmed.Missed, trimmed.SourceEnd = 3, new(int64(50))
+	f(cluster.TopicMirrored, "[1,3,0,0,3,8]", copyingWithLag(1, 2, true), trimmed, copyingWithLag(1, 4, true))
+	f(cluster.TopicMirrored, "[1,0,0,0,null,null]", stalled)
+	f(cluster.TopicMirrored, "[11,0,0,0,null,null]", append(slices.Repeat([]report.Partition{stalled}, 12), halted, halted, copying(0, 0))...)
+	f(cluster.TopicPromoted, "[1,0,4,2,0,0]", report.Partition{State: report.Promoted, End: 5, AbortedTransactions: 4})
+	f(cluster.TopicPromoted, "[0,0,0,0,null,0]", slices.Repeat([]report.Partition{{State: report.Promoted, End: 6}}, 4)...)
+}
+
+func TestReportsOfTwoLeaders(t *testing.T) {
+	ascending := []report.Partition{{State: report.Halted, End: 4}, copying(5, 0), {State: report.Halted, End: 5}, copying(6, 0), {State: report.Promoted, End: 3}}
+	for i, a := range ascending {
+		for j, b := range ascending {
+			if got := mergeProgress(viewWith(1), "m", []progress{{"L": {a}}, {"L": {b}}})["a"][0]; got != ascending[max(i, j)] {
+				t.Errorf("reports %d and %d give %+v", i, j, got)
+			}
+		}
+	}
+}
+
+func TestMeterIgnoresMissingFigures(t *testing.T) {
+	var m meter
+	for i, step := range []struct {
+		report.Partition
+		want string
+	}{
+		{copying(0, 9), "[null,0]"}, {report.Partition{End: 2}, "[2,0]"}, {copying(8, 1), "[4,0]"},
+		{report.Partition{Leader: noLeader}, "[null,0]"}, {copying(9, 1), "[null,0]"}, {copying(10, 0), "[1,1]"},
+	} {
+		m.record(time.Unix(int64(i), 0), progress{"a": {step.Partition}})
+		rate, gain := m.rates()
+		if got, _ := json.Marshal([]any{rate, gain}); string(got) != step.want {
+			t.Errorf("step %d: rate and gain are %s, want %s", i, got, step.want)
+		}
+	}
 }

@@ -1,12 +1,14 @@
 package transactions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -29,6 +31,10 @@ type world struct {
 	ids atomic.Int64
 	// budget is for the coordinators that are elected from now on.
 	budget *budget.Budget
+	// refuses makes the log fail appends and reads.
+	refuses atomic.Bool
+	// These durations replace the defaults unless they are 0.
+	commitDelay, expiration atomic.Int64
 
 	mu      sync.Mutex
 	term    uint64
@@ -66,8 +72,10 @@ func (w *world) electLocked() {
 	ctx, w.stop = context.WithCancel(w.Context())
 	w.c = New(Options{
 		Log: w, Term: w.term, Mark: w.mark, Now: time.Now, Logger: slog.New(slog.DiscardHandler), Metrics: metrics, Budget: w.budget,
-		Config: func() Config { return Config{MaxTimeout: time.Hour, Expiration: 24 * time.Hour} },
-		NewID:  func(context.Context) (int64, error) { return w.ids.Add(1), nil },
+		Config: func() Config {
+			return Config{MaxTimeout: time.Hour, Expiration: cmp.Or(time.Duration(w.expiration.Load()), 24*time.Hour)}
+		},
+		NewID: func(context.Context) (int64, error) { return w.ids.Add(1), nil },
 	})
 	go w.c.Run(ctx)
 }
@@ -99,6 +107,10 @@ func (w *world) mark(ctx context.Context, m partition.Marker, partitions []txn.P
 }
 
 func (w *world) Append(write partition.Write, done func(partition.AppendResult)) {
+	if w.refuses.Load() {
+		done(partition.AppendResult{Err: partition.ErrStorage})
+		return
+	}
 	var r partition.AppendResult
 	if !w.effect(write.Term, func() {
 		record.Batch(write.Batch).SetBaseOffset(w.end())
@@ -106,7 +118,7 @@ func (w *world) Append(write partition.Write, done func(partition.AppendResult))
 	}) {
 		r.Err = partition.ErrNotLeader
 	}
-	time.AfterFunc(time.Millisecond, func() { done(r) })
+	time.AfterFunc(cmp.Or(time.Duration(w.commitDelay.Load()), time.Millisecond), func() { done(r) })
 }
 
 func (w *world) end() int64 {
@@ -123,6 +135,9 @@ func (w *world) Serves(term uint64) (start, end int64, ok bool) {
 }
 
 func (w *world) Read(int64, int) ([]byte, error) {
+	if w.refuses.Load() {
+		return nil, partition.ErrStorage
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Concat(w.batches...), nil
@@ -260,6 +275,7 @@ func TestDelayedEndOfVersion1(t *testing.T) {
 		if _, err := w.c.End(w.Context(), Ending{ID: "id", Producer: p, Commit: true, Connection: 1}); !errors.Is(err, ErrSuperseded) {
 			w.Errorf("on an older connection: %v", err)
 		}
+		w.want(kerr.InvalidProducerIDMapping, w.c.Add(w.Context(), "id", txn.Nobody, nil, 9), errOf(w.finish(txn.Nobody, true, false)))
 		must(w.c.End(w.Context(), Ending{ID: "id", Producer: p, Connection: 3}))
 		w.wantOutcome(w.state("id").Number, false)
 	})
@@ -296,14 +312,16 @@ func TestHold(t *testing.T) {
 func TestIDsExpire(t *testing.T) {
 	inWorld(t, func(w *world) {
 		for i := range 100 {
-			must(w.initAs(fmt.Sprint("old-", i), txn.Nobody))
+			must(w.initAs(fmt.Sprintf("%0100d", i), txn.Nobody))
 		}
 		time.Sleep(23 * time.Hour)
 		must(w.initAs("recent", txn.Nobody))
 		time.Sleep(2 * time.Hour)
 		synctest.Wait()
 		w.elect()
-		all := must(ask(w, func(c *Coordinator) (map[string]txn.State, error) { return c.List(w.Context(), txn.State.Known) }))
+		all := must(ask(w, func(c *Coordinator) (map[string]txn.State, error) {
+			return c.List(w.Context(), func(txn.State) bool { return true })
+		}))
 		if len(all) != 1 || !all["recent"].Known() || slices.ContainsFunc(w.batches, func(b []byte) bool { return len(b) > w.MaxBatch() }) {
 			w.Errorf("left are %v", all)
 		}
@@ -318,6 +336,9 @@ func TestLimits(t *testing.T) {
 		if _, err := w.initAs("", txn.Nobody); !errors.Is(err, kerr.InvalidRequest) {
 			w.Errorf("an empty id: %v", err)
 		}
+		w.want(kerr.InvalidTransactionTimeout, errOf(w.c.Init(w.Context(), "id", txn.Nobody, 0)))
+		w.want(kerr.InvalidRequest, errOf(w.initAs(strings.Repeat("x", txn.MaxID+1), txn.Nobody)))
+		w.want(nil, errOf(w.c.Init(w.Context(), strings.Repeat("x", txn.MaxID), txn.Nobody, time.Hour)))
 		p, many := must(w.initAs("id", txn.Nobody)), make([]txn.Partition, w.MaxBatch())
 		for i := range many {
 			many[i].Index = int32(i)

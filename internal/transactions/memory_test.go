@@ -83,3 +83,16 @@ func TestBudgetDoesNotDrift(t *testing.T) {
 		}
 	})
 }
+
+func TestSmallTransactionsHaveTheLastReserve(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.electWithBudget(50_000)
+		p, many := must(w.initAs("id", txn.Nobody)), make([]txn.Partition, smallTransaction+1)
+		for i := range many {
+			many[i].Index = int32(i)
+		}
+		w.budget.Add(50_000 - w.budget.Used())
+		w.want(budget.ErrExceeded, errOf(w.enlist(p, many...)), errOf(w.initAs("new", txn.Nobody)))
+		w.want(nil, errOf(w.enlist(p, many[1:]...)))
+	})
+}

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 	"time"
 
@@ -30,4 +31,32 @@ func FuzzCompactionHold(f *testing.F) {
 			t.Errorf("%+v are encoded differently", all)
 		}
 	})
+}
+
+func TestHoldsAtTheirLimits(t *testing.T) {
+	for size, valid := range map[int]bool{0: true, maxToken: true, maxToken + 1: false} {
+		var req, cut kmsg.ListTransactionsRequest
+		want := Hold{strings.Repeat("t", size), time.Second}
+		want.Set(&req)
+		CompactionHold{Hold: want}.Set(&req)
+		commits, ok := HoldOf(&req)
+		if compaction, also := CompactionHoldOf(&req); ok != valid || also != valid || valid && (commits != want || compaction.Hold != want) {
+			t.Errorf("%+v became %+v and %+v", want, commits, compaction)
+		}
+		cut.UnknownTags.Set(tagCompactionHold, tag(&req.UnknownTags, tagCompactionHold)[:4+size])
+		_, ok = HoldOf(&cut)
+		if _, also := CompactionHoldOf(&cut); ok || also {
+			t.Error("a missing or truncated hold was read")
+		}
+	}
+	var resp kmsg.ListTransactionsResponse
+	resp.UnknownTags.Set(tagCompactionHold+1, nil)
+	for added := range 2 {
+		quiets, ok := QuietsOf(&resp)
+		if leaders, also := LeadershipsOf(&resp); ok != (added > 0) || also != ok || len(quiets) != added || len(leaders) != added {
+			t.Errorf("got %v, %t and %v, %t", quiets, ok, leaders, also)
+		}
+		AddQuiets(&resp, make([]Quiet, 1))
+		AddLeaderships(&resp, make([]Leadership, 1))
+	}
 }

@@ -3,6 +3,8 @@ package txn
 import (
 	"reflect"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 func TestOnlyPossibleStatesDecode(t *testing.T) {
@@ -21,4 +23,28 @@ func TestOnlyPossibleStatesDecode(t *testing.T) {
 	f(Producer{0, -1}, Empty, false)
 	f(Producer{0, 0}, Empty-1, false)
 	f(Producer{0, 0}, CompleteAbort+1, false)
+}
+
+func TestForeignRecordsAreRefused(t *testing.T) {
+	with := func(number uint32, field []byte) []byte {
+		var v kmsg.TxnMetadataValue
+		if err := v.ReadFrom(State{}.Value()); err != nil {
+			t.Fatal(err)
+		}
+		v.UnknownTags.Set(number, field)
+		return v.AppendTo(nil)
+	}
+	f := func(key, value []byte, valid bool) {
+		t.Helper()
+		if _, s, err := Decode(key, value); (err == nil) != valid || valid && s.Known() != (value != nil) {
+			t.Errorf("got %+v, %v", s, err)
+		}
+	}
+	f(Key("id"), nil, true)
+	f(Key("id"), with(tagInitTerm, nil), true)
+	f(Key("id"), with(tagNumber, nil), false)
+	f(Key("id"), with(tagLast, nil), false)
+	f(Key("id"), append([]byte{0, 2}, State{}.Value()[2:]...), false)
+	f(Key("id")[:3], nil, false)
+	f(append([]byte{0, 1}, Key("id")[2:]...), nil, false)
 }

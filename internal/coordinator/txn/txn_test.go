@@ -52,6 +52,12 @@ func TestTransitions(t *testing.T) {
 		again     bool
 	}{
 		"a new id":                        {from: Unknown, do: initAs(Nobody), phase: Empty, now: fresh, last: Nobody},
+		"an expired id":                   {from: Unknown, do: initAs(p), phase: Empty, now: fresh, last: p},
+		"the last epoch is repeated":      {from: in(Empty, last, p), do: initAs(p), phase: Empty, now: last, last: p},
+		"nobody holds an unknown id":      {from: Unknown, do: add(Nobody), err: kerr.InvalidProducerIDMapping},
+		"nobody repeats no end":           {from: in(Ongoing, p, Nobody), do: end2(Nobody, false), err: kerr.InvalidProducerIDMapping},
+		"v2 is delayed past a bump":       {from: in(Empty, next, p), do: end2(p, false), err: kerr.ProducerFenced},
+		"v2 waits for the previous end":   {from: in(PrepareCommit, p, old), do: end2(p, false), err: ErrPreparing},
 		"a new producer":                  {from: in(CompleteCommit, p, old), do: initAs(Nobody), phase: Empty, now: next, last: Nobody},
 		"a new producer aborts":           {from: in(Ongoing, p, Nobody), do: initAs(Nobody), phase: PrepareAbort, now: next, last: Nobody, again: true},
 		"the holder bumps":                {from: in(Empty, p, Nobody), do: initAs(p), phase: Empty, now: next, last: p},
@@ -99,6 +105,12 @@ func TestTransitions(t *testing.T) {
 func TestNumbersAscend(t *testing.T) {
 	p := Producer{1, 0}
 	first, _ := in(Empty, p, Nobody).Add(env, p, []Partition{b, a, b})
+	if again, _ := first.Add(env, p, []Partition{a}); again.Changed {
+		t.Error("a repeated request is stored")
+	}
+	if more, _ := first.Add(env, p, []Partition{{}}); more.Number != first.Number || len(more.Partitions) != 3 {
+		t.Errorf("%+v was extended to %+v", first, more)
+	}
 	ended, _ := first.End(env, p, true)
 	second, _ := ended.Complete(env).Add(Env{Term: 1}, p, []Partition{a})
 	if first.Number != 3<<32 || second.Number != first.Number+1 || !slices.Equal(first.Partitions, []Partition{a, b}) || len(second.Partitions) != 1 {
@@ -142,4 +154,25 @@ func FuzzHold(f *testing.F) {
 			t.Errorf("%x is %+v, and then %+v", field, quiets, again)
 		}
 	})
+}
+
+func TestRotationNeedsASpareID(t *testing.T) {
+	last := Producer{1, maxEpoch}
+	exhausted, intact := in(CompleteCommit, Producer{1, maxEpoch + 1}, last), in(Empty, Producer{1, 0}, Nobody)
+	for spare, want := range map[int64]error{-1: ErrNeedsID, 0: nil} {
+		env := Env{Now: env.Now, SpareID: spare, IntactSince: 1}
+		ended, endErr := exhausted.EndAndBump(env, last, true)
+		begun, initErr := intact.Init(env, Nobody, time.Minute)
+		if endErr != want || initErr != want || want == nil && (ended.Producer.ID != 0 || begun.Producer.ID != 0 || begun.Updated != 5000) {
+			t.Errorf("spare %d: %+v, %v and %+v, %v", spare, ended, endErr, begun, initErr)
+		}
+	}
+}
+
+func TestCompletionKeepsTheDecision(t *testing.T) {
+	for from, want := range map[Phase]Phase{PrepareCommit: CompleteCommit, PrepareAbort: CompleteAbort} {
+		if s := in(from, Producer{}, Nobody); !s.Active() || s.Complete(env).Phase != want {
+			t.Errorf("%v became %+v", from, s.Complete(env))
+		}
+	}
 }

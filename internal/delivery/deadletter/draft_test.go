@@ -3,6 +3,7 @@ package deadletter
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 
@@ -86,4 +87,33 @@ func FuzzDecode(f *testing.F) {
 			t.Error("the message has changed")
 		}
 	})
+}
+
+func TestMessagesNeedAPartition(t *testing.T) {
+	for _, want := range []peers.PartitionID{{}, {TopicID: "id", Index: 3}, {Index: -1}} {
+		whole := encode(want, nil)
+		for size := range len(whole) + 1 {
+			if id, _, err := decode(whole[:size:size]); (err == nil) != (size == len(whole) && want.Index >= 0) || err == nil && id != want {
+				t.Errorf("%d bytes of %v: %v, %v", size, want, id, err)
+			}
+		}
+	}
+}
+
+func TestHead(t *testing.T) {
+	ranges := []share.Range{{First: 1, End: 3}, {First: 5, End: 7}}
+	for n := range int64(6) {
+		if got := head(ranges, n); count(got) != min(n, 4) || int64(len(got)) != min((n+1)/2, 2) {
+			t.Errorf("the first %d are %v", n, got)
+		}
+	}
+}
+
+func TestCopiesSpanPieces(t *testing.T) {
+	data := slices.Concat(batchAt(0, 1), batchAt(1, 1, 2), batchAt(3, 3))
+	data[record.BatchHeaderLen]++ // no letter needs this batch
+	d := draft{maxBytes: batchBytes, rest: []share.Range{{First: 2, End: 4, Status: share.Rejected}}}
+	if err := d.copyBatches([][]byte{data[:100], data[100:]}); err != nil || d.letters != 2 || d.copied != 2 {
+		t.Errorf("%d letters with %d copies: %v", d.letters, d.copied, err)
+	}
 }

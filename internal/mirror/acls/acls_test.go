@@ -104,6 +104,11 @@ func TestSync(t *testing.T) {
 	if _, err := acls.Sync(ctx, client, store, "m", cluster.Mirror{ACLs: true, ClusterID: "other"}, nil, nil); err == nil || !strings.Contains(err.Error(), "cluster id") {
 		t.Errorf("another cluster: %v", err)
 	}
+	for _, idle := range []cluster.Mirror{{ACLs: true}, {ACLs: true, ClusterID: m.ClusterID, Promoted: true}} {
+		if found, err := acls.Sync(ctx, nil, store, "m", idle, nil, nil); found != nil || err != nil { // without a request
+			t.Errorf("%+v: %v, %v", idle, found, err)
+		}
+	}
 	sync(client, "another", "")
 	sync(client, "m", "", "DeleteACLs", "DeleteACLs")
 	if got := inForce(); !slices.Equal(got, []auth.ACL{own}) {

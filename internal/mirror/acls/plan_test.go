@@ -52,6 +52,8 @@ func TestPlan(t *testing.T) {
 		}
 	}
 	check("allow User:u topic a1", "allow User:u topic a1", "")
+	check("allow User:u topic b, deny User:v topic b", "allow User:u topic b, deny User:v topic b", "")
+	check("allow Group:x topic a1, deny Group:x topic b, allow User:u topic a1", "", "+allow User:u topic a1", "acl-unsupported")
 	check("allow User:u topic a1, deny User:u topic a2", "deny User:v group g, allow User:v group *",
 		"-allow User:v group *, +deny User:u topic a2, +allow User:u topic a1, -deny User:v group g")
 	check("allow User:u cluster kafka-cluster, allow User:u transactional-id t", "", "+allow User:u transactional-id t", "acls-cluster")
@@ -68,6 +70,12 @@ func TestPlan(t *testing.T) {
 	delete(topics, "a-local")
 
 	m.Promote = &cluster.Promotion{Topics: []string{"a1"}}
+	check("allow User:u group a1", "", "+allow User:u group a1", "acls-promoted")
+	check("deny User:u topic a~, allow User:u topic a2", "deny User:u topic a~", "+allow User:u topic a2", "acls-promoted")
+	check("deny User:u topic a~, allow User:u topic a2", "allow User:u topic a2", "", "acls-promoted")
+	check("allow User:u topic a~", "allow User:u topic a~, deny User:u topic a2", "-deny User:u topic a2", "acls-promoted")
+	check("", "deny User:u topic a~, deny User:u topic a2", "-deny User:u topic a2", "acls-promoted")
+	check("", "allow User:u topic a~, allow User:u topic a2", "-allow User:u topic a2", "acls-promoted")
 	check("deny User:u topic a1", "allow User:u topic a1, allow User:u topic a2", "-allow User:u topic a2", "acls-promoted")
 	check("", "allow User:u topic a~, deny User:u topic a2", "", "acls-promoted")
 	check("deny User:u topic a~, allow User:u topic a2", "", "", "acl-withheld", "acls-promoted")

@@ -29,3 +29,33 @@ func FuzzWholeBatches(f *testing.F) {
 		}
 	})
 }
+
+func TestWholeBatches(t *testing.T) {
+	at := func(base int64) []byte { // two records
+		var builder record.Builder
+		builder.Add(1, nil, nil)
+		builder.Add(1, nil, nil)
+		b := builder.Batch()
+		b.SetBaseOffset(base)
+		return b
+	}
+	f := func(offset int64, taken int, gap int64, halts bool, batches ...[]byte) {
+		t.Helper()
+		got, err := wholeBatches(slices.Concat(batches...), offset, 9, 3, record.Batch.CheckFrame)
+		if !bytes.Equal(got.batches, slices.Concat(batches[:taken]...)) || isObstacle(err) != halts || !halts && got.gap != gap {
+			t.Errorf("%d bytes, gap %d, %v", len(got.batches), got.gap, err)
+		}
+	}
+	old := at(2)
+	old[16] = 1
+	f(1, 3, -1, false, at(0), at(2), at(4), at(6))
+	f(6, 1, -1, false, at(6), at(8))
+	f(0, 2, 0, false, at(1), at(5))
+	f(0, 2, 2, false, at(0), record.Empty(2))
+	f(0, 0, -1, false, at(0)[:5])
+	f(0, 0, -1, false, at(0)[:70])
+	f(0, 1, -1, false, at(0), old)
+	f(2, 0, 0, true, old)
+	f(2, 0, 0, true, at(0))
+	f(0, 0, 0, true, at(0), at(1))
+}

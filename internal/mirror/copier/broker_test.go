@@ -1,9 +1,6 @@
 package copier_test
 
 import (
-	"encoding/binary"
-	"io"
-	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -13,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/testkit/testkafka"
 )
 
 // sourceLog is the only partition of a broker. Tests change it in ways that take a real cluster a disaster.
@@ -30,7 +28,8 @@ type sourceLog struct {
 	localStart  int64
 	listError   int16 // the error code of ListOffsets
 	epochError  int16 // the error code of OffsetForLeaderEpoch
-	connection  int   // raising it breaks all connections
+	fetchError  int16
+	connection  int // raising it breaks all connections
 	fetches     int
 	immediate   int // fetches that ask not to wait
 }
@@ -56,25 +55,14 @@ func (l *sourceLog) truncate(end int64) {
 type broker struct {
 	t     *testing.T
 	topic string
-	addr  *net.TCPAddr
+	addr  string
 	mu    sync.Mutex
 	log   sourceLog
 }
 
 func startBroker(t *testing.T, topic string) *broker {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	b := &broker{t: t, topic: topic, addr: ln.Addr().(*net.TCPAddr), log: sourceLog{clusterID: "source", topicID: [16]byte{1}, epoch: 3}}
-	var wg sync.WaitGroup
-	t.Cleanup(func() { ln.Close(); wg.Wait() })
-	wg.Go(func() {
-		for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
-			wg.Go(func() { <-t.Context().Done(); conn.Close() })
-			wg.Go(func() { b.serve(conn); conn.Close() })
-		}
-	})
+	b := &broker{t: t, topic: topic, log: sourceLog{clusterID: "source", topicID: [16]byte{1}, epoch: 3}}
+	b.addr = testkafka.Listen(t, b.connect)
 	return b
 }
 
@@ -84,42 +72,23 @@ func (b *broker) change(do func(*sourceLog)) {
 	do(&b.log)
 }
 
-func (b *broker) serve(conn net.Conn) {
-	be, generation := binary.BigEndian, 0
+func (b *broker) connect() testkafka.Handler {
+	generation := 0
 	b.change(func(l *sourceLog) { generation = l.connection })
-	for size := int32(0); binary.Read(conn, be, &size) == nil; {
-		frame := make([]byte, size)
-		if _, err := io.ReadFull(conn, frame); err != nil {
-			return
-		}
-		req, body, out := kmsg.RequestForKey(int16(be.Uint16(frame))), frame[10+be.Uint16(frame[8:]):], slices.Clone(frame[:8])
-		if req.SetVersion(int16(be.Uint16(frame[2:]))); req.IsFlexible() {
-			if body = body[1:]; req.Key() != kmsg.ApiVersions.Int16() {
-				out = append(out, 0)
-			}
-		}
-		if err := req.ReadFrom(body); err != nil {
-			b.t.Error(err)
-		}
+	return func(req kmsg.Request, resp kmsg.Response) (intact bool) {
 		if req.Key() == kmsg.Fetch.Int16() {
 			time.Sleep(50 * time.Millisecond) // a short poll
 		}
-		broken := false
-		b.change(func(l *sourceLog) { out, broken = b.respond(req).AppendTo(out), l.connection != generation })
-		if be.PutUint32(out, uint32(len(out)-4)); broken {
-			return
-		}
-		_, _ = conn.Write(out) // the next read fails too
+		b.change(func(l *sourceLog) { b.respond(req, resp); intact = l.connection == generation })
+		return intact
 	}
 }
 
-func (b *broker) respond(request kmsg.Request) kmsg.Response {
-	l, response := &b.log, request.ResponseKind()
+func (b *broker) respond(request kmsg.Request, response kmsg.Response) {
+	l := &b.log
 	switch resp := response.(type) {
 	case *kmsg.ApiVersionsResponse:
-		for key := range int16(60) {
-			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MaxVersion: kmsg.RequestForKey(key).MaxVersion()})
-		}
+		resp.ApiKeys = resp.ApiKeys[:60] // no share groups
 	case *kmsg.MetadataResponse:
 		b.describe(request.(*kmsg.MetadataRequest), resp)
 	case *kmsg.DescribeConfigsResponse:
@@ -148,15 +117,13 @@ func (b *broker) respond(request kmsg.Request) kmsg.Response {
 	default:
 		b.t.Errorf("the mirror sent %s to its source", kmsg.NameForKey(request.Key()))
 	}
-	return response
 }
 
 func (b *broker) describe(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
 	if req.AllowAutoTopicCreation {
 		b.t.Error("the mirror lets its source create topics")
 	}
-	resp.ClusterID, resp.ControllerID = &b.log.clusterID, 0
-	resp.Brokers = []kmsg.MetadataResponseBroker{{Host: b.addr.IP.String(), Port: int32(b.addr.Port)}}
+	resp.ClusterID = new(b.log.clusterID)
 	if b.log.topicID != [16]byte{} {
 		partitions := []kmsg.MetadataResponseTopicPartition{{LeaderEpoch: b.log.epoch, Replicas: []int32{0}, ISR: []int32{0}}}
 		resp.Topics = []kmsg.MetadataResponseTopic{{Topic: &b.topic, TopicID: b.log.topicID, Partitions: partitions}}
@@ -184,6 +151,8 @@ func (l *sourceLog) read(topicID [16]byte, req kmsg.FetchRequestTopicPartition) 
 		p.ErrorCode = kerr.UnknownTopicID.Code
 	case req.CurrentLeaderEpoch >= 0 && req.CurrentLeaderEpoch != l.epoch:
 		p.ErrorCode = kerr.FencedLeaderEpoch.Code
+	case l.fetchError != 0:
+		p.ErrorCode = l.fetchError
 	case req.FetchOffset < l.start || req.FetchOffset > l.end:
 		p.ErrorCode = kerr.OffsetOutOfRange.Code
 	case !l.withheld && (!l.crowded || req.FetchOffset < l.servedBelow):

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
@@ -52,7 +53,7 @@ func (s scene) awaitLag(lag int64) {
 	s.t.Helper()
 	testwait.For(s.t, fmt.Sprint("a lag of ", lag), func() error {
 		p, err := s.status()
-		if err == nil && (p.Lag == nil || *p.Lag != lag) {
+		if err == nil && (p.Lag == nil || *p.Lag != lag || (*p.LagSeconds > 0) != (lag > 0) || *p.SourceEnd < p.End+lag || lag == 0 && *p.SourceEnd != p.End || p.Leader != 1) {
 			text, _ := json.Marshal(p)
 			err = fmt.Errorf("%s", text)
 		}
@@ -100,6 +101,25 @@ var sourceChanges = map[string]func(scene){
 		s.follows(func(l *sourceLog) { l.unsettled = 0; l.add("e") })
 	},
 	"truncated": func(s scene) { s.haltsOn("truncated to offset 2", func(l *sourceLog) { l.epoch++; l.truncate(2) }) },
+	"truncated-and-unavailable": func(s scene) {
+		s.change(func(l *sourceLog) { l.fetchError = kerr.UnknownServerError.Code; l.epoch++; l.truncate(2) })
+		s.await(report.Stalled, 0, 4, kerr.UnknownServerError.Message)
+		s.haltsOn("truncated to offset 2", func(l *sourceLog) { l.fetchError = kerr.OffsetNotAvailable.Code })
+	},
+	"last-batch-is-corrupt": func(s scene) {
+		s.haltsOn("offset 3 cannot be stored", func(l *sourceLog) { l.batches[1][65]++; l.epoch++ })
+		s.follows(func(l *sourceLog) { l.batches[1][65]--; l.epoch++ })
+	},
+	"halt-is-final": func(s scene) {
+		s.haltsOn("truncated", func(l *sourceLog) { l.epoch++; l.truncate(2) })
+		s.change(func(l *sourceLog) { l.epoch--; l.add("c", "d"); l.add("e") })
+		s.put(`{"promote":{"force":true}}`)
+		s.await(report.Promoted, 0, 4, "")
+		if err := s.target.Client().ProduceSync(s.t.Context(), &kgo.Record{Topic: s.topic}).FirstErr(); err != nil {
+			s.t.Fatal(err)
+		}
+		s.await(report.Promoted, 0, 4, "")
+	},
 	"log-start-is-denied": func(s scene) {
 		s.change(func(l *sourceLog) { l.listError = kerr.TopicAuthorizationFailed.Code; l.epoch++; l.add("e") })
 		s.await(report.Stalled, 0, 4, "denies access")

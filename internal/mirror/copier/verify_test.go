@@ -1,11 +1,15 @@
 package copier
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/testkit/testkafka"
 )
 
 func TestTruncation(t *testing.T) {
@@ -50,4 +54,36 @@ func TestSameBatch(t *testing.T) {
 	f(batch(5, 1, "a"), true, false)
 	f(batch(6, 1, "b"), false, true)
 	f(record.Empty(5), false, true)
+}
+
+func TestVerificationNeedsEveryResponse(t *testing.T) {
+	const listing, lastBatch, finalGap = 0, 3, 4 // the latter are leader epochs
+	for _, omitted := range []int32{-1, listing, lastBatch, finalGap} {
+		feeds := []*feed{feedOf("a", 0), feedOf("a", 1), feedOf("b", 0)}
+		for _, f := range feeds {
+			f.next, f.last, f.stored.SourceEpoch = 10, partition.MirroredBatch{End: 6, Epoch: lastBatch}, finalGap
+		}
+		err := connectTo(t, func(req kmsg.Request, resp kmsg.Response) {
+			switch resp := resp.(type) {
+			case *kmsg.ListOffsetsResponse:
+				if omitted != listing {
+					testkafka.ListOffsets(req, resp, func(string, kmsg.ListOffsetsRequestTopicPartition) (int64, int16) { return 2, 0 })
+				}
+			case *kmsg.OffsetForLeaderEpochResponse:
+				for _, topic := range req.(*kmsg.OffsetForLeaderEpochRequest).Topics {
+					for _, p := range topic.Partitions {
+						if p.LeaderEpoch != omitted && req.(*kmsg.OffsetForLeaderEpochRequest).ReplicaID == -1 {
+							end := []kmsg.OffsetForLeaderEpochResponseTopicPartition{{Partition: p.Partition, LeaderEpoch: p.LeaderEpoch, EndOffset: 10}}
+							resp.Topics = append(resp.Topics, kmsg.OffsetForLeaderEpochResponseTopic{Topic: topic.Topic, Partitions: end})
+						}
+					}
+				}
+			}
+		}).verify(t.Context(), feeds)
+		for _, f := range feeds {
+			if verified := f.stage == comparing && f.sourceStart == 2; err != nil || f.truncated != "" || verified != (omitted < 0) || verified == errors.Is(f.problem, errOmitted) {
+				t.Errorf("without response %d: stage %d, %q, %v, %v", omitted, f.stage, f.truncated, f.problem, err)
+			}
+		}
+	}
 }

@@ -55,7 +55,7 @@ func (r *rig) edit(p partition, change func(*cluster.TopicMirror)) {
 }
 
 // round takes the group's offset, the ends of out, and how far out is copied.
-func (r *rig) round(offset int64, e ends, copied, wantStored int64, wantCurrent bool) {
+func (r *rig) round(offset int64, e ends, copied, wantStored int64, wantCurrent bool) Result {
 	r.Helper()
 	one := &round{
 		name: "m", view: &cluster.View{Topics: cluster.TopicMapOf(r.topics)}, incomplete: r.failure,
@@ -68,9 +68,11 @@ func (r *rig) round(offset int64, e ends, copied, wantStored int64, wantCurrent 
 	for p := range one.running {
 		one.running[p] = map[partition]ends{in: upTo(100), out: e}[p]
 	}
-	if got := r.follower.store(r.Context(), one); r.stored != wantStored || got.Current != wantCurrent {
+	got := r.follower.store(r.Context(), one)
+	if r.stored != wantStored || got.Current != wantCurrent {
 		r.Fatalf("stored %d with %+v, want %d and %v", r.stored, got, wantStored, wantCurrent)
 	}
+	return got
 }
 
 func upTo(end int64) ends { return ends{end, end, end} }
@@ -160,6 +162,39 @@ func TestSplit(t *testing.T) {
 		}
 	}
 	check(nil, 0)
+	check(slices.Repeat([]commit{{Offsets: []entry{{Metadata: make([]byte, maxMessageBytes/2)}}}}, 2), 1, 1)
 	check(make([]commit, maxMessageGroups+1), maxMessageGroups, 1)
 	check(slices.Repeat([]commit{{Group: make([]byte, maxMessageBytes/4)}}, 5), 2, 2, 1)
+}
+
+func TestWaitingOffsetsFollowTheSource(t *testing.T) {
+	r := newRig(t)
+	r.round(1, ends{20, 5, 20}, 0, unknown, false)
+	r.round(2, ends{15, 5, 15}, 0, unknown, false) // the source has lost records
+	r.round(3, ends{18, 15, 18}, 0, unknown, false)
+	r.round(4, upTo(unknown), 0, unknown, false)
+	r.follower.store(t.Context(), &round{view: new(cluster.View), running: map[partition]ends{out: upTo(unknown)}, incomplete: errors.New("down")})
+	r.round(5, ends{17, 5, 17}, 17, 1, false)
+
+	r.stored = unknown
+	r.round(0, upTo(30), 17, 0, true) // the group was reset
+	r.states[in] = report.Starting
+	r.round(6, upTo(30), 17, 0, false)
+	r.states[in], r.source.Topics[0].TopicID = report.Copying, uuid.Max // and its topic recreated
+	r.edit(in, func(m *cluster.TopicMirror) { m.TopicID = uuid.Max.String() })
+	r.round(6, upTo(30), 17, 0, false)
+	r.states[out] = report.Starting
+	r.round(6, upTo(0), 0, 6, true)
+}
+
+// Coordinators let the offsets expire that a complete round does not name.
+func TestCoordinatorsLearnWhatARoundLacks(t *testing.T) {
+	r := newRig(t)
+	r.states[in], r.failure = report.Halted, errors.New("down")
+	var sent message
+	r.follower.deliver = func(_ context.Context, msg message) map[string]outcome { sent = msg; return nil }
+	got := r.round(7, upTo(0), 0, unknown, false)
+	if sent.Complete || !sent.Halted[in.topic] || len(sent.Commits[0].Offsets) > 0 || codes(got.Findings) != "groups-unreadable, offsets-ignore-halted" {
+		t.Errorf("sent %+v with %+v", sent, got)
+	}
 }

@@ -56,6 +56,13 @@ func TestPlan(t *testing.T) {
 	table := topic{partitions: 1, bytes: new(int64(100 << 30)), config: map[string]string{"cleanup.policy": "compact,delete", "delete.retention.ms": "86400000"}}
 	f(withRooms(1<<40), plain, table, "")
 	f(withRooms(1<<40), cluster.Mirror{Rate: 1 << 20}, table, "warning short-delete-retention")
+	table.bytes = nil
+	f(withRooms(1), plain, table, "")
+	table.config = map[string]string{"cleanup.policy": "delete", "delete.retention.ms": "1"}
+	f(withRooms(1), plain, table, "")
+	table.config = map[string]string{"cleanup.policy": "compact"}
+	f(withRooms(1), plain, table, "")
+	f(withRooms(0, 1), plain, small, "")
 }
 
 func TestFirstBatch(t *testing.T) {

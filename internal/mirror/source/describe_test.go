@@ -1,17 +1,16 @@
 package source
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"sync"
+	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/testkit/testkafka"
 )
 
 func TestSplitSettings(t *testing.T) {
@@ -30,42 +29,69 @@ func TestSplitSettings(t *testing.T) {
 	}
 }
 
-func TestKafka30IsRefused(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer ln.Close()
-	wg.Go(func() {
-		for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
-			wg.Go(func() { serveVersions(conn, kversion.V3_0_0()) })
+func TestOlderTimestampSetting(t *testing.T) {
+	const before, unlimited = "message.timestamp.before.max.ms", "9223372036854775807"
+	for difference, want := range map[string]string{"7": "7", "invalid": unlimited} {
+		copied, _ := splitSettings([]kmsg.DescribeConfigsResponseResourceConfig{{Name: before, Value: new(unlimited)}, {Name: "message.timestamp.difference.max.ms", Value: &difference}})
+		if copied[before] != want {
+			t.Errorf("%s gives %v", difference, copied)
 		}
-	})
-	client, err := kgo.NewClient(kgo.SeedBrokers(ln.Addr().String()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer client.Close()
-	if _, err := Identify(t.Context(), client); !errors.Is(err, ErrTooOld) {
-		t.Fatalf("got %v", err)
 	}
 }
 
-// serveVersions treats every request as ApiVersions.
-func serveVersions(conn net.Conn, versions *kversion.Versions) {
-	defer conn.Close()
-	for size := uint32(0); binary.Read(conn, binary.BigEndian, &size) == nil; {
-		req := make([]byte, size)
-		if _, err := io.ReadFull(conn, req); err != nil {
-			return
+func TestIdentify(t *testing.T) {
+	f := func(fetchVersion int16, id *string, want string) {
+		t.Helper()
+		got, err := Identify(t.Context(), testkafka.Client(t, func(_ kmsg.Request, resp kmsg.Response) {
+			switch resp := resp.(type) {
+			case *kmsg.ApiVersionsResponse:
+				resp.ApiKeys[kmsg.Fetch].MaxVersion = fetchVersion
+			case *kmsg.MetadataResponse:
+				resp.ClusterID = id
+			}
+		}))
+		if !strings.Contains(fmt.Sprint(got, err), want) || errors.Is(err, ErrTooOld) != (fetchVersion < 13) {
+			t.Errorf("got %q, %v", got, err)
 		}
-		resp := kmsg.ApiVersionsResponse{Version: int16(binary.BigEndian.Uint16(req[2:]))}
-		versions.EachMaxKeyVersion(func(key, newest int16) {
-			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key, MaxVersion: newest})
-		})
-		body := resp.AppendTo(req[4:8]) // after the correlation id
-		conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
 	}
+	f(13, new("id"), "id<nil>")
+	f(12, new("id"), "Kafka 3.1")
+	f(13, new(""), "no cluster id")
+	f(13, nil, "no cluster id")
+}
+
+func TestSettingsCountOnlyForAnUnchangedTopic(t *testing.T) {
+	type listing = kmsg.MetadataResponse
+	same := func(*listing) {}
+	f := func(edit func(*listing), code int16, afterSettings func(*listing), want error) {
+		t.Helper()
+		got, err := Describe(t.Context(), testkafka.Client(t, func(req kmsg.Request, resp kmsg.Response) {
+			switch resp := resp.(type) {
+			case *listing:
+				resp.Topics = []kmsg.MetadataResponseTopic{testkafka.Topic("a2", 2, 3), testkafka.Topic("a1", 1, 1), testkafka.Topic("b", 3, 1), {Topic: new("a3"), IsInternal: true}, {}}
+				edit(resp)
+			case *kmsg.DescribeConfigsResponse:
+				edit = afterSettings
+				for _, r := range append(req.(*kmsg.DescribeConfigsRequest).Resources, kmsg.DescribeConfigsRequestResource{ResourceName: "b"}) {
+					configs := []kmsg.DescribeConfigsResponseResourceConfig{{Name: "retention.ms", Value: new("5")}}
+					resp.Resources = append(resp.Resources, kmsg.DescribeConfigsResponseResource{ResourceName: r.ResourceName, ErrorCode: code, Configs: configs})
+				}
+			}
+		}), cluster.Mirror{Topics: []string{"a*"}})
+		if err != nil || got.ID != "source" || len(got.Topics) != 2 {
+			t.Fatalf("got %+v, %v", got, err)
+		}
+		if a := got.Topics[1]; a.Partitions != 3 || !errors.Is(a.Err, want) || want == nil && a.Config["retention.ms"] != "5" {
+			t.Errorf("got %+v, want %v", a, want)
+		}
+	}
+	f(same, 0, same, nil)
+	f(same, 0, func(l *listing) { l.Topics[0].TopicID[1]++ }, ErrChanging)
+	f(same, 0, func(l *listing) { l.Topics = nil }, ErrChanging)
+	f(same, 0, func(l *listing) { l.ClusterID = new("other") }, ErrChanging)
+	f(same, kerr.UnknownTopicOrPartition.Code, same, ErrChanging)
+	f(same, kerr.TopicAuthorizationFailed.Code, same, kerr.TopicAuthorizationFailed)
+	f(same, kerr.InvalidRequest.Code, same, kerr.InvalidRequest)
+	f(func(l *listing) { l.Topics[0].TopicID[0] = 0 }, kerr.InvalidRequest.Code, same, ErrTooOld)
+	f(func(l *listing) { l.Topics[0].TopicID[0], l.Topics[0].ErrorCode = 0, kerr.InvalidTopicException.Code }, 0, same, kerr.InvalidTopicException)
 }

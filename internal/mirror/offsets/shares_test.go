@@ -1,0 +1,63 @@
+package offsets
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/kafka/config"
+	"github.com/raftsman/raftsman/internal/mirror/report"
+	"github.com/raftsman/raftsman/internal/testkit/testkafka"
+)
+
+func TestLastKnownSettingsOfShareGroups(t *testing.T) {
+	now, v := time.Now(), new(cluster.View)
+	follower, groups := Follower{now: func() time.Time { return now }}, map[string]sourceGroup{}
+	var incomplete error
+	f := func(listCode, describeCode int16, wantFindings, wantDiffering string) {
+		t.Helper()
+		r := &round{view: v, groups: groups, started: map[string]bool{"queue": true, "elsewhere": true}, incomplete: incomplete}
+		found := follower.checkShareGroups(t.Context(), testkafka.Client(t, func(req kmsg.Request, resp kmsg.Response) {
+			switch resp := resp.(type) {
+			case *kmsg.ListConfigResourcesResponse:
+				if resp.ErrorCode = listCode; listCode == 0 {
+					resp.ConfigResources = []kmsg.ListConfigResourcesResponseConfigResource{{Name: "new"}, {Name: "elsewhere"}, {Name: "consumers"}}
+				}
+			case *kmsg.DescribeConfigsResponse:
+				for _, asked := range req.(*kmsg.DescribeConfigsRequest).Resources {
+					configs := []kmsg.DescribeConfigsResponseResourceConfig{{Name: config.ShareDeliveryLimit, Value: new("3")}}
+					if asked.ResourceName == "new" {
+						configs[0].Source = kmsg.ConfigSourceGroupConfig
+					}
+					resp.Resources = append(resp.Resources, kmsg.DescribeConfigsResponseResource{ResourceName: asked.ResourceName, ErrorCode: describeCode, Configs: configs})
+				}
+			}
+		}), r)
+		if differing := strings.ReplaceAll(codes(follower.CompareSettings(v, config.Brokers{})), report.GroupSettingsDiffer+" ", ""); codes(found) != wantFindings || differing != wantDiffering {
+			t.Errorf("findings %v, and %q differ", found, differing)
+		}
+	}
+	groups["queue"] = sourceGroup{share: true}
+	f(0, 0, "share-groups-need-level", "")
+	f(0, 0, "", "new")
+	v.Level.Level, groups["queue"] = featurelevel.ShareGroups, sourceGroup{share: true}
+	for _, refusal := range []*kerr.Error{kerr.ClusterAuthorizationFailed, kerr.UnsupportedVersion} {
+		f(refusal.Code, 0, "", "queue")
+		f(0, 0, "", "queue")
+		now = now.Add(refusalPause)
+		f(0, 0, "", "new, queue")
+	}
+	f(0, kerr.GroupAuthorizationFailed.Code, "group-settings-unreadable queue", "new, queue")
+	f(kerr.UnknownServerError.Code, 0, "", "new, queue")
+	groups, incomplete = nil, errors.New("down")
+	f(0, 0, "", "new, queue")
+	if got := differences(map[string]string{"consumer.session.timeout.ms": "1"}, nil, config.Brokers{}); got != nil {
+		t.Errorf("share groups do not use %v", got)
+	}
+}
