@@ -100,12 +100,13 @@ func followSize(w *world) {
 }
 
 // replicaRange returns the lowest and highest replica count of a topic's partitions, or zeros while
-// one of them is changing.
+// one of them is changing or belongs to an earlier topic of that name.
 func (w *world) replicaRange(topic string) (fewest, most int) {
+	id := w.view.Topics.Get(topic).ID
 	fewest = cluster.MaxReplicas
 	for _, p := range w.topics[topic] {
 		g := p.group
-		if g == nil || g.touched || !g.settled() {
+		if g == nil || g.touched || !g.settled() || p.TopicID != id {
 			return 0, 0
 		}
 		fewest, most = min(fewest, len(g.Replicas)), max(most, len(g.Replicas))
