@@ -83,7 +83,7 @@ func followSize(w *world) {
 	for _, name := range w.view.TopicNames() {
 		topic := w.view.Topics.Get(name)
 		switch fewest, most := w.replicaRange(name); {
-		case fewest == 0 || w.resizing[name]:
+		case fewest == 0 || w.resizing[name] || w.view.Broken["topics/"+name] != "":
 			continue
 		case fewest > int(topic.ReplicationFactor):
 			topic.ReplicationFactor = int16(fewest)

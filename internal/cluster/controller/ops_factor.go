@@ -28,6 +28,10 @@ func (o *operator) stepFactor(id string, op *cluster.Op, begun bool) {
 		o.begin(op, 0, 0)
 	}
 	o.resizing[op.Topic] = true
+	if _, broken := o.view.Broken["topics/"+op.Topic]; broken {
+		op.Reason = fmt.Sprintf("waits: the key topics/%s is invalid or missing, fix it first", op.Topic)
+		return
+	}
 	known := topic.ReplicationFactor == op.ReplicationFactor
 	if !known {
 		topic.ReplicationFactor = op.ReplicationFactor
