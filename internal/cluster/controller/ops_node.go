@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -53,7 +54,7 @@ func (o *operator) stepNode(id string, op *cluster.Op, begun bool) {
 		o.end(op, cluster.OpCancelled, "node "+fmt.Sprint(n.id)+" serves again; replicas that have moved stay where they are")
 		return
 	}
-	p := *op.Progress
+	p := *cmp.Or(op.Progress, &cluster.Progress{}) // a hand-written key may have none
 	op.Progress = &p
 	progress(id, op, n)
 }
