@@ -194,6 +194,11 @@ func (o *operator) burden(n *node) (replicas int, bytes int64) {
 			bytes += g.bytes
 		}
 	}
+	for _, p := range o.inShards { // if the shard's key is missing, only the assignment tells
+		if p.group == nil && hasNode(p.Replicas, n.id) {
+			replicas++
+		}
+	}
 	return replicas, bytes
 }
 
