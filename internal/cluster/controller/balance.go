@@ -50,7 +50,7 @@ func balance(w *world) {
 		}
 		for w.budget > 0 && !outage && b.levelBytes() {
 		}
-		if len(w.changes) == before && !system && !outage && w.moving == 0 {
+		if w.budget > 0 && len(w.changes) == before && !system && !outage && w.moving == 0 {
 			b.levelShards()
 		}
 		if len(w.changes) > before || len(w.facts.Replicas) == 0 {
