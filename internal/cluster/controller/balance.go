@@ -111,15 +111,9 @@ func (w *world) spreadRacks() {
 
 // move gives the place of one replica to another node.
 func (w *world) move(g *raftGroup, index int, to *node, why string) {
-	from := g.nodes[index]
 	replicas := slices.Clone(g.Replicas)
 	replicas[index] = cluster.Replica{Node: to.id, Incarnation: to.incarnation}
 	w.replace(g, replicas, why)
-	w.shift(g, from, to)
-	if index == 0 {
-		from.leads -= g.weight()
-		to.leads += g.weight()
-	}
 	w.budget--
 }
 

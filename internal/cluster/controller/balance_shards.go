@@ -99,7 +99,7 @@ func (w *world) reorderShards(room int) {
 		}
 		best := g.leastPreferred()
 		if from, to := g.nodes[0], g.nodes[best]; from.leads-to.leads > g.weight() {
-			from.leads, to.leads, room = from.leads-g.weight(), to.leads+g.weight(), room-1
+			room--
 			replicas := slices.Concat([]cluster.Replica{g.Replicas[best]}, g.Replicas[:best], g.Replicas[best+1:])
 			w.replace(g, replicas, "balancing leaderships")
 		}

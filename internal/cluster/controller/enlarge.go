@@ -58,12 +58,6 @@ func (w *world) addReplicas(g *raftGroup, want int) (obstacle string) {
 	if why := w.unsafe(g, replicas); why != "" {
 		return why
 	}
-	for _, n := range nodes[len(g.nodes):] {
-		n.replicas += g.weight()
-		n.bytes += g.bytes
-		n.room -= g.bytes
-		n.rack.replicas += g.weight()
-	}
 	w.budget -= missing
 	w.replace(g, replicas, fmt.Sprintf("it has %d of %d replicas", len(g.nodes), want))
 	return ""

@@ -141,7 +141,6 @@ func (w *world) rehome(g *raftGroup, index int, reason string) {
 	}
 	w.lead(g, replicas, index)
 	w.replace(g, replicas, reason)
-	w.shift(g, from, to)
 }
 
 // stays returns a former replica, and its node, that can remain in place of a new one that was lost
@@ -163,7 +162,6 @@ func (w *world) lead(g *raftGroup, replicas []cluster.Replica, index int) {
 	if index > 0 {
 		return
 	}
-	g.nodes[0].leads -= g.weight()
 	best := 0
 	for i := 1; i < len(replicas); i++ {
 		if n := g.nodes[i]; n.takes() && (best == 0 || n.leads < g.nodes[best].leads) {
@@ -171,5 +169,4 @@ func (w *world) lead(g *raftGroup, replicas []cluster.Replica, index int) {
 		}
 	}
 	replicas[0], replicas[best] = replicas[best], replicas[0]
-	w.nodes[replicas[0].Node].leads += g.weight()
 }

@@ -61,6 +61,8 @@ func (w *world) reorder(room int, system bool) {
 		for _, n := range members[i] {
 			replicas = append(replicas, g.Replicas[slices.Index(g.nodes, n)])
 		}
+		g.nodes[0].leads++ // levelLeaders has counted what replace counts again
+		members[i][0].leads--
 		w.replace(g, replicas, "balancing leaderships")
 	}
 }

@@ -18,7 +18,7 @@ func (o Options) moveLimit(nodes int) int {
 // node receives DefaultMoves. More would only take its memory, and the second-best node would have to pass
 // them on later.
 func (w *world) noteArrival(n *node) {
-	if n == nil || !n.up || !w.facts.ScaleMoves {
+	if !n.up || !w.facts.ScaleMoves {
 		return
 	}
 	if n.arriving++; n.arriving >= DefaultMoves {

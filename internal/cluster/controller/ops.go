@@ -58,7 +58,6 @@ func operate(w *world) {
 	}
 	o.findRelief()
 	o.write()
-	w.findTakers()
 }
 
 // pin keeps the balancer away from the partitions and shards that an operator has placed, while the

@@ -122,7 +122,6 @@ func (o *operator) dropReplica(g *raftGroup) {
 	}
 	replicas := slices.Delete(slices.Clone(g.Replicas), drop, drop+1)
 	if o.unsafe(g, replicas) == "" {
-		g.nodes[drop].replicas -= g.weight()
 		o.replace(g, replicas, "an operator asked for fewer replicas")
 	}
 }

@@ -171,7 +171,7 @@ func (o *operator) unsettled(g *raftGroup) string {
 	return ""
 }
 
-// assign writes replicas for an operation, and counts them.
+// assign writes replicas for an operation.
 func (o *operator) assign(op *cluster.Op, g *raftGroup, want []cluster.Replica) {
 	reason := fmt.Sprintf("an operator asked for a %s", op.Kind)
 	if op.Cancel {
@@ -179,11 +179,6 @@ func (o *operator) assign(op *cluster.Op, g *raftGroup, want []cluster.Replica) 
 	} else if o.view.Level.Level >= featurelevel.Merges { // release 0.2.0 rejects unknown fields
 		op.PreviousNodes = cluster.NodesOf(g.Replicas)
 	}
-	for _, n := range g.nodes {
-		n.replicas -= g.weight()
-		n.bytes -= g.bytes
-	}
-	g.nodes[0].leads -= g.weight()
 	mark := len(o.changes)
 	op.Generation = o.replace(g, want, reason).Generation
 	// A shard's operations may need several transactions. None may say "cancelled" before that is true.
@@ -191,11 +186,6 @@ func (o *operator) assign(op *cluster.Op, g *raftGroup, want []cluster.Replica) 
 		o.changed = append(o.changed, o.changes[mark:]...)
 		o.changes = o.changes[:mark]
 	}
-	for _, r := range want {
-		o.nodes[r.Node].replicas += g.weight()
-		o.nodes[r.Node].bytes += g.bytes
-	}
-	o.nodes[want[0].Node].leads += g.weight()
 }
 
 // syncPatience is how long a transfer or a move waits for live replicas to be in

@@ -198,18 +198,16 @@ func (w *world) findTakers() {
 	}
 }
 
-// shift moves a replica's load from one node's totals to another's.
-func (w *world) shift(g *raftGroup, from, to *node) {
-	from.replicas -= g.weight()
-	from.bytes -= g.bytes
-	if from.takes() {
-		from.rack.replicas -= g.weight()
-	}
-	to.replicas += g.weight()
-	to.bytes += g.bytes
-	to.room -= g.bytes
-	if to.takes() {
-		to.rack.replicas += g.weight()
+// addLoad adds partitions and bytes to the totals of the replicas' nodes.
+func (w *world) addLoad(replicas []cluster.Replica, partitions int, bytes int64) {
+	w.nodes[replicas[0].Node].leads += partitions
+	for _, r := range replicas {
+		n := w.nodes[r.Node]
+		n.replicas += partitions
+		n.bytes += bytes
+		if n.takes() {
+			n.rack.replicas += partitions
+		}
 	}
 }
 
@@ -231,7 +229,8 @@ func (w *world) reportOnce(c Change) {
 	}
 }
 
-// replace plans a new placement for a raft group, and returns it. Replicas with id 0 get a new id.
+// replace plans a new placement for a raft group, updates the nodes' totals, and returns the placement.
+// Replicas with id 0 get a new id.
 func (w *world) replace(g *raftGroup, replicas []cluster.Replica, reason string) cluster.Placement {
 	c := g.change(cluster.Replace, reason)
 	c.CounterRevision = w.ids.revision
@@ -239,9 +238,13 @@ func (w *world) replace(g *raftGroup, replicas []cluster.Replica, reason string)
 		if replicas[i].ID == 0 {
 			replicas[i].ID = w.ids.take()
 			c.NewIDs++
-			w.noteArrival(w.nodes[replicas[i].Node])
+			n := w.nodes[replicas[i].Node]
+			n.room -= g.bytes
+			w.noteArrival(n)
 		}
 	}
+	w.addLoad(g.Replicas, -g.weight(), -g.bytes)
+	w.addLoad(replicas, g.weight(), g.bytes)
 	next := c.Placement()
 	next.Replicas, next.Initial, next.Former = replicas, slices.Clone(g.Bootstrap()), g.former()
 	next.Epoch, next.Generation = max(w.view.Meta.Epoch, g.Epoch), g.Generation+1
