@@ -36,3 +36,17 @@ func TestStandInsRespectTheReplicaLimit(t *testing.T) {
 		})
 	}
 }
+
+// A stand-in's replica must name the disk that the node will return with.
+func TestStandInsKeepTheirIncarnation(t *testing.T) {
+	s := newScene(t, "paused; nodes aaa; solo x 124; topic t id=t rf=5")
+	s.facts.Met = func() []cluster.Node { return []cluster.Node{{Node: 5, Incarnation: "i5"}} }
+	s.act()
+	got := ""
+	for _, r := range s.Assignments.Get(cluster.TopicPartition{Topic: "t"}).Replicas {
+		got += r.Incarnation
+	}
+	if got != "i2i3i1i4i5" {
+		t.Errorf("the replicas are on the disks %q", got)
+	}
+}

@@ -65,3 +65,25 @@ func TestAcceptRollback(t *testing.T) {
 		})
 	}
 }
+
+// Shard 1 has the replicas 11 and 12, both without a state and with equally long copies.
+func TestRollbackSeedsOnlyRevertedShards(t *testing.T) {
+	f := func(script string, rolledBack uint64, want string) {
+		t.Helper()
+		s := newScene(t, `paused; nodes aaaaa; shard t 12 recovered={"term":5};`+script+`; ask z {"kind":"accept-rollback","force":true}`)
+		for node := range int32(2) {
+			status := s.Status[node+1]
+			status.RolledBack, status.Stateless = []uint64{rolledBack}, map[uint64]int64{11: 7, 12: 7}
+			s.Status[node+1] = status
+		}
+		s.act()
+		note, op := s.Shards[1].Recovered, s.Ops["z"]
+		if got := fmt.Sprint("from ", note.From, " in term ", note.Term); got != want || op.State != cluster.OpDone || op.Started == nil {
+			t.Errorf("recovered %s, want %s: %+v", got, want, op)
+		}
+	}
+	f("", 12, "from 11 in term 6")
+	f("solo u 345; shard v 345; node 5 inc=new", 12, "from 11 in term 6")
+	f("", 99, "from 0 in term 5")
+	f("transfer s1 2", 12, "from 0 in term 5")
+}

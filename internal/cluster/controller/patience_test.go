@@ -41,4 +41,8 @@ func TestBalancerWaitsForALastingImbalance(t *testing.T) {
 	if after(time.Second, true) {
 		t.Error("it waits though a node has joined")
 	}
+	p.balanced()
+	if v.Rebalance.Paused = true; after(time.Second, true) {
+		t.Error("it waits though an operator has switched it")
+	}
 }

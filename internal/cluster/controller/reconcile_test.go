@@ -309,3 +309,23 @@ func TestAnotherNodeTakesOver(t *testing.T) {
 		t.Fatalf("assignment %+v by winner %+v", a, v.Winner)
 	}
 }
+
+func TestIdleTermEndsWithItsLease(t *testing.T) {
+	t.Parallel()
+	c := testetcd.Start(t).Client(t)
+	n := start(t, c)
+	session, l := n.win(t, c)
+	done := n.lead(t, l)
+	register(t, c, n, 1, "i1")
+	if _, err := c.Put(t.Context(), n.store.Keys().Base()+"topics/t", `{"partitions":2,"replication_factor":1}`); err != nil {
+		t.Fatal(err)
+	}
+	n.sees(t, "the hand-written topic placed", assignments(2))
+	if _, err := c.Revoke(t.Context(), session.Lease()); err != nil {
+		t.Fatal(err)
+	}
+	testwait.True(t, "the end of the term", func() bool { return len(done) > 0 })
+	if err := <-done; err != nil {
+		t.Error(err)
+	}
+}

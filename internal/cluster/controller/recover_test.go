@@ -1,7 +1,9 @@
 package controller
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -116,4 +118,29 @@ func TestRecoverAvoidsFullNodes(t *testing.T) {
 	if c, err := Recover(view, view.RaftGroupOf(tp), cluster.Recovery{From: 1}, cluster.Node{}); err != nil || len(c.RaftGroup.Replicas) != 1 {
 		t.Errorf("%s, %v; want no replica on a drained node that could not open it", c, err)
 	}
+}
+
+func TestRecoverPlacesOrRefuses(t *testing.T) {
+	f := func(script string, from uint64, survivor int32, want string) {
+		t.Helper()
+		s := newScene(t, `nodes aaaa; solo t 178 was=278 recovered={};`+script)
+		s.reports["t/0"].Recovered.GivenUp = []uint64{5}
+		c, err := Recover(&s.View, cluster.SoloID(cluster.TopicPartition{Topic: "t"}, "t"), cluster.Recovery{From: from}, s.Nodes[survivor])
+		got := fmt.Sprint(err)
+		if g := c.RaftGroup; err == nil {
+			got = fmt.Sprint(cluster.NodesOf(g.Replicas), " voters ", cluster.NodesOf(g.Former), " from ", g.Recovered.From)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	f("", 11, 0, "[1 2 3] voters [1] from 11")
+	f("", 12, 2, "[2 3 4] voters [2] from 12")
+	f("", 0, 0, "[2 3 4] voters [] from 11")
+	f("nodes abbc", 11, 0, "[1 2 4]")
+	f("", 5, 2, "does not belong")
+	f("erase t/0", 11, 0, "no assignment")
+	f("broken assignments/t/0", 11, 0, "invalid")
+	f("delete t", 11, 0, "being deleted")
+	f("decommissioned 1234", 0, 0, "no node")
 }

@@ -86,7 +86,8 @@ func (s *scene) summary(c Change) (summary, details string) {
 		return "new>" + digits(g.Replicas, g.Replicas), details
 	case c.Kind == cluster.Replace:
 		was, _ := s.RaftGroup(g.ID)
-		return short(g.ID) + ">" + digits(g.Replicas, slices.Concat(was.Replicas, was.Former)), details + ", former " + digits(g.Former, g.Former) + "."
+		return short(g.ID) + ">" + digits(g.Replicas, slices.Concat(was.Replicas, was.Former)),
+			fmt.Sprintf("%s, next slot %d, former %s.", details, g.NextSlot, digits(g.Former, g.Former))
 	case c.Kind != cluster.Place && c.Kind != cluster.Follow:
 		summary, _, _ = strings.Cut(short(details), ":")
 		return summary, details

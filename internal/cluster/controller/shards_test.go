@@ -63,7 +63,13 @@ func (m *shardModel) step() bool {
 // act is step with the status that the nodes have last reported.
 func (m *shardModel) act() bool {
 	m.t.Helper()
-	changes := slices.DeleteFunc(Plan(&m.View, m.facts), func(c Change) bool { return c.Kind == cluster.Blocked })
+	return m.commit(Plan(&m.View, m.facts))
+}
+
+// commit applies a plan, and reports whether it changes anything.
+func (m *shardModel) commit(changes []Change) bool {
+	m.t.Helper()
+	changes = slices.DeleteFunc(changes, func(c Change) bool { return c.Kind == cluster.Blocked })
 	if err := checkPlan(&m.View, changes); err != nil {
 		m.t.Fatal(err)
 	}
