@@ -47,7 +47,7 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return nil, nil, fmt.Errorf("read snapshot %s of group %d: %w", id, s.group, err)
 	}
 	if err := checkRecord(buf); err != nil {
-		return nil, nil, &DamageError{File: s.store.file.Name(), Offset: e.offset, Reason: err.Error()}
+		return nil, nil, &DamageError{File: s.store.path(s.store.generation), Offset: e.offset, Reason: err.Error()}
 	}
 	meta := e.meta
 	return &meta, io.NopCloser(bytes.NewReader(buf[e.payload-e.offset:])), nil

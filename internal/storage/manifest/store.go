@@ -189,7 +189,7 @@ func (s *Store) Drop(id uint64) error {
 func (s *Store) End() (file string, offset int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.file.Name(), s.end
+	return s.path(s.generation), s.end
 }
 
 // Close closes the file; it is idempotent.
@@ -333,7 +333,7 @@ func (s *Store) copyLive(f vfs.File) (map[uint64]entry, int64, error) {
 			return nil, 0, err
 		}
 		if err := checkRecord(buf); err != nil {
-			return nil, 0, &DamageError{File: s.file.Name(), Offset: e.offset, Reason: err.Error()}
+			return nil, 0, &DamageError{File: s.path(s.generation), Offset: e.offset, Reason: err.Error()}
 		}
 		binary.LittleEndian.PutUint32(buf, recordMagic) // it may have been part of a batch
 		if _, err := f.WriteAt(buf, end); err != nil {
