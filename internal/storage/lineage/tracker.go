@@ -151,6 +151,9 @@ func (t *Tracker) Save() error {
 	defer t.mu.Unlock()
 	if err != nil {
 		t.dirty = true
+		if counter != t.counter.Load() {
+			t.Wrote() // the next Save counts it
+		}
 		return fmt.Errorf("save the disk history: %w", err)
 	}
 	t.counter.Store(counter)
