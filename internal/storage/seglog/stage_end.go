@@ -15,6 +15,7 @@ import (
 //
 // The pin's State must be durable. StageEnd does nothing where the segments do not fit together.
 func (p *Pin) StageEnd(st State, fetch Fetch) error {
+	defer p.log.tell()
 	if len(p.st.Segments) == 0 || p.st.Sealed {
 		return nil
 	}
