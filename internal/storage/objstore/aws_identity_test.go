@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
 // TestAWSIdentity offers a container role too, which a profile must not fall back to unasked.
@@ -72,4 +74,31 @@ func TestAWSIdentity(t *testing.T) {
 			t.Errorf("%q: got %s", c, got)
 		}
 	}
+}
+
+func TestProfileMayRepeatThePlatformRole(t *testing.T) {
+	t.Setenv("AWS_ROLE_ARN", "r")
+	for _, c := range []struct{ token, settings, refused string }{
+		{"t", "role_arn=r", ""}, {"", "role_arn=r", "role_arn"}, {"t", "role_arn=other", "role_arn"}, {"t", "role_arn=r credential_process=p", "role_arn"},
+		{"t", "", ""}, {"t", "web_identity_token_file=t", ""}, {"t", "web_identity_token_file=other", "web_identity_token_file"},
+	} {
+		t.Setenv("AWS_WEB_IDENTITY_TOKEN_FILE", c.token)
+		expect.That(c, unsupportedSetting(func(key string) string {
+			_, value, _ := strings.Cut(c.settings, key+"=")
+			return strings.Split(value, " ")[0]
+		})).Is(t, c, c.refused)
+	}
+}
+
+func TestCredentialsAreRenewedFromTheSameSource(t *testing.T) {
+	process := new(credentialProcess)
+	chain := &credentialChain{sources: []credentialSource{{"process", process, false}, {"other", &lateRole{searches: 9}, false}}}
+	for _, year := range []int{2000, 1, 2200} { // the year 1 stands for never
+		process.command = fmt.Sprintf(`echo '{"AccessKeyId":"a","SecretAccessKey":"s","Expiration":"%04d-01-01T00:00:00Z"}'`, year)
+		v, err := chain.Retrieve()
+		expect.That(v.AccessKeyID, err, chain.IsExpired()).Is(t, "a", nil, year == 2000)
+	}
+	process.command = " "
+	_, err := chain.Retrieve()
+	expect.That(err, chain.IsExpired()).Is(t, expect.Error, true)
 }

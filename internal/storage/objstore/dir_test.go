@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
+	"github.com/raftsman/raftsman/internal/testkit/testdisk"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
@@ -105,4 +107,33 @@ func TestDirHangs(t *testing.T) {
 			noError(t, call())
 		}
 	})
+}
+
+func TestDirWithFailures(t *testing.T) {
+	testdisk.Sweep(t, func(t *testing.T, d *testdisk.Disk) {
+		s, ctx, data := Dir(d, "/x/store"), t.Context(), []byte("data")
+		noError(t, s.Put(ctx, "old/b/c", data))
+		noError(t, vfs.WriteFileAtomic(d, "/x/store/old/d.tmp", nil))
+		if d.Try(t, `^remove .*/([a-c]\.tmp|b)$`, func() error {
+			return errors.Join(s.Put(ctx, "new/a", data), s.Upload(ctx, "new/b", section(data), md5.Sum(data)), s.ReadRange(ctx, "old/b/c", make([]byte, 1), 0),
+				DeleteUnfinished(ctx, s, "old/"), s.Delete(ctx, "old/b/c"))
+		}) {
+			d.Mem.Crash(nil)
+			wantObject(t, s, "new/a", data)
+			wantObject(t, s, "new/b", data)
+			wantList(t, s, "old/")
+		}
+		noError(t, ListUnfinished(ctx, s, "new/", func(name, _ string, _ fs.FileInfo) { t.Errorf("%s is left", name) }))
+	})
+}
+
+func TestDirToleratesConcurrentRemovals(t *testing.T) {
+	d := testdisk.New()
+	s := Dir(d, "/store")
+	for cause, tries := range map[error]int{nil: 1, fs.ErrExist: createTries, fs.ErrNotExist: 3 * createTries} {
+		d.Break("^create", cause)
+		expect.That(s.Put(t.Context(), "a/b", nil), d.Count("^create")).Is(t, cause, tries)
+	}
+	d.Break("^list", fs.ErrNotExist)
+	wantList(t, s, "a/")
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
 // storedLog returns a log whose batches, of one record each, are only in its file, and their size.
@@ -138,5 +139,13 @@ func TestTimestampLookupDistrustsACorruptLength(t *testing.T) {
 	_, _, _, err := l.OffsetForTimestamp(0)
 	if wantDamage(t, err); fsys.read > scanAhead {
 		t.Errorf("read %d bytes", fsys.read)
+	}
+}
+
+func TestCopyData(t *testing.T) {
+	for _, n := range []int{0, 7, pageSize, blockBytes} {
+		p := bytes.Repeat([]byte("abc"), n)
+		d := CopyData(p, 9)
+		expect.That(d.Len(), d.Next(), bytes.Equal(flat(d), p)).Is(t, len(p), 9, true)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
@@ -108,4 +109,33 @@ func FuzzCheckpoint(f *testing.F) {
 			t.Fatalf("%d of %d bytes give %+v", used, len(p), s)
 		}
 	})
+}
+
+func TestCheckpointMustFitItsSegment(t *testing.T) {
+	first := appendCheckpoint(nil, SegmentInfo{Bytes: 100}, []indexEntry{{}})
+	for second, want := range map[SegmentInfo]int{{Bytes: 200, LastOffset: 1}: 200, {Bytes: 201, LastOffset: 1}: 100, {Bytes: 100}: 100,
+		{Bytes: 200, Generation: 1}: 100, {Bytes: 200}: 0} {
+		s, used := decodeCheckpoints(appendCheckpoint(first, second, []indexEntry{{1, 100, 0}}), SegmentInfo{Bytes: 200})
+		expect.That(s.info.Bytes, used).Is(t, want, want/100*len(first))
+	}
+}
+
+func TestCheckpointFollowsTheActiveSegment(t *testing.T) {
+	r, large := newRig(t, 0), encode(t, 0, []rec{{Value: make([]byte, checkpointEvery)}})
+	r.opts.SegmentBytes = 3 * checkpointEvery
+	r.restart()
+	for i := range int64(3) { // the third begins another segment
+		expect.That(r.Append(large, 2*i, 1), r.SyncTo(r.State()), r.disk.Count("^write.*checkpoint")).Is(t, nil, nil, 1)
+		r.add(1)
+		expect.NoError(t, r.SyncTo(r.State()))
+		r.Log = reopened(t, r.Log, r.opts, r.State())
+		expect.That(r.disk.Count("^write.*checkpoint"), r.disk.BytesRead() < 1000).Is(t, 0, true)
+	}
+	wrong := r.State().Segments[1]
+	wrong.CRC++
+	r.edit(checkpointName, func([]byte) []byte { return appendCheckpoint(nil, wrong, []indexEntry{{}}) })
+	for _, whole := range []bool{true, false} {
+		r.Log = reopened(t, r.Log, r.opts, r.State())
+		expect.That(r.disk.BytesRead() > 1000).Is(t, whole)
+	}
 }

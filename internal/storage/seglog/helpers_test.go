@@ -10,6 +10,7 @@ import (
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/record/recordtest"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
@@ -39,6 +40,9 @@ func testWriter(t testing.TB, opts WriterOptions) *Writer {
 		w.Close()
 		if n := w.tails.memory.used; !t.Failed() && n > 0 {
 			t.Errorf("%d chunks of tails were never released", n)
+		}
+		if m := w.tails; !t.Failed() {
+			expect.That(w.writing.Load(), w.room.promised, m.used, m.due, m.waiters.Load(), m.filling.Len(), m.clean.Len(), len(m.memory.all)).Is(t, 0, 0, 0, 0, 0, 0, 0, 0)
 		}
 	})
 	return w

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
 // durableLog returns a log of n records with one value. Their timestamps are 100 above their offsets.
@@ -83,4 +84,12 @@ func TestPreload(t *testing.T) {
 			t.Errorf("the original of %+v has %d bytes", info, got)
 		}
 	}
+}
+
+func TestPreloadSkipsWhatDoesNotFit(t *testing.T) {
+	r := newRig(t, 14)
+	want := State{Segments: r.State().Segments[1:]}
+	want.Segments[0].Generation++
+	r.edit(logName(8), cutTo(300))
+	expect.That(Preload(r.disk, "log", "staged", r.State(), want), r.files("staged", ".log")).Is(t, nil, "[12]")
 }

@@ -2,8 +2,12 @@ package seglog
 
 import (
 	"errors"
+	"slices"
 	"syscall"
 	"testing"
+
+	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
 // TestStagingsLeaveRoom: stagings count in what is to stay free on the disk, and what
@@ -97,4 +101,26 @@ func TestStagingThatFreesSpace(t *testing.T) {
 	if err := w.Stage(mem, "p/staged", st, have, pin.ReadAt, nil); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestRoomLimits(t *testing.T) {
+	for _, c := range []struct{ bytes, frees, needs int64 }{{101, 100, 501}, {100, 0, 300}, {101, 101, 201}} {
+		mem, r := vfs.NewMem(), room{least: 400}
+		mem.SetCapacity(c.needs - 1)
+		err := r.take(mem, ".", c.bytes, c.frees)
+		mem.SetCapacity(c.needs)
+		expect.That(err, errors.Is(err, ErrPromised), r.take(mem, ".", c.bytes, c.frees), r.take(mem, ".", c.bytes, c.frees)).Is(t, syscall.ENOSPC, false, nil, ErrPromised)
+	}
+}
+
+func TestStageReservesWhatIsMissing(t *testing.T) {
+	r, pin := newRig(t, 5), newRig(t, 10).Pin()
+	expect.NoError(t, r.disk.MkdirAll("staged"), vfs.WriteFileAtomic(r.disk, "staged/"+logName(8), make([]byte, 50)))
+	var promised, progress []int64
+	expect.NoError(t, r.w.Stage(r.disk, "staged", pin.st, r.Pin(), func(base int64, p []byte, off int64) (int, error) {
+		promised = append(promised, r.w.room.promised)
+		return pin.ReadAt(base, p, off)
+	}, func(done, _ int64) { progress = append(progress, done) }))
+	expect.That(promised, slices.Contains(progress, 500), progress[len(progress)-1]).Is(t, "[450 150 200]", true, 1000)
+	expect.That(r.Pin().frees(pin.st), r.Pin().frees(r.State()), r.Pin().frees(State{})).Is(t, 100, 100, 500)
 }

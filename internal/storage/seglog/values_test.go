@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 	"github.com/raftsman/raftsman/internal/testkit/testseed"
 )
 
@@ -55,4 +56,12 @@ func TestValues(t *testing.T) {
 	if got := sum(other, 1<<20); got == want {
 		t.Error("another last value makes no difference")
 	}
+}
+
+// Nodes of different releases compare their sums.
+func TestValuesSumIsStable(t *testing.T) {
+	r := newRig(t, 8)
+	expect.NoError(t, r.Append(encode(t, 0, []rec{{Key: []byte{2}}, {Value: []byte("no key")}}), 8, 1))
+	v, err := r.Pin().Values(t.Context(), ValuesRequest{To: 10}, 0)
+	expect.That(err, v.Keys, v.Sum).Is(t, nil, 5, "51061f897320748bafca7487b96dd36d")
 }

@@ -4,10 +4,14 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
 // TestOpenWaitsForDescriptors: a process that may open nothing more just now has a file
@@ -82,4 +86,13 @@ func TestUsedUpQuotaIsAFullDisk(t *testing.T) {
 	if err := asFull(unix.EIO); err != unix.EIO {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestWaitForDescriptorsEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for cause, wait := range map[error]time.Duration{syscall.EMFILE: descriptorPatience, syscall.ENFILE: descriptorPatience, syscall.EIO: 0} {
+			began := time.Now()
+			expect.That(patiently(func() error { return cause }), time.Since(began).Round(time.Second)).Is(t, cause, wait)
+		}
+	})
 }

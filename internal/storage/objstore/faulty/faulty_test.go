@@ -1,14 +1,18 @@
 package faulty
 
 import (
+	"bytes"
 	"context"
+	"crypto/md5"
 	"errors"
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/storage/objstore"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
 const name = "a/b.log"
@@ -71,4 +75,12 @@ func TestHang(t *testing.T) {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	})
+}
+
+func TestLateUploadKeepsItsData(t *testing.T) {
+	s, data, ctx := newStore(t, Faults{Late: true, Ops: Write}), []byte("new"), t.Context()
+	expect.That(s.Upload(ctx, name, io.NewSectionReader(bytes.NewReader(data), 0, 3), md5.Sum(data)), s.Put(ctx, name, data)).Is(t, ErrInjected, ErrInjected)
+	clear(data)
+	expect.NoError(t, s.Land(ctx), s.Land(ctx), s.List(ctx, "none/", nil), s.ReadRange(ctx, name, data, 0))
+	expect.That(string(data), s.Counts()).Is(t, "new", Counts{Writes: 3, Reads: 1, Lists: 1, BytesWritten: 9, BytesRead: 3})
 }
