@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -454,4 +455,27 @@ func TestOversizedEntries(t *testing.T) {
 			t.Errorf("entry %d: %d bytes, %v", e.Index, len(got.Data), err)
 		}
 	}
+}
+
+// A log that is about to close does not wait for room, so an old file may keep its name.
+func TestFailedReleaseLeavesNoGap(t *testing.T) {
+	freshRequests()
+	defer freshRequests()
+	synctest.Test(t, func(t *testing.T) {
+		m := newMem(t)
+		opts := small(vfs.NewFail(m, func(op vfs.Op, name string) error {
+			if op == vfs.OpRename && strings.HasSuffix(name, fileName(1)) {
+				return syscall.ENOSPC
+			}
+			return nil
+		}))
+		opts.SizeLimit = 1 << 20
+		l := open(t, opts)
+		must(t, errors.Join(l.Group(1).StoreLogs(entries(1, 3, 1, 20000)), l.Group(2).StoreLog(entry(1, 1, 10))))
+		l.Hasten()
+		must(t, l.Drop(1))
+		synctest.Wait()
+		must(t, l.Close())
+		wantEntry(t, open(t, small(m)).Group(2), entry(1, 1, 10))
+	})
 }

@@ -38,6 +38,7 @@ type Log struct {
 
 	files           []*logFile    // oldest first; the last is written to
 	next            *logFile      // prepared, named as the successor
+	releasing       *logFile      // may still have its name, so no later file can go; stays after an error
 	extra           int64         // bytes that the next file needs beyond FileSize, for an oversized entry
 	reserve         *spare        // small, for a full disk
 	reserveReleased bool          // see ReleaseReserve
@@ -274,7 +275,7 @@ func (l *Log) closeFiles() error {
 	var errs []error
 	l.closed, l.down = true, true
 	l.wakeAheadLocked()
-	for _, f := range append(l.files, l.next) {
+	for _, f := range append(l.files, l.next, l.releasing) {
 		if f != nil && f.readers == 0 {
 			errs = append(errs, f.file.Close())
 		}

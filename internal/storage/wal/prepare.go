@@ -55,11 +55,12 @@ func (l *Log) nextJob() func() error {
 		if l.fatal != nil {
 			continue
 		}
-		if l.oldestFreeLocked() {
+		if l.oldestFreeLocked() && l.releasing == nil {
 			f := l.files[0]
 			l.files[0] = nil
 			l.files = l.files[1:]
 			l.handed += f.size
+			l.releasing = f
 			return func() error { return l.release(f) }
 		}
 		if n := len(l.spares); l.tight && n > 0 && l.next != nil {
@@ -103,6 +104,7 @@ func (l *Log) release(f *logFile) error {
 	l.mu.Lock()
 	keep := f.size == l.opts.FileSize && len(l.spares) < maxSpares && l.sizeLocked() <= l.opts.SizeLimit-l.opts.FileSize
 	keep = keep || f.size == l.opts.FileSize && len(l.spares) == 0 && l.next == nil
+	l.releasing = nil
 	if keep {
 		l.spares = append(l.spares, s)
 		l.handed -= f.size

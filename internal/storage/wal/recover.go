@@ -92,10 +92,10 @@ func (l *Log) adopt(set []*source, last *source, torn *bad) error {
 					return fmt.Errorf("remove %s: %w", f.path, err)
 				}
 			}
+			set[i] = &source{file: nopFile{}}
 			if err := errors.Join(s.file.Close(), l.opts.FS.Remove(f.path)); err != nil {
 				return fmt.Errorf("remove %s: %w", f.path, err)
 			}
-			set[i] = &source{file: nopFile{}}
 		}
 	}
 	for _, s := range set {
