@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -48,4 +49,24 @@ func TestNoDirectWrites(t *testing.T) {
 	if n := strings.Count(said.String(), "uses the page cache"); n != 1 {
 		t.Errorf("it was said %d times:\n%s", n, &said)
 	}
+}
+
+func TestFillingRestsUnlessTheFileIsNeededSoon(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		file, err := vfs.NewFail(newMem(t), func(vfs.Op, string) error { time.Sleep(time.Millisecond); return nil }).Create("/data/f")
+		must(t, err)
+		f := func(l *Log, want string) {
+			t.Helper()
+			l.opened = time.Now()
+			must(t, patientFile{file, l}.Preallocate(2*minBatch))
+			equal(t, time.Since(l.opened), want)
+			equal(t, time.Duration(l.progress.Load()), want)
+		}
+		fresh := []*logFile{{size: 9, end: 2}}
+		f(&Log{patient: true, files: fresh}, "8ms")
+		f(&Log{patient: true, files: []*logFile{{size: 9, end: 3}}}, "2ms")
+		f(&Log{patient: true, files: fresh, closed: true}, "2ms")
+		f(&Log{patient: true, files: fresh, extra: 1}, "2ms")
+		f(&Log{files: fresh}, "2ms")
+	})
 }

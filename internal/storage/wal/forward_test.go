@@ -1,11 +1,14 @@
 package wal
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 
@@ -231,4 +234,106 @@ func TestReadersKeepFiles(t *testing.T) {
 	if s := l.Stats(); s.OldestFile < 10 {
 		t.Fatalf("%+v", s)
 	}
+}
+
+func TestWhatIsCopiedForward(t *testing.T) {
+	// f gives each file one entry of a size, or none for 0.
+	f := func(want bool, credit int64, change func(*Log), sizes ...uint32) {
+		t.Helper()
+		l := &Log{opts: Options{FileSize: 32 << 10, SizeLimit: 512 << 10}, groups: make(map[uint64]*Group)}
+		for i, size := range sizes {
+			p := place{seq: uint64(i + 1), size: size}
+			if l.files = append(l.files, &logFile{life: life{seq: p.seq}, size: 32 << 10, end: 30 << 10}); size > 0 {
+				l.Group(p.seq).appendLocked(1, 1, p)
+				l.pinLocked(p)
+			}
+		}
+		change(l)
+		equal(t, l.gather(1, credit) != nil, want)
+	}
+	plain := func(*Log) {}
+	tight := func(l *Log) { l.tight = true }
+	full := func(l *Log) { l.noSpace = syscall.ENOSPC }
+	files := func(n int, size uint32) []uint32 { return slices.Repeat([]uint32{size}, n) }
+	f(true, 1, plain, 1533, 0, 0, 1) // a sixteenth of a file keeps empty ones
+	f(true, 1, plain, 0, 1, 0, 0, 1)
+	f(false, 1, plain, 1534, 0, 0, 1)
+	f(false, 1, plain, 1, 0, 1)
+	f(false, 1, plain, 1, 1, 0, 1)
+	f(true, 1, tight, 6134, 1) // a quarter
+	f(false, 1, tight, 6135, 1)
+	f(false, 1, tight, 0, 1)
+	f(false, 1, plain, files(10, 1)...)
+	f(true, 1, plain, files(11, 1)...)
+	f(false, 0, plain, files(11, 1)...)
+	f(true, 1, plain, files(16, 10<<10)...)
+	f(false, 1, plain, files(16, 10<<10+1)...)
+	f(false, 1, func(l *Log) { l.written = 80 << 10 }, files(16, 20<<10)...)
+	f(true, 1, func(l *Log) { l.written = 80<<10 + 1 }, files(16, 20<<10)...) // groups at rest
+	f(true, 1, full, files(11, 8<<10)...)
+	f(false, 1, full, files(11, 8<<10+1)...)
+	f(true, 1, func(l *Log) { full(l); l.next = new(logFile) }, files(11, 8<<10+1)...)
+}
+
+func TestCopyKeepsToItsFileAndLimit(t *testing.T) {
+	old, newer := value{place: place{seq: 1, size: 10}}, value{place: place{seq: 2, size: 10}}
+	g := &Group{vote: old, stable: map[string]value{"a": newer, "b": old}, scattered: true, slots: []slot{{seq: 2, size: 10}, {seq: 1, size: 10}, {seq: 1, size: 10}}}
+	for limit, want := range map[int64]int{1: 1, 19: 1, 20: 2, 39: 3, 40: 4, 99: 4} {
+		r := new(request)
+		equal(t, r.gatherGroup(g, 1, &limit), want == 4)
+		equal(t, len(r.copies), want)
+	}
+	r, limit := new(request), int64(20)
+	equal(t, r.gatherGroup(g, 2, &limit), true)
+	equal(t, r.gatherGroup(&Group{vote: old}, 1, &limit), false)
+}
+
+func TestEntriesChangeWhileTheyAreCopied(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		for _, c := range []struct{ from, to, first, last uint64 }{{1, 1, 2, 3}, {1, 3, 0, 0}, {3, 3, 1, 2}, {2, 3, 1, 2}} {
+			fsys, shut := held(newMem(t))
+			l := roomy(t, fsys, nil)
+			g := l.Group(1)
+			must(t, errors.Join(g.StoreLogs(entries(1, 3, 1, 1000)), l.Group(2).StoreLog(entry(1, 1, 22000))))
+			synctest.Wait()
+			resume := shut()
+			l.SetTight(true)
+			synctest.Wait()
+			if must(t, g.DeleteRange(c.from, c.to)); c.from == 2 {
+				promise(g, entry(2, 2, 10))
+			}
+			resume()
+			must(t, g.SetUint64([]byte("k"), 1))
+			audit(t, l)
+			equal(t, l.Stats().OldestFile, 2)
+			must(t, l.Close())
+			l = roomy(t, fsys, nil)
+			audit(t, l)
+			wantRange(t, l.Group(1), c.first, c.last)
+		}
+	})
+}
+
+// A frame with a valid checksum in the wrong place is neither returned nor copied.
+func TestForeignFrame(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		for field, off := range map[string]int{"kind": 4, "group": 24, "index": 32, "term": 40} {
+			opts, unreadable := small(newMem(t)), make(chan uint64, 10)
+			opts.TailBytes, opts.OnUnreadable = -1, func(_, index uint64, _ error) { unreadable <- index }
+			l := open(t, opts)
+			must(t, errors.Join(l.Group(1).StoreLog(entry(7, 1, 1000)), l.Group(2).StoreLog(entry(1, 1, 24000))))
+			synctest.Wait()
+			f, head := l.files[0], make([]byte, frameHead)
+			must(t, errOf(f.file.ReadAt(head, dataOffset+batchHead)))
+			head[off]++
+			le.PutUint32(head, new(summer).sum(f.life, dataOffset+batchHead, head[4:]))
+			must(t, errOf(f.file.WriteAt(head, dataOffset+batchHead)))
+			l.SetTight(true)
+			audit(t, l)
+			equal(t, errors.As(l.Group(1).GetLog(7, new(raft.Log)), new(*DamageError)), true)
+			if field != "term" {
+				equal(t, []uint64{<-unreadable, l.Stats().OldestFile}, []uint64{7, 1})
+			}
+		}
+	})
 }

@@ -3,7 +3,9 @@ package wal
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -123,3 +125,20 @@ func frames(t testing.TB, fsys vfs.FS, dir string) (all []Frame) {
 }
 
 var until = testwait.Within(10 * time.Second).True
+
+// equal compares by printed form, so that untyped constants fit any type.
+func equal(t testing.TB, got, want any) {
+	t.Helper()
+	if g, w := fmt.Sprintf("%+v", got), fmt.Sprintf("%+v", want); g != w {
+		t.Errorf("got %s, want %s", g, w)
+	}
+}
+
+func errOf[T any](_ T, err error) error { return err }
+
+// inFakeTime must not be called by a parallel test.
+func inFakeTime(t *testing.T, f func(*testing.T)) {
+	freshRequests()
+	defer freshRequests()
+	synctest.Test(t, f)
+}

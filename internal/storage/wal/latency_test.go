@@ -1,8 +1,11 @@
 package wal
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // What was handed over at a time is in the first batch that was begun after it,
@@ -48,4 +51,28 @@ func TestCommitTimes(t *testing.T) {
 	if got := l.Recent(second(597)); got != [3]time.Duration{0, 3, 4} {
 		t.Errorf("the last two took %v", got)
 	}
+}
+
+func TestSlowDiskIsMeasuredAndGathersWrites(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		var delay atomic.Int64
+		l := roomy(t, vfs.NewFail(newMem(t), func(op vfs.Op, _ string) error {
+			if op == vfs.OpSync {
+				time.Sleep(time.Duration(delay.Load()) * time.Second)
+			}
+			return nil
+		}), nil)
+		began := time.Now()
+		for i, seconds := range []int64{4, 1, 2} {
+			delay.Store(seconds)
+			must(t, l.Group(1).StoreLog(entry(uint64(i+1), 1, 1)))
+			at, _ := l.LastSync()
+			equal(t, time.Since(at), "0s")
+		}
+		equal(t, time.Since(began), 7*time.Second+2*maxSlowGather)
+		equal(t, l.Recent(began), "[1s 2s 4s]")
+		equal(t, l.Recent(began.Add(5*time.Second)), "[0s 1s 2s]")
+		equal(t, l.Latency(began), Latency{3, 2 * time.Second})
+		equal(t, l.Latency(time.Now()), Latency{})
+	})
 }

@@ -2,6 +2,7 @@ package wal
 
 import (
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -52,4 +53,56 @@ func TestChooseKeepsEachGroupInOrder(t *testing.T) {
 			t.Errorf("chose %v, want %v", chosen, want)
 		}
 	}
+}
+
+func TestBatchLimitSteps(t *testing.T) {
+	const mib, ms = 1 << 20, time.Millisecond
+	f := func(bytes int64, requests int, took time.Duration, want batchLimit) {
+		t.Helper()
+		b := batchLimit{2 * mib, ms, 3}
+		b.wrote(bytes, requests, took)
+		equal(t, b, want)
+	}
+	f(mib, 2, ms, batchLimit{8 * mib, ms, 4})
+	f(mib-1, 2, ms, batchLimit{2 * mib, ms, 3})
+	f(mib, 2, 100*ms, batchLimit{2 * mib, ms, 4})
+	f(mib, 2, 200*ms, batchLimit{mib / 2, ms, 4})
+	f(mib, 1, 200*ms, batchLimit{2 * mib, 200 * ms, 0})
+	f(mib/2, 2, 200*ms, batchLimit{2 * mib, 200 * ms, 0})
+	equal(t, (&batchLimit{bytes: mib, full: probeEvery}).next(), minBatch)
+	equal(t, (&batchLimit{bytes: mib, full: probeEvery - 1}).next(), mib)
+	equal(t, (&batchLimit{bytes: firstBatch, full: probeEvery}).next(), firstBatch)
+}
+
+func TestLongQueueIsTakenInParts(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		a, b, urgent := &Group{id: 1}, &Group{id: 2}, &Group{id: 3}
+		urgent.SetUrgent(true)
+		f := func(l *Log, want string) {
+			t.Helper()
+			for _, g := range []*Group{a, b, urgent, a} {
+				l.enqueueLocked(&request{group: g, size: minBatch})
+			}
+			l.enqueueLocked(&request{group: b, op: opRemove})
+			c, began := &committer{log: l, limit: batchLimit{bytes: minBatch}}, time.Now()
+			var got []uint64
+			for l.workLocked() {
+				equal(t, l.Backlog(), time.Since(began))
+				before := l.queuedBytes
+				for _, r := range c.takeLocked(time.Now()) {
+					got, before, l.takenBytes = append(got, r.group.id), before-r.size, l.takenBytes-r.size
+				}
+				equal(t, []any{l.queuedBytes, l.takenBytes, l.lazies}, []any{before, 0, min(len(l.queue), 1)})
+				got = append(got, 0) // ends a batch
+				time.Sleep(time.Second)
+			}
+			l.syncing = true
+			equal(t, l.Backlog(), "0s")
+			equal(t, got, want)
+		}
+		f(new(Log), "[3 0 1 0 2 0 1 2 0]")
+		for _, l := range []*Log{{closed: true}, {fatal: syscall.EIO}, {noSpace: syscall.ENOSPC}} {
+			f(l, "[1 2 3 1 2 0]")
+		}
+	})
 }
