@@ -108,7 +108,9 @@ type hosts struct {
 	fs    func(id int32) FS // of a node's disk; nil: the operating system's
 	net   *faultNet         // nil: plain TCP
 
-	resolver Resolver // of hosts that are started from now on; nil: this one
+	resolver Resolver      // of hosts that are started from now on; nil: this one
+	tune     func(*Config) // may be nil
+	stepped  bool          // hosts run only their network
 }
 
 func (h *hosts) NodeOf(replica uint64) (int32, bool) { return int32(replica / 10), true }
@@ -188,17 +190,25 @@ func (h *hosts) start(id int32) {
 	if h.net != nil {
 		dial = h.net.dialer(id)
 	}
-	host, err := Open(Config{
+	cfg := Config{
 		Dir: filepath.Join(h.dir, fmt.Sprint(id)), ClusterID: "test", NodeID: id, Incarnation: fmt.Sprint("i", id), FS: disk, Dial: dial,
 		Store: h.store, Listener: ln, Resolver: cmp.Or[Resolver](h.resolver, h), Logger: testLogger().With("node", id),
 		// Raft's own timers do nothing while a test runs: what they do is done per node.
 		HeartbeatTimeout: time.Hour, CommitTimeout: time.Hour, LeaderLease: 300 * time.Millisecond,
 		SnapshotBytes: 1 << 20, TrailingBytes: 1 << 18, WALFileSize: 4 << 20, WALSizeLimit: 32 << 20,
-	})
+	}
+	if h.tune != nil {
+		h.tune(&cfg)
+	}
+	host, err := Open(cfg)
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	if err := host.Start(); err != nil {
+	start := host.Start
+	if h.stepped {
+		start = host.net.Start
+	}
+	if err := start(); err != nil {
 		h.t.Fatal(err)
 	}
 	h.up[id] = host

@@ -279,3 +279,25 @@ func TestRecordIsNotRepeatedAtOnce(t *testing.T) {
 		t.Errorf("%d entries in %d scans", more, scans.Load()-seen)
 	}
 }
+
+func TestTargetsAreReachedInOrder(t *testing.T) {
+	running(t, 3, func(t *testing.T, h *hosts) {
+		g := h.lead()
+		f := func(target Target, want string) {
+			t.Helper()
+			g.SetTarget(target)
+			pass(time.Second)
+			equal(t, *g.target.Load(), target)
+			equal(t, tuple(tuple(g.Members()), tuple(h.lists[1].Reached()), len(g.host.TargetReached())), want)
+		}
+		f(Target{1, 5, []uint64{10, 40}, nil}, "[[[10 20 30] [40]] [0 0] 0]")
+		two := []uint64{10, 20}
+		f(Target{1, 5, two, nil}, "[[[10 20] []] [1 5] 1]")
+		f(Target{1, 6, two, nil}, "[[[10 20] []] [1 6] 1]")
+		f(Target{2, 6, two, nil}, "[[[10 20] []] [2 6] 1]")
+		f(Target{2, 6, two, two}, "[[[10 20] []] [2 6] 1]")
+		f(Target{1, 9, two[:1], nil}, "[[[10 20] []] [2 6] 1]")
+		f(Target{2, 6, two[:1], nil}, "[[[10 20] []] [2 6] 1]")
+		equal(t, tuple(g.reached.Load() == g.target.Load(), g.rounds.of[30] == nil), "[true true]")
+	})
+}

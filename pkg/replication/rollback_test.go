@@ -1,10 +1,15 @@
 package replication
 
 import (
+	"encoding/json"
 	"errors"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
 // rollBack shows a node a later state of its disk than it has, and reopens its replica.
@@ -107,4 +112,76 @@ func TestQuarantineAdmits(t *testing.T) {
 	}
 	q.over.Store(true)
 	f(new(raft.TimeoutNowRequest), true)
+}
+
+func TestPeersNoticeAnOlderDisk(t *testing.T) {
+	running(t, 3, func(t *testing.T, h *hosts) {
+		h.lead()
+		must(t, h.up[3].DetectRollbacks())
+		old := h.fs(3).(*vfs.Mem).Image(nil)
+		h.propose("b")
+		pass(3 * time.Second)
+		h.stop(3)
+		h.fs = func(int32) FS { return old }
+		h.start(3)
+		h.up[3].AwaitWitnesses(t.Context())
+		h.open(3)
+		equal(t, h.group[3].quarantine != nil, true)
+		h.awaitRecovery(3)
+		h.wantAll([]string{"a", "b"})
+	})
+}
+
+func TestRolledBackLeaderRecoversStepByStep(t *testing.T) {
+	stepped(t, 3, func(t *testing.T, h *hosts) {
+		var status atomic.Pointer[Status]
+		halts := 0
+		g := h.lead(func(c *GroupConfig) { c.OnHalt, c.OnStatus = func() { halts++ }, func(s Status) { status.Store(&s) } })
+		h.stop(2)
+		h.stop(3)
+		lost := g.Propose([]byte("lost"), nil)
+		pass(moment)
+		h.rollBack(1)
+		fails(t, lost.Error())
+		g = h.group[1]
+		equal(t, tuple(halts, *status.Load(), g.LastIndex()), tuple(1, Status{Term: 2}, 3))
+		f := func(want testimony, rolledBack bool) {
+			t.Helper()
+			must(t, g.endQuarantine())
+			var got map[uint64]testimony
+			b, err := g.host.handleInquiry(2, []byte("[10,11]"))
+			must(t, errors.Join(err, json.Unmarshal(b, &got)))
+			equal(t, got, map[uint64]testimony{10: want})
+			g.host.failover.scan(true)
+			equal(t, tuple(g.RolledBack(), g.raft.ReloadableConfig().HeartbeatTimeout == never), tuple(rolledBack, rolledBack))
+			equal(t, tuple(g.admits(new(raft.AppendEntriesRequest)), g.host.failover.lost.Load() > 0), tuple(!want.Isolated, !want.Isolated))
+		}
+		f(testimony{g.raft.CurrentTerm(), 2, 3, []uint64{10, 20, 30}, true}, true)
+		must(t, g.setFloor(floor{position{9, 4}, []uint64{10, 20}}, 7))
+		equal(t, tuple(g.store.GetUint64(keyVoteTerm)), tuple(7, nil))
+		f(testimony{7, 4, 9, []uint64{10, 20}, false}, true)
+		must(t, g.setFloor(floor{end: position{3, 2}}, 8))
+		f(testimony{7, 2, 3, []uint64{10, 20, 30}, false}, false)
+	})
+}
+
+func TestRolledBackSoleVoterWaitsForItsTarget(t *testing.T) {
+	running(t, 1, func(t *testing.T, h *hosts) {
+		host := h.lead().host
+		h.rollBack(1)
+		h.group[1].SetTarget(Target{Replicas: []uint64{10}})
+		h.wantIsolated(1)
+		pass(time.Second)
+		id, _ := host.Rollback()
+		host.BoundRollback(id, 12)
+		h.propose("b")
+		equal(t, h.group[1].Status().Term > TermGap, true)
+		for replica, want := range map[uint64]bool{11: true, 12: false} {
+			g, err := host.OpenGroup(GroupConfig{Replica: replica, StateMachine: new(list)})
+			must(t, err)
+			pass(time.Second)
+			_, testifies := g.testify()
+			equal(t, tuple(g.RolledBack(), testifies), tuple(want, true))
+		}
+	})
 }

@@ -115,3 +115,41 @@ func TestStagePlaces(t *testing.T) {
 		t.Fatal("a third place was found")
 	}
 }
+
+func TestWaitForAStagePlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := stagePlaces{max: 1}
+		must(t, p.take(t.Context(), stagePlace{}))
+		for i, linger := range []time.Duration{0, stageLinger} {
+			began := time.Now()
+			time.AfterFunc(time.Second, func() { p.leave(stagePlace{peer: uint64(i)}, linger) })
+			must(t, p.take(t.Context(), stagePlace{peer: uint64(i + 1)}))
+			equal(t, time.Since(began), time.Second+linger)
+		}
+	})
+}
+
+func TestThrottlingOfProducersIsBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := &Group{log: testLogger(), host: &Host{throttle: &pace.Limiter{Rate: -1}}}
+		s := &stageSender{g: g, throttle: g.host.throttle}
+		for range easeRounds + 1 {
+			equal(t, g.Pace(500), "0s")
+			s.ease(2000, easeFrom, 1000)
+		}
+		equal(t, g.Pace(500), "1s")
+		g.pursuits.suspend(1, s.pursuit)
+		pass(pursuitGap)
+		equal(t, g.pursuits.resume(1).eased, s.eased)
+		pass(easeMost - pursuitGap - time.Second)
+		equal(t, g.pursuits.resume(1), pursuit{})
+		s.ease(2000, easeFrom, 1000)
+		(&stageSender{g: g}).uneased()
+		equal(t, g.Pace(1<<20), "1s")
+		pass(time.Second)
+		s.uneased()
+		equal(t, g.Pace(1<<20), "0s")
+		s.keepUp(1, time.Second)
+		equal(t, s.throttle.Rate, -1)
+	})
+}
