@@ -229,7 +229,9 @@ func TestWhenAFollowerGivesUpItsLeader(t *testing.T) {
 			}
 		}
 		g.Stop(io.EOF)
+		f.slack = time.Hour
 		f.scan(true)
+		equal(t, f.slack, g.host.net.Slack())
 		equal(t, f.reports[20][20], report{term: 2, logLast: 1, at: time.Now()})
 		must(t, g.Close())
 		f.scan(true)

@@ -19,7 +19,10 @@ func TestIdleLeaderWritesOnlyForALaggingFollower(t *testing.T) {
 		h.stop(3)
 		h.propose("b")
 		equal(t, tuple(written(2*time.Second), g.InSync(scanInterval, nil), g.Lags()[1].Entries, g.Transfer(30)), tuple(0, "[10 20]", 1, ErrNotCaughtUp))
+		g.sendingTo.Store(uint64(30), true)
 		h.start(3) // without its replica
+		equal(t, written(2*time.Second), 0)
+		g.sendingTo.Clear()
 		equal(t, written(10*time.Second) < 8, true)
 		equal(t, written(12*time.Second), 1)
 		equal(t, tuple(g.InSync(time.Hour, nil), g.isNear(30), g.Status().Term), "[[10 20] false 2]")

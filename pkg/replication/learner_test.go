@@ -159,3 +159,23 @@ func TestConfirmation(t *testing.T) {
 		t.Fatalf("a leader without a majority says %+v", c)
 	}
 }
+
+func TestLogIsShortenedToWhatVotersNeed(t *testing.T) {
+	stepped(t, 3, func(t *testing.T, h *hosts) {
+		g := h.lead()
+		f := func(snapshot, first int) {
+			t.Helper()
+			must(t, g.shorten())
+			equal(t, tuple(g.end.get().index, tuple(g.store.FirstIndex())), tuple(snapshot, tuple(first, nil)))
+		}
+		f(0, 1)
+		h.propose(strings.Repeat("x", history))
+		pass(time.Second)
+		h.net.set(1, 3, true)
+		h.propose("b")
+		f(5, 4)
+		h.stop(3)
+		pass(2 * time.Second)
+		f(5, 5)
+	})
+}

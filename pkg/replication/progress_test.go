@@ -93,3 +93,31 @@ func TestLongestWaitIsForgotten(t *testing.T) {
 	w.note(7, at(31))
 	equal(t, w.longest(at(52)), "0s")
 }
+
+// hintedLog records the hints that the write-ahead log gets.
+type hintedLog struct {
+	sharedLog
+	hints []any
+}
+
+func (l *hintedLog) Park(on bool)         { l.hints = append(l.hints, "parked", on) }
+func (l *hintedLog) SetUrgent(on bool)    { l.hints = append(l.hints, "urgent", on) }
+func (l *hintedLog) Applied(index uint64) { l.hints = append(l.hints, index) }
+
+func TestLogLearnsTheStateOfItsReplica(t *testing.T) {
+	stepped(t, 1, func(t *testing.T, h *hosts) {
+		h.open(1, 1)
+		g := h.group[1]
+		log := &hintedLog{sharedLog: g.host.wal.Group(10)}
+		g.store = sharedStore{log}
+		g.host.failover.scan(true)
+		pass(moment)
+		h.propose("a")
+		g.host.failover.scan(true)
+		g.Stop(io.EOF)
+		g.Stop(io.ErrClosedPipe)
+		g.host.spawn(func() { time.Sleep(time.Second); log.hints = append(log.hints, "awaited") })
+		h.stop(1)
+		equal(t, tuple(g.Stopped(), log.hints), "[EOF [urgent true 1 3 urgent false parked true awaited urgent false parked false]]")
+	})
+}

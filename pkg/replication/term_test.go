@@ -5,6 +5,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/storage/wal"
@@ -36,4 +38,24 @@ func TestTermIsWrittenWithTheVote(t *testing.T) {
 	want("before entries", errors.Join(h.SetUint64(keyCurrentTerm, 3), h.flush()), 3, false)
 	h.expect(4)
 	want("after a later term", errors.Join(h.SetUint64(keyCurrentTerm, 4), h.SetUint64(keyCurrentTerm, 5), h.flush()), 5, false)
+}
+
+func TestHeldTermIsDurableBeforeTheLogChanges(t *testing.T) {
+	stepped(t, 1, func(t *testing.T, h *hosts) {
+		h.open(1, 1, 2)
+		g := h.group[1]
+		log := groupLog{g.store, g}
+		for i, change := range []func() error{
+			func() error { return log.StoreLog(&raft.Log{Index: 2, Term: 2}) },
+			func() error { return log.DeleteRange(1, 1) },
+			func() error { return errOf(g.snapshots.Create(1, 2, 2, raft.Configuration{}, 1, nil)) },
+		} {
+			term := uint64(i + 2)
+			g.admits(&raft.RequestVoteRequest{Term: term})
+			must(t, g.becomeFollower(term))
+			equal(t, tuple(getUint64(g.store, keyCurrentTerm)), tuple(term-1, nil))
+			must(t, change())
+			equal(t, tuple(getUint64(g.store, keyCurrentTerm)), tuple(term, nil))
+		}
+	})
 }

@@ -172,3 +172,16 @@ func TestHastenAheadOfAFullDisk(t *testing.T) {
 		t.Fatalf("got %v", err)
 	}
 }
+
+func TestEntriesGoAheadOnlyWithCertainRoom(t *testing.T) {
+	l := &Log{opts: Options{FileSize: 64 << 10}, files: []*logFile{{size: 64 << 10, end: 24 << 10}}, takenBytes: 1 << 10, queuedBytes: 2 << 10}
+	f := func(most int64) {
+		t.Helper()
+		equal(t, []bool{l.certainLocked(most), l.certainLocked(most + 1)}, "[true false]")
+	}
+	f(4 << 10)
+	l.next = &logFile{size: 64 << 10}
+	f(52 << 10)
+	l.reserveReleased = true
+	f(36 << 10)
+}

@@ -2,6 +2,7 @@ package wal
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"math/rand/v2"
 	"strings"
@@ -472,5 +473,34 @@ func checkOpen(t *testing.T, opts Options) {
 			var log raft.Log
 			must(t, g.GetLog(i, &log))
 		}
+	}
+}
+
+func TestReplayOfCopies(t *testing.T) {
+	frame := func(kind Kind, index uint64) Frame { return Frame{Kind: kind, Index: index, Size: 100} }
+	// f replays entries 5 and 6, a copy of entry 4, and more.
+	f := func(want string, more ...Frame) {
+		t.Helper()
+		l := &Log{groups: make(map[uint64]*Group), tail: tail{budget: 1 << 20}}
+		g, refused := l.Group(0), false
+		for _, f := range append([]Frame{frame(KindEntry, 5), frame(KindEntry, 6), frame(KindMoved, 4)}, more...) {
+			refused = refused || l.replayFrame(f) != ""
+		}
+		got := "refused"
+		if !refused && l.joinLoose() == nil {
+			got = fmt.Sprint(g.first, g.lastLocked(), g.liveLocked(), len(g.recent), g.scattered)
+		}
+		equal(t, got, want)
+	}
+	f("4 6 300 2 true")
+	f("6 6 100 1 true", frame(KindMoved, 6), frame(KindRelease, 5))
+	f("5 6 200 2 true", frame(KindMoved, 5), frame(KindRelease, 4))
+	f("4 4 100 0 true", frame(KindTruncate, 5))
+	for _, kind := range []Kind{KindTruncate, KindRewrite, KindDrop} {
+		f("9 9 100 1 false", frame(kind, 4), frame(KindEntry, 9))
+	}
+	f("refused", frame(KindDrop, 0), frame(KindEntry, 0))
+	for _, wrong := range []Frame{frame(KindEntry, 8), frame(KindMoved, 2), frame(99, 7), {Kind: KindMoved, Index: 5}, {Kind: KindMoved, Index: 5, Size: 100, Term: 1}} {
+		f("refused", wrong)
 	}
 }
