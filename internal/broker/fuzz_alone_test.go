@@ -23,6 +23,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/fixture"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -191,16 +192,10 @@ func startAlone(t testing.TB) *alone {
 	}
 	go a.server.Serve()
 	for _, p := range a.parts {
-		for deadline := time.Now().Add(20 * time.Second); ; {
+		testwait.Within(20*time.Second).True(t, "a leader", func() bool {
 			_, leading := p.Offsets()
-			if leading {
-				break
-			}
-			if time.Now().After(deadline) {
-				t.Fatal("no leader")
-			}
-			<-time.After(time.Millisecond)
-		}
+			return leading
+		})
 	}
 	return a
 }

@@ -25,6 +25,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/testkit/testetcd"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -218,17 +219,10 @@ func parseResponse(req kmsg.Request, b []byte, correlation int32) (kmsg.Response
 
 // retry repeats what may fail for a while.
 func retry(what string, f func() error) error {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(patience); ; <-tick.C {
-		err := f()
-		if err == nil {
-			return nil
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("%s: %w", what, err)
-		}
+	if err := testwait.Within(patience).Poll(context.Background(), f); err != nil {
+		return fmt.Errorf("%s: %w", what, err)
 	}
+	return nil
 }
 
 // checkUp writes, reads and commits as any client does, and compares everything

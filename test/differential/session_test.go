@@ -18,6 +18,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // target is a broker under test.
@@ -172,13 +174,12 @@ func (s *session) must(request string) kmsg.Response {
 func (s *session) await(pattern, request string) {
 	s.Helper()
 	wanted, req := regexp.MustCompile(pattern), s.requests(request)[0]
-	for deadline := time.Now().Add(patience); ; time.Sleep(2 * time.Millisecond) {
-		if _, text := s.call(req); wanted.MatchString(text) {
-			return
-		} else if time.Now().After(deadline) {
-			s.Fatalf("%s: %s, want %s", request, text, pattern)
+	testwait.Within(patience).For(s, request, func() error {
+		if _, text := s.call(req); !wanted.MatchString(text) {
+			return fmt.Errorf("%s, want %s", text, pattern)
 		}
-	}
+		return nil
+	})
 }
 
 // transient are the errors after which every client sends its request again.
@@ -189,13 +190,11 @@ var changesMetadata = setOf("CreateTopics DeleteTopics CreatePartitions AlterCon
 // call sends a request until its response is final.
 func (s *session) call(req kmsg.Request, hide ...string) (resp kmsg.Response, text string) {
 	s.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
+	testwait.Within(patience).Holds(func() bool { // an error that lasts is the response
 		s.send(req)
 		resp, text = s.receive(req, hide...)
-		if !transient.MatchString(text) || time.Now().After(deadline) {
-			break
-		}
-	}
+		return !transient.MatchString(text)
+	})
 	if s.settle != nil && changesMetadata[kmsg.NameForKey(req.Key())] {
 		s.settle(s)
 	}

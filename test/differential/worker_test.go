@@ -4,9 +4,10 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 // Types of acknowledgements.
@@ -85,15 +86,15 @@ func (w *worker) ask(what, api, fields string) {
 func (w *worker) poll(what, fields string) { w.ask(what, "ShareFetch 2", fields) }
 
 // acquire fetches until it gets records or an error.
-func (w *worker) acquire(api, fields string) (kmsg.Request, string) {
-	for deadline := time.Now().Add(patience); ; {
-		req, text := w.call(api, "MaxWaitMillis: 100, "+fields)
-		if strings.Contains(text, "Acquired") || errorName.MatchString(text) {
-			return req, text
-		} else if time.Now().After(deadline) {
-			w.s.Fatalf("member %s of %s gets no records: %s", w.member, w.group, text)
+func (w *worker) acquire(api, fields string) (req kmsg.Request, text string) {
+	testwait.Within(patience).For(w.s, "records", func() error {
+		req, text = w.call(api, "MaxWaitMillis: 100, "+fields)
+		if !strings.Contains(text, "Acquired") && !errorName.MatchString(text) {
+			return fmt.Errorf("member %s of %s gets %s", w.member, w.group, text)
 		}
-	}
+		return nil
+	})
+	return req, text
 }
 
 // take is a case that waits for records.

@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 )
 
 func TestSpaceAdmits(t *testing.T) {
@@ -161,9 +162,5 @@ func TestOutdatedManifestIsReplaced(t *testing.T) {
 	if _, err := p.pinFor(outdated); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatalf("pinning removed segments: %v", err)
 	}
-	for deadline := time.Now().Add(time.Minute); marked(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("no newer manifest has replaced the start marker")
-		}
-	}
+	testwait.True(t, "a newer manifest to replace the start marker", func() bool { return !marked() })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
+	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
@@ -67,27 +68,19 @@ func TestSlowDisk(t *testing.T) {
 	}
 	disks[1].Set(0)
 	disks[3].Set(0)
-	within := func(what string, ok func() bool) {
-		t.Helper()
-		for until := time.Now().Add(2 * time.Minute); !ok(); {
-			if time.Now().After(until) {
-				t.Fatalf("waited in vain: %s", what)
-			}
-			pass(t, 200*time.Millisecond)
-		}
-	}
-	within("the slow node to say so", func() bool {
+	wait := testwait.Wait{Limit: 2 * time.Minute, Costly: true}
+	wait.True(t, "the slow node to say so", func() bool {
 		// Slow is relative, and the real disk may be busy with other tests.
 		const median = "raftsman_wal_commit_median_seconds"
 		others := time.Duration(max(c.metric(t, 1, median), c.metric(t, 3, median)) * float64(time.Second))
 		disks[2].Set(min(max(20*others, 60*time.Millisecond), 400*time.Millisecond))
 		return c.slowDisks(t, 1)[2] >= 50
 	})
-	within("the slow node to lead nothing", func() bool { return leads(2) == 0 && leads(1)+leads(3) == 3 })
-	within("another node to know it", func() bool { return len(c.slowDisks(t, 3)) == 1 })
+	wait.True(t, "the slow node to lead nothing", func() bool { return leads(2) == 0 && leads(1)+leads(3) == 3 })
+	wait.True(t, "another node to know it", func() bool { return len(c.slowDisks(t, 3)) == 1 })
 	fresh(t, "with one slow", all)
 	disks[2].Set(0)
-	within("the node to be well again", func() bool { return len(c.slowDisks(t, 1)) == 0 })
+	wait.True(t, "the node to be well again", func() bool { return len(c.slowDisks(t, 1)) == 0 })
 	fresh(t, "after", all)
 	c.finish(t, all)
 }
