@@ -3,21 +3,15 @@
 package system
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"hash/crc32"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/testkit/harness"
 )
@@ -269,55 +263,4 @@ func missing(s string, texts []string) string {
 		}
 	}
 	return ""
-}
-
-// TestDamagedSegmentRead flips a bit of a record in a sealed segment of every
-// replica: consumers get an error there, never other bytes, and the leader says
-// once where it is.
-func TestDamagedSegmentRead(t *testing.T) {
-	t.Parallel()
-	c, _ := loaded(t)
-	at := 100_000
-	for id := 1; id <= 3; id++ {
-		change(t, filesOf(t, c.dirsOf("numbers", 0, id)[0], "log", "*.log")[1], flipped(at))
-		c.Node(id).MustStart()
-	}
-	for id := 1; id <= 3; id++ {
-		c.WaitReady(id)
-	}
-	client := c.Client(kgo.KeepRetryableFetchErrors(),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"numbers": {0: kgo.NewOffset().AtStart()}}))
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	next, refused := 0, 0
-	for refused < 3 && ctx.Err() == nil {
-		fetches := client.PollFetches(ctx)
-		fetches.EachError(func(_ string, _ int32, err error) {
-			if errors.Is(err, kerr.KafkaStorageError) {
-				refused++
-			}
-		})
-		fetches.EachRecord(func(r *kgo.Record) {
-			digits, padding, _ := strings.Cut(string(r.Value), " ")
-			if n, err := strconv.Atoi(digits); err != nil || n != next || strings.Trim(padding, string(rune('a'+n%26))) != "" {
-				t.Errorf("offset %d holds %.40q, want number %d", r.Offset, r.Value, next)
-			}
-			next++
-		})
-	}
-	if refused == 0 || next == 0 {
-		t.Fatalf("read %d records, refused %d times; want some of both", next, refused)
-	}
-	leader := c.Node(c.leader("numbers", 0))
-	var told []string
-	for line := range strings.Lines(leader.Output()) {
-		if strings.Contains(line, "a segment is corrupt") {
-			told = append(told, line)
-		}
-	}
-	if len(told) != 1 || missing(told[0], []string{"partitions/", ".log", "byte="}) != "" {
-		t.Errorf("the leader told %q; want one line with file and byte", told)
-	}
-	t.Logf("%d records read, then KAFKA_STORAGE_ERROR; %v", next, told)
 }

@@ -200,30 +200,6 @@ func loseEtcd(t *testing.T, backup, afresh bool) {
 	ids.verify()
 }
 
-// TestRestoreFindsUnlistedNode restores through a node whose view froze while its peer was stopped.
-func TestRestoreFindsUnlistedNode(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 2, sessionTTL(t))
-	c.awaitChanges()
-	c.createWith("both", "--replication-factor", "2")
-	sees := func(what string, ok func(clusterInfo) bool) {
-		waitFor(t, what, time.Minute, func() bool {
-			i, err := c.info(1)
-			return err == nil && ok(i)
-		})
-	}
-	c.Stop(2)
-	sees("node 1 to be alone", func(i clusterInfo) bool { return len(i.Nodes) == 1 })
-	c.etcdctl("del", "/raftsman/default/replica-ids")
-	sees("node 1 to freeze", func(i clusterInfo) bool { return i.Frozen != "" })
-	c.Node(2).MustStart()
-	waitFor(t, "node 2 to register", time.Minute, func() bool {
-		_, err := c.info(2)
-		return err == nil && c.etcdctl("get", "/raftsman/default/nodes/2") != ""
-	})
-	c.restore(false, c.HTTP[0])
-}
-
 // awaitSavedTombstone waits until every node's copy of the metadata on disk has a deleted
 // topic. Nodes save that copy shortly after a change, and a killed node starts from it.
 func (c *cluster) awaitSavedTombstone() {

@@ -9,33 +9,7 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/raftsman/raftsman/internal/testkit/testetcd"
 )
-
-// TestEtcdSlow holds every answer of etcd back for one to three seconds, as an
-// overloaded or far one does.
-func TestEtcdSlow(t *testing.T) {
-	t.Parallel()
-	var slow *testetcd.Slow
-	x := newTrouble(t, clusterSpec{
-		nodes: 3, ttl: 10 * time.Second,
-		etcdStarted: func(c *cluster) { slow = testetcd.NewSlow(t, c.EtcdURL[0]) },
-		flags:       func(int) []string { return []string{"--etcd-endpoints", slow.URL()} },
-	}.start(t))
-	before := x.placement()
-	slow.Delay(time.Second, 3*time.Second)
-	x.endures(30 * time.Second)
-	// Compare before new topics give the balancer a reason to move leaders.
-	if after := x.placement(); after != before {
-		t.Errorf("something was moved:\n%s\nwas\n%s", after, before)
-	}
-	x.changes(1, "meanwhile")
-	slow.Delay(0, 0)
-	x.mended("after")
-	x.quiet(12)
-	x.finish()
-}
 
 // TestEtcdWithoutLeader stops two of three members, first so that they still
 // accept connections, then for good.

@@ -134,34 +134,6 @@ func (x *trouble) once(what ...string) {
 	}
 }
 
-// placement is every assignment, and every leader with its term.
-func (x *trouble) placement() string {
-	x.t.Helper()
-	var b strings.Builder
-	b.WriteString(x.etcdctl("get", "--prefix", "/raftsman/default/assignments/"))
-	for p := range 4 {
-		fmt.Fprintf(&b, "side/%d is led by %s\n", p, x.led("side", p))
-	}
-	fmt.Fprintf(&b, "numbers/0 is led by %s\n", x.led("numbers", 0))
-	return b.String()
-}
-
-// led is who leads a partition, at which term.
-func (x *trouble) led(topic string, partition int) string {
-	x.t.Helper()
-	out := ""
-	waitFor(x.t, fmt.Sprintf("a leader of %s/%d", topic, partition), 30*time.Second, func() bool {
-		text, err := x.raftsman("topic", "describe", topic, "-o", "json")
-		out = text
-		return err == nil && leaderIn(text, partition) > 0
-	})
-	var epochs []string
-	for _, m := range regexp.MustCompile(`"(leader|leader_epoch|partition)": *(-?\d+)`).FindAllStringSubmatch(out, -1) {
-		epochs = append(epochs, m[1]+"="+m[2])
-	}
-	return fmt.Sprint(leaderIn(out, partition), " ", strings.Join(epochs, " "))
-}
-
 // value is what a key holds.
 func (x *trouble) value(key string) string {
 	x.t.Helper()
@@ -176,4 +148,30 @@ func (x *trouble) hasLogged(what string) {
 			return strings.Contains(p.Output()[x.marks[i]:], what)
 		})
 	}
+}
+
+// lease is that under which a node is registered, in hex, or "".
+func (c *cluster) lease(node int) string {
+	c.t.Helper()
+	fields := c.etcdctl("get", fmt.Sprintf("/raftsman/default/nodes/%d", node), "-w", "fields")
+	_, rest, ok := strings.Cut(fields, `"Lease" : `)
+	if !ok {
+		return ""
+	}
+	var id int64
+	if _, err := fmt.Sscan(rest, &id); err != nil {
+		c.t.Fatalf("no lease in\n%s", fields)
+	}
+	return fmt.Sprintf("%016x", id)
+}
+
+// revokeLease revokes the one that a node has: by the time that it is asked for, the node
+// may have another.
+func (c *cluster) revokeLease(node int) (revoked string) {
+	c.t.Helper()
+	waitFor(c.t, "a lease to revoke", 30*time.Second, func() bool {
+		revoked = c.lease(node)
+		return revoked != "" && strings.Contains(c.tryEtcdctl("", "lease", "revoke", revoked), "revoked")
+	})
+	return revoked
 }

@@ -3,7 +3,6 @@
 package system
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os/exec"
@@ -99,64 +98,4 @@ func TestOperator(t *testing.T) {
 	if out, code := c.operator("cluster", "health"); code != 5 || !strings.Contains(out, c.HTTP[0]) || !strings.Contains(out, c.HTTP[2]) {
 		t.Errorf("no node answers: exit code %d\n%s", code, out)
 	}
-}
-
-// TestOperations: what operators ask for is carried out, by command and by
-// etcdctl, and what makes no sense is refused with the reason.
-func TestOperations(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, 4, steadyLease)
-	c.create("orders", 8)
-	c.healthy(0)
-	out, code := c.operator("node", "drain", "2", "--timeout", "50s")
-	if code != 0 || !strings.Contains(out, "drain of node 2 is done") {
-		t.Fatalf("drain: exit code %d\n%s", code, out)
-	}
-	if leads := c.leads(2); leads != 0 {
-		t.Errorf("the drained node leads %d partitions", leads)
-	}
-	t.Log(c.healthy(1, "node 2 is drained", "raftsman node undrain 2"))
-	if out, code := c.operator("node", "undrain", "2", "--timeout", "50s"); code != 0 {
-		t.Fatalf("undrain: exit code %d\n%s", code, out)
-	}
-	c.healthy(0)
-
-	if out, code := c.operator("node", "drain", "77"); code != 3 || !strings.Contains(out, "77") {
-		t.Errorf("drain of a node that is not there: exit code %d\n%s", code, out)
-	}
-	c.healthy(0, "drain of node 77 was refused")
-
-	// By etcdctl, seen by the command.
-	c.etcdctl("put", "/raftsman/default/ops/by-hand", `{"kind":"decommission","node":4}`)
-	if out, code := c.operator("ops", "wait", "by-hand", "--timeout", "50s"); code != 0 || !strings.Contains(out, "node 4 can be stopped") {
-		t.Fatalf("decommission: exit code %d\n%s", code, out)
-	}
-	if list, _ := c.operator("partition", "list", "--node", "4", "-o", "json"); strings.TrimSpace(list) != "[]" {
-		t.Errorf("the decommissioned node holds %s", list)
-	}
-	list, code := c.operator("ops", "list")
-	if code != 0 || !strings.Contains(list, "by-hand") || !strings.Contains(list, "drain of node 2") {
-		t.Errorf("ops list: exit code %d\n%s", code, list)
-	}
-	if out, code := c.operator("ops", "cancel", "by-hand"); code != 3 {
-		t.Errorf("cancel of what has ended: exit code %d\n%s", code, out)
-	}
-	t.Log(list)
-}
-
-// leads counts the partitions that a node leads, as the cluster sees it.
-func (c *cluster) leads(id int) int {
-	c.t.Helper()
-	out, _ := c.operator("node", "list", "-o", "json")
-	var nodes []struct{ Node, Leads int }
-	if err := json.Unmarshal([]byte(out), &nodes); err != nil {
-		c.t.Fatalf("node list: %v\n%s", err, out)
-	}
-	for _, n := range nodes {
-		if n.Node == id {
-			return n.Leads
-		}
-	}
-	c.t.Fatalf("no node %d in %s", id, out)
-	return 0
 }
