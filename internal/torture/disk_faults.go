@@ -36,7 +36,8 @@ func (r *run) diskFaults(t shutter) (all []fault) {
 		do   func(Disk, *rand.Rand) (string, error)
 	}{
 		{"wipe", func(d Disk, _ *rand.Rand) (string, error) { return "the directory", d.FS.RemoveAll(d.Dir) }},
-		{"bit-flip", flip},
+		{"bit-flip", func(d Disk, rnd *rand.Rand) (string, error) { return flip(d, rnd, func(string) bool { return true }) }},
+		{"segment-flip", func(d Disk, rnd *rand.Rand) (string, error) { return flip(d, rnd, isSegment) }},
 		{"truncate", truncate},
 	} {
 		all = append(all, fault{name: harm.name, alone: true, begin: func(ctx context.Context, rnd *rand.Rand) (string, func() error, error) {
@@ -120,8 +121,8 @@ func file(d Disk, rnd *rand.Rand, wanted func(kind string) bool) (path string, s
 				return err
 			case info.IsDir() && (strings.HasPrefix(name, "damaged") || name == "staged"):
 				// kept for people, or not in use yet
-			case dir == d.Dir && (name == "security" || strings.HasPrefix(name, "audit.log")):
-				// certificates, which an operator has to replace, and a log that no node reads
+			case dir == d.Dir && (name == "security" || strings.HasPrefix(name, "wal-dir.") || strings.HasPrefix(name, "audit.log")):
+				// files that an operator has to replace, and a log that no node reads
 			case info.IsDir():
 				if err := walk(at); err != nil {
 					return err
@@ -150,9 +151,11 @@ func file(d Disk, rnd *rand.Rand, wanted func(kind string) bool) (path string, s
 	return f.path, f.size, nil
 }
 
-// flip flips a bit in a file of any kind.
-func flip(d Disk, rnd *rand.Rand) (what string, err error) {
-	path, size, err := file(d, rnd, func(string) bool { return true })
+func isSegment(kind string) bool { return kind == ".log" }
+
+// flip flips a bit in a file.
+func flip(d Disk, rnd *rand.Rand, wanted func(kind string) bool) (what string, err error) {
+	path, size, err := file(d, rnd, wanted)
 	if err != nil {
 		return "", err
 	}
@@ -172,7 +175,7 @@ func flip(d Disk, rnd *rand.Rand) (what string, err error) {
 
 // truncate cuts the end of a segment off.
 func truncate(d Disk, rnd *rand.Rand) (what string, err error) {
-	path, size, err := file(d, rnd, func(kind string) bool { return kind == ".log" })
+	path, size, err := file(d, rnd, isSegment)
 	if err != nil {
 		return "", err
 	}

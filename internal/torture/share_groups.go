@@ -33,7 +33,7 @@ func (r *run) deadLetters() partition { return partition{deadLetterPrefix + r.to
 
 func (r *run) shareGroups() (all []shareGroup) {
 	if r.has.shareGroups {
-		all = append(all, shareGroup{r.topic + "-queue", r.topic, history.Leader, []string{"share.delivery.count.limit", "2"}})
+		all = append(all, shareGroup{r.topic + "-queue", r.topic, history.Leader, []string{"share.delivery.count.limit", "2", "errors.deadletterqueue.copy.record.enable", "true"}})
 	}
 	if r.has.shareGroups && r.has.transactions {
 		all = append(all, shareGroup{r.topic + "-committed-queue", r.inputTopic(), history.Isolated, []string{"share.isolation.level", "read_committed"}})

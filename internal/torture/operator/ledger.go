@@ -97,7 +97,7 @@ func (t *topic) acknowledge(at position, value string) error {
 	}
 	delete(t.survived, at.partition)
 	if old, taken := t.records[at]; taken {
-		return violates(recordsStay, fmt.Errorf("%s/%d gives out offset %d again, which had %q", t.name, at.partition, at.offset, old))
+		return violates(recordsStay, fmt.Errorf("%s/%d gives out offset %d again, which had %.80q", t.name, at.partition, at.offset, old))
 	}
 	t.records[at] = value
 	return nil
@@ -140,7 +140,7 @@ func (t *topic) readBack(ctx context.Context, client *kgo.Client) error {
 		for r := range client.PollFetches(ctx).RecordsAll() {
 			at := position{r.Partition, r.Offset}
 			if string(r.Value) != t.records[at] {
-				return violates(recordsStay, fmt.Errorf("%s/%d has %q at offset %d, want %q", t.name, at.partition, r.Value, at.offset, t.records[at]))
+				return violates(recordsStay, fmt.Errorf("%s/%d has %.80q at offset %d, want %.80q", t.name, at.partition, r.Value, at.offset, t.records[at]))
 			}
 			delete(unread, at)
 		}

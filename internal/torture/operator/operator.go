@@ -55,6 +55,7 @@ var procedures = []action{
 	{"revert-majority", (*operator).revertMajority},
 	{"lose-etcd", (*operator).loseEtcd},
 	{"back-up", (*operator).backUp},
+	{"flood", (*operator).flood},
 }
 
 type operator struct {

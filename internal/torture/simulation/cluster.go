@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math/rand/v2"
 	"net"
 	"sync"
@@ -34,6 +35,7 @@ const (
 const (
 	clusterName = "simulation"
 	dataDir     = "/data"
+	walVolume   = "/wal"
 )
 
 // The hosts that are not nodes. A node's host is its id.
@@ -69,6 +71,7 @@ type member struct {
 	last  atomic.Pointer[func()] // is called at the next sync
 	runs  *running               // nil: it does not
 
+	walDir      string
 	rack        string
 	maxReplicas int
 }
@@ -105,9 +108,15 @@ func (m *member) onDisk(op vfs.Op, _ string) error {
 }
 
 func (m *member) start() error {
+	if _, err := m.disk.Stat(dataDir); errors.Is(err, fs.ErrNotExist) {
+		// The manual says to empty both directories or neither.
+		if err := m.disk.RemoveAll(walVolume); err != nil {
+			return err
+		}
+	}
 	host := m.at.Addr(0).IP.String()
 	cfg := node.Config{
-		NodeID: int32(m.at), DataDir: dataDir, Cluster: clusterName, Rack: m.rack, MaxReplicas: m.maxReplicas,
+		NodeID: int32(m.at), DataDir: dataDir, WALDir: m.walDir, Cluster: clusterName, Rack: m.rack, MaxReplicas: m.maxReplicas,
 		Listeners: []node.KafkaListener{{Name: node.DefaultListener, Addr: host + ":9092"}}, HTTPAddr: host + ":8080", PeerAddr: host + ":7070",
 		SessionTTL: sessionTTL, ReplicaRebuildDelay: rebuildDelay, LeaderReturnDelay: -1, ReplicaSelector: node.ReadRack,
 		SegmentBytes: segmentBytes, WAL: node.WAL{FileSize: walFileSize, SizeLimit: walSizeLimit}, MinFreeDisk: walSizeLimit,

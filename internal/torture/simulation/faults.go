@@ -24,6 +24,7 @@ func (c *cluster) faults() []torture.Fault {
 	return []torture.Fault{
 		{Name: "crash", Begin: c.crash},
 		{Name: "restart", Begin: c.restart},
+		{Name: "move-wal", Begin: c.moveWAL},
 		{Name: "gone", Begin: c.gone},
 		{Name: "partition", Begin: c.partition},
 		{Name: "one-way", Begin: c.oneWay},
@@ -99,6 +100,15 @@ func (c *cluster) crash(_ context.Context, rnd *rand.Rand) (string, func() error
 // restart ends a node in order, or by force if it does not end.
 func (c *cluster) restart(_ context.Context, rnd *rand.Rand) (string, func() error, error) {
 	return c.down(c.some(rnd)[:1], func(nodes []*member) error { return nodes[0].stopOrKill(rnd) })
+}
+
+// moveWAL restarts a node with its write-ahead log in another directory.
+func (c *cluster) moveWAL(_ context.Context, rnd *rand.Rand) (string, func() error, error) {
+	return c.down(c.some(rnd)[:1], func(nodes []*member) error {
+		m := nodes[0]
+		m.walDir = oneOf(rnd, slices.DeleteFunc([]string{"", walVolume + "/a", walVolume + "/b"}, func(dir string) bool { return dir == m.walDir })...)
+		return m.Halt(rnd.IntN(2) == 0, rnd)
+	})
 }
 
 // gone takes a node away for so long that its replicas may be rebuilt on others, and it
