@@ -183,6 +183,11 @@ func TestWritesThatShareAnItem(t *testing.T) {
 	f(smallSegment, "[2 1]", acks, acks, acks)
 	f(smallSegment, "[2 1]", slices.Repeat([]pending{{Write: Write{Batch: half}}}, 3))
 
+	p, q := queueOnly()
+	for _, it := range slices.Concat(plain, marker) {
+		q.pushLocked(p, it)
+	}
+	expect{t}.prints(2, 0, 2)(p.appender.nextItemLocked(maxEntryBytes)) // the steps need room too
 	for _, it := range []pending{acks[0], {Write: Write{Batch: half}}} {
 		p, q := queueOnly()
 		q.pushLocked(p, it)

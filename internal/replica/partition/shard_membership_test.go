@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"bytes"
+	"io"
 	"io/fs"
 	"syscall"
 	"testing"
@@ -158,4 +160,21 @@ func TestSlotsMergeIntoRanges(t *testing.T) {
 		s = s.with(slot)
 	}
 	expect{t}.prints("[[1 1] [4 9]]", false, true)(s, s.has(3), s.has(4))
+}
+
+// Without its marker, a removed partition that a manifest names would count as corrupt.
+func TestMarkerStaysWhileAManifestMayNameItsSlot(t *testing.T) {
+	e, r := expect{t}, newSmallShard(t)
+	manifest, _ := r.snapshot(func() {})
+	s, naming := r.shard, valueOf(DecodeShardManifest(manifest))
+	later := &ShardManifest{Used: naming.Used}
+	r.deleted[topicOf(1)] = true
+	r.removeDeleted()
+	e.prints(nil, true)(s.pruneMarkers(&naming, 0), s.isMarked(1))
+	e.prints(nil, true)(s.pruneMarkers(new(ShardManifest), 0), s.isMarked(1)) // from before the addition
+	r.must(s.Stage(t.Context(), manifest, nil, noProgress))
+	e.prints(nil, true)(s.pruneMarkers(later, 0), s.isMarked(1))
+	r.must(s.Restore(io.NopCloser(bytes.NewReader(manifest))))
+	e.prints(nil, true)(s.pruneMarkers(later, 0), s.isMarked(1)) // from before the install
+	e.prints(nil, false)(s.pruneMarkers(later, 1), s.isMarked(1))
 }

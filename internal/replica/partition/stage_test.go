@@ -461,3 +461,23 @@ func TestUnfinishedStagingExpires(t *testing.T) {
 		r.is(errOf(r.p.cfg.Segments.FS.Stat(stagedDir(r.p.Dir()))), want)
 	}
 }
+
+// Entries without records put the follower at the manifest's offsets, and not yet at its index.
+func TestShardKeepsWhatItStagedBeforeARestart(t *testing.T) {
+	leader := newSmallShard(t)
+	follower := leader.replica()
+	applied := len(leader.log)
+	leader.apply(encodeItems(0, nil), nil)
+	manifest, _ := leader.snapshot(func() {})
+	src := valueOf(leader.shard.Source(manifest))
+	follower.must(errors.Join(follower.shard.Stage(t.Context(), manifest, src.ReadAt, noProgress), src.Close()))
+	follower.powerOff()
+	follower.open()
+	follower.must(follower.shard.Staged(manifest))
+	for i, want := range []error{nil, nil, fs.ErrNotExist} {
+		leader.apply(encodeItems(0, nil), nil)
+		follower.applyUpTo(applied + i)
+		follower.snapshot(func() {})
+		expect{t}.is(errOf(follower.mem.Stat(stagedDir(SlotDir(follower.dir, 1)))), want)
+	}
+}

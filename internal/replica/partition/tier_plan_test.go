@@ -60,6 +60,7 @@ func TestTierPlan(t *testing.T) {
 	f(func(l L, s S) { l.log.Sealed, s.LagTime, s.LagBytes = true, time.Hour, -1 }, false, none)
 	f(func(l L, _ S) { l.log.Sealed, l.log.Segments[1].LastOffset = true, 30 }, false, none)
 	f(func(l L, _ S) { l.log.Sealed, l.lowSpace, l.copies = true, true, false }, false, none)
+	f(func(l L, s S) { l.tiers.Runs[0].Next, s.LagTime, s.LagBytes = 19, time.Hour, -1 }, false, none)
 	f(func(l L, _ S) { l.tiers.Pending.ID = 1 }, true, none)
 	f(func(l L, _ S) { l.tiers.Abandoned = []remote.Abandoned{{}} }, true, none)
 	f(func(l L, _ S) { l.tiers.Start = 10 }, true, none)
@@ -91,4 +92,11 @@ func TestTierPlan(t *testing.T) {
 	f(func(l L, s S) { onlyActive(l).log.Sealed, s.LocalBytes = true, 0 }, true, none)
 	f(func(l L, s S) { onlyActive(l); s.LocalTime = 100 * ms }, false, none, "roll[20]")
 	f(func(l L, s S) { onlyActive(l); s.LocalTime = 101 * ms }, false, none)
+}
+
+func TestRecoveredLeaderKeepsItsOwnUpload(t *testing.T) {
+	p := checker(time.Now())
+	p.tierScheduled.Store(true)
+	l := tierLayout{log: seglog.State{Start: 5}, tiers: remote.State{Pending: remote.Name{ID: 1}}}
+	expect{t}.prints("[log start[5]]")(commandTexts(p.Tier().plan(l, active{}, 0)))
 }

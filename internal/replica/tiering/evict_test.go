@@ -2,6 +2,8 @@ package tiering
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"slices"
 	"testing"
 	"time"
@@ -152,6 +154,18 @@ func TestDeletionDuringProbeIsNoLoss(t *testing.T) {
 				t.Fatal(problems)
 			}
 			return r.state().Local == 40
+		})
+	})
+}
+
+func TestEvictionFreesTheDisk(t *testing.T) {
+	withRig(t, func(_ *testing.T, r *rig) {
+		r.produce(9, 150)
+		r.must(r.p.Group().Snapshot())
+		r.settle()
+		r.await("the file to go", func() bool {
+			_, err := r.disk.Stat(partition.SegmentFile(r.p.Dir(), 0, 0))
+			return errors.Is(err, fs.ErrNotExist)
 		})
 	})
 }

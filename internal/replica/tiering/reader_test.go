@@ -80,7 +80,7 @@ func TestSlowStore(t *testing.T) {
 		r.produce(1, 150)
 		r.settle()
 		r.restart()
-		r.store.set("a", latency(3*slowDownload))
+		r.store.set("a", latency(3*slowDownload+time.Microsecond)) // no download ends at the instant of a read
 		if r.checkSearch(recent); r.store.count("get") > 0 {
 			t.Error("a search for local records has asked the store")
 		}

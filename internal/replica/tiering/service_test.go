@@ -349,3 +349,17 @@ func TestRunWithoutItsList(t *testing.T) {
 		v.readAll(1 << 20)
 	})
 }
+
+func TestProgressResetsTheBackoff(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.store.set("a", only("put", func(_ context.Context, _, _ string, do func() error) error {
+			if r.store.count("put")%3 == 1 { // each upload fails once
+				return errOutage
+			}
+			return do()
+		}))
+		r.produce(41, 150)
+		time.Sleep(10 * 3 * retryMin)
+		prints(t, 80)(r.state().End())
+	})
+}
