@@ -191,6 +191,7 @@ func TestCommittedReaderSkipsAbortedRecords(t *testing.T) {
 	r.write(partition.Write{Batch: b.AppendTo(nil), Number: 1})
 	r.write(partition.Write{Batch: batchOf(1, 1)})
 	r.expect(0)
+	r.expect()
 	abort := new(partition.Marker)
 	abort.ProducerID, abort.Number = 7, 1
 	r.write(partition.Write{Marker: abort})

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -149,9 +151,15 @@ func TestPromotionSurvivesFaults(t *testing.T) {
 	dst.write("a", 0, 2)
 }
 
-func TestRestoreFromBeforeAPromotion(t *testing.T) {
+func TestRestoreFromBeforeAPromotion(t *testing.T) { restoreFromBeforeAPromotion(t, false) }
+
+func TestOnlyThePartitionKnowsOfAPromotion(t *testing.T) { restoreFromBeforeAPromotion(t, true) }
+
+// With forgotten, the node's saved view and etcd's history are lost too.
+func restoreFromBeforeAPromotion(t *testing.T, forgotten bool) {
 	t.Parallel()
-	src, dst := startSite(t, 1, nil), startSite(t, 1, nil)
+	var dir string
+	src, dst := startSite(t, 1, nil), startSite(t, 1, func(c *node.Config) { dir = c.DataDir })
 	src.create("a")
 	dst.mirror("a", src)
 	dst.status("a", synced(1, 1))
@@ -159,7 +167,11 @@ func TestRestoreFromBeforeAPromotion(t *testing.T) {
 	dst.post("a/promote", `{"force":true}`, `"promoting"`)
 	dst.status("a", promoted(1))
 	dst.Stop(1)
-	dst.must(dst.etcd.Delete(t.Context(), prefix, clientv3.WithPrefix()))
+	deleted, err := dst.etcd.Delete(t.Context(), prefix, clientv3.WithPrefix())
+	if dst.must(deleted, err); forgotten {
+		dst.must(nil, os.Remove(filepath.Join(dir, "view.json")))
+		dst.must(dst.etcd.Compact(t.Context(), deleted.Header.Revision))
+	}
 	dst.restore(old)
 	src.write("a", 0, 1)
 	dst.Restart(1)

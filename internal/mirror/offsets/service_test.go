@@ -1,0 +1,25 @@
+package offsets
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+)
+
+func TestOffsetsAreRefusedOnceATopicLeavesTheMirror(t *testing.T) {
+	f := func(from cluster.TopicMirror, want error) {
+		t.Helper()
+		var got []error
+		v := &cluster.View{Topics: cluster.TopicMapOf(map[string]cluster.Topic{"a": {Mirror: from}})}
+		new(Service).submit(v, "m", commit{Offsets: []entry{{Topic: "a"}}}, func(_ kmsg.Response, err error) { got = append(got, err) })
+		if len(got) != 1 || got[0] != want {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+	f(cluster.TopicMirror{Name: "m", State: cluster.TopicPromoting}, kerr.NotCoordinator)
+	f(cluster.TopicMirror{Name: "m", State: cluster.TopicPromoted}, kerr.UnknownTopicID)
+	f(cluster.TopicMirror{Name: "other", State: cluster.TopicMirrored}, kerr.UnknownTopicID)
+}
