@@ -23,24 +23,24 @@ func TestBackgroundWrites(t *testing.T) {
 		expect.That(r.SyncTo(r.State()), r.disk.OpenFiles()).Is(t, nil, 0)
 
 		r.disk.Break("^write", syscall.ENOSPC)
-		r.add(28)
+		r.add(88)
 		expect.That(after(time.Second), r.fatal.Load()).Is(t, 500, 0)
 		expect.That(r.WrittenAt(4)).Is(t, expect.Any, false)
 		r.disk.Break("", nil)
-		expect.That(after(fullPause), r.SyncTo(r.State()), r.disk.OpenFiles()).Is(t, 3200, nil, 1)
+		expect.That(after(fullPause), r.SyncTo(r.State()), r.disk.OpenFiles()).Is(t, 9200, nil, 1)
 		r.restart()
 
 		large := encode(t, 0, []rec{{Value: make([]byte, 100<<10)}})
-		expect.NoError(t, r.SetSegmentBytes(1<<20), r.Append(large, 33, 1))
-		written := after(0) - 3300
+		expect.NoError(t, r.SetSegmentBytes(1<<20), r.Append(large, 93, 1))
+		written := after(0) - 9300
 		expect.That(written > 36<<10, written < int64(len(large))).Is(t, true, true) // only full chunks
 		r.restart()
 
 		r.disk.Break("^write", syscall.EIO)
 		r.add(1)
 		after(2 * time.Hour)
-		expect.That(r.fatal.Load(), r.w.Stats().TailBytes, errOf(r.Read(34, 100, true, 35)), r.corrupt.Load()).Is(t, 1, 0, syscall.EIO, 0)
-		expect.That(r.Close(), errOf(r.Read(0, 100, true, 35))).Is(t, nil, ErrClosed)
+		expect.That(r.fatal.Load(), r.w.Stats().TailBytes, errOf(r.Read(94, 100, true, 95)), r.corrupt.Load()).Is(t, 1, 0, syscall.EIO, 0)
+		expect.That(r.Close(), errOf(r.Read(0, 100, true, 95))).Is(t, nil, ErrClosed)
 	})
 }
 
@@ -56,13 +56,15 @@ func TestWaitingAppendEnds(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r, done := newRig(t, 4), make(chan error, 1)
+			r.Skip(5)
 			r.disk.Break("^write.*log$", syscall.ENOSPC)
-			go func() { done <- r.Append(encode(t, 0, []rec{{Value: make([]byte, 300<<10)}}), 4, 1) }()
+			go func() { done <- r.Append(encode(t, 0, []rec{{Value: make([]byte, 300<<10)}}), 5, 1) }()
 			synctest.Wait()
 			st := r.State() // the new segment is not visible yet
 			expect.That(r.w.Stats().Waiting, len(st.Segments), st.Sealed).Is(t, 1, 1, true)
 			expect.That(r.Active()).Is(t, 0, false)
 			expect.That(r.MaxTimestamp()).Is(t, 3, 103, true, nil)
+			expect.That(r.Read(4, 100, true, 9)).Is(t, Data{}, nil)
 			c.end(r)
 			time.Sleep(time.Second)
 			expect.That(len(done)).Is(t, 1)

@@ -68,3 +68,10 @@ func TestCompactionInSeveralPasses(t *testing.T) {
 	stats := compactNow(t, r.Log, CompactRequest{Seq: 1, UpTo: 1500})
 	expect.That(stats.Kept, stats.Passes).Is(t, 1000, 3)
 }
+
+func TestUnchangedSegmentCountsAsProgress(t *testing.T) {
+	r := newRig(t, 6)
+	roll(r.Log)
+	compactHalf(t, r.Log, CompactRequest{Seq: 1, UpTo: 6}, 4)
+	expect.That(r.Compacted()).Is(t, Compacted{Pass: 1, Done: 4})
+}

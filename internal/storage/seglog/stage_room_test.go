@@ -2,6 +2,7 @@ package seglog
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"syscall"
 	"testing"
@@ -123,4 +124,7 @@ func TestStageReservesWhatIsMissing(t *testing.T) {
 	}, func(done, _ int64) { progress = append(progress, done) }))
 	expect.That(promised, slices.Contains(progress, 500), progress[len(progress)-1]).Is(t, "[450 150 200]", true, 1000)
 	expect.That(r.Pin().frees(pin.st), r.Pin().frees(r.State()), r.Pin().frees(State{})).Is(t, 100, 100, 500)
+	huge := newRig(t, 6).State()
+	huge.Segments[0].Bytes = math.MaxInt64
+	expect.That(r.w.Stage(r.disk, "huge", huge, nil, cutOff(pin, 0), nil)).Is(t, syscall.ENOSPC)
 }
