@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"path/filepath"
 	"sync"
@@ -79,6 +80,13 @@ func Open(cfg Config) (_ *Host, err error) {
 			err = errors.Join(err, h.closeStores())
 		}
 	}()
+	for _, dir := range []string{cfg.Dir, cmp.Or(cfg.WALDir, cfg.Dir)} {
+		if _, err := cfg.FS.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+			if err := cmp.Or(cfg.FS.MkdirAll(dir), vfs.SyncParents(cfg.FS, dir)); err != nil {
+				return nil, err
+			}
+		}
+	}
 	if cfg.Store == StoreWAL {
 		h.wal, err = wal.Open(wal.Options{
 			FS: cfg.FS, Dir: cmp.Or(cfg.WALDir, vfs.Join(cfg.Dir, "wal")), Identity: id, Logger: cfg.Logger,
