@@ -194,12 +194,17 @@ func (o *operator) burden(n *node) (replicas int, bytes int64) {
 			bytes += g.bytes
 		}
 	}
-	for _, p := range o.inShards { // if the shard's key is missing, only the assignment tells
+	return replicas + o.withoutShardKey(n), bytes
+}
+
+// withoutShardKey counts a node's partitions whose shard has no key. Only their assignments name the node.
+func (o *operator) withoutShardKey(n *node) (count int) {
+	for _, p := range o.inShards {
 		if p.group == nil && hasNode(p.Replicas, n.id) {
-			replicas++
+			count++
 		}
 	}
-	return replicas, bytes
+	return count
 }
 
 func (o *operator) decommissionTotal(n *node) (int, int64) { return o.burden(n) }
@@ -211,7 +216,9 @@ func (o *operator) decommissionProgress(id string, op *cluster.Op, n *node) {
 	p.BytesTotal = max(p.BytesTotal, bytes)
 	p.Done = p.Total - left
 	p.BytesDone = max(p.BytesDone, p.BytesTotal-bytes)
-	op.Reason = ""
+	if op.Reason = ""; o.withoutShardKey(n) > 0 {
+		op.Reason = "waits: the key of one of its shards is missing or invalid; see raftsman cluster health"
+	}
 	if left == 0 && !o.wishes[n] {
 		o.end(op, cluster.OpDone, fmt.Sprintf("node %d holds no replicas any more and can be stopped permanently", n.id))
 		return
