@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -55,10 +54,6 @@ func (o *operated) sealedSegments(id int32) (partitions [][]string) {
 func TestVerifyCommand(t *testing.T) {
 	t.Parallel()
 	o, load := stoppedWithSegments(t)
-	sealed := make(map[int32][]string)
-	for id := range o.nodes {
-		sealed[id] = slices.Concat(o.sealedSegments(id)...)
-	}
 	o.StartAll()
 	o.await(1, "cluster verify --quiet", 0)
 	o.createTopic("busy", 1)
@@ -75,7 +70,9 @@ func TestVerifyCommand(t *testing.T) {
 	for range 5 {
 		fresh(t, "of the load", busy)
 		id := 1 + r.Int32N(3)
-		name := sealed[id][r.IntN(len(sealed[id]))]
+		sealed, err := filepath.Glob(filepath.Join(o.dataDir(id), "partitions", "*", "*", "log", "*.index"))
+		mustSucceed(t, err)
+		name := strings.TrimSuffix(sealed[r.IntN(len(sealed))], ".index") + ".log"
 		before := fileBytes(t, name)
 		at := r.Int64N(int64(len(before)))
 		t.Logf("byte %d of %s", at, name)
@@ -96,8 +93,9 @@ func TestVerifyCommand(t *testing.T) {
 	if v := verify(1, "", 4); len(v.Incomplete) == 0 || v.Incomplete[0].Node != 3 || v.Complete || len(v.Differences) > 0 {
 		t.Errorf("with node 3 down: %+v", v)
 	}
-	o.run(3, "cluster verify", 1, "can't reach the node")
-	o.run(1, "cluster verify nosuch", 1, "does not exist")
+	if out := o.run(3, "cluster verify -o json", 1, "can't reach the node") + o.run(1, "cluster verify -o json nosuch", 1, "does not exist"); out != "" {
+		t.Errorf("errors went to the standard output: %s", out)
+	}
 	o.run(1, "cluster verify --rate -1", 2)
 	o.Restart(3)
 	o.await(3, "cluster verify --quiet", 0)

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,8 +26,7 @@ var promptly = testwait.Within(30 * time.Second)
 type troubled struct {
 	*operated
 	load     []*writer
-	consumer *kgo.Client
-	consumed int64
+	consumed atomic.Int64
 }
 
 func startTroubled(t *testing.T, tunes ...func(*node.Config)) *troubled {
@@ -32,29 +34,55 @@ func startTroubled(t *testing.T, tunes ...func(*node.Config)) *troubled {
 	x := &troubled{operated: startOperated(t, 3, tunes...)}
 	x.createTopic("numbers", 1)
 	x.createTopic("side", 4)
-	x.load, x.consumer = x.writers("numbers", 1, 0, 25*time.Millisecond), x.Client(kgo.ConsumeTopics("numbers"))
+	x.load = x.writers("numbers", 1, 0, 25*time.Millisecond)
+	consumer := x.Client(kgo.ConsumeTopics("numbers"))
+	var consuming sync.WaitGroup
+	consuming.Go(func() {
+		if err := x.consume(consumer); !errors.Is(err, context.Canceled) {
+			t.Error(err)
+		}
+	})
+	t.Cleanup(consuming.Wait)
 	x.serves()
 	x.awaitRegistered()
 	x.forgetLogs()
 	return x
 }
 
+// consume checks all offsets, and the values of the idempotent producer, until the test ends.
+func (x *troubled) consume(client *kgo.Client) error {
+	for next := 0; ; {
+		fetches := client.PollFetches(x.t.Context())
+		if err := fetches.Err(); err != nil {
+			return err
+		}
+		for r := range fetches.RecordsAll() {
+			if want := x.consumed.Add(1) - 1; r.Offset != want {
+				return fmt.Errorf("the consumer got offset %d, want %d", r.Offset, want)
+			}
+			if number, ok := strings.CutPrefix(string(r.Value), x.load[0].name); ok {
+				if number != fmt.Sprintf(" %d ", next) {
+					return fmt.Errorf("offset %d holds %q, want number %d", r.Offset, r.Value, next)
+				}
+				next++
+			}
+		}
+	}
+}
+
+func (x *troubled) awaitConsumer() {
+	x.t.Helper()
+	last := x.load[0].lastAcked()
+	promptly.True(x.t, fmt.Sprint("the consumer to reach offset ", last), func() bool { return x.consumed.Load() > last })
+}
+
 // serves checks that the running clients make progress, and new clients that know only one of the given nodes.
 func (x *troubled) serves(via ...int32) {
 	x.t.Helper()
-	ctx, cancel := context.WithTimeout(x.t.Context(), promptly.Limit)
-	defer cancel()
+	before := x.load[0].lastAcked()
 	fresh(x.t, "of the load", x.load)
-	for last := x.load[0].lastAcked(); x.consumed <= last; {
-		fetches := x.consumer.PollFetches(ctx)
-		mustSucceed(x.t, fetches.Err())
-		for r := range fetches.RecordsAll() {
-			if r.Offset != x.consumed {
-				x.t.Fatalf("the consumer got offset %d, want %d", r.Offset, x.consumed)
-			}
-			x.consumed++
-		}
-	}
+	promptly.True(x.t, "100 more records", func() bool { return x.load[0].lastAcked() > before+100 })
+	x.awaitConsumer()
 	for _, id := range via {
 		x.roundTrip(id)
 		x.roundTrip(id, kgo.DisableIdempotentWrite())
@@ -116,6 +144,7 @@ func (x *troubled) end() {
 	x.awaitChanges("after")
 	x.serves(1, 2, 3)
 	x.finish(x.t, x.load)
+	x.awaitConsumer()
 }
 
 // refusal asks one node to create a topic, and returns "" if it then exists. An error must be
