@@ -22,7 +22,7 @@ var dataPackages = []string{
 
 var (
 	// exempt matches the files of test tools, metrics and assertions.
-	exempt = regexp.MustCompile(`^(test|internal/testkit|internal/torture/simulation)/|(metrics|invariants)\.go$`)
+	exempt = regexp.MustCompile(`^(test|internal/testkit|internal/torture/simulation)/|(test|/faulty)/|(metrics|invariants|/vfs/(mem\w*|freeze|slow|capped|fail))\.go$`)
 	hunk   = regexp.MustCompile(`^@@ \S+ \+(\d+)(?:,(\d+))? @@`)
 )
 
@@ -75,7 +75,7 @@ func mutantsIn(file string) ([]mutant, error) {
 }
 
 func lookUp(ids []string) (mutants []mutant, err error) {
-	for _, id := range ids {
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		file, _, _ := strings.Cut(id, ":")
 		all, err := mutantsIn(file)
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/signal"
 	"runtime"
@@ -36,7 +37,7 @@ type options struct {
 var errSurvivors = errors.New("too many mutants survived: add a test for each one that changes behaviour, and try it with -only ID")
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	err := run(ctx, parse(os.Args[1:]), os.Stdout)
 	if stop(); err == nil {
 		return
@@ -62,7 +63,7 @@ func parse(args []string) (o options) {
 	f.DurationVar(&o.timeout, "timeout", 30*time.Second, "limit for a test with a mutant, on top of five times its usual duration")
 	f.BoolVar(&o.list, "list", false, "print the mutants and run nothing")
 	f.BoolVar(&o.reach, "reach", false, "only print the mutants that no test reaches, which takes one run of the tests")
-	f.StringVar(&o.tests, "run", ".", "use only the tests that match this regular expression")
+	f.StringVar(&o.tests, "run", ".", "use only the test functions that match this regular expression")
 	_ = f.Parse(args) // it exits on an error
 	if o.packages = f.Args(); o.base == "" && o.count == 0 && o.only == "" {
 		o.base = "main"
@@ -110,6 +111,9 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		if err := t.testWith(ctx, dir); err != nil {
 			return err
 		}
+	}
+	if len(mutants) > 0 && o.tests != "." && !slices.ContainsFunc(slices.Collect(maps.Values(t.suites)), func(s *suite) bool { return len(s.tests) > 0 }) {
+		return fmt.Errorf("-run %s matches no test function: check the name, and leave out subtests", o.tests)
 	}
 	return report(t, out)
 }

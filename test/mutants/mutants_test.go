@@ -84,7 +84,7 @@ func TestDraw(t *testing.T) {
 
 func TestVerdicts(t *testing.T) {
 	if testing.Short() {
-		t.Skip("it links seven test binaries")
+		t.Skip("it links eight test binaries")
 	}
 	inModule(t)
 	root := os.Getenv("PWD")
@@ -119,7 +119,8 @@ func Finish() { Done = true }
 		"2 of 4 survived, and no test reached 1 of them; 2 failed a test and 0 timed out", errSurvivors.Error())
 	f("-reach -run Own "+four, "not reached: a/a.go:8:17:drop", "no test reached 1 of 4")
 	f("-timeout 100ms -only a/a.go:9:17:drop", "0 of 1 survived", "0 failed a test and 1 timed out", "<nil>")
-	f("-allow 1 -only a/a.go:6:1:drop", "1 of 1 survived", "<nil>")
+	f("-allow 1 -only a/a.go:6:1:drop,a/a.go:6:1:drop", "1 of 1 survived", "<nil>")
+	f("-run TestOwn/sub -only a/a.go:6:1:drop", "matches no test")
 
 	write(t, "a/a_test.go", "package a\nimport \"testing\"\nfunc TestBroken(t *testing.T) { t.Fail() }")
 	f("-allow 1 -only a/a.go:4:1:drop", "1 of 1 survived", "were left out: a TestBroken")
@@ -128,7 +129,7 @@ func Finish() { Done = true }
 // TestSwitchesActAsPrinted compares each switch with the change that is printed for it, for all inputs.
 func TestSwitchesActAsPrinted(t *testing.T) {
 	inModule(t)
-	const body = "if a<b&&b>=c&&a!=1 || c<=a || !(b>1 || a==c) { r++ }; return r"
+	const body = "type named bool; var _ named = a>b; if a<b&&b>=c&&a!=1 || c<=a || !(b>1 || a==c) { r++ }; return r"
 	const function = "func(a, b, c int) (r int) {\n%s\n}"
 	mutants, err := mutantsOf("f.go", fmt.Appendf(nil, "package main\nvar f = "+function, body))
 	if err != nil {
@@ -154,7 +155,7 @@ func main() {
 	}
 	fmt.Println(len(printed)-1, "compared")
 }`)
-	if got, err := output("go", "run", "."); err != nil || !slices.Equal(got, []string{"19 compared"}) {
+	if got, err := output("go", "run", "."); err != nil || !slices.Equal(got, []string{"20 compared"}) {
 		t.Errorf("%q, %v", got, err)
 	}
 }

@@ -98,7 +98,7 @@ func (u *mutator) visit(n ast.Node) bool {
 func (u *mutator) binary(n *ast.BinaryExpr) {
 	x, y := u.text(n.X), u.text(n.Y)
 	if b, ok := boundaries[n.Op]; ok {
-		u.swap("boundary", n, x+" "+b.swapped+" "+y, b.call, ",", ")")
+		u.swap("boundary", n, x+" "+b.swapped+" "+y, "("+b.call, ",", ") == true)") // untyped, like the comparison
 	}
 	if !logical(n) {
 		return

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/testkit/child"
 )
 
 const unmutatedTimeout = 10 * time.Minute
@@ -97,7 +99,7 @@ func (s *suite) run(ctx context.Context, arg string, limit time.Duration, mutant
 	cmd.Env = append(cmd.Environ(), "TMPDIR="+tmp, "MUTANTS_COUNT="+strconv.Itoa(s.opts.count),
 		"MUTANTS_ON="+strings.Trim(fmt.Sprint(mutants), "[]"), "MUTANTS_REACHED="+reached.Name())
 	began := time.Now()
-	if err := cmd.Start(); err != nil {
+	if err := child.Start(cmd); err != nil {
 		return o, err
 	}
 	if err := cmd.Wait(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {

@@ -100,12 +100,15 @@ func (t *tester) suite(ctx context.Context, dir string) (*suite, error) {
 	return s, nil
 }
 
-// try runs a test with those of the mutants that it reaches. A mutant is found only if the test fails with it alone.
+// try runs a test with those of the mutants that it reaches. A mutant is found only if the test fails twice with it alone.
 func (t *tester) try(ctx context.Context, s *suite, test *test, mutants []int) error {
 	if mutants = t.claim(test, mutants); len(mutants) == 0 || t.opts.reach {
 		return nil
 	}
 	o, err := s.try(ctx, test, mutants)
+	if err == nil && o.err != nil && len(mutants) == 1 {
+		o, err = s.try(ctx, test, mutants)
+	}
 	if err != nil || o.err == nil {
 		return err
 	}
