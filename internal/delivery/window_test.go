@@ -107,3 +107,25 @@ func TestWaitersAreBounded(t *testing.T) {
 		t.Error("woken fetches are kept")
 	}
 }
+
+func TestFailedSearchForTheStartIsRepeated(t *testing.T) {
+	r := newRig(t, nil)
+	r.settings.ByDuration, r.settings.ResetAge = true, time.Hour
+	r.write(partition.Write{Batch: batchOf(1, 1)})
+	r.reset(share.Unset)
+	searchIn := func(p *partition.Partition) {
+		t.Helper()
+		r.expect()
+		w := r.service.all()[0]
+		if !w.search.Swap(false) {
+			t.Fatal("the fetch requested no search")
+		}
+		w.p = p
+		w.beginByDuration(t.Context())
+		w.p = r.p
+	}
+	searchIn(new(partition.Partition)) // fails, because it does not lead
+	searchIn(r.p)
+	testwait.True(t, "the group's start", func() bool { return !r.service.all()[0].beginning.Load() })
+	r.expect(0)
+}

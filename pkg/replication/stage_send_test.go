@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // scripted is a Stager with one file, whose Stage the test supplies.
@@ -97,5 +99,14 @@ func TestSegmentTransfer(t *testing.T) {
 		equal(t, len(host.places.taken), 1)
 		must(t, g.becomeFollower(3))
 		refused(send(nil))
+	})
+}
+
+func TestEmptyLogReachesNoFollower(t *testing.T) {
+	stepped(t, 1, func(t *testing.T, h *hosts) {
+		g := &Group{store: sharedStore{h.up[1].wal.Group(1)}}
+		equal(t, g.logReaches(5), false)
+		must(t, g.store.StoreLog(&raft.Log{Index: 5}))
+		equal(t, g.logReaches(5), true)
 	})
 }

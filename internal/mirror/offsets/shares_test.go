@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -60,4 +61,22 @@ func TestLastKnownSettingsOfShareGroups(t *testing.T) {
 	if got := differences(map[string]string{"consumer.session.timeout.ms": "1"}, nil, config.Brokers{}); got != nil {
 		t.Errorf("share groups do not use %v", got)
 	}
+}
+
+func TestShareGroupsWithoutOffsetsAreSkipped(t *testing.T) {
+	f := func(start int64, want bool) {
+		t.Helper()
+		r := &round{name: "m", view: &cluster.View{Topics: cluster.TopicMapOf(newRig(t).topics)}, groups: map[string]sourceGroup{}}
+		r.readShareGroups(t.Context(), kadm.NewClient(testkafka.Client(t, func(_ kmsg.Request, resp kmsg.Response) {
+			if resp, ok := resp.(*kmsg.DescribeShareGroupOffsetsResponse); ok {
+				topics := []kmsg.DescribeShareGroupOffsetsResponseGroupTopic{{Topic: "in", Partitions: []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{{StartOffset: start}}}}
+				resp.Groups = []kmsg.DescribeShareGroupOffsetsResponseGroup{{GroupID: "g", Topics: topics}}
+			}
+		})), kadm.ListedGroups{"g": {Group: "g", ProtocolType: "share", State: "Stable"}})
+		if _, added := r.groups["g"]; added != want || r.incomplete != nil {
+			t.Errorf("the round has %+v, and the error %v", r.groups, r.incomplete)
+		}
+	}
+	f(0, true)
+	f(-1, false)
 }

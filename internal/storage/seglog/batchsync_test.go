@@ -316,3 +316,18 @@ func TestSyncedMeanwhile(t *testing.T) {
 	}
 	l.Close()
 }
+
+// Only files show which volume a request is on, so a sync of the volume does not cover one without files.
+func TestDirectoryWithoutFilesIsSyncedSeparately(t *testing.T) {
+	m := dirs(t)
+	if err := m.MkdirAll("p/log"); err != nil {
+		t.Fatal(err)
+	}
+	b := syncBatch{fs: m, volume: otherVolume{}}
+	if err := errors.Join(b.syncAll([]*syncRequest{{loose: true}, {dirs: []string{"p"}}})...); err != nil {
+		t.Fatal(err)
+	}
+	if names, err := m.Image(nil).List("p"); err != nil || len(names) != 1 {
+		t.Errorf("after a power loss the directory has %v, %v", names, err)
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"log/slog"
 	"math/rand/v2"
 	"path"
 	"strings"
@@ -177,4 +178,30 @@ func TestAllFilesMissing(t *testing.T) {
 		must(t, m.Remove(name))
 	}
 	wantDamage(t, opts, vfs.Join(opts.Dir, fileName(1)), 0, 1)
+}
+
+func TestCorruptBoundsSlotIsLogged(t *testing.T) {
+	f := func(writeBoth bool, wantWarnings int, corrupt ...int64) {
+		t.Helper()
+		var logged strings.Builder
+		opts := small(newMem(t))
+		opts.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+		must(t, opts.FS.MkdirAll(opts.Dir))
+		name := vfs.Join(opts.Dir, boundsName)
+		b, err := createBounds(opts.FS, name, self, 0, 0)
+		must(t, err)
+		if writeBoth {
+			must(t, b.set(0, 0))
+		}
+		must(t, b.file.Close())
+		for _, slot := range corrupt {
+			flip(t, opts.FS, name, slot*pageSize+20)
+		}
+		must(t, open(t, opts).Close())
+		equal(t, strings.Count(logged.String(), "bounds is torn or corrupt"), wantWarnings)
+	}
+	f(false, 0) // an unused slot is not corrupt
+	f(true, 0)
+	f(true, 1, 0)
+	f(true, 1, 1)
 }
