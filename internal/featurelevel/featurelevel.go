@@ -44,6 +44,8 @@ const (
 	Mirrors = 6
 	// ShareGroups has the entries, manifests, coordinator records and configurations of share groups.
 	ShareGroups = 6
+	// Evidence has the messages, entries and objects with which nodes check a deletion before they make it.
+	Evidence = 7
 )
 
 // Node is a node as its level is judged.
