@@ -37,7 +37,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The clocks of {{ $labels.job }} differ by {{ $value | humanizeDuration }}'
-          description: 'Append times and retention use the clock of the leader.'
+          description: 'Append times and retention follow the clocks of the majority.'
           runbook_url: https://github.com/raftsman/raftsman/blob/main/docs/operations/troubleshooting.md#raftsmanclockskew
       - alert: RaftsmanVersionsDiffer
         expr: 'count by (job) (count by (job, version) (raftsman_build_info)) > 1'

@@ -98,4 +98,4 @@ func (s *Store) Close() error {
 }
 
 // now is the time for values, in seconds: people read them.
-func (s *Store) now() time.Time { return s.opts.Clock.Now().UTC().Truncate(time.Second) }
+func (s *Store) now() time.Time { return s.opts.Now().UTC().Truncate(time.Second) }

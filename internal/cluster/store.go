@@ -34,6 +34,8 @@ type Options struct {
 
 	Logger *slog.Logger   // default: nowhere
 	Clock  election.Clock // default: the real one
+	// Now gives the times that are written to etcd. Default: Clock.Now.
+	Now func() time.Time
 
 	// RequestTimeout bounds each request to etcd. Default 5 s.
 	RequestTimeout time.Duration
@@ -60,6 +62,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Clock == nil {
 		o.Clock = realClock{}
+	}
+	if o.Now == nil {
+		o.Now = o.Clock.Now
 	}
 	for _, d := range []struct {
 		v   *time.Duration

@@ -204,6 +204,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 	c.opts.Metrics.enter(over, loading)
 	defer c.enter(over)
 	for ctx.Err() == nil {
+		loadedAt := c.opts.Now()
 		m, err := c.load(ctx)
 		switch {
 		case errors.Is(err, ErrTermOver) || ctx.Err() != nil:
@@ -215,7 +216,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 		}
 		c.enter(serving)
 		began := c.opts.Now()
-		newTerm(c, m).serve(ctx)
+		newTerm(c, m, loadedAt).serve(ctx)
 		if _, _, leads := c.opts.Log.Serves(c.opts.Term); !leads {
 			return
 		}

@@ -444,7 +444,7 @@ func TestRemoveTopicBeforeReads(t *testing.T) {
 	a := ask(c, fetch("g"))
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
-	wg.Go(func() { newTerm(c, m).serve(ctx) })
+	wg.Go(func() { newTerm(c, m, time.Now()).serve(ctx) })
 	if got := committed(t, a); got != -1 {
 		t.Errorf("the offset is %d", got)
 	}
@@ -455,7 +455,7 @@ func TestRemoveTopicBeforeReads(t *testing.T) {
 // However many topics were deleted in the last week, a coordinator that begins goes through
 // its groups once.
 func TestRemoveManyTopics(t *testing.T) {
-	term := newTerm(New(options(newMemLog())), group.New(group.Config{}))
+	term := newTerm(New(options(newMemLog())), group.New(group.Config{}), time.Now())
 	term.tick()
 	term.m.Loaded(term.now)
 	for i := range 100 {

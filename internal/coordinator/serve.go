@@ -35,6 +35,7 @@ type term struct {
 	stats   group.Stats // as the metrics have them
 	warned  time.Time   // when an oversized write was last logged
 	failed  bool        // the fate of a write is unknown
+	setBack bool        // the clock was set back, so the machine must end
 	wg      sync.WaitGroup
 }
 
@@ -47,7 +48,9 @@ type flight struct {
 	err     error
 }
 
-func newTerm(c *Coordinator, m *group.Machine) *term { return &term{c: c, m: m} }
+func newTerm(c *Coordinator, m *group.Machine, now time.Time) *term {
+	return &term{c: c, m: m, now: now}
+}
 
 // serve runs the machine until ctx ends or it is not to be trusted any more.
 func (t *term) serve(ctx context.Context) {
@@ -67,7 +70,7 @@ func (t *term) serve(ctx context.Context) {
 	for ctx.Err() == nil {
 		t.round()
 		t.count(t.m.Stats())
-		if t.failed {
+		if t.failed || t.setBack && t.c.flying() == 0 { // the next machine must load all that was sent
 			break
 		}
 		t.startJobs(ctx)
@@ -138,7 +141,7 @@ func (t *term) round() {
 		}
 	}
 	for _, x := range markings {
-		if t.failed {
+		if t.failed || t.setBack {
 			x.done(kerr.NotLeaderForPartition)
 		} else {
 			t.send(&flight{marking: x}, partition.Write{Marker: &x.marker})
@@ -146,7 +149,7 @@ func (t *term) round() {
 	}
 	t.conclude(verified)
 	for i, x := range calls {
-		if t.failed {
+		if t.failed || t.setBack {
 			for _, x := range calls[i:] {
 				c.answer(x, nil, kerr.NotCoordinator)
 			}
@@ -163,7 +166,7 @@ func (t *term) round() {
 	if next := t.m.Next(); !next.IsZero() && !next.After(t.now) {
 		t.take(t.m.Tick(t.now))
 	}
-	if !t.failed {
+	if !t.failed && !t.setBack {
 		t.flush()
 		t.verify()
 	}
@@ -329,10 +332,15 @@ func refusal(err error) error {
 	return kerr.CoordinatorNotAvailable
 }
 
-// tick reads the clock. A clock that was set back stands still.
+// maxStandstill is how long the machine's time may stand still after the clock was set back.
+const maxStandstill = 5 * time.Second
+
+// tick reads the clock. A machine's time cannot go back, so a large step back ends the machine.
 func (t *term) tick() {
 	if now := t.c.opts.Now(); now.After(t.now) {
 		t.now = now
+	} else if t.now.Sub(now) > maxStandstill {
+		t.setBack = true
 	}
 }
 

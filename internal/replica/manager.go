@@ -38,6 +38,7 @@ type Manager struct {
 	maintenance              time.Duration
 	log                      *slog.Logger
 	now                      func() time.Time
+	clusterTime              partition.ClusterTime
 	view                     func() *cluster.View
 	led                      func(cluster.RaftGroupID) bool
 	saveView                 func() error
@@ -107,6 +108,7 @@ type Options struct {
 	Upkeep      time.Duration // between rounds of retention; 0: the default
 	Logger      *slog.Logger
 	Now         func() time.Time
+	Time        partition.ClusterTime // may be nil
 
 	// InternalSegments has, for each internal topic, the segment size that fits the node's volume.
 	InternalSegments map[string]int64
@@ -136,7 +138,7 @@ type Options struct {
 func NewManager(o Options) (*Manager, error) {
 	r := &Manager{
 		Fs: o.FS, dir: o.Dir, self: o.Self, incarnation: o.Incarnation, static: o.Static, maxBatch: o.MaxBatch, maxReplicas: o.MaxReplicas,
-		maintenance: o.Upkeep, log: o.Logger, now: o.Now, view: o.View, level: func() int { return o.View().Level.Level }, met: o.Met,
+		maintenance: o.Upkeep, log: o.Logger, now: o.Now, clusterTime: o.Time, view: o.View, level: func() int { return o.View().Level.Level }, met: o.Met,
 		onStatus: o.OnStatus, onShardStatus: o.OnShardStatus, onOpened: o.OnOpened, onStep: o.OnStep, rescan: o.Rescan, locate: o.Locate,
 		groups: make(map[cluster.RaftGroupRef]groupState), open: make(map[uint64]*Replica),
 		onDisk: make(map[uint64]replicaFile), quarantined: make(map[uint64]bool), abandoned: make(map[uint64]uint64),

@@ -23,7 +23,7 @@ type Config struct {
 	Expiration time.Duration // transactional.id.expiration.ms
 }
 
-// Options of a Coordinator. All but Budget are needed.
+// Options of a Coordinator. All but Budget and Reached are needed.
 type Options struct {
 	Log    coordinator.Log
 	Term   uint64
@@ -36,6 +36,8 @@ type Options struct {
 	Logger  *slog.Logger
 	Metrics *Metrics
 	Budget  *budget.Budget
+	// Reached returns the time by which ids expire. Default: Now.
+	Reached func() time.Time
 }
 
 // Coordinator coordinates the transactional ids of one partition for one term.

@@ -35,6 +35,8 @@ type world struct {
 	refuses atomic.Bool
 	// These durations replace the defaults unless they are 0.
 	commitDelay, expiration atomic.Int64
+	// ahead is how far the coordinator's time is ahead of what the cluster has reached.
+	ahead atomic.Int64
 
 	mu      sync.Mutex
 	term    uint64
@@ -75,7 +77,8 @@ func (w *world) electLocked() {
 		Config: func() Config {
 			return Config{MaxTimeout: time.Hour, Expiration: cmp.Or(time.Duration(w.expiration.Load()), 24*time.Hour)}
 		},
-		NewID: func(context.Context) (int64, error) { return w.ids.Add(1), nil },
+		Reached: func() time.Time { return time.Now().Add(-time.Duration(w.ahead.Load())) },
+		NewID:   func(context.Context) (int64, error) { return w.ids.Add(1), nil },
 	})
 	go w.c.Run(ctx)
 }
@@ -324,6 +327,17 @@ func TestIDsExpire(t *testing.T) {
 		}))
 		if len(all) != 1 || !all["recent"].Known() || slices.ContainsFunc(w.batches, func(b []byte) bool { return len(b) > w.MaxBatch() }) {
 			w.Errorf("left are %v", all)
+		}
+	})
+}
+
+func TestIDsExpireByTheReachedTime(t *testing.T) {
+	inWorld(t, func(w *world) {
+		must(w.initAs("id", txn.Nobody))
+		w.ahead.Store(int64(2 * time.Hour))
+		time.Sleep(25 * time.Hour)
+		if !w.state("id").Known() {
+			w.Error("the id expired after 23 hours")
 		}
 	})
 }

@@ -31,6 +31,7 @@ type ManagerOptions struct {
 	Changes    *peers.Notifier
 	Logger     *slog.Logger
 	Now        func() time.Time
+	Reached    func() time.Time // see Options
 	Config     func() Config
 	Budget     *budget.Budget // for the ids of all partitions; nil: no limit
 	NewID      func(context.Context) (int64, error)
@@ -79,7 +80,7 @@ func (m *Manager) Run(ctx context.Context) {
 
 func (m *Manager) newCoordinator(index int32, log coordinator.Log, term uint64) *Coordinator {
 	return New(Options{
-		Log: log, Term: term, Config: m.Config, NewID: m.NewID, Mark: m.mark, Now: m.Now, Metrics: m.metrics, Budget: m.Budget,
+		Log: log, Term: term, Config: m.Config, NewID: m.NewID, Mark: m.mark, Now: m.Now, Reached: m.Reached, Metrics: m.metrics, Budget: m.Budget,
 		Logger: m.Logger.With("topic", StateTopic, "partition", index),
 	})
 }

@@ -212,10 +212,14 @@ func (s *session) expireSome() *write {
 		return nil
 	}
 	now, expiration := s.Now(), s.Config().Expiration
+	reached := now
+	if s.Reached != nil {
+		reached = s.Reached()
+	}
 	var tombstones record.Builder
 	size := 0
 	for id, e := range s.ids {
-		if e.Active() || now.Sub(time.UnixMilli(e.Updated)) < expiration {
+		if e.Active() || reached.Sub(time.UnixMilli(e.Updated)) < expiration {
 			continue
 		}
 		s.count(id, e.State, txn.Unknown)

@@ -339,7 +339,8 @@ type Config struct {
 	// prometheus.Gatherer too, as a *prometheus.Registry is. Two nodes of one
 	// process need two. Default: a new registry.
 	Registerer prometheus.Registerer
-	// Clock is the time of day, for records' timestamps and retention.
+	// Clock is the time of day, for records' timestamps and retention. Move it on all nodes:
+	// one that differs from the majority by more than a second uses the majority's time.
 	// Default: time.Now.
 	Clock func() time.Time
 

@@ -15,6 +15,7 @@ func (n *Node) groupConfig(v *cluster.View) group.Config {
 	c := n.cfg.Groups.altered(brokers)
 	c.Consumer = consumerConfig(brokers, v.GroupConfigs)
 	c.Share = shareGroupConfig(brokers, v.GroupConfigs)
+	c.Reached = n.clock.Reached
 	return c
 }
 

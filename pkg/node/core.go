@@ -86,6 +86,7 @@ func (n *Node) openCore(strict bool) error {
 	}
 	n.host.Net().Watch(func(ev raftnet.PeerEvent) {
 		if ev.Up {
+			n.clock.CompareSoon()
 			n.reporter.SendAll(ev.Node)
 		} else {
 			n.verifier.NoteLoss()
@@ -107,11 +108,11 @@ func (n *Node) openReplication(strict bool) (err error) {
 		return err
 	}
 	n.peers = peers.NewDirectory(peers.Options{Self: id.NodeID, FS: c.FS, DataDir: c.DataDir, Logger: n.log, Registration: n.self, Changed: n.wake})
-	n.peers.Load()
+	savedTime := n.peers.Load()
 	n.peers.Update(n.store.View())
 	n.replicas, err = replica.NewManager(replica.Options{
 		FS: c.FS, Dir: n.dir.Path("partitions"), Self: id.NodeID, Incarnation: id.Incarnation, Static: staticConfig(c),
-		MaxBatch: c.maxBatch(), MaxReplicas: c.MaxReplicas, Upkeep: c.UpkeepInterval, Logger: n.log, Now: n.now,
+		MaxBatch: c.maxBatch(), MaxReplicas: c.MaxReplicas, Upkeep: c.UpkeepInterval, Logger: n.log, Now: n.clock.Now, Time: n.clock,
 		View: n.store.View, SaveView: n.store.Save, Met: n.peers.All, OnStatus: n.onStatus, OnShardStatus: n.onShardStatus, OnOpened: n.changes.Notify, Rescan: n.rescan, Locate: n.peers.Locate,
 		InternalSegments: map[string]int64{coordinator.OffsetsTopic: n.volume.InternalSegment(), transactions.StateTopic: n.volume.InternalSegment()},
 		Space:            func(topic string, index int32) partition.Space { return n.monitor.Space(topic, index) },
@@ -140,6 +141,7 @@ func (n *Node) openReplication(strict bool) (err error) {
 	net.SetLevel(n.store.View().Level.Level)
 	n.guard.Attach(net)
 	n.peers.Attach(net)
+	n.clock.Attach(net, n.peers, savedTime)
 	n.verifier = peers.NewLiveness(net)
 	n.onStop("liveness checks", quietly(n.verifier.Wait))
 	n.onStop("replication", n.host.Close)
@@ -207,7 +209,7 @@ func (n *Node) openSupervision() (err error) {
 		Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Liveness: n.verifier, Replicas: n.replicas, Logger: n.log, Changed: n.wake,
 	})
 	n.monitor, err = nodehealth.New(nodehealth.Options{
-		Self: n.ID(), FS: c.FS, DataDir: c.DataDir, MinFreeDisk: c.MinFreeDisk, SlowDiskRecovery: c.SlowDiskRecovery, SessionTTL: c.SessionTTL,
+		Self: n.ID(), FS: c.FS, DataDir: c.DataDir, MinFreeDisk: c.MinFreeDisk, SlowDiskRecovery: c.SlowDiskRecovery, SessionTTL: c.SessionTTL, Clock: n.clock,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas,
 		Changes: n.changes, Watchdog: n.turns, Logger: n.log, Readiness: n.readiness, EtcdState: c.etcdState, MirrorProblems: n.mirrorProblems, ShareProblems: n.shareProblems,
 		WALDir: c.WALDir, MinFreeWAL: c.minFreeWAL(), DataStalled: n.disk.Stalled, Tiering: n.tiering, StoreMeter: n.storeMeter,
@@ -229,7 +231,7 @@ func (n *Node) openServices() (err error) {
 	n.onClose("producer ids", quietly(n.producerIDs.Close))
 	if n.groups, err = coordinator.NewManager(coordinator.ManagerOptions{
 		Self: n.ID(), Registerer: n.metrics, Store: n.store, Host: n.host, Leaders: n.leaders, Replicas: n.replicas, Changes: n.changes,
-		Logger: n.log, Now: n.now, Budget: n.budgets.groups,
+		Logger: n.log, Now: n.clock.Now, Budget: n.budgets.groups,
 		ConfigOf:    n.groupConfig,
 		CreateTopic: func(ctx context.Context) error { return n.broker.CreateInternalTopic(ctx, coordinator.OffsetsTopic) },
 	}); err != nil {
@@ -237,7 +239,7 @@ func (n *Node) openServices() (err error) {
 	}
 	if n.transactions, err = transactions.NewManager(transactions.ManagerOptions{
 		Self: n.ID(), Registerer: n.metrics, Store: n.store, Net: n.host.Net(), Replicas: n.replicas, Groups: n.groups,
-		Changes: n.changes, Logger: n.log, Now: n.now, Config: n.transactionConfig, NewID: n.producerIDs.Take, Budget: n.budgets.transactions,
+		Changes: n.changes, Logger: n.log, Now: n.clock.Now, Reached: n.clock.Reached, Config: n.transactionConfig, NewID: n.producerIDs.Take, Budget: n.budgets.transactions,
 		CreateTopic: func(ctx context.Context) error { return n.broker.CreateInternalTopic(ctx, transactions.StateTopic) },
 	}); err != nil {
 		return err
@@ -260,7 +262,7 @@ func (n *Node) openServices() (err error) {
 		Registration: n.self, Status: n.status, Healthy: n.host.Healthy, Lead: n.lead, OnSession: n.onSession, OnStatusWrite: n.monitor.NoteStatus,
 	})
 	n.lag = lag.New(lag.Options{
-		Self: n.ID(), MaxSeries: c.MetricsGroups, Net: n.host.Net(), Store: n.store, Leaders: n.leaders, Replicas: n.replicas, Groups: n.groups, Now: n.now,
+		Self: n.ID(), MaxSeries: c.MetricsGroups, Net: n.host.Net(), Store: n.store, Leaders: n.leaders, Replicas: n.replicas, Groups: n.groups, Now: n.clock.Now,
 	})
 	return errors.Join(n.metrics.Register(n.lag), n.metrics.Register(newNodeMetrics(n)), n.registerTiering())
 }
@@ -271,7 +273,7 @@ func (n *Node) lead(ctx context.Context, l *election.Leadership) error {
 	stopMirrors := n.mirrors.Lead(ctx, l)
 	defer stopMirrors()
 	return controller.Run(ctx, l, n.store, controller.Options{
-		RebuildDelay: n.cfg.ReplicaRebuildDelay, ShardsPerNode: n.cfg.shardsPerNode(),
+		RebuildDelay: n.cfg.ReplicaRebuildDelay, ShardsPerNode: n.cfg.shardsPerNode(), Time: n.clock.SystemBounds,
 		Moves: cmp.Or(n.cfg.RebalanceMoves, controller.DefaultMoves), ScaleMoves: n.cfg.RebalanceMoves == 0,
 		Rate: cmp.Or(n.cfg.RebalanceRate, replication.MinAdaptiveMoveRate), AdaptiveRate: n.cfg.RebalanceRate == 0,
 		SystemTopics: n.broker.SystemTopics, Met: n.peers.All, StopObstacles: n.admin.StopObstacles, Purged: n.tierStore.Purged,

@@ -45,7 +45,7 @@ func (n *Node) connect(stop, ctx context.Context) (err error) {
 	n.onClose("etcd client", n.etcd.Close)
 	name := fmt.Sprintf("node %d at %s", cmp.Or(n.ID(), c.NodeID), n.PeerAddr()) // for people who read etcd
 	n.store, err = cluster.New(cluster.Options{
-		Budget: n.budgets.metadata,
+		Budget: n.budgets.metadata, Now: n.clock.SystemNow,
 		Client: n.etcd.Client, Cluster: c.Cluster, Prefix: c.Etcd.Prefix, Name: name, ClusterID: n.ClusterID(),
 		FS: c.FS, Dir: c.DataDir, Logger: n.log, Version: c.Version, Unsecured: !c.Security.Enabled,
 	})

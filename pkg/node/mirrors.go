@@ -15,12 +15,12 @@ func (n *Node) openMirrors() error {
 	sources := source.Connector{CredentialsDir: n.cfg.MirrorCredentialsDir, Dial: n.cfg.DialMirror}
 	n.copier = copier.New(copier.Options{
 		Self: n.ID(), Memory: n.cfg.memory().Mirrors(), Sources: sources, Store: n.store, Replicas: n.replicas,
-		DiskFull: n.monitor.Full, Logger: n.log, Now: n.now,
+		DiskFull: n.monitor.Full, Logger: n.log, Now: n.clock.Now,
 	})
 	n.mirrors = mirror.New(mirror.Options{
 		Self: n.ID(), ClusterID: n.ClusterID(), Sources: sources, Store: n.store, Net: n.host.Net(), Peers: n.peers,
 		Replicas: n.replicas, Broker: n.broker, Copier: n.copier, Logger: n.log, Audit: n.gate.Record,
-		Offsets: offsets.New(offsets.Options{Self: n.ID(), Net: n.host.Net(), Store: n.store, Leaders: n.leaders, Groups: n.groups, Logger: n.log, Now: n.now}),
+		Offsets: offsets.New(offsets.Options{Self: n.ID(), Net: n.host.Net(), Store: n.store, Leaders: n.leaders, Groups: n.groups, Logger: n.log, Now: n.clock.Now}),
 	})
 	n.mirrorHealth = mirror.HealthCheck{Copies: n.copier, Latest: n.mirrors.Latest}
 	return n.metrics.Register(mirror.Collector{Copies: n.copier, Latest: n.mirrors.Latest})

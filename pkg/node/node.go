@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/clustertime"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/cluster/registration"
 	"github.com/raftsman/raftsman/internal/pki"
@@ -21,7 +22,8 @@ import (
 type Node struct {
 	cfg     Config
 	log     *slog.Logger
-	now     func() time.Time
+	now     func() time.Time   // the node's own clock
+	clock   *clustertime.Clock // for times that are stored, and for deletions by age
 	started time.Time
 	volume  resources.Volume // of the data directory
 	metrics *registry        // of the parts that do not unregister their own
@@ -53,7 +55,7 @@ func New(cfg Config) (_ *Node, err error) {
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, now: cfg.Clock, started: cfg.Clock(), metrics: &registry{Registerer: cfg.Registerer},
 		changes: new(peers.Notifier), turns: new(watchdog.Watchdog), scan: make(chan struct{}, 1),
-		volume: resources.FindVolume(cfg.FS, cfg.DataDir),
+		volume: resources.FindVolume(cfg.FS, cfg.DataDir), clock: clustertime.New(cfg.Clock, cfg.Logger),
 	}
 	n.built = make(chan struct{})
 	n.ready, n.fatal, n.ended, n.hurry = make(chan struct{}), make(chan error, 1), make(chan struct{}), make(chan struct{})

@@ -47,7 +47,7 @@ func (n *Node) reconcile(ctx context.Context) {
 			pending = true
 		case <-retry.C:
 			n.checkReady()
-			n.peers.Save()
+			n.peers.Save(n.clock.Saved())
 		}
 	}
 }

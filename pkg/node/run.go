@@ -56,6 +56,7 @@ func (n *Node) Run(stop context.Context) (err error) {
 		func() error { return n.rebuilder.Open(stop, n.openCore) },
 		func() error { return n.guard.RefuseCopy() },
 		func() error { n.rollbacks.Consult(stop); return nil },
+		func() error { n.startClock(ctx); return nil },
 		func() error { started(); return n.openServers() },
 	} {
 		if err := step(); errors.Is(err, errInterrupted) || err != nil && errors.Is(err, stop.Err()) {
@@ -95,6 +96,13 @@ func (n *Node) Run(stop context.Context) (err error) {
 	case err := <-n.fatal:
 		return err
 	}
+}
+
+// startClock returns after the first comparison with the peers' clocks, which must precede the first timestamp.
+func (n *Node) startClock(ctx context.Context) {
+	compared := make(chan struct{})
+	n.loops.Go(func() { n.clock.Run(ctx, compared) })
+	<-compared
 }
 
 // errInterrupted ends a start without an error.

@@ -141,7 +141,7 @@ func (n *Node) kafkaAddresses(context.Context) ([]string, error) {
 func (n *Node) openHTTPGateway() (err error) {
 	n.http, err = rpc.New(rpc.Options{
 		Backend: httpBackend{n.broker, n.admin, n.kafka}, Kafka: n.kafkaLns[0].Advertised, Ready: n.readiness, Access: n.httpAccess(), Dial: n.dialNodes(n.cfg.DialForward),
-		Logger: n.log.With("door", "http gateway"), Tracer: n.tracer,
+		Logger: n.log.With("door", "http gateway"), Tracer: n.tracer, Now: n.clock.SystemNow,
 		Limits: rpc.Limits{
 			MaxRequestBytes: n.cfg.HTTPMaxRequestBytes, MaxRequests: n.cfg.HTTPMaxRequests, ReadMemory: n.cfg.memory().Unpacked(),
 			AllowedHosts: n.cfg.HTTPAllowedHosts, AllowedOrigins: n.cfg.HTTPAllowedOrigins,

@@ -12,10 +12,10 @@ import (
 
 // openShares builds what delivers records to share groups, and writes their dead letters.
 func (n *Node) openShares() (err error) {
-	n.delivery = delivery.New(delivery.Options{Settings: n.shareSettings, OnArchiving: func(p *partition.Partition) { n.deadLetters.Notify(p) }, Now: n.now})
+	n.delivery = delivery.New(delivery.Options{Settings: n.shareSettings, OnArchiving: func(p *partition.Partition) { n.deadLetters.Notify(p) }, Now: n.clock.Now})
 	n.deadLetters, err = deadletter.New(deadletter.Options{
 		Self: n.ID(), Store: n.store, Net: n.host.Net(), Leaders: n.leaders, Replicas: n.replicas, Delivery: n.delivery, Budget: n.budgets.shares,
-		Settings: n.shareSettings, CreateTopic: n.createDeadLetterTopic, DiskFull: n.monitor.Full, Registerer: n.metrics, Logger: n.log, Now: n.now,
+		Settings: n.shareSettings, CreateTopic: n.createDeadLetterTopic, DiskFull: n.monitor.Full, Registerer: n.metrics, Logger: n.log, Now: n.clock.Now,
 	})
 	return err
 }

@@ -54,7 +54,7 @@ func (n *Node) openTiering() error {
 		Self: n.ID(), ClusterID: n.ClusterID(), Objects: objects, Metadata: n.store, Logger: n.log, Changed: n.reportSoon,
 	})
 	opts := tiering.Options{
-		ClusterID: n.ClusterID(), CacheBytes: n.cfg.memory().RemoteCache(), Workers: n.cfg.cores().Uploaders(), Logger: n.log, Now: n.now,
+		ClusterID: n.ClusterID(), CacheBytes: n.cfg.memory().RemoteCache(), Workers: n.cfg.cores().Uploaders(), Logger: n.log, Now: n.clock.Now,
 	}
 	if objects != nil {
 		opts.Store, opts.Identity = objects, n.tierStore

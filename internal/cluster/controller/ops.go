@@ -110,7 +110,7 @@ func (o *operator) step(id string, op *cluster.Op) {
 }
 
 func (o *operator) time() *time.Time {
-	t := o.facts.Now.UTC().Truncate(time.Millisecond) // estimates go by it
+	t := o.facts.clusterNow().UTC().Truncate(time.Millisecond) // estimates go by it
 	return &t
 }
 
@@ -165,7 +165,7 @@ func (o *operator) write() {
 		switch {
 		case was.State.Final() && was.Finished == nil: // somebody wrote it so
 			c.Op.Finished = o.time()
-		case was.State.Final() && o.facts.Now.Sub(*was.Finished) > OpLife:
+		case was.State.Final() && o.facts.reached().Sub(*was.Finished) > OpLife:
 			c = Change{Kind: cluster.ForgetOp, OpID: id, Revision: was.ModRevision}
 		case was.State.Final() || !o.worthWriting(id, &was, &op):
 			continue

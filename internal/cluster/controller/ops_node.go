@@ -145,7 +145,7 @@ func (o *operator) drainProgress(_ string, op *cluster.Op, n *node) {
 	reason := fmt.Sprintf("node %d leads nothing and may be restarted", n.id)
 	if o.facts.StopObstacles != nil {
 		if obstacles := o.facts.StopObstacles(n.id); len(obstacles) > 0 {
-			if !obstacles[0].Permanent && op.Started != nil && o.facts.Now.Sub(*op.Started).Abs() < drainSettle {
+			if !obstacles[0].Permanent && op.Started != nil && o.facts.clusterNow().Sub(*op.Started).Abs() < drainSettle {
 				return
 			}
 			reason = fmt.Sprintf("node %d leads nothing, but without it %s", n.id, obstacles[0].What)

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -31,12 +32,16 @@ type Options struct {
 	StopObstacles func(node int32) []health.Obstacle
 	// Purged reports whether a tiered topic's objects are gone for good. If it is nil, such tombstones stay.
 	Purged func(topicID string, t cluster.Tombstone) bool
+	// Time returns Facts.Reached and Facts.ClusterNow. It may be nil.
+	Time func() (reached, now time.Time)
 }
 
 // Facts are what Plan needs to know besides the view.
 type Facts struct {
 	Options
 	Now time.Time
+	// Reached and ClusterNow are the bounds of the cluster's time, for the times that etcd stores. Default: Now.
+	Reached, ClusterNow time.Time
 	// Away is since when nodes that hold replicas have not been registered, as
 	// far as this winner has seen.
 	Away map[int32]time.Time
@@ -51,6 +56,9 @@ type Facts struct {
 	// Young are the shards that have had their placement for less than mergeDelay.
 	Young map[int32]bool
 }
+
+func (f Facts) reached() time.Time    { return cmp.Or(f.Reached, f.Now) }
+func (f Facts) clusterNow() time.Time { return cmp.Or(f.ClusterNow, f.Now) }
 
 // Plan returns what is to be done in this view, in a fixed order.
 func Plan(view *cluster.View, facts Facts) []Change {

@@ -31,7 +31,7 @@ func (o *operator) estimate(id string, op *cluster.Op, n *node) {
 			}
 		}
 	}
-	if elapsed := o.facts.Now.Sub(*cmp.Or(op.Started, op.Created)); float64(p.Done) >= measured*float64(p.Total) && p.Done > 0 && elapsed > 0 {
+	if elapsed := o.facts.clusterNow().Sub(*cmp.Or(op.Started, op.Created)); float64(p.Done) >= measured*float64(p.Total) && p.Done > 0 && elapsed > 0 {
 		p.EstimateSeconds = seconds(time.Duration(float64(elapsed) * ahead(p)))
 	} else {
 		p.EstimateSeconds = o.forecast(p.Total-p.Done, p.BytesTotal-p.BytesDone, n)

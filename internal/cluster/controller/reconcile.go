@@ -124,6 +124,9 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 	maps.DeleteFunc(t.created, func(_ cluster.RaftGroupID, at time.Time) bool { return now.Sub(at) >= firstElectionTimeout })
 	maps.DeleteFunc(t.written, func(id string, _ time.Time) bool { _, exists := view.Ops[id]; return !exists })
 	facts := Facts{Options: t.opts, Now: now, Away: t.away, Written: t.written, Created: t.created}
+	if t.opts.Time != nil {
+		facts.Reached, facts.ClusterNow = t.opts.Time()
+	}
 	if t.opts.SystemTopics != nil {
 		facts.Replicas = t.opts.SystemTopics(view)
 	}
@@ -134,7 +137,7 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 	if balanced {
 		t.patience.balanced()
 	}
-	for _, c := range append(planned, t.forget(view, now)...) {
+	for _, c := range append(planned, t.forget(view, facts.reached())...) {
 		if c.Kind != cluster.Blocked {
 			changes = append(changes, c)
 			continue

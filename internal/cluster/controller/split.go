@@ -79,7 +79,7 @@ func (w *world) takeOver(sources []*raftGroup, plan *cluster.Split, nextSlot uin
 		a.Epoch, a.Generation = max(a.Epoch, source.Epoch), max(a.Generation, source.Generation+1)
 		source.touched, source.inSplit, c.Sources = true, true, append(c.Sources, source.RaftGroup)
 	}
-	plan.At = w.facts.Now.UTC().Truncate(time.Millisecond)
+	plan.At = w.facts.clusterNow().UTC().Truncate(time.Millisecond)
 	c.RaftGroup = cluster.RaftGroup{ID: cluster.ShardID(int32(a.Replicas[0].ID)), Placement: a, NextSlot: nextSlot, Split: plan}
 	w.changes, w.pending = append(w.changes, c), true
 }
@@ -128,7 +128,7 @@ func (w *world) leaving(into *raftGroup) (left []cluster.SplitPartition, known b
 
 // tookOver reports whether a new shard is safe without the source's copies of its partitions.
 func (w *world) tookOver(g *raftGroup) bool {
-	return g.settled() && (w.fits(g, g.Replicas) == w.lives(g.Replicas) || w.facts.Now.Sub(g.Split.At) > splitSyncTimeout)
+	return g.settled() && (w.fits(g, g.Replicas) == w.lives(g.Replicas) || w.facts.clusterNow().Sub(g.Split.At) > splitSyncTimeout)
 }
 
 // splitLarge halves the shards that have outgrown their bounds, and splits hot partitions off.

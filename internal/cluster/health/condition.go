@@ -16,6 +16,10 @@ type Condition struct {
 	FarMS map[int32]int64 `json:"far_ms,omitempty"`
 	// LateMS is how long its process waits for a processor.
 	LateMS int64 `json:"late_ms,omitempty"`
+	// ClockAheadMS is how far its clock is ahead of the cluster's time, or behind if negative. ClocksApartMS is
+	// how far the clocks that it compares differ, if no majority agrees.
+	ClockAheadMS  int64 `json:"clock_ahead_ms,omitempty"`
+	ClocksApartMS int64 `json:"clocks_apart_ms,omitempty"`
 	// WriteMS is what a durable write takes, and BacklogMS for how long more has been queued
 	// than the disk takes.
 	WriteMS   int64 `json:"write_ms,omitempty"`

@@ -61,59 +61,73 @@ func (p *Directory) handleAddress(from int32, msg []byte) ([]byte, error) {
 	return nil, nil
 }
 
-// Load takes up the addresses of the node's former life.
-func (p *Directory) Load() {
-	nodes, err := readPeers(p.FS, p.DataDir)
+// Load takes up the addresses of the node's former life, and returns the time that was saved with them.
+func (p *Directory) Load() SavedTime {
+	file, err := readPeers(p.FS, p.DataDir)
 	if err != nil {
 		p.Logger.Warn("cannot read the saved peer addresses; waiting for etcd or the peers", "err", err)
 	}
-	for _, node := range nodes {
+	for _, node := range file.Nodes {
 		if node.Node > 0 && node.Node != p.Self {
 			p.learn(node)
 		}
 	}
+	return file.Time
 }
 
 // peerList is peersFile.
 type peerList struct {
 	Nodes []cluster.Node `json:"nodes"`
+	Time  SavedTime      `json:"time,omitzero"`
 }
 
-func readPeers(fsys vfs.FS, dir string) (nodes []cluster.Node, err error) {
+// SavedTime is what a node has learned from its peers' clocks. Times are Unix ms.
+type SavedTime struct {
+	Reached int64 `json:"reached"` // by the cluster
+	// Before BehindUntil, the node's clock was behind by up to BehindBy.
+	BehindUntil int64 `json:"behind_until,omitempty"`
+	BehindBy    int64 `json:"behind_by_ms,omitempty"`
+}
+
+func readPeers(fsys vfs.FS, dir string) (file peerList, err error) {
 	buf, err := vfs.ReadSealed(fsys, vfs.Join(dir, peersFile), maxPeersFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+		return file, nil
 	}
 	if err != nil {
-		return nil, err
+		return file, err
 	}
-	var file peerList
 	if bytes.HasPrefix(buf, []byte("[")) { // of an earlier version
 		err = json.Unmarshal(buf, &file.Nodes)
 	} else {
 		err = json.Unmarshal(buf, &file)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", peersFile, err)
+		return peerList{}, fmt.Errorf("%s: %w", peersFile, err)
 	}
-	return file.Nodes, nil
+	return file, nil
 }
 
-// Save writes the addresses if they have changed. Loads and counts change all the time and are
+// Save writes the addresses and the time if they have changed. Loads and counts change all the time and are
 // left out. It is for one goroutine.
-func (p *Directory) Save() {
+func (p *Directory) Save(at SavedTime) {
 	all := p.All()
 	all = slices.DeleteFunc(all, func(o cluster.Node) bool { return o.Node == p.Self })
 	for i := range all {
 		all[i].Leads, all[i].Replicas, all[i].Load, all[i].Room, all[i].State = 0, 0, 0, 0, cluster.StateReady
 	}
-	buf, err := json.Marshal(peerList{all})
-	if err != nil || string(buf) == p.written {
+	addresses, err := json.Marshal(all)
+	if err != nil || string(addresses) == p.written && at == p.saved {
 		return
 	}
-	if err := vfs.WriteSealed(p.FS, vfs.Join(p.DataDir, peersFile), buf); err != nil {
+	p.saved = at // on a full disk, the time alone is not retried every second
+	buf, err := json.Marshal(peerList{all, at})
+	if err == nil {
+		err = vfs.WriteSealed(p.FS, vfs.Join(p.DataDir, peersFile), buf)
+	}
+	if err != nil {
 		p.Logger.Warn("cannot save the peer addresses", "err", err)
 		return
 	}
-	p.written = string(buf)
+	p.written = string(addresses)
 }

@@ -19,6 +19,7 @@ type Directory struct {
 	Options
 	net     Transport // nil until attach
 	written string    // to the file, by save
+	saved   SavedTime // as of the last attempt to write it
 
 	mu       sync.Mutex
 	nodes    map[int32]cluster.Node // the last registration of each node

@@ -27,6 +27,8 @@ const (
 
 	KindLag = byte(replication.KindUser + 27) // what follows these committed offsets
 
+	KindClock = byte(replication.KindUser + 37) // what time does the node have
+
 	kindLeaderDigest  = byte(replication.KindUser + 28) // one way: a digest of what a node leads
 	kindResendLeaders = byte(replication.KindUser + 29) // one way: a request for everything that a node leads
 

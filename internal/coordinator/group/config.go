@@ -53,6 +53,9 @@ type Config struct {
 	// Required; the machine's one source of randomness.
 	NewMemberID func(clientID string) string
 
+	// Reached returns a time that the cluster has reached. No offset expires by a later one. It may be nil.
+	Reached func() time.Time
+
 	// Followed says whether a topic is mirrored, and when its offsets last arrived from the source.
 	// Default: no topic is mirrored.
 	Followed func(topic string) (at time.Time, mirrored bool)

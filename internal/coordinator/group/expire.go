@@ -57,6 +57,9 @@ func (m *Machine) expired(g *group) []place {
 		return nil
 	}
 	now, retention := m.now.UnixMilli(), m.cfg.OffsetsRetention
+	if m.cfg.Reached != nil {
+		now = min(now, m.cfg.Reached().UnixMilli())
+	}
 	var gone []place
 	for _, t := range g.listed(false) {
 		if (g.state == stable || g.state == reconciling) && g.subscribed(t.Topic) {

@@ -101,11 +101,14 @@ type Options struct {
 	Limits Limits
 	Logger *slog.Logger
 	Tracer *tracing.Tracer // of Produce requests; nil: none
+	// Now gives the timestamp of records that have none. Default: time.Now.
+	Now func() time.Time
 }
 
 // Gateway has the services of a node.
 type Gateway struct {
 	backend   Backend
+	now       func() time.Time
 	gate      *access.Gate
 	log       *slog.Logger
 	asker     *asker
@@ -130,11 +133,14 @@ func New(opts Options) (*Gateway, error) {
 	if opts.Ready == nil {
 		opts.Ready = func() error { return nil }
 	}
+	if opts.Now == nil {
+		opts.Now = time.Now
+	}
 	if opts.Dial == nil {
 		opts.Dial = dial.TCP(peerDial)
 	}
 	opts.Limits.setDefaults()
-	g := &Gateway{backend: opts.Backend, gate: opts.Access.Gate, log: opts.Logger, asker: &asker{connect: opts.Backend.Connect}, tracer: opts.Tracer}
+	g := &Gateway{backend: opts.Backend, now: opts.Now, gate: opts.Access.Gate, log: opts.Logger, asker: &asker{connect: opts.Backend.Connect}, tracer: opts.Tracer}
 	g.ctx, g.cancel = context.WithCancel(context.Background())
 	g.memory = newMemory(opts.Limits.ReadMemory)
 	g.peers = newPeers(g.backend, opts.Dial)

@@ -34,12 +34,12 @@ var compressors = sync.OnceValue(func() map[v1.Compression]kgo.Compressor {
 
 // encodeBatch makes one record batch, magic 2. Records without a time get the present
 // one here, not before: a request that is sent on must not be larger than it came.
-func encodeBatch(records []*v1.Record, compression v1.Compression, p *v1.Producer) []byte {
+func encodeBatch(records []*v1.Record, compression v1.Compression, p *v1.Producer, at time.Time) []byte {
 	var b record.Builder
 	if p != nil {
 		b.Producer = &record.Sequence{ID: p.Id, Epoch: int16(p.Epoch), First: p.Sequence}
 	}
-	now := time.Now().UnixMilli()
+	now := at.UnixMilli()
 	var headers []kmsg.Header
 	for _, r := range records {
 		headers = headers[:0]

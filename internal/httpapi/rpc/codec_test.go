@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -71,7 +72,7 @@ func TestBatchRoundTrip(t *testing.T) {
 		r.Time = stampOf(int64(1_700_000_000_000 + 7*i))
 	}
 	for c := range v1.Compression_name {
-		b := encodeBatch(msg.Records, v1.Compression(c), &v1.Producer{Id: 7, Epoch: 1, Sequence: 3})
+		b := encodeBatch(msg.Records, v1.Compression(c), &v1.Producer{Id: 7, Epoch: 1, Sequence: 3}, time.Now())
 		responses, err := decode(t, b, 64<<20)
 		if err != nil || len(responses) != 1 || responses[0].Next != 3 || len(responses[0].Records) != 3 {
 			t.Fatalf("compression %d: %v, %v", c, responses, err)
@@ -95,7 +96,7 @@ func TestDecodeInPieces(t *testing.T) {
 	for i := range 40 {
 		records = append(records, &v1.Record{Value: bytes.Repeat([]byte{byte(i)}, 100<<10), Time: stampOf(1)})
 	}
-	b := encodeBatch(records, v1.Compression_COMPRESSION_ZSTD, nil)
+	b := encodeBatch(records, v1.Compression_COMPRESSION_ZSTD, nil, time.Now())
 	responses, err := decode(t, b, 64<<20)
 	if err != nil || len(responses) < 4 || responses[len(responses)-1].Next != 40 {
 		t.Fatalf("%d responses, %v", len(responses), err)
@@ -134,7 +135,7 @@ func TestDecodeWithoutMemory(t *testing.T) {
 		t.Fatal("no memory")
 	}
 	batchOf := func(size int) []byte {
-		return encodeBatch([]*v1.Record{{Value: make([]byte, size), Time: stampOf(1)}}, v1.Compression_COMPRESSION_ZSTD, nil)
+		return encodeBatch([]*v1.Record{{Value: make([]byte, size), Time: stampOf(1)}}, v1.Compression_COMPRESSION_ZSTD, nil, time.Now())
 	}
 	if responses, err := decodeWith(t.Context(), batchOf(1000), &share{of: all}); err != nil || len(responses[0].Records) != 1 {
 		t.Errorf("a small record: %v, %v", responses, err)
@@ -156,7 +157,7 @@ func TestDecodeWithoutMemory(t *testing.T) {
 
 // What a producer has garbled is so in all replicas; what was damaged here is not.
 func TestDecodeKnowsDamage(t *testing.T) {
-	b := encodeBatch([]*v1.Record{{Time: stampOf(1)}}, v1.Compression_COMPRESSION_GZIP, nil)
+	b := encodeBatch([]*v1.Record{{Time: stampOf(1)}}, v1.Compression_COMPRESSION_GZIP, nil, time.Now())
 	b[record.BatchHeaderLen]++
 	if _, err := decode(t, b, 64<<20); err == nil || judged(err) {
 		t.Errorf("damaged: %v", err)

@@ -223,7 +223,7 @@ func (g *Gateway) append(ctx context.Context, hops int, info *kafka.TopicInfo, c
 		switch {
 		case leader == self:
 			if encoded == nil {
-				encoded = encodeBatch(b.records, c, b.stamp)
+				encoded = encodeBatch(b.records, c, b.stamp, g.now())
 			}
 			doubt, err = g.appendHere(ctx, info.Name, b, encoded)
 		case leader <= 0 || !g.backend.Peer(leader).Alive:

@@ -115,7 +115,7 @@ func TestDoubtRemains(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), produceTimeout)
 				defer cancel()
 				node := dying{taken: new(int), stays: c.stays}
-				g := &Gateway{backend: node, asker: &asker{connect: node.Connect}}
+				g := &Gateway{backend: node, now: time.Now, asker: &asker{connect: node.Connect}}
 				b := &batch{records: []*v1.Record{{}}, stamp: c.stamp}
 				g.append(ctx, 0, &aTopic, v1.Compression_COMPRESSION_UNSPECIFIED, b)
 				if b.err == nil || !b.doubtful || *node.taken != 1 {

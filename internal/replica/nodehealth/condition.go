@@ -114,7 +114,8 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Co
 	own := health.Condition{
 		LateMS: m.Host.Net().Lateness().Milliseconds(), WriteMS: write.Milliseconds(), BacklogMS: m.Host.Backlog().Milliseconds(),
 	}
-	own.Blocked, own.OpenTransaction = m.Blocked(), m.oldestTransaction(now)
+	own.Blocked, own.OpenTransaction = m.Blocked(), m.oldestTransaction(m.Clock.SystemNow())
+	own.ClockAheadMS, own.ClocksApartMS = m.Clock.Skew()
 	own.ScarceSpace = m.space.scarce.Load()
 	own.AmpleSpace = m.Full() && !m.walSpace.full.Load() && m.FreeBytes() > m.AmpleFree
 	own.Store = m.storeProblems(now)

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/clustertime"
 	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/replica"
@@ -36,6 +37,7 @@ type Options struct {
 	Registerer       prometheus.Registerer
 
 	Store    *cluster.Store
+	Clock    *clustertime.Clock
 	Host     *replication.Host
 	Peers    *peers.Directory
 	Leaders  *peers.Leaders

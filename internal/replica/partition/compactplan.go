@@ -65,18 +65,18 @@ func (a *active) begin(log *seglog.Log, time int64) {
 }
 
 // old reports whether the active segment must be sealed, because its age has reached segment.ms or, in a
-// compacted topic, max.compaction.lag.ms.
+// compacted topic, max.compaction.lag.ms. One that began in the future has no known age, and is sealed too.
 func (a *active) old(s Settings, now time.Time) bool {
 	limit := s.SegmentTime
 	if s.CleanupCompact && s.MaxCompactionLag > 0 && (limit <= 0 || s.MaxCompactionLag < limit) {
 		limit = s.MaxCompactionLag
 	}
-	return limit > 0 && a.since > 0 && now.UnixMilli()-a.since >= limit.Milliseconds()
+	return limit > 0 && a.since > 0 && (now.UnixMilli()-a.since >= limit.Milliseconds() || inFuture(a.since, now))
 }
 
 // stays reports whether the active segment is too new to be removed, whatever its records' timestamps:
 // it is younger than activeStay and retention.ms.
 func (a *active) stays(s Settings, now time.Time) bool {
 	limit := min(activeStay, s.RetentionTime)
-	return a.since > 0 && now.UnixMilli()-a.since < limit.Milliseconds()
+	return a.since > 0 && now.UnixMilli()-a.since < limit.Milliseconds() && !inFuture(a.since, now)
 }

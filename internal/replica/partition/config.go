@@ -47,8 +47,10 @@ type Config struct {
 	Producers *budget.Budget
 	// Shares does the same for the state of share groups.
 	Shares *budget.Budget
-	// Now is the wall clock, for append times and retention.
+	// Now gives append times and the times of entries.
 	Now func() time.Time
+	// Time decides what has expired. If it is nil, Now does.
+	Time ClusterTime
 	// Level returns the cluster's feature level. Nil stands for 0.
 	Level func() int
 	// Space, if not nil, describes the disks of a partition's replicas. It must not block.

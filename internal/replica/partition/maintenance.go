@@ -66,20 +66,26 @@ func (m *maintainer) run(ctx context.Context) {
 func (m *maintainer) due(ctx context.Context) (entries [][]byte) {
 	ctx, cancel := context.WithTimeout(ctx, askCompactedTimeout)
 	defer cancel()
-	var items []item
+	var items, deletions []item // an entry has one time, and deletions may need an earlier one
 	for _, p := range m.group.machine.Partitions() {
 		if p.left() {
 			continue
 		}
 		for _, command := range m.plan(p) {
-			items = append(items, item{p: p, command: command})
+			if it := (item{p: p, command: command}); it.deletesByTime() {
+				deletions = append(deletions, it)
+			} else {
+				items = append(items, it)
+			}
 		}
 		if command := p.compactor.confirmation(ctx); command != nil {
 			items = append(items, item{p: p, command: command})
 		}
 	}
-	for some := range slices.Chunk(items, m.maxItems) {
-		entries = append(entries, m.group.machine.encode(some))
+	for _, list := range [][]item{items, deletions} {
+		for some := range slices.Chunk(list, m.maxItems) {
+			entries = append(entries, m.group.machine.encode(some))
+		}
 	}
 	return entries
 }
@@ -92,7 +98,8 @@ func untilPhase(now time.Time, replica uint64, every time.Duration) time.Duratio
 
 // plan returns the encoded commands that are due for one partition.
 func (m *maintainer) plan(p *Partition) (due [][]byte) {
-	s, now, size := p.currentSettings(), p.cfg.Now(), p.appender.segmentBytes()
+	s, size := p.currentSettings(), p.appender.segmentBytes()
+	reached, now := p.cfg.bounds()
 	space := p.space()
 	if space.Low && s.Internal {
 		s.MinCleanableRatio = 0
@@ -114,9 +121,9 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	if p.state.mirror.open() { // the log start is the source's
 		s.CleanupDelete = false
 	}
-	before := p.producerCutoff(now)
-	if t := &p.state.transactions; p.state.producers.Idle(before, t.IsOpen) || len(t.Expirable(before, now.UnixMilli())) > 0 || p.state.shares.Expirable(now.UnixMilli()) {
-		due = append(due, p.command(kindExpire, before))
+	before := p.producerCutoff(reached)
+	if t := &p.state.transactions; p.state.producers.Idle(before, t.IsOpen) || len(t.Expirable(before, reached.UnixMilli())) > 0 || p.state.shares.Expirable(reached.UnixMilli()) {
+		due = append(due, commandAt(reached, kindExpire, before))
 	}
 	if base, ok := p.log.Active(); ok && (p.state.active.old(s, now) || space.sealsEarly(p.log, s, now.Sub(time.UnixMilli(p.state.active.since)))) {
 		due = append(due, p.command(kindRoll, base))
@@ -127,14 +134,14 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	behind := st.Start > tiers.Local && !p.Tier().Leading() // the entries that explain the files are not applied yet
 	stable := p.state.transactions.LastStable(tiers.Start, st.Next)
 	busy := len(pending) > 0
-	waits := p.compactor.goesFirst(pending, now)
+	waits := p.compactor.goesFirst(pending, reached)
 	held := p.compactor.heldLocked(now)
-	cutoff := p.state.graces.cutoff(now.UnixMilli())
+	cutoff := p.state.graces.cutoff(reached.UnixMilli())
 	p.applyMu.Unlock()
 	if behind {
 		return nil
 	}
-	fillTimestamps(st.Segments, log, now)
+	p.dateSegments(st.Segments, log, s, now)
 	retained, tiering := st, [][]byte(nil)
 	if s.Remote.Enable || tiers.Store != "" || st.Start > tiers.Local {
 		layout := p.Tier().layout(log, st, tiers)
@@ -154,32 +161,33 @@ func (m *maintainer) plan(p *Partition) (due [][]byte) {
 	}
 	// Replicas compact at different times, and would build different segments if the log start rose
 	// in between. The wait is bounded, so that a stuck compaction cannot keep a disk full.
-	if start := retain(retained, s, now, active.stays(s, now)); start > retained.Start && !waits {
+	if start := retain(retained, s, reached, active.stays(s, now)); start > retained.Start && !waits {
 		due = append(due, p.command(kindLogStart, start))
 	}
 	if space.Low && s.CleanupDelete && s.RetentionBytes == 0 && stable > tiers.Start && !waits {
 		due = append(due, p.command(kindLogStart, stable)) // the active segment too, up to an open transaction
 	}
-	if upTo, ok := planCompaction(st, stable, s, now, log.FirstTimestamp); ok && !busy && !held && tiers.Store == "" {
+	if upTo, ok := planCompaction(st, stable, s, reached, log.FirstTimestamp); ok && !busy && !held && tiers.Store == "" {
 		k := kindCompact
 		if p.cfg.allows(kindGracedCompact) {
 			k = kindGracedCompact
 		}
-		due = append(due, p.command(k, upTo, s.DeleteRetention.Milliseconds()))
+		horizon := now.UnixMilli() + s.DeleteRetention.Milliseconds()
+		due = append(due, commandAt(reached, k, upTo, horizon-reached.UnixMilli()))
 	}
 	return due
 }
 
 // fillTimestamps gives segments without record timestamps the time of their last write, as Kafka does.
 // That time differs between replicas, so only the leader's decisions may use it.
-func fillTimestamps(segs []seglog.SegmentInfo, log *seglog.Log, now time.Time) {
+func (p *Partition) fillTimestamps(segs []seglog.SegmentInfo, log *seglog.Log, now time.Time) {
 	for i := range segs {
 		if segs[i].MaxTimestamp >= 0 {
 			continue
 		}
-		at, ok := log.WrittenAt(segs[i].Base)
-		if !ok {
-			at = now
+		at := now
+		if modified, ok := log.WrittenAt(segs[i].Base); ok {
+			at = p.cfg.fileTime(modified)
 		}
 		segs[i].MaxTimestamp = at.UnixMilli()
 	}

@@ -158,5 +158,5 @@ func (m Mirror) StartWaits() bool {
 		return false
 	}
 	_, _, pending, err := m.p.compactor.backlog()
-	return err == nil && m.p.compactor.goesFirst(pending, m.p.cfg.Now())
+	return err == nil && m.p.compactor.goesFirst(pending, m.p.cfg.reached())
 }

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/replica/partition/producers"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
@@ -54,6 +55,9 @@ type Partition struct {
 
 	// tierScheduled says that a pending upload may be this replica's own.
 	tierScheduled atomic.Bool
+	// futureSegments is replaced by each round of maintenance. It may be nil.
+	futureSegments atomic.Pointer[futureSegments]
+
 	// dueEviction is the decision of the last round of maintenance, or nil.
 	dueEviction atomic.Pointer[dueEviction]
 
@@ -182,7 +186,11 @@ func (p *Partition) Size() int64 {
 }
 
 func (p *Partition) command(k kind, arg ...int64) []byte {
-	c := command{kind: k, time: p.cfg.Now().UnixMilli()}
+	return commandAt(p.cfg.Now(), k, arg...)
+}
+
+func commandAt(at time.Time, k kind, arg ...int64) []byte {
+	c := command{kind: k, time: at.UnixMilli()}
 	copy(c.arg[:], arg)
 	return c.encode()
 }

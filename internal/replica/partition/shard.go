@@ -311,7 +311,7 @@ func (s *Shard) EncodeReached(epoch, generation int64) (data, ext []byte) {
 
 func (s *Shard) now() int64                 { return s.cfg.Now().UnixMilli() }
 func (s *Shard) epochStart() []byte         { return shardHead(shardEpochStart, s.now(), 0) }
-func (s *Shard) encode(items []item) []byte { return encodeItems(s.now(), items) }
+func (s *Shard) encode(items []item) []byte { return encodeItems(entryTime(s.now(), items), items) }
 
 func (s *Shard) began() {
 	s.logger.Info("leading the shard", "term", s.Group().Status().Term, "partitions", len(s.Partitions()))

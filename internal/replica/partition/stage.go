@@ -233,7 +233,7 @@ func (s *stager) removeUnused(p *Partition) (removed bool, err error) {
 		return false, err
 	}
 	applied, _ := p.Offsets()
-	age := s.cfg.Now().Sub(info.ModTime())
+	age := s.cfg.reached().Sub(s.cfg.fileTime(info.ModTime()))
 	next, ok, err := seglog.StagedNext(fsys, dir)
 	if err != nil || ok && next > applied.HighWatermark && age < maxStagedAge {
 		return false, err

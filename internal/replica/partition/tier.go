@@ -151,7 +151,7 @@ func (t Tier) Retain(run remote.Run, segments []remote.Segment) error {
 	st := log.State()
 	t.p.applyMu.Unlock()
 	l := t.layout(log, st, tiers)
-	if start := min(retain(l.bothTiers(segments), l.settings, l.now, true), run.Next); start > tiers.Start {
+	if start := min(retain(l.bothTiers(segments), l.settings, t.p.cfg.reached(), true), run.Next); start > tiers.Start {
 		return t.p.commit(nil, kindLogStart, start)
 	}
 	return nil

@@ -1,0 +1,39 @@
+package health
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+)
+
+// clocks finds the nodes whose clocks are off. If no node knows that its own is, it blames none.
+func clocks(in *Input) (found []Finding) {
+	span := func(ms int64) string {
+		return Span(time.Duration(min(max(ms, -ms), math.MaxInt64/int64(time.Millisecond))) * time.Millisecond)
+	}
+	var disputed int64
+	for _, id := range slices.Sorted(maps.Keys(in.Conditions)) {
+		c, direction := in.Conditions[id], "ahead of"
+		if disputed = max(disputed, c.ClocksApartMS); c.ClockAheadMS == 0 {
+			continue
+		}
+		if c.ClockAheadMS < 0 {
+			direction = "behind"
+		}
+		found = append(found, Finding{
+			Kind: "node-clock-off", Severity: Degraded, Nodes: []int32{id},
+			What: fmt.Sprintf("the clock of node %d is %s %s the cluster's time, which the node uses instead", id, span(c.ClockAheadMS), direction),
+			Do:   "fix time synchronisation on that machine (timedatectl status)",
+		})
+	}
+	if len(found) > 0 || disputed == 0 {
+		return found
+	}
+	return []Finding{{
+		Kind: "clocks-differ", Severity: Degraded,
+		What: fmt.Sprintf("the nodes' clocks are %s apart and no majority agrees, so retention may be late and timestamps ahead", span(disputed)),
+		Do:   "check time synchronisation on each machine (timedatectl status); setting a clock forward deletes the records and offsets that have expired by the new time",
+	}}
+}
