@@ -41,7 +41,7 @@ type CreateOptions struct {
 }
 
 // Create makes a backup, or goes on with one of the same topics that was interrupted.
-// What it returns is complete and durable; see Manifest.NotAtomic.
+// What it returns is complete and durable; see Manifest.Whole and Manifest.NotAtomic.
 func Create(ctx context.Context, place Place, client *kgo.Client, opts CreateOptions) (m Manifest, err error) {
 	if _, ok := place.(*encrypted); !ok && opts.Security != nil {
 		return m, errors.New("only an encrypted backup can have the security state")
@@ -76,6 +76,12 @@ func Create(ctx context.Context, place Place, client *kgo.Client, opts CreateOpt
 
 // create carries out one plan.
 func (c *creator) create(ctx context.Context) (m Manifest, err error) {
+	defer func() { c.lock.release(ctx) }()
+	c.locks = lockWatch{place: c.place, note: c.opts.Note}
+	// A plan would stop a running prune, and grow old while it waits.
+	if err := c.locks.awaitPrunes(ctx); err != nil {
+		return m, err
+	}
 	known, err := List(ctx, c.place)
 	if err != nil {
 		return m, err
@@ -84,10 +90,18 @@ func (c *creator) create(ctx context.Context) (m Manifest, err error) {
 	if m, err = c.plan(ctx, known); err != nil {
 		return m, err
 	}
+	// Any prune that begins after this sees the plan and its lock.
+	if err := c.locks.awaitPrunes(ctx); err != nil {
+		return m, err
+	}
+	if c.locks.failed != nil {
+		c.opts.Note(fmt.Sprintf("cannot check whether backup prune is running: %v", c.locks.failed))
+	}
 	if c.parts, err = listParts(ctx, c.place, m.ID); err != nil {
 		return m, err
 	}
 	c.atCut = m.isCut()
+	planned := m.starts()
 	if err := c.partitions(ctx, &m); err != nil {
 		return m, err
 	}
@@ -95,11 +109,17 @@ func (c *creator) create(ctx context.Context) (m Manifest, err error) {
 	if err := c.conclude(ctx, &m); err != nil {
 		return m, err
 	}
-	if err := c.checkStored(ctx, &m); err != nil {
-		return m, err
-	}
-	_, err = putDocument(ctx, c.place, manifestName(m.ID), m)
+	err = c.commit(ctx, &m, planned)
 	return m, err
+}
+
+// announce takes the backup's lock, and reports whether that was possible.
+func (c *creator) announce(ctx context.Context, id string) bool {
+	var err error
+	if c.lock, err = takeLock(ctx, c.place, id); err != nil {
+		c.opts.Note(fmt.Sprintf("backup %s runs without a lock: %v", id, err))
+	}
+	return err == nil
 }
 
 // creator makes one backup.
@@ -112,6 +132,11 @@ type creator struct {
 	atCut   bool              // the plan is a cut
 	cutting bool              // commits are held back
 	spoiled int               // plans that this call of Create has given up
+	lock    *lock
+	locks   lockWatch
+	// replaced is the id of the outdated plan before this one, and replacedParts are its parts.
+	replaced      string
+	replacedParts map[string]string
 	// compacted returns the ids of the topics that were compacted in any backup.
 	compacted func() (map[string]bool, error)
 }

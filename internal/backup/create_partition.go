@@ -65,7 +65,8 @@ type partWriter struct {
 	*creator
 	topic  Topic
 	part   Part
-	next   int64            // everything before it is in part.Objects
+	next   int64            // everything before it is copied or in a gap
+	copied int64            // the offset after the last batch in part.Objects or buf; 0 if there is none
 	buf    []byte           // batches of the next object
 	stored map[string]int64 // objects in the place: name to length
 	// skipped says that offsets were left out because of an answer about the topic's name, not its id.
@@ -108,24 +109,25 @@ func (w *partWriter) goOn(ctx context.Context) error {
 		}
 		return nil
 	}
-	w.part.Start = min(max(w.part.Start, start), w.part.End)
 	w.part.Objects = slices.DeleteFunc(objects, func(o Object) bool { return o.Next <= w.part.Start })
 	w.opts.done.offsetsDone.Add(last.Next - w.next)
-	w.next = last.Next
+	w.next, w.copied = last.Next, last.Next
 	w.opts.report()
 	return nil
 }
 
-// former returns what the last complete backup has of the partition.
+// former returns what the replaced plan, or else the last complete backup, has of the partition.
 func (w *partWriter) former(ctx context.Context) ([]Object, error) {
-	if w.last == nil {
+	id, sha256 := w.replaced, w.replacedParts[partKey(w.topic.ID, w.part.Partition)]
+	if sha256 == "" && w.last != nil {
+		if t, ok := w.last.topic(w.topic.ID); ok && int(w.part.Partition) < len(t.Partitions) {
+			id, sha256 = w.last.ID, t.Partitions[w.part.Partition].Part
+		}
+	}
+	if sha256 == "" {
 		return nil, nil
 	}
-	t, ok := w.last.topic(w.topic.ID)
-	if !ok || int(w.part.Partition) >= len(t.Partitions) {
-		return nil, nil
-	}
-	part, err := readPart(ctx, w.place, w.last.ID, t, w.part.Partition, t.Partitions[w.part.Partition].Part)
+	part, err := readPart(ctx, w.place, id, w.topic, w.part.Partition, sha256)
 	var damage *DamageError
 	if errors.As(err, &damage) {
 		w.opts.Note(err.Error() + "; it is read again in full")
@@ -133,6 +135,9 @@ func (w *partWriter) former(ctx context.Context) ([]Object, error) {
 	}
 	if err != nil || part.Compacted {
 		return nil, err
+	}
+	if slices.ContainsFunc(part.Gaps, func(g Gap) bool { return g.Next > w.part.Start }) {
+		return nil, nil // the log start has gone back, as it can in a recovery
 	}
 	for i, o := range part.Objects {
 		if w.stored[objectName(w.topic.ID, w.part.Partition, o)] != o.Bytes || o.Next > w.part.End {
@@ -211,7 +216,9 @@ func (w *partWriter) copy(ctx context.Context) error {
 	for w.next < w.part.End {
 		data, start, end, err := w.src.fetch(ctx, w.topic.Name, w.topic.ID, w.part.Partition, w.next)
 		if errors.Is(err, errOutOfRange) && start > w.next {
-			w.startRose(min(start, w.part.End))
+			if err := w.startRose(ctx, min(start, w.part.End)); err != nil {
+				return err
+			}
 			continue
 		}
 		if errors.Is(err, errOutOfRange) {
@@ -257,17 +264,34 @@ func (w *partWriter) nothingLeft(ctx context.Context) bool {
 	if w.src.mayBeRemote(ctx, w.topic.Name, w.part.Partition, w.next) {
 		return false
 	}
-	if len(w.part.Objects) == 0 && len(w.buf) == 0 {
+	if w.copied == 0 || w.copied < w.next { // no earlier batch is left to ask for
 		return w.src.hasNone(ctx, w.topic.Name, w.part.Partition)
 	}
 	return w.src.nothingFrom(ctx, w.topic.Name, w.topic.ID, w.part.Partition, w.next-1, w.next, w.part.End)
 }
 
-// startRose leaves out what retention has removed meanwhile: all that was read, and more.
-func (w *partWriter) startRose(start int64) {
+// startRose skips what retention or a trim has removed meanwhile. What was copied stays, unless the
+// gap could hide its tombstones or transaction markers: deleted keys or aborted records would return.
+func (w *partWriter) startRose(ctx context.Context, start int64) error {
+	if err := w.flush(ctx); err != nil {
+		return err
+	}
 	w.skipped = true
 	w.opts.done.offsetsDone.Add(start - w.next)
-	w.part.Start, w.next, w.part.Objects, w.buf = start, start, nil, nil
+	if w.next = start; w.copied == 0 || w.part.Compacted || w.part.totals().Transactional {
+		w.part.Start, w.part.Objects, w.part.Gaps, w.copied = start, nil, nil, 0
+	} else {
+		w.setGap(start)
+	}
+	return nil
+}
+
+// setGap makes the gap after the last copied batch end before an offset.
+func (w *partWriter) setGap(next int64) {
+	w.part.Gaps = slices.DeleteFunc(w.part.Gaps, func(g Gap) bool { return g.First == w.copied })
+	if w.copied < next {
+		w.part.Gaps = append(w.part.Gaps, Gap{w.topic.Name, w.part.Partition, w.copied, next})
+	}
 }
 
 // take adds batches to the next object, and writes it when it is large enough. The
@@ -289,11 +313,7 @@ func (w *partWriter) take(ctx context.Context, data []byte) error {
 			w.next = w.part.End
 			return nil
 		}
-		floor := int64(0)
-		if len(w.part.Objects) > 0 || len(w.buf) > 0 {
-			floor = w.next
-		}
-		if err := checkBatch(b, floor); err != nil {
+		if err := checkBatch(b, w.copied); err != nil {
 			return fmt.Errorf("the cluster's batch at offset %d: %w", w.next, err)
 		}
 		if b.LastOffset() >= w.part.End {
@@ -304,8 +324,12 @@ func (w *partWriter) take(ctx context.Context, data []byte) error {
 				return err
 			}
 		}
+		if w.copied > 0 && b.BaseOffset() < w.next { // a trim has ended inside this batch
+			w.setGap(b.BaseOffset())
+		}
 		w.buf = append(w.buf, b...)
 		w.next = b.LastOffset() + 1
+		w.copied = w.next
 		if w.part.Compacted && len(w.buf) > w.opts.ObjectBytes/2 && b.CRC()%8 == 0 {
 			// Where compaction has changed something before it, objects soon end at the
 			// same batches again, and need not be written again.

@@ -11,6 +11,7 @@
 //	backups/<id>/plan-<sha256>.json                       what was to be backed up, up to where
 //	backups/<id>/parts/<topic id>-<partition>-<sha256>.json   the objects of a partition
 //	backups/<id>/manifest-<sha256>.json                   written last: the backup is complete
+//	locks/<id or "prune">-<random>                        a running command
 //
 // An object holds Kafka record batches, back to back, as the cluster has them. The id
 // is the time at which the backup began, so that ids sort by age.
@@ -51,11 +52,23 @@
 // compaction removed since, tombstones among it, would come back otherwise. Objects that
 // are the same are not written again.
 //
+// # Gaps
+//
+// A backup covers the offsets of its plan. Those that the cluster deletes before they are copied are
+// in Manifest.Gaps. Older releases raised the partition's start instead, which their plan reveals.
+//
 // # Pruning
 //
-// Prune takes no lock, because older releases would not honour one. It removes a backup's manifest
-// before its data, and leaves the data that a kept plan could adopt. deleteBatch handles a backup that
-// begins meanwhile. Create also checks that its files exist before it writes the manifest.
+// Prune removes a backup's manifest before its data. Create adopts objects that no manifest names,
+// so the two must see each other. Each writes first and lists afterwards:
+//
+//   - Create writes its lock and plan, and waits until no prune has a lock. It waits again after it
+//     has written the manifest, and withdraws that if an object is gone. So its own lock only saves work.
+//   - Prune writes its lock, and leaves what a running plan could adopt. It starts over if it has not
+//     renewed the lock in time.
+//
+// Older releases ignore locks, and a full volume takes none. So Prune also looks for new plans before
+// each batch of deletions, and checks the backups that were completed meanwhile.
 //
 // # Restore
 //

@@ -45,6 +45,12 @@ type Manifest struct {
 	Deleted []string `json:"deleted,omitempty"`
 	// Missing are partitions that had no leader.
 	Missing []Missing `json:"missing,omitempty"`
+	// Gaps is nil in the documents of releases that do not record them. Find and Describe derive them
+	// from the plan then, or say in GapsUnknown why they cannot.
+	Gaps        []Gap  `json:"gaps,omitzero"`
+	GapsUnknown string `json:"-"`
+	// Locked says that the backup holds a lock while it runs. Only a plan has it.
+	Locked bool `json:"locked,omitempty"`
 	// Atomicity is nil in the backups of releases without transactions.
 	Atomicity *Atomicity `json:"atomicity,omitempty"`
 	Topics    []Topic    `json:"topics"`
@@ -157,6 +163,9 @@ func DecodeManifest(b []byte) (m Manifest, err error) {
 	}
 	if !validID(m.ID) || m.ClusterID == "" {
 		return m, fmt.Errorf("manifest of a backup: id %.50q of cluster %.50q", m.ID, m.ClusterID)
+	}
+	if err := checkGaps(m.Gaps); err != nil {
+		return m, fmt.Errorf("manifest of backup %s: %w", m.ID, err)
 	}
 	names, ids := make(map[string]bool), make(map[string]bool)
 	for _, t := range m.Topics {

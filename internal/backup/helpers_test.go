@@ -64,7 +64,7 @@ type watched struct {
 func (w *watched) note(name string, n *int) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.fail != nil {
+	if w.fail != nil && !strings.HasPrefix(name, locksPrefix) {
 		if err := w.fail(); err != nil {
 			return err
 		}

@@ -2,8 +2,6 @@ package backup
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"path"
 	"regexp"
 	"strings"
@@ -20,6 +18,7 @@ const (
 	manifestFile
 	partFile
 	dataFile
+	temporaryFile // of an unfinished write; its name is the store's own, even in an encrypted place
 )
 
 var layout = map[fileKind]*regexp.Regexp{
@@ -112,25 +111,4 @@ func (p *Part) checkListed(data map[string]file) error {
 		}
 	}
 	return nil
-}
-
-// errFilesRemoved means that a backup must begin anew, for example because it was pruned as abandoned.
-var errFilesRemoved = errors.New("files that the backup needs were removed meanwhile")
-
-// checkStored makes sure that the place still has what the backup has copied.
-func (c *creator) checkStored(ctx context.Context, m *Manifest) error {
-	data, err := listFiles(ctx, c.place, "data/")
-	if err != nil {
-		return err
-	}
-	err = eachPart(ctx, c.place, m, func(p *Part) error {
-		if _, missing := m.missing(p.Topic, p.Partition); missing { // it cannot be copied again
-			return nil
-		}
-		return p.checkListed(data)
-	})
-	if damage, ok := errors.AsType[*DamageError](err); ok {
-		return fmt.Errorf("%w: %s", errFilesRemoved, damage.Object)
-	}
-	return err
 }

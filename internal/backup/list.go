@@ -19,6 +19,7 @@ type Listed struct {
 
 	name   string
 	sha256 string
+	plan   string // its name, or ""
 }
 
 // List finds the backups in a place, oldest first. It reads none of them.
@@ -40,6 +41,9 @@ func List(ctx context.Context, place Place) (all []Listed, err error) {
 		if l == nil {
 			l = &Listed{ID: elements[1]}
 			found[l.ID] = l
+		}
+		if kind == "plan" {
+			l.plan = name
 		}
 		switch complete := kind == "manifest"; {
 		case l.name == "" || complete && !l.Complete:
@@ -64,7 +68,7 @@ func List(ctx context.Context, place Place) (all []Listed, err error) {
 func Describe(ctx context.Context, place Place) ([]Listed, error) {
 	all, err := List(ctx, place)
 	for i := range all {
-		if m, err := readManifest(ctx, place, all[i]); err != nil {
+		if m, err := readWithGaps(ctx, place, all[i]); err != nil {
 			all[i].Err = err
 		} else {
 			all[i].Manifest = &m
@@ -85,7 +89,7 @@ func Find(ctx context.Context, place Place, id string) (m Manifest, err error) {
 	for _, l := range slices.Backward(all) {
 		switch {
 		case id == "" && l.Complete || l.ID == id && l.Complete:
-			return readManifest(ctx, place, l)
+			return readWithGaps(ctx, place, l)
 		case l.ID == id:
 			return m, fmt.Errorf("backup %s in %s was interrupted: raftsman backup create resumes it", id, place)
 		}

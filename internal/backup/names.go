@@ -26,6 +26,7 @@ func partName(id, topicID string, p int32) string {
 func dataPrefix(topicID string, p int32) string { return fmt.Sprintf("data/%s/%d/", topicID, p) }
 
 const (
+	topicIDLength  = 36
 	documentSuffix = ".json"
 	batchesSuffix  = ".batches"
 )

@@ -20,6 +20,8 @@ type Part struct {
 	// Compacted says that records may have been removed from the midst.
 	Compacted bool     `json:"compacted,omitempty"`
 	Objects   []Object `json:"objects"` // by offset
+	// Gaps lie between Start and End, in order. No object spans one.
+	Gaps []Gap `json:"gaps,omitempty"`
 }
 
 // Object is some batches of a partition.
@@ -72,6 +74,9 @@ func DecodePart(b []byte) (p Part, err error) {
 	}
 	if !validTopic(p.Topic) || !validTopicID(p.TopicID) || p.Partition < 0 || p.Start < 0 || p.End < p.Start {
 		return p, fmt.Errorf("part of a backup: %.300q/%d from %d to %d", p.Topic, p.Partition, p.Start, p.End)
+	}
+	if err := checkGaps(p.Gaps); err != nil {
+		return p, fmt.Errorf("part of a backup: %w", err)
 	}
 	next := int64(0)
 	for i, o := range p.Objects {

@@ -18,7 +18,11 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
-// plan returns that of an interrupted backup, or writes a new one.
+// maxPlanAge is how long a plan can be resumed. A daily run must not finish yesterday's backup in
+// place of its own.
+const maxPlanAge = 12 * time.Hour
+
+// plan returns that of an interrupted backup, or writes a new one. It takes the backup's lock.
 func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err error) {
 	cluster, err := c.src.adm.BrokerMetadata(ctx)
 	if err != nil {
@@ -38,14 +42,19 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 		}
 		if why == "" {
 			c.opts.Note(fmt.Sprintf("backup %s was interrupted and is resumed", m.ID))
+			c.announce(ctx, m.ID)
 			return m, nil
 		}
 		c.opts.Note(fmt.Sprintf("backup %s was interrupted and %s; a new one begins", m.ID, why))
+		c.replaced = m.ID
+		if c.replacedParts, err = listParts(ctx, c.place, m.ID); err != nil {
+			return m, err
+		}
 	}
 	now := c.opts.Now().UTC().Truncate(time.Millisecond)
 	m = Manifest{
 		Format: Format, ID: now.Format(idLayout), ClusterID: cluster.Cluster, Created: now,
-		Selection: c.opts.Topics, NoGroups: c.opts.NoGroups, Topics: []Topic{}, Groups: []Group{},
+		Selection: c.opts.Topics, NoGroups: c.opts.NoGroups, Topics: []Topic{}, Groups: []Group{}, Gaps: []Gap{},
 	}
 	if slices.ContainsFunc(known, func(l Listed) bool { return l.ID >= m.ID }) {
 		return m, fmt.Errorf("%s has a backup dated now or later: check the clock", c.place)
@@ -73,6 +82,7 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 	if err := c.leaveOut(ctx, &m); err != nil {
 		return m, err
 	}
+	m.Locked = c.announce(ctx, m.ID)
 	_, err = putDocument(ctx, c.place, planName(m.ID), m)
 	return m, err
 }
@@ -99,6 +109,8 @@ func (c *creator) outdated(ctx context.Context, m *Manifest, cluster string) (wh
 		return "is of another cluster", nil
 	case !slices.Equal(m.Selection, c.opts.Topics) || m.NoGroups != c.opts.NoGroups:
 		return "is of other topics", nil
+	case c.opts.Now().Sub(m.Created) > maxPlanAge:
+		return fmt.Sprintf("began more than %.0f hours ago", maxPlanAge.Hours()), nil
 	case m.Atomicity == nil:
 		if may, err := c.src.mayHaveTransactions(ctx); may || err != nil {
 			return "is of a release that does not know transactions", err
@@ -128,6 +140,8 @@ func (c *creator) outdated(ctx context.Context, m *Manifest, cluster string) (wh
 				return fmt.Sprintf("%s/%d has no leader now", t.Name, i), nil
 			case led && p.end < planned.End:
 				return fmt.Sprintf("%s/%d ends at offset %d now, not at %d", t.Name, i, p.end, planned.End), nil
+			case led && p.start > planned.Start:
+				return fmt.Sprintf("%s/%d starts at offset %d now, not at %d", t.Name, i, p.start, planned.Start), nil
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,12 +19,15 @@ func day(n int) time.Time { return time.Date(2020, 1, n, 0, 0, 0, 0, time.UTC) }
 
 // storeBackup writes the backup of a day, with an object for each offset. Like Create in every
 // release, it writes the plan first and adopts the objects that exist.
-func storeBackup(t *testing.T, place Place, n int, start, end int64, complete bool) {
+func storeBackup(t *testing.T, place Place, n int, start, end int64, complete bool, changes ...func(*Manifest)) {
 	t.Helper()
 	ctx := t.Context()
 	partitions := []Partition{{Start: start, End: end}}
 	m := Manifest{Format: Format, ID: day(n).Format(idLayout), Created: day(n), ClusterID: "c",
 		Topics: []Topic{{Name: "t", ID: prunedTopic, ReplicationFactor: 1, Partitions: partitions}}}
+	for _, change := range changes {
+		change(&m)
+	}
 	_, err := putDocument(ctx, place, planName(m.ID), m)
 	noError(t, err)
 	have, err := listFiles(ctx, place, "data/")
@@ -81,14 +85,17 @@ func storedNames(t *testing.T, place Place) (names []string) {
 	return names
 }
 
-// stepped is a Place that does one operation at a time, unless before fails.
+// stepped is a Place that does one operation at a time, unless before fails. Locks are exempt.
 type stepped struct {
 	Place
 	mu     sync.Mutex
 	before func() error
 }
 
-func (s *stepped) step(do func() error) error {
+func (s *stepped) step(name string, do func() error) error {
+	if strings.HasPrefix(name, locksPrefix) {
+		return do()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.before(); err != nil {
@@ -98,15 +105,15 @@ func (s *stepped) step(do func() error) error {
 }
 
 func (s *stepped) Put(ctx context.Context, name string, data []byte) error {
-	return s.step(func() error { return s.Place.Put(ctx, name, data) })
+	return s.step(name, func() error { return s.Place.Put(ctx, name, data) })
 }
 
 func (s *stepped) Delete(ctx context.Context, name string) error {
-	return s.step(func() error { return s.Place.Delete(ctx, name) })
+	return s.step(name, func() error { return s.Place.Delete(ctx, name) })
 }
 
 func (s *stepped) List(ctx context.Context, prefix string, each func(string, int64) error) error {
-	return s.step(func() error { return s.Place.List(ctx, prefix, each) })
+	return s.step(prefix, func() error { return s.Place.List(ctx, prefix, each) })
 }
 
 func TestPruneKilledAtEveryStep(t *testing.T) {
@@ -133,25 +140,33 @@ func TestPruneKilledAtEveryStep(t *testing.T) {
 	}
 }
 
+// An older release ignores the lock. Its backup is unharmed, or prune names it.
 func TestBackupBeginsAtEveryStepOfPrune(t *testing.T) {
 	t.Parallel()
 	for _, complete := range []bool{false, true} {
+		harmed := 0
 		for at := 1; ; at++ {
-			place, step := tempPlace(t), 0
+			place, step, opts, said := tempPlace(t), 0, keepOne, ""
+			opts.Note = func(text string) { said += text }
 			storeHistory(t, place)
-			_, err := Prune(t.Context(), &stepped{Place: place, before: func() error {
+			_, failed := Prune(t.Context(), &stepped{Place: place, before: func() error {
 				if step++; step == at {
 					storeBackup(t, place, 4, 1, 5, complete)
 				}
 				return nil
-			}}, keepOne)
-			if noError(t, err); step < at {
+			}}, opts)
+			if step < at {
 				break
 			}
-			verifyAll(t, place)
-			if data, err := listFiles(t.Context(), place, "data/"); err != nil || len(data) != 4 {
-				t.Errorf("step %d: want offsets 1 to 4, got %v, %v", at, data, err)
+			if countFiles(t, place, "data/") == 4 {
+				noError(t, failed)
+				verifyAll(t, place)
+			} else if harmed++; (failed != nil) != complete || !strings.Contains(fmt.Sprint(said, failed), day(4).Format(idLayout)) {
+				t.Errorf("step %d: prune said %q, %v", at, said, failed)
 			}
+		}
+		if harmed > 1 {
+			t.Errorf("harmed at %d steps, want only the one between the last check and the deletion", harmed)
 		}
 	}
 }
@@ -181,10 +196,13 @@ func TestPruneRules(t *testing.T) {
 func TestPruneKeepsWhatNewerBackupsLack(t *testing.T) {
 	full := Manifest{Completed: day(1), Security: []byte("{}")}
 	for what, change := range map[string]func(*Manifest){
-		"a partition": func(m *Manifest) { m.Missing = []Missing{{}} },
-		"a topic":     func(m *Manifest) { m.LeftOut = []string{"t"} },
-		"groups":      func(m *Manifest) { m.NoGroups = true },
-		"security":    func(m *Manifest) { m.Security = nil },
+		"a partition":     func(m *Manifest) { m.Missing = []Missing{{}} },
+		"a topic":         func(m *Manifest) { m.LeftOut = []string{"t"} },
+		"records":         func(m *Manifest) { m.Gaps = []Gap{{}} },
+		"a deleted topic": func(m *Manifest) { m.Deleted = []string{"t"} },
+		"its plan":        func(m *Manifest) { m.GapsUnknown = "why" },
+		"groups":          func(m *Manifest) { m.NoGroups = true },
+		"security":        func(m *Manifest) { m.Security = nil },
 	} {
 		newest := full
 		change(&newest)

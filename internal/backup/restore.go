@@ -41,6 +41,7 @@ type RestoreOptions struct {
 // records from producers when all of it is done.
 func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, call Caller, opts RestoreOptions) (done Restored, err error) {
 	opts.begin()
+	defer lockForReading(ctx, place, m.ID).release(ctx)
 	r := restorer{place: place, m: m, src: newSource(client), target: target{call: call, note: opts.Note}, opts: &opts}
 	if r.topics, err = r.choose(); err != nil {
 		return done, err
@@ -98,7 +99,10 @@ func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, c
 	if err := r.each(ctx, r.open); err != nil {
 		return done, err
 	}
-	done.Groups, done.NotAtomic = len(groups), r.notAtomic
+	done = Restored{
+		Groups: len(groups), NotAtomic: r.notAtomic,
+		Whole: m.Whole(), LeftOut: m.LeftOut, Deleted: m.Deleted, Missing: m.Missing, Gaps: m.Gaps, GapsUnknown: m.GapsUnknown,
+	}
 	for _, t := range r.topics {
 		one := RestoredTopic{Topic: t.Name, As: t.into, Partitions: len(t.Partitions)}
 		for _, p := range t.Partitions {
@@ -115,6 +119,13 @@ type Restored struct {
 	Groups int             `json:"groups"`
 	// NotAtomic says why transactions may have been restored in part.
 	NotAtomic string `json:"not_atomic,omitempty"`
+	// The rest says what the backup lacks, as its Manifest does.
+	Whole       bool      `json:"whole"`
+	LeftOut     []string  `json:"left_out,omitempty"`
+	Deleted     []string  `json:"deleted,omitempty"`
+	Missing     []Missing `json:"missing,omitempty"`
+	Gaps        []Gap     `json:"gaps,omitempty"`
+	GapsUnknown string    `json:"gaps_unknown,omitempty"`
 }
 
 // RestoredTopic is one of them.

@@ -116,7 +116,7 @@ func (r *restorer) fill(ctx context.Context, t chosen, index int32) (err error) 
 		at = o.Next
 		r.opts.report()
 	}
-	if next < part.End { // compaction had removed the last records while they were backed up
+	if next < part.End { // the last records were removed before they were copied
 		_, err = r.target.fill(ctx, to, record.Empty(part.End-1))
 	}
 	return err

@@ -23,6 +23,7 @@ type VerifyOptions struct {
 // reading, or what kept it from looking at all; damage is told of as it is found.
 func Verify(ctx context.Context, place Place, m Manifest, opts VerifyOptions) error {
 	opts.begin()
+	defer lockForReading(ctx, place, m.ID).release(ctx)
 	for _, t := range m.Topics {
 		for _, p := range t.Partitions {
 			opts.done.partitions.Add(1)

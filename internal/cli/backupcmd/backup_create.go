@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +19,7 @@ func newBackupCreate() *cobra.Command {
 	var (
 		kafka    cmdutil.KafkaFlags
 		security bool
+		whole    bool
 		place    placeFlags
 		work     workFlags
 		opts     backup.CreateOptions
@@ -37,7 +39,8 @@ a moment at the start, and compaction waits until a partition is copied.
 Topics that are being restored are skipped, and a partition without a leader keeps its content from
 the previous backup. In both cases, and if transactions cannot be kept atomic, the backup is
 completed and the exit code is 1. A topic that is deleted before it is copied is left out, which is
-an error only if it was given by name.
+an error only if it was given by name. Records that retention or a trim removes before they are
+copied are named, which is an error only if the backup has no records left.
 
 ` + placeHelp + `
 
@@ -77,6 +80,9 @@ docs/operations/backup.md`,
 			if err != nil && cmd.Context().Err() != nil {
 				return fmt.Errorf("interrupted; run the same command to resume (%w)", err)
 			}
+			if errors.Is(err, syscall.ENOSPC) {
+				return fmt.Errorf("%w; add space, or remove old backups with raftsman backup prune", err)
+			}
 			if err != nil {
 				return damaged(err)
 			}
@@ -88,10 +94,18 @@ docs/operations/backup.md`,
 			if err == nil && len(m.LeftOut) > 0 {
 				err = fmt.Errorf("%s: make another backup when they are restored; if the restore was abandoned, delete them", row.leftOut())
 			}
-			if slices.ContainsFunc(m.Deleted, func(name string) bool { return slices.Contains(opts.Topics, name) }) {
+			if slices.ContainsFunc(m.Deleted, func(name string) bool { return whole || slices.Contains(opts.Topics, name) }) {
 				err = errors.Join(err, errors.New(row.deleted()))
 			} else if len(m.Deleted) > 0 {
 				w.Note(row.deleted())
+			}
+			if len(m.Gaps) > 0 {
+				gaps := row.gaps() + "; to avoid that, back up more often or faster (--rate, --concurrency), or raise the retention"
+				if whole || row.Batches == 0 {
+					err = errors.Join(err, errors.New(gaps))
+				} else {
+					w.Note(gaps)
+				}
 			}
 			if len(m.Missing) > 0 {
 				err = errors.Join(err, fmt.Errorf("%s; see raftsman cluster health, and make another backup then", row.missing()))
@@ -109,6 +123,7 @@ docs/operations/backup.md`,
 	cmd.Flags().IntVar(&opts.ObjectBytes, "object-bytes", backup.DefaultObjectBytes, "approximate size of a backup object, in bytes")
 	flagvalue.Sizes(cmd.Flags(), "object-bytes")
 	cmd.Flags().BoolVar(&security, "security", false, "also back up users, ACLs, quotas, deny files and the CA; needs --key-file and a superuser")
+	cmd.Flags().BoolVar(&whole, "require-whole", false, "exit with 1 if the backup lacks any records; it is still completed")
 	kafka.Bind(cmd)
 	place.bind(cmd)
 	work.bind(cmd)

@@ -18,26 +18,32 @@ import (
 
 // backupRow is a backup as it is shown.
 type backupRow struct {
-	ID         string            `json:"id"`
-	State      string            `json:"state"` // complete, interrupted or damaged
-	Cluster    string            `json:"cluster_id,omitempty"`
-	Created    time.Time         `json:"created,omitzero"`
-	Completed  time.Time         `json:"completed,omitzero"`
-	Topics     []string          `json:"topics"`
-	Partitions int               `json:"partitions"`
-	LeftOut    []string          `json:"left_out,omitempty"` // they were being restored
-	Deleted    []string          `json:"deleted,omitempty"`  // before they were copied
-	Missing    []backup.Missing  `json:"missing,omitempty"`  // they had no leader
-	Atomicity  *backup.Atomicity `json:"atomicity,omitempty"`
-	Groups     int               `json:"groups"`
-	Security   bool              `json:"security,omitempty"` // it has the security state
-	Batches    int64             `json:"batches"`
-	Bytes      int64             `json:"bytes"`
-	Error      string            `json:"error,omitempty"`
+	ID          string            `json:"id"`
+	State       string            `json:"state"` // complete, interrupted or damaged
+	Cluster     string            `json:"cluster_id,omitempty"`
+	Created     time.Time         `json:"created,omitzero"`
+	Completed   time.Time         `json:"completed,omitzero"`
+	Topics      []string          `json:"topics"`
+	Partitions  int               `json:"partitions"`
+	LeftOut     []string          `json:"left_out,omitempty"` // they were being restored
+	Deleted     []string          `json:"deleted,omitempty"`  // before they were copied
+	Missing     []backup.Missing  `json:"missing,omitempty"`  // they had no leader
+	Gaps        []backup.Gap      `json:"gaps,omitempty"`
+	GapsUnknown string            `json:"gaps_unknown,omitempty"` // why
+	Whole       bool              `json:"whole"`
+	Atomicity   *backup.Atomicity `json:"atomicity,omitempty"`
+	Groups      int               `json:"groups"`
+	Security    bool              `json:"security,omitempty"` // it has the security state
+	Batches     int64             `json:"batches"`
+	Bytes       int64             `json:"bytes"`
+	Error       string            `json:"error,omitempty"`
+
+	partial bool
 }
 
 func rowOf(m backup.Manifest) backupRow {
 	row := backupRow{ID: m.ID, State: "complete", Cluster: m.ClusterID, Created: m.Created, Completed: m.Completed, Topics: []string{}, LeftOut: m.LeftOut, Deleted: m.Deleted, Missing: m.Missing, Atomicity: m.Atomicity, Groups: len(m.Groups), Security: m.Security != nil}
+	row.Gaps, row.GapsUnknown, row.Whole, row.partial = m.Gaps, m.GapsUnknown, m.Whole(), m.Partial()
 	row.Partitions, row.Batches, row.Bytes = m.Totals()
 	for _, t := range m.Topics {
 		row.Topics = append(row.Topics, t.Name)
@@ -91,6 +97,9 @@ func backupTable(w io.Writer, rows []backupRow) {
 	}
 	output.Cells(w, header...)
 	for _, r := range rows {
+		if r.State == "complete" && r.partial {
+			r.State = "complete-with-gaps"
+		}
 		cells := []any{r.ID, r.State, len(r.Topics), r.Partitions, r.Groups, r.Batches, health.Size(r.Bytes), cmp.Or(r.Cluster, "-"), r.Security}
 		output.Cells(w, cells[:len(header)]...)
 	}
@@ -132,15 +141,7 @@ func newBackupList() *cobra.Command {
 			return output.Render(cmd, form, rows, func(w io.Writer) {
 				backupTable(w, rows)
 				for _, r := range rows {
-					if len(r.LeftOut) > 0 {
-						fmt.Fprintf(w, "\n%s\n", r.leftOut())
-					}
-					if len(r.Deleted) > 0 {
-						fmt.Fprintf(w, "\n%s\n", r.deleted())
-					}
-					if len(r.Missing) > 0 {
-						fmt.Fprintf(w, "\n%s\n", r.missing())
-					}
+					r.printLacks(w)
 					if why := r.notAtomic(); why != "" {
 						fmt.Fprintf(w, "\n%s\n", why)
 					}

@@ -26,7 +26,8 @@ func newBackupPrune() *cobra.Command {
 		Short: "Remove old backups",
 		Long: `Removes the backups that neither --keep-last nor --keep-within keeps, and the data that no kept
 backup needs. Backups are counted separately for each cluster and selection of topics, and the newest
-complete one of each always stays. It needs no cluster. Repeat it if it is interrupted.
+complete one of each always stays. A backup that lacks records does not count against a whole one.
+It needs no cluster and no free space. Repeat it if it is interrupted.
 
 ` + placeHelp + `
 
@@ -45,7 +46,8 @@ docs/operations/backup.md`,
 			if err != nil {
 				return err
 			}
-			opts.Now = time.Now()
+			opts.Now, opts.MinFree = time.Now(), backup.DefaultMinFree
+			opts.Note = func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), text) }
 			done, err := backup.Prune(cmd.Context(), from, opts)
 			if err != nil {
 				return damaged(err)
@@ -56,7 +58,7 @@ docs/operations/backup.md`,
 	f := cmd.Flags()
 	f.IntVar(&opts.KeepLast, "keep-last", 0, "keep this many of the newest complete backups")
 	f.DurationVar(&opts.KeepWithin, "keep-within", 0, "keep the complete backups up to this age")
-	f.DurationVar(&opts.AbandonedAfter, "abandoned-after", backup.DefaultAbandonedAfter, "remove an incomplete backup this long after the next one began; must be longer than a backup takes")
+	f.DurationVar(&opts.AbandonedAfter, "abandoned-after", backup.DefaultAbandonedAfter, "remove an incomplete backup this long after the next one began, and an interrupted one's data this long after its start; must be longer than a backup takes")
 	f.BoolVar(&opts.DryRun, "dry-run", false, "show what would be removed, and remove nothing")
 	place.bind(cmd)
 	form.Bind(cmd)
@@ -70,6 +72,9 @@ func prunedTable(w io.Writer, done backup.Pruned) {
 		if d.Keep {
 			action = "keep"
 		}
+		if d.Partial {
+			d.Reason += "; lacks records, see raftsman backup list"
+		}
 		output.Cells(w, d.ID, action, d.Reason)
 	}
 	verb := "removed"
@@ -78,6 +83,6 @@ func prunedTable(w io.Writer, done backup.Pruned) {
 	}
 	fmt.Fprintf(w, "\n%s %s, %s\n", verb, output.Plural(done.Files, "file", "files"), health.Size(done.Bytes))
 	if done.HeldBytes > 0 {
-		fmt.Fprintf(w, "left %s that a running or interrupted backup may use\n", health.Size(done.HeldBytes))
+		fmt.Fprintf(w, "left %s that a running or interrupted backup may use; see --abandoned-after\n", health.Size(done.HeldBytes))
 	}
 }

@@ -80,14 +80,9 @@ docs/operations/backup.md`,
 			if m.Security != nil {
 				w.Note("this command leaves users, ACLs, quotas and the CA as they are; raftsman backup restore-security puts them into a new cluster")
 			}
-			if len(m.Deleted) > 0 {
-				w.Note(rowOf(m).deleted())
-			}
-			if len(m.LeftOut) > 0 {
-				w.Note(rowOf(m).leftOut())
-			}
-			if len(m.Missing) > 0 {
-				w.Note(rowOf(m).missing())
+			row := rowOf(m)
+			for _, line := range row.lacks() {
+				w.Note(line)
 			}
 			done, err := backup.Restore(cmd.Context(), from, m, client, backupCaller(&to, cmd), opts)
 			end()
@@ -106,6 +101,7 @@ docs/operations/backup.md`,
 				if done.NotAtomic != "" {
 					fmt.Fprintf(w, "transactions may be restored in part: %s\n", done.NotAtomic)
 				}
+				row.printLacks(w)
 			})
 		},
 	}

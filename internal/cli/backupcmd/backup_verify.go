@@ -23,13 +23,15 @@ func newBackupVerify() *cobra.Command {
 		place placeFlags
 		work  workFlags
 		id    string
+		whole bool
 		form  output.Format
 	)
 	cmd := &cobra.Command{
 		Use:   "verify PLACE",
 		Short: "Verify the checksums of a backup",
 		Long: `Reads a whole backup and reports corruption by object, bytes, partition and offsets. It needs no
-cluster. Exit codes: 0 intact; 3 corrupt; 1 the backup could not be read.
+cluster. It also names the records that the backup never had.
+Exit codes: 0 intact; 3 corrupt, or not whole with --require-whole; 1 the backup could not be read.
 
 ` + placeHelp,
 		Example: `  raftsman backup verify /var/backups/raftsman
@@ -55,10 +57,11 @@ cluster. Exit codes: 0 intact; 3 corrupt; 1 the backup could not be read.
 				return err
 			}
 			if len(v.Damage) > 0 {
-				v.State = "damaged"
+				v.State, v.Whole = "damaged", false
 			}
 			err = output.Render(cmd, form, v, func(w io.Writer) {
 				v.table(w)
+				v.printLacks(w)
 				if why := v.notAtomic(); why != "" {
 					fmt.Fprintf(w, "\n%s\n", why)
 				}
@@ -66,13 +69,14 @@ cluster. Exit codes: 0 intact; 3 corrupt; 1 the backup could not be read.
 					fmt.Fprintf(w, "\n%v\n", d)
 				}
 			})
-			if err == nil && len(v.Damage) > 0 {
+			if err == nil && (len(v.Damage) > 0 || whole && !v.Whole) {
 				err = exitcode.With(exitcode.Refused, nil)
 			}
 			return err
 		},
 	}
 	cmd.Flags().StringVar(&id, "id", "", "backup to use (default: the newest complete one)")
+	cmd.Flags().BoolVar(&whole, "require-whole", false, "exit with 3 unless the backup is known to lack no records")
 	place.bind(cmd)
 	work.bind(cmd)
 	form.Bind(cmd)
