@@ -26,19 +26,34 @@ type credentialChain struct {
 	err     error
 	retryAt time.Time
 	settled bool // no request was refused since
+	overdue bool // a renewal has failed, and value stands until retryAt because it is still valid
 }
 
 // RetrieveWithCredContext implements credentials.Provider.
 func (c *credentialChain) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !time.Now().Before(c.retryAt) {
-		c.value, c.err = c.searchLocked(cc)
-		if c.settled = true; c.err != nil || c.chosen == nil {
-			c.retryAt = time.Now().Add(searchPause)
-		}
+	if time.Now().Before(c.retryAt) {
+		return c.value, c.err
+	}
+	value, err := c.searchLocked(cc)
+	left := time.Until(c.value.Expiration)
+	if c.overdue = err != nil && c.err == nil && left > 0; c.overdue {
+		// Requests wait for each attempt, so attempts are rare while much time is left.
+		c.retryAt = time.Now().Add(min(max(left/4, searchPause), left))
+		return c.value, nil
+	}
+	if c.value, c.err, c.settled = value, err, true; err != nil || c.chosen == nil {
+		c.retryAt = time.Now().Add(searchPause)
 	}
 	return c.value, c.err
+}
+
+// current returns the last result without renewing it.
+func (c *credentialChain) current() credentials.Value {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.value
 }
 
 func (c *credentialChain) searchLocked(cc *credentials.CredContext) (credentials.Value, error) {
@@ -76,7 +91,7 @@ func (c *credentialChain) IsExpired() bool {
 	if c.chosen == nil {
 		return c.err != nil || !c.settled
 	}
-	return c.err != nil || c.chosen.IsExpired()
+	return c.err != nil || c.overdue || c.chosen.IsExpired()
 }
 
 // refused notes that the store has refused a request, and says where the credentials came from.

@@ -99,6 +99,6 @@ func TestCredentialsAreRenewedFromTheSameSource(t *testing.T) {
 		expect.That(v.AccessKeyID, err, chain.IsExpired()).Is(t, "a", nil, year == 2000)
 	}
 	process.command = " "
-	_, err := chain.Retrieve()
-	expect.That(err, chain.IsExpired()).Is(t, expect.Error, true)
+	v, err := chain.Retrieve()
+	expect.That(v.AccessKeyID, err, chain.IsExpired()).Is(t, "a", nil, true)
 }

@@ -26,9 +26,17 @@ func newCancellable(inner Store) Store {
 	return &cancellable{inner, make(slots, maxCalls), make(slots, maxCalls)}
 }
 
+// unwrap removes the wrappers that only observe a store.
+func unwrap(s Store) Store {
+	if w, ok := s.(interface{ Unwrap() Store }); ok {
+		return unwrap(w.Unwrap())
+	}
+	return s
+}
+
 // backend returns the directory or bucket of a store from Open or Dir, and otherwise nil.
 func backend(s Store) Store {
-	if c, ok := s.(*cancellable); ok {
+	if c, ok := unwrap(s).(*cancellable); ok {
 		return c.inner
 	}
 	return nil
@@ -92,6 +100,18 @@ func (c *cancellable) ReadRange(ctx context.Context, name string, buf []byte, po
 
 func (c *cancellable) Delete(ctx context.Context, name string) error {
 	return c.calls.run(ctx, func() error { return c.inner.Delete(ctx, name) })
+}
+
+func (c *cancellable) DeleteBulk(ctx context.Context, names []string) (map[string]error, error) {
+	var results map[string]error
+	err := c.calls.run(ctx, func() (err error) {
+		results, err = DeleteBulk(ctx, c.inner, names)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return results, nil
 }
 
 // List never calls each after it has returned.

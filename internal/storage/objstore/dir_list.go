@@ -28,7 +28,7 @@ func DeleteUnfinished(ctx context.Context, s Store, prefix string) error {
 	if !ok {
 		return nil
 	}
-	return s.(*cancellable).calls.run(ctx, func() error { return d.deleteUnfinished(ctx, prefix) })
+	return unwrap(s).(*cancellable).calls.run(ctx, func() error { return d.deleteUnfinished(ctx, prefix) })
 }
 
 func (d *dir) deleteUnfinished(ctx context.Context, prefix string) error {

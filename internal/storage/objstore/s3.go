@@ -17,24 +17,11 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/raftsman/raftsman/internal/pace"
 )
-
-// S3Options say how to reach an S3-compatible store. Defaults come from the environment
-// and the shared configuration files, as for the AWS CLI.
-type S3Options struct {
-	// Endpoint is http://HOST:PORT or https://HOST; default Amazon's.
-	Endpoint string
-	// Region is needed by some stores.
-	Region string
-	// Stall is how long a request may move no byte before it is tried again; default 30 s.
-	Stall time.Duration
-	// ProcessTimeout ends a credential_process; by default it may wait for a person to log in.
-	ProcessTimeout time.Duration
-	// Transport is for tests; may be nil.
-	Transport http.RoundTripper
-}
 
 const (
 	// s3Tries is how often something is tried that makes no progress.
@@ -48,6 +35,9 @@ type s3Store struct {
 	credentials    *credentialChain
 	endpoint       string
 	bucket, prefix string
+
+	encryption      encrypt.ServerSide // nil: none is requested
+	throttleTimeout time.Duration
 }
 
 func openS3(bucket, prefix string, o S3Options) (Store, error) {
@@ -61,7 +51,14 @@ func openS3(bucket, prefix string, o S3Options) (Store, error) {
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" {
 		return nil, fmt.Errorf("S3 endpoint %q: it must be http://HOST:PORT or https://HOST", Redact(endpoint))
 	}
-	s := &s3Store{credentials: &credentialChain{}, endpoint: u.Scheme + "://" + u.Host, bucket: bucket, prefix: prefix}
+	s := &s3Store{credentials: &credentialChain{}, endpoint: u.Scheme + "://" + u.Host, bucket: bucket, prefix: prefix, throttleTimeout: o.ThrottleTimeout}
+	lookup, err := o.bucketLookup(u)
+	if err != nil {
+		return nil, err
+	}
+	if s.encryption, err = o.encryption(); err != nil {
+		return nil, err
+	}
 	if o.Transport == nil {
 		if o.Transport, err = profile.transport(u.Scheme == "https"); err != nil {
 			return nil, err
@@ -72,7 +69,7 @@ func openS3(bucket, prefix string, o S3Options) (Store, error) {
 	}
 	s.client, err = minio.New(u.Host, &minio.Options{
 		Creds: credentials.New(s.credentials), Secure: u.Scheme == "https", Region: cmp.Or(o.Region, profile.region()),
-		Transport: stallGuard{o.Transport, cmp.Or(o.Stall, 30*time.Second)}, MaxRetries: s3Tries,
+		Transport: regionRouter{stallGuard{o.Transport, cmp.Or(o.Stall, 30*time.Second)}, s}, MaxRetries: s3Tries, BucketLookup: lookup,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("S3 endpoint %q: %w", s.endpoint, err)
@@ -101,21 +98,31 @@ func (s *s3Store) key(name string) string {
 
 // Put implements Store. The store gets a checksum of its own to compare.
 func (s *s3Store) Put(ctx context.Context, name string, data []byte) error {
-	_, err := s.client.PutObject(ctx, s.bucket, s.key(name), bytes.NewReader(data), int64(len(data)),
-		minio.PutObjectOptions{ContentType: contentType, SendContentMd5: true, DisableMultipart: true})
-	return s.explain("write", name, err)
+	opts := minio.PutObjectOptions{
+		ContentType: contentType, SendContentMd5: true, DisableMultipart: true, ServerSideEncryption: s.encryption,
+		DisableContentSha256: s3utils.IsAmazonEndpoint(*s.client.EndpointURL()), // regionRouter cannot sign a body's chunks again
+	}
+	return s.explain("write", name, s.do(ctx, func() error {
+		_, err := s.client.PutObject(ctx, s.bucket, s.key(name), bytes.NewReader(data), int64(len(data)), opts)
+		return err
+	}))
 }
 
 // Upload implements Store. The signature covers the MD5 sum, so the data needs no SHA-256.
 func (s *s3Store) Upload(ctx context.Context, name string, data *io.SectionReader, sum [md5.Size]byte) error {
-	_, err := minio.Core{Client: s.client}.PutObject(ctx, s.bucket, s.key(name), io.NewSectionReader(data, 0, data.Size()), data.Size(),
-		base64.StdEncoding.EncodeToString(sum[:]), "", minio.PutObjectOptions{ContentType: contentType, DisableContentSha256: true})
-	return s.explain("write", name, err)
+	opts := minio.PutObjectOptions{ContentType: contentType, DisableContentSha256: true, ServerSideEncryption: s.encryption}
+	return s.explain("write", name, s.do(ctx, func() error {
+		_, err := minio.Core{Client: s.client}.PutObject(ctx, s.bucket, s.key(name), io.NewSectionReader(data, 0, data.Size()), data.Size(),
+			base64.StdEncoding.EncodeToString(sum[:]), "", opts)
+		return err
+	}))
 }
 
 // Delete implements Store.
 func (s *s3Store) Delete(ctx context.Context, name string) error {
-	err := s.explain("delete", name, s.client.RemoveObject(ctx, s.bucket, s.key(name), minio.RemoveObjectOptions{}))
+	err := s.explain("delete", name, s.do(ctx, func() error {
+		return s.client.RemoveObject(ctx, s.bucket, s.key(name), minio.RemoveObjectOptions{})
+	}))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -130,7 +137,7 @@ func (s *s3Store) Get(ctx context.Context, name string, limit int64) ([]byte, er
 		if len(data) > 0 {
 			opts.Set("Range", fmt.Sprintf("bytes=%d-", len(data)))
 		}
-		body, _, header, err := minio.Core{Client: s.client}.GetObject(ctx, s.bucket, s.key(name), opts)
+		body, _, header, err := s.open(ctx, name, opts)
 		if err != nil { // the client has retried
 			return nil, s.explain("read", name, err)
 		}
@@ -153,6 +160,14 @@ func (s *s3Store) Get(ctx context.Context, name string, limit int64) ([]byte, er
 	}
 }
 
+func (s *s3Store) open(ctx context.Context, name string, opts minio.GetObjectOptions) (body io.ReadCloser, info minio.ObjectInfo, header http.Header, err error) {
+	err = s.do(ctx, func() error {
+		body, info, header, err = minio.Core{Client: s.client}.GetObject(ctx, s.bucket, s.key(name), opts)
+		return err
+	})
+	return body, info, header, err
+}
+
 func readAll(r io.Reader, limit int64) ([]byte, error) {
 	data, err := io.ReadAll(io.LimitReader(r, limit+1))
 	if err == nil && int64(len(data)) > limit {
@@ -164,7 +179,7 @@ func readAll(r io.Reader, limit int64) ([]byte, error) {
 // List implements Store. A listing that is cut off goes on behind its last name.
 func (s *s3Store) List(ctx context.Context, prefix string, each func(name string, bytes int64) error) error {
 	opts := minio.ListObjectsOptions{Prefix: s.key(prefix), Recursive: true}
-	for tries := 1; ; tries++ {
+	for tries, throttle := 1, s.throttle(); ; tries++ {
 		var failed error
 		for o := range s.client.ListObjectsIter(ctx, s.bucket, opts) {
 			if failed = o.Err; failed != nil {
@@ -173,10 +188,14 @@ func (s *s3Store) List(ctx context.Context, prefix string, each func(name string
 			if err := each(strings.TrimPrefix(o.Key, s.key("")), o.Size); err != nil {
 				return err
 			}
-			opts.StartAfter, tries = o.Key, 0
+			opts.StartAfter, tries, throttle.since = o.Key, 0, time.Time{}
 		}
 		if failed == nil {
 			return ctx.Err()
+		}
+		if throttle.retries(ctx, failed) {
+			tries = 0
+			continue
 		}
 		var retried *url.Error // by the client; it does not retry a body
 		if minio.ToErrorResponse(failed).StatusCode != 0 || errors.As(failed, &retried) || tries == s3Tries || pace.Sleep(ctx, time.Duration(tries)*retryAfter) != nil {
@@ -190,6 +209,8 @@ func (s *s3Store) explain(what, name string, err error) error {
 	switch answer := minio.ToErrorResponse(err); {
 	case err == nil:
 		return nil
+	case answer.StatusCode == http.StatusNotFound && answer.XMLName.Local == "": // the client has made up the code
+		err = errors.New("the response is a 404 without an S3 error: check the endpoint, --s3-addressing and any proxy")
 	case answer.Code == minio.NoSuchKey:
 		return fmt.Errorf("%s in %s: %w", name, s, fs.ErrNotExist)
 	case errors.Is(err, fs.ErrNotExist): // a file of the credentials, which must not pass for a missing object

@@ -35,7 +35,7 @@ func (s *s3Store) ReadRange(ctx context.Context, name string, buf []byte, pos in
 func (s *s3Store) openRange(ctx context.Context, name string, pos, end int64) (io.ReadCloser, error) {
 	var opts minio.GetObjectOptions
 	opts.Set("Range", fmt.Sprintf("bytes=%d-%d", pos, end-1))
-	body, info, header, err := minio.Core{Client: s.client}.GetObject(ctx, s.bucket, s.key(name), opts)
+	body, info, header, err := s.open(ctx, name, opts)
 	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
 		return nil, tooShort(end)
 	} else if err != nil {

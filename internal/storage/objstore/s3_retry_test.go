@@ -75,7 +75,7 @@ func TestS3RetriesWhileItMakesProgress(t *testing.T) {
 		s, _ := scripted(t, o, func(_ int, r *http.Response) { r.Header.Set("Content-Length", "0") })
 		expect.That(s.ReadRange(ctx, "a", buf, 1), ListUnfinished(ctx, s, "", nil), Endpoint(s)).Is(t, ErrTooShort, nil, o.Endpoint)
 		expect.That(errors.Is(backend(s).(*s3Store).explain("read", "a", fs.ErrNotExist), fs.ErrNotExist)).Is(t, false)
-		s, _ = scripted(t, o, func(_ int, r *http.Response) { r.StatusCode = http.StatusNotFound })
+		s, _ = scripted(t, o, func(_ int, r *http.Response) { refuse(r, http.StatusNotFound, "NoSuchKey") })
 		noError(t, s.Delete(ctx, "a"))
 	})
 }
