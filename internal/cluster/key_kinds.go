@@ -67,6 +67,8 @@ var keyKinds = []keySpec{
 	{groupConfigs, parseEscaped, restoreNewest, strictField(func(v *View, k parsedKey) (*map[string]GroupConfig, string) { return &v.GroupConfigs, k.name }, loadGroupConfig, "config")},
 	{kindOp, parseValid(ValidateOpID), restoreMerged, mapField(func(v *View, k parsedKey) (*map[string]Op, string) { return &v.Ops, k.name }, loadOp)},
 	{keyTieredStorage, nil, restoreLastValid, valueField(func(v *View) *TieredStorage { return &v.TieredStorage }, decodeTieredStorage)},
+	{keyStoreSigns, nil, restoreLastValid, valueField(func(v *View) *StoreSigns { return &v.StoreSigns }, decodeStoreSigns)},
+	{KeyStoreClaim, nil, restoreLastValid, valueField(func(v *View) *string { return &v.StoreClaim }, decodeStoreClaim)},
 	{kindMirror, parseValid(ValidateMirrorName), restoreLastValid, viewField{putMirror, func(d *draft, k parsedKey) { delete(writable(d, &d.next.Mirrors), k.name) }}},
 
 	{"security", nil, restoreLastValid, viewField{putSecurity, func(d *draft, _ parsedKey) { d.next.Security = nil }}},

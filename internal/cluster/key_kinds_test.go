@@ -36,6 +36,8 @@ func TestEveryKindOfKeyIsPutAndDeleted(t *testing.T) {
 		GroupConfigKey("a/b"): `{"config":{}}`,
 		k.Op("o"):             `{"kind":"drain","node":1}`,
 		k.TieredStorage():     `{"id":"s"}`,
+		keyStoreSigns:         `{"own":[{"number":1,"token":"a"}]}`,
+		KeyStoreClaim:         `a`,
 		k.Mirror("m"):         `{"mirror_id":"M","from":["h:1"]}`,
 		k.Security():          `{"by":1}`,
 		k.Enforced():          `true`,

@@ -44,6 +44,8 @@ type View struct {
 	Halt         *Freeze                // the key frozen; nil when there is none
 
 	TieredStorage TieredStorage
+	StoreSigns    StoreSigns
+	StoreClaim    string            // the value of KeyStoreClaim
 	Mirrors       map[string]Mirror // by name
 
 	// Broken maps keys (below the base) whose value makes no sense to the

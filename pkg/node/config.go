@@ -120,6 +120,13 @@ type Config struct {
 	S3Endpoint string
 	// S3Region is the bucket's region (--s3-region). Default: that of AWS's environment variables or profile.
 	S3Region string
+	// S3Addressing is "path" for HOST/BUCKET, or "virtual" for BUCKET.HOST (--s3-addressing). Default:
+	// "auto", which depends on the endpoint.
+	S3Addressing string
+	// S3SSE is the server-side encryption of new objects (--s3-sse): "AES256" or "aws:kms". Default: the bucket's.
+	S3SSE string
+	// S3SSEKey is the id or ARN of their KMS key (--s3-sse-key), and implies "aws:kms". Default: the store's.
+	S3SSEKey string
 
 	// MirrorCredentialsDir holds the profiles, NAME.yaml, with which mirrors log in to their sources
 	// (--mirror-credentials-dir). Default: none.

@@ -212,7 +212,7 @@ func (n *Node) openSupervision() (err error) {
 		Self: n.ID(), FS: c.FS, DataDir: c.DataDir, MinFreeDisk: c.MinFreeDisk, SlowDiskRecovery: c.SlowDiskRecovery, SessionTTL: c.SessionTTL, Clock: n.clock,
 		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Leaders: n.leaders, Replicas: n.replicas,
 		Changes: n.changes, Watchdog: n.turns, Logger: n.log, Readiness: n.readiness, EtcdState: c.etcdState, MirrorProblems: n.mirrorProblems, ShareProblems: n.shareProblems,
-		WALDir: c.WALDir, MinFreeWAL: c.minFreeWAL(), DataStalled: n.disk.Stalled, Tiering: n.tiering, StoreMeter: n.storeMeter,
+		WALDir: c.WALDir, MinFreeWAL: c.minFreeWAL(), DataStalled: n.disk.Stalled, Tiering: n.tiering, StoreMeter: n.storeMeter, StoreProblems: n.tierStore.Problems,
 		RecoveryFree: n.volume.RecoveryFree(c.MinFreeDisk), AmpleFree: 2 * n.volume.MinFree(), Headroom: n.volume.Headroom(), PurgeFailure: n.tierStore.PurgeFailure,
 		OnFull:  func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
 		OnSlow:  func(is bool) { n.handover.Exclude(leadership.DiskSlow, is) },

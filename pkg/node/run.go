@@ -84,6 +84,7 @@ func (n *Node) Run(stop context.Context) (err error) {
 	n.loops.Go(func() {
 		defer close(drained)
 		n.handover.Drain(ctx, n.hurry)
+		n.tierStore.Leave(ctx)
 		select {
 		case <-time.After(n.cfg.ShutdownDelay):
 		case <-n.hurry:

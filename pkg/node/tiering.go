@@ -20,7 +20,9 @@ func (c *Config) objectStore() (ObjectStore, error) {
 	if c.ObjectStore != nil || c.TieredStorage == "" {
 		return c.ObjectStore, nil
 	}
-	return objstore.Open(c.TieredStorage, objstore.S3Options{Endpoint: c.S3Endpoint, Region: c.S3Region, ProcessTimeout: time.Minute})
+	return objstore.Open(c.TieredStorage, objstore.S3Options{
+		Endpoint: c.S3Endpoint, Region: c.S3Region, Addressing: c.S3Addressing, SSE: c.S3SSE, SSEKey: c.S3SSEKey, ProcessTimeout: time.Minute,
+	})
 }
 
 // validateTiering ignores the S3 settings of a node without a store: the environment may have them for backups.
@@ -52,12 +54,13 @@ func (n *Node) openTiering() error {
 	}
 	n.tierStore = tierstore.New(tierstore.Options{
 		Self: n.ID(), ClusterID: n.ClusterID(), Objects: objects, Metadata: n.store, Logger: n.log, Changed: n.reportSoon,
+		Address: func() string { _, http := n.advertisedAddrs(); return http },
 	})
 	opts := tiering.Options{
 		ClusterID: n.ClusterID(), CacheBytes: n.cfg.memory().RemoteCache(), Workers: n.cfg.cores().Uploaders(), Logger: n.log, Now: n.clock.Now,
 	}
 	if objects != nil {
-		opts.Store, opts.Identity = objects, n.tierStore
+		opts.Store, opts.Identity, opts.MayDelete = objects, n.tierStore, n.tierStore.MayDelete
 	}
 	n.tiering = tiering.New(opts)
 	return nil

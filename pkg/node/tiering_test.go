@@ -27,4 +27,10 @@ func TestValidateTieredStorage(t *testing.T) {
 	check("s3://key:hidden@bucket", endpoint, "AWS_SECRET_ACCESS_KEY")
 	check("s3://bucket", "http://key:hidden@127.0.0.1:1", "--s3-endpoint")
 	check("s3://bucket", "127.0.0.1:1", "http://HOST:PORT")
+	for want, c := range map[string]Config{"--s3-addressing": {S3Addressing: "dns"}, "--s3-sse-key": {S3SSE: "AES256", S3SSEKey: "k"}} {
+		c.DataDir, c.TieredStorage, c.S3Endpoint = "d", "s3://bucket", endpoint
+		if err := c.Validate(); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
 }

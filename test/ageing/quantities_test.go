@@ -65,7 +65,7 @@ var bounds = []struct {
 	{etcdValues, growth(4 << 10)},
 	{etcdInUse, growth(256 << 10)},
 	{etcdDisk, ceiling(256 << 20)},
-	{objects, ceiling(1)},             // the marker
+	{objects, ceiling(4)},             // the marker, a sign, and those that are replacing it
 	{storeDirs, growth(4)},            // those of the lasting topic
 	{startRead, growth(4 * walLimit)}, // includes etcd's log, which needs more beyond several hundred rounds
 	{startTime, nil},

@@ -50,9 +50,9 @@ func (c *cluster) measureStore(u usage) error {
 	})
 }
 
-// findSegments returns an error if the store has more than its marker.
+// findSegments returns an error if the store has more than its marker and one sign.
 func (c *cluster) findSegments() error {
 	u := make(usage)
 	err := c.measureStore(u)
-	return errors.Join(err, expect(u.total(objects) == 1, "%d objects are left:%s", u.total(objects), grownMost(objects, nil, u)))
+	return errors.Join(err, expect(u.total(objects) == 2, "%d objects are left:%s", u.total(objects), grownMost(objects, nil, u)))
 }

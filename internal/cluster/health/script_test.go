@@ -186,6 +186,8 @@ func (w *world) do(t *testing.T, line string) string {
 		v.Halt = &cluster.Freeze{Reason: v.Frozen, By: "node 3", Since: now.Add(-time.Hour)}
 	case "key":
 		v.Broken[args[0]] = strings.Join(args[1:], " ")
+	case "foreign-sign":
+		v.StoreSigns = cluster.StoreSigns{Foreign: opts["token"], ForeignWriter: opts["writer"]}
 	case "paused":
 		v.Rebalance.Paused = true
 	case "mirror-paused":

@@ -27,6 +27,9 @@ const (
 	StoreEvict   = "evict"
 	StoreLost    = "lost"
 	StoreHanging = "hanging"
+
+	StoreUnreachable = "unreachable"
+	StoreApart       = "apart"
 )
 
 // storeKinds say how each StoreProblem.Why is reported. what takes the nodes.
@@ -48,6 +51,11 @@ var storeKinds = []struct {
 			"if none of the topic's records are only in the store, disable its tiering and enable it again; until then, the records stay readable on the nodes and their disks fill"},
 	{StoreHanging, "tiered-store-hanging", Degraded, "a request of %s to tiered storage makes no progress",
 		"check the store and the network to it, or the directory's mount; until uploads resume, records stay on the nodes and their disks fill"},
+	{StoreUnreachable, "tiered-store-unreachable", Degraded, "%s cannot reach tiered storage",
+		"check that the bucket exists, the network to it and the permission to read; until then, the records that are only in the store cannot be read"},
+	{StoreApart, "tiered-store-differs", Degraded, "the nodes use different copies of tiered storage, as seen by %s",
+		"give all nodes the same --tiered-storage, --s3-endpoint and mount, copy the objects that only the other store has, and run raftsman cluster verify; " +
+			"removing either store before that destroys the records that were uploaded to it"},
 }
 
 // storeProblems makes at most one finding of each kind, however many nodes and partitions an outage hits.

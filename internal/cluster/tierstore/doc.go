@@ -1,12 +1,28 @@
 // Package tierstore ties an object store to a cluster. It proves that all nodes have the same store,
-// and removes the objects of deleted topics.
+// detects clones of the cluster that use it too, and removes the objects of deleted topics.
 //
 //	every node   reads the marker, and registers its id      marker.go, watch.go
 //	controller   writes the marker, and records its readers  establish.go
 //	controller   purges the prefixes that tombstones name    purge.go
+//	every node   writes and lists signs                      signs.go, signer.go
+//	every node   allows or holds each deletion               gate.go
 //
 // The marker is the object <cluster id>/store. It holds a random UUID as text, which etcd has too
 // (cluster.TieredStorage).
+//
+// # Signs
+//
+// A sign is the object <cluster id>/signs/NUMBER-TOKEN-RANDOM[.reply], whose text is only for people. A node
+// records it in etcd (cluster.StoreSigns) before it writes it, so a sign that etcd does not know is foreign,
+// whatever its age. Signs need featurelevel.Evidence.
+//
+//   - Nodes draw a sign when they start and stop, and now and then while they change the store.
+//   - The watcher, which is the registered node with the lowest id and the right marker, polls the signs. It
+//     writes the newest again if that is missing. Other nodes list them when the key changes.
+//   - A node that finds a foreign sign records that, and replies with a new sign. Only an operator's claim
+//     clears the record. A reply needs no reply from a cluster that has stopped deleting too.
+//   - A node deletes once a sign from after its start, and after the last claim, has had no reply for
+//     replyWait. Each deletion also needs a recent listing.
 //
 // # Non-obvious
 //

@@ -64,6 +64,21 @@ func inUse(v *cluster.View) bool {
 	return false
 }
 
+// usage caches inUse, which visits every topic.
+type usage struct {
+	view *cluster.View
+	is   bool
+}
+
+func (s *Service) inUse(v *cluster.View) bool {
+	last := s.usage.Load()
+	if last == nil || v.Differs(last.view, cluster.Layout|cluster.TopicSettings) {
+		last = &usage{v, inUse(v)}
+		s.usage.Store(last)
+	}
+	return last.is
+}
+
 func (s *Service) addReaders(ctx context.Context, v *cluster.View, readers ...int32) error {
 	next := v.TieredStorage
 	if !slices.ContainsFunc(readers, func(id int32) bool { return !slices.Contains(next.Nodes, id) }) {

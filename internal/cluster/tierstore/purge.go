@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/controller"
 	"github.com/raftsman/raftsman/internal/replica/tiering"
@@ -19,9 +17,9 @@ import (
 
 const (
 	// purgeBatch bounds the objects of one pass, so that a large topic does not hold up the others.
-	purgeBatch    = 5000
-	purgeTimeout  = 2 * time.Minute
-	deletesAtOnce = 8
+	purgeBatch   = 5000
+	purgeTimeout = 2 * time.Minute
+	heldPause    = time.Second
 )
 
 // repeatAges are the ages of a tombstone at which its purge is repeated, for uploads that land late.
@@ -39,7 +37,7 @@ func (s *Service) Purged(topicID string, t cluster.Tombstone) bool {
 }
 
 func (s *Service) nextPurge(topicID string, t cluster.Tombstone) (wait time.Duration, more bool) {
-	if !t.Tiered || strings.ContainsAny(topicID, "/.") { // a hand-written id must not reach into another prefix
+	if !t.Tiered || topicID == tiering.SignsDir || strings.ContainsAny(topicID, "/.") { // a hand-written id must not reach into another prefix
 		return 0, false
 	}
 	s.mu.Lock()
@@ -63,16 +61,13 @@ func (s *Service) PurgeFailure() (since time.Time, err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.purgeSince, s.purgeErr
+	return s.purging.since, s.purging.err
 }
 
 func (s *Service) notePurge(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.purgeErr == nil {
-		s.purgeSince = time.Now()
-	}
-	s.purgeErr = err
+	s.purging.note(err)
 }
 
 // purgeDue makes one pass over each tombstone that is due.
@@ -90,12 +85,19 @@ func (s *Service) purgeDue(ctx context.Context, v *cluster.View) (pause time.Dur
 		if pause = min(pause, wait); wait > 0 {
 			continue
 		}
-		// In another store, the prefix would look purged.
-		if err := s.Verify(ctx, v.TieredStorage.ID); err != nil {
+		err := s.mayPurge(ctx)
+		if err == nil {
+			err = s.Verify(ctx, v.TieredStorage.ID) // in another store, the prefix would look purged
+		}
+		if errors.Is(err, tiering.ErrDeletionsHeld) {
+			return heldPause, failure
+		} else if err != nil {
 			return 0, fmt.Errorf("purge topic %s: %w", t.Topic, err)
 		}
 		if err := s.purge(ctx, id, t); errors.Is(err, errInterrupted) {
 			return 0, err
+		} else if errors.Is(err, tiering.ErrDeletionsHeld) {
+			return heldPause, failure
 		} else if err != nil {
 			failure = cmp.Or(failure, fmt.Errorf("purge topic %s: %w", t.Topic, err))
 		}
@@ -118,9 +120,16 @@ func (s *Service) purge(ctx context.Context, topicID string, t cluster.Tombstone
 	if err != nil && !errors.Is(err, errBatchFull) {
 		return err
 	}
-	if len(names) == 0 {
+	allowed := func() error {
+		err := s.mayPurge(ctx)
 		if !s.controls() {
 			return errInterrupted
+		}
+		return err
+	}
+	if len(names) == 0 {
+		if err := allowed(); err != nil {
+			return err
 		}
 		if err := objstore.DeleteUnfinished(ctx, s.opts.Objects, prefix); err != nil {
 			return err
@@ -130,20 +139,7 @@ func (s *Service) purge(ctx context.Context, topicID string, t cluster.Tombstone
 		s.purged[topicID] = began
 		return nil
 	}
-	deletions, ctx := errgroup.WithContext(ctx)
-	deletions.SetLimit(deletesAtOnce)
-	for _, name := range names {
-		deletions.Go(func() error {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			if !s.controls() {
-				return errInterrupted
-			}
-			return s.opts.Objects.Delete(ctx, name)
-		})
-	}
-	if err := deletions.Wait(); err != nil {
+	if err := objstore.DeleteAll(ctx, s.opts.Objects, names, allowed); err != nil {
 		return err
 	}
 	s.opts.Logger.Info("removed a deleted topic's objects from tiered storage", "topic", t.Topic, "topic_id", topicID, "objects", len(names))

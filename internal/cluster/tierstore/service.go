@@ -20,6 +20,8 @@ type Options struct {
 	Objects   objstore.Store // nil on a node without tiered storage
 	Metadata  *cluster.Store
 	Logger    *slog.Logger
+	// Address returns where people find the node, for the text of its signs.
+	Address func() string
 	// Changed is called when Registration has a new result. It must not block.
 	Changed func()
 }
@@ -32,13 +34,19 @@ type Service struct {
 	watching, writing, purges task
 	drawn                     drawnID // only the task writing uses it
 
+	usage    atomic.Pointer[usage]
+	signing  task
+	signer   signer
+	gate     gate
+	mayPurge func(context.Context) error // MayDelete, except in tests
+
 	mu       sync.Mutex
 	reading  reading
 	writeErr error                // why this node, as the controller, could not write the marker
 	purged   map[string]time.Time // when the last complete purge began, by topic id
 
-	purgeErr   error     // of the last pass
-	purgeSince time.Time // when passes began to fail
+	purging     failure // of the last pass
+	unreachable failure // the store does not respond, and reading keeps its id
 }
 
 // New returns a Service, which works while Run runs.
@@ -47,6 +55,9 @@ func New(o Options) *Service {
 	s.watching = task{step: s.watch, wake: make(chan struct{}, 1)}
 	s.writing = s.controllerTask("write the marker", s.establish)
 	s.purges = s.controllerTask("purge deleted topics", s.purgeDue)
+	s.signing = task{step: s.signer.step, wake: make(chan struct{}, 1), followsLayout: true}
+	s.signer.Service, s.signer.turn = s, make(turn, 1)
+	s.gate.turn, s.gate.verdict.err, s.mayPurge = make(turn, 1), errNoMetadata, s.MayDelete
 	if o.Objects != nil {
 		s.reading.err = cluster.ErrStorePending
 	}
@@ -59,7 +70,7 @@ func (s *Service) Run(ctx context.Context) {
 		return
 	}
 	var tasks sync.WaitGroup
-	for _, t := range []task{s.watching, s.writing, s.purges} {
+	for _, t := range []task{s.watching, s.writing, s.purges, s.signing} {
 		tasks.Go(func() { t.run(ctx, s.opts.Metadata) })
 	}
 	tasks.Wait()

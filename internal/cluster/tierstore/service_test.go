@@ -3,6 +3,7 @@ package tierstore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/controller"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/storage/objstore"
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -31,11 +33,17 @@ type rig struct {
 
 func newRig(t *testing.T) *rig {
 	t.Parallel()
-	r := &rig{T: t, etcd: testetcd.Start(t).Client(t)}
+	return newRigIn(t, testetcd.Start(t).Client(t), "test", featurelevel.Known)
+}
+
+func newRigIn(t *testing.T, etcd *clientv3.Client, name string, level int) *rig {
+	r := &rig{T: t, etcd: etcd}
 	var err error
-	r.metadata, err = cluster.New(cluster.Options{Client: r.etcd, Cluster: "test"})
+	r.metadata, err = cluster.New(cluster.Options{Client: r.etcd, Cluster: name})
 	r.must(err)
 	_, err = r.metadata.EnsureMeta(t.Context())
+	r.must(err)
+	_, err = etcd.Put(t.Context(), r.metadata.Keys().Level(), fmt.Sprintf(`{"level":%d}`, level))
 	r.must(err)
 	done := make(chan error, 1)
 	go func() { done <- r.metadata.Run(t.Context()) }()
@@ -73,6 +81,7 @@ func newStore() *faulty.Store { return faulty.Wrap(objstore.Dir(vfs.NewMem(), "/
 
 func (r *rig) node(id int32, objects objstore.Store) *Service {
 	s := New(Options{Self: id, ClusterID: "c", Objects: objects, Metadata: r.metadata, Logger: slog.New(slog.DiscardHandler), Changed: func() {}})
+	s.opts.Address, s.mayPurge = func() string { return "host" }, func(context.Context) error { return nil }
 	s.Lead(r.leadership)
 	return s
 }

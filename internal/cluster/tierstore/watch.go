@@ -59,6 +59,9 @@ func (s *Service) Shared() (string, error) {
 // Verify implements tiering.StoreIdentity.
 func (s *Service) Verify(ctx context.Context, id string) error {
 	err := s.check(ctx, id)
+	if err == nil {
+		s.signer.used.Store(true) // each upload, eviction and deletion verifies the store
+	}
 	if known := s.ID(); known == id && isMismatch(err) || known == "" && err == nil {
 		s.watching.signal()
 	}
@@ -78,6 +81,11 @@ func (s *Service) watch(ctx context.Context, v *cluster.View) (time.Duration, er
 	err := s.check(ctx, id)
 	s.mu.Lock()
 	last, writeErr := s.reading, s.writeErr
+	if last.id != "" && last.id == id && !isMismatch(err) {
+		s.unreachable.note(err)
+	} else {
+		s.unreachable.note(nil)
+	}
 	s.mu.Unlock()
 	switch m, answered := errors.AsType[*mismatch](err); {
 	case err == nil:
@@ -106,5 +114,6 @@ func (s *Service) publish(r reading) {
 	case !errors.Is(r.err, cluster.ErrStorePending):
 		s.opts.Logger.Warn("this node cannot use tiered storage", "err", r.err)
 	}
+	s.signing.signal()
 	s.opts.Changed()
 }

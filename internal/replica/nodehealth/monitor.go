@@ -50,6 +50,8 @@ type Options struct {
 	StoreMeter *tiering.Meter
 	// PurgeFailure returns since when and why the objects of deleted topics cannot be removed.
 	PurgeFailure func() (time.Time, error)
+	// StoreProblems returns those that belong to no partition. It must not block.
+	StoreProblems func() []health.StoreProblem
 	// MirrorProblems is called once a second, from one goroutine. It must not block.
 	MirrorProblems func(now time.Time) []health.MirrorProblem
 	// ShareProblems is called in the same way.

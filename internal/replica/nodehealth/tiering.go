@@ -17,7 +17,7 @@ const (
 )
 
 func (m *Monitor) storeProblems(now time.Time) []health.StoreProblem {
-	all := summarize(m.Tiering.Problems(), now)
+	all := append(summarize(m.Tiering.Problems(), now), m.StoreProblems()...)
 	if since, err := m.PurgeFailure(); err != nil && now.Sub(since) >= storeFailsAfter {
 		all = append(all, health.StoreProblem{Why: health.StoreDelete, Detail: fmt.Sprintf("%.*s", maxStoreDetail, err), Seconds: int64(now.Sub(since).Seconds())})
 	}

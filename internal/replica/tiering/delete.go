@@ -31,6 +31,14 @@ func (j *job) delete(ctx context.Context) (found bool, err error) {
 	if j.opts.Store == nil {
 		return false, errNoStore
 	}
+	defer func() {
+		if errors.Is(err, ErrDeletionsHeld) { // as a failure, it would delay the job's uploads
+			found, err = j.whileHeld(ctx, err)
+		}
+	}()
+	if err := j.opts.MayDelete(ctx); err != nil {
+		return false, err
+	}
 	// In another store, every deletion would succeed.
 	if err := j.opts.Identity.Verify(ctx, state.Store); err != nil {
 		return false, err

@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"cmp"
 	"context"
 	"crypto/md5"
 	"errors"
@@ -105,6 +106,9 @@ func (r *meteredRequest) end(ctx context.Context, bytes int64, err error) error 
 	m.mu.Lock()
 	delete(m.running, r)
 	m.mu.Unlock()
+	if err == errors.ErrUnsupported { // single deletions follow, and count
+		return err
+	}
 	m.requests.WithLabelValues(r.operation).Inc()
 	m.seconds.WithLabelValues(r.operation).Observe(time.Since(r.began).Seconds())
 	switch {
@@ -169,3 +173,18 @@ func (s *meteredStore) Delete(ctx context.Context, name string) error {
 	r := s.begin("delete", name)
 	return r.end(ctx, 0, s.Store.Delete(ctx, name))
 }
+
+// DeleteBulk implements objstore.BulkDeleter. The request counts as failed if any of its objects does.
+func (s *meteredStore) DeleteBulk(ctx context.Context, names []string) (map[string]error, error) {
+	r := s.begin("delete", names[0])
+	results, err := objstore.DeleteBulk(ctx, s.Store, names)
+	failure := err
+	for _, name := range names {
+		failure = cmp.Or(failure, results[name])
+	}
+	_ = r.end(ctx, 0, failure)
+	return results, err
+}
+
+// Unwrap lets the functions of objstore find the directory or bucket.
+func (s *meteredStore) Unwrap() objstore.Store { return s.Store }

@@ -131,6 +131,8 @@ type rig struct {
 	cacheBytes int64
 	corrupt    chan int64 // local segments that were reported
 
+	mayDelete func(context.Context) error
+
 	p       *partition.Partition
 	service *Service
 	stop    func()
@@ -174,7 +176,7 @@ func (r *rig) start() {
 	r.must(err)
 	r.must(host.Start())
 	writer := seglog.NewWriter(seglog.WriterOptions{FS: r.disk, Dir: "/data", Logger: log})
-	service := New(Options{Store: r.store, Identity: r.store, ClusterID: "c", CacheBytes: r.cacheBytes, Workers: 1, Logger: log, Now: time.Now})
+	service := New(Options{Store: r.store, Identity: r.store, ClusterID: "c", CacheBytes: r.cacheBytes, Workers: 1, Logger: log, Now: time.Now, MayDelete: r.mayDelete})
 	solo, err := partition.OpenSolo(partition.Config{
 		Topic: "t", TopicID: "t", Replica: 1, Initial: []uint64{1}, Dir: "/data/p", Host: host, Settings: r.settings.Get(), Remote: service,
 		Segments: seglog.Options{FS: r.disk, Logger: log, Writer: writer}, Logger: log, Now: time.Now, MaintenanceInterval: time.Second,

@@ -33,6 +33,9 @@ type Options struct {
 	Workers    int // partitions that upload or delete at a time; as many again can evict
 	Logger     *slog.Logger
 	Now        func() time.Time
+
+	// MayDelete must succeed before each deletion from the store. nil allows all.
+	MayDelete func(context.Context) error
 }
 
 var errNoStore = errors.New("this node has no tiered storage: start it with the --tiered-storage of the other nodes")
@@ -91,6 +94,7 @@ type job struct {
 
 // New returns a Service, which works while Run runs.
 func New(o Options) *Service {
+	o = o.withGate()
 	s := &Service{opts: o, wake: make(chan struct{}, 1), jobs: make(map[jobKey]*job)}
 	s.pools = []*pool{
 		{tasks: []task{{Evicting, (*job).evict}}},

@@ -30,8 +30,8 @@ func (v *Verifier) Unnamed(ctx context.Context, topicID string, report func(obje
 	)
 	visit := func(object string, bytes int64) error {
 		parts := strings.Split(strings.TrimPrefix(object, root), "/")
-		if len(parts) == 1 {
-			return nil // the marker
+		if len(parts) == 1 || parts[0] == SignsDir {
+			return nil // the marker, or a sign
 		}
 		index, err := strconv.ParseInt(parts[1], 10, 32)
 		name, ok := remote.ParseName(parts[len(parts)-1])

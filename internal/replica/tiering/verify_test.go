@@ -219,7 +219,7 @@ func TestVerifyListsUnnamedObjects(t *testing.T) {
 		late, pending, abandoned := remote.Name{Base: s[1].Base, ID: 1}, remote.Name{Base: 900, ID: 2}, remote.Name{Base: 900, ID: 3}
 		want := []string{rigPrefix + late.Log(), rigPrefix + "notes.txt", "c/unknown/0/" + late.Index()}
 		forgotten := rigPrefix + remote.Name{Base: 900, ID: 4}.Log()
-		for _, object := range append(want, "c/store", "c/deleted/0/"+late.Log(), rigPrefix+pending.Log(), rigPrefix+abandoned.Log(), forgotten) {
+		for _, object := range append(want, "c/store", "c/signs/1-a-b", "c/deleted/0/"+late.Log(), rigPrefix+pending.Log(), rigPrefix+abandoned.Log(), forgotten) {
 			v.must(v.store.Put(t.Context(), object, nil))
 		}
 		v.store.set("a", func(_ context.Context, _, name string, do func() error) error {

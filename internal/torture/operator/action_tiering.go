@@ -117,7 +117,7 @@ func (o *operator) findLeftoverObjects(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	live := map[string]bool{}
+	live := map[string]bool{"signs": true} // the cluster's own directory
 	for _, kv := range resp.Kvs {
 		var t struct {
 			ID string `json:"topic_id"`
