@@ -215,6 +215,7 @@ func TestOnlyNodesGetTheBucket(t *testing.T) {
 		"ServiceAccount/raftsman": {"role-arn:bucket-role"},
 		"StatefulSet/raftsman": {
 			"--tiered-storage=s3://history/raftsman", "--s3-endpoint=https://127.0.0.1:9000", "--s3-region=north",
+			"--s3-addressing=path", "--s3-sse=aws:kms", "--s3-sse-key=alias/history",
 			"key:AWS_ACCESS_KEY_ID name:bucket-keys", "key:AWS_SECRET_ACCESS_KEY name:bucket-keys",
 			"name:AWS_CA_BUNDLE value:/etc/raftsman/s3/ca.crt", "path:s3/ca.crt]] name:bucket-ca",
 		},

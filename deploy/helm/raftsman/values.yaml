@@ -24,6 +24,9 @@ tieredStorage:
   url: "" # s3://BUCKET/PREFIX, or the path of a ReadWriteMany volume that you mount with a patch
   endpoint: "" # http://HOST:PORT or https://HOST; default: Amazon S3
   region: ""
+  addressing: "" # path for HOST/BUCKET, or virtual for BUCKET.HOST; default: by the endpoint
+  sse: "" # server-side encryption, AES256 or aws:kms; default: the bucket's
+  sseKey: "" # the id or ARN of a KMS key
   existingSecret: "" # a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
   serviceAccountAnnotations: {} # a role instead of keys, such as eks.amazonaws.com/role-arn
   caSecret: "" # a Secret with ca.crt, for a store with a private CA

@@ -32,8 +32,7 @@ type placeFlags struct {
 
 func (p *placeFlags) bind(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&p.keyFile, "key-file", "", "file with the age secret key of an encrypted location (raftsman backup keygen)")
-	cmd.Flags().StringVar(&p.s3.Endpoint, "s3-endpoint", "", "http://HOST:PORT or https://HOST of an S3-compatible store (default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, the profile's, else Amazon's)")
-	cmd.Flags().StringVar(&p.s3.Region, "s3-region", "", "region of the bucket, where the store needs it (default: AWS_REGION, AWS_DEFAULT_REGION, the profile's)")
+	bindS3(cmd.Flags(), &p.s3)
 }
 
 func (p *placeFlags) open(cmd *cobra.Command, where string) (backup.Place, error) {
@@ -42,7 +41,7 @@ func (p *placeFlags) open(cmd *cobra.Command, where string) (backup.Place, error
 		return nil, exitcode.Invalid(err)
 	}
 	if endpoint := backup.Endpoint(place); endpoint != "" {
-		fmt.Fprintln(cmd.ErrOrStderr(), "S3 endpoint:", endpoint)
+		announceS3(cmd, endpoint)
 	}
 	if !cmd.Flags().Changed("key-file") { // an empty value must not turn encryption off
 		return place, nil

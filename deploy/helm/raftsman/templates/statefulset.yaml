@@ -178,6 +178,15 @@ spec:
 {{- with (.Values.tieredStorage).region }}
 - {{ print "--s3-region=" . | quote }}
 {{- end }}
+{{- with (.Values.tieredStorage).addressing }}
+- {{ print "--s3-addressing=" . | quote }}
+{{- end }}
+{{- with (.Values.tieredStorage).sse }}
+- {{ print "--s3-sse=" . | quote }}
+{{- end }}
+{{- with (.Values.tieredStorage).sseKey }}
+- {{ print "--s3-sse-key=" . | quote }}
+{{- end }}
 {{- if (.Values.mirrors).credentialsSecret }}
 - --mirror-credentials-dir=/etc/raftsman-mirrors
 {{- end }}

@@ -22,7 +22,7 @@
 {{- fail "config.mirror-credentials-dir conflicts with mirrors.credentialsSecret: remove one of them" }}
 {{- end }}
 {{- with .tieredStorage }}
-{{- if and (not (hasPrefix "s3://" (.url | default ""))) (or .endpoint .region .existingSecret .serviceAccountAnnotations .caSecret) }}
+{{- if and (not (hasPrefix "s3://" (.url | default ""))) (or .endpoint .region .addressing .sse .sseKey .existingSecret .serviceAccountAnnotations .caSecret) }}
 {{- fail "the values under tieredStorage are for a bucket: set tieredStorage.url to s3://BUCKET/PREFIX, or remove them" }}
 {{- end }}
 {{- end }}
@@ -30,7 +30,8 @@
 {{- $reserved := list "addr" "admin-password-file" "advertise" "bootstrap" "cluster" "data-dir" "discover"
   "etcd-endpoints" "gateway-secret-file" "http-addr" "http-advertise" "join" "join-secret-file" "join-token"
   "join-token-file" "kafka-addr" "kafka-advertise" "node-id" "node-ordinal" "peer-addr" "peer-advertise"
-  "s3-endpoint" "s3-region" "secure" "seeds" "tiered-storage" "tls-ca" "tls-cert" "tls-key" "wal-dir" }}
+  "s3-addressing" "s3-endpoint" "s3-region" "s3-sse" "s3-sse-key"
+  "secure" "seeds" "tiered-storage" "tls-ca" "tls-cert" "tls-key" "wal-dir" }}
 {{- range $where, $flags := dict "config" .config "gateway.config" .gateway.config }}
 {{- range $flag, $_ := $flags }}
 {{- if has $flag $reserved }}
