@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	keyStoreSigns = "tiered-storage-signs"
+	keyStoreSigns = "store-signs"
 	// KeyStoreClaim is the key, below the cluster's prefix, with which an operator declares that no other
 	// cluster uses the store. Its value is the token of the sign that the decision is about.
-	KeyStoreClaim = "tiered-storage-claim"
+	KeyStoreClaim = "store-claim"
 )
 
 // A StoreSign identifies an object by which a cluster shows that it uses its store.

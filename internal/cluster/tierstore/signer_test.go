@@ -56,7 +56,7 @@ func (r *rig) signs() cluster.StoreSigns { return r.metadata.View().StoreSigns }
 // clone returns a stopped copy of the cluster, in which the topic with the id a is deleted.
 func (r *rig) clone(store objstore.Store) *rig {
 	c := newRigIn(r.T, r.etcd, "clone", featurelevel.Known)
-	c.set("tiered-storage-signs", r.signs())
+	c.set("store-signs", r.signs())
 	c.set("deleted/a", cluster.Tombstone{Topic: "a", Deleted: time.Now(), Tiered: true})
 	r.must(store.Put(r.Context(), "c/a/0/1.log", []byte{1}))
 	return c

@@ -18,7 +18,7 @@ func TestForeignSignHoldsDeletionsUntilAClaim(t *testing.T) {
 	s.createTiered("t", 1)
 	s.writeCold("t", 3)
 	mustSucceed(t, s.store.Put(t.Context(), fmt.Sprintf("%s/signs/99-%s-%[2]s", s.Member(1).Node.ClusterID(), token), []byte("staging")))
-	s.awaitFinding(t, 2, "tiered-store-contested", "tiered-storage-claim "+token)
+	s.awaitFinding(t, 2, "tiered-store-contested", "store-claim "+token)
 	s.Sync()
 	oldest := s.objects("t", ".log")[0]
 	var trim kadm.Offsets
@@ -28,7 +28,7 @@ func TestForeignSignHoldsDeletionsUntilAClaim(t *testing.T) {
 	if s.writeCold("t", 3); s.objects("t", ".log")[0] != oldest {
 		t.Fatalf("%s was deleted", oldest)
 	}
-	s.putKey("tiered-storage-claim", token)
+	s.putKey("store-claim", token)
 	testwait.True(t, "the deletion", func() bool { return s.objects("t", ".log")[0] != oldest })
 	s.awaitHealthy(t, 2)
 	s.store.Set(faulty.Faults{Down: true})
