@@ -38,6 +38,10 @@ type Config struct {
 	// WALDir keeps the write-ahead log outside DataDir, usually on its own device (--wal-dir). When it
 	// is set, changed or cleared, the next start moves the log. Default: the log is in DataDir.
 	WALDir string
+	// WALMaxAge is how long a record stays in the write-ahead log, and so how long a deleted one can
+	// be found there (--wal-max-age). At least 1 s; negative: no limit. It has no effect with
+	// RaftStoreBoltDB. Default 1 h.
+	WALMaxAge time.Duration
 	// Cluster is the name of the cluster in etcd (--cluster). Default "default".
 	Cluster string
 	// Rack is where the node stands; replicas are spread over racks (--rack).
@@ -484,6 +488,7 @@ func (c *Config) setDefaults() {
 	or(&c.ReplicaRebuildDelay, 10*time.Minute)
 	or(&c.LeaderReturnDelay, 45*time.Second)
 	or(&c.DrainTimeout, 30*time.Second)
+	or(&c.WALMaxAge, time.Hour)
 	or(&c.ReplicaSelector, ReadLeader)
 	or(&c.DefaultPartitions, 1)
 	or(&c.MessageMaxBytes, 1<<20+12)

@@ -36,6 +36,7 @@ func TestValidateNamesTheFlag(t *testing.T) {
 		"SlowDiskRecovery":             func(c *Config) { c.SlowDiskRecovery = -1 },
 		"--wal-file-size":              func(c *Config) { c.WAL.FileSize = 1 },
 		"--wal-dir":                    func(c *Config) { c.WALDir = c.DataDir + "/wal" },
+		"--wal-max-age":                func(c *Config) { c.WALMaxAge = 1 },
 		"--wal-size-limit":             func(c *Config) { c.WAL.SizeLimit = 1 },
 		"--segment-bytes":              func(c *Config) { c.SegmentBytes = 1 },
 		"--catchup-rate":               func(c *Config) { c.CatchUpRate = 1000 },

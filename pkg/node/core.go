@@ -103,6 +103,10 @@ func (n *Node) openReplication(strict bool) (err error) {
 	n.log.Info("limits", "memory", c.MemoryLimit, "max_replicas", c.MaxReplicas, "wal_size_limit", c.WAL.SizeLimit,
 		"wal_file_size", c.WAL.FileSize, "min_free_disk", c.MinFreeDisk, "segment_bytes", c.SegmentBytes,
 		"segment_writers", cores.SegmentWriters(), "compactors", cores.Compactors(), "uploaders", cores.Uploaders(), "peer_connections", cores.PeerConnections())
+	if c.RaftStore == RaftStoreBoltDB && c.WALMaxAge > 0 {
+		n.log.Warn("--wal-max-age has no effect with --raft-store boltdb: deleted records can stay in boltdb/",
+			"do", "use nodes with --raft-store wal if erasure has a deadline; otherwise set --wal-max-age 0")
+	}
 	walDir, err := n.dir.PlaceWAL(n.log)
 	if err != nil {
 		return err
@@ -127,7 +131,7 @@ func (n *Node) openReplication(strict bool) (err error) {
 	}
 	n.host, err = replication.Open(replication.Config{
 		Dir: c.DataDir, ClusterID: id.ClusterID, NodeID: id.NodeID, Incarnation: id.Incarnation, RefuseLost: strict,
-		WALDir: walDir, DataDisk: n.dataDisk(), PeerConnections: cores.PeerConnections(),
+		WALDir: walDir, WALMaxAge: c.WALMaxAge, DataDisk: n.dataDisk(), PeerConnections: cores.PeerConnections(),
 		Store: c.RaftStore, Listener: n.peerLn, Dial: c.Dial, Resolver: n.peers,
 		HeartbeatTimeout: c.HeartbeatTimeout, ElectionTimeout: c.ElectionTimeout, LeaderLease: c.LeaderLease,
 		WALFileSize: c.WAL.FileSize, WALSizeLimit: c.WAL.SizeLimit, WALCacheBytes: memory.LogCache(), InboxBytes: memory.Replication(),

@@ -272,6 +272,9 @@ func (c *Config) validateRaft(p *problems) {
 	if c.WAL.SizeLimit < 8*c.WAL.FileSize {
 		p.add("--wal-size-limit", c.WAL.SizeLimit, "use at least eight times --wal-file-size, which is %d", c.WAL.FileSize)
 	}
+	if c.WALMaxAge > 0 && c.WALMaxAge < time.Second {
+		p.add("--wal-max-age", c.WALMaxAge, "use 1s or more, or 0 for no limit")
+	}
 	if c.CatchUpRate != -1 && c.CatchUpRate < minCatchUpRate {
 		p.add("--catchup-rate", c.CatchUpRate, "use %d bytes per second or more, or 0 for no limit", minCatchUpRate)
 	}

@@ -87,6 +87,10 @@ type Config struct {
 	// (default 64 MiB and 1 GiB).
 	WALFileSize  int64
 	WALSizeLimit int64
+	// WALMaxAge is how long the data of an entry stays in any file of the write-ahead log. Groups
+	// take snapshots for that, and a follower that is down for longer needs one. See Host.WALOverdue.
+	// It has no effect with StoreBoltDB (default, or negative: no limit).
+	WALMaxAge time.Duration
 	// WALCacheBytes is the memory for recent entries of the write-ahead log (default 32 MiB).
 	WALCacheBytes int64
 	// InboxBytes bounds the entries from leaders that wait for the disk (default 1 GiB).

@@ -63,7 +63,7 @@ type Group struct {
 	log     *slog.Logger
 
 	store     store
-	snapshots raft.SnapshotStore
+	snapshots *recordedSnapshots
 	trans     *raftnet.Transport
 	raft      *raft.Raft
 	begun     chan struct{}      // closed when raft runs and the group can be closed
@@ -104,6 +104,8 @@ type Group struct {
 	wasVoter  atomic.Bool // saves observeAppend a look at the configuration
 	receiving receiving
 	wanted    wanted
+	applied   atomic.Uint64 // the last entry that the state machine has applied; with StoreWAL only
+	expiring  uint64        // applied when expireLoop last requested a snapshot; belongs to it
 
 	halted    atomic.Pointer[error] // why it has closed itself
 	life      context.Context       // until Close

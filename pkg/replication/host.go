@@ -91,7 +91,7 @@ func Open(cfg Config) (_ *Host, err error) {
 		h.wal, err = wal.Open(wal.Options{
 			FS: cfg.FS, Dir: cmp.Or(cfg.WALDir, vfs.Join(cfg.Dir, "wal")), Identity: id, Logger: cfg.Logger,
 			FileSize: cfg.WALFileSize, SizeLimit: cfg.WALSizeLimit, TailBytes: cfg.WALCacheBytes, OnFatal: cfg.OnFatal, Registerer: cfg.Registerer,
-			OnPressure: h.hastenSnapshots, OnUnreadable: h.releaseUnreadable,
+			OnPressure: h.hastenSnapshots, OnUnreadable: h.releaseUnreadable, MaxAge: cfg.WALMaxAge,
 		})
 		if err != nil {
 			return nil, err
@@ -151,6 +151,9 @@ func (h *Host) Start() error {
 	h.wg.Go(func() { h.snapshotLoop(h.ctx) })
 	h.wg.Go(func() { h.saveHistory(h.ctx) })
 	h.wg.Go(func() { h.inquirer.run(h.ctx) })
+	if h.wal != nil && h.cfg.WALMaxAge > 0 {
+		h.wg.Go(func() { h.expireLoop(h.ctx) })
+	}
 	moves := h.moves
 	h.wg.Go(func() { moves.govern(h.ctx, &h.latencies) })
 	return nil

@@ -185,6 +185,9 @@ func (g *Group) nudge(now time.Time, lowest uint64) {
 
 // termOf is the term of a committed entry, 0 if it is not at hand.
 func (g *Group) termOf(index uint64) uint64 {
+	if end := g.end.get(); index == end.index {
+		return end.term // the log may be empty
+	}
 	var l raft.Log
 	if index == 0 || g.store.GetLog(index, &l) != nil {
 		return 0

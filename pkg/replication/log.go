@@ -108,6 +108,13 @@ func (l groupLog) DeleteRange(low, high uint64) error {
 	if err := l.group.stable.flush(); err != nil {
 		return err
 	}
+	last, err := l.LastIndex()
+	if err != nil {
+		return err
+	}
+	if shared, ok := l.LogStore.(sharedStore); ok && low > l.group.end.get().index && high >= last {
+		return shared.Truncate(low, high) // no snapshot covers them, so an append follows that needs room
+	}
 	return l.LogStore.DeleteRange(max(low, first), high)
 }
 

@@ -268,7 +268,7 @@ func TestInstallationFails(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := startFollower(t)
 			f.takes("entries", 1, 1, 1, run{2, 15, 5})
-			spoil(f, f.g.snapshots.(*recordedSnapshots))
+			spoil(f, f.g.snapshots)
 			eventually(t, "end of the replica", func() bool {
 				if f.leader.installAt(20, 5, values(run{2, 20, 5})) == nil {
 					f.leader.send(20, 5, 21, run{21, 21, 5})

@@ -56,6 +56,13 @@ func (w *wanted) taken(nothing bool) {
 	w.took = false
 }
 
+// unfinished reports whether a snapshot is wanted or being taken.
+func (w *wanted) unfinished() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.want || w.took
+}
+
 func (w *wanted) pending() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -80,6 +80,7 @@ func (f fsm) ApplyBatch(entries []*raft.Log) []any {
 	}
 	if shared, ok := f.group.store.(sharedStore); ok && len(entries) > 0 {
 		shared.Applied(entries[len(entries)-1].Index)
+		f.group.applied.Store(entries[len(entries)-1].Index)
 	}
 	f.group.tellReaders()
 	return responses

@@ -93,7 +93,7 @@ func (s *storm) start(id int32) {
 		Dir: dir, FS: s.fs[id], ClusterID: "storm", NodeID: id, Incarnation: fmt.Sprint("i", id),
 		Store: StoreWAL, Listener: ln, Dial: s.net.dialer(id), Resolver: s, Logger: testLogger().With("node", id),
 		HeartbeatTimeout: s.slow, CommitTimeout: 3 * s.slow, LeaderLease: 500 * time.Millisecond,
-		SnapshotBytes: 1 << 20, TrailingBytes: 1 << 18, WALFileSize: 1 << 20, WALSizeLimit: 64 << 20,
+		SnapshotBytes: 1 << 20, TrailingBytes: 1 << 18, WALFileSize: 1 << 20, WALSizeLimit: 64 << 20, WALMaxAge: time.Second,
 	})
 	if err == nil {
 		err = h.Start()

@@ -40,6 +40,7 @@ type nodeFlags struct {
 	rebalanceRate  int64
 	shardsPerNode  int
 	rebuildDelay   time.Duration
+	walMaxAge      time.Duration
 	rebuildDamaged bool
 	drainTimeout   time.Duration
 	leaderReturn   time.Duration
@@ -89,6 +90,7 @@ func (n *nodeFlags) bind(f *pflag.FlagSet) {
 	f.BoolVar(&n.rebuildDamaged, "rebuild-damaged", true, "rebuild a node with a corrupt log from the others, if they have all its data; false: refuse to start")
 	f.Int64Var(&c.WAL.FileSize, "wal-file-size", 64<<20, "bytes of one file of the write-ahead log; the default is lower on a small volume")
 	f.StringVar(&c.WALDir, "wal-dir", "", "directory for the write-ahead log, on its own device; a start moves the log when this changes (default: in --data-dir)")
+	f.DurationVar(&n.walMaxAge, "wal-max-age", time.Hour, "how long a record, even a deleted one, stays in the write-ahead log; 0: no limit")
 	f.Int64Var(&c.WAL.SizeLimit, "wal-size-limit", 1<<30, "maximum bytes of the write-ahead log; the default is lower on a small volume")
 	f.Int64Var(&c.MinFreeDisk, "min-free-disk", 512<<20, "free bytes on the data volume below which the node refuses records; negative: no limit; the default is lower on a small volume")
 	f.Int64Var(&c.SegmentBytes, "segment-bytes", 256<<20, "default segment.bytes of topics; the default is lower on a small volume")
@@ -210,6 +212,7 @@ func (n *nodeFlags) complete() (err error) {
 	n.cfg.ScrubRate = orMinusOne(n.scrubRate)
 	n.cfg.ShardsPerNode = orMinusOne(n.shardsPerNode)
 	n.cfg.RebalanceRate = orMinusOne(n.rebalanceRate)
+	n.cfg.WALMaxAge = orMinusOne(n.walMaxAge)
 	n.cfg.ReplicaRebuildDelay = orMinusOne(n.rebuildDelay)
 	n.cfg.RefuseDamage = !n.rebuildDamaged
 	n.cfg.DrainTimeout = orMinusOne(n.drainTimeout)

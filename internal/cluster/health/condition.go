@@ -29,6 +29,8 @@ type Condition struct {
 	MoreBlocked int       `json:"more_blocked,omitempty"`
 	// OpenTransaction is nil if there is none.
 	OpenTransaction *OpenTransaction `json:"open_transaction,omitempty"`
+	// Erasure is nil while its write-ahead log keeps --wal-max-age.
+	Erasure *LateErasure `json:"erasure,omitempty"`
 	// StatusError is why its status can't be written to etcd, which answers.
 	StatusError string `json:"status_error,omitempty"`
 	// NotReady is set while its /readyz fails.

@@ -116,6 +116,7 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Co
 	}
 	own.Blocked, own.OpenTransaction = m.Blocked(), m.oldestTransaction(m.Clock.SystemNow())
 	own.ClockAheadMS, own.ClocksApartMS = m.Clock.Skew()
+	own.Erasure = m.lateErasure()
 	own.ScarceSpace = m.space.scarce.Load()
 	own.AmpleSpace = m.Full() && !m.walSpace.full.Load() && m.FreeBytes() > m.AmpleFree
 	own.Store = m.storeProblems(now)

@@ -16,6 +16,7 @@ const (
 	boundsName  = "bounds"
 	boundsMagic = 0x42574d52
 	boundsFixed = 36
+	sinceSize   = 12
 	boundsSize  = 2 * pageSize
 )
 
@@ -31,6 +32,7 @@ type bounds struct {
 
 	oldest uint64
 	newest uint64 // 0: none need be there
+	since  int64  // no file has a record from before this time, in Unix ns; 0 if unknown
 
 	spoilt bool // the other slot does not check
 }
@@ -51,6 +53,10 @@ func (b *bounds) encode() ([]byte, error) {
 	le.PutUint32(p[32:], uint32(len(who)))
 	p = append(p, who...)
 	le.PutUint32(p, crc32.Checksum(p[4:], castagnoli))
+	if b.since != 0 && len(p)+sinceSize <= pageSize {
+		p = le.AppendUint64(p, uint64(b.since))
+		p = le.AppendUint32(p, crc32.Checksum(p[len(p)-8:], castagnoli))
+	}
 	return p, nil
 }
 
@@ -67,6 +73,9 @@ func (b *bounds) decodeSlot(p []byte) (ok bool, err error) {
 		return false, err
 	}
 	b.count, b.oldest, b.newest = le.Uint64(p[8:]), le.Uint64(p[16:]), le.Uint64(p[24:])
+	if rest := p[boundsFixed+n:]; len(rest) >= sinceSize && crc32.Checksum(rest[:8], castagnoli) == le.Uint32(rest[8:]) {
+		b.since = int64(le.Uint64(rest))
+	}
 	return true, nil
 }
 
@@ -140,7 +149,7 @@ func createBounds(fsys vfs.FS, path string, id identity.Identity, oldest, newest
 // set is durable on return. The preparer calls it, and the committer for the
 // reserve, under Log.boundsMu.
 func (b *bounds) set(oldest, newest uint64) error {
-	next := &bounds{id: b.id, count: b.count + 1, oldest: oldest, newest: newest}
+	next := &bounds{id: b.id, count: b.count + 1, oldest: oldest, newest: newest, since: b.since}
 	slot, err := next.encode()
 	if err != nil {
 		return err

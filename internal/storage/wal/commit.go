@@ -53,6 +53,8 @@ func (c *committer) run() {
 		reqs, closing, fatal := c.takeLocked(began), l.closed, l.fatal
 		l.syncing = fatal == nil
 		c.forward = c.forward || l.tight
+		purge := l.age.wake
+		l.age.wake = false
 		l.progressed()
 		l.mu.Unlock()
 
@@ -61,6 +63,9 @@ func (c *committer) run() {
 		} else {
 			_ = c.commit(reqs) // has answered
 			c.pace.wrote(time.Since(began))
+			if purge {
+				c.purge()
+			}
 			if c.forward && !closing && !c.failed() {
 				c.copyForward()
 			}
@@ -308,8 +313,10 @@ func (l *Log) applyLocked(r *request, seq uint64, off int64) (next int64) {
 			l.pinLocked(p)
 			l.tail.push(g, &log, stored)
 			g.pass = false
+			l.noteEntryLocked(g, r.logs[i], seq)
 		case opAhead:
 			l.caughtUpLocked(g, r.logs[i].Index, p)
+			l.noteEntryLocked(g, r.logs[i], seq)
 		case opValue:
 			head := r.headers[i*frameHead:]
 			l.pinLocked(p)
@@ -449,7 +456,7 @@ func (c *committer) advanceOversized(r *request) error {
 	}
 	defer want(0)
 	for c.room() < r.size {
-		want((r.size + pageSize - 1) / pageSize * pageSize)
+		want(roundToPage(r.size))
 		c.durable = link{seq: c.file.seq, end: c.file.end} // no batch has said so of an empty file
 		if err := c.advance(r); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -106,13 +107,13 @@ func (m *model) step(r *rand.Rand, l *Log) error {
 		s.first = upTo + 1
 		durable = false
 		try(s, func() error { return g.DeleteRange(from, upTo) })
-	case op == 12 && len(s.logs) > 1: // truncate
+	case op == 12 && len(s.logs) > 0: // truncate
 		m.term++
 		last := s.last()
-		from := last - r.Uint64N(uint64(min(4, len(s.logs)-1)))
+		from := last - r.Uint64N(uint64(min(4, len(s.logs))))
 		s.logs = s.logs[:from-s.first]
 		durable = false
-		try(s, func() error { return g.DeleteRange(from, last) })
+		try(s, func() error { return g.Truncate(from, last) })
 	case op == 13:
 		m.term++
 		cand := fmt.Sprint(r.IntN(3))
@@ -129,6 +130,9 @@ func (m *model) step(r *rand.Rand, l *Log) error {
 	case op == 15 && r.IntN(15) == 0:
 		s = state{first: s.first, stable: map[string]string{}}
 		try(s, func() error { return l.Drop(m.id) })
+	case op == 17:
+		l.Expire() // nothing is released for it, so a purge must keep every entry
+		return nil
 	case op == 16:
 		return m.compare(g, m.now())
 	default:
@@ -263,6 +267,7 @@ func crashCase(seed uint64) (files, copied, ahead uint64, err error) {
 		opts := small(fsys)
 		opts.FileSize = int64(24+8*r.IntN(3)) << 10
 		opts.TailBytes = []int64{-1, 4 << 10, 1 << 20}[r.IntN(3)]
+		opts.MaxAge = time.Duration(seed % 2) // none, or each Expire begins a purge
 		if r.IntN(4) == 0 {
 			m.ArmCrash(1 + r.Int64N(12)) // while it opens
 		}

@@ -94,7 +94,7 @@ const (
 func (l *Log) unhurried() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.patient || l.closed || l.stopping || l.extra > 0 || len(l.files) == 0 {
+	if !l.patient || l.closed || l.stopping || l.extra > 0 || len(l.files) == 0 || l.purgeHurriesLocked() {
 		return false
 	}
 	last := l.files[len(l.files)-1]

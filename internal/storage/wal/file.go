@@ -21,6 +21,8 @@ type logFile struct {
 	live      int   // frames that still count
 	liveBytes int64
 	readers   int
+	records   uint64 // the lowest round of the records among its frames; 0 if there are none
+	stale     stale
 }
 
 func (l *Log) fileLocked(seq uint64) *logFile {

@@ -2,6 +2,7 @@ package wal
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"time"
 )
@@ -83,6 +84,8 @@ func (l *Log) gather(room, credit int64) *request {
 	switch {
 	case l.noSpace != nil && l.next == nil && oldest.liveBytes > l.copyableLocked():
 		return nil
+	case l.purgeCopiesLocked(oldest):
+		rate = math.MaxInt64 // it takes no credit
 	case size > l.opts.forwardAbove():
 		if rate = l.rateLocked(live, credit); rate == 0 {
 			l.tooSmallLocked(live, credit)
@@ -102,6 +105,9 @@ func (l *Log) gather(room, credit int64) *request {
 	if len(r.copies) == 0 { // what pins the file is a removal still queued
 		r.recycle()
 		return nil
+	}
+	for i, c := range r.copies {
+		r.copies[i].round = l.age.roundOfCopy(c.group, c.index)
 	}
 	r.rate = rate
 	return r
@@ -262,6 +268,9 @@ func (l *Log) movedLocked(c copied, part part, to place) {
 			l.unpinPlaceLocked(c.from)
 		}
 	case KindMoved:
+		if f := l.fileLocked(to.seq); len(part.data) > 0 {
+			f.records = earlier(f.records, c.round)
+		}
 		if len(g.slots) == 0 || c.index < g.first || c.index > g.lastLocked() {
 			return
 		}

@@ -52,6 +52,9 @@ type Group struct {
 	settled   sync.Cond // ahead got smaller, or never will
 	pass      bool      // a truncation went through: the next append may use the reserve
 
+	// No entry after lastRecord is a record, and none after lastOld is an old one (age.go).
+	lastRecord, lastOld uint64
+
 	// The term of a vote whose candidate is still to come; guarded by values.
 	pending    uint64
 	hasPending bool
@@ -300,6 +303,12 @@ func (g *Group) DeleteRange(minIndex, maxIndex uint64) error {
 	if maxIndex < last {
 		return fmt.Errorf("remove entries %d to %d of group %d: in the middle of %d to %d", minIndex, maxIndex, g.id, first, last)
 	}
+	return g.Truncate(minIndex, maxIndex)
+}
+
+// Truncate is DeleteRange for a conflicting suffix, which may be all entries.
+func (g *Group) Truncate(minIndex, maxIndex uint64) error {
+	_ = g.AwaitDurable(maxIndex) // truncate returns the same error
 	g.write.Lock()
 	defer g.write.Unlock()
 	if err := g.truncate(minIndex, maxIndex, true); err != nil {
@@ -365,6 +374,7 @@ func (g *Group) appendLocked(index, term uint64, p place) {
 	}
 	g.slots = append(g.slots, slot{seq: p.seq, term: term, before: g.bytes, off: p.off, size: p.size})
 	g.wrote = g.log.written - g.log.copied
+	g.lastRecord, g.lastOld = min(g.lastRecord, index-1), min(g.lastOld, index-1) // after a truncation
 	g.bytes += uint64(p.size)
 }
 

@@ -25,6 +25,7 @@ type Log struct {
 	mu     sync.Mutex
 	groups map[uint64]*Group
 	tail   tail
+	age    aging
 
 	queue  []*request
 	lazies int  // of the queue
@@ -85,6 +86,7 @@ func Open(opts Options) (*Log, error) {
 	l.work.L, l.prepare.L = &l.mu, &l.mu
 	l.opts.FS = patientFS{opts.FS, l}
 	l.metrics = newMetrics(l)
+	l.age.round = 1
 	if err := l.recover(); err != nil {
 		return nil, errors.Join(err, l.closeFiles())
 	}

@@ -45,6 +45,9 @@ func newMetrics(l *Log) *metrics {
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "raftsman_wal_files", Help: "Files of the write-ahead log that hold frames."},
 			func() float64 { l.mu.Lock(); defer l.mu.Unlock(); return float64(len(l.files)) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "raftsman_wal_erasure_late_seconds", Help: "Time by which records in the write-ahead log may exceed its age limit; 0 while the limit is kept."},
+			func() float64 { return l.Overdue().By.Seconds() }),
 	}
 	return m
 }

@@ -38,6 +38,9 @@ type Options struct {
 	// the heap grows by twice as much. Default 32 MiB; negative: none. Up to
 	// four times as much is taken while entries wait to be applied (Group.Applied).
 	TailBytes int64
+	// MaxAge is how long the data of a command entry stays in any file of the log. The owner must
+	// call Log.Expire, and release what that returns. Default: no limit.
+	MaxAge time.Duration
 
 	// OnPressure is called at each new file while the log takes more than half
 	// of SizeLimit, and by appends that wait for room: the owners of the groups

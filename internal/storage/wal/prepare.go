@@ -12,8 +12,9 @@ import (
 
 // spare is an allocated file without a number; what it holds means nothing.
 type spare struct {
-	file vfs.File
-	path string
+	file  vfs.File
+	path  string
+	stale stale // belongs to the preparer
 }
 
 const (
@@ -51,9 +52,13 @@ func (l *Log) runPreparer() {
 func (l *Log) nextJob() func() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.wakePurgeLocked() // it may have waited for the last job
 	for ; !l.stopping; l.prepare.Wait() {
 		if l.fatal != nil {
 			continue
+		}
+		if job := l.purgeJobLocked(); job != nil {
+			return job
 		}
 		if l.oldestFreeLocked() && l.releasing == nil {
 			f := l.files[0]
@@ -106,6 +111,7 @@ func (l *Log) release(f *logFile) error {
 	keep = keep || f.size == l.opts.FileSize && len(l.spares) == 0 && l.next == nil
 	l.releasing = nil
 	if keep {
+		s.stale = f.leftover()
 		l.spares = append(l.spares, s)
 		l.handed -= f.size
 	}
@@ -157,7 +163,7 @@ func (l *Log) prepareNext(seq uint64) error {
 			return l.full(err)
 		}
 	}
-	f := &logFile{file: s.file, size: size, path: l.path(seq)}
+	f := &logFile{file: s.file, size: size, path: l.path(seq), stale: s.stale}
 	if f.life, err = l.name(s, seq); err != nil {
 		return errors.Join(err, s.file.Close())
 	}

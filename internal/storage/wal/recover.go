@@ -50,7 +50,11 @@ func (l *Log) recover() error {
 	if last == nil {
 		return l.begin(set)
 	}
-	return l.openSpares(names)
+	if err := l.openSpares(names); err != nil {
+		return err
+	}
+	l.resumeAging()
+	return nil
 }
 
 // fitFiles has the files be as large as the largest entry wants that was found: one of an
@@ -239,6 +243,10 @@ func (l *Log) replay(s *source, frames []Frame) error {
 	for _, f := range frames {
 		if reason := l.replayFrame(f); reason != "" {
 			return s.damage(f.Offset, reason)
+		}
+		if (f.Kind == KindEntry || f.Kind == KindMoved) && isRecord(f.Type, f.Data) {
+			g := l.groups[f.Group]
+			g.lastRecord = max(g.lastRecord, f.Index)
 		}
 	}
 	return nil

@@ -54,6 +54,7 @@ type copied struct {
 	kind  Kind
 	key   string // of a stable value
 	index uint64 // of an entry
+	round uint64 // of an entry; see aging
 	from  place
 }
 
