@@ -15,6 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/raftnet"
 	"github.com/raftsman/raftsman/internal/replica"
+	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -45,6 +46,8 @@ type SurvivorState struct {
 	// Lacking are the shard's partitions that would restart empty, because this node has missed a split or
 	// merge and has no intact copy of them.
 	Lacking []string `json:"lacking,omitempty"`
+	// Uploaded is set only on request, and in the response to a decision.
+	Uploaded []UploadedRecords `json:"uploaded,omitempty"`
 }
 
 // group returns the raft group that would be recovered.
@@ -95,6 +98,10 @@ type RecoverRequest struct {
 	Term uint64 `json:"term"`
 	// DataMayBeLost must be true.
 	DataMayBeLost bool `json:"data_may_be_lost"`
+	// TakeOver is the least number of partitions that must get records from tiered storage.
+	TakeOver int `json:"take_over,omitempty"`
+	// IgnoreTieredStorage recovers only what the survivor has.
+	IgnoreTieredStorage bool `json:"ignore_tiered_storage,omitempty"`
 }
 
 // survivor describes the own replica of a partition.
@@ -260,6 +267,16 @@ func (o *Service) recoverPartition(ctx context.Context, req RecoverRequest) (Sur
 	if err != nil {
 		return s, err
 	}
+	var plans []partition.Adoption
+	if searched := s; recoverable(s, req) == nil {
+		if plans, err = o.adoptionsFor(ctx, &searched, req); err != nil {
+			return s, err
+		}
+		if s, err = o.survivor(req.Topic, req.Partition); err != nil { // a lost node may have returned during the search
+			return s, err
+		}
+		s.Uploaded = searched.Uploaded
+	}
 	v := o.Store.View()
 	switch {
 	case v.Frozen != "" || v.Halt != nil:
@@ -276,6 +293,9 @@ func (o *Service) recoverPartition(ctx context.Context, req RecoverRequest) (Sur
 	}
 	if s.Recovered != nil {
 		s.Term = max(s.Term, s.Recovered.Term)
+	}
+	for _, p := range plans {
+		s.Term = max(s.Term, uint64(max(p.History.EpochAt(p.History.End()), 0)))
 	}
 	note := cluster.Recovery{
 		From: s.Replica, Destroyed: req.Destroyed, Term: max(s.Term, s.LastTerm, req.Term) + replication.TermGap,
@@ -294,10 +314,13 @@ func (o *Service) recoverPartition(ctx context.Context, req RecoverRequest) (Sur
 			registered[m.Node] = v.Nodes[m.Node].ModRevision // 0: it is not registered
 		}
 	}
+	if err := o.Replicas.SaveAdoptions(change.RaftGroup.Recovered, plans); err != nil {
+		return s, httpapi.Refuse(httpapi.Unavailable, fmt.Errorf("store the plan for the records in tiered storage: %w", err))
+	}
 	err = o.Store.Recover(ctx, change, registered)
 	switch {
 	case errors.Is(err, cluster.ErrConflict), errors.Is(err, cluster.ErrFrozen):
-		return s, httpapi.Refuse(httpapi.Conflict, err)
+		return s, httpapi.Refuse(httpapi.Conflict, errors.Join(err, o.Replicas.DropAdoptions(change.RaftGroup.Recovered)))
 	case err != nil:
 		return s, httpapi.Refuse(httpapi.Unavailable, err)
 	}
@@ -348,7 +371,13 @@ func (o *Service) unheld(ctx context.Context, v *cluster.View, id cluster.RaftGr
 // Recovery returns the HTTP handlers' functions for unclean recovery.
 func (o *Service) Recovery() *httpapi.Recovery {
 	return &httpapi.Recovery{
-		State: func(topic string, index int32) (any, error) { return o.survivor(topic, index) },
+		State: func(ctx context.Context, topic string, index int32, uploaded bool) (any, error) {
+			s, err := o.survivor(topic, index)
+			if err == nil && uploaded && s.Leader == 0 {
+				o.planAdoptions(ctx, &s, httpapi.RecoverySearchTimeout)
+			}
+			return s, err
+		},
 		Recover: func(ctx context.Context, decision []byte) (any, error) {
 			var req RecoverRequest
 			if err := json.Unmarshal(decision, &req); err != nil {

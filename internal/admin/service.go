@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/httpapi/dashboard"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/internal/replica/nodehealth"
+	"github.com/raftsman/raftsman/internal/replica/tiering"
 	"github.com/raftsman/raftsman/internal/storage/identity"
 	"github.com/raftsman/raftsman/internal/watchdog"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -45,6 +46,7 @@ type Options struct {
 	Host        *replication.Host
 	Peers       *peers.Directory
 	Replicas    *replica.Manager
+	Tiering     *tiering.Service
 	Monitor     *nodehealth.Monitor
 	Broker      *broker.Broker
 	ProducerIDs *producerid.Allocator

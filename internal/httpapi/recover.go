@@ -6,15 +6,25 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"time"
 )
 
 // Recovery is the part of a node that lets a partition begin anew after a
 // majority of its replicas was lost. What Refuse makes is for the one who asked.
 type Recovery struct {
-	// State describes the node's replica of a partition.
-	State func(topic string, partition int32) (any, error)
+	// State describes the node's replica of a partition. With uploaded, it also searches tiered storage.
+	State func(ctx context.Context, topic string, partition int32, uploaded bool) (any, error)
 	// Recover acts on an operator's decision, a JSON object.
 	Recover func(ctx context.Context, decision []byte) (any, error)
+}
+
+// RecoverySearchTimeout bounds the search of tiered storage for records that a survivor lacks.
+const RecoverySearchTimeout = 10 * time.Minute
+
+// awaitSearch extends a request's deadlines. If that fails, the request only has less time.
+func awaitSearch(w http.ResponseWriter) {
+	rc, until := http.NewResponseController(w), time.Now().Add(RecoverySearchTimeout+writeTimeout)
+	_, _ = rc.SetReadDeadline(until), rc.SetWriteDeadline(until)
 }
 
 // Reasons for a refusal.
@@ -37,7 +47,8 @@ func recovery(mux routes, opts Options) {
 			if err != nil {
 				return nil, refusal(Invalid, "partition: a number is needed", "")
 			}
-			return rec.State(r.URL.Query().Get("topic"), int32(index))
+			awaitSearch(w)
+			return rec.State(r.Context(), r.URL.Query().Get("topic"), int32(index), r.URL.Query().Get("uploaded") == "true")
 		})
 	})
 	mux.HandleFunc("POST /partition/recover", func(w http.ResponseWriter, r *http.Request) {
@@ -49,6 +60,7 @@ func recovery(mux routes, opts Options) {
 			if err != nil {
 				return nil, refusal(Invalid, fmt.Sprintf("the request can't be read: %v", err), "")
 			}
+			awaitSearch(w)
 			return rec.Recover(r.Context(), body)
 		})
 	})

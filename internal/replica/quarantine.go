@@ -163,7 +163,11 @@ func (r *Manager) moveSurvivor(id cluster.RaftGroupID, note *cluster.Recovery, s
 	case there == moved:
 		return fmt.Errorf("%s: exists %t, %s: exists %t; one of them must hold the data of the replica that survived", from, there, into, moved)
 	case there:
-		if err := r.kindOf(id).settle(r.replicaConfig(note.From), settings, note.Into); err != nil {
+		cfg := r.replicaConfig(note.From)
+		if cfg.Adoptions, err = r.adoptions(note); err != nil {
+			return err
+		}
+		if err := r.kindOf(id).settle(cfg, settings, note.Into); err != nil {
 			return datadir.WithRemedy(err)
 		}
 		// Heir keeps the directory from being opened as an unassigned replica until it has its raft state.

@@ -83,14 +83,17 @@ func (r *Manager) statelessStatus(v *cluster.View) (all map[uint64]int64) {
 }
 
 // recover gives the first replica of a recovered raft group its state, unless it has that already.
-func (r *Manager) recover(g cluster.RaftGroup, settings partition.Settings) error {
+func (r *Manager) recover(g cluster.RaftGroup, settings partition.Settings) (err error) {
 	switch note := g.Recovered; {
 	case !r.Stateless(g, note.From):
-		return r.recoverFromSurvivor(g.ID, note, settings)
+		err = r.recoverFromSurvivor(g.ID, note, settings)
 	case r.Stateless(g, note.Into):
-		return r.seed(g)
+		err = r.seed(g)
 	}
-	return nil
+	if err != nil {
+		return err
+	}
+	return r.DropAdoptions(g.Recovered)
 }
 
 // needsSeed reports whether opening a replica would seed it.
@@ -110,6 +113,9 @@ func (r *Manager) seed(g cluster.RaftGroup) error {
 		if err := f.Add(slot, c); err != nil {
 			return err
 		}
+	}
+	if f.Adoptions, err = r.adoptions(note); err != nil {
+		return err
 	}
 	manifest, err := f.Finish(nil)
 	if err != nil {

@@ -43,6 +43,8 @@ type (
 	SurvivorState = admin.SurvivorState
 	// Member is a replica of its group.
 	Member = admin.Member
+	// UploadedRecords is what tiered storage has of a partition beyond its survivor.
+	UploadedRecords = admin.UploadedRecords
 	// RecoverRequest is the operator's decision.
 	RecoverRequest = admin.RecoverRequest
 )

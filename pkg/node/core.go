@@ -259,7 +259,7 @@ func (n *Node) openServices() (err error) {
 		Self: n.ID(), ID: n.dir.ID, Cluster: c.Cluster, DataDir: c.DataDir, MinFreeDisk: c.MinFreeDisk, ReplicaRebuildDelay: c.ReplicaRebuildDelay,
 		OwnEtcd: c.Etcd.Members != nil, OtherClusters: c.OtherClusters, Endpoints: n.etcd.Endpoints,
 		Store: n.store, Host: n.host, Peers: n.peers, Replicas: n.replicas, Monitor: n.monitor, Broker: n.broker, ProducerIDs: n.producerIDs,
-		Watchdog: n.turns, Logger: n.log, Now: n.now,
+		Watchdog: n.turns, Logger: n.log, Now: n.now, Tiering: n.tiering,
 	})
 	n.registrar = registration.New(registration.Options{
 		Self: n.ID(), SessionTTL: c.SessionTTL, Etcd: n.etcd.Client, Store: n.store, Guard: n.guard, Watchdog: n.turns, Logger: n.log,

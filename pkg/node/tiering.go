@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -57,6 +58,10 @@ func (n *Node) openTiering() error {
 		Address: func() string { _, http := n.advertisedAddrs(); return http },
 	})
 	opts := tiering.Options{
+		Self: n.ID(),
+		ProbeOthers: func(ctx context.Context, topic string, p tiering.Probe) []tiering.ProbeResult {
+			return n.integrity.ProbeOthers(ctx, topic, p)
+		},
 		ClusterID: n.ClusterID(), CacheBytes: n.cfg.memory().RemoteCache(), Workers: n.cfg.cores().Uploaders(), Logger: n.log, Now: n.clock.Now,
 	}
 	if objects != nil {

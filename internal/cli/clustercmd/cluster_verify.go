@@ -69,7 +69,8 @@ unreadable  A batch is stored as its producer sent it, and consumers can't decod
 The node also downloads every object in tiered storage, at --rate, and reports the kinds
 object-missing and object-corrupt. --skip-object-data avoids most of that transfer, but
 does not find changed bytes in records. Objects that no partition refers to are listed
-as unnamed, and are not a failure.
+as unnamed, and are not a failure. --repair uploads the segments of missing and corrupt
+objects again if they are still local.
 
 Exit codes: 0 no differences, or all were repaired; 3 differences remain; 4 no
 differences, but a replica or the store could not be checked in full; 1 failed; 2 usage.`,
@@ -94,7 +95,7 @@ differences, but a replica or the store could not be checked in full; 1 failed; 
 	}
 	cmd.Flags().Int64Var(&opts.Rate, "rate", 64<<20, "maximum bytes per second that each node reads; 0: no limit")
 	flagvalue.Sizes(cmd.Flags(), "rate")
-	cmd.Flags().BoolVar(&opts.Repair, "repair", false, "repair corrupt segments from another replica")
+	cmd.Flags().BoolVar(&opts.Repair, "repair", false, "repair corrupt segments from another replica, and upload lost objects again")
 	cmd.Flags().BoolVar(&opts.SkipObjectData, "skip-object-data", false, "in tiered storage, check only indexes and lengths, and download no records")
 	cmd.Flags().BoolVar(&quiet, "quiet", false, "show no progress")
 	to.Bind(cmd)

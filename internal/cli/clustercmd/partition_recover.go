@@ -37,6 +37,7 @@ type recoverFlags struct {
 	destroyed []int32
 	survivor  int32
 	yes       bool
+	noStore   bool
 	format    output.Format
 }
 
@@ -51,6 +52,8 @@ type recoverResult struct {
 	Leader    int32                `json:"leader,omitempty"`
 	// HighWatermark of the new group.
 	HighWatermark int64 `json:"high_watermark,omitempty"`
+	// Uploaded is what tiered storage has beyond the chosen survivor.
+	Uploaded []node.UploadedRecords `json:"uploaded,omitempty"`
 
 	addrs map[int32]string // HTTP, by node
 	// other is what a node without a replica said: one such node decides if there are no
@@ -67,7 +70,8 @@ func newPartitionRecover() *cobra.Command {
 shows what each surviving replica has, and restarts the partition from one of them with new
 replicas. If no replica is left and all nodes are named, the partition restarts empty.
 
-Acknowledged records that no survivor has are lost, so bring the nodes back instead if you can.
+The survivor takes over the records that it lacks from tiered storage, if they were uploaded.
+Other acknowledged records that it lacks are lost, so bring the nodes back instead if you can.
 A transaction that loses records here keeps those in other partitions: it is no longer atomic.
 Without --destroyed the command changes nothing. A named node that returns quarantines its old
 replica, but only if it reaches etcd or another node: make sure that it does not return.
@@ -88,6 +92,7 @@ See docs/operations/recovery.md.`,
 	fs.Int32SliceVar(&f.destroyed, "destroyed", nil, "nodes whose replica is permanently lost, NODE,...; name every node that does not respond")
 	fs.Int32Var(&f.survivor, "survivor", 0, "node whose replica to recover from (default: the one with the longest log); 0 with --yes-i-know-data-may-be-lost: no replica is left, restart empty")
 	fs.BoolVar(&f.yes, "yes-i-know-data-may-be-lost", false, "do not ask for confirmation")
+	fs.BoolVar(&f.noStore, "ignore-tiered-storage", false, "give up the uploaded records that the survivor lacks, and reuse their offsets")
 	f.format.Bind(cmd)
 	cmd.ValidArgsFunction = f.to.CompletePartitions
 	return cmd
@@ -104,6 +109,11 @@ func (f *recoverFlags) run(cmd *cobra.Command, topic string, index int32) error 
 	}
 	if chosen.Replica != 0 {
 		r.Chosen = chosen.Node
+	}
+	if !f.noStore {
+		if err := r.searchStore(cmd.Context(), chosen); err != nil {
+			return err
+		}
 	}
 	if len(f.destroyed) == 0 {
 		if err := output.Render(cmd, f.format, r, r.table); err != nil {
@@ -228,6 +238,7 @@ func (f *recoverFlags) carryOut(cmd *cobra.Command, r *recoverResult, chosen nod
 	req := node.RecoverRequest{
 		Topic: r.Topic, Partition: r.Partition, Replica: chosen.Replica, Revision: chosen.Revision,
 		Empty: chosen.Replica == 0, Destroyed: f.destroyed, DataMayBeLost: true, Term: chosen.Term,
+		TakeOver: r.takenOver(), IgnoreTieredStorage: f.noStore,
 	}
 	for _, s := range r.Survivors {
 		req.Term = max(req.Term, s.Term, s.LastTerm)
@@ -236,14 +247,18 @@ func (f *recoverFlags) carryOut(cmd *cobra.Command, r *recoverResult, chosen nod
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), recoverTimeout)
+	timeout := recoverTimeout
+	if req.TakeOver > 0 {
+		timeout += httpapi.RecoverySearchTimeout
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 	defer cancel()
 	addr := r.addrs[chosen.Node]
 	var written node.SurvivorState
 	if err := callNode(ctx, http.MethodPost, addr, "/partition/recover", body, &written); err != nil {
 		return fmt.Errorf("recover %s/%d: %w", r.Topic, r.Partition, err)
 	}
-	if written.Recovered == nil {
+	if r.Uploaded = written.Uploaded; written.Recovered == nil {
 		return fmt.Errorf("node %d did not report the result: check with raftsman topic describe %s", chosen.Node, r.Topic)
 	}
 	ctx, cancel = context.WithTimeout(cmd.Context(), recoverWait)
@@ -304,6 +319,7 @@ func (r *recoverResult) table(w io.Writer) {
 			fmt.Fprintf(w, "\nNode %d has no intact copy of these partitions, so a recovery from it leaves them empty: %s\n", s.Node, strings.Join(s.Lacking, ", "))
 		}
 	}
+	r.describeUploaded(w)
 	if r.Recovered {
 		fmt.Fprintf(w, "\n%s/%d was recovered: node %d leads, its high watermark is %d\n", r.Topic, r.Partition, r.Leader, r.HighWatermark)
 	}
@@ -312,8 +328,11 @@ func (r *recoverResult) table(w io.Writer) {
 func askSurvivor(ctx context.Context, addr, topic string, index int32) (s node.SurvivorState, err error) {
 	ctx, cancel := context.WithTimeout(ctx, survivorTimeout)
 	defer cancel()
-	path := "/partition/recover?" + url.Values{"topic": {topic}, "partition": {strconv.Itoa(int(index))}}.Encode()
-	return s, callNode(ctx, http.MethodGet, addr, path, nil, &s)
+	return s, callNode(ctx, http.MethodGet, addr, survivorPath(topic, index), nil, &s)
+}
+
+func survivorPath(topic string, index int32) string {
+	return "/partition/recover?" + url.Values{"topic": {topic}, "partition": {strconv.Itoa(int(index))}}.Encode()
 }
 
 // callNode sends a request to one node and decodes its answer.

@@ -39,7 +39,7 @@ var storeKinds = []struct {
 	what, do  string
 }{
 	{StoreLost, "tiered-object-corrupt", Broken, "%s found a missing or corrupt object in tiered storage",
-		"run raftsman cluster verify for the objects and their offsets; restore them from a version or copy of the store, or give up the records with raftsman topic trim"},
+		"run raftsman cluster verify for the objects and their offsets; restore them from a version or copy of the store, or run the raftsman topic trim that it prints, which destroys these and all earlier records of the partition"},
 	{StoreRead, "tiered-reads-failing", Broken, "%s cannot read from tiered storage",
 		"check the store, the network to it and the permission to read; consumers of older records retry and keep their offsets"},
 	{StoreUpload, "tiered-uploads-failing", Degraded, "%s cannot upload to tiered storage",
@@ -47,8 +47,8 @@ var storeKinds = []struct {
 	{StoreDelete, "tiered-deletes-failing", Degraded, "%s cannot delete from tiered storage",
 		"check the store, its object locks and the permission to delete; until deletions resume, expired records stay in the store"},
 	{StoreEvict, "tiered-evictions-failing", Degraded, "%s cannot confirm that tiered storage has the uploaded segments",
-		"check that the store exists, the network to it and the permission to read; restore missing or corrupt objects from a version or copy of the store or, " +
-			"if none of the topic's records are only in the store, disable its tiering and enable it again; until then, the records stay readable on the nodes and their disks fill"},
+		"check that the store exists, the network to it and the permission to read; from feature level 7 the leader uploads lost objects again, " +
+			"and below it you must restore them from a version or copy of the store; until then, the records stay readable on the nodes and their disks fill"},
 	{StoreHanging, "tiered-store-hanging", Degraded, "a request of %s to tiered storage makes no progress",
 		"check the store and the network to it, or the directory's mount; until uploads resume, records stay on the nodes and their disks fill"},
 	{StoreUnreachable, "tiered-store-unreachable", Degraded, "%s cannot reach tiered storage",

@@ -25,6 +25,9 @@ const (
 	KindTransactionQuestion = byte(replication.KindUser + 25) // one way: an enlistment or a marker
 	KindTransactionAnswer   = byte(replication.KindUser + 26) // one way: the answer to one
 
+	KindProbeStore  = byte(replication.KindUser + 39) // does the node's tiered storage have these segments
+	KindUploadAgain = byte(replication.KindUser + 40) // upload a lost segment again
+
 	KindLag = byte(replication.KindUser + 27) // what follows these committed offsets
 
 	KindClock = byte(replication.KindUser + 37) // what time does the node have

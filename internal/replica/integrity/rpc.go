@@ -55,8 +55,9 @@ type verifyReply struct {
 	Values    *seglog.Values    `json:"values,omitempty"`
 	Compacted int64             `json:"compacted,omitempty"`
 
-	LogStart *int64        `json:"log_start,omitempty"` // only of a tiered partition
-	Tiers    *remote.State `json:"tiers,omitempty"`
+	LogStart *int64         `json:"log_start,omitempty"` // only of a tiered partition
+	Tiers    *remote.State  `json:"tiers,omitempty"`
+	Epochs   []remote.Epoch `json:"epochs,omitempty"` // with Tiers
 }
 
 func (r verifyReply) logStart() int64 { return *cmp.Or(r.LogStart, &r.Start) }
@@ -167,7 +168,7 @@ func (in *Service) examine(r verifyRequest) (reply verifyReply, err error) {
 	case r.Compacted:
 		reply.Compacted, err = p.Compactor().Compacted()
 	case r.Tiers:
-		reply.Tiers = confirmedTiers(p)
+		reply.Tiers, reply.Epochs = confirmedTiers(p)
 	case r.Prove != nil:
 		reply.Damage, err = p.Storage().Verify(*r.Prove)
 	default:

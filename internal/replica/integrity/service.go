@@ -55,6 +55,7 @@ func New(opts Options) (in *Service, err error) {
 		return nil, err
 	}
 	in.handleDigests()
+	in.handleTiering()
 	return in, nil
 }
 

@@ -38,6 +38,9 @@ func (in *Service) Verify(ctx context.Context, options []byte, emit func(event a
 	}
 	v := &clusterVerifier{in: in, opts: opts, pace: pace.Limiter{Rate: opts.Rate}, emit: emit, told: time.Now()}
 	v.objects = in.Tiering.NewVerifier(tiering.VerifyOptions{SkipData: opts.SkipObjectData, State: in.leaderTiers, Progress: v.countObjects})
+	if opts.Repair {
+		v.objects.Repair = in.repairObject
+	}
 	err := v.run(ctx)
 	in.verifying.Unlock() // whoever hears of the end may ask again
 	if err != nil {

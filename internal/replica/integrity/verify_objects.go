@@ -36,8 +36,15 @@ func lossDifference(tp cluster.TopicPartition, l tiering.Loss) *Difference {
 	if l.Missing {
 		d.Kind, d.Copies[0].State = KindObjectMissing, CopyMissing
 	}
-	if l.Local {
-		d.Remedy = "the replicas still have these records: keep them there with remote.log.copy.disable=true and local.retention.ms and .bytes at -2, and back them up; then " + d.Remedy
+	switch {
+	case l.Repaired:
+		d.Repaired, d.Copies[0].Repair, d.Remedy = true, "mended", "nothing: the records were uploaded again"
+	case l.RepairErr != nil:
+		d.Copies[0].Repair = l.RepairErr.Error()
+		d.Remedy = fmt.Sprintf("the replicas still have these records, but the repair failed (%v): keep them there with remote.log.copy.disable=true and local.retention.ms and .bytes at -2, "+
+			"and then repeat the repair or restore the object", l.RepairErr)
+	case l.Local:
+		d.Remedy = "the replicas still have these records: upload them again before they are evicted, with raftsman cluster verify --repair " + tp.Topic
 	}
 	return d
 }
@@ -66,16 +73,22 @@ func (v *clusterVerifier) countObjects(ctx context.Context, objects, bytes int64
 	return v.pace.Wait(ctx, bytes)
 }
 
-// leaderTiers implements tiering.VerifyOptions.State. It waits for an election.
-func (in *Service) leaderTiers(ctx context.Context, topicID string, index int32) (remote.State, error) {
+// leaderTiers implements tiering.VerifyOptions.State.
+func (in *Service) leaderTiers(ctx context.Context, topicID string, index int32) (remote.History, error) {
+	h, _, err := in.findLeader(ctx, topicID, index)
+	return h, err
+}
+
+// findLeader returns a partition's confirmed leader with its state. It waits for an election.
+func (in *Service) findLeader(ctx context.Context, topicID string, index int32) (h remote.History, leader cluster.Replica, err error) {
 	for began := time.Now(); time.Since(began) < verifyPatience; {
 		view := in.Store.View()
 		if _, deleted := view.Deleted[topicID]; deleted {
-			return remote.State{}, tiering.ErrDeleted
+			return h, leader, tiering.ErrDeleted
 		}
 		name, topic, ok := view.TopicByID(topicID)
 		if !ok || index < 0 || index >= topic.Partitions {
-			return remote.State{}, nil
+			return h, leader, nil
 		}
 		a := view.Assignments.Get(cluster.TopicPartition{Topic: name, Partition: index})
 		up := slices.DeleteFunc(slices.Concat(a.Replicas, a.Former), func(r cluster.Replica) bool { return r.Node != in.Self && !in.Peers.Alive(r.Node) })
@@ -83,27 +96,27 @@ func (in *Service) leaderTiers(ctx context.Context, topicID string, index int32)
 			asking, cancel := context.WithTimeout(ctx, verifyPatience/2)
 			reply, err := in.ask(asking, r.Node, verifyRequest{TopicID: topicID, Partition: index, Replica: r.ID, Tiers: true})
 			if cancel(); err == nil && reply.Tiers != nil {
-				return *reply.Tiers, nil
+				return remote.History{State: *reply.Tiers, Epochs: reply.Epochs}, r, nil
 			}
 		}
 		if 2*len(up) <= len(a.Replicas) {
 			break // no election can succeed
 		}
 		if err := pace.Sleep(ctx, verifyPoll); err != nil {
-			return remote.State{}, err
+			return h, leader, err
 		}
 	}
-	return remote.State{}, errors.New("no leader of the partition responds")
+	return h, leader, errors.New("no leader of the partition responds")
 }
 
 // confirmedTiers returns the state of a confirmed leader, or nil.
-func confirmedTiers(p *partition.Partition) *remote.State {
+func confirmedTiers(p *partition.Partition) (*remote.State, []remote.Epoch) {
 	if o, leading := p.Offsets(); !leading || p.VerifyTerm(uint64(o.Epoch)) != nil {
-		return nil
+		return nil, nil
 	}
-	state := p.Tier().State()
+	h := p.Tier().History()
 	if !p.Tier().Leading() { // a split has sealed it
-		return nil
+		return nil, nil
 	}
-	return &state
+	return &h.State, h.Epochs
 }

@@ -5,7 +5,7 @@ type VerifyOptions struct {
 	Topics []string `json:"topics,omitempty"` // none: all
 	// Rate is how many bytes of segments each node reads in a second; 0 is no limit.
 	Rate int64 `json:"rate,omitempty"`
-	// Repair has the segments mended that a checksum proves damaged.
+	// Repair has the segments mended that a checksum proves damaged, and lost objects uploaded again.
 	Repair bool `json:"repair,omitempty"`
 	// SkipObjectData checks only the indexes and lengths of segments in tiered storage.
 	SkipObjectData bool `json:"skip_object_data,omitempty"`

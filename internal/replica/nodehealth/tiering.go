@@ -1,6 +1,7 @@
 package nodehealth
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -35,6 +36,8 @@ func summarize(problems []tiering.Problem, now time.Time) (all []health.StorePro
 			why = health.StoreLost
 		} else if age < storeFailsAfter {
 			continue
+		} else if errors.Is(p.Err, tiering.ErrOtherCopy) {
+			why = health.StoreApart
 		}
 		at := slices.IndexFunc(all, func(s health.StoreProblem) bool { return s.Why == why })
 		if at < 0 {

@@ -37,3 +37,11 @@ func TestMissingCopyOfLocalRecordsIsNoLoss(t *testing.T) {
 		t.Errorf("got %+v, want a failing eviction", got)
 	}
 }
+
+func TestProbesThatDisagreeMeanAnotherCopy(t *testing.T) {
+	now := time.Now()
+	got := summarize([]tiering.Problem{{Operation: tiering.Evicting, Err: tiering.ErrOtherCopy, Since: now.Add(-time.Minute)}}, now)
+	if len(got) != 1 || got[0].Why != health.StoreApart {
+		t.Errorf("got %+v, want different copies", got)
+	}
+}

@@ -57,6 +57,8 @@ type Config struct {
 	Space func(topic string, index int32) Space
 	// Remote may be nil if the partition is never tiered.
 	Remote RemoteStorage
+	// Adoptions, if not nil, are carried out by SettleSolo and SettleShard.
+	Adoptions *Adoptions
 	// MaintenanceInterval is how often the leader checks for due maintenance. The default is 5 s.
 	MaintenanceInterval time.Duration
 }

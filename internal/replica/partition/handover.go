@@ -85,6 +85,8 @@ type Founding struct {
 	// Term is the highest term in which a collected partition may have been led. The shard's terms
 	// must exceed it.
 	Term uint64
+	// Adoptions, if not nil, are carried out by Finish.
+	Adoptions *Adoptions
 
 	partitions []SlotManifest
 	dirs       []string // to sync
@@ -161,6 +163,11 @@ func (f *Founding) Finish(deleted []uint32) ([]byte, error) {
 	}
 	for _, p := range f.partitions {
 		m.Used = m.Used.with(p.Slot)
+	}
+	if f.Adoptions != nil {
+		if err := f.Adoptions.applyToShard(&m, f.FS, f.Dir); err != nil {
+			return nil, err
+		}
 	}
 	return json.Marshal(&m)
 }

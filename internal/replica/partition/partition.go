@@ -60,6 +60,8 @@ type Partition struct {
 
 	// dueEviction is the decision of the last round of maintenance, or nil.
 	dueEviction atomic.Pointer[dueEviction]
+	tierWriter  atomic.Uint32 // see Tier.Writer
+	writeTimes  writeTimes
 
 	// mu guards what readers see. publish copies it from the state.
 	mu          sync.Mutex

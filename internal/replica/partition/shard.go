@@ -138,7 +138,7 @@ func SettleShard(cfg ShardConfig, into uint64) error {
 	if err != nil {
 		return fmt.Errorf("settle shard: %w", err)
 	}
-	return errors.Join(cfg.Host.Settle(cfg.Replica, into, s), s.group.closeLogs())
+	return errors.Join(cfg.Host.Settle(cfg.Replica, into, adopting{s, &cfg.Config}), s.group.closeLogs())
 }
 
 // Close implements Machine.

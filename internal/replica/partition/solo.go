@@ -76,7 +76,7 @@ func SettleSolo(cfg Config, into uint64) error {
 	if err := cfg.Segments.FS.MkdirAll(cfg.Dir); err != nil {
 		return fmt.Errorf("settle partition: %w", err)
 	}
-	return errors.Join(cfg.Host.Settle(cfg.Replica, into, s), s.p.closeLog())
+	return errors.Join(cfg.Host.Settle(cfg.Replica, into, adopting{s, &cfg}), s.p.closeLog())
 }
 
 // Close implements Machine.

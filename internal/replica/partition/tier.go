@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
+	"slices"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
@@ -43,6 +46,30 @@ func (t Tier) State() remote.State {
 	defer t.p.mu.Unlock()
 	return t.p.tiers
 }
+
+// History returns the applied state with its leader epochs.
+func (t Tier) History() remote.History {
+	t.p.mu.Lock()
+	defer t.p.mu.Unlock()
+	return t.p.history.with(t.p.tiers)
+}
+
+func (e epochs) with(s remote.State) remote.History {
+	h := remote.History{State: s, Epochs: make([]remote.Epoch, len(e))}
+	for i, start := range e {
+		h.Epochs[i] = remote.Epoch(start)
+	}
+	return h
+}
+
+// Writer returns this replica's random id as a remote.Writer.
+func (t Tier) Writer() uint32 {
+	t.p.tierWriter.CompareAndSwap(0, max(rand.Uint32(), 1))
+	return t.p.tierWriter.Load()
+}
+
+// HasEvidenceLevel reports whether all nodes know featurelevel.Evidence.
+func (t Tier) HasEvidenceLevel() bool { return t.p.cfg.level() >= featurelevel.Evidence }
 
 // Leading reports whether this replica serves as the leader.
 func (t Tier) Leading() bool {
@@ -169,6 +196,25 @@ type Upload struct {
 // NextUpload returns the oldest segment that is due for upload, or nil. It calls admit before it
 // reads one, and reports a corrupt one for repair.
 func (t Tier) NextUpload(admit func() error) (*Upload, error) {
+	return t.prepare(admit, func(l tierLayout, limit int64, _ *remote.Begin) (seglog.SegmentInfo, bool) {
+		return l.nextUpload(limit)
+	})
+}
+
+// UploadAgain is NextUpload for an uploaded offset and the rest of its segment. It returns nil unless
+// these records are local.
+func (t Tier) UploadAgain(offset int64, admit func() error) (*Upload, error) {
+	return t.prepare(admit, func(l tierLayout, _ int64, b *remote.Begin) (seglog.SegmentInfo, bool) {
+		b.Base, b.Again = offset, true
+		i := slices.IndexFunc(l.log.Segments, func(s seglog.SegmentInfo) bool { return s.LastOffset >= offset })
+		if i < 0 || offset < l.log.Start {
+			return seglog.SegmentInfo{}, false
+		}
+		return l.log.Segments[i], l.log.Segments[i].LastOffset < l.tiers.End()
+	})
+}
+
+func (t Tier) prepare(admit func() error, choose func(l tierLayout, limit int64, b *remote.Begin) (seglog.SegmentInfo, bool)) (*Upload, error) {
 	p := t.p
 	p.applyMu.Lock()
 	log, err := p.storedLocked()
@@ -176,12 +222,14 @@ func (t Tier) NextUpload(admit func() error) (*Upload, error) {
 		p.applyMu.Unlock()
 		return nil, err
 	}
-	pin, tiers := log.Pin(), p.state.tiers
+	pin, tiers, active := log.Pin(), p.state.tiers, p.state.active
 	limit, aborts := p.state.uploadLimit(pin.State()), p.state.transactions.Aborted()
 	u := &Upload{Closer: pin, Begin: remote.Begin{Name: remote.Name{Base: tiers.End()}, Compactions: p.state.compactions.seq}}
 	p.applyMu.Unlock()
 
-	seg, due := t.layout(log, pin.State(), tiers).nextUpload(limit)
+	l := t.layout(log, pin.State(), tiers)
+	l.active = active
+	seg, due := choose(l, limit, &u.Begin)
 	if !due {
 		return nil, pin.Close()
 	}

@@ -32,6 +32,11 @@ type tierLayout struct {
 	now      time.Time
 	copies   bool // segments are to be uploaded and evicted
 	lowSpace bool
+	active   active // zero if unknown
+
+	// These give the times of the segment files.
+	p     *Partition
+	files *seglog.Log
 }
 
 func (t Tier) layout(log *seglog.Log, st seglog.State, tiers remote.State) tierLayout {
@@ -40,7 +45,7 @@ func (t Tier) layout(log *seglog.Log, st seglog.State, tiers remote.State) tierL
 	t.p.fillTimestamps(st.Segments, log, now)
 	copies := s.Remote.Enable && !s.Remote.CopyDisable && !s.CleanupCompact && !s.Internal && t.p.cfg.allows(kindRemote)
 	space := t.p.space()
-	return tierLayout{st, tiers, s, now, copies, space.Scarce || space.Low}
+	return tierLayout{st, tiers, s, now, copies, space.Scarce || space.Low, active{}, t.p, log}
 }
 
 // sealedWhile returns the oldest sealed segments for which ok holds, given the bytes that follow each.
@@ -52,10 +57,6 @@ func (l tierLayout) sealedWhile(ok func(seg seglog.SegmentInfo, newer int64) boo
 		}
 	}
 	return l.log.Segments
-}
-
-func (l tierLayout) older(seg seglog.SegmentInfo, age time.Duration) bool {
-	return age == 0 || age > 0 && seg.MaxTimestamp < l.now.Add(-age).UnixMilli()
 }
 
 // backlog returns the segments that are due for upload.
@@ -159,10 +160,14 @@ func (l tierLayout) bothTiers(firstRun []remote.Segment) seglog.State {
 // plan returns the due commands that need no access to the store, and schedules the work that does.
 func (t Tier) plan(l tierLayout, a active, uploadLimit int64) (due [][]byte) {
 	p, s := t.p, l.tiers
+	l.active, due = a, t.missingMarkers(s)
 	// A full follower removes segments before it has applied the reason. If it is then recovered alone,
-	// the state has to follow the files. The pending upload may have the only copy of one, so its objects stay.
+	// the state has to follow the files. An unfinished upload may have the only copy of one, so its objects stay.
 	if l.log.Start > s.End() && s.Pending.ID != 0 && !p.tierScheduled.Load() {
 		return [][]byte{t.command(remote.Change{Forget: &s.Pending})}
+	}
+	if i := slices.IndexFunc(s.Abandoned, func(a remote.Abandoned) bool { return s.End() <= a.Base && a.Base < l.log.Start }); i >= 0 {
+		return [][]byte{t.command(remote.Change{Forget: &s.Abandoned[i].Name})}
 	}
 	if l.log.Start > s.Local && s.End() == s.Start {
 		return [][]byte{p.command(kindLogStart, l.log.Start)}

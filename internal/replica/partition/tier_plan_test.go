@@ -83,6 +83,7 @@ func TestTierPlan(t *testing.T) {
 	f(func(l L, _ S) { l.log.Start = 25 }, false, none, follow)
 	f(func(l L, _ S) { l.log.Start, l.tiers.Pending.ID = 20, 1 }, true, none, follow)
 	f(func(l L, _ S) { l.log.Start, l.tiers.Pending.ID = 25, 1 }, false, none, `tiered storage {"forget":{"base":0,"id":"1"}}`)
+	f(func(l L, _ S) { l.log.Start, l.tiers.Abandoned = 25, []remote.Abandoned{{Name: remote.Name{Base: 20}}} }, false, none, `tiered storage {"forget":{"base":20,"id":"0"}}`)
 
 	onlyActive := func(l L) L { l.log.Segments = l.log.Segments[1:]; return l }
 	f(func(l L, _ S) { onlyActive(l) }, false, none)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"sort"
 	"strings"
 
@@ -32,25 +31,29 @@ type catalog struct {
 	indexes   *lru.Cache[string, remote.Index]
 	limit     int64               // bytes of cached indexes, and of those being loaded
 	loading   *semaphore.Weighted // of limit
+
+	rediscovered *lru.Cache[rediscoveryKey, rediscovery]
 }
 
 func newCatalog(store objstore.Store, clusterID string, bytes int64) *catalog {
-	return &catalog{store, clusterID, lru.New[string, remote.Index](bytes, nil, nil), bytes, semaphore.NewWeighted(bytes)}
+	return &catalog{store, clusterID, lru.New[string, remote.Index](bytes, nil, nil), bytes, semaphore.NewWeighted(bytes),
+		lru.New[rediscoveryKey, rediscovery](bytes/4, nil, nil)}
 }
 
 // objects are those of one partition.
 type objects struct {
 	*catalog
-	prefix string
+	prefix  string
+	history func() remote.History
 }
 
 func (c *catalog) of(t partition.Tier) objects {
 	id := t.Identity()
-	return c.partition(id.TopicID, id.Index)
+	return c.partition(id.TopicID, id.Index, t.History)
 }
 
-func (c *catalog) partition(topicID string, index int32) objects {
-	return objects{c, fmt.Sprintf("%s%d/", TopicPrefix(c.clusterID, topicID), index)}
+func (c *catalog) partition(topicID string, index int32, history func() remote.History) objects {
+	return objects{c, fmt.Sprintf("%s%d/", TopicPrefix(c.clusterID, topicID), index), history}
 }
 
 // isLost reports whether the store has responded, and does not have the recorded bytes.
@@ -60,7 +63,7 @@ func isLost(err error) bool {
 
 // explain makes an error name its object.
 func (o objects) explain(name string, err error) error {
-	if err == nil || strings.Contains(err.Error(), name) {
+	if err == nil || o.store == nil || strings.Contains(err.Error(), name) {
 		return err
 	}
 	return fmt.Errorf("%s/%s%s: %w", o.store, o.prefix, name, err)
@@ -83,37 +86,27 @@ func (o objects) remember(seg remote.Segment, x remote.Index) {
 
 // loadIndex bypasses the cache.
 func (o objects) loadIndex(ctx context.Context, seg remote.Segment) (x remote.Index, err error) {
-	if o.store == nil {
-		return x, errNoStore
+	if seg.IsGap() {
+		return x, fmt.Errorf("%s/%s has no objects that are known to hold this partition's offsets %d to %d: %w", o.store, o.prefix, seg.Base, seg.Next-1, fs.ErrNotExist)
 	}
-	weight := min(max(int64(seg.IndexBytes), o.limit/indexesAtOnce), o.limit)
-	if err := o.loading.Acquire(ctx, weight); err != nil {
-		return x, err
-	}
-	defer o.loading.Release(weight)
-	b, err := o.store.Get(ctx, o.prefix+seg.Index(), int64(seg.IndexBytes))
+	b, err := o.readIndex(ctx, seg.Name, int64(seg.IndexBytes))
 	if err == nil {
 		x, err = remote.DecodeIndex(seg, b)
 	}
 	return x, o.explain(seg.Index(), err)
 }
 
-// segments lists the segments of a run that are not recorded as deleted.
-func (o objects) segments(ctx context.Context, run remote.Run) ([]remote.Segment, error) {
-	newest := []remote.Segment{run.Previous, run.Newest}
-	if run.Oldest.Next >= run.Previous.Next {
-		return from(newest, run.Oldest.Next-1), nil
+func (o objects) readIndex(ctx context.Context, n remote.Name, bytes int64) ([]byte, error) {
+	if o.store == nil {
+		return nil, errNoStore
 	}
-	x, err := o.index(ctx, run.Newest)
-	if err == nil {
-		newest = newest[1:]
-	} else if isLost(err) {
-		x, err = o.index(ctx, run.Previous)
-	}
-	if err != nil {
+	weight := min(max(bytes, o.limit/indexesAtOnce), o.limit)
+	if err := o.loading.Acquire(ctx, weight); err != nil {
 		return nil, err
 	}
-	return slices.Concat(from(x.Earlier, run.Oldest.Next-1), newest), nil
+	defer o.loading.Release(weight)
+	b, err := o.store.Get(ctx, o.prefix+n.Index(), bytes)
+	return b, o.explain(n.Index(), err)
 }
 
 // spanning is a run, a segment or a chunk.
@@ -138,6 +131,9 @@ func (o objects) loadChunk(ctx context.Context, seg remote.Name, pos int64, c re
 }
 
 func (o objects) remove(ctx context.Context, n remote.Name) error {
+	if n.ID == 0 { // a gap
+		return nil
+	}
 	for _, name := range []string{n.Log(), n.Index()} {
 		if err := o.store.Delete(ctx, o.prefix+name); err != nil {
 			return o.explain(name, err)

@@ -61,8 +61,6 @@ func (j *job) deleteOldest(ctx context.Context, run remote.Run) error {
 	left, err := objects.segments(ctx, run)
 	if err == nil {
 		err = j.tier.Retain(run, left)
-	} else if isLost(err) && j.tier.State().Obsolete(run.Extent) { // an earlier attempt has deleted the list
-		left, err = slices.DeleteFunc([]remote.Segment{run.Previous, run.Newest}, func(s remote.Segment) bool { return s.ID == 0 }), nil
 	}
 	if err != nil {
 		return err

@@ -3,8 +3,9 @@
 // waits for the store.
 //
 //	Service   runs the work that leaders schedule        service.go
-//	job       does one partition's work in the store     upload.go, evict.go, delete.go
-//	catalog   finds and verifies objects                 catalog.go
+//	job       does one partition's work in the store     upload.go, evict.go, repair.go, delete.go
+//	catalog   finds and verifies objects                 catalog.go, runs.go, rediscover.go
+//	adopter   plans what a recovery takes over           adopt.go, adopt_judge.go
 //	reader    serves fetches and searches from a cache   reader.go, cache.go, search.go
 //	Verifier  compares the store with the states         verify.go, verify_names.go
 //	Meter     measures requests, and finds hanging ones  meter.go
@@ -17,8 +18,9 @@
 //
 // # Eviction
 //
-// The partition decides what is due. The job probes those objects and the marker, without any cache,
-// and at once commits Evict for the segments before the first miss. No result is kept for later.
+// The partition decides what is due. The job and the other replicas' nodes probe those objects and the
+// marker, without any cache (probe.go). The job at once commits Evict for the segments before the first
+// miss, and keeps no result for later. What no node finds is uploaded again under a new name.
 // Evictions have their own jobs and workers, and run beside the partition's uploads and deletions.
 //
 // # Non-obvious
@@ -26,7 +28,9 @@
 //   - An object is deleted only if committed state gives it up, never because no state names it. After
 //     a recovery it may be the only copy of acknowledged records.
 //   - Only the job that drew an id proposes Uploaded for it. Until it has, it may delete the objects.
-//   - An id is used again only for the same bytes, and never after a deletion, which may land late.
+//   - No object is sent twice. A retry continues its upload only if all that was sent has arrived.
+//   - A listed object may belong to another history: see remote.Writer. Offsets without a trusted object
+//     become a gap, which reads like a missing object.
 //   - Chunks are cached by replica and offset, so a hit needs no index.
 //
 // # Lock order

@@ -6,81 +6,93 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
-	"time"
 
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 )
 
-const (
-	// evictBatch bounds the segments of one eviction. They are probed at the same time.
-	evictBatch = 16
-	// probeTimeout bounds the age of the evidence when some of the store's responses are slow.
-	probeTimeout = 30 * time.Second
-)
+// ErrOtherCopy says that some nodes find an object, and others the store's marker without that object.
+var ErrOtherCopy = errors.New("another copy of the store")
 
-// evict gives up the oldest local segments that are due, as far as the store has them now. It reports
-// whether any were due.
+// evict gives up the oldest local segments that are due, as far as all nodes find them in the store now.
+// It reports whether any were due.
 func (j *job) evict(ctx context.Context) (found bool, err error) {
 	e, due := j.tier.DueEviction()
-	state := j.tier.State()
-	if e.Offset = min(e.Offset, state.End()); !due || e.Offset <= state.Local {
-		return false, nil
+	h, id := j.tier.History(), j.tier.Identity()
+	lostFrom, loss := j.repairs.first(j.tier)
+	if loss != nil {
+		j.Schedule(j.tier)
 	}
-	if e.Offset, err = j.probe(ctx, state, e.Offset); err != nil {
+	if e.Offset = min(e.Offset, h.End(), lostFrom); !due || e.Offset <= h.Local {
+		return false, loss
+	}
+	if e.Offset, err = j.confirm(ctx, Probe{id.TopicID, id.Index, h, e.Offset}); err != nil {
 		if now := j.tier.State(); e.Offset < now.Local || e.Offset >= now.End() {
 			return true, remote.ErrOutdated // the object was given up, and perhaps deleted, during the probe
 		}
 		err = fmt.Errorf("the records from offset %d on stay on the nodes: %w", e.Offset, err)
 	}
-	if _, due = j.tier.DueEviction(); due && e.Offset > state.Local {
+	lostFrom, _ = j.repairs.first(j.tier) // a verification may have found corrupt data meanwhile
+	e.Offset = min(e.Offset, lostFrom)
+	if _, due = j.tier.DueEviction(); due && e.Offset > h.Local {
 		err = errors.Join(err, j.tier.Commit(remote.Change{Evict: &e}))
 	}
 	return true, err
 }
 
-// probe returns an offset, at most limit, up to which the store has the local records. The offset is
-// valid with an error too, which says why it is not greater.
-func (j *job) probe(ctx context.Context, state remote.State, limit int64) (stored int64, err error) {
+// confirm returns the offset up to which all nodes find the records, and has those that none finds
+// uploaded again. The offset is valid with an error too, which says why it is not greater.
+func (j *job) confirm(ctx context.Context, p Probe) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	uncached := newCatalog(j.opts.Store, j.opts.ClusterID, verifyIndexBytes) // the readers' cache would hide a lost index
-	stored, err = uncached.of(j.tier).storedUpTo(ctx, state, limit)
-	// The marker is read last, in case the store has disappeared meanwhile.
-	if err := cmp.Or(j.opts.Identity.Verify(ctx, state.Store), ctx.Err()); err != nil {
-		return state.Local, err
+	var others []ProbeResult
+	var asking sync.WaitGroup
+	if j.opts.ProbeOthers != nil && j.tier.HasEvidenceLevel() {
+		asking.Go(func() { others = j.opts.ProbeOthers(ctx, j.tier.Identity().Topic, p) })
 	}
-	return stored, err
-}
-
-// storedUpTo checks what a reader needs for one batch of segments: the list of their run, their indexes,
-// and data objects of the recorded length. Its results are those of probe.
-func (o objects) storedUpTo(ctx context.Context, state remote.State, limit int64) (int64, error) {
-	stored := state.Local
-	segments, err := o.segments(ctx, from(state.Runs, stored)[0])
-	if err != nil {
-		return stored, err
-	}
-	segments = from(segments, stored)
-	if err := o.checkCovers(segments[0], stored); err != nil {
-		return stored, err
-	}
-	segments = slices.DeleteFunc(segments, func(s remote.Segment) bool { return s.Base >= limit })
-	errs := make([]error, min(len(segments), evictBatch))
-	var probes sync.WaitGroup
-	for i := range errs {
-		probes.Go(func() {
-			if _, errs[i] = o.index(ctx, segments[i]); errs[i] == nil {
-				errs[i] = o.checkLength(ctx, segments[i])
-			}
-		})
-	}
-	probes.Wait()
-	for i, err := range errs {
-		if err != nil {
-			return stored, err
+	own, lost, err := j.probe(ctx, p)
+	asking.Wait()
+	all := append([]ProbeResult{own}, others...)
+	stored := slices.MinFunc(all, func(a, b ProbeResult) int { return cmp.Compare(a.Stored, b.Stored) }).Stored
+	var have, miss, fail []ProbeResult
+	for _, r := range all {
+		switch {
+		case r.Stored > stored:
+			have = append(have, r)
+		case r.Missing:
+			miss = append(miss, r)
+		case r.Error != "":
+			fail = append(fail, r)
 		}
-		stored = min(segments[i].Next, limit)
+	}
+	switch {
+	case len(have) > 0 && len(miss) > 0: // another upload would only reach one of the copies again
+		return stored, otherCopy(have, miss)
+	case own.Stored == stored && err != nil:
+		if len(have) == 0 && isLost(err) {
+			err = j.requestRepairs(lost, err)
+		}
+		return stored, err
+	case len(miss)+len(fail) > 0:
+		r := append(miss, fail...)[0]
+		return stored, fmt.Errorf("node %d cannot confirm them: %s", r.Node, r.Error)
 	}
 	return stored, nil
+}
+
+// otherCopy names the smaller side first. No node can know which copy is the intended one.
+func otherCopy(have, miss []ProbeResult) error {
+	names := func(side []ProbeResult) string {
+		var all []string
+		for _, r := range side {
+			all = append(all, fmt.Sprintf("node %d (%s)", r.Node, r.Store))
+		}
+		return strings.Join(all, " and ")
+	}
+	few, many := miss, have
+	if len(have) < len(miss) {
+		few, many = have, miss
+	}
+	return fmt.Errorf("%s must be on %w than %s; node %d reports: %s", names(few), ErrOtherCopy, names(many), miss[0].Node, miss[0].Error)
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 )
@@ -51,10 +52,11 @@ func TestEvictionStopsAtLostObject(t *testing.T) {
 		"truncated data": {remote.Name.Log, []int{1}, func(b []byte) []byte { return b[:len(b)-1] }, 8},
 		"index":          {remote.Name.Index, []int{1}, nil, 8},
 		"corrupt index":  {remote.Name.Index, []int{1}, func(b []byte) []byte { return make([]byte, len(b)) }, 8},
-		"list of a run":  {remote.Name.Index, []int{3, 4}, nil, 0},
+		"list of a run":  {remote.Name.Index, []int{3, 4}, nil, 24},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRig(t, func(t *testing.T, r *rig) {
+				r.level.Store(featurelevel.Tiering) // which uploads nothing again
 				ctx, store, saved := t.Context(), r.store.Store, map[string][]byte{}
 				for i, seg := range r.uploadFive() {
 					if object := rigPrefix + c.object(seg.Name); slices.Contains(c.segments, i) {

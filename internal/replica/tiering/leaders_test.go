@@ -122,13 +122,11 @@ func TestAbandonedUploadsAreDeleted(t *testing.T) {
 			r.must(r.p.Tier().Commit(remote.Change{Begin: &remote.Begin{Name: remote.Name{ID: id + 1}, Store: "a"}}))
 		}
 		r.await("a deletion", func() bool { return r.store.count("delete") > 0 })
-		r.produce(5, 150)
-		r.await("the upload to fail too", func() bool { return len(r.service.Problems()) == 2 })
 
 		// One makes room at once. The others wait for late writes.
 		r.store.set("a", nil)
 		time.Sleep(time.Until(time.UnixMilli(r.state().Abandoned[0].Since)) + abandonedDelay - time.Second)
-		prints(t, remote.MaxAbandoned-1, 8)(len(r.state().Abandoned), r.state().End())
+		prints(t, remote.MaxAbandoned-1)(len(r.state().Abandoned))
 		r.settle()
 	})
 }

@@ -2,7 +2,6 @@ package tiering
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
@@ -31,8 +30,8 @@ func (o objects) locate(ctx context.Context, state remote.State, offset int64) (
 		return l, err
 	}
 	segments = from(segments, offset)
-	if err := o.checkCovers(segments[0], offset); err != nil {
-		return l, err
+	if len(segments) == 0 || segments[0].Base > offset { // the log start has risen meanwhile
+		return l, partition.ErrOutOfRange
 	}
 	index, err := o.index(ctx, segments[0])
 	if err != nil {
@@ -47,14 +46,6 @@ func (o objects) locate(ctx context.Context, state remote.State, offset int64) (
 	l.aborted = overlapping(index.Aborted, l.first, l.Next)
 	l.following = appendExtents(appendExtents(nil, chunks[1:]), segments[1:])
 	return l, nil
-}
-
-// checkCovers fails if the first live segment for an offset begins after it, which only a bug can cause.
-func (o objects) checkCovers(seg remote.Segment, offset int64) error {
-	if seg.Base <= offset {
-		return nil
-	}
-	return o.explain(seg.Log(), fmt.Errorf("%w: no segment before it has offsets %d to %d", remote.ErrCorrupt, offset, seg.Base-1))
 }
 
 func appendExtents[T spanning](to []remote.Extent, items []T) []remote.Extent {

@@ -42,7 +42,7 @@ func TestNodeWithoutAStoreSaysSo(t *testing.T) {
 		r.produce(4, 150)
 		r.deleteRecords(8)
 		ctx, j := t.Context(), &job{Service: New(Options{CacheBytes: 1 << 20, Now: time.Now}), jobKey: jobKey{tier: r.p.Tier()}}
-		v := j.NewVerifier(VerifyOptions{State: func(context.Context, string, int32) (remote.State, error) { return r.state(), nil }})
+		v := j.NewVerifier(VerifyOptions{State: func(context.Context, string, int32) (remote.History, error) { return r.p.Tier().History(), nil }})
 		_, upload := j.upload(ctx)
 		_, deletion := j.delete(ctx)
 		_, read := j.catalog.of(j.tier).locate(ctx, r.state(), 8)

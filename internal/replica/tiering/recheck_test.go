@@ -1,7 +1,6 @@
 package tiering
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"time"
@@ -32,14 +31,12 @@ func TestLiveSegmentRecordedAsDeleted(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.produce(9, 150)
 		r.settle()
-		newest := r.state().Runs[0].Newest
+		live, newest := r.state().Runs[0].Previous, r.state().Runs[0].Newest
+		r.lose(live)
 		r.must(r.p.Tier().Commit(remote.Change{Deleted: &remote.Deleted{Run: newest.Name, Oldest: newest.Extent, Left: newest.Bytes}}))
 		if _, err := r.read(0, 1); !errors.Is(err, partition.ErrStorage) {
 			t.Errorf("a read got %v", err)
 		}
-		v := r.service.NewVerifier(VerifyOptions{State: func(context.Context, string, int32) (remote.State, error) { return r.state(), nil }})
-		if err := v.Check(t.Context(), r.p.Identity().TopicID, r.p.Identity().Index, nil); !errors.Is(err, remote.ErrCorrupt) {
-			t.Errorf("the verification got %v", err)
-		}
+		verificationOf(r).wantLosses(lossText(live.Index(), true, 0, 8), lossText(live.Log(), true, 0, 8))
 	})
 }

@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/md5"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,16 +35,16 @@ import (
 // A hook runs in place of a request to the store, which it can make by calling do.
 type hook func(ctx context.Context, op, name string, do func() error) error
 
-// hookedStore is a directory store with an id. It fails the test if an object gets other bytes.
+// hookedStore is a directory store with an id. It fails the test if an object is written twice.
 type hookedStore struct {
 	objstore.Store
 	t *testing.T
 
-	mu     sync.Mutex
-	id     string
-	hook   hook
-	sums   map[string][md5.Size]byte
-	counts map[string]int
+	mu      sync.Mutex
+	id      string
+	hook    hook
+	written map[string]bool
+	counts  map[string]int
 }
 
 func (s *hookedStore) set(id string, h hook) {
@@ -75,10 +77,10 @@ func (s *hookedStore) Put(ctx context.Context, name string, data []byte) error {
 
 func (s *hookedStore) Upload(ctx context.Context, name string, data *io.SectionReader, sum [md5.Size]byte) error {
 	s.mu.Lock()
-	if before, ok := s.sums[name]; ok && before != sum {
-		s.t.Errorf("%s is written again with other bytes", name)
+	if s.written[name] {
+		s.t.Errorf("%s is written again", name)
 	}
-	s.sums[name] = sum
+	s.written[name] = true
 	s.mu.Unlock()
 	return s.request(ctx, "put", name, func() error { return s.Store.Upload(context.WithoutCancel(ctx), name, data, sum) })
 }
@@ -90,6 +92,10 @@ func (s *hookedStore) Get(ctx context.Context, name string, limit int64) (b []by
 
 func (s *hookedStore) ReadRange(ctx context.Context, name string, buf []byte, pos int64) error {
 	return s.request(ctx, "range", name, func() error { return s.Store.ReadRange(ctx, name, buf, pos) })
+}
+
+func (s *hookedStore) List(ctx context.Context, prefix string, each func(string, int64) error) error {
+	return s.request(ctx, "list", prefix, func() error { return s.Store.List(ctx, prefix, each) })
 }
 
 func (s *hookedStore) Delete(ctx context.Context, name string) error {
@@ -142,13 +148,18 @@ type rig struct {
 	open     []int64        // the batches of the open transaction
 	number   int64
 	sequence int32
+
+	level      atomic.Int32
+	others     atomic.Pointer[[]ProbeResult] // what the other nodes report
+	recoveries uint64
 }
 
 const rigPrefix = "c/t/0/"
 
 func newRig(t *testing.T, segmentBytes, cacheBytes int64) *rig {
 	r := &rig{t: t, disk: vfs.NewMem(), cacheBytes: cacheBytes, aborted: map[int64]bool{}, number: 1, corrupt: make(chan int64, 1000)}
-	r.store = &hookedStore{Store: objstore.Dir(vfs.NewMem(), "/bucket"), t: t, sums: map[string][md5.Size]byte{}}
+	r.store = &hookedStore{Store: objstore.Dir(vfs.NewMem(), "/bucket"), t: t, written: map[string]bool{}}
+	r.level.Store(featurelevel.Evidence)
 	r.store.set("a", nil)
 	r.settings = partition.NewSharedSettings(partition.Settings{
 		SegmentBytes: segmentBytes, RetentionTime: -1, RetentionBytes: -1, MaxMessageBytes: 1 << 20, CleanupDelete: true,
@@ -167,7 +178,7 @@ func (r *rig) must(err error) {
 	}
 }
 
-func (r *rig) start() {
+func (r *rig) start(prepare ...func(*partition.Config)) {
 	log := slog.New(slog.DiscardHandler)
 	host, err := replication.Open(replication.Config{
 		Dir: "/data", ClusterID: "c", NodeID: 1, Incarnation: "i1", Store: replication.StoreWAL, FS: r.disk, WALFileSize: 2 << 20,
@@ -177,12 +188,19 @@ func (r *rig) start() {
 	r.must(host.Start())
 	writer := seglog.NewWriter(seglog.WriterOptions{FS: r.disk, Dir: "/data", Logger: log})
 	service := New(Options{Store: r.store, Identity: r.store, ClusterID: "c", CacheBytes: r.cacheBytes, Workers: 1, Logger: log, Now: time.Now, MayDelete: r.mayDelete})
-	solo, err := partition.OpenSolo(partition.Config{
-		Topic: "t", TopicID: "t", Replica: 1, Initial: []uint64{1}, Dir: "/data/p", Host: host, Settings: r.settings.Get(), Remote: service,
+	service.opts.Self, service.opts.ProbeOthers = 1, func(context.Context, string, Probe) []ProbeResult {
+		return *cmp.Or(r.others.Load(), new([]ProbeResult))
+	}
+	cfg := partition.Config{
+		Topic: "t", TopicID: "t", Replica: 1 + r.recoveries, Initial: []uint64{1}, Dir: "/data/p", Host: host, Settings: r.settings.Get(), Remote: service,
 		Segments: seglog.Options{FS: r.disk, Logger: log, Writer: writer}, Logger: log, Now: time.Now, MaintenanceInterval: time.Second,
-		Level: func() int { return featurelevel.Tiering }, OnChange: func() {},
+		Level: func() int { return int(r.level.Load()) }, OnChange: func() {},
 		OnCorruptSegment: func(segment int64, _ *seglog.DamageError) { r.corrupt <- segment },
-	})
+	}
+	for _, f := range prepare {
+		f(&cfg)
+	}
+	solo, err := partition.OpenSolo(cfg)
 	r.must(err)
 	r.p, r.service = solo.Partitions()[0], service
 	r.p.ShareSettings(r.settings)
@@ -329,7 +347,7 @@ func (r *rig) checkObjects() {
 	for _, s := range r.segments() {
 		want[rigPrefix+s.Log()], want[rigPrefix+s.Index()], total = s.Bytes, int64(s.IndexBytes), total+s.Bytes
 	}
-	r.must(r.store.List(r.t.Context(), rigPrefix, func(name string, size int64) error { have[name] = size; return nil }))
+	r.must(r.store.Store.List(r.t.Context(), rigPrefix, func(name string, size int64) error { have[name] = size; return nil }))
 	if !maps.Equal(want, have) || total != r.state().Bytes() {
 		r.t.Fatalf("the store has %v, want %v; %d bytes are recorded, want %d", have, want, r.state().Bytes(), total)
 	}

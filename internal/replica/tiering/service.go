@@ -26,8 +26,12 @@ type StoreIdentity interface {
 // Options configure a Service.
 type Options struct {
 	// Store and Identity are nil on a node without tiered storage.
-	Store      objstore.Store
-	Identity   StoreIdentity
+	Store    objstore.Store
+	Identity StoreIdentity
+	// ProbeOthers, if not nil, returns the results of the other nodes that must agree to an eviction.
+	ProbeOthers func(ctx context.Context, topic string, p Probe) []ProbeResult
+
+	Self       int32
 	ClusterID  string
 	CacheBytes int64
 	Workers    int // partitions that upload or delete at a time; as many again can evict
@@ -51,6 +55,9 @@ type Service struct {
 	*reader
 	opts Options
 	wake chan struct{}
+
+	stopped chan struct{} // closed when Run ends
+	repairs repairQueue
 
 	// Evictions have their own pool, so that freeing disk space never waits for an upload.
 	pools []*pool
@@ -87,6 +94,9 @@ type job struct {
 	failed  bool // the last step did
 	backoff pace.Backoff
 
+	repairPace   repairPace
+	blockedSince time.Time // see skipDiscarded
+
 	// Service.mu guards the fields below.
 	cancel  context.CancelFunc // of the running step, or nil
 	retryAt time.Time          // zero while it is queued or running
@@ -100,6 +110,7 @@ func New(o Options) *Service {
 		{tasks: []task{{Evicting, (*job).evict}}},
 		{tasks: []task{{Uploading, (*job).upload}, {Deleting, (*job).delete}}},
 	}
+	s.stopped = make(chan struct{})
 	indexBytes := o.CacheBytes / 8
 	s.reader = newReader(newCatalog(o.Store, o.ClusterID, indexBytes), &problems{logger: o.Logger}, o.CacheBytes-indexBytes, s.signal)
 	return s
@@ -137,6 +148,7 @@ func (s *Service) Schedule(t partition.Tier) {
 func (s *Service) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	defer work.Wait()
+	defer close(s.stopped)
 	var sweep <-chan time.Time // nil while there is nothing to sweep
 	for {
 		select {
@@ -173,6 +185,7 @@ func (s *Service) startJobs(ctx context.Context, p *pool, work *sync.WaitGroup) 
 			more := j.step(leads)
 			if !j.tier.Leading() {
 				more, j.failed = false, false
+				s.repairs.end(j.tier, nil, partition.ErrNotLeader)
 				j.withdraw(ctx)
 			}
 			s.finish(j, more)

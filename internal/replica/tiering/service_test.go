@@ -321,11 +321,11 @@ func TestOutageCostsFewRequests(t *testing.T) {
 			time.Sleep(down)
 			prints(t, 1, true)(r.store.count("put"), r.store.count("marker") < 30)
 
-			// The upload resumes under its name, and the others follow without a pause.
+			// The upload resumes under another name, and the others follow without a pause.
 			r.store.set("a", nil)
 			r.await("the upload", func() bool { return r.state().End() > name.Base })
 			synctest.Wait()
-			prints(t, 0, "[]", name)(r.p.Tier().Status().LagBytes, r.state().Abandoned, from(r.segments(), name.Base)[0].Name)
+			prints(t, 0, name)(r.p.Tier().Status().LagBytes, r.state().Abandoned[0].Name)
 			r.settle()
 			r.await("the jobs to end", func() bool { return r.service.sweepJobs() == 0 })
 		}
@@ -341,11 +341,11 @@ func TestRunWithoutItsList(t *testing.T) {
 		v.produce(4, 900)
 		v.settle()
 		v.deleteRecords(s[0].Next)
-		v.await("a problem", func() bool { return len(v.service.Problems()) > 0 })
-		prints(t, 2, Deleting, 0)(len(v.state().Runs), v.service.Problems()[0].Operation, v.store.count("delete"))
+		v.settle()
+		prints(t, 2, 2)(len(v.state().Runs), v.store.count("delete"))
 		v.deleteRecords(s[len(s)-1].Next)
 		v.settle()
-		prints(t, 1, 4)(len(v.state().Runs), v.store.count("delete"))
+		prints(t, 1, 2*len(s))(len(v.state().Runs), v.store.count("delete"))
 		v.readAll(1 << 20)
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/md5"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -16,11 +15,15 @@ import (
 type attempt struct {
 	name     remote.Name
 	sums     [2][md5.Size]byte // of both objects
-	proposed bool              // Uploaded may commit
+	sent     int               // how many of the objects may have been written
+	proposed bool              // it may be recorded
 }
 
 // upload uploads the next segment, and reports whether there was one.
 func (j *job) upload(ctx context.Context) (found bool, err error) {
+	if r := j.repairs.next(j.tier); r != nil {
+		return true, j.repair(ctx, r)
+	}
 	var store string
 	u, err := j.tier.NextUpload(func() (err error) {
 		store, err = j.admit(ctx)
@@ -33,11 +36,24 @@ func (j *job) upload(ctx context.Context) (found bool, err error) {
 		if pending := j.tier.State().Pending; pending.ID != 0 {
 			err = j.tier.Commit(remote.Change{Abandon: &pending})
 		}
-		return false, err
+		return false, errors.Join(err, j.skipDiscarded(ctx))
 	}
 	defer func() { err = errors.Join(err, u.Close()) }()
 	u.Begin.Store = store
-	return true, j.send(ctx, u)
+	var earlier []remote.Segment
+	if state := j.tier.State(); state.End() > state.Start {
+		if earlier, err = j.catalog.of(j.tier).runToContinue(ctx, state.Runs[len(state.Runs)-1]); err != nil {
+			return true, err
+		}
+	}
+	done := remote.Uploaded{Signed: j.tier.HasEvidenceLevel()}
+	if done.Segment, err = j.send(ctx, u, earlier); err != nil {
+		return true, err
+	}
+	if len(earlier) > 0 {
+		done.After = earlier[len(earlier)-1].Name
+	}
+	return true, j.tier.Commit(remote.Change{Uploaded: &done})
 }
 
 // admit returns the id of the store to upload to. After a failure it probes the store, so that an
@@ -47,8 +63,6 @@ func (j *job) admit(ctx context.Context) (store string, err error) {
 	switch store = state.Store; {
 	case j.opts.Store == nil:
 		return "", errNoStore
-	case len(state.Abandoned) >= remote.MaxAbandoned:
-		return "", fmt.Errorf("%d abandoned uploads must be deleted first", len(state.Abandoned))
 	case store == "":
 		store, err = j.opts.Identity.Shared()
 	}
@@ -58,53 +72,92 @@ func (j *job) admit(ctx context.Context) (store string, err error) {
 	return store, err
 }
 
-func (j *job) send(ctx context.Context, u *partition.Upload) error {
+// send writes a segment's objects. The caller must then propose to record it.
+func (j *job) send(ctx context.Context, u *partition.Upload, earlier []remote.Segment) (seg remote.Segment, err error) {
 	objects := j.catalog.of(j.tier)
-	earlier, err := objects.runToContinue(ctx, j.tier.State())
-	if err != nil {
-		return err
-	}
 	index := remote.Index{Chunks: u.Chunks, Aborted: u.Aborted, Earlier: earlier}
 	encoded := index.Encode()
-	if sums := [2][md5.Size]byte{u.MD5, md5.Sum(encoded)}; sums != j.attempt.sums || j.attempt.name != j.tier.State().Pending {
-		u.Begin.ID = max(rand.Uint64(), 1)
-		j.attempt = attempt{name: u.Begin.Name, sums: sums}
-		if err := j.tier.Commit(remote.Change{Begin: &u.Begin}); err != nil {
+	sums := [2][md5.Size]byte{u.MD5, md5.Sum(encoded)}
+	seg = remote.Segment{Name: j.attempt.name, Extent: u.Extent, IndexBytes: uint32(len(encoded)), IndexCRC: remote.Checksum(encoded)}
+	resumes := sums == j.attempt.sums && seg.Name == j.tier.State().Pending && seg.Base == u.Begin.Base
+	if resumes {
+		if resumes, err = objects.arrived(ctx, seg, j.attempt.sent); err != nil {
+			return seg, err
+		}
+	}
+	if !resumes {
+		u.Begin.ID = remote.NewID(rand.Uint32(), j.tier.Writer(), seg.IndexCRC)
+		seg.Name, j.attempt = u.Begin.Name, attempt{name: u.Begin.Name, sums: sums}
+		if err := j.begin(u.Begin); err != nil {
+			return seg, err
+		}
+	}
+	// The small object goes first: a store that refuses writes then costs no large transfer.
+	if j.attempt.sent == 0 {
+		j.attempt.sent++
+		if err := objects.store.Put(ctx, objects.prefix+seg.Index(), encoded); err != nil {
+			return seg, objects.explain(seg.Index(), err)
+		}
+	}
+	if j.attempt.sent == 1 {
+		j.attempt.sent++
+		if err := objects.store.Upload(ctx, objects.prefix+seg.Log(), u.Data, u.MD5); err != nil {
+			return seg, objects.explain(seg.Log(), err)
+		}
+	}
+	if err := j.opts.Identity.Verify(ctx, u.Begin.Store); err != nil {
+		return seg, err
+	}
+	if !j.tier.Leading() {
+		return seg, partition.ErrNotLeader
+	}
+	objects.remember(seg, index)
+	j.attempt.proposed = true
+	return seg, nil
+}
+
+// arrived reports whether the store has the objects that an attempt has sent. A missing one may still
+// land, so its name cannot be used again.
+func (o objects) arrived(ctx context.Context, seg remote.Segment, sent int) (_ bool, err error) {
+	if sent > 0 {
+		_, err = o.loadIndex(ctx, seg)
+	}
+	if sent > 1 && err == nil {
+		err = o.checkLength(ctx, seg)
+	}
+	if isLost(err) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// begin commits b. If deletions have not made room among the abandoned uploads, it leaves the oldest in the store.
+func (j *job) begin(b remote.Begin) error {
+	for all := j.tier.State().Abandoned; len(all) >= remote.MaxAbandoned; all = all[1:] {
+		if err := j.tier.Commit(remote.Change{Forget: &all[0].Name}); err != nil {
 			return err
 		}
 	}
-	done := remote.Uploaded{Segment: remote.Segment{Name: j.attempt.name, Extent: u.Extent, IndexBytes: uint32(len(encoded)), IndexCRC: remote.Checksum(encoded)}}
-	if len(earlier) > 0 {
-		done.After = earlier[len(earlier)-1].Name
-	}
-	// The small object goes first: a store that refuses writes then costs no large transfer.
-	if err := objects.store.Put(ctx, objects.prefix+done.Index(), encoded); err != nil {
-		return objects.explain(done.Index(), err)
-	}
-	if err := objects.store.Upload(ctx, objects.prefix+done.Log(), u.Data, u.MD5); err != nil {
-		return objects.explain(done.Log(), err)
-	}
-	if err := j.opts.Identity.Verify(ctx, u.Begin.Store); err != nil {
-		return err
-	}
-	if !j.tier.Leading() {
-		return partition.ErrNotLeader
-	}
-	objects.remember(done.Segment, index)
-	j.attempt.proposed = true
-	return j.tier.Commit(remote.Change{Uploaded: &done})
+	return j.tier.Commit(remote.Change{Begin: &b})
 }
 
-// runToContinue returns the live segments of the newest run, or nil if the next segment must begin a run.
-func (o objects) runToContinue(ctx context.Context, state remote.State) ([]remote.Segment, error) {
-	if state.End() == state.Start {
-		return nil, nil
+const discardTimeout = 10 * time.Minute
+
+// skipDiscarded lets uploads begin after tiering was disabled and enabled again, although the store has
+// responded and refused to delete the earlier objects for discardTimeout. Those stay in the store.
+func (j *job) skipDiscarded(ctx context.Context) error {
+	switch state := j.tier.State(); {
+	case !state.Discarded || !j.failed || j.opts.Store == nil || j.tier.Status().LagBytes == 0 || j.opts.Identity.Verify(ctx, state.Store) != nil:
+		j.blockedSince = time.Time{}
+	case j.blockedSince.IsZero():
+		j.blockedSince = time.Now()
+	case time.Since(j.blockedSince) >= discardTimeout:
+		id := j.tier.Identity()
+		j.opts.Logger.Warn("leaving objects that cannot be deleted in tiered storage", "topic", id.Topic, "partition", id.Index, "bytes", state.Runs[0].Bytes,
+			"do", "delete the partition's unnamed objects, which raftsman cluster verify lists")
+		return j.tier.Commit(remote.Change{Deleted: &remote.Deleted{Run: state.Runs[0].Newest.Name}})
 	}
-	all, err := o.segments(ctx, state.Runs[len(state.Runs)-1])
-	if isLost(err) || len(all) >= remote.RunLength {
-		return nil, nil
-	}
-	return all, err
+	return nil
 }
 
 const withdrawTimeout = 10 * time.Second

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
 	"time"
@@ -32,13 +33,15 @@ type VerifyOptions struct {
 	// SkipData checks indexes and lengths, and downloads no batches.
 	SkipData bool
 	// State returns a partition's state with every change that was committed before the call. It returns
-	// ErrDeleted for a deleted topic, and the zero State for any other partition that does not exist.
-	State func(ctx context.Context, topicID string, index int32) (remote.State, error)
+	// ErrDeleted for a deleted topic, and the zero History for any other partition that does not exist.
+	State func(ctx context.Context, topicID string, index int32) (remote.History, error)
+	// Repair, if not nil, calls Service.Repair on a partition's leader.
+	Repair func(ctx context.Context, topicID string, index int32, lost remote.Segment) error
 	// Progress counts checked objects and downloaded bytes, and may wait. It is called concurrently.
 	Progress func(ctx context.Context, objects, bytes int64) error
 }
 
-// A Verifier compares the store with the partitions' states, and changes neither. Its memory does not
+// A Verifier compares the store with the partitions' states. Its memory does not
 // grow with the number of objects. It is not safe for concurrent use.
 type Verifier struct {
 	VerifyOptions
@@ -57,11 +60,13 @@ func (s *Service) NewVerifier(o VerifyOptions) *Verifier {
 
 // A Loss is a missing or corrupt object that a partition needs.
 type Loss struct {
-	Object      string // its name in the store
+	Object      string // its name in the store, or a pattern if that is unknown
 	Missing     bool
 	Err         error
 	First, Next int64 // the offsets in [First, Next) cannot be read from the store
 	Local       bool  // the replicas still have them
+	Repaired    bool  // they were uploaded again
+	RepairErr   error // why that failed
 
 	segment remote.Segment
 }
@@ -72,14 +77,16 @@ type inventory struct {
 	objects objects
 	topicID string
 	index   int32
-	state   remote.State
+	state   remote.History
 
 	listedRun remote.Run
-	listed    []remote.Segment // of listedRun; nil if its list is lost
+	listed    []remote.Segment // of listedRun, with a gap if its list is lost
 }
 
 func (v *Verifier) inventory(topicID string, index int32) *inventory {
-	return &inventory{Verifier: v, objects: v.catalog.partition(topicID, index), topicID: topicID, index: index}
+	p := &inventory{Verifier: v, topicID: topicID, index: index}
+	p.objects = v.catalog.partition(topicID, index, func() remote.History { return p.state })
+	return p
 }
 
 func (p *inventory) refresh(ctx context.Context) (err error) {
@@ -96,12 +103,13 @@ func (v *Verifier) Check(ctx context.Context, topicID string, index int32, repor
 	if err := v.checkStore(ctx, p.state.Store); err != nil {
 		return err
 	}
-	first := p.state.Start
-	for _, run := range from(p.state.Runs, first) {
-		if err := p.checkRun(ctx, run, first, report); err != nil {
+	// Repairs change the runs, so each is looked up in the latest state.
+	for at, end := p.state.Start, p.state.End(); max(at, p.state.Start) < min(end, p.state.End()); {
+		run := from(p.state.Runs, max(at, p.state.Start))[0]
+		if err := p.checkRun(ctx, run, at, report); err != nil {
 			return err
 		}
-		first = run.Next
+		at = run.Next
 	}
 	return nil
 }
@@ -145,13 +153,6 @@ func (p *inventory) list(ctx context.Context, run remote.Run) (segments []remote
 
 func (p *inventory) checkRun(ctx context.Context, run remote.Run, first int64, report func(Loss) error) error {
 	segments, err := p.list(ctx, run)
-	if isLost(err) { // both indexes that list the run are lost, so no reader finds its earlier segments
-		hidden := p.loss(run.Previous, run.Previous.Index(), err)
-		hidden.First = first
-		segments, err = []remote.Segment{run.Newest}, p.confirm(ctx, hidden, report)
-	} else if err == nil {
-		err = p.objects.checkCovers(segments[0], first)
-	}
 	if err != nil {
 		return err
 	}
@@ -159,7 +160,7 @@ func (p *inventory) checkRun(ctx context.Context, run remote.Run, first int64, r
 	if p.SkipData {
 		atOnce = verifyProbes
 	}
-	for page := range slices.Chunk(segments, atOnce) {
+	for page := range slices.Chunk(from(segments, first), atOnce) {
 		suspects := make([][]Loss, len(page))
 		checks, checking := errgroup.WithContext(ctx)
 		for i, seg := range page {
@@ -189,6 +190,14 @@ func (p *inventory) loss(seg remote.Segment, object string, err error) Loss {
 
 // checkSegment returns at most one loss for each of a segment's objects.
 func (p *inventory) checkSegment(ctx context.Context, seg remote.Segment) (suspects []Loss, err error) {
+	if seg.IsGap() { // only its local part can be repaired
+		local := min(max(seg.Base, p.state.Local), seg.Next)
+		for _, part := range append(partOf(seg, seg.Base, local), partOf(seg, local, seg.Next)...) {
+			_, err := p.objects.loadIndex(ctx, part)
+			suspects = append(suspects, p.loss(part, fmt.Sprintf("%020d-*", part.Base), err))
+		}
+		return suspects, nil
+	}
 	var index remote.Index
 	err = retry(ctx, func() (err error) {
 		index, err = p.objects.loadIndex(ctx, seg)
@@ -254,13 +263,16 @@ func (p *inventory) checkData(ctx context.Context, seg remote.Segment, chunks []
 // gives its object up, so a state that is fetched after the failed read shows it.
 func (p *inventory) confirm(ctx context.Context, l Loss, report func(Loss) error) error {
 	named, err := p.namesNow(ctx, l.segment.Name)
-	if err != nil || !named || p.state.Obsolete(remote.Extent{Next: l.Next}) {
+	if err != nil || !named || p.state.Unfinished(l.segment.Name) || p.state.Obsolete(remote.Extent{Next: l.Next}) {
 		return err
 	}
 	if err := p.checkStore(ctx, p.state.Store); err != nil {
 		return err
 	}
 	l.First = max(l.First, p.state.Start)
-	l.Local = l.First >= p.state.Local
+	if l.Local = l.First >= p.state.Local; l.Local && p.Repair != nil {
+		l.RepairErr = p.repair(ctx, l)
+		l.Repaired = l.RepairErr == nil
+	}
 	return report(l)
 }

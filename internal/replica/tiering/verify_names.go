@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -97,7 +96,7 @@ func (p *inventory) namesNow(ctx context.Context, n remote.Name) (bool, error) {
 
 // names reports whether the state names an upload. A run whose list is lost may name any in its range.
 func (p *inventory) names(ctx context.Context, n remote.Name) (bool, error) {
-	if n == p.state.Pending || slices.ContainsFunc(p.state.Abandoned, func(a remote.Abandoned) bool { return a.Name == n }) {
+	if p.state.Unfinished(n) {
 		return true, nil
 	}
 	runs := from(p.state.Runs, n.Base)
@@ -105,11 +104,16 @@ func (p *inventory) names(ctx context.Context, n remote.Name) (bool, error) {
 		return false, nil
 	}
 	if runs[0] != p.listedRun {
-		segments, err := p.list(ctx, runs[0])
-		if err != nil && !isLost(err) {
+		var l *runList
+		err := retry(ctx, func() (err error) {
+			l, err = p.objects.recorded(ctx, runs[0])
+			return err
+		})
+		if err != nil {
 			return false, err
 		}
-		p.listedRun, p.listed = runs[0], segments
+		p.listedRun, p.listed = runs[0], l.withGaps()
 	}
-	return p.listed == nil || from(p.listed, n.Base)[0].Name == n, nil
+	seg := from(p.listed, n.Base)[0]
+	return seg.IsGap() || seg.Name == n, nil
 }

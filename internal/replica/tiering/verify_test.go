@@ -33,16 +33,20 @@ func withVerification(t *testing.T, test func(*testing.T, *verification, []remot
 
 func newVerification(r *rig) *verification {
 	r.settle()
+	return verificationOf(r)
+}
+
+func verificationOf(r *rig) *verification {
 	v := &verification{rig: r}
 	v.Verifier = r.service.NewVerifier(VerifyOptions{
-		State: func(_ context.Context, topicID string, _ int32) (remote.State, error) {
+		State: func(_ context.Context, topicID string, _ int32) (remote.History, error) {
 			switch topicID {
 			case "t":
-				return r.state(), nil
+				return r.p.Tier().History(), nil
 			case "deleted":
-				return remote.State{}, ErrDeleted
+				return remote.History{}, ErrDeleted
 			}
-			return remote.State{}, nil
+			return remote.History{}, nil
 		},
 		Progress: func(_ context.Context, objects, bytes int64) error {
 			v.checked.Add(objects)
@@ -149,7 +153,7 @@ func TestVerifyWithoutTheListOfARun(t *testing.T) {
 		previous, newest := s[len(s)-2], s[len(s)-1]
 		v.spoil(previous.Index(), nil)
 		v.spoil(newest.Index(), nil)
-		v.wantLosses(lossText(previous.Index(), true, 0, previous.Next), lossText(newest.Index(), true, newest.Base, newest.Next))
+		v.wantLosses(lossText(previous.Index(), true, previous.Base, previous.Next), lossText(newest.Index(), true, newest.Base, newest.Next))
 		v.wantUnnamed()
 	})
 }
@@ -168,9 +172,9 @@ func TestVerifyDuringDeletion(t *testing.T) {
 					v.configure(change)
 					v.await("deletions", func() bool { return v.state().Bytes() < before })
 				})
-				v.State = func(context.Context, string, int32) (remote.State, error) {
+				v.State = func(context.Context, string, int32) (remote.History, error) {
 					defer overtake()
-					return v.state(), nil
+					return v.p.Tier().History(), nil
 				}
 				v.wantLosses()
 			})
@@ -229,10 +233,10 @@ func TestVerifyListsUnnamedObjects(t *testing.T) {
 			return do()
 		})
 		current, calls := v.State, 0
-		v.State = func(ctx context.Context, topicID string, index int32) (remote.State, error) {
+		v.State = func(ctx context.Context, topicID string, index int32) (remote.History, error) {
 			state, err := current(ctx, topicID, index)
 			if calls++; calls <= 2 { // the uploads come after the first look at the partition
-				return remote.State{}, err
+				return remote.History{}, err
 			}
 			state.Pending, state.Abandoned = pending, []remote.Abandoned{{Name: abandoned}}
 			return state, err
@@ -243,9 +247,9 @@ func TestVerifyListsUnnamedObjects(t *testing.T) {
 
 func TestVerifyReportsWhatIsStillNeeded(t *testing.T) {
 	withVerification(t, func(t *testing.T, v *verification, s []remote.Segment) {
-		state := v.state()
+		state := v.p.Tier().History()
 		state.Start, state.Local = s[1].Base+1, s[2].Base
-		v.State = func(context.Context, string, int32) (remote.State, error) { return state, nil }
+		v.State = func(context.Context, string, int32) (remote.History, error) { return state, nil }
 		for _, seg := range s[:3] {
 			v.spoil(seg.Log(), nil)
 		}
@@ -278,8 +282,8 @@ func TestVerifyResumesItsListing(t *testing.T) {
 		for _, object := range append(want, "c/other/0/"+s[0].Log()) {
 			v.must(v.store.Put(t.Context(), object, nil))
 		}
-		v.State = func(_ context.Context, _ string, index int32) (remote.State, error) {
-			return []remote.State{v.state(), {}}[index], nil
+		v.State = func(_ context.Context, _ string, index int32) (remote.History, error) {
+			return []remote.History{v.p.Tier().History(), {}}[index], nil
 		}
 		list := func() (got []string, err error) {
 			err = v.Unnamed(t.Context(), "t", func(object string, _ int64) error { got = append(got, object); return nil })

@@ -8,8 +8,18 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster"
 )
 
-// TestTieredDisasters goes back to copies from before a merge and later uploads, and then writes the same
-// offsets again.
+// recoveredEnd returns the next offset of a partition that must have kept all that writeCold has uploaded.
+func (s *tiered) recoveredEnd(topic string) int {
+	s.t.Helper()
+	end := int(s.offsetAt(topic, -1))
+	if written := s.written[topic][0]; end < written-2*segmentRecords {
+		s.t.Fatalf("%s has %d of %d records", topic, end, written)
+	}
+	return end
+}
+
+// TestTieredDisasters goes back to copies from before a merge and later uploads. A recovery takes these over.
+// After a rollback, the same offsets are written again.
 func TestTieredDisasters(t *testing.T) {
 	t.Parallel()
 	for _, disaster := range []string{"one survivor", "reverted disks"} {
@@ -36,6 +46,7 @@ func TestTieredDisasters(t *testing.T) {
 			if s.Stop(2); reverts == nil {
 				s.launch(3)
 				s.recoverShard(3, "a", 1000)
+				kept = s.recoveredEnd("a")
 			} else {
 				s.Stop(3)
 				for i, revert := range reverts {
@@ -59,4 +70,23 @@ func TestTieredDisasters(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRecoveryTakesOverAPartitionThatItMissed(t *testing.T) {
+	t.Parallel()
+	s := startTiered(t, 3)
+	s.createTiered("a", 3)
+	s.write("a", 1)
+	s.awaitApplied(3, "a")
+	s.Stop(3)
+	s.createTiered("late", 1)
+	s.writeCold("late", 2)
+	shard := s.assignment("late", 0).Shard
+	s.Stop(1)
+	s.Stop(2)
+	s.launch(3)
+	s.recoverShard(3, "late", shard)
+	s.written["late"][0] = s.recoveredEnd("late")
+	s.writeCold("late", 1)
+	s.read("late")
 }

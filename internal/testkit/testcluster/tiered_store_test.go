@@ -103,7 +103,7 @@ func TestRecoveredShardKeepsAllObjects(t *testing.T) {
 	objects := slices.DeleteFunc(s.objects("t", ".log"), func(path string) bool { return filepath.Base(path) < fmt.Sprintf("%020d", survived) })
 	s.launch(1)
 	testwait.True(t, "the recovery", func() bool { return s.recover(t, 1, "t", 2, 3) == "" })
-	s.written["t"][0] = survived
+	s.written["t"][0] = s.recoveredEnd("t")
 	s.client = s.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 	s.writeCold("t", 3)
 	s.read("t")

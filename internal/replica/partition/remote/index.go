@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"github.com/raftsman/raftsman/internal/record"
 )
@@ -62,6 +63,29 @@ func DecodeIndex(s Segment, b []byte) (Index, error) {
 	if crc := Checksum(b); len(b) != int(s.IndexBytes) || crc != s.IndexCRC {
 		return Index{}, fmt.Errorf("%w: %d bytes with crc32c %08x, expected %d with %08x", ErrCorrupt, len(b), crc, s.IndexBytes, s.IndexCRC)
 	}
+	x, err := decodeIndex(b)
+	if err == nil && !x.covers(s) {
+		return Index{}, fmt.Errorf("%w: its chunks do not match the segment", ErrCorrupt)
+	}
+	return x, err
+}
+
+// DescribeIndex decodes an index object that was found by listing, and derives its Segment. It checks
+// only that the object is consistent: see State.Signed.
+func DescribeIndex(n Name, b []byte) (s Segment, x Index, ok bool) {
+	x, err := decodeIndex(b)
+	s = Segment{n, Extent{Next: n.Base, MaxTimestamp: -1}, uint32(len(b)), Checksum(b)}
+	for _, c := range x.Chunks {
+		s.Extent = s.join(c.Extent)
+	}
+	ok, next := err == nil && s.Bytes > 0 && x.covers(s), n.Base
+	for _, e := range slices.Backward(x.Earlier) {
+		ok, next = ok && e.Next == next && e.Base < next && e.Bytes > 0, e.Base
+	}
+	return s, x, ok
+}
+
+func decodeIndex(b []byte) (Index, error) {
 	var h indexHeader
 	at, err := binary.Decode(b, binary.BigEndian, &h)
 	if err != nil || string(h.Format[:]) != indexFormat {
@@ -74,9 +98,6 @@ func DecodeIndex(s Segment, b []byte) (Index, error) {
 	for _, part := range []any{x.Chunks, x.Aborted, x.Earlier} {
 		n, _ := binary.Decode(b[at:], binary.BigEndian, part) // the length was checked
 		at += n
-	}
-	if !x.covers(s) {
-		return Index{}, fmt.Errorf("%w: its chunks do not match the segment", ErrCorrupt)
 	}
 	return x, nil
 }

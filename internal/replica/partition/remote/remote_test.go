@@ -23,7 +23,7 @@ func withSegments(t testing.TB, n int) (s State) {
 			after = Name{}
 		}
 		seg := Segment{Name{s.End(), math.MaxUint64}, Extent{s.End() + 1e6, 256 << 20, 18e11}, 50_000, math.MaxUint32}
-		s = applied(t, s, Change{Begin: &Begin{Name: seg.Name, Store: "a"}}, Change{Uploaded: &Uploaded{seg, after}})
+		s = applied(t, s, Change{Begin: &Begin{Name: seg.Name, Store: "a"}}, Change{Uploaded: &Uploaded{Segment: seg, After: after}})
 		after = seg.Name
 	}
 	return s
@@ -60,7 +60,7 @@ func TestOutdatedChanges(t *testing.T) {
 		"an abandoned id":        {Begin: &Begin{Name: old, Store: "a"}},
 		"the pending id":         {Begin: &Begin{Name: pending, Store: "a"}},
 		"an abandoned upload":    {Uploaded: &Uploaded{Segment: Segment{Name: old, Extent: extent}}},
-		"a stale list":           {Uploaded: &Uploaded{Segment{Name: pending, Extent: extent}, run.Previous.Name}},
+		"a stale list":           {Uploaded: &Uploaded{Segment{Name: pending, Extent: extent}, run.Previous.Name, false}},
 		"abandoning another":     {Abandon: &old},
 		"evicting too much":      {Evict: &Evict{Offset: 2e6 + 1}},
 		"a run that has grown":   {Deleted: &Deleted{Run: run.Previous.Name}},

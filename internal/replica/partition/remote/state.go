@@ -3,8 +3,8 @@
 //
 // Each remote segment has two objects, which never change:
 //
-//	<cluster id>/<topic id>/<partition>/<base offset>-<random id>.log     record batches
-//	<cluster id>/<topic id>/<partition>/<base offset>-<random id>.index   see Index
+//	<cluster id>/<topic id>/<partition>/<base offset>-<id>.log     record batches
+//	<cluster id>/<topic id>/<partition>/<base offset>-<id>.index   see Index
 //
 // A manifest has no room to list them. Each index therefore lists the earlier segments of its run,
 // and the State has one summary for each run.
@@ -19,7 +19,7 @@ import (
 const (
 	// RunLength is the most segments that a run has.
 	RunLength = 1024
-	// MaxAbandoned is how many abandoned uploads must be deleted before another can begin.
+	// MaxAbandoned is how many abandoned uploads a State can name. One must be forgotten before another can begin.
 	MaxAbandoned = 16
 )
 
@@ -97,6 +97,8 @@ type State struct {
 	Discarded bool `json:"discarded,omitempty"`
 	// Epoch is the greatest Begin.Epoch.
 	Epoch int32 `json:"epoch,omitempty"`
+	// Writers have uploaded the runs. They are recorded from feature level 7 on.
+	Writers []Writer `json:"writers,omitempty"`
 }
 
 // End returns the first offset, from the log start on, that is not in the store.
@@ -139,8 +141,9 @@ func (s State) WithStart(offset int64) State {
 type Change struct {
 	Begin    *Begin    `json:"begin,omitempty"`
 	Uploaded *Uploaded `json:"uploaded,omitempty"`
-	Abandon  *Name     `json:"abandon,omitempty"` // gives up the pending upload
-	Forget   *Name     `json:"forget,omitempty"`  // drops an unfinished upload, whose objects are deleted or must stay
+	Replaced *Replaced `json:"replaced,omitempty"` // needs feature level 7
+	Abandon  *Name     `json:"abandon,omitempty"`  // gives up the pending upload
+	Forget   *Name     `json:"forget,omitempty"`   // drops an unfinished upload, whose objects are deleted or must stay
 	Evict    *Evict    `json:"evict,omitempty"`
 	Deleted  *Deleted  `json:"deleted,omitempty"`
 	Discard  bool      `json:"discard,omitempty"` // raises the log start to the local start, and gives up all objects
@@ -153,6 +156,8 @@ type Begin struct {
 	Epoch int32  `json:"epoch,omitempty"` // of the leader's settings
 	// Compactions is how many had been decided when the segment was read.
 	Compactions int64 `json:"compactions,omitempty"`
+	// Again announces the replacement of a lost segment. It needs feature level 7.
+	Again bool `json:"again,omitempty"`
 }
 
 // Uploaded records the pending upload.
@@ -160,6 +165,8 @@ type Uploaded struct {
 	Segment
 	// After is the last segment that its index lists. Without one, the segment begins a run.
 	After Name `json:"after,omitzero"`
+	// Signed has the segment's Writer recorded. It needs feature level 7.
+	Signed bool `json:"signed,omitempty"`
 }
 
 // Evict raises the local start.
@@ -188,6 +195,8 @@ func (s State) Apply(c Change, now int64) (State, error) {
 		s.Pending, s.Store, s.Epoch = c.Begin.Name, c.Begin.Store, max(s.Epoch, c.Begin.Epoch)
 	case c.Uploaded != nil && s.canRecord(*c.Uploaded):
 		s.record(*c.Uploaded)
+	case c.Replaced != nil && s.canReplace(*c.Replaced):
+		s.replace(*c.Replaced, now)
 	case c.Abandon != nil && *c.Abandon == s.Pending:
 		s.abandon(now)
 	case c.Forget != nil && *c.Forget == s.Pending:
@@ -214,7 +223,7 @@ func (s State) Apply(c Change, now int64) (State, error) {
 		s.Abandoned = nil
 	}
 	if len(s.Runs) == 0 {
-		s.Runs, s.Discarded = nil, false
+		s.Runs, s.Writers, s.Discarded = nil, nil, false
 		if s.Pending == (Name{}) && s.Abandoned == nil {
 			s.Store, s.Epoch = "", 0
 		}
@@ -223,18 +232,23 @@ func (s State) Apply(c Change, now int64) (State, error) {
 }
 
 func (s *State) canBegin(b Begin) bool {
-	used := b.Name == s.Pending || slices.ContainsFunc(s.Abandoned, func(a Abandoned) bool { return a.Name == b.Name })
-	return !s.Discarded && !used && b.ID != 0 && b.Base == s.End() && len(s.Abandoned) < MaxAbandoned &&
+	fits := b.Base == s.End()
+	if b.Again {
+		fits = s.Local <= b.Base && b.Base < s.End()
+	}
+	return !s.Discarded && !s.Unfinished(b.Name) && b.ID != 0 && fits && len(s.Abandoned) < MaxAbandoned &&
 		b.Store != "" && (s.Store == "" || s.Store == b.Store)
 }
 
-// canRecord need not compare offsets with End: since Begin did, only the log start can have moved it.
+// canRecord allows for a log start that has risen since Begin.
 func (s *State) canRecord(u Uploaded) bool {
 	continues := u.After == Name{} || len(s.Runs) > 0 && s.Runs[len(s.Runs)-1].Newest.Name == u.After
-	return u.ID != 0 && u.Name == s.Pending && u.Next > u.Base && u.Bytes > 0 && continues
+	follows := len(s.Runs) == 0 || s.Runs[len(s.Runs)-1].Next <= u.Base
+	return follows && u.ID != 0 && u.Name == s.Pending && u.Next > u.Base && u.Bytes > 0 && continues
 }
 
 func (s *State) record(u Uploaded) {
+	*s = s.WithWriter(u.Segment, u.Signed)
 	s.Pending, s.Runs = Name{}, slices.Clone(s.Runs)
 	if u.After == (Name{}) {
 		s.Runs = append(s.Runs, Run{Extent: u.Extent, Newest: u.Segment, Oldest: u.Extent})

@@ -34,10 +34,10 @@ func TestLifeOfUploads(t *testing.T) {
 
 	do(Change{Uploaded: &Uploaded{Segment: Segment{Name: a.Name, Extent: Extent{Next: 10}}}}, nil)
 	do(Change{Uploaded: &Uploaded{Segment: Segment{Name: a.Name, Extent: Extent{Bytes: 10}}}}, nil)
-	do(Change{Uploaded: &Uploaded{a, lost}}, nil)
+	do(Change{Uploaded: &Uploaded{Segment: a, After: lost}}, nil)
 	do(Change{Uploaded: &Uploaded{Segment: a}}, func() { want.Pending, want.Runs = Name{}, []Run{{a.Extent, a, Segment{}, a.Extent}} })
 	do(begin(b.Name), func() { want.Pending = b.Name })
-	do(Change{Uploaded: &Uploaded{b, a.Name}}, func() { want.Pending, want.Runs = Name{}, []Run{{Extent{20, 150, 9}, b, a, a.Extent}} })
+	do(Change{Uploaded: &Uploaded{Segment: b, After: a.Name}}, func() { want.Pending, want.Runs = Name{}, []Run{{Extent{20, 150, 9}, b, a, a.Extent}} })
 
 	do(Change{Evict: &Evict{Offset: 10, MaxTimestamp: 9}}, func() { want.Local, want.EvictedTimestamp = 10, 9 })
 	do(Change{Evict: &Evict{Offset: 10}}, nil)

@@ -1,0 +1,109 @@
+package integrity
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/replica/partition/remote"
+	"github.com/raftsman/raftsman/internal/replica/tiering"
+)
+
+// minOtherProbes is how many nodes besides the leader should probe before an eviction. Nodes without a
+// replica fill up the number, so that even a single replica cannot evict to a copy that only it uses.
+const minOtherProbes = 2
+
+// uploadRequest asks a partition's leader to upload a lost segment again.
+type uploadRequest struct {
+	TopicID   string         `json:"topic_id"`
+	Partition int32          `json:"partition"`
+	Replica   uint64         `json:"replica"`
+	Lost      remote.Segment `json:"lost"`
+}
+
+// handleTiering responds to the other nodes. It is called before the network starts.
+func (in *Service) handleTiering() {
+	net := in.Host.Net()
+	net.Handle(peers.KindProbeStore, func(_ int32, msg []byte) ([]byte, error) {
+		var p tiering.Probe
+		if err := json.Unmarshal(msg, &p); err != nil {
+			return nil, fmt.Errorf("probe of tiered storage: %w", err)
+		}
+		return json.Marshal(in.Tiering.Probe(p))
+	})
+	net.Handle(peers.KindUploadAgain, func(_ int32, msg []byte) ([]byte, error) {
+		var r uploadRequest
+		if err := json.Unmarshal(msg, &r); err != nil {
+			return nil, fmt.Errorf("repair of tiered storage: %w", err)
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), repairTimeout)
+		defer cancel()
+		return []byte("{}"), in.uploadAgain(ctx, r)
+	})
+}
+
+// ProbeOthers implements tiering.Options.ProbeOthers. A reachable replica must confirm the objects. A node
+// without a replica counts only if it finds or misses them.
+func (in *Service) ProbeOthers(ctx context.Context, topic string, p tiering.Probe) []tiering.ProbeResult {
+	view := in.Store.View()
+	var nodes []int32
+	add := func(node int32) {
+		if node != in.Self && in.Peers.Alive(node) && !slices.Contains(nodes, node) {
+			nodes = append(nodes, node)
+		}
+	}
+	for _, r := range view.Assignments.Get(cluster.TopicPartition{Topic: topic, Partition: p.Partition}).Replicas {
+		add(r.Node)
+	}
+	replicas, ring := len(nodes), slices.Sorted(slices.Values(in.Peers.Peers()))
+	self, _ := slices.BinarySearch(ring, in.Self)
+	for _, node := range slices.Concat(ring[self:], ring[:self]) {
+		if len(nodes) < minOtherProbes && view.Wishes[node].State != cluster.WishDecommissioned {
+			add(node)
+		}
+	}
+	results := make([]tiering.ProbeResult, len(nodes))
+	var calls sync.WaitGroup
+	for i, node := range nodes {
+		calls.Go(func() {
+			if err := in.callJSON(ctx, node, peers.KindProbeStore, p, &results[i]); err != nil {
+				results[i] = tiering.ProbeResult{Node: node, Stored: p.History.Local, Error: err.Error()}
+			}
+		})
+	}
+	calls.Wait()
+	return slices.DeleteFunc(results, func(r tiering.ProbeResult) bool {
+		return r.Error != "" && !r.Missing && !(slices.Contains(nodes[:replicas], r.Node) && in.Peers.Alive(r.Node))
+	})
+}
+
+// repairObject implements tiering.VerifyOptions.Repair.
+func (in *Service) repairObject(ctx context.Context, topicID string, index int32, lost remote.Segment) error {
+	if in.Store.View().Level.Level < featurelevel.Evidence {
+		return tiering.ErrRepairLevel
+	}
+	_, leader, err := in.findLeader(ctx, topicID, index)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
+	defer cancel()
+	r := uploadRequest{topicID, index, leader.ID, lost}
+	if leader.Node == in.Self {
+		return in.uploadAgain(ctx, r)
+	}
+	return in.callJSON(ctx, leader.Node, peers.KindUploadAgain, r, new(struct{}))
+}
+
+func (in *Service) uploadAgain(ctx context.Context, r uploadRequest) error {
+	p, err := in.replica(r.TopicID, r.Partition, r.Replica)
+	if err != nil {
+		return err
+	}
+	return in.Tiering.Repair(ctx, p.Tier(), r.Lost)
+}
