@@ -320,7 +320,10 @@ func (o *Service) recoverPartition(ctx context.Context, req RecoverRequest) (Sur
 	err = o.Store.Recover(ctx, change, registered)
 	switch {
 	case errors.Is(err, cluster.ErrConflict), errors.Is(err, cluster.ErrFrozen):
-		return s, httpapi.Refuse(httpapi.Conflict, errors.Join(err, o.Replicas.DropAdoptions(change.RaftGroup.Recovered)))
+		if len(plans) > 0 {
+			err = errors.Join(err, o.Replicas.DropAdoptions(change.RaftGroup.Recovered))
+		}
+		return s, httpapi.Refuse(httpapi.Conflict, err)
 	case err != nil:
 		return s, httpapi.Refuse(httpapi.Unavailable, err)
 	}

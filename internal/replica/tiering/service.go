@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -195,7 +196,7 @@ func (s *Service) startJobs(ctx context.Context, p *pool, work *sync.WaitGroup) 
 
 // step runs the pool's tasks once. Each goes on while the others fail.
 func (j *job) step(ctx context.Context) (progress bool) {
-	failed := false
+	failed, runs := false, j.tier.State().Runs
 	for _, task := range j.pool.tasks {
 		if !j.tier.Leading() {
 			break
@@ -207,7 +208,8 @@ func (j *job) step(ctx context.Context) (progress bool) {
 		}
 	}
 	j.failed = failed
-	return progress
+	// Deleting what a failed upload has left must not have that upload repeated at once.
+	return progress && !(failed && slices.Equal(runs, j.tier.State().Runs))
 }
 
 func (s *Service) finish(j *job, more bool) {

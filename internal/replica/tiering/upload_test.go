@@ -21,6 +21,22 @@ func TestLostResponsesCostNoWrites(t *testing.T) {
 	})
 }
 
+func TestRefusedWritesAreRetriedSlowly(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		const retries = 20
+		r.store.set("a", only("put", func(context.Context, string, string, func() error) error {
+			time.Sleep(100 * time.Millisecond)
+			return errOutage
+		}))
+		r.produce(5, 150)
+		time.Sleep(retries * retryMax)
+		prints(t, true)(r.store.count("put") < 2*retries+5)
+		r.store.set("a", nil)
+		r.settle()
+		r.checkObjects()
+	})
+}
+
 func TestUploadsResumeInALockedBucket(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.store.set("a", func(_ context.Context, op, name string, do func() error) error {
