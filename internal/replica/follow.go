@@ -40,6 +40,7 @@ type followed struct {
 	view     *cluster.View
 	defaults partition.Settings                   // of a topic that sets nothing
 	largest  int32                                // see LargestBatch
+	outdated bool                                 // see settingsAge
 	settings map[string]*partition.SharedSettings // by topic, for those that have had partitions here
 }
 
@@ -59,7 +60,7 @@ func (r *Manager) advance(v *cluster.View) shardChanges {
 	if old.view == nil {
 		old.view = new(cluster.View)
 	}
-	r.followed = followed{v, r.base(v), r.LargestBatch(v), old.settings}
+	r.followed = followed{v, r.base(v), r.LargestBatch(v), r.settingsAge.outdated.Load(), old.settings}
 	for topic := range v.Topics.ChangedSince(old.view.Topics) {
 		if v.Topics.Get(topic).ID != old.view.Topics.Get(topic).ID {
 			changes.topics = append(changes.topics, topic)
@@ -68,7 +69,7 @@ func (r *Manager) advance(v *cluster.View) shardChanges {
 			shared.Set(r.Settings(v, topic))
 		}
 	}
-	if old.defaults != r.followed.defaults || old.largest != r.followed.largest || old.view.Source != v.Source ||
+	if old.defaults != r.followed.defaults || old.largest != r.followed.largest || old.outdated != r.followed.outdated || old.view.Source != v.Source ||
 		old.view.TieredStorage.ID != v.TieredStorage.ID || old.view.Level.Level != v.Level.Level || !maps.Equal(old.view.Broken, v.Broken) {
 		for topic, shared := range old.settings {
 			shared.Set(r.Settings(v, topic))

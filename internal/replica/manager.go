@@ -34,6 +34,7 @@ type Manager struct {
 	maxBatch                 int32
 	maxReplicas              int
 	internalSegments         map[string]int64
+	settingsAge              settingsAge
 	space                    func(topic string, index int32) partition.Space
 	maintenance              time.Duration
 	log                      *slog.Logger

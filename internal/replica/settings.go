@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
@@ -28,6 +29,7 @@ func BrokerConfigs(v *cluster.View, node int32, static map[string]string) config
 // brokers' configurations are of the given revisions.
 type baseSettings struct {
 	own, all int64
+	level    int
 	settings partition.Settings
 }
 
@@ -35,7 +37,7 @@ type baseSettings struct {
 func (r *Manager) base(v *cluster.View) partition.Settings {
 	own, all := v.Configs[r.self].ModRevision, v.Configs[0].ModRevision
 	last := r.bases.Load()
-	if last != nil && last.own == own && last.all == all {
+	if last != nil && last.own == own && last.all == all && last.level == v.Level.Level {
 		return last.settings
 	}
 	brokers := BrokerConfigs(v, r.self, r.static)
@@ -45,7 +47,12 @@ func (r *Manager) base(v *cluster.View) partition.Settings {
 			applyTopicConfig(&s, name, e.Value)
 		}
 	}
-	if r.bases.CompareAndSwap(last, &baseSettings{own, all, s}) {
+	for name, value := range removesNothing {
+		if v.Level.Level >= featurelevel.Evidence && brokers.IgnoresDefault(name) {
+			applyTopicConfig(&s, name, value)
+		}
+	}
+	if r.bases.CompareAndSwap(last, &baseSettings{own, all, v.Level.Level, s}) {
 		for _, err := range brokers.Ignored() {
 			r.log.Warn("ignoring an invalid broker configuration in etcd", "do", "fix it with kafka-configs, or under config/brokers/", "err", err)
 		}
@@ -57,7 +64,8 @@ func (r *Manager) base(v *cluster.View) partition.Settings {
 // were validated when they were written; what can't be read counts as not set, unless the default
 // might remove what the topic was to keep. A topic that the view lacks though it has replicas may
 // have set anything: nothing of it is removed. Nor does anything expire by a view from disk: the
-// topic may have been told since to keep it. The same goes for a topic whose key is invalid.
+// topic may have been told since to keep it. The same goes for a topic whose key is invalid, and for a node
+// that has missed a change.
 func (r *Manager) Settings(v *cluster.View, topic string) partition.Settings {
 	s := r.base(v)
 	t, known := v.Topics.Lookup(topic)
@@ -74,17 +82,20 @@ func (r *Manager) Settings(v *cluster.View, topic string) partition.Settings {
 		}
 	}
 	_, broken := v.Broken["topics/"+topic]
-	s.Remote = remoteSettings(v, t, s, broken)
+	outdated := r.settingsAge.outdated.Load()
+	s.Remote = remoteSettings(v, t, s, broken || outdated)
 	if m := t.Mirror; v.MirrorLevel() == nil {
 		s.Mirror = partition.MirrorSettings{Source: m.TopicID, Phase: mirrorPhases[m.State]}
 	}
-	if s.CleanupCompact && !s.CleanupDelete || v.Source == cluster.SourceDisk || broken { // neither age nor size removes its records
+	if s.CleanupCompact && !s.CleanupDelete || v.Source == cluster.SourceDisk || broken || outdated { // neither age nor size removes its records
 		s.RetentionTime, s.RetentionBytes = -1, -1
 	}
 	if fitting, ok := r.internalSegments[topic]; ok {
 		if s.Internal = true; s.SegmentBytes == createdInternalSegment {
 			s.SegmentBytes = fitting
 		}
+	} else if outdated {
+		s.MinCompactionLag, s.MaxCompactionLag = Forever, 0
 	}
 	s.MaxMessageBytes = min(s.MaxMessageBytes, r.LargestBatch(v))
 	return s

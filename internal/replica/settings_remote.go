@@ -36,9 +36,9 @@ func applyRemoteConfig(r *partition.RemoteSettings, name, value string) {
 
 // remoteSettings completes s.Remote. A view that may be outdated discards nothing. It still uploads and
 // evicts, because neither loses a record.
-func remoteSettings(v *cluster.View, t cluster.Topic, s partition.Settings, invalidKey bool) partition.RemoteSettings {
+func remoteSettings(v *cluster.View, t cluster.Topic, s partition.Settings, doubtful bool) partition.RemoteSettings {
 	if !v.IsTiered(t) {
-		return partition.RemoteSettings{Epoch: t.TieringEpoch, Discard: config.DiscardsRemote(t.Config) && v.Source == cluster.SourceEtcd && !invalidKey}
+		return partition.RemoteSettings{Epoch: t.TieringEpoch, Discard: config.DiscardsRemote(t.Config) && v.Source == cluster.SourceEtcd && !doubtful}
 	}
 	r := s.Remote
 	r.Enable, r.Epoch = true, t.TieringEpoch

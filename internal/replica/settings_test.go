@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
@@ -108,6 +109,14 @@ func TestTopicSettings(t *testing.T) {
 	if n := strings.Count(told.String(), "Invalid value"); n != 2 {
 		t.Errorf("told %d times:\n%s", n, &told)
 	}
+	spoilt.Level.Level = featurelevel.Evidence // the invalid default may have been meant to keep more
+	check("plain", kept)
+	both := with(func(s *partition.Settings) { s.CleanupCompact, s.RetentionTime = true, 5*ms })
+	check("both", both)
+
+	r.settingsAge.outdated.Store(true)
+	both.RetentionTime, both.MinCompactionLag = -1, Forever
+	check("both", both)
 }
 
 // BenchmarkTopicSettings has 10,000 topics and 100 nodes in each view.

@@ -14,9 +14,9 @@ var blockedKinds = []struct {
 	what, do  string
 }{
 	{BlockedStopped, "replicas-stopped", Broken, "%s can't apply committed entries on %s",
-		"correct the cause and restart these nodes, or delete the topic; other partitions are not affected"},
+		"correct the cause and restart these nodes, or delete the topic, which destroys all its records; other partitions are not affected"},
 	{BlockedUnopened, "replicas-not-opened", Broken, "%s would not fit the memory of %s",
-		"delete the topic, add nodes, or give the nodes more memory or a higher --max-replicas"},
+		"add nodes, give the nodes more memory or a higher --max-replicas, or delete the topic, which destroys all its records"},
 	{BlockedShardUnopened, "shards-not-opened", Degraded, "%s: replicas on %s stay closed, because their shards also hold a topic that would not fit the memory",
 		"follow the remedy of replicas-not-opened; the shards then open by themselves"},
 	{BlockedStalled, "partitions-stalled", Broken, "%s: the leader on %s commits nothing",
@@ -24,7 +24,7 @@ var blockedKinds = []struct {
 	{BlockedInSync, "partitions-too-few-in-sync", Broken, "%s: the leader on %s refuses acks=all, because fewer replicas than min.insync.replicas are in sync",
 		"bring the missing replicas back, or lower min.insync.replicas; a majority is always required"},
 	{BlockedRestoring, "partitions-restoring", Degraded, "%s: the leader on %s takes no records until the restore from a backup ends",
-		"wait; if the restore was interrupted, run it again or delete the topic"},
+		"wait; if the restore was interrupted, run it again, or delete the topic, which destroys all its records here"},
 }
 
 // blocked finds replicas that take no records.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/raftsman/raftsman/internal/cluster"
 )
 
 // Condition is what a node has measured of itself and its links, and tells its peers each second.
@@ -33,6 +35,10 @@ type Condition struct {
 	Erasure *LateErasure `json:"erasure,omitempty"`
 	// StatusError is why its status can't be written to etcd, which answers.
 	StatusError string `json:"status_error,omitempty"`
+	// Settings is the newest change of a topic's or the brokers' configuration that it knows.
+	Settings cluster.Stamp `json:"settings,omitzero"`
+	// SettingsOutdated is set while it has missed such a change.
+	SettingsOutdated bool `json:"settings_outdated,omitempty"`
 	// NotReady is set while its /readyz fails.
 	NotReady bool `json:"not_ready,omitempty"`
 	// AmpleSpace is set while it is full only because of an unusually high --min-free-disk.

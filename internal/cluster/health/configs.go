@@ -41,6 +41,19 @@ func invalidConfigs(in *Input) []Finding {
 	return []Finding{{
 		Kind: "config-invalid", Severity: Degraded, Keys: slices.Compact(keys),
 		What: fmt.Sprintf("%s in etcd without effect: %s", plural(len(why), "configuration"), some(why)),
-		Do:   "correct or remove it: etcdctl get " + keys[0],
+		Do:   "correct or remove it; without a retention setting the default applies, and destroys the records beyond it: etcdctl get " + keys[0],
+	}}
+}
+
+// outdatedSettings finds nodes that have missed a change of a configuration.
+func outdatedSettings(in *Input) []Finding {
+	nodes := slices.DeleteFunc(slices.Sorted(maps.Keys(in.Conditions)), func(id int32) bool { return !in.Conditions[id].SettingsOutdated })
+	if len(nodes) == 0 {
+		return nil
+	}
+	return []Finding{{
+		Kind: "settings-outdated", Severity: Degraded, Nodes: nodes,
+		What: fmt.Sprintf("%s missed a configuration change in etcd: retention and compaction pause for the partitions that are led there", named(nodes)),
+		Do:   "restore the connection to etcd, or stop the node so that others lead; until then the replicas' disks fill",
 	}}
 }

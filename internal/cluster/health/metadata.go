@@ -19,7 +19,7 @@ func frozen(in *Input) []Finding {
 	f := Finding{
 		Kind: "metadata-frozen", Severity: Broken,
 		What: "metadata changes are frozen, produce and fetch continue: " + in.View.Frozen,
-		Do:   "bring the right etcd back; if its data is lost: raftsman cluster restore-metadata (docs/operations/etcd.md)",
+		Do:   "bring the right etcd back; if its data is lost, rewrite it from the nodes, which loses the changes that none of them has seen: raftsman cluster restore-metadata (docs/operations/etcd.md)",
 	}
 	if h := in.View.Halt; h != nil {
 		f.Since, f.Keys = &h.Since, []string{in.Base + "frozen"}
@@ -124,7 +124,7 @@ func disk(in *Input) (found []Finding) {
 		found = append(found, Finding{
 			Kind: "disk-low", Severity: Degraded, Nodes: self,
 			What: fmt.Sprintf("the disk of node %d (%s) is nearly full: %s are free, below %s it takes no more records", in.Self, d.Dir, Size(d.Free), Size(d.MinFree)),
-			Do:   "free some space, or shorten the topics' retention",
+			Do:   SpaceRemedy(in.View),
 		})
 	}
 	return found

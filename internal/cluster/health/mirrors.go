@@ -39,11 +39,11 @@ var mirrorKinds = []struct {
 	{MirrorHalted, Finding{
 		Kind: "mirror-halted", Severity: Degraded, What: "mirror $SUBJECT has halted in $PARTITIONS",
 		Do: "raftsman mirror status $SUBJECT shows the reasons; unless the source can be repaired, delete the local topic to copy it again, " +
-			"or keep its records with raftsman mirror promote $SUBJECT --topics TOPIC --force",
+			"which destroys the records that the source no longer has, or keep its records and lose the source's later ones with raftsman mirror promote $SUBJECT --topics TOPIC --force",
 	}},
 	{MirrorOrphaned, Finding{
 		Kind: "mirror-orphaned", Severity: Degraded, What: "topic $SUBJECT belongs to no mirror, but is still read-only in $PARTITIONS",
-		Do: `delete the topic, or make it writable: run etcdctl get $TOPICS/$SUBJECT, and put the whole value back with "mirror":{"state":"promoted"}`,
+		Do: `delete the topic, which destroys all its records, or make it writable: run etcdctl get $TOPICS/$SUBJECT, and put the whole value back with "mirror":{"state":"promoted"}`,
 	}},
 	{MirrorStalled, Finding{
 		Kind: "mirror-stalled", Severity: Degraded, What: "mirror $SUBJECT is stalled with unknown lag in $PARTITIONS",
@@ -63,7 +63,7 @@ var mirrorKinds = []struct {
 	}},
 	{MirrorLate, Finding{
 		Kind: "mirror-late-records", Severity: Degraded, What: "the source of mirror $SUBJECT has $OFFSETS that its promoted topics lack",
-		Do: "stop the producers at the source, and copy those records if you need them; once all topics are promoted, run raftsman mirror delete $SUBJECT",
+		Do: "stop the producers at the source, and copy those records if you need them; once all topics are promoted, run raftsman mirror delete $SUBJECT, which destroys no records",
 	}},
 	// The copy equals the source again, so nothing is left to repair.
 	{MirrorMissed, Finding{

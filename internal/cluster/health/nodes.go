@@ -157,7 +157,7 @@ func nodesOdd(in *Input) (found []Finding) {
 			found = append(found, Finding{
 				Kind: "node-full", Severity: Degraded, Nodes: id,
 				What: fmt.Sprintf("the disk of node %d is nearly full: it takes no more records and gives up its leaderships", n.Node.Node),
-				Do:   "free some space on its disk, shorten the topics' retention, or add a node",
+				Do:   SpaceRemedy(in.View),
 			})
 		case n.SlowDiskMS > 0:
 			found = append(found, Finding{

@@ -27,12 +27,12 @@ func unplaced(in *Input) (found []Finding) {
 		switch {
 		case foreign && !dead:
 			why.add(p, fmt.Sprintf("their assignment belongs to topic id %s, which was never deleted", a.TopicID),
-				fmt.Sprintf("if that topic's data is not wanted: etcdctl del %sassignments/%s", in.Base, p.TP()))
+				fmt.Sprintf("if you can lose that topic's records: etcdctl del %sassignments/%s", in.Base, p.TP()))
 		case exceeds != nil:
-			why.add(p, exceeds.Error(), "raftsman topic delete "+p.Topic)
+			why.add(p, exceeds.Error(), "add nodes, or delete the topic, which destroys the records of all its partitions: raftsman topic delete "+p.Topic)
 		case need > ready:
 			why.add(p, fmt.Sprintf("%d replicas need as many ready nodes, there are %d", need, ready),
-				"start or add nodes, or undrain some (raftsman node list); or create the topic again with fewer replicas")
+				"start or add nodes, or undrain some (raftsman node list); or create the topic again with fewer replicas, which destroys the records of all its partitions")
 		default:
 			why.add(p, "the controller has not placed them yet",
 				"wait a few seconds; if it persists, check for a controller: raftsman cluster status")
@@ -63,9 +63,11 @@ func leaderless(in *Input) (found []Finding) {
 				cause += "; " + named(p.Wiped) + " came back with an empty data directory"
 				do += "; put the old data directory of " + named(p.Wiped) + " back if there is one"
 			}
-			do += "; until then these can't be written; if the data is permanently lost: raftsman partition recover"
+			do += "; until then these can't be written; if the data is permanently lost"
 			if len(away) == len(p.Replicas) {
-				do += " re-creates them empty"
+				do += ": raftsman partition recover re-creates them empty, which loses all their records"
+			} else {
+				do += recoverRemedy
 			}
 			lost.add(p, cause, do, away...)
 		case p.Leader < 0:
@@ -143,9 +145,9 @@ func rollbackAdvice(p *Partition) (cause, do string) {
 	cause = "the data directory of " + named(p.RolledBack) + " was rolled back to an older copy"
 	if away := slices.Concat(p.Offline, p.Wiped); len(away) > 0 {
 		return cause + ", and only " + named(away) + " can tell what it lacks",
-			"start " + named(away) + " again with its data; if that is permanently lost: raftsman partition recover"
+			"start " + named(away) + " again with its data; if that is permanently lost" + recoverRemedy
 	}
-	return cause, "wait a few seconds; if it persists, put the newer data directories back, or accept that acknowledged records may be lost: raftsman cluster accept-rollback --force"
+	return cause, "wait a few seconds; if it persists, put the newer data directories back, or lose the acknowledged records that only they had: raftsman cluster accept-rollback --force"
 }
 
 // rolledBack finds replicas that are recovering from a rollback of their disks.

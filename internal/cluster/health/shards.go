@@ -25,7 +25,7 @@ func splits(in *Input) (found []Finding) {
 		if in.Now.Sub(split.At) > splitLate {
 			f.Kind, f.Severity = "shard-split-stuck", Degraded
 			f.What += "; until that ends, these raft groups are not repaired or moved"
-			f.Do = "resolve the other findings, and check the logs of its nodes; if most of them are permanently lost: raftsman partition recover " + f.Partitions[0]
+			f.Do = "resolve the other findings, and check the logs of its nodes; if most of them are permanently lost" + recoverRemedy + " " + f.Partitions[0]
 		}
 		found = append(found, f)
 	}

@@ -70,6 +70,6 @@ func scarceShares(in *Input) []Finding {
 		Kind: "share-state-full", Severity: Degraded, Nodes: nodes,
 		What: fmt.Sprintf("share groups get new records one at a time in %s on %s, because their state has reached the node's budget or 16 MiB in a shard",
 			plural(partitions, "partition"), named(nodes)),
-		Do: "delete unused share groups, lower share.partition.max.record.locks, or raise --max-share-memory",
+		Do: "raise --max-share-memory, lower share.partition.max.record.locks, or delete unused share groups, which loses their progress",
 	}}
 }

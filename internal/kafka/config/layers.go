@@ -74,6 +74,18 @@ func (b Brokers) Ignored() (errs []error) {
 	return errs
 }
 
+// IgnoresDefault reports whether the value that would be a topic configuration's default is invalid.
+func (b Brokers) IgnoresDefault(topicConfig string) bool {
+	for _, l := range b {
+		for _, name := range synonymNames[topicConfig] {
+			if _, set := l.Values[name]; set {
+				return l.check(name) != nil
+			}
+		}
+	}
+	return false
+}
+
 // synonymValues appends what brokers say of some names, each source after the
 // other, then the default.
 func (b Brokers) synonymValues(to []Value, names ...string) []Value {

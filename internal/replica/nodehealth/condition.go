@@ -33,6 +33,8 @@ type condition struct {
 	own     atomic.Pointer[health.Condition]
 	witness atomic.Pointer[map[int32]Witnesses] // of the peers that this node does not reach
 
+	settingsCurrent time.Time // belongs to compareSettings
+
 	mu    sync.Mutex
 	down  map[int32]*outage
 	slow  map[int32]int // looks in a row with a slow round trip
@@ -122,6 +124,7 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Co
 	own.Store = m.storeProblems(now)
 	own.Mirrors = m.MirrorProblems(now)
 	own.Shares = m.ShareProblems()
+	own.Settings, own.SettingsOutdated = m.compareSettings(now)
 	own.NotReady = m.Readiness() != nil
 	if m.EtcdState != nil {
 		ready, eligible, voters := m.EtcdState()

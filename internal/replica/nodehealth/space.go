@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/pace"
@@ -105,7 +106,7 @@ func (m *Monitor) checkSpace() {
 		m.Host.ReleaseReserve()
 	}
 	if changed && m.space.full.Load() {
-		m.Logger.Error("the disk is nearly full; refusing records", "do", "free some space, or shorten the topics' retention",
+		m.Logger.Error("the disk is nearly full; refusing records", "do", health.SpaceRemedy(m.Store.View()),
 			"dir", m.DataDir, "free_bytes", free, "min_free_disk", m.MinFreeDisk)
 	} else if changed && !m.Full() {
 		m.Logger.Info("the disk has space again; accepting records", "dir", m.DataDir, "free_bytes", free)

@@ -23,7 +23,7 @@ type Space struct {
 }
 
 var (
-	errNoMajorityWithSpace = fmt.Errorf("%w: the disks of too many replicas are nearly full; delete a topic or shorten retention", ErrStorage)
+	errNoMajorityWithSpace = fmt.Errorf("%w: the disks of too many replicas are nearly full; raftsman cluster health says how to free space", ErrStorage)
 	// errExhausted is an ErrBusy, which tells a coordinator that nothing was stored.
 	errExhausted = fmt.Errorf("%w: the node's disk is full", ErrBusy)
 )

@@ -1,0 +1,22 @@
+package nodehealth
+
+import (
+	"time"
+
+	"github.com/raftsman/raftsman/internal/cluster"
+)
+
+// compareSettings tells the replicas of the newest configuration change that a peer knows. It reports
+// outdated only once that has lasted, because nodes receive a change at different times.
+func (m *Monitor) compareSettings(now time.Time) (own cluster.Stamp, outdated bool) {
+	var newest cluster.Stamp
+	for _, c := range m.slow.conditions(now) {
+		if newest.Before(c.Settings) {
+			newest = c.Settings
+		}
+	}
+	if own, outdated = m.Replicas.CompareSettings(newest); !outdated || m.condition.settingsCurrent.IsZero() {
+		m.condition.settingsCurrent = now
+	}
+	return own, now.Sub(m.condition.settingsCurrent) > lostAfter
+}
