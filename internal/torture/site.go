@@ -3,6 +3,7 @@ package torture
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"sync/atomic"
@@ -36,6 +37,12 @@ type MirrorSite interface {
 	StartSource() (n Node, broker string, err error)
 	// RemoveSource stops that cluster and discards its data.
 	RemoveSource() error
+}
+
+// CloneSite is a Site in simulated time, which can be copied.
+type CloneSite interface {
+	// Clone starts a cluster from copies of all disks and of etcd. It shares only the object store.
+	Clone(rnd *rand.Rand) (clone Site, stop func() error, err error)
 }
 
 // Node is a machine of a Site.

@@ -46,7 +46,16 @@ func (o *operator) flood(ctx context.Context) error {
 		return violates(requestsHold, err)
 	}
 	t.starts = map[int32]int64{0: floodRecords - floodRetained + 2} // the limit includes the batches' headers
-	return cmp.Or(o.await(ctx, o.followRemedies), o.exercise(ctx, t))
+	return cmp.Or(o.await(ctx, o.followRemedies), t.checkStart(ctx, kadm.NewClient(client)), o.exercise(ctx, t))
+}
+
+// checkStart returns an error if retention has removed more of the first partition than t.starts allows.
+func (t *topic) checkStart(ctx context.Context, adm *kadm.Client) error {
+	starts, _ := adm.ListStartOffsets(ctx, t.name) // reading the records back also checks it
+	if got := starts[t.name][0].Offset; got > t.starts[0] {
+		return violates(deletionIsDue, fmt.Errorf("%s starts at offset %d, and must retain those from %d", t.name, got, t.starts[0]))
+	}
+	return nil
 }
 
 // writeFlood writes the offsets from 1 on, and gives one of them the highest timestamp.

@@ -92,8 +92,8 @@ func (o *operator) createMirror(ctx context.Context) error {
 	return o.repeatMirrorRequests(ctx)
 }
 
-// Close implements torture.Operator. It removes the mirror's source.
-func (o *operator) Close() error {
+// removeSource ends the mirror's source, if there is one.
+func (o *operator) removeSource() error {
 	if o.mirror == nil {
 		return nil
 	}

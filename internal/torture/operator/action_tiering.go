@@ -126,7 +126,7 @@ func (o *operator) findLeftoverObjects(ctx context.Context) error {
 		live[t.ID] = true
 	}
 	return cmp.Or(err, o.Store().Objects.List(ctx, "", func(name string, _ int64) error {
-		if parts := strings.Split(name, "/"); len(parts) > 2 && !live[parts[1]] {
+		if parts := strings.Split(name, "/"); len(parts) > 3 && !live[parts[1]] {
 			return errors.Join(fmt.Errorf("the object %s belongs to no topic", name), o.expireTombstones(ctx))
 		}
 		return nil

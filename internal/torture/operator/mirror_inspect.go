@@ -104,7 +104,7 @@ func (o *operator) inspectMirror(ctx context.Context) error {
 	for _, name := range m.topics() {
 		o.ledger.topics[name] = &topic{name: name, mark: m.mark, deleting: true}
 	}
-	return errors.Join(o.Close(), o.await(ctx, o.repeatTopicRequests))
+	return errors.Join(o.removeSource(), o.await(ctx, o.repeatTopicRequests))
 }
 
 // awaitCopy waits until a running mirror has everything. The caller keeps the application from writing.

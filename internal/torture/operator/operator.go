@@ -58,6 +58,14 @@ var procedures = []action{
 	{"flood", (*operator).flood},
 }
 
+// deletionProcedures need a torture.CloneSite with a store.
+var deletionProcedures = []action{
+	{"lose-objects", (*operator).loseObjects},
+	{"revert-store", (*operator).revertStore},
+	{"start-clone", (*operator).startClone},
+	{"overtake-backup", (*operator).overtakeBackup},
+}
+
 type operator struct {
 	torture.Access
 	rnd         *rand.Rand
@@ -72,9 +80,12 @@ type operator struct {
 
 	share *shareGroup // may be nil
 
+	clones torture.CloneSite // may be nil
+	expiry *expiry           // nil without clones
+
 	sources    torture.MirrorSite // may be nil
 	mirror     *mirror            // may be nil
-	probing    sync.Mutex         // held during a probe of the mirror, and to prevent one
+	probing    sync.Mutex         // held during a probe of the mirror or of expiry, and to prevent one
 	inDisaster bool
 }
 
@@ -85,6 +96,9 @@ func New(a torture.Access) torture.Operator {
 	if o.sources, _ = a.Site.(torture.MirrorSite); o.sources != nil {
 		o.steps, o.procedures = slices.Concat(steps, mirrorSteps), slices.Concat(procedures, mirrorProcedures)
 	}
+	if o.clones, _ = a.Site.(torture.CloneSite); o.clones != nil {
+		o.procedures = slices.Concat(o.procedures, deletionProcedures)
+	}
 	return o
 }
 
@@ -93,7 +107,10 @@ func (o *operator) Start(ctx context.Context) error {
 	if o.Store() == nil {
 		return nil
 	}
-	return o.tierLoad(ctx)
+	if err := o.tierLoad(ctx); err != nil || o.clones == nil {
+		return err
+	}
+	return o.startExpiry(ctx)
 }
 
 // Actions implements torture.Operator.
@@ -181,6 +198,9 @@ func (o *operator) Finish(ctx context.Context) {
 	if err == nil && o.mirror != nil {
 		err = cmp.Or(o.promoteMirror(ctx), o.inspect(ctx))
 	}
+	if err == nil && o.expiry != nil {
+		err = o.finishExpiry(ctx)
+	}
 	if err == nil {
 		err = violates(noLeftovers, o.await(ctx, o.findLeftovers))
 	}
@@ -188,6 +208,12 @@ func (o *operator) Finish(ctx context.Context) {
 		err = violates(noLeftovers, o.await(ctx, o.findLeftoverObjects))
 	}
 	o.judge(ctx, "final inspection", err)
+}
+
+// Close implements torture.Operator.
+func (o *operator) Close() error {
+	o.expiry.close()
+	return o.removeSource()
 }
 
 func (o *operator) judge(ctx context.Context, name string, err error) {
@@ -203,16 +229,23 @@ func (o *operator) command(ctx context.Context, format string, args ...any) erro
 }
 
 func (o *operator) run(ctx context.Context, args ...string) error {
+	_, err := o.runAt(ctx, o.Site, args...)
+	return err
+}
+
+// runAt returns the command's standard output, also with an error.
+func (o *operator) runAt(ctx context.Context, site torture.Site, args ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
 	var addrs []string
-	for _, n := range o.Nodes() {
+	for _, n := range site.Nodes() {
 		addrs = append(addrs, n.HTTPAddr())
 	}
-	if _, err := o.Command(ctx, append(args, "--http", strings.Join(addrs, ","))...); err != nil {
-		return fmt.Errorf("raftsman %s: %w", strings.Join(args, " "), err)
+	out, err := site.Command(ctx, append(args, "--http", strings.Join(addrs, ","))...)
+	if err != nil {
+		err = fmt.Errorf("raftsman %s: %w", strings.Join(args, " "), err)
 	}
-	return nil
+	return out, err
 }
 
 // await repeats an attempt until it succeeds or the timeout is over, and returns its last error.

@@ -16,6 +16,7 @@ type losses struct {
 	nodes []int32
 	disks bool // the newer state of reverted disks
 	etcd  bool
+	clone bool // it was stopped and discarded
 }
 
 // followRemedies asks every node for its health, and follows the remedies of the first that has
@@ -44,6 +45,8 @@ func (o *operator) followRemedies(ctx context.Context) (err error) {
 
 var undrain = regexp.MustCompile(`when the maintenance is done: raftsman (node undrain \d+)`)
 
+var claim = regexp.MustCompile(`claim the store.*: etcdctl put (\S+) (\S+)$`)
+
 // follow runs the command in a finding's remedy, if its condition holds. Otherwise the remedy is to wait.
 func (o *operator) follow(ctx context.Context, f health.Finding, state health.Severity) (err error) {
 	says := func(command string) bool { return strings.Contains(f.Do, "raftsman "+command) }
@@ -51,6 +54,10 @@ func (o *operator) follow(ctx context.Context, f health.Finding, state health.Se
 	switch {
 	case undrain.MatchString(f.Do):
 		return o.command(ctx, "%s", undrain.FindStringSubmatch(f.Do)[1])
+	case claim.MatchString(f.Do) && o.losses.clone:
+		etcd, _ := o.Etcd()
+		put := claim.FindStringSubmatch(f.Do)
+		_, err = etcd.Put(ctx, put[1], put[2])
 	case says("cluster restore-metadata") && o.losses.etcd:
 		return o.restoreMetadata(ctx)
 	case says("cluster accept-rollback") && o.losses.disks:

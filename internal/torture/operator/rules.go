@@ -18,6 +18,10 @@ type rule string
 const (
 	// Every acknowledged record stays readable, also through a recovery from a replica that had it.
 	recordsStay rule = "ledger-record-lost"
+	// Deletion is due: no record or offset is gone before its retention, by the true time.
+	deletionIsDue rule = "deleted-early"
+	// Success is whole: nothing is missing from a backup or a verification that reports plain success.
+	successIsWhole rule = "success-not-whole"
 	// After any operation every partition takes and serves records, not only those that it named.
 	partitionsWork rule = "partition-harmed"
 	// An operation ends, or says what it waits for.

@@ -37,6 +37,7 @@ func (c *cluster) faults() []torture.Fault {
 		{Name: "crash-at-sync", Begin: c.crashAtSync},
 		{Name: "full-disk", Begin: c.fullDisk},
 		{Name: "clock", Begin: c.clockJump},
+		{Name: "wrong-day", Begin: c.wrongDay},
 		{Name: "etcd", Begin: c.etcdAway},
 		{Name: "lease", Begin: c.revoke},
 	}
@@ -276,17 +277,6 @@ func (c *cluster) fullDisk(_ context.Context, rnd *rand.Rand) (string, func() er
 	left := rnd.Int64N(64 << 10)
 	m.disk.SetCapacity(m.disk.Used() + left)
 	return fmt.Sprintf("but for %d bytes of %s", left, names([]*member{m})), func() error { m.disk.SetCapacity(0); return nil }, nil
-}
-
-// clockJump sets a node's time of day wrong, by up to an hour.
-func (c *cluster) clockJump(_ context.Context, rnd *rand.Rand) (string, func() error, error) {
-	m := c.some(rnd)[0]
-	d := time.Duration(rnd.Int64N(int64(2*time.Hour))) - time.Hour
-	if rnd.IntN(2) == 0 {
-		d /= 1000
-	}
-	m.clock.Store(int64(d))
-	return fmt.Sprintf("of %s off by %s", names([]*member{m}), d), func() error { m.clock.Store(0); return nil }, nil
 }
 
 // etcdAway keeps some or all nodes from etcd: it hangs, is slow, or breaks connections.
