@@ -33,17 +33,6 @@ func (m *Manifest) Partial() bool {
 	return len(m.Gaps)+len(m.Missing)+len(m.LeftOut)+len(m.Deleted) > 0
 }
 
-// Lacks reports whether the backup declares an offset as lacking, for any cause. It vouches for no
-// offset of a missing partition.
-func (m *Manifest) Lacks(topic string, partition int32, offset int64) bool {
-	if _, is := m.missing(topic, partition); is || slices.Contains(m.LeftOut, topic) || slices.Contains(m.Deleted, topic) {
-		return true
-	}
-	return slices.ContainsFunc(m.Gaps, func(g Gap) bool {
-		return g.Topic == topic && g.Partition == partition && g.First <= offset && offset < g.Next
-	})
-}
-
 // starts returns the partitions' log starts by partKey.
 func (m *Manifest) starts() map[string]int64 {
 	all := make(map[string]int64)

@@ -70,7 +70,6 @@ func TestOvertakenBackup(t *testing.T) {
 		expect.That(done.Gaps, done.Whole, err).Is(t, want, want == nil, nil)
 		got := read(t, client, topic+"-copy", nil)[0]
 		expect.That(got.records, got.end).Is(t, 7-(tc.next-tc.first), 7)
-		expect.That(m.Lacks(topic, 0, tc.first-1), m.Lacks(topic, 0, tc.first), m.Lacks(topic, 0, tc.next)).Is(t, false, want != nil, false)
 
 		// An older release would have written the manifest without the field.
 		all, err := List(ctx, place)

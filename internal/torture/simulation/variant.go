@@ -24,12 +24,13 @@ type variant struct {
 	ScrubPause     time.Duration
 	LeaderReturn   time.Duration
 	SmallBudgets   bool
+	WALMaxAge      time.Duration
 }
 
 // newVariant gives every fourth seed, the default among them, all faults and moderate settings.
 func newVariant(seed uint64) variant {
 	if seed%4 == 1 {
-		return variant{seed: seed, FaultPercent: 100, SegmentBytes: segmentBytes, WALFiles: walSizeLimit / walFileSize, ShardsPerNode: 1, LeaderReturn: -1}
+		return variant{seed: seed, FaultPercent: 100, SegmentBytes: segmentBytes, WALFiles: walSizeLimit / walFileSize, ShardsPerNode: 1, LeaderReturn: -1, WALMaxAge: 5 * time.Minute}
 	}
 	rnd := rand.New(rand.NewPCG(seed, 1<<34))
 	return variant{
@@ -43,6 +44,7 @@ func newVariant(seed uint64) variant {
 		ScrubPause:     oneOf(rnd, 0, 15*time.Second),
 		LeaderReturn:   oneOf(rnd, -1, -1, 10*time.Second),
 		SmallBudgets:   oneOf(rnd, false, true),
+		WALMaxAge:      oneOf(rnd, 0, time.Minute),
 	}
 }
 
@@ -52,6 +54,7 @@ func (v variant) apply(cfg *node.Config) {
 	cfg.SegmentBytes, cfg.WAL.SizeLimit = v.SegmentBytes, v.WALFiles*cfg.WAL.FileSize
 	cfg.ShardsPerNode, cfg.RebalanceMoves, cfg.CatchUpConcurrency = v.ShardsPerNode, v.Moves, v.Moves
 	cfg.UpkeepInterval, cfg.ScrubPause, cfg.LeaderReturnDelay = v.UpkeepInterval, v.ScrubPause, v.LeaderReturn
+	cfg.WALMaxAge = v.WALMaxAge
 	if v.SmallBudgets {
 		cfg.MemoryLimit = 256 << 20
 		for _, limit := range []*int64{
