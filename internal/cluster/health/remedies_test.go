@@ -17,8 +17,8 @@ var (
 	consequence = regexp.MustCompile(`\b(destroys?|loses?|gives? up|deletes)\b`)
 )
 
-// texts returns the string literals of a file, and joins those of one concatenation.
-func texts(t *testing.T, name string) []string {
+// literals returns the string literals of a file, and joins those of one concatenation.
+func literals(t *testing.T, name string) []string {
 	source, err := os.ReadFile(name)
 	expect.NoError(t, err)
 	var s scanner.Scanner
@@ -44,7 +44,7 @@ func TestRemediesSayWhatTheyDestroy(t *testing.T) {
 		if strings.HasSuffix(name, "_test.go") {
 			continue
 		}
-		for _, text := range texts(t, name) {
+		for _, text := range literals(t, name) {
 			if step := destructive.FindString(text); step != "" {
 				if checked++; !consequence.MatchString(text) {
 					t.Errorf("%s advises %q without saying what that destroys: %s", name, step, text)
