@@ -62,6 +62,11 @@ func Create(ctx context.Context, place Place, client *kgo.Client, opts CreateOpt
 		if m.isCut() && (err == nil || again) { // after other errors it may be resumed during the lease
 			c.releaseCompaction(ctx, &m)
 		}
+		if err == nil && c.overdue {
+			opts.Note(fmt.Sprintf("backup %s is complete, but began more than %.0f hours ago; a new one begins", m.ID, maxPlanAge.Hours()))
+			opts.New, opts.done = true, new(counters)
+			return Create(ctx, place, client, opts)
+		}
 		if !again {
 			return m, err
 		}
@@ -132,6 +137,7 @@ type creator struct {
 	atCut   bool              // the plan is a cut
 	cutting bool              // commits are held back
 	spoiled int               // plans that this call of Create has given up
+	overdue bool              // the plan was resumed after maxPlanAge
 	lock    *lock
 	locks   lockWatch
 	// replaced is the id of the outdated plan before this one, and replacedParts are its parts.

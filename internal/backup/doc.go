@@ -65,7 +65,7 @@
 //   - Create writes its lock and plan, and waits until no prune has a lock. It waits again after it
 //     has written the manifest, and withdraws that if an object is gone. So its own lock only saves work.
 //   - Prune writes its lock, and leaves what a running plan could adopt. It starts over if it has not
-//     renewed the lock in time.
+//     renewed the lock in time, or sees that of another prune.
 //
 // Older releases ignore locks, and a full volume takes none. So Prune also looks for new plans before
 // each batch of deletions, and checks the backups that were completed meanwhile.

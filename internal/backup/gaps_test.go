@@ -173,3 +173,80 @@ func TestOutdatedPlanIsReplaced(t *testing.T) {
 		expect.That(m.Whole(), p.Start, p.End, p.Objects, strings.Contains(said, tc.says)).Is(t, true, tc.trim, tc.end, tc.end-2, true)
 	}
 }
+
+func TestRepeatedlyInterruptedBackupEnds(t *testing.T) {
+	t.Parallel()
+	ctx, client := t.Context(), testcluster.Start(t, 1, nil).Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	expect.That(kadm.NewClient(client).CreateTopic(ctx, 3, 1, map[string]*string{"cleanup.policy": kadm.StringPtr("compact")}, "state")).Is(t, expect.Any, nil)
+	for i := range int32(3) {
+		noError(t, client.ProduceSync(ctx, &kgo.Record{Topic: "state", Partition: i, Key: []byte("k"), Value: []byte("v")}).FirstErr())
+	}
+	for i, tc := range []struct {
+		pause time.Duration
+		plans int
+		err   error
+	}{
+		{time.Minute, 2, nil},
+		{24 * time.Hour, 3, errInterrupted}, // a current backup has begun after the old one
+	} {
+		topic, place, now := fmt.Sprint("log", i), tempPlace(t), time.Now()
+		opts := CreateOptions{Topics: []string{"state", topic}, NoGroups: true, Now: func() time.Time { return now }, Work: Work{Concurrency: 1}}
+		var failed error
+		for run := range int64(3) { // each finishes two of the four parts
+			produceBatches(t, client, topic, 1, 1)
+			_, failed = Create(ctx, hooked{place, "put", "/parts/", fails(2)}, client, opts)
+			noError(t, trimTo(t, client, topic, run+1))
+			now = now.Add(tc.pause)
+		}
+		all, err := List(ctx, place)
+		complete := verifyAll(t, place)
+		expect.That(failed, len(all), len(complete), err).Is(t, tc.err, tc.plans, 1, nil)
+		expect.That(complete[0].Gaps).Is(t, []Gap{{topic, 0, 1, 2}})
+	}
+}
+
+func TestPruneKeepsTheLastCopy(t *testing.T) {
+	// Each word is a backup, oldest first, with a gap in a third topic. Each letter is a topic: it has
+	// records, is empty, is partly or wholly in a gap, or is missing, left out, deleted or absent.
+	for history, want := range map[string]string{
+		"rr rr lr lr": "-k-k",
+		"rr rr mr mr": "-k-k",
+		"rr pr gg gg": "-k-k",
+		"rr rr dr":    "-kk",
+		"rl rl lr":    "-kk",
+		"rm rm mr":    "-kk",
+		"rr rg gr gg": "-kkk",
+		"rr ar lr":    "kkk",
+		"rr mr rm":    "kkk",
+		"rr pp pp":    "--k",
+		"rr gg ea":    "--k",
+		"gg gg gg":    "--k",
+	} {
+		var all []Manifest
+		for word := range strings.FieldsSeq(history) {
+			m := Manifest{Completed: day(1), Gaps: []Gap{{Topic: "busy"}}}
+			for i, kind := range word {
+				name := fmt.Sprint("t", i)
+				switch kind {
+				case 'p', 'g':
+					m.Gaps = append(m.Gaps, Gap{Topic: name})
+				case 'm':
+					m.Missing = append(m.Missing, Missing{Topic: name})
+				case 'l':
+					m.LeftOut = append(m.LeftOut, name)
+				case 'd':
+					m.Deleted = append(m.Deleted, name)
+				}
+				if batches, has := map[rune]int64{'r': 2, 'p': 1, 'e': 0, 'g': 0, 'm': 0}[kind]; has {
+					m.Topics = append(m.Topics, Topic{Name: name, Partitions: []Partition{{Batches: batches}}})
+				}
+			}
+			all = append(all, m)
+		}
+		got := ""
+		for _, d := range keepOne.decide(all) {
+			got += map[bool]string{true: "k", false: "-"}[d.Keep]
+		}
+		expect.That(history, got).Is(t, history, want)
+	}
+}

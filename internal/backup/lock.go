@@ -37,24 +37,34 @@ type lock struct {
 	lapsed  bool      // others may have ignored the lock at some time
 }
 
-// takeLock writes a lock and renews it until release. It does not look at other locks.
+// takeLock writes a lock and renews it until release. It does not look at other locks. It waits
+// for a slow store as long as any other write does, so the lock may count as lost from the start.
 func takeLock(ctx context.Context, place Place, subject string) (*lock, error) {
+	makeLocksDirectory(place)
+	return startLock(ctx, place, subject, (*lock).write)
+}
+
+func startLock(ctx context.Context, place Place, subject string, firstWrite func(*lock, context.Context) error) (*lock, error) {
 	l := &lock{place: place, name: locksPrefix + subject + "-" + strings.ToLower(rand.Text()), renewed: time.Now()}
-	if err := l.write(ctx); err != nil {
+	if err := firstWrite(l, ctx); err != nil {
 		return nil, err
 	}
 	ctx, l.stop = context.WithCancel(ctx)
 	l.renewing.Go(func() {
 		for pace.Sleep(ctx, lockRenewal) == nil {
-			_ = l.write(ctx) // lost reports the consequence
+			_ = l.writeInTime(ctx) // lost reports the consequence
 		}
 	})
 	return l, nil
 }
 
-func (l *lock) write(ctx context.Context) error {
+func (l *lock) writeInTime(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lockValidity)
 	defer cancel()
+	return l.write(ctx)
+}
+
+func (l *lock) write(ctx context.Context) error {
 	began, content := time.Now(), make([]byte, 1+l.writes%maxLockBytes)
 	l.writes++
 	if err := l.place.Put(ctx, l.name, content); err != nil {
@@ -97,10 +107,10 @@ func (l *lock) release(ctx context.Context) {
 
 // lockForReading protects a backup from prunes that begin later, if the place can be written.
 func lockForReading(ctx context.Context, place Place, id string) *lock {
-	// A directory that root creates here would be closed to the user who makes the backups.
+	// A command that only reads leaves no directory behind.
 	if _, ok := modTime(place, locksPrefix); !ok && directoryOf(place) != "" {
 		return nil
 	}
-	l, _ := takeLock(ctx, place, id)
+	l, _ := startLock(ctx, place, id, (*lock).writeInTime) // a restore must not wait for a store that only reads
 	return l
 }

@@ -283,3 +283,52 @@ func TestPruneDuringCreate(t *testing.T) {
 		expect.That(m.Whole(), err).Is(t, true, nil)
 	}
 }
+
+func TestPruneYieldsToOneThatLockedMeanwhile(t *testing.T) {
+	inBubble(t, func(t *testing.T, place Place) {
+		ctx := t.Context()
+		storeHistory(t, place)
+		var ended atomic.Bool
+		seen := once(place, "put", locksPrefix, func() error {
+			other, err := takeLock(ctx, place, pruning)
+			time.AfterFunc(time.Minute, func() { ended.Store(true); other.release(ctx) })
+			return err
+		})
+		done, err := Prune(ctx, hooked{seen, "delete", "backups/", func() error { return map[bool]error{false: errInterrupted}[ended.Load()] }}, keepOne)
+		expect.That(done.Files, err).Is(t, 7, nil)
+	})
+}
+
+func TestLockOutlastsThrottling(t *testing.T) {
+	inBubble(t, func(t *testing.T, place Place) {
+		ctx, id := t.Context(), day(1).Format(idLayout)
+		c := creator{place: once(place, "put", locksPrefix, func() error { time.Sleep(time.Minute); return nil })}
+		c.opts.begin()
+		expect.That(c.announce(ctx, id)).Is(t, true)
+		defer c.lock.release(ctx)
+		w := lockWatch{place: place, note: func(string) {}}
+		inUse, err := w.inUse(ctx)
+		expect.That(inUse[id], err).Is(t, true, nil)
+	})
+}
+
+func TestLocksBelongToTheOwnerOfTheBackups(t *testing.T) {
+	place := tempPlace(t)
+	storeHistory(t, place)
+	backups := filepath.Join(place.String(), "backups")
+	_ = os.Chown(backups, 3000, 3001) // without root, only the mode is tested
+	noError(t, os.Chmod(backups, 0o770))
+	expect.That(Prune(t.Context(), place, keepOne)).Is(t, expect.Any, nil)
+	var want, got syscall.Stat_t
+	expect.NoError(t, syscall.Stat(backups, &want), syscall.Stat(filepath.Join(place.String(), locksPrefix), &got))
+	expect.That(got.Uid, got.Gid, got.Mode).Is(t, want.Uid, want.Gid, want.Mode)
+}
+
+func TestLocksAreListedDuringAnotherUsersRenewal(t *testing.T) {
+	inBubble(t, func(t *testing.T, place Place) {
+		denied := &fs.PathError{Op: "open", Path: locksPrefix + "prune-a.tmp", Err: fs.ErrPermission}
+		brief := lockWatch{place: once(place, "list", locksPrefix, func() error { return denied })}
+		lasting := lockWatch{place: refusing(place, "list", locksPrefix, denied)}
+		expect.That(brief.look(t.Context()), lasting.look(t.Context())).Is(t, nil, fs.ErrPermission)
+	})
+}

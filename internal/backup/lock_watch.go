@@ -2,10 +2,13 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/pace"
@@ -33,7 +36,19 @@ type lockWatch struct {
 	failed error               // why the last awaitPrunes could not list them
 }
 
+// look lists the locks. While another user renews one, its temporary directory may be unreadable.
 func (w *lockWatch) look(ctx context.Context) error {
+	for began := time.Now(); ; {
+		err := w.list(ctx)
+		denied, ok := errors.AsType[*fs.PathError](err)
+		renewing := ok && errors.Is(err, fs.ErrPermission) && strings.HasSuffix(denied.Path, ".tmp")
+		if !renewing || time.Since(began) >= lockRenewal || pace.Sleep(ctx, lockPoll) != nil {
+			return err
+		}
+	}
+}
+
+func (w *lockWatch) list(ctx context.Context) error {
 	began, now := time.Now(), make(map[string]sighting)
 	err := w.place.List(ctx, locksPrefix, func(name string, bytes int64) error {
 		if match := lockName.FindStringSubmatch(name); match != nil {
@@ -56,6 +71,15 @@ func (w *lockWatch) look(ctx context.Context) error {
 func (w *lockWatch) has(condition func(sighting) bool) bool {
 	for _, s := range w.seen {
 		if !s.expired && condition(s) {
+			return true
+		}
+	}
+	return false
+}
+
+func (w *lockWatch) hasOtherPrune(own string) bool {
+	for name, s := range w.seen {
+		if name != own && !s.expired && s.subject == pruning {
 			return true
 		}
 	}

@@ -1,7 +1,9 @@
 package backup
 
 import (
+	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -33,4 +35,28 @@ func hasLessFree(place Place, limit uint64) bool {
 	}
 	free, err := vfs.OS.Free(dir)
 	return err == nil && free < limit
+}
+
+// makeLocksDirectory creates locks/ with the owner and mode of backups/, as far as it may. Otherwise a
+// command that root runs would close it to the user who makes the backups.
+func makeLocksDirectory(place Place) {
+	dir := directoryOf(place)
+	if dir == "" {
+		return
+	}
+	path := filepath.Join(dir, locksPrefix)
+	model, err := os.Stat(filepath.Join(dir, "backups"))
+	if err != nil || os.Mkdir(path, model.Mode().Perm()) != nil {
+		return // it exists, or the lock's write creates it or reports why not
+	}
+	// The location's owner could have replaced it by a link.
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_DIRECTORY|syscall.O_NOFOLLOW, 0)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	if owner, ok := model.Sys().(*syscall.Stat_t); ok && f.Chown(int(owner.Uid), int(owner.Gid)) != nil {
+		_ = f.Chown(-1, int(owner.Gid)) // only root may change the user
+	}
+	_ = f.Chmod(model.Mode()) // some file systems have no modes
 }

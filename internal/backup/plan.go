@@ -18,7 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
-// maxPlanAge is how long a plan can be resumed. A daily run must not finish yesterday's backup in
+// maxPlanAge is how long a plan counts as current. A daily run must not finish yesterday's backup in
 // place of its own.
 const maxPlanAge = 12 * time.Hour
 
@@ -36,20 +36,24 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 		if err != nil {
 			return m, fmt.Errorf("%w; start another backup with --new", err)
 		}
-		why, err := c.outdated(ctx, &m, cluster.Cluster)
+		parts, err := listParts(ctx, c.place, m.ID)
+		if err != nil {
+			return m, err
+		}
+		// A new plan reads compacted topics again. Doing that every time, a backup might never end.
+		mustFinish := n > 1 && !known[n-2].Complete && m.hasCompactedPart(parts)
+		why, err := c.outdated(ctx, &m, cluster.Cluster, mustFinish)
 		if err != nil {
 			return m, err
 		}
 		if why == "" {
 			c.opts.Note(fmt.Sprintf("backup %s was interrupted and is resumed", m.ID))
 			c.announce(ctx, m.ID)
+			c.overdue = c.isOld(&m)
 			return m, nil
 		}
 		c.opts.Note(fmt.Sprintf("backup %s was interrupted and %s; a new one begins", m.ID, why))
-		c.replaced = m.ID
-		if c.replacedParts, err = listParts(ctx, c.place, m.ID); err != nil {
-			return m, err
-		}
+		c.replaced, c.replacedParts = m.ID, parts
 	}
 	now := c.opts.Now().UTC().Truncate(time.Millisecond)
 	m = Manifest{
@@ -102,14 +106,29 @@ func (c *creator) fillPlan(ctx context.Context, m *Manifest) error {
 	return c.planRanges(ctx, m)
 }
 
-// outdated says why a plan can't be carried out any more, "" if it can.
-func (c *creator) outdated(ctx context.Context, m *Manifest, cluster string) (why string, err error) {
+// hasCompactedPart reports whether one of a plan's finished parts has records of a compacted topic.
+func (m *Manifest) hasCompactedPart(parts map[string]string) bool {
+	for _, t := range m.Topics {
+		for i, p := range t.Partitions {
+			if p.Start < p.End && parts[partKey(t.ID, int32(i))] != "" && t.Compacted() {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (c *creator) isOld(plan *Manifest) bool { return c.opts.Now().Sub(plan.Created) > maxPlanAge }
+
+// outdated says why a plan can't be carried out any more, "" if it can. With mustFinish, neither its
+// age nor a risen log start is a reason.
+func (c *creator) outdated(ctx context.Context, m *Manifest, cluster string, mustFinish bool) (why string, err error) {
 	switch {
 	case m.ClusterID != cluster:
 		return "is of another cluster", nil
 	case !slices.Equal(m.Selection, c.opts.Topics) || m.NoGroups != c.opts.NoGroups:
 		return "is of other topics", nil
-	case c.opts.Now().Sub(m.Created) > maxPlanAge:
+	case !mustFinish && c.isOld(m):
 		return fmt.Sprintf("began more than %.0f hours ago", maxPlanAge.Hours()), nil
 	case m.Atomicity == nil:
 		if may, err := c.src.mayHaveTransactions(ctx); may || err != nil {
@@ -140,7 +159,7 @@ func (c *creator) outdated(ctx context.Context, m *Manifest, cluster string) (wh
 				return fmt.Sprintf("%s/%d has no leader now", t.Name, i), nil
 			case led && p.end < planned.End:
 				return fmt.Sprintf("%s/%d ends at offset %d now, not at %d", t.Name, i, p.end, planned.End), nil
-			case led && p.start > planned.Start:
+			case !mustFinish && led && p.start > planned.Start:
 				return fmt.Sprintf("%s/%d starts at offset %d now, not at %d", t.Name, i, p.start, planned.Start), nil
 			}
 		}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 const (
@@ -20,8 +22,9 @@ const (
 )
 
 var (
-	errNewBackup = errors.New("a backup has begun or ended meanwhile")
-	errLockLost  = errors.New("prune could not renew its lock in time")
+	errNewBackup  = errors.New("a backup has begun or ended meanwhile")
+	errLockLost   = errors.New("prune could not renew its lock in time")
+	errOtherPrune = errors.New("another prune has taken a lock")
 )
 
 // Pruned is what Prune has done, or would do in a dry run.
@@ -47,10 +50,15 @@ func Prune(ctx context.Context, place Place, opts PruneOptions) (Pruned, error) 
 		before := p.done.Files
 		err := p.round(ctx)
 		p.lock.release(ctx)
-		if p.lock = nil; !errors.Is(err, errLockLost) {
+		p.lock = nil
+		switch {
+		case errors.Is(err, errOtherPrune): // both may have yielded, so the pause is random
+			if err := pace.Sleep(ctx, pace.Jitter(lockRenewal)); err != nil {
+				return p.done, err
+			}
+		case !errors.Is(err, errLockLost):
 			return p.done, err
-		}
-		if p.done.Files == before {
+		case p.done.Files == before:
 			p.idle++
 		}
 	}
@@ -115,7 +123,7 @@ func (p *pruner) begin(ctx context.Context) (err error) {
 	if p.opts.inUse, err = p.locks.inUse(ctx); err == nil {
 		err = p.checkOwnLock()
 	}
-	if errors.Is(err, errLockLost) {
+	if errors.Is(err, errLockLost) || errors.Is(err, errOtherPrune) {
 		return err
 	}
 	if err != nil {
@@ -127,13 +135,15 @@ func (p *pruner) begin(ctx context.Context) (err error) {
 	return ctx.Err()
 }
 
-// checkOwnLock fails if the last listing of the locks is evidently incomplete.
+// checkOwnLock fails if the last listing of the locks is evidently incomplete, or shows another prune.
 func (p *pruner) checkOwnLock() error {
 	switch {
 	case p.lock.lost():
 		return errLockLost
 	case p.lock != nil && p.locks.seen[p.lock.name].subject == "":
 		return notListed(p.place, p.lock.name)
+	case p.lock != nil && p.locks.hasOtherPrune(p.lock.name):
+		return errOtherPrune
 	}
 	return nil
 }

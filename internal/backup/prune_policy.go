@@ -46,12 +46,17 @@ type Decision struct {
 // so Create never uses an id again.
 func (o PruneOptions) decide(backups []Manifest) []Decision {
 	all := make([]Decision, len(backups))
-	seen := make(map[string]int)       // complete backups, by series
-	whole := make(map[string]int)      // those that are known to lack nothing
-	maybeWhole := make(map[string]int) // those that are not known to lack anything
-	needsBase := make(map[string]bool) // by cluster
+	seen := make(map[string]int)           // complete backups, by series
+	whole := make(map[string]int)          // those that are known to lack nothing
+	maybeWhole := make(map[string]int)     // those that are not known to lack anything
+	needsBase := make(map[string]bool)     // by cluster
+	lacking := make(map[string]*fallbacks) // by series
 	for i, m := range slices.Backward(backups) {
 		series := fmt.Sprintf("%q %q %t %t", m.ClusterID, slices.Sorted(slices.Values(m.Selection)), m.NoGroups, m.Security != nil)
+		if m.Complete() && seen[series] == 0 {
+			lacking[series] = newFallbacks(&m)
+		}
+		isFallback := m.Complete() && lacking[series].add(&m)
 		d := Decision{ID: m.ID, Keep: true, Partial: m.Complete() && m.Partial()}
 		switch {
 		case !m.Complete() && i == len(backups)-1:
@@ -72,6 +77,8 @@ func (o PruneOptions) decide(backups []Manifest) []Decision {
 			d.Reason = "newest that lacks nothing"
 		case m.Whole() && whole[series] < o.KeepLast, !m.Partial() && maybeWhole[series] < max(o.KeepLast, 1):
 			d.Reason = "within the count of whole backups"
+		case isFallback:
+			d.Reason = "has what newer ones lack"
 		case o.inUse[m.ID]:
 			d.Reason = "in use"
 		case needsBase[m.ClusterID]:
