@@ -218,7 +218,12 @@ func (s *signer) write(ctx context.Context, signs cluster.StoreSigns) error {
 	_ = s.opts.Metadata.Save() // for a restore of etcd; a full disk must not keep the node from replying
 	signs.Object, signs.Node, signs.Location = newSignName(signs), s.opts.Self, s.location()
 	text := fmt.Sprintf("node %d at %.300s, %s", s.opts.Self, s.opts.Address(), time.Now().UTC().Format(time.RFC3339))
-	if err := s.opts.Objects.Put(ctx, s.signPrefix()+signs.Object, []byte(text)); err != nil {
+	err := s.opts.Objects.Put(ctx, s.signPrefix()+signs.Object, []byte(text))
+	if err != nil && ctx.Err() == nil { // a full store may still accept an empty object, and only the name counts
+		signs.Object = newSignName(signs)
+		err = s.opts.Objects.Put(ctx, s.signPrefix()+signs.Object, nil)
+	}
+	if err != nil {
 		return fmt.Errorf("%.400s; to delete from a full store without the check, which can destroy the records of a clone or its original: etcdctl put %s%s %s",
 			err, s.opts.Metadata.Keys().Base(), cluster.KeyStoreClaim, signs.Newest().Token)
 	}

@@ -196,6 +196,22 @@ func TestNodeOnACopyOfTheStore(t *testing.T) {
 	expect.That(second.reaches(nil).Problems(), r.count(store, "c/signs/")).Is(t, "[]", 1)
 }
 
+// fullStore has room only for names.
+type fullStore struct{ objstore.Store }
+
+func (s fullStore) Put(ctx context.Context, name string, data []byte) error {
+	if len(data) > 0 {
+		return errors.New("no space left on device")
+	}
+	return s.Store.Put(ctx, name, data)
+}
+
+func TestFullStoreGetsAnEmptySign(t *testing.T) {
+	r, store, n := original(t)
+	n.crash()
+	expect.That(r.start(1, fullStore{store}).reaches(nil).Problems()).Is(t, "[]")
+}
+
 func TestFullStoreNeedsAClaim(t *testing.T) {
 	r, store, n := original(t)
 	n.crash()

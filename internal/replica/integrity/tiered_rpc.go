@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
@@ -17,6 +18,9 @@ import (
 // minOtherProbes is how many nodes besides the leader should probe before an eviction. Nodes without a
 // replica fill up the number, so that even a single replica cannot evict to a copy that only it uses.
 const minOtherProbes = 2
+
+// nonReplicaTimeout is how long an eviction waits for a node without a replica.
+const nonReplicaTimeout = 2 * time.Second
 
 // uploadRequest asks a partition's leader to upload a lost segment again.
 type uploadRequest struct {
@@ -67,19 +71,32 @@ func (in *Service) ProbeOthers(ctx context.Context, topic string, p tiering.Prob
 			add(node)
 		}
 	}
-	results := make([]tiering.ProbeResult, len(nodes))
-	var calls sync.WaitGroup
-	for i, node := range nodes {
-		calls.Go(func() {
-			if err := in.callJSON(ctx, node, peers.KindProbeStore, p, &results[i]); err != nil {
-				results[i] = tiering.ProbeResult{Node: node, Stored: p.History.Local, Error: err.Error()}
-			}
-		})
-	}
-	calls.Wait()
+	results := probeAll(ctx, nodes, replicas, func(ctx context.Context, node int32) (r tiering.ProbeResult) {
+		if err := in.callJSON(ctx, node, peers.KindProbeStore, p, &r); err != nil {
+			return tiering.ProbeResult{Node: node, Stored: p.History.Local, Error: err.Error()}
+		}
+		return r
+	})
 	return slices.DeleteFunc(results, func(r tiering.ProbeResult) bool {
 		return r.Error != "" && !r.Missing && !(slices.Contains(nodes[:replicas], r.Node) && in.Peers.Alive(r.Node))
 	})
+}
+
+// probeAll asks all nodes at once. Those with replicas come first.
+func probeAll(ctx context.Context, nodes []int32, replicas int, ask func(context.Context, int32) tiering.ProbeResult) []tiering.ProbeResult {
+	brief, cancel := context.WithTimeout(ctx, nonReplicaTimeout)
+	defer cancel()
+	results := make([]tiering.ProbeResult, len(nodes))
+	var calls sync.WaitGroup
+	for i, node := range nodes {
+		limit := ctx
+		if i >= replicas {
+			limit = brief
+		}
+		calls.Go(func() { results[i] = ask(limit, node) })
+	}
+	calls.Wait()
+	return results
 }
 
 // repairObject implements tiering.VerifyOptions.Repair.

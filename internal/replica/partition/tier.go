@@ -166,12 +166,12 @@ func (t Tier) Status() TierStatus {
 	return status
 }
 
-// Retain applies retention to the segments of the first run, of which the state has only a summary.
+// Retain applies retention to the segments of the run with the log start, of which the state has only a summary.
 func (t Tier) Retain(run remote.Run, segments []remote.Segment) error {
 	t.p.applyMu.Lock()
 	log, err := t.p.storedLocked()
 	tiers := t.p.state.tiers
-	if err != nil || t.p.state.foreign() || tiers.Local == tiers.Start || tiers.Runs[0] != run {
+	if err != nil || t.p.state.foreign() || tiers.Local == tiers.Start || !slices.Contains(tiers.Runs, run) || tiers.EndBefore(run) > tiers.Start {
 		t.p.applyMu.Unlock()
 		return err
 	}

@@ -41,18 +41,20 @@ func (o Options) withGate() Options {
 	return o
 }
 
-// whileHeld does what must not wait for deletions. It applies retention, and drops the names that would
+// whileHeld does what must not wait for deletions. It applies retention, and drops the runs that would
 // block uploads, whose objects stay until their topic is deleted.
 func (j *job) whileHeld(ctx context.Context, held error) (progress bool, err error) {
 	switch state := j.tier.State(); {
-	case len(state.Abandoned) >= remote.MaxAbandoned:
-		return true, j.tier.Commit(remote.Change{Forget: &state.Abandoned[0].Name})
 	case len(state.Runs) == 0:
 	case state.Discarded && errors.Is(held, ErrStoreContested) && j.tier.Status().LagBytes > 0: // tiering was enabled again
 		return true, j.tier.Commit(remote.Change{Deleted: &remote.Deleted{Run: state.Runs[0].Newest.Name}})
-	case state.Obsolete(state.Runs[0].Oldest) && !state.Obsolete(state.Runs[0].Extent):
-		if segments, err := j.catalog.of(j.tier).segments(ctx, state.Runs[0]); err == nil { // the deletion will report a failure
-			return false, j.tier.Retain(state.Runs[0], segments)
+	case state.Start < state.End():
+		run := from(state.Runs, state.Start)[0]
+		if !state.Obsolete(run.Oldest) { // the partition finds that segment's expiry by itself
+			break
+		}
+		if segments, err := j.catalog.of(j.tier).segments(ctx, run); err == nil { // the deletion will report a failure
+			return false, j.tier.Retain(run, segments)
 		}
 	}
 	return false, nil

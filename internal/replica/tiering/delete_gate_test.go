@@ -41,6 +41,21 @@ func TestRecordsExpireWhileDeletionsAreHeld(t *testing.T) {
 	})
 }
 
+func TestLaterRunsExpireWhileDeletionsAreHeld(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.hold(ErrDeletionsHeld)
+		r.configure(func(s *partition.Settings) { s.Remote.LocalBytes = -1 })
+		r.produce(21, 150)
+		r.await("the uploads", func() bool { return r.state().End() == 40 })
+		r.must(r.service.Repair(t.Context(), r.p.Tier(), r.segments()[0]))
+		r.configure(func(s *partition.Settings) { s.Remote.LocalBytes = 1 })
+		r.await("the evictions", func() bool { return r.state().Local == 40 })
+		r.configure(func(s *partition.Settings) { s.RetentionBytes = 1000 })
+		r.await("retention", func() bool { return r.state().Start == 32 })
+		prints(t, 2, 0)(len(r.state().Runs), r.store.count("delete"))
+	})
+}
+
 func TestUploadsPassHeldDeletions(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.hold(ErrStoreContested)
