@@ -84,6 +84,7 @@ func (o *Service) planAdoption(ctx context.Context, v *cluster.View, s *Survivor
 	id, topic := partition.Identity{Slot: p.Slot, TopicID: p.TopicID, Topic: p.Topic, Index: p.Partition}, v.Topics.Get(p.Topic)
 	survivor, minEpoch := o.Replicas.Survivor(id), int32(0)
 	survivor.Store, survivor.Epoch = v.TieredStorage.ID, topic.TieringEpoch
+	survivor.Settings = o.Replicas.Settings(v, p.Topic) // an earlier copy has none
 	if s.Recovered != nil {
 		minEpoch = int32(s.Recovered.Term)
 	}
@@ -91,7 +92,7 @@ func (o *Service) planAdoption(ctx context.Context, v *cluster.View, s *Survivor
 	if plan == nil {
 		return nil, err
 	}
-	if found.First, found.End = survivor.Next, plan.History.End(); survivor.Stored > survivor.End() {
+	if found.First, found.End = survivor.Next, plan.History.End(); survivor.Log.Start > survivor.End() {
 		found.First = survivor.End()
 	}
 	switch found.First = max(found.First, plan.History.Start); {

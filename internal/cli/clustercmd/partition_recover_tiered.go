@@ -47,7 +47,7 @@ func (r *recoverResult) describeUploaded(w io.Writer) {
 			fmt.Fprintf(w, "%s: tiered storage has offsets %d to %d.\n", name, u.First, u.End-1)
 		}
 		for _, m := range u.Missing {
-			fmt.Fprintf(w, "%s: offsets %d to %d have expired in the store or are lost, and will not be readable. The survivor's copy of any of them moves to damaged/.\n", name, m[0], m[1]-1)
+			fmt.Fprintf(w, "%s: offsets %d to %d have expired in the store or are lost, and will not be readable. The survivor has no unexpired copy of them.\n", name, m[0], m[1]-1)
 		}
 		if affected[u.Problem] = append(affected[u.Problem], name); u.Problem != "" && len(affected[u.Problem]) == 1 {
 			problems = append(problems, u.Problem)

@@ -165,7 +165,7 @@ func (f *Founding) Finish(deleted []uint32) ([]byte, error) {
 		m.Used = m.Used.with(p.Slot)
 	}
 	if f.Adoptions != nil {
-		if err := f.Adoptions.applyToShard(&m, f.FS, f.Dir); err != nil {
+		if err := f.Adoptions.applyToShard(&m); err != nil {
 			return nil, err
 		}
 	}

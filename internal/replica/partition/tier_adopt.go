@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -13,7 +14,6 @@ import (
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
-	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
 
@@ -24,10 +24,11 @@ import (
 // Survivor is what a node knows of a partition before a recovery. Its raft log may have more.
 type Survivor struct {
 	remote.History
-	Next    int64
-	Stored  int64        // the start of its segments, which a full disk can have raised above Local
-	Last    record.Batch // the header of its last batch, or nil
-	Foreign bool         // it is being mirrored or restored
+	Next     int64
+	Log      seglog.State // a full disk can have raised its start above Local
+	Settings Settings     // zero if unknown
+	Last     record.Batch // the header of its last batch, or nil
+	Foreign  bool         // it is being mirrored or restored
 }
 
 // Survivor describes the applied state.
@@ -37,10 +38,10 @@ func (t Tier) Survivor() Survivor {
 	log := p.log
 	s := Survivor{History: p.history.with(p.tiers), Next: p.offsets.HighWatermark, Foreign: p.restoring || p.mirror.Load().open()}
 	p.mu.Unlock()
-	if log == nil {
+	if s.Settings = p.currentSettings(); log == nil {
 		return s
 	}
-	s.Stored = log.Start()
+	s.Log = log.State()
 	if data, err := log.Read(s.Next-1, 0, true, s.Next); err == nil { // otherwise it is evicted, deleted or corrupt
 		defer data.Release()
 		if b := slices.Concat(data.Bytes()...); len(b) >= record.BatchHeaderLen {
@@ -52,7 +53,19 @@ func (t Tier) Survivor() Survivor {
 
 // Survivor describes the state of a manifest.
 func (m Manifest) Survivor() Survivor {
-	return Survivor{History: m.Epochs.with(m.tiers()), Next: m.Log.Next, Stored: m.Log.Start, Foreign: m.Refill != 0 || m.Mirror.open()}
+	return Survivor{History: m.Epochs.with(m.tiers()), Next: m.Log.Next, Log: m.Log, Foreign: m.Refill != 0 || m.Mirror.open()}
+}
+
+// ExpiredBefore returns the timestamp below which retention deletes a segment that so many bytes follow.
+func (s Survivor) ExpiredBefore(newerBytes, now int64) int64 {
+	switch r := s.Settings; {
+	case !r.CleanupDelete:
+	case r.RetentionBytes >= 0 && newerBytes >= r.RetentionBytes:
+		return math.MaxInt64
+	case r.RetentionTime >= 0:
+		return now - r.RetentionTime.Milliseconds()
+	}
+	return 0
 }
 
 // An Adoption is the plan for one partition. Its State has no unfinished uploads.
@@ -61,8 +74,20 @@ type Adoption struct {
 	History   remote.History `json:"history"`
 	// Unmarked are the aborted transactions whose markers come after the last uploaded record.
 	Unmarked []record.Aborted `json:"unmarked,omitempty"`
+	// Committed are the committed ones, without numbers.
+	Committed []txnstate.Open `json:"committed,omitempty"`
+	// ExpiredBefore is the timestamp below which segments before the plan's log start may be deleted.
+	ExpiredBefore int64 `json:"expired_before,omitempty"`
 	// Missing are the ranges of offsets, each without its end, that the store was found to lack.
 	Missing [][2]int64 `json:"missing,omitempty"`
+}
+
+// Drops reports whether a log has unexpired records before the plan's log start.
+func (a Adoption) Drops(log seglog.State) bool {
+	return a.ExpiredBefore < math.MaxInt64 && slices.ContainsFunc(log.Segments, func(s seglog.SegmentInfo) bool {
+		first := max(s.Base, log.Start)
+		return first <= s.LastOffset && first < a.History.Start && (s.MaxTimestamp < 0 || s.MaxTimestamp >= a.ExpiredBefore)
+	})
 }
 
 // adopt returns the manifest with the plan's records, and false if it lacks none or the plan does not fit.
@@ -76,7 +101,7 @@ func (m Manifest) adopt(a Adoption) (Manifest, bool) {
 		order = 0
 	}
 	replacesLog := end > m.Log.Next || order < 0
-	if m.Survivor().Foreign || m.Seal != nil || end <= own.End() || order > 0 || !replacesLog && (own.Discarded || m.Log.Start <= own.End()) {
+	if m.Survivor().Foreign || m.Seal != nil || a.Drops(m.Log) || end <= own.End() || order > 0 || !replacesLog && (own.Discarded || m.Log.Start <= own.End()) {
 		return m, false
 	}
 	tiers.Epoch, tiers.Local = max(tiers.Epoch, own.Epoch), max(own.Local, tiers.Start)
@@ -97,36 +122,46 @@ func (m Manifest) adopt(a Adoption) (Manifest, bool) {
 	if order < 0 {
 		m.Producers = nil // they would acknowledge the retries of batches that are gone
 	}
-	m.Transactions = reopened(m.Transactions, a.Unmarked)
+	m.Transactions = reopened(m.Transactions, a)
 	return m.versioned(), true
 }
 
+// sinceCommitted is the start time that marks a reopened transaction as committed. A field for that would
+// change the manifest's format.
+const sinceCommitted = 1
+
 // reopened returns the transactions after an adoption. Only decided ones are uploaded, so none stays open,
-// except those that missingMarkers is to abort.
-func reopened(before *txnstate.Snapshot, unmarked []record.Aborted) *txnstate.Snapshot {
+// except those that missingMarkers is to end.
+func reopened(before *txnstate.Snapshot, plan Adoption) *txnstate.Snapshot {
 	after := new(txnstate.Snapshot)
 	if before != nil {
 		after.Finished = before.Finished
 	}
-	for _, a := range unmarked {
-		t := Transaction{ProducerID: a.ProducerID}
-		if i := slices.IndexFunc(after.Finished, func(f txnstate.Finished) bool { return f.ProducerID == a.ProducerID }); i >= 0 {
-			t = after.Finished[i].Transaction
+	reopen := func(t Transaction, first, since int64) {
+		if i := slices.IndexFunc(after.Finished, func(f txnstate.Finished) bool { return f.ProducerID == t.ProducerID }); i >= 0 {
+			t.Epoch, t.Number = max(t.Epoch, after.Finished[i].Epoch), after.Finished[i].Number
 		}
 		t.Number++ // the real one is no lower
-		after.Open = append(after.Open, txnstate.Open{Transaction: t, First: a.First})
+		after.Open = append(after.Open, txnstate.Open{Transaction: t, First: first, Since: since})
+	}
+	for _, a := range plan.Unmarked {
+		reopen(Transaction{ProducerID: a.ProducerID}, a.First, 0)
+	}
+	for _, c := range plan.Committed {
+		reopen(c.Transaction, c.First, sinceCommitted)
 	}
 	return after
 }
 
-// missingMarkers returns the commands that abort the open transactions with uploaded records, which only
+// missingMarkers returns the commands that end the open transactions with uploaded records, which only
 // an adoption leaves. Backups and mirrors would otherwise apply the producer's next marker to them.
 func (t Tier) missingMarkers(s remote.State) (due [][]byte) {
 	var steps []step
 	t.p.mu.Lock()
 	for _, open := range t.p.openNow {
 		if open.First < s.End() && s.Start < s.End() {
-			steps = append(steps, step{stepAbort, Marker{Transaction: open.Transaction, CoordinatorEpoch: -1}})
+			w := Write{Marker: &Marker{Transaction: open.Transaction, Commit: open.Since == sinceCommitted, CoordinatorEpoch: -1}}
+			steps = append(steps, w.step())
 		}
 	}
 	t.p.mu.Unlock()
@@ -143,36 +178,24 @@ type Adoptions struct {
 	Logger *slog.Logger
 }
 
-// apply changes the manifest of the partition in dir, whose segments must be durable. Those that the
-// store lacks are kept in damagedDir.
-func (all Adoptions) apply(a Adoption, m *Manifest, fsys vfs.FS, dir string) error {
+// apply changes a partition's manifest.
+func (all Adoptions) apply(a Adoption, m *Manifest) error {
 	adopted, ok := m.adopt(a)
 	logger := all.Logger.With("topic", a.Partition.Topic, "partition", a.Partition.Index, "survivor_end", m.Log.Next, "remote_end", a.History.End())
 	if !ok {
-		logger.Info("the recovery takes no records from tiered storage")
+		logger.Warn("the recovery takes no records from tiered storage", "store_lacks_local_records", a.Drops(m.Log))
 		return nil
 	}
 	if _, err := adopted.checked(); err != nil {
 		return fmt.Errorf("take over the uploaded records of %s/%d: %w", a.Partition.Topic, a.Partition.Index, err)
 	}
-	only := m.Log
-	only.Segments = slices.DeleteFunc(slices.Clone(only.Segments), func(s seglog.SegmentInfo) bool {
-		return s.Base >= adopted.Log.Start || !slices.ContainsFunc(a.Missing, func(r [2]int64) bool { return r[0] <= s.LastOffset && s.Base < r[1] })
-	})
-	if len(only.Segments) > 0 {
-		parent := vfs.Join(dir, damagedDir)
-		kept := vfs.Join(parent, fmt.Sprint("recovery-", m.Log.Next))
-		if err := errors.Join(fsys.RemoveAll(kept), seglog.Clone(fsys, logDir(dir), kept, only), fsys.SyncDir(kept), fsys.SyncDir(parent), fsys.SyncDir(dir)); err != nil {
-			return fmt.Errorf("keep the segments that tiered storage lacks: %w", err)
-		}
-	}
 	*m = adopted
-	logger.Warn("the recovery takes over records from tiered storage", "quarantined_segments", len(only.Segments))
+	logger.Warn("the recovery takes over records from tiered storage")
 	return nil
 }
 
 // applyToShard also adds the partitions that the survivor has never had.
-func (all Adoptions) applyToShard(m *ShardManifest, fsys vfs.FS, dir string) error {
+func (all Adoptions) applyToShard(m *ShardManifest) error {
 	for _, a := range all.Plans {
 		slot := a.Partition.Slot
 		at, found := slices.BinarySearchFunc(m.Partitions, slot, func(p SlotManifest, slot uint32) int { return cmp.Compare(p.Slot, slot) })
@@ -183,7 +206,7 @@ func (all Adoptions) applyToShard(m *ShardManifest, fsys vfs.FS, dir string) err
 		if !found || m.Partitions[at].Identity != a.Partition || slices.ContainsFunc(m.Seals, func(s Seal) bool { return slices.Contains(s.Partitions, a.Partition) }) {
 			continue
 		}
-		if err := all.apply(a, &m.Partitions[at].Manifest, fsys, SlotDir(dir, slot)); err != nil {
+		if err := all.apply(a, &m.Partitions[at].Manifest); err != nil {
 			return err
 		}
 		m.Epoch = max(m.Epoch, m.Partitions[at].Manifest.Epoch)
@@ -209,10 +232,10 @@ func (s adopting) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, err
 	}
 	if m, ok := snap.manifest.(*ShardManifest); ok {
-		return snap, all.applyToShard(m, s.cfg.Segments.FS, s.cfg.Dir)
+		return snap, all.applyToShard(m)
 	}
 	for _, a := range all.Plans {
-		err = errors.Join(err, all.apply(a, snap.manifest.(*Manifest), s.cfg.Segments.FS, s.cfg.Dir))
+		err = errors.Join(err, all.apply(a, snap.manifest.(*Manifest)))
 	}
 	return snap, err
 }

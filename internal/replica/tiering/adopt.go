@@ -9,7 +9,6 @@ import (
 
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
-	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 )
 
 // CheckStore fails unless this node reads the store with the id now.
@@ -27,8 +26,9 @@ type adopter struct {
 	minEpoch int32 // of a batch that the survivor lacks
 }
 
-// PlanAdoption returns what a recovery can take over from the store, or nil if the survivor lacks nothing.
-// A plan can come with an error, which says why it ends early. The survivor's Store must be set. Leader
+// PlanAdoption returns what a recovery can take over from the store, or nil. A plan replaces the survivor's
+// segments, so it consists of verified, consecutive uploads from its oldest unexpired local record on.
+// An error says why uploads are left behind, and can come with a plan. The survivor's Store must be set. Leader
 // epochs below minEpoch belong to a history that an earlier recovery has abandoned.
 func (s *Service) PlanAdoption(ctx context.Context, id partition.Identity, survivor partition.Survivor, minEpoch int32) (*partition.Adoption, error) {
 	if survivor.Discarded { // later uploads began only after the deletion of these
@@ -51,22 +51,81 @@ func (s *Service) PlanAdoption(ctx context.Context, id partition.Identity, survi
 	if err != nil {
 		return nil, err
 	}
-	chain, fork := a.chain(uploads)
-	if n := len(chain); n == 0 || chain[n-1].Next <= a.End() || chain[n-1].Next <= a.Next && a.Stored <= a.End() {
-		return nil, fork
+	chain, cause := a.chain(uploads)
+	var plan *partition.Adoption
+	if a.gains(chain) {
+		plan, err = a.plan(ctx, all, evicted, chain, s.opts.Now().UnixMilli())
+		cause = cmp.Or(err, cause)
 	}
-	plan := &partition.Adoption{Partition: id, History: a.History}
-	h, last := &plan.History, chain[len(chain)-1]
+	end := a.Next
+	if plan != nil {
+		plan.Partition, end = id, max(end, plan.History.End())
+	}
+	if stored := storedEnd(all, uploads); stored > end {
+		cause = cmp.Or(cause, fmt.Errorf("their objects in %s/%s are corrupt, or belong to a clone or to the history before an earlier recovery", a.store, a.prefix))
+		cause = fmt.Errorf("offsets %d to at least %d are not taken over: %w", end, stored-1, cause)
+	}
+	return plan, cause
+}
+
+// storedEnd returns an offset that the data objects of any history are known to reach.
+func storedEnd(all []listed, uploads []*upload) (end int64) {
+	next := make(map[remote.Name]int64, len(uploads))
+	for _, u := range uploads {
+		next[u.Name] = u.Next
+	}
+	for _, l := range all {
+		if l.logBytes > 0 {
+			end = max(end, l.Base+1, next[l.Name])
+		}
+	}
+	return end
+}
+
+// gains reports whether a chain has records that the survivor lacks.
+func (a adopter) gains(chain []*upload) bool {
+	n := len(chain)
+	return n > 0 && chain[n-1].Next > a.End() && (chain[n-1].Next > a.Next || a.Log.Start > a.End())
+}
+
+// plan takes over the intact beginning of a chain. It can return both a plan and the reason for its end.
+func (a adopter) plan(ctx context.Context, all []listed, evicted []remote.Run, chain []*upload, now int64) (*partition.Adoption, error) {
+	plan, first := &partition.Adoption{History: a.History}, chain[0].Base
+	h := &plan.History
 	h.Runs, h.Pending, h.Abandoned = evicted, remote.Name{}, nil
-	if !slices.ContainsFunc(all, func(u listed) bool { return u.Base < chain[0].Base && u.logBytes > 0 }) {
-		h.State = h.WithStart(chain[0].Base) // retention or a trim has deleted all earlier objects
+	if a.Local == a.Start || !slices.ContainsFunc(all, func(u listed) bool { return u.Base < min(first, a.Local) && u.logBytes > 0 }) {
+		h.State = h.WithStart(first) // no evicted record is left
 	}
-	a.appendRuns(plan, chain, s.opts.Now().UnixMilli())
-	plan.Unmarked = txnstate.MarkersFrom(last.index.Aborted, last.Next)
-	if h.Epochs, err = a.epochs(ctx, chain); err != nil {
+	// Releases cannot read gaps in a state.
+	newGap := func(r remote.Run) bool {
+		return (r.Newest.IsGap() || r.Previous.IsGap() && r.Previous.Next > 0) && !slices.Contains(a.Runs, r)
+	}
+	h.Runs = slices.DeleteFunc(h.Runs, func(r remote.Run) bool { return newGap(r) && h.Obsolete(r.Extent) })
+	if i := slices.IndexFunc(h.Runs, newGap); i >= 0 {
+		return nil, a.hole(h.Floor(h.Runs[i]), h.Runs[i].Next)
+	} else if h.End() < first {
+		return nil, a.hole(h.End(), first)
+	}
+	var bytes int64
+	for _, u := range chain {
+		bytes += u.Bytes
+	}
+	if plan.ExpiredBefore = a.ExpiredBefore(bytes, now); plan.Drops(a.Log) {
+		return nil, fmt.Errorf("%w; or, if they were trimmed, set retention.bytes=%d during the recovery, which destroys the survivor's copy of them", a.hole(a.Local, first), bytes)
+	}
+	if h.Start > a.Start {
+		plan.Missing = [][2]int64{{a.Start, h.Start}}
+	}
+	chain, err := a.scan(ctx, plan, chain)
+	if !a.gains(chain) {
 		return nil, err
 	}
-	return plan, fork
+	appendRuns(h, chain, now)
+	return plan, err
+}
+
+func (a adopter) hole(first, next int64) error {
+	return fmt.Errorf("%s/%s lacks intact objects of this partition for offsets %d to %d: restore them first", a.store, a.prefix, first, next-1)
 }
 
 // divide returns the survivor's runs up to its local start, and its recorded segments from there on.
@@ -86,11 +145,11 @@ func (a adopter) divide(ctx context.Context) (evicted []remote.Run, local []remo
 	return evicted, local, nil
 }
 
-// chain picks consecutive uploads from the survivor's local start on. It stops with an error where it
-// cannot tell which history is the partition's.
+// chain picks consecutive uploads from the survivor's local start on. It stops with an error at a hole, and
+// where it cannot tell which history is the partition's.
 func (a adopter) chain(uploads []*upload) (chain []*upload, err error) {
 	at, cloned := a.Local, slices.ContainsFunc(uploads, func(u *upload) bool { return u.cloned })
-	uploads = slices.DeleteFunc(uploads, func(u *upload) bool { return u.standing == foreign || !u.whole })
+	uploads = slices.DeleteFunc(slices.Clone(uploads), func(u *upload) bool { return u.standing == foreign || !u.whole })
 	for len(uploads) > 0 {
 		n := 1
 		for n < len(uploads) && uploads[n].Base == uploads[0].Base {
@@ -106,6 +165,8 @@ func (a adopter) chain(uploads []*upload) (chain []*upload, err error) {
 			return nil, a.fork(a.Local)
 		case best.standing != recorded && (slices.ContainsFunc(rivals, differs) || cloned && best.Base > at || chain != nil && best.Base < at):
 			return chain, a.fork(at)
+		case chain != nil && best.Base > at:
+			return chain, a.hole(at, best.Base)
 		default:
 			chain, at = append(chain, best), best.Next
 		}
@@ -117,12 +178,8 @@ func (a adopter) fork(offset int64) error {
 	return fmt.Errorf("from offset %d on, %s/%s has objects of two histories, such as a clone's: move the foreign ones away", offset, a.store, a.prefix)
 }
 
-// appendRuns adds the chain to the plan, with gaps for what is missing. now dates records without timestamps.
-func (a adopter) appendRuns(plan *partition.Adoption, chain []*upload, now int64) {
-	h, at := &plan.History, a.Local
-	if h.Start > a.Start {
-		at = a.Start
-	}
+// appendRuns adds the chain to h. now dates records without timestamps.
+func appendRuns(h *remote.History, chain []*upload, now int64) {
 	var run []remote.Segment
 	for _, u := range chain {
 		if u.MaxTimestamp < 0 {
@@ -130,59 +187,9 @@ func (a adopter) appendRuns(plan *partition.Adoption, chain []*upload, now int64
 		}
 		if n := len(run); n == 0 || u.parent.Name != run[n-1].Name || u.listsFrom > run[0].Base {
 			h.Runs, run = append(h.Runs, remote.RunsOf(run...)...), nil
-			if end := h.End(); end < u.Base {
-				h.Runs = append(h.Runs, remote.RunsOf(remote.Gap(end, remote.Extent{Next: u.Base, MaxTimestamp: u.MaxTimestamp}))...)
-			}
-		}
-		if at < u.Base {
-			plan.Missing = append(plan.Missing, [2]int64{at, u.Base})
 		}
 		h.State = h.WithWriter(u.Segment, h.Writers != nil)
-		run, at = append(run, u.Segment), u.Next
+		run = append(run, u.Segment)
 	}
 	h.Runs = append(h.Runs, remote.RunsOf(run...)...)
-}
-
-// epochs continues the survivor's leader epochs through the chain. It finds each change by bisection.
-func (a adopter) epochs(ctx context.Context, chain []*upload) ([]remote.Epoch, error) {
-	var ends []int64 // of the chunks that the survivor lacks
-	for _, u := range chain {
-		for _, c := range from(u.index.Chunks, a.Next) {
-			ends = append(ends, c.Next)
-		}
-	}
-	all, current := slices.Clone(a.Epochs), a.EpochAt(a.Next)
-	// visit adds the epochs that begin in some chunks. The last of these must be downloaded in any case.
-	var visit func(ends []int64) error
-	visit = func(ends []int64) error {
-		if len(ends) == 0 {
-			return nil
-		}
-		last := len(ends) - 1
-		batches, err := a.batchesAt(ctx, from(chain, ends[last]-1)[0].candidate, ends[last]-1)
-		if err != nil && !isLost(err) {
-			return err
-		}
-		var starts []remote.Epoch
-		for _, b := range batches {
-			if n := len(starts); n == 0 || starts[n-1].Epoch != b.LeaderEpoch() {
-				starts = append(starts, remote.Epoch{Epoch: b.LeaderEpoch(), Start: max(b.BaseOffset(), a.Next)})
-			}
-		}
-		for _, half := range [][]int64{ends[:last/2], ends[last/2 : last]} {
-			if len(starts) == 0 || starts[0].Epoch > current {
-				if err := visit(half); err != nil {
-					return err
-				}
-			}
-		}
-		for _, e := range starts {
-			if e.Epoch > current {
-				all, current = append(all, e), e.Epoch
-			}
-		}
-		return nil
-	}
-	err := visit(ends)
-	return all, err
 }

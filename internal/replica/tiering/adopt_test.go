@@ -2,7 +2,7 @@ package tiering
 
 import (
 	"errors"
-	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -49,6 +49,11 @@ func (r *rig) adopt(s partition.Survivor, revert func()) *partition.Adoption {
 }
 
 func TestRecoveryTakesOverUploads(t *testing.T) {
+	t.Run("aborted", func(t *testing.T) { takeOverUploads(t, false) })
+	t.Run("committed", func(t *testing.T) { takeOverUploads(t, true) })
+}
+
+func takeOverUploads(t *testing.T, commit bool) {
 	atBothLevels(t, func(t *testing.T, r *rig, _ bool) {
 		r.produce(5, 150)
 		r.settle()
@@ -65,13 +70,13 @@ func TestRecoveryTakesOverUploads(t *testing.T) {
 			r.transact(150)
 			r.produce(3+4*i, 150)
 		}
-		r.endTransaction(false) // its marker is not uploaded
+		r.endTransaction(commit) // its marker is not uploaded
 		plan := r.adopt(survivor, revert)
 		end := plan.History.End()
-		r.await("the abort marker", func() bool { o, _ := r.p.Offsets(); return o.LastStable == end+1 })
+		r.await("the marker", func() bool { o, _ := r.p.Offsets(); return o.LastStable == end+1 })
 		r.batches = append(r.batches, fixture.ReadAll(t, r.p, end, 1))
 		m, ok := r.batches[len(r.batches)-1].Marker()
-		prints(t, true, false, 7, "[]")(ok, m.Commit, m.ProducerID, plan.Missing)
+		prints(t, true, commit, 7, "[]")(ok, m.Commit, m.ProducerID, plan.Missing)
 		r.produce(9, 150)
 		r.settle()
 		r.restart()
@@ -122,23 +127,64 @@ func TestRecoveryDropsAnUncommittedEnd(t *testing.T) {
 	})
 }
 
+// fallBehind returns a survivor with the offsets up to 18, all local. The store has five segments of 8 offsets.
+func (r *rig) fallBehind() (survivor partition.Survivor, revert func()) {
+	r.configure(func(s *partition.Settings) { s.Remote.CopyDisable = true })
+	r.produce(9, 150)
+	survivor, revertDisk := r.p.Tier().Survivor(), r.image()
+	r.configure(func(s *partition.Settings) { s.Remote.CopyDisable = false })
+	r.produce(12, 150)
+	r.settle()
+	written := r.batches
+	return survivor, func() { revertDisk(); r.batches = written }
+}
+
 func TestRecoveryKeepsWhatTheStoreLacks(t *testing.T) {
-	for lost, start := range []int64{8, 0} {
+	for lost, end := range []int64{18, 18, 18, 24} {
+		for _, corrupt := range []bool{false, true} {
+			withRig(t, func(t *testing.T, r *rig) {
+				survivor, revert := r.fallBehind()
+				if seg := r.segments()[lost]; corrupt {
+					r.must(r.store.Store.Delete(t.Context(), rigPrefix+seg.Log()))
+					r.must(r.store.Store.Put(t.Context(), rigPrefix+seg.Log(), make([]byte, seg.Bytes)))
+				} else {
+					r.lose(seg)
+				}
+				plan, err := r.plan(survivor)
+				if err == nil || !strings.Contains(err.Error(), "to at least 39 are not taken over") {
+					t.Errorf("segment %d, corrupt %v: %v", lost, corrupt, err)
+				}
+				revert()
+				r.recoverWith(plan)
+				o, _ := r.p.Offsets()
+				prints(t, 0, end)(o.Start, o.LastStable)
+				r.readAll(500)
+			})
+		}
+	}
+}
+
+func TestRecoveryDropsOnlyExpiredRecords(t *testing.T) {
+	f := func(start, end int64, change func(*partition.Survivor)) {
 		withRig(t, func(t *testing.T, r *rig) {
-			r.configure(func(s *partition.Settings) { s.Remote.CopyDisable = true })
-			r.produce(9, 150)
-			survivor, revert := r.p.Tier().Survivor(), r.image()
-			r.configure(func(s *partition.Settings) { s.Remote.CopyDisable = false })
-			r.produce(12, 150)
-			r.settle()
-			s := r.segments()
-			r.lose(s[lost])
-			plan := r.adopt(survivor, revert)
-			prints(t, [][2]int64{{s[lost].Base, s[lost].Next}}, start, "[]")(plan.Missing, r.state().Start, r.unreadable(s[2:]))
-			kept, err := r.disk.List("/data/p/damaged/recovery-18")
-			prints(t, true, nil)(slices.Contains(kept, s[lost].Log()[:20]+".log"), err)
+			survivor, revert := r.fallBehind()
+			for _, seg := range r.segments()[:3] {
+				r.lose(seg)
+			}
+			change(&survivor)
+			plan, err := r.plan(survivor)
+			prints(t, plan == nil)(err != nil)
+			revert()
+			r.recoverWith(plan)
+			o, _ := r.p.Offsets()
+			prints(t, start, end)(o.Start, o.LastStable)
+			r.readAll(500)
 		})
 	}
+	f(24, 40, func(s *partition.Survivor) { s.Settings.RetentionTime = time.Millisecond })
+	f(24, 40, func(s *partition.Survivor) { s.Settings.RetentionBytes = 1000 })
+	f(0, 18, func(s *partition.Survivor) { s.Settings.RetentionTime, s.Settings.RetentionBytes = time.Hour, 3000 })
+	f(0, 18, func(s *partition.Survivor) { *s = partition.Survivor{} }) // its records are only in its raft log
 }
 
 func TestRecoveryIgnoresOtherHistories(t *testing.T) {
@@ -148,24 +194,24 @@ func TestRecoveryIgnoresOtherHistories(t *testing.T) {
 		beforeFork, revert := r.p.Tier().Survivor(), r.image()
 		r.produce(24, 150)
 		r.settle()
-		f := func(s partition.Survivor, end int64, fails bool) {
+		f := func(s partition.Survivor, end int64) {
 			t.Helper()
 			plan, err := r.plan(s)
 			if plan == nil {
 				plan = new(partition.Adoption)
 			}
-			prints(t, end, fails)(plan.History.End(), err != nil)
+			prints(t, end, true)(plan.History.End(), err != nil)
 		}
 		revert()
 		r.start() // as a clone, with the same epochs
 		time.Sleep(time.Second)
 		r.produce(1, 150)
 		afterFork := r.p.Tier().Survivor()
-		f(afterFork, 0, false)
+		f(afterFork, 0)
 		r.produce(8, 150)
 		r.settle()
-		f(afterFork, 24, false)
-		f(beforeFork, 0, true)
+		f(afterFork, 24)
+		f(beforeFork, 0)
 
 		// What is left of the two histories fits together by its offsets.
 		own := r.segments()
@@ -177,12 +223,12 @@ func TestRecoveryIgnoresOtherHistories(t *testing.T) {
 			}
 		}
 		r.lose(own[1])
-		f(beforeFork, 0, true)
+		f(beforeFork, 0)
 
 		revert()
 		r.recoverWith(nil)
-		f(r.p.Tier().Survivor(), 0, false)
+		f(r.p.Tier().Survivor(), 0)
 		r.store.set("a", only("list", outage))
-		f(afterFork, 0, true)
+		f(afterFork, 0)
 	})
 }
