@@ -38,9 +38,9 @@ func (r *Manager) atRest(v *cluster.View) bool {
 // followed is the view that partitions have their settings from. It is guarded by Manager.following.
 type followed struct {
 	view     *cluster.View
-	defaults partition.Settings                   // of a topic that sets nothing
 	largest  int32                                // see LargestBatch
-	outdated bool                                 // see settingsAge
+	flips    int64                                // see settingsAge
+	configs  [2]int64                             // revisions of the brokers' configurations
 	settings map[string]*partition.SharedSettings // by topic, for those that have had partitions here
 }
 
@@ -60,7 +60,8 @@ func (r *Manager) advance(v *cluster.View) shardChanges {
 	if old.view == nil {
 		old.view = new(cluster.View)
 	}
-	r.followed = followed{v, r.base(v), r.LargestBatch(v), r.settingsAge.outdated.Load(), old.settings}
+	r.base(v) // warns of invalid values, also on a node without partitions
+	r.followed = followed{v, r.LargestBatch(v), r.settingsAge.flips.Load(), [2]int64{v.Configs[0].ModRevision, v.Configs[r.self].ModRevision}, old.settings}
 	for topic := range v.Topics.ChangedSince(old.view.Topics) {
 		if v.Topics.Get(topic).ID != old.view.Topics.Get(topic).ID {
 			changes.topics = append(changes.topics, topic)
@@ -69,7 +70,8 @@ func (r *Manager) advance(v *cluster.View) shardChanges {
 			shared.Set(r.Settings(v, topic))
 		}
 	}
-	if old.defaults != r.followed.defaults || old.largest != r.followed.largest || old.outdated != r.followed.outdated || old.view.Source != v.Source ||
+	if old.largest != r.followed.largest || old.flips != r.followed.flips || r.followed.configs != old.configs ||
+		old.view.Source != v.Source ||
 		old.view.TieredStorage.ID != v.TieredStorage.ID || old.view.Level.Level != v.Level.Level || !maps.Equal(old.view.Broken, v.Broken) {
 		for topic, shared := range old.settings {
 			shared.Set(r.Settings(v, topic))

@@ -82,7 +82,7 @@ func (r *Manager) Settings(v *cluster.View, topic string) partition.Settings {
 		}
 	}
 	_, broken := v.Broken["topics/"+topic]
-	outdated := r.settingsAge.outdated.Load()
+	outdated := r.lacksSettings(v)
 	s.Remote = remoteSettings(v, t, s, broken || outdated)
 	if m := t.Mirror; v.MirrorLevel() == nil {
 		s.Mirror = partition.MirrorSettings{Source: m.TopicID, Phase: mirrorPhases[m.State]}
@@ -94,7 +94,7 @@ func (r *Manager) Settings(v *cluster.View, topic string) partition.Settings {
 		if s.Internal = true; s.SegmentBytes == createdInternalSegment {
 			s.SegmentBytes = fitting
 		}
-	} else if outdated {
+	} else if s.CleanupCompact && (outdated || r.compactionInvalid(v, t)) {
 		s.MinCompactionLag, s.MaxCompactionLag = Forever, 0
 	}
 	s.MaxMessageBytes = min(s.MaxMessageBytes, r.LargestBatch(v))

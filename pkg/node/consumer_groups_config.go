@@ -15,8 +15,16 @@ func (n *Node) groupConfig(v *cluster.View) group.Config {
 	c := n.cfg.Groups.altered(brokers)
 	c.Consumer = consumerConfig(brokers, v.GroupConfigs)
 	c.Share = shareGroupConfig(brokers, v.GroupConfigs)
-	c.Reached = n.clock.Reached
+	c.Reached = n.expiryTime
 	return c
+}
+
+// expiryTime is the time by which offsets and transactional ids expire. None does by outdated settings.
+func (n *Node) expiryTime() time.Time {
+	if !n.replicas.SettingsCurrent() {
+		return time.UnixMilli(0)
+	}
+	return n.clock.Reached()
 }
 
 // shareGroupConfig reads the configurations of share groups' membership.

@@ -191,12 +191,14 @@ func TestRestartBesideAWrongClock(t *testing.T) {
 }
 
 func TestRestartWithoutPeersContinuesFromTheSavedTime(t *testing.T) {
-	withClocks(t, correct(3), func(_ *testing.T, m []*machine) {
+	withClocks(t, correct(3), func(t *testing.T, m []*machine) {
 		m[0].cut.Store(true)
 		m[0].set(week)
 		m[0].restart()
 		time.Sleep(time.Hour)
 		m[0].has(-time.Minute, week, 0)
+		_, lateMS := m[0].Skew()
+		expect.That((time.Duration(lateMS) * time.Millisecond).Round(time.Second)).Is(t, week+time.Minute)
 		m[0].cut.Store(false)
 		time.Sleep(2 * maxRetry)
 		m[0].has(0, 0, week)

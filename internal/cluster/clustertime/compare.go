@@ -39,7 +39,7 @@ type reading struct {
 // Attach must be called before the network starts. saved is a result of Saved, or zero.
 func (c *Clock) Attach(net peers.Transport, nodes Directory, saved peers.SavedTime) {
 	c.net, c.nodes = net, nodes
-	c.state.Store(&state{span: span{offset(saved.Reached), unknown.high}, saved: saved})
+	c.state.Store(&state{span: span{offset(saved.Reached), unknown.high}, own: offset(saved.Reached), saved: saved})
 	net.Handle(peers.KindClock, func(int32, []byte) ([]byte, error) {
 		r := reading{Own: c.own().UnixMilli()}
 		if s := c.state.Load(); s.confirms(s.low) {
@@ -115,6 +115,8 @@ func (c *Clock) compare(ctx context.Context, old *state) *state {
 		if !apart.within(reportedSkew) {
 			s.disputed = apart
 		}
+	} else if late := s.own - s.low; s.high == unknown.high && s.span != unknown && late > millis(2*saveInterval) && before >= millis(firstContact) {
+		s.disputed = late // no peer has confirmed the time since the start
 	}
 	c.updateSaved(s)
 	return s

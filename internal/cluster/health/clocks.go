@@ -33,7 +33,7 @@ func clocks(in *Input) (found []Finding) {
 	}
 	return []Finding{{
 		Kind: "clocks-differ", Severity: Degraded,
-		What: fmt.Sprintf("the nodes' clocks are %s apart and no majority agrees, so retention may be late and timestamps ahead", span(disputed)),
-		Do:   "check time synchronisation on each machine (timedatectl status); setting a clock forward deletes the records and offsets that have expired by the new time",
+		What: fmt.Sprintf("the time is uncertain by %s, because no majority of the nodes' clocks agrees, so retention may be late and timestamps ahead", span(disputed)),
+		Do:   "start or decommission the nodes that are down, and check time synchronisation on each machine (timedatectl status); setting a clock forward deletes the records and offsets that have expired by the new time",
 	}}
 }

@@ -98,7 +98,7 @@ func TestClocksWithoutAMajority(t *testing.T) {
 	s.set(eightDays, 1)
 	s.StartAll()
 	s.awaitState(0, 1, 1)
-	s.awaitFinding(t, 2, "clocks-differ", "8d apart")
+	s.awaitFinding(t, 2, "clocks-differ", "by 8d")
 	s.awaitState(0, 1, 1)
 	s.set(eightDays, 2)
 	s.awaitState(1, 0, 0)
