@@ -323,12 +323,3 @@ func TestLocksBelongToTheOwnerOfTheBackups(t *testing.T) {
 	expect.NoError(t, syscall.Stat(backups, &want), syscall.Stat(filepath.Join(place.String(), locksPrefix), &got))
 	expect.That(got.Uid, got.Gid, got.Mode).Is(t, want.Uid, want.Gid, want.Mode)
 }
-
-func TestLocksAreListedDuringAnotherUsersRenewal(t *testing.T) {
-	inBubble(t, func(t *testing.T, place Place) {
-		denied := &fs.PathError{Op: "open", Path: locksPrefix + "prune-a.tmp", Err: fs.ErrPermission}
-		brief := lockWatch{place: once(place, "list", locksPrefix, func() error { return denied })}
-		lasting := lockWatch{place: refusing(place, "list", locksPrefix, denied)}
-		expect.That(brief.look(t.Context()), lasting.look(t.Context())).Is(t, nil, fs.ErrPermission)
-	})
-}

@@ -2,13 +2,10 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/pace"
@@ -36,19 +33,8 @@ type lockWatch struct {
 	failed error               // why the last awaitPrunes could not list them
 }
 
-// look lists the locks. While another user renews one, its temporary directory may be unreadable.
+// look lists the locks.
 func (w *lockWatch) look(ctx context.Context) error {
-	for began := time.Now(); ; {
-		err := w.list(ctx)
-		denied, ok := errors.AsType[*fs.PathError](err)
-		renewing := ok && errors.Is(err, fs.ErrPermission) && strings.HasSuffix(denied.Path, ".tmp")
-		if !renewing || time.Since(began) >= lockRenewal || pace.Sleep(ctx, lockPoll) != nil {
-			return err
-		}
-	}
-}
-
-func (w *lockWatch) list(ctx context.Context) error {
 	began, now := time.Now(), make(map[string]sighting)
 	err := w.place.List(ctx, locksPrefix, func(name string, bytes int64) error {
 		if match := lockName.FindStringSubmatch(name); match != nil {

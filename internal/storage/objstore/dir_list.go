@@ -81,8 +81,9 @@ func (d *dir) walk(ctx context.Context, parent string, entries []string, visit f
 		var children []string
 		name, err := strings.TrimSuffix(key, "/"), ctx.Err()
 		if err == nil && infos[key].IsDir() {
-			if children, err = d.fs.List(d.path(name)); errors.Is(err, fs.ErrNotExist) {
-				continue
+			children, err = d.fs.List(d.path(name))
+			if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) && strings.HasSuffix(name, temporarySuffix) {
+				continue // another user's unfinished write holds no object either
 			}
 		}
 		if err == nil && len(children) > 0 {

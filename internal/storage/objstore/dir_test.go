@@ -137,3 +137,20 @@ func TestDirToleratesConcurrentRemovals(t *testing.T) {
 	d.Break("^list", fs.ErrNotExist)
 	wantList(t, s, "a/")
 }
+
+func TestListSkipsOnlyUnreadableTemporaries(t *testing.T) {
+	list := func(unreadable string) (names []string, err error) {
+		mem := vfs.NewMem()
+		s := Dir(vfs.NewFail(mem, func(op vfs.Op, name string) error {
+			if op == vfs.OpList && name == unreadable {
+				return fs.ErrPermission
+			}
+			return nil
+		}), "/store")
+		expect.NoError(t, mem.MkdirAll(unreadable), s.Put(t.Context(), "locks/b", []byte("b")))
+		err = s.List(t.Context(), "locks/", func(name string, _ int64) error { names = append(names, name); return nil })
+		return names, err
+	}
+	expect.That(list("/store/locks/a.tmp")).Is(t, []string{"locks/b"}, nil)
+	expect.That(list("/store/locks/a")).Is(t, expect.Any, fs.ErrPermission)
+}
