@@ -27,8 +27,8 @@ type UploadedRecords struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	// The survivor may lack the offsets from First to End-1. Both are 0 if none was found.
-	First     int64 `json:"first"`
-	End       int64 `json:"end"`
+	First     int64 `json:"first_offset"`
+	End       int64 `json:"next_offset"`
 	TakenOver bool  `json:"taken_over"`
 	// Missing are the ranges of offsets, each without its end, that the store no longer has.
 	Missing [][2]int64 `json:"missing,omitempty"`
