@@ -26,11 +26,14 @@ type StoreSigns struct {
 	// Own are the cluster's latest signs, oldest first. No sign with a number up to Floor is foreign.
 	Own   []StoreSign `json:"own"`
 	Floor int64       `json:"floor,omitempty"`
-	// Object is the name under which Node has written the newest sign into the store at Location. It is
-	// empty until a write has succeeded.
-	Object   string `json:"object,omitempty"`
+	// Object is the name of the newest sign in the store. It is empty until a write has succeeded.
+	Object string `json:"object,omitempty"`
+	// Node made the last successful write, from the HTTP address Address to the store at Location.
 	Node     int32  `json:"node,omitempty"`
+	Address  string `json:"address,omitempty"`
 	Location string `json:"location,omitempty"`
+	// Full allows deletions without the newest sign, for which the store has no room.
+	Full bool `json:"full,omitempty"`
 	// Foreign is the token of another cluster's sign, until an operator claims the store. It then becomes Claimed.
 	Foreign       string `json:"foreign,omitempty"`
 	ForeignWriter string `json:"foreign_writer,omitempty"` // that sign's text

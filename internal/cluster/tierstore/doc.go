@@ -18,7 +18,8 @@
 //
 //   - Nodes draw a sign when they start and stop, and now and then while they change the store.
 //   - The watcher, which is the registered node with the lowest id and the right marker, polls the signs. It
-//     writes the newest again if that is missing. Other nodes list them when the key changes.
+//     writes the newest again if that is missing. The next node polls too, and the others list the
+//     signs when the key changes.
 //   - A node that finds a foreign sign records that, and replies with a new sign. Only an operator's claim
 //     clears the record. A reply needs no reply from a cluster that has stopped deleting too.
 //   - A node deletes once a sign from after its start, and after the last claim, has had no reply for

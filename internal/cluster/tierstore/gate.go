@@ -18,7 +18,7 @@ const listingLife = 3 * time.Second
 type verdict struct {
 	claimed string  // the StoreSigns.Claimed for which alone and waived hold
 	alone   bool    // another cluster has had time to reply to a sign
-	waived  bool    // no sign can be written, and an operator has allowed deletions
+	waived  bool    // no sign can be written, and deletions are allowed without one
 	apart   failure // the node's store is not the watcher's
 	err     error   // of the last look
 }

@@ -43,7 +43,7 @@ type signer struct {
 	changedAt time.Time // of known
 	lookAt    time.Time // no listing is needed before, unless something changes
 	tidied    string    // the Object whose predecessors this node has tried to delete
-	settled   bool      // only the watcher needs to list again
+	settled   bool      // only a polling node needs to list again
 	shownAt   time.Time // since when the store has had a sign that is not inherited
 	verdict   verdict
 }
@@ -62,10 +62,19 @@ func (t turn) take(ctx context.Context) bool {
 
 func (t turn) release() { <-t }
 
-// watcher returns the node that polls the signs for the cluster, or 0.
-func watcher(v *cluster.View) (lowest int32) {
+// watcher returns the node that keeps the newest sign in the store, or 0.
+func watcher(v *cluster.View) int32 { return nextReader(v, 0) }
+
+// polls reports whether a node looks for foreign signs. Two do, because one may have lost the store.
+func polls(v *cluster.View, node int32) bool {
+	w := watcher(v)
+	return node == w || node == nextReader(v, w)
+}
+
+// nextReader returns the lowest id above another of a registered node with the right marker, or 0.
+func nextReader(v *cluster.View, above int32) (lowest int32) {
 	for id, n := range v.Nodes {
-		if n.StoreID == v.TieredStorage.ID && (lowest == 0 || id < lowest) {
+		if n.StoreID == v.TieredStorage.ID && id > above && (lowest == 0 || id < lowest) {
 			lowest = id
 		}
 	}
@@ -90,7 +99,7 @@ func (s *signer) step(ctx context.Context, _ *cluster.View) (time.Duration, erro
 		return wait, nil
 	}
 	renew := s.used.Load() && time.Since(s.changedAt) >= min(time.Since(s.loaded)/4, maxRenewPause)
-	if s.doubted.Swap(false) || renew || !s.settled || watcher(v) == s.opts.Self && s.inUse(v) {
+	if s.doubted.Swap(false) || renew || !s.settled || polls(v, s.opts.Self) && s.inUse(v) {
 		s.lookAt = time.Now().Add(signPoll)
 		if s.verdict.err = s.look(ctx, v, renew); s.verdict.err != nil {
 			s.settled = false
@@ -187,7 +196,7 @@ func (s *signer) judge(v *cluster.View, present bool, began time.Time) {
 	if present && (s.inherited == "" && signs.Claimed == "" || began.Sub(s.shownAt) >= replyWait) {
 		verdict.alone = true
 	}
-	verdict.waived = signs.Object == "" && v.StoreClaim == signs.Newest().Token
+	verdict.waived = signs.Object == "" && (signs.Full || v.StoreClaim == signs.Newest().Token)
 
 	// The watcher replaces a sign that it does not see, so one that has lasted is in its store.
 	switch {
@@ -216,21 +225,34 @@ func (s *signer) draw(ctx context.Context, next cluster.StoreSigns, l listing) e
 // write puts the newest sign into the store, and records its name.
 func (s *signer) write(ctx context.Context, signs cluster.StoreSigns) error {
 	_ = s.opts.Metadata.Save() // for a restore of etcd; a full disk must not keep the node from replying
-	signs.Object, signs.Node, signs.Location = newSignName(signs), s.opts.Self, s.location()
+	name := newSignName(signs)
 	text := fmt.Sprintf("node %d at %.300s, %s", s.opts.Self, s.opts.Address(), time.Now().UTC().Format(time.RFC3339))
-	err := s.opts.Objects.Put(ctx, s.signPrefix()+signs.Object, []byte(text))
+	err := s.opts.Objects.Put(ctx, s.signPrefix()+name, []byte(text))
 	if err != nil && ctx.Err() == nil { // a full store may still accept an empty object, and only the name counts
-		signs.Object = newSignName(signs)
-		err = s.opts.Objects.Put(ctx, s.signPrefix()+signs.Object, nil)
+		name = newSignName(signs)
+		err = s.opts.Objects.Put(ctx, s.signPrefix()+name, nil)
 	}
-	if err != nil {
-		return fmt.Errorf("%.400s; to delete from a full store without the check, which can destroy the records of a clone or its original: etcdctl put %s%s %s",
+	switch {
+	case err == nil:
+		signs.Object, signs.Full = name, false
+		signs.Node, signs.Address, signs.Location = s.opts.Self, s.opts.Address(), s.location()
+	case objstore.IsFull(err) && !signs.Full && s.hasNotMoved(signs):
+		signs.Object, signs.Full = "", true
+	default:
+		return fmt.Errorf("%.400s; to delete without the check, which can destroy the records of a clone or its original: etcdctl put %s%s %s",
 			err, s.opts.Metadata.Keys().Base(), cluster.KeyStoreClaim, signs.Newest().Token)
 	}
 	if err := s.opts.Metadata.PutStoreSigns(ctx, signs); err != nil {
 		return fmt.Errorf("record a sign in etcd: %w", err)
 	}
 	return nil
+}
+
+// hasNotMoved reports whether the writer of the last sign, if any, still has its address. Only deletions can
+// free a full store, and neither cluster can write to it, so this weaker evidence has to do. The wait lets
+// the registrations expire that a clone has inherited.
+func (s *signer) hasNotMoved(signs cluster.StoreSigns) bool {
+	return time.Since(s.loaded) >= replyWait && s.opts.Metadata.View().Nodes[signs.Node].HTTP == signs.Address
 }
 
 // tidy tries once to delete the cluster's earlier signs. It is brief, because a reply may be due.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -34,7 +35,7 @@ func (r *rig) start(id int32, store objstore.Store) running {
 		r.set("tiered-storage", cluster.TieredStorage{ID: idA, Nodes: []int32{1, 2}})
 		r.set("topics/t", cluster.Topic{ID: "t", Partitions: 1, ReplicationFactor: 1, TieringEpoch: 1})
 	}
-	r.set(fmt.Sprint("nodes/", id), cluster.Node{Node: id, Incarnation: "i", StoreID: idA})
+	r.set(fmt.Sprint("nodes/", id), cluster.Node{Node: id, Incarnation: "i", StoreID: idA, HTTP: "host"})
 	s := r.node(id, store)
 	s.mayPurge = s.MayDelete
 	ctx, cancel := context.WithCancel(r.Context())
@@ -109,6 +110,17 @@ func TestCloneOfARunningCluster(t *testing.T) {
 	patiently.True(t, "the purge", func() bool { return r.count(store, "c/") == 2 })
 }
 
+func TestCloneIsSeenWhileTheWatcherLacksTheStore(t *testing.T) {
+	r := newRig(t)
+	store := r.storeWith(idA)
+	lost := faulty.Wrap(store)
+	r.start(1, lost).reaches(nil)
+	r.start(2, store).reaches(nil)
+	lost.Set(faulty.Faults{Down: true})
+	r.clone(store).start(1, store).reaches(tiering.ErrStoreContested)
+	expect.That(r.count(store, "c/a/")).Is(t, 1)
+}
+
 func TestClaimWaitsForAReply(t *testing.T) {
 	r, store, first := original(t)
 	r.clone(store).start(1, store).reaches(tiering.ErrStoreContested)
@@ -164,7 +176,8 @@ func TestOwnSignsAreNoClone(t *testing.T) {
 func TestIdleClusterOnlyPolls(t *testing.T) {
 	r, store, _ := original(t)
 	others := faulty.Wrap(store)
-	r.start(2, others).reaches(nil)
+	r.start(2, store).reaches(nil)
+	r.start(3, others).reaches(nil)
 	before, lists, revision := store.Counts(), others.Counts().Lists, r.metadata.View().Revision
 	patiently.True(t, "three polls", func() bool { return store.Counts().Lists >= before.Lists+3 })
 	after := store.Counts()
@@ -196,23 +209,39 @@ func TestNodeOnACopyOfTheStore(t *testing.T) {
 	expect.That(second.reaches(nil).Problems(), r.count(store, "c/signs/")).Is(t, "[]", 1)
 }
 
-// fullStore has room only for names.
-type fullStore struct{ objstore.Store }
+// fullStore has no room for an object of this size.
+type fullStore struct {
+	objstore.Store
+	size int
+}
 
 func (s fullStore) Put(ctx context.Context, name string, data []byte) error {
-	if len(data) > 0 {
-		return errors.New("no space left on device")
+	if len(data) >= s.size {
+		return syscall.ENOSPC
 	}
 	return s.Store.Put(ctx, name, data)
+}
+
+func TestFullStoreIsFreedOnlyFromTheSameAddress(t *testing.T) {
+	r, store, n := original(t)
+	n.crash()
+	n = r.start(1, fullStore{store, 0})
+	patiently.For(t, "deletions", func() error { return n.MayDelete(t.Context()) })
+
+	c := r.clone(store)
+	second := c.start(1, fullStore{store, 0})
+	c.set("nodes/1", cluster.Node{Node: 1, Incarnation: "i", StoreID: idA, HTTP: "elsewhere"})
+	second.reports(health.StoreDelete, cluster.KeyStoreClaim)
+	expect.That(r.count(store, "c/a/"), n.MayDelete(t.Context())).Is(t, 1, nil)
 }
 
 func TestFullStoreGetsAnEmptySign(t *testing.T) {
 	r, store, n := original(t)
 	n.crash()
-	expect.That(r.start(1, fullStore{store}).reaches(nil).Problems()).Is(t, "[]")
+	expect.That(r.start(1, fullStore{store, 1}).reaches(nil).Problems()).Is(t, "[]")
 }
 
-func TestFullStoreNeedsAClaim(t *testing.T) {
+func TestUnwritableStoreNeedsAClaim(t *testing.T) {
 	r, store, n := original(t)
 	n.crash()
 	store.Set(faulty.Faults{Ops: faulty.Write, Down: true})

@@ -110,6 +110,6 @@ func nextSigns(signs cluster.StoreSigns, claim string, l listing, renew bool) (_
 	if len(signs.Own) > ownSigns {
 		signs.Floor, signs.Own = signs.Own[0].Number, signs.Own[1:]
 	}
-	signs.Object, signs.Node, signs.Location = "", 0, ""
+	signs.Object, signs.Full = "", false
 	return signs, true
 }

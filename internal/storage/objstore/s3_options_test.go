@@ -97,6 +97,15 @@ func TestOnlyNoSuchKeyIsAMissingObject(t *testing.T) {
 	}
 }
 
+func TestS3IsFull(t *testing.T) {
+	for code, status := range map[string]int{"XMinioStorageFull": 507, "XMinioAdminBucketQuotaExceeded": 400, "QuotaExceeded": 403, "AccessDenied": 403} {
+		s, _ := scripted(t, S3Options{Endpoint: scriptedEndpoint, Region: "north"}, func(_ int, r *http.Response) {
+			r.StatusCode, r.Body = status, bodyThen("<Error><Code>"+code+"</Code></Error>", io.EOF)
+		})
+		expect.That(code, IsFull(s.Put(t.Context(), "a", nil))).Is(t, code, code != "AccessDenied")
+	}
+}
+
 func TestS3OutlastsThrottling(t *testing.T) {
 	for limit, want := range map[time.Duration]any{0: expect.Error, 30 * time.Second: expect.Error, 2 * time.Minute: nil} {
 		synctest.Test(t, func(t *testing.T) {
