@@ -152,25 +152,26 @@ func TestOutdatedPlanIsReplaced(t *testing.T) {
 	t.Parallel()
 	ctx, client := t.Context(), testcluster.Start(t, 1, nil).Client()
 	for i, tc := range []struct {
-		later     time.Duration
-		trim, end int64
-		says      string
+		later            time.Duration
+		trim, start, end int64
+		before, says     string
 	}{
-		{time.Hour, 0, 3, "is resumed"},
-		{time.Hour, 1, 4, "starts at offset 1 now"},
-		{24 * time.Hour, 0, 4, "more than 12 hours"},
+		{time.Hour, 0, 0, 3, "/manifest-", "is resumed"},
+		{time.Hour, 1, 0, 3, "/manifest-", "is resumed"},
+		{time.Hour, 3, 3, 4, "/parts/", "starts at offset 3 now"},
+		{24 * time.Hour, 0, 0, 4, "/manifest-", "more than 12 hours"},
 	} {
 		topic, place, now, said := fmt.Sprint("t", i), tempPlace(t), time.Now(), ""
 		opts := CreateOptions{Topics: []string{topic}, NoGroups: true, Now: func() time.Time { return now }, Work: Work{Note: func(s string) { said += s }}}
 		produceBatches(t, client, topic, 3, 1)
-		expect.That(Create(ctx, refusing(place, "put", "/manifest-", errInterrupted), client, opts)).Is(t, expect.Any, errInterrupted)
+		expect.That(Create(ctx, refusing(place, "put", tc.before, errInterrupted), client, opts)).Is(t, expect.Any, errInterrupted)
 		produceBatches(t, client, topic, 1, 1)
 		noError(t, trimTo(t, client, topic, tc.trim))
 		now = now.Add(tc.later)
 		m, err := Create(ctx, refusing(place, "get", "data/", errInterrupted), client, opts)
 		noError(t, err)
 		p := m.Topics[0].Partitions[0]
-		expect.That(m.Whole(), p.Start, p.End, p.Objects, strings.Contains(said, tc.says)).Is(t, true, tc.trim, tc.end, tc.end-2, true)
+		expect.That(m.Whole(), p.Start, p.End, p.Objects, strings.Contains(said, tc.says)).Is(t, true, tc.start, tc.end, min(tc.end-2, tc.end-tc.start), true)
 	}
 }
 

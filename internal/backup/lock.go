@@ -107,7 +107,7 @@ func (l *lock) release(ctx context.Context) {
 
 // lockForReading protects a backup from prunes that begin later, if the place can be written.
 func lockForReading(ctx context.Context, place Place, id string) *lock {
-	// A command that only reads leaves no directory behind.
+	// A verification leaves no directory behind.
 	if _, ok := modTime(place, locksPrefix); !ok && directoryOf(place) != "" {
 		return nil
 	}

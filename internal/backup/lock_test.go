@@ -113,7 +113,7 @@ func TestWaitForPrune(t *testing.T) {
 func TestPruneAndAnIncompleteBackup(t *testing.T) {
 	for conditions, stays := range map[string]bool{
 		"":                           true,
-		"compacted":                  false,
+		"compacted":                  true,
 		"old":                        false,
 		"full":                       false,
 		"full unwritable":            false,

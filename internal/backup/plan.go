@@ -42,7 +42,7 @@ func (c *creator) plan(ctx context.Context, known []Listed) (m Manifest, err err
 		}
 		// A new plan reads compacted topics again. Doing that every time, a backup might never end.
 		mustFinish := n > 1 && !known[n-2].Complete && m.hasCompactedPart(parts)
-		why, err := c.outdated(ctx, &m, cluster.Cluster, mustFinish)
+		why, err := c.outdated(ctx, &m, cluster.Cluster, parts, mustFinish)
 		if err != nil {
 			return m, err
 		}
@@ -122,7 +122,7 @@ func (c *creator) isOld(plan *Manifest) bool { return c.opts.Now().Sub(plan.Crea
 
 // outdated says why a plan can't be carried out any more, "" if it can. With mustFinish, neither its
 // age nor a risen log start is a reason.
-func (c *creator) outdated(ctx context.Context, m *Manifest, cluster string, mustFinish bool) (why string, err error) {
+func (c *creator) outdated(ctx context.Context, m *Manifest, cluster string, parts map[string]string, mustFinish bool) (why string, err error) {
 	switch {
 	case m.ClusterID != cluster:
 		return "is of another cluster", nil
@@ -159,7 +159,7 @@ func (c *creator) outdated(ctx context.Context, m *Manifest, cluster string, mus
 				return fmt.Sprintf("%s/%d has no leader now", t.Name, i), nil
 			case led && p.end < planned.End:
 				return fmt.Sprintf("%s/%d ends at offset %d now, not at %d", t.Name, i, p.end, planned.End), nil
-			case !mustFinish && led && p.start > planned.Start:
+			case !mustFinish && led && p.start > planned.Start && parts[partKey(t.ID, int32(i))] == "":
 				return fmt.Sprintf("%s/%d starts at offset %d now, not at %d", t.Name, i, p.start, planned.Start), nil
 			}
 		}

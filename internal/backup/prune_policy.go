@@ -112,10 +112,4 @@ func (o PruneOptions) mayRun(plan *Manifest) bool {
 	return (!plan.Locked || o.inUse == nil) && (!o.full || o.isFresh(plan))
 }
 
-// keepsProgress reports whether the objects of a topic stay for a plan that has stopped. A compacted
-// topic is read again anyway.
-func (o PruneOptions) keepsProgress(plan *Manifest, t Topic) bool {
-	return !o.full && !t.Compacted() && o.isFresh(plan)
-}
-
 func (o PruneOptions) isFresh(plan *Manifest) bool { return o.Now.Sub(plan.Created) < o.AbandonedAfter }

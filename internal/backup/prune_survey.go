@@ -142,7 +142,7 @@ func (s *survey) classifyData(ctx context.Context, kept []Manifest) error {
 			s.stopped[m.ID] = !s.opts.mayRun(&m)
 		}
 		for _, t := range m.Topics {
-			if !m.Complete() && (!s.stopped[m.ID] || s.opts.keepsProgress(&m, t)) {
+			if !m.Complete() && (!s.stopped[m.ID] || !s.opts.full && s.opts.isFresh(&m)) {
 				copying[t.ID] = true
 			}
 			for i, p := range t.Partitions {

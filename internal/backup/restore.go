@@ -41,6 +41,7 @@ type RestoreOptions struct {
 // records from producers when all of it is done.
 func Restore(ctx context.Context, place Place, m Manifest, client *kgo.Client, call Caller, opts RestoreOptions) (done Restored, err error) {
 	opts.begin()
+	makeLocksDirectory(place)
 	defer lockForReading(ctx, place, m.ID).release(ctx)
 	r := restorer{place: place, m: m, src: newSource(client), target: target{call: call, note: opts.Note}, opts: &opts}
 	if r.topics, err = r.choose(); err != nil {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+"os"
+"path/filepath"
 	"strings"
 	"testing"
 
@@ -81,6 +83,19 @@ func TestRestoreOverDeleted(t *testing.T) {
 	}
 	if err := restore("again"); err != nil {
 		t.Errorf("what was restored has gone since: %v", err)
+	}
+}
+
+func TestRestoreLocksADirectoryOfAnOlderRelease(t *testing.T) {
+	t.Parallel()
+	ctx, c, place := t.Context(), testcluster.Start(t, 1, nil), tempPlace(t)
+	client, locks := c.Client(), 0
+	produceBatches(t, client, "t", 1, 1)
+	m, err := Create(ctx, place, client, CreateOptions{})
+	noError(t, errors.Join(err, os.RemoveAll(filepath.Join(place.String(), locksPrefix))))
+	reading := once(place, "get", "data/", func() error { locks = countFiles(t, place, locksPrefix); return nil })
+	if _, err := Restore(ctx, reading, m, client, caller(c), RestoreOptions{Rename: map[string]string{"t": "u"}}); err != nil || locks != 1 {
+		t.Errorf("%d locks, %v", locks, err)
 	}
 }
 
