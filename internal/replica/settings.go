@@ -82,19 +82,19 @@ func (r *Manager) Settings(v *cluster.View, topic string) partition.Settings {
 		}
 	}
 	_, broken := v.Broken["topics/"+topic]
-	outdated := r.lacksSettings(v)
-	s.Remote = remoteSettings(v, t, s, broken || outdated)
+	doubtful := broken || r.lacksSettings(v)
+	s.Remote = remoteSettings(v, t, s, doubtful)
 	if m := t.Mirror; v.MirrorLevel() == nil {
 		s.Mirror = partition.MirrorSettings{Source: m.TopicID, Phase: mirrorPhases[m.State]}
 	}
-	if s.CleanupCompact && !s.CleanupDelete || v.Source == cluster.SourceDisk || broken || outdated { // neither age nor size removes its records
+	if s.CleanupCompact && !s.CleanupDelete || doubtful { // neither age nor size removes its records
 		s.RetentionTime, s.RetentionBytes = -1, -1
 	}
 	if fitting, ok := r.internalSegments[topic]; ok {
 		if s.Internal = true; s.SegmentBytes == createdInternalSegment {
 			s.SegmentBytes = fitting
 		}
-	} else if s.CleanupCompact && (outdated || r.compactionInvalid(v, t)) {
+	} else if s.CleanupCompact && (doubtful || r.compactionInvalid(v, t)) {
 		s.MinCompactionLag, s.MaxCompactionLag = Forever, 0
 	}
 	s.MaxMessageBytes = min(s.MaxMessageBytes, r.LargestBatch(v))

@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/featurelevel"
@@ -13,17 +14,36 @@ import (
 // nodes tell each other of the last configuration change, and one that has missed it deletes nothing. If
 // etcd is down for all of them, nothing has changed, and retention continues.
 
+// stallLimit is the longest pause between two comparisons after which settings are still trusted. After a
+// longer one, the node gets as much time to hear what it has missed.
+const stallLimit = 3 * time.Second
+
+// A comparison has the times of the last call of CompareSettings, and of the last one after a stall.
+type comparison struct{ at, resumed time.Time }
+
+// overdue also reads the wall clock, because the monotonic one stops while a machine is suspended.
+func (c *comparison) overdue() bool {
+	return max(time.Since(c.at), time.Since(c.at.Round(0))) > stallLimit
+}
+
 type settingsAge struct {
 	view     *cluster.View // that changed is about
 	changed  cluster.Stamp
 	heard    cluster.Stamp // the newest from any peer since the node last read all of etcd
 	outdated atomic.Bool
 	flips    atomic.Int64 // of outdated
+	compared atomic.Pointer[comparison]
+}
+
+// stalled reports whether the process has just been paused.
+func (a *settingsAge) stalled() bool {
+	last := a.compared.Load()
+	return last != nil && (last.overdue() || last.at.Sub(last.resumed) < stallLimit)
 }
 
 // CompareSettings takes the newest configuration change that a peer knows, and returns this node's.
 // isolated says that the node hears neither etcd nor its peers: it may lead again before it learns what it
-// has missed. Only one goroutine may call it.
+// has missed. One goroutine calls it every second.
 func (r *Manager) CompareSettings(peers cluster.Stamp, isolated bool) (own cluster.Stamp, missed bool) {
 	a, v := &r.settingsAge, r.view()
 	if a.view == nil || a.view.Loaded != v.Loaded || a.heard.Before(peers) {
@@ -34,6 +54,13 @@ func (r *Manager) CompareSettings(peers cluster.Stamp, isolated bool) (own clust
 		a.flips.Add(1)
 		r.rescan()
 	}
+	next := comparison{at: time.Now()}
+	if last := a.compared.Load(); last != nil {
+		if next.resumed = last.resumed; last.overdue() {
+			next.resumed = next.at
+		}
+	}
+	a.compared.Store(&next)
 	return a.changed, missed
 }
 
@@ -43,13 +70,15 @@ func (r *Manager) lacksSettings(v *cluster.View) bool {
 		_, hasValid := v.Configs[node]
 		return len(v.Broken) > 0 && !hasValid && v.Broken[cluster.Keys{}.BrokerConfig(node)] != ""
 	}
-	return r.settingsAge.outdated.Load() || unreadable(0) || unreadable(r.self)
+	return v.Source == cluster.SourceDisk || r.settingsAge.outdated.Load() ||
+		v.Level.Level >= featurelevel.Evidence && (unreadable(0) || unreadable(r.self))
 }
 
-// SettingsCurrent reports whether anything may expire by the brokers' configuration.
-func (r *Manager) SettingsCurrent() bool {
+// SettingCurrent reports whether anything may expire by a broker configuration.
+func (r *Manager) SettingCurrent(name string) bool {
 	v := r.view()
-	return v.Source == cluster.SourceEtcd && !r.lacksSettings(v)
+	invalid := v.Level.Level >= featurelevel.Evidence && r.Configs(v).Ignores(name)
+	return v.Source == cluster.SourceEtcd && !invalid && !r.lacksSettings(v) && !r.settingsAge.stalled()
 }
 
 // compactionInvalid reports whether a setting that delays a topic's compaction has an invalid value.

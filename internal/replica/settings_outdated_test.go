@@ -3,6 +3,7 @@ package replica
 import (
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
@@ -10,12 +11,40 @@ import (
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
+const offsetsRetention = "offsets.retention.minutes"
+
+func TestNothingExpiresJustAfterAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &Manager{view: func() *cluster.View { return &cluster.View{Source: cluster.SourceEtcd} }}
+		var current []bool
+		for _, seconds := range []time.Duration{1, 3, 4, 1, 1, 1, 1} {
+			r.CompareSettings(cluster.Stamp{}, false)
+			time.Sleep(seconds * time.Second)
+			current = append(current, r.SettingCurrent(offsetsRetention))
+		}
+		expect.That(current).Is(t, []bool{true, true, false, false, false, false, true})
+	})
+}
+
+func TestInvalidBrokerSettingsPauseExpiryFromTheirLevel(t *testing.T) {
+	for _, v := range []*cluster.View{
+		{Configs: map[int32]cluster.BrokerConfig{0: {Config: map[string]string{offsetsRetention: "2 years"}}}},
+		{Broken: map[string]string{"config/brokers/default": "no JSON"}},
+	} {
+		r := &Manager{view: func() *cluster.View { return v }}
+		v.Source, v.Level.Level = cluster.SourceEtcd, featurelevel.Evidence-1
+		expect.That(r.SettingCurrent(offsetsRetention)).Is(t, true)
+		v.Level.Level++
+		expect.That(r.SettingCurrent(offsetsRetention), r.SettingCurrent("transactional.id.expiration.ms")).Is(t, false, v.Broken == nil)
+	}
+}
+
 func TestSettingsStayOutdatedWhilePeersAreSilent(t *testing.T) {
 	v, rescans := &cluster.View{Source: cluster.SourceEtcd, Meta: &cluster.Meta{}, Revision: 5}, 0
 	r := &Manager{view: func() *cluster.View { return v }, rescan: func() { rescans++ }}
 	hear := func(revision int64, isolated bool) (missed, current bool, _ int) {
 		_, missed = r.CompareSettings(cluster.Stamp{Revision: revision}, isolated)
-		return missed, r.SettingsCurrent(), rescans
+		return missed, r.SettingCurrent(offsetsRetention), rescans
 	}
 	expect.That(hear(5, false)).Is(t, false, true, 0)
 	expect.That(hear(0, true)).Is(t, false, false, 1)
@@ -39,6 +68,7 @@ func TestUnreadableSettingsDeleteNothing(t *testing.T) {
 		return s.RetentionTime > 0, s.MinCompactionLag < time.Hour
 	}
 	expect.That(with(values{}, nil, values{"config/brokers/default": "no JSON"})).Is(t, false, false)
+	expect.That(with(values{}, nil, values{"topics/t": "no JSON"})).Is(t, false, false)
 	expect.That(with(values{}, nil, values{"config/brokers/1": "no JSON"})).Is(t, false, false)
 	expect.That(with(values{}, nil, values{"config/brokers/2": "no JSON"})).Is(t, true, true)
 	expect.That(with(values{}, values{}, values{"config/brokers/default": "no JSON"})).Is(t, true, true)

@@ -15,16 +15,18 @@ func (n *Node) groupConfig(v *cluster.View) group.Config {
 	c := n.cfg.Groups.altered(brokers)
 	c.Consumer = consumerConfig(brokers, v.GroupConfigs)
 	c.Share = shareGroupConfig(brokers, v.GroupConfigs)
-	c.Reached = n.expiryTime
+	c.Reached = n.expiryTime("offsets.retention.minutes")
 	return c
 }
 
-// expiryTime is the time by which offsets and transactional ids expire. None does by outdated settings.
-func (n *Node) expiryTime() time.Time {
-	if !n.replicas.SettingsCurrent() {
-		return time.UnixMilli(0)
+// expiryTime returns the clock for what expires by a setting. Nothing does while that is outdated or invalid.
+func (n *Node) expiryTime(setting string) func() time.Time {
+	return func() time.Time {
+		if !n.replicas.SettingCurrent(setting) {
+			return time.UnixMilli(0)
+		}
+		return n.clock.Reached()
 	}
-	return n.clock.Reached()
 }
 
 // shareGroupConfig reads the configurations of share groups' membership.

@@ -243,7 +243,8 @@ func (n *Node) openServices() (err error) {
 	}
 	if n.transactions, err = transactions.NewManager(transactions.ManagerOptions{
 		Self: n.ID(), Registerer: n.metrics, Store: n.store, Net: n.host.Net(), Replicas: n.replicas, Groups: n.groups,
-		Changes: n.changes, Logger: n.log, Now: n.clock.Now, Reached: n.expiryTime, Config: n.transactionConfig, NewID: n.producerIDs.Take, Budget: n.budgets.transactions,
+		Changes: n.changes, Logger: n.log, Now: n.clock.Now, Reached: n.expiryTime("transactional.id.expiration.ms"),
+		Config: n.transactionConfig, NewID: n.producerIDs.Take, Budget: n.budgets.transactions,
 		CreateTopic: func(ctx context.Context) error { return n.broker.CreateInternalTopic(ctx, transactions.StateTopic) },
 	}); err != nil {
 		return err

@@ -9,6 +9,8 @@ import (
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
+const resumesDeletions = "retention and compaction may pause until then, and then destroy what the new value or its default does not keep"
+
 // invalidConfigs finds configurations that were written into etcd by hand and have no
 // effect, because their names are unknown or their values invalid.
 func invalidConfigs(in *Input) []Finding {
@@ -41,7 +43,7 @@ func invalidConfigs(in *Input) []Finding {
 	return []Finding{{
 		Kind: "config-invalid", Severity: Degraded, Keys: slices.Compact(keys),
 		What: fmt.Sprintf("%s in etcd without effect: %s", plural(len(why), "configuration"), some(why)),
-		Do:   "correct or remove it; without a retention setting the default applies, and destroys the records beyond it: etcdctl get " + keys[0],
+		Do:   "correct or remove it; " + resumesDeletions + ": etcdctl get " + keys[0],
 	}}
 }
 

@@ -78,14 +78,18 @@ func brokenKeys(in *Input) []Finding {
 		return nil
 	}
 	var keys, why []string
+	do := "inspect and fix the value"
 	for _, rel := range slices.Sorted(maps.Keys(in.View.Broken)) {
+		if strings.HasPrefix(rel, "topics/") || strings.HasPrefix(rel, "config/brokers/") {
+			do = "inspect and fix the value; " + resumesDeletions
+		}
 		keys = append(keys, in.Base+rel)
 		why = append(why, rel+": "+in.View.Broken[rel])
 	}
 	return []Finding{{
 		Kind: "keys-broken", Severity: Degraded, Keys: keys,
 		What: fmt.Sprintf("%s in etcd with an invalid value, the last valid one stays in use: %s", plural(len(keys), "key"), some(why)),
-		Do:   "inspect and fix the value: etcdctl get " + keys[0],
+		Do:   do + ": etcdctl get " + keys[0],
 	}}
 }
 

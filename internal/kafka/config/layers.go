@@ -76,8 +76,13 @@ func (b Brokers) Ignored() (errs []error) {
 
 // IgnoresDefault reports whether the value that would be a topic configuration's default is invalid.
 func (b Brokers) IgnoresDefault(topicConfig string) bool {
+	return b.Ignores(synonymNames[topicConfig]...)
+}
+
+// Ignores reports whether the value that would apply for some synonyms is invalid.
+func (b Brokers) Ignores(names ...string) bool {
 	for _, l := range b {
-		for _, name := range synonymNames[topicConfig] {
+		for _, name := range names {
 			if _, set := l.Values[name]; set {
 				return l.check(name) != nil
 			}

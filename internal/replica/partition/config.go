@@ -51,6 +51,8 @@ type Config struct {
 	Now func() time.Time
 	// Time decides what has expired. If it is nil, Now does.
 	Time ClusterTime
+	// Stalled, if not nil, reports that the process was just paused, so its settings may be outdated.
+	Stalled func() bool
 	// Level returns the cluster's feature level. Nil stands for 0.
 	Level func() int
 	// Space, if not nil, describes the disks of a partition's replicas. It must not block.

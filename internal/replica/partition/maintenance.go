@@ -98,7 +98,7 @@ func untilPhase(now time.Time, replica uint64, every time.Duration) time.Duratio
 
 // plan returns the encoded commands that are due for one partition.
 func (m *maintainer) plan(p *Partition) (due [][]byte) {
-	s, size := p.currentSettings(), p.appender.segmentBytes()
+	s, size := p.deletionSettings(), p.appender.segmentBytes()
 	reached, now := p.cfg.bounds()
 	space := p.space()
 	if space.Low && s.Internal {

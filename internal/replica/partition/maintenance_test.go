@@ -63,9 +63,13 @@ func TestMaintenanceFollowsTheSettings(t *testing.T) {
 	f(Settings{SegmentTime: time.Millisecond}, false)
 	lazy := Settings{CleanupCompact: true, MinCleanableRatio: 1}
 	f(lazy, true)
+	f(Settings{CleanupCompact: true}, false, "compact with grace[2 0]")
+	r.p.cfg.Stalled = func() bool { return true }
+	f(Settings{CleanupCompact: true, CleanupDelete: true}, true)
 	lazy.Internal = true
 	f(lazy, false)
 	f(lazy, true, "compact with grace[2 0]")
+	r.p.cfg.Stalled = nil
 	r.apply(command{kind: kindCompact, arg: [2]int64{2}}, nil)
 	f(lazy, true)
 	f(keepNothing, true)

@@ -1,6 +1,9 @@
 package partition
 
-import "sync/atomic"
+import (
+	"math"
+	"sync/atomic"
+)
 
 // SharedSettings holds the Settings of any number of partitions, so that one Set changes them all.
 type SharedSettings struct{ current atomic.Pointer[Settings] }
@@ -25,3 +28,13 @@ func (p *Partition) ShareSettings(shared *SharedSettings) { p.settings.Store(sha
 func (p *Partition) SetSettings(s Settings) { p.ShareSettings(NewSharedSettings(s)) }
 
 func (p *Partition) currentSettings() Settings { return p.settings.Load().Get() }
+
+// deletionSettings are the current ones, but delete no records just after a pause of the process.
+func (p *Partition) deletionSettings() Settings {
+	stalled := p.cfg.Stalled != nil && p.cfg.Stalled()
+	s := p.currentSettings()
+	if stalled && !s.Internal {
+		s.RetentionTime, s.RetentionBytes, s.MinCompactionLag, s.Remote.Discard = -1, -1, math.MaxInt64, false
+	}
+	return s
+}

@@ -40,7 +40,7 @@ type tierLayout struct {
 }
 
 func (t Tier) layout(log *seglog.Log, st seglog.State, tiers remote.State) tierLayout {
-	s, now := t.p.currentSettings(), t.p.cfg.Now()
+	s, now := t.p.deletionSettings(), t.p.cfg.Now()
 	st.Segments = slices.Clone(st.Segments)
 	t.p.fillTimestamps(st.Segments, log, now)
 	copies := s.Remote.Enable && !s.Remote.CopyDisable && !s.CleanupCompact && !s.Internal && t.p.cfg.allows(kindRemote)
