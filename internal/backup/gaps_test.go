@@ -168,7 +168,10 @@ func TestOutdatedPlanIsReplaced(t *testing.T) {
 		produceBatches(t, client, topic, 1, 1)
 		noError(t, trimTo(t, client, topic, tc.trim))
 		now = now.Add(tc.later)
-		m, err := Create(ctx, refusing(place, "get", "data/", errInterrupted), client, opts)
+		if tc.before == "/manifest-" { // a finished part spares the download of its objects
+			place = refusing(place, "get", "data/", errInterrupted)
+		}
+		m, err := Create(ctx, place, client, opts)
 		noError(t, err)
 		p := m.Topics[0].Partitions[0]
 		expect.That(m.Whole(), p.Start, p.End, p.Objects, strings.Contains(said, tc.says)).Is(t, true, tc.start, tc.end, min(tc.end-2, tc.end-tc.start), true)
