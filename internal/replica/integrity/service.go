@@ -42,6 +42,7 @@ type Service struct {
 	Options
 	repairer  *repairer
 	scrubber  *scrubber
+	probes    probeLimit
 	verifying sync.Mutex // held by a verification of the cluster
 }
 

@@ -1,6 +1,7 @@
 package integrity
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -72,7 +73,12 @@ func (in *Service) ProbeOthers(ctx context.Context, topic string, p tiering.Prob
 		}
 	}
 	results := probeAll(ctx, nodes, replicas, func(ctx context.Context, node int32) (r tiering.ProbeResult) {
-		if err := in.callJSON(ctx, node, peers.KindProbeStore, p, &r); err != nil {
+		var failed error
+		skipped := in.probes.do(node, func() bool {
+			failed = in.callJSON(ctx, node, peers.KindProbeStore, p, &r)
+			return failed == nil && (r.Error == "" || r.Missing)
+		})
+		if err := cmp.Or(skipped, failed); err != nil {
 			return tiering.ProbeResult{Node: node, Stored: p.History.Local, Error: err.Error()}
 		}
 		return r
