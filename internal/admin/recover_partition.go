@@ -102,6 +102,8 @@ type RecoverRequest struct {
 	TakeOver int `json:"take_over,omitempty"`
 	// IgnoreTieredStorage recovers only what the survivor has.
 	IgnoreTieredStorage bool `json:"ignore_tiered_storage,omitempty"`
+	// PreferTieredStorage takes uploads over even if they may be a clone's, or begin after the survivor's records.
+	PreferTieredStorage bool `json:"prefer_tiered_storage,omitempty"`
 }
 
 // survivor describes the own replica of a partition.
@@ -374,10 +376,10 @@ func (o *Service) unheld(ctx context.Context, v *cluster.View, id cluster.RaftGr
 // Recovery returns the HTTP handlers' functions for unclean recovery.
 func (o *Service) Recovery() *httpapi.Recovery {
 	return &httpapi.Recovery{
-		State: func(ctx context.Context, topic string, index int32, uploaded bool) (any, error) {
+		State: func(ctx context.Context, topic string, index int32, uploaded, prefer bool) (any, error) {
 			s, err := o.survivor(topic, index)
 			if err == nil && uploaded && s.Leader == 0 {
-				o.planAdoptions(ctx, &s, httpapi.RecoverySearchTimeout)
+				o.planAdoptions(ctx, &s, prefer, httpapi.RecoverySearchTimeout)
 			}
 			return s, err
 		},

@@ -37,7 +37,7 @@ type UploadedRecords struct {
 }
 
 // planAdoptions searches tiered storage for the records that this node lacks, and describes them in s.
-func (o *Service) planAdoptions(ctx context.Context, s *SurvivorState, timeout time.Duration) (plans []partition.Adoption) {
+func (o *Service) planAdoptions(ctx context.Context, s *SurvivorState, prefer bool, timeout time.Duration) (plans []partition.Adoption) {
 	v := o.Store.View()
 	members := slices.DeleteFunc(v.Members(s.group()), func(p cluster.SplitPartition) bool {
 		t := v.Topics.Get(p.Topic)
@@ -64,7 +64,7 @@ func (o *Service) planAdoptions(ctx context.Context, s *SurvivorState, timeout t
 			continue
 		}
 		searches.Go(func() (err error) {
-			if planned[i], err = o.planAdoption(ctx, v, s, p, &found[i]); err != nil {
+			if planned[i], err = o.planAdoption(ctx, v, s, p, prefer, &found[i]); err != nil {
 				found[i].Problem = err.Error()
 			}
 			return nil
@@ -80,11 +80,14 @@ func (o *Service) planAdoptions(ctx context.Context, s *SurvivorState, timeout t
 	return plans
 }
 
-func (o *Service) planAdoption(ctx context.Context, v *cluster.View, s *SurvivorState, p cluster.SplitPartition, found *UploadedRecords) (*partition.Adoption, error) {
+func (o *Service) planAdoption(ctx context.Context, v *cluster.View, s *SurvivorState, p cluster.SplitPartition, prefer bool, found *UploadedRecords) (*partition.Adoption, error) {
 	id, topic := partition.Identity{Slot: p.Slot, TopicID: p.TopicID, Topic: p.Topic, Index: p.Partition}, v.Topics.Get(p.Topic)
 	survivor, minEpoch := o.Replicas.Survivor(id), int32(0)
 	survivor.Store, survivor.Epoch = v.TieredStorage.ID, topic.TieringEpoch
 	survivor.Settings = o.Replicas.Settings(v, p.Topic) // an earlier copy has none
+	if prefer {                                         // whatever precedes the uploads counts as expired
+		survivor.Settings = partition.Settings{CleanupDelete: true, RetentionBytes: 0}
+	}
 	if s.Recovered != nil {
 		minEpoch = int32(s.Recovered.Term)
 	}
@@ -98,8 +101,9 @@ func (o *Service) planAdoption(ctx context.Context, v *cluster.View, s *Survivor
 	switch found.First = max(found.First, plan.History.Start); {
 	case s.Replica == 0:
 		return nil, errors.New("without a survivor, a partition restarts empty")
-	case v.StoreSigns.Foreign != "":
-		return nil, errors.New("they may be a clone's: first resolve tiered-store-contested, see raftsman cluster health")
+	case !prefer && (v.StoreSigns.Foreign != "" || v.StoreSigns.Claimed != ""):
+		return nil, errors.New("they may be a clone's, because the store has had signs that etcd does not know; if no clone has written them, " +
+			"as after a restore of older metadata, give --prefer-tiered-storage, which destroys the survivor's records where they differ")
 	case survivor.Foreign || topic.Mirror.Active():
 		return nil, errors.New("a partition that is being mirrored or restored gets its records from its source")
 	}
@@ -113,9 +117,9 @@ func (o *Service) adoptionsFor(ctx context.Context, s *SurvivorState, req Recove
 		return nil, nil
 	}
 	if req.TakeOver == 0 {
-		return o.planAdoptions(ctx, s, storeTimeout), nil
+		return o.planAdoptions(ctx, s, req.PreferTieredStorage, storeTimeout), nil
 	}
-	plans := o.planAdoptions(ctx, s, httpapi.RecoverySearchTimeout)
+	plans := o.planAdoptions(ctx, s, req.PreferTieredStorage, httpapi.RecoverySearchTimeout)
 	if len(plans) >= req.TakeOver {
 		return plans, nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/storage/objstore/faulty"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/testkit/clitest"
+	"github.com/raftsman/raftsman/internal/testkit/expect"
 	"github.com/raftsman/raftsman/internal/testkit/testcluster"
 	"github.com/raftsman/raftsman/internal/testkit/testwait"
 	"github.com/raftsman/raftsman/pkg/node"
@@ -22,7 +23,7 @@ func TestRecoverReportsTieredStorage(t *testing.T) {
 	ctx, store := t.Context(), faulty.Wrap(objstore.Dir(vfs.OS, t.TempDir()))
 	c := testcluster.Start(t, 3, func(cfg *node.Config) { cfg.ObjectStore, cfg.UpkeepInterval = store, 50*time.Millisecond })
 	client := c.Client(kgo.ProducerBatchCompression(kgo.NoCompression()))
-	admin, topics := kadm.NewClient(client), []string{"taken", "ignored", "unknown"}
+	admin, topics := kadm.NewClient(client), []string{"taken", "ignored", "unknown", "trimmed", "preferred", "cloned"}
 	for _, topic := range topics {
 		testwait.For(t, "a tiered topic", func() error {
 			_, err := admin.CreateTopic(ctx, 1, 3, map[string]*string{
@@ -35,18 +36,34 @@ func TestRecoverReportsTieredStorage(t *testing.T) {
 			return len(all[topic].Partitions[0].ISR) == 3
 		})
 	}
+	produce := func(topic string) { // one segment each
+		expect.NoError(t, client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: make([]byte, 10<<10)}).FirstErr())
+	}
+	c.Stop(1) // so that node 3 has these records
+	produce("trimmed")
+	produce("preferred")
+	c.Restart(1)
 	c.Stop(3)
 	for _, topic := range topics {
-		for range 5 { // one segment each
-			if err := client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: make([]byte, 10<<10)}).FirstErr(); err != nil {
-				t.Fatal(err)
-			}
+		for range 5 {
+			produce(topic)
 		}
 		testwait.True(t, "the eviction", func() bool {
 			starts, _ := admin.ListLocalLogStartOffsets(ctx, topic)
-			return starts[topic][0].Offset == 4
+			return starts[topic][0].Offset == 4+map[string]int64{"trimmed": 1, "preferred": 1}[topic]
 		})
 	}
+	expect.That(admin.DeleteRecords(ctx, kadm.OffsetsList{{Topic: "trimmed", At: 2}, {Topic: "preferred", At: 2}}.Offsets())).Is(t, expect.Any, nil)
+	var clusterID string
+	testwait.True(t, "the trimmed objects to go", func() bool {
+		segments := 0
+		expect.NoError(t, store.List(ctx, "", func(name string, _ int64) error {
+			clusterID, _, _ = strings.Cut(name, "/")
+			segments += strings.Count(name, ".log")
+			return nil
+		}))
+		return segments == 4*4+2*3
+	})
 	c.Stop(1)
 	c.Stop(2)
 	c.Restart(3)
@@ -68,6 +85,18 @@ func TestRecoverReportsTieredStorage(t *testing.T) {
 	f("taken/0", 2, "takes over offsets 0 to 3 from tiered storage")
 	f("taken/0"+decide, 0, "takes over offsets 0 to 3", "high watermark is 4")
 	f("ignored/0 --ignore-tiered-storage"+decide, 0, "high watermark is 0")
+	const require, prefer = " --require-tiered-storage", " --prefer-tiered-storage"
+	f("trimmed/0"+require+decide, 1, "offsets 0 to 1", prefer)
+	f("trimmed/0"+decide, 0, "not taken over", "high watermark is 1")
+	f("preferred/0"+require+prefer+decide, 0, "takes over offsets 2 to 4", "high watermark is 5")
+
+	expect.NoError(t, store.Put(ctx, clusterID+"/signs/999-0000000000000000-0000000000000000", nil))
+	testwait.True(t, "the clone's sign to be seen", func() bool {
+		out, _, _ := typed(ctx, "partition recover cloned/0 --http "+c.Member(3).Node.HTTPAddr())
+		return strings.Contains(out, "may be a clone's")
+	})
+	f("cloned/0"+require+decide, 1, prefer)
+	f("cloned/0"+prefer+decide, 0, "high watermark is 4")
 	store.Set(faulty.Faults{Hang: true})
 	f("unknown/0", 2, "the store cannot be queried")
 	f("unknown/0"+decide, 0, "the store cannot be queried", "high watermark is 0")

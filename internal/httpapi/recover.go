@@ -12,8 +12,9 @@ import (
 // Recovery is the part of a node that lets a partition begin anew after a
 // majority of its replicas was lost. What Refuse makes is for the one who asked.
 type Recovery struct {
-	// State describes the node's replica of a partition. With uploaded, it also searches tiered storage.
-	State func(ctx context.Context, topic string, partition int32, uploaded bool) (any, error)
+	// State describes the node's replica of a partition. With uploaded, it also searches tiered storage,
+	// and with prefer as for --prefer-tiered-storage.
+	State func(ctx context.Context, topic string, partition int32, uploaded, prefer bool) (any, error)
 	// Recover acts on an operator's decision, a JSON object.
 	Recover func(ctx context.Context, decision []byte) (any, error)
 }
@@ -48,7 +49,8 @@ func recovery(mux routes, opts Options) {
 				return nil, refusal(Invalid, "partition: a number is needed", "")
 			}
 			awaitSearch(w)
-			return rec.State(r.Context(), r.URL.Query().Get("topic"), int32(index), r.URL.Query().Get("uploaded") == "true")
+			q := r.URL.Query()
+			return rec.State(r.Context(), q.Get("topic"), int32(index), q.Get("uploaded") == "true", q.Get("prefer") == "true")
 		})
 	})
 	mux.HandleFunc("POST /partition/recover", func(w http.ResponseWriter, r *http.Request) {

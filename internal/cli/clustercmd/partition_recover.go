@@ -37,7 +37,7 @@ type recoverFlags struct {
 	destroyed []int32
 	survivor  int32
 	yes       bool
-	noStore   bool
+	store     storeFlags
 	format    output.Format
 }
 
@@ -92,13 +92,16 @@ See docs/operations/recovery.md.`,
 	fs.Int32SliceVar(&f.destroyed, "destroyed", nil, "nodes whose replica is permanently lost, NODE,...; name every node that does not respond")
 	fs.Int32Var(&f.survivor, "survivor", 0, "node whose replica to recover from (default: the one with the longest log); 0 with --yes-i-know-data-may-be-lost: no replica is left, restart empty")
 	fs.BoolVar(&f.yes, "yes-i-know-data-may-be-lost", false, "do not ask for confirmation")
-	fs.BoolVar(&f.noStore, "ignore-tiered-storage", false, "give up the uploaded records that the survivor lacks, and reuse their offsets")
+	f.store.bind(cmd)
 	f.format.Bind(cmd)
 	cmd.ValidArgsFunction = f.to.CompletePartitions
 	return cmd
 }
 
 func (f *recoverFlags) run(cmd *cobra.Command, topic string, index int32) error {
+	if f.store.ignore && (f.store.prefer || f.store.require) {
+		return exitcode.Invalid(errors.New("--ignore-tiered-storage contradicts --prefer-tiered-storage and --require-tiered-storage: remove one"))
+	}
 	r, err := f.look(cmd, topic, index)
 	if err != nil {
 		return err
@@ -110,8 +113,8 @@ func (f *recoverFlags) run(cmd *cobra.Command, topic string, index int32) error 
 	if chosen.Replica != 0 {
 		r.Chosen = chosen.Node
 	}
-	if !f.noStore {
-		if err := r.searchStore(cmd.Context(), chosen); err != nil {
+	if !f.store.ignore {
+		if err := r.searchStore(cmd.Context(), chosen, f.store.prefer); err != nil {
 			return err
 		}
 	}
@@ -125,13 +128,20 @@ func (f *recoverFlags) run(cmd *cobra.Command, topic string, index int32) error 
 		}
 		return exitcode.Invalid(fmt.Errorf("nothing was changed; if the data of the missing replicas is permanently lost, name each of their nodes with --destroyed %s", strings.Join(missing, ",")))
 	}
+	if f.store.require && f.store.mayLeaveBehind(r.Uploaded) {
+		return errors.Join(output.Render(cmd, f.format, r, r.table),
+			errors.New("uploaded records may be left behind, so nothing was changed: follow the report, or omit --require-tiered-storage"))
+	}
 	if err := f.confirm(cmd, r); err != nil {
 		return err
 	}
 	if err := f.carryOut(cmd, r, chosen); err != nil {
 		return err
 	}
-	return output.Render(cmd, f.format, r, r.table)
+	if !r.checkTakeover(cmd.Context(), chosen) && f.store.require {
+		err = errors.New("the partition was recovered, but perhaps without its uploaded records; do not repeat the command")
+	}
+	return errors.Join(output.Render(cmd, f.format, r, r.table), err)
 }
 
 // look asks every node for its replica.
@@ -238,7 +248,7 @@ func (f *recoverFlags) carryOut(cmd *cobra.Command, r *recoverResult, chosen nod
 	req := node.RecoverRequest{
 		Topic: r.Topic, Partition: r.Partition, Replica: chosen.Replica, Revision: chosen.Revision,
 		Empty: chosen.Replica == 0, Destroyed: f.destroyed, DataMayBeLost: true, Term: chosen.Term,
-		TakeOver: r.takenOver(), IgnoreTieredStorage: f.noStore,
+		TakeOver: r.takenOver(), IgnoreTieredStorage: r.takenOver() == 0, PreferTieredStorage: f.store.prefer,
 	}
 	for _, s := range r.Survivors {
 		req.Term = max(req.Term, s.Term, s.LastTerm)
@@ -258,7 +268,10 @@ func (f *recoverFlags) carryOut(cmd *cobra.Command, r *recoverResult, chosen nod
 	if err := callNode(ctx, http.MethodPost, addr, "/partition/recover", body, &written); err != nil {
 		return fmt.Errorf("recover %s/%d: %w", r.Topic, r.Partition, err)
 	}
-	if r.Uploaded = written.Uploaded; written.Recovered == nil {
+	if req.TakeOver > 0 {
+		r.Uploaded = written.Uploaded
+	}
+	if written.Recovered == nil {
 		return fmt.Errorf("node %d did not report the result: check with raftsman topic describe %s", chosen.Node, r.Topic)
 	}
 	ctx, cancel = context.WithTimeout(cmd.Context(), recoverWait)

@@ -5,22 +5,57 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
+
+	"github.com/spf13/cobra"
 
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/pkg/node"
 )
 
+// storeFlags say how a recovery treats tiered storage.
+type storeFlags struct{ ignore, prefer, require bool }
+
+func (f *storeFlags) bind(cmd *cobra.Command) {
+	fs := cmd.Flags()
+	fs.BoolVar(&f.ignore, "ignore-tiered-storage", false, "give up the uploaded records that the survivor lacks, and reuse their offsets")
+	fs.BoolVar(&f.prefer, "prefer-tiered-storage", false, "take uploads over despite signs of a clone, and destroy the survivor's records that precede or contradict them")
+	fs.BoolVar(&f.require, "require-tiered-storage", false, "change nothing if uploaded records may be left behind")
+}
+
+// mayLeaveBehind counts missing offsets too: the survivor's raft log can have them, which cancels a takeover.
+func (f *storeFlags) mayLeaveBehind(all []node.UploadedRecords) bool {
+	return slices.ContainsFunc(all, func(u node.UploadedRecords) bool { return u.Problem != "" || len(u.Missing) > 0 && !f.prefer })
+}
+
 // searchStore asks the chosen node what tiered storage has beyond its replica.
-func (r *recoverResult) searchStore(ctx context.Context, chosen node.SurvivorState) error {
+func (r *recoverResult) searchStore(ctx context.Context, chosen node.SurvivorState, prefer bool) error {
 	ctx, cancel := context.WithTimeout(ctx, httpapi.RecoverySearchTimeout+survivorTimeout)
 	defer cancel()
 	var s node.SurvivorState
-	if err := callNode(ctx, http.MethodGet, r.addrs[chosen.Node], survivorPath(r.Topic, r.Partition)+"&uploaded=true", nil, &s); err != nil {
+	if err := callNode(ctx, http.MethodGet, r.addrs[chosen.Node], survivorPath(r.Topic, r.Partition)+fmt.Sprint("&uploaded=true&prefer=", prefer), nil, &s); err != nil {
 		return fmt.Errorf("query node %d for records in tiered storage: %w", chosen.Node, err)
 	}
 	r.Uploaded = s.Uploaded
 	return nil
+}
+
+// checkTakeover corrects the report for partitions that end before their planned records. It returns
+// true if nothing was left behind.
+func (r *recoverResult) checkTakeover(ctx context.Context, chosen node.SurvivorState) bool {
+	for i := range r.Uploaded {
+		u := &r.Uploaded[i]
+		if !u.TakenOver {
+			continue
+		}
+		if s, err := askSurvivor(ctx, r.addrs[chosen.Node], u.Topic, u.Partition); err != nil {
+			u.Problem = fmt.Sprint("the result could not be checked: ", err)
+		} else if s.HighWatermark < u.End {
+			u.TakenOver, u.Missing, u.Problem = false, nil, "they were not taken over, because the survivor's raft log has records that the store lacks"
+		}
+	}
+	return !slices.ContainsFunc(r.Uploaded, func(u node.UploadedRecords) bool { return u.Problem != "" })
 }
 
 // takenOver counts the partitions that get records from tiered storage.
@@ -47,7 +82,10 @@ func (r *recoverResult) describeUploaded(w io.Writer) {
 			fmt.Fprintf(w, "%s: tiered storage has offsets %d to %d.\n", name, u.First, u.End-1)
 		}
 		for _, m := range u.Missing {
-			fmt.Fprintf(w, "%s: offsets %d to %d have expired in the store or are lost, and will not be readable. The survivor has no unexpired copy of them.\n", name, m[0], m[1]-1)
+			fmt.Fprintf(w, "%s: offsets %d to %d have expired in the store or are lost, and will not be readable.\n", name, m[0], m[1]-1)
+		}
+		if len(u.Missing) > 0 && !r.Recovered {
+			fmt.Fprintf(w, "%s: if the survivor turns out to have unexpired copies of those, nothing is taken over, unless --prefer-tiered-storage destroys them.\n", name)
 		}
 		if affected[u.Problem] = append(affected[u.Problem], name); u.Problem != "" && len(affected[u.Problem]) == 1 {
 			problems = append(problems, u.Problem)

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftsman/raftsman/internal/record"
+	"github.com/raftsman/raftsman/internal/replica/partition/producers"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
@@ -56,11 +57,11 @@ func (m Manifest) Survivor() Survivor {
 	return Survivor{History: m.Epochs.with(m.tiers()), Next: m.Log.Next, Log: m.Log, Foreign: m.Refill != 0 || m.Mirror.open()}
 }
 
-// ExpiredBefore returns the timestamp below which retention deletes a segment that so many bytes follow.
+// ExpiredBefore returns the timestamp below which retention deletes a segment that so many uploaded bytes follow.
 func (s Survivor) ExpiredBefore(newerBytes, now int64) int64 {
 	switch r := s.Settings; {
 	case !r.CleanupDelete:
-	case r.RetentionBytes >= 0 && newerBytes >= r.RetentionBytes:
+	case r.RetentionBytes >= 0 && newerBytes+r.SegmentBytes >= r.RetentionBytes: // the active segment counted too
 		return math.MaxInt64
 	case r.RetentionTime >= 0:
 		return now - r.RetentionTime.Milliseconds()
@@ -76,6 +77,8 @@ type Adoption struct {
 	Unmarked []record.Aborted `json:"unmarked,omitempty"`
 	// Committed are the committed ones, without numbers.
 	Committed []txnstate.Open `json:"committed,omitempty"`
+	// Producers have the last batches that the survivor may lack.
+	Producers []producers.Producer `json:"producers,omitempty"`
 	// ExpiredBefore is the timestamp below which segments before the plan's log start may be deleted.
 	ExpiredBefore int64 `json:"expired_before,omitempty"`
 	// Missing are the ranges of offsets, each without its end, that the store was found to lack.
@@ -114,13 +117,15 @@ func (m Manifest) adopt(a Adoption) (Manifest, bool) {
 		m.Log.Segments = slices.DeleteFunc(slices.Clone(m.Log.Segments), func(s seglog.SegmentInfo) bool { return s.LastOffset < m.Log.Start })
 		return m.versioned(), true
 	}
+	if order < 0 { // the survivor's would acknowledge the retries of batches that are gone
+		m.Producers = a.Producers
+	} else {
+		m.Producers = producers.Continue(m.Producers, a.Producers, m.Log.Next)
+	}
 	tiers.Local, m.ActiveSince, m.Epochs = end, 0, nil
 	m.Log = seglog.State{Start: end, Next: end, Compacted: m.Log.Compacted}
 	for _, e := range a.History.Epochs {
 		m.Epoch, m.Epochs = e.Epoch, m.Epochs.begin(e.Epoch, e.Start).trim(tiers.Start)
-	}
-	if order < 0 {
-		m.Producers = nil // they would acknowledge the retries of batches that are gone
 	}
 	m.Transactions = reopened(m.Transactions, a)
 	return m.versioned(), true

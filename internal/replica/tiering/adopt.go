@@ -111,12 +111,12 @@ func (a adopter) plan(ctx context.Context, all []listed, evicted []remote.Run, c
 		bytes += u.Bytes
 	}
 	if plan.ExpiredBefore = a.ExpiredBefore(bytes, now); plan.Drops(a.Log) {
-		return nil, fmt.Errorf("%w; or, if they were trimmed, set retention.bytes=%d during the recovery, which destroys the survivor's copy of them", a.hole(a.Local, first), bytes)
+		return nil, fmt.Errorf("%w; or give --prefer-tiered-storage, which destroys the survivor's copy of them", a.hole(a.Local, first))
 	}
 	if h.Start > a.Start {
 		plan.Missing = [][2]int64{{a.Start, h.Start}}
 	}
-	chain, err := a.scan(ctx, plan, chain)
+	chain, err := a.scan(ctx, plan, chain, now)
 	if !a.gains(chain) {
 		return nil, err
 	}

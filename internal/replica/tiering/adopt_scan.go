@@ -11,16 +11,22 @@ import (
 
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
+	"github.com/raftsman/raftsman/internal/replica/partition/producers"
 	"github.com/raftsman/raftsman/internal/replica/partition/remote"
 	"github.com/raftsman/raftsman/internal/replica/partition/txnstate"
 )
 
-const scanChunksAtOnce = 8
+const (
+	scanChunksAtOnce = 8
+	// maxAdoptedProducers bounds the size of a plan.
+	maxAdoptedProducers = 10_000
+)
 
 // scan downloads a chain, and returns the uploads before the first corrupt one, or none if the store fails.
-// It adds their leader epochs to the plan, and the transactions that have no marker in them.
-func (a adopter) scan(ctx context.Context, plan *partition.Adoption, chain []*upload) ([]*upload, error) {
+// It adds their leader epochs and producers to the plan, and the transactions that have no marker in them.
+func (a adopter) scan(ctx context.Context, plan *partition.Adoption, chain []*upload, now int64) ([]*upload, error) {
 	epochs, epoch, open := slices.Clone(a.Epochs), a.EpochAt(a.Next), make(map[int64]txnstate.Open)
+	seen := producers.New() // with offsets as times, so that the newest stay
 	for i, u := range chain {
 		err := a.eachBatch(ctx, u.candidate, func(b record.Batch) {
 			if b.LastOffset() >= a.Next && b.LeaderEpoch() > epoch {
@@ -28,6 +34,9 @@ func (a adopter) scan(ctx context.Context, plan *partition.Adoption, chain []*up
 				epochs = append(epochs, remote.Epoch{Epoch: epoch, Start: max(b.BaseOffset(), a.Next)})
 			}
 			id := b.ProducerID()
+			if id >= 0 && !b.Control() && b.BaseSequence() >= 0 && b.BaseOffset() >= a.Next {
+				seen.Store(producers.BatchOf(b), b.BaseOffset(), b.BaseOffset())
+			}
 			if _, known := open[id]; b.Control() {
 				delete(open, id)
 			} else if b.Transactional() && !known {
@@ -38,6 +47,11 @@ func (a adopter) scan(ctx context.Context, plan *partition.Adoption, chain []*up
 			return chain[:i], fmt.Errorf("%w (%w)", a.hole(u.Base, u.Next), err)
 		} else if err != nil {
 			return nil, fmt.Errorf("download the records to verify them: %w", err)
+		}
+		seen.Expire(seen.Cutoff(maxAdoptedProducers), func(int64) bool { return false })
+		plan.Producers = seen.Snapshot()
+		for i := range plan.Producers {
+			plan.Producers[i].Time = now
 		}
 		plan.History.Epochs, plan.Unmarked = epochs, txnstate.MarkersFrom(u.index.Aborted, u.Next)
 		committed := maps.Clone(open) // only decided transactions are uploaded

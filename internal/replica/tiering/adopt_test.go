@@ -77,6 +77,8 @@ func takeOverUploads(t *testing.T, commit bool) {
 		r.batches = append(r.batches, fixture.ReadAll(t, r.p, end, 1))
 		m, ok := r.batches[len(r.batches)-1].Marker()
 		prints(t, true, commit, 7, "[]")(ok, m.Commit, m.ProducerID, plan.Missing)
+		r.transact(150) // continues the sequence of an adopted batch
+		r.endTransaction(true)
 		r.produce(9, 150)
 		r.settle()
 		r.restart()
@@ -183,6 +185,7 @@ func TestRecoveryDropsOnlyExpiredRecords(t *testing.T) {
 	}
 	f(24, 40, func(s *partition.Survivor) { s.Settings.RetentionTime = time.Millisecond })
 	f(24, 40, func(s *partition.Survivor) { s.Settings.RetentionBytes = 1000 })
+	f(24, 40, func(s *partition.Survivor) { s.Settings.RetentionBytes, s.Settings.SegmentBytes = 3000, 2000 })
 	f(0, 18, func(s *partition.Survivor) { s.Settings.RetentionTime, s.Settings.RetentionBytes = time.Hour, 3000 })
 	f(0, 18, func(s *partition.Survivor) { *s = partition.Survivor{} }) // its records are only in its raft log
 }

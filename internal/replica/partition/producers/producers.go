@@ -209,6 +209,16 @@ func (s *State) Snapshot() []Producer {
 	return all
 }
 
+// Continue returns a snapshot with the batches of a later one that begin at or after an offset.
+func Continue(earlier, later []Producer, from int64) []Producer {
+	all := slices.Clone(earlier)
+	for _, p := range later {
+		p.Batches = slices.DeleteFunc(slices.Clone(p.Batches), func(b [3]int64) bool { return b[2] < from })
+		all = append(all, p)
+	}
+	return Restore(all, -1).Snapshot()
+}
+
 // Restore rebuilds a State from the results of Snapshot and Expired.
 func Restore(all []Producer, expired int64) *State {
 	s := &State{byID: make(map[int64]*producer), expired: expired}
