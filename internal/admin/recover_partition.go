@@ -33,6 +33,7 @@ type SurvivorState struct {
 	LastTerm      uint64 `json:"last_term"`
 	LastIndex     uint64 `json:"last_index"`
 	HighWatermark int64  `json:"high_watermark"` // what it knows to be committed, at least
+	LogStart      int64  `json:"log_start,omitempty"`
 	// Members are the group's voters, by its configuration. If this node has no
 	// replica they are those that the assignment names, and former ones that are lost.
 	Members []Member `json:"members"`
@@ -155,7 +156,7 @@ func (o *Service) survivor(topic string, index int32) (SurvivorState, error) {
 	s.LastTerm, s.LastIndex = g.LogEnd()
 	if p, ok := o.Replicas.Get(id); ok {
 		offsets, _ := p.Offsets()
-		s.HighWatermark = offsets.HighWatermark
+		s.LogStart, s.HighWatermark = offsets.Start, offsets.HighWatermark
 	}
 	voters, _ := g.Members()
 	if assigned := replica.ReplicaIDs(a.Replicas); !slices.Contains(assigned, s.Replica) {

@@ -44,6 +44,14 @@ func (r *Manager) SaveAdoptions(note *cluster.Recovery, plans []partition.Adopti
 	if err != nil || len(plans) == 0 {
 		return err
 	}
+	if len(b) > maxAdoptionsFile/2 { // the records matter more than their producers' sequences
+		for i := range plans {
+			plans[i].Producers = nil
+		}
+		if b, err = json.Marshal(adoptionsFile{plans}); err != nil {
+			return err
+		}
+	}
 	return vfs.WriteSealed(r.Fs, r.adoptionsPath(note), b)
 }
 

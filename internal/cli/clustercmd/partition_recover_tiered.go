@@ -41,7 +41,7 @@ func (r *recoverResult) searchStore(ctx context.Context, chosen node.SurvivorSta
 	return nil
 }
 
-// checkTakeover corrects the report for partitions that end before their planned records. It returns
+// checkTakeover corrects the report for partitions whose offsets differ from the plan. It returns
 // true if nothing was left behind.
 func (r *recoverResult) checkTakeover(ctx context.Context, chosen node.SurvivorState) bool {
 	for i := range r.Uploaded {
@@ -51,11 +51,20 @@ func (r *recoverResult) checkTakeover(ctx context.Context, chosen node.SurvivorS
 		}
 		if s, err := askSurvivor(ctx, r.addrs[chosen.Node], u.Topic, u.Partition); err != nil {
 			u.Problem = fmt.Sprint("the result could not be checked: ", err)
-		} else if s.HighWatermark < u.End {
-			u.TakenOver, u.Missing, u.Problem = false, nil, "they were not taken over, because the survivor's raft log has records that the store lacks"
+		} else {
+			correctTakeover(u, s)
 		}
 	}
 	return !slices.ContainsFunc(r.Uploaded, func(u node.UploadedRecords) bool { return u.Problem != "" })
+}
+
+func correctTakeover(u *node.UploadedRecords, result node.SurvivorState) {
+	switch {
+	case result.HighWatermark < u.End:
+		u.TakenOver, u.Missing, u.Problem = false, nil, "they were not taken over, because the survivor's raft log has records that the store lacks"
+	case len(u.Missing) > 0 && result.LogStart < u.Missing[0][1]: // its raft log had everything
+		u.TakenOver, u.Missing = false, nil
+	}
 }
 
 // takenOver counts the partitions that get records from tiered storage.

@@ -57,11 +57,11 @@ func (m Manifest) Survivor() Survivor {
 	return Survivor{History: m.Epochs.with(m.tiers()), Next: m.Log.Next, Log: m.Log, Foreign: m.Refill != 0 || m.Mirror.open()}
 }
 
-// ExpiredBefore returns the timestamp below which retention deletes a segment that so many uploaded bytes follow.
+// ExpiredBefore returns the timestamp below which retention deletes a segment that so many bytes follow.
 func (s Survivor) ExpiredBefore(newerBytes, now int64) int64 {
 	switch r := s.Settings; {
 	case !r.CleanupDelete:
-	case r.RetentionBytes >= 0 && newerBytes+r.SegmentBytes >= r.RetentionBytes: // the active segment counted too
+	case r.RetentionBytes >= 0 && newerBytes >= r.RetentionBytes:
 		return math.MaxInt64
 	case r.RetentionTime >= 0:
 		return now - r.RetentionTime.Milliseconds()

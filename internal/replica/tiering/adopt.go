@@ -106,7 +106,7 @@ func (a adopter) plan(ctx context.Context, all []listed, evicted []remote.Run, c
 	} else if h.End() < first {
 		return nil, a.hole(h.End(), first)
 	}
-	var bytes int64
+	bytes := chain[len(chain)-1].Bytes // stands for the lost active segment, which retention has counted too
 	for _, u := range chain {
 		bytes += u.Bytes
 	}

@@ -185,7 +185,8 @@ func TestRecoveryDropsOnlyExpiredRecords(t *testing.T) {
 	}
 	f(24, 40, func(s *partition.Survivor) { s.Settings.RetentionTime = time.Millisecond })
 	f(24, 40, func(s *partition.Survivor) { s.Settings.RetentionBytes = 1000 })
-	f(24, 40, func(s *partition.Survivor) { s.Settings.RetentionBytes, s.Settings.SegmentBytes = 3000, 2000 })
+	f(24, 40, func(s *partition.Survivor) { s.Settings.RetentionBytes = 2500 })
+	f(0, 18, func(s *partition.Survivor) { s.Settings.RetentionBytes, s.Settings.SegmentBytes = 3000, 1<<20 })
 	f(0, 18, func(s *partition.Survivor) { s.Settings.RetentionTime, s.Settings.RetentionBytes = time.Hour, 3000 })
 	f(0, 18, func(s *partition.Survivor) { *s = partition.Survivor{} }) // its records are only in its raft log
 }
