@@ -178,6 +178,18 @@ func TestOutdatedPlanIsReplaced(t *testing.T) {
 	}
 }
 
+func TestBackupAfterAddedPartitions(t *testing.T) {
+	t.Parallel()
+	ctx, client, place := t.Context(), testcluster.Start(t, 1, nil).Client(), tempPlace(t)
+	opts := CreateOptions{LeaderWait: time.Minute}
+	produceBatches(t, client, "t", 1, 1)
+	expect.That(Create(ctx, place, client, opts)).Is(t, expect.Any, nil)
+	expect.That(kadm.NewClient(client).CreatePartitions(ctx, 1, "t")).Is(t, expect.Any, nil)
+	m, err := Create(ctx, place, client, opts)
+	noError(t, err)
+	expect.That(m.Whole(), len(m.Topics[0].Partitions)).Is(t, true, 2)
+}
+
 func TestRepeatedlyInterruptedBackupEnds(t *testing.T) {
 	t.Parallel()
 	ctx, client := t.Context(), testcluster.Start(t, 1, nil).Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))

@@ -265,6 +265,16 @@ func TestLostStoreIsReportedAndGetsNoSign(t *testing.T) {
 	expect.That(n.Problems(), r.count(store, "c/")).Is(t, "[]", 0)
 }
 
+func TestSignsNeedTheMarker(t *testing.T) {
+	r, store, n := original(t)
+	n.crash()
+	for _, lost := range []string{"c/store", "c/signs/" + r.signs().Object} {
+		r.must(store.Delete(t.Context(), lost))
+		writes := store.Counts().Writes
+		expect.That(isMismatch(n.signer.look(t.Context(), r.metadata.View(), true)), store.Counts().Writes).Is(t, true, writes)
+	}
+}
+
 func TestNoSignsBelowTheirLevel(t *testing.T) {
 	t.Parallel()
 	r := newRigIn(t, testetcd.Start(t).Client(t), "test", featurelevel.Tiering)

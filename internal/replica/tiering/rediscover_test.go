@@ -54,6 +54,17 @@ func (r *rig) unreadable(segments []remote.Segment) (failed []int) {
 	return failed
 }
 
+func TestSegmentBetweenLostOnesIsFound(t *testing.T) {
+	atBothLevels(t, func(t *testing.T, r *rig, _ bool) {
+		r.produce(21, 150)
+		r.settle()
+		s := r.segments()
+		r.lose(s[1], s[3], s[4])
+		r.restart()
+		prints(t, "[1 3 4]")(r.unreadable(s))
+	})
+}
+
 func TestLostObjectsHideNoOthers(t *testing.T) {
 	atBothLevels(t, func(t *testing.T, r *rig, _ bool) {
 		for range 2 {

@@ -119,6 +119,14 @@ func TestCorruptObjectIsNotEvictedBeforeItsRepair(t *testing.T) {
 	})
 }
 
+func TestRepairChecksTheNewObjects(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.lose(r.uploadFive()[2])
+		r.store.set("a", only("put", func(context.Context, string, string, func() error) error { return nil }))
+		prints(t, true)(errors.Is(errors.Join(r.repairs()...), ErrOtherCopy))
+	})
+}
+
 func TestStoreThatKeepsNothingGetsFewUploads(t *testing.T) {
 	withRig(t, func(t *testing.T, r *rig) {
 		r.store.set("a", only("put", func(context.Context, string, string, func() error) error { return nil }))
