@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-"os"
-"path/filepath"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
