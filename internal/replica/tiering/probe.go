@@ -87,7 +87,9 @@ func (o objects) storedUpTo(ctx context.Context, limit int64) (stored int64, los
 	var probes sync.WaitGroup
 	for i := range errs {
 		probes.Go(func() {
-			if _, errs[i] = o.index(ctx, segments[i]); errs[i] == nil {
+			if h.IsLost(segments[i].Name) {
+				errs[i] = rejected(segments[i])
+			} else if _, errs[i] = o.index(ctx, segments[i]); errs[i] == nil {
 				errs[i] = o.checkLength(ctx, segments[i])
 			}
 		})

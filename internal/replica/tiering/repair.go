@@ -52,12 +52,17 @@ func (j *job) requestRepairs(lost []remote.Segment, cause error) error {
 }
 
 // Repair uploads a segment again that a verification has found lost. It returns the first failure of the
-// store, but the leader keeps trying, and does not evict the segment meanwhile.
+// store, but the leader keeps trying, and no leader evicts the segment meanwhile.
 func (s *Service) Repair(ctx context.Context, t partition.Tier, lost remote.Segment) error {
 	if !t.HasEvidenceLevel() {
 		return ErrRepairLevel
 	}
-	r := s.repairs.add(t, lost, fmt.Errorf("a verification has found offsets %d to %d missing or %w", lost.Base, lost.Next-1, remote.ErrCorrupt))
+	if !lost.IsGap() { // a probe finds gaps by itself
+		if err := t.Commit(remote.Change{Lost: &lost}); err != nil {
+			return err
+		}
+	}
+	r := s.repairs.add(t, lost, rejected(lost))
 	for {
 		s.Schedule(t) // a job that is just ending misses it
 		select {
@@ -70,6 +75,10 @@ func (s *Service) Repair(ctx context.Context, t partition.Tier, lost remote.Segm
 		case <-time.After(sweepInterval):
 		}
 	}
+}
+
+func rejected(seg remote.Segment) error {
+	return fmt.Errorf("a verification has found offsets %d to %d missing or %w", seg.Base, seg.Next-1, remote.ErrCorrupt)
 }
 
 // repair uploads the next segment of a repair.

@@ -113,8 +113,12 @@ func TestCorruptObjectIsNotEvictedBeforeItsRepair(t *testing.T) {
 		r.configure(func(s *partition.Settings) { s.Remote.LocalBytes = 1 })
 		time.Sleep(time.Minute)
 		prints(t, 16, 2)(r.state().Local, len(r.service.Problems()))
+		r.restart()
+		time.Sleep(time.Minute)
+		prints(t, 16, 2)(r.state().Local, len(r.service.Problems()))
 		r.store.set("a", nil)
 		r.evictRest()
+		prints(t, "[]")(r.state().Lost)
 		r.checkObjects()
 	})
 }

@@ -76,6 +76,21 @@ func (s *State) replace(r Replaced, now int64) {
 	at := slices.Index(s.Runs, r.Old[0])
 	s.Pending, s.Runs = Name{}, slices.Concat(s.Runs[:at], r.New, s.Runs[at+len(r.Old):])
 	if r.Lost.ID != 0 {
-		s.Abandoned = append(slices.Clip(s.Abandoned), Abandoned{r.Lost, now})
+		s.Abandoned, s.Lost = append(slices.Clip(s.Abandoned), Abandoned{r.Lost, now}), s.lostWithout(r.Lost)
 	}
+}
+
+// IsLost reports whether State.Lost has a segment.
+func (s State) IsLost(n Name) bool {
+	return slices.ContainsFunc(s.Lost, func(seg Segment) bool { return seg.Name == n })
+}
+
+// lostWithout returns the other lost segments that can still be replaced.
+func (s State) lostWithout(n Name) (lost []Segment) {
+	for _, seg := range s.Lost {
+		if seg.Name != n && !s.Obsolete(seg.Extent) && max(seg.Base, s.Start) >= s.Local {
+			lost = append(lost, seg)
+		}
+	}
+	return lost
 }

@@ -99,6 +99,8 @@ type State struct {
 	Epoch int32 `json:"epoch,omitempty"`
 	// Writers have uploaded the runs. They are recorded from feature level 7 on.
 	Writers []Writer `json:"writers,omitempty"`
+	// Lost are the local segments whose objects a verification has rejected. They are not evicted until they are replaced.
+	Lost []Segment `json:"lost,omitempty"`
 }
 
 // End returns the first offset, from the log start on, that is not in the store.
@@ -142,6 +144,7 @@ type Change struct {
 	Begin    *Begin    `json:"begin,omitempty"`
 	Uploaded *Uploaded `json:"uploaded,omitempty"`
 	Replaced *Replaced `json:"replaced,omitempty"` // needs feature level 7
+	Lost     *Segment  `json:"lost,omitempty"`     // needs feature level 7
 	Abandon  *Name     `json:"abandon,omitempty"`  // gives up the pending upload
 	Forget   *Name     `json:"forget,omitempty"`   // drops an unfinished upload, whose objects are deleted or must stay
 	Evict    *Evict    `json:"evict,omitempty"`
@@ -197,6 +200,8 @@ func (s State) Apply(c Change, now int64) (State, error) {
 		s.record(*c.Uploaded)
 	case c.Replaced != nil && s.canReplace(*c.Replaced):
 		s.replace(*c.Replaced, now)
+	case c.Lost != nil:
+		s.Lost = append(s.lostWithout(c.Lost.Name), *c.Lost)
 	case c.Abandon != nil && *c.Abandon == s.Pending:
 		s.abandon(now)
 	case c.Forget != nil && *c.Forget == s.Pending:
@@ -219,6 +224,7 @@ func (s State) Apply(c Change, now int64) (State, error) {
 	default:
 		return s, ErrOutdated
 	}
+	s.Lost = s.lostWithout(Name{})
 	if len(s.Abandoned) == 0 {
 		s.Abandoned = nil
 	}
