@@ -206,12 +206,17 @@ func (t Tier) NextUpload(admit func() error) (*Upload, error) {
 func (t Tier) UploadAgain(offset int64, admit func() error) (*Upload, error) {
 	return t.prepare(admit, func(l tierLayout, _ int64, b *remote.Begin) (seglog.SegmentInfo, bool) {
 		b.Base, b.Again = offset, true
-		i := slices.IndexFunc(l.log.Segments, func(s seglog.SegmentInfo) bool { return s.LastOffset >= offset })
-		if i < 0 || offset < l.log.Start {
-			return seglog.SegmentInfo{}, false
-		}
-		return l.log.Segments[i], l.log.Segments[i].LastOffset < l.tiers.End()
+		return l.segmentWith(offset, l.tiers.End())
 	})
+}
+
+// segmentWith returns the local segment that has an offset, and whether it ends below limit.
+func (l tierLayout) segmentWith(offset, limit int64) (seglog.SegmentInfo, bool) {
+	i := slices.IndexFunc(l.log.Segments, func(s seglog.SegmentInfo) bool { return s.LastOffset >= offset })
+	if i < 0 || offset < l.log.Start {
+		return seglog.SegmentInfo{}, false
+	}
+	return l.log.Segments[i], l.log.Segments[i].LastOffset < limit
 }
 
 func (t Tier) prepare(admit func() error, choose func(l tierLayout, limit int64, b *remote.Begin) (seglog.SegmentInfo, bool)) (*Upload, error) {

@@ -30,6 +30,8 @@ type Survivor struct {
 	Settings Settings     // zero if unknown
 	Last     record.Batch // the header of its last batch, or nil
 	Foreign  bool         // it is being mirrored or restored
+	// Upload returns the rest of the final local segment with an offset, or nil. It is nil for a closed replica.
+	Upload func(offset int64) (*Upload, error)
 }
 
 // Survivor describes the applied state.
@@ -43,6 +45,12 @@ func (t Tier) Survivor() Survivor {
 		return s
 	}
 	s.Log = log.State()
+	s.Upload = func(offset int64) (*Upload, error) {
+		return t.prepare(func() error { return nil }, func(l tierLayout, limit int64, b *remote.Begin) (seglog.SegmentInfo, bool) {
+			b.Base = offset
+			return l.segmentWith(offset, limit)
+		})
+	}
 	if data, err := log.Read(s.Next-1, 0, true, s.Next); err == nil { // otherwise it is evicted, deleted or corrupt
 		defer data.Release()
 		if b := slices.Concat(data.Bytes()...); len(b) >= record.BatchHeaderLen {

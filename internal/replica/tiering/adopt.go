@@ -3,6 +3,7 @@ package tiering
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -28,6 +29,7 @@ type adopter struct {
 
 // PlanAdoption returns what a recovery can take over from the store, or nil. A plan replaces the survivor's
 // segments, so it consists of verified, consecutive uploads from its oldest unexpired local record on.
+// It first uploads the segments that the store has lost and the survivor has.
 // An error says why uploads are left behind, and can come with a plan. The survivor's Store must be set. Leader
 // epochs below minEpoch belong to a history that an earlier recovery has abandoned.
 func (s *Service) PlanAdoption(ctx context.Context, id partition.Identity, survivor partition.Survivor, minEpoch int32) (*partition.Adoption, error) {
@@ -36,6 +38,22 @@ func (s *Service) PlanAdoption(ctx context.Context, id partition.Identity, survi
 	}
 	uncached := newCatalog(s.opts.Store, s.opts.ClusterID, verifyIndexBytes)
 	a := adopter{uncached.partition(id.TopicID, id.Index, func() remote.History { return survivor.History }), survivor, max(minEpoch, survivor.EpochAt(survivor.Next))}
+	for filled := make(map[holeError]bool); ; {
+		plan, err := s.searchAdoption(ctx, id, a)
+		hole, ok := errors.AsType[holeError](err)
+		if !ok || isLost(err) || filled[hole] { // another upload would not displace a corrupt one
+			return plan, err
+		}
+		if ok, failure := a.refill(ctx, hole); failure != nil {
+			return plan, fmt.Errorf("%w; the upload of the survivor's copy has failed: %w", err, failure)
+		} else if !ok {
+			return plan, err
+		}
+		filled[hole] = true
+	}
+}
+
+func (s *Service) searchAdoption(ctx context.Context, id partition.Identity, a adopter) (*partition.Adoption, error) {
 	evicted, local, err := a.divide(ctx)
 	if err != nil {
 		return nil, err
@@ -92,7 +110,7 @@ func (a adopter) gains(chain []*upload) bool {
 func (a adopter) plan(ctx context.Context, all []listed, evicted []remote.Run, chain []*upload, now int64) (*partition.Adoption, error) {
 	plan, first := &partition.Adoption{History: a.History}, chain[0].Base
 	h := &plan.History
-	h.Runs, h.Pending, h.Abandoned = evicted, remote.Name{}, nil
+	h.Runs, h.Pending, h.Abandoned, h.Lost = evicted, remote.Name{}, nil, nil
 	if a.Local == a.Start || !slices.ContainsFunc(all, func(u listed) bool { return u.Base < min(first, a.Local) && u.logBytes > 0 }) {
 		h.State = h.WithStart(first) // no evicted record is left
 	}
@@ -122,10 +140,6 @@ func (a adopter) plan(ctx context.Context, all []listed, evicted []remote.Run, c
 	}
 	appendRuns(h, chain, now)
 	return plan, err
-}
-
-func (a adopter) hole(first, next int64) error {
-	return fmt.Errorf("%s/%s lacks intact objects of this partition for offsets %d to %d: restore them first", a.store, a.prefix, first, next-1)
 }
 
 // divide returns the survivor's runs up to its local start, and its recorded segments from there on.

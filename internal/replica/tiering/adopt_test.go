@@ -138,6 +138,7 @@ func (r *rig) fallBehind() (survivor partition.Survivor, revert func()) {
 	r.produce(12, 150)
 	r.settle()
 	written := r.batches
+	survivor.Upload = nil // as for a closed replica
 	return survivor, func() { revertDisk(); r.batches = written }
 }
 
@@ -163,6 +164,32 @@ func TestRecoveryKeepsWhatTheStoreLacks(t *testing.T) {
 				r.readAll(500)
 			})
 		}
+	}
+}
+
+func TestRecoveryUploadsWhatTheStoreLacks(t *testing.T) {
+	for _, lost := range [][2]int{{0, 1}, {1, 2}, {0, 2}} {
+		atBothLevels(t, func(t *testing.T, r *rig, _ bool) {
+			_, revert := r.fallBehind()
+			r.lose(r.segments()[lost[0]:lost[1]]...)
+			r.configure(func(s *partition.Settings) { s.Remote.CopyDisable = true })
+			revert()
+			r.start()
+			r.store.set("a", only("put", outage))
+			_, err := r.plan(r.p.Tier().Survivor())
+			prints(t, true)(errors.Is(err, errOutage))
+			r.store.set("a", nil)
+			_, err = r.plan(r.p.Tier().Survivor())
+			r.must(err)
+			plan, err := r.plan(r.p.Tier().Survivor())
+			prints(t, nil, 2*(lost[1]-lost[0]))(err, r.store.count("put"))
+			revert()
+			r.recoverWith(plan)
+			o, _ := r.p.Offsets()
+			prints(t, 0, 40)(o.Start, o.LastStable)
+			r.readAll(500)
+			r.checkObjects()
+		})
 	}
 }
 
