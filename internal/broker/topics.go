@@ -107,7 +107,7 @@ func (b *Broker) enoughFor(factor, live int) bool {
 // capacity is how many more replicas the nodes may be given.
 func (b *Broker) capacity() *cluster.Capacity {
 	v := b.Store.View()
-	return v.Capacity().TakeUnplaced(v)
+	return v.Capacity(b.Peers.All()...).TakeUnplaced(v)
 }
 
 // known counts the cluster's nodes, including those that are away.

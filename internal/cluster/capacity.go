@@ -1,21 +1,32 @@
 package cluster
 
-import "fmt"
+import (
+	"fmt"
+	"math"
+	"slices"
+)
 
 // Overcommit times Node.MaxReplicas is the most that a node opens. It can be over its limit because of
 // an operator's moves or an earlier release, or because it has less memory than before.
 const Overcommit = 2
 
-// Capacity is how many more replicas the registered nodes may be given (Node.MaxReplicas).
-type Capacity struct {
-	free      []int // by node
-	unlimited int   // nodes without a limit
-	pending   int   // replicas that are not placed yet
-	limit     int   // the lowest of a node
+// Vacancies is how many more replicas a node may get under a limit. 0 is no limit.
+func Vacancies(limit, held int) int {
+	if limit <= 0 {
+		return math.MaxInt32
+	}
+	return limit - held
 }
 
-// Capacity counts what is assigned.
-func (v *View) Capacity() *Capacity {
+// Capacity is how many more replicas the nodes may be given (Node.MaxReplicas).
+type Capacity struct {
+	up, down []int // by node
+	pending  int   // replicas that are not placed yet
+	limit    int   // the lowest of a node
+}
+
+// Capacity counts what is assigned. met are the last known registrations, for the nodes that are down.
+func (v *View) Capacity(met ...Node) *Capacity {
 	held := make(map[int32]int)
 	for _, a := range v.Assignments.All() {
 		if _, deleted := v.Deleted[a.TopicID]; !deleted {
@@ -24,17 +35,18 @@ func (v *View) Capacity() *Capacity {
 			}
 		}
 	}
-	c := new(Capacity)
+	c := &Capacity{limit: math.MaxInt}
+	add := func(to *[]int, id int32, limit, times int) {
+		if v.Wishes[id].State != WishDecommissioned {
+			*to, c.limit = append(*to, max(Vacancies(times*limit, held[id]), 0)), min(c.limit, Vacancies(limit, 0))
+		}
+	}
 	for id, n := range v.Nodes {
-		switch {
-		case v.Wishes[id].State == WishDecommissioned:
-		case n.MaxReplicas <= 0:
-			c.unlimited++
-		default:
-			c.free = append(c.free, max(n.MaxReplicas-held[id], 0))
-			if c.limit == 0 || n.MaxReplicas < c.limit {
-				c.limit = n.MaxReplicas
-			}
+		add(&c.up, id, n.MaxReplicas, 1)
+	}
+	for _, n := range met {
+		if _, up := v.Nodes[n.Node]; !up {
+			add(&c.down, n.Node, n.MaxReplicas, Overcommit)
 		}
 	}
 	return c
@@ -43,19 +55,17 @@ func (v *View) Capacity() *Capacity {
 // Take counts in so many partitions with so many replicas each, or says which limit they
 // exceed. The error is an ErrInvalidPartitions.
 func (c *Capacity) Take(partitions, factor int) error {
-	factor = min(factor, len(c.free)+c.unlimited) // the rest is for nodes that are away
-	fits, all := c.unlimited*partitions, 0
-	for _, free := range c.free {
-		fits, all = fits+min(free, partitions), all+free
+	for _, nodes := range [][]int{c.up, slices.Concat(c.up, c.down)} {
+		fits, all := 0, -c.pending
+		for _, free := range nodes {
+			fits, all = fits+min(free, partitions), all+free
+		}
+		if need := partitions * min(factor, len(nodes)); need > min(fits, all) {
+			return fmt.Errorf("%w: %d partitions need %d replicas, and the nodes have room for %d: the limit is %d replicas a node (--max-replicas, by default one for each 512 KiB of memory); add nodes or memory",
+				ErrInvalidPartitions, partitions, need, max(min(fits, all), 0), c.limit)
+		}
 	}
-	if c.unlimited == 0 {
-		fits = min(fits, all-c.pending)
-	}
-	if need := partitions * factor; need > fits {
-		return fmt.Errorf("%w: %d partitions need %d replicas, and the nodes have room for %d: the limit is %d replicas a node (--max-replicas, by default one for each 512 KiB of memory); add nodes or memory",
-			ErrInvalidPartitions, partitions, need, max(fits, 0), c.limit)
-	}
-	c.pending += partitions * factor
+	c.pending += partitions * min(factor, len(c.up))
 	return nil
 }
 

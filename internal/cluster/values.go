@@ -24,7 +24,7 @@ const (
 const (
 	StateReady    = "ready"
 	StateDraining = "draining"
-	StateFull     = "full" // its disk: it takes no records, leaderships or new replicas
+	StateFull     = "full" // its disk: it takes no records, and others are preferred for leaderships and new replicas
 )
 
 // Meta says which cluster this is.

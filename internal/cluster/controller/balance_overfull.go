@@ -11,7 +11,7 @@ func (w *world) moveUnopened() {
 	defer w.splitToFit()
 	for _, n := range w.order {
 		for _, g := range w.groups {
-			if n.opens(0) || w.budget <= 0 {
+			if !n.up || n.opens(0) || w.budget <= 0 {
 				break
 			}
 			if i := slices.Index(g.nodes, n); i >= 0 && !g.touched && !g.pinned && g.settled() && !w.fit(g, g.Replicas[i]) {

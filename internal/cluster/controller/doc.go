@@ -16,7 +16,8 @@
 //   - operate runs the operations in ops/. A drain or decommission becomes a desired node state in
 //     config/nodes/, which outlives it. A move or transfer becomes a placement. An operation that would
 //     cost a raft group its leader or its majority is refused with the reason.
-//   - place assigns new partitions, to shards if Options.ShardsPerNode allows it. It spreads replicas
+//   - place assigns new partitions, to shards if Options.ShardsPerNode allows it. It takes nodes by
+//     node.rank: ready, drained, full, down. Within a rank it spreads replicas
 //     over racks, then over nodes by count and by bytes, and evens out the preferred leaders. Nodes that
 //     the topic's creator has chosen are used once all of them are registered.
 //   - retireShards writes a tombstone for each empty shard.

@@ -11,9 +11,8 @@ import (
 
 // place assigns the partitions that have no assignment.
 func place(w *world) {
-	var placed [][]*node   // of the Place changes, in order
-	var absent [][]standIn // the same
-	first, room := len(w.changes), sync.OnceValue(w.view.Capacity)
+	var placed, leaders [][]*node // of the Place changes: their nodes, and the prefix of those that may lead
+	first, room := len(w.changes), sync.OnceValue(func() *cluster.Capacity { return w.view.Capacity(w.met...) })
 	shared := newSharing(w)
 	for _, name := range w.view.TopicNames() {
 		topic := w.view.Topics.Get(name)
@@ -28,7 +27,6 @@ func place(w *world) {
 				continue
 			}
 		}
-		standIns := sync.OnceValues(func() ([]standIn, bool) { return w.standIns(int(topic.Partitions-ever), factor) })
 		for index := range topic.Partitions {
 			tp := cluster.TopicPartition{Topic: name, Partition: index}
 			if a := w.find(tp); len(a.Replicas) > 0 {
@@ -56,47 +54,36 @@ func place(w *world) {
 				}
 				continue
 			}
-			others, ok := standIns()
-			if !ok {
-				w.blocked(whole, fmt.Sprintf("%d replicas need as many ready nodes, there are %d", factor, len(w.takers)))
-				break
-			}
+			w.markNeeded(int(topic.Partitions-index), factor)
 			if w.sharesGroups(name, topic) {
-				if !shared.place(tp, topic, others) {
+				if !shared.place(tp, topic) {
 					break
 				}
 				continue
 			}
-			chosen := w.choose(factor - len(others))
+			chosen := w.pick(factor, w.neighbours())
 			if chosen == nil {
-				w.blocked(whole, "too many ready nodes have as many replicas as their --max-replicas allows")
+				w.blocked(whole, tooFewNodes(factor))
 				break
 			}
-			for _, other := range others {
-				other.replicas++
-			}
-			placed, absent = append(placed, chosen), append(absent, others)
+			placed, leaders = append(placed, chosen), append(leaders, w.chooseLeader(chosen))
+			addLoad(chosen, 1, 0)
 			w.changes = append(w.changes, Change{
 				Kind: cluster.Place, TP: tp, Topic: topic, CounterRevision: w.ids.revision,
 				Assignment: cluster.Assignment{TopicID: topic.ID, Placement: cluster.Placement{Epoch: w.view.Meta.Epoch, Generation: 1}},
 			})
 		}
 	}
-	levelLeaders(w.takers, placed, 10*len(w.takers))
+	levelLeaders(w.takers, leaders, 10*len(w.takers))
 	for i := range w.changes[first:] {
 		c := &w.changes[first+i]
 		if c.Kind != cluster.Place {
 			continue
 		}
 		if len(c.Assignment.Replicas) == 0 {
-			w.neighbours().succeed(placed[0])
-			for _, n := range placed[0] {
-				c.Assignment.Replicas = append(c.Assignment.Replicas, cluster.Replica{Node: n.id, Incarnation: n.incarnation})
-			}
-			for _, s := range absent[0] {
-				c.Assignment.Replicas = append(c.Assignment.Replicas, cluster.Replica{Node: s.id, Incarnation: s.incarnation})
-			}
-			placed, absent = placed[1:], absent[1:]
+			w.neighbours().succeed(leaders[0])
+			c.Assignment.Replicas = replicasOn(placed[0])
+			placed, leaders = placed[1:], leaders[1:]
 		}
 		for j := range c.Assignment.Replicas { // in order: the counter never goes back
 			c.Assignment.Replicas[j].ID = w.ids.take()
@@ -106,28 +93,31 @@ func place(w *world) {
 	shared.write()
 }
 
+func tooFewNodes(factor int) string {
+	return fmt.Sprintf("%d replicas need as many nodes below their --max-replicas, and a majority of them up", factor)
+}
+
+// replicasOn returns replicas without ids.
+func replicasOn(nodes []*node) (replicas []cluster.Replica) {
+	for _, n := range nodes {
+		replicas = append(replicas, cluster.Replica{Node: n.id, Incarnation: n.incarnation})
+	}
+	return replicas
+}
+
 // placeWanted places a partition on the nodes that its topic's creator has
 // chosen, if they are there.
 func (w *world) placeWanted(tp cluster.TopicPartition, topic cluster.Topic) bool {
-	want := topic.Replicas[tp.Partition]
-	for _, id := range want {
+	var nodes []*node
+	for _, id := range topic.Replicas[tp.Partition] {
 		if n := w.nodes[id]; n == nil || !n.up {
 			w.blocked(tp, fmt.Sprintf("it is assigned to node %d, which is not registered; bring the node back, or delete the topic", id))
 			return false
 		}
+		nodes = append(nodes, w.nodes[id])
 	}
-	a := cluster.Assignment{TopicID: topic.ID, Placement: cluster.Placement{Epoch: w.view.Meta.Epoch, Generation: 1}}
-	for i, id := range want {
-		n := w.nodes[id]
-		a.Replicas = append(a.Replicas, cluster.Replica{Node: id, Incarnation: n.incarnation})
-		n.replicas++
-		if n.takes() {
-			n.rack.replicas++
-		}
-		if i == 0 {
-			n.leads++
-		}
-	}
+	addLoad(nodes, 1, 0)
+	a := cluster.Assignment{TopicID: topic.ID, Placement: cluster.Placement{Epoch: w.view.Meta.Epoch, Generation: 1, Replicas: replicasOn(nodes)}}
 	w.changes = append(w.changes, Change{
 		Kind: cluster.Place, TP: tp, Topic: topic, CounterRevision: w.ids.revision, Assignment: a,
 	})
@@ -148,41 +138,18 @@ func asWanted(want []int32, replicas []cluster.Replica) bool {
 	return true
 }
 
-// choose picks n nodes for a partition and counts it for them. The first is
-// the preferred leader. It returns nil if too few have room.
-func (w *world) choose(n int) []*node {
-	roomy := 0
-	for _, taker := range w.takers {
-		if taker.holds(1, 0) {
-			roomy++
-		}
+// chooseLeader puts the preferred leader first, and returns the prefix of chosen that is in the best state.
+func (w *world) chooseLeader(chosen []*node) []*node {
+	for chosen[len(chosen)-1].stateRank() > chosen[0].stateRank() {
+		chosen = chosen[:len(chosen)-1]
 	}
-	if roomy < n {
-		return nil
-	}
-	chosen := make([]*node, 0, n)
-	here := make([]int, w.racks) // replicas of this partition
 	near := w.neighbours()
-	for range n {
-		for _, n := range w.takers {
-			n.beside = near.sum(near.shared, n, chosen)
-		}
-		best := w.best(chosen, here, 1, 0)
-		chosen = append(chosen, best)
-		here[best.rack.index]++
-		best.replicas++
-		best.rack.replicas++
-	}
 	leader := slices.MinFunc(chosen, func(a, b *node) int {
 		return cmp.Or(cmp.Compare(a.leads, b.leads), cmp.Compare(near.sum(near.led, a, chosen), near.sum(near.led, b, chosen)))
 	})
 	at := slices.Index(chosen, leader)
 	chosen[0], chosen[at] = leader, chosen[0]
-	leader.leads++
 	near.add(chosen)
-	for _, n := range w.takers {
-		n.beside = 0
-	}
 	return chosen
 }
 
@@ -202,6 +169,9 @@ func (w *world) best(taken []*node, here []int, partitions int, bytes int64) (be
 // size, then the node with fewer replicas, with fewer partitions in common with
 // this one's other nodes, with fewer bytes.
 func before(a, b *node, here []int) bool {
+	if !a.takes() && (a.replicas == 0) != (b.replicas == 0) {
+		return b.replicas == 0 // an empty node that is out of service may never return
+	}
 	if a.rack != b.rack {
 		if x, y := here[a.rack.index], here[b.rack.index]; x != y {
 			return x < y

@@ -62,19 +62,21 @@ func newSharing(w *world) *sharing {
 
 // place puts a partition into a shard of the node that leads the fewest of its topic and has room. It
 // returns false if that has to wait.
-func (s *sharing) place(tp cluster.TopicPartition, topic cluster.Topic, others []standIn) bool {
+func (s *sharing) place(tp cluster.TopicPartition, topic cluster.Topic) bool {
 	s.count(tp.Topic)
+	factor := int(topic.ReplicationFactor)
+	ideal := s.pick(factor, nil)
 	var leader *node
 	var best *openShard
-	for rest := slices.Clone(s.takers); best == nil && len(rest) > 0; {
+	for rest := slices.DeleteFunc(slices.Clone(s.order), func(n *node) bool { return !n.up }); best == nil && len(rest) > 0; {
 		leader = slices.MinFunc(rest, func(a, b *node) int {
-			return cmp.Or(cmp.Compare(s.ofTopic[a], s.ofTopic[b]), cmp.Compare(a.leads, b.leads))
+			return cmp.Or(a.stateRank()-b.stateRank(), cmp.Compare(s.ofTopic[a], s.ofTopic[b]), cmp.Compare(a.leads, b.leads))
 		})
-		best = s.shardOf(leader, int(topic.ReplicationFactor), others)
+		best = s.shardOf(leader, factor, ideal)
 		rest = slices.DeleteFunc(rest, func(n *node) bool { return n == leader })
 	}
 	if best == nil {
-		s.blocked(cluster.TopicPartition{Topic: tp.Topic, Partition: -1}, "too many ready nodes have as many replicas as their --max-replicas allows")
+		s.blocked(cluster.TopicPartition{Topic: tp.Topic, Partition: -1}, tooFewNodes(factor))
 		return false
 	}
 	if best.touched { // its key is written for another reason
@@ -85,13 +87,7 @@ func (s *sharing) place(tp cluster.TopicPartition, topic cluster.Topic, others [
 	}
 	s.joins = append(s.joins, join{tp, topic, best, best.NextSlot + best.joined})
 	if best.size() > 0 { // an empty shard counts as one
-		for _, n := range best.nodes {
-			n.replicas++
-			if n.takes() {
-				n.rack.replicas++
-			}
-		}
-		leader.leads++
+		addLoad(best.nodes, 1, 0)
 	}
 	best.joined++
 	s.ofTopic[leader]++
@@ -99,18 +95,17 @@ func (s *sharing) place(tp cluster.TopicPartition, topic cluster.Topic, others [
 }
 
 // shardOf returns the emptiest usable shard that a node leads, or a new one, or nil if there is no room.
-func (s *sharing) shardOf(leader *node, factor int, others []standIn) (best *openShard) {
-	// A shard must span as many racks as a new one would.
-	usable, racks := 0, min(factor, s.countRacks(s.takers, func(n *node) bool { return n.holds(1, 0) }))
+func (s *sharing) shardOf(leader *node, factor int, ideal []*node) (best *openShard) {
+	usable := 0
 	for _, o := range s.open[leader] {
-		if s.usable(o, factor, others) && s.countRacks(o.nodes, (*node).takes) >= racks {
+		if len(o.nodes) == factor && s.usable(o, ideal) {
 			if usable++; s.available(o) && (best == nil || o.size() < best.size()) {
 				best = o
 			}
 		}
 	}
 	if best == nil || best.size() > 0 && usable < s.facts.ShardsPerNode {
-		return cmp.Or(s.create(leader, factor, others), best)
+		return cmp.Or(s.create(leader, factor, ideal), best)
 	}
 	return best
 }
@@ -123,11 +118,11 @@ func (s *sharing) available(o *openShard) bool {
 	return o.leader != nil || o.isNew || s.facts.Now.Sub(s.facts.Created[o.ID]) < firstElectionTimeout
 }
 
-// countRacks returns in how many racks the matching nodes are.
-func (w *world) countRacks(nodes []*node, match func(*node) bool) (racks int) {
+// countRacks returns in how many racks the ready ones of these nodes are.
+func (w *world) countRacks(nodes []*node) (racks int) {
 	w.here = append(w.here[:0], make([]int, w.racks)...)
 	for _, n := range nodes {
-		if match(n) && w.here[n.rack.index] == 0 {
+		if n.takes() && w.here[n.rack.index] == 0 {
 			w.here[n.rack.index], racks = 1, racks+1
 		}
 	}
@@ -147,48 +142,31 @@ func (s *sharing) count(topic string) {
 	}
 }
 
-// usable says whether a shard is on nodes that a new partition could be placed on.
-func (s *sharing) usable(o *openShard, factor int, others []standIn) bool {
-	if len(o.nodes) != factor || o.size() >= maxShardPartitions {
-		return false
+// usable says whether a shard has room, and is placed as well as a new one on the ideal nodes would be.
+func (s *sharing) usable(o *openShard, ideal []*node) bool {
+	worse, added := 0, 1
+	if o.size() == 0 && !o.isNew {
+		added = 0 // an empty shard counts as one
 	}
 	for i, n := range o.nodes {
-		r := o.Replicas[i]
-		standsIn := slices.ContainsFunc(others, func(other standIn) bool { return other.id == n.id && other.incarnation == r.Incarnation })
-		if !standsIn && !(n.takes() && s.live(r) && (n.holds(1, 0) || o.size() == 0)) {
+		if r := o.Replicas[i]; n.rank(added) == rankNever || r.Incarnation != n.incarnation || n.up && !s.live(r) {
 			return false
+		} else if ideal != nil {
+			worse += n.rank(added) - ideal[i].rank(1)
 		}
 	}
-	return true
+	return worse <= 0 && o.size() < maxShardPartitions && 2*s.lives(o.Replicas) > len(o.nodes) && s.countRacks(o.nodes) >= s.countRacks(ideal)
 }
 
-// create chooses the nodes of a new shard. It returns nil if too few have room.
-func (s *sharing) create(leader *node, factor int, others []standIn) *openShard {
-	if !leader.holds(1, 0) {
+// create chooses the nodes of a new shard. It returns nil if the shard would not be usable.
+func (s *sharing) create(leader *node, factor int, ideal []*node) *openShard {
+	nodes := s.pick(factor, nil, leader)
+	a := cluster.Placement{Epoch: s.view.Meta.Epoch, Generation: 1, Replicas: replicasOn(nodes)}
+	o := &openShard{raftGroup: &raftGroup{RaftGroup: cluster.RaftGroup{Placement: a, NextSlot: 1}, nodes: nodes}, isNew: true}
+	if !s.usable(o, ideal) {
 		return nil
 	}
-	nodes, here := []*node{leader}, make([]int, s.racks)
-	here[leader.rack.index]++
-	for len(nodes) < factor-len(others) {
-		n := s.best(nodes, here, 1, 0)
-		if n == nil {
-			return nil
-		}
-		nodes = append(nodes, n)
-		here[n.rack.index]++
-	}
-	a := cluster.Placement{Epoch: s.view.Meta.Epoch, Generation: 1}
-	for _, n := range nodes {
-		a.Replicas = append(a.Replicas, cluster.Replica{Node: n.id, Incarnation: n.incarnation})
-		n.replicas++
-		n.rack.replicas++
-	}
-	for _, other := range others {
-		other.replicas++
-		nodes, a.Replicas = append(nodes, other.node), append(a.Replicas, cluster.Replica{Node: other.id, Incarnation: other.incarnation})
-	}
-	leader.leads++
-	o := &openShard{raftGroup: &raftGroup{RaftGroup: cluster.RaftGroup{Placement: a, NextSlot: 1}, nodes: nodes}, isNew: true}
+	addLoad(nodes, 1, 0)
 	s.open[leader] = append(s.open[leader], o)
 	return o
 }

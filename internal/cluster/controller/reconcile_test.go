@@ -130,7 +130,7 @@ func TestTermOfAWinner(t *testing.T) {
 	if _, err := n.store.CreateTopic(t.Context(), "t", 100, 3, nil); err != nil {
 		t.Fatal(err)
 	}
-	testwait.True(t, "blocked is said", func() bool { return n.logs.has("3 replicas need as many ready nodes") })
+	testwait.True(t, "blocked is said", func() bool { return n.logs.has("3 replicas need as many nodes") })
 	register(t, c, n, 2, "i2")
 	register(t, c, n, 3, "i3")
 	v := n.sees(t, "every partition placed", assignments(100))

@@ -67,7 +67,7 @@ func (w *world) recover(id cluster.RaftGroupID, note cluster.Recovery, survivorN
 	}
 	want := max(int(view.Topics.Get(id.Topic()).ReplicationFactor), len(a.Replicas))
 	for _, n := range w.companions(len(view.PartitionsOf(id)), home, want-len(next.Replicas)) {
-		next.Replicas = append(next.Replicas, cluster.Replica{Node: n.Node, ID: ids.take(), Incarnation: n.Incarnation})
+		next.Replicas = append(next.Replicas, cluster.Replica{Node: n.id, ID: ids.take(), Incarnation: n.incarnation})
 	}
 	if len(next.Replicas) == 0 {
 		return Change{}, fmt.Errorf("no node is ready to take %s", id)
@@ -80,40 +80,22 @@ func (w *world) recover(id cluster.RaftGroupID, note cluster.Recovery, survivorN
 	}, nil
 }
 
-// companions are up to n ready nodes for new replicas beside the one at home:
-// those with room for so many partitions first, then those in other racks, then those that hold the fewest replicas.
-// Drained nodes follow, because nothing adds a missing replica later. Nodes that could not open all their replicas come last.
-func (w *world) companions(partitions int, home int32, n int) []cluster.Node {
-	view := w.view
-	excess := func(n cluster.Node) int { return max(partitions-w.nodes[n.Node].vacancies(), 0) }
-	holds := map[int32]int{}
-	for a := range view.RaftGroups() {
-		for _, r := range a.Replicas {
-			holds[r.Node]++
-		}
+// companions are up to count ready or drained nodes for new replicas beside the one at home. Replica limits
+// only rank them, because nothing adds a missing replica later.
+func (w *world) companions(partitions int, home int32, count int) (chosen []*node) {
+	here := make([]int, w.racks)
+	if n := w.nodes[home]; n != nil {
+		here[n.rack.index]++
 	}
-	var free []cluster.Node
-	for _, id := range view.NodeIDList() {
-		if node := w.nodes[id]; id != home && (node.takes() || node.wish == cluster.WishDrained && node.opens(partitions)) {
-			free = append(free, view.Nodes[id])
-		}
+	rank := func(n *node) []int {
+		return []int{max(partitions-cluster.Vacancies(cluster.Overcommit*n.maxReplicas, n.replicas), 0), n.stateRank(), max(partitions-n.vacancies(), 0), here[n.rack.index], n.replicas}
 	}
-	rank := func(n cluster.Node) int {
-		switch node := w.nodes[n.Node]; {
-		case !node.opens(partitions):
-			return 2
-		case !node.takes():
-			return 1
-		}
-		return 0
-	}
-	racks := map[string]int{view.Nodes[home].Rack: 1}
-	var chosen []cluster.Node
-	for len(chosen) < n && len(free) > 0 {
-		slices.SortStableFunc(free, func(a, b cluster.Node) int {
-			return cmp.Or(rank(a)-rank(b), excess(a)-excess(b), cmp.Compare(racks[a.Rack], racks[b.Rack]), cmp.Compare(holds[a.Node], holds[b.Node]), cmp.Compare(a.Node, b.Node))
-		})
-		racks[free[0].Rack]++
+	free := slices.DeleteFunc(slices.Clone(w.order), func(n *node) bool {
+		return n.id == home || !n.takes() && !(n.up && n.wish == cluster.WishDrained && n.opens(partitions))
+	})
+	for len(chosen) < count && len(free) > 0 {
+		slices.SortFunc(free, func(a, b *node) int { return cmp.Or(slices.Compare(rank(a), rank(b)), cmp.Compare(a.id, b.id)) })
+		here[free[0].rack.index]++
 		chosen, free = append(chosen, free[0]), free[1:]
 	}
 	return chosen

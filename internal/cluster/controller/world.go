@@ -31,6 +31,7 @@ type node struct {
 	leaving     string
 	away        bool  // what leaves, leaves because the node is away
 	index       int   // in world.order, for neighbours
+	needed      bool  // see markNeeded
 	beside      int32 // partitions that it shares with those chosen so far, while one is placed
 }
 
@@ -44,16 +45,11 @@ func (n *node) holds(partitions int, bytes int64) bool {
 }
 
 // vacancies returns how many more partitions the node's --max-replicas allows.
-func (n *node) vacancies() int {
-	if n.maxReplicas == 0 {
-		return math.MaxInt
-	}
-	return n.maxReplicas - n.replicas - n.reserved
-}
+func (n *node) vacancies() int { return cluster.Vacancies(n.maxReplicas, n.replicas+n.reserved) }
 
 // opens reports whether the node would open all its replicas with so many more partitions.
 func (n *node) opens(partitions int) bool {
-	return n.maxReplicas == 0 || n.replicas+partitions <= cluster.Overcommit*n.maxReplicas
+	return partitions <= cluster.Vacancies(cluster.Overcommit*n.maxReplicas, n.replicas)
 }
 
 // rack counts what its nodes that take replicas hold together. A node that is
@@ -66,13 +62,15 @@ type rack struct {
 
 // world is a view indexed for planning. Plan builds one, and the planners update it in turn.
 type world struct {
-	view   *cluster.View
-	facts  Facts
-	ids    *idSource
-	nodes  map[int32]*node
-	order  []*node // sorted by id
-	takers []*node // those that accept new replicas
-	racks  int
+	view       *cluster.View
+	facts      Facts
+	ids        *idSource
+	nodes      map[int32]*node
+	order      []*node // sorted by id
+	takers     []*node // those that accept new replicas
+	candidates []*node // those whose disks are known, also if they are down and not in order
+	met        []cluster.Node
+	racks      int
 
 	groups     []*raftGroup            // partitions' own raft groups in the order of partitions, then the shards
 	solos      map[string][]*raftGroup // partitions' own raft groups by topic, sorted by index
@@ -102,6 +100,7 @@ func newWorld(view *cluster.View, facts Facts) *world {
 	w.findPartitions()
 	w.findGroups()
 	w.findNodes()
+	w.findCandidates()
 	w.readStatus()
 	w.count()
 	return w
@@ -137,7 +136,10 @@ func (w *world) findNodes() {
 	for _, g := range w.groups {
 		from := len(all)
 		for _, r := range g.Replicas {
-			all = append(all, at(r.Node))
+			n := at(r.Node)
+			if all = append(all, n); !n.up {
+				n.incarnation = r.Incarnation
+			}
 		}
 		g.nodes = slices.Clip(all[from:])
 	}
@@ -156,6 +158,25 @@ func (w *world) findNodes() {
 			}
 		}
 	}
+}
+
+// findCandidates gives the nodes that are down their last known disk and limit.
+func (w *world) findCandidates() {
+	if w.facts.Met != nil {
+		w.met = w.facts.Met()
+	}
+	w.candidates = slices.Clone(w.order)
+	for _, reg := range w.met {
+		n := w.nodes[reg.Node]
+		if n == nil {
+			n = &node{id: reg.Node, rack: &rack{index: w.racks}}
+			w.candidates, w.racks = append(w.candidates, n), w.racks+1
+		}
+		if !n.up {
+			n.incarnation, n.maxReplicas = reg.Incarnation, reg.MaxReplicas
+		}
+	}
+	w.candidates = slices.DeleteFunc(w.candidates, func(n *node) bool { return !n.up && n.incarnation == "" })
 }
 
 // count adds up what nodes and racks hold.
@@ -198,11 +219,10 @@ func (w *world) findTakers() {
 	}
 }
 
-// addLoad adds partitions and bytes to the totals of the replicas' nodes.
-func (w *world) addLoad(replicas []cluster.Replica, partitions int, bytes int64) {
-	w.nodes[replicas[0].Node].leads += partitions
-	for _, r := range replicas {
-		n := w.nodes[r.Node]
+// addLoad adds partitions and bytes to the totals of a raft group's nodes.
+func addLoad(nodes []*node, partitions int, bytes int64) {
+	nodes[0].leads += partitions
+	for _, n := range nodes {
 		n.replicas += partitions
 		n.bytes += bytes
 		if n.takes() {
@@ -234,17 +254,19 @@ func (w *world) reportOnce(c Change) {
 func (w *world) replace(g *raftGroup, replicas []cluster.Replica, reason string) cluster.Placement {
 	c := g.change(cluster.Replace, reason)
 	c.CounterRevision = w.ids.revision
+	nodes := make([]*node, len(replicas))
 	for i := range replicas {
+		n := w.nodes[replicas[i].Node]
+		nodes[i] = n
 		if replicas[i].ID == 0 {
 			replicas[i].ID = w.ids.take()
 			c.NewIDs++
-			n := w.nodes[replicas[i].Node]
 			n.room -= g.bytes
 			w.noteArrival(n)
 		}
 	}
-	w.addLoad(g.Replicas, -g.weight(), -g.bytes)
-	w.addLoad(replicas, g.weight(), g.bytes)
+	addLoad(g.nodes, -g.weight(), -g.bytes)
+	addLoad(nodes, g.weight(), g.bytes)
 	next := c.Placement()
 	next.Replicas, next.Initial, next.Former = replicas, slices.Clone(g.Bootstrap()), g.former()
 	next.Epoch, next.Generation = max(w.view.Meta.Epoch, g.Epoch), g.Generation+1

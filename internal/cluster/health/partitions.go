@@ -4,12 +4,21 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+
+	"github.com/raftsman/raftsman/internal/cluster"
 )
 
 // unplaced finds partitions that the winner has not given any replicas.
 func unplaced(in *Input) (found []Finding) {
 	var why groups
-	tooLarge, room := make(map[string]error), sync.OnceValue(in.View.Capacity)
+	var met []cluster.Node
+	up := 0
+	for _, n := range in.Nodes {
+		if met = append(met, n.Node); n.Registered && n.Wish != cluster.WishDecommissioned {
+			up++
+		}
+	}
+	tooLarge, room := make(map[string]error), sync.OnceValue(func() *cluster.Capacity { return in.View.Capacity(met...) })
 	for i := range in.Partitions {
 		p := &in.Partitions[i]
 		if len(p.Replicas) > 0 || in.View.IsBroken(p.TP()) {
@@ -17,7 +26,7 @@ func unplaced(in *Input) (found []Finding) {
 		}
 		a, foreign := in.View.Assignments.Lookup(p.TP())
 		_, dead := in.View.Deleted[a.TopicID]
-		need, ready := int(in.View.Topics.Get(p.Topic).ReplicationFactor), in.ready()
+		need := int(in.View.Topics.Get(p.Topic).ReplicationFactor)
 		exceeds, asked := tooLarge[p.Topic]
 		if t := in.View.Topics.Get(p.Topic); !asked {
 			capacity := *room()
@@ -30,9 +39,9 @@ func unplaced(in *Input) (found []Finding) {
 				fmt.Sprintf("if you can lose that topic's records: etcdctl del %sassignments/%s", in.Base, p.TP()))
 		case exceeds != nil:
 			why.add(p, exceeds.Error(), "add nodes, or delete the topic, which destroys the records of all its partitions: raftsman topic delete "+p.Topic)
-		case need > ready:
-			why.add(p, fmt.Sprintf("%d replicas need as many ready nodes, there are %d", need, ready),
-				"start or add nodes, or undrain some (raftsman node list); or create the topic again with fewer replicas, which destroys the records of all its partitions")
+		case need > up:
+			why.add(p, fmt.Sprintf("%d replicas need as many nodes with room, and a majority of them up; %d %s up", need, up, isAre(up)),
+				"start or add nodes (raftsman node list); or create the topic again with fewer replicas, which destroys the records of all its partitions")
 		default:
 			why.add(p, "the controller has not placed them yet",
 				"wait a few seconds; if it persists, check for a controller: raftsman cluster status")
