@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // ErrExceeded is wrapped by every refusal.
@@ -142,6 +144,8 @@ func (b *Budget) Admit(n int64, p Priority) error {
 		b.log.Warn("a memory budget is used up, so requests that need more of it are refused", "do", "remove what is unused, or raise "+b.flag,
 			"budget", b.name, "used", used, "limit", limit, "refusals", refusals)
 	}
-	return fmt.Errorf("%w: %d of this node's %d bytes for %s are in use, and the request needs %d; remove what is unused, or raise %s",
+	err := fmt.Errorf("%w: %d of this node's %d bytes for %s are in use, and the request needs %d; remove what is unused, or raise %s",
 		ErrExceeded, used, limit, b.name, n, b.flag)
+	jobs.Budget.Note(b.log, b, err)
+	return err
 }

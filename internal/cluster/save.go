@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // keepSaved saves the view when it has changed, at most once a SaveInterval,
@@ -21,7 +23,9 @@ func (s *Store) keepSaved(ctx context.Context) {
 			}
 		}
 		began := s.opts.Clock.Now()
+		jobs.StateFile.Begin(s.opts.Logger, s)
 		err := s.Save()
+		jobs.StateFile.Note(s.opts.Logger, s, err)
 		if err != nil && !failed {
 			s.opts.Logger.Error("cannot write the local copy of the metadata", "do", "check the disk; this node cannot restart without etcd", "err", err)
 		}

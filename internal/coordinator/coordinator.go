@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
@@ -203,9 +204,13 @@ const reloadDelay = time.Second
 func (c *Coordinator) Run(ctx context.Context) {
 	c.opts.Metrics.enter(over, loading)
 	defer c.enter(over)
+	defer jobs.Coordinator.Note(c.log, c, nil)
+	defer jobs.SkippedRecords.Note(c.log, c, nil)
 	for ctx.Err() == nil {
 		loadedAt := c.opts.Now()
+		jobs.Coordinator.Begin(c.log, c)
 		m, err := c.load(ctx)
+		jobs.Coordinator.Note(c.log, c, err)
 		switch {
 		case errors.Is(err, ErrTermOver) || ctx.Err() != nil:
 			return

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // load returns a machine that knows what the log holds. Errors: those of Scan.
@@ -29,6 +30,7 @@ func (c *Coordinator) load(ctx context.Context) (*group.Machine, error) {
 			return
 		}
 		if unread++; unread == 1 {
+			jobs.SkippedRecords.Note(c.log, c, err)
 			c.log.Warn("skipped an unreadable consumer group record", "offset", s.Offset, "err", err)
 		}
 	})

@@ -3,12 +3,14 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/raftsman/raftsman/internal/coordinator/group"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/record"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
@@ -300,6 +302,7 @@ const largeInterval = 10 * time.Second
 // allow: nothing that clients do makes them smaller.
 func (t *term) tooLarge(writes []*group.Write) {
 	t.c.opts.Metrics.tooLarge.Add(float64(len(writes)))
+	jobs.GroupSize.Note(t.c.log, t.c, fmt.Errorf("group %q exceeds %d bytes", writes[0].Group, t.c.opts.Log.MaxBatch()))
 	if t.now.Sub(t.warned) < largeInterval {
 		return
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
 )
 
@@ -108,6 +109,8 @@ func clusterJSON(w http.ResponseWriter, r *http.Request, opts Options) {
 		text(w, http.StatusInternalServerError, "can't encode the cluster as JSON")
 		return
 	}
+	// The reason for a freeze can name a topic's key.
+	buf = *bytes.NewBufferString(MaskFor(r.Context(), opts.Access.Gate, new(cluster.View)).Text(buf.String()))
 	if nonce := r.Header.Get(discovery.HeaderNonce); nonce != "" && opts.Sign != nil {
 		if signature := opts.Sign(nonce, buf.Bytes()); signature != "" {
 			w.Header().Set(discovery.HeaderSignature, signature)

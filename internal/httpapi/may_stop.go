@@ -19,7 +19,7 @@ type MayStop struct {
 	Ignored []string `json:"ignored,omitempty"` // the permanent obstacles
 }
 
-func mayStop(r *http.Request, o Operator) (any, error) {
+func mayStop(r *http.Request, o Operator, mask *health.Mask) (any, error) {
 	id, err := strconv.ParseInt(r.PathValue("id"), 10, 32)
 	if err != nil || !slices.ContainsFunc(o.Snapshot().Nodes, func(n health.Node) bool { return n.Node.Node == int32(id) }) {
 		return nil, refusal(http.StatusNotFound, fmt.Sprintf("node %.20q is unknown", r.PathValue("id")), "see raftsman node list")
@@ -32,6 +32,7 @@ func mayStop(r *http.Request, o Operator) (any, error) {
 	status, remedy := http.StatusConflict, "wait until the other nodes are up and have caught up: raftsman cluster health"
 	var reasons []string
 	for _, obstacle := range o.StopObstacles(result.Node) {
+		obstacle.What = mask.Text(obstacle.What)
 		if obstacle.Permanent && ignore {
 			result.Ignored = append(result.Ignored, obstacle.What)
 			continue

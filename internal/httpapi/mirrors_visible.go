@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 )
 
-const hiddenName = "(hidden)"
+const hiddenName = health.Hidden
 
 var nameInText = regexp.MustCompile(`[A-Za-z0-9._-]*[A-Za-z0-9_-]`)
 

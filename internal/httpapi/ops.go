@@ -96,19 +96,25 @@ func operator(mux routes, opts Options) {
 			})
 		})
 	}
-	read("/health.json", func(*http.Request) (any, error) { return o.Health(), nil })
+	mask := func(r *http.Request) *health.Mask { return MaskFor(r.Context(), opts.Access.Gate, o.View()) }
+	opMask := func(r *http.Request) *health.Mask { return OpMaskFor(r.Context(), opts.Access.Gate, o.View()) }
+	read("/health.json", func(r *http.Request) (any, error) {
+		report := o.Health()
+		report.Findings = mask(r).Findings(report.Findings)
+		return report, nil
+	})
 	read("/nodes", func(*http.Request) (any, error) { return o.Snapshot().Nodes, nil })
-	read("/nodes/{id}/may-stop", func(r *http.Request) (any, error) { return mayStop(r, o) })
+	read("/nodes/{id}/may-stop", func(r *http.Request) (any, error) { return mayStop(r, o, mask(r)) })
 	read("/partitions", func(r *http.Request) (any, error) { return partitions(r, o.Snapshot(), opts.Access.Gate) })
 	read("/shards", func(*http.Request) (any, error) { return health.Shards(o.View()), nil })
-	read("/ops", func(*http.Request) (any, error) { return operations(o.View()), nil })
-	read("/ops/{id}", func(r *http.Request) (any, error) { return operation(o.View(), r.PathValue("id")) })
+	read("/ops", func(r *http.Request) (any, error) { return operations(o.View(), opMask(r)), nil })
+	read("/ops/{id}", func(r *http.Request) (any, error) { return operation(o.View(), r.PathValue("id"), opMask(r)) })
 	read("/level", func(*http.Request) (any, error) { return o.View().Levels(false), nil })
 	read("/rebalance", func(*http.Request) (any, error) {
 		return Switch{Paused: &o.View().Rebalance.Paused}, nil
 	})
-	read("/cluster/resize/{size}", func(r *http.Request) (any, error) { return planResize(r, o) })
-	write("POST /cluster/resize/{size}", http.StatusOK, func(r *http.Request) (any, error) { return startResize(r, o) })
+	read("/cluster/resize/{size}", func(r *http.Request) (any, error) { return planResize(r, o, mask(r)) })
+	write("POST /cluster/resize/{size}", http.StatusOK, func(r *http.Request) (any, error) { return startResize(r, o, mask(r)) })
 	write("POST /ops", http.StatusCreated, func(r *http.Request) (any, error) { return create(r, o) })
 	write("POST /ops/{id}/cancel", http.StatusOK, func(r *http.Request) (any, error) { return cancel(r, o) })
 	write("PUT /rebalance", http.StatusOK, func(r *http.Request) (any, error) {
@@ -123,19 +129,21 @@ func operator(mux routes, opts Options) {
 	})
 }
 
-func operations(v *cluster.View) []Operation {
+func operations(v *cluster.View, mask *health.Mask) []Operation {
 	all := make([]Operation, 0, len(v.Ops))
 	for _, id := range health.OpIDs(v.Ops) {
-		all = append(all, Operation{id, v.Ops[id]})
+		id, op := mask.Op(id, v.Ops[id])
+		all = append(all, Operation{id, op})
 	}
 	return all
 }
 
-func operation(v *cluster.View, id string) (any, error) {
+func operation(v *cluster.View, id string, mask *health.Mask) (any, error) {
 	op, ok := v.Ops[id]
 	if !ok {
 		return nil, fmt.Errorf("operation %.100q: %w", id, cluster.ErrOpUnknown)
 	}
+	id, op = mask.Op(id, op)
 	return Operation{id, op}, nil
 }
 
@@ -182,7 +190,7 @@ func cancel(r *http.Request, o Operator) (any, error) {
 	if err := o.CancelOp(r.Context(), id); err != nil {
 		return nil, err
 	}
-	found, err := operation(o.View(), id)
+	found, err := operation(o.View(), id, nil)
 	if errors.Is(err, cluster.ErrOpUnknown) { // its key has just gone
 		return Operation{ID: id, Op: cluster.Op{Cancel: true}}, nil
 	}

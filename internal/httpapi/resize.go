@@ -11,7 +11,7 @@ import (
 )
 
 // planResize refuses with 409 if waiting can help, and with 422 if it cannot.
-func planResize(r *http.Request, o Operator) (health.Resize, error) {
+func planResize(r *http.Request, o Operator, mask *health.Mask) (health.Resize, error) {
 	size, err := strconv.ParseInt(r.PathValue("size"), 10, 32)
 	if err != nil || size < 1 {
 		return health.Resize{}, refusal(http.StatusBadRequest, fmt.Sprintf("%.20q is not a number of nodes", r.PathValue("size")), "use 1 or more")
@@ -22,14 +22,14 @@ func planResize(r *http.Request, o Operator) (health.Resize, error) {
 		if refused.Permanent {
 			status = http.StatusUnprocessableEntity
 		}
-		return plan, refusal(status, refused.What, refused.Remedy)
+		return plan, refusal(status, mask.Cause(refused.What), refused.Remedy)
 	}
 	return plan, err
 }
 
 // startResize submits the operations that a resize lacks, and returns the plan with their ids.
-func startResize(r *http.Request, o Operator) (any, error) {
-	plan, err := planResize(r, o)
+func startResize(r *http.Request, o Operator, mask *health.Mask) (any, error) {
+	plan, err := planResize(r, o, mask)
 	if err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/budget"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/tracing"
 )
 
@@ -314,6 +315,7 @@ func (s *Server) accept(l Listener) error {
 			}
 			// Out of descriptors, or the peer has gone: try again, slower each time.
 			backoff = min(max(2*backoff, 5*time.Millisecond), time.Second)
+			jobs.Connections.Note(s.log, s, err)
 			s.log.Warn("can't accept a kafka connection", "listener", l.Name, "err", err, "retry_in", backoff)
 			select {
 			case <-time.After(backoff):
@@ -358,6 +360,7 @@ func (s *Server) start(l Listener, nc net.Conn, inside *auth.Caller) {
 		nc.Close()
 		if full {
 			s.metrics.rejected.WithLabelValues("limit").Inc()
+			jobs.Connections.Note(s.log, s, fmt.Errorf("the Kafka port is at its limit, with %d open", others))
 			if s.noise.allow("limit") {
 				s.log.Warn("kafka connection refused: too many are open", "remote", c.remote, "open", others, "limit", s.opts.Limits.MaxConnections)
 			}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/replica/partition"
@@ -22,7 +23,7 @@ import (
 
 const (
 	compactRetry    = 5 * time.Second
-	compactRetryMax = 5 * time.Minute
+	compactRetryMax = 30 * time.Second
 )
 
 // Compactor carries out the compactions that leaders have decided for the replicas
@@ -153,6 +154,7 @@ func (c *Compactor) try(ctx context.Context, key compactionKey, job compactionJo
 	c.mu.Unlock()
 	wanted := p.Compactor().KeyMemory()
 	if wanted == 0 {
+		jobs.Compaction.Note(c.Logger, key, nil)
 		return
 	}
 	memory := c.memoryFor(wanted)
@@ -161,10 +163,18 @@ func (c *Compactor) try(ctx context.Context, key compactionKey, job compactionJo
 	}
 	defer c.memory.Release(memory)
 	began := time.Now()
+	jobs.Compaction.Begin(c.Logger, key)
 	stats, more, err := p.Compactor().Compact(ctx, partition.CompactLimits{
 		Memory: memory,
-		Wait:   func(ctx context.Context, bytes int) error { return c.pace.Wait(ctx, int64(bytes)) },
+		Wait: func(ctx context.Context, bytes int) error {
+			defer jobs.Compaction.Begin(c.Logger, key)
+			return c.pace.Wait(ctx, int64(bytes))
+		},
 	})
+	if err != nil {
+		err = fmt.Errorf("%s/%d: %w", p.Topic(), key.id.Index, err)
+	}
+	jobs.Compaction.NoteWhile(c.Logger, key, err, func() bool { _, open := c.Replicas.byReplica(key.id, key.replica); return open })
 	if ctx.Err() != nil || !more && err == nil {
 		return
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
@@ -60,6 +61,7 @@ func (r *Manager) followCopies(s successors, search bool) bool {
 		r.copies.failedAt = time.Now()
 		r.log.Error("cannot keep or remove earlier copies of partitions that were split off or merged, retrying", "do", "check the disk", "err", err)
 	}
+	jobs.Cleanup.Note(r.log, "copies", err)
 	done = done && err == nil
 	r.copies.searchedAll = r.copies.searchedAll || fresh && done
 	return done

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
@@ -29,7 +30,14 @@ func (r *Manager) purgeClosed(v *cluster.View) (pending bool) {
 	for _, f := range r.storedWhere(func(f replicaFile) bool { return f.raftGroup().IsShard() && r.open[f.Replica] == nil }) {
 		c := r.closedShards[f.Replica]
 		reserved := time.Since(c.failedAt) >= purgeRetry && r.exclusively(f, func() {
-			if err := r.purge(v, f, &c); err != nil {
+			err := r.purge(v, f, &c)
+			jobs.Cleanup.NoteWhile(r.log, f.Replica, err, func() bool {
+				r.mu.Lock()
+				defer r.mu.Unlock()
+				_, stored := r.onDisk[f.Replica]
+				return stored && r.open[f.Replica] == nil
+			})
+			if err != nil {
 				r.log.Warn("cannot remove deleted topics from a closed shard, retrying", f.raftGroup().LogAttrs("replica", f.Replica, "err", err)...)
 				c.failedAt, pending = time.Now(), true
 			}

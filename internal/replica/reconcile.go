@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 	"github.com/raftsman/raftsman/pkg/replication"
 )
@@ -219,6 +221,10 @@ func (r *Manager) end(id cluster.RaftGroupID, err error) {
 	if isNew {
 		r.log.Error("replica can't be opened or removed, retrying", id.LogAttrs("err", err)...)
 	}
+	if err != nil {
+		err = fmt.Errorf("%s: %w", id, err)
+	}
+	jobs.Replica.Note(r.log, id, err)
 }
 
 // runSteps runs steps concurrently, waits for them, and reports whether any failed.
@@ -236,6 +242,7 @@ func (r *Manager) runSteps(ctx context.Context, steps []step) bool {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
+			jobs.Replica.Begin(r.log, s.id)
 			var err error
 			if ctx.Err() == nil {
 				err = s.run()

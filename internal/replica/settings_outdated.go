@@ -1,12 +1,14 @@
 package replica
 
 import (
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
 
@@ -61,6 +63,13 @@ func (r *Manager) CompareSettings(peers cluster.Stamp, isolated bool) (own clust
 		}
 	}
 	a.compared.Store(&next)
+	var held error
+	if a.stalled() {
+		held = errors.New("the process is paused again and again, or its clock keeps jumping")
+	} else if isolated || v.Source == cluster.SourceDisk {
+		held = errors.New("the node cannot confirm its settings without etcd")
+	}
+	jobs.Deletions.Note(r.log, nil, held)
 	return a.changed, missed
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/featurelevel"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/testkit/expect"
 )
 
@@ -75,4 +76,18 @@ func TestUnreadableSettingsDeleteNothing(t *testing.T) {
 	expect.That(with(values{"min.compaction.lag.ms": "long"}, nil, nil)).Is(t, true, false)
 	expect.That(with(values{}, values{"log.cleaner.delete.retention.ms": "long"}, nil)).Is(t, true, false)
 	expect.That(with(values{"delete.retention.ms": "1"}, values{"log.cleaner.delete.retention.ms": "long"}, nil)).Is(t, true, true)
+}
+
+func TestRepeatedPausesAreReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &Manager{log: jobs.Attach(slog.New(slog.DiscardHandler)), view: func() *cluster.View { return &cluster.View{Source: cluster.SourceEtcd} }}
+		after := func(seconds ...time.Duration) int {
+			for _, s := range seconds {
+				time.Sleep(s * time.Second)
+				r.CompareSettings(cluster.Stamp{}, false)
+			}
+			return len(jobs.Problems(r.log))
+		}
+		expect.That(after(1, 60, 1), after(4, 1, 4, 1), after(1, 1, 1)).Is(t, 0, 1, 0)
+	})
 }

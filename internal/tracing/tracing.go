@@ -22,6 +22,8 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // closeLimit is what Close takes for spans that were not sent yet.
@@ -159,6 +161,7 @@ type told struct {
 // ExportSpans implements sdk.SpanExporter. The SDK would print errors by itself.
 func (e *told) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
 	err := e.SpanExporter.ExportSpans(ctx, spans)
+	jobs.Traces.Note(e.log, nil, err)
 	if e.lost.Swap(err != nil) == (err != nil) {
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/budget"
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
@@ -60,8 +61,12 @@ const reloadDelay = time.Second
 // Run coordinates until ctx ends or the term is over, and returns when nothing runs any more.
 func (c *Coordinator) Run(ctx context.Context) {
 	defer c.enter(nil, true)
+	defer jobs.Coordinator.Note(c.Logger, c, nil)
+	defer jobs.SkippedRecords.Note(c.Logger, c, nil)
 	for ctx.Err() == nil {
+		jobs.Coordinator.Begin(c.Logger, c)
 		s, err := c.load(ctx)
+		jobs.Coordinator.Note(c.Logger, c, err)
 		switch {
 		case errors.Is(err, coordinator.ErrTermOver) || ctx.Err() != nil:
 			return
@@ -83,6 +88,7 @@ func (c *Coordinator) load(ctx context.Context) (*session, error) {
 	err := coordinator.Scan(ctx, c.Log, c.Term, func(r coordinator.Stored) {
 		switch id, state, err := txn.Decode(r.Key, r.Value); {
 		case err != nil:
+			jobs.SkippedRecords.Note(c.Logger, c, err)
 			c.Logger.Error("skipped an unreadable transaction record", "do", "look for open transactions: raftsman txn list", "offset", r.Offset, "err", err)
 		case state.Known():
 			s.ids[id] = &entry{State: state}

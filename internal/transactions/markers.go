@@ -2,6 +2,7 @@ package transactions
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/peers"
 	"github.com/raftsman/raftsman/internal/coordinator"
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/replica/partition"
 )
 
@@ -31,6 +33,11 @@ func idOf(p txn.Partition) peers.PartitionID {
 // mark implements Options.Mark.
 func (m *Manager) mark(ctx context.Context, marker partition.Marker, partitions []txn.Partition) error {
 	began, connected, told := time.Now(), time.Now(), false
+	defer func() {
+		if told {
+			jobs.Markers.Note(m.Logger, marker.ProducerID, nil)
+		}
+	}()
 	for pause := coordinator.MinPause; len(partitions) > 0; pause = min(2*pause, coordinator.MaxPause) {
 		changed := m.Changes.Wait()
 		if partitions = m.markOnce(ctx, marker, partitions); len(partitions) == 0 {
@@ -46,6 +53,7 @@ func (m *Manager) mark(ctx context.Context, marker partition.Marker, partitions 
 		})
 		if len(partitions) > 0 && !told && time.Since(began) > slowMarkers {
 			told = true
+			jobs.Markers.Note(m.Logger, marker.ProducerID, fmt.Errorf("%s/%d does not take the marker of producer %d", partitions[0].Topic, partitions[0].Index, marker.ProducerID))
 			m.Logger.Warn("a transaction waits for a partition to take its marker", "do", "raftsman cluster health",
 				"producer", marker.ProducerID, "topic", partitions[0].Topic, "partition", partitions[0].Index, "partitions", len(partitions))
 		}

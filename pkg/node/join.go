@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
 	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 	"github.com/raftsman/raftsman/internal/cluster/join"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -68,6 +69,7 @@ func Serve(ctx context.Context, cfg Config, j Join, run func(*Node, context.Cont
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
+	cfg.Logger = jobs.Attach(cfg.Logger) // the embedded etcd reports too
 	id, ok, err := Whose(vfs.OS, cfg.DataDir)
 	if err != nil && !ok {
 		return err

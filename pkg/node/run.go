@@ -125,6 +125,7 @@ func (n *Node) parts() []part {
 		{"reports to peers", loop(n.reporter.Run)},
 		{"monitor", loop(func(ctx context.Context) { n.monitor.Run(ctx, n.kafka, n.broker.IsLedElsewhere) })},
 		{"health", loop(n.admin.WatchHealth)},
+		{"modes", loop(n.watchModes)},
 		{"integrity", loop(n.integrity.Run)},
 		{"compaction", loop(n.compactor.Run)},
 		{"tiered storage", loop(n.tiering.Run)},

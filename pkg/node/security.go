@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 	"github.com/raftsman/raftsman/internal/cluster/seed"
 	"github.com/raftsman/raftsman/internal/dial"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
@@ -241,7 +242,8 @@ func (n *Node) reportSecurity(ctx context.Context) {
 	}
 	var told cluster.NodeSecurity
 	for pace.Sleep(ctx, time.Second) == nil {
-		if err := n.store.RecordEnforcement(ctx); err != nil {
+		err := n.store.RecordEnforcement(ctx)
+		if jobs.Enforcement.Note(n.log, nil, err); err != nil {
 			n.log.Debug("cannot record whether security is enforced; retrying", "err", err)
 		}
 		if now := n.registeredSecurity(); now != told {

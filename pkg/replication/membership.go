@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // Target is the membership that a group shall reach. Targets are ordered by
@@ -94,7 +96,8 @@ func (g *Group) moveMembership(ctx context.Context) {
 	if step.kind == stepWait {
 		return // tend pokes
 	}
-	if err := g.take(step, target); err != nil {
+	err := g.take(step, target)
+	if jobs.Membership.Note(g.log, g, err); err != nil {
 		if ctx.Err() == nil {
 			g.log.Warn("membership step failed, retrying", "step", step.kind, "of", step.replica, "err", err)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/storage/lineage"
 )
 
@@ -151,6 +152,7 @@ func (h *Host) saveHistory(ctx context.Context) {
 		if err != nil && !failing {
 			h.cfg.Logger.Warn("the disk history can't be saved; a rollback may go unnoticed until it can", "err", err)
 		}
+		jobs.StateFile.Note(h.cfg.Logger, h, err)
 		failing = err != nil
 	}
 }

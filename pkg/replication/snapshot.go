@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 var keySnapshotIndex = []byte("SnapshotIndex")
@@ -156,7 +158,10 @@ func (h *Host) snapshotLoop(ctx context.Context) {
 			slots <- struct{}{}
 			wg.Go(func() {
 				defer func() { <-slots }()
-				if err := g.Snapshot(); err != nil && ctx.Err() == nil && !noSpace(err) { // who found none says so
+				jobs.Snapshot.Begin(g.log, g)
+				err := g.Snapshot()
+				jobs.Snapshot.Note(g.log, g, err)
+				if err != nil && ctx.Err() == nil && !noSpace(err) { // who found none says so
 					g.log.Warn("snapshot failed, the log can't be released; retrying", "err", err)
 				}
 			})

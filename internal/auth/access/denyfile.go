@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/auth"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/textio"
 )
@@ -85,10 +86,12 @@ func (g *Gate) Run(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
+		jobs.DenyFile.Begin(g.opts.Logger, nil)
 		err := g.readDenyFile()
 		if err != nil && !failed {
 			g.opts.Logger.Error("cannot read the deny file; keeping its previous content", "err", err)
 		}
+		jobs.DenyFile.Note(g.opts.Logger, nil, err)
 		failed = err != nil
 	}
 }

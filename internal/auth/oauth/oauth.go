@@ -23,11 +23,13 @@ import (
 	"github.com/MicahParks/keyfunc/v3"
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pki"
 )
 
 const (
 	refreshEvery = 5 * time.Minute
+	retryEvery   = 15 * time.Second
 	// refreshPause is the least time between two fetches: anybody can send a token with an unknown key id.
 	refreshPause = 2 * time.Second
 	fetchTimeout = 5 * time.Second
@@ -123,7 +125,11 @@ func (v *Verifier) Run(ctx context.Context) {
 		if err != nil && !failed && ctx.Err() == nil {
 			v.log.Warn("cannot fetch the token issuer's keys; keeping the known ones", "do", "check --oauth-jwks-url and --oauth-ca", "err", err)
 		}
-		failed = err != nil
+		jobs.TokenKeys.Note(v.log, nil, err)
+		next := refreshEvery
+		if failed = err != nil; failed {
+			next = retryEvery
+		}
 		for _, done := range waiting {
 			close(done)
 		}
@@ -131,7 +137,7 @@ func (v *Verifier) Run(ctx context.Context) {
 		earliest := time.After(v.pause)
 		select {
 		case <-ctx.Done():
-		case <-time.After(refreshEvery):
+		case <-time.After(next):
 		case done := <-v.wanted:
 			waiting = append(waiting, done)
 		}

@@ -1,6 +1,7 @@
 package servecmd
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -24,7 +26,9 @@ import (
 func (n *nodeFlags) reloader(cmd *cobra.Command, from cmdutil.Origins) func(*node.Node) error {
 	began := settingsOf(cmd.Flags(), from)
 	log, level := n.cfg.Logger, n.cfg.LogLevel
-	return func(running *node.Node) error {
+	return func(running *node.Node) (err error) {
+		var pending error
+		defer func() { jobs.Reload.Note(log, nil, cmp.Or(err, pending)) }()
 		var fresh nodeFlags
 		again := &cobra.Command{Use: cmd.Use}
 		fresh.bind(again.Flags())
@@ -42,6 +46,7 @@ func (n *nodeFlags) reloader(cmd *cobra.Command, from cmdutil.Origins) func(*nod
 		level.Set(l)
 		log.Info("reloaded the settings", "log_level", fresh.logLevel)
 		if waiting := changed(began, settingsOf(again.Flags(), from)); len(waiting) > 0 {
+			pending = fmt.Errorf("a restart is needed for %v", waiting)
 			log.Warn("some changed settings need a restart", "settings", waiting)
 		}
 		return running.ReloadSecurity(fresh.cfg.Security.ACLReportOnly)

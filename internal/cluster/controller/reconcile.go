@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/pkg/election"
 )
@@ -72,11 +73,16 @@ type term struct {
 func (t *term) run(ctx context.Context) error {
 	wake, cancel := t.store.SubscribeTo(cluster.Layout | cluster.Reports)
 	defer cancel()
+	defer jobs.Controller.Note(t.logger, t, nil)
+	defer jobs.Blocked.Note(t.logger, t, nil)
 	backoff := pace.Backoff{Min: minBackoff, Max: maxBackoff}
 	for ctx.Err() == nil && t.valid() {
 		wait, began := forgetInterval, time.Now()
 		if view := t.store.View(); t.ready(view) {
-			switch rev, err := t.round(ctx, view); {
+			jobs.Controller.Begin(t.logger, t)
+			rev, err := t.round(ctx, view)
+			jobs.Controller.Note(t.logger, t, err)
+			switch {
 			case ctx.Err() != nil:
 				return nil
 			case errors.Is(err, cluster.ErrFenced):
@@ -119,6 +125,7 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 	}
 	var changes []Change
 	blocked := map[string]bool{}
+	var obstacle error
 	now := time.Now()
 	t.watchAway(view, now)
 	maps.DeleteFunc(t.created, func(_ cluster.RaftGroupID, at time.Time) bool { return now.Sub(at) >= firstElectionTimeout })
@@ -143,12 +150,15 @@ func (t *term) round(ctx context.Context, view *cluster.View) (rev int64, err er
 			continue
 		}
 		line := c.String()
-		blocked[line] = true
+		if blocked[line] = true; obstacle == nil {
+			obstacle = errors.New(line)
+		}
 		if !t.blocked[line] {
 			t.logger.Warn("blocked", factsOf(c)...)
 		}
 	}
 	t.blocked = blocked
+	jobs.Blocked.Note(t.logger, t, obstacle)
 	if len(changes) == 0 {
 		return 0, nil
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -80,6 +81,7 @@ func (c *Client) findEtcdLater(ctx context.Context) {
 		case <-time.After(lookupPause):
 		}
 		found, err := lookUpEtcd(ctx, c.opts.DiscoverySRV)
+		jobs.EtcdLookup.Note(c.opts.Logger, nil, err)
 		if err != nil {
 			continue
 		}

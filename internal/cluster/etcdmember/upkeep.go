@@ -17,6 +17,8 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 const (
@@ -80,6 +82,7 @@ func (m *Membership) Run(ctx context.Context) error {
 		case <-next.C:
 		}
 		busy, err := m.upkeep(ctx, cli)
+		jobs.EtcdMembers.Note(m.log, nil, err)
 		switch {
 		case ctx.Err() != nil:
 			return nil

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // Condition is what a node has measured of itself and its links, and tells its peers each second.
@@ -33,6 +34,8 @@ type Condition struct {
 	OpenTransaction *OpenTransaction `json:"open_transaction,omitempty"`
 	// Erasure is nil while its write-ahead log keeps --wal-max-age.
 	Erasure *LateErasure `json:"erasure,omitempty"`
+	// Jobs are its background jobs that keep failing, and its fallback modes.
+	Jobs []jobs.Problem `json:"jobs,omitempty"`
 	// StatusError is why its status can't be written to etcd, which answers.
 	StatusError string `json:"status_error,omitempty"`
 	// Settings is the newest change of a topic's or the brokers' configuration that it knows.

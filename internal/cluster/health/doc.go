@@ -6,6 +6,8 @@
 // log, and the same answer for the same input. They see the cluster as the node
 // does that was asked: a node which is cut off calls the others away.
 //
+// A Mask hides the names that a reader may not describe. Every route applies it to what it takes from here.
+//
 // A finding's Kind is for programs and does not change; docs/reference/health.md
 // lists all kinds, with their severity and what to do.
 package health

@@ -93,6 +93,7 @@ func Assess(in Input) Report {
 		frozen, unknown, unplaced, leaderless, blocked, nodesAway, links, nodesOdd, overloaded, clocks, wishes, lagging, wiped, rolledBack, splits,
 		etcdAway, noWinner, disk, unreported, transactions, lateErasures, brokenKeys, invalidConfigs, outdatedSettings, operations, paused, fragile, racks, versions, security, auditLogs,
 		storeIdentities, storeClone, storeProblems, mirrorProblems, pausedMirrors, blockedLetters, scarceShares,
+		jobProblems,
 	} {
 		r.Findings = append(r.Findings, check(&in)...)
 	}

@@ -46,6 +46,9 @@ func TestScripts(t *testing.T) {
 					w = newWorld()
 					continue
 				}
+				if line == "health" {
+					checkMasked(t, w.input())
+				}
 				for out := range strings.Lines(w.do(t, line)) {
 					got.WriteString("\t" + out)
 				}

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/metricset"
 )
 
@@ -84,7 +85,7 @@ func (w *Writer) blocked(now time.Time) map[string]health.BlockedLetters {
 			p, _ := errors.AsType[problem](j.err)
 			groups[j.group] = groups[j.group].Add(health.BlockedLetters{
 				Group: j.group, Letters: count(ranges), Seconds: int64(now.Sub(j.failingSince).Seconds()),
-				Partition: fmt.Sprintf("%s/%d", j.p.Topic(), j.p.Identity().Index), Cause: fmt.Sprintf("%.500s", j.err), Remedy: p.remedy,
+				Partition: fmt.Sprintf("%s/%d", j.p.Topic(), j.p.Identity().Index), Cause: jobs.Shorten(j.err.Error(), 500), Remedy: p.remedy,
 			})
 		}
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
+	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
@@ -66,10 +68,11 @@ func (d *Dashboard) authorized(path string, next http.HandlerFunc) http.HandlerF
 type viewer struct {
 	gate   *access.Gate
 	caller auth.Caller
+	view   func() *cluster.View
 }
 
 func (d *Dashboard) viewer(ctx context.Context) *viewer {
-	return &viewer{d.opts.Gate, auth.CallerOf(ctx)}
+	return &viewer{d.opts.Gate, auth.CallerOf(ctx), d.opts.View}
 }
 
 func (v *viewer) sees(op auth.Operation, r auth.Resource) bool {
@@ -91,11 +94,28 @@ func (v *viewer) filter() func(items) items {
 
 func (v *viewer) items(all items) items {
 	visible := make(items, len(all))
+	var mask *health.Mask
+	if !v.gate.Super(&v.caller) {
+		mask = health.NewMask(v.view(), func(r auth.Resource) bool { return v.sees(auth.Describe, r) })
+	}
 	for key, value := range all {
 		kind, rest, _ := strings.Cut(key, "/")
 		topic, _, _ := strings.Cut(rest, "/")
 		var row TopicRow
 		switch {
+		case kind == "cluster":
+			var o Overview
+			if visible[key] = value; json.Unmarshal(value, &o) == nil && len(o.Health.Findings) > 0 { // a freeze is a finding too
+				o.Frozen, o.Health.Findings = mask.Text(o.Frozen), mask.Findings(o.Health.Findings)
+				visible.put(key, o)
+			}
+		case kind == "op" && !v.sees(auth.Alter, auth.Cluster()):
+			var op OpRow
+			if json.Unmarshal(value, &op) == nil {
+				op.ID, op.Op = mask.Op(op.ID, op.Op)
+				op.Title = health.Title(op.Op)
+				visible.put("op/"+op.ID, op)
+			}
 		case kind != "topic" && kind != "p":
 			visible[key] = value
 		case !v.sees(auth.Describe, auth.Topic(topic)):

@@ -20,7 +20,7 @@ import (
 type clusters struct{ g *Gateway }
 
 // GetStatus implements the service.
-func (h clusters) GetStatus(context.Context, *connect.Request[v1.GetStatusRequest]) (*connect.Response[v1.GetStatusResponse], error) {
+func (h clusters) GetStatus(ctx context.Context, _ *connect.Request[v1.GetStatusRequest]) (*connect.Response[v1.GetStatusResponse], error) {
 	report, s := h.g.backend.Health(), h.g.backend.Snapshot()
 	resp := &v1.GetStatusResponse{
 		Cluster: report.Cluster, ClusterId: h.g.backend.ClusterID(), State: string(report.State), Winner: winner(s.View),
@@ -35,7 +35,7 @@ func (h clusters) GetStatus(context.Context, *connect.Request[v1.GetStatusReques
 			resp.UnderReplicated++
 		}
 	}
-	for _, f := range report.Findings {
+	for _, f := range httpapi.MaskFor(ctx, h.g.gate, s.View).Findings(report.Findings) {
 		resp.Findings = append(resp.Findings, &v1.Finding{Kind: f.Kind, Severity: string(f.Severity), What: f.What, Remedy: f.Do, Since: stamp(f.Since)})
 	}
 	return connect.NewResponse(resp), nil
@@ -144,11 +144,12 @@ func (g *Gateway) operate(ctx context.Context, op cluster.Op) (*v1.Operation, er
 type operations struct{ g *Gateway }
 
 // ListOperations implements the service.
-func (h operations) ListOperations(_ context.Context, req *connect.Request[v1.ListOperationsRequest]) (*connect.Response[v1.ListOperationsResponse], error) {
-	all := h.g.backend.View().Ops
+func (h operations) ListOperations(ctx context.Context, req *connect.Request[v1.ListOperationsRequest]) (*connect.Response[v1.ListOperationsResponse], error) {
+	v := h.g.backend.View()
+	all, mask := v.Ops, httpapi.OpMaskFor(ctx, h.g.gate, v)
 	resp := &v1.ListOperationsResponse{}
 	for _, id := range health.OpIDs(all) {
-		if op := all[id]; !req.Msg.Active || !op.State.Final() {
+		if id, op := mask.Op(id, all[id]); !req.Msg.Active || !op.State.Final() {
 			resp.Operations = append(resp.Operations, operation(id, &op))
 		}
 	}
@@ -156,12 +157,13 @@ func (h operations) ListOperations(_ context.Context, req *connect.Request[v1.Li
 }
 
 // GetOperation implements the service.
-func (h operations) GetOperation(_ context.Context, req *connect.Request[v1.GetOperationRequest]) (*connect.Response[v1.GetOperationResponse], error) {
+func (h operations) GetOperation(ctx context.Context, req *connect.Request[v1.GetOperationRequest]) (*connect.Response[v1.GetOperationResponse], error) {
 	op, ok := h.g.backend.View().Ops[req.Msg.Id]
 	if !ok {
 		return nil, refuse(connect.CodeNotFound, "there is no operation %.250q; OperationService.ListOperations lists them", req.Msg.Id)
 	}
-	return connect.NewResponse(&v1.GetOperationResponse{Operation: operation(req.Msg.Id, &op)}), nil
+	id, op := httpapi.OpMaskFor(ctx, h.g.gate, h.g.backend.View()).Op(req.Msg.Id, op)
+	return connect.NewResponse(&v1.GetOperationResponse{Operation: operation(id, &op)}), nil
 }
 
 func operation(id string, op *cluster.Op) *v1.Operation {

@@ -14,6 +14,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
@@ -147,7 +148,10 @@ func (s *Service) unsecured(v *cluster.View) []int32 {
 func (s *Service) Run(ctx context.Context) {
 	var failing time.Time
 	for {
-		switch err := s.upkeep(ctx); {
+		jobs.Certificate.Begin(s.creds.Logger, nil)
+		err := s.upkeep(ctx)
+		jobs.Certificate.Note(s.creds.Logger, nil, err)
+		switch {
 		case err == nil:
 			failing = time.Time{}
 		case failing.IsZero():

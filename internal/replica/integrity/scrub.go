@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/pace"
 	"github.com/raftsman/raftsman/internal/replica"
@@ -79,7 +80,9 @@ func (s *scrubber) replica(ctx context.Context, o *replica.LocalPartition) error
 	}
 	q := seglog.DigestRequest{From: at.Start, To: at.HighWatermark, MaxBytes: scrubChunk}
 	for q.From < q.To {
+		jobs.Scrub.Begin(s.log, nil)
 		d, start, err := o.Partition.Storage().Digest(q)
+		jobs.Scrub.Note(s.log, nil, nil)
 		switch {
 		case err != nil:
 			return err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // Each node measures its own condition and sends it to its peers with its diskReport. That
@@ -124,6 +125,7 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Co
 	own.Store = m.storeProblems(now)
 	own.Mirrors = m.MirrorProblems(now)
 	own.Shares = m.ShareProblems()
+	own.Jobs = jobs.Problems(m.Logger)
 	own.Settings, own.SettingsOutdated = m.compareSettings(now)
 	own.NotReady = m.Readiness() != nil
 	if m.EtcdState != nil {
@@ -177,8 +179,7 @@ func (c *condition) noteStatus(err error, now time.Time) (began bool) {
 }
 
 func detail(err error) string {
-	text := err.Error()
-	return text[:min(len(text), maxDetail)]
+	return jobs.Shorten(err.Error(), maxDetail)
 }
 
 // Blocked lists the replicas here that take no records, the gravest first.

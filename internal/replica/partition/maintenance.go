@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/storage/seglog"
 )
 
@@ -55,7 +56,9 @@ func (m *maintainer) run(ctx context.Context) {
 			}
 		}
 		for _, ext := range append(due, m.group.machine.changes()...) {
-			if err := m.group.opened().Propose(nil, ext).Error(); err != nil {
+			jobs.Retention.Begin(m.group.logger, m)
+			err := m.group.opened().Propose(nil, ext).Error()
+			if jobs.Retention.Note(m.group.logger, m, err); err != nil {
 				break // leadership is lost; the next leader plans again
 			}
 		}

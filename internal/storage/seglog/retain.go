@@ -36,6 +36,7 @@ func (l *Log) SetStart(offset int64) {
 // of upTo, the State of a durable manifest, or had been replaced by compaction
 // when that was taken; those that a Pin holds go when it is closed.
 func (l *Log) RemoveObsolete(upTo State) error {
+	l.retryRemovals()
 	named := make(map[segmentKey]bool, len(upTo.Segments))
 	for _, info := range upTo.Segments {
 		named[info.key()] = true
@@ -89,11 +90,7 @@ func (l *Log) reap() (err error) {
 	l.w.tails.discard(chunks)
 	for _, s := range gone {
 		l.forget(s)
-		for _, name := range []string{s.name, s.indexPath()} {
-			if e := l.fs.Remove(name); e != nil && !errors.Is(e, fs.ErrNotExist) {
-				err = errors.Join(err, fmt.Errorf("remove obsolete segment: %w", e))
-			}
-		}
+		err = errors.Join(err, l.removeFile(s.name), l.removeFile(s.indexPath()))
 	}
 	return err
 }
@@ -288,6 +285,7 @@ func (p *Pin) Close() error {
 
 // unpin takes back one pin of each segment, and removes what nothing holds any more.
 func (l *Log) unpin(segs iter.Seq[extent]) error {
+	l.retryRemovals()
 	l.mu.Lock()
 	reap := false
 	for x := range segs {

@@ -1,10 +1,13 @@
 package wal
 
 import (
+	"fmt"
 	"maps"
 	"math"
 	"slices"
 	"time"
+
+	"github.com/raftsman/raftsman/internal/jobs"
 )
 
 // copyForward copies what is live in the oldest file to the head, when that is
@@ -160,6 +163,9 @@ const warnAgain = 10 * time.Minute
 // tooSmallLocked says, now and then, that the limit is too small for what the
 // groups keep.
 func (l *Log) tooSmallLocked(live, credit int64) {
+	if used := l.usedLocked(); used > l.opts.SizeLimit {
+		jobs.WALSize.Note(l.opts.Logger, nil, fmt.Errorf("it has %d of %d bytes", used, l.opts.SizeLimit))
+	}
 	if l.usedLocked() <= l.opts.SizeLimit || time.Since(l.warned) < warnAgain {
 		return
 	}

@@ -1,0 +1,55 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/raftsman/raftsman/internal/cluster/seed"
+	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/pace"
+)
+
+const modeInterval = 10 * time.Second
+
+// watchModes reports to health the states that no job runs into by itself.
+func (n *Node) watchModes(ctx context.Context) {
+	c := &n.cfg
+	var off []error
+	if c.ScrubRate <= 0 {
+		off = append(off, errors.New("--scrub-rate 0 leaves corruption undetected until it is read"))
+	}
+	if c.RaftStore == RaftStoreBoltDB && c.WALMaxAge > 0 {
+		off = append(off, errors.New("--wal-max-age has no effect with --raft-store boltdb"))
+	}
+	jobs.Safeguard.Note(n.log, nil, errors.Join(off...))
+	for pace.Sleep(ctx, modeInterval) == nil {
+		jobs.Loops.NoteWhile(n.log, nil, n.Alive(), func() bool { return n.Alive() != nil })
+		jobs.FeatureLevel.Note(n.log, nil, fits(n.store.View()))
+		jobs.EtcdAlarm.Note(n.log, nil, n.etcdAlarms(ctx))
+		for _, file := range []string{c.Security.JoinSecretFile, c.Security.GatewaySecretFile} {
+			if file != "" && c.Security.Enabled {
+				jobs.Secret.Note(n.log, file, seed.Secret(file).Check())
+			}
+		}
+	}
+}
+
+// etcdAlarms reads a member's status, because listing the alarms is a write to etcd's log.
+func (n *Node) etcdAlarms(ctx context.Context) error {
+	if !n.store.Connected() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, modeInterval)
+	defer cancel()
+	// An outage has its own finding. If etcd denies the request, an alarm shows through the writes that fail.
+	status, _ := etcdserverpb.NewMaintenanceClient(n.etcd.Client.ActiveConnection()).Status(ctx, &etcdserverpb.StatusRequest{})
+	if alarms := slices.DeleteFunc(status.GetErrors(), func(e string) bool { return !strings.Contains(e, "alarm:") }); len(alarms) > 0 {
+		return errors.New(strings.TrimSpace(slices.Min(alarms)))
+	}
+	return nil
+}
