@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 	"github.com/raftsman/raftsman/internal/replica/partition"
@@ -52,7 +53,7 @@ func (o *Service) planAdoptions(ctx context.Context, s *SurvivorState, prefer bo
 	})
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	checking, cancel := context.WithTimeout(ctx, storeTimeout)
+	checking, cancel := dial.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	unusable := o.Tiering.CheckStore(checking, v.TieredStorage.ID)
 	found, planned := make([]UploadedRecords, len(members)), make([]*partition.Adoption, len(members))

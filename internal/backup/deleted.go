@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
@@ -101,7 +102,7 @@ func (s *source) whileExisting(ctx context.Context, topics []Topic, step func(co
 	if running.Err() != nil {
 		return errTopicDeleted
 	}
-	last, cancel := context.WithTimeout(ctx, askTimeout) // the cluster may be down
+	last, cancel := dial.WithTimeout(ctx, askTimeout) // the cluster may be down
 	defer cancel()
 	if errors.Is(s.checkExisting(last, topics...), errTopicDeleted) {
 		return errTopicDeleted

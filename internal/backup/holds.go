@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/coordinator/txn"
+	"github.com/raftsman/raftsman/internal/dial"
 )
 
 const stateTopic = "__transaction_state"
@@ -23,7 +24,7 @@ var errNoHolds = errors.New("the server cannot hold commits back, as only raftsm
 // askNodes sends each node its own request, all at once. It returns the responses that came, and
 // why the others did not.
 func askNodes[R kmsg.Response](ctx context.Context, s *source, nodes []int32, request func() kmsg.Request) (all []R, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup

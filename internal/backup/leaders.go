@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/dial"
 )
 
 const (
@@ -140,7 +142,7 @@ func (s *source) listOffsets(ctx context.Context, node int32, led []topicPartiti
 		last := &req.Topics[len(req.Topics)-1]
 		last.Partitions = append(last.Partitions, p)
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	answer, err := req.RequestWith(ctx, s.broker(node))
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
@@ -35,7 +36,7 @@ func (b *Broker) awaitStore(ctx context.Context) error {
 	if err := v.TieringLevel(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeWait)
+	ctx, cancel := dial.WithTimeout(ctx, storeWait)
 	defer cancel()
 	err := v.StoreAgreed()
 	_, _ = b.Store.WaitFor(ctx, func(v *cluster.View) bool { // after a timeout, err names the node

@@ -1,4 +1,5 @@
-// Package dial is where all connections to the Kafka and HTTP ports of nodes are made.
+// Package dial is where all connections to the Kafka and HTTP ports of nodes are made. It also looks up
+// names for all connections, so that slow DNS does not count against a timeout: see Lookup and WithTimeout.
 package dial
 
 import (
@@ -8,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -16,23 +16,18 @@ import (
 // Func opens a connection to an address.
 type Func = func(ctx context.Context, addr string) (net.Conn, error)
 
-// TCP gives up after a timeout; 0: when its context ends.
-func TCP(timeout time.Duration) Func {
-	d := net.Dialer{Timeout: timeout, KeepAlive: 15 * time.Second}
-	return func(ctx context.Context, addr string) (net.Conn, error) { return d.DialContext(ctx, "tcp", addr) }
-}
-
-func withNetwork(open Func) func(context.Context, string, string) (net.Conn, error) {
+// WithNetwork gives a dialer the signature that net/http and franz-go expect.
+func WithNetwork(open Func) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, _, addr string) (net.Conn, error) { return open(ctx, addr) }
 }
 
 // Kafka returns a client whose connections open makes.
 func Kafka(open Func, opts ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append([]kgo.Opt{kgo.Dialer(withNetwork(open)), kgo.DisableClientMetrics()}, opts...)...)
+	return kgo.NewClient(append([]kgo.Opt{kgo.Dialer(WithNetwork(open)), kgo.DisableClientMetrics()}, opts...)...)
 }
 
 // HTTP returns a transport whose connections open makes. The caller may tune it before its first use.
-func HTTP(open Func) *http.Transport { return &http.Transport{DialContext: withNetwork(open)} }
+func HTTP(open Func) *http.Transport { return &http.Transport{DialContext: WithNetwork(open)} }
 
 // URL returns the URL of a path on a node. addr is HOST:PORT, or a URL with http or https.
 func URL(addr, path string) (string, error) {

@@ -30,6 +30,7 @@ import (
 	"github.com/raftsman/raftsman/internal/broker"
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/mirror/copier"
 	"github.com/raftsman/raftsman/internal/mirror/offsets"
 	"github.com/raftsman/raftsman/internal/mirror/source"
@@ -148,7 +149,7 @@ func (s *Service) connect(ctx context.Context, m cluster.Mirror) (*kgo.Client, e
 
 // probe says why this node cannot copy from a mirror's source.
 func (s *Service) probe(ctx context.Context, m cluster.Mirror) error {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	client, err := s.connect(ctx, m)
 	if err != nil {

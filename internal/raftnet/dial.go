@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/storage/identity"
 )
 
@@ -111,7 +112,15 @@ func (p *peer) tryDial(class Class, slot byte) (*conn, error) {
 	if p.timeouts.Load()%3 == 2 {
 		limit = max(limit, handshakeTimeout)
 	}
-	dialling, stop := context.WithTimeout(p.ctx, limit)
+	withTimeout := dial.WithTimeout
+	select {
+	case <-p.dialled:
+		if class == Control { // its failure marks the peer as down, which must not wait for DNS
+			withTimeout = context.WithTimeout
+		}
+	default:
+	}
+	dialling, stop := withTimeout(p.ctx, limit)
 	defer stop()
 	nc, err := o.Dial(dialling, addr)
 	if err != nil {

@@ -93,7 +93,7 @@ func (c *conn) hearMark(payload []byte) error {
 }
 
 // AwaitFirstDials returns when each known peer has been dialled once, successfully or not,
-// or when ctx ends. A dial takes at most Options.PingTimeout, plus Witness.Check.
+// or when ctx ends. A dial takes at most Options.PingTimeout, plus a look-up and Witness.Check.
 func (n *Net) AwaitFirstDials(ctx context.Context) {
 	for _, p := range n.allPeers() {
 		select {

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/textio"
 )
 
@@ -93,13 +94,14 @@ type compiled struct {
 // client reads schemas from the registry's HTTP API.
 type client struct {
 	http                         *http.Client
-	base                         string // without credentials
+	timeout                      time.Duration // of a request
+	base                         string        // without credentials
 	user, password, passwordFile string
 }
 
 // fetch gets and compiles a schema.
 func (c *client) fetch(ctx context.Context, name Name) (*compiled, error) {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	root, err := c.get(ctx, name.path())
 	if err != nil {
@@ -205,6 +207,8 @@ func (c *client) get(ctx context.Context, path string) (source, error) {
 }
 
 func (c *client) request(ctx context.Context, path string) (status int, body []byte, err error) {
+	ctx, cancel := dial.WithTimeout(ctx, c.timeout)
+	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+path, nil)
 	if err != nil {
 		return 0, nil, err

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/textio"
 )
@@ -59,7 +60,7 @@ func New(c Config) (*Registry, error) {
 	if _, err := api.currentPassword(); err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}
+	transport := &http.Transport{DialContext: dial.WithNetwork(dial.TCP(requestTimeout)), Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}
 	if c.CA != "" {
 		pool, err := pki.ReadPool(textio.ExpandHome(c.CA))
 		if err != nil {
@@ -67,8 +68,9 @@ func New(c Config) (*Registry, error) {
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool}
 	}
+	api.timeout = requestTimeout
 	api.http = &http.Client{
-		Transport: transport, Timeout: requestTimeout,
+		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	return newRegistry(api), nil

@@ -213,7 +213,7 @@ func TestLogin(t *testing.T) {
 	} {
 		r, err := New(c)
 		if err == nil {
-			r.client.http.Timeout = 0 // the machine may be busy
+			r.client.timeout = time.Hour // the machine may be busy
 			err = decodeValue(t, r, id, "02").Err
 		}
 		if text := fmt.Sprint(err); (err == nil) != (want == "") || !strings.Contains(text, want) || strings.Contains(text, "hunter2") {

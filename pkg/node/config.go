@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -508,8 +509,7 @@ func (c *Config) setDefaults() {
 		c.FS = vfs.OS
 	}
 	if c.Dial == nil {
-		var d net.Dialer
-		c.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return d.DialContext(ctx, "tcp", addr) }
+		c.Dial = dial.TCP(0)
 	}
 	if c.Listen == nil {
 		c.Listen = net.Listen

@@ -12,6 +12,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
 	"github.com/raftsman/raftsman/internal/cluster/join"
 	"github.com/raftsman/raftsman/internal/cluster/seed"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -117,7 +118,7 @@ func (e *entry) certificate(client *seed.Client) (generation int64, ok bool) {
 func (e *entry) refresh(ctx context.Context, client *seed.Client, clusterID string, generation int64) (found seed.Found) {
 	quick := *client
 	quick.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, refreshDialTimeout)
+		ctx, cancel := dial.WithTimeout(ctx, refreshDialTimeout)
 		defer cancel()
 		return client.Dial(ctx, addr)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
 
@@ -16,7 +17,7 @@ const recheckTimeout = 10 * time.Second
 // openUnsecured refuses a node without a certificate if the cluster enforces security, and ends
 // it if it learns that later. A node that has never seen security enforced does not wait for etcd.
 func (n *Node) openUnsecured(stop, ctx context.Context) error {
-	wait, cancel := context.WithTimeout(stop, recheckTimeout)
+	wait, cancel := dial.WithTimeout(stop, recheckTimeout)
 	defer cancel()
 	v, err := n.store.WaitFor(wait, func(v *cluster.View) bool { return v.Source == cluster.SourceEtcd || !v.EnforcesSecurity() })
 	if err != nil {

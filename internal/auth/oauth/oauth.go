@@ -23,6 +23,7 @@ import (
 	"github.com/MicahParks/keyfunc/v3"
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pki"
 )
@@ -69,11 +70,12 @@ func CheckURL(text string) error {
 
 // Verifier is safe for concurrent use.
 type Verifier struct {
-	cfg    Config
-	cache  string
-	log    *slog.Logger
-	client *http.Client  // belongs to Run
-	pause  time.Duration // refreshPause, but in tests
+	cfg     Config
+	cache   string
+	log     *slog.Logger
+	client  *http.Client  // belongs to Run
+	timeout time.Duration // of a fetch
+	pause   time.Duration // refreshPause, but in tests
 
 	keys   atomic.Pointer[keyfunc.Keyfunc]
 	outage atomic.Bool        // the last fetch brought no key set
@@ -97,7 +99,7 @@ func New(cfg Config, cache string, log *slog.Logger) (*Verifier, error) {
 
 // loadClient reads Config.CA. After an error the previous client stays in use.
 func (v *Verifier) loadClient() error {
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+	transport := &http.Transport{DialContext: dial.WithNetwork(dial.TCP(fetchTimeout)), Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
 	if v.cfg.CA != "" {
 		pool, err := pki.ReadPool(v.cfg.CA)
 		if err != nil {
@@ -105,7 +107,8 @@ func (v *Verifier) loadClient() error {
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: pool}
 	}
-	v.client = &http.Client{Transport: transport, Timeout: fetchTimeout, CheckRedirect: func(r *http.Request, via []*http.Request) error {
+	v.timeout = fetchTimeout
+	v.client = &http.Client{Transport: transport, CheckRedirect: func(r *http.Request, via []*http.Request) error {
 		if len(via) > maxRedirects {
 			return fmt.Errorf("the JWKS endpoint redirects more than %d times", maxRedirects)
 		}
@@ -174,6 +177,8 @@ func (v *Verifier) source() string {
 }
 
 func (v *Verifier) fetch(ctx context.Context) ([]byte, error) {
+	ctx, cancel := dial.WithTimeout(ctx, v.timeout)
+	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, v.cfg.JWKSURL, nil)
 	if err != nil {
 		return nil, err

@@ -194,7 +194,7 @@ func TestRedirectsAreBounded(t *testing.T) {
 	defer server.Close()
 	v, err := New(Config{JWKSURL: server.URL}, "", quiet)
 	if err == nil {
-		v.client.Timeout = time.Minute
+		v.timeout = time.Minute
 		err = v.refresh(t.Context())
 	}
 	if err == nil || !strings.Contains(err.Error(), "redirects more than") {

@@ -58,7 +58,11 @@ func readyOverTLS(cmd *cobra.Command, to *cmdutil.HTTPFlags, timeout time.Durati
 	if err != nil {
 		return 0, nil, err
 	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
+	withTimeout := dial.WithTimeout
+	if cmd.Flags().Changed("timeout") {
+		withTimeout = context.WithTimeout
+	}
+	ctx, cancel := withTimeout(cmd.Context(), timeout)
 	defer cancel()
 	client := adminclient.Secured(dial.TCP(0), &tls.Config{InsecureSkipVerify: true}, nil)
 	defer client.Close()

@@ -20,6 +20,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 	"github.com/raftsman/raftsman/pkg/node"
@@ -339,7 +340,7 @@ func (r *recoverResult) table(w io.Writer) {
 }
 
 func askSurvivor(ctx context.Context, addr, topic string, index int32) (s node.SurvivorState, err error) {
-	ctx, cancel := context.WithTimeout(ctx, survivorTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, survivorTimeout)
 	defer cancel()
 	return s, callNode(ctx, http.MethodGet, addr, survivorPath(topic, index), nil, &s)
 }

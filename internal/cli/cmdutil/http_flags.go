@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/httpapi"
 	"github.com/raftsman/raftsman/internal/httpapi/adminclient"
 )
@@ -144,7 +145,7 @@ func RequestOne(cmd *cobra.Command, method, addr, path string, send []byte, time
 
 // RequestNode sends a request to one node. kind is its content type, by default JSON.
 func RequestNode(parent context.Context, method, addr, path, kind string, send []byte, timeout time.Duration) (status int, body []byte, err error) {
-	ctx, cancel := context.WithTimeout(parent, timeout)
+	ctx, cancel := dial.WithTimeout(parent, timeout)
 	defer cancel()
 	nodes, err := Nodes(parent)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/suggest"
 )
@@ -48,7 +49,7 @@ func (k *KafkaFlags) Connect(cmd *cobra.Command, opts ...kgo.Opt) (*kgo.Client, 
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), pingTimeout)
+	ctx, cancel := dial.WithTimeout(cmd.Context(), pingTimeout)
 	defer cancel()
 	if err := client.Ping(ctx); err != nil {
 		client.Close()
@@ -108,7 +109,7 @@ func (k *KafkaFlags) AdminWith(cmd *cobra.Command, opts []kgo.Opt, f func(ctx co
 		return err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(cmd.Context(), AdminTimeout)
+	ctx, cancel := dial.WithTimeout(cmd.Context(), AdminTimeout)
 	defer cancel()
 	adm := kadm.NewClient(client)
 	adm.SetTimeoutMillis(int32(BrokerTimeout.Milliseconds()))
@@ -178,7 +179,7 @@ const creationTimeout = time.Second
 // EnsureTopic returns a topic's number of partitions. A topic that does not
 // exist is created if the cluster creates topics by itself.
 func EnsureTopic(ctx context.Context, client *kgo.Client, name string) (partitions int32, err error) {
-	ctx, cancel := context.WithTimeout(ctx, AdminTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, AdminTimeout)
 	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
 	req.AllowAutoTopicCreation = true

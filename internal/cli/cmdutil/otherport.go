@@ -1,7 +1,6 @@
 package cmdutil
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -40,7 +39,7 @@ func httpOfBroker(cmd *cobra.Command, broker string) ([]string, error) {
 		return nil, err
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(cmd.Context(), nextTimeout)
+	ctx, cancel := dial.WithTimeout(cmd.Context(), nextTimeout)
 	defer cancel()
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = kafka.OwnSoftware, softwareVersion()

@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
@@ -67,7 +68,7 @@ func (c *configFlags) getCommand(cmd *cobra.Command) *cobra.Command {
 }
 
 func configRows(ctx context.Context, client *kgo.Client, resource clientutil.ConfigResource, names []string) (rows []configRow, err error) {
-	ctx, cancel := context.WithTimeout(ctx, cmdutil.BrokerTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, cmdutil.BrokerTimeout)
 	defer cancel()
 	settings, err := resource.Describe(ctx, client, names)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
@@ -96,7 +97,7 @@ func groupStart(w clientutil.Where) kgo.Offset {
 
 // commitPrinted is not interrupted: what was printed should not come again.
 func commitPrinted(client *kgo.Client, records []*kgo.Record) error {
-	ctx, cancel := context.WithTimeout(context.Background(), groupCommitTimeout)
+	ctx, cancel := dial.WithTimeout(context.Background(), groupCommitTimeout)
 	defer cancel()
 	return client.CommitRecords(ctx, records...)
 }

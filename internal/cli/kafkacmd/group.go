@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/suggest"
 )
@@ -109,7 +110,7 @@ func unknownGroup(ctx context.Context, adm *kadm.Client, name string) error {
 
 // groupsToSuggest lists the groups of the nodes that respond, and leaves time for the command's work.
 func groupsToSuggest(ctx context.Context, adm *kadm.Client) []string {
-	ctx, cancel := context.WithTimeout(ctx, cmdutil.BrokerTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, cmdutil.BrokerTimeout)
 	defer cancel()
 	listed, _ := adm.ListGroups(ctx) // a suggestion is optional
 	return listed.Groups()

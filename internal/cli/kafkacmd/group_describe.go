@@ -15,6 +15,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/suggest"
 )
@@ -66,7 +67,7 @@ func describeGroup(ctx context.Context, adm *kadm.Client, name string) (*groupDe
 		return nil, fmt.Errorf("get the offsets of group %q: %w", name, err)
 	}
 	d.Offsets = offsets.Positions(d.Members)
-	ctx, cancel := context.WithTimeout(ctx, offsetsTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()
 	d.Offsets = clientutil.AddLags(ctx, adm, d.Offsets)[0]
 	return d, nil

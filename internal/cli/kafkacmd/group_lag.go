@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
@@ -14,7 +15,7 @@ func addLags(ctx context.Context, adm *kadm.Client, groups []listedGroup, typeOf
 	if len(groups) == 0 {
 		return
 	}
-	fetching, cancel := context.WithTimeout(ctx, offsetsTimeout)
+	fetching, cancel := dial.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()
 	names := make([]string, len(groups))
 	for i, g := range groups {
@@ -25,7 +26,7 @@ func addLags(ctx context.Context, adm *kadm.Client, groups []listedGroup, typeOf
 	for i, g := range groups {
 		positions[i] = committed[g.Group].Positions(nil)
 	}
-	ctx, cancel = context.WithTimeout(ctx, offsetsTimeout)
+	ctx, cancel = dial.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()
 	positions = clientutil.AddLags(ctx, adm, positions...)
 	for i, g := range groups {

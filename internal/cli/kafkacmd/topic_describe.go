@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/output"
 	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/kafka/config"
 )
@@ -142,7 +143,7 @@ func describe(ctx context.Context, adm *kadm.Client, client *kgo.Client, name st
 			d.Config[s.Name] = s.Value
 		}
 	}
-	offsetsCtx, cancel := context.WithTimeout(ctx, offsetsTimeout)
+	offsetsCtx, cancel := dial.WithTimeout(ctx, offsetsTimeout)
 	defer cancel()
 	var tiers map[int32]*clientutil.PartitionTiers
 	var asking sync.WaitGroup

@@ -13,6 +13,7 @@ import (
 	"github.com/raftsman/raftsman/internal/cli/cmdutil"
 	"github.com/raftsman/raftsman/internal/cli/exitcode"
 	"github.com/raftsman/raftsman/internal/cli/output"
+	"github.com/raftsman/raftsman/internal/dial"
 )
 
 const (
@@ -37,7 +38,7 @@ func (p *pod) awaitCA(cmd *cobra.Command, from caSource, timeout time.Duration) 
 	err = p.retry(cmd, timeout, func(ctx context.Context) (err error) {
 		var errs []error
 		for _, addr := range from.nodes {
-			attempt, cancel := context.WithTimeout(ctx, fetchTimeout)
+			attempt, cancel := dial.WithTimeout(ctx, fetchTimeout)
 			bundle, err = p.fetchCA(attempt, addr, from.joinSecretFile)
 			cancel()
 			if err == nil {

@@ -1,7 +1,6 @@
 package securitycmd
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -100,7 +99,7 @@ func otherBrokers(cmd *cobra.Command) (addrs []string) {
 		return nil
 	}
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(cmd.Context(), lookupTimeout)
+	ctx, cancel := dial.WithTimeout(cmd.Context(), lookupTimeout)
 	defer cancel()
 	metadata, _ := kadm.NewClient(client).BrokerMetadata(ctx) // empty after an error
 	for _, b := range metadata.Brokers {

@@ -281,7 +281,7 @@ func (s *nodeSeeds) addresses(ctx context.Context) ([]string, error) {
 	if s.etcd == nil {
 		return s.nodes, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, seedTimeout)
 	defer cancel()
 	resp, err := s.etcd.Get(ctx, s.keys.Base()+"nodes/", clientv3.WithPrefix())
 	if err == nil {

@@ -64,7 +64,7 @@ var ErrSecured = errors.New("the cluster is secured: give this node --join-token
 
 // FetchWith is Fetch over the connections of open.
 func FetchWith(ctx context.Context, open dial.Func, addr string, secret []byte) (c Cluster, err error) {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	where, nonce := addr+"/cluster.json", string(NewID())
 	req := adminclient.Request{Addr: addr, Path: "/cluster.json", Header: make(http.Header)}

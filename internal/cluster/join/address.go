@@ -6,15 +6,13 @@ import (
 	"net"
 	"net/url"
 	"slices"
-	"time"
 
 	"golang.org/x/net/http/httpproxy"
 
 	"github.com/raftsman/raftsman/internal/cluster/discovery"
 	"github.com/raftsman/raftsman/internal/cluster/etcdmember"
+	"github.com/raftsman/raftsman/internal/dial"
 )
-
-const lookupTimeout = 3 * time.Second
 
 // host is the address of this machine that the others see.
 func (s *Session) host(ctx context.Context) (string, error) {
@@ -130,9 +128,7 @@ func (s *Session) lookUpName(ctx context.Context) []string {
 	if s.opts.Name == "" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	addrs, err := net.DefaultResolver.LookupHost(ctx, s.opts.Name)
+	addrs, err := dial.Lookup(ctx, s.opts.Name)
 	if err != nil {
 		s.opts.Logger.Warn("cannot resolve the name in --peer-advertise", "err", err)
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/raftsman/raftsman/internal/dial"
 )
 
 // Location is how the other nodes reach a node. Either field may be unknown.
@@ -48,9 +50,7 @@ type resolvedSeed struct {
 }
 
 func resolve(ctx context.Context, host string) []string {
-	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-	defer cancel()
-	addrs, _ := net.DefaultResolver.LookupHost(ctx, host) // a node that is down may have no address
+	addrs, _ := dial.Lookup(ctx, host) // a node that is down may have no address
 	return addrs
 }
 

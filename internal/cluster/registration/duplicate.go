@@ -57,7 +57,7 @@ func (d *Guard) Attach(net *raftnet.Net) { d.net = net }
 // last, at other addresses, answers. The registration comes later: it would be
 // too late by then, and does not come at all while etcd is away.
 func (d *Guard) RefuseSecond(ctx context.Context) error {
-	wait, cancel := context.WithTimeout(ctx, newsTimeout)
+	wait, cancel := dial.WithTimeout(ctx, newsTimeout)
 	defer cancel()
 	v, err := d.Store.WaitFor(wait, func(v *cluster.View) bool { return v.Source == cluster.SourceEtcd })
 	if err != nil {
@@ -133,11 +133,11 @@ func (d *Guard) answersHTTP(other cluster.Node, patience time.Duration) bool {
 		open = dial.TCP(0)
 	}
 	connect := func(ctx context.Context, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+		ctx, cancel := dial.WithTimeout(ctx, answerTimeout)
 		defer cancel()
 		return open(ctx, addr)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := dial.WithTimeout(context.Background(), patience)
 	defer cancel()
 	body, err := adminclient.Once(connect).Get(ctx, other.HTTP, "/cluster.json", 16<<20)
 	if err != nil {
@@ -155,7 +155,7 @@ func (d *Guard) answersHTTP(other cluster.Node, patience time.Duration) bool {
 // answersPeers asks at a node's peer address. It may lead to this process, which has
 // the incarnation of its former one.
 func (d *Guard) answersPeers(other cluster.Node, patience time.Duration) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), answerTimeout)
+	ctx, cancel := dial.WithTimeout(context.Background(), answerTimeout)
 	defer cancel()
 	conn, err := d.Dial(ctx, other.Peer)
 	if err != nil {

@@ -43,7 +43,7 @@ type Answer struct {
 
 // Ask returns an answer for each seed, in their order.
 func (c *Client) Ask(ctx context.Context) []Answer {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	answers := make([]Answer, len(c.Seeds))
 	var wg sync.WaitGroup
@@ -91,7 +91,7 @@ func FetchCA(ctx context.Context, httpAddr, joinSecretFile string) ([]byte, erro
 // call sends a GET, or a POST if there is a body. The body must not be confidential, because the
 // node proves the secret only in its response.
 func (c *Client) call(ctx context.Context, addr, path string, in, out any) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, issueTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, issueTimeout)
 	defer cancel()
 	req := adminclient.Request{Addr: addr, Path: path, Header: make(http.Header)}
 	if in != nil {

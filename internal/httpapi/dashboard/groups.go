@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 )
 
@@ -172,7 +173,7 @@ func describeGroups(ctx context.Context, adm *kadm.Client, names []string) (map[
 	if err != nil && len(described) == 0 {
 		return nil, fmt.Errorf("describe groups: %w", err)
 	}
-	fetching, cancel := context.WithTimeout(ctx, askTimeout/2) // one share group without a leader must not hide all lags
+	fetching, cancel := dial.WithTimeout(ctx, askTimeout/2) // one share group without a leader must not hide all lags
 	defer cancel()
 	committed := clientutil.FetchOffsets(fetching, adm, names, func(name string) string { return described[name].Type })
 	found := make(map[string]*GroupDetails)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/quota"
+	"github.com/raftsman/raftsman/internal/dial"
 )
 
 const (
@@ -46,7 +47,7 @@ func (d *Dashboard) routes() *http.ServeMux {
 	data("/api/dashboard/access", d.access)
 	data("/api/dashboard/history", func(w http.ResponseWriter, _ *http.Request) { reply(w, http.StatusOK, d.history.all()) })
 	data("/api/dashboard/settings", func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), askTimeout)
+		ctx, cancel := dial.WithTimeout(r.Context(), askTimeout)
 		defer cancel()
 		all, err := d.kafka.settings(ctx, r.URL.Query().Get("topic"))
 		respond(w, all, err)

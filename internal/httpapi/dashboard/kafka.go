@@ -63,7 +63,7 @@ func (k *kafkaSide) close() {
 
 // ask answers a question, once for all who ask it at about the same time.
 func (k *kafkaSide) ask(ctx context.Context, key string, q question) (any, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	for {
 		k.mu.Lock()

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/record"
 )
@@ -100,7 +101,7 @@ func (s *scan) unread() (partitions []int32) {
 
 // read asks each leader once. A record that take refuses is read again in the next round.
 func (s *scan) read(ctx context.Context, take func(*kgo.Record) bool) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	asked, unread := make(map[int32][]kmsg.FetchRequestTopicPartition), s.unread()
 	s.rounds++

@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/quota"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka/clientutil"
 	"github.com/raftsman/raftsman/internal/record"
 )
@@ -139,7 +140,7 @@ func (s *search) open(ctx context.Context, d *Dashboard) (err error) {
 		}
 		s.Follow, s.MaxBytes = false, math.MaxInt64
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	s.scan, err = d.kafka.openScan(ctx, &s.searchRequest, from)
 	return err

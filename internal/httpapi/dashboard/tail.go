@@ -105,7 +105,7 @@ func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, cou
 		found.Cut = fmt.Sprintf("%d of %d partitions could not be read to their end just now", unread, len(ends[topic]))
 	}
 	// A look-up outlasts the request, so that a registry that hangs is noticed and then left alone.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), decodeTimeout)
+	ctx, cancel := dial.WithTimeout(context.WithoutCancel(ctx), decodeTimeout)
 	defer cancel()
 	for _, r := range t.records {
 		found.Records = append(found.Records, brief.record(ctx, &decodedRecord{Record: r, schemas: schemas}, new(filter)))
@@ -116,7 +116,7 @@ func (k *kafkaSide) tail(ctx context.Context, topic string, partition int32, cou
 // search reads the last offsets of partitions, and ever larger stretches before them where markers
 // and aborted records leave too few. It returns how many partitions it could not read.
 func (t *tailing) search(ctx context.Context, stretches map[int32]*stretch) (unread int, err error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout/2)
+	ctx, cancel := dial.WithTimeout(ctx, askTimeout/2)
 	defer cancel()
 	for size, searched := int64(t.count), int64(0); len(stretches) > 0; size, searched = 4*size, searched+size {
 		if searched >= maxSearched {

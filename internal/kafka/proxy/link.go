@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/pki/tlsnet"
 )
@@ -129,7 +130,7 @@ func (l *link) close() {
 // run connects, and then writes and reads until the link is over.
 func (l *link) run(ctx context.Context) {
 	defer close(l.stopped)
-	dctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	dctx, cancel := dial.WithTimeout(ctx, dialTimeout)
 	nc, err := l.connect(dctx)
 	cancel()
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/pace"
 )
 
@@ -156,7 +157,7 @@ func (r *router) ask(ctx context.Context, wanted []*progress) (resp *kmsg.Metada
 			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &p.topic})
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
 	return req.RequestWith(ctx, r.client)
 }

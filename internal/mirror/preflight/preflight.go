@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/mirror/source"
 )
@@ -59,7 +60,7 @@ func (t Target) Check(ctx context.Context, name string, m cluster.Mirror) (repor
 	if _, exists := t.View.Mirrors[name]; exists {
 		return report.Preflight{}, fmt.Errorf("%s: %w", name, cluster.ErrMirrorExists)
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := dial.WithTimeout(ctx, timeout)
 	defer cancel()
 	in := &inspection{Target: t, name: name, mirror: m, findings: append([]report.Finding{}, t.CheckNodes(ctx, m)...)}
 	p, err := in.run(ctx)

@@ -61,7 +61,7 @@ func (c *Credentials) join(ctx context.Context) error {
 
 // askWithToken sends the token only to a node of the CA whose fingerprint is in it.
 func (c *Credentials) askWithToken(ctx context.Context, token pki.Token, e Enrollment) (issued Issued, err error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	bundle, err := adminclient.Once(dialTLS(c.Dial, nil)).Get(ctx, c.Via, PathCA, maxResponse)
 	if errors.As(err, new(tls.RecordHeaderError)) {
@@ -109,7 +109,7 @@ func post(ctx context.Context, client *adminclient.Client, addr, path string, in
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	resp, err := client.Do(ctx, adminclient.Request{Method: http.MethodPost, Addr: addr, Path: path, Body: body}, maxResponse)
 	if err != nil {

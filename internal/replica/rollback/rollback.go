@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/peers"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/replica"
 	"github.com/raftsman/raftsman/pkg/replication"
@@ -61,7 +62,7 @@ type present struct {
 
 // Consult asks all witnesses that can be reached, before the first replica is opened.
 func (r *Watcher) Consult(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, witnessWait)
+	ctx, cancel := dial.WithTimeout(ctx, witnessWait)
 	defer cancel()
 	r.Host.AwaitWitnesses(ctx)
 	fromEtcd := func(v *cluster.View) bool { return v.Source == cluster.SourceEtcd }

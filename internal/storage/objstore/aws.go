@@ -16,6 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/pki/publicca"
 	"github.com/raftsman/raftsman/internal/textio"
 )
@@ -111,6 +112,7 @@ func (p awsProfile) transport(secure bool) (*http.Transport, error) {
 	if err != nil {
 		return nil, err
 	}
+	t.DialContext = dial.WithNetwork(dial.TCP(30 * time.Second))
 	t.MaxIdleConnsPerHost = maxCalls
 	t.ResponseHeaderTimeout = 0 // stallGuard has one that grows with the object
 	bundle := cmp.Or(os.Getenv("AWS_CA_BUNDLE"), p.values["ca_bundle"])
@@ -183,6 +185,8 @@ func (p awsProfile) sources(transport http.RoundTripper) ([]credentialSource, er
 		role := &credentials.IAM{Client: &http.Client{Timeout: roleTimeout, Transport: transport}}
 		if platform == "" {
 			role.Endpoint = strings.TrimRight(os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), "/")
+		} else {
+			role.Client.Timeout += dial.LookupAllowance // STS has a name, and minio-go takes no context here
 		}
 		all = append(all, credentialSource{"the machine's role", role, platform != ""})
 	}

@@ -37,11 +37,11 @@ var layers = [][]string{
 	{"internal/testkit/fixture", "internal/testkit/testminio"},
 	{"internal/coordinator", "internal/cluster/tierstore", "internal/broker/producerid", "internal/replica/rebuild", "internal/replica/nodehealth", "internal/replica/leadership", "internal/replica/rollback", "internal/replica/integrity"},
 	{"internal/replica", "internal/replica/tiering", "internal/cluster/registration", "internal/cluster/clustertime"},
-	{"internal/kafka/proxy", "internal/httpapi/rpc", "internal/backup", "internal/cluster/join", "internal/cluster/peers", "internal/cluster/etcdclient"},
+	{"internal/kafka/proxy", "internal/httpapi/rpc", "internal/backup", "internal/cluster/join", "internal/cluster/peers"},
 	{"internal/kafka", "internal/httpapi", "internal/cluster/controller", "internal/httpapi/dashboard"},
 	{"internal/cluster/seed", "internal/delivery"},
 	{"internal/cluster/health", "internal/cluster/etcdmember", "internal/storage/datadir", "internal/pki/enroll"},
-	{"internal/replica/partition", "internal/cluster", "internal/coordinator/group"},
+	{"internal/replica/partition", "internal/cluster", "internal/cluster/etcdclient", "internal/coordinator/group"},
 	{"pkg/replication", "internal/storage/objstore/faulty", "internal/storage/seglog", "pkg/election", "internal/kafka/config", "internal/cluster/discovery", "internal/replica/partition/txnstate"},
 	{"internal/storage/wal", "internal/raftnet", "internal/storage/manifest", "internal/replica/partition/producers", "internal/replica/partition/remote", "internal/storage/objstore"},
 	{"internal/storage/lineage", "internal/auth/access"},
@@ -51,7 +51,7 @@ var layers = [][]string{
 	{"internal/storage/vfs", "internal/featurelevel", "internal/tracing", "internal/testkit/simgo", "internal/testkit/simnet", "internal/testkit/freeport", "internal/testkit/child", "internal/testkit/testseed", "internal/testkit/testwait", "internal/kafka/clientutil", "internal/httpapi/guard"},
 	{"internal/coordinator/txn", "internal/coordinator/assignor", "internal/auth", "internal/auth/audit", "internal/dial", "internal/pace", "internal/watchdog", "internal/cli/exitcode", "internal/cli/logqueue", "internal/cli/flagvalue"},
 	{"internal/textio", "internal/mirror/report"},
-	{"internal/record", "internal/record/recordtest", "internal/lru", "internal/invariants", "internal/replica/partition/share", "internal/pki/publicca", "internal/suggest", "internal/units", "internal/metricset", "internal/budget", "internal/testkit/testregistry", "internal/testkit/expect", "internal/testkit/testkafka"},
+	{"internal/record", "internal/record/recordtest", "internal/lru", "internal/invariants", "internal/replica/partition/share", "internal/pki/publicca", "internal/suggest", "internal/units", "internal/metricset", "internal/budget", "internal/testkit/testregistry", "internal/testkit/expect", "internal/testkit/testkafka", "internal/testkit/testdns"},
 	{"internal/jobs"},
 }
 

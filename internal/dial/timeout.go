@@ -1,0 +1,91 @@
+package dial
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+const (
+	// maxExtension allows for a few names that are looked up one after the other.
+	maxExtension = 3 * LookupAllowance
+	minRecheck   = 10 * time.Millisecond
+)
+
+// WithTimeout is context.WithTimeout for work that may have to connect first. Its clock stops while the
+// process waits for a name that it has no recent result for. Any name counts, because gRPC and franz-go
+// connect in the background. The context does not report the timeout as its Deadline.
+//
+// A timeout that detects a failure, and whose caller tries again, should use context.WithTimeout.
+func WithTimeout(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancelCause(parent)
+	began, before := time.Now(), names.blocked.total()
+	var (
+		mu    sync.Mutex
+		timer *time.Timer
+	)
+	mu.Lock()
+	defer mu.Unlock()
+	timer = time.AfterFunc(timeout, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if left := timeout + min(names.blocked.total()-before, maxExtension) - time.Since(began); left > 0 && ctx.Err() == nil {
+			timer.Reset(max(left, minRecheck))
+		} else {
+			cancel(context.DeadlineExceeded)
+		}
+	})
+	return &timeoutContext{ctx, parent}, func() {
+		cancel(nil)
+		timer.Stop()
+	}
+}
+
+// timeoutContext reports an expiry as context.DeadlineExceeded.
+type timeoutContext struct {
+	context.Context
+	parent context.Context
+}
+
+func (c *timeoutContext) Err() error {
+	err := c.Context.Err()
+	if err != nil && context.Cause(c.Context) == context.DeadlineExceeded {
+		return context.DeadlineExceeded
+	}
+	return err
+}
+
+// Value hides the embedded context, from which derived contexts would inherit context.Canceled.
+func (c *timeoutContext) Value(key any) any { return c.parent.Value(key) }
+
+// stopwatch adds up the time during which at least one user has run it.
+type stopwatch struct {
+	mu      sync.Mutex
+	users   int
+	read    time.Time
+	elapsed time.Duration
+}
+
+// run runs the stopwatch until stop is called, or for limit.
+func (s *stopwatch) run(limit time.Duration) (stop func()) {
+	s.advance(1)
+	timer := time.AfterFunc(limit, func() { s.advance(-1) })
+	return func() {
+		if timer.Stop() {
+			s.advance(-1)
+		}
+	}
+}
+
+func (s *stopwatch) total() time.Duration { return s.advance(0) }
+
+func (s *stopwatch) advance(users int) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	if s.users > 0 {
+		s.elapsed += now.Sub(s.read)
+	}
+	s.read, s.users = now, s.users+users
+	return s.elapsed
+}
