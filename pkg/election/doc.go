@@ -47,11 +47,24 @@
 //
 // # Client settings
 //
-// A renewal is given a quarter of the TTL and then tried again, on another
-// endpoint if there is one. Set DialKeepAliveTime and DialKeepAliveTimeout of
-// the client to at most TTL/3. grpc-go raises the former to 10 s; the latter
-// is also TCP_USER_TIMEOUT, and with it a connection which no longer
-// acknowledges what was sent breaks in time.
+// etcd's client uses its endpoints in turn, including a member that has no
+// leader, lags or hangs. For a session to survive such a member:
+//
+//   - List each member as an endpoint. A name with several addresses, or a
+//     load balancer, gives the client only one connection.
+//   - Set DialKeepAliveTime and DialKeepAliveTimeout to at most TTL/3, so that
+//     the connection to a member that hangs is closed. grpc-go raises the
+//     former to 10 s.
+//   - Keep the TTL at 10 s or more, which leaves time for etcd's own election.
+//
+// A renewal without a response is then repeated at the next member after TTL/12,
+// and this package's watches leave a member that hangs or has no leader. Your own
+// requests still reach that member: give them a timeout and repeat them, and
+// watch with [OwnStream]. A watch stays with a member that only lags, so a
+// candidate there wins late.
+//
+// DialEtcd in pkg/node returns a client without these limits, except that of
+// the load balancer. It probes the members, and uses those that work.
 //
 // # Goroutines
 //

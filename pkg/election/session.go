@@ -232,16 +232,39 @@ func (s *Session) gone(err error) bool {
 	return true
 }
 
-// renewOnce sends one renewal. It is given up after a quarter of the TTL, so
-// that a stuck endpoint leaves time for another.
+// renewalCopies is how often one renewal is sent at most.
+const renewalCopies = 3
+
+// renewOnce tries one renewal for a quarter of the TTL. While there is no response it sends further copies,
+// which the client gives to other members: one may hang, or have forwarded its copy to a leader that does.
 func (s *Session) renewOnce() (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, s.ttl/4)
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	defer cancel()
-	resp, err := s.client.KeepAliveOnce(ctx, s.lease)
-	if err != nil {
-		return 0, err
+	type result struct {
+		resp *clientv3.LeaseKeepAliveResponse
+		err  error
 	}
-	return time.Duration(resp.TTL) * time.Second, nil
+	results := make(chan result, renewalCopies)
+	for sent := 1; ; sent++ {
+		wg.Go(func() {
+			resp, err := s.client.KeepAliveOnce(ctx, s.lease)
+			results <- result{resp, err}
+		})
+		var late <-chan time.Time
+		if sent < renewalCopies {
+			late = time.After(s.ttl / 4 / renewalCopies) // real time: this bounds a network call, not a lease
+		}
+		select {
+		case <-late:
+		case r := <-results:
+			if r.err != nil {
+				return 0, r.err
+			}
+			return time.Duration(r.resp.TTL) * time.Second, nil
+		}
+	}
 }
 
 // Close ends the session at once, waits for its goroutines and revokes the

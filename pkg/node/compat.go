@@ -44,6 +44,8 @@ func ReadEvidence(fsys FS, dir, name, prefix string) (Evidence, error) {
 
 // DialEtcd makes a client of etcd, which need not answer. ttl is that of the leases which the
 // client is to renew in time.
+//
+// The client avoids a member that has no leader, lags or hangs, and moves its reads, renewals and watches.
 func DialEtcd(e Etcd, ttl time.Duration) (*clientv3.Client, error) {
 	return etcdclient.Dial(etcdclient.Target(e), ttl)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/cluster"
 	"github.com/raftsman/raftsman/internal/cluster/etcdclient"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/cluster/registration"
 	"github.com/raftsman/raftsman/internal/featurelevel"
 	"github.com/raftsman/raftsman/internal/replica/rebuild"
@@ -63,6 +64,15 @@ func (n *Node) connect(stop, ctx context.Context) (err error) {
 	})
 	n.start(ctx, part{"etcd endpoints", loop(n.etcd.FollowEndpoints)}, part{"metadata", n.store.Run})
 	return nil
+}
+
+func (n *Node) etcdFaults() (faults []health.EtcdFault) {
+	const most = 8 // peers get them each second
+	all := n.etcd.Faults()
+	for _, f := range all[:min(len(all), most)] {
+		faults = append(faults, health.EtcdFault{Member: f.Member, Why: fmt.Sprintf("%.200s", f.Why), Down: f.Down})
+	}
+	return faults
 }
 
 // identify makes sure that the node has an id which no other process uses, and that it can run

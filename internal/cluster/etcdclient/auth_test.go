@@ -57,7 +57,7 @@ func checkLogins(t *testing.T, withoutToken error) {
 	pb.RegisterKVServer(server, etcd)
 	go func() { _ = server.Serve(ln) }()
 	defer server.Stop()
-	client, err := newClient(Target{Endpoints: []string{"http://" + ln.Addr().String()}, User: "raftsman:secret"}, time.Minute, nil)
+	client, err := Dial(Target{Endpoints: []string{"http://" + ln.Addr().String()}, User: "raftsman:secret"}, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/status"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/metricset"
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
@@ -55,13 +56,14 @@ type Options struct {
 // Client is a node's client of etcd, which follows changes of etcd's endpoints.
 type Client struct {
 	*clientv3.Client
-	opts  Options
-	stale bool // DNS did not answer at the start
+	opts   Options
+	policy *policy
+	stale  bool // DNS did not answer at the start
 }
 
 // Open makes a node's client. etcd need not answer.
 func Open(ctx context.Context, opts Options) (*Client, error) {
-	c := &Client{opts: opts}
+	c := &Client{opts: opts, policy: &policy{log: opts.Logger, keepNames: opts.Dial != nil}}
 	observe, err := c.observeEtcd()
 	if err != nil {
 		return nil, err
@@ -77,7 +79,7 @@ func Open(ctx context.Context, opts Options) (*Client, error) {
 	if opts.DialOptions != nil {
 		e.Dial, e.CACert, e.Cert, e.Key = nil, "", "", ""
 	}
-	if c.Client, err = newClient(e, opts.SessionTTL, c.handshakes(), append(opts.DialOptions, grpc.WithChainUnaryInterceptor(observe))...); err != nil {
+	if c.Client, err = newClient(e, opts.SessionTTL, c.policy, c.handshakes(), append(opts.DialOptions, grpc.WithChainUnaryInterceptor(observe))...); err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
 	c.warnOfCertificate()
@@ -99,7 +101,7 @@ func (c *Client) FollowEndpoints(ctx context.Context) {
 // Dial makes a client of etcd. etcd need not answer. ttl is how long a lease
 // lives whose renewal the client is to be in time for.
 func Dial(e Target, ttl time.Duration) (*clientv3.Client, error) {
-	client, err := newClient(e, ttl, func(error) {})
+	client, err := newClient(e, ttl, &policy{keepNames: e.Dial != nil}, func(error) {})
 	if err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
@@ -127,7 +129,7 @@ func (c *Client) followMembers(ctx context.Context) {
 
 // newClient makes a client. failed is told of TLS that fails, and of nil when it
 // went well.
-func newClient(e Target, ttl time.Duration, failed func(error), more ...grpc.DialOption) (*clientv3.Client, error) {
+func newClient(e Target, ttl time.Duration, p *policy, failed func(error), more ...grpc.DialOption) (*clientv3.Client, error) {
 	endpoints := e.Endpoints
 	if e.DiscoverySRV != "" {
 		var err error
@@ -152,11 +154,16 @@ func newClient(e Target, ttl time.Duration, failed func(error), more ...grpc.Dia
 	// Without a keep-alive time of its own the client takes half a minute to
 	// notice a dead endpoint, longer than a lease lasts.
 	alive := ttl / 3
+	p.probeEvery = probeInterval(ttl)
+	connectTimeout := 3 * time.Second
+	if p.keepNames && slices.ContainsFunc(endpoints, hasName) {
+		connectTimeout += dial.LookupAllowance // otherwise the balancer has looked them up
+	}
 	options := []grpc.DialOption{
 		// gRPC's own backoff grows to two minutes: too long after an outage.
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: time.Second},
-			MinConnectTimeout: 3 * time.Second,
+			MinConnectTimeout: connectTimeout,
 		}),
 	}
 	options = append(options, more...)
@@ -168,18 +175,22 @@ func newClient(e Target, ttl time.Duration, failed func(error), more ...grpc.Dia
 		options = append(options, authenticateLater(), authenticateWithoutToken(func() (*clientv3.Client, error) {
 			anonymous := e
 			anonymous.Endpoints, anonymous.DiscoverySRV, anonymous.User, anonymous.PasswordFile = client.Endpoints(), "", "", ""
-			return newClient(anonymous, ttl, failed)
+			return newClient(anonymous, ttl, &policy{keepNames: p.keepNames}, failed)
 		}))
 	}
 	if tlsConfig != nil && len(endpoints) > 0 && strings.HasPrefix(endpoints[0], "https://") {
 		options = append(options, grpc.WithTransportCredentials(newTellingTLS(tlsConfig, failed)))
 	}
-	client, err := clientv3.New(clientv3.Config{
+	client, err := p.newClient(clientv3.Config{
 		Endpoints: endpoints, TLS: tlsConfig, Username: user, Password: password,
 		DialTimeout: 3 * time.Second, DialKeepAliveTime: alive, DialKeepAliveTimeout: alive,
 		Logger: zap.NewNop(), DialOptions: options,
 	})
 	return client, err
+}
+
+func hasName(endpoint string) bool {
+	return dial.IsName(strings.TrimPrefix(strings.TrimPrefix(endpoint, "http://"), "https://"))
 }
 
 // tlsConfig reads the CAs once, and the client certificate for each connection.

@@ -1,2 +1,16 @@
-// Package etcdclient connects to etcd, with TLS, authentication and DNS discovery.
+// Package etcdclient connects to etcd, with TLS, authentication and DNS discovery, and keeps requests away
+// from members that do not work.
+//
+// A gRPC balancer (balancer.go) connects to each IP address of each endpoint (resolve.go). If there are
+// several, it sends all of them a linearizable read at an interval (probe.go). Only a member that has a
+// leader and has applied what is committed can answer that. One that falls behind the others is set aside:
+// it gets no requests, and its reads, renewals and watches are moved (calls.go).
+//
+// # Non-obvious
+//
+//   - Members are only compared with each other. If none passes, all are used.
+//   - A write is never moved, because it may still take effect. So a new client holds its writes back
+//     until a member has passed, or the first round of probes has ended.
+//   - etcd checks the user after it has caught up, so a probe that is denied has passed.
+//   - Client.Endpoints and the connection's state ignore all this. The connection is ready while any member is connected.
 package etcdclient

@@ -50,7 +50,7 @@ func lookUpEtcd(ctx context.Context, domain string) (endpoints []string, err err
 		}
 	}
 	if len(endpoints) == 0 {
-		return nil, fmt.Errorf("look up --etcd-discovery-srv %s: %w", domain, errors.Join(errs...))
+		return nil, fmt.Errorf("look up --etcd-discovery-srv %s in DNS: %w", domain, errors.Join(errs...))
 	}
 	return endpoints, nil
 }

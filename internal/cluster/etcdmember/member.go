@@ -19,6 +19,8 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
+	"github.com/raftsman/raftsman/internal/cluster/etcdclient"
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -65,14 +67,16 @@ type Membership struct {
 	tls        *TLS        // nil: none; set before Run
 	peerTLS    atomic.Bool // see Record.PeerTLS
 	portsTaken atomic.Bool // at the last attempt to become a member
+	lags       atomic.Bool // see watchLag
 	published  uint64      // Record.Starts as it is in etcd; belongs to Run
 
-	mu      sync.Mutex
-	record  Record
-	known   bool // the record is of a cluster
-	etcd    *embed.Etcd
-	servers []*grpc.Server // of etcd's client port
-	trusted []byte         // the CAs that etcd was started with
+	mu         sync.Mutex
+	record     Record
+	known      bool // the record is of a cluster
+	etcd       *embed.Etcd
+	closePeers func()
+	servers    []*grpc.Server // of etcd's client port
+	trusted    []byte         // the CAs that etcd was started with
 }
 
 // Open locks the data directory and reads what it belongs to.
@@ -265,7 +269,7 @@ func (m *Membership) removed(ctx context.Context, name string) bool {
 		return false
 	}
 	defer cli.Close()
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	list, err := m.list(ctx, cli)
 	return err == nil && find(list.Members, name, "") == nil
@@ -298,12 +302,12 @@ func (m *Membership) start(state, initial string) error {
 		m.tls.Apply(cfg)
 		trusted, _ = os.ReadFile(m.tls.CA) // etcd reports an error
 	}
-	e, err := embed.StartEtcd(cfg)
+	e, closePeers, err := m.tls.startEtcd(cfg)
 	if err != nil {
 		return fmt.Errorf("start etcd on %s and %s: %w", client.Host, peer.Host, err)
 	}
 	m.mu.Lock()
-	m.etcd, m.trusted = e, trusted
+	m.etcd, m.closePeers, m.trusted = e, closePeers, trusted
 	m.mu.Unlock()
 	return nil
 }
@@ -313,8 +317,8 @@ func newName() string { return "raftsman-" + uuid.NewString()[:8] }
 // stop ends the member, if it runs, and waits for its end.
 func (m *Membership) stop() {
 	m.mu.Lock()
-	e, servers := m.etcd, m.servers
-	m.etcd, m.servers = nil, nil
+	e, closePeers, servers := m.etcd, m.closePeers, m.servers
+	m.etcd, m.closePeers, m.servers = nil, nil, nil
 	m.mu.Unlock()
 	if e == nil {
 		return
@@ -331,6 +335,7 @@ func (m *Membership) stop() {
 		e.Server.HardStop() // Close would wait until the member has had a quorum
 	}
 	e.Close()
+	closePeers()
 }
 
 // Close stops the member and unlocks the directory. Run has ended before.
@@ -346,8 +351,8 @@ func (m *Membership) client() (*clientv3.Client, error) {
 }
 
 func (m *Membership) clientOf(endpoints []string) (*clientv3.Client, error) {
-	return clientv3.New(clientv3.Config{
+	return etcdclient.New(clientv3.Config{
 		Endpoints: endpoints, DialTimeout: dialTimeout, DialKeepAliveTime: dialTimeout, DialKeepAliveTimeout: dialTimeout, Logger: zap.NewNop(),
 		DialOptions: m.tls.DialOptions(nil),
-	})
+	}, upkeepEvery)
 }

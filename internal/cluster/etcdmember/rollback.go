@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -61,7 +60,7 @@ func (m *Membership) publishStarts(ctx context.Context, cli *clientv3.Client) er
 
 // askOthers returns the testimonies of the members that answer soon.
 func (m *Membership) askOthers(ctx context.Context, r Record) (all []testimony) {
-	ctx, cancel := context.WithTimeout(ctx, testimonyTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, testimonyTimeout)
 	defer cancel()
 	var (
 		asking sync.WaitGroup
@@ -125,7 +124,7 @@ func listens(ctx context.Context, endpoint string) bool {
 	if err != nil {
 		return false
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", u.Host)
+	conn, err := dial.TCP(0)(ctx, u.Host)
 	return err == nil && conn.Close() == nil
 }
 

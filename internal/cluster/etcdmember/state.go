@@ -1,6 +1,6 @@
 package etcdmember
 
-// State reports whether this node's member votes, has caught up since its start and knows a leader.
+// State reports whether this node's member votes, keeps up with its log and knows a leader.
 // eligible is false if the node's ports for a member are taken.
 // voters are the names of the voting members. It contacts nobody.
 func (m *Membership) State() (ready, eligible bool, voters []string) {
@@ -22,5 +22,5 @@ func (m *Membership) State() (ready, eligible bool, voters []string) {
 			ready = ready || member.ID == e.Server.MemberID()
 		}
 	}
-	return ready && e.Server.Lead() != 0, eligible, voters
+	return ready && e.Server.Lead() != 0 && !m.lags.Load(), eligible, voters
 }

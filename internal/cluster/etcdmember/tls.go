@@ -33,8 +33,8 @@ type TLS struct {
 	// Plaintext keeps HTTP on both ports while a cluster is being secured. The client port then
 	// takes TLS too, and the member can reach peers that have moved to it.
 	Plaintext bool
-	// Admit may refuse the verified certificate of a client, or of a member that the node connects to.
-	// It is optional. etcd has no such hook for its peer port.
+	// Admit may refuse the verified certificate of a client, of a peer, or of a member that the node connects to.
+	// It is optional.
 	Admit func(*x509.Certificate) error
 }
 

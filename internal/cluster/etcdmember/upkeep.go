@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/jobs"
 )
 
@@ -41,6 +42,12 @@ func (m *Membership) Run(ctx context.Context) error {
 		return err
 	}
 	defer cli.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
+	wg.Go(func() { m.watchLag(ctx) })
+	wg.Go(func() { m.shareLookups(ctx) })
 	next := time.NewTimer(0)
 	defer next.Stop()
 	var blocked, newCAs time.Time
@@ -108,7 +115,7 @@ func (m *Membership) Run(ctx context.Context) error {
 
 // upkeep does one thing at a time; busy says that there is more to come soon.
 func (m *Membership) upkeep(ctx context.Context, cli *clientv3.Client) (busy bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	list, err := m.list(ctx, cli)
 	if err != nil {
@@ -297,7 +304,7 @@ func (m *Membership) ownEndpoints(ctx context.Context, cli *clientv3.Client, end
 	if known == 0 {
 		return endpoints
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	ids := make([]uint64, len(endpoints)) // 0: no answer
 	var asking sync.WaitGroup
@@ -430,7 +437,7 @@ func (m *Membership) extend(ctx context.Context, cli *clientv3.Client) error {
 // process than this; "" for none.
 func (m *Membership) runsAt(ctx context.Context, patience time.Duration, name string, endpoints []string) string {
 	for _, e := range endpoints {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+		ctx, cancel := dial.WithTimeout(ctx, patience)
 		defer cancel()
 		if m.isHere(e) && (m.hostName == "" || !listens(ctx, e)) { // on a clone, the name leads to the original
 			continue
@@ -489,7 +496,7 @@ func (m *Membership) leave() error {
 
 // whyStopped says why the member has stopped by itself; nil when it was to.
 func (m *Membership) whyStopped(ctx context.Context, cli *clientv3.Client) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	r, _ := m.Record()
 	list, err := m.list(ctx, cli)

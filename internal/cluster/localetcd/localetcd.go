@@ -19,7 +19,7 @@ import (
 
 // Options of a member.
 type Options struct {
-	// TLS secures both ports, unless it is nil.
+	// TLS secures the client port, unless it is nil.
 	TLS *etcdmember.TLS
 	// Disposable is for data that ends with the process: it is never synced, and its files start small.
 	Disposable bool
@@ -40,7 +40,7 @@ func Start(ctx context.Context, addr, dir string, opts Options) (*embed.Etcd, er
 	cfg.Name, cfg.Dir = "dev", dir
 	cfg.TickMs, cfg.ElectionMs = 10, 100
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = []url.URL{client}, []url.URL{client}
-	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = []url.URL{peer}, []url.URL{peer}
+	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = nil, []url.URL{peer} // it never has peers
 	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.NewNop())
 	tls.Apply(cfg)

@@ -132,6 +132,7 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Co
 		ready, eligible, voters := m.EtcdState()
 		own.Etcd = &health.EtcdMember{Ready: ready, Eligible: eligible, Voters: voters}
 	}
+	own.EtcdFaults = m.EtcdFaults()
 	if len(own.Blocked) > maxBlocked {
 		own.Blocked, own.MoreBlocked = own.Blocked[:maxBlocked], len(own.Blocked)-maxBlocked
 	}

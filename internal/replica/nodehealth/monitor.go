@@ -67,6 +67,8 @@ type Options struct {
 	Readiness func() error
 	// EtcdState describes the node's member of the embedded etcd. It is nil with an external etcd.
 	EtcdState func() (ready, eligible bool, voters []string)
+	// EtcdFaults returns the etcd members that the node does not use.
+	EtcdFaults func() []health.EtcdFault
 }
 
 // kafkaServer is what must stop serving while the disk hangs.

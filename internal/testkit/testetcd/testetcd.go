@@ -12,7 +12,9 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -238,6 +240,40 @@ func (s *Server) Isolate(peers ...*Server) {
 		s.etcd.Server.CutPeer(p.etcd.Server.MemberID())
 		p.etcd.Server.CutPeer(s.etcd.Server.MemberID())
 	}
+}
+
+// Rejoin undoes Isolate.
+func (s *Server) Rejoin(peers ...*Server) {
+	for _, p := range peers {
+		s.etcd.Server.MendPeer(p.etcd.Server.MemberID())
+		p.etcd.Server.MendPeer(s.etcd.Server.MemberID())
+	}
+}
+
+// Stall keeps the member from applying changes, as a stuck disk under its database would, until
+// resume is called or the test ends. It still takes part in raft.
+func (s *Server) Stall(t testing.TB) (resume func()) {
+	tx := s.etcd.Server.Backend().BatchTx()
+	tx.LockOutsideApply()
+	resume = sync.OnceFunc(tx.Unlock)
+	t.Cleanup(resume)
+	return resume
+}
+
+// Choose returns the leader or a follower, and the other members.
+func Choose(servers []*Server, leader bool) (one *Server, others []*Server) {
+	i := max(0, slices.IndexFunc(servers, func(s *Server) bool { return (s.etcd.Server.Leader() == s.etcd.Server.MemberID()) == leader }))
+	return servers[i], slices.Delete(slices.Clone(servers), i, i+1)
+}
+
+// Alias makes the member's endpoint reachable at a further address until the test ends.
+func (s *Server) Alias(t testing.TB, addr string) {
+	t.Helper()
+	p, err := newProxy(addr, s.clientURL.Host, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.close)
 }
 
 // Stop ends the member and frees its ports; data stays. Stopping a stopped
