@@ -3,6 +3,7 @@ package dial
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"strings"
 	"syscall"
@@ -92,6 +93,18 @@ func TestErrorNamesDNS(t *testing.T) {
 		took, err := connect(ctx)
 		if took != LookupAllowance || !errors.As(err, new(*net.DNSError)) || !strings.Contains(err.Error(), "DNS lookup vm.test") {
 			t.Errorf("after %s: %v", took, err)
+		}
+	})
+}
+
+func TestWarnOfDNS(t *testing.T) {
+	withSlowDNS(t, func(t *testing.T, _ *testdns.Server, _ func(context.Context) (time.Duration, error)) {
+		var log strings.Builder
+		open := WarnOfDNS(TCP(0), slog.New(slog.NewTextHandler(&log, nil)))
+		for _, want := range []int{1, 1, 2} {
+			_, err := open(t.Context(), "missing.test:1")
+			expect.That(err != nil, strings.Count(log.String(), "\n")).Is(t, true, want)
+			time.Sleep(40 * time.Second)
 		}
 	})
 }

@@ -99,6 +99,7 @@ func (o *Options) setDefaults() error {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	o.Dial = dial.WarnOfDNS(o.Dial, o.Logger)
 	if o.Witness == nil {
 		o.Witness = noWitness{}
 	}

@@ -78,6 +78,7 @@ func NewProxy(opts ProxyOptions) (*Proxy, error) {
 	if opts.Dial == nil {
 		opts.Dial = dial.TCP(peerDial)
 	}
+	opts.Dial = dial.WarnOfDNS(opts.Dial, opts.Logger)
 	opts.Limits.setDefaults()
 	p := &Proxy{opts: opts, transport: newTransport(opts.Dial), nodes: make(map[string]*target)}
 	p.transport.ResponseHeaderTimeout = writeSlack + callTimeout

@@ -82,6 +82,7 @@ func New(opts Options) (*Gateway, error) {
 	if opts.Dial == nil {
 		opts.Dial = dial.TCP(0)
 	}
+	opts.Dial = dial.WarnOfDNS(opts.Dial, opts.Logger)
 	limit := opts.Limits.MaxResponseMemory
 	if limit == 0 {
 		limit = 512 << 20
