@@ -140,8 +140,14 @@ func checkLeaves(t *testing.T, servers []*testetcd.Server, target Target, leader
 	}
 	for range servers {
 		expect.NoError(t, put(t, c, "key"), put(t, open(t, target), "by a command"))
-		for _, watch := range watches {
-			expect.That(len((<-watch).Events)).Is(t, 1)
+		for i := range watches {
+			resp := <-watches[i]
+			// etcd can refuse a token that another member has only just issued.
+			for strings.Contains(fmt.Sprint(resp.Err()), "invalid auth token") {
+				watches[i] = c.Watch(election.OwnStream(ctx, "again"), "key", clientv3.WithRev(1))
+				resp = <-watches[i]
+			}
+			expect.That(len(resp.Events), resp.Err()).Is(t, 1, nil)
 		}
 	}
 	undo()

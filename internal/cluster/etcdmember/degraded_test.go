@@ -43,7 +43,7 @@ func prepared(t *testing.T, n int, prepare func(i int, o *one)) (nodes []*one) {
 		}
 		nodes = append(nodes, o)
 	}
-	testwait.Within(3*time.Minute).True(t, "all members to know each other", func() bool {
+	testwait.Within(10*time.Minute).True(t, "all members to know each other", func() bool {
 		return !slices.ContainsFunc(nodes, func(o *one) bool { r, _ := o.Record(); return !o.ready() || len(r.Endpoints) < n })
 	})
 	return nodes

@@ -43,12 +43,21 @@ func (m *Membership) shareLookups(ctx context.Context) {
 	}
 }
 
-// peerNames returns the members' addresses that have host names, if this node has a member.
+// peerNames returns the other members' host names with the port 0, if this node has a member.
 func (m *Membership) peerNames() (addrs []string) {
 	r, _ := m.Record()
-	for _, endpoint := range r.Endpoints {
-		if u, err := url.Parse(endpoint); err == nil && r.Member != "" && dial.IsName(u.Host) {
-			addrs = append(addrs, u.Host)
+	m.mu.Lock()
+	e := m.etcd
+	m.mu.Unlock()
+	urls := r.Endpoints
+	if e != nil {
+		for _, one := range e.Server.Cluster().Members() { // with the learners
+			urls = append(urls, one.PeerURLs...)
+		}
+	}
+	for _, text := range urls {
+		if u, err := url.Parse(text); err == nil && r.Member != "" && dial.IsName(u.Host) && u.Hostname() != r.HostName {
+			addrs = append(addrs, net.JoinHostPort(u.Hostname(), "0"))
 		}
 	}
 	return addrs

@@ -20,6 +20,7 @@ import (
 
 	"github.com/raftsman/raftsman/internal/dial"
 	"github.com/raftsman/raftsman/internal/jobs"
+	"github.com/raftsman/raftsman/internal/pace"
 )
 
 const (
@@ -106,7 +107,7 @@ func (m *Membership) Run(ctx context.Context) error {
 		}
 		// Nodes that start together wait for each other, and etcd survives no failure until they are members.
 		if busy || err != nil && !m.running() && time.Since(started) < tellAfter {
-			next.Reset(upkeepSoon)
+			next.Reset(pace.Jitter(upkeepSoon)) // a fixed pace can miss every result of shareLookups
 		} else {
 			next.Reset(upkeepEvery)
 		}
