@@ -17,6 +17,15 @@ func (f *followers) closely(id peers.PartitionID) bool {
 	return ok && l.Node != f.b.Self && f.b.Peers.Alive(l.Node) && slices.Contains(l.InSync, f.b.Self) && !f.b.Monitor.Stalled()
 }
 
+// leavesHistory says that this node lacks tiered storage, and the partition's leader does not.
+func (f *followers) leavesHistory(id peers.PartitionID) bool {
+	if !f.b.Monitor.LacksStore(f.b.Self) {
+		return false
+	}
+	l, _ := f.b.Leaders.Of(id)
+	return !f.b.Monitor.LacksStore(l.Node)
+}
+
 // term is the latest in which somebody has said that it leads a partition.
 func (f *followers) term(id peers.PartitionID) uint64 {
 	l, _ := f.b.Leaders.Of(id)

@@ -92,7 +92,7 @@ func appended(r partition.AppendResult) kafka.AppendResult {
 
 // Read implements kafka.Partition.
 func (l localPartition) Read(r kafka.Reading) (kafka.Data, kafka.Offsets, error) {
-	if r.Follower && (l.follows == nil || !l.follows.closely(l.id)) {
+	if r.Follower && (l.follows == nil || !l.follows.closely(l.id) || l.follows.leavesHistory(l.id) && r.Offset < l.Tiers().LocalStart) {
 		o, _ := l.p.Offsets()
 		return nil, kafka.Offsets(o), kerr.NotLeaderForPartition
 	}

@@ -86,6 +86,7 @@ func handler(opts Options, m *metrics) http.Handler {
 	counted := m.count(guarded(opts, mux.mux))
 	limited := http.MaxBytesHandler(counted, maxBody)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		markContact(w.Header(), opts.Contact)
 		own := func(path string) bool { return strings.HasPrefix(r.URL.Path, path) } // they have bounds of their own
 		if r.URL.Path == fillPath || slices.ContainsFunc(opts.APIPaths, own) {
 			counted.ServeHTTP(w, r)

@@ -19,7 +19,8 @@ type MayStop struct {
 	Ignored []string `json:"ignored,omitempty"` // the permanent obstacles
 }
 
-func mayStop(r *http.Request, o Operator, mask *health.Mask) (any, error) {
+func mayStop(r *http.Request, opts Options, mask *health.Mask) (any, error) {
+	o := opts.Operator
 	id, err := strconv.ParseInt(r.PathValue("id"), 10, 32)
 	if err != nil || !slices.ContainsFunc(o.Snapshot().Nodes, func(n health.Node) bool { return n.Node.Node == int32(id) }) {
 		return nil, refusal(http.StatusNotFound, fmt.Sprintf("node %.20q is unknown", r.PathValue("id")), "see raftsman node list")
@@ -39,6 +40,11 @@ func mayStop(r *http.Request, o Operator, mask *health.Mask) (any, error) {
 		}
 		if reasons = append(reasons, obstacle.What); obstacle.Permanent {
 			status, remedy = http.StatusUnprocessableEntity, "add nodes or replicas, or accept the outage: raftsman node may-stop --ignore-permanent"
+		}
+	}
+	if len(reasons) == 0 && opts.MissingCopies != nil {
+		for _, obstacle := range opts.MissingCopies(r.Context(), result.Node) {
+			reasons = append(reasons, obstacle.What)
 		}
 	}
 	if len(reasons) > 0 {

@@ -104,7 +104,7 @@ func operator(mux routes, opts Options) {
 		return report, nil
 	})
 	read("/nodes", func(*http.Request) (any, error) { return o.Snapshot().Nodes, nil })
-	read("/nodes/{id}/may-stop", func(r *http.Request) (any, error) { return mayStop(r, o, mask(r)) })
+	read("/nodes/{id}/may-stop", func(r *http.Request) (any, error) { return mayStop(r, opts, mask(r)) })
 	read("/partitions", func(r *http.Request) (any, error) { return partitions(r, o.Snapshot(), opts.Access.Gate) })
 	read("/shards", func(*http.Request) (any, error) { return health.Shards(o.View()), nil })
 	read("/ops", func(r *http.Request) (any, error) { return operations(o.View(), opMask(r)), nil })

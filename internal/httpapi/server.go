@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth"
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/cluster"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/httpapi/guard"
 	"github.com/raftsman/raftsman/internal/mirror/report"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
@@ -53,6 +54,10 @@ type Options struct {
 	// Ready says why the node does not serve, or nil. It must not block.
 	// Default: always ready.
 	Ready func() error
+	// Contact is the node's contact with its peers. It must not block, and may be nil.
+	Contact func() health.Contact
+	// MissingCopies checks the files that a node's stop would rely on. It may be nil.
+	MissingCopies func(ctx context.Context, node int32) []health.Obstacle
 	// Alive says why the process should be started again, or nil. It must not block.
 	// Default: never.
 	Alive func() error

@@ -36,6 +36,9 @@ func (p *fetchPart) sendElsewhere(op *fetchOp) {
 		return
 	}
 	p.preferred = op.nearest(p.topic.name, p.index)
+	if lacks := op.s.opts.LacksStore; p.preferred >= 0 && lacks != nil && lacks(p.preferred) && p.offset < p.part.Tiers().RemoteEnd {
+		p.preferred = -1
+	}
 	p.offsets = o
 }
 

@@ -51,6 +51,7 @@ func (s *Server) metadata(ctx context.Context, x *exchange, req *kmsg.MetadataRe
 	}
 	resp.ClusterID = kmsg.StringPtr(s.backend.ClusterID())
 	resp.ControllerID = s.controller(brokers)
+	s.tellContact(req, resp)
 	if req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = x.clusterOperations()
 	}

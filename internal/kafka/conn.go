@@ -38,6 +38,7 @@ type conn struct {
 
 	settled   atomic.Bool // a response was sent that is not that to ApiVersions
 	mute      atomic.Bool // responses are dropped: see hangup.go
+	dismissed atomic.Bool // it drains soon: see minority.go
 	hungUp    atomic.Pointer[error]
 	stopOnce  sync.Once
 	abortOnce sync.Once

@@ -18,6 +18,7 @@ import (
 	"github.com/raftsman/raftsman/internal/auth/access"
 	"github.com/raftsman/raftsman/internal/auth/quota"
 	"github.com/raftsman/raftsman/internal/budget"
+	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/tracing"
 )
@@ -67,6 +68,10 @@ type Options struct {
 	// RackAware sends consumers that name their rack to an in-sync replica there, as
 	// Kafka's RackAwareReplicaSelector does.
 	RackAware bool
+	// LacksStore reports whether a node cannot read tiered storage. It must not block, and may be nil.
+	LacksStore func(node int32) bool
+	// Contact is the node's contact with its peers. It must not block, and may be nil.
+	Contact func() health.Contact
 	// LogRequests logs each request when it was answered.
 	LogRequests bool
 	// Tracer traces Produce requests; nil: none.

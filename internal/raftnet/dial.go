@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/raftsman/raftsman/internal/dial"
@@ -76,6 +77,7 @@ func (p *peer) kick() {
 // dial opens a connection and shakes hands.
 func (p *peer) dial(class Class, slot byte) (*conn, error) {
 	c, err := p.tryDial(class, slot)
+	p.portClosed.Store(errors.Is(err, syscall.ECONNREFUSED))
 	var refused *refusedError
 	switch {
 	case err == nil:

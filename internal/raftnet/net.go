@@ -296,6 +296,12 @@ func (n *Net) peerOf(replica uint64) (*peer, error) {
 // Events wait while f runs: it should hand long work on.
 func (n *Net) Watch(f func(PeerEvent)) { n.events.watch(f) }
 
+// PortClosed reports whether the last dial found nothing listening at a peer's address.
+func (n *Net) PortClosed(node int32) bool {
+	p, ok := n.knownPeer(node)
+	return ok && p.portClosed.Load()
+}
+
 // Alive reports whether a peer is up.
 func (n *Net) Alive(node int32) bool {
 	p, ok := n.knownPeer(node)

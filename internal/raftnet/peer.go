@@ -20,8 +20,9 @@ type peer struct {
 	ctx    context.Context // ends when the peer is no longer followed
 	cancel context.CancelCauseFunc
 
-	dialled  chan struct{} // closed after the first attempt at the Control connection
-	timeouts atomic.Uint32 // attempts at it that took too long
+	dialled    chan struct{} // closed after the first attempt at the Control connection
+	timeouts   atomic.Uint32 // attempts at it that took too long
+	portClosed atomic.Bool   // the last dial met ECONNREFUSED
 
 	// lapsed is when data was last known to get through, if the pongs have stopped since; otherwise nil.
 	lapsed atomic.Pointer[time.Time]

@@ -171,7 +171,7 @@ func (n *Node) openReplicas() (err error) {
 	}
 	if n.integrity, err = integrity.New(integrity.Options{
 		Self: n.ID(), CatchUpRate: c.CatchUpRate, ScrubRate: c.ScrubRate, ScrubPause: c.ScrubPause, CompactionMemory: c.CompactionMemory,
-		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Replicas: n.replicas, Logger: n.log, Now: n.now,
+		Registerer: n.metrics, Store: n.store, Host: n.host, Peers: n.peers, Replicas: n.replicas, Logger: n.log, Now: n.now, CheckLogs: n.checkLogs,
 		DiskFull: func() bool { return n.monitor.Full() }, Tiering: n.tiering,
 	}); err != nil {
 		return err
@@ -218,10 +218,12 @@ func (n *Node) openSupervision() (err error) {
 		Changes: n.changes, Watchdog: n.turns, Logger: n.log, Readiness: n.readiness, EtcdState: c.etcdState, MirrorProblems: n.mirrorProblems, ShareProblems: n.shareProblems,
 		WALDir: c.WALDir, MinFreeWAL: c.minFreeWAL(), DataStalled: n.disk.Stalled, Tiering: n.tiering, StoreMeter: n.storeMeter, StoreProblems: n.tierStore.Problems,
 		RecoveryFree: n.volume.RecoveryFree(c.MinFreeDisk), AmpleFree: 2 * n.volume.MinFree(), Headroom: n.volume.Headroom(), PurgeFailure: n.tierStore.PurgeFailure,
-		OnFull:  func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
-		OnSlow:  func(is bool) { n.handover.Exclude(leadership.DiskSlow, is) },
-		Reclaim: func() { n.rebuilder.Reclaim(n.admin.ReachedSnapshot) },
+		OnFull:     func(is bool) { n.handover.Exclude(leadership.DiskFull, is) },
+		ProbeStore: n.tierStore.Access,
+		OnSlow:     func(is bool) { n.handover.Exclude(leadership.DiskSlow, is) },
+		Reclaim:    func() { n.rebuilder.Reclaim(n.admin.ReachedSnapshot) },
 	})
+	n.handover.Attach(n.monitor)
 	return err
 }
 

@@ -95,7 +95,7 @@ func (m *nodeMetrics) Collect(ch chan<- prometheus.Metric) {
 	gauge(m.build, 1, n.cfg.Version, runtime.Version())
 	gauge(m.info, 1, n.cfg.Cluster, strconv.Itoa(int(n.ID())), n.cfg.Rack)
 	gauge(m.clock, float64(n.now().UnixNano())/1e9)
-	flag(m.ready, n.readiness() == nil)
+	flag(m.ready, n.availability() == nil)
 	flag(m.draining, len(n.handover.Exclusions(v)) > 0)
 	flag(m.winner, n.registrar.IsController())
 	flag(m.winnerKnown, n.registrar.IsController() || v.Winner != nil && n.monitor.Serving(v.Winner.Node))

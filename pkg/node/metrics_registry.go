@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/raftsman/raftsman/internal/storage/datadir"
 	"github.com/raftsman/raftsman/internal/storage/vfs"
 )
 
@@ -20,7 +21,9 @@ func (n *Node) countSyncs() error {
 		return err
 	}
 	root, walDir := n.cfg.DataDir, n.cfg.WALDir
-	n.cfg.FS = vfs.NewCounted(n.cfg.FS, func(call, name string) { syncs.WithLabelValues(call, partOf(root, walDir, name)).Inc() })
+	counted := vfs.NewCounted(n.cfg.FS, func(call, name string) { syncs.WithLabelValues(call, partOf(root, walDir, name)).Inc() })
+	n.files = vfs.NewWatched(counted, datadir.IsLogFile)
+	n.cfg.FS = n.files
 	return nil
 }
 

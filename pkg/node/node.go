@@ -16,6 +16,7 @@ import (
 	"github.com/raftsman/raftsman/internal/pki"
 	"github.com/raftsman/raftsman/internal/resources"
 	"github.com/raftsman/raftsman/internal/storage/datadir"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/watchdog"
 )
 
@@ -31,6 +32,7 @@ type Node struct {
 	changes *peers.Notifier
 	turns   *watchdog.Watchdog
 	budgets budgets
+	files   *vfs.Watched // the same as cfg.FS
 
 	// In the order in which they are built.
 	dir  *datadir.Dir
@@ -150,7 +152,7 @@ func (n *Node) Status() string {
 		return "not ready yet"
 	}
 	line := fmt.Sprintf("node %d leads %d partitions and holds %d replicas", n.ID(), n.leaders.Count(), n.replicas.Count())
-	if err := n.readiness(); err != nil {
+	if err := n.availability(); err != nil {
 		line += "; not ready: " + err.Error()
 	}
 	if !n.store.Connected() {

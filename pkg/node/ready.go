@@ -90,6 +90,17 @@ func (n *Node) readiness() error {
 	return cmp.Or(n.monitor.SpaceError(), n.rollbacks.Readiness())
 }
 
+var errCutOff = errors.New("the node has no contact with most other nodes")
+
+// availability says why clients should use another node, or nil. Unlike readiness it depends on the
+// peers, so nothing that they need for their own start may wait for it.
+func (n *Node) availability() error {
+	if err := n.readiness(); err != nil || !n.monitor.CutOff() {
+		return err
+	}
+	return errCutOff
+}
+
 // startup returns why the cluster cannot rely on this node yet. After its first success it always
 // returns nil.
 func (n *Node) startup() error {
@@ -127,7 +138,7 @@ func (n *Node) leaderProbe() (leading bool, node int32) {
 
 // replicaHealth is the probe of a node that is read from.
 func (n *Node) replicaHealth(most time.Duration) (replicas int, behind time.Duration, err error) {
-	if err := n.readiness(); err != nil {
+	if err := n.availability(); err != nil {
 		return 0, 0, err
 	}
 	return n.monitor.ReplicaHealth(most)

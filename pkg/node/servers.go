@@ -52,6 +52,7 @@ func (n *Node) openServers() error {
 		Authenticator: n.authenticator(), Gate: n.gate, Access: n.broker, Quotas: n.quotas, Shares: n.broker.Shares(n.delivery, n.shareSettings),
 		HTTPAddr: n.httpAdvertised(), Transactions: n.broker, Level: func() int { return n.store.View().Level.Level },
 		RackAware: n.cfg.ReplicaSelector == ReadRack, LogRequests: n.cfg.LogRequests, Tracer: n.tracer, Synced: n.host.Synced,
+		Contact: n.monitor.Contact, LacksStore: n.monitor.LacksStore,
 		Limits: kafka.Limits{
 			MaxConnections:   openDescriptors().clients(),
 			MaxMessageBytes:  int(n.cfg.MessageMaxBytes),
@@ -73,12 +74,13 @@ func (n *Node) openServers() error {
 		return err
 	}
 	n.gateway, err = httpapi.New(httpapi.Options{
-		Listener: n.httpLn, MaxConnections: openDescriptors().web(), Ready: n.readiness, Alive: n.Alive,
+		Listener: n.httpLn, MaxConnections: openDescriptors().web(), Ready: n.availability, Alive: n.Alive,
 		ClusterJSON: n.admin.ClusterJSON, Evidence: n.admin.MetadataDump, Recovery: n.admin.Recovery(), Refiller: n.admin.Restorer(), Operator: n.admin, Verify: n.integrity.Verify,
 		Probes:   httpapi.Probes{Startup: n.startup, Leader: n.leaderProbe, Replica: n.replicaHealth},
 		Gatherer: gatherer(n.cfg.Registerer), Registerer: n.cfg.Registerer, Pprof: n.cfg.PprofEnabled, Logger: n.log,
 		LogLevel: n.cfg.LogLevel, LogRequests: n.cfg.LogRequests, Mirrors: n.mirrors, Preflight: n.preflight,
 		Keyring: n.keyring, Access: n.httpAccess(), Enrollment: n.enrollment, PublicMetrics: n.cfg.Security.PublicMetrics,
+		Contact: n.monitor.Contact, MissingCopies: n.integrity.MissingCopies,
 		Seed: httpapi.Seed{
 			Cluster: n.cfg.Cluster, ClusterID: n.ClusterID(),
 			JoinSecret: seed.Secret(n.cfg.Security.JoinSecretFile), GatewaySecret: seed.Secret(n.cfg.Security.GatewaySecretFile),
@@ -140,7 +142,7 @@ func (n *Node) kafkaAddresses(context.Context) ([]string, error) {
 // openHTTPGateway makes the services of the HTTP port.
 func (n *Node) openHTTPGateway() (err error) {
 	n.http, err = rpc.New(rpc.Options{
-		Backend: httpBackend{n.broker, n.admin, n.kafka}, Kafka: n.kafkaLns[0].Advertised, Ready: n.readiness, Access: n.httpAccess(), Dial: n.dialNodes(n.cfg.DialForward),
+		Backend: httpBackend{n.broker, n.admin, n.kafka}, Kafka: n.kafkaLns[0].Advertised, Ready: n.availability, Access: n.httpAccess(), Dial: n.dialNodes(n.cfg.DialForward),
 		Logger: n.log.With("door", "http gateway"), Tracer: n.tracer, Now: n.clock.SystemNow,
 		Limits: rpc.Limits{
 			MaxRequestBytes: n.cfg.HTTPMaxRequestBytes, MaxRequests: n.cfg.HTTPMaxRequests, ReadMemory: n.cfg.memory().Unpacked(),

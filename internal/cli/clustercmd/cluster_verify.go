@@ -224,7 +224,7 @@ func about(c node.Copy) string {
 // postStreaming sends JSON to the first node that can be reached. The answer may take any
 // time.
 func postStreaming(h *cmdutil.HTTPFlags, cmd *cobra.Command, path string, body []byte) (*http.Response, error) {
-	addrs, err := h.Addresses(cmd)
+	addrs, err := h.MajorityFirst(cmd)
 	if err != nil {
 		return nil, err
 	}

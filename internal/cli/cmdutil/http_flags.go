@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -23,8 +24,9 @@ import (
 
 // HTTPFlags say how to reach a node through HTTP.
 type HTTPFlags struct {
-	found     resolved
-	preferred int // the one that answered last, to be asked first
+	found      resolved
+	preferred  int  // the one that answered last, to be asked first
+	noMajority bool // a search has found only nodes in a minority, and is not repeated
 	// SkipOldNodes makes Call ask the next node after a 404, for a route that a release lacks.
 	SkipOldNodes bool
 	// NodeTimeout, unless it is 0, is how long each node may take to respond.
@@ -96,32 +98,44 @@ func IsRefusal(err error) bool {
 // Get asks the first node that answers for a path and returns the answer's
 // status and body.
 func (h *HTTPFlags) Get(cmd *cobra.Command, path string, timeout time.Duration) (status int, body []byte, err error) {
-	return h.request(cmd, http.MethodGet, path, nil, timeout, func(int) bool { return true })
+	return h.request(cmd, http.MethodGet, path, nil, timeout, false, func(int) bool { return true })
 }
 
 // request tries the addresses in turn until one gives an answer that is good enough,
-// and returns the last answer if none was.
-func (h *HTTPFlags) request(cmd *cobra.Command, method, path string, send []byte, timeout time.Duration, enough func(status int) bool) (status int, body []byte, err error) {
+// and returns the last answer if none was. With majority, a node in a minority counts only if no other
+// answers, so the request must be safe to repeat.
+func (h *HTTPFlags) request(cmd *cobra.Command, method, path string, send []byte, timeout time.Duration, majority bool, enough func(status int) bool) (status int, body []byte, err error) {
 	addrs, err := h.Addresses(cmd)
 	if err != nil {
 		return 0, nil, err
 	}
 	defer output.Waiting(cmd, "a node's answer")()
 	var failed []string
+	var fallback *adminclient.Response
+	first := h.preferred
 	for i := range addrs {
-		at := (h.preferred + i) % len(addrs)
+		at := (first + i) % len(addrs)
 		limit := timeout
 		if i < len(addrs)-1 {
 			limit = min(timeout, nextTimeout)
 		}
-		s, b, err := RequestOne(cmd, method, addrs[at], path, send, cmp.Or(h.NodeTimeout, limit))
+		if limit = cmp.Or(h.NodeTimeout, limit); fallback != nil {
+			limit = min(limit, nextTimeout)
+		}
+		resp, err := respond(cmd.Context(), adminclient.Request{Method: method, Addr: addrs[at], Path: path, Body: send}, limit)
+		s, b := resp.Code, resp.Body
 		var usage exitcode.UsageError
 		switch {
+		case err == nil && enough(s) && majority && resp.FromMinority() && !h.noMajority:
+			if fallback == nil {
+				fallback, h.preferred = &resp, at
+			}
 		case err == nil && enough(s):
-			h.preferred = at
+			h.preferred, h.noMajority = at, h.noMajority && resp.FromMinority()
 			return s, b, nil
 		case err == nil:
 			status, body = s, b
+		case fallback != nil:
 		case errors.As(err, &usage) || cmd.Context().Err() != nil:
 			return 0, nil, err
 		case securityHint(cmd.Context(), err) != "" && !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET):
@@ -129,6 +143,10 @@ func (h *HTTPFlags) request(cmd *cobra.Command, method, path string, send []byte
 		default:
 			failed = append(failed, fmt.Sprintf("%s: %v", addrs[at], err))
 		}
+	}
+	if fallback != nil {
+		h.noMajority = true
+		return fallback.Code, fallback.Body, nil
 	}
 	if status != 0 {
 		return status, body, nil
@@ -145,22 +163,38 @@ func RequestOne(cmd *cobra.Command, method, addr, path string, send []byte, time
 
 // RequestNode sends a request to one node. kind is its content type, by default JSON.
 func RequestNode(parent context.Context, method, addr, path, kind string, send []byte, timeout time.Duration) (status int, body []byte, err error) {
+	resp, err := respond(parent, adminclient.Request{Method: method, Addr: addr, Path: path, ContentType: kind, Body: send}, timeout)
+	return resp.Code, resp.Body, err
+}
+
+func respond(parent context.Context, r adminclient.Request, timeout time.Duration) (none adminclient.Response, err error) {
 	ctx, cancel := dial.WithTimeout(parent, timeout)
 	defer cancel()
 	nodes, err := Nodes(parent)
 	if err != nil {
-		return 0, nil, err
+		return none, err
 	}
-	resp, err := nodes.Do(ctx, adminclient.Request{Method: method, Addr: addr, Path: path, ContentType: kind, Body: send}, MaxResponse)
+	resp, err := nodes.Do(ctx, r, MaxResponse)
 	switch {
 	case errors.As(err, new(adminclient.AddressError)):
-		return 0, nil, exitcode.Invalid(fmt.Errorf("--http: %w", err))
+		return none, exitcode.Invalid(fmt.Errorf("--http: %w", err))
 	case err != nil && ctx.Err() != nil && parent.Err() == nil:
-		return 0, nil, fmt.Errorf("no response within %s", timeout)
+		return none, fmt.Errorf("no response within %s", timeout)
 	case err != nil:
-		return 0, nil, err
+		return none, err
 	}
-	return resp.Code, resp.Body, nil
+	return resp, nil
+}
+
+// MajorityFirst is Addresses, beginning with a node that is not in a minority if one responds.
+func (h *HTTPFlags) MajorityFirst(cmd *cobra.Command) ([]string, error) {
+	addrs, err := h.Addresses(cmd)
+	if len(addrs) > 1 {
+		// The caller's own request reports any failure.
+		_, _, _ = h.request(cmd, http.MethodGet, "/healthz", nil, nextTimeout, true, func(int) bool { return true })
+		addrs = slices.Concat(addrs[h.preferred:], addrs[:h.preferred])
+	}
+	return addrs, err
 }
 
 // GetJSON asks for a path and decodes the answer.
@@ -178,7 +212,7 @@ func (h *HTTPFlags) Call(cmd *cobra.Command, method, path string, in, into any) 
 			return fmt.Errorf("encode the request: %w", err)
 		}
 	}
-	status, body, err := h.request(cmd, method, path, send, pingTimeout, func(status int) bool {
+	status, body, err := h.request(cmd, method, path, send, pingTimeout, method == http.MethodGet, func(status int) bool {
 		return status != http.StatusServiceUnavailable && (status != http.StatusNotFound || !h.SkipOldNodes)
 	})
 	if err != nil {

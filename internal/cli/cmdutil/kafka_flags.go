@@ -51,7 +51,7 @@ func (k *KafkaFlags) Connect(cmd *cobra.Command, opts ...kgo.Opt) (*kgo.Client, 
 	}
 	ctx, cancel := dial.WithTimeout(cmd.Context(), pingTimeout)
 	defer cancel()
-	if err := client.Ping(ctx); err != nil {
+	if err := reachMajority(ctx, client, brokers); err != nil {
 		client.Close()
 		return nil, unreachable(ctx, strings.Join(brokers, ","), err)
 	}

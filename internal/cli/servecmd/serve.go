@@ -21,6 +21,7 @@ import (
 	"github.com/raftsman/raftsman/internal/jobs"
 	"github.com/raftsman/raftsman/internal/pki/enroll"
 	"github.com/raftsman/raftsman/internal/schema"
+	"github.com/raftsman/raftsman/internal/storage/vfs"
 	"github.com/raftsman/raftsman/internal/textio"
 	"github.com/raftsman/raftsman/pkg/node"
 )
@@ -307,7 +308,11 @@ Sizes and durations take units, such as 512MiB or 7d; a size without one is in b
 // survive: waiting for a disk that failed could take for ever, and the other
 // nodes take over as soon as the connections break.
 func endNow(err error) {
-	cmdutil.FlushLog(cmdutil.DiskFailureFlushTimeout, "raftsman: this node's disk failed, so it exits at once; replace or repair the disk before you restart it:", err)
+	what := "raftsman: this node's disk failed, so it exits at once; replace or repair the disk before you restart it:"
+	if errors.Is(err, vfs.ErrLost) {
+		what = "raftsman: this node has lost a file, so it exits at once:"
+	}
+	cmdutil.FlushLog(cmdutil.DiskFailureFlushTimeout, what, err)
 	os.Exit(1)
 }
 

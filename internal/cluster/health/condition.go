@@ -42,8 +42,10 @@ type Condition struct {
 	Settings cluster.Stamp `json:"settings,omitzero"`
 	// SettingsOutdated is set while it has missed such a change.
 	SettingsOutdated bool `json:"settings_outdated,omitempty"`
-	// NotReady is set while its /readyz fails.
+	// NotReady is set while its /readyz fails for another reason than CutOff.
 	NotReady bool `json:"not_ready,omitempty"`
+	// CutOff is set while its Contact is ContactCutOff.
+	CutOff bool `json:"cut_off,omitempty"`
 	// AmpleSpace is set while it is full only because of an unusually high --min-free-disk.
 	AmpleSpace bool `json:"ample_space,omitempty"`
 	// ScarceSpace is set while its tiered partitions should evict early.
@@ -54,6 +56,8 @@ type Condition struct {
 	EtcdFaults []EtcdFault `json:"etcd_faults,omitempty"`
 	// Store has one entry for each way in which tiered storage fails.
 	Store []StoreProblem `json:"store,omitempty"`
+	// StoreAccess says whether it can use tiered storage.
+	StoreAccess StoreAccess `json:"store_access,omitempty"`
 	// Mirrors has one entry for each mirror and kind of problem.
 	Mirrors []MirrorProblem `json:"mirrors,omitempty"`
 	// Shares is nil while share groups have no problem.

@@ -28,6 +28,8 @@ const (
 	KindProbeStore  = byte(replication.KindUser + 39) // does the node's tiered storage have these segments
 	KindUploadAgain = byte(replication.KindUser + 40) // upload a lost segment again
 
+	KindCopies = byte(replication.KindUser + 44) // does the node still have its files
+
 	KindLag = byte(replication.KindUser + 27) // what follows these committed offsets
 
 	KindClock = byte(replication.KindUser + 37) // what time does the node have

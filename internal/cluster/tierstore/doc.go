@@ -2,6 +2,7 @@
 // detects clones of the cluster that use it too, and removes the objects of deleted topics.
 //
 //	every node   reads the marker, and registers its id      marker.go, watch.go
+//	every node   probes the store while a node lacks it      access.go
 //	controller   writes the marker, and records its readers  establish.go
 //	controller   purges the prefixes that tombstones name    purge.go
 //	every node   writes and lists signs                      signs.go, signer.go

@@ -47,12 +47,17 @@ type Service struct {
 
 	purging     failure // of the last pass
 	unreachable failure // the store does not respond, and reading keeps its id
+
+	probing task
+	doubt   bool // probes are wanted
+	probes  probes
 }
 
 // New returns a Service, which works while Run runs.
 func New(o Options) *Service {
 	s := &Service{opts: o, purged: make(map[string]time.Time)}
 	s.watching = task{step: s.watch, wake: make(chan struct{}, 1)}
+	s.probing = task{step: s.probe, wake: make(chan struct{}, 1)}
 	s.writing = s.controllerTask("write the marker", s.establish)
 	s.purges = s.controllerTask("purge deleted topics", s.purgeDue)
 	s.signing = task{step: s.signer.step, wake: make(chan struct{}, 1), followsLayout: true}
@@ -70,7 +75,7 @@ func (s *Service) Run(ctx context.Context) {
 		return
 	}
 	var tasks sync.WaitGroup
-	for _, t := range []task{s.watching, s.writing, s.purges, s.signing} {
+	for _, t := range []task{s.watching, s.writing, s.purges, s.signing, s.probing} {
 		tasks.Go(func() { t.run(ctx, s.opts.Metadata) })
 	}
 	tasks.Wait()

@@ -114,6 +114,12 @@ type Response struct {
 	Body   []byte
 }
 
+// HeaderMinority marks the responses of a node that has no contact with half of the cluster or more.
+const HeaderMinority = "Raftsman-Minority"
+
+// FromMinority reports whether another node may give a better response.
+func (r Response) FromMinority() bool { return r.Header.Get(HeaderMinority) != "" }
+
 // Do sends a request and reads the response. A body above limit bytes is an error.
 func (c *Client) Do(ctx context.Context, r Request, limit int64) (Response, error) {
 	resp, err := c.Open(ctx, r)

@@ -64,10 +64,11 @@ type Proxy struct {
 
 // target is a node.
 type target struct {
-	up     bool
-	fit    bool      // neither about to go nor slow
-	named  time.Time // last by a seed or a node
-	barred time.Time // until then it is asked last
+	up       bool
+	minority bool      // it is used only if no other node is ready, and then even if it is not
+	fit      bool      // neither about to go nor slow
+	named    time.Time // last by a seed or a node
+	barred   time.Time // until then it is asked last
 }
 
 // NewProxy makes a proxy; it knows no node before Run.
@@ -227,11 +228,13 @@ var reads = func() map[string]bool {
 func (p *Proxy) choose(tried []string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var good, poor []string
+	var good, poor, minority []string
 	now := time.Now()
 	for _, addr := range slices.Sorted(maps.Keys(p.nodes)) {
 		switch t := p.nodes[addr]; {
 		case slices.Contains(tried, addr):
+		case t.minority:
+			minority = append(minority, addr)
 		case t.up && t.fit && now.After(t.barred):
 			good = append(good, addr)
 		case t.up:
@@ -240,6 +243,9 @@ func (p *Proxy) choose(tried []string) string {
 	}
 	if len(good) == 0 {
 		good = poor
+	}
+	if len(good) == 0 {
+		good = minority
 	}
 	if len(good) == 0 {
 		return ""
@@ -305,11 +311,11 @@ func (p *Proxy) look(ctx context.Context) {
 	var wg sync.WaitGroup
 	for _, addr := range addrs {
 		wg.Go(func() {
-			_, err := p.get(ctx, addr, "/readyz")
+			resp, err := adminclient.New(p.transport).Do(ctx, adminclient.Request{Addr: addr, Path: "/readyz"}, maxClusterJS)
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			if t := p.nodes[addr]; t != nil {
-				t.up = err == nil
+				t.up, t.minority = err == nil && resp.Code == http.StatusOK, resp.FromMinority()
 			}
 		})
 	}
@@ -337,7 +343,7 @@ func (p *Proxy) look(ctx context.Context) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	maps.DeleteFunc(p.nodes, func(_ string, t *target) bool { return !t.up && time.Since(t.named) > forgetNode })
+	maps.DeleteFunc(p.nodes, func(_ string, t *target) bool { return !t.up && !t.minority && time.Since(t.named) > forgetNode })
 }
 
 func (p *Proxy) name(addr string, fit bool) {

@@ -171,6 +171,7 @@ func (s *session) rewriteMetadata(resp kmsg.Response) {
 	if r.Version >= 7 { // with leader epochs
 		s.g.view.learn(r.Topics)
 	}
+	r.UnknownTags = kmsg.Tags{} // they describe the node
 	self := kmsg.NewMetadataResponseBroker()
 	self.NodeID = NodeID
 	self.Host, self.Port = address(s.client.Advertised)

@@ -8,6 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/cluster/health"
+	"github.com/raftsman/raftsman/internal/kafka"
 )
 
 const (
@@ -280,13 +283,21 @@ func (v *view) askSome(ctx context.Context, keys []topicKey) {
 		v.g.log.Debug("a node did not say who leads", "node", l.node, "err", err)
 		return
 	}
-	v.learn(resp.(*kmsg.MetadataResponse).Topics)
+	r := resp.(*kmsg.MetadataResponse)
+	if home, _ := v.home(); l.node == home || kafka.ContactOf(r) < health.ContactMinority {
+		v.learn(r.Topics)
+		return
+	}
+	for _, t := range r.Topics { // what a minority does not know may well exist
+		for _, p := range t.Partitions {
+			v.hint(part{topicKey{id: t.TopicID}, p.Partition}, p.Leader, p.LeaderEpoch)
+		}
+	}
 }
 
 // metadataRequest asks about no topic and creates none.
 func metadataRequest() *kmsg.MetadataRequest {
-	req := kmsg.NewPtrMetadataRequest()
+	req := kafka.ContactRequest()
 	req.Version = 12
-	req.Topics = []kmsg.MetadataRequestTopic{}
 	return req
 }

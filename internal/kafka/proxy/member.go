@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/raftsman/raftsman/internal/cluster/health"
 	"github.com/raftsman/raftsman/internal/kafka"
 	"github.com/raftsman/raftsman/internal/pace"
 )
@@ -37,6 +38,7 @@ type member struct {
 	lists    []int32   // the nodes that it knows
 	seen     time.Time // when a node named it last
 	told     bool      // that another one is in its place
+	minority bool      // it has no contact with half of the nodes or more
 	refused  bool      // it refused the last connection, so it is not running
 }
 
@@ -143,6 +145,7 @@ func (v *view) heard(m *member, addr string, speaks *kmsg.ApiVersionsResponse, r
 	v.mu.Lock()
 	came, relisted := !m.up, !slices.Equal(m.lists, lists)
 	m.up, m.addr, m.versions, m.lists, m.told = true, addr, versions, lists, false
+	m.minority = kafka.ContactOf(r) >= health.ContactMinority
 	m.features = kafka.Features{Supported: speaks.SupportedFeatures, Finalized: speaks.FinalizedFeatures, Epoch: speaks.FinalizedFeaturesEpoch}
 	v.chooseHomeLocked()
 	if came || relisted {

@@ -318,13 +318,16 @@ func (v *view) brokers(clusterID *string, brokers []kmsg.MetadataResponseBroker)
 }
 
 // chooseHomeLocked takes the wanted node, else keeps the home node, as long as it
-// is there and as well known to the others as any.
+// is there and as well known to the others as any. Nodes in a minority come last.
 func (v *view) chooseHomeLocked() {
 	votes := make(map[int32]int)
 	for _, m := range v.members {
 		if m.up {
 			for _, id := range m.lists {
 				votes[id]++
+			}
+			if m.minority {
+				votes[m.id] -= len(v.members) + 1
 			}
 		}
 	}

@@ -1,2 +1,2 @@
-// Package integrity finds and repairs corrupt segments, and compares the replicas of partitions.
+// Package integrity finds and repairs corrupt and lost segments, and compares the replicas of partitions.
 package integrity

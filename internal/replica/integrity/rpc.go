@@ -171,7 +171,11 @@ func (in *Service) examine(r verifyRequest) (reply verifyReply, err error) {
 		reply.Tiers, reply.Epochs = confirmedTiers(p)
 	case r.Prove != nil:
 		reply.Damage, err = p.Storage().Verify(*r.Prove)
-	default:
+	default: // a verification begins here
+		if err := in.CheckLogs(); err != nil {
+			return reply, err
+		}
+		p.Storage().CheckFiles() // so that the digests do not read deleted files
 		var at partition.Progress
 		if at, err = p.Storage().Progress(); err == nil {
 			reply = verifyReply{Applied: at.Applied, Start: at.Start, HighWatermark: at.HighWatermark}

@@ -35,6 +35,8 @@ type Options struct {
 	Logger   *slog.Logger
 	Now      func() time.Time
 	DiskFull func() bool
+	// CheckLogs ends the node, and returns why, if it has lost a file that all replicas depend on.
+	CheckLogs func() error
 }
 
 // Service finds and repairs corrupt segments, and compares replicas.
@@ -57,6 +59,7 @@ func New(opts Options) (in *Service, err error) {
 	}
 	in.handleDigests()
 	in.handleTiering()
+	in.Host.Net().Handle(peers.KindCopies, in.handleCopies)
 	return in, nil
 }
 
@@ -64,6 +67,8 @@ func New(opts Options) (in *Service, err error) {
 func (in *Service) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	wg.Go(func() { in.watchLogs(ctx) })
+	wg.Go(func() { in.sweepSegments(ctx) })
 	wg.Go(func() { in.repairer.run(ctx) })
 	wg.Go(func() { in.repairer.announce(ctx) })
 	wg.Go(func() { in.removeExpired(ctx) })

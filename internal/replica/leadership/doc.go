@@ -1,3 +1,3 @@
-// Package leadership transfers leaderships: back to preferred leaders, and away from a node that stops
-// or is excluded.
+// Package leadership transfers leaderships: back to preferred leaders, and away from a node that stops,
+// is excluded, is cut off or lacks tiered storage.
 package leadership

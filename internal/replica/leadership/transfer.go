@@ -36,8 +36,9 @@ const (
 // away from a node that sheds them.
 type Balancer struct {
 	Options
-	excluded exclusions
-	wake     chan struct{}
+	excluded   exclusions
+	conditions Conditions
+	wake       chan struct{}
 
 	mu    sync.Mutex           // one round at a time
 	since map[uint64]time.Time // since when replicas are fit to lead
@@ -120,7 +121,7 @@ type transfer struct {
 	*replica.Replica
 	to uint64
 	// urgent ones are for a node that sheds its leaderships, or an operator's.
-	urgent bool
+	urgent, shedding bool
 }
 
 // round hands over what is due and returns when it is done.
@@ -140,7 +141,6 @@ func (h *Balancer) round(ctx context.Context) (t tally) {
 		pace  = time.NewTicker(handoverSpacing)
 	)
 	defer pace.Stop()
-	shedding := len(h.Exclusions(v)) > 0
 	for i, d := range due {
 		if ctx.Err() != nil {
 			mu.Lock() // earlier ones may still be under way
@@ -151,7 +151,7 @@ func (h *Balancer) round(ctx context.Context) (t tally) {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			ok := h.transfer(d, shedding)
+			ok := h.transfer(d)
 			mu.Lock()
 			defer mu.Unlock()
 			h.noteLocked(d.RaftGroup, ok, d.urgent, time.Now())
@@ -170,7 +170,7 @@ func (h *Balancer) round(ctx context.Context) (t tally) {
 	return t
 }
 
-func (h *Balancer) transfer(d transfer, shedding bool) (ok bool) {
+func (h *Balancer) transfer(d transfer) (ok bool) {
 	began := time.Now()
 	h.Liveness.NoteLoss() // clients that ask for the leader meanwhile wait for the next one
 	err := d.Group().Transfer(d.to)
@@ -180,7 +180,7 @@ func (h *Balancer) transfer(d transfer, shedding bool) (ok bool) {
 		h.Logger.Info("leadership transfer failed, retrying", append(facts, "err", err)...)
 		return false
 	}
-	if shedding {
+	if d.shedding {
 		h.Logger.Debug("leadership transferred", facts...)
 	} else {
 		h.Logger.Info("leadership transferred to the preferred leader", facts...)
@@ -217,7 +217,7 @@ func (a attempts) expired(now time.Time) bool { return now.Sub(a.at) > 2*maxRetr
 // decide finds the transfers that are due. What it knows of partitions that are
 // led elsewhere by now is forgotten.
 func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tally) {
-	shedding := len(h.Exclusions(v)) > 0
+	excluded, handicaps := len(h.Exclusions(v)) > 0, h.findHandicaps()
 	asked := transfersAsked(v)
 	takes := make(map[int32]bool)
 	for _, node := range h.Peers.Peers() {
@@ -229,6 +229,7 @@ func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tal
 		if !g.Status().Leading {
 			continue
 		}
+		shedding := excluded || handicaps.yields(o.ID) && !asked[id]
 		placed, _ := v.RaftGroup(id)
 		assigned := placed.Replicas
 		if !shedding && (len(assigned) == 0 || assigned[0].ID == g.Replica()) {
@@ -239,9 +240,10 @@ func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tal
 		c := candidacy{self: g.Replica(), order: order, shedding: shedding, now: now}
 		c.settled = v.Frozen != "" || v.Rebalance.Paused && !asked[id]
 		c.voters, _ = g.Members()
+		anyNode := asked[id] // an operator's transfer must end, though the leadership will not stay
 		c.fit = func(replica uint64) bool {
 			node, ok := h.Peers.NodeOf(replica)
-			return ok && takes[node] && slices.Contains(inSync, replica)
+			return ok && takes[node] && slices.Contains(inSync, replica) && (anyNode || handicaps.suits(o.ID, node))
 		}
 		for _, r := range order {
 			if c.fit(r) {
@@ -269,6 +271,10 @@ func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tal
 			return h.Host.Defeated(node)
 		}
 		to, urgent := c.target(), shedding || asked[id]
+		if to == 0 && excluded { // a handicapped leader is better than this one
+			anyNode = true
+			to = c.target()
+		}
 		_, early := c.defeated(to)
 		wait := h.retry[o.RaftGroup].again.Sub(now)
 		switch {
@@ -281,7 +287,7 @@ func (h *Balancer) decide(v *cluster.View, now time.Time) (due []transfer, t tal
 			t.alone++
 			t.late++
 		case wait <= 0, urgent && wait > maxUrgentRetry: // put off for order's sake
-			due = append(due, transfer{o, to, urgent})
+			due = append(due, transfer{o, to, urgent, shedding})
 		default:
 			t.left++
 		}

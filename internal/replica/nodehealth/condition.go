@@ -123,11 +123,13 @@ func (m *Monitor) measureCondition(now time.Time, write time.Duration) health.Co
 	own.ScarceSpace = m.space.scarce.Load()
 	own.AmpleSpace = m.Full() && !m.walSpace.full.Load() && m.FreeBytes() > m.AmpleFree
 	own.Store = m.storeProblems(now)
+	own.StoreAccess = m.measureStoreAccess(own.Store)
 	own.Mirrors = m.MirrorProblems(now)
 	own.Shares = m.ShareProblems()
 	own.Jobs = jobs.Problems(m.Logger)
 	own.Settings, own.SettingsOutdated = m.compareSettings(now)
 	own.NotReady = m.Readiness() != nil
+	own.CutOff = m.measureContact(now, !own.NotReady) == health.ContactCutOff
 	if m.EtcdState != nil {
 		ready, eligible, voters := m.EtcdState()
 		own.Etcd = &health.EtcdMember{Ready: ready, Eligible: eligible, Voters: voters}

@@ -52,6 +52,8 @@ type Options struct {
 	PurgeFailure func() (time.Time, error)
 	// StoreProblems returns those that belong to no partition. It must not block.
 	StoreProblems func() []health.StoreProblem
+	// ProbeStore is tierstore.Service.Access.
+	ProbeStore func(doubt bool) health.StoreAccess
 	// MirrorProblems is called once a second, from one goroutine. It must not block.
 	MirrorProblems func(now time.Time) []health.MirrorProblem
 	// ShareProblems is called in the same way.
@@ -86,6 +88,7 @@ type Monitor struct {
 	slow      slowDisk
 	lags      lags
 	condition condition
+	contact   contact
 	stuck     atomic.Bool // the disk of the write-ahead log hangs
 }
 

@@ -71,6 +71,15 @@ func (s Storage) Verify(segment int64) (corruption string, err error) {
 	return "", err
 }
 
+// CheckFiles is seglog.Log.CheckFiles. A closed partition has lost nothing.
+func (s Storage) CheckFiles() (lost []seglog.LostFile, checked int) {
+	log, err := s.p.stored()
+	if err != nil {
+		return nil, 0
+	}
+	return log.CheckFiles()
+}
+
 // Segment describes the segment that begins at base, or returns the zero value.
 func (s Storage) Segment(base int64) (info seglog.SegmentInfo) {
 	log, err := s.p.stored()

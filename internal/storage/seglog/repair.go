@@ -107,7 +107,12 @@ func (l *Log) replace(s *segment, info SegmentInfo, aside, fetched string) error
 	}
 	l.mu.Lock()
 	whole := s.sealed && s.named && s.bytes == info.Bytes && s.synced == s.bytes
+	idle := s.file == nil && s.written == info.Bytes
 	l.mu.Unlock()
+	if !whole && idle {
+		_, err := l.fs.Stat(s.name)
+		whole = vfs.Missing(err) // there is nothing to write over
+	}
 	defer s.mended()
 	if !whole {
 		return l.rewrite(s.name, info, aside, fetched)

@@ -330,7 +330,7 @@ func (m *Mem) Stat(name string) (fs.FileInfo, error) {
 	case *memDir:
 		return memInfo{name: base, dir: true}, nil
 	case *memInode:
-		return memInfo{name: base, size: n.size(), modified: n.modified}, nil
+		return memInfo{name: base, size: n.size(), modified: n.modified, inode: n}, nil
 	}
 	return nil, &fs.PathError{Op: "stat", Path: name, Err: fs.ErrNotExist}
 }
@@ -402,13 +402,14 @@ type memInfo struct {
 	size     int64
 	dir      bool
 	modified time.Time
+	inode    *memInode // nil for a directory
 }
 
 func (i memInfo) Name() string       { return i.name }
 func (i memInfo) Size() int64        { return i.size }
 func (i memInfo) ModTime() time.Time { return i.modified }
 func (i memInfo) IsDir() bool        { return i.dir }
-func (i memInfo) Sys() any           { return nil }
+func (i memInfo) Sys() any           { return i.inode }
 func (i memInfo) Mode() fs.FileMode {
 	if i.dir {
 		return fs.ModeDir | 0o750

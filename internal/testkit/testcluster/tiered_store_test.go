@@ -43,13 +43,16 @@ func TestNodeWithAnotherStoreLosesNothing(t *testing.T) {
 	testwait.True(t, "node 3 to be named", func() bool {
 		return strings.Contains(fmt.Sprint(alterResult(s.admin.ValidateAlterTopicConfigs(t.Context(), configChanges(enableTiering), "plain"))), "node 3: the marker")
 	})
+	for id := 1; id <= 2; id++ { // otherwise node 3 leads nothing that is tiered
+		s.putKey(fmt.Sprint("ops/drain-", id), fmt.Sprintf(`{"kind":"drain","node":%d}`, id))
+	}
 	for _, topic := range []string{"t", "empty"} {
 		s.metadata(t).await("node 3 to lead", func(v *cluster.View) bool { return len(v.Status[3].Leads[topic]) > 0 })
 		for range 4 {
 			s.write(topic, segmentRecords)
 		}
 	}
-	testwait.True(t, "the other leaders to upload", func() bool { return len(s.objects("empty", ".log")) >= 3 })
+	s.awaitFinding(t, 3, "tiered-uploads-failing", "node 3")
 	s.Stop(3)
 	if files, err := os.ReadDir(private); err != nil || len(files) > 0 {
 		t.Errorf("the other directory has %v: %v", files, err)

@@ -1,0 +1,88 @@
+package kafka
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/raftsman/raftsman/internal/cluster/health"
+)
+
+// librdkafka and the Java client repeat a request on the connection that they have, for as long as it
+// lasts. So a node in a minority answers as well as it can, and closes the connection if that did not help.
+
+const (
+	// dismissAfter lets a tool finish its few requests, and paces a client that has nowhere else to go.
+	dismissAfter = time.Second
+	// tagContact is an empty field of a Metadata request, and the node's health.Contact in the response.
+	tagContact = 10000
+)
+
+// ContactRequest asks for the brokers and the node's contact with them. Its sender chooses nodes by
+// itself, and keeps its connection.
+func ContactRequest() *kmsg.MetadataRequest {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	req.UnknownTags.Set(tagContact, nil)
+	return req
+}
+
+// ContactOf reads the response to a ContactRequest. Earlier versions always have full contact.
+func ContactOf(resp *kmsg.MetadataResponse) (c health.Contact) {
+	resp.UnknownTags.Each(func(key uint32, value []byte) {
+		if key == tagContact && len(value) == 1 {
+			c = health.Contact(value[0])
+		}
+	})
+	return c
+}
+
+func (s *Server) contact() health.Contact {
+	if s.opts.Contact == nil {
+		return health.ContactFull
+	}
+	return s.opts.Contact()
+}
+
+func (s *Server) tellContact(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
+	req.UnknownTags.Each(func(key uint32, _ []byte) {
+		if key == tagContact {
+			resp.UnknownTags.Set(tagContact, []byte{byte(s.contact())})
+		}
+	})
+}
+
+// dismissIfUnserved closes the connection soon if another node may have a better response.
+func (x *exchange) dismissIfUnserved(resp kmsg.Response) {
+	c, contact := x.conn, x.conn.srv.contact()
+	if contact < health.ContactMinority || c.inside {
+		return
+	}
+	if (unserved(resp) || x.change != nil && contact == health.ContactCutOff) && c.dismissed.CompareAndSwap(false, true) {
+		time.AfterFunc(dismissAfter, c.drain)
+	}
+}
+
+// unserved reports whether a response leaves the client without a leader or coordinator.
+func unserved(resp kmsg.Response) bool {
+	switch r := resp.(type) {
+	case *kmsg.MetadataResponse:
+		return ContactOf(r) == health.ContactFull && slices.ContainsFunc(r.Topics, lacksLeaders)
+	case *kmsg.FindCoordinatorResponse:
+		return r.ErrorCode != 0 || slices.ContainsFunc(r.Coordinators, func(c kmsg.FindCoordinatorResponseCoordinator) bool { return c.ErrorCode != 0 })
+	}
+	return false
+}
+
+// lacksLeaders is false for a topic with a partition that only this side of a split can serve.
+func lacksLeaders(t kmsg.MetadataResponseTopic) bool {
+	lacks := t.ErrorCode != 0
+	for _, p := range t.Partitions {
+		if p.Leader >= 0 && len(p.Replicas) == 1 {
+			return false
+		}
+		lacks = lacks || p.Leader < 0
+	}
+	return lacks
+}

@@ -1,0 +1,57 @@
+package leadership
+
+import (
+	"slices"
+)
+
+// Conditions is what the nodes have measured of themselves. *nodehealth.Monitor implements it.
+type Conditions interface {
+	CutOff() bool
+	InContact(peer int32) bool
+	LacksStore(node int32) bool
+	HasStore(node int32) bool
+}
+
+// Attach is called before Run and Drain.
+func (h *Balancer) Attach(c Conditions) { h.conditions = c }
+
+// handicaps are reasons to prefer another leader that, unlike exclusions, depend on the target: a
+// leadership moves only to a node that is better off.
+type handicaps struct {
+	Conditions
+	cutOff, lacksStore bool            // this node
+	tiered             map[uint64]bool // the local replicas that need the store; nil if all nodes are equal
+}
+
+func (h *Balancer) findHandicaps() handicaps {
+	c := handicaps{Conditions: h.conditions, cutOff: h.conditions.CutOff(), lacksStore: h.conditions.LacksStore(h.Self)}
+	differs := c.LacksStore
+	if c.lacksStore {
+		differs = c.HasStore
+	}
+	if slices.ContainsFunc(h.Peers.Peers(), differs) {
+		c.tiered = make(map[uint64]bool)
+		for _, o := range h.Replicas.Partitions() {
+			if !c.tiered[o.ReplicaID] && o.Partition.Tier().Tiered() {
+				c.tiered[o.ReplicaID] = true
+			}
+		}
+	}
+	return c
+}
+
+// yields reports whether a local replica should give its leadership to any node that suits.
+func (c handicaps) yields(replica uint64) bool { return c.cutOff || c.lacksStore && c.tiered[replica] }
+
+// suits reports whether a node should get the leadership of a local replica.
+func (c handicaps) suits(replica uint64, node int32) bool {
+	switch {
+	case c.cutOff: // it can still lead if only the connections to it fail
+		return !c.InContact(node)
+	case !c.tiered[replica]:
+		return true
+	case c.lacksStore:
+		return c.HasStore(node)
+	}
+	return !c.LacksStore(node)
+}

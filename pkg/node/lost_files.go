@@ -1,0 +1,17 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// checkLogs ends a node whose directory no longer holds the logs that it writes to: nothing that it
+// acknowledges would survive a restart.
+func (n *Node) checkLogs() error {
+	err := cmp.Or(n.files.Check(), n.dir.CheckNames(n.cfg.RaftStore))
+	if err != nil {
+		n.diskFailed(fmt.Errorf("%w; if it was moved or mounted over, put the original back; otherwise start the node with empty directories "+
+			"to have it rebuilt, which destroys the records that no other node has", err))
+	}
+	return err
+}
