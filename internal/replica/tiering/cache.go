@@ -11,6 +11,7 @@ import (
 const (
 	// A chunk is not evicted while its reader returns within leaseIdle, up to leaseMax after it began
 	// to read. So readers that outnumber the cache's chunks take turns, and each download is used.
+	// Only a fast reader can end a lease sooner: see express.go.
 	leaseIdle, leaseMax = 5 * time.Second, 15 * time.Second
 	// requestSpan is how long a fetch may take to visit all its partitions.
 	requestSpan = 100 * time.Millisecond
@@ -49,6 +50,9 @@ type chunk struct {
 	consumed bool      // the last reader has had its end, or its error
 	resumed  bool      // the last reader came after a pause, in which others could have evicted it
 	streak   int64     // bytes that its readers have taken from it and the chunks before
+
+	visit   chunkVisit
+	express bool // it has passed the queue
 }
 
 func (c *chunk) enter(p phase) {
@@ -80,6 +84,9 @@ func (c *chunk) claim(now time.Time) claim {
 }
 
 func (c *chunk) yields(to claim, now time.Time) bool {
+	if !c.wanted && c.isExpress(now) {
+		return false
+	}
 	switch to {
 	case readAhead:
 		return c.consumed || now.Sub(c.usedAt) > leaseMax
@@ -95,6 +102,7 @@ type cache struct {
 	limit, used int64
 	count       int
 	byTier      map[partition.Tier][]*chunk
+	paces       map[position]knownPace
 }
 
 // find returns the chunk for an offset, other than except, or nil.
@@ -116,6 +124,9 @@ func (m *cache) add(t partition.Tier, offset int64) *chunk {
 }
 
 func (m *cache) drop(c *chunk) {
+	if !c.consumed {
+		m.rememberPace(c, time.Now())
+	}
 	if c.users.Load() == 0 {
 		freeBuffer(c.data)
 		c.data = nil

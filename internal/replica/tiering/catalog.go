@@ -33,11 +33,12 @@ type catalog struct {
 	loading   *semaphore.Weighted // of limit
 
 	rediscovered *lru.Cache[rediscoveryKey, rediscovery]
+	repeater     *repeater
 }
 
 func newCatalog(store objstore.Store, clusterID string, bytes int64) *catalog {
 	return &catalog{store, clusterID, lru.New[string, remote.Index](bytes, nil, nil), bytes, semaphore.NewWeighted(bytes),
-		lru.New[rediscoveryKey, rediscovery](bytes/4, nil, nil)}
+		lru.New[rediscoveryKey, rediscovery](bytes/4, nil, nil), new(repeater)}
 }
 
 // objects are those of one partition.
@@ -105,7 +106,7 @@ func (o objects) readIndex(ctx context.Context, n remote.Name, bytes int64) ([]b
 		return nil, err
 	}
 	defer o.loading.Release(weight)
-	b, err := o.store.Get(ctx, o.prefix+n.Index(), bytes)
+	b, err := o.repeater.do(ctx, func(ctx context.Context) ([]byte, error) { return o.store.Get(ctx, o.prefix+n.Index(), bytes) })
 	return b, o.explain(n.Index(), err)
 }
 
@@ -119,8 +120,11 @@ func from[T spanning](all []T, offset int64) []T {
 
 // loadChunk downloads and verifies the chunk at a position in a segment.
 func (o objects) loadChunk(ctx context.Context, seg remote.Name, pos int64, c remote.Chunk) ([]byte, error) {
-	b := newBuffer(c.Bytes)
-	if err := o.store.ReadRange(ctx, o.prefix+seg.Log(), b, pos); err != nil {
+	b, err := o.repeater.do(ctx, func(ctx context.Context) ([]byte, error) {
+		b := newBuffer(c.Bytes)
+		return b, o.store.ReadRange(ctx, o.prefix+seg.Log(), b, pos)
+	})
+	if err != nil {
 		return nil, o.explain(seg.Log(), err) // a cancelled call may still write to b
 	}
 	if crc := remote.Checksum(b); crc != c.CRC {

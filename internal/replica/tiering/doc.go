@@ -6,7 +6,8 @@
 //	job       does one partition's work in the store     upload.go, evict.go, repair.go, delete.go
 //	catalog   finds and verifies objects                 catalog.go, runs.go, rediscover.go
 //	adopter   plans what a recovery takes over           adopt.go, adopt_judge.go
-//	reader    serves fetches and searches from a cache   reader.go, cache.go, search.go
+//	reader    serves fetches and searches from a cache   reader.go, cache.go, express.go, search.go
+//	repeater  repeats slow downloads                     repeat.go
 //	Verifier  compares the store with the states         verify.go, verify_names.go
 //	Meter     measures requests, and finds hanging ones  meter.go
 //

@@ -42,10 +42,11 @@ type reader struct {
 	locating int
 	toLoad   []*chunk // they have their memory
 	waiting  []*chunk // for memory, in order
+	trial    *chunk   // the last express chunk of a reader of unknown pace, or nil
 }
 
 func newReader(c *catalog, p *problems, bytes int64, signal func()) *reader {
-	return &reader{catalog: c, problems: p, signal: signal, cache: cache{limit: bytes, byTier: make(map[partition.Tier][]*chunk)}}
+	return &reader{catalog: c, problems: p, signal: signal, cache: cache{limit: bytes, byTier: make(map[partition.Tier][]*chunk), paces: make(map[position]knownPace)}}
 }
 
 // CacheBytes returns the memory of cached chunks and running downloads.
@@ -72,14 +73,16 @@ func (r *reader) Fetch(t partition.Tier, f partition.Fetch) (got partition.Fetch
 	if f.Committed {
 		got.Aborted = overlapping(c.aborted, f.Offset, next)
 	}
-	localStart := t.State().Local
+	localStart, now := t.State().Local, time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c.streak += int64(end - begin)
+	c.visit.next, c.visit.taken = next, c.visit.taken+int64(end-begin)
 	if c.consumed = end == len(data); c.consumed {
+		r.cache.rememberPace(c, now)
 		r.cache.dropBehind(t)
 	}
-	if len(r.waiting) == 0 && !c.resumed {
+	if !c.resumed && (len(r.waiting) == 0 || r.keepsMemoryLocked(c, now)) {
 		r.readAheadLocked(c, int64(len(data)-end), localStart)
 	}
 	if len(r.toLocate) > 0 || c.consumed && len(r.waiting) > 0 {
@@ -122,6 +125,7 @@ func (r *reader) request(t partition.Tier, offset int64) (c *chunk, data []byte,
 		r.toLocate = append(r.toLocate, c)
 		r.signal()
 	}
+	r.cache.noteRequest(c, offset, now)
 	c.resumed = now.Sub(c.usedAt) >= leaseIdle
 	if c.phase == ready && (!c.wanted || c.resumed) || c.phase == queued && c.resumed {
 		c.since = now
@@ -162,10 +166,11 @@ func (r *reader) readAheadLocked(c *chunk, ahead, localStart int64) {
 		next := r.cache.find(c.tier, offset, nil)
 		if next == nil {
 			bytes := min(max(span.Bytes, minCharge), remote.ChunkBytes)
-			if r.cache.count >= maxChunks || !r.cache.makeRoom(bytes, readAhead) {
+			if r.cache.count >= maxChunks || !r.makeRoomAheadLocked(c, n, bytes) {
 				return
 			}
 			next = r.cache.add(c.tier, offset)
+			next.express = len(r.waiting) > 0
 			r.cache.charge(next, bytes)
 			r.toLocate = append(r.toLocate, next)
 		} else if next.Bytes > 0 {
@@ -175,6 +180,18 @@ func (r *reader) readAheadLocked(c *chunk, ahead, localStart int64) {
 			next.usedAt = c.usedAt
 		}
 		offset, ahead = span.Next, ahead+span.Bytes
+	}
+}
+
+// makeRoomAheadLocked makes room for a chunk that follows c after n others.
+func (r *reader) makeRoomAheadLocked(c *chunk, n int, bytes int64) bool {
+	switch {
+	case len(r.waiting) == 0:
+		return r.cache.makeRoom(bytes, readAhead)
+	case n == 0:
+		return r.cache.makeExpressRoom(bytes, r.expressLimitLocked(), time.Now())
+	default: // only for a reader that has used its read-ahead before
+		return c.streak > c.Bytes && r.cache.makeExpressRoom(bytes, min(r.cache.limit/2, r.expressLimitLocked()), time.Now())
 	}
 }
 
@@ -188,6 +205,7 @@ func (r *reader) startDownloads(ctx context.Context, work *sync.WaitGroup) {
 		work.Go(func() { r.locate(ctx, c) })
 	}
 	now, full := time.Now(), false
+	r.admitExpressLocked(now)
 	r.waiting = slices.DeleteFunc(r.waiting, func(c *chunk) bool {
 		switch bytes, idle := max(c.Bytes, minCharge), now.Sub(c.usedAt); {
 		case idle > leaseMax:
@@ -230,7 +248,7 @@ func (r *reader) locate(ctx context.Context, c *chunk) {
 	default:
 		r.cache.charge(c, 0)
 		c.enter(queued)
-		c.location, r.waiting = l, append(r.waiting, c)
+		c.location, c.express, r.waiting = l, false, append(r.waiting, c)
 	}
 	r.mu.Unlock()
 	r.signal()
@@ -243,6 +261,7 @@ func (r *reader) complete(c *chunk, data []byte, err error) {
 	r.mu.Lock()
 	if c.data, c.err, c.usedAt = data, err, time.Now(); err == nil {
 		c.enter(ready)
+		c.visit.began = c.since
 	} else {
 		c.enter(failed)
 		r.cache.charge(c, 0)
@@ -282,6 +301,10 @@ func (r *reader) sweepCache() int {
 		} else if c.phase < ready && c.wanted {
 			awaited[c.tier] = true
 		}
+	}
+	r.cache.sweepPaces(now)
+	if r.trial != nil && r.trial.phase == failed {
+		r.trial = nil
 	}
 	count := r.cache.count
 	r.mu.Unlock()

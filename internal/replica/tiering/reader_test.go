@@ -88,7 +88,7 @@ func TestSlowStore(t *testing.T) {
 			t.Fatalf("%v, with problems %v", err, r.service.Problems())
 		}
 		r.await("the download", func() bool { _, err := r.read(0, 1); return err == nil })
-		if r.store.count("get") > 2 || len(r.service.Problems()) > 0 {
+		if r.store.count("get") > 2+maxRepeats || len(r.service.Problems()) > 0 {
 			t.Errorf("%d index downloads, problems %v", r.store.count("get"), r.service.Problems())
 		}
 		r.await("an empty cache", func() bool { return r.service.CacheBytes() == 0 })
